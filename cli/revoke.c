@@ -14,29 +14,6 @@ static void print_holder(const char *path, const struct wire_lock_party *p)
 	    p->session.n);
 }
 
-/* Finds who holds the lock, and shows it to a person. Returns 0, or an exit code. */
-static int show_holders(const struct cli *c, struct chubby_operator *o, uint32_t *ret_holders)
-{
-	const struct request ask = {.kind = MESSAGE_LIST_LOCKS,
-				    .list_locks = {.path = bytes_of_text(c->arguments[0])}};
-	struct arena arena;
-	struct reply r;
-	int status = operator_ask(c, o, &ask, &arena, &r);
-
-	*ret_holders = 0;
-	for (uint32_t i = 0; status == 0 && i < r.list_locks.count; i++) {
-		const struct wire_lock_status *lock = &r.list_locks.locks[i];
-
-		if (!same_node(lock->path, bytes_of_text(c->arguments[0])))
-			continue;
-		*ret_holders = lock->holder_count;
-		for (uint32_t n = 0; !c->yes && n < lock->holder_count; n++)
-			print_holder(c->arguments[0], &lock->holders[n]);
-	}
-	arena_release(&arena);
-	return status;
-}
-
 /* Returns whether a person says yes. */
 static bool is_confirmed(void)
 {
@@ -49,52 +26,103 @@ static bool is_confirmed(void)
 	       strcmp(answer, "Y\n") == 0;
 }
 
-static int revoke_now(const struct cli *c, struct chubby_operator *o)
+/* Revokes the grants of a session, or with 0 all of them, and adds their number to `*revoked`.
+ * Returns 0, or an exit code. */
+static int revoke_of(const struct cli *c, struct chubby_operator *o, struct session_id session,
+		     uint32_t *revoked)
 {
 	const struct request ask = {.kind = MESSAGE_REVOKE_LOCK,
 				    .revoke_lock = {.path = bytes_of_text(c->arguments[0]),
+						    .session = session,
 						    .reason = bytes_of_text(
 							    c->reason != NULL ? c->reason : "")}};
 	struct arena arena;
 	struct reply r;
 	int status = operator_ask(c, o, &ask, &arena, &r);
-	uint32_t revoked = status == 0 ? r.revoke_lock.revoked : 0;
 
+	if (status == 0)
+		*revoked += r.revoke_lock.revoked;
 	arena_release(&arena);
-	if (status != 0)
-		return status;
+	return status;
+}
+
+/* Shows the holders, and asks. The lock may change hands while the person thinks, so only those
+ * that were shown lose it. */
+static int revoke_shown(const struct cli *c, struct chubby_operator *o,
+			const struct wire_lock_status *lock, uint32_t *revoked)
+{
+	int status = 0;
+
+	for (uint32_t i = 0; i < lock->holder_count; i++)
+		print_holder(c->arguments[0], &lock->holders[i]);
+	if (!is_confirmed()) {
+		say("nothing was changed");
+		return EXIT_NOBODY;
+	}
+	for (uint32_t i = 0; i < lock->holder_count && status == 0; i++)
+		status = revoke_of(c, o, lock->holders[i].session, revoked);
+	if (status == 0 && *revoked == 0) {
+		say("%s: that holder has given the lock back meanwhile; nothing was changed",
+		    c->arguments[0]);
+		return EXIT_NOBODY;
+	}
+	return status;
+}
+
+static int revoke_asking(const struct cli *c, struct chubby_operator *o, uint32_t *revoked)
+{
+	const struct request ask = {.kind = MESSAGE_LIST_LOCKS,
+				    .list_locks = {.path = bytes_of_text(c->arguments[0])}};
+	struct arena arena;
+	struct reply r;
+	int status = operator_ask(c, o, &ask, &arena, &r);
+
+	for (uint32_t i = 0; status == 0 && i < r.list_locks.count; i++) {
+		const struct wire_lock_status *lock = &r.list_locks.locks[i];
+
+		if (same_node(lock->path, ask.list_locks.path) && lock->holder_count > 0)
+			status = revoke_shown(c, o, lock, revoked);
+	}
+	arena_release(&arena);
+	return status;
+}
+
+static int report(const struct cli *c, uint32_t revoked)
+{
+	const char *path = c->arguments[0];
+	int status = 0;
+
 	if (c->json)
-		return print_json(json_pack("{s:s, s:I}", "path", c->arguments[0], "revoked",
-					    (json_int_t)revoked));
-	if (revoked == 0)
-		say("%s: nobody holds this lock", c->arguments[0]);
+		status = print_json(json_pack("{s:o, s:I}", "path",
+					      json_of_bytes(bytes_of_text(path)), "revoked",
+					      (json_int_t)revoked));
+	else if (revoked == 0)
+		say("%s: nobody holds this lock", path);
 	else
 		say("%s: revoked; the next one gets it after the lock-delay (`chubby who %s`)",
-		    c->arguments[0], c->arguments[0]);
-	return revoked == 0 ? EXIT_NOBODY : 0;
+		    path, path);
+	return revoked == 0 ? EXIT_NOBODY : status;
 }
 
 int command_revoke(const struct cli *c)
 {
 	struct chubby_operator *o;
-	int status = operator_connect(c, &o);
-	uint32_t holders = 0;
+	uint32_t revoked = 0;
+	int status;
 
-	if (status != 0)
-		return status;
+	if (c->reason != NULL && strlen(c->reason) > WIRE_NAME_MAX_BYTES) {
+		say("--reason: want at most %d bytes", WIRE_NAME_MAX_BYTES);
+		return EXIT_USAGE;
+	}
 	if (!c->yes && isatty(STDIN_FILENO) == 0) {
 		say("revoke: nobody can be asked here: say --yes if you are sure");
-		status = EXIT_USAGE;
-	} else if (!c->yes) {
-		status = show_holders(c, o, &holders);
-		if (status == 0 && holders > 0 && !is_confirmed()) {
-			say("nothing was changed");
-			operator_close(o);
-			return EXIT_NOBODY;
-		}
+		return EXIT_USAGE;
 	}
-	if (status == 0)
-		status = revoke_now(c, o);
+	status = operator_connect(c, &o);
+	if (status != 0)
+		return status;
+	status = c->yes ? revoke_of(c, o, (struct session_id){0}, &revoked)
+			: revoke_asking(c, o, &revoked);
 	operator_close(o);
-	return status;
+	return status != 0 ? status : report(c, revoked);
 }
