@@ -35,6 +35,10 @@ def paths(b):
         # Without a create it is a question, and the same faults are faults.
         b.expect(f"{shown!r}, asked", "Open", u.open_request(path, create=CREATE.CREATE_NEVER),
                  expected)
+        b.expect(f"{shown!r}", "Read", pb.ReadRequest(path=path), expected)
+        # A path may be watched before it has a node.
+        b.expect(f"{shown!r}", "Watch", pb.WatchRequest(path=path, wait_ms=1),
+                 {"NOT_FOUND": "OK"}.get(expected, expected) if path else "INVALID_ARGUMENT")
         lists = "OK" if expected in ("NOT_FOUND",) or path == "" else expected
         b.expect(f"{shown!r}", "ListLocks", admin_pb.ListLocksRequest(path=path), lists, "Admin")
         b.expect(f"{shown!r}", "RevokeLock", admin_pb.RevokeLockRequest(path=path), expected,
@@ -58,6 +62,7 @@ WITH_HANDLE = {
     "SetContents": pb.SetContentsRequest, "SetAcl": pb.SetAclRequest, "Delete": pb.DeleteRequest,
     "Acquire": lambda **more: pb.AcquireRequest(mode=pb.LOCK_EXCLUSIVE, **more),
     "Wait": pb.WaitRequest, "Cancel": pb.CancelRequest, "Release": pb.ReleaseRequest,
+    "Watch": lambda **more: pb.WatchRequest(wait_ms=1, **more),
 }
 
 
@@ -74,7 +79,8 @@ def handles(b):
              foreign: "HANDLE_INVALID", closed: "HANDLE_CLOSED", stale: "HANDLE_STALE"}
     for method, make in WITH_HANDLE.items():
         for handle, expected in wrong.items():
-            if method == "CloseHandle" and handle == stale:
+            # A Watch without a handle only says that pushes have arrived.
+            if (method, handle) in (("CloseHandle", stale), ("Watch", b"")):
                 continue
             b.expect(f"handle {handle[:4]!r}… of {len(handle)}", method,
                      make(header=u.header(True), handle=handle), expected)
@@ -175,6 +181,12 @@ def contradictions(b):
              pb.GetContentsAndStatRequest(header=head(), handle=above), "IS_DIRECTORY"),
             ("contents for a directory", "SetContents", pb.SetContentsRequest(
                 header=head(True), handle=above, contents=b"x"), "IS_DIRECTORY WRONG_KIND"),
+            ("a directory", "Read", pb.ReadRequest(path="/ls/local/above"), "IS_DIRECTORY"),
+            ("a handle without its session", "Watch", pb.WatchRequest(handle=file), "refused"),
+            ("a kind of event that is none", "Watch", pb.WatchRequest(
+                path=name, wait_ms=1, events=[99]), "refused"),
+            ("with events", "Open", u.open_request(name, events=[pb.EVENT_CONTENTS_MODIFIED]),
+             "OK"),
             ("the children of a file", "ReadDir", pb.ReadDirRequest(header=head(), handle=file),
              "NOT_DIRECTORY"),
             ("a generation that is not", "SetContents", pb.SetContentsRequest(

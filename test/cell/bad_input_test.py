@@ -155,6 +155,12 @@ GOOD = {
         sequencer=u.acquire(u.fresh()).grant.sequencer, cell="local"),
     "Multi": lambda u: pb.MultiRequest(header=u.header(True), ops=[
         pb.MultiOp(kind=pb.MultiOp.GUARD_EXISTS, path="/ls/local")]),
+    "Read": lambda u: (u.fresh(), pb.ReadRequest(
+        header=u.header(), path=f"/ls/local/s{u.id}-{u.names}"))[1],
+    # Without a path it is answered at once; one that lost its `wait_ms` would be held for a minute.
+    # bad_input_cases.py has those with paths and handles.
+    "Watch": lambda u: pb.WatchRequest(header=u.header(), below=True, after=1, wait_ms=1,
+                                       events=[pb.EVENT_CHILD_ADDED]),
     "Status": lambda u: admin_pb.StatusRequest(cell="local"),
     "ListLocks": lambda u: admin_pb.ListLocksRequest(cell="local", path="/ls/local", limit=1),
     "ListSessions": lambda u: admin_pb.ListSessionsRequest(cell="local", limit=1),
@@ -178,6 +184,8 @@ NEEDED = {
     "Open.create": "NOT_FOUND",  # a question then
     "Open.handle_number": "INVALID_ARGUMENT", "CheckSequencer.sequencer": "INVALID_ARGUMENT",
     "Multi.ops": "INVALID_ARGUMENT",
+    "Read.header": "OK", "Read.path": "INVALID_PATH",  # it needs no session
+    "Watch.handle": "OK",
     "Acquire.mode": "INVALID_ARGUMENT", "RevokeLock.path": "INVALID_PATH",
     "CheckAccess.path": "INVALID_PATH",
     "EndSessionOf.session_id": "NOT_FOUND",

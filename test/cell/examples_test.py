@@ -215,6 +215,33 @@ def at_once():
         holder.wait(30)
 
 
+def following() -> None:
+    """watch: shows each value of a file, and ends when the file is deleted"""
+    with cells.Cell(replicas=1) as c:
+        assert "not found" in run(c, "watch", status=1)
+        c.chubby("put", "/ls/local/settings", "first")
+        p = start(c, "watch")
+        assert p.stdout.readline() == "first\n"
+        c.chubby("put", "/ls/local/settings", "second")
+        assert p.stdout.readline() == "second\n"
+        c.chubby("rm", "/ls/local/settings")
+        assert end(p) == ""
+
+
+def since() -> None:
+    """changes: each run lists what has changed since the revision of the run before"""
+    with cells.Cell(replicas=1) as c:
+        c.chubby("mkdir", "/ls/local/tree")
+        revision, = run(c, "changes", "/ls/local/tree").splitlines()
+        c.chubby("mkdir", "/ls/local/tree/a")
+        c.chubby("put", "/ls/local/tree/a/b", "1")
+        c.chubby("put", "/ls/local/elsewhere", "1")
+        c.chubby("rm", "/ls/local/tree/a/b")
+        *lines, revision = run(c, "changes", "/ls/local/tree", revision).splitlines()
+        assert lines == ["added a", "added a/b", "modified a/b", "removed a/b"], lines
+        assert len(run(c, "changes", "/ls/local/tree", revision).splitlines()) == 1
+
+
 # ---- from outside --------------------------------------------------------------------------------
 
 def installed(directory):
@@ -311,4 +338,4 @@ def daemon_page():
 
 if __name__ == "__main__":
     cells.run(connect, settings, members, counter, sequencers, move, codes, two_locks, standing_by,
-              at_once, election, stranger, daemon_page)
+              at_once, following, since, election, stranger, daemon_page)

@@ -13,7 +13,8 @@ VARINT, FIXED64, LENGTH, START_GROUP, END_GROUP, FIXED32 = range(6)
 VARINTS = {F.TYPE_UINT32, F.TYPE_UINT64, F.TYPE_INT64, F.TYPE_BOOL, F.TYPE_ENUM}
 TEXTS = {F.TYPE_STRING, F.TYPE_BYTES}
 # Texts that people see and nothing else uses: they are cut, whatever is in them.
-SHOWN = {"chubby.v1.CreateSessionRequest.host", "chubby.v1.CreateSessionRequest.command"}
+SHOWN = {"chubby.v1.CreateSessionRequest.host", "chubby.v1.CreateSessionRequest.command",
+         "chubby.v1.RevokeLockRequest.reason"}
 
 
 def varint(n):
