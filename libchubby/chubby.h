@@ -523,7 +523,18 @@ enum chubby_op_kind {
 	CHUBBY_OP_DELETE = 8,   /* `number` likewise */
 	CHUBBY_OP_ACQUIRE = 9,  /* `handle`, `mode` (0: exclusive); does not wait */
 	CHUBBY_OP_RELEASE = 10, /* `handle` */
+	/* Kinds of CREATE. NUMBERED appends a number to `path`, which is larger than every earlier
+	 * one in the cell. An EPHEMERAL node is deleted when this session has ended and no other
+	 * one has it open; from then on the session can expire, like one with a handle.
+	 * UNIMPLEMENTED: the cell's upgrade is not finished. */
+	CHUBBY_OP_CREATE_NUMBERED = 11,
+	CHUBBY_OP_CREATE_EPHEMERAL = 12,
+	CHUBBY_OP_CREATE_EPHEMERAL_NUMBERED = 13,
 };
+
+/* Decimal digits of the number of a numbered node, with leading zeros. So the names are in the
+ * order in which the nodes were made. */
+#define CHUBBY_NUMBER_DIGITS 20
 
 /* One guard or operation. Name the node by `path` or by `handle`, and leave unused members zero. */
 struct chubby_op {
@@ -550,6 +561,11 @@ CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_multi(struct chubby *cell,
 							 uint64_t *ret_revision,
 							 size_t *ret_failed_op,
 							 struct chubby_error *ret_error);
+/* Does the same. ret_numbers[i] is the number of the node that ops[i] made, or 0 if ops[i] is no
+ * numbered create. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_multi_numbered(
+	struct chubby *cell, const struct chubby_op *ops, size_t count, uint64_t ret_numbers[],
+	uint64_t *ret_revision, size_t *ret_failed_op, struct chubby_error *ret_error);
 
 /* ---- the common case ------------------------------------------------------------------------ */
 
@@ -699,6 +715,10 @@ CHUBBY_START chubby_multi_start(struct chubby *cell, const struct chubby_op *ops
 				struct chubby_call **ret_call, struct chubby_error *ret_error);
 CHUBBY_START chubby_multi_finish(struct chubby_call *call, uint64_t *ret_revision,
 				 size_t *ret_failed_op, struct chubby_error *ret_error);
+/* Finishes a call of chubby_multi_start() too. */
+CHUBBY_START chubby_multi_numbered_finish(struct chubby_call *call, uint64_t ret_numbers[],
+					  uint64_t *ret_revision, size_t *ret_failed_op,
+					  struct chubby_error *ret_error);
 
 #undef CHUBBY_START
 

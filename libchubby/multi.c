@@ -26,6 +26,7 @@ enum takes {
 	TAKES_NODE_KIND = 16,
 	TAKES_MODE = 32,
 	NEEDS_NUMBER = 64,
+	TAKES_NEW_NODE = TAKES_PATH | TAKES_DATA | TAKES_NODE_KIND,
 };
 
 static const struct kind_row {
@@ -38,12 +39,15 @@ static const struct kind_row {
 	[CHUBBY_GUARD_HOLDER] = {"GUARD_HOLDER", TAKES_PATH | TAKES_HANDLE | TAKES_NUMBER},
 	[CHUBBY_GUARD_TOKEN] = {"GUARD_TOKEN",
 				TAKES_PATH | TAKES_HANDLE | TAKES_NUMBER | NEEDS_NUMBER},
-	[CHUBBY_OP_CREATE] = {"OP_CREATE", TAKES_PATH | TAKES_DATA | TAKES_NODE_KIND},
+	[CHUBBY_OP_CREATE] = {"OP_CREATE", TAKES_NEW_NODE},
 	/* Here the number is the generation of the contents, as in chubby_set(). */
 	[CHUBBY_OP_WRITE] = {"OP_WRITE", TAKES_PATH | TAKES_HANDLE | TAKES_NUMBER | TAKES_DATA},
 	[CHUBBY_OP_DELETE] = {"OP_DELETE", TAKES_PATH | TAKES_HANDLE | TAKES_NUMBER},
 	[CHUBBY_OP_ACQUIRE] = {"OP_ACQUIRE", TAKES_HANDLE | TAKES_MODE},
 	[CHUBBY_OP_RELEASE] = {"OP_RELEASE", TAKES_HANDLE},
+	[CHUBBY_OP_CREATE_NUMBERED] = {"OP_CREATE_NUMBERED", TAKES_NEW_NODE},
+	[CHUBBY_OP_CREATE_EPHEMERAL] = {"OP_CREATE_EPHEMERAL", TAKES_NEW_NODE},
+	[CHUBBY_OP_CREATE_EPHEMERAL_NUMBERED] = {"OP_CREATE_EPHEMERAL_NUMBERED", TAKES_NEW_NODE},
 };
 
 static bool is_guard(enum chubby_op_kind kind)
@@ -130,7 +134,7 @@ static enum chubby_code op_check(const struct judging *j, bool operations_began,
 	const struct chubby_op *op = j->op;
 	const char *why;
 
-	if (op->kind < CHUBBY_GUARD_EXISTS || op->kind > CHUBBY_OP_RELEASE)
+	if (op->kind < CHUBBY_GUARD_EXISTS || op->kind > CHUBBY_OP_CREATE_EPHEMERAL_NUMBERED)
 		return refuse(j, CHUBBY_INVALID_ARGUMENT, "there is no such kind");
 	if (is_guard(op->kind) && operations_began)
 		return refuse(j, CHUBBY_INVALID_ARGUMENT,
@@ -323,6 +327,25 @@ static void grants_take(const struct chubby_call *call)
 	}
 }
 
+static void numbers_take(const struct chubby_call *call, uint64_t ret_numbers[])
+{
+	uint64_t next = call->reply.multi.first_number;
+
+	for (uint32_t i = 0; i < call->request.multi.count; i++)
+		ret_numbers[i] = wire_multi_is_numbered(call->request.multi.ops[i].kind) ? next++
+											 : 0;
+}
+
+/* Returns the first operation of a kind that versions up to 0.2.1 do not know, or -1. */
+static int64_t first_new_kind(const struct request *r)
+{
+	for (uint32_t i = 0; i < r->multi.count; i++) {
+		if (r->multi.ops[i].kind > WIRE_MULTI_RELEASE)
+			return i;
+	}
+	return -1;
+}
+
 /* As with chubby_release(), an application that believed it held the lock is told that it had lost
  * it. */
 static enum chubby_code refusal(const struct chubby_call *call, size_t failed_op,
@@ -331,6 +354,14 @@ static enum chubby_code refusal(const struct chubby_call *call, size_t failed_op
 	const struct request *r = &call->request;
 	struct chubby_handle *h;
 
+	/* An older master cannot even decode the request, so it names no operation. */
+	if (call->error == ERROR_INVALID_ARGUMENT && failed_op == CHUBBY_MULTI_NO_OP &&
+	    first_new_kind(r) >= 0)
+		return error_report(ret_error, CHUBBY_UNIMPLEMENTED,
+				    "multi: operation %lld, counted from 0: the master knows no "
+				    "numbered or ephemeral nodes in a multi: upgrade all replicas, "
+				    "then say `chubby upgrade finish`",
+				    (long long)first_new_kind(r));
 	if (call->error != ERROR_NOT_HELD || failed_op >= r->multi.count ||
 	    r->multi.ops[failed_op].kind != CHUBBY_OP_RELEASE)
 		return client_call_result(call, ret_error);
@@ -370,8 +401,9 @@ static enum chubby_code answer_take(const struct chubby_call *call, uint64_t *re
 	return CHUBBY_OK;
 }
 
-enum chubby_code chubby_multi_finish(struct chubby_call *call, uint64_t *ret_revision,
-				     size_t *ret_failed_op, struct chubby_error *ret_error)
+enum chubby_code chubby_multi_numbered_finish(struct chubby_call *call, uint64_t ret_numbers[],
+					      uint64_t *ret_revision, size_t *ret_failed_op,
+					      struct chubby_error *ret_error)
 {
 	enum chubby_code code;
 
@@ -380,13 +412,21 @@ enum chubby_code chubby_multi_finish(struct chubby_call *call, uint64_t *ret_rev
 	pthread_mutex_lock(&call->cell->calls_mutex);
 	code = answer_take(call, ret_revision, ret_failed_op, ret_error);
 	pthread_mutex_unlock(&call->cell->calls_mutex);
+	if (code == CHUBBY_OK && ret_numbers != NULL)
+		numbers_take(call, ret_numbers);
 	client_call_finish_end(call);
 	return code;
 }
 
-enum chubby_code chubby_multi(struct chubby *cell, const struct chubby_op *ops, size_t count,
-			      uint64_t *ret_revision, size_t *ret_failed_op,
-			      struct chubby_error *ret_error)
+enum chubby_code chubby_multi_finish(struct chubby_call *call, uint64_t *ret_revision,
+				     size_t *ret_failed_op, struct chubby_error *ret_error)
+{
+	return chubby_multi_numbered_finish(call, NULL, ret_revision, ret_failed_op, ret_error);
+}
+
+enum chubby_code chubby_multi_numbered(struct chubby *cell, const struct chubby_op *ops,
+				       size_t count, uint64_t ret_numbers[], uint64_t *ret_revision,
+				       size_t *ret_failed_op, struct chubby_error *ret_error)
 {
 	struct chubby_call call;
 	enum chubby_code code = multi_start(cell, ops, count, form_blocking(&call), ret_failed_op,
@@ -394,5 +434,14 @@ enum chubby_code chubby_multi(struct chubby *cell, const struct chubby_op *ops, 
 
 	if (code != CHUBBY_OK)
 		return code;
-	return chubby_multi_finish(&call, ret_revision, ret_failed_op, ret_error);
+	return chubby_multi_numbered_finish(&call, ret_numbers, ret_revision, ret_failed_op,
+					    ret_error);
+}
+
+enum chubby_code chubby_multi(struct chubby *cell, const struct chubby_op *ops, size_t count,
+			      uint64_t *ret_revision, size_t *ret_failed_op,
+			      struct chubby_error *ret_error)
+{
+	return chubby_multi_numbered(cell, ops, count, NULL, ret_revision, ret_failed_op,
+				     ret_error);
 }

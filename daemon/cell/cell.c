@@ -90,6 +90,7 @@ struct cell *cell_new(const struct cell_genesis *genesis)
 	memcpy(c->meta.handle_key, genesis->handle_key, sizeof(c->meta.handle_key));
 	c->meta.wall_unix_ms = genesis->wall_unix_ms;
 	c->meta.revision.n = GENESIS_REVISION;
+	c->meta.format = genesis->format;
 
 	root = node_entry_new(GENESIS_REVISION, bytes_of_text("/"));
 	root->node.kind = NODE_DIRECTORY;
@@ -179,5 +180,13 @@ void cell_set_members(struct cell *c, struct bytes members)
 	CHECK(members.size <= CELL_MEMBERS_MAX_BYTES);
 	owned_free(&c->meta.members);
 	c->meta.members = owned_copy(members);
+	meta_touch(c);
+}
+
+void cell_raise_format(struct cell *c, uint32_t format)
+{
+	if (format <= c->meta.format)
+		return;
+	c->meta.format = format;
 	meta_touch(c);
 }

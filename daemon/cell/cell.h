@@ -52,6 +52,9 @@
 #define CELL_TEXT_MAX_BYTES 256
 #define CELL_ACL_NAMES 3
 #define CELL_MEMBERS_MAX_BYTES ((size_t)160 << 10) /* as WIRE_MEMBERS_MAX_BYTES */
+/* The newest format of entries and rows: 3 has numbered and ephemeral nodes in a multi. */
+#define CELL_FORMAT 3
+#define CELL_NUMBER_DIGITS 20 /* of a numbered node */
 
 enum node_kind { NODE_FILE = 1, NODE_DIRECTORY = 2 };
 enum lock_mode { LOCK_FREE = 0, LOCK_SHARED = 1, LOCK_EXCLUSIVE = 2 };
@@ -253,6 +256,10 @@ struct multi_op {
 	enum lock_mode mode;
 	enum node_kind node_kind;
 	struct bytes contents;
+	/* CREATE: a number of CELL_NUMBER_DIGITS digits is appended to the path. The numbers of one
+	 * multi follow each other, from result.instance on. They are revisions. */
+	bool numbered;
+	bool ephemeral; /* CREATE: the session itself is its keeper, as handle 0 */
 };
 
 struct session_mark {
@@ -381,6 +388,9 @@ struct cell_meta {
 	/* Owned; written by the engine: the members of the cell, if they have changed since it was
 	 * made. No part of the digest. */
 	struct bytes members;
+	/* Format that every replica can read, from CELL_FORMAT on; before that 0. The master
+	 * proposes only what this format has. No part of the digest. */
+	uint32_t format;
 };
 
 /* ---- effects ------------------------------------------------------------------------------- */
@@ -441,6 +451,7 @@ struct cell_genesis {
 	struct bytes name;
 	uint8_t handle_key[32];
 	int64_t wall_unix_ms;
+	uint32_t format; /* see struct cell_meta */
 };
 
 /* Makes an empty cell with its root directory, as genesis stores it. */
@@ -473,6 +484,8 @@ const struct cell_meta *cell_meta(const struct cell *c);
 /* Sets the members, which are copied; at most CELL_MEMBERS_MAX_BYTES. Every replica sets the same
  * ones after the same entry. */
 void cell_set_members(struct cell *c, struct bytes members);
+/* Raises the format, if it is lower. Every replica does so after the same entry. */
+void cell_raise_format(struct cell *c, uint32_t format);
 struct digest cell_digest(const struct cell *c);
 bool digest_equal(struct digest a, struct digest b);
 
@@ -487,6 +500,10 @@ const struct lock_waiter *cell_waiter(const struct cell *c, uint64_t instance,
 /* Returns whether that handle is a keeper of the ephemeral node. */
 bool cell_keeps(const struct cell *c, uint64_t instance, struct session_id session,
 		struct handle_id handle);
+/* Writes the path of a numbered node into `ret_text`, and returns it. `prefix` is a sound path. */
+#define CELL_NUMBERED_PATH_BYTES (CELL_PATH_MAX_BYTES + CELL_NUMBER_DIGITS)
+struct bytes numbered_path(struct bytes prefix, uint64_t number,
+			   uint8_t ret_text[CELL_NUMBERED_PATH_BYTES]);
 /* Returns the last component of the path; empty for the root. */
 struct bytes node_name(const struct node *n);
 

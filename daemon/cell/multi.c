@@ -7,7 +7,8 @@
  * granted locks, deleted nodes are destroyed, and effects are added.
  *
  * An operation that needs a revision of its own (the second new node, or a lock that is taken
- * again) advances the revision inside the entry.
+ * again) advances the revision inside the entry. Numbered nodes take theirs at the beginning, so
+ * that one number of the stored result tells them all.
  */
 #include "cell/cell_internal.h"
 
@@ -37,6 +38,7 @@ struct multi {
 	const struct entry *e;
 	struct step *steps; /* owned, one for each operation that ran */
 	uint32_t step_count;
+	uint64_t number; /* of the next numbered node */
 	/* The cell's fields at the beginning. */
 	struct revision revision;
 	struct digest digest;
@@ -89,21 +91,41 @@ static bool guard_holds(const struct cell *c, const struct multi_op *op)
 
 /* ---- operations ---------------------------------------------------------------------------- */
 
-static enum error do_create(struct multi *m, const struct multi_op *op, struct step *step,
-			    struct result *r)
+struct bytes numbered_path(struct bytes prefix, uint64_t number,
+			   uint8_t ret_text[CELL_NUMBERED_PATH_BYTES])
 {
-	struct node_plan plan = {.path = op->path, .kind = op->node_kind, .contents = op->contents};
+	CHECK(prefix.size > 0 && prefix.size <= CELL_PATH_MAX_BYTES);
+	memcpy(ret_text, prefix.data, prefix.size);
+	for (size_t i = CELL_NUMBER_DIGITS; i > 0; i--, number /= 10)
+		ret_text[prefix.size + i - 1] = (uint8_t)('0' + number % 10);
+	return (struct bytes){ret_text, prefix.size + CELL_NUMBER_DIGITS};
+}
+
+static enum error do_create(struct multi *m, const struct multi_op *op, struct step *step)
+{
+	struct node_plan plan = {
+		.path = op->path,
+		.kind = op->node_kind,
+		.contents = op->contents,
+		.ephemeral = op->ephemeral,
+	};
+	uint8_t text[CELL_NUMBERED_PATH_BYTES];
 	enum error error = node_plan_check(&plan);
 
-	(void)r;
+	if (error == ERROR_OK && op->numbered) {
+		plan.path = numbered_path(op->path, m->number++, text);
+		error = path_check(plan.path);
+	}
 	if (error != ERROR_OK)
 		return error;
-	if (node_at(m->c, op->path) != NULL)
+	if (node_at(m->c, plan.path) != NULL)
 		return ERROR_EXISTS;
-	error = node_parent_of(m->c, op->path, &step->parent);
+	error = node_parent_of(m->c, plan.path, &step->parent);
 	if (error != ERROR_OK)
 		return error;
 	step->node = node_make(m->c, step->parent, &plan);
+	if (op->ephemeral)
+		node_add_keeper(m->c, step->node, (struct keeper){.session = m->e->session});
 	return ERROR_OK;
 }
 
@@ -208,7 +230,7 @@ static enum error do_step(struct multi *m, const struct multi_op *op, struct ste
 
 	step->kind = op->kind;
 	if (op->kind == MULTI_CREATE)
-		return do_create(m, op, step, r);
+		return do_create(m, op, step);
 	error = find_node(m, op, &step->node);
 	if (error != ERROR_OK)
 		return error;
@@ -339,17 +361,37 @@ static bool is_sound(const struct entry *e)
 	if (e->multi.count == 0 || e->multi.count > MULTI_OPS_MAX || e->multi.ops == NULL)
 		return false;
 	for (uint32_t i = 0; i < e->multi.count; i++) {
-		enum multi_kind kind = e->multi.ops[i].kind;
+		const struct multi_op *op = &e->multi.ops[i];
+		enum multi_kind kind = op->kind;
 
 		if (kind < MULTI_GUARD_EXISTS || kind > MULTI_RELEASE)
 			return false;
 		if (is_guard(kind) && operations)
 			return false;
-		if ((kind == MULTI_ACQUIRE || kind == MULTI_RELEASE) && e->session.n == 0)
+		if ((kind == MULTI_ACQUIRE || kind == MULTI_RELEASE || op->ephemeral) &&
+		    e->session.n == 0)
+			return false;
+		if ((op->numbered || op->ephemeral) && kind != MULTI_CREATE)
 			return false;
 		operations = operations || !is_guard(kind);
 	}
 	return true;
+}
+
+/* Takes a revision for each numbered node, and returns the first one; 0: there is no such node. */
+static uint64_t numbers_take(struct multi *m)
+{
+	uint64_t first = 0;
+
+	for (uint32_t i = 0; i < m->e->multi.count; i++) {
+		if (!m->e->multi.ops[i].numbered)
+			continue;
+		if (first == 0)
+			first = m->c->meta.revision.n;
+		else
+			revision_advance(m->c);
+	}
+	return first;
 }
 
 /* Runs guards and operations; *ret_at is the index of the last one that was tried. */
@@ -390,6 +432,7 @@ enum error apply_multi(struct cell *c, const struct entry *e, struct result *r)
 	if (!is_sound(e))
 		return ERROR_MALFORMED;
 	m.steps = mem_zalloc(e->multi.count * sizeof(m.steps[0]));
+	r->instance = m.number = numbers_take(&m);
 	error = run(&m, r, &at);
 	if (error == ERROR_OK) {
 		for (uint32_t i = 0; i < m.step_count; i++)

@@ -57,6 +57,7 @@ void cell_become_successor(struct cell *c, const struct cell_genesis *genesis,
 	m->name = owned_copy(genesis->name);
 	/* The members of the earlier cell are no members of this one. */
 	owned_free(&m->members);
+	cell_raise_format(c, genesis->format);
 	memcpy(m->handle_key, genesis->handle_key, sizeof(m->handle_key));
 	if (genesis->wall_unix_ms > m->wall_unix_ms)
 		m->wall_unix_ms = genesis->wall_unix_ms;

@@ -131,4 +131,8 @@ MUST_USE enum error codec_encode_row(const struct row *row, struct buffer *ret_b
 MUST_USE enum error codec_decode_row(enum row_kind kind, uint64_t key, struct bytes b,
 				     struct arena *arena, struct row *ret_row);
 
+/* Returns the format to which a change of members raises the cell, from 3 on; otherwise 0. It is
+ * the last byte of the change, which in format 2 is the NUL of an address. */
+uint32_t codec_change_format(const struct value *change);
+
 #endif

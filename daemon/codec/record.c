@@ -141,3 +141,14 @@ enum error codec_decode_row(enum row_kind kind, uint64_t key, struct bytes b, st
 	*ret_row = row;
 	return ERROR_OK;
 }
+
+uint32_t codec_change_format(const struct value *change)
+{
+	struct bytes payload;
+	uint32_t last;
+
+	if (!value_is_change(change, &payload) || payload.size == 0)
+		return 0;
+	last = payload.data[payload.size - 1];
+	return last >= 3 && last <= CELL_FORMAT ? last : 0;
+}

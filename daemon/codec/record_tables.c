@@ -132,6 +132,8 @@ static const struct field multi_op_rows[] = {
 	ENUM(MultiOpBody, mode, multi_op, mode, LOCK_EXCLUSIVE),
 	ENUM(MultiOpBody, node_kind, multi_op, node_kind, NODE_DIRECTORY),
 	BYTES(MultiOpBody, contents, multi_op, contents, CELL_CONTENTS_MAX_BYTES),
+	BOOL(MultiOpBody, numbered, multi_op, numbered),
+	BOOL(MultiOpBody, ephemeral, multi_op, ephemeral),
 };
 static const struct fields multi_op_fields = FIELDS_BULK(multi_op_rows, multi_op, contents);
 

@@ -23,6 +23,7 @@ static const struct field meta_rows[] = {
 	I64(MetaRow, longest_lease_ns, meta_wire, meta.longest_lease_ns),
 	I64(MetaRow, wall_unix_ms, meta_wire, meta.wall_unix_ms),
 	BYTES(MetaRow, members, meta_wire, meta.members, CELL_MEMBERS_MAX_BYTES),
+	U32(MetaRow, format, meta_wire, meta.format),
 };
 
 static const struct field keeper_rows[] = {

@@ -128,6 +128,7 @@ static char *begin_anew(struct cell *c, const struct store_identity *identity, u
 		.cell_id_low = identity->cell_id_low,
 		.name = bytes_of_text(identity->cell_name),
 		.wall_unix_ms = identity->created_unix_ms,
+		.format = identity->format,
 	};
 	struct start start = {0};
 	char *trouble = find_start(cell_meta(c), above, identity->created_unix_ms, &start);

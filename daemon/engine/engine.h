@@ -32,8 +32,9 @@
 #include "paxos/paxos.h"
 
 /* The newest format of the log and of peer messages that this version can read: 2 has changes of
- * members. */
-#define ENGINE_FORMAT 2
+ * members; cell.h says what the later ones have. */
+#define ENGINE_FORMAT CELL_FORMAT
+#define ENGINE_FORMAT_MEMBERS 2
 
 /* Longest wait of a replica that stops for a successor. */
 #define ENGINE_HANDOVER_NS (500 * NS_PER_MS)

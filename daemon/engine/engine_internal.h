@@ -91,6 +91,7 @@ struct chosen_queue {
 struct member_plan {
 	uint32_t count;
 	struct engine_member members[MEMBERS_MAX];
+	bool raises_format; /* to ENGINE_FORMAT */
 	/* New addresses of one member, until the change is encoded. */
 	char address[WIRE_ADDRESS_MAX_BYTES + 1];
 	char peer_address[WIRE_ADDRESS_MAX_BYTES + 1];

@@ -35,7 +35,11 @@ static bool has_first_format(const struct engine *e)
 
 uint32_t engine_format(const struct engine *e)
 {
-	return has_first_format(e) ? 0 : ENGINE_FORMAT;
+	uint32_t format = e->cell != NULL ? cell_meta(e->cell)->format : 0;
+
+	if (format != 0)
+		return format;
+	return has_first_format(e) ? 0 : ENGINE_FORMAT_MEMBERS;
 }
 
 struct engine_member *plan_find(struct member_plan *plan, struct replica_id replica)
@@ -211,7 +215,7 @@ static bool left_just_now(const struct engine *e, struct replica_id replica)
 	return false;
 }
 
-/* Checks that all replicas can read changes of members in the log: older versions cannot. A replica
+/* Checks that all replicas can read the newest format of the log: older versions cannot. A replica
  * that is away may come back as an older version, unless an operator says that it is `gone` for
  * ever. */
 static enum error upgrade_possible(struct engine *e, int64_t now_ns, struct replica_id gone)
@@ -289,7 +293,8 @@ static enum error change(struct engine *e, int64_t now_ns, struct member_plan *p
 		return ERROR_OK;
 	case WIRE_MEMBER_FINISH_UPGRADE:
 		ret_who->n = 0;
-		if (has_first_format(e))
+		plan->raises_format = cell_meta(e->cell)->format < ENGINE_FORMAT;
+		if (plan->raises_format)
 			return upgrade_possible(e, now_ns, r->change_member.replica);
 		return r->change_member.replica.n == 0 || m != NULL
 			       ? ERROR_EXISTS

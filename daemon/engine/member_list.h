@@ -7,6 +7,8 @@
  *   u8 flags | u8 replica that it replaces, or 0 | address for clients, NUL |
  *   address for the other replicas, NUL
  *
+ * The change of `chubby upgrade finish` ends with one more byte: the cell's new format.
+ *
  * The cell keeps the changes that count beside its rows, so that the state of a slot includes the
  * members at that slot:
  *

@@ -54,6 +54,7 @@ void members_loaded(struct engine *e)
 
 	e->members_unknown = kept.size > 0 && !member_list_load(&e->member_list, kept);
 	engine_peers_update(e);
+	e->peers_changed = true; /* the state may be of a later format */
 }
 
 bool members_self_removed(const struct engine *e)
@@ -93,6 +94,7 @@ void members_applied(struct engine *e, struct slot slot, const struct value *val
 	member_list_save(&e->member_list, &kept);
 	cell_set_members(e->cell, buffer_view(&kept));
 	buffer_release(&kept);
+	cell_raise_format(e->cell, codec_change_format(value));
 	engine_peers_update(e);
 	e->peers_changed = true;
 	if (e->master != NULL)
@@ -213,13 +215,15 @@ static bool is_complete(const struct engine *e)
 
 static enum error propose(struct engine *e, int64_t now_ns, const struct member_plan *plan)
 {
+	static const uint8_t format = ENGINE_FORMAT;
 	struct paxos_membership members = {0};
 	struct buffer about;
 	const char *why = NULL;
 	enum error error;
 
 	buffer_init(&about, HISTORY_ABOUT_MAX_BYTES);
-	if (!member_list_encode(plan->members, plan->count, &members, &about))
+	if (!member_list_encode(plan->members, plan->count, &members, &about) ||
+	    (plan->raises_format && !buffer_append(&about, (struct bytes){&format, 1})))
 		error = member_refuse(e, ERROR_INVALID_ARGUMENT, "an address is HOST:PORT");
 	else
 		error = paxos_change(e->paxos, now_ns, &members, buffer_view(&about), &why);
@@ -235,6 +239,7 @@ static enum error plan_begin(struct engine *e, struct member_plan *plan)
 	if (!is_complete(e))
 		return member_refuse(e, ERROR_BUSY, "another change of the members is under way");
 	plan->count = e->member_list.count;
+	plan->raises_format = false;
 	memcpy(plan->members, e->member_list.members, sizeof(plan->members));
 	return ERROR_OK;
 }

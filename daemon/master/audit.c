@@ -231,12 +231,18 @@ void audit_multi(struct master *m, const struct subject *s, const struct entry *
 		[MULTI_RELEASE] = "Release",
 	};
 	const struct reply done = {.kind = MESSAGE_MULTI, .revision = result->revision.n};
+	uint64_t number = result->instance;
 
 	if (s == NULL || e->kind != ENTRY_MULTI || result->error != ERROR_OK)
 		return;
 	for (uint32_t i = 0; i < e->multi.count; i++) {
-		if (e->multi.ops[i].kind >= MULTI_CREATE)
-			record_subject(m, s, actions[e->multi.ops[i].kind], e->multi.ops[i].path,
+		const struct multi_op *op = &e->multi.ops[i];
+		uint8_t text[CELL_NUMBERED_PATH_BYTES];
+
+		if (op->kind >= MULTI_CREATE)
+			record_subject(m, s, actions[op->kind],
+				       op->numbered ? numbered_path(op->path, number++, text)
+						    : op->path,
 				       &done);
 	}
 }

@@ -322,8 +322,8 @@ bool lease_is_idle(const struct master *m, const struct lease *l)
 	const struct session *s = cell_session(m->cell, (struct session_id){l->session});
 
 	CHECK(s != NULL);
-	return l->created_here && l->open_handles == 0 && s->lock_count == 0 && !s->caches &&
-	       m->session_now_ns - lease_called_ns(m, l) >= MASTER_IDLE_NS;
+	return l->created_here && l->open_handles == 0 && !l->keeps_nodes && s->lock_count == 0 &&
+	       !s->caches && m->session_now_ns - lease_called_ns(m, l) >= MASTER_IDLE_NS;
 }
 
 /* Proposes the end of an idle session, which is never extended from here on. */

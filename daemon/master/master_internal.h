@@ -165,6 +165,7 @@ struct lease {
 	bool ends_idle;       /* the proposed end is that of an idle session */
 	bool got_all_pushes;  /* heard from this master, and got all pushes since */
 	bool created_here;    /* created in this mastership, which thus knows all its handles */
+	bool keeps_nodes;     /* it may have made ephemeral nodes without a handle, by a multi */
 	bool marked;          /* a mark may be in the log: see lease_marks.c */
 	bool unmark_proposed;
 	/* Quota of its client; NULL: the client has not come to this master yet. */

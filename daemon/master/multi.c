@@ -8,6 +8,9 @@
  * of the HOLDER means any handle of the session that it names; with a handle and no session, it
  * means that handle.
  *
+ * The protocol has four kinds of CREATE. In the log they are one, with two flags, which replicas
+ * before format 3 cannot read.
+ *
  * The reply holds a grant for each ACQUIRE, in their order. If a repeat is answered after the lock
  * was lost again, its grant is not known completely: it comes without sequencer and token, and
  * names no lock.
@@ -20,7 +23,7 @@
 
 static bool is_guard(uint32_t kind)
 {
-	CHECK(kind >= MULTI_GUARD_EXISTS && kind <= MULTI_RELEASE);
+	CHECK(kind >= MULTI_GUARD_EXISTS && kind <= WIRE_MULTI_CREATE_EPHEMERAL_NUMBERED);
 	return kind <= MULTI_GUARD_TOKEN;
 }
 
@@ -95,6 +98,16 @@ static enum error resolve_handle(struct master *m, struct inbound *in,
 	return ERROR_OK;
 }
 
+static bool leaves_room_for_number(struct bytes path)
+{
+	size_t name = 0;
+
+	while (name < path.size && path.data[path.size - 1 - name] != '/')
+		name++;
+	return name > 0 && name + CELL_NUMBER_DIGITS <= CELL_NAME_MAX_BYTES &&
+	       path.size + CELL_NUMBER_DIGITS <= CELL_PATH_MAX_BYTES;
+}
+
 static enum error resolve_node(struct master *m, struct inbound *in, const struct wire_multi_op *op,
 			       struct multi_op *out, const char **why)
 {
@@ -105,7 +118,7 @@ static enum error resolve_node(struct master *m, struct inbound *in, const struc
 		*why = "to acquire and to release a lock takes a handle";
 		return ERROR_INVALID_ARGUMENT;
 	}
-	if (op->handle.size > 0 && (op->kind == MULTI_CREATE || op->kind == MULTI_GUARD_ABSENT)) {
+	if (op->handle.size > 0 && (out->kind == MULTI_CREATE || op->kind == MULTI_GUARD_ABSENT)) {
 		*why = "what is not there is named by a path, not by a handle";
 		return ERROR_INVALID_ARGUMENT;
 	}
@@ -114,6 +127,10 @@ static enum error resolve_node(struct master *m, struct inbound *in, const struc
 		if (e != ERROR_OK)
 			return e;
 		out->path = inner;
+	}
+	if (out->numbered && !leaves_room_for_number(inner)) {
+		*why = "a numbered node needs the beginning of a name, and room for 20 digits more";
+		return ERROR_INVALID_PATH;
 	}
 	if (op->handle.size == 0)
 		return ERROR_OK;
@@ -131,7 +148,7 @@ static bool changes_before(const struct multi_op *ops, uint32_t count, struct by
 {
 	for (uint32_t i = 0; i < count; i++) {
 		if ((ops[i].kind == MULTI_CREATE || ops[i].kind == MULTI_DELETE) &&
-		    bytes_equal(ops[i].path, path))
+		    !ops[i].numbered && bytes_equal(ops[i].path, path))
 			return true;
 	}
 	return false;
@@ -177,16 +194,23 @@ static enum error check_path(struct master *m, struct bytes who, struct multi_op
 static enum error resolve_op(struct master *m, struct inbound *in, const struct wire_multi_op *op,
 			     struct multi_op *out, const char **why)
 {
-	if (op->kind < MULTI_GUARD_EXISTS || op->kind > MULTI_RELEASE) {
+	if (op->kind < MULTI_GUARD_EXISTS || op->kind > WIRE_MULTI_CREATE_EPHEMERAL_NUMBERED) {
 		*why = "there is no such kind of operation";
 		return ERROR_INVALID_ARGUMENT;
+	}
+	if (op->kind > MULTI_RELEASE && cell_meta(m->cell)->format < 3) {
+		*why = "older replicas know no numbered or ephemeral nodes in a multi: upgrade all "
+		       "replicas, then say `chubby upgrade finish`";
+		return ERROR_UNIMPLEMENTED;
 	}
 	if (op->contents.size > CELL_CONTENTS_MAX_BYTES) {
 		*why = "contents are limited to 256 KiB";
 		return ERROR_TOO_LARGE;
 	}
 	*out = (struct multi_op){
-		.kind = (enum multi_kind)op->kind,
+		.kind = op->kind > MULTI_RELEASE ? MULTI_CREATE : (enum multi_kind)op->kind,
+		.numbered = wire_multi_is_numbered(op->kind),
+		.ephemeral = wire_multi_is_ephemeral(op->kind),
 		.number = op->number,
 		.contents = op->contents,
 		.mode = op->mode == WIRE_LOCK_SHARED ? LOCK_SHARED : LOCK_EXCLUSIVE,
@@ -268,6 +292,8 @@ void multi_request(struct master *m, struct inbound *in)
 	e.multi.count = r->multi.count;
 	e.multi.ops = ops;
 	c = propose_for(m, in, &e);
+	for (uint32_t i = 0; c != NULL && i < r->multi.count; i++)
+		in->lease->keeps_nodes = in->lease->keeps_nodes || ops[i].ephemeral;
 	if (c == NULL || acquires == 0)
 		return;
 	keep_acquires(c, ops, r->multi.count, acquires);
@@ -334,5 +360,6 @@ void multi_applied(struct master *m, const struct open_call *c, const struct res
 		grants[i] = acquire_grant(m, c, &c->acquired[i], r);
 	out.multi.grant_count = c->acquire_count;
 	out.multi.grants = grants;
+	out.multi.first_number = r->instance;
 	reply_with(m, c->call, false, &out);
 }

@@ -67,7 +67,7 @@ static bool take_reply(const struct reply *r, const struct admission_options *wa
 		.created_unix_ms = r->join.created_unix_ms,
 		.self = r->join.replica,
 		.incarnation = life,
-		.format = STORE_SCHEMA_VERSION,
+		.format = STORE_SCHEMA_MEMBERS, /* the log or the state tells a later one */
 	};
 	if (r->join.handle_key.size != sizeof(id->handle_key) || r->join.cell.size == 0 ||
 	    r->join.cell.size >= sizeof(id->cell_name) ||

@@ -104,6 +104,9 @@ static struct cell *first_cell(const struct store_identity *identity, struct slo
 		.cell_id_low = identity->cell_id_low,
 		.name = bytes_of_text(identity->cell_name),
 		.wall_unix_ms = identity->created_unix_ms,
+		/* Without a first state the log says when the format rises. */
+		.format = first.n > 0 && identity->format > STORE_SCHEMA_MEMBERS ? identity->format
+										 : 0,
 	};
 
 	memcpy(genesis.handle_key, identity->handle_key, sizeof(genesis.handle_key));
@@ -131,7 +134,7 @@ static void encode_genesis(const struct store_identity *identity, struct slot fi
 		state_encode_row(&save->rows, &row);
 		save->row_count++;
 	}
-	save->members_changed = members.size > 0;
+	save->format = format_of_state(c);
 	save->mark = (struct state_mark){first, cell_meta(c)->revision, cell_digest(c)};
 	cell_free(c);
 }

@@ -1,6 +1,8 @@
 /* log.db: its statements, its rows, and the check of all of them at open. */
 #include "store_internal.h"
 
+#include "codec/codec.h"
+
 #include <string.h>
 
 int log_prepare(struct log_db *log)
@@ -96,8 +98,11 @@ int log_put_row(struct store *s, const struct paxos_accepted *a, struct log_tail
 	if (a->slot.n <= tail->trimmed.n)
 		return SQLITE_OK;
 	rc = forget_row(&s->log, a->slot, tail);
-	if (rc == SQLITE_OK && value_is_change(a->value, &change))
-		rc = db_raise_format(s->log.db);
+	if (rc == SQLITE_OK && value_is_change(a->value, &change)) {
+		uint32_t format = codec_change_format(a->value);
+
+		rc = db_raise_format(s->log.db, format != 0 ? format : STORE_SCHEMA_MEMBERS);
+	}
 	if (rc == SQLITE_OK)
 		rc = bind_row(s->log.put, a, checksum);
 	if (rc == SQLITE_OK)

@@ -399,9 +399,25 @@ enum error meta_get(sqlite3 *db, const char *file, const struct store_identity *
 	return e;
 }
 
-int db_raise_format(sqlite3 *db)
+int db_raise_format(sqlite3 *db, uint32_t format)
 {
-	return db_exec(db, "PRAGMA user_version=2");
+	char raise[48];
+	int64_t present = 0;
+	int rc = db_number(db, "PRAGMA user_version", &present);
+
+	if (rc != SQLITE_OK || present >= format)
+		return rc;
+	snprintf(raise, sizeof(raise), "PRAGMA user_version=%u", format);
+	return db_exec(db, raise);
+}
+
+uint32_t format_of_state(const struct cell *c)
+{
+	const struct cell_meta *m = cell_meta(c);
+
+	if (m->format != 0)
+		return m->format;
+	return m->members.size > 0 ? STORE_SCHEMA_MEMBERS : 0;
 }
 
 enum error meta_get_identity(sqlite3 *db, const char *file, struct store_identity *ret_identity,

@@ -202,8 +202,8 @@ int state_write(struct state_db *state, const struct store_identity *identity,
 {
 	int rc = db_run(state->begin);
 
-	if (rc == SQLITE_OK && save->members_changed)
-		rc = db_raise_format(state->db);
+	if (rc == SQLITE_OK && save->format != 0)
+		rc = db_raise_format(state->db, save->format);
 	if (rc == SQLITE_OK)
 		rc = save->why != NULL ? db_exec(state->db, "DELETE FROM rows") : SQLITE_OK;
 	if (rc == SQLITE_OK)

@@ -225,7 +225,7 @@ static void gather_end(struct store *s, struct cell *c, struct slot slot)
 	s->gathering = NULL;
 	store_keep_members(s, c);
 	save->mark = (struct state_mark){slot, cell_meta(c)->revision, cell_digest(c)};
-	save->members_changed = cell_meta(c)->members.size > 0;
+	save->format = format_of_state(c);
 	s->saved_bytes = save->rows.size;
 	pthread_mutex_lock(&sh->mutex);
 	/* The host starts the writes of a slot before it applies the slot,

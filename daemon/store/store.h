@@ -33,8 +33,10 @@
 
 /* The newest format that this program reads. A database leaves the first format when it first holds
  * other members than those that the cell was made with; from then on older versions refuse the
- * directory. See CONTRIBUTING.md. */
-#define STORE_SCHEMA_VERSION 2
+ * directory. It gets a later format when it first holds the change that raises the cell to it, or a
+ * state of that format. See CONTRIBUTING.md. */
+#define STORE_SCHEMA_VERSION CELL_FORMAT
+#define STORE_SCHEMA_MEMBERS 2
 #define STORE_SCHEMA_FIRST 1
 #define STORE_TEXT_MAX_BYTES 256
 

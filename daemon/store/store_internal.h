@@ -172,9 +172,11 @@ const char *db_vfs(void);
 /* Checks application id and schema version. STORAGE_VERSION: a newer program wrote the database. */
 MUST_USE enum error db_check_version(sqlite3 *db, const char *file, int64_t application,
 				     char **ret_trouble);
-/* Raises a database to the second format,
- * in the transaction that first writes what only that format has. */
-MUST_USE int db_raise_format(sqlite3 *db);
+/* Raises a database to a format, unless it has a later one. Called in the transaction that writes
+ * what only that format has. */
+MUST_USE int db_raise_format(sqlite3 *db, uint32_t format);
+/* Returns the format that the rows of this state need; 0: the first. */
+uint32_t format_of_state(const struct cell *c);
 /* Checks that a database can be written. STORAGE_IO: permissions make it read-only.
  * STORAGE_CORRUPT: a damaged header does. */
 MUST_USE enum error db_check_writable(sqlite3 *db, const char *file, char **ret_trouble);
@@ -299,7 +301,7 @@ struct state_save {
 	struct buffer rows;
 	uint64_t row_count;
 	uint64_t after_write; /* number of the log write that must be durable first */
-	bool members_changed; /* the rows need the second format */
+	uint32_t format;      /* that the rows need; 0: the first */
 	struct row walked;    /* while all rows are gathered: the last one, by kind and key */
 	bool all_walked;
 	int64_t began_ns;

@@ -8,7 +8,7 @@
 
 bool session_has_nothing(const struct session *s)
 {
-	if (s->handles > 0 || s->closing)
+	if (s->handles > 0 || s->keeps_nodes || s->closing)
 		return false;
 	for (const struct call *c = s->calls; c != NULL; c = c->hh.next) {
 		if (c->caller_waits && c->request.handle.size > 0 &&

@@ -214,6 +214,7 @@ struct session {
 	struct call_list unasked; /* calls that wait, and whose tickets the client must ask about */
 	bool waits_refused;       /* ask about some waits again, with the next KeepAlive */
 	uint64_t handles;         /* that the application has open */
+	bool keeps_nodes;         /* a multi has made an ephemeral node */
 	struct claimed *claimed;  /* owned; by handle */
 	struct closed *closed;    /* owned; by handle */
 	uint64_t told;            /* revision of the latest grant that was told */

@@ -301,6 +301,9 @@ void multi_answered(struct session *s, struct call *c, const struct reply *r)
 	const struct wire_grant *grant = r->multi.grants;
 	uint32_t left = r->multi.grant_count;
 
+	for (uint32_t i = 0; i < count; i++)
+		s->keeps_nodes = s->keeps_nodes ||
+				 wire_multi_is_ephemeral(c->request.multi.ops[i].kind);
 	/* There is one grant for each operation that acquires, in their order. */
 	for (uint32_t i = 0; i < count && left > 0; i++) {
 		const struct wire_multi_op *op = &c->request.multi.ops[i];

@@ -90,3 +90,13 @@ enum message_kind wire_method_kind(struct bytes path)
 			return (enum message_kind)kind;
 	return MESSAGE_NONE;
 }
+
+bool wire_multi_is_numbered(uint32_t kind)
+{
+	return kind == WIRE_MULTI_CREATE_NUMBERED || kind == WIRE_MULTI_CREATE_EPHEMERAL_NUMBERED;
+}
+
+bool wire_multi_is_ephemeral(uint32_t kind)
+{
+	return kind == WIRE_MULTI_CREATE_EPHEMERAL || kind == WIRE_MULTI_CREATE_EPHEMERAL_NUMBERED;
+}

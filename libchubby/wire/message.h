@@ -23,9 +23,12 @@
 #define WIRE_EVENTS_MAX 1024
 #define WIRE_HELD_MAX 8192 /* locks in one KeepAlive */
 #define WIRE_MULTI_MAX 64
-#define WIRE_MULTI_DELETE 8u /* chubby.v1.MultiOp.Kind, as the next two */
+#define WIRE_MULTI_DELETE 8u /* chubby.v1.MultiOp.Kind, as the next ones */
 #define WIRE_MULTI_ACQUIRE 9u
 #define WIRE_MULTI_RELEASE 10u
+#define WIRE_MULTI_CREATE_NUMBERED 11u
+#define WIRE_MULTI_CREATE_EPHEMERAL 12u
+#define WIRE_MULTI_CREATE_EPHEMERAL_NUMBERED 13u
 #define WIRE_ADDRESS_MAX_BYTES 256
 #define WIRE_INVALIDATIONS_MAX 1024 /* in one KeepAlive answer; acknowledgements: four times that */
 #define WIRE_PATH_MAX_BYTES 2048 /* a longer path is TOO_LARGE; wire/path.h checks shorter ones */
@@ -481,6 +484,7 @@ struct reply {
 		struct {
 			uint32_t grant_count;
 			const struct wire_grant *grants;
+			uint64_t first_number;
 		} multi;
 		struct {
 			struct bytes cell;
@@ -554,5 +558,9 @@ struct reply {
 		} wait_ended; /* error set: the wait ended without a grant */
 	};
 };
+
+/* Return whether that kind of operation of a multi makes a numbered node, or an ephemeral one. */
+bool wire_multi_is_numbered(uint32_t kind);
+bool wire_multi_is_ephemeral(uint32_t kind);
 
 #endif

@@ -97,7 +97,7 @@ static const struct field dir_entry_rows[] = {
 const struct fields wire_dir_entry = FIELDS(dir_entry_rows);
 
 static const struct field multi_op_rows[] = {
-	ENUM(MultiOp, kind, wire_multi_op, kind, chubby_v1_MultiOp_Kind_RELEASE),
+	ENUM(MultiOp, kind, wire_multi_op, kind, WIRE_MULTI_CREATE_EPHEMERAL_NUMBERED),
 	TEXT(MultiOp, path, wire_multi_op, path, WIRE_PATH_MAX_BYTES),
 	U64(MultiOp, number, wire_multi_op, number),
 	BYTES(MultiOp, contents, wire_multi_op, contents, WIRE_CONTENTS_MAX_BYTES),

@@ -126,6 +126,7 @@ static const struct field multi_rows[] = {
 	U32(MultiReply, failed_op, reply, failed_op),
 	MESSAGES(MultiReply, grants, reply, multi.grants, multi.grant_count, &wire_grant,
 		 WIRE_MULTI_MAX),
+	U64(MultiReply, first_number, reply, multi.first_number),
 };
 
 /* ---- Admin ---- */

@@ -297,15 +297,72 @@ static void a_refusal_forgets_no_ephemeral(void **state)
 	assert_int_equal(effect_at(f, EFFECT_NODE_REAPABLE, 0)->instance, parent);
 }
 
+static const struct node *numbered_node(const struct fixture *f, const char *prefix,
+					uint64_t number)
+{
+	char path[CELL_NUMBERED_PATH_BYTES];
+
+	snprintf(path, sizeof(path), "%s%020llu", prefix, (unsigned long long)number);
+	return cell_node_at(f->cell, bytes_of_text(path));
+}
+
+/* Property: the numbers of one multi follow each other, whatever stands between their operations,
+ * and each later number is larger, also after the earlier nodes were deleted. */
+static void numbers_grow(void **state)
+{
+	struct fixture *f = *state;
+	struct multi_op ops[] = {
+		{MULTI_CREATE, bytes_of_text("/a-"), .node_kind = NODE_FILE, .numbered = true},
+		{MULTI_CREATE, bytes_of_text("/plain"), .node_kind = NODE_FILE},
+		{MULTI_CREATE, bytes_of_text("/b-"), .node_kind = NODE_FILE, .numbered = true},
+	};
+	struct result r = multi(f, NOBODY, 3, ops);
+	uint64_t nodes = cell_node_count(f->cell);
+
+	assert_int_equal(r.error, ERROR_OK);
+	assert_non_null(numbered_node(f, "/a-", r.instance));
+	assert_non_null(numbered_node(f, "/b-", r.instance + 1));
+	assert_int_equal(multi(f, NOBODY, 3, ops).error, ERROR_EXISTS);
+	assert_int_equal(cell_node_count(f->cell), nodes);
+	delete_node(f, NOBODY, numbered_node(f, "/b-", r.instance + 1)->instance);
+	assert_true(multi(f, NOBODY, 1, &ops[2]).instance > r.instance + 1);
+}
+
+/* Property: an ephemeral node of a multi stays while its session lives, and no longer. */
+static void the_session_keeps_an_ephemeral_node(void **state)
+{
+	struct fixture *f = *state;
+	struct session_id s = make_session(f);
+	struct multi_op ops[] = {
+		{MULTI_CREATE, bytes_of_text("/e"), .node_kind = NODE_FILE, .ephemeral = true},
+		{MULTI_DELETE, bytes_of_text("/absent"), .node_kind = NODE_FILE},
+	};
+	uint64_t instance;
+
+	assert_int_equal(multi(f, NOBODY, 1, ops).error, ERROR_MALFORMED);
+	assert_int_equal(multi(f, s, 2, ops).error, ERROR_NOT_FOUND);
+	assert_null(cell_node_at(f->cell, ops[0].path));
+	assert_int_equal(multi(f, s, 1, ops).error, ERROR_OK);
+	instance = cell_node_at(f->cell, ops[0].path)->instance;
+	assert_null(cell_reapable_after(f->cell, 0));
+	end_session(f, s, SESSION_END_EXPIRED);
+	assert_int_equal(effect_at(f, EFFECT_NODE_REAPABLE, 0)->instance, instance);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, fixture_setup, fixture_teardown)
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		TEST(nonsense_is_malformed),          TEST(guards),
-		TEST(operations_build_on_each_other), TEST(a_refusal_undoes_everything),
-		TEST(tokens_differ_within_one_entry), TEST(several_locks_or_none),
+		TEST(nonsense_is_malformed),
+		TEST(guards),
+		TEST(operations_build_on_each_other),
+		TEST(a_refusal_undoes_everything),
+		TEST(tokens_differ_within_one_entry),
+		TEST(several_locks_or_none),
 		TEST(a_refusal_forgets_no_ephemeral),
+		TEST(numbers_grow),
+		TEST(the_session_keeps_an_ephemeral_node),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

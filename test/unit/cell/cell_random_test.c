@@ -114,6 +114,10 @@ static void fill_multi(struct run *r, struct entry *e)
 			.mode = any_mode(r),
 			.node_kind = sometimes(r, 50) ? NODE_FILE : NODE_DIRECTORY,
 		};
+	for (uint32_t i = 0; i < e->multi.count; i++) {
+		r->ops[i].numbered = r->ops[i].kind == MULTI_CREATE && sometimes(r, 3);
+		r->ops[i].ephemeral = r->ops[i].kind == MULTI_CREATE && sometimes(r, 30);
+	}
 }
 
 static void fill_lock_entry(struct run *r, struct entry *e)

@@ -156,7 +156,7 @@ static void nonsense_is_refused(void **state)
 		enum error error;
 	} rows[] = {
 		{{.kind = 0, .path = x}, ERROR_INVALID_ARGUMENT},
-		{{.kind = 11, .path = x}, ERROR_INVALID_ARGUMENT},
+		{{.kind = 14, .path = x}, ERROR_INVALID_ARGUMENT},
 		{{.kind = MULTI_ACQUIRE, .path = x}, ERROR_INVALID_ARGUMENT},
 		{{.kind = MULTI_RELEASE, .path = x}, ERROR_INVALID_ARGUMENT},
 		{{.kind = MULTI_CREATE, .path = x, .handle = c.hx}, ERROR_INVALID_ARGUMENT},
@@ -284,6 +284,61 @@ static void nobody_gets_a_deleted_lock(void **state)
 	world_free(&c.w);
 }
 
+/* Property: nothing that older replicas cannot read is proposed before the format is raised. Then a
+ * repeat gets the first number again, also from another master, and makes no second node. */
+static void numbered_nodes_need_their_format(void **state)
+{
+	struct scene c;
+	struct wire_multi_op op = {.kind = WIRE_MULTI_CREATE_NUMBERED,
+				   .path = bytes_of_text("/ls/local/job-")};
+	uint64_t revision, number, nodes;
+
+	(void)state;
+	scene_begin(&c);
+	revision = cell_meta(c.w.cell)->revision.n;
+	for (; op.kind <= WIRE_MULTI_CREATE_EPHEMERAL_NUMBERED; op.kind++) {
+		struct answer *a = multi(&c, 1, 1, &op);
+
+		assert_int_equal(a->reply.error, ERROR_UNIMPLEMENTED);
+		assert_non_null(strstr(a->message, "chubby upgrade finish"));
+	}
+	assert_int_equal(cell_meta(c.w.cell)->revision.n, revision);
+
+	cell_raise_format(c.w.cell, CELL_FORMAT);
+	op.kind = WIRE_MULTI_CREATE_NUMBERED;
+	number = multi(&c, 1, 1, &op)->reply.multi.first_number;
+	assert_true(number > revision);
+	nodes = cell_node_count(c.w.cell);
+	world_fail_over(&c.w);
+	assert_int_equal(multi(&c, 1, 1, &op)->reply.multi.first_number, number);
+	assert_int_equal(cell_node_count(c.w.cell), nodes);
+	op.path = bytes_of_text("/ls/local");
+	assert_int_equal(multi(&c, 2, 1, &op)->reply.error, ERROR_INVALID_PATH);
+	world_free(&c.w);
+}
+
+/* Property: a session that has nothing but an ephemeral node of a multi is not ended as idle. */
+static void an_ephemeral_node_keeps_its_session(void **state)
+{
+	struct scene c;
+	struct world_client client = {.stream = 1};
+	const struct wire_multi_op op = {.kind = WIRE_MULTI_CREATE_EPHEMERAL,
+					 .path = bytes_of_text("/ls/local/member")};
+
+	(void)state;
+	world_new(&c.w);
+	world_begin(&c.w);
+	cell_raise_format(c.w.cell, CELL_FORMAT);
+	client.session = c.s = world_session(&c.w, 1);
+	assert_int_equal(multi(&c, 1, 1, &op)->reply.error, ERROR_OK);
+	world_pass_with(&c.w, &client, 2 * MASTER_IDLE_NS);
+	assert_non_null(cell_node_at(c.w.cell, bytes_of_text("/member")));
+	world_pass(&c.w, 60 * NS_PER_S);
+	world_pass(&c.w, 60 * NS_PER_S);
+	assert_null(cell_node_at(c.w.cell, bytes_of_text("/member")));
+	world_free(&c.w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -294,6 +349,8 @@ int main(void)
 		cmocka_unit_test(repeat_after_failover),
 		cmocka_unit_test(repeat_of_what_was_lost),
 		cmocka_unit_test(nobody_gets_a_deleted_lock),
+		cmocka_unit_test(numbered_nodes_need_their_format),
+		cmocka_unit_test(an_ephemeral_node_keeps_its_session),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
