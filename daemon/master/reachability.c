@@ -9,7 +9,8 @@
  * to the replica that the clients reach.
  *
  * Both signs are needed, so clients that are away change nothing. A new master stays for a while in
- * any case, because its clients are on their way to it.
+ * any case, because its clients are on their way to it. A master without sessions hands over too:
+ * they may have expired because nobody reaches it, and no session loses anything by the change.
  */
 #include "master/master_internal.h"
 
@@ -75,8 +76,7 @@ bool master_is_unreachable(struct master *m, const struct moment *at)
 	struct reachability *r = &m->reachability;
 
 	/* A message that waits to be read may come from a client. */
-	if (!m->serving || at->now_ns >= at->lease_until_ns || at->unread_since_ns != 0 ||
-	    cell_session_count(m->cell) == 0)
+	if (!m->serving || at->now_ns >= at->lease_until_ns || at->unread_since_ns != 0)
 		return false;
 	if (r->asked_ns != 0 && r->heard_ns >= r->asked_ns)
 		r->asked_ns = 0; /* some client reaches this master */

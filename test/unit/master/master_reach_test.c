@@ -41,7 +41,8 @@ static void silence_of_all_counts(void **state)
 	world_free(&w);
 }
 
-/* Property: a master that has hardly begun stays, and so does one without sessions. */
+/* Property: a master that has hardly begun stays. Later it yields, also if it has no session
+ * left. */
 static void young_or_without_clients(void **state)
 {
 	struct world w;
@@ -49,7 +50,8 @@ static void young_or_without_clients(void **state)
 	(void)state;
 	world_new(&w);
 	world_begin(&w);
-	assert_false(sought_for(&w, NULL, 60 * NS_PER_S));
+	assert_false(sought_for(&w, NULL, 9 * NS_PER_S));
+	assert_true(sought_for(&w, NULL, 3 * NS_PER_S));
 	world_session(&w, 1);
 	master_end(w.master, &w.at);
 	world_take(&w);
