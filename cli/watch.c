@@ -1,11 +1,11 @@
 /*
  * chubby watch: shows what changes, or runs a command for it.
  *
- * One round of a path: the cell tells the changes since the last round. The contents of each file
- * are read once. They may be newer than the last change that was told, so the changes up to there
- * are fetched too. Then it is known how many contents this round did not see, and the last line is
- * the newest one. A round goes on where the last one ended, whatever happened to the master, to the
- * connection or to this process meanwhile.
+ * The cell tells the changes of a path since the last revision that is known here, whatever
+ * happened to the master, to the connection or to this process meanwhile. Then each file that
+ * changed is read. Its contents may be newer than the last change that was told, so the changes up
+ * to these contents are fetched too. So it is known how many contents were never seen, and no
+ * contents are shown twice.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -25,16 +25,17 @@
 
 #define PREVIEW_MAX_BYTES 200
 
-extern char **environ;
+/* The event of a node that is shown as it is, without a change. */
+static const char present[] = "present";
 
-/* A node that was shown, or changed in this round. */
+/* A node with changes that were not shown yet. */
 struct item {
-	char *path;          /* owned; key */
-	const char *event;   /* "written"; NULL: nothing is to be shown */
-	uint64_t generation; /* of the contents that were shown last */
-	uint64_t changes;    /* in this round */
-	uint64_t revision;   /* of the latest one */
-	struct item *next;   /* in the order of their first changes in this round */
+	char *path;        /* owned; key */
+	const char *event; /* such as "written" */
+	bool queued;       /* false: it waits for the change that deleted it */
+	uint64_t changes;
+	uint64_t revision; /* of the latest change */
+	struct item *next; /* in the queue */
 	UT_hash_handle hh;
 };
 
@@ -43,13 +44,21 @@ struct watching {
 	struct chubby *cell;
 	const char *path;
 	char *const *command; /* NULL: none */
-	uint64_t after;
-	bool lost;          /* the cell does not know all changes of this round */
-	bool complained;    /* it is known that the cell does not answer */
-	struct item *items; /* owned */
-	struct item *first, *last;
-	struct chubby_call *call;
+	uint64_t after;       /* all changes up to this revision are noted */
+	uint64_t generation;  /* of the contents of `path` itself that were shown last */
+	bool lost;            /* the cell does not know all changes, which is still to be shown */
+	bool complained;      /* it is known that the cell does not answer */
+	struct item *items;   /* owned */
+	struct item *first, *last; /* queue of the items, in the order of their first changes */
+	struct chubby_call *call;  /* NULL: the queue is being shown */
 	sem_t *done;
+};
+
+/* A line of the output, or a run of the command. */
+struct change {
+	const char *event, *path;
+	uint64_t revision, missed, generation;
+	const struct chubby_contents *contents; /* NULL: it has none */
 };
 
 /* ---- showing -------------------------------------------------------------------------------- */
@@ -69,18 +78,19 @@ static void print_preview(const struct chubby_contents *c)
 		printf("(%zu bytes)", b.size);
 }
 
-static int print_change(const struct watching *w, const struct item *i, uint64_t missed,
-			const struct chubby_contents *contents)
+static int print_change(const struct watching *w, const struct change *c)
 {
+	const struct chubby_contents *contents = c->contents;
+	const uint64_t missed = c->missed;
 	json_t *j;
 
 	if (w->cli->json) {
-		j = json_pack("{s:s, s:o, s:I, s:I}", "event", i->event, "path",
-			      json_of_bytes(bytes_of_text(i->path)), "revision",
-			      (json_int_t)i->revision, "missed", (json_int_t)missed);
+		j = json_pack("{s:s, s:o, s:I, s:I}", "event", c->event, "path",
+			      json_of_bytes(bytes_of_text(c->path)), "revision",
+			      (json_int_t)c->revision, "missed", (json_int_t)missed);
 		if (contents != NULL) {
 			json_object_set_new(j, "generation",
-					    json_integer((json_int_t)i->generation));
+					    json_integer((json_int_t)c->generation));
 			json_object_set_new(j, "contents",
 					    json_of_bytes((struct bytes){contents->data,
 									 contents->size_bytes}));
@@ -89,11 +99,11 @@ static int print_change(const struct watching *w, const struct item *i, uint64_t
 	}
 	if (missed > 0) {
 		printf("missed   ");
-		print_bytes(bytes_of_text(i->path));
+		print_bytes(bytes_of_text(c->path));
 		printf("  %" PRIu64 " earlier change%s\n", missed, missed == 1 ? "" : "s");
 	}
-	printf("%-8s ", i->event);
-	print_bytes(bytes_of_text(i->path));
+	printf("%-8s ", c->event);
+	print_bytes(bytes_of_text(c->path));
 	if (contents != NULL) {
 		printf("  ");
 		print_preview(contents);
@@ -111,21 +121,21 @@ static void environment_set(const char *name, uint64_t number)
 }
 
 /* Runs the command for a change, with the contents on its standard input. */
-static int run_command(const struct watching *w, const struct item *i, uint64_t missed,
-		       const struct chubby_contents *contents)
+static int run_command(const struct watching *w, const struct change *c)
 {
+	const struct chubby_contents *contents = c->contents;
 	int input = memfd_create("contents", MFD_CLOEXEC), status = 0, error;
 	posix_spawn_file_actions_t actions;
 	pid_t pid;
 
-	CHECK(setenv("CHUBBY_EVENT", i->event, 1) == 0 && setenv("CHUBBY_PATH", i->path, 1) == 0);
-	environment_set("CHUBBY_REVISION", i->revision);
-	environment_set("CHUBBY_MISSED", missed);
+	CHECK(setenv("CHUBBY_EVENT", c->event, 1) == 0 && setenv("CHUBBY_PATH", c->path, 1) == 0);
+	environment_set("CHUBBY_REVISION", c->revision);
+	environment_set("CHUBBY_MISSED", c->missed);
 	if (input < 0 ||
 	    (contents != NULL &&
 	     write(input, contents->data, contents->size_bytes) != (ssize_t)contents->size_bytes) ||
 	    lseek(input, 0, SEEK_SET) != 0) {
-		say("no memory for the contents of %s: %s", i->path, strerror(errno));
+		say("no memory for the contents of %s: %s", c->path, strerror(errno));
 		return 1;
 	}
 	posix_spawn_file_actions_init(&actions);
@@ -140,15 +150,20 @@ static int run_command(const struct watching *w, const struct item *i, uint64_t 
 	while (waitpid(pid, &status, 0) < 0)
 		CHECK(errno == EINTR);
 	if (WIFSIGNALED(status))
-		say("%s: signal %d ended the command; the next change runs it again", i->path,
+		say("%s: signal %d ended the command; the next change runs it again", c->path,
 		    WTERMSIG(status));
 	else if (WEXITSTATUS(status) != 0)
-		say("%s: the command ended with status %d; the next change runs it again", i->path,
+		say("%s: the command ended with status %d; the next change runs it again", c->path,
 		    WEXITSTATUS(status));
 	return 0;
 }
 
-/* ---- the changes of a round ----------------------------------------------------------------- */
+static int show(const struct watching *w, const struct change *c)
+{
+	return w->command != NULL ? run_command(w, c) : print_change(w, c);
+}
+
+/* ---- changes that were told ----------------------------------------------------------------- */
 
 static struct item *item_of(struct watching *w, const char *name)
 {
@@ -183,21 +198,19 @@ static const char *event_word(enum chubby_event_kind kind)
 	}
 }
 
-static void note_event(struct watching *w, const struct chubby_event *e)
+static void item_free(struct watching *w, struct item *i)
 {
-	const char *word = event_word(e->kind);
-	struct item *i;
+	HASH_DEL(w->items, i);
+	free(i->path);
+	free(i);
+}
 
-	if (e->kind == CHUBBY_EVENT_LOST) {
-		w->lost = true;
-		i = item_of(w, "");
-		word = "written";
-	} else if (word == NULL || (!w->cli->recursive && strchr(e->name, '/') != NULL)) {
-		return;
-	} else {
-		i = item_of(w, e->name);
-	}
-	if (i->event == NULL) {
+static struct item *item_queue(struct watching *w, const char *name, const char *event,
+			       uint64_t revision)
+{
+	struct item *i = item_of(w, name);
+
+	if (!i->queued) {
 		i->next = NULL;
 		if (w->last != NULL)
 			w->last->next = i;
@@ -205,86 +218,138 @@ static void note_event(struct watching *w, const struct chubby_event *e)
 			w->first = i;
 		w->last = i;
 	}
-	i->event = word;
-	i->revision = e->revision;
-	i->changes += 1 + e->merged;
+	i->queued = true;
+	i->event = event;
+	i->revision = revision;
+	return i;
 }
 
-static void note_changes(struct watching *w, struct chubby_changes *changes)
+static void note_event(struct watching *w, const struct chubby_event *e)
 {
-	for (size_t n = 0; n < changes->count; n++)
+	const char *word = event_word(e->kind);
+
+	if (e->kind == CHUBBY_EVENT_LOST) {
+		w->lost = true;
+		(void)item_queue(w, "", present, e->revision);
+	} else if (word != NULL && (w->cli->recursive || strchr(e->name, '/') == NULL)) {
+		item_queue(w, e->name, word, e->revision)->changes += 1 + e->merged;
+	}
+}
+
+/* Notes the changes up to the entry of the log that has revision `until`. Later ones are fetched
+ * again. */
+static void note_changes(struct watching *w, struct chubby_changes *changes, uint64_t until)
+{
+	uint64_t end = changes->revision;
+
+	for (size_t n = 0; n < changes->count && changes->events[n]->revision <= end; n++) {
 		note_event(w, changes->events[n]);
-	if (changes->revision > w->after)
-		w->after = changes->revision;
+		if (changes->events[n]->revision >= until)
+			end = changes->events[n]->revision;
+	}
+	if (end > w->after)
+		w->after = end;
 	chubby_changes_free(changes);
 }
 
-/* Reads a file, and fetches what has changed up to that moment. */
+/* Returns 0 if the call is to be made again since the cell is away; otherwise an exit code. */
+static int call_failed(struct watching *w, const struct chubby_error *e)
+{
+	if (e->code != CHUBBY_UNAVAILABLE && e->code != CHUBBY_DEADLINE_EXCEEDED)
+		return failure(e);
+	if (!w->complained)
+		say("%s; still watching", e->message);
+	w->complained = true;
+	return 0;
+}
+
+/* ---- the queue ------------------------------------------------------------------------------ */
+
+/* Reads a file, and notes what has changed up to these contents. */
 static enum chubby_code read_item(struct watching *w, const struct item *i,
-				  struct chubby_contents *ret_contents, uint64_t *ret_generation)
+				  struct chubby_contents *ret_contents, uint64_t *ret_generation,
+				  struct chubby_error *ret_error)
 {
 	struct chubby_changes changes;
-	struct chubby_error e;
 	struct chubby_stat s;
-	enum chubby_code code = chubby_read(w->cell, i->path, ret_contents, &s, &e);
+	enum chubby_code code = chubby_read(w->cell, i->path, ret_contents, &s, ret_error);
 
-	if (code != CHUBBY_OK)
-		return code;
-	*ret_generation = s.contents_generation;
-	while (w->after < s.contents_generation) {
-		if (chubby_changes(w->cell, w->path, CHUBBY_WATCH_BELOW, w->after, 0, &changes,
-				   &e) != CHUBBY_OK)
-			break;
-		note_changes(w, &changes);
+	while (code == CHUBBY_OK && w->after < s.contents_generation) {
+		code = chubby_changes(w->cell, w->path, CHUBBY_WATCH_BELOW, w->after, 0, &changes,
+				      ret_error);
+		if (code == CHUBBY_OK)
+			note_changes(w, &changes, s.contents_generation);
+		else
+			chubby_contents_free(ret_contents);
 	}
-	return CHUBBY_OK;
+	if (code == CHUBBY_OK)
+		*ret_generation = s.contents_generation;
+	return code;
 }
 
-static int show_item(struct watching *w, struct item *i)
+static int show_lost(struct watching *w)
 {
-	const bool is_change = strcmp(i->event, "present") != 0;
-	struct chubby_contents contents = {0};
-	const struct chubby_contents *read = NULL;
-	uint64_t generation = 0;
-	enum chubby_code code = CHUBBY_NOT_FOUND;
-	bool is_shown = is_change;
-	int status = 0;
+	const struct change lost = {.event = "lost", .path = w->path, .revision = w->after};
 
-	if (strcmp(i->event, "deleted") != 0)
-		code = read_item(w, i, &contents, &generation);
-	if (code == CHUBBY_OK) {
-		read = &contents;
-		is_shown = generation != i->generation;
-	} else if (code == CHUBBY_NOT_FOUND && is_change) {
-		i->event = "deleted"; /* since the change that was told */
-	}
-	i->generation = generation;
-	if (is_shown && w->command != NULL)
-		status = run_command(w, i, i->changes - 1, read);
-	else if (is_shown)
-		status = print_change(w, i, i->changes - 1, read);
-	chubby_contents_free(&contents);
-	i->event = NULL;
-	i->changes = 0;
-	return status;
-}
-
-static int show_round(struct watching *w)
-{
-	int status = 0;
-
-	if (w->lost)
-		say("%s: the cell does not know all changes any more; some were missed", w->path);
 	w->lost = false;
-	/* Further changes join the list while its files are read. */
-	while (w->first != NULL && status == 0) {
-		struct item *i = w->first;
+	if (w->command == NULL)
+		return print_change(w, &lost);
+	say("%s: the cell does not know all changes any more; some were missed", w->path);
+	return 0;
+}
 
-		status = show_item(w, i);
-		w->first = i->next;
-		if (w->first == NULL)
-			w->last = NULL;
-	}
+/* Shows an item whose file was read with this result. */
+static int show_item(struct watching *w, const struct item *i, enum chubby_code code,
+		     struct change *c)
+{
+	const bool is_own = strcmp(i->path, w->path) == 0;
+	const uint64_t shown = w->generation;
+
+	c->event = i->event;
+	c->path = i->path;
+	c->revision = i->revision;
+	c->missed = i->changes > 0 ? i->changes - 1 : 0;
+	if (is_own)
+		w->generation = c->generation;
+	if (i->event != present)
+		return show(w, c);
+	/* No change was told: the watch begins, or changes were lost. */
+	if (code == CHUBBY_NOT_FOUND)
+		c->event = "deleted";
+	return code != CHUBBY_IS_DIRECTORY && c->generation == shown ? 0 : show(w, c);
+}
+
+/* Shows the first item of the queue, unless the cell is away. */
+static int show_first(struct watching *w)
+{
+	struct item *i = w->first;
+	struct chubby_contents contents = {0};
+	struct chubby_error e;
+	struct change c = {0};
+	const bool is_deleted = strcmp(i->event, "deleted") == 0;
+	enum chubby_code code = is_deleted ? CHUBBY_NOT_FOUND
+					   : read_item(w, i, &contents, &c.generation, &e);
+	int status = 0;
+
+	if (code != CHUBBY_OK && code != CHUBBY_NOT_FOUND && code != CHUBBY_IS_DIRECTORY &&
+	    code != CHUBBY_PERMISSION_DENIED)
+		return call_failed(w, &e);
+	w->first = i->next;
+	if (w->first == NULL)
+		w->last = NULL;
+	i->queued = false;
+	if (w->lost)
+		status = show_lost(w);
+	if (code == CHUBBY_NOT_FOUND && !is_deleted && i->event != present)
+		return status;
+	c.contents = code == CHUBBY_OK ? &contents : NULL;
+	/* A command would take an empty input for the contents. */
+	if (code == CHUBBY_PERMISSION_DENIED && w->command != NULL)
+		say("%s; the command does not run for this change", e.message);
+	else if (status == 0)
+		status = show_item(w, i, code, &c);
+	chubby_contents_free(&contents);
+	item_free(w, i);
 	return status;
 }
 
@@ -315,72 +380,62 @@ static int take(struct watching *w)
 	struct chubby_error e;
 	enum chubby_code code = chubby_changes_finish(w->call, &changes, &e);
 
-	if (code == CHUBBY_OK) {
-		w->complained = false;
-		note_changes(w, &changes);
-		return show_round(w);
-	}
-	if (code != CHUBBY_UNAVAILABLE)
-		return failure(&e);
-	if (!w->complained)
-		say("%s; still watching", e.message);
-	w->complained = true;
+	w->call = NULL;
+	if (code != CHUBBY_OK)
+		return call_failed(w, &e);
+	w->complained = false;
+	note_changes(w, &changes, UINT64_MAX);
 	return 0;
 }
 
-/* Finds out where the cell is now, and what the file contains. */
+/* Finds out at which revision the cell is now. */
 static int begin(struct watching *w)
 {
 	struct chubby_changes changes;
 	struct chubby_error e;
-	struct item *i;
 
 	if (chubby_changes(w->cell, w->path, CHUBBY_WATCH_BELOW, 0, 0, &changes, &e) != CHUBBY_OK)
 		return failure(&e);
-	note_changes(w, &changes);
-	if (w->cli->now) {
-		i = item_of(w, "");
-		i->event = "present";
-		i->revision = w->after;
-		i->changes = 1;
-		w->first = w->last = i;
-		return show_round(w);
-	}
+	if (w->cli->now)
+		(void)item_queue(w, "", present, changes.revision);
+	note_changes(w, &changes, UINT64_MAX);
 	return 0;
+}
+
+/* Does the next thing for one path: little enough that a busy path does not keep others waiting. */
+static int step(struct watching *w)
+{
+	if (w->call != NULL)
+		return chubby_call_is_done(w->call) ? take(w) : 0;
+	return w->first != NULL ? show_first(w) : ask(w);
 }
 
 static int watch_all(struct watching *all, int count, sem_t *done)
 {
 	int status = 0;
 
-	for (int i = 0; i < count && status == 0; i++) {
+	for (int i = 0; i < count && status == 0; i++)
 		status = begin(&all[i]);
-		if (status == 0)
-			status = ask(&all[i]);
-	}
 	while (status == 0) {
-		while (sem_wait(done) != 0)
-			CHECK(errno == EINTR);
+		bool all_wait = true;
+
+		/* Each answer that comes from here on posts again. */
+		while (sem_trywait(done) == 0)
+			continue;
 		for (int i = 0; i < count && status == 0; i++) {
-			if (!chubby_call_is_done(all[i].call))
-				continue;
-			status = take(&all[i]);
-			if (status == 0)
-				status = ask(&all[i]);
+			status = step(&all[i]);
+			all_wait = all_wait && all[i].call != NULL;
 		}
+		while (status == 0 && all_wait && sem_wait(done) != 0)
+			CHECK(errno == EINTR);
 	}
 	return status;
 }
 
 static void items_free(struct watching *w)
 {
-	struct item *i, *next;
-
-	HASH_ITER(hh, w->items, i, next) {
-		HASH_DEL(w->items, i);
-		free(i->path);
-		free(i);
-	}
+	while (w->items != NULL)
+		item_free(w, w->items);
 }
 
 int command_watch(const struct cli *c)
