@@ -116,6 +116,15 @@ foreach name, seconds : {'bounded': 45, 'bounded-long': 1800}
     suite: name == 'bounded' ? ['cell'] : ['cell', 'nightly'], timeout: seconds + 120, priority: 1,
     env: cell_env, depends: [cell_come_and_go, chubbyd_exe, chubby_exe])
 endforeach
+# Events: chubby watch, and sessions that watch.
+cell_watchers = executable('watchers', 'programs/watchers.c',
+  include_directories: lib_inc, dependencies: [chubby_dep, threads_dep])
+foreach name, long : {'watch': '0', 'watch-long': '1'}
+  test(name, python, args: files('watch_test.py'),
+    suite: name == 'watch' ? ['cell'] : ['cell', 'nightly'], timeout: long == '1' ? 1800 : 300,
+    priority: 1, env: cell_env + {'CHUBBY_TEST_LONG': long},
+    depends: [cell_watchers, chubbyd_exe, chubby_exe])
+endforeach
 # Calls without waiting, and what is left of a connection.
 cell_async = executable('async',
   'programs/async.c', 'programs/async_blocked.c', 'programs/async_callbacks.c',

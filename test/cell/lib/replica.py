@@ -6,10 +6,14 @@ import urllib.request
 from lib import cell as cells
 
 
-def metrics(c, replica):
+def metrics_text(c, replica):
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     with opener.open(f"http://127.0.0.1:{c.base + 200 + replica}/metrics", timeout=10) as answer:
-        text = answer.read().decode()
+        return answer.read().decode()
+
+
+def metrics(c, replica):
+    text = metrics_text(c, replica)
     return {name: int(value) for name, value in re.findall(r"^chubby_(\w+) (\d+)$", text, re.M)}
 
 
