@@ -170,8 +170,8 @@ enum chubby_code chubby_release(struct chubby_handle *h, struct chubby_error *re
 
 /* ---- what a handle holds -------------------------------------------------------------------- */
 
-/* Whether the handle holds its lock. A lock does not outlive its session, and disconnecting
- * gives it back. */
+/* Whether the handle has a grant, even one that the cell took away. A lock does not outlive its
+ * session, and disconnecting gives it back. */
 static bool handle_holds(const struct chubby_handle *h)
 {
 	return atomic_load(&h->held) && !atomic_load(&h->cell->expired) &&
@@ -190,5 +190,5 @@ uint64_t chubby_token(const struct chubby_handle *h)
 
 bool chubby_is_held(const struct chubby_handle *h)
 {
-	return handle_holds(h) && chubby_session_is_safe(h->cell);
+	return handle_holds(h) && !atomic_load(&h->taken_away) && chubby_session_is_safe(h->cell);
 }

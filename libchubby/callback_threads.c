@@ -64,6 +64,13 @@ void callback_threads_wait(void)
 	pthread_cond_wait(&told, &mutex);
 }
 
+bool callback_threads_wait_on(pthread_cond_t *condition, const struct timespec *until)
+{
+	if (until == NULL)
+		return pthread_cond_wait(condition, &mutex) == 0;
+	return pthread_cond_clockwait(condition, &mutex, CLOCK_MONOTONIC, until) == 0;
+}
+
 void callback_threads_told(void)
 {
 	pthread_cond_broadcast(&told);

@@ -47,6 +47,9 @@ void callback_threads_unlock(void);
 void callback_threads_wait(void);
 /* Wakes the threads that wait there. */
 void callback_threads_told(void);
+/* Waits for another condition that the mutex guards, at most until a time of the monotonic clock;
+ * NULL: without a limit. False: that time has come. */
+bool callback_threads_wait_on(pthread_cond_t *condition, const struct timespec *until);
 
 /* Announces callbacks, and starts a thread if there is none. Call it with the mutex. */
 void callback_threads_add(struct callback_threads_member *m);

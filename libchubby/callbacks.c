@@ -1,9 +1,9 @@
 /*
- * Keeps what the application's callbacks are still to be told: events of the session, and calls
- * that are done.
+ * Keeps what the application's callbacks are still to be told: events of the session, events of
+ * handles (event_queue.h), and calls that are done.
  *
- * Events are few, and the latest one counts. Calls are linked into the queue themselves, so that
- * none can be lost or refused.
+ * Events of the session are few, and the latest one counts. Calls are linked into the queue
+ * themselves, so that none can be lost or refused.
  */
 #include "client_call.h"
 
@@ -16,6 +16,7 @@
 static void queued_append(struct callbacks *c, struct chubby_call *call)
 {
 	call->queued = true;
+	call->order = ++c->order;
 	call->queued_next = NULL;
 	call->queued_previous = c->queued_tail;
 	if (c->queued_tail != NULL)
@@ -41,40 +42,43 @@ static void queued_remove(struct callbacks *c, struct chubby_call *call)
 /* The news for a callback: a call that is done, an event of a handle, or one of the session. */
 struct told {
 	struct callbacks *callbacks;
-	const struct told_event *of_handle; /* NULL: it is none */
-	chubby_done_callback *done;         /* NULL: it is an event */
+	struct told_event *of_handle; /* owned; NULL: it is none */
+	chubby_event_callback *on_event;
+	chubby_done_callback *done; /* NULL: it is an event */
 	void *context;
 	struct chubby_call *call;
 	enum chubby_session_event event;
 	enum chubby_code reason;
 };
 
-static void thread_lost(void *callbacks)
+static void thread_lost(void *told)
 {
-	struct callbacks *c = callbacks;
+	const struct told *t = told;
+	struct callbacks *c = t->callbacks;
 
+	free(t->of_handle);
 	callback_threads_lock();
 	c->running = NULL;
-	c->telling = NULL;
+	c->telling = 0;
 	callback_threads_unlock();
 	callback_threads_lost(&c->member);
 }
 
 /* Runs a callback of the application. Called with the mutex, which it releases meanwhile. The
  * callback may do anything, even end the thread. */
-static void tell(const struct told *t)
+static void tell(struct told *t)
 {
 	struct callbacks *c = t->callbacks;
 	sigset_t mask;
 
 	callback_threads_unlock();
 	signal_mask_adopt(&mask);
-	pthread_cleanup_push(thread_lost, c);
+	pthread_cleanup_push(thread_lost, t);
 	if (thread_is_own())
 		(void)pthread_setcancelstate(PTHREAD_CANCEL_ENABLE, NULL);
 	if (t->of_handle != NULL)
-		t->of_handle->function(t->of_handle->context, t->of_handle->handle,
-				       &t->of_handle->event); /* this may free the handle */
+		t->on_event(t->context, t->of_handle->handle,
+			    &t->of_handle->event); /* this may free the handle */
 	else if (t->done != NULL)
 		t->done(t->context, t->call); /* this may free the call */
 	else
@@ -88,43 +92,42 @@ static void tell(const struct told *t)
 
 static void event_tell(struct callbacks *c)
 {
-	const struct told t = {.callbacks = c,
-			       .event = c->events[0].event,
-			       .reason = c->events[0].reason};
+	struct told t = {.callbacks = c,
+			 .event = c->events[0].event,
+			 .reason = c->events[0].reason};
 
 	c->count--;
 	memmove(&c->events[0], &c->events[1], c->count * sizeof(c->events[0]));
 	tell(&t);
 }
 
-static struct told_event *told_take(struct callbacks *c)
-{
-	struct told_event *e = c->events_head;
-
-	c->events_head = e->next;
-	if (c->events_head == NULL)
-		c->events_tail = NULL;
-	return e;
-}
-
 static void handle_tell(struct callbacks *c)
 {
-	struct told_event *e = told_take(c);
-	const struct told t = {.callbacks = c, .of_handle = e};
+	struct chubby_handle *h = c->told->handle;
+	struct told t = {.callbacks = c,
+			 .on_event = h->queue.wish.on_event,
+			 .context = h->queue.wish.context};
 
-	c->telling = e->handle;
+	/* chubby_disconnect() closes the handle, and is not to wait for thousands of callbacks. */
+	if (atomic_load(&h->cell->leaving)) {
+		event_queue_clear(h);
+		return;
+	}
+	t.of_handle = event_queue_take(h);
+	c->telling = h->number;
+	c->telling_is_replaced = false;
 	tell(&t);
-	c->telling = NULL;
-	free(e);
+	c->telling = 0;
+	free(t.of_handle);
 }
 
 static void call_tell(struct callbacks *c)
 {
 	struct chubby_call *call = c->queued_head;
-	const struct told t = {.callbacks = c,
-			       .done = call->function,
-			       .context = call->context,
-			       .call = call};
+	struct told t = {.callbacks = c,
+			 .done = call->function,
+			 .context = call->context,
+			 .call = call};
 
 	queued_remove(c, call);
 	c->running = call;
@@ -134,7 +137,7 @@ static void call_tell(struct callbacks *c)
 
 static bool has_more(const struct callbacks *c)
 {
-	return c->count > 0 || c->events_head != NULL || c->queued_head != NULL;
+	return c->count > 0 || c->told != NULL || c->queued_head != NULL;
 }
 
 static struct callbacks *callbacks_of(struct callback_threads_member *m)
@@ -146,10 +149,12 @@ static bool callbacks_tell(struct callback_threads_member *m)
 {
 	struct callbacks *c = callbacks_of(m);
 
-	/* An event comes before the result of a call that shows what it tells. */
+	/* An event comes before the result of a call that shows what it tells. Later events do not:
+	 * a slow callback may never come to their end. */
 	if (c->count > 0)
 		event_tell(c);
-	else if (c->events_head != NULL)
+	else if (c->told != NULL &&
+		 (c->queued_head == NULL || c->told->order < c->queued_head->order))
 		handle_tell(c);
 	else if (c->queued_head != NULL) /* else the call was removed meanwhile */
 		call_tell(c);
@@ -188,37 +193,25 @@ bool callbacks_stop(struct callbacks *c)
 	return callback_threads_remove(&c->member);
 }
 
-void callbacks_add_told(struct callbacks *c, struct told_event *e)
+/* Whether another thread runs the event callback of the handle. Called with the mutex. */
+static bool is_told_elsewhere(const struct callbacks *c, uint64_t handle_number)
+{
+	return c->telling != 0 && c->telling == handle_number &&
+	       !pthread_equal(pthread_self(), c->member.thread);
+}
+
+void callbacks_await_handle(struct callbacks *c, uint64_t handle_number)
 {
 	callback_threads_lock();
-	e->next = NULL;
-	if (c->events_tail != NULL)
-		c->events_tail->next = e;
-	else
-		c->events_head = e;
-	c->events_tail = e;
-	callback_threads_ready(&c->member);
+	while (is_told_elsewhere(c, handle_number))
+		callback_threads_wait();
 	callback_threads_unlock();
 }
 
-void callbacks_remove_handle(struct callbacks *c, const struct chubby_handle *h)
+void callbacks_await_replaced(struct callbacks *c, uint64_t handle_number)
 {
-	struct told_event **at, *e;
-
 	callback_threads_lock();
-	c->events_tail = NULL;
-	for (at = &c->events_head; (e = *at) != NULL;) {
-		if (e->handle == h) {
-			*at = e->next;
-			free(e);
-			continue;
-		}
-		c->events_tail = e;
-		at = &e->next;
-	}
-	if (c->telling == h && pthread_equal(pthread_self(), c->member.thread))
-		c->telling = NULL;
-	while (c->telling == h)
+	while (is_told_elsewhere(c, handle_number) && c->telling_is_replaced)
 		callback_threads_wait();
 	callback_threads_unlock();
 }
@@ -228,7 +221,7 @@ void callbacks_release_waiters(struct callbacks *c)
 	callback_threads_lock();
 	if (pthread_equal(pthread_self(), c->member.thread)) {
 		c->running = NULL;
-		c->telling = NULL;
+		c->telling = 0;
 	}
 	callback_threads_unlock();
 	callback_threads_told();

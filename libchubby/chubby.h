@@ -404,20 +404,21 @@ typedef void chubby_event_callback(void *context, struct chubby_handle *handle,
 				   const struct chubby_event *event);
 
 /* Watches the handle's node; open it with CHUBBY_READ, unless `flags` is CHUBBY_WATCH_LOST alone.
- * `flags` 0 means contents, children and the end of the node. Each change is told once, after it
- * was made, in the order of the revisions. This goes on when the master changes. If changes may
- * have been missed, EVENT_LOST says so.
+ * `flags` 0 means contents, children, the end of the node and a lost lock. Each change is told
+ * once, after it was made, in the order of the revisions. This goes on when the master changes. If
+ * changes may have been missed, EVENT_LOST says so, also where they are taken too slowly.
  *
  * `on_event` runs on a thread of the library, like all callbacks. If it is NULL, take the events
- * with chubby_next_event(). A second call for the same handle replaces the first one. The end of
- * the handle ends the watch. */
+ * with chubby_next_event(). A second call for the same handle replaces the first one, unless it
+ * fails. The end of the handle ends the watch. */
 CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_watch(struct chubby_handle *handle, int flags,
 							 chubby_event_callback *on_event,
 							 void *context,
 							 struct chubby_error *ret_error);
 /* Waits for the next event of a handle that is watched without a callback, for `wait_ms` at most
  * (-1: no limit). Give it to chubby_event_free(). DEADLINE_EXCEEDED: there was none. CANCELLED: the
- * handle was poisoned. SESSION_EXPIRED, UNAVAILABLE: the session is over. */
+ * handle was poisoned or closed. After the last event, HANDLE_STALE: the node was deleted;
+ * SESSION_EXPIRED: the session is over. */
 CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_next_event(struct chubby_handle *handle,
 							      int64_t wait_ms,
 							      struct chubby_event **ret_event,
@@ -489,7 +490,8 @@ CHUBBY_API const char *chubby_sequencer(const struct chubby_handle *handle);
  * at the same time have the same token. If they write, the storage must check their sequencers
  * as well. */
 CHUBBY_API uint64_t chubby_token(const struct chubby_handle *handle);
-/* True if the handle holds the lock and the session's lease runs on this side. */
+/* True if the handle holds the lock and the session's lease runs on this side. After an operator
+ * has revoked the lock it is false, while the two functions above still name the lost grant. */
 CHUBBY_API bool chubby_is_held(const struct chubby_handle *handle);
 
 /* Makes later calls on this handle depend on another lock: they return SEQUENCER_INVALID,
@@ -658,7 +660,7 @@ CHUBBY_START chubby_watch_start(struct chubby_handle *handle, int flags,
 				chubby_done_callback *done, void *context,
 				struct chubby_call **ret_call, struct chubby_error *ret_error);
 CHUBBY_START chubby_watch_finish(struct chubby_call *call, struct chubby_error *ret_error);
-/* The call waits for a minute at most; then `count` is 0. */
+/* The call waits for a minute at most, and not at all if `after` is 0; then `count` is 0. */
 CHUBBY_START chubby_changes_start(struct chubby *cell, const char *path, int flags, uint64_t after,
 				  chubby_done_callback *done, void *context,
 				  struct chubby_call **ret_call, struct chubby_error *ret_error);

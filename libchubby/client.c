@@ -96,7 +96,6 @@ static void cell_free(struct chubby *cell)
 	pthread_mutex_destroy(&cell->users_mutex);
 	pthread_mutex_destroy(&cell->calls_mutex);
 	pthread_cond_destroy(&cell->users_changed);
-	pthread_cond_destroy(&cell->events_changed);
 	free(cell->cell);
 	free(cell->host);
 	free(cell->command);
@@ -136,7 +135,6 @@ static struct chubby *cell_new(const struct chubby_config *c, struct server_list
 			       char *tls)
 {
 	struct chubby *cell = mem_zalloc(sizeof(*cell));
-	pthread_condattr_t monotonic;
 
 	cell->pid = getpid();
 	cell->own_connection = atomic_load(&own_connections);
@@ -151,10 +149,6 @@ static struct chubby *cell_new(const struct chubby_config *c, struct server_list
 	pthread_mutex_init(&cell->users_mutex, NULL);
 	pthread_mutex_init(&cell->calls_mutex, NULL);
 	pthread_cond_init(&cell->users_changed, NULL);
-	pthread_condattr_init(&monotonic);
-	pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-	pthread_cond_init(&cell->events_changed, &monotonic);
-	pthread_condattr_destroy(&monotonic);
 	return cell;
 }
 

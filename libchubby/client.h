@@ -17,7 +17,9 @@
  *                       locks by their paths, with these calls
  *   handle.c, handle_hold.c
  *                       handles, and what they hold
- *   watch.c             events of handles, and changes of paths
+ *   watch.c, event_queue.c
+ *                       watches of handles, and their events that wait for the application
+ *   changes.c           changes of paths
  *   callbacks.c, callback_threads.c
  *                       callbacks of the application, and the threads that run them
  *   signal_mask.c       the signals that are blocked in callbacks
@@ -41,6 +43,7 @@
 #include "callback_threads.h"
 #include "chubby.h"
 #include "error_report.h"
+#include "event_queue.h"
 #include "library_thread.h"
 #include "server_list.h"
 #include "session/hold.h"
@@ -62,15 +65,6 @@ struct post {
 
 #define CALLBACK_EVENTS_MAX 16
 
-/* An event of a handle that the application is still to be told. */
-struct told_event {
-	struct chubby_event event; /* its texts follow in the same memory */
-	struct chubby_handle *handle;
-	chubby_event_callback *function; /* NULL: it waits in the handle's own queue */
-	void *context;
-	struct told_event *next;
-};
-
 /* The news that the callbacks of a session have not heard yet. Callbacks run on threads of their
  * own (callback_threads.h), so that they may call the library. */
 struct callbacks {
@@ -81,8 +75,11 @@ struct callbacks {
 	struct callback_threads_member member;
 	struct chubby_call *queued_head, *queued_tail;
 	struct chubby_call *running; /* its callback runs now, and may have freed it */
-	struct told_event *events_head, *events_tail; /* owned; of handles */
-	const struct chubby_handle *telling;          /* likewise: its event callback runs now */
+	struct told_event *told;     /* borrowed from the queues of handles; oldest first */
+	size_t events_bytes;         /* of all queues, also those without a callback */
+	uint64_t order;              /* of the latest event of a handle, or call that is done */
+	uint64_t telling;            /* number of the handle whose callback runs now; 0: none */
+	bool telling_is_replaced;    /* that handle has another callback by now */
 	uint32_t count;
 	struct {
 		enum chubby_session_event event;
@@ -128,8 +125,7 @@ struct chubby {
 	struct chubby_lock *locks;              /* owned */
 
 	pthread_mutex_t calls_mutex;
-	struct chubby_call *calls;     /* owned; those that do not block, and are not finished */
-	pthread_cond_t events_changed; /* with the calls_mutex: see chubby_next_event() */
+	struct chubby_call *calls; /* owned; those that do not block, and are not finished */
 
 	struct callbacks callbacks;
 };
@@ -158,11 +154,10 @@ void callbacks_add_event(struct callbacks *c, enum chubby_session_event event,
 
 /* Queues the callback of a call that is done. The call stays until that has run or was removed. */
 void callbacks_add_call(struct callbacks *c, struct chubby_call *call);
-/* Queues an event, whose callback and handle it names. */
-void callbacks_add_told(struct callbacks *c, struct told_event *e);
-/* Removes the events of a handle, whose callback does not run any more after this. Waits while
- * another thread runs it. */
-void callbacks_remove_handle(struct callbacks *c, const struct chubby_handle *h);
+/* Waits while another thread runs the event callback of a handle that is being closed. */
+void callbacks_await_handle(struct callbacks *c, uint64_t handle_number);
+/* Waits while another thread runs an event callback that the handle does not have any more. */
+void callbacks_await_replaced(struct callbacks *c, uint64_t handle_number);
 /* Removes the callback of a call, which does not run any more after this. Waits while another
  * thread runs it. */
 void callbacks_remove_call(struct callbacks *c, struct chubby_call *call);
@@ -200,8 +195,12 @@ struct wire_held *holds_list(struct chubby *cell, uint32_t *ret_count);
 /* ---- watch.c: on the library thread --------------------------------------------------------- */
 /* Tells the application events of its handles. */
 void events_arrived(struct chubby *cell, const struct wire_event *events, uint32_t count);
-/* Wakes those who wait for events, since the session's state has changed. */
-void events_wake(struct chubby *cell);
+/* Wakes the threads that wait for events, since the session is over. */
+void events_end(struct chubby *cell);
+/* Notes that the watch of a handle begins to be asked. False: the cell need not hear of it. */
+bool watch_needs_cell(struct chubby *cell, const struct chubby_call *c);
+/* Makes the watch of a handle take effect. This comes before the events in its answer. */
+void watch_accepted(struct chubby *cell, const struct chubby_call *c);
 
 /* ---- handle.c, lock_path.c ------------------------------------------------------------------- */
 void handles_free(struct chubby *cell);

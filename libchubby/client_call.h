@@ -48,6 +48,7 @@ struct chubby_call {
 	char *guard;                          /* owned: request.guard_sequencer; may be NULL */
 	uint8_t token[WIRE_HANDLE_MAX_BYTES]; /* request.handle */
 	uint64_t handle_number;               /* 0: the call is on no handle */
+	struct watch_wish watch;              /* of the WATCH of a handle; else its flags are 0 */
 
 	/* See handle_hold.c. */
 	bool notes_held; /* an ACQUIRE or a RELEASE: */
@@ -88,6 +89,7 @@ struct chubby_call {
 
 	/* Guarded by the callback threads' mutex. */
 	bool queued;
+	uint64_t order; /* see struct told_event */
 	struct chubby_call *queued_previous, *queued_next;
 };
 
@@ -97,6 +99,7 @@ struct client_request {
 	int64_t deadline_ns; /* 0: the connection's default */
 	const char *verb;    /* for errors: "set"; NULL: none */
 	const char *path;    /* likewise */
+	struct watch_wish watch;
 	/* These are for a MULTI, and belong to the call from client_call_start() on. */
 	struct arena arguments;         /* owned */
 	char *guard;                    /* owned */

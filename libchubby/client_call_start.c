@@ -39,6 +39,7 @@ static void call_init(struct chubby_call *call, struct chubby *cell, struct chub
 	call->deadline_ns = ask->deadline_ns;
 	call->arguments = ask->arguments;
 	call->handles = ask->handles;
+	call->watch = ask->watch;
 	call->guard = h != NULL ? handle_guard(h) : ask->guard;
 	call->handle_number = h != NULL ? h->number : 0;
 	call->post = (struct post){.kind = POST_CALL, .call = call};

@@ -21,6 +21,8 @@ static void handle_link(struct chubby_handle *h)
 static void handle_free(struct chubby_handle *h)
 {
 	pthread_mutex_destroy(&h->mutex);
+	pthread_cond_destroy(&h->queue.changed);
+	free(h->loss);
 	free(h->sequencer);
 	free(h->guard);
 	free(h->path);
@@ -35,7 +37,7 @@ void handle_unlink_free(struct chubby_handle *h)
 	HASH_DEL(cell->handles, h);
 	HASH_DELETE(by_number, cell->numbered_handles, h);
 	pthread_mutex_unlock(&cell->users_mutex);
-	handle_events_free(h);
+	handle_events_end(h);
 	client_calls_detach(h);
 	handle_free(h);
 }
@@ -47,7 +49,7 @@ void handles_free(struct chubby *cell)
 	HASH_CLEAR(by_number, cell->numbered_handles);
 	HASH_ITER(hh, cell->handles, h, next) {
 		HASH_DEL(cell->handles, h);
-		handle_events_free(h);
+		handle_events_end(h);
 		handle_free(h);
 	}
 }
@@ -70,6 +72,7 @@ struct chubby_handle *handle_new(struct chubby *cell, const struct request *aske
 	if (token.size > 0)
 		memcpy(h->token, token.data, token.size);
 	pthread_mutex_init(&h->mutex, NULL);
+	pthread_cond_init(&h->queue.changed, NULL);
 	handle_link(h);
 	return h;
 }
@@ -82,7 +85,7 @@ void chubby_poison(struct chubby_handle *h)
 		return;
 	atomic_store(&h->poisoned, true);
 	client_calls_poison(h);
-	events_wake(h->cell);
+	handle_events_wake(h);
 	p = mem_zalloc(sizeof(*p));
 	p->kind = POST_POISON;
 	p->handle_number = h->number;

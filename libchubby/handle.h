@@ -18,24 +18,23 @@ struct chubby_handle {
 	size_t token_size;
 	uint64_t instance; /* of its node */
 	atomic_bool poisoned;
-	atomic_bool held; /* hold.held, readable without the mutex */
+	atomic_bool held;       /* hold.held, readable without the mutex */
+	atomic_bool taken_away; /* the cell took the latest grant away; likewise */
 	pthread_mutex_t mutex;
 	struct hold hold;
 	char *sequencer; /* owned; of the latest grant, NULL before the first */
 	uint64_t fencing_token;
-	uint64_t grant;      /* revision of the latest grant, */
-	uint64_t lost_grant; /* and of the latest one that the cell took away */
-	uint64_t taker;      /* the thread that got it: self_deadlock_thread() */
-	char *guard;         /* owned; the sequencer that every call brings, NULL: none */
+	uint64_t grant;            /* revision of the latest grant, */
+	uint64_t lost_grant;       /* and of the latest one that the cell took away */
+	struct told_event *loss;   /* owned; tells of that, until a watch has taken it */
+	uint64_t threatened_grant; /* the latest one whose node another handle was to delete */
+	uint64_t taker;            /* the thread that got it: self_deadlock_thread() */
+	char *guard;               /* owned; the sequencer that every call brings, NULL: none */
 	/* The cell's users_mutex guards the next members. */
-	UT_hash_handle hh;               /* in the cell's handles, by token */
-	UT_hash_handle by_number;        /* in its numbered_handles */
-	int watch_flags;                 /* events to tell; 0: none */
-	chubby_event_callback *on_event; /* NULL: they are queued */
-	void *event_context;
-	struct told_event
-		*events; /* owned; queued for chubby_next_event(), guarded by calls_mutex */
-	uint32_t event_count;
+	UT_hash_handle hh;        /* in the cell's handles, by token */
+	UT_hash_handle by_number; /* in its numbered_handles */
+	bool watched_at_cell;     /* the cell was asked to watch it */
+	struct event_queue queue; /* guarded by the callback threads' mutex */
 };
 
 struct chubby_call;
@@ -67,15 +66,20 @@ void handle_close(struct chubby_handle *h, int64_t deadline_ns);
 MUST_USE bool read_dir_take(struct chubby_call *call);
 
 /* ---- watch.c -------------------------------------------------------------------------------- */
-/* Frees the events of a handle that is being closed. Its callback does not run any more. */
-void handle_events_free(struct chubby_handle *h);
+/* Wakes the threads that wait for an event of the handle. */
+void handle_events_wake(struct chubby_handle *h);
+/* Frees the events of a handle that is being closed. Afterwards no other thread runs its callback,
+ * or waits for its events. */
+void handle_events_end(struct chubby_handle *h);
 
 /* ---- handle_hold.c: session/hold.h, for handles that threads share -------------------------- */
 /* Notes a grant and copies it. It came with the answer to the request of `asked`. False: the
  * grant had already ended, and the handle does not hold the lock by it. */
 bool grant_keep(struct chubby_handle *h, struct hold_mark asked, const struct wire_grant *g);
-/* Notes that the cell took this grant away. False: the handle does not hold by it. */
-bool grant_lost(struct chubby_handle *h, uint64_t grant);
+/* Notes that the cell took this grant away, and owns the event that says so. */
+void grant_lost(struct chubby_handle *h, uint64_t grant, struct told_event *event);
+/* Tells a new watch that the handle has lost its lock before. */
+void grant_loss_tell(struct chubby_handle *h);
 /* Returns what the handle held when this DELETE or MULTI was asked. */
 struct hold_mark holds_mark(const struct chubby_call *c, const struct chubby_handle *h);
 /* Whether the handle does not hold its lock any more after this operation of a multi. Called

@@ -6,6 +6,10 @@
  * and answers are noted in the order of the session, whatever the threads of the application do
  * meanwhile.
  *
+ * A grant that the cell took away is noted beside the hold, which says what the application
+ * believes. So its release still returns LOCK_LOST. Its sequencer stays as well: with NULL in its
+ * place, chubby_set_sequencer() would end the condition that protects the next holder.
+ *
  * Locks: the inbox_mutex before the cell's users_mutex, and that before that of a handle.
  */
 #include "client_call.h"
@@ -22,6 +26,24 @@ static struct chubby_handle *handle_of(const struct chubby *cell, struct bytes t
 
 	HASH_FIND(hh, cell->handles, token.data, token.size, h);
 	return h;
+}
+
+/* Shows the state of the hold to other threads. A loss is told once, and only while the application
+ * believes in that grant: the news may come before the thread that finishes the acquire, or while
+ * the handle's own release or delete is under way. A delete by another handle ends the hold when it
+ * is asked, and is told all the same. Called with the handle's mutex. */
+static void hold_publish(struct chubby_handle *h)
+{
+	const bool taken_away = h->grant != 0 && h->grant == h->lost_grant;
+
+	atomic_store(&h->taken_away, taken_away);
+	atomic_store(&h->held, h->hold.held);
+	if (!taken_away || h->loss == NULL || (!h->hold.held && h->threatened_grant != h->grant))
+		return;
+	callback_threads_lock();
+	if (event_queue_offer(h, h->loss))
+		h->loss = NULL;
+	callback_threads_unlock();
 }
 
 /* ---- whose holds an operation ends ---------------------------------------------------------- */
@@ -73,7 +95,7 @@ static struct hold_mark mark_of(struct chubby_handle *h, bool may_end)
 
 	pthread_mutex_lock(&h->mutex);
 	mark = may_end ? hold_leave(&h->hold) : hold_look(&h->hold);
-	atomic_store(&h->held, h->hold.held);
+	hold_publish(h);
 	pthread_mutex_unlock(&h->mutex);
 	return mark;
 }
@@ -103,14 +125,26 @@ static void row_add(struct chubby_call *c, struct chubby_handle *h, bool may_end
 	row->mark = mark_of(h, may_end);
 }
 
+/* Notes that a call which is not the handle's own may delete its node. */
+static void grant_threatened(struct chubby_handle *h)
+{
+	pthread_mutex_lock(&h->mutex);
+	if (h->hold.held)
+		h->threatened_grant = h->grant;
+	pthread_mutex_unlock(&h->mutex);
+}
+
 static void deletion_noted(struct chubby *cell, struct chubby_call *c,
 			   const struct wire_multi_op *op)
 {
 	struct ended e = ended_by(cell, op);
 
 	for (struct chubby_handle *h = cell->handles; h != NULL; h = h->hh.next) {
-		if (is_ended(h, &e))
-			row_add(c, h, true);
+		if (!is_ended(h, &e))
+			continue;
+		if (h != e.handle)
+			grant_threatened(h);
+		row_add(c, h, true);
 	}
 }
 
@@ -169,7 +203,7 @@ static void mark_answered(struct chubby *cell, const struct chubby_call *c, stru
 		fate = hold_fate(&c->request, token, c->error, c->failed_op);
 	pthread_mutex_lock(&h->mutex);
 	hold_answered(&h->hold, mark, fate);
-	atomic_store(&h->held, h->hold.held);
+	hold_publish(h);
 	pthread_mutex_unlock(&h->mutex);
 }
 
@@ -207,27 +241,33 @@ bool grant_keep(struct chubby_handle *h, struct hold_mark asked, const struct wi
 		h->fencing_token = g->fencing_token;
 		h->grant = g->revision;
 		h->taker = self_deadlock_thread();
-		/* The news that it was taken away may come before this thread does. */
-		if (h->lost_grant == g->revision)
-			hold_lost(&h->hold);
-		atomic_store(&h->held, h->hold.held);
+		hold_publish(h);
 	}
 	pthread_mutex_unlock(&h->mutex);
 	return true;
 }
 
-bool grant_lost(struct chubby_handle *h, uint64_t grant)
-{
-	bool lost;
+/* ---- the cell takes a lock away ------------------------------------------------------------- */
 
+void grant_lost(struct chubby_handle *h, uint64_t grant, struct told_event *event)
+{
 	pthread_mutex_lock(&h->mutex);
-	h->lost_grant = grant;
-	lost = h->grant == grant && h->hold.held;
-	if (lost)
-		hold_lost(&h->hold);
-	atomic_store(&h->held, h->hold.held);
+	if (grant > h->lost_grant) {
+		free(h->loss);
+		h->loss = event;
+		h->lost_grant = grant;
+		hold_publish(h);
+	} else {
+		free(event);
+	}
 	pthread_mutex_unlock(&h->mutex);
-	return lost;
+}
+
+void grant_loss_tell(struct chubby_handle *h)
+{
+	pthread_mutex_lock(&h->mutex);
+	hold_publish(h);
+	pthread_mutex_unlock(&h->mutex);
 }
 
 /* Called with the users_mutex. */
@@ -237,7 +277,7 @@ static uint32_t held_list(const struct chubby *cell, struct wire_held *ret_held)
 
 	for (struct chubby_handle *h = cell->handles; h != NULL && count < WIRE_HELD_MAX;
 	     h = h->hh.next) {
-		if (!atomic_load(&h->held))
+		if (!atomic_load(&h->held) || atomic_load(&h->taken_away))
 			continue;
 		pthread_mutex_lock(&h->mutex);
 		ret_held[count++] = (struct wire_held){

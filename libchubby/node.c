@@ -272,6 +272,23 @@ enum chubby_code chubby_read_finish(struct chubby_call *call, struct chubby_cont
 	return contents_finish(call, MESSAGE_READ, ret_contents, ret_stat, ret_error);
 }
 
+/* Reads a file in three calls, from a master of an older version. */
+static enum chubby_code read_by_handle(struct chubby *cell, const char *path,
+				       struct chubby_contents *ret_contents,
+				       struct chubby_stat *ret_stat, struct chubby_error *ret_error)
+{
+	struct chubby_handle *h = NULL;
+	enum chubby_code code = chubby_open(cell, path, CHUBBY_READ, NULL, 0, &h, NULL, ret_error);
+
+	if (code == CHUBBY_OK)
+		code = chubby_get(h, ret_contents, ret_stat, ret_error);
+	chubby_close(h);
+	if (code == CHUBBY_HANDLE_STALE)
+		return error_report(ret_error, CHUBBY_NOT_FOUND,
+				    "read %.100s: the file was deleted just now", path);
+	return code;
+}
+
 enum chubby_code chubby_read(struct chubby *cell, const char *path,
 			     struct chubby_contents *ret_contents, struct chubby_stat *ret_stat,
 			     struct chubby_error *ret_error)
@@ -280,10 +297,18 @@ enum chubby_code chubby_read(struct chubby *cell, const char *path,
 	enum chubby_code code = read_prepare(path, &ask, ret_error);
 	struct chubby_call call;
 
+	/* This thread stays inside from the first call to the last. */
 	if (code == CHUBBY_OK)
-		code = client_call_start_in(cell, &ask, form_blocking(&call), ret_error);
-	return code == CHUBBY_OK ? chubby_read_finish(&call, ret_contents, ret_stat, ret_error)
-				 : code;
+		code = client_enter(cell, ret_error);
+	if (code != CHUBBY_OK)
+		return code;
+	code = client_call_start_in(cell, &ask, form_blocking(&call), ret_error);
+	if (code == CHUBBY_OK)
+		code = chubby_read_finish(&call, ret_contents, ret_stat, ret_error);
+	if (code == CHUBBY_UNIMPLEMENTED)
+		code = read_by_handle(cell, path, ret_contents, ret_stat, ret_error);
+	client_leave(cell);
+	return code;
 }
 
 static const struct client_request ask_stat = {.request.kind = MESSAGE_GET_STAT, .verb = "stat"};

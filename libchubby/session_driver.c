@@ -85,6 +85,18 @@ static struct post *inbox_take(struct chubby *cell)
 
 /* ---- what the session decides --------------------------------------------------------------- */
 
+/* An older master cannot name a request that it does not know, so the sentence is made here. */
+static void unimplemented_explain(struct chubby_call *c)
+{
+	if (c->request.kind != MESSAGE_WATCH && c->request.kind != MESSAGE_READ)
+		return;
+	snprintf(c->message, sizeof(c->message),
+		 "the master runs an older version, which %s: upgrade every replica",
+		 c->request.kind == MESSAGE_WATCH ? "tells no changes"
+						  : "reads a file only by a handle");
+	c->says_all = true;
+}
+
 /* Ends a call. `arena` is the one of the answer; NULL: the call was never sent. */
 static void call_done(struct chubby *cell, struct chubby_call *c, const struct reply *r,
 		      struct arena *arena)
@@ -99,6 +111,8 @@ static void call_done(struct chubby *cell, struct chubby_call *c, const struct r
 			 r->message.size > 0 ? (const char *)r->message.data : "");
 		c->failed_op = r->has_failed_op ? (int64_t)r->failed_op : -1;
 	}
+	if (r->error == ERROR_UNIMPLEMENTED)
+		unimplemented_explain(c);
 	holds_answered(cell, c, arena != NULL);
 	client_call_answered(c); /* from here on the call may be gone */
 }
@@ -175,6 +189,20 @@ static void request_send(struct chubby *cell, const struct session_action *a)
 	free(held);
 }
 
+/* Makes watches take effect that the cell has accepted. The core tells the events of such an answer
+ * before it ends the call. */
+static void watches_accept(struct chubby *cell, const struct session_action *actions,
+			   uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++) {
+		const struct chubby_call *c = actions[i].context;
+
+		if (actions[i].kind == SESSION_DONE && actions[i].reply.error == ERROR_OK &&
+		    c->watch.flags != 0)
+			watch_accepted(cell, c);
+	}
+}
+
 /* Carries out the actions of the session core. A successful answer takes the arena of its
  * message. */
 static void actions_carry_out(struct chubby *cell, struct arena *arena)
@@ -183,6 +211,7 @@ static void actions_carry_out(struct chubby *cell, struct arena *arena)
 	const struct session_action *actions = session_actions(cell->session, &count);
 
 	publish(cell);
+	watches_accept(cell, actions, count);
 	for (uint32_t i = 0; i < count; i++) {
 		const struct session_action *a = &actions[i];
 
@@ -210,7 +239,8 @@ static void actions_carry_out(struct chubby *cell, struct arena *arena)
 			break;
 		case SESSION_NEWS:
 			state_tell(cell, a);
-			events_wake(cell);
+			if (atomic_load(&cell->expired))
+				events_end(cell);
 			break;
 		case SESSION_EVENTS:
 			if (a->reply.watch.event_count > 0)
@@ -222,6 +252,17 @@ static void actions_carry_out(struct chubby *cell, struct arena *arena)
 		}
 	}
 	session_actions_done(cell->session);
+}
+
+static void watch_begin_here(struct chubby *cell, struct chubby_call *c)
+{
+	const struct reply accepted = {.kind = MESSAGE_WATCH};
+	struct arena none;
+
+	arena_init(&none, TRANSPORT_ARENA_MAX_BYTES);
+	watch_accepted(cell, c);
+	call_done(cell, c, &accepted, &none);
+	arena_release(&none);
 }
 
 static void call_begin(struct chubby *cell, int64_t now_ns, struct chubby_call *c)
@@ -238,6 +279,8 @@ static void call_begin(struct chubby *cell, int64_t now_ns, struct chubby_call *
 	 * as well. */
 	if (client_call_is_cancelled(c))
 		call_done(cell, c, &cancelled, NULL);
+	else if (c->watch.flags != 0 && !watch_needs_cell(cell, c))
+		watch_begin_here(cell, c);
 	else
 		c->session_call = session_call(cell->session, now_ns, &r);
 }

@@ -106,8 +106,12 @@ endforeach
 test('members-networks', python, args: [files('members_test.py'), '--networks', 'replaced', 'replaced_and_killed'],
   suite: ['cell', 'nightly'], timeout: 300, env: cell_env,
   depends: [cell_storm, chubbyd_exe, chubby_exe])
+# Watches of the library.
+cell_events = executable('events', 'programs/events.c', 'programs/events_cell.c',
+  'programs/events_ends.c', 'programs/events_kinds.c', 'programs/events_slow.c',
+  dependencies: [chubby_dep, threads_dep])
 test('upgrade', python, args: files('upgrade_test.py'), suite: 'cell', timeout: 300, priority: 2,
-  env: cell_env, depends: [release, cell_storm, cell_worker, chubbyd_exe, chubby_exe])
+  env: cell_env, depends: [release, cell_events, cell_storm, cell_worker, chubbyd_exe, chubby_exe])
 # Endless coming and going; half an hour of it in the nightly mode.
 cell_come_and_go = executable('come_and_go', 'programs/come_and_go.c',
   include_directories: lib_inc, dependencies: chubby_dep)
@@ -133,6 +137,9 @@ cell_async = executable('async',
   include_directories: lib_inc, dependencies: [chubby_dep, threads_dep])
 test('async', python, args: files('async_test.py'), suite: 'cell', timeout: 300,
   priority: 1, env: cell_env, depends: [cell_async, chubbyd_exe, chubby_exe])
+
+test('events', python, args: files('events_test.py'), suite: 'cell', timeout: 300, priority: 1,
+  env: cell_env, depends: [cell_events, chubbyd_exe, chubby_exe])
 
 # Locks that nobody wants to wait for; the same program is the client of replicas whose state is wrong.
 cell_try = executable('try', 'programs/try.c', include_directories: lib_inc, dependencies: chubby_dep)
@@ -217,7 +224,7 @@ endif
 # program fails its test (reports.py).
 if get_option('b_sanitize') != 'none'
   checked_needs = [cell_worker, cell_several, cell_storm, cell_async, fenced_write, fenced_show,
-    paused_writer, chubbyd_exe, chubby_exe]
+    paused_writer, cell_events, chubbyd_exe, chubby_exe]
   alias_target('checked', checked_needs)
   foreach name, how : {
     'async': [[], {}],
@@ -227,6 +234,7 @@ if get_option('b_sanitize') != 'none'
     'bad-input-rim': [['rim'], {}],
     'cli': [[], {}],
     'ephemeral': [['two_handles', 'crash'], {}],
+    'events': [[], {}],
     'failover': [['kill_masters', 'kill_two'], {'CHUBBY_TEST_KILLS': '4'}],
     'lock': [[], {'CHUBBY_TEST_LOCKS': '32'}],
     'multi': [[], {}],

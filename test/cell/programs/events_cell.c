@@ -1,0 +1,258 @@
+/* The feed of a directory; and watches while the cell loses its master, restarts or is upgraded. */
+#include "events.h"
+
+#include <inttypes.h>
+
+/* Reads the feed of a path from a revision on, and returns its events as text: "2 a;4 a;". */
+static const char *feed_of(struct chubby *cell, const char *path, uint64_t *after)
+{
+	static char text[1024];
+	struct chubby_changes changes;
+	uint64_t last = *after;
+
+	text[0] = '\0';
+	WANT_OK(chubby_changes(cell, path, CHUBBY_WATCH_BELOW, *after, 0, &changes, &error));
+	for (size_t i = 0; i < changes.count; i++) {
+		const struct chubby_event *e = changes.events[i];
+
+		WANT(e->kind == CHUBBY_EVENT_LOST || e->revision > last);
+		WANT(e->revision <= changes.revision);
+		last = e->revision;
+		snprintf(text + strlen(text), sizeof(text) - strlen(text), "%d %s;", e->kind,
+			 e->name);
+	}
+	*after = changes.revision;
+	chubby_changes_free(&changes);
+	return text;
+}
+
+#define WANT_FEED(cell, path, after, wanted)                                                       \
+	do {                                                                                       \
+		const char *got = feed_of(cell, path, after);                                      \
+		want(__FILE__, __LINE__, strcmp(got, wanted) == 0, got);                           \
+	} while (0)
+
+/* Waits without a revision until the file ROOT "late" is made. */
+static enum chubby_code wait_for_late(void *cell)
+{
+	struct chubby_changes changes;
+
+	WANT_OK(chubby_changes(cell, ROOT "late", 0, 0, PATIENCE_MS, &changes, &error));
+	WANT(changes.count > 0 && changes.events[0]->kind == CHUBBY_EVENT_NODE_CREATED);
+	chubby_changes_free(&changes);
+	return CHUBBY_OK;
+}
+
+static void late_await(struct chubby *cell, struct waiter *w)
+{
+	waiter_begin(w, wait_for_late, cell);
+	/* The cell answers these in order, so the waiter has its first answer afterwards. */
+	(void)present_revision(cell);
+}
+
+/* ---- the feed ------------------------------------------------------------------------------- */
+
+/* More changes than one answer holds: each comes once, and in order. */
+static void long_feed(struct chubby *cell, uint64_t after, struct chubby_handle *h)
+{
+	static struct chubby_call *calls[1200];
+	const size_t count = sizeof(calls) / sizeof(calls[0]);
+	uint64_t revisions[sizeof(calls) / sizeof(calls[0])];
+	struct chubby_changes changes;
+	struct chubby_call *call;
+
+	for (size_t i = 0; i < count; i++)
+		WANT_OK(chubby_set_start(h, "x", 1, 0, NULL, NULL, &calls[i], &error));
+	for (size_t i = 0; i < count; i++)
+		WANT_OK(chubby_set_finish(calls[i], &revisions[i], &error));
+	for (size_t seen = 0; seen < count;) {
+		WANT_OK(chubby_changes_start(cell, ROOT "feed", CHUBBY_WATCH_BELOW, after, NULL,
+					     NULL, &call, &error));
+		WANT_OK(chubby_changes_finish(call, &changes, &error));
+		WANT(changes.count > 0 && changes.count < count && seen + changes.count <= count);
+		for (size_t i = 0; i < changes.count; i++)
+			WANT(changes.events[i]->revision == revisions[seen++]);
+		after = changes.revision;
+		chubby_changes_free(&changes);
+	}
+}
+
+void run_feed(void)
+{
+	struct chubby *cell = connected(), *other = connected();
+	uint64_t first = present_revision(cell), after = first;
+	struct chubby_handle *top = directory_at(other, ROOT "feed");
+	struct chubby_handle *h = file_at(other, ROOT "feed/a");
+	struct chubby_changes changes;
+	struct waiter w;
+
+	(void)written(h);
+	(void)written(h);
+	WANT_FEED(cell, ROOT "feed", &after, "11 ;2 a;4 a;4 a;");
+	WANT_FEED(cell, ROOT "feed", &after, "");
+	WANT_FEED(other, ROOT "feed", &first, "11 ;2 a;4 a;4 a;");
+	long_feed(cell, after, h);
+	after = present_revision(cell);
+	WANT_OK(chubby_delete(h, &error));
+	WANT_OK(chubby_delete(top, &error));
+	WANT_FEED(cell, ROOT "feed", &after, "3 a;12 ;");
+	WANT_CODE(chubby_changes(cell, "feed", 0, 0, 0, &changes, &error), CHUBBY_INVALID_PATH);
+	WANT_CODE(chubby_changes(cell, ROOT "feed", CHUBBY_WATCH_END, 0, 0, &changes, &error),
+		  CHUBBY_INVALID_ARGUMENT);
+	WANT_CODE(chubby_changes(NULL, ROOT "feed", 0, 0, 0, &changes, &error),
+		  CHUBBY_INVALID_ARGUMENT);
+
+	/* The cell ends a session without handles when it is idle. The next session goes on. */
+	late_await(cell, &w);
+	ask("away chubby session end %" PRIu64 " ; chubby put " ROOT "late 1",
+	    chubby_session_id(cell));
+	WANT_OK(waiter_end(&w));
+	chubby_disconnect(other);
+	chubby_disconnect(cell);
+}
+
+/* ---- faults of the cell --------------------------------------------------------------------- */
+
+void run_failover(void)
+{
+	struct chubby *cell = connected();
+	struct chubby_handle *tree = directory_at(cell, ROOT "tree");
+	struct chubby_handle *master = directory_at(cell, ROOT "tree");
+	struct chubby_handle *lock = file_at(cell, ROOT "lock");
+	struct chubby_handle *kept = file_at(cell, ROOT "kept");
+	struct chubby_handle *gone = file_at(cell, ROOT "gone");
+	uint64_t after = present_revision(cell);
+	struct waiter w;
+
+	WANT_OK(chubby_watch(tree, CHUBBY_WATCH_BELOW, NULL, NULL, &error));
+	WANT_OK(chubby_watch(master, CHUBBY_WATCH_FAILOVERS, NULL, NULL, &error));
+	WANT_OK(chubby_watch(gone, 0, NULL, NULL, &error));
+	WANT_OK(chubby_delete(gone, &error));
+	WANT_OK(chubby_acquire(lock, NULL, &error));
+	WANT_OK(chubby_acquire(kept, NULL, &error));
+	WANT_OK(chubby_watch(lock, CHUBBY_WATCH_LOST, NULL, NULL, &error));
+	(void)directory_at(cell, ROOT "tree/a");
+	late_await(cell, &w);
+	ask("away failover ; chubby mkdir " ROOT "tree/a/b ; chubby rm " ROOT "tree/a/b ; "
+	    "chubby put " ROOT "late 1 ; chubby revoke --yes " ROOT "lock");
+	WANT_OK(waiter_end(&w));
+	WANT_EVENT(master, MASTER_FAILED_OVER, "");
+	WANT_EVENT(lock, LOCK_LOST, "");
+	WANT(!chubby_is_held(lock) && chubby_is_held(kept));
+	(void)file_at(cell, ROOT "tree/c");
+	WANT_EVENT(tree, CHILD_ADDED, "a");
+	WANT_EVENT(tree, CHILD_ADDED, "a/b");
+	WANT_EVENT(tree, CHILD_REMOVED, "a/b");
+	WANT_EVENT(tree, CHILD_ADDED, "c");
+	settle(cell);
+	WANT_NO_EVENT(tree);
+	WANT_FEED(cell, ROOT "tree", &after, "2 a;2 a/b;3 a/b;2 c;");
+	/* The new master says it again, and the application hears it once. */
+	WANT_EVENT(gone, HANDLE_INVALID, "");
+	WANT_CODE(event_skip(gone, 0), CHUBBY_HANDLE_STALE);
+	chubby_disconnect(cell);
+}
+
+void run_restart(void)
+{
+	struct chubby *cell = connected();
+	struct chubby_handle *tree = directory_at(cell, ROOT "restarted");
+	struct chubby_handle *same = file_at(cell, ROOT "same");
+	uint64_t after = present_revision(cell);
+
+	WANT_OK(chubby_watch(tree, 0, NULL, NULL, &error));
+	WANT_OK(chubby_watch(same, 0, NULL, NULL, &error));
+	/* The first restart ends the connection, on which the event would arrive. */
+	ask("away restart ; chubby mkdir " ROOT "restarted/a ; restart");
+	WANT(WANT_EVENT(tree, LOST, "") > after);
+	WANT_FEED(cell, ROOT "restarted", &after, "9 ;");
+	(void)file_at(cell, ROOT "restarted/b");
+	WANT_EVENT(tree, CHILD_ADDED, "b");
+	WANT_FEED(cell, ROOT "restarted", &after, "2 b;");
+	WANT_NO_EVENT(same); /* a file shows by itself that it has not changed */
+	chubby_disconnect(cell);
+}
+
+/* ---- names ---------------------------------------------------------------------------------- */
+
+/* This client may read ROOT "open", but not ROOT "open/secret". */
+void run_names(void)
+{
+	struct chubby *cell = connected();
+	uint64_t first = present_revision(cell), after = first;
+	struct chubby_contents contents;
+	struct chubby_changes changes;
+	struct chubby_handle *h;
+
+	WANT_OK(chubby_open(cell, ROOT "open", CHUBBY_READ, NULL, 0, &h, NULL, &error));
+	WANT_OK(chubby_watch(h, CHUBBY_WATCH_BELOW, NULL, NULL, &error));
+	ask("chubby put " ROOT "open/secret/plan 1 ; chubby mkdir " ROOT "open/news");
+	WANT_EVENT(h, CHILD_ADDED, "news");
+	WANT_FEED(cell, ROOT "open", &after, "2 news;");
+	WANT_CODE(chubby_read(cell, ROOT "open/secret/plan", &contents, NULL, &error),
+		  CHUBBY_PERMISSION_DENIED);
+	WANT_CODE(chubby_read(cell, ROOT "open/secret/none", &contents, NULL, &error),
+		  CHUBBY_PERMISSION_DENIED);
+	WANT_CODE(chubby_changes(cell, ROOT "open/secret", 0, first, 0, &changes, &error),
+		  CHUBBY_PERMISSION_DENIED);
+	WANT_CODE(chubby_changes(cell, ROOT "open/secret/plan", 0, first, 0, &changes, &error),
+		  CHUBBY_PERMISSION_DENIED);
+	chubby_disconnect(cell);
+}
+
+/* ---- versions ------------------------------------------------------------------------------- */
+
+static void older_master_refuses(struct chubby *cell, struct chubby_handle *h)
+{
+	struct chubby_contents contents;
+	struct chubby_changes changes;
+	struct chubby_call *call;
+
+	WANT_CODE(chubby_watch(h, 0, NULL, NULL, &error), CHUBBY_UNIMPLEMENTED);
+	WANT(strstr(error.message, "upgrade every replica") != NULL);
+	WANT_CODE(chubby_changes(cell, ROOT "file", 0, 0, 0, &changes, &error),
+		  CHUBBY_UNIMPLEMENTED);
+	WANT_OK(chubby_read_start(cell, ROOT "file", NULL, NULL, &call, &error));
+	WANT_CODE(chubby_read_finish(call, &contents, NULL, &error), CHUBBY_UNIMPLEMENTED);
+	WANT(strstr(error.message, "upgrade every replica") != NULL);
+	WANT_OK(chubby_read(cell, ROOT "file", &contents, NULL, &error));
+	WANT(strcmp(contents.data, "new") == 0);
+	chubby_contents_free(&contents);
+	settle(cell);
+}
+
+/* The cell begins with an older version. "older" and "newer" give it a master of that version. */
+void run_versions(void)
+{
+	struct chubby *cell = connected();
+	struct chubby_handle *h = file_at(cell, ROOT "file"), *lock = file_at(cell, ROOT "lock");
+	struct chubby_event *e;
+	uint64_t revision;
+
+	(void)written(h);
+	older_master_refuses(cell, h);
+	WANT_OK(chubby_acquire(lock, NULL, &error));
+	WANT_OK(chubby_watch(lock, CHUBBY_WATCH_LOST, NULL, NULL, &error));
+	ask("older");
+	WANT_OK(chubby_check_sequencer(cell, chubby_sequencer(lock), NULL, &error));
+	WANT(chubby_is_held(lock));
+
+	ask("newer");
+	WANT_OK(chubby_watch(h, 0, NULL, NULL, &error));
+	revision = written(h);
+	WANT(WANT_EVENT(h, CONTENTS_MODIFIED, "") == revision);
+	/* An older master tells nothing, and the watcher must know that. */
+	ask("older");
+	WANT_EVENT(h, LOST, "");
+	revision = written(h);
+	ask("chubby revoke --yes " ROOT "lock");
+
+	ask("newer");
+	WANT_EVENT(lock, LOCK_LOST, "");
+	for (bool told = false; !told; chubby_event_free(e)) {
+		WANT_OK(chubby_next_event(h, PATIENCE_MS, &e, &error));
+		told = e->revision >= revision;
+	}
+	WANT_CODE(chubby_release(lock, &error), CHUBBY_LOCK_LOST);
+	chubby_disconnect(cell);
+}
