@@ -1,6 +1,7 @@
 /* Several operations at once, seen by one client: see several.c. */
 #include "several.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 static void creates_writes_and_deletes(struct chubby *cell)
@@ -155,7 +156,7 @@ static void bad_arguments(struct chubby *cell)
 		enum chubby_code code;
 	} rows[] = {
 		{{.kind = 0, .path = p}, CHUBBY_INVALID_ARGUMENT},
-		{{.kind = 11, .path = p}, CHUBBY_INVALID_ARGUMENT},
+		{{.kind = 14, .path = p}, CHUBBY_INVALID_ARGUMENT},
 		{{.kind = CHUBBY_OP_WRITE}, CHUBBY_INVALID_ARGUMENT},
 		{{.kind = CHUBBY_OP_WRITE, .path = p, .handle = h}, CHUBBY_INVALID_ARGUMENT},
 		{{.kind = CHUBBY_OP_CREATE, .handle = h}, CHUBBY_INVALID_ARGUMENT},
@@ -240,10 +241,42 @@ static void the_largest(struct chubby *cell)
 		free((void *)(uintptr_t)ops[i].path);
 }
 
+/* Numbers follow each other; an ephemeral node goes with the session that made it. */
+static void numbered_and_ephemeral(struct chubby *cell)
+{
+	const struct chubby_op ops[] = {
+		{.kind = CHUBBY_OP_CREATE_NUMBERED, .path = "/ls/local/d/job-"},
+		{.kind = CHUBBY_OP_CREATE_EPHEMERAL, .path = "/ls/local/d/member"},
+		{.kind = CHUBBY_OP_CREATE_EPHEMERAL_NUMBERED, .path = "/ls/local/d/place-"},
+	};
+	struct chubby_changes changes;
+	struct chubby *maker;
+	uint64_t numbers[3], revision;
+	char job[64], place[64];
+
+	WANT(CHUBBY_OK, chubby_connect(NULL, &maker, &e));
+	WANT(CHUBBY_OK, chubby_multi_numbered(maker, ops, 3, numbers, &revision, NULL, &e));
+	MUST(numbers[0] > 0 && numbers[1] == 0 && numbers[2] == numbers[0] + 1);
+	snprintf(job, sizeof(job), "%s%0*" PRIu64, ops[0].path, CHUBBY_NUMBER_DIGITS, numbers[0]);
+	snprintf(place, sizeof(place), "%s%0*" PRIu64, ops[2].path, CHUBBY_NUMBER_DIGITS,
+		 numbers[2]);
+	MUST(exists(cell, job) && exists(cell, ops[1].path) && exists(cell, place));
+	chubby_disconnect(maker);
+	for (size_t gone = 0; gone < 2; chubby_changes_free(&changes)) {
+		WANT(CHUBBY_OK,
+		     chubby_changes(cell, "/ls/local/d", 0, revision, 60000, &changes, &e));
+		MUST(changes.count > 0);
+		gone += changes.count;
+		revision = changes.revision;
+	}
+	MUST(exists(cell, job) && !exists(cell, ops[1].path) && !exists(cell, place));
+}
+
 void check_multi(struct chubby *cell)
 {
 	creates_writes_and_deletes(cell);
 	all_or_nothing(cell);
+	numbered_and_ephemeral(cell);
 	guards(cell);
 	several_locks(cell);
 	bad_arguments(cell);
