@@ -159,6 +159,9 @@ class Session:
         self.id = 0
         self.number = 0
         self.handles = 0
+        self.nodes: dict[bytes, tuple[int, int]] = {}  # by handle: its instance and its number
+        self.held: dict[bytes, pb.HeldLock] = {}       # by handle
+        self.taken: dict[int, pb.Event] = {}           # by handle number: its latest lost lock
         self.one_change = threading.Lock()
         self.one_channel = threading.Lock()
         self.closing = threading.Event()
@@ -280,6 +283,17 @@ class Session:
         """Whether the lease still runs by this machine's clock, so that locks are surely held."""
         return not self.lost.is_set() and now() < self.lease_end
 
+    def loss(self, handle: bytes) -> str | None:
+        """Why the handle may not hold the lock that it acquired any more; None: it holds it."""
+        held = self.held[handle]
+        if self.is_taken(held):
+            return self.taken[held.handle_number].message
+        return None if self.alive() else "the session is over"
+
+    def is_taken(self, held: pb.HeldLock) -> bool:
+        event = self.taken.get(held.handle_number)
+        return event is not None and event.grant == held.revision
+
     def keep_alive(self):
         """Renews the lease. The master holds each KeepAlive until the lease nears its end, and its
         answer renews the lease. When the lease ends by the local clock, all locks count as lost."""
@@ -289,12 +303,19 @@ class Session:
             try:
                 if left <= 0:
                     raise SessionLost
+                # The cell cannot tell of a lock that is lost between two KeepAlives, unless the
+                # second one names it.
+                held = [lock for lock in list(self.held.values()) if not self.is_taken(lock)]
                 reply, sent = self.timed_call("KeepAlive", pb.KeepAliveRequest(
-                    header=pb.Header(session_id=self.id), immediate=immediate), left, left)
+                    header=pb.Header(session_id=self.id), immediate=immediate, held=held),
+                    left, left)
             except (Refused, SessionLost, grpc.RpcError):
                 if not self.closing.is_set():
                     self.lost.set()
                 return
+            for event in reply.events:
+                if event.kind == pb.EVENT_LOCK_LOST:
+                    self.taken[event.handle_number] = event
             self.epoch = reply.epoch
             self.lease_end = sent + self.shortened((reply.held_ms + reply.left_ms) / 1000)
             immediate = False
@@ -313,7 +334,9 @@ class Session:
     def open(self, path, **how):
         self.handles += 1
         request = pb.OpenRequest(path=path, handle_number=self.handles, **how)
-        return self.change("Open", request).handle
+        reply = self.change("Open", request)
+        self.nodes[reply.handle] = reply.stat.instance, request.handle_number
+        return reply.handle
 
     def acquire(self, handle, mode=pb.LOCK_EXCLUSIVE):
         """Waits until the lock is held. The cell answers at once, with a grant or with a ticket for
@@ -327,9 +350,13 @@ class Session:
             except Refused as e:
                 if e.code != pb.DEADLINE_EXCEEDED:
                     raise
+        instance, number = self.nodes[handle]
+        self.held[handle] = pb.HeldLock(instance=instance, handle_number=number,
+                                        revision=reply.grant.revision)
         return reply.grant
 
     def release(self, handle):
+        self.held.pop(handle, None)
         self.change("Release", pb.ReleaseRequest(handle=handle))
 
     def close(self):
@@ -393,14 +420,14 @@ class Wanted(threading.Thread):
     def __init__(self, servers, path, mode):
         super().__init__(daemon=True)
         self.servers, self.path, self.mode = servers, path, mode
-        self.session = self.grant = None
+        self.session = self.handle = self.grant = None
         self.over = False
 
     def run(self):
         try:
             self.session = Session(self.servers)
-            handle = self.session.open(self.path, create=pb.OpenRequest.CREATE_MAY, write=True)
-            self.grant = self.session.acquire(handle, self.mode)
+            self.handle = self.session.open(self.path, create=pb.OpenRequest.CREATE_MAY, write=True)
+            self.grant = self.session.acquire(self.handle, self.mode)
         except (Refused, SessionLost, OSError) as e:  # the last: of the files for TLS
             if self.session is None or not self.session.closing.is_set():
                 say(f"{self.path}: {e}")
@@ -489,22 +516,22 @@ class Job:
         return not left
 
 
-def run_under(session, grant, path, command, signals):
+def run_under(wanted: Wanted, command: list[str], signals: Signals) -> tuple[int | None, bool]:
     """Runs the command, and stops it if the lock may be lost. Returns when no process that it
     started is left: its status, and whether it had the lock to its end."""
-    job = Job(command, dict(os.environ, CHUBBY_LOCK_PATH=path,
-                            CHUBBY_SEQUENCER=grant.sequencer.decode(),
-                            CHUBBY_FENCING_TOKEN=str(grant.fencing_token)), signals.mask)
+    job = Job(command, dict(os.environ, CHUBBY_LOCK_PATH=wanted.path,
+                            CHUBBY_SEQUENCER=wanted.grant.sequencer.decode(),
+                            CHUBBY_FENCING_TOKEN=str(wanted.grant.fencing_token)), signals.mask)
     held = True
     while True:
         taken = signals.next(LOOK_EVERY_S)
         job.reap()
         if taken is not None and taken.si_code != SI_KERNEL and job.status is None:
             job.send(job.pid, taken.si_signo)
-        if held and not session.alive():
+        if held and (why := wanted.session.loss(wanted.handle)) is not None:
             held = False
-            say("the lock is lost; the command is stopped" if job.status is None else
-                "the lock was lost before the command ended")
+            say(f"the lock is lost ({why}); the command is stopped" if job.status is None else
+                f"the lock was lost before the command ended ({why})")
         if (job.status is not None or not held) and job.stop():
             return job.status, held
 
@@ -520,7 +547,7 @@ def under_lock(wanted, command, signals):
         return 1
     say(f"sequencer {wanted.grant.sequencer.decode()}, token {wanted.grant.fencing_token}")
     try:
-        status, held = run_under(wanted.session, wanted.grant, wanted.path, command, signals)
+        status, held = run_under(wanted, command, signals)
     except OSError as e:
         # The status that shells use. The lock is released all the same.
         say(f"cannot run {command[0]}: {e.strerror}")

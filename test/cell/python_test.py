@@ -1,5 +1,5 @@
 """The programs of docs/any-language.md on a real cell: those that `chubby lock` starts, and
-docs/examples/chubby_lock.py, which speaks stock gRPC."""
+those in docs/examples, which speak stock gRPC."""
 import concurrent.futures
 import contextlib
 import importlib.util
@@ -149,6 +149,64 @@ def stopped_client():
             os.kill(p.pid, cells.signal.SIGCONT)
             assert p.wait(30) == 76, p.returncode
             assert "lost" in p.stderr.read()
+
+
+def revoked() -> None:
+    """a revoked lock stops the command and says so, also if no KeepAlive was there to tell it"""
+    with cells.Cell(replicas=1) as c:
+        p = start(c, "/ls/local/job", SAY)
+        grant_of(p)
+        c.chubby("revoke", "--yes", "/ls/local/job")
+        assert p.wait(60) == 76 and "revoked it" in p.stderr.read()
+
+        p = start(c, "/ls/local/other", SAY)
+        grant_of(p)
+        p.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, p.pid, os.WSTOPPED)
+        c.stop()
+        c.start()
+        c.chubby("revoke", "--yes", "/ls/local/other")
+        p.send_signal(signal.SIGCONT)
+        assert p.wait(60) == 76
+        said = p.stderr.read()
+        assert "revoked it" in said, said
+
+
+def watched() -> None:
+    """the page's watch shows each value, also one that was written while it had no master"""
+    program = os.path.join(os.path.dirname(EXAMPLE), "chubby_watch.py")
+    with open(program, encoding="utf-8") as f:
+        assert page()[3] in f.read(), "the page shows another program"
+    with cells.Cell(replicas=3) as c:
+        p = subprocess.Popen(["timeout", "--foreground", "120", sys.executable, program,
+                              "/ls/local/settings"], env=c.env, stdout=subprocess.PIPE, text=True)
+
+        def shows(value: str) -> None:
+            assert value + "\n" in p.stdout, f"it ended without {value}"
+
+        try:
+            shows("(none)")
+            c.chubby("put", "/ls/local/settings", "first")
+            shows("first")
+            with open(f"/proc/{p.pid}/task/{p.pid}/children", encoding="ascii") as f:
+                watcher = int(f.read())
+            for value in ("second", "third"):
+                c.wait_alike()
+                os.kill(watcher, signal.SIGSTOP)
+                try:
+                    fail_over(c)
+                    c.chubby("put", "/ls/local/settings", value)
+                finally:
+                    os.kill(watcher, signal.SIGCONT)
+                shows(value)
+            c.chubby("rm", "/ls/local/settings")
+            shows("(none)")
+        finally:
+            p.terminate()
+            p.communicate(timeout=30)
+        r = subprocess.run([sys.executable, program, "settings"], env=c.env, capture_output=True,
+                           text=True, timeout=60, check=False)
+        assert r.returncode == 1 and "path" in r.stderr and "Traceback" not in r.stderr, r
 
 
 # A shell that leaves two processes behind, one in a session of its own. Each of them has the file
@@ -444,6 +502,6 @@ def lost_renewal():
 
 
 if __name__ == "__main__":
-    cells.run(one_after_the_other, failover, same_number, stopped_client, nothing_works_on,
-              stubborn, signals, terminal, what_users_get_wrong, installed, under_the_tool,
-              for_a_while, later_version, master_given_up, lost_renewal)
+    cells.run(one_after_the_other, failover, same_number, stopped_client, revoked, watched,
+              nothing_works_on, stubborn, signals, terminal, what_users_get_wrong, installed,
+              under_the_tool, for_a_while, later_version, master_given_up, lost_renewal)
