@@ -152,6 +152,7 @@ static struct master *master_start(const struct engine *e, int64_t now_ns)
 	struct master_config config = {
 		.self = e->config.self,
 		.access = e->config.access,
+		.watch_limits = e->config.watch_limits,
 		.audit = e->config.audit,
 		.started_ns = now_ns,
 		.heartbeat_ns = e->config.heartbeat_ns,

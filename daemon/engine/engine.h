@@ -60,6 +60,7 @@ struct engine_config {
 	struct replica_id self;
 	struct cell_genesis cell;
 	struct master_access access;
+	struct master_watch_limits watch_limits;
 	bool audit; /* make audit records: see `audit_records` */
 	const char *version;
 	/* Address at which clients reach this replica; NULL: as `members` says. */
@@ -234,7 +235,7 @@ struct engine_output {
 	uint32_t answer_count;
 	const struct engine_answer *answers;
 	uint32_t push_count;
-	const struct master_push *pushes;
+	const struct master_push *pushes; /* but those that are early leave before the answers */
 	uint32_t audit_record_count;
 	const struct master_audit_record *audit_records;
 

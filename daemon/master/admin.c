@@ -202,7 +202,7 @@ static void revoke_holds(struct master *m, struct inbound *in, const struct node
 
 		if (who.n != 0 && h->session.n != who.n)
 			continue;
-		revocation_note(m, in, n->instance, h->grant);
+		revocation_note(m, in, h);
 		if (revoked++ > 0)
 			propose(m, in->at, &last);
 		last = (struct entry){

@@ -6,9 +6,11 @@
 
 #define CAPACITY_LEAST 64u
 
-void changes_init(struct changes *c, uint64_t revision)
+void changes_init(struct changes *c, uint64_t revision, uint32_t most)
 {
-	*c = (struct changes){.first = 1, .end = 1, .since = revision, .locks_since = UINT64_MAX};
+	CHECK(most > 0);
+	*c = (struct changes){
+		.most = most, .first = 1, .end = 1, .since = revision, .locks_since = UINT64_MAX};
 }
 
 uint64_t path_place(struct bytes path)
@@ -65,9 +67,9 @@ void changes_add(struct changes *c, const struct change *change)
 {
 	struct change *added;
 
-	if (c->end - c->first == c->capacity && c->capacity < CHANGES_MAX)
+	if (c->end - c->first == c->capacity && c->capacity < c->most)
 		grow(c);
-	while (c->end - c->first == c->capacity ||
+	while (c->end - c->first == c->most ||
 	       (c->first < c->end && c->path_bytes + change->path.size > CHANGES_PATHS_MAX_BYTES))
 		drop_oldest(c);
 	added = slot_of(c, c->end++);
@@ -89,4 +91,17 @@ uint64_t changes_after(const struct changes *c, uint64_t revision)
 			high = middle;
 	}
 	return low;
+}
+
+uint64_t changes_revision_before(const struct changes *c, uint64_t number)
+{
+	if (number < c->first)
+		return 0;
+	for (; number > c->first; number--) {
+		uint64_t revision = change_at(c, number - 1)->revision;
+
+		if (number == c->end || revision != change_at(c, number)->revision)
+			return revision;
+	}
+	return 0;
 }

@@ -3,7 +3,7 @@
  *
  * Every replica notes them, so that a new master can go on where the former one stopped. They are
  * in RAM only. A replica that has just started, and one that was behind, does not know the earlier
- * ones. Changes of locks are noted only while a client watches a lock.
+ * ones. Changes of locks are noted only by a master whose clients watch locks.
  */
 #ifndef CHUBBY_MASTER_CHANGES_H
 #define CHUBBY_MASTER_CHANGES_H
@@ -12,7 +12,6 @@
 
 #include <stdbool.h>
 
-#define CHANGES_MAX 65536u
 #define CHANGES_PATHS_MAX_BYTES ((size_t)8 << 20)
 
 enum change_kind {
@@ -26,7 +25,8 @@ enum change_kind {
 struct change {
 	enum change_kind kind;
 	uint64_t revision;  /* revision of the cell after the entry that made it */
-	uint64_t instance;  /* node that changed */
+	uint64_t instance;  /* node that changed, */
+	uint64_t parent;    /* and the directory that it is in */
 	uint64_t place;     /* path_place() of its path, */
 	uint64_t directory; /* and of the directory that it is in; 0: the root is in none */
 	struct bytes path;  /* inside the cell; owned by the ring */
@@ -35,21 +35,24 @@ struct change {
 /* The changes have numbers from 1 on: `first` is the oldest one that is kept, `end` the next. */
 struct changes {
 	struct change *ring; /* owned */
-	uint32_t capacity;
+	uint32_t capacity, most;
 	uint64_t first, end;
 	size_t path_bytes;
 	uint64_t since;       /* revision; all changes of nodes above it are there */
 	uint64_t locks_since; /* likewise for changes of locks; UINT64_MAX: none are noted */
 };
 
-/* Begins at that revision of the cell. */
-void changes_init(struct changes *c, uint64_t revision);
+/* Begins at that revision of the cell; keeps `most` changes. */
+void changes_init(struct changes *c, uint64_t revision, uint32_t most);
 void changes_release(struct changes *c);
 /* Adds a change, whose path is copied. The oldest ones make room. */
 void changes_add(struct changes *c, const struct change *change);
 const struct change *change_at(const struct changes *c, uint64_t number);
 /* Returns the number of the first change above that revision. */
 uint64_t changes_after(const struct changes *c, uint64_t revision);
+/* Returns a revision all of whose changes stand before that number; 0: none is known. It is the
+ * last revision of an entry, which may take several. */
+uint64_t changes_revision_before(const struct changes *c, uint64_t number);
 
 /* Returns a hash that stands for a path. Two paths may share one. */
 uint64_t path_place(struct bytes path);

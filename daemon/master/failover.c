@@ -118,9 +118,11 @@ static void effect_seen(struct master *m, const struct moment *at, const struct 
 {
 	switch (e->kind) {
 	case EFFECT_GRANTED:
+		watches_before_push(m, e->session);
 		lock_granted(m, e);
 		break;
 	case EFFECT_WAIT_ENDED:
+		watches_before_push(m, e->session);
 		lock_wait_ended(m, e);
 		break;
 	case EFFECT_HOLD_ENDED:
@@ -187,10 +189,7 @@ void master_applied(struct master *m, const struct moment *at, const struct entr
 	 * before the effects, so that an answer to the caller comes before pushes about it. */
 	c = e->origin_epoch.n == m->epoch.n ? call_pending(m, e->origin_number) : NULL;
 	if (c != NULL && e->kind != ENTRY_SESSION_CREATE) {
-		struct lease *l = m->watched != NULL ? lease_find(m, c->session) : NULL;
-
-		if (l != NULL)
-			watches_before_answer(m, l);
+		watches_before_push(m, c->session);
 		answer(m, at, c, e, &outcome->result);
 		c = NULL;
 	}

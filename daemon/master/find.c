@@ -167,6 +167,10 @@ static void wait_for_master(struct master *m, struct inbound *in, int64_t wait_n
 	c = call_hold(m, in, CALL_SEEKING);
 	c->lost = in->r->kind == MESSAGE_FIND_MASTER ? in->r->find_master.lost : (struct epoch){0};
 	copy_caller(c, in->r);
+	if (in->r->kind == MESSAGE_KEEP_ALIVE && in->r->keep_alive.held_count > 0) {
+		c->held_count = in->r->keep_alive.held_count;
+		c->held = mem_dup(in->r->keep_alive.held, c->held_count * sizeof(*c->held));
+	}
 	DL_APPEND2(m->finding, c, prev_held, next_held);
 	m->find_count++;
 	timers_set(&m->find_timers, &c->timer, in->at->now_ns + wait_ns);
@@ -227,6 +231,8 @@ static void handle_early(struct master *m, const struct moment *at, const struct
 			     .received_ns = c->received_ns};
 
 	r.keep_alive.immediate = true;
+	r.keep_alive.held = c->held;
+	r.keep_alive.held_count = c->held_count;
 	if (m->serving)
 		request_serve(m, &in);
 	else
@@ -256,12 +262,14 @@ void find_master_answer_waiting(struct master *m, const struct moment *at)
 		}
 		seeker_remove(m, c);
 		c->principal = BYTES_NONE;
+		c->held = NULL;
 		call_done(m, c);
 		if (was.kind == MESSAGE_FIND_MASTER)
 			reply_with(m, was.call, false, &known);
 		else
 			handle_early(m, at, &was);
 		free((void *)(uintptr_t)was.principal.data);
+		free(was.held);
 	}
 }
 
@@ -276,6 +284,7 @@ void find_master_timeout(struct master *m, const struct moment *at)
 
 		seeker_remove(m, c);
 		c->principal = BYTES_NONE;
+		c->held = NULL;
 		call_done(m, c);
 		if (was.kind != MESSAGE_FIND_MASTER) {
 			handle_early(m, at, &was);
@@ -288,6 +297,7 @@ void find_master_timeout(struct master *m, const struct moment *at)
 			no_master(m, was.call);
 		}
 		free((void *)(uintptr_t)was.principal.data);
+		free(was.held);
 	}
 }
 

@@ -66,6 +66,23 @@ static void forget_oldest(struct lease *l, struct handle_queue *q)
 	free(h);
 }
 
+/* Forgets the oldest rebuilt handle that has no watch: no client sees that a watch is gone. */
+static void forget_rebuilt(struct master *m, struct lease *l)
+{
+	struct handle_queue *q = &l->rebuilt;
+
+	for (uint32_t left = q->count - 1; left > 0 && q->head->watch != NULL; left--) {
+		struct open_handle *h = q->head;
+
+		q->head = h->next_oldest;
+		h->next_oldest = NULL;
+		q->tail->next_oldest = h;
+		q->tail = h;
+	}
+	watch_end(m, q->head);
+	forget_oldest(l, q);
+}
+
 void handle_close(struct lease *l, struct open_handle *h)
 {
 	CHECK(!h->closed && l->open_handles > 0);
@@ -125,10 +142,8 @@ enum error handle_lookup(struct master *m, struct lease *l, struct bytes token, 
 	if (h == NULL && t.epoch.n < m->epoch.n) {
 		if (!gives_back && l->open_handles >= MASTER_HANDLES_PER_SESSION_MAX)
 			return ERROR_RESOURCE_EXHAUSTED;
-		if (l->rebuilt.count >= MASTER_REBUILT_REMEMBERED_MAX) {
-			watch_end(m, l->rebuilt.head);
-			forget_oldest(l, &l->rebuilt);
-		}
+		if (l->rebuilt.count >= MASTER_REBUILT_REMEMBERED_MAX)
+			forget_rebuilt(m, l);
 		h = handle_insert(l, &t);
 		h->rebuilt = true;
 		queue_add(&l->rebuilt, h);

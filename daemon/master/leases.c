@@ -258,6 +258,7 @@ void lease_retire(struct master *m, struct lease *l)
 {
 	CHECK(l->keepalive == NULL && l->waits == NULL && m->ending >= l->end_cost);
 	lease_bind_stream(m, l, (struct stream_id){0});
+	lost_locks_clear(l);
 	silent_remove(m, l);
 	timers_cancel(&m->expiries, &l->expiry);
 	timers_cancel(&m->timers, &l->answer);

@@ -2,44 +2,76 @@
  * Tells holders that they lost their lock: an operator revoked it, or its node was deleted (Chubby
  * section 2.5). A holder need not ask for that.
  *
- * It is told on the stream of its session, or in the answer to its KeepAlive. Such a message may be
- * lost with a stream or a master. So a client that comes back names the locks that it believes to
- * hold, and hears which of them it lost.
+ * It is told on the stream of its session. Without a stream the news waits for its KeepAlive. Such
+ * a message may be lost with a stream or a master. So a client that comes back names the locks that
+ * it believes to hold, and hears which of them it lost.
+ *
+ * Who revoked a lock, and why, is not in the log: only the master that was asked can tell.
  */
 #include "master/watch.h"
 
 #include "wire/path.h"
 
-#define REVOCATIONS_MAX 1024u
+#define REVOCATIONS_MAX 16384u
+#define LOST_AT_ONCE 512u /* in one message, each with its reason */
+
+_Static_assert(WIRE_HELD_MAX >= MASTER_HANDLES_PER_SESSION_MAX, "a KeepAlive can name all locks");
 
 static const char unknown_reason[] = "an operator revoked it, or its node was deleted";
 
+struct hold_name {
+	uint64_t session, handle;
+	uint64_t grant; /* its revision */
+};
+
+struct revocation {
+	struct hold_name hold; /* key */
+	char *text;            /* owned */
+	UT_hash_handle hh;
+};
+
+struct lost_lock {
+	struct hold_name hold; /* key */
+	const char *reason;    /* a constant; for a revocation that is not known any more */
+	UT_hash_handle hh;
+};
+
 /* ---- why ------------------------------------------------------------------------------------ */
 
-void revocation_note(struct master *m, const struct inbound *in, uint64_t instance,
-		     struct grant grant)
+static struct revocation *revocation_find(const struct master *m, const struct hold_name *hold)
 {
-	struct bytes who = text_shown(in->r->principal, CELL_TEXT_MAX_BYTES);
-	struct bytes why = in->r->revoke_lock.reason;
-	struct revocation *r = mem_zalloc(sizeof(*r));
+	struct revocation *r;
 
-	r->instance = instance;
-	r->grant = grant.revision.n;
-	r->text = mem_format("%.*s revoked it%s%.*s", who.size > 0 ? (int)who.size : 11,
-			     who.size > 0 ? (const char *)who.data : "an operator",
-			     why.size > 0 ? ": " : "", (int)why.size,
-			     why.size > 0 ? (const char *)why.data : "");
-	LL_PREPEND(m->revocations, r);
-	if (++m->revocation_count > REVOCATIONS_MAX)
-		revocations_clear(m);
+	HASH_FIND(hh, m->revocations, hold, sizeof(*hold), r);
+	return r;
 }
 
 static void revocation_free(struct master *m, struct revocation *r)
 {
-	LL_DELETE(m->revocations, r);
-	m->revocation_count--;
+	HASH_DEL(m->revocations, r);
 	free(r->text);
 	free(r);
+}
+
+void revocation_note(struct master *m, const struct inbound *in, const struct lock_holder *h)
+{
+	const struct hold_name hold = {h->session.n, h->handle.n, h->grant.revision.n};
+	struct bytes who = text_shown(in->r->principal, CELL_TEXT_MAX_BYTES);
+	struct bytes why = in->r->revoke_lock.reason;
+	struct revocation *r = revocation_find(m, &hold);
+
+	if (r != NULL)
+		revocation_free(m, r);
+	if (HASH_COUNT(m->revocations) == REVOCATIONS_MAX)
+		revocation_free(m, m->revocations); /* the oldest */
+	if (who.size == 0)
+		who = bytes_of_text("an operator");
+	r = mem_zalloc(sizeof(*r));
+	r->hold = hold;
+	r->text = mem_format("%.*s revoked it%s%.*s", (int)who.size, (const char *)who.data,
+			     why.size > 0 ? ": " : "", (int)why.size,
+			     why.size > 0 ? (const char *)why.data : "");
+	HASH_ADD(hh, m->revocations, hold, sizeof(r->hold), r);
 }
 
 void revocations_clear(struct master *m)
@@ -48,61 +80,95 @@ void revocations_clear(struct master *m)
 		revocation_free(m, m->revocations);
 }
 
-/* Returns what is known of the reason, for one reply. */
-static struct bytes reason_of(struct master *m, const struct effect *e)
-{
-	struct revocation *r;
-	struct bytes text;
-
-	if (e->error != ERROR_LOCK_LOST)
-		return bytes_of_text("its node was deleted");
-	LL_FOREACH(m->revocations, r) {
-		if (r->instance != e->instance || r->grant != e->grant.revision.n)
-			continue;
-		text = output_copy(m, bytes_of_text(r->text));
-		revocation_free(m, r);
-		return text;
-	}
-	return bytes_of_text(unknown_reason);
-}
-
 /* ---- telling -------------------------------------------------------------------------------- */
 
-static void tell(struct master *m, const struct moment *at, struct lease *l,
-		 const struct wire_event *e)
+static void lost_add(struct lease *l, struct hold_name hold, const char *reason)
 {
-	struct reply push = {.kind = MESSAGE_WATCH};
-	const struct bytes event = {(const uint8_t *)e, sizeof(*e)};
-	const struct wire_event *kept =
-		(const struct wire_event *)(const void *)output_copy(m, event).data;
+	struct lost_lock *lost;
 
-	if (l->stream.n != 0) {
-		push.watch.event_count = 1;
-		push.watch.events = kept;
-		push_to(m, l->stream, &push);
-	} else if (l->keepalive != NULL && !l->expiry_proposed && !l->marked) {
-		keepalive_answer_with(m, at, l, kept);
+	HASH_FIND(hh, l->lost, &hold, sizeof(hold), lost);
+	if (lost != NULL || HASH_COUNT(l->lost) >= WIRE_HELD_MAX)
+		return;
+	lost = mem_zalloc(sizeof(*lost));
+	lost->hold = hold;
+	lost->reason = reason;
+	HASH_ADD(hh, l->lost, hold, sizeof(lost->hold), lost);
+}
+
+static void lost_free(struct lease *l, struct lost_lock *lost)
+{
+	HASH_DEL(l->lost, lost);
+	free(lost);
+}
+
+void lost_locks_clear(struct lease *l)
+{
+	while (l->lost != NULL)
+		lost_free(l, l->lost);
+}
+
+const struct wire_event *lost_locks_take(struct master *m, struct lease *l, uint32_t *ret_count)
+{
+	uint32_t count = HASH_COUNT(l->lost) < LOST_AT_ONCE ? HASH_COUNT(l->lost) : LOST_AT_ONCE;
+	struct wire_event *events = count > 0 ? output_alloc(m, count * sizeof(*events)) : NULL;
+
+	for (*ret_count = 0; *ret_count < count && l->lost != NULL; lost_free(l, l->lost)) {
+		const struct revocation *r = revocation_find(m, &l->lost->hold);
+
+		events[(*ret_count)++] = (struct wire_event){
+			.kind = WIRE_EVENT_LOCK_LOST,
+			.handle_number = l->lost->hold.handle,
+			.revision = cell_meta(m->cell)->revision.n,
+			.message = r != NULL ? output_copy(m, bytes_of_text(r->text))
+					     : bytes_of_text(l->lost->reason),
+			.grant = l->lost->hold.grant,
+		};
 	}
+	return events;
+}
+
+static void lost_push(struct master *m, struct lease *l)
+{
+	while (l->lost != NULL && l->stream.n != 0) {
+		struct reply push = {.kind = MESSAGE_WATCH};
+
+		watches_before_push(m, (struct session_id){l->session});
+		push.watch.events = lost_locks_take(m, l, &push.watch.event_count);
+		push_to(m, l->stream, &push);
+	}
+}
+
+static void lost_tell(struct master *m, const struct moment *at, struct hold_name hold,
+		      const char *reason)
+{
+	struct lease *l = lease_find(m, (struct session_id){hold.session});
+
+	if (l == NULL)
+		return;
+	lost_add(l, hold, reason);
+	lost_push(m, l);
+	if (l->lost != NULL && l->keepalive != NULL && !l->expiry_proposed && !l->marked)
+		keepalive_answer(m, at, l);
 }
 
 void hold_ended(struct master *m, const struct moment *at, const struct effect *e)
 {
-	struct lease *l;
-	struct wire_event lost = {
-		.kind = WIRE_EVENT_LOCK_LOST,
-		.handle_number = e->handle.n,
-		.revision = cell_meta(m->cell)->revision.n,
-		.grant = e->grant.revision.n,
-	};
-
 	/* Otherwise the holder released it, or its session ended. */
-	if (e->error != ERROR_LOCK_LOST && e->error != ERROR_HANDLE_STALE)
-		return;
-	l = lease_find(m, e->session);
-	if (l == NULL)
-		return;
-	lost.message = reason_of(m, e);
-	tell(m, at, l, &lost);
+	if (e->error == ERROR_LOCK_LOST || e->error == ERROR_HANDLE_STALE)
+		lost_tell(m, at, (struct hold_name){e->session.n, e->handle.n, e->grant.revision.n},
+			  e->error == ERROR_LOCK_LOST ? "an operator revoked it"
+						      : "its node was deleted");
+}
+
+void repeated_grant_check(struct master *m, const struct moment *at, const struct open_call *c,
+			  const struct result *r)
+{
+	const struct lock_holder *h = cell_holder(m->cell, c->instance, c->session, c->handle);
+
+	if (r->error == ERROR_OK && r->grant.revision.n != 0 &&
+	    (h == NULL || h->grant.revision.n != r->grant.revision.n))
+		lost_tell(m, at, (struct hold_name){c->session.n, c->handle.n, r->grant.revision.n},
+			  unknown_reason);
 }
 
 void held_locks_check(struct master *m, struct inbound *in)
@@ -113,15 +179,15 @@ void held_locks_check(struct master *m, struct inbound *in)
 		const struct wire_held *held = &r->keep_alive.held[i];
 		const struct lock_holder *h = cell_holder(m->cell, held->instance, r->session,
 							  (struct handle_id){held->handle_number});
-		const struct wire_event lost = {
-			.kind = WIRE_EVENT_LOCK_LOST,
-			.handle_number = held->handle_number,
-			.revision = cell_meta(m->cell)->revision.n,
-			.message = bytes_of_text(unknown_reason),
-			.grant = held->revision,
-		};
 
+		/* A master that was replaced without knowing it has not seen newer grants. */
+		if (held->revision > cell_meta(m->cell)->revision.n)
+			continue;
 		if (h == NULL || h->grant.revision.n != held->revision)
-			tell(m, in->at, in->lease, &lost);
+			lost_add(in->lease,
+				 (struct hold_name){r->session.n, held->handle_number,
+						    held->revision},
+				 unknown_reason);
 	}
+	lost_push(m, in->lease);
 }

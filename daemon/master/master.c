@@ -25,7 +25,7 @@ struct master *master_new(const struct master_config *config, const struct cell 
 	m->mark.owner = m;
 	arena_init(&m->out.arena, OUTPUT_ARENA_MAX_BYTES);
 	lock_waits_load(m);
-	changes_init(&m->changes, cell_meta(cell)->revision.n);
+	watches_init(m);
 	return m;
 }
 

@@ -124,7 +124,9 @@
 /* Longest wait of a KeepAlive that comes to an elected master before it serves. */
 #define MASTER_EARLY_HOLD_NS (500 * NS_PER_MS)
 #define MASTER_WAIT_HOLD_MAX_NS (60 * NS_PER_S)
-/* Most events that are pushed to a session before it says that they arrive. */
+/* The usual values of struct master_watch_limits. */
+#define MASTER_CHANGES_MAX 65536u
+#define MASTER_EVENTS_AT_ONCE 512u
 #define MASTER_EVENTS_SENT_MAX 1024u
 /* Revisions from one digest in the log to the next. */
 #define MASTER_DIGEST_EVERY 4096
@@ -154,6 +156,9 @@ struct master_reply {
 
 struct master_push {
 	struct stream_id stream;
+	/* It leaves before the replies of this output, and the other pushes after them: no answer
+	 * overtakes an event. */
+	bool is_early;
 	struct reply reply;
 };
 
@@ -210,6 +215,14 @@ enum request_layer {
 /* Roles of operators. Each has the rights of those before it. */
 enum role { ROLE_NONE, ROLE_LOOK, ROLE_OPERATE, ROLE_ADMINISTER };
 
+/* Limits of watches. 0 stands for the usual value; tests make them smaller. */
+struct master_watch_limits {
+	uint32_t changes;        /* latest changes that a replica keeps */
+	uint32_t events_at_once; /* from so many events on, a message takes no further entry */
+	uint32_t events_sent;    /* events that a session gets before it says that they arrive */
+	uint32_t portion;        /* watches that are told between two ticks */
+};
+
 struct master_config {
 	struct replica_id self;
 	struct master_access access;
@@ -220,6 +233,7 @@ struct master_config {
 	int64_t heartbeat_ns; /* least frequency at which a leader is heard; 0: does not matter */
 	/* Above this number leases get longer; 0: MASTER_STRETCH_SESSIONS. */
 	uint32_t stretch_sessions;
+	struct master_watch_limits watch_limits;
 	uint32_t server_count;
 	struct master_server servers[MEMBERS_MAX];
 };

@@ -129,6 +129,8 @@ struct open_call {
 	struct epoch lost; /* FIND_MASTER: epoch of the master that its client lost; 0: none */
 	struct bytes principal,
 		from; /* of a call that came before this master serves; owned, in one block */
+	struct wire_held *held; /* of such a KeepAlive: the locks that it names; owned */
+	uint32_t held_count;
 	uint32_t acquire_count;
 	struct multi_acquire *acquired; /* MULTI: the locks that it acquires; owned */
 	struct watch *watch;            /* WATCHING; owned */
@@ -183,9 +185,10 @@ struct lease {
 	uint32_t open_handles;
 	/* Watches of its handles, by place; and those of whole directories. */
 	struct watch *watches, *watches_below;
-	uint64_t told;        /* number of the first change that it was not told, */
-	bool is_behind;       /* if it is behind the others; see watches.c */
-	uint32_t events_sent; /* since it last said that they arrive */
+	uint64_t told;          /* number of the first change that it was not told, */
+	bool is_behind;         /* if it is behind the others; see watches.c */
+	uint32_t events_sent;   /* since it last said that they arrive */
+	struct lost_lock *lost; /* owned; locks that it lost, and was not told of: lost_locks.c */
 	/* Handles that are dropped when there are too many, the oldest first: closed ones of this
 	 * epoch, and rebuilt ones. */
 	struct handle_queue {
@@ -277,13 +280,6 @@ struct watched_place {
 	UT_hash_handle hh;
 };
 
-/* Why a grant is taken away: known to the master that was asked, until the log has decided. */
-struct revocation {
-	uint64_t instance, grant;
-	char *text; /* owned */
-	struct revocation *next;
-};
-
 /* Whether clients reach this replica: see reachability.c. All times are on the host's clock; 0:
  * never. */
 struct reachability {
@@ -345,8 +341,8 @@ struct master {
 	uint32_t watching_count;                      /* calls that wait for a change */
 	uint32_t below_count, lock_watches;           /* of all watches */
 	struct watch_batch *batch;                    /* owned; empty between two messages */
-	struct revocation *revocations;               /* owned; a list */
-	uint32_t revocation_count;
+	int64_t locks_wanted_until_ns;  /* so long changes of locks are noted; session clock */
+	struct revocation *revocations; /* owned; the latest ones: lost_locks.c */
 	bool reap_left; /* ephemeral nodes above `reap_after` must be checked, and deleted */
 	uint64_t reap_after;
 	uint32_t reaped; /* deletions since the last tick */
@@ -633,9 +629,6 @@ void create_session_applied(struct master *m, const struct open_call *c, const s
 void end_session_request(struct master *m, struct inbound *in);
 void keepalive_request(struct master *m, struct inbound *in);
 void keepalive_answer(struct master *m, const struct moment *at, struct lease *l);
-/* Does the same at once, with an event in the output's memory. */
-void keepalive_answer_with(struct master *m, const struct moment *at, struct lease *l,
-			   const struct wire_event *event);
 
 /* ---- nodes.c */
 void open_request(struct master *m, struct inbound *in);
@@ -701,15 +694,18 @@ int64_t lock_delays_next(const struct master *m);
 void lock_delays_stop(struct master *m);
 
 /* ---- watches.c */
+void watches_init(struct master *m);
 /* Tells the session all that it watches, so that no answer overtakes an event. */
 void watches_before_answer(struct master *m, struct lease *l);
-/* Does the same, and returns up to which revision the session is told; 0: it watches nothing. */
-uint64_t watches_told_until(struct master *m, struct lease *l);
+/* Does the same for a session that may not exist, before a message that the log has caused. */
+void watches_before_push(struct master *m, struct session_id session);
+/* Returns up to which revision the session is told; 0: not known, or it watches nothing. */
+uint64_t watches_told_until(const struct master *m, const struct lease *l);
 /* Tells the next portion of those who watch what has changed. */
 void watches_tell_some(struct master *m);
 bool watches_are_told(const struct master *m);
-/* The session gets its pushes elsewhere from now on, or nowhere. */
-void watches_leave_stream(struct master *m, struct lease *l);
+/* The session gets its pushes on another stream from now on, or nowhere. */
+void watches_leave_stream(struct master *m, struct lease *l, bool for_another);
 void watch_timeout(struct master *m, struct open_call *c);
 void watches_stop(struct master *m);
 
@@ -725,13 +721,18 @@ void watches_applied(struct master *m, const struct entry *e, const struct outco
 
 /* ---- lost_locks.c */
 /* Notes why the request takes a grant away. */
-void revocation_note(struct master *m, const struct inbound *in, uint64_t instance,
-		     struct grant grant);
+void revocation_note(struct master *m, const struct inbound *in, const struct lock_holder *h);
 void revocations_clear(struct master *m);
 /* Tells the holder, unless it ended the hold itself. */
 void hold_ended(struct master *m, const struct moment *at, const struct effect *e);
-/* Answers which of the locks that a KeepAlive names are lost. */
+/* Tells the client of an acquire that was sent again, if the grant that it gets is over. */
+void repeated_grant_check(struct master *m, const struct moment *at, const struct open_call *c,
+			  const struct result *r);
+/* Notes which of the locks that a KeepAlive names are lost, and tells them if there is a stream. */
 void held_locks_check(struct master *m, struct inbound *in);
+/* Takes lost locks that are still to be told, as events in the output's memory. */
+const struct wire_event *lost_locks_take(struct master *m, struct lease *l, uint32_t *ret_count);
+void lost_locks_clear(struct lease *l);
 
 /* ---- takeover.c */
 void takeover_begin(struct master *m);

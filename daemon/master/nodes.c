@@ -191,6 +191,16 @@ static void open_keep(struct master *m, struct inbound *in, const struct node *n
 	c->event_mask = r->open.event_mask;
 }
 
+/* Events tell the names and times of changes. Answers the call if the handle may not know them. */
+static bool events_allowed(struct master *m, struct inbound *in)
+{
+	if (in->r->open.event_mask == 0 || in->r->open.read)
+		return true;
+	reply_error(m, in->call, MESSAGE_OPEN, ERROR_INVALID_ARGUMENT,
+		    "a handle with events must be opened for reading");
+	return false;
+}
+
 void open_request(struct master *m, struct inbound *in)
 {
 	const struct request *r = in->r;
@@ -215,7 +225,7 @@ void open_request(struct master *m, struct inbound *in)
 		return;
 	if (r->open.create != WIRE_CREATE_NEVER && request_repeated(m, in))
 		return;
-	if (!quota_allows(m, in, QUOTA_HANDLES))
+	if (!events_allowed(m, in) || !quota_allows(m, in, QUOTA_HANDLES))
 		return;
 	h = handle_find(in->lease, r->open.handle_number);
 	if (h != NULL && h->closed) {

@@ -42,7 +42,8 @@ void push_to(struct master *m, struct stream_id stream, const struct reply *r)
 	if (stream.n == 0)
 		return;
 	GROW(m->out.pushes, m->out.push_count, m->out.push_capacity);
-	m->out.pushes[m->out.push_count++] = (struct master_push){stream, *r};
+	m->out.pushes[m->out.push_count++] = (struct master_push){
+		.stream = stream, .is_early = r->kind == MESSAGE_WATCH, .reply = *r};
 }
 
 uint64_t propose(struct master *m, const struct moment *at, struct entry *e)

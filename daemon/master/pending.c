@@ -94,6 +94,7 @@ void call_done(struct master *m, struct open_call *c)
 	CHECK(m->call_count > 0);
 	m->call_count--;
 	free(c->acquired);
+	free(c->held);
 	free((void *)(uintptr_t)c->principal.data);
 	free(c->subject);
 	quota_call_done(c);

@@ -194,6 +194,7 @@ void reply_to_result(struct master *m, const struct moment *at, const struct ope
 		open_applied(m, at, c, r);
 		return;
 	case MESSAGE_ACQUIRE:
+		repeated_grant_check(m, at, c, r);
 		acquire_applied(m, c, r);
 		return;
 	case MESSAGE_CANCEL:
@@ -307,7 +308,9 @@ void request_serve(struct master *m, struct inbound *in)
 	if (method->in_session || (method->may_be_in_session && in->r->session.n != 0)) {
 		if (!session_resolve(m, in) || !sequencer_guards(m, in))
 			return;
-		watches_before_answer(m, in->lease);
+		/* These two show no state, and must not undo the limits of pushes. */
+		if (in->r->kind != MESSAGE_KEEP_ALIVE && in->r->kind != MESSAGE_WATCH)
+			watches_before_answer(m, in->lease);
 	}
 	handlers[in->r->kind](m, in);
 }

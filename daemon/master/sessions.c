@@ -97,12 +97,6 @@ static int64_t answer_time(const struct lease *l)
  */
 void keepalive_answer(struct master *m, const struct moment *at, struct lease *l)
 {
-	keepalive_answer_with(m, at, l, NULL);
-}
-
-void keepalive_answer_with(struct master *m, const struct moment *at, struct lease *l,
-			   const struct wire_event *event)
-{
 	struct open_call *c = l->keepalive;
 	struct reply r = {.kind = MESSAGE_KEEP_ALIVE, .epoch = m->epoch};
 
@@ -116,9 +110,9 @@ void keepalive_answer_with(struct master *m, const struct moment *at, struct lea
 	r.keep_alive.left_ns = l->deadline_ns - m->session_now_ns;
 	r.keep_alive.failed_over = !l->got_all_pushes;
 	r.keep_alive.return_within_ns = return_within_ns(m);
-	r.keep_alive.event_count = event != NULL;
-	r.keep_alive.events = event;
-	r.revision = watches_told_until(m, l);
+	r.keep_alive.events = lost_locks_take(m, l, &r.keep_alive.event_count);
+	if (c->stream.n == l->stream.n)
+		r.revision = watches_told_until(m, l);
 	l->got_all_pushes = true;
 	reply_with(m, c->call, true, &r);
 	lease_drop_held(m, l, c);
@@ -147,11 +141,9 @@ void keepalive_request(struct master *m, struct inbound *in)
 	if (l->expiry_proposed)
 		return;
 	held_locks_check(m, in);
-	if (l->keepalive == NULL)
-		return; /* it was answered with a lock that is lost */
 	if (l->marked)
 		unmark_propose(m, in->at, l);
-	else if (in->r->keep_alive.immediate || !l->got_all_pushes ||
+	else if (in->r->keep_alive.immediate || !l->got_all_pushes || l->lost != NULL ||
 		 answer_time(l) <= m->session_now_ns)
 		keepalive_answer(m, in->at, l);
 	else

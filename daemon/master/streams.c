@@ -159,7 +159,7 @@ void lease_bind_stream(struct master *m, struct lease *l, struct stream_id strea
 			left_note(m, s, l->session);
 		/* From now on pushes go to a stream that the client does not read, or to none. */
 		l->got_all_pushes = false;
-		watches_leave_stream(m, l);
+		watches_leave_stream(m, l, stream.n != 0);
 		stream_drop_unused(m, s);
 	}
 	l->stream = stream;

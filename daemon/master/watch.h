@@ -12,9 +12,13 @@
 
 #include "master/master_internal.h"
 
-/* Most events in one message. One entry makes at most MULTI_OPS_MAX of them for one watch. */
-#define WATCH_BATCH_MAX 512u
+/* Room for the events of one message. A message ends between two entries if it can: then it has up
+ * to MASTER_EVENTS_AT_ONCE events, and those of one more entry, which are at most three for each of
+ * its operations and each watch. */
+#define WATCH_BATCH_MAX WIRE_EVENTS_MAX
 #define WATCH_BATCH_MAX_BYTES ((size_t)512 << 10)
+_Static_assert(MASTER_EVENTS_AT_ONCE + 3 * MULTI_OPS_MAX < WATCH_BATCH_MAX,
+	       "the events of one entry for one watch fit behind the others");
 
 #define EVENT_BIT(kind) (UINT32_C(1) << (kind))
 #define WATCH_LOCK_EVENTS                                                                          \
@@ -39,11 +43,11 @@ struct watch {
 	bool below;                /* all that is below the directory, not only its children */
 	bool is_over;              /* its node was deleted */
 	bool is_told;              /* it is in the tables */
-	uint64_t told;             /* of a call: number of the first change that was not told */
+	uint64_t told;             /* the changes before this number were told */
 	struct watch *prev, *next; /* links in the list of its place */
 	struct watch *same;        /* next watch of the session at this place */
-	struct watch *next_below;  /* next watch of the session with `below` */
-	UT_hash_handle hh;         /* in the session's table, for the first one at the place */
+	struct watch *prev_below, *next_below; /* links among the session's watches with `below` */
+	UT_hash_handle hh; /* in the session's table, for the first one at the place */
 };
 
 /* ---- watch_events.c */
@@ -52,9 +56,12 @@ struct watch {
 struct watch_batch {
 	uint32_t count;
 	size_t bytes;
-	struct wire_event events[WATCH_BATCH_MAX + MULTI_OPS_MAX];
+	struct wire_event events[WATCH_BATCH_MAX];
 };
 
+/* Returns whether the message should take no further entry. */
+bool batch_is_enough(const struct master *m);
+/* Returns whether it can take no further event. */
 bool batch_is_full(const struct watch_batch *b);
 /* Adds an event without a change, if the watch is for this kind. */
 void batch_add(struct watch_batch *b, const struct watch *w, uint32_t kind, uint64_t revision);
@@ -72,9 +79,13 @@ void watch_begin(struct master *m, struct watch *w);
 void watch_free(struct master *m, struct watch *w);
 /* Queues those who watch the place; `number` is the change. */
 void watched_place_changed(struct master *m, uint64_t place, uint64_t number);
-/* Gathers the events of one watch from a change on, and returns up to which revision all are in the
- * batch. Stops between two entries when the batch is full. */
-uint64_t watch_gather(struct master *m, struct watch *w, uint64_t number, bool *ret_more);
+/* Gathers the events that one watch was not told, and returns up to which revision all are in the
+ * batch. Stops between two entries when there are enough. */
+uint64_t watch_gather(struct master *m, struct watch *w, bool *ret_more);
+/* The watch of a handle has begun with changes that are still to be told. */
+void watch_is_behind(struct master *m, const struct watch *w);
+/* Makes the master note changes of locks, from now on or still. */
+void watch_locks_wanted(struct master *m);
 void watch_answer(struct master *m, struct call_id call, uint64_t revision, bool more);
 /* The client says that the pushes have arrived. */
 void watches_go_on(struct master *m, struct lease *l);

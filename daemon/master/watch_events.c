@@ -16,11 +16,16 @@ static bool is_below(struct bytes path, struct bytes directory)
 	       memcmp(path.data, directory.data, directory.size) == 0;
 }
 
-static bool is_holder(const struct master *m, const struct watch *w)
+/* Returns whether the handle held the lock at the time of the change, and still does. */
+static bool is_holder(const struct master *m, const struct watch *w, const struct change *c)
 {
-	return w->handle != NULL &&
-	       cell_holder(m->cell, w->instance, (struct session_id){w->lease->session},
-			   (struct handle_id){w->handle->number}) != NULL;
+	const struct lock_holder *h;
+
+	if (w->handle == NULL)
+		return false;
+	h = cell_holder(m->cell, w->instance, (struct session_id){w->lease->session},
+			(struct handle_id){w->handle->number});
+	return h != NULL && h->grant.revision.n <= c->revision;
 }
 
 /* Returns the kind of event that a change of the watched node itself is; 0: none. */
@@ -40,7 +45,7 @@ static uint32_t own_event(const struct master *m, struct watch *w, const struct 
 	case CHANGE_LOCKED:
 		return WIRE_EVENT_LOCK_ACQUIRED;
 	case CHANGE_CONTENDED:
-		return is_holder(m, w) ? WIRE_EVENT_CONFLICTING_LOCK_REQUEST : 0;
+		return is_holder(m, w, c) ? WIRE_EVENT_CONFLICTING_LOCK_REQUEST : 0;
 	}
 	return 0;
 }
@@ -50,14 +55,22 @@ static uint32_t child_event(struct master *m, const struct watch *w, const struc
 			    struct bytes *ret_name)
 {
 	size_t skipped = w->path.size == 1 ? 1 : w->path.size + 1;
-	struct bytes directory = directory_of(c->path);
+	struct bytes directory;
 
-	if (c->kind > CHANGE_DELETED || !is_below(c->path, w->path) ||
-	    (!w->below && directory.size != w->path.size))
+	if (c->kind > CHANGE_DELETED || (!w->below && c->directory != w->place) ||
+	    !is_below(c->path, w->path))
 		return 0;
-	/* Who may read a directory may know the names in it. */
-	if (w->below && !path_allowed(m, w->principal, directory, HANDLE_READ, NULL))
+	directory = directory_of(c->path);
+	if (!w->below && directory.size != w->path.size)
 		return 0;
+	/* Who may read a directory may know the names in it. A handle keeps that right for its own
+	 * directory. The ACL of a directory that is gone is not known any more. */
+	if (c->parent != w->instance && !m->config.access.open) {
+		if (cell_node(m->cell, c->parent) == NULL)
+			return WIRE_EVENT_LOST;
+		if (!path_allowed(m, w->principal, directory, HANDLE_READ, NULL))
+			return 0;
+	}
 	*ret_name = (struct bytes){c->path.data + skipped, c->path.size - skipped};
 	return c->kind == CHANGE_CREATED   ? WIRE_EVENT_CHILD_ADDED
 	       : c->kind == CHANGE_DELETED ? WIRE_EVENT_CHILD_REMOVED
@@ -66,14 +79,22 @@ static uint32_t child_event(struct master *m, const struct watch *w, const struc
 
 /* ---- the events of a message ---------------------------------------------------------------- */
 
+bool batch_is_enough(const struct master *m)
+{
+	return m->batch->count >= m->config.watch_limits.events_at_once ||
+	       m->batch->bytes >= WATCH_BATCH_MAX_BYTES / 2;
+}
+
 bool batch_is_full(const struct watch_batch *b)
 {
-	return b->count >= WATCH_BATCH_MAX || b->bytes >= WATCH_BATCH_MAX_BYTES;
+	return b->count == WATCH_BATCH_MAX || b->bytes >= WATCH_BATCH_MAX_BYTES;
 }
 
 /* Returns whether the last event of that kind says as much as all of them. */
 static bool stands_for_earlier(const struct watch *w, uint32_t kind)
 {
+	if (kind == WIRE_EVENT_LOST)
+		return true;
 	/* A feed of a whole directory has each change. */
 	return !w->below &&
 	       (kind == WIRE_EVENT_CONTENTS_MODIFIED || kind == WIRE_EVENT_CHILD_MODIFIED ||
@@ -106,7 +127,7 @@ static void add(struct watch_batch *b, const struct watch *w, struct wire_event 
 		e.handle_number = w->handle->number;
 	if (stands_for_earlier(w, e.kind))
 		e.merged = merge(b, &e);
-	CHECK(b->count < sizeof(b->events) / sizeof(b->events[0]));
+	CHECK(b->count < WATCH_BATCH_MAX);
 	b->events[b->count++] = e;
 	b->bytes += e.name.size + 32;
 }

@@ -6,18 +6,22 @@
 
 /* ---- requests ------------------------------------------------------------------------------- */
 
-/* Returns whether the list has all that the watch would have been told since that revision. A file
- * says itself when it was last written. */
-static bool is_complete_since(const struct master *m, const struct watch *w, uint64_t after)
+/* Returns whether the watch is about a file that says itself that it is as it was at that revision.
+ * A file does not say what happened to its lock. */
+static bool is_unchanged_since(const struct master *m, const struct watch *w, uint64_t after)
 {
 	const struct node *n = cell_node_at(m->cell, w->path);
 
+	return (w->events & WATCH_LOCK_EVENTS) == 0 && n != NULL && n->kind == NODE_FILE &&
+	       n->instance <= after && n->contents_generation <= after;
+}
+
+/* Returns whether the list has all that the watch would have been told since that revision. */
+static bool is_complete_since(const struct master *m, const struct watch *w, uint64_t after)
+{
 	if ((w->events & WATCH_LOCK_EVENTS) != 0 && after < m->changes.locks_since)
 		return false;
-	if (after >= m->changes.since)
-		return true;
-	return n != NULL && n->kind == NODE_FILE && n->instance <= after &&
-	       n->contents_generation <= after;
+	return after >= m->changes.since;
 }
 
 /* Gathers what has changed since a revision; 0 means the present one. Returns up to which revision
@@ -27,12 +31,14 @@ static uint64_t gather_since(struct master *m, struct watch *w, uint64_t after, 
 	uint64_t revision = cell_meta(m->cell)->revision.n;
 
 	*ret_more = false;
-	if (after == 0 || after >= revision)
+	if (after == 0 || after >= revision || is_unchanged_since(m, w, after))
 		return revision;
-	if (is_complete_since(m, w, after))
-		return watch_gather(m, w, changes_after(&m->changes, after), ret_more);
-	batch_add(m->batch, w, WIRE_EVENT_LOST, revision);
-	return revision;
+	if (!is_complete_since(m, w, after)) {
+		batch_add(m->batch, w, WIRE_EVENT_LOST, revision);
+		return revision;
+	}
+	w->told = changes_after(&m->changes, after);
+	return watch_gather(m, w, ret_more);
 }
 
 static struct bytes own_copy(struct bytes b)
@@ -50,6 +56,8 @@ static struct watch *watch_new(struct master *m, struct bytes path, uint32_t eve
 	w->place = path_place(path);
 	w->events = events != 0 ? events : WATCH_DEFAULT_EVENTS;
 	w->told = m->changes.end;
+	if ((w->events & WATCH_LOCK_EVENTS) != 0)
+		watch_locks_wanted(m);
 	return w;
 }
 
@@ -79,11 +87,9 @@ static void watch_handle(struct master *m, struct inbound *in, struct watch *w)
 	if (!more)
 		add_waiters(m, w);
 	watch_answer(m, in->call, revision, more);
-	/* With more to tell, the client asks again first. */
-	if (more || w->is_over)
-		watch_free(m, w);
-	else
-		watch_begin(m, w);
+	watch_begin(m, w);
+	if (more)
+		watch_is_behind(m, w);
 }
 
 /* Answers the call when there are events. */
@@ -129,6 +135,7 @@ static void watch_path(struct master *m, struct inbound *in)
 
 	if (!path_resolve(m, in, r->watch.path, &inner))
 		return;
+	watches_before_push(m, r->session);
 	if (!path_allowed(m, r->principal, inner, HANDLE_READ, &why)) {
 		reply_error(m, in->call, r->kind, ERROR_PERMISSION_DENIED, why);
 		return;
@@ -142,7 +149,7 @@ static void watch_path(struct master *m, struct inbound *in)
 void watch_request(struct master *m, struct inbound *in)
 {
 	const struct request *r = in->r;
-	struct reply done = {.kind = MESSAGE_WATCH, .revision = cell_meta(m->cell)->revision.n};
+	struct reply done = {.kind = MESSAGE_WATCH};
 	struct watch *w;
 
 	if (r->handle.size == 0 && r->watch.path.size > 0) {
@@ -161,7 +168,11 @@ void watch_request(struct master *m, struct inbound *in)
 	}
 	if (!handle_resolve(m, in, r->watch.end ? 0 : HANDLE_READ))
 		return;
-	watch_end(m, in->handle);
+	/* A watch that is replaced tells what it owes, unless the new one goes back itself. */
+	if (in->handle->watch != NULL && r->watch.after == 0)
+		watches_before_answer(m, in->lease);
+	if (in->stream.n != 0 || r->watch.end)
+		watch_end(m, in->handle);
 	if (r->watch.end) {
 		reply_with(m, in->call, false, &done);
 		return;
@@ -183,7 +194,8 @@ void watch_opened(struct master *m, struct lease *l, struct open_handle *h)
 	struct watch *w;
 
 	/* Without a stream the client asks by Watch. */
-	if (h->event_mask == 0 || l->stream.n == 0 || n == NULL)
+	if (h->event_mask == 0 || (h->uses & ~h->denied & HANDLE_READ) == 0 || l->stream.n == 0 ||
+	    n == NULL)
 		return;
 	watch_end(m, h);
 	w = watch_new(m, n->path, h->event_mask);
@@ -207,13 +219,15 @@ void watch_call_gone(struct master *m, struct open_call *c)
 
 /* ---- the changes of an entry ---------------------------------------------------------------- */
 
-static void note(struct master *m, enum change_kind kind, uint64_t instance, struct bytes path)
+static void note(struct master *m, enum change_kind kind, uint64_t instance, uint64_t parent,
+		 struct bytes path)
 {
 	struct bytes directory = directory_of(path);
 	struct change c = {
 		.kind = kind,
 		.revision = cell_meta(m->cell)->revision.n,
 		.instance = instance,
+		.parent = parent,
 		.place = path_place(path),
 		.directory = path.size > 1 ? path_place(directory) : 0,
 		.path = path,
@@ -236,7 +250,7 @@ static void note(struct master *m, enum change_kind kind, uint64_t instance, str
 static void note_lock(struct master *m, enum change_kind kind, const struct node *n)
 {
 	if (n != NULL)
-		note(m, kind, n->instance, n->path);
+		note(m, kind, n->instance, n->parent, n->path);
 }
 
 /* Notes locks that were free and are held now, and requests that met a holder. */
@@ -248,6 +262,21 @@ static void note_acquire(struct master *m, const struct entry *e, const struct r
 		note_lock(m, CHANGE_CONTENDED, n);
 	else if (r->error == ERROR_OK && r->grant.revision.n == r->token.n)
 		note_lock(m, CHANGE_LOCKED, n);
+}
+
+/* Notes a lock that went to clients who waited, and that others still wait for. Thousands may share
+ * it at once: the first holder stands for all. */
+static void note_granted(struct master *m, const struct effect *f)
+{
+	const struct node *n = cell_node(m->cell, f->instance);
+
+	if (n == NULL || n->lock == NULL || n->lock->holder_count == 0 ||
+	    n->lock->holders[0].session.n != f->session.n ||
+	    n->lock->holders[0].handle.n != f->handle.n)
+		return;
+	note_lock(m, CHANGE_LOCKED, n);
+	if (n->lock->waiter_count > 0)
+		note_lock(m, CHANGE_CONTENDED, n);
 }
 
 static void note_multi(struct master *m, const struct entry *e, const struct result *r)
@@ -263,27 +292,32 @@ static void note_multi(struct master *m, const struct entry *e, const struct res
 								      e->session, op->handle)
 							: NULL;
 
-		if (h != NULL && h->grant.revision.n == n->lock->period.n)
+		if (h != NULL && h == &n->lock->holders[0] &&
+		    h->grant.revision.n == n->lock->period.n)
 			note_lock(m, CHANGE_LOCKED, n);
 	}
 }
 
 void watches_applied(struct master *m, const struct entry *e, const struct outcome *o)
 {
+	bool locks;
+
+	if (m->lock_watches == 0 && m->session_now_ns > m->locks_wanted_until_ns)
+		m->changes.locks_since = UINT64_MAX;
+	locks = m->changes.locks_since != UINT64_MAX;
 	for (uint32_t i = 0; i < o->effect_count; i++) {
 		const struct effect *f = &o->effects[i];
 
 		if (f->kind == EFFECT_NODE_CREATED)
-			note(m, CHANGE_CREATED, f->instance, f->path);
+			note(m, CHANGE_CREATED, f->instance, f->parent, f->path);
 		else if (f->kind == EFFECT_NODE_CHANGED && f->written)
-			note(m, CHANGE_WRITTEN, f->instance, f->path);
+			note(m, CHANGE_WRITTEN, f->instance, f->parent, f->path);
 		else if (f->kind == EFFECT_NODE_DELETED)
-			note(m, CHANGE_DELETED, f->instance, f->path);
-		else if (f->kind == EFFECT_GRANTED && m->lock_watches > 0 &&
-			 f->grant.revision.n == f->token.n)
-			note_lock(m, CHANGE_LOCKED, cell_node(m->cell, f->instance));
+			note(m, CHANGE_DELETED, f->instance, f->parent, f->path);
+		else if (f->kind == EFFECT_GRANTED && locks && f->grant.revision.n == f->token.n)
+			note_granted(m, f);
 	}
-	if (m->lock_watches == 0 || o->repeated)
+	if (!locks || o->repeated)
 		return;
 	if (e->kind == ENTRY_ACQUIRE)
 		note_acquire(m, e, &o->result);

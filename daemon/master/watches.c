@@ -18,8 +18,55 @@
  * Rounds. The queue is worked off in rounds, and a place that changes meanwhile belongs to the next
  * one. When a round is over, everybody has been told the changes from before it (m->all_told). So a
  * session that had no events for long need not look through all changes since.
+ *
+ * A session is behind when its client has to say that the pushes arrive before it gets more. It
+ * keeps its own place in the list then, and the rounds pass it by.
  */
 #include "master/watch.h"
+
+#include "wire/handle.h"
+
+/* The work of telling is counted in looks at a change. Events and their names cost more. */
+#define WORK_OF_EVENT 16u
+#define WORK_OF_NAME_BYTES 16u
+/* Work that one turn of the loop may take. */
+#define WORK_PORTION 16384u
+/* Most work for one session whose answer cannot wait. Beyond it the session gets EVENT_LOST. */
+#define WORK_MAX 200000u
+/* Changes of locks are noted for so long after their last watch, whose client may come back. */
+#define LOCKS_WANTED_NS (60 * NS_PER_S)
+
+void watches_init(struct master *m)
+{
+	struct master_watch_limits *limits = &m->config.watch_limits;
+
+	CHECK(limits->events_at_once <= MASTER_EVENTS_AT_ONCE);
+	if (limits->changes == 0)
+		limits->changes = MASTER_CHANGES_MAX;
+	if (limits->events_at_once == 0)
+		limits->events_at_once = MASTER_EVENTS_AT_ONCE;
+	if (limits->events_sent == 0)
+		limits->events_sent = MASTER_EVENTS_SENT_MAX;
+	if (limits->portion == 0)
+		limits->portion = MASTER_PORTION;
+	changes_init(&m->changes, cell_meta(m->cell)->revision.n, limits->changes);
+}
+
+void watch_locks_wanted(struct master *m)
+{
+	if (m->changes.locks_since == UINT64_MAX)
+		m->changes.locks_since = cell_meta(m->cell)->revision.n;
+	m->locks_wanted_until_ns = m->session_now_ns + LOCKS_WANTED_NS;
+}
+
+/* Returns the first change that a watch may not know, which was told those before `told` itself,
+ * and takes part in the rounds. */
+static uint64_t first_untold(const struct master *m, uint64_t told)
+{
+	if (watches_are_told(m))
+		return m->changes.end;
+	return told > m->all_told ? told : m->all_told;
+}
 
 /* ---- places --------------------------------------------------------------------------------- */
 
@@ -84,8 +131,10 @@ static void lease_watch_add(struct master *m, struct lease *l, struct watch *w)
 {
 	struct watch *first = lease_watches_at(l, w->place);
 
-	if (l->watches == NULL)
+	if (l->watches == NULL) {
 		l->told = m->changes.end;
+		l->is_behind = false;
+	}
 	if (first == NULL) {
 		HASH_ADD(hh, l->watches, place, sizeof(w->place), w);
 	} else {
@@ -93,7 +142,7 @@ static void lease_watch_add(struct master *m, struct lease *l, struct watch *w)
 		first->same = w;
 	}
 	if (w->below)
-		LL_PREPEND2(l->watches_below, w, next_below);
+		DL_APPEND2(l->watches_below, w, prev_below, next_below);
 }
 
 static void lease_watch_remove(struct lease *l, struct watch *w)
@@ -110,7 +159,7 @@ static void lease_watch_remove(struct lease *l, struct watch *w)
 		first->same = w->same;
 	}
 	if (w->below)
-		LL_DELETE2(l->watches_below, w, next_below);
+		DL_DELETE2(l->watches_below, w, prev_below, next_below);
 }
 
 void watch_begin(struct master *m, struct watch *w)
@@ -118,10 +167,12 @@ void watch_begin(struct master *m, struct watch *w)
 	struct watched_place *p = place_ensure(m, w->place);
 
 	DL_APPEND(p->watches, w);
+	/* The place may be queued although all its earlier watches have left. */
+	if (p->queued && p->next == NULL)
+		p->next = w;
 	w->is_told = true;
 	m->below_count += w->below;
-	if ((w->events & WATCH_LOCK_EVENTS) != 0 && m->lock_watches++ == 0)
-		m->changes.locks_since = cell_meta(m->cell)->revision.n;
+	m->lock_watches += (w->events & WATCH_LOCK_EVENTS) != 0;
 	if (w->lease != NULL)
 		lease_watch_add(m, w->lease, w);
 	if (w->handle != NULL)
@@ -141,7 +192,7 @@ static void leave_tables(struct master *m, struct watch *w)
 	place_drop_unused(m, p);
 	m->below_count -= w->below;
 	if ((w->events & WATCH_LOCK_EVENTS) != 0 && --m->lock_watches == 0)
-		m->changes.locks_since = UINT64_MAX;
+		watch_locks_wanted(m);
 	if (w->lease != NULL)
 		lease_watch_remove(w->lease, w);
 	if (w->handle != NULL)
@@ -159,8 +210,17 @@ void watch_free(struct master *m, struct watch *w)
 	free(w);
 }
 
-void watches_leave_stream(struct master *m, struct lease *l)
+void watches_leave_stream(struct master *m, struct lease *l, bool for_another)
 {
+	const struct reply over = {.kind = MESSAGE_WATCH,
+				   .error = ERROR_UNAVAILABLE,
+				   .message = bytes_of_text(
+					   "this session has another stream since")};
+
+	/* The other stream may be an old one whose KeepAlive came late. Then the client still reads
+	 * this one, and would take its answers without the events before them. */
+	if (for_another && l->watches != NULL)
+		push_to(m, l->stream, &over);
 	while (l->watches != NULL)
 		watch_free(m, l->watches);
 	l->events_sent = 0;
@@ -169,7 +229,7 @@ void watches_leave_stream(struct master *m, struct lease *l)
 
 /* ---- sessions ------------------------------------------------------------------------------- */
 
-/* Pushes what has gathered. `revision`: everything up to there has been told. */
+/* Pushes what has gathered. `revision`: everything up to there has been told; 0 says nothing. */
 static void push_batch(struct master *m, struct lease *l, uint64_t revision, bool more)
 {
 	struct reply push = {.kind = MESSAGE_WATCH, .revision = revision};
@@ -183,115 +243,167 @@ static void push_batch(struct master *m, struct lease *l, uint64_t revision, boo
 	push_to(m, l->stream, &push);
 }
 
-static void add_change(struct master *m, struct watch *w, const struct change *c)
+/* Adds what a change means to one watch of a session. Returns the work. */
+static uint32_t add_change(struct master *m, struct watch *w, uint64_t number)
 {
+	size_t bytes;
+
+	if (number < w->told)
+		return 1;
 	/* One session may have thousands of handles for one node. */
 	if (batch_is_full(m->batch))
-		push_batch(m, w->lease, c->revision - 1, false);
-	batch_add_change(m, m->batch, w, c);
+		push_batch(m, w->lease, changes_revision_before(&m->changes, number), false);
+	bytes = m->batch->bytes;
+	batch_add_change(m, m->batch, w, change_at(&m->changes, number));
+	if (m->batch->bytes == bytes)
+		return 1;
+	return WORK_OF_EVENT + (uint32_t)(m->batch->bytes - bytes) / WORK_OF_NAME_BYTES;
 }
 
-/* Adds what a change means to all watches of the session. */
-static void add_change_for(struct master *m, struct lease *l, const struct change *c)
+/* Does the same for all watches of the session. */
+static uint32_t add_change_for(struct master *m, struct lease *l, uint64_t number)
 {
+	const struct change *c = change_at(&m->changes, number);
+	uint32_t work = 1;
 	struct watch *w;
 
 	for (w = lease_watches_at(l, c->place); w != NULL; w = w->same)
-		add_change(m, w, c);
-	for (w = lease_watches_at(l, c->directory); w != NULL; w = w->same) {
-		if (!w->below)
-			add_change(m, w, c);
-	}
-	for (w = l->watches_below; w != NULL; w = w->next_below) {
-		if (w->place != c->place)
-			add_change(m, w, c);
-	}
+		work += add_change(m, w, number);
+	for (w = lease_watches_at(l, c->directory); w != NULL; w = w->same)
+		work += w->below ? 1 : add_change(m, w, number);
+	for (w = l->watches_below; w != NULL; w = w->next_below)
+		work += w->place == c->place ? 1 : add_change(m, w, number);
+	return work;
 }
 
-/* Tells the session that changes are missing: the list does not reach back to them. */
+static void add_lost(struct master *m, struct watch *w, uint32_t kind)
+{
+	/* Such a push names no revision, since other watches have not got their word yet. */
+	if (batch_is_full(m->batch))
+		push_batch(m, w->lease, 0, false);
+	batch_add(m->batch, w, kind, cell_meta(m->cell)->revision.n);
+}
+
+/* Tells the session that changes are missing. The end of a watched node may be among them. */
 static void tell_lost(struct master *m, struct lease *l)
 {
-	uint64_t revision = cell_meta(m->cell)->revision.n;
-
 	for (struct watch *first = l->watches; first != NULL; first = first->hh.next) {
 		for (struct watch *w = first; w != NULL; w = w->same) {
-			if (batch_is_full(m->batch))
-				push_batch(m, l, revision - 1, false);
-			if (!w->is_over)
-				batch_add(m->batch, w, WIRE_EVENT_LOST, revision);
+			if (w->is_over)
+				continue;
+			add_lost(m, w, WIRE_EVENT_LOST);
+			w->is_over = cell_node(m->cell, w->instance) == NULL;
+			if (w->is_over)
+				add_lost(m, w, WIRE_EVENT_HANDLE_INVALID);
 		}
 	}
-	push_batch(m, l, revision, false);
+	push_batch(m, l, cell_meta(m->cell)->revision.n, false);
 }
 
-/* Tells a session the changes that it watches. If it has not said for long which pushes have
- * arrived, the others wait, unless `everything` is to be told. */
-static void tell(struct master *m, struct lease *l, bool everything)
+static uint64_t lease_first_untold(const struct master *m, const struct lease *l)
 {
-	uint64_t number = l->told, revision = cell_meta(m->cell)->revision.n;
-	uint64_t last = 0;
+	return l->is_behind ? l->told : first_untold(m, l->told);
+}
 
-	if (!l->is_behind && number < m->all_told)
-		number = m->all_told;
+/* Tells a session the changes that it watches, and returns the work. If there are many, the others
+ * wait until it says that the pushes arrive, unless `everything` is to be told. */
+static uint32_t tell(struct master *m, struct lease *l, bool everything)
+{
+	uint64_t number = lease_first_untold(m, l), last = 0;
+	uint32_t work = 0;
+
 	l->is_behind = false;
 	l->told = m->changes.end;
-	if (number < m->changes.first) {
-		tell_lost(m, l);
-		return;
-	}
 	for (; number < m->changes.end; number++) {
-		const struct change *c = change_at(&m->changes, number);
+		bool is_much = work >= WORK_PORTION || l->events_sent + m->batch->count >=
+							       m->config.watch_limits.events_sent;
+		uint64_t revision;
 
-		if (!everything && c->revision != last &&
-		    l->events_sent + m->batch->count >= MASTER_EVENTS_SENT_MAX) {
+		if (number < m->changes.first || work >= WORK_MAX) {
+			tell_lost(m, l);
+			return work + HASH_COUNT(l->handles) * WORK_OF_EVENT;
+		}
+		revision = change_at(&m->changes, number)->revision;
+		if (revision != last && is_much && !everything) {
 			l->is_behind = true;
 			l->told = number;
-			revision = c->revision - 1;
-			break;
+			push_batch(m, l, changes_revision_before(&m->changes, number), true);
+			return work;
 		}
-		last = c->revision;
-		add_change_for(m, l, c);
+		if (revision != last && batch_is_enough(m))
+			push_batch(m, l, last, false);
+		last = revision;
+		work += add_change_for(m, l, number);
 	}
-	push_batch(m, l, revision, l->is_behind);
+	push_batch(m, l, cell_meta(m->cell)->revision.n, false);
+	return work;
 }
 
 void watches_before_answer(struct master *m, struct lease *l)
 {
-	if (l->watches != NULL && (l->is_behind || !watches_are_told(m)))
-		tell(m, l, true);
+	if (l->watches != NULL && lease_first_untold(m, l) < m->changes.end)
+		(void)tell(m, l, true);
+}
+
+void watches_before_push(struct master *m, struct session_id session)
+{
+	struct lease *l = m->watched != NULL && session.n != 0 ? lease_find(m, session) : NULL;
+
+	/* One entry may concern thousands of sessions. */
+	if (l != NULL && !output_is_full(m))
+		watches_before_answer(m, l);
+}
+
+void watch_is_behind(struct master *m, const struct watch *w)
+{
+	struct lease *l = w->lease;
+	uint64_t number = lease_first_untold(m, l);
+
+	/* The other watches must not be told again what the session goes back to. */
+	for (struct watch *first = l->watches; first != NULL; first = first->hh.next) {
+		for (struct watch *other = first; other != NULL; other = other->same) {
+			if (other != w && other->told < number)
+				other->told = number;
+		}
+	}
+	l->told = w->told < number ? w->told : number;
+	l->is_behind = true;
 }
 
 void watches_go_on(struct master *m, struct lease *l)
 {
 	l->events_sent = 0;
 	if (l->is_behind)
-		tell(m, l, false);
+		(void)tell(m, l, false);
 }
 
-uint64_t watches_told_until(struct master *m, struct lease *l)
+uint64_t watches_told_until(const struct master *m, const struct lease *l)
 {
-	if (l->watches == NULL || l->stream.n == 0)
+	uint64_t number = lease_first_untold(m, l);
+
+	if (l->watches == NULL)
 		return 0;
-	watches_before_answer(m, l);
-	return cell_meta(m->cell)->revision.n;
+	return number == m->changes.end ? cell_meta(m->cell)->revision.n
+					: changes_revision_before(&m->changes, number);
 }
 
 /* ---- calls ---------------------------------------------------------------------------------- */
 
-uint64_t watch_gather(struct master *m, struct watch *w, uint64_t number, bool *ret_more)
+uint64_t watch_gather(struct master *m, struct watch *w, bool *ret_more)
 {
 	uint64_t last = 0;
 
 	*ret_more = false;
-	for (; number < m->changes.end; number++) {
-		const struct change *c = change_at(&m->changes, number);
+	for (; w->told < m->changes.end; w->told++) {
+		const struct change *c = change_at(&m->changes, w->told);
 
-		if (batch_is_full(m->batch) && c->revision != last) {
+		if (c->revision != last && batch_is_enough(m)) {
 			*ret_more = true;
 			return last;
 		}
 		last = c->revision;
-		batch_add_change(m, m->batch, w, c);
+		if (w->below || c->place == w->place || c->directory == w->place)
+			batch_add_change(m, m->batch, w, c);
 	}
 	return cell_meta(m->cell)->revision.n;
 }
@@ -306,28 +418,40 @@ void watch_answer(struct master *m, struct call_id call, uint64_t revision, bool
 	reply_with(m, call, true, &r);
 }
 
-/* Answers a held call, if there are events for it, or if its time is over. */
-static void answer_held(struct master *m, struct watch *w, bool is_late)
+/* Answers a held call, if there are events for it, or if its time is over. Returns the work. */
+static uint32_t answer_held(struct master *m, struct watch *w, bool is_late)
 {
 	struct open_call *c = w->call;
-	uint64_t number = w->told > m->all_told ? w->told : m->all_told, revision;
+	const char *why = NULL;
+	uint64_t revision;
+	uint32_t work;
 	bool more;
 
-	w->told = m->changes.end;
-	if (number < m->changes.first) {
-		batch_add(m->batch, w, WIRE_EVENT_LOST, cell_meta(m->cell)->revision.n);
-		number = m->changes.end;
+	/* A handle keeps its rights. A path has those of this moment. */
+	if (w->instance == 0 && !path_allowed(m, w->principal, w->path, HANDLE_READ, &why)) {
+		reply_error(m, c->call, MESSAGE_WATCH, ERROR_PERMISSION_DENIED, why);
+		call_done(m, c);
+		return 0;
 	}
-	revision = watch_gather(m, w, number, &more);
+	watches_before_push(m, c->session);
+	w->told = first_untold(m, w->told);
+	if (w->told < m->changes.first) {
+		batch_add(m->batch, w, WIRE_EVENT_LOST, cell_meta(m->cell)->revision.n);
+		w->told = m->changes.end;
+	}
+	work = (uint32_t)(m->changes.end - w->told);
+	revision = watch_gather(m, w, &more);
 	if (m->batch->count == 0 && !is_late)
-		return;
+		return work;
+	work += m->batch->count * WORK_OF_EVENT;
 	watch_answer(m, c->call, revision, more);
 	call_done(m, c);
+	return work;
 }
 
 void watch_timeout(struct master *m, struct open_call *c)
 {
-	answer_held(m, c->watch, true);
+	(void)answer_held(m, c->watch, true);
 }
 
 /* ---- telling -------------------------------------------------------------------------------- */
@@ -357,18 +481,20 @@ static void place_finish(struct master *m, struct watched_place *p)
 static void tell_next(struct master *m, struct watched_place *p)
 {
 	struct watch *w = p->next;
+	uint32_t work = 0;
 
 	p->next = w->next;
-	m->told_now++;
 	if (w->lease == NULL)
-		answer_held(m, w, false);
+		work = answer_held(m, w, false);
 	else if (!w->lease->is_behind)
-		tell(m, w->lease, false);
+		work = tell(m, w->lease, false);
+	m->told_now += 1 + work / (WORK_PORTION / MASTER_PORTION);
 }
 
 void watches_tell_some(struct master *m)
 {
-	while (m->told_now < MASTER_PORTION && !output_is_full(m) && !watches_are_told(m)) {
+	while (m->told_now < m->config.watch_limits.portion && !output_is_full(m) &&
+	       !watches_are_told(m)) {
 		if (m->telling == NULL)
 			round_begin(m);
 		if (m->telling->next != NULL)
@@ -392,4 +518,5 @@ void watches_stop(struct master *m)
 		place_drop_unused(m, p);
 	}
 	m->telling = m->telling_next = NULL;
+	m->changes.locks_since = UINT64_MAX;
 }

@@ -213,6 +213,16 @@ static void write_to_disk(struct replica *r, const struct engine_output *out)
 
 /* ---- all of it ------------------------------------------------------------------------------ */
 
+static void send_pushes(struct replica *r, const struct engine_output *out, bool early)
+{
+	for (uint32_t i = 0; i < out->push_count; i++) {
+		const struct master_push *p = &out->pushes[i];
+
+		if (p->is_early == early)
+			net_push(r->net, (struct net_stream){p->stream.n}, &p->reply);
+	}
+}
+
 /* Does all that one output asks for. Frames go to the peers before this replica writes, since the
  * way to the peers' disks is longer. */
 static void do_output(struct replica *r, const struct engine_output *out)
@@ -221,11 +231,10 @@ static void do_output(struct replica *r, const struct engine_output *out)
 	meters_output(r->meters, r->engine, out);
 	if (out->peers_changed && r->net != NULL)
 		replica_update_peers(r);
+	send_pushes(r, out, true);
 	for (uint32_t i = 0; i < out->answer_count; i++)
 		net_reply(r->net, (struct net_call){out->answers[i].call.n}, out->answers[i].reply);
-	for (uint32_t i = 0; i < out->push_count; i++)
-		net_push(r->net, (struct net_stream){out->pushes[i].stream.n},
-			 &out->pushes[i].reply);
+	send_pushes(r, out, false);
 	for (uint32_t i = 0; i < out->audit_record_count; i++)
 		audit_tell(r->audit, &out->audit_records[i], clock_wall_unix_ms());
 	if (out->message_count + out->peer_message_count > 0)

@@ -264,8 +264,7 @@ void call_answered(struct session *s, struct call *c, const struct reply *r)
 		find_hint(s, r->master_address);
 		return;
 	case ERROR_EPOCH_CHANGED:
-		if (r->epoch.n > s->epoch.n)
-			s->epoch = r->epoch;
+		link_epoch_told(s, r->epoch);
 		call_again(s, c, s->now_ns);
 		return;
 	case ERROR_UNAVAILABLE:
@@ -292,6 +291,9 @@ void call_answered(struct session *s, struct call *c, const struct reply *r)
 	}
 	if (r->error == ERROR_OK)
 		claims_over(s, c);
+	/* A Watch may have been under way when the handle was closed. */
+	if (c->request.kind == MESSAGE_CLOSE)
+		watch_forget(s, c->request.handle);
 	if (c->request.kind == MESSAGE_ACQUIRE)
 		acquire_answered(s, c, r);
 	else if (c->request.kind == MESSAGE_CANCEL)

@@ -247,25 +247,40 @@ static void created(struct session *s, const struct reply *r)
 	link_live(s);
 }
 
+/* A replica may become master again while the link stands. The new mastership knows none of the
+ * watches, and locks may have been lost in between: an immediate KeepAlive names them. */
+void link_epoch_told(struct session *s, struct epoch epoch)
+{
+	if (epoch.n <= s->epoch.n)
+		return;
+	s->epoch = epoch;
+	if (s->link_state != LINK_LIVE)
+		return;
+	keepalive_send(s, true);
+	watches_link_lost(s);
+	watches_ask(s);
+}
+
 static void kept_alive(struct session *s, const struct reply *r)
 {
 	int64_t sent_ns = s->keepalive_sent_ns;
 	bool attaching = s->link_state == LINK_ATTACHING;
 
-	if (r->epoch.n > s->epoch.n)
-		s->epoch = r->epoch;
 	s->return_within_ns = r->keep_alive.return_within_ns;
 	if (s->keepalive_immediate)
 		link_timed(s, sent_ns);
 	s->keepalive_id = 0;
+	link_epoch_told(s, r->epoch);
 	if (attaching) {
 		/* The session becomes safe first, so that it asks about each wait only once. */
 		lease_told(s, sent_ns, r->keep_alive.held_ns, r->keep_alive.left_ns);
 		link_live(s);
 		return;
 	}
-	watches_kept_alive(s, r);
-	keepalive_send(s, false);
+	if (s->keepalive_id == 0) {
+		watches_kept_alive(s, r);
+		keepalive_send(s, false);
+	}
 	/* A grant may have been pushed to a stream that this client has lost. */
 	if (r->keep_alive.failed_over || s->waits_refused)
 		waits_ask(s);
@@ -359,7 +374,11 @@ void link_pushed(struct session *s, const struct reply *r)
 {
 	if (r->kind == MESSAGE_WAIT_ENDED)
 		wait_ended(s, r);
-	if (r->kind == MESSAGE_WATCH)
+	/* The master has ended the watches of this link. */
+	if (r->kind == MESSAGE_NONE && r->error == ERROR_UNAVAILABLE)
+		link_failed(s);
+	/* A session that is closing drops answers, so its events would have gaps. */
+	if (r->kind == MESSAGE_WATCH && !s->closing)
 		watch_pushed(s, r);
 	if (r->kind != MESSAGE_SESSION_ENDED)
 		return;

@@ -45,6 +45,10 @@ static void granted(struct session *s, struct call *c, const struct wire_grant *
 	}
 	claim_told(s, c->request.handle, grant);
 	r.acquire.grant = *grant;
+	/* A request that was sent again gets its grant even if that was revoked since. */
+	if (s->lost_grant != 0 && s->lost_grant == grant->revision &&
+	    s->lost_handle_number == c->handle_number)
+		r.acquire.grant = (struct wire_grant){.present = true};
 	call_complete(s, c, &r);
 }
 
@@ -192,8 +196,14 @@ void wait_ended(struct session *s, const struct reply *push)
 	struct call *c;
 
 	HASH_FIND(hh_ticket, s->tickets, &push->wait_ended.ticket, sizeof(c->ticket), c);
-	if (c != NULL && c->handle_number == push->wait_ended.handle_number.n)
+	if (c == NULL || c->handle_number != push->wait_ended.handle_number.n)
+		return;
+	/* On a new link a grant may overtake the events of changes before it. Then the client asks
+	 * for the grant, behind its watches; a link that is not live yet does so for all waits. */
+	if (push->error != ERROR_OK || c->state != CALL_WAITING || !watches_are_asked(s))
 		wait_over(s, c, &push->wait_ended.grant, push);
+	else if (s->link_state == LINK_LIVE && !c->unasked)
+		wait_ask(s, c);
 }
 
 /* The handle may not use the node any more. But it still has its place in the queue, or already
@@ -216,8 +226,7 @@ static void wait_answer(struct session *s, struct call *c, const struct reply *r
 		find_hint(s, r->master_address);
 		return;
 	case ERROR_EPOCH_CHANGED:
-		if (r->epoch.n > s->epoch.n)
-			s->epoch = r->epoch;
+		link_epoch_told(s, r->epoch);
 		wait_ask(s, c);
 		return;
 	case ERROR_SESSION_EXPIRED:

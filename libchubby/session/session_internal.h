@@ -87,7 +87,8 @@ struct watch {
 	uint64_t after;     /* revision up to which its events have arrived */
 	struct epoch epoch; /* of the master that told it last */
 	UT_hash_handle hh;
-	UT_hash_handle hh_asked; /* in session->watches_asked, while ASKED */
+	UT_hash_handle hh_number; /* in session->watches_numbered */
+	UT_hash_handle hh_asked;  /* in session->watches_asked, while ASKED */
 };
 
 /* A handle for whose lock something is under way. */
@@ -222,10 +223,13 @@ struct session {
 	uint32_t multis_again;    /* number of multis that were sent before their link was lost */
 	struct regrant *regrants; /* owned; by handle; while there are such multis */
 	struct watch *watches;    /* owned; by handle */
-	struct watch *watches_asked; /* by ask_id */
-	bool watches_refused;        /* ask about some again, with the next KeepAlive */
-	uint64_t watched_until;      /* revision up to which those that are TOLD know all */
-	struct call **gone;          /* owned; freed when the actions are done */
+	struct watch *watches_numbered; /* the same by handle_number */
+	struct watch *watches_asked;    /* by ask_id */
+	bool watches_refused;           /* ask about some again, with the next KeepAlive */
+	uint64_t watched_until;         /* revision up to which those that are TOLD know all */
+	/* The lock that was last told as lost: the answer that grants it may follow. */
+	uint64_t lost_handle_number, lost_grant;
+	struct call **gone; /* owned; freed when the actions are done */
 	uint32_t gone_count, gone_capacity;
 
 	struct session_action *actions; /* owned */
@@ -246,6 +250,8 @@ void link_open(struct session *s, uint32_t server);
 /* Connects to the same server again, since the link fell silent. */
 void link_renew(struct session *s);
 /* Forgets the link, and queues what was sent on it again. The caller then looks for the master. */
+/* Takes the epoch that an answer on the link names. */
+void link_epoch_told(struct session *s, struct epoch epoch);
 void link_drop(struct session *s);
 /* The server of this link is no master, or cannot be reached: looks for another one. */
 void link_failed(struct session *s);
@@ -389,6 +395,8 @@ bool watch_is_held(const struct call *c);
 void watch_call_answered(struct session *s, struct call *c, const struct reply *r);
 /* Asks about all watches, on a new link. The answers come before those of later calls. */
 void watches_ask(struct session *s);
+/* Whether the master of this link has still to answer about some watches. */
+bool watches_are_asked(const struct session *s);
 void watches_link_lost(struct session *s);
 /* Handles a push of events. */
 void watch_pushed(struct session *s, const struct reply *r);

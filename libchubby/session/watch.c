@@ -8,6 +8,9 @@
  *      ^                    |                     |
  *      +----- link lost ----+---------------------+
  *
+ * A watch that is TOLD may still be behind. The master then says `more`, and pushes the rest when
+ * the session has said what has arrived, or before it answers a call.
+ *
  * A watch of a path is an ordinary call, which the master holds until there are events.
  */
 #include "session/session_internal.h"
@@ -31,10 +34,31 @@ static struct watch *watch_find(const struct session *s, struct bytes handle)
 
 /* ---- events for the application ------------------------------------------------------------- */
 
+/* Ends a watch whose node is gone, so that the next master is not asked about it. */
+static void watch_ended(struct session *s, uint64_t handle_number)
+{
+	struct watch *w;
+
+	HASH_FIND(hh_number, s->watches_numbered, &handle_number, sizeof(handle_number), w);
+	if (w != NULL)
+		watch_forget(s, (struct bytes){w->handle, w->handle_size});
+}
+
+/* Tells the events of a message; watches may be freed. */
 static void events_tell(struct session *s, const struct reply *r)
 {
 	if (r->watch.event_count > 0)
 		action_add(s, SESSION_EVENTS)->reply = *r;
+	for (uint32_t i = 0; i < r->watch.event_count; i++) {
+		const struct wire_event *e = &r->watch.events[i];
+
+		if (e->kind == WIRE_EVENT_HANDLE_INVALID)
+			watch_ended(s, e->handle_number);
+		if (e->kind == WIRE_EVENT_LOCK_LOST) {
+			s->lost_handle_number = e->handle_number;
+			s->lost_grant = e->grant;
+		}
+	}
 }
 
 static void event_tell(struct session *s, const struct watch *w, uint32_t kind, uint64_t revision,
@@ -48,19 +72,23 @@ static void event_tell(struct session *s, const struct watch *w, uint32_t kind, 
 	};
 }
 
-void watch_pushed(struct session *s, const struct reply *r)
+/* The master waits to hear that its events arrive. Its answer says nothing new. */
+static void arrived_send(struct session *s, uint64_t revision)
 {
 	struct request arrived = {.kind = MESSAGE_WATCH};
 
+	session_header(s, &arrived);
+	arrived.watch.after = revision;
+	link_send(s, ++s->last_id, &arrived);
+}
+
+void watch_pushed(struct session *s, const struct reply *r)
+{
 	events_tell(s, r);
 	if (r->revision > s->watched_until)
 		s->watched_until = r->revision;
-	if (!r->watch.more)
-		return;
-	/* The master waits to hear that its pushes arrive. Its answer says nothing new. */
-	session_header(s, &arrived);
-	arrived.watch.after = r->revision;
-	link_send(s, ++s->last_id, &arrived);
+	if (r->watch.more)
+		arrived_send(s, r->revision);
 }
 
 /* ---- questions ------------------------------------------------------------------------------ */
@@ -98,6 +126,11 @@ void watches_ask(struct session *s)
 	}
 }
 
+bool watches_are_asked(const struct session *s)
+{
+	return s->watches_asked != NULL || (s->watches != NULL && s->link_state != LINK_LIVE);
+}
+
 void watches_kept_alive(struct session *s, const struct reply *r)
 {
 	if (r->revision > s->watched_until)
@@ -106,15 +139,21 @@ void watches_kept_alive(struct session *s, const struct reply *r)
 		watches_ask(s);
 }
 
-void watches_link_lost(struct session *s)
+/* Notes in each watch how far it is told. Watches that begin later may know less. */
+static void watches_settle(struct session *s)
 {
-	struct watch *w, *next;
-
-	HASH_ITER(hh, s->watches, w, next) {
+	for (struct watch *w = s->watches; w != NULL; w = w->hh.next) {
 		if (w->state == WATCH_TOLD && w->after < s->watched_until)
 			w->after = s->watched_until;
-		asked_remove(s, w);
 	}
+	s->watched_until = 0;
+}
+
+void watches_link_lost(struct session *s)
+{
+	watches_settle(s);
+	for (struct watch *w = s->watches; w != NULL; w = w->hh.next)
+		asked_remove(s, w);
 }
 
 /* Takes the events since the revision that was asked about. */
@@ -122,14 +161,15 @@ static void watch_told(struct session *s, struct watch *w, const struct reply *r
 {
 	if (w->epoch.n != 0 && w->epoch.n != s->epoch.n &&
 	    (w->event_mask & EVENT_BIT(WIRE_EVENT_MASTER_FAILED_OVER)) != 0)
-		event_tell(s, w, WIRE_EVENT_MASTER_FAILED_OVER, r->revision, BYTES_NONE);
+		event_tell(s, w, WIRE_EVENT_MASTER_FAILED_OVER, w->after, BYTES_NONE);
+	if (r->watch.more) {
+		watches_settle(s);
+		arrived_send(s, r->revision);
+	}
 	w->epoch = s->epoch;
 	w->after = r->revision;
+	w->state = WATCH_TOLD;
 	events_tell(s, r);
-	if (r->watch.more)
-		watch_ask(s, w);
-	else
-		w->state = WATCH_TOLD;
 }
 
 /* ---- answers -------------------------------------------------------------------------------- */
@@ -149,6 +189,8 @@ void watch_call_answered(struct session *s, struct call *c, const struct reply *
 			w->event_mask = c->request.watch.event_mask;
 			w->below = c->request.watch.below;
 			HASH_ADD_KEYPTR(hh, s->watches, w->handle, handle.size, w);
+			HASH_ADD(hh_number, s->watches_numbered, handle_number,
+				 sizeof(w->handle_number), w);
 			watch_told(s, w, r);
 		}
 	}
@@ -179,9 +221,9 @@ bool watch_answered(struct session *s, uint64_t call_id, const struct reply *r)
 		find_hint(s, r->master_address);
 		break;
 	case ERROR_EPOCH_CHANGED:
-		if (r->epoch.n > s->epoch.n)
-			s->epoch = r->epoch;
-		watch_ask(s, w);
+		link_epoch_told(s, r->epoch);
+		if (w->state == WATCH_UNASKED)
+			watch_ask(s, w);
 		break;
 	case ERROR_SESSION_EXPIRED:
 		session_expire(s, ERROR_SESSION_EXPIRED, r->message);
@@ -191,7 +233,12 @@ bool watch_answered(struct session *s, uint64_t call_id, const struct reply *r)
 		s->watches_refused = true;
 		break;
 	case ERROR_UNIMPLEMENTED:
-		/* The master is of an older version. The next one tells what this one does not. */
+		/* A master of an older version tells nothing. So the application is told to read
+		 * again, now and after each KeepAlive, until a master knows watches. */
+		event_tell(s, w, WIRE_EVENT_LOST, w->after,
+			   bytes_of_text(
+				   "the master is of an older version, which sends no events"));
+		s->watches_refused = true;
 		break;
 	default:
 		watch_over(s, w, r);
@@ -206,6 +253,7 @@ static void watch_free(struct session *s, struct watch *w)
 {
 	asked_remove(s, w);
 	HASH_DEL(s->watches, w);
+	HASH_DELETE(hh_number, s->watches_numbered, w);
 	free(w);
 }
 

@@ -21,7 +21,7 @@
 #define WIRE_MESSAGE_MAX_BYTES ((size_t)1 << 20) /* a request; replies too, by paging */
 #define WIRE_READ_DIR_LIMIT 512
 #define WIRE_EVENTS_MAX 1024
-#define WIRE_HELD_MAX 8192 /* locks in one KeepAlive */
+#define WIRE_HELD_MAX 10000 /* locks in one KeepAlive: as many as a session has handles */
 #define WIRE_MULTI_MAX 64
 #define WIRE_MULTI_DELETE 8u /* chubby.v1.MultiOp.Kind, as the next ones */
 #define WIRE_MULTI_ACQUIRE 9u

@@ -82,6 +82,8 @@ static void a_watch_ends(void **state)
 	(void)state;
 	scene_begin(&s);
 	world_keep_alive(&s.w, 7, s.reader);
+	assert_int_equal(world_push(&s.w, STREAM, MESSAGE_WATCH)->reply.error, ERROR_UNAVAILABLE);
+	s.w.answer_count = 0;
 	set(&s.w, s.writer, s.written);
 	assert_int_equal(pushes(&s.w, STREAM) + pushes(&s.w, 7), 0);
 	close.session = s.reader;
