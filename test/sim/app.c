@@ -1,5 +1,6 @@
 /* Apps: do what libchubby's thread does around the session core, with simulated time and pipes. */
 #include "scenario.h"
+#include "watcher.h"
 
 #include <string.h>
 
@@ -41,10 +42,12 @@ static void ask(struct world *w, struct sim_app *a, const struct session_action 
 
 static void send(struct world *w, struct sim_app *a, const struct session_action *action)
 {
+	struct request r = action->request;
 	struct buffer bytes;
 
+	sim_watcher_name_held(a, &r);
 	buffer_init(&bytes, WIRE_MESSAGE_MAX_BYTES);
-	if (wire_encode_client_envelope(action->call_id, &action->request, &bytes) != ERROR_OK)
+	if (wire_encode_client_envelope(action->call_id, &r, &bytes) != ERROR_OK)
 		sim_fail(w, "a%u: a request cannot be encoded", a->index);
 	else
 		sim_pipe_to_host(w, a->index, a->life, action->link, &bytes);
@@ -122,13 +125,14 @@ void sim_app_carry_out(struct world *w, struct sim_app *a)
 			a->answered_ns = w->now_ns;
 			if (a->visitor != NULL)
 				sim_visitor_done(w, a, &action->reply);
-			else
+			else if (!sim_watcher_done(w, a, action->context, &action->reply))
 				done(w, a, action->context, &action->reply);
 			break;
 		case SESSION_NEWS:
 			session_changed(w, a, action);
 			break;
 		case SESSION_EVENTS:
+			sim_watcher_told(w, a, action);
 			break;
 		}
 	}
@@ -200,6 +204,9 @@ static void app_event(struct world *w, struct sim_app *a, struct sim_event *e)
 	case EVENT_APP_ACT:
 		sim_app_act(w, a);
 		break;
+	case EVENT_WATCHER_ACT:
+		sim_watcher_event(w, a, e);
+		break;
 	default:
 		CHECK_UNREACHABLE("an event that is not an app's");
 	}
@@ -267,6 +274,7 @@ void sim_apps_start(struct world *w)
 {
 	w->apps = mem_zalloc(sizeof(*w->apps));
 	w->apps->history = sim_history_new();
+	w->apps->changes = sim_changes_new();
 	w->apps->count = w->options->clients + sim_visitors_draw(w);
 	w->apps->apps = mem_zalloc(w->apps->count * sizeof(w->apps->apps[0]));
 	for (uint32_t i = 0; i < w->apps->count; i++) {
@@ -318,12 +326,14 @@ void sim_apps_release(struct world *w)
 		struct sim_app *a = &w->apps->apps[i];
 
 		free(a->visitor);
+		free(a->watcher);
 		session_free(a->session);
 		sim_app_backlog_drop(a);
 		free(a->backlog);
 	}
 	sim_pipes_release(w);
 	sim_history_free(w->apps->history);
+	sim_changes_free(w->apps->changes);
 	for (uint32_t i = 0; i < w->apps->late_count; i++)
 		free(w->apps->late[i].bytes);
 	free(w->apps->apps);

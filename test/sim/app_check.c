@@ -1,5 +1,5 @@
 /* Checks what apps believe and are told, against the canon. */
-#include "full.h"
+#include "watcher.h"
 
 #include <string.h>
 
@@ -327,6 +327,7 @@ void sim_check_apps_end(struct world *w, const struct host *master)
 				still_waits(w, a, &a->ops[j], master->cell);
 	}
 	check_sessions_end(w, master->cell);
+	sim_check_watchers_end(w);
 	sim_server_counters(master, &counters);
 	for (uint32_t lock = 0; lock < APP_LOCKS; lock++)
 		late = late || was_barred_late(w, lock);

@@ -287,7 +287,8 @@ static void effect_known(struct world *w, const struct effect *f, struct lin_op 
 
 static void created(struct sim_history *k, const struct node *n, struct lin_op *t)
 {
-	uint8_t letter = n->path.data[1];
+	/* A watcher may make a node and delete it by one multi. */
+	uint8_t letter = n != NULL ? n->path.data[1] : 0;
 
 	if (letter != 'l' && letter != 'c')
 		return;

@@ -4,6 +4,7 @@
  */
 #include "restored.h"
 #include "scenario.h"
+#include "watcher.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -85,6 +86,7 @@ void sim_app_begin(struct world *w, struct sim_app *a)
 										 : LEASE_MAX_NS);
 	if (a->visitor != NULL)
 		sim_visitor_begin(w, a, &config);
+	sim_watcher_begin(w, a);
 	config.seed = rng_next(&w->client_rng);
 	sim_scenario_config(w, a, &config);
 	a->answered_ns = w->now_ns;

@@ -4,6 +4,7 @@
  */
 #include "members.h"
 #include "scenario.h"
+#include "watcher.h"
 
 #include <string.h>
 
@@ -249,6 +250,7 @@ static void canon_append(struct host *h, const struct entry *e, const struct out
 	effected_note(k, e, o, k->head);
 	sim_model_apply(h->world, k->model, h->cell, e, o);
 	sim_history_applied(h->world, h->cell, e, o);
+	sim_changes_applied(h->world, h->cell, e, o);
 	sim_scenario_applied(h, e, o);
 	sim_check_beliefs(h->world, h->cell);
 }

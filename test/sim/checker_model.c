@@ -395,6 +395,14 @@ static void served_check(struct world *w, struct model *m, const struct cell *c)
 	}
 }
 
+/* Returns whether the multi is about the nodes below /vw, which the model does not have. */
+static bool is_of_a_watcher(const struct entry *e)
+{
+	struct bytes path = e->multi.ops[0].path;
+
+	return path.size >= 3 && memcmp(path.data, "/vw", 3) == 0;
+}
+
 void sim_model_apply(struct world *w, struct model *m, const struct cell *c, const struct entry *e,
 		     const struct outcome *o)
 {
@@ -405,6 +413,8 @@ void sim_model_apply(struct world *w, struct model *m, const struct cell *c, con
 			sim_fail(w, "a repeated command has effects");
 		return;
 	}
+	if (e->kind == ENTRY_MULTI && is_of_a_watcher(e))
+		return;
 	if (e->kind == ENTRY_MULTI) {
 		model_multi(w, m, c, e, o);
 		served_check(w, m, c);

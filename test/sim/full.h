@@ -197,6 +197,7 @@ struct sim_app {
 	struct app_handle handles[APP_NODES];
 	struct app_op ops[APP_OPS_MAX];
 	struct sim_visitor *visitor; /* owned; NULL: an ordinary app */
+	struct sim_watcher *watcher; /* owned; NULL: this life watches nothing (watcher.h) */
 	struct sim_event *backlog;   /* owned; events that came while it was paused */
 	uint32_t backlog_count, backlog_capacity;
 };
@@ -239,6 +240,9 @@ struct sim_apps {
 	uint64_t head_at_calm; /* up to this revision, a session has an app that lives, or ends */
 	uint64_t epoch_at_calm;
 	uint64_t answered, granted, expired, lives;
+	/* Events that apps got, and the EVENT_LOST among them; messages that said `more`. */
+	uint64_t events, events_lost, events_waited, locks_lost;
+	struct sim_changes *changes; /* owned; watcher.h */
 	struct sim_history *history; /* owned */
 	/* Operations that were judged, beginnings that were searched. */
 	uint64_t judged, searched;

@@ -82,6 +82,7 @@ static struct engine *engine_make(struct host *h)
 	struct engine_config c = {
 		.self = h->id,
 		.cell = sim_cell(w),
+		.watch_limits = w->watch_limits,
 		.audit = true,
 		.version = "simulated",
 		.lease_ns = LEASE_NS,

@@ -43,6 +43,7 @@ struct tally {
 	int64_t *failover_ns; /* owned */
 	uint64_t passed, failed, steps, elections, snapshots, changes, acked, hash;
 	uint64_t answered, granted, expired, lives, refused, judged, searched; /* of apps */
+	uint64_t events, events_lost, events_waited, locks_lost;               /* of watchers */
 	uint64_t undetectable, restored;
 	int64_t simulated_ns, changed_ns; /* the latter: in worlds whose members changed */
 };
@@ -101,6 +102,10 @@ static void apps_gather(struct tally *t, const struct sim_apps *apps)
 	t->granted += apps->granted;
 	t->expired += apps->expired;
 	t->lives += apps->lives;
+	t->events += apps->events;
+	t->events_lost += apps->events_lost;
+	t->events_waited += apps->events_waited;
+	t->locks_lost += apps->locks_lost;
 	t->judged += apps->judged;
 	t->searched += apps->searched;
 	for (uint32_t i = 0; i < APP_LOCKS; i++)
@@ -116,6 +121,11 @@ static void apps_print(const struct tally *t)
 		       " beginnings searched\n",
 		       t->lives, t->answered, t->granted, t->expired, t->refused, t->judged,
 		       t->searched);
+	if (t->lives > 0)
+		printf("%" PRIu64 " events, %" PRIu64 " of them that events were lost, %" PRIu64
+		       " that a lock was lost; %" PRIu64
+		       " messages after which more events waited\n",
+		       t->events, t->events_lost, t->locks_lost, t->events_waited);
 }
 
 static int compare_ns(const void *a, const void *b)

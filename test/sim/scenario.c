@@ -4,6 +4,7 @@
  * the file, something has changed.
  */
 #include "scenario.h"
+#include "watcher.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -131,6 +132,10 @@ static bool command(struct sim_scenario *s, struct words *t)
 		return until(s, t);
 	if (words_next_is(t, "expect"))
 		return expect(s, t);
+	if (words_next_is(t, "revoke")) {
+		sim_watcher_revoke(s->world);
+		return true;
+	}
 	if (words_next_is(t, "count")) {
 		s->elections_before = s->world->elections;
 		return true;
@@ -148,7 +153,7 @@ static void perform(struct sim_scenario *s, struct words *t)
 }
 
 /* Reads a setting of the world, before it begins: "seeds 1..20", "replicas 3", "spares 2",
- * "disks lie", "disks distrusted", "masterless 2s". */
+ * "disks lie", "disks distrusted", "masterless 2s", "changes 2". */
 static bool setting(struct sim_scenario *s, struct words *t)
 {
 	unsigned long long first, last;
@@ -176,6 +181,8 @@ static bool setting(struct sim_scenario *s, struct words *t)
 		s->options.spares = replicas;
 		return replicas < MEMBERS_MAX;
 	}
+	if (words_next_is(t, "changes") && t->at < t->count)
+		return sscanf(words_take(t), "%u", &s->watch_limits.changes) == 1;
 	if (words_next_is(t, "masterless") && words_time(t, &span_ns)) {
 		s->profile.masterless_max_ns = span_ns;
 		return true;

@@ -31,6 +31,9 @@ bool sim_scenario_deaf(const struct world *w, uint32_t app);
 void sim_scenario_config(struct world *w, const struct sim_app *a, struct session_config *config);
 void sim_scenario_answered(struct world *w, const struct sim_app *a, const struct app_op *op,
 			   const struct reply *r);
+/* Records an event about the watched path. */
+void sim_scenario_told(struct world *w, const struct sim_app *a, const char *path,
+		       const struct wire_event *e);
 /* Records a command; called after the canon has grown by it at this host. */
 void sim_scenario_applied(struct host *h, const struct entry *e, const struct outcome *o);
 
@@ -83,6 +86,7 @@ struct sim_scenario {
 	struct world *world;
 	struct sim_options options;
 	struct sim_profile profile;
+	struct master_watch_limits watch_limits;
 	uint64_t first_seed, last_seed;
 	FILE *story; /* NULL: only the first seed's story is written */
 	uint32_t line;

@@ -1,5 +1,6 @@
 /* Commands of a scenario about its applications: what they do, and what is done to them. */
 #include "scenario.h"
+#include "watcher.h"
 
 #include <string.h>
 
@@ -174,6 +175,37 @@ static bool poison(struct sim_scenario *s, struct sim_app *a, struct words *t)
 	return true;
 }
 
+/* Handles "a1 watch /c0", "a1 follow / below", "a1 watch /l0 locks". */
+static bool watch(struct sim_scenario *s, struct sim_app *a, struct words *t, bool by_path)
+{
+	struct sim_view v = {.path = t->at < t->count ? sim_watcher_path(words_take(t)) : NULL};
+
+	if (v.path == NULL)
+		return false;
+	v.below = words_next_is(t, "below");
+	v.events = sim_watcher_events(v.path, words_next_is(t, "locks"));
+	if (!(by_path ? sim_watcher_follow : sim_watcher_open)(s->world, a, &v))
+		sim_scenario_fail(s, "a%u has too many watches", a->index);
+	return true;
+}
+
+static bool watcher_command(struct sim_scenario *s, struct sim_app *a, struct words *t)
+{
+	if (words_next_is(t, "watch"))
+		return watch(s, a, t, false);
+	if (words_next_is(t, "follow"))
+		return watch(s, a, t, true);
+	if (words_next_is(t, "change")) {
+		sim_watcher_change(s->world, a);
+		return true;
+	}
+	if (!words_next_is(t, "hold"))
+		return false;
+	if (!sim_watcher_lock(s->world, a))
+		sim_scenario_fail(s, "a%u has to watch %s first", a->index, WATCHER_LOCK);
+	return true;
+}
+
 static bool call_command(struct sim_scenario *s, struct sim_app *a, struct words *t)
 {
 	static const struct {
@@ -196,7 +228,7 @@ static bool call_command(struct sim_scenario *s, struct sim_app *a, struct words
 		return write_to_storage(s, a, t);
 	if (words_next_is(t, "poison"))
 		return poison(s, a, t);
-	return false;
+	return watcher_command(s, a, t);
 }
 
 /* ---- life ----------------------------------------------------------------------------------- */

@@ -229,6 +229,31 @@ void sim_scenario_answered(struct world *w, const struct sim_app *a, const struc
 	sim_scenario_say(s, "a%u: %s %s: %s", a->index, verb_name(op->verb), node, told);
 }
 
+void sim_scenario_told(struct world *w, const struct sim_app *a, const char *path,
+		       const struct wire_event *e)
+{
+	static const char *const kinds[WIRE_EVENT_KIND_END] = {
+		[WIRE_EVENT_CONTENTS_MODIFIED] = "written",
+		[WIRE_EVENT_CHILD_ADDED] = "added",
+		[WIRE_EVENT_CHILD_REMOVED] = "removed",
+		[WIRE_EVENT_CHILD_MODIFIED] = "written",
+		[WIRE_EVENT_MASTER_FAILED_OVER] = "there is another master",
+		[WIRE_EVENT_HANDLE_INVALID] = "its node is gone",
+		[WIRE_EVENT_LOCK_ACQUIRED] = "locked",
+		[WIRE_EVENT_CONFLICTING_LOCK_REQUEST] = "another client wants the lock",
+		[WIRE_EVENT_LOST] = "events were lost",
+		[WIRE_EVENT_LOCK_LOST] = "its lock is lost:",
+		[WIRE_EVENT_CREATED] = "created",
+		[WIRE_EVENT_DELETED] = "deleted",
+	};
+	struct bytes more = e->kind == WIRE_EVENT_LOCK_LOST ? e->message : e->name;
+
+	if (w->scenario != NULL)
+		sim_scenario_say(w->scenario, "a%u: event of %s: %s%s%.*s", a->index, path,
+				 kinds[e->kind], more.size > 0 ? " " : "", (int)more.size,
+				 more.size > 0 ? (const char *)more.data : "");
+}
+
 /* ---- the canon ------------------------------------------------------------------------------ */
 
 static const char *reason_name(enum session_end_reason reason)

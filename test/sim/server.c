@@ -2,8 +2,8 @@
  * Does for the engine what daemon/net does: takes requests and gives answers, as envelopes in
  * bytes.
  */
-#include "full.h"
 #include "members.h"
+#include "watcher.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -129,13 +129,20 @@ bool sim_server_late_entry(struct host *h)
 	return true;
 }
 
+static void send_pushes(struct host *h, const struct engine_output *out, bool early)
+{
+	for (uint32_t i = 0; i < out->push_count; i++)
+		if (out->pushes[i].is_early == early)
+			send_envelope(h, out->pushes[i].stream.n, 0, &out->pushes[i].reply);
+}
+
 void sim_server_carry_out(struct host *h, const struct engine_output *out)
 {
+	send_pushes(h, out, true);
 	for (uint32_t i = 0; i < out->answer_count; i++)
 		if (!sim_is_member_call(out->answers[i].call))
 			send_reply(h, &out->answers[i]);
-	for (uint32_t i = 0; i < out->push_count; i++)
-		send_envelope(h, out->pushes[i].stream.n, 0, &out->pushes[i].reply);
+	send_pushes(h, out, false);
 	for (uint32_t i = 0; i < out->proposal_count; i++)
 		keep_for_later(h, &out->proposals[i]);
 }
@@ -169,7 +176,7 @@ static void ask_as(struct host *h, const struct server_call *c, struct request *
 	char name[64];
 
 	snprintf(name, sizeof(name), "spiffe://sim/client/%u", c->app);
-	r->principal = bytes_of_text(name);
+	r->principal = bytes_of_text(c->question == QUESTION_OF_OPERATOR ? "uid:0" : name);
 	engine_request(h->engine, sim_host_time(h), (struct call_id){id},
 		       (struct stream_id){c->pipe}, r);
 	sim_host_drain(h);
@@ -196,7 +203,9 @@ void sim_server_packet(struct host *h, const struct sim_packet *p)
 	if (!sim_pipe_reaches(h, p))
 		return;
 	arena_init(&arena, ARENA_MAX_BYTES);
-	if (p->question != 0)
+	if (p->question == QUESTION_OF_OPERATOR)
+		e = wire_decode_request(MESSAGE_REVOKE_LOCK, b, &arena, &r, &trouble);
+	else if (p->question != 0)
 		e = wire_decode_request(MESSAGE_FIND_MASTER, b, &arena, &r, &trouble);
 	else
 		e = wire_decode_client_envelope(b, &arena, &call_id, &r, &trouble);
@@ -257,7 +266,8 @@ void sim_server_check_questions(struct host *h)
 	for (const struct server_call *c = h->server->calls; c != NULL; c = c->hh.next) {
 		int64_t since_ns = c->asked_ns > h->resumed_ns ? c->asked_ns : h->resumed_ns;
 
-		if (c->question != 0 && w->now_ns - since_ns > QUESTION_MAX_NS)
+		if (c->question != 0 && c->question != QUESTION_OF_OPERATOR &&
+		    w->now_ns - since_ns > QUESTION_MAX_NS)
 			sim_fail(h->world, "r%u never answers the question of a%u", h->id.n,
 				 c->app);
 	}

@@ -155,11 +155,12 @@ enum sim_event_kind {
 	EVENT_PIPE_LOST, /* app `target` */
 	EVENT_ANSWER,
 	EVENT_APP_TICK,
-	EVENT_APP_ACT,    /* the app may act */
-	EVENT_APP_START,  /* the next life of app `target` */
-	EVENT_APP_RESUME, /* its pause ends */
-	EVENT_EXODUS,     /* many apps vanish at once */
-	EVENT_STORAGE,    /* payload: app_write */
+	EVENT_APP_ACT,     /* the app may act */
+	EVENT_WATCHER_ACT, /* watcher.h */
+	EVENT_APP_START,   /* the next life of app `target` */
+	EVENT_APP_RESUME,  /* its pause ends */
+	EVENT_EXODUS,      /* many apps vanish at once */
+	EVENT_STORAGE,     /* payload: app_write */
 };
 
 struct sim_event {
@@ -428,7 +429,8 @@ struct world {
 	bool works;   /* the work of replicas takes time (work.h) */
 	struct sim_queue queue;
 	struct rng net_rng, disk_rng, fault_rng, client_rng, host_rng, member_rng, backup_rng,
-		work_rng;
+		work_rng, watch_rng;
+	struct master_watch_limits watch_limits;
 	uint32_t host_count; /* the first members, then spares */
 	struct host hosts[MEMBERS_MAX];
 	struct sim_members *members; /* owned; members.h */

@@ -1,7 +1,9 @@
 #include "full.h"
 #include "members.h"
 #include "restored.h"
+#include "scenario.h"
 #include "unreached.h"
+#include "watcher.h"
 #include "wrong_state.h"
 
 #include <stdarg.h>
@@ -86,6 +88,25 @@ static void probe(struct world *w)
 					.kind = EVENT_PROBE});
 }
 
+static void start(struct host *h, uint32_t process)
+{
+	if (h->state == HOST_DOWN && h->process == process && !h->spare)
+		sim_host_start(h);
+}
+
+static void settled(struct world *w)
+{
+	w->settled_ns = w->now_ns;
+	sim_check_settled(w);
+}
+
+static void near_end(struct world *w)
+{
+	for (uint32_t i = 0; i < w->host_count; i++)
+		if (w->hosts[i].applied.n > w->applied_near_end)
+			w->applied_near_end = w->hosts[i].applied.n;
+}
+
 static void handle(struct world *w, struct sim_event *e)
 {
 	struct host *h = &w->hosts[e->target < MEMBERS_MAX ? e->target : 0];
@@ -98,8 +119,7 @@ static void handle(struct world *w, struct sim_event *e)
 		sim_client_reply(w, e->payload);
 		break;
 	case EVENT_START:
-		if (h->state == HOST_DOWN && h->process == e->process && !h->spare)
-			sim_host_start(h);
+		start(h, e->process);
 		break;
 	case EVENT_RESUME:
 		if (h->state == HOST_PAUSED && h->process == e->process)
@@ -115,13 +135,10 @@ static void handle(struct world *w, struct sim_event *e)
 		sim_faults_calm(w);
 		break;
 	case EVENT_SETTLED:
-		w->settled_ns = w->now_ns;
-		sim_check_settled(w);
+		settled(w);
 		break;
 	case EVENT_NEAR_END:
-		for (uint32_t i = 0; i < w->host_count; i++)
-			if (w->hosts[i].applied.n > w->applied_near_end)
-				w->applied_near_end = w->hosts[i].applied.n;
+		near_end(w);
 		break;
 	case EVENT_PROBE:
 		probe(w);
@@ -138,6 +155,7 @@ static void handle(struct world *w, struct sim_event *e)
 	case EVENT_ANSWER:
 	case EVENT_APP_TICK:
 	case EVENT_APP_ACT:
+	case EVENT_WATCHER_ACT:
 	case EVENT_APP_START:
 	case EVENT_APP_RESUME:
 		sim_app_event(w, e);
@@ -189,6 +207,11 @@ void sim_world_begin(struct world *w, const struct sim_options *options, uint64_
 	rng_init(&w->member_rng, rng_next(&root));
 	rng_init(&w->backup_rng, rng_next(&root));
 	rng_init(&w->work_rng, rng_next(&root));
+	rng_init(&w->watch_rng, rng_next(&root));
+	if (scenario == NULL)
+		sim_watch_limits_draw(w);
+	else
+		w->watch_limits = scenario->watch_limits;
 	w->works = scenario == NULL && rng_chance(&w->work_rng, options->profile->works_ppm);
 	/* A cell that has lost power waits for all its members: none may be gone for good. And a
 	 * replica that gives up its state rebuilds it from its log, which begins later where
