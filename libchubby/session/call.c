@@ -129,6 +129,12 @@ void session_poison(struct session *s, int64_t now_ns, uint64_t handle_number)
 
 static void call_send(struct session *s, struct call *c)
 {
+	/* The next master holds a watch only for the rest of its time; 0 would be the longest. */
+	if (watch_is_held(c) && c->sent_ns != 0 && c->request.watch.wait_ns > 0) {
+		int64_t left_ns = c->request.watch.wait_ns - (s->now_ns - c->sent_ns);
+
+		c->request.watch.wait_ns = left_ns > NS_PER_MS ? left_ns : NS_PER_MS;
+	}
 	call_place(s, c, watch_is_held(c) ? CALL_HELD : CALL_SENT);
 	c->sent_ns = s->now_ns;
 	c->sent_count++;

@@ -147,9 +147,37 @@ static void acquire_behind_a_release_that_was_given_up(void **state)
 	end(&c);
 }
 
+/* A watch of a path that is sent again does not begin its time anew, or its caller's deadline would
+ * end it although a master is there. */
+static void held_watch_keeps_its_end(void **state)
+{
+	struct request watch = {.kind = MESSAGE_WATCH};
+	const struct session_request q = {.request = &watch, .deadline_ns = TIME_NEVER};
+	struct client c;
+	struct connected l;
+	int64_t end_ns;
+
+	(void)state;
+	watch.watch.path = bytes_of_text("/ls/local/a");
+	watch.watch.wait_ns = 3 * NS_PER_S;
+	begin(&c);
+	l = client_connect(&c);
+	end_ns = c.now + watch.watch.wait_ns;
+	session_call(c.s, c.now, &q);
+	look(&c);
+	c.now += 2 * NS_PER_S;
+	l = back(&c, l, "d:4", 4);
+	assert_int_equal(sent(&c, MESSAGE_WATCH)->request.watch.wait_ns, end_ns - c.now);
+	c.now += 2 * NS_PER_S;
+	(void)back(&c, l, "e:5", 5);
+	assert_int_equal(sent(&c, MESSAGE_WATCH)->request.watch.wait_ns, NS_PER_MS);
+	end(&c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(held_watch_keeps_its_end),
 		cmocka_unit_test(grant_told_while_a_multi_waits_to_be_retried),
 		cmocka_unit_test(acquire_retried_after_its_handle_was_closed),
 		cmocka_unit_test(grant_of_the_gap_is_asked_for_again),
