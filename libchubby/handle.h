@@ -33,6 +33,7 @@ struct chubby_handle {
 	/* The cell's users_mutex guards the next members. */
 	UT_hash_handle hh;        /* in the cell's handles, by token */
 	UT_hash_handle by_number; /* in its numbered_handles */
+	uint64_t answered_grant;  /* revision of the latest grant that an answer brought */
 	bool watched_at_cell;     /* the cell was asked to watch it */
 	struct event_queue queue; /* guarded by the callback threads' mutex */
 };

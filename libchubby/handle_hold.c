@@ -207,11 +207,38 @@ static void mark_answered(struct chubby *cell, const struct chubby_call *c, stru
 	pthread_mutex_unlock(&h->mutex);
 }
 
+/* Notes a grant of which the application knows only when it has finished the call. Called with the
+ * users_mutex. */
+static void grant_answered(struct chubby *cell, struct bytes token, const struct wire_grant *g)
+{
+	struct chubby_handle *h = handle_of(cell, token);
+
+	if (h != NULL && g->revision > h->answered_grant)
+		h->answered_grant = g->revision;
+}
+
+static void grants_answered(struct chubby *cell, const struct chubby_call *c)
+{
+	const struct request *r = &c->request;
+	uint32_t grants = 0;
+
+	if (r->kind == MESSAGE_ACQUIRE)
+		grant_answered(cell, r->handle, &c->reply.acquire.grant);
+	for (uint32_t i = 0; r->kind == MESSAGE_MULTI && i < r->multi.count; i++) {
+		if (r->multi.ops[i].kind == WIRE_MULTI_ACQUIRE &&
+		    grants < c->reply.multi.grant_count)
+			grant_answered(cell, r->multi.ops[i].handle,
+				       &c->reply.multi.grants[grants++]);
+	}
+}
+
 void holds_answered(struct chubby *cell, struct chubby_call *c, bool was_sent)
 {
 	if (!c->notes_held && c->held_count == 0)
 		return;
 	pthread_mutex_lock(&cell->users_mutex);
+	if (c->error == ERROR_OK)
+		grants_answered(cell, c);
 	if (c->notes_held)
 		mark_answered(cell, c, c->request.handle, &c->held, was_sent);
 	for (uint32_t i = 0; i < c->held_count; i++) {
@@ -270,6 +297,21 @@ void grant_loss_tell(struct chubby_handle *h)
 	pthread_mutex_unlock(&h->mutex);
 }
 
+/* Returns the grant in which the application believes, or may come to believe: when it finishes its
+ * acquire, or when its delete is refused. 0: there is none. Called with the users_mutex. */
+static uint64_t grant_believed(struct chubby_handle *h)
+{
+	uint64_t grant = 0;
+
+	pthread_mutex_lock(&h->mutex);
+	if (h->answered_grant > h->grant || h->hold.held || h->hold.undecided > 0)
+		grant = h->answered_grant;
+	if (grant <= h->lost_grant)
+		grant = 0;
+	pthread_mutex_unlock(&h->mutex);
+	return grant;
+}
+
 /* Called with the users_mutex. */
 static uint32_t held_list(const struct chubby *cell, struct wire_held *ret_held)
 {
@@ -277,15 +319,14 @@ static uint32_t held_list(const struct chubby *cell, struct wire_held *ret_held)
 
 	for (struct chubby_handle *h = cell->handles; h != NULL && count < WIRE_HELD_MAX;
 	     h = h->hh.next) {
-		if (!atomic_load(&h->held) || atomic_load(&h->taken_away))
-			continue;
-		pthread_mutex_lock(&h->mutex);
-		ret_held[count++] = (struct wire_held){
-			.instance = h->instance,
-			.handle_number = h->number,
-			.revision = h->grant,
-		};
-		pthread_mutex_unlock(&h->mutex);
+		const uint64_t grant = grant_believed(h);
+
+		if (grant != 0)
+			ret_held[count++] = (struct wire_held){
+				.instance = h->instance,
+				.handle_number = h->number,
+				.revision = grant,
+			};
 	}
 	return count;
 }

@@ -120,10 +120,13 @@ void run_failover(void)
 	struct chubby_handle *master = directory_at(cell, ROOT "tree");
 	struct chubby_handle *lock = file_at(cell, ROOT "lock");
 	struct chubby_handle *kept = file_at(cell, ROOT "kept");
+	struct chubby_handle *unfinished = file_at(cell, ROOT "unfinished");
 	struct chubby_handle *gone = file_at(cell, ROOT "gone");
 	uint64_t after = present_revision(cell);
+	struct chubby_call *call;
 	struct waiter w;
 
+	WANT_OK(chubby_acquire_start(unfinished, NULL, NULL, NULL, &call, &error));
 	WANT_OK(chubby_watch(tree, CHUBBY_WATCH_BELOW, NULL, NULL, &error));
 	WANT_OK(chubby_watch(master, CHUBBY_WATCH_FAILOVERS, NULL, NULL, &error));
 	WANT_OK(chubby_watch(gone, 0, NULL, NULL, &error));
@@ -134,12 +137,15 @@ void run_failover(void)
 	(void)directory_at(cell, ROOT "tree/a");
 	late_await(cell, &w);
 	ask("away failover ; chubby mkdir " ROOT "tree/a/b ; chubby rm " ROOT "tree/a/b ; "
-	    "chubby put " ROOT "late 1 ; chubby revoke --yes " ROOT "lock");
+	    "chubby put " ROOT "late 1 ; chubby revoke --yes " ROOT "lock ; "
+	    "chubby revoke --yes " ROOT "unfinished");
 	WANT_OK(waiter_end(&w));
 	WANT_EVENT(master, MASTER_FAILED_OVER, "");
 	WANT_EVENT(lock, LOCK_LOST, "");
-	WANT(!chubby_is_held(lock) && chubby_is_held(kept));
 	(void)file_at(cell, ROOT "tree/c");
+	WANT(!chubby_is_held(lock) && chubby_is_held(kept));
+	WANT_OK(chubby_acquire_finish(call, &error));
+	WANT(!chubby_is_held(unfinished));
 	WANT_EVENT(tree, CHILD_ADDED, "a");
 	WANT_EVENT(tree, CHILD_ADDED, "a/b");
 	WANT_EVENT(tree, CHILD_REMOVED, "a/b");

@@ -72,8 +72,10 @@ static void waits_end(void)
 	WANT_CODE(waiter_end(&w), CHUBBY_CANCELLED);
 	chubby_close(awaited(cell, &w));
 	WANT_CODE(waiter_end(&w), CHUBBY_CANCELLED);
+#ifndef __SANITIZE_THREAD__ /* It cannot follow a thread that is cancelled in sem_wait(). */
 	waiter_begin(&feed, wait_for_changes, cell);
 	cancel(&feed);
+#endif
 
 	(void)awaited(cell, &w);
 	waiter_begin(&feed, wait_for_changes, cell);
