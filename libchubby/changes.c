@@ -71,9 +71,11 @@ enum chubby_code chubby_changes_finish(struct chubby_call *call, struct chubby_c
 	return code;
 }
 
-enum chubby_code chubby_changes(struct chubby *cell, const char *path, int flags, uint64_t after,
-				int64_t wait_ms, struct chubby_changes *ret_changes,
-				struct chubby_error *ret_error)
+/* Asks until there are events, or the time is over. */
+static enum chubby_code changes_await(struct chubby *cell, const char *path, int flags,
+				      uint64_t after, int64_t wait_ms,
+				      struct chubby_changes *ret_changes,
+				      struct chubby_error *ret_error)
 {
 	int64_t until_ns = wait_ms < 0 || wait_ms > DURATION_MAX_MS
 				   ? TIME_NEVER
@@ -102,6 +104,21 @@ enum chubby_code chubby_changes(struct chubby *cell, const char *path, int flags
 	}
 	*ret_changes = changes;
 	return CHUBBY_OK;
+}
+
+enum chubby_code chubby_changes(struct chubby *cell, const char *path, int flags, uint64_t after,
+				int64_t wait_ms, struct chubby_changes *ret_changes,
+				struct chubby_error *ret_error)
+{
+	/* This thread stays inside between its calls, or chubby_disconnect() on another thread
+	 * could free the connection there. */
+	enum chubby_code code = client_enter(cell, ret_error);
+
+	if (code != CHUBBY_OK)
+		return code;
+	code = changes_await(cell, path, flags, after, wait_ms, ret_changes, ret_error);
+	client_leave(cell);
+	return code;
 }
 
 void chubby_changes_free(struct chubby_changes *changes)

@@ -45,12 +45,6 @@ bool hold_begin(struct hold *h, struct hold_mark asked)
 	return true;
 }
 
-void hold_lost(struct hold *h)
-{
-	h->ended_answered = ++h->count;
-	judge(h);
-}
-
 /* Whether the cell refused the request before it changed anything, at any attempt. */
 static bool never_began(enum error e)
 {

@@ -51,9 +51,6 @@ void hold_answered(struct hold *h, struct hold_mark *asked, enum hold_fate fate)
  * before. */
 bool hold_begin(struct hold *h, struct hold_mark asked);
 
-/* Notes that the cell took the lock away. */
-void hold_lost(struct hold *h);
-
 /* Returns the meaning of the answer `e` for the hold of this handle. `failed_op` is the number of
  * the operation for which a MULTI was refused, or -1. The request must be one that may have ended
  * the hold: a RELEASE or a DELETE that names the handle or its node, or a MULTI, whose
