@@ -31,9 +31,11 @@ static uint64_t gather_since(struct master *m, struct watch *w, uint64_t after, 
 	uint64_t revision = cell_meta(m->cell)->revision.n;
 
 	*ret_more = false;
-	if (after == 0 || after >= revision || is_unchanged_since(m, w, after))
+	if (after == 0 || after == revision ||
+	    (after < revision && is_unchanged_since(m, w, after)))
 		return revision;
-	if (!is_complete_since(m, w, after)) {
+	/* A revision that this cell has not reached is one of another cell. */
+	if (after > revision || !is_complete_since(m, w, after)) {
 		batch_add(m->batch, w, WIRE_EVENT_LOST, revision);
 		return revision;
 	}

@@ -96,6 +96,9 @@ void run_feed(void)
 	WANT_OK(chubby_delete(h, &error));
 	WANT_OK(chubby_delete(top, &error));
 	WANT_FEED(cell, ROOT "feed", &after, "3 a;12 ;");
+	/* A revision that the cell has not reached is one of another cell. */
+	after += 1000000;
+	WANT_FEED(cell, ROOT "feed", &after, "9 ;");
 	WANT_CODE(chubby_changes(cell, "feed", 0, 0, 0, &changes, &error), CHUBBY_INVALID_PATH);
 	WANT_CODE(chubby_changes(cell, ROOT "feed", CHUBBY_WATCH_END, 0, 0, &changes, &error),
 		  CHUBBY_INVALID_ARGUMENT);
@@ -203,6 +206,13 @@ void run_names(void)
 		  CHUBBY_PERMISSION_DENIED);
 	WANT_CODE(chubby_changes(cell, ROOT "open/secret/plan", 0, first, 0, &changes, &error),
 		  CHUBBY_PERMISSION_DENIED);
+	/* The names stay secret when the directory is gone, with the ACL that it had. */
+	ask("chubby rm " ROOT "open/secret/plan ; chubby rm " ROOT "open/secret");
+	WANT_EVENT(h, CHILD_REMOVED, "secret");
+	after = first;
+	WANT_FEED(cell, ROOT "open", &after, "2 news;9 ;3 secret;");
+	after = first;
+	WANT_FEED(cell, ROOT "open/secret", &after, "9 ;12 ;");
 	chubby_disconnect(cell);
 }
 
