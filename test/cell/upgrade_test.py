@@ -12,7 +12,7 @@ import signal
 import subprocess
 import sys
 
-from lib import lost_cell
+from lib import events, lost_cell
 from lib import cell as cells
 from lib.machines import Busy, Machines
 
@@ -249,6 +249,55 @@ def made_anew():
     lost_cell.lost_with_its_cell(1, program(OLD, "cli", "chubby"))
 
 
+def environment(c: Cell) -> dict[str, str]:
+    return dict(os.environ, CHUBBY_SERVERS=c.servers, CHUBBY_CELL="local")
+
+
+def next_master_runs(c: Cell, version: str) -> None:
+    """Kills the master when both other replicas run this version. It comes back with its own."""
+    master = cells.wait_for("a master", c.master)
+    for i in sorted(c.running):
+        if i != master and c.version[i] != version:
+            c.install(version, i)
+    for _ in range(10):  # on a busy machine the master may change by itself
+        master = cells.wait_for("a master", c.master)
+        c.stop(master, signal.SIGKILL)
+        cells.wait_for("the next master", c.master)
+        c.start(master)
+        cells.wait_for("the former master to be back", lambda i=master: c.is_back(i), 60, 0.1)
+        if c.version[cells.wait_for("a master", c.master)] == version:
+            return
+    raise AssertionError("no replica of that version stays the master")
+
+
+def watches() -> None:
+    """an older master refuses watches with a sentence; files are read and locks are kept there; \
+watchers and holders hear what they missed under it"""
+    with Cell(3) as c:
+        c.start(1, 2, 3)
+        cells.wait_for("a master", c.master)
+        c.refused("upgrade every replica", "watch", "/ls/local/file")
+        events.drive("versions", environment(c), chubby=c.chubby,
+                     older=lambda: next_master_runs(c, OLD), newer=lambda: next_master_runs(c, NEW))
+
+
+def unknown_push() -> None:
+    """a client of the release keeps its session when it is told that its lock was revoked"""
+    with cells.Cell(replicas=1) as c:
+        with subprocess.Popen([program(OLD, "cli", "chubby"), "lock", "/ls/local/job", "--", "sh",
+                               "-c", "echo held; exec cat"], env=c.env, text=True,
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                              stderr=subprocess.PIPE) as p:
+            assert p.stdout.readline() == "held\n"
+            session = c.locks("/ls/local/job")[0]["holders"][0]["session"]
+            c.chubby("revoke", "--yes", "/ls/local/job")
+            assert str(session) in c.chubby("sessions", "--json").stdout
+            said = p.communicate(timeout=60)[1]
+        assert p.returncode == 0 and said == "", (p.returncode, said)
+        # Its end of the session came after the push, and was heard.
+        assert str(session) not in c.chubby("sessions", "--json").stdout
+
+
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--clients", type=int, default=8)
@@ -270,7 +319,8 @@ def main():
         """replicas are upgraded one by one, taken back, and upgraded again, under busy clients"""
         there_and_back(arguments)
 
-    cells.run(replaced, finishing, without_one, snapshots, made_anew, only=arguments.tests)
+    cells.run(replaced, finishing, without_one, snapshots, made_anew, watches, unknown_push,
+              only=arguments.tests)
 
 
 if __name__ == "__main__":

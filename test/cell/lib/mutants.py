@@ -96,7 +96,7 @@ def of_repeated(message, field):
             if "noise" not in label and "empty" not in label:
                 yield label, body, "refused"
     elif field.type == F.TYPE_MESSAGE:
-        yield f"{field.name} ten thousand times", base + counted(field.number, b"") * 10000, \
+        yield f"{field.name} 20,000 times", base + counted(field.number, b"") * 20000, \
             "refused"
         yield f"{field.name} is no message", base + counted(field.number, b"\xff\xff"), "refused"
     else:
