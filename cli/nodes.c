@@ -14,25 +14,35 @@
 /* Status of `work` if somebody removed the node since it was opened: then it is opened anew. */
 #define STATUS_REMOVED (-1)
 
-/* Opens a session and a handle, and calls `work` with it; closes everything behind it. */
-static int with_handle(const struct cli *c, const char *path, int flags, const void *context,
-		       int (*work)(const struct cli *c, struct chubby_handle *h,
-				   const void *context))
+typedef int node_work(const struct cli *c, struct chubby_handle *h, const void *context);
+
+/* Opens a handle, and calls `work` with it. The end of the session closes the handle. */
+static int with_handle_in(const struct cli *c, struct chubby *cell, const char *path, int flags,
+			  const void *context, node_work *work)
 {
 	struct chubby_error e;
 	struct chubby_handle *h;
-	struct chubby *cell;
-	int status = cell_connect(c, NULL, NULL, NULL, &cell);
+	int status;
 
-	if (status != 0)
-		return status;
 	do {
 		if (chubby_open(cell, path, flags, NULL, 0, &h, NULL, &e) == CHUBBY_OK)
 			status = work(c, h, context);
 		else
 			status = failure_at(&e, path, flags);
 	} while (status == STATUS_REMOVED);
-	/* The end of the session also closes the handle, in one go. */
+	return status;
+}
+
+/* Does the same in a session of its own. */
+static int with_handle(const struct cli *c, const char *path, int flags, const void *context,
+		       node_work *work)
+{
+	struct chubby *cell;
+	int status = cell_connect(c, NULL, NULL, NULL, &cell);
+
+	if (status != 0)
+		return status;
+	status = with_handle_in(c, cell, path, flags, context, work);
 	chubby_disconnect(cell);
 	return status;
 }
@@ -230,6 +240,14 @@ static int check_nothing(const struct cli *c, struct chubby_handle *h, uint64_t 
 	return 0;
 }
 
+static int put_report(const struct cli *c, uint64_t generation)
+{
+	if (!c->json)
+		return 0;
+	return print_json(json_pack("{s:s, s:I}", "path", c->arguments[0], "contents_generation",
+				    (json_int_t)generation));
+}
+
 static int put_value(const struct cli *c, struct chubby_handle *h, const void *context)
 {
 	const struct value *v = context;
@@ -241,10 +259,44 @@ static int put_value(const struct cli *c, struct chubby_handle *h, const void *c
 		return status;
 	if (chubby_set(h, v->data, v->size, expected, &generation, &e) != CHUBBY_OK)
 		return refused(c, &e);
-	if (c->json)
-		return print_json(json_pack("{s:s, s:I}", "path", chubby_path(h),
-					    "contents_generation", (json_int_t)generation));
-	return 0;
+	return put_report(c, generation);
+}
+
+/* Makes a new file together with its contents, so that no watcher sees it empty. Returns
+ * STATUS_REMOVED if the cell refuses: an open then finds the file of a faster client, or says what
+ * is wrong. */
+static int put_new(const struct cli *c, struct chubby *cell, const struct value *v)
+{
+	const struct chubby_op create = {.kind = CHUBBY_OP_CREATE,
+					 .path = c->arguments[0],
+					 .data = v->data,
+					 .size_bytes = v->size};
+	struct chubby_error e;
+	uint64_t revision;
+
+	if (chubby_multi(cell, &create, 1, &revision, NULL, &e) == CHUBBY_OK)
+		return put_report(c, revision);
+	if (e.code == CHUBBY_OUTCOME_UNKNOWN || e.code == CHUBBY_UNAVAILABLE ||
+	    e.code == CHUBBY_DEADLINE_EXCEEDED)
+		return failure(&e);
+	return STATUS_REMOVED;
+}
+
+static int put_in(const struct cli *c, struct chubby *cell, int flags, const struct value *v)
+{
+	const char *path = c->arguments[0];
+	struct chubby_handle *h;
+	struct chubby_error e;
+	int status;
+
+	if (chubby_open(cell, path, flags & ~CHUBBY_CREATE, NULL, 0, &h, NULL, &e) == CHUBBY_OK)
+		status = put_value(c, h, v);
+	else if (e.code == CHUBBY_NOT_FOUND && (flags & CHUBBY_CREATE) != 0)
+		status = put_new(c, cell, v);
+	else
+		status = failure(&e);
+	return status == STATUS_REMOVED ? with_handle_in(c, cell, path, flags, v, put_value)
+					: status;
 }
 
 int command_put(const struct cli *c)
@@ -255,6 +307,7 @@ int command_put(const struct cli *c)
 	int flags = CHUBBY_WRITE | (c->generation == 0 ? CHUBBY_CREATE : 0), status;
 	uint8_t *data = NULL;
 	struct value v = {.is_guess = is_guess};
+	struct chubby *cell;
 
 	if (is_guess && stdin_belongs_to_caller()) {
 		say("%s: there is no value, and standard input is a list that the shell is "
@@ -275,7 +328,11 @@ int command_put(const struct cli *c)
 	/* Reading shows whether there is anything to lose. */
 	if (is_guess && v.size == 0)
 		flags |= CHUBBY_READ;
-	status = with_handle(c, c->arguments[0], flags, &v, put_value);
+	status = cell_connect(c, NULL, NULL, NULL, &cell);
+	if (status == 0) {
+		status = put_in(c, cell, flags, &v);
+		chubby_disconnect(cell);
+	}
 	free(data);
 	return status;
 }
