@@ -724,6 +724,165 @@ CHUBBY_START chubby_multi_numbered_finish(struct chubby_call *call, uint64_t ret
 
 #undef CHUBBY_START
 
+/* ---- recipes -------------------------------------------------------------------------------- */
+
+/*
+ * Recipes are made of the calls above. Each has a directory at its `path`, which it makes if only
+ * that is missing. They wait by events and in the queues of locks, and go on when the master
+ * changes.
+ *
+ * chubby_X_new() asks nobody, and fails only on bad arguments. One thread at a time may use an
+ * object, but any thread may call chubby_X_cancel(): then the present call of the object and all
+ * later ones return CANCELLED, and what it holds stays held. pthread_cancel() takes effect only
+ * after a call. chubby_X_free() does not wait, and gives back in the background what is held; NULL
+ * is allowed. Free every object before chubby_disconnect().
+ *
+ * `options` are those of chubby_acquire(), and may be NULL; the lock is always exclusive. A call
+ * with a time limit gives the cell 3 seconds for each answer, so it may return that much later.
+ * With chubby_X_handle() you can call chubby_token(), chubby_sequencer(), chubby_is_held() and
+ * chubby_watch(), or write a guard. The handle belongs to the object, which closes it.
+ */
+#define CHUBBY_RECIPE_PATH_MAX_BYTES 900
+#define CHUBBY_ADDRESS_MAX_BYTES 1024
+#define CHUBBY_SEMAPHORE_MAX_SLOTS 256
+#define CHUBBY_JOB_MAX_BYTES 262144
+#define CHUBBY_BARRIER_MAX_COUNT 1000
+
+/* An election: one candidate leads, and everybody can learn its address. */
+struct chubby_election;
+
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_election_new(
+	struct chubby *cell, const char *path, struct chubby_election **ret_election,
+	struct chubby_error *ret_error);
+/* Waits until this candidate leads, and publishes its address, which is any text (NULL: empty).
+ * Candidates lead in the order in which they came. BUSY, DEADLINE_EXCEEDED: another one leads.
+ * ALREADY_HELD: this one was elected, and has not resigned. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_election_await(
+	struct chubby_election *election, const char *address,
+	const struct chubby_acquire_options *options, struct chubby_error *ret_error);
+/* Returns the handle of the leader's lock; NULL if this candidate was not elected. */
+CHUBBY_API struct chubby_handle *chubby_election_handle(const struct chubby_election *election);
+/* Gives up the lead, also one that was lost. Afterwards the object may be a candidate again. */
+CHUBBY_API void chubby_election_resign(struct chubby_election *election);
+/* Reads the address and the fencing token of the leader, whose lock the master has confirmed during
+ * this call. If nobody leads, the token is 0 and the address is empty. Give the address to
+ * chubby_contents_free(). */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_election_get_leader(
+	struct chubby_election *election, struct chubby_contents *ret_address, uint64_t *ret_token,
+	struct chubby_error *ret_error);
+/* Does the same, but waits until the token is not `known_token`, for `wait_ms` at most (-1: no
+ * limit). With 0 as the token it waits until there is a leader. DEADLINE_EXCEEDED: nothing has
+ * changed. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_election_next_leader(
+	struct chubby_election *election, uint64_t known_token, int64_t wait_ms,
+	struct chubby_contents *ret_address, uint64_t *ret_token, struct chubby_error *ret_error);
+CHUBBY_API void chubby_election_cancel(struct chubby_election *election);
+CHUBBY_API void chubby_election_free(struct chubby_election *election);
+
+/* A semaphore: at most `slots` users are inside. One object holds one slot. */
+struct chubby_semaphore;
+
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_semaphore_new(
+	struct chubby *cell, const char *path, uint32_t slots,
+	struct chubby_semaphore **ret_semaphore, struct chubby_error *ret_error);
+/* Waits for a slot, in the order of arrival. Do not call it in a callback of the connection. BUSY,
+ * DEADLINE_EXCEEDED: all are taken. INVALID_ARGUMENT: the semaphore was made with another number of
+ * slots. ALREADY_HELD: this object has not released its slot. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_semaphore_acquire(
+	struct chubby_semaphore *semaphore, const struct chubby_acquire_options *options,
+	struct chubby_error *ret_error);
+/* Return the slot's number, from 1, and the handle of its lock; 0 and NULL without a slot. Each
+ * slot is a lock of its own, so storage must keep the largest fencing token for each slot. */
+CHUBBY_API uint32_t chubby_semaphore_slot(const struct chubby_semaphore *semaphore);
+CHUBBY_API struct chubby_handle *chubby_semaphore_handle(const struct chubby_semaphore *semaphore);
+/* Gives the slot back, also one that was lost. Afterwards the object may acquire again. */
+CHUBBY_API void chubby_semaphore_release(struct chubby_semaphore *semaphore);
+CHUBBY_API void chubby_semaphore_cancel(struct chubby_semaphore *semaphore);
+CHUBBY_API void chubby_semaphore_free(struct chubby_semaphore *semaphore);
+
+/* A queue: each job stays in it until a worker that holds the job's lock has finished it. */
+struct chubby_queue;
+struct chubby_job;
+
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_queue_new(struct chubby *cell, const char *path,
+							     struct chubby_queue **ret_queue,
+							     struct chubby_error *ret_error);
+/* Adds a job. `ret_number` (may be NULL) is larger than that of every earlier job.
+ * RESOURCE_EXHAUSTED: the queue is full. OUTCOME_UNKNOWN, CANCELLED: the job may have been
+ * added. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_queue_put(struct chubby_queue *queue,
+							     const void *data, size_t size_bytes,
+							     uint64_t *ret_number,
+							     struct chubby_error *ret_error);
+/* Waits for the oldest job that is free, and locks it. Do not call it in a callback of the
+ * connection. The job does not depend on `queue`; give it to chubby_job_free(). BUSY,
+ * DEADLINE_EXCEEDED: no job is free. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_queue_take(
+	struct chubby_queue *queue, const struct chubby_acquire_options *options,
+	struct chubby_job **ret_job, struct chubby_error *ret_error);
+/* A job is taken if the `lock_mode` of its `stat` is not CHUBBY_FREE. The arguments are valid until
+ * the callback returns. */
+typedef void chubby_job_callback(void *context, uint64_t number, const char *path,
+				 const struct chubby_stat *stat);
+/* Calls `on_job` for each job, oldest first, on this thread. The queue may change meanwhile. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_queue_list(struct chubby_queue *queue,
+							      chubby_job_callback *on_job,
+							      void *context,
+							      struct chubby_error *ret_error);
+CHUBBY_API void chubby_queue_cancel(struct chubby_queue *queue);
+CHUBBY_API void chubby_queue_free(struct chubby_queue *queue);
+
+CHUBBY_API uint64_t chubby_job_number(const struct chubby_job *job);
+/* The contents belong to the job. */
+CHUBBY_API const struct chubby_contents *chubby_job_contents(const struct chubby_job *job);
+/* Returns the handle of the job's lock; NULL after chubby_job_release(). */
+CHUBBY_API struct chubby_handle *chubby_job_handle(const struct chubby_job *job);
+/* Removes the job from the queue, if this worker holds its lock at that instant. So it succeeds
+ * once for each job. LOCK_LOST, SESSION_EXPIRED: the job is back in the queue, or another worker
+ * has it. NOT_HELD: it was released or consumed before. OUTCOME_UNKNOWN, CANCELLED: it may have
+ * been removed. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_job_consume(struct chubby_job *job,
+							       struct chubby_error *ret_error);
+/* Gives the job back. It keeps its place in the queue. */
+CHUBBY_API void chubby_job_release(struct chubby_job *job);
+CHUBBY_API void chubby_job_cancel(struct chubby_job *job);
+CHUBBY_API void chubby_job_free(struct chubby_job *job);
+
+/* A barrier: participants wait until `count` of them have arrived. */
+struct chubby_barrier;
+
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_barrier_new(struct chubby *cell,
+							       const char *path, uint32_t count,
+							       struct chubby_barrier **ret_barrier,
+							       struct chubby_error *ret_error);
+/* Arrives, and waits for `wait_ms` at most (-1: no limit). The barrier lets `count` participants go
+ * on, and is closed for the next ones. A participant whose session has ended does not count, nor
+ * does one that has given up. DEADLINE_EXCEEDED: too few came. INVALID_ARGUMENT: others wait there
+ * for another number. HANDLE_STALE: the barrier was removed. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_barrier_wait(struct chubby_barrier *barrier,
+								int64_t wait_ms,
+								struct chubby_error *ret_error);
+CHUBBY_API void chubby_barrier_cancel(struct chubby_barrier *barrier);
+CHUBBY_API void chubby_barrier_free(struct chubby_barrier *barrier);
+
+/* A data watch: configuration that reloads by itself. Its `path` is a file, and it makes
+ * nothing. */
+struct chubby_data_watch;
+
+/* `contents` and `stat` are NULL if there is no such file, or if `error` is not NULL. They are
+ * valid until the callback returns. */
+typedef void chubby_data_callback(void *context, const struct chubby_contents *contents,
+				  const struct chubby_stat *stat, const struct chubby_error *error);
+/* Reads the file and calls `on_data`, before it returns. Then a thread of this watch calls it with
+ * each newer state, also after the file was deleted and made again. A state that was replaced
+ * before it could be read is left out. If the file cannot be read any more, `on_data` gets the
+ * error once, and the watch tries again each second; only SESSION_EXPIRED ends it. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_data_watch_new(
+	struct chubby *cell, const char *path, chubby_data_callback *on_data, void *context,
+	struct chubby_data_watch **ret_watch, struct chubby_error *ret_error);
+/* Ends the watch, and waits for a callback that runs on another thread. NULL is allowed. */
+CHUBBY_API void chubby_data_watch_free(struct chubby_data_watch *watch);
+
 #ifdef __cplusplus
 }
 #endif

@@ -13,7 +13,10 @@ chubby_client = static_library('chubby_client',
     'sequencer.c', 'server_list.c', 'session_driver.c', 'cancellation.c', 'signal_mask.c', 'tls_choice.c',
     'watch.c', 'transport/caller.c', 'transport/connection.c', 'transport/descriptors.c', 'transport/dial.c',
     'transport/http2.c', 'transport/credentials.c', 'transport/openssl.c', 'transport/question.c', 'transport/shared_question.c', 'transport/tls.c',
-    'transport/transport.c', 'transport/mux.c', 'transport/certificate_error.c'),
+    'transport/transport.c', 'transport/mux.c', 'transport/certificate_error.c',
+    'recipes/barrier.c', 'recipes/data_watch.c', 'recipes/election.c', 'recipes/queue.c',
+    'recipes/queue_take.c', 'recipes/recipe.c', 'recipes/semaphore.c', 'recipes/steps.c',
+    'recipes/turn.c'),
   include_directories: lib_inc, implicit_include_directories: false,
   dependencies: [wire_dep, nghttp2_dep, openssl_headers_dep, threads_dep], pic: true)
 # For the command line tool, which uses the operator's calls as well.

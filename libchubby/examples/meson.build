@@ -9,3 +9,6 @@ example_programs = [example_lock]
 foreach name : ['acl', 'acquire', 'call', 'changes', 'config', 'connect', 'elect', 'error', 'get', 'lock_all', 'multi', 'open', 'standby', 'watch']
   example_programs += executable('example_' + name, name + '.c', dependencies: chubby_dep)
 endforeach
+foreach name : ['barrier', 'election', 'queue', 'reload', 'semaphore']
+  example_programs += executable('example_' + name, name + '.c', dependencies: chubby_dep)
+endforeach

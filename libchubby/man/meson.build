@@ -28,6 +28,18 @@ man3 = {
   'chubby_open': ['chubby_close', 'chubby_poison', 'chubby_path'],
   'chubby_watch': ['chubby_next_event', 'chubby_event_free', 'chubby_changes',
     'chubby_changes_free'],
+  'chubby_election_new': ['chubby_election_await', 'chubby_election_handle',
+    'chubby_election_resign', 'chubby_election_get_leader', 'chubby_election_next_leader',
+    'chubby_election_cancel', 'chubby_election_free'],
+  'chubby_semaphore_new': ['chubby_semaphore_acquire', 'chubby_semaphore_slot',
+    'chubby_semaphore_handle', 'chubby_semaphore_release', 'chubby_semaphore_cancel',
+    'chubby_semaphore_free'],
+  'chubby_queue_new': ['chubby_queue_put', 'chubby_queue_take', 'chubby_queue_list',
+    'chubby_queue_cancel', 'chubby_queue_free', 'chubby_job_number', 'chubby_job_contents',
+    'chubby_job_handle', 'chubby_job_consume', 'chubby_job_release', 'chubby_job_cancel',
+    'chubby_job_free'],
+  'chubby_barrier_new': ['chubby_barrier_wait', 'chubby_barrier_cancel', 'chubby_barrier_free'],
+  'chubby_data_watch_new': ['chubby_data_watch_free'],
 }
 foreach page, names : man3
   install_man(page + '.3')

@@ -242,6 +242,71 @@ def since() -> None:
         assert len(run(c, "changes", "/ls/local/tree", revision).splitlines()) == 1
 
 
+# ---- recipes -------------------------------------------------------------------------------------
+
+def recipe_election():
+    """election: a follower is told each leader, and that there is none"""
+    with cells.Cell(replicas=1) as c:
+        follower = start(c, "election", "follow")
+        try:
+            assert follower.stdout.readline() == "nobody leads\n"
+            for address in "db1:5432", "db2:5432":
+                leader = start(c, "election", "lead", address)
+                assert re.fullmatch(r"leading with token \d+\n", leader.stdout.readline())
+                assert follower.stdout.readline() == f"{address} leads\n"
+                end(leader)
+                assert follower.stdout.readline() == "nobody leads\n"
+        finally:
+            follower.kill()
+            follower.communicate()
+
+
+def recipe_semaphore():
+    """semaphore: two are inside, and the third gets the slot that is given back"""
+    with cells.Cell(replicas=1) as c:
+        inside = []
+        for slot in 1, 2:
+            inside.append(start(c, "semaphore"))
+            assert inside[-1].stdout.readline().startswith(f"in slot {slot} with token ")
+        third = start(c, "semaphore")
+        cells.wait_for("the third to wait", lambda: any(
+            x["waiters"] for x in c.locks("/ls/local/downloads/slot-2")))
+        end(inside[1])
+        assert third.stdout.readline().startswith("in slot 2 ")
+        end(third)
+        end(inside[0])
+
+
+def recipe_queue():
+    """queue: jobs are done once, in order"""
+    with cells.Cell(replicas=1) as c:
+        assert run(c, "queue", "a", "b", "c") == ""
+        assert run(c, "queue") == "doing a\ndoing b\ndoing c\n"
+        assert run(c, "queue") == ""
+
+
+def recipe_barrier():
+    """barrier: two wait for the third, and all go through both phases"""
+    with cells.Cell(replicas=1) as c:
+        early = [start(c, "barrier") for _ in range(2)]
+        cells.wait_for("two to wait", lambda: c.chubby(
+            "ls", "/ls/local/phases", check=False).stdout.count("waiter-") == 2)
+        assert [p.poll() for p in early] == [None, None]
+        assert [run(c, "barrier"), *map(end, early)] == ["phase 1\nphase 2\n"] * 3
+
+
+def recipe_reload():
+    """reload: the settings follow a file that is made, written, removed and made again"""
+    with cells.Cell(replicas=1) as c:
+        p = start(c, "reload")
+        assert p.stdout.readline() == "using the defaults\n"
+        for value in "threads=1", "threads=2", None, "threads=3":
+            c.chubby("put" if value else "rm", "/ls/local/settings", *([value] if value else []))
+            line = p.stdout.readline()
+            assert line == f"using {value or 'the defaults'}\n", line
+        assert end(p) == ""
+
+
 # ---- from outside --------------------------------------------------------------------------------
 
 def installed(directory):
@@ -338,4 +403,5 @@ def daemon_page():
 
 if __name__ == "__main__":
     cells.run(connect, settings, members, counter, sequencers, move, codes, two_locks, standing_by,
-              at_once, following, since, election, stranger, daemon_page)
+              at_once, following, since, election, recipe_election, recipe_semaphore, recipe_queue,
+              recipe_barrier, recipe_reload, stranger, daemon_page)

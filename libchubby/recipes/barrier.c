@@ -1,0 +1,347 @@
+/*
+ * A barrier that opens for each N that have arrived.
+ *
+ * A participant keeps an ephemeral file "waiter-N-…". The instances of these files give the order
+ * of arrival. The file "opened-N" holds an instance: all up to this one may go on. The number only
+ * grows, so a participant that looks late cannot miss its opening. Whoever sees N files beyond that
+ * number raises it to the last of them.
+ *
+ * A participant that gives up writes the file "left" when it removes its own. An opening that has
+ * counted it fails by a guard on that file. So it is either counted and goes on, or neither.
+ */
+#include "recipes/recipe.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "error_report.h"
+
+#define WAITER_PREFIX "waiter-"
+
+struct chubby_barrier {
+	struct recipe recipe;
+	uint32_t count;
+	char *opened_path, *left_path; /* owned */
+};
+
+/* A file that holds a number. */
+struct mark {
+	uint64_t number, instance, generation;
+};
+
+struct waiter {
+	uint64_t instance, count;
+};
+
+/* One stay at the barrier. */
+struct stay {
+	struct chubby_barrier *barrier;
+	struct attempt *attempt;
+	struct chubby_handle *directory, *own; /* owned */
+	char name[64];                         /* of the own file */
+	uint64_t instance;                     /* of that file; 0: not known yet */
+	struct mark opened;                    /* as it was read last */
+};
+
+enum chubby_code chubby_barrier_new(struct chubby *cell, const char *path, uint32_t count,
+				    struct chubby_barrier **ret_barrier,
+				    struct chubby_error *ret_error)
+{
+	enum chubby_code code = recipe_check(cell, "barrier", path, ret_error);
+	struct chubby_barrier *b;
+
+	if (code != CHUBBY_OK)
+		return code;
+	if (count < 1 || count > CHUBBY_BARRIER_MAX_COUNT)
+		return error_report(ret_error, CHUBBY_INVALID_ARGUMENT,
+				    "barrier %.100s: want 1 to %d participants, not %" PRIu32, path,
+				    CHUBBY_BARRIER_MAX_COUNT, count);
+	b = mem_zalloc(sizeof(*b));
+	recipe_init(&b->recipe, cell, "barrier", path);
+	b->count = count;
+	b->opened_path = mem_format("%s/opened-%" PRIu32, path, count);
+	b->left_path = mem_format("%s/left", path);
+	*ret_barrier = b;
+	return CHUBBY_OK;
+}
+
+void chubby_barrier_cancel(struct chubby_barrier *b)
+{
+	recipe_cancel(&b->recipe);
+}
+
+void chubby_barrier_free(struct chubby_barrier *b)
+{
+	if (b == NULL)
+		return;
+	recipe_release(&b->recipe);
+	free(b->opened_path);
+	free(b->left_path);
+	free(b);
+}
+
+/* ---- the files ------------------------------------------------------------------------------ */
+
+static enum chubby_code removed(struct attempt *a)
+{
+	return attempt_fail(a, CHUBBY_HANDLE_STALE, "somebody has removed its files");
+}
+
+static enum chubby_code mark_read(struct attempt *a, const char *path, struct mark *ret_mark)
+{
+	struct chubby_contents file;
+	struct chubby_stat s;
+	enum chubby_code code = step_read(a, path, &file, &s);
+
+	if (code != CHUBBY_OK)
+		return code == CHUBBY_NOT_FOUND ? removed(a) : code;
+	*ret_mark = (struct mark){.instance = s.instance, .generation = s.contents_generation};
+	(void)number_behind(file.data, "", &ret_mark->number); /* an empty file stands for 0 */
+	chubby_contents_free(&file);
+	return CHUBBY_OK;
+}
+
+static enum chubby_code opened_read(struct stay *s)
+{
+	const uint64_t instance = s->opened.instance;
+	enum chubby_code code = mark_read(s->attempt, s->barrier->opened_path, &s->opened);
+
+	if (code == CHUBBY_OK && instance != 0 && instance != s->opened.instance)
+		return removed(s->attempt);
+	return code;
+}
+
+static enum chubby_code file_ensure(struct attempt *a, const char *path)
+{
+	struct chubby_handle *h = NULL;
+	enum chubby_code code = step_open(a, path, CHUBBY_WRITE | CHUBBY_CREATE, NULL, &h);
+
+	chubby_close_start(h);
+	return code;
+}
+
+static enum chubby_code arrive(struct stay *s)
+{
+	const struct chubby_barrier *b = s->barrier;
+	enum chubby_code code = step_directory(s->attempt, &s->directory);
+	uint64_t unique;
+	char *path;
+
+	if (code == CHUBBY_OK)
+		code = file_ensure(s->attempt, b->opened_path);
+	if (code == CHUBBY_OK)
+		code = file_ensure(s->attempt, b->left_path);
+	if (code != CHUBBY_OK)
+		return code;
+	clock_random_bytes(&unique, sizeof(unique));
+	snprintf(s->name, sizeof(s->name), WAITER_PREFIX "%" PRIu32 "-%016" PRIx64, b->count,
+		 unique);
+	path = mem_format("%s/%s", b->recipe.path, s->name);
+	code = step_open(s->attempt, path,
+			 CHUBBY_WRITE | CHUBBY_CREATE | CHUBBY_EXCLUSIVE | CHUBBY_EPHEMERAL, NULL,
+			 &s->own);
+	free(path);
+	return code;
+}
+
+static bool has_passed(const struct stay *s)
+{
+	return s->instance != 0 && s->instance <= s->opened.number;
+}
+
+/* ---- counting ------------------------------------------------------------------------------- */
+
+static int by_arrival(const void *a, const void *b)
+{
+	const struct waiter *x = a, *y = b;
+
+	return x->instance < y->instance ? -1 : x->instance > y->instance;
+}
+
+/* Lists the participants in the order of their arrival, and finds the own one among them. */
+static enum chubby_code waiters_list(struct stay *s, struct waiter **ret_waiters, size_t *ret_count)
+{
+	struct waiter *all;
+	struct chubby_dir dir;
+	bool is_there = false;
+	size_t count = 0;
+	enum chubby_code code = step_list(s->attempt, s->directory, &dir);
+
+	if (code != CHUBBY_OK)
+		return code;
+	all = mem_zalloc((dir.count + 1) * sizeof(*all));
+	for (size_t i = 0; i < dir.count; i++) {
+		const struct chubby_dir_entry *e = &dir.entries[i];
+
+		if (number_behind(e->name, WAITER_PREFIX, &all[count].count) == NULL)
+			continue;
+		all[count++].instance = e->stat.instance;
+		if (strcmp(e->name, s->name) == 0) {
+			s->instance = e->stat.instance;
+			is_there = true;
+		}
+	}
+	chubby_dir_free(&dir);
+	if (!is_there) {
+		free(all);
+		return removed(s->attempt);
+	}
+	qsort(all, count, sizeof(*all), by_arrival);
+	*ret_waiters = all;
+	*ret_count = count;
+	return CHUBBY_OK;
+}
+
+/* Refuses this participant if the one that has waited longest names another number. */
+static enum chubby_code agree(struct stay *s, const struct waiter *all, size_t count)
+{
+	const struct chubby_barrier *b = s->barrier;
+	struct mark opened = s->opened;
+	uint64_t opened_of = b->count;
+
+	for (size_t i = 0; i < count && all[i].instance < s->instance; i++) {
+		if (all[i].count != opened_of) {
+			char *path = mem_format("%s/opened-%" PRIu64, b->recipe.path, all[i].count);
+			enum chubby_code code = mark_read(s->attempt, path, &opened);
+
+			free(path);
+			if (code != CHUBBY_OK)
+				return code;
+			opened_of = all[i].count;
+		}
+		if (all[i].instance <= opened.number)
+			continue; /* it has passed, and its file will be gone soon */
+		if (all[i].count == b->count)
+			break;
+		return attempt_fail(s->attempt, CHUBBY_INVALID_ARGUMENT,
+				    "others wait here for %" PRIu64 " participants, not %" PRIu32
+				    ": all must name the same number",
+				    all[i].count, b->count);
+	}
+	return CHUBBY_OK;
+}
+
+/* Opens the barrier for the first N, if there are so many. GUARD_FAILED: the list is out of
+ * date. */
+static enum chubby_code open_if_full(struct stay *s, const struct waiter *all, size_t count,
+				     const struct mark *left)
+{
+	const struct chubby_barrier *b = s->barrier;
+	uint32_t arrived = 0;
+	char text[24];
+	struct chubby_op ops[] = {
+		{.kind = CHUBBY_GUARD_GENERATION, .path = b->left_path, .number = left->generation},
+		{.kind = CHUBBY_GUARD_GENERATION,
+		 .path = b->opened_path,
+		 .number = s->opened.generation},
+		{.kind = CHUBBY_OP_WRITE, .path = b->opened_path, .data = text},
+	};
+
+	for (size_t i = 0; i < count; i++) {
+		if (all[i].count != b->count || all[i].instance <= s->opened.number ||
+		    ++arrived < b->count)
+			continue;
+		ops[2].size_bytes = (size_t)snprintf(text, sizeof(text), "%" PRIu64 "\n",
+						     all[i].instance);
+		return step_multi(s->attempt, ops, 3);
+	}
+	return CHUBBY_OK;
+}
+
+static enum chubby_code look(struct stay *s)
+{
+	const bool is_first = s->instance == 0;
+	struct waiter *all = NULL;
+	struct mark left;
+	size_t count = 0;
+	enum chubby_code code = mark_read(s->attempt, s->barrier->left_path, &left);
+
+	if (code == CHUBBY_OK)
+		code = waiters_list(s, &all, &count);
+	if (code == CHUBBY_OK && is_first && !has_passed(s))
+		code = agree(s, all, count);
+	if (code == CHUBBY_OK && !has_passed(s))
+		code = open_if_full(s, all, count, &left);
+	free(all);
+	return code;
+}
+
+/* ---- waiting -------------------------------------------------------------------------------- */
+
+static enum chubby_code await_opening(struct stay *s)
+{
+	uint64_t looked_at = 0, after = 0;
+	enum chubby_code code;
+
+	while ((code = opened_read(s)) == CHUBBY_OK && !has_passed(s)) {
+		/* Each later arrival counts for itself, so one look for each opening is enough. */
+		if (looked_at != s->opened.generation) {
+			code = look(s);
+			looked_at = code == CHUBBY_OK ? s->opened.generation : 0;
+		} else {
+			after = after > looked_at ? after : looked_at;
+			code = wait_change(s->attempt, s->barrier->opened_path, &after);
+		}
+		if (code != CHUBBY_OK && code != CHUBBY_GUARD_FAILED)
+			break;
+	}
+	return code;
+}
+
+/* Gives up. Returns true if that is too late, because the barrier has opened for this one. */
+static bool leave(struct stay *s)
+{
+	const struct chubby_barrier *b = s->barrier;
+	struct attempt *outer = s->attempt, a;
+	enum chubby_code code = CHUBBY_OK;
+	struct waiter *all = NULL;
+	size_t count;
+
+	attempt_begin(&a, outer->recipe, 0);
+	a.ignores_cancel = true;
+	s->attempt = &a;
+	if (s->instance == 0)
+		code = waiters_list(s, &all, &count);
+	free(all);
+	while (code == CHUBBY_OK && opened_read(s) == CHUBBY_OK && !has_passed(s)) {
+		const struct chubby_op ops[] = {
+			{.kind = CHUBBY_GUARD_GENERATION,
+			 .path = b->opened_path,
+			 .number = s->opened.generation},
+			{.kind = CHUBBY_OP_DELETE, .handle = s->own},
+			{.kind = CHUBBY_OP_WRITE, .path = b->left_path},
+		};
+
+		if (step_multi(&a, ops, 3) != CHUBBY_GUARD_FAILED)
+			break;
+	}
+	s->attempt = outer;
+	(void)attempt_end(&a, CHUBBY_OK, NULL);
+	return has_passed(s);
+}
+
+enum chubby_code chubby_barrier_wait(struct chubby_barrier *b, int64_t wait_ms,
+				     struct chubby_error *ret_error)
+{
+	struct attempt a;
+	struct stay s = {.barrier = b, .attempt = &a};
+	enum chubby_code code;
+
+	attempt_begin(&a, &b->recipe, wait_ms);
+	code = arrive(&s);
+	if (code == CHUBBY_OK)
+		code = await_opening(&s);
+	if (s.own != NULL && (code == CHUBBY_DEADLINE_EXCEEDED || code == CHUBBY_CANCELLED) &&
+	    leave(&s))
+		code = CHUBBY_OK;
+	if (code == CHUBBY_DEADLINE_EXCEEDED)
+		(void)attempt_fail(&a, code,
+				   "fewer than %" PRIu32 " participants have arrived in time",
+				   b->count);
+	chubby_close_start(s.own);
+	chubby_close_start(s.directory);
+	return attempt_end(&a, code, ret_error);
+}

@@ -1,0 +1,149 @@
+/*
+ * Keeps the application up to date about one file. A thread waits for changes of the path, and
+ * reads the file after each. It holds no handle, so the file may be deleted and made again, and the
+ * watch does not make the session expire while the cell is away.
+ */
+#include "recipes/recipe.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "error_report.h"
+
+/* Pause after a failure, which may come back at once. */
+#define RETRY_NS NS_PER_S
+
+struct chubby_data_watch {
+	struct recipe recipe;
+	chubby_data_callback *on_data;
+	void *context;
+	pthread_t thread;
+	pid_t pid;           /* of the process that has the thread */
+	uint64_t after;      /* all changes up to this revision are known */
+	uint64_t generation; /* that was told last; 0: there was no file */
+	bool must_tell;      /* nothing was told yet, or a failure was told last */
+	bool is_orphan;      /* the callback has freed the watch */
+};
+
+/* Reads the file, and calls the application if it is not what that knows. */
+static enum chubby_code refresh(struct chubby_data_watch *w, struct attempt *a)
+{
+	struct chubby_contents contents = {0};
+	struct chubby_stat s = {0};
+	enum chubby_code code = step_read(a, w->recipe.path, &contents, &s);
+	const bool is_there = code == CHUBBY_OK;
+
+	if (!is_there && code != CHUBBY_NOT_FOUND)
+		return code;
+	if (s.contents_generation > w->after)
+		w->after = s.contents_generation;
+	if (w->must_tell || s.contents_generation != w->generation) {
+		w->must_tell = false;
+		w->generation = s.contents_generation;
+		w->on_data(w->context, is_there ? &contents : NULL, is_there ? &s : NULL, NULL);
+	}
+	chubby_contents_free(&contents);
+	return CHUBBY_OK;
+}
+
+static void watch_destroy(struct chubby_data_watch *w)
+{
+	recipe_release(&w->recipe);
+	free(w);
+}
+
+static void *follow(void *watch)
+{
+	struct chubby_data_watch *w = watch;
+	enum chubby_code code = CHUBBY_OK, told = CHUBBY_OK;
+	struct attempt a;
+
+	attempt_begin(&a, &w->recipe, -1);
+	while (!w->is_orphan && code != CHUBBY_CANCELLED && code != CHUBBY_SESSION_EXPIRED) {
+		if (code == CHUBBY_OK)
+			code = wait_change(&a, w->recipe.path, &w->after);
+		else if (recipe_sleep(&w->recipe, NULL, 0, clock_now_ns() + RETRY_NS) ==
+			 CHUBBY_CANCELLED)
+			break;
+		else
+			code = CHUBBY_OK;
+		if (code == CHUBBY_OK)
+			code = refresh(w, &a);
+		if (code != CHUBBY_OK && code != CHUBBY_CANCELLED && code != told) {
+			w->must_tell = true;
+			w->on_data(w->context, NULL, NULL, &a.error);
+		}
+		told = code;
+	}
+	(void)attempt_end(&a, CHUBBY_OK, NULL);
+	if (w->is_orphan)
+		watch_destroy(w);
+	return NULL;
+}
+
+static enum chubby_code begin(struct chubby_data_watch *w, struct attempt *a,
+			      struct chubby_data_watch **ret_watch)
+{
+	enum chubby_code code = refresh(w, a);
+	int error;
+
+	if (code != CHUBBY_OK)
+		return code;
+	/* The thread's first step takes the mutex, so its callbacks find both results set. */
+	pthread_mutex_lock(&w->recipe.mutex);
+	error = pthread_create(&w->thread, NULL, follow, w);
+	if (error == 0)
+		*ret_watch = w;
+	pthread_mutex_unlock(&w->recipe.mutex);
+	if (error != 0)
+		return attempt_fail(a, CHUBBY_RESOURCE_EXHAUSTED, "no thread can be started: %s",
+				    strerror(error));
+	return CHUBBY_OK;
+}
+
+enum chubby_code chubby_data_watch_new(struct chubby *cell, const char *path,
+				       chubby_data_callback *on_data, void *context,
+				       struct chubby_data_watch **ret_watch,
+				       struct chubby_error *ret_error)
+{
+	enum chubby_code code = recipe_check(cell, "data watch", path, ret_error);
+	struct chubby_data_watch *w;
+	struct attempt a;
+
+	if (code != CHUBBY_OK)
+		return code;
+	if (on_data == NULL)
+		return error_report(ret_error, CHUBBY_INVALID_ARGUMENT,
+				    "data watch %.100s: the callback is NULL", path);
+	w = mem_alloc(sizeof(*w));
+	*w = (struct chubby_data_watch){.on_data = on_data,
+					.context = context,
+					.pid = getpid(),
+					.must_tell = true};
+	recipe_init(&w->recipe, cell, "data watch", path);
+	attempt_begin(&a, &w->recipe, -1);
+	code = begin(w, &a, ret_watch);
+	if (code != CHUBBY_OK)
+		watch_destroy(w);
+	return attempt_end(&a, code, ret_error);
+}
+
+void chubby_data_watch_free(struct chubby_data_watch *w)
+{
+	int cancel_state;
+
+	if (w == NULL || w->pid != getpid())
+		return;
+	recipe_cancel(&w->recipe);
+	if (pthread_equal(pthread_self(), w->thread)) {
+		w->is_orphan = true;
+		pthread_detach(w->thread);
+		return;
+	}
+	pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
+	pthread_join(w->thread, NULL);
+	watch_destroy(w);
+	pthread_setcancelstate(cancel_state, NULL);
+}

@@ -1,0 +1,202 @@
+/*
+ * Leader election. The leader holds the lock of the directory, and keeps an ephemeral file in it
+ * with its sequencer and its address. The file may outlive the lock, so a reader believes it only
+ * after the master has confirmed the sequencer.
+ */
+#include "recipes/recipe.h"
+
+#include <string.h>
+
+#include "base/check.h"
+
+struct chubby_election {
+	struct recipe recipe;
+	char *leader_path;               /* owned */
+	struct chubby_handle *lock;      /* owned; NULL: this candidate was not elected */
+	struct chubby_handle *announced; /* owned; keeps the file with the address */
+};
+
+enum chubby_code chubby_election_new(struct chubby *cell, const char *path,
+				     struct chubby_election **ret_election,
+				     struct chubby_error *ret_error)
+{
+	enum chubby_code code = recipe_check(cell, "election", path, ret_error);
+	struct chubby_election *e;
+
+	if (code != CHUBBY_OK)
+		return code;
+	e = mem_zalloc(sizeof(*e));
+	recipe_init(&e->recipe, cell, "election", path);
+	e->leader_path = mem_format("%s/leader", path);
+	*ret_election = e;
+	return CHUBBY_OK;
+}
+
+void chubby_election_cancel(struct chubby_election *e)
+{
+	recipe_cancel(&e->recipe);
+}
+
+void chubby_election_free(struct chubby_election *e)
+{
+	if (e == NULL)
+		return;
+	chubby_close_start(e->announced);
+	chubby_close_start(e->lock);
+	recipe_release(&e->recipe);
+	free(e->leader_path);
+	free(e);
+}
+
+/* ---- candidates ----------------------------------------------------------------------------- */
+
+static enum chubby_code lock_obtain(struct attempt *a, struct chubby_handle **ret_lock)
+{
+	struct chubby_handle *directory;
+	enum chubby_code code = step_directory(a, &directory);
+
+	if (code != CHUBBY_OK)
+		return code;
+	/* A short wait could be over before the cell has granted a lock that is free. */
+	code = a->until_ns == TIME_NEVER
+		       ? CHUBBY_BUSY
+		       : step_lock(a, a->recipe->path, 0, NULL, CHUBBY_EXCLUSIVE_MODE, ret_lock);
+	if (code == CHUBBY_BUSY && !a->is_try) {
+		code = wait_lock(a, directory, a->lock_delay_ms);
+		if (code == CHUBBY_OK) {
+			*ret_lock = directory;
+			return CHUBBY_OK;
+		}
+	}
+	chubby_close_start(directory);
+	if (code == CHUBBY_BUSY || code == CHUBBY_DEADLINE_EXCEEDED)
+		return attempt_fail(a, code, "another candidate leads%s",
+				    a->is_try ? "" : ", and the time is over");
+	return code;
+}
+
+static enum chubby_code announce(struct chubby_election *e, struct attempt *a,
+				 struct chubby_handle *lock, const char *address)
+{
+	const char *sequencer = chubby_sequencer(lock);
+	enum chubby_code code;
+	char *text;
+
+	if (sequencer == NULL)
+		return attempt_fail(a, CHUBBY_LOCK_LOST,
+				    "the lock was granted, and lost at once: try again");
+	text = mem_format("%s\n%s", sequencer, address);
+	code = step_announce(a, lock, e->leader_path, text, &e->announced);
+	free(text);
+	return code;
+}
+
+static enum chubby_code campaign(struct chubby_election *e, struct attempt *a, const char *address)
+{
+	struct chubby_handle *lock = NULL;
+	enum chubby_code code;
+
+	if (e->lock != NULL)
+		return attempt_fail(a, CHUBBY_ALREADY_HELD,
+				    "this candidate was elected already: resign first");
+	if (strlen(address) > CHUBBY_ADDRESS_MAX_BYTES)
+		return attempt_fail(a, CHUBBY_TOO_LARGE, "an address may have at most %d bytes",
+				    CHUBBY_ADDRESS_MAX_BYTES);
+	code = lock_obtain(a, &lock);
+	if (code == CHUBBY_OK)
+		code = announce(e, a, lock, address);
+	if (code == CHUBBY_OK)
+		e->lock = lock;
+	else
+		chubby_close_start(lock);
+	return code;
+}
+
+enum chubby_code chubby_election_await(struct chubby_election *e, const char *address,
+				       const struct chubby_acquire_options *options,
+				       struct chubby_error *ret_error)
+{
+	struct attempt a;
+	enum chubby_code code = attempt_begin_locking(&a, &e->recipe, options);
+
+	if (code == CHUBBY_OK)
+		code = campaign(e, &a, address != NULL ? address : "");
+	return attempt_end(&a, code, ret_error);
+}
+
+struct chubby_handle *chubby_election_handle(const struct chubby_election *e)
+{
+	return e->lock;
+}
+
+void chubby_election_resign(struct chubby_election *e)
+{
+	chubby_close_start(e->announced);
+	chubby_close(e->lock);
+	e->announced = e->lock = NULL;
+}
+
+/* ---- followers ------------------------------------------------------------------------------ */
+
+struct leader {
+	struct chubby_contents address; /* owned; empty if nobody leads */
+	uint64_t token;                 /* 0: nobody leads */
+};
+
+/* Reads who leads, and advances `*after` to the revision of the file. */
+static enum chubby_code leader_read(struct chubby_election *e, struct attempt *a, uint64_t *after,
+				    struct leader *ret_leader)
+{
+	struct chubby_contents file = {0};
+	const char *address = "";
+	struct chubby_stat s;
+	uint64_t token = 0;
+	enum chubby_code code = step_read(a, e->leader_path, &file, &s);
+	char *line_end = code == CHUBBY_OK ? strchr(file.data, '\n') : NULL;
+
+	if (code == CHUBBY_OK && s.contents_generation > *after)
+		*after = s.contents_generation;
+	if (line_end != NULL) {
+		*line_end = '\0';
+		code = step_check(a, file.data, &token);
+		address = code == CHUBBY_OK ? line_end + 1 : "";
+	}
+	if (code == CHUBBY_NOT_FOUND || code == CHUBBY_SEQUENCER_INVALID)
+		code = CHUBBY_OK;
+	if (code == CHUBBY_OK)
+		*ret_leader = (struct leader){{mem_strdup(address), strlen(address)}, token};
+	chubby_contents_free(&file);
+	return code;
+}
+
+enum chubby_code chubby_election_next_leader(struct chubby_election *e, uint64_t known_token,
+					     int64_t wait_ms, struct chubby_contents *ret_address,
+					     uint64_t *ret_token, struct chubby_error *ret_error)
+{
+	enum chubby_code code;
+	struct leader leader;
+	uint64_t after = 0;
+	struct attempt a;
+
+	attempt_begin(&a, &e->recipe, wait_ms);
+	while ((code = leader_read(e, &a, &after, &leader)) == CHUBBY_OK) {
+		if (leader.token != known_token) {
+			*ret_address = leader.address;
+			*ret_token = leader.token;
+			break;
+		}
+		chubby_contents_free(&leader.address);
+		code = wait_change(&a, e->leader_path, &after);
+		if (code != CHUBBY_OK)
+			break;
+	}
+	return attempt_end(&a, code, ret_error);
+}
+
+enum chubby_code chubby_election_get_leader(struct chubby_election *e,
+					    struct chubby_contents *ret_address,
+					    uint64_t *ret_token, struct chubby_error *ret_error)
+{
+	/* No leader has this token, so the first answer is returned. */
+	return chubby_election_next_leader(e, UINT64_MAX, -1, ret_address, ret_token, ret_error);
+}

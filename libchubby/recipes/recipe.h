@@ -1,0 +1,132 @@
+/*
+ * recipes: elections, semaphores, queues, barriers and watched files. docs/recipes.md has their
+ * nodes. They use the cell only through chubby.h, so a program in another language can do the same.
+ *
+ *   recipe    what an object of the application keeps between its calls
+ *   attempt   one call of the application, with its deadline and its error
+ *   step      a request that the cell answers at once (steps.c)
+ *   wait      a request that the cell holds until another client does something (steps.c, turn.c)
+ *
+ * Another thread can end every step and every wait, by recipe_cancel(). A function that fails
+ * leaves its sentence in the attempt.
+ */
+#ifndef CHUBBY_RECIPES_RECIPE_H
+#define CHUBBY_RECIPES_RECIPE_H
+
+#include <pthread.h>
+
+#include "base/time.h"
+#include "chubby.h"
+
+/* ---- recipe.c ---- */
+
+struct recipe {
+	struct chubby *cell; /* borrowed */
+	char *path;          /* owned */
+	const char *kind;    /* "queue", for sentences */
+	pthread_mutex_t mutex;
+	pthread_cond_t changed;   /* a call is done, or the recipe was cancelled */
+	bool cancelled;           /* guarded by the mutex */
+	struct chubby_call *call; /* guarded by the mutex; the one that the attempt waits for */
+};
+
+struct attempt {
+	struct recipe *recipe;
+	int64_t until_ns;    /* the end of the waits; TIME_NEVER: they have none */
+	bool is_try;         /* the application does not want to wait */
+	bool ignores_cancel; /* the attempt is undoing something */
+	int64_t lock_delay_ms;
+	int cancel_state; /* of the thread, before the attempt */
+	struct chubby_error error;
+};
+
+/* Checks the arguments that every recipe has. */
+CHUBBY_MUST_USE enum chubby_code recipe_check(const struct chubby *cell, const char *kind,
+					      const char *path, struct chubby_error *ret_error);
+void recipe_init(struct recipe *r, struct chubby *cell, const char *kind, const char *path);
+void recipe_release(struct recipe *r);
+/* Ends the present attempt and all later ones. Any thread may call it. */
+void recipe_cancel(struct recipe *r);
+/* Wakes recipe_sleep(). It is the callback of calls, with the recipe as its context. */
+void recipe_on_done(void *recipe, struct chubby_call *call);
+/* Waits until one of the calls is done, the recipe is cancelled, or it is `until_ns`. Returns OK,
+ * CANCELLED or DEADLINE_EXCEEDED. The calls must have recipe_on_done() as their callback. */
+enum chubby_code recipe_sleep(struct recipe *r, struct chubby_call *const calls[], size_t count,
+			      int64_t until_ns);
+
+/* Begins an attempt that waits for `wait_ms`; -1: no limit. */
+void attempt_begin(struct attempt *a, struct recipe *r, int64_t wait_ms);
+/* Begins an attempt that takes a lock. It must be ended also if the options are refused. */
+CHUBBY_MUST_USE enum chubby_code attempt_begin_locking(
+	struct attempt *a, struct recipe *r, const struct chubby_acquire_options *options);
+/* Gives the application the error, if there is one. Returns `code`. */
+enum chubby_code attempt_end(struct attempt *a, enum chubby_code code,
+			     struct chubby_error *ret_error);
+/* Writes the sentence, behind the recipe's kind and path. Returns `code`. */
+__attribute__((format(printf, 3, 4))) enum chubby_code attempt_fail(struct attempt *a,
+								    enum chubby_code code,
+								    const char *format, ...);
+/* Waits for a call that has no callback. After OK the caller finishes the call; otherwise it has
+ * been discarded. A wait ends at the deadline, with DEADLINE_EXCEEDED. A step may take a little
+ * longer, and ends with UNAVAILABLE. */
+CHUBBY_MUST_USE enum chubby_code attempt_wait(struct attempt *a, struct chubby_call *call);
+CHUBBY_MUST_USE enum chubby_code attempt_step(struct attempt *a, struct chubby_call *call);
+
+/* Reads the decimal number behind `prefix`. Returns what follows it, or NULL if there is none. */
+const char *number_behind(const char *text, const char *prefix, uint64_t *ret_number);
+
+/* ---- steps.c ---- */
+
+#define STEP CHUBBY_MUST_USE enum chubby_code
+
+/* `initial` is a text, or NULL. */
+STEP step_open(struct attempt *a, const char *path, int flags, const char *initial,
+	       struct chubby_handle **ret_handle);
+/* Opens the recipe's directory for reading and locking, and makes it if there is none. */
+STEP step_directory(struct attempt *a, struct chubby_handle **ret_handle);
+STEP step_read(struct attempt *a, const char *path, struct chubby_contents *ret_contents,
+	       struct chubby_stat *ret_stat);
+STEP step_list(struct attempt *a, struct chubby_handle *directory, struct chubby_dir *ret_dir);
+STEP step_list_path(struct attempt *a, const char *path, struct chubby_dir *ret_dir);
+STEP step_multi(struct attempt *a, const struct chubby_op *ops, size_t count);
+STEP step_check(struct attempt *a, const char *sequencer, uint64_t *ret_token);
+/* Opens a node and takes its lock, with the attempt's lock-delay. BUSY: it is not free. */
+STEP step_lock(struct attempt *a, const char *path, int flags, const char *initial,
+	       enum chubby_mode mode, struct chubby_handle **ret_handle);
+/* Makes an ephemeral file that shows to watchers that `holder` has its lock: no event tells that a
+ * lock became free, but one tells that this file is gone. The file of an earlier holder is removed.
+ * LOCK_LOST: `holder` has lost its lock. */
+STEP step_announce(struct attempt *a, struct chubby_handle *holder, const char *path,
+		   const char *text, struct chubby_handle **ret_handle);
+/* Waits in the queue of a lock. */
+STEP wait_lock(struct attempt *a, struct chubby_handle *handle, int64_t lock_delay_ms);
+/* Waits until the file at `path` may have changed after the revision `*after`, and advances it. */
+STEP wait_change(struct attempt *a, const char *path, uint64_t *after);
+
+/* ---- turn.c ---- */
+
+#define BUSY_MAX CHUBBY_SEMAPHORE_MAX_SLOTS
+
+/* Nodes that a look wanted, and whose locks were not free. */
+struct busy {
+	char *paths[BUSY_MAX]; /* owned */
+	size_t count;
+};
+/* Notes a node, if there is room. */
+void busy_add(struct busy *b, const char *path);
+
+/* What a recipe looks for in its directory. */
+struct search {
+	/* Takes one of the nodes, or returns BUSY and notes those that are worth waiting for. */
+	enum chubby_code (*look)(void *context, struct attempt *a, struct chubby_handle *directory,
+				 struct busy *busy);
+	void *context;
+	bool watches;        /* a change below the directory is a reason to look again */
+	const char *nothing; /* the sentence if the search finds nothing */
+};
+/* Waits for this client's turn, and then looks until it has a node. */
+STEP turn_search(struct attempt *a, struct chubby_handle *directory, const struct search *s);
+
+#undef STEP
+
+#endif

@@ -1,0 +1,171 @@
+/*
+ * A semaphore: each slot is a file, and who holds its lock is inside. The file "slots" has their
+ * number. Every user holds a shared lock of that file, so nobody can remove it, and make the
+ * semaphore anew with another number, while anybody is inside or waits.
+ */
+#include "recipes/recipe.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "error_report.h"
+
+#define SLOT_PREFIX "slot-"
+
+struct chubby_semaphore {
+	struct recipe recipe;
+	uint32_t slots;
+	uint32_t slot;                   /* from 1; 0: none is held */
+	struct chubby_handle *lock;      /* owned; of that slot */
+	struct chubby_handle *agreement; /* owned; of the file with the number */
+};
+
+enum chubby_code chubby_semaphore_new(struct chubby *cell, const char *path, uint32_t slots,
+				      struct chubby_semaphore **ret_semaphore,
+				      struct chubby_error *ret_error)
+{
+	enum chubby_code code = recipe_check(cell, "semaphore", path, ret_error);
+	struct chubby_semaphore *s;
+
+	if (code != CHUBBY_OK)
+		return code;
+	if (slots < 1 || slots > CHUBBY_SEMAPHORE_MAX_SLOTS)
+		return error_report(ret_error, CHUBBY_INVALID_ARGUMENT,
+				    "semaphore %.100s: want 1 to %d slots, not %" PRIu32, path,
+				    CHUBBY_SEMAPHORE_MAX_SLOTS, slots);
+	s = mem_zalloc(sizeof(*s));
+	recipe_init(&s->recipe, cell, "semaphore", path);
+	s->slots = slots;
+	*ret_semaphore = s;
+	return CHUBBY_OK;
+}
+
+/* Makes sure that the semaphore has as many slots as this user believes, and that this stays. */
+static enum chubby_code agree(struct chubby_semaphore *s, struct attempt *a)
+{
+	char *path = mem_format("%s/slots", s->recipe.path), own[16];
+	struct chubby_contents file = {0};
+	enum chubby_code code;
+	uint64_t slots = 0;
+
+	snprintf(own, sizeof(own), "%" PRIu32 "\n", s->slots);
+	code = step_lock(a, path, CHUBBY_CREATE, own, CHUBBY_SHARED, &s->agreement);
+	if (code == CHUBBY_OK)
+		code = step_read(a, path, &file, NULL);
+	if (code == CHUBBY_OK && number_behind(file.data, "", &slots) == NULL)
+		code = attempt_fail(a, CHUBBY_INVALID_ARGUMENT,
+				    "its file \"slots\" holds no number: take another path");
+	else if (code == CHUBBY_OK && slots != s->slots)
+		code = attempt_fail(a, CHUBBY_INVALID_ARGUMENT,
+				    "its number of slots is %" PRIu64 ", not %" PRIu32
+				    ". All users must name the same number; to change it, remove "
+				    "the directory while nobody uses it",
+				    slots, s->slots);
+	chubby_contents_free(&file);
+	free(path);
+	return code;
+}
+
+static enum chubby_code look(void *semaphore, struct attempt *a, struct chubby_handle *directory,
+			     struct busy *busy)
+{
+	bool is_taken[CHUBBY_SEMAPHORE_MAX_SLOTS + 1] = {false};
+	struct chubby_semaphore *s = semaphore;
+	struct chubby_dir dir;
+	enum chubby_code code = step_list(a, directory, &dir);
+
+	if (code != CHUBBY_OK)
+		return code;
+	for (size_t i = 0; i < dir.count; i++) {
+		uint64_t slot = 0;
+		const char *rest = number_behind(dir.entries[i].name, SLOT_PREFIX, &slot);
+
+		if (rest != NULL && rest[0] == '\0' && slot <= s->slots)
+			is_taken[slot] = dir.entries[i].stat.lock_mode != CHUBBY_FREE;
+	}
+	chubby_dir_free(&dir);
+	code = CHUBBY_BUSY;
+	for (uint32_t slot = 1; slot <= s->slots && code == CHUBBY_BUSY; slot++) {
+		char *path = mem_format("%s/" SLOT_PREFIX "%" PRIu32, s->recipe.path, slot);
+
+		if (!is_taken[slot])
+			code = step_lock(a, path, CHUBBY_CREATE, NULL, CHUBBY_EXCLUSIVE_MODE,
+					 &s->lock);
+		if (code == CHUBBY_OK)
+			s->slot = slot;
+		else
+			busy_add(busy, path);
+		free(path);
+	}
+	return code;
+}
+
+static enum chubby_code enter(struct chubby_semaphore *s, struct attempt *a)
+{
+	const struct search search = {.look = look, .context = s, .nothing = "all slots are taken"};
+	struct chubby_handle *directory = NULL;
+	enum chubby_code code;
+
+	if (s->lock != NULL)
+		return attempt_fail(a, CHUBBY_ALREADY_HELD,
+				    "this object has a slot already: release it first, or make "
+				    "another object for a second slot");
+	code = step_directory(a, &directory);
+	if (code == CHUBBY_OK)
+		code = agree(s, a);
+	if (code == CHUBBY_OK)
+		code = turn_search(a, directory, &search);
+	chubby_close_start(directory);
+	if (code != CHUBBY_OK) {
+		chubby_close_start(s->agreement);
+		s->agreement = NULL;
+	}
+	return code;
+}
+
+enum chubby_code chubby_semaphore_acquire(struct chubby_semaphore *s,
+					  const struct chubby_acquire_options *options,
+					  struct chubby_error *ret_error)
+{
+	struct attempt a;
+	enum chubby_code code = attempt_begin_locking(&a, &s->recipe, options);
+
+	if (code == CHUBBY_OK)
+		code = enter(s, &a);
+	return attempt_end(&a, code, ret_error);
+}
+
+struct chubby_handle *chubby_semaphore_handle(const struct chubby_semaphore *s)
+{
+	return s->lock;
+}
+
+uint32_t chubby_semaphore_slot(const struct chubby_semaphore *s)
+{
+	return s->slot;
+}
+
+void chubby_semaphore_release(struct chubby_semaphore *s)
+{
+	chubby_close_start(s->agreement);
+	chubby_close(s->lock);
+	s->agreement = s->lock = NULL;
+	s->slot = 0;
+}
+
+void chubby_semaphore_cancel(struct chubby_semaphore *s)
+{
+	recipe_cancel(&s->recipe);
+}
+
+void chubby_semaphore_free(struct chubby_semaphore *s)
+{
+	if (s == NULL)
+		return;
+	chubby_close_start(s->lock);
+	chubby_close_start(s->agreement);
+	recipe_release(&s->recipe);
+	free(s);
+}
