@@ -62,9 +62,11 @@ struct cli {
 	bool pipe_ignored;    /* SIGPIPE was ignored when this program was started */
 	bool separated;       /* "--" stood before what follows the path */
 	int before_separator; /* how many arguments stood before it */
-	bool yes, now;
-	const char *reason; /* NULL: not given */
-	int argument_count; /* arguments behind the options */
+	bool yes, now, follow;
+	uint64_t slots;      /* 0: not given */
+	const char *address; /* NULL: not given */
+	const char *reason;  /* NULL: not given */
+	int argument_count;  /* arguments behind the options */
 	char **arguments;
 };
 
@@ -90,6 +92,11 @@ enum option_set {
 	TAKES_WORDS = 2048,    /* options end at the first argument */
 	TAKES_REVOKE = 262144, /* --yes, --reason */
 	TAKES_WATCH = 524288,  /* --now, --recursive; a command may follow "--" */
+	TAKES_SLOTS = 1 << 20,
+	TAKES_ADDRESS = 1 << 21,
+	TAKES_FOLLOW = 1 << 22,
+	TAKES_VERB = 1 << 23, /* with TAKES_COMMAND: a verb comes first, and a command needs "--" */
+	TAKES_WAIT = 1 << 24, /* --timeout limits the wait for other participants */
 };
 
 /* The kind of an argument, which the completion of the shells uses. */
@@ -103,6 +110,7 @@ enum argument_kind {
 	ARGUMENT_MEMBER_VERB,
 	ARGUMENT_UPGRADE_VERB,
 	ARGUMENT_ACL_VERB,
+	ARGUMENT_QUEUE_VERB,
 	ARGUMENT_MULTI, /* the words of `chubby multi` */
 	ARGUMENT_FILE,  /* of this machine */
 	ARGUMENT_PKI,   /* the words of `chubby pki` */
@@ -237,8 +245,13 @@ int command_who(const struct cli *c);
  * only the path inside counts. */
 bool same_node(struct bytes a, struct bytes b);
 int command_check(const struct cli *c);
-int command_watch(const struct cli *c);    /* watch.c */
-int command_revoke(const struct cli *c);   /* revoke.c */
+int command_watch(const struct cli *c);  /* watch.c */
+int command_revoke(const struct cli *c); /* revoke.c */
+int lock_slot(const struct cli *c);      /* slots.c */
+int command_elect(const struct cli *c);  /* elect.c */
+int command_leader(const struct cli *c);
+int command_queue(const struct cli *c);    /* queue.c */
+int command_barrier(const struct cli *c);  /* barrier.c */
 int command_sessions(const struct cli *c); /* sessions.c */
 int command_session(const struct cli *c);
 int command_multi(const struct cli *c);  /* multi.c */

@@ -24,8 +24,10 @@ static const struct command commands[] = {
 			"kept until all that it started has ended. There is no limit to the wait\n"
 			"for the lock, and one of ten seconds for the cell; --timeout sets both.\n"
 			"Without a command the lock is given back when the process that started\n"
-			"this one ends, unless nohup, setsid or --outlive-parent keeps it.\n",
-		.takes = TAKES_TRY | TAKES_SHARED | TAKES_LOCK_DELAY | TAKES_LEASE |
+			"this one ends, unless nohup, setsid or --outlive-parent keeps it.\n"
+			"With --slots PATH is a directory with N locks, and the command gets one\n"
+			"of them: CHUBBY_SLOT is its number. All users must name the same N.\n",
+		.takes = TAKES_TRY | TAKES_SHARED | TAKES_SLOTS | TAKES_LOCK_DELAY | TAKES_LEASE |
 			 TAKES_KILL_AFTER | TAKES_ONCE | TAKES_COMMAND,
 		.least = 1,
 		.most = -1,
@@ -67,8 +69,8 @@ static const struct command commands[] = {
 		.details =
 			"Shows the holders and asks before. The holder is told at once, with the\n"
 			"reason; `chubby lock` stops its command. Others get the lock after the\n"
-			"lock-delay, so that what the holder still sends can arrive. Exit status 1\n"
-			"if nobody holds it, or you said no.\n",
+			"lock-delay, so that what the holder still sends can arrive. Exit status\n"
+			"1 if nobody holds it, or you said no.\n",
 		.takes = TAKES_REVOKE,
 		.least = 1,
 		.most = 1,
@@ -109,7 +111,8 @@ static const struct command commands[] = {
 			"the new contents on its standard input, and CHUBBY_EVENT, CHUBBY_PATH,\n"
 			"CHUBBY_REVISION and CHUBBY_MISSED in its environment. Changes that were\n"
 			"overwritten before they could be read are counted as missed. Goes on\n"
-			"when the master changes, until it is interrupted.\n",
+			"when the master changes, until it is interrupted. With --now and a\n"
+			"command it is configuration that reloads by itself.\n",
 		.takes = TAKES_WATCH,
 		.least = 1,
 		.most = -1,
@@ -210,6 +213,9 @@ static const struct command commands[] = {
 			   "  token PATH N           the lock is held with this fencing token\n"
 			   "Operations\n"
 			   "  create PATH CONTENTS   a new file\n"
+			   "  create-numbered PREFIX CONTENTS\n"
+			   "                         the same, with a number behind PREFIX that\n"
+			   "                         is larger than all before; prints the path\n"
 			   "  mkdir PATH             a new directory\n"
 			   "  write PATH CONTENTS    of a file that is there\n"
 			   "  delete PATH            a file, or an empty directory\n"
@@ -226,6 +232,78 @@ static const struct command commands[] = {
 		.first = ARGUMENT_MULTI,
 		.then = ARGUMENT_MULTI,
 		.run = command_multi,
+	},
+	{
+		.name = "elect",
+		.group = "Recipes",
+		.synopsis = "PATH [-- COMMAND…]",
+		.summary = "wait to be the leader, then run a command",
+		.details =
+			"Candidates lead one after the other, in the order in which they came.\n"
+			"While this one leads, `chubby leader PATH` shows its address. The leader\n"
+			"holds the lock of the directory PATH, and all else is as with `chubby\n"
+			"lock`: signals, the command's environment, and status 76 if the lead is\n"
+			"lost. Without a command it leads until it is interrupted.\n",
+		.takes = TAKES_TRY | TAKES_ADDRESS | TAKES_LOCK_DELAY | TAKES_LEASE |
+			 TAKES_KILL_AFTER | TAKES_COMMAND,
+		.least = 1,
+		.most = -1,
+		.first = ARGUMENT_PATH,
+		.then = ARGUMENT_COMMAND_LINE,
+		.run = command_elect,
+	},
+	{
+		.name = "leader",
+		.group = "Recipes",
+		.synopsis = "PATH",
+		.summary = "print the address of an election's leader",
+		.details =
+			"Exit status 1 if nobody leads. With --follow an empty line says that.\n",
+		.takes = TAKES_FOLLOW,
+		.least = 1,
+		.most = 1,
+		.first = ARGUMENT_PATH,
+		.run = command_leader,
+	},
+	{
+		.name = "queue",
+		.group = "Recipes",
+		.synopsis = "put|take|list PATH …",
+		.summary = "jobs that stay until a worker has finished them",
+		.details =
+			"  put PATH VALUE|-      add a job, up to 256 KiB; \"-\": standard input\n"
+			"  take PATH -- COMMAND  wait for the oldest free job; run the command\n"
+			"  take PATH             the same, but print the job and remove it\n"
+			"  list PATH             the jobs, oldest first\n"
+			"\n"
+			"The command gets the job on its standard input, and runs under the\n"
+			"job's lock, as with `chubby lock`. If it ends with status 0, the job is\n"
+			"removed. If it fails, or the worker dies, the job goes back to its\n"
+			"place. Status 75: no job came in time. Status 76: the lock was lost, and\n"
+			"another worker may do the job again. Only `take` has lock options.\n",
+		.takes = TAKES_TRY | TAKES_LOCK_DELAY | TAKES_LEASE | TAKES_KILL_AFTER |
+			 TAKES_COMMAND | TAKES_VERB,
+		.least = 2,
+		.most = -1,
+		.first = ARGUMENT_QUEUE_VERB,
+		.then = ARGUMENT_PATH,
+		.run = command_queue,
+	},
+	{
+		.name = "barrier",
+		.group = "Recipes",
+		.synopsis = "PATH N",
+		.summary = "wait until N participants have arrived",
+		.details =
+			"Then these N end with status 0, and the barrier is closed for the next\n"
+			"ones. N is 1 to 1000, and the same for all who wait together. A\n"
+			"participant that was interrupted does not count, nor does a dead one\n"
+			"after its lease. Exit status 75 if too few came within --timeout.\n",
+		.takes = TAKES_LEASE | TAKES_WAIT,
+		.least = 2,
+		.most = 2,
+		.first = ARGUMENT_PATH,
+		.run = command_barrier,
 	},
 	{
 		.name = "status",

@@ -77,14 +77,25 @@ static void argument_take(struct line *l, const char *word)
 	l->no_options = l->no_options || (m->takes & TAKES_WORDS) != 0;
 }
 
+/* Tells whether another program's command line begins with this word. */
+static bool begins_command_line(const struct line *l, const char *word)
+{
+	const unsigned takes = l->cli.command != NULL ? l->cli.command->takes : 0;
+
+	if (l->arguments <= 0)
+		return false;
+	if ((takes & (TAKES_VERB | TAKES_WATCH)) != 0)
+		return l->no_options;
+	/* Behind the path every word may begin the command, unless it looks like an option. */
+	return (takes & TAKES_COMMAND) != 0 && (l->no_options || word[0] != '-');
+}
+
 static void line_read(struct line *l, int count, char **words)
 {
 	for (int i = 0; i + 1 < count && l->arguments >= 0; i++) {
-		bool own = l->cli.command != NULL && (l->cli.command->takes & TAKES_COMMAND) != 0 &&
-			   l->arguments > 0;
 		const char *equals = strchr(words[i], '=');
 
-		if (own && (l->no_options || words[i][0] != '-')) {
+		if (begins_command_line(l, words[i])) {
 			l->command_line_at = i + 1;
 			return;
 		}
@@ -101,9 +112,7 @@ static void line_read(struct line *l, int count, char **words)
 			setting_take(l, words[i], equals + 1);
 		}
 	}
-	/* Behind the path every word may begin the command, unless it looks like an option. */
-	if (l->cli.command != NULL && (l->cli.command->takes & TAKES_COMMAND) != 0 &&
-	    l->arguments > 0 && (l->no_options || l->word[0] != '-'))
+	if (begins_command_line(l, l->word))
 		l->command_line_at = count;
 }
 
@@ -282,7 +291,8 @@ static void offer_argument(struct line *l, int count, char **words)
 	const struct command *m = l->cli.command;
 	enum argument_kind kind = l->arguments == 0 ? m->first : m->then;
 
-	if (m->most >= 0 && l->arguments >= m->most)
+	if ((m->most >= 0 && l->arguments >= m->most) ||
+	    ((m->takes & TAKES_VERB) != 0 && l->arguments >= 2))
 		return;
 	switch (kind) {
 	case ARGUMENT_FREE:
@@ -312,6 +322,11 @@ static void offer_argument(struct line *l, int count, char **words)
 		offer(l, "get", "the ACLs that a node names");
 		offer(l, "set", "name others");
 		offer(l, "check", "who may do what, and why");
+		break;
+	case ARGUMENT_QUEUE_VERB:
+		offer(l, "put", "add a job");
+		offer(l, "take", "wait for a job, and run a command for it");
+		offer(l, "list", "show the jobs");
 		break;
 	case ARGUMENT_UPGRADE_VERB:
 		offer(l, "finish", "use new formats: there is no way back");

@@ -38,7 +38,10 @@ static struct chubby_options options_of(const struct cli *c, const char *shown,
 	o.lease_ms = c->lease_ms;
 	o.command = shown;
 	/* Waiting for a lock has a limit of its own, and a session survives what it can. */
-	o.call_ms = c->command->takes & (TAKES_COMMAND | TAKES_WATCH) ? 0 : o.connect_ms;
+	o.call_ms = c->follow || (c->command->takes & (TAKES_COMMAND | TAKES_WATCH | TAKES_WAIT)) !=
+					    0
+			    ? 0
+			    : o.connect_ms;
 	o.on_session = on_session;
 	o.context = context;
 	return o;

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -87,6 +88,11 @@ void holding_take_signals(struct holding *h)
 	reap(h);
 }
 
+void holding_let_signals_act(const struct holding *h, sigset_t *ret_taken)
+{
+	pthread_sigmask(SIG_SETMASK, h->signals.fd >= 0 ? &h->signals.blocked : NULL, ret_taken);
+}
+
 /* Returns why a session is over. Every call of such a session says it, without asking any server:
  * it stands behind the code's own text, if there is more to say. */
 const char *session_end_reason(const struct chubby_error *e, enum chubby_code ended)
@@ -119,6 +125,8 @@ static void loss_explain(struct holding *h, char *text, size_t size_bytes)
  * late after the machine was suspended. */
 static int64_t lease_end_ns(const struct holding *h)
 {
+	if (!h->held)
+		return TIME_NEVER;
 	return clock_now_ns() + (chubby_session_lease_left_ms(h->cell) + 1) * NS_PER_MS;
 }
 
@@ -144,8 +152,9 @@ void lock_mark_lost(struct holding *h)
 
 /* ---- holding -------------------------------------------------------------------------------- */
 
-int hold_alone(struct holding *h, const char *sequencer)
+int hold_alone(struct holding *h)
 {
+	const char *sequencer = h->sequencer;
 	uint64_t token = chubby_token(h->handle);
 
 	if (h->cli->json)
@@ -184,7 +193,8 @@ static void signals_queue(struct holding *h)
 	       (number = forward_next(&h->forward, &h->signals, &info)) != 0) {
 		if (number != SIGCHLD || info.ssi_code <= 0)
 			forward_add(&h->forward, &info);
-		h->asked_to_end |= signal_effect(number) == SIGNAL_ENDS;
+		if (signal_effect(number) == SIGNAL_ENDS)
+			h->asked_to_end = number;
 		/* A command that is stopped for another reason is not stopped anew, and does not
 		 * show it. Nor does one that has ended. */
 		if (is_of_terminal(number) && (h->stopped_by == SIGSTOP || h->command_ended))
@@ -199,7 +209,7 @@ static void signals_pass_on(struct holding *h)
 	int number;
 
 	if (parent_ended(h)) {
-		h->asked_to_end = true;
+		h->asked_to_end = SIGTERM;
 		forward_now(&h->forward, &info);
 	}
 	signals_queue(h);
@@ -222,7 +232,8 @@ static void signals_pass_on(struct holding *h)
 /* Tells whether to keep the lock for what the command left behind when it ended. */
 static bool leftovers_keep_lock(struct holding *h)
 {
-	if (!h->asked_to_end && !h->cli->wait_for_all && !status_tells_of_signal(h->command_status))
+	if (h->asked_to_end == 0 && !h->cli->wait_for_all &&
+	    !status_tells_of_signal(h->command_status))
 		return false;
 	if (leftovers_remain(&h->leftovers, h->path, &h->command, h->forward.witness.pid))
 		return true;
@@ -240,7 +251,7 @@ static void hold(struct holding *h)
 		signals_pass_on(h);
 		/* Nothing was lost by a jeopardy that is over, or that came while we waited for the
 		 * lock. But a command that has ended meanwhile may have run without the lock. */
-		if (!chubby_is_held(h->handle))
+		if (h->held && !chubby_is_held(h->handle))
 			lock_mark_lost(h);
 		if (h->command_ended && h->lost)
 			forward_end(&h->forward);
@@ -257,17 +268,20 @@ static void hold(struct holding *h)
 	forward_end(&h->forward);
 }
 
-int hold_for_command(struct holding *h, const char *sequencer, char *const command[])
+int hold_for_command(struct holding *h, char *const command[], int input)
 {
 	struct run_environment e = {
 		.path = h->path,
-		.sequencer = sequencer,
-		.fencing_token = chubby_token(h->handle),
+		.sequencer = h->sequencer,
+		.fencing_token = h->held ? chubby_token(h->handle) : 0,
+		.input = input,
 	};
 	char *outer = nested_outer();
 	int status;
 
 	e.outer_sequencers = outer;
+	h->command_ended = false;
+	h->leftovers = (struct leftovers){.say_at_ns = TIME_NEVER, .keep_lock = h->held};
 	status = run_start(command, &e, &h->signals, &h->command);
 	free(outer);
 	if (status != 0)
@@ -282,4 +296,20 @@ int hold_for_command(struct holding *h, const char *sequencer, char *const comma
 		return WEXITSTATUS(h->command_status);
 	h->ended_by = WTERMSIG(h->command_status);
 	return 128 + h->ended_by;
+}
+
+int hold_for_command_fed(struct holding *h, char *const command[], struct bytes input)
+{
+	/* Unlike a pipe, a file in memory takes all bytes, whether or not the command reads
+	 * them. */
+	int fd = memfd_create("contents", MFD_CLOEXEC), status = 1;
+
+	if (fd < 0 ||
+	    (input.size > 0 && pwrite(fd, input.data, input.size, 0) != (ssize_t)input.size))
+		say("%s: no memory for the command's standard input: %s", h->path, strerror(errno));
+	else
+		status = hold_for_command(h, command, fd);
+	if (fd >= 0)
+		close(fd);
+	return status;
 }

@@ -42,9 +42,10 @@ static int command_run(struct cli *c, int argc, char **argv)
 	}
 	/* This is most likely an empty variable,
 	 * and does not mean to hold the lock until interrupted. */
-	if (c->separated && c->argument_count == m->least) {
-		say("there is no command behind \"--\"; without \"--\" the lock is just held "
-		    "(chubby help %s)",
+	if (c->separated && c->argument_count == c->before_separator) {
+		say("there is no command behind \"--\"%s (chubby help %s)",
+		    m->then == ARGUMENT_COMMAND_LINE ? "; without \"--\" the lock is just held"
+						     : "",
 		    m->name);
 		return EXIT_USAGE;
 	}

@@ -84,21 +84,47 @@ static int refused(const struct cli *c, const struct multi_plan *p, size_t faile
 	return error_exit_code((enum error)e->code);
 }
 
+/* Prints the paths of the numbered nodes that were made. */
+static int done(const struct cli *c, const struct multi_plan *p, const uint64_t numbers[],
+		uint64_t revision)
+{
+	json_t *made = c->json ? json_array() : NULL;
+
+	for (size_t i = 0; i < p->count; i++) {
+		char *path;
+
+		if (p->ops[i].kind != CHUBBY_OP_CREATE_NUMBERED)
+			continue;
+		path = mem_format("%s%0*" PRIu64, p->ops[i].path, CHUBBY_NUMBER_DIGITS, numbers[i]);
+		if (c->json) {
+			json_array_append_new(made, json_of_bytes(bytes_of_text(path)));
+		} else {
+			print_bytes(bytes_of_text(path));
+			putchar('\n');
+		}
+		free(path);
+	}
+	if (!c->json)
+		return 0;
+	return print_json(json_pack("{s:b, s:I, s:o}", "done", 1, "revision", (json_int_t)revision,
+				    "numbered", made));
+}
+
 static int plan_run(const struct cli *c, const struct multi_plan *p)
 {
 	size_t failed = CHUBBY_MULTI_NO_OP;
 	struct chubby_error e;
-	uint64_t revision = 0;
+	uint64_t revision = 0, numbers[CHUBBY_MULTI_MAX_OPS];
 	struct chubby *cell;
 	int status = cell_connect(c, NULL, NULL, NULL, &cell);
 
 	if (status != 0)
 		return status;
-	if (chubby_multi(cell, p->ops, p->count, &revision, &failed, &e) != CHUBBY_OK)
+	if (chubby_multi_numbered(cell, p->ops, p->count, numbers, &revision, &failed, &e) !=
+	    CHUBBY_OK)
 		status = refused(c, p, failed, &e);
-	else if (c->json)
-		status = print_json(
-			json_pack("{s:b, s:I}", "done", 1, "revision", (json_int_t)revision));
+	else
+		status = done(c, p, numbers, revision);
 	chubby_disconnect(cell);
 	return status;
 }

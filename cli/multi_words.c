@@ -24,6 +24,8 @@ static const struct kind_row kinds[] = {
 	{"holder", CHUBBY_GUARD_HOLDER, OPERAND_NUMBER, 0, "PATH SESSION: it holds the lock"},
 	{"token", CHUBBY_GUARD_TOKEN, OPERAND_NUMBER, 0, "PATH N: under which the lock is held"},
 	{"create", CHUBBY_OP_CREATE, OPERAND_CONTENTS, CHUBBY_FILE, "PATH CONTENTS: a new file"},
+	{"create-numbered", CHUBBY_OP_CREATE_NUMBERED, OPERAND_CONTENTS, CHUBBY_FILE,
+	 "PREFIX CONTENTS: a new file whose name ends with a number"},
 	{"mkdir", CHUBBY_OP_CREATE, OPERAND_NONE, CHUBBY_DIR, "PATH: a new directory"},
 	{"write", CHUBBY_OP_WRITE, OPERAND_CONTENTS, 0, "PATH CONTENTS: of a file that is there"},
 	{"delete", CHUBBY_OP_DELETE, OPERAND_NONE, 0, "PATH: a file, or an empty directory"},

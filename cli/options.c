@@ -50,13 +50,22 @@ enum {
 	OPTION_DAYS,
 	OPTION_YES,
 	OPTION_REASON,
-	OPTION_NOW
+	OPTION_NOW,
+	OPTION_SLOTS,
+	OPTION_ADDRESS,
+	OPTION_FOLLOW
 };
 
 static const struct option_row rows[] = {
 	{OPTION_TRY, "try", NULL, TAKES_TRY, 0, "do not wait: status 75 if the lock is busy"},
 	{OPTION_SHARED, "shared", NULL, TAKES_SHARED, 0,
 	 "take a shared lock, which others may hold too"},
+	{OPTION_SLOTS, "slots", "N", TAKES_SLOTS, 0,
+	 "a semaphore: let N hold it at once, 1 to 256"},
+	{OPTION_ADDRESS, "address", "TEXT", TAKES_ADDRESS, 0,
+	 "what `chubby leader` shows (this machine's name)"},
+	{OPTION_FOLLOW, "follow", NULL, TAKES_FOLLOW, 0,
+	 "print a line for each change of the leader, until interrupted"},
 	{OPTION_LOCK_DELAY, "lock-delay", "TIME", TAKES_LOCK_DELAY, 0,
 	 "how long the lock of a failed holder stays taken (15s)"},
 	{OPTION_LEASE, "lease", "TIME", TAKES_LEASE, 0,
@@ -103,7 +112,9 @@ static const struct option_row rows[] = {
 	{OPTION_DAYS, "days", "N", TAKES_PKI, 0, "how long they are valid (90; for init 3650)"},
 	{OPTION_TIMEOUT, "timeout", "TIME", TAKES_COMMAND, 0,
 	 "longest wait for the lock (no limit), and for the cell (10s)"},
-	{OPTION_TIMEOUT, "timeout", "TIME", 0, TAKES_COMMAND,
+	{OPTION_TIMEOUT, "timeout", "TIME", TAKES_WAIT, 0,
+	 "longest wait for the others (no limit), and for the cell (10s)"},
+	{OPTION_TIMEOUT, "timeout", "TIME", 0, TAKES_COMMAND | TAKES_WAIT,
 	 "longest wait for the cell (10s, or as said above)"},
 	{OPTION_SERVERS, "servers", "LIST", 0, 0, "host:port,unix:/path ($CHUBBY_SERVERS)"},
 	{OPTION_CELL, "cell", "NAME", 0, 0, "the cell's name ($CHUBBY_CELL, or local)"},
@@ -237,6 +248,12 @@ static int value_take(struct cli *c, int option)
 	case OPTION_REASON:
 		c->reason = optarg;
 		return 0;
+	case OPTION_ADDRESS:
+		c->address = optarg;
+		return 0;
+	case OPTION_SLOTS:
+		return number_option("slots", 1, CHUBBY_SEMAPHORE_MAX_SLOTS,
+				     "a number from 1 to 256", &c->slots);
 	case OPTION_DAYS:
 		return number_option("days", 1, DAYS_MAX, "a number from 1 to 36500", &c->days);
 	default:
@@ -282,6 +299,9 @@ static int option_take(struct cli *c, int option)
 		return 0;
 	case OPTION_YES:
 		c->yes = true;
+		return 0;
+	case OPTION_FOLLOW:
+		c->follow = true;
 		return 0;
 	case OPTION_NOW:
 		c->now = true;
@@ -380,6 +400,8 @@ static bool is_negative_number(const char *word)
  * the path, since what follows "--" or the next word is the command's own. */
 static int arguments_among_options(const struct command *m)
 {
+	if ((m->takes & TAKES_VERB) != 0)
+		return INT_MAX;
 	return (m->takes & TAKES_COMMAND) != 0 ? 1 : (m->takes & TAKES_WORDS) != 0 ? 0 : INT_MAX;
 }
 

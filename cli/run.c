@@ -61,10 +61,20 @@ static void number_write(char *digits)
 		digits[--count] = (char)('0' + rest % 10);
 }
 
+void run_set_number(const char *name, uint64_t number)
+{
+	char text[24];
+
+	snprintf(text, sizeof(text), "%" PRIu64, number);
+	CHECK(setenv(name, text, 1) == 0);
+}
+
 static int environment_set(const struct run_environment *e, char *ret_digits[NUMBER_COUNT])
 {
 	char token[24];
 
+	if (e->sequencer == NULL)
+		return 0;
 	snprintf(token, sizeof(token), "%" PRIu64, e->fencing_token);
 	if (setenv("CHUBBY_LOCK_PATH", e->path, 1) == 0 &&
 	    setenv("CHUBBY_SEQUENCER", e->sequencer, 1) == 0 &&
@@ -79,14 +89,15 @@ static int environment_set(const struct run_environment *e, char *ret_digits[NUM
 /* Turns the new process into the command. The wrapper has threads, so only the kernel is called
  * here, and the wrapper says what goes wrong. */
 static void become(char *const argv[], char *const digits[NUMBER_COUNT], const struct signals *s,
-		   int line)
+		   int input, int line)
 {
 	char go;
 	int error;
 
 	/* SIGKILL, since nobody would follow up a SIGTERM when the wrapper is gone. If it is gone
 	 * already, the line is closed. */
-	if (prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && recv(line, &go, 1, 0) == 1) {
+	if (prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && recv(line, &go, 1, 0) == 1 &&
+	    (input < 0 || dup2(input, STDIN_FILENO) == STDIN_FILENO)) {
 		signals_restore(s);
 		for (size_t i = 0; i < NUMBER_COUNT; i++) {
 			if (digits[i] != NULL)
@@ -103,7 +114,7 @@ int run_start(char *const argv[], const struct run_environment *environment,
 	      const struct signals *s, struct run *ret_run)
 {
 	const bool had_siblings = has_child();
-	char *digits[NUMBER_COUNT];
+	char *digits[NUMBER_COUNT] = {NULL};
 	struct process p;
 	int lines[2];
 	pid_t pid;
@@ -120,7 +131,7 @@ int run_start(char *const argv[], const struct run_environment *environment,
 	pid = _Fork(); /* without fork handlers: a thread may hold what they need */
 	if (pid == 0) {
 		close(lines[0]);
-		become(argv, digits, s, lines[1]);
+		become(argv, digits, s, environment->input, lines[1]);
 	}
 	close(lines[1]);
 	if (pid < 0) {
@@ -149,6 +160,7 @@ int run_ended(struct run *r)
 	close(r->line);
 	if (got != (ssize_t)sizeof(error))
 		return 0;
+	r->failed = true;
 	say("%s: %s", r->name, strerror(error));
 	return error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_EXECUTABLE;
 }

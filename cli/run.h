@@ -9,12 +9,13 @@
 
 #include "signals.h"
 
-/* The variables that a command gets. */
+/* The variables and the input that a command gets. */
 struct run_environment {
 	const char *path;
-	const char *sequencer;
+	const char *sequencer; /* NULL: there is no lock, and the variables stay as they are */
 	const char *outer_sequencers; /* of nested_outer(); NULL: none */
 	uint64_t fencing_token;
+	int input; /* becomes its standard input; -1: that of this process */
 };
 
 /* A command that was started. */
@@ -24,8 +25,11 @@ struct run {
 	const char *name;
 	uint64_t started_at; /* in the unit of /proc/PID/stat; 0 without /proc */
 	bool had_siblings;   /* there were children before the command */
+	bool failed;         /* run_ended() has found that it could not be run */
 };
 
+/* Gives later commands a variable with a number. */
+void run_set_number(const char *name, uint64_t number);
 /* Makes the command's process, which waits for run_begin(): signals that come meanwhile are kept
  * for the command. Returns 0, or an exit code after a message. */
 int run_start(char *const argv[], const struct run_environment *e, const struct signals *s,

@@ -1,472 +1,455 @@
 /*
- * chubby watch: shows what changes, or runs a command for it.
+ * chubby watch: finds what changes, and reads the new contents.
  *
- * The cell tells the changes of a path since the last revision that is known here, whatever
- * happened to the master, to the connection or to this process meanwhile. Then each file that
- * changed is read. Its contents may be newer than the last change that was told, so the changes up
- * to these contents are fetched too. So it is known how many contents were never seen, and no
- * contents are shown twice.
+ * The cell tells the changes of a path after a revision, and they wait in a list. The contents of a
+ * file are read when its change is shown, so they may be newer than that change. Then the changes
+ * up to these contents are fetched, taken out of the list, and counted as missed. Later ones stay
+ * in the list. So each change is shown or counted, and the last line of a file is its newest state,
+ * whatever happened to the master, to the connection or to this process meanwhile.
  */
-#include <errno.h>
-#include <inttypes.h>
-#include <semaphore.h>
-#include <spawn.h>
+#include "watch.h"
+
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
-#include <sys/wait.h>
-#include <unistd.h>
+#include <utlist.h>
 
 #include "base/check.h"
-#include "wire/path.h"
-#include "cli.h"
 
-#include <uthash.h>
-
-#define PREVIEW_MAX_BYTES 200
-
-/* The event of a node that is shown as it is, without a change. */
-static const char present[] = "present";
-
-/* A node with changes that were not shown yet. */
-struct item {
-	char *path;        /* owned; key */
-	const char *event; /* such as "written" */
-	bool queued;       /* false: it waits for the change that deleted it */
-	uint64_t changes;
-	uint64_t revision; /* of the latest change */
-	struct item *next; /* in the queue */
-	UT_hash_handle hh;
-};
+#define PATHS_MAX 1000
+/* Most changes of a path that wait to be shown. Beyond that they are dropped, and told as lost. */
+#define CHANGES_MAX 100000u
+/* Answers without news after which a deletion is not expected any more. */
+#define IDLE_ANSWERS_MAX 3
 
 struct watching {
-	const struct cli *cli;
-	struct chubby *cell;
+	struct holding *holding;
+	char *const *command;
 	const char *path;
-	char *const *command; /* NULL: none */
-	uint64_t after;       /* all changes up to this revision are noted */
-	uint64_t generation;  /* of the contents of `path` itself that were shown last */
-	bool lost;            /* the cell does not know all changes, which is still to be shown */
-	bool complained;      /* it is known that the cell does not answer */
-	struct item *items;   /* owned */
-	struct item *first, *last; /* queue of the items, in the order of their first changes */
-	struct chubby_call *call;  /* NULL: the queue is being shown */
-	sem_t *done;
+	uint64_t after;           /* all changes up to this revision were fetched */
+	struct chubby_call *call; /* owned; asks for the next ones; NULL: none is under way */
+	struct change *changes;   /* owned */
+	uint32_t count;           /* of those that the cell has told */
+	uint64_t generation;      /* of the contents of `path` itself that were shown last */
+	bool is_gone;             /* `path` is known to be missing */
+	bool complained;          /* it is known that the cell does not answer */
 };
 
-/* A line of the output, or a run of the command. */
-struct change {
-	const char *event, *path;
-	uint64_t revision, missed, generation;
-	const struct chubby_contents *contents; /* NULL: it has none */
-};
+/* ---- the list ------------------------------------------------------------------------------- */
 
-/* ---- showing -------------------------------------------------------------------------------- */
-
-/* Prints contents that fit on a line, and the size of others. */
-static void print_preview(const struct chubby_contents *c)
+static struct change *change_new(const char *directory, const char *name, enum change_kind kind,
+				 uint64_t revision)
 {
-	const struct bytes b = {c->data, c->size_bytes};
-	size_t size = b.size;
+	struct change *c = mem_alloc(sizeof(*c));
 
-	while (size > 0 && b.data[size - 1] == '\n')
-		size--;
-	if (size <= PREVIEW_MAX_BYTES && text_valid(b) &&
-	    (size == 0 || memchr(b.data, '\n', size) == NULL))
-		print_bytes((struct bytes){b.data, size});
-	else
-		printf("(%zu bytes)", b.size);
+	*c = (struct change){
+		.path = name[0] == '\0' ? mem_strdup(directory)
+					: mem_format("%s/%s", directory, name),
+		.kind = kind,
+		.revision = revision,
+	};
+	return c;
 }
 
-static int print_change(const struct watching *w, const struct change *c)
+static void change_free(struct change *c)
 {
-	const struct chubby_contents *contents = c->contents;
-	const uint64_t missed = c->missed;
-	json_t *j;
-
-	if (w->cli->json) {
-		j = json_pack("{s:s, s:o, s:I, s:I}", "event", c->event, "path",
-			      json_of_bytes(bytes_of_text(c->path)), "revision",
-			      (json_int_t)c->revision, "missed", (json_int_t)missed);
-		if (contents != NULL) {
-			json_object_set_new(j, "generation",
-					    json_integer((json_int_t)c->generation));
-			json_object_set_new(j, "contents",
-					    json_of_bytes((struct bytes){contents->data,
-									 contents->size_bytes}));
-		}
-		return print_json_line(j);
-	}
-	if (missed > 0) {
-		printf("missed   ");
-		print_bytes(bytes_of_text(c->path));
-		printf("  %" PRIu64 " earlier change%s\n", missed, missed == 1 ? "" : "s");
-	}
-	printf("%-8s ", c->event);
-	print_bytes(bytes_of_text(c->path));
-	if (contents != NULL) {
-		printf("  ");
-		print_preview(contents);
-	}
-	putchar('\n');
-	return fflush(stdout) != 0 ? output_failed() : 0;
+	free(c->path);
+	free(c);
 }
 
-static void environment_set(const char *name, uint64_t number)
+static void change_unlink(struct watching *w, struct change *c)
 {
-	char text[24];
-
-	snprintf(text, sizeof(text), "%" PRIu64, number);
-	CHECK(setenv(name, text, 1) == 0);
+	DL_DELETE(w->changes, c);
+	w->count -= c->kind != CHANGE_PRESENT ? 1 : 0;
 }
 
-/* Runs the command for a change, with the contents on its standard input. */
-static int run_command(const struct watching *w, const struct change *c)
+static void changes_drop(struct watching *w)
 {
-	const struct chubby_contents *contents = c->contents;
-	int input = memfd_create("contents", MFD_CLOEXEC), status = 0, error;
-	posix_spawn_file_actions_t actions;
-	pid_t pid;
+	struct change *c, *next;
 
-	CHECK(setenv("CHUBBY_EVENT", c->event, 1) == 0 && setenv("CHUBBY_PATH", c->path, 1) == 0);
-	environment_set("CHUBBY_REVISION", c->revision);
-	environment_set("CHUBBY_MISSED", c->missed);
-	if (input < 0 ||
-	    (contents != NULL &&
-	     write(input, contents->data, contents->size_bytes) != (ssize_t)contents->size_bytes) ||
-	    lseek(input, 0, SEEK_SET) != 0) {
-		say("no memory for the contents of %s: %s", c->path, strerror(errno));
-		return 1;
+	DL_FOREACH_SAFE(w->changes, c, next) {
+		change_free(c);
 	}
-	posix_spawn_file_actions_init(&actions);
-	posix_spawn_file_actions_adddup2(&actions, input, STDIN_FILENO);
-	error = posix_spawnp(&pid, w->command[0], &actions, NULL, w->command, environ);
-	posix_spawn_file_actions_destroy(&actions);
-	close(input);
-	if (error != 0) {
-		say("%s: %s", w->command[0], strerror(error));
-		return error == ENOENT ? 127 : 126;
-	}
-	while (waitpid(pid, &status, 0) < 0)
-		CHECK(errno == EINTR);
-	if (WIFSIGNALED(status))
-		say("%s: signal %d ended the command; the next change runs it again", c->path,
-		    WTERMSIG(status));
-	else if (WEXITSTATUS(status) != 0)
-		say("%s: the command ended with status %d; the next change runs it again", c->path,
-		    WEXITSTATUS(status));
-	return 0;
+	w->changes = NULL;
+	w->count = 0;
 }
 
-static int show(const struct watching *w, const struct change *c)
-{
-	return w->command != NULL ? run_command(w, c) : print_change(w, c);
-}
-
-/* ---- changes that were told ----------------------------------------------------------------- */
-
-static struct item *item_of(struct watching *w, const char *name)
-{
-	char *path = name[0] == '\0' ? mem_strdup(w->path) : mem_format("%s/%s", w->path, name);
-	struct item *i;
-
-	HASH_FIND_STR(w->items, path, i);
-	if (i != NULL) {
-		free(path);
-		return i;
-	}
-	i = mem_zalloc(sizeof(*i));
-	i->path = path;
-	HASH_ADD_KEYPTR(hh, w->items, i->path, strlen(i->path), i);
-	return i;
-}
-
-static const char *event_word(enum chubby_event_kind kind)
+/* Returns CHANGE_PRESENT for an event that is no change. */
+static enum change_kind kind_of(enum chubby_event_kind kind)
 {
 	switch (kind) {
 	case CHUBBY_EVENT_CONTENTS_MODIFIED:
 	case CHUBBY_EVENT_CHILD_MODIFIED:
-		return "written";
+		return CHANGE_WRITTEN;
 	case CHUBBY_EVENT_CHILD_ADDED:
 	case CHUBBY_EVENT_NODE_CREATED:
-		return "created";
+		return CHANGE_CREATED;
 	case CHUBBY_EVENT_CHILD_REMOVED:
 	case CHUBBY_EVENT_NODE_DELETED:
-		return "deleted";
+		return CHANGE_DELETED;
+	case CHUBBY_EVENT_LOST:
+		return CHANGE_LOST;
 	default:
-		return NULL;
+		return CHANGE_PRESENT;
 	}
 }
 
-static void item_free(struct watching *w, struct item *i)
+static void event_note(struct watching *w, const struct chubby_event *e)
 {
-	HASH_DEL(w->items, i);
-	free(i->path);
-	free(i);
+	enum change_kind kind = kind_of(e->kind);
+	struct change *c;
+
+	if (kind == CHANGE_PRESENT || (!w->holding->cli->recursive && strchr(e->name, '/') != NULL))
+		return;
+	if (w->count >= CHANGES_MAX) {
+		changes_drop(w);
+		kind = CHANGE_LOST;
+	}
+	c = change_new(w->path, kind == CHANGE_LOST ? "" : e->name, kind, e->revision);
+	c->missed = e->merged;
+	DL_APPEND(w->changes, c);
+	w->count++;
 }
 
-static struct item *item_queue(struct watching *w, const char *name, const char *event,
-			       uint64_t revision)
+static void events_note(struct watching *w, struct chubby_changes *changes)
 {
-	struct item *i = item_of(w, name);
-
-	if (!i->queued) {
-		i->next = NULL;
-		if (w->last != NULL)
-			w->last->next = i;
-		else
-			w->first = i;
-		w->last = i;
-	}
-	i->queued = true;
-	i->event = event;
-	i->revision = revision;
-	return i;
-}
-
-static void note_event(struct watching *w, const struct chubby_event *e)
-{
-	const char *word = event_word(e->kind);
-
-	if (e->kind == CHUBBY_EVENT_LOST) {
-		w->lost = true;
-		(void)item_queue(w, "", present, e->revision);
-	} else if (word != NULL && (w->cli->recursive || strchr(e->name, '/') == NULL)) {
-		item_queue(w, e->name, word, e->revision)->changes += 1 + e->merged;
-	}
-}
-
-/* Notes the changes up to the entry of the log that has revision `until`. Later ones are fetched
- * again. */
-static void note_changes(struct watching *w, struct chubby_changes *changes, uint64_t until)
-{
-	uint64_t end = changes->revision;
-
-	for (size_t n = 0; n < changes->count && changes->events[n]->revision <= end; n++) {
-		note_event(w, changes->events[n]);
-		if (changes->events[n]->revision >= until)
-			end = changes->events[n]->revision;
-	}
-	if (end > w->after)
-		w->after = end;
+	for (size_t i = 0; i < changes->count; i++)
+		event_note(w, changes->events[i]);
+	if (changes->revision > w->after)
+		w->after = changes->revision;
 	chubby_changes_free(changes);
 }
 
-/* Returns 0 if the call is to be made again since the cell is away; otherwise an exit code. */
-static int call_failed(struct watching *w, const struct chubby_error *e)
+/* Returns the next change of a node; NULL if there is none before changes were lost. */
+static struct change *change_of(struct change *from, const char *path)
 {
-	if (e->code != CHUBBY_UNAVAILABLE && e->code != CHUBBY_DEADLINE_EXCEEDED)
-		return failure(e);
-	if (!w->complained)
-		say("%s; still watching", e->message);
-	w->complained = true;
-	return 0;
+	while (from != NULL && from->kind != CHANGE_LOST && strcmp(from->path, path) != 0)
+		from = from->next;
+	return from != NULL && from->kind != CHANGE_LOST ? from : NULL;
 }
 
-/* ---- the queue ------------------------------------------------------------------------------ */
+/* ---- asking the cell ------------------------------------------------------------------------ */
 
-/* Reads a file, and notes what has changed up to these contents. */
-static enum chubby_code read_item(struct watching *w, const struct item *i,
-				  struct chubby_contents *ret_contents, uint64_t *ret_generation,
-				  struct chubby_error *ret_error)
+/* Waits for a call that has begun with `code`. CANCELLED: a signal ends this process. */
+static enum chubby_code await(struct watching *w, enum chubby_code code,
+			      struct chubby_call *const *call)
+{
+	return code != CHUBBY_OK || holder_await(w->holding, *call) ? code : CHUBBY_CANCELLED;
+}
+
+/* Tells whether to ask again: the cell is away, and the session goes on. */
+static bool is_away(struct watching *w, enum chubby_code code, const struct chubby_error *e)
+{
+	const bool away = code == CHUBBY_UNAVAILABLE && !atomic_load(&w->holding->expired);
+
+	if (away && !w->complained)
+		say("%s; still watching", e->message);
+	w->complained = away;
+	return away;
+}
+
+/* Returns the exit status for the end of a call; 0 for OK. */
+static int status_of(const struct watching *w, enum chubby_code code, const struct chubby_error *e)
+{
+	if (w->holding->ended_by != 0)
+		return 128 + w->holding->ended_by;
+	return code == CHUBBY_OK ? 0 : failure(e);
+}
+
+/* Asks for all that is below, also without --recursive: then the cell merges no changes. */
+static enum chubby_code changes_ask(struct watching *w, struct chubby_error *ret_error)
+{
+	struct holding *h = w->holding;
+
+	if (w->call != NULL)
+		return CHUBBY_OK;
+	return chubby_changes_start(h->cell, w->path, CHUBBY_WATCH_BELOW, w->after, holder_on_done,
+				    h, &w->call, ret_error);
+}
+
+/* Waits for the next answer, and adds its changes to the list. */
+static int changes_fetch(struct watching *w)
 {
 	struct chubby_changes changes;
-	struct chubby_stat s;
-	enum chubby_code code = chubby_read(w->cell, i->path, ret_contents, &s, ret_error);
+	struct chubby_error e;
+	enum chubby_code code = await(w, changes_ask(w, &e), &w->call);
 
-	while (code == CHUBBY_OK && w->after < s.contents_generation) {
-		code = chubby_changes(w->cell, w->path, CHUBBY_WATCH_BELOW, w->after, 0, &changes,
-				      ret_error);
-		if (code == CHUBBY_OK)
-			note_changes(w, &changes, s.contents_generation);
-		else
-			chubby_contents_free(ret_contents);
+	if (code == CHUBBY_OK) {
+		code = chubby_changes_finish(w->call, &changes, &e);
+		w->call = NULL;
 	}
 	if (code == CHUBBY_OK)
-		*ret_generation = s.contents_generation;
+		events_note(w, &changes);
+	return is_away(w, code, &e) ? 0 : status_of(w, code, &e);
+}
+
+static enum chubby_code file_read(struct watching *w, const char *path,
+				  struct chubby_contents *ret_contents,
+				  struct chubby_stat *ret_stat, struct chubby_error *ret_error)
+{
+	struct holding *h = w->holding;
+	struct chubby_call *call;
+	enum chubby_code code;
+
+	do {
+		code = await(w,
+			     chubby_read_start(h->cell, path, holder_on_done, h, &call, ret_error),
+			     &call);
+		if (code == CHUBBY_OK)
+			code = chubby_read_finish(call, ret_contents, ret_stat, ret_error);
+	} while (is_away(w, code, ret_error));
 	return code;
 }
 
-static int show_lost(struct watching *w)
+static enum chubby_code directory_read(struct watching *w, const char *path,
+				       struct chubby_dir *ret_dir, struct chubby_error *ret_error)
 {
-	const struct change lost = {.event = "lost", .path = w->path, .revision = w->after};
+	struct chubby_handle *handle = NULL;
+	struct holding *h = w->holding;
+	struct chubby_call *call;
+	enum chubby_code code = chubby_open_start(h->cell, path, CHUBBY_READ, NULL, 0,
+						  holder_on_done, h, &call, ret_error);
 
-	w->lost = false;
-	if (w->command == NULL)
-		return print_change(w, &lost);
-	say("%s: the cell does not know all changes any more; some were missed", w->path);
+	code = await(w, code, &call);
+	if (code == CHUBBY_OK)
+		code = chubby_open_finish(call, &handle, NULL, ret_error);
+	if (code == CHUBBY_OK)
+		code = await(w, chubby_read_dir_start(handle, holder_on_done, h, &call, ret_error),
+			     &call);
+	if (code == CHUBBY_OK)
+		code = chubby_read_dir_finish(call, ret_dir, ret_error);
+	chubby_close_start(handle);
+	return code;
+}
+
+/* ---- one change ----------------------------------------------------------------------------- */
+
+/* Puts the children of a directory that is present at the head of the list. */
+static int children_note(struct watching *w, const struct change *c)
+{
+	struct chubby_error e;
+	struct chubby_dir dir;
+	enum chubby_code code;
+
+	do
+		code = directory_read(w, c->path, &dir, &e);
+	while (is_away(w, code, &e));
+	if (code == CHUBBY_NOT_FOUND || code == CHUBBY_HANDLE_STALE || code == CHUBBY_NOT_DIRECTORY)
+		return 0; /* its deletion will be told */
+	if (code != CHUBBY_OK)
+		return status_of(w, code, &e);
+	for (size_t i = dir.count; i > 0; i--) {
+		struct change *child = change_new(c->path, dir.entries[i - 1].name, CHANGE_PRESENT,
+						  c->revision);
+
+		DL_PREPEND(w->changes, child);
+	}
+	chubby_dir_free(&dir);
 	return 0;
 }
 
-/* Shows an item whose file was read with this result. */
-static int show_item(struct watching *w, const struct item *i, enum chubby_code code,
-		     struct change *c)
+/* Takes the later changes out of the list that the contents of this generation show already. */
+static int catch_up(struct watching *w, struct change *c, uint64_t generation)
 {
-	const bool is_own = strcmp(i->path, w->path) == 0;
-	const uint64_t shown = w->generation;
-
-	c->event = i->event;
-	c->path = i->path;
-	c->revision = i->revision;
-	c->missed = i->changes > 0 ? i->changes - 1 : 0;
-	if (is_own)
-		w->generation = c->generation;
-	if (i->event != present)
-		return show(w, c);
-	/* No change was told: the watch begins, or changes were lost. */
-	if (code == CHUBBY_NOT_FOUND)
-		c->event = "deleted";
-	return code != CHUBBY_IS_DIRECTORY && c->generation == shown ? 0 : show(w, c);
-}
-
-/* Shows the first item of the queue, unless the cell is away. */
-static int show_first(struct watching *w)
-{
-	struct item *i = w->first;
-	struct chubby_contents contents = {0};
-	struct chubby_error e;
-	struct change c = {0};
-	const bool is_deleted = strcmp(i->event, "deleted") == 0;
-	enum chubby_code code = is_deleted ? CHUBBY_NOT_FOUND
-					   : read_item(w, i, &contents, &c.generation, &e);
+	struct change *later;
 	int status = 0;
 
-	if (code != CHUBBY_OK && code != CHUBBY_NOT_FOUND && code != CHUBBY_IS_DIRECTORY &&
-	    code != CHUBBY_PERMISSION_DENIED)
-		return call_failed(w, &e);
-	w->first = i->next;
-	if (w->first == NULL)
-		w->last = NULL;
-	i->queued = false;
-	if (w->lost)
-		status = show_lost(w);
-	if (code == CHUBBY_NOT_FOUND && !is_deleted && i->event != present)
-		return status;
-	c.contents = code == CHUBBY_OK ? &contents : NULL;
-	/* A command would take an empty input for the contents. */
-	if (code == CHUBBY_PERMISSION_DENIED && w->command != NULL)
-		say("%s; the command does not run for this change", e.message);
-	else if (status == 0)
-		status = show_item(w, i, code, &c);
-	chubby_contents_free(&contents);
-	item_free(w, i);
+	while (status == 0 && w->after < generation)
+		status = changes_fetch(w);
+	later = w->changes;
+	while (c->revision < generation && (later = change_of(later, c->path)) != NULL) {
+		struct change *shown = later;
+
+		later = later->next;
+		c->revision = shown->revision;
+		c->missed += shown->missed + 1;
+		change_unlink(w, shown);
+		change_free(shown);
+	}
+	return status;
+}
+
+/* The node is gone since this change, so its next change counts it. That change has been made
+ * already, so the cell tells it at once, unless it was lost or an ACL hides it. */
+static int pass_on(struct watching *w, const struct change *c)
+{
+	struct change *next;
+	int status = 0, idle = 0;
+
+	while (status == 0 && (next = change_of(w->changes, c->path)) == NULL) {
+		const uint32_t count = w->count;
+
+		DL_SEARCH_SCALAR(w->changes, next, kind, CHANGE_LOST);
+		if (next != NULL || idle == IDLE_ANSWERS_MAX)
+			return 0;
+		status = changes_fetch(w);
+		idle = w->count == count ? idle + 1 : 0;
+	}
+	if (status == 0)
+		next->missed += c->missed + 1;
+	return status;
+}
+
+/* Shows a change, unless it only repeats what is known of the watched path, as after a loss. */
+static int show(struct watching *w, const struct change *c, const struct chubby_contents *file,
+		uint64_t generation)
+{
+	if (c->kind != CHANGE_LOST && strcmp(c->path, w->path) == 0) {
+		if (file != NULL ? generation == w->generation
+				 : c->kind == CHANGE_DELETED && w->is_gone)
+			return 0;
+		w->generation = generation;
+		w->is_gone = c->kind == CHANGE_DELETED;
+	}
+	return change_show(w->holding, w->command, c, file, generation);
+}
+
+static int show_gone(struct watching *w, struct change *c)
+{
+	if (c->kind != CHANGE_PRESENT)
+		return pass_on(w, c);
+	if (c->missed == 0) {
+		w->is_gone = w->is_gone || strcmp(c->path, w->path) == 0;
+		return 0;
+	}
+	/* It may have been deleted among the changes that were lost. */
+	c->kind = CHANGE_DELETED;
+	return show(w, c, NULL, 0);
+}
+
+static int show_directory(struct watching *w, const struct change *c)
+{
+	const bool goes_below = w->holding->cli->recursive || strcmp(c->path, w->path) == 0;
+	int status = show(w, c, NULL, 0);
+
+	return status == 0 && c->kind == CHANGE_PRESENT && goes_below ? children_note(w, c)
+								      : status;
+}
+
+static int show_node(struct watching *w, struct change *c)
+{
+	struct chubby_contents file;
+	struct chubby_error e;
+	struct chubby_stat s;
+	enum chubby_code code = file_read(w, c->path, &file, &s, &e);
+	int status;
+
+	if (code == CHUBBY_IS_DIRECTORY && c->kind != CHANGE_WRITTEN)
+		return show_directory(w, c);
+	if (code == CHUBBY_NOT_FOUND || code == CHUBBY_NOT_DIRECTORY || code == CHUBBY_IS_DIRECTORY)
+		return show_gone(w, c);
+	if (code == CHUBBY_PERMISSION_DENIED && strcmp(c->path, w->path) != 0) {
+		/* A command would take its empty input for the contents. */
+		say("%s", e.message);
+		return w->command[0] != NULL ? 0 : show(w, c, NULL, 0);
+	}
+	if (code != CHUBBY_OK)
+		return status_of(w, code, &e);
+	status = catch_up(w, c, s.contents_generation);
+	if (status == 0)
+		status = show(w, c, &file, s.contents_generation);
+	chubby_contents_free(&file);
+	return status;
+}
+
+static int show_first(struct watching *w)
+{
+	struct change *c = w->changes;
+	int status = 0;
+
+	change_unlink(w, c);
+	if (c->kind == CHANGE_DELETED || c->kind == CHANGE_LOST)
+		status = show(w, c, NULL, 0);
+	if (c->kind == CHANGE_LOST) {
+		c->kind = CHANGE_PRESENT;
+		c->missed = 1;
+	}
+	if (status == 0 && c->kind != CHANGE_DELETED)
+		status = show_node(w, c);
+	change_free(c);
 	return status;
 }
 
 /* ---- all paths ------------------------------------------------------------------------------ */
 
-static void on_done(void *context, struct chubby_call *call)
-{
-	const struct watching *w = context;
-
-	(void)call;
-	sem_post(w->done);
-}
-
-static int ask(struct watching *w)
-{
-	struct chubby_error e;
-
-	if (chubby_changes_start(w->cell, w->path, CHUBBY_WATCH_BELOW, w->after, on_done, w,
-				 &w->call, &e) != CHUBBY_OK)
-		return failure(&e);
-	return 0;
-}
-
-/* Takes an answer. While the cell is away, the question is asked again. */
-static int take(struct watching *w)
-{
-	struct chubby_changes changes;
-	struct chubby_error e;
-	enum chubby_code code = chubby_changes_finish(w->call, &changes, &e);
-
-	w->call = NULL;
-	if (code != CHUBBY_OK)
-		return call_failed(w, &e);
-	w->complained = false;
-	note_changes(w, &changes, UINT64_MAX);
-	return 0;
-}
-
-/* Finds out at which revision the cell is now. */
+/* Finds out where the cell is now. */
 static int begin(struct watching *w)
 {
+	struct holding *h = w->holding;
 	struct chubby_changes changes;
 	struct chubby_error e;
+	struct change *now;
 
-	if (chubby_changes(w->cell, w->path, CHUBBY_WATCH_BELOW, 0, 0, &changes, &e) != CHUBBY_OK)
-		return failure(&e);
-	if (w->cli->now)
-		(void)item_queue(w, "", present, changes.revision);
-	note_changes(w, &changes, UINT64_MAX);
+	if (chubby_changes(h->cell, w->path, CHUBBY_WATCH_BELOW, 0, 0, &changes, &e) != CHUBBY_OK)
+		return holder_failure(h, &e);
+	events_note(w, &changes);
+	if (h->cli->now) {
+		changes_drop(w);
+		now = change_new(w->path, "", CHANGE_PRESENT, w->after);
+		DL_APPEND(w->changes, now);
+	}
 	return 0;
 }
 
-/* Does the next thing for one path: little enough that a busy path does not keep others waiting. */
-static int step(struct watching *w)
+/* Does one thing for a path, so that a busy path does not hold up the others. */
+static int step(struct watching *w, bool *is_busy)
 {
-	if (w->call != NULL)
-		return chubby_call_is_done(w->call) ? take(w) : 0;
-	return w->first != NULL ? show_first(w) : ask(w);
+	struct chubby_error e;
+
+	if (w->changes == NULL && changes_ask(w, &e) != CHUBBY_OK)
+		return failure(&e);
+	if (w->changes == NULL && !chubby_call_is_done(w->call))
+		return 0;
+	*is_busy = true;
+	return w->changes != NULL ? show_first(w) : changes_fetch(w);
 }
 
-static int watch_all(struct watching *all, int count, sem_t *done)
+static int watch_all(struct holding *h, struct watching *all, int count)
 {
 	int status = 0;
+	sigset_t taken;
 
+	/* These calls block, and there is no command yet that a signal could be meant for. */
+	holding_let_signals_act(h, &taken);
 	for (int i = 0; i < count && status == 0; i++)
 		status = begin(&all[i]);
+	pthread_sigmask(SIG_SETMASK, &taken, NULL);
 	while (status == 0) {
-		bool all_wait = true;
+		bool is_busy = false;
 
-		/* Each answer that comes from here on posts again. */
-		while (sem_trywait(done) == 0)
-			continue;
-		for (int i = 0; i < count && status == 0; i++) {
-			status = step(&all[i]);
-			all_wait = all_wait && all[i].call != NULL;
-		}
-		while (status == 0 && all_wait && sem_wait(done) != 0)
-			CHECK(errno == EINTR);
+		for (int i = 0; i < count && status == 0; i++)
+			status = step(&all[i], &is_busy);
+		if (status == 0 && !is_busy)
+			holding_wait(h, TIME_NEVER);
+		holding_take_signals(h);
+		if (h->ended_by != 0)
+			status = 128 + h->ended_by;
 	}
 	return status;
-}
-
-static void items_free(struct watching *w)
-{
-	while (w->items != NULL)
-		item_free(w, w->items);
 }
 
 int command_watch(const struct cli *c)
 {
-	int count = c->separated ? c->before_separator : c->argument_count, status;
+	const int count = c->separated ? c->before_separator : c->argument_count;
+	char *const *command = &c->arguments[count];
 	struct watching *all;
-	struct chubby *cell;
-	sem_t done;
+	struct holding h;
+	int status;
 
-	if (count == 0) {
-		say("watch: say which paths (chubby help watch)");
+	if (count > PATHS_MAX) {
+		say("watch: want at most %d paths; with --recursive one directory is enough",
+		    PATHS_MAX);
 		return EXIT_USAGE;
 	}
-	status = cell_connect(c, "chubby watch", NULL, NULL, &cell);
-	if (status != 0)
-		return status;
-	sem_init(&done, 0, 0);
 	all = mem_zalloc((size_t)count * sizeof(*all));
-	for (int i = 0; i < count; i++) {
-		all[i].cli = c;
-		all[i].cell = cell;
-		all[i].path = c->arguments[i];
-		all[i].done = &done;
-		if (c->argument_count > count)
-			all[i].command = &c->arguments[count];
-	}
-	status = watch_all(all, count, &done);
-	chubby_disconnect(cell);
 	for (int i = 0; i < count; i++)
-		items_free(&all[i]);
+		all[i] = (struct watching){.holding = &h,
+					   .command = command,
+					   .path = c->arguments[i]};
+	status = holder_begin(&h, c, c->arguments[0], command, command[0] != NULL);
+	if (status == 0)
+		status = watch_all(&h, all, count);
+	for (int i = 0; i < count; i++)
+		changes_drop(&all[i]);
 	free(all);
-	sem_destroy(&done);
-	return status;
+	return holder_end(&h, status);
 }

@@ -1,0 +1,286 @@
+#include "holder.h"
+
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <sys/timerfd.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/utf8.h"
+
+/* Stands before a command that is shown with its arguments. Earlier versions always showed them,
+ * behind a colon: of those a master keeps only the program's name. */
+#define FULL_COMMAND_BEGINS " -- "
+
+/* ---- news of the library -------------------------------------------------------------------- */
+
+static void news_post(struct holding *h)
+{
+	uint64_t one = 1;
+
+	/* The write fails only if the reader has enough news already. */
+	if (write(h->news, &one, sizeof(one)) < 0)
+		return;
+}
+
+static void on_session(void *context, enum chubby_session_event event, enum chubby_code reason)
+{
+	struct holding *h = context;
+
+	if (event == CHUBBY_SESSION_SAFE) {
+		atomic_store(&h->connected, true);
+		atomic_store(&h->unsafe, false); /* jeopardy that is over is no reason */
+		return;
+	}
+	if (event == CHUBBY_SESSION_EXPIRED_EVENT)
+		atomic_store(&h->expired, true);
+	/* If the lease ran out here, jeopardy comes first: then that is the reason. */
+	if (event == CHUBBY_SESSION_EXPIRED_EVENT && !atomic_load(&h->unsafe))
+		atomic_store(&h->ended, (int)reason);
+	atomic_store(&h->unsafe, true);
+	news_post(h);
+}
+
+void holder_on_done(void *context, struct chubby_call *call)
+{
+	(void)call;
+	news_post(context);
+}
+
+/* The cell took the lock away. */
+static void on_taken(void *context, struct chubby_handle *handle, const struct chubby_event *event)
+{
+	struct holding *h = context;
+
+	(void)handle;
+	free(atomic_exchange(&h->taken, mem_strdup(event->message)));
+	news_post(h);
+}
+
+/* ---- waiting -------------------------------------------------------------------------------- */
+
+bool holder_await_until(struct holding *h, const struct chubby_call *call, int64_t until_ns)
+{
+	for (;;) {
+		holding_take_signals(h);
+		if (h->ended_by != 0 || chubby_call_is_done(call) || clock_now_ns() >= until_ns)
+			return h->ended_by == 0;
+		holding_wait(h, until_ns);
+	}
+}
+
+bool holder_await(struct holding *h, const struct chubby_call *call)
+{
+	return holder_await_until(h, call, TIME_NEVER);
+}
+
+struct running {
+	struct holding *holding;
+	const struct blocking *call;
+	struct chubby_error *error;
+	enum chubby_code code;
+	atomic_bool done;
+};
+
+static void *blocking_run(void *running)
+{
+	struct running *r = running;
+
+	r->code = r->call->run(r->call->context, r->error);
+	atomic_store(&r->done, true);
+	news_post(r->holding);
+	return NULL;
+}
+
+enum chubby_code holder_call(struct holding *h, const struct blocking *call,
+			     struct chubby_error *ret_error)
+{
+	struct running r = {.holding = h, .call = call, .error = ret_error};
+	pthread_t thread;
+	int error = pthread_create(&thread, NULL, blocking_run, &r);
+
+	if (error != 0) {
+		ret_error->code = CHUBBY_RESOURCE_EXHAUSTED;
+		snprintf(ret_error->message, sizeof(ret_error->message),
+			 "no thread can be started: %s", strerror(error));
+		return ret_error->code;
+	}
+	while (h->ended_by == 0 && !atomic_load(&r.done)) {
+		holding_wait(h, TIME_NEVER);
+		holding_take_signals(h);
+	}
+	if (!atomic_load(&r.done))
+		call->cancel(call->context);
+	pthread_join(thread, NULL);
+	return r.code;
+}
+
+struct chubby_acquire_options holder_options(const struct cli *c)
+{
+	struct chubby_acquire_options o = chubby_acquire_options_default();
+
+	o.lock_delay_ms = c->lock_delay_ms;
+	if (lock_is_tried(c))
+		o.wait_ms = -1;
+	else if (c->settings.timeout_ms > 0)
+		o.wait_ms = c->settings.timeout_ms;
+	return o;
+}
+
+int holder_failure(struct holding *h, struct chubby_error *e)
+{
+	char why[sizeof(e->message)];
+
+	/* If there is no session, the node is not to blame. */
+	if (!atomic_load(&h->connected)) {
+		snprintf(why, sizeof(why), "%s", session_end_reason(e, e->code));
+		memcpy(e->message, why, sizeof(why));
+	}
+	return failure_at(e, h->path, CHUBBY_CREATE);
+}
+
+int holder_wait_for(struct holding *h, const struct blocking *call)
+{
+	struct chubby_error e;
+	enum chubby_code code = holder_call(h, call, &e);
+
+	if (h->ended_by != 0)
+		return 128 + h->ended_by;
+	h->held = code == CHUBBY_OK;
+	if (code != CHUBBY_BUSY && code != CHUBBY_DEADLINE_EXCEEDED)
+		return code == CHUBBY_OK ? 0 : holder_failure(h, &e);
+	say("%s", e.message);
+	return h->cli->conflict_status;
+}
+
+/* ---- the session ---------------------------------------------------------------------------- */
+
+/* Replaces bytes that are no UTF-8. A text that has some, or that ends within a letter, would not
+ * be shown at all. */
+static void mend_text(char *text)
+{
+	size_t left = strlen(text), step;
+	uint32_t point;
+
+	for (; left > 0; text += step, left -= step) {
+		step = utf8_read((const uint8_t *)text, left, &point);
+		if (step == 0) {
+			*text = '?';
+			step = 1;
+		}
+	}
+}
+
+/* Writes what all who use the cell see of the session, and its replicas store: the name of the
+ * program that runs under the lock. Its arguments may be secrets. */
+static void command_describe(const struct cli *c, char *const command[], char *text,
+			     size_t size_bytes)
+{
+	const char *slash = command[0] != NULL ? strrchr(command[0], '/') : NULL;
+	size_t used = (size_t)snprintf(text, size_bytes, "chubby %s", c->command->name);
+
+	if (c->full_command) {
+		for (size_t i = 0; command[i] != NULL && used < size_bytes; i++)
+			used += (size_t)snprintf(text + used, size_bytes - used, "%s%s",
+						 i == 0 ? FULL_COMMAND_BEGINS : " ", command[i]);
+	} else if (command[0] != NULL) {
+		snprintf(text + used, size_bytes - used, ": %s",
+			 slash != NULL && slash[1] != '\0' ? slash + 1 : command[0]);
+	}
+	mend_text(text);
+}
+
+int holder_begin(struct holding *h, const struct cli *c, const char *path, char *const command[],
+		 bool takes_signals)
+{
+	char shown[160];
+
+	*h = (struct holding){.cli = c,
+			      .path = path,
+			      .signals = {.fd = -1},
+			      .parent = {.fd = -1},
+			      .leftovers = {.say_at_ns = TIME_NEVER}};
+	if (takes_signals)
+		signals_take(&h->signals, c->pipe_ignored);
+	h->news = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+	h->timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
+	CHECK(h->news >= 0 && h->timer >= 0);
+	if (c->parent == PARENT_DIE_WITH ||
+	    (c->parent == PARENT_AS_STARTED && (c->command->takes & TAKES_COMMAND) != 0 &&
+	     command[0] == NULL && !parent_is_to_be_outlived()))
+		parent_watch(&h->parent);
+	command_describe(c, command, shown, sizeof(shown));
+	return cell_connect_start(c, shown, on_session, h, &h->cell);
+}
+
+int holder_end(struct holding *h, int status)
+{
+	/* This ends the session, and the lock with it. */
+	if (h->cell != NULL && !operator_disconnect(h->cell) && h->held && !h->lost)
+		say("%s: the cell did not confirm that the lock is free: others get it when this "
+		    "session has expired there",
+		    h->path);
+	if (h->held && h->command_ended && !h->lost)
+		leftovers_report(h->path, &h->command);
+	free(atomic_load(&h->taken));
+	parent_forget(&h->parent);
+	close(h->news);
+	close(h->timer);
+	/* A shell looks at how its child ended: Ctrl-C ends a loop if it ended the command. */
+	if (h->ended_by != 0 && fflush(stdout) == 0)
+		signal_act_by_default(h->ended_by);
+	if (h->signals.fd >= 0)
+		close(h->signals.fd);
+	return status;
+}
+
+/* ---- from the wait to the end --------------------------------------------------------------- */
+
+static int use(struct holding *h, char *const command[], const struct holder *kind, void *context)
+{
+	struct chubby_call *watch;
+	struct chubby_error e;
+	int status = 0;
+
+	say_without_waiting();
+	/* Nothing has to be waited for: the call ends with the connection. */
+	if (chubby_watch_start(h->handle, CHUBBY_WATCH_LOST, on_taken, h, NULL, NULL, &watch, &e) !=
+	    CHUBBY_OK)
+		say("%s", e.message);
+	h->sequencer = chubby_sequencer(h->handle);
+	if (h->sequencer == NULL)
+		lock_mark_lost(h); /* the session ended just now */
+	else if (kind->use != NULL)
+		status = kind->use(h, context, command);
+	else
+		status = command[0] == NULL ? hold_alone(h) : hold_for_command(h, command, -1);
+	if (!h->lost)
+		return status;
+	h->ended_by = 0;
+	return error_exit_code(ERROR_LOCK_LOST);
+}
+
+int holder_run(const struct cli *c, const char *path, char *const command[],
+	       const struct holder *kind, void *context)
+{
+	char *lock_path = NULL;
+	struct holding h;
+	int status = holder_begin(&h, c, path, command, true);
+
+	if (status == 0)
+		status = kind->obtain(&h, context);
+	if (h.held) {
+		/* The lock of a slot or a job is below the path. Messages outlive its handle. */
+		h.path = lock_path = mem_strdup(chubby_path(h.handle));
+		status = use(&h, command, kind, context);
+	}
+	if (kind->release != NULL)
+		kind->release(context);
+	status = holder_end(&h, status);
+	free(lock_path);
+	return status;
+}
