@@ -164,6 +164,15 @@ cell_guest = executable('guest', 'programs/guest.c', 'programs/guest_ends.c',
 test('guest', python, args: files('guest_test.py'), suite: 'cell', timeout: 300, priority: 1,
   env: cell_env, depends: [cell_guest, chubbyd_exe, chubby_exe])
 
+# The recipes. Their program is linked with the library's parts, so that it can count its requests.
+cell_recipes = executable('recipes', 'programs/recipes.c', dependencies: chubby_client_dep,
+  link_args: ['-Wl,--wrap=chubby_read_dir_finish', '-Wl,--wrap=chubby_acquire_start'])
+foreach name, arguments : {'recipes': [], 'recipes-long': ['--seconds', '120', 'many_jobs', 'storm']}
+  test(name, python, args: [files('recipes_test.py'), arguments],
+    suite: name == 'recipes' ? ['cell'] : ['cell', 'nightly'], timeout: 1200, priority: 1,
+    env: cell_env, depends: [cell_recipes, chubbyd_exe, chubby_exe])
+endforeach
+
 # Settings of a connection as text.
 test('config', python, args: files('config_test.py'), suite: 'cell', timeout: 120, priority: 1,
   env: cell_env, depends: [example_programs, chubbyd_exe, chubby_exe])
