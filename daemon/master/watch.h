@@ -56,6 +56,7 @@ struct watch {
 struct watch_batch {
 	uint32_t count;
 	size_t bytes;
+	uint32_t hidden; /* counts changes that an ACL hides, which cost as much as events */
 	struct wire_event events[WATCH_BATCH_MAX];
 };
 

@@ -68,8 +68,10 @@ static uint32_t child_event(struct master *m, const struct watch *w, const struc
 	if (c->parent != w->instance && !m->config.access.open) {
 		if (cell_node(m->cell, c->parent) == NULL)
 			return WIRE_EVENT_LOST;
-		if (!path_allowed(m, w->principal, directory, HANDLE_READ, NULL))
+		if (!path_allowed(m, w->principal, directory, HANDLE_READ, NULL)) {
+			m->batch->hidden++;
 			return 0;
+		}
 	}
 	*ret_name = (struct bytes){c->path.data + skipped, c->path.size - skipped};
 	return c->kind == CHANGE_CREATED   ? WIRE_EVENT_CHILD_ADDED

@@ -104,7 +104,7 @@ static void watch_call(struct master *m, struct inbound *in, struct watch *w)
 	bool more;
 
 	revision = gather_since(m, w, in->r->watch.after, &more);
-	if (m->batch->count > 0) {
+	if (m->batch->count > 0 || more) {
 		watch_answer(m, in->call, revision, more);
 		watch_free(m, w);
 		return;

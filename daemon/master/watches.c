@@ -254,8 +254,9 @@ static uint32_t add_change(struct master *m, struct watch *w, uint64_t number)
 	if (batch_is_full(m->batch))
 		push_batch(m, w->lease, changes_revision_before(&m->changes, number), false);
 	bytes = m->batch->bytes;
+	m->batch->hidden = 0;
 	batch_add_change(m, m->batch, w, change_at(&m->changes, number));
-	if (m->batch->bytes == bytes)
+	if (m->batch->bytes == bytes && m->batch->hidden == 0)
 		return 1;
 	return WORK_OF_EVENT + (uint32_t)(m->batch->bytes - bytes) / WORK_OF_NAME_BYTES;
 }
@@ -394,10 +395,12 @@ uint64_t watch_gather(struct master *m, struct watch *w, bool *ret_more)
 	uint64_t last = 0;
 
 	*ret_more = false;
+	m->batch->hidden = 0;
 	for (; w->told < m->changes.end; w->told++) {
 		const struct change *c = change_at(&m->changes, w->told);
 
-		if (c->revision != last && batch_is_enough(m)) {
+		if (c->revision != last &&
+		    (batch_is_enough(m) || m->batch->hidden >= WORK_PORTION / WORK_OF_EVENT)) {
 			*ret_more = true;
 			return last;
 		}
@@ -441,7 +444,7 @@ static uint32_t answer_held(struct master *m, struct watch *w, bool is_late)
 	}
 	work = (uint32_t)(m->changes.end - w->told);
 	revision = watch_gather(m, w, &more);
-	if (m->batch->count == 0 && !is_late)
+	if (m->batch->count == 0 && !more && !is_late)
 		return work;
 	work += m->batch->count * WORK_OF_EVENT;
 	watch_answer(m, c->call, revision, more);

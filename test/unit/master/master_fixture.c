@@ -1,6 +1,15 @@
 /* See master_fixture.h. */
 #include "master_fixture.h"
 
+static void keep_event(struct answer *a, const struct wire_event *events, uint32_t count)
+{
+	if (count == 0)
+		return;
+	a->event = events[count - 1];
+	if (a->event.message.size > 0 && a->event.message.size < sizeof(a->message))
+		memcpy(a->message, a->event.message.data, a->event.message.size);
+}
+
 static void keep_answer(struct world *w, struct call_id call, struct stream_id stream,
 			const struct reply *r)
 {
@@ -33,6 +42,10 @@ static void keep_answer(struct world *w, struct call_id call, struct stream_id s
 			a->sessions[i] = r->list_sessions.sessions[i];
 		a->reply.list_sessions.sessions = a->sessions;
 	}
+	if (r->kind == MESSAGE_WATCH)
+		keep_event(a, r->watch.events, r->watch.event_count);
+	if (r->kind == MESSAGE_KEEP_ALIVE)
+		keep_event(a, r->keep_alive.events, r->keep_alive.event_count);
 	if (r->kind == MESSAGE_FIND_MASTER && r->error == ERROR_OK)
 		address = r->find_master.address;
 	assert_true(address.size < sizeof(a->master));

@@ -33,6 +33,7 @@ struct answer {
 	struct wire_grant grants[GRANTS_KEPT]; /* of a MULTI; their sequencers are gone */
 	struct wire_session_status sessions[SESSIONS_KEPT];
 	struct wire_lock_status lock; /* the first of LIST_LOCKS; its arrays are gone */
+	struct wire_event event; /* the last one of the message; its texts are gone, but for: */
 	char message[256];
 	char master[64]; /* its address: of FIND_MASTER, or of a refusal */
 };
