@@ -364,14 +364,13 @@ void sim_check_own_event(struct world *w, const struct sim_app *a, struct watche
 {
 	if (e->kind == WIRE_EVENT_HANDLE_INVALID)
 		check_gone(w, a, &s->view);
+	else if (e->kind == WIRE_EVENT_LOST) /* the application may read at once */
+		s->view.covered = sim_checker_head(w->checker);
 	else if (e->revision < s->view.last)
 		sim_fail(w, "events: a%u watches %s, and its session goes back to revision %llu",
 			 a->index, s->view.path, (unsigned long long)e->revision);
 	else
 		s->view.last = e->revision;
-	/* The application reads now, and finds at least what anybody was told. */
-	if (e->kind == WIRE_EVENT_LOST)
-		s->view.covered = w->apps->floor;
 }
 
 void sim_check_view(struct world *w, const struct sim_app *a, struct sim_view *v, uint64_t revision,
