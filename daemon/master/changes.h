@@ -29,7 +29,9 @@ struct change {
 	uint64_t parent;    /* and the directory that it is in */
 	uint64_t place;     /* path_place() of its path, */
 	uint64_t directory; /* and of the directory that it is in; 0: the root is in none */
-	struct bytes path;  /* inside the cell; owned by the ring */
+	/* Numbers of the previous changes at these two places, while they are watched; 0: none. */
+	uint64_t previous_at_place, previous_at_directory;
+	struct bytes path; /* inside the cell; owned by the ring */
 };
 
 /* The changes have numbers from 1 on: `first` is the oldest one that is kept, `end` the next. */

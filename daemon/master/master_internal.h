@@ -273,6 +273,7 @@ struct takeover {
 struct watched_place {
 	uint64_t place;        /* key */
 	struct watch *watches; /* a list */
+	uint64_t last;         /* number of the latest change of the node or a child; 0: none */
 	bool queued;           /* something has changed there */
 	bool again;            /* and has changed since the first of them were told */
 	struct watch *next;    /* while it is queued: the watch that is told next */

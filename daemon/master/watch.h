@@ -78,6 +78,8 @@ const struct wire_event *batch_take(struct master *m, struct watch_batch *b);
 void watch_begin(struct master *m, struct watch *w);
 /* Frees it; it may be in the tables, or not yet. */
 void watch_free(struct master *m, struct watch *w);
+/* Makes `number` the latest change at the place, and returns the one before; 0: none. */
+uint64_t watched_place_link(struct master *m, uint64_t place, uint64_t number);
 /* Queues those who watch the place; `number` is the change. */
 void watched_place_changed(struct master *m, uint64_t place, uint64_t number);
 /* Gathers the events that one watch was not told, and returns up to which revision all are in the

@@ -236,6 +236,9 @@ static void note(struct master *m, enum change_kind kind, uint64_t instance, uin
 	};
 	uint64_t number = m->changes.end;
 
+	c.previous_at_place = watched_place_link(m, c.place, number);
+	if (kind <= CHANGE_DELETED)
+		c.previous_at_directory = watched_place_link(m, c.directory, number);
 	changes_add(&m->changes, &c);
 	if (m->watched == NULL)
 		return;

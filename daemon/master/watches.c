@@ -33,6 +33,8 @@
 #define WORK_PORTION 16384u
 /* Most work for one session whose answer cannot wait. Beyond it the session gets EVENT_LOST. */
 #define WORK_MAX 200000u
+/* With more changes than these for one session, it is as good to look at all. */
+#define PICKED_MAX 512u
 /* Changes of locks are noted for so long after their last watch, whose client may come back. */
 #define LOCKS_WANTED_NS (60 * NS_PER_S)
 
@@ -96,6 +98,18 @@ static void place_drop_unused(struct master *m, struct watched_place *p)
 		return;
 	HASH_DEL(m->watched, p);
 	free(p);
+}
+
+uint64_t watched_place_link(struct master *m, uint64_t place, uint64_t number)
+{
+	struct watched_place *p = place_find(m, place);
+	uint64_t previous;
+
+	if (p == NULL)
+		return 0;
+	previous = p->last;
+	p->last = number;
+	return previous;
 }
 
 void watched_place_changed(struct master *m, uint64_t place, uint64_t number)
@@ -306,16 +320,72 @@ static uint64_t lease_first_untold(const struct master *m, const struct lease *l
 	return l->is_behind ? l->told : first_untold(m, l->told);
 }
 
+/* The changes that concern a session, the newest first. A busy cell has thousands of others during
+ * one round, and each session of the round would look at all of them. */
+struct picked {
+	bool is_known; /* false: every change has to be looked at */
+	uint32_t count;
+	uint64_t numbers[PICKED_MAX];
+};
+
+static int newest_first(const void *a, const void *b)
+{
+	uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+
+	return x > y ? -1 : x < y;
+}
+
+/* Picks the changes from that number on. The changes at a place are linked only since it is
+ * watched, which is not enough for a session that is behind. */
+static void pick(const struct master *m, const struct lease *l, uint64_t from,
+		 struct picked *picked)
+{
+	picked->is_known = false;
+	picked->count = 0;
+	if (l->is_behind || l->watches_below != NULL || from < m->changes.first ||
+	    HASH_COUNT(l->watches) > m->changes.end - from)
+		return;
+	for (const struct watch *w = l->watches; w != NULL; w = w->hh.next) {
+		const struct watched_place *p = place_find(m, w->place);
+
+		CHECK(p != NULL);
+		for (uint64_t number = p->last; number >= from;) {
+			const struct change *c = change_at(&m->changes, number);
+
+			if (picked->count == PICKED_MAX)
+				return;
+			picked->numbers[picked->count++] = number;
+			number = c->place == w->place ? c->previous_at_place
+						      : c->previous_at_directory;
+		}
+	}
+	qsort(picked->numbers, picked->count, sizeof(picked->numbers[0]), newest_first);
+	picked->is_known = true;
+}
+
+/* Returns the first change from that number on that has to be looked at; UINT64_MAX: none. */
+static uint64_t picked_from(struct picked *picked, uint64_t number)
+{
+	if (!picked->is_known)
+		return number;
+	while (picked->count > 0 && picked->numbers[picked->count - 1] < number)
+		picked->count--;
+	return picked->count > 0 ? picked->numbers[picked->count - 1] : UINT64_MAX;
+}
+
 /* Tells a session the changes that it watches, and returns the work. If there are many, the others
  * wait until it says that the pushes arrive, unless `everything` is to be told. */
 static uint32_t tell(struct master *m, struct lease *l, bool everything)
 {
 	uint64_t number = lease_first_untold(m, l), last = 0;
-	uint32_t work = 0;
+	struct picked picked;
+	uint32_t work;
 
+	pick(m, l, number, &picked);
+	work = picked.count + (picked.is_known ? HASH_COUNT(l->watches) : 0);
 	l->is_behind = false;
 	l->told = m->changes.end;
-	for (; number < m->changes.end; number++) {
+	for (; (number = picked_from(&picked, number)) < m->changes.end; number++) {
 		bool is_much = work >= WORK_PORTION || l->events_sent + m->batch->count >=
 							       m->config.watch_limits.events_sent;
 		uint64_t revision;

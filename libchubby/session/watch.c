@@ -251,6 +251,7 @@ bool watch_answered(struct session *s, uint64_t call_id, const struct reply *r)
 
 static void watch_free(struct session *s, struct watch *w)
 {
+	CHECK(s->watches_numbered != NULL);
 	asked_remove(s, w);
 	HASH_DEL(s->watches, w);
 	HASH_DELETE(hh_number, s->watches_numbered, w);

@@ -107,6 +107,19 @@ static void take(struct life *l)
 
 /* ---- what goes in ---- */
 
+static void events_add(struct life *l, uint8_t n, struct reply *r)
+{
+	struct wire_event *e = arena_alloc(&l->arena, sizeof(*e));
+
+	if (e == NULL)
+		return;
+	*e = (struct wire_event){.kind = n / 4 % WIRE_EVENT_KIND_END, .handle_number = n % 4};
+	r->revision = n;
+	r->watch.more = n >= 192;
+	r->watch.event_count = e->kind != 0;
+	r->watch.events = e;
+}
+
 /* An answer of the kind: as it should be, a refusal, or as the input's bytes say. */
 static struct reply any_reply(struct life *l, struct feed *f, enum message_kind kind)
 {
@@ -139,6 +152,8 @@ static struct reply any_reply(struct life *l, struct feed *f, enum message_kind 
 		r.acquire.grant.present = r.acquire.ticket == 0;
 	if (kind == MESSAGE_WAIT || kind == MESSAGE_CANCEL)
 		r.wait.grant.present = n & 1;
+	if (kind == MESSAGE_WATCH)
+		events_add(l, n, &r);
 	if (kind == MESSAGE_WAIT_ENDED) {
 		r.wait_ended.ticket = n % 4;
 		r.wait_ended.grant.present = style == 2;
@@ -178,9 +193,11 @@ static void send_envelope(struct life *l, struct feed *f)
 
 static void push(struct life *l, struct feed *f)
 {
+	uint8_t choice = feed_below(f, 8);
 	struct reply r = any_reply(l, f,
-				   feed_below(f, 8) == 0 ? MESSAGE_SESSION_ENDED
-							 : MESSAGE_WAIT_ENDED);
+				   choice == 0   ? MESSAGE_SESSION_ENDED
+				   : choice >= 6 ? MESSAGE_WATCH
+						 : MESSAGE_WAIT_ENDED);
 
 	session_message(l->s, l->now, l->link, 0, &r);
 }
@@ -216,6 +233,9 @@ static void call(struct life *l, struct feed *f)
 	};
 	const char *trouble;
 
+	/* Half of these calls are watches. */
+	if (kind == MESSAGE_READ_DIR && deadline % 2 == 1)
+		r.kind = kind = MESSAGE_WATCH;
 	if (l->call_count == CALLS_MAX || (kind == MESSAGE_CLOSE && l->handles == 0))
 		return;
 	if (wire_decode_request(kind, feed_run(f), &l->arena, &r, &trouble) != ERROR_OK)

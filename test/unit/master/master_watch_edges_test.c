@@ -145,6 +145,34 @@ static void a_quiet_path_loses_nothing(void **state)
 	world_free(&s.w);
 }
 
+/* A session that looked at each of these changes would need more than one portion for them, and
+ * would have to say that the first one has arrived. */
+static void changes_elsewhere_cost_a_watcher_nothing(void **state)
+{
+	struct request watch = {.kind = MESSAGE_WATCH};
+	const struct reply *push;
+	uint64_t newest;
+	struct token t;
+	struct scene s;
+
+	(void)state;
+	scene_begin(&s, true);
+	change(&s, MULTI_CREATE, "/ls/local/b", 1);
+	open_with(&s, open_of(&s, "/ls/local/a"), &t);
+	watch.handle = t.handle;
+	assert_int_equal(ask(&s, STREAM, watch)->error, ERROR_OK);
+	s.w.master->told_now = MASTER_PORTION; /* nobody is told before the next tick */
+	write_aside(&s, "/a");
+	for (uint32_t i = 0; i < MASTER_CHANGES_MAX / 2; i++)
+		write_aside(&s, "/b");
+	newest = revision(&s);
+	world_pass(&s.w, NS_PER_MS);
+	push = &world_push(&s.w, STREAM, MESSAGE_WATCH)->reply;
+	assert_false(push->watch.more);
+	assert_int_equal(push->revision, newest);
+	world_free(&s.w);
+}
+
 /* One entry has 640,000 events for this session. It gets some, and EVENT_LOST for each handle. */
 static void the_events_before_an_answer_have_a_limit(void **state)
 {
@@ -319,6 +347,7 @@ int main(void)
 		cmocka_unit_test(a_watch_of_a_queued_place_is_told),
 		cmocka_unit_test(a_quiet_path_loses_nothing),
 		cmocka_unit_test(the_events_before_an_answer_have_a_limit),
+		cmocka_unit_test(changes_elsewhere_cost_a_watcher_nothing),
 		cmocka_unit_test(a_lock_is_acquired_once),
 		cmocka_unit_test(lost_locks_wait_for_a_keepalive),
 		cmocka_unit_test(a_held_call_loses_its_right),
