@@ -729,7 +729,7 @@ CHUBBY_START chubby_multi_numbered_finish(struct chubby_call *call, uint64_t ret
 /*
  * Recipes are made of the calls above. Each has a directory at its `path`, which it makes if only
  * that is missing. They wait by events and in the queues of locks, and go on when the master
- * changes.
+ * changes. Their calls block, and have no forms with _start() and _finish().
  *
  * chubby_X_new() asks nobody, and fails only on bad arguments. One thread at a time may use an
  * object, but any thread may call chubby_X_cancel(): then the present call of the object and all

@@ -167,7 +167,7 @@ test('guest', python, args: files('guest_test.py'), suite: 'cell', timeout: 300,
 # The recipes. Their program is linked with the library's parts, so that it can count its requests.
 cell_recipes = executable('recipes', 'programs/recipes.c', dependencies: chubby_client_dep,
   link_args: ['-Wl,--wrap=chubby_read_dir_finish', '-Wl,--wrap=chubby_acquire_start'])
-foreach name, arguments : {'recipes': [], 'recipes-long': ['--seconds', '120', 'many_jobs', 'storm']}
+foreach name, arguments : {'recipes': [], 'recipes-long': ['--seconds', '120', 'many_jobs', 'storm', 'patience']}
   test(name, python, args: [files('recipes_test.py'), arguments],
     suite: name == 'recipes' ? ['cell'] : ['cell', 'nightly'], timeout: 1200, priority: 1,
     env: cell_env, depends: [cell_recipes, chubbyd_exe, chubby_exe])

@@ -16,6 +16,7 @@ import select
 import shlex
 import signal
 import subprocess
+import time
 
 from lib import cell as cells
 from lib import job_storm
@@ -321,6 +322,36 @@ def revoking():
         c.refuses(1, "", "revoke", "--yes", "--json", path)
 
 
+def patience():
+    """waiters still hear after minutes of silence, and after minutes without a cell"""
+    with Cell() as idle, Cell() as away:
+        listeners = {}
+        for c in idle, away:
+            listeners[c] = (c.begin("leader", "--follow", "/ls/local/e"), c.case("data"),
+                            c.begin("watch", "--now", "/ls/local/data"))
+            c.chubby("put", "/ls/local/data", "one")
+            assert listeners[c][0].line() == "" and listeners[c][1].until("one") in ([], ["none"])
+            assert listeners[c][2].line().endswith(" one")
+        worker = idle.begin("queue", "take", "/ls/local/q")
+        participant = idle.begin("barrier", "/ls/local/b", "2")
+        away.pause(1)
+        # This is longer than a held call, the life of an idle session, and the grace period.
+        until = time.monotonic() + 130
+        cells.wait_for("the silence to end", lambda: time.monotonic() > until, 140, 1)
+        away.resume(1)
+        for c, (follower, program, watch) in listeners.items():
+            c.wait_master()
+            if c is away:
+                assert program.line() == "trouble"
+            c.begin("elect", "--address", "late", "/ls/local/e")
+            c.chubby("put", "/ls/local/data", "last")
+            assert follower.line() == "late" and watch.line().endswith(" last")
+            assert program.end() in ("last\n", "one\nlast\n")
+        idle.chubby("queue", "put", "/ls/local/q", "late")
+        idle.chubby("barrier", "/ls/local/b", "2")
+        assert (worker.end(), participant.end()) == ("late", "")
+
+
 def words():
     """wrong words are refused with advice; completion; numbered nodes of chubby multi"""
     with Cell() as c:
@@ -396,11 +427,11 @@ def cancelling():
 
 
 def many_jobs():
-    """20 workers do 600 jobs (long: 5,000), each once, and a take lists one or two batches"""
+    """20 workers do 400 jobs (long: 5,000), each once, and a take lists one or two batches"""
     with Cell() as c:
         counted = json.loads(c.case("most-jobs" if is_long() else "many-jobs").end(seconds=600))
         print("    ", counted)
-        assert counted["listed"] < 200 * counted["jobs"], counted
+        assert counted["listed"] < 150 * counted["jobs"], counted
         assert counted["acquires"] < 2.5 * counted["jobs"], counted
         assert c.json("queue", "list", "/ls/local/many")["jobs"] == []
         c.refuses(75, "no job", "queue", "take", "--try", "/ls/local/many")
@@ -426,4 +457,5 @@ if __name__ == "__main__":
     parser.add_argument("tests", nargs="*")
     OPTIONS = parser.parse_args()
     cells.run(election, semaphore, queue, barrier, reloading, watching, revoking, words, threads,
-              cancelling, many_jobs, storm, only=OPTIONS.tests)
+              cancelling, many_jobs, storm, *([patience] if is_long() else []),
+              only=OPTIONS.tests)

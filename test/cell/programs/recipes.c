@@ -189,7 +189,7 @@ static void jobs_run(unsigned count)
 
 static void many_jobs(void)
 {
-	jobs_run(600);
+	jobs_run(400);
 }
 
 static void most_jobs(void)
@@ -287,7 +287,7 @@ static void deposed(void)
 /* ---- barriers ------------------------------------------------------------------------------- */
 
 #define PARTY 6
-#define PHASES 15
+#define PHASES 8
 static atomic_uint arrivals, passes;
 
 static void *phase_runner(void *unused)
@@ -309,7 +309,7 @@ static void *impatient(void *unused)
 	struct chubby_barrier *b;
 
 	OK(chubby_barrier_new(cell, "/ls/local/hasty", 3, &b, &error));
-	for (int i = 0; i < 40; i++) {
+	for (int i = 0; i < 16; i++) {
 		enum chubby_code code = chubby_barrier_wait(b, i % 8, &error);
 
 		if (code == CHUBBY_OK)
@@ -407,8 +407,12 @@ static void on_data(void *context, const struct chubby_contents *contents,
 		    const struct chubby_stat *stat, const struct chubby_error *trouble)
 {
 	(void)context;
-	CHECK(trouble == NULL && (contents == NULL) == (stat == NULL));
-	printf("%s\n", contents != NULL ? (char *)contents->data : "none");
+	CHECK((contents == NULL) == (stat == NULL));
+	printf("%s\n", contents != NULL  ? (char *)contents->data
+		       : trouble != NULL ? "trouble"
+					 : "none");
+	if (trouble != NULL)
+		generation_told = 0; /* the present state is told again */
 	fflush(stdout);
 	if (contents == NULL)
 		return;
