@@ -199,10 +199,11 @@ void wait_ended(struct session *s, const struct reply *push)
 	if (c == NULL || c->handle_number != push->wait_ended.handle_number.n)
 		return;
 	/* On a new link a grant may overtake the events of changes before it. Then the client asks
-	 * for the grant, behind its watches; a link that is not live yet does so for all waits. */
-	if (push->error != ERROR_OK || c->state != CALL_WAITING || !watches_are_asked(s))
+	 * for the grant, behind its watches; a link that is not live yet does so for all waits. A
+	 * wait that is being cancelled gets the grant with the answer to its Cancel. */
+	if (push->error != ERROR_OK || !watches_are_asked(s))
 		wait_over(s, c, &push->wait_ended.grant, push);
-	else if (s->link_state == LINK_LIVE && !c->unasked)
+	else if (c->state == CALL_WAITING && s->link_state == LINK_LIVE && !c->unasked)
 		wait_ask(s, c);
 }
 

@@ -103,6 +103,36 @@ static void a_new_epoch_is_asked_again(void **state)
 	end(&c);
 }
 
+/* A wait is being cancelled, and its grant is pushed on a new link before the watch stands there.
+ * The caller gets the grant with the answer to the Cancel, behind the events. */
+static void a_late_grant_overtakes_no_event(void **state)
+{
+	struct reply push = {.kind = MESSAGE_WAIT_ENDED}, cancelled = {.kind = MESSAGE_CANCEL};
+	const struct reply queued = {.kind = MESSAGE_ACQUIRE, .acquire.ticket = 500};
+	struct client c;
+	struct connected at_link = watching(&c);
+	uint64_t watch, cancel;
+	int acquire;
+
+	(void)state;
+	call(&c, MESSAGE_ACQUIRE, c.now + 500 * MS, &acquire);
+	message(&c, at_link.link, sent(&c, MESSAGE_ACQUIRE)->call_id, &queued);
+	at(&c, 500 * MS);
+	assert_non_null(sent(&c, MESSAGE_CANCEL));
+	at_link = next_master(&c, at_link, 20);
+	watch = sent(&c, MESSAGE_WATCH)->call_id;
+	cancel = sent(&c, MESSAGE_CANCEL)->call_id;
+	push.wait_ended.ticket = 500;
+	push.wait_ended.handle_number.n = HANDLE;
+	push.wait_ended.grant = cancelled.wait.grant = a_grant();
+	message(&c, at_link.link, 0, &push);
+	assert_null(done(&c, &acquire));
+	watch_answer(&c, at_link.link, watch, 120);
+	message(&c, at_link.link, cancel, &cancelled);
+	assert_int_equal(done(&c, &acquire)->reply.error, ERROR_OK);
+	end(&c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -110,6 +140,7 @@ int main(void)
 		cmocka_unit_test(a_watch_ends_with_its_node),
 		cmocka_unit_test(a_watch_under_way_ends_with_its_handle),
 		cmocka_unit_test(a_new_epoch_is_asked_again),
+		cmocka_unit_test(a_late_grant_overtakes_no_event),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
