@@ -72,7 +72,7 @@ static int refused(const struct cli *c, const struct multi_plan *p, size_t faile
 			json_object_set_new(j, "failed", json_integer((json_int_t)failed + 1));
 		(void)print_json(j);
 	}
-	if (failed >= p->count)
+	if (failed >= p->count || e->code == CHUBBY_UNIMPLEMENTED)
 		return failure(e);
 	multi_op_format(&p->ops[failed], text, sizeof(text));
 	if (p->lines[failed] > 0)

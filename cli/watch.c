@@ -380,7 +380,7 @@ static int begin(struct watching *w)
 	struct change *now;
 
 	if (chubby_changes(h->cell, w->path, CHUBBY_WATCH_BELOW, 0, 0, &changes, &e) != CHUBBY_OK)
-		return holder_failure(h, &e);
+		return e.code == CHUBBY_INVALID_PATH ? failure(&e) : holder_failure(h, &e);
 	events_note(w, &changes);
 	if (h->cli->now) {
 		changes_drop(w);

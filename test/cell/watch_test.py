@@ -134,6 +134,8 @@ def commands():
     """a command runs for each change, with the new contents on its standard input"""
     with cells.Cell(3) as c:
         seen = os.path.join(c.data, "seen")
+        r = c.chubby("watch", "count", check=False)
+        assert r.returncode != 0 and "count" in r.stderr and "/ls/CELL" in r.stderr, r
         c.chubby("put", PATH, "first")
         watching = subprocess.Popen(
             [cells.CHUBBY, "watch", "--now", PATH, "--", "sh", "-c",
