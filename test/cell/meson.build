@@ -112,6 +112,11 @@ cell_events = executable('events', 'programs/events.c', 'programs/events_cell.c'
   dependencies: [chubby_dep, threads_dep])
 test('upgrade', python, args: files('upgrade_test.py'), suite: 'cell', timeout: 300, priority: 2,
   env: cell_env, depends: [release, cell_events, cell_storm, cell_worker, chubbyd_exe, chubby_exe])
+# The same with the last release, whose cells have the second format. The test builds it.
+test('upgrade-last', python,
+  args: [files('upgrade_test.py'), 'replaced', 'numbered_nodes', 'snapshots', 'watches', 'made_anew'],
+  suite: ['cell', 'nightly'], timeout: 1200, env: cell_env + {'CHUBBY_TEST_RELEASE': 'df6f298'},
+  depends: [cell_events, cell_storm, cell_worker, chubbyd_exe, chubby_exe])
 # Endless coming and going; half an hour of it in the nightly mode.
 cell_come_and_go = executable('come_and_go', 'programs/come_and_go.c',
   include_directories: lib_inc, dependencies: chubby_dep)

@@ -16,7 +16,7 @@ from lib import events, lost_cell
 from lib import cell as cells
 from lib.machines import Busy, Machines
 
-RELEASE = "a9507f1"
+RELEASE = os.environ.get("CHUBBY_TEST_RELEASE", "a9507f1")
 STAMP = os.path.join(cells.BUILD, "test", "cell", f"release-{RELEASE}")
 OLD, NEW = STAMP + ".build", cells.BUILD    # what a replica runs
 SKIPPED = 77
@@ -68,7 +68,7 @@ class Cell(Machines):
 
     def refused(self, what, *arguments):
         """It says what to do, in one sentence."""
-        r = self.chubby(*arguments, "--timeout", "5", check=False)
+        r = self.chubby(arguments[0], "--timeout", "5", *arguments[1:], check=False)
         assert r.returncode == 1 and what in r.stderr and r.stderr.count("\n") == 1, (arguments, r)
 
     def finish(self):
@@ -198,6 +198,30 @@ and members change"""
         c.wait_voters(1, 2, 4)
 
 
+def numbered_nodes():
+    """a cell writes what only this version can read after `upgrade finish`, and not before"""
+    numbered = ("multi", "create-numbered", "/ls/local/job-", "work")
+    with Cell(3) as c:
+        c.start(1, 2, 3)
+        cells.wait_for("a master", c.master)
+        c.refused("chubby upgrade finish", *numbered)
+        c.install(NEW, 1, 2, 3)
+        c.refused("chubby upgrade finish", *numbered)
+        c.install(OLD, 3)
+        c.refused("replica 3 still runs an older version", "upgrade", "finish")
+        c.install(NEW, 3)
+        c.finish()
+        made = [c.chubby(*numbered).stdout]
+        c.wait_alike()
+        for i in (1, 2, 3):
+            c.stop(i, signal.SIGKILL)
+            c.refuses_to_start(i)
+        c.start(1, 2, 3)
+        cells.wait_for("a master", c.master)
+        made.append(c.chubby(*numbered).stdout)
+        assert made[0] < made[1], made
+
+
 def without_one():
     """a replica that is gone for ever does not hold the others up; if it comes back as the \
 release, it is told why nobody speaks with it"""
@@ -304,6 +328,10 @@ def main():
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 30))
     parser.add_argument("tests", nargs="*")
     arguments = parser.parse_args()
+    if "CHUBBY_TEST_RELEASE" in os.environ and not os.path.exists(STAMP):
+        here = os.path.dirname(os.path.abspath(__file__))
+        subprocess.run([os.path.join(here, "release"), os.path.join(here, "..", ".."), RELEASE,
+                        STAMP, "daemon/chubbyd", "cli/chubby"], check=True)
     if not os.path.exists(STAMP):
         print("absent: the earlier release needs libinih-dev")
         sys.exit(SKIPPED)
@@ -319,8 +347,8 @@ def main():
         """replicas are upgraded one by one, taken back, and upgraded again, under busy clients"""
         there_and_back(arguments)
 
-    cells.run(replaced, finishing, without_one, snapshots, made_anew, watches, unknown_push,
-              only=arguments.tests)
+    cells.run(replaced, finishing, numbered_nodes, without_one, snapshots, made_anew, watches,
+              unknown_push, only=arguments.tests)
 
 
 if __name__ == "__main__":
