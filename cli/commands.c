@@ -278,9 +278,10 @@ static const struct command commands[] = {
 			"\n"
 			"The command gets the job on its standard input, and runs under the\n"
 			"job's lock, as with `chubby lock`. If it ends with status 0, the job is\n"
-			"removed. If it fails, or the worker dies, the job goes back to its\n"
-			"place. Status 75: no job came in time. Status 76: the lock was lost, and\n"
-			"another worker may do the job again. Only `take` has lock options.\n",
+			"removed. If it fails, or the worker dies or is told to stop, the job\n"
+			"goes back to its place. Status 75: no job came in time. Status 76: the\n"
+			"lock was lost, and another worker may do the job again. Only `take` has\n"
+			"lock options.\n",
 		.takes = TAKES_TRY | TAKES_LOCK_DELAY | TAKES_LEASE | TAKES_KILL_AFTER |
 			 TAKES_COMMAND | TAKES_VERB,
 		.least = 2,

@@ -193,7 +193,8 @@ static void signals_queue(struct holding *h)
 	       (number = forward_next(&h->forward, &h->signals, &info)) != 0) {
 		if (number != SIGCHLD || info.ssi_code <= 0)
 			forward_add(&h->forward, &info);
-		if (signal_effect(number) == SIGNAL_ENDS)
+		/* A later signal such as SIGUSR1 does not take back the request to end. */
+		if (signal_effect(number) == SIGNAL_ENDS && !signal_asks_to_end(h->asked_to_end))
 			h->asked_to_end = number;
 		/* A command that is stopped for another reason is not stopped anew, and does not
 		 * show it. Nor does one that has ended. */

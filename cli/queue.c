@@ -86,6 +86,12 @@ static int job_use(struct holding *h, void *worker, char *const command[])
 	run_set_number("CHUBBY_JOB", chubby_job_number(job));
 	status = command[0] != NULL ? hold_for_command_fed(h, command, contents)
 				    : job_print(h, job, contents);
+	/* Many programs end with status 0 when they are told to stop, with their work half done. */
+	if (status == 0 && !h->lost && signal_asks_to_end(h->asked_to_end)) {
+		say("%s: this worker was told to stop, so the job goes back to the queue", h->path);
+		h->ended_by = h->asked_to_end;
+		return 128 + h->ended_by;
+	}
 	if (status != 0 || h->lost || holder_call(h, &consume, &e) == CHUBBY_OK)
 		return status;
 	say("the job was done, but it may still be in the queue: %s", e.message);

@@ -214,6 +214,30 @@ def queue():
         assert c.json("queue", "list", path)["jobs"] == []
 
 
+def stopped_worker():
+    """a job goes back if its worker was told to stop, even if the command then ends with 0"""
+    path = "/ls/local/q"
+    with Cell() as c:
+        def worker():
+            p = c.begin("queue", "take", path, "--", "sh", "-c",
+                        'trap "echo told" TERM; trap "exit 0" USR1; echo in; '
+                        'for i in $(seq 1000); do sleep 0.05; done; exit 1')
+            assert p.line() == "in"
+            return p
+        c.chubby("queue", "put", path, "job")
+        p = worker()
+        p.p.terminate()
+        assert p.line() == "told"
+        p.p.send_signal(signal.SIGUSR1)
+        assert "goes back" in p.end(-signal.SIGTERM)
+        assert [job["taken"] for job in c.json("queue", "list", path)["jobs"]] == [False]
+        # SIGUSR1 alone does not ask a program to end.
+        p = worker()
+        p.p.send_signal(signal.SIGUSR1)
+        p.end()
+        assert c.json("queue", "list", path)["jobs"] == []
+
+
 def barrier():
     """a barrier: the dead and those who left do not count, the stopped miss nothing"""
     path = "/ls/local/b"
@@ -456,6 +480,6 @@ if __name__ == "__main__":
     parser.add_argument("--under", default="")
     parser.add_argument("tests", nargs="*")
     OPTIONS = parser.parse_args()
-    cells.run(election, semaphore, queue, barrier, reloading, watching, revoking, words, threads,
-              cancelling, many_jobs, storm, *([patience] if is_long() else []),
-              only=OPTIONS.tests)
+    cells.run(election, semaphore, queue, stopped_worker, barrier,
+              reloading, watching, revoking, words, threads, cancelling,
+              many_jobs, storm, *([patience] if is_long() else []), only=OPTIONS.tests)
