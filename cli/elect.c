@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "holder.h"
+#include "outer_locks.h"
 
 /* ---- candidates ----------------------------------------------------------------------------- */
 
@@ -30,8 +31,10 @@ static int lead_obtain(struct holding *h, void *candidate)
 	const struct blocking wait = {lead_await, lead_cancel, candidate};
 	struct candidate *c = candidate;
 	struct chubby_error e;
-	int status;
+	int status = outer_locks_check(h);
 
+	if (status != 0)
+		return status;
 	if (chubby_election_new(h->cell, h->path, &c->election, &e) != CHUBBY_OK)
 		return failure(&e);
 	status = holder_wait_for(h, &wait);

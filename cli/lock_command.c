@@ -14,10 +14,7 @@
 #include "base/clock.h"
 #include "cli.h"
 #include "holder.h"
-#include "nested.h"
-
-#define NESTED_LOOKS 6
-#define NESTED_PAUSE_NS (50 * NS_PER_MS)
+#include "outer_locks.h"
 
 /* ---- obtaining ------------------------------------------------------------------------------ */
 
@@ -47,62 +44,6 @@ static int open_node(struct holding *h)
 	if (chubby_open_finish(call, &h->handle, NULL, &e) == CHUBBY_OK)
 		return 0;
 	return holder_failure(h, &e);
-}
-
-/* Tells whether the master still knows the sequencer. */
-static bool stands(struct holding *h, const char *sequencer)
-{
-	struct chubby_call *call;
-	struct chubby_error e;
-
-	return chubby_check_sequencer_start(h->cell, sequencer, holder_on_done, h, &call, &e) ==
-		       CHUBBY_OK &&
-	       holder_await(h, call) && chubby_check_sequencer_finish(call, NULL, &e) == CHUBBY_OK;
-}
-
-/* Looks several times: the processes in between may have begun just now, and not sleep yet. */
-static bool waits_for_us(struct holding *h, const struct nested *n)
-{
-	bool waits = nested_waits_for_us(n);
-
-	for (int i = 1; i < NESTED_LOOKS && !waits && h->ended_by == 0; i++) {
-		int64_t until_ns = clock_now_ns() + NESTED_PAUSE_NS;
-
-		while (h->ended_by == 0 && clock_now_ns() < until_ns) {
-			holding_wait(h, until_ns);
-			holding_take_signals(h);
-		}
-		waits = nested_waits_for_us(n);
-	}
-	return waits;
-}
-
-/* Looks for locks that this process was started under: such a lock is free only when that command
- * has ended. Says so; returns the exit status if that would never be, or 0. */
-static int check_outer_locks(struct holding *h)
-{
-	const struct cli *c = h->cli;
-	struct nested n;
-	size_t from = 0;
-	int status = 0;
-
-	while (status == 0 && !lock_is_tried(c) && nested_next(h->path, c->shared, &from, &n)) {
-		bool is_held = stands(h, n.sequencer);
-
-		if (is_held && c->settings.timeout_ms < 0 && waits_for_us(h, &n)) {
-			say("%s: this runs under a `chubby lock` that holds the same lock and "
-			    "waits for this one to end, so neither would ever go on. Take the lock "
-			    "once, or take another one here",
-			    h->path);
-			status = EXIT_USAGE;
-		} else if (is_held) {
-			say("%s: the `chubby lock` that this was started under holds the same "
-			    "lock: it is free only when that one has ended",
-			    h->path);
-		}
-		nested_release(&n);
-	}
-	return h->ended_by == 0 ? status : 128 + h->ended_by;
 }
 
 /* Returns how long to wait; 0: there is no limit. */
@@ -159,7 +100,7 @@ static int obtain(struct holding *h)
 	if (wait_ms > 0)
 		until_ns = clock_now_ns() + wait_ms * NS_PER_MS;
 	if (status == 0)
-		status = check_outer_locks(h);
+		status = outer_locks_check(h);
 	while (status == 0 && removed) {
 		status = acquire(h, until_ns, &removed);
 		if (removed) {

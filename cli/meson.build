@@ -12,7 +12,7 @@ chubby_exe = executable('chubby',
     'lock_command.c', 'locks.c', 'main.c', 'member.c', 'multi.c', 'nested.c', 'nodes.c', 'once.c',
     'parent.c', 'pki.c', 'processes.c', 'remove.c', 'revoke.c', 'run.c', 'sessions.c', 'signal_witness.c',
     'signals.c', 'status.c', 'status_ask.c', 'status_members.c', 'stdin_owner.c', 'stop.c',
-    'barrier.c', 'elect.c', 'holder.c', 'queue.c', 'slots.c', 'watch.c', 'watch_show.c'),
+    'barrier.c', 'elect.c', 'holder.c', 'outer_locks.c', 'queue.c', 'slots.c', 'watch.c', 'watch_show.c'),
   dependencies: [cli_parse_dep, chubby_client_dep, pki_dep], install: true)
 install_man('chubby.1')
 subdir('completion')

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "holder.h"
+#include "outer_locks.h"
 
 /* ---- taking --------------------------------------------------------------------------------- */
 
@@ -31,8 +32,10 @@ static int job_obtain(struct holding *h, void *worker)
 	const struct blocking wait = {job_await, job_await_cancel, worker};
 	struct worker *w = worker;
 	struct chubby_error e;
-	int status;
+	int status = outer_locks_check(h);
 
+	if (status != 0)
+		return status;
 	if (chubby_queue_new(h->cell, h->path, &w->queue, &e) != CHUBBY_OK)
 		return failure(&e);
 	status = holder_wait_for(h, &wait);

@@ -1,5 +1,6 @@
 /* chubby lock --slots: runs a command in a slot of a semaphore. */
 #include "holder.h"
+#include "outer_locks.h"
 
 struct entering {
 	struct chubby_semaphore *semaphore; /* owned */
@@ -23,8 +24,12 @@ static int slot_obtain(struct holding *h, void *entering)
 	const struct blocking wait = {slot_await, slot_cancel, entering};
 	struct entering *e = entering;
 	struct chubby_error error;
-	int status;
+	int status = outer_locks_check(h);
 
+	if (status == 0)
+		status = outer_slots_check(h);
+	if (status != 0)
+		return status;
 	if (chubby_semaphore_new(h->cell, h->path, (uint32_t)h->cli->slots, &e->semaphore,
 				 &error) != CHUBBY_OK)
 		return failure(&error);

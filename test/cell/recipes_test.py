@@ -238,6 +238,25 @@ def stopped_worker():
         assert c.json("queue", "list", path)["jobs"] == []
 
 
+def nesting():
+    """a recipe below a command that holds what it needs says so, and does not wait in silence"""
+    with Cell() as c:
+        one = ["lock", "--slots", "1", "/ls/local/one", "--"]
+        two = ["lock", "--slots", "2", "/ls/local/two", "--"]
+        elect = ["elect", "/ls/local/e", "--"]
+        take = ["queue", "take", "/ls/local/q", "--"]
+        c.chubby("mkdir", "/ls/local/q")
+        for outer, inner in [(one, one), ([*two, cells.CHUBBY, *two], two), (elect, elect),
+                             (["lock", "/ls/local/one", "--"], one),
+                             (["lock", "/ls/local/q", "--"], take)]:
+            c.refuses(64, "neither would ever go on", *outer, cells.CHUBBY, *inner, "true")
+        assert c.chubby(*two, cells.CHUBBY, *two, "true").stderr == ""
+        p = c.begin(*one, cells.CHUBBY, "lock", "--timeout", "10m", *one[1:], "true")
+        assert b"only when that one has ended" in p.p.stderr.readline()
+        p.p.terminate()
+        p.end(-signal.SIGTERM)
+
+
 def barrier():
     """a barrier: the dead and those who left do not count, the stopped miss nothing"""
     path = "/ls/local/b"
@@ -480,6 +499,6 @@ if __name__ == "__main__":
     parser.add_argument("--under", default="")
     parser.add_argument("tests", nargs="*")
     OPTIONS = parser.parse_args()
-    cells.run(election, semaphore, queue, stopped_worker, barrier,
+    cells.run(election, semaphore, queue, stopped_worker, nesting, barrier,
               reloading, watching, revoking, words, threads, cancelling,
               many_jobs, storm, *([patience] if is_long() else []), only=OPTIONS.tests)
