@@ -257,6 +257,25 @@ def nesting():
         p.end(-signal.SIGTERM)
 
 
+def revoked_number():
+    """a semaphore gets no other N while a user is inside, even if its file `slots` is removed"""
+    path = "/ls/local/s"
+    with Cell() as c:
+        def user():
+            return c.begin("lock", "--slots", "1", "--lock-delay", "0", path, *stays("in"))
+        inside = user()
+        inside.line()
+        waiting = user()
+        c.await_lock(path + "/slot-1", 1, 1)
+        c.chubby("revoke", "--yes", path + "/slots")
+        c.refuses(1, "slot-1 stays", "rm", "-r", path)
+        c.refuses(1, "slot-1 is in use", "lock", "--slots", "2", "--try", path, "true")
+        inside.tell("0")
+        inside.end()
+        assert "was removed" in waiting.end(76)
+        c.chubby("lock", "--slots", "2", path, "true")
+
+
 def barrier():
     """a barrier: the dead and those who left do not count, the stopped miss nothing"""
     path = "/ls/local/b"
@@ -499,6 +518,6 @@ if __name__ == "__main__":
     parser.add_argument("--under", default="")
     parser.add_argument("tests", nargs="*")
     OPTIONS = parser.parse_args()
-    cells.run(election, semaphore, queue, stopped_worker, nesting, barrier,
+    cells.run(election, semaphore, queue, stopped_worker, nesting, revoked_number, barrier,
               reloading, watching, revoking, words, threads, cancelling,
               many_jobs, storm, *([patience] if is_long() else []), only=OPTIONS.tests)
