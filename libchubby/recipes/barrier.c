@@ -20,6 +20,8 @@
 #include "error_report.h"
 
 #define WAITER_PREFIX "waiter-"
+/* Pause between two looks for a cancellation, while the own file is being made. */
+#define CANCEL_LOOK_MS 100
 
 struct chubby_barrier {
 	struct recipe recipe;
@@ -123,6 +125,30 @@ static enum chubby_code file_ensure(struct attempt *a, const char *path)
 	return code;
 }
 
+/* Makes the own file. Others count it as soon as it is there, so after a cancellation this still
+ * waits a moment for the answer: without the handle, the participant could not leave in order. */
+static enum chubby_code own_make(struct stay *s, const char *path)
+{
+	const int flags = CHUBBY_WRITE | CHUBBY_CREATE | CHUBBY_EXCLUSIVE | CHUBBY_EPHEMERAL;
+	struct attempt *a = s->attempt, last;
+	bool is_cancelled = false;
+	struct chubby_call *call;
+	enum chubby_code code = chubby_open_start(a->recipe->cell, path, flags, NULL, 0, NULL, NULL,
+						  &call, &a->error);
+
+	if (code != CHUBBY_OK)
+		return code;
+	while (!is_cancelled && clock_now_ns() < a->until_ns &&
+	       !chubby_call_wait(call, CANCEL_LOOK_MS))
+		is_cancelled = recipe_sleep(a->recipe, NULL, 0, 0) == CHUBBY_CANCELLED;
+	attempt_begin(&last, a->recipe, 0);
+	last.ignores_cancel = true;
+	code = attempt_end(&last, attempt_step(&last, call), &a->error);
+	if (code == CHUBBY_OK)
+		return chubby_open_finish(call, &s->own, NULL, &a->error);
+	return is_cancelled ? attempt_fail(a, CHUBBY_CANCELLED, "it was cancelled") : code;
+}
+
 static enum chubby_code arrive(struct stay *s)
 {
 	const struct chubby_barrier *b = s->barrier;
@@ -140,9 +166,7 @@ static enum chubby_code arrive(struct stay *s)
 	snprintf(s->name, sizeof(s->name), WAITER_PREFIX "%" PRIu32 "-%016" PRIx64, b->count,
 		 unique);
 	path = mem_format("%s/%s", b->recipe.path, s->name);
-	code = step_open(s->attempt, path,
-			 CHUBBY_WRITE | CHUBBY_CREATE | CHUBBY_EXCLUSIVE | CHUBBY_EPHEMERAL, NULL,
-			 &s->own);
+	code = own_make(s, path);
 	free(path);
 	return code;
 }
@@ -334,8 +358,8 @@ enum chubby_code chubby_barrier_wait(struct chubby_barrier *b, int64_t wait_ms,
 	code = arrive(&s);
 	if (code == CHUBBY_OK)
 		code = await_opening(&s);
-	if (s.own != NULL && (code == CHUBBY_DEADLINE_EXCEEDED || code == CHUBBY_CANCELLED) &&
-	    leave(&s))
+	/* Others may count the own file, whatever has gone wrong here. */
+	if (s.own != NULL && code != CHUBBY_OK && code != CHUBBY_HANDLE_STALE && leave(&s))
 		code = CHUBBY_OK;
 	if (code == CHUBBY_DEADLINE_EXCEEDED)
 		(void)attempt_fail(&a, code,

@@ -171,7 +171,8 @@ test('guest', python, args: files('guest_test.py'), suite: 'cell', timeout: 300,
 
 # The recipes. Their program is linked with the library's parts, so that it can count its requests.
 cell_recipes = executable('recipes', 'programs/recipes.c', dependencies: chubby_client_dep,
-  link_args: ['-Wl,--wrap=chubby_read_dir_finish', '-Wl,--wrap=chubby_acquire_start'])
+  link_args: ['-Wl,--wrap=chubby_read_dir_finish', '-Wl,--wrap=chubby_acquire_start',
+    '-Wl,--wrap=chubby_open_start'])
 foreach name, arguments : {'recipes': [], 'recipes-long': ['--seconds', '120', 'many_jobs', 'storm', 'patience']}
   test(name, python, args: [files('recipes_test.py'), arguments],
     suite: name == 'recipes' ? ['cell'] : ['cell', 'nightly'], timeout: 1200, priority: 1,

@@ -452,6 +452,13 @@ def words():
         assert c.chubby("cat", later).stdout == "b"
 
 
+def counted_arrival():
+    """from C: a participant that the barrier has counted goes on, also if refused or cancelled"""
+    with Cell() as c:
+        for name in "counted", "cancelled-arrival":
+            c.case(name).end()
+
+
 def threads():
     """from C: slots and barriers under contention, lost locks, bad arguments"""
     with Cell() as c:
@@ -519,5 +526,5 @@ if __name__ == "__main__":
     parser.add_argument("tests", nargs="*")
     OPTIONS = parser.parse_args()
     cells.run(election, semaphore, queue, stopped_worker, nesting, revoked_number, barrier,
-              reloading, watching, revoking, words, threads, cancelling,
+              reloading, watching, revoking, words, counted_arrival, threads, cancelling,
               many_jobs, storm, *([patience] if is_long() else []), only=OPTIONS.tests)

@@ -1,7 +1,8 @@
 /*
  * Uses the recipes from threads, for recipes_test.py: recipes CASE.
  *
- * The linker sends two calls of the recipes through this file, so that it can count what they ask.
+ * The linker sends three calls of the recipes through this file, so that it can count what they
+ * ask, and act between their steps.
  */
 #include <chubby.h>
 #include <inttypes.h>
@@ -55,9 +56,31 @@ static void test_ask(const char *what)
 /* ---- counting ------------------------------------------------------------------------------- */
 
 static atomic_size_t listed, acquires;
+/* Only cases with one thread set these. */
+static void (*after_next_list)(void), (*after_next_ephemeral)(void);
 
 __typeof__(chubby_read_dir_finish) __real_chubby_read_dir_finish, __wrap_chubby_read_dir_finish;
 __typeof__(chubby_acquire_start) __real_chubby_acquire_start, __wrap_chubby_acquire_start;
+__typeof__(chubby_open_start) __real_chubby_open_start, __wrap_chubby_open_start;
+
+enum chubby_code __wrap_chubby_open_start(struct chubby *c, const char *path, int flags,
+					  const void *initial, size_t size_bytes,
+					  chubby_done_callback *done, void *context,
+					  struct chubby_call **ret_call,
+					  struct chubby_error *ret_error)
+{
+	enum chubby_code code = __real_chubby_open_start(c, path, flags, initial, size_bytes, done,
+							 context, ret_call, ret_error);
+
+	if (code == CHUBBY_OK && (flags & CHUBBY_EPHEMERAL) != 0 && after_next_ephemeral != NULL) {
+		void (*function)(void) = after_next_ephemeral;
+
+		after_next_ephemeral = NULL;
+		CHECK(chubby_call_wait(*ret_call, -1));
+		function();
+	}
+	return code;
+}
 
 enum chubby_code __wrap_chubby_read_dir_finish(struct chubby_call *call, struct chubby_dir *ret_dir,
 					       struct chubby_error *ret_error)
@@ -65,6 +88,12 @@ enum chubby_code __wrap_chubby_read_dir_finish(struct chubby_call *call, struct 
 	enum chubby_code code = __real_chubby_read_dir_finish(call, ret_dir, ret_error);
 
 	listed += code == CHUBBY_OK ? ret_dir->count : 0;
+	if (after_next_list != NULL) {
+		void (*function)(void) = after_next_list;
+
+		after_next_list = NULL;
+		function();
+	}
 	return code;
 }
 
@@ -331,6 +360,57 @@ static void phases(void)
 	}
 }
 
+static void stranger_leaves_and_second_arrives(void)
+{
+	const struct chubby_op leave = {.kind = CHUBBY_OP_DELETE, .path = "/ls/local/b/waiter-3-0"};
+	struct chubby_barrier *b;
+
+	OK(chubby_multi(cell, &leave, 1, NULL, NULL, &error));
+	OK(chubby_barrier_new(cell, "/ls/local/b", 2, &b, &error));
+	OK(chubby_barrier_wait(b, -1, &error));
+	chubby_barrier_free(b);
+}
+
+/* The first participant sees a stranger that waits for another number. Before it can leave, the
+ * barrier opens for it and a second one. The second one must not go on alone. */
+static void counted(void)
+{
+	const struct chubby_op stranger[] = {
+		{.kind = CHUBBY_OP_CREATE, .path = "/ls/local/b", .node_kind = CHUBBY_DIR},
+		{.kind = CHUBBY_OP_CREATE, .path = "/ls/local/b/opened-3"},
+		{.kind = CHUBBY_OP_CREATE, .path = "/ls/local/b/waiter-3-0"},
+	};
+	struct chubby_barrier *b;
+
+	OK(chubby_multi(cell, stranger, COUNT(stranger), NULL, NULL, &error));
+	OK(chubby_barrier_new(cell, "/ls/local/b", 2, &b, &error));
+	after_next_list = stranger_leaves_and_second_arrives;
+	OK(chubby_barrier_wait(b, -1, &error));
+	CHECK(after_next_list == NULL);
+	chubby_barrier_free(b);
+}
+
+static struct chubby_barrier *arriving;
+
+static void second_arrives_and_first_is_cancelled(void)
+{
+	struct chubby_barrier *b;
+
+	OK(chubby_barrier_new(cell, "/ls/local/c", 2, &b, &error));
+	OK(chubby_barrier_wait(b, -1, &error));
+	chubby_barrier_free(b);
+	chubby_barrier_cancel(arriving);
+}
+
+/* The same holds if the first participant is cancelled before it knows that its file is there. */
+static void cancelled_arrival(void)
+{
+	OK(chubby_barrier_new(cell, "/ls/local/c", 2, &arriving, &error));
+	after_next_ephemeral = second_arrives_and_first_is_cancelled;
+	OK(chubby_barrier_wait(arriving, -1, &error));
+	chubby_barrier_free(arriving);
+}
+
 /* ---- cancelling ----------------------------------------------------------------------------- */
 
 static struct chubby_election *candidate, *follower;
@@ -467,10 +547,19 @@ int main(int argc, char **argv)
 		const char *name;
 		void (*run)(void);
 	} cases[] = {
-		{"slots", slots},         {"all-slots", all_slots},     {"many-jobs", many_jobs},
-		{"held-jobs", held_jobs}, {"revoked-job", revoked_job}, {"deposed", deposed},
-		{"phases", phases},       {"cancel", cancel},           {"data", data},
-		{"refusals", refusals},   {"most-jobs", most_jobs},
+		{"slots", slots},
+		{"all-slots", all_slots},
+		{"many-jobs", many_jobs},
+		{"held-jobs", held_jobs},
+		{"revoked-job", revoked_job},
+		{"deposed", deposed},
+		{"phases", phases},
+		{"cancel", cancel},
+		{"data", data},
+		{"refusals", refusals},
+		{"most-jobs", most_jobs},
+		{"counted", counted},
+		{"cancelled-arrival", cancelled_arrival},
 	};
 
 	for (size_t i = 0; argc == 2 && i < COUNT(cases); i++) {
