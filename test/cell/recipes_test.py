@@ -80,6 +80,15 @@ class Cell(cells.Cell):
     def json(self, *arguments):
         return json.loads(self.chubby("--json", *arguments, check=False).stdout)
 
+    def briefly(self, command, *arguments):
+        """Runs a command with a short --timeout. That also limits the wait for the cell, so the
+        time is raised for as long as a busy machine gives no answer within it."""
+        for ms in 50, 500, 5000, 20000:
+            r = self.chubby(command, "--timeout", f"{ms}ms", *arguments, check=False)
+            if r.returncode != 69:
+                break
+        return r
+
     def await_lock(self, path, holders, waiters):
         cells.wait_for(f"{holders} to hold {path}, and {waiters} to wait", lambda: sum(
             (len(x["holders"]), x["waiter_count"]) == (holders, waiters)
@@ -114,7 +123,8 @@ def election():
         assert a.line() == "a" and follower.line() == "a?[2J"
         assert c.json("leader", path)["address"] == "a\x1b[2J"
         c.refuses(75, "another candidate leads", "elect", "--try", path, "true")
-        c.refuses(7, "time is over", "elect", "--timeout", "50ms", "-E", "7", path, "true")
+        r = c.briefly("elect", "-E", "7", path, "true")
+        assert r.returncode == 7 and "time is over" in r.stderr, r
         b = c.begin("elect", "--address", "b", path, *stays("$CHUBBY_FENCING_TOKEN"))
         c.await_lock(path, 1, 1)
         c.fail_over()
@@ -286,7 +296,7 @@ def barrier():
         c.refuses(64, "for 3 participants, not 4", "barrier", path, "4")
         dying.signal(signal.SIGKILL)
         c.await_arrivals(path, 1)
-        assert c.json("barrier", "--timeout", "50ms", path, "3")["opened"] is False
+        assert json.loads(c.briefly("barrier", "--json", path, "3").stdout)["opened"] is False
         interrupted = c.begin("barrier", path, "3")
         c.await_arrivals(path, 2)
         interrupted.p.terminate()
