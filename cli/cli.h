@@ -241,6 +241,8 @@ int command_status(const struct cli *c);                /* status.c */
 int command_doctor(const struct cli *c);                /* doctor.c */
 int command_locks(const struct cli *c);                 /* locks.c */
 int command_who(const struct cli *c);
+/* Points to `chubby locks` if the first argument is a directory with children. */
+void hint_at_locks_below(const struct cli *c);
 /* Tells whether two paths name one node. The cell spells its own name, whatever a caller wrote, so
  * only the path inside counts. */
 bool same_node(struct bytes a, struct bytes b);

@@ -211,6 +211,15 @@ static int who_page(const struct cli *c, struct chubby_operator *o, uint64_t *af
 	return status;
 }
 
+static void hint_if_parent(const struct cli *c, const struct chubby_stat *s)
+{
+	if (s->kind != CHUBBY_DIR || s->child_count == 0)
+		return;
+	(void)fflush(stdout); /* the hint is to stand behind the answer */
+	say("%s is a directory: `chubby locks %s` shows the locks below it, such as slots and jobs",
+	    c->arguments[0], c->arguments[0]);
+}
+
 /* Shows a node that was never locked, and so is in no list. */
 static int who_never(const struct cli *c)
 {
@@ -231,9 +240,24 @@ static int who_never(const struct cli *c)
 		l.instance = s.instance;
 		l.lock_generation = s.lock_generation;
 		status = who_show(c, &l, clock_wall_unix_ms());
+		hint_if_parent(c, &s);
 	}
 	chubby_disconnect(cell);
 	return status;
+}
+
+void hint_at_locks_below(const struct cli *c)
+{
+	struct chubby_handle *h;
+	struct chubby_stat s;
+	struct chubby *cell;
+
+	if (cell_connect(c, NULL, NULL, NULL, &cell) != 0)
+		return;
+	if (chubby_open(cell, c->arguments[0], CHUBBY_READ, NULL, 0, &h, NULL, NULL) == CHUBBY_OK &&
+	    chubby_stat(h, &s, NULL) == CHUBBY_OK)
+		hint_if_parent(c, &s);
+	chubby_disconnect(cell);
 }
 
 int command_who(const struct cli *c)
@@ -249,6 +273,8 @@ int command_who(const struct cli *c)
 		status = who_page(c, o, &after, &found);
 	} while (status == 0 && !found && after != 0);
 	operator_close(o);
+	if (found && status == EXIT_NOBODY)
+		hint_at_locks_below(c);
 	return status != 0 || found ? status : who_never(c);
 }
 

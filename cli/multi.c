@@ -59,6 +59,14 @@ static int plan_from_arguments(const struct cli *c, struct multi_plan *p, uint8_
 	return status != 0 ? status : input_fill_in(p, ret_data);
 }
 
+static const char *reason_of(const struct chubby_op *op, enum chubby_code code)
+{
+	if (code == CHUBBY_INVALID_PATH && op->kind == CHUBBY_OP_CREATE_NUMBERED &&
+	    op->path[strlen(op->path) - 1] == '/')
+		return "invalid path: a name must begin after the slash, such as \"job-\"";
+	return code == CHUBBY_GUARD_FAILED ? "does not hold" : chubby_code_text(code);
+}
+
 /* Says which guard or operation it was, by its number or line, and that nothing was done. */
 static int refused(const struct cli *c, const struct multi_plan *p, size_t failed,
 		   const struct chubby_error *e)
@@ -80,7 +88,7 @@ static int refused(const struct cli *c, const struct multi_plan *p, size_t faile
 	else
 		snprintf(where, sizeof(where), "number %zu of %zu", failed + 1, p->count);
 	say("multi: nothing was done: %s, %s: %s", where, text,
-	    e->code == CHUBBY_GUARD_FAILED ? "does not hold" : chubby_code_text(e->code));
+	    reason_of(&p->ops[failed], e->code));
 	return error_exit_code((enum error)e->code);
 }
 

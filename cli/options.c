@@ -57,7 +57,9 @@ enum {
 };
 
 static const struct option_row rows[] = {
-	{OPTION_TRY, "try", NULL, TAKES_TRY, 0, "do not wait: status 75 if the lock is busy"},
+	{OPTION_TRY, "try", NULL, TAKES_TRY, TAKES_VERB,
+	 "do not wait: status 75 if the lock is busy"},
+	{OPTION_TRY, "try", NULL, TAKES_VERB, 0, "do not wait: status 75 if no job is free"},
 	{OPTION_SHARED, "shared", NULL, TAKES_SHARED, 0,
 	 "take a shared lock, which others may hold too"},
 	{OPTION_SLOTS, "slots", "N", TAKES_SLOTS, 0,
@@ -120,7 +122,12 @@ static const struct option_row rows[] = {
 	{OPTION_CELL, "cell", "NAME", 0, 0, "the cell's name ($CHUBBY_CELL, or local)"},
 	{OPTION_TLS, "tls", "DIR", 0, 0,
 	 "speak TLS with DIR/tls.crt, tls.key and ca.crt ($CHUBBY_TLS)"},
-	{OPTION_JSON, "json", NULL, 0, 0, "one JSON value on standard output"},
+	{OPTION_JSON, "json", NULL, 0, TAKES_WATCH | TAKES_FOLLOW,
+	 "one JSON value on standard output"},
+	{OPTION_JSON, "json", NULL, TAKES_WATCH, 0,
+	 "a JSON object on each line of standard output"},
+	{OPTION_JSON, "json", NULL, TAKES_FOLLOW, 0,
+	 "a JSON object; with --follow one on each line"},
 	{'h', "help", NULL, 0, 0, "this text"},
 };
 

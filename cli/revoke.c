@@ -4,7 +4,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/time.h"
 #include "cli.h"
+
+#define REPLY_ARENA_BYTES ((size_t)1 << 20)
 
 static void print_holder(const char *path, const struct wire_lock_party *p)
 {
@@ -36,12 +39,20 @@ static int revoke_of(const struct cli *c, struct chubby_operator *o, struct sess
 						    .session = session,
 						    .reason = bytes_of_text(
 							    c->reason != NULL ? c->reason : "")}};
+	struct chubby_error e;
 	struct arena arena;
 	struct reply r;
-	int status = operator_ask(c, o, &ask, &arena, &r);
+	int status = 0;
 
-	if (status == 0)
+	arena_init(&arena, REPLY_ARENA_BYTES);
+	if (operator_call(o, &ask, false, timeout_ms(c) * NS_PER_MS, &arena, &r, &e) == ERROR_OK) {
 		*revoked += r.revoke_lock.revoked;
+	} else if (e.code == CHUBBY_NOT_FOUND) {
+		say("%s: %s", c->arguments[0], e.message);
+		status = error_exit_code(ERROR_NOT_FOUND);
+	} else {
+		status = failure(&e);
+	}
 	arena_release(&arena);
 	return status;
 }
@@ -101,6 +112,8 @@ static int report(const struct cli *c, uint32_t revoked)
 	else
 		say("%s: revoked; the next one gets it after the lock-delay (`chubby who %s`)",
 		    path, path);
+	if (revoked == 0)
+		hint_at_locks_below(c);
 	return revoked == 0 ? EXIT_NOBODY : status;
 }
 

@@ -143,6 +143,18 @@ struct leader {
 	uint64_t token;                 /* 0: nobody leads */
 };
 
+/* Refuses a path that is a file: nobody can ever lead there. Other failures say nothing of that. */
+static enum chubby_code file_refuse(struct attempt *a)
+{
+	struct chubby_contents file;
+
+	if (step_read(a, a->recipe->path, &file, NULL) != CHUBBY_OK)
+		return CHUBBY_OK;
+	chubby_contents_free(&file);
+	return attempt_fail(a, CHUBBY_NOT_DIRECTORY,
+			    "this is a file, and a directory is needed: take another path");
+}
+
 /* Reads who leads, and advances `*after` to the revision of the file. */
 static enum chubby_code leader_read(struct chubby_election *e, struct attempt *a, uint64_t *after,
 				    struct leader *ret_leader)
@@ -161,7 +173,9 @@ static enum chubby_code leader_read(struct chubby_election *e, struct attempt *a
 		code = step_check(a, file.data, &token);
 		address = code == CHUBBY_OK ? line_end + 1 : "";
 	}
-	if (code == CHUBBY_NOT_FOUND || code == CHUBBY_SEQUENCER_INVALID)
+	if (code == CHUBBY_NOT_FOUND)
+		code = file_refuse(a);
+	if (code == CHUBBY_SEQUENCER_INVALID)
 		code = CHUBBY_OK;
 	if (code == CHUBBY_OK)
 		*ret_leader = (struct leader){{mem_strdup(address), strlen(address)}, token};

@@ -82,6 +82,27 @@ static struct tail tail_of(const struct chubby_dir *root)
 
 /* ---- putting -------------------------------------------------------------------------------- */
 
+/* Refuses to begin a queue in a directory that has the files of another recipe. */
+static enum chubby_code directory_check(struct attempt *a, const struct chubby_dir *root)
+{
+	static const struct {
+		const char *file, *recipe;
+	} others[] = {{"slots", "a semaphore"}, {"leader", "an election"}, {"left", "a barrier"}};
+
+	for (size_t i = 0; i < root->count; i++) {
+		for (size_t k = 0; k < sizeof(others) / sizeof(others[0]); k++) {
+			if (root->entries[i].stat.kind == CHUBBY_FILE &&
+			    strcmp(root->entries[i].name, others[k].file) == 0)
+				return attempt_fail(
+					a, CHUBBY_INVALID_ARGUMENT,
+					"this directory has the file \"%s\" of %s: take "
+					"another path",
+					others[k].file, others[k].recipe);
+		}
+	}
+	return CHUBBY_OK;
+}
+
 /* Adds the job to the last batch, or to a new one. EXISTS, NOT_FOUND: the list is out of date. */
 static enum chubby_code put_behind(struct chubby_queue *q, struct attempt *a, struct tail t,
 				   struct chubby_op job, uint64_t *ret_number)
@@ -134,8 +155,10 @@ enum chubby_code chubby_queue_put(struct chubby_queue *q, const void *data, size
 	while (code == CHUBBY_OK && (code = step_list(&a, directory, &root)) == CHUBBY_OK) {
 		const struct tail t = tail_of(&root);
 
+		code = t.batch == 0 ? directory_check(&a, &root) : CHUBBY_OK;
 		chubby_dir_free(&root);
-		code = put_behind(q, &a, t, job, ret_number);
+		if (code == CHUBBY_OK)
+			code = put_behind(q, &a, t, job, ret_number);
 		if (code != CHUBBY_EXISTS && code != CHUBBY_NOT_FOUND)
 			break;
 		/* Another client was faster, unless a file has the name of the next batch. */

@@ -46,6 +46,10 @@ enum chubby_code step_directory(struct attempt *a, struct chubby_handle **ret_ha
 	if (code == CHUBBY_OK && s.kind != CHUBBY_DIR)
 		code = attempt_fail(a, CHUBBY_NOT_DIRECTORY,
 				    "this is a file, and a directory is needed: take another path");
+	/* The path is valid here, so it begins with "/ls/". */
+	if (code == CHUBBY_OK && strchr(a->recipe->path + strlen("/ls/"), '/') == NULL)
+		code = attempt_fail(a, CHUBBY_INVALID_PATH,
+				    "this is the cell's root: name a directory below it");
 	if (code == CHUBBY_OK)
 		*ret_handle = h;
 	else

@@ -448,6 +448,26 @@ def words():
             c.refuses(status, said, "lock", "--slots", "2", path, "true")
             c.refuses(status, said, "queue", "put", path, "job")
             c.refuses(status, said, "barrier", path, "1")
+        c.chubby("lock", "--slots", "2", "/ls/local/s", "true")
+        c.chubby("barrier", "/ls/local/b", "1")
+        for status, said, *arguments in [
+                (64, "the cell's root", "queue", "put", "/ls/local", "job"),
+                (64, "the cell's root", "barrier", "/ls/local", "1"),
+                (64, "of a semaphore", "queue", "put", "/ls/local/s", "job"),
+                (64, "of a barrier", "queue", "put", "/ls/local/b", "job"),
+                (2, "/ls/local/none: not found", "revoke", "--yes", "/ls/local/none"),
+                (64, "begin after the slash", "multi", "create-numbered", "/ls/local/s/", "x"),
+                (1, "this is a file", "leader", "/ls/local/file")]:
+            c.refuses(status, said, *arguments)
+        for path in "/ls/local/s", "/ls/local/b":  # only the first was ever locked
+            c.refuses(1, f"`chubby locks {path}`", "who", path)
+            c.refuses(1, f"`chubby locks {path}`", "revoke", "--yes", path)
+        assert c.chubby("who", "/ls/local/s/slot-1", check=False).stderr == ""
+        for command, option, said in [("queue", "try", "no job"), ("lock", "try", "lock is busy"),
+                                      ("watch", "json", "each line"),
+                                      ("leader", "json", "each line")]:
+            [line] = re.findall(rf"(?m)^  --{option} .*", c.chubby("help", command).stdout)
+            assert said in line, line
         for offered, *line in [("take\t", "queue", "t"),
                                ("/ls/local/file\t", "queue", "take", "/ls/local/f"),
                                (".command 5\n", "queue", "take", "/ls/local/x", "--", ""),
