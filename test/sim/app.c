@@ -275,6 +275,7 @@ void sim_apps_start(struct world *w)
 	w->apps = mem_zalloc(sizeof(*w->apps));
 	w->apps->history = sim_history_new();
 	w->apps->changes = sim_changes_new();
+	w->apps->numbers = sim_numbers_new();
 	w->apps->count = w->options->clients + sim_visitors_draw(w);
 	w->apps->apps = mem_zalloc(w->apps->count * sizeof(w->apps->apps[0]));
 	for (uint32_t i = 0; i < w->apps->count; i++) {
@@ -334,6 +335,7 @@ void sim_apps_release(struct world *w)
 	sim_pipes_release(w);
 	sim_history_free(w->apps->history);
 	sim_changes_free(w->apps->changes);
+	sim_numbers_free(w->apps->numbers);
 	for (uint32_t i = 0; i < w->apps->late_count; i++)
 		free(w->apps->late[i].bytes);
 	free(w->apps->apps);

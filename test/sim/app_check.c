@@ -62,6 +62,8 @@ static bool is_idle(const struct world *w, const struct sim_app *a)
 		if (a->handles[node].state == APP_OPEN)
 			return false;
 	}
+	if (a->watcher != NULL && a->watcher->kept != 0)
+		return false;
 	return w->now_ns - a->answered_ns >= IDLE_NS;
 }
 
@@ -87,6 +89,7 @@ void sim_check_beliefs(struct world *w, const struct cell *c)
 		}
 		check_holds(w, a, c, id);
 		check_ephemerals(w, a, c);
+		sim_check_kept(w, a, c);
 	}
 }
 

@@ -34,7 +34,7 @@
 #define APP_COUNTERS SIM_COUNTERS
 #define APP_EPHEMERALS 8
 #define APP_NODES (APP_LOCKS + APP_COUNTERS + APP_EPHEMERALS)
-#define APP_PATH_BYTES 24
+#define APP_PATH_BYTES 32
 
 /* ---- pipe.c --------------------------------------------------------------------------------- */
 
@@ -243,6 +243,7 @@ struct sim_apps {
 	/* Events that apps got, and the EVENT_LOST among them; messages that said `more`. */
 	uint64_t events, events_lost, events_waited, locks_lost;
 	struct sim_changes *changes; /* owned; watcher.h */
+	struct sim_numbers *numbers; /* owned */
 	struct sim_history *history; /* owned */
 	/* Operations that were judged, beginnings that were searched. */
 	uint64_t judged, searched;

@@ -8,7 +8,8 @@ sim_sources = files('app.c', 'app_calls.c', 'app_check.c', 'app_history.c', 'app
   'members.c', 'mutant.c', 'net.c', 'operator.c', 'pipe.c', 'profile.c', 'queue.c', 'replace.c',
   'restored.c', 'scenario.c', 'scenario_app.c', 'scenario_host.c', 'scenario_members.c',
   'scenario_watch.c', 'scenario_words.c', 'server.c', 'snapshot.c', 'unreached.c', 'visitors.c',
-  'watcher.c', 'watcher_check.c', 'work.c', 'world.c', 'wrong_state.c')
+  'watcher.c', 'watcher_check.c', 'watcher_numbers.c', 'work.c',
+  'world.c', 'wrong_state.c')
 sim_deps = [base_dep, engine_dep, session_dep, lin_dep]
 sim_exe = executable('sim', sim_main, sim_sources,
   include_directories: [lib_inc, daemon_inc], implicit_include_directories: false,

@@ -13,12 +13,18 @@ static struct cell_genesis genesis_of(uint64_t id)
 {
 	return (struct cell_genesis){.cell_id_high = 1,
 				     .cell_id_low = id,
-				     .name = bytes_of_text("sim")};
+				     .name = bytes_of_text("sim"),
+				     .format = CELL_FORMAT};
 }
 
 struct cell_genesis sim_cell(const struct world *w)
 {
-	return genesis_of(w->options->origin != NULL ? ID_RESTORED : ID_FIRST);
+	struct cell_genesis genesis = genesis_of(w->options->origin != NULL ? ID_RESTORED
+									    : ID_FIRST);
+
+	if (w->options->old_cell)
+		genesis.format = 0;
+	return genesis;
 }
 
 static void take_at(struct world *w, int64_t at_ns)

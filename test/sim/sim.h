@@ -110,6 +110,7 @@ struct sim_options {
 	int64_t until_ns;
 	enum sim_mutant mutant;
 	bool trace;
+	bool old_cell; /* an older version made the cell, so its state has no format */
 	const struct sim_origin *origin; /* NULL: the cell is a new one (restored.h) */
 };
 

@@ -13,7 +13,8 @@
 /* A slow client asks again so late that the master has many events, or has forgotten some. */
 #define SLOW_PPM 100000
 #define SLOW_MAX_NS (2 * NS_PER_S)
-#define BACK_MAX 40 /* changes by which a new watch goes back */
+#define NUMBERED_PPM 200000 /* share of the changes that a numbered create comes before */
+#define BACK_MAX 40         /* changes by which a new watch goes back */
 
 enum { ACT_DRAWN, ACT_DUE }; /* the `number` of EVENT_WATCHER_ACT */
 
@@ -275,6 +276,23 @@ static void change_add(struct world *w, struct watcher_slot *s, uint32_t target,
 	}
 }
 
+static void numbered_add(struct world *w, struct sim_app *a, struct watcher_slot *s)
+{
+	uint32_t i = s->request.multi.count;
+
+	if (i == APP_MULTI_MAX)
+		return;
+	s->request.multi.count++;
+	s->marks[i] = (struct numbered_mark){a->index, (uint32_t)a->life, ++a->watcher->serial};
+	s->ops[i] = (struct wire_multi_op){
+		.kind = rng_chance(rng(w), 700000) ? WIRE_MULTI_CREATE_EPHEMERAL_NUMBERED
+						   : WIRE_MULTI_CREATE_NUMBERED,
+		.path = full_path(s, i, WATCHER_NUMBERED),
+		.node_kind = WIRE_NODE_FILE,
+		.contents = {(const uint8_t *)&s->marks[i], sizeof(s->marks[i])},
+	};
+}
+
 void sim_watcher_change(struct world *w, struct sim_app *a)
 {
 	struct watcher_slot *s = &a->watcher->slots[SLOT_OF_CHANGES];
@@ -289,9 +307,13 @@ void sim_watcher_change(struct world *w, struct sim_app *a)
 		op_add(s, MULTI_CREATE, TARGET_TOP, exists);
 	if (!exists[TARGET_LOCK])
 		op_add(s, MULTI_CREATE, TARGET_LOCK, exists);
-	for (int64_t left = rng_between(rng(w), 1, 4); left > 0; left--)
+	for (int64_t left = rng_between(rng(w), 1, 4); left > 0; left--) {
+		/* The stories of scenarios have no numbered nodes. */
+		if (w->scenario == NULL && rng_chance(rng(w), NUMBERED_PPM))
+			numbered_add(w, a, s);
 		change_add(w, s, (uint32_t)rng_between(rng(w), TARGET_TOP + 1, TARGET_LOCK),
 			   exists);
+	}
 	if (s->request.multi.count > 0)
 		send(w, a, s);
 }
@@ -491,6 +513,8 @@ bool sim_watcher_done(struct world *w, struct sim_app *a, void *context, const s
 		handle_answered(w, s, r);
 	else if (kind == MESSAGE_READ)
 		sim_check_path_read(w, a, s, r);
+	else if (kind == MESSAGE_MULTI)
+		sim_check_numbers(w, a, s, r);
 	else if (kind == MESSAGE_ACQUIRE && r->error == ERROR_OK &&
 		 r->acquire.grant.sequencer.size > 0)
 		s->grant = r->acquire.grant.revision;

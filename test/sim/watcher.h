@@ -13,6 +13,10 @@
  * change of a watch is told, or covered, or a later event stands for it; this happens before any
  * answer that shows the change, and soon after the faults have stopped. The same holds for the news
  * that a lock is lost.
+ *
+ * Invariants (watcher_numbers.c): a numbered create takes effect once, and its answer names the
+ * number of the node that it made; numbers grow; an ephemeral node of a multi stands while its app
+ * believes in its session.
  */
 #ifndef CHUBBY_TEST_SIM_WATCHER_H
 #define CHUBBY_TEST_SIM_WATCHER_H
@@ -20,6 +24,7 @@
 #include "full.h"
 
 #define WATCHER_LOCK "/vw/k"
+#define WATCHER_NUMBERED "/vw/n" /* how the paths of numbered nodes begin */
 #define WATCHER_REASON "for maintenance"
 /* The number of the unary call by which the operator revokes the lock. */
 #define QUESTION_OF_OPERATOR UINT64_MAX
@@ -46,6 +51,11 @@ enum {
 	SLOTS
 };
 
+/* The contents of a numbered node, which no other create has. */
+struct numbered_mark {
+	uint32_t app, life, serial;
+};
+
 struct watcher_slot {
 	enum slot_state {
 		SLOT_FREE,
@@ -65,12 +75,16 @@ struct watcher_slot {
 	struct request request; /* points into the fields below */
 	struct wire_multi_op ops[APP_MULTI_MAX];
 	char paths[APP_MULTI_MAX][APP_PATH_BYTES];
+	struct numbered_mark marks[APP_MULTI_MAX];
 };
 
 struct sim_watcher {
 	struct watcher_slot slots[SLOTS];
 	const char *to_read;   /* a file of which an event has told; NULL: none */
 	struct wire_held held; /* for the KeepAlive that is being sent */
+	uint32_t serial;       /* of the latest numbered create */
+	uint64_t kept;    /* number of the latest ephemeral node that it was told of; 0: none */
+	uint64_t kept_at; /* revision of that answer */
 };
 
 /* ---- watcher.c ------------------------------------------------------------------------------ */
@@ -126,5 +140,17 @@ void sim_check_told_before(struct world *w, struct sim_app *a, const struct repl
 void sim_check_path_read(struct world *w, const struct sim_app *a, const struct watcher_slot *s,
 			 const struct reply *r);
 void sim_check_watchers_end(struct world *w);
+
+/* ---- watcher_numbers.c ---------------------------------------------------------------------- */
+
+struct sim_numbers *sim_numbers_new(void);
+void sim_numbers_free(struct sim_numbers *k);
+/* Notes a new node of the canon, if it is a numbered one. NULL: the same entry deleted it. */
+void sim_numbers_created(struct world *w, const struct node *n);
+/* Checks the answer to a multi of a watcher. */
+void sim_check_numbers(struct world *w, struct sim_app *a, const struct watcher_slot *s,
+		       const struct reply *r);
+/* Checks that the ephemeral node of an app that believes in its session stands. */
+void sim_check_kept(struct world *w, const struct sim_app *a, const struct cell *c);
 
 #endif

@@ -125,6 +125,8 @@ void sim_changes_applied(struct world *w, const struct cell *c, const struct ent
 		const struct effect *f = &o->effects[i];
 
 		if (f->kind == EFFECT_NODE_CREATED)
+			sim_numbers_created(w, cell_node(c, f->instance));
+		if (f->kind == EFFECT_NODE_CREATED)
 			change_add(w, c, CREATED, f->instance, f->path);
 		else if (f->kind == EFFECT_NODE_CHANGED && e->kind != ENTRY_NODE_SET_ACL)
 			change_add(w, c, WRITTEN, f->instance, f->path);

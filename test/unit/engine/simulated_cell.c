@@ -162,6 +162,7 @@ void make(struct simulated_cell *c, uint32_t count)
 		.profile = &c->profile,
 		.replicas = count,
 		.until_ns = FOR_EVER_NS,
+		.old_cell = c->first_format,
 	};
 	c->world = mem_zalloc(sizeof(*c->world));
 	c->count = count;
