@@ -86,15 +86,20 @@ void members_applied(struct engine *e, struct slot slot, const struct value *val
 {
 	struct master_server servers[MEMBERS_MAX];
 	bool pending = e->member_list.history.next.count > 0;
+	uint32_t format = codec_change_format(value);
 	struct buffer kept;
 
+	/* A state that was made anew has the latest members, so its list may know this change. */
+	if (format != 0) {
+		cell_raise_format(e->cell, format);
+		e->peers_changed = true;
+	}
 	if (!member_list_applied(&e->member_list, slot, value))
 		return;
 	buffer_init(&kept, CELL_MEMBERS_MAX_BYTES);
 	member_list_save(&e->member_list, &kept);
 	cell_set_members(e->cell, buffer_view(&kept));
 	buffer_release(&kept);
-	cell_raise_format(e->cell, codec_change_format(value));
 	engine_peers_update(e);
 	e->peers_changed = true;
 	if (e->master != NULL)

@@ -6,6 +6,8 @@
 
 #include <malloc.h>
 
+#include "engine/engine_internal.h"
+
 /* ---- properties ----------------------------------------------------------------------------- */
 
 /* Commands that come in one turn share one write. */
@@ -403,6 +405,36 @@ static void newcomer_takes_no_older_members(void **state)
 	release(c);
 }
 
+/* A state that is made anew gets the latest members from the log. So it knows the change that raised
+ * the format before it applies that change, and must get the format all the same. */
+static void format_rises_in_a_state_made_anew(void **state)
+{
+	struct engine_config config = {.self = {3},
+				       .cell = {.name = bytes_of_text("paper")},
+				       .version = "1",
+				       .member_count = 1,
+				       .members = {{{3}, {0}, "b:1", "peer:1"}}};
+	struct simulated_cell *c = mem_zalloc(sizeof(*c));
+	struct cell *first = cell_new(&config.cell);
+	struct engine *master, *e;
+
+	(void)state;
+	c->first_format = true;
+	make(c, 3);
+	run(c, 3 * NS_PER_S);
+	assert_int_equal(change(c, master_of(c), WIRE_MEMBER_FINISH_UPGRADE, 0), ERROR_OK);
+	master = c->replicas[master_of(c)].engine;
+	cell_set_members(first, cell_meta(engine_cell(master))->members);
+	config.lease_ns = LEASE_NS;
+	config.heartbeat_ns = LEASE_NS / 4;
+	e = engine_new(&config);
+	engine_load(e, first, (struct slot){0});
+	members_applied(e, master->member_list.history.now.slot, master->member_list.now);
+	assert_int_equal(engine_format(e), ENGINE_FORMAT);
+	engine_free(e);
+	release(c);
+}
+
 /* As it stands in a request. */
 static void incarnation_write(const struct replica *r, uint8_t token[WIRE_INCARNATION_BYTES])
 {
@@ -529,6 +561,7 @@ int main(void)
 		cmocka_unit_test(upgrade),
 		cmocka_unit_test(upgrade_without_one),
 		cmocka_unit_test(newcomer_takes_no_older_members),
+		cmocka_unit_test(format_rises_in_a_state_made_anew),
 		cmocka_unit_test(copy_replaces_nobody),
 		cmocka_unit_test(change_of_another_master),
 	};
