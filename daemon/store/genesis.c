@@ -55,12 +55,16 @@ static int complete(sqlite3 *db)
 static int put_first(struct log_db *log, const struct store_identity *identity, struct slot first)
 {
 	struct state_mark mark = state_first_mark(identity, first);
+	const uint8_t format = (uint8_t)identity->format;
 	struct buffer record;
 	int rc;
 
 	buffer_init(&record, RECORD_MAX_BYTES);
 	record_put_mark(&record, &mark);
 	rc = meta_put(log->put_meta, identity, META_FIRST, buffer_view(&record));
+	if (rc == SQLITE_OK && format > STORE_SCHEMA_MEMBERS)
+		rc = meta_put(log->put_meta, identity, META_FIRST_FORMAT,
+			      (struct bytes){&format, 1});
 	buffer_release(&record);
 	return rc;
 }

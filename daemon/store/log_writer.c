@@ -21,6 +21,7 @@ struct log_work {
 	bool vetted;
 	bool leave;
 	struct buffer members; /* to be stored; empty: they are stored */
+	uint32_t format;       /* to which the schema version rises; 0: it stays */
 };
 
 /* Returns the slot up to which the log may be trimmed. Call it under the mutex. */
@@ -65,6 +66,8 @@ static struct log_work take_work(struct store *s)
 		work.trim_limit = trim_limit(sh);
 		work.trim = trim_due(s, work.trim_limit);
 		work.vetted = sh->vetted;
+		work.format = sh->format_new ? sh->format : 0;
+		sh->format_new = false;
 		if (sh->members_new) {
 			buffer_init(&work.members, CELL_MEMBERS_MAX_BYTES);
 			CHECK(buffer_append(&work.members, buffer_view(&sh->members)));
@@ -92,6 +95,9 @@ static int put_batch(struct store *s, const struct log_work *work, struct log_ba
 	if (work->members.size > 0)
 		rc = meta_put(s->log.put_meta, &s->identity, META_MEMBERS,
 			      buffer_view(&work->members));
+	/* A replica that got a snapshot has not seen the change that raised the format. */
+	if (rc == SQLITE_OK && work->format != 0)
+		rc = db_raise_format(s->log.db, work->format);
 	if (rc == SQLITE_OK && work->trim)
 		rc = trim_some(s, work->trim_limit, &b->tail);
 	for (const struct queued_write *q = work->batch; q != NULL && rc == SQLITE_OK;

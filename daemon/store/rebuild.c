@@ -138,15 +138,40 @@ static bool reaches_back(struct store *s, struct slot *ret_first)
 	       again.digest.low == made.digest.low;
 }
 
+/* Lowers the identity's format to the one with which the cell began. The log says when it rose. */
+static enum error format_go_back(struct store *s, struct store_identity *identity,
+				 char **ret_trouble)
+{
+	struct buffer record;
+	enum error e;
+
+	if (identity->format <= STORE_SCHEMA_MEMBERS)
+		return ERROR_OK;
+	identity->format = STORE_SCHEMA_MEMBERS;
+	buffer_init(&record, RECORD_MAX_BYTES);
+	e = meta_get(s->log.db, STORE_FILE_LOG, identity, META_FIRST_FORMAT, &record, ret_trouble);
+	if (e == ERROR_OK && record.size == 1)
+		identity->format = buffer_view(&record).data[0];
+	buffer_release(&record);
+	if (e != ERROR_NOT_FOUND)
+		return e;
+	free(*ret_trouble);
+	*ret_trouble = NULL;
+	return ERROR_OK;
+}
+
 /* Creates the cell of the first slot.
  * It does not tell who belongs to the cell by now; the log does. */
 static enum error create(struct store *s, struct slot first, char **ret_trouble)
 {
+	struct store_identity identity = s->identity;
 	struct buffer members;
 	enum error e = store_members(s, &members, ret_trouble);
 
 	if (e == ERROR_OK)
-		e = state_create(s->directory, &s->identity, first, buffer_view(&members),
+		e = format_go_back(s, &identity, ret_trouble);
+	if (e == ERROR_OK)
+		e = state_create(s->directory, &identity, first, buffer_view(&members),
 				 ret_trouble);
 	buffer_release(&members);
 	return e;

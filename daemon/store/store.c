@@ -213,6 +213,10 @@ void store_keep_members(struct store *s, const struct cell *c)
 		CHECK(buffer_append(&sh->members, members));
 		sh->members_new = true;
 	}
+	if (sh->format < cell_meta(c)->format) {
+		sh->format = cell_meta(c)->format;
+		sh->format_new = true;
+	}
 	pthread_mutex_unlock(&sh->mutex);
 }
 

@@ -203,6 +203,9 @@ extern const char meta_put_sql[];
 /* Row of log.db with the mark of the first state, if genesis made one by the clock. A start needs
  * it if the state is damaged and the log still reaches back to that first state. */
 #define META_FIRST "first"
+/* Row of log.db with the format of that first state, as one byte, from format 3 on. The schema
+ * version does not tell it, since a change that is accepted and never chosen raises that too. */
+#define META_FIRST_FORMAT "first_format"
 
 /* Returns directory/file, which the caller frees. */
 char *store_path(const char *directory, const char *file);
@@ -493,6 +496,8 @@ struct store_shared {
 	char *state_damage; /* owned; damage of state.db, for which the next save writes it anew */
 	struct buffer members; /* of the state that was saved or loaded last */
 	bool members_new;      /* ... and log.db does not have them yet */
+	uint32_t format;       /* of that state; see struct cell_meta */
+	bool format_new;       /* ... and log.db may not have it yet */
 	bool held;             /* an image holds the log: it is not trimmed beyond `hold` */
 	struct slot hold;
 	enum checkpoint_step checkpoint;
@@ -540,7 +545,7 @@ struct store {
 	struct store_shared shared;
 };
 
-/* Keeps the cell's members for log.db, which gets them with its next transaction. */
+/* Keeps the cell's members and its format for log.db, which gets them with its next transaction. */
 void store_keep_members(struct store *s, const struct cell *c);
 /* Notes damage for store_damage(); only the first counts. */
 void store_note_damage(struct store *s, const char *file, const char *found);

@@ -166,6 +166,7 @@ unit_tests = {
     'store_backup': [store_dep],
     'store_checkpoint': [store_dep],
     'store_damage': [store_dep],
+    'store_format': [store_dep],
     'store_install': [store_dep],
     'store_kill': [store_dep],
     'store_log': [store_dep],
