@@ -16,6 +16,24 @@ static bool is_below(struct bytes path, struct bytes directory)
 	       memcmp(path.data, directory.data, directory.size) == 0;
 }
 
+bool watch_lost_its_directory(const struct master *m, const struct watch *w, uint64_t after)
+{
+	const struct node *directory;
+
+	if (m->config.access.open || w->instance != 0 || w->path.size == 1)
+		return false;
+	directory = cell_node_at(m->cell, directory_of(w->path));
+	if (directory != NULL && directory->instance <= after)
+		return false;
+	for (uint64_t i = changes_after(&m->changes, after); i < m->changes.end; i++) {
+		const struct change *c = change_at(&m->changes, i);
+
+		if (c->kind == CHANGE_DELETED && is_below(w->path, c->path))
+			return true;
+	}
+	return false;
+}
+
 /* Returns whether the handle held the lock at the time of the change, and still does. */
 static bool is_holder(const struct master *m, const struct watch *w, const struct change *c)
 {

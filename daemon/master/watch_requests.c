@@ -35,7 +35,8 @@ static uint64_t gather_since(struct master *m, struct watch *w, uint64_t after, 
 	    (after < revision && is_unchanged_since(m, w, after)))
 		return revision;
 	/* A revision that this cell has not reached is one of another cell. */
-	if (after > revision || !is_complete_since(m, w, after)) {
+	if (after > revision || !is_complete_since(m, w, after) ||
+	    watch_lost_its_directory(m, w, after)) {
 		batch_add(m->batch, w, WIRE_EVENT_LOST, revision);
 		return revision;
 	}

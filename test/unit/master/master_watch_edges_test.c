@@ -327,6 +327,34 @@ static void hidden_names_are_not_told(void **state)
 	world_free(&s.w);
 }
 
+/* A path in a directory that is gone gets the same answer, whether a node was there or not. */
+static void a_guessed_name_tells_nothing(void **state)
+{
+	static const char *const guesses[] = {"/ls/local/d/secret", "/ls/local/d/other",
+					      "/ls/local/d/secret/x", "/ls/local/d/other/x"};
+	struct request watch;
+	uint64_t before;
+	struct token t;
+	struct scene s;
+
+	(void)state;
+	scene_begin(&s, false);
+	secret_directory(&s, &t);
+	before = revision(&s);
+	change(&s, MULTI_CREATE, "/ls/local/d/secret", 1);
+	change(&s, MULTI_DELETE, "/ls/local/d/secret", 1);
+	change(&s, MULTI_DELETE, "/ls/local/d", 1);
+	for (size_t i = 0; i < sizeof(guesses) / sizeof(guesses[0]); i++) {
+		watch = follow(guesses[i], before);
+		assert_int_equal(world_call(&s.w, 0, &watch)->watch.event_count, 1);
+		assert_int_equal(s.w.answers[s.w.answer_count - 1].event.kind, WIRE_EVENT_LOST);
+	}
+	/* A directory that never was there hides nothing, so the call waits. */
+	watch = follow("/ls/local/e/secret", before);
+	assert_null(world_answer(&s.w, world_send(&s.w, 0, &watch)));
+	world_free(&s.w);
+}
+
 static void events_need_the_right_to_read(void **state)
 {
 	struct request open;
@@ -352,6 +380,7 @@ int main(void)
 		cmocka_unit_test(lost_locks_wait_for_a_keepalive),
 		cmocka_unit_test(a_held_call_loses_its_right),
 		cmocka_unit_test(hidden_names_are_not_told),
+		cmocka_unit_test(a_guessed_name_tells_nothing),
 		cmocka_unit_test(events_need_the_right_to_read),
 	};
 
