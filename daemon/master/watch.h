@@ -53,7 +53,7 @@ struct watch {
 /* ---- watch_events.c */
 
 /* Returns whether a directory above a watched path was deleted after that revision, in a cell with
- * ACLs. Its ACL is gone with it, so the watch may not learn whether there was a node at the path. */
+ * ACLs. Its ACL is gone with it, so the watch may not learn whether a node was at the path. */
 bool watch_lost_its_directory(const struct master *m, const struct watch *w, uint64_t after);
 
 /* The events that gather for one message. */

@@ -405,8 +405,8 @@ static void newcomer_takes_no_older_members(void **state)
 	release(c);
 }
 
-/* A state that is made anew gets the latest members from the log. So it knows the change that raised
- * the format before it applies that change, and must get the format all the same. */
+/* A state that is made anew gets the latest members from the log. So it knows the change that
+ * raised the format before it applies that change, and must get the format all the same. */
 static void format_rises_in_a_state_made_anew(void **state)
 {
 	struct engine_config config = {.self = {3},
