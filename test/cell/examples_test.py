@@ -235,6 +235,7 @@ def since() -> None:
         revision, = run(c, "changes", "/ls/local/tree").splitlines()
         c.chubby("mkdir", "/ls/local/tree/a")
         c.chubby("put", "/ls/local/tree/a/b", "1")
+        c.chubby("put", "/ls/local/tree/a/b", "2")
         c.chubby("put", "/ls/local/elsewhere", "1")
         c.chubby("rm", "/ls/local/tree/a/b")
         *lines, revision = run(c, "changes", "/ls/local/tree", revision).splitlines()
