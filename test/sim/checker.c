@@ -455,10 +455,10 @@ void sim_check_settled(struct world *w)
 {
 	int64_t again_ns = w->now_ns + MASTER_WITHIN_NS;
 
-	/* After a change of members the master must be elected again, which takes some
-	 * milliseconds, and a busy one may hear a moment late that its lease goes on. */
-	if (sim_serving(w) != NULL ||
-	    ((w->changes || w->works) && w->now_ns - w->served_ns <= NS_PER_S))
+	/* A master is elected again after a change of members, and above the promise of a replica
+	 * that refuses it, which takes some milliseconds. A busy one may hear a moment late that
+	 * its lease goes on. */
+	if (sim_serving(w) != NULL || w->now_ns - w->served_ns <= NS_PER_S)
 		return;
 	if (awaits_state(w) && again_ns < w->options->until_ns)
 		sim_push(w, &(struct sim_event){.at_ns = again_ns, .kind = EVENT_SETTLED});
