@@ -25,7 +25,7 @@ def children(pid):
         if not entry.isdigit():
             continue
         try:
-            with open(f"/proc/{entry}/stat") as f:
+            with open(f"/proc/{entry}/stat", errors="replace") as f:
                 if int(f.read().rsplit(")", 1)[1].split()[1]) == pid:
                     found.append(int(entry))
         except (FileNotFoundError, ProcessLookupError):
