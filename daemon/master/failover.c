@@ -203,6 +203,6 @@ void master_applied(struct master *m, const struct moment *at, const struct entr
 		unmark_applied(m, at, e, &outcome->result);
 	if (e->kind == ENTRY_LOCK_DELAY_END && e->origin_epoch.n == m->epoch.n)
 		lock_delay_end_applied(m);
-	watches_tell_some(m);
+	watches_tell_first(m);
 	digest_due(m, at);
 }

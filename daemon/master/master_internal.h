@@ -704,6 +704,8 @@ void watches_before_push(struct master *m, struct session_id session);
 uint64_t watches_told_until(const struct master *m, const struct lease *l);
 /* Tells the next portion of those who watch what has changed. */
 void watches_tell_some(struct master *m);
+/* Tells a few of them, when an entry is applied. */
+void watches_tell_first(struct master *m);
 bool watches_are_told(const struct master *m);
 /* The session gets its pushes on another stream from now on, or nowhere. */
 void watches_leave_stream(struct master *m, struct lease *l, bool for_another);

@@ -33,6 +33,8 @@
 #define WORK_PORTION 16384u
 /* Most work for one session whose answer cannot wait. Beyond it the session gets EVENT_LOST. */
 #define WORK_MAX 200000u
+/* Watchers that are told together with the writer's answer, which would wait for more. */
+#define TOLD_FIRST_MAX 8u
 /* With more changes than these for one session, it is as good to look at all. */
 #define PICKED_MAX 512u
 /* Changes of locks are noted for so long after their last watch, whose client may come back. */
@@ -564,10 +566,9 @@ static void tell_next(struct master *m, struct watched_place *p)
 	m->told_now += 1 + work / (WORK_PORTION / MASTER_PORTION);
 }
 
-void watches_tell_some(struct master *m)
+static void tell_until(struct master *m, uint32_t most)
 {
-	while (m->told_now < m->config.watch_limits.portion && !output_is_full(m) &&
-	       !watches_are_told(m)) {
+	while (m->told_now < most && !output_is_full(m) && !watches_are_told(m)) {
 		if (m->telling == NULL)
 			round_begin(m);
 		if (m->telling->next != NULL)
@@ -575,6 +576,18 @@ void watches_tell_some(struct master *m)
 		else
 			place_finish(m, m->telling);
 	}
+}
+
+void watches_tell_first(struct master *m)
+{
+	uint32_t portion = m->config.watch_limits.portion;
+
+	tell_until(m, portion < TOLD_FIRST_MAX ? portion : TOLD_FIRST_MAX);
+}
+
+void watches_tell_some(struct master *m)
+{
+	tell_until(m, m->config.watch_limits.portion);
 }
 
 bool watches_are_told(const struct master *m)
