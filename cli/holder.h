@@ -8,7 +8,7 @@
 
 #include "holding.h"
 
-/* What differs between a lock, a slot, a lead and a job. Results are exit statuses. */
+/* The steps that differ for a lock, a slot, a lead and a job. Results are exit statuses. */
 struct holder {
 	/* Waits for the lock. If it has got it, `held` and `handle` are set. */
 	int (*obtain)(struct holding *h, void *context);

@@ -311,7 +311,7 @@ static int show_gone(struct watching *w, struct change *c)
 		w->is_gone = w->is_gone || strcmp(c->path, w->path) == 0;
 		return 0;
 	}
-	/* It may have been deleted among the changes that were lost. */
+	/* The node may have been deleted among the changes that were lost. */
 	c->kind = CHANGE_DELETED;
 	return show(w, c, NULL, 0);
 }

@@ -1,4 +1,4 @@
-/* What the two parts of chubby watch share: watch.c finds the changes, watch_show.c shows them. */
+/* The two parts of chubby watch share this: watch.c finds the changes, watch_show.c shows them. */
 #ifndef CHUBBY_CLI_WATCH_H
 #define CHUBBY_CLI_WATCH_H
 

@@ -34,7 +34,7 @@ struct told_event {
 	struct told_event *prev_told, *next_told; /* in the list of the connection */
 };
 
-/* What chubby_watch() was asked for. */
+/* The arguments of chubby_watch(). */
 struct watch_wish {
 	int flags;                       /* events to tell; 0: the handle is not watched */
 	chubby_event_callback *on_event; /* NULL: chubby_next_event() takes them */

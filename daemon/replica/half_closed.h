@@ -5,7 +5,7 @@
  * lease ends, and the new cell would grant them to others.
  *
  * Such a client has a half-closed connection: the kernel of the server's machine keeps its half
- * until the client has closed the other one.
+ * until the client has closed the other one. A client that stops only after that is not found.
  */
 #ifndef CHUBBY_HALF_CLOSED_H
 #define CHUBBY_HALF_CLOSED_H

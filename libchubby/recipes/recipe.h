@@ -115,7 +115,7 @@ struct busy {
 /* Notes a node, if there is room. */
 void busy_add(struct busy *b, const char *path);
 
-/* What a recipe looks for in its directory. */
+/* The nodes that a recipe looks for in its directory. */
 struct search {
 	/* Takes one of the nodes, or returns BUSY and notes those that are worth waiting for. */
 	enum chubby_code (*look)(void *context, struct attempt *a, struct chubby_handle *directory,
