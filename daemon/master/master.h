@@ -156,7 +156,7 @@ struct master_reply {
 
 struct master_push {
 	struct stream_id stream;
-	/* It leaves before the replies of this output, and the other pushes after them: no answer
+	/* This push leaves before the replies of this output, and others after them: no answer
 	 * overtakes an event. */
 	bool is_early;
 	struct reply reply;

@@ -81,7 +81,7 @@ static uint32_t child_event(struct master *m, const struct watch *w, const struc
 	directory = directory_of(c->path);
 	if (!w->below && directory.size != w->path.size)
 		return 0;
-	/* Who may read a directory may know the names in it. A handle keeps that right for its own
+	/* A reader of a directory may know the names in it. A handle keeps that right for its own
 	 * directory. The ACL of a directory that is gone is not known any more. */
 	if (c->parent != w->instance && !m->config.access.open) {
 		if (cell_node(m->cell, c->parent) == NULL)
