@@ -91,7 +91,7 @@ static void timer_fired(struct master *m, const struct moment *at, const struct 
 static bool has_backlog(const struct master *m)
 {
 	return m->waiting_left || m->refused != NULL || m->former != NULL ||
-	       (m->serving && (!takeover_is_over(m) || m->reap_left || !watches_are_told(m)));
+	       (m->serving && (!takeover_is_over(m) || m->reap_left));
 }
 
 static void backlog_continue(struct master *m, const struct moment *at)
@@ -109,8 +109,6 @@ static void backlog_continue(struct master *m, const struct moment *at)
 	m->reaped = 0;
 	if (m->reap_left)
 		reap_continue(m, at);
-	m->told_now = 0;
-	watches_tell_some(m);
 }
 
 /* Returns how long messages of clients have waited, at most UNREAD_MAX_NS: the KeepAlive that
@@ -132,6 +130,8 @@ void master_tick(struct master *m, const struct moment *at)
 	session_clock_advance(m, at);
 	if (!m->serving)
 		return;
+	m->told_now = 0;
+	watches_tell_some(m);
 	for (uint32_t i = 0;
 	     i < MASTER_PORTION && (t = timers_expire(&m->timers, m->session_now_ns)) != NULL; i++)
 		timer_fired(m, at, t);
@@ -146,7 +146,7 @@ void master_tick(struct master *m, const struct moment *at)
 static int64_t next_due(const struct master *m)
 {
 	return time_earlier(time_earlier(timers_next(&m->timers), lock_delays_next(m)),
-			    sessions_end_next(m));
+			    time_earlier(sessions_end_next(m), watches_next(m)));
 }
 
 int64_t master_next_tick(const struct master *m, const struct moment *at)

@@ -273,10 +273,11 @@ struct takeover {
 struct watched_place {
 	uint64_t place;        /* key */
 	struct watch *watches; /* a list */
-	uint64_t last;         /* number of the latest change of the node or a child; 0: none */
-	bool queued;           /* something has changed there */
-	bool again;            /* and has changed since the first of them were told */
-	struct watch *next;    /* while it is queued: the watch that is told next */
+	uint32_t watch_count;
+	uint64_t last;      /* number of the latest change of the node or a child; 0: none */
+	bool queued;        /* something has changed there */
+	bool again;         /* and has changed since the first of them were told */
+	struct watch *next; /* while it is queued: the watch that is told next */
 	struct watched_place *previous_queued, *next_queued;
 	UT_hash_handle hh;
 };
@@ -338,6 +339,7 @@ struct master {
 	struct watched_place *watched;                /* owned; by place */
 	struct watched_place *telling, *telling_next; /* queues: this round, and the next */
 	uint64_t all_told, round_began;               /* numbers of changes */
+	int64_t tell_from_ns;                         /* on the session clock */
 	uint32_t told_now;                            /* since the last tick */
 	uint32_t watching_count;                      /* calls that wait for a change */
 	uint32_t below_count, lock_watches;           /* of all watches */
@@ -707,6 +709,8 @@ void watches_tell_some(struct master *m);
 /* Tells a few of them, when an entry is applied. */
 void watches_tell_first(struct master *m);
 bool watches_are_told(const struct master *m);
+/* Returns when watches_tell_some() must be called, on the session clock. */
+int64_t watches_next(const struct master *m);
 /* The session gets its pushes on another stream from now on, or nowhere. */
 void watches_leave_stream(struct master *m, struct lease *l, bool for_another);
 void watch_timeout(struct master *m, struct open_call *c);

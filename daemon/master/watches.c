@@ -35,6 +35,10 @@
 #define WORK_MAX 200000u
 /* Watchers that are told together with the writer's answer, which would wait for more. */
 #define TOLD_FIRST_MAX 8u
+/* With more portions of watchers than these, the telling begins after a pause. Telling them takes
+ * all processors, and the writer's answer needs one to leave. */
+#define CROWD_PORTIONS 8u
+#define CROWD_PAUSE_NS (4 * NS_PER_MS)
 /* With more changes than these for one session, it is as good to look at all. */
 #define PICKED_MAX 512u
 /* Changes of locks are noted for so long after their last watch, whose client may come back. */
@@ -120,8 +124,11 @@ void watched_place_changed(struct master *m, uint64_t place, uint64_t number)
 
 	if (p == NULL)
 		return;
-	if (watches_are_told(m))
+	if (watches_are_told(m)) {
 		m->all_told = m->round_began = number;
+		if (p->watch_count > CROWD_PORTIONS * m->config.watch_limits.portion)
+			m->tell_from_ns = m->session_now_ns + CROWD_PAUSE_NS;
+	}
 	if (p->queued) {
 		/* Those that were told in this round do not know the new change. */
 		p->again = p->again || p->next != p->watches;
@@ -183,6 +190,7 @@ void watch_begin(struct master *m, struct watch *w)
 	struct watched_place *p = place_ensure(m, w->place);
 
 	DL_APPEND(p->watches, w);
+	p->watch_count++;
 	/* The place may be queued although all its earlier watches have left. */
 	if (p->queued && p->next == NULL)
 		p->next = w;
@@ -205,6 +213,7 @@ static void leave_tables(struct master *m, struct watch *w)
 	if (p->next == w)
 		p->next = w->next;
 	DL_DELETE(p->watches, w);
+	p->watch_count--;
 	place_drop_unused(m, p);
 	m->below_count -= w->below;
 	if ((w->events & WATCH_LOCK_EVENTS) != 0 && --m->lock_watches == 0)
@@ -568,6 +577,8 @@ static void tell_next(struct master *m, struct watched_place *p)
 
 static void tell_until(struct master *m, uint32_t most)
 {
+	if (m->session_now_ns < m->tell_from_ns)
+		return;
 	while (m->told_now < most && !output_is_full(m) && !watches_are_told(m)) {
 		if (m->telling == NULL)
 			round_begin(m);
@@ -593,6 +604,11 @@ void watches_tell_some(struct master *m)
 bool watches_are_told(const struct master *m)
 {
 	return m->telling == NULL && m->telling_next == NULL;
+}
+
+int64_t watches_next(const struct master *m)
+{
+	return watches_are_told(m) ? TIME_NEVER : m->tell_from_ns;
 }
 
 void watches_stop(struct master *m)
