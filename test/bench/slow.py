@@ -80,7 +80,7 @@ def ended(processes):
 
 def sessions_begin(system, driver, count, shared=False):
     """Processes that connect `count` sessions, and keep them. Each says one line when it has."""
-    more = {"own_connections": True} if system.name == "chubby" and not shared else {}
+    more = {"own_connections": True} if system.peer == "chubby" and not shared else {}
     return [driver.process("idle", system, f"idle-{first}", first=first,
                            clients=min(SESSIONS_A_PROCESS, count - first), **more)
             for first in range(0, count, SESSIONS_A_PROCESS)]
@@ -88,7 +88,7 @@ def sessions_begin(system, driver, count, shared=False):
 
 def idle(system, directory, driver, count, seconds, shared=False):
     """A connection for each session; `shared`: as libchubby has it, one for those of a process."""
-    if not system.consensus or (shared and system.name != "chubby"):
+    if not system.consensus or (shared and system.peer != "chubby"):
         return None
     with started(system, directory):
         time.sleep(SETTLE_S)
