@@ -249,6 +249,9 @@ static void actions_carry_out(struct chubby *cell, struct arena *arena)
 			else
 				events_arrived(cell, &a->event, 1);
 			break;
+		case SESSION_CACHE_DROP: /* no call asks for a copy */
+		case SESSION_CACHE_LEASE:
+			break;
 		}
 	}
 	session_actions_done(cell->session);

@@ -48,6 +48,28 @@ static enum error apply_lease_raise(struct cell *c, const struct entry *e, struc
 	return ERROR_OK;
 }
 
+uint32_t cached_names_bit(struct bytes directory)
+{
+	return (uint32_t)(bytes_hash(directory) % (8 * (uint64_t)CELL_CACHED_NAMES_BYTES));
+}
+
+bool cache_terms_are_sound(const struct cache_terms *t)
+{
+	return t->lease_ns >= 0 && t->lease_ns <= CELL_CACHE_LEASE_MAX_NS &&
+	       (t->names.size == 0 || t->names.size == CELL_CACHED_NAMES_BYTES);
+}
+
+static enum error apply_cache_terms(struct cell *c, const struct entry *e, struct result *r)
+{
+	(void)r;
+	if (!cache_terms_are_sound(&e->cache_terms))
+		return ERROR_MALFORMED;
+	c->meta.cache.lease_ns = e->cache_terms.lease_ns;
+	owned_free(&c->meta.cache.names);
+	c->meta.cache.names = owned_copy(e->cache_terms.names);
+	return ERROR_OK;
+}
+
 static const struct entry_rule entry_rules[ENTRY_KIND_END] = {
 	[ENTRY_EPOCH] = {.apply = apply_epoch},
 	[ENTRY_SESSION_CREATE] = {.apply = apply_session_create},
@@ -70,6 +92,7 @@ static const struct entry_rule entry_rules[ENTRY_KIND_END] = {
 	[ENTRY_SESSION_CACHES] = {.apply = apply_session_caches, .needs_session = true},
 	[ENTRY_LEASE_RAISE] = {.apply = apply_lease_raise},
 	[ENTRY_DIGEST] = {.apply = apply_digest},
+	[ENTRY_CACHE_TERMS] = {.apply = apply_cache_terms, .epoch_bound = true},
 };
 
 static bool is_well_formed(const struct entry *e)

@@ -155,6 +155,7 @@ void cell_free(struct cell *c)
 	free_lists(c->index);
 	CHECK(RB_EMPTY(&c->index->acl_names));
 	owned_free(&c->meta.name);
+	owned_free(&c->meta.cache.names);
 	owned_free(&c->meta.members);
 	free(c->index);
 	free(c->ring);

@@ -52,8 +52,12 @@
 #define CELL_TEXT_MAX_BYTES 256
 #define CELL_ACL_NAMES 3
 #define CELL_MEMBERS_MAX_BYTES ((size_t)160 << 10) /* as WIRE_MEMBERS_MAX_BYTES */
-/* The newest format of entries and rows: 3 has numbered and ephemeral nodes in a multi. */
-#define CELL_FORMAT 3
+/* The newest format of entries and rows: 3 has numbered and ephemeral nodes in a multi, and 4
+ * has cache leases. */
+#define CELL_FORMAT 4
+#define CELL_FORMAT_CACHE 4
+#define CELL_CACHE_LEASE_MAX_NS (60 * NS_PER_S)
+#define CELL_CACHED_NAMES_BYTES 128
 #define CELL_NUMBER_DIGITS 20 /* of a numbered node */
 
 enum node_kind { NODE_FILE = 1, NODE_DIRECTORY = 2 };
@@ -101,6 +105,7 @@ enum entry_kind {
 	ENTRY_SESSION_CACHES, /* the session caches from now on */
 	ENTRY_LEASE_RAISE,    /* raises the cell's longest session lease */
 	ENTRY_DIGEST,         /* compares the digests of all replicas at this revision */
+	ENTRY_CACHE_TERMS,    /* says what a new master has to wait for (epoch-bound) */
 	ENTRY_KIND_END,
 };
 
@@ -117,6 +122,14 @@ struct grant_guard {
 	enum lock_mode mode; /* LOCK_FREE: no grant is named */
 	struct grant grant;
 	struct revision token;
+};
+
+/* What clients may have in their caches, as far as a new master must know it. */
+struct cache_terms {
+	int64_t lease_ns; /* longest cache lease that may run; 0: none runs */
+	/* Directories whose names may be cached, as a set of CELL_CACHED_NAMES_BYTES: see
+	 * cached_names_bit(). Empty: none. */
+	struct bytes names;
 };
 
 /*
@@ -228,6 +241,7 @@ struct entry {
 			struct revision revision; /* revision of the state that was digested */
 			struct digest digest;
 		} digest;
+		struct cache_terms cache_terms;
 	};
 };
 
@@ -388,9 +402,10 @@ struct cell_meta {
 	/* Owned; written by the engine: the members of the cell, if they have changed since it was
 	 * made. No part of the digest. */
 	struct bytes members;
-	/* Format that every replica can read, from CELL_FORMAT on; before that 0. The master
+	/* Format that every replica can read, from 3 on; before that 0. The master
 	 * proposes only what this format has. No part of the digest. */
 	uint32_t format;
+	struct cache_terms cache; /* owned */
 };
 
 /* ---- effects ------------------------------------------------------------------------------- */
@@ -504,6 +519,22 @@ bool cell_keeps(const struct cell *c, uint64_t instance, struct session_id sessi
 #define CELL_NUMBERED_PATH_BYTES (CELL_PATH_MAX_BYTES + CELL_NUMBER_DIGITS)
 struct bytes numbered_path(struct bytes prefix, uint64_t number,
 			   uint8_t ret_text[CELL_NUMBERED_PATH_BYTES]);
+/* The paths about which an entry may change the answers to reads, the state of locks apart. */
+struct changed_paths {
+	uint32_t count;
+	struct changed_path {
+		struct bytes path; /* borrowed from the entry or the cell */
+		enum path_change { PATH_CHANGED, PATH_CREATED, PATH_GETS_CHILD } change;
+	} paths[2 * MULTI_OPS_MAX + 1]; /* the caller may add one */
+};
+void cell_changed_paths(const struct cell *c, const struct entry *e,
+			struct changed_paths *ret_paths);
+/* Returns whether a numbered node may get this path, which cell_changed_paths() cannot foresee. */
+bool path_may_be_numbered(struct bytes path);
+/* Returns the bit that stands for a directory in struct cache_terms. Several share one bit. */
+uint32_t cached_names_bit(struct bytes directory);
+/* Returns the path of the directory above; for the root, the root. */
+struct bytes path_directory(struct bytes path);
 /* Returns the last component of the path; empty for the root. */
 struct bytes node_name(const struct node *n);
 

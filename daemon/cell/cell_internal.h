@@ -408,6 +408,7 @@ enum error apply_session_end(struct cell *c, const struct entry *e, struct resul
 enum error apply_session_mark(struct cell *c, const struct entry *e, struct result *r);
 enum error apply_session_unmark(struct cell *c, const struct entry *e, struct result *r);
 enum error apply_session_caches(struct cell *c, const struct entry *e, struct result *r);
+bool cache_terms_are_sound(const struct cache_terms *t);
 
 /* ---- results.c ----------------------------------------------------------------------------- */
 

@@ -91,6 +91,11 @@ struct digest digest_of_meta(const struct cell_meta *m)
 	put_bytes(&i, (struct bytes){m->handle_key, sizeof(m->handle_key)});
 	put_u64(&i, (uint64_t)m->longest_lease_ns);
 	put_u64(&i, (uint64_t)m->wall_unix_ms);
+	/* A state without these has the digest that it has in earlier formats. */
+	if (m->cache.lease_ns != 0 || m->cache.names.size != 0) {
+		put_u64(&i, (uint64_t)m->cache.lease_ns);
+		put_bytes(&i, m->cache.names);
+	}
 	return image_hash(&i);
 }
 

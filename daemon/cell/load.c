@@ -23,9 +23,10 @@ struct cell *cell_load_begin(void)
 static enum error load_meta(struct cell *c, const struct cell_meta *m)
 {
 	if (m == NULL || c->meta.revision.n != 0 || m->revision.n == 0 ||
-	    m->revision.n > REVISION_MAX)
+	    m->revision.n > REVISION_MAX || !cache_terms_are_sound(&m->cache))
 		return ERROR_STORAGE_CORRUPT;
 	c->meta = *m;
+	c->meta.cache.names = owned_copy(m->cache.names);
 	c->meta.name = owned_copy(m->name);
 	c->meta.members = owned_copy(m->members);
 	return ERROR_OK;

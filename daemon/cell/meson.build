@@ -1,7 +1,7 @@
 # The ordered trees are libbsd's <bsd/sys/tree.h>: macros alone, nothing to link.
 cc.has_header('bsd/sys/tree.h', required: true)
 cell_lib = static_library('cell',
-  files('acl.c', 'apply.c', 'cell.c', 'digest.c', 'dirty.c', 'index.c', 'invariants.c', 'load.c',
+  files('acl.c', 'apply.c', 'cell.c', 'changed_paths.c', 'digest.c', 'dirty.c', 'index.c', 'invariants.c', 'load.c',
         'lock.c', 'lock_ops.c', 'lock_users.c', 'multi.c', 'node_ops.c', 'results.c', 'rows.c',
         'session.c', 'successor.c', 'tree.c'),
   include_directories: [lib_inc, daemon_inc], dependencies: [xxhash_dep])

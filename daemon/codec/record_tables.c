@@ -165,6 +165,12 @@ static const struct field digest_body_rows[] = {
 };
 static const struct fields digest_body_fields = FIELDS(digest_body_rows);
 
+static const struct field cache_terms_rows[] = {
+	I64(CacheTermsBody, lease_ns, entry, cache_terms.lease_ns),
+	BYTES(CacheTermsBody, names, entry, cache_terms.names, CELL_CACHED_NAMES_BYTES),
+};
+static const struct fields cache_terms_fields = FIELDS(cache_terms_rows);
+
 #define BODY(f, number, table) CASE(Entry, f, entry, kind, number, &table##_fields)
 
 static const struct field entry_rows[] = {
@@ -197,5 +203,6 @@ static const struct field entry_rows[] = {
 	BODY(session_caches, ENTRY_SESSION_CACHES, empty),
 	BODY(lease_raise, ENTRY_LEASE_RAISE, lease_raise),
 	BODY(digest, ENTRY_DIGEST, digest_body),
+	BODY(cache_terms, ENTRY_CACHE_TERMS, cache_terms),
 };
 const struct fields codec_entry = FIELDS(entry_rows);

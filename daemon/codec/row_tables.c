@@ -24,6 +24,8 @@ static const struct field meta_rows[] = {
 	I64(MetaRow, wall_unix_ms, meta_wire, meta.wall_unix_ms),
 	BYTES(MetaRow, members, meta_wire, meta.members, CELL_MEMBERS_MAX_BYTES),
 	U32(MetaRow, format, meta_wire, meta.format),
+	I64(MetaRow, cache_lease_ns, meta_wire, meta.cache.lease_ns),
+	BYTES(MetaRow, cached_names, meta_wire, meta.cache.names, CELL_CACHED_NAMES_BYTES),
 };
 
 static const struct field keeper_rows[] = {

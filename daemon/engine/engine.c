@@ -153,6 +153,7 @@ static struct master *master_start(const struct engine *e, int64_t now_ns)
 		.self = e->config.self,
 		.access = e->config.access,
 		.watch_limits = e->config.watch_limits,
+		.cache_limits = e->config.cache_limits,
 		.audit = e->config.audit,
 		.started_ns = now_ns,
 		.heartbeat_ns = e->config.heartbeat_ns,
@@ -272,6 +273,22 @@ void engine_storage_failed(struct engine *e, struct engine_time at, const char *
 void engine_trimmed(struct engine *e, struct slot slot)
 {
 	paxos_trimmed(e->paxos, slot);
+}
+
+void engine_handover_prepare(struct engine *e, struct engine_time at)
+{
+	struct moment moment = engine_moment(e, at);
+
+	if (e->master == NULL)
+		return;
+	e->prepared_at_ns = at.now_ns + cell_meta(e->cell)->cache.lease_ns + ENGINE_HANDOVER_NS;
+	master_handover_prepare(e->master, &moment);
+}
+
+bool engine_handover_is_prepared(const struct engine *e, struct engine_time at)
+{
+	return e->master == NULL || master_handover_is_prepared(e->master) ||
+	       at.now_ns >= e->prepared_at_ns;
 }
 
 void engine_resign(struct engine *e, struct engine_time at)

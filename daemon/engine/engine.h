@@ -61,6 +61,7 @@ struct engine_config {
 	struct cell_genesis cell;
 	struct master_access access;
 	struct master_watch_limits watch_limits;
+	struct master_cache_limits cache_limits;
 	bool audit; /* make audit records: see `audit_records` */
 	const char *version;
 	/* Address at which clients reach this replica; NULL: as `members` says. */
@@ -169,6 +170,10 @@ int64_t engine_next_tick(const struct engine *e, struct engine_time at);
 
 /* Hands mastership over, since the process is about to end. */
 void engine_resign(struct engine *e, struct engine_time at);
+/* Prepares that: a master serves on until the cache leases of its clients are over, so that the next
+ * one need not wait for them. Without such leases it is prepared at once. */
+void engine_handover_prepare(struct engine *e, struct engine_time at);
+bool engine_handover_is_prepared(const struct engine *e, struct engine_time at);
 /* Returns whether another replica leads, or none will in time. */
 bool engine_handed_over(const struct engine *e, struct engine_time at);
 

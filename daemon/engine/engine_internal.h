@@ -133,6 +133,7 @@ struct engine {
 	bool moved;                               /* a slot was applied since the last pause */
 	bool paused;                              /* the last turn left something over */
 	bool resigned;                            /* the process is about to end */
+	int64_t prepared_at_ns;                   /* latest end of the preparation for a handover */
 	bool resign_now;             /* clients have their answers; now paxos resigns */
 	struct replica_id yields_to; /* likewise, paxos yields to this replica; 0: to none */
 	bool vetted;

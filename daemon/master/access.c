@@ -30,6 +30,14 @@ struct search {
 	uint32_t trouble_in;
 };
 
+bool access_depends_on(struct bytes path)
+{
+	const size_t size = sizeof(list_directory) - 1;
+
+	return path.size >= size && memcmp(path.data, list_directory, size) == 0 &&
+	       (path.size == size || path.data[size] == '/');
+}
+
 /* ---- sentences ------------------------------------------------------------------------------ */
 
 void access_say(struct access_why *why, const char *format, ...)

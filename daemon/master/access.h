@@ -50,5 +50,7 @@ bool access_is_acl_path(struct bytes path);
 __attribute__((format(printf, 2, 3))) void access_say(struct access_why *why, const char *format,
 						      ...);
 const char *role_name(enum role role);
+/* Returns whether the node at this path has a say in who may do what elsewhere. */
+bool access_depends_on(struct bytes path);
 
 #endif

@@ -145,10 +145,11 @@ void list_sessions_request(struct master *m, struct inbound *in)
 	s = cell_session_after(m->cell, (struct session_id){in->r->list_sessions.after});
 	while (s != NULL && count < limit) {
 		const struct lease *l = lease_find(m, s->id);
-		int64_t left;
+		int64_t left, cache_left;
 
 		CHECK(l != NULL);
 		left = lease_ends_at(l) - m->session_now_ns;
+		cache_left = l->cache.until_ns - in->at->now_ns;
 		out.list_sessions.next = s->id.n;
 		list[count++] = (struct wire_session_status){
 			.session = s->id,
@@ -161,6 +162,10 @@ void list_sessions_request(struct master *m, struct inbound *in)
 			.created_unix_ms = s->created_unix_ms,
 			.lock_count = s->lock_count,
 			.handle_count = l->open_handles,
+			.cached_count = cache_copy_count(m, l),
+			.cache_left_ns = cache_left > 0 ? cache_left : 0,
+			.cache_hits = l->cache.hits,
+			.cache_misses = l->cache.misses,
 		};
 		s = cell_session_after(m->cell, s->id);
 	}

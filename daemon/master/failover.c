@@ -56,6 +56,7 @@ void master_begin(struct master *m, const struct moment *at)
 	m->reaped = 0;
 	reachability_begin(m, at);
 	timers_set(&m->timers, &m->mark, m->session_now_ns + MASTER_MARK_EVERY_NS);
+	cache_begin(m, at);
 	takeover_begin(m);
 	takeover_continue(m, at);
 	find_master_answer_waiting(m, at);
@@ -80,6 +81,7 @@ void master_end(struct master *m, const struct moment *at)
 		lease_retire(m, l);
 	timers_cancel(&m->timers, &m->mark);
 	watches_stop(m);
+	cache_end(m, at);
 	revocations_clear(m);
 	lock_delays_stop(m);
 	retries_clear(m);
@@ -185,6 +187,8 @@ void master_applied(struct master *m, const struct moment *at, const struct entr
 	}
 	session_clock_advance(m, at);
 	lock_waits_applied(m, at, e, outcome);
+	if (e->origin_epoch.n == m->epoch.n)
+		cache_decided(m, at, e);
 	/* A session must be known before its creation is answered. All other calls are answered
 	 * before the effects, so that an answer to the caller comes before pushes about it. */
 	c = e->origin_epoch.n == m->epoch.n ? call_pending(m, e->origin_number) : NULL;

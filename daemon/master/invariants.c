@@ -18,6 +18,9 @@ static const char *lease_invariants(const struct master *m, const struct lease *
 	if (l->keepalive != NULL && l->answer.position == 0 && !l->expiry_proposed &&
 	    !l->unmark_proposed)
 		return "M1: a KeepAlive that nothing will answer";
+	if (l->cache.until_ns > m->last_now_ns &&
+	    (!s->caches || cell_meta(m->cell)->cache.lease_ns == 0))
+		return "M8: a cache lease of which the next master would not know";
 	return NULL;
 }
 
@@ -53,7 +56,8 @@ const char *master_invariants(const struct master *m)
 		return m->leases == NULL && m->quotas == NULL && m->pending == NULL &&
 				       m->timers.count + m->expiries.count == 0 &&
 				       m->retry_count == 0 && m->silent == NULL && m->ending == 0 &&
-				       m->delays.heap == NULL && m->watched == NULL
+				       m->delays.heap == NULL && m->watched == NULL &&
+				       m->cache.changes == NULL && m->cache.unconfirmed == 0
 			       ? NULL
 			       : "M3: something is left of a mastership";
 	HASH_ITER(hh, m->leases, l, next) {
@@ -61,6 +65,8 @@ const char *master_invariants(const struct master *m)
 		if (broken != NULL)
 			return broken;
 	}
+	if (m->cache.waiting != NULL && m->cache.pass_ns == TIME_NEVER)
+		return "M1: entries that wait, and that nothing will propose";
 	if (m->takeover.phase != TAKEOVER_SESSIONS &&
 	    HASH_COUNT(m->leases) != cell_session_count(m->cell))
 		return "M4: a session without a lease";

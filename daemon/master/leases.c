@@ -127,6 +127,7 @@ static struct lease *lease_inherit(struct master *m, const struct session *s)
 		l->return_until_ns += m->takeover.return_extra_ns;
 	/* Clients spread their return: before that time is over none of them is silent. */
 	l->heard_ns += return_within_ns(m);
+	former_lease_expect(m, l, s);
 	timers_set(&m->expiries, &l->expiry, lease_ends_at(l));
 	return l;
 }
@@ -259,6 +260,8 @@ void lease_retire(struct master *m, struct lease *l)
 	CHECK(l->keepalive == NULL && l->waits == NULL && m->ending >= l->end_cost);
 	lease_bind_stream(m, l, (struct stream_id){0});
 	lost_locks_clear(l);
+	former_lease_over(m, l);
+	l->cache.until_ns = 0;
 	silent_remove(m, l);
 	timers_cancel(&m->expiries, &l->expiry);
 	timers_cancel(&m->timers, &l->answer);
@@ -269,14 +272,14 @@ void lease_retire(struct master *m, struct lease *l)
 	LL_PREPEND(m->former, l);
 }
 
-/* Frees a few leases at a time, since each has up to 10,000 handles. */
+/* Frees a few leases at a time, since each may have thousands of handles and copies. */
 void leases_free_some(struct master *m)
 {
 	for (uint32_t freed = 0; m->former != NULL && freed < HANDLES_FREED_IN_A_TICK; freed++) {
 		struct lease *l = m->former;
 
 		LL_DELETE(m->former, l);
-		freed += l->open_handles;
+		freed += l->open_handles + cache_notes_free(m, l);
 		handles_clear(l);
 		free(l);
 	}
@@ -318,13 +321,14 @@ void lease_expire(struct master *m, const struct moment *at, struct lease *l)
 	propose(m, at, &e);
 }
 
-bool lease_is_idle(const struct master *m, const struct lease *l)
+bool lease_is_idle(const struct master *m, const struct moment *at, const struct lease *l)
 {
 	const struct session *s = cell_session(m->cell, (struct session_id){l->session});
 
 	CHECK(s != NULL);
 	return l->created_here && l->open_handles == 0 && !l->keeps_nodes && s->lock_count == 0 &&
-	       !s->caches && m->session_now_ns - lease_called_ns(m, l) >= MASTER_IDLE_NS;
+	       !l->cache.wants_lease && l->cache.until_ns <= at->now_ns &&
+	       m->session_now_ns - lease_called_ns(m, l) >= MASTER_IDLE_NS;
 }
 
 /* Proposes the end of an idle session, which is never extended from here on. */

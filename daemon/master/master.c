@@ -26,6 +26,7 @@ struct master *master_new(const struct master_config *config, const struct cell 
 	arena_init(&m->out.arena, OUTPUT_ARENA_MAX_BYTES);
 	lock_waits_load(m);
 	watches_init(m);
+	cache_init(m);
 	return m;
 }
 
@@ -43,6 +44,7 @@ void master_free(struct master *m)
 	lock_waits_free(m);
 	changes_release(&m->changes);
 	free(m->batch);
+	free(m->cache.name_notes);
 	while (m->finding != NULL) {
 		struct open_call *c = m->finding;
 
@@ -140,6 +142,7 @@ void master_tick(struct master *m, const struct moment *at)
 		lease_expire(m, at, t->owner);
 	lock_waits_end(m, at);
 	lock_delays_end(m, at);
+	cache_tick(m, at);
 }
 
 /* Returns the next time on the session clock. */
@@ -166,6 +169,7 @@ int64_t master_next_tick(const struct master *m, const struct moment *at)
 
 		next_ns = time_earlier(next_ns, at->now_ns + (left_ns > 0 ? left_ns : 0));
 	}
+	next_ns = time_earlier(next_ns, cache_next_tick(m));
 	return time_earlier(next_ns, lock_waits_next(m, at));
 }
 
@@ -180,5 +184,10 @@ void master_counters(const struct master *m, struct master_counters *ret_counter
 	c.limited_handles = m->limited[QUOTA_HANDLES];
 	c.limited_calls = m->limited[QUOTA_HELD] + m->limited[QUOTA_PENDING];
 	c.limited_new_sessions = m->limited[QUOTA_KINDS];
+	c.cached_copies = m->cache.note_count;
+	c.changes_waiting = m->cache.waiting_count;
+	c.cache_leases = m->cache.leases_given;
+	c.invalidations = m->cache.last_invalidation;
+	c.changes_waited = m->cache.changes_waited;
 	*ret_counters = c;
 }

@@ -24,6 +24,7 @@
  *   M5  a session is extended only while no mark of it is in the log or on its way there
  *   M6  a wait that is counted stands in its lock's queue
  *   M7  what a client has in sessions and handles is what is counted for it
+ *   M8  a cache lease runs only while the log says so, of the cell and of its session
  *
  * Sessions of dead clients under repeated failovers. Without other knowledge, a new master would
  * have to give each session its whole lease again. So the master marks sessions: every
@@ -55,7 +56,7 @@
  * leases only where the cell's longest lease has that length.
  *
  * Idle sessions end after MASTER_IDLE_NS without a call but KeepAlive, if they have no open handle,
- * hold no lock, wait for none, and cache nothing. They end when their next KeepAlive is due for an
+ * hold no lock, wait for none, and have no cache lease. They end when their next KeepAlive is due for an
  * answer, by an entry. The client hears SESSION_ENDED, and makes a new session when it needs one
  * again. A session that is older than the mastership may have handles that it did not use since,
  * and stays.
@@ -128,6 +129,15 @@
 #define MASTER_CHANGES_MAX 65536u
 #define MASTER_EVENTS_AT_ONCE 512u
 #define MASTER_EVENTS_SENT_MAX 1024u
+/* The usual values of struct master_cache_limits. */
+#define MASTER_CACHE_LEASE_NS (2 * NS_PER_S)
+#define MASTER_CACHE_REST_NS (1 * NS_PER_S)
+#define MASTER_CACHE_REVIEW_NS (3 * NS_PER_S)
+#define MASTER_COPIES_MAX 2000000u
+#define MASTER_COPIES_OF_SESSION_MAX 8192u
+#define MASTER_INVALIDATIONS_MAX 1024u
+#define MASTER_READERS_WOKEN_MAX 500u
+#define MASTER_CHANGES_WAITING_MAX 5000u
 /* Revisions from one digest in the log to the next. */
 #define MASTER_DIGEST_EVERY 4096
 
@@ -223,6 +233,18 @@ struct master_watch_limits {
 	uint32_t portion;        /* watches that are told between two ticks */
 };
 
+/* Times and limits of the clients' caches (cache.h). 0 stands for the usual value. */
+struct master_cache_limits {
+	int64_t lease_ns;
+	int64_t rest_ns;   /* after a change that found readers, the path is not cachable so long */
+	int64_t review_ns; /* so often the log is freed of terms that no client needs */
+	uint32_t copies;   /* noted for all sessions; beyond it no answer is cachable */
+	uint32_t copies_of_session; /* 2 at least; beyond it the oldest ones are invalidated */
+	uint32_t invalidations;     /* in one answer; beyond it the client drops all copies */
+	uint32_t woken;   /* readers that hear of a change at once; others a second later */
+	uint32_t waiting; /* entries that wait; beyond it RESOURCE_EXHAUSTED */
+};
+
 struct master_config {
 	struct replica_id self;
 	struct master_access access;
@@ -234,6 +256,7 @@ struct master_config {
 	/* Above this number leases get longer; 0: MASTER_STRETCH_SESSIONS. */
 	uint32_t stretch_sessions;
 	struct master_watch_limits watch_limits;
+	struct master_cache_limits cache_limits;
 	uint32_t server_count;
 	struct master_server servers[MEMBERS_MAX];
 };
@@ -250,6 +273,11 @@ void master_begin(struct master *m, const struct moment *at);
  * none. */
 void master_end(struct master *m, const struct moment *at);
 bool master_serving(const struct master *m);
+/* Prepares the last mastership of this replica for its end: it serves on, but gives no cache leases
+ * any more. It is prepared when the log says that none runs, so that the next master need not wait
+ * for them. */
+void master_handover_prepare(struct master *m, const struct moment *at);
+bool master_handover_is_prepared(const struct master *m);
 
 /* Sets the replicas that belong to the cell from now on; copied. */
 void master_set_servers(struct master *m, const struct master_server *servers, uint32_t count);
@@ -321,6 +349,8 @@ struct master_counters {
 	uint64_t audit_records_lost; /* audit records for which there was no room in the output */
 	/* Requests that were refused, since one client had reached its limit: see quota.c. */
 	uint64_t limited_sessions, limited_handles, limited_calls, limited_new_sessions;
+	uint64_t cached_copies, changes_waiting;
+	uint64_t cache_leases, invalidations, changes_waited; /* since the replica started */
 };
 void master_counters(const struct master *m, struct master_counters *ret_counters);
 

@@ -26,6 +26,7 @@
  *   reachability.c    whether clients reach the master
  *   slow.c            changes that took long
  *   watch.h           clients that are told of changes: a list of its own files
+ *   cache.h           copies that clients keep: likewise
  *   failover.c        beginning and end of a mastership, entries applied
  *   takeover.c        older sessions and locks, which a new master visits in portions
  *   invariants.c      what holds after every call
@@ -36,6 +37,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "master/cache.h"
 #include "master/changes.h"
 #include "master/master.h"
 #include "base/timers.h"
@@ -189,6 +191,7 @@ struct lease {
 	bool is_behind;         /* if it is behind the others; see watches.c */
 	uint32_t events_sent;   /* since it last said that they arrive */
 	struct lost_lock *lost; /* owned; locks that it lost, and was not told of: lost_locks.c */
+	struct cache_reader cache;
 	/* Handles that are dropped when there are too many, the oldest first: closed ones of this
 	 * epoch, and rebuilt ones. */
 	struct handle_queue {
@@ -334,6 +337,7 @@ struct master {
 	struct lock_wait *waits;
 	struct timers wait_timers;
 	struct lock_delays delays;
+	struct master_cache cache;
 	/* Watches: see watches.c. Every replica notes the changes. */
 	struct changes changes;
 	struct watched_place *watched;                /* owned; by place */
@@ -408,8 +412,13 @@ void reply_with(struct master *m, struct call_id call, bool needs_lease, const s
 void reply_error(struct master *m, struct call_id call, enum message_kind kind, enum error error,
 		 const char *message);
 void push_to(struct master *m, struct stream_id stream, const struct reply *r);
-/* Fills in origin and wall time, queues the entry, and returns its number. */
+/* Fills in origin and wall time, queues the entry, and returns its number. A change may have to
+ * wait for readers first. */
 uint64_t propose(struct master *m, const struct moment *at, struct entry *e);
+/* Does the same behind the entries of the session that wait; `session` may be NULL. */
+uint64_t propose_in_order(struct master *m, const struct moment *at, struct entry *e,
+			  struct lease *session);
+void output_proposal(struct master *m, const struct entry *e);
 void *output_alloc(struct master *m, size_t size);
 /* Returns whether half of the output's memory is used. Then replies that can be asked for again are
  * left out. */
@@ -486,7 +495,7 @@ void lease_remove(struct master *m, struct lease *l);
 void lease_retire(struct master *m, struct lease *l);
 void lease_extend(struct master *m, const struct moment *at, struct lease *l);
 void lease_expire(struct master *m, const struct moment *at, struct lease *l);
-bool lease_is_idle(const struct master *m, const struct lease *l);
+bool lease_is_idle(const struct master *m, const struct moment *at, const struct lease *l);
 void lease_end_idle(struct master *m, const struct moment *at, struct lease *l);
 /* Explains to a client why it lost its session; empty: the error's own text is enough. */
 const char *session_end_text(enum session_end_reason reason);
@@ -560,7 +569,6 @@ bool creation_allowed(struct master *m, struct bytes principal, struct bytes pat
 /* Returns false if the directory of the path does not exist yet. Another client may be making it,
  * with ACLs that creation_allowed() did not see. */
 bool parent_is_checked(const struct master *m, struct bytes path);
-struct bytes directory_of(struct bytes path);
 /* Returns whether a multi may create that path. A multi cannot name ACLs, so it may not create the
  * directory of the ACLs if that would inherit rights for others than administrators. */
 bool may_create_acl_directory(const struct master *m, struct bytes path);

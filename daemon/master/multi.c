@@ -177,7 +177,7 @@ static enum error check_path(struct master *m, struct bytes who, struct multi_op
 	if (!allowed)
 		return ERROR_PERMISSION_DENIED;
 	if (op->kind == MULTI_CREATE && !parent_is_checked(m, op->path) &&
-	    !changes_before(ops, at, directory_of(op->path)))
+	    !changes_before(ops, at, path_directory(op->path)))
 		return ERROR_NOT_FOUND;
 	/* The operation is bound to the node that was checked, in case another node is there by
 	 * then; unless this very multi makes the node. */

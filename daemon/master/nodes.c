@@ -59,13 +59,25 @@ static void hide_contents(struct master *m, const struct lease *l, const struct 
 		stat->checksum = stat->size_bytes = 0;
 }
 
-/* Makes the handle and answers the open. */
+static void reply_absent(struct master *m, const struct inbound *in, struct bytes inner)
+{
+	struct reply r = {
+		.kind = in->r->kind,
+		.error = ERROR_NOT_FOUND,
+		.cachable = cache_offer_absence(m, in, inner),
+	};
+
+	reply_with(m, in->call, true, &r);
+}
+
+/* Makes the handle and answers the open; `answer` has the metadata already. */
 static void open_answer(struct master *m, struct call_id call, struct lease *l,
 			struct handle_id number, uint32_t uses, uint32_t event_mask,
-			const struct wire_stat *stat, bool created)
+			const struct reply *answer)
 {
-	struct reply r = {.kind = MESSAGE_OPEN};
-	enum error e = handle_add(m, l, number, stat->instance, uses, event_mask, &r.open.handle);
+	struct reply r = *answer;
+	enum error e = handle_add(m, l, number, r.open.stat.instance, uses, event_mask,
+				  &r.open.handle);
 
 	if (e != ERROR_OK) {
 		reply_error(m, call, MESSAGE_OPEN, e,
@@ -73,8 +85,6 @@ static void open_answer(struct master *m, struct call_id call, struct lease *l,
 							: "too many open handles in this session");
 		return;
 	}
-	r.open.created = created;
-	r.open.stat = *stat;
 	r.revision = cell_meta(m->cell)->revision.n;
 	reply_with(m, call, true, &r);
 	watch_opened(m, l, handle_find(l, number));
@@ -201,13 +211,23 @@ static bool events_allowed(struct master *m, struct inbound *in)
 	return false;
 }
 
+static void open_found(struct master *m, struct inbound *in, const struct node *n)
+{
+	const struct request *r = in->r;
+	struct reply out = {.kind = MESSAGE_OPEN, .open.stat = stat_of(n)};
+
+	hide_contents(m, in->lease, n, &out.open.stat);
+	out.cachable = uses_of(r) == HANDLE_READ && !n->ephemeral && cache_offer_node(m, in, n);
+	open_answer(m, in->call, in->lease, r->open.handle_number, uses_of(r), r->open.event_mask,
+		    &out);
+}
+
 void open_request(struct master *m, struct inbound *in)
 {
 	const struct request *r = in->r;
 	const struct open_handle *h;
 	const struct node *n;
 	const char *why = NULL;
-	struct wire_stat stat;
 	struct bytes inner;
 	enum error error;
 
@@ -236,7 +256,7 @@ void open_request(struct master *m, struct inbound *in)
 	}
 	n = cell_node_at(m->cell, inner);
 	if (n == NULL && r->open.create == WIRE_CREATE_NEVER) {
-		reply_error(m, in->call, MESSAGE_OPEN, ERROR_NOT_FOUND, NULL);
+		reply_absent(m, in, inner);
 		return;
 	}
 	if (n == NULL) {
@@ -266,10 +286,7 @@ void open_request(struct master *m, struct inbound *in)
 			open_keep(m, in, n);
 		return;
 	}
-	stat = stat_of(n);
-	hide_contents(m, in->lease, n, &stat);
-	open_answer(m, in->call, in->lease, r->open.handle_number, uses_of(r), r->open.event_mask,
-		    &stat, false);
+	open_found(m, in, n);
 }
 
 /* Closes a handle that the node keeps, though its caller did not get it. */
@@ -321,13 +338,14 @@ static struct wire_stat stat_of_deleted(const struct open_call *c, const struct 
 static void open_succeeded(struct master *m, const struct open_call *c, const struct result *r,
 			   struct lease *l, const struct node *n)
 {
-	struct wire_stat stat = n != NULL ? stat_of(n) : stat_of_deleted(c, r);
+	struct reply out = {.kind = MESSAGE_OPEN, .open.created = r->created};
 
+	out.open.stat = n != NULL ? stat_of(n) : stat_of_deleted(c, r);
 	if (r->created)
-		stat_as_made(c, r, &stat);
+		stat_as_made(c, r, &out.open.stat);
 	if (n != NULL)
-		hide_contents(m, l, n, &stat);
-	open_answer(m, c->call, l, c->handle, c->uses, c->event_mask, &stat, r->created);
+		hide_contents(m, l, n, &out.open.stat);
+	open_answer(m, c->call, l, c->handle, c->uses, c->event_mask, &out);
 }
 
 void open_applied(struct master *m, const struct moment *at, const struct open_call *c,
@@ -439,15 +457,26 @@ void read_request(struct master *m, struct inbound *in)
 	n = cell_node_at(m->cell, inner);
 	if (!path_allowed(m, r->principal, inner, HANDLE_READ, &why)) {
 		reply_error(m, in->call, r->kind, ERROR_PERMISSION_DENIED, why);
-	} else if (n == NULL || n->kind == NODE_DIRECTORY) {
-		reply_error(m, in->call, r->kind, n == NULL ? ERROR_NOT_FOUND : ERROR_IS_DIRECTORY,
-			    NULL);
+	} else if (n == NULL) {
+		reply_absent(m, in, inner);
+	} else if (n->kind == NODE_DIRECTORY) {
+		reply_error(m, in->call, r->kind, ERROR_IS_DIRECTORY, NULL);
 	} else {
+		out.cachable = cache_offer_node(m, in, n);
 		out.get_contents_and_stat.contents = n->contents;
 		out.get_contents_and_stat.stat = stat_of(n);
 		out.revision = cell_meta(m->cell)->revision.n;
 		reply_with(m, in->call, true, &out);
 	}
+}
+
+/* A handle keeps a right that its principal has lost. Its copy would answer reads by path too. */
+static bool handle_may_cache(struct master *m, const struct inbound *in)
+{
+	struct read_check o = {.principal = in->r->principal};
+
+	return in->r->cache && read_check_allows(m, &o, in->node) &&
+	       cache_offer_node(m, in, in->node);
 }
 
 void get_request(struct master *m, struct inbound *in)
@@ -464,6 +493,7 @@ void get_request(struct master *m, struct inbound *in)
 		r.get_contents_and_stat.contents = in->node->contents;
 	}
 	r.get_contents_and_stat.stat = stat_of(in->node);
+	r.cachable = handle_may_cache(m, in);
 	r.revision = cell_meta(m->cell)->revision.n;
 	reply_with(m, in->call, true, &r);
 }
@@ -497,6 +527,7 @@ void read_dir_request(struct master *m, struct inbound *in)
 	r.read_dir.count = count;
 	r.read_dir.entries = entries;
 	r.read_dir.more = child != NULL;
+	r.cachable = handle_may_cache(m, in);
 	r.revision = cell_meta(m->cell)->revision.n;
 	reply_with(m, in->call, true, &r);
 }

@@ -46,15 +46,27 @@ void push_to(struct master *m, struct stream_id stream, const struct reply *r)
 		.stream = stream, .is_early = r->kind == MESSAGE_WATCH, .reply = *r};
 }
 
-uint64_t propose(struct master *m, const struct moment *at, struct entry *e)
+void output_proposal(struct master *m, const struct entry *e)
+{
+	GROW(m->out.proposals, m->out.proposal_count, m->out.proposal_capacity);
+	m->out.proposals[m->out.proposal_count++] = *e;
+}
+
+uint64_t propose_in_order(struct master *m, const struct moment *at, struct entry *e,
+			  struct lease *session)
 {
 	CHECK(m->serving);
 	e->origin_epoch = m->epoch;
 	e->origin_number = m->next_origin++;
 	e->wall_unix_ms = at->wall_unix_ms;
-	GROW(m->out.proposals, m->out.proposal_count, m->out.proposal_capacity);
-	m->out.proposals[m->out.proposal_count++] = *e;
+	if (!change_waits(m, at, e, session))
+		output_proposal(m, e);
 	return e->origin_number;
+}
+
+uint64_t propose(struct master *m, const struct moment *at, struct entry *e)
+{
+	return propose_in_order(m, at, e, NULL);
 }
 
 bool output_is_full(const struct master *m)

@@ -220,10 +220,10 @@ void master_proposal_refused(struct master *m, const struct moment *at, const st
 {
 	struct open_call *c;
 
-	(void)at;
 	/* The proposal is of a mastership that is over: its call has been answered. */
 	if (!m->serving || e->origin_epoch.n != m->epoch.n)
 		return;
+	cache_decided(m, at, e);
 	c = call_pending(m, e->origin_number);
 	if (is_retried(m, c, e, error)) {
 		retry_later(m, e);

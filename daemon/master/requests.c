@@ -155,16 +155,19 @@ struct open_call *propose_for(struct master *m, struct inbound *in, struct entry
 {
 	bool always = e->kind == ENTRY_RELEASE || e->kind == ENTRY_CANCEL ||
 		      e->kind == ENTRY_CLOSE || e->kind == ENTRY_SESSION_END;
+	/* The end of a session need not wait for its changes: the cell refuses them after it. */
+	struct lease *session = e->kind != ENTRY_SESSION_END && e->session.n != 0 ? in->lease
+										  : NULL;
 
 	if (!always && HASH_CNT(by_origin, m->pending) >= MASTER_PENDING_MAX) {
 		reply_error(m, in->call, in->r->kind, ERROR_RESOURCE_EXHAUSTED,
 			    "too many operations are under way; try again");
 		return NULL;
 	}
-	if (!always && !quota_allows(m, in, QUOTA_PENDING))
+	if (!always && (!quota_allows(m, in, QUOTA_PENDING) || !change_has_room(m, in, e)))
 		return NULL;
 	e->guard_grant = in->guard;
-	return call_pend(m, in, propose(m, in->at, e));
+	return call_pend(m, in, propose_in_order(m, in->at, e, session));
 }
 
 static struct bytes present_generation(struct master *m, uint64_t generation)

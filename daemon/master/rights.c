@@ -227,22 +227,13 @@ bool may_look(const struct master *m, struct bytes principal)
 	return access_role(&a, principal, NULL) >= ROLE_LOOK;
 }
 
-struct bytes directory_of(struct bytes path)
-{
-	while (path.size > 1 && path.data[path.size - 1] != '/')
-		path.size--;
-	if (path.size > 1)
-		path.size--;
-	return path;
-}
-
 /* Returns the node from which a new one at the path would inherit: the nearest directory above. */
 static const struct node *nearest_directory(const struct master *m, struct bytes path)
 {
 	const struct node *n = NULL;
 
 	while (n == NULL) {
-		path = directory_of(path);
+		path = path_directory(path);
 		n = cell_node_at(m->cell, path);
 	}
 	return n;
@@ -250,7 +241,7 @@ static const struct node *nearest_directory(const struct master *m, struct bytes
 
 bool parent_is_checked(const struct master *m, struct bytes path)
 {
-	return m->config.access.open || cell_node_at(m->cell, directory_of(path)) != NULL;
+	return m->config.access.open || cell_node_at(m->cell, path_directory(path)) != NULL;
 }
 
 bool path_allowed(struct master *m, struct bytes principal, struct bytes path, uint32_t uses,

@@ -4,6 +4,7 @@
  *
  * A KeepAlive (Chubby section 2.8) is held until the session's lease nears its end. It is answered
  * at once by a new master, when the client asks for that, or when pushes to it may have been lost.
+ * A session that reads from its cache gets answers sooner: see cache_leases.c.
  */
 #include "master/master_internal.h"
 #include "wire/path.h"
@@ -101,7 +102,7 @@ void keepalive_answer(struct master *m, const struct moment *at, struct lease *l
 	struct reply r = {.kind = MESSAGE_KEEP_ALIVE, .epoch = m->epoch};
 
 	CHECK(c != NULL);
-	if (lease_is_idle(m, l)) {
+	if (lease_is_idle(m, at, l)) {
 		lease_end_idle(m, at, l);
 		return; /* answered when the session has ended */
 	}
@@ -111,6 +112,7 @@ void keepalive_answer(struct master *m, const struct moment *at, struct lease *l
 	r.keep_alive.failed_over = !l->got_all_pushes;
 	r.keep_alive.return_within_ns = return_within_ns(m);
 	r.keep_alive.events = lost_locks_take(m, l, &r.keep_alive.event_count);
+	cache_answer(m, at, l, &r);
 	if (c->stream.n == l->stream.n)
 		r.revision = watches_told_until(m, l);
 	l->got_all_pushes = true;
@@ -122,6 +124,7 @@ void keepalive_answer(struct master *m, const struct moment *at, struct lease *l
 void keepalive_request(struct master *m, struct inbound *in)
 {
 	struct lease *l = in->lease;
+	int64_t due_ns;
 
 	if (l->keepalive != NULL) {
 		/* The client came back on another connection; the older call is void. */
@@ -140,14 +143,16 @@ void keepalive_request(struct master *m, struct inbound *in)
 	 * this mastership is over before, the next master may still know the session. */
 	if (l->expiry_proposed)
 		return;
+	cache_keepalive_heard(m, in);
 	held_locks_check(m, in);
+	due_ns = time_earlier(answer_time(l), cache_answer_time(m, in->at, l));
 	if (l->marked)
 		unmark_propose(m, in->at, l);
 	else if (in->r->keep_alive.immediate || !l->got_all_pushes || l->lost != NULL ||
-		 answer_time(l) <= m->session_now_ns)
+		 due_ns <= m->session_now_ns)
 		keepalive_answer(m, in->at, l);
 	else
-		timers_set(&m->timers, &l->answer, answer_time(l));
+		timers_set(&m->timers, &l->answer, due_ns);
 }
 
 void end_session_request(struct master *m, struct inbound *in)

@@ -67,6 +67,7 @@ void takeover_continue(struct master *m, const struct moment *at)
 		if (sessions_continue(m))
 			break;
 		m->takeover.phase = TAKEOVER_LOCKS;
+		former_leases_check(m, at->now_ns);
 		/* fall through */
 	case TAKEOVER_LOCKS:
 		if (locks_continue(m))

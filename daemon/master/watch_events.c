@@ -22,7 +22,7 @@ bool watch_lost_its_directory(const struct master *m, const struct watch *w, uin
 
 	if (m->config.access.open || w->instance != 0 || w->path.size == 1)
 		return false;
-	directory = cell_node_at(m->cell, directory_of(w->path));
+	directory = cell_node_at(m->cell, path_directory(w->path));
 	if (directory != NULL && directory->instance <= after)
 		return false;
 	for (uint64_t i = changes_after(&m->changes, after); i < m->changes.end; i++) {
@@ -78,7 +78,7 @@ static uint32_t child_event(struct master *m, const struct watch *w, const struc
 	if (c->kind > CHANGE_DELETED || (!w->below && c->directory != w->place) ||
 	    !is_below(c->path, w->path))
 		return 0;
-	directory = directory_of(c->path);
+	directory = path_directory(c->path);
 	if (!w->below && directory.size != w->path.size)
 		return 0;
 	/* A reader of a directory may know the names in it. A handle keeps that right for its own

@@ -225,7 +225,7 @@ void watch_call_gone(struct master *m, struct open_call *c)
 static void note(struct master *m, enum change_kind kind, uint64_t instance, uint64_t parent,
 		 struct bytes path)
 {
-	struct bytes directory = directory_of(path);
+	struct bytes directory = path_directory(path);
 	struct change c = {
 		.kind = kind,
 		.revision = cell_meta(m->cell)->revision.n,
@@ -248,7 +248,7 @@ static void note(struct master *m, enum change_kind kind, uint64_t instance, uin
 		return;
 	watched_place_changed(m, c.directory, number);
 	while (m->below_count > 0 && directory.size > 1) {
-		directory = directory_of(directory);
+		directory = path_directory(directory);
 		watched_place_changed(m, path_place(directory), number);
 	}
 }

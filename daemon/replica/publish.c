@@ -229,6 +229,11 @@ static void publish_counts(const struct master_counters *calls, const struct net
 	s->limited_sessions = calls->limited_sessions;
 	s->limited_new_sessions = calls->limited_new_sessions;
 	s->limited_handles = calls->limited_handles;
+	s->cached_copies = calls->cached_copies;
+	s->cache_leases = calls->cache_leases;
+	s->invalidations = calls->invalidations;
+	s->changes_waiting = calls->changes_waiting;
+	s->changes_waited = calls->changes_waited;
 	s->limited_calls = calls->limited_calls;
 	s->scrub_rounds = disk->scrub_rounds;
 }

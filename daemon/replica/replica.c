@@ -314,10 +314,16 @@ static bool starts_anew(const struct replica *r)
  * Besides, no timer fires any more, so further turns would not wait. */
 static enum replica_exit loop(struct replica *r)
 {
-	bool resigned = false;
+	bool resigned = false, stops = false;
 
-	while (!r->stop_asked && !starts_anew(r) && !gives_state_up(r) && !r->clock_failed &&
-	       !r->storage_failed) {
+	while (!starts_anew(r) && !gives_state_up(r) && !r->clock_failed && !r->storage_failed) {
+		if (r->stop_asked && !stops) {
+			engine_handover_prepare(r->engine, replica_time());
+			replica_flush_all(r);
+			stops = true;
+		}
+		if (stops && engine_handover_is_prepared(r->engine, replica_time()))
+			break;
 		turn(r);
 		if (engine_diverged(r->engine) && !resigned) {
 			resign(r);

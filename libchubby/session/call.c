@@ -19,6 +19,7 @@ void caller_told(struct session *s, struct call *c, const struct reply *r)
 	a = action_add(s, SESSION_DONE);
 	a->context = c->context;
 	a->reply = *r;
+	a->reply.cachable = cache_may_keep(s, c, r);
 }
 
 void call_complete(struct session *s, struct call *c, const struct reply *r)
@@ -138,6 +139,7 @@ static void call_send(struct session *s, struct call *c)
 	call_place(s, c, watch_is_held(c) ? CALL_HELD : CALL_SENT);
 	c->sent_ns = s->now_ns;
 	c->sent_count++;
+	c->cache_drops = s->cache.drops;
 	if (c->request.kind == MESSAGE_CLOSE)
 		closed_add(s, c);
 	session_header(s, &c->request);

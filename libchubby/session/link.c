@@ -31,6 +31,7 @@ void keepalive_send(struct session *s, bool immediate)
 
 	session_header(s, &r);
 	r.keep_alive.immediate = immediate;
+	cache_ask(s, &r);
 	if (s->link_state == LINK_ATTACHING)
 		r.cell_id = cell_known(s);
 	s->keepalive_id = ++s->last_id;
@@ -216,7 +217,7 @@ static void link_live(struct session *s)
 	s->attach_id = 0;
 	s->slow_attaches = 0;
 	s->named_again = 0;
-	s->doubted_call = 0;
+	s->vouched_ns = 0;
 	s->master_trouble[0] = '\0';
 	s->cells_trouble[0] = '\0';
 	s->unauthenticated = false;
@@ -253,6 +254,8 @@ void link_epoch_told(struct session *s, struct epoch epoch)
 {
 	if (epoch.n <= s->epoch.n)
 		return;
+	/* A KeepAlive that names the epoch tells the master that no older copy is read any more. */
+	cache_forget(s);
 	s->epoch = epoch;
 	if (s->link_state != LINK_LIVE)
 		return;
@@ -267,10 +270,13 @@ static void kept_alive(struct session *s, const struct reply *r)
 	bool attaching = s->link_state == LINK_ATTACHING;
 
 	s->return_within_ns = r->keep_alive.return_within_ns;
-	if (s->keepalive_immediate)
+	if (s->keepalive_immediate) {
 		link_timed(s, sent_ns);
+		s->vouched_ns = s->now_ns;
+	}
 	s->keepalive_id = 0;
 	link_epoch_told(s, r->epoch);
+	cache_kept_alive(s, sent_ns, r);
 	if (attaching) {
 		/* The session becomes safe first, so that it asks about each wait only once. */
 		lease_told(s, sent_ns, r->keep_alive.held_ns, r->keep_alive.left_ns);

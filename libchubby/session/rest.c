@@ -42,6 +42,7 @@ void session_forget(struct session *s)
 	s->lease_told_ns = 0;
 	s->grace_until_ns = TIME_NEVER;
 	cell_forget(s);
+	cache_forget(s);
 	watches_forget(s);
 	numbers_forget(s);
 }

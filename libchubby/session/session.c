@@ -139,6 +139,7 @@ void session_expire(struct session *s, enum error reason, struct bytes text)
 	}
 	remember_reason(s, text);
 	s->reason = reason;
+	cache_forget(s);
 	link_drop(s);
 	find_end(s);
 	/* The state changes first: a thread that is woken by a failed call should find the
@@ -190,6 +191,8 @@ void session_close(struct session *s, int64_t now_ns, int64_t deadline_ns)
 	/* `closing` is set first: otherwise a lease that just ran out would end the link on
 	 * which EndSession is to be sent. */
 	s->closing = true;
+	/* After the end of the session no change waits for its copies. */
+	cache_forget(s);
 	session_tick(s, now_ns);
 	if (s->state == SESSION_CLOSED)
 		return;
@@ -240,6 +243,7 @@ void session_message(struct session *s, int64_t now_ns, uint64_t link, uint64_t 
 		if (c != NULL)
 			wait_answered(s, c, r);
 	}
+	cache_lease_ask(s);
 	calls_pump(s);
 }
 
@@ -268,12 +272,25 @@ static int64_t keepalive_overdue_ns(const struct session *s)
 			    ending_ns > soon_ns ? ending_ns : soon_ns);
 }
 
-/* The time at which the oldest call without an answer, or EndSession, was sent on the link. */
+/* The time at which the oldest call without an answer, or EndSession, was sent on the link. A call
+ * does not count if the master has answered a KeepAlive since: a change may wait for readers. */
 static int64_t unanswered_since_ns(const struct session *s)
 {
 	if (s->end_call_id != 0)
 		return s->end_sent_ns;
-	return s->sent.head != NULL ? s->sent.head->sent_ns : TIME_NEVER;
+	if (s->sent.head == NULL || s->sent.head->sent_ns < s->vouched_ns)
+		return TIME_NEVER;
+	return s->sent.head->sent_ns;
+}
+
+/* The time at which the client tests the link, since a call has no answer yet. */
+static int64_t doubt_at_ns(const struct session *s)
+{
+	if (s->sent.head == NULL)
+		return TIME_NEVER;
+	if (s->sent.head->sent_ns < s->vouched_ns)
+		return s->vouched_ns + patience_ns(s, 2 * SESSION_SUSPECT_NS);
+	return s->sent.head->sent_ns + patience_ns(s, SESSION_SUSPECT_NS);
 }
 
 /* The time at which the client asks other replicas for the master, since this one is silent. */
@@ -293,15 +310,9 @@ static int64_t suspect_at_ns(const struct session *s)
 /* The time at which silence_tick() has something to do. */
 static int64_t silence_at_ns(const struct session *s)
 {
-	int64_t at_ns;
-
 	if (s->keepalive_immediate)
 		return link_silent_at(s);
-	at_ns = keepalive_overdue_ns(s);
-	if (s->sent.head != NULL && s->doubted_call != s->sent.head->id)
-		at_ns = time_earlier(at_ns,
-				     s->sent.head->sent_ns + patience_ns(s, SESSION_SUSPECT_NS));
-	return at_ns;
+	return time_earlier(keepalive_overdue_ns(s), doubt_at_ns(s));
 }
 
 static bool call_is_overdue(const struct session *s)
@@ -319,16 +330,12 @@ static bool call_is_overdue(const struct session *s)
  */
 static void silence_tick(struct session *s)
 {
-	if (s->keepalive_immediate) {
-		if (s->now_ns >= link_silent_at(s))
-			link_renew(s);
-	} else if (s->now_ns >= keepalive_overdue_ns(s)) {
+	if (s->now_ns < silence_at_ns(s))
+		return;
+	if (s->keepalive_immediate)
+		link_renew(s);
+	else
 		keepalive_send(s, true);
-	} else if (s->sent.head != NULL && call_is_overdue(s) &&
-		   s->doubted_call != s->sent.head->id) {
-		s->doubted_call = s->sent.head->id;
-		keepalive_send(s, true);
-	}
 }
 
 /* The time at which the answer to the attach is late. The end of a handshake that had to wait

@@ -31,6 +31,8 @@
  *   call      one request of the application, completed exactly once
  *   number    of a mutation: given when it is first sent, kept when it is sent again; the window is
  *             64 above the lowest that is unanswered
+ *   copy      an answer that the driver keeps (docs/cache.md). The core has none: it says which
+ *             answers may be kept, which copies to drop, and until when copies may be read
  *   lease     ends at (send time of the request + what the answer told), shortened for drift
  *
  * Invariants (session_invariants)
@@ -69,6 +71,8 @@
 #define SESSION_SLOW_ATTACHES_MAX 2
 /* Longest time for which a replica may hold the question for the master. */
 #define SESSION_QUESTION_HOLD_NS (2 * NS_PER_S)
+/* The session asks for cache leases until its cache was not used for this time. */
+#define SESSION_CACHE_WANTED_NS (2 * NS_PER_S)
 /* Longest wait of an acquire for the answer to its Cancel, after its deadline. */
 #define SESSION_CANCEL_PATIENCE_NS (1 * NS_PER_S)
 
@@ -109,6 +113,8 @@ enum session_action_kind {
 	/* `reply.watch` has events; if it has none, `event` is one. They come before the result of
 	 * a call that shows what they tell. */
 	SESSION_EVENTS,
+	SESSION_CACHE_DROP,  /* drop the copies of `path`; if that is empty, all copies */
+	SESSION_CACHE_LEASE, /* copies may be read until `until_ns`; 0: not at all */
 };
 
 /* An action for the driver. Everything borrowed is valid until session_actions_done(). */
@@ -126,6 +132,8 @@ struct session_action {
 	struct wire_event event;
 	enum session_state state;
 	enum error reason;
+	struct bytes path;
+	int64_t until_ns;
 };
 
 struct session;
@@ -151,7 +159,8 @@ struct session_request {
 };
 
 /* Takes a call. An ACQUIRE is done when the lock is granted or refused: the wait in the queue is
- * part of it. Returns the name of the call for session_cancel(). */
+ * part of it. Returns the name of the call for session_cancel(). A read with `request->cache` asks
+ * for a copy: the driver may keep the result if it is `cachable`, at its place in the actions. */
 uint64_t session_call(struct session *s, int64_t now_ns, const struct session_request *r);
 /* Ends the call with CANCELLED, unless it is done already. What was sent may still take effect;
  * a lock or a handle that the call gets is given back. Until then, calls for the lock of the
@@ -163,6 +172,10 @@ void session_poison(struct session *s, int64_t now_ns, uint64_t handle_number);
 /* Ends all calls with CANCELLED, and tells the cell that the session ends. The session is CLOSED
  * when the cell has answered, or at `deadline_ns`. */
 void session_close(struct session *s, int64_t now_ns, int64_t deadline_ns);
+
+/* Tells that the application has read from the cache since the last such call. The driver does so
+ * before it passes on the answer to a KeepAlive. The numbers are for operators. */
+void session_cache_used(struct session *s, int64_t now_ns, uint64_t hits, uint64_t misses);
 
 /* Takes the answer to a question. `answered` is false if the server could not be reached. Then
  * the message of the reply says why, and its error is UNAUTHENTICATED if the server could not

@@ -11,6 +11,7 @@
  *   lock_wait.c  the wait for a lock
  *   undo.c       undoes calls that lost their caller
  *   watch.c      tells the application of changes
+ *   cache.c      the cache lease, and invalidations
  *   closed.c     handles that were closed
  *   rest.c       a session without handles
  *
@@ -51,11 +52,12 @@ struct call {
 	int64_t not_before_ns; /* LATER: the master asked the client to come back then */
 	struct timer timer;    /* at the deadline or at not_before_ns, whichever is earlier */
 	uint32_t sent_count;
-	bool unasked;   /* in the list session->unasked */
-	bool abandoned; /* the caller is gone: what the call gets is undone */
-	bool again;     /* a multi that is counted in session->multis_again */
-	bool undoes;    /* calls for the lock of the same handle wait until this one is over */
-	bool seeks;     /* it looks for what an abandoned call may have got */
+	uint64_t cache_drops; /* session->cache.drops when it was sent */
+	bool unasked;         /* in the list session->unasked */
+	bool abandoned;       /* the caller is gone: what the call gets is undone */
+	bool again;           /* a multi that is counted in session->multis_again */
+	bool undoes; /* calls for the lock of the same handle wait until this one is over */
+	bool seeks;  /* it looks for what an abandoned call may have got */
 	/* Revision of the latest grant that callers know of: of any grant, when the first link
 	 * of this call was lost; since then, of a grant for the same handle. */
 	uint64_t told;
@@ -145,6 +147,16 @@ struct server {
 	uint32_t places;        /* addresses of its name; 0: not known */
 };
 
+struct session_cache {
+	bool has_copies;         /* the driver may have some */
+	bool asked;              /* the KeepAlive under way asks for a cache lease */
+	int64_t until_ns;        /* end of the cache lease, as the driver knows it */
+	int64_t wanted_until_ns; /* so long KeepAlives ask for one */
+	uint64_t acked;          /* number of the latest invalidation of this epoch */
+	uint64_t drops;          /* counts the times that copies became invalid */
+	uint64_t hits, misses;
+};
+
 enum link_state { LINK_NONE, LINK_ATTACHING, LINK_LIVE };
 
 struct session {
@@ -199,7 +211,9 @@ struct session {
 	uint64_t keepalive_id; /* 0: none under way */
 	int64_t keepalive_sent_ns;
 	bool keepalive_immediate; /* the KeepAlive under way asks for an answer at once */
-	uint64_t doubted_call;    /* the call because of which that was asked */
+	/* When the master last answered such a KeepAlive: calls from before are only slow. */
+	int64_t vouched_ns;
+	struct session_cache cache;
 
 	uint64_t last_id; /* of links, questions and envelopes */
 	/* Numbers from `lowest_number` on may be unanswered. Bit i of `answered` is set when the
@@ -407,6 +421,18 @@ void watches_kept_alive(struct session *s, const struct reply *r);
 /* The handle is closed. */
 void watch_forget(struct session *s, struct bytes handle);
 void watches_forget(struct session *s);
+
+/* ---- cache.c ---- */
+/* Fills in what a KeepAlive says about the cache. */
+void cache_ask(struct session *s, struct request *r);
+/* Takes the invalidations and the cache lease of the answer to a KeepAlive. */
+void cache_kept_alive(struct session *s, int64_t sent_ns, const struct reply *r);
+/* Returns whether the driver may keep the answer to this call. */
+bool cache_may_keep(struct session *s, const struct call *c, const struct reply *r);
+/* Asks for a cache lease, if one is wanted and the KeepAlive under way does not. */
+void cache_lease_ask(struct session *s);
+/* Gives up the cache lease, and drops all copies. */
+void cache_forget(struct session *s);
 
 /* ---- closed.c ---- */
 /* Notes that a Close is sent. From here on, older calls on its handle that were not sent are

@@ -199,6 +199,7 @@ struct request {
 	struct bytes cell;
 	struct bytes cell_id; /* the cell that the client knows; empty: not checked */
 	struct bytes guard_sequencer;
+	bool cache; /* the client wants to keep a copy of the answer */
 	/* Most calls within a session present a handle. */
 	struct bytes handle;
 
@@ -221,6 +222,8 @@ struct request {
 			bool immediate;
 			uint32_t held_count;
 			const struct wire_held *held;
+			bool reads_cache;
+			uint64_t cache_hits, cache_misses;
 		} keep_alive;
 		struct {
 			struct bytes path;
@@ -404,6 +407,9 @@ struct wire_session_status {
 	int64_t created_unix_ms;
 	uint32_t lock_count;
 	uint32_t handle_count;
+	uint32_t cached_count;
+	int64_t cache_left_ns;
+	uint64_t cache_hits, cache_misses;
 };
 
 struct reply {
@@ -421,6 +427,7 @@ struct reply {
 	/* FIND_MASTER, also if refused, CREATE_SESSION, STATUS, WRONG_CELL: the cell of the
 	 * replica that answers. WIRE_CELL_ID_BYTES, or empty. */
 	struct bytes cell_id;
+	bool cachable; /* OK or NOT_FOUND: the client may keep a copy of this answer */
 	/* OK: the revision, if the reply has one. */
 	uint64_t revision;
 
@@ -445,6 +452,7 @@ struct reply {
 			const struct wire_event *events;
 			uint32_t invalidation_count;
 			const struct wire_invalidation *invalidations;
+			int64_t cache_ns;         /* 0: no cache lease */
 			int64_t return_within_ns; /* for clients that lose this master */
 		} keep_alive;                     /* with epoch, and revision: see the protocol */
 		struct {
@@ -455,13 +463,11 @@ struct reply {
 		struct {
 			struct wire_stat stat;
 			struct bytes contents;
-			bool cachable;
 		} get_contents_and_stat; /* GET_STAT and READ as well */
 		struct {
 			uint32_t count;
 			const struct wire_dir_entry *entries;
 			bool more;
-			bool cachable;
 		} read_dir;
 		struct {
 			struct wire_grant grant;

@@ -31,6 +31,7 @@ static const struct field error_rows[] = {
 	U32_IF(Error, failed_op, reply, failed_op, has_failed_op),
 	U32(Error, grpc_status, reply, grpc_status),
 	BYTES(Error, cell_id, reply, cell_id, WIRE_CELL_ID_BYTES),
+	BOOL(Error, cachable, reply, cachable),
 };
 const struct fields wire_error = FIELDS(error_rows);
 
@@ -167,6 +168,10 @@ static const struct field session_status_rows[] = {
 	I64(SessionStatus, created_unix_ms, wire_session_status, created_unix_ms),
 	U32(SessionStatus, lock_count, wire_session_status, lock_count),
 	U32(SessionStatus, handle_count, wire_session_status, handle_count),
+	U32(SessionStatus, cached_count, wire_session_status, cached_count),
+	MS_UP(SessionStatus, cache_left_ms, wire_session_status, cache_left_ns),
+	U64(SessionStatus, cache_hits, wire_session_status, cache_hits),
+	U64(SessionStatus, cache_misses, wire_session_status, cache_misses),
 };
 const struct fields wire_session_status = FIELDS(session_status_rows);
 

@@ -7,6 +7,7 @@
 #define FIELD_PACKAGE chubby_v1
 
 #define REVISION(m) U64(m, revision, reply, revision)
+#define CACHABLE(m) BOOL(m, cachable, reply, cachable)
 #define CELL_ID(m) BYTES(m, cell_id, reply, cell_id, WIRE_CELL_ID_BYTES)
 #define GRANT(m, at) MESSAGE_IF(m, grant, reply, at, &wire_grant, at.present)
 
@@ -39,19 +40,21 @@ static const struct field keep_alive_rows[] = {
 		 keep_alive.invalidation_count, &wire_invalidation, WIRE_INVALIDATIONS_MAX),
 	MS_DOWN(KeepAliveReply, return_within_ms, reply, keep_alive.return_within_ns),
 	REVISION(KeepAliveReply),
+	MS_DOWN(KeepAliveReply, cache_ms, reply, keep_alive.cache_ns),
 };
 
 static const struct field open_rows[] = {
 	BYTES(OpenReply, handle, reply, open.handle, WIRE_HANDLE_MAX_BYTES),
 	BOOL(OpenReply, created, reply, open.created),
 	MESSAGE(OpenReply, stat, reply, open.stat, &wire_stat),
+	CACHABLE(OpenReply),
 };
 
 static const struct field get_contents_and_stat_rows[] = {
 	MESSAGE(GetContentsAndStatReply, stat, reply, get_contents_and_stat.stat, &wire_stat),
 	BYTES(GetContentsAndStatReply, contents, reply, get_contents_and_stat.contents,
 	      WIRE_CONTENTS_MAX_BYTES),
-	BOOL(GetContentsAndStatReply, cachable, reply, get_contents_and_stat.cachable),
+	CACHABLE(GetContentsAndStatReply),
 	REVISION(GetContentsAndStatReply),
 };
 
@@ -59,6 +62,7 @@ static const struct field read_rows[] = {
 	MESSAGE(ReadReply, stat, reply, get_contents_and_stat.stat, &wire_stat),
 	BYTES(ReadReply, contents, reply, get_contents_and_stat.contents, WIRE_CONTENTS_MAX_BYTES),
 	REVISION(ReadReply),
+	CACHABLE(ReadReply),
 };
 
 static const struct field watch_rows[] = {
@@ -70,7 +74,7 @@ static const struct field watch_rows[] = {
 
 static const struct field get_stat_rows[] = {
 	MESSAGE(GetStatReply, stat, reply, get_contents_and_stat.stat, &wire_stat),
-	BOOL(GetStatReply, cachable, reply, get_contents_and_stat.cachable),
+	CACHABLE(GetStatReply),
 	REVISION(GetStatReply),
 };
 
@@ -78,7 +82,7 @@ static const struct field read_dir_rows[] = {
 	MESSAGES(ReadDirReply, entries, reply, read_dir.entries, read_dir.count, &wire_dir_entry,
 		 WIRE_READ_DIR_LIMIT),
 	BOOL(ReadDirReply, more, reply, read_dir.more),
-	BOOL(ReadDirReply, cachable, reply, read_dir.cachable),
+	CACHABLE(ReadDirReply),
 	REVISION(ReadDirReply),
 };
 

@@ -19,6 +19,7 @@ static const struct field header_rows[] = {
 	U64(Header, lowest_unanswered, request, lowest_unanswered),
 	TEXT(Header, cell, request, cell, CELL_TEXT_MAX),
 	BYTES(Header, guard_sequencer, request, guard_sequencer, WIRE_SEQUENCER_MAX_BYTES),
+	BOOL(Header, cache, request, cache),
 };
 static const struct fields header = FIELDS(header_rows);
 
@@ -53,6 +54,9 @@ static const struct field keep_alive_rows[] = {
 	CELL_ID(KeepAliveRequest),
 	MESSAGES(KeepAliveRequest, held, request, keep_alive.held, keep_alive.held_count,
 		 &wire_held, WIRE_HELD_MAX),
+	BOOL(KeepAliveRequest, reads_cache, request, keep_alive.reads_cache),
+	U64(KeepAliveRequest, cache_hits, request, keep_alive.cache_hits),
+	U64(KeepAliveRequest, cache_misses, request, keep_alive.cache_misses),
 };
 
 static const struct field end_session_rows[] = {

@@ -88,6 +88,12 @@ static void take_action(struct life *l, const struct session_action *a)
 	case SESSION_EVENTS:
 		CHECK(a->reply.watch.event_count > 0 || a->event.kind != 0);
 		break;
+	case SESSION_CACHE_DROP:
+		CHECK(a->path.size == 0 || a->path.data != NULL);
+		break;
+	case SESSION_CACHE_LEASE:
+		CHECK(a->until_ns >= 0);
+		break;
 	}
 }
 

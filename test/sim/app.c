@@ -134,6 +134,9 @@ void sim_app_carry_out(struct world *w, struct sim_app *a)
 		case SESSION_EVENTS:
 			sim_watcher_told(w, a, action);
 			break;
+		case SESSION_CACHE_DROP:
+		case SESSION_CACHE_LEASE:
+			break;
 		}
 	}
 	session_actions_done(a->session);

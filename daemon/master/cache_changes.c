@@ -1,0 +1,314 @@
+/*
+ * Changes that wait for readers, before they are proposed (rule 4).
+ *
+ * A change waits until each reader of its paths has acknowledged the invalidation, or has no cache
+ * lease any more. What its session sends later waits behind it: a release must not overtake the
+ * write that the lock protects. An operator's end of a session waits in the same list, for that
+ * session's own cache lease (rule 12).
+ */
+#include "master/access.h"
+#include "master/master_internal.h"
+
+#define WAITING_MAX_BYTES ((size_t)64 << 20)
+/* Entries that are proposed in one tick. */
+#define PROPOSED_MAX 512u
+
+/* An entry that changes paths and is not decided, or one that waits. */
+struct cache_change {
+	uint64_t origin_number; /* key */
+	struct entry *entry;    /* owned, in one block with its bytes; NULL: it is proposed */
+	size_t entry_bytes;
+	bool is_in_order;  /* it counts among the waiting entries of its session */
+	bool after_former; /* it waits for the leases of former masters */
+	int64_t not_before_ns;
+	struct cache_change *prev, *next;
+	UT_hash_handle hh;
+	uint32_t path_count;
+	struct cached_path *paths[];
+};
+
+/* ---- copies of entries ---------------------------------------------------------------------- */
+
+/* A block that is being filled. Without memory it only counts. */
+struct block {
+	uint8_t *data;
+	size_t size;
+};
+
+static void *block_add(struct block *b, const void *data, size_t size)
+{
+	uint8_t *at = b->data != NULL ? b->data + b->size : NULL;
+
+	if (at != NULL && size > 0)
+		memcpy(at, data, size);
+	b->size += size;
+	return at;
+}
+
+static struct bytes block_bytes(struct block *b, struct bytes bytes)
+{
+	return (struct bytes){block_add(b, bytes.data, bytes.size), bytes.size};
+}
+
+static const struct multi_op *block_ops(struct block *b, const struct entry *e)
+{
+	struct multi_op *ops = block_add(b, e->multi.ops, e->multi.count * sizeof(*ops));
+
+	for (uint32_t i = 0; i < e->multi.count; i++) {
+		struct bytes path = block_bytes(b, e->multi.ops[i].path);
+		struct bytes contents = block_bytes(b, e->multi.ops[i].contents);
+
+		if (ops != NULL) {
+			ops[i].path = path;
+			ops[i].contents = contents;
+		}
+	}
+	return ops;
+}
+
+/* Copies an entry that may wait, with all that it points to, and returns the size of the copy.
+ * `to` may be NULL. */
+static size_t entry_copy(const struct entry *e, struct entry *to)
+{
+	struct block b = {(uint8_t *)to, sizeof(*e)};
+	struct entry copy = *e;
+	struct bytes *acl = NULL;
+
+	if (e->kind == ENTRY_MULTI) {
+		copy.multi.ops = block_ops(&b, e);
+	} else if (e->kind == ENTRY_NODE_WRITE) {
+		copy.node_write.contents = block_bytes(&b, e->node_write.contents);
+	} else if (e->kind == ENTRY_NODE_SET_ACL) {
+		acl = copy.node_set_acl.acl;
+	} else if (e->kind == ENTRY_NODE_CREATE) {
+		copy.node_create.path = block_bytes(&b, e->node_create.path);
+		copy.node_create.contents = block_bytes(&b, e->node_create.contents);
+		acl = copy.node_create.acl;
+	}
+	for (int i = 0; acl != NULL && i < CELL_ACL_NAMES; i++)
+		acl[i] = block_bytes(&b, acl[i]);
+	if (to != NULL)
+		*to = copy;
+	return b.size;
+}
+
+/* ---- what an entry waits for ---------------------------------------------------------------- */
+
+static bool is_operators_end(const struct entry *e)
+{
+	return e->kind == ENTRY_SESSION_END && e->session_end.reason == SESSION_END_REVOKED;
+}
+
+/* Finds the paths whose copies the entry makes invalid, the empty one for rights among them. */
+static void paths_of(const struct master *m, const struct entry *e, struct changed_paths *ret_paths)
+{
+	bool changes_rights = false;
+
+	ret_paths->count = 0;
+	if (cell_meta(m->cell)->format < CELL_FORMAT_CACHE)
+		return;
+	cell_changed_paths(m->cell, e, ret_paths);
+	for (uint32_t i = 0; !m->config.access.open && i < ret_paths->count; i++)
+		changes_rights = changes_rights || e->kind == ENTRY_NODE_SET_ACL ||
+				 access_depends_on(ret_paths->paths[i].path);
+	if (changes_rights)
+		ret_paths->paths[ret_paths->count++] = (struct changed_path){BYTES_NONE,
+									     PATH_CHANGED};
+}
+
+static bool concerns_former_leases(const struct master *m, const struct changed_paths *paths)
+{
+	for (uint32_t i = 0; former_leases_run(m) && i < paths->count; i++) {
+		const struct changed_path *p = &paths->paths[i];
+
+		if (p->change == PATH_CHANGED ||
+		    (p->change == PATH_GETS_CHILD && former_leases_cover_names(m, p->path)))
+			return true;
+	}
+	return false;
+}
+
+/* Returns when the change may be proposed at the latest; acknowledgements can make that sooner. */
+static int64_t free_at(const struct master *m, const struct cache_change *c)
+{
+	int64_t at_ns = c->not_before_ns;
+
+	if (c->after_former && m->cache.former_until_ns > at_ns)
+		at_ns = m->cache.former_until_ns;
+	for (uint32_t i = 0; i < c->path_count; i++) {
+		if (cached_path_read_until(c->paths[i]) > at_ns)
+			at_ns = cached_path_read_until(c->paths[i]);
+	}
+	return at_ns;
+}
+
+static bool may_have_to_wait(const struct master *m, const struct inbound *in,
+			     const struct entry *e)
+{
+	struct changed_paths paths;
+
+	paths_of(m, e, &paths);
+	for (uint32_t i = 0; i < paths.count; i++) {
+		const struct cached_path *p = cached_path_find(m, paths.paths[i].path);
+
+		if (p != NULL && (p->readers != NULL || cached_path_read_until(p) > in->at->now_ns))
+			return true;
+	}
+	return concerns_former_leases(m, &paths) ||
+	       (in->lease != NULL && in->lease->cache.waiting > 0);
+}
+
+bool change_has_room(struct master *m, struct inbound *in, const struct entry *e)
+{
+	const struct master_cache *c = &m->cache;
+	struct reply full = {
+		.kind = in->r->kind,
+		.error = ERROR_RESOURCE_EXHAUSTED,
+		.message = bytes_of_text("too many changes wait for clients that have cached their "
+					 "nodes; try again"),
+		.retry_after_ns = RETRY_AFTER_NS,
+	};
+
+	if ((c->waiting_count < m->config.cache_limits.waiting &&
+	     c->waiting_bytes < WAITING_MAX_BYTES) ||
+	    !may_have_to_wait(m, in, e))
+		return true;
+	if (free_at(m, c->waiting) - in->at->now_ns > full.retry_after_ns)
+		full.retry_after_ns = free_at(m, c->waiting) - in->at->now_ns;
+	reply_with(m, in->call, true, &full);
+	return false;
+}
+
+/* ---- from the arrival to the decision ------------------------------------------------------- */
+
+static void wait_begin(struct master *m, struct cache_change *c, const struct entry *e,
+		       struct lease *session)
+{
+	c->entry_bytes = entry_copy(e, NULL);
+	c->entry = mem_zalloc(c->entry_bytes);
+	(void)entry_copy(e, c->entry);
+	c->is_in_order = session != NULL;
+	if (session != NULL)
+		session->cache.waiting++;
+	DL_APPEND(m->cache.waiting, c);
+	m->cache.waiting_count++;
+	m->cache.waiting_bytes += c->entry_bytes;
+	m->cache.changes_waited += c->path_count > 0;
+}
+
+static void wait_end(struct master *m, struct cache_change *c)
+{
+	DL_DELETE(m->cache.waiting, c);
+	m->cache.waiting_count--;
+	m->cache.waiting_bytes -= c->entry_bytes;
+	free(c->entry);
+	c->entry = NULL;
+}
+
+static void change_free(struct master *m, const struct moment *at, struct cache_change *c)
+{
+	if (c->entry != NULL)
+		wait_end(m, c);
+	for (uint32_t i = 0; i < c->path_count; i++)
+		cached_path_changed(m, at, c->paths[i]);
+	HASH_DEL(m->cache.changes, c);
+	free(c);
+}
+
+bool change_waits(struct master *m, const struct moment *at, struct entry *e, struct lease *session)
+{
+	struct lease *ended = is_operators_end(e) ? lease_find(m, e->session) : NULL;
+	bool is_behind = session != NULL && session->cache.waiting > 0;
+	struct changed_paths paths;
+	struct cache_change *c;
+
+	paths_of(m, e, &paths);
+	if (paths.count == 0 && !is_behind && ended == NULL)
+		return false;
+	/* An entry that few replicas have accepted may be chosen after other masterships, whose
+	 * readers it has not waited for. Then it must change nothing. */
+	if (paths.count > 0)
+		e->guard_epoch = m->epoch;
+	c = mem_zalloc(sizeof(*c) + paths.count * sizeof(struct cached_path *));
+	c->origin_number = e->origin_number;
+	c->after_former = concerns_former_leases(m, &paths);
+	for (; c->path_count < paths.count; c->path_count++)
+		c->paths[c->path_count] = cached_path_will_change(m, at,
+								  paths.paths[c->path_count].path);
+	if (ended != NULL) {
+		ended->cache.is_ending = true;
+		c->not_before_ns = ended->cache.until_ns;
+		c->after_former = ended->cache.is_unconfirmed;
+	}
+	HASH_ADD(hh, m->cache.changes, origin_number, sizeof(c->origin_number), c);
+	if (!is_behind && free_at(m, c) <= at->now_ns)
+		return false;
+	wait_begin(m, c, e, session);
+	if (!is_behind)
+		m->cache.pass_ns = time_earlier(m->cache.pass_ns, free_at(m, c));
+	return true;
+}
+
+void change_decided(struct master *m, const struct moment *at, const struct entry *e)
+{
+	struct cache_change *c;
+
+	HASH_FIND(hh, m->cache.changes, &e->origin_number, sizeof(e->origin_number), c);
+	if (c != NULL)
+		change_free(m, at, c);
+}
+
+void changes_may_go_on(struct master *m)
+{
+	if (m->cache.waiting != NULL)
+		m->cache.pass_ns = m->last_now_ns;
+}
+
+static void change_propose(struct master *m, const struct moment *at, struct cache_change *c)
+{
+	struct entry *e = output_alloc(m, c->entry_bytes);
+
+	(void)entry_copy(c->entry, e);
+	e->wall_unix_ms = at->wall_unix_ms;
+	output_proposal(m, e);
+	wait_end(m, c);
+}
+
+void changes_go_on(struct master *m, const struct moment *at)
+{
+	struct cache_change *c, *next;
+	uint32_t proposed = 0;
+
+	m->cache.pass++;
+	m->cache.pass_ns = TIME_NEVER;
+	DL_FOREACH_SAFE(m->cache.waiting, c, next) {
+		struct lease *l = c->is_in_order ? lease_find(m, c->entry->session) : NULL;
+		bool gets_lock = c->entry->kind == ENTRY_ACQUIRE || c->entry->kind == ENTRY_MULTI;
+		int64_t at_ns = free_at(m, c);
+
+		if (l != NULL && l->cache.blocked_pass == m->cache.pass)
+			continue;
+		/* See release_is_delayed(). */
+		if (gets_lock && m->delayed_releases > 0 && at_ns <= at->now_ns)
+			at_ns = at->now_ns + RETRY_AFTER_NS;
+		if (at_ns > at->now_ns) {
+			m->cache.pass_ns = time_earlier(m->cache.pass_ns, at_ns);
+			if (l != NULL)
+				l->cache.blocked_pass = m->cache.pass;
+			continue;
+		}
+		if (proposed++ == PROPOSED_MAX || output_is_full(m)) {
+			m->cache.pass_ns = at->now_ns;
+			return;
+		}
+		if (l != NULL)
+			l->cache.waiting--;
+		change_propose(m, at, c);
+	}
+}
+
+void changes_forget(struct master *m, const struct moment *at)
+{
+	while (m->cache.changes != NULL)
+		change_free(m, at, m->cache.changes);
+}

@@ -1,0 +1,319 @@
+/*
+ * Which session may have a copy of which path.
+ *
+ * A note is made with each cachable answer. A change turns the notes of its paths into
+ * invalidations, which stay until they are acknowledged, also if the change did not wait for them
+ * (rule 3). The master forgets a reader in no other way (rule 11).
+ */
+#include "master/master_internal.h"
+
+#define NO_BIT UINT16_MAX
+/* A session that has too many notes loses this part of them at once. */
+#define FORGOTTEN_PART 16u
+/* With more bytes of paths than these, one invalidation of everything stands for them. */
+#define INVALIDATIONS_MAX_BYTES ((size_t)32 << 10)
+
+struct cache_note {
+	struct cached_path *path; /* key in reader->copies */
+	struct lease *lease;
+	uint64_t number; /* of its invalidation; 0: the copy is valid */
+	uint32_t round;  /* in which the path counts it as unacknowledged; 0: none */
+	uint16_t bit;    /* of the directory whose names the copy tells; or NO_BIT */
+	/* Links among the readers of the path; later among the invalidations of the session. */
+	struct cache_note *prev, *next;
+	UT_hash_handle hh;
+};
+
+/* ---- paths ---------------------------------------------------------------------------------- */
+
+struct cached_path *cached_path_find(const struct master *m, struct bytes path)
+{
+	struct cached_path *p;
+
+	HASH_FIND(hh, m->cache.paths, path.size > 0 ? path.data : (const uint8_t *)"", path.size,
+		  p);
+	return p;
+}
+
+static struct cached_path *path_use(struct master *m, struct bytes path)
+{
+	struct cached_path *p = cached_path_find(m, path);
+
+	if (p == NULL) {
+		p = mem_zalloc(sizeof(*p) + path.size);
+		p->size = (uint32_t)path.size;
+		if (path.size > 0)
+			memcpy(p->text, path.data, path.size);
+		HASH_ADD_KEYPTR(hh, m->cache.paths, p->text, p->size, p);
+	}
+	p->users++;
+	return p;
+}
+
+static void path_leave(struct master *m, struct cached_path *p)
+{
+	if (--p->users > 0)
+		return;
+	HASH_DEL(m->cache.paths, p);
+	free(p);
+}
+
+void cache_rests_end(struct master *m, int64_t now_ns)
+{
+	while (m->cache.resting != NULL && m->cache.resting->rest_until_ns <= now_ns) {
+		struct cached_path *p = m->cache.resting;
+
+		DL_DELETE(m->cache.resting, p);
+		p->rest_until_ns = 0;
+		p->is_read = p->is_read && p->changes > 0;
+		path_leave(m, p);
+	}
+}
+
+/* A steady writer waits for readers once, not for each change (rule 21). */
+static void rest_begin(struct master *m, const struct moment *at, struct cached_path *p)
+{
+	if (p->rest_until_ns != 0)
+		DL_DELETE(m->cache.resting, p);
+	else
+		p->users++;
+	p->rest_until_ns = at->now_ns + m->config.cache_limits.rest_ns;
+	DL_APPEND(m->cache.resting, p);
+}
+
+int64_t cached_path_read_until(const struct cached_path *p)
+{
+	return p->unacked > 0 ? p->unacked_until_ns : 0;
+}
+
+/* ---- invalidations -------------------------------------------------------------------------- */
+
+/* Turns the note into an invalidation. Returns whether its reader has a cache lease. Only that
+ * lease is waited for: a later one comes with the invalidation (rule 4). */
+static bool invalidate(struct master *m, const struct moment *at, struct cache_note *note)
+{
+	struct cache_reader *reader = &note->lease->cache;
+	struct cached_path *p = note->path;
+
+	DL_DELETE(p->readers, note);
+	HASH_DEL(reader->copies, note);
+	note->number = ++m->cache.last_invalidation;
+	DL_APPEND(reader->invalid, note);
+	reader->invalid_count++;
+	if (reader->until_ns <= at->now_ns)
+		return false;
+	if (cached_path_read_until(p) <= at->now_ns) {
+		/* Readers that were silent for their whole lease are not waited for again. */
+		p->round = p->round == UINT32_MAX ? 1 : p->round + 1;
+		p->unacked = 0;
+		p->unacked_until_ns = 0;
+	}
+	note->round = p->round;
+	p->unacked++;
+	if (p->unacked_until_ns < reader->until_ns)
+		p->unacked_until_ns = reader->until_ns;
+	return true;
+}
+
+struct cached_path *cached_path_will_change(struct master *m, const struct moment *at,
+					    struct bytes path)
+{
+	struct cached_path *p;
+	uint32_t woken = 0;
+
+	cache_rests_end(m, at->now_ns);
+	p = path_use(m, path);
+	p->changes++;
+	p->is_read = p->is_read || p->readers != NULL;
+	while (p->readers != NULL) {
+		struct lease *l = p->readers->lease;
+
+		/* To wake thousands would take as long as to wait for their next answers. */
+		if (invalidate(m, at, p->readers) && woken++ < m->config.cache_limits.woken)
+			cache_wake(m, l);
+	}
+	return p;
+}
+
+void cached_path_changed(struct master *m, const struct moment *at, struct cached_path *p)
+{
+	p->changes--;
+	if (p->is_read)
+		rest_begin(m, at, p);
+	path_leave(m, p);
+}
+
+static void note_free(struct master *m, struct cache_note *note)
+{
+	struct cached_path *p = note->path;
+
+	if (note->round != 0 && note->round == p->round && --p->unacked == 0 && p->changes > 0)
+		changes_may_go_on(m);
+	if (note->bit != NO_BIT)
+		m->cache.name_notes[note->bit]--;
+	m->cache.note_count--;
+	path_leave(m, p);
+	free(note);
+}
+
+void cache_acknowledged(struct master *m, struct lease *l, uint64_t number)
+{
+	while (l->cache.invalid != NULL && l->cache.invalid->number <= number) {
+		struct cache_note *note = l->cache.invalid;
+
+		DL_DELETE(l->cache.invalid, note);
+		l->cache.invalid_count--;
+		note_free(m, note);
+	}
+}
+
+static bool needs_everything_dropped(const struct master *m, const struct lease *l)
+{
+	size_t bytes = 0;
+
+	if (l->cache.invalid_count > m->config.cache_limits.invalidations || output_is_full(m))
+		return true;
+	for (const struct cache_note *note = l->cache.invalid; note != NULL; note = note->next) {
+		bytes += note->path->size;
+		if (note->path->size == 0 || bytes > INVALIDATIONS_MAX_BYTES)
+			return true;
+	}
+	return false;
+}
+
+void cache_invalidations_add(struct master *m, const struct lease *l, struct reply *r)
+{
+	const struct cache_note *note = l->cache.invalid;
+	struct wire_invalidation *all;
+	uint32_t count = 0;
+
+	if (note == NULL)
+		return;
+	if (needs_everything_dropped(m, l)) {
+		all = output_alloc(m, sizeof(*all));
+		all[count++] = (struct wire_invalidation){.number = note->prev->number,
+							  .everything = true};
+	} else {
+		all = output_alloc(m, l->cache.invalid_count * sizeof(*all));
+		for (; note != NULL; note = note->next) {
+			struct bytes path = {note->path->text, note->path->size};
+
+			all[count++] = (struct wire_invalidation){.number = note->number,
+								  .path = output_path(m, path)};
+		}
+	}
+	r->keep_alive.invalidation_count = count;
+	r->keep_alive.invalidations = all;
+}
+
+uint32_t cache_copy_count(const struct master *m, const struct lease *l)
+{
+	const struct cached_path *rights = cached_path_find(m, BYTES_NONE);
+	const struct cache_note *note;
+
+	HASH_FIND_PTR(l->cache.copies, &rights, note);
+	return HASH_COUNT(l->cache.copies) - (note != NULL);
+}
+
+uint32_t cache_notes_free(struct master *m, struct lease *l)
+{
+	uint32_t count = HASH_COUNT(l->cache.copies) + l->cache.invalid_count;
+
+	cache_acknowledged(m, l, UINT64_MAX);
+	while (l->cache.copies != NULL) {
+		struct cache_note *note = l->cache.copies;
+
+		HASH_DEL(l->cache.copies, note);
+		DL_DELETE(note->path->readers, note);
+		note_free(m, note);
+	}
+	return count;
+}
+
+/* ---- answers that may be kept --------------------------------------------------------------- */
+
+static void note_make(struct master *m, struct lease *l, struct bytes path, uint16_t bit)
+{
+	struct cached_path *p = path_use(m, path);
+	struct cache_note *note;
+
+	HASH_FIND_PTR(l->cache.copies, &p, note);
+	if (note != NULL) {
+		path_leave(m, p);
+		HASH_DEL(l->cache.copies, note);
+	} else {
+		note = mem_zalloc(sizeof(*note));
+		*note = (struct cache_note){.path = p, .lease = l, .bit = bit};
+		DL_APPEND(p->readers, note);
+		m->cache.note_count++;
+		if (bit != NO_BIT && m->cache.name_notes == NULL)
+			m->cache.name_notes = mem_zalloc(CACHE_NAME_BITS * sizeof(uint32_t));
+		if (bit != NO_BIT)
+			m->cache.name_notes[bit]++;
+	}
+	HASH_ADD_PTR(l->cache.copies, path, note);
+}
+
+/* Takes the oldest copies away from a session that has too many. */
+static void notes_limit(struct master *m, const struct moment *at, struct lease *l)
+{
+	uint32_t most = m->config.cache_limits.copies_of_session;
+	bool reads = false;
+
+	if (HASH_COUNT(l->cache.copies) <= most)
+		return;
+	while (HASH_COUNT(l->cache.copies) > most - most / FORGOTTEN_PART)
+		reads = invalidate(m, at, l->cache.copies);
+	if (reads)
+		cache_wake(m, l);
+}
+
+/* No answer is cachable from the arrival of a change until the last one is decided (rule 6). */
+static bool is_barred(const struct master *m, const struct moment *at, struct bytes path)
+{
+	const struct cached_path *p = cached_path_find(m, path);
+
+	return p != NULL && (p->changes > 0 || p->rest_until_ns > at->now_ns);
+}
+
+static bool asks_for_copy(const struct master *m, const struct inbound *in)
+{
+	return in->r->cache && in->lease != NULL && in->r->epoch.n == m->epoch.n &&
+	       cell_meta(m->cell)->format >= CELL_FORMAT_CACHE;
+}
+
+/* `names`: the directory about whose names the answer tells; empty: none. */
+static bool offer(struct master *m, const struct inbound *in, struct bytes path, struct bytes names)
+{
+	const struct master_cache_limits *limits = &m->config.cache_limits;
+	uint16_t bit = names.size > 0 ? (uint16_t)cached_names_bit(names) : NO_BIT;
+	bool has_rights = !m->config.access.open;
+
+	if (is_barred(m, in->at, path) || (has_rights && is_barred(m, in->at, BYTES_NONE)) ||
+	    m->cache.note_count + 2 > limits->copies ||
+	    in->lease->cache.invalid_count >= limits->copies_of_session)
+		return false;
+	if (bit != NO_BIT && !terms_allow_names(m, bit)) {
+		terms_ask_names(m, in->at, bit);
+		return false;
+	}
+	note_make(m, in->lease, path, bit);
+	if (has_rights)
+		note_make(m, in->lease, BYTES_NONE, NO_BIT);
+	notes_limit(m, in->at, in->lease);
+	return true;
+}
+
+bool cache_offer_node(struct master *m, const struct inbound *in, const struct node *n)
+{
+	/* Even the metadata of a directory tell how many names it has. */
+	return asks_for_copy(m, in) &&
+	       offer(m, in, n->path, n->kind == NODE_DIRECTORY ? n->path : BYTES_NONE);
+}
+
+bool cache_offer_absence(struct master *m, const struct inbound *in, struct bytes path)
+{
+	/* The name of a numbered node is not known while its creation waits. */
+	return asks_for_copy(m, in) && !path_may_be_numbered(path) &&
+	       offer(m, in, path, path_directory(path));
+}
