@@ -10,9 +10,22 @@
 
 #define PAGE 256
 
+/* The hits and misses are what a client says, and may be any number. */
+static json_int_t json_count(uint64_t count)
+{
+	return count > INT64_MAX ? INT64_MAX : (json_int_t)count;
+}
+
+static json_t *json_of_cache(const struct wire_session_status *s)
+{
+	return json_pack("{s:I, s:I, s:I, s:I}", "copies", (json_int_t)s->cached_count, "left_ms",
+			 (json_int_t)(s->cache_left_ns / NS_PER_MS), "hits",
+			 json_count(s->cache_hits), "misses", json_count(s->cache_misses));
+}
+
 static json_t *json_of_session(const struct wire_session_status *s, int64_t now_unix_ms)
 {
-	return json_pack("{s:I, s:o, s:o, s:I, s:o, s:I, s:I, s:I, s:I, s:I, s:I}", "session",
+	return json_pack("{s:I, s:o, s:o, s:I, s:o, s:I, s:I, s:I, s:I, s:I, s:I, s:o}", "session",
 			 (json_int_t)s->session.n, "principal", json_of_bytes(s->principal), "host",
 			 json_of_bytes(s->host), "pid", (json_int_t)s->pid, "command",
 			 json_of_bytes(s->command), "lease_ms",
@@ -22,8 +35,8 @@ static json_t *json_of_session(const struct wire_session_status *s, int64_t now_
 			 (json_int_t)(now_unix_ms > s->created_unix_ms
 					      ? now_unix_ms - s->created_unix_ms
 					      : 0),
-			 "locks", (json_int_t)s->lock_count, "handles",
-			 (json_int_t)s->handle_count);
+			 "locks", (json_int_t)s->lock_count, "handles", (json_int_t)s->handle_count,
+			 "cache", json_of_cache(s));
 }
 
 /* ---- sessions ------------------------------------------------------------------------------- */
@@ -41,6 +54,10 @@ static void print_session(const struct wire_session_status *s, int64_t now_unix_
 	print_bytes(s->host);
 	printf(": ");
 	print_bytes(s->command);
+	if (s->cached_count > 0 || s->cache_hits > 0)
+		printf("  (cache: %" PRIu32 " %s, %" PRIu64 " hits, %" PRIu64 " misses%s)",
+		       s->cached_count, s->cached_count == 1 ? "copy" : "copies", s->cache_hits,
+		       s->cache_misses, s->cache_left_ns > 0 ? ", in use" : "");
 	printf("\n");
 }
 

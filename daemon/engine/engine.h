@@ -170,8 +170,8 @@ int64_t engine_next_tick(const struct engine *e, struct engine_time at);
 
 /* Hands mastership over, since the process is about to end. */
 void engine_resign(struct engine *e, struct engine_time at);
-/* Prepares that: a master serves on until the cache leases of its clients are over, so that the next
- * one need not wait for them. Without such leases it is prepared at once. */
+/* Prepares that: a master serves on until the cache leases of its clients are over, so that the
+ * next one need not wait for them. Without such leases it is prepared at once. */
 void engine_handover_prepare(struct engine *e, struct engine_time at);
 bool engine_handover_is_prepared(const struct engine *e, struct engine_time at);
 /* Returns whether another replica leads, or none will in time. */

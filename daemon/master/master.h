@@ -56,10 +56,10 @@
  * leases only where the cell's longest lease has that length.
  *
  * Idle sessions end after MASTER_IDLE_NS without a call but KeepAlive, if they have no open handle,
- * hold no lock, wait for none, and have no cache lease. They end when their next KeepAlive is due for an
- * answer, by an entry. The client hears SESSION_ENDED, and makes a new session when it needs one
- * again. A session that is older than the mastership may have handles that it did not use since,
- * and stays.
+ * hold no lock, wait for none, and have no cache lease. They end when their next KeepAlive is due
+ * for an answer, by an entry. The client hears SESSION_ENDED, and makes a new session when it needs
+ * one again. A session that is older than the mastership may have handles that it did not use
+ * since, and stays.
  *
  * A lock-delay that runs when the master changes begins again with the next one, since time is not
  * in the log. That is safe: the delay is the least time that a failed holder's lock stays claimed,

@@ -57,6 +57,7 @@ struct reply wire_error_reply(const struct reply *r)
 		.failed_op = r->failed_op,
 		.grpc_status = (uint32_t)error_grpc_status(r->error),
 		.cell_id = r->cell_id,
+		.cachable = r->cachable,
 	};
 
 	refusal.message = text_shown(r->message, WIRE_TEXT_MAX_BYTES);
@@ -168,6 +169,7 @@ enum error wire_encode_server_envelope(uint64_t call_id, const struct reply *r,
 		envelope.reply.failed_op = refusal.failed_op;
 		envelope.reply.grpc_status = refusal.grpc_status;
 		envelope.reply.cell_id = refusal.cell_id;
+		envelope.reply.cachable = refusal.cachable;
 		envelope.refusal = is_push(r->kind) ? ERROR_OK : r->error;
 	}
 	if (envelope.refusal == ERROR_OK && !has_envelope(r->kind) && !is_push(r->kind))

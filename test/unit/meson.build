@@ -77,6 +77,7 @@ unit_tests = {
     'session_trust': [session_dep],
     'session_undo': [session_dep],
     'session_wait': [session_dep],
+    'session_cache': [session_dep],
     'session_watch': [session_dep],
   },
   'transport': {
@@ -147,6 +148,7 @@ unit_tests = {
     'master_rights': [master_dep],
     'master_sequencer': [master_dep],
     'master_streams': [master_dep],
+    'master_cache': [master_dep],
     'master_watch': [master_dep],
     'master_watch_edges': [master_dep],
     'master_wait': [master_dep],

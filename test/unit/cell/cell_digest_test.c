@@ -42,6 +42,7 @@ struct mutation {
 	X(ballot_incarnation_low, META, s->meta.master_ballot.incarnation.low++)                   \
 	X(handle_key, META, s->meta.handle_key[31]++)                                              \
 	X(longest_lease, META, s->meta.longest_lease_ns++)                                         \
+	X(cache_lease, META, s->meta.cache.lease_ns++)                                             \
 	X(wall, META, s->meta.wall_unix_ms++)                                                      \
 	X(contents, FILE_NODE, s->node.contents = bytes_of_text("other");                          \
 	  s->node.checksum = bytes_hash(s->node.contents))                                         \

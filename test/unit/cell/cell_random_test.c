@@ -196,6 +196,8 @@ static void fill_node_entry(struct run *r, struct entry *e)
 	}
 }
 
+static const uint8_t some_names[CELL_CACHED_NAMES_BYTES] = {1, 2, 3};
+
 static void fill_session_entry(struct run *r, struct entry *e)
 {
 	switch (e->kind) {
@@ -216,6 +218,11 @@ static void fill_session_entry(struct run *r, struct entry *e)
 	case ENTRY_LEASE_RAISE:
 		e->lease_raise.lease_ns = (int64_t)below(r, 70) * NS_PER_S;
 		break;
+	case ENTRY_CACHE_TERMS:
+		e->cache_terms.lease_ns = (int64_t)below(r, 70) * NS_PER_S;
+		e->cache_terms.names = (struct bytes){some_names,
+						      below(r, 3) * sizeof(some_names) / 2};
+		break;
 	case ENTRY_DIGEST:
 		e->digest.revision = cell_meta(r->cells[0])->revision;
 		e->digest.digest = cell_digest(r->cells[0]);
@@ -234,6 +241,7 @@ static const uint32_t weights[ENTRY_KIND_END] = {
 	[ENTRY_CANCEL] = 4,         [ENTRY_LOCK_DELAY_END] = 8, [ENTRY_REVOKE] = 2,
 	[ENTRY_MULTI] = 10,         [ENTRY_SESSION_MARK] = 2,   [ENTRY_SESSION_UNMARK] = 1,
 	[ENTRY_SESSION_CACHES] = 1, [ENTRY_LEASE_RAISE] = 1,    [ENTRY_DIGEST] = 2,
+	[ENTRY_CACHE_TERMS] = 2,
 };
 
 static enum entry_kind any_kind(struct run *r)

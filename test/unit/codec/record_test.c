@@ -142,7 +142,7 @@ static void strange_entries_are_refused(void **state)
 		{"an empty body", LITERAL("\xda\x01\x00"), ERROR_OK},
 		{"nothing", LITERAL(""), ERROR_MALFORMED},
 		{"no body", LITERAL("\x20\x07"), ERROR_MALFORMED},
-		{"an unknown body", LITERAL("\xfa\x01\x00"), ERROR_MALFORMED},
+		{"an unknown body", LITERAL("\xfa\x07\x00"), ERROR_MALFORMED},
 		{"an unknown field beside the body", LITERAL("\x20\x07\x40\x01\xaa\x01\x00"),
 		 ERROR_MALFORMED},
 		{"an unknown field behind the body", LITERAL("\xaa\x01\x00\xf8\x07\x01"),

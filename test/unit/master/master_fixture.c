@@ -46,6 +46,11 @@ static void keep_answer(struct world *w, struct call_id call, struct stream_id s
 		keep_event(a, r->watch.events, r->watch.event_count);
 	if (r->kind == MESSAGE_KEEP_ALIVE)
 		keep_event(a, r->keep_alive.events, r->keep_alive.event_count);
+	if (r->kind == MESSAGE_KEEP_ALIVE && r->keep_alive.invalidation_count > 0) {
+		a->invalidation = r->keep_alive.invalidations[r->keep_alive.invalidation_count - 1];
+		if (a->invalidation.path.size > 0 && a->invalidation.path.size < sizeof(a->invalid))
+			memcpy(a->invalid, a->invalidation.path.data, a->invalidation.path.size);
+	}
 	if (r->kind == MESSAGE_FIND_MASTER && r->error == ERROR_OK)
 		address = r->find_master.address;
 	assert_true(address.size < sizeof(a->master));

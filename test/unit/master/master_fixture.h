@@ -35,6 +35,8 @@ struct answer {
 	struct wire_lock_status lock; /* the first of LIST_LOCKS; its arrays are gone */
 	struct wire_event event; /* the last one of the message; its texts are gone, but for: */
 	char message[256];
+	struct wire_invalidation invalidation; /* the last one of the message; its path is: */
+	char invalid[64];
 	char master[64]; /* its address: of FIND_MASTER, or of a refusal */
 };
 

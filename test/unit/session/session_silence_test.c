@@ -64,8 +64,9 @@ static void who_was_not_heard_is_not_called_again(void **state)
 	end(&c);
 }
 
-/* A disk that is slow delays a call, not the answer to a KeepAlive. */
-static void a_slow_call_costs_one_question(void **state)
+/* A slow disk, or a reader that is stopped, delays a call, but not the answer to a KeepAlive. The
+ * other replicas are asked only until that answer; the link is tested again now and then. */
+static void a_slow_call_is_no_dead_master(void **state)
 {
 	struct client c;
 	struct connected l;
@@ -78,13 +79,18 @@ static void a_slow_call_costs_one_question(void **state)
 	for (int i = 0; i < 300; i++) {
 		at(&c, 10 * MS);
 		assert_null(find(&c, SESSION_DISCONNECT));
+		assert_true(questions == 0 || find(&c, SESSION_ASK) == NULL);
 		if (sent(&c, MESSAGE_KEEP_ALIVE) == NULL)
 			continue;
 		questions++;
 		l.keepalive = sent(&c, MESSAGE_KEEP_ALIVE)->call_id;
 		kept_alive(&c, &l, 0, LEASE, 3);
 	}
-	assert_int_equal(questions, 1);
+	assert_int_equal(questions, 8);
+	/* Then the master falls silent. */
+	at(&c, 2 * SESSION_SUSPECT_NS);
+	at(&c, SESSION_SUSPECT_NS);
+	assert_non_null(find(&c, SESSION_ASK));
 	end(&c);
 }
 
@@ -321,7 +327,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_forgotten_connection_costs_no_lease),
 		cmocka_unit_test(who_was_not_heard_is_not_called_again),
-		cmocka_unit_test(a_slow_call_costs_one_question),
+		cmocka_unit_test(a_slow_call_is_no_dead_master),
 		cmocka_unit_test(what_was_lost_on_the_way_is_sent_again),
 		cmocka_unit_test(the_only_server_is_asked_again),
 		cmocka_unit_test(a_slow_line_is_not_silent),

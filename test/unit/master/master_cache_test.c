@@ -1,0 +1,386 @@
+/* Cache leases, invalidations, and changes that wait for them. */
+#include <stdio.h>
+
+#include "access_world.h"
+
+#define TERM MASTER_CACHE_LEASE_NS
+
+struct reader {
+	struct session_id session;
+	struct call_id held;
+	uint64_t acked;
+	bool reads;
+};
+
+/* A cell with the files a and b, a session that writes them, and one that has cached a. */
+struct scene {
+	struct world w;
+	struct session_id writer;
+	struct bytes a, b;
+	struct reader reader;
+};
+
+static struct master_counters counters(const struct world *w)
+{
+	struct master_counters c;
+
+	master_counters(w->master, &c);
+	return c;
+}
+
+static void keep_alive(struct world *w, struct reader *s)
+{
+	struct request r = {.kind = MESSAGE_KEEP_ALIVE, .session = s->session};
+
+	r.epoch = cell_meta(w->cell)->epoch;
+	r.keep_alive.reads_cache = s->reads;
+	r.keep_alive.acked_invalidation_count = 1;
+	r.keep_alive.acked_invalidations = &s->acked;
+	s->held = world_send(w, 0, &r);
+}
+
+/* Takes the answer to the KeepAlive, and sends the next one. */
+static struct answer *go_on(struct world *w, struct reader *s)
+{
+	struct answer *a;
+
+	world_pass(w, 0);
+	a = world_answer(w, s->held);
+	assert_non_null(a);
+	if (a->invalidation.number != 0)
+		s->acked = a->invalidation.number;
+	keep_alive(w, s);
+	world_pass(w, 0);
+	return a;
+}
+
+/* Returns whether the answer is cachable. */
+static bool read_path(struct world *w, const struct reader *s, const char *path)
+{
+	struct request r = {.kind = MESSAGE_READ, .session = s->session, .cache = true};
+	bool cachable;
+
+	r.epoch = cell_meta(w->cell)->epoch;
+	r.read.path = bytes_of_text(path);
+	cachable = world_call(w, 0, &r)->cachable;
+	w->answer_count -= w->answers[w->answer_count - 1].reply.kind == MESSAGE_READ;
+	return cachable;
+}
+
+static struct call_id write_file(struct scene *s, struct bytes handle, uint64_t expected)
+{
+	struct request r = {.kind = MESSAGE_SET_CONTENTS, .session = s->writer, .handle = handle};
+
+	r.set_contents.contents = bytes_of_text("new");
+	r.set_contents.expected_generation = expected;
+	return world_send(&s->w, 0, &r);
+}
+
+static struct call_id create(struct world *w, const char *path)
+{
+	struct request r = {.kind = MESSAGE_OPEN, .session = world_session(w, 0)};
+
+	r.open.path = bytes_of_text(path);
+	r.open.handle_number.n = 1;
+	r.open.create = WIRE_CREATE_MUST;
+	r.open.kind = WIRE_NODE_DIRECTORY;
+	return world_send(w, 0, &r);
+}
+
+static bool is_done(struct scene *s, struct call_id call)
+{
+	return world_answer(&s->w, call) != NULL;
+}
+
+static void assert_waits(struct scene *s, struct call_id call, int64_t ns)
+{
+	world_pass(&s->w, ns - 1);
+	assert_false(is_done(s, call));
+	assert_int_equal(master_next_tick(s->w.master, &s->w.at), s->w.at.now_ns + 1);
+	world_pass(&s->w, 1);
+	assert_int_equal(world_answer(&s->w, call)->reply.error, ERROR_OK);
+}
+
+static void scene_begin(struct scene *s)
+{
+	world_new(&s->w);
+	cell_raise_format(s->w.cell, CELL_FORMAT);
+	world_begin(&s->w);
+	s->writer = world_session(&s->w, 0);
+	s->a = world_open(&s->w, s->writer, "/ls/local/a", 1);
+	s->b = world_open(&s->w, s->writer, "/ls/local/b", 2);
+	s->reader = (struct reader){.session = world_session(&s->w, 0), .reads = true};
+	assert_true(read_path(&s->w, &s->reader, "/ls/local/a"));
+	keep_alive(&s->w, &s->reader);
+	assert_int_equal(go_on(&s->w, &s->reader)->reply.keep_alive.cache_ns, TERM);
+}
+
+static void a_write_waits_for_the_acknowledgement(void **state)
+{
+	struct scene s;
+	struct call_id write;
+
+	scene_begin(&s);
+	assert_true(is_done(&s, write_file(&s, s.b, 0)));
+	write = write_file(&s, s.a, 0);
+	assert_false(is_done(&s, write));
+	assert_false(read_path(&s.w, &s.reader, "/ls/local/a"));
+	assert_string_equal(go_on(&s.w, &s.reader)->invalid, "/ls/local/a");
+	assert_true(is_done(&s, write));
+	assert_false(read_path(&s.w, &s.reader, "/ls/local/a"));
+	world_pass(&s.w, MASTER_CACHE_REST_NS);
+	assert_true(read_path(&s.w, &s.reader, "/ls/local/a"));
+	world_free(&s.w);
+}
+
+static void a_stopped_reader_delays_one_write(void **state)
+{
+	struct call_id write;
+	struct scene s;
+
+	scene_begin(&s);
+	assert_true(read_path(&s.w, &s.reader, "/ls/local/b"));
+	world_pass(&s.w, TERM / 4);
+	write = write_file(&s, s.a, 0);
+	world_pass(&s.w, 0);
+	assert_waits(&s, write, TERM - TERM / 4);
+	assert_true(is_done(&s, write_file(&s, s.a, 0)));
+	assert_true(is_done(&s, write_file(&s, s.b, 0)));
+	/* Its next lease comes with both invalidations. */
+	keep_alive(&s.w, &s.reader);
+	assert_int_equal(go_on(&s.w, &s.reader)->reply.keep_alive.invalidation_count, 2);
+	world_free(&s.w);
+}
+
+static void later_entries_of_the_session_wait_and_others_do_not(void **state)
+{
+	struct scene s;
+	struct session_id other;
+	struct call_id write, acquire;
+
+	scene_begin(&s);
+	other = world_session(&s.w, 0);
+	write = write_file(&s, s.a, 0);
+	acquire = world_acquire(&s.w, 0, s.writer, s.b, 1);
+	assert_true(is_done(&s, world_acquire(&s.w, 0, other,
+					      world_open(&s.w, other, "/ls/local/a", 1), 1)));
+	assert_false(is_done(&s, acquire));
+	(void)go_on(&s.w, &s.reader);
+	assert_true(world_answer(&s.w, write)->reply.revision <
+		    world_answer(&s.w, acquire)->reply.acquire.grant.revision);
+	world_free(&s.w);
+}
+
+static void a_write_that_cannot_succeed_invalidates_nothing(void **state)
+{
+	struct scene s;
+
+	scene_begin(&s);
+	assert_int_equal(world_answer(&s.w, write_file(&s, s.a, 1))->reply.error,
+			 ERROR_GENERATION_MISMATCH);
+	assert_int_equal(counters(&s.w).invalidations, 0);
+	world_free(&s.w);
+}
+
+static void a_new_master_holds_data_and_cached_names(void **state)
+{
+	struct scene s;
+	struct call_id write, name;
+
+	scene_begin(&s);
+	assert_true(is_done(&s, create(&s.w, "/ls/local/d")));
+	assert_false(read_path(&s.w, &s.reader, "/ls/local/d/x"));
+	assert_true(read_path(&s.w, &s.reader, "/ls/local/d/x"));
+	assert_false(read_path(&s.w, &s.reader, "/ls/local/d/job-00000000000000000099"));
+	world_fail_over(&s.w);
+	world_pass(&s.w, TERM / 2);
+	/* The third master waits as long again, though the second one gave no lease. */
+	world_fail_over(&s.w);
+	assert_true(is_done(&s, create(&s.w, "/ls/local/lock")));
+	name = create(&s.w, "/ls/local/d/x");
+	write = write_file(&s, s.b, 0);
+	assert_false(is_done(&s, name));
+	assert_waits(&s, write, TERM);
+	assert_true(is_done(&s, name));
+	world_free(&s.w);
+}
+
+static void the_wait_ends_when_all_readers_name_the_epoch(void **state)
+{
+	struct scene s;
+	struct call_id write;
+
+	scene_begin(&s);
+	world_fail_over(&s.w);
+	write = write_file(&s, s.b, 0);
+	(void)world_keep_alive(&s.w, 0, s.reader.session);
+	world_pass(&s.w, 0);
+	assert_false(is_done(&s, write));
+	keep_alive(&s.w, &s.reader);
+	world_pass(&s.w, 0);
+	assert_true(is_done(&s, write));
+	world_free(&s.w);
+}
+
+static void the_log_forgets_leases_that_nobody_has(void **state)
+{
+	struct scene s;
+
+	scene_begin(&s);
+	s.reader.reads = false;
+	keep_alive(&s.w, &s.reader);
+	world_pass(&s.w, MASTER_CACHE_REVIEW_NS);
+	world_pass(&s.w, MASTER_CACHE_REVIEW_NS);
+	assert_int_equal(cell_meta(s.w.cell)->cache.lease_ns, 0);
+	world_fail_over(&s.w);
+	assert_true(is_done(&s, write_file(&s, s.a, 0)));
+	world_free(&s.w);
+}
+
+static void a_handover_lets_the_leases_end(void **state)
+{
+	struct scene s;
+
+	scene_begin(&s);
+	master_handover_prepare(s.w.master, &s.w.at);
+	world_pass(&s.w, TERM - 1);
+	assert_int_equal(go_on(&s.w, &s.reader)->reply.keep_alive.cache_ns, 0);
+	assert_false(master_handover_is_prepared(s.w.master));
+	world_pass(&s.w, 1);
+	assert_true(master_handover_is_prepared(s.w.master));
+	assert_int_equal(cell_meta(s.w.cell)->cache.lease_ns, 0);
+	world_free(&s.w);
+}
+
+static void an_operator_waits_for_the_lease(void **state)
+{
+	struct request end = {.kind = MESSAGE_END_SESSION_OF};
+	struct call_id call;
+	struct scene s;
+
+	scene_begin(&s);
+	end.end_session_of.session = s.reader.session;
+	call = world_send(&s.w, 0, &end);
+	world_pass(&s.w, TERM * 3 / 4);
+	assert_int_equal(go_on(&s.w, &s.reader)->reply.keep_alive.cache_ns, 0);
+	assert_waits(&s, call, TERM / 4);
+	assert_int_equal(counters(&s.w).cached_copies, 0);
+	world_free(&s.w);
+}
+
+static void terms_that_the_log_refuses_come_again(void **state)
+{
+	struct reader reader = {.reads = true};
+	struct world w;
+
+	world_new(&w);
+	cell_raise_format(w.cell, CELL_FORMAT);
+	world_begin(&w);
+	reader.session = world_session(&w, 0);
+	w.hold = true;
+	keep_alive(&w, &reader);
+	world_refuse_next(&w, ERROR_RESOURCE_EXHAUSTED);
+	w.hold = false;
+	world_take(&w);
+	assert_null(world_answer(&w, reader.held));
+	world_pass(&w, NS_PER_S / 10);
+	assert_int_equal(go_on(&w, &reader)->reply.keep_alive.cache_ns, TERM);
+	world_free(&w);
+}
+
+static void an_unfinished_upgrade_caches_nothing(void **state)
+{
+	struct reader reader = {.reads = true};
+	struct revision before;
+	struct world w;
+
+	world_new(&w);
+	cell_raise_format(w.cell, CELL_FORMAT_CACHE - 1);
+	world_begin(&w);
+	reader.session = world_session(&w, 0);
+	(void)world_open(&w, reader.session, "/ls/local/a", 1);
+	before = cell_meta(w.cell)->revision;
+	assert_false(read_path(&w, &reader, "/ls/local/a"));
+	assert_false(read_path(&w, &reader, "/ls/local/none"));
+	keep_alive(&w, &reader);
+	assert_int_equal(cell_meta(w.cell)->revision.n, before.n);
+	world_free(&w);
+}
+
+static void a_session_with_too_many_copies_loses_the_oldest(void **state)
+{
+	struct call_id write;
+	struct scene s;
+	char path[32];
+
+	scene_begin(&s);
+	for (uint32_t i = 0; i <= MASTER_COPIES_OF_SESSION_MAX; i++) {
+		snprintf(path, sizeof(path), "/ls/local/%u", i);
+		assert_int_equal(read_path(&s.w, &s.reader, path), i > 0);
+	}
+	/* The copy of a is among them. Its reader has not heard of that yet. */
+	write = write_file(&s, s.a, 0);
+	assert_false(is_done(&s, write));
+	(void)go_on(&s.w, &s.reader);
+	assert_true(is_done(&s, write));
+	assert_in_range(counters(&s.w).cached_copies, 1, MASTER_COPIES_OF_SESSION_MAX - 1);
+	world_free(&s.w);
+}
+
+static void changes_that_wait_have_a_limit(void **state)
+{
+	const struct reply *refusal;
+	struct scene s;
+
+	scene_begin(&s);
+	for (uint32_t i = 0; i < MASTER_CHANGES_WAITING_MAX; i++)
+		(void)write_file(&s, s.a, 0);
+	refusal = &world_answer(&s.w, write_file(&s, s.a, 0))->reply;
+	assert_int_equal(refusal->error, ERROR_RESOURCE_EXHAUSTED);
+	assert_int_equal(refusal->retry_after_ns, TERM);
+	assert_true(is_done(&s, create(&s.w, "/ls/local/elsewhere")));
+	world_free(&s.w);
+}
+
+static void a_change_of_an_acl_drops_everything(void **state)
+{
+	struct request read = {.kind = MESSAGE_READ, .cache = true};
+	struct request alive = {.kind = MESSAGE_KEEP_ALIVE, .keep_alive.immediate = true};
+	struct world w;
+
+	access_world(&w);
+	cell_raise_format(w.cell, CELL_FORMAT);
+	make_node(&w, "/ls/local/a", "text");
+	read.session = alive.session = session_of(&w, ADMINISTRATOR);
+	read.epoch = alive.epoch = cell_meta(w.cell)->epoch;
+	read.read.path = bytes_of_text("/ls/local/a");
+	assert_true(ask(&w, ADMINISTRATOR, &read)->cachable);
+	make_node(&w, "/ls/local/acls", "");
+	assert_int_equal(ask(&w, ADMINISTRATOR, &alive)->keep_alive.invalidation_count, 0);
+	make_node(&w, "/ls/local/acl/readers", "");
+	assert_int_equal(ask(&w, ADMINISTRATOR, &alive)->keep_alive.invalidation_count, 1);
+	assert_true(w.answers[w.answer_count - 1].invalidation.everything);
+	world_free(&w);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_write_waits_for_the_acknowledgement),
+		cmocka_unit_test(a_stopped_reader_delays_one_write),
+		cmocka_unit_test(later_entries_of_the_session_wait_and_others_do_not),
+		cmocka_unit_test(a_write_that_cannot_succeed_invalidates_nothing),
+		cmocka_unit_test(a_new_master_holds_data_and_cached_names),
+		cmocka_unit_test(the_wait_ends_when_all_readers_name_the_epoch),
+		cmocka_unit_test(the_log_forgets_leases_that_nobody_has),
+		cmocka_unit_test(a_handover_lets_the_leases_end),
+		cmocka_unit_test(an_operator_waits_for_the_lease),
+		cmocka_unit_test(terms_that_the_log_refuses_come_again),
+		cmocka_unit_test(an_unfinished_upgrade_caches_nothing),
+		cmocka_unit_test(a_session_with_too_many_copies_loses_the_oldest),
+		cmocka_unit_test(changes_that_wait_have_a_limit),
+		cmocka_unit_test(a_change_of_an_acl_drops_everything),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
