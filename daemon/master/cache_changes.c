@@ -223,12 +223,12 @@ bool change_waits(struct master *m, const struct moment *at, struct entry *e, st
 	struct cache_change *c;
 
 	paths_of(m, e, &paths);
+	/* An entry may be chosen after another mastership has begun, whose readers it has not waited
+	 * for. Then it must change nothing, and neither must those that its session sent after it. */
+	if (paths.count > 0 || (session != NULL && cell_meta(m->cell)->format >= CELL_FORMAT_CACHE))
+		e->guard_epoch = m->epoch;
 	if (paths.count == 0 && !is_behind && ended == NULL)
 		return false;
-	/* An entry that few replicas have accepted may be chosen after other masterships, whose
-	 * readers it has not waited for. Then it must change nothing. */
-	if (paths.count > 0)
-		e->guard_epoch = m->epoch;
 	c = mem_zalloc(sizeof(*c) + paths.count * sizeof(struct cached_path *));
 	c->origin_number = e->origin_number;
 	c->after_former = concerns_former_leases(m, &paths);
