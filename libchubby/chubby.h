@@ -191,6 +191,8 @@ CHUBBY_API struct chubby_config *chubby_config_new(void);
  *   lease     how long the cell keeps a session that is silent, 1s to 60s
  *   grace     the longest jeopardy before the session expires
  *   command   the name that operators see
+ *   cache-bytes  the limit of the cache, such as "65536" or "16MiB"; "0": no cache. The default
+ *             is $CHUBBY_CACHE_BYTES, or 16MiB
  *
  * Times are "5s", "250ms", "2m", "1h"; a bare number is seconds. Blanks around the name and the
  * value do not count, nor does the letter case of the name. NULL and "" set the default, which is
@@ -293,7 +295,7 @@ CHUBBY_API void chubby_poison(struct chubby_handle *handle);
 
 CHUBBY_API const char *chubby_path(const struct chubby_handle *handle);
 
-/* Reads contents and metadata at one instant. `ret_stat` may be NULL. */
+/* Reads contents and metadata at one instant. `ret_stat` may be NULL; then the cache may answer. */
 CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_get(struct chubby_handle *handle,
 						       struct chubby_contents *ret_contents,
 						       struct chubby_stat *ret_stat,
@@ -314,7 +316,8 @@ CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_set(struct chubby_handle *han
 CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_delete(struct chubby_handle *handle,
 							  struct chubby_error *ret_error);
 
-/* Reads a file by its path, in one call and without a handle. `ret_stat` may be NULL. */
+/* Reads a file by its path, in one call and without a handle. `ret_stat` may be NULL; then the
+ * cache may answer. */
 CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_read(struct chubby *cell, const char *path,
 							struct chubby_contents *ret_contents,
 							struct chubby_stat *ret_stat,
@@ -358,6 +361,50 @@ CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_set_acl(struct chubby_handle 
 							   uint64_t expected_generation,
 							   uint64_t *ret_generation,
 							   struct chubby_error *ret_error);
+
+/* ---- the cache ------------------------------------------------------------------------------ */
+
+/* A connection keeps copies of what it reads again within two seconds, and then answers without a
+ * message. A copy is never old: a change waits until all copies of its node are dropped. The state
+ * of locks is not kept, so calls that return it always ask the master. So do all calls that do not
+ * block. */
+enum chubby_read_flags {
+	/* The members lock_… of the stat are 0. Then the cache may answer. */
+	CHUBBY_WITHOUT_LOCK_STATE = 1,
+	CHUBBY_FROM_MASTER = 2, /* ask the master, and keep no copy */
+};
+
+/* Do the same as chubby_get(), chubby_read() and chubby_stat(), with these flags. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_get_with(struct chubby_handle *handle, int flags,
+							    struct chubby_contents *ret_contents,
+							    struct chubby_stat *ret_stat,
+							    struct chubby_error *ret_error);
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_read_with(struct chubby *cell, const char *path,
+							     int flags,
+							     struct chubby_contents *ret_contents,
+							     struct chubby_stat *ret_stat,
+							     struct chubby_error *ret_error);
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_stat_with(struct chubby_handle *handle,
+							     int flags,
+							     struct chubby_stat *ret_stat,
+							     struct chubby_error *ret_error);
+/* Lists a directory by its path; the cache may answer. Of each child's stat only `kind` and
+ * `instance` are set, and the rest is 0. Give the result to chubby_dir_free(). */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_list(struct chubby *cell, const char *path,
+							int flags, struct chubby_dir *ret_dir,
+							struct chubby_error *ret_error);
+
+enum chubby_cache_statistic {
+	CHUBBY_CACHE_HITS = 1,          /* calls that the cache has answered */
+	CHUBBY_CACHE_MISSES = 2,        /* reads that it could have answered, and the master did */
+	CHUBBY_CACHE_BYTES = 3,         /* how much of the limit its copies take now */
+	CHUBBY_CACHE_COPIES = 4,        /* how many it has now */
+	CHUBBY_CACHE_INVALIDATIONS = 5, /* copies that were dropped since they might become old */
+	CHUBBY_CACHE_EVICTIONS = 6,     /* copies that were dropped to make room */
+};
+/* Returns a number about the cache of the connection; 0 for one that this version does not know. */
+CHUBBY_API uint64_t chubby_cache_statistic(const struct chubby *cell,
+					   enum chubby_cache_statistic which);
 
 /* ---- changes -------------------------------------------------------------------------------- */
 

@@ -89,6 +89,7 @@ static void cell_free(struct chubby *cell)
 	client_calls_free(cell);
 	locks_free(cell);
 	handles_free(cell);
+	cache_release(&cell->cache);
 	session_free(cell->session);
 	server_list_release(&cell->servers);
 	sem_destroy(&cell->connected);
@@ -180,6 +181,7 @@ static enum chubby_code connect_begin(const struct chubby_config *config, struct
 	enum chubby_code code = config_check(config, ret_error);
 	struct server_list servers;
 	struct chubby *cell, *former;
+	size_t cache_bytes = 0;
 	char *tls;
 
 	if (code != CHUBBY_OK)
@@ -189,6 +191,8 @@ static enum chubby_code connect_begin(const struct chubby_config *config, struct
 				    "this process was made by a bare clone() of one that was "
 				    "connected: use fork(), which the library notices");
 	code = config_check_cell(cell_name(config), ret_error);
+	if (code == CHUBBY_OK)
+		code = config_cache_bytes(config, &cache_bytes, ret_error);
 	if (code != CHUBBY_OK)
 		return code;
 	if (server_list_parse(config->servers, &servers, ret_error) != ERROR_OK)
@@ -202,6 +206,7 @@ static enum chubby_code connect_begin(const struct chubby_config *config, struct
 	}
 	cell = cell_new(config, &servers, tls);
 	cell->connect_is_news = is_news;
+	cell->cache.limit_bytes = cache_bytes;
 	memcpy(&former, ret_cell, sizeof(former));
 	*ret_cell = cell; /* a callback may read it there */
 	cell->session = session_begin(cell, config);
@@ -337,6 +342,7 @@ static bool users_wait(struct chubby *cell, int64_t wait_ns)
 	struct timespec until;
 	bool left;
 
+	cache_readers_await(&cell->cache);
 	clock_gettime(CLOCK_MONOTONIC, &until);
 	until.tv_sec += (time_t)(wait_ns / NS_PER_S);
 	pthread_mutex_lock(&cell->users_mutex);

@@ -11,10 +11,11 @@
  *   session_driver.c    one session on it: feeds the core (session/), carries out its actions
  *   client_call_start.c, client_call_wait.c, client_call.c
  *                       the one path of all calls, those that block and those that do not
- *   node.c, acl.c, acquire.c, sequencer.c, multi.c
+ *   node.c, node_read.c, acl.c, acquire.c, sequencer.c, multi.c
  *                       the calls of chubby.h: what each asks, and what its answer means
  *   lock_path.c, lock_all.c
  *                       locks by their paths, with these calls
+ *   cache.h             the cache, and its files
  *   handle.c, handle_hold.c
  *                       handles, and what they hold
  *   watch.c, event_queue.c
@@ -40,6 +41,7 @@
 #include <stdatomic.h>
 #include <sys/types.h>
 
+#include "cache.h"
 #include "callback_threads.h"
 #include "chubby.h"
 #include "error_report.h"
@@ -97,6 +99,7 @@ struct chubby {
 	struct library_thread_member member;
 	bool own_connection;
 	struct session *session; /* the library thread's */
+	int64_t input_ns;        /* the time of its latest input */
 
 	pthread_mutex_t inbox_mutex; /* guards the next three */
 	struct post *inbox_head, *inbox_tail;
@@ -128,6 +131,7 @@ struct chubby {
 	struct chubby_call *calls; /* owned; those that do not block, and are not finished */
 
 	struct callbacks callbacks;
+	struct cache cache;
 };
 
 /* Enters the library. OK: client_leave() must follow. INVALID_ARGUMENT for NULL, and INTERNAL in

@@ -135,9 +135,12 @@ void client_call_dispose(struct chubby_call *call)
 /* Several pages make one listing. True: the next one was asked for. */
 static bool listing_goes_on(struct chubby_call *call)
 {
-	if (call->request.kind != MESSAGE_READ_DIR || call->error != ERROR_OK ||
-	    !read_dir_take(call))
+	if (call->request.kind != MESSAGE_READ_DIR || call->error != ERROR_OK)
 		return false;
+	if (!read_dir_take(call)) {
+		cache_listing_ended(call);
+		return false;
+	}
 	arena_release(&call->arena);
 	client_call_deadline_default(call);
 	if (session_driver_post(call->cell, &call->post))

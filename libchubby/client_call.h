@@ -49,6 +49,7 @@ struct chubby_call {
 	uint8_t token[WIRE_HANDLE_MAX_BYTES]; /* request.handle */
 	uint64_t handle_number;               /* 0: the call is on no handle */
 	struct watch_wish watch;              /* of the WATCH of a handle; else its flags are 0 */
+	struct cache_wish cache;
 
 	/* See handle_hold.c. */
 	bool notes_held; /* an ACQUIRE or a RELEASE: */
@@ -100,6 +101,7 @@ struct client_request {
 	const char *verb;    /* for errors: "set"; NULL: none */
 	const char *path;    /* likewise */
 	struct watch_wish watch;
+	bool may_keep; /* see struct cache_wish; only for a call that blocks */
 	/* These are for a MULTI, and belong to the call from client_call_start() on. */
 	struct arena arguments;         /* owned */
 	char *guard;                    /* owned */
@@ -200,6 +202,12 @@ void client_call_answered(struct chubby_call *call);
 void client_call_cancel_answered(struct chubby_call *call);
 /* Whether the call is to end before it begins. */
 bool client_call_is_cancelled(const struct chubby_call *call);
+
+/* ---- node.c --------------------------------------------------------------------------------- */
+
+/* Prepares the request that reads a file by its path. */
+MUST_USE enum chubby_code read_prepare(const char *path, struct client_request *ret_request,
+				       struct chubby_error *ret_error);
 
 /* ---- client_call_wait.c --------------------------------------------------------------------- */
 

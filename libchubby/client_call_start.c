@@ -42,6 +42,8 @@ static void call_init(struct chubby_call *call, struct chubby *cell, struct chub
 	call->watch = ask->watch;
 	call->guard = h != NULL ? handle_guard(h) : ask->guard;
 	call->handle_number = h != NULL ? h->number : 0;
+	call->cache.may_keep = ask->may_keep && cell->cache.limit_bytes > 0 &&
+			       (h == NULL || handle_may_use_copies(h));
 	call->post = (struct post){.kind = POST_CALL, .call = call};
 	call->cancel_post = (struct post){.kind = POST_CANCEL, .call = call};
 	snprintf(call->what, sizeof(call->what), "%s%s%.100s", ask->verb != NULL ? ask->verb : "",
@@ -187,6 +189,8 @@ static enum chubby_code start(struct chubby *cell, struct chubby_handle *h,
 {
 	enum chubby_code code;
 
+	if (h != NULL && !ask->may_keep)
+		atomic_store(&h->is_as_new, false);
 	if (form.here != NULL) {
 		call_init(form.here, cell, h, ask);
 		send_blocking(form.here);

@@ -11,6 +11,8 @@
 
 #define LEASE_MIN_MS 1000
 #define LEASE_MAX_MS 60000
+#define CACHE_DEFAULT_BYTES ((size_t)16 << 20)
+#define CACHE_MAX_BYTES ((size_t)1 << 30)
 
 /* ---- options -------------------------------------------------------------------------------- */
 
@@ -59,6 +61,37 @@ enum chubby_code config_check_cell(const char *name, struct chubby_error *ret_er
 			    "\"%s\" is no name of a cell: want a-z, 0-9, '-', '.', '_'", name);
 }
 
+/* `name` says where the text is from. */
+static enum chubby_code cache_bytes_parse(const char *name, const char *text, size_t *ret_bytes,
+					  struct chubby_error *ret_error)
+{
+	static const char *const units[] = {"", "KiB", "MiB", "GiB"};
+	const size_t digits = strspn(text, "0123456789");
+	const unsigned long long number = strtoull(text, NULL, 10);
+
+	for (size_t i = 0; digits > 0 && i < sizeof(units) / sizeof(units[0]); i++) {
+		if (strcmp(text + digits, units[i]) == 0 && number <= CACHE_MAX_BYTES >> (10 * i)) {
+			*ret_bytes = (size_t)number << (10 * i);
+			return CHUBBY_OK;
+		}
+	}
+	return error_report(ret_error, CHUBBY_INVALID_ARGUMENT,
+			    "%s = %.60s: want a size from 0 to 1GiB, such as 65536 or 16MiB", name,
+			    text);
+}
+
+enum chubby_code config_cache_bytes(const struct chubby_config *config, size_t *ret_bytes,
+				    struct chubby_error *ret_error)
+{
+	const char *text = config->cache_bytes != NULL ? config->cache_bytes
+						       : secure_getenv("CHUBBY_CACHE_BYTES");
+
+	if (text != NULL && text[0] != '\0')
+		return cache_bytes_parse("CHUBBY_CACHE_BYTES", text, ret_bytes, ret_error);
+	*ret_bytes = CACHE_DEFAULT_BYTES;
+	return CHUBBY_OK;
+}
+
 /* ---- settings ------------------------------------------------------------------------------- */
 
 typedef enum chubby_code text_check(const char *text, struct chubby_error *ret_error);
@@ -71,6 +104,13 @@ static enum chubby_code servers_check(const char *text, struct chubby_error *ret
 		return CHUBBY_INVALID_ARGUMENT;
 	server_list_release(&list);
 	return CHUBBY_OK;
+}
+
+static enum chubby_code cache_bytes_check(const char *text, struct chubby_error *ret_error)
+{
+	size_t size_bytes;
+
+	return cache_bytes_parse("cache-bytes", text, &size_bytes, ret_error);
 }
 
 /* One setting of a configuration: a text, or a time that one or two members have. */
@@ -132,6 +172,7 @@ static enum chubby_code setting_set(struct chubby_config *c, const char *name, c
 		{"lease", .ms = &c->lease_ms},
 		{"grace", .ms = &c->grace_ms},
 		{"command", .text = &c->command},
+		{"cache-bytes", .text = &c->cache_bytes, .check = cache_bytes_check},
 	};
 
 	for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
@@ -143,7 +184,7 @@ static enum chubby_code setting_set(struct chubby_config *c, const char *name, c
 	}
 	return error_report(ret_error, CHUBBY_INVALID_ARGUMENT,
 			    "there is no setting \"%.60s\"; known are servers, cell, tls, timeout, "
-			    "connect, call, lease, grace and command",
+			    "connect, call, lease, grace, command and cache-bytes",
 			    name);
 }
 
@@ -179,5 +220,6 @@ void chubby_config_free(struct chubby_config *c)
 	text_replace(&c->cell, NULL);
 	text_replace(&c->tls, NULL);
 	text_replace(&c->command, NULL);
+	text_replace(&c->cache_bytes, NULL);
 	free(c);
 }

@@ -14,6 +14,7 @@ struct chubby_config {
 	const char *cell;
 	const char *tls; /* a directory */
 	const char *command;
+	const char *cache_bytes;
 	int64_t lease_ms;
 	int64_t grace_ms;
 	int64_t connect_ms;
@@ -27,5 +28,8 @@ struct chubby_config config_of_options(const struct chubby_options *options);
 enum chubby_code config_check(const struct chubby_config *config, struct chubby_error *ret_error);
 /* INVALID_ARGUMENT if no cell can have this name. */
 enum chubby_code config_check_cell(const char *name, struct chubby_error *ret_error);
+/* Finds the limit of the cache. INVALID_ARGUMENT if the environment has a wrong one. */
+enum chubby_code config_cache_bytes(const struct chubby_config *config, size_t *ret_bytes,
+				    struct chubby_error *ret_error);
 
 #endif

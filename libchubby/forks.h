@@ -6,7 +6,11 @@
 #ifndef CHUBBY_FORKS_H
 #define CHUBBY_FORKS_H
 
+#include <sys/types.h>
+
 /* From now on forked children begin in this way. */
 void forks_watch(void);
+/* Does the same as getpid(), mostly without a system call. forks_watch() was called before. */
+pid_t forks_own_pid(void);
 
 #endif

@@ -66,6 +66,9 @@ struct chubby_handle *handle_new(struct chubby *cell, const struct request *aske
 	h->cell = cell;
 	h->number = asked->open.handle_number.n;
 	h->instance = answer->open.stat.instance;
+	h->reads = asked->open.read;
+	atomic_init(&h->is_as_new,
+		    !asked->open.write && !asked->open.change_acl && !answer->open.stat.ephemeral);
 	h->path = bytes_to_text(asked->open.path);
 	(void)!path_parse(bytes_of_text(h->path), &of, &h->inner, &why);
 	h->token_size = token.size;
@@ -105,6 +108,11 @@ enum chubby_code handle_check(const struct chubby_handle *h, struct chubby_error
 		return CHUBBY_OK;
 	return error_report(ret_error, CHUBBY_INVALID_ARGUMENT,
 			    "the handle is NULL: take the one that chubby_open() gave");
+}
+
+bool handle_may_use_copies(const struct chubby_handle *h)
+{
+	return h->reads && !atomic_load(&h->has_guard) && !atomic_load(&h->poisoned);
 }
 
 char *handle_guard(struct chubby_handle *h)

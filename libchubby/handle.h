@@ -17,6 +17,11 @@ struct chubby_handle {
 	uint8_t token[WIRE_HANDLE_MAX_BYTES];
 	size_t token_size;
 	uint64_t instance; /* of its node */
+	bool reads;        /* it was opened for reading */
+	/* It was opened only to read a node that is not ephemeral, and was used only for reads that
+	 * a copy could have answered. */
+	atomic_bool is_as_new;
+	atomic_bool has_guard; /* `guard` is not NULL; readable without the mutex */
 	atomic_bool poisoned;
 	atomic_bool held;       /* hold.held, readable without the mutex */
 	atomic_bool taken_away; /* the cell took the latest grant away; likewise */
@@ -35,6 +40,7 @@ struct chubby_handle {
 	UT_hash_handle by_number; /* in its numbered_handles */
 	uint64_t answered_grant;  /* revision of the latest grant that an answer brought */
 	bool watched_at_cell;     /* the cell was asked to watch it */
+	struct chubby_handle *spare_previous, *spare_next; /* see cache_handles.c */
 	struct event_queue queue; /* guarded by the callback threads' mutex */
 };
 
@@ -54,6 +60,10 @@ MUST_USE enum chubby_code handle_check(const struct chubby_handle *h,
  * there is none. */
 MUST_USE char *handle_guard(struct chubby_handle *h);
 
+/* Returns whether a copy may answer a read of the handle. If not, the master has to check
+ * something, or the read fails. */
+bool handle_may_use_copies(const struct chubby_handle *h);
+
 /* ---- node.c --------------------------------------------------------------------------------- */
 /* Do the same as chubby_open() and chubby_close(), with the time at which the caller stops
  * waiting; 0: as usual. */
@@ -62,6 +72,16 @@ MUST_USE enum chubby_code handle_open(struct chubby *cell, const char *path, int
 				      int64_t deadline_ns, struct chubby_handle **ret_handle,
 				      bool *ret_created, struct chubby_error *ret_error);
 void handle_close(struct chubby_handle *h, int64_t deadline_ns);
+/* Asks the master for a handle for reading. `may_keep`: see struct cache_wish. */
+MUST_USE enum chubby_code handle_open_to_read(struct chubby *cell, const char *path, bool may_keep,
+					      struct chubby_handle **ret_handle,
+					      struct chubby_error *ret_error);
+/* Frees the handle, and closes it in the background. */
+void handle_give_back(struct chubby_handle *h);
+
+void stat_from_wire(const struct wire_stat *w, struct chubby_stat *ret_stat);
+/* Sets the members to 0 that tell about the node's lock. */
+void stat_forget_lock(struct chubby_stat *stat);
 
 /* Adds a page to the call's listing. True: there are more, and the call asks for the next one. */
 MUST_USE bool read_dir_take(struct chubby_call *call);

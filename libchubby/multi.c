@@ -228,8 +228,10 @@ static void op_copy(struct arena *arena, const struct chubby_op *op, struct wire
 		ret_op->path = copied(arena, op->path, strlen(op->path));
 	if (op->size_bytes > 0)
 		ret_op->contents = copied(arena, op->data, op->size_bytes);
-	if (op->handle != NULL)
+	if (op->handle != NULL) {
 		ret_op->handle = copied(arena, op->handle->token, op->handle->token_size);
+		atomic_store(&op->handle->is_as_new, false);
+	}
 }
 
 /* Checks the operations and copies them. On failure there is nothing to free. */

@@ -103,28 +103,59 @@ enum chubby_code chubby_open_finish(struct chubby_call *call, struct chubby_hand
 	return code;
 }
 
+/* `ask` has the deadline, and says whether a copy may be kept. */
+static enum chubby_code open_ask(struct chubby *cell, struct client_request *ask, const char *path,
+				 int flags, struct bytes initial, struct chubby_handle **ret_handle,
+				 bool *ret_created, struct chubby_error *ret_error)
+{
+	enum chubby_code code = open_prepare(path, flags, initial.data, initial.size, ask,
+					     ret_error);
+	struct chubby_call call;
+
+	if (code == CHUBBY_OK)
+		code = client_call_start_in(cell, ask, form_blocking(&call), ret_error);
+	if (code != CHUBBY_OK)
+		return code;
+	return chubby_open_finish(&call, ret_handle, ret_created, ret_error);
+}
+
 enum chubby_code handle_open(struct chubby *cell, const char *path, int flags, const void *initial,
 			     size_t initial_bytes, int64_t deadline_ns,
 			     struct chubby_handle **ret_handle, bool *ret_created,
 			     struct chubby_error *ret_error)
 {
 	struct client_request ask = {.deadline_ns = deadline_ns};
-	enum chubby_code code = open_prepare(path, flags, initial, initial_bytes, &ask, ret_error);
-	struct chubby_call call;
 
-	if (code == CHUBBY_OK)
-		code = client_call_start_in(cell, &ask, form_blocking(&call), ret_error);
-	if (code != CHUBBY_OK)
-		return code;
-	return chubby_open_finish(&call, ret_handle, ret_created, ret_error);
+	return open_ask(cell, &ask, path, flags, (struct bytes){initial, initial_bytes}, ret_handle,
+			ret_created, ret_error);
+}
+
+enum chubby_code handle_open_to_read(struct chubby *cell, const char *path, bool may_keep,
+				     struct chubby_handle **ret_handle,
+				     struct chubby_error *ret_error)
+{
+	struct client_request ask = {.may_keep = may_keep};
+
+	return open_ask(cell, &ask, path, CHUBBY_READ, BYTES_NONE, ret_handle, NULL, ret_error);
 }
 
 enum chubby_code chubby_open(struct chubby *cell, const char *path, int flags, const void *initial,
 			     size_t initial_bytes, struct chubby_handle **ret_handle,
 			     bool *ret_created, struct chubby_error *ret_error)
 {
-	return handle_open(cell, path, flags, initial, initial_bytes, 0, ret_handle, ret_created,
-			   ret_error);
+	struct cache_read read = {MESSAGE_OPEN, cell, path, .ret_handle = ret_handle};
+	enum chubby_code code;
+
+	if (flags != CHUBBY_READ || initial_bytes > 0)
+		return handle_open(cell, path, flags, initial, initial_bytes, 0, ret_handle,
+				   ret_created, ret_error);
+	if (!cache_answers(&read, &code, ret_error)) {
+		code = handle_open_to_read(cell, path, true, ret_handle, ret_error);
+		cache_read_end(&read);
+	}
+	if (code == CHUBBY_OK && ret_created != NULL)
+		*ret_created = false;
+	return code;
 }
 
 void handle_close(struct chubby_handle *h, int64_t deadline_ns)
@@ -132,9 +163,15 @@ void handle_close(struct chubby_handle *h, int64_t deadline_ns)
 	struct client_request ask = {.request.kind = MESSAGE_CLOSE};
 	struct chubby_call call;
 	enum chubby_code code;
+	struct chubby *cell;
 
 	if (h == NULL || client_enter(h->cell, NULL) != CHUBBY_OK)
 		return;
+	cell = h->cell;
+	if (spare_handle_keep(h)) {
+		client_leave(cell);
+		return;
+	}
 	ask.request.handle = (struct bytes){h->token, h->token_size};
 	ask.deadline_ns = deadline_ns != 0 ? deadline_ns : clock_now_ns() + CLOSE_WAIT_NS;
 	/* Not with client_call_start_on(): a poisoned handle is closed as well, whatever its
@@ -150,6 +187,12 @@ void chubby_close(struct chubby_handle *h)
 	handle_close(h, 0);
 }
 
+void handle_give_back(struct chubby_handle *h)
+{
+	client_call_give_back(h->cell, MESSAGE_CLOSE, (struct bytes){h->token, h->token_size}, 0);
+	handle_unlink_free(h);
+}
+
 void chubby_close_start(struct chubby_handle *h)
 {
 	struct chubby *cell;
@@ -157,14 +200,13 @@ void chubby_close_start(struct chubby_handle *h)
 	if (h == NULL || client_enter(h->cell, NULL) != CHUBBY_OK)
 		return;
 	cell = h->cell;
-	client_call_give_back(cell, MESSAGE_CLOSE, (struct bytes){h->token, h->token_size}, 0);
-	handle_unlink_free(h);
+	handle_give_back(h);
 	client_leave(cell);
 }
 
 /* ---- contents and metadata ------------------------------------------------------------------ */
 
-static void stat_from_wire(const struct wire_stat *w, struct chubby_stat *ret_stat)
+void stat_from_wire(const struct wire_stat *w, struct chubby_stat *ret_stat)
 {
 	*ret_stat = (struct chubby_stat){
 		.kind = w->kind == WIRE_NODE_DIRECTORY ? CHUBBY_DIR : CHUBBY_FILE,
@@ -182,6 +224,13 @@ static void stat_from_wire(const struct wire_stat *w, struct chubby_stat *ret_st
 		.created_unix_ms = w->created_unix_ms,
 		.modified_unix_ms = w->modified_unix_ms,
 	};
+}
+
+void stat_forget_lock(struct chubby_stat *stat)
+{
+	stat->lock_generation = 0;
+	stat->lock_mode = CHUBBY_FREE;
+	stat->lock_holders = stat->lock_waiters = 0;
 }
 
 static enum chubby_code contents_finish(struct chubby_call *call, enum message_kind kind,
@@ -222,26 +271,14 @@ enum chubby_code chubby_get_finish(struct chubby_call *call, struct chubby_conte
 			       ret_error);
 }
 
-enum chubby_code chubby_get(struct chubby_handle *h, struct chubby_contents *ret_contents,
-			    struct chubby_stat *ret_stat, struct chubby_error *ret_error)
-{
-	struct chubby_call call;
-	enum chubby_code code = client_call_start_on(h, &ask_get, form_blocking(&call), ret_error);
-
-	if (code != CHUBBY_OK)
-		return code;
-	return chubby_get_finish(&call, ret_contents, ret_stat, ret_error);
-}
-
 void chubby_contents_free(struct chubby_contents *contents)
 {
 	free(contents->data);
 	*contents = (struct chubby_contents){0};
 }
 
-/* Prepares a request that names its node by a path. */
-static enum chubby_code read_prepare(const char *path, struct client_request *ret_request,
-				     struct chubby_error *ret_error)
+enum chubby_code read_prepare(const char *path, struct client_request *ret_request,
+			      struct chubby_error *ret_error)
 {
 	enum chubby_code code = path_argument_check("read", path, ret_error);
 
@@ -272,45 +309,6 @@ enum chubby_code chubby_read_finish(struct chubby_call *call, struct chubby_cont
 	return contents_finish(call, MESSAGE_READ, ret_contents, ret_stat, ret_error);
 }
 
-/* Reads a file in three calls, from a master of an older version. */
-static enum chubby_code read_by_handle(struct chubby *cell, const char *path,
-				       struct chubby_contents *ret_contents,
-				       struct chubby_stat *ret_stat, struct chubby_error *ret_error)
-{
-	struct chubby_handle *h = NULL;
-	enum chubby_code code = chubby_open(cell, path, CHUBBY_READ, NULL, 0, &h, NULL, ret_error);
-
-	if (code == CHUBBY_OK)
-		code = chubby_get(h, ret_contents, ret_stat, ret_error);
-	chubby_close(h);
-	if (code == CHUBBY_HANDLE_STALE)
-		return error_report(ret_error, CHUBBY_NOT_FOUND,
-				    "read %.100s: the file was deleted just now", path);
-	return code;
-}
-
-enum chubby_code chubby_read(struct chubby *cell, const char *path,
-			     struct chubby_contents *ret_contents, struct chubby_stat *ret_stat,
-			     struct chubby_error *ret_error)
-{
-	struct client_request ask;
-	enum chubby_code code = read_prepare(path, &ask, ret_error);
-	struct chubby_call call;
-
-	/* This thread stays inside from the first call to the last. */
-	if (code == CHUBBY_OK)
-		code = client_enter(cell, ret_error);
-	if (code != CHUBBY_OK)
-		return code;
-	code = client_call_start_in(cell, &ask, form_blocking(&call), ret_error);
-	if (code == CHUBBY_OK)
-		code = chubby_read_finish(&call, ret_contents, ret_stat, ret_error);
-	if (code == CHUBBY_UNIMPLEMENTED)
-		code = read_by_handle(cell, path, ret_contents, ret_stat, ret_error);
-	client_leave(cell);
-	return code;
-}
-
 static const struct client_request ask_stat = {.request.kind = MESSAGE_GET_STAT, .verb = "stat"};
 
 enum chubby_code chubby_stat_start(struct chubby_handle *h, chubby_done_callback *done,
@@ -331,15 +329,6 @@ enum chubby_code chubby_stat_finish(struct chubby_call *call, struct chubby_stat
 		stat_from_wire(&call->reply.get_contents_and_stat.stat, ret_stat);
 	client_call_finish_end(call);
 	return code;
-}
-
-enum chubby_code chubby_stat(struct chubby_handle *h, struct chubby_stat *ret_stat,
-			     struct chubby_error *ret_error)
-{
-	struct chubby_call call;
-	enum chubby_code code = client_call_start_on(h, &ask_stat, form_blocking(&call), ret_error);
-
-	return code == CHUBBY_OK ? chubby_stat_finish(&call, ret_stat, ret_error) : code;
 }
 
 static enum chubby_code set_prepare(const struct chubby_handle *h, const void *data,

@@ -124,6 +124,7 @@ enum chubby_code chubby_set_sequencer(struct chubby_handle *h, const char *seque
 		pthread_mutex_lock(&h->mutex);
 		former = h->guard;
 		h->guard = guard;
+		atomic_store(&h->has_guard, guard != NULL);
 		pthread_mutex_unlock(&h->mutex);
 		free(former);
 	}

@@ -113,6 +113,7 @@ static void call_done(struct chubby *cell, struct chubby_call *c, const struct r
 	}
 	if (r->error == ERROR_UNIMPLEMENTED)
 		unimplemented_explain(c);
+	cache_call_answered(c, r);
 	holds_answered(cell, c, arena != NULL);
 	client_call_answered(c); /* from here on the call may be gone */
 }
@@ -249,8 +250,11 @@ static void actions_carry_out(struct chubby *cell, struct arena *arena)
 			else
 				events_arrived(cell, &a->event, 1);
 			break;
-		case SESSION_CACHE_DROP: /* no call asks for a copy */
+		case SESSION_CACHE_DROP:
+			cache_drop(cell, a->path);
+			break;
 		case SESSION_CACHE_LEASE:
+			cache_lease_set(cell, a->until_ns);
 			break;
 		}
 	}
@@ -278,6 +282,7 @@ static void call_begin(struct chubby *cell, int64_t now_ns, struct chubby_call *
 		.context = c,
 	};
 
+	cache_call_begins(c, now_ns);
 	/* A call that was posted behind a poison is not ended by that, so this is checked here
 	 * as well. */
 	if (client_call_is_cancelled(c))
@@ -318,6 +323,23 @@ static void without_arena(struct chubby *cell)
 	arena_release(&none);
 }
 
+/* Returns the time for the next input of the core. If the cache lease is over by then, the spare
+ * handles are closed first, and as of its end: the process may have stood still for so long that
+ * the core would let a session with handles expire. */
+static int64_t input_time(struct chubby *cell)
+{
+	const int64_t due_ns = spare_handles_due_ns(cell), now_ns = clock_now_ns();
+	struct chubby_call *c;
+
+	while (now_ns >= due_ns && (c = spare_handle_closing(cell)) != NULL) {
+		/* The core's time must not go back. */
+		call_begin(cell, due_ns > cell->input_ns ? due_ns : cell->input_ns, c);
+		without_arena(cell);
+	}
+	cell->input_ns = now_ns;
+	return now_ns;
+}
+
 static void posts_handle(struct chubby *cell)
 {
 	struct post *p = inbox_take(cell);
@@ -325,7 +347,7 @@ static void posts_handle(struct chubby *cell)
 	while (p != NULL) {
 		struct post *next = p->next; /* the post of a call is freed with the call */
 
-		if (!post_handle(cell, clock_now_ns(), p))
+		if (!post_handle(cell, input_time(cell), p))
 			free(p);
 		without_arena(cell);
 		p = next;
@@ -362,7 +384,7 @@ void session_driver_posted(struct chubby *cell)
 
 void session_driver_event(struct chubby *cell, struct transport_event *ev)
 {
-	int64_t now_ns = clock_now_ns();
+	int64_t now_ns = input_time(cell);
 
 	link_activity_tell(cell, now_ns);
 	switch (ev->kind) {
@@ -372,6 +394,8 @@ void session_driver_event(struct chubby *cell, struct transport_event *ev)
 		session_answer(cell->session, now_ns, ev->question, ev->answered, &ev->reply);
 		break;
 	case TRANSPORT_MESSAGE:
+		if (ev->reply.kind == MESSAGE_KEEP_ALIVE)
+			cache_use_tell(cell, now_ns);
 		session_message(cell->session, now_ns, ev->link, ev->call_id, &ev->reply);
 		break;
 	case TRANSPORT_LINK_LOST:
@@ -386,7 +410,7 @@ void session_driver_event(struct chubby *cell, struct transport_event *ev)
 
 void session_driver_tick(struct chubby *cell)
 {
-	int64_t now_ns = clock_now_ns();
+	int64_t now_ns = input_time(cell);
 
 	link_activity_tell(cell, now_ns);
 	session_tick(cell->session, now_ns);
@@ -395,7 +419,7 @@ void session_driver_tick(struct chubby *cell)
 
 int64_t session_driver_next_tick(const struct chubby *cell)
 {
-	return session_next_tick(cell->session);
+	return time_earlier(session_next_tick(cell->session), spare_handles_due_ns(cell));
 }
 
 bool session_driver_is_over(const struct chubby *cell)

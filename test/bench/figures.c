@@ -85,7 +85,8 @@ static void read_once(struct client *c)
 	struct chubby_contents contents = {0};
 	double t0 = now_ms();
 
-	if (!check(c, "read", chubby_get(c->handle, &contents, NULL, &e), &e))
+	if (!check(c, "read", chubby_get_with(c->handle, CHUBBY_FROM_MASTER, &contents, NULL, &e),
+		   &e))
 		return;
 	chubby_contents_free(&contents);
 	if (!atomic_load(&running))

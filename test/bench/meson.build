@@ -37,3 +37,6 @@ bench_costs = executable('costs', 'costs.c', include_directories: [lib_inc, daem
   dependencies: [master_dep, codec_dep],
   link_args: ['-Wl,--wrap=malloc', '-Wl,--wrap=calloc', '-Wl,--wrap=realloc'])
 bench_session_costs = executable('session_costs', 'session_costs.c', dependencies: session_dep)
+
+# Reads from the cache beside reads from the master; it needs a running cell.
+executable('cache_reads', 'cache_reads.c', dependencies: [chubby_dep, threads_dep])
