@@ -104,9 +104,7 @@ static void paths_of(const struct master *m, const struct entry *e, struct chang
 {
 	bool changes_rights = false;
 
-	ret_paths->count = 0;
-	if (cell_meta(m->cell)->format < CELL_FORMAT_CACHE)
-		return;
+	/* Also in an earlier format: the format may rise before the entry is applied. */
 	cell_changed_paths(m->cell, e, ret_paths);
 	for (uint32_t i = 0; !m->config.access.open && i < ret_paths->count; i++)
 		changes_rights = changes_rights || e->kind == ENTRY_NODE_SET_ACL ||
@@ -225,7 +223,7 @@ bool change_waits(struct master *m, const struct moment *at, struct entry *e, st
 	paths_of(m, e, &paths);
 	/* An entry may be chosen after another mastership has begun, whose readers it has not waited
 	 * for. Then it must change nothing, and neither must those that its session sent after it. */
-	if (paths.count > 0 || (session != NULL && cell_meta(m->cell)->format >= CELL_FORMAT_CACHE))
+	if (cell_meta(m->cell)->format >= CELL_FORMAT_CACHE && (paths.count > 0 || session != NULL))
 		e->guard_epoch = m->epoch;
 	if (paths.count == 0 && !is_behind && ended == NULL)
 		return false;

@@ -363,6 +363,25 @@ static void a_change_of_an_acl_drops_everything(void **state)
 	world_free(&w);
 }
 
+static void a_write_from_before_the_upgrade_bars_its_path(void **state)
+{
+	struct scene s;
+
+	world_new(&s.w);
+	cell_raise_format(s.w.cell, CELL_FORMAT_CACHE - 1);
+	world_begin(&s.w);
+	s.writer = world_session(&s.w, 0);
+	s.a = world_open(&s.w, s.writer, "/ls/local/a", 1);
+	s.reader = (struct reader){.session = world_session(&s.w, 0)};
+	s.w.hold = true;
+	(void)write_file(&s, s.a, 0);
+	cell_raise_format(s.w.cell, CELL_FORMAT);
+	assert_false(read_path(&s.w, &s.reader, "/ls/local/a"));
+	(void)world_apply_next(&s.w);
+	assert_true(read_path(&s.w, &s.reader, "/ls/local/a"));
+	world_free(&s.w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -380,6 +399,7 @@ int main(void)
 		cmocka_unit_test(a_session_with_too_many_copies_loses_the_oldest),
 		cmocka_unit_test(changes_that_wait_have_a_limit),
 		cmocka_unit_test(a_change_of_an_acl_drops_everything),
+		cmocka_unit_test(a_write_from_before_the_upgrade_bars_its_path),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
