@@ -223,7 +223,8 @@ bool change_waits(struct master *m, const struct moment *at, struct entry *e, st
 	paths_of(m, e, &paths);
 	/* An entry may be chosen after another mastership has begun, whose readers it has not waited
 	 * for. Then it must change nothing, and neither must those that its session sent after it. */
-	if (cell_meta(m->cell)->format >= CELL_FORMAT_CACHE && (paths.count > 0 || session != NULL))
+	if (cell_meta(m->cell)->format >= CELL_FORMAT_CACHE &&
+	    (paths.count > 0 || session != NULL || ended != NULL))
 		e->guard_epoch = m->epoch;
 	if (paths.count == 0 && !is_behind && ended == NULL)
 		return false;

@@ -382,6 +382,33 @@ static void a_write_from_before_the_upgrade_bars_its_path(void **state)
 	world_free(&s.w);
 }
 
+/* The second master knows nothing of the entry, and the third one finds it in a later slot. */
+static void an_operators_end_counts_only_in_its_epoch(void **state)
+{
+	struct request end = {.kind = MESSAGE_END_SESSION_OF};
+	struct buffer late;
+	struct scene s;
+
+	scene_begin(&s);
+	end.end_session_of.session = s.reader.session;
+	s.w.hold = true;
+	(void)world_send(&s.w, 0, &end);
+	world_pass(&s.w, TERM);
+	assert_int_equal(s.w.log_count, 1);
+	late = s.w.log[s.w.log_first];
+	s.w.log_count = 0;
+	s.w.hold = false;
+	world_fail_over(&s.w);
+	assert_true(read_path(&s.w, &s.reader, "/ls/local/a"));
+	keep_alive(&s.w, &s.reader);
+	assert_int_equal(go_on(&s.w, &s.reader)->reply.keep_alive.cache_ns, TERM);
+	s.w.log[s.w.log_first] = late;
+	s.w.log_count = 1;
+	world_fail_over(&s.w);
+	assert_false(is_done(&s, write_file(&s, s.a, 0)));
+	world_free(&s.w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -400,6 +427,7 @@ int main(void)
 		cmocka_unit_test(changes_that_wait_have_a_limit),
 		cmocka_unit_test(a_change_of_an_acl_drops_everything),
 		cmocka_unit_test(a_write_from_before_the_upgrade_bars_its_path),
+		cmocka_unit_test(an_operators_end_counts_only_in_its_epoch),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
