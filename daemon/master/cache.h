@@ -155,6 +155,8 @@ bool change_waits(struct master *m, const struct moment *at, struct entry *e,
 		  struct lease *session);
 /* Returns whether the entry may be given to change_waits(); otherwise answers the call. */
 bool change_has_room(struct master *m, struct inbound *in, const struct entry *e);
+/* Does the same for an entry that gives something back, and that no other limit refuses. */
+bool release_has_room(struct master *m, struct inbound *in, const struct entry *e);
 void change_decided(struct master *m, const struct moment *at, const struct entry *e);
 /* Says that entries which wait may go on. */
 void changes_may_go_on(struct master *m);

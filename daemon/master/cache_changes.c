@@ -12,6 +12,8 @@
 #define WAITING_MAX_BYTES ((size_t)64 << 20)
 /* Entries that are proposed in one tick. */
 #define PROPOSED_MAX 512u
+/* A session with fewer entries that wait may give locks back, whatever other sessions do. */
+#define RELEASES_ALWAYS 128u
 
 /* An entry that changes paths and is not decided, or one that waits. */
 struct cache_change {
@@ -175,6 +177,11 @@ bool change_has_room(struct master *m, struct inbound *in, const struct entry *e
 		full.retry_after_ns = free_at(m, c->waiting) - in->at->now_ns;
 	reply_with(m, in->call, true, &full);
 	return false;
+}
+
+bool release_has_room(struct master *m, struct inbound *in, const struct entry *e)
+{
+	return in->lease->cache.waiting < RELEASES_ALWAYS || change_has_room(m, in, e);
 }
 
 /* ---- from the arrival to the decision ------------------------------------------------------- */

@@ -436,12 +436,15 @@ void close_request(struct master *m, struct inbound *in)
 	e.keep.instance = t.instance;
 	e.keep.handle = t.number;
 	n = cell_node(m->cell, t.instance);
-	if (n != NULL && leaves_something(m, n, in->lease, t.number))
-		propose_for(m, in, &e);
-	else if (error != ERROR_OK)
+	if (n != NULL && leaves_something(m, n, in->lease, t.number)) {
+		/* Only a repeated close may be refused. */
+		if (error == ERROR_OK || release_has_room(m, in, &e))
+			propose_for(m, in, &e);
+	} else if (error != ERROR_OK) {
 		reply_error(m, in->call, MESSAGE_CLOSE, error, why);
-	else
+	} else {
 		reply_with(m, in->call, false, &ok);
+	}
 }
 
 void read_request(struct master *m, struct inbound *in)

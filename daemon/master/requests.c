@@ -166,6 +166,8 @@ struct open_call *propose_for(struct master *m, struct inbound *in, struct entry
 	}
 	if (!always && (!quota_allows(m, in, QUOTA_PENDING) || !change_has_room(m, in, e)))
 		return NULL;
+	if ((e->kind == ENTRY_RELEASE || e->kind == ENTRY_CANCEL) && !release_has_room(m, in, e))
+		return NULL;
 	e->guard_grant = in->guard;
 	return call_pend(m, in, propose_in_order(m, in->at, e, session));
 }

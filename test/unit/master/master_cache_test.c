@@ -409,6 +409,26 @@ static void an_operators_end_counts_only_in_its_epoch(void **state)
 	world_free(&s.w);
 }
 
+static void releases_that_wait_have_a_limit(void **state)
+{
+	struct request release = {.kind = MESSAGE_RELEASE}, close = {.kind = MESSAGE_CLOSE};
+	struct scene s;
+
+	scene_begin(&s);
+	release.session = close.session = s.writer;
+	release.handle = s.a;
+	close.handle = s.b;
+	(void)world_acquire(&s.w, 0, s.writer, s.b, 1);
+	(void)write_file(&s, s.a, 0);
+	for (uint32_t i = 1; i < MASTER_CHANGES_WAITING_MAX; i++)
+		(void)world_send(&s.w, 0, &release);
+	assert_int_equal(world_call(&s.w, 0, &release)->error, ERROR_RESOURCE_EXHAUSTED);
+	/* The first close of a handle is never refused. */
+	assert_false(is_done(&s, world_send(&s.w, 0, &close)));
+	assert_int_equal(world_call(&s.w, 0, &close)->error, ERROR_RESOURCE_EXHAUSTED);
+	world_free(&s.w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -428,6 +448,7 @@ int main(void)
 		cmocka_unit_test(a_change_of_an_acl_drops_everything),
 		cmocka_unit_test(a_write_from_before_the_upgrade_bars_its_path),
 		cmocka_unit_test(an_operators_end_counts_only_in_its_epoch),
+		cmocka_unit_test(releases_that_wait_have_a_limit),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
