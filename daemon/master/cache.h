@@ -63,6 +63,7 @@ struct cache_reader {
 struct master_cache {
 	struct cached_path *paths;   /* owned; by text */
 	struct cached_path *resting; /* a list; the first one ends its rest next */
+	size_t path_bytes;           /* of the texts of all paths */
 	uint32_t note_count;
 	uint32_t *name_notes; /* owned; for each bit, the notes that need it; NULL: none yet */
 	uint64_t last_invalidation;

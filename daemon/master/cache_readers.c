@@ -8,6 +8,8 @@
 #include "master/master_internal.h"
 
 #define NO_BIT UINT16_MAX
+/* Beyond these bytes of paths no answer is cachable. Clients can make up paths without nodes. */
+#define PATHS_MAX_BYTES ((size_t)64 << 20)
 /* A session that has too many notes loses this part of them at once. */
 #define FORGOTTEN_PART 16u
 /* With more bytes of paths than these, one invalidation of everything stands for them. */
@@ -45,6 +47,7 @@ static struct cached_path *path_use(struct master *m, struct bytes path)
 		if (path.size > 0)
 			memcpy(p->text, path.data, path.size);
 		HASH_ADD_KEYPTR(hh, m->cache.paths, p->text, p->size, p);
+		m->cache.path_bytes += p->size;
 	}
 	p->users++;
 	return p;
@@ -55,6 +58,7 @@ static void path_leave(struct master *m, struct cached_path *p)
 	if (--p->users > 0)
 		return;
 	HASH_DEL(m->cache.paths, p);
+	m->cache.path_bytes -= p->size;
 	free(p);
 }
 
@@ -290,7 +294,7 @@ static bool offer(struct master *m, const struct inbound *in, struct bytes path,
 	bool has_rights = !m->config.access.open;
 
 	if (is_barred(m, in->at, path) || (has_rights && is_barred(m, in->at, BYTES_NONE)) ||
-	    m->cache.note_count + 2 > limits->copies ||
+	    m->cache.note_count + 2 > limits->copies || m->cache.path_bytes > PATHS_MAX_BYTES ||
 	    in->lease->cache.invalid_count >= limits->copies_of_session)
 		return false;
 	if (bit != NO_BIT && !terms_allow_names(m, bit)) {

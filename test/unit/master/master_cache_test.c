@@ -429,6 +429,22 @@ static void releases_that_wait_have_a_limit(void **state)
 	world_free(&s.w);
 }
 
+static void the_paths_of_copies_have_a_limit_in_bytes(void **state)
+{
+	struct scene s;
+	char path[1024];
+
+	scene_begin(&s);
+	for (uint32_t i = 0; i < 100000; i++) {
+		if (i % MASTER_COPIES_OF_SESSION_MAX == 0)
+			s.reader.session = world_session(&s.w, 0);
+		snprintf(path, sizeof(path), "/ls/local/%0250d/%0250d/%0250d/%0250ux", 0, 0, 0, i);
+		(void)read_path(&s.w, &s.reader, path);
+	}
+	assert_in_range(counters(&s.w).cached_copies, 60000, 70000);
+	world_free(&s.w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -449,6 +465,7 @@ int main(void)
 		cmocka_unit_test(a_write_from_before_the_upgrade_bars_its_path),
 		cmocka_unit_test(an_operators_end_counts_only_in_its_epoch),
 		cmocka_unit_test(releases_that_wait_have_a_limit),
+		cmocka_unit_test(the_paths_of_copies_have_a_limit_in_bytes),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
