@@ -108,9 +108,9 @@ void cache_answer(struct master *m, const struct moment *at, struct lease *l, st
 	cache_invalidations_add(m, l, r);
 	if (!may_get_lease(m, l))
 		return;
-	/* An answer that comes early, for an invalidation, does not extend the lease. So a client
-	 * that is stopped delays one change, and not the next one as well. */
-	if (lease_is_due(m, at, l))
+	/* An answer with an invalidation does not extend a lease that runs. So a client that is
+	 * stopped delays one change, and not the next one as well. */
+	if (lease_is_due(m, at, l) && (l->cache.invalid == NULL || l->cache.until_ns <= at->now_ns))
 		lease_give(m, at, l, r->keep_alive.left_ns);
 	r->keep_alive.cache_ns = l->cache.until_ns - at->now_ns;
 }

@@ -445,6 +445,21 @@ static void the_paths_of_copies_have_a_limit_in_bytes(void **state)
 	world_free(&s.w);
 }
 
+/* So it is for all readers that are not woken. */
+static void a_reader_that_stops_before_an_extension_delays_one_write(void **state)
+{
+	struct call_id write;
+	struct scene s;
+
+	scene_begin(&s);
+	assert_true(read_path(&s.w, &s.reader, "/ls/local/b"));
+	write = write_file(&s, s.a, 0);
+	world_pass(&s.w, TERM * 3 / 4);
+	assert_waits(&s, write, TERM / 4);
+	assert_true(is_done(&s, write_file(&s, s.b, 0)));
+	world_free(&s.w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -466,6 +481,7 @@ int main(void)
 		cmocka_unit_test(an_operators_end_counts_only_in_its_epoch),
 		cmocka_unit_test(releases_that_wait_have_a_limit),
 		cmocka_unit_test(the_paths_of_copies_have_a_limit_in_bytes),
+		cmocka_unit_test(a_reader_that_stops_before_an_extension_delays_one_write),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
