@@ -1,4 +1,5 @@
 /* Apps: do what libchubby's thread does around the session core, with simulated time and pipes. */
+#include "cacher.h"
 #include "scenario.h"
 #include "watcher.h"
 
@@ -17,6 +18,7 @@ bool sim_app_leased(const struct world *w, const struct sim_app *a)
 {
 	return a->alive && !a->closing && a->session != NULL &&
 	       session_state(a->session) == SESSION_SAFE &&
+	       session_identity(a->session).n != a->evicted.n &&
 	       session_lease_end(a->session) > sim_app_now(w, a);
 }
 
@@ -125,7 +127,8 @@ void sim_app_carry_out(struct world *w, struct sim_app *a)
 			a->answered_ns = w->now_ns;
 			if (a->visitor != NULL)
 				sim_visitor_done(w, a, &action->reply);
-			else if (!sim_watcher_done(w, a, action->context, &action->reply))
+			else if (!sim_watcher_done(w, a, action->context, &action->reply) &&
+				 !sim_cacher_done(w, a, action->context, &action->reply))
 				done(w, a, action->context, &action->reply);
 			break;
 		case SESSION_NEWS:
@@ -136,6 +139,7 @@ void sim_app_carry_out(struct world *w, struct sim_app *a)
 			break;
 		case SESSION_CACHE_DROP:
 		case SESSION_CACHE_LEASE:
+			sim_copies_told(w, a, action);
 			break;
 		}
 	}
@@ -155,6 +159,7 @@ static void on_message(struct world *w, struct sim_app *a, const struct sim_pack
 	uint64_t call_id = 0;
 	struct arena arena;
 
+	sim_copies_report(w, a);
 	arena_init(&arena, ARENA_MAX_BYTES);
 	if (wire_decode_server_envelope((struct bytes){p->data, p->size}, &arena, &call_id, &r,
 					&trouble) != ERROR_OK)
@@ -209,6 +214,9 @@ static void app_event(struct world *w, struct sim_app *a, struct sim_event *e)
 		break;
 	case EVENT_WATCHER_ACT:
 		sim_watcher_event(w, a, e);
+		break;
+	case EVENT_CACHER_ACT:
+		sim_cacher_event(w, a, e);
 		break;
 	default:
 		CHECK_UNREACHABLE("an event that is not an app's");
@@ -278,6 +286,7 @@ void sim_apps_start(struct world *w)
 	w->apps = mem_zalloc(sizeof(*w->apps));
 	w->apps->history = sim_history_new();
 	w->apps->changes = sim_changes_new();
+	w->apps->versions = sim_versions_new();
 	w->apps->numbers = sim_numbers_new();
 	w->apps->count = w->options->clients + sim_visitors_draw(w);
 	w->apps->apps = mem_zalloc(w->apps->count * sizeof(w->apps->apps[0]));
@@ -331,6 +340,7 @@ void sim_apps_release(struct world *w)
 
 		free(a->visitor);
 		free(a->watcher);
+		free(a->cacher);
 		session_free(a->session);
 		sim_app_backlog_drop(a);
 		free(a->backlog);
@@ -338,6 +348,7 @@ void sim_apps_release(struct world *w)
 	sim_pipes_release(w);
 	sim_history_free(w->apps->history);
 	sim_changes_free(w->apps->changes);
+	sim_versions_free(w->apps->versions);
 	sim_numbers_free(w->apps->numbers);
 	for (uint32_t i = 0; i < w->apps->late_count; i++)
 		free(w->apps->late[i].bytes);

@@ -1,4 +1,5 @@
 /* Checks what apps believe and are told, against the canon. */
+#include "cacher.h"
 #include "watcher.h"
 
 #include <string.h>
@@ -331,6 +332,7 @@ void sim_check_apps_end(struct world *w, const struct host *master)
 	}
 	check_sessions_end(w, master->cell);
 	sim_check_watchers_end(w);
+	sim_check_cachers_end(w);
 	sim_server_counters(master, &counters);
 	for (uint32_t lock = 0; lock < APP_LOCKS; lock++)
 		late = late || was_barred_late(w, lock);

@@ -2,6 +2,7 @@
  * What apps do, and what happens to them: they act now and then, pause, are cut off, vanish, and
  * come back as others.
  */
+#include "cacher.h"
 #include "restored.h"
 #include "scenario.h"
 #include "watcher.h"
@@ -87,6 +88,7 @@ void sim_app_begin(struct world *w, struct sim_app *a)
 	if (a->visitor != NULL)
 		sim_visitor_begin(w, a, &config);
 	sim_watcher_begin(w, a);
+	sim_cacher_begin(w, a);
 	config.seed = rng_next(&w->client_rng);
 	sim_scenario_config(w, a, &config);
 	a->answered_ns = w->now_ns;

@@ -2,6 +2,7 @@
  * Checks the invariants during a run. The first replica that applies a slot or a command writes the
  * canon; all other replicas, for ever, must agree with it.
  */
+#include "cacher.h"
 #include "members.h"
 #include "scenario.h"
 #include "watcher.h"
@@ -208,7 +209,8 @@ static void effected_note(struct checker *k, const struct entry *e, const struct
 {
 	struct effected *f, key;
 
-	if (e->number == 0 || o->repeated || o->result.error == ERROR_REQUEST_OUT_OF_WINDOW ||
+	if (e->number == 0 || o->repeated || o->result.error == ERROR_EPOCH_CHANGED ||
+	    o->result.error == ERROR_REQUEST_OUT_OF_WINDOW ||
 	    o->result.error == ERROR_SESSION_EXPIRED)
 		return;
 	memset(&key, 0, sizeof(key));
@@ -251,6 +253,7 @@ static void canon_append(struct host *h, const struct entry *e, const struct out
 	sim_model_apply(h->world, k->model, h->cell, e, o);
 	sim_history_applied(h->world, h->cell, e, o);
 	sim_changes_applied(h->world, h->cell, e, o);
+	sim_cache_applied(h->world, h->cell, e, o);
 	sim_scenario_applied(h, e, o);
 	sim_check_beliefs(h->world, h->cell);
 }

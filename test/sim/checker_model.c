@@ -170,12 +170,18 @@ uint64_t model_counter_generation(const struct model_counter *k)
 	return k->moment_count == 0 ? 0 : k->moments[k->moment_count - 1].generation;
 }
 
+/* Returns whether the path is one of the cachers, which the model does not have. */
+static bool is_of_a_cacher(struct bytes path)
+{
+	return path.size >= 2 && path.data[1] == 'k';
+}
+
 void model_node_created(struct world *w, struct model *m, const struct cell *c,
 			const struct node *n)
 {
 	uint32_t index;
 
-	if (sim_is_visitors_node(c, n->instance))
+	if (sim_is_visitors_node(c, n->instance) || is_of_a_cacher(n->path))
 		return;
 	CHECK(n != NULL && n->path.size == 3);
 	index = n->path.data[2] - (uint32_t)'0';
@@ -413,7 +419,7 @@ void sim_model_apply(struct world *w, struct model *m, const struct cell *c, con
 			sim_fail(w, "a repeated command has effects");
 		return;
 	}
-	if (e->kind == ENTRY_MULTI && is_of_a_watcher(e))
+	if (e->kind == ENTRY_MULTI && (is_of_a_watcher(e) || is_of_a_cacher(e->multi.ops[0].path)))
 		return;
 	if (e->kind == ENTRY_MULTI) {
 		model_multi(w, m, c, e, o);

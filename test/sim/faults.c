@@ -263,7 +263,11 @@ static void resign(struct world *w)
 
 	if (h == NULL || h->resigned)
 		return;
-	sim_host_resign(h);
+	/* An operator who is in a hurry does not wait for the preparation. */
+	if (w->apps != NULL && rng_chance(&w->cache_rng, 700000))
+		sim_host_hand_over(h);
+	else
+		sim_host_resign(h);
 }
 
 void sim_fault_stopped(struct world *w, struct host *h)

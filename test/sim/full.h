@@ -198,6 +198,8 @@ struct sim_app {
 	struct app_op ops[APP_OPS_MAX];
 	struct sim_visitor *visitor; /* owned; NULL: an ordinary app */
 	struct sim_watcher *watcher; /* owned; NULL: this life watches nothing (watcher.h) */
+	struct sim_cacher *cacher;   /* owned; NULL: this life keeps no copies (cacher.h) */
+	struct session_id evicted;   /* a session of it that the operator was asked to end */
 	struct sim_event *backlog;   /* owned; events that came while it was paused */
 	uint32_t backlog_count, backlog_capacity;
 };
@@ -242,9 +244,12 @@ struct sim_apps {
 	uint64_t answered, granted, expired, lives;
 	/* Events that apps got, and the EVENT_LOST among them; messages that said `more`. */
 	uint64_t events, events_lost, events_waited, locks_lost;
-	struct sim_changes *changes; /* owned; watcher.h */
-	struct sim_numbers *numbers; /* owned */
-	struct sim_history *history; /* owned */
+	/* Reads of cachers; invalidations that they got; requests that waited at a master. */
+	uint64_t cache_hits, cache_misses, cache_drops, cache_waits;
+	struct sim_versions *versions; /* owned; cacher.h */
+	struct sim_changes *changes;   /* owned; watcher.h */
+	struct sim_numbers *numbers;   /* owned */
+	struct sim_history *history;   /* owned */
 	/* Operations that were judged, beginnings that were searched. */
 	uint64_t judged, searched;
 };

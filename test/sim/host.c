@@ -413,6 +413,9 @@ void sim_host_handle(struct host *h, struct sim_event *e)
 		engine_call_gone(h->engine, (struct call_id){e->number});
 		sim_host_drain(h);
 		break;
+	case EVENT_HANDOVER:
+		sim_host_handover_check(h);
+		break;
 	case EVENT_STOP:
 		sim_fault_stopped(h->world, h);
 		break;

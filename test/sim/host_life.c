@@ -12,6 +12,7 @@
 
 #define LEASE_NS (400 * NS_PER_MS)
 #define HEARTBEAT_NS (100 * NS_PER_MS)
+#define HANDOVER_CHECK_NS (20 * NS_PER_MS)
 
 /* Loads the cell as the disk has it: the saved rows, then the log from there on. */
 static void state_recover(struct host *h, struct slot chosen)
@@ -83,6 +84,7 @@ static struct engine *engine_make(struct host *h)
 		.self = h->id,
 		.cell = sim_cell(w),
 		.watch_limits = w->watch_limits,
+		.cache_limits = w->cache_limits,
 		.audit = true,
 		.version = "simulated",
 		.lease_ns = LEASE_NS,
@@ -93,6 +95,7 @@ static struct engine *engine_make(struct host *h)
 		.member_count = id->member_count,
 	};
 
+	c.cache_limits.lease_ns = w->cache_terms_ns[h->index];
 	for (uint32_t i = 0; i < c.member_count; i++)
 		c.members[i] = (struct engine_member){
 			.replica = id->members[i].replica,
@@ -351,6 +354,30 @@ void sim_host_resign(struct host *h)
 	sim_serve_deposed(h);
 	engine_resign(h->engine, sim_host_time(h));
 	sim_host_drain(h);
+}
+
+void sim_host_handover_check(struct host *h)
+{
+	if (h->resigned)
+		return;
+	if (engine_handover_is_prepared(h->engine, sim_host_time(h)))
+		sim_host_resign(h);
+	else
+		sim_push(h->world,
+			 &(struct sim_event){.at_ns = h->world->now_ns + HANDOVER_CHECK_NS,
+					     .kind = EVENT_HANDOVER,
+					     .target = h->index,
+					     .process = h->process});
+}
+
+void sim_host_hand_over(struct host *h)
+{
+	CHECK(h->state == HOST_UP);
+	sim_trace(h->world, "r%u prepares a handover", h->id.n);
+	engine_handover_prepare(h->engine, sim_host_time(h));
+	sim_host_drain(h);
+	if (h->state == HOST_UP)
+		sim_host_handover_check(h);
 }
 
 void sim_host_storage_failed(struct host *h)

@@ -43,7 +43,8 @@ struct tally {
 	int64_t *failover_ns; /* owned */
 	uint64_t passed, failed, steps, elections, snapshots, changes, acked, hash;
 	uint64_t answered, granted, expired, lives, refused, judged, searched; /* of apps */
-	uint64_t events, events_lost, events_waited, locks_lost;               /* of watchers */
+	uint64_t cache_hits, cache_misses, cache_drops, cache_waits;
+	uint64_t events, events_lost, events_waited, locks_lost; /* of watchers */
 	uint64_t undetectable, restored;
 	int64_t simulated_ns, changed_ns; /* the latter: in worlds whose members changed */
 };
@@ -102,6 +103,10 @@ static void apps_gather(struct tally *t, const struct sim_apps *apps)
 	t->granted += apps->granted;
 	t->expired += apps->expired;
 	t->lives += apps->lives;
+	t->cache_hits += apps->cache_hits;
+	t->cache_misses += apps->cache_misses;
+	t->cache_drops += apps->cache_drops;
+	t->cache_waits += apps->cache_waits;
 	t->events += apps->events;
 	t->events_lost += apps->events_lost;
 	t->events_waited += apps->events_waited;
@@ -126,6 +131,10 @@ static void apps_print(const struct tally *t)
 		       " that a lock was lost; %" PRIu64
 		       " messages after which more events waited\n",
 		       t->events, t->events_lost, t->locks_lost, t->events_waited);
+	if (t->cache_misses > 0)
+		printf("%" PRIu64 " reads from caches, %" PRIu64 " that missed, %" PRIu64
+		       " invalidations, %" PRIu64 " requests that waited\n",
+		       t->cache_hits, t->cache_misses, t->cache_drops, t->cache_waits);
 }
 
 static int compare_ns(const void *a, const void *b)

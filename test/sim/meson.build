@@ -2,16 +2,20 @@
 # The program below uses its objects, so that they are compiled once; only main.c differs.
 sim_main = files('main.c')
 sim_sources = files('app.c', 'app_calls.c', 'app_check.c', 'app_history.c', 'app_judge.c',
-  'app_life.c', 'app_multi.c', 'app_multi_done.c', 'checker.c', 'checker_memory.c',
+  'app_life.c', 'app_multi.c', 'app_multi_done.c', 'cache_check.c', 'cache_waits.c',
+  'cacher.c', 'checker.c', 'checker_memory.c',
   'checker_model.c', 'checker_multi.c', 'client.c', 'client_calls.c', 'clock.c', 'disk.c',
   'disk_damage.c', 'faults.c', 'host.c', 'host_life.c', 'host_serve.c', 'member_calls.c',
   'members.c', 'mutant.c', 'net.c', 'operator.c', 'pipe.c', 'profile.c', 'queue.c', 'replace.c',
   'restored.c', 'scenario.c', 'scenario_app.c', 'scenario_host.c', 'scenario_members.c',
-  'scenario_watch.c', 'scenario_words.c', 'server.c', 'snapshot.c', 'unreached.c', 'visitors.c',
+  'scenario_cache.c', 'scenario_watch.c',
+  'scenario_words.c', 'server.c', 'snapshot.c', 'unreached.c', 'visitors.c',
   'watcher.c', 'watcher_check.c', 'watcher_numbers.c', 'work.c',
   'world.c', 'wrong_state.c')
+# The applications' own part of the cache has planted bugs, like the code of the libraries.
+sim_driver = files('cache_copies.c')
 sim_deps = [base_dep, engine_dep, session_dep, lin_dep]
-sim_exe = executable('sim', sim_main, sim_sources,
+sim_exe = executable('sim', sim_main, sim_sources, sim_driver,
   include_directories: [lib_inc, daemon_inc], implicit_include_directories: false,
   dependencies: sim_deps)
 

@@ -3,6 +3,7 @@
  * every run. The output is the script again, with the story below its lines; if that differs from
  * the file, something has changed.
  */
+#include "cacher.h"
 #include "scenario.h"
 #include "watcher.h"
 
@@ -119,6 +120,7 @@ static void split(char *line, struct words *ret_words)
 
 static bool command(struct sim_scenario *s, struct words *t)
 {
+	struct sim_app *a;
 	int64_t span_ns;
 
 	s->epoch_before = s->epoch;
@@ -134,6 +136,12 @@ static bool command(struct sim_scenario *s, struct words *t)
 		return expect(s, t);
 	if (words_next_is(t, "revoke")) {
 		sim_watcher_revoke(s->world);
+		return true;
+	}
+	if (words_next_is(t, "evict")) {
+		if (!words_app(s, t, &a) || !a->alive)
+			return false;
+		sim_cacher_evict(s->world, a);
 		return true;
 	}
 	if (words_next_is(t, "count")) {
@@ -153,7 +161,7 @@ static void perform(struct sim_scenario *s, struct words *t)
 }
 
 /* Reads a setting of the world, before it begins: "seeds 1..20", "replicas 3", "spares 2",
- * "disks lie", "disks distrusted", "masterless 2s", "changes 2". */
+ * "disks lie", "disks distrusted", "masterless 2s", "changes 2", "rest 1ms". */
 static bool setting(struct sim_scenario *s, struct words *t)
 {
 	unsigned long long first, last;
@@ -183,6 +191,8 @@ static bool setting(struct sim_scenario *s, struct words *t)
 	}
 	if (words_next_is(t, "changes") && t->at < t->count)
 		return sscanf(words_take(t), "%u", &s->watch_limits.changes) == 1;
+	if (words_next_is(t, "rest"))
+		return words_time(t, &s->cache_limits.rest_ns);
 	if (words_next_is(t, "masterless") && words_time(t, &span_ns)) {
 		s->profile.masterless_max_ns = span_ns;
 		return true;

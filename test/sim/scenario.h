@@ -34,6 +34,10 @@ void sim_scenario_answered(struct world *w, const struct sim_app *a, const struc
 /* Records an event about the watched path. */
 void sim_scenario_told(struct world *w, const struct sim_app *a, const char *path,
 		       const struct wire_event *e);
+struct cacher_thread;
+/* Records the answer to a cacher; NULL: it came from the cache. */
+void sim_scenario_cached(struct world *w, const struct sim_app *a, const struct cacher_thread *t,
+			 const struct reply *r);
 /* Records a command; called after the canon has grown by it at this host. */
 void sim_scenario_applied(struct host *h, const struct entry *e, const struct outcome *o);
 
@@ -87,6 +91,7 @@ struct sim_scenario {
 	struct sim_options options;
 	struct sim_profile profile;
 	struct master_watch_limits watch_limits;
+	struct master_cache_limits cache_limits;
 	uint64_t first_seed, last_seed;
 	FILE *story; /* NULL: only the first seed's story is written */
 	uint32_t line;
@@ -142,6 +147,11 @@ struct host *sim_scenario_master(struct world *w);
 bool sim_scenario_host_command(struct sim_scenario *s, struct words *t);   /* scenario_host.c */
 bool sim_scenario_app_command(struct sim_scenario *s, struct words *t);    /* scenario_app.c */
 bool sim_scenario_member_command(struct sim_scenario *s, struct words *t); /* scenario_members.c */
+/* scenario_cache.c: carries out a command of the app; reads the condition that the app can read a
+ * path from its cache. */
+bool sim_scenario_cache_command(struct sim_scenario *s, struct sim_app *a, struct words *t);
+bool sim_scenario_has_copy(const struct world *w, const struct sim_app *a, struct words *t,
+			   bool *ret_true);
 void sim_scenario_members_watch(struct sim_scenario *s);
 /* Returns whether the host votes on the next slot, with the disk that it has. */
 bool sim_scenario_votes(const struct world *w, const struct host *h);

@@ -200,7 +200,7 @@ static bool watcher_command(struct sim_scenario *s, struct sim_app *a, struct wo
 		return true;
 	}
 	if (!words_next_is(t, "hold"))
-		return false;
+		return sim_scenario_cache_command(s, a, t);
 	if (!sim_watcher_lock(s->world, a))
 		sim_scenario_fail(s, "a%u has to watch %s first", a->index, WATCHER_LOCK);
 	return true;

@@ -142,6 +142,12 @@ static void resign(struct sim_scenario *s, struct host *h)
 		sim_host_resign(h);
 }
 
+static void hand_over(struct sim_scenario *s, struct host *h)
+{
+	if (must_be(s, h, HOST_UP))
+		sim_host_hand_over(h);
+}
+
 static void blank(struct sim_scenario *s, struct host *h)
 {
 	if (!must_be(s, h, HOST_DOWN))
@@ -293,6 +299,8 @@ bool sim_scenario_host_command(struct sim_scenario *s, struct words *t)
 		return each(s, t, go_on);
 	if (words_next_is(t, "resign"))
 		return each(s, t, resign);
+	if (words_next_is(t, "handover"))
+		return each(s, t, hand_over);
 	if (words_next_is(t, "blank"))
 		return each(s, t, blank);
 	if (words_next_is(t, "tear"))

@@ -1,4 +1,5 @@
 /* Reads the words of a scenario's lines. */
+#include "cacher.h"
 #include "scenario.h"
 
 #include <stdlib.h>
@@ -210,6 +211,9 @@ static bool app_idle(const struct sim_app *a)
 	for (uint32_t i = 0; i < APP_OPS_MAX; i++)
 		if (a->ops[i].used)
 			return false;
+	for (uint32_t i = 0; a->cacher != NULL && i < CACHER_THREADS; i++)
+		if (a->cacher->threads[i].busy && !a->cacher->threads[i].is_untold)
+			return false;
 	return true;
 }
 
@@ -230,6 +234,8 @@ static bool app_condition(const struct sim_scenario *s, const struct sim_app *a,
 
 	if (word == NULL)
 		return false;
+	if (strcmp(word, "caches") == 0)
+		return sim_scenario_has_copy(s->world, a, t, ret_true);
 	if (strcmp(word, "holds") == 0 && words_node(t, &node))
 		*ret_true = a->alive && sim_app_holds(a, node);
 	else if (strcmp(word, "waits") == 0 && words_node(t, &node))

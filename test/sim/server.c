@@ -2,6 +2,7 @@
  * Does for the engine what daemon/net does: takes requests and gives answers, as envelopes in
  * bytes.
  */
+#include "cacher.h"
 #include "members.h"
 #include "watcher.h"
 
@@ -31,7 +32,13 @@ struct server_call {
 struct sim_server {
 	struct server_call *calls; /* owned */
 	uint64_t last_call;
+	struct sim_waits waits;
 };
+
+static bool is_operators(uint64_t question)
+{
+	return question == QUESTION_OF_OPERATOR || question == QUESTION_OF_EVICTION;
+}
 
 /* ---- out ------------------------------------------------------------------------------------ */
 
@@ -138,6 +145,7 @@ static void send_pushes(struct host *h, const struct engine_output *out, bool ea
 
 void sim_server_carry_out(struct host *h, const struct engine_output *out)
 {
+	sim_waits_output(h, &h->server->waits, out);
 	send_pushes(h, out, true);
 	for (uint32_t i = 0; i < out->answer_count; i++)
 		if (!sim_is_member_call(out->answers[i].call))
@@ -176,7 +184,8 @@ static void ask_as(struct host *h, const struct server_call *c, struct request *
 	char name[64];
 
 	snprintf(name, sizeof(name), "spiffe://sim/client/%u", c->app);
-	r->principal = bytes_of_text(c->question == QUESTION_OF_OPERATOR ? "uid:0" : name);
+	r->principal = bytes_of_text(is_operators(c->question) ? "uid:0" : name);
+	sim_waits_request(h, &h->server->waits, c->app, r);
 	engine_request(h->engine, sim_host_time(h), (struct call_id){id},
 		       (struct stream_id){c->pipe}, r);
 	sim_host_drain(h);
@@ -205,6 +214,8 @@ void sim_server_packet(struct host *h, const struct sim_packet *p)
 	arena_init(&arena, ARENA_MAX_BYTES);
 	if (p->question == QUESTION_OF_OPERATOR)
 		e = wire_decode_request(MESSAGE_REVOKE_LOCK, b, &arena, &r, &trouble);
+	else if (p->question == QUESTION_OF_EVICTION)
+		e = wire_decode_request(MESSAGE_END_SESSION_OF, b, &arena, &r, &trouble);
 	else if (p->question != 0)
 		e = wire_decode_request(MESSAGE_FIND_MASTER, b, &arena, &r, &trouble);
 	else
@@ -266,7 +277,7 @@ void sim_server_check_questions(struct host *h)
 	for (const struct server_call *c = h->server->calls; c != NULL; c = c->hh.next) {
 		int64_t since_ns = c->asked_ns > h->resumed_ns ? c->asked_ns : h->resumed_ns;
 
-		if (c->question != 0 && c->question != QUESTION_OF_OPERATOR &&
+		if (c->question != 0 && !is_operators(c->question) &&
 		    w->now_ns - since_ns > QUESTION_MAX_NS)
 			sim_fail(h->world, "r%u never answers the question of a%u", h->id.n,
 				 c->app);

@@ -133,11 +133,12 @@ enum sim_event_kind {
 	EVENT_CLIENT,        /* client `target` may act */
 	EVENT_START,         /* host `target` starts again */
 	EVENT_RESUME,
-	EVENT_STOP,    /* the end of a graceful stop */
-	EVENT_FAULT,   /* `number`: enum sim_fault */
-	EVENT_HEAL,    /* `number`: which cut ends */
-	EVENT_CALM,    /* faults end */
-	EVENT_SETTLED, /* a master must be there by now */
+	EVENT_HANDOVER, /* the host looks whether it may resign now */
+	EVENT_STOP,     /* the end of a graceful stop */
+	EVENT_FAULT,    /* `number`: enum sim_fault */
+	EVENT_HEAL,     /* `number`: which cut ends */
+	EVENT_CALM,     /* faults end */
+	EVENT_SETTLED,  /* a master must be there by now */
 	EVENT_NEAR_END,
 	EVENT_PROBE,  /* checks every host at a random instant */
 	EVENT_BACKUP, /* restored.h */
@@ -158,6 +159,7 @@ enum sim_event_kind {
 	EVENT_APP_TICK,
 	EVENT_APP_ACT,     /* the app may act */
 	EVENT_WATCHER_ACT, /* watcher.h */
+	EVENT_CACHER_ACT,  /* cacher.h */
 	EVENT_APP_START,   /* the next life of app `target` */
 	EVENT_APP_RESUME,  /* its pause ends */
 	EVENT_EXODUS,      /* many apps vanish at once */
@@ -293,6 +295,10 @@ void sim_host_event(struct host *h, struct sim_event *e);
 void sim_host_handle(struct host *h, struct sim_event *e);
 void sim_host_resume(struct host *h);
 void sim_host_resign(struct host *h);
+/* Begins a planned stop: the host resigns when the cache leases of its clients are over. */
+void sim_host_hand_over(struct host *h);
+/* Handles EVENT_HANDOVER. */
+void sim_host_handover_check(struct host *h);
 void sim_host_storage_failed(struct host *h);
 /* Replaces its disk by an empty one. */
 void sim_host_blank(struct host *h);
@@ -430,9 +436,12 @@ struct world {
 	bool works;   /* the work of replicas takes time (work.h) */
 	struct sim_queue queue;
 	struct rng net_rng, disk_rng, fault_rng, client_rng, host_rng, member_rng, backup_rng,
-		work_rng, watch_rng;
+		work_rng, watch_rng, cache_rng;
 	struct master_watch_limits watch_limits;
-	uint32_t host_count; /* the first members, then spares */
+	struct master_cache_limits cache_limits;
+	int64_t cache_terms_ns[MEMBERS_MAX]; /* length of the cache leases of each host */
+	uint32_t cachers_ppm;                /* share of the lives of apps that cache */
+	uint32_t host_count;                 /* the first members, then spares */
 	struct host hosts[MEMBERS_MAX];
 	struct sim_members *members; /* owned; members.h */
 	struct sim_state backup;     /* slot 0: no backup was taken */

@@ -1,4 +1,4 @@
-#include "full.h"
+#include "cacher.h"
 #include "members.h"
 #include "restored.h"
 #include "scenario.h"
@@ -156,6 +156,7 @@ static void handle(struct world *w, struct sim_event *e)
 	case EVENT_APP_TICK:
 	case EVENT_APP_ACT:
 	case EVENT_WATCHER_ACT:
+	case EVENT_CACHER_ACT:
 	case EVENT_APP_START:
 	case EVENT_APP_RESUME:
 		sim_app_event(w, e);
@@ -208,6 +209,8 @@ void sim_world_begin(struct world *w, const struct sim_options *options, uint64_
 	rng_init(&w->backup_rng, rng_next(&root));
 	rng_init(&w->work_rng, rng_next(&root));
 	rng_init(&w->watch_rng, rng_next(&root));
+	rng_init(&w->cache_rng, rng_next(&root));
+	sim_cache_limits_draw(w);
 	if (scenario == NULL)
 		sim_watch_limits_draw(w);
 	else
