@@ -289,7 +289,7 @@ static int64_t doubt_at_ns(const struct session *s)
 	if (s->sent.head == NULL)
 		return TIME_NEVER;
 	if (s->sent.head->sent_ns < s->vouched_ns)
-		return s->vouched_ns + patience_ns(s, 2 * SESSION_SUSPECT_NS);
+		return s->vouched_ns + patience_ns(s, SESSION_SUSPECT_NS);
 	return s->sent.head->sent_ns + patience_ns(s, SESSION_SUSPECT_NS);
 }
 

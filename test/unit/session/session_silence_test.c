@@ -86,9 +86,9 @@ static void a_slow_call_is_no_dead_master(void **state)
 		l.keepalive = sent(&c, MESSAGE_KEEP_ALIVE)->call_id;
 		kept_alive(&c, &l, 0, LEASE, 3);
 	}
-	assert_int_equal(questions, 8);
+	assert_int_equal(questions, 15);
 	/* Then the master falls silent. */
-	at(&c, 2 * SESSION_SUSPECT_NS);
+	at(&c, SESSION_SUSPECT_NS);
 	at(&c, SESSION_SUSPECT_NS);
 	assert_non_null(find(&c, SESSION_ASK));
 	end(&c);
