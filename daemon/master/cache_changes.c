@@ -9,7 +9,8 @@
 #include "master/access.h"
 #include "master/master_internal.h"
 
-#define WAITING_MAX_BYTES ((size_t)64 << 20)
+/* The queue of the log has room for all of them at once. */
+#define WAITING_MAX_BYTES ((size_t)16 << 20)
 /* Entries that are proposed in one tick. */
 #define PROPOSED_MAX 512u
 /* A session with fewer entries that wait may give locks back, whatever other sessions do. */
@@ -270,14 +271,37 @@ void changes_may_go_on(struct master *m)
 		m->cache.pass_ns = m->last_now_ns;
 }
 
+/* A handle keeps its rights, but the right to make a node may have ended while the entry waited. */
+static bool may_still_create(struct master *m, const struct entry *e)
+{
+	const struct session *s = cell_session(m->cell, e->session);
+	const char *why;
+
+	if (s == NULL)
+		return true;
+	if (e->kind == ENTRY_NODE_CREATE)
+		return cell_node_at(m->cell, e->node_create.path) != NULL ||
+		       creation_allowed(m, s->principal, e->node_create.path, &why);
+	for (uint32_t i = 0; e->kind == ENTRY_MULTI && i < e->multi.count; i++) {
+		if (e->multi.ops[i].kind == MULTI_CREATE &&
+		    !creation_allowed(m, s->principal, e->multi.ops[i].path, &why))
+			return false;
+	}
+	return true;
+}
+
 static void change_propose(struct master *m, const struct moment *at, struct cache_change *c)
 {
 	struct entry *e = output_alloc(m, c->entry_bytes);
 
 	(void)entry_copy(c->entry, e);
 	e->wall_unix_ms = at->wall_unix_ms;
-	output_proposal(m, e);
 	wait_end(m, c);
+	/* The client sends it again, and is told why not; or the result of an earlier attempt. */
+	if (!may_still_create(m, e))
+		master_proposal_refused(m, at, e, ERROR_UNAVAILABLE);
+	else
+		output_proposal(m, e);
 }
 
 void changes_go_on(struct master *m, const struct moment *at)

@@ -460,6 +460,43 @@ static void a_reader_that_stops_before_an_extension_delays_one_write(void **stat
 	world_free(&s.w);
 }
 
+static void the_right_to_create_is_checked_again_after_the_wait(void **state)
+{
+	struct request read = {.kind = MESSAGE_READ, .cache = true};
+	struct request alive = {.kind = MESSAGE_KEEP_ALIVE, .keep_alive.reads_cache = true};
+	struct request make = {.kind = MESSAGE_OPEN, .principal = bytes_of_text("eve")};
+	struct entry shut = {.kind = ENTRY_NODE_SET_ACL};
+	struct outcome outcome;
+	struct call_id call;
+	struct world w;
+
+	access_world(&w);
+	cell_raise_format(w.cell, CELL_FORMAT);
+	make_node(&w, "/ls/local/d", NULL);
+	make_node(&w, "/ls/local/acl/nobody", "");
+	set_acl(&w, "/ls/local/d", "", "", "");
+	make.session = read.session = alive.session = session_of(&w, "eve");
+	read.epoch = alive.epoch = cell_meta(w.cell)->epoch;
+	make.open.path = read.read.path = bytes_of_text("/ls/local/d/x");
+	assert_false(ask(&w, "eve", &read)->cachable);
+	assert_true(ask(&w, "eve", &read)->cachable);
+	alive.principal = make.principal;
+	(void)world_send(&w, 0, &alive);
+	world_pass(&w, 0);
+	make.open.handle_number.n = 1;
+	make.open.create = WIRE_CREATE_MUST;
+	call = world_send(&w, 0, &make);
+	assert_null(world_answer(&w, call));
+	shut.node_set_acl.instance = cell_node_at(w.cell, bytes_of_text("/d"))->instance;
+	shut.node_set_acl.acl[ACL_WRITE] = bytes_of_text("nobody");
+	cell_apply(w.cell, &shut, &outcome);
+	master_applied(w.master, &w.at, &shut, &outcome);
+	world_pass(&w, TERM);
+	assert_int_equal(world_answer(&w, call)->reply.error, ERROR_UNAVAILABLE);
+	assert_int_equal(ask(&w, "eve", &make)->error, ERROR_PERMISSION_DENIED);
+	world_free(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -477,6 +514,7 @@ int main(void)
 		cmocka_unit_test(a_session_with_too_many_copies_loses_the_oldest),
 		cmocka_unit_test(changes_that_wait_have_a_limit),
 		cmocka_unit_test(a_change_of_an_acl_drops_everything),
+		cmocka_unit_test(the_right_to_create_is_checked_again_after_the_wait),
 		cmocka_unit_test(a_write_from_before_the_upgrade_bars_its_path),
 		cmocka_unit_test(an_operators_end_counts_only_in_its_epoch),
 		cmocka_unit_test(releases_that_wait_have_a_limit),
