@@ -17,3 +17,17 @@ foreach without : ['applied=0', 'resume=0', 'failover=0', 'failover=2', 'full=0'
   test('model-watch-' + without, find_program('sh'),
     args: ['-c', '"$0" "$@"; test $? -eq 1', watch_model, without], suite: 'sim', timeout: 120)
 endforeach
+
+# The models of the cache and of membership; cache.md and membership.md have their rules. They are
+# the only C++ of the project. GCC cannot see that their bounds keep each index within its array.
+add_languages('cpp', native: false)
+foreach name : ['cache', 'membership']
+  model = executable(name, name + '.cpp',
+    cpp_args: meson.get_compiler('cpp').get_supported_arguments('-Wno-stringop-overflow'),
+    override_options: ['cpp_std=c++17'])
+  searches = find_program(meson.current_source_dir() / name + '.sh')
+  test('model-' + name, searches, args: [model, 'quick'], suite: 'sim', timeout: 120)
+  # A search takes up to 4 GiB, so no other test runs beside it.
+  test('model-' + name + '-all', searches, args: [model, 'all'], suite: ['sim', 'nightly'],
+    timeout: 3600, is_parallel: false)
+endforeach
