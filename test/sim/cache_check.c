@@ -213,7 +213,9 @@ void sim_cache_applied(struct world *w, const struct cell *c, const struct entry
 			sim_check_copies(w, a);
 		if (!a->alive || session_identity(a->session).n != e->session.n)
 			continue;
-		if (e->number != 0 && e->origin_epoch.n == cell_meta(c)->epoch.n)
+		/* The entries of a session that has ended change nothing, in whatever order. */
+		if (e->number != 0 && e->origin_epoch.n == cell_meta(c)->epoch.n &&
+		    o->result.error != ERROR_SESSION_EXPIRED)
 			check_order(w, a, e);
 		if (e->kind == ENTRY_SESSION_END && o->result.error == ERROR_OK && may_read(w, a))
 			sim_fail(w, "cache: the session of a%u ends while its cache lease runs", i);
