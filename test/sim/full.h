@@ -83,6 +83,8 @@ void sim_pipes_app_cut_off(struct world *w, uint32_t app);
 /* Delays what the app sends on its present connections: it arrives at `until_ns` at the
  * earliest. */
 void sim_pipes_app_late(struct world *w, uint32_t app, int64_t until_ns);
+/* Does the same for what the app gets. */
+void sim_pipes_app_lags(struct world *w, uint32_t app, int64_t until_ns);
 /* Makes the network forget the app's open pipes; those that it opens from now on work. */
 void sim_pipes_app_forgotten(struct world *w, uint32_t app);
 /* Breaks the pipes of a process that is gone; apps are told, unless its machine is gone, too. */

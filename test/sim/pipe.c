@@ -161,6 +161,14 @@ void sim_pipes_app_late(struct world *w, uint32_t app, int64_t until_ns)
 	}
 }
 
+void sim_pipes_app_lags(struct world *w, uint32_t app, int64_t until_ns)
+{
+	for (struct sim_pipe *p = pipes(w)->table; p != NULL; p = p->hh.next) {
+		if (p->end.app == app && p->to_app_at_ns < until_ns)
+			p->to_app_at_ns = until_ns;
+	}
+}
+
 void sim_pipes_app_forgotten(struct world *w, uint32_t app)
 {
 	for (struct sim_pipe *p = pipes(w)->table; p != NULL; p = p->hh.next) {

@@ -288,14 +288,15 @@ static bool cut_off(struct sim_scenario *s, struct sim_app *a, struct words *t)
 	return true;
 }
 
-/* Delays what the app sends on its present connections until then. */
-static bool be_late(struct sim_scenario *s, struct sim_app *a, struct words *t)
+/* Delays what the app sends on its present connections until then, or what it gets. */
+static bool be_late(struct sim_scenario *s, struct sim_app *a, struct words *t, bool sends)
 {
 	int64_t span_ns;
 
 	if (!words_time(t, &span_ns))
 		return false;
-	sim_pipes_app_late(s->world, a->index, s->world->now_ns + span_ns);
+	(sends ? sim_pipes_app_late : sim_pipes_app_lags)(s->world, a->index,
+							  s->world->now_ns + span_ns);
 	return true;
 }
 
@@ -359,7 +360,9 @@ bool sim_scenario_app_command(struct sim_scenario *s, struct words *t)
 	else if (words_next_is(t, "forgotten"))
 		sim_pipes_app_forgotten(s->world, a->index);
 	else if (words_next_is(t, "late"))
-		return be_late(s, a, t);
+		return be_late(s, a, t, true);
+	else if (words_next_is(t, "lags"))
+		return be_late(s, a, t, false);
 	else
 		return call_command(s, a, t);
 	return true;

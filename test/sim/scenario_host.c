@@ -255,6 +255,22 @@ static bool clock_change(struct sim_scenario *s, struct words *t)
 	return true;
 }
 
+/* Handles "term r1 500ms": the length of the cache leases of the host, from its next start on. */
+static bool term(struct sim_scenario *s, struct words *t)
+{
+	uint32_t hosts;
+	int64_t span_ns;
+
+	if (!words_hosts(s, t, &hosts) || !words_time(t, &span_ns) || span_ns == 0 ||
+	    span_ns > CELL_CACHE_LEASE_MAX_NS)
+		return false;
+	for (uint32_t i = 0; i < s->world->host_count; i++) {
+		if ((hosts >> i & 1) != 0)
+			s->world->cache_terms_ns[i] = span_ns;
+	}
+	return true;
+}
+
 static bool call(struct sim_scenario *s, struct words *t)
 {
 	const char *name;
@@ -301,6 +317,8 @@ bool sim_scenario_host_command(struct sim_scenario *s, struct words *t)
 		return each(s, t, resign);
 	if (words_next_is(t, "handover"))
 		return each(s, t, hand_over);
+	if (words_next_is(t, "term"))
+		return term(s, t);
 	if (words_next_is(t, "blank"))
 		return each(s, t, blank);
 	if (words_next_is(t, "tear"))
