@@ -4,6 +4,8 @@ man3 = {
   'chubby_get_acl': ['chubby_set_acl'],
   'chubby_acquire': ['chubby_acquire_options_default', 'chubby_release', 'chubby_sequencer',
     'chubby_token', 'chubby_is_held', 'chubby_set_sequencer', 'chubby_check_sequencer'],
+  'chubby_cache': ['chubby_get_with', 'chubby_read_with', 'chubby_stat_with', 'chubby_list',
+    'chubby_cache_statistic'],
   'chubby_call': ['chubby_call_is_done', 'chubby_call_wait', 'chubby_call_cancel',
     'chubby_call_discard', 'chubby_open_start', 'chubby_open_finish', 'chubby_close_start',
     'chubby_get_start', 'chubby_get_finish', 'chubby_read_start', 'chubby_read_finish',

@@ -79,6 +79,31 @@ def counter():
         assert sorted(counts) == list(range(1, 33)), counts
 
 
+def cached():
+    """cache: reads come from the cache, and the first one after a write shows that write"""
+    with cells.Cell(replicas=1) as c:
+        c.chubby("put", "/ls/local/greeting", "Hello")
+        p = start(c, "cache")
+
+        def greeted():
+            p.stdin.write("Anna\n")
+            p.stdin.flush()
+            return p.stdout.readline()
+
+        def has_hits():
+            assert greeted() == "Hello, Anna\n"
+            sessions = json.loads(c.chubby("sessions", "--json").stdout)["sessions"]
+            return any(s["cache"]["hits"] for s in sessions)
+
+        cells.wait_for("a read from the cache", has_hits)
+        c.chubby("put", "/ls/local/greeting", "Good day")
+        assert greeted() == "Good day, Anna\n"
+        assert re.fullmatch(r"[1-9]\d* from the cache, \d+ from the master\n", end(p))
+        assert "not found" in start(c, "cache", "/ls/local/none").communicate("Anna\n", 60)[1]
+        c.env = dict(c.env, CHUBBY_CACHE_BYTES="plenty")
+        assert "CHUBBY_CACHE_BYTES = plenty: want a size" in run(c, "cache", status=1)
+
+
 def lists():
     """acl: one name changes, the others stay; and there must be such an ACL"""
     with cells.Cell(replicas=1) as c:
@@ -405,4 +430,4 @@ def daemon_page():
 if __name__ == "__main__":
     cells.run(connect, settings, members, counter, sequencers, move, codes, two_locks, standing_by,
               at_once, following, since, election, recipe_election, recipe_semaphore, recipe_queue,
-              recipe_barrier, recipe_reload, stranger, daemon_page)
+              recipe_barrier, recipe_reload, cached, stranger, daemon_page)
