@@ -17,6 +17,8 @@ STEADY = {
     "shared64": {"work": "shared", "clients": 64},
     "read1": {"work": "read", "clients": 1},
     "read64": {"work": "read", "clients": 64},
+    "readcached1": {"work": "read-cached", "clients": 1},
+    "readcached64": {"work": "read-cached", "clients": 64},
     "readlocal1": {"work": "read-local", "clients": 1},
     "readlocal64": {"work": "read-local", "clients": 64},
     "write1": {"work": "write", "clients": 1},

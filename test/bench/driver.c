@@ -2,8 +2,9 @@
  * driver: puts one system under one load and prints what it found as one line of JSON.
  *
  *   driver load  --peer P --servers S --work W   clients that repeat something; W is
- *                pair, handoff, shared, read, read-local, write, fill
- *   driver idle  --peer P --servers S            sessions that do nothing but stay
+ *                pair, handoff, shared, read, read-cached, read-local, write, fill
+ *   driver idle  --peer P --servers S            sessions that do nothing but stay; with --cache
+ *                                                each has cached one file before
  *   driver gaps  --peer P --servers S            one writer; a line for each pause between two
  *                                                acknowledged writes, until standard input ends
  *   driver mixed --peer P --servers S            sessions, and few calls beside their KeepAlives
@@ -39,7 +40,7 @@ static const char usage[] =
 	"       [--clients N] [--seconds S] [--warm S] [--size BYTES] [--pids PID,…]\n"
 	"       [--prefix TEXT] [--first N] [--lease-ms N] [--call-ms N] [--poll-ms N]\n"
 	"       [--repeats N] [--all-servers] [--shared-connection | --sharing N]\n"
-	"       [--own-connections]\n"
+	"       [--own-connections] [--cache]\n"
 	"       driver peers\n";
 
 int64_t now_ns(void)
@@ -218,6 +219,8 @@ static bool option_take(struct run *r, int letter, const char *value)
 	case 'g':
 		r->sharing = (uint32_t)strtoul(value, NULL, 10);
 		return r->sharing > 0;
+	case 'C':
+		return r->caches = true;
 	case 'O':
 		return r->setup.own_connections = true;
 	default:
@@ -246,6 +249,7 @@ static bool arguments_parse(struct run *r, int argc, char **argv)
 		{"own-connections", no_argument, NULL, 'O'},
 		{"repeats", required_argument, NULL, 'n'},
 		{"all-servers", no_argument, NULL, 'a'},
+		{"cache", no_argument, NULL, 'C'},
 		{NULL, 0, NULL, 0},
 	};
 	int letter;

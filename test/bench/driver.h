@@ -68,6 +68,11 @@ struct peer {
 	/* `size`: bytes of contents, or how many keys. One call of a client at a time. */
 	void (*start)(struct peer_client *client, enum verb verb, size_t size, peer_done *done,
 		      void *context);
+	/* These block, and are NULL if the peer's clients have no coherent cache. The first one
+	 * reads the key by way of the cache. The second one does so until the cache has
+	 * answered. */
+	bool (*read_cached)(struct peer_client *client);
+	bool (*cache_fill)(struct peer_client *client);
 };
 
 extern const struct peer peer_chubby, peer_etcd, peer_zookeeper, peer_redis;
@@ -122,6 +127,7 @@ struct run {
 	size_t size;        /* bytes of a write, or keys of a fill */
 	int64_t repeats;    /* of all clients together, instead of a time; 0: none */
 	uint32_t sharing;   /* so many clients have a connection together */
+	bool caches;        /* idle sessions have a copy of their key */
 	int pids[PIDS_MAX]; /* of the servers */
 	size_t pid_count;
 };

@@ -21,6 +21,19 @@ static void say(const struct run *r, const char *what, struct usage began)
 	json_decref(j);
 }
 
+static bool caches_fill(const struct run *r, struct peer_client **clients)
+{
+	if (r->peer->cache_fill == NULL) {
+		complain(r->peer->name, "--cache", "this system has nothing like it");
+		return false;
+	}
+	for (uint32_t i = 0; i < r->clients; i++) {
+		if (!r->peer->cache_fill(clients[i]))
+			return false;
+	}
+	return true;
+}
+
 int idle_run(const struct run *r)
 {
 	struct peer_world *world = r->peer->open(&r->setup);
@@ -30,7 +43,7 @@ int idle_run(const struct run *r)
 
 	if (world != NULL)
 		clients = clients_connect(r, world, false);
-	if (clients == NULL)
+	if (clients == NULL || (r->caches && !caches_fill(r, clients)))
 		return 1;
 	say(r, "connected", began);
 	while (fgets(line, sizeof(line), stdin) != NULL)

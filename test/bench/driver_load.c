@@ -12,6 +12,7 @@
 
 #include "driver.h"
 
+#define CACHED_BATCH 256
 #define ENDED_WITHIN_S 10
 
 enum phase { PHASE_WARM, PHASE_COUNT, PHASE_STOP };
@@ -22,16 +23,18 @@ struct work {
 	enum verb first, second; /* VERB_COUNT: there is no second one */
 	bool one_key;            /* all clients want the same */
 	bool handoffs;           /* counts only when another client had it before */
+	bool cached;             /* its reads block, so each client has a thread */
 };
 
 static const struct work works[] = {
-	{"pair", VERB_ACQUIRE, VERB_RELEASE, false, false},
-	{"handoff", VERB_ACQUIRE, VERB_RELEASE, true, true},
-	{"shared", VERB_ACQUIRE_SHARED, VERB_RELEASE, true, false},
-	{"read", VERB_READ, VERB_COUNT, false, false},
-	{"read-local", VERB_READ_LOCAL, VERB_COUNT, false, false},
-	{"write", VERB_WRITE, VERB_COUNT, false, false},
-	{"fill", VERB_FILL, VERB_COUNT, false, false},
+	{"pair", VERB_ACQUIRE, VERB_RELEASE, false, false, false},
+	{"handoff", VERB_ACQUIRE, VERB_RELEASE, true, true, false},
+	{"shared", VERB_ACQUIRE_SHARED, VERB_RELEASE, true, false, false},
+	{"read", VERB_READ, VERB_COUNT, false, false, false},
+	{"read-cached", VERB_READ, VERB_COUNT, false, false, true},
+	{"read-local", VERB_READ_LOCAL, VERB_COUNT, false, false, false},
+	{"write", VERB_WRITE, VERB_COUNT, false, false, false},
+	{"fill", VERB_FILL, VERB_COUNT, false, false, false},
 };
 
 struct load;
@@ -142,6 +145,47 @@ static void on_done(void *context, bool ok)
 		client_begin(c);
 }
 
+/* A read from the cache takes little longer than a look at the clock, and less than to count it in
+ * memory that all clients share. So only the first read of each batch is timed. */
+static void *cached_client_run(void *context)
+{
+	struct client *c = context;
+	struct load *l = c->load;
+	const int batch = l->run->repeats > 0 ? 1 : CACHED_BATCH;
+
+	do {
+		const int64_t began_ns = now_ns();
+		bool ok = l->run->peer->read_cached(c->peer);
+		const int64_t done_ns = now_ns();
+
+		for (int i = 1; ok && i < batch; i++)
+			ok = l->run->peer->read_cached(c->peer);
+		c->failed = !ok;
+		if (ok && atomic_load(&l->phase) == PHASE_COUNT) {
+			gap_seen(l, done_ns);
+			samples_add(&c->first, done_ns - began_ns);
+			c->grants += (uint64_t)batch;
+			c->count += (uint64_t)batch;
+		}
+	} while (!c->failed && !is_over(l));
+	client_end(c);
+	return NULL;
+}
+
+static void client_launch(struct client *c)
+{
+	pthread_t thread;
+
+	if (!c->load->work->cached) {
+		client_begin(c);
+	} else if (pthread_create(&thread, NULL, cached_client_run, c) == 0) {
+		pthread_detach(thread);
+	} else {
+		c->failed = true;
+		client_end(c);
+	}
+}
+
 /* ---- the result ----------------------------------------------------------------------------- */
 
 static json_t *difference(struct usage before, struct usage after)
@@ -229,7 +273,7 @@ static bool measure(struct load *l)
 	driver = usage_self();
 	began_ns = now_ns();
 	for (uint32_t i = 0; i < r->clients; i++)
-		client_begin(&l->clients[i]);
+		client_launch(&l->clients[i]);
 	if (r->repeats == 0) {
 		pass_ns((int64_t)(r->warm_seconds * 1e9));
 		servers = usage_of(r->pids, r->pid_count);
@@ -252,7 +296,8 @@ static bool measure(struct load *l)
 static const struct work *work_named(const struct run *r)
 {
 	for (size_t i = 0; i < sizeof(works) / sizeof(works[0]); i++) {
-		if (strcmp(works[i].name, r->work) == 0 && r->peer->can[works[i].first])
+		if (strcmp(works[i].name, r->work) == 0 && r->peer->can[works[i].first] &&
+		    (!works[i].cached || r->peer->read_cached != NULL))
 			return &works[i];
 	}
 	complain(r->peer->name, r->work, "no such work, or this system has nothing like it");
@@ -277,6 +322,10 @@ int load_run(const struct run *r)
 	l.clients = calloc(r->clients, sizeof(*l.clients));
 	if (clients == NULL || l.clients == NULL)
 		return 1;
+	for (uint32_t i = 0; l.work->cached && i < r->clients; i++) {
+		if (!r->peer->cache_fill(clients[i]))
+			_Exit(1);
+	}
 	for (uint32_t i = 0; i < r->clients; i++)
 		l.clients[i] = (struct client){.load = &l, .peer = clients[i], .number = i + 1};
 	well = measure(&l);

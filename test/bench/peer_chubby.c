@@ -1,5 +1,5 @@
 /*
- * Ours, through libchubby's public calls that do not wait.
+ * Ours, through libchubby's public calls that do not wait. Only those that wait use the cache.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,6 +9,7 @@
 #include "driver.h"
 
 #define FLAGS (CHUBBY_READ | CHUBBY_WRITE | CHUBBY_CREATE)
+#define CACHE_FILL_NS INT64_C(30000000000)
 
 struct peer_world {
 	const struct setup *setup;
@@ -179,6 +180,35 @@ static void client_start(struct peer_client *c, enum verb verb, size_t size, pee
 	done(context, false);
 }
 
+static bool read_cached(struct peer_client *c)
+{
+	struct chubby_contents read;
+	struct chubby_error e;
+
+	if (chubby_get(c->handle, &read, NULL, &e) != CHUBBY_OK) {
+		complain("chubby", chubby_code_name(e.code), e.message);
+		return false;
+	}
+	chubby_contents_free(&read);
+	return true;
+}
+
+static bool cache_fill(struct peer_client *c)
+{
+	const uint64_t hits = chubby_cache_statistic(c->cell, CHUBBY_CACHE_HITS);
+	const int64_t until_ns = now_ns() + CACHE_FILL_NS;
+
+	while (chubby_cache_statistic(c->cell, CHUBBY_CACHE_HITS) == hits) {
+		if (now_ns() > until_ns) {
+			complain("chubby", "cache", "no read comes from it");
+			return false;
+		}
+		if (!read_cached(c))
+			return false;
+	}
+	return true;
+}
+
 const struct peer peer_chubby = {
 	.name = "chubby",
 	.can = {[VERB_ACQUIRE] = true,
@@ -192,4 +222,6 @@ const struct peer peer_chubby = {
 	.connect = client_connect,
 	.disconnect = client_disconnect,
 	.start = client_start,
+	.read_cached = read_cached,
+	.cache_fill = cache_fill,
 };

@@ -52,6 +52,8 @@ ROWS = [
     ("read1", "first_p50_us", "linearizable read, 1 client, p50", "us"),
     ("read64", "rate", "linearizable reads, 64 clients", "reads/s"),
     ("read64", "cpu_ms_per_1000", "64 clients: CPU of all servers, 1,000 reads", "ms"),
+    ("readcached1", "rate", "linearizable reads from the cache, 1 client", "reads/s"),
+    ("readcached64", "rate", "linearizable reads from the cache, 64 clients", "reads/s"),
     ("readlocal1", "rate", "reads that may be old, 1 client", "reads/s"),
     ("readlocal64", "rate", "reads that may be old, 64 clients", "reads/s"),
     ("write1", "rate", "writes of 100 B, 1 client", "writes/s"),
