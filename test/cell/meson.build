@@ -179,6 +179,14 @@ foreach name, arguments : {'recipes': [], 'recipes-long': ['--seconds', '120', '
     env: cell_env, depends: [cell_recipes, chubbyd_exe, chubby_exe])
 endforeach
 
+# The library's cache. Its program is linked with the library's parts, so that it can count its
+# messages, and hold a thread in the store of copies.
+cell_cache_library = executable('cache_library', 'programs/cache_library.c',
+  'programs/cache_library_kinds.c', 'programs/cache_library_life.c', dependencies: chubby_client_dep,
+  link_args: ['-Wl,--wrap=transport_send', '-Wl,--wrap=copies_find', '-Wl,--wrap=copies_have_readers'])
+test('cache_library', python, args: files('cache_library_test.py'), suite: 'cell', timeout: 300,
+  priority: 1, env: cell_env, depends: [cell_cache_library, chubbyd_exe, chubby_exe])
+
 # Settings of a connection as text.
 test('config', python, args: files('config_test.py'), suite: 'cell', timeout: 120, priority: 1,
   env: cell_env, depends: [example_programs, chubbyd_exe, chubby_exe])
@@ -239,7 +247,7 @@ endif
 # program fails its test (reports.py).
 if get_option('b_sanitize') != 'none'
   checked_needs = [cell_worker, cell_several, cell_storm, cell_async, fenced_write, fenced_show,
-    paused_writer, cell_events, chubbyd_exe, chubby_exe]
+    paused_writer, cell_events, cell_cache_library, chubbyd_exe, chubby_exe]
   alias_target('checked', checked_needs)
   foreach name, how : {
     'async': [[], {}],
@@ -247,6 +255,7 @@ if get_option('b_sanitize') != 'none'
     'bad-input-cases': [['cases'], {}],
     'bad-input-descriptors': [['descriptors'], {}],
     'bad-input-rim': [['rim'], {}],
+    'cache_library': [['files', 'names', 'limit', 'handles', 'threads', 'disconnect'], {}],
     'cli': [[], {}],
     'ephemeral': [['two_handles', 'crash'], {}],
     'events': [[], {}],

@@ -87,6 +87,7 @@ unit_tests = {
     'transport_names': [chubby_client_dep, openssl_dep],
   },
   'library': {
+    'cache_copies': [chubby_client_dep],
     'callback_threads': [chubby_client_dep],
     'client_arguments': [chubby_dep],
   },

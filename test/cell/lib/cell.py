@@ -90,7 +90,8 @@ def wait_for(what, condition, seconds=30.0, interval=0.02):
 
 
 class Cell:
-    def __init__(self, replicas=5, options=(), tls=TLS):
+    def __init__(self, replicas=5, options=(), tls=TLS, name=None):
+        self.name = name
         self.replicas = replicas
         self.tls = tls
         self.options = list(options)
@@ -131,6 +132,7 @@ class Cell:
         self.process = subprocess.Popen(
             [CHUBBYD, "dev", "--data", self.data, "--replicas", str(self.replicas), "--port",
              str(self.base)] + (["--tls"] if self.tls else []) +
+            (["--cell", self.name] if self.name else []) +
             (["--"] + self.options if self.options else []),
             stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         try:

@@ -23,9 +23,9 @@ def carry_out(p: subprocess.Popen, line: str, actions: Mapping[str, Callable]) -
     p.send_signal(signal.SIGCONT)
 
 
-def drive(mode: str, env: Mapping[str, str], **actions: Callable) -> None:
+def drive(mode: str, env: Mapping[str, str], program: str = PROGRAM, **actions: Callable) -> None:
     """Fails with the program's complaint. The program ends by itself if it hangs."""
-    with subprocess.Popen([PROGRAM, mode], env=env, text=True, stdin=subprocess.PIPE,
+    with subprocess.Popen([program, mode], env=env, text=True, stdin=subprocess.PIPE,
                           stdout=subprocess.PIPE, stderr=subprocess.PIPE) as p:
         try:
             for line in p.stdout:
@@ -35,4 +35,4 @@ def drive(mode: str, env: Mapping[str, str], **actions: Callable) -> None:
             complaint = p.communicate(timeout=60)[1]
         finally:
             p.kill()
-    assert p.returncode == 0, f"events {mode}: status {p.returncode}: {complaint}"
+    assert p.returncode == 0, f"{program} {mode}: status {p.returncode}: {complaint}"

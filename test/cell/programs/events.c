@@ -102,7 +102,9 @@ void settle(struct chubby *cell)
 {
 	struct chubby_contents contents;
 
-	WANT_CODE(chubby_read(cell, ROOT "nothing", &contents, NULL, &error), CHUBBY_NOT_FOUND);
+	WANT_CODE(chubby_read_with(cell, ROOT "nothing", CHUBBY_FROM_MASTER, &contents, NULL,
+				   &error),
+		  CHUBBY_NOT_FOUND);
 }
 
 uint64_t present_revision(struct chubby *cell)
