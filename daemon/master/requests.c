@@ -211,6 +211,12 @@ void reply_to_result(struct master *m, const struct moment *at, const struct ope
 	case MESSAGE_REVOKE_LOCK:
 		revoke_applied(m, c, r);
 		return;
+	case MESSAGE_END_SESSION_OF:
+		/* The session has ended while this call waited for its cache lease, perhaps by an
+		 * earlier attempt of the same caller. A later call would be told the same. */
+		if (out.error == ERROR_SESSION_EXPIRED)
+			out.error = ERROR_NOT_FOUND;
+		break;
 	case MESSAGE_CLOSE:
 		out.error = ERROR_OK; /* Close never fails */
 		break;
