@@ -134,6 +134,16 @@ foreach name, long : {'watch': '0', 'watch-long': '1'}
     priority: 1, env: cell_env + {'CHUBBY_TEST_LONG': long},
     depends: [cell_watchers, chubbyd_exe, chubby_exe])
 endforeach
+# The clients' caches. The long run holds times to their bounds, so it needs the machine.
+cell_cacher = executable('cacher', 'programs/cacher.c', dependencies: [chubby_dep, threads_dep])
+cell_cache_storm = executable('cache_storm', 'programs/cache_storm.c', 'programs/history.c',
+  include_directories: lib_inc, dependencies: [chubby_dep, base_dep, threads_dep])
+foreach name, long : {'cache': '0', 'cache-long': '1'}
+  test(name, python, args: files('cache_test.py'),
+    suite: name == 'cache' ? ['cell'] : ['cell', 'alone', 'nightly'], is_parallel: name == 'cache',
+    timeout: long == '1' ? 900 : 240, priority: 1, env: cell_env + {'CHUBBY_TEST_LONG': long},
+    depends: [release, cell_cacher, cell_cache_storm, chubbyd_exe, chubby_exe])
+endforeach
 # Calls without waiting, and what is left of a connection.
 cell_async = executable('async',
   'programs/async.c', 'programs/async_blocked.c', 'programs/async_callbacks.c',

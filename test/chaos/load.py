@@ -6,6 +6,8 @@
            their lease, judged by ../cell/lib/nightly.py
   deaths   holders of a lock that are killed, one after the other: the next is not granted it before
            lease and lock-delay are over
+  caches   clients that read counters through their caches, and are stopped beyond their cache lease
+           and beyond their session's lease; ../cell/lib/cache_storm.py has them and their judge
 """
 import bisect
 import collections

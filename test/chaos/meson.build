@@ -3,7 +3,8 @@
 chaos_shim = shared_library('chaos_shim', 'shim.c', 'shim_disk.c',
   dependencies: dependency('threads'),
   override_options: ['b_sanitize=none'])
-chaos_needs = [chaos_shim, cell_storm, cell_holder, fenced_write, chubbyd_exe, chubby_exe]
+chaos_needs = [chaos_shim, cell_storm, cell_cache_storm, cell_holder, fenced_write, chubbyd_exe,
+  chubby_exe]
 test('chaos', find_program('run'), args: ['--minutes', '1', '--seed', '1', '--need-world'],
   suite: 'chaos', timeout: 400, is_parallel: false, env: cell_env, depends: chaos_needs)
 test('chaos-long', find_program('run'), args: ['--minutes', '10', '--need-world'],
