@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "cancellation.h"
 #include "forks.h"
 
 #define PATH_PREFIX "/ls/"
@@ -187,6 +188,8 @@ bool cache_answers(struct cache_read *read, enum chubby_code *ret_code,
 
 	if (copies == NULL || cell->pid != forks_own_pid())
 		return false;
+	/* A thread that is cancelled asynchronously would stay counted as a reader for ever. */
+	cancellation_disable();
 	v = copies_enter(copies);
 	if (lease_runs(&cell->cache))
 		copy = read->handle != NULL ? find_by_handle(v, read->handle, kinds)
@@ -199,6 +202,7 @@ bool cache_answers(struct cache_read *read, enum chubby_code *ret_code,
 	else
 		read->is_inside = client_enter(cell, NULL) == CHUBBY_OK;
 	copies_leave(v);
+	cancellation_restore();
 	return answered;
 }
 

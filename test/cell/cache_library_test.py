@@ -98,6 +98,11 @@ def disconnect() -> None:
     alone("disconnect")
 
 
+def cancelled() -> None:
+    """a thread that is cancelled at once, in the middle of a warm read, finishes that read"""
+    alone("cancelled")
+
+
 if __name__ == "__main__":
     cells.run(files, names, refusals, named, rights, rarely, limit, handles, rests, silent,
-              threads, disconnect)
+              threads, disconnect, cancelled)

@@ -167,10 +167,13 @@ int main(int argc, char **argv)
 		const char *name;
 		void (*run)(void);
 	} modes[] = {
-		{"files", run_files},   {"names", run_names},     {"refusals", run_refusals},
-		{"named", run_named},   {"rights", run_rights},   {"rarely", run_rarely},
-		{"limit", run_limit},   {"handles", run_handles}, {"rests", run_rests},
-		{"silent", run_silent}, {"threads", run_threads}, {"disconnect", run_disconnect},
+		{"files", run_files},         {"names", run_names},
+		{"refusals", run_refusals},   {"named", run_named},
+		{"rights", run_rights},       {"rarely", run_rarely},
+		{"limit", run_limit},         {"handles", run_handles},
+		{"rests", run_rests},         {"silent", run_silent},
+		{"threads", run_threads},     {"disconnect", run_disconnect},
+		{"cancelled", run_cancelled},
 	};
 
 	alarm(100); /* this ends every loop that waits for something in vain */

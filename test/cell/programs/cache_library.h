@@ -74,5 +74,6 @@ void run_rests(void);
 void run_silent(void);
 void run_threads(void);
 void run_disconnect(void);
+void run_cancelled(void);
 
 #endif

@@ -6,6 +6,7 @@
 #include <sched.h>
 #include <semaphore.h>
 
+#include "client.h"
 #include "copies.h"
 
 #define SPARE_HANDLES_MAX 128
@@ -292,4 +293,39 @@ void run_disconnect(void)
 	chubby_disconnect(cell);
 	WANT(is_awaited);
 	WANT(pthread_join(finder, NULL) == 0 && pthread_join(misser, NULL) == 0);
+}
+
+/* ---- cancelling ----------------------------------------------------------------------------- */
+
+static void *cancelled_run(void *h)
+{
+	struct chubby_stat stat;
+
+	/* NOLINTNEXTLINE(cert-pos47-c,concurrency-thread-canceltype-asynchronous) */
+	WANT(pthread_setcanceltype(PTHREAD_CANCEL_ASYNCHRONOUS, NULL) == 0);
+	stops_in_store = true;
+	while (stops_in_store)
+		WANT_OK(chubby_stat_with(h, CHUBBY_WITHOUT_LOCK_STATE, &stat, &error));
+	return NULL;
+}
+
+void run_cancelled(void)
+{
+	struct chubby *cell = connected(NULL);
+	struct chubby_handle *h;
+	pthread_t reader;
+
+	sem_init(&stands, 0, 0);
+	put(cell, ROOT "a", "one");
+	h = opened(cell, ROOT "a", CHUBBY_READ);
+	UNTIL_HIT(cell)
+		WANT(got(h, "one"));
+	WANT(pthread_create(&reader, NULL, cancelled_run, h) == 0);
+	WANT(sem_wait(&stands) == 0 && pthread_cancel(reader) == 0);
+	ask("pause 0.1");
+	is_awaited = true;
+	WANT(pthread_join(reader, NULL) == 0);
+	/* Otherwise nothing would ever be freed, and the disconnect would not return. */
+	WANT(!real_have_readers(cell->cache.copies));
+	chubby_disconnect(cell);
 }
