@@ -98,7 +98,7 @@ static bool work_read(struct client *c)
 	int64_t began_ns = clock_now_ns();
 	struct chubby_contents contents;
 
-	if (chubby_get(c->own, &contents, NULL, &c->error) != CHUBBY_OK)
+	if (chubby_get_with(c->own, CHUBBY_FROM_MASTER, &contents, NULL, &c->error) != CHUBBY_OK)
 		return false;
 	chubby_contents_free(&contents);
 	c->count++;
