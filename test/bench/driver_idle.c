@@ -27,6 +27,12 @@ static bool caches_fill(const struct run *r, struct peer_client **clients)
 		complain(r->peer->name, "--cache", "this system has nothing like it");
 		return false;
 	}
+	/* The first cache lease of a session needs a log write. The second read asks for it, so
+	 * that sessions need not wait for these writes one after the other. */
+	for (uint32_t i = 0; i < 2 * r->clients; i++) {
+		if (!r->peer->read_cached(clients[i / 2]))
+			return false;
+	}
 	for (uint32_t i = 0; i < r->clients; i++) {
 		if (!r->peer->cache_fill(clients[i]))
 			return false;
