@@ -94,6 +94,12 @@ static void start(struct host *h, uint32_t process)
 		sim_host_start(h);
 }
 
+static void resume(struct host *h, uint32_t process)
+{
+	if (h->state == HOST_PAUSED && h->process == process)
+		sim_host_resume(h);
+}
+
 static void settled(struct world *w)
 {
 	w->settled_ns = w->now_ns;
@@ -122,8 +128,7 @@ static void handle(struct world *w, struct sim_event *e)
 		start(h, e->process);
 		break;
 	case EVENT_RESUME:
-		if (h->state == HOST_PAUSED && h->process == e->process)
-			sim_host_resume(h);
+		resume(h, e->process);
 		break;
 	case EVENT_FAULT:
 		sim_fault(w, e->number);
