@@ -34,7 +34,7 @@ part slow 6b "the newest chosen change counts for every slot" newest=2 alpha=3 w
 part quick 7 "who is no member leads on" outsiders=1 lease=1
 part slow 8a "a lease outlives the voters among whom it was counted" lease_rule=3 lease=1
 part slow 8b "the voters in force give the lease; several are exchanged at once" \
-	lease_rule=1 lease=1 lease_p1=0 jump=1 wait=0 alpha=2
+	lease_rule=1 lease=1 lease_p1=0 jump=1 wait=0 alpha=2 ballots=2 slots=3
 part quick 8c "the newest voters give the lease; two changes are under way" \
 	lease_rule=2 lease=1 wait=0 alpha=2
 part quick 9 "a master serves before its first own entry is chosen" no_epoch=1 lease=1
