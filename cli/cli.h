@@ -65,6 +65,7 @@ struct cli {
 	bool yes, now, follow;
 	uint64_t slots;      /* 0: not given */
 	const char *address; /* NULL: not given */
+	const char *owner;   /* NULL: not given */
 	const char *reason;  /* NULL: not given */
 	int argument_count;  /* arguments behind the options */
 	char **arguments;
@@ -96,6 +97,7 @@ enum option_set {
 	TAKES_ADDRESS = 1 << 21,
 	TAKES_FOLLOW = 1 << 22,
 	TAKES_VERB = 1 << 23, /* with TAKES_COMMAND: a verb comes first, and a command needs "--" */
+	TAKES_OWNER = 1 << 28,
 	TAKES_WAIT = 1 << 24, /* --timeout limits the wait for other participants */
 };
 

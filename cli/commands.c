@@ -27,8 +27,8 @@ static const struct command commands[] = {
 			"this one ends, unless nohup, setsid or --outlive-parent keeps it.\n"
 			"With --slots PATH is a directory with N locks, and the command gets one\n"
 			"of them: CHUBBY_SLOT is its number. All users must name the same N.\n",
-		.takes = TAKES_TRY | TAKES_SHARED | TAKES_SLOTS | TAKES_LOCK_DELAY | TAKES_LEASE |
-			 TAKES_KILL_AFTER | TAKES_ONCE | TAKES_COMMAND,
+		.takes = TAKES_TRY | TAKES_SHARED | TAKES_SLOTS | TAKES_OWNER | TAKES_LOCK_DELAY |
+			 TAKES_LEASE | TAKES_KILL_AFTER | TAKES_ONCE | TAKES_COMMAND,
 		.least = 1,
 		.most = -1,
 		.first = ARGUMENT_PATH,

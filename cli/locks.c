@@ -11,6 +11,8 @@
 #include "wire/path.h"
 
 #define PAGE 256
+/* Enough for a lock with as many holders and waiters as there may be. */
+#define WHO_PAGES_MAX 1024
 #define CHECK_ARENA_BYTES ((size_t)1 << 20)
 
 /* ---- one lock ------------------------------------------------------------------------------- */
@@ -25,6 +27,7 @@ static json_t *json_of_party(const struct wire_lock_party *p, int64_t now_unix_m
 		json_of_bytes(p->command), "since_unix_ms", (json_int_t)p->since_unix_ms, "age_ms",
 		(json_int_t)(now_unix_ms > p->since_unix_ms ? now_unix_ms - p->since_unix_ms : 0));
 
+	json_object_set_new(j, "owner", json_of_bytes(p->owner));
 	if (holds)
 		json_object_set_new(j, "token", json_integer((json_int_t)p->fencing_token));
 	else
@@ -63,7 +66,12 @@ static void print_party(const char *role, const struct wire_lock_party *p, int64
 	printf("), %s for %s", mode_name(p->mode), age);
 	if (p->fencing_token != 0)
 		printf(", token %" PRIu64, p->fencing_token);
-	printf(", session %" PRIu64 "\n", p->session.n);
+	printf(", session %" PRIu64, p->session.n);
+	if (p->owner.size > 0) {
+		printf(", owner ");
+		print_bytes(p->owner);
+	}
+	printf("\n");
 }
 
 static void print_lock(const struct wire_lock_status *l, int64_t now_unix_ms)
@@ -80,7 +88,7 @@ static void print_lock(const struct wire_lock_status *l, int64_t now_unix_ms)
 	for (uint32_t i = 0; i < l->shown_waiter_count; i++)
 		print_party("waiting", &l->waiters[i], now_unix_ms);
 	if (l->waiter_count > l->shown_waiter_count)
-		printf("  … and %" PRIu32 " more waiting\n",
+		printf("  … and %" PRIu32 " more waiting: `chubby who` shows all\n",
 		       l->waiter_count - l->shown_waiter_count);
 }
 
@@ -183,7 +191,57 @@ bool same_node(struct bytes a, struct bytes b)
 	       bytes_equal(inner_a, inner_b);
 }
 
-/* Looks through one page; *ret_found: the node was in it, and was shown. */
+static const struct wire_lock_party *parties_join(struct wire_lock_party **all, uint32_t *count,
+						  const struct wire_lock_party *more,
+						  uint32_t more_count)
+{
+	*all = mem_realloc_array(*all, *count + more_count, sizeof(**all));
+	for (uint32_t i = 0; i < more_count; i++)
+		(*all)[(*count)++] = more[i];
+	return *all;
+}
+
+/* Asks for the further holders and waiters of the lock, and shows it with all of them. */
+static int who_whole(const struct cli *c, struct chubby_operator *o, struct request *r,
+		     const struct wire_lock_status *first, int64_t now_unix_ms)
+{
+	struct wire_lock_party *holders = NULL, *waiters = NULL;
+	const struct wire_lock_status *page = first;
+	struct wire_lock_status whole = *first;
+	struct arena *arenas = NULL;
+	size_t pages = 0;
+	int status = 0;
+
+	whole.holder_count = whole.shown_waiter_count = 0;
+	while (page != NULL) {
+		struct reply reply = {0};
+
+		whole.holders = parties_join(&holders, &whole.holder_count, page->holders,
+					     page->holder_count);
+		whole.waiters = parties_join(&waiters, &whole.shown_waiter_count, page->waiters,
+					     page->shown_waiter_count);
+		if (page->next_parties.size == 0 || pages == WHO_PAGES_MAX)
+			break;
+		r->list_locks.after_parties = page->next_parties;
+		arenas = mem_realloc_array(arenas, pages + 1, sizeof(*arenas));
+		status = operator_ask(c, o, r, &arenas[pages++], &reply);
+		page = status == 0 && reply.list_locks.count > 0 ? reply.list_locks.locks : NULL;
+	}
+	/* The queue may have changed between the pages. */
+	if (pages > 0 && pages < WHO_PAGES_MAX)
+		whole.waiter_count = whole.shown_waiter_count;
+	if (status == 0)
+		status = who_show(c, &whole, now_unix_ms);
+	while (pages > 0)
+		arena_release(&arenas[--pages]);
+	free(arenas);
+	free(holders);
+	free(waiters);
+	return status;
+}
+
+/* Looks through one page; *ret_found: the node was in it, and was shown. A master of an earlier
+ * version does not know `one`, and lists all that is below the node too. */
 static int who_page(const struct cli *c, struct chubby_operator *o, uint64_t *after,
 		    bool *ret_found)
 {
@@ -193,7 +251,7 @@ static int who_page(const struct cli *c, struct chubby_operator *o, uint64_t *af
 	int status;
 
 	r.list_locks.path = bytes_of_text(c->arguments[0]);
-	r.list_locks.all = true;
+	r.list_locks.all = r.list_locks.one = true;
 	r.list_locks.after = *after;
 	r.list_locks.limit = PAGE;
 	status = operator_ask(c, o, &r, &arena, &reply);
@@ -202,7 +260,7 @@ static int who_page(const struct cli *c, struct chubby_operator *o, uint64_t *af
 
 		if (same_node(l->path, r.list_locks.path)) {
 			*ret_found = true;
-			status = who_show(c, l, reply.list_locks.now_unix_ms);
+			status = who_whole(c, o, &r, l, reply.list_locks.now_unix_ms);
 			break;
 		}
 	}

@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/complain.h"
+#include "owner.h"
 
 #define TIME_WANTED "a time such as 5, 5s, 250ms or 2m"
 #define LEASE_MIN_MS 1000
@@ -53,6 +54,7 @@ enum {
 	OPTION_NOW,
 	OPTION_SLOTS,
 	OPTION_ADDRESS,
+	OPTION_OWNER,
 	OPTION_FOLLOW
 };
 
@@ -64,6 +66,8 @@ static const struct option_row rows[] = {
 	 "take a shared lock, which others may hold too"},
 	{OPTION_SLOTS, "slots", "N", TAKES_SLOTS, 0,
 	 "a semaphore: let N hold it at once, 1 to 256"},
+	{OPTION_OWNER, "owner", "TEXT", TAKES_OWNER, 0,
+	 "what `chubby who` shows for this holder, such as an order number"},
 	{OPTION_ADDRESS, "address", "TEXT", TAKES_ADDRESS, 0,
 	 "what `chubby leader` shows (this machine's name)"},
 	{OPTION_FOLLOW, "follow", NULL, TAKES_FOLLOW, 0,
@@ -200,6 +204,17 @@ static int number_option(const char *option, uint64_t least, uint64_t most, cons
 	return 0;
 }
 
+static int owner_option(struct cli *c)
+{
+	struct chubby_error e;
+
+	c->owner = optarg;
+	if (owner_check(optarg, &e) == CHUBBY_OK)
+		return 0;
+	say("--owner: %s", e.message);
+	return EXIT_USAGE;
+}
+
 static int value_take(struct cli *c, int option)
 {
 	uint64_t n;
@@ -255,6 +270,8 @@ static int value_take(struct cli *c, int option)
 	case OPTION_REASON:
 		c->reason = optarg;
 		return 0;
+	case OPTION_OWNER:
+		return owner_option(c);
 	case OPTION_ADDRESS:
 		c->address = optarg;
 		return 0;

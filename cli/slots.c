@@ -31,7 +31,8 @@ static int slot_obtain(struct holding *h, void *entering)
 	if (status != 0)
 		return status;
 	if (chubby_semaphore_new(h->cell, h->path, (uint32_t)h->cli->slots, &e->semaphore,
-				 &error) != CHUBBY_OK)
+				 &error) != CHUBBY_OK ||
+	    chubby_semaphore_set_owner(e->semaphore, h->cli->owner, &error) != CHUBBY_OK)
 		return failure(&error);
 	status = holder_wait_for(h, &wait);
 	h->handle = chubby_semaphore_handle(e->semaphore);

@@ -557,6 +557,38 @@ CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_check_sequencer(struct chubby
 								   uint64_t *ret_token,
 								   struct chubby_error *ret_error);
 
+#define CHUBBY_OWNER_MAX_BYTES 256
+
+/* Gives later acquires of this handle a text that others can read, such as the number of an order:
+ * see chubby_contenders(), and `chubby who`. It is UTF-8; NULL means none. A lock that a multi
+ * acquires has none. TOO_LARGE, INVALID_ARGUMENT: the handle keeps its text. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_set_owner(struct chubby_handle *handle,
+							     const char *owner,
+							     struct chubby_error *ret_error);
+
+/* A holder of a lock, or a waiter. The library makes it, and later versions may add members. */
+struct chubby_contender {
+	const char *owner; /* of chubby_set_owner(); "" if there is none, as the next three */
+	const char *principal;
+	const char *host;
+	const char *command;
+	uint64_t session;
+	uint64_t token; /* its fencing token; 0: it waits */
+	int64_t since_unix_ms;
+	uint32_t pid;
+	enum chubby_mode mode;
+};
+struct chubby_contenders {
+	size_t count;
+	struct chubby_contender **items; /* owned; the holders, then the queue in its order */
+};
+/* Lists who holds the handle's lock and who waits for it; open it with CHUBBY_READ or CHUBBY_WRITE.
+ * More than 256 are read in several steps, between which the list may change. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_contenders(
+	struct chubby_handle *handle, struct chubby_contenders *ret_contenders,
+	struct chubby_error *ret_error);
+CHUBBY_API void chubby_contenders_free(struct chubby_contenders *contenders);
+
 /* ---- several at once ------------------------------------------------------------------------ */
 
 enum chubby_op_kind {
@@ -625,6 +657,11 @@ struct chubby_lock;
 CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_lock(
 	struct chubby *cell, const char *path, const struct chubby_acquire_options *options,
 	struct chubby_lock **ret_lock, struct chubby_error *ret_error);
+/* Does the same under a name that others can read: see chubby_set_owner(). */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_lock_as(
+	struct chubby *cell, const char *path, const char *owner,
+	const struct chubby_acquire_options *options, struct chubby_lock **ret_lock,
+	struct chubby_error *ret_error);
 /* Acquires the locks of 1 to 64 different paths, or none of them. It takes them one after the
  * other in byte order of the paths, so that callers of this function never wait for each other
  * in a circle. `wait_ms` of the options is for all locks together. ret_locks[i] is the lock of
@@ -753,6 +790,12 @@ CHUBBY_START chubby_release_start(struct chubby_handle *handle, chubby_done_call
 				  void *context, struct chubby_call **ret_call,
 				  struct chubby_error *ret_error);
 CHUBBY_START chubby_release_finish(struct chubby_call *call, struct chubby_error *ret_error);
+CHUBBY_START chubby_contenders_start(struct chubby_handle *handle, chubby_done_callback *done,
+				     void *context, struct chubby_call **ret_call,
+				     struct chubby_error *ret_error);
+CHUBBY_START chubby_contenders_finish(struct chubby_call *call,
+				      struct chubby_contenders *ret_contenders,
+				      struct chubby_error *ret_error);
 CHUBBY_START chubby_check_sequencer_start(struct chubby *cell, const char *sequencer,
 					  chubby_done_callback *done, void *context,
 					  struct chubby_call **ret_call,
@@ -832,6 +875,9 @@ struct chubby_semaphore;
 CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_semaphore_new(
 	struct chubby *cell, const char *path, uint32_t slots,
 	struct chubby_semaphore **ret_semaphore, struct chubby_error *ret_error);
+/* Gives the locks that the object takes from now on a text, as chubby_set_owner() does. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_semaphore_set_owner(
+	struct chubby_semaphore *semaphore, const char *owner, struct chubby_error *ret_error);
 /* Waits for a slot, in the order of arrival. Do not call it in a callback of the connection. BUSY,
  * DEADLINE_EXCEEDED: all are taken. INVALID_ARGUMENT: the semaphore was made with another number of
  * slots. ALREADY_HELD: this object has not released its slot. */

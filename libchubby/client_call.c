@@ -14,6 +14,7 @@ void client_call_release(struct chubby_call *call)
 	arena_release(&call->arena);
 	arena_release(&call->arguments);
 	chubby_dir_free(&call->dir);
+	chubby_contenders_free(&call->contenders);
 	free(call->guard);
 	free(call->held_rows);
 }
@@ -135,9 +136,13 @@ void client_call_dispose(struct chubby_call *call)
 /* Several pages make one listing. True: the next one was asked for. */
 static bool listing_goes_on(struct chubby_call *call)
 {
-	if (call->request.kind != MESSAGE_READ_DIR || call->error != ERROR_OK)
+	const enum message_kind kind = call->request.kind;
+
+	if ((kind != MESSAGE_READ_DIR && kind != MESSAGE_CONTENDERS) || call->error != ERROR_OK)
 		return false;
-	if (!read_dir_take(call)) {
+	if (kind == MESSAGE_CONTENDERS && !contenders_take(call))
+		return false;
+	if (kind == MESSAGE_READ_DIR && !read_dir_take(call)) {
 		cache_listing_ended(call);
 		return false;
 	}

@@ -59,12 +59,13 @@ struct chubby_call {
 
 	/* The answer: the library thread's until the call is done. */
 	enum error error;
-	struct reply reply;               /* OK: points into `arena` */
-	struct arena arena;               /* owned */
-	char message[CALL_MESSAGE_BYTES]; /* not OK: what the cell or the session said */
-	bool says_all;                    /* the message needs no other words */
-	int64_t failed_op;                /* a refused MULTI: which operation; -1: about none */
-	struct chubby_dir dir;            /* owned: the pages of a listing so far */
+	struct reply reply;                  /* OK: points into `arena` */
+	struct arena arena;                  /* owned */
+	char message[CALL_MESSAGE_BYTES];    /* not OK: what the cell or the session said */
+	bool says_all;                       /* the message needs no other words */
+	int64_t failed_op;                   /* a refused MULTI: which operation; -1: about none */
+	struct chubby_dir dir;               /* owned: the pages of a listing so far */
+	struct chubby_contenders contenders; /* likewise */
 
 	/* The library thread uses these. */
 	struct post post, cancel_post;

@@ -25,6 +25,7 @@ static void handle_free(struct chubby_handle *h)
 	free(h->loss);
 	free(h->sequencer);
 	free(h->guard);
+	free(h->owner);
 	free(h->path);
 	free(h);
 }

@@ -35,6 +35,7 @@ struct chubby_handle {
 	uint64_t threatened_grant; /* the latest one whose node another handle was to delete */
 	uint64_t taker;            /* the thread that got it: self_deadlock_thread() */
 	char *guard;               /* owned; the sequencer that every call brings, NULL: none */
+	char *owner;               /* owned; the text that every acquire brings, NULL: none */
 	/* The cell's users_mutex guards the next members. */
 	UT_hash_handle hh;        /* in the cell's handles, by token */
 	UT_hash_handle by_number; /* in its numbered_handles */
@@ -86,6 +87,12 @@ void stat_forget_lock(struct chubby_stat *stat);
 /* Adds a page to the call's listing. True: there are more, and the call asks for the next one. */
 MUST_USE bool read_dir_take(struct chubby_call *call);
 
+/* ---- contenders.c --------------------------------------------------------------------------- */
+/* Gives an ACQUIRE the handle's text. */
+void owner_add(struct chubby_call *call, struct chubby_handle *h);
+/* Does for the contenders of a lock what read_dir_take() does. */
+MUST_USE bool contenders_take(struct chubby_call *call);
+
 /* ---- watch.c -------------------------------------------------------------------------------- */
 /* Wakes the threads that wait for an event of the handle. */
 void handle_events_wake(struct chubby_handle *h);
@@ -136,6 +143,7 @@ struct lock_until lock_until(const struct chubby *cell, const struct chubby_acqu
 struct wanted_lock {
 	struct chubby *cell;
 	const char *path;
+	const char *owner; /* may be NULL */
 	const struct chubby_acquire_options *options;
 	const struct lock_until *until;
 	struct chubby_handle *handle; /* NULL: not opened yet */

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "cancellation.h"
+#include "owner.h"
 
 struct chubby_lock {
 	struct chubby_handle *handle;        /* owned by the cell's list */
@@ -72,6 +73,8 @@ static enum chubby_code obtain_once(struct wanted_lock *w, struct chubby_error *
 
 	if (w->handle == NULL)
 		code = lock_open(w, &w->handle, ret_error);
+	if (code == CHUBBY_OK && w->owner != NULL)
+		code = chubby_set_owner(w->handle, w->owner, ret_error);
 	if (code != CHUBBY_OK)
 		return code;
 	if (o.wait_ms > 0) {
@@ -110,16 +113,18 @@ void lock_abandon(void *wish)
 	chubby_close_start(w->handle);
 }
 
-static enum chubby_code lock_alone(struct chubby *cell, const char *path,
+static enum chubby_code lock_alone(struct chubby *cell, const char *path, const char *owner,
 				   const struct chubby_acquire_options *options,
 				   struct chubby_lock **ret_lock, struct chubby_error *ret_error)
 {
 	struct chubby_acquire_options o = options != NULL ? *options
 							  : chubby_acquire_options_default();
-	struct wanted_lock w = {.cell = cell, .path = path, .options = &o};
+	struct wanted_lock w = {.cell = cell, .path = path, .owner = owner, .options = &o};
 	enum chubby_code code = acquire_options_check(&o, ret_error);
 	struct lock_until until;
 
+	if (code == CHUBBY_OK)
+		code = owner_check(owner, ret_error);
 	if (code != CHUBBY_OK)
 		return code;
 	until = lock_until(cell, &o);
@@ -138,9 +143,9 @@ static enum chubby_code lock_alone(struct chubby *cell, const char *path,
 	return code;
 }
 
-enum chubby_code chubby_lock(struct chubby *cell, const char *path,
-			     const struct chubby_acquire_options *options,
-			     struct chubby_lock **ret_lock, struct chubby_error *ret_error)
+enum chubby_code chubby_lock_as(struct chubby *cell, const char *path, const char *owner,
+				const struct chubby_acquire_options *options,
+				struct chubby_lock **ret_lock, struct chubby_error *ret_error)
 {
 	struct chubby_handle *none;
 	enum chubby_code code;
@@ -151,9 +156,16 @@ enum chubby_code chubby_lock(struct chubby *cell, const char *path,
 	if (client_enter(cell, NULL) != CHUBBY_OK)
 		return handle_open(cell, path, CHUBBY_WRITE | CHUBBY_CREATE, NULL, 0, 0, &none,
 				   NULL, ret_error);
-	code = lock_alone(cell, path, options, ret_lock, ret_error);
+	code = lock_alone(cell, path, owner, options, ret_lock, ret_error);
 	client_leave(cell);
 	return code;
+}
+
+enum chubby_code chubby_lock(struct chubby *cell, const char *path,
+			     const struct chubby_acquire_options *options,
+			     struct chubby_lock **ret_lock, struct chubby_error *ret_error)
+{
+	return chubby_lock_as(cell, path, NULL, options, ret_lock, ret_error);
 }
 
 void chubby_unlock(struct chubby_lock *l)

@@ -88,12 +88,17 @@ static struct post *inbox_take(struct chubby *cell)
 /* An older master cannot name a request that it does not know, so the sentence is made here. */
 static void unimplemented_explain(struct chubby_call *c)
 {
-	if (c->request.kind != MESSAGE_WATCH && c->request.kind != MESSAGE_READ)
+	static const char *const lacks[MESSAGE_KIND_END] = {
+		[MESSAGE_WATCH] = "tells no changes",
+		[MESSAGE_READ] = "reads a file only by a handle",
+		[MESSAGE_CONTENDERS] = "shows the queue of a lock only to `chubby who`",
+	};
+
+	if (lacks[c->request.kind] == NULL)
 		return;
 	snprintf(c->message, sizeof(c->message),
 		 "the master runs an older version, which %s: upgrade every replica",
-		 c->request.kind == MESSAGE_WATCH ? "tells no changes"
-						  : "reads a file only by a handle");
+		 lacks[c->request.kind]);
 	c->says_all = true;
 }
 

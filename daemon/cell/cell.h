@@ -53,9 +53,10 @@
 #define CELL_ACL_NAMES 3
 #define CELL_MEMBERS_MAX_BYTES ((size_t)160 << 10) /* as WIRE_MEMBERS_MAX_BYTES */
 /* The newest format of entries and rows: 3 has numbered and ephemeral nodes in a multi, and 4
- * has cache leases. */
+ * has cache leases and the owners of locks. */
 #define CELL_FORMAT 4
 #define CELL_FORMAT_CACHE 4
+#define CELL_FORMAT_OWNERS 4
 #define CELL_CACHE_LEASE_MAX_NS (60 * NS_PER_S)
 #define CELL_CACHED_NAMES_BYTES 128
 #define CELL_NUMBER_DIGITS 20 /* of a numbered node */
@@ -206,7 +207,8 @@ struct entry {
 			bool try_only; /* gives BUSY instead of joining the FIFO */
 			/* Lock-delay that follows if the holder of this grant fails. */
 			int64_t lock_delay_ns;
-			int64_t wait_ns; /* longest wait in the queue; 0: no limit */
+			int64_t wait_ns;    /* longest wait in the queue; 0: no limit */
+			struct bytes owner; /* for display */
 		} acquire;
 		struct {
 			uint64_t instance;
@@ -313,6 +315,7 @@ struct lock_holder {
 	struct grant grant;
 	int64_t lock_delay_ns;
 	int64_t since_unix_ms;
+	struct bytes owner; /* owned */
 };
 
 struct lock_waiter {
@@ -323,6 +326,7 @@ struct lock_waiter {
 	int64_t lock_delay_ns;
 	int64_t wait_ns;
 	int64_t since_unix_ms;
+	struct bytes owner; /* owned */
 };
 
 struct lock {

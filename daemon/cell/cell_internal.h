@@ -72,6 +72,7 @@ struct lock_entry {
 	struct lock_waiter *waiter_base; /* owned; lock.waiters points into it */
 	uint32_t waiter_capacity;
 	uint32_t holder_capacity;
+	uint32_t owner_bytes; /* of all holders and waiters */
 	/* The share of this lock in cell.lock_totals. */
 	uint32_t counted_waiters;
 	bool counted_held;
@@ -343,6 +344,7 @@ struct lock_request {
 	enum lock_mode mode;
 	int64_t lock_delay_ns;
 	int64_t wait_ns;
+	struct bytes owner; /* borrowed */
 };
 
 /* Grants the lock. The caller checked that it is free for that mode, and must call lock_settle()
@@ -379,6 +381,7 @@ uint32_t lock_holder_position(const struct lock *l, struct grant grant);
 uint32_t lock_waiter_position(const struct lock *l, struct revision ticket);
 
 /* Change the arrays alone; load.c and multi.c use them too. */
+/* These two copy the text of the owner. */
 void lock_put_holder(struct lock_entry *l, uint32_t position, const struct lock_holder *h);
 void lock_append_waiter(struct lock_entry *l, const struct lock_waiter *w);
 

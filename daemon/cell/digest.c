@@ -166,6 +166,13 @@ struct digest digest_of_keeper(uint64_t instance, struct keeper keeper)
 	return image_hash(&i);
 }
 
+/* A party without an owner has the digest that it has in earlier formats. */
+static void put_owner(struct image *i, struct bytes owner)
+{
+	if (owner.size > 0)
+		put_bytes(i, owner);
+}
+
 struct digest digest_of_holder(uint64_t instance, const struct lock_holder *h)
 {
 	struct image i;
@@ -177,6 +184,7 @@ struct digest digest_of_holder(uint64_t instance, const struct lock_holder *h)
 	put_grant(&i, h->grant);
 	put_u64(&i, (uint64_t)h->lock_delay_ns);
 	put_u64(&i, (uint64_t)h->since_unix_ms);
+	put_owner(&i, h->owner);
 	return image_hash(&i);
 }
 
@@ -193,6 +201,7 @@ struct digest digest_of_waiter(uint64_t instance, const struct lock_waiter *w)
 	put_u64(&i, (uint64_t)w->lock_delay_ns);
 	put_u64(&i, (uint64_t)w->wait_ns);
 	put_u64(&i, (uint64_t)w->since_unix_ms);
+	put_owner(&i, w->owner);
 	return image_hash(&i);
 }
 
@@ -278,7 +287,7 @@ void lock_count(struct cell *c, struct lock_entry *l)
 void lock_touch(struct cell *c, struct lock_entry *l)
 {
 	size_t list_bytes = l->lock.holder_count * sizeof(struct lock_holder) +
-			    l->lock.waiter_count * sizeof(struct lock_waiter);
+			    l->lock.waiter_count * sizeof(struct lock_waiter) + l->owner_bytes;
 
 	lock_count(c, l);
 	replace(c, &l->row, digest_of_lock(&l->lock));

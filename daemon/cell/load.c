@@ -85,9 +85,14 @@ static bool lock_is_sound(const struct lock *l)
 	for (uint32_t i = 0; i < l->waiter_count; i++) {
 		const struct lock_waiter *w = &l->waiters[i];
 
-		if (w->mode != LOCK_SHARED && w->mode != LOCK_EXCLUSIVE)
+		if ((w->mode != LOCK_SHARED && w->mode != LOCK_EXCLUSIVE) ||
+		    w->owner.size > CELL_TEXT_MAX_BYTES)
 			return false;
 		if (i > 0 && l->waiters[i - 1].ticket.n >= w->ticket.n)
+			return false;
+	}
+	for (uint32_t i = 0; i < l->holder_count; i++) {
+		if (l->holders[i].owner.size > CELL_TEXT_MAX_BYTES)
 			return false;
 	}
 	for (uint32_t i = 1; i < l->holder_count; i++) {

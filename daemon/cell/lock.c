@@ -65,6 +65,19 @@ uint32_t lock_waiter_position(const struct lock *l, struct revision ticket)
 
 /* ---- arrays -------------------------------------------------------------------------------- */
 
+static struct bytes owner_copy(struct lock_entry *l, struct bytes owner)
+{
+	l->owner_bytes += (uint32_t)owner.size;
+	return owner.size > 0 ? owned_copy(owner) : BYTES_NONE;
+}
+
+static void owner_free(struct lock_entry *l, struct bytes *owner)
+{
+	l->owner_bytes -= (uint32_t)owner->size;
+	if (owner->size > 0)
+		owned_free(owner);
+}
+
 void lock_put_holder(struct lock_entry *l, uint32_t position, const struct lock_holder *h)
 {
 	struct lock *lock = &l->lock;
@@ -78,6 +91,7 @@ void lock_put_holder(struct lock_entry *l, uint32_t position, const struct lock_
 	memmove(lock->holders + position + 1, lock->holders + position,
 		(lock->holder_count - position) * sizeof(lock->holders[0]));
 	lock->holders[position] = *h;
+	lock->holders[position].owner = owner_copy(l, h->owner);
 	lock->holder_count++;
 }
 
@@ -128,7 +142,8 @@ static void make_room_for_waiter(struct lock_entry *l)
 void lock_append_waiter(struct lock_entry *l, const struct lock_waiter *w)
 {
 	make_room_for_waiter(l);
-	l->lock.waiters[l->lock.waiter_count++] = *w;
+	l->lock.waiters[l->lock.waiter_count] = *w;
+	l->lock.waiters[l->lock.waiter_count++].owner = owner_copy(l, w->owner);
 }
 
 static void shrink_queue(struct lock_entry *l)
@@ -215,6 +230,10 @@ struct lock_entry *lock_ensure(struct cell *c, struct node_entry *n)
 
 void lock_entry_free(struct lock_entry *l)
 {
+	for (uint32_t i = 0; i < l->lock.holder_count; i++)
+		owner_free(l, &l->lock.holders[i].owner);
+	for (uint32_t i = 0; i < l->lock.waiter_count; i++)
+		owner_free(l, &l->lock.waiters[i].owner);
 	free(l->lock.holders);
 	free(l->waiter_base);
 	free(l);
@@ -245,11 +264,12 @@ bool lock_admits(const struct lock *l, enum lock_mode mode)
 
 /* Makes a holder of a lock user that is new, or that waited until now. */
 static const struct lock_holder *hold(struct cell *c, struct node_entry *n, struct lock_user *user,
-				      enum lock_mode mode, int64_t lock_delay_ns)
+				      enum lock_mode mode, int64_t lock_delay_ns,
+				      struct bytes owner)
 {
 	struct lock_entry *l = lock_of(n);
 	struct lock *lock = &l->lock;
-	struct lock_holder h = {.session = user->session, .handle = user->handle};
+	struct lock_holder h = {.session = user->session, .handle = user->handle, .owner = owner};
 
 	CHECK(lock_admits(lock, mode));
 	if (lock->mode == LOCK_FREE) {
@@ -265,7 +285,7 @@ static const struct lock_holder *hold(struct cell *c, struct node_entry *n, stru
 	h.since_unix_ms = c->meta.wall_unix_ms;
 	lock_put_holder(l, lock->holder_count, &h);
 	digest_add(&c->digest, digest_of_holder(lock->instance, &h));
-	l->row.added_bytes += sizeof(h);
+	l->row.added_bytes += sizeof(h) + owner.size;
 	user->holds = true;
 	user->grant = h.grant;
 	user->ticket = (struct revision){0};
@@ -277,7 +297,7 @@ const struct lock_holder *lock_grant(struct cell *c, struct node_entry *n,
 {
 	struct lock_user *user = lock_user_add(c, request->session, n, request->handle);
 
-	return hold(c, n, user, request->mode, request->lock_delay_ns);
+	return hold(c, n, user, request->mode, request->lock_delay_ns, request->owner);
 }
 
 void lock_enqueue(struct cell *c, struct node_entry *n, const struct lock_request *request)
@@ -291,6 +311,7 @@ void lock_enqueue(struct cell *c, struct node_entry *n, const struct lock_reques
 		.lock_delay_ns = request->lock_delay_ns,
 		.wait_ns = request->wait_ns,
 		.since_unix_ms = c->meta.wall_unix_ms,
+		.owner = request->owner,
 	};
 	struct lock_user *user = lock_user_add(c, request->session, n, request->handle);
 
@@ -298,7 +319,7 @@ void lock_enqueue(struct cell *c, struct node_entry *n, const struct lock_reques
 	user->ticket = w.ticket;
 	lock_append_waiter(l, &w);
 	digest_add(&c->digest, digest_of_waiter(l->lock.instance, &w));
-	l->row.added_bytes += sizeof(w);
+	l->row.added_bytes += sizeof(w) + w.owner.size;
 }
 
 /* ---- out ----------------------------------------------------------------------------------- */
@@ -351,6 +372,7 @@ void lock_drop_holder(struct cell *c, struct node_entry *n, uint32_t position, b
 
 	CHECK(position < lock->holder_count);
 	end_hold(c, lock, &lock->holders[position], failed, why);
+	owner_free(lock_of(n), &lock->holders[position].owner);
 	remove_holder(lock_of(n), position);
 }
 
@@ -361,6 +383,7 @@ void lock_drop_holder_later(struct cell *c, struct node_entry *n, uint32_t posit
 
 	CHECK(position < lock->holder_count);
 	end_hold(c, lock, &lock->holders[position], failed, why);
+	owner_free(lock_of(n), &lock->holders[position].owner);
 	lock->holders[position].session.n = 0;
 	if (gaps->holds == 0 || position < gaps->first_hold)
 		gaps->first_hold = position;
@@ -388,6 +411,7 @@ void lock_drop_waiter(struct cell *c, struct node_entry *n, uint32_t position, e
 
 	CHECK(position < l->lock.waiter_count);
 	end_wait(c, l->lock.instance, &l->lock.waiters[position], why);
+	owner_free(l, &l->lock.waiters[position].owner);
 	remove_waiter(l, position);
 }
 
@@ -398,6 +422,7 @@ void lock_drop_waiter_later(struct cell *c, struct node_entry *n, uint32_t posit
 
 	CHECK(position < lock->waiter_count);
 	end_wait(c, lock->instance, &lock->waiters[position], why);
+	owner_free(lock_of(n), &lock->waiters[position].owner);
 	lock->waiters[position].mode = LOCK_FREE;
 	if (gaps->count == 0 || position < gaps->first)
 		gaps->first = position;
@@ -440,7 +465,8 @@ static void grant_head(struct cell *c, struct node_entry *n)
 	CHECK(user != NULL && !user->holds);
 	remove_waiter(l, 0);
 	digest_subtract(&c->digest, digest_of_waiter(l->lock.instance, &w));
-	h = hold(c, n, user, w.mode, w.lock_delay_ns);
+	h = hold(c, n, user, w.mode, w.lock_delay_ns, w.owner);
+	owner_free(l, &w.owner);
 
 	f = effect_add(c, EFFECT_GRANTED);
 	f->session = w.session;

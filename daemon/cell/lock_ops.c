@@ -43,12 +43,13 @@ enum error apply_acquire(struct cell *c, const struct entry *e, struct result *r
 		.mode = mode,
 		.lock_delay_ns = clamp_delay(e->acquire.lock_delay_ns),
 		.wait_ns = e->acquire.wait_ns,
+		.owner = e->acquire.owner,
 	};
 	const struct lock_user *user;
 	struct lock_entry *l;
 
 	if ((mode != LOCK_SHARED && mode != LOCK_EXCLUSIVE) || e->acquire.lock_delay_ns < 0 ||
-	    e->acquire.wait_ns < 0)
+	    e->acquire.wait_ns < 0 || e->acquire.owner.size > CELL_TEXT_MAX_BYTES)
 		return ERROR_MALFORMED;
 	if (n == NULL)
 		return ERROR_HANDLE_STALE;

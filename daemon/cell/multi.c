@@ -219,6 +219,7 @@ static enum error do_release(struct multi *m, const struct multi_op *op, struct 
 	step->lock = *lock;
 	step->position = lock_holder_position(lock, user->grant);
 	step->holder = lock->holders[step->position];
+	step->holder.owner = owned_copy(step->holder.owner);
 	lock_drop_holder(m->c, n, step->position, false, ERROR_OK);
 	return ERROR_OK;
 }
@@ -267,6 +268,7 @@ static void undo_acquire(struct cell *c, const struct step *step)
 
 static void undo_release(struct cell *c, const struct step *step)
 {
+	struct bytes owner = step->holder.owner;
 	struct lock_entry *l = lock_of(step->node);
 	struct lock_user *user = lock_user_add(c, session_find(c, step->holder.session), step->node,
 					       step->holder.handle);
@@ -276,6 +278,7 @@ static void undo_release(struct cell *c, const struct step *step)
 	lock_put_holder(l, step->position, &step->holder);
 	digest_add(&c->digest, digest_of_holder(l->lock.instance, &step->holder));
 	restore_lock_fields(&l->lock, &step->lock);
+	owned_free(&owner);
 }
 
 static void undo_write(const struct step *step)
@@ -347,6 +350,7 @@ static void finish_step(struct cell *c, struct step *step)
 		break;
 	case MULTI_ACQUIRE:
 	case MULTI_RELEASE:
+		owned_free(&step->holder.owner);
 		lock_settle(c, step->node);
 		break;
 	default:

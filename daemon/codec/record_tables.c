@@ -100,6 +100,7 @@ static const struct field acquire_rows[] = {
 	BOOL(AcquireBody, try_only, entry, acquire.try_only),
 	I64(AcquireBody, lock_delay_ns, entry, acquire.lock_delay_ns),
 	I64(AcquireBody, wait_ns, entry, acquire.wait_ns),
+	BYTES(AcquireBody, owner, entry, acquire.owner, CELL_TEXT_MAX_BYTES),
 };
 static const struct fields acquire_fields = FIELDS(acquire_rows);
 

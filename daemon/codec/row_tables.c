@@ -55,6 +55,7 @@ static const struct field holder_rows[] = {
 	MESSAGE(HolderRow, grant, lock_holder, grant, &grant_fields),
 	I64(HolderRow, lock_delay_ns, lock_holder, lock_delay_ns),
 	I64(HolderRow, since_unix_ms, lock_holder, since_unix_ms),
+	BYTES(HolderRow, owner, lock_holder, owner, CELL_TEXT_MAX_BYTES),
 };
 static const struct fields holder_fields = FIELDS(holder_rows);
 
@@ -66,6 +67,7 @@ static const struct field waiter_rows[] = {
 	I64(WaiterRow, lock_delay_ns, lock_waiter, lock_delay_ns),
 	I64(WaiterRow, wait_ns, lock_waiter, wait_ns),
 	I64(WaiterRow, since_unix_ms, lock_waiter, since_unix_ms),
+	BYTES(WaiterRow, owner, lock_waiter, owner, CELL_TEXT_MAX_BYTES),
 };
 static const struct fields waiter_fields = FIELDS(waiter_rows);
 

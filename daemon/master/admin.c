@@ -8,30 +8,18 @@
 #define LIST_MAX_BYTES ((size_t)512 << 10)
 #define WAITERS_SHOWN 64
 
-static struct wire_lock_party party_of(const struct master *m, struct session_id session,
-				       struct handle_id handle)
+/* Describes a lock without its parties. */
+static struct wire_lock_status lock_head(struct master *m, const struct node *n)
 {
-	const struct session *s = cell_session(m->cell, session);
-	struct wire_lock_party p = {.session = session, .handle = handle};
-
-	CHECK(s != NULL);
-	p.principal = s->principal;
-	p.host = s->host;
-	p.pid = s->pid;
-	p.command = command_for_display(s->command);
-	return p;
-}
-
-static size_t party_bytes(const struct wire_lock_party *p)
-{
-	return 64 + p->principal.size + p->host.size + p->command.size;
-}
-
-static enum wire_lock_mode mode_of(enum lock_mode mode)
-{
-	return mode == LOCK_EXCLUSIVE ? WIRE_LOCK_EXCLUSIVE
-	       : mode == LOCK_SHARED  ? WIRE_LOCK_SHARED
-				      : WIRE_LOCK_FREE;
+	return (struct wire_lock_status){
+		.path = output_path(m, n->path),
+		.mode = wire_mode(n->lock->mode),
+		.instance = n->instance,
+		.lock_generation = n->lock->generation,
+		.waiter_count = n->lock->waiter_count,
+		.lock_delay_ns = n->lock->delay_ns,
+		.lock_delay_left_ns = lock_delay_left_ns(m, n),
+	};
 }
 
 static void lock_status(struct master *m, const struct node *n, struct wire_lock_status *out,
@@ -40,41 +28,51 @@ static void lock_status(struct master *m, const struct node *n, struct wire_lock
 	const struct lock *lock = n->lock;
 	uint32_t shown = lock->waiter_count < WAITERS_SHOWN ? lock->waiter_count : WAITERS_SHOWN;
 	uint32_t held = lock->holder_count < LIST_LIMIT ? lock->holder_count : LIST_LIMIT;
-	struct wire_lock_party *holders = output_alloc(m, held * sizeof(*holders));
-	struct wire_lock_party *waiters = output_alloc(m, shown * sizeof(*waiters));
+	struct wire_lock_party *parties = output_alloc(m, (held + shown) * sizeof(*parties));
 
-	for (uint32_t i = 0; i < held; i++) {
-		const struct lock_holder *h = &lock->holders[i];
+	for (uint32_t i = 0; i < held + shown; i++) {
+		struct wire_lock_party *p = &parties[i];
 
-		holders[i] = party_of(m, h->session, h->handle);
-		holders[i].mode = mode_of(lock->mode);
-		holders[i].since_unix_ms = h->since_unix_ms;
-		holders[i].fencing_token = lock->period.n;
-		*bytes += party_bytes(&holders[i]);
+		*p = lock_party_at(m, lock, i < held ? i : lock->holder_count + (i - held));
+		*bytes += 64 + p->principal.size + p->host.size + p->command.size + p->owner.size;
 	}
-	for (uint32_t i = 0; i < shown; i++) {
-		const struct lock_waiter *w = &lock->waiters[i];
-
-		waiters[i] = party_of(m, w->session, w->handle);
-		waiters[i].mode = mode_of(w->mode);
-		waiters[i].since_unix_ms = w->since_unix_ms;
-		waiters[i].ticket = w->ticket.n;
-		*bytes += party_bytes(&waiters[i]);
-	}
-	*out = (struct wire_lock_status){
-		.path = output_path(m, n->path),
-		.mode = mode_of(lock->mode),
-		.instance = n->instance,
-		.lock_generation = lock->generation,
-		.holder_count = held,
-		.holders = holders,
-		.shown_waiter_count = shown,
-		.waiters = waiters,
-		.waiter_count = lock->waiter_count,
-		.lock_delay_ns = lock->delay_ns,
-		.lock_delay_left_ns = lock_delay_left_ns(m, n),
-	};
+	*out = lock_head(m, n);
+	out->holder_count = held;
+	out->holders = parties;
+	out->shown_waiter_count = shown;
+	out->waiters = parties + held;
 	*bytes += out->path.size + 64;
+}
+
+/* Answers with one page of one lock; a node that was never locked is in no list. */
+static void list_one_lock(struct master *m, struct inbound *in, const struct node *n)
+{
+	struct reply out = {.kind = MESSAGE_LIST_LOCKS};
+	struct wire_lock_status *status = output_alloc(m, sizeof(*status));
+	struct contenders_page page;
+
+	if (n != NULL && n->lock != NULL) {
+		if (!contenders_page(m, in, n->lock, in->r->list_locks.after_parties, &page))
+			return;
+		*status = lock_head(m, n);
+		status->holder_count = page.holder_count;
+		status->holders = page.parties;
+		status->shown_waiter_count = page.count - page.holder_count;
+		status->waiters = page.parties + page.holder_count;
+		status->next_parties = page.next;
+		out.list_locks.count = 1;
+		out.list_locks.locks = status;
+	}
+	out.list_locks.now_unix_ms = in->at->wall_unix_ms;
+	out.revision = cell_meta(m->cell)->revision.n;
+	reply_with(m, in->call, true, &out);
+}
+
+/* Whoever may take a lock may see its queue, like those who may read its node. */
+static bool may_see_lock(struct master *m, struct read_check *o, const struct node *n)
+{
+	return read_check_allows(m, o, n) ||
+	       rights_denied(m, o->principal, n->path, n->acl, HANDLE_WRITE, NULL) == 0;
 }
 
 /* Returns true for the node at `inner` and for all nodes below it. */
@@ -102,8 +100,13 @@ void list_locks_request(struct master *m, struct inbound *in)
 
 	if (r->list_locks.path.size > 0 && !path_resolve(m, in, r->list_locks.path, &inner))
 		return;
-	if (!sees_all && !path_allowed(m, r->principal, inner, HANDLE_READ, &why)) {
+	if (!sees_all && !path_allowed(m, r->principal, inner, HANDLE_READ, &why) &&
+	    !path_allowed(m, r->principal, inner, HANDLE_WRITE, NULL)) {
 		reply_error(m, in->call, r->kind, ERROR_PERMISSION_DENIED, why);
+		return;
+	}
+	if (r->list_locks.one) {
+		list_one_lock(m, in, inner.size > 0 ? cell_node_at(m->cell, inner) : NULL);
 		return;
 	}
 	if (limit == 0 || limit > LIST_LIMIT)
@@ -116,7 +119,7 @@ void list_locks_request(struct master *m, struct inbound *in)
 
 		out.list_locks.next = n->instance;
 		if ((busy || r->list_locks.all) && is_at_or_below(n->path, inner) &&
-		    (sees_all || read_check_allows(m, &o, n)))
+		    (sees_all || may_see_lock(m, &o, n)))
 			lock_status(m, n, &locks[count++], &bytes);
 		n = cell_locked_after(m->cell, n->instance);
 	}

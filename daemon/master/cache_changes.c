@@ -81,6 +81,8 @@ static size_t entry_copy(const struct entry *e, struct entry *to)
 		copy.multi.ops = block_ops(&b, e);
 	} else if (e->kind == ENTRY_NODE_WRITE) {
 		copy.node_write.contents = block_bytes(&b, e->node_write.contents);
+	} else if (e->kind == ENTRY_ACQUIRE) {
+		copy.acquire.owner = block_bytes(&b, e->acquire.owner);
 	} else if (e->kind == ENTRY_NODE_SET_ACL) {
 		acl = copy.node_set_acl.acl;
 	} else if (e->kind == ENTRY_NODE_CREATE) {
@@ -229,8 +231,8 @@ bool change_waits(struct master *m, const struct moment *at, struct entry *e, st
 	struct cache_change *c;
 
 	paths_of(m, e, &paths);
-	/* An entry may be chosen after another mastership has begun, whose readers it has not waited
-	 * for. Then it must change nothing, and neither must those that its session sent after it. */
+	/* An entry may be chosen after another mastership has begun, whose readers it has not
+	 * waited for. Then it must change nothing, and neither must the later ones of its session. */
 	if (cell_meta(m->cell)->format >= CELL_FORMAT_CACHE &&
 	    (paths.count > 0 || session != NULL || ended != NULL))
 		e->guard_epoch = m->epoch;
@@ -275,9 +277,12 @@ void changes_may_go_on(struct master *m)
 static bool may_still_create(struct master *m, const struct entry *e)
 {
 	const struct session *s = cell_session(m->cell, e->session);
+	struct result earlier;
 	const char *why;
 
-	if (s == NULL)
+	if (s == NULL || (e->number != 0 &&
+			  cell_stored_result(m->cell, e->session, e->number, e->lowest_unanswered,
+					     e->kind, &earlier) != ERROR_NOT_FOUND))
 		return true;
 	if (e->kind == ENTRY_NODE_CREATE)
 		return cell_node_at(m->cell, e->node_create.path) != NULL ||
@@ -293,13 +298,15 @@ static bool may_still_create(struct master *m, const struct entry *e)
 static void change_propose(struct master *m, const struct moment *at, struct cache_change *c)
 {
 	struct entry *e = output_alloc(m, c->entry_bytes);
+	struct open_call *call = call_pending(m, c->origin_number);
 
+	if (call != NULL)
+		call->waited_ns = at->now_ns - call->received_ns;
 	(void)entry_copy(c->entry, e);
 	e->wall_unix_ms = at->wall_unix_ms;
 	wait_end(m, c);
-	/* The client sends it again, and is told why not; or the result of an earlier attempt. */
 	if (!may_still_create(m, e))
-		master_proposal_refused(m, at, e, ERROR_UNAVAILABLE);
+		master_proposal_refused(m, at, e, ERROR_PERMISSION_DENIED);
 	else
 		output_proposal(m, e);
 }

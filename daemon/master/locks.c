@@ -51,6 +51,9 @@ void acquire_request(struct master *m, struct inbound *in)
 		return;
 	e.acquire.instance = in->node->instance;
 	e.acquire.handle.n = in->handle->number;
+	/* A lock must not fail for its label while older replicas belong to the cell. */
+	if (cell_meta(m->cell)->format >= CELL_FORMAT_OWNERS)
+		e.acquire.owner = r->acquire.owner;
 	if (release_is_delayed(m, r->session.n, e.acquire.instance, e.acquire.handle)) {
 		reply_error(m, in->call, r->kind, ERROR_UNAVAILABLE, release_first);
 		return;

@@ -11,6 +11,7 @@
  *   sessions.c        creating a session, KeepAlive, ending it
  *   nodes.c           open, close, contents, listings
  *   locks.c           acquire, wait, cancel, release
+ *   contenders.c      who holds a lock, and who waits for it
  *   sequencers.c      whether the grant of a sequencer is still held
  *   multi.c           several operations in one entry
  *   admin.c           requests of operators
@@ -128,6 +129,7 @@ struct open_call {
 	uint64_t ticket;
 	uint64_t origin_number; /* PENDING: number of its proposal */
 	int64_t received_ns;
+	int64_t waited_ns; /* PENDING: for readers, before its entry was proposed */
 	struct epoch lost; /* FIND_MASTER: epoch of the master that its client lost; 0: none */
 	struct bytes principal,
 		from; /* of a call that came before this master serves; owned, in one block */
@@ -427,6 +429,7 @@ struct bytes output_copy(struct master *m, struct bytes b);
 /* Returns the id of the cell as the protocol has it. */
 struct bytes output_cell_id(struct master *m);
 struct bytes output_path(struct master *m, struct bytes inner);
+enum wire_lock_mode wire_mode(enum lock_mode mode);
 struct wire_stat stat_of(const struct node *n);
 struct wire_grant grant_of(struct master *m, uint64_t instance, enum lock_mode mode,
 			   struct grant grant, struct revision token, uint64_t generation);
@@ -667,6 +670,20 @@ void release_request(struct master *m, struct inbound *in);
 struct wire_grant holder_grant(struct master *m, uint64_t instance, const struct lock_holder *h);
 void lock_granted(struct master *m, const struct effect *e);
 void lock_wait_ended(struct master *m, const struct effect *e);
+
+/* ---- contenders.c */
+struct contenders_page {
+	uint32_t count, holder_count; /* the holders come first */
+	const struct wire_lock_party *parties;
+	struct bytes next; /* mark of the last one; empty: there are no more */
+};
+/* Describes a holder, or behind the holders a waiter. */
+struct wire_lock_party lock_party_at(const struct master *m, const struct lock *lock,
+				     uint32_t position);
+/* Makes the page behind the mark; `lock` may be NULL. On failure it answers the call. */
+bool contenders_page(struct master *m, struct inbound *in, const struct lock *lock,
+		     struct bytes after, struct contenders_page *ret_page);
+void contenders_request(struct master *m, struct inbound *in);
 
 /* ---- sequencers.c */
 void check_sequencer_request(struct master *m, struct inbound *in);

@@ -122,7 +122,7 @@ struct bytes output_path(struct master *m, struct bytes inner)
 	return (struct bytes){p, 4 + name.size + tail};
 }
 
-static enum wire_lock_mode wire_mode(enum lock_mode mode)
+enum wire_lock_mode wire_mode(enum lock_mode mode)
 {
 	return mode == LOCK_EXCLUSIVE ? WIRE_LOCK_EXCLUSIVE
 	       : mode == LOCK_SHARED  ? WIRE_LOCK_SHARED

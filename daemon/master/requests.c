@@ -251,6 +251,7 @@ static void (*const handlers[MESSAGE_KIND_END])(struct master *m, struct inbound
 	[MESSAGE_CHECK_SEQUENCER] = check_sequencer_request,
 	[MESSAGE_READ] = read_request,
 	[MESSAGE_WATCH] = watch_request,
+	[MESSAGE_CONTENDERS] = contenders_request,
 	[MESSAGE_MULTI] = multi_request,
 	[MESSAGE_LIST_LOCKS] = list_locks_request,
 	[MESSAGE_LIST_SESSIONS] = list_sessions_request,

@@ -116,6 +116,11 @@ static bool add_session(struct buffer *b, const struct cell *cell, struct sessio
 	       json_add(b, ",\"principal\":") && json_text(b, s->principal);
 }
 
+static bool add_owner(struct buffer *b, struct bytes owner)
+{
+	return owner.size == 0 || (json_add(b, ",\"owner\":") && json_text(b, owner));
+}
+
 static bool holds(const struct lock *l, struct session_id session)
 {
 	for (uint32_t i = 0; i < l->holder_count && i < HOLDERS_SHOWN; i++) {
@@ -155,6 +160,7 @@ static bool add_lock(struct buffer *b, const struct cell *cell, const struct nod
 	for (uint32_t i = 0; fits && i < l->holder_count && i < HOLDERS_SHOWN; i++) {
 		fits = json_add(b, i > 0 ? "," : "") &&
 		       add_session(b, cell, l->holders[i].session) &&
+		       add_owner(b, l->holders[i].owner) &&
 		       json_add(b, ",\"since\":%" PRId64 "}", l->holders[i].since_unix_ms);
 	}
 	fits = fits && json_add(b, "],\"waiters\":[");
@@ -162,7 +168,7 @@ static bool add_lock(struct buffer *b, const struct cell *cell, const struct nod
 		const struct lock_waiter *w = &l->waiters[i];
 
 		fits = json_add(b, i > 0 ? "," : "") && add_session(b, cell, w->session) &&
-		       add_holds(b, cell, w->session) &&
+		       add_owner(b, w->owner) && add_holds(b, cell, w->session) &&
 		       json_add(b, ",\"mode\":\"%s\",\"since\":%" PRId64 "}", mode_name(w->mode),
 				w->since_unix_ms);
 	}

@@ -114,6 +114,10 @@ static void find_cause(const struct slow *s, const struct master_slow *change, c
 		snprintf(text, size,
 			 "this process, which was busy, stopped or without a processor for %lld ms",
 			 (long long)(loop_ns / NS_PER_MS));
+	else if (change->waited_ns >= took_ns / 2)
+		snprintf(text, size,
+			 "clients that read from their caches, for which it waited %lld ms",
+			 (long long)(change->waited_ns / NS_PER_MS));
 	else if (disk_ns >= took_ns / 2)
 		snprintf(text, size, "the disk of this replica, which took %lld ms for a write",
 			 (long long)(disk_ns / NS_PER_MS));

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 /* Size limit for the rows of one state write. The host saves when some megabytes are dirty; the row
- * of a lock with as many waiters and holders as there may be is below 16 MiB. */
+ * of a lock with as many waiters and holders as there may be is below 80 MiB. */
 #define SAVE_MAX_BYTES ((size_t)1 << 30)
 /* Limits for the copying of rows on the replica's thread: in one call, and for one save in all. */
 #define GATHER_AT_ONCE_NS (4 * NS_PER_MS)

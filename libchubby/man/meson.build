@@ -21,6 +21,8 @@ man3 = {
     'chubby_config_connect_start'],
   'chubby_connect': ['chubby_connect_start', 'chubby_options_default', 'chubby_disconnect', 'chubby_share_connections', 'chubby_use_tls',
     'chubby_session_id', 'chubby_session_is_safe', 'chubby_session_lease_left_ms'],
+  'chubby_contenders': ['chubby_set_owner', 'chubby_lock_as', 'chubby_semaphore_set_owner',
+    'chubby_contenders_start', 'chubby_contenders_finish', 'chubby_contenders_free'],
   'chubby_error': ['chubby_code_name', 'chubby_code_text'],
   'chubby_get': ['chubby_read', 'chubby_stat', 'chubby_set', 'chubby_delete', 'chubby_read_dir',
     'chubby_contents_free', 'chubby_dir_free'],

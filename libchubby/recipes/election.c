@@ -5,9 +5,11 @@
  */
 #include "recipes/recipe.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
+#include "base/utf8.h"
 
 struct chubby_election {
 	struct recipe recipe;
@@ -91,6 +93,19 @@ static enum chubby_code announce(struct chubby_election *e, struct attempt *a,
 	return code;
 }
 
+/* Takes as much of the address as can be the owner of a lock. */
+static void owner_from(char owner[CHUBBY_OWNER_MAX_BYTES + 1], const char *address)
+{
+	size_t most = strnlen(address, CHUBBY_OWNER_MAX_BYTES), size = 0, more = 1;
+	uint32_t point;
+
+	while (size < most && more > 0) {
+		more = utf8_read((const uint8_t *)address + size, most - size, &point);
+		size += more;
+	}
+	snprintf(owner, CHUBBY_OWNER_MAX_BYTES + 1, "%.*s", (int)size, address);
+}
+
 static enum chubby_code campaign(struct chubby_election *e, struct attempt *a, const char *address)
 {
 	struct chubby_handle *lock = NULL;
@@ -102,6 +117,7 @@ static enum chubby_code campaign(struct chubby_election *e, struct attempt *a, c
 	if (strlen(address) > CHUBBY_ADDRESS_MAX_BYTES)
 		return attempt_fail(a, CHUBBY_TOO_LARGE, "an address may have at most %d bytes",
 				    CHUBBY_ADDRESS_MAX_BYTES);
+	owner_from(e->recipe.owner, address);
 	code = lock_obtain(a, &lock);
 	if (code == CHUBBY_OK)
 		code = announce(e, a, lock, address);

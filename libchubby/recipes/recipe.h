@@ -21,9 +21,10 @@
 /* ---- recipe.c ---- */
 
 struct recipe {
-	struct chubby *cell; /* borrowed */
-	char *path;          /* owned */
-	const char *kind;    /* "queue", for sentences */
+	struct chubby *cell;                    /* borrowed */
+	char *path;                             /* owned */
+	const char *kind;                       /* "queue", for sentences */
+	char owner[CHUBBY_OWNER_MAX_BYTES + 1]; /* of the locks that it takes */
 	pthread_mutex_t mutex;
 	pthread_cond_t changed;   /* a call is done, or the recipe was cancelled */
 	bool cancelled;           /* guarded by the mutex */

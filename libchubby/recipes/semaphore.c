@@ -14,6 +14,7 @@
 
 #include "base/check.h"
 #include "error_report.h"
+#include "owner.h"
 
 #define SLOT_PREFIX "slot-"
 
@@ -45,6 +46,17 @@ enum chubby_code chubby_semaphore_new(struct chubby *cell, const char *path, uin
 	s->slots = slots;
 	*ret_semaphore = s;
 	return CHUBBY_OK;
+}
+
+enum chubby_code chubby_semaphore_set_owner(struct chubby_semaphore *s, const char *owner,
+					    struct chubby_error *ret_error)
+{
+	enum chubby_code code = owner_check(owner, ret_error);
+
+	if (code == CHUBBY_OK)
+		snprintf(s->recipe.owner, sizeof(s->recipe.owner), "%s",
+			 owner != NULL ? owner : "");
+	return code;
 }
 
 /* Returns the number of a slot's file; 0 if the entry is something else. */

@@ -138,13 +138,23 @@ enum chubby_code step_check(struct attempt *a, const char *sequencer, uint64_t *
 	return code == CHUBBY_OK ? chubby_check_sequencer_finish(call, ret_token, &a->error) : code;
 }
 
+static enum chubby_code acquire_start(struct attempt *a, struct chubby_handle *h,
+				      const struct chubby_acquire_options *options,
+				      struct chubby_call **ret_call)
+{
+	enum chubby_code code = chubby_set_owner(h, a->recipe->owner, &a->error);
+
+	return code == CHUBBY_OK ? chubby_acquire_start(h, options, NULL, NULL, ret_call, &a->error)
+				 : code;
+}
+
 static enum chubby_code step_try(struct attempt *a, struct chubby_handle *h, enum chubby_mode mode)
 {
 	const struct chubby_acquire_options o = {.mode = mode,
 						 .wait_ms = -1,
 						 .lock_delay_ms = a->lock_delay_ms};
 	struct chubby_call *call;
-	enum chubby_code code = chubby_acquire_start(h, &o, NULL, NULL, &call, &a->error);
+	enum chubby_code code = acquire_start(a, h, &o, &call);
 
 	if (code == CHUBBY_OK)
 		code = attempt_step(a, call);
@@ -183,7 +193,7 @@ enum chubby_code wait_lock(struct attempt *a, struct chubby_handle *h, int64_t l
 {
 	const struct chubby_acquire_options o = {.lock_delay_ms = lock_delay_ms};
 	struct chubby_call *call;
-	enum chubby_code code = chubby_acquire_start(h, &o, NULL, NULL, &call, &a->error);
+	enum chubby_code code = acquire_start(a, h, &o, &call);
 
 	if (code == CHUBBY_OK)
 		code = attempt_wait(a, call);

@@ -16,6 +16,9 @@ void caller_told(struct session *s, struct call *c, const struct reply *r)
 	if (!c->caller_waits)
 		return;
 	c->caller_waits = false;
+	/* The text was the caller's. An acquire without a caller is only sent to be undone. */
+	if (c->request.kind == MESSAGE_ACQUIRE)
+		c->request.acquire.owner = BYTES_NONE;
 	a = action_add(s, SESSION_DONE);
 	a->context = c->context;
 	a->reply = *r;

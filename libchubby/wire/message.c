@@ -43,6 +43,7 @@ static const struct kind_row kinds[MESSAGE_KIND_END] = {
 	[MESSAGE_CHECK_SEQUENCER] = CHUBBY_METHOD("CheckSequencer", false),
 	[MESSAGE_READ] = CHUBBY_METHOD("Read", false),
 	[MESSAGE_WATCH] = CHUBBY_METHOD("Watch", false),
+	[MESSAGE_CONTENDERS] = CHUBBY_METHOD("Contenders", false),
 	[MESSAGE_MULTI] = CHUBBY_METHOD("Multi", true),
 	[MESSAGE_STATUS] = ADMIN_METHOD("Status"),
 	[MESSAGE_LIST_LOCKS] = ADMIN_METHOD("ListLocks"),

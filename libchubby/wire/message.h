@@ -37,6 +37,8 @@
 #define WIRE_CONTENTS_MAX_BYTES ((size_t)256 << 10)
 #define WIRE_BACKUP_PIECE_BYTES ((size_t)512 << 10)
 #define WIRE_LIST_MAX 4096 /* locks, sessions, or one lock's parties in a reply */
+#define WIRE_OWNER_MAX_BYTES 256
+#define WIRE_CONTENDERS_MARK_BYTES 16
 #define WIRE_SERVERS_MAX 16
 #define WIRE_CELL_ID_BYTES 16
 
@@ -62,6 +64,7 @@ enum message_kind {
 	MESSAGE_CHECK_SEQUENCER,
 	MESSAGE_READ,
 	MESSAGE_WATCH, /* the reply without a call is a push */
+	MESSAGE_CONTENDERS,
 	MESSAGE_MULTI,
 	/* Admin */
 	MESSAGE_STATUS, /* request: no body */
@@ -257,7 +260,11 @@ struct request {
 			bool try_only;
 			int64_t wait_ns;       /* 0: no limit */
 			int64_t lock_delay_ns; /* -1: the default */
+			struct bytes owner;
 		} acquire;
+		struct {
+			struct bytes after;
+		} contenders;
 		struct {
 			uint64_t ticket;
 			int64_t wait_ns; /* 0: no limit */
@@ -288,6 +295,8 @@ struct request {
 			bool all;
 			uint64_t after;
 			uint32_t limit;
+			bool one;
+			struct bytes after_parties;
 		} list_locks;
 		struct {
 			uint64_t after;
@@ -380,6 +389,7 @@ struct wire_lock_party {
 	int64_t since_unix_ms;
 	uint64_t fencing_token;
 	uint64_t ticket;
+	struct bytes owner;
 };
 
 struct wire_lock_status {
@@ -394,6 +404,7 @@ struct wire_lock_status {
 	uint32_t waiter_count; /* all of them */
 	int64_t lock_delay_ns;
 	int64_t lock_delay_left_ns;
+	struct bytes next_parties;
 };
 
 struct wire_session_status {
@@ -487,6 +498,11 @@ struct reply {
 			const struct wire_event *events;
 			bool more;
 		} watch; /* with revision */
+		struct {
+			uint32_t count;
+			const struct wire_lock_party *parties; /* without handles and tickets */
+			struct bytes next;
+		} contenders; /* with revision */
 		struct {
 			uint32_t grant_count;
 			const struct wire_grant *grants;

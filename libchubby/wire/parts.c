@@ -139,8 +139,22 @@ static const struct field lock_party_rows[] = {
 	I64(LockParty, since_unix_ms, wire_lock_party, since_unix_ms),
 	U64(LockParty, fencing_token, wire_lock_party, fencing_token),
 	U64(LockParty, ticket, wire_lock_party, ticket),
+	SHOWN(LockParty, owner, wire_lock_party, owner, WIRE_TEXT_MAX_BYTES),
 };
 const struct fields wire_lock_party = FIELDS(lock_party_rows);
+
+static const struct field contender_rows[] = {
+	U64(Contender, session_id, wire_lock_party, session),
+	LOCK_MODE(Contender, mode, wire_lock_party, mode),
+	SHOWN(Contender, owner, wire_lock_party, owner, WIRE_TEXT_MAX_BYTES),
+	SHOWN(Contender, principal, wire_lock_party, principal, WIRE_TEXT_MAX_BYTES),
+	SHOWN(Contender, host, wire_lock_party, host, WIRE_TEXT_MAX_BYTES),
+	U32(Contender, pid, wire_lock_party, pid),
+	SHOWN(Contender, command, wire_lock_party, command, WIRE_TEXT_MAX_BYTES),
+	I64(Contender, since_unix_ms, wire_lock_party, since_unix_ms),
+	U64(Contender, fencing_token, wire_lock_party, fencing_token),
+};
+const struct fields wire_contender = FIELDS(contender_rows);
 
 static const struct field lock_status_rows[] = {
 	TEXT(LockStatus, path, wire_lock_status, path, WIRE_PATH_MAX_BYTES),
@@ -154,6 +168,7 @@ static const struct field lock_status_rows[] = {
 	U32(LockStatus, waiter_count, wire_lock_status, waiter_count),
 	MS_UP(LockStatus, lock_delay_ms, wire_lock_status, lock_delay_ns),
 	MS_UP(LockStatus, lock_delay_left_ms, wire_lock_status, lock_delay_left_ns),
+	BYTES(LockStatus, next_parties, wire_lock_status, next_parties, WIRE_CONTENDERS_MARK_BYTES),
 };
 const struct fields wire_lock_status = FIELDS(lock_status_rows);
 

@@ -125,6 +125,13 @@ static const struct field check_sequencer_rows[] = {
 		WIRE_LOCK_UNKNOWN),
 };
 
+static const struct field contenders_rows[] = {
+	MESSAGES(ContendersReply, contenders, reply, contenders.parties, contenders.count,
+		 &wire_contender, WIRE_LIST_MAX),
+	BYTES(ContendersReply, next, reply, contenders.next, WIRE_CONTENDERS_MARK_BYTES),
+	REVISION(ContendersReply),
+};
+
 static const struct field multi_rows[] = {
 	REVISION(MultiReply),
 	U32(MultiReply, failed_op, reply, failed_op),
@@ -251,6 +258,7 @@ const struct fields wire_replies[MESSAGE_KIND_END] = {
 	[MESSAGE_CHECK_SEQUENCER] = FIELDS(check_sequencer_rows),
 	[MESSAGE_READ] = FIELDS_BULK(read_rows, reply, get_contents_and_stat.contents),
 	[MESSAGE_WATCH] = FIELDS(watch_rows),
+	[MESSAGE_CONTENDERS] = FIELDS(contenders_rows),
 	[MESSAGE_MULTI] = FIELDS(multi_rows),
 	[MESSAGE_STATUS] = FIELDS(status_rows),
 	[MESSAGE_LIST_LOCKS] = FIELDS(list_locks_rows),
@@ -294,5 +302,6 @@ static const struct field server_envelope_rows[] = {
 	BODY(session_ended, MESSAGE_SESSION_ENDED),
 	BODY(read, MESSAGE_READ),
 	BODY(watch, MESSAGE_WATCH),
+	BODY(contenders, MESSAGE_CONTENDERS),
 };
 const struct fields wire_server_envelope = FIELDS(server_envelope_rows);

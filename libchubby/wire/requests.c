@@ -129,6 +129,13 @@ static const struct field acquire_rows[] = {
 	BOOL(AcquireRequest, try_only, request, acquire.try_only),
 	MS_UP(AcquireRequest, wait_ms, request, acquire.wait_ns),
 	MS_OPTIONAL(AcquireRequest, lock_delay_ms, request, acquire.lock_delay_ns, FIELD_ROUND_UP),
+	TEXT(AcquireRequest, owner, request, acquire.owner, WIRE_OWNER_MAX_BYTES),
+};
+
+static const struct field contenders_rows[] = {
+	HEADER(ContendersRequest),
+	HANDLE(ContendersRequest),
+	BYTES(ContendersRequest, after, request, contenders.after, WIRE_CONTENDERS_MARK_BYTES),
 };
 
 static const struct field wait_rows[] = {
@@ -192,6 +199,9 @@ static const struct field list_locks_rows[] = {
 	BOOL(ListLocksRequest, all, request, list_locks.all),
 	U64(ListLocksRequest, after, request, list_locks.after),
 	U32(ListLocksRequest, limit, request, list_locks.limit),
+	BOOL(ListLocksRequest, one, request, list_locks.one),
+	BYTES(ListLocksRequest, after_parties, request, list_locks.after_parties,
+	      WIRE_CONTENDERS_MARK_BYTES),
 };
 
 static const struct field list_sessions_rows[] = {
@@ -272,6 +282,7 @@ const struct fields wire_requests[MESSAGE_KIND_END] = {
 	[MESSAGE_CHECK_SEQUENCER] = FIELDS(check_sequencer_rows),
 	[MESSAGE_READ] = FIELDS(read_rows),
 	[MESSAGE_WATCH] = FIELDS(watch_rows),
+	[MESSAGE_CONTENDERS] = FIELDS(contenders_rows),
 	[MESSAGE_MULTI] = FIELDS(multi_rows),
 	[MESSAGE_STATUS] = FIELDS(status_rows),
 	[MESSAGE_LIST_LOCKS] = FIELDS(list_locks_rows),
@@ -310,5 +321,6 @@ static const struct field client_envelope_rows[] = {
 	BODY(multi, MESSAGE_MULTI),
 	BODY(read, MESSAGE_READ),
 	BODY(watch, MESSAGE_WATCH),
+	BODY(contenders, MESSAGE_CONTENDERS),
 };
 const struct fields wire_client_envelope = FIELDS(client_envelope_rows);

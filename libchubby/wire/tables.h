@@ -37,6 +37,7 @@ extern const struct fields wire_dir_entry;
 extern const struct fields wire_multi_op;
 extern const struct fields wire_replica_status;
 extern const struct fields wire_lock_party;
+extern const struct fields wire_contender;
 extern const struct fields wire_lock_status;
 extern const struct fields wire_session_status;
 extern const struct fields wire_verdict;

@@ -51,6 +51,7 @@ static const struct question {
 	{MESSAGE_CHECK_SEQUENCER, NULL, 0, false},
 	{MESSAGE_READ, NULL, 0, false},
 	{MESSAGE_WATCH, NULL, 0, false},
+	{MESSAGE_CONTENDERS, NULL, 0, false},
 	{MESSAGE_MULTI, "with a guard", 0, false},
 	{MESSAGE_MULTI, "with a change", 0, true},
 	{MESSAGE_STATUS, NULL, 0, false},
@@ -102,6 +103,8 @@ static bool open_for(struct world *w, const struct question *q, const char *who,
 	const char *path = q->kind == MESSAGE_READ_DIR ? "/ls/local/data" : FILE_PATH;
 	struct reply *a;
 
+	if (q->kind == MESSAGE_CONTENDERS)
+		uses = HANDLE_READ;
 	if (uses == 0 && q->kind != MESSAGE_CLOSE)
 		return true;
 	/* Everybody has something that he may close. */

@@ -153,6 +153,7 @@ GOOD = {
     "Release": numbered(pb.ReleaseRequest, held),
     "CheckSequencer": lambda u: pb.CheckSequencerRequest(
         sequencer=u.acquire(u.fresh()).grant.sequencer, cell="local"),
+    "Contenders": lambda u: pb.ContendersRequest(header=u.header(), handle=held(u)),
     "Multi": lambda u: pb.MultiRequest(header=u.header(True), ops=[
         pb.MultiOp(kind=pb.MultiOp.GUARD_EXISTS, path="/ls/local")]),
     "Read": lambda u: (u.fresh(), pb.ReadRequest(

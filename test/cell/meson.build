@@ -284,3 +284,5 @@ if get_option('b_sanitize') != 'none'
       depends: checked_needs)
   endforeach
 endif
+test('owners', python, args: files('owners_test.py'), suite: 'cell', timeout: 120, env: cell_env,
+  depends: [example_programs, chubbyd_exe, chubby_exe])

@@ -88,6 +88,7 @@ static struct app_op *ask_acquire(struct world *w, struct sim_app *a, uint32_t n
 	op->request.acquire.mode = rng_chance(&w->client_rng, 400000) ? WIRE_LOCK_SHARED
 								      : WIRE_LOCK_EXCLUSIVE;
 	op->request.acquire.try_only = rng_chance(&w->client_rng, 150000);
+	op->request.acquire.owner = bytes_of_text(op->request.acquire.try_only ? "" : "an owner");
 	op->request.acquire.lock_delay_ns = rng_between(&w->client_rng, 0, 2) * NS_PER_S;
 	a->handles[node].acquires = true;
 	return op;

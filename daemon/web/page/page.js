@@ -214,6 +214,8 @@ const client = (p) => [p.host, p.pid ? `pid ${p.pid}` : "", p.command].filter(Bo
 function party(p, now) {
 	const item = make("li", null, {}, make("bdi", client(p)),
 		make("span", ` session ${p.session}, for ${span(now - p.since)}`, {class: "faint"}));
+	if (p.owner)
+		item.prepend(make("bdi", p.owner), ": ");
 	if (p.holds && p.holds.length > 0)
 		item.append(make("span", `, holds ${p.holds.join(", ")}`, {class: "warn-text"}));
 	return item;

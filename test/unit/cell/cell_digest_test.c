@@ -68,6 +68,8 @@ struct mutation {
 	X(holder_index, LOCK, s->holders[0].grant.index = 1)                                       \
 	X(holder_delay, LOCK, s->holders[0].lock_delay_ns++)                                       \
 	X(holder_since, LOCK, s->holders[0].since_unix_ms++)                                       \
+	X(holder_owner, LOCK, s->holders[0].owner = bytes_of_text("x"))                            \
+	X(waiter_owner, LOCK, s->waiters[1].owner = bytes_of_text("x"))                            \
 	X(waiter_gone, LOCK, s->lock.waiter_count--)                                               \
 	X(waiter_handle, LOCK, s->waiters[1].handle.n = 77)                                        \
 	X(waiter_ticket, LOCK, s->waiters[1].ticket.n++)                                           \

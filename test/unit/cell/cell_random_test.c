@@ -131,6 +131,7 @@ static void fill_lock_entry(struct run *r, struct entry *e)
 		e->acquire.handle = any_handle(r);
 		e->acquire.mode = any_mode(r);
 		e->acquire.try_only = sometimes(r, 20);
+		e->acquire.owner = (struct bytes){(const uint8_t *)"abc", below(r, 4)};
 		e->acquire.lock_delay_ns = sometimes(r, 70) ? NS_PER_S * (int64_t)below(r, 70) : 0;
 		break;
 	case ENTRY_RELEASE:

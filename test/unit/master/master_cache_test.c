@@ -492,8 +492,7 @@ static void the_right_to_create_is_checked_again_after_the_wait(void **state)
 	cell_apply(w.cell, &shut, &outcome);
 	master_applied(w.master, &w.at, &shut, &outcome);
 	world_pass(&w, TERM);
-	assert_int_equal(world_answer(&w, call)->reply.error, ERROR_UNAVAILABLE);
-	assert_int_equal(ask(&w, "eve", &make)->error, ERROR_PERMISSION_DENIED);
+	assert_int_equal(world_answer(&w, call)->reply.error, ERROR_PERMISSION_DENIED);
 	world_free(&w);
 }
 

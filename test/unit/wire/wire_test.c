@@ -44,6 +44,7 @@ static void assert_same(const struct fields *t, const void *a, const void *b)
 	X(wire_dir_entry, DirEntry)                                                                \
 	X(wire_multi_op, MultiOp)                                                                  \
 	X(wire_replica_status, ReplicaStatus)                                                      \
+	X(wire_contender, Contender)                                                               \
 	X(wire_lock_party, LockParty)                                                              \
 	X(wire_lock_status, LockStatus)                                                            \
 	X(wire_session_status, SessionStatus)                                                      \
