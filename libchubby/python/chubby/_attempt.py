@@ -1,0 +1,152 @@
+"""One operation of the application, with its time limit, and the calls that it starts.
+
+The logic of the package is written once, as coroutines that wait only through an Attempt. In
+asyncio these waits suspend the task. With threads they block, so the coroutine never suspends.
+"""
+from __future__ import annotations
+
+import abc
+import math
+import time
+from typing import Any, Callable
+
+from . import _callbacks as callbacks
+from . import _native as n
+from ._errors import Cancelled, ChubbyError, Unavailable
+from ._native import lib
+from ._session import Session, checked
+
+# An operation with a time limit gives the cell this much longer for its answers, as in C.
+ANSWER_SECONDS = 3.0
+_LONGEST_MS = 2**40
+
+
+class Call:
+    """A call of the library that has begun. It is finished or discarded exactly once."""
+
+    def __init__(self, session: Session, wake: Callable[[], bool] | None) -> None:
+        self._session = session
+        self._pointer = n.pointer()
+        self._unfinished = [True]  # Of several threads, only one can pop this.
+        self._number = 0
+        if wake is not None:
+            # If nobody can be woken, a lock that the call has got must go back.
+            self._number = callbacks.register(lambda: wake() or self.discard())
+
+    def start(self, function: Callable[..., int], *arguments: object) -> None:
+        done = callbacks.on_done if self._number else callbacks.NO_DONE
+        self._session.use(checked, function, *arguments, done, self._number, self._pointer)
+
+    def is_done(self) -> bool:
+        return bool(self._session.use(lib.chubby_call_is_done, self._pointer))
+
+    def wait(self, milliseconds: int) -> bool:
+        return bool(self._session.use(lib.chubby_call_wait, self._pointer, milliseconds))
+
+    def finish(self, function: Callable[..., int], *results: object) -> None:
+        if not self._take():
+            raise Cancelled("The event loop of this call was closed.")
+        self._session.use(checked, function, self._pointer, *results)
+
+    def discard(self) -> None:
+        if self._take():
+            self._session.use_if_open(lib.chubby_call_discard, self._pointer)
+
+    def _take(self) -> bool:
+        callbacks.forget(self._number)
+        try:
+            return self._unfinished.pop()
+        except IndexError:
+            return False
+
+
+class TimeIsOver(Exception):
+    """Ends an attempt whose time limit has passed. It never reaches the application."""
+
+
+class Attempt(abc.ABC):
+    blocks: bool  # The waits block the thread, so a single call needs no callback.
+
+    def __init__(self, connect: Callable[[], Session], timeout: float | None) -> None:
+        self._connect = connect
+        self._session: Session | None = None
+        self.deadline = math.inf if timeout is None else time.monotonic() + max(timeout, 0)
+        self.is_cancelled = False
+
+    @abc.abstractmethod
+    def post(self, function: Callable[[], object]) -> bool:
+        """Has a callback of the application run. False: its event loop is closed."""
+
+    @abc.abstractmethod
+    def wake(self) -> bool:
+        """Ends the present or the next doze(), from any thread. False: nobody can be woken."""
+
+    @abc.abstractmethod
+    async def doze(self, seconds: float, call: Call | None = None) -> None:
+        """Waits for wake() or for the end of the call. It may return earlier."""
+
+    @property
+    def session(self) -> Session:
+        if self._session is None:
+            self._session = self._connect()
+        return self._session
+
+    def join(self, session: Session) -> None:
+        """Lets the steps use the session of something that is held."""
+        self._session = session
+
+    def renew(self) -> None:
+        """Lets the next step use the client's present session, which may be a new one."""
+        if self._session is not None and self._session.is_over:
+            self._session.require_open_or_expired()
+            self._session = None
+
+    def cancel(self) -> None:
+        self.is_cancelled = True
+        self.wake()
+
+    def wait_ms(self) -> int:
+        """Returns the time that is left as an acquire wants it: 0 is no limit, -1 is no wait."""
+        if self.deadline == math.inf:
+            return 0
+        left = self.deadline - time.monotonic()
+        return min(math.ceil(left * 1000), _LONGEST_MS) if left > 0 else -1
+
+    async def until(self, is_ready: Callable[[], object], deadline: float,
+                    call: Call | None = None) -> bool:
+        """Waits until is_ready() is true. Returns False if the deadline comes first."""
+        while True:
+            if self.is_cancelled:
+                raise Cancelled("The wait was ended by cancel().")
+            if is_ready():
+                return True
+            left = deadline - time.monotonic()
+            if left <= 0:
+                return False
+            await self.doze(left, call)
+
+    async def pause(self, seconds: float) -> None:
+        await self.until(lambda: False, time.monotonic() + seconds)
+
+    async def call(self, start: Callable[..., Any], name: str, arguments: tuple[object, ...],
+                   *results: object, waits: bool = False) -> None:
+        """Makes the call chubby_NAME. `waits`: it has no answer until something happens."""
+        call = Call(self.session, None if self.blocks else self.wake)
+        deadline = self.deadline if waits else max(self.deadline,
+                                                   time.monotonic()) + ANSWER_SECONDS
+        try:
+            start(call, getattr(lib, f"chubby_{name}_start"), *arguments)
+            if not await self.until(call.is_done, deadline, call):
+                raise TimeIsOver if waits else Unavailable(
+                    "No master answered in time. `chubby status` shows the state of the cell.")
+            call.finish(getattr(lib, f"chubby_{name}_finish"), *results)
+        except ChubbyError:
+            self.session.require_open()  # The end of the session is the better explanation.
+            raise
+        finally:
+            call.discard()
+
+    async def ask(self, name: str, arguments: tuple[object, ...], *results: object,
+                  waits: bool = False) -> None:
+        """Makes a call whose first argument is the connection."""
+        await self.call(Call.start, name, (self.session.cell, *arguments), *results, waits=waits)

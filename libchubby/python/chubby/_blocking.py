@@ -1,0 +1,49 @@
+"""Runs the coroutines of the package on the calling thread."""
+from __future__ import annotations
+
+import contextlib
+import math
+import threading
+from typing import Any, Callable, Coroutine, TypeVar
+
+from ._attempt import Attempt, Call
+from ._session import Session
+
+T = TypeVar("T")
+
+# Python handles signals only between calls of C. So Ctrl-C, cancel() and close() wait this long.
+SLICE_SECONDS = 0.1
+
+
+class BlockingAttempt(Attempt):
+    blocks = True
+
+    def __init__(self, connect: Callable[[], Session], timeout: float | None) -> None:
+        super().__init__(connect, timeout)
+        self._asleep = threading.Lock()
+        self._asleep.acquire()
+
+    def post(self, function: Callable[[], object]) -> bool:
+        function()
+        return True
+
+    def wake(self) -> bool:
+        with contextlib.suppress(RuntimeError):  # It was woken before.
+            self._asleep.release()
+        return True
+
+    async def doze(self, seconds: float, call: Call | None = None) -> None:
+        seconds = min(seconds, SLICE_SECONDS)
+        if call is None:
+            self._asleep.acquire(timeout=seconds)
+        else:
+            call.wait(math.ceil(seconds * 1000))
+
+
+def run(coroutine: Coroutine[Any, Any, T]) -> T:
+    try:
+        coroutine.send(None)
+    except StopIteration as stop:
+        result: T = stop.value
+        return result
+    raise AssertionError("A coroutine with a BlockingAttempt never suspends.")

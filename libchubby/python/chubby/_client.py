@@ -1,0 +1,76 @@
+"""What both kinds of client share: the settings, and the present session."""
+from __future__ import annotations
+
+import os
+import threading
+import weakref
+from typing import Callable
+
+from . import _callbacks as callbacks
+from ._errors import Code
+from ._session import Session, State
+
+_clients: weakref.WeakSet[BaseClient] = weakref.WeakSet()
+
+
+class BaseClient:
+    def __init__(self, servers: str | None = None, *, cell: str | None = None,
+                 tls: str | None = None, lease: float = 12, grace: float = 45,
+                 connect_timeout: float = 10) -> None:
+        """Asks nobody: the first call opens the session. Times are seconds.
+
+        `servers` is "host:port,host:port", and `tls` the directory with the certificates. The
+        defaults are $CHUBBY_SERVERS, $CHUBBY_CELL and $CHUBBY_TLS.
+        """
+        texts = {"servers": servers, "cell": cell, "tls": tls}
+        times = {"lease": lease, "grace": grace, "connect": connect_timeout}
+        self._settings = {name: value for name, value in texts.items() if value is not None}
+        self._settings.update({name: f"{round(value * 1000)}ms" for name, value in times.items()})
+        self._mutex = threading.RLock()
+        self._session: Session | None = None
+        self._listeners: dict[Callable[[State], object], Callable[[State], object]] = {}
+        _clients.add(self)
+
+    @property
+    def state(self) -> State:
+        session = self._session
+        return State.LOST if session is None else session.state
+
+    def remove_listener(self, listener: Callable[[State], object]) -> None:
+        self._listeners.pop(listener, None)
+
+    def _tell(self, state: State) -> None:
+        for listener in self._listeners.copy().values():
+            callbacks.call_logged(listener, state)
+
+    def _connected(self) -> Session:
+        """Returns the session. It opens one at first, after an expiry, and in a forked child."""
+        session = self._session
+        if session is not None and not session.is_over:
+            return session
+        with self._mutex:
+            old = self._session
+            if old is not None and not old.is_over:
+                return old
+            session = self._session = Session(self._settings, self._tell)
+        if old is not None and not old.is_inherited:
+            old.refuse(Code.SESSION_EXPIRED, "The session has expired. Try again in the new one.")
+            old.close_in_background()
+        return session
+
+    def _close(self) -> None:
+        with self._mutex:
+            session, self._session = self._session, None
+        if session is not None:
+            was_open = session.state is not State.LOST
+            session.close()
+            if was_open:
+                self._tell(State.LOST)
+
+
+def _in_child() -> None:
+    for client in _clients:
+        client._mutex = threading.RLock()
+
+
+os.register_at_fork(after_in_child=_in_child)

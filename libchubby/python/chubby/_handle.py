@@ -1,0 +1,78 @@
+"""A handle of the library, which any thread may close at any time."""
+from __future__ import annotations
+
+import threading
+import weakref
+from typing import Any, Callable
+
+from . import _callbacks as callbacks
+from . import _native as n
+from ._attempt import Attempt, Call
+from ._errors import Code, error_of
+from ._session import Session
+from ._native import lib
+
+
+def _close(session: Session, pointer: n.pointer, numbers: list[int]) -> None:
+    for number in numbers:
+        callbacks.forget(number)
+    session.use_if_open(lib.chubby_close_start, pointer)
+
+
+class Handle:
+    def __init__(self, session: Session, path: str) -> None:
+        self.session, self.path = session, path
+        self.pointer = n.pointer()
+        self.why_lost: str | None = None
+        self.on_lost: Callable[[str], None] | None = None
+        self._mutex = threading.RLock()
+        self._numbers: list[int] = []
+        self._closer = weakref.finalize(self, _close, session, self.pointer, self._numbers)
+        self._closer.atexit = False  # Other threads may still use the handle at exit.
+
+    @classmethod
+    async def open(cls, a: Attempt, path: str, flags: int, data: bytes = b"") -> Handle:
+        handle = cls(a.session, path)
+        await a.ask("open", (n.encode(path), flags, data or None, len(data)), handle.pointer, None)
+        return handle
+
+    def use(self, function: Callable[..., Any], *arguments: object) -> Any:
+        """Calls function(pointer, ...), which must not wait, while the handle cannot be freed."""
+        self.session.require_open()  # In a forked child, the mutex may be locked for ever.
+        with self._mutex:
+            if not self._closer.alive:
+                raise error_of(Code.HANDLE_CLOSED, f"{self.path} was closed by another thread.")
+            return self.session.use(function, self.pointer, *arguments)
+
+    def start(self, call: Call, function: Callable[..., int], *arguments: object) -> None:
+        self.use(lambda pointer: call.start(function, pointer, *arguments))
+
+    async def ask(self, a: Attempt, name: str, arguments: tuple[object, ...],
+                  *results: object) -> None:
+        await a.call(self.start, name, arguments, *results)
+
+    async def watch_for_loss(self, a: Attempt) -> None:
+        reference = weakref.ref(self)
+
+        def lost(why: str) -> None:
+            handle = reference()
+            if handle is not None:
+                handle.why_lost = why
+                on_lost = handle.on_lost
+                if on_lost is not None:
+                    on_lost(why)
+
+        self._numbers.append(callbacks.register(lost))
+        await self.ask(a, "watch", (n.WATCH_LOST, callbacks.on_lock_lost, self._numbers[-1]))
+
+    def close(self) -> None:
+        """Closes the handle in the background, which releases its lock."""
+        if not self.session.is_inherited:
+            with self._mutex:
+                self._closer()
+
+    def __enter__(self) -> Handle:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()

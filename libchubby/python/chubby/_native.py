@@ -1,0 +1,155 @@
+"""The part of chubby.h that the package uses, as tables for ctypes.
+
+test/python/native_test.py compares every line with the recorded ABI of the library.
+"""
+from __future__ import annotations
+
+import ctypes as c
+import os
+from typing import Any
+
+SONAME = "libchubby.so.0"
+
+# Every name in capitals with a number is that of chubby.h, without CHUBBY_.
+READ, WRITE, CREATE, EXCLUSIVE, DIRECTORY, EPHEMERAL = 1, 2, 8, 16, 32, 64
+DIR = 2
+FREE, SHARED, EXCLUSIVE_MODE = 0, 1, 2
+SESSION_JEOPARDY, SESSION_SAFE, SESSION_EXPIRED_EVENT = 1, 2, 3
+EVENT_LOCK_LOST, WATCH_LOST = 10, 1024
+GUARD_HOLDER, OP_DELETE = 4, 8
+SEMAPHORE_MAX_SLOTS = 256
+
+pointer, text, size, flag = c.c_void_p, c.c_char_p, c.c_size_t, c.c_bool
+i32, i64, u32, u64, enum = c.c_int, c.c_int64, c.c_uint32, c.c_uint64, c.c_uint
+to = c.POINTER
+
+
+class Error(c.Structure):
+    _fields_ = [("code", enum), ("message", c.c_char * 512)]
+
+
+class Stat(c.Structure):
+    _fields_ = [("kind", enum), ("ephemeral", flag), ("instance", u64),
+                ("contents_generation", u64), ("lock_generation", u64), ("acl_generation", u64),
+                ("checksum", u64), ("size_bytes", u32), ("child_count", u32), ("lock_mode", enum),
+                ("lock_holders", u32), ("lock_waiters", u32), ("created_unix_ms", i64),
+                ("modified_unix_ms", i64)]
+
+
+class Contents(c.Structure):
+    _fields_ = [("data", pointer), ("size_bytes", size)]
+
+
+class DirEntry(c.Structure):
+    _fields_ = [("name", text), ("stat", Stat)]
+
+
+class Dir(c.Structure):
+    _fields_ = [("count", size), ("entries", to(DirEntry))]
+
+
+class Event(c.Structure):
+    _fields_ = [("kind", enum), ("merged", u32), ("revision", u64), ("name", text),
+                ("message", text)]
+
+
+class Changes(c.Structure):
+    _fields_ = [("count", size), ("events", to(to(Event))), ("revision", u64)]
+
+
+class AcquireOptions(c.Structure):
+    _fields_ = [("mode", enum), ("wait_ms", i64), ("lock_delay_ms", i64)]
+
+
+class Op(c.Structure):
+    _fields_ = [("kind", enum), ("path", text), ("handle", pointer), ("number", u64),
+                ("data", pointer), ("size_bytes", size), ("node_kind", enum), ("mode", enum)]
+
+
+SessionCallback = c.CFUNCTYPE(None, pointer, enum, enum)
+DoneCallback = c.CFUNCTYPE(None, pointer, pointer)
+EventCallback = c.CFUNCTYPE(None, pointer, pointer, to(Event))
+
+ERROR, NEW = to(Error), to(pointer)
+START = (DoneCallback, pointer, NEW, ERROR)
+
+# The result of each function, and then its parameters.
+FUNCTIONS: dict[str, tuple[Any, ...]] = {
+    "version": (text,),
+    "config_new": (pointer,),
+    "config_set": (enum, pointer, text, text, ERROR),
+    "config_free": (None, pointer),
+    "config_connect_start": (enum, pointer, SessionCallback, pointer, NEW, ERROR),
+    "disconnect": (None, pointer),
+    "call_is_done": (flag, pointer),
+    "call_wait": (flag, pointer, i64),
+    "call_discard": (None, pointer),
+    "open_start": (enum, pointer, text, i32, pointer, size, *START),
+    "open_finish": (enum, pointer, NEW, to(flag), ERROR),
+    "close_start": (None, pointer),
+    "read_start": (enum, pointer, text, *START),
+    "read_finish": (enum, pointer, to(Contents), to(Stat), ERROR),
+    "contents_free": (None, to(Contents)),
+    "stat_start": (enum, pointer, *START),
+    "stat_finish": (enum, pointer, to(Stat), ERROR),
+    "set_start": (enum, pointer, pointer, size, u64, *START),
+    "set_finish": (enum, pointer, to(u64), ERROR),
+    "read_dir_start": (enum, pointer, *START),
+    "read_dir_finish": (enum, pointer, to(Dir), ERROR),
+    "dir_free": (None, to(Dir)),
+    "multi_start": (enum, pointer, to(Op), size, *START),
+    "multi_finish": (enum, pointer, to(u64), to(size), ERROR),
+    "watch_start": (enum, pointer, i32, EventCallback, pointer, *START),
+    "watch_finish": (enum, pointer, ERROR),
+    "changes_start": (enum, pointer, text, i32, u64, *START),
+    "changes_finish": (enum, pointer, to(Changes), ERROR),
+    "changes_free": (None, to(Changes)),
+    "acquire_start": (enum, pointer, to(AcquireOptions), *START),
+    "acquire_finish": (enum, pointer, ERROR),
+    "release_start": (enum, pointer, *START),
+    "release_finish": (enum, pointer, ERROR),
+    "token": (u64, pointer),
+    "sequencer": (text, pointer),
+    "is_held": (flag, pointer),
+    "check_sequencer_start": (enum, pointer, text, *START),
+    "check_sequencer_finish": (enum, pointer, to(u64), ERROR),
+}
+
+
+def _load() -> c.CDLL:
+    name = os.environ.get("CHUBBY_LIBRARY") or SONAME
+    try:
+        library = c.CDLL(name)
+        for short_name, (result, *parameters) in FUNCTIONS.items():
+            function = getattr(library, "chubby_" + short_name)
+            function.restype, function.argtypes = result, parameters
+    except OSError as error:
+        raise ImportError(f"chubby needs its C library ({error}). Install the package libchubby0, "
+                          "or set CHUBBY_LIBRARY to the path of libchubby.so.") from None
+    except AttributeError as error:
+        raise ImportError(f"The C library of chubby is older than this package ({error}). "
+                          "Upgrade the package libchubby0.") from None
+    return library
+
+
+lib = _load()
+
+
+def encode(string: str) -> bytes:
+    """Returns the text for C, which would silently cut it at a NUL."""
+    if not isinstance(string, str):
+        raise TypeError(f"A str is needed here, not {type(string).__name__}.")
+    if "\0" in string:
+        raise ValueError(f"{string!r} has a NUL character: remove it.")
+    return string.encode(errors="surrogateescape")
+
+
+def decode(string: bytes | None) -> str:
+    return (string or b"").decode(errors="replace")
+
+
+def as_bytes(data: bytes) -> bytes:
+    """Refuses a str, of which ctypes would pass wide characters."""
+    if not isinstance(data, (bytes, bytearray, memoryview)):
+        raise TypeError(f"Contents are bytes, not {type(data).__name__}: encode them first.")
+    return bytes(data)

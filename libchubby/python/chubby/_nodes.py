@@ -1,0 +1,169 @@
+"""Files and directories, by their paths."""
+from __future__ import annotations
+
+import ctypes
+from typing import NamedTuple
+
+from . import _native as n
+from ._attempt import Attempt
+from ._errors import ChubbyError, Code, GenerationMismatch, NotFound, error_of
+from ._handle import Handle
+from ._native import lib
+
+
+class Stat(NamedTuple):
+    """What the cell knows about a node."""
+
+    version: int   # The generation of the contents grows with each write.
+    instance: int  # It is larger than that of every earlier node of this name.
+    size: int
+    children_count: int
+    is_directory: bool
+    is_ephemeral: bool
+    is_locked: bool
+    created: float  # Times are seconds since 1970.
+    last_modified: float
+
+
+def _stat_of(s: n.Stat) -> Stat:
+    return Stat(s.contents_generation, s.instance, s.size_bytes, s.child_count, s.kind == n.DIR,
+                s.ephemeral, s.lock_mode != n.FREE, s.created_unix_ms / 1000,
+                s.modified_unix_ms / 1000)
+
+
+async def open_with_parents(a: Attempt, path: str, flags: int, data: bytes = b"") -> Handle:
+    """Opens the node, and makes it and the directories above it if they are missing."""
+    try:
+        return await Handle.open(a, path, flags | n.CREATE, data)
+    except NotFound:
+        await ensure_path(a, path.rpartition("/")[0])
+        return await Handle.open(a, path, flags | n.CREATE, data)
+
+
+async def open_directory(a: Attempt, path: str, flags: int) -> Handle:
+    handle = await open_with_parents(a, path, flags | n.READ | n.DIRECTORY)
+    if not (await stat(a, handle)).is_directory:
+        handle.close()
+        raise error_of(Code.NOT_DIRECTORY,
+                       f"{path} is a file, and a directory is needed: take another path.")
+    return handle
+
+
+async def ensure_path(a: Attempt, path: str) -> None:
+    (await open_directory(a, path, 0)).close()
+
+
+async def create(a: Attempt, path: str, value: bytes, ephemeral: bool, makepath: bool) -> str:
+    flags = n.READ | n.CREATE | n.EXCLUSIVE | (n.EPHEMERAL if ephemeral else 0)
+    opener = open_with_parents if makepath else Handle.open
+    handle = await opener(a, path, flags, n.as_bytes(value))
+    if ephemeral:
+        a.session.ephemerals[path] = handle
+    else:
+        handle.close()
+    return path
+
+
+async def stat(a: Attempt, handle: Handle) -> Stat:
+    result = n.Stat()
+    await handle.ask(a, "stat", (), result)
+    return _stat_of(result)
+
+
+def _raise_as_missing(error: ChubbyError, path: str) -> None:
+    if error.code is Code.HANDLE_STALE:
+        raise NotFound(f"{path} was deleted a moment ago.") from None
+
+
+async def exists(a: Attempt, path: str) -> Stat | None:
+    try:
+        with await Handle.open(a, path, n.READ) as handle:
+            return await stat(a, handle)
+    except ChubbyError as error:
+        if error.code in (Code.NOT_FOUND, Code.HANDLE_STALE):
+            return None
+        raise
+
+
+async def get(a: Attempt, path: str) -> tuple[bytes, Stat]:
+    contents, result = n.Contents(), n.Stat()
+    await a.ask("read", (n.encode(path),), contents, result)
+    data = ctypes.string_at(contents.data, contents.size_bytes)
+    lib.chubby_contents_free(contents)
+    return data, _stat_of(result)
+
+
+def _expected(path: str, version: int) -> int:
+    """Returns the generation for the library, in which 0 means any."""
+    if version == 0:
+        raise GenerationMismatch(f"{path} cannot have version 0: pass Stat.version, or -1 for any.")
+    return max(version, 0)
+
+
+async def write(a: Attempt, path: str, value: bytes, version: int) -> int:
+    data, generation = n.as_bytes(value), n.u64()
+    with await Handle.open(a, path, n.WRITE) as handle:
+        try:
+            await handle.ask(a, "set", (data, len(data), _expected(path, version)), generation)
+        except ChubbyError as error:
+            _raise_as_missing(error, path)
+            raise
+    return generation.value
+
+
+async def entries(a: Attempt, directory: Handle) -> dict[str, Stat]:
+    listing = n.Dir()
+    try:
+        await directory.ask(a, "read_dir", (), listing)
+    except ChubbyError as error:
+        _raise_as_missing(error, directory.path)
+        raise
+    found = {n.decode(e.name): _stat_of(e.stat) for e in listing.entries[:listing.count]}
+    lib.chubby_dir_free(listing)
+    return found
+
+
+async def get_children(a: Attempt, path: str) -> list[str]:
+    with await Handle.open(a, path, n.READ) as directory:
+        return list(await entries(a, directory))
+
+
+async def multi(a: Attempt, *ops: n.Op) -> None:
+    await a.ask("multi", ((n.Op * len(ops))(*ops), len(ops)), None, None)
+
+
+async def delete(a: Attempt, path: str, version: int = -1, recursive: bool = False) -> None:
+    found = await exists(a, path) if recursive else None
+    if found is not None and found.is_directory and version < 0:
+        for name in await get_children(a, path):
+            try:
+                await delete(a, f"{path}/{name}", recursive=True)
+            except NotFound:
+                pass
+    await multi(a, n.Op(kind=n.OP_DELETE, path=n.encode(path), number=_expected(path, version)))
+    a.session.ephemerals.pop(path, None)
+
+
+async def next_change(a: Attempt, path: str, after: int) -> int:
+    """Waits for a change at the path after a revision, and returns the revision to go on from.
+
+    With 0 it returns the present revision at once.
+    """
+    while True:
+        changes = n.Changes()
+        await a.ask("changes", (n.encode(path), 0, after), changes, waits=after != 0)
+        count, revision = changes.count, int(changes.revision)
+        lib.chubby_changes_free(changes)
+        if count or after == 0:
+            return revision
+        after = revision
+
+
+async def check_sequencer(a: Attempt, sequencer: str) -> bool:
+    try:
+        await a.ask("check_sequencer", (n.encode(sequencer),), None)
+    except ChubbyError as error:
+        if error.code is Code.SEQUENCER_INVALID:
+            return False
+        raise
+    return True

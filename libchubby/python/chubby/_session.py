@@ -1,0 +1,205 @@
+"""One connection of the library, from its opening to its end, at exit and across a fork."""
+from __future__ import annotations
+
+import atexit
+import enum
+import os
+import sys
+import threading
+import time
+from typing import TYPE_CHECKING, Any, Callable
+
+from . import _callbacks as callbacks
+from . import _native as n
+from ._errors import Cancelled, ChubbyError, Code, SessionExpired, error_of
+from ._native import lib
+
+if TYPE_CHECKING:
+    from ._grant import Grant
+    from ._handle import Handle
+
+
+class State(enum.Enum):
+    CONNECTED = "CONNECTED"
+    SUSPENDED = "SUSPENDED"  # The lease has run out on this side, and calls wait.
+    LOST = "LOST"            # There is no session. The next call opens one.
+
+
+_STATES = {n.SESSION_SAFE: State.CONNECTED, n.SESSION_JEOPARDY: State.SUSPENDED,
+           n.SESSION_EXPIRED_EVENT: State.LOST}
+_sessions: set[Session] = set()
+_is_exiting = False
+
+
+def checked(function: Callable[..., int], *arguments: object) -> None:
+    """Calls a function of the library whose last parameter is the error, and raises that."""
+    error = n.Error()
+    code = function(*arguments, error)
+    if code:
+        raise error_of(code, n.decode(error.message))
+
+
+class Session:
+    """chubby_disconnect() frees all handles and calls, so each use of them goes through use()."""
+
+    def __init__(self, settings: dict[str, str], on_state: Callable[[State], None]) -> None:
+        if _is_exiting:
+            raise Cancelled("The program is ending, so no session is opened any more.")
+        self.cell = n.pointer()
+        self.state = State.LOST
+        self.is_over = False
+        self.is_inherited = False
+        self.grants: set[Grant] = set()  # A lock stays held even if nobody refers to it.
+        self.ephemerals: dict[str, Handle] = {}  # These keep the nodes of create() alive.
+        self.on_close: set[Callable[[], object]] = set()  # These end waits in the library.
+        self._on_state = on_state
+        self._refusal: tuple[Code, str] | None = None
+        self._users: dict[object, int] = {}
+        self._timers: list[threading.Timer] = []
+        self._first_closer = threading.Lock()
+        self._is_gone = threading.Event()
+        self._number = callbacks.register(self._changed)
+        config = lib.chubby_config_new()
+        try:
+            for name, value in settings.items():
+                checked(lib.chubby_config_set, config, n.encode(name), n.encode(value))
+            checked(lib.chubby_config_connect_start, config, callbacks.on_session, self._number,
+                    self.cell)
+            _sessions.add(self)
+        except BaseException:
+            callbacks.forget(self._number)
+            raise
+        finally:
+            lib.chubby_config_free(config)
+        _close_with_worker()
+
+    def require_open(self) -> None:
+        if self._refusal is not None:
+            raise error_of(*self._refusal)
+
+    def require_open_or_expired(self) -> None:
+        """Raises if the application has closed the session, so that nothing reopens it."""
+        if self._refusal is not None and self._refusal[0] is Code.CANCELLED:
+            self.require_open()
+
+    def use(self, function: Callable[..., Any], *arguments: object) -> Any:
+        """Calls the function while the connection cannot be freed.
+
+        This takes no mutex, because signal handlers and finalizers get here at any moment.
+        """
+        key = object()
+        try:
+            self._users[key] = threading.get_ident()
+            self.require_open()
+            return function(*arguments)
+        except SessionExpired:
+            self.is_over = True  # The callback may come later than the caller's next call.
+            raise
+        finally:
+            self._users.pop(key, None)
+
+    def use_if_open(self, function: Callable[..., Any], *arguments: object) -> Any:
+        try:
+            return self.use(function, *arguments)
+        except ChubbyError:
+            return None
+
+    def _changed(self, event: int, _reason: int) -> None:
+        self.state = _STATES[event]
+        self._stop_timers()
+        if self.state is State.LOST:
+            self.is_over = True
+            self._lose(float("inf"), "its session has expired")
+        elif self.state is State.SUSPENDED and self._refusal is None:
+            # The cell may give a lock away after its lock-delay, long before the grace period ends.
+            for delay in {grant.lock_delay for grant in self.grants.copy()}:
+                timer = threading.Timer(delay, self._lose, (
+                    delay, "the cell was silent for longer than the lease and the lock-delay"))
+                timer.daemon = True
+                self._timers.append(timer)
+                timer.start()
+        if self._refusal is None:
+            self._on_state(self.state)
+
+    def _lose(self, lock_delay: float, why: str) -> None:
+        for grant in self.grants.copy():
+            if grant.lock_delay <= lock_delay:
+                grant.lose(why)
+
+    def _stop_timers(self) -> None:
+        timers, self._timers = self._timers, []
+        for timer in timers:
+            timer.cancel()
+
+    def refuse(self, code: Code, why: str) -> None:
+        """Lets nobody into the library any more."""
+        if self._refusal is None:
+            self._refusal = (code, why)
+        self.is_over = True
+
+    def close(self) -> None:
+        self.refuse(Code.CANCELLED, "The client was closed. A new call opens a new session.")
+        if self.is_inherited:
+            return
+        if threading.get_ident() in self._users.copy().values():
+            self.close_in_background()  # A signal handler has interrupted use().
+        else:
+            self._disconnect()
+
+    def close_in_background(self) -> None:
+        try:
+            threading.Thread(target=self._disconnect, name="chubby-close", daemon=False).start()
+        except RuntimeError:
+            pass  # The interpreter is ending, and _at_exit() closes the session.
+
+    def _disconnect(self) -> None:
+        if not self._first_closer.acquire(blocking=False):
+            if not callbacks.is_inside():  # The first closer waits for callbacks.
+                self._is_gone.wait()
+            return
+        try:
+            for function in self.on_close.copy():
+                function()
+            while self._users:
+                time.sleep(0.001)
+            lib.chubby_disconnect(self.cell)
+        except BaseException:
+            self._is_gone.set()
+            raise
+        _sessions.discard(self)
+        self._is_gone.set()
+        callbacks.forget(self._number)
+        self._stop_timers()
+        self.state = State.LOST
+        self._lose(float("inf"), "its session has ended")
+
+
+def _at_exit() -> None:
+    global _is_exiting
+    _is_exiting = True
+    for session in _sessions.copy():
+        session.grants.clear()  # The end of the program is no loss that anybody must be told.
+        session.close()
+
+
+def _close_with_worker() -> None:
+    """A worker of multiprocessing does not run the functions of atexit, but its finalizers."""
+    global _finalized_pid
+    process = sys.modules.get("multiprocessing.process")
+    if process is not None and process.parent_process() and _finalized_pid != os.getpid():
+        from multiprocessing.util import Finalize
+        _finalized_pid = os.getpid()
+        Finalize(None, _at_exit, exitpriority=0)
+
+
+def _in_child() -> None:
+    for session in _sessions:
+        session.is_inherited = True
+        session.state = State.LOST
+        session.refuse(Code.CANCELLED, "This belongs to the parent process: ask again here.")
+    _sessions.clear()
+
+
+_finalized_pid = 0
+atexit.register(_at_exit)
+os.register_at_fork(after_in_child=_in_child)
