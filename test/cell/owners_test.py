@@ -36,8 +36,8 @@ def named():
             assert "owner order 1 " in text and "\x1b" not in text, text
             assert contenders(c, path).stdout.endswith("awaited for Bestellung Nr. 2 für Jörg\n")
             started[0].terminate()
-            cells.wait_for("the second holder", lambda: [p["owner"] for p in who(c, path)["holders"]]
-                           == ["Bestellung Nr. 2 für Jörg"])
+            cells.wait_for("the second holder", lambda: ["Bestellung Nr. 2 für Jörg"] == [
+                p["owner"] for p in who(c, path)["holders"]])
         finally:
             for process in started:
                 process.terminate()
@@ -45,8 +45,7 @@ def named():
 
 
 def contenders_shown(c, path):
-    return sum(len(lock["holders"]) + lock["waiter_count"] for lock in c.locks("/ls/local")
-               if lock["path"] == path)
+    return sum(len(lock["holders"]) + lock["waiter_count"] for lock in c.locks(path))
 
 
 def recipes_and_limits():
@@ -72,8 +71,9 @@ def whole_queue():
         user, path = raw.User(connection), "/ls/local/queue"
         try:
             for i in range(1000):
+                handle = user.open(path)
                 connection.good("Acquire", raw.pb.AcquireRequest(
-                    header=user.header(True), handle=user.open(path), owner=str(i),
+                    header=user.header(True), handle=handle, owner=str(i),
                     mode=raw.pb.LOCK_SHARED if i < 300 else raw.pb.LOCK_EXCLUSIVE))
             lock = who(c, path)
             assert [p["owner"] for p in lock["holders"]] == [str(i) for i in range(300)]
