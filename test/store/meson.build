@@ -55,7 +55,7 @@ starve_store_exe = executable('starve-store', 'starve.c', 'starve_store.c',
   include_directories: [lib_inc, daemon_inc], c_args: cuts_args, dependencies: cuts_deps,
   link_args: starve_args)
 sim_starved_exe = executable('sim-starved', 'starve.c',
-  objects: sim_exe.extract_objects(sim_main, sim_sources),
+  objects: sim_exe.extract_objects(sim_main, sim_sources, sim_driver),
   dependencies: sim_deps, link_args: starve_args)
 test('store-starve', starve_store_exe, args: ['2'], suite: 'unit', timeout: 120)
 test('sim-starve', find_program('starve_sim'), args: [sim_starved_exe], suite: 'unit', timeout: 300)

@@ -41,7 +41,7 @@ simulator_dep = declare_dependency(include_directories: include_directories('../
   dependencies: sim_deps)
 simulated_cell = declare_dependency(
   link_with: static_library('engine_fixture', 'engine/simulated_cell.c',
-    objects: sim_exe.extract_objects(sim_sources), dependencies: [simulator_dep, cmocka_dep],
+    objects: sim_exe.extract_objects(sim_sources + sim_driver), dependencies: [simulator_dep, cmocka_dep],
     kwargs: fixture_options),
   link_args: engine_wrapped, dependencies: simulator_dep)
 
