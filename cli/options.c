@@ -10,7 +10,7 @@
 
 #include "base/check.h"
 #include "base/complain.h"
-#include "owner.h"
+#include "wire/path.h"
 
 #define TIME_WANTED "a time such as 5, 5s, 250ms or 2m"
 #define LEASE_MIN_MS 1000
@@ -206,12 +206,10 @@ static int number_option(const char *option, uint64_t least, uint64_t most, cons
 
 static int owner_option(struct cli *c)
 {
-	struct chubby_error e;
-
 	c->owner = optarg;
-	if (owner_check(optarg, &e) == CHUBBY_OK)
+	if (strlen(optarg) <= CHUBBY_OWNER_MAX_BYTES && text_valid(bytes_of_text(optarg)))
 		return 0;
-	say("--owner: %s", e.message);
+	say("--owner wants a text in UTF-8 of at most %d bytes", CHUBBY_OWNER_MAX_BYTES);
 	return EXIT_USAGE;
 }
 
