@@ -232,7 +232,7 @@ bool change_waits(struct master *m, const struct moment *at, struct entry *e, st
 
 	paths_of(m, e, &paths);
 	/* An entry may be chosen after another mastership has begun, whose readers it has not
-	 * waited for. Then it must change nothing, and neither must the later ones of its session. */
+	 * waited for. Then it must change nothing, like the later ones of its session. */
 	if (cell_meta(m->cell)->format >= CELL_FORMAT_CACHE &&
 	    (paths.count > 0 || session != NULL || ended != NULL))
 		e->guard_epoch = m->epoch;
