@@ -12,10 +12,12 @@ from ._errors import (AlreadyHeld, Cancelled, ChubbyError, Code, Exists, Generat
                       PermissionDenied, SessionExpired, Unavailable)
 from ._nodes import Stat
 from ._session import State
-from ._threads import Client, Lock, Term
+from ._threads import (Barrier, Client, Counter, DoubleBarrier, Election, Job, Lock, Queue,
+                       Semaphore, Term, Watch)
 
 __all__ = [
-    "AlreadyHeld", "Cancelled", "ChubbyError", "Client", "Code", "Exists", "GenerationMismatch",
-    "InvalidArgument", "Lock", "LockLost", "NotEmpty", "NotFound", "NotHeld", "OutcomeUnknown",
-    "PermissionDenied", "SessionExpired", "Stat", "State", "Term", "Unavailable",
+    "AlreadyHeld", "Barrier", "Cancelled", "ChubbyError", "Client", "Code", "Counter",
+    "DoubleBarrier", "Election", "Exists", "GenerationMismatch", "InvalidArgument", "Job", "Lock",
+    "LockLost", "NotEmpty", "NotFound", "NotHeld", "OutcomeUnknown", "PermissionDenied", "Queue",
+    "Semaphore", "SessionExpired", "Stat", "State", "Term", "Unavailable", "Watch",
 ]

@@ -6,15 +6,19 @@ asyncio these waits suspend the task. With threads they block, so the coroutine 
 from __future__ import annotations
 
 import abc
+import functools
 import math
+import threading
 import time
-from typing import Any, Callable
+from typing import Any, Callable, TypeVar
 
 from . import _callbacks as callbacks
 from . import _native as n
 from ._errors import Cancelled, ChubbyError, Unavailable
 from ._native import lib
 from ._session import Session, checked
+
+T = TypeVar("T")
 
 # An operation with a time limit gives the cell this much longer for its answers, as in C.
 ANSWER_SECONDS = 3.0
@@ -30,8 +34,11 @@ class Call:
         self._unfinished = [True]  # Of several threads, only one can pop this.
         self._number = 0
         if wake is not None:
-            # If nobody can be woken, a lock that the call has got must go back.
-            self._number = callbacks.register(lambda: wake() or self.discard())
+            self._number = callbacks.register(functools.partial(self._done, wake))
+
+    def _done(self, wake: Callable[[], bool]) -> None:
+        if not wake():
+            self.discard()  # Nobody can be woken, so a lock that the call has got must go back.
 
     def start(self, function: Callable[..., int], *arguments: object) -> None:
         done = callbacks.on_done if self._number else callbacks.NO_DONE
@@ -71,7 +78,7 @@ class Attempt(abc.ABC):
         self._connect = connect
         self._session: Session | None = None
         self.deadline = math.inf if timeout is None else time.monotonic() + max(timeout, 0)
-        self.is_cancelled = False
+        self.is_cancelled = self._is_shielded = False
 
     @abc.abstractmethod
     def post(self, function: Callable[[], object]) -> bool:
@@ -97,6 +104,8 @@ class Attempt(abc.ABC):
 
     def renew(self) -> None:
         """Lets the next step use the client's present session, which may be a new one."""
+        if self.is_cancelled:
+            raise Cancelled("The wait was ended by cancel(), or the client was closed.")
         if self._session is not None and self._session.is_over:
             self._session.require_open_or_expired()
             self._session = None
@@ -104,6 +113,10 @@ class Attempt(abc.ABC):
     def cancel(self) -> None:
         self.is_cancelled = True
         self.wake()
+
+    def shield(self) -> None:
+        """From now on, neither cancel() nor the time limit ends a wait."""
+        self._is_shielded, self.deadline = True, math.inf
 
     def wait_ms(self) -> int:
         """Returns the time that is left as an acquire wants it: 0 is no limit, -1 is no wait."""
@@ -116,8 +129,8 @@ class Attempt(abc.ABC):
                     call: Call | None = None) -> bool:
         """Waits until is_ready() is true. Returns False if the deadline comes first."""
         while True:
-            if self.is_cancelled:
-                raise Cancelled("The wait was ended by cancel().")
+            if self.is_cancelled and not self._is_shielded:
+                raise Cancelled("The wait was ended by cancel(), or the client was closed.")
             if is_ready():
                 return True
             left = deadline - time.monotonic()
@@ -128,6 +141,32 @@ class Attempt(abc.ABC):
     async def pause(self, seconds: float) -> None:
         await self.until(lambda: False, time.monotonic() + seconds)
 
+    async def in_thread(self, function: Callable[[], T]) -> T:
+        """Calls a function that blocks on a thread of its own, so that this wait can be ended."""
+        results: list[T] = []
+        errors: list[BaseException] = []
+        is_abandoned = False
+
+        def work() -> None:
+            try:
+                results.append(function())
+            except BaseException as error:
+                errors.append(error)
+            if is_abandoned:
+                results.clear()
+            self.wake()
+
+        threading.Thread(target=work, name="chubby-call", daemon=True).start()
+        try:
+            await self.until(lambda: results or errors, math.inf)
+            if errors:
+                raise errors.pop()
+            return results.pop()
+        finally:
+            # A traceback keeps this frame, and must not keep a lock that came too late.
+            is_abandoned = True
+            results.clear()
+
     async def call(self, start: Callable[..., Any], name: str, arguments: tuple[object, ...],
                    *results: object, waits: bool = False) -> None:
         """Makes the call chubby_NAME. `waits`: it has no answer until something happens."""
@@ -137,7 +176,9 @@ class Attempt(abc.ABC):
         try:
             start(call, getattr(lib, f"chubby_{name}_start"), *arguments)
             if not await self.until(call.is_done, deadline, call):
-                raise TimeIsOver if waits else Unavailable(
+                if waits:
+                    raise TimeIsOver
+                raise Unavailable(
                     "No master answered in time. `chubby status` shows the state of the cell.")
             call.finish(getattr(lib, f"chubby_{name}_finish"), *results)
         except ChubbyError:

@@ -60,6 +60,6 @@ def _event(number: int, _handle: int, event: Any) -> None:
 on_session = n.SessionCallback(_dispatch)
 on_done = n.DoneCallback(lambda number, _call: _dispatch(number))
 on_lock_lost = n.EventCallback(_event)
-NO_DONE = n.DoneCallback()
+NO_DONE = n.DoneCallback(0)
 
 os.register_at_fork(after_in_child=_running.clear)

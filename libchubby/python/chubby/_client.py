@@ -1,12 +1,14 @@
 """What both kinds of client share: the settings, and the present session."""
 from __future__ import annotations
 
+import contextlib
 import os
 import threading
 import weakref
-from typing import Callable
+from typing import Callable, Iterator
 
 from . import _callbacks as callbacks
+from ._attempt import Attempt
 from ._errors import Code
 from ._session import Session, State
 
@@ -29,6 +31,7 @@ class BaseClient:
         self._mutex = threading.RLock()
         self._session: Session | None = None
         self._listeners: dict[Callable[[State], object], Callable[[State], object]] = {}
+        self._lasting: set[Attempt] = set()
         _clients.add(self)
 
     @property
@@ -58,7 +61,18 @@ class BaseClient:
             old.close_in_background()
         return session
 
+    @contextlib.contextmanager
+    def _until_closed(self, a: Attempt) -> Iterator[None]:
+        """Lets close() end an attempt that would otherwise go on in a new session."""
+        self._lasting.add(a)
+        try:
+            yield
+        finally:
+            self._lasting.discard(a)
+
     def _close(self) -> None:
+        for a in self._lasting.copy():
+            a.cancel()
         with self._mutex:
             session, self._session = self._session, None
         if session is not None:
@@ -71,6 +85,7 @@ class BaseClient:
 def _in_child() -> None:
     for client in _clients:
         client._mutex = threading.RLock()
+        client._lasting.clear()
 
 
 os.register_at_fork(after_in_child=_in_child)

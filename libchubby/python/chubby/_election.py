@@ -8,7 +8,8 @@ from . import _native as n
 from . import _nodes as nodes
 from ._attempt import Attempt
 from ._callbacks import log
-from ._errors import TRANSIENT, ChubbyError, Code, Exists, LockLost, NotFound
+from ._errors import (ChubbyError, Code, Exists, LockLost, NotFound, OutcomeUnknown,
+                      SessionExpired, Unavailable)
 from ._grant import Grant, wait_for_lock
 from ._handle import Handle
 from ._holder import Holder, Source, closed_on_failure
@@ -70,15 +71,14 @@ class BaseTerm(Holder):
 
     async def _win(self, a: Attempt) -> None:
         """Stands for election until this candidate leads, in as many sessions as it takes."""
-        with self._cancellable(a):
-            while True:
-                try:
-                    await self._acquire(a)
-                    return
-                except (*TRANSIENT, LockLost) as error:
-                    log.warning("The election %s goes on after an error: %s", self.path, error)
-                await a.pause(RETRY_SECONDS)
-                a.renew()
+        while True:
+            try:
+                await self._acquire(a)
+                return
+            except (SessionExpired, Unavailable, OutcomeUnknown, LockLost) as error:
+                log.warning("The election %s goes on after an error: %s", self.path, error)
+            await a.pause(RETRY_SECONDS)
+            a.renew()
 
     async def _wait(self, a: Attempt, seconds: float) -> bool:
         grant = self._require_grant()

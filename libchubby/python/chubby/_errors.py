@@ -133,9 +133,6 @@ class Cancelled(ChubbyError):
     code = Code.CANCELLED
 
 
-# After these errors, the same call may succeed later.
-TRANSIENT = (SessionExpired, Unavailable, OutcomeUnknown)
-
 _CLASSES = {kind.code: kind for kind in ChubbyError.__subclasses__()}
 
 

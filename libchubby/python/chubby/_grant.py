@@ -1,19 +1,19 @@
 """One holding of a lock, from the acquire to its release or loss."""
 from __future__ import annotations
 
+import contextlib
 import threading
-from typing import Callable
+from typing import Callable, Iterator
 
 from . import _native as n
 from ._attempt import Attempt, TimeIsOver
-from ._errors import ChubbyError, Code, LockLost, NotHeld
+from ._errors import ChubbyError, Code, LockLost, NotHeld, OutcomeUnknown
 from ._handle import Handle
 from ._native import lib
 
 LOCK_DELAY = 15.0
 _LOSSES = (Code.LOCK_LOST, Code.NOT_HELD, Code.HANDLE_STALE, Code.HANDLE_CLOSED,
-           Code.HANDLE_INVALID, Code.SESSION_EXPIRED, Code.UNAVAILABLE,
-           Code.OUTCOME_UNKNOWN)
+           Code.HANDLE_INVALID, Code.SESSION_EXPIRED, Code.UNAVAILABLE, Code.GUARD_FAILED)
 
 
 async def try_lock(a: Attempt, handle: Handle, mode: int, lock_delay: float,
@@ -44,6 +44,7 @@ class Grant:
         self.others: list[Handle] = []
         self.token: int = handle.use(lib.chubby_token)
         self.sequencer = n.decode(handle.use(lib.chubby_sequencer))
+        self.slot = 0  # Only a semaphore has slots.
         self.why_lost: str | None = None
         self.on_lost: list[Callable[[], object]] = []
         self._end = threading.Lock()  # The release or the loss takes it, whichever is first.
@@ -90,6 +91,16 @@ class Grant:
 
     async def release(self, a: Attempt) -> None:
         """Gives the lock back. If this succeeds, the handle stays open for the next acquire."""
+        try:
+            with self.ending(a):
+                await self.handle.ask(a, "release", ())
+        except OutcomeUnknown:
+            self.why_lost = "its session has ended before the cell confirmed the release"
+            raise self.loss() from None
+
+    @contextlib.contextmanager
+    def ending(self, a: Attempt) -> Iterator[None]:
+        """Surrounds the call that ends the grant, and raises LockLost if it was lost before."""
         if self.handle.session.is_inherited:
             raise NotHeld(f"The lock {self.handle.path} belongs to the parent process.")
         if not self._end.acquire(blocking=False):
@@ -97,11 +108,11 @@ class Grant:
         try:
             self._detach()
             a.join(self.handle.session)
-            await self.handle.ask(a, "release", ())
+            yield
         except BaseException as error:
             self.handle.close()
-            if isinstance(error, ChubbyError) and (
-                    error.code in _LOSSES or self.handle.session.is_over):
+            if isinstance(error, ChubbyError) and (error.code in _LOSSES or (
+                    error.code is Code.CANCELLED and self.handle.session.is_over)):
                 self.why_lost = self.handle.why_lost or str(error)
                 raise self.loss() from None
             raise

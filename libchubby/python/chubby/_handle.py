@@ -1,6 +1,7 @@
 """A handle of the library, which any thread may close at any time."""
 from __future__ import annotations
 
+import functools
 import threading
 import weakref
 from typing import Any, Callable
@@ -9,25 +10,28 @@ from . import _callbacks as callbacks
 from . import _native as n
 from ._attempt import Attempt, Call
 from ._errors import Code, error_of
-from ._session import Session
 from ._native import lib
+from ._session import Session
 
 
-def _close(session: Session, pointer: n.pointer, numbers: list[int]) -> None:
+def _close(session: Session, close: Callable[[], object], numbers: list[int]) -> None:
     for number in numbers:
         callbacks.forget(number)
-    session.use_if_open(lib.chubby_close_start, pointer)
+    session.use_if_open(close)
 
 
 class Handle:
-    def __init__(self, session: Session, path: str) -> None:
+    def __init__(self, session: Session, path: str,
+                 free_owner: Callable[[], object] | None = None) -> None:
+        """`free_owner` is for a handle that belongs to another object of the library."""
         self.session, self.path = session, path
         self.pointer = n.pointer()
+        close = free_owner or functools.partial(lib.chubby_close_start, self.pointer)
         self.why_lost: str | None = None
         self.on_lost: Callable[[str], None] | None = None
         self._mutex = threading.RLock()
         self._numbers: list[int] = []
-        self._closer = weakref.finalize(self, _close, session, self.pointer, self._numbers)
+        self._closer = weakref.finalize(self, _close, session, close, self._numbers)
         self._closer.atexit = False  # Other threads may still use the handle at exit.
 
     @classmethod

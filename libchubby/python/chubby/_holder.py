@@ -2,7 +2,8 @@
 from __future__ import annotations
 
 import contextlib
-from typing import Any, Awaitable, Callable, Iterator
+import functools
+from typing import Any, Awaitable, Callable, Iterator, TypeVar
 
 from . import _callbacks as callbacks
 from . import _native as n
@@ -11,6 +12,10 @@ from ._attempt import Attempt, TimeIsOver
 from ._errors import AlreadyHeld, ChubbyError, Code, NotHeld
 from ._grant import Grant, wait_for_lock
 from ._handle import Handle
+from ._native import lib
+from ._session import checked
+
+T = TypeVar("T")
 
 
 class Waiter:
@@ -33,6 +38,11 @@ class Waiter:
         finally:
             self._attempts.discard(a)
 
+    async def _waiting(self, a: Attempt, wait: Callable[..., Awaitable[T]],
+                       *arguments: object) -> T:
+        with self._cancellable(a):
+            return await wait(a, *arguments)
+
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.path}>"
 
@@ -47,7 +57,13 @@ class Source:
         self._mode = n.SHARED if shared else n.EXCLUSIVE_MODE
         self._idle: list[Handle] = []
 
+    def name(self, handle: Handle) -> None:
+        if self.identifier:
+            handle.use(lambda pointer: checked(lib.chubby_set_owner, pointer,
+                                               n.encode(self.identifier)))
+
     async def prepare(self, a: Attempt, handle: Handle) -> Handle:
+        self.name(handle)
         await handle.watch_for_loss(a)
         return handle
 
@@ -120,13 +136,12 @@ class Holder(Waiter):
         if own is not None and own.why_lost is None and not own.handle.session.is_over:
             raise AlreadyHeld(f"You hold {self.path} already: release it first.")
         try:
-            with self._cancellable(a):
-                grant = await again_if_deleted(a, self._source.obtain)
+            grant = await self._waiting(a, again_if_deleted, self._source.obtain)
         except TimeIsOver:
             return False
-        on_lost = self._on_lost
-        if on_lost is not None:
-            grant.on_lost.append(lambda: a.post(lambda: callbacks.call_logged(on_lost, self)))
+        if self._on_lost is not None:
+            tell = functools.partial(callbacks.call_logged, self._on_lost, self)
+            grant.on_lost.append(lambda: a.post(tell))
         self._latest = self._grants[caller] = grant
         grant.begin()
         return True
@@ -148,6 +163,9 @@ class Holder(Waiter):
         """Gives the lock back in the background, if it is held."""
         with contextlib.suppress(NotHeld):
             self._take_grant().close()
+
+    async def _contenders(self, a: Attempt) -> list[str]:
+        return [owner for owner, _ in await nodes.contenders(a, self.path)]
 
 
 async def again_if_deleted(a: Attempt, obtain: Callable[[Attempt], Awaitable[Grant]]) -> Grant:

@@ -17,9 +17,10 @@ FREE, SHARED, EXCLUSIVE_MODE = 0, 1, 2
 SESSION_JEOPARDY, SESSION_SAFE, SESSION_EXPIRED_EVENT = 1, 2, 3
 EVENT_LOCK_LOST, WATCH_LOST = 10, 1024
 GUARD_HOLDER, OP_DELETE = 4, 8
-SEMAPHORE_MAX_SLOTS = 256
+SEMAPHORE_MAX_SLOTS, BARRIER_MAX_COUNT = 256, 1000
 
-pointer, text, size, flag = c.c_void_p, c.c_char_p, c.c_size_t, c.c_bool
+pointer = c.c_void_p
+text, size, flag = c.c_char_p, c.c_size_t, c.c_bool
 i32, i64, u32, u64, enum = c.c_int, c.c_int64, c.c_uint32, c.c_uint64, c.c_uint
 to = c.POINTER
 
@@ -66,16 +67,26 @@ class Op(c.Structure):
                 ("data", pointer), ("size_bytes", size), ("node_kind", enum), ("mode", enum)]
 
 
+class Contender(c.Structure):
+    _fields_ = [("owner", text), ("principal", text), ("host", text), ("command", text),
+                ("session", u64), ("token", u64), ("since_unix_ms", i64), ("pid", u32),
+                ("mode", enum)]
+
+
+class Contenders(c.Structure):
+    _fields_ = [("count", size), ("items", to(to(Contender)))]
+
+
 SessionCallback = c.CFUNCTYPE(None, pointer, enum, enum)
 DoneCallback = c.CFUNCTYPE(None, pointer, pointer)
 EventCallback = c.CFUNCTYPE(None, pointer, pointer, to(Event))
+JobCallback = c.CFUNCTYPE(None, pointer, u64, text, to(Stat))
 
 ERROR, NEW = to(Error), to(pointer)
 START = (DoneCallback, pointer, NEW, ERROR)
 
 # The result of each function, and then its parameters.
 FUNCTIONS: dict[str, tuple[Any, ...]] = {
-    "version": (text,),
     "config_new": (pointer,),
     "config_set": (enum, pointer, text, text, ERROR),
     "config_free": (None, pointer),
@@ -113,6 +124,25 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "is_held": (flag, pointer),
     "check_sequencer_start": (enum, pointer, text, *START),
     "check_sequencer_finish": (enum, pointer, to(u64), ERROR),
+    "path": (text, pointer),
+    "set_owner": (enum, pointer, text, ERROR),
+    "contenders_start": (enum, pointer, *START),
+    "contenders_finish": (enum, pointer, to(Contenders), ERROR),
+    "contenders_free": (None, to(Contenders)),
+    "queue_new": (enum, pointer, text, NEW, ERROR),
+    "queue_put": (enum, pointer, pointer, size, to(u64), ERROR),
+    "queue_take": (enum, pointer, to(AcquireOptions), NEW, ERROR),
+    "queue_list": (enum, pointer, JobCallback, pointer, ERROR),
+    "queue_cancel": (None, pointer),
+    "queue_free": (None, pointer),
+    "job_number": (u64, pointer),
+    "job_contents": (to(Contents), pointer),
+    "job_handle": (pointer, pointer),
+    "job_free": (None, pointer),
+    "barrier_new": (enum, pointer, text, u32, NEW, ERROR),
+    "barrier_wait": (enum, pointer, i64, ERROR),
+    "barrier_cancel": (None, pointer),
+    "barrier_free": (None, pointer),
 }
 
 

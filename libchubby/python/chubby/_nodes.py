@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from . import _native as n
 from ._attempt import Attempt
-from ._errors import ChubbyError, Code, GenerationMismatch, NotFound, error_of
+from ._errors import ChubbyError, Code, GenerationMismatch, NotFound, PermissionDenied, error_of
 from ._handle import Handle
 from ._native import lib
 
@@ -157,6 +157,25 @@ async def next_change(a: Attempt, path: str, after: int) -> int:
         if count or after == 0:
             return revision
         after = revision
+
+
+async def contenders(a: Attempt, path: str) -> list[tuple[str, bool]]:
+    """Returns the identifier of each holder and waiter, and whether it holds the lock."""
+    listing = n.Contenders()
+    try:
+        try:
+            handle = await Handle.open(a, path, n.READ)
+        except PermissionDenied:  # Whoever may take a lock may see its queue.
+            handle = await Handle.open(a, path, n.WRITE)
+        with handle:
+            await handle.ask(a, "contenders", (), listing)
+    except ChubbyError as error:
+        if error.code in (Code.NOT_FOUND, Code.HANDLE_STALE):
+            return []
+        raise
+    found = [(n.decode(x[0].owner), x[0].token != 0) for x in listing.items[:listing.count]]
+    lib.chubby_contenders_free(listing)
+    return found
 
 
 async def check_sequencer(a: Attempt, sequencer: str) -> bool:

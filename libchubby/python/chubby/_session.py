@@ -52,6 +52,7 @@ class Session:
         self.grants: set[Grant] = set()  # A lock stays held even if nobody refers to it.
         self.ephemerals: dict[str, Handle] = {}  # These keep the nodes of create() alive.
         self.on_close: set[Callable[[], object]] = set()  # These end waits in the library.
+        self.to_free: set[Callable[[], object]] = set()  # These free the objects of recipes.
         self._on_state = on_state
         self._refusal: tuple[Code, str] | None = None
         self._users: dict[object, int] = {}
@@ -162,6 +163,8 @@ class Session:
                 function()
             while self._users:
                 time.sleep(0.001)
+            for function in self.to_free.copy():
+                function()
             lib.chubby_disconnect(self.cell)
         except BaseException:
             self._is_gone.set()

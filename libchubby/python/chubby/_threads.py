@@ -1,68 +1,353 @@
-"""The client and its locks for programs with threads."""
+"""The interface for programs with threads. Each method runs a coroutine of the shared modules."""
 from __future__ import annotations
 
 import contextlib
 import threading
-from typing import Callable, Iterator
+from typing import Any, Callable, Iterator, TypeVar
 
+from . import _barriers, _counter, _election, _nodes, _queue, _semaphore, _watches
 from ._blocking import BlockingAttempt, run
 from ._client import BaseClient
-from ._election import BaseTerm, Candidate
 from ._errors import LockLost
 from ._grant import LOCK_DELAY
-from ._holder import Holder, Source
+from ._holder import Holder, Source, Waiter
+from ._nodes import Stat
+from ._session import State
+
+T = TypeVar("T")
+Self = TypeVar("Self", bound="_Held")
+Watcher = TypeVar("Watcher", bound=Callable[..., Any])
 
 
-class Lock(Holder):
+class _Held(Holder):
     def __init__(self, client: Client, source: Source,
-                 on_lost: Callable[[Lock], object] | None) -> None:
-        super().__init__(source, on_lost, threading.get_ident)
+                 on_lost: Callable[[Any], object] | None) -> None:
+        super().__init__(source, on_lost, threading.current_thread)
         self._client = client
 
     def acquire(self, blocking: bool = True, timeout: float | None = None) -> bool:
+        """Waits in the order of arrival. Returns False if it was not free in time."""
         return run(self._acquire(self._client._attempt(timeout if blocking else 0)))
 
     def release(self) -> None:
+        """Gives it back. Raises LockLost if it was lost meanwhile."""
         run(self._release(self._client._attempt()))
 
-    def __enter__(self) -> Lock:
+    def __enter__(self: Self) -> Self:
         self.acquire()
         return self
 
     def __exit__(self, kind: object, *_: object) -> None:
-        with contextlib.suppress(*(() if kind is None else (LockLost,))):
+        if kind is None:
             self.release()
+        elif kind is KeyboardInterrupt or kind is SystemExit:
+            self._abandon()  # A cell that is silent must not delay the end of the program.
+        else:
+            with contextlib.suppress(LockLost):  # The body's exception is the one to see.
+                self.release()
 
 
-class Term(Lock, BaseTerm):
+class Lock(_Held):
+    """A lock, from Client.lock()."""
+
+    def contenders(self) -> list[str]:
+        """Returns the identifiers of the holders, and then those of the waiters in their order."""
+        return run(self._contenders(self._client._attempt()))
+
+
+class Term(Lock, _election.BaseTerm):
+    """The time for which a candidate leads, from Client.lead() or Election.run()."""
+
     def wait(self, seconds: float) -> bool:
         """Sleeps, but not beyond the end of the term. Returns `held`."""
         return run(self._wait(self._client._attempt(), seconds))
 
 
+class Semaphore(_Held):
+    """One of several slots, from Client.semaphore()."""
+
+    @property
+    def slot(self) -> int:
+        """The number of the slot, from 1. Each slot has its own fencing tokens."""
+        return self._require_grant().slot
+
+    def lease_holders(self) -> list[str]:
+        """Returns the identifiers of those who have a slot."""
+        return run(_semaphore.lease_holders(self._client._attempt(), self.path))
+
+
+class _Recipe(Waiter):
+    def __init__(self, client: Client, path: str) -> None:
+        super().__init__(path)
+        self._client = client
+
+    def _attempt(self, timeout: float | None = None) -> BlockingAttempt:
+        return self._client._attempt(timeout)
+
+
+class Election(_Recipe):
+    """An election, from Client.election()."""
+
+    def __init__(self, client: Client, candidate: _election.Candidate,
+                 on_lost: Callable[[Term], object] | None) -> None:
+        super().__init__(client, candidate.path)
+        self._candidate, self._on_lost = candidate, on_lost
+
+    def run(self, func: Callable[[Term], T]) -> T:
+        """Waits for the lead, calls func(term), and resigns. Raises LockLost if it was lost."""
+        term = Term(self._client, self._candidate, self._on_lost)
+        run(self._waiting(self._attempt(), term._win))
+        with contextlib.ExitStack() as stack:
+            stack.push(term.__exit__)
+            result = func(term)
+        return result
+
+    def leader(self) -> str | None:
+        """Returns the identifier of the leader, or None if nobody leads."""
+        return run(_election.leader(self._attempt(), self.path))
+
+    def contenders(self) -> list[str]:
+        """Returns the identifiers of the leader, and of the other candidates in their order."""
+        return [owner for owner, _ in run(_nodes.contenders(self._attempt(), self.path))]
+
+
+class Barrier(_Recipe):
+    """Blocks everybody while its file exists, from Client.barrier()."""
+
+    def create(self) -> None:
+        run(_barriers.create(self._attempt(), self.path))
+
+    def remove(self) -> bool:
+        """Lets everybody go on. Returns False if there was no barrier."""
+        return run(_barriers.remove(self._attempt(), self.path))
+
+    def wait(self, timeout: float | None = None) -> bool:
+        """Returns False if the barrier was not removed in time."""
+        return run(self._waiting(self._attempt(timeout), _barriers.wait, self.path))
+
+
+class DoubleBarrier(_Recipe):
+    """Lets `num_clients` participants go on together, from Client.double_barrier()."""
+
+    def __init__(self, client: Client, path: str, num_clients: int) -> None:
+        super().__init__(client, path)
+        self.num_clients = _barriers.checked_count(num_clients)
+
+    def enter(self, timeout: float | None = None) -> bool:
+        """Waits for the others. Returns False if too few came in time."""
+        return run(self._waiting(self._attempt(timeout), _barriers.meet, self.path,
+                                 self.num_clients))
+
+    def leave(self, timeout: float | None = None) -> bool:
+        """Waits for the others again, at the barrier PATH/leave."""
+        return run(self._waiting(self._attempt(timeout), _barriers.meet, f"{self.path}/leave",
+                                 self.num_clients))
+
+
+class Counter:
+    """A whole number in a file, from Client.counter()."""
+
+    def __init__(self, client: Client, path: str, default: int) -> None:
+        self._client, self.path, self.default = client, path, default
+
+    @property
+    def value(self) -> int:
+        return run(_counter.read(self._client._attempt(), self.path, self.default))[0]
+
+    def add(self, amount: int = 1) -> int:
+        """Adds the amount at one instant, and returns the new value."""
+        return run(_counter.add(self._client._attempt(), self.path, self.default, amount))
+
+    def __iadd__(self, amount: int) -> Counter:
+        self.add(amount)
+        return self
+
+    def __isub__(self, amount: int) -> Counter:
+        self.add(-amount)
+        return self
+
+
+class Job(_queue.BaseJob):
+    """A job from Queue.take(). `with job:` consumes it, or releases it after an exception."""
+
+    def __init__(self, client: Client, taken: _queue.Taken) -> None:
+        super().__init__(taken)
+        self._client = client
+
+    def consume(self) -> None:
+        """Removes the job from the queue. Raises LockLost if another worker may have it."""
+        run(self._finish(self._client._attempt(), consume=True))
+
+    def release(self) -> None:
+        """Gives the job back. It keeps its place in the queue."""
+        run(self._finish(self._client._attempt(), consume=False))
+
+    def __enter__(self) -> Job:
+        return self
+
+    def __exit__(self, kind: object, *_: object) -> None:
+        if kind is None and not self._is_finished:
+            self.consume()
+        self._grant.close()
+
+
+class Queue(_Recipe):
+    """A queue of jobs, from Client.queue()."""
+
+    def __init__(self, client: Client, path: str, lock_delay: float) -> None:
+        super().__init__(client, path)
+        self._lock_delay = lock_delay
+
+    def put(self, value: bytes) -> int:
+        """Adds a job, and returns its number."""
+        return run(_queue.put(self._attempt(), self.path, value))
+
+    def get(self, timeout: float | None = 0) -> bytes | None:
+        """Removes the oldest job and returns it, or None. By default it does not wait."""
+        return run(self._waiting(self._attempt(timeout), _queue.get, self.path, self._lock_delay))
+
+    def take(self, timeout: float | None = None) -> Job | None:
+        """Waits for the oldest free job, and locks it. Returns None if none came in time."""
+        taken = run(self._waiting(self._attempt(timeout), _queue.take, self.path, self._lock_delay))
+        return None if taken is None else Job(self._client, taken)
+
+    def size(self) -> int:
+        """Counts the jobs, including those that workers have taken."""
+        return run(_queue.size(self._attempt(), self.path))
+
+    def __len__(self) -> int:
+        return self.size()
+
+    def __bool__(self) -> bool:
+        return True
+
+
+class Watch(_Recipe):
+    """A decorator, from Client.data_watch() or Client.children_watch().
+
+    It calls the function with the present state, and a thread calls it with each newer one. This
+    ends when the function returns False, with cancel(), or when the client is closed.
+    """
+
+    def __init__(self, client: Client, path: str, look: _watches.Look) -> None:
+        super().__init__(client, path)
+        self._look = look
+
+    def __call__(self, func: Watcher) -> Watcher:
+        a = self._attempt()
+        follower = _watches.Follower(a, self.path, self._look)
+
+        async def tell(*arguments: object) -> object:
+            return func(*arguments)
+
+        def follow(registration: contextlib.ExitStack) -> None:
+            with registration:
+                run(follower.follow(tell))
+
+        with contextlib.ExitStack() as stack:
+            stack.enter_context(self._cancellable(a))
+            stack.enter_context(self._client._until_closed(a))
+            if func(*run(follower.next())) is not False:
+                threading.Thread(target=follow, args=(stack.pop_all(),), name="chubby-watch",
+                                 daemon=True).start()
+        return func
+
+
 class Client(BaseClient):
+    """A client of a cell. Threads may share it, and a forked child gets a session of its own."""
+
     def _attempt(self, timeout: float | None = None) -> BlockingAttempt:
         return BlockingAttempt(self._connected, timeout)
+
+    def add_listener(self, listener: Callable[[State], object]) -> None:
+        """Has a thread of the library call listener(state) with each change of `state`."""
+        self._listeners[listener] = listener
 
     def lock(self, path: str, *, shared: bool = False, identifier: str = "",
              on_lost: Callable[[Lock], object] | None = None,
              lock_delay: float = LOCK_DELAY) -> Lock:
+        """Returns a lock that is not acquired yet. Others see `identifier` in contenders().
+
+        If the session expires, the cell keeps the lock from others for `lock_delay` seconds.
+        """
         return Lock(self, Source(path, identifier, lock_delay, shared), on_lost)
 
     def lead(self, path: str, identifier: str = "", *,
-             on_lost: Callable[[Lock], object] | None = None,
+             on_lost: Callable[[Term], object] | None = None,
              lock_delay: float = LOCK_DELAY) -> Iterator[Term]:
-        a = self._attempt()
+        """Yields a term each time this candidate is elected, and resigns after the loop's body."""
+        a, candidate = self._attempt(), _election.Candidate(path, identifier, lock_delay)
         while True:
-            term = Term(self, Candidate(path, identifier, lock_delay), on_lost)
-            run(term._win(a))
-            try:
-                yield term
-            finally:
-                term._abandon()
+            term = Term(self, candidate, on_lost)
+            with self._until_closed(a):
+                run(term._win(a))
+                try:
+                    yield term
+                finally:
+                    term._abandon()
             a.renew()
 
+    def election(self, path: str, identifier: str = "", *,
+                 on_lost: Callable[[Term], object] | None = None,
+                 lock_delay: float = LOCK_DELAY) -> Election:
+        return Election(self, _election.Candidate(path, identifier, lock_delay), on_lost)
+
+    def semaphore(self, path: str, max_leases: int = 1, *, identifier: str = "",
+                  on_lost: Callable[[Semaphore], object] | None = None,
+                  lock_delay: float = LOCK_DELAY) -> Semaphore:
+        return Semaphore(self, _semaphore.Slots(path, identifier, lock_delay, max_leases), on_lost)
+
+    def barrier(self, path: str) -> Barrier:
+        return Barrier(self, path)
+
+    def double_barrier(self, path: str, num_clients: int) -> DoubleBarrier:
+        return DoubleBarrier(self, path, num_clients)
+
+    def counter(self, path: str, default: int = 0) -> Counter:
+        return Counter(self, path, default)
+
+    def queue(self, path: str, *, lock_delay: float = LOCK_DELAY) -> Queue:
+        return Queue(self, path, lock_delay)
+
+    def data_watch(self, path: str) -> Watch:
+        """Decorates func(data, stat). Both are None while there is no such file."""
+        return Watch(self, path, _watches.look_at_data)
+
+    def children_watch(self, path: str) -> Watch:
+        """Decorates func(names). The list is empty while there is no such directory."""
+        return Watch(self, path, _watches.look_at_children)
+
+    def get(self, path: str) -> tuple[bytes, Stat]:
+        return run(_nodes.get(self._attempt(), path))
+
+    def set(self, path: str, value: bytes, version: int = -1) -> int:
+        """Writes a file that exists, if it has this version or that is -1. Returns the new one."""
+        return run(_nodes.write(self._attempt(), path, value, version))
+
+    def create(self, path: str, value: bytes = b"", *, ephemeral: bool = False,
+               makepath: bool = False) -> str:
+        """Makes a file. An ephemeral file ends with the session. Raises Exists if it is there."""
+        return run(_nodes.create(self._attempt(), path, value, ephemeral, makepath))
+
+    def ensure_path(self, path: str) -> None:
+        """Makes the directory, and those above it, if they are missing."""
+        run(_nodes.ensure_path(self._attempt(), path))
+
+    def delete(self, path: str, version: int = -1, recursive: bool = False) -> None:
+        run(_nodes.delete(self._attempt(), path, version, recursive))
+
+    def exists(self, path: str) -> Stat | None:
+        return run(_nodes.exists(self._attempt(), path))
+
+    def get_children(self, path: str) -> list[str]:
+        return run(_nodes.get_children(self._attempt(), path))
+
+    def check_sequencer(self, sequencer: str) -> bool:
+        """Asks the master whether the grant of a lock's sequencer is still valid."""
+        return run(_nodes.check_sequencer(self._attempt(), sequencer))
+
     def close(self) -> None:
+        """Ends the session, with its locks, waits and watches. A later call opens a new one."""
         self._close()
 
     def __enter__(self) -> Client:

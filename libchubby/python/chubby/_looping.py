@@ -1,0 +1,53 @@
+"""Lets the coroutines of the package wait in an event loop of asyncio."""
+from __future__ import annotations
+
+import asyncio
+import math
+from typing import Callable
+
+from ._attempt import Attempt, Call
+from ._session import Session
+
+
+def post(loop: asyncio.AbstractEventLoop, function: Callable[[], object]) -> bool:
+    try:
+        loop.call_soon_threadsafe(function)
+    except RuntimeError:  # The loop is closed.
+        return False
+    return True
+
+
+def current_task() -> object:
+    try:
+        return asyncio.current_task()
+    except RuntimeError:  # A thread without a loop may look at a lock too.
+        return None
+
+
+class LoopAttempt(Attempt):
+    blocks = False
+
+    def __init__(self, connect: Callable[[], Session], timeout: float | None) -> None:
+        super().__init__(connect, timeout)
+        self._loop = asyncio.get_running_loop()
+        self._asleep: asyncio.Future[None] | None = None
+
+    def post(self, function: Callable[[], object]) -> bool:
+        return post(self._loop, function)
+
+    def wake(self) -> bool:
+        # The loop runs this only while the task is suspended, so it cannot come too early.
+        return post(self._loop, self._end_doze)
+
+    def _end_doze(self) -> None:
+        if self._asleep is not None and not self._asleep.done():
+            self._asleep.set_result(None)
+
+    async def doze(self, seconds: float, call: Call | None = None) -> None:
+        self._asleep = self._loop.create_future()
+        timer = None if seconds == math.inf else self._loop.call_later(seconds, self._end_doze)
+        try:
+            await self._asleep
+        finally:
+            if timer is not None:
+                timer.cancel()

@@ -1,0 +1,105 @@
+"""Queues, by the recipe of the C library."""
+from __future__ import annotations
+
+import ctypes
+from typing import Tuple
+
+from . import _c_recipes as c_recipes
+from . import _native as n
+from . import _nodes as nodes
+from ._attempt import Attempt
+from ._errors import ChubbyError, Code, NotHeld
+from ._grant import Grant
+from ._handle import Handle
+from ._holder import closed_on_failure
+from ._native import lib
+from ._session import Session, checked
+
+Taken = Tuple[Grant, int, bytes]  # The lock, the number and the data of a job.
+
+
+class BaseJob:
+    """A job that this worker has locked. It stays in the queue until it is consumed."""
+
+    def __init__(self, taken: Taken) -> None:
+        self._grant, self.number, self.data = taken
+        self.token, self.sequencer = self._grant.token, self._grant.sequencer
+        self._is_finished = False
+
+    @property
+    def is_held(self) -> bool:
+        return self._grant.is_held
+
+    async def _finish(self, a: Attempt, consume: bool) -> None:
+        if self._is_finished:
+            raise NotHeld(f"Job {self.number} was consumed or released before.")
+        self._is_finished = True
+        with self._grant.handle as handle:
+            if not consume:
+                await self._grant.release(a)
+                return
+            with self._grant.ending(a):
+                await nodes.multi(a, n.Op(kind=n.GUARD_HOLDER, handle=handle.pointer),
+                                  n.Op(kind=n.OP_DELETE, handle=handle.pointer))
+
+
+def _adopt(session: Session, job: n.pointer) -> tuple[Handle, int, bytes]:
+    """Gives the job to a Handle, which frees it."""
+    def free() -> None:
+        session.to_free.discard(free)
+        lib.chubby_job_free(job)
+
+    session.to_free.add(free)
+    pointer, contents = lib.chubby_job_handle(job), lib.chubby_job_contents(job)[0]
+    handle = Handle(session, n.decode(lib.chubby_path(pointer)), free)
+    handle.pointer.value = pointer
+    return handle, lib.chubby_job_number(job), ctypes.string_at(contents.data, contents.size_bytes)
+
+
+async def put(a: Attempt, path: str, value: bytes) -> int:
+    data, number = n.as_bytes(value), n.u64()
+    await c_recipes.call(a, "queue", path, (), lambda queue: checked(
+        lib.chubby_queue_put, queue, data, len(data), number))
+    return number.value
+
+
+async def take(a: Attempt, path: str, lock_delay: float) -> Taken | None:
+    session = a.session
+
+    def work(queue: n.pointer) -> tuple[Handle, int, bytes]:
+        job = n.pointer()
+        options = n.AcquireOptions(n.EXCLUSIVE_MODE, a.wait_ms(), round(lock_delay * 1000))
+        checked(lib.chubby_queue_take, queue, options, job)
+        return _adopt(session, job)
+
+    try:
+        handle, number, data = await c_recipes.call(a, "queue", path, (), work)
+    except ChubbyError as error:
+        if error.code in (Code.BUSY, Code.DEADLINE_EXCEEDED):
+            return None
+        raise
+    with closed_on_failure(handle):
+        await handle.watch_for_loss(a)
+        grant = Grant(handle, lock_delay)
+        grant.begin()
+    return grant, number, data
+
+
+async def get(a: Attempt, path: str, lock_delay: float) -> bytes | None:
+    taken = await take(a, path, lock_delay)
+    if taken is None:
+        return None
+    job = BaseJob(taken)
+    a.shield()  # After cancel() or the time limit, the job could be gone without a receiver.
+    await job._finish(a, consume=True)
+    return job.data
+
+
+async def size(a: Attempt, path: str) -> int:
+    def work(queue: n.pointer) -> int:
+        numbers: list[int] = []
+        on_job = n.JobCallback(lambda _context, number, _path, _stat: numbers.append(number))
+        checked(lib.chubby_queue_list, queue, on_job, None)
+        return len(numbers)
+
+    return await c_recipes.call(a, "queue", path, (), work)

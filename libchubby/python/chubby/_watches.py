@@ -1,0 +1,76 @@
+"""Watches that give the present state of a node, and then each newer one."""
+from __future__ import annotations
+
+from typing import Awaitable, Callable, Tuple
+
+from . import _nodes as nodes
+from ._attempt import Attempt
+from ._callbacks import log
+from ._errors import Cancelled, ChubbyError, NotFound
+
+RETRY_SECONDS = 1.0
+
+# A look returns what tells this state from others, and the arguments for the callback.
+Look = Callable[[Attempt, str], Awaitable[Tuple[object, Tuple[object, ...]]]]
+
+
+async def look_at_data(a: Attempt, path: str) -> tuple[object, tuple[object, ...]]:
+    try:
+        data, stat = await nodes.get(a, path)
+    except NotFound:
+        return None, (None, None)
+    return (stat.instance, stat.version), (data, stat)
+
+
+async def look_at_children(a: Attempt, path: str) -> tuple[object, tuple[object, ...]]:
+    try:
+        names = await nodes.get_children(a, path)
+    except NotFound:
+        names = []
+    return tuple(names), (names,)
+
+
+class Follower:
+    """Follows the changes of a path, in as many sessions as it takes."""
+
+    def __init__(self, a: Attempt, path: str, look: Look) -> None:
+        self._attempt, self._path, self._look = a, path, look
+        self._after = 0
+        self._known: object = self  # No state is equal to this.
+
+    async def next(self) -> tuple[object, ...]:
+        """Waits for a state that is not known yet. The first one comes at once."""
+        while True:
+            self._after = await nodes.next_change(self._attempt, self._path, self._after)
+            state, arguments = await self._look(self._attempt, self._path)
+            if state != self._known:
+                self._known = state
+                return arguments
+
+    async def follow(self, tell: Callable[..., Awaitable[object]]) -> None:
+        """Tells each state, until tell() returns False or the watch is cancelled."""
+        try:
+            while True:
+                arguments = await self._next_in_spite_of_errors()
+                try:
+                    if await tell(*arguments) is False:
+                        return
+                except Exception:
+                    log.exception("The callback of the watch of %s has failed.", self._path)
+        except Cancelled:
+            pass
+
+    async def _next_in_spite_of_errors(self) -> tuple[object, ...]:
+        has_warned = False
+        while True:
+            try:
+                return await self.next()
+            except Cancelled:
+                raise
+            except ChubbyError as error:
+                if not has_warned:
+                    log.warning("The watch of %s goes on after an error: %s", self._path, error)
+                has_warned = True
+            await self._attempt.pause(RETRY_SECONDS)
+            self._attempt.renew()
+            self._after = 0

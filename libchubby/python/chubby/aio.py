@@ -1,0 +1,396 @@
+"""The interface for asyncio. It has the names of `chubby`, and whatever asks the cell is awaited.
+
+    async with chubby.aio.Client() as client, client.lock("/ls/local/job") as lock:
+        await write(result, lock.token)
+
+Callbacks run in the event loop. Exceptions, State and Stat are those of `chubby`.
+"""
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import inspect
+import sys
+from typing import Any, AsyncIterator, Awaitable, Callable, TypeVar
+
+from . import _barriers, _counter, _election, _looping, _nodes, _queue, _semaphore, _watches
+from ._client import BaseClient
+from ._errors import LockLost
+from ._grant import LOCK_DELAY, Grant
+from ._holder import Holder, Source, Waiter
+from ._looping import LoopAttempt
+from ._nodes import Stat
+from ._session import State
+
+__all__ = ["Barrier", "Client", "Counter", "DoubleBarrier", "Election", "Job", "Lock", "Queue",
+           "Semaphore", "Term", "Watch"]
+
+T = TypeVar("T")
+Self = TypeVar("Self", bound="_Held")
+Watcher = TypeVar("Watcher", bound=Callable[..., Any])
+
+_tasks: set[asyncio.Future[Any]] = set()  # A loop keeps only weak references to its tasks.
+
+
+def _spawn(work: Awaitable[object]) -> asyncio.Future[Any]:
+    task = asyncio.ensure_future(work)
+    _tasks.add(task)
+    task.add_done_callback(_tasks.discard)
+    return task
+
+
+def _spawning(callback: Callable[[T], object]) -> Callable[[T], None]:
+    """Lets a callback be a coroutine function."""
+    def call(argument: T) -> None:
+        result = callback(argument)
+        if inspect.isawaitable(result):
+            _spawn(result)
+    return call
+
+
+class _Body:
+    """The body of `async with`. Its task is cancelled when the grant is lost."""
+
+    def __init__(self, grant: Grant) -> None:
+        self._grant, self._task = grant, asyncio.current_task()
+        self._was_cancelled = False
+        loop = asyncio.get_running_loop()
+        grant.on_lost.append(lambda: _looping.post(loop, self._cancel))
+        if grant.why_lost is not None:
+            loop.call_soon(self._cancel)
+
+    def _cancel(self) -> None:
+        if self._task is not None and not self._was_cancelled:
+            self._was_cancelled = self._task.cancel()
+
+    def end(self, kind: object) -> None:
+        """Turns the cancellation into LockLost, unless somebody else has cancelled the task too."""
+        task, self._task = self._task, None
+        if task is not None and self._was_cancelled:
+            others = 0
+            if sys.version_info >= (3, 11):
+                others = task.uncancel()
+            if kind is asyncio.CancelledError and not others:
+                raise self._grant.loss() from None
+
+
+class _Held(Holder):
+    def __init__(self, client: Client, source: Source,
+                 on_lost: Callable[[Any], object] | None) -> None:
+        super().__init__(source, None if on_lost is None else _spawning(on_lost),
+                         _looping.current_task)
+        self._client = client
+        self._bodies: dict[object, _Body] = {}
+
+    async def acquire(self, blocking: bool = True, timeout: float | None = None) -> bool:
+        """Waits in the order of arrival. Returns False if it was not free in time."""
+        return await self._acquire(self._client._attempt(timeout if blocking else 0))
+
+    async def release(self) -> None:
+        """Gives it back. Raises LockLost if it was lost meanwhile."""
+        await self._release(self._client._attempt())
+
+    def _begin_body(self) -> None:
+        self._bodies[self._caller()] = _Body(self._require_grant())
+
+    async def __aenter__(self: Self) -> Self:
+        await self.acquire()
+        self._begin_body()
+        return self
+
+    async def __aexit__(self, kind: object, *_: object) -> None:
+        if kind is None or (isinstance(kind, type) and issubclass(kind, Exception)):
+            self._end_body(kind)
+            with contextlib.suppress(*(() if kind is None else (LockLost,))):
+                await self.release()
+        else:
+            self._abandon()  # A cell that is silent must not delay a cancellation.
+            self._end_body(kind)
+
+    def _end_body(self, kind: object) -> None:
+        # A fixture or a generator may leave the block in another task than it entered it.
+        for caller in (self._caller(), *self._bodies):
+            if caller in self._bodies:
+                self._bodies.pop(caller).end(kind)
+                return
+
+
+class Lock(_Held):
+    """A lock. If it is lost, `async with` cancels its body and raises LockLost."""
+
+    async def contenders(self) -> list[str]:
+        """Returns the identifiers of the holders, and then those of the waiters in their order."""
+        return await self._contenders(self._client._attempt())
+
+
+class Term(Lock, _election.BaseTerm):
+    """The time for which a candidate leads, from Client.lead() or Election.run()."""
+
+    async def wait(self, seconds: float) -> bool:
+        """Sleeps, but not beyond the end of the term. Returns `held`."""
+        return await self._wait(self._client._attempt(), seconds)
+
+
+class Semaphore(_Held):
+    """One of several slots. If it is lost, `async with` cancels its body and raises LockLost."""
+
+    @property
+    def slot(self) -> int:
+        """The number of the slot, from 1. Each slot has its own fencing tokens."""
+        return self._require_grant().slot
+
+    async def lease_holders(self) -> list[str]:
+        """Returns the identifiers of those who have a slot."""
+        return await _semaphore.lease_holders(self._client._attempt(), self.path)
+
+
+class _Recipe(Waiter):
+    def __init__(self, client: Client, path: str) -> None:
+        super().__init__(path)
+        self._client = client
+
+    def _attempt(self, timeout: float | None = None) -> LoopAttempt:
+        return self._client._attempt(timeout)
+
+
+class Election(_Recipe):
+    """An election, from Client.election()."""
+
+    def __init__(self, client: Client, candidate: _election.Candidate,
+                 on_lost: Callable[[Term], object] | None) -> None:
+        super().__init__(client, candidate.path)
+        self._candidate, self._on_lost = candidate, on_lost
+
+    async def run(self, func: Callable[[Term], Awaitable[T]]) -> T:
+        """Waits for the lead, and awaits func(term). A loss cancels that, and raises LockLost."""
+        term = Term(self._client, self._candidate, self._on_lost)
+        await self._waiting(self._attempt(), term._win)
+        term._begin_body()
+        async with contextlib.AsyncExitStack() as stack:
+            stack.push_async_exit(term.__aexit__)
+            result = await func(term)
+        return result
+
+    async def leader(self) -> str | None:
+        """Returns the identifier of the leader, or None if nobody leads."""
+        return await _election.leader(self._attempt(), self.path)
+
+    async def contenders(self) -> list[str]:
+        """Returns the identifiers of the leader, and of the other candidates in their order."""
+        return [owner for owner, _ in await _nodes.contenders(self._attempt(), self.path)]
+
+
+class Barrier(_Recipe):
+    """Blocks everybody while its file exists, from Client.barrier()."""
+
+    async def create(self) -> None:
+        await _barriers.create(self._attempt(), self.path)
+
+    async def remove(self) -> bool:
+        """Lets everybody go on. Returns False if there was no barrier."""
+        return await _barriers.remove(self._attempt(), self.path)
+
+    async def wait(self, timeout: float | None = None) -> bool:
+        """Returns False if the barrier was not removed in time."""
+        return await self._waiting(self._attempt(timeout), _barriers.wait, self.path)
+
+
+class DoubleBarrier(_Recipe):
+    """Lets `num_clients` participants go on together, from Client.double_barrier()."""
+
+    def __init__(self, client: Client, path: str, num_clients: int) -> None:
+        super().__init__(client, path)
+        self.num_clients = _barriers.checked_count(num_clients)
+
+    async def enter(self, timeout: float | None = None) -> bool:
+        """Waits for the others. Returns False if too few came in time."""
+        return await self._waiting(self._attempt(timeout), _barriers.meet, self.path,
+                                   self.num_clients)
+
+    async def leave(self, timeout: float | None = None) -> bool:
+        """Waits for the others again, at the barrier PATH/leave."""
+        return await self._waiting(self._attempt(timeout), _barriers.meet, f"{self.path}/leave",
+                                   self.num_clients)
+
+
+class Counter:
+    """A whole number in a file, from Client.counter()."""
+
+    def __init__(self, client: Client, path: str, default: int) -> None:
+        self._client, self.path, self.default = client, path, default
+
+    async def get(self) -> int:
+        return (await _counter.read(self._client._attempt(), self.path, self.default))[0]
+
+    async def add(self, amount: int = 1) -> int:
+        """Adds the amount at one instant, and returns the new value."""
+        return await _counter.add(self._client._attempt(), self.path, self.default, amount)
+
+
+class Job(_queue.BaseJob):
+    """A job from Queue.take(). `async with job:` consumes it, or releases it after an exception."""
+
+    def __init__(self, client: Client, taken: _queue.Taken) -> None:
+        super().__init__(taken)
+        self._client = client
+
+    async def consume(self) -> None:
+        """Removes the job from the queue. Raises LockLost if another worker may have it."""
+        await self._finish(self._client._attempt(), consume=True)
+
+    async def release(self) -> None:
+        """Gives the job back. It keeps its place in the queue."""
+        await self._finish(self._client._attempt(), consume=False)
+
+    async def __aenter__(self) -> Job:
+        self._body = _Body(self._grant)
+        return self
+
+    async def __aexit__(self, kind: object, *_: object) -> None:
+        with contextlib.closing(self._grant):
+            self._body.end(kind)
+            if kind is None and not self._is_finished:
+                await self.consume()
+
+
+class Queue(_Recipe):
+    """A queue of jobs, from Client.queue()."""
+
+    def __init__(self, client: Client, path: str, lock_delay: float) -> None:
+        super().__init__(client, path)
+        self._lock_delay = lock_delay
+
+    async def put(self, value: bytes) -> int:
+        """Adds a job, and returns its number."""
+        return await _queue.put(self._attempt(), self.path, value)
+
+    async def get(self, timeout: float | None = 0) -> bytes | None:
+        """Removes the oldest job and returns it, or None. By default it does not wait."""
+        return await self._waiting(self._attempt(timeout), _queue.get, self.path, self._lock_delay)
+
+    async def take(self, timeout: float | None = None) -> Job | None:
+        """Waits for the oldest free job, and locks it. Returns None if none came in time."""
+        taken = await self._waiting(self._attempt(timeout), _queue.take, self.path,
+                                    self._lock_delay)
+        return None if taken is None else Job(self._client, taken)
+
+    async def size(self) -> int:
+        """Counts the jobs, including those that workers have taken."""
+        return await _queue.size(self._attempt(), self.path)
+
+
+class Watch(_Recipe):
+    """A decorator for a function or a coroutine function, to be used in a running loop.
+
+    A task calls the function with the present state, and with each newer one. This ends when the
+    function returns False, with cancel(), or when the client is closed.
+    """
+
+    def __init__(self, client: Client, path: str, look: _watches.Look) -> None:
+        super().__init__(client, path)
+        self._look = look
+
+    def __call__(self, func: Watcher) -> Watcher:
+        async def tell(*arguments: object) -> object:
+            result = func(*arguments)
+            return await result if inspect.isawaitable(result) else result
+
+        a, stack = self._attempt(), contextlib.ExitStack()
+        stack.enter_context(self._cancellable(a))
+        stack.enter_context(self._client._until_closed(a))
+        task = _spawn(_watches.Follower(a, self.path, self._look).follow(tell))
+        task.add_done_callback(lambda _: stack.close())
+        return func
+
+
+class Client(BaseClient):
+    """A client of a cell. Its methods are those of chubby.Client, where they are described."""
+
+    def _attempt(self, timeout: float | None = None) -> LoopAttempt:
+        return LoopAttempt(self._connected, timeout)
+
+    def add_listener(self, listener: Callable[[State], object]) -> None:
+        """Has the running loop call listener(state) with each change of `state`."""
+        loop, call = asyncio.get_running_loop(), _spawning(listener)
+        self._listeners[listener] = lambda state: _looping.post(loop, lambda: call(state))
+
+    def lock(self, path: str, *, shared: bool = False, identifier: str = "",
+             on_lost: Callable[[Lock], object] | None = None,
+             lock_delay: float = LOCK_DELAY) -> Lock:
+        return Lock(self, Source(path, identifier, lock_delay, shared), on_lost)
+
+    async def lead(self, path: str, identifier: str = "", *,
+                   on_lost: Callable[[Term], object] | None = None,
+                   lock_delay: float = LOCK_DELAY) -> AsyncIterator[Term]:
+        a, candidate = self._attempt(), _election.Candidate(path, identifier, lock_delay)
+        while True:
+            term = Term(self, candidate, on_lost)
+            with self._until_closed(a):
+                await term._win(a)
+                try:
+                    yield term
+                finally:
+                    term._abandon()
+            a.renew()
+
+    def election(self, path: str, identifier: str = "", *,
+                 on_lost: Callable[[Term], object] | None = None,
+                 lock_delay: float = LOCK_DELAY) -> Election:
+        return Election(self, _election.Candidate(path, identifier, lock_delay), on_lost)
+
+    def semaphore(self, path: str, max_leases: int = 1, *, identifier: str = "",
+                  on_lost: Callable[[Semaphore], object] | None = None,
+                  lock_delay: float = LOCK_DELAY) -> Semaphore:
+        return Semaphore(self, _semaphore.Slots(path, identifier, lock_delay, max_leases), on_lost)
+
+    def barrier(self, path: str) -> Barrier:
+        return Barrier(self, path)
+
+    def double_barrier(self, path: str, num_clients: int) -> DoubleBarrier:
+        return DoubleBarrier(self, path, num_clients)
+
+    def counter(self, path: str, default: int = 0) -> Counter:
+        return Counter(self, path, default)
+
+    def queue(self, path: str, *, lock_delay: float = LOCK_DELAY) -> Queue:
+        return Queue(self, path, lock_delay)
+
+    def data_watch(self, path: str) -> Watch:
+        return Watch(self, path, _watches.look_at_data)
+
+    def children_watch(self, path: str) -> Watch:
+        return Watch(self, path, _watches.look_at_children)
+
+    async def get(self, path: str) -> tuple[bytes, Stat]:
+        return await _nodes.get(self._attempt(), path)
+
+    async def set(self, path: str, value: bytes, version: int = -1) -> int:
+        return await _nodes.write(self._attempt(), path, value, version)
+
+    async def create(self, path: str, value: bytes = b"", *, ephemeral: bool = False,
+                     makepath: bool = False) -> str:
+        return await _nodes.create(self._attempt(), path, value, ephemeral, makepath)
+
+    async def ensure_path(self, path: str) -> None:
+        await _nodes.ensure_path(self._attempt(), path)
+
+    async def delete(self, path: str, version: int = -1, recursive: bool = False) -> None:
+        await _nodes.delete(self._attempt(), path, version, recursive)
+
+    async def exists(self, path: str) -> Stat | None:
+        return await _nodes.exists(self._attempt(), path)
+
+    async def get_children(self, path: str) -> list[str]:
+        return await _nodes.get_children(self._attempt(), path)
+
+    async def check_sequencer(self, sequencer: str) -> bool:
+        return await _nodes.check_sequencer(self._attempt(), sequencer)
+
+    async def close(self) -> None:
+        await self._attempt().in_thread(self._close)
+
+    async def __aenter__(self) -> Client:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
