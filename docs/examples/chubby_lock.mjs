@@ -1,0 +1,40 @@
+// node chubby_lock.mjs LOCK FILE: holds LOCK, and prints FILE until it says "stop". See node.md.
+import grpc from "@grpc/grpc-js";
+import {loadSync} from "@grpc/proto-loader";
+import {setTimeout as sleep} from "node:timers/promises";
+const [path, file] = process.argv.slice(2), {UNAVAILABLE, DEADLINE_EXCEEDED} = grpc.status;
+const {v1} = grpc.loadPackageDefinition(loadSync("chubby.proto", {defaults: true})).chubby;
+const replicas = (process.env.CHUBBY_SERVERS ?? "127.0.0.1:7401").split(",").map(address =>
+  new v1.Chubby(address, grpc.credentials.createInsecure(), {"grpc.enable_http_proxy": 0}));
+let master = 0, sessionId, held = [], leaseEnd, leaseTimer, ending;
+async function call(method, request, number) { // Asks the replicas in turn for the master's answer.
+  for (let i = master; ; i = (i + 1) % replicas.length, await sleep(50)) {
+    const sent = performance.now(), header = {sessionId, number, lowestUnanswered: number};
+    const [error, reply] = await new Promise(done => replicas[i][method]({header, ...request},
+      {deadline: Date.now() + 2000 + (request.waitMs ?? 0)}, (...answer) => done(answer)));
+    if (!error) { master = i; return {...reply, sent}; }
+    if (error.code !== UNAVAILABLE && error.code !== DEADLINE_EXCEEDED) throw error; } }
+const end = (status, why) => ending ??= (why && console.error(why), Promise.race(
+  [sessionId && call("EndSession", {}), sleep(3000)]).finally(() => process.exit(status)));
+const holds = () => !ending && performance.now() < leaseEnd; // Ask before each step of the work.
+async function keepAlive() {
+  const {sent, heldMs, leftMs, events} = await call("KeepAlive", {immediate: true, held});
+  if (events.length) return end(76, `lost: ${events[0].message}`);
+  clearTimeout(leaseTimer); leaseEnd = sent + 0.98 * (heldMs + leftMs);
+  leaseTimer = setTimeout(end, leaseEnd - performance.now(), 76, "lost: the lease is over");
+  setTimeout(() => keepAlive().catch(error => end(76, `lost: ${error.details}`)), 1000); }
+process.on("SIGINT", () => end(130)).on("SIGTERM", () => end(143));
+process.on("uncaughtException", error => end(1, error.details ?? error));
+({sessionId} = await call("CreateSession", {pid: process.pid, command: "chubby_lock.mjs"}));
+await keepAlive();
+const lock = await call("Open", {path, handleNumber: 1, write: true, create: "CREATE_MAY"}, 1);
+const grant = (await call("Acquire", {handle: lock.handle, mode: "LOCK_EXCLUSIVE"}, 2)).grant ??
+  (await call("Wait", {handle: lock.handle, waitMs: 5000})).grant;
+held = [{instance: lock.stat.instance, handleNumber: 1, revision: grant.revision}];
+for (let text; text !== "stop";) { // This loop is the work. Give your storage the fencing token.
+  let {contents, revision} = await call("Read", {path: file}), events = [];
+  if (!holds()) await end(76, "lost: the lease is over");
+  console.log(`token ${grant.fencingToken}: ${text = contents.toString().trim()}`);
+  while (text !== "stop" && !events.length)
+    ({events, revision} = await call("Watch", {path: file, after: revision, waitMs: 5000})); }
+await end(0);
