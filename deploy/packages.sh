@@ -18,13 +18,16 @@ PACKAGES_TEST=(
 	clang-format clang-tidy shellcheck pyflakes3 abigail-tools valgrind
 	sqlite3 jq iproute2 iptables strace systemd systemd-container zsh fish mandoc sudo
 	libinih-dev debootstrap openssl
+	git mypy python3-venv nodejs
 )
+# Other builds of Node.js than Debian's have npm inside, and conflict with Debian's package of it.
+command -v npm >/dev/null || PACKAGES_TEST+=(npm)
 # Looks at the status page, and tests alert rules. To be installed unstarted: one is a server.
 # shellcheck disable=SC2034
 PACKAGES_MONITORING=(chromium prometheus)
 # What deploy/package needs beside.
 # shellcheck disable=SC2034
-PACKAGES_PACKAGE=(debhelper fakeroot git lintian)
+PACKAGES_PACKAGE=(debhelper dh-python fakeroot git lintian)
 # What test/fuzz/run needs beside: clang with libFuzzer and the sanitizers.
 # shellcheck disable=SC2034
 PACKAGES_FUZZ=(clang libclang-rt-dev)

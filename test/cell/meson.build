@@ -45,8 +45,11 @@ endforeach
 test('subproject', python, args: files('subproject_test.py'), suite: 'cell', timeout: 300,
   priority: 1, env: cell_env, depends: [chubbyd_exe, chubby_exe])
 # It takes gRPC's client from npm.
-test('node', python, args: files('node_test.py'), suite: ['cell', 'nightly'], timeout: 300,
+test('node', python, args: files('node_test.py'), suite: 'cell', timeout: 300, priority: 1,
   env: cell_env, depends: [chubbyd_exe, chubby_exe])
+# The Python package as pip installs it.
+test('pip', python, args: files('pip_test.py'), suite: 'cell', timeout: 300, priority: 1,
+  env: cell_env, depends: [libchubby, chubbyd_exe, chubby_exe])
 test('backup', python, args: files('backup_test.py'), suite: 'cell', timeout: 300, priority: 1,
   env: cell_env, depends: [shelf_shim, cell_worker, chubbyd_exe, chubby_exe])
 # The command line tool: its commands, completion in the shells, the examples of its manual page,
