@@ -86,6 +86,10 @@ case $words in
 *" start "* | *" enable --now "*) start ;;
 esac
 """
+PYTHON_PROGRAM = """import chubby, importlib.metadata
+with chubby.Client() as client, client.lock("/ls/local/python") as lock:
+    print(chubby.__file__, lock.token > 0, bool(importlib.metadata.version("chubby-lock")))
+"""
 
 
 def run(*words, **more):
@@ -120,7 +124,7 @@ def prepare(at):
     run(*chroot, "apt-get update && apt-get install -y --no-install-recommends "
         "/root/packages/*.deb", env=env)
     # The libraries of others stay, as on a machine that has them for other programs.
-    names = "chubbyd chubby libchubby0 libchubby-dev"
+    names = "chubbyd chubby libchubby0 libchubby-dev python3-chubby"
     run(*chroot, f"apt-get purge -y {names} && apt-get clean && rm -rf /var/lib/chubby", env=env)
     for machine in MACHINES:
         run("cp", "-al", f"{at}/{DESK}", f"{at}/{machine}")
@@ -394,6 +398,17 @@ def upgrade():
         holder.wait(30)
 
 
+def python():
+    """with the packages that the page names, Debian's Python takes a lock; a removal leaves
+    nothing that could be imported"""
+    with open(f"{TOP}/docs/install.md", encoding="utf-8") as f:
+        WORLD.on(DESK, re.search(r"(?m)^apt-get install .*python3-chubby_.*$", f.read()).group())
+    said = WORLD.on(DESK, f"python3 - <<'END'\n{PYTHON_PROGRAM}END")
+    assert said.split() == ["/usr/lib/python3/dist-packages/chubby/__init__.py", "True", "True"]
+    WORLD.on(DESK, "apt-get remove -y python3-chubby\n"
+             "test ! -e /usr/lib/python3/dist-packages/chubby")
+
+
 def contents():
     """each package has its own things, and what a shell or a compiler looks for is found"""
     WORLD.on(DESK, "apt-get install -y ./packages/*.deb")
@@ -405,6 +420,7 @@ def contents():
             "chubbyd": ["/usr/bin/chubbyd", "/usr/share/man/man8/chubbyd.8.gz",
                         "/lib/systemd/system/chubbyd.service", "/usr/lib/sysusers.d/chubbyd.conf",
                         "/etc/chubby/chubbyd.conf"],
+            "python3-chubby": ["/usr/lib/python3/dist-packages/chubby/py.typed"],
             "libchubby-dev": ["/usr/include/chubby.h", "/usr/share/man/man3/chubby_lock.3.gz",
                               "/usr/share/chubby/proto/chubby/v1/chubby.proto",
                               "/usr/share/doc/libchubby-dev/examples/chubby_lock.py",
@@ -455,7 +471,7 @@ if __name__ == "__main__":
     names_world.enter_or_skip()
     WORLD = World(os.environ[AT])
     try:
-        cells.run(*cells.story(page, killed, disk_full, certificate_ended, upgrade, contents,
-                               again, removal), only=())
+        cells.run(*cells.story(page, killed, disk_full, certificate_ended, upgrade, python,
+                               contents, again, removal), only=())
     finally:
         WORLD.end()
