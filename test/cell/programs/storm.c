@@ -50,8 +50,9 @@ bool storm_not(struct storm *s, const struct storm_lock *l, enum chubby_code cod
 	       enum chubby_code expected, const struct chubby_error *e)
 {
 	history_say(&s->history, "not lock=%s code=%s", l->name, chubby_code_name(code));
-	/* In a short time without a master nobody could even be asked: chubby_acquire(3). */
-	if (expected == CHUBBY_DEADLINE_EXCEEDED && code == CHUBBY_UNAVAILABLE)
+	/* A try, or a short wait, may end while there is no master: chubby_acquire(3). */
+	if ((expected == CHUBBY_DEADLINE_EXCEEDED || expected == CHUBBY_BUSY) &&
+	    code == CHUBBY_UNAVAILABLE)
 		return true;
 	return code == expected || history_fail(&s->history, "acquire", code, e);
 }
