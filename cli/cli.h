@@ -63,6 +63,7 @@ struct cli {
 	bool separated;       /* "--" stood before what follows the path */
 	int before_separator; /* how many arguments stood before it */
 	bool yes, now, follow;
+	const char *token;   /* NULL: not given */
 	uint64_t slots;      /* 0: not given */
 	const char *address; /* NULL: not given */
 	const char *owner;   /* NULL: not given */
@@ -96,6 +97,7 @@ enum option_set {
 	TAKES_SLOTS = 1 << 20,
 	TAKES_ADDRESS = 1 << 21,
 	TAKES_FOLLOW = 1 << 22,
+	TAKES_TOKEN = 1 << 28,
 	TAKES_VERB = 1 << 23, /* with TAKES_COMMAND: a verb comes first, and a command needs "--" */
 	TAKES_OWNER = 1 << 28,
 	TAKES_WAIT = 1 << 24, /* --timeout limits the wait for other participants */
@@ -115,6 +117,7 @@ enum argument_kind {
 	ARGUMENT_QUEUE_VERB,
 	ARGUMENT_MULTI, /* the words of `chubby multi` */
 	ARGUMENT_FILE,  /* of this machine */
+	ARGUMENT_FENCE, /* the words of `chubby fence` */
 	ARGUMENT_PKI,   /* the words of `chubby pki` */
 };
 
@@ -249,6 +252,7 @@ void hint_at_locks_below(const struct cli *c);
  * only the path inside counts. */
 bool same_node(struct bytes a, struct bytes b);
 int command_check(const struct cli *c);
+int command_fence(const struct cli *c);  /* fence.c */
 int command_watch(const struct cli *c);  /* watch.c */
 int command_revoke(const struct cli *c); /* revoke.c */
 int lock_slot(const struct cli *c);      /* slots.c */

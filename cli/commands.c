@@ -88,6 +88,29 @@ static const struct command commands[] = {
 		.run = command_check,
 	},
 	{
+		.name = "fence",
+		.group = "Locks",
+		.synopsis = "install|show|read|write …",
+		.summary = "make storage refuse a holder that lost its lock",
+		.details =
+			"  install URL  put the fence into a database; safe to repeat\n"
+			"  show KIND    print its script: postgresql, mariadb, sqlite or redis\n"
+			"  read FILE    show the token to the file's fence, then print the file\n"
+			"  write FILE   the same, then replace the file with standard input\n"
+			"\n"
+			"URL is postgresql://USER@HOST:PORT/DATABASE, mariadb://…, redis://… or\n"
+			"sqlite:PATH. The database's own client does the work, and finds the\n"
+			"password as always: PGPASSWORD, MYSQL_PWD, REDISCLI_AUTH. FILE.fence\n"
+			"keeps the largest token; exit status 3 if yours is smaller. The rule:\n"
+			"first the fence, then read, then write. No cell needs to run.\n",
+		.takes = TAKES_TOKEN,
+		.least = 2,
+		.most = 2,
+		.first = ARGUMENT_FENCE,
+		.then = ARGUMENT_FENCE,
+		.run = command_fence,
+	},
+	{
 		.name = "ls",
 		.group = "Nodes",
 		.synopsis = "[PATH]",

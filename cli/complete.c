@@ -286,6 +286,29 @@ static void offer_pki(const struct line *l, int count, char **words)
 	}
 }
 
+/* Offers a word of `chubby fence`: a verb, and then what that verb works on. */
+static void offer_fence(const struct line *l, int count, char **words)
+{
+	static const char *const kinds[] = {"postgresql", "mariadb", "sqlite", "redis"};
+	bool shows = false, installs = false;
+
+	for (int i = 0; i + 1 < count; i++) {
+		shows = shows || strcmp(words[i], "show") == 0;
+		installs = installs || strcmp(words[i], "install") == 0;
+	}
+	if (l->arguments == 0) {
+		offer(l, "install", "put the fence into a database");
+		offer(l, "show", "print the script that does so");
+		offer(l, "read", "pass a file's fence, then print the file");
+		offer(l, "write", "pass a file's fence, then replace the file");
+	} else if (shows) {
+		for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++)
+			offer(l, kinds[i], "");
+	} else if (!installs) {
+		offer_files(l);
+	}
+}
+
 static void offer_argument(struct line *l, int count, char **words)
 {
 	const struct command *m = l->cli.command;
@@ -336,6 +359,9 @@ static void offer_argument(struct line *l, int count, char **words)
 		break;
 	case ARGUMENT_FILE:
 		offer_files(l);
+		break;
+	case ARGUMENT_FENCE:
+		offer_fence(l, count, words);
 		break;
 	case ARGUMENT_PKI:
 		offer_pki(l, count, words);

@@ -6,7 +6,13 @@ cli_parse_dep = declare_dependency(link_with: cli_parse,
   include_directories: [lib_inc, include_directories('.')],
   dependencies: [wire_dep, jansson_dep])
 
+fence_scripts = custom_target('fence_scripts', output: 'fence_scripts.c',
+  input: files('../deploy/fencing/mariadb.sql', '../deploy/fencing/postgresql.sql',
+    '../deploy/fencing/redis.lua', '../deploy/fencing/sqlite.sql'),
+  command: [find_program('/usr/bin/python3'), files('fence_scripts.py'), '@OUTPUT@', '@INPUT@'])
+
 chubby_exe = executable('chubby',
+  files('fence.c', 'fence_file.c', 'fence_install.c', 'fence_url.c'), fence_scripts,
   files('acl.c', 'atomic_file.c', 'backup.c', 'bench.c', 'commands.c', 'complete.c', 'connect.c',
     'descendants.c', 'doctor.c', 'doctor_advice.c', 'forward.c', 'holding.c', 'leftovers.c',
     'lock_command.c', 'locks.c', 'main.c', 'member.c', 'multi.c', 'nested.c', 'nodes.c', 'once.c',

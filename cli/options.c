@@ -49,6 +49,7 @@ enum {
 	OPTION_CHANGE,
 	OPTION_OUT,
 	OPTION_DAYS,
+	OPTION_TOKEN,
 	OPTION_YES,
 	OPTION_REASON,
 	OPTION_NOW,
@@ -113,6 +114,9 @@ static const struct option_row rows[] = {
 	{OPTION_REASON, "reason", "TEXT", TAKES_REVOKE, 0, "what the holder reads"},
 	{'r', "recursive", NULL, TAKES_WATCH, 0, "also what is below its directories"},
 	{OPTION_NOW, "now", NULL, TAKES_WATCH, 0, "begin with what is there now"},
+	{OPTION_TOKEN, "token", "N", TAKES_TOKEN, 0,
+	 "read, write: the token ($CHUBBY_FENCING_TOKEN)"},
+	{OPTION_TIMEOUT, "timeout", "TIME", TAKES_TOKEN, 0, "longest wait for the storage (10s)"},
 	{OPTION_PKI, "pki", "DIR", TAKES_PKI, 0, "where the authorities are"},
 	{OPTION_OUT, "out", "OUT", TAKES_PKI, 0, "the new directory for the certificates"},
 	{OPTION_DAYS, "days", "N", TAKES_PKI, 0, "how long they are valid (90; for init 3650)"},
@@ -120,7 +124,7 @@ static const struct option_row rows[] = {
 	 "longest wait for the lock (no limit), and for the cell (10s)"},
 	{OPTION_TIMEOUT, "timeout", "TIME", TAKES_WAIT, 0,
 	 "longest wait for the others (no limit), and for the cell (10s)"},
-	{OPTION_TIMEOUT, "timeout", "TIME", 0, TAKES_COMMAND | TAKES_WAIT,
+	{OPTION_TIMEOUT, "timeout", "TIME", 0, TAKES_COMMAND | TAKES_WAIT | TAKES_TOKEN,
 	 "longest wait for the cell (10s, or as said above)"},
 	{OPTION_SERVERS, "servers", "LIST", 0, 0, "host:port,unix:/path ($CHUBBY_SERVERS)"},
 	{OPTION_CELL, "cell", "NAME", 0, 0, "the cell's name ($CHUBBY_CELL, or local)"},
@@ -261,6 +265,9 @@ static int value_take(struct cli *c, int option)
 		return 0;
 	case OPTION_PKI:
 		c->authority = optarg;
+		return 0;
+	case OPTION_TOKEN:
+		c->token = optarg;
 		return 0;
 	case OPTION_OUT:
 		c->out = optarg;

@@ -1,0 +1,246 @@
+/*
+ * chubby fence read and write: the fence for a file.
+ *
+ * FILE.fence keeps the largest token, always as 20 digits at the same place, so that a crash does
+ * not leave half of one. Its flock() makes one step of comparing the token and opening or replacing
+ * FILE. The token is on the disk before FILE changes.
+ */
+#include "fence.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "atomic_file.h"
+#include "base/check.h"
+#include "base/directory.h"
+
+#define DIGITS 20
+#define POLL_MS 2
+#define CHUNK_BYTES ((size_t)64 << 10)
+#define JSON_CONTENTS_MAX_BYTES ((size_t)16 << 20)
+
+static int failed(const char *path, const char *what)
+{
+	say("%s: cannot %s: %s", path, what, strerror(errno));
+	return 1;
+}
+
+/* Checks the file's name, and finds the token. */
+static int arguments_read(const struct cli *c, uint64_t *ret_token)
+{
+	const char *text = c->token != NULL ? c->token : getenv("CHUBBY_FENCING_TOKEN");
+	const char *path = c->arguments[1];
+	struct stat there;
+	uint64_t token;
+
+	if (text == NULL) {
+		say("there is no token: run this under `chubby lock`, or give --token");
+		return EXIT_USAGE;
+	}
+	if (!number_parse(text, &token) || token == 0 || token > INT64_MAX) {
+		say("\"%s\" is no fencing token: want a number from 1", text);
+		return EXIT_USAGE;
+	}
+	if (path[0] == '\0') {
+		say("the name of the file is empty");
+		return EXIT_USAGE;
+	}
+	/* A symbolic link would give the file a second name, with a second fence. */
+	if (lstat(path, &there) == 0 && !S_ISREG(there.st_mode)) {
+		say("%s is a link or no ordinary file, and cannot have a fence", path);
+		return 1;
+	}
+	*ret_token = token;
+	return 0;
+}
+
+static int fence_lock(const struct cli *c, const char *fence, int fd)
+{
+	for (int64_t left_ms = timeout_ms(c); flock(fd, LOCK_EX | LOCK_NB) != 0;
+	     left_ms -= POLL_MS) {
+		if (errno != EWOULDBLOCK)
+			return failed(fence, "lock");
+		if (left_ms <= 0) {
+			say("%s is still locked by another process, which may be stopped", fence);
+			return error_exit_code(ERROR_BUSY);
+		}
+		poll(NULL, 0, POLL_MS);
+	}
+	return 0;
+}
+
+/* Refuses the token, or makes it the largest one. The fence is locked. */
+static int fence_raise(const char *fence, int fd, uint64_t token)
+{
+	char text[DIGITS + 3] = "";
+	const ssize_t size = pread(fd, text, DIGITS + 2, 0);
+	const bool whole = size == DIGITS + 1 && text[DIGITS] == '\n';
+	uint64_t seen = 0;
+
+	if (size < 0)
+		return failed(fence, "read");
+	text[DIGITS] = '\0';
+	if (size > 0 && (!whole || strlen(text) != DIGITS || !number_parse(text, &seen))) {
+		say("%s holds no token: it is damaged, or belongs to another program", fence);
+		return 1;
+	}
+	if (token < seen) {
+		say("fencing token %" PRIu64 " is too old: %s has seen %" PRIu64, token, fence,
+		    seen);
+		return EXIT_FENCED;
+	}
+	if (token == seen)
+		return 0;
+	snprintf(text, sizeof(text), "%0*" PRIu64 "\n", DIGITS, token);
+	errno = ENOSPC; /* a short write sets none */
+	if (pwrite(fd, text, DIGITS + 1, 0) != DIGITS + 1 || fdatasync(fd) != 0 ||
+	    (size == 0 && !directory_sync_of(fence)))
+		return failed(fence, "write");
+	return 0;
+}
+
+/* Passes the fence. If it returns 0, nobody else passes until the caller closes *ret_fd. */
+static int fence_pass(const struct cli *c, uint64_t token, int *ret_fd)
+{
+	char *fence = mem_format("%s.fence", c->arguments[1]);
+	int fd = open(fence, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0666);
+	int status = fd < 0 ? failed(fence, "open") : fence_lock(c, fence, fd);
+
+	if (status == 0)
+		status = fence_raise(fence, fd, token);
+	if (status == 0)
+		*ret_fd = fd;
+	else if (fd >= 0)
+		close(fd);
+	free(fence);
+	return status;
+}
+
+static json_t *result_of(const char *path, uint64_t token)
+{
+	return json_pack("{s:o, s:I}", "file", json_of_bytes(bytes_of_text(path)), "fencing_token",
+			 (json_int_t)token);
+}
+
+/* ---- read ------------------------------------------------------------------------------------ */
+
+static int contents_print(const char *path, FILE *f)
+{
+	uint8_t chunk[CHUNK_BYTES];
+	size_t size;
+
+	while ((size = fread(chunk, 1, sizeof(chunk), f)) > 0) {
+		if (fwrite(chunk, 1, size, stdout) != size)
+			return output_failed();
+	}
+	return ferror(f) ? failed(path, "read") : 0;
+}
+
+static int contents_print_json(const char *path, FILE *f, uint64_t token)
+{
+	uint8_t *data = mem_alloc(JSON_CONTENTS_MAX_BYTES + 1);
+	const size_t size = fread(data, 1, JSON_CONTENTS_MAX_BYTES + 1, f);
+	int status = 1;
+
+	if (ferror(f)) {
+		status = failed(path, "read");
+	} else if (size > JSON_CONTENTS_MAX_BYTES) {
+		say("%s has more than %zu MiB: read it without --json", path,
+		    JSON_CONTENTS_MAX_BYTES >> 20);
+	} else {
+		json_t *result = result_of(path, token);
+
+		json_object_set_new(result, "contents",
+				    json_of_bytes((struct bytes){.data = data, .size = size}));
+		status = print_json(result);
+	}
+	free(data);
+	return status;
+}
+
+int fence_read(const struct cli *c)
+{
+	const char *path = c->arguments[1];
+	uint64_t token = 0;
+	int fence = -1, status = arguments_read(c, &token);
+	FILE *f;
+
+	if (status == 0)
+		status = fence_pass(c, token, &fence);
+	if (status != 0)
+		return status;
+	f = fopen(path, "re");
+	if (f == NULL) {
+		status = errno == ENOENT ? error_exit_code(ERROR_NOT_FOUND) : 1;
+		failed(path, "read");
+	}
+	/* Writers replace the file, so what is open stays as it is. A slow reader blocks nobody. */
+	close(fence);
+	if (f == NULL)
+		return status;
+	status = c->json ? contents_print_json(path, f, token) : contents_print(path, f);
+	fclose(f);
+	return status;
+}
+
+/* ---- write ----------------------------------------------------------------------------------- */
+
+/* Gives the new file the mode of the old one, and its owner and group where that is allowed. */
+static bool mode_keep(const struct atomic_file *f)
+{
+	const mode_t mask = umask(0);
+	struct stat old;
+
+	umask(mask);
+	if (stat(f->path, &old) != 0)
+		return errno == ENOENT && fchmod(f->fd, 0666 & ~mask) == 0;
+	/* The rights of the old group must not go to another group. */
+	if (fchown(f->fd, old.st_uid, old.st_gid) != 0 && fchown(f->fd, (uid_t)-1, old.st_gid) != 0)
+		old.st_mode &= ~(mode_t)S_IRWXG;
+	return fchmod(f->fd, old.st_mode & 0777) == 0;
+}
+
+/* Brings all of standard input to the disk, before anybody has to wait for this process. */
+static int contents_take(struct atomic_file *f)
+{
+	uint8_t chunk[CHUNK_BYTES];
+	size_t size;
+
+	while ((size = fread(chunk, 1, sizeof(chunk), stdin)) > 0) {
+		if (!atomic_file_add(f, (struct bytes){.data = chunk, .size = size}))
+			return 1;
+	}
+	if (ferror(stdin))
+		return failed("standard input", "read");
+	return mode_keep(f) && fsync(f->fd) == 0 ? 0 : failed(f->path, "write");
+}
+
+int fence_write(const struct cli *c)
+{
+	const char *path = c->arguments[1];
+	uint64_t token = 0;
+	int fence = -1, status = arguments_read(c, &token);
+	struct atomic_file f;
+
+	if (status != 0)
+		return status;
+	/* Otherwise the new file would get the number of standard input, and be read as empty. */
+	if (fcntl(STDIN_FILENO, F_GETFD) < 0)
+		return failed("standard input", "read");
+	status = atomic_file_begin(&f, path, true) ? contents_take(&f) : 1;
+	if (status == 0)
+		status = fence_pass(c, token, &fence);
+	if (status == 0) {
+		status = atomic_file_finish(&f) ? 0 : 1;
+		close(fence);
+	}
+	atomic_file_release(&f);
+	return status == 0 && c->json ? print_json(result_of(path, token)) : status;
+}
