@@ -25,6 +25,13 @@ command -v npm >/dev/null || PACKAGES_TEST+=(npm)
 # Looks at the status page, and tests alert rules. To be installed unstarted: one is a server.
 # shellcheck disable=SC2034
 PACKAGES_MONITORING=(chromium prometheus)
+# The storage that the fences are tested with, and its drivers. To be installed unstarted: the tests
+# start servers of their own.
+# shellcheck disable=SC2034
+PACKAGES_FENCES=(
+	postgresql postgresql-client mariadb-server mariadb-client redis-server redis-tools
+	python3-psycopg2 python3-pymysql python3-redis
+)
 # What deploy/package needs beside.
 # shellcheck disable=SC2034
 PACKAGES_PACKAGE=(debhelper dh-python fakeroot git lintian)
