@@ -114,7 +114,7 @@ const char *fence_url_init(struct fence_url *u, const char *rest)
 		return "\"%\" needs two hexadecimal digits, and is itself written as %25";
 	/* Otherwise the second half of a password with "/" would pass for a database's name. */
 	if (strchr(rest + strcspn(rest, "/?"), '@') != NULL)
-		return "write \"/\" and \"?\" in a password as %2F and %3F, and a later \"@\" as %40";
+		return "in a password \"/\" is %2F and \"?\" is %3F; behind the host \"@\" is %40";
 	query = cut(u->text, strchr(u->text, '?'));
 	u->database = decoded(cut(u->text, strchr(u->text, '/')));
 	trouble = authority_read(u, u->text);
