@@ -172,8 +172,9 @@ def scripts_stop() -> None:
     """what docs/fencing.md has for SQLite stops a script whose token is too old"""
     with open(os.path.join(TOP, "docs", "fencing.md"), encoding="utf-8") as f:
         section = f.read().split("\n## SQLite\n", 1)[1]
-    forms = re.search(r"(?ms)^```sql\n(.*?)^```", section)[1]
-    begins = re.search(r"`(BEGIN IMMEDIATE; INSERT .*?;)`", section)[1]
+    with open(os.path.join(TOP, "deploy", "fencing", "sqlite.sql"), encoding="utf-8") as f:
+        forms = f.read()
+    begins = re.search(r"(?m)^BEGIN IMMEDIATE; INSERT .*;$", section)[0]
     with tempfile.TemporaryDirectory() as room:
         file = os.path.join(room, "job.db")
 
