@@ -41,6 +41,16 @@ foreach name, stories : {'updates': 200, 'updates-long': 1000}
     suite: name == 'updates' ? ['cell'] : ['cell', 'nightly'], timeout: 180, priority: 1,
     env: cell_env, depends: [chubbyd_exe, chubby_exe])
 endforeach
+# The fences in real storage, each with its demo and a storm; two minutes of it in the nightly mode.
+test('fences', python, args: files('fences_test.py'), suite: 'cell', timeout: 300, priority: 1,
+  env: cell_env, depends: [libchubby, chubbyd_exe, chubby_exe])
+foreach storage : ['postgresql', 'mariadb', 'redis', 'sqlite', 'file']
+  foreach name, long : {'fence-storm-': '0', 'fence-storm-long-': '1'}
+    test(name + storage, python, args: [files('fence_storm_test.py'), storage],
+      suite: long == '1' ? ['cell', 'nightly'] : ['cell'], timeout: long == '1' ? 600 : 180,
+      priority: 1, env: cell_env + {'CHUBBY_TEST_LONG': long}, depends: [chubbyd_exe, chubby_exe])
+  endforeach
+endforeach
 # The library as other projects take it.
 test('subproject', python, args: files('subproject_test.py'), suite: 'cell', timeout: 300,
   priority: 1, env: cell_env, depends: [chubbyd_exe, chubby_exe])
