@@ -97,7 +97,7 @@ enum option_set {
 	TAKES_SLOTS = 1 << 20,
 	TAKES_ADDRESS = 1 << 21,
 	TAKES_FOLLOW = 1 << 22,
-	TAKES_TOKEN = 1 << 28,
+	TAKES_TOKEN = 1 << 25,
 	TAKES_VERB = 1 << 23, /* with TAKES_COMMAND: a verb comes first, and a command needs "--" */
 	TAKES_OWNER = 1 << 28,
 	TAKES_WAIT = 1 << 24, /* --timeout limits the wait for other participants */
