@@ -80,7 +80,8 @@ def numbers(header):
     """The constants of the header. Flags are passed as int, so that no exported type has them."""
     with open(header, encoding="utf-8") as f:
         text = re.sub(r"/\*.*?\*/|//[^\n]*", " ", f.read(), flags=re.S)
-    found = dict(re.findall(r"\b(CHUBBY_\w+)\s*=\s*(-?\w+)", text))
+    found = {name: " ".join(value.split())
+             for name, value in re.findall(r"\b(CHUBBY_\w+)\s*=\s*([^,}]+)", text)}
     for name, value in re.findall(r"(?m)^#define (CHUBBY_\w+)[ \t]+(\S.*?)\s*$", text):
         if not re.match(r"CHUBBY_(API|MUST_USE|START|VERSION_\w+)$", name):
             found[name] = value
