@@ -82,9 +82,9 @@ class BaseTerm(Holder):
 
     async def _wait(self, a: Attempt, seconds: float) -> bool:
         grant = self._require_grant()
-        grant.on_lost.append(a.wake)
+        grant.sleepers.add(a)
         try:
             await a.until(lambda: not self.held, time.monotonic() + seconds)
         finally:
-            grant.on_lost.remove(a.wake)
+            grant.sleepers.discard(a)
         return self.held

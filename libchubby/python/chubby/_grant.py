@@ -47,6 +47,7 @@ class Grant:
         self.slot = 0  # Only a semaphore has slots.
         self.why_lost: str | None = None
         self.on_lost: list[Callable[[], object]] = []
+        self.sleepers: set[Attempt] = set()  # They sleep while `is_held` is true.
         self._end = threading.Lock()  # The release or the loss takes it, whichever is first.
 
     def begin(self) -> None:
@@ -77,7 +78,12 @@ class Grant:
             for function in self.on_lost.copy():
                 function()
 
+    def wake_sleepers(self) -> None:
+        for a in self.sleepers.copy():
+            a.wake()
+
     def _detach(self) -> None:
+        self.wake_sleepers()
         self.handle.session.grants.discard(self)
         self.handle.on_lost = None
         for handle in self.others:

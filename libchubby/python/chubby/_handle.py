@@ -30,6 +30,7 @@ class Handle:
         self.why_lost: str | None = None
         self.on_lost: Callable[[str], None] | None = None
         self._mutex = threading.RLock()
+        self._is_closed = False
         self._numbers: list[int] = []
         self._closer = weakref.finalize(self, _close, session, close, self._numbers)
         self._closer.atexit = False  # Other threads may still use the handle at exit.
@@ -44,7 +45,7 @@ class Handle:
         """Calls function(pointer, ...), which must not wait, while the handle cannot be freed."""
         self.session.require_open()  # In a forked child, the mutex may be locked for ever.
         with self._mutex:
-            if not self._closer.alive:
+            if self._is_closed:
                 raise error_of(Code.HANDLE_CLOSED, f"{self.path} was closed by another thread.")
             return self.session.use(function, self.pointer, *arguments)
 
@@ -73,7 +74,8 @@ class Handle:
         """Closes the handle in the background, which releases its lock."""
         if not self.session.is_inherited:
             with self._mutex:
-                self._closer()
+                self._is_closed = True
+            self._closer()
 
     def __enter__(self) -> Handle:
         return self

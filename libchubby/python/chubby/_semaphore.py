@@ -129,6 +129,6 @@ async def lease_holders(a: Attempt, path: str) -> list[str]:
             taken = _taken(await nodes.entries(a, directory))
     except NotFound:
         return []
-    # A waiter holds a slot for an instant, before it really takes one. It has no name there.
+    # A waiter holds a slot for an instant before it really takes one, and has no name then.
     return [owner for name in sorted(taken, key=lambda name: (len(name), name))
             for owner, holds in await nodes.contenders(a, f"{path}/{name}") if holds]

@@ -57,8 +57,7 @@ class Session:
         self._refusal: tuple[Code, str] | None = None
         self._users: dict[object, int] = {}
         self._timers: list[threading.Timer] = []
-        self._first_closer = threading.Lock()
-        self._is_gone = threading.Event()
+        self._closing = threading.RLock()
         self._number = callbacks.register(self._changed)
         config = lib.chubby_config_new()
         try:
@@ -112,15 +111,21 @@ class Session:
             self.is_over = True
             self._lose(float("inf"), "its session has expired")
         elif self.state is State.SUSPENDED and self._refusal is None:
-            # The cell may give a lock away after its lock-delay, long before the grace period ends.
-            for delay in {grant.lock_delay for grant in self.grants.copy()}:
-                timer = threading.Timer(delay, self._lose, (
-                    delay, "the cell was silent for longer than the lease and the lock-delay"))
-                timer.daemon = True
-                self._timers.append(timer)
-                timer.start()
+            self._doubt()
         if self._refusal is None:
             self._on_state(self.state)
+
+    def _doubt(self) -> None:
+        """The cell may give a lock away after its lock-delay, long before the grace period ends."""
+        grants = self.grants.copy()
+        for grant in grants:
+            grant.wake_sleepers()
+        for delay in {grant.lock_delay for grant in grants}:
+            timer = threading.Timer(delay, self._lose, (
+                delay, "the cell was silent for longer than the lease and the lock-delay"))
+            timer.daemon = True
+            self._timers.append(timer)
+            timer.start()
 
     def _lose(self, lock_delay: float, why: str) -> None:
         for grant in self.grants.copy():
@@ -154,9 +159,9 @@ class Session:
             pass  # The interpreter is ending, and _at_exit() closes the session.
 
     def _disconnect(self) -> None:
-        if not self._first_closer.acquire(blocking=False):
-            if not callbacks.is_inside():  # The first closer waits for callbacks.
-                self._is_gone.wait()
+        """Ctrl-C may interrupt this at any step. Then the next call does the rest."""
+        # A callback must not wait for another closer, because that one waits for the callback.
+        if not self._closing.acquire(blocking=not callbacks.is_inside()):
             return
         try:
             for function in self.on_close.copy():
@@ -165,12 +170,11 @@ class Session:
                 time.sleep(0.001)
             for function in self.to_free.copy():
                 function()
-            lib.chubby_disconnect(self.cell)
-        except BaseException:
-            self._is_gone.set()
-            raise
-        _sessions.discard(self)
-        self._is_gone.set()
+            cell, self.cell = self.cell, n.pointer()
+            lib.chubby_disconnect(cell)
+            _sessions.discard(self)
+        finally:
+            self._closing.release()
         callbacks.forget(self._number)
         self._stop_timers()
         self.state = State.LOST
