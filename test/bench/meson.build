@@ -5,6 +5,7 @@ executable('store_bench', 'store_bench.c', include_directories: [lib_inc, daemon
   dependencies: [store_dep])
 
 executable('pieces', 'pieces.c', dependencies: threads_dep)
+executable('python_pair_c', 'python_pair.c', dependencies: chubby_dep)
 
 # The driver of test/bench/run talks to those peers whose client libraries are there; the run
 # installs them all, a build needs none.
