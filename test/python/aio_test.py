@@ -1,0 +1,182 @@
+"""The package in asyncio."""
+import asyncio
+import functools
+import inspect
+import threading
+import time
+
+import world
+import chubby
+from chubby import aio
+from world import PATIENCE_S, path, raises, revoke, wait_for
+
+
+def in_loop(test):
+    async def main():
+        async with aio.Client() as client:
+            await asyncio.wait_for(test(client), PATIENCE_S)
+
+    return functools.wraps(test)(lambda: asyncio.run(main()))
+
+
+async def until(ask, wanted):
+    end = time.monotonic() + PATIENCE_S
+    while await ask() != wanted:
+        assert time.monotonic() < end, f"never {wanted}"
+        await asyncio.sleep(0.01)
+
+
+def same_names():
+    """both interfaces have the same methods, with the same parameters"""
+    for name in aio.__all__:
+        ours, theirs = ({key: list(inspect.signature(value).parameters) if callable(value) else None
+                         for key, value in inspect.getmembers(getattr(module, name))
+                         if not key.startswith("_")} for module in (aio, chubby))
+        if name == "Counter":
+            del ours["get"], theirs["value"]
+        assert ours == theirs, name
+
+
+@in_loop
+async def many_tasks(client):
+    """100 tasks wait without threads; those that are not cancelled are served in order"""
+    where, served = path(), []
+
+    async def work(name):
+        async with client.lock(where, identifier=name):
+            served.append(name)
+
+    async with client.lock(where) as first:
+        tasks = {str(i): asyncio.ensure_future(work(str(i))) for i in range(100)}
+        while len(await first.contenders()) <= 100:
+            await asyncio.sleep(0.01)
+        assert all(t.name != "chubby-call" for t in threading.enumerate())
+        assert not await client.lock(where).acquire(timeout=0.01)
+        order = (await first.contenders())[1:]
+        for name in order[::2]:
+            tasks[name].cancel()
+    await asyncio.gather(*tasks.values(), return_exceptions=True)
+    assert served == order[1::2]
+    await until(first.contenders, [])
+
+
+@in_loop
+async def cancelled_anywhere(client):
+    """a task that is cancelled at any step leaves no lock, slot or job taken"""
+    jobs = client.queue(path())
+    await jobs.put(b"job")
+
+    async def hold(held):
+        async with await jobs.take() if held is jobs else held:
+            await asyncio.Event().wait()
+
+    for held in (client.lock(path()), client.semaphore(path()), jobs):
+        for step in range(25):
+            task = asyncio.ensure_future(hold(held))
+            await asyncio.sleep(step * 0.001)
+            task.cancel()
+            with raises(asyncio.CancelledError):
+                await task
+        if held is jobs:
+            assert await jobs.get(None) == b"job"
+        else:
+            assert await held.acquire()
+
+
+@in_loop
+async def revoked(client):
+    """a lost lock cancels the body, raises LockLost, and calls on_lost in the loop"""
+    lost = asyncio.Queue()
+    lock = client.lock(path(), on_lost=lost.put, lock_delay=0)
+    with raises(chubby.LockLost, "a test"):
+        async with lock:
+            revoke(lock.path)
+            await asyncio.Event().wait()
+    assert await lost.get() is lock
+    async with lock:
+        assert lock.is_held
+
+    async def lead(term):
+        revoke(term.path)
+        await asyncio.Event().wait()
+
+    with raises(chubby.LockLost):
+        await client.election(path()).run(lead)
+
+
+@in_loop
+async def terms(client):
+    """lead() elects again after a loss, and resigns when the loop is left"""
+    election, tokens = client.election(path()), []
+    async for term in client.lead(election.path, "me", lock_delay=0):
+        tokens.append(term.token)
+        assert term.held and await election.leader() == "me"
+        if len(tokens) == 2:
+            break
+        revoke(term.path)
+        assert not await term.wait(PATIENCE_S)
+    assert tokens[0] < tokens[1]
+    await until(election.leader, None)
+
+
+@in_loop
+async def recipes(client):
+    """tasks share a semaphore, a counter, a queue and barriers"""
+    semaphore, counter = client.semaphore(path(), 2), client.counter(path())
+    jobs, meeting = client.queue(path()), client.double_barrier(path(), 6)
+    gate = client.barrier(path())
+    inside = set()
+
+    async def work():
+        assert await gate.wait() and await meeting.enter()
+        async with semaphore:
+            assert semaphore.slot not in inside
+            inside.add(semaphore.slot)
+            await jobs.put(b"%d" % await counter.add())
+            inside.remove(semaphore.slot)
+        assert await meeting.leave()
+        async with await jobs.take() as job:
+            return int(job.data)
+
+    await gate.create()
+    workers = asyncio.gather(*(work() for _ in range(6)))
+    assert not await gate.wait(0.05) and await counter.get() == 0 and await gate.remove()
+    assert sorted(await workers) == [1, 2, 3, 4, 5, 6] and await jobs.size() == 0
+
+
+@in_loop
+async def watches(client):
+    """watches and listeners run in the loop, and close() ends them"""
+    top, data, names, states = path(), asyncio.Queue(), asyncio.Queue(), asyncio.Queue()
+    client.add_listener(states.put)
+    await client.ensure_path(top)
+    client.data_watch(f"{top}/file")(lambda value, _stat: data.put(value))
+    client.children_watch(top)(names.put_nowait)
+    assert await data.get() is None and await names.get() == []
+    await client.create(f"{top}/file", b"one")
+    assert await data.get() == b"one" and await names.get() == ["file"]
+    await client.close()
+    assert [await states.get(), await states.get()] == [chubby.State.CONNECTED, chubby.State.LOST]
+    while aio._tasks:
+        await asyncio.sleep(0.01)
+    assert client.state is chubby.State.LOST
+
+
+def closed_loop():
+    """a lock that is granted after its loop was closed goes back"""
+    with chubby.Client() as client:
+        loop, other = asyncio.new_event_loop(), aio.Client()
+        loop.set_exception_handler(lambda *_: None)
+        with client.lock(path()) as lock:
+            late = other.lock(lock.path, identifier="late")
+            task = loop.create_task(late.acquire())
+            loop.run_until_complete(until(late.contenders, ["", "late"]))
+            loop.close()
+        wait_for("the lock to be free", lambda: not lock.contenders())
+        assert not task.done()
+        asyncio.run(other.close())
+
+
+if __name__ == "__main__":
+    world.run(same_names, many_tasks, cancelled_anywhere, revoked, terms, recipes, watches,
+              closed_loop)

@@ -1,0 +1,123 @@
+"""The package while masters are killed, the cell is silent, and sessions expire."""
+import asyncio
+import contextlib
+import queue
+import signal
+import threading
+
+import world
+import chubby
+from chubby import State, aio
+from world import LONG, PATIENCE_S, Behind, ended, path, python, raises, wait_for
+
+
+@contextlib.contextmanager
+def silence():
+    for replica in (1, 2, 3):
+        world.cell.pause(replica)
+    try:
+        yield
+    finally:
+        for replica in (1, 2, 3):
+            world.cell.resume(replica)
+
+
+def killed_masters():
+    """threads and tasks go on without an error while masters are killed"""
+    where, tokens, stop, inside = path(), [], threading.Event(), threading.Lock()
+
+    def note(lock):
+        assert inside.acquire(blocking=False)
+        tokens.append(lock.token)
+        inside.release()
+
+    def thread():
+        while not stop.is_set():
+            with client.lock(where) as lock:
+                note(lock)
+
+    async def task(other):
+        while not stop.is_set():
+            async with other.lock(where) as lock:
+                note(lock)
+
+    async def tasks():
+        async with aio.Client() as other:
+            await asyncio.gather(*(task(other) for _ in range(3)))
+
+    with chubby.Client() as client, client.semaphore(path()) as kept:
+        workers = [Behind(asyncio.run, tasks())] + [Behind(thread) for _ in range(3)]
+        try:
+            for _ in range(20 if LONG else 2):
+                world.cell.kill(world.cell.wait_master())
+                count = len(tokens)
+                wait_for("more locks", lambda: len(tokens) > count + 30, PATIENCE_S)
+        finally:
+            stop.set()
+        for worker in workers:
+            worker.result()
+        assert client.check_sequencer(kept.sequencer) and tokens == sorted(set(tokens))
+
+
+def silent_cell():
+    """in jeopardy nothing counts as held, and a lock is lost when its lock-delay is over"""
+    states, lost, data = queue.Queue(), queue.Queue(), queue.Queue()
+    with chubby.Client(lease=2, grace=2) as client:
+        client.add_listener(states.put)
+        brief = client.lock(path(), on_lost=lambda _: lost.put(client.state), lock_delay=0)
+        patient = client.lock(path(), on_lost=lambda _: lost.put(client.state))
+        assert brief.acquire() and patient.acquire()
+        client.data_watch(brief.path)(lambda value, _stat: data.put(value))
+        with silence():
+            for state in (State.CONNECTED, State.SUSPENDED):
+                assert states.get(timeout=PATIENCE_S) is state
+            assert not patient.is_held
+            for state in (State.SUSPENDED, State.LOST):
+                assert lost.get(timeout=PATIENCE_S) is state
+        for lock in (brief, patient):
+            with raises(chubby.LockLost):
+                lock.release()
+        with brief:
+            client.set(brief.path, b"new")
+        assert [data.get(timeout=PATIENCE_S) for _ in range(2)] == [b"", b"new"]
+
+
+def sleeping_leader():
+    """a task that sleeps in its term is woken by jeopardy, long before its lock is lost"""
+    async def lead():
+        async with aio.Client(lease=2) as client:
+            terms = client.lead(path(), lock_delay=60)
+            term = await terms.__anext__()
+            with silence():
+                assert not await asyncio.wait_for(term.wait(3600), PATIENCE_S / 2)
+            assert not term.held
+            await terms.aclose()
+
+    asyncio.run(lead())
+
+
+def paused_leader():
+    """a leader that was paused beyond its lease knows it at once, and is elected again"""
+    with chubby.Client() as client:
+        election = client.election(path())
+        leader = python("""
+import chubby, sys
+for term in chubby.Client(lease=2).lead(sys.argv[1], "paused", lock_delay=0):
+    print(term.token)
+    if not sys.stdin.readline():
+        break
+    print(term.held)
+""", election.path)
+        try:
+            first = int(leader.stdout.readline())
+            leader.send_signal(signal.SIGSTOP)
+            between = election.run(lambda term: term.token)
+            print(file=leader.stdin, flush=True)
+        finally:
+            leader.send_signal(signal.SIGCONT)
+        held, second = ended(leader)[0].split()
+        assert held == "False" and first < between < int(second)
+
+
+if __name__ == "__main__":
+    world.run(killed_masters, silent_cell, sleeping_leader, paused_leader)

@@ -1,0 +1,20 @@
+# The Python package. An interpreter cannot load a library that was built with sanitizers.
+if get_option('b_sanitize') != 'none'
+  subdir_done()
+endif
+python_needs = [libchubby, chubbyd_exe, chubby_exe]
+test('python-native', python, args: files('native_test.py'), suite: 'abi', env: cell_env,
+  depends: libchubby)
+foreach name : ['threads', 'aio', 'process', 'faults', 'manual']
+  test('python-' + name, python, args: files(name + '_test.py'), suite: 'cell', timeout: 300,
+    priority: 1, env: cell_env, depends: python_needs)
+endforeach
+foreach name : ['process', 'faults']
+  test('python-' + name + '-long', python, args: files(name + '_test.py'),
+    suite: ['cell', 'nightly'], timeout: 900, priority: 1,
+    env: cell_env + {'CHUBBY_TEST_LONG': '1'}, depends: python_needs)
+endforeach
+test('python-versions', find_program(meson.current_source_dir() / 'versions'),
+  suite: ['cell', 'nightly'], timeout: 1800, env: cell_env, depends: python_needs)
+test('python-types', find_program(meson.current_source_dir() / 'check'), suite: 'lint',
+  timeout: 300)

@@ -1,0 +1,104 @@
+"""What the tests of the Python package share: the package of this tree, and one real cell.
+
+With CHUBBY_TEST_LONG=1 the tests repeat more, and kill more masters.
+"""
+import itertools
+import os
+import subprocess
+import sys
+import threading
+
+ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+PACKAGE = os.path.join(ROOT, "libchubby", "python")
+sys.path[:0] = [PACKAGE, os.path.join(ROOT, "test", "cell")]
+os.environ.update(PYTHONPATH=PACKAGE, CHUBBY_LIBRARY=os.path.abspath(os.path.join(
+    os.environ.get("CHUBBY_BUILD", "build"), "libchubby", "libchubby.so")))
+
+from lib import cell as cells  # noqa: E402
+
+LONG = os.environ.get("CHUBBY_TEST_LONG") == "1"
+PATIENCE_S = 60
+wait_for = cells.wait_for
+cell = None
+_numbers = itertools.count(1)
+
+
+def path():
+    """Returns a path that no other test has used."""
+    return f"/ls/local/p{next(_numbers)}"
+
+
+def revoke(lock_path):
+    cell.chubby("revoke", "--yes", "--reason", "a test", lock_path)
+
+
+def command(*arguments):
+    return subprocess.Popen([cells.CHUBBY, *arguments], stdin=subprocess.PIPE,
+                            stdout=subprocess.PIPE, text=True)
+
+
+def python(source, *arguments):
+    return subprocess.Popen([sys.executable, "-u", "-c", source, *arguments], text=True,
+                            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+
+
+def ended(process, status=0):
+    """Closes the input of the process, waits for its end, and returns its output and errors."""
+    try:
+        out, errors = process.communicate(timeout=PATIENCE_S)
+    finally:
+        process.kill()
+    assert process.returncode == status, f"status {process.returncode}: {out} {errors}"
+    return out, errors
+
+
+class raises:
+    """Demands an exception of this kind, whose text has these words."""
+
+    def __init__(self, kind, words=""):
+        self.kind, self.words = kind, words
+
+    def __enter__(self):
+        pass
+
+    def __exit__(self, kind, error, _trace):
+        assert kind and issubclass(kind, self.kind) and self.words in str(error), (
+            f"want {self.kind.__name__} with {self.words!r}, got {error!r}")
+        return True
+
+
+class Behind(threading.Thread):
+    """Calls a function on another thread."""
+
+    def __init__(self, function, *arguments):
+        super().__init__(daemon=True)
+        self.work, self.value, self.error = lambda: function(*arguments), None, None
+        self.start()
+
+    def run(self):
+        try:
+            self.value = self.work()
+        except Exception as error:
+            self.error = error
+
+    def result(self):
+        self.join(PATIENCE_S)
+        assert not self.is_alive(), "a thread does not end"
+        if self.error is not None:
+            raise self.error
+        return self.value
+
+
+def together(count, function):
+    return [thread.result() for thread in [Behind(function, i) for i in range(count)]]
+
+
+def run(*tests):
+    global cell
+    with cells.Cell(replicas=3) as cell:
+        os.environ.update(cell.env)
+        try:
+            cells.run(*tests)
+        except SystemExit as end:
+            if end.code:
+                raise
