@@ -19,7 +19,7 @@ PACKAGES_TEST=(
 	mypy pycodestyle gunicorn
 	sqlite3 jq iproute2 iptables strace systemd systemd-container zsh fish mandoc sudo
 	libinih-dev debootstrap openssl
-	git mypy python3-venv nodejs
+	git python3-venv nodejs
 )
 # Other builds of Node.js than Debian's have npm inside, and conflict with Debian's package of it.
 command -v npm >/dev/null || PACKAGES_TEST+=(npm)
