@@ -191,7 +191,7 @@ def exits():
         top = path()
         errors = ended(python(BUSY, top, str(random.uniform(0.001, 0.15))))[1]
         assert not errors, errors
-        assert not client.lock(top + "/lock").contenders()
+        assert not client.lock(top + "/lock").contenders(), world.cell.locks(top + "/lock")
 
     for _ in range(100 if LONG else 5):
         together(2, one)

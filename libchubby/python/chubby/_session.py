@@ -43,8 +43,6 @@ class Session:
     """chubby_disconnect() frees all handles and calls, so each use of them goes through use()."""
 
     def __init__(self, settings: dict[str, str], on_state: Callable[[State], None]) -> None:
-        if _is_exiting:
-            raise Cancelled("The program is ending, so no session is opened any more.")
         self.cell = n.pointer()
         self.state = State.LOST
         self.is_over = False
@@ -63,11 +61,14 @@ class Session:
         try:
             for name, value in settings.items():
                 checked(lib.chubby_config_set, config, n.encode(name), n.encode(value))
-            checked(lib.chubby_config_connect_start, config, callbacks.on_session, self._number,
-                    self.cell)
+            # In this order, either _at_exit() finds the session, or the session finds the flag.
             _sessions.add(self)
+            if _is_exiting:
+                raise Cancelled("The program is ending, so no session is opened any more.")
+            self.use(checked, lib.chubby_config_connect_start, config, callbacks.on_session,
+                     self._number, self.cell)
         except BaseException:
-            callbacks.forget(self._number)
+            self.close()
             raise
         finally:
             lib.chubby_config_free(config)
