@@ -13,13 +13,17 @@ STATE = "~/.local/state/chubby-quickstart"
 
 def commands():
     """The lines of the shell blocks between "A tour" and "From C", but for the quickstart's own:
-    it would build again under this test."""
+    it would build again under this test. Then a line for each block of Python."""
     with open(README) as f:
         tour = f.read().split("## A tour", 1)[1].split("\n## ", 1)[0]
     for block in re.findall(r"```sh\n(.*?)```", tour, re.S):
         for line in block.strip().splitlines():
             if not line.startswith("deploy/quickstart") and not line.startswith(". "):
                 yield line
+    for block in re.findall(r"```python\n(.*?)```", tour, re.S):
+        exports = re.search(r"`(export PYTHONPATH=.*?)`", tour)[1]
+        exports = exports.replace("$PWD/build", shlex.quote(os.path.abspath(cells.BUILD)))
+        yield f"{exports}; /usr/bin/python3 -B -c {shlex.quote(block)}"
 
 
 def tour():
