@@ -78,7 +78,8 @@ except chubby.Cancelled:
 """
 
 BUSY = """
-import asyncio, chubby, chubby.aio, signal, sys, threading
+import asyncio, chubby, chubby.aio, faulthandler, signal, sys, threading
+faulthandler.dump_traceback_later(30, exit=True)
 client, top = chubby.Client(), sys.argv[1]
 def lock():
     with client.lock(top + "/lock"):
@@ -108,7 +109,7 @@ repeat(lock)
 
 LEAKS = """
 import asyncio, chubby, chubby.aio, gc, os, sys, time
-from chubby import _callbacks, _session
+from chubby import _callbacks, _handle, _session
 top = sys.argv[1]
 async def tasks():
     async with chubby.aio.Client() as client, client.semaphore(top + "/slots"):
@@ -124,6 +125,7 @@ def use():
         client.queue(top + "/jobs").take()
 def count():
     gc.collect()
+    _handle.close_collected()
     return (len(os.listdir("/proc/self/task")), len(os.listdir("/proc/self/fd")),
             len(_callbacks._table), len(_session._sessions))
 before = count()
@@ -185,6 +187,17 @@ def control_c():
         assert client.lock(lock.path + "x").acquire(blocking=False)
 
 
+def no_finalizers():
+    """no code runs when a lock is collected, because Python would ignore Ctrl-C there"""
+    with client.lock(path()) as lock:
+        pass
+    events = []
+    sys.setprofile(lambda _frame, event, _argument: events.append(event))
+    del lock
+    sys.setprofile(None)
+    assert "call" not in events
+
+
 def exits():
     """programs that exit at random moments neither crash nor complain, and leave no lock"""
     def one(_):
@@ -209,4 +222,4 @@ def no_library():
 
 
 if __name__ == "__main__":
-    world.run(forks, gunicorn, interrupts, control_c, exits, leaks, no_library)
+    world.run(forks, gunicorn, interrupts, control_c, no_finalizers, exits, leaks, no_library)

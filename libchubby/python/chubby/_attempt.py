@@ -6,6 +6,7 @@ asyncio these waits suspend the task. With threads they block, so the coroutine 
 from __future__ import annotations
 
 import abc
+import contextlib
 import functools
 import math
 import threading
@@ -141,11 +142,20 @@ class Attempt(abc.ABC):
     async def pause(self, seconds: float) -> None:
         await self.until(lambda: False, time.monotonic() + seconds)
 
-    async def in_thread(self, function: Callable[[], T]) -> T:
-        """Calls a function that blocks on a thread of its own, so that this wait can be ended."""
+    async def in_thread(self, function: Callable[[], T],
+                        undo: Callable[[T], object] | None = None) -> T:
+        """Calls a function that blocks on a thread of its own, so that this wait can be ended.
+
+        undo() gets a result that has come too late.
+        """
         results: list[T] = []
         errors: list[BaseException] = []
         is_abandoned = False
+
+        def drop() -> None:
+            with contextlib.suppress(IndexError):  # Only one of the two threads gets the result.
+                if undo is not None:
+                    undo(results.pop())
 
         def work() -> None:
             try:
@@ -153,7 +163,7 @@ class Attempt(abc.ABC):
             except BaseException as error:
                 errors.append(error)
             if is_abandoned:
-                results.clear()
+                drop()
             self.wake()
 
         threading.Thread(target=work, name="chubby-call", daemon=True).start()
@@ -163,9 +173,8 @@ class Attempt(abc.ABC):
                 raise errors.pop()
             return results.pop()
         finally:
-            # A traceback keeps this frame, and must not keep a lock that came too late.
             is_abandoned = True
-            results.clear()
+            drop()
 
     async def call(self, start: Callable[..., Any], name: str, arguments: tuple[object, ...],
                    *results: object, waits: bool = False) -> None:

@@ -49,7 +49,7 @@ class _Recipe:
 
 
 async def call(a: Attempt, kind: str, path: str, arguments: tuple[object, ...],
-               work: Callable[[n.pointer], T]) -> T:
+               work: Callable[[n.pointer], T], undo: Callable[[T], object] | None = None) -> T:
     """Calls work() with a new chubby_KIND. Makes the directories above the path if necessary."""
     session = a.session
 
@@ -57,7 +57,8 @@ async def call(a: Attempt, kind: str, path: str, arguments: tuple[object, ...],
         recipe = _Recipe(session, kind)
         try:
             return await a.in_thread(
-                functools.partial(session.use, recipe.run, (n.encode(path), *arguments), work))
+                functools.partial(session.use, recipe.run, (n.encode(path), *arguments), work),
+                undo)
         except Cancelled:
             session.require_open()
             raise

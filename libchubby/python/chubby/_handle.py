@@ -1,6 +1,7 @@
 """A handle of the library, which any thread may close at any time."""
 from __future__ import annotations
 
+import contextlib
 import functools
 import threading
 import weakref
@@ -12,6 +13,23 @@ from ._attempt import Attempt, Call
 from ._errors import Code, error_of
 from ._native import lib
 from ._session import Session
+
+# Python ignores an exception in a finalizer, so a KeyboardInterrupt that came there would be lost.
+# Therefore no Python code runs when a handle is collected, and the next open closes it.
+_closers: dict[weakref.ref[Handle], Callable[[], None]] = {}
+_collected: list[weakref.ref[Handle]] = []
+
+
+def _close_once(reference: weakref.ref[Handle]) -> None:
+    closer = _closers.pop(reference, None)
+    if closer is not None:
+        closer()
+
+
+def close_collected() -> None:
+    with contextlib.suppress(IndexError):  # Another thread may take the last one.
+        while _collected:
+            _close_once(_collected.pop())
 
 
 def _close(session: Session, close: Callable[[], object], numbers: list[int]) -> None:
@@ -32,11 +50,12 @@ class Handle:
         self._mutex = threading.RLock()
         self._is_closed = False
         self._numbers: list[int] = []
-        self._closer = weakref.finalize(self, _close, session, close, self._numbers)
-        self._closer.atexit = False  # Other threads may still use the handle at exit.
+        self._reference = weakref.ref(self, _collected.append)
+        _closers[self._reference] = functools.partial(_close, session, close, self._numbers)
 
     @classmethod
     async def open(cls, a: Attempt, path: str, flags: int, data: bytes = b"") -> Handle:
+        close_collected()
         handle = cls(a.session, path)
         await a.ask("open", (n.encode(path), flags, data or None, len(data)), handle.pointer, None)
         return handle
@@ -75,7 +94,7 @@ class Handle:
         if not self.session.is_inherited:
             with self._mutex:
                 self._is_closed = True
-            self._closer()
+            _close_once(self._reference)
 
     def __enter__(self) -> Handle:
         return self

@@ -72,8 +72,11 @@ async def take(a: Attempt, path: str, lock_delay: float) -> Taken | None:
         checked(lib.chubby_queue_take, queue, options, job)
         return _adopt(session, job)
 
+    def undo(late: tuple[Handle, int, bytes]) -> None:
+        late[0].close()
+
     try:
-        handle, number, data = await c_recipes.call(a, "queue", path, (), work)
+        handle, number, data = await c_recipes.call(a, "queue", path, (), work, undo)
     except ChubbyError as error:
         if error.code in (Code.BUSY, Code.DEADLINE_EXCEEDED):
             return None
