@@ -106,11 +106,27 @@ static int fence_raise(const char *fence, int fd, uint64_t token)
 	return 0;
 }
 
+/* Opens the fence. It must not get the number of a closed standard error, because a message would
+ * then overwrite the token. */
+static int fence_open(const char *fence)
+{
+	const int fd = open(fence, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0666);
+	int moved, error;
+
+	if (fd < 0 || fd > STDERR_FILENO)
+		return fd;
+	moved = fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+	error = errno;
+	close(fd);
+	errno = error;
+	return moved;
+}
+
 /* Passes the fence. If it returns 0, nobody else passes until the caller closes *ret_fd. */
 static int fence_pass(const struct cli *c, uint64_t token, int *ret_fd)
 {
 	char *fence = mem_format("%s.fence", c->arguments[1]);
-	int fd = open(fence, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0666);
+	int fd = fence_open(fence);
 	int status = fd < 0 ? failed(fence, "open") : fence_lock(c, fence, fd);
 
 	if (status == 0)

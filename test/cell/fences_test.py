@@ -270,6 +270,19 @@ def files():
         assert sorted(os.listdir(s.room)) == ["a", "a.fence", "link", "number", "number.fence"]
 
 
+def closed_outputs():
+    """a refusal leaves the token alone, also in a process without standard output and error"""
+    with tempfile.TemporaryDirectory() as room:
+        path = f"{room}/a"
+        fence("write", path, "--token", 9, stdin="new")
+        for verb in "read", "write":
+            for closed in "2>&-", ">&- 2>&-":
+                r = subprocess.run(["sh", "-c", f'exec "$@" {closed}', "sh", CHUBBY, "fence", verb,
+                                    path, "--token", "5"], input=b"old", timeout=60)
+                assert r.returncode == 3, (verb, closed, r)
+                assert fence("read", path, "--token", 9).stdout == "new"
+
+
 def killed_writers():
     """a file is never torn and never goes back, although its writers race and are killed"""
     with tempfile.TemporaryDirectory() as room:
@@ -380,5 +393,5 @@ def worker_of_the_page():
 
 
 if __name__ == "__main__":
-    cells.run(command_lines, files, killed_writers, sqlite, redis, postgresql, mariadb,
-              worker_of_the_page)
+    cells.run(command_lines, files, closed_outputs, killed_writers, sqlite, redis, postgresql,
+              mariadb, worker_of_the_page)
