@@ -3,8 +3,9 @@
 CREATE DATABASE IF NOT EXISTS chubby;
 -- `uses` makes each call change the row, even if the token is the same. With
 -- innodb_snapshot_isolation, a transaction that read before its fence then fails.
+-- The collation tells names apart that differ only in case, or in blanks at their end.
 CREATE TABLE IF NOT EXISTS chubby.fences (
-    `lock` VARCHAR(700) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin PRIMARY KEY,
+    `lock` VARCHAR(700) CHARACTER SET utf8mb4 COLLATE utf8mb4_nopad_bin PRIMARY KEY,
     token BIGINT UNSIGNED NOT NULL,
     uses BIGINT UNSIGNED NOT NULL
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC;
@@ -12,7 +13,7 @@ CREATE TABLE IF NOT EXISTS chubby.fences (
 -- Each transaction begins with: CALL chubby.fence('/ls/local/job', TOKEN);
 DELIMITER //
 CREATE OR REPLACE PROCEDURE chubby.fence(
-    IN wanted VARCHAR(700) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin, IN new_token BIGINT UNSIGNED)
+    IN wanted VARCHAR(700) CHARACTER SET utf8mb4, IN new_token BIGINT UNSIGNED)
     MODIFIES SQL DATA
 BEGIN
     IF @@autocommit AND NOT @@in_transaction THEN

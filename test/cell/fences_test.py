@@ -70,6 +70,7 @@ def sql_rule(s):
     assert s.read(T + 1) == 3, "a rollback takes the token back"
     s.run(s.begin)
     s.run(s.fence, LOCK.upper(), 1)  # another lock
+    s.run(s.fence, LOCK + " ", 1)  # and so is this
     s.run("COMMIT")
     for bad in None, "seven":
         s.run(s.begin)
