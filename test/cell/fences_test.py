@@ -203,6 +203,11 @@ def sqlite():
         the_rule(s)
         assert s.run("SELECT * FROM fence") == [(50,)]
         sql_rule(s)
+        for conflict in "IGNORE", "REPLACE":
+            insert = f"INSERT OR {conflict} INTO chubby_fence VALUES (?, ?)"
+            fails("too old", s.run, insert, LOCK, T)
+            fails("needs a lock and a token", s.run, insert, LOCK, None)
+            fails("needs a lock and a token", s.run, insert, None, T)
         old = another(s)
         old.run("BEGIN")
         old.run("SELECT * FROM number")
