@@ -13,6 +13,10 @@ local function refusal(key, new)
     if #new > 20 or not new:match('^[1-9]%d*$') then
         return redis.error_reply('ERR this is no token')
     end
+    -- A caller that forgets the fence's key names its data first, which must not be overwritten.
+    if old and not old:match('^%d+$') then
+        return redis.error_reply('ERR the first key must be the fence, but it holds no token')
+    end
     if old and (#new < #old or (#new == #old and new < old)) then
         return redis.error_reply('FENCED token ' .. new .. ' is too old: ' .. old .. ' was seen')
     end

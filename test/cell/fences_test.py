@@ -237,6 +237,11 @@ def redis():
         for bad in "", "0", f"0{T}", "-1", "1e30", "9" * 21:
             fails("no token", s.write, bad, 9)
         fails("needs a key and a token", s.run, *alone)
+        for data in b"ready", b"a text that is longer than a token":
+            s.run("SET", "{job}data", data)  # the caller forgets the key of the fence
+            fails("holds no token", s.run, "FCALL", "chubby_fenced", 1, "{job}data", T + 2, "GET",
+                  "{job}data")
+            assert s.run("GET", "{job}data") == data
         assert s.command(T + 2, "GET", "{job}nothing") is None
         assert s.read(T + 2) == 3
         s.db.config_set("requirepass", SECRET)
