@@ -7,6 +7,7 @@ fuzz_targets = {
   'certificate': [[tls_dep], 3000],
   'config': [[clock_watch_dep], 4000],
   'entry': [[codec_dep, fixtures['wire']], 20000],
+  'fence_url': [[cli_parse_dep], 20000],
   'frame': [[codec_dep], 20000],
   'handle': [[wire_dep], 20000],
   'http2': [[chubby_client_dep], 20000],
@@ -34,6 +35,7 @@ fuzz_targets = {
 }
 # Beside the target itself.
 fuzz_sources = {
+  'fence_url': files('../../cli/fence_url.c'),
   'servers': files('../../libchubby/error_report.c', '../../libchubby/server_list.c'),
 }
 fuzz_inc = [lib_inc, daemon_inc, include_directories('../../cli', '../unit/cli')]

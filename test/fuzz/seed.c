@@ -195,6 +195,17 @@ static void write_texts(void)
 	text("servers", "socket", "unix:/run/chubby/socket, a:1");
 }
 
+static void write_fence_url(void)
+{
+	text("fence_url", "all", "user:pa%2Fss@db.example.org:5432/shop?sslmode=require&a=%40");
+	text("fence_url", "ipv6", "u@[::1]:7/0");
+	text("fence_url", "socket", "@/postgres?host=/run/postgresql&password=x");
+	text("fence_url", "slash-in-password", "u:1/x@h");
+	text("fence_url", "bad-escape", "h/%0");
+	text("fence_url", "many",
+	     "h?a=b&a=b&a=b&a=b&a=b&a=b&a=b&a=b&a=b&a=b&a=b&a=b&a=b&a=b&a=b&a=b&c=d");
+}
+
 /* A principal, and the files a, b and c. */
 static void write_access(void)
 {
@@ -228,6 +239,7 @@ int main(int argc, char **argv)
 	directory = argv[1];
 	make_directory(directory);
 	write_texts();
+	write_fence_url();
 	write_access();
 	write_handle();
 	write_story();
