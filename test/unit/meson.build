@@ -133,6 +133,7 @@ unit_tests = {
     'master': [master_dep],
     'master_admin': [master_dep],
     'master_calls': [master_dep],
+    'master_contenders': [master_dep],
     'master_crowd': [master_dep],
     'master_ephemeral': [master_dep],
     'master_find': [master_dep],
