@@ -15,7 +15,7 @@ from typing import Any, Callable, TypeVar
 
 from . import _callbacks as callbacks
 from . import _native as n
-from ._errors import Cancelled, ChubbyError, Unavailable
+from ._errors import Cancelled, ChubbyError, OutcomeUnknown, SessionExpired, Unavailable
 from ._native import lib
 from ._session import Session, checked
 
@@ -177,13 +177,18 @@ class Attempt(abc.ABC):
             drop()
 
     async def call(self, start: Callable[..., Any], name: str, arguments: tuple[object, ...],
-                   *results: object, waits: bool = False) -> None:
-        """Makes the call chubby_NAME. `waits`: it has no answer until something happens."""
+                   *results: object, waits: bool = False, writes: bool = False) -> None:
+        """Makes the call chubby_NAME.
+
+        `waits`: it has no answer until something happens. `writes`: repeating it could do harm.
+        """
+        may_have_written = False
         call = Call(self.session, None if self.blocks else self.wake)
         deadline = self.deadline if waits else max(self.deadline,
                                                    time.monotonic()) + ANSWER_SECONDS
         try:
             start(call, getattr(lib, f"chubby_{name}_start"), *arguments)
+            may_have_written = writes
             if not await self.until(call.is_done, deadline, call):
                 if waits:
                     raise TimeIsOver
@@ -191,12 +196,19 @@ class Attempt(abc.ABC):
                     "No master answered in time. `chubby status` shows the state of the cell.")
             call.finish(getattr(lib, f"chubby_{name}_finish"), *results)
         except ChubbyError:
-            self.session.require_open()  # The end of the session is the better explanation.
+            try:
+                self.session.require_open()  # The end of the session is the better explanation.
+            except SessionExpired:
+                if may_have_written:
+                    raise OutcomeUnknown("The session has expired before the answer was read, so "
+                                         "the change may have been made: look first.") from None
+                raise
             raise
         finally:
             call.discard()
 
     async def ask(self, name: str, arguments: tuple[object, ...], *results: object,
-                  waits: bool = False) -> None:
+                  waits: bool = False, writes: bool = False) -> None:
         """Makes a call whose first argument is the connection."""
-        await self.call(Call.start, name, (self.session.cell, *arguments), *results, waits=waits)
+        await self.call(Call.start, name, (self.session.cell, *arguments), *results, waits=waits,
+                        writes=writes)

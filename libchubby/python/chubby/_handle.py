@@ -57,7 +57,8 @@ class Handle:
     async def open(cls, a: Attempt, path: str, flags: int, data: bytes = b"") -> Handle:
         close_collected()
         handle = cls(a.session, path)
-        await a.ask("open", (n.encode(path), flags, data or None, len(data)), handle.pointer, None)
+        await a.ask("open", (n.encode(path), flags, data or None, len(data)), handle.pointer, None,
+                    writes=bool(flags & n.EXCLUSIVE))
         return handle
 
     def use(self, function: Callable[..., Any], *arguments: object) -> Any:
@@ -72,8 +73,8 @@ class Handle:
         self.use(lambda pointer: call.start(function, pointer, *arguments))
 
     async def ask(self, a: Attempt, name: str, arguments: tuple[object, ...],
-                  *results: object) -> None:
-        await a.call(self.start, name, arguments, *results)
+                  *results: object, writes: bool = False) -> None:
+        await a.call(self.start, name, arguments, *results, writes=writes)
 
     async def watch_for_loss(self, a: Attempt) -> None:
         reference = weakref.ref(self)

@@ -104,7 +104,8 @@ async def write(a: Attempt, path: str, value: bytes, version: int) -> int:
     data, generation = n.as_bytes(value), n.u64()
     with await Handle.open(a, path, n.WRITE) as handle:
         try:
-            await handle.ask(a, "set", (data, len(data), _expected(path, version)), generation)
+            await handle.ask(a, "set", (data, len(data), _expected(path, version)), generation,
+                             writes=True)
         except ChubbyError as error:
             _raise_as_missing(error, path)
             raise
@@ -129,7 +130,7 @@ async def get_children(a: Attempt, path: str) -> list[str]:
 
 
 async def multi(a: Attempt, *ops: n.Op) -> None:
-    await a.ask("multi", ((n.Op * len(ops))(*ops), len(ops)), None, None)
+    await a.ask("multi", ((n.Op * len(ops))(*ops), len(ops)), None, None, writes=True)
 
 
 async def delete(a: Attempt, path: str, version: int = -1, recursive: bool = False) -> None:
