@@ -31,5 +31,40 @@ def write_in_replaced_session():
         asyncio.run(main(observer))
 
 
+def acquired_through_a_helper_task():
+    """a task that acquired through wait_for() never sees or releases the grant of another task"""
+    async def main():
+        async with aio.Client() as client:
+            lost = asyncio.Queue()
+            lock = client.lock(path(), on_lost=lost.put, lock_delay=0)
+            inside, done = asyncio.Event(), asyncio.Event()
+
+            async def second():
+                async with lock:
+                    inside.set()
+                    await done.wait()
+                    assert lock.is_held
+
+            assert await asyncio.ensure_future(lock.acquire())  # wait_for() does this before 3.12.
+            token = lock.token
+            revoke(lock.path)
+            await lost.get()
+            other = asyncio.ensure_future(second())
+            await inside.wait()
+            assert not lock.is_held and lock.token == token
+            with raises(chubby.LockLost):
+                await asyncio.shield(lock.release())
+            done.set()
+            await other
+
+            slots = client.semaphore(path(), 2)
+            assert await asyncio.gather(slots.acquire(), slots.acquire()) == [True, True]
+            await asyncio.gather(slots.release(), slots.release())
+            assert not await slots.lease_holders()
+
+    asyncio.run(asyncio.wait_for(main(), PATIENCE_S))
+
+
 if __name__ == "__main__":
-    world.run(write_in_replaced_session)
+    world.run(write_in_replaced_session,
+              acquired_through_a_helper_task)

@@ -130,10 +130,14 @@ class Holder(Waiter):
         grant = self._grant()
         return grant is not None and grant.is_held
 
-    async def _acquire(self, a: Attempt) -> bool:
-        caller = self._caller()
+    def _has_live_grant(self, caller: object) -> bool:
         own = self._grants.get(caller)
-        if own is not None and own.why_lost is None and not own.handle.session.is_over:
+        return own is not None and own.why_lost is None and not own.handle.session.is_over
+
+    async def _acquire(self, a: Attempt, asker: object = None) -> bool:
+        """`asker` is the task for which the present task acquires, as under wait_for()."""
+        caller = self._caller()
+        if self._has_live_grant(caller):
             raise AlreadyHeld(f"You hold {self.path} already: release it first.")
         try:
             grant = await self._waiting(a, again_if_deleted, self._source.obtain)
@@ -142,20 +146,22 @@ class Holder(Waiter):
         if self._on_lost is not None:
             tell = functools.partial(callbacks.call_logged, self._on_lost, self)
             grant.on_lost.append(lambda: a.post(tell))
+        if asker is not None and not self._has_live_grant(asker):
+            caller = asker
         self._latest = self._grants[caller] = grant
         grant.begin()
         return True
 
-    def _take_grant(self) -> Grant:
+    def _take_grant(self, asker: object = None) -> Grant:
         """Takes the grant of the caller, or else one that another thread or task has acquired."""
-        for caller in (self._caller(), *reversed(self._grants.copy())):
+        for caller in (asker or self._caller(), *reversed(self._grants.copy())):
             grant = self._grants.pop(caller, None)
             if grant is not None:
                 return grant
         raise NotHeld(f"{self.path} is not held by this object: acquire it first.")
 
-    async def _release(self, a: Attempt) -> None:
-        grant = self._take_grant()
+    async def _release(self, a: Attempt, asker: object = None) -> None:
+        grant = self._take_grant(asker)
         await grant.release(a)
         self._source.take_back(grant.handle)
 

@@ -11,7 +11,7 @@ import asyncio
 import contextlib
 import inspect
 import sys
-from typing import Any, AsyncIterator, Awaitable, Callable, TypeVar
+from typing import Any, AsyncIterator, Awaitable, Callable, Coroutine, TypeVar
 
 from . import _barriers, _counter, _election, _looping, _nodes, _queue, _semaphore, _watches
 from ._client import BaseClient
@@ -82,13 +82,22 @@ class _Held(Holder):
         self._client = client
         self._bodies: dict[object, _Body] = {}
 
-    async def acquire(self, blocking: bool = True, timeout: float | None = None) -> bool:
+    # These two note the calling task at once, because wait_for(), shield() and gather() run the
+    # coroutine in another task.
+    def acquire(self, blocking: bool = True,
+                timeout: float | None = None) -> Coroutine[Any, Any, bool]:
         """Waits in the order of arrival. Returns False if it was not free in time."""
-        return await self._acquire(self._client._attempt(timeout if blocking else 0))
+        async def acquire(asker: object) -> bool:
+            return await self._acquire(self._client._attempt(timeout if blocking else 0), asker)
 
-    async def release(self) -> None:
+        return acquire(self._caller())
+
+    def release(self) -> Coroutine[Any, Any, None]:
         """Gives it back. Raises LockLost if it was lost meanwhile."""
-        await self._release(self._client._attempt())
+        async def release(asker: object) -> None:
+            await self._release(self._client._attempt(), asker)
+
+        return release(self._caller())
 
     def _begin_body(self) -> None:
         self._bodies[self._caller()] = _Body(self._require_grant())
