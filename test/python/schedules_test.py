@@ -65,6 +65,27 @@ def acquired_through_a_helper_task():
     asyncio.run(asyncio.wait_for(main(), PATIENCE_S))
 
 
+def granted_before_jeopardy():
+    """a grant that its task sees only in jeopardy is lost when its lock-delay is over"""
+    async def main(observer):
+        async with aio.Client(lease=2, grace=PATIENCE_S) as client:
+            lost = asyncio.Queue()
+            lock = client.lock(path(), identifier="late", on_lost=lost.put, lock_delay=0)
+            async with lock:  # Now the next acquire is a single call.
+                pass
+            late = asyncio.ensure_future(lock.acquire())
+            await asyncio.sleep(0)
+            wait_for("the grant", lambda: observer.lock(lock.path).contenders() == ["late"])
+            with silence():
+                wait_for("jeopardy", lambda: client.state is State.SUSPENDED)
+                assert await late
+                await asyncio.wait_for(lost.get(), 5)
+
+    with chubby.Client() as observer:
+        asyncio.run(main(observer))
+
+
 if __name__ == "__main__":
     world.run(write_in_replaced_session,
-              acquired_through_a_helper_task)
+              acquired_through_a_helper_task,
+              granted_before_jeopardy)

@@ -58,6 +58,8 @@ class Grant:
             self.lose(self.handle.why_lost)
         elif session.is_over:
             self.lose("its session has ended")
+        else:
+            session.limit_doubt(self.lock_delay)
 
     @property
     def is_held(self) -> bool:

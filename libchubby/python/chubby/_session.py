@@ -55,6 +55,7 @@ class Session:
         self._refusal: tuple[Code, str] | None = None
         self._users: dict[object, int] = {}
         self._timers: list[threading.Timer] = []
+        self._doubted_since: float | None = None
         self._closing = threading.RLock()
         self._number = callbacks.register(self._changed)
         config = lib.chubby_config_new()
@@ -118,15 +119,28 @@ class Session:
 
     def _doubt(self) -> None:
         """The cell may give a lock away after its lock-delay, long before the grace period ends."""
+        self._doubted_since = time.monotonic()
         grants = self.grants.copy()
         for grant in grants:
             grant.wake_sleepers()
         for delay in {grant.lock_delay for grant in grants}:
-            timer = threading.Timer(delay, self._lose, (
-                delay, "the cell was silent for longer than the lease and the lock-delay"))
-            timer.daemon = True
-            self._timers.append(timer)
-            timer.start()
+            self.limit_doubt(delay)
+
+    def limit_doubt(self, lock_delay: float) -> None:
+        """In jeopardy, has the grants with this lock-delay lost when that is over."""
+        since = self._doubted_since
+        if since is None:
+            return
+
+        def give_up() -> None:
+            if self._doubted_since == since:
+                self._lose(lock_delay,
+                           "the cell was silent for longer than the lease and the lock-delay")
+
+        timer = threading.Timer(since + lock_delay - time.monotonic(), give_up)
+        timer.daemon = True
+        self._timers.append(timer)
+        timer.start()
 
     def _lose(self, lock_delay: float, why: str) -> None:
         for grant in self.grants.copy():
@@ -134,6 +148,7 @@ class Session:
                 grant.lose(why)
 
     def _stop_timers(self) -> None:
+        self._doubted_since = None
         timers, self._timers = self._timers, []
         for timer in timers:
             timer.cancel()
