@@ -85,7 +85,23 @@ def granted_before_jeopardy():
         asyncio.run(main(observer))
 
 
+def exit_in_on_lost():
+    """sys.exit() in one on_lost does not keep the holders of other locks from being told"""
+    told = queue.Queue()
+
+    def leave(lock):
+        told.put(lock)
+        sys.exit(1)
+
+    with chubby.Client(lease=2) as client:
+        for _ in range(2):
+            assert client.lock(path(), on_lost=leave, lock_delay=0).acquire()
+        with silence():
+            assert told.get(timeout=PATIENCE_S) is not told.get(timeout=5)
+
+
 if __name__ == "__main__":
     world.run(write_in_replaced_session,
               acquired_through_a_helper_task,
-              granted_before_jeopardy)
+              granted_before_jeopardy,
+              exit_in_on_lost)

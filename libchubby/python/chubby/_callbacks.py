@@ -38,7 +38,7 @@ def call_logged(function: Callable[..., object], *arguments: object) -> None:
     """Calls a function of the application, whose failure must not keep others from being told."""
     try:
         function(*arguments)
-    except Exception:
+    except (Exception, SystemExit):
         log.exception("The callback %r has failed.", function)
 
 
