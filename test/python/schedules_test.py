@@ -100,8 +100,44 @@ def exit_in_on_lost():
             assert told.get(timeout=PATIENCE_S) is not told.get(timeout=5)
 
 
+def is_interrupted(step, function):
+    """Raises KeyboardInterrupt where Python would: at the start of a function, the step-th one."""
+    steps = itertools.count()
+
+    def trace(frame, _event, _argument):
+        code = frame.f_code  # An exception in a finalizer would only be printed.
+        if code.co_filename.startswith(PACKAGE) and not code.co_filename.endswith("_handle.py"):
+            if next(steps) == step:
+                raise KeyboardInterrupt
+
+    sys.settrace(trace)
+    try:
+        function()
+    except KeyboardInterrupt:
+        return True
+    finally:
+        sys.settrace(None)
+    return False
+
+
+def interrupted_anywhere():
+    """Ctrl-C at any step of acquire() or release() leaves no lock that nobody knows of"""
+    with chubby.Client() as client:
+        lock = client.lock(path())
+        for step in itertools.count():
+            with lock:
+                pass
+            if not is_interrupted(step, lock.acquire):
+                break
+            wait_for(f"a free lock after step {step} of acquire", lambda: not lock.contenders(), 5)
+        for step in itertools.count():
+            if not is_interrupted(step, lock.release):
+                break
+            if lock.is_held:
+                lock.release()
+            assert lock.acquire(timeout=5), f"step {step} of release"
+
+
 if __name__ == "__main__":
-    world.run(write_in_replaced_session,
-              acquired_through_a_helper_task,
-              granted_before_jeopardy,
-              exit_in_on_lost)
+    world.run(write_in_replaced_session, acquired_through_a_helper_task, granted_before_jeopardy,
+              exit_in_on_lost, interrupted_anywhere)

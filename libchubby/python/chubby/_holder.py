@@ -143,13 +143,19 @@ class Holder(Waiter):
             grant = await self._waiting(a, again_if_deleted, self._source.obtain)
         except TimeIsOver:
             return False
-        if self._on_lost is not None:
-            tell = functools.partial(callbacks.call_logged, self._on_lost, self)
-            grant.on_lost.append(lambda: a.post(tell))
-        if asker is not None and not self._has_live_grant(asker):
-            caller = asker
-        self._latest = self._grants[caller] = grant
-        grant.begin()
+        try:
+            if self._on_lost is not None:
+                tell = functools.partial(callbacks.call_logged, self._on_lost, self)
+                grant.on_lost.append(lambda: a.post(tell))
+            if asker is not None and not self._has_live_grant(asker):
+                caller = asker
+            self._latest = self._grants[caller] = grant
+            grant.begin()
+        except BaseException:  # After Ctrl-C, nobody would know that the lock is held.
+            if self._grants.get(caller) is grant:
+                del self._grants[caller]
+            grant.close()
+            raise
         return True
 
     def _take_grant(self, asker: object = None) -> Grant:
@@ -162,7 +168,11 @@ class Holder(Waiter):
 
     async def _release(self, a: Attempt, asker: object = None) -> None:
         grant = self._take_grant(asker)
-        await grant.release(a)
+        try:
+            await grant.release(a)
+        except BaseException:  # After Ctrl-C, nobody could release it any more.
+            grant.close()
+            raise
         self._source.take_back(grant.handle)
 
     def _abandon(self) -> None:

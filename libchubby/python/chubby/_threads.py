@@ -96,8 +96,9 @@ class Election(_Recipe):
     def run(self, func: Callable[[Term], T]) -> T:
         """Waits for the lead, calls func(term), and resigns. Raises LockLost if it was lost."""
         term = Term(self._client, self._candidate, self._on_lost)
-        run(self._waiting(self._attempt(), term._win))
         with contextlib.ExitStack() as stack:
+            stack.callback(term._abandon)  # Ctrl-C may come right after the election.
+            run(self._waiting(self._attempt(), term._win))
             stack.push(term.__exit__)
             result = func(term)
         return result
@@ -280,8 +281,8 @@ class Client(BaseClient):
         while True:
             term = Term(self, candidate, on_lost)
             with self._until_closed(a):
-                run(term._win(a))
                 try:
+                    run(term._win(a))
                     yield term
                 finally:
                     term._abandon()
