@@ -4,6 +4,7 @@ import contextlib
 import itertools
 import queue
 import sys
+import time
 
 import world
 import chubby
@@ -100,6 +101,28 @@ def exit_in_on_lost():
             assert told.get(timeout=PATIENCE_S) is not told.get(timeout=5)
 
 
+def cancelled_get():
+    """a get() that is cancelled at any step loses no job"""
+    async def main():
+        async with aio.Client() as client:
+            jobs = client.queue(path())
+            for step in itertools.count():
+                await jobs.put(b"job")
+                getter = asyncio.ensure_future(jobs.get(None))
+                await asyncio.sleep(0)
+                for _ in range(step):
+                    time.sleep(0.02)  # So the loop sees about one answer of the cell in each turn.
+                    await asyncio.sleep(0)
+                if not getter.cancel():
+                    break
+                with raises(asyncio.CancelledError):
+                    await getter
+                assert await jobs.get(5) == b"job", f"step {step}"
+            assert await getter == b"job" and await jobs.size() == 0
+
+    asyncio.run(main())
+
+
 def is_interrupted(step, function):
     """Raises KeyboardInterrupt where Python would: at the start of a function, the step-th one."""
     steps = itertools.count()
@@ -140,4 +163,4 @@ def interrupted_anywhere():
 
 if __name__ == "__main__":
     world.run(write_in_replaced_session, acquired_through_a_helper_task, granted_before_jeopardy,
-              exit_in_on_lost, interrupted_anywhere)
+              exit_in_on_lost, cancelled_get, interrupted_anywhere)

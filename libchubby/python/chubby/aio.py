@@ -14,6 +14,7 @@ import sys
 from typing import Any, AsyncIterator, Awaitable, Callable, Coroutine, TypeVar
 
 from . import _barriers, _counter, _election, _looping, _nodes, _queue, _semaphore, _watches
+from ._attempt import ANSWER_SECONDS
 from ._client import BaseClient
 from ._errors import LockLost
 from ._grant import LOCK_DELAY, Grant
@@ -275,7 +276,22 @@ class Queue(_Recipe):
 
     async def get(self, timeout: float | None = 0) -> bytes | None:
         """Removes the oldest job and returns it, or None. By default it does not wait."""
-        return await self._waiting(self._attempt(timeout), _queue.get, self.path, self._lock_delay)
+        job = await self.take(timeout)
+        if job is None:
+            return None
+        removal = _spawn(job.consume())
+        try:
+            await asyncio.shield(removal)
+        except asyncio.CancelledError:
+            await asyncio.wait([_spawn(self._put_back(job, removal))], timeout=ANSWER_SECONDS)
+            raise
+        return job.data
+
+    async def _put_back(self, job: Job, removal: Awaitable[object]) -> None:
+        """A removal cannot be called back, so a job without a receiver is added anew."""
+        with contextlib.suppress(LockLost):  # Then the job is still in the queue.
+            await removal
+            await self.put(job.data)
 
     async def take(self, timeout: float | None = None) -> Job | None:
         """Waits for the oldest free job, and locks it. Returns None if none came in time."""
