@@ -139,11 +139,10 @@ class Holder(Waiter):
         caller = self._caller()
         if self._has_live_grant(caller):
             raise AlreadyHeld(f"You hold {self.path} already: release it first.")
+        grant = None
         try:
-            grant = await self._waiting(a, again_if_deleted, self._source.obtain)
-        except TimeIsOver:
-            return False
-        try:
+            with self._cancellable(a):
+                grant = await again_if_deleted(a, self._source.obtain)
             if self._on_lost is not None:
                 tell = functools.partial(callbacks.call_logged, self._on_lost, self)
                 grant.on_lost.append(lambda: a.post(tell))
@@ -151,10 +150,13 @@ class Holder(Waiter):
                 caller = asker
             self._latest = self._grants[caller] = grant
             grant.begin()
-        except BaseException:  # After Ctrl-C, nobody would know that the lock is held.
-            if self._grants.get(caller) is grant:
-                del self._grants[caller]
-            grant.close()
+        except TimeIsOver:
+            return False
+        except BaseException:
+            if grant is not None:  # After Ctrl-C, nobody would know that the lock is held.
+                if self._grants.get(caller) is grant:
+                    del self._grants[caller]
+                grant.close()
             raise
         return True
 
