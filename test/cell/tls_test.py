@@ -146,6 +146,7 @@ def old():
     """a certificate that ends soon is told of in the log, by `chubby status` and as a metric"""
     with Encrypted() as r:
         r.wait_master()
+        r.says(3, "connected to replica", 2)
         r.stop(3)
         with clock_shim.environment(clock_shim.shim(WALL_S=int(time.time()) + 85 * DAY_S)):
             r.start(3, *r.options_of(3), "--listen-web", f"127.0.0.1:{r.base + 203}")

@@ -1,4 +1,4 @@
-"""The rule of fencing in README.md, on a real storage with tokens of a real cell: who writes its
+"""The rule of fencing, on the fence for SQLite with tokens of a real cell: who writes its
 token before it reads loses no update, and who sends it only with its writes does.
 
 A process may stand still anywhere, for longer than its lease: the lock goes to the next one, and
@@ -29,23 +29,14 @@ STORIES_PER_SESSION = 100
 RULES = "token before the first read", "token with each write"
 
 
-def statements() -> list[str]:
-    """What the README says in SQL: the table, and the statement that shows the token."""
-    with open(os.path.join(TOP, "README.md"), encoding="utf-8") as f:
-        block = re.search(r"```sql\n(.*?)```", f.read(), re.S)[1]
-    return re.findall(r"(?ms)^(CREATE TABLE .*?|INSERT INTO fences .*?);", block)
-
-
-TABLE, SHOW = statements()
-
-
 class Storage:
     """A counter for each rule. Each process has a connection of its own."""
 
     def __init__(self, file: str) -> None:
         self.file = file
         db = self.connect()
-        db.execute(TABLE)
+        with open(os.path.join(TOP, "deploy", "fencing", "sqlite.sql"), encoding="utf-8") as f:
+            db.executescript(f.read())
         db.execute("CREATE TABLE counter (rule TEXT PRIMARY KEY, value INTEGER NOT NULL)")
         db.close()
 
@@ -70,8 +61,11 @@ class Storage:
 def shown(db: sqlite3.Connection, rule: str, token: int) -> bool:
     """Shows the token to the storage; false if that has seen a larger one."""
     lock = f"{PATH} ({rule})"  # each rule has a fence of its own
-    return db.execute(SHOW.replace("'/ls/local/job'", ":lock"),
-                      {"lock": lock, "token": token}).rowcount == 1
+    try:
+        db.execute("INSERT INTO chubby_fence VALUES (?, ?)", (lock, token))
+    except sqlite3.IntegrityError:
+        return False
+    return True
 
 
 def increment(storage: Storage, token: int, written: collections.Counter) -> Iterator[None]:

@@ -16,7 +16,8 @@ ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 EXAMPLES = os.path.join(ROOT, "libchubby", "examples")
 SECTIONS = ["NAME", "SYNOPSIS", "DESCRIPTION", "RETURN VALUES", "EXAMPLES", "ERRORS", "SEE ALSO"]
 # Pages of the system, which need not be installed where this runs.
-ELSEWHERE = {("fork", "2"), ("execve", "2"), ("flock", "1"), ("nohup", "1"),
+ELSEWHERE = {("psql", "1"), ("mariadb", "1"), ("redis-cli", "1"), ("sqlite3", "1"),
+             ("fork", "2"), ("execve", "2"), ("flock", "1"), ("nohup", "1"),
              ("systemd", "1"), ("systemd.service", "5"), ("exit", "3")}
 # What only holds once all pages are installed (the references are looked at here), and what is a
 # matter of taste: how long a line of the source is, and the two dashes of an option.
