@@ -99,6 +99,7 @@ static bool invalidate(struct master *m, const struct moment *at, struct cache_n
 	struct cache_reader *reader = &note->lease->cache;
 	struct cached_path *p = note->path;
 
+	CHECK(reader->copies != NULL);
 	DL_DELETE(p->readers, note);
 	HASH_DEL(reader->copies, note);
 	note->number = ++m->cache.last_invalidation;
@@ -251,7 +252,7 @@ static void note_make(struct master *m, struct lease *l, struct bytes path, uint
 		DL_APPEND(p->readers, note);
 		m->cache.note_count++;
 		if (bit != NO_BIT && m->cache.name_notes == NULL)
-			m->cache.name_notes = mem_zalloc(CACHE_NAME_BITS * sizeof(uint32_t));
+			m->cache.name_notes = mem_zalloc(sizeof(uint32_t[CACHE_NAME_BITS]));
 		if (bit != NO_BIT)
 			m->cache.name_notes[bit]++;
 	}

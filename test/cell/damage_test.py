@@ -108,9 +108,13 @@ def running():
         c.wait_alike()
         state, log = c.master() % 5 + 1, (c.master() + 1) % 5 + 1
         # A stop leaves all of it in the main files.
-        stop(c, state, log)
-        c.allow_restarts()
-        c.wait_alike()
+        # An entry that comes after it, as of an election, would write the damaged page anew.
+        for _ in range(5):
+            before = c.wait_alike()[0]["revision"]
+            stop(c, state, log)
+            c.allow_restarts()
+            if c.wait_alike()[0]["revision"] == before:
+                break
         flip_text(path(c, state, "state.db"), text)
         flip_text(path(c, log, "log.db"), text)
         # In pieces, with a pause of 8 seconds after each.

@@ -1,4 +1,5 @@
 """The README's tour, command by command, as written."""
+import json
 import os
 import re
 import shlex
@@ -11,6 +12,12 @@ README = os.path.join(ROOT, "README.md")
 STATE = "~/.local/state/chubby-quickstart"
 
 
+def has_sanitizers():
+    with open(os.path.join(cells.BUILD, "meson-info", "intro-buildoptions.json")) as f:
+        return any(o["name"] == "b_sanitize" and o["value"] not in ("none", [], ["none"])
+                   for o in json.load(f))
+
+
 def commands():
     """The lines of the shell blocks between "A tour" and "From C", but for the quickstart's own:
     it would build again under this test. Then a line for each block of Python."""
@@ -20,6 +27,8 @@ def commands():
         for line in block.strip().splitlines():
             if not line.startswith("deploy/quickstart") and not line.startswith(". "):
                 yield line
+    if has_sanitizers():
+        return  # Python cannot load such a library.
     for block in re.findall(r"```python\n(.*?)```", tour, re.S):
         exports = re.search(r"`(export PYTHONPATH=.*?)`", tour)[1]
         exports = exports.replace("$PWD/build", shlex.quote(os.path.abspath(cells.BUILD)))
