@@ -48,8 +48,11 @@ async def many_tasks(client):
 
     async with client.lock(where) as first:
         tasks = {str(i): asyncio.ensure_future(work(str(i))) for i in range(100)}
-        while len(await first.contenders()) <= 100:
-            await asyncio.sleep(0.01)
+
+        async def waiting():
+            return len(await first.contenders()) - 1
+
+        await until(waiting, 100)
         assert all(t.name != "chubby-call" for t in threading.enumerate())
         assert not await client.lock(where).acquire(timeout=0.01)
         order = (await first.contenders())[1:]
@@ -157,8 +160,9 @@ async def watches(client):
     assert await data.get() == b"one" and await names.get() == ["file"]
     await client.close()
     assert [await states.get(), await states.get()] == [chubby.State.CONNECTED, chubby.State.LOST]
-    while aio._tasks:
-        await asyncio.sleep(0.01)
+    if aio._tasks:
+        await asyncio.wait(set(aio._tasks), timeout=PATIENCE_S)
+    assert not aio._tasks
     assert client.state is chubby.State.LOST
 
 

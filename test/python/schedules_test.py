@@ -4,7 +4,6 @@ import contextlib
 import itertools
 import queue
 import sys
-import time
 
 import world
 import chubby
@@ -105,13 +104,14 @@ def cancelled_get():
     """a get() that is cancelled at any step loses no job"""
     async def main():
         async with aio.Client() as client:
-            jobs = client.queue(path())
+            jobs, loop = client.queue(path()), asyncio.get_running_loop()
             for step in itertools.count():
                 await jobs.put(b"job")
                 getter = asyncio.ensure_future(jobs.get(None))
                 await asyncio.sleep(0)
                 for _ in range(step):
-                    time.sleep(0.02)  # So the loop sees about one answer of the cell in each turn.
+                    # The loop stands still until it has work, so each turn is a step of get().
+                    wait_for("the next step", lambda: loop._ready or getter.done())
                     await asyncio.sleep(0)
                 if not getter.cancel():
                     break
