@@ -121,7 +121,7 @@ test('members-networks', python, args: [files('members_test.py'), '--networks', 
   depends: [cell_storm, chubbyd_exe, chubby_exe])
 # Watches of the library.
 cell_events = executable('events', 'programs/events.c', 'programs/events_cell.c',
-  'programs/events_ends.c', 'programs/events_kinds.c', 'programs/events_slow.c',
+  'programs/events_ends.c', 'programs/events_kinds.c', 'programs/events_slow.c', 'programs/want.c',
   dependencies: [chubby_dep, threads_dep])
 test('upgrade', python, args: files('upgrade_test.py'), suite: 'cell', timeout: 300, priority: 2,
   env: cell_env, depends: [release, cell_events, cell_storm, cell_worker, chubbyd_exe, chubby_exe])
@@ -205,7 +205,8 @@ endforeach
 # The library's cache. Its program is linked with the library's parts, so that it can count its
 # messages, and hold a thread in the store of copies.
 cell_cache_library = executable('cache_library', 'programs/cache_library.c',
-  'programs/cache_library_kinds.c', 'programs/cache_library_life.c', dependencies: chubby_client_dep,
+  'programs/cache_library_kinds.c', 'programs/cache_library_life.c', 'programs/want.c',
+  dependencies: chubby_client_dep,
   link_args: ['-Wl,--wrap=transport_send', '-Wl,--wrap=copies_find', '-Wl,--wrap=copies_have_readers'])
 test('cache_library', python, args: files('cache_library_test.py'), suite: 'cell', timeout: 300,
   priority: 1, env: cell_env, depends: [cell_cache_library, chubbyd_exe, chubby_exe])

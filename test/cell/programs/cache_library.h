@@ -15,35 +15,22 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "chubby.h"
+#include "want.h"
 
 #define ROOT "/ls/local/"
-
-/* These end the program with status 1 if the property does not hold. The functions of the library
- * get `&error`. */
-#define WANT(condition) want(__FILE__, __LINE__, condition, #condition)
-#define WANT_CODE(code, wanted) want_code(__FILE__, __LINE__, code, wanted)
-#define WANT_OK(code) WANT_CODE(code, CHUBBY_OK)
 
 #define STATISTIC(cell, which) chubby_cache_statistic(cell, CHUBBY_CACHE_##which)
 /* Repeats the next statement until the cache has answered it. */
 #define UNTIL_HIT(cell)                                                                            \
 	for (const uint64_t before = STATISTIC(cell, HITS); STATISTIC(cell, HITS) == before;)
 
-extern _Thread_local struct chubby_error error;
-
-/* What all connections have sent. Requests are all messages but KeepAlives. */
+/* Counts what all connections have sent. Requests are all messages but KeepAlives. */
 struct sent {
 	atomic_uint requests, opens, closes, for_copies, for_leases;
 };
 extern struct sent sent;
 /* While this is set, its cache hears of an invalidation between the pages of each listing. */
 extern _Atomic(struct chubby *) disturbed;
-
-void want(const char *file, int line, bool holds, const char *what);
-void want_code(const char *file, int line, enum chubby_code code, enum chubby_code wanted);
-/* Lets the test do something (lib/events.py), and waits until it is done. */
-void ask(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 /* Connects with settings: a name and a value in turn, and NULL. */
 struct chubby *connected(const char *name, ...);

@@ -14,25 +14,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "chubby.h"
+#include "want.h"
 
 #define ROOT "/ls/local/"
 /* Longest wait for something that must happen. */
 #define PATIENCE_MS 60000
 
-/* These end the program with status 1 if the property does not hold. The functions of the library
- * get `&error`. */
-#define WANT(condition) want(__FILE__, __LINE__, condition, #condition)
-#define WANT_CODE(code, wanted) want_code(__FILE__, __LINE__, code, wanted)
-#define WANT_OK(code) WANT_CODE(code, CHUBBY_OK)
 /* Takes the next event, which must be of this kind and name, and returns its revision. */
 #define WANT_EVENT(h, kind, name) want_event(__FILE__, __LINE__, h, CHUBBY_EVENT_##kind, name)
 #define WANT_NO_EVENT(h) WANT_CODE(event_skip(h, 0), CHUBBY_DEADLINE_EXCEEDED)
 
-extern _Thread_local struct chubby_error error;
-
-void want(const char *file, int line, bool holds, const char *what);
-void want_code(const char *file, int line, enum chubby_code code, enum chubby_code wanted);
 uint64_t want_event(const char *file, int line, struct chubby_handle *h,
 		    enum chubby_event_kind kind, const char *name);
 /* Takes the next event and frees it. */
@@ -48,8 +39,6 @@ extern const struct chubby_acquire_options no_delay;
 uint64_t written(struct chubby_handle *h);
 void settle(struct chubby *cell);
 uint64_t present_revision(struct chubby *cell);
-/* Lets the test do something (lib/events.py), and waits until it is done. */
-void ask(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void await(sem_t *s);
 
 /* A callback that notes its events. While `blocks` is set, it waits for `go_on` after each. */
