@@ -18,8 +18,8 @@ struct chubby_handle {
 	size_t token_size;
 	uint64_t instance; /* of its node */
 	bool reads;        /* it was opened for reading */
-	/* It was opened only to read a node that is not ephemeral, and was used only for reads that
-	 * a copy could have answered. */
+	/* The handle is only for reading a node that is not ephemeral, and a copy could have
+	 * answered each of its calls so far. */
 	atomic_bool is_as_new;
 	atomic_bool has_guard; /* `guard` is not NULL; readable without the mutex */
 	atomic_bool poisoned;

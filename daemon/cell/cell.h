@@ -125,7 +125,7 @@ struct grant_guard {
 	struct revision token;
 };
 
-/* What clients may have in their caches, as far as a new master must know it. */
+/* The terms tell a new master which copies clients may still read. */
 struct cache_terms {
 	int64_t lease_ns; /* longest cache lease that may run; 0: none runs */
 	/* Directories whose names may be cached, as a set of CELL_CACHED_NAMES_BYTES: see

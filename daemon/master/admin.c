@@ -68,7 +68,7 @@ static void list_one_lock(struct master *m, struct inbound *in, const struct nod
 	reply_with(m, in->call, true, &out);
 }
 
-/* Whoever may take a lock may see its queue, like those who may read its node. */
+/* A client may see the queue of a lock if it may read the node, or take the lock. */
 static bool may_see_lock(struct master *m, struct read_check *o, const struct node *n)
 {
 	return read_check_allows(m, o, n) ||

@@ -1,5 +1,5 @@
 /*
- * Which session may have a copy of which path.
+ * Notes which session may have a copy of which path.
  *
  * A note is made with each cachable answer. A change turns the notes of its paths into
  * invalidations, which stay until they are acknowledged, also if the change did not wait for them

@@ -1,5 +1,5 @@
 /*
- * What the log says about caches, and what a new master makes of it (rules 13 to 15).
+ * Keeps the terms of the caches in the log, and lets a new master obey them (rules 13 to 15).
  *
  * A new master does not know who has copies. So it holds changes of data until the cache leases of
  * its predecessors are over. The log tells it how long these are, or that there are none. The log

@@ -1,5 +1,5 @@
 /*
- * Who holds a lock and who waits for it, in pages: first the holders in the order of their grants,
+ * Lists the holders and waiters of a lock in pages: the holders in the order of their grants,
  * then the queue. A page ends with a mark that names its last party. The next page begins behind
  * that place, also if the party has left by then.
  */

@@ -78,7 +78,8 @@
 #include "wire/message.h"
 
 /* Limits of the whole cell, and of one session. Beyond them: RESOURCE_EXHAUSTED with a retry hint.
- * Peers, KeepAlive, Release, Cancel and session ends are never refused. */
+ * These limits never refuse peers, KeepAlive, Release, Cancel or session ends; release_has_room()
+ * has the one limit that does. */
 #define MASTER_SESSIONS_MAX 200000
 #define MASTER_HANDLES_PER_SESSION_MAX 10000
 /* Handles of former masterships that each session keeps in memory. Others are rebuilt on use. */

@@ -211,7 +211,7 @@ struct session {
 	uint64_t keepalive_id; /* 0: none under way */
 	int64_t keepalive_sent_ns;
 	bool keepalive_immediate; /* the KeepAlive under way asks for an answer at once */
-	/* When the master last answered such a KeepAlive: calls from before are only slow. */
+	/* The master last answered such a KeepAlive at this time, so older calls are only slow. */
 	int64_t vouched_ns;
 	struct session_cache cache;
 

@@ -1,4 +1,4 @@
-/* What cachers ask, and what they do with the answers. */
+/* Makes the calls of cachers, and handles their answers. */
 #include "cacher.h"
 #include "scenario.h"
 

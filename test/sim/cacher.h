@@ -69,7 +69,7 @@ struct cacher_thread {
 	uint64_t instance;       /* of the handle by which it reads; 0: it reads by path */
 	uint64_t head, floor;    /* when the call began */
 	int64_t asked_ns;
-	/* What the first step found. */
+	/* The first step of the read found these values. */
 	bool is_leased;
 	struct sim_copy copy;
 	/* A listing so far. */
@@ -122,7 +122,7 @@ struct request *sim_cacher_request(struct sim_app *a, struct cacher_thread *t,
 				   enum message_kind kind);
 void sim_cacher_send(struct world *w, struct sim_app *a, struct cacher_thread *t);
 
-/* What a cacher does; scenarios ask for the same. */
+/* A cacher does these things; scenarios ask for the same. */
 void sim_cacher_open(struct world *w, struct sim_app *a, struct cacher_thread *t, bool may_change);
 /* Sets contents or ACL, deletes, or closes, by the handle of the thread's target. */
 void sim_cacher_change(struct world *w, struct sim_app *a, struct cacher_thread *t,
@@ -171,7 +171,7 @@ void sim_check_cachers_end(struct world *w);
 
 #define WAITS_OF_APP 16
 
-/* What one process has given to clients and taken from them. Times are on its own clock. */
+/* Records what one process has given to clients and taken from them, on its own clock. */
 struct sim_waits {
 	int64_t leases_until_ns, former_until_ns;
 	struct {

@@ -445,7 +445,7 @@ static void the_paths_of_copies_have_a_limit_in_bytes(void **state)
 	world_free(&s.w);
 }
 
-/* So it is for all readers that are not woken. */
+/* This case stands for all readers that the master does not wake. */
 static void a_reader_that_stops_before_an_extension_delays_one_write(void **state)
 {
 	struct call_id write;

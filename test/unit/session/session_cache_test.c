@@ -1,4 +1,4 @@
-/* What the session core tells its driver about copies, and in which order. */
+/* Tests what the session core tells its driver about copies, and in which order. */
 #include "session_fixture.h"
 
 #define TERM (2 * NS_PER_S)
