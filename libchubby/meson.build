@@ -29,6 +29,8 @@ libchubby = shared_library('chubby', soversion: '0', version: meson.project_vers
   link_whole: chubby_client, link_args: ['-Wl,--version-script=' + libchubby_map, '-Wl,-z,nodelete'],
   link_depends: 'libchubby.map',
   dependencies: [session_dep, nghttp2_dep, threads_dep], install: true)
+# A name without the version, for deploy/quickstart.
+alias_target('shared-library', libchubby)
 chubby_dep = declare_dependency(link_with: libchubby, include_directories: lib_inc)
 # For other projects, which are to find chubby.h and none of the headers beside it.
 subdir('include')
