@@ -113,6 +113,7 @@ enum chubby_code {
 	CHUBBY_MALFORMED = 37,
 	CHUBBY_GUARD_FAILED = 38,
 	CHUBBY_WRONG_KIND = 39,
+	CHUBBY_DEADLOCK = 40,
 };
 
 /* Return "NOT_FOUND" and "not found". The texts are never freed. */

@@ -17,6 +17,8 @@
 
 #include <string.h>
 
+#define CLOCK_BACK_MS 60000
+
 struct entry_rule {
 	enum error (*apply)(struct cell *c, const struct entry *e, struct result *r);
 	bool needs_session;
@@ -93,6 +95,7 @@ static const struct entry_rule entry_rules[ENTRY_KIND_END] = {
 	[ENTRY_LEASE_RAISE] = {.apply = apply_lease_raise},
 	[ENTRY_DIGEST] = {.apply = apply_digest},
 	[ENTRY_CACHE_TERMS] = {.apply = apply_cache_terms, .epoch_bound = true},
+	[ENTRY_HISTORY_LIMITS] = {.apply = apply_history_limits},
 };
 
 static bool is_well_formed(const struct entry *e)
@@ -168,6 +171,17 @@ static void apply_checked(struct cell *c, const struct entry *e, struct outcome 
 		r->error = apply_guarded(c, e, r);
 }
 
+/* The display clock does not follow a small step back, which comes with most changes of the master.
+ * It follows a large one. Otherwise one master with a clock far ahead would give every later hold
+ * the same time. */
+static void clock_follow(struct cell_meta *m, int64_t wall_unix_ms)
+{
+	if (wall_unix_ms > m->wall_unix_ms ||
+	    (m->format >= CELL_FORMAT_HISTORY && wall_unix_ms > 0 &&
+	     m->wall_unix_ms - wall_unix_ms > CLOCK_BACK_MS))
+		m->wall_unix_ms = wall_unix_ms;
+}
+
 void cell_apply(struct cell *c, const struct entry *e, struct outcome *ret_outcome)
 {
 	struct outcome outcome = {0};
@@ -178,8 +192,7 @@ void cell_apply(struct cell *c, const struct entry *e, struct outcome *ret_outco
 	deleted_paths_free(c);
 	revision_advance(c);
 	if (is_well_formed(e)) {
-		if (e->wall_unix_ms > c->meta.wall_unix_ms)
-			c->meta.wall_unix_ms = e->wall_unix_ms;
+		clock_follow(&c->meta, e->wall_unix_ms);
 		apply_checked(c, e, &outcome);
 	} else {
 		outcome.result.error = ERROR_MALFORMED;
@@ -187,6 +200,8 @@ void cell_apply(struct cell *c, const struct entry *e, struct outcome *ret_outco
 	if (outcome.result.error == ERROR_MALFORMED)
 		/* An entry that makes no sense may have a wrong time. */
 		c->meta.wall_unix_ms = wall_unix_ms;
+	else
+		history_tend(c, wall_unix_ms);
 	if (!outcome.repeated)
 		outcome.result.revision = c->meta.revision;
 	meta_touch(c);

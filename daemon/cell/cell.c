@@ -1,5 +1,5 @@
 /* Makes and frees a cell; small functions that all files use. */
-#include "cell/cell_internal.h"
+#include "cell/history.h"
 
 #include "base/check.h"
 
@@ -75,6 +75,7 @@ struct cell *cell_alloc(void)
 	struct cell *c = mem_zalloc(sizeof(*c));
 
 	c->index = mem_zalloc(sizeof(*c->index));
+	c->history = history_new();
 	c->ring = mem_zalloc(DIGEST_RING * sizeof(c->ring[0]));
 	return c;
 }
@@ -157,6 +158,7 @@ void cell_free(struct cell *c)
 	owned_free(&c->meta.name);
 	owned_free(&c->meta.cache.names);
 	owned_free(&c->meta.members);
+	history_free(c->history);
 	free(c->index);
 	free(c->ring);
 	free(c->dirty.keys);

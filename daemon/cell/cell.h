@@ -16,7 +16,9 @@
  *   session    a client; locks and ephemeral nodes live at most as long
  *   handle     a number that the client chose within its session; (session, handle) holds locks
  *   keepers    the open handles of an ephemeral node; it is deleted without them
- *   row        what is stored for one object: node, lock, session, or the cell itself
+ *   page       some ended holds of one path, as a part of the history
+ *   circle     sessions of which each waits for the next one
+ *   row        what is stored for one object: node, lock, session, page, or the cell itself
  *
  * Paths here are inside the cell: "/" is the root, "/a/b" a node; the prefix /ls/<cell> and all
  * syntax belong to wire/path.h, which the master applied before it proposed.
@@ -29,6 +31,7 @@
  *   C5  every grant's token is at least the node's instance, and at most the revision
  *   C6  the digest equals a digest that is computed over all rows
  *   C7  a session keeps at most CELL_RESULTS_MAX results, none below its lowest unanswered
+ *   C8  the pages of a path follow each other, and no hold in them is newer than the cell
  */
 #ifndef CHUBBY_CELL_CELL_H
 #define CHUBBY_CELL_CELL_H
@@ -52,14 +55,18 @@
 #define CELL_TEXT_MAX_BYTES 256
 #define CELL_ACL_NAMES 3
 #define CELL_MEMBERS_MAX_BYTES ((size_t)160 << 10) /* as WIRE_MEMBERS_MAX_BYTES */
-/* The newest format of entries and rows: 3 has numbered and ephemeral nodes in a multi, and 4
- * has cache leases and the owners of locks. */
-#define CELL_FORMAT 4
+/* The newest format of entries and rows: 3 has numbered and ephemeral nodes in a multi, 4 has cache
+ * leases and the owners of locks, and 5 has the history and the search for circles. */
+#define CELL_FORMAT 5
 #define CELL_FORMAT_CACHE 4
 #define CELL_FORMAT_OWNERS 4
+#define CELL_FORMAT_HISTORY 5
+#define CELL_FORMAT_CIRCLES 5
 #define CELL_CACHE_LEASE_MAX_NS (60 * NS_PER_S)
 #define CELL_CACHED_NAMES_BYTES 128
-#define CELL_NUMBER_DIGITS 20 /* of a numbered node */
+#define CELL_NUMBER_DIGITS 20     /* of a numbered node */
+#define CELL_REASON_MAX_BYTES 528 /* of a revocation: a principal, some words, and the reason */
+#define CELL_WITHIN_MAX 16        /* sessions around a session */
 
 enum node_kind { NODE_FILE = 1, NODE_DIRECTORY = 2 };
 enum lock_mode { LOCK_FREE = 0, LOCK_SHARED = 1, LOCK_EXCLUSIVE = 2 };
@@ -107,6 +114,8 @@ enum entry_kind {
 	ENTRY_LEASE_RAISE,    /* raises the cell's longest session lease */
 	ENTRY_DIGEST,         /* compares the digests of all replicas at this revision */
 	ENTRY_CACHE_TERMS,    /* says what a new master has to wait for (epoch-bound) */
+	/* Sets the limits that it names, and removes a portion of the pages beyond them. */
+	ENTRY_HISTORY_LIMITS,
 	ENTRY_KIND_END,
 };
 
@@ -133,6 +142,12 @@ struct cache_terms {
 	struct bytes names;
 };
 
+struct history_limits {
+	uint32_t holds; /* of each path; 0: the cell keeps no history */
+	int64_t age_ms;
+	uint64_t size_bytes; /* of all pages */
+};
+
 /*
  * One entry. The decoder owns the bytes that it points to; they are borrowed for the duration of
  * cell_apply().
@@ -145,7 +160,7 @@ struct entry {
 	enum entry_kind kind;
 	struct epoch origin_epoch;
 	uint64_t origin_number;
-	int64_t wall_unix_ms; /* the master's clock; made monotone in apply; for display only */
+	int64_t wall_unix_ms; /* the master's clock, for display and for the history */
 	struct session_id session;
 	uint64_t number;            /* request number, from 1; 0: not exactly-once */
 	uint64_t lowest_unanswered; /* results below this number are dropped */
@@ -169,6 +184,7 @@ struct entry {
 			uint32_t pid;
 			int64_t lease_ns;
 			bool caches;
+			struct session_id within; /* see struct session */
 		} session_create;
 		struct {
 			enum session_end_reason reason;
@@ -207,8 +223,10 @@ struct entry {
 			bool try_only; /* gives BUSY instead of joining the FIFO */
 			/* Lock-delay that follows if the holder of this grant fails. */
 			int64_t lock_delay_ns;
-			int64_t wait_ns;    /* longest wait in the queue; 0: no limit */
-			struct bytes owner; /* for display */
+			int64_t wait_ns;      /* longest wait in the queue; 0: no limit */
+			struct bytes owner;   /* for display */
+			bool refuse_deadlock; /* gives what cell_circle_find() says */
+			bool probe;           /* see struct lock_waiter */
 		} acquire;
 		struct {
 			uint64_t instance;
@@ -227,6 +245,7 @@ struct entry {
 		struct {
 			uint64_t instance;
 			struct grant grant;
+			struct bytes reason; /* for the history */
 		} revoke;
 		struct {
 			uint32_t count;
@@ -244,6 +263,10 @@ struct entry {
 			struct digest digest;
 		} digest;
 		struct cache_terms cache_terms;
+		struct {
+			bool has_holds;
+			struct history_limits limits; /* an age or a size of 0 stays */
+		} history_limits;
 	};
 };
 
@@ -323,6 +346,7 @@ struct lock_waiter {
 	struct handle_id handle;
 	struct revision ticket;
 	enum lock_mode mode;
+	bool probe; /* it awaits any one of several locks, so it is no part of a circle */
 	int64_t lock_delay_ns;
 	int64_t wait_ns;
 	int64_t since_unix_ms;
@@ -379,6 +403,8 @@ struct session {
 	bool caches;
 	bool ended; /* never true: the keepers of a session are removed in the apply that ends it */
 	int64_t created_unix_ms;
+	/* An older session that keeps its locks until this one has ended. It may be gone. 0: none. */
+	struct session_id within;
 	/* Lease time that was left when the master of `mark_epoch` saw the session silent; -1: it
 	 * is not silent. */
 	int64_t mark_left_ns;
@@ -392,6 +418,22 @@ struct session {
 	uint64_t *locks;
 };
 
+struct history_page {
+	uint64_t first; /* number of its first hold */
+	struct bytes path;
+	/* Each hold of the path that ended after this time is in this page, or in a later one. */
+	int64_t complete_after_unix_ms;
+	struct bytes holds; /* owned; history_holds.c has their form */
+};
+
+/* All fields are zero before CELL_FORMAT_HISTORY. */
+struct history_meta {
+	struct history_limits limits; /* all zero: the defaults */
+	uint64_t last_number;         /* of the hold that ended last */
+	int64_t began_unix_ms;        /* the cell has noted every end since then */
+	int64_t forgotten_unix_ms;    /* latest end of a path that has lost all its pages */
+};
+
 struct cell_meta {
 	uint64_t cell_id_high;
 	uint64_t cell_id_low;
@@ -402,7 +444,7 @@ struct cell_meta {
 	struct ballot master_ballot;
 	uint8_t handle_key[32];   /* secret of the handle MACs */
 	int64_t longest_lease_ns; /* longest session lease ever granted */
-	int64_t wall_unix_ms;     /* monotone display clock */
+	int64_t wall_unix_ms;     /* display clock: see clock_follow() in apply.c */
 	/* Owned; written by the engine: the members of the cell, if they have changed since it was
 	 * made. No part of the digest. */
 	struct bytes members;
@@ -410,6 +452,7 @@ struct cell_meta {
 	 * proposes only what this format has. No part of the digest. */
 	uint32_t format;
 	struct cache_terms cache; /* owned */
+	struct history_meta history;
 };
 
 /* ---- effects ------------------------------------------------------------------------------- */
@@ -553,6 +596,12 @@ const struct session *cell_session_after(const struct cell *c, struct session_id
 struct bytes command_for_display(struct bytes command);
 /* Returns the first node with an instance above `after` that has a lock row. */
 const struct node *cell_locked_after(const struct cell *c, uint64_t after);
+/* Returns the first node with a path above `after`, in byte order, whose lock is in use: held,
+ * awaited, or in lock-delay. With `awaited`, only locks with waiters count. */
+const struct node *cell_used_lock_after(const struct cell *c, struct bytes after, bool awaited);
+/* Writes the live sessions around a session, the nearest first, and returns their number. */
+uint32_t cell_sessions_around(const struct cell *c, struct session_id id,
+			      uint64_t ret_sessions[CELL_WITHIN_MAX]);
 /* Returns the first ephemeral node with an instance above `after` that ENTRY_NODE_REAP would delete
  * now. */
 const struct node *cell_reapable_after(const struct cell *c, uint64_t after);
@@ -579,12 +628,96 @@ MUST_USE enum error cell_check_grant(const struct cell *c, uint64_t instance, en
 /* Returns the session that holds the lock under this grant; 0: it is held no more. */
 struct session_id cell_grant_session(const struct cell *c, uint64_t instance, struct grant grant);
 
+/* ---- circles: circles.c says who waits for whom --------------------------------------------- */
+
+#define CIRCLE_STEPS_MAX 16384 /* holds and waits that one search looks at */
+#define CIRCLE_LINKS_MAX 8
+
+struct circle {
+	uint32_t length; /* `links` has the first ones */
+	struct circle_link {
+		struct session_id session;
+		uint64_t
+			instance; /* of the lock that it awaits; 0: the next session is within it */
+	} links[CIRCLE_LINKS_MAX];
+};
+
+/* Tells what would follow if the live session joined the queue of that lock. DEADLOCK: a circle,
+ * which begins with the session. TOO_LARGE: the search has reached its limit. OK: no circle. */
+MUST_USE enum error cell_circle_find(const struct cell *c, struct session_id session,
+				     uint64_t instance, enum lock_mode mode,
+				     struct circle *ret_circle);
+
+/* ---- the history of locks ------------------------------------------------------------------- */
+
+#define HISTORY_HOLDS_DEFAULT 1000
+#define HISTORY_HOLDS_MAX 100000
+#define HISTORY_AGE_MIN_MS INT64_C(1000)
+#define HISTORY_AGE_DEFAULT_MS (INT64_C(30) * 86400 * 1000)
+#define HISTORY_AGE_MAX_MS (INT64_C(3660) * 86400 * 1000)
+#define HISTORY_SIZE_MIN_BYTES (UINT64_C(64) << 10)
+#define HISTORY_SIZE_DEFAULT_BYTES (UINT64_C(32) << 20)
+#define HISTORY_SIZE_MAX_BYTES (UINT64_C(1) << 30)
+#define HISTORY_PAGE_HOLDS_MAX 32
+#define HISTORY_PAGE_MAX_BYTES 2048
+
+/* These numbers are stored, and they are those of chubby.v1.HoldEnd. */
+enum hold_end {
+	HOLD_RELEASED = 1,
+	HOLD_SESSION_CLOSED,
+	HOLD_SESSION_EXPIRED,
+	HOLD_SESSION_ENDED, /* by an operator */
+	HOLD_REVOKED,
+	HOLD_NODE_DELETED,
+	HOLD_RESTORED, /* cell_become_successor() */
+};
+
+/* A hold that has ended. Its texts are borrowed until the next cell_apply(). */
+struct past_hold {
+	uint64_t number; /* the cell counts the holds in the order of their ends */
+	enum hold_end end;
+	enum lock_mode mode;
+	struct revision token;
+	struct revision ended;
+	int64_t since_unix_ms, ended_unix_ms;
+	uint32_t waiter_count; /* at its end */
+	int64_t longest_wait_ms;
+	struct session_id session;
+	struct handle_id handle;
+	uint32_t pid;
+	struct bytes principal, host, command, owner, reason;
+};
+
+struct history_query {
+	struct bytes path;
+	uint64_t before;                      /* only holds with a lower number */
+	struct revision ended_before;         /* likewise, by the revision of the end */
+	uint64_t instance;                    /* only holds since this node was made; 0: all */
+	int64_t since_unix_ms, until_unix_ms; /* only holds that reach into this time */
+};
+
+/* Writes at most `limit` holds, the latest first, and returns their number. */
+uint32_t cell_history_find(const struct cell *c, const struct history_query *q, uint32_t limit,
+			   struct past_hold *ret_holds);
+/* Returns the time after which no ended hold of the path is missing. */
+int64_t cell_history_complete_after(const struct cell *c, struct bytes path);
+struct history_limits cell_history_limits(const struct cell *c);
+/* Returns whether ENTRY_HISTORY_LIMITS accepts these. */
+bool history_limits_are_sound(const struct history_limits *limits);
+struct history_totals {
+	uint64_t holds;
+	uint64_t size_bytes;
+};
+struct history_totals cell_history_totals(const struct cell *c);
+/* Returns whether an entry with this time would remove pages. */
+bool cell_history_has_excess(const struct cell *c, int64_t wall_unix_ms);
+
 /* ---- rows: how the state gets to disk and back ---------------------------------------------- */
 
-enum row_kind { ROW_META = 1, ROW_NODE = 2, ROW_LOCK = 3, ROW_SESSION = 4 };
+enum row_kind { ROW_META = 1, ROW_NODE = 2, ROW_LOCK = 3, ROW_SESSION = 4, ROW_PAGE = 5 };
 
-/* One stored row. `key` is the instance or session id (0 for META). A row whose object is gone is
- * deleted. Objects are borrowed until the next cell_apply(). */
+/* One stored row. `key` is the instance, the session id, or the first number of a page (0 for
+ * META). A row whose object is gone is deleted. Objects are borrowed until the next cell_apply(). */
 struct row {
 	enum row_kind kind;
 	uint64_t key;
@@ -593,6 +726,7 @@ struct row {
 	const struct node *node;
 	const struct lock *lock;
 	const struct session *session;
+	const struct history_page *page;
 };
 
 /* Takes the rows that changed since they were last taken, each once, in order of (kind, key).

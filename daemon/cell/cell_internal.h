@@ -10,6 +10,9 @@
  *   lock.c        grants, queue, lock-delay: the mechanics
  *   lock_ops.c    what entries do to locks
  *   lock_users.c  index: which (session, handle) holds or awaits which lock
+ *   used_locks.c  index: the locks that are in use, by their paths
+ *   circles.c     finds the circle that a new waiter would close
+ *   history.c     notes ended holds, and removes the old ones; history.h has its other files
  *   results.c     exactly-once: the stored results of a session
  *   multi.c       several operations, all or none
  *   acl.c         names of ACLs, each kept once
@@ -17,7 +20,7 @@
  *   dirty.c       which rows changed since they were last taken
  *   rows.c        walks through all rows
  *   load.c        makes a cell from stored rows
- *   invariants.c  C1 to C7, and that the indexes agree with the objects
+ *   invariants.c  C1 to C8, and that the indexes agree with the objects
  *
  * Order: everything that is iterated is an ordered tree or an array; there is no hash table, so
  * no order depends on memory addresses or on a hash function, and no client can choose names
@@ -53,6 +56,8 @@ RB_HEAD(lock_user_tree, lock_user);
 RB_HEAD(keep_tree, keep);
 RB_HEAD(reapable_tree, reapable);
 RB_HEAD(acl_tree, acl_name);
+RB_HEAD(used_tree, used_lock);
+RB_HEAD(awaited_tree, used_lock);
 
 struct node_entry {
 	struct node node; /* first member: a pointer to it points to the entry as well */
@@ -76,6 +81,19 @@ struct lock_entry {
 	/* The share of this lock in cell.lock_totals. */
 	uint32_t counted_waiters;
 	bool counted_held;
+	struct used_lock *used; /* owned; NULL while the lock is not in use */
+};
+
+/* A lock that is held, awaited, or in lock-delay. */
+struct used_lock {
+	RB_ENTRY(used_lock) by_path;
+	RB_ENTRY(used_lock) awaited_by_path;
+	const struct node *node;
+	bool awaited;
+	/* The search with this number has seen all waiters from `seen_all` on, and the exclusive
+	 * ones from `seen_exclusive` on. */
+	uint64_t search;
+	uint32_t seen_all, seen_exclusive;
 };
 
 struct session_entry {
@@ -85,6 +103,13 @@ struct session_entry {
 	uint32_t result_capacity;
 	uint32_t lock_capacity;
 	bool ending; /* all its locks are being dropped: session_end_now() */
+	/* The search with this number has found that the session waits for `next`. */
+	struct {
+		uint64_t search;
+		struct session_entry *next;
+		uint64_t instance;            /* as in struct circle_link */
+		struct session_entry *queued; /* the session that it looks at after this one */
+	} found;
 };
 
 /* A (session, handle) that holds a lock or waits for it. */
@@ -130,6 +155,9 @@ struct cell_index {
 	struct keep_tree keeps;
 	struct reapable_tree reapables;
 	struct acl_tree acl_names;
+	struct used_tree used_locks;
+	struct awaited_tree awaited_locks;
+	uint64_t searches; /* for circles; not replicated */
 };
 
 struct dirty_key {
@@ -161,6 +189,8 @@ struct cell {
 	uint64_t node_count;
 	uint64_t session_count;
 	struct cell_lock_totals lock_totals;
+	struct history *history; /* owned */
+	bool is_being_restored;
 
 	/* Owned; paths of the nodes that the latest apply deleted, to which effects point. */
 	struct bytes *deleted_paths;
@@ -316,6 +346,15 @@ struct lock_user *lock_user_add(struct cell *c, struct session_entry *s, struct 
 				struct handle_id handle);
 void lock_user_remove(struct cell *c, struct lock_user *user);
 
+/* ---- used_locks.c -------------------------------------------------------------------------- */
+
+/* Brings the index up to date with the node's lock. */
+void used_lock_update(struct cell *c, struct node_entry *n);
+/* Takes the lock out of the index, if it is there. */
+void used_lock_remove(struct cell *c, struct lock_entry *l);
+/* Returns NULL, or what is wrong with the index. */
+const char *used_locks_check(const struct cell *c);
+
 /* ---- lock.c -------------------------------------------------------------------------------- */
 
 static inline struct lock_entry *lock_of(const struct node_entry *n)
@@ -337,6 +376,14 @@ static inline bool lock_delayed(const struct lock *l)
 	return l->delay_ns > 0;
 }
 
+/* Returns how long the waiter has waited, by the display clock. That clock may have gone back. */
+static inline int64_t waited_ms(const struct cell *c, const struct lock_waiter *w)
+{
+	return w->since_unix_ms >= 0 && w->since_unix_ms < c->meta.wall_unix_ms
+		       ? c->meta.wall_unix_ms - w->since_unix_ms
+		       : 0;
+}
+
 /* The parameters of an acquire. */
 struct lock_request {
 	struct session_entry *session;
@@ -345,6 +392,7 @@ struct lock_request {
 	int64_t lock_delay_ns;
 	int64_t wait_ns;
 	struct bytes owner; /* borrowed */
+	bool probe;
 };
 
 /* Grants the lock. The caller checked that it is free for that mode, and must call lock_settle()
@@ -429,6 +477,20 @@ void result_append(struct session_entry *s, const struct stored_result *stored);
 
 enum error apply_multi(struct cell *c, const struct entry *e, struct result *r);
 
+/* ---- history.c ----------------------------------------------------------------------------- */
+
+/* Describes a hold that is about to end; the texts are borrowed from the holder and its session.
+ * `gaps` are those that the queue has now; NULL: none. */
+struct past_hold hold_describe(const struct cell *c, const struct lock *l,
+			       const struct lock_holder *h, const struct pending_drops *gaps);
+/* Adds the hold to the history, if the cell keeps one. Every end of a hold must come here once. */
+void history_add(struct cell *c, struct bytes path, struct past_hold *hold, enum hold_end end);
+/* Does both for the holder at that position. */
+void history_note(struct cell *c, const struct node_entry *n, uint32_t position, enum hold_end end);
+/* Ends every apply that made sense. `former_unix_ms` is the time of the entry before. */
+void history_tend(struct cell *c, int64_t former_unix_ms);
+enum error apply_history_limits(struct cell *c, const struct entry *e, struct result *r);
+
 /* ---- digest.c ------------------------------------------------------------------------------ */
 
 /* Bring the digest up to date with a row that changed, and mark the row dirty. */
@@ -438,6 +500,7 @@ void lock_touch(struct cell *c, struct lock_entry *l);
 /* Brings lock_totals up to date with the lock. */
 void lock_count(struct cell *c, struct lock_entry *l);
 void session_touch(struct cell *c, struct session_entry *s);
+void page_touch(struct cell *c, const struct history_page *p, struct tracked *row);
 /* Removes the row from the digest, and marks it as deleted. */
 void row_forget(struct cell *c, enum row_kind kind, uint64_t key, struct tracked *row);
 
@@ -450,6 +513,7 @@ struct digest digest_of_meta(const struct cell_meta *m);
 struct digest digest_of_node(const struct node *n);
 struct digest digest_of_lock(const struct lock *l);
 struct digest digest_of_session(const struct session *s);
+struct digest digest_of_page(const struct history_page *p);
 void digest_add(struct digest *sum, struct digest element);
 void digest_subtract(struct digest *sum, struct digest element);
 /* Computes the digest over all elements. */

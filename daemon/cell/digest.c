@@ -6,9 +6,10 @@
  * little-endian numbers, texts after their lengths. Contents are represented by their checksum.
  *
  * The elements are: META, each NODE, LOCK and SESSION row without its lists, and each KEEPER,
- * HOLDER, WAITER and RESULT by itself. What is derived (counts, indexes) is no part of the digest.
+ * HOLDER, WAITER, RESULT and PAGE by itself. What is derived (counts, indexes) is no part of the
+ * digest.
  */
-#include "cell/cell_internal.h"
+#include "cell/history.h"
 
 #include "base/check.h"
 
@@ -25,6 +26,8 @@ enum element_kind {
 	ELEMENT_HOLDER,
 	ELEMENT_WAITER,
 	ELEMENT_RESULT,
+	ELEMENT_PAGE,
+	ELEMENT_PROBE, /* a waiter that is one */
 };
 
 /* Largest element: a node, with its path, its ACL names, and less than 128 bytes of numbers. */
@@ -73,6 +76,24 @@ static struct digest image_hash(const struct image *i)
 
 /* ---- elements ------------------------------------------------------------------------------ */
 
+/* A state without a history has the digest that it has in earlier formats. */
+static void put_history(struct image *i, const struct history_meta *h)
+{
+	const uint64_t numbers[] = {
+		h->limits.holds, (uint64_t)h->limits.age_ms, h->limits.size_bytes,
+		h->last_number,  (uint64_t)h->began_unix_ms, (uint64_t)h->forgotten_unix_ms,
+	};
+	const size_t before = i->size;
+	uint64_t any = 0;
+
+	for (size_t n = 0; n < sizeof(numbers) / sizeof(numbers[0]); n++) {
+		put_u64(i, numbers[n]);
+		any |= numbers[n];
+	}
+	if (any == 0)
+		i->size = before;
+}
+
 struct digest digest_of_meta(const struct cell_meta *m)
 {
 	struct image i;
@@ -96,6 +117,7 @@ struct digest digest_of_meta(const struct cell_meta *m)
 		put_u64(&i, (uint64_t)m->cache.lease_ns);
 		put_bytes(&i, m->cache.names);
 	}
+	put_history(&i, &m->history);
 	return image_hash(&i);
 }
 
@@ -152,6 +174,20 @@ struct digest digest_of_session(const struct session *s)
 	put_u64(&i, (uint64_t)s->mark_left_ns);
 	put_u64(&i, s->mark_epoch.n);
 	put_u64(&i, s->lowest_unanswered);
+	if (s->within.n != 0)
+		put_u64(&i, s->within.n);
+	return image_hash(&i);
+}
+
+struct digest digest_of_page(const struct history_page *p)
+{
+	struct image i;
+
+	image_begin(&i, ELEMENT_PAGE);
+	put_u64(&i, p->first);
+	put_bytes(&i, p->path);
+	put_u64(&i, (uint64_t)p->complete_after_unix_ms);
+	put_u64(&i, bytes_hash(p->holds));
 	return image_hash(&i);
 }
 
@@ -192,7 +228,7 @@ struct digest digest_of_waiter(uint64_t instance, const struct lock_waiter *w)
 {
 	struct image i;
 
-	image_begin(&i, ELEMENT_WAITER);
+	image_begin(&i, w->probe ? ELEMENT_PROBE : ELEMENT_WAITER);
 	put_u64(&i, instance);
 	put_u64(&i, w->session.n);
 	put_u64(&i, w->handle.n);
@@ -305,6 +341,12 @@ void session_touch(struct cell *c, struct session_entry *s)
 	dirty_mark(c, ROW_SESSION, session->id.n, &s->row, row_bytes, 0);
 }
 
+void page_touch(struct cell *c, const struct history_page *p, struct tracked *row)
+{
+	replace(c, row, digest_of_page(p));
+	dirty_mark(c, ROW_PAGE, p->first, row, 32 + p->path.size + p->holds.size, 0);
+}
+
 void row_forget(struct cell *c, enum row_kind kind, uint64_t key, struct tracked *row)
 {
 	replace(c, row, (struct digest){0});
@@ -342,6 +384,7 @@ struct digest digest_recompute(const struct cell *c)
 	struct node_entry *n;
 	struct lock_entry *l;
 	struct session_entry *s;
+	const struct page_entry *p;
 
 	RB_FOREACH(n, node_tree, &c->index->nodes)
 		add_node(&sum, &n->node);
@@ -349,6 +392,8 @@ struct digest digest_recompute(const struct cell *c)
 		add_lock(&sum, &l->lock);
 	RB_FOREACH(s, session_tree, &c->index->sessions)
 		add_session(&sum, &s->session);
+	TAILQ_FOREACH(p, &c->history->by_age, by_age)
+	digest_add(&sum, digest_of_page(&p->page));
 	return sum;
 }
 

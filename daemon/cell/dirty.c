@@ -7,9 +7,9 @@
  *
  * An object knows by its `dirty_bytes` that its key is in the set already. The key of a deleted
  * object stays in the set, so that its stored row is deleted too. No key is used for two objects:
- * instances and session ids are never given twice.
+ * instances, session ids and the numbers of holds are never given twice.
  */
-#include "cell/cell_internal.h"
+#include "cell/history.h"
 
 #include "base/check.h"
 
@@ -71,6 +71,7 @@ static struct tracked *find_row(struct cell *c, struct row *row)
 	struct node_entry *n;
 	struct lock_entry *l;
 	struct session_entry *s;
+	struct page_entry *p;
 
 	switch (row->kind) {
 	case ROW_META:
@@ -88,6 +89,10 @@ static struct tracked *find_row(struct cell *c, struct row *row)
 		s = session_find(c, (struct session_id){row->key});
 		row->session = s == NULL ? NULL : &s->session;
 		return s == NULL ? NULL : &s->row;
+	case ROW_PAGE:
+		p = page_find(c, row->key);
+		row->page = p == NULL ? NULL : &p->page;
+		return p == NULL ? NULL : &p->row;
 	}
 	CHECK_UNREACHABLE("a dirty row of no kind");
 }

@@ -1,5 +1,5 @@
 /* Checks C1 to C7 of cell.h, and that every index agrees with the objects. */
-#include "cell/cell_internal.h"
+#include "cell/history.h"
 
 #include <string.h>
 
@@ -236,6 +236,8 @@ const char *cell_invariants(const struct cell *c)
 	if (broken != NULL)
 		return broken;
 	broken = check_counts(c, &totals);
+	broken = broken != NULL ? broken : used_locks_check(c);
+	broken = broken != NULL ? broken : pages_check(c);
 	if (broken != NULL)
 		return broken;
 	if (!digest_equal(digest_recompute(c), c->digest))

@@ -5,7 +5,7 @@
  *
  * What is derived (children, lock users, keepers, reapable nodes, hashes) is computed again.
  */
-#include "cell/cell_internal.h"
+#include "cell/history.h"
 
 #include "base/check.h"
 
@@ -23,7 +23,8 @@ struct cell *cell_load_begin(void)
 static enum error load_meta(struct cell *c, const struct cell_meta *m)
 {
 	if (m == NULL || c->meta.revision.n != 0 || m->revision.n == 0 ||
-	    m->revision.n > REVISION_MAX || !cache_terms_are_sound(&m->cache))
+	    m->revision.n > REVISION_MAX || !cache_terms_are_sound(&m->cache) ||
+	    !history_meta_is_sound(m))
 		return ERROR_STORAGE_CORRUPT;
 	c->meta = *m;
 	c->meta.cache.names = owned_copy(m->cache.names);
@@ -130,7 +131,7 @@ static enum error load_lock(struct cell *c, const struct lock *stored)
 
 static bool session_is_sound(const struct session *s)
 {
-	if (s->id.n == 0 || s->ended || s->result_count > CELL_RESULTS_MAX ||
+	if (s->within.n >= s->id.n || s->ended || s->result_count > CELL_RESULTS_MAX ||
 	    s->principal.size > CELL_TEXT_MAX_BYTES || s->host.size > CELL_TEXT_MAX_BYTES ||
 	    s->command.size > CELL_TEXT_MAX_BYTES)
 		return false;
@@ -157,6 +158,7 @@ static enum error load_session(struct cell *c, const struct session *stored)
 	s->session.lease_ns = stored->lease_ns;
 	s->session.caches = stored->caches;
 	s->session.created_unix_ms = stored->created_unix_ms;
+	s->session.within = stored->within;
 	s->session.mark_left_ns = stored->mark_left_ns;
 	s->session.mark_epoch = stored->mark_epoch;
 	s->session.lowest_unanswered = stored->lowest_unanswered;
@@ -178,6 +180,8 @@ enum error cell_load_row(struct cell *c, const struct row *row)
 		return load_lock(c, row->lock);
 	case ROW_SESSION:
 		return load_session(c, row->session);
+	case ROW_PAGE:
+		return page_load(c, row->page);
 	}
 	return ERROR_STORAGE_CORRUPT;
 }
@@ -248,6 +252,7 @@ static const char *link_lock(struct cell *c, struct lock_entry *l)
 	if (n == NULL)
 		return "belongs to no node";
 	n->node.lock = lock;
+	used_lock_update(c, n);
 	for (uint32_t i = 0; i < lock->holder_count; i++) {
 		struct lock_user *user = link_lock_user(c, lock->holders[i].session, n,
 							lock->holders[i].handle);
@@ -320,6 +325,7 @@ enum error cell_load_end(struct cell *c, char **ret_trouble)
 	const char *broken;
 
 	if (trouble == NULL) {
+		pages_link(c);
 		hash_all(c);
 		broken = cell_invariants(c);
 		if (broken != NULL)

@@ -236,6 +236,7 @@ void lock_entry_free(struct lock_entry *l)
 		owner_free(l, &l->lock.waiters[i].owner);
 	free(l->lock.holders);
 	free(l->waiter_base);
+	free(l->used);
 	free(l);
 }
 
@@ -245,6 +246,7 @@ void lock_destroy(struct cell *c, struct node_entry *n)
 
 	CHECK(l->lock.holder_count == 0 && l->lock.waiter_count == 0);
 	lock_count(c, l);
+	used_lock_remove(c, l);
 	row_forget(c, ROW_LOCK, l->lock.instance, &l->row);
 	RB_REMOVE(lock_tree, &c->index->locks, l);
 	n->node.lock = NULL;
@@ -308,6 +310,7 @@ void lock_enqueue(struct cell *c, struct node_entry *n, const struct lock_reques
 		.handle = request->handle,
 		.ticket = c->meta.revision,
 		.mode = request->mode,
+		.probe = request->probe,
 		.lock_delay_ns = request->lock_delay_ns,
 		.wait_ns = request->wait_ns,
 		.since_unix_ms = c->meta.wall_unix_ms,
@@ -477,7 +480,7 @@ static void grant_head(struct cell *c, struct node_entry *n)
 	f->token = l->lock.period;
 	f->lock_generation = l->lock.generation;
 	f->mode = w.mode;
-	f->waited_ms = c->meta.wall_unix_ms - w.since_unix_ms;
+	f->waited_ms = waited_ms(c, &w);
 }
 
 void lock_settle(struct cell *c, struct node_entry *n)
@@ -487,5 +490,6 @@ void lock_settle(struct cell *c, struct node_entry *n)
 	while (l->lock.waiter_count > 0 && lock_admits(&l->lock, l->lock.waiters[0].mode))
 		grant_head(c, n);
 	lock_touch(c, l);
+	used_lock_update(c, n);
 	node_update_reapable(c, n);
 }

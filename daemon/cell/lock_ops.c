@@ -33,6 +33,25 @@ static int64_t clamp_delay(int64_t delay_ns)
 	return delay_ns < CELL_LOCK_DELAY_MAX_NS ? delay_ns : CELL_LOCK_DELAY_MAX_NS;
 }
 
+/* The search is a part of the apply. So of two acquires that close a circle together, the second
+ * one is refused. */
+static enum error deadlock_refusal(const struct cell *c, const struct entry *e)
+{
+	struct circle circle;
+
+	if (!e->acquire.refuse_deadlock || e->acquire.probe)
+		return ERROR_OK;
+	return cell_circle_find(c, e->session, e->acquire.instance, e->acquire.mode, &circle);
+}
+
+static void release(struct cell *c, struct node_entry *n, const struct lock_user *user)
+{
+	const uint32_t at = lock_holder_position(n->node.lock, user->grant);
+
+	history_note(c, n, at, HOLD_RELEASED);
+	lock_drop_holder(c, n, at, false, ERROR_OK);
+}
+
 enum error apply_acquire(struct cell *c, const struct entry *e, struct result *r)
 {
 	struct node_entry *n = node_find(c, e->acquire.instance);
@@ -44,6 +63,7 @@ enum error apply_acquire(struct cell *c, const struct entry *e, struct result *r
 		.lock_delay_ns = clamp_delay(e->acquire.lock_delay_ns),
 		.wait_ns = e->acquire.wait_ns,
 		.owner = e->acquire.owner,
+		.probe = e->acquire.probe,
 	};
 	const struct lock_user *user;
 	struct lock_entry *l;
@@ -67,6 +87,10 @@ enum error apply_acquire(struct cell *c, const struct entry *e, struct result *r
 	} else if (l->lock.waiter_count >= CELL_WAITERS_MAX) {
 		return ERROR_RESOURCE_EXHAUSTED;
 	} else {
+		const enum error refusal = deadlock_refusal(c, e);
+
+		if (refusal != ERROR_OK)
+			return refusal;
 		lock_enqueue(c, n, &request);
 		r->ticket = c->meta.revision;
 	}
@@ -86,7 +110,7 @@ enum error apply_release(struct cell *c, const struct entry *e, struct result *r
 	if (user == NULL || !user->holds)
 		return ERROR_NOT_HELD;
 	result_set_lock_user(r, n->node.lock, user);
-	lock_drop_holder(c, n, lock_holder_position(n->node.lock, user->grant), false, ERROR_OK);
+	release(c, n, user);
 	lock_settle(c, n);
 	return ERROR_OK;
 }
@@ -129,7 +153,7 @@ void lock_release_or_cancel(struct cell *c, struct node_entry *n, struct session
 	if (user == NULL)
 		return;
 	if (user->holds)
-		lock_drop_holder(c, n, lock_holder_position(l, user->grant), false, ERROR_OK);
+		release(c, n, user);
 	else
 		lock_drop_waiter(c, n, lock_waiter_position(l, user->ticket), ERROR_CANCELLED);
 	lock_settle(c, n);
@@ -154,9 +178,12 @@ enum error apply_lock_delay_end(struct cell *c, const struct entry *e, struct re
 enum error apply_revoke(struct cell *c, const struct entry *e, struct result *r)
 {
 	struct node_entry *n = node_find(c, e->revoke.instance);
+	struct past_hold hold;
 	const struct lock *l;
 	uint32_t at;
 
+	if (e->revoke.reason.size > CELL_REASON_MAX_BYTES)
+		return ERROR_MALFORMED;
 	if (n == NULL)
 		return ERROR_HANDLE_STALE;
 	r->instance = n->node.instance;
@@ -164,6 +191,9 @@ enum error apply_revoke(struct cell *c, const struct entry *e, struct result *r)
 	at = l == NULL ? UINT32_MAX : lock_holder_position(l, e->revoke.grant);
 	if (at == UINT32_MAX)
 		return ERROR_NOT_FOUND;
+	hold = hold_describe(c, l, &l->holders[at], NULL);
+	hold.reason = e->revoke.reason;
+	history_add(c, n->node.path, &hold, HOLD_REVOKED);
 	lock_drop_holder(c, n, at, true, ERROR_LOCK_LOST);
 	lock_settle(c, n);
 	return ERROR_OK;

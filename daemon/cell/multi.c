@@ -31,6 +31,7 @@ struct step {
 	bool lock_made;
 	uint32_t position;
 	struct lock_holder holder;
+	struct past_hold past; /* RELEASE: for the history, which cannot be undone */
 };
 
 struct multi {
@@ -220,6 +221,7 @@ static enum error do_release(struct multi *m, const struct multi_op *op, struct 
 	step->position = lock_holder_position(lock, user->grant);
 	step->holder = lock->holders[step->position];
 	step->holder.owner = owned_copy(step->holder.owner);
+	step->past = hold_describe(m->c, lock, &step->holder, NULL);
 	lock_drop_holder(m->c, n, step->position, false, ERROR_OK);
 	return ERROR_OK;
 }
@@ -348,8 +350,10 @@ static void finish_step(struct cell *c, struct step *step)
 	case MULTI_DELETE:
 		node_finish_delete(c, step->node);
 		break;
-	case MULTI_ACQUIRE:
 	case MULTI_RELEASE:
+		history_add(c, step->node->node.path, &step->past, HOLD_RELEASED);
+		/* fall through */
+	case MULTI_ACQUIRE:
 		owned_free(&step->holder.owner);
 		lock_settle(c, step->node);
 		break;

@@ -162,6 +162,8 @@ void node_finish_delete(struct cell *c, struct node_entry *n)
 
 	CHECK(parent != NULL);
 	if (n->node.lock != NULL) {
+		for (uint32_t i = 0; i < n->node.lock->holder_count; i++)
+			history_note(c, n, i, HOLD_NODE_DELETED);
 		lock_drop_all(c, n, ERROR_HANDLE_STALE);
 		lock_destroy(c, n);
 	}

@@ -2,7 +2,7 @@
  * Walks through all rows in order of (kind, key), for a snapshot or a check. dirty.c has the rows
  * that changed.
  */
-#include "cell/cell_internal.h"
+#include "cell/history.h"
 
 static bool first_node(const struct cell *c, uint64_t from, struct row *ret_row)
 {
@@ -37,6 +37,15 @@ static bool first_session(const struct cell *c, uint64_t from, struct row *ret_r
 	return s != NULL;
 }
 
+static bool first_page(const struct cell *c, uint64_t from, struct row *ret_row)
+{
+	const struct page_entry *p = page_from(c, from);
+
+	if (p != NULL)
+		*ret_row = (struct row){.kind = ROW_PAGE, .key = p->page.first, .page = &p->page};
+	return p != NULL;
+}
+
 bool cell_row_after(const struct cell *c, const struct row *after, struct row *ret_row)
 {
 	unsigned kind = after->kind;
@@ -55,5 +64,7 @@ bool cell_row_after(const struct cell *c, const struct row *after, struct row *r
 		return true;
 	if (kind < ROW_LOCK && first_lock(c, 0, ret_row))
 		return true;
-	return first_session(c, kind == ROW_SESSION ? from : 0, ret_row);
+	if (kind <= ROW_SESSION && first_session(c, kind == ROW_SESSION ? from : 0, ret_row))
+		return true;
+	return first_page(c, kind == ROW_PAGE ? from : 0, ret_row);
 }

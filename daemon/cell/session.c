@@ -107,6 +107,31 @@ static struct bytes cut_text(struct bytes text)
 	return owned_copy(text);
 }
 
+uint32_t cell_sessions_around(const struct cell *c, struct session_id id,
+			      uint64_t ret_sessions[CELL_WITHIN_MAX])
+{
+	const struct session *s = cell_session(c, id);
+	uint32_t count = 0;
+
+	while (s != NULL && s->within.n != 0 && count < CELL_WITHIN_MAX) {
+		s = cell_session(c, s->within);
+		if (s != NULL)
+			ret_sessions[count++] = s->id.n;
+	}
+	return count;
+}
+
+/* A session of another principal could make the outer one seem to wait, and so have its acquires
+ * refused. */
+static bool may_be_within(const struct cell *c, const struct session *inner, struct session_id id)
+{
+	const struct session *outer = id.n != 0 ? cell_session(c, id) : NULL;
+	uint64_t around[CELL_WITHIN_MAX];
+
+	return outer != NULL && bytes_equal(outer->principal, inner->principal) &&
+	       cell_sessions_around(c, id, around) < CELL_WITHIN_MAX;
+}
+
 enum error apply_session_create(struct cell *c, const struct entry *e, struct result *r)
 {
 	struct session_entry *s = mem_zalloc(sizeof(*s));
@@ -120,6 +145,8 @@ enum error apply_session_create(struct cell *c, const struct entry *e, struct re
 	session->lease_ns = session_clamp_lease(e->session_create.lease_ns);
 	session->caches = e->session_create.caches;
 	session->created_unix_ms = c->meta.wall_unix_ms;
+	if (may_be_within(c, session, e->session_create.within))
+		session->within = e->session_create.within;
 	session->mark_left_ns = -1;
 	session->lowest_unanswered = 1;
 	if (session->lease_ns > c->meta.longest_lease_ns)
@@ -135,10 +162,31 @@ enum error apply_session_create(struct cell *c, const struct entry *e, struct re
 
 /* ---- end ----------------------------------------------------------------------------------- */
 
+static enum hold_end hold_end_of(const struct cell *c, enum session_end_reason reason)
+{
+	if (reason == SESSION_END_CLOSED)
+		return HOLD_SESSION_CLOSED;
+	if (reason == SESSION_END_REVOKED)
+		return c->is_being_restored ? HOLD_RESTORED : HOLD_SESSION_ENDED;
+	return HOLD_SESSION_EXPIRED;
+}
+
+static void drop_hold(struct cell *c, const struct lock_user *user, enum hold_end end,
+		      struct pending_drops *gaps)
+{
+	struct node_entry *n = user->node;
+	const struct lock *l = n->node.lock;
+	const uint32_t at = lock_holder_position(l, user->grant);
+	struct past_hold hold = hold_describe(c, l, &l->holders[at], gaps);
+
+	history_add(c, n->node.path, &hold, end);
+	lock_drop_holder_later(c, n, at, end != HOLD_SESSION_CLOSED, ERROR_SESSION_EXPIRED, gaps);
+}
+
 /* Drops all holds and waits of the session, but grants nothing yet: a lock that the session frees
  * must not go to another handle of its own. Returns each node once, so that the caller need not
  * look for any of them again. */
-static uint32_t drop_locks(struct cell *c, struct session_entry *s, bool failed,
+static uint32_t drop_locks(struct cell *c, struct session_entry *s, enum hold_end end,
 			   struct node_entry **ret_nodes)
 {
 	uint32_t count = 0;
@@ -152,8 +200,7 @@ static uint32_t drop_locks(struct cell *c, struct session_entry *s, bool failed,
 		const struct lock *l = n->node.lock;
 
 		if (user->holds)
-			lock_drop_holder_later(c, n, lock_holder_position(l, user->grant), failed,
-					       ERROR_SESSION_EXPIRED, &gaps);
+			drop_hold(c, user, end, &gaps);
 		else
 			lock_drop_waiter_later(c, n, lock_waiter_position(l, user->ticket),
 					       ERROR_SESSION_EXPIRED, &gaps);
@@ -179,7 +226,7 @@ static void drop_keepers(struct cell *c, struct session_id id)
 	}
 }
 
-static void session_end_now(struct cell *c, struct session_entry *s, bool failed)
+static void session_end_now(struct cell *c, struct session_entry *s, enum hold_end end)
 {
 	struct session_id id = s->session.id;
 	struct node_entry **nodes = mem_alloc((s->session.lock_count + 1) *
@@ -187,7 +234,7 @@ static void session_end_now(struct cell *c, struct session_entry *s, bool failed
 	uint32_t count;
 
 	s->ending = true;
-	count = drop_locks(c, s, failed, nodes);
+	count = drop_locks(c, s, end, nodes);
 	CHECK(lock_user_from(c, id, 0, (struct handle_id){0}) == NULL);
 	for (uint32_t i = 0; i < count; i++)
 		lock_settle(c, nodes[i]);
@@ -209,7 +256,7 @@ enum error apply_session_end(struct cell *c, const struct entry *e, struct resul
 
 	if (reason < SESSION_END_CLOSED || reason > SESSION_END_IDLE)
 		return ERROR_MALFORMED;
-	session_end_now(c, session_find(c, e->session), reason != SESSION_END_CLOSED);
+	session_end_now(c, session_find(c, e->session), hold_end_of(c, reason));
 	f = effect_add(c, EFFECT_SESSION_ENDED);
 	f->session = e->session;
 	f->reason = reason;

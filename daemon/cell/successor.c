@@ -49,7 +49,9 @@ void cell_become_successor(struct cell *c, const struct cell_genesis *genesis,
 {
 	struct cell_meta *m = &c->meta;
 
+	c->is_being_restored = true;
 	end_sessions(c);
+	c->is_being_restored = false;
 	reap(c);
 	m->cell_id_high = genesis->cell_id_high;
 	m->cell_id_low = genesis->cell_id_low;
@@ -61,6 +63,9 @@ void cell_become_successor(struct cell *c, const struct cell_genesis *genesis,
 	memcpy(m->handle_key, genesis->handle_key, sizeof(m->handle_key));
 	if (genesis->wall_unix_ms > m->wall_unix_ms)
 		m->wall_unix_ms = genesis->wall_unix_ms;
+	/* The earlier cell may have granted locks after its backup was made. */
+	if (m->history.began_unix_ms != 0)
+		m->history.began_unix_ms = m->wall_unix_ms;
 	CHECK(revision.n <= REVISION_MAX);
 	if (revision.n > m->revision.n)
 		m->revision = revision;

@@ -57,6 +57,8 @@ enum error codec_encode_row(const struct row *row, struct buffer *ret_bytes)
 		return fields_encode(&codec_rows[ROW_LOCK], row->lock, ret_bytes);
 	case ROW_SESSION:
 		return encode_session(row->session, ret_bytes);
+	case ROW_PAGE:
+		return fields_encode(&codec_rows[ROW_PAGE], row->page, ret_bytes);
 	}
 	CHECK_UNREACHABLE("a row of no kind");
 }
@@ -116,6 +118,16 @@ static bool decode_session(struct bytes b, struct arena *arena, uint64_t key, st
 	return true;
 }
 
+static bool decode_page(struct bytes b, struct arena *arena, uint64_t key, struct row *row)
+{
+	struct history_page *page = arena_alloc(arena, sizeof(*page));
+
+	if (page == NULL || !decode(ROW_PAGE, b, arena, page) || page->first != key)
+		return false;
+	row->page = page;
+	return true;
+}
+
 enum error codec_decode_row(enum row_kind kind, uint64_t key, struct bytes b, struct arena *arena,
 			    struct row *ret_row)
 {
@@ -134,6 +146,9 @@ enum error codec_decode_row(enum row_kind kind, uint64_t key, struct bytes b, st
 		break;
 	case ROW_SESSION:
 		whole = decode_session(b, arena, key, &row);
+		break;
+	case ROW_PAGE:
+		whole = decode_page(b, arena, key, &row);
 		break;
 	}
 	if (!whole)

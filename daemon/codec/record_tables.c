@@ -40,6 +40,7 @@ static const struct field session_create_rows[] = {
 	U32(SessionCreateBody, pid, entry, session_create.pid),
 	I64(SessionCreateBody, lease_ns, entry, session_create.lease_ns),
 	BOOL(SessionCreateBody, caches, entry, session_create.caches),
+	U64(SessionCreateBody, within, entry, session_create.within),
 };
 static const struct fields session_create_fields = FIELDS(session_create_rows);
 
@@ -101,6 +102,8 @@ static const struct field acquire_rows[] = {
 	I64(AcquireBody, lock_delay_ns, entry, acquire.lock_delay_ns),
 	I64(AcquireBody, wait_ns, entry, acquire.wait_ns),
 	BYTES(AcquireBody, owner, entry, acquire.owner, CELL_TEXT_MAX_BYTES),
+	BOOL(AcquireBody, refuse_deadlock, entry, acquire.refuse_deadlock),
+	BOOL(AcquireBody, probe, entry, acquire.probe),
 };
 static const struct fields acquire_fields = FIELDS(acquire_rows);
 
@@ -121,6 +124,7 @@ static const struct fields lock_delay_end_fields = FIELDS(lock_delay_end_rows);
 static const struct field revoke_rows[] = {
 	U64(RevokeBody, instance, entry, revoke.instance),
 	MESSAGE(RevokeBody, grant, entry, revoke.grant, &grant_fields),
+	BYTES(RevokeBody, reason, entry, revoke.reason, CELL_REASON_MAX_BYTES),
 };
 static const struct fields revoke_fields = FIELDS(revoke_rows);
 
@@ -172,6 +176,14 @@ static const struct field cache_terms_rows[] = {
 };
 static const struct fields cache_terms_fields = FIELDS(cache_terms_rows);
 
+static const struct field history_limits_rows[] = {
+	BOOL(HistoryLimitsBody, has_holds, entry, history_limits.has_holds),
+	U32(HistoryLimitsBody, holds, entry, history_limits.limits.holds),
+	I64(HistoryLimitsBody, age_ms, entry, history_limits.limits.age_ms),
+	U64(HistoryLimitsBody, size_bytes, entry, history_limits.limits.size_bytes),
+};
+static const struct fields history_limits_fields = FIELDS(history_limits_rows);
+
 #define BODY(f, number, table) CASE(Entry, f, entry, kind, number, &table##_fields)
 
 static const struct field entry_rows[] = {
@@ -205,5 +217,6 @@ static const struct field entry_rows[] = {
 	BODY(lease_raise, ENTRY_LEASE_RAISE, lease_raise),
 	BODY(digest, ENTRY_DIGEST, digest_body),
 	BODY(cache_terms, ENTRY_CACHE_TERMS, cache_terms),
+	BODY(history_limits, ENTRY_HISTORY_LIMITS, history_limits),
 };
 const struct fields codec_entry = FIELDS(entry_rows);

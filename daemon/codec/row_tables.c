@@ -26,6 +26,12 @@ static const struct field meta_rows[] = {
 	U32(MetaRow, format, meta_wire, meta.format),
 	I64(MetaRow, cache_lease_ns, meta_wire, meta.cache.lease_ns),
 	BYTES(MetaRow, cached_names, meta_wire, meta.cache.names, CELL_CACHED_NAMES_BYTES),
+	U32(MetaRow, history_holds, meta_wire, meta.history.limits.holds),
+	I64(MetaRow, history_age_ms, meta_wire, meta.history.limits.age_ms),
+	U64(MetaRow, history_size_bytes, meta_wire, meta.history.limits.size_bytes),
+	U64(MetaRow, history_last_number, meta_wire, meta.history.last_number),
+	I64(MetaRow, history_began_unix_ms, meta_wire, meta.history.began_unix_ms),
+	I64(MetaRow, history_forgotten_unix_ms, meta_wire, meta.history.forgotten_unix_ms),
 };
 
 static const struct field keeper_rows[] = {
@@ -68,6 +74,7 @@ static const struct field waiter_rows[] = {
 	I64(WaiterRow, wait_ns, lock_waiter, wait_ns),
 	I64(WaiterRow, since_unix_ms, lock_waiter, since_unix_ms),
 	BYTES(WaiterRow, owner, lock_waiter, owner, CELL_TEXT_MAX_BYTES),
+	BOOL(WaiterRow, probe, lock_waiter, probe),
 };
 static const struct fields waiter_fields = FIELDS(waiter_rows);
 
@@ -86,7 +93,7 @@ static const struct field lock_rows[] = {
 static const struct field result_rows[] = {
 	U64(ResultRow, number, stored_result, number),
 	ENUM_REQUIRED(ResultRow, kind, stored_result, kind, ENTRY_KIND_END - 1),
-	ENUM(ResultRow, error, stored_result, result.error, ERROR_WRONG_KIND),
+	ENUM(ResultRow, error, stored_result, result.error, ERROR_DEADLOCK),
 	U64(ResultRow, revision, stored_result, result.revision),
 	U64(ResultRow, instance, stored_result, result.instance),
 	U64(ResultRow, generation, stored_result, result.generation),
@@ -116,11 +123,18 @@ static const struct field session_rows[] = {
 	U64(SessionRow, lowest_unanswered, session_wire, session.lowest_unanswered),
 	MESSAGES(SessionRow, results, session_wire, session.results, session.result_count,
 		 &result_fields, CELL_RESULTS_MAX),
+	U64(SessionRow, within, session_wire, session.within),
 };
 
-const struct fields codec_rows[ROW_SESSION + 1] = {
-	[ROW_META] = FIELDS(meta_rows),
-	[ROW_NODE] = FIELDS(node_rows),
-	[ROW_LOCK] = FIELDS(lock_rows),
-	[ROW_SESSION] = FIELDS(session_rows),
+static const struct field page_rows[] = {
+	U64(PageRow, first, history_page, first),
+	BYTES(PageRow, path, history_page, path, CELL_PATH_MAX_BYTES),
+	I64(PageRow, complete_after_unix_ms, history_page, complete_after_unix_ms),
+	BYTES(PageRow, holds, history_page, holds, HISTORY_PAGE_MAX_BYTES),
+};
+
+const struct fields codec_rows[ROW_PAGE + 1] = {
+	[ROW_META] = FIELDS(meta_rows), [ROW_NODE] = FIELDS(node_rows),
+	[ROW_LOCK] = FIELDS(lock_rows), [ROW_SESSION] = FIELDS(session_rows),
+	[ROW_PAGE] = FIELDS(page_rows),
 };

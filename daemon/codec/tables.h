@@ -22,7 +22,7 @@ extern const struct fields codec_frame_fields;
 extern const struct fields codec_entry;
 
 /* Rows, by enum row_kind. */
-extern const struct fields codec_rows[ROW_SESSION + 1];
+extern const struct fields codec_rows[ROW_PAGE + 1];
 
 /* ---- values and arrays as they are on the wire, before paxos owns them ---- */
 

@@ -1,6 +1,7 @@
 /* Requests of operators: list locks and sessions, end a session, revoke a lock. */
 #include "master/master_internal.h"
 #include "wire/handle.h"
+#include "wire/path.h"
 
 #define LIST_LIMIT 256
 /* Locks that one call looks at: most may be elsewhere, or hidden from the caller. */
@@ -34,7 +35,8 @@ static void lock_status(struct master *m, const struct node *n, struct wire_lock
 		struct wire_lock_party *p = &parties[i];
 
 		*p = lock_party_at(m, lock, i < held ? i : lock->holder_count + (i - held));
-		*bytes += 64 + p->principal.size + p->host.size + p->command.size + p->owner.size;
+		*bytes += 64 + 10ul * p->within_count + p->principal.size + p->host.size +
+			  p->command.size + p->owner.size;
 	}
 	*out = lock_head(m, n);
 	out->holder_count = held;
@@ -68,13 +70,6 @@ static void list_one_lock(struct master *m, struct inbound *in, const struct nod
 	reply_with(m, in->call, true, &out);
 }
 
-/* A client may see the queue of a lock if it may read the node, or take the lock. */
-static bool may_see_lock(struct master *m, struct read_check *o, const struct node *n)
-{
-	return read_check_allows(m, o, n) ||
-	       rights_denied(m, o->principal, n->path, n->acl, HANDLE_WRITE, NULL) == 0;
-}
-
 /* Returns true for the node at `inner` and for all nodes below it. */
 static bool is_at_or_below(struct bytes path, struct bytes inner)
 {
@@ -85,48 +80,116 @@ static bool is_at_or_below(struct bytes path, struct bytes inner)
 	return path.size == inner.size || path.data[inner.size] == '/';
 }
 
+/* One page of a list of locks. */
+struct listing {
+	struct bytes inner; /* the locks at or below this path */
+	struct read_check check;
+	bool sees_all;
+	uint32_t limit, count, looked;
+	size_t bytes;
+	struct wire_lock_status *locks;
+};
+
+static bool listing_has_room(struct listing *l)
+{
+	return l->count < l->limit && l->bytes < LIST_MAX_BYTES && l->looked++ < LIST_LOOKED_MAX;
+}
+
+static void listing_add(struct master *m, struct listing *l, const struct node *n)
+{
+	if (l->sees_all || may_see_lock(m, &l->check, n))
+		lock_status(m, n, &l->locks[l->count++], &l->bytes);
+}
+
+/* Walks through all locks that were ever taken. Returns where the next page begins. */
+static uint64_t list_by_instance(struct master *m, const struct request *r, struct listing *l)
+{
+	const struct node *n = cell_locked_after(m->cell, r->list_locks.after);
+	uint64_t last = 0;
+
+	for (; n != NULL && listing_has_room(l); n = cell_locked_after(m->cell, last)) {
+		const struct lock *lock = n->lock;
+		bool busy = lock->holder_count > 0 || lock->waiter_count > 0 || lock->delay_ns > 0;
+
+		last = n->instance;
+		if ((busy || r->list_locks.all) && is_at_or_below(n->path, l->inner))
+			listing_add(m, l, n);
+	}
+	return n != NULL ? last : 0;
+}
+
+/* Returns the next lock in use that belongs to the list. Paths such as "/a.b" stand between "/a"
+ * and "/a/b", so the search jumps over them. */
+static const struct node *used_after(const struct master *m, const struct listing *l,
+				     struct bytes after, bool awaited)
+{
+	uint8_t text[CELL_PATH_MAX_BYTES + 1];
+	const struct bytes below = {text, l->inner.size + 1};
+	const struct node *n;
+
+	if (l->inner.size <= 1)
+		return cell_used_lock_after(m->cell, after, awaited);
+	n = bytes_compare(after, l->inner) < 0 ? cell_node_at(m->cell, l->inner) : NULL;
+	if (n != NULL && n->lock != NULL &&
+	    (n->lock->waiter_count > 0 ||
+	     (!awaited && (n->lock->holder_count > 0 || n->lock->delay_ns > 0))))
+		return n;
+	CHECK(below.size <= sizeof(text));
+	memcpy(text, l->inner.data, l->inner.size);
+	text[l->inner.size] = '/';
+	n = cell_used_lock_after(m->cell, bytes_compare(after, below) < 0 ? below : after, awaited);
+	return n != NULL && is_at_or_below(n->path, l->inner) ? n : NULL;
+}
+
+/* Returns where the next page begins. That is the path of a lock that the caller sees, so only the
+ * role LOOK gets this list. */
+static struct bytes list_by_path(struct master *m, struct listing *l, struct bytes after,
+				 bool awaited)
+{
+	const struct node *n = used_after(m, l, after, awaited);
+
+	for (; n != NULL && listing_has_room(l); n = used_after(m, l, after, awaited)) {
+		after = n->path;
+		listing_add(m, l, n);
+	}
+	return n != NULL ? output_path(m, after) : BYTES_NONE;
+}
+
 void list_locks_request(struct master *m, struct inbound *in)
 {
 	const struct request *r = in->r;
 	struct reply out = {.kind = MESSAGE_LIST_LOCKS};
-	struct bytes inner = BYTES_NONE;
-	struct read_check o = {.principal = r->principal};
-	bool sees_all = may_look(m, r->principal);
+	struct listing l = {
+		.check = {.principal = r->principal},
+		.sees_all = may_look(m, r->principal),
+		.limit = r->list_locks.limit,
+	};
+	struct bytes after = BYTES_NONE;
 	const char *why = NULL;
-	uint32_t limit = r->list_locks.limit, count = 0, looked = 0;
-	const struct node *n;
-	struct wire_lock_status *locks;
-	size_t bytes = 0;
 
-	if (r->list_locks.path.size > 0 && !path_resolve(m, in, r->list_locks.path, &inner))
+	if (r->list_locks.after_path.size > 0 &&
+	    !path_resolve(m, in, r->list_locks.after_path, &after))
 		return;
-	if (!sees_all && !path_allowed(m, r->principal, inner, HANDLE_READ, &why) &&
-	    !path_allowed(m, r->principal, inner, HANDLE_WRITE, NULL)) {
+	if (r->list_locks.path.size > 0 && !path_resolve(m, in, r->list_locks.path, &l.inner))
+		return;
+	if (!l.sees_all && !path_allowed(m, r->principal, l.inner, HANDLE_READ, &why) &&
+	    !path_allowed(m, r->principal, l.inner, HANDLE_WRITE, NULL)) {
 		reply_error(m, in->call, r->kind, ERROR_PERMISSION_DENIED, why);
 		return;
 	}
 	if (r->list_locks.one) {
-		list_one_lock(m, in, inner.size > 0 ? cell_node_at(m->cell, inner) : NULL);
+		list_one_lock(m, in, l.inner.size > 0 ? cell_node_at(m->cell, l.inner) : NULL);
 		return;
 	}
-	if (limit == 0 || limit > LIST_LIMIT)
-		limit = LIST_LIMIT;
-	locks = output_alloc(m, limit * sizeof(*locks));
-	n = cell_locked_after(m->cell, r->list_locks.after);
-	while (n != NULL && count < limit && bytes < LIST_MAX_BYTES && looked++ < LIST_LOOKED_MAX) {
-		const struct lock *lock = n->lock;
-		bool busy = lock->holder_count > 0 || lock->waiter_count > 0 || lock->delay_ns > 0;
-
-		out.list_locks.next = n->instance;
-		if ((busy || r->list_locks.all) && is_at_or_below(n->path, inner) &&
-		    (sees_all || may_see_lock(m, &o, n)))
-			lock_status(m, n, &locks[count++], &bytes);
-		n = cell_locked_after(m->cell, n->instance);
-	}
-	if (n == NULL)
-		out.list_locks.next = 0;
-	out.list_locks.count = count;
-	out.list_locks.locks = locks;
+	if (l.limit == 0 || l.limit > LIST_LIMIT)
+		l.limit = LIST_LIMIT;
+	l.locks = output_alloc(m, l.limit * sizeof(*l.locks));
+	if (r->list_locks.by_path && !r->list_locks.all && l.sees_all)
+		out.list_locks.next_path = list_by_path(m, &l, after, r->list_locks.awaited);
+	else
+		out.list_locks.next = list_by_instance(m, r, &l);
+	out.list_locks.count = l.count;
+	out.list_locks.locks = l.locks;
 	out.list_locks.now_unix_ms = in->at->wall_unix_ms;
 	out.revision = cell_meta(m->cell)->revision.n;
 	reply_with(m, in->call, true, &out);
@@ -202,20 +265,24 @@ static void revoke_holds(struct master *m, struct inbound *in, const struct node
 	struct session_id who = in->r->revoke_lock.session;
 	struct reply none = {.kind = MESSAGE_REVOKE_LOCK};
 	uint32_t count = n->lock == NULL ? 0 : n->lock->holder_count, revoked = 0;
+	struct bytes reason = BYTES_NONE;
 	struct entry last = {0};
 	struct open_call *c;
 
 	for (uint32_t i = 0; i < count; i++) {
 		const struct lock_holder *h = &n->lock->holders[i];
+		struct bytes text;
 
 		if (who.n != 0 && h->session.n != who.n)
 			continue;
-		revocation_note(m, in, h);
+		text = revocation_note(m, in, h);
+		if (revoked == 0 && cell_meta(m->cell)->format >= CELL_FORMAT_HISTORY)
+			reason = output_copy(m, text_shown(text, CELL_REASON_MAX_BYTES));
 		if (revoked++ > 0)
 			propose(m, in->at, &last);
 		last = (struct entry){
 			.kind = ENTRY_REVOKE,
-			.revoke = {.instance = n->instance, .grant = h->grant},
+			.revoke = {.instance = n->instance, .grant = h->grant, .reason = reason},
 		};
 	}
 	if (revoked == 0) {

@@ -41,6 +41,7 @@ static bool is_recorded_on_success(enum message_kind kind)
 	case MESSAGE_RELEASE:
 	case MESSAGE_END_SESSION_OF:
 	case MESSAGE_REVOKE_LOCK:
+	case MESSAGE_SET_HISTORY_LIMITS:
 	case MESSAGE_BACKUP:
 	case MESSAGE_CHANGE_MEMBER:
 	case MESSAGE_JOIN:

@@ -83,6 +83,8 @@ static size_t entry_copy(const struct entry *e, struct entry *to)
 		copy.node_write.contents = block_bytes(&b, e->node_write.contents);
 	} else if (e->kind == ENTRY_ACQUIRE) {
 		copy.acquire.owner = block_bytes(&b, e->acquire.owner);
+	} else if (e->kind == ENTRY_REVOKE) {
+		copy.revoke.reason = block_bytes(&b, e->revoke.reason);
 	} else if (e->kind == ENTRY_NODE_SET_ACL) {
 		acl = copy.node_set_acl.acl;
 	} else if (e->kind == ENTRY_NODE_CREATE) {

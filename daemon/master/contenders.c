@@ -77,8 +77,18 @@ static struct wire_lock_party party_of(const struct master *m, struct session_id
 	};
 }
 
-struct wire_lock_party lock_party_at(const struct master *m, const struct lock *lock,
-				     uint32_t position)
+static void add_sessions_around(struct master *m, struct wire_lock_party *p)
+{
+	uint64_t around[CELL_WITHIN_MAX];
+
+	_Static_assert(CELL_WITHIN_MAX <= WIRE_WITHIN_MAX, "an answer can name them all");
+	p->within_count = cell_sessions_around(m->cell, p->session, around);
+	if (p->within_count > 0)
+		p->within = memcpy(output_alloc(m, sizeof(around)), around,
+				   p->within_count * sizeof(around[0]));
+}
+
+struct wire_lock_party lock_party_at(struct master *m, const struct lock *lock, uint32_t position)
 {
 	struct wire_lock_party p;
 
@@ -96,6 +106,8 @@ struct wire_lock_party lock_party_at(const struct master *m, const struct lock *
 		p.owner = w->owner;
 		p.since_unix_ms = w->since_unix_ms;
 		p.ticket = w->ticket.n;
+		p.probe = w->probe;
+		add_sessions_around(m, &p);
 	}
 	return p;
 }

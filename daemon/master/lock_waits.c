@@ -51,7 +51,8 @@ void lock_waits_load(struct master *m)
 {
 	const struct node *n = NULL;
 
-	while ((n = cell_locked_after(m->cell, n == NULL ? 0 : n->instance)) != NULL) {
+	while ((n = cell_used_lock_after(m->cell, n == NULL ? BYTES_NONE : n->path, true)) !=
+	       NULL) {
 		for (uint32_t i = 0; i < n->lock->waiter_count; i++)
 			wait_count(m, n->instance, &n->lock->waiters[i], m->config.started_ns);
 	}

@@ -21,6 +21,7 @@ const char release_first[] = "an earlier release by this handle waits for room; 
 void acquire_request(struct master *m, struct inbound *in)
 {
 	const struct request *r = in->r;
+	const bool has_circles = cell_meta(m->cell)->format >= CELL_FORMAT_CIRCLES;
 	int64_t delay = r->acquire.lock_delay_ns;
 	struct open_call *c;
 	struct entry e = {
@@ -34,6 +35,8 @@ void acquire_request(struct master *m, struct inbound *in)
 				.try_only = r->acquire.try_only,
 				.lock_delay_ns = delay < 0 ? CELL_LOCK_DELAY_DEFAULT_NS : delay,
 				.wait_ns = r->acquire.wait_ns,
+				.refuse_deadlock = r->acquire.refuse_deadlock,
+				.probe = r->acquire.probe && has_circles,
 			},
 	};
 
@@ -45,6 +48,11 @@ void acquire_request(struct master *m, struct inbound *in)
 	if (delay > CELL_LOCK_DELAY_MAX_NS) {
 		reply_error(m, in->call, r->kind, ERROR_INVALID_ARGUMENT,
 			    "the lock-delay is at most 60 s");
+		return;
+	}
+	if (r->acquire.refuse_deadlock && !has_circles) {
+		reply_error(m, in->call, r->kind, ERROR_UNIMPLEMENTED,
+			    "this cell refuses deadlocks only after `chubby upgrade finish`");
 		return;
 	}
 	if (request_repeated(m, in) || !handle_of_method(m, in))
@@ -106,6 +114,11 @@ void acquire_applied(struct master *m, const struct open_call *c, const struct r
 	struct reply out = {.kind = MESSAGE_ACQUIRE, .revision = r->revision.n};
 	const struct lock_holder *h;
 
+	if (r->error == ERROR_DEADLOCK || r->error == ERROR_TOO_LARGE) {
+		reply_error(m, c->call, MESSAGE_ACQUIRE, r->error,
+			    explain_deadlock(m, c, r->error));
+		return;
+	}
 	if (r->error != ERROR_OK) {
 		reply_error(m, c->call, MESSAGE_ACQUIRE, r->error,
 			    r->error == ERROR_BUSY

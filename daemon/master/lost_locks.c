@@ -6,7 +6,8 @@
  * a message may be lost with a stream or a master. So a client that comes back names the locks that
  * it believes to hold, and hears which of them it lost.
  *
- * Who revoked a lock, and why, is not in the log: only the master that was asked can tell.
+ * Only the master that was asked tells the holder who revoked its lock, and why. The history has
+ * that text too.
  */
 #include "master/watch.h"
 
@@ -53,7 +54,8 @@ static void revocation_free(struct master *m, struct revocation *r)
 	free(r);
 }
 
-void revocation_note(struct master *m, const struct inbound *in, const struct lock_holder *h)
+struct bytes revocation_note(struct master *m, const struct inbound *in,
+			     const struct lock_holder *h)
 {
 	const struct hold_name hold = {h->session.n, h->handle.n, h->grant.revision.n};
 	struct bytes who = text_shown(in->r->principal, CELL_TEXT_MAX_BYTES);
@@ -72,6 +74,7 @@ void revocation_note(struct master *m, const struct inbound *in, const struct lo
 			     why.size > 0 ? ": " : "", (int)why.size,
 			     why.size > 0 ? (const char *)why.data : "");
 	HASH_ADD(hh, m->revocations, hold, sizeof(r->hold), r);
+	return bytes_of_text(r->text);
 }
 
 void revocations_clear(struct master *m)

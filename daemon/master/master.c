@@ -83,6 +83,7 @@ static void timer_fired(struct master *m, const struct moment *at, const struct 
 		break;
 	case TIMER_MARK:
 		marks_write(m, at);
+		history_expire(m, at);
 		break;
 	default:
 		CHECK_UNREACHABLE("a timer of no kind");

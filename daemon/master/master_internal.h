@@ -544,6 +544,8 @@ struct read_check {
 	bool checked, may_read;
 };
 bool read_check_allows(struct master *m, struct read_check *o, const struct node *n);
+/* A client may see the queue of a lock if it may read the node, or take the lock. */
+bool may_see_lock(struct master *m, struct read_check *o, const struct node *n);
 /* Returns whether the principal has the role LOOK, or a higher one. */
 bool may_look(const struct master *m, struct bytes principal);
 /* Returns whether the caller has a name, if it needs one; otherwise answers the call. */
@@ -678,8 +680,7 @@ struct contenders_page {
 	struct bytes next; /* mark of the last one; empty: there are no more */
 };
 /* Describes a holder, or behind the holders a waiter. */
-struct wire_lock_party lock_party_at(const struct master *m, const struct lock *lock,
-				     uint32_t position);
+struct wire_lock_party lock_party_at(struct master *m, const struct lock *lock, uint32_t position);
 /* Makes the page behind the mark; `lock` may be NULL. On failure it answers the call. */
 bool contenders_page(struct master *m, struct inbound *in, const struct lock *lock,
 		     struct bytes after, struct contenders_page *ret_page);
@@ -753,7 +754,9 @@ void watches_applied(struct master *m, const struct entry *e, const struct outco
 
 /* ---- lost_locks.c */
 /* Notes why the request takes a grant away. */
-void revocation_note(struct master *m, const struct inbound *in, const struct lock_holder *h);
+/* The result is the reason, until the next call. */
+struct bytes revocation_note(struct master *m, const struct inbound *in,
+			     const struct lock_holder *h);
 void revocations_clear(struct master *m);
 /* Tells the holder, unless it ended the hold itself. */
 void hold_ended(struct master *m, const struct moment *at, const struct effect *e);
@@ -784,6 +787,18 @@ void multi_request(struct master *m, struct inbound *in);
 void multi_applied(struct master *m, const struct open_call *c, const struct result *r);
 /* Finds the locks that a repeated multi acquired; in the output's memory. */
 void multi_repeated(struct master *m, const struct inbound *in, struct open_call *repeat);
+
+/* ---- history.c ------------------------------------------------------------------------------- */
+
+void history_request(struct master *m, struct inbound *in);
+void set_history_limits_request(struct master *m, struct inbound *in);
+/* Proposes an entry that removes old pages, if there are some. A busy cell needs none. */
+void history_expire(struct master *m, const struct moment *at);
+
+/* ---- deadlocks.c ----------------------------------------------------------------------------- */
+
+/* Returns the sentence for an acquire that the search for circles has refused with `error`. */
+const char *explain_deadlock(struct master *m, const struct open_call *c, enum error error);
 
 /* ---- admin.c */
 void list_locks_request(struct master *m, struct inbound *in);

@@ -48,12 +48,15 @@ static const struct method methods[MESSAGE_KIND_END] = {
 		.also = "the token of `chubby member add`; without one, to be that replica"},
 	[MESSAGE_CHECK_ACCESS] = {"CheckAccess",
 		.also = "the role look, to ask about another principal"},
+	[MESSAGE_HISTORY] = {"History", .role = ROLE_LOOK,
+		.also = "without it, the holds of a node that one may read or take"},
+	/* Lower limits erase who did what. */
+	[MESSAGE_SET_HISTORY_LIMITS] = {"SetHistoryLimits", .role = ROLE_ADMINISTER},
 };
 
 static const struct method others[] = {
 	{"Chubby.Session", .also = "each message in it is a request of its own"},
 	{"Chubby.Sessions", .also = "each message in it is a request of its own"},
-	{"Admin.History", .role = ROLE_LOOK, .also = "not in this version"},
 };
 /* clang-format on */
 

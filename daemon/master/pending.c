@@ -180,13 +180,34 @@ void calls_refuse_some(struct master *m)
 	}
 }
 
-/* Returns whether such an entry is proposed again, with a call or without one. All of them hold
- * numbers only, so that a copy outlives the refusal. */
+/* Returns whether such an entry is proposed again, with a call or without one. But for the
+ * reason of a revocation they hold numbers only, so that a copy outlives the refusal. */
 static bool is_persistent(enum entry_kind kind)
 {
 	return kind == ENTRY_SESSION_END || kind == ENTRY_CANCEL || kind == ENTRY_RELEASE ||
 	       kind == ENTRY_REVOKE || kind == ENTRY_CLOSE || kind == ENTRY_NODE_REAP ||
 	       kind == ENTRY_LOCK_DELAY_END || kind == ENTRY_SESSION_UNMARK;
+}
+
+static bool has_reason(const struct entry *e)
+{
+	return e->kind == ENTRY_REVOKE && e->revoke.reason.size > 0;
+}
+
+static void retries_free(struct entry *retries, uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++) {
+		if (has_reason(&retries[i]))
+			free((void *)(uintptr_t)retries[i].revoke.reason.data);
+	}
+	free(retries);
+}
+
+static uint64_t propose_again(struct master *m, const struct moment *at, struct entry e)
+{
+	if (has_reason(&e))
+		e.revoke.reason = output_copy(m, e.revoke.reason);
+	return propose(m, at, &e);
 }
 
 static void retry_later(struct master *m, const struct entry *e)
@@ -199,6 +220,9 @@ static void retry_later(struct master *m, const struct entry *e)
 		m->retries = mem_realloc_array(m->retries, count == 0 ? 1 : (size_t)count * 2,
 					       sizeof(*m->retries));
 	m->retries[m->retry_count++] = *e;
+	if (has_reason(e))
+		m->retries[count].revoke.reason.data = mem_dup(e->revoke.reason.data,
+							       e->revoke.reason.size);
 	m->delayed_releases += e->kind == ENTRY_RELEASE;
 	if (m->retry.position == 0)
 		timers_set(&m->timers, &m->retry, m->session_now_ns + RETRY_AFTER_NS);
@@ -249,7 +273,7 @@ void retry_now(struct master *m, const struct moment *at)
 	m->retry_count = m->delayed_releases = 0;
 	for (uint32_t i = 0; i < count; i++) {
 		struct open_call *c = call_pending(m, retries[i].origin_number);
-		uint64_t number = propose(m, at, &retries[i]);
+		uint64_t number = propose_again(m, at, retries[i]);
 
 		if (c == NULL)
 			continue;
@@ -257,7 +281,7 @@ void retry_now(struct master *m, const struct moment *at)
 		c->origin_number = number;
 		HASH_ADD(by_origin, m->pending, origin_number, sizeof(c->origin_number), c);
 	}
-	free(retries);
+	retries_free(retries, count);
 }
 
 bool release_is_delayed(const struct master *m, uint64_t session, uint64_t instance,
@@ -275,7 +299,7 @@ bool release_is_delayed(const struct master *m, uint64_t session, uint64_t insta
 
 void retries_clear(struct master *m)
 {
-	free(m->retries);
+	retries_free(m->retries, m->retry_count);
 	m->retries = NULL;
 	m->retry_count = m->delayed_releases = 0;
 	timers_cancel(&m->timers, &m->retry);

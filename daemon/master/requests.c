@@ -258,6 +258,8 @@ static void (*const handlers[MESSAGE_KIND_END])(struct master *m, struct inbound
 	[MESSAGE_END_SESSION_OF] = end_session_of_request,
 	[MESSAGE_REVOKE_LOCK] = revoke_lock_request,
 	[MESSAGE_CHECK_ACCESS] = check_access_request,
+	[MESSAGE_HISTORY] = history_request,
+	[MESSAGE_SET_HISTORY_LIMITS] = set_history_limits_request,
 };
 
 /* Checks that the session lives, and that the client knows of this mastership (Chubby 2.9, steps 1

@@ -75,6 +75,8 @@ static enum role role_needed(const struct master *m, const struct request *r)
 	/* A caller may see the locks of the nodes that it may read. */
 	if (r->kind == MESSAGE_LIST_LOCKS && r->list_locks.path.size > 0)
 		return ROLE_NONE;
+	if (r->kind == MESSAGE_HISTORY && r->history.path.size > 0)
+		return ROLE_NONE;
 	if (r->kind == MESSAGE_CHECK_ACCESS && r->check_access.principal.size > 0 &&
 	    !bytes_equal(r->check_access.principal, r->principal))
 		return ROLE_LOOK;
@@ -218,6 +220,12 @@ bool read_check_allows(struct master *m, struct read_check *o, const struct node
 	o->checked = true;
 	o->acl = acl;
 	return o->may_read;
+}
+
+bool may_see_lock(struct master *m, struct read_check *o, const struct node *n)
+{
+	return read_check_allows(m, o, n) ||
+	       rights_denied(m, o->principal, n->path, n->acl, HANDLE_WRITE, NULL) == 0;
 }
 
 bool may_look(const struct master *m, struct bytes principal)

@@ -45,6 +45,8 @@ void create_session_request(struct master *m, struct inbound *in)
 			    "the cell has as many sessions as it can bear");
 		return;
 	}
+	if (cell_meta(m->cell)->format >= CELL_FORMAT_CIRCLES)
+		e.session_create.within = r->create_session.within;
 	q = quota_for_session(m, in);
 	if (q == NULL)
 		return;

@@ -24,7 +24,7 @@ static enum error load_row(const struct loading *l, struct cell *c, sqlite3_stmt
 	const char *wrong = NULL;
 	struct row row;
 
-	if (kind < ROW_META || kind > ROW_SESSION)
+	if (kind < ROW_META || kind > ROW_PAGE)
 		wrong = "is of an unknown kind";
 	else if (checksum != record_state_checksum(l->identity, (uint32_t)kind, key, data))
 		wrong = "has a wrong checksum";

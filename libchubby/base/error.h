@@ -51,7 +51,8 @@
 	X(STORAGE_VERSION,        36,  9,  1, "storage was written by a newer version")            \
 	X(MALFORMED,              37,  3,  1, "malformed message")                                 \
 	X(GUARD_FAILED,           38, 10,  1, "a guard of the multi-operation does not hold")      \
-	X(WRONG_KIND,             39,  9,  1, "not possible on this kind of node")
+	X(WRONG_KIND,             39,  9,  1, "not possible on this kind of node")                 \
+	X(DEADLOCK,               40, 10, 75, "waiting for this lock would be a deadlock")
 /* clang-format on */
 
 enum error {

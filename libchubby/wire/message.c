@@ -55,6 +55,8 @@ static const struct kind_row kinds[MESSAGE_KIND_END] = {
 	[MESSAGE_CHANGE_MEMBER] = ADMIN_METHOD("ChangeMember"),
 	[MESSAGE_JOIN] = ADMIN_METHOD("Join"),
 	[MESSAGE_CHECK_ACCESS] = ADMIN_METHOD("CheckAccess"),
+	[MESSAGE_HISTORY] = ADMIN_METHOD("History"),
+	[MESSAGE_SET_HISTORY_LIMITS] = ADMIN_METHOD("SetHistoryLimits"),
 	[MESSAGE_WAIT_ENDED] = {"WaitEnded", NULL, false},
 	[MESSAGE_SESSION_ENDED] = {"SessionEnded", NULL, false},
 };

@@ -39,6 +39,7 @@
 #define WIRE_LIST_MAX 4096 /* locks, sessions, or one lock's parties in a reply */
 #define WIRE_OWNER_MAX_BYTES 256
 #define WIRE_CONTENDERS_MARK_BYTES 16
+#define WIRE_WITHIN_MAX 16 /* sessions around a session */
 #define WIRE_SERVERS_MAX 16
 #define WIRE_CELL_ID_BYTES 16
 
@@ -77,6 +78,8 @@ enum message_kind {
 	MESSAGE_CHANGE_MEMBER,
 	MESSAGE_JOIN,
 	MESSAGE_CHECK_ACCESS,
+	MESSAGE_HISTORY,
+	MESSAGE_SET_HISTORY_LIMITS, /* reply: only a revision */
 	/* Pushed on a stream */
 	MESSAGE_WAIT_ENDED,
 	MESSAGE_SESSION_ENDED, /* reply.error says why; no body */
@@ -189,6 +192,12 @@ struct wire_multi_op {
 	struct bytes handle;
 };
 
+struct wire_history_limits {
+	uint32_t holds;
+	int64_t age_ms;
+	uint64_t size_bytes;
+};
+
 struct request {
 	enum message_kind kind;
 	/* Never sent: the server fills in which client asks, and its address. Empty: not known. */
@@ -217,6 +226,7 @@ struct request {
 			struct bytes host;
 			struct bytes command;
 			uint32_t pid;
+			struct session_id within;
 		} create_session;
 		struct {
 			uint32_t acked_invalidation_count;
@@ -261,6 +271,8 @@ struct request {
 			int64_t wait_ns;       /* 0: no limit */
 			int64_t lock_delay_ns; /* -1: the default */
 			struct bytes owner;
+			bool refuse_deadlock;
+			bool probe;
 		} acquire;
 		struct {
 			struct bytes after;
@@ -297,7 +309,22 @@ struct request {
 			uint32_t limit;
 			bool one;
 			struct bytes after_parties;
+			bool by_path;
+			struct bytes after_path;
+			bool awaited;
 		} list_locks;
+		struct {
+			struct bytes path;
+			uint64_t before_revision;
+			uint32_t limit;
+			uint64_t before;
+			int64_t since_unix_ms;
+			int64_t until_unix_ms; /* 0: any */
+		} history;
+		struct {
+			bool has_holds;
+			struct wire_history_limits limits; /* an age or a size of 0 stays */
+		} set_history_limits;
 		struct {
 			uint64_t after;
 			uint32_t limit;
@@ -390,6 +417,31 @@ struct wire_lock_party {
 	uint64_t fencing_token;
 	uint64_t ticket;
 	struct bytes owner;
+	bool probe;
+	uint32_t within_count;
+	const uint64_t *within;
+};
+
+enum wire_hold_end {
+	WIRE_HOLD_RUNNING,
+	WIRE_HOLD_RELEASED,
+	WIRE_HOLD_SESSION_CLOSED,
+	WIRE_HOLD_SESSION_EXPIRED,
+	WIRE_HOLD_SESSION_ENDED,
+	WIRE_HOLD_REVOKED,
+	WIRE_HOLD_NODE_DELETED,
+	WIRE_HOLD_RESTORED,
+	WIRE_HOLD_UNKNOWN = 255, /* never sent: stands for an end of a newer server */
+};
+
+struct wire_hold {
+	uint64_t ended_revision;
+	int64_t ended_unix_ms;
+	struct wire_lock_party who;
+	struct bytes reason;
+	enum wire_hold_end end;
+	uint32_t waiter_count;
+	int64_t longest_wait_ms;
 };
 
 struct wire_lock_status {
@@ -536,7 +588,18 @@ struct reply {
 			const struct wire_lock_status *locks;
 			uint64_t next;
 			int64_t now_unix_ms;
+			struct bytes next_path;
 		} list_locks;
+		struct {
+			uint32_t count;
+			const struct wire_hold *holds;
+			uint64_t next;
+			int64_t complete_after_unix_ms;
+			uint32_t more_running;
+			struct wire_history_limits limits;
+			uint64_t total_holds, total_bytes;
+			int64_t now_unix_ms;
+		} history; /* with revision */
 		struct {
 			uint32_t count;
 			const struct wire_session_status *sessions;

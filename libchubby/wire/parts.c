@@ -140,8 +140,28 @@ static const struct field lock_party_rows[] = {
 	U64(LockParty, fencing_token, wire_lock_party, fencing_token),
 	U64(LockParty, ticket, wire_lock_party, ticket),
 	SHOWN(LockParty, owner, wire_lock_party, owner, WIRE_TEXT_MAX_BYTES),
+	BOOL(LockParty, probe, wire_lock_party, probe),
+	U64S(LockParty, within_session_ids, wire_lock_party, within, within_count, WIRE_WITHIN_MAX),
 };
 const struct fields wire_lock_party = FIELDS(lock_party_rows);
+
+static const struct field hold_rows[] = {
+	U64(HistoryEntry, revision, wire_hold, ended_revision),
+	I64(HistoryEntry, unix_ms, wire_hold, ended_unix_ms),
+	MESSAGE(HistoryEntry, who, wire_hold, who, &wire_lock_party),
+	SHOWN(HistoryEntry, reason, wire_hold, reason, WIRE_TEXT_MAX_BYTES),
+	ENUM_OR(HistoryEntry, end, wire_hold, end, WIRE_HOLD_RESTORED, WIRE_HOLD_UNKNOWN),
+	U32(HistoryEntry, waiter_count, wire_hold, waiter_count),
+	I64(HistoryEntry, longest_wait_ms, wire_hold, longest_wait_ms),
+};
+const struct fields wire_hold = FIELDS(hold_rows);
+
+static const struct field history_limits_rows[] = {
+	U32(HistoryLimits, holds, wire_history_limits, holds),
+	I64(HistoryLimits, age_ms, wire_history_limits, age_ms),
+	U64(HistoryLimits, size_bytes, wire_history_limits, size_bytes),
+};
+const struct fields wire_history_limits = FIELDS(history_limits_rows);
 
 static const struct field contender_rows[] = {
 	U64(Contender, session_id, wire_lock_party, session),

@@ -176,6 +176,24 @@ static const struct field list_locks_rows[] = {
 	U64(ListLocksReply, next, reply, list_locks.next),
 	REVISION(ListLocksReply),
 	I64(ListLocksReply, now_unix_ms, reply, list_locks.now_unix_ms),
+	TEXT(ListLocksReply, next_path, reply, list_locks.next_path, WIRE_PATH_MAX_BYTES),
+};
+
+static const struct field history_rows[] = {
+	MESSAGES(HistoryReply, entries, reply, history.holds, history.count, &wire_hold,
+		 WIRE_LIST_MAX),
+	U64(HistoryReply, next, reply, history.next),
+	I64(HistoryReply, complete_after_unix_ms, reply, history.complete_after_unix_ms),
+	U32(HistoryReply, more_running, reply, history.more_running),
+	MESSAGE(HistoryReply, limits, reply, history.limits, &wire_history_limits),
+	U64(HistoryReply, total_holds, reply, history.total_holds),
+	U64(HistoryReply, total_bytes, reply, history.total_bytes),
+	REVISION(HistoryReply),
+	I64(HistoryReply, now_unix_ms, reply, history.now_unix_ms),
+};
+
+static const struct field set_history_limits_rows[] = {
+	REVISION(SetHistoryLimitsReply),
 };
 
 static const struct field list_sessions_rows[] = {
@@ -268,6 +286,8 @@ const struct fields wire_replies[MESSAGE_KIND_END] = {
 	[MESSAGE_CHANGE_MEMBER] = FIELDS(change_member_rows),
 	[MESSAGE_JOIN] = FIELDS(join_rows),
 	[MESSAGE_CHECK_ACCESS] = FIELDS(check_access_rows),
+	[MESSAGE_HISTORY] = FIELDS(history_rows),
+	[MESSAGE_SET_HISTORY_LIMITS] = FIELDS(set_history_limits_rows),
 	[MESSAGE_WAIT_ENDED] = FIELDS(wait_ended_rows),
 	[MESSAGE_SESSION_ENDED] = FIELDS(session_ended_rows),
 };

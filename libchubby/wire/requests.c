@@ -43,6 +43,7 @@ static const struct field create_session_rows[] = {
 	U32(CreateSessionRequest, pid, request, create_session.pid),
 	SHOWN(CreateSessionRequest, command, request, create_session.command, WIRE_TEXT_MAX_BYTES),
 	CELL_ID(CreateSessionRequest),
+	U64(CreateSessionRequest, within_session_id, request, create_session.within),
 };
 
 static const struct field keep_alive_rows[] = {
@@ -130,6 +131,8 @@ static const struct field acquire_rows[] = {
 	MS_UP(AcquireRequest, wait_ms, request, acquire.wait_ns),
 	MS_OPTIONAL(AcquireRequest, lock_delay_ms, request, acquire.lock_delay_ns, FIELD_ROUND_UP),
 	TEXT(AcquireRequest, owner, request, acquire.owner, WIRE_OWNER_MAX_BYTES),
+	BOOL(AcquireRequest, refuse_deadlock, request, acquire.refuse_deadlock),
+	BOOL(AcquireRequest, probe, request, acquire.probe),
 };
 
 static const struct field contenders_rows[] = {
@@ -202,6 +205,27 @@ static const struct field list_locks_rows[] = {
 	BOOL(ListLocksRequest, one, request, list_locks.one),
 	BYTES(ListLocksRequest, after_parties, request, list_locks.after_parties,
 	      WIRE_CONTENDERS_MARK_BYTES),
+	BOOL(ListLocksRequest, by_path, request, list_locks.by_path),
+	TEXT(ListLocksRequest, after_path, request, list_locks.after_path, WIRE_PATH_MAX_BYTES),
+	BOOL(ListLocksRequest, awaited, request, list_locks.awaited),
+};
+
+static const struct field history_rows[] = {
+	CELL(HistoryRequest),
+	TEXT(HistoryRequest, path, request, history.path, WIRE_PATH_MAX_BYTES),
+	U64(HistoryRequest, before_revision, request, history.before_revision),
+	U32(HistoryRequest, limit, request, history.limit),
+	U64(HistoryRequest, before, request, history.before),
+	I64(HistoryRequest, since_unix_ms, request, history.since_unix_ms),
+	I64(HistoryRequest, until_unix_ms, request, history.until_unix_ms),
+};
+
+static const struct field set_history_limits_rows[] = {
+	CELL(SetHistoryLimitsRequest),
+	U32_IF(SetHistoryLimitsRequest, holds, request, set_history_limits.limits.holds,
+	       set_history_limits.has_holds),
+	I64(SetHistoryLimitsRequest, age_ms, request, set_history_limits.limits.age_ms),
+	U64(SetHistoryLimitsRequest, size_bytes, request, set_history_limits.limits.size_bytes),
 };
 
 static const struct field list_sessions_rows[] = {
@@ -294,6 +318,8 @@ const struct fields wire_requests[MESSAGE_KIND_END] = {
 	[MESSAGE_CHANGE_MEMBER] = FIELDS(change_member_rows),
 	[MESSAGE_JOIN] = FIELDS(join_rows),
 	[MESSAGE_CHECK_ACCESS] = FIELDS(check_access_rows),
+	[MESSAGE_HISTORY] = FIELDS(history_rows),
+	[MESSAGE_SET_HISTORY_LIMITS] = FIELDS(set_history_limits_rows),
 };
 
 #define BODY(f, number)                                                                            \

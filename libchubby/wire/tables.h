@@ -37,6 +37,8 @@ extern const struct fields wire_dir_entry;
 extern const struct fields wire_multi_op;
 extern const struct fields wire_replica_status;
 extern const struct fields wire_lock_party;
+extern const struct fields wire_hold;
+extern const struct fields wire_history_limits;
 extern const struct fields wire_contender;
 extern const struct fields wire_lock_status;
 extern const struct fields wire_session_status;

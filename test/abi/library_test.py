@@ -88,7 +88,7 @@ BREAKS = {
 ADDITIONS = {
     "a function": source("struct chubby {", "void chubby_more(void);\nvoid chubby_more(void) {}\n"
                                             "struct chubby {"),
-    "an error": header(r"CHUBBY_WRONG_KIND = 39,", "CHUBBY_WRONG_KIND = 39, CHUBBY_MORE = 40,"),
+    "an error": header(r"CHUBBY_WRONG_KIND = 39,", "CHUBBY_WRONG_KIND = 39, CHUBBY_MORE = 400,"),
 }
 NOTHING = {
     "nothing": lambda h, s: (h, s),

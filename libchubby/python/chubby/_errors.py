@@ -47,6 +47,7 @@ class Code(enum.IntEnum):
     MALFORMED = 37
     GUARD_FAILED = 38
     WRONG_KIND = 39
+    DEADLOCK = 40
 
 
 class ChubbyError(Exception):

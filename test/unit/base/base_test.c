@@ -339,7 +339,7 @@ static void error_table(void **state)
 	assert_int_equal(error_grpc_status(ERROR_NOT_FOUND), 5);
 	assert_int_equal(error_exit_code(ERROR_NOT_FOUND), 2);
 	assert_int_equal(error_exit_code(ERROR_OK), 0);
-	for (unsigned n = 0; n <= ERROR_WRONG_KIND; n++) {
+	for (unsigned n = 0; n <= ERROR_DEADLOCK; n++) {
 		enum error e = error_from_number(n);
 
 		assert_int_equal(e, n);

@@ -15,6 +15,7 @@ struct copy {
 	struct node node;
 	struct lock lock;
 	struct session session;
+	struct history_page page;
 	struct keeper keepers[FEW];
 	struct lock_holder holders[FEW];
 	struct lock_waiter waiters[FEW];
@@ -52,6 +53,10 @@ static void copy_row(struct copy *x, const struct row *row)
 		x->session = *row->session;
 		x->row.session = &x->session;
 		COPY_ARRAY(x->results, x->session.results, x->session.result_count);
+		break;
+	case ROW_PAGE:
+		x->page = *row->page;
+		x->row.page = &x->page;
 		break;
 	}
 }

@@ -70,6 +70,8 @@ static const struct fields *inner(const struct fields *t, uint32_t number)
 	X(BODY_OF(lease_raise), LeaseRaiseBody)                                                    \
 	X(BODY_OF(digest), DigestBody)                                                             \
 	X(inner(BODY_OF(digest), chubby_internal_DigestBody_digest_tag), Digest)                   \
+	X(BODY_OF(history_limits), HistoryLimitsBody)                                              \
+	X(&codec_rows[ROW_PAGE], PageRow)                                                          \
 	X(&codec_rows[ROW_META], MetaRow)                                                          \
 	X(&codec_rows[ROW_NODE], NodeRow)                                                          \
 	X(ROW_PART(ROW_NODE, NodeRow, keepers), KeeperRow)                                         \
@@ -283,6 +285,7 @@ struct objects {
 	struct node node;
 	struct lock lock;
 	struct session_wire session;
+	struct history_page page;
 };
 
 static struct row random_row(struct setting *s, enum row_kind kind, struct objects *o)
@@ -314,6 +317,11 @@ static struct row random_row(struct setting *s, enum row_kind kind, struct objec
 		row.session = &o->session.session;
 		row.key = o->session.session.id.n;
 		break;
+	case ROW_PAGE:
+		fill(&s->rng, &s->arena, &codec_rows[kind], (uint8_t *)&o->page);
+		row.page = &o->page;
+		row.key = o->page.first;
+		break;
 	}
 	return row;
 }
@@ -333,6 +341,8 @@ static void assert_same_row(const struct row *a, const struct row *b)
 				 a->node->kind == NODE_FILE ? bytes_hash(a->node->contents) : 0);
 	} else if (a->kind == ROW_LOCK) {
 		assert_same(&codec_rows[ROW_LOCK], a->lock, b->lock);
+	} else if (a->kind == ROW_PAGE) {
+		assert_same(&codec_rows[ROW_PAGE], a->page, b->page);
 	} else {
 		struct session_wire x = {.session = *a->session}, y = {.session = *b->session};
 
@@ -346,7 +356,7 @@ static void rows_are_read_as_written(void **state)
 	struct objects o;
 
 	setting_init(&s, 41);
-	for (enum row_kind kind = ROW_META; kind <= ROW_SESSION; kind++) {
+	for (enum row_kind kind = ROW_META; kind <= ROW_PAGE; kind++) {
 		for (int i = 0; i < 2 * ROUNDS; i++, setting_next(&s)) {
 			struct row row = random_row(&s, kind, &o), back, other;
 			struct bytes b;

@@ -78,7 +78,7 @@ static void test_bad_requests_stay_outside(void **state)
 		grpc_status_code code;
 	} rows[] = {
 		{"/chubby.v1.Chubby/NoSuchMethod", 0, GRPC_STATUS_UNIMPLEMENTED},
-		{"/chubby.v1.Admin/History", 0, GRPC_STATUS_UNIMPLEMENTED},
+		{"/chubby.v1.Admin/NoSuchMethod", 0, GRPC_STATUS_UNIMPLEMENTED},
 		{"/nonsense", 5, GRPC_STATUS_UNIMPLEMENTED},
 		{FIND_MASTER, 5, GRPC_STATUS_INVALID_ARGUMENT},
 		{FIND_MASTER, WIRE_LANES_MAX_BYTES + 1, GRPC_STATUS_RESOURCE_EXHAUSTED},

@@ -133,7 +133,7 @@ static void fill_number(struct rng *r, const struct field *f, uint8_t *at)
 		memcpy(at, &flag, sizeof(flag));
 		break;
 	case FIELD_ERROR:
-		small = 1 + small % ERROR_WRONG_KIND;
+		small = 1 + small % ERROR_DEADLOCK;
 		memcpy(at, &small, sizeof(small));
 		break;
 	case FIELD_ENUM:

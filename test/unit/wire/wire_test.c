@@ -78,6 +78,12 @@ static void assert_same(const struct fields *t, const void *a, const void *b)
 	X(wire_requests[MESSAGE_TRANSFER_MASTER], TransferMasterRequest)                           \
 	X(wire_requests[MESSAGE_BACKUP], BackupRequest)                                            \
 	X(wire_requests[MESSAGE_CHECK_ACCESS], CheckAccessRequest)                                 \
+	X(wire_requests[MESSAGE_HISTORY], HistoryRequest)                                          \
+	X(wire_requests[MESSAGE_SET_HISTORY_LIMITS], SetHistoryLimitsRequest)                      \
+	X(wire_hold, HistoryEntry)                                                                 \
+	X(wire_history_limits, HistoryLimits)                                                      \
+	X(wire_replies[MESSAGE_HISTORY], HistoryReply)                                             \
+	X(wire_replies[MESSAGE_SET_HISTORY_LIMITS], SetHistoryLimitsReply)                         \
 	X(wire_replies[MESSAGE_FIND_MASTER], FindMasterReply)                                      \
 	X(wire_replies[MESSAGE_CREATE_SESSION], CreateSessionReply)                                \
 	X(wire_replies[MESSAGE_KEEP_ALIVE], KeepAliveReply)                                        \

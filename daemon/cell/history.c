@@ -1,0 +1,163 @@
+/* Notes the holds that end, and keeps the history within its limits. history.h has the design. */
+#include "cell/history.h"
+
+#include "base/check.h"
+
+/* Pages that are removed at most. The first number makes room for the largest new page even if all
+ * old ones are small, so the history never grows beyond its size. */
+#define PAGES_FOR_A_HOLD 32
+#define PAGES_FOR_AN_ENTRY 4
+#define PAGES_FOR_THE_LIMITS 1024
+
+/* ---- limits -------------------------------------------------------------------------------- */
+
+struct history_limits cell_history_limits(const struct cell *c)
+{
+	const struct history_limits defaults = {HISTORY_HOLDS_DEFAULT, HISTORY_AGE_DEFAULT_MS,
+						HISTORY_SIZE_DEFAULT_BYTES};
+
+	return c->meta.history.limits.age_ms != 0 ? c->meta.history.limits : defaults;
+}
+
+bool history_is_kept(const struct cell *c)
+{
+	return c->meta.format >= CELL_FORMAT_HISTORY && cell_history_limits(c).holds > 0;
+}
+
+bool history_limits_are_sound(const struct history_limits *limits)
+{
+	return limits->holds <= HISTORY_HOLDS_MAX &&
+	       (limits->age_ms == 0 ||
+		(limits->age_ms >= HISTORY_AGE_MIN_MS && limits->age_ms <= HISTORY_AGE_MAX_MS)) &&
+	       (limits->size_bytes == 0 || (limits->size_bytes >= HISTORY_SIZE_MIN_BYTES &&
+					    limits->size_bytes <= HISTORY_SIZE_MAX_BYTES));
+}
+
+bool history_meta_is_sound(const struct cell_meta *m)
+{
+	const struct history_limits *limits = &m->history.limits;
+
+	return history_limits_are_sound(limits) && m->history.last_number <= INT64_MAX &&
+	       (limits->age_ms == 0) == (limits->size_bytes == 0);
+}
+
+struct history_totals cell_history_totals(const struct cell *c)
+{
+	return c->history->totals;
+}
+
+bool cell_history_has_excess(const struct cell *c, int64_t wall_unix_ms)
+{
+	const struct page_entry *oldest = TAILQ_FIRST(&c->history->by_age);
+	const struct history_limits limits = cell_history_limits(c);
+
+	return oldest != NULL &&
+	       (limits.holds == 0 || c->history->totals.size_bytes > limits.size_bytes ||
+		(wall_unix_ms > limits.age_ms &&
+		 oldest->last.ended_unix_ms < wall_unix_ms - limits.age_ms));
+}
+
+static void remove_excess(struct cell *c, uint32_t pages)
+{
+	while (pages-- > 0 && cell_history_has_excess(c, c->meta.wall_unix_ms))
+		page_remove(c, TAILQ_FIRST(&c->history->by_age));
+}
+
+/* Removes the first pages of a path, as long as the others have enough holds. */
+static void remove_excess_of(struct cell *c, struct path_history *of)
+{
+	const uint32_t limit = cell_history_limits(c).holds;
+
+	for (uint32_t i = 0; i < PAGES_FOR_A_HOLD; i++) {
+		struct page_entry *first = TAILQ_FIRST(&of->pages);
+
+		if (of->holds - first->count < limit)
+			return;
+		page_remove(c, first);
+	}
+}
+
+void history_tend(struct cell *c, int64_t former_unix_ms)
+{
+	struct history_meta *h = &c->meta.history;
+
+	if (c->meta.format < CELL_FORMAT_HISTORY)
+		return;
+	if (h->began_unix_ms == 0)
+		h->began_unix_ms = former_unix_ms > 0 ? former_unix_ms : 1;
+	remove_excess(c, PAGES_FOR_AN_ENTRY);
+	/* These two must not stay in the future when a wrong clock has been set right. */
+	if (h->began_unix_ms > c->meta.wall_unix_ms && c->meta.wall_unix_ms > 0)
+		h->began_unix_ms = c->meta.wall_unix_ms;
+	if (h->forgotten_unix_ms > c->meta.wall_unix_ms)
+		h->forgotten_unix_ms = c->meta.wall_unix_ms;
+}
+
+enum error apply_history_limits(struct cell *c, const struct entry *e, struct result *r)
+{
+	const struct history_limits *wanted = &e->history_limits.limits;
+	struct history_limits limits = cell_history_limits(c);
+
+	(void)r;
+	if (c->meta.format < CELL_FORMAT_HISTORY || !history_limits_are_sound(wanted))
+		return ERROR_MALFORMED;
+	if (e->history_limits.has_holds && limits.holds == 0 && wanted->holds > 0)
+		c->meta.history.began_unix_ms = c->meta.wall_unix_ms;
+	if (e->history_limits.has_holds)
+		limits.holds = wanted->holds;
+	if (wanted->age_ms != 0)
+		limits.age_ms = wanted->age_ms;
+	if (wanted->size_bytes != 0)
+		limits.size_bytes = wanted->size_bytes;
+	c->meta.history.limits = limits;
+	remove_excess(c, PAGES_FOR_THE_LIMITS);
+	return ERROR_OK;
+}
+
+/* ---- a hold ends --------------------------------------------------------------------------- */
+
+struct past_hold hold_describe(const struct cell *c, const struct lock *l,
+			       const struct lock_holder *h, const struct pending_drops *gaps)
+{
+	const struct session *s = cell_session(c, h->session);
+	struct past_hold hold = {
+		.mode = l->mode,
+		.token = l->period,
+		.since_unix_ms = h->since_unix_ms,
+		.waiter_count = l->waiter_count - (gaps != NULL ? gaps->count : 0),
+		.session = h->session,
+		.handle = h->handle,
+		.pid = s->pid,
+		.principal = s->principal,
+		.host = s->host,
+		.command = command_for_display(s->command),
+		.owner = h->owner,
+	};
+
+	/* A waiter that has left a gap still has its time. */
+	if (hold.waiter_count > 0)
+		hold.longest_wait_ms = waited_ms(c, &l->waiters[0]);
+	return hold;
+}
+
+void history_add(struct cell *c, struct bytes path, struct past_hold *hold, enum hold_end end)
+{
+	if (!history_is_kept(c))
+		return;
+	hold->number = ++c->meta.history.last_number;
+	hold->end = end;
+	hold->ended = c->meta.revision;
+	hold->ended_unix_ms = c->meta.wall_unix_ms;
+	remove_excess_of(c, pages_append(c, path, hold));
+	remove_excess(c, PAGES_FOR_A_HOLD);
+}
+
+void history_note(struct cell *c, const struct node_entry *n, uint32_t position, enum hold_end end)
+{
+	const struct lock *l = n->node.lock;
+	struct past_hold hold;
+
+	CHECK(position < l->holder_count);
+	hold = hold_describe(c, l, &l->holders[position], NULL);
+	history_add(c, n->node.path, &hold, end);
+}

@@ -1,0 +1,96 @@
+/*
+ * The history of locks: the holds that have ended, for each path (docs/design.md, 4).
+ *
+ *   history.c        notes a hold, and keeps the limits
+ *   history_pages.c  the pages and their indexes; loads and checks them
+ *   history_holds.c  the bytes of a hold in a page
+ *   history_find.c   answers questions
+ *
+ * A page is one row, with up to HISTORY_PAGE_HOLDS_MAX holds of one path. A row for each hold would
+ * cost a busy lock two statements of SQLite for each release. Only the last page of a path grows,
+ * and pages are removed as a whole.
+ *
+ * All pages stand in one list, in the order of their last holds. So the page that has to go next is
+ * the first one of that list, and it is also the first one of its path.
+ */
+#ifndef CHUBBY_CELL_HISTORY_H
+#define CHUBBY_CELL_HISTORY_H
+
+#include "cell/cell_internal.h"
+
+#include <sys/queue.h>
+
+TAILQ_HEAD(page_list, page_entry);
+RB_HEAD(page_tree, page_entry);
+RB_HEAD(path_tree, path_history);
+
+/* The numbers of a hold from which the next one in its page is counted; zero before the first. */
+struct hold_base {
+	uint64_t number;
+	struct revision ended;
+	int64_t ended_unix_ms;
+	struct session_id session;
+};
+
+struct page_entry {
+	struct history_page page; /* its path is borrowed from `of` */
+	RB_ENTRY(page_entry) by_first;
+	TAILQ_ENTRY(page_entry) by_age;
+	TAILQ_ENTRY(page_entry) in_path;
+	struct path_history *of;
+	struct tracked row;
+	/* These are derived from the holds. */
+	uint32_t count;
+	struct hold_base last;
+	int64_t first_ended_unix_ms;
+	int64_t from_unix_ms, to_unix_ms; /* all times of the holds lie between these */
+};
+
+/* A path that has at least one page. */
+struct path_history {
+	RB_ENTRY(path_history) link;
+	struct bytes path; /* follows in the same memory */
+	struct page_list pages;
+	uint64_t holds;
+};
+
+struct history {
+	struct page_tree pages; /* owned */
+	struct path_tree paths; /* owned */
+	struct page_list by_age;
+	struct history_totals totals;
+};
+
+/* ---- history_holds.c ----------------------------------------------------------------------- */
+
+/* Writes the hold that follows `base` in a page, and returns its size. */
+size_t hold_write(const struct past_hold *hold, const struct hold_base *base,
+		  uint8_t ret_bytes[HISTORY_PAGE_MAX_BYTES]);
+/* Reads all holds of a page, and returns their number; 0: the bytes make no sense. */
+uint32_t holds_read(struct bytes holds, struct past_hold ret_holds[HISTORY_PAGE_HOLDS_MAX]);
+
+/* ---- history_pages.c ----------------------------------------------------------------------- */
+
+struct history *history_new(void);
+void history_free(struct history *h);
+struct path_history *path_history_find(const struct cell *c, struct bytes path);
+struct page_entry *page_find(const struct cell *c, uint64_t first);
+/* Returns the first page at or above `first`. */
+struct page_entry *page_from(const struct cell *c, uint64_t first);
+/* Adds the hold to the last page of the path, or begins a page for it. Returns the path's pages. */
+struct path_history *pages_append(struct cell *c, struct bytes path, const struct past_hold *hold);
+/* Removes a page that is the first one of its path, and the path with its last page. */
+void page_remove(struct cell *c, struct page_entry *p);
+
+MUST_USE enum error page_load(struct cell *c, const struct history_page *stored);
+/* Puts the loaded pages in order. */
+void pages_link(struct cell *c);
+/* Returns NULL, or what is wrong with the pages (C8). */
+const char *pages_check(const struct cell *c);
+
+/* ---- history.c ----------------------------------------------------------------------------- */
+
+bool history_is_kept(const struct cell *c);
+bool history_meta_is_sound(const struct cell_meta *m);
+
+#endif

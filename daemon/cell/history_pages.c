@@ -1,0 +1,273 @@
+/* The pages of the history: their indexes, how they grow and go, and how they are loaded. */
+#include "cell/history.h"
+
+#include "base/check.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* SQLite gives a row of more than about 1,000 bytes a further block of the file. A page stays below
+ * that, unless its first hold is larger. */
+#define SMALL_PAGE_BYTES 900
+#define BLOCK_BYTES 4096
+/* The holds of a page end within this time, so that none stays much longer than the limit of age. */
+#define PAGE_SPAN_MS (UINT64_C(3600) * 1000)
+
+static int page_compare(const struct page_entry *a, const struct page_entry *b)
+{
+	return a->page.first < b->page.first ? -1 : a->page.first > b->page.first;
+}
+
+static int path_compare(const struct path_history *a, const struct path_history *b)
+{
+	return bytes_compare(a->path, b->path);
+}
+
+RB_PROTOTYPE(page_tree, page_entry, by_first, page_compare)
+RB_PROTOTYPE(path_tree, path_history, link, path_compare)
+RB_GENERATE(page_tree, page_entry, by_first, page_compare)
+RB_GENERATE(path_tree, path_history, link, path_compare)
+
+struct history *history_new(void)
+{
+	struct history *h = mem_zalloc(sizeof(*h));
+
+	TAILQ_INIT(&h->by_age);
+	return h;
+}
+
+void history_free(struct history *h)
+{
+	struct path_history *of;
+	struct page_entry *p;
+
+	while ((p = RB_ROOT(&h->pages)) != NULL) {
+		RB_REMOVE(page_tree, &h->pages, p);
+		owned_free(&p->page.holds);
+		free(p);
+	}
+	while ((of = RB_ROOT(&h->paths)) != NULL) {
+		RB_REMOVE(path_tree, &h->paths, of);
+		free(of);
+	}
+	free(h);
+}
+
+struct path_history *path_history_find(const struct cell *c, struct bytes path)
+{
+	struct path_history key;
+
+	key.path = path;
+	return RB_FIND(path_tree, &c->history->paths, &key);
+}
+
+struct page_entry *page_from(const struct cell *c, uint64_t first)
+{
+	struct page_entry key;
+
+	key.page.first = first;
+	return RB_NFIND(page_tree, &c->history->pages, &key);
+}
+
+struct page_entry *page_find(const struct cell *c, uint64_t first)
+{
+	struct page_entry *p = page_from(c, first);
+
+	return p != NULL && p->page.first == first ? p : NULL;
+}
+
+/* ---- growing and going --------------------------------------------------------------------- */
+
+/* Returns what the page counts for in the limit of size. That is no less than it takes in RAM, or
+ * in a file whose blocks are half full. */
+static uint64_t page_cost_bytes(const struct page_entry *p)
+{
+	const uint64_t size = p->page.path.size + p->page.holds.size;
+
+	return 320 + 2 * size + (size > SMALL_PAGE_BYTES ? BLOCK_BYTES : 0);
+}
+
+static struct path_history *path_history_ensure(struct cell *c, struct bytes path)
+{
+	struct path_history *of = path_history_find(c, path);
+
+	if (of != NULL)
+		return of;
+	of = mem_zalloc(sizeof(*of) + path.size);
+	memcpy(of + 1, path.data, path.size);
+	of->path = (struct bytes){(const uint8_t *)(of + 1), path.size};
+	TAILQ_INIT(&of->pages);
+	RB_INSERT(path_tree, &c->history->paths, of);
+	return of;
+}
+
+/* Makes a page without holds, which is in neither list yet. */
+static struct page_entry *page_new(struct cell *c, struct path_history *of, uint64_t first,
+				   int64_t complete_after_unix_ms)
+{
+	struct page_entry *p = mem_zalloc(sizeof(*p));
+
+	p->page = (struct history_page){.first = first,
+					.path = of->path,
+					.complete_after_unix_ms = complete_after_unix_ms};
+	p->of = of;
+	p->from_unix_ms = INT64_MAX;
+	p->to_unix_ms = INT64_MIN;
+	CHECK(RB_INSERT(page_tree, &c->history->pages, p) == NULL);
+	c->history->totals.size_bytes += page_cost_bytes(p);
+	return p;
+}
+
+static void page_add_bytes(struct cell *c, struct page_entry *p, struct bytes more)
+{
+	struct bytes *holds = &p->page.holds;
+	uint8_t *data = mem_realloc_array((void *)(uintptr_t)holds->data, holds->size + more.size,
+					  1);
+
+	c->history->totals.size_bytes -= page_cost_bytes(p);
+	memcpy(data + holds->size, more.data, more.size);
+	*holds = (struct bytes){data, holds->size + more.size};
+	c->history->totals.size_bytes += page_cost_bytes(p);
+}
+
+static void page_count_hold(struct cell *c, struct page_entry *p, const struct past_hold *hold)
+{
+	if (p->count++ == 0)
+		p->first_ended_unix_ms = hold->ended_unix_ms;
+	p->last = (struct hold_base){hold->number, hold->ended, hold->ended_unix_ms, hold->session};
+	if (hold->since_unix_ms < p->from_unix_ms)
+		p->from_unix_ms = hold->since_unix_ms;
+	if (hold->ended_unix_ms > p->to_unix_ms)
+		p->to_unix_ms = hold->ended_unix_ms;
+	p->of->holds++;
+	c->history->totals.holds++;
+}
+
+/* A clock that has gone back closes the page too. */
+static bool page_has_room(const struct page_entry *p, const struct past_hold *hold, size_t size)
+{
+	return p->count < HISTORY_PAGE_HOLDS_MAX &&
+	       p->page.path.size + p->page.holds.size + size <= SMALL_PAGE_BYTES &&
+	       (uint64_t)hold->ended_unix_ms - (uint64_t)p->first_ended_unix_ms <= PAGE_SPAN_MS;
+}
+
+struct path_history *pages_append(struct cell *c, struct bytes path, const struct past_hold *hold)
+{
+	struct path_history *of = path_history_ensure(c, path);
+	struct page_entry *p = TAILQ_LAST(&of->pages, page_list);
+	uint8_t bytes[HISTORY_PAGE_MAX_BYTES];
+	size_t size = p != NULL ? hold_write(hold, &p->last, bytes) : 0;
+
+	if (p != NULL && page_has_room(p, hold, size)) {
+		TAILQ_REMOVE(&c->history->by_age, p, by_age);
+	} else {
+		p = page_new(c, of, hold->number,
+			     p != NULL ? p->last.ended_unix_ms : c->meta.history.forgotten_unix_ms);
+		TAILQ_INSERT_TAIL(&of->pages, p, in_path);
+		size = hold_write(hold, &p->last, bytes);
+	}
+	TAILQ_INSERT_TAIL(&c->history->by_age, p, by_age);
+	page_add_bytes(c, p, (struct bytes){bytes, size});
+	page_count_hold(c, p, hold);
+	page_touch(c, &p->page, &p->row);
+	return of;
+}
+
+void page_remove(struct cell *c, struct page_entry *p)
+{
+	struct history *h = c->history;
+	struct path_history *of = p->of;
+
+	CHECK(p == TAILQ_FIRST(&of->pages));
+	TAILQ_REMOVE(&of->pages, p, in_path);
+	TAILQ_REMOVE(&h->by_age, p, by_age);
+	RB_REMOVE(page_tree, &h->pages, p);
+	row_forget(c, ROW_PAGE, p->page.first, &p->row);
+	of->holds -= p->count;
+	h->totals.holds -= p->count;
+	h->totals.size_bytes -= page_cost_bytes(p);
+	if (of->holds == 0) {
+		if (p->last.ended_unix_ms > c->meta.history.forgotten_unix_ms)
+			c->meta.history.forgotten_unix_ms = p->last.ended_unix_ms;
+		RB_REMOVE(path_tree, &h->paths, of);
+		free(of);
+	}
+	owned_free(&p->page.holds);
+	free(p);
+}
+
+/* ---- loading and checking ------------------------------------------------------------------ */
+
+enum error page_load(struct cell *c, const struct history_page *stored)
+{
+	struct past_hold holds[HISTORY_PAGE_HOLDS_MAX];
+	struct page_entry *p;
+	uint32_t count;
+
+	if (stored == NULL || path_check(stored->path) != ERROR_OK ||
+	    stored->holds.size > HISTORY_PAGE_MAX_BYTES || page_find(c, stored->first) != NULL)
+		return ERROR_STORAGE_CORRUPT;
+	count = holds_read(stored->holds, holds);
+	if (count == 0 || holds[0].number != stored->first)
+		return ERROR_STORAGE_CORRUPT;
+	p = page_new(c, path_history_ensure(c, stored->path), stored->first,
+		     stored->complete_after_unix_ms);
+	page_add_bytes(c, p, stored->holds);
+	for (uint32_t i = 0; i < count; i++)
+		page_count_hold(c, p, &holds[i]);
+	p->row.hash = digest_of_page(&p->page);
+	return ERROR_OK;
+}
+
+static int compare_ages(const void *left, const void *right)
+{
+	const uint64_t a = (*(struct page_entry *const *)left)->last.number;
+	const uint64_t b = (*(struct page_entry *const *)right)->last.number;
+
+	return a < b ? -1 : a > b;
+}
+
+void pages_link(struct cell *c)
+{
+	struct page_entry **all, *p;
+	size_t count = 0;
+
+	RB_FOREACH(p, page_tree, &c->history->pages)
+		count++;
+	all = mem_realloc_array(NULL, count + 1, sizeof(struct page_entry *));
+	count = 0;
+	RB_FOREACH(p, page_tree, &c->history->pages)
+		all[count++] = p;
+	qsort(all, count, sizeof(struct page_entry *), compare_ages);
+	for (size_t i = 0; i < count; i++) {
+		TAILQ_INSERT_TAIL(&c->history->by_age, all[i], by_age);
+		TAILQ_INSERT_TAIL(&all[i]->of->pages, all[i], in_path);
+	}
+	free(all);
+}
+
+const char *pages_check(const struct cell *c)
+{
+	const struct history *h = c->history;
+	struct history_totals totals = {0};
+	const struct page_entry *p;
+	uint64_t before = 0;
+
+	TAILQ_FOREACH(p, &h->by_age, by_age)
+	{
+		const struct page_entry *next = TAILQ_NEXT(p, in_path);
+
+		if (p->last.number <= before ||
+		    (next != NULL && next->page.first <= p->last.number))
+			return "C8: pages of the history overlap";
+		if (p->last.number > c->meta.history.last_number ||
+		    p->last.ended.n > c->meta.revision.n)
+			return "C8: a hold in the history is newer than the cell";
+		before = p->last.number;
+		totals.holds += p->count;
+		totals.size_bytes += page_cost_bytes(p);
+	}
+	if (totals.holds != h->totals.holds || totals.size_bytes != h->totals.size_bytes)
+		return "the totals of the history are not those of its pages";
+	return NULL;
+}

@@ -1,0 +1,87 @@
+/*
+ * The index of the locks that are in use, by their paths. Most locks of a large cell are free, so
+ * the lists of operators come from here. A second tree has only the locks with waiters.
+ */
+#include "cell/cell_internal.h"
+
+#include "base/check.h"
+
+#include <stdlib.h>
+
+/* Inside a multi, a node may have the path of one that is not destroyed yet. */
+static int used_compare(const struct used_lock *a, const struct used_lock *b)
+{
+	const int order = bytes_compare(a->node->path, b->node->path);
+
+	if (order != 0)
+		return order;
+	return a->node->instance < b->node->instance ? -1 : a->node->instance > b->node->instance;
+}
+
+RB_PROTOTYPE(used_tree, used_lock, by_path, used_compare)
+RB_PROTOTYPE(awaited_tree, used_lock, awaited_by_path, used_compare)
+RB_GENERATE(used_tree, used_lock, by_path, used_compare)
+RB_GENERATE(awaited_tree, used_lock, awaited_by_path, used_compare)
+
+static bool is_in_use(const struct lock *l)
+{
+	return l->holder_count > 0 || l->waiter_count > 0 || lock_delayed(l);
+}
+
+static void set_awaited(struct cell *c, struct used_lock *used, bool awaited)
+{
+	if (awaited && !used->awaited)
+		CHECK(RB_INSERT(awaited_tree, &c->index->awaited_locks, used) == NULL);
+	else if (!awaited && used->awaited)
+		RB_REMOVE(awaited_tree, &c->index->awaited_locks, used);
+	used->awaited = awaited;
+}
+
+void used_lock_remove(struct cell *c, struct lock_entry *l)
+{
+	if (l->used == NULL)
+		return;
+	set_awaited(c, l->used, false);
+	RB_REMOVE(used_tree, &c->index->used_locks, l->used);
+	free(l->used);
+	l->used = NULL;
+}
+
+void used_lock_update(struct cell *c, struct node_entry *n)
+{
+	struct lock_entry *l = lock_of(n);
+
+	if (!is_in_use(&l->lock)) {
+		used_lock_remove(c, l);
+		return;
+	}
+	if (l->used == NULL) {
+		l->used = mem_zalloc(sizeof(*l->used));
+		l->used->node = &n->node;
+		CHECK(RB_INSERT(used_tree, &c->index->used_locks, l->used) == NULL);
+	}
+	set_awaited(c, l->used, l->lock.waiter_count > 0);
+}
+
+const struct node *cell_used_lock_after(const struct cell *c, struct bytes after, bool awaited)
+{
+	const struct node last = {.path = after, .instance = UINT64_MAX};
+	struct used_lock key = {.node = &last};
+	const struct used_lock *used = awaited ? RB_NFIND(awaited_tree, &c->index->awaited_locks,
+							  &key)
+					       : RB_NFIND(used_tree, &c->index->used_locks, &key);
+
+	return used != NULL ? used->node : NULL;
+}
+
+const char *used_locks_check(const struct cell *c)
+{
+	struct lock_entry *l;
+
+	RB_FOREACH(l, lock_tree, &c->index->locks) {
+		if ((l->used != NULL) != is_in_use(&l->lock) ||
+		    (l->used != NULL && l->used->awaited != (l->lock.waiter_count > 0)))
+			return "the index of the locks in use does not agree with a lock";
+	}
+	return NULL;
+}
