@@ -67,12 +67,16 @@ static const struct question {
 	{MESSAGE_JOIN, "without one", 0, true},
 	{MESSAGE_CHECK_ACCESS, "about oneself", 0, false},
 	{MESSAGE_CHECK_ACCESS, "about another", 0, true},
+	{MESSAGE_HISTORY, "of a node", 0, false},
+	{MESSAGE_HISTORY, "of a node that is gone", 0, true},
+	{MESSAGE_SET_HISTORY_LIMITS, NULL, 0, false},
 };
 #define QUESTIONS (sizeof(questions) / sizeof(questions[0]))
 
 static void prepare(struct world *w)
 {
 	access_world(w);
+	cell_raise_format(w->cell, CELL_FORMAT);
 	make_node(w, "/ls/local/acl/owners", "spiffe://local/client/owner");
 	make_node(w, "/ls/local/acl/writers", "@owners\nspiffe://local/client/writer");
 	make_node(w, "/ls/local/acl/readers", "@writers\nspiffe://local/client/reader");
@@ -154,6 +158,9 @@ static void fill(struct world *w, const struct question *q, const char *who, str
 	case MESSAGE_LIST_LOCKS:
 		if (q->create)
 			r->list_locks.path = bytes_of_text(FILE_PATH);
+		break;
+	case MESSAGE_HISTORY:
+		r->history.path = bytes_of_text(q->create ? "/ls/local/data/gone" : FILE_PATH);
 		break;
 	case MESSAGE_END_SESSION_OF:
 		r->end_session_of.session = session_of(w, ADMINISTRATOR);

@@ -171,6 +171,7 @@ GOOD = {
         cell="local", path=f"/ls/local/s{u.id}-{u.names}"))[1],
     "CheckAccess": lambda u: admin_pb.CheckAccessRequest(cell="local", path="/ls/local"),
     "History": lambda u: admin_pb.HistoryRequest(cell="local", path="/ls/local"),
+    "SetHistoryLimits": lambda u: admin_pb.SetHistoryLimitsRequest(cell="local", holds=1000),
     "Backup": lambda u: admin_pb.BackupRequest(cell="local"),
     # Of these even the good ones must name another cell: they would move what the test rests on.
     "TransferMaster": lambda u: admin_pb.TransferMasterRequest(cell="other"),

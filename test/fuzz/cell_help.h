@@ -51,7 +51,7 @@ static inline void check_cell(const struct cell *c)
 
 static inline struct cell *cell_of_genesis(void)
 {
-	struct cell_genesis g = {.cell_id_high = 1, .cell_id_low = 2};
+	struct cell_genesis g = {.cell_id_high = 1, .cell_id_low = 2, .format = CELL_FORMAT};
 
 	g.name = bytes_of_text("local");
 	memset(g.handle_key, 7, sizeof(g.handle_key));

@@ -90,6 +90,8 @@ static struct app_op *ask_acquire(struct world *w, struct sim_app *a, uint32_t n
 	op->request.acquire.try_only = rng_chance(&w->client_rng, 150000);
 	op->request.acquire.owner = bytes_of_text(op->request.acquire.try_only ? "" : "an owner");
 	op->request.acquire.lock_delay_ns = rng_between(&w->client_rng, 0, 2) * NS_PER_S;
+	op->request.acquire.refuse_deadlock = op->request.acquire.lock_delay_ns == NS_PER_S &&
+					      !w->options->old_cell;
 	a->handles[node].acquires = true;
 	return op;
 }

@@ -122,6 +122,7 @@ void sim_model_origin(struct model *m, const struct sim_origin *origin)
 {
 	char path[] = "/l0";
 
+	m->revision = cell_meta(origin->cell)->revision.n;
 	for (uint32_t i = 0; i < SIM_LOCKS + SIM_COUNTERS; i++) {
 		bool is_lock = i < SIM_LOCKS;
 		const struct node *n;
@@ -220,7 +221,8 @@ void model_granted(struct world *w, struct model *m, const struct cell *c, struc
 	CHECK(l->held < MODEL_QUEUE_MAX);
 	l->holders[l->held++] = (struct model_party){.session = what->session,
 						     .handle = what->handle,
-						     .grant = *grant};
+						     .grant = *grant,
+						     .mode = what->mode};
 	l->mode = what->mode;
 	l->last_token = what->token.n;
 	noted.applied = cell_meta(c)->revision.n;
@@ -266,7 +268,8 @@ static void acquired(struct world *w, struct model *m, const struct cell *c, con
 		CHECK(l->waiting < MODEL_QUEUE_MAX);
 		l->waiters[l->waiting++] = (struct model_party){.session = e->session,
 								.handle = e->acquire.handle,
-								.ticket = r->ticket.n};
+								.ticket = r->ticket.n,
+								.mode = e->acquire.mode};
 	}
 }
 
@@ -414,6 +417,7 @@ void sim_model_apply(struct world *w, struct model *m, const struct cell *c, con
 {
 	const struct result *r = &o->result;
 
+	model_past_check(w, m, c, e, o);
 	if (o->repeated) {
 		if (o->effect_count > 0)
 			sim_fail(w, "a repeated command has effects");
@@ -428,6 +432,8 @@ void sim_model_apply(struct world *w, struct model *m, const struct cell *c, con
 	}
 	if (r->error == ERROR_OK && e->kind == ENTRY_NODE_CREATE && r->created)
 		model_node_created(w, m, c, cell_node(c, r->instance));
+	if (e->kind == ENTRY_ACQUIRE && (r->ticket.n != 0 || r->error == ERROR_DEADLOCK))
+		model_circle_check(w, m, model_lock_find(m, e->acquire.instance), e, r->error);
 	if (r->error == ERROR_OK && e->kind == ENTRY_ACQUIRE)
 		acquired(w, m, c, e, r);
 	if (r->error == ERROR_OK && e->kind == ENTRY_NODE_WRITE)

@@ -15,6 +15,7 @@ struct model_party {
 	struct handle_id handle;
 	struct grant grant; /* of a holder */
 	uint64_t ticket;    /* of a waiter */
+	enum lock_mode mode;
 };
 
 struct model_lock {
@@ -59,6 +60,7 @@ struct model_gone {
 struct model {
 	struct model_lock locks[SIM_LOCKS];
 	struct model_counter counters[SIM_COUNTERS];
+	uint64_t revision;          /* of the entry before */
 	struct model_grant *grants; /* owned */
 	struct model_gone *gone;    /* owned; nodes that were deleted */
 };
@@ -75,6 +77,14 @@ void model_granted(struct world *w, struct model *m, const struct cell *c, struc
 		   const struct grant *grant, const struct sim_grant *what);
 void model_written(struct world *w, struct model *m, const struct cell *c, uint64_t instance);
 void model_effect(struct world *w, struct model *m, const struct cell *c, const struct effect *f);
+
+/* checker_circles.c: checks an acquire before the model has noted it. */
+void model_circle_check(struct world *w, const struct model *m, const struct model_lock *l,
+			const struct entry *e, enum error error);
+
+/* checker_past.c: checks the cell's history of locks after an entry. */
+void model_past_check(struct world *w, struct model *m, const struct cell *c, const struct entry *e,
+		      const struct outcome *o);
 
 /* checker_multi.c */
 void model_multi(struct world *w, struct model *m, const struct cell *c, const struct entry *e,

@@ -1,16 +1,16 @@
 /*
  * A replica whose state becomes wrong in memory.
  *
- * The fault changes the cell's clock for display: no answer that is checked depends on it, and it
- * is part of the digest of every later revision. One replica at a time is wrong, and a majority of
- * the others is up. Then the wrong replica must give its state up, whether it leads or follows, and
- * no other replica may.
+ * The fault changes the number of the last hold in the history: no answer that is checked depends
+ * on it, and it is part of the digest of every later revision. One replica at a time is wrong, and
+ * a majority of the others is up. Then the wrong replica must give its state up, whether it leads
+ * or follows, and no other replica may.
  */
 #include "wrong_state.h"
 
 #include "members.h"
 
-#define WRONG_MS (INT64_C(30) * 24 * 3600 * 1000)
+#define WRONG_BY 1000000
 /* Replicas exchange their digests twice a second, and those of one slot for two seconds. */
 #define SERVES_MAX_NS (5 * NS_PER_S)
 
@@ -30,7 +30,7 @@ void sim_wrong_state_cause(struct world *w, struct host *h)
 	if (h == NULL || h->resigned || !engine_takes_part(h->engine) || somebody_is_wrong(w))
 		return;
 	meta = (struct cell_meta *)(uintptr_t)cell_meta(h->cell);
-	meta->wall_unix_ms += WRONG_MS;
+	meta->history.last_number += WRONG_BY;
 	h->wrong = true;
 	h->wrong_slot = h->applied;
 	h->wrong_serving_ns = 0;

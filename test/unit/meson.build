@@ -114,7 +114,9 @@ unit_tests = {
   },
   'cell': {
     'cell_anew': [cell_dep],
+    'cell_circles': [cell_dep],
     'cell_digest': [cell_dep],
+    'cell_history': [cell_dep],
     'cell_invariants': [cell_dep],
     'cell_limits': [cell_dep],
     'cell_load': [cell_dep],
@@ -134,6 +136,7 @@ unit_tests = {
     'master_admin': [master_dep],
     'master_calls': [master_dep],
     'master_contenders': [master_dep],
+    'master_history': [master_dep],
     'master_crowd': [master_dep],
     'master_ephemeral': [master_dep],
     'master_find': [master_dep],

@@ -19,7 +19,8 @@ struct run {
 	struct rng rng;
 	struct cell *cells[2];
 	uint64_t newest_token[PATHS]; /* of each path, over all its instances */
-	uint64_t stored[5][KEYS]; /* [row kind][key]: fingerprint of the row as stored; 0: none */
+	uint64_t stored[ROW_PAGE + 1]
+		       [KEYS]; /* [row kind][key]: fingerprint of the row as stored; 0: none */
 	struct multi_op ops[6];
 	struct session_mark marks[3];
 	uint64_t next_number;
@@ -131,6 +132,8 @@ static void fill_lock_entry(struct run *r, struct entry *e)
 		e->acquire.handle = any_handle(r);
 		e->acquire.mode = any_mode(r);
 		e->acquire.try_only = sometimes(r, 20);
+		e->acquire.refuse_deadlock = sometimes(r, 50);
+		e->acquire.probe = sometimes(r, 10);
 		e->acquire.owner = (struct bytes){(const uint8_t *)"abc", below(r, 4)};
 		e->acquire.lock_delay_ns = sometimes(r, 70) ? NS_PER_S * (int64_t)below(r, 70) : 0;
 		break;
@@ -151,6 +154,7 @@ static void fill_lock_entry(struct run *r, struct entry *e)
 	case ENTRY_REVOKE:
 		e->revoke.instance = instance;
 		e->revoke.grant = any_grant(r, instance);
+		e->revoke.reason = any_contents(r);
 		break;
 	default:
 		break;
@@ -204,6 +208,7 @@ static void fill_session_entry(struct run *r, struct entry *e)
 	switch (e->kind) {
 	case ENTRY_SESSION_CREATE:
 		e->session_create.principal = any_path(r);
+		e->session_create.within = any_session(r);
 		e->session_create.lease_ns = (int64_t)below(r, 70) * NS_PER_S;
 		break;
 	case ENTRY_SESSION_END:
@@ -224,6 +229,12 @@ static void fill_session_entry(struct run *r, struct entry *e)
 		e->cache_terms.names = (struct bytes){some_names,
 						      below(r, 3) * sizeof(some_names) / 2};
 		break;
+	case ENTRY_HISTORY_LIMITS:
+		e->history_limits.has_holds = sometimes(r, 80);
+		e->history_limits.limits = (struct history_limits){(uint32_t)below(r, 8),
+								   (int64_t)below(r, 100000),
+								   below(r, 1 << 20)};
+		break;
 	case ENTRY_DIGEST:
 		e->digest.revision = cell_meta(r->cells[0])->revision;
 		e->digest.digest = cell_digest(r->cells[0]);
@@ -242,7 +253,7 @@ static const uint32_t weights[ENTRY_KIND_END] = {
 	[ENTRY_CANCEL] = 4,         [ENTRY_LOCK_DELAY_END] = 8, [ENTRY_REVOKE] = 2,
 	[ENTRY_MULTI] = 10,         [ENTRY_SESSION_MARK] = 2,   [ENTRY_SESSION_UNMARK] = 1,
 	[ENTRY_SESSION_CACHES] = 1, [ENTRY_LEASE_RAISE] = 1,    [ENTRY_DIGEST] = 2,
-	[ENTRY_CACHE_TERMS] = 2,
+	[ENTRY_CACHE_TERMS] = 2,    [ENTRY_HISTORY_LIMITS] = 1,
 };
 
 static enum entry_kind any_kind(struct run *r)
@@ -367,6 +378,8 @@ static uint64_t fingerprint(const struct row *row)
 			h = mix(mix(h, row->lock->holders[i].grant.revision.n), i);
 		for (uint32_t i = 0; i < row->lock->waiter_count; i++)
 			h = mix(h, row->lock->waiters[i].ticket.n);
+	} else if (row->kind == ROW_PAGE) {
+		h = mix(h, bytes_hash(row->page->holds));
 	} else {
 		h = mix(mix(h, row->session->lowest_unanswered),
 			(uint64_t)row->session->mark_left_ns + row->session->caches);
@@ -395,7 +408,7 @@ static void store_and_compare(struct run *r)
 		assert_int_equal(r->stored[row.kind][row.key], fingerprint(&row));
 		rows++;
 	}
-	for (int kind = ROW_META; kind <= ROW_SESSION; kind++)
+	for (int kind = ROW_META; kind <= ROW_PAGE; kind++)
 		for (uint64_t key = 0; key < KEYS; key++)
 			stored += r->stored[kind][key] != 0;
 	assert_int_equal(rows, stored);
@@ -437,6 +450,8 @@ static void random_entries_keep_two_cells_alike(void **state)
 		rng_init(&r->rng, seed);
 		r->cells[0] = new_cell();
 		r->cells[1] = new_cell();
+		for (int i = 0; i < 2; i++)
+			cell_raise_format(r->cells[i], seed % 4 == 0 ? 0 : CELL_FORMAT);
 		for (int i = 1; i <= ENTRIES; i++) {
 			step(r);
 			if (i % 250 == 0)
@@ -466,7 +481,7 @@ static void random_entries_keep_two_cells_alike(void **state)
 		ERROR_NOT_HELD,      ERROR_SESSION_EXPIRED,
 		ERROR_EPOCH_CHANGED, ERROR_MALFORMED,
 		ERROR_GUARD_FAILED,  ERROR_REQUEST_OUT_OF_WINDOW,
-		ERROR_WRONG_KIND,
+		ERROR_WRONG_KIND,    ERROR_DEADLOCK,
 	};
 	for (size_t i = 0; i < sizeof(wanted) / sizeof(wanted[0]); i++)
 		if (seen[wanted[i]] != wanted[i])

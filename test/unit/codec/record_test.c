@@ -415,7 +415,7 @@ static void strange_rows_are_refused(void **state)
 		{"time left without a mark", ROW_SESSION, 5, LITERAL("\x08\x05\x58\x01")},
 		{"an error of a later version", ROW_SESSION, 5,
 		 LITERAL("\x08\x05\x72\x05\x10\x01\x18\xe7\x07")},
-		{"no such kind of row", (enum row_kind)5, 5, LITERAL("\x08\x05")},
+		{"no such kind of row", (enum row_kind)6, 5, LITERAL("\x08\x05")},
 	};
 	struct setting s;
 

@@ -1,0 +1,309 @@
+/*
+ * cell: the history. It has every ended hold with its true end, stays within its limits, and says
+ * from when on it is complete.
+ */
+#include "cell_fixture.h"
+
+#define FOUND_MAX 2048
+#define DAY_MS (INT64_C(86400) * 1000)
+
+static struct past_hold found[FOUND_MAX];
+
+static int setup(void **state)
+{
+	fixture_setup(state);
+	cell_raise_format(((struct fixture *)*state)->cell, CELL_FORMAT);
+	return 0;
+}
+
+static void at_time(struct fixture *f, int64_t unix_ms)
+{
+	apply(f, &(struct entry){.kind = ENTRY_DIGEST, .wall_unix_ms = unix_ms});
+}
+
+static enum error set_limits(struct fixture *f, struct history_limits limits)
+{
+	return apply(f, &(struct entry){.kind = ENTRY_HISTORY_LIMITS,
+					.history_limits = {true, limits}})
+		.error;
+}
+
+static uint32_t find_between(const struct cell *c, const char *path, int64_t since, int64_t until)
+{
+	const struct history_query q = {.path = bytes_of_text(path),
+					.before = UINT64_MAX,
+					.ended_before = {UINT64_MAX},
+					.since_unix_ms = since,
+					.until_unix_ms = until};
+
+	return cell_history_find(c, &q, FOUND_MAX, found);
+}
+
+static uint32_t find(const struct fixture *f, const char *path)
+{
+	return find_between(f->cell, path, 0, INT64_MAX);
+}
+
+static int64_t complete_after(const struct fixture *f, const char *path)
+{
+	return cell_history_complete_after(f->cell, bytes_of_text(path));
+}
+
+/* Holds the lock from that time on, for 5 ms. */
+static void hold_at(struct fixture *f, struct session_id s, uint64_t lock, int64_t unix_ms)
+{
+	at_time(f, unix_ms);
+	assert_int_equal(try_acquire(f, s, lock, 1, LOCK_EXCLUSIVE).error, ERROR_OK);
+	at_time(f, unix_ms + 5);
+	assert_int_equal(release(f, s, lock, 1).error, ERROR_OK);
+}
+
+static void assert_text(struct bytes b, const char *text)
+{
+	assert_true(bytes_equal(b, bytes_of_text(text)));
+}
+
+static void a_hold_is_told_with_all_that_is_known(void **state)
+{
+	struct fixture *f = *state;
+	const uint64_t lock = make_file(f, "/l");
+	struct entry e = {.kind = ENTRY_SESSION_CREATE,
+			  .session_create = {bytes_of_text("ann"), bytes_of_text("web3"),
+					     bytes_of_text("backup"), 77}};
+	const struct session_id s = apply(f, &e).session;
+	struct result got, revoked;
+	struct cell *copy;
+
+	e = acquire_entry(s, lock, 4, LOCK_EXCLUSIVE);
+	e.acquire.owner = bytes_of_text("order 9");
+	e.wall_unix_ms = 2000;
+	got = apply(f, &e);
+	for (int64_t ms = 2500; ms <= 2600; ms += 100) {
+		at_time(f, ms);
+		acquire(f, make_session(f), lock, 1, LOCK_SHARED);
+	}
+	revoked = apply(f, &(struct entry){.kind = ENTRY_REVOKE,
+					   .wall_unix_ms = 9000,
+					   .revoke = {lock, got.grant, bytes_of_text("it hangs")}});
+	end_session(f, s, SESSION_END_CLOSED);
+	copy = reload(f->cell);
+	assert_int_equal(find_between(copy, "/l", 0, INT64_MAX), 1);
+	assert_true(found[0].end == HOLD_REVOKED && found[0].mode == LOCK_EXCLUSIVE);
+	assert_true(found[0].session.n == s.n && found[0].handle.n == 4 && found[0].pid == 77);
+	assert_true(found[0].token.n == got.token.n && found[0].ended.n == revoked.revision.n);
+	assert_true(found[0].since_unix_ms == 2000 && found[0].ended_unix_ms == 9000);
+	assert_true(found[0].waiter_count == 2 && found[0].longest_wait_ms == 6500);
+	assert_text(found[0].principal, "ann");
+	assert_text(found[0].host, "web3");
+	assert_text(found[0].command, "backup");
+	assert_text(found[0].owner, "order 9");
+	assert_text(found[0].reason, "it hangs");
+	cell_free(copy);
+}
+
+static void every_end_has_its_name(void **state)
+{
+	static const enum hold_end ends[] = {HOLD_RELEASED, HOLD_SESSION_CLOSED,
+					     HOLD_SESSION_EXPIRED, HOLD_SESSION_ENDED,
+					     HOLD_RESTORED};
+	struct fixture *f = *state;
+	const uint64_t lock = make_file(f, "/l"), gone = make_file(f, "/gone");
+	struct session_id s[5];
+
+	for (int i = 0; i < 5; i++) {
+		s[i] = make_session(f);
+		acquire(f, s[i], lock, 0, LOCK_SHARED);
+	}
+	acquire(f, s[0], gone, 2, LOCK_EXCLUSIVE);
+	assert_int_equal(delete_node(f, s[0], gone).error, ERROR_OK);
+	assert_true(find(f, "/gone") == 1 && found[0].end == HOLD_NODE_DELETED);
+	keep_entry(f, ENTRY_CLOSE, s[0], lock);
+	end_session(f, s[1], SESSION_END_CLOSED);
+	end_session(f, s[2], SESSION_END_EXPIRED);
+	end_session(f, s[3], SESSION_END_REVOKED);
+	cell_become_successor(f->cell,
+			      &(struct cell_genesis){.wall_unix_ms = 5000, .format = CELL_FORMAT},
+			      (struct revision){1000}, (struct epoch){9});
+	assert_int_equal(find(f, "/l"), 5);
+	for (int i = 0; i < 5; i++)
+		assert_true(found[4 - i].end == ends[i] && found[4 - i].session.n == s[i].n);
+	assert_int_equal(complete_after(f, "/l"), 5000);
+}
+
+static void a_multi_that_is_undone_leaves_nothing(void **state)
+{
+	struct fixture *f = *state;
+	const struct session_id s = make_session(f);
+	const struct multi_op ops[] = {
+		{.kind = MULTI_RELEASE, .path = bytes_of_text("/l"), .handle = {1}},
+		{.kind = MULTI_DELETE, .path = bytes_of_text("/none")},
+	};
+	struct entry e = {.kind = ENTRY_MULTI, .session = s, .multi = {2, ops}};
+
+	acquire(f, s, make_file(f, "/l"), 1, LOCK_EXCLUSIVE);
+	assert_int_equal(apply(f, &e).error, ERROR_NOT_FOUND);
+	assert_int_equal(find(f, "/l"), 0);
+	e.multi.count = 1;
+	assert_int_equal(apply(f, &e).error, ERROR_OK);
+	assert_int_equal(find(f, "/l"), 1);
+}
+
+static void a_busy_lock_loses_only_its_own_holds(void **state)
+{
+	struct fixture *f = *state;
+	const struct session_id s = make_session(f);
+	const uint64_t busy = make_file(f, "/busy");
+	uint32_t count;
+
+	set_limits(f, (struct history_limits){.holds = 100});
+	hold_at(f, s, make_file(f, "/quiet"), 2000);
+	for (int64_t i = 1; i <= 500; i++) {
+		hold_at(f, s, busy, 2000 + 10 * i);
+		count = find(f, "/busy");
+		assert_in_range(count, i < 100 ? i : 100, 100 + HISTORY_PAGE_HOLDS_MAX - 1);
+		assert_int_equal(complete_after(f, "/busy"),
+				 count == i ? 1000 : found[count - 1].since_unix_ms - 5);
+	}
+	assert_true(find(f, "/quiet") == 1 && complete_after(f, "/quiet") == 1000);
+	for (int64_t ms = 6500; ms <= 7005; ms++) {
+		assert_int_equal(find_between(f->cell, "/busy", ms, ms), ms % 10 <= 5);
+		assert_true(ms % 10 > 5 || found[0].since_unix_ms == ms - ms % 10);
+	}
+}
+
+static void the_size_is_never_exceeded(void **state)
+{
+	static const uint8_t text[CELL_TEXT_MAX_BYTES];
+	const struct bytes longest = {text, sizeof(text)};
+	struct fixture *f = *state;
+	const struct entry create = {.kind = ENTRY_SESSION_CREATE,
+				     .session_create = {longest, longest, longest}};
+	const struct session_id small = make_session(f);
+
+	set_limits(f, (struct history_limits){1000, 0, HISTORY_SIZE_MIN_BYTES});
+	for (int64_t i = 0; i < 1000; i++) {
+		const bool large = i % 250 >= 230;
+		char path[CELL_NAME_MAX_BYTES];
+
+		snprintf(path, sizeof(path), "/%0*d", large ? 250 : 1, (int)i);
+		hold_at(f, large ? apply(f, &create).session : small, make_file(f, path),
+			2000 + 10 * i);
+		assert_int_equal(find(f, path), 1);
+		assert_true(cell_history_totals(f->cell).size_bytes <= HISTORY_SIZE_MIN_BYTES);
+	}
+	assert_true(cell_history_totals(f->cell).size_bytes > HISTORY_SIZE_MIN_BYTES * 3 / 4);
+	assert_true(find(f, "/1") == 0 && complete_after(f, "/1") >= 2015);
+}
+
+static void old_holds_go_in_portions(void **state)
+{
+	struct fixture *f = *state;
+	const struct session_id s = make_session(f);
+	const uint64_t lock = make_file(f, "/l");
+
+	for (int64_t day = 1; day <= 20; day++)
+		hold_at(f, s, lock, day * DAY_MS);
+	assert_false(cell_history_has_excess(f->cell, 31 * DAY_MS));
+	assert_true(cell_history_has_excess(f->cell, 32 * DAY_MS));
+	at_time(f, 45 * DAY_MS);
+	assert_in_range(find(f, "/l"), 7, 19);
+	apply(f, &(struct entry){.kind = ENTRY_HISTORY_LIMITS});
+	assert_int_equal(find(f, "/l"), 6);
+	assert_int_equal(complete_after(f, "/l"), 14 * DAY_MS + 5);
+}
+
+static void the_history_knows_when_it_was_not_kept(void **state)
+{
+	struct fixture *f = *state;
+	const struct session_id s = make_session(f);
+	const uint64_t lock = make_file(f, "/l");
+
+	hold_at(f, s, lock, 2000);
+	assert_int_equal(set_limits(f, (struct history_limits){.holds = 5}), ERROR_MALFORMED);
+	cell_raise_format(f->cell, CELL_FORMAT);
+	assert_true(find(f, "/l") == 0 && complete_after(f, "/l") == 2005);
+	hold_at(f, s, lock, 3000);
+	assert_true(find(f, "/l") == 1 && complete_after(f, "/l") == 2005);
+	set_limits(f, (struct history_limits){.holds = 0});
+	hold_at(f, s, lock, 4000);
+	assert_int_equal(cell_history_totals(f->cell).size_bytes, 0);
+	assert_int_equal(set_limits(f, (struct history_limits){.holds = HISTORY_HOLDS_MAX + 1}),
+			 ERROR_MALFORMED);
+	set_limits(f, (struct history_limits){.holds = 5});
+	hold_at(f, s, lock, 5000);
+	assert_true(find(f, "/l") == 1 && complete_after(f, "/l") == 4005);
+}
+
+static void a_clock_that_was_far_ahead_spoils_no_later_hold(void **state)
+{
+	struct fixture *f = *state;
+	const struct session_id s = make_session(f);
+	const uint64_t lock = make_file(f, "/l");
+
+	hold_at(f, s, lock, 5 * DAY_MS);
+	hold_at(f, s, lock, DAY_MS);
+	assert_int_equal(find_between(f->cell, "/l", DAY_MS, DAY_MS), 1);
+	hold_at(f, s, lock, DAY_MS - 1000);
+	assert_true(find(f, "/l") == 3 && found[0].since_unix_ms == DAY_MS + 5);
+}
+
+static bool loads_with(const struct cell *c, struct bytes holds)
+{
+	struct cell *copy = cell_load_begin();
+	struct row row = {0};
+	char *trouble = NULL;
+	bool good = true;
+
+	while (good && cell_row_after(c, &row, &row)) {
+		struct history_page page = row.kind == ROW_PAGE ? *row.page
+								: (struct history_page){0};
+		struct row changed = row;
+
+		page.holds = holds;
+		changed.page = &page;
+		good = cell_load_row(copy, &changed) == ERROR_OK;
+	}
+	good = good && cell_load_end(copy, &trouble) == ERROR_OK;
+	free(trouble);
+	cell_free(copy);
+	return good;
+}
+
+/* These bytes are on disks, so they must never change. */
+static void the_stored_form_stays(void **state)
+{
+	static const uint8_t stored[] = {17, 1, 8, 0xd5, 15,  5,   2,   1,   0,   0, 0,
+					 0,  5, 0, 5,    'a', 'l', 'i', 'c', 'e', 0, 0,
+					 49, 1, 4, 10,   5,   2,   1,   0,   0,   0, 0};
+	struct fixture *f = *state;
+	const struct session_id s = make_session(f);
+	const uint64_t lock = make_file(f, "/l");
+	struct row row = {.kind = ROW_PAGE};
+
+	hold_at(f, s, lock, 2000);
+	hold_at(f, s, lock, 2010);
+	assert_true(cell_row_after(f->cell, &row, &row));
+	assert_true(bytes_equal(row.page->holds, (struct bytes){stored, sizeof(stored)}));
+	for (size_t size = 0; size <= sizeof(stored); size++)
+		assert_int_equal(loads_with(f->cell, (struct bytes){stored, size}),
+				 size == 22 || size == sizeof(stored));
+}
+
+int main(void)
+{
+#define CASE(name) cmocka_unit_test_setup_teardown(name, setup, fixture_teardown)
+	const struct CMUnitTest tests[] = {
+		CASE(a_hold_is_told_with_all_that_is_known),
+		CASE(every_end_has_its_name),
+		CASE(a_multi_that_is_undone_leaves_nothing),
+		CASE(a_busy_lock_loses_only_its_own_holds),
+		CASE(the_size_is_never_exceeded),
+		CASE(old_holds_go_in_portions),
+		cmocka_unit_test_setup_teardown(the_history_knows_when_it_was_not_kept,
+						fixture_setup, fixture_teardown),
+		CASE(a_clock_that_was_far_ahead_spoils_no_later_hold),
+		CASE(the_stored_form_stays),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,293 @@
+/*
+ * The master and the history, deadlocks, and the index of locks: pages, rights, and what a cell of
+ * an older format says.
+ */
+#include "access_world.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define PATH "/ls/local/l"
+#define USER "spiffe://local/client/user"
+
+struct client {
+	const char *principal;
+	struct session_id session;
+	uint64_t number;
+};
+
+static struct world *scene_new(uint32_t format)
+{
+	struct world *w = mem_zalloc(sizeof(*w));
+
+	access_world(w);
+	cell_raise_format(w->cell, format);
+	make_node(w, PATH, "");
+	return w;
+}
+
+static void scene_free(struct world *w)
+{
+	assert_null(cell_invariants(w->cell));
+	world_free(w);
+	free(w);
+}
+
+static struct client client_new(struct world *w, const char *principal)
+{
+	return (struct client){principal, session_of(w, principal), 0};
+}
+
+/* Asks for the lock with a new handle. */
+static struct reply *take(struct world *w, struct client *c, const char *path, bool careful)
+{
+	struct request r = {.kind = MESSAGE_ACQUIRE,
+			    .session = c->session,
+			    .acquire = {.mode = WIRE_LOCK_EXCLUSIVE, .refuse_deadlock = careful}};
+
+	r.handle = open_as(w, c->principal, c->session, path, ++c->number, HANDLE_WRITE,
+			   WIRE_CREATE_NEVER)
+			   ->open.handle;
+	return ask(w, c->principal, &r);
+}
+
+static void hold_and_leave(struct world *w, const char *path)
+{
+	struct client c = client_new(w, ADMINISTRATOR);
+
+	assert_true(take(w, &c, path, false)->acquire.grant.present);
+	ask(w, c.principal, &(struct request){.kind = MESSAGE_END_SESSION, .session = c.session});
+}
+
+/* Sends a request whose answer comes at once. The answer stays whole until world_collect(). */
+static const struct reply *peek(struct world *w, const char *principal, struct request *r)
+{
+	r->principal = bytes_of_text(principal);
+	world_collect(w);
+	w->answer_count = 0;
+	master_request(w->master, &w->at, (struct call_id){w->next_call++}, (struct stream_id){0},
+		       r);
+	assert_int_equal(master_output(w->master)->reply_count, 1);
+	return &master_output(w->master)->replies[0].reply;
+}
+
+static const struct reply *history(struct world *w, const char *principal, uint64_t before,
+				   uint32_t limit)
+{
+	return peek(w, principal,
+		    &(struct request){.kind = MESSAGE_HISTORY,
+				      .history = {.path = bytes_of_text(PATH),
+						  .before = before,
+						  .limit = limit}});
+}
+
+static void pages_have_each_hold_once(void **state)
+{
+	struct world *w = scene_new(CELL_FORMAT);
+	struct client holder;
+	uint64_t before = 0, token = UINT64_MAX;
+	uint32_t count = 0;
+
+	for (int i = 0; i < 70; i++)
+		hold_and_leave(w, PATH);
+	holder = client_new(w, USER);
+	take(w, &holder, PATH, false);
+	do {
+		const struct reply *r = history(w, USER, before, 7);
+
+		assert_int_equal(r->history.count, before == 0 ? 8 : 7);
+		for (uint32_t i = 0; i < r->history.count; i++, count++) {
+			assert_int_equal(r->history.holds[i].end,
+					 count == 0 ? WIRE_HOLD_RUNNING : WIRE_HOLD_SESSION_CLOSED);
+			assert_true(r->history.holds[i].who.fencing_token < token);
+			token = r->history.holds[i].who.fencing_token;
+		}
+		before = r->history.next;
+	} while (before != 0);
+	assert_int_equal(count, 71);
+	world_collect(w);
+	scene_free(w);
+}
+
+static void a_user_sees_no_hold_of_an_earlier_node(void **state)
+{
+	struct world *w = scene_new(CELL_FORMAT);
+	const struct wire_multi_op op = {.kind = WIRE_MULTI_DELETE, .path = bytes_of_text(PATH)};
+	struct request r = {.kind = MESSAGE_MULTI, .multi = {1, &op}};
+
+	hold_and_leave(w, PATH);
+	r.session = session_of(w, ADMINISTRATOR);
+	assert_int_equal(ask(w, ADMINISTRATOR, &r)->error, ERROR_OK);
+	make_node(w, PATH, "");
+	hold_and_leave(w, PATH);
+	assert_int_equal(history(w, ADMINISTRATOR, 0, 0)->history.count, 2);
+	assert_int_equal(history(w, USER, 0, 0)->history.count, 1);
+	assert_int_equal(history(w, USER, 0, 0)->history.total_holds, 0);
+	world_collect(w);
+	scene_free(w);
+}
+
+static void a_revocation_keeps_its_reason_when_it_is_proposed_again(void **state)
+{
+	struct world *w = scene_new(CELL_FORMAT);
+	struct client holder = client_new(w, USER);
+	struct request r = {.kind = MESSAGE_REVOKE_LOCK,
+			    .principal = bytes_of_text(ADMINISTRATOR),
+			    .revoke_lock = {.path = bytes_of_text(PATH),
+					    .reason = bytes_of_text("why")}};
+
+	take(w, &holder, PATH, false);
+	w->hold = true;
+	world_send(w, 0, &r);
+	world_refuse_next(w, ERROR_RESOURCE_EXHAUSTED);
+	w->hold = false;
+	world_pass(w, NS_PER_S);
+	assert_true(bytes_equal(history(w, USER, 0, 0)->history.holds[0].reason,
+				bytes_of_text(ADMINISTRATOR " revoked it: why")));
+	world_collect(w);
+	scene_free(w);
+}
+
+static void an_idle_cell_forgets_too(void **state)
+{
+	struct world *w = scene_new(CELL_FORMAT);
+	struct request r = {.kind = MESSAGE_SET_HISTORY_LIMITS};
+
+	r.set_history_limits.limits.age_ms = HISTORY_AGE_MIN_MS - 1;
+	assert_int_equal(ask(w, ADMINISTRATOR, &r)->error, ERROR_INVALID_ARGUMENT);
+	r.set_history_limits.limits.age_ms = HISTORY_AGE_MIN_MS;
+	assert_int_equal(ask(w, ADMINISTRATOR, &r)->error, ERROR_OK);
+	hold_and_leave(w, PATH);
+	assert_int_equal(cell_history_totals(w->cell).holds, 1);
+	w->at.wall_unix_ms += 2 * HISTORY_AGE_MIN_MS;
+	world_pass(w, MASTER_MARK_EVERY_NS);
+	assert_int_equal(cell_history_totals(w->cell).holds, 0);
+	scene_free(w);
+}
+
+static void an_older_format_says_what_to_do(void **state)
+{
+	struct world *w = scene_new(CELL_FORMAT_HISTORY - 1);
+	struct client c = client_new(w, USER);
+	struct request inner = {.kind = MESSAGE_CREATE_SESSION, .create_session.within = c.session};
+
+	assert_int_equal(take(w, &c, PATH, true)->error, ERROR_UNIMPLEMENTED);
+	assert_int_equal(
+		ask(w, ADMINISTRATOR, &(struct request){.kind = MESSAGE_SET_HISTORY_LIMITS})->error,
+		ERROR_UNIMPLEMENTED);
+	assert_int_equal(
+		cell_session(w->cell, ask(w, USER, &inner)->create_session.session)->within.n, 0);
+	assert_int_equal(history(w, USER, 0, 0)->error, ERROR_UNIMPLEMENTED);
+	world_collect(w);
+	scene_free(w);
+}
+
+static void a_refusal_names_no_lock_that_the_caller_may_not_see(void **state)
+{
+	struct world *w = scene_new(CELL_FORMAT);
+	struct client user = client_new(w, USER), first = client_new(w, ADMINISTRATOR),
+		      second = client_new(w, ADMINISTRATOR);
+	struct request r = {.kind = MESSAGE_ACQUIRE,
+			    .principal = bytes_of_text(USER),
+			    .session = user.session,
+			    .acquire = {.mode = WIRE_LOCK_EXCLUSIVE, .refuse_deadlock = true}};
+	const struct reply *answer;
+	struct outcome outcome;
+	char expected[256];
+	struct entry e;
+
+	make_node(w, "/ls/local/own", "");
+	make_node(w, "/ls/local/secret", "");
+	make_node(w, "/ls/local/acl/few", ADMINISTRATOR);
+	set_acl(w, "/ls/local/secret", "few", "few", "few");
+	take(w, &user, "/ls/local/own", true);
+	take(w, &first, PATH, true);
+	take(w, &second, "/ls/local/secret", true);
+	take(w, &first, "/ls/local/secret", true);
+	take(w, &second, "/ls/local/own", true);
+	r.handle = open_as(w, USER, user.session, PATH, 9, HANDLE_WRITE, WIRE_CREATE_NEVER)
+			   ->open.handle;
+	master_request(w->master, &w->at, (struct call_id){w->next_call++}, (struct stream_id){0},
+		       &r);
+	e = master_output(w->master)->proposals[0];
+	master_output_done(w->master);
+	cell_apply(w->cell, &e, &outcome);
+	master_applied(w->master, &w->at, &e, &outcome);
+	answer = &master_output(w->master)->replies[0].reply;
+	snprintf(expected, sizeof(expected),
+		 "a deadlock: you would wait for " PATH " behind session %llu, which waits for "
+		 "another lock behind session %llu, which waits for /ls/local/own behind you",
+		 (unsigned long long)first.session.n, (unsigned long long)second.session.n);
+	assert_int_equal(answer->error, ERROR_DEADLOCK);
+	assert_int_equal(answer->message.size, strlen(expected));
+	assert_memory_equal(answer->message.data, expected, strlen(expected));
+	world_collect(w);
+	scene_free(w);
+}
+
+/* Writes the last letter of each path in the list, which comes in pages of one lock. */
+static void list(struct world *w, const char *path, bool awaited, char *letters)
+{
+	struct request r = {.kind = MESSAGE_LIST_LOCKS,
+			    .list_locks = {.path = bytes_of_text(path),
+					   .limit = 1,
+					   .by_path = true,
+					   .awaited = awaited}};
+	uint8_t after[64];
+
+	do {
+		const struct reply *page = peek(w, ADMINISTRATOR, &r);
+		const struct bytes next = page->list_locks.next_path;
+
+		for (uint32_t i = 0; i < page->list_locks.count; i++) {
+			const struct bytes name = page->list_locks.locks[i].path;
+
+			*letters++ = (char)name.data[name.size - 1];
+		}
+		if (next.size > 0)
+			memcpy(after, next.data, next.size);
+		r.list_locks.after_path = (struct bytes){after, next.size};
+	} while (r.list_locks.after_path.size > 0);
+	*letters = '\0';
+	world_collect(w);
+}
+
+static void the_index_lists_a_directory_and_nothing_beside_it(void **state)
+{
+	static const char *const paths[] = {"/ls/local/d",   "/ls/local/d/y", "/ls/local/d/x",
+					    "/ls/local/d.b", "/ls/local/dz",  "/ls/local/a"};
+	struct world *w = scene_new(CELL_FORMAT);
+	struct client c = client_new(w, ADMINISTRATOR);
+	char letters[8];
+
+	hold_and_leave(w, PATH);
+	for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
+		make_node(w, paths[i], i == 0 ? NULL : "");
+		take(w, &c, paths[i], false);
+	}
+	take(w, &c, paths[1], false);
+	list(w, "", false, letters);
+	assert_string_equal(letters, "adbxyz");
+	list(w, paths[0], false, letters);
+	assert_string_equal(letters, "dxy");
+	list(w, paths[0], true, letters);
+	assert_string_equal(letters, "y");
+	list(w, PATH, false, letters);
+	assert_string_equal(letters, "");
+	scene_free(w);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(pages_have_each_hold_once),
+		cmocka_unit_test(a_user_sees_no_hold_of_an_earlier_node),
+		cmocka_unit_test(a_revocation_keeps_its_reason_when_it_is_proposed_again),
+		cmocka_unit_test(an_idle_cell_forgets_too),
+		cmocka_unit_test(an_older_format_says_what_to_do),
+		cmocka_unit_test(a_refusal_names_no_lock_that_the_caller_may_not_see),
+		cmocka_unit_test(the_index_lists_a_directory_and_nothing_beside_it),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
