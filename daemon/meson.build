@@ -18,7 +18,8 @@ clock_watch_dep = declare_dependency(link_with: clock_watch,
 # A library of its own, so that tests can fill disks and files that are smaller than real ones.
 audit_lib = static_library('audit', files('replica/audit.c', 'replica/audit_line.c'),
   include_directories: [lib_inc, daemon_inc], dependencies: [cell_dep, threads_dep])
-board_lib = static_library('board', files('replica/board.c'), include_directories: [lib_inc, daemon_inc])
+board_lib = static_library('board', files('replica/board.c', 'replica/board_circles.c'),
+  include_directories: [lib_inc, daemon_inc])
 board_dep = declare_dependency(link_with: board_lib, include_directories: [lib_inc, daemon_inc],
   dependencies: [cell_dep])
 audit_dep = declare_dependency(link_with: audit_lib, include_directories: [lib_inc, daemon_inc],

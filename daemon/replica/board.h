@@ -4,8 +4,9 @@
  * It is made on the replica's thread, which alone may look at the cell. So it is made a little at a
  * time, BOARD_STEP_NS in each turn, and only while somebody looks at the page:
  *
- *   scan      looks at all locks, and picks the BOARD_LOCKS_MAX that matter most
- *   locks     writes each of them, as it is by then
+ *   pick      takes BOARD_LOCKS_MAX locks from the index of those in use, the awaited ones first
+ *   circles   searches the awaited locks (board_circles.h), and writes BOARD_CIRCLES_MAX circles
+ *   locks     writes each lock that was picked, as it is by then
  *   sessions  writes the first BOARD_SESSIONS_MAX
  *
  * So a board does not show one moment: each part was true at some time while the board was made.
@@ -17,6 +18,7 @@
 
 #define BOARD_STEP_NS (1 * NS_PER_MS)
 #define BOARD_LOCKS_MAX 300
+#define BOARD_CIRCLES_MAX 12
 #define BOARD_SESSIONS_MAX 300
 
 struct board;

@@ -181,10 +181,14 @@ static void publish_meters(const struct replica *r, const struct store_counters 
 			   struct web_snapshot *s)
 {
 	const struct meters *m = r->meters;
-	struct cell_lock_totals locks = cell_lock_totals(engine_cell(r->engine));
+	const struct cell *cell = engine_cell(r->engine);
+	struct cell_lock_totals locks = cell_lock_totals(cell);
 
 	s->locks_held = locks.held;
 	s->lock_waiters = locks.waiters;
+	s->history_holds = cell_history_totals(cell).holds;
+	s->history_bytes = cell_history_totals(cell).size_bytes;
+	s->history_limit_bytes = cell_history_limits(cell).size_bytes;
 	s->lock_grants = m->grants;
 	s->locks_lost = m->locks_lost;
 	s->sessions_expired = m->sessions_expired;
@@ -302,6 +306,9 @@ void replica_board_turn(struct replica *r, int64_t now_ns)
 	struct buffer text;
 
 	if (!web_watched(r->web, now_ns)) {
+		/* A page that is opened later must not begin with an old board. */
+		if (r->board != NULL)
+			web_board(r->web, &(struct buffer){0});
 		board_free(r->board);
 		r->board = NULL;
 		r->board_at_ns = TIME_NEVER;

@@ -14,14 +14,7 @@ import urllib.request
 from lib import cell as cells
 from lib import raw
 from lib import web_scene
-from lib.browser import DIRECT, PHONE, WIDE, ask, browse, seen, shoot
-
-
-def metrics(c, replica):
-    """By name and labels, as they are written."""
-    with ask(c, replica, "/metrics") as answer:
-        text = answer.read().decode()
-    return {name: float(value) for name, value in re.findall(r"(?m)^(chubby_\S+) (\S+)$", text)}
+from lib.browser import DIRECT, PHONE, WIDE, ask, browse, metrics, seen, shoot
 
 
 def board(c, replica, locks):
@@ -50,6 +43,46 @@ def names_stay_text():
         shoot(c, 1, "light", WIDE)
         shoot(c, 1, "phone-dark", PHONE, "--force-dark-mode")
         shoot(c, 1, "dark", WIDE, "--force-dark-mode")
+
+
+def words_of(page: str, part: str) -> list[str]:
+    """Returns the text of each picture of that kind."""
+    return [html.unescape(re.sub(r"<[^>]*>", "", figure))
+            for figure in re.findall(f'(?s)<figure class="{part}">(.*?)</figure>', page)]
+
+
+def deadlocks_are_drawn() -> None:
+    """circles are found among many awaited locks and in a long queue, and only true ones"""
+    with cells.Cell(1, tls=False) as c:
+        master = raw.Raw(raw.master_of(c.servers))
+        planned = web_scene.set_up_circles(master)
+
+        def circles_are(wanted: list[list[web_scene.Client]], awaited: int) -> bool:
+            b = seen(c, 1)["board"]
+            return bool(b) and b["awaited_count"] == awaited and sorted(
+                sorted(link["session"] for link in circle["links"]) for circle in b["circles"]
+            ) == sorted(sorted(client.id for client in circle) for circle in wanted)
+        cells.wait_for("the planned circles", lambda: circles_are(planned, 13))
+        if shutil.which("chromium"):
+            page = browse(c, 1, "--dump-dom")
+            circles, trees = words_of(page, "circle"), "\n".join(words_of(page, "tree"))
+            assert "<img" not in page and "3 deadlocks among the clients" in page, page
+            assert sorted(re.match(r"Deadlock of (\d) sessions, for \d+ s", text).group(1)
+                          for text in circles) == ["2", "3", "5"], circles
+            assert any("waits for its command" in text for text in circles), circles
+            assert any(web_scene.EVIL in text for text in circles), circles
+            assert "37 more wait for /queue" in trees and "in the queue behind writer" in trees, trees
+            assert not re.search(r"(prober|threads) pid[^)]*\) waits", trees), trees
+            assert "Only a part of the waits for 13 locks is drawn" in page, page
+            shoot(c, 1, "circles-light", WIDE)
+            shoot(c, 1, "circles-phone-dark", PHONE, "--force-dark-mode")
+        first, second = (web_scene.Client(master, "crowd", "crowd", pid) for pid in (1, 2))
+        for i in range(400):
+            assert first.lock(f"a{i}") and not second.lock(f"a{i}")
+        cells.wait_for("the circles among many", lambda: circles_are(planned, 413))
+        planned[0][0].end()
+        cells.wait_for("the end of a circle", lambda: circles_are(planned[1:], 412))
+        cells.wait_for("its hold in the history", lambda: metrics(c, 1)["chubby_history_holds"] == 1)
 
 
 def nothing_else_is_served():
@@ -114,4 +147,4 @@ def truth_in_trouble():
 
 
 if __name__ == "__main__":
-    cells.run(names_stay_text, nothing_else_is_served, truth_in_trouble)
+    cells.run(names_stay_text, deadlocks_are_drawn, nothing_else_is_served, truth_in_trouble)

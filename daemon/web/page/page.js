@@ -3,8 +3,6 @@
 "use strict";
 
 const EVERY_MS = 2000;
-const SVG = "http://www.w3.org/2000/svg";
-const GRAPH_MAX = 40;
 const shownBefore = new Map();
 let latest = null;
 
@@ -96,115 +94,227 @@ function replicaRow([r, own, master]) {
 		make("td", r.version, {"data-label": "version"}));
 }
 
-/* ---- the waits-for graph ------------------------------------------------------------------- */
+/* ---- who waits for whom -------------------------------------------------------------------- */
 
-/* Returns the waits-for graph: sessions that wait while others wait for them, and the sessions
- * directly before and behind them. */
-function waitsForGraph(locks) {
-	const edges = [], names = new Map();
-	for (const l of locks)
-		for (const w of l.waiters)
-			for (const h of l.holders) {
-				if (w.session === h.session)
-					continue;
-				edges.push({from: w.session, to: h.session, path: l.path});
-				names.set(w.session, w).set(h.session, h);
-			}
-	const waits = new Set(edges.map((e) => e.from)), awaited = new Set(edges.map((e) => e.to));
-	const middle = new Set([...waits].filter((id) => awaited.has(id)));
-	const kept = edges.filter((e) => middle.has(e.from) || middle.has(e.to)).slice(0, 4 * GRAPH_MAX);
-	return {edges: kept, names};
-}
+const SVG = "http://www.w3.org/2000/svg";
+/* A picture is one column of rows, so that it fits a narrow window. */
+const WIDTH = 330, BOX = 40, LABEL = 22, INDENT = 16, DEPTH_MAX = 6;
+const QUEUE_DRAWN = 4, ROWS_MAX = 24, TREES_MAX = 12;
 
-/* Returns the sessions on a cycle: they wait for ever. */
-function deadlocked(edges) {
-	const next = new Map(), dead = new Set();
-	for (const e of edges)
-		next.set(e.from, [...(next.get(e.from) || []), e.to]);
-	for (const start of next.keys()) {
-		const seen = new Set(), open = [...next.get(start)];
-		while (open.length > 0) {
-			const id = open.pop();
-			if (seen.has(id))
-				continue;
-			seen.add(id);
-			open.push(...(next.get(id) || []));
-		}
-		if (seen.has(start))
-			dead.add(start);
-	}
-	return dead;
-}
-
-/* Returns how many sessions wait in a row before each one; a cycle ends where it began. */
-function columns(edges) {
-	const column = new Map();
-	for (const e of edges)
-		column.set(e.from, 0).set(e.to, 0);
-	for (let round = 0; round < Math.min(column.size, 12); round++)
-		for (const e of edges)
-			if (column.get(e.to) <= column.get(e.from) && column.get(e.from) < column.size - 1)
-				column.set(e.to, column.get(e.from) + 1);
-	return column;
-}
-
-function svg(tag, attributes, text) {
+function svg(tag, attributes, ...children) {
 	const element = document.createElementNS(SVG, tag);
 	for (const [name, value] of Object.entries(attributes))
 		element.setAttribute(name, value);
-	if (text !== undefined)
-		element.textContent = plain(text);
+	element.append(...children);
 	return element;
 }
 
-const cut = (text, most) => text.length > most ? `${text.slice(0, most - 1)}…` : text;
+const ruler = document.createElement("canvas").getContext("2d");
+ruler.font = "13px system-ui, sans-serif";
 
-/* Draws the graph from the top down: a waiting session is above the one that it waits for; on a
- * cycle an arrow leads back up. */
-function draw({edges, names}) {
-	const WIDE = 215, HIGH = 44, GAP_X = 60, GAP_Y = 46, LEFT = 10;
-	const column = columns(edges), dead = deadlocked(edges), taken = new Map(), places = new Map();
-	for (const id of [...column.keys()].slice(0, GRAPH_MAX)) {
-		const level = column.get(id), beside = taken.get(level) || 0;
-		taken.set(level, beside + 1);
-		places.set(id, {x: LEFT + beside * (WIDE + GAP_X), y: 10 + level * (HIGH + GAP_Y)});
-	}
-	const all = [...places.values()], right = Math.max(...all.map((p) => p.x)) + WIDE;
-	const width = right + 130, height = Math.max(...all.map((p) => p.y)) + HIGH + 12;
-	const picture = svg("svg", {width, height, viewBox: `0 0 ${width} ${height}`, role: "img"});
-	let outside = right + 14;
-	picture.append(svg("title", {}, "Arrows lead from who waits to who holds the lock"));
-	for (const e of edges) {
-		const a = places.get(e.from), b = places.get(e.to);
-		if (!a || !b)
-			continue;
-		const down = b.y > a.y, middle = (p) => p.x + WIDE / 2;
-		const tip = down ? {x: middle(b), y: b.y} : {x: b.x + WIDE, y: b.y + HIGH / 2};
-		const line = down ? `M${middle(a)} ${a.y + HIGH}L${tip.x} ${tip.y - 8}`
-			: `M${a.x + WIDE} ${a.y + HIGH / 2}H${outside}V${tip.y}H${tip.x + 8}`;
-		const label = svg("text", {class: "lock", x: down ? (middle(a) + middle(b)) / 2 + 8 : outside + 5,
-			y: (down ? (a.y + HIGH + b.y) / 2 : (a.y + b.y + HIGH) / 2) + 4}, cut(plain(e.path), down ? 22 : 14));
-		label.append(svg("title", {}, e.path));
-		picture.append(svg("path", {d: line, class: dead.has(e.from) && dead.has(e.to) ? "dead" : ""}),
-			svg("path", {class: "head", d: `M${tip.x} ${tip.y}l${down ? "-5 -9h10z" : "9 -5v10z"}`}), label);
-		outside += down ? 0 : 8;
-	}
-	for (const [id, p] of places) {
-		const group = svg("g", {class: dead.has(id) ? "dead" : ""});
-		const inside = svg("svg", {x: p.x + 10, y: p.y, width: WIDE - 16, height: HIGH});
-		inside.append(svg("text", {x: 0, y: 18}, `session ${id}`),
-			svg("text", {x: 0, y: 35, class: "lock"}, client(names.get(id))));
-		group.append(svg("rect", {x: p.x, y: p.y, width: WIDE, height: HIGH, rx: 6}), inside);
-		picture.append(group);
-	}
-	return [picture];
+/* Returns a line of at most that width. A long text loses its middle; a tooltip has all of it. */
+function line(text, x, y, width, kind = "") {
+	const letters = [...plain(text)];
+	let shown = letters.join("");
+	for (let half = Math.min(40, letters.length >> 1); half > 1 && ruler.measureText(shown).width > width; half--)
+		shown = `${letters.slice(0, half).join("")}…${letters.slice(-half).join("")}`;
+	return svg("text", {x, y, class: kind}, shown, svg("title", {}, letters.join("")));
 }
 
-function graphVerdict(edges) {
-	const dead = [...deadlocked(edges)].sort((a, b) => a - b);
-	if (dead.length > 0)
-		return `Sessions ${dead.join(", ")} wait for each other: none of them will get its lock until one gives up.`;
-	return "Each arrow leads from who waits to who holds the lock.";
+function box(p, x, y, right, dead) {
+	return svg("g", {class: dead ? "dead" : ""}, svg("rect", {x, y, width: right - x, height: BOX, rx: 6}),
+		line(client(p), x + 8, y + 17, right - x - 16),
+		line(`session ${p.session}`, x + 8, y + 33, right - x - 16, "lock"));
+}
+
+/* Returns an arrow along the path `d`, with its tip at x, y. */
+function arrow(d, x, y, direction, kind) {
+	const head = {down: "-5 -8h10", up: "-5 8h10", left: "8 -5v10"}[direction];
+	return svg("g", {class: kind}, svg("path", {d}), svg("path", {class: "head", d: `M${x} ${y}l${head}z`}));
+}
+
+const who = (p) => `${client(p)} (session ${p.session})`;
+
+/* Returns a picture with its caption, and with the same in sentences. */
+function figure(kind, caption, height, parts, sentences) {
+	return make("figure", null, {class: kind}, caption,
+		svg("svg", {viewBox: `0 0 ${WIDTH} ${height}`, role: "img",
+			"aria-label": "A graph of waiting sessions. The same follows in words."}, ...parts),
+		make("details", null, {}, make("summary", "In words"),
+			make("ul", null, {}, ...sentences.map((text) => make("li", text)))));
+}
+
+function waitSentence(from, {path, queued}, to) {
+	return path === undefined ? `${who(from)} waits for its command, ${to}.`
+		: `${who(from)} waits for ${path}, ${queued ? "in the queue behind" : "held by"} ${to}.`;
+}
+
+/* Draws a circle from the top down. The last arrow leads back to the first session. */
+function drawCircle({length, links}) {
+	const STEP = BOX + 32, RIGHT = WIDTH - 24, X = 20, parts = [], sentences = [], more = length - links.length;
+	links.forEach((p, i) => {
+		const y = 2 + i * STEP, last = i === length - 1, next = links[last ? 0 : i + 1];
+		const label = p.path === undefined ? "waits for its command" : `${p.queued ? "is queued for" : "waits for"} ${p.path}`;
+		parts.push(box(p, 2, y, RIGHT, true), line(label, X + 12, y + BOX + 19, RIGHT - X - 12));
+		if (!last)
+			parts.push(arrow(`M${X} ${y + BOX}V${y + STEP - 7}`, X, y + STEP - 1, "down", "dead"));
+		sentences.push(waitSentence(p, p, next ? who(next) : "the next session"));
+	});
+	const end = 2 + links.length * STEP, bottom = more > 0 ? end + 30 : end - 2;
+	if (more > 0) {
+		parts.push(line(`${plural(more, "session", "sessions")} more`, 8, end + 15, RIGHT, "lock"));
+		sentences.push(`The circle goes on with ${plural(more, "session", "sessions")}.`);
+	}
+	parts.push(arrow(`M${X} ${more > 0 ? end + 20 : end - 32}V${bottom}H${WIDTH - 4}V${2 + BOX / 2}H${RIGHT + 7}`,
+		RIGHT + 1, 2 + BOX / 2, "left", "dead"));
+	return figure("circle", make("figcaption", `Deadlock of ${number(length)} sessions, `, {}, make("span", "", {class: "age"})),
+		bottom + 4, parts, sentences);
+}
+
+/* Returns the parties for which a waiter waits first of all: the holders, or else the first waiter
+ * whose mode conflicts with its own. The rules are those of daemon/cell/circles.c. */
+function blockers(l, position) {
+	const w = l.waiters[position], conflicts = (mode) => mode === "exclusive" || w.mode === "exclusive";
+	if (w.probe || w.second)
+		return [];
+	if (l.holders.length > 0 && conflicts(l.mode))
+		return l.holders;
+	return l.waiters.slice(0, position).filter((p) => !p.probe && conflicts(p.mode)).slice(0, 1);
+}
+
+/* Returns the sessions, each with the queues of those that wait for it. The waits of the circles
+ * are left out, because they have pictures of their own. */
+function waitGraph({locks, circles, sessions}) {
+	const nodes = new Map(), known = new Map(sessions.map((p) => [p.session, p])), drawn = new Set();
+	const node = (p) => nodes.get(p.session) || nodes.set(p.session, {p, queues: new Map()}).get(p.session);
+	const join = (from, to, key, queue) => {
+		const queues = node(to).queues;
+		if (!queues.has(key))
+			queues.set(key, {...queue, waiters: new Set()});
+		queues.get(key).waiters.add(node(from));
+		node(from).waits = true;
+	};
+	for (const p of circles.flatMap((c) => c.links)) {
+		node(p).dead = true;
+		drawn.add(`${p.session} ${p.path}`);
+	}
+	for (const l of locks)
+		l.waiters.forEach((w, i) => {
+			for (const p of drawn.has(`${w.session} ${l.path}`) ? [] : blockers(l, i)) {
+				const queued = !l.holders.includes(p);
+				join(w, p, `${queued} ${l.path}`, {path: l.path, queued, more: queued ? 0 : l.waiter_count - l.waiters.length});
+			}
+		});
+	/* A session around a waiter matters only if somebody waits for it, or for one further out. */
+	for (const w of locks.flatMap((l) => l.waiters).filter((p) => nodes.has(p.session))) {
+		const chain = [w, ...w.within.map((id) => known.get(id) || {session: id})];
+		while (chain.length > 1 && !nodes.has(chain.at(-1).session))
+			chain.pop();
+		for (let i = 1; i < chain.length; i++)
+			if (!drawn.has(`${chain[i].session} undefined`))
+				join(chain[i], chain[i - 1], "within", {more: 0});
+	}
+	return [...nodes.values()].filter((n) => n.queues.size > 0);
+}
+
+/* Adds the row of a session to a tree, and below it the rows of those that wait for it. */
+function addRows(tree, n, depth, seen) {
+	const own = tree.rows.push({p: n.p, dead: n.dead, depth}) - 1, note = (text) => tree.rows.push({text, depth: depth + 1});
+	if (n.queues.size === 0)
+		return;
+	if (seen.has(n) || depth === DEPTH_MAX || (n.dead && depth > 0)) {
+		note("its waiters are drawn elsewhere");
+		return;
+	}
+	seen.add(n);
+	for (const q of n.queues.values()) {
+		if (tree.rows.length >= ROWS_MAX) {
+			note("and the waiters for more locks");
+			return;
+		}
+		note(q.path === undefined ? "is the command of" : `${q.queued ? "is ahead for" : "holds"} ${q.path}`);
+		let more = q.more;
+		[...q.waiters].forEach((w, i) => {
+			if (tree.rows.length > ROWS_MAX || (i >= QUEUE_DRAWN && w.queues.size === 0)) {
+				more++;
+				return;
+			}
+			tree.arrows.push([tree.rows.length, own]);
+			tree.sentences.push(waitSentence(w.p, q, who(n.p)));
+			addRows(tree, w, depth + 1, seen);
+		});
+		if (more > 0) {
+			note(`and ${number(more)} more`);
+			tree.sentences.push(`${number(more)} more wait for ${q.path ?? who(n.p)}.`);
+		}
+	}
+}
+
+/* Returns the graph as trees. Those behind a deadlock come first. */
+function waitTrees(board) {
+	const seen = new Set(), trees = [], rank = (n) => n.dead ? 0 : n.waits ? 2 : 1;
+	for (const n of waitGraph(board).sort((a, b) => rank(a) - rank(b))) {
+		if (seen.has(n))
+			continue;
+		trees.push({rows: [], arrows: [], sentences: [], dead: Boolean(n.dead)});
+		addRows(trees.at(-1), n, 0, seen);
+	}
+	return trees;
+}
+
+function drawTree({rows, arrows, sentences, dead}) {
+	const left = (row) => 2 + row.depth * INDENT, tops = [], parts = [];
+	let y = 2;
+	for (const row of rows) {
+		tops.push(y);
+		parts.push(row.p ? box(row.p, left(row), y, WIDTH - 2, row.dead)
+			: line(row.text, left(row) + 4, y + 14, WIDTH - left(row) - 6, "lock"));
+		y += row.p ? BOX + 5 : LABEL;
+	}
+	for (const [from, to] of arrows) {
+		const x = left(rows[to]) + 8, tip = tops[to] + BOX + 1;
+		parts.push(arrow(`M${left(rows[from])} ${tops[from] + BOX / 2}H${x}V${tip + 6}`, x, tip, "up", ""));
+	}
+	return figure("tree", make("figcaption", dead ? "Waiting behind a deadlock" : "Waiting"), y, parts, sentences);
+}
+
+function waitsVerdict({circles, circle_count: count, searched_all: whole}) {
+	if (count === 0)
+		return whole ? "There is no deadlock." : "";
+	if (count > 1 || circles[0].length > 5)
+		return `${plural(count, "deadlock", "deadlocks")}: the sessions in a circle wait for each other until one gives up.`;
+	const ids = circles[0].links.map((p) => p.session).sort((a, b) => a - b);
+	return `Sessions ${ids.join(", ")} wait for each other: none of them will get its lock until one gives up.`;
+}
+
+/* Returns sentences about all that the pictures leave out. */
+function waitsLeftOut(b, trees) {
+	const awaited = b.locks.filter((l) => l.waiter_count > 0), parts = [];
+	if (b.circle_count > b.circles.length)
+		parts.push(`${b.circles.length} of ${number(b.circle_count)} deadlocks are drawn.`);
+	if (trees.length > TREES_MAX || b.awaited_count > awaited.length
+		|| awaited.some((l) => l.holder_count > l.holders.length || l.waiter_count > l.waiters.length))
+		parts.push(`Only a part of the waits for ${b.searched_all ? "" : "at least "}${plural(b.awaited_count, "lock", "locks")} is drawn.`);
+	if (!b.searched_all)
+		parts.push("Too many clients wait to search them all: a deadlock may be missing.");
+	return parts.length > 0 ? `${parts.join(" ")} See “chubby deadlocks” and “chubby locks --graph”.` : "";
+}
+
+function showWaits({board, now}) {
+	at("knot").hidden = !board || board.awaited_count === 0;
+	at("deadlocks").hidden = !board || board.circle_count === 0;
+	if (!board)
+		return;
+	const trees = waitTrees(board);
+	at("deadlocks").firstChild.textContent = `${plural(board.circle_count, "deadlock", "deadlocks")} among the clients`;
+	at("knot-verdict").textContent = waitsVerdict(board);
+	at("knot-verdict").className = board.circle_count > 0 ? "bad-text" : "";
+	at("knot-part").textContent = waitsLeftOut(board, trees);
+	show("circles", board.circles, (circles) => circles.map(drawCircle));
+	at("circles").querySelectorAll(".age").forEach((age, i) => {
+		age.textContent = `for ${span(now - board.circles[i].since)}`;
+	});
+	show("trees", trees.slice(0, TREES_MAX), (shown) => shown.map(drawTree));
 }
 
 /* ---- locks and sessions -------------------------------------------------------------------- */
@@ -216,6 +326,8 @@ function party(p, now) {
 		make("span", ` session ${p.session}, for ${span(now - p.since)}`, {class: "faint"}));
 	if (p.owner)
 		item.prepend(make("bdi", p.owner), ": ");
+	if (p.probe)
+		item.append(make("span", ", or for another lock", {class: "faint"}));
 	if (p.holds && p.holds.length > 0)
 		item.append(make("span", `, holds ${p.holds.join(", ")}`, {class: "warn-text"}));
 	return item;
@@ -271,13 +383,7 @@ function render(s) {
 	show("figures", figures(s), (rows) => rows.map(([name, value]) =>
 		make("div", null, {}, make("dt", name), make("dd", value))));
 	show("replicas", s.replicas.map((r) => [r, r.id === s.replica, s.master]), (rows) => rows.map(replicaRow));
-	const graph = waitsForGraph(s.board ? s.board.locks : []);
-	at("knot").hidden = graph.edges.length === 0;
-	if (graph.edges.length > 0) {
-		at("knot-verdict").textContent = graphVerdict(graph.edges);
-		at("knot-verdict").className = deadlocked(graph.edges).size > 0 ? "bad-text" : "";
-		show("graph", graph.edges, () => draw(graph));
-	}
+	showWaits(s);
 	showLocks();
 	show("events", s.events, (events) => events.map((e) => make("li", null, {},
 		make("time", clock(e.at), {datetime: new Date(e.at).toISOString()}), make("span", e.text))));

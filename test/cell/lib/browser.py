@@ -1,6 +1,7 @@
 """The status page of a replica: its numbers, and what a browser makes of it."""
 import json
 import os
+import re
 import subprocess
 import tempfile
 import urllib.request
@@ -19,6 +20,13 @@ def ask(c, replica, path="/status.json", **headers):
 def seen(c, replica):
     with ask(c, replica) as answer:
         return json.load(answer)
+
+
+def metrics(c, replica):
+    """By name and labels, as they are written."""
+    with ask(c, replica, "/metrics") as answer:
+        text = answer.read().decode()
+    return {name: float(value) for name, value in re.findall(r"(?m)^(chubby_\S+) (\S+)$", text)}
 
 
 def browse(c, replica, *options):

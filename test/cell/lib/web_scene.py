@@ -12,16 +12,18 @@ EVIL_SCRIPT = "</script><script>document.title='taken'</script>"
 class Client(raw.User):
     """A session that says who it is."""
 
-    def __init__(self, master, host, command, pid):
+    def __init__(self, master, host, command, pid, within=0):
         self.raw = master
         reply = master.good("CreateSession", pb.CreateSessionRequest(
-            lease_ms=60000, host=host, command=command, pid=pid))
+            lease_ms=60000, host=host, command=command, pid=pid, within_session_id=within))
         self.id, self.epoch = reply.session_id, reply.epoch
         self.number = self.handle_number = self.names = 0
 
-    def lock(self, name):
+    def lock(self, name, mode=pb.LOCK_EXCLUSIVE, probe=False):
         """True: it has the lock; else it waits for it."""
-        return self.acquire(self.open("/ls/local/" + name)).ticket == 0
+        handle = self.open("/ls/local/" + name)
+        return self.raw.good("Acquire", pb.AcquireRequest(
+            header=self.header(True), handle=handle, mode=mode, probe=probe)).ticket == 0
 
 
 def set_up(master):
@@ -36,3 +38,32 @@ def set_up(master):
     assert not archive.lock("ledger")
     assert not evil.lock("tapes")
     return [billing, report, archive, evil]
+
+
+def set_up_circles(master: raw.Raw) -> list[list[Client]]:
+    """Makes deadlocks and waits that only look like one, on 13 locks. Returns the deadlocks."""
+    pids = iter(range(4000, 5000))
+
+    def client(command: str, host: str = "app1", within: int = 0) -> Client:
+        return Client(master, host, command, next(pids), within)
+    # One of these two stands at the end of a long queue.
+    two = [client("nightly-billing"), client(EVIL_SCRIPT, EVIL)]
+    assert two[0].lock("queue") and two[1].lock("x" + EVIL.replace("/", ""))
+    assert not any(client("worker", f"batch-{i}").lock("queue") for i in range(40))
+    assert not two[1].lock("queue") and not two[0].lock("x" + EVIL.replace("/", ""))
+    five = [client("philosopher", f"table-{i}.example.org") for i in range(5)]
+    assert all(five[i].lock(f"fork-{i}") for i in range(5))
+    assert not any(five[i].lock(f"fork-{(i + 1) % 5}") for i in range(5))
+    outer, other = client("deploy.sh"), client("backup", "app2")
+    inner = client("migrate", within=outer.id)
+    assert outer.lock("release") and other.lock("schema")
+    assert not inner.lock("schema") and not other.lock("release")
+    # A probe and a second thread close no circle.
+    prober, threads, reader = client("prober"), client("threads"), client("reader")
+    assert prober.lock("slot-1") and reader.lock("slot-2") and threads.lock("turns")
+    assert not prober.lock("slot-2", probe=True) and not reader.lock("slot-1")
+    assert not threads.lock("turns")
+    assert reader.lock("catalog", pb.LOCK_SHARED) and not client("writer", "writer").lock("catalog")
+    assert not client("late-reader").lock("catalog", pb.LOCK_SHARED)
+    assert not client("tourist").lock("fork-0")
+    return [two, five, [outer, inner, other]]

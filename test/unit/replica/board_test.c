@@ -7,7 +7,9 @@
 #include <jansson.h>
 #include <time.h>
 
+#include "base/rng.h"
 #include "replica/board.h"
+#include "replica/board_circles.h"
 
 #define MANY 100000
 #define STEP_MOST_NS (20 * NS_PER_MS)
@@ -110,7 +112,8 @@ static void many_locks(void **state)
 	assert_int_equal(json_array_size(json_object_get(board, "locks")), BOARD_LOCKS_MAX);
 	assert_string_equal(path_at(board, 0), "/99999"); /* somebody waits for it */
 	assert_string_equal(path_at(board, 1), "/0");
-	assert_true(steps > 100);
+	/* A step has eight pieces, and the work depends only on what is shown. */
+	assert_in_range(steps, BOARD_LOCKS_MAX / 8, BOARD_LOCKS_MAX / 2);
 	json_decref(board);
 
 	/* By a real clock no step holds up the replica for long. */
@@ -184,6 +187,151 @@ static void cell_changes_meanwhile(void **state)
 	board_free(b);
 }
 
+static json_int_t number_at(const json_t *object, const char *name)
+{
+	assert_true(json_is_integer(json_object_get(object, name)));
+	return json_integer_value(json_object_get(object, name));
+}
+
+/* Makes `count` sessions of which each waits for the next one. Returns the first. */
+static struct session_id make_circle(struct fixture *f, const char *name, int count)
+{
+	const struct session_id first = make_session(f);
+	uint64_t node = 0;
+
+	for (int i = 0; i < count; i++) {
+		const struct session_id s = i == 0 ? first : make_session(f);
+		char path[32];
+
+		if (i > 0)
+			quick_acquire(f, s, node, 2);
+		snprintf(path, sizeof(path), "/%s%d", name, i);
+		node = quick_file(f, s, path);
+		quick_acquire(f, s, node, 1);
+	}
+	quick_acquire(f, first, node, 2);
+	return first;
+}
+
+/* All circles are counted; the first ones are written, each with its first links. */
+static void many_circles(void **state)
+{
+	struct fixture *f = *state;
+	struct board *b = board_new();
+	const json_t *circles;
+	json_t *board;
+
+	make_circle(f, "a", 100);
+	for (int i = 0; i < 2 * BOARD_CIRCLES_MAX; i++)
+		make_circle(f, (char[]){(char)('b' + i), '\0'}, 2);
+	board = make_board(f, b, NULL);
+	circles = json_object_get(board, "circles");
+	assert_int_equal(number_at(board, "circle_count"), 2 * BOARD_CIRCLES_MAX + 1);
+	assert_int_equal(json_array_size(circles), BOARD_CIRCLES_MAX);
+	assert_int_equal(number_at(json_array_get(circles, 0), "length"), 100);
+	assert_true(json_is_true(json_object_get(board, "searched_all")));
+	json_decref(board);
+	board_free(b);
+}
+
+/* A circle that ends after its locks were copied is not shown. */
+static void circle_ends_meanwhile(void **state)
+{
+	struct fixture *f = *state;
+	const struct session_id s = make_circle(f, "a", 3);
+	struct board *b = board_new();
+	struct buffer text;
+	json_t *board;
+
+	assert_false(board_step(b, f->cell, clock_of_paper, &text));
+	end_session(f, s, SESSION_END_CLOSED);
+	board = make_board(f, b, NULL);
+	assert_int_equal(number_at(board, "awaited_count"), 3);
+	assert_int_equal(number_at(board, "circle_count"), 0);
+	json_decref(board);
+	board_free(b);
+}
+
+/* More parties than the search has room for: the board says so. */
+static void too_many_waiters(void **state)
+{
+	struct fixture *f = *state;
+	struct session_id sessions[512];
+	struct board *b = board_new();
+	json_t *board;
+
+	for (size_t i = 0; i < 512; i++)
+		sessions[i] = make_session(f);
+	for (uint32_t i = 0; i <= BOARD_PARTIES_MAX / 512; i++) {
+		char path[32];
+		uint64_t node;
+
+		snprintf(path, sizeof(path), "/%u", i);
+		node = quick_file(f, sessions[0], path);
+		for (size_t j = 0; j < 512; j++)
+			quick_acquire(f, sessions[j], node, 1);
+	}
+	board = make_board(f, b, NULL);
+	assert_true(json_is_false(json_object_get(board, "searched_all")));
+	assert_int_equal(number_at(board, "circle_count"), 0);
+	json_decref(board);
+	board_free(b);
+}
+
+/* Adds random waits to a new cell, until the cell's own search says that one closes a circle. The
+ * board must have a circle then, and none before. Returns whether there was one. */
+static bool random_graph(struct fixture *f, struct board *b, struct rng *rng)
+{
+	struct session_id sessions[7];
+	uint64_t nodes[4];
+	bool closes = false;
+
+	for (size_t i = 0; i < 7; i++) {
+		struct entry e = {.kind = ENTRY_SESSION_CREATE,
+				  .session_create.lease_ns = CELL_SESSION_LEASE_MIN_NS};
+
+		if (i > 0 && rng_below(rng, 4) == 0)
+			e.session_create.within = sessions[rng_below(rng, i)];
+		sessions[i] = apply(f, &e).session;
+	}
+	for (size_t i = 0; i < 4; i++)
+		nodes[i] = make_file(f, (char[]){'/', (char)('a' + i), '\0'});
+	for (uint64_t handle = 1; handle <= 14 && !closes; handle++) {
+		const struct session_id s = sessions[rng_below(rng, 7)];
+		const uint64_t node = nodes[rng_below(rng, 4)];
+		struct entry e = acquire_entry(s, node, handle,
+					       rng_below(rng, 2) == 0 ? LOCK_SHARED
+								      : LOCK_EXCLUSIVE);
+		struct circle circle;
+		json_t *board;
+
+		e.acquire.probe = rng_below(rng, 8) == 0;
+		closes = !e.acquire.probe && cell_circle_find(f->cell, s, node, e.acquire.mode,
+							      &circle) == ERROR_DEADLOCK;
+		assert_int_equal(apply(f, &e).error, ERROR_OK);
+		board = make_board(f, b, NULL);
+		assert_int_equal(number_at(board, "circle_count") > 0, closes);
+		json_decref(board);
+	}
+	return closes;
+}
+
+static void agrees_with_the_cell(void **state)
+{
+	struct board *b = board_new();
+	uint32_t circles = 0;
+	struct rng rng;
+
+	rng_init(&rng, 33);
+	for (int i = 0; i < 2000; i++) {
+		circles += random_graph(*state, b, &rng);
+		fixture_teardown(state);
+		fixture_setup(state);
+	}
+	assert_in_range(circles, 200, 1900);
+	board_free(b);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -191,6 +339,12 @@ int main(void)
 		cmocka_unit_test_setup_teardown(many_locks, fixture_setup, fixture_teardown),
 		cmocka_unit_test_setup_teardown(tangled_first, fixture_setup, fixture_teardown),
 		cmocka_unit_test_setup_teardown(cell_changes_meanwhile, fixture_setup,
+						fixture_teardown),
+		cmocka_unit_test_setup_teardown(many_circles, fixture_setup, fixture_teardown),
+		cmocka_unit_test_setup_teardown(circle_ends_meanwhile, fixture_setup,
+						fixture_teardown),
+		cmocka_unit_test_setup_teardown(too_many_waiters, fixture_setup, fixture_teardown),
+		cmocka_unit_test_setup_teardown(agrees_with_the_cell, fixture_setup,
 						fixture_teardown),
 	};
 
