@@ -254,14 +254,18 @@ void replica_answer(struct replica *r)
 
 void replica_flush(struct replica *r)
 {
+	struct engine_time at = replica_time();
 	const struct engine_output *out;
 
-	turn_begin_outputs(&r->turn, clock_now_ns());
-	while ((out = engine_output(r->engine, replica_time())) != NULL) {
+	turn_begin_outputs(&r->turn, at.now_ns);
+	while ((out = engine_output(r->engine, at)) != NULL) {
 		do_output(r, out);
-		if (!turn_more_outputs(&r->turn, clock_now_ns()) &&
-		    engine_pause(r->engine, replica_time()))
+		at = replica_time();
+		if (turn_more_outputs(&r->turn, at.now_ns))
+			continue;
+		if (engine_pause(r->engine, at))
 			return;
+		at = replica_time();
 	}
 }
 
