@@ -5,12 +5,14 @@ usage: manual_test.py [TEST...]
 
 Exit status: 0, 1, or 77 if mandoc is not installed; then only the rest was looked at.
 """
+import ast
 import glob
 import os
 import re
 import shutil
 import subprocess
 import sys
+from typing import Iterator
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 EXAMPLES = os.path.join(ROOT, "libchubby", "examples")
@@ -179,9 +181,43 @@ def links():
                 yield f"{path}: there is no {target}"
 
 
+def cases_of(path: str) -> set[str]:
+    """Returns the cases that a test both defines and gives to its runner."""
+    text = read(path)
+    if path.endswith(".c"):
+        defined = re.findall(r"(?m)^static void (\w+)\(void \*\*", text)
+        return set(defined) & set(re.findall(r"\w+", text.partition("\nint main(")[2]))
+    tree = list(ast.walk(ast.parse(text)))
+    run = {argument.id for call in tree
+           if isinstance(call, ast.Call) and ast.unparse(call.func).split(".")[-1] == "run"
+           for argument in call.args if isinstance(argument, ast.Name)}
+    return run & {node.name for node in tree if isinstance(node, ast.FunctionDef)}
+
+
+def guarantees() -> Iterator[str]:
+    """Each guarantee of docs/semantics.md names a test, and each named test and case is there."""
+    text = read("docs/semantics.md")
+    tables = re.findall(r"\| test \|\n.*\n((?:\|.*\n)+)", text)
+    if not tables:
+        yield "semantics.md: no table of guarantees was found"
+    for row in "".join(tables).splitlines():
+        if "](../test/" not in row:
+            yield f"semantics.md: this guarantee names no test: {row}"
+    for label, path in re.findall(r"\[([^]]*)\]\(\.\./(test/[^)]+)\)", text):
+        name, _, cases = label.partition(": ")
+        if not os.path.exists(os.path.join(ROOT, path)):
+            yield f"semantics.md: there is no {path}"
+            continue
+        if not re.search(rf"/{re.escape(name)}(_test\.(c|py)|\.scenario)$", path):
+            yield f"semantics.md: {path} is not the test {name}"
+        for case in re.findall(r"\w+", cases):
+            if case not in cases_of(path):
+                yield f"semantics.md: {path} runs no case {case}: name the one that replaced it"
+
+
 def main():
     tests = [references, sections, names_match, exports, prototypes, codes, settings,
-             quotations, links]
+             quotations, links, guarantees]
     if shutil.which("mandoc"):
         tests.append(lint)
     else:

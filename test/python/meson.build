@@ -5,7 +5,7 @@ endif
 python_needs = [libchubby, chubbyd_exe, chubby_exe]
 test('python-native', python, args: files('native_test.py'), suite: 'abi', env: cell_env,
   depends: libchubby)
-foreach name : ['threads', 'aio', 'process', 'faults', 'schedules', 'manual']
+foreach name : ['threads', 'aio', 'process', 'faults', 'schedules', 'manual', 'migrating']
   test('python-' + name, python, args: files(name + '_test.py'), suite: 'cell', timeout: 300,
     priority: 1, env: cell_env, depends: python_needs)
 endforeach
