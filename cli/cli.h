@@ -13,11 +13,13 @@
 #include "base/duration.h"
 #include "base/error.h"
 #include "chubby.h"
+#include "moment.h"
 #include "operator.h"
 
 #define EXIT_USAGE 64
 #define EXIT_NOBODY 1 /* `chubby who`: the lock is free */
 #define EXIT_INVALID_SEQUENCER 3
+#define EXIT_NO_HISTORY 4 /* the history does not reach back so far, or the cell has none */
 
 /* Longest wait for the cell, unless told otherwise. */
 #define TIMEOUT_DEFAULT_MS 10000
@@ -68,7 +70,10 @@ struct cli {
 	const char *address; /* NULL: not given */
 	const char *owner;   /* NULL: not given */
 	const char *reason;  /* NULL: not given */
-	int argument_count;  /* arguments behind the options */
+	struct moment when;  /* of --at or --since; 0: not given */
+	bool has_holds;
+	struct wire_history_limits limits; /* an age or a size of 0: not given */
+	int argument_count;                /* arguments behind the options */
 	char **arguments;
 };
 
@@ -99,8 +104,11 @@ enum option_set {
 	TAKES_FOLLOW = 1 << 22,
 	TAKES_TOKEN = 1 << 25,
 	TAKES_VERB = 1 << 23, /* with TAKES_COMMAND: a verb comes first, and a command needs "--" */
+	TAKES_AT = 1 << 26,
+	TAKES_SINCE = 1 << 27,
 	TAKES_OWNER = 1 << 28,
-	TAKES_WAIT = 1 << 24, /* --timeout limits the wait for other participants */
+	TAKES_LIMITS = 1 << 29, /* --holds, --age, --size, --yes */
+	TAKES_WAIT = 1 << 24,   /* --timeout limits the wait for other participants */
 };
 
 /* The kind of an argument, which the completion of the shells uses. */
@@ -193,6 +201,10 @@ int failure_at(const struct chubby_error *e, const char *path, int flags);
 /* Reads all of standard input, with room for one byte behind it; the caller frees it. Returns 0, or
  * an exit code after a message. */
 int input_read(size_t max_bytes, uint8_t **ret_data, size_t *ret_size);
+/* Tells whether a person is at standard input, and says so if not. */
+bool can_ask(const char *about);
+/* Tells whether that person answers yes. If not, it says that nothing was changed. */
+bool is_confirmed(const char *question);
 /* Says that standard output cannot be written, unless its reader has seen enough, as `head` does.
  * Returns the exit code. */
 int output_failed(void);
@@ -246,17 +258,23 @@ int command_status(const struct cli *c);                /* status.c */
 int command_doctor(const struct cli *c);                /* doctor.c */
 int command_locks(const struct cli *c);                 /* locks.c */
 int command_who(const struct cli *c);
+/* Looks for the node of the first argument: one that was never locked is in no list. Returns 0, or
+ * an exit code after a message. */
+int node_there(const struct cli *c);
 /* Points to `chubby locks` if the first argument is a directory with children. */
 void hint_at_locks_below(const struct cli *c);
 /* Tells whether two paths name one node. The cell spells its own name, whatever a caller wrote, so
  * only the path inside counts. */
 bool same_node(struct bytes a, struct bytes b);
 int command_check(const struct cli *c);
-int command_fence(const struct cli *c);  /* fence.c */
-int command_watch(const struct cli *c);  /* watch.c */
-int command_revoke(const struct cli *c); /* revoke.c */
-int lock_slot(const struct cli *c);      /* slots.c */
-int command_elect(const struct cli *c);  /* elect.c */
+int command_history(const struct cli *c); /* history.c */
+int who_at(const struct cli *c);
+int command_history_limits(const struct cli *c); /* history_limits.c */
+int command_fence(const struct cli *c);          /* fence.c */
+int command_watch(const struct cli *c);          /* watch.c */
+int command_revoke(const struct cli *c);         /* revoke.c */
+int lock_slot(const struct cli *c);              /* slots.c */
+int command_elect(const struct cli *c);          /* elect.c */
 int command_leader(const struct cli *c);
 int command_queue(const struct cli *c);    /* queue.c */
 int command_barrier(const struct cli *c);  /* barrier.c */

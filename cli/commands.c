@@ -5,6 +5,11 @@
 
 /* Columns that a synopsis may take in the overview, beside its summary. */
 #define SYNOPSIS_COLUMNS 26u
+#define NAME_COLUMNS 8
+
+#define WHEN_DETAILS                                                                               \
+	"WHEN is 03:12 (the last such local time), 03:12:45.250, 2026-11-21T04:05\n"               \
+	"with or without a zone, @UNIXSECONDS, or 2h for two hours ago.\n"
 
 static int command_help(const struct cli *c);
 
@@ -55,11 +60,29 @@ static const struct command commands[] = {
 		.summary = "who holds this one lock, and who waits for it",
 		.details =
 			"Exit status 0 if somebody holds it, 1 if nobody does, 2 if there is no\n"
-			"such node, 69 if the cell does not answer.\n",
+			"such node, 69 if the cell does not answer. With --at: all who held it\n"
+			"at that time, or else the holder before; 03:12 is a whole minute. Then\n"
+			"the status is 4 if the history does not reach back so far.\n" WHEN_DETAILS,
+		.takes = TAKES_AT,
 		.least = 1,
 		.most = 1,
 		.first = ARGUMENT_PATH,
 		.run = command_who,
+	},
+	{
+		.name = "history",
+		.group = "Locks",
+		.synopsis = "PATH",
+		.summary = "who has held this lock, and how each hold ended",
+		.details =
+			"The latest hold comes first. The node may be gone. A message says how\n"
+			"far the history reaches back. Exit status 2 if neither the cell nor its\n"
+			"history knows the path, 4 if the cell needs `chubby upgrade finish`.\n" WHEN_DETAILS,
+		.takes = TAKES_SINCE,
+		.least = 1,
+		.most = 1,
+		.first = ARGUMENT_PATH,
+		.run = command_history,
 	},
 	{
 		.name = "revoke",
@@ -381,6 +404,19 @@ static const struct command commands[] = {
 		.run = command_session,
 	},
 	{
+		.name = "history-limits",
+		.group = "Cell",
+		.synopsis = "",
+		.summary = "show or set how much history of locks the cell keeps",
+		.details =
+			"Limits that are not named stay as they are. A lower limit erases holds\n"
+			"for ever, so the command asks before. Exit status 1 if you said no.\n",
+		.takes = TAKES_LIMITS,
+		.least = 0,
+		.most = 0,
+		.run = command_history_limits,
+	},
+	{
 		.name = "member",
 		.group = "Cell",
 		.synopsis = "[VERB …]",
@@ -539,7 +575,10 @@ void print_overview(FILE *f)
 			fprintf(f, "\n%s\n", commands[i].group);
 		group = commands[i].group;
 		columns = text_columns(bytes_of_text(commands[i].synopsis));
-		fprintf(f, "  %-8s %s%*s %s\n", commands[i].name, commands[i].synopsis,
+		if (strlen(commands[i].name) > NAME_COLUMNS)
+			columns += strlen(commands[i].name) - NAME_COLUMNS;
+		fprintf(f, "  %-*s %s%*s %s\n", NAME_COLUMNS, commands[i].name,
+			commands[i].synopsis,
 			columns < SYNOPSIS_COLUMNS ? (int)(SYNOPSIS_COLUMNS - columns) : 0, "",
 			commands[i].summary);
 	}

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "party.h"
 #include "wire/path.h"
 
 #define PAGE 256
@@ -16,24 +17,6 @@
 #define CHECK_ARENA_BYTES ((size_t)1 << 20)
 
 /* ---- one lock ------------------------------------------------------------------------------- */
-
-static json_t *json_of_party(const struct wire_lock_party *p, int64_t now_unix_ms, bool holds)
-{
-	json_t *j = json_pack(
-		"{s:I, s:I, s:s, s:o, s:o, s:I, s:o, s:I, s:I}", "session",
-		(json_int_t)p->session.n, "handle", (json_int_t)p->handle.n, "mode",
-		mode_name(p->mode), "principal", json_of_bytes(p->principal), "host",
-		json_of_bytes(p->host), "pid", (json_int_t)p->pid, "command",
-		json_of_bytes(p->command), "since_unix_ms", (json_int_t)p->since_unix_ms, "age_ms",
-		(json_int_t)(now_unix_ms > p->since_unix_ms ? now_unix_ms - p->since_unix_ms : 0));
-
-	json_object_set_new(j, "owner", json_of_bytes(p->owner));
-	if (holds)
-		json_object_set_new(j, "token", json_integer((json_int_t)p->fencing_token));
-	else
-		json_object_set_new(j, "ticket", json_integer((json_int_t)p->ticket));
-	return j;
-}
 
 static json_t *json_of_lock(const struct wire_lock_status *l, int64_t now_unix_ms)
 {
@@ -50,28 +33,6 @@ static json_t *json_of_lock(const struct wire_lock_status *l, int64_t now_unix_m
 			 (json_int_t)l->waiter_count, "lock_delay_ms",
 			 (json_int_t)(l->lock_delay_ns / NS_PER_MS), "lock_delay_left_ms",
 			 (json_int_t)(l->lock_delay_left_ns / NS_PER_MS));
-}
-
-static void print_party(const char *role, const struct wire_lock_party *p, int64_t now_unix_ms)
-{
-	char age[32];
-
-	age_format(now_unix_ms - p->since_unix_ms, age, sizeof(age));
-	printf("  %-8s ", role);
-	print_bytes(p->principal);
-	printf(" at ");
-	print_bytes(p->host);
-	printf(", pid %" PRIu32 " (", p->pid);
-	print_bytes(p->command);
-	printf("), %s for %s", mode_name(p->mode), age);
-	if (p->fencing_token != 0)
-		printf(", token %" PRIu64, p->fencing_token);
-	printf(", session %" PRIu64, p->session.n);
-	if (p->owner.size > 0) {
-		printf(", owner ");
-		print_bytes(p->owner);
-	}
-	printf("\n");
 }
 
 static void print_lock(const struct wire_lock_status *l, int64_t now_unix_ms)
@@ -123,8 +84,7 @@ static int locks_page(const struct cli *c, struct chubby_operator *o, json_t *al
 	return status;
 }
 
-/* Looks for the node itself: one that was never locked is in no list. */
-static int node_there(const struct cli *c)
+int node_there(const struct cli *c)
 {
 	struct chubby_handle *h;
 	struct chubby_error e;
@@ -323,8 +283,11 @@ int command_who(const struct cli *c)
 	struct chubby_operator *o;
 	uint64_t after = 0;
 	bool found = false;
-	int status = operator_connect(c, &o);
+	int status;
 
+	if (c->when.first_unix_ms != 0)
+		return who_at(c);
+	status = operator_connect(c, &o);
 	if (status != 0)
 		return status;
 	do {

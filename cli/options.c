@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/complain.h"
 #include "wire/path.h"
 
@@ -19,6 +20,11 @@
 #define SECONDS_MAX 60
 #define CLIENTS_MAX 256
 #define DAYS_MAX 36500
+#define HOLDS_MAX 100000
+#define AGE_MIN_MS 1000
+#define AGE_MAX_MS (10 * DURATION_MAX_MS)
+#define SIZE_MIN_BYTES (UINT64_C(64) << 10)
+#define SIZE_MAX_BYTES (UINT64_C(1) << 30)
 
 enum {
 	OPTION_SERVERS = 256,
@@ -56,7 +62,12 @@ enum {
 	OPTION_SLOTS,
 	OPTION_ADDRESS,
 	OPTION_OWNER,
-	OPTION_FOLLOW
+	OPTION_FOLLOW,
+	OPTION_AT,
+	OPTION_SINCE,
+	OPTION_HOLDS,
+	OPTION_AGE,
+	OPTION_SIZE
 };
 
 static const struct option_row rows[] = {
@@ -110,7 +121,14 @@ static const struct option_row rows[] = {
 	{OPTION_WRITE, "write", "ACL", TAKES_ACL, 0, "set: who may write and lock it"},
 	{OPTION_CHANGE, "change", "ACL", TAKES_ACL, 0, "set: who may change these names"},
 	{'r', "recursive", NULL, TAKES_ACL, 0, "set: also for all that is below it"},
-	{OPTION_YES, "yes", NULL, TAKES_REVOKE, 0, "do not ask before"},
+	{OPTION_AT, "at", "WHEN", TAKES_AT, 0, "who held it then, and how that ended"},
+	{OPTION_SINCE, "since", "WHEN", TAKES_SINCE, 0,
+	 "only holds that lasted until then, or longer"},
+	{OPTION_HOLDS, "holds", "N", TAKES_LIMITS, 0,
+	 "how many to keep of each lock, up to 100000; 0: none"},
+	{OPTION_AGE, "age", "AGE", TAKES_LIMITS, 0, "how long to keep a hold, 1s to 3650d"},
+	{OPTION_SIZE, "size", "SIZE", TAKES_LIMITS, 0, "how much to keep of all locks, 64K to 1G"},
+	{OPTION_YES, "yes", NULL, TAKES_REVOKE | TAKES_LIMITS, 0, "do not ask before"},
 	{OPTION_REASON, "reason", "TEXT", TAKES_REVOKE, 0, "what the holder reads"},
 	{'r', "recursive", NULL, TAKES_WATCH, 0, "also what is below its directories"},
 	{OPTION_NOW, "now", NULL, TAKES_WATCH, 0, "begin with what is there now"},
@@ -217,6 +235,54 @@ static int owner_option(struct cli *c)
 	return EXIT_USAGE;
 }
 
+/* Reads "65536", "64K" or "64KiB", and so on with M and G. */
+static bool size_parse(const char *text, uint64_t *ret_bytes)
+{
+	static const char *const units[] = {"", "", "K", "KiB", "M", "MiB", "G", "GiB"};
+	const size_t digits = strspn(text, "0123456789");
+	const uint64_t number = strtoull(text, NULL, 10);
+
+	for (size_t i = 0; digits > 0 && i < sizeof(units) / sizeof(units[0]); i++) {
+		if (strcmp(text + digits, units[i]) == 0 && number <= SIZE_MAX_BYTES) {
+			*ret_bytes = number << (10 * (i / 2));
+			return true;
+		}
+	}
+	return false;
+}
+
+static int history_value_take(struct cli *c, int option)
+{
+	struct wire_history_limits *l = &c->limits;
+	uint64_t n = 0;
+	int status;
+
+	switch (option) {
+	case OPTION_AT:
+	case OPTION_SINCE:
+		if (moment_parse(optarg, clock_wall_unix_ms(), &c->when))
+			return 0;
+		return bad_value(option == OPTION_AT ? "at" : "since", optarg, MOMENT_WANTED);
+	case OPTION_HOLDS:
+		status = number_option("holds", 0, HOLDS_MAX, "a number from 0 to 100000", &n);
+		l->holds = (uint32_t)n;
+		c->has_holds = true;
+		return status;
+	case OPTION_AGE:
+		if (span_parse(optarg, &l->age_ms) && l->age_ms >= AGE_MIN_MS &&
+		    l->age_ms <= AGE_MAX_MS)
+			return 0;
+		return bad_value("age", optarg, "a time from 1s to 3650d, such as 12h or 30d");
+	case OPTION_SIZE:
+		if (size_parse(optarg, &l->size_bytes) && l->size_bytes >= SIZE_MIN_BYTES &&
+		    l->size_bytes <= SIZE_MAX_BYTES)
+			return 0;
+		return bad_value("size", optarg, "a size from 64K to 1G, such as 32M");
+	default:
+		return EXIT_USAGE;
+	}
+}
+
 static int value_take(struct cli *c, int option)
 {
 	uint64_t n;
@@ -286,7 +352,7 @@ static int value_take(struct cli *c, int option)
 	case OPTION_DAYS:
 		return number_option("days", 1, DAYS_MAX, "a number from 1 to 36500", &c->days);
 	default:
-		return EXIT_USAGE;
+		return history_value_take(c, option);
 	}
 }
 

@@ -183,6 +183,27 @@ int input_read(size_t max_bytes, uint8_t **ret_data, size_t *ret_size)
 	return 1;
 }
 
+bool can_ask(const char *about)
+{
+	if (isatty(STDIN_FILENO) != 0)
+		return true;
+	say("%s: nobody can be asked here: say --yes if you are sure", about);
+	return false;
+}
+
+bool is_confirmed(const char *question)
+{
+	char answer[16] = "";
+
+	fprintf(stderr, "%s [y/N] ", question);
+	if (fgets(answer, sizeof(answer), stdin) != NULL &&
+	    (strcmp(answer, "y\n") == 0 || strcmp(answer, "yes\n") == 0 ||
+	     strcmp(answer, "Y\n") == 0))
+		return true;
+	say("nothing was changed");
+	return false;
+}
+
 void print_bytes(struct bytes b)
 {
 	char *text = bytes_to_text(b);

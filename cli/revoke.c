@@ -2,7 +2,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/time.h"
 #include "cli.h"
@@ -15,18 +14,6 @@ static void print_holder(const char *path, const struct wire_lock_party *p)
 	    (int)p->host.size, p->host.size > 0 ? (const char *)p->host.data : "",
 	    (int)p->command.size, p->command.size > 0 ? (const char *)p->command.data : "",
 	    p->session.n);
-}
-
-/* Returns whether a person says yes. */
-static bool is_confirmed(void)
-{
-	char answer[16] = "";
-
-	fputs("Its work may be stopped in the middle. Revoke the lock? [y/N] ", stderr);
-	if (fgets(answer, sizeof(answer), stdin) == NULL)
-		return false;
-	return strcmp(answer, "y\n") == 0 || strcmp(answer, "yes\n") == 0 ||
-	       strcmp(answer, "Y\n") == 0;
 }
 
 /* Revokes the grants of a session, or with 0 all of them, and adds their number to `*revoked`.
@@ -66,10 +53,8 @@ static int revoke_shown(const struct cli *c, struct chubby_operator *o,
 
 	for (uint32_t i = 0; i < lock->holder_count; i++)
 		print_holder(c->arguments[0], &lock->holders[i]);
-	if (!is_confirmed()) {
-		say("nothing was changed");
+	if (!is_confirmed("Its work may be stopped in the middle. Revoke the lock?"))
 		return EXIT_NOBODY;
-	}
 	for (uint32_t i = 0; i < lock->holder_count && status == 0; i++)
 		status = revoke_of(c, o, lock->holders[i].session, revoked);
 	if (status == 0 && *revoked == 0) {
@@ -127,10 +112,8 @@ int command_revoke(const struct cli *c)
 		say("--reason: want at most %d bytes", WIRE_NAME_MAX_BYTES);
 		return EXIT_USAGE;
 	}
-	if (!c->yes && isatty(STDIN_FILENO) == 0) {
-		say("revoke: nobody can be asked here: say --yes if you are sure");
+	if (!c->yes && !can_ask("revoke"))
 		return EXIT_USAGE;
-	}
 	status = operator_connect(c, &o);
 	if (status != 0)
 		return status;

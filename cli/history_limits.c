@@ -1,0 +1,101 @@
+/* chubby history-limits: shows and sets how much history the cell keeps. */
+#include <inttypes.h>
+
+#include "history.h"
+
+static void size_format(uint64_t bytes, char *text, size_t size_bytes)
+{
+	if (bytes < 1024)
+		snprintf(text, size_bytes, "%" PRIu64 " bytes", bytes);
+	else if (bytes < 1 << 20)
+		snprintf(text, size_bytes, "%.1f KiB", (double)bytes / 1024);
+	else
+		snprintf(text, size_bytes, "%.1f MiB", (double)bytes / (1 << 20));
+}
+
+static int limits_show(const struct cli *c, const struct reply *r)
+{
+	const struct wire_history_limits *l = &r->history.limits;
+	char age[32], size[32], used[32];
+
+	if (c->json)
+		return print_json(json_pack("{s:I, s:I, s:I, s:I, s:I}", "holds",
+					    (json_int_t)l->holds, "age_ms", (json_int_t)l->age_ms,
+					    "size_bytes", (json_int_t)l->size_bytes, "total_holds",
+					    (json_int_t)r->history.total_holds, "total_bytes",
+					    (json_int_t)r->history.total_bytes));
+	age_format(l->age_ms, age, sizeof(age));
+	size_format(l->size_bytes, size, sizeof(size));
+	size_format(r->history.total_bytes, used, sizeof(used));
+	printf("holds  %" PRIu32 "%s\n"
+	       "age    %s\n"
+	       "size   %s for all locks\n"
+	       "used   %s, by %" PRIu64 " %s\n",
+	       l->holds, l->holds > 0 ? " of each lock" : ": the history is off", age, size, used,
+	       r->history.total_holds, r->history.total_holds == 1 ? "hold" : "holds");
+	return 0;
+}
+
+static bool is_lower(const struct cli *c, const struct wire_history_limits *now)
+{
+	return (c->has_holds && c->limits.holds < now->holds) ||
+	       (c->limits.age_ms != 0 && c->limits.age_ms < now->age_ms) ||
+	       (c->limits.size_bytes != 0 && c->limits.size_bytes < now->size_bytes);
+}
+
+/* Returns 0 if the new limits erase nothing, or if a person agrees. */
+static int erasure_confirm(const struct cli *c, const struct reply *now)
+{
+	if (c->yes || !is_lower(c, &now->history.limits))
+		return 0;
+	if (!can_ask("history-limits: a lower limit erases history"))
+		return EXIT_USAGE;
+	say("the history has %" PRIu64 " holds; those beyond a lower limit are erased for ever",
+	    now->history.total_holds);
+	return is_confirmed("Lower the limits?") ? 0 : 1;
+}
+
+/* Asks for the limits and the use, and gives the answer to `take`. */
+static int with_limits(const struct cli *c, struct chubby_operator *o,
+		       int (*take)(const struct cli *c, const struct reply *r))
+{
+	const struct request r = {.kind = MESSAGE_HISTORY};
+	struct arena arena;
+	struct reply reply;
+	int status = history_ask(c, o, &r, &arena, &reply);
+
+	if (status == 0)
+		status = take(c, &reply);
+	arena_release(&arena);
+	return status;
+}
+
+static int limits_set(const struct cli *c, struct chubby_operator *o)
+{
+	const struct request r = {.kind = MESSAGE_SET_HISTORY_LIMITS,
+				  .set_history_limits = {c->has_holds, c->limits}};
+	struct arena arena;
+	struct reply reply;
+	int status = with_limits(c, o, erasure_confirm);
+
+	if (status != 0)
+		return status;
+	status = history_ask(c, o, &r, &arena, &reply);
+	arena_release(&arena);
+	return status;
+}
+
+int command_history_limits(const struct cli *c)
+{
+	struct chubby_operator *o;
+	int status = operator_connect(c, &o);
+
+	if (status != 0)
+		return status;
+	if (c->has_holds || c->limits.age_ms != 0 || c->limits.size_bytes != 0)
+		status = limits_set(c, o);
+	if (status == 0)
+		status = with_limits(c, o, limits_show);
+	operator_close(o);
+	return status;
+}

@@ -1,0 +1,28 @@
+/* Times of the past as people write and read them: "03:12", "2026-11-21T04:05:06Z", "2h ago". */
+#ifndef CHUBBY_CLI_MOMENT_H
+#define CHUBBY_CLI_MOMENT_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define MOMENT_WANTED                                                                              \
+	"a time since 1970 such as 03:12, 03:12:45.250, 2026-11-21T04:05:06Z, @1795233906 or 2h"
+#define MOMENT_TEXT_BYTES 64
+
+/* A time lasts as long as its last digit: "03:12" is a whole minute. Both ends belong to it. */
+struct moment {
+	int64_t first_unix_ms, last_unix_ms;
+};
+
+/* Reads a time. Without a zone it is local time, and without a date the last such time. The result
+ * may be in the future. Returns false for a time that the calendar or the local zone skips. */
+bool moment_parse(const char *text, int64_t now_unix_ms, struct moment *ret_moment);
+/* Reads a length of time that has a unit: those of duration_parse(), or "d" for days. */
+bool span_parse(const char *text, int64_t *ret_ms);
+/* Writes the local time: "2026-11-21 04:05:06.250+01:00". moment_parse() can read that. */
+void moment_format(int64_t unix_ms, char text[MOMENT_TEXT_BYTES]);
+/* Writes "250ms", "1.500s", and from a minute on what age_format() writes. */
+void span_format(int64_t ms, char text[MOMENT_TEXT_BYTES]);
+
+#endif
