@@ -72,10 +72,11 @@ struct snapshot_fetch {
 	int64_t give_up_ns;
 };
 
-/* A proposal that the log refused. Only numbers are read from the entry; its texts are gone by
- * then. */
+/* A proposal that the log refused. The texts of the entry are gone when the master hears of it,
+ * except for the reason of a revocation. */
 struct refusal {
 	struct entry entry;
+	uint8_t *reason; /* owned; the entry points to it */
 	enum error error;
 };
 

@@ -26,6 +26,13 @@ static void notes_forget(struct engine *e)
 	e->note_count = 0;
 }
 
+static void refusals_forget(struct engine *e)
+{
+	for (uint32_t i = 0; i < e->refusal_count; i++)
+		free(e->refusals[i].reason);
+	e->refusal_count = 0;
+}
+
 void engine_output_release(struct engine *e)
 {
 	struct chosen_queue *q = &e->chosen;
@@ -37,6 +44,7 @@ void engine_output_release(struct engine *e)
 	notes_forget(e);
 	free(e->notes);
 	free(e->answers);
+	refusals_forget(e);
 	free(e->refusals);
 	arena_release(&e->entry_arena);
 	buffer_release(&e->entry_bytes);
@@ -78,12 +86,18 @@ enum error engine_propose(struct engine *e, struct engine_time at, const struct 
 
 static void refusal_keep(struct engine *e, const struct entry *entry, enum error error)
 {
+	struct refusal r = {.entry = *entry, .error = error};
+
+	if (entry->kind == ENTRY_REVOKE && entry->revoke.reason.size > 0) {
+		r.reason = mem_dup(entry->revoke.reason.data, entry->revoke.reason.size);
+		r.entry.revoke.reason.data = r.reason;
+	}
 	if (e->refusal_count == e->refusal_capacity) {
 		e->refusal_capacity = e->refusal_capacity * 2 + 16;
 		e->refusals = mem_realloc_array(e->refusals, e->refusal_capacity,
 						sizeof(*e->refusals));
 	}
-	e->refusals[e->refusal_count++] = (struct refusal){*entry, error};
+	e->refusals[e->refusal_count++] = r;
 }
 
 /* Proposes the master's entries, and gives out its answers. */
@@ -345,7 +359,7 @@ static bool output_begin(struct engine *e, struct engine_time at)
 	for (uint32_t i = 0; i < e->refusal_count; i++)
 		master_proposal_refused(e->master, &moment, &e->refusals[i].entry,
 					e->refusals[i].error);
-	e->refusal_count = 0;
+	refusals_forget(e);
 	return refused;
 }
 

@@ -545,6 +545,63 @@ static void a_pause_loses_no_answer(void **state)
 	release(c);
 }
 
+/* Proposes entries without an effect, until the queue of the log takes no more. */
+static void fill_queue(struct replica *r)
+{
+	static const uint8_t contents[CELL_CONTENTS_MAX_BYTES];
+	struct entry e = {.kind = ENTRY_NODE_WRITE, .node_write.instance = UINT32_MAX};
+
+	for (size_t size = sizeof(contents); size > 0; size /= 2) {
+		e.node_write.contents = (struct bytes){contents, size};
+		while (engine_propose(r->engine, now(r), &e) == ERROR_OK)
+			;
+	}
+}
+
+/* The master hears of a refusal after its output was freed, in which the reason stood. */
+static void a_refused_revocation_keeps_its_reason(void **state)
+{
+	const struct request create = {.kind = MESSAGE_CREATE_SESSION};
+	const struct request revoke = {.kind = MESSAGE_REVOKE_LOCK,
+				       .revoke_lock = {.path = bytes_of_text("/ls/local/l0"),
+						       .reason = bytes_of_text("why")}};
+	const struct history_query q = {.path = bytes_of_text("/l0"),
+					.before = UINT64_MAX,
+					.ended_before = {UINT64_MAX},
+					.until_unix_ms = INT64_MAX};
+	const struct entry node = {.kind = ENTRY_NODE_CREATE,
+				   .node_create = {.path = q.path, .kind = NODE_FILE}};
+	struct entry acquire = {.kind = ENTRY_ACQUIRE,
+				.acquire = {.handle = {1}, .mode = LOCK_EXCLUSIVE}};
+	struct simulated_cell *c = mem_zalloc(sizeof(*c));
+	struct replica *r = &c->replicas[0];
+	const struct engine_output *out;
+	struct past_hold hold;
+
+	(void)state;
+	make(c, 1);
+	run(c, 3 * NS_PER_S);
+	ask(c, 0, 1, &create);
+	assert_int_equal(engine_propose(r->engine, now(r), &node), ERROR_OK);
+	run(c, 10 * NS_PER_MS);
+	acquire.session = r->said[0].session;
+	acquire.acquire.instance = cell_node_at(r->engine->cell, q.path)->instance;
+	assert_int_equal(engine_propose(r->engine, now(r), &acquire), ERROR_OK);
+	run(c, 10 * NS_PER_MS);
+	fill_queue(r);
+	ask(c, 0, 2, &revoke);
+	out = engine_answers(r->engine, now(r));
+	sim_host_carry_out(r->host, out);
+	/* Freed memory often keeps its bytes, so the test spoils them. */
+	assert_int_equal(out->proposal_count, 1);
+	memset((void *)(uintptr_t)out->proposals[0].revoke.reason.data, '?', 1);
+	run(c, NS_PER_S);
+	assert_int_equal(cell_history_find(r->engine->cell, &q, 1, &hold), 1);
+	assert_true(bytes_equal(hold.reason,
+				bytes_of_text("spiffe://sim/administrator/test revoked it: why")));
+	release(c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -564,6 +621,7 @@ int main(void)
 		cmocka_unit_test(format_rises_in_a_state_made_anew),
 		cmocka_unit_test(copy_replaces_nobody),
 		cmocka_unit_test(change_of_another_master),
+		cmocka_unit_test(a_refused_revocation_keeps_its_reason),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
