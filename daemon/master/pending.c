@@ -203,10 +203,16 @@ static void retries_free(struct entry *retries, uint32_t count)
 	free(retries);
 }
 
-static uint64_t propose_again(struct master *m, const struct moment *at, struct entry e)
+/* The revocations of one request share one copy of their reason, which is kept in `copy`. If the
+ * output is full all the same, the hold is revoked without a reason. */
+static uint64_t propose_again(struct master *m, const struct moment *at, struct entry e,
+			      struct bytes *copy)
 {
-	if (has_reason(&e))
-		e.revoke.reason = output_copy(m, e.revoke.reason);
+	if (has_reason(&e)) {
+		if (!bytes_equal(*copy, e.revoke.reason))
+			*copy = output_is_full(m) ? BYTES_NONE : output_copy(m, e.revoke.reason);
+		e.revoke.reason = *copy;
+	}
 	return propose(m, at, &e);
 }
 
@@ -268,12 +274,13 @@ void retry_now(struct master *m, const struct moment *at)
 {
 	struct entry *retries = m->retries;
 	uint32_t count = m->retry_count;
+	struct bytes reason = BYTES_NONE;
 
 	m->retries = NULL;
 	m->retry_count = m->delayed_releases = 0;
 	for (uint32_t i = 0; i < count; i++) {
 		struct open_call *c = call_pending(m, retries[i].origin_number);
-		uint64_t number = propose_again(m, at, retries[i]);
+		uint64_t number = propose_again(m, at, retries[i], &reason);
 
 		if (c == NULL)
 			continue;

@@ -148,6 +148,47 @@ static void a_revocation_keeps_its_reason_when_it_is_proposed_again(void **state
 	scene_free(w);
 }
 
+/* An operator revokes a lock with the most holders three times, while the log takes nothing. */
+static void the_reasons_of_many_revocations_fit_into_the_output(void **state)
+{
+	struct world *w = scene_new(CELL_FORMAT);
+	struct entry e = {
+		.kind = ENTRY_ACQUIRE,
+		.session = session_of(w, USER),
+		.acquire = {.instance = cell_node_at(w->cell, bytes_of_text("/l"))->instance,
+			    .mode = LOCK_SHARED}};
+	uint8_t why[WIRE_NAME_MAX_BYTES];
+	struct request r = {.kind = MESSAGE_REVOKE_LOCK,
+			    .principal = bytes_of_text(ADMINISTRATOR),
+			    .revoke_lock = {.path = bytes_of_text(PATH),
+					    .reason = {why, sizeof(why)}}};
+	const struct master_output *out;
+	struct outcome outcome;
+	uint32_t with_reason = 0;
+
+	memset(why, 'x', sizeof(why));
+	for (e.acquire.handle.n = 1; e.acquire.handle.n <= CELL_HOLDERS_MAX; e.acquire.handle.n++)
+		cell_apply(w->cell, &e, &outcome);
+	for (int round = 0; round < 3; round++) {
+		master_request(w->master, &w->at, (struct call_id){w->next_call++},
+			       (struct stream_id){0}, &r);
+		out = master_output(w->master);
+		for (uint32_t i = 0; i < out->proposal_count; i++)
+			master_proposal_refused(w->master, &w->at, &out->proposals[i],
+						ERROR_RESOURCE_EXHAUSTED);
+		master_output_done(w->master);
+	}
+	w->at.now_ns += NS_PER_S;
+	master_tick(w->master, &w->at);
+	out = master_output(w->master);
+	for (uint32_t i = 0; i < out->proposal_count; i++)
+		with_reason += out->proposals[i].kind == ENTRY_REVOKE &&
+			       out->proposals[i].revoke.reason.size > sizeof(why);
+	assert_true(with_reason >= 3 * (CELL_HOLDERS_MAX - 1));
+	master_output_done(w->master);
+	scene_free(w);
+}
+
 static void an_idle_cell_forgets_too(void **state)
 {
 	struct world *w = scene_new(CELL_FORMAT);
@@ -283,6 +324,7 @@ int main(void)
 		cmocka_unit_test(pages_have_each_hold_once),
 		cmocka_unit_test(a_user_sees_no_hold_of_an_earlier_node),
 		cmocka_unit_test(a_revocation_keeps_its_reason_when_it_is_proposed_again),
+		cmocka_unit_test(the_reasons_of_many_revocations_fit_into_the_output),
 		cmocka_unit_test(an_idle_cell_forgets_too),
 		cmocka_unit_test(an_older_format_says_what_to_do),
 		cmocka_unit_test(a_refusal_names_no_lock_that_the_caller_may_not_see),
