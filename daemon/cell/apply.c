@@ -173,11 +173,16 @@ static void apply_checked(struct cell *c, const struct entry *e, struct outcome 
 
 /* The display clock does not follow a small step back, which comes with most changes of the master.
  * It follows a large one. Otherwise one master with a clock far ahead would give every later hold
- * the same time. */
-static void clock_follow(struct cell_meta *m, int64_t wall_unix_ms)
+ * the same time. An entry of a former master may be chosen late, so it never sets the clock back.
+ * Neither does the entry that begins an epoch, which may be such an entry. */
+static void clock_follow(struct cell_meta *m, const struct entry *e)
 {
+	const int64_t wall_unix_ms = e->wall_unix_ms;
+	const bool may_be_late = e->kind == ENTRY_EPOCH ||
+				 (e->origin_epoch.n != 0 && e->origin_epoch.n != m->epoch.n);
+
 	if (wall_unix_ms > m->wall_unix_ms ||
-	    (m->format >= CELL_FORMAT_HISTORY && wall_unix_ms > 0 &&
+	    (m->format >= CELL_FORMAT_HISTORY && wall_unix_ms > 0 && !may_be_late &&
 	     m->wall_unix_ms - wall_unix_ms > CLOCK_BACK_MS))
 		m->wall_unix_ms = wall_unix_ms;
 }
@@ -192,7 +197,7 @@ void cell_apply(struct cell *c, const struct entry *e, struct outcome *ret_outco
 	deleted_paths_free(c);
 	revision_advance(c);
 	if (is_well_formed(e)) {
-		clock_follow(&c->meta, e->wall_unix_ms);
+		clock_follow(&c->meta, e);
 		apply_checked(c, e, &outcome);
 	} else {
 		outcome.result.error = ERROR_MALFORMED;

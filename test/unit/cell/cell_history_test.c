@@ -247,6 +247,26 @@ static void a_clock_that_was_far_ahead_spoils_no_later_hold(void **state)
 	assert_true(find(f, "/l") == 3 && found[0].since_unix_ms == DAY_MS + 5);
 }
 
+/* An entry of a former master may be chosen long after it was made. */
+static void a_late_entry_does_not_set_the_clock_back(void **state)
+{
+	struct fixture *f = *state;
+	const struct session_id s = make_session(f);
+	const struct entry late = {.kind = ENTRY_DIGEST,
+				   .origin_epoch = now_epoch(f),
+				   .wall_unix_ms = 2000};
+
+	set_limits(f, (struct history_limits){.holds = 5, .age_ms = HISTORY_AGE_MIN_MS});
+	apply(f, &(struct entry){.kind = ENTRY_EPOCH, .epoch = {.master = {2}}});
+	hold_at(f, s, make_file(f, "/l"), DAY_MS);
+	at_time(f, DAY_MS + 2 * HISTORY_AGE_MIN_MS);
+	apply(f, &late);
+	apply(f, &(struct entry){.kind = ENTRY_EPOCH, .wall_unix_ms = 2000});
+	at_time(f, DAY_MS + 3 * HISTORY_AGE_MIN_MS);
+	assert_int_equal(find(f, "/l"), 0);
+	assert_int_equal(complete_after(f, "/l"), DAY_MS + 5);
+}
+
 static bool loads_with(const struct cell *c, struct bytes holds)
 {
 	struct cell *copy = cell_load_begin();
@@ -302,6 +322,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(the_history_knows_when_it_was_not_kept,
 						fixture_setup, fixture_teardown),
 		CASE(a_clock_that_was_far_ahead_spoils_no_later_hold),
+		CASE(a_late_entry_does_not_set_the_clock_back),
 		CASE(the_stored_form_stays),
 	};
 
