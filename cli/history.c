@@ -172,7 +172,8 @@ static int path_known(const struct inquiry *empty)
 
 static bool is_complete(const struct inquiry *q)
 {
-	return !q->is_off && q->when.first_unix_ms > q->complete_after_unix_ms;
+	return !q->is_off && (q->complete_after_unix_ms == 0 ||
+			      q->when.first_unix_ms > q->complete_after_unix_ms);
 }
 
 static void say_what_is_missing(const struct inquiry *q)

@@ -403,7 +403,7 @@ struct session {
 	bool caches;
 	bool ended; /* never true: the keepers of a session are removed in the apply that ends it */
 	int64_t created_unix_ms;
-	/* An older session that keeps its locks until this one has ended. It may be gone. 0: none. */
+	/* An older session, perhaps gone, that keeps its locks until this one ends. 0: none. */
 	struct session_id within;
 	/* Lease time that was left when the master of `mark_epoch` saw the session silent; -1: it
 	 * is not silent. */
@@ -699,7 +699,7 @@ struct history_query {
 /* Writes at most `limit` holds, the latest first, and returns their number. */
 uint32_t cell_history_find(const struct cell *c, const struct history_query *q, uint32_t limit,
 			   struct past_hold *ret_holds);
-/* Returns the time after which no ended hold of the path is missing. */
+/* Returns the time after which no ended hold of the path is missing; 0: none is. */
 int64_t cell_history_complete_after(const struct cell *c, struct bytes path);
 struct history_limits cell_history_limits(const struct cell *c);
 /* Returns whether ENTRY_HISTORY_LIMITS accepts these. */
@@ -717,7 +717,7 @@ bool cell_history_has_excess(const struct cell *c, int64_t wall_unix_ms);
 enum row_kind { ROW_META = 1, ROW_NODE = 2, ROW_LOCK = 3, ROW_SESSION = 4, ROW_PAGE = 5 };
 
 /* One stored row. `key` is the instance, the session id, or the first number of a page (0 for
- * META). A row whose object is gone is deleted. Objects are borrowed until the next cell_apply(). */
+ * META). A row whose object is gone is deleted. Objects are borrowed until the next apply. */
 struct row {
 	enum row_kind kind;
 	uint64_t key;

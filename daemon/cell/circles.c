@@ -79,7 +79,7 @@ static void add(struct search *s, struct session_entry *session, struct session_
 	s->last = session;
 }
 
-/* Adds the sessions that wait for a party of that mode, from the position `from` in the queue on. */
+/* Adds the sessions that wait for a party of that mode, from a position in the queue on. */
 static void add_waiters(struct search *s, struct session_entry *party, const struct lock_entry *l,
 			enum lock_mode mode, uint32_t from)
 {

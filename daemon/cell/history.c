@@ -79,12 +79,15 @@ static void remove_excess_of(struct cell *c, struct path_history *of)
 
 void history_tend(struct cell *c, int64_t former_unix_ms)
 {
+	const int64_t made_unix_ms = c->index->root->node.created_unix_ms;
 	struct history_meta *h = &c->meta.history;
 
 	if (c->meta.format < CELL_FORMAT_HISTORY)
 		return;
 	if (h->began_unix_ms == 0)
-		h->began_unix_ms = former_unix_ms > 0 ? former_unix_ms : 1;
+		h->began_unix_ms = former_unix_ms > 0 && former_unix_ms != made_unix_ms
+					   ? former_unix_ms
+					   : HISTORY_SINCE_EVER;
 	remove_excess(c, PAGES_FOR_AN_ENTRY);
 	/* These two must not stay in the future when a wrong clock has been set right. */
 	if (h->began_unix_ms > c->meta.wall_unix_ms && c->meta.wall_unix_ms > 0)

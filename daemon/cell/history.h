@@ -20,6 +20,9 @@
 
 #include <sys/queue.h>
 
+/* The beginning of a history that is as old as its cell. */
+#define HISTORY_SINCE_EVER 1
+
 TAILQ_HEAD(page_list, page_entry);
 RB_HEAD(page_tree, page_entry);
 RB_HEAD(path_tree, path_history);

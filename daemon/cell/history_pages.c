@@ -10,7 +10,7 @@
  * that, unless its first hold is larger. */
 #define SMALL_PAGE_BYTES 900
 #define BLOCK_BYTES 4096
-/* The holds of a page end within this time, so that none stays much longer than the limit of age. */
+/* The holds of a page end within this time, so that none stays long beyond the limit of age. */
 #define PAGE_SPAN_MS (UINT64_C(3600) * 1000)
 
 static int page_compare(const struct page_entry *a, const struct page_entry *b)

@@ -162,9 +162,9 @@ static void a_busy_lock_loses_only_its_own_holds(void **state)
 		count = find(f, "/busy");
 		assert_in_range(count, i < 100 ? i : 100, 100 + HISTORY_PAGE_HOLDS_MAX - 1);
 		assert_int_equal(complete_after(f, "/busy"),
-				 count == i ? 1000 : found[count - 1].since_unix_ms - 5);
+				 count == i ? 0 : found[count - 1].since_unix_ms - 5);
 	}
-	assert_true(find(f, "/quiet") == 1 && complete_after(f, "/quiet") == 1000);
+	assert_true(find(f, "/quiet") == 1 && complete_after(f, "/quiet") == 0);
 	for (int64_t ms = 6500; ms <= 7005; ms++) {
 		assert_int_equal(find_between(f->cell, "/busy", ms, ms), ms % 10 <= 5);
 		assert_true(ms % 10 > 5 || found[0].since_unix_ms == ms - ms % 10);
