@@ -14,7 +14,7 @@
 #define HOLDS_SHOWN 4
 /* Steps of the search for circles after which the clock is read again. */
 #define SEARCH_PIECE 64
-/* Size from which on no circle or lock is begun. One more of each and all sessions fit into the rest. */
+/* Size from which on no circle or lock is begun. One more and all sessions fit into the rest. */
 #define TEXT_ENOUGH_BYTES ((size_t)1 << 20)
 #define TEXT_MAX_BYTES ((size_t)4 << 20)
 

@@ -20,8 +20,8 @@ struct party {
 	uint32_t first;     /* party of the same lock */
 	uint32_t vertex;
 	uint32_t next_wait; /* of the same session */
-	/* Only in the first party of a lock: the party that a shared and an exclusive waiter have to
-	 * look at next. */
+	/* Only in the first party of a lock: the parties at which shared and exclusive waiters
+	 * look next. */
 	uint32_t next_for[2];
 	bool holds, exclusive;
 };

@@ -71,7 +71,8 @@ def deadlocks_are_drawn() -> None:
                           for text in circles) == ["2", "3", "5"], circles
             assert any("waits for its command" in text for text in circles), circles
             assert any(web_scene.EVIL in text for text in circles), circles
-            assert "37 more wait for /queue" in trees and "in the queue behind writer" in trees, trees
+            assert "37 more wait for /queue" in trees, trees
+            assert "in the queue behind writer" in trees, trees
             assert not re.search(r"(prober|threads) pid[^)]*\) waits", trees), trees
             assert "Only a part of the waits for 13 locks is drawn" in page, page
             shoot(c, 1, "circles-light", WIDE)
@@ -82,7 +83,8 @@ def deadlocks_are_drawn() -> None:
         cells.wait_for("the circles among many", lambda: circles_are(planned, 413))
         planned[0][0].end()
         cells.wait_for("the end of a circle", lambda: circles_are(planned[1:], 412))
-        cells.wait_for("its hold in the history", lambda: metrics(c, 1)["chubby_history_holds"] == 1)
+        cells.wait_for("its hold in the history",
+                       lambda: metrics(c, 1)["chubby_history_holds"] == 1)
 
 
 def nothing_else_is_served():
