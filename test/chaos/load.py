@@ -42,6 +42,7 @@ class Storm:
         self.sampler = histories.Sampler(c.servers, interval=interval_s)
         self.complaints = []
         self.samples = []
+        self.claims = []
         self.figures = {}
         self.answered = []      # when anything was acknowledged, in ns
 
@@ -62,6 +63,7 @@ class Storm:
     def judge(self):
         """Returns the complaints."""
         history = histories.read_all(self.directory)
+        self.claims = history.claims
         finals = storm.finals_of(self.c, len(self.clients), storm.LOCKS)
         self.figures = storm_check.figures(history)
         self.answered = sorted(t for times in history.answered.values() for t in times)
@@ -134,7 +136,7 @@ class Deaths:
         self.c = c
         self.rng = random.Random(f"{seed}/deaths")
         self.sampler = sampler
-        self.count = 0
+        self.clients = []
         self.died = 0
         self.complaints = []
         self.over = threading.Event()
@@ -144,8 +146,9 @@ class Deaths:
         self.thread.start()
 
     def client(self):
-        self.count += 1
-        return lock_holder.Client(self.c, f"holder-{self.count}", LEASE_S, LOCK_DELAY_S)
+        name = f"holder-{len(self.clients) + 1}"
+        self.clients.append(lock_holder.Client(self.c, name, LEASE_S, LOCK_DELAY_S))
+        return self.clients[-1]
 
     def run(self):
         holder = self.client()

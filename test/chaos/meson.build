@@ -20,3 +20,5 @@ test('chaos-upgrade', find_program('run'),
 # A replica that waits for its failed disk.
 test('disk', python, args: files('disk_test.py'), suite: 'cell', timeout: 200, priority: 2,
   env: cell_env, depends: [chaos_shim, chubbyd_exe, chubby_exe])
+# The judge of the history of locks, judged by histories that lie.
+test('chaos-past', python, args: files('past_test.py'), suite: 'unit', env: cell_env)

@@ -1,6 +1,7 @@
 """A cell of real daemons, each where the world (world.py) put it, started again when it ends."""
 import collections
 import json
+import math
 import mmap
 import os
 import re
@@ -42,6 +43,7 @@ class Control:
 
     def __init__(self, path):
         self.path = path
+        self.wrong_walls = []   # [began, ended, seconds ahead], by the steady clock
         with open(path, "wb") as f:
             f.write(bytes(CONTROL_BYTES))
         with open(path, "r+b") as f:
@@ -51,7 +53,11 @@ class Control:
         struct.pack_into("<q", self.page, field * 8, int(number))
 
     def wall_ahead(self, seconds):
+        if seconds:
+            self.wrong_walls.append([time.monotonic(), math.inf, seconds])
         self.put(0, seconds * 1e9)
+        if not seconds and self.wrong_walls:
+            self.wrong_walls[-1][1] = time.monotonic()
 
     def steady_back(self, seconds):
         self.put(4, seconds * 1e9)

@@ -17,6 +17,7 @@ class Claim:
         self.asked = asked
         self.got = None         # it is held from here
         self.freed_by = None    # until here: the moment before it was given up
+        self.freed_how = None   # the call that gave it up
         self.over = None        # the call or the release returned
         self.refusal = None     # the code, if it was not granted
         self.grant = None       # (revision, index): the order of grants in the cell
@@ -126,6 +127,7 @@ class Reader:
         claim = self.claim(lock, "free")
         if claim is not None:
             claim.freed_by = when
+            claim.freed_how = how
 
     def on_freed(self, when, lock):
         claim = self.claim(lock, "freed")

@@ -1,13 +1,14 @@
 /*
  * holder: takes a lock, and holds it until it is told to stop, or is killed. Its history
  * (history.h) says how long its lease runs by its own reckoning: "lease left_ms=…", at each
- * renewal.
+ * renewal. With --ending it does not release the lock, but deletes the node, or just disconnects.
  */
 #include <getopt.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "history.h"
 
@@ -36,7 +37,8 @@ static void hold(struct chubby *cell, struct history *h)
 	}
 }
 
-static int run(struct chubby *cell, struct history *h, const char *path, int64_t lock_delay_ms)
+static int run(struct chubby *cell, struct history *h, const char *path, int64_t lock_delay_ms,
+	       const char *ending)
 {
 	struct chubby_acquire_options o = chubby_acquire_options_default();
 	struct chubby_lock *lock;
@@ -53,6 +55,12 @@ static int run(struct chubby *cell, struct history *h, const char *path, int64_t
 	}
 	history_say(h, "got lock=%s seq=%s", path, chubby_lock_sequencer(lock));
 	hold(cell, h);
+	if (strcmp(ending, "disconnect") == 0)
+		return 0;
+	if (strcmp(ending, "delete") == 0) {
+		code = chubby_delete(chubby_lock_handle(lock), &e);
+		return code == CHUBBY_OK || history_fail(h, "delete", code, &e) ? 0 : 1;
+	}
 	history_say(h, "free lock=%s how=unlock", path);
 	chubby_unlock(lock);
 	history_say(h, "freed lock=%s", path);
@@ -62,7 +70,7 @@ static int run(struct chubby *cell, struct history *h, const char *path, int64_t
 static int usage(void)
 {
 	fprintf(stderr, "usage: holder --servers LIST --history FILE --path PATH "
-			"[--lease-ms N] [--lock-delay-ms N]\n");
+			"[--lease-ms N] [--lock-delay-ms N] [--ending delete|disconnect]\n");
 	return 64;
 }
 
@@ -74,10 +82,11 @@ int main(int argc, char **argv)
 		{"path", required_argument, NULL, 'p'},
 		{"lease-ms", required_argument, NULL, 'l'},
 		{"lock-delay-ms", required_argument, NULL, 'd'},
+		{"ending", required_argument, NULL, 'e'},
 		{NULL, 0, NULL, 0},
 	};
 	struct chubby_options o = chubby_options_default();
-	const char *file = NULL, *path = NULL;
+	const char *file = NULL, *path = NULL, *ending = "";
 	int64_t lock_delay_ms = CHUBBY_LOCK_DELAY_DEFAULT;
 	struct chubby *cell;
 	struct chubby_error e;
@@ -95,6 +104,8 @@ int main(int argc, char **argv)
 			o.lease_ms = strtoll(optarg, NULL, 10);
 		else if (c == 'd')
 			lock_delay_ms = strtoll(optarg, NULL, 10);
+		else if (c == 'e')
+			ending = optarg;
 		else
 			return usage();
 	}
@@ -109,7 +120,7 @@ int main(int argc, char **argv)
 		history_fail(&h, "connect", e.code, &e);
 		return 1;
 	}
-	status = run(cell, &h, path, lock_delay_ms);
+	status = run(cell, &h, path, lock_delay_ms, ending);
 	chubby_disconnect(cell);
 	history_close(&h);
 	return status;
