@@ -630,7 +630,9 @@ struct session_id cell_grant_session(const struct cell *c, uint64_t instance, st
 
 /* ---- circles: circles.c says who waits for whom --------------------------------------------- */
 
-#define CIRCLE_STEPS_MAX 16384 /* holds and waits that one search looks at */
+/* Holds and waits that one search looks at. A slot full of such searches must take much less than
+ * the master's lease. */
+#define CIRCLE_STEPS_MAX 4096
 #define CIRCLE_LINKS_MAX 8
 
 struct circle {

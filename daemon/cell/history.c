@@ -89,11 +89,6 @@ void history_tend(struct cell *c, int64_t former_unix_ms)
 					   ? former_unix_ms
 					   : HISTORY_SINCE_EVER;
 	remove_excess(c, PAGES_FOR_AN_ENTRY);
-	/* These two must not stay in the future when a wrong clock has been set right. */
-	if (h->began_unix_ms > c->meta.wall_unix_ms && c->meta.wall_unix_ms > 0)
-		h->began_unix_ms = c->meta.wall_unix_ms;
-	if (h->forgotten_unix_ms > c->meta.wall_unix_ms)
-		h->forgotten_unix_ms = c->meta.wall_unix_ms;
 }
 
 enum error apply_history_limits(struct cell *c, const struct entry *e, struct result *r)
@@ -104,7 +99,8 @@ enum error apply_history_limits(struct cell *c, const struct entry *e, struct re
 	(void)r;
 	if (c->meta.format < CELL_FORMAT_HISTORY || !history_limits_are_sound(wanted))
 		return ERROR_MALFORMED;
-	if (e->history_limits.has_holds && limits.holds == 0 && wanted->holds > 0)
+	if (e->history_limits.has_holds && limits.holds == 0 && wanted->holds > 0 &&
+	    c->meta.history.began_unix_ms < c->meta.wall_unix_ms)
 		c->meta.history.began_unix_ms = c->meta.wall_unix_ms;
 	if (e->history_limits.has_holds)
 		limits.holds = wanted->holds;

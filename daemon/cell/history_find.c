@@ -46,7 +46,7 @@ int64_t cell_history_complete_after(const struct cell *c, struct bytes path)
 					      : h->forgotten_unix_ms;
 
 	/* No hold has ended since the last entry. */
-	if (!history_is_kept(c) || h->began_unix_ms == 0 || after_unix_ms > c->meta.wall_unix_ms)
+	if (!history_is_kept(c) || h->began_unix_ms == 0)
 		return c->meta.wall_unix_ms;
 	return after_unix_ms > h->began_unix_ms || h->began_unix_ms == HISTORY_SINCE_EVER
 		       ? after_unix_ms

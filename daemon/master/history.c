@@ -124,7 +124,7 @@ void history_request(struct master *m, struct inbound *in)
 							  limits.size_bytes};
 	if (q.path.size > 0)
 		add_holds(m, r, &q, n, &out);
-	if (q.instance != 0 && out.history.complete_after_unix_ms < n->created_unix_ms)
+	if (n != NULL && q.instance != 0 && out.history.complete_after_unix_ms < n->created_unix_ms)
 		out.history.complete_after_unix_ms = n->created_unix_ms;
 	if (limits.holds == 0)
 		out.history.complete_after_unix_ms = in->at->wall_unix_ms;

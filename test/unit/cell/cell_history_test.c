@@ -267,6 +267,17 @@ static void a_late_entry_does_not_set_the_clock_back(void **state)
 	assert_int_equal(complete_after(f, "/l"), DAY_MS + 5);
 }
 
+static void a_clock_that_was_far_behind_hides_no_gap(void **state)
+{
+	struct fixture *f = *state;
+
+	hold_at(f, make_session(f), make_file(f, "/l"), 5 * DAY_MS);
+	at_time(f, 40 * DAY_MS);
+	at_time(f, DAY_MS);
+	at_time(f, 40 * DAY_MS);
+	assert_true(find(f, "/l") == 0 && complete_after(f, "/l") == 5 * DAY_MS + 5);
+}
+
 static bool loads_with(const struct cell *c, struct bytes holds)
 {
 	struct cell *copy = cell_load_begin();
@@ -302,7 +313,7 @@ static void the_stored_form_stays(void **state)
 
 	hold_at(f, s, lock, 2000);
 	hold_at(f, s, lock, 2010);
-	assert_true(cell_row_after(f->cell, &row, &row));
+	CHECK(cell_row_after(f->cell, &row, &row) && row.page != NULL);
 	assert_true(bytes_equal(row.page->holds, (struct bytes){stored, sizeof(stored)}));
 	for (size_t size = 0; size <= sizeof(stored); size++)
 		assert_int_equal(loads_with(f->cell, (struct bytes){stored, size}),
@@ -323,6 +334,7 @@ int main(void)
 						fixture_setup, fixture_teardown),
 		CASE(a_clock_that_was_far_ahead_spoils_no_later_hold),
 		CASE(a_late_entry_does_not_set_the_clock_back),
+		CASE(a_clock_that_was_far_behind_hides_no_gap),
 		CASE(the_stored_form_stays),
 	};
 
