@@ -64,7 +64,7 @@ struct cli {
 	bool pipe_ignored;    /* SIGPIPE was ignored when this program was started */
 	bool separated;       /* "--" stood before what follows the path */
 	int before_separator; /* how many arguments stood before it */
-	bool yes, now, follow;
+	bool yes, now, follow, graph, dot, no_deadlock;
 	const char *token;   /* NULL: not given */
 	uint64_t slots;      /* 0: not given */
 	const char *address; /* NULL: not given */
@@ -86,7 +86,7 @@ enum option_set {
 	TAKES_LONG = 16,
 	TAKES_PARENTS = 32,
 	TAKES_GENERATION = 64,
-	TAKES_ALL = 128,
+	TAKES_ALL = 128,     /* --all, --graph, --dot */
 	TAKES_COMMAND = 256, /* a command of its own follows the first argument */
 	TAKES_LEASE = 512,
 	TAKES_SIZE = 1024, /* --seconds, --clients: the size of a measurement */
@@ -107,6 +107,7 @@ enum option_set {
 	TAKES_AT = 1 << 26,
 	TAKES_SINCE = 1 << 27,
 	TAKES_OWNER = 1 << 28,
+	TAKES_NO_DEADLOCK = 1 << 30,
 	TAKES_LIMITS = 1 << 29, /* --holds, --age, --size, --yes */
 	TAKES_WAIT = 1 << 24,   /* --timeout limits the wait for other participants */
 };
@@ -210,6 +211,17 @@ bool is_confirmed(const char *question);
 int output_failed(void);
 int print_json(json_t *value); /* takes the reference; returns 0, or 1 if it cannot be written */
 int print_json_line(json_t *value); /* does the same on one line, for a stream of values */
+/* Returns 0, or the result of output_failed() if a write has failed. A long list ends then. */
+int output_status(void);
+/* An object whose last member is an array of any length, which is printed as its elements come. */
+struct json_list {
+	const char *name; /* of the array */
+	bool has_begun, has_elements;
+};
+/* These two take the reference. `head` has the other members, at least one. */
+void json_list_begin(struct json_list *l, json_t *head);
+void json_list_add(struct json_list *l, json_t *element);
+int json_list_end(const struct json_list *l); /* returns what print_json() does */
 json_t *json_of_bytes(struct bytes b);
 /* Prints a name that comes from other people's processes:
  * what could move the cursor is shown as "?". */
@@ -270,11 +282,13 @@ int command_check(const struct cli *c);
 int command_history(const struct cli *c); /* history.c */
 int who_at(const struct cli *c);
 int command_history_limits(const struct cli *c); /* history_limits.c */
-int command_fence(const struct cli *c);          /* fence.c */
-int command_watch(const struct cli *c);          /* watch.c */
-int command_revoke(const struct cli *c);         /* revoke.c */
-int lock_slot(const struct cli *c);              /* slots.c */
-int command_elect(const struct cli *c);          /* elect.c */
+int command_deadlocks(const struct cli *c);      /* deadlocks.c */
+int locks_graph(const struct cli *c);
+int command_fence(const struct cli *c);  /* fence.c */
+int command_watch(const struct cli *c);  /* watch.c */
+int command_revoke(const struct cli *c); /* revoke.c */
+int lock_slot(const struct cli *c);      /* slots.c */
+int command_elect(const struct cli *c);  /* elect.c */
 int command_leader(const struct cli *c);
 int command_queue(const struct cli *c);    /* queue.c */
 int command_barrier(const struct cli *c);  /* barrier.c */

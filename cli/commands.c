@@ -33,7 +33,8 @@ static const struct command commands[] = {
 			"With --slots PATH is a directory with N locks, and the command gets one\n"
 			"of them: CHUBBY_SLOT is its number. All users must name the same N.\n",
 		.takes = TAKES_TRY | TAKES_SHARED | TAKES_SLOTS | TAKES_OWNER | TAKES_LOCK_DELAY |
-			 TAKES_LEASE | TAKES_KILL_AFTER | TAKES_ONCE | TAKES_COMMAND,
+			 TAKES_LEASE | TAKES_KILL_AFTER | TAKES_ONCE | TAKES_NO_DEADLOCK |
+			 TAKES_COMMAND,
 		.least = 1,
 		.most = -1,
 		.first = ARGUMENT_PATH,
@@ -77,12 +78,25 @@ static const struct command commands[] = {
 		.details =
 			"The latest hold comes first. The node may be gone. A message says how\n"
 			"far the history reaches back. Exit status 2 if neither the cell nor its\n"
-			"history knows the path, 4 if the cell needs `chubby upgrade finish`.\n" WHEN_DETAILS,
+			"history knows the path, 4 before `chubby upgrade finish`.\n" WHEN_DETAILS,
 		.takes = TAKES_SINCE,
 		.least = 1,
 		.most = 1,
 		.first = ARGUMENT_PATH,
 		.run = command_history,
+	},
+	{
+		.name = "deadlocks",
+		.group = "Locks",
+		.synopsis = "",
+		.summary = "which sessions wait for each other in a circle",
+		.details =
+			"Names their hosts, processes and locks, and says what to do. Exit status\n"
+			"0 if there is no deadlock, 1 if there is one. `chubby locks --graph`\n"
+			"shows all waits.\n",
+		.least = 0,
+		.most = 0,
+		.run = command_deadlocks,
 	},
 	{
 		.name = "revoke",

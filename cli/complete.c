@@ -19,9 +19,11 @@
 #include "base/check.h"
 #include "base/utf8.h"
 #include "multi_words.h"
+#include "wire/path.h"
 
 #define PATIENCE_MS 700
-#define CANDIDATES_MAX 2000u
+#define PAGES_MAX 4 /* of a directory; each has up to 512 names */
+#define LAST_CHARACTER "\xf4\x8f\xbf\xbd"
 
 /* The words before the one to complete. */
 struct line {
@@ -118,17 +120,50 @@ static void line_read(struct line *l, int count, char **words)
 
 /* ---- what the cell knows -------------------------------------------------------------------- */
 
-static void offer_entries(const struct line *l, const char *directory, const struct chubby_dir *d)
+/* Sets the cursor just before the names that begin with `begun`. */
+static void cursor_before(const char *begun, struct dir_cursor *at)
 {
-	char candidate[4096];
+	const size_t size = strlen(begun);
+	size_t last = size - 1;
 
-	for (size_t i = 0; i < d->count && i < CANDIDATES_MAX; i++) {
-		bool inner = d->entries[i].stat.kind == CHUBBY_DIR;
+	*at = (struct dir_cursor){.after = ""};
+	if (size == 0 || size >= sizeof(at->after))
+		return;
+	memcpy(at->after, begun, size);
+	/* Put the character before the last one in its place, as UTF-8 counts. */
+	while (last > 0 && (uint8_t)begun[last] == 0x80)
+		at->after[last--] = (char)0xBF;
+	at->after[last]--;
+	if (size + sizeof(LAST_CHARACTER) <= sizeof(at->after))
+		memcpy(at->after + size, LAST_CHARACTER, sizeof(LAST_CHARACTER));
+	if (!text_valid(bytes_of_text(at->after)))
+		at->after[0] = '\0';
+}
 
-		snprintf(candidate, sizeof(candidate), "%s/%s%s", directory, d->entries[i].name,
-			 inner ? "/" : "");
-		offer(l, candidate, inner ? "directory" : "file");
+/* Offers the entries whose names begin with `begun`. It reads a few pages at most. */
+static void offer_entries(const struct line *l, struct chubby_handle *h, const char *begun)
+{
+	struct dir_cursor at;
+	struct chubby_dir d;
+
+	cursor_before(begun, &at);
+	for (int pages = 0; pages < PAGES_MAX; pages++) {
+		if (operator_read_dir_page(h, &at, &d, NULL) != CHUBBY_OK)
+			return;
+		for (size_t i = 0; i < d.count; i++) {
+			const bool inner = d.entries[i].stat.kind == CHUBBY_DIR;
+			char *candidate = mem_format("%s/%s%s", chubby_path(h), d.entries[i].name,
+						     inner ? "/" : "");
+
+			offer(l, candidate, inner ? "directory" : "file");
+			free(candidate);
+		}
+		chubby_dir_free(&d);
+		if (at.is_over || strncmp(at.after, begun, strlen(begun)) > 0)
+			return;
 	}
+	/* Otherwise the shell would add what only these first names have in common. */
+	offer(l, l->word, "there are more names");
 }
 
 /* Offers paths: for "/ls/local/a/b" what is in /ls/local/a. */
@@ -138,7 +173,6 @@ static void offer_paths(struct line *l)
 	char *directory, root[128];
 	struct chubby_handle *h;
 	struct chubby_error e;
-	struct chubby_dir d;
 	struct cli c = quick_settings(l);
 	struct chubby *cell;
 
@@ -152,11 +186,8 @@ static void offer_paths(struct line *l)
 		return;
 	directory = mem_strdup(l->word);
 	directory[slash - l->word] = '\0';
-	if (chubby_open(cell, directory, CHUBBY_READ, NULL, 0, &h, NULL, &e) == CHUBBY_OK &&
-	    chubby_read_dir(h, &d, &e) == CHUBBY_OK) {
-		offer_entries(l, directory, &d);
-		chubby_dir_free(&d);
-	}
+	if (chubby_open(cell, directory, CHUBBY_READ, NULL, 0, &h, NULL, &e) == CHUBBY_OK)
+		offer_entries(l, h, slash + 1);
 	free(directory);
 	chubby_disconnect(cell);
 }

@@ -185,7 +185,8 @@ static void say_what_is_missing(const struct inquiry *q)
 	if (q->more_running > 0)
 		say("%" PRIu32 " more hold this lock now: `chubby who` shows all", q->more_running);
 	if (q->is_off)
-		say("the history of this cell is off: `chubby history-limits --holds N` turns it on");
+		say("the history of this cell is off: `chubby history-limits --holds N` turns "
+		    "it on");
 	else if (!is_complete(q))
 		say("the history of this lock reaches back to %s; holds that ended earlier may be "
 		    "missing (`chubby history-limits` shows the limits)",

@@ -277,14 +277,16 @@ int hold_for_command(struct holding *h, char *const command[], int input)
 		.fencing_token = h->held ? chubby_token(h->handle) : 0,
 		.input = input,
 	};
-	char *outer = nested_outer();
+	char *outer = nested_outer(), *within = operator_within(h->cell);
 	int status;
 
 	e.outer_sequencers = outer;
+	e.within = within;
 	h->command_ended = false;
 	h->leftovers = (struct leftovers){.say_at_ns = TIME_NEVER, .keep_lock = h->held};
 	status = run_start(command, &e, &h->signals, &h->command);
 	free(outer);
+	free(within);
 	if (status != 0)
 		return status;
 	forward_begin(&h->forward, &h->command, command, &h->signals);

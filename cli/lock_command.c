@@ -71,6 +71,8 @@ static int acquire(struct holding *h, int64_t until_ns, bool *ret_removed)
 	o.wait_ms = lock_is_tried(c) ? -1 : wait_left_ms(until_ns);
 	o.lock_delay_ms = c->lock_delay_ms;
 	if (chubby_set_owner(h->handle, c->owner, &e) != CHUBBY_OK ||
+	    chubby_set_wait_flags(h->handle, c->no_deadlock ? CHUBBY_REFUSE_DEADLOCK : 0, &e) !=
+		    CHUBBY_OK ||
 	    chubby_acquire_start(h->handle, &o, holder_on_done, h, &call, &e) != CHUBBY_OK)
 		return failure(&e);
 	if (!holder_await(h, call))

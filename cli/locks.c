@@ -8,32 +8,13 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "lock_list.h"
 #include "party.h"
 #include "wire/path.h"
 
-#define PAGE 256
-/* Enough for a lock with as many holders and waiters as there may be. */
-#define WHO_PAGES_MAX 1024
 #define CHECK_ARENA_BYTES ((size_t)1 << 20)
 
 /* ---- one lock ------------------------------------------------------------------------------- */
-
-static json_t *json_of_lock(const struct wire_lock_status *l, int64_t now_unix_ms)
-{
-	json_t *holders = json_array(), *waiters = json_array();
-
-	for (uint32_t i = 0; i < l->holder_count; i++)
-		json_array_append_new(holders, json_of_party(&l->holders[i], now_unix_ms, true));
-	for (uint32_t i = 0; i < l->shown_waiter_count; i++)
-		json_array_append_new(waiters, json_of_party(&l->waiters[i], now_unix_ms, false));
-	return json_pack("{s:o, s:s, s:I, s:I, s:o, s:o, s:I, s:I, s:I}", "path",
-			 json_of_bytes(l->path), "mode", mode_name(l->mode), "instance",
-			 (json_int_t)l->instance, "lock_generation", (json_int_t)l->lock_generation,
-			 "holders", holders, "waiters", waiters, "waiter_count",
-			 (json_int_t)l->waiter_count, "lock_delay_ms",
-			 (json_int_t)(l->lock_delay_ns / NS_PER_MS), "lock_delay_left_ms",
-			 (json_int_t)(l->lock_delay_left_ns / NS_PER_MS));
-}
 
 static void print_lock(const struct wire_lock_status *l, int64_t now_unix_ms)
 {
@@ -55,33 +36,23 @@ static void print_lock(const struct wire_lock_status *l, int64_t now_unix_ms)
 
 /* ---- locks ---------------------------------------------------------------------------------- */
 
-static int locks_page(const struct cli *c, struct chubby_operator *o, json_t *all, uint64_t *after,
-		      uint64_t *count, int64_t *ret_now_unix_ms)
+static json_t *json_of_moment(const struct lock_walk *w)
 {
-	struct request r = {.kind = MESSAGE_LIST_LOCKS};
-	struct reply reply = {0};
-	struct arena arena;
-	int status;
+	return json_pack("{s:I}", "now_unix_ms", (json_int_t)w->now_unix_ms);
+}
 
-	if (c->argument_count > 0)
-		r.list_locks.path = bytes_of_text(c->arguments[0]);
-	r.list_locks.all = c->all;
-	r.list_locks.after = *after;
-	r.list_locks.limit = PAGE;
-	status = operator_ask(c, o, &r, &arena, &reply);
-	for (uint32_t i = 0; status == 0 && i < reply.list_locks.count; i++) {
-		const struct wire_lock_status *l = &reply.list_locks.locks[i];
+/* The context is the list of --json, or NULL. */
+static int lock_show(const struct lock_walk *w, const struct wire_lock_status *l)
+{
+	struct json_list *list = w->context;
 
-		if (c->json)
-			json_array_append_new(all, json_of_lock(l, reply.list_locks.now_unix_ms));
-		else
-			print_lock(l, reply.list_locks.now_unix_ms);
-	}
-	*count += reply.list_locks.count;
-	*after = reply.list_locks.next;
-	*ret_now_unix_ms = reply.list_locks.now_unix_ms;
-	arena_release(&arena);
-	return status;
+	if (list != NULL && !list->has_begun)
+		json_list_begin(list, json_of_moment(w));
+	if (list != NULL)
+		json_list_add(list, json_of_lock(l, w->now_unix_ms));
+	else
+		print_lock(l, w->now_unix_ms);
+	return output_status();
 }
 
 int node_there(const struct cli *c)
@@ -101,27 +72,28 @@ int node_there(const struct cli *c)
 
 int command_locks(const struct cli *c)
 {
+	struct json_list list = {.name = "locks"};
+	struct lock_walk w = {.path = c->argument_count > 0 ? c->arguments[0] : NULL,
+			      .all = c->all,
+			      .visit = lock_show,
+			      .context = c->json ? &list : NULL};
 	struct chubby_operator *o;
-	json_t *all;
-	int64_t now_unix_ms = 0;
-	uint64_t after = 0, count = 0;
-	int status = operator_connect(c, &o);
+	int status;
 
+	if (c->graph || c->dot)
+		return locks_graph(c);
+	status = operator_connect(c, &o);
 	if (status != 0)
 		return status;
-	all = json_array();
-	do {
-		status = locks_page(c, o, all, &after, &count, &now_unix_ms);
-	} while (status == 0 && after != 0);
+	status = locks_walk(c, o, &w);
 	operator_close(o);
-	if (status == 0 && count == 0 && c->argument_count > 0)
+	if (status == 0 && w.count == 0 && c->argument_count > 0)
 		status = node_there(c);
-	if (!c->json || status != 0) {
-		json_decref(all);
+	if (!c->json || status != 0)
 		return status;
-	}
-	return print_json(
-		json_pack("{s:I, s:o}", "now_unix_ms", (json_int_t)now_unix_ms, "locks", all));
+	if (!list.has_begun)
+		json_list_begin(&list, json_of_moment(&w));
+	return json_list_end(&list);
 }
 
 /* ---- who ------------------------------------------------------------------------------------ */
@@ -149,84 +121,6 @@ bool same_node(struct bytes a, struct bytes b)
 	return path_parse(a, &cell, &inner_a, &trouble) == ERROR_OK &&
 	       path_parse(b, &cell, &inner_b, &trouble) == ERROR_OK &&
 	       bytes_equal(inner_a, inner_b);
-}
-
-static const struct wire_lock_party *parties_join(struct wire_lock_party **all, uint32_t *count,
-						  const struct wire_lock_party *more,
-						  uint32_t more_count)
-{
-	*all = mem_realloc_array(*all, *count + more_count, sizeof(**all));
-	for (uint32_t i = 0; i < more_count; i++)
-		(*all)[(*count)++] = more[i];
-	return *all;
-}
-
-/* Asks for the further holders and waiters of the lock, and shows it with all of them. */
-static int who_whole(const struct cli *c, struct chubby_operator *o, struct request *r,
-		     const struct wire_lock_status *first, int64_t now_unix_ms)
-{
-	struct wire_lock_party *holders = NULL, *waiters = NULL;
-	const struct wire_lock_status *page = first;
-	struct wire_lock_status whole = *first;
-	struct arena *arenas = NULL;
-	size_t pages = 0;
-	int status = 0;
-
-	whole.holder_count = whole.shown_waiter_count = 0;
-	while (page != NULL) {
-		struct reply reply = {0};
-
-		whole.holders = parties_join(&holders, &whole.holder_count, page->holders,
-					     page->holder_count);
-		whole.waiters = parties_join(&waiters, &whole.shown_waiter_count, page->waiters,
-					     page->shown_waiter_count);
-		if (page->next_parties.size == 0 || pages == WHO_PAGES_MAX)
-			break;
-		r->list_locks.after_parties = page->next_parties;
-		arenas = mem_realloc_array(arenas, pages + 1, sizeof(*arenas));
-		status = operator_ask(c, o, r, &arenas[pages++], &reply);
-		page = status == 0 && reply.list_locks.count > 0 ? reply.list_locks.locks : NULL;
-	}
-	/* The queue may have changed between the pages. */
-	if (pages > 0 && pages < WHO_PAGES_MAX)
-		whole.waiter_count = whole.shown_waiter_count;
-	if (status == 0)
-		status = who_show(c, &whole, now_unix_ms);
-	while (pages > 0)
-		arena_release(&arenas[--pages]);
-	free(arenas);
-	free(holders);
-	free(waiters);
-	return status;
-}
-
-/* Looks through one page; *ret_found: the node was in it, and was shown. A master of an earlier
- * version does not know `one`, and lists all that is below the node too. */
-static int who_page(const struct cli *c, struct chubby_operator *o, uint64_t *after,
-		    bool *ret_found)
-{
-	struct request r = {.kind = MESSAGE_LIST_LOCKS};
-	struct reply reply = {0};
-	struct arena arena;
-	int status;
-
-	r.list_locks.path = bytes_of_text(c->arguments[0]);
-	r.list_locks.all = r.list_locks.one = true;
-	r.list_locks.after = *after;
-	r.list_locks.limit = PAGE;
-	status = operator_ask(c, o, &r, &arena, &reply);
-	for (uint32_t i = 0; status == 0 && i < reply.list_locks.count; i++) {
-		const struct wire_lock_status *l = &reply.list_locks.locks[i];
-
-		if (same_node(l->path, r.list_locks.path)) {
-			*ret_found = true;
-			status = who_whole(c, o, &r, l, reply.list_locks.now_unix_ms);
-			break;
-		}
-	}
-	*after = reply.list_locks.next;
-	arena_release(&arena);
-	return status;
 }
 
 static void hint_if_parent(const struct cli *c, const struct chubby_stat *s)
@@ -281,8 +175,8 @@ void hint_at_locks_below(const struct cli *c)
 int command_who(const struct cli *c)
 {
 	struct chubby_operator *o;
-	uint64_t after = 0;
-	bool found = false;
+	struct whole_lock lock;
+	struct arena arena;
 	int status;
 
 	if (c->when.first_unix_ms != 0)
@@ -290,13 +184,15 @@ int command_who(const struct cli *c)
 	status = operator_connect(c, &o);
 	if (status != 0)
 		return status;
-	do {
-		status = who_page(c, o, &after, &found);
-	} while (status == 0 && !found && after != 0);
+	lock_arena_init(&arena);
+	status = lock_fetch(c, o, bytes_of_text(c->arguments[0]), &arena, &lock);
 	operator_close(o);
-	if (found && status == EXIT_NOBODY)
+	if (status == 0 && lock.found)
+		status = who_show(c, &lock.status, lock.now_unix_ms);
+	arena_release(&arena);
+	if (lock.found && status == EXIT_NOBODY)
 		hint_at_locks_below(c);
-	return status != 0 || found ? status : who_never(c);
+	return status != 0 || lock.found ? status : who_never(c);
 }
 
 /* ---- check ---------------------------------------------------------------------------------- */

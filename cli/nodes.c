@@ -100,36 +100,53 @@ static void print_entry_long(const struct chubby_dir_entry *e)
 	       modified);
 }
 
+static void entries_show(const struct cli *c, const struct chubby_dir *page, struct json_list *list)
+{
+	for (size_t i = 0; i < page->count; i++) {
+		const struct chubby_dir_entry *e = &page->entries[i];
+
+		if (c->json) {
+			json_t *j = json_of_stat(&e->stat);
+
+			json_object_set_new(j, "name", json_of_bytes(bytes_of_text(e->name)));
+			json_list_add(list, j);
+			continue;
+		}
+		if (c->long_format)
+			print_entry_long(e);
+		print_name(e->name);
+		puts(e->stat.kind == CHUBBY_DIR ? "/" : "");
+	}
+}
+
+static int list_refused(const struct cli *c, const struct chubby_error *e)
+{
+	if (e->code != CHUBBY_NOT_DIRECTORY)
+		return refused(c, e);
+	say("%s (`chubby cat` and `chubby stat` show files)", e->message);
+	return error_exit_code((enum error)e->code);
+}
+
 static int list(const struct cli *c, struct chubby_handle *h, const void *context)
 {
-	struct chubby_error e;
-	struct chubby_dir dir;
-	json_t *entries;
+	struct json_list entries = {.name = "entries"};
+	struct dir_cursor at = {.after = ""};
+	int status = 0;
 
-	if (chubby_read_dir(h, &dir, &e) != CHUBBY_OK)
-		return e.code == CHUBBY_NOT_DIRECTORY
-			       ? (say("%s (`chubby cat` and `chubby stat` show files)", e.message),
-				  error_exit_code((enum error)e.code))
-			       : refused(c, &e);
-	if (!c->json) {
-		for (size_t i = 0; i < dir.count; i++) {
-			if (c->long_format)
-				print_entry_long(&dir.entries[i]);
-			print_name(dir.entries[i].name);
-			puts(dir.entries[i].stat.kind == CHUBBY_DIR ? "/" : "");
-		}
-		chubby_dir_free(&dir);
-		return 0;
-	}
-	entries = json_array();
-	for (size_t i = 0; i < dir.count; i++) {
-		json_t *j = json_of_stat(&dir.entries[i].stat);
+	while (status == 0 && !at.is_over) {
+		const bool is_first = at.after[0] == '\0';
+		struct chubby_error e;
+		struct chubby_dir page;
 
-		json_object_set_new(j, "name", json_of_bytes(bytes_of_text(dir.entries[i].name)));
-		json_array_append_new(entries, j);
+		if (operator_read_dir_page(h, &at, &page, &e) != CHUBBY_OK)
+			return is_first ? list_refused(c, &e) : failure(&e);
+		if (c->json && is_first)
+			json_list_begin(&entries, json_pack("{s:s}", "path", chubby_path(h)));
+		entries_show(c, &page, &entries);
+		chubby_dir_free(&page);
+		status = output_status();
 	}
-	chubby_dir_free(&dir);
-	return print_json(json_pack("{s:s, s:o}", "path", chubby_path(h), "entries", entries));
+	return c->json && status == 0 ? json_list_end(&entries) : status;
 }
 
 int command_ls(const struct cli *c)

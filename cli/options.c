@@ -67,7 +67,10 @@ enum {
 	OPTION_SINCE,
 	OPTION_HOLDS,
 	OPTION_AGE,
-	OPTION_SIZE
+	OPTION_SIZE,
+	OPTION_GRAPH,
+	OPTION_DOT,
+	OPTION_NO_DEADLOCK
 };
 
 static const struct option_row rows[] = {
@@ -80,6 +83,8 @@ static const struct option_row rows[] = {
 	 "a semaphore: let N hold it at once, 1 to 256"},
 	{OPTION_OWNER, "owner", "TEXT", TAKES_OWNER, 0,
 	 "what `chubby who` shows for this holder, such as an order number"},
+	{OPTION_NO_DEADLOCK, "no-deadlock", NULL, TAKES_NO_DEADLOCK, 0,
+	 "status 75 instead of a wait that would be a deadlock"},
 	{OPTION_ADDRESS, "address", "TEXT", TAKES_ADDRESS, 0,
 	 "what `chubby leader` shows (this machine's name)"},
 	{OPTION_FOLLOW, "follow", NULL, TAKES_FOLLOW, 0,
@@ -111,6 +116,9 @@ static const struct option_row rows[] = {
 	{OPTION_GENERATION, "generation", "N", TAKES_GENERATION, 0,
 	 "only if the contents are still of this generation"},
 	{OPTION_ALL, "all", NULL, TAKES_ALL, 0, "also free locks that were held before"},
+	{OPTION_GRAPH, "graph", NULL, TAKES_ALL, 0, "who waits for whom, session by session"},
+	{OPTION_DOT, "dot", NULL, TAKES_ALL, 0,
+	 "that graph for Graphviz: … | dot -Tsvg >waits.svg"},
 	{OPTION_FORCE, "force", NULL, TAKES_FORCE, 0, "replace FILE if it is there"},
 	{OPTION_LEARNER, "learner", NULL, TAKES_LEARNER, 0,
 	 "the new replica gets no vote by itself"},
@@ -385,6 +393,15 @@ static int option_take(struct cli *c, int option)
 		return 0;
 	case OPTION_ALL:
 		c->all = true;
+		return 0;
+	case OPTION_GRAPH:
+		c->graph = true;
+		return 0;
+	case OPTION_DOT:
+		c->dot = true;
+		return 0;
+	case OPTION_NO_DEADLOCK:
+		c->no_deadlock = true;
 		return 0;
 	case OPTION_FORCE:
 		c->force = true;

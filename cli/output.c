@@ -115,7 +115,8 @@ static void print_hiding(const char *text)
 	fwrite(text + printed, 1, size - printed, stdout);
 }
 
-static int print_json_as(json_t *value, size_t form)
+/* Takes the reference; the caller frees the text. */
+static char *json_dumped(json_t *value, size_t form)
 {
 	char *text;
 
@@ -123,10 +124,59 @@ static int print_json_as(json_t *value, size_t form)
 	text = json_dumps(value, form | JSON_ENCODE_ANY | JSON_REAL_PRECISION(6));
 	json_decref(value);
 	CHECK(text != NULL);
+	return text;
+}
+
+int output_status(void)
+{
+	return ferror(stdout) != 0 ? output_failed() : 0;
+}
+
+static int json_end(void)
+{
+	putchar('\n');
+	(void)fflush(stdout);
+	return output_status();
+}
+
+static int print_json_as(json_t *value, size_t form)
+{
+	char *text = json_dumped(value, form);
+
 	print_hiding(text);
 	free(text);
-	putchar('\n');
-	return ferror(stdout) != 0 || fflush(stdout) != 0 ? output_failed() : 0;
+	return json_end();
+}
+
+void json_list_begin(struct json_list *l, json_t *head)
+{
+	char *text = json_dumped(head, JSON_INDENT(2));
+
+	*strrchr(text, '\n') = '\0'; /* the object stays open */
+	print_hiding(text);
+	free(text);
+	printf(",\n  \"%s\": [", l->name);
+	l->has_begun = true;
+}
+
+void json_list_add(struct json_list *l, json_t *element)
+{
+	char *text = json_dumped(element, JSON_INDENT(2)), *rest = text;
+
+	if (l->has_elements)
+		putchar(',');
+	while (rest != NULL) {
+		fputs("\n    ", stdout);
+		print_hiding(strsep(&rest, "\n"));
+	}
+	free(text);
+	l->has_elements = true;
+}
+
+int json_list_end(const struct json_list *l)
+{
+	fputs(l->has_elements ? "\n  ]\n}" : "]\n}", stdout);
+	return json_end();
 }
 
 int print_json(json_t *value)

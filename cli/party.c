@@ -2,6 +2,19 @@
 
 #include <inttypes.h>
 
+#include "base/time.h"
+
+static void wait_describe(const struct wire_lock_party *p, json_t *j)
+{
+	json_t *within = json_array();
+
+	for (uint32_t i = 0; i < p->within_count; i++)
+		json_array_append_new(within, json_integer((json_int_t)p->within[i]));
+	json_object_set_new(j, "ticket", json_integer((json_int_t)p->ticket));
+	json_object_set_new(j, "probe", json_boolean(p->probe));
+	json_object_set_new(j, "within", within);
+}
+
 json_t *json_of_party(const struct wire_lock_party *p, int64_t now_unix_ms, bool holds)
 {
 	json_t *j = json_pack(
@@ -16,7 +29,7 @@ json_t *json_of_party(const struct wire_lock_party *p, int64_t now_unix_ms, bool
 	if (holds)
 		json_object_set_new(j, "token", json_integer((json_int_t)p->fencing_token));
 	else
-		json_object_set_new(j, "ticket", json_integer((json_int_t)p->ticket));
+		wait_describe(p, j);
 	return j;
 }
 
@@ -46,4 +59,21 @@ void print_party(const char *role, const struct wire_lock_party *p, int64_t now_
 		print_bytes(p->owner);
 	}
 	printf("\n");
+}
+
+json_t *json_of_lock(const struct wire_lock_status *l, int64_t now_unix_ms)
+{
+	json_t *holders = json_array(), *waiters = json_array();
+
+	for (uint32_t i = 0; i < l->holder_count; i++)
+		json_array_append_new(holders, json_of_party(&l->holders[i], now_unix_ms, true));
+	for (uint32_t i = 0; i < l->shown_waiter_count; i++)
+		json_array_append_new(waiters, json_of_party(&l->waiters[i], now_unix_ms, false));
+	return json_pack("{s:o, s:s, s:I, s:I, s:o, s:o, s:I, s:I, s:I}", "path",
+			 json_of_bytes(l->path), "mode", mode_name(l->mode), "instance",
+			 (json_int_t)l->instance, "lock_generation", (json_int_t)l->lock_generation,
+			 "holders", holders, "waiters", waiters, "waiter_count",
+			 (json_int_t)l->waiter_count, "lock_delay_ms",
+			 (json_int_t)(l->lock_delay_ns / NS_PER_MS), "lock_delay_left_ms",
+			 (json_int_t)(l->lock_delay_left_ns / NS_PER_MS));
 }

@@ -6,6 +6,8 @@
 
 /* Its `age_ms` counts up to `now_unix_ms`. */
 json_t *json_of_party(const struct wire_lock_party *p, int64_t now_unix_ms, bool holds);
+/* Describes a lock with its parties. */
+json_t *json_of_lock(const struct wire_lock_status *l, int64_t now_unix_ms);
 /* Prints "anna at db1, pid 12 (backup)". */
 void print_process(const struct wire_lock_party *p);
 /* Prints a line with all that is known of the party. */

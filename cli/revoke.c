@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/time.h"
-#include "cli.h"
+#include "lock_list.h"
 
 #define REPLY_ARENA_BYTES ((size_t)1 << 20)
 
@@ -67,18 +67,14 @@ static int revoke_shown(const struct cli *c, struct chubby_operator *o,
 
 static int revoke_asking(const struct cli *c, struct chubby_operator *o, uint32_t *revoked)
 {
-	const struct request ask = {.kind = MESSAGE_LIST_LOCKS,
-				    .list_locks = {.path = bytes_of_text(c->arguments[0])}};
+	struct whole_lock lock;
 	struct arena arena;
-	struct reply r;
-	int status = operator_ask(c, o, &ask, &arena, &r);
+	int status;
 
-	for (uint32_t i = 0; status == 0 && i < r.list_locks.count; i++) {
-		const struct wire_lock_status *lock = &r.list_locks.locks[i];
-
-		if (same_node(lock->path, ask.list_locks.path) && lock->holder_count > 0)
-			status = revoke_shown(c, o, lock, revoked);
-	}
+	lock_arena_init(&arena);
+	status = lock_fetch(c, o, bytes_of_text(c->arguments[0]), &arena, &lock);
+	if (status == 0 && lock.status.holder_count > 0)
+		status = revoke_shown(c, o, &lock.status, revoked);
 	arena_release(&arena);
 	return status;
 }

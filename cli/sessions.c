@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "lock_list.h"
 
 #define PAGE 256
 
@@ -61,8 +62,8 @@ static void print_session(const struct wire_session_status *s, int64_t now_unix_
 	printf("\n");
 }
 
-static int sessions_page(const struct cli *c, struct chubby_operator *o, json_t *all,
-			 uint64_t *after, int64_t *ret_now_unix_ms)
+static int sessions_page(const struct cli *c, struct chubby_operator *o, struct json_list *list,
+			 uint64_t *after)
 {
 	struct request r = {.kind = MESSAGE_LIST_SESSIONS};
 	struct reply reply = {0};
@@ -72,6 +73,9 @@ static int sessions_page(const struct cli *c, struct chubby_operator *o, json_t 
 	r.list_sessions.after = *after;
 	r.list_sessions.limit = PAGE;
 	status = operator_ask(c, o, &r, &arena, &reply);
+	if (status == 0 && c->json && *after == 0)
+		json_list_begin(list, json_pack("{s:I}", "now_unix_ms",
+						(json_int_t)reply.list_sessions.now_unix_ms));
 	if (status == 0 && !c->json && *after == 0)
 		printf("%-10s %5s %7s %7s %7s %7s %8s  %s\n", "SESSION", "LOCKS", "HANDLES",
 		       "LEASE", "LEFT", "AGE", "PID", "WHO");
@@ -79,38 +83,29 @@ static int sessions_page(const struct cli *c, struct chubby_operator *o, json_t 
 		const struct wire_session_status *s = &reply.list_sessions.sessions[i];
 
 		if (c->json)
-			json_array_append_new(all,
-					      json_of_session(s, reply.list_sessions.now_unix_ms));
+			json_list_add(list, json_of_session(s, reply.list_sessions.now_unix_ms));
 		else
 			print_session(s, reply.list_sessions.now_unix_ms);
 	}
 	*after = reply.list_sessions.next;
-	*ret_now_unix_ms = reply.list_sessions.now_unix_ms;
 	arena_release(&arena);
-	return status;
+	return status != 0 ? status : output_status();
 }
 
 int command_sessions(const struct cli *c)
 {
 	struct chubby_operator *o;
-	int64_t now_unix_ms = 0;
+	struct json_list list = {.name = "sessions"};
 	uint64_t after = 0;
-	json_t *all;
 	int status = operator_connect(c, &o);
 
 	if (status != 0)
 		return status;
-	all = json_array();
 	do {
-		status = sessions_page(c, o, all, &after, &now_unix_ms);
+		status = sessions_page(c, o, &list, &after);
 	} while (status == 0 && after != 0);
 	operator_close(o);
-	if (!c->json || status != 0) {
-		json_decref(all);
-		return status;
-	}
-	return print_json(
-		json_pack("{s:I, s:o}", "now_unix_ms", (json_int_t)now_unix_ms, "sessions", all));
+	return c->json && status == 0 ? json_list_end(&list) : status;
 }
 
 /* ---- session end ---------------------------------------------------------------------------- */
@@ -166,25 +161,29 @@ static void add_fate_of(const struct wire_lock_status *l, json_t *held)
 	json_decref(path);
 }
 
+struct held_locks {
+	uint64_t session;
+	json_t *held;
+};
+
+static int lock_note(const struct lock_walk *w, const struct wire_lock_status *l)
+{
+	const struct held_locks *of = w->context;
+
+	if (of->session != 0)
+		add_locks_of(of->session, l, of->held);
+	else
+		add_fate_of(l, of->held);
+	return 0;
+}
+
 /* Lists what the session holds, before its end; with id 0, what became of that. */
 static int locks_of(const struct cli *c, struct chubby_operator *o, uint64_t id, json_t *held)
 {
-	struct request r = {.kind = MESSAGE_LIST_LOCKS};
-	int status;
+	struct held_locks of = {id, held};
+	struct lock_walk w = {.visit = lock_note, .context = &of};
 
-	r.list_locks.limit = PAGE;
-	do {
-		struct reply reply = {0};
-		struct arena arena;
-
-		status = operator_ask(c, o, &r, &arena, &reply);
-		for (uint32_t i = 0; status == 0 && i < reply.list_locks.count; i++)
-			id != 0 ? add_locks_of(id, &reply.list_locks.locks[i], held)
-				: add_fate_of(&reply.list_locks.locks[i], held);
-		r.list_locks.after = reply.list_locks.next;
-		arena_release(&arena);
-	} while (status == 0 && r.list_locks.after != 0);
-	return status;
+	return locks_walk(c, o, &w);
 }
 
 static int end_session(const struct cli *c, struct chubby_operator *o, uint64_t id)

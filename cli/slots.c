@@ -54,5 +54,10 @@ int lock_slot(const struct cli *c)
 		say("--slots cannot be combined with --shared, --ephemeral or --once-per");
 		return EXIT_USAGE;
 	}
+	if (c->no_deadlock) {
+		say("--slots cannot be combined with --no-deadlock: the cell finds no circles "
+		    "through a wait for any slot. Limit the wait with --timeout");
+		return EXIT_USAGE;
+	}
 	return holder_run(c, c->arguments[0], &c->arguments[1], &slot, &e);
 }

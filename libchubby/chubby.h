@@ -194,6 +194,7 @@ CHUBBY_API struct chubby_config *chubby_config_new(void);
  *   command   the name that operators see
  *   cache-bytes  the limit of the cache, such as "65536" or "16MiB"; "0": no cache. The default
  *             is $CHUBBY_CACHE_BYTES, or 16MiB
+ *   deadlocks "refuse": all acquires have CHUBBY_REFUSE_DEADLOCK. The default is "wait"
  *
  * Times are "5s", "250ms", "2m", "1h"; a bare number is seconds. Blanks around the name and the
  * value do not count, nor does the letter case of the name. NULL and "" set the default, which is
@@ -566,6 +567,20 @@ CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_check_sequencer(struct chubby
 CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_set_owner(struct chubby_handle *handle,
 							     const char *owner,
 							     struct chubby_error *ret_error);
+
+enum chubby_wait_flag {
+	/* DEADLOCK instead of a wait that would close a circle, which the message names. */
+	CHUBBY_REFUSE_DEADLOCK = 1,
+	/* The program waits for any one of several locks, and gives this one back at once. Such a
+	 * wait is no part of a circle. */
+	CHUBBY_PROBE = 2,
+};
+
+/* Says how later acquires of this handle wait: one of these flags, or 0. A new handle has 0, unless
+ * the connection has the setting "deadlocks". INVALID_ARGUMENT: the handle keeps its flags. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_set_wait_flags(struct chubby_handle *handle,
+								  int flags,
+								  struct chubby_error *ret_error);
 
 /* A holder of a lock, or a waiter. The library makes it, and later versions may add members. */
 struct chubby_contender {

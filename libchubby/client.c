@@ -4,6 +4,7 @@
 #include "client_call.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
@@ -20,6 +21,7 @@
 
 #define GRACE_DEFAULT_MS 45000
 #define CONNECT_DEFAULT_MS 10000
+#define WITHIN_MAX_BYTES 4096 /* of the variable; sessions further out are forgotten */
 #define COMMAND_MAX_BYTES ((size_t)128)
 
 /* The public numbers must be those of the protocol. */
@@ -84,6 +86,18 @@ static char *own_command(const char *given)
 	return command;
 }
 
+static char *own_within(void)
+{
+	const char *text = secure_getenv(WITHIN_VARIABLE);
+	char *within = mem_format("%.*s", WITHIN_MAX_BYTES, text != NULL ? text : "");
+	char *comma = strrchr(within, ',');
+
+	/* A part of a number would name another session. */
+	if (strlen(within) == WITHIN_MAX_BYTES)
+		*(comma != NULL ? comma : within) = '\0';
+	return within;
+}
+
 static void cell_free(struct chubby *cell)
 {
 	client_calls_free(cell);
@@ -101,6 +115,7 @@ static void cell_free(struct chubby *cell)
 	free(cell->host);
 	free(cell->command);
 	free(cell->tls);
+	free(cell->within);
 	free(cell);
 }
 
@@ -111,6 +126,7 @@ static struct session *session_begin(const struct chubby *cell, const struct chu
 		.cell = strcmp(cell->cell, "local") == 0 ? BYTES_NONE : bytes_of_text(cell->cell),
 		.host = bytes_of_text(cell->host),
 		.command = bytes_of_text(cell->command),
+		.within = bytes_of_text(cell->within),
 		.pid = (uint32_t)cell->pid,
 		.lease_ns = c->lease_ms * NS_PER_MS,
 		.grace_ns = (c->grace_ms != 0 ? c->grace_ms : GRACE_DEFAULT_MS) * NS_PER_MS,
@@ -144,6 +160,8 @@ static struct chubby *cell_new(const struct chubby_config *c, struct server_list
 	cell->cell = mem_strdup(cell_name(c));
 	cell->host = own_host();
 	cell->command = own_command(c->command);
+	cell->within = own_within();
+	cell->refuses_deadlocks = c->deadlocks != NULL && strcmp(c->deadlocks, "refuse") == 0;
 	cell->call_ns = c->call_ms == 0 ? TIME_NEVER : c->call_ms * NS_PER_MS;
 	sem_init(&cell->connected, 0, 0);
 	pthread_mutex_init(&cell->inbox_mutex, NULL);
@@ -404,6 +422,15 @@ void chubby_disconnect(struct chubby *cell)
 uint64_t chubby_session_id(const struct chubby *cell)
 {
 	return atomic_load(&cell->session_number);
+}
+
+char *operator_within(struct chubby *cell)
+{
+	if (!atomic_load(&cell->has_name_prefix))
+		return mem_strdup(cell->within);
+	return mem_format("%.*s%" PRIu64 "%s%s", (int)sizeof(cell->name_prefix), cell->name_prefix,
+			  chubby_session_id(cell), cell->within[0] != '\0' ? "," : "",
+			  cell->within);
 }
 
 int64_t chubby_session_lease_left_ms(const struct chubby *cell)

@@ -51,7 +51,7 @@
 #include "session/hold.h"
 #include "session/session.h"
 
-#define CALL_MESSAGE_BYTES 400
+#define CALL_MESSAGE_BYTES 464
 /* Longest wait for a master, for an acquire that does not wait for the lock. A change of the
  * master takes half a second, and longer on busy machines. */
 #define CLIENT_TRY_NS (3 * NS_PER_S)
@@ -94,7 +94,9 @@ struct chubby {
 	struct server_list servers;
 	char *cell, *host, *command; /* owned */
 	char *tls;                   /* owned; see tls_choice() */
-	int64_t call_ns;             /* TIME_NEVER: no limit */
+	char *within;                /* owned; WITHIN_VARIABLE, or empty */
+	bool refuses_deadlocks;
+	int64_t call_ns; /* TIME_NEVER: no limit */
 
 	struct library_thread_member member;
 	bool own_connection;
@@ -117,6 +119,8 @@ struct chubby {
 
 	atomic_int_fast64_t safe_until_ns; /* end of the lease while SAFE; else 0 */
 	atomic_uint_fast64_t session_number;
+	char name_prefix[SESSION_PREFIX_BYTES]; /* written once, before the next one is set */
+	atomic_bool has_name_prefix;
 	atomic_bool expired; /* no lock is held any more */
 	atomic_uint_fast64_t last_handle_number;
 

@@ -284,7 +284,7 @@ enum chubby_code client_call_result(const struct chubby_call *call, struct chubb
 	if (message[0] == '\0')
 		return error_report(ret_error, code, "%s: %s", call->what, text);
 	/* The cell's sentence may contain the text of the code: once is enough. */
-	if (call->says_all || strstr(message, text) != NULL)
+	if (call->says_all || code == CHUBBY_DEADLOCK || strstr(message, text) != NULL)
 		return error_report(ret_error, code, "%s: %s", call->what, message);
 	return error_report(ret_error, code, "%s: %s: %s", call->what, text, message);
 }

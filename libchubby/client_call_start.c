@@ -56,8 +56,10 @@ static void call_init(struct chubby_call *call, struct chubby *cell, struct chub
 		call->request.guard_sequencer = bytes_of_text(call->guard);
 	if (call->request.kind == MESSAGE_OPEN)
 		call->request.open.handle_number.n = ++cell->last_handle_number;
-	if (call->request.kind == MESSAGE_ACQUIRE && h != NULL)
+	if (call->request.kind == MESSAGE_ACQUIRE && h != NULL) {
 		owner_add(call, h);
+		wait_flags_add(&call->request, h);
+	}
 	if (call->deadline_ns == 0)
 		client_call_deadline_default(call);
 }

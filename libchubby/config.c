@@ -113,6 +113,14 @@ static enum chubby_code cache_bytes_check(const char *text, struct chubby_error 
 	return cache_bytes_parse("cache-bytes", text, &size_bytes, ret_error);
 }
 
+static enum chubby_code deadlocks_check(const char *text, struct chubby_error *ret_error)
+{
+	if (strcmp(text, "wait") == 0 || strcmp(text, "refuse") == 0)
+		return CHUBBY_OK;
+	return error_report(ret_error, CHUBBY_INVALID_ARGUMENT,
+			    "deadlocks = %.60s: want wait or refuse", text);
+}
+
 /* One setting of a configuration: a text, or a time that one or two members have. */
 struct setting {
 	const char *name;
@@ -173,6 +181,7 @@ static enum chubby_code setting_set(struct chubby_config *c, const char *name, c
 		{"grace", .ms = &c->grace_ms},
 		{"command", .text = &c->command},
 		{"cache-bytes", .text = &c->cache_bytes, .check = cache_bytes_check},
+		{"deadlocks", .text = &c->deadlocks, .check = deadlocks_check},
 	};
 
 	for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
@@ -184,7 +193,7 @@ static enum chubby_code setting_set(struct chubby_config *c, const char *name, c
 	}
 	return error_report(ret_error, CHUBBY_INVALID_ARGUMENT,
 			    "there is no setting \"%.60s\"; known are servers, cell, tls, timeout, "
-			    "connect, call, lease, grace, command and cache-bytes",
+			    "connect, call, lease, grace, command, deadlocks and cache-bytes",
 			    name);
 }
 
@@ -221,5 +230,6 @@ void chubby_config_free(struct chubby_config *c)
 	text_replace(&c->tls, NULL);
 	text_replace(&c->command, NULL);
 	text_replace(&c->cache_bytes, NULL);
+	text_replace(&c->deadlocks, NULL);
 	free(c);
 }

@@ -15,6 +15,7 @@ struct chubby_config {
 	const char *tls; /* a directory */
 	const char *command;
 	const char *cache_bytes;
+	const char *deadlocks; /* "wait" or "refuse" */
 	int64_t lease_ms;
 	int64_t grace_ms;
 	int64_t connect_ms;

@@ -68,6 +68,7 @@ struct chubby_handle *handle_new(struct chubby *cell, const struct request *aske
 	h->number = asked->open.handle_number.n;
 	h->instance = answer->open.stat.instance;
 	h->reads = asked->open.read;
+	atomic_init(&h->wait_flags, cell->refuses_deadlocks ? CHUBBY_REFUSE_DEADLOCK : 0);
 	atomic_init(&h->is_as_new,
 		    !asked->open.write && !asked->open.change_acl && !answer->open.stat.ephemeral);
 	h->path = bytes_to_text(asked->open.path);

@@ -23,6 +23,7 @@ struct chubby_handle {
 	atomic_bool is_as_new;
 	atomic_bool has_guard; /* `guard` is not NULL; readable without the mutex */
 	atomic_bool poisoned;
+	atomic_int wait_flags;  /* of chubby_set_wait_flags() */
 	atomic_bool held;       /* hold.held, readable without the mutex */
 	atomic_bool taken_away; /* the cell took the latest grant away; likewise */
 	pthread_mutex_t mutex;
@@ -115,6 +116,8 @@ struct hold_mark holds_mark(const struct chubby_call *c, const struct chubby_han
 bool handle_hold_ends_with(const struct chubby_handle *h, const struct wire_multi_op *op);
 
 /* ---- acquire.c, sequencer.c ----------------------------------------------------------------- */
+/* Gives an ACQUIRE the handle's flags. */
+void wait_flags_add(struct request *r, const struct chubby_handle *h);
 /* The mode that a caller asks for. No mode means an exclusive lock. */
 enum wire_lock_mode wire_mode_asked(enum chubby_mode mode);
 MUST_USE enum chubby_code acquire_options_check(const struct chubby_acquire_options *o,

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "operator.h"
 #include "wire/path.h"
 
 #define CONTENTS_MAX_BYTES ((size_t)256 << 10)
@@ -432,7 +433,9 @@ bool read_dir_take(struct chubby_call *call)
 		e->name = bytes_to_text(r->read_dir.entries[i].name);
 		stat_from_wire(&r->read_dir.entries[i].stat, &e->stat);
 	}
-	if (!r->read_dir.more || r->read_dir.count == 0 || count >= READ_DIR_MAX_ENTRIES)
+	/* A request with a limit wants one page. */
+	if (!r->read_dir.more || r->read_dir.count == 0 || call->request.read_dir.limit != 0 ||
+	    count >= READ_DIR_MAX_ENTRIES)
 		return false;
 	call->request.read_dir.after = bytes_of_text(dir->entries[count - 1].name);
 	return true;
@@ -469,6 +472,27 @@ enum chubby_code chubby_read_dir(struct chubby_handle *h, struct chubby_dir *ret
 	enum chubby_code code = client_call_start_on(h, &ask_list, form_blocking(&call), ret_error);
 
 	return code == CHUBBY_OK ? chubby_read_dir_finish(&call, ret_dir, ret_error) : code;
+}
+
+enum chubby_code operator_read_dir_page(struct chubby_handle *h, struct dir_cursor *at,
+					struct chubby_dir *ret_dir, struct chubby_error *ret_error)
+{
+	struct client_request ask = ask_list;
+	struct chubby_call call;
+	enum chubby_code code;
+
+	ask.request.read_dir.after = bytes_of_text(at->after);
+	ask.request.read_dir.limit = WIRE_READ_DIR_LIMIT;
+	code = client_call_start_on(h, &ask, form_blocking(&call), ret_error);
+	if (code == CHUBBY_OK)
+		code = chubby_read_dir_finish(&call, ret_dir, ret_error);
+	if (code != CHUBBY_OK)
+		return code;
+	at->is_over = !call.reply.read_dir.more || ret_dir->count == 0;
+	if (ret_dir->count > 0)
+		snprintf(at->after, sizeof(at->after), "%s",
+			 ret_dir->entries[ret_dir->count - 1].name);
+	return CHUBBY_OK;
 }
 
 void chubby_dir_free(struct chubby_dir *dir)

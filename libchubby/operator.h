@@ -2,7 +2,7 @@
  * The operator's calls: an internal part of libchubby for the command line tool. It is not
  * installed, and not a stable interface.
  *
- * Except for the first, these functions need no session: each call finds a replica that answers.
+ * Calls with a `struct chubby_operator` need no session: each one finds a replica that answers.
  * `arena` holds what the reply points to. A call blocks at most `timeout_ns`.
  */
 #ifndef CHUBBY_OPERATOR_H
@@ -14,6 +14,22 @@
 /* Does the same as chubby_disconnect(). False: the cell did not confirm that it has ended the
  * session, so that its locks may stay taken for a while. */
 CHUBBY_API bool operator_disconnect(struct chubby *cell);
+
+/* Names the sessions that wait for this process, the nearest first, with commas between them. */
+#define WITHIN_VARIABLE "CHUBBY_WITHIN"
+/* Returns that variable for a process for which this session waits; the caller frees it. */
+CHUBBY_API char *operator_within(struct chubby *cell);
+
+/* A place in a directory. */
+struct dir_cursor {
+	char after[WIRE_NAME_MAX_BYTES + 1]; /* the next page has names above this one */
+	bool is_over;
+};
+/* Does the same as chubby_read_dir() for one page, and moves the cursor behind it. */
+MUST_USE CHUBBY_API enum chubby_code operator_read_dir_page(struct chubby_handle *h,
+							    struct dir_cursor *at,
+							    struct chubby_dir *ret_dir,
+							    struct chubby_error *ret_error);
 
 struct chubby_operator; /* opaque */
 

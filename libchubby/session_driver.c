@@ -138,6 +138,9 @@ static void publish(struct chubby *cell)
 {
 	bool safe = session_state(cell->session) == SESSION_SAFE;
 
+	if (safe && !atomic_load(&cell->has_name_prefix) &&
+	    session_name_prefix(cell->session, cell->name_prefix))
+		atomic_store(&cell->has_name_prefix, true);
 	atomic_store(&cell->safe_until_ns, safe ? session_lease_end(cell->session) : 0);
 	atomic_store(&cell->session_number, session_identity(cell->session).n);
 }

@@ -41,8 +41,10 @@ static enum chubby_code probe_add(struct attempt *a, struct probes *p, const cha
 	if (code != CHUBBY_OK)
 		return code;
 	p->handles[p->handle_count++] = h;
-	code = chubby_acquire_start(h, &o, recipe_on_done, a->recipe, &p->calls[p->call_count],
-				    &a->error);
+	code = chubby_set_wait_flags(h, CHUBBY_PROBE, &a->error);
+	if (code == CHUBBY_OK)
+		code = chubby_acquire_start(h, &o, recipe_on_done, a->recipe,
+					    &p->calls[p->call_count], &a->error);
 	p->call_count += code == CHUBBY_OK ? 1 : 0;
 	return code;
 }

@@ -55,6 +55,7 @@ static void attach(struct session *s)
 	r.create_session.host = s->config.host;
 	r.create_session.command = s->config.command;
 	r.create_session.pid = s->config.pid;
+	r.create_session.within = session_around(s);
 	s->attach_id = ++s->last_id;
 	link_send(s, s->attach_id, &r);
 }

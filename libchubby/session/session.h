@@ -87,9 +87,10 @@ enum session_state {
 };
 
 struct session_config {
-	struct bytes cell; /* these three are borrowed; cell may be empty */
+	struct bytes cell; /* these four are borrowed; cell may be empty */
 	struct bytes host;
 	struct bytes command;
+	struct bytes within; /* names of the sessions around this one: see within.c */
 	uint32_t pid;
 	int64_t lease_ns; /* 0: the cell's default */
 	int64_t grace_ns;
@@ -205,6 +206,10 @@ void session_actions_done(struct session *s);
 
 enum session_state session_state(const struct session *s);
 struct session_id session_identity(const struct session *s);
+#define SESSION_PREFIX_BYTES (2 * WIRE_CELL_ID_BYTES + 1)
+/* Writes what stands before the number in the name of the session, without a NUL. False: the id of
+ * the cell is not known. */
+bool session_name_prefix(const struct session *s, char ret_text[SESSION_PREFIX_BYTES]);
 /* Number of calls without an answer. Calls that wait for a lock have theirs. */
 uint32_t session_calls_sent(const struct session *s);
 /* The end of the lease on this side; 0 before there is one. */

@@ -482,4 +482,8 @@ void wait_answered(struct session *s, struct call *c, const struct reply *r);
 /* Asks about every ticket, a few at a time. Called on a new link, and when jeopardy ends. */
 void waits_ask(struct session *s);
 
+/* ---- within.c ------------------------------------------------------------------------------- */
+/* Returns the nearest session of this cell that is around this one, or 0. */
+struct session_id session_around(const struct session *s);
+
 #endif

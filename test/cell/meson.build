@@ -300,3 +300,8 @@ if get_option('b_sanitize') != 'none'
 endif
 test('owners', python, args: files('owners_test.py'), suite: 'cell', timeout: 120, env: cell_env,
   depends: [example_programs, chubbyd_exe, chubby_exe])
+# Python cannot load a library that was built with sanitizers, so those builds run the other cases.
+test('waits', python, suite: 'cell', timeout: 180, env: cell_env,
+  args: [files('waits_test.py'), get_option('b_sanitize') == 'none' ? []
+    : ['nested', 'other_cell', 'in_pages', 'hostile', 'ends', 'limits']],
+  depends: [example_programs, chubbyd_exe, chubby_exe])

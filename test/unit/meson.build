@@ -215,6 +215,8 @@ unit_tests = {
   },
   'cli': {
     'cli': [cli_parse_dep],
+    'moment': [cli_parse_dep],
+    'wait_graph': [cli_parse_dep],
   },
 }
 

@@ -7,16 +7,16 @@
 
 chubby.aio has the same for asyncio.
 """
-from ._errors import (AlreadyHeld, Cancelled, ChubbyError, Code, Exists, GenerationMismatch,
-                      InvalidArgument, LockLost, NotEmpty, NotFound, NotHeld, OutcomeUnknown,
-                      PermissionDenied, SessionExpired, Unavailable)
+from ._errors import (AlreadyHeld, Cancelled, ChubbyError, Code, Deadlock, Exists,
+                      GenerationMismatch, InvalidArgument, LockLost, NotEmpty, NotFound, NotHeld,
+                      OutcomeUnknown, PermissionDenied, SessionExpired, Unavailable)
 from ._nodes import Stat
 from ._session import State
 from ._threads import (Barrier, Client, Counter, DoubleBarrier, Election, Job, Lock, Queue,
                        Semaphore, Term, Watch)
 
 __all__ = [
-    "AlreadyHeld", "Barrier", "Cancelled", "ChubbyError", "Client", "Code", "Counter",
+    "AlreadyHeld", "Barrier", "Cancelled", "ChubbyError", "Client", "Code", "Counter", "Deadlock",
     "DoubleBarrier", "Election", "Exists", "GenerationMismatch", "InvalidArgument", "Job", "Lock",
     "LockLost", "NotEmpty", "NotFound", "NotHeld", "OutcomeUnknown", "PermissionDenied", "Queue",
     "Semaphore", "SessionExpired", "Stat", "State", "Term", "Unavailable", "Watch",

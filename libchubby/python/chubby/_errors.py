@@ -128,6 +128,12 @@ class PermissionDenied(ChubbyError):
     code = Code.PERMISSION_DENIED
 
 
+class Deadlock(ChubbyError):
+    """The wait would have closed a circle of sessions. Release your locks, and try again."""
+
+    code = Code.DEADLOCK
+
+
 class Cancelled(ChubbyError):
     """The wait was cancelled, or the client was closed."""
 

@@ -50,11 +50,13 @@ class Waiter:
 class Source:
     """Obtains the grants of a plain lock. Recipes have subclasses."""
 
-    def __init__(self, path: str, identifier: str, lock_delay: float, shared: bool = False) -> None:
+    def __init__(self, path: str, identifier: str, lock_delay: float, shared: bool = False,
+                 refuse_deadlock: bool = False) -> None:
         if not 0 <= lock_delay <= 60:
             raise ValueError(f"lock_delay must be 0 to 60 seconds, not {lock_delay}.")
         self.path, self.identifier, self.lock_delay = path, identifier, lock_delay
         self._mode = n.SHARED if shared else n.EXCLUSIVE_MODE
+        self._refuses_deadlock = refuse_deadlock
         self._idle: list[Handle] = []
 
     def name(self, handle: Handle) -> None:
@@ -64,6 +66,8 @@ class Source:
 
     async def prepare(self, a: Attempt, handle: Handle) -> Handle:
         self.name(handle)
+        if self._refuses_deadlock:
+            set_wait_flags(handle, n.REFUSE_DEADLOCK)
         await handle.watch_for_loss(a)
         return handle
 
@@ -84,6 +88,10 @@ class Source:
             handle.close()
         else:
             self._idle.append(handle)
+
+
+def set_wait_flags(handle: Handle, flags: int) -> None:
+    handle.use(lambda pointer: checked(lib.chubby_set_wait_flags, pointer, flags))
 
 
 @contextlib.contextmanager

@@ -17,6 +17,7 @@ FREE, SHARED, EXCLUSIVE_MODE = 0, 1, 2
 SESSION_JEOPARDY, SESSION_SAFE, SESSION_EXPIRED_EVENT = 1, 2, 3
 EVENT_LOCK_LOST, WATCH_LOST = 10, 1024
 GUARD_HOLDER, OP_DELETE = 4, 8
+REFUSE_DEADLOCK, PROBE = 1, 2
 SEMAPHORE_MAX_SLOTS, BARRIER_MAX_COUNT = 256, 1000
 
 pointer = c.c_void_p
@@ -126,6 +127,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "check_sequencer_finish": (enum, pointer, to(u64), ERROR),
     "path": (text, pointer),
     "set_owner": (enum, pointer, text, ERROR),
+    "set_wait_flags": (enum, pointer, i32, ERROR),
     "contenders_start": (enum, pointer, *START),
     "contenders_finish": (enum, pointer, to(Contenders), ERROR),
     "contenders_free": (None, to(Contenders)),

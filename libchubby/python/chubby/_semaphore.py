@@ -9,7 +9,7 @@ from ._attempt import Attempt, Call, TimeIsOver
 from ._errors import ChubbyError, Code, InvalidArgument, LockLost, NotFound, error_of
 from ._grant import Grant, try_lock, wait_for_lock
 from ._handle import Handle
-from ._holder import Source, closed_on_failure
+from ._holder import Source, closed_on_failure, set_wait_flags
 from ._native import lib
 
 
@@ -98,6 +98,7 @@ class Slots(Source):
         with contextlib.ExitStack() as stack:
             for slot in range(1, self._count + 1):
                 handle = stack.enter_context(await self._open_slot(a, slot))
+                set_wait_flags(handle, n.PROBE)
                 call = Call(a.session, a.wake)
                 stack.callback(call.discard)
                 handle.start(call, lib.chubby_acquire_start, n.AcquireOptions(n.EXCLUSIVE_MODE))

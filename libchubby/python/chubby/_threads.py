@@ -266,12 +266,13 @@ class Client(BaseClient):
 
     def lock(self, path: str, *, shared: bool = False, identifier: str = "",
              on_lost: Callable[[Lock], object] | None = None,
-             lock_delay: float = LOCK_DELAY) -> Lock:
+             lock_delay: float = LOCK_DELAY, refuse_deadlock: bool = False) -> Lock:
         """Returns a lock that is not acquired yet. Others see `identifier` in contenders().
 
         If the session expires, the cell keeps the lock from others for `lock_delay` seconds.
+        With `refuse_deadlock`, a wait that would close a circle of sessions raises Deadlock.
         """
-        return Lock(self, Source(path, identifier, lock_delay, shared), on_lost)
+        return Lock(self, Source(path, identifier, lock_delay, shared, refuse_deadlock), on_lost)
 
     def lead(self, path: str, identifier: str = "", *,
              on_lost: Callable[[Term], object] | None = None,

@@ -341,8 +341,8 @@ class Client(BaseClient):
 
     def lock(self, path: str, *, shared: bool = False, identifier: str = "",
              on_lost: Callable[[Lock], object] | None = None,
-             lock_delay: float = LOCK_DELAY) -> Lock:
-        return Lock(self, Source(path, identifier, lock_delay, shared), on_lost)
+             lock_delay: float = LOCK_DELAY, refuse_deadlock: bool = False) -> Lock:
+        return Lock(self, Source(path, identifier, lock_delay, shared, refuse_deadlock), on_lost)
 
     async def lead(self, path: str, identifier: str = "", *,
                    on_lost: Callable[[Term], object] | None = None,

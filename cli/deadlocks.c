@@ -1,0 +1,143 @@
+/* chubby deadlocks and chubby locks --graph: ask the master who waits for whom. */
+#include "base/check.h"
+#include "lock_list.h"
+#include "party.h"
+#include "waits.h"
+
+#define EXIT_DEADLOCK 1
+
+struct listing {
+	const struct cli *cli;
+	struct chubby_operator *master;
+	struct waits *waits;
+	size_t room;
+};
+
+static int lock_keep(const struct lock_walk *walk, const struct wire_lock_status *l)
+{
+	struct listing *in = walk->context;
+	struct waits *w = in->waits;
+	struct whole_lock whole;
+	int status = lock_complete(in->cli, in->master, l, &w->arena, &whole);
+
+	if (status != 0 || !whole.found)
+		return status;
+	if (w->lock_count == in->room) {
+		in->room = 2 * in->room + 16;
+		w->locks = mem_realloc_array(w->locks, in->room, sizeof(*w->locks));
+	}
+	w->locks[w->lock_count++] = whole.status;
+	return 0;
+}
+
+/* Lists the locks once. The caller releases the result, also after a failure. */
+static int waits_list(const struct cli *c, struct chubby_operator *o, struct waits *w)
+{
+	struct listing in = {.cli = c, .master = o, .waits = w};
+	struct lock_walk walk = {.path = c->argument_count > 0 ? c->arguments[0] : NULL,
+				 .awaited = true,
+				 .visit = lock_keep,
+				 .context = &in};
+	int status;
+
+	*w = (struct waits){0};
+	lock_arena_init(&w->arena);
+	status = locks_walk(c, o, &walk);
+	w->now_unix_ms = walk.now_unix_ms;
+	wait_graph_init(&w->graph, w->locks, w->lock_count);
+	return status;
+}
+
+static void waits_release(struct waits *w)
+{
+	wait_graph_release(&w->graph);
+	arena_release(&w->arena);
+	free(w->locks);
+}
+
+/* Finds the waits and their circles. Pages are no snapshot, so a circle needs a second listing. */
+static int waits_find(const struct cli *c, struct chubby_operator *o, struct waits *w)
+{
+	int status = waits_list(c, o, w);
+	struct waits second;
+
+	wait_graph_find_circles(&w->graph);
+	if (status != 0 || w->graph.circle_count == 0)
+		return status;
+	status = waits_list(c, o, &second);
+	wait_graph_confirm(&second.graph, &w->graph);
+	wait_graph_find_circles(&second.graph);
+	waits_release(w);
+	*w = second;
+	return status;
+}
+
+static int with_waits(const struct cli *c, int (*show)(const struct cli *c, const struct waits *w))
+{
+	struct chubby_operator *o;
+	struct waits w;
+	int status = operator_connect(c, &o);
+
+	if (status != 0)
+		return status;
+	status = waits_find(c, o, &w);
+	operator_close(o);
+	if (status == 0)
+		status = show(c, &w);
+	waits_release(&w);
+	return status;
+}
+
+static json_t *json_of_waits(const struct waits *w)
+{
+	return json_pack("{s:I, s:o}", "now_unix_ms", (json_int_t)w->now_unix_ms, "deadlocks",
+			 json_of_circles(w));
+}
+
+static int deadlocks_show(const struct cli *c, const struct waits *w)
+{
+	int status = 0;
+
+	if (c->json)
+		status = print_json(json_of_waits(w));
+	else if (w->graph.circle_count == 0)
+		printf("no deadlock\n");
+	else
+		print_circles(w);
+	return w->graph.circle_count > 0 ? EXIT_DEADLOCK : status;
+}
+
+int command_deadlocks(const struct cli *c)
+{
+	return with_waits(c, deadlocks_show);
+}
+
+static int graph_show(const struct cli *c, const struct waits *w)
+{
+	int status = w->lock_count == 0 && c->argument_count > 0 ? node_there(c) : 0;
+	struct json_list list = {.name = "locks"};
+
+	if (status != 0)
+		return status;
+	if (c->json) {
+		json_list_begin(&list, json_of_waits(w));
+		for (size_t i = 0; i < w->lock_count; i++)
+			json_list_add(&list, json_of_lock(&w->locks[i], w->now_unix_ms));
+		return json_list_end(&list);
+	}
+	if (c->dot)
+		print_dot(w);
+	else
+		print_graph(w);
+	return 0;
+}
+
+int locks_graph(const struct cli *c)
+{
+	if (c->all || (c->dot && c->json)) {
+		say("%s", c->all ? "the graph has only locks with waiters: leave out --all"
+				 : "--dot and --json are two forms of the graph: choose one");
+		return EXIT_USAGE;
+	}
+	return with_waits(c, graph_show);
+}

@@ -1,0 +1,71 @@
+/*
+ * Finds circles of sessions that wait for each other. The rules are those by which the cell refuses
+ * an acquire (daemon/cell/circles.c). A session waits for another one in two cases:
+ *
+ *   - It awaits a lock, the other one holds that lock or is ahead in its queue, and at least one of
+ *     the two modes is exclusive.
+ *   - The other one is within it.
+ *
+ * A probe is no party at all. A session that holds the lock itself, or is further ahead in the
+ * queue, waits for no one there. This file does no I/O, and needs linear time and memory.
+ */
+#ifndef CHUBBY_CLI_WAIT_GRAPH_H
+#define CHUBBY_CLI_WAIT_GRAPH_H
+
+#include "wire/message.h"
+
+#define GRAPH_NONE UINT32_MAX
+
+/* A holder or a waiter. */
+struct graph_party {
+	const struct wire_lock_status *lock; /* borrowed, as the next one */
+	const struct wire_lock_party *who;
+	uint32_t session;         /* an index of the graph's sessions */
+	uint32_t next_of_session; /* an index of its parties, or GRAPH_NONE */
+	bool holds;
+	bool takes_turns; /* its session holds the lock, or is further ahead */
+	bool is_doubted;  /* see wait_graph_confirm() */
+	bool in_circle;
+};
+
+struct graph_session {
+	uint64_t id;
+	uint32_t first_party; /* GRAPH_NONE: it is only known to be around another session */
+	uint32_t outer;       /* the session that it is within, or GRAPH_NONE */
+	bool in_circle;
+	bool outer_in_circle; /* a circle leads from the outer session to this one */
+};
+
+/* A session of a circle, and how it waits for the next one. */
+struct graph_link {
+	uint32_t session;
+	/* Its waiter, and the party of the next session that is in the way. Both are GRAPH_NONE if
+	 * the next session is within this one. */
+	uint32_t waiter, blocker;
+};
+
+struct graph_circle {
+	struct graph_link *links; /* owned; the last session waits for the first */
+	uint32_t length;
+	int64_t since_unix_ms; /* of its latest party */
+};
+
+/* All arrays are owned. */
+struct wait_graph {
+	struct graph_party *parties; /* lock by lock: the holders, then the queue */
+	struct graph_session *sessions;
+	struct graph_circle *circles;
+	uint32_t party_count, session_count, circle_count;
+};
+
+/* Makes the graph of these locks, which it borrows, without its circles. */
+void wait_graph_init(struct wait_graph *g, const struct wire_lock_status *locks, size_t count);
+void wait_graph_release(struct wait_graph *g);
+/* Keeps the parties out of circles that an earlier listing did not have in the same way. A listing
+ * is no snapshot, but what two listings agree on was all there at the moment between them. */
+void wait_graph_confirm(struct wait_graph *g, const struct wait_graph *earlier);
+/* Finds one circle in each group of sessions that all wait for each other. It is a shortest one
+ * through its first session, which is a holder where that is possible. Call it once. */
+void wait_graph_find_circles(struct wait_graph *g);
+
+#endif

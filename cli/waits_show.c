@@ -1,0 +1,170 @@
+/* Shows waits and their circles as text and as JSON. */
+#include <inttypes.h>
+
+#include "party.h"
+#include "waits.h"
+
+static const struct graph_session *session_behind(const struct waits *w,
+						  const struct graph_circle *c, uint32_t link)
+{
+	return &w->graph.sessions[c->links[(link + 1) % c->length].session];
+}
+
+/* Returns what is known of the session's process. NULL: it is no party of a listed lock. */
+static const struct wire_lock_party *process_of(const struct waits *w,
+						const struct graph_session *s)
+{
+	return s->first_party != GRAPH_NONE ? w->graph.parties[s->first_party].who : NULL;
+}
+
+static void print_session(const struct waits *w, const struct graph_session *s)
+{
+	printf("session %" PRIu64, s->id);
+	if (process_of(w, s) != NULL) {
+		printf(": ");
+		print_process(process_of(w, s));
+	}
+	printf("%s\n", s->in_circle ? ", in a deadlock" : "");
+}
+
+/* Prints a line without its end. */
+static void print_claim(const struct waits *w, const struct graph_party *p)
+{
+	char age[32];
+
+	age_format(w->now_unix_ms - p->who->since_unix_ms, age, sizeof(age));
+	printf("  %-9s  ", p->holds ? "holds" : "waits for");
+	print_bytes(p->lock->path);
+	printf(", %s for %s", mode_name(p->who->mode), age);
+	if (p->who->owner.size > 0) {
+		printf(", owner ");
+		print_bytes(p->who->owner);
+	}
+}
+
+/* ---- circles -------------------------------------------------------------------------------- */
+
+static void print_link(const struct waits *w, const struct graph_circle *c, uint32_t i)
+{
+	const struct graph_link *link = &c->links[i];
+	const uint32_t blocker = c->links[(i + c->length - 1) % c->length].blocker;
+	const struct graph_party *parties = w->graph.parties;
+
+	print_session(w, &w->graph.sessions[link->session]);
+	if (blocker != GRAPH_NONE) {
+		print_claim(w, &parties[blocker]);
+		printf("\n");
+	}
+	if (link->waiter == GRAPH_NONE) {
+		printf("  waits for  its command,");
+	} else {
+		print_claim(w, &parties[link->waiter]);
+		printf(", behind");
+	}
+	printf(" session %" PRIu64 "\n", session_behind(w, c, i)->id);
+}
+
+void print_circles(const struct waits *w)
+{
+	for (uint32_t i = 0; i < w->graph.circle_count; i++) {
+		const struct graph_circle *c = &w->graph.circles[i];
+		char age[32];
+
+		age_format(w->now_unix_ms - c->since_unix_ms, age, sizeof(age));
+		printf("A deadlock of %" PRIu32 " sessions has stood for %s:\n", c->length, age);
+		for (uint32_t k = 0; k < c->length; k++)
+			print_link(w, c, k);
+		printf("To end it, stop one of these processes, or run `chubby session end %" PRIu64
+		       "`.\n\n",
+		       w->graph.sessions[c->links[0].session].id);
+	}
+	printf("To avoid deadlocks, take locks in the same order everywhere, or use `chubby lock "
+	       "--no-deadlock`.\n");
+}
+
+static json_t *json_of_link(const struct waits *w, const struct graph_circle *c, uint32_t i)
+{
+	static const struct wire_lock_party unknown = {0};
+	const struct graph_link *link = &c->links[i];
+	const struct graph_session *s = &w->graph.sessions[link->session];
+	const struct wire_lock_party *p = process_of(w, s) != NULL ? process_of(w, s) : &unknown;
+	json_t *path = json_null(), *waiter = json_null(), *behind = json_null();
+
+	if (link->waiter != GRAPH_NONE) {
+		const struct graph_party *blocker = &w->graph.parties[link->blocker];
+
+		path = json_of_bytes(blocker->lock->path);
+		waiter = json_of_party(w->graph.parties[link->waiter].who, w->now_unix_ms, false);
+		behind = json_of_party(blocker->who, w->now_unix_ms, blocker->holds);
+	}
+	return json_pack("{s:I, s:o, s:o, s:I, s:o, s:I, s:o, s:o, s:o}", "session",
+			 (json_int_t)s->id, "principal", json_of_bytes(p->principal), "host",
+			 json_of_bytes(p->host), "pid", (json_int_t)p->pid, "command",
+			 json_of_bytes(p->command), "waits_for",
+			 (json_int_t)session_behind(w, c, i)->id, "path", path, "waiter", waiter,
+			 "behind", behind);
+}
+
+json_t *json_of_circles(const struct waits *w)
+{
+	json_t *all = json_array();
+
+	for (uint32_t i = 0; i < w->graph.circle_count; i++) {
+		const struct graph_circle *c = &w->graph.circles[i];
+		const int64_t age_ms = w->now_unix_ms - c->since_unix_ms;
+		json_t *links = json_array();
+
+		for (uint32_t k = 0; k < c->length; k++)
+			json_array_append_new(links, json_of_link(w, c, k));
+		json_array_append_new(all, json_pack("{s:I, s:I, s:o}", "since_unix_ms",
+						     (json_int_t)c->since_unix_ms, "age_ms",
+						     (json_int_t)(age_ms > 0 ? age_ms : 0),
+						     "sessions", links));
+	}
+	return all;
+}
+
+/* ---- the whole graph ------------------------------------------------------------------------ */
+
+static void print_place(const struct graph_party *p)
+{
+	const struct wire_lock_status *l = p->lock;
+
+	printf(", place %td in the queue, ", p->who - l->waiters + 1);
+	if (l->holder_count == 0)
+		printf("in lock-delay");
+	else
+		printf("held by session %" PRIu64, l->holders[0].session.n);
+	if (l->holder_count > 1)
+		printf(" and %" PRIu32 " more", l->holder_count - 1);
+	if (p->who->probe)
+		printf(" (a probe: any of several locks will do)");
+	else if (p->takes_turns)
+		printf(" (behind itself)");
+}
+
+void print_graph(const struct waits *w)
+{
+	const struct wait_graph *g = &w->graph;
+
+	if (g->session_count == 0)
+		printf("nobody waits for a lock\n");
+	for (uint32_t i = 0; i < g->session_count; i++) {
+		const struct graph_session *s = &g->sessions[i];
+
+		print_session(w, s);
+		if (s->outer != GRAPH_NONE)
+			printf("  runs under session %" PRIu64 ", which waits for it\n",
+			       g->sessions[s->outer].id);
+		for (uint32_t k = s->first_party; k != GRAPH_NONE;
+		     k = g->parties[k].next_of_session) {
+			print_claim(w, &g->parties[k]);
+			if (!g->parties[k].holds)
+				print_place(&g->parties[k]);
+			printf("\n");
+		}
+	}
+	if (g->circle_count > 0)
+		printf("\n%" PRIu32 " %s: `chubby deadlocks` tells more\n", g->circle_count,
+		       g->circle_count == 1 ? "deadlock" : "deadlocks");
+}
