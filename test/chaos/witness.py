@@ -139,12 +139,18 @@ class Witness:
             self.began = max(self.began, min(r.got for r in records))
         return past.Lock(path, records, holds, wrong)
 
+    def served_after(self, at: float) -> float:
+        """Returns when the first request after that time was granted. A wrong clock has its effect
+        until then, because an entry that a new master finds does not set the cell's clock back."""
+        return min((r.got for records in self.records.values() for r in records if r.asked > at),
+                   default=math.inf)
+
     def judge(self, storm: load.Storm, deaths: load.Deaths) -> list[str]:
         """Returns the complaints."""
         rare = set(self.records)
         self.add_storm(storm)
         self.add_deaths(deaths)
-        wrong = [past.wrong_span(self.ms(began), self.ms(ended), ahead_s * 1000)
+        wrong = [past.wrong_span(self.ms(began), self.served_after(self.ms(ended)), ahead_s * 1000)
                  for replica in self.c.all.values()
                  for began, ended, ahead_s in replica.control.wrong_walls]
         drift_ms = abs(wall_minus_steady_ms() - self.offset_ms)
