@@ -41,3 +41,6 @@ bench_session_costs = executable('session_costs', 'session_costs.c', dependencie
 
 # Reads from the cache beside reads from the master; it needs a running cell.
 executable('cache_reads', 'cache_reads.c', dependencies: [chubby_dep, threads_dep])
+
+# Many locks, for test/bench/scale and test/cell/scale_test.py.
+bench_fill = executable('fill', 'fill.c', dependencies: [chubby_dep, threads_dep])

@@ -73,6 +73,8 @@ foreach name, seconds : {'monitoring': 120, 'web': 180}
   test(name, python, args: files(name + '_test.py'), suite: 'cell', timeout: seconds,
     priority: 1, env: cell_env, depends: [chubbyd_exe, chubby_exe])
 endforeach
+test('scale', python, args: files('scale_test.py'), suite: 'cell', timeout: 300, priority: 1,
+  env: cell_env, depends: [bench_fill, chubbyd_exe, chubby_exe])
 test('alarms', python, args: files('alarms_test.py'), suite: 'cell', timeout: 240, priority: 1,
   env: cell_env, depends: [clock_shim, chubbyd_exe, chubby_exe])
 # `chubby lock CMD` beside CMD: signals, exit status, who may stop whom.
