@@ -3,6 +3,8 @@
 
 #include "base/check.h"
 
+#include <string.h>
+
 /* Pages that are removed at most. The first number makes room for the largest new page even if all
  * old ones are small, so the history never grows beyond its size. */
 #define PAGES_FOR_A_HOLD 32
@@ -115,6 +117,25 @@ enum error apply_history_limits(struct cell *c, const struct entry *e, struct re
 
 /* ---- a hold ends --------------------------------------------------------------------------- */
 
+/* `chubby lock --full-command` names its session "chubby lock -- PROGRAM ARGUMENTS". The arguments
+ * may be passwords, so they must not outlive the session. */
+static struct bytes without_arguments(struct bytes command)
+{
+	static const char tool[] = "chubby ", dashes[] = " -- ";
+	const uint8_t *at;
+	size_t size;
+
+	if (command.size < strlen(tool) || memcmp(command.data, tool, strlen(tool)) != 0)
+		return command;
+	at = memmem(command.data, command.size, dashes, strlen(dashes));
+	if (at == NULL)
+		return command;
+	size = (size_t)(at - command.data) + strlen(dashes);
+	while (size < command.size && command.data[size] != ' ')
+		size++;
+	return (struct bytes){command.data, size};
+}
+
 struct past_hold hold_describe(const struct cell *c, const struct lock *l,
 			       const struct lock_holder *h, const struct pending_drops *gaps)
 {
@@ -129,7 +150,7 @@ struct past_hold hold_describe(const struct cell *c, const struct lock *l,
 		.pid = s->pid,
 		.principal = s->principal,
 		.host = s->host,
-		.command = command_for_display(s->command),
+		.command = without_arguments(command_for_display(s->command)),
 		.owner = h->owner,
 	};
 
