@@ -385,7 +385,8 @@ static int truncate_ours(const struct descriptor *d, int fd, uint64_t size)
 {
 	uint64_t old = size_of(fd);
 
-	/* In steps, from the end. */
+	/* The journal gets it in steps, from the end. The file is cut at once, since no signal can
+	 * stop the kernel halfway. */
 	do {
 		uint64_t to = old > size + PIECE_BYTES ? old - PIECE_BYTES : size;
 		size_t cut = old > to ? (size_t)(old - to) : 0;
@@ -395,11 +396,9 @@ static int truncate_ours(const struct descriptor *d, int fd, uint64_t size)
 				   .before_size = cut > 0 ? read_before(fd, to, cut) : 0};
 
 		put(d->journal, r, disk.piece, NULL);
-		if (syscall(SYS_ftruncate, fd, to) != 0)
-			return -1;
 		old = to;
 	} while (old > size);
-	return 0;
+	return (int)syscall(SYS_ftruncate, fd, size);
 }
 
 SHIM int ftruncate(int fd, off_t size)
