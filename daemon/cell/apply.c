@@ -17,7 +17,7 @@
 
 #include <string.h>
 
-#define CLOCK_BACK_MS 60000
+#define CLOCK_BACK_MS 5000
 
 struct entry_rule {
 	enum error (*apply)(struct cell *c, const struct entry *e, struct result *r);

@@ -27,7 +27,7 @@ Span = tuple[float, float]
 # The cell cuts its times to milliseconds, and two clocks are never read at the same instant.
 SLACK_MS = 2
 # The cell's clock waits for a master that is behind by up to this time: CLOCK_BACK_MS in apply.c.
-CLOCK_BACK_MS = 60000
+CLOCK_BACK_MS = 5000
 
 
 @dataclasses.dataclass
