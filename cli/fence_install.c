@@ -181,7 +181,7 @@ static const struct storage postgresql = {
 	.password_variable = "PGPASSWORD",
 	.before = "BEGIN;\nSET LOCAL client_min_messages = warning;\n",
 	.after = "COMMIT;\n",
-	.use = "Begin each transaction with\n  SELECT chubby.fence('/ls/local/job', TOKEN);",
+	.use = "Begin each transaction with\n  BEGIN; CALL chubby.enter_fence('/ls/local/job', TOKEN);",
 	.arguments = postgresql_arguments,
 };
 
@@ -193,7 +193,7 @@ static const struct storage mariadb = {
 	.password_variable = "MYSQL_PWD",
 	.before = "",
 	.after = "",
-	.use = "Begin each transaction with\n  CALL chubby.fence('/ls/local/job', TOKEN);",
+	.use = "Begin each transaction with\n  CALL chubby.begin_fenced('/ls/local/job', TOKEN);",
 	.arguments = mariadb_arguments,
 };
 

@@ -85,6 +85,7 @@ class Storage:
 class Sql(Storage):
     begin = "BEGIN"
     fence = ""
+    begin_fenced = ""  # This does both in one round trip, if the storage has such a form.
 
     def run(self, statement: str, *values: Any) -> list[Any]:
         cursor = self.db.cursor()
@@ -96,17 +97,25 @@ class Sql(Storage):
             raise
         return list(cursor.fetchall()) if cursor.description else []
 
+    def open(self, token: Optional[int]) -> None:
+        """Begins a transaction."""
+        if token is not None and self.begin_fenced:
+            self.run(self.begin_fenced, LOCK, token)
+            return
+        self.run(self.begin)
+        if token is not None:
+            self.run(self.fence, LOCK, token)
+
     def transaction(self, token: Optional[int], *statements: str) -> list[Any]:
         """Returns the rows of the last statement."""
         rows = []
-        self.run(self.begin)
         try:
-            if token is not None:
-                self.run(self.fence, LOCK, token)
+            self.open(token)
             for statement in statements:
                 rows = self.run(statement)
         except Exception:
-            self.run("ROLLBACK")
+            with contextlib.suppress(self.db.Error):  # The transaction may not have begun.
+                self.run("ROLLBACK")
             raise
         self.run("COMMIT")
         return rows
@@ -123,7 +132,8 @@ class Sql(Storage):
 
 
 class Postgresql(Sql):
-    fence = "SELECT chubby.fence(%s, %s)"
+    fence = "CALL chubby.enter_fence(%s, %s)"
+    begin_fenced = f"BEGIN; {fence}"
     stop_signal = signal.SIGINT  # SIGTERM would wait for the clients
 
     def url(self) -> str:
@@ -144,6 +154,7 @@ class Postgresql(Sql):
 
 class Mariadb(Sql):
     fence = "CALL chubby.fence(%s, %s)"
+    begin_fenced = "CALL chubby.begin_fenced(%s, %s)"
 
     def url(self) -> str:
         return f"mariadb://root@localhost/demo?socket={self.socket}"

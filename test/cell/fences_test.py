@@ -2,6 +2,7 @@
 import concurrent.futures
 import contextlib
 import fcntl
+import itertools
 import json
 import os
 import random
@@ -79,16 +80,19 @@ def sql_rule(s):
     fails("too old", s.read, str(T))
 
 
-def newer_waits(s, waiting, levels):
-    """A newer holder waits for the older one's transaction, and then sees what it wrote."""
-    old, new = another(s), another(s)
+def newer_waits(s, waiting, levels, other_fence):
+    """A newer holder waits for the older one's transaction, and then sees what it wrote. Each of
+    the two takes each form of the fence."""
+    forms = [(another(s), another(s)) for _ in range(2)]
+    forms[0][1].begin_fenced = forms[1][1].begin_fenced = ""
+    forms[0][1].fence = forms[1][1].fence = other_fence
     token = T + 10
-    for level, setting in levels:
+    for old, new, (level, setting) in itertools.product(*forms, levels):
+        old.run(setting)
         new.run(setting)
         token += 2
         s.write(token, 0)
-        old.run("BEGIN")
-        old.run(old.fence, LOCK, token)
+        old.open(token)
         reading = BESIDE.submit(new.read, token + 1)
         cells.wait_for("the newer holder to wait", lambda: s.run(waiting))
         old.run("UPDATE number SET value = 5")
@@ -127,7 +131,8 @@ def postgresql():
         sql_rule(s)
         fails("CHF01", s.db.cursor().execute, s.fence, (LOCK, 1))
         token = newer_waits(s, "SELECT 1 FROM pg_locks WHERE NOT granted", [
-            (x, f"SET default_transaction_isolation = '{x}'") for x in LEVELS])
+            (x, f"SET default_transaction_isolation = '{x}'") for x in LEVELS],
+            "SELECT chubby.fence(%s, %s)")
         stopped_holder_is_ended(s, token, "SET idle_in_transaction_session_timeout = '1s'")
         token += 1
         s.run("CREATE ROLE writer LOGIN; GRANT USAGE ON SCHEMA chubby TO writer;"
@@ -146,6 +151,15 @@ def postgresql():
         fails("CHF02", w.transaction, None, "SAVEPOINT a", call, "ROLLBACK TO a", update)
         fails("CHF02", w.transaction, None, "SELECT chubby.fence('other', 1)", update)
         fails("CHF02", w.run, f"WITH f AS ({call}) {update}")
+        w.transaction(token, "CALL chubby.enter_fence('other', 1)", update)
+        fails("CHF02", w.transaction, None, "CALL chubby.enter_fence('other', 1)", update)
+        w.run(w.fence, LOCK, token)  # autocommit
+        fails("CHF02", w.run, update)
+        s.run("CREATE SCHEMA own; GRANT USAGE ON SCHEMA own TO writer;"
+              "CREATE FUNCTION own.yes(bigint, bigint) RETURNS bool RETURN true;"
+              "CREATE OPERATOR own.= (FUNCTION = own.yes, LEFTARG = bigint, RIGHTARG = bigint)")
+        w.run("SET search_path = own, pg_catalog, public")  # The fence must ignore this path.
+        fails("too old", w.write, token - 1, 0)
         s.run("CREATE TABLE t (v int); CREATE TRIGGER fenced BEFORE INSERT ON t "
               f"FOR EACH ROW EXECUTE FUNCTION chubby.fenced('{LOCK}')")
         fails("FOR EACH STATEMENT", s.transaction, token, "INSERT INTO t VALUES (1)")
@@ -161,6 +175,25 @@ def postgresql():
         assert "authentication" in fence("install", f"postgres://owner:s3cr{rest}", status=1).stderr
 
 
+def mariadb_mistakes(s, token):
+    """Bad arguments change nothing in any sql_mode, and an open transaction is not committed."""
+    s.run("SET sql_mode = ''")
+    for call in s.fence, s.begin_fenced:
+        for lock, bad in ((LOCK, 1e30), (LOCK, "1e30"), (LOCK, 1 << 63), ("new", "seven"),
+                          ("new", -1), ("new", None), (None, 1), ("x" * 800, 1)):
+            if call == s.fence:
+                s.run("BEGIN")
+            fails("the fence needs", s.run, call, lock, bad)
+            s.run("COMMIT")
+    s.write(token, 1)
+    s.run("BEGIN")
+    s.run("UPDATE number SET value = 2")
+    fails("open already", s.open, token)
+    s.run("ROLLBACK")
+    s.run("SET autocommit = 0")
+    assert s.read(token) == 1
+
+
 def mariadb():
     """MariaDB: the rule, isolation levels, autocommit, rights, and an earlier fence"""
     with storages.started("mariadb", CHUBBY) as s:
@@ -172,9 +205,10 @@ def mariadb():
         fails("outside a transaction", s.run, s.fence, LOCK, T + 1)
         token = newer_waits(
             s, "SHOW STATUS WHERE variable_name = 'Innodb_row_lock_current_waits' AND value > 0",
-            [(x, f"SET SESSION TRANSACTION ISOLATION LEVEL {x}") for x in LEVELS])
+            [(x, f"SET SESSION TRANSACTION ISOLATION LEVEL {x}") for x in LEVELS], s.fence)
         stopped_holder_is_ended(s, token, "SET idle_transaction_timeout = 1")
         token += 1
+        mariadb_mistakes(another(s), token)
         early = another(s)
         early.run("SET innodb_snapshot_isolation = ON")
         early.run("BEGIN")
@@ -187,6 +221,8 @@ def mariadb():
         s.run("GRANT EXECUTE ON PROCEDURE chubby.fence TO writer@localhost")
         s.install()  # the grant stays
         w = another(s, "writer", SECRET)
+        w.transaction(None, f"CALL chubby.fence('{LOCK}', {token})")
+        s.run("GRANT EXECUTE ON chubby.* TO writer@localhost")
         w.write(token, 2)
         fails("denied", w.run, "UPDATE chubby.fences SET token = 0")
         url = f"mysql://writer:{SECRET_IN_URL}@localhost?socket={s.socket}"
