@@ -283,8 +283,10 @@ enum chubby_code client_call_result(const struct chubby_call *call, struct chubb
 		return CHUBBY_OK;
 	if (message[0] == '\0')
 		return error_report(ret_error, code, "%s: %s", call->what, text);
-	/* The cell's sentence may contain the text of the code: once is enough. */
-	if (call->says_all || code == CHUBBY_DEADLOCK || strstr(message, text) != NULL)
+	/* The sentence may contain the text of the code, or say more exactly why there is no
+	 * master: once is enough. */
+	if (call->says_all || code == CHUBBY_DEADLOCK || strstr(message, text) != NULL ||
+	    (call->error == ERROR_UNAVAILABLE && strstr(message, "no master") != NULL))
 		return error_report(ret_error, code, "%s: %s", call->what, message);
 	return error_report(ret_error, code, "%s: %s: %s", call->what, text, message);
 }

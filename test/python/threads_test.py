@@ -243,8 +243,9 @@ def mistakes():
     with raises(chubby.ChubbyError, "directory"):
         client.semaphore(client.create(path())).acquire()
     nobody = f"127.0.0.1:{world.cells.free_base(1) + 1}"
-    with raises(chubby.Unavailable, nobody), chubby.Client(nobody, connect_timeout=0.2) as absent:
-        absent.exists("/ls/local")
+    for words in nobody, "/ls/local: no master: 0 of 1 servers answer;":
+        with raises(chubby.Unavailable, words), chubby.Client(nobody, connect_timeout=0.2) as alone:
+            alone.exists("/ls/local")
 
 
 if __name__ == "__main__":
