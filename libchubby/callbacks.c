@@ -9,6 +9,7 @@
 
 #include <stddef.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/thread.h"
 #include "signal_mask.h"
@@ -243,12 +244,29 @@ void callbacks_add_event(struct callbacks *c, enum chubby_session_event event,
 	callback_threads_unlock();
 }
 
+void chubby_call_notify(void *context, struct chubby_call *call)
+{
+	const uint64_t address = (uintptr_t)call;
+	const ssize_t written = write(*(const int *)context, &address, sizeof(address));
+
+	(void)written; /* the reader of a full pipe looks at all its calls */
+}
+
 void callbacks_add_call(struct callbacks *c, struct chubby_call *call)
 {
+	bool at_once;
+
 	callback_threads_lock();
-	queued_append(c, call);
-	callback_threads_ready(&c->member);
+	/* chubby_call_notify() never waits, so it needs a worker only to stay behind earlier
+	 * events. Finishing and discarding wait for it by the calls_mutex, which the caller has. */
+	at_once = call->function == chubby_call_notify && !c->member.served && !has_more(c);
+	if (!at_once) {
+		queued_append(c, call);
+		callback_threads_ready(&c->member);
+	}
 	callback_threads_unlock();
+	if (at_once)
+		chubby_call_notify(call->context, call);
 }
 
 void callbacks_remove_call(struct callbacks *c, struct chubby_call *call)

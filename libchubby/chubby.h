@@ -733,6 +733,11 @@ CHUBBY_API void chubby_call_cancel(struct chubby_call *call);
  * itself may call this. A lock, a handle or contents that the call got are given back. NULL is
  * allowed. */
 CHUBBY_API void chubby_call_discard(struct chubby_call *call);
+/* A `done` for event loops, which usually needs no thread for callbacks. It writes the address of
+ * the call, as uint64_t, to the descriptor that `context` points to. That int names a pipe with
+ * O_NONBLOCK. Keep it, and both ends of the pipe, until the call is finished, discarded or freed.
+ * A full pipe drops addresses: after reading PIPE_BUF bytes or more at once, look at all calls. */
+CHUBBY_API void chubby_call_notify(void *context, struct chubby_call *call);
 
 #define CHUBBY_START CHUBBY_MUST_USE CHUBBY_API enum chubby_code
 

@@ -1,13 +1,18 @@
 """The package in asyncio."""
 import asyncio
+import fcntl
 import functools
+import gc
+import glob
 import inspect
+import os
 import threading
 import time
 
 import world
 import chubby
-from chubby import aio
+from chubby import _bell, aio
+from faults_test import silence
 from world import PATIENCE_S, path, raises, revoke, wait_for
 
 
@@ -166,6 +171,51 @@ async def watches(client):
     assert client.state is chubby.State.LOST
 
 
+@in_loop
+async def plain_with(client):
+    """a plain `with` says what to write instead"""
+    jobs = client.queue(path())
+    await jobs.put(b"job")
+    for thing in client, client.lock(path()), client.semaphore(path()), await jobs.take():
+        with raises(TypeError, "write `async with`"), thing:
+            pass
+
+
+@in_loop
+async def full_pipe(client):
+    """calls that end while the pipe of the loop is full are not forgotten"""
+    await client.exists("/ls/local")
+    bell = _bell.bell_of(asyncio.get_running_loop())
+    fcntl.fcntl(bell.read_end, 1031, 4096)  # F_SETPIPE_SZ: the pipe holds 512 addresses.
+    tasks = [asyncio.ensure_future(client.exists("/ls/local")) for _ in range(600)]
+    with silence():
+        await asyncio.sleep(0)
+    assert len(bell.calls) == 600
+    wait_for("all answers", lambda: all(call.is_done() for call in bell.calls.values()))
+    assert all(await asyncio.gather(*tasks))
+
+
+def many_loops():
+    """a loop that is closed leaves no descriptor, although its client stays"""
+    client, where = aio.Client(), path()
+
+    async def work():
+        async with client.lock(where):
+            with raises(asyncio.TimeoutError):
+                await asyncio.wait_for(client.lock(where).acquire(), 0.01)
+
+    def pipes():
+        gc.collect()
+        return sum(os.path.exists(name) and os.readlink(name).startswith("pipe:")
+                   for name in glob.glob("/proc/self/fd/*"))
+
+    before = pipes()
+    for _ in range(5):
+        asyncio.run(work())
+    assert pipes() <= before
+    asyncio.run(client.close())
+
+
 def closed_loop():
     """a lock that is granted after its loop was closed goes back"""
     with chubby.Client() as client:
@@ -183,4 +233,4 @@ def closed_loop():
 
 if __name__ == "__main__":
     world.run(same_names, many_tasks, cancelled_anywhere, revoked, terms, recipes, watches,
-              closed_loop)
+              plain_with, full_pipe, many_loops, closed_loop)

@@ -1,6 +1,7 @@
 """Rare schedules, each of which once broke a promise of the package."""
 import asyncio
 import contextlib
+import functools
 import itertools
 import queue
 import sys
@@ -100,6 +101,10 @@ def exit_in_on_lost():
             assert told.get(timeout=PATIENCE_S) is not told.get(timeout=5)
 
 
+def has_work(loop):
+    return loop._ready or loop._selector.select(0)
+
+
 def cancelled_get():
     """a get() that is cancelled at any step loses no job"""
     async def main():
@@ -111,7 +116,7 @@ def cancelled_get():
                 await asyncio.sleep(0)
                 for _ in range(step):
                     # The loop stands still until it has work, so each turn is a step of get().
-                    wait_for("the next step", lambda: loop._ready or getter.done())
+                    wait_for("the next step", lambda: has_work(loop) or getter.done())
                     await asyncio.sleep(0)
                 if not getter.cancel():
                     break
@@ -161,6 +166,48 @@ def interrupted_anywhere():
             assert lock.acquire(timeout=5), f"step {step} of release"
 
 
+def interrupted_exit():
+    """Ctrl-C at any step within __exit__() frees the lock, and at its entry release() still does"""
+    with chubby.Client() as client:
+        lock = client.lock(path())
+        for step in itertools.count():
+            assert lock.acquire(timeout=5), f"step {step - 1}"
+            if not is_interrupted(step, functools.partial(lock.__exit__, None, None, None)):
+                break
+            if step == 0:
+                lock.release()
+            assert not lock.is_held, f"step {step}"
+
+
+def interrupted_get():
+    """Ctrl-C at any step of get() loses no job, and doubles none"""
+    with chubby.Client() as client:
+        jobs = client.queue(path())
+        for step in itertools.count():
+            jobs.put(b"job")
+            if not is_interrupted(step, lambda: jobs.get(None)):
+                break
+            assert jobs.get(5) == b"job" and jobs.size() == 0, f"step {step}"
+
+
+def get_at_the_end_of_a_loop():
+    """asyncio.run() cancels all tasks, as after Ctrl-C, and a job that was just removed returns"""
+    async def main():
+        loop = asyncio.get_running_loop()
+        asyncio.ensure_future(client.queue(jobs.path).get(None))
+        while jobs.size():
+            await asyncio.sleep(0)
+            wait_for("the next step", lambda: has_work(loop) or not jobs.size())
+
+    with chubby.Client() as observer:
+        client, jobs = aio.Client(), observer.queue(path())
+        jobs.put(b"job")
+        asyncio.run(main())
+        asyncio.run(client.close())
+        assert jobs.get(5) == b"job" and jobs.size() == 0
+
+
 if __name__ == "__main__":
     world.run(write_in_replaced_session, acquired_through_a_helper_task, granted_before_jeopardy,
-              exit_in_on_lost, cancelled_get, interrupted_anywhere)
+              exit_in_on_lost, cancelled_get, interrupted_anywhere, interrupted_exit,
+              interrupted_get, get_at_the_end_of_a_loop)

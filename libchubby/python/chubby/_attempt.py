@@ -73,13 +73,15 @@ class TimeIsOver(Exception):
 
 
 class Attempt(abc.ABC):
-    blocks: bool  # The waits block the thread, so a single call needs no callback.
-
     def __init__(self, connect: Callable[[], Session], timeout: float | None) -> None:
         self._connect = connect
         self._session: Session | None = None
         self.deadline = math.inf if timeout is None else time.monotonic() + max(timeout, 0)
         self.is_cancelled = self._is_shielded = False
+
+    @abc.abstractmethod
+    def new_call(self) -> Call:
+        """Returns a call whose end ends doze(seconds, call)."""
 
     @abc.abstractmethod
     def post(self, function: Callable[[], object]) -> bool:
@@ -183,7 +185,7 @@ class Attempt(abc.ABC):
         `waits`: it has no answer until something happens. `writes`: repeating it could do harm.
         """
         may_have_written = False
-        call = Call(self.session, None if self.blocks else self.wake)
+        call = self.new_call()
         deadline = self.deadline if waits else max(self.deadline,
                                                    time.monotonic()) + ANSWER_SECONDS
         try:
@@ -210,5 +212,5 @@ class Attempt(abc.ABC):
     async def ask(self, name: str, arguments: tuple[object, ...], *results: object,
                   waits: bool = False, writes: bool = False) -> None:
         """Makes a call whose first argument is the connection."""
-        await self.call(Call.start, name, (self.session.cell, *arguments), *results, waits=waits,
-                        writes=writes)
+        await self.call(lambda call, *rest: call.start(*rest), name,
+                        (self.session.cell, *arguments), *results, waits=waits, writes=writes)

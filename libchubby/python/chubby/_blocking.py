@@ -16,12 +16,13 @@ SLICE_SECONDS = 0.1
 
 
 class BlockingAttempt(Attempt):
-    blocks = True
-
     def __init__(self, connect: Callable[[], Session], timeout: float | None) -> None:
         super().__init__(connect, timeout)
         self._asleep = threading.Lock()
         self._asleep.acquire()
+
+    def new_call(self) -> Call:
+        return Call(self.session, None)
 
     def post(self, function: Callable[[], object]) -> bool:
         function()

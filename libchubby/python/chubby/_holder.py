@@ -190,6 +190,12 @@ class Holder(Waiter):
         with contextlib.suppress(NotHeld):
             self._take_grant().close()
 
+    def _abandon_own(self) -> None:
+        """Does the same as _abandon(), but never takes the grant of another thread or task."""
+        grant = self._grants.pop(self._caller(), None)
+        if grant is not None:
+            grant.close()
+
     async def _contenders(self, a: Attempt) -> list[str]:
         return [owner for owner, _ in await nodes.contenders(a, self.path)]
 

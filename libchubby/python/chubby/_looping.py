@@ -6,6 +6,7 @@ import math
 from typing import Callable
 
 from ._attempt import Attempt, Call
+from ._bell import RingingCall, bell_of
 from ._session import Session
 
 
@@ -25,12 +26,13 @@ def current_task() -> object:
 
 
 class LoopAttempt(Attempt):
-    blocks = False
-
     def __init__(self, connect: Callable[[], Session], timeout: float | None) -> None:
         super().__init__(connect, timeout)
         self._loop = asyncio.get_running_loop()
         self._asleep: asyncio.Future[None] | None = None
+
+    def new_call(self) -> Call:
+        return RingingCall(self.session, bell_of(self._loop), self._end_doze)
 
     def post(self, function: Callable[[], object]) -> bool:
         return post(self._loop, function)

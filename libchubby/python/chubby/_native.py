@@ -96,6 +96,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "call_is_done": (flag, pointer),
     "call_wait": (flag, pointer, i64),
     "call_discard": (None, pointer),
+    "call_notify": (None, pointer, pointer),
     "open_start": (enum, pointer, text, i32, pointer, size, *START),
     "open_finish": (enum, pointer, NEW, to(flag), ERROR),
     "close_start": (None, pointer),

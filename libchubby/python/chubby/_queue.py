@@ -2,12 +2,16 @@
 from __future__ import annotations
 
 import ctypes
-from typing import Tuple
+import threading
+import time
+from typing import Callable, Tuple
 
 from . import _c_recipes as c_recipes
 from . import _native as n
 from . import _nodes as nodes
-from ._attempt import Attempt
+from ._attempt import ANSWER_SECONDS, Attempt
+from ._blocking import BlockingAttempt, run
+from ._callbacks import log
 from ._errors import ChubbyError, Code, NotHeld
 from ._grant import Grant
 from ._handle import Handle
@@ -88,14 +92,52 @@ async def take(a: Attempt, path: str, lock_delay: float) -> Taken | None:
     return grant, number, data
 
 
-async def get(a: Attempt, path: str, lock_delay: float) -> bytes | None:
-    taken = await take(a, path, lock_delay)
-    if taken is None:
-        return None
-    job = BaseJob(taken)
-    a.shield()  # After cancel() or the time limit, the job could be gone without a receiver.
-    await job._finish(a, consume=True)
-    return job.data
+class Removal:
+    """One get(). A thread does its steps, because Ctrl-C must not come between them.
+
+    The cell cannot call a removal back, so undo() adds a job anew that has found no receiver.
+    """
+
+    def __init__(self, connect: Callable[[], Session], path: str, lock_delay: float,
+                 timeout: float | None) -> None:
+        self.attempt = BlockingAttempt(connect, timeout)
+        self._path, self._lock_delay = path, lock_delay
+        self._busy = threading.Lock()
+        self._data: bytes | None = None
+
+    async def _remove(self) -> bytes | None:
+        with self._busy:
+            taken = await take(self.attempt, self._path, self._lock_delay)
+            if taken is not None:
+                job = BaseJob(taken)
+                self.attempt.shield()
+                await job._finish(self.attempt, consume=True)
+                self._data = job.data
+            return self._data
+
+    async def result(self, a: Attempt) -> bytes | None:
+        self.attempt.join(a.session)
+        return await a.in_thread(lambda: run(self._remove()))
+
+    async def undo(self, a: Attempt) -> None:
+        """Ends the removal, and waits for a limited time until its job is in the queue again."""
+        done = threading.Event()
+
+        def put_back() -> None:
+            try:
+                with self._busy:
+                    if self._data is not None:
+                        b = BlockingAttempt(lambda: self.attempt.session, None)
+                        run(put(b, self._path, self._data))
+            except ChubbyError as error:
+                log.error("An interrupted get() may have lost a job of %s: %s", self._path, error)
+            finally:
+                done.set()
+                a.wake()
+
+        self.attempt.cancel()
+        threading.Thread(target=put_back, name="chubby-call", daemon=True).start()
+        await a.until(done.is_set, time.monotonic() + ANSWER_SECONDS)
 
 
 async def size(a: Attempt, path: str) -> int:

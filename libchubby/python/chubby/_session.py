@@ -51,6 +51,7 @@ class Session:
         self.ephemerals: dict[str, Handle] = {}  # These keep the nodes of create() alive.
         self.on_close: set[Callable[[], object]] = set()  # These end waits in the library.
         self.to_free: set[Callable[[], object]] = set()  # These free the objects of recipes.
+        self.lent: set[object] = set()  # The library may use these until the connection is freed.
         self._on_state = on_state
         self._refusal: tuple[Code, str] | None = None
         self._users: dict[object, int] = {}
@@ -188,6 +189,7 @@ class Session:
                 function()
             cell, self.cell = self.cell, n.pointer()
             lib.chubby_disconnect(cell)
+            self.lent.clear()
             _sessions.discard(self)
         finally:
             self._closing.release()

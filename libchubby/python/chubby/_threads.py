@@ -38,13 +38,17 @@ class _Held(Holder):
         return self
 
     def __exit__(self, kind: object, *_: object) -> None:
-        if kind is None:
-            self.release()
-        elif kind is KeyboardInterrupt or kind is SystemExit:
-            self._abandon()  # A cell that is silent must not delay the end of the program.
-        else:
-            with contextlib.suppress(LockLost):  # The body's exception is the one to see.
+        try:
+            if kind is None:
                 self.release()
+            elif kind is KeyboardInterrupt or kind is SystemExit:
+                self._abandon()  # A cell that is silent must not delay the end of the program.
+            else:
+                with contextlib.suppress(LockLost):  # The body's exception is the one to see.
+                    self.release()
+        except BaseException:
+            self._abandon_own()  # Ctrl-C may come before the release has begun.
+            raise
 
 
 class Lock(_Held):
@@ -187,9 +191,11 @@ class Job(_queue.BaseJob):
         return self
 
     def __exit__(self, kind: object, *_: object) -> None:
-        if kind is None and not self._is_finished:
-            self.consume()
-        self._grant.close()
+        try:
+            if kind is None and not self._is_finished:
+                self.consume()
+        finally:
+            self._grant.close()
 
 
 class Queue(_Recipe):
@@ -205,7 +211,13 @@ class Queue(_Recipe):
 
     def get(self, timeout: float | None = 0) -> bytes | None:
         """Removes the oldest job and returns it, or None. By default it does not wait."""
-        return run(self._waiting(self._attempt(timeout), _queue.get, self.path, self._lock_delay))
+        removal = _queue.Removal(self._client._connected, self.path, self._lock_delay, timeout)
+        try:
+            with self._cancellable(removal.attempt):
+                return run(removal.result(self._attempt()))
+        except BaseException:
+            run(removal.undo(self._attempt()))
+            raise
 
     def take(self, timeout: float | None = None) -> Job | None:
         """Waits for the oldest free job, and locks it. Returns None if none came in time."""

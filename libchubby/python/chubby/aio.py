@@ -11,10 +11,9 @@ import asyncio
 import contextlib
 import inspect
 import sys
-from typing import Any, AsyncIterator, Awaitable, Callable, Coroutine, TypeVar
+from typing import TYPE_CHECKING, Any, AsyncIterator, Awaitable, Callable, Coroutine, TypeVar
 
 from . import _barriers, _counter, _election, _looping, _nodes, _queue, _semaphore, _watches
-from ._attempt import ANSWER_SECONDS
 from ._client import BaseClient
 from ._errors import LockLost
 from ._grant import LOCK_DELAY, Grant
@@ -49,6 +48,16 @@ def _spawning(callback: Callable[[T], object]) -> Callable[[T], None]:
     return call
 
 
+class _NeedsAsyncWith:
+    if not TYPE_CHECKING:  # A type checker must still refuse the plain `with`.
+        def __enter__(self) -> None:
+            raise TypeError(f"This {type(self).__name__} is of chubby.aio, so write `async with`. "
+                            "For a plain `with`, use chubby.Client.")
+
+        def __exit__(self, *_: object) -> None:
+            """Python looks for this method before it calls __enter__()."""
+
+
 class _Body:
     """The body of `async with`. Its task is cancelled when the grant is lost."""
 
@@ -75,7 +84,7 @@ class _Body:
                 raise self._grant.loss() from None
 
 
-class _Held(Holder):
+class _Held(Holder, _NeedsAsyncWith):
     def __init__(self, client: Client, source: Source,
                  on_lost: Callable[[Any], object] | None) -> None:
         super().__init__(source, None if on_lost is None else _spawning(on_lost),
@@ -104,18 +113,25 @@ class _Held(Holder):
         self._bodies[self._caller()] = _Body(self._require_grant())
 
     async def __aenter__(self: Self) -> Self:
-        await self.acquire()
+        await self._acquire(self._client._attempt())
         self._begin_body()
         return self
 
     async def __aexit__(self, kind: object, *_: object) -> None:
-        if kind is None or (isinstance(kind, type) and issubclass(kind, Exception)):
-            self._end_body(kind)
-            with contextlib.suppress(*(() if kind is None else (LockLost,))):
-                await self.release()
-        else:
-            self._abandon()  # A cell that is silent must not delay a cancellation.
-            self._end_body(kind)
+        try:
+            if kind is None:
+                self._end_body(kind)
+                await self._release(self._client._attempt())
+            elif isinstance(kind, type) and issubclass(kind, Exception):
+                self._end_body(kind)
+                with contextlib.suppress(LockLost):  # The body's exception is the one to see.
+                    await self._release(self._client._attempt())
+            else:
+                self._abandon()  # A cell that is silent must not delay a cancellation.
+                self._end_body(kind)
+        except (KeyboardInterrupt, SystemExit):
+            self._abandon_own()  # Ctrl-C may come before the release has begun.
+            raise
 
     def _end_body(self, kind: object) -> None:
         # A fixture or a generator may leave the block in another task than it entered it.
@@ -237,7 +253,7 @@ class Counter:
         return await _counter.add(self._client._attempt(), self.path, self.default, amount)
 
 
-class Job(_queue.BaseJob):
+class Job(_queue.BaseJob, _NeedsAsyncWith):
     """A job from Queue.take(). `async with job:` consumes it, or releases it after an exception."""
 
     def __init__(self, client: Client, taken: _queue.Taken) -> None:
@@ -276,22 +292,15 @@ class Queue(_Recipe):
 
     async def get(self, timeout: float | None = 0) -> bytes | None:
         """Removes the oldest job and returns it, or None. By default it does not wait."""
-        job = await self.take(timeout)
-        if job is None:
-            return None
-        removal = _spawn(job.consume())
+        removal = _queue.Removal(self._client._connected, self.path, self._lock_delay, timeout)
         try:
-            await asyncio.shield(removal)
-        except asyncio.CancelledError:
-            await asyncio.wait([_spawn(self._put_back(job, removal))], timeout=ANSWER_SECONDS)
+            with self._cancellable(removal.attempt):
+                return await removal.result(self._attempt())
+        except (asyncio.CancelledError, KeyboardInterrupt, SystemExit):
+            await removal.undo(self._attempt())
             raise
-        return job.data
-
-    async def _put_back(self, job: Job, removal: Awaitable[object]) -> None:
-        """A removal cannot be called back, so a job without a receiver is added anew."""
-        with contextlib.suppress(LockLost):  # Then the job is still in the queue.
-            await removal
-            await self.put(job.data)
+        finally:
+            removal.attempt.cancel()  # The coroutine may be closed without a loop.
 
     async def take(self, timeout: float | None = None) -> Job | None:
         """Waits for the oldest free job, and locks it. Returns None if none came in time."""
@@ -328,7 +337,7 @@ class Watch(_Recipe):
         return func
 
 
-class Client(BaseClient):
+class Client(BaseClient, _NeedsAsyncWith):
     """A client of a cell. Its methods are those of chubby.Client, where they are described."""
 
     def _attempt(self, timeout: float | None = None) -> LoopAttempt:
