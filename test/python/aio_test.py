@@ -60,6 +60,7 @@ async def many_tasks(client):
         await until(waiting, 100)
         assert all(t.name != "chubby-call" for t in threading.enumerate())
         assert not await client.lock(where).acquire(timeout=0.01)
+        await until(waiting, 100)  # The wait that has ended leaves the queue in the background.
         order = (await first.contenders())[1:]
         for name in order[::2]:
             tasks[name].cancel()

@@ -78,9 +78,12 @@ class Source:
             handle = None
         if handle is None or handle.session is not a.session:
             handle = await self.prepare(a, await nodes.open_with_parents(a, self.path, n.WRITE))
-        with closed_on_failure(handle):
+        try:  # Ctrl-C could come at the exit of a `with`, when the lock is held already.
             await wait_for_lock(a, handle, self._mode, self.lock_delay)
             return Grant(handle, self.lock_delay)
+        except BaseException:
+            handle.close()
+            raise
 
     def take_back(self, handle: Handle) -> None:
         """Keeps a released handle, so that the next acquire need not open one."""
