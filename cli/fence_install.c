@@ -181,7 +181,8 @@ static const struct storage postgresql = {
 	.password_variable = "PGPASSWORD",
 	.before = "BEGIN;\nSET LOCAL client_min_messages = warning;\n",
 	.after = "COMMIT;\n",
-	.use = "Begin each transaction with\n  BEGIN; CALL chubby.enter_fence('/ls/local/job', TOKEN);",
+	.use = "Begin each transaction with\n"
+	       "  BEGIN; CALL chubby.enter_fence('/ls/local/job', TOKEN);",
 	.arguments = postgresql_arguments,
 };
 
