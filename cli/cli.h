@@ -60,6 +60,7 @@ struct cli {
 	int conflict_status;         /* exit status when the lock is busy */
 	enum parent_tie parent;      /* whether `chubby lock` ends with its parent */
 	bool wait_for_all;    /* keep the lock until all that the command started has ended */
+	bool quiet;           /* say nothing if the lock is busy */
 	bool full_command;    /* operators see its arguments too */
 	bool pipe_ignored;    /* SIGPIPE was ignored when this program was started */
 	bool separated;       /* "--" stood before what follows the path */

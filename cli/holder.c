@@ -153,7 +153,8 @@ int holder_wait_for(struct holding *h, const struct blocking *call)
 	h->held = code == CHUBBY_OK;
 	if (code != CHUBBY_BUSY && code != CHUBBY_DEADLINE_EXCEEDED)
 		return code == CHUBBY_OK ? 0 : holder_failure(h, &e);
-	say("%s", e.message);
+	if (!h->cli->quiet)
+		say("%s", e.message);
 	return h->cli->conflict_status;
 }
 

@@ -64,6 +64,7 @@ static int acquire(struct holding *h, int64_t until_ns, bool *ret_removed)
 	const struct cli *c = h->cli;
 	struct chubby_call *call;
 	struct chubby_error e;
+	bool is_busy;
 	int status;
 
 	*ret_removed = false;
@@ -84,12 +85,13 @@ static int acquire(struct holding *h, int64_t until_ns, bool *ret_removed)
 	*ret_removed = e.code == CHUBBY_HANDLE_STALE;
 	if (*ret_removed)
 		return 0;
-	status = failure(&e);
 	/* If the cell fell silent, nothing is known about the lock. */
-	return e.code == CHUBBY_BUSY || (e.code == CHUBBY_DEADLINE_EXCEEDED &&
-					 chubby_session_lease_left_ms(h->cell) > 0)
-		       ? c->conflict_status
-		       : status;
+	is_busy = e.code == CHUBBY_BUSY ||
+		  (e.code == CHUBBY_DEADLINE_EXCEEDED && chubby_session_lease_left_ms(h->cell) > 0);
+	if (is_busy && c->quiet)
+		return c->conflict_status;
+	status = failure(&e);
+	return is_busy ? c->conflict_status : status;
 }
 
 /* Opens the node and takes its lock. Some programs remove the node when they are done with the

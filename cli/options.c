@@ -70,7 +70,8 @@ enum {
 	OPTION_SIZE,
 	OPTION_GRAPH,
 	OPTION_DOT,
-	OPTION_NO_DEADLOCK
+	OPTION_NO_DEADLOCK,
+	OPTION_QUIET
 };
 
 static const struct option_row rows[] = {
@@ -101,6 +102,8 @@ static const struct option_row rows[] = {
 	 "remove a new node when nobody holds its lock or waits for it"},
 	{'E', "conflict-exit-code", "N", TAKES_COMMAND, 0,
 	 "status if the lock is busy or not free in time, 0 to 255 (75)"},
+	{OPTION_QUIET, "quiet", NULL, TAKES_COMMAND, 0,
+	 "say nothing if the lock is busy or not free in time; for cron"},
 	{OPTION_DIE_WITH_PARENT, "die-with-parent", NULL, TAKES_COMMAND, 0,
 	 "end when the process that started this one has ended"},
 	{OPTION_OUTLIVE_PARENT, "outlive-parent", NULL, TAKES_COMMAND, 0,
@@ -399,6 +402,9 @@ static int option_take(struct cli *c, int option)
 		return 0;
 	case OPTION_DOT:
 		c->dot = true;
+		return 0;
+	case OPTION_QUIET:
+		c->quiet = true;
 		return 0;
 	case OPTION_NO_DEADLOCK:
 		c->no_deadlock = true;

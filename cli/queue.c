@@ -218,7 +218,7 @@ static bool has_lock_options(const struct cli *c)
 {
 	return c->try_only || c->lock_delay_ms >= 0 || c->kill_after_ms != KILL_AFTER_DEFAULT_MS ||
 	       c->conflict_status != error_exit_code(ERROR_BUSY) ||
-	       c->parent != PARENT_AS_STARTED || c->wait_for_all || c->full_command;
+	       c->parent != PARENT_AS_STARTED || c->wait_for_all || c->full_command || c->quiet;
 }
 
 int command_queue(const struct cli *c)

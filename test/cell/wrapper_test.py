@@ -303,6 +303,8 @@ def conflict():
     assert holder.stdout.readline()
     ends(lock("h", "true", options=["--try"]), 75, "busy")
     ends(lock("h", "true", options=["--try", "-E", "9"]), 9, "busy")
+    assert ends(lock("h", "true", options=["--try", "--quiet"]), 75) == ""
+    ends(lock("missing/h", "true", options=["--try", "--quiet"]), 2, "missing")
     ends(lock("h", "true", options=["--timeout", "100ms", "--conflict-exit-code", "0"]), 0)
     ends(lock("i", "sh", "-c", "exit 75", options=["-E", "9"]), 75)
     ends(lock("i", "true", options=["-E", "9", "--servers", "127.0.0.1:1", "--timeout", "1"]), 69)

@@ -59,6 +59,7 @@ def exclusion():
 def waits():
     """a wait ends by its time limit, by cancel() or by close(), and the object stays usable"""
     with client.lock(path(), identifier="first") as first, chubby.Client() as other:
+        assert "(threads_test.py)" in world.cell.chubby("who", first.path).stdout
         second = other.lock(first.path, identifier="second")
         for how in ({"blocking": False}, {"timeout": 0}, {"timeout": 0.0004}, {"timeout": 0.05}):
             assert not second.acquire(**how)

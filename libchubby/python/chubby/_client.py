@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import sys
 import threading
 import weakref
 from typing import Callable, Iterator
@@ -15,6 +16,15 @@ from ._session import Session, State
 _clients: weakref.WeakSet[BaseClient] = weakref.WeakSet()
 
 
+def _script_name() -> str | None:
+    """Gives the name under which operators see this program; None: that of the interpreter."""
+    path = next(iter(getattr(sys, "argv", ())), "")
+    if os.path.basename(path) == "__main__.py":
+        path = os.path.dirname(path)
+    name = os.path.basename(path)
+    return name if name.isprintable() and name[:1] not in ("", "-") else None
+
+
 class BaseClient:
     def __init__(self, servers: str | None = None, *, cell: str | None = None,
                  tls: str | None = None, lease: float = 12, grace: float = 45,
@@ -24,7 +34,7 @@ class BaseClient:
         `servers` is "host:port,host:port", and `tls` the directory with the certificates. The
         defaults are $CHUBBY_SERVERS, $CHUBBY_CELL and $CHUBBY_TLS.
         """
-        texts = {"servers": servers, "cell": cell, "tls": tls}
+        texts = {"servers": servers, "cell": cell, "tls": tls, "command": _script_name()}
         times = {"lease": lease, "grace": grace, "connect": connect_timeout}
         self._settings = {name: value for name, value in texts.items() if value is not None}
         self._settings.update({name: f"{round(value * 1000)}ms" for name, value in times.items()})
