@@ -274,8 +274,9 @@ int command_who(const struct cli *c);
 /* Looks for the node of the first argument: one that was never locked is in no list. Returns 0, or
  * an exit code after a message. */
 int node_there(const struct cli *c);
-/* Points to `chubby locks` if the first argument is a directory with children. */
-void hint_at_locks_below(const struct cli *c);
+/* Points to `chubby locks` if the first argument is a directory with children. `also_free`
+ * adds --all to that advice. */
+void hint_at_locks_below(const struct cli *c, bool also_free);
 /* Tells whether two paths name one node. The cell spells its own name, whatever a caller wrote, so
  * only the path inside counts. */
 bool same_node(struct bytes a, struct bytes b);

@@ -219,6 +219,9 @@ static int inquiry_run(const struct cli *c, struct moment when, int (*finish)(st
 	status = inquire(&q);
 	if (status == 0)
 		status = finish(&q);
+	/* A user of a slot holds the directory only for a moment. So its holds mislead too. */
+	if (!c->json && (status == 0 || status == EXIT_NOBODY))
+		hint_at_locks_below(c, true);
 	json_decref(q.holds);
 	operator_close(q.master);
 	return status;

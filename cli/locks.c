@@ -123,13 +123,14 @@ bool same_node(struct bytes a, struct bytes b)
 	       bytes_equal(inner_a, inner_b);
 }
 
-static void hint_if_parent(const struct cli *c, const struct chubby_stat *s)
+static void hint_if_parent(const struct cli *c, const struct chubby_stat *s, bool also_free)
 {
 	if (s->kind != CHUBBY_DIR || s->child_count == 0)
 		return;
 	(void)fflush(stdout); /* the hint is to stand behind the answer */
-	say("%s is a directory: `chubby locks %s` shows the locks below it, such as slots and jobs",
-	    c->arguments[0], c->arguments[0]);
+	say("%s is a directory: `chubby locks %s%s` shows the locks below it, such as slots and "
+	    "jobs",
+	    c->arguments[0], also_free ? "--all " : "", c->arguments[0]);
 }
 
 /* Shows a node that was never locked, and so is in no list. */
@@ -152,13 +153,13 @@ static int who_never(const struct cli *c)
 		l.instance = s.instance;
 		l.lock_generation = s.lock_generation;
 		status = who_show(c, &l, clock_wall_unix_ms());
-		hint_if_parent(c, &s);
+		hint_if_parent(c, &s, false);
 	}
 	chubby_disconnect(cell);
 	return status;
 }
 
-void hint_at_locks_below(const struct cli *c)
+void hint_at_locks_below(const struct cli *c, bool also_free)
 {
 	struct chubby_handle *h;
 	struct chubby_stat s;
@@ -168,7 +169,7 @@ void hint_at_locks_below(const struct cli *c)
 		return;
 	if (chubby_open(cell, c->arguments[0], CHUBBY_READ, NULL, 0, &h, NULL, NULL) == CHUBBY_OK &&
 	    chubby_stat(h, &s, NULL) == CHUBBY_OK)
-		hint_if_parent(c, &s);
+		hint_if_parent(c, &s, also_free);
 	chubby_disconnect(cell);
 }
 
@@ -191,7 +192,7 @@ int command_who(const struct cli *c)
 		status = who_show(c, &lock.status, lock.now_unix_ms);
 	arena_release(&arena);
 	if (lock.found && status == EXIT_NOBODY)
-		hint_at_locks_below(c);
+		hint_at_locks_below(c, false);
 	return status != 0 || lock.found ? status : who_never(c);
 }
 

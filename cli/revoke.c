@@ -94,7 +94,7 @@ static int report(const struct cli *c, uint32_t revoked)
 		say("%s: revoked; the next one gets it after the lock-delay (`chubby who %s`)",
 		    path, path);
 	if (revoked == 0)
-		hint_at_locks_below(c);
+		hint_at_locks_below(c, false);
 	return revoked == 0 ? EXIT_NOBODY : status;
 }
 

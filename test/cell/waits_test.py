@@ -305,6 +305,16 @@ def ends() -> None:
             assert c.chubby("who", path, "--at", when, check=False).returncode == status, when
 
 
+def slots() -> None:
+    """a question about the past of a semaphore points to its slots"""
+    with cells.Cell(replicas=1) as c:
+        c.chubby("lock", "--slots", "2", A, "--", "true")
+        (hold,) = ask(c, "history", f"{A}/slot-1")["holds"]
+        for arguments in (["who", A, "--at", at(hold["since_unix_ms"])], ["history", A]):
+            said = c.chubby(*arguments, check=False).stderr
+            assert f"`chubby locks --all {A}`" in said, (arguments, said)
+
+
 def limits() -> None:
     """lower limits need a yes, and the commands say what they have erased"""
     with one_replica() as (c, connection):
@@ -329,4 +339,5 @@ def limits() -> None:
 
 
 if __name__ == "__main__":
-    cells.run(planned, by_setting, nested, other_cell, no_circles, in_pages, hostile, ends, limits)
+    cells.run(planned, by_setting, nested, other_cell, no_circles, in_pages, hostile, ends, slots,
+              limits)
