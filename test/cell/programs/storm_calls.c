@@ -9,8 +9,10 @@
 #include <pthread.h>
 #include <string.h>
 
-/* An ephemeral node that nobody has open goes by an entry of its own. */
+/* An ephemeral node that nobody has open goes by an entry of its own. After a change of the master
+ * that entry waits for cache leases, while opens are answered. So the tries last ten seconds. */
 #define EPHEMERAL_TRIES 2000
+#define EPHEMERAL_PAUSE_MS 5
 
 static bool open_lock(struct storm *s, const struct storm_lock *l,
 		      struct chubby_handle **ret_handle)
@@ -243,8 +245,11 @@ static bool ephemeral_make(struct storm *s)
 	char path[STORM_PATH_BYTES];
 
 	snprintf(path, sizeof(path), "/ls/local/ephemeral-%d", s->client);
-	for (int i = 0; i < EPHEMERAL_TRIES && code == CHUBBY_EXISTS; i++)
+	for (int i = 0; i < EPHEMERAL_TRIES && code == CHUBBY_EXISTS; i++) {
 		code = chubby_open(s->cell, path, flags, NULL, 0, &s->ephemeral, NULL, &e);
+		if (code == CHUBBY_EXISTS)
+			poll(NULL, 0, EPHEMERAL_PAUSE_MS);
+	}
 	if (code == CHUBBY_OK)
 		code = chubby_stat(s->ephemeral, &st, &e);
 	if (code != CHUBBY_OK)
