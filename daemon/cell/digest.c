@@ -38,12 +38,14 @@ struct image {
 	size_t size;
 };
 
-static void put_u64(struct image *i, uint64_t value)
+static inline void put_u64(struct image *i, uint64_t value)
 {
-	CHECK(i->size + sizeof(value) <= sizeof(i->data));
+	const size_t at = i->size;
+
+	CHECK(at <= sizeof(i->data) - sizeof(value));
 	value = htole64(value);
-	memcpy(i->data + i->size, &value, sizeof(value));
-	i->size += sizeof(value);
+	memcpy(i->data + at, &value, sizeof(value));
+	i->size = at + sizeof(value);
 }
 
 static void put_bytes(struct image *i, struct bytes b)

@@ -10,6 +10,7 @@
  * that, unless its first hold is larger. */
 #define SMALL_PAGE_BYTES 900
 #define BLOCK_BYTES 4096
+#define STEP_BYTES 64
 /* The holds of a page end within this time, so that none stays long beyond the limit of age. */
 #define PAGE_SPAN_MS (UINT64_C(3600) * 1000)
 
@@ -118,12 +119,19 @@ static struct page_entry *page_new(struct cell *c, struct path_history *of, uint
 	return p;
 }
 
+/* The memory of a page grows in steps, so that few releases need the allocator. */
+static size_t room_for(size_t size)
+{
+	return (size + STEP_BYTES - 1) / STEP_BYTES * STEP_BYTES;
+}
+
 static void page_add_bytes(struct cell *c, struct page_entry *p, struct bytes more)
 {
 	struct bytes *holds = &p->page.holds;
-	uint8_t *data = mem_realloc_array((void *)(uintptr_t)holds->data, holds->size + more.size,
-					  1);
+	uint8_t *data = (uint8_t *)(uintptr_t)holds->data;
 
+	if (room_for(holds->size + more.size) != room_for(holds->size))
+		data = mem_realloc_array(data, room_for(holds->size + more.size), 1);
 	c->history->totals.size_bytes -= page_cost_bytes(p);
 	memcpy(data + holds->size, more.data, more.size);
 	*holds = (struct bytes){data, holds->size + more.size};

@@ -52,6 +52,40 @@ static void store_u64(uint8_t *at, uint64_t n)
 	memcpy(at, &n, sizeof(n));
 }
 
+/* Reads a number of up to `most` bytes straight from the input, if one stands there. nanopb calls a
+ * function for each byte, which cost a busy cell four per cent of its time. It still reads and
+ * judges all that is unusual. */
+static inline bool read_short(pb_istream_t *stream, const uint8_t *end, size_t most,
+			      uint64_t *ret_number)
+{
+	const uint8_t *at = end - stream->bytes_left;
+	uint64_t number = 0;
+
+	for (size_t i = 0; i < most && i < stream->bytes_left; i++) {
+		number |= (uint64_t)(at[i] & 0x7f) << (7 * i);
+		if (at[i] < 0x80) {
+			/* The state of a stream from a buffer is its position. */
+			stream->state = (void *)(uintptr_t)(at + i + 1);
+			stream->bytes_left -= i + 1;
+			*ret_number = number;
+			return true;
+		}
+	}
+	return false;
+}
+
+static bool read_tag(struct level *l, pb_wire_type_t *ret_type, uint32_t *ret_number)
+{
+	uint64_t tag;
+	bool eof;
+
+	if (!read_short(&l->stream, l->end, 2, &tag))
+		return pb_decode_tag(&l->stream, ret_type, ret_number, &eof);
+	*ret_type = (pb_wire_type_t)(tag & 7);
+	*ret_number = (uint32_t)(tag >> 3);
+	return true;
+}
+
 /* Reads a length, and borrows the bytes that follow it from the input. */
 static bool read_bytes(pb_istream_t *stream, const uint8_t *end, struct bytes *ret_bytes)
 {
@@ -123,7 +157,8 @@ static enum error read_number(struct level *l, const struct field *f, pb_wire_ty
 	if (f->type == FIELD_FIXED64) {
 		if (type != PB_WT_64BIT || !pb_decode_fixed64(&l->stream, &v))
 			return ERROR_MALFORMED;
-	} else if (type != PB_WT_VARINT || !pb_decode_varint(&l->stream, &v)) {
+	} else if (type != PB_WT_VARINT ||
+		   !(read_short(&l->stream, l->end, 9, &v) || pb_decode_varint(&l->stream, &v))) {
 		return ERROR_MALFORMED;
 	}
 	if (!store_number(f, l->d->mode, l->target + f->offset, v))
@@ -410,14 +445,13 @@ static enum error decode_level(struct decoding *d, const struct fields *table, s
 	struct level l = {.d = d, .table = table, .end = b.data + b.size, .target = target};
 	pb_wire_type_t type;
 	uint32_t number;
-	bool eof;
 
 	CHECK(table->count <= 64);
 	l.stream = pb_istream_from_buffer(b.data, b.size);
 	while (l.stream.bytes_left > 0) {
 		enum error e;
 
-		if (!pb_decode_tag(&l.stream, &type, &number, &eof) || number == 0)
+		if (!read_tag(&l, &type, &number) || number == 0)
 			return ERROR_MALFORMED;
 		e = read_field(&l, number, type);
 		if (e != ERROR_OK)
