@@ -1,4 +1,4 @@
-/* What the commands share that ask for the history of locks. */
+/* The commands that ask for the history of locks share these functions. */
 #ifndef CHUBBY_CLI_HISTORY_H
 #define CHUBBY_CLI_HISTORY_H
 

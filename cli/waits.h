@@ -1,4 +1,4 @@
-/* Who waits for whom in the cell: deadlocks.c asks for it, and waits_show.c shows it. */
+/* The waits in the cell: deadlocks.c asks for them, and waits_show.c shows them. */
 #ifndef CHUBBY_CLI_WAITS_H
 #define CHUBBY_CLI_WAITS_H
 
