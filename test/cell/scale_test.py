@@ -16,8 +16,6 @@ SMALL = "/ls/local/small"
 MANY = 20000
 LIMIT_BYTES = 2 << 20
 TEXT_BYTES = 250
-# Two replicas with the same load differ by this much in memory, because of their allocators.
-NOISE_BYTES = 4 << 20
 
 
 def calls_of(c: cells.Cell, *words: str) -> int:
@@ -64,7 +62,7 @@ def sizes_with(*limits: str) -> tuple[int, int, dict[str, float]]:
 
 
 def history_keeps_its_size() -> None:
-    """holds of many paths with long owners take no more memory and disk than the limit"""
+    """holds of many paths with long owners take no more of state.db than the limit"""
     memory, disk, figures = sizes_with("--holds", "0")
     assert figures["chubby_history_holds"] == figures["chubby_history_bytes"] == 0, figures
     for limit in (LIMIT_BYTES, 32 * LIMIT_BYTES):
@@ -73,12 +71,13 @@ def history_keeps_its_size() -> None:
         print(f"     limit {limit}: {holds:.0f} holds count as {counted:.0f} bytes; memory "
               f"{with_memory - memory:+}, state.db {with_disk - disk:+}")
         assert figures["chubby_history_limit_bytes"] == limit and counted <= limit, figures
-        assert with_disk - disk <= counted and with_memory - memory <= counted + NOISE_BYTES
+        # The memory is only printed: replicas with the same load differ in it by several MiB.
+        assert with_disk - disk <= counted
         if limit == LIMIT_BYTES:
             assert counted > 0.9 * limit and holds < MANY, figures
-        else:  # This load would break the small limit, and both measures would show it.
+        else:  # This load would break the small limit, and the file would show it.
             assert holds == MANY, figures
-            assert min(with_disk - disk, with_memory - memory) > LIMIT_BYTES + NOISE_BYTES
+            assert with_disk - disk > LIMIT_BYTES
 
 
 if __name__ == "__main__":

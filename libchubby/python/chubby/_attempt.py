@@ -11,6 +11,7 @@ import functools
 import math
 import threading
 import time
+import warnings
 from typing import Any, Callable, TypeVar
 
 from . import _callbacks as callbacks
@@ -24,6 +25,10 @@ T = TypeVar("T")
 # An operation with a time limit gives the cell this much longer for its answers, as in C.
 ANSWER_SECONDS = 3.0
 _LONGEST_MS = 2**40
+
+# An exit or a signal can come between the making of a coroutine and its first step. It has done
+# nothing then. A missing `await` of the application is reported in its own module, and stays.
+warnings.filterwarnings("ignore", "coroutine '.*' was never awaited", RuntimeWarning, r"chubby\._")
 
 
 class Call:
