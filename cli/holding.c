@@ -99,8 +99,12 @@ const char *session_end_reason(const struct chubby_error *e, enum chubby_code en
 {
 	const char *known = chubby_code_text(ended), *more = strstr(e->message, known);
 
-	more = more != NULL ? more + strlen(known) : "";
-	return strncmp(more, ": ", 2) == 0 ? more + 2 : known;
+	/* A sentence about a missing master takes the place of the code's text. */
+	if (more == NULL && ended == CHUBBY_UNAVAILABLE && strstr(e->message, "no master") != NULL)
+		more = strstr(e->message, ": ");
+	else if (more != NULL)
+		more += strlen(known);
+	return more != NULL && strncmp(more, ": ", 2) == 0 ? more + 2 : known;
 }
 
 /* ---- losing the lock ------------------------------------------------------------------------ */

@@ -130,7 +130,7 @@ static void page_add_bytes(struct cell *c, struct page_entry *p, struct bytes mo
 	struct bytes *holds = &p->page.holds;
 	uint8_t *data = (uint8_t *)(uintptr_t)holds->data;
 
-	if (room_for(holds->size + more.size) != room_for(holds->size))
+	if (data == NULL || room_for(holds->size + more.size) != room_for(holds->size))
 		data = mem_realloc_array(data, room_for(holds->size + more.size), 1);
 	c->history->totals.size_bytes -= page_cost_bytes(p);
 	memcpy(data + holds->size, more.data, more.size);
