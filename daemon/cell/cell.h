@@ -369,6 +369,11 @@ struct lock {
 	enum lock_mode delay_after;
 };
 
+static inline bool lock_is_in_use(const struct lock *l)
+{
+	return l->holder_count > 0 || l->waiter_count > 0 || l->delay_ns > 0;
+}
+
 /* The answer to a request, which is stored and given again when the request is repeated. It has
  * numbers only, and at most 128 bytes when stored. */
 struct result {

@@ -23,11 +23,6 @@ RB_PROTOTYPE(awaited_tree, used_lock, awaited_by_path, used_compare)
 RB_GENERATE(used_tree, used_lock, by_path, used_compare)
 RB_GENERATE(awaited_tree, used_lock, awaited_by_path, used_compare)
 
-static bool is_in_use(const struct lock *l)
-{
-	return l->holder_count > 0 || l->waiter_count > 0 || lock_delayed(l);
-}
-
 static void set_awaited(struct cell *c, struct used_lock *used, bool awaited)
 {
 	if (awaited && !used->awaited)
@@ -51,7 +46,7 @@ void used_lock_update(struct cell *c, struct node_entry *n)
 {
 	struct lock_entry *l = lock_of(n);
 
-	if (!is_in_use(&l->lock)) {
+	if (!lock_is_in_use(&l->lock)) {
 		used_lock_remove(c, l);
 		return;
 	}
@@ -79,7 +74,7 @@ const char *used_locks_check(const struct cell *c)
 	struct lock_entry *l;
 
 	RB_FOREACH(l, lock_tree, &c->index->locks) {
-		if ((l->used != NULL) != is_in_use(&l->lock) ||
+		if ((l->used != NULL) != lock_is_in_use(&l->lock) ||
 		    (l->used != NULL && l->used->awaited != (l->lock.waiter_count > 0)))
 			return "the index of the locks in use does not agree with a lock";
 	}

@@ -108,11 +108,9 @@ static uint64_t list_by_instance(struct master *m, const struct request *r, stru
 	uint64_t last = 0;
 
 	for (; n != NULL && listing_has_room(l); n = cell_locked_after(m->cell, last)) {
-		const struct lock *lock = n->lock;
-		bool busy = lock->holder_count > 0 || lock->waiter_count > 0 || lock->delay_ns > 0;
-
 		last = n->instance;
-		if ((busy || r->list_locks.all) && is_at_or_below(n->path, l->inner))
+		if ((lock_is_in_use(n->lock) || r->list_locks.all) &&
+		    is_at_or_below(n->path, l->inner))
 			listing_add(m, l, n);
 	}
 	return n != NULL ? last : 0;
@@ -131,8 +129,7 @@ static const struct node *used_after(const struct master *m, const struct listin
 		return cell_used_lock_after(m->cell, after, awaited);
 	n = bytes_compare(after, l->inner) < 0 ? cell_node_at(m->cell, l->inner) : NULL;
 	if (n != NULL && n->lock != NULL &&
-	    (n->lock->waiter_count > 0 ||
-	     (!awaited && (n->lock->holder_count > 0 || n->lock->delay_ns > 0))))
+	    (awaited ? n->lock->waiter_count > 0 : lock_is_in_use(n->lock)))
 		return n;
 	CHECK(below.size <= sizeof(text));
 	memcpy(text, l->inner.data, l->inner.size);
