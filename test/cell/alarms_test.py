@@ -76,6 +76,11 @@ class Prometheus:
             found = json.load(answer)["data"]["result"]
         return float(found[0]["value"][1]) if found else None
 
+    def wait_for_value(self, query, wanted):
+        """Prometheus reads each replica at another moment, so an alarm of one replica does not show
+        that the figures of the others are new."""
+        cells.wait_for(f"{query} to be {wanted}", lambda: self.value(query) == wanted, 40, 0.5)
+
     def wait_for(self, *wanted):
         try:
             cells.wait_for(f"the alarms {wanted}", lambda: self.alarms() == set(wanted), 40, 0.5)
@@ -99,13 +104,14 @@ def failures():
         second = c.wait_master(other_than=first)
         p.wait_for("ChubbyReplicaDown", "ChubbyNoRedundancy")
         s = page(c, second, "the new master", lambda s: s["master"] == second)
-        assert s["tolerates"] == 0 == p.value("max(chubby_failures_tolerated)")
-        assert p.value("sum(chubby_is_master)") == 1
+        assert s["tolerates"] == 0
+        p.wait_for_value("max(chubby_failures_tolerated)", 0)
+        p.wait_for_value("sum(chubby_is_master)", 1)
         c.kill(second)
         last = ({1, 2, 3} - {first, second}).pop()
         p.wait_for("ChubbyReplicaDown", "ChubbyNoMaster")
         page(c, last, "no master", lambda s: s["master"] == 0)
-        assert p.value("sum(chubby_is_master)") == 0
+        p.wait_for_value("sum(chubby_is_master)", 0)
         c.allow_restarts()
         p.wait_for()
         page(c, last, "a cell that works", lambda s: s["master"] != 0 and s["tolerates"] == 1)
@@ -142,8 +148,10 @@ def disk_full():
             doctor.has_advice(findings)
             at = f'{{instance="127.0.0.1:{c.base + 200 + victim}"}}'
             free = os.statvfs(data)
-            assert p.value("chubby_disk_free_bytes" + at) <= free.f_bavail * free.f_frsize + 65536
-            assert p.value("chubby_healthy" + at) == 0 and p.value("sum(chubby_healthy)") == 2
+            most = free.f_bavail * free.f_frsize + 65536
+            p.wait_for_value(f"chubby_disk_free_bytes{at} <= bool {most}", 1)
+            p.wait_for_value("chubby_healthy" + at, 0)
+            p.wait_for_value("sum(chubby_healthy)", 2)
             browser.shoot(c, victim, "disk-full", browser.WIDE)
             for name in "video", "rest":
                 os.remove(f"{data}/{name}")
@@ -167,8 +175,8 @@ def clock():
             c = stack.enter_context(cells.Cell(3, tls=False))
         p = stack.enter_context(Prometheus(c))
         p.wait_for("ChubbyClockRunsAway")
-        rate = p.value("chubby_clock_rate_ppm")
-        assert abs(rate - STEERED_PPM) < STEERED_PPM / 5, rate
+        p.wait_for_value(f"count(abs(chubby_clock_rate_ppm - {STEERED_PPM}) < {STEERED_PPM / 5})",
+                         c.replicas)
         page(c, 1, "the clock", lambda s: "clock runs" in str(s))
         browser.shoot(c, 1, "clock", browser.WIDE)
 
