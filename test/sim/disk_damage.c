@@ -91,11 +91,11 @@ static bool is_bad(const struct host *h)
 
 /* Returns how many more memories of these members, without that of `but`, may be bad before the
  * others are no majority any more; below 0: too many are. `leave` good ones may be about to lose
- * their votes. */
+ * their votes. That number includes one replacement, but several may be under way. */
 static int32_t room_of(const struct world *w, const struct paxos_membership *m,
 		       const struct host *but, int32_t leave)
 {
-	int32_t bad = 0, votes = 0;
+	int32_t bad = 0, votes = 0, replaced = 0;
 
 	for (uint32_t i = 0; i < m->count; i++) {
 		const struct host *h = &w->hosts[m->members[i].replica.n - 1];
@@ -105,7 +105,10 @@ static int32_t room_of(const struct world *w, const struct paxos_membership *m,
 			continue;
 		votes++;
 		bad += h != but && (!sim_member_is_there(w, &m->members[i]) || is_bad(h));
+		replaced += sim_member_replaces_one(w, &m->members[i], m);
 	}
+	if (replaced > 1)
+		leave += replaced - 1;
 	return (votes - leave - 1) / 2 - bad;
 }
 

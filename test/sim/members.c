@@ -6,6 +6,7 @@
 void sim_members_begin(struct world *w)
 {
 	struct sim_members *k = w->members = mem_zalloc(sizeof(*k));
+	struct engine_member planned[MEMBERS_MAX];
 	struct paxos_membership *first;
 
 	k->known = w->options->origin != NULL ? 1 : 0;
@@ -25,13 +26,18 @@ void sim_members_begin(struct world *w)
 
 		id->member_count = first->count;
 		memcpy(id->members, first->members, sizeof(id->members));
+		planned[i] = (struct engine_member){.replica = first->members[i].replica,
+						    .incarnation = first->members[i].incarnation};
 	}
+	member_list_init(&k->plans, first->count, planned);
 }
 
 void sim_members_release(struct world *w)
 {
-	if (w->members != NULL)
-		free(w->members->eras);
+	if (w->members == NULL)
+		return;
+	member_list_release(&w->members->plans);
+	free(w->members->eras);
 	free(w->members);
 }
 
@@ -59,6 +65,7 @@ void sim_members_chosen(struct world *w, struct slot slot, const struct value *v
 		sim_fail(w, "members: slot %llu is known before the one below it",
 			 (unsigned long long)slot.n);
 	k->known = slot.n;
+	member_list_applied(&k->plans, slot, v);
 	if (!history_parse(v, &follows, &members, &about) || follows.n != last->members.slot.n ||
 	    slot.n < last->from)
 		return;
@@ -124,6 +131,17 @@ const struct paxos_member *sim_member_at(const struct paxos_membership *m, const
 		if (replica_equal(m->members[i].replica, h->id))
 			return &m->members[i];
 	return NULL;
+}
+
+bool sim_member_replaces_one(const struct world *w, const struct paxos_member *m,
+			     const struct paxos_membership *among)
+{
+	const struct engine_member *plan = member_list_find(&w->members->plans, m->replica);
+
+	for (uint32_t i = 0; plan != NULL && i < among->count; i++)
+		if (replica_equal(among->members[i].replica, plan->replaces))
+			return among->members[i].voting;
+	return false;
 }
 
 bool sim_members_can_spare_one(const struct world *w)

@@ -14,6 +14,8 @@
 
 #include "sim.h"
 
+#include "engine/member_list.h"
+
 struct sim_era {
 	uint64_t from; /* its first slot */
 	struct paxos_membership members;
@@ -35,8 +37,9 @@ struct sim_member_call {
 
 struct sim_members {
 	uint32_t era_count, era_capacity;
-	struct sim_era *eras; /* owned; ascending */
-	uint64_t known;       /* the newest slot of the canon */
+	struct sim_era *eras;     /* owned; ascending */
+	uint64_t known;           /* the newest slot of the canon */
+	struct member_list plans; /* tells which member replaces which one; no check rests on it */
 	struct sim_member_call calls[MEMBER_CALLS_MAX];
 	uint64_t attempts;
 	uint64_t changes; /* that came into force */
@@ -65,6 +68,9 @@ const struct sim_disk *sim_member_disk(const struct world *w, const struct paxos
 bool sim_member_is_there(const struct world *w, const struct paxos_member *m);
 /* Returns the member that is at this host, in whichever life; NULL: none is. */
 const struct paxos_member *sim_member_at(const struct paxos_membership *m, const struct host *h);
+/* Returns whether the master will remove another voter of `among` once this member has its vote. */
+bool sim_member_replaces_one(const struct world *w, const struct paxos_member *m,
+			     const struct paxos_membership *among);
 /* Returns whether so many voters are up that a majority is left without any one of them. */
 bool sim_members_can_spare_one(const struct world *w);
 /* Checks, after a step, that the host counts the members that the canon names. */

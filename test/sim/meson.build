@@ -55,6 +55,9 @@ test('sim-scenarios', scenarios, args: [sim_exe], suite: 'sim', timeout: 120)
 test('sim-scenarios-bite', scenarios, args: [sim_exe, '--mutants', sim_mutants_exe],
   suite: 'sim', timeout: 300)
 
+# Two members are replaced at once. The faults must leave a majority of those that stay.
+test('sim-two-replacements', sim_exe, suite: 'sim', timeout: 120,
+  args: ['--seed', '633300555', '--profile', 'rot'])
 # Checks that the same seed gives the same run.
 test('sim-replay', find_program(meson.current_source_dir() / 'replay'), args: [sim_exe],
   suite: 'sim', timeout: 120)
