@@ -103,7 +103,7 @@ def steps():
         # Without data it says what to do.
         r = subprocess.run([*start, *image.words["cmd"]], capture_output=True, text=True,
                            env=image.env(), timeout=30, check=False)
-        assert r.returncode == 64 and "holds no replica" in r.stderr, r
+        assert r.returncode == 1 and "holds no replica" in r.stderr, r
         run(*start, "init", "--cell", "c", "--out", "/var/lib/chubby/new", "--replica",
             f"1=127.0.0.1:{base + 1},127.0.0.1:{base + 101}", env=image.env())
         with subprocess.Popen([*start, "run", "--data", "/var/lib/chubby/new/1", "--listen-unix",
