@@ -604,6 +604,7 @@ const struct node *cell_locked_after(const struct cell *c, uint64_t after);
 /* Returns the first node with a path above `after`, in byte order, whose lock is in use: held,
  * awaited, or in lock-delay. With `awaited`, only locks with waiters count. */
 const struct node *cell_used_lock_after(const struct cell *c, struct bytes after, bool awaited);
+size_t cell_used_lock_count(const struct cell *c);
 /* Writes the live sessions around a session, the nearest first, and returns their number. */
 uint32_t cell_sessions_around(const struct cell *c, struct session_id id,
 			      uint64_t ret_sessions[CELL_WITHIN_MAX]);

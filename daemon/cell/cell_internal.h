@@ -156,6 +156,7 @@ struct cell_index {
 	struct reapable_tree reapables;
 	struct acl_tree acl_names;
 	struct used_tree used_locks;
+	size_t used_lock_count;
 	struct awaited_tree awaited_locks;
 	uint64_t searches; /* for circles; not replicated */
 };

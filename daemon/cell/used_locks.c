@@ -38,6 +38,7 @@ void used_lock_remove(struct cell *c, struct lock_entry *l)
 		return;
 	set_awaited(c, l->used, false);
 	RB_REMOVE(used_tree, &c->index->used_locks, l->used);
+	c->index->used_lock_count--;
 	free(l->used);
 	l->used = NULL;
 }
@@ -54,6 +55,7 @@ void used_lock_update(struct cell *c, struct node_entry *n)
 		l->used = mem_zalloc(sizeof(*l->used));
 		l->used->node = &n->node;
 		CHECK(RB_INSERT(used_tree, &c->index->used_locks, l->used) == NULL);
+		c->index->used_lock_count++;
 	}
 	set_awaited(c, l->used, l->lock.waiter_count > 0);
 }
@@ -69,14 +71,21 @@ const struct node *cell_used_lock_after(const struct cell *c, struct bytes after
 	return used != NULL ? used->node : NULL;
 }
 
+size_t cell_used_lock_count(const struct cell *c)
+{
+	return c->index->used_lock_count;
+}
+
 const char *used_locks_check(const struct cell *c)
 {
 	struct lock_entry *l;
+	size_t count = 0;
 
 	RB_FOREACH(l, lock_tree, &c->index->locks) {
 		if ((l->used != NULL) != lock_is_in_use(&l->lock) ||
 		    (l->used != NULL && l->used->awaited != (l->lock.waiter_count > 0)))
 			return "the index of the locks in use does not agree with a lock";
+		count += l->used != NULL;
 	}
-	return NULL;
+	return count == cell_used_lock_count(c) ? NULL : "the count of the locks in use is wrong";
 }

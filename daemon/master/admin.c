@@ -3,6 +3,8 @@
 #include "wire/handle.h"
 #include "wire/path.h"
 
+#include <stdlib.h>
+
 #define LIST_LIMIT 256
 /* Locks that one call looks at: most may be elsewhere, or hidden from the caller. */
 #define LIST_LOOKED_MAX 4096
@@ -152,6 +154,37 @@ static struct bytes list_by_path(struct master *m, struct listing *l, struct byt
 	return n != NULL ? output_path(m, after) : BYTES_NONE;
 }
 
+static int by_instance(const void *left, const void *right)
+{
+	const struct node *const *a = left, *const *b = right;
+
+	return (*a)->instance < (*b)->instance ? -1 : (*a)->instance > (*b)->instance;
+}
+
+/* Makes the same page as list_by_instance(), but from the index, so that free locks cost nothing.
+ * Returns false if the list has too many locks in use to sort them in one call. In a cell with so
+ * many, only the first page makes the attempt. */
+static bool list_sorted(struct master *m, struct listing *l, uint64_t after, uint64_t *ret_next)
+{
+	const struct node *found[LIST_LOOKED_MAX], *n;
+	size_t count = 0, looked = 0, i = 0;
+
+	if (after != 0 && cell_used_lock_count(m->cell) > LIST_LOOKED_MAX)
+		return false;
+	for (n = used_after(m, l, BYTES_NONE, false); n != NULL;
+	     n = used_after(m, l, n->path, false)) {
+		if (++looked > LIST_LOOKED_MAX)
+			return false;
+		if (n->instance > after)
+			found[count++] = n;
+	}
+	qsort(found, count, sizeof(const struct node *), by_instance);
+	for (; i < count && listing_has_room(l); i++)
+		listing_add(m, l, found[i]);
+	*ret_next = i < count ? found[i - 1]->instance : 0;
+	return true;
+}
+
 void list_locks_request(struct master *m, struct inbound *in)
 {
 	const struct request *r = in->r;
@@ -183,7 +216,8 @@ void list_locks_request(struct master *m, struct inbound *in)
 	l.locks = output_alloc(m, l.limit * sizeof(*l.locks));
 	if (r->list_locks.by_path && !r->list_locks.all && l.sees_all)
 		out.list_locks.next_path = list_by_path(m, &l, after, r->list_locks.awaited);
-	else
+	else if (r->list_locks.all ||
+		 !list_sorted(m, &l, r->list_locks.after, &out.list_locks.next))
 		out.list_locks.next = list_by_instance(m, r, &l);
 	out.list_locks.count = l.count;
 	out.list_locks.locks = l.locks;

@@ -13,7 +13,7 @@ fixture_options = {
 }
 foreach layer, parts : {
   'cell': [['cell_fixture'], [cell_dep]],
-  'master': [['access_world', 'master_fixture'], [master_dep, codec_dep]],
+  'master': [['access_world', 'lock_scene', 'master_fixture'], [master_dep, codec_dep]],
   'net': [['net_fixture', 'net_raw', 'net_tls_fixture', 'pki'], [net_dep]],
   'paxos': [['paxos_led', 'paxos_net', 'paxos_net_help', 'paxos_one'], [paxos_dep]],
   'session': [['session_fixture'], [session_dep]],
@@ -144,6 +144,7 @@ unit_tests = {
     'master_invariants': [master_dep],
     'master_lease': [master_dep],
     'master_limits': [master_dep],
+    'master_lock_lists': [master_dep],
     'master_multi': [master_dep],
     'master_names': [master_dep],
     'master_quota': [master_dep],

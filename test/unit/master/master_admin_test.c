@@ -19,8 +19,8 @@ static struct reply *list_locks(struct world *w, const char *path, uint64_t afte
 	return world_call(w, 0, &r);
 }
 
-/* Property: however many locks are elsewhere, one call looks at a bounded number, and the next ones
- * find the rest. */
+/* Property: however many locks are elsewhere, one call for all locks looks at a bounded number, and
+ * the next ones find the rest. */
 static void long_lists_take_turns(void **state)
 {
 	struct request acquire = {.kind = MESSAGE_ACQUIRE, .acquire.mode = WIRE_LOCK_EXCLUSIVE};
@@ -40,7 +40,7 @@ static void long_lists_take_turns(void **state)
 		assert_int_equal(world_call(&w, 0, &acquire)->error, ERROR_OK);
 	}
 	do {
-		const struct reply *a = list_locks(&w, "/ls/local/last5000", after, 0, false);
+		const struct reply *a = list_locks(&w, "/ls/local/last5000", after, 0, true);
 
 		found += a->list_locks.count;
 		after = a->list_locks.next;

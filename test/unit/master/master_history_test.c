@@ -1,75 +1,8 @@
-/*
- * The master and the history, deadlocks, and the index of locks: pages, rights, and what a cell of
- * an older format says.
- */
-#include "access_world.h"
+/* The master's history and deadlocks: pages, rights, and what a cell of an older format says. */
+#include "lock_scene.h"
 
 #include <stdio.h>
 #include <stdlib.h>
-
-#define PATH "/ls/local/l"
-#define USER "spiffe://local/client/user"
-
-struct client {
-	const char *principal;
-	struct session_id session;
-	uint64_t number;
-};
-
-static struct world *scene_new(uint32_t format)
-{
-	struct world *w = mem_zalloc(sizeof(*w));
-
-	access_world(w);
-	cell_raise_format(w->cell, format);
-	make_node(w, PATH, "");
-	return w;
-}
-
-static void scene_free(struct world *w)
-{
-	assert_null(cell_invariants(w->cell));
-	world_free(w);
-	free(w);
-}
-
-static struct client client_new(struct world *w, const char *principal)
-{
-	return (struct client){principal, session_of(w, principal), 0};
-}
-
-/* Asks for the lock with a new handle. */
-static struct reply *take(struct world *w, struct client *c, const char *path, bool careful)
-{
-	struct request r = {.kind = MESSAGE_ACQUIRE,
-			    .session = c->session,
-			    .acquire = {.mode = WIRE_LOCK_EXCLUSIVE, .refuse_deadlock = careful}};
-
-	r.handle = open_as(w, c->principal, c->session, path, ++c->number, HANDLE_WRITE,
-			   WIRE_CREATE_NEVER)
-			   ->open.handle;
-	return ask(w, c->principal, &r);
-}
-
-static void hold_and_leave(struct world *w, const char *path)
-{
-	struct client c = client_new(w, ADMINISTRATOR);
-
-	assert_true(take(w, &c, path, false)->acquire.grant.present);
-	ask(w, c.principal, &(struct request){.kind = MESSAGE_END_SESSION, .session = c.session});
-}
-
-/* Sends a request whose answer comes at once. The answer stays whole until world_collect(). */
-static const struct reply *peek(struct world *w, const char *principal, struct request *r)
-{
-	r->principal = bytes_of_text(principal);
-	world_collect(w);
-	w->answer_count = 0;
-	master_request(w->master, &w->at, (struct call_id){w->next_call++}, (struct stream_id){0},
-		       r);
-	assert_int_equal(master_output(w->master)->reply_count, 1);
-	return &master_output(w->master)->replies[0].reply;
-}
 
 static const struct reply *history(struct world *w, const char *principal, uint64_t before,
 				   uint32_t limit)
@@ -266,58 +199,6 @@ static void a_refusal_names_no_lock_that_the_caller_may_not_see(void **state)
 	scene_free(w);
 }
 
-/* Writes the last letter of each path in the list, which comes in pages of one lock. */
-static void list(struct world *w, const char *path, bool awaited, char *letters)
-{
-	struct request r = {.kind = MESSAGE_LIST_LOCKS,
-			    .list_locks = {.path = bytes_of_text(path),
-					   .limit = 1,
-					   .by_path = true,
-					   .awaited = awaited}};
-	uint8_t after[64];
-
-	do {
-		const struct reply *page = peek(w, ADMINISTRATOR, &r);
-		const struct bytes next = page->list_locks.next_path;
-
-		for (uint32_t i = 0; i < page->list_locks.count; i++) {
-			const struct bytes name = page->list_locks.locks[i].path;
-
-			*letters++ = (char)name.data[name.size - 1];
-		}
-		if (next.size > 0)
-			memcpy(after, next.data, next.size);
-		r.list_locks.after_path = (struct bytes){after, next.size};
-	} while (r.list_locks.after_path.size > 0);
-	*letters = '\0';
-	world_collect(w);
-}
-
-static void the_index_lists_a_directory_and_nothing_beside_it(void **state)
-{
-	static const char *const paths[] = {"/ls/local/d",   "/ls/local/d/y", "/ls/local/d/x",
-					    "/ls/local/d.b", "/ls/local/dz",  "/ls/local/a"};
-	struct world *w = scene_new(CELL_FORMAT);
-	struct client c = client_new(w, ADMINISTRATOR);
-	char letters[8];
-
-	hold_and_leave(w, PATH);
-	for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
-		make_node(w, paths[i], i == 0 ? NULL : "");
-		take(w, &c, paths[i], false);
-	}
-	take(w, &c, paths[1], false);
-	list(w, "", false, letters);
-	assert_string_equal(letters, "adbxyz");
-	list(w, paths[0], false, letters);
-	assert_string_equal(letters, "dxy");
-	list(w, paths[0], true, letters);
-	assert_string_equal(letters, "y");
-	list(w, PATH, false, letters);
-	assert_string_equal(letters, "");
-	scene_free(w);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -328,7 +209,6 @@ int main(void)
 		cmocka_unit_test(an_idle_cell_forgets_too),
 		cmocka_unit_test(an_older_format_says_what_to_do),
 		cmocka_unit_test(a_refusal_names_no_lock_that_the_caller_may_not_see),
-		cmocka_unit_test(the_index_lists_a_directory_and_nothing_beside_it),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
