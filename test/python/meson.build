@@ -5,7 +5,8 @@ endif
 python_needs = [libchubby, chubbyd_exe, chubby_exe]
 test('python-native', python, args: files('native_test.py'), suite: 'abi', env: cell_env,
   depends: libchubby)
-foreach name : ['threads', 'aio', 'process', 'faults', 'schedules', 'manual', 'migrating']
+foreach name : ['threads', 'aio', 'process', 'faults', 'schedules', 'manual', 'migrating',
+    'fenced_file']
   test('python-' + name, python, args: files(name + '_test.py'), suite: 'cell', timeout: 300,
     priority: 1, env: cell_env, depends: python_needs)
 endforeach

@@ -10,6 +10,7 @@ chubby.aio has the same for asyncio.
 from ._errors import (AlreadyHeld, Cancelled, ChubbyError, Code, Deadlock, Exists,
                       GenerationMismatch, InvalidArgument, LockLost, NotEmpty, NotFound, NotHeld,
                       OutcomeUnknown, PermissionDenied, SessionExpired, Unavailable)
+from ._fenced_file import FencedFile, StaleToken
 from ._nodes import Stat
 from ._session import State
 from ._threads import (Barrier, Client, Counter, DoubleBarrier, Election, Job, Lock, Queue,
@@ -17,7 +18,8 @@ from ._threads import (Barrier, Client, Counter, DoubleBarrier, Election, Job, L
 
 __all__ = [
     "AlreadyHeld", "Barrier", "Cancelled", "ChubbyError", "Client", "Code", "Counter", "Deadlock",
-    "DoubleBarrier", "Election", "Exists", "GenerationMismatch", "InvalidArgument", "Job", "Lock",
-    "LockLost", "NotEmpty", "NotFound", "NotHeld", "OutcomeUnknown", "PermissionDenied", "Queue",
-    "Semaphore", "SessionExpired", "Stat", "State", "Term", "Unavailable", "Watch",
+    "DoubleBarrier", "Election", "Exists", "FencedFile", "GenerationMismatch", "InvalidArgument",
+    "Job", "Lock", "LockLost", "NotEmpty", "NotFound", "NotHeld", "OutcomeUnknown",
+    "PermissionDenied", "Queue", "Semaphore", "SessionExpired", "StaleToken", "Stat", "State",
+    "Term", "Unavailable", "Watch",
 ]

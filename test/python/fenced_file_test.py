@@ -1,0 +1,171 @@
+"""A FencedFile refuses old tokens, alone and together with `chubby fence`."""
+import contextlib
+import fcntl
+import os
+import pathlib
+import signal
+import subprocess
+import tempfile
+import threading
+from unittest import mock
+
+import world
+from world import raises
+
+import chubby
+
+# It adds 1 to a number under a real lock, and waits for a line between its read and its write.
+WORKER = """
+import sys, chubby
+count = chubby.FencedFile(sys.argv[2])
+with chubby.Client(lease=3) as client, client.lock(sys.argv[1], lock_delay=0) as lock:
+    token = lock.token
+    number = int(count.read(token))
+    print("has read")
+    input()
+    try:
+        count.write(token, b"%d" % (number + 1))
+    except chubby.StaleToken:
+        print("refused")
+        sys.exit(3)
+"""
+
+
+@contextlib.contextmanager
+def new_file(**options):
+    with tempfile.TemporaryDirectory(prefix="chubby-fenced-") as room:
+        yield chubby.FencedFile(pathlib.Path(room, "count"), **options)
+
+
+def tool(verb, file, token, contents=b""):
+    return subprocess.run([world.cells.CHUBBY, "fence", verb, file.path, "--token", str(token)],
+                          input=contents, capture_output=True, timeout=world.PATIENCE_S,
+                          check=False)
+
+
+def names(file):
+    return sorted(os.listdir(os.path.dirname(file.path)))
+
+
+def refusals():
+    """a read raises the fence, even that of a missing file; a refused write leaves nothing"""
+    with new_file() as file:
+        with raises(FileNotFoundError):
+            file.read(5)
+        with raises(chubby.StaleToken, "4 is too old"):
+            file.write(4, b"late")
+        assert names(file) == ["count.fence"]
+        file.write(5, b"five")
+        assert file.read(2**63 - 1) == b"five"
+        with raises(chubby.LockLost):
+            file.read(5)
+        assert names(file) == ["count", "count.fence"]
+
+
+def with_the_tool():
+    """the package and the tool read each other's tokens"""
+    with new_file() as file:
+        file.write(7, b"seven")
+        assert tool("write", file, 6, b"six").returncode == 3
+        assert tool("read", file, 8).stdout == b"seven"
+        with raises(chubby.StaleToken, "has seen 8"):
+            file.write(7, b"late")
+
+
+def bad_input():
+    """bad tokens, links, and a fence that holds no token change nothing"""
+    with new_file() as file:
+        for token, kind in (0, ValueError), (2**63, ValueError), (None, TypeError), \
+                ("5", TypeError), (5.0, TypeError):
+            with raises(kind, "fencing token"):
+                file.write(token, b"")
+        with raises(TypeError, "encode"):
+            file.write(1, "text")
+        assert not names(file)
+        os.symlink("elsewhere", file.path)
+        with raises(OSError, "is a link"):
+            file.write(1, b"")
+        os.unlink(file.path)
+        for stored in b"5\n", b"0" * 20 + b"\r\n", b"-" + b"1" * 19 + b"\n":
+            pathlib.Path(file.path + ".fence").write_bytes(stored)
+            with raises(OSError, "holds no token"):
+                file.write(9, b"")
+            assert names(file) == ["count.fence"]
+
+
+def rights():
+    """a new file follows the umask, and a replaced one keeps its mode"""
+    with new_file() as file:
+        before = os.umask(0o027)
+        try:
+            file.write(1, b"new")
+        finally:
+            os.umask(before)
+        assert os.stat(file.path).st_mode & 0o777 == 0o640
+        os.chmod(file.path, 0o604)
+        file.write(1, b"again")
+        assert os.stat(file.path).st_mode & 0o777 == 0o604
+
+
+def busy():
+    """a process that stands inside the fence keeps others out"""
+    with new_file(timeout=0.05) as file, open(file.path + ".fence", "wb") as fence:
+        fcntl.flock(fence, fcntl.LOCK_EX)
+        with raises(TimeoutError, "still locked"):
+            file.write(1, b"")
+        assert names(file) == ["count.fence"]
+
+
+def one_step():
+    """no newer holder passes between the check of a token and the replacement of the file"""
+    def late_rename(*paths):
+        with raises(TimeoutError):
+            file.read(6)
+        rename(*paths)
+
+    rename = os.rename
+    with new_file(timeout=0) as file:
+        with mock.patch("os.rename", side_effect=late_rename) as renamed:
+            file.write(5, b"five")
+        assert renamed.call_count == 1 and file.read(6) == b"five"
+
+
+def rivals():
+    """while an old holder writes without a pause, no write follows the read of a new one"""
+    def write_until_refused(token, began):
+        with contextlib.suppress(chubby.StaleToken):
+            for number in range(100000):
+                file.write(token, b"%d" % number)
+                began.set()
+
+    with new_file(timeout=world.PATIENCE_S) as file:
+        for token in range(1, 101):
+            began = threading.Event()
+            old = threading.Thread(target=write_until_refused, args=(token, began))
+            old.start()
+            assert began.wait(world.PATIENCE_S)
+            seen = file.read(token + 1) if token % 4 else tool("read", file, token + 1).stdout
+            old.join()
+            assert pathlib.Path(file.path).read_bytes() == seen
+
+
+def paused():
+    """a holder that is paused beyond its lease cannot write"""
+    path = world.path()
+    with new_file() as file, chubby.Client() as client:
+        pathlib.Path(file.path).write_bytes(b"100")
+        worker = world.python(WORKER, path, file.path)
+        try:
+            assert worker.stdout.readline() == "has read\n"
+            worker.send_signal(signal.SIGSTOP)
+            with client.lock(path) as lock:
+                file.write(lock.token, b"%d" % (int(file.read(lock.token)) + 10))
+        finally:
+            worker.send_signal(signal.SIGCONT)
+        worker.stdin.write("\n")
+        assert world.ended(worker, 3)[0] == "refused\n"
+        assert pathlib.Path(file.path).read_bytes() == b"110"
+
+
+if __name__ == "__main__":
+    world.run(refusals, with_the_tool, bad_input, rights, busy, one_step, rivals, paused)
