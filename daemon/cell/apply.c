@@ -23,6 +23,7 @@ struct entry_rule {
 	enum error (*apply)(struct cell *c, const struct entry *e, struct result *r);
 	bool needs_session;
 	bool epoch_bound; /* always bound; is_epoch_bound() decides for the others */
+	bool changes_data;
 };
 
 static enum error apply_epoch(struct cell *c, const struct entry *e, struct result *r)
@@ -76,19 +77,19 @@ static const struct entry_rule entry_rules[ENTRY_KIND_END] = {
 	[ENTRY_EPOCH] = {.apply = apply_epoch},
 	[ENTRY_SESSION_CREATE] = {.apply = apply_session_create},
 	[ENTRY_SESSION_END] = {.apply = apply_session_end, .needs_session = true},
-	[ENTRY_NODE_CREATE] = {.apply = apply_node_create},
-	[ENTRY_NODE_DELETE] = {.apply = apply_node_delete},
-	[ENTRY_NODE_WRITE] = {.apply = apply_node_write},
-	[ENTRY_NODE_SET_ACL] = {.apply = apply_node_set_acl},
+	[ENTRY_NODE_CREATE] = {.apply = apply_node_create, .changes_data = true},
+	[ENTRY_NODE_DELETE] = {.apply = apply_node_delete, .changes_data = true},
+	[ENTRY_NODE_WRITE] = {.apply = apply_node_write, .changes_data = true},
+	[ENTRY_NODE_SET_ACL] = {.apply = apply_node_set_acl, .changes_data = true},
 	[ENTRY_KEEP] = {.apply = apply_keep, .needs_session = true},
 	[ENTRY_CLOSE] = {.apply = apply_close, .needs_session = true},
-	[ENTRY_NODE_REAP] = {.apply = apply_node_reap},
+	[ENTRY_NODE_REAP] = {.apply = apply_node_reap, .changes_data = true},
 	[ENTRY_ACQUIRE] = {.apply = apply_acquire, .needs_session = true},
 	[ENTRY_RELEASE] = {.apply = apply_release, .needs_session = true},
 	[ENTRY_CANCEL] = {.apply = apply_cancel, .needs_session = true},
 	[ENTRY_LOCK_DELAY_END] = {.apply = apply_lock_delay_end, .epoch_bound = true},
 	[ENTRY_REVOKE] = {.apply = apply_revoke},
-	[ENTRY_MULTI] = {.apply = apply_multi},
+	[ENTRY_MULTI] = {.apply = apply_multi, .changes_data = true},
 	[ENTRY_SESSION_MARK] = {.apply = apply_session_mark, .epoch_bound = true},
 	[ENTRY_SESSION_UNMARK] = {.apply = apply_session_unmark, .needs_session = true},
 	[ENTRY_SESSION_CACHES] = {.apply = apply_session_caches, .needs_session = true},
@@ -115,9 +116,23 @@ static bool is_epoch_bound(const struct entry *e)
 	return entry_rules[e->kind].epoch_bound;
 }
 
+/* Returns whether the entry may have waited for the readers of caches, or behind one that did. */
+static bool concerns_caches(const struct entry *e)
+{
+	if (e->kind == ENTRY_SESSION_END)
+		return e->session_end.reason == SESSION_END_REVOKED;
+	return entry_rules[e->kind].changes_data ||
+	       (entry_rules[e->kind].needs_session && e->number != 0);
+}
+
 /* Returns whether the entry is of another epoch. Any entry may be bound to an epoch. */
 static bool is_of_other_epoch(const struct cell *c, const struct entry *e)
 {
+	/* The master gives these entries a guard, but not before the cell's format has caches. One
+	 * that it proposed just before an upgrade may be chosen after it. */
+	if (c->meta.format >= CELL_FORMAT_ORIGINS && e->origin_epoch.n != 0 &&
+	    e->origin_epoch.n != c->meta.epoch.n && concerns_caches(e))
+		return true;
 	return (is_epoch_bound(e) || e->guard_epoch.n != 0) && e->guard_epoch.n != c->meta.epoch.n;
 }
 

@@ -62,6 +62,7 @@
 #define CELL_FORMAT_OWNERS 4
 #define CELL_FORMAT_HISTORY 5
 #define CELL_FORMAT_CIRCLES 5
+#define CELL_FORMAT_ORIGINS 5 /* an entry that concerns caches is bound to its origin_epoch */
 #define CELL_CACHE_LEASE_MAX_NS (60 * NS_PER_S)
 #define CELL_CACHED_NAMES_BYTES 128
 #define CELL_NUMBER_DIGITS 20     /* of a numbered node */
@@ -154,7 +155,7 @@ struct history_limits {
  *
  * Exactly-once: an entry whose `session` and `number` are not zero gives its stored result again
  * when it is applied again. `origin_epoch` and `origin_number` identify the proposal to the master
- * that made it; they change nothing in the state.
+ * that made it; they are not kept in the state.
  */
 struct entry {
 	enum entry_kind kind;

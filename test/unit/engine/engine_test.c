@@ -327,6 +327,117 @@ static void upgrade(void **state)
 	release(c);
 }
 
+/* Asks, and waits for the answer. */
+static struct said call_of(struct simulated_cell *c, uint32_t m, struct request request)
+{
+	struct replica *r = &c->replicas[m];
+
+	r->said_count = 0;
+	request.epoch = engine_epoch(r->engine);
+	ask(c, m, 1, &request);
+	answers(c, m);
+	for (int i = 0; i < 1000 && r->said_count == 0; i++)
+		run(c, NS_PER_MS);
+	assert_int_equal(r->said_count, 1);
+	assert_int_equal(r->said[0].error, ERROR_OK);
+	return r->said[0];
+}
+
+static struct request multi_of(struct session_id session, const struct wire_multi_op *op)
+{
+	return (struct request){.kind = MESSAGE_MULTI, .session = session, .multi = {1, op}};
+}
+
+/* Waits for a master other than this one. */
+static uint32_t master_after(struct simulated_cell *c, uint32_t old)
+{
+	for (int i = 0; i < 3000; i++) {
+		run(c, NS_PER_MS);
+		for (uint32_t k = 0; k < c->count; k++) {
+			if (k != old && sim_host_serves(c->replicas[k].host))
+				return k;
+		}
+	}
+	fail_msg("there is no new master");
+	return 0;
+}
+
+/* A write waits in the master's queue behind `chubby upgrade finish`, so it has no guard_epoch.
+ * Only that master accepts it. The next one lets a client cache the file, and a third one finds the
+ * write. The file must not change while the client's cache lease runs. */
+static void late_write_from_before_an_upgrade(void **state)
+{
+	static const uint8_t large[CELL_CONTENTS_MAX_BYTES];
+	const struct request create = {.kind = MESSAGE_CREATE_SESSION};
+	const struct request finish = {.kind = MESSAGE_CHANGE_MEMBER,
+				       .change_member.change = WIRE_MEMBER_FINISH_UPGRADE};
+	struct wire_multi_op a = {.kind = MULTI_CREATE,
+				  .path = bytes_of_text("/ls/local/k/a"),
+				  .contents = bytes_of_text("0"),
+				  .node_kind = WIRE_NODE_FILE};
+	struct wire_multi_op b = a;
+	const struct wire_multi_op directory = {.kind = MULTI_CREATE,
+						.path = bytes_of_text("/ls/local/k"),
+						.node_kind = WIRE_NODE_DIRECTORY};
+	struct simulated_cell *c = mem_zalloc(sizeof(*c));
+	struct session_id writer, reader;
+	struct request r;
+	uint32_t m, n, p;
+	int64_t until_ns;
+
+	(void)state;
+	c->first_format = true;
+	led_by(c, &m);
+	/* Messages keep their order, or a promise of ten parts would hardly ever be whole. */
+	c->profile.delay_max_ns = 20 * NS_PER_US;
+	writer = call_of(c, m, create).session;
+	reader = call_of(c, m, create).session;
+	b.path = bytes_of_text("/ls/local/k/b");
+	call_of(c, m, multi_of(writer, &directory));
+	call_of(c, m, multi_of(writer, &a));
+	call_of(c, m, multi_of(writer, &b));
+
+	a.kind = b.kind = MULTI_WRITE;
+	a.contents = bytes_of_text("1");
+	b.contents = (struct bytes){large, sizeof(large)};
+	ask(c, m, 2, &finish);
+	answers(c, m);
+	for (uint32_t i = 0; i < 46; i++) { /* each large write fills a slot */
+		r = multi_of(writer, i == 40 ? &a : &b);
+		ask(c, m, 10 + i, &r);
+		answers(c, m);
+	}
+	run(c, 0);
+	for (uint32_t k = 0; k < 3; k++)
+		c->world->net.cut[m][k]++; /* it still hears the answers for the first 32 slots */
+	n = master_after(c, m);
+	assert_int_equal(engine_format(c->replicas[n].engine), ENGINE_FORMAT);
+	cut(c, m);
+
+	r = (struct request){.kind = MESSAGE_KEEP_ALIVE, .session = reader};
+	r.keep_alive.reads_cache = true;
+	until_ns = c->world->now_ns;
+	for (int i = 0; i < 3 && until_ns <= c->world->now_ns; i++) {
+		until_ns = c->world->now_ns;
+		until_ns += call_of(c, n, r).cache_ns;
+	}
+	r = (struct request){.kind = MESSAGE_READ, .session = reader, .cache = true};
+	r.read.path = a.path;
+	assert_true(call_of(c, n, r).cachable);
+	assert_int_equal(cell_node_at(engine_cell(c->replicas[n].engine), bytes_of_text("/k/a"))
+				 ->contents.data[0],
+			 '0');
+
+	heal(c);
+	cut(c, n);
+	p = master_after(c, n);
+	assert_true(c->world->now_ns < until_ns);
+	assert_int_equal(cell_node_at(engine_cell(c->replicas[p].engine), bytes_of_text("/k/a"))
+				 ->contents.data[0],
+			 '0');
+	release(c);
+}
+
 /* A replica that is gone for ever does not keep the others from it. */
 static void upgrade_without_one(void **state)
 {
@@ -616,6 +727,7 @@ int main(void)
 		cmocka_unit_test(memory_lost),
 		cmocka_unit_test(applied_values_are_freed),
 		cmocka_unit_test(upgrade),
+		cmocka_unit_test(late_write_from_before_an_upgrade),
 		cmocka_unit_test(upgrade_without_one),
 		cmocka_unit_test(newcomer_takes_no_older_members),
 		cmocka_unit_test(format_rises_in_a_state_made_anew),

@@ -92,10 +92,13 @@ static void keep(struct replica *r, const struct engine_output *out)
 			.call = out->answers[i].call.n & ~CALL_OF_TEST,
 			.kind = reply->kind,
 			.error = reply->error,
+			.cachable = reply->cachable,
 		};
 
 		if (reply->kind == MESSAGE_CREATE_SESSION)
 			said.session = reply->create_session.session;
+		if (reply->kind == MESSAGE_KEEP_ALIVE)
+			said.cache_ns = reply->keep_alive.cache_ns;
 		assert_true(r->said_count < SAID_MAX);
 		r->said[r->said_count++] = said;
 	}

@@ -26,6 +26,8 @@ struct said {
 	enum message_kind kind;
 	enum error error;
 	struct session_id session;
+	bool cachable;
+	int64_t cache_ns; /* of a KeepAlive */
 };
 
 struct replica {
