@@ -161,7 +161,7 @@ static int by_instance(const void *left, const void *right)
 	return (*a)->instance < (*b)->instance ? -1 : (*a)->instance > (*b)->instance;
 }
 
-/* Makes the same page as list_by_instance(), but from the index, so that free locks cost nothing.
+/* Makes a page in the order of list_by_instance(), from the index, so that free locks cost nothing.
  * Returns false if the list has too many locks in use to sort them in one call. In a cell with so
  * many, only the first page makes the attempt. */
 static bool list_sorted(struct master *m, struct listing *l, uint64_t after, uint64_t *ret_next)
@@ -175,7 +175,8 @@ static bool list_sorted(struct master *m, struct listing *l, uint64_t after, uin
 	     n = used_after(m, l, n->path, false)) {
 		if (++looked > LIST_LOOKED_MAX)
 			return false;
-		if (n->instance > after)
+		/* The end of a page must not tell whether a hidden lock is in use. */
+		if (n->instance > after && (l->sees_all || may_see_lock(m, &l->check, n)))
 			found[count++] = n;
 	}
 	qsort(found, count, sizeof(const struct node *), by_instance);

@@ -147,6 +147,28 @@ static void a_user_gets_no_hidden_lock(void **state)
 	scene_free(w);
 }
 
+/* Whether another page follows does not tell whether a hidden lock is held. */
+static void the_end_of_a_page_tells_nothing_of_a_hidden_lock(void **state)
+{
+	struct request r = {.kind = MESSAGE_LIST_LOCKS,
+			    .list_locks = {.path = bytes_of_text("/ls/local/d"), .limit = 1}};
+	struct world *w = scene_new(CELL_FORMAT);
+	struct client c = client_new(w, ADMINISTRATOR);
+	uint64_t while_free;
+
+	make_locks(w, "/ls/local/d", 1, true);
+	make_node(w, "/ls/local/acl/few", ADMINISTRATOR);
+	make_node(w, "/ls/local/d/secret", "");
+	set_acl(w, "/ls/local/d/secret", "few", "few", "few");
+	hold_and_leave(w, "/ls/local/d/secret");
+	while_free = peek(w, USER, &r)->list_locks.next;
+	world_collect(w);
+	assert_true(take(w, &c, "/ls/local/d/secret", false)->acquire.grant.present);
+	assert_int_equal(peek(w, USER, &r)->list_locks.next, while_free);
+	world_collect(w);
+	scene_free(w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -154,6 +176,7 @@ int main(void)
 		cmocka_unit_test(free_locks_cost_a_user_no_page),
 		cmocka_unit_test(a_user_gets_each_of_many_locks_once),
 		cmocka_unit_test(a_user_gets_no_hidden_lock),
+		cmocka_unit_test(the_end_of_a_page_tells_nothing_of_a_hidden_lock),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
