@@ -76,7 +76,8 @@ static int fence_lock(const struct cli *c, const char *fence, int fd)
 	return 0;
 }
 
-/* Refuses the token, or makes it the largest one. The fence is locked. */
+/* Refuses the token, or makes it the largest one. The fence is locked. The name of a new fence is
+ * on the disk before it has a token. */
 static int fence_raise(const char *fence, int fd, uint64_t token)
 {
 	char text[DIGITS + 3] = "";
@@ -98,10 +99,11 @@ static int fence_raise(const char *fence, int fd, uint64_t token)
 	}
 	if (token == seen)
 		return 0;
+	if (size == 0 && !directory_sync_of(fence))
+		return failed(fence, "write");
 	snprintf(text, sizeof(text), "%0*" PRIu64 "\n", DIGITS, token);
 	errno = ENOSPC; /* a short write sets none */
-	if (pwrite(fd, text, DIGITS + 1, 0) != DIGITS + 1 || fdatasync(fd) != 0 ||
-	    (size == 0 && !directory_sync_of(fence)))
+	if (pwrite(fd, text, DIGITS + 1, 0) != DIGITS + 1 || fdatasync(fd) != 0)
 		return failed(fence, "write");
 	return 0;
 }
@@ -192,6 +194,12 @@ int fence_read(const struct cli *c)
 		status = fence_pass(c, token, &fence);
 	if (status != 0)
 		return status;
+	/* An earlier process may have written this token, and ended before it was on the disk. */
+	if (fdatasync(fence) != 0) {
+		status = failed(path, "sync its fence");
+		close(fence);
+		return status;
+	}
 	f = fopen(path, "re");
 	if (f == NULL) {
 		status = errno == ENOENT ? error_exit_code(ERROR_NOT_FOUND) : 1;

@@ -3,6 +3,7 @@ import contextlib
 import fcntl
 import os
 import pathlib
+import random
 import signal
 import subprocess
 import tempfile
@@ -14,7 +15,7 @@ from world import raises
 
 import chubby
 
-# It adds 1 to a number under a real lock, and waits for a line between its read and its write.
+# This program adds 1 to a number under a lock, and waits for a line before it writes.
 WORKER = """
 import sys, chubby
 count = chubby.FencedFile(sys.argv[2])
@@ -28,6 +29,18 @@ with chubby.Client(lease=3) as client, client.lock(sys.argv[1], lock_delay=0) as
     except chubby.StaleToken:
         print("refused")
         sys.exit(3)
+"""
+TALKER = """
+import contextlib, os, sys, threading, chubby
+def talk():
+    for _ in range(300000):
+        with contextlib.suppress(OSError):
+            os.write(2, b"a warning")
+file = chubby.FencedFile(sys.argv[1])
+os.close(2)
+threading.Thread(target=talk, daemon=True).start()
+for token in range(1, 51):
+    file.write(token, b"x")
 """
 
 
@@ -91,6 +104,47 @@ def bad_input():
             with raises(OSError, "holds no token"):
                 file.write(9, b"")
             assert names(file) == ["count.fence"]
+
+
+def missing_directory():
+    """a read that could not keep its token does not look like the read of a missing file"""
+    with new_file() as file, raises(OSError, "create its directory"):
+        chubby.FencedFile(file.path + "/below").read(6)
+
+
+def closed_stderr():
+    """a thread that writes to a closed standard error reaches neither the fence nor the file"""
+    with new_file() as file:
+        world.ended(world.python(TALKER, file.path))
+        assert pathlib.Path(file.path + ".fence").read_bytes() == b"%020d\n" % 50
+        assert file.read(50) == b"x"
+
+
+def interrupts():
+    """the fence is free as soon as KeyboardInterrupt has left a call"""
+    draws = random.Random(1)
+    before = signal.signal(signal.SIGALRM, signal.default_int_handler)
+    with new_file(timeout=0) as file, mock.patch("os.fdatasync", lambda _: None):
+        file.write(1, b"x")
+        for _ in range(2000):
+            try:
+                signal.setitimer(signal.ITIMER_REAL, draws.uniform(1e-4, 4e-4))
+                for _ in range(10000):
+                    file.read(1)
+            except KeyboardInterrupt:
+                assert file.read(1) == b"x"
+    signal.signal(signal.SIGALRM, before)
+
+
+def unsynced_token():
+    """a read syncs its token, even if an earlier one has written it and failed"""
+    with new_file() as file:
+        file.write(5, b"x")
+        with mock.patch("os.fdatasync", side_effect=OSError), raises(OSError):
+            file.read(6)
+        with mock.patch("os.fdatasync") as sync:
+            file.read(6)
+        assert sync.called
 
 
 def rights():
@@ -168,4 +222,5 @@ def paused():
 
 
 if __name__ == "__main__":
-    world.run(refusals, with_the_tool, bad_input, rights, busy, one_step, rivals, paused)
+    world.run(refusals, with_the_tool, bad_input, missing_directory, closed_stderr, interrupts,
+              unsynced_token, rights, busy, one_step, rivals, paused)

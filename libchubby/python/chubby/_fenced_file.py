@@ -10,7 +10,7 @@ import os
 import re
 import stat
 import time
-from typing import Iterator
+from typing import Callable, TypeVar
 
 from ._errors import LockLost
 from ._native import as_bytes
@@ -19,6 +19,8 @@ DIGITS = 20
 TOKEN_MAX = 2**63 - 1
 POLL_S = 0.002
 STORED_TOKEN = re.compile(rb"[0-9]{%d}\n" % DIGITS)
+
+T = TypeVar("T")
 
 
 class StaleToken(LockLost):
@@ -46,9 +48,10 @@ class FencedFile:
         The token is kept even if the file does not exist yet, which raises FileNotFoundError.
         """
         _check(token)
+        _occupy_standard_descriptors()
         self._status()
-        with self._passed(token):
-            file = open(self.path, "rb")
+        # An earlier call may have written this token, and failed before it was on the disk.
+        file = self._pass(token, lambda: open(self.path, "rb"), always_sync=True)
         # Writers replace the file, so a slow reader need not keep them out.
         with file:
             return file.read()
@@ -57,6 +60,7 @@ class FencedFile:
         """Replaces the whole file in one step, and returns when that is on the disk."""
         _check(token)
         data = as_bytes(data)
+        _occupy_standard_descriptors()
         old = self._status()
         part = f"{self.path}.part-{os.urandom(6).hex()}"
         fd = os.open(part, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o666 if old is None else 0o600)
@@ -68,9 +72,7 @@ class FencedFile:
                 if old is not None:
                     _give_rights(fd, old)
                 os.fsync(fd)
-            with self._passed(token):
-                os.rename(part, self.path)
-                self._sync_directory()
+            self._pass(token, lambda: self._replace_by(part), always_sync=False)
         except BaseException:
             with contextlib.suppress(OSError):
                 os.unlink(part)
@@ -86,20 +88,20 @@ class FencedFile:
             raise OSError(f"{self.path} is a link or no ordinary file, and cannot have a fence.")
         return status
 
-    @contextlib.contextmanager
-    def _passed(self, token: int) -> Iterator[None]:
-        """Refuses the token, or makes it the largest one. Nobody else passes meanwhile."""
-        fd = os.open(self._fence, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o666)
-        try:
-            self._lock(fd)
-            self._raise_to(fd, token)
-            yield
-        finally:
+    def _pass(self, token: int, step: Callable[[], T], always_sync: bool) -> T:
+        """Refuses the token, or makes it the largest one and takes the step, with the fence locked.
+
+        A context manager in Python would leave the fence locked after an unlucky Ctrl-C.
+        """
+        with open(self._fence, "r+b", buffering=0, opener=_open_fence) as fence:
             try:
-                # Closing is not enough, because a child that was forked meanwhile shares the lock.
-                fcntl.flock(fd, fcntl.LOCK_UN)
+                self._lock(fence.fileno())
+                if self._raise_to(fence.fileno(), token) or always_sync:
+                    os.fdatasync(fence.fileno())
+                return step()
             finally:
-                os.close(fd)
+                # Closing is not enough, because a child that was forked meanwhile shares the lock.
+                fcntl.flock(fence, fcntl.LOCK_UN)
 
     def _lock(self, fd: int) -> None:
         until = time.monotonic() + self.timeout
@@ -113,7 +115,8 @@ class FencedFile:
                                        "may be stopped.") from None
             time.sleep(POLL_S)
 
-    def _raise_to(self, fd: int, token: int) -> None:
+    def _raise_to(self, fd: int, token: int) -> bool:
+        """Returns whether the token is new."""
         stored = os.pread(fd, DIGITS + 2, 0)
         if stored and not STORED_TOKEN.fullmatch(stored):
             raise OSError(f"{self._fence} holds no token: it is damaged, or belongs to another "
@@ -122,12 +125,16 @@ class FencedFile:
         if token < seen:
             raise StaleToken(f"fencing token {token} is too old: {self._fence} has seen {seen}")
         if token == seen:
-            return
-        if os.pwrite(fd, b"%0*d\n" % (DIGITS, token), 0) != DIGITS + 1:
-            raise OSError(f"{self._fence} cannot be written: the disk may be full.")
-        os.fdatasync(fd)
+            return False
         if not stored:
             self._sync_directory()
+        if os.pwrite(fd, b"%0*d\n" % (DIGITS, token), 0) != DIGITS + 1:
+            raise OSError(f"{self._fence} cannot be written: the disk may be full.")
+        return True
+
+    def _replace_by(self, part: str) -> None:
+        os.rename(part, self.path)
+        self._sync_directory()
 
     def _sync_directory(self) -> None:
         fd = os.open(os.path.dirname(self.path), os.O_RDONLY | os.O_DIRECTORY)
@@ -142,6 +149,23 @@ def _check(token: int) -> None:
         raise TypeError(f"A fencing token is an int, not {type(token).__name__}.")
     if not 1 <= token <= TOKEN_MAX:
         raise ValueError(f"{token} is no fencing token: use `token` of a lock or a term.")
+
+
+def _occupy_standard_descriptors() -> None:
+    """Keeps our files from the number of a closed standard error, to which any thread may write."""
+    for fd in range(3):
+        try:
+            fcntl.fcntl(fd, fcntl.F_GETFD)
+        except OSError:
+            os.open(os.devnull, os.O_RDONLY)
+
+
+def _open_fence(path: str, flags: int) -> int:
+    try:
+        return os.open(path, flags | os.O_CREAT | os.O_NOFOLLOW, 0o666)
+    except FileNotFoundError:
+        # The caller of read() would take FileNotFoundError to mean that its token is kept.
+        raise OSError(f"{path} cannot be made: create its directory first.") from None
 
 
 def _give_rights(fd: int, old: os.stat_result) -> None:
