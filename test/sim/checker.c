@@ -454,6 +454,14 @@ static bool awaits_state(const struct world *w)
 	return trimmed > least;
 }
 
+/* Returns whether messages from the time of the faults may still keep off an election. Each late
+ * heartbeat of a master that is gone makes a replica wait for another lease. That matters only if
+ * the election needs every replica that is left. */
+static bool messages_are_late(const struct world *w)
+{
+	return w->options->profile->slow_max_ns > MASTER_WITHIN_NS && !sim_members_can_spare_one(w);
+}
+
 void sim_check_settled(struct world *w)
 {
 	int64_t again_ns = w->now_ns + MASTER_WITHIN_NS;
@@ -463,7 +471,7 @@ void sim_check_settled(struct world *w)
 	 * its lease goes on. */
 	if (sim_serving(w) != NULL || w->now_ns - w->served_ns <= NS_PER_S)
 		return;
-	if (awaits_state(w) && again_ns < w->options->until_ns)
+	if ((awaits_state(w) || messages_are_late(w)) && again_ns < w->options->until_ns)
 		sim_push(w, &(struct sim_event){.at_ns = again_ns, .kind = EVENT_SETTLED});
 	else
 		sim_fail(w, "liveness: no master %d s after the faults stopped",

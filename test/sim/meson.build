@@ -58,6 +58,9 @@ test('sim-scenarios-bite', scenarios, args: [sim_exe, '--mutants', sim_mutants_e
 # Two members are replaced at once. The faults must leave a majority of those that stay.
 test('sim-two-replacements', sim_exe, suite: 'sim', timeout: 120,
   args: ['--seed', '633300555', '--profile', 'rot'])
+# Heartbeats of a master that is gone arrive for seconds after the faults have stopped.
+test('sim-late-heartbeats', sim_exe, suite: 'sim', timeout: 120,
+  args: ['--seed', '84000880', '--profile', 'lossy'])
 # Checks that the same seed gives the same run.
 test('sim-replay', find_program(meson.current_source_dir() / 'replay'), args: [sim_exe],
   suite: 'sim', timeout: 120)
