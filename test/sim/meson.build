@@ -61,6 +61,9 @@ test('sim-two-replacements', sim_exe, suite: 'sim', timeout: 120,
 # Heartbeats of a master that is gone arrive for seconds after the faults have stopped.
 test('sim-late-heartbeats', sim_exe, suite: 'sim', timeout: 120,
   args: ['--seed', '84000880', '--profile', 'lossy'])
+# Three replicas have torn writes, and wait for one that stays down for nine seconds.
+test('sim-torn-majority', sim_exe, suite: 'sim', timeout: 120,
+  args: ['--seed', '575901423', '--profile', 'spoilt'])
 # Checks that the same seed gives the same run.
 test('sim-replay', find_program(meson.current_source_dir() / 'replay'), args: [sim_exe],
   suite: 'sim', timeout: 120)

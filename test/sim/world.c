@@ -57,13 +57,31 @@ void sim_fail(struct world *w, const char *format, ...)
  * just started knows nothing. */
 #define YOUNG_NS (12 * NS_PER_S)
 
+/* Returns whether the cell must wait for a replica that is down, because the last write of a
+ * majority may be torn (daemon/paxos/recall.c). */
+static bool recall_waits(const struct world *w)
+{
+	uint32_t doubtful = 0, down = 0, count = 0;
+
+	for (uint32_t i = 0; i < w->host_count; i++) {
+		const struct host *h = &w->hosts[i];
+
+		if (h->spare)
+			continue;
+		count++;
+		doubtful += h->disk.doubtful;
+		down += h->state == HOST_DOWN;
+	}
+	return down > 0 && doubtful > count / 2;
+}
+
 static void probe(struct world *w)
 {
 	int64_t bound_ns = w->options->profile->masterless_max_ns;
 
 	/* Allows a longer time without a master where members change: one fault may come on top of
-	 * a disk that is gone. */
-	if (w->changes && !sim_members_can_spare_one(w))
+	 * a disk that is gone. Torn writes are such a fault too. */
+	if ((w->changes && !sim_members_can_spare_one(w)) || recall_waits(w))
 		w->excused_ns = w->now_ns;
 
 	for (uint32_t i = 0; i < w->host_count; i++) {
