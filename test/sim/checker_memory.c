@@ -60,6 +60,17 @@ static bool found_holds(const struct paxos_recovered *found, const struct paxos_
 	return next > seen->through.n;
 }
 
+/* Returns whether this life began with all that the former one can have acknowledged: its promise,
+ * and each slot either as chosen or as accepted in the ballot of that promise. */
+static bool nothing_is_lost(const struct host *h)
+{
+	const struct paxos_seen all = {.promised = h->memory.ended_promised,
+				       .accepted = h->memory.ended_promised,
+				       .through = h->memory.ended_newest};
+
+	return found_holds(&h->memory.found, &all);
+}
+
 static bool could_tell(const struct host *other, const struct host *h)
 {
 	if (other == h || other->state != HOST_UP || other->storage_failed ||
@@ -84,9 +95,9 @@ void sim_check_memory(struct host *h)
 
 	if (!h->rolled_back || role == PAXOS_LOST || role == PAXOS_UNVETTED || w->undetectable > 0)
 		return;
-	if (!ballot_less(h->memory.found.durable.promised, h->memory.ended_promised) &&
-	    h->memory.found.durable.chosen.n >= h->memory.ended_newest.n) {
-		/* An earlier life learned it all again and made it durable, before it was told. */
+	if (nothing_is_lost(h)) {
+		/* The disk forgot only which slots are chosen. Or an earlier life learned it all
+		 * again and made it durable, before it was told. */
 		h->rolled_back = false;
 		return;
 	}

@@ -64,6 +64,9 @@ test('sim-late-heartbeats', sim_exe, suite: 'sim', timeout: 120,
 # Three replicas have torn writes, and wait for one that stays down for nine seconds.
 test('sim-torn-majority', sim_exe, suite: 'sim', timeout: 120,
   args: ['--seed', '575901423', '--profile', 'spoilt'])
+# A disk goes back in time, and loses nothing that its replica has acknowledged.
+test('sim-harmless-rollback', sim_exe, suite: 'sim', timeout: 120,
+  args: ['--seed', '452200966', '--profile', 'liar'])
 # Checks that the same seed gives the same run.
 test('sim-replay', find_program(meson.current_source_dir() / 'replay'), args: [sim_exe],
   suite: 'sim', timeout: 120)
