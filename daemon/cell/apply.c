@@ -128,8 +128,8 @@ static bool concerns_caches(const struct entry *e)
 /* Returns whether the entry is of another epoch. Any entry may be bound to an epoch. */
 static bool is_of_other_epoch(const struct cell *c, const struct entry *e)
 {
-	/* The master gives these entries a guard, but not before the cell's format has caches. One
-	 * that it proposed just before an upgrade may be chosen after it. */
+	/* The master sets guard_epoch in an entry that concerns caches, but only once the cell's
+	 * format has caches. An entry from just before an upgrade may be chosen after it. */
 	if (c->meta.format >= CELL_FORMAT_ORIGINS && e->origin_epoch.n != 0 &&
 	    e->origin_epoch.n != c->meta.epoch.n && concerns_caches(e))
 		return true;

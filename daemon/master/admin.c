@@ -181,7 +181,7 @@ static bool list_sorted(struct master *m, struct listing *l, uint64_t after, uin
 	}
 	qsort(found, count, sizeof(const struct node *), by_instance);
 	for (; i < count && listing_has_room(l); i++)
-		listing_add(m, l, found[i]);
+		lock_status(m, found[i], &l->locks[l->count++], &l->bytes);
 	*ret_next = i < count ? found[i - 1]->instance : 0;
 	return true;
 }

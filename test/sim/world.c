@@ -80,7 +80,7 @@ static void probe(struct world *w)
 	int64_t bound_ns = w->options->profile->masterless_max_ns;
 
 	/* Allows a longer time without a master where members change: one fault may come on top of
-	 * a disk that is gone. Torn writes are such a fault too. */
+	 * a disk that is gone. The time for which a recall must wait does not count either. */
 	if ((w->changes && !sim_members_can_spare_one(w)) || recall_waits(w))
 		w->excused_ns = w->now_ns;
 
