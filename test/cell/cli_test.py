@@ -455,6 +455,9 @@ class Unawaited(cells.Cell):
     def wait_master(self, seconds=30.0, other_than=None):
         return None
 
+    def wait_whole(self):
+        return None
+
 
 def first_look():
     """status: as soon as five replicas take part, two may fail; one that is dead is not counted"""

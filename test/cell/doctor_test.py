@@ -16,9 +16,10 @@ def redundancy():
     """A replica that is gone is named by both, with what to do; a whole cell has nothing wrong"""
     with cells.Cell(3) as cell:
         cell.wait_alike()
+        cells.wait_for("the followers to reach each other",
+                       lambda: found(doctor(cell)[2], "network", "ok"))
         _, _, findings = doctor(cell)
-        for about in ("redundancy", "trouble", "network", "clocks", "certificates", "versions",
-                      "names"):
+        for about in ("redundancy", "trouble", "clocks", "certificates", "versions", "names"):
             assert found(findings, about, "ok"), (about, findings)
         cell.hold_restarts()
         gone = next(i for i in (1, 2, 3) if i != cell.master())

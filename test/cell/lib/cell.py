@@ -89,6 +89,13 @@ def wait_for(what, condition, seconds=30.0, interval=0.02):
         pause.wait(interval)
 
 
+def is_whole(status, count):
+    """Whether `chubby status --json` shows a master, and that all other replicas follow it."""
+    states = sorted(r["state"] for r in status["replicas"])
+    return states == ["follower"] * (count - 1) + ["master"] and \
+        status["tolerates"] == (count - 1) // 2
+
+
 class Cell:
     def __init__(self, replicas=5, options=(), tls=TLS, name=None):
         self.name = name
@@ -109,6 +116,7 @@ class Cell:
     def __enter__(self):
         try:
             self.start()
+            self.wait_whole()
         except BaseException:  # with what the replicas said
             self.__exit__(*sys.exc_info())
             raise
@@ -184,11 +192,17 @@ class Cell:
             return m if m and m != other_than else None
         return wait_for("a master", there, seconds)
 
+    def wait_whole(self):
+        """Until all replicas take part. A majority has a master while the others still start."""
+        wait_for("all replicas to take part", lambda: is_whole(self.status(), self.replicas))
+
     def wait_alike(self, seconds=60.0):
-        """Until all replicas are at one revision with one digest."""
+        """Until all replicas take part, and are at one revision with one digest. A replica that
+        has just started may have the right state before it takes part."""
         def alike():
-            replicas = self.status()["replicas"]
-            if len(replicas) != self.replicas or any(not r.get("digest") for r in replicas):
+            status = self.status()
+            replicas = status["replicas"]
+            if not is_whole(status, self.replicas) or any(not r.get("digest") for r in replicas):
                 return None
             same = len({(r["revision"], r["digest"]) for r in replicas}) == 1
             return replicas if same else None
