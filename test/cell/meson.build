@@ -11,6 +11,8 @@ clock_shim = shared_library('clock_shim', 'programs/clock_shim.c',
   override_options: ['b_sanitize=none'])
 shelf_shim = shared_library('shelf_shim', 'programs/shelf_shim.c',
   override_options: ['b_sanitize=none'])
+# No test loads it by itself: docs/testing.md says how to find races with it.
+shared_library('stall_shim', 'programs/stall_shim.c', override_options: ['b_sanitize=none'])
 cell_env = {
   'CHUBBY_BUILD': meson.project_build_root(),
   'PYTHONDONTWRITEBYTECODE': '1',
