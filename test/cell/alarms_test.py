@@ -35,7 +35,7 @@ class Prometheus:
 
     def __init__(self, c):
         self.data = tempfile.mkdtemp(prefix="chubby-prometheus-")
-        self.port = c.base + 299
+        self.port = c.base + 209
         with open(os.path.join(TOP, "deploy", "monitoring", "alerts.yml"), encoding="utf-8") as f:
             rules = re.sub(r"(?m)^ +for: .*\n", "", f.read())
         with open(f"{self.data}/alerts.yml", "w", encoding="utf-8") as f:

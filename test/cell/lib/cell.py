@@ -31,8 +31,9 @@ for number in signal.valid_signals():
         signal.signal(number, signal.SIG_DFL)
 
 # Bases of ports are below those that the kernel gives to connections: a replica that is started
-# again would find its port taken by one.
-BASES = range(20000, 32400, 300)
+# again would find its port taken by one. A base has nine ports after each of the offsets 0, 100
+# and 200. There are many bases, because closed connections keep a port busy for a minute.
+BASES = [block + i for block in range(20000, 32400, 300) for i in range(0, 100, 10)]
 REPORTS = reports.Reports()
 reserved = {}  # by base: a socket whose name no other test has
 
