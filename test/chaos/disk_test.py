@@ -93,7 +93,8 @@ def wrong_clock():
     with Room() as room:
         patient = Patient(room)
         patient.lose_disk()
-        patient.control.steady_back(600)
+        # The clock counts from the machine's start, and cannot go back further than that.
+        patient.control.steady_back(min(600, time.monotonic() / 2))
         # Its own timers are far away now; whoever asks wakes it, and gets an answer or none.
         cells.wait_for("the replica to end", lambda: (patient.state(), patient.process.poll())[1]
                        is not None, ENDS_WITHIN_S)
