@@ -154,7 +154,7 @@ def member(c):
     refused(c, 64, "member", "add", "127.0.0.1:3", place[0], says=f"replica {new} has this address")
     assert json_of(c, "member", "replace", str(new), "--timeout", "30")["token"]
     c.chubby("member", "remove", str(new))
-    c.kill(c.master())
+    c.kill(c.wait_master())
     c.chubby("member")
 
 
@@ -436,7 +436,8 @@ def bench(c):
 
 def each_command():
     """each command on a cell of three"""
-    with cells.Cell(replicas=3) as c:
+    # The lease outlasts the stalls of a busy machine: calls by hand do not follow a new master.
+    with cells.Cell(replicas=3, options=("--lease-ms", "3000")) as c:
         for test in (usage, help_of_each, status, lock_options, who, check, printable, unread,
                      torn_output, many_waiters, many_sessions, session_end, lock_delay, multi,
                      bench, member):

@@ -180,7 +180,8 @@ def installed(c):
 
 def in_each_shell():
     """completion in the shells that are installed"""
-    with cells.Cell(replicas=3) as c:
+    # The lease outlasts the stalls of a busy machine: completion does not wait for an election.
+    with cells.Cell(replicas=3, options=("--lease-ms", "3000")) as c:
         c.chubby("mkdir", "/ls/local/directory")
         env = environment(c)
         for test in bash, zsh, fish, sessions, no_cell, nonsense, installed:

@@ -30,11 +30,13 @@ def session_end(samples, session):
 
 
 def fail_over(c):
-    master = c.wait_master()
+    before = cells.wait_for("a master", lambda: c.status()["master"])
+    master = before["id"]
     old = c.pid(master)
     killed = time.monotonic()
     c.kill(master)
-    c.wait_master(other_than=master)
+    # After a slow election the killed replica may be the master again, in a new epoch.
+    cells.wait_for("a new master", lambda: c.status()["master"] not in (None, before))
     serving = time.monotonic()
     cells.wait_for("the return of the dead", lambda: c.pid(master) != old and all(
         r["state"] in ("master", "follower") for r in c.status()["replicas"]), 20)

@@ -108,7 +108,7 @@ def waits_through_jeopardy():
 def given_back_while_the_master_stands_still():
     """a lock whose command ends while the master is stopped is free soon"""
     with cells.Cell(replicas=3) as c:
-        master = c.master()
+        master = c.wait_master()
         p = subprocess.Popen([cells.CHUBBY, "lock", "/ls/local/a", "--", "cat"], env=c.env,
                              stdin=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         cells.wait_for("the lock to be held", lambda: c.locks("/ls/local/a"))
@@ -125,7 +125,7 @@ def given_back_without_a_master():
     """a lock whose command ends while there is no master is free soon, or said to be taken"""
     with cells.Cell(replicas=3) as c:
         c.hold_restarts()
-        master = c.master()
+        master = c.wait_master()
         r = c.chubby("lock", "/ls/local/a", "--", "kill", "-9", str(c.pid(master)))
         assert r.stderr == "", r.stderr
         c.wait_master(other_than=master)

@@ -337,7 +337,7 @@ def dev():
             for identity in glob.glob(f"{c.data}/tls/[123a]*"):
                 if identity != authority:
                     pki(c.data, "renew", identity, "--pki", authority)
-            c.kill(c.master())
+            c.kill(c.wait_master())
             c.wait_master()
             assert c.locks("/ls/local/job")[0]["holders"][0]["session"] == held
             assert holder.poll() is None

@@ -88,7 +88,8 @@ def watcher(c, service):
 
 def health():
     """Health is SERVING at each replica of a cell with a master, and of the master's at it alone"""
-    with cells.Cell(3) as cell:
+    # The lease outlasts the stalls of a busy machine, so the master stays the same.
+    with cells.Cell(3, ("--lease-ms", "3000")) as cell:
         master = cell.wait_master()
         channels = {i: channel(cell, i) for i in (1, 2, 3)}
         for i, c in channels.items():

@@ -266,7 +266,8 @@ def at(unix_ms: int) -> str:
 
 def ends() -> None:
     """the history tells each end of a hold after a failover, and who held the lock when"""
-    with cells.Cell(replicas=3) as c, commands(c) as start:
+    # The lease outlasts the stalls of a busy machine: calls by hand do not follow a new master.
+    with cells.Cell(replicas=3, options=("--lease-ms", "3000")) as c, commands(c) as start:
         with contextlib.closing(raw.Raw(raw.master_of(c.servers))) as connection:
             user, waiter = raw.User(connection), raw.User(connection)
             handle = acquire(user, A, owner="released")
@@ -282,6 +283,7 @@ def ends() -> None:
         dying = start("lock", "--owner", "session_expired", "--lease", "2", "--lock-delay", "0", A)
         await_parties(c, A, 1)
         dying.kill()
+        c.hold_restarts()  # the master would be back before its lease ends
         c.kill(c.wait_master())
         await_parties(c, A, 0)
         start("lock", "--owner", "running", A)
