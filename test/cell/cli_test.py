@@ -39,6 +39,13 @@ def held(c, path=PATH):
     return [h for lock in c.locks(path) for h in lock["holders"]]
 
 
+def running(c, *options):
+    """`chubby lock`, once its command runs. The cell shows a holder before that."""
+    p = start(c, "lock", *options, PATH, "--", "sh", "-c", "echo; exec sleep 60")
+    assert p.stdout.readline(), p.stderr.read()
+    return p
+
+
 def usage(c):
     """words that are not understood: status 64, what is wrong, and the nearest that is right"""
     refused(c, 64, "lokc", says='there is no command "lokc"; did you mean lock?')
@@ -315,8 +322,8 @@ def many_sessions(c):
 def session_end(c):
     """session end: the holder's command is stopped with 76 at once, and the next one waits for the
     lock-delay; ended again it is not found"""
-    p = start(c, "lock", "--lock-delay", "1s", "--lease", "60s", PATH, "--", "sleep", "60")
-    mine = cells.wait_for("the lock to be held", lambda: held(c))[0]
+    p = running(c, "--lock-delay", "1s", "--lease", "60s")
+    mine = held(c)[0]
     began = time.monotonic()
     r = json_of(c, "session", "end", str(mine["session"]))
     assert r["session"] == mine["session"] and r["pid"] == p.pid, r
@@ -486,10 +493,10 @@ def stopped_cell():
     SIGTERM, and the status is 76"""
     with cells.Cell(replicas=3) as c:
         marks = os.path.join(c.data, "marks")
-        stubborn = f"trap 'echo term >>{marks}' TERM; while :; do sleep 0.1; done"
+        stubborn = f"trap 'echo term >>{marks}' TERM; echo; while :; do sleep 0.1; done"
         p = start(c, "lock", "--lease", "2s", "--kill-after", "1s", PATH, "--", "sh", "-c",
                   stubborn)
-        cells.wait_for("the lock to be held", lambda: held(c))
+        assert p.stdout.readline(), p.stderr.read()  # the trap is set
         began = time.monotonic()
         c.hold_restarts()
         for i in 1, 2, 3:

@@ -58,6 +58,7 @@ def die(c, lease_s, lock_delay_s, failovers=0, every_s=0.0):
     cells.wait_for("a renewed lease", lambda: len(holder.events("lease")) > 1, 30)
     sampler = histories.Sampler(c.servers)
     try:
+        cells.wait_for("a listing with the holder", lambda: sampler.samples)
         holder.process.send_signal(signal.SIGKILL)
         holder.process.wait()
         died = time.monotonic()

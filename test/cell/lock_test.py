@@ -75,8 +75,9 @@ def waits_through_jeopardy():
 
         cells.wait_for("a waiter", lambda: waiters() == 1)
         second = subprocess.Popen(
-            [cells.CHUBBY, "lock", "--lease", "1s", "/ls/local/a", "--", "sleep", "60"], env=c.env,
-            stderr=subprocess.PIPE, text=True)
+            [cells.CHUBBY, "lock", "--lease", "1s", "/ls/local/a", "--", "sh", "-c",
+             "echo; exec sleep 60"], env=c.env, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+            text=True)
         cells.wait_for("another one", lambda: waiters() == 2)
         c.hold_restarts()
         for i in 1, 2, 3:
@@ -98,6 +99,7 @@ def waits_through_jeopardy():
         waiter.send_signal(signal.SIGHUP)
         _, err = waiter.communicate(timeout=30)
         assert waiter.returncode == 7, f"status {waiter.returncode}: {err}"
+        assert second.stdout.readline(), second.stderr.read()  # its command runs
         mine = cells.wait_for("the second to hold it", lambda: [
             h for x in c.locks("/ls/local/a") for h in x["holders"] if h["pid"] == second.pid])
         c.chubby("session", "end", str(mine[0]["session"]))

@@ -348,6 +348,7 @@ def dev():
         c.tls = False
         c.options = ["--core-files", "yes"]
         c.start()
+        c.wait_whole()  # the other two are enough for a master
         assert core_limit(c.pid(1)) == core_limit("self")
         assert c.chubby("cat", "/ls/local/a").stdout == "1"
 

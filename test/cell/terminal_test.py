@@ -1,5 +1,6 @@
 """Whatever names and values hold, what the programs say of them cannot act on a terminal: every
 kind of control character, at every place of a command line, in the environment, in files."""
+import contextlib
 import os
 import pty
 import subprocess
@@ -76,9 +77,12 @@ def listing():
             with subprocess.Popen([cells.CHUBBY, *arguments], env=c.env, stdout=its_end) as run:
                 assert run.wait(30) == 0
             os.close(its_end)
-            shown = os.read(terminal, 65536).decode()
+            shown = b""
+            with contextlib.suppress(OSError):  # a terminal gives its text in pieces, and then EIO
+                while more := os.read(terminal, 65536):
+                    shown += more
             os.close(terminal)
-            assert "report?fdp.exe\r\n" in shown, repr(shown)
+            assert b"report?fdp.exe\r\n" in shown, repr(shown)
 
 
 def settings():

@@ -96,12 +96,25 @@ def over_killed_masters():
             print(f"     {name}: {account(w.end())}")
 
 
+def run_job(c):
+    """`chubby lock`, once its command runs. The cell shows a holder before that."""
+    holder = subprocess.Popen(
+        [cells.CHUBBY, "lock", "/ls/local/job", "--", "sh", "-c", "echo; exec sleep 60"],
+        env=c.env, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+    assert holder.stdout.readline(), holder.stderr.read()
+    return holder
+
+
+def stop(process):
+    """Returns when all its threads stand still."""
+    process.send_signal(signal.SIGSTOP)
+    os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+
+
 def revoked():
     """a revoked lock stops its command within a second, and the message says who did it and why"""
     with cells.Cell(3) as c:
-        holder = subprocess.Popen([cells.CHUBBY, "lock", "/ls/local/job", "--", "sleep", "60"],
-                                  env=c.env, stderr=subprocess.PIPE, text=True)
-        cells.wait_for("the lock", lambda: c.locks("/ls/local/job"))
+        holder = run_job(c)
         began = time.monotonic()
         c.chubby("revoke", "--yes", "--reason", "moving hosts", "/ls/local/job")
         _, said = holder.communicate(timeout=20)
@@ -118,10 +131,8 @@ def revoked():
 def revoked_while_away():
     """a holder that was cut off from the master hears of the revoke when it is back"""
     with cells.Cell() as c:
-        holder = subprocess.Popen([cells.CHUBBY, "lock", "/ls/local/job", "--", "sleep", "60"],
-                                  env=c.env, stderr=subprocess.PIPE, text=True)
-        cells.wait_for("the lock", lambda: c.locks("/ls/local/job"))
-        holder.send_signal(signal.SIGSTOP)
+        holder = run_job(c)
+        stop(holder)
         c.chubby("revoke", "--yes", "/ls/local/job")
         c.kill(c.wait_master())
         c.wait_master()
@@ -177,7 +188,7 @@ changes are lost"""
             shows(("created", "tree/d", None), ("created", "tree/d/f", "one"))
             c.chubby("rm", "/ls/local/tree/d/f")
             shows(("deleted", "tree/d/f", None))
-            watching.send_signal(signal.SIGSTOP)
+            stop(watching)
             c.chubby("put", "/ls/local/tree/told", "the answer to its question")
             c.chubby("put", "/ls/local/tree/untold", "two")
             old = c.pid(1)
