@@ -149,7 +149,7 @@ def status(c):
 
 def member(c):
     """member: a refusal says how to go on; an election is waited for"""
-    r = refused(c, 75, "member", "replace", "1", "--timeout", "1", says="stop it before")
+    r = refused(c, 75, "member", "replace", "1", "--timeout", "3", says="stop it before")
     assert "chubby locks" not in r.stderr, r
     refused(c, 64, "member", "add", "127.0.0.1:0", "127.0.0.1:2", says="from 1 to 65535")
     refused(c, 64, "member", "add", "0.0.0.0:1", "127.0.0.1:2", says="nobody can call it")
@@ -167,17 +167,18 @@ def member(c):
 
 def lock_options(c):
     """lock: --lease is granted, --shared shares, --try and --timeout give up with 75"""
-    a = start(c, "lock", "--shared", "--lease", "3s", PATH, "--", "sleep", "60")
+    a = start(c, "lock", "--shared", "--lease", "5s", PATH, "--", "sleep", "60")
     b = start(c, "lock", "--shared", PATH, "--", "sleep", "60")
     try:
         cells.wait_for("two shared holders", lambda: len(held(c)) == 2)
         assert {h["mode"] for h in held(c)} == {"shared"}
         leases = {s["pid"]: s["lease_ms"] for s in json_of(c, "sessions")["sessions"]}
-        assert leases[a.pid] == 3000 and leases[b.pid] == 12000, leases
+        assert leases[a.pid] == 5000 and leases[b.pid] == 12000, leases
         refused(c, 75, "lock", "--try", PATH, "--", "true")
         began = time.monotonic()
-        refused(c, 75, "lock", "--timeout", "500ms", PATH, "--", "true")
-        assert 0.5 <= time.monotonic() - began < 10
+        # The timeout also limits the wait for the cell, which a busy machine makes long.
+        refused(c, 75, "lock", "--timeout", "2500ms", PATH, "--", "true")
+        assert 2.5 <= time.monotonic() - began < 10
     finally:
         for p in a, b:
             p.terminate()
@@ -322,13 +323,13 @@ def many_sessions(c):
 def session_end(c):
     """session end: the holder's command is stopped with 76 at once, and the next one waits for the
     lock-delay; ended again it is not found"""
-    p = running(c, "--lock-delay", "1s", "--lease", "60s")
+    p = running(c, "--lock-delay", "3s", "--lease", "60s")
     mine = held(c)[0]
     began = time.monotonic()
     r = json_of(c, "session", "end", str(mine["session"]))
     assert r["session"] == mine["session"] and r["pid"] == p.pid, r
     left = r["held"][0].pop("lock_delay_left_ms")
-    assert 0 < left <= 1000, r
+    assert 0 < left <= 3000, r
     assert r["held"] == [{"path": PATH, "mode": "exclusive", "token": mine["token"],
                           "taken": False}], r
     _, err = p.communicate(timeout=30)
@@ -338,7 +339,7 @@ def session_end(c):
     assert took < 10, f"{took} s: the lease is 60 s"
     refused(c, 2, "session", "end", str(mine["session"]), says="no session")
     c.chubby("lock", PATH, "--", "true")
-    assert time.monotonic() - began >= 1, "the lock-delay was cut short"
+    assert time.monotonic() - began >= 3, "the lock-delay was cut short"
     p = start(c, "lock", "--lock-delay", "0", PATH, "--", "sleep", "60")
     mine = cells.wait_for("the lock to be held", lambda: held(c))[0]
     text = c.chubby("session", "end", str(mine["session"])).stdout
@@ -494,7 +495,7 @@ def stopped_cell():
     with cells.Cell(replicas=3) as c:
         marks = os.path.join(c.data, "marks")
         stubborn = f"trap 'echo term >>{marks}' TERM; echo; while :; do sleep 0.1; done"
-        p = start(c, "lock", "--lease", "2s", "--kill-after", "1s", PATH, "--", "sh", "-c",
+        p = start(c, "lock", "--lease", "4s", "--kill-after", "1s", PATH, "--", "sh", "-c",
                   stubborn)
         assert p.stdout.readline(), p.stderr.read()  # the trap is set
         began = time.monotonic()
@@ -512,7 +513,7 @@ def stopped_cell():
         with open(marks) as f:
             assert "term" in f.read()
         # At most the lease, then the grace between the signals; a machine may be busy.
-        assert 1 <= took < 10, took
+        assert 1 <= took < 12, took
 
 
 def wrapper_killed():

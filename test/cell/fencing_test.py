@@ -46,17 +46,25 @@ def dead_client():
                        lambda: c.locks("/ls/local/job")[0]["waiter_count"] == 1)
         os.kill(holder.pid, signal.SIGKILL)
         holder.wait()
-        killed = time.monotonic()
-        # The session's end is seen as the beginning of the lock-delay.
-        cells.wait_for("the session's end", lambda: not any(
-            h["session"] == session for l in c.locks("/ls/local/job") for h in l["holders"]), 30)
+        killed = there = time.monotonic()
+
+        def has_ended():
+            nonlocal there
+            asked = time.monotonic()
+            if any(h["session"] == session for x in c.locks("/ls/local/job") for h in x["holders"]):
+                there = asked
+                return False
+            return True
+
+        # The session ends, and the lock-delay begins, between `there` and `ended`.
+        cells.wait_for("the session's end", has_ended, 30)
         ended = time.monotonic()
         out, _ = waiter.communicate(timeout=30)
         freed = time.monotonic()
         assert int(out) > int(token), (out, token)
         assert ended - killed > 4, f"the lease of 12 s ended after {ended - killed:.1f} s"
-        assert ended - killed < 13.5, f"{ended - killed:.1f} s"
-        assert freed - ended > lock_delay - 0.6, f"free {freed - ended:.1f} s after the session"
+        assert there - killed < 13.5, f"{there - killed:.1f} s"
+        assert freed - there > lock_delay - 0.1, f"free {freed - there:.1f} s after the session"
         assert freed - ended < lock_delay + 3, f"{freed - ended:.1f} s"
         assert c.chubby("check", sequencer, check=False).returncode == 3
         assert write(c, database, "second", out.strip()).returncode == 0

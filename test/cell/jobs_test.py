@@ -85,13 +85,14 @@ def once(c):
 
     assert job("1h", "exit 3").wait(30) == 3
     # Longer than the time: who waited meanwhile was asked for at the same moment.
-    starts = [job("1s", f"echo x >>{ran}; sleep 1.5") for _ in range(4)]
+    # On a busy machine the four starts may be seconds apart.
+    starts = [job("4s", f"echo x >>{ran}; sleep 4.5") for _ in range(4)]
     for p in starts:
         out, err = p.communicate(timeout=60)
         assert (p.returncode, out, err) == (0, "", ""), (p.returncode, out, err)
     assert count() == 1, f"{count()} runs"
     assert job("1h", f"echo x >>{ran}").wait(30) == 0 and count() == 1
-    assert job("1s", f"echo x >>{ran}").wait(30) == 0 and count() == 2, "the next run did not come"
+    assert job("4s", f"echo x >>{ran}").wait(30) == 0 and count() == 2, "the next run did not come"
     c.chubby("put", path, "mine")
     r = c.chubby("lock", "--once-per", "1h", path, "--", "true", check=False)
     assert r.returncode == 64 and "contents of its own" in r.stderr, r

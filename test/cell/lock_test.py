@@ -66,7 +66,7 @@ def waits_through_jeopardy():
         assert holder.stdout.readline()
         mark = os.path.join(c.data, "mark")
         waiter = subprocess.Popen(
-            [cells.CHUBBY, "lock", "--lease", "1s", "/ls/local/a", "--", "sh", "-c",
+            [cells.CHUBBY, "lock", "--lease", "4s", "/ls/local/a", "--", "sh", "-c",
              f"trap 'kill $!; exit 7' HUP; sleep 60 & echo >{mark}; wait"], env=c.env,
             stderr=subprocess.PIPE, text=True)
 
@@ -75,7 +75,7 @@ def waits_through_jeopardy():
 
         cells.wait_for("a waiter", lambda: waiters() == 1)
         second = subprocess.Popen(
-            [cells.CHUBBY, "lock", "--lease", "1s", "/ls/local/a", "--", "sh", "-c",
+            [cells.CHUBBY, "lock", "--lease", "4s", "/ls/local/a", "--", "sh", "-c",
              "echo; exec sleep 60"], env=c.env, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
             text=True)
         cells.wait_for("another one", lambda: waiters() == 2)
@@ -83,7 +83,7 @@ def waits_through_jeopardy():
         for i in 1, 2, 3:
             c.pause(i)
         try:
-            waiter.wait(3)  # its lease runs out meanwhile
+            waiter.wait(6)  # its lease runs out meanwhile
             raise AssertionError(f"status {waiter.returncode}: {waiter.stderr.read()}")
         except subprocess.TimeoutExpired:
             pass

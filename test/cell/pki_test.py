@@ -326,7 +326,7 @@ def dev():
     """chubbyd dev --tls: encrypted at later starts too; certificates change under a held lock"""
     with cells.Cell(replicas=3, tls=True) as c:
         authority, more = f"{c.data}/tls/authority", f"{c.data}/more"
-        said = c.chubby("status", "--tls", "", "--timeout", "1", check=False)
+        said = c.chubby("status", "--tls", "", "--timeout", "10", check=False)
         assert said.returncode == 77 and "it may want TLS" in said.stderr, said
         assert core_limit(c.pid(1)) == ("0", "0"), "a core file would hold keys"
         pki(c.data, "issue", "client", "more", "--pki", authority, "--out", more)

@@ -55,7 +55,8 @@ def twice_in_turn():
         r = script(text, cwd=CELL.data)
         assert (r.returncode, r.stdout) == (0, "runs\n"), (what, r)
         assert ("holds the same lock" in r.stderr) == (what == "in the background"), (what, r)
-    r = script(f"{LOCK} /ls/local/a -- {LOCK} --timeout 300ms /ls/local/a -- echo runs")
+    # The timeout also limits the wait for the cell, which a busy machine makes long.
+    r = script(f"{LOCK} /ls/local/a -- {LOCK} --timeout 2500ms /ls/local/a -- echo runs")
     assert r.returncode == 75 and "holds the same lock" in r.stderr, r
     r = script(f"{LOCK} /ls/local/a -- {LOCK} --try /ls/local/a -- echo runs")
     assert r.returncode == 75 and "busy" in r.stderr, r

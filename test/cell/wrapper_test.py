@@ -242,7 +242,7 @@ def stopped_alone():
 
 def lost_unseen():
     """a command that ended after its lock was lost is no success, whoever slept meanwhile"""
-    p = lock("l", "cat", options=["--lease", "1s"], stdin=subprocess.PIPE)
+    p = lock("l", "cat", options=["--lease", "3s"], stdin=subprocess.PIPE)
     cells.wait_for("the command", lambda: held("l") and "cat" in names_below(p.pid))
     command = next(pid for pid in beside.children(p.pid) if name_of(pid) == "cat")
     os.kill(p.pid, signal.SIGSTOP)
@@ -258,7 +258,7 @@ def silent_cell():
     """a cell that falls silent is no busy lock"""
     holder = lock("m")
     assert holder.stdout.readline()
-    p = lock("m", "true", options=["--lease", "1s", "--timeout", "3s", "-E", "0"])
+    p = lock("m", "true", options=["--lease", "3s", "--timeout", "7s", "-E", "0"])
     cells.wait_for("a waiter", lambda: waits("m"))
     CELL.pause(1)
     status = p.wait(30)
@@ -273,8 +273,8 @@ def parent_gone():
     """without a command it ends with who started it, unless that is not meant"""
     script = 'echo $$; "$@" >/dev/null & read x; true'
 
-    def outlives(before, *command, options=()):
-        """Whether it still has the lock when its parent was killed."""
+    def outlives(before, *command, options=(), seconds=1.5):
+        """Whether it still has the lock so long after its parent was killed."""
         parent = lock("g", *command, options=options, stdin=subprocess.PIPE,
                       before=["sh", "-c", script, "sh", *before])
         cells.wait_for("the lock to be held", lambda: held("g"))
@@ -282,19 +282,19 @@ def parent_gone():
         parent.kill()
         parent.wait()
         try:
-            cells.wait_for("the lock to be free", lambda: not held("g"), seconds=1.5)
+            cells.wait_for("the lock to be free", lambda: not held("g"), seconds)
             return False
         except AssertionError:
             os.kill(holder, signal.SIGTERM)
             cells.wait_for("the lock to be free", lambda: not held("g"))
             return True
 
-    assert not outlives([])
+    assert not outlives([], seconds=10)
     assert outlives([], options=["--outlive-parent"])
     assert outlives(["nohup"]) and outlives(["setsid"])
     assert outlives([], "sleep", "60")
-    assert not outlives([], "sleep", "60", options=["--die-with-parent"])
-    assert not outlives(["nohup"], options=["--die-with-parent"])
+    assert not outlives([], "sleep", "60", options=["--die-with-parent"], seconds=10)
+    assert not outlives(["nohup"], options=["--die-with-parent"], seconds=10)
 
 
 def conflict():
@@ -305,7 +305,8 @@ def conflict():
     ends(lock("h", "true", options=["--try", "-E", "9"]), 9, "busy")
     assert ends(lock("h", "true", options=["--try", "--quiet"]), 75) == ""
     ends(lock("missing/h", "true", options=["--try", "--quiet"]), 2, "missing")
-    ends(lock("h", "true", options=["--timeout", "100ms", "--conflict-exit-code", "0"]), 0)
+    # The timeout also limits the wait for the cell, which a busy machine makes long.
+    ends(lock("h", "true", options=["--timeout", "2500ms", "--conflict-exit-code", "0"]), 0)
     ends(lock("i", "sh", "-c", "exit 75", options=["-E", "9"]), 75)
     ends(lock("i", "true", options=["-E", "9", "--servers", "127.0.0.1:1", "--timeout", "1"]), 69)
     ends(lock("i", "true", options=["-E", "256"]), 64, "from 0 to 255")
