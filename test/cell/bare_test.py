@@ -86,6 +86,8 @@ def without_terminal():
 def time_out():
     """timeout(1) tells both its child and their group: the command hears it once"""
     def happens(s):
+        # Until it sleeps, it may not know its child yet.
+        cells.wait_for("timeout to wait", lambda: beside.state_of(s.process.pid) == "S")
         os.kill(s.process.pid, signal.SIGALRM)  # what its own timer sends to it
         cells.wait_for("both", lambda: {"SIGTERM", "SIGCONT"} <= set(s.log.told()))
 
@@ -96,14 +98,25 @@ def time_out():
     assert sorted(heard[1][1]) == ["SIGCONT", "SIGTERM"], heard
 
 
+def told_in_time(scenario, *arguments, **options):
+    """alike(), for a sender that tells all processes within moments. This test may lose its
+    processor meanwhile: the scenario gets a list, in which it notes whether it was late."""
+    for _ in range(20):
+        late = []
+        try:
+            return alike(CELL, scenario, late, *arguments, **options)
+        except AssertionError:
+            if not any(late):
+                raise
+    raise AssertionError("this machine is too busy to tell several processes in time")
+
+
 def services():
     """a service manager tells the main process alone, or it first and then each other one"""
     def mixed(s):
         to_process(s, [signal.SIGTERM, signal.SIGCONT])
 
-    late = []  # a service manager tells all within moments; this test may lose its processor
-
-    def control_group(s, gap_s, number):
+    def control_group(s, late, gap_s, number):
         main = s.process.pid
         everybody = main, *beside.descendants(main)
         began = time.monotonic()
@@ -115,35 +128,27 @@ def services():
         late.append(time.monotonic() - began > gap_s + 0.02)
         s.wait_told(2)
 
-    def told_in_time(*arguments, **options):
-        for _ in range(20):
-            late.clear()
-            try:
-                return alike(CELL, control_group, *arguments, **options)
-            except AssertionError:
-                if not any(late):
-                    raise
-        raise AssertionError("this machine is too busy to tell a service's processes in time")
-
     assert alike(CELL, mixed, **SERVICE) == ["SIGTERM", "SIGCONT"]
     in_shell = {"before": ["sh", "-c", 'trap : TERM USR1; "$@"; exit $?', "sh"], "below": 1}
     for number in signal.SIGTERM, signal.SIGUSR1:
         for gap_s in 0, 0.01:
             for shell in {}, in_shell:
-                told = told_in_time(gap_s, number, **SERVICE, **shell)
+                told = told_in_time(control_group, gap_s, number, **SERVICE, **shell)
                 assert sorted(told) == sorted([number.name, "SIGCONT"]), told
 
 
 def by_words():
     """who looks for the command by its words, as `pkill -f` does, tells it once"""
-    def tell(s):
-        for pid in s.process.pid, *beside.descendants(s.process.pid):
-            with open(f"/proc/{pid}/cmdline") as f:
-                if s.log.path in f.read():
-                    os.kill(pid, signal.SIGTERM)
+    def tell(s, late):
+        found = [pid for pid in (s.process.pid, *beside.descendants(s.process.pid))
+                 if s.log.path in beside.proc(pid, "cmdline")]
+        began = time.monotonic()
+        for pid in found:
+            os.kill(pid, signal.SIGTERM)
+        late.append(time.monotonic() - began > 0.02)
         s.wait_told(1)
 
-    assert alike(CELL, tell, **SERVICE) == ["SIGTERM"]
+    assert told_in_time(tell, **SERVICE) == ["SIGTERM"]
 
 
 def process_1():

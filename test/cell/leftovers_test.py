@@ -8,6 +8,7 @@ import tempfile
 
 from lib import beside
 from lib import cell as cells
+from lib.beside import name_of, state_of, words_of
 
 CELL = cells.Cell(replicas=1)
 
@@ -48,8 +49,7 @@ class Subject:
                 f.write(text)
         os.chmod(left, 0o755)
         first = 'trap "exit 0" TERM; ' if end == ANSWERED else ""
-        last = {ITSELF: "exit 0", STATUS: "exit 137", ANSWERED: "read y"}.get(
-            end, "exec sleep 600")
+        last = {ITSELF: "exit 0", STATUS: "exit 137"}.get(end, "exec sleep 600")
         # Whatever inherits descriptor 9 has a lock on $RUNS.
         script = f'{first}exec 9<"$RUNS"; flock -s 9; {start} echo $$; read x; {last}'
         env = dict(CELL.env, GO=self.go, RUNS=self.runs, LEFT=left)
@@ -70,12 +70,16 @@ class Subject:
                 x["waiter_count"] for x in CELL.locks(self.path)))
 
     def finish_command(self):
+        if self.end == ANSWERED:
+            # bash puts off its trap if the signal comes just before `read` begins to sleep.
+            cells.wait_for("the command to read", lambda: state_of(self.command) == "S")
+            os.killpg(self.process.pid, signal.SIGTERM)
+            return
         self.process.stdin.write("\n")
         self.process.stdin.flush()
         if self.end in (ITSELF, STATUS):
             return
-        if self.end != ANSWERED:
-            cells.wait_for("sleep", lambda: name_of(self.command) == "sleep")
+        cells.wait_for("sleep", lambda: name_of(self.command) == "sleep")
         if self.end == KILLED:
             os.kill(self.command, signal.SIGKILL)
         elif self.end == TOLD:
@@ -110,14 +114,6 @@ class Subject:
         said += self.process.communicate(timeout=30)[1]
         self.directory.cleanup()
         return alone, said
-
-
-def name_of(pid):
-    try:
-        with open(f"/proc/{pid}/comm", encoding="utf-8") as f:
-            return f.read().strip()
-    except FileNotFoundError:
-        return None
 
 
 def outcomes(end, options=(), flock=False, awaited=False):
@@ -165,8 +161,7 @@ def told_too():
     in another session"""
     p = lock("told", "sleep 601 & setsid sleep 602 & echo; wait")
     p.stdout.readline()
-    cells.wait_for("both", lambda: names_below(p.pid).count("sleep") == 2)
-    below = {name: pid for pid in beside.descendants(p.pid) for name in [words_of(pid)]}
+    below = {words: beside.await_below(p.pid, words) for words in ("sleep 601", "sleep 602")}
     os.kill(p.pid, signal.SIGTERM)
     said = p.stderr.readline()
     assert f"process {below['sleep 602']} (sleep) still runs" in said, said
@@ -179,14 +174,6 @@ def told_too():
 
 def names_below(pid):
     return [name_of(child) for child in beside.descendants(pid)]
-
-
-def words_of(pid):
-    try:
-        with open(f"/proc/{pid}/cmdline", encoding="utf-8") as f:
-            return f.read().replace("\0", " ").strip() or None
-    except FileNotFoundError:
-        return None
 
 
 def second_signal():
@@ -214,8 +201,7 @@ def lost_meanwhile():
     """when the lock is lost while something is awaited, that is stopped: status 76"""
     p = lock("lost", "setsid sleep 603 & echo; wait", "--kill-after", "1s")
     p.stdout.readline()
-    cells.wait_for("the worker", lambda: "sleep" in names_below(p.pid))
-    worker = next(pid for pid in beside.descendants(p.pid) if words_of(pid) == "sleep 603")
+    worker = beside.await_below(p.pid, "sleep 603")
     os.kill(p.pid, signal.SIGTERM)
     assert "still run" in p.stderr.readline()
     holder = CELL.locks("/ls/local/lost")[0]["holders"][0]["session"]

@@ -7,6 +7,7 @@ import time
 
 from lib import beside
 from lib import cell as cells
+from lib.beside import name_of, state_of, words_of
 
 CELL = cells.Cell(replicas=1)
 NOBODY = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"]
@@ -109,6 +110,8 @@ def interrupted_once_per():
 
 def takes(pid, number, how="SigBlk"):
     """Whether it has blocked the signal, to take it by itself, or catches it."""
+    if name_of(pid) != "chubby":  # unshare blocks SIGTERM too, while it starts its child
+        return False
     with open(f"/proc/{pid}/status") as f:
         mask = next(line for line in f if line.startswith(how)).split()[1]
     return int(mask, 16) >> (number - 1) & 1
@@ -167,14 +170,6 @@ def another_user():
     ends(p, 76)
 
 
-def name_of(pid):
-    try:
-        with open(f"/proc/{pid}/comm") as f:
-            return f.read().strip()
-    except FileNotFoundError:
-        return None
-
-
 def names_below(pid):
     return [name_of(child) for child in beside.descendants(pid)]
 
@@ -197,11 +192,11 @@ def stops_everything():
              before=["sh", "-c", 'sleep 63 & exec "$@"', "sh"])
     cells.wait_for("the command", lambda: names_below(p.pid).count("sleep") == 3)
     below = beside.descendants(p.pid)
-    other = next(pid for pid in below if name_of(pid) == "sleep")
+    other = beside.await_below(p.pid, "sleep 63")
     lose("f")
     p.wait(30)
     assert p.returncode == 76
-    assert [pid for pid in below if name_of(pid) == "sleep"] == [other]
+    assert [pid for pid in below if name_of(pid) == "sleep" and words_of(pid)] == [other]
     os.kill(other, signal.SIGKILL)
     p.communicate(timeout=30)
 
@@ -221,11 +216,6 @@ def nobody_reads():
     assert p.wait(30) == 76
     os.close(reads)
     os.close(writes)
-
-
-def state_of(pid):
-    with open(f"/proc/{pid}/stat") as f:
-        return f.read().rsplit(")", 1)[1].split()[0]
 
 
 def stopped_alone():

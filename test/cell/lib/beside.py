@@ -40,6 +40,35 @@ def descendants(pid):
     return found
 
 
+def proc(pid, file):
+    """A file of the process in /proc. It is empty if the process is gone, even during the read."""
+    try:
+        with open(f"/proc/{pid}/{file}", errors="replace") as f:
+            return f.read()
+    except (FileNotFoundError, ProcessLookupError):
+        return ""
+
+
+def name_of(pid):
+    return proc(pid, "comm").strip() or None
+
+
+def words_of(pid):
+    """Its command line; None if it has ended, even if nobody has collected it yet."""
+    return proc(pid, "cmdline").replace("\0", " ").strip() or None
+
+
+def state_of(pid):
+    """The kernel's letter for its state; empty if it is gone."""
+    return proc(pid, "stat").rpartition(") ")[2][:1]
+
+
+def await_below(pid, words):
+    """The process below this one that has this command line, once there is one."""
+    return cells.wait_for(words, lambda: next(
+        (found for found in descendants(pid) if words_of(found) == words), None))
+
+
 def can(command):
     """Whether this machine lets us; says so if not."""
     if subprocess.run([*command, "true"], capture_output=True, check=False).returncode == 0:
