@@ -108,6 +108,7 @@ class Subject:
             cells.wait_for("the command's end", lambda: name_of(self.command) != "sleep")
         else:
             self.next.wait(30)
+            self.process.wait(30)  # it names what is left after it has given the lock back
         cells.wait_for("what was left behind", self.let_go)
         alone = self.next.wait(30) == 0
         self.next.communicate()
