@@ -57,6 +57,7 @@ def killed_masters():
         for worker in workers:
             worker.result()
         assert client.check_sequencer(kept.sequencer) and tokens == sorted(set(tokens))
+    world.cell.wait_whole()  # The next test pauses each replica, so each must have started again.
 
 
 def silent_cell():
