@@ -61,7 +61,8 @@ async def many_tasks(client):
         assert all(t.name != "chubby-call" for t in threading.enumerate())
         assert not await client.lock(where).acquire(timeout=0.01)
         await until(waiting, 100)  # The wait that has ended leaves the queue in the background.
-        order = (await first.contenders())[1:]
+        # It has no name, and a slow master may let it enter the queue only now.
+        order = [name for name in await first.contenders() if name]
         for name in order[::2]:
             tasks[name].cancel()
     await asyncio.gather(*tasks.values(), return_exceptions=True)

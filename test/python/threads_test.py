@@ -69,7 +69,9 @@ def waits():
             second.release()
         for end in (second.cancel, other.close):
             waiter = Behind(second.acquire)
-            wait_for("the waiter", lambda: first.contenders() == ["first", "second"])
+            # The queue alone may still show a wait that has ended by its time limit.
+            wait_for("the waiter",
+                     lambda: second._attempts and first.contenders() == ["first", "second"])
             end()
             with raises(chubby.Cancelled):
                 waiter.result()
