@@ -8,7 +8,7 @@ import sys
 
 import world
 import chubby
-from chubby import State, aio
+from chubby import State, _bell, aio
 from faults_test import silence
 from world import PACKAGE, PATIENCE_S, path, raises, revoke, wait_for
 
@@ -77,6 +77,8 @@ def granted_before_jeopardy():
             late = asyncio.ensure_future(lock.acquire())
             await asyncio.sleep(0)
             wait_for("the grant", lambda: observer.lock(lock.path).contenders() == ["late"])
+            calls = _bell.bell_of(asyncio.get_running_loop()).calls
+            wait_for("the answer", lambda: all(call.is_done() for call in calls.values()))
             with silence():
                 wait_for("jeopardy", lambda: client.state is State.SUSPENDED)
                 assert await late
@@ -193,15 +195,14 @@ def interrupted_get():
 def get_at_the_end_of_a_loop():
     """asyncio.run() cancels all tasks, as after Ctrl-C, and a job that was just removed returns"""
     async def main():
-        loop = asyncio.get_running_loop()
         asyncio.ensure_future(client.queue(jobs.path).get(None))
-        while jobs.size():
-            await asyncio.sleep(0)
-            wait_for("the next step", lambda: has_work(loop) or not jobs.size())
+        await asyncio.sleep(0)
+        # The job comes while the loop stands still, so the task cannot have received it.
+        jobs.put(b"job")
+        wait_for("the removal", lambda: not jobs.size())
 
     with chubby.Client() as observer:
         client, jobs = aio.Client(), observer.queue(path())
-        jobs.put(b"job")
         asyncio.run(main())
         asyncio.run(client.close())
         assert jobs.get(5) == b"job" and jobs.size() == 0
