@@ -92,8 +92,10 @@ def failover():
 
 def fail_over(c):
     old = c.wait_master()
+    c.hold_restarts()  # Otherwise the same replica could be elected again.
     c.kill(old)
     c.wait_master(other_than=old)
+    c.allow_restarts()
 
 
 def same_number():
@@ -222,7 +224,8 @@ def nothing_works_on() -> None:
             file = os.path.join(c.data, f"locked-{why}")
             first = start(c, "/ls/local/job", LEAVES.format(file=file, then=then))
             assert first.stdout.readline() == "ready\n"
-            second = start(c, "/ls/local/job", f"flock --nonblock '{file}' echo alone")
+            # The second command and the look below may meet, so both ask for a shared lock.
+            second = start(c, "/ls/local/job", f"flock --shared --nonblock '{file}' echo alone")
             if why == signal.SIGTERM:
                 cells.wait_for("the second to queue", lambda: waiters(c, "/ls/local/job") == 1)
                 first.send_signal(why)
@@ -231,7 +234,7 @@ def nothing_works_on() -> None:
                 c.chubby("session", "end", str(holder["session"]))
             assert first.wait(30) == status, (why, first.stderr.read())
             assert first.stdout.read() == "", "the shell went on to its next command"
-            subprocess.run(["flock", "--nonblock", file, "true"], check=True)
+            subprocess.run(["flock", "--shared", "--nonblock", file, "true"], check=True)
             if why == "lost":
                 second.terminate()  # it would wait for the lock-delay
             out, err = second.communicate(timeout=30)

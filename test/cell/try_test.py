@@ -60,12 +60,14 @@ def failover():
         for form in ("acquire", "start", "lock"):
             master = c.wait_master()
             old = c.pid(master)
+            c.hold_restarts()  # Otherwise the same replica could be elected again.
             c.kill(master)
             code, seconds = tries.ask(form)
             assert code == "OK", f"{form}: {code}, {seconds} s"
             if form != "lock":
                 assert tries.ask("release")[0] == "OK"
             c.kill(c.wait_master(other_than=master))
+            c.allow_restarts()
             r = c.chubby("lock", "--try", PATH, "--", "true", check=False)
             assert r.returncode == 0, r.stderr
             wait_for("the dead replica's return", lambda: c.pid(master) != old and all(
@@ -95,7 +97,7 @@ def tool():
 
 def lost():
     """a release of a lock that an operator revoked says that it was lost, also without its node"""
-    with Cell(3) as c:
+    with Cell(1) as c:  # The raw connection cannot follow a change of the master.
         master = raw.Raw(raw.master_of(c.servers))
         for node_stays in (True, False):
             with Tries(c) as tries:
