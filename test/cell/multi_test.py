@@ -97,10 +97,23 @@ def no_circle_across_kills():
     """the same across two kill -9 of the master"""
     with cells.Cell() as c, tempfile.TemporaryDirectory() as inside:
         clients = [several(c, "lock-all", i, inside, 100000) for i in range(8)]
+        seen = set()
+
+        def all_have_begun():
+            seen.update(s["session"] for x in c.locks() for s in x["holders"] + x["waiters"])
+            return len(seen) == len(clients)
+
+        def wait_entered():
+            # A client is inside only for microseconds, but the directory keeps the time of it.
+            before = os.stat(inside).st_mtime_ns
+            cells.wait_for("somebody inside", lambda: os.stat(inside).st_mtime_ns != before)
+
+        # A client ends the round that it has begun, even after SIGTERM.
+        cells.wait_for("all clients to begin a round", all_have_begun)
         for _ in range(2):
-            cells.wait_for("somebody inside", lambda: os.listdir(inside))
+            wait_entered()
             kill_master(c)
-        cells.wait_for("somebody inside", lambda: os.listdir(inside))
+        wait_entered()
         for p in clients:
             p.terminate()
         for r in [finish(p, 120) for p in clients]:
