@@ -6,10 +6,12 @@ import subprocess
 
 from lib import cell as cells
 from lib.relay import Relay
-from lib.away import Away, chubby, wait_served
+from lib.away import STEADY, Away, chubby, wait_served
 
 HOLDER = os.path.join(cells.BUILD, "test", "cell", "holder")
-LEASE_MS = 2000
+# A client finds a connection dead when a third of its lease, less about 0.5 s, is left. The rest
+# must be enough for a new connection on a busy machine.
+LEASE_MS = 6000
 
 
 def forgotten_connections():
@@ -25,7 +27,7 @@ def forgotten_connections():
         for _ in range(4):
             before = relay.accepted
             relay.forget()
-            cells.wait_for("a new connection", lambda n=before: relay.accepted > n, 5 * LEASE_MS)
+            cells.wait_for("a new connection", lambda n=before: relay.accepted > n)
             # The next one is forgotten when it has renewed the lease.
             renewals = count(history, "lease ")
             cells.wait_for("a renewal", lambda n=renewals: count(history, "lease ") > n)
@@ -68,7 +70,8 @@ def slow_line():
 
 def forwarded_ports():
     """through forwarded ports a client reaches the master where it was told to look"""
-    with Away(lambda i, _: f"127.9.9.{i}:7401", replicas=3) as a:
+    with Away(lambda i, _: f"127.9.9.{i}:7401", replicas=3, options=STEADY) as a:
+        a.wait_whole()
         servers = [f"127.0.0.1:{a.port(i)}" for i in (1, 2, 3)]
         cells.wait_for("a lock", lambda: chubby(
             ",".join(servers), "lock", "--timeout", "2s", "/ls/local/job", "--", "true"

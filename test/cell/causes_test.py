@@ -7,6 +7,7 @@ import subprocess
 import time
 
 from lib import cell as cells
+from lib.away import STEADY
 from lib.encrypted import ALL, ROOT, Encrypted
 
 # A session, a question to the master without one, and questions to each server.
@@ -21,11 +22,15 @@ class Asked(Encrypted):
     def environment(self, tls=ROOT, servers=None):
         return super().environment(tls, servers)
 
+    def wait_whole(self):
+        cells.wait_for("all replicas to take part", lambda: cells.is_whole(
+            json.loads(self.ask("status", "--json").stdout), len(ALL)))
+
 
 def causes():
     """each way out of the client names what is wrong, at once where waiting does not mend it"""
     with Asked() as r:
-        r.wait_master()
+        r.wait_whole()
         r.authorities("other")
         shutil.copytree(f"{r.at}/now/root", f"{r.at}/deceived")
         shutil.copy(f"{r.at}/other/clients-ca.crt", f"{r.at}/deceived/ca.crt")
@@ -55,7 +60,8 @@ def files():
 
 def sockets():
     """by a UNIX socket the master needs no certificate; other replicas send on to one that does"""
-    with Asked() as r:
+    with Asked(*STEADY) as r:
+        r.wait_whole()
         master = r.wait_master()
         there = f"unix:{r.at}/{master}.socket"
         other = f"unix:{r.at}/{next(i for i in ALL if i != master)}.socket"

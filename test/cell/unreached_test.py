@@ -4,12 +4,14 @@ import json
 import subprocess
 
 from lib import cell as cells
-from lib.away import Away, chubby, wait_served
+from lib.away import STEADY, Away, chubby, wait_served
 from lib.relay import Relay
 
 REPLICAS = 3
 # A master that has hardly begun stays: its clients may be on their way.
 SETTLED_S = 11
+# This is long enough for a master to test its clients twice, and well below a session's lease.
+CUT_S = 8
 
 
 class Cell(Away):
@@ -18,7 +20,7 @@ class Cell(Away):
     def __init__(self, stack):
         first = cells.free_base(REPLICAS)
         stack.callback(cells.release_base, first)
-        super().__init__(lambda i, _: f"127.0.0.1:{first + i}", REPLICAS)
+        super().__init__(lambda i, _: f"127.0.0.1:{first + i}", REPLICAS, STEADY)
         self.relays = {i: stack.enter_context(Relay(self.port(i), first + i))
                        for i in range(1, REPLICAS + 1)}
         self.servers = ",".join(f"127.0.0.1:{first + i}" for i in self.relays)
@@ -32,7 +34,7 @@ class Cell(Away):
     def settled(self):
         """The master, when it has been that for a while."""
         wait_served(self.servers)
-        leads = self.leads()
+        leads = self.wait_whole()
         self.stays(leads, SETTLED_S)
         return leads
 
@@ -58,8 +60,7 @@ def all_are_cut_off():
         clients = [writer(c.servers, i) for i in range(3)]
         master = c.settled()
         c.relays[master].open.clear()
-        cells.wait_for("another master", lambda: c.leads() not in (None, master), 15)
-        new = c.leads()
+        new = cells.wait_for("another master", lambda: (m := c.leads()) != master and m, 15)
         before = [count(c, i) for i in range(3)]
         cells.wait_for("all clients to go on", lambda: all(
             count(c, i) > before[i] for i in range(3)), 20)
@@ -79,7 +80,7 @@ def one_is_cut_off():
         cells.wait_for("the near client", lambda: chubby(
             c.direct, "cat", "/ls/local/own-2").returncode == 0)
         c.relays[master].open.clear()
-        c.stays(master, SETTLED_S)
+        c.stays(master, CUT_S)
         c.relays[master].open.set()
         before = count(c, 1)
         cells.wait_for("the far client to go on", lambda: count(c, 1) > before, 20)

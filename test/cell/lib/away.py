@@ -1,4 +1,5 @@
 """Cells whose replicas are not where the cell says."""
+import json
 import os
 import shutil
 import subprocess
@@ -6,12 +7,15 @@ import tempfile
 
 from lib import cell as cells
 
+# Options of a replica with which a master stays even if a busy machine holds it up for 2 s.
+STEADY = ("--lease-ms", "3000")
+
 
 class Away:
     """A cell whose replicas listen elsewhere than it says: `told(i, port)` is the address that the
     cell gives for replica i, which listens for clients on 127.0.0.1:port."""
 
-    def __init__(self, told, replicas=1):
+    def __init__(self, told, replicas=1, options=()):
         self.at = tempfile.mkdtemp(prefix="chubby-away-")
         self.base = cells.free_base(replicas)
         self.daemons = []
@@ -24,10 +28,20 @@ class Away:
             with open(f"{self.at}/{i}.log", "w") as log:
                 self.daemons.append(subprocess.Popen(
                     [cells.CHUBBYD, "run", "--data", f"{self.at}/cell/{i}", "--listen",
-                     f"127.0.0.1:{self.port(i)}"], stderr=log))
+                     f"127.0.0.1:{self.port(i)}", *options], stderr=log))
 
     def port(self, i):
         return self.base + i
+
+    def wait_whole(self):
+        """Waits until all replicas take part, and returns the master. It asks them directly."""
+        count = len(self.daemons)
+        servers = ",".join(f"127.0.0.1:{self.port(i + 1)}" for i in range(count))
+
+        def master():
+            status = json.loads(chubby(servers, "status", "--json").stdout or "{}")
+            return status.get("master") and cells.is_whole(status, count) and status["master"]["id"]
+        return cells.wait_for("all replicas to take part", master)
 
     def __enter__(self):
         return self
