@@ -22,22 +22,33 @@ static void *spin(void *context)
 	return context;
 }
 
-/* As soon as the thread that ends the connection may go on, it does so instead of this one. */
 static void *lock_two(void *context)
 {
 	const char *const paths[] = {"/ls/local/blocked-free", "/ls/local/blocked-taken"};
-	const struct sched_param none = {.sched_priority = 0};
 	struct chubby_lock *locks[2];
 	struct chubby_error e = {0};
 
-	WANT(pthread_setschedparam(pthread_self(), SCHED_IDLE, &none) == 0);
 	WANT_CODE(chubby_lock_all(context, paths, 2, NULL, locks, &e), CHUBBY_CANCELLED, &e);
 	return NULL;
 }
 
+static void waiters_await(struct chubby_handle *h, uint32_t count)
+{
+	struct chubby_error e = {0};
+	struct chubby_stat stat;
+
+	for (;; poll(NULL, 0, 1)) {
+		WANT_CODE(chubby_stat(h, &stat, &e), CHUBBY_OK, &e);
+		if (stat.lock_waiters == count)
+			return;
+	}
+}
+
 static void connection_goes(void)
 {
+	const struct sched_param none = {.sched_priority = 0};
 	struct chubby *holder = async_connect(NULL, NULL);
+	struct chubby_handle *taken = async_open(holder, "/ls/local/blocked-taken");
 	struct chubby_error e = {0};
 	struct chubby_lock *lock;
 	cpu_set_t one, before;
@@ -52,13 +63,16 @@ static void connection_goes(void)
 		pthread_t waits, spins;
 
 		WANT(pthread_create(&waits, NULL, lock_two, cell) == 0);
-		poll(NULL, 0, 50); /* it waits by then, or begins to */
+		waiters_await(taken, 1); /* A call must begin before its connection is freed. */
+		/* As soon as this thread may go on, it does so instead of the one that waits. */
+		WANT(pthread_setschedparam(waits, SCHED_IDLE, &none) == 0);
 		atomic_store(&over, false);
 		WANT(pthread_create(&spins, NULL, spin, NULL) == 0);
 		chubby_disconnect(cell);
 		atomic_store(&over, true);
 		pthread_join(spins, NULL);
 		pthread_join(waits, NULL);
+		waiters_await(taken, 0);
 	}
 	WANT(sched_setaffinity(0, sizeof(before), &before) == 0);
 	chubby_disconnect(holder);

@@ -36,13 +36,31 @@ static void on_end(void *context, struct chubby_call *call)
 	tally_add(&n->told);
 }
 
+static atomic_int waiter_id;
+
 static void *waits(void *context)
 {
 	struct chubby_call *call = context;
 	struct chubby_error e = {0};
 
+	atomic_store(&waiter_id, gettid());
 	WANT_CODE(chubby_acquire_finish(call, &e), CHUBBY_CANCELLED, &e);
 	return NULL;
+}
+
+static bool waiter_is_asleep(void)
+{
+	char path[64], state = 0;
+	FILE *f;
+
+	snprintf(path, sizeof(path), "/proc/self/task/%d/stat", atomic_load(&waiter_id));
+	f = fopen(path, "r");
+	if (f == NULL)
+		return false;
+	if (fscanf(f, "%*d (%*[^)]) %c", &state) != 1)
+		state = 0;
+	fclose(f);
+	return state == 'S';
 }
 
 void run_ends(const char *servers)
@@ -69,9 +87,10 @@ void run_ends(const char *servers)
 				       &e),
 		  CHUBBY_OK, &e);
 	WANT(pthread_create(&thread, NULL, waits, call) == 0);
-	/* The thread may be inside by now or come when the connection is going: it must be inside
-	 * before it goes, so it is the cell that shows it: the call itself cannot. */
-	WANT(!chubby_call_wait(call, 50));
+	/* The thread must be inside the call before the connection is freed. It also sleeps for a
+	 * moment at a mutex, so one look is not enough. */
+	for (int asleep = 0; asleep < 10; asleep = waiter_is_asleep() ? asleep + 1 : 0)
+		WANT(!chubby_call_wait(call, 5));
 	chubby_disconnect(n.cell);
 	pthread_join(thread, NULL);
 	WANT(tally_count(told) == LEFT);
