@@ -323,6 +323,15 @@ static void search_note(struct search *s, const struct chubby_operator *o, uint3
 		memcpy(s->master_trouble, s->trouble, sizeof(s->trouble));
 }
 
+/* Tells whether the end of the search cut an attempt short that was not the first at this server.
+ * Such an attempt says less about the server than the earlier ones. */
+static bool was_cut_short(const struct search *s, uint32_t at, const struct reply *r,
+			  int64_t until_ns)
+{
+	return (s->answered[at] || s->silent[at]) && r->error != ERROR_NOT_MASTER &&
+	       clock_now_ns() >= until_ns;
+}
+
 /* Chooses the next server. If ports are forwarded, the address that the cell has for its master
  * may not be reachable from here, while one of the given addresses is. So each gets its turn,
  * and a silent server is not asked before that. */
@@ -399,7 +408,8 @@ enum error operator_call(struct chubby_operator *o, const struct request *r, boo
 			at = search_next(&search, o, next);
 			break;
 		case ATTEMPT_SILENT:
-			search_note(&search, o, at, &reply);
+			if (!was_cut_short(&search, at, &reply, until_ns))
+				search_note(&search, o, at, &reply);
 			if (nobody_is_trusted(&search, o)) {
 				error_report(ret_error, CHUBBY_UNAUTHENTICATED, "%s",
 					     search.trouble);

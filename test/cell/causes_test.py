@@ -9,6 +9,7 @@ import time
 from lib import cell as cells
 from lib.away import STEADY
 from lib.encrypted import ALL, ROOT, Encrypted
+from lib.relay import Relay
 
 # A session, a question to the master without one, and questions to each server.
 WAYS = ("ls", "/ls/peers"), ("locks",), ("status",)
@@ -44,6 +45,18 @@ def causes():
                 p = r.ask(*way, *([] if is_final else ["--timeout", "1"]), **options)
                 assert p.returncode in (69, 77) and words in p.stdout + p.stderr, (way, p)
                 assert time.monotonic() - began < QUICK_S, (way, options)
+
+
+def last_attempt():
+    """an attempt that the timeout cuts short does not hide what the earlier ones have found"""
+    with Asked() as r, Relay(r.base + 1) as relay:
+        r.wait_whole()
+        p = subprocess.Popen([cells.CHUBBY, "locks", "--timeout", "1"], stderr=subprocess.PIPE,
+                             env=r.environment(None, f"127.0.0.1:{relay.port}"), text=True)
+        cells.wait_for("a second attempt", lambda: relay.accepted > 1)
+        relay.open.clear()
+        said = p.communicate(timeout=30)[1]
+        assert "it may want TLS" in said, said
 
 
 def files():
@@ -111,4 +124,4 @@ def forks():
 
 
 if __name__ == "__main__":
-    cells.run(causes, files, sockets, forks)
+    cells.run(causes, last_attempt, files, sockets, forks)
