@@ -135,8 +135,9 @@ int holder_failure(struct holding *h, struct chubby_error *e)
 {
 	char why[sizeof(e->message)];
 
-	/* If there is no session, the node is not to blame. */
-	if (!atomic_load(&h->connected)) {
+	/* If there is no session, the node is not to blame. The callback that tells of a new
+	 * session runs on another thread, and may be later than a refusal. */
+	if (!atomic_load(&h->connected) && chubby_session_id(h->cell) == 0) {
 		snprintf(why, sizeof(why), "%s", session_end_reason(e, e->code));
 		memcpy(e->message, why, sizeof(why));
 	}
