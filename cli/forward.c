@@ -95,13 +95,16 @@ int64_t forward_due_ns(const struct forward *f)
 }
 
 /* Tells whether every process in our process group got the signal. */
-static bool group_was_signalled(const struct forward *f, const struct forwarded *s)
+static bool group_was_signalled(struct forward *f, const struct forwarded *s)
 {
 	int number = (int)s->info.ssi_signo;
 	/* The terminal's keys signal the group, and its end signals the session's first process. */
 	bool likely = s->info.ssi_code == SI_KERNEL && number != SIGHUP && number != SIGCONT;
+	struct signals_seen seen;
 
-	return signal_witness_saw(&f->witness, number, clock_now_ns() - s->after_ns, likely);
+	if (number >= WITNESS_SIGNALS || !signal_witness_ask(&f->witness, &seen))
+		return likely;
+	return seen.at_ns[number] >= s->after_ns;
 }
 
 /* Signals what is left of a command that has ended. */
@@ -164,10 +167,18 @@ void forward_reaped(struct forward *f, pid_t pid)
 	f->witness.pid = 0;
 }
 
-bool forward_group_stops(const struct forward *f, int stop_signal)
+bool forward_group_stops(struct forward *f, int stop_signal)
 {
-	return (f->command_ended || getpgid(f->command->pid) == getpgrp()) &&
-	       signal_witness_saw(&f->witness, stop_signal, DUPLICATE_BEFORE_NS, true);
+	int64_t unrelated_ns = clock_now_ns() - UNRELATED_AFTER_NS;
+	struct signals_seen seen;
+
+	if (!f->command_ended && getpgid(f->command->pid) != getpgrp())
+		return false;
+	if (!signal_witness_ask(&f->witness, &seen))
+		return true;
+	/* A command may need some time before it stops, for example to restore the terminal. */
+	return seen.at_ns[stop_signal] > unrelated_ns &&
+	       seen.at_ns[stop_signal] > seen.at_ns[SIGCONT];
 }
 
 void forward_end(struct forward *f)

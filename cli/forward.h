@@ -53,8 +53,9 @@ void forward_reaped(struct forward *f, pid_t pid);
 /* Notes that the command has ended. What it left behind gets the signal that ended it, and those
  * that come from now on. */
 void forward_command_ended(struct forward *f);
-/* Tells whether the whole group was stopped a moment ago, and not the command alone. */
-bool forward_group_stops(const struct forward *f, int stop_signal);
+/* Tells whether the whole group was stopped a moment ago, and not the command alone, and whether it
+ * has not been continued since. */
+bool forward_group_stops(struct forward *f, int stop_signal);
 /* Drops the signals that are left: no process is there that they are for. */
 void forward_end(struct forward *f);
 

@@ -50,7 +50,8 @@ static void reap(struct holding *h)
 	pid_t pid;
 
 	while ((pid = waitpid(-1, &status, WNOHANG | WUNTRACED | WCONTINUED)) > 0) {
-		forward_reaped(&h->forward, pid);
+		if (WIFEXITED(status) || WIFSIGNALED(status))
+			forward_reaped(&h->forward, pid);
 		/* The numbers of processes are used again. */
 		if (pid != h->command.pid || h->command_ended)
 			continue;

@@ -17,9 +17,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/time.h"
 
-#define SIGNAL_COUNT 65
 /* Longest wait for an answer: a witness that takes longer was stopped, or has no processor. */
 #define ANSWER_WITHIN_MS 1000
 
@@ -93,21 +91,22 @@ void signal_witness_start(struct signal_witness *w, char *const command[])
 	close(lines[1]);
 }
 
-bool signal_witness_saw(const struct signal_witness *w, int signal_number, int64_t within_ns,
-			bool otherwise)
+bool signal_witness_ask(struct signal_witness *w, struct signals_seen *ret_seen)
 {
 	struct pollfd p = {.fd = w->line, .events = POLLIN};
-	int64_t ages_ns[SIGNAL_COUNT];
+	struct signals_seen seen;
 
-	if (w->pid == 0 || signal_number >= SIGNAL_COUNT)
-		return otherwise;
-	/* Skip answers to earlier questions that came too late. */
-	while (recv(w->line, ages_ns, sizeof(ages_ns), MSG_DONTWAIT) > 0)
-		continue;
-	if (send(w->line, "?", 1, MSG_NOSIGNAL) != 1 || poll(&p, 1, ANSWER_WITHIN_MS) != 1 ||
-	    recv(w->line, ages_ns, sizeof(ages_ns), MSG_DONTWAIT) != (ssize_t)sizeof(ages_ns))
-		return otherwise;
-	return ages_ns[signal_number] <= within_ns;
+	if (w->pid == 0)
+		return false;
+	/* A witness may be stopped for long. It gets no new question before its late answer is
+	 * here, because the wrapper must also watch its lock. */
+	if (w->late && recv(w->line, &seen, sizeof(seen), MSG_DONTWAIT) <= 0)
+		return false;
+	w->late = send(w->line, "?", 1, MSG_NOSIGNAL) != 1 || poll(&p, 1, ANSWER_WITHIN_MS) != 1 ||
+		  recv(w->line, &seen, sizeof(seen), MSG_DONTWAIT) != (ssize_t)sizeof(seen);
+	if (!w->late)
+		*ret_seen = seen;
+	return !w->late;
 }
 
 void signal_witness_end(struct signal_witness *w)
@@ -123,27 +122,23 @@ void signal_witness_end(struct signal_witness *w)
 
 /* ---- the witness ---------------------------------------------------------------------------- */
 
-/* Answers how long ago each signal came. Returns false if the wrapper is gone. */
-static bool answer(const int64_t at_ns[SIGNAL_COUNT])
+/* Answers with moments, not with ages: these would grow while an answer is late. Returns false if
+ * the wrapper is gone. */
+static bool answer(const struct signals_seen *seen)
 {
-	int64_t ages_ns[SIGNAL_COUNT], now_ns = clock_now_ns();
 	char asked;
 
-	for (int i = 0; i < SIGNAL_COUNT; i++)
-		ages_ns[i] = at_ns[i] == TIME_NEVER ? TIME_NEVER : now_ns - at_ns[i];
 	return recv(STDIN_FILENO, &asked, 1, 0) == 1 &&
-	       send(STDIN_FILENO, ages_ns, sizeof(ages_ns), MSG_NOSIGNAL) > 0;
+	       send(STDIN_FILENO, seen, sizeof(*seen), MSG_NOSIGNAL) > 0;
 }
 
 int signal_witness_run(void)
 {
 	struct pollfd fds[2] = {{.fd = STDIN_FILENO, .events = POLLIN}, {.events = POLLIN}};
 	struct signalfd_siginfo info;
-	int64_t at_ns[SIGNAL_COUNT];
+	struct signals_seen seen = {0};
 	sigset_t all;
 
-	for (int i = 0; i < SIGNAL_COUNT; i++)
-		at_ns[i] = TIME_NEVER;
 	/* Needed if this process is stopped, and cannot see that the wrapper hung up. */
 	(void)prctl(PR_SET_PDEATHSIG, SIGKILL);
 	(void)prctl(PR_SET_NAME, WITNESS_SHOWN);
@@ -154,9 +149,9 @@ int signal_witness_run(void)
 		(void)poll(fds, 2, -1);
 		/* Signals that came before the question are in the answer. */
 		while (read(fds[1].fd, &info, sizeof(info)) == (ssize_t)sizeof(info)) {
-			if (info.ssi_signo < SIGNAL_COUNT)
-				at_ns[info.ssi_signo] = clock_now_ns();
+			if (info.ssi_signo < WITNESS_SIGNALS)
+				seen.at_ns[info.ssi_signo] = clock_now_ns();
 		}
-	} while (fds[0].revents == 0 || answer(at_ns));
+	} while (fds[0].revents == 0 || answer(&seen));
 	return 0;
 }

@@ -19,19 +19,25 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#define WITNESS_SIGNALS 65
+
+/* When each signal last reached the witness, by its number; 0: never. */
+struct signals_seen {
+	int64_t at_ns[WITNESS_SIGNALS];
+};
+
 struct signal_witness {
 	pid_t pid; /* 0: there is none */
 	int line;  /* a socket */
+	bool late; /* it has not answered the last question */
 };
 
 /* Starts the witness. There may be none, as in a program without a dynamic linker. It shows
  * `command`, the words of the command, as its own:
  * so `pkill -f`, which looks for these, signals it as well. */
 void signal_witness_start(struct signal_witness *w, char *const command[]);
-/* Tells whether the witness got that signal within the last `within_ns`; returns `otherwise` if it
- * does not answer. */
-bool signal_witness_saw(const struct signal_witness *w, int signal_number, int64_t within_ns,
-			bool otherwise);
+/* Returns false if there is no witness, or if it does not answer. */
+bool signal_witness_ask(struct signal_witness *w, struct signals_seen *ret_seen);
 void signal_witness_end(struct signal_witness *w);
 
 /* Runs as the witness itself: `chubby .witness`. */

@@ -1,5 +1,6 @@
 """`chubby lock CMD` beside CMD: the same signals reach it once, and it ends alike."""
 import os
+import re
 import signal
 import subprocess
 import threading
@@ -151,6 +152,42 @@ def by_words():
     assert told_in_time(tell, **SERVICE) == ["SIGTERM"]
 
 
+def witness_of(s):
+    """The process that tells `chubby lock` which signals the group got; False without one."""
+    return s.wrapped and cells.wait_for("the witness", lambda: next(
+        (pid for pid in beside.children(s.pid) if beside.name_of(pid) == "signal-witness"), 0))
+
+
+def late_witness():
+    """a signal to the group is not passed on, even if the witness is slow to say that it saw it"""
+    def tell(s, late):
+        witness = witness_of(s)
+        to_process(s, [signal.SIGHUP])
+        began = time.monotonic()
+        os.killpg(s.pid, signal.SIGUSR1)
+        if witness:
+            cells.wait_for("the witness to take it", lambda: re.search(
+                r"ShdPnd:\s0+\n", beside.proc(witness, "status")), interval=0)
+            os.kill(witness, signal.SIGSTOP)
+            threading.Event().wait(0.3)  # so long it has no processor
+            os.kill(witness, signal.SIGCONT)
+        late.append(time.monotonic() - began > 0.6)
+
+    assert told_in_time(tell, **OWN_GROUP) == ["SIGHUP", "SIGUSR1"]
+
+
+def stopped_witness():
+    """a witness that stays stopped delays the first signal, and not each one"""
+    def tell(s):
+        if s.wrapped:
+            os.kill(witness_of(s), signal.SIGSTOP)
+        for _ in range(60):  # a second for each is more than wait_told() allows
+            os.kill(s.pid, signal.SIGRTMIN)
+        s.wait_told(60)
+
+    assert alike(CELL, tell, **OWN_GROUP) == ["SIGRTMIN"] * 60
+
+
 def process_1():
     """as process 1 of a container"""
     first = ["unshare", "--pid", "--fork", "--mount-proc", "--kill-child", "setsid"]
@@ -172,4 +209,4 @@ def sudo():
 
 if __name__ == "__main__":
     beside.run(CELL, each_signal, ignored, ended_by, without_terminal, time_out, services,
-               by_words, process_1, sudo)
+               by_words, late_witness, stopped_witness, process_1, sudo)

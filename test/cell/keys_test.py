@@ -7,6 +7,7 @@ import select
 import shlex
 import signal
 import struct
+import sys
 import tempfile
 import termios
 
@@ -141,6 +142,32 @@ def job_control():
         t.end()
 
 
+SLOW_TO_STOP = """
+import os, signal, time
+def tidy_up(number, _):
+    time.sleep(0.1)
+    signal.signal(number, signal.SIG_DFL)
+    os.kill(os.getpid(), number)
+signal.signal(signal.SIGTSTP, tidy_up)
+print("ready", flush=True)
+while True:
+    time.sleep(0.01)
+"""
+
+
+def slow_to_stop():
+    """the shell gets its prompt back from a command that tidies up before it stops, as pagers do"""
+    for wrapper in [], beside.LOCK:
+        t = Terminal([*wrapper, sys.executable, "-c", SLOW_TO_STOP])
+        t.read(b"ready")
+        t.press("SIGTSTP")
+        stopped = select.select([t.events], [], [], 30)[0]
+        assert stopped and t.event() == ["stopped", signal.SIGTSTP], wrapper
+        assert t.event() == ["continued", 0]
+        t.press("SIGINT")
+        t.end()
+
+
 def left_behind():
     """while `chubby lock` waits for what its command left behind, the shell can stop and continue
     it"""
@@ -172,4 +199,4 @@ def loop():
 
 
 if __name__ == "__main__":
-    beside.run(CELL, keys, closed, job_control, left_behind, loop)
+    beside.run(CELL, keys, closed, job_control, slow_to_stop, left_behind, loop)
