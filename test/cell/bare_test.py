@@ -9,6 +9,7 @@ import time
 from lib import beside
 from lib import cell as cells
 from lib.beside import alike
+from lib.processes import children, descendants, name_of, proc, state_of
 
 CELL = cells.Cell(replicas=1)
 ALL = sorted(signal.valid_signals() - {signal.SIGKILL, signal.SIGSTOP, signal.SIGRTMAX})
@@ -88,7 +89,7 @@ def time_out():
     """timeout(1) tells both its child and their group: the command hears it once"""
     def happens(s):
         # Until it sleeps, it may not know its child yet.
-        cells.wait_for("timeout to wait", lambda: beside.state_of(s.process.pid) == "S")
+        cells.wait_for("timeout to wait", lambda: state_of(s.process.pid) == "S")
         os.kill(s.process.pid, signal.SIGALRM)  # what its own timer sends to it
         cells.wait_for("both", lambda: {"SIGTERM", "SIGCONT"} <= set(s.log.told()))
 
@@ -119,7 +120,7 @@ def services():
 
     def control_group(s, late, gap_s, number):
         main = s.process.pid
-        everybody = main, *beside.descendants(main)
+        everybody = main, *descendants(main)
         began = time.monotonic()
         for pid in everybody:
             os.kill(pid, number)
@@ -141,8 +142,8 @@ def services():
 def by_words():
     """who looks for the command by its words, as `pkill -f` does, tells it once"""
     def tell(s, late):
-        found = [pid for pid in (s.process.pid, *beside.descendants(s.process.pid))
-                 if s.log.path in beside.proc(pid, "cmdline")]
+        found = [pid for pid in (s.process.pid, *descendants(s.process.pid))
+                 if s.log.path in proc(pid, "cmdline")]
         began = time.monotonic()
         for pid in found:
             os.kill(pid, signal.SIGTERM)
@@ -155,7 +156,7 @@ def by_words():
 def witness_of(s):
     """The process that tells `chubby lock` which signals the group got; False without one."""
     return s.wrapped and cells.wait_for("the witness", lambda: next(
-        (pid for pid in beside.children(s.pid) if beside.name_of(pid) == "signal-witness"), 0))
+        (pid for pid in children(s.pid) if name_of(pid) == "signal-witness"), 0))
 
 
 def late_witness():
@@ -167,7 +168,7 @@ def late_witness():
         os.killpg(s.pid, signal.SIGUSR1)
         if witness:
             cells.wait_for("the witness to take it", lambda: re.search(
-                r"ShdPnd:\s0+\n", beside.proc(witness, "status")), interval=0)
+                r"ShdPnd:\s0+\n", proc(witness, "status")), interval=0)
             os.kill(witness, signal.SIGSTOP)
             threading.Event().wait(0.3)  # so long it has no processor
             os.kill(witness, signal.SIGCONT)

@@ -8,7 +8,7 @@ import tempfile
 
 from lib import beside
 from lib import cell as cells
-from lib.beside import name_of, state_of, words_of
+from lib.processes import descendants, name_of, state_of, words_of
 
 CELL = cells.Cell(replicas=1)
 
@@ -174,7 +174,7 @@ def told_too():
 
 
 def names_below(pid):
-    return [name_of(child) for child in beside.descendants(pid)]
+    return [name_of(child) for child in descendants(pid)]
 
 
 def second_signal():
@@ -247,7 +247,7 @@ def hidden():
     p = lock("hidden", f"{nobody} sleep 605 & echo; wait", before=hides)
     p.stdout.readline()
     worker = cells.wait_for("the worker", lambda: [
-        pid for pid in beside.descendants(p.pid) if words_of(pid) == "sleep 605"])[0]
+        pid for pid in descendants(p.pid) if words_of(pid) == "sleep 605"])[0]
     os.kill(p.pid, signal.SIGTERM)
     said = p.stderr.readline()
     assert "something that the command started still runs" in said, said

@@ -7,7 +7,7 @@ import time
 
 from lib import beside
 from lib import cell as cells
-from lib.beside import name_of, state_of, words_of
+from lib.processes import children, descendants, name_of, state_of, words_of
 
 CELL = cells.Cell(replicas=1)
 NOBODY = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"]
@@ -82,7 +82,7 @@ def interrupted_while_waiting():
             p = lock("b", "true", before=before, options=options)
             pid = p.pid
             if before:
-                pid = cells.wait_for("process 1", lambda: beside.children(p.pid))[0]
+                pid = cells.wait_for("process 1", lambda: children(p.pid))[0]
             if options:
                 cells.wait_for("signals to be taken", lambda: takes(pid, signal.SIGTERM))
             else:
@@ -102,7 +102,7 @@ def interrupted_once_per():
         return
     p = lock("b", "true", before=FIRST,
              options=["--once-per", "1h", "--servers", "127.0.0.1:1", "--timeout", "60"])
-    first = cells.wait_for("process 1", lambda: beside.children(p.pid))[0]
+    first = cells.wait_for("process 1", lambda: children(p.pid))[0]
     cells.wait_for("signals to be caught", lambda: takes(first, signal.SIGTERM, "SigCgt"))
     os.kill(first, signal.SIGTERM)
     ends(p, 128 + signal.SIGTERM)
@@ -122,10 +122,10 @@ def stays_in_its_group():
     if not beside.can(FIRST):
         return
     p = lock("b", "sleep", "66", before=FIRST)
-    first = cells.wait_for("process 1", lambda: beside.children(p.pid))[0]
+    first = cells.wait_for("process 1", lambda: children(p.pid))[0]
     cells.wait_for("the command", lambda: "sleep" in names_below(first))
     os.kill(first, signal.SIGWINCH)  # does nothing but pass on
-    command = next(pid for pid in beside.children(first) if name_of(pid) == "sleep")
+    command = next(pid for pid in children(first) if name_of(pid) == "sleep")
     assert os.getpgid(first) == os.getpgid(command) == os.getpgid(p.pid)
     os.kill(first, signal.SIGTERM)
     ends(p, 128 + signal.SIGTERM)
@@ -141,8 +141,8 @@ def collects_orphans():
     orphans = '(sleep 0.1 &); exec "$@"'
     p = lock("c", "sh", "-c", "(sleep 0.1 &); sleep 60", before=[*FIRST, "sh", "-c", orphans, "sh"])
     cells.wait_for("a waiter", lambda: waits("c"))
-    first = beside.children(p.pid)[0]
-    cells.wait_for("no children", lambda: not beside.children(first))
+    first = children(p.pid)[0]
+    cells.wait_for("no children", lambda: not children(first))
     holder.terminate()
     ends(holder, 0)
     cells.wait_for("the command", lambda: "sleep" in names_below(first))
@@ -159,7 +159,7 @@ def another_user():
         return
     p = lock("d", *NOBODY, "sleep", "60", before=weak, options=["--kill-after", "100ms"])
     cells.wait_for("the command", lambda: held("d") and "sleep" in names_below(p.pid))
-    command = next(pid for pid in beside.children(p.pid) if name_of(pid) == "sleep")
+    command = next(pid for pid in children(p.pid) if name_of(pid) == "sleep")
     os.kill(p.pid, signal.SIGTERM)
     assert "cannot pass signal 15" in p.stderr.readline()
     lose("d")
@@ -171,7 +171,7 @@ def another_user():
 
 
 def names_below(pid):
-    return [name_of(child) for child in beside.descendants(pid)]
+    return [name_of(child) for child in descendants(pid)]
 
 
 def without_proc():
@@ -191,7 +191,7 @@ def stops_everything():
     p = lock("f", "sh", "-c", "(setsid sleep 61 &); sleep 62; true", process_group=0,
              before=["sh", "-c", 'sleep 63 & exec "$@"', "sh"])
     cells.wait_for("the command", lambda: names_below(p.pid).count("sleep") == 3)
-    below = beside.descendants(p.pid)
+    below = descendants(p.pid)
     other = beside.await_below(p.pid, "sleep 63")
     lose("f")
     p.wait(30)
@@ -223,7 +223,7 @@ def stopped_alone():
     # In a group that a shell watches: the kernel stops no other with this signal.
     p = lock("k", "sleep", "65", process_group=0)
     cells.wait_for("the command", lambda: "sleep" in names_below(p.pid))
-    command = next(pid for pid in beside.children(p.pid) if name_of(pid) == "sleep")
+    command = next(pid for pid in children(p.pid) if name_of(pid) == "sleep")
     os.kill(command, signal.SIGTSTP)
     cells.wait_for("it to stop", lambda: state_of(command) == "T")
     lose("k")
@@ -234,7 +234,7 @@ def lost_unseen():
     """a command that ended after its lock was lost is no success, whoever slept meanwhile"""
     p = lock("l", "cat", options=["--lease", "3s"], stdin=subprocess.PIPE)
     cells.wait_for("the command", lambda: held("l") and "cat" in names_below(p.pid))
-    command = next(pid for pid in beside.children(p.pid) if name_of(pid) == "cat")
+    command = next(pid for pid in children(p.pid) if name_of(pid) == "cat")
     os.kill(p.pid, signal.SIGSTOP)
     cells.wait_for("the lock to be free", lambda: not held("l"))
     p.stdin.close()

@@ -15,6 +15,7 @@ import threading
 import time
 
 from lib import reports
+from lib.processes import state_of
 
 BUILD = os.environ.get("CHUBBY_BUILD", "build")
 CHUBBYD = os.path.join(BUILD, "daemon", "chubbyd")
@@ -241,8 +242,10 @@ class Cell:
         os.kill(self.pid(replica), signal.SIGKILL)
 
     def pause(self, replica):
-        os.kill(self.pid(replica), signal.SIGSTOP)
+        pid = self.pid(replica)
+        os.kill(pid, signal.SIGSTOP)
         self.stopped.add(replica)
+        wait_for("the replica to stand still", lambda: state_of(pid) == "T", interval=0.001)
 
     def resume(self, replica):
         self.stopped.discard(replica)
