@@ -22,6 +22,7 @@ from lib import clock_shim
 from lib import doctor
 from lib import names_world
 from lib import browser
+from lib.replica import STEADY
 
 TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 DISK_MB = 1200
@@ -95,7 +96,7 @@ def page(c, replica, what, told):
 
 def failures():
     """a failover, a lost majority, and all well again"""
-    with cells.Cell(3, tls=False) as c, Prometheus(c) as p:
+    with cells.Cell(3, STEADY, tls=False) as c, Prometheus(c) as p:
         first = c.wait_master()
         p.wait_for()
         assert page(c, first, "a cell that works", lambda s: s["tolerates"] == 1)["master"] == first
@@ -119,7 +120,7 @@ def failures():
 
 def disk_full():
     """a full disk: which replica it is, and that the others go on"""
-    with cells.Cell(3, tls=False) as c, Prometheus(c) as p:
+    with cells.Cell(3, STEADY, tls=False) as c, Prometheus(c) as p:
         master = c.wait_master()
         victim = master % 3 + 1
         data = os.path.join(c.data, str(victim))

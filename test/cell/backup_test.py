@@ -13,6 +13,7 @@ import urllib.request
 
 from lib import cell as cells
 from lib import relay
+from lib.replica import STEADY
 
 SHIM = os.path.join(cells.BUILD, "test", "cell", "libshelf_shim.so")
 FILES = int(os.environ.get("CHUBBY_TEST_FILES", "100"))
@@ -196,7 +197,7 @@ def fill(c):
 def gone_in_the_middle():
     """when a replica dies while it is read, the backup comes from another one; who interrupts the
     tool leaves nothing behind"""
-    with cells.Cell(replicas=3) as c:
+    with cells.Cell(3, STEADY) as c:
         fill(c)
         directory = f"{c.data}/backups"
         os.mkdir(directory)

@@ -79,7 +79,8 @@ def one_of_five():
 def one_and_one_away():
     """where not all others are there, the master makes the replica a new member after a while"""
     with cells.Cell() as c:
-        victim, away = c.master() % 5 + 1, (c.master() + 1) % 5 + 1
+        master = c.wait_master()
+        victim, away = master % 5 + 1, (master + 1) % 5 + 1
         keep(c, victim)
         c.chubby("put", "/ls/local/later", "written")
         stop(c, victim, away)

@@ -7,7 +7,7 @@ import subprocess
 
 from lib import cell as cells
 from lib.replica_files import aside, flip, path, stop, votes
-from lib.replica import back, count, log_text, metrics, newest, replica_status
+from lib.replica import STEADY, back, count, log_text, metrics, newest, replica_status
 
 # The log is trimmed soon, and state and log meet again only in another replica's state.
 TRIMMED = ("--keep-slots", "100")
@@ -78,7 +78,8 @@ def majority():
     with cells.Cell(options=TRIMMED) as c:
         trim(c)
         c.wait_alike()
-        victims = [(c.master() + i) % 5 + 1 for i in range(3)]
+        master = c.wait_master()
+        victims = [(master + i) % 5 + 1 for i in range(3)]
         stop(c, *victims)
         for v in victims:
             flip(path(c, v, "state.db"))
@@ -102,11 +103,12 @@ def flip_text(file, text):
 
 def running():
     """damage under a running replica is found: a state is written anew, a log is told of"""
-    with cells.Cell() as c:
+    with cells.Cell(options=STEADY) as c:
         text = b"neither short nor found anywhere else"
         c.chubby("put", "/ls/local/text", text.decode())
         c.wait_alike()
-        state, log = c.master() % 5 + 1, (c.master() + 1) % 5 + 1
+        master = c.wait_master()
+        state, log = master % 5 + 1, (master + 1) % 5 + 1
         # A stop leaves all of it in the main files.
         # An entry that comes after it, as of an election, would write the damaged page anew.
         for _ in range(5):
@@ -160,7 +162,8 @@ def forgotten():
     with cells.Cell() as c:
         churn(c, 500)
         c.wait_alike()
-        victims = [(c.master() + i) % 5 + 1 for i in range(3)]
+        master = c.wait_master()
+        victims = [(master + i) % 5 + 1 for i in range(3)]
         stop(c, *victims)
         for v in victims:
             flip(path(c, v, "log.db"))

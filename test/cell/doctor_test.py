@@ -10,11 +10,12 @@ from lib import cell as cells
 from lib.doctor import doctor, found, has_advice
 from lib import clock_shim
 from lib import replica_files
+from lib.replica import STEADY
 
 
 def redundancy():
     """A replica that is gone is named by both, with what to do; a whole cell has nothing wrong"""
-    with cells.Cell(3) as cell:
+    with cells.Cell(3, STEADY) as cell:
         cell.wait_alike()
         cells.wait_for("the followers to reach each other",
                        lambda: found(doctor(cell)[2], "network", "ok"))
@@ -90,7 +91,8 @@ def damage():
 
 def removed():
     """A removed replica that still runs is named, and counts for nothing, down to the last one"""
-    with cells.Cell(5) as cell:
+    # The master removes a replica only if a majority has answered within three heartbeats.
+    with cells.Cell(5, (*STEADY, "--heartbeat-ms", "500")) as cell:
         cell.wait_alike()
         last = cell.master()
         left, gone = {1, 2, 3, 4, 5}, set()
@@ -151,7 +153,8 @@ def majority_damaged():
     with cells.Cell(3) as cell:
         cell.chubby("put", "/ls/local/a", "1")
         cell.wait_alike()
-        hurt = [(cell.master() + i) % 3 + 1 for i in range(2)]
+        leader = cell.wait_master()
+        hurt = [(leader + i) % 3 + 1 for i in range(2)]
         replica_files.stop(cell, *hurt)
         for i in hurt:
             replica_files.flip(replica_files.path(cell, i, "log.db"))

@@ -12,6 +12,7 @@ import tempfile
 import textwrap
 
 from lib import cell as cells
+from lib.replica import STEADY
 
 DEPLOY = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "deploy")
 UNIT = os.path.join(DEPLOY, "chubbyd.service")
@@ -122,7 +123,7 @@ def tells():
             data = one_replica(f"{directory}/{len(name)}", base)
             listener = Listener(name)
             with subprocess.Popen(
-                    [cells.CHUBBYD, "run", "--data", data], stderr=subprocess.DEVNULL,
+                    [cells.CHUBBYD, "run", "--data", data, *STEADY], stderr=subprocess.DEVNULL,
                     env=dict(os.environ, NOTIFY_SOCKET=name, WATCHDOG_USEC="400000")) as p:
                 told = listener.until("READY=1")
                 assert "WATCHDOG=1" in told and "WATCHDOG_USEC=400000" in told, told

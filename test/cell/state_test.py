@@ -9,6 +9,7 @@ import urllib.request
 
 from lib import cell
 from lib.cell import Cell, run, wait_for
+from lib.replica import STEADY
 
 TRY = os.path.join(cell.BUILD, "test", "cell", "try")
 NAME = "a-client-whose-name-no-other-memory-holds"
@@ -108,7 +109,7 @@ def states_differ(c, replica):
 
 def nobody_knows():
     """two states, and no third one that tells which is right: both replicas say so"""
-    with Cell(3) as c, Client(c) as client:
+    with Cell(3, STEADY) as c, Client(c) as client:
         client.change()
         c.wait_alike()
         master = c.wait_master()

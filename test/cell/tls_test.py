@@ -13,6 +13,7 @@ import urllib.request
 from lib import cell as cells
 from lib.encrypted import ALL, Encrypted, ROOT
 from lib import clock_shim
+from lib.replica import STEADY
 
 DAY_S = 86400
 
@@ -24,7 +25,7 @@ def read(*path):
 
 def replaced():
     """while a lock is held all certificates are replaced, then both authorities; nobody notices"""
-    with Encrypted() as r:
+    with Encrypted(*STEADY) as r:
         holder = subprocess.Popen([cells.CHUBBY, "lock", "/ls/peers/job", "--", "sleep", "600"],
                                   env=r.environment(), stderr=subprocess.PIPE)
         try:
@@ -70,7 +71,7 @@ def replaced():
 
 def refused():
     """who is not believed is told why, by the tool and in the log, and others are served"""
-    with Encrypted() as r:
+    with Encrypted(*STEADY) as r:
         r.wait_master()
         r.authorities("other")
         r.issue("other", "strangers")
@@ -122,7 +123,7 @@ def newcomer():
 
 def ended():
     """a client's certificate ends while it holds a lock; with the next one in place it goes on"""
-    with Encrypted() as r:
+    with Encrypted(*STEADY) as r:
         master = r.wait_master()
         now = int(time.time())
         with clock_shim.environment(clock_shim.shim(WALL_S=now - DAY_S + 6)):

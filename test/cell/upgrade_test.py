@@ -15,6 +15,7 @@ import sys
 from lib import events, lost_cell
 from lib import cell as cells
 from lib.machines import Busy, Machines
+from lib.replica import STEADY
 
 RELEASE = os.environ.get("CHUBBY_TEST_RELEASE", "a9507f1")
 STAMP = os.path.join(cells.BUILD, "test", "cell", f"release-{RELEASE}")
@@ -172,7 +173,7 @@ def saves(c):
 def finishing():
     """the way back stays open while a replica is old or away; then the release refuses to start, \
 and members change"""
-    with Cell(3) as c:
+    with Cell(3, *STEADY) as c:
         c.start(1, 2, 3)
         cells.wait_for("a master", c.master)
         c.refused("upgrade every replica", "upgrade", "finish")
@@ -201,7 +202,7 @@ and members change"""
 def numbered_nodes():
     """a cell writes what only this version can read after `upgrade finish`, and not before"""
     numbered = ("multi", "create-numbered", "/ls/local/job-", "work")
-    with Cell(3) as c:
+    with Cell(3, *STEADY) as c:
         c.start(1, 2, 3)
         cells.wait_for("a master", c.master)
         c.refused("chubby upgrade finish", *numbered)

@@ -15,6 +15,7 @@ from lib import cell as cells
 from lib import raw
 from lib import web_scene
 from lib.browser import DIRECT, PHONE, WIDE, ask, browse, metrics, seen, shoot
+from lib.replica import STEADY
 
 
 def board(c, replica, locks):
@@ -28,7 +29,7 @@ def names_stay_text():
     if not shutil.which("chromium"):
         print("chromium is not installed: nobody looks at the page")
         return
-    with cells.Cell(3, tls=False) as c:
+    with cells.Cell(3, STEADY, tls=False) as c:
         clients = web_scene.set_up(raw.Raw(raw.master_of(c.servers)))
         board(c, 1, 5)
         page = browse(c, 1, "--dump-dom")
@@ -53,7 +54,7 @@ def words_of(page: str, part: str) -> list[str]:
 
 def deadlocks_are_drawn() -> None:
     """circles are found among many awaited locks and in a long queue, and only true ones"""
-    with cells.Cell(1, tls=False) as c:
+    with cells.Cell(1, STEADY, tls=False) as c:
         master = raw.Raw(raw.master_of(c.servers))
         planned = web_scene.set_up_circles(master)
 
@@ -111,7 +112,7 @@ def nothing_else_is_served():
 
 def truth_in_trouble():
     """locks, a failover and a lost majority are seen as they are"""
-    with cells.Cell(3, tls=False) as c:
+    with cells.Cell(3, STEADY, tls=False) as c:
         c.hold_restarts()
         master = c.wait_master()
         clients = web_scene.set_up(raw.Raw(raw.master_of(c.servers)))

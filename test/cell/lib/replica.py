@@ -5,6 +5,10 @@ import urllib.request
 
 from lib import cell as cells
 
+# Options for a test that counts on who is the master. With the usual lease of 400 ms a busy machine
+# changes the master by itself now and then.
+STEADY = ("--lease-ms", "2000")
+
 
 def metrics_text(c, replica):
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
