@@ -140,9 +140,11 @@ def failover(c):
         "who", "/ls/local/data/held", check=False).returncode == 0)
     before = json.loads(c.chubby("who", "/ls/local/data/held", "--json").stdout)["holders"]
     c.chubby("put", "/ls/local/acl/writers", "# nobody")
-    old = c.master()
+    old = c.wait_master()
+    c.hold_restarts()  # else it might be back in time to be elected again
     c.kill(old)
     c.wait_master(other_than=old)
+    c.allow_restarts()
     assert json.loads(c.chubby("who", "/ls/local/data/held", "--json").stdout)["holders"][0][
         "session"] == before[0]["session"]
     holder.terminate()

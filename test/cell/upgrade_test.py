@@ -208,7 +208,11 @@ def numbered_nodes():
         c.refused("chubby upgrade finish", *numbered)
         c.install(NEW, 1, 2, 3)
         c.refused("chubby upgrade finish", *numbered)
-        c.install(OLD, 3)
+        c.stop(3)
+        cells.wait_for("a master of this version", c.master)  # else replica 3 might be elected
+        c.version[3] = OLD
+        c.start(3)
+        cells.wait_for("the old replica", lambda: c.is_back(3))
         c.refused("replica 3 still runs an older version", "upgrade", "finish")
         c.install(NEW, 3)
         c.finish()
