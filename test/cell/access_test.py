@@ -113,11 +113,10 @@ def roles(c):
     c.chubby("put", "/ls/local/acl/look", "spiffe://local/client/bob")
     c.as_("bob", "status")
     c.as_("bob", "sessions")
-    holder = subprocess.Popen([cells.CHUBBY, "lock", FILE, "--", "sleep", "60"],
+    holder = subprocess.Popen([cells.CHUBBY, "lock", FILE, "--", "sh", "-c", "echo; exec sleep 60"],
                               env=dict(c.env, CHUBBY_TLS=c.of("ann")), stdin=subprocess.DEVNULL,
-                              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    cells.wait_for("ann to hold the lock", lambda: c.chubby("who", FILE, check=False).returncode
-                   == 0)
+                              stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+    assert holder.stdout.readline() == b"\n", "ann did not get the lock"
     party = json.loads(c.as_("bob", "who", FILE, "--json"))["holders"][0]
     assert party["principal"] == "spiffe://local/client/ann", party
     c.as_("bob", "session", "end", str(party["session"]), status=77, says="operate")

@@ -133,6 +133,8 @@ def disk_full():
         os.rmdir(own)
         try:
             c.allow_restarts()
+            # There is no alarm before the first scrape either, so that does not show it is back.
+            c.wait_whole()
             p.wait_for()
             with open(f"{data}/video", "wb") as f:
                 os.posix_fallocate(f.fileno(), 0, (DISK_MB - 50) << 20)

@@ -23,7 +23,7 @@ def stands_still():
     serves = "clients on "
     with Machines(len(machines)) as c:
         c.start(*machines)
-        cells.wait_for("a master", c.master)
+        c.wait_whole()
         holders = [Holder(c, "old")]
         try:
             old = holders[0].process

@@ -102,6 +102,8 @@ def one_revision():
         path, out = f"{c.data}/cell.backup", f"{c.data}/restored"
         holder = c.hold_lock("/ls/local/held")
         load = c.worker(1, 600)
+        cells.wait_for("the worker's session", lambda: c.chubby(
+            "stat", "/ls/local/own-1", check=False).returncode == 0)
         with Pairs(c) as pairs:
             cells.wait_for("some pairs", lambda: pairs.last > 5)
             before = pairs.last
@@ -267,6 +269,7 @@ def last_survivor():
         # A replica saves its state when it ends: --without-log finds the two files there.
         c.stop()
         c.start()
+        c.wait_whole()
         with pairs:
             cells.wait_for("some pairs", lambda: pairs.last > 30)
             r = chubbyd("restore", "--from-replica", f"{c.data}/1", "--others-are-gone",

@@ -138,6 +138,10 @@ def kill_all():
         workers = [c.worker(i, 600) for i in range(CLIENTS)]
         cells.wait_for("the first sections", lambda: c.chubby(
             "cat", "/ls/local/shared", check=False).returncode == 0 and shared_count(c) > 20)
+        # One that begins late would be told to end before it has found the next master.
+        for i in range(CLIENTS):
+            cells.wait_for(f"a write of worker {i}", lambda: c.chubby(
+                "cat", f"/ls/local/own-{i}", check=False).stdout not in ("", "0 0"))
         holder = c.hold_lock("/ls/local/held")
         before = c.locks("/ls/local/held")
         assert len(before) == 1 and len(before[0]["holders"]) == 1, before

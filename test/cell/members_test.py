@@ -31,7 +31,7 @@ def replace_all(arguments, kills):
     rng = random.Random(arguments.seed)
     with Machines(5) as m:
         m.start(*range(1, 6))
-        cells.wait_for("a master", m.master)
+        m.wait_whole()
         busy = Busy(m, arguments.clients, arguments.seed)
         try:
             where = {i: i for i in range(1, 6)}
@@ -66,7 +66,7 @@ def fill(m, megabytes):
 def blank_disks(arguments, megabytes):
     with Machines(5) as m:
         m.start(*range(1, 6))
-        cells.wait_for("a master", m.master)
+        m.wait_whole()
         fill(m, megabytes)
         busy = Busy(m, arguments.clients, arguments.seed)
         try:
@@ -90,7 +90,7 @@ def away(_):
     """Nobody whom it knows is left when it comes back."""
     with Machines(3) as m:
         m.start(1, 2, 3)
-        cells.wait_for("a master", m.master)
+        m.wait_whole()
         m.kill(3)
         where = {1: 1, 2: 2}
         for old, machine in ((1, 4), (2, 5)):
@@ -108,7 +108,7 @@ def away(_):
 def old_disk(_):
     with Machines(3) as m:
         m.start(1, 2, 3)
-        cells.wait_for("a master", m.master)
+        m.wait_whole()
         m.chubby("put", "/ls/local/file", "before")
         m.kill(1)
         old, new = m.directory(1), os.path.join(m.data, "new")
@@ -144,16 +144,18 @@ def removed_replicas(_):
             r["state"] in ("follower", "master") for r in m.members().values()) == 5, 30, 0.1)
         m.chubby("member", "remove", "5")
         cells.wait_for("replica 5 to hear of it", lambda: "takes no part" in m.log(5), 30, 0.1)
+        # They may have missed it at the beginning, if it started late.
+        before = {i: len(m.log(i)) for i in (1, 2, 4)}
         m.kill(5)
         # By the time that the others miss this one, they would have missed the first.
         m.kill(3)
         for i in (1, 2, 4):
             cells.wait_for("a complaint about replica 3",
-                           lambda at=i: "cannot reach replica 3" in m.log(at), 30, 0.1)
+                           lambda at=i: "cannot reach replica 3" in m.log(at)[before[at]:], 30, 0.1)
         m.start(3)
         m.wait_voters(1, 2, 3, 4)
         for i in (1, 2, 4):
-            assert "cannot reach replica 5" not in m.log(i), m.log(i)
+            assert "cannot reach replica 5" not in m.log(i)[before[i]:], m.log(i)
         # One that was away is told when it comes back, although nobody looks for it.
         m.kill(4)
         m.chubby("member", "remove", "4")
@@ -169,6 +171,10 @@ def copied_disk(_):
         m.wait_voters(1, 2, 3)
         cells.wait_for("replica 3 to be connected",
                        lambda: m.members()[3]["state"] in ("follower", "master"), 30, 0.1)
+        # A replica refuses the copy only if the true one is connected to it.
+        for at, to in (1, 3), (2, 3), (3, 1), (3, 2):
+            cells.wait_for(f"replica {at} to reach replica {to}",
+                           lambda: f"connected to replica {to}" in m.log(at))
         with open(os.path.join(m.data, "log-copy"), "w", encoding="utf-8") as log:
             m.running[4] = subprocess.Popen(
                 [*m.inside(4), cells.CHUBBYD, "run", "--data", os.path.join(m.data, "copy"),
@@ -184,7 +190,7 @@ def lost_twice(_):
     """Within an hour an operator must say so; the daemon that waits goes on then."""
     with Machines(3) as m:
         m.start(1, 2, 3)
-        cells.wait_for("a master", m.master)
+        m.wait_whole()
         for again in (False, True):
             m.lose_disk(3)
             m.start(3)
@@ -204,7 +210,7 @@ def full_disk(_):
     """The new start is given once an hour, so the replica asks for it when it can use it."""
     with Machines(3) as m:
         m.start(1, 2, 3)
-        cells.wait_for("a master", m.master)
+        m.wait_whole()
         m.lose_disk(3)
         m.start(3, preexec_fn=room.small_disk)
         cells.wait_for("the replica to wait for room", lambda: "when there is room" in m.log(3))
@@ -219,7 +225,7 @@ def late_volume(_):
     """An empty directory is what a volume that is not mounted yet looks like."""
     with Machines(3) as m:
         m.start(1, 2, 3)
-        cells.wait_for("a master", m.master)
+        m.wait_whole()
         m.kill(3)
         volume = os.path.join(m.data, "volume")
         os.rename(m.directory(3), volume)
@@ -235,7 +241,7 @@ def late_volume(_):
 def too_many(_):
     with Machines(5) as m:
         m.start(*range(1, 6))
-        cells.wait_for("a master", m.master)
+        m.wait_whole()
         m.chubby("put", "/ls/local/file", "before")
         m.chubby("backup", os.path.join(m.data, "backup"))
         m.lose_disk(1, 2, 3)

@@ -100,6 +100,7 @@ def no_move():
     with Replicas(here) as r:
         restart(r)
         lock(servers(here))
+        wait_whole(servers(here))
         for i in REPLICAS:
             assert chubby(servers(here), "member", "address", str(i), *nowhere(i)).returncode == 0
         restart(r)

@@ -83,7 +83,7 @@ def one_machine_apart():
     """one machine with a cell of its own disturbs nobody in the other one"""
     with Machines(len(MACHINES)) as c:
         c.start(*MACHINES)
-        cells.wait_for("a master", c.master)
+        c.wait_whole()
         c.lose_disk(3)
         c.make(3)
         c.start(3)
@@ -108,7 +108,7 @@ def forgotten_by_a_restore():
     """a replica that was forgotten when its cell was restored is named, and not counted on"""
     with Machines(len(MACHINES)) as c:
         c.start(*MACHINES)
-        cells.wait_for("a master", c.master)
+        c.wait_whole()
         backup, restored = (os.path.join(c.data, name) for name in ("backup", "restored"))
         c.chubby("backup", backup)
         subprocess.run([cells.CHUBBYD, "restore", backup, "--out", restored, *(

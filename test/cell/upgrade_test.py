@@ -138,7 +138,7 @@ def there_and_back(arguments):
     rng = random.Random(arguments.seed)
     with Cell(5) as c:
         c.start(1, 2, 3, 4, 5)
-        cells.wait_for("a master", c.master)
+        c.wait_whole()
         c.chubby("put", "/ls/local/greeting", "hello")
         holders, busy = [], None
         try:
@@ -175,7 +175,7 @@ def finishing():
 and members change"""
     with Cell(3, *STEADY) as c:
         c.start(1, 2, 3)
-        cells.wait_for("a master", c.master)
+        c.wait_whole()
         c.refused("upgrade every replica", "upgrade", "finish")
         c.refused("upgrade every replica", "member", "remove", "3")
         assert "an older version, which makes no backups" in saves(c).stderr
@@ -204,7 +204,7 @@ def numbered_nodes():
     numbered = ("multi", "create-numbered", "/ls/local/job-", "work")
     with Cell(3, *STEADY) as c:
         c.start(1, 2, 3)
-        cells.wait_for("a master", c.master)
+        c.wait_whole()
         c.refused("chubby upgrade finish", *numbered)
         c.install(NEW, 1, 2, 3)
         c.refused("chubby upgrade finish", *numbered)
@@ -233,7 +233,7 @@ release, it is told why nobody speaks with it"""
     reason = "since `chubby upgrade finish`"
     with Cell(3) as c:
         c.start(1, 2, 3)
-        cells.wait_for("a master", c.master)
+        c.wait_whole()
         c.install(NEW, 1, 2)
         c.stop(3)
         cells.wait_for("a new master", c.master)
@@ -268,7 +268,7 @@ def snapshots():
     """a replica that was away gets the state of the other version, in both directions"""
     with Cell(3, "--keep-slots", KEEP_SLOTS) as c:
         c.start(1, 2, 3)
-        cells.wait_for("a master", c.master)
+        c.wait_whole()
         snapshot_between(c, OLD, NEW)
         snapshot_between(c, NEW, OLD)
 
@@ -304,7 +304,7 @@ def watches() -> None:
 watchers and holders hear what they missed under it"""
     with Cell(3) as c:
         c.start(1, 2, 3)
-        cells.wait_for("a master", c.master)
+        c.wait_whole()
         c.refused("upgrade every replica", "watch", "/ls/local/file")
         events.drive("versions", environment(c), chubby=c.chubby,
                      older=lambda: next_master_runs(c, OLD), newer=lambda: next_master_runs(c, NEW))

@@ -2,6 +2,7 @@
 import json
 import os
 import subprocess
+import sys
 import time
 
 from lib import cell as cells
@@ -23,6 +24,16 @@ class Encrypted(Replicas):
         self.issue("ca", "now")
         for i in ALL:
             self.start(i, *self.options_of(i))
+
+    def __enter__(self):
+        """Waits for all replicas: a majority has a master while the third one still starts."""
+        try:
+            cells.wait_for("all replicas to take part", lambda: cells.is_whole(
+                json.loads(self.ask("status", "--json", tls=ROOT).stdout), len(ALL)))
+        except BaseException:
+            self.__exit__(*sys.exc_info())
+            raise
+        return self
 
     def __exit__(self, *how):
         super().__exit__(*how)

@@ -117,6 +117,13 @@ class Machines:
     def master(self):
         return next((i for i, m in self.members().items() if m["state"] == "master"), None)
 
+    def wait_whole(self):
+        """Until all that run take part. A majority has a master while the others still start."""
+        def whole():
+            said = self.chubby("status", "--json", check=False).stdout
+            return said and cells.is_whole(json.loads(said), len(self.running))
+        cells.wait_for("all replicas to take part", whole)
+
     def wait_voters(self, *wanted, seconds=60):
         cells.wait_for(f"the voters {wanted}", lambda: self.voters() == set(wanted) and
                        set(self.members()) == set(wanted), seconds, 0.1)
@@ -124,7 +131,8 @@ class Machines:
     def wait_alike(self):
         """Until all members are at one revision with one digest, and nobody found a difference."""
         def alike():
-            replicas = json.loads(self.chubby("status", "--json").stdout)["replicas"]
+            r = self.chubby("status", "--json", check=False)  # there may be no master for a moment
+            replicas = json.loads(r.stdout)["replicas"] if r.returncode == 0 else []
             return (len(replicas) == len(self.running) and all(r.get("digest") for r in replicas)
                     and len({(r["revision"], r["digest"]) for r in replicas}) == 1)
         cells.wait_for("equal revisions and digests", alike, 60, 0.1)
