@@ -1,5 +1,6 @@
 """A cell is deleted and made again at its old addresses, as test environments are, while clients of
 the former cell still run."""
+import os
 import signal
 
 from lib import cell as cells
@@ -28,6 +29,7 @@ def stands_still():
         try:
             old = holders[0].process
             old.send_signal(signal.SIGSTOP)
+            os.waitid(os.P_PID, old.pid, os.WSTOPPED)
             c.lose_disk(*machines)
             c.make(*machines)
             c.start(*machines)

@@ -76,9 +76,9 @@ def damage():
     """Damaged files that were set aside are told of until they are removed"""
     with cells.Cell(3) as cell:
         cell.wait_alike()
-        cell.hold_restarts()
-        hurt = next(i for i in (1, 2, 3) if i != cell.master())
-        cell.kill(hurt)
+        hurt = cell.wait_master() % 3 + 1
+        # After a kill the write-ahead log may have the first page, which would hide the damage.
+        replica_files.stop(cell, hurt)
         path = os.path.join(cell.data, str(hurt), "state.db")
         with open(path, "r+b") as f:
             f.write(b"\xff" * 100)

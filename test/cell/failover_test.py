@@ -1,10 +1,12 @@
 """Failovers of real processes: nothing acknowledged is lost, nothing takes effect twice."""
 import json
 import os
+import signal
 import subprocess
 import time
 
 from lib import cell as cells
+from lib import replica_files
 
 KILLS = int(os.environ.get("CHUBBY_TEST_KILLS", "20"))
 STOPS = 10
@@ -182,8 +184,7 @@ def stop_under_load():
     with cells.Cell(replicas=3) as c:
         c.chubby("put", "/ls/local/a", "1")
         victim = c.master() % 3 + 1
-        c.hold_restarts()
-        c.kill(victim)
+        replica_files.stop(c, victim, how=signal.SIGKILL)
         flood = c.worker(1, 600, "flood", "--count", "100000000", "--threads", "48")
         try:
             for _ in range(STOPS):

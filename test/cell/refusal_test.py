@@ -12,7 +12,7 @@ import urllib.error
 import urllib.request
 
 from lib import cell as cells
-from lib.replica_files import votes
+from lib.replica_files import stop, votes
 from lib.room import Room, small_disk, unhealthy
 
 NOBODY = 65534
@@ -345,10 +345,8 @@ def damage():
                        lambda: os.path.getsize(data + "/state.db") > 40000 or
                        os.path.getsize(data + "/state.db-wal") > 40000)
         for what, (word, harm) in DAMAGE.items():
-            c.hold_restarts()
             old = c.pid(victim)
-            c.kill(victim)
-            cells.wait_for("its end", lambda: word_of(c, victim) is None)
+            stop(c, victim, how=signal.SIGKILL)
             for name in ("log.db-wal", "log.db-shm", "state.db-wal", "state.db-shm"):
                 if word + "-" in name and os.path.exists(os.path.join(data, name)):
                     fold(os.path.join(data, word))

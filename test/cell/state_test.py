@@ -9,16 +9,23 @@ import urllib.request
 
 from lib import cell
 from lib.cell import Cell, run, wait_for
-from lib.replica import STEADY
+from lib.replica import STEADY, stand_still
 
 TRY = os.path.join(cell.BUILD, "test", "cell", "try")
 NAME = "a-client-whose-name-no-other-memory-holds"
 SPOILT = "a-client-whose-name-is-wrong-by-a-few-bit"
 
 
-def spoil(pid):
-    """Changes each place of the process's memory that holds the name; their number."""
-    count = 0
+def holds_name(memory, at):
+    try:
+        return os.pread(memory.fileno(), len(NAME), at) == NAME.encode()
+    except OSError:  # the memory was given back
+        return False
+
+
+def spoil(c, replica):
+    """Changes each place of the replica's memory that holds the name; their number."""
+    pid, places = c.pid(replica), []
     with open(f"/proc/{pid}/maps") as maps, open(f"/proc/{pid}/mem", "r+b", 0) as memory:
         for line in maps:
             place, rights = line.split()[:2]
@@ -32,11 +39,15 @@ def spoil(pid):
                 continue
             at = data.find(NAME.encode())
             while at >= 0:
-                memory.seek(begin + at)
-                memory.write(SPOILT.encode())
-                count += 1
+                places.append(begin + at)
                 at = data.find(NAME.encode(), at + 1)
-    return count
+        # Some places are free memory, which the replica may have used again since they were read.
+        stand_still(c, replica)
+        places = [at for at in places if holds_name(memory, at)]
+        for at in places:
+            os.pwrite(memory.fileno(), SPOILT.encode(), at)
+        c.resume(replica)
+    return len(places)
 
 
 class Client:
@@ -77,7 +88,7 @@ def one_is_wrong(of_master):
         master = c.wait_master()
         victim = master if of_master else master % 5 + 1
         old = c.pid(victim)
-        assert spoil(old) > 0
+        assert spoil(c, victim) > 0
         client.change()
         wait_for("the wrong state to be set aside", lambda: asides(c, victim), 20, 0.1)
         wait_for("the replica's return", lambda: any(
@@ -116,7 +127,7 @@ def nobody_knows():
         away, other = master % 3 + 1, (master + 1) % 3 + 1
         c.hold_restarts()
         c.kill(away)
-        assert spoil(c.pid(master)) > 0
+        assert spoil(c, master) > 0
         client.change()
         wait_for("both to say so", lambda: states_differ(c, master) and states_differ(c, other), 30)
         said = {r["id"]: r.get("trouble") or "" for r in c.status()["replicas"]}

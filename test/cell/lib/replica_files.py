@@ -28,17 +28,19 @@ def aside(c, replica):
 
 
 def ended(pid):
-    """Nobody waits for it while restarts are held."""
+    """Nobody waits for it while restarts are held. Its files are open until its last thread has
+    ended, which may be later than the first one."""
     with open(f"/proc/{pid}/stat", encoding="utf-8") as f:
-        return f.read().rpartition(")")[2].split()[0] == "Z"
+        state = f.read().rpartition(")")[2].split()[0]
+    return state == "Z" and len(os.listdir(f"/proc/{pid}/task")) == 1
 
 
-def stop(c, *victims):
-    """As an operator does: all that was written is in the main files then."""
+def stop(c, *victims, how=signal.SIGTERM):
+    """With SIGTERM as an operator does: all that was written is in the main files then."""
     c.hold_restarts()
     pids = [c.pid(v) for v in victims]
     for pid in pids:
-        os.kill(pid, signal.SIGTERM)
+        os.kill(pid, how)
     for pid in pids:
         cells.wait_for("the replica to end", lambda: ended(pid))
 
