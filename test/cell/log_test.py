@@ -194,10 +194,13 @@ def reload():
             cells.wait_for("what was applied", lambda: said(
                 "read the settings again: applied backup-directory, backup-every, backup-keep, "
                 "log-level"))
-            assert said("WARNING settings that need a restart: lease-ms")
+            cells.wait_for("what was not applied", lambda: said(
+                "WARNING settings that need a restart: lease-ms"))
             again = subprocess.run([cells.CHUBBYD, "reload", str(p.pid)], capture_output=True,
                                    text=True, timeout=60, check=False)
             assert again.returncode == 0 and "it would start" in again.stdout, again
+            # The replica must have read the file before it is written again.
+            cells.wait_for("the second time", lambda: said("read the settings again: nothing new"))
             cells.wait_for("a backup", lambda: os.listdir(shelf))
             write("leash = 1")
             # Who reloads is told what the next start would not survive.

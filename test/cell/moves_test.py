@@ -47,7 +47,9 @@ def mend(at):
     for f in wait_findings(at, len(REPLICAS)):
         r = chubby(at, *f["advice"].split("chubby ")[1].split())
         assert r.returncode == 0, (f, r)
-    assert [f["verdict"] for f in findings(at, "addresses")] == ["ok"]
+    # Followers hear of a change after the master has answered.
+    cells.wait_for("doctor to find the addresses right",
+                   lambda: [f["verdict"] for f in findings(at, "addresses")] == ["ok"])
 
 
 def restart(r, options=lambda i: ()):

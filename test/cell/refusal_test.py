@@ -279,9 +279,13 @@ def no_writes():
                 env=dict(os.environ, CHUBBY_SERVERS=f"127.0.0.1:{room.base + 1}",
                          CHUBBY_CELL="local"), capture_output=True, text=True, timeout=60)
             return r.stderr
+
+        def told():
+            """A client that is slow may give up before the replica has tried to write."""
+            assert put("1s")
+            return "File too large" in unhealthy(room.base + 201)
         resource.prlimit(p.pid, resource.RLIMIT_FSIZE, (4096, most))
-        assert put("1s")
-        cells.wait_for("the cause", lambda: "File too large" in unhealthy(room.base + 201))
+        cells.wait_for("the cause", told)
         resource.prlimit(p.pid, resource.RLIMIT_FSIZE, (most, most))
         said = put("20s")
         assert not said, said

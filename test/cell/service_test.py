@@ -127,7 +127,9 @@ def tells():
                     env=dict(os.environ, NOTIFY_SOCKET=name, WATCHDOG_USEC="400000")) as p:
                 told = listener.until("READY=1")
                 assert "WATCHDOG=1" in told and "WATCHDOG_USEC=400000" in told, told
-                listener.until("STATUS=Replica 1 of cell s is the master.")
+                leads = "STATUS=Replica 1 of cell s is the master."
+                if leads not in told:  # one message may have both
+                    listener.until(leads)
                 for _ in range(3):
                     assert listener.until("WATCHDOG=1") == ["WATCHDOG=1"]
                 # One that hangs says nothing, so that it is killed and started anew.

@@ -141,7 +141,7 @@ def nobody_knows():
         client.change()
         c.wait_alike()
         assert not asides(c, other) and not asides(c, away)
-        assert not states_differ(c, other)
+        wait_for("the metric to be taken back", lambda: not states_differ(c, other))
 
 
 run(master, follower, nobody_knows)

@@ -45,7 +45,10 @@ tell() { name=$1; shift; timeout 25 "$@"; echo "$name $?" >>/test/told; }
 set_to() { sed -i "s|^#\\?$1 = .*|$1 = $2|" /etc/chubby/chubbyd.conf; }
 # Waits for the file; tell() gives up after 25 seconds.
 backup_made() { until ls /mnt/nas/chubby/*.backup; do sleep 0.1; done; }
-export -f backup_made
+# Waits for a line, since audit log and journal are written a moment later.
+audited() { until grep -q "$1" /var/log/chubby.log; do sleep 0.1; done; }
+logged() { until journalctl -u chubbyd | grep -q "$1"; do sleep 0.1; done; }
+export -f backup_made audited logged
 
 cp -r /made/1 /var/lib/chubby
 chown -R chubby: /var/lib/chubby
@@ -61,7 +64,7 @@ systemctl daemon-reload
 tell no-backup-disk systemctl start chubbyd
 tell check-beside chubbyd run --check --config /etc/chubby/chubbyd.conf
 tell serves chubby put --timeout 20s /ls/s/a 1
-tell audit-in-var-log grep -q '"/ls/s/a"' /var/log/chubby.log
+tell audit-in-var-log bash -c 'audited \\"/ls/s/a\\"'
 mkdir -p /mnt/nas
 mount -t tmpfs none /mnt/nas
 install -d -o chubby /mnt/nas/chubby
@@ -103,7 +106,7 @@ mv /var/lib/chubby /home/chubby
 set_to data /home/chubby
 tell hidden systemctl start chubbyd
 journalctl --sync
-tell hidden-and-why bash -c 'journalctl -u chubbyd | grep -q "sandbox .*ProtectHome=no"'
+tell hidden-and-why bash -c 'logged "sandbox .*ProtectHome=no"'
 journalctl -u chubbyd --no-pager -o cat >/test/log
 """
 

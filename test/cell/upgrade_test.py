@@ -5,12 +5,16 @@ usage: upgrade_test.py [--clients N] [--seed N] [TEST...]
 `test/chaos/run --earlier` is the long run, with more faults than kills.
 """
 import argparse
+import contextlib
 import json
 import os
 import random
+import shutil
 import signal
+import sqlite3
 import subprocess
 import sys
+import tempfile
 
 from lib import events, lost_cell
 from lib import cell as cells
@@ -54,6 +58,11 @@ class Cell(Machines):
     def is_back(self, i):
         """It takes part, and has what the others have, but for what is on its way."""
         assert self.running[i].poll() is None, f"replica {i} has ended: {self.log(i)[-2000:]}"
+        # It is asked itself first: the master may not have noticed yet that it was away.
+        said = self.chubby("status", "--json", check=False).stdout
+        if not said or not any(r["id"] == i and r["state"] in ("master", "follower")
+                               for r in json.loads(said)["replicas"]):
+            return False
         m = self.members().get(i)
         return m and m["state"] in ("master", "follower") and m["slots_behind"] < 1000
 
@@ -72,9 +81,26 @@ class Cell(Machines):
         r = self.chubby(arguments[0], "--timeout", "5", *arguments[1:], check=False)
         assert r.returncode == 1 and what in r.stderr and r.stderr.count("\n") == 1, (arguments, r)
 
+    def ask_log(self, i, query):
+        """A positive number from what the replica has written to log.db by now. A copy is asked,
+        since the replica has locked the file."""
+        def ask():
+            with tempfile.TemporaryDirectory() as at:
+                for name in "log.db", "log.db-wal":
+                    shutil.copy(os.path.join(self.directory(i), name), at)
+                with contextlib.closing(sqlite3.connect(os.path.join(at, "log.db"))) as db:
+                    with contextlib.suppress(sqlite3.DatabaseError):  # it was written meanwhile
+                        return db.execute(query).fetchone()[0]
+            return None
+        return cells.wait_for(f"log.db of replica {i}", ask)
+
     def finish(self):
+        before = {i: self.ask_log(i, "PRAGMA user_version") for i in self.running}
         self.chubby("upgrade", "finish")
         self.chubby("upgrade", "finish")    # asking again is harmless
+        # The master answers when a majority has written it.
+        cells.wait_for("all replicas to write the new format", lambda: all(
+            self.ask_log(i, "PRAGMA user_version") > before[i] for i in before))
 
     def refuses_to_start(self, i):
         """The release does, on that directory."""
@@ -253,10 +279,16 @@ def snapshot_between(c, others, version):
     c.install(others, 1, 2)
     before = c.log(3).count("to install it")
     c.stop(3)
-    cells.finish([subprocess.Popen(
-        [cells.WORKER, "--servers", c.servers, "--id", "1", "--seconds", "600", "--mode", "flood",
-         "--count", str(MISSED_COMMANDS), "--threads", "3"], stdout=subprocess.PIPE,
-        stderr=subprocess.PIPE, text=True)])
+    needed = c.ask_log(1, "SELECT max(slot) FROM log") + 1
+
+    def trimmed():
+        """A log is trimmed only up to the saved state, and fast commands end before a save."""
+        cells.finish([subprocess.Popen(
+            [cells.WORKER, "--servers", c.servers, "--id", "1", "--seconds", "600", "--mode",
+             "flood", "--count", str(MISSED_COMMANDS), "--threads", "3"], stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE, text=True)])
+        return all(c.ask_log(i, "SELECT min(slot) FROM log") > needed for i in (1, 2))
+    cells.wait_for("the logs to be trimmed", trimmed, 120)
     c.version[3] = version
     c.start(3)
     cells.wait_for("the replica to be back", lambda: c.is_back(3), 60, 0.1)

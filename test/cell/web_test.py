@@ -32,6 +32,7 @@ def names_stay_text():
     with cells.Cell(3, STEADY, tls=False) as c:
         clients = web_scene.set_up(raw.Raw(raw.master_of(c.servers)))
         board(c, 1, 5)
+        cells.wait_for("the page to count all replicas", lambda: seen(c, 1)["tolerates"] == 1)
         page = browse(c, 1, "--dump-dom")
         title = re.search(r"<title>(.*?)</title>", page).group(1)
         assert title == "local/1 chubby", title
@@ -139,8 +140,10 @@ def truth_in_trouble():
         assert m["chubby_failures_tolerated"] == 0 and m["chubby_is_master"] == 1, m
         assert m[f'chubby_peer_up{{peer="{master}"}}'] == 0, m
 
-        c.kill(after)
         last = ({1, 2, 3} - {master, after}).pop()
+        # Its page may still show the time without a master that followed the first kill.
+        cells.wait_for("the last one's page to tell", lambda: seen(c, last)["master"] == after)
+        c.kill(after)
         s = cells.wait_for("the lost majority", lambda: next(
             (s for s in [seen(c, last)] if s["master"] == 0), None))
         assert metrics(c, last)["chubby_is_master"] == 0
