@@ -146,7 +146,9 @@ def disk_full():
             assert not next(r for r in s["replicas"] if r["id"] == victim)["takes_part"], s
             findings = doctor.doctor(c)[2]
             assert doctor.found(findings, "redundancy", "wrong"), findings
-            (disk,) = doctor.found(findings, "disks", "wrong")
+            # On a busy machine the disks of the others may be named as slow.
+            (disk,) = (x for x in doctor.found(findings, "disks", "wrong")
+                       if f"replica {victim} " in x["finding"])
             assert "make room" in disk["advice"], disk
             doctor.has_advice(findings)
             at = f'{{instance="127.0.0.1:{c.base + 200 + victim}"}}'

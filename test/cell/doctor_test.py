@@ -59,15 +59,20 @@ def machine():
 
 def load():
     """A replica that stood still is named for a minute; one that has just begun is not"""
-    with cells.Cell(3) as cell:
+    # Half of the lease counts as wrong, and a busy machine is late by less.
+    with cells.Cell(3, STEADY) as cell:
         cell.wait_alike()
         assert not found(doctor(cell)[2], "load", "wrong"), doctor(cell)[2]
         late = next(i for i in (1, 2, 3) if i != cell.master())
         cell.pause(late)
-        cells.wait_for("the others to miss it", lambda: found(doctor(cell)[2], "replicas", "wrong"))
+        for _ in range(2):  # doctor waits 1.5 s for it each time
+            cells.wait_for("the others to miss it",
+                           lambda: found(doctor(cell)[2], "replicas", "wrong"))
         cell.resume(late)
-        (busy,) = cells.wait_for("it to be named", lambda: found(doctor(cell)[2], "load", "wrong"))
-        said = re.fullmatch(r"replica (\d) was late by (\d+) ms or more .* by 400 ms is replaced",
+        (busy,) = cells.wait_for("it to be named", lambda: [
+            x for x in found(doctor(cell)[2], "load", "wrong")
+            if f"replica {late} " in x["finding"]])
+        said = re.fullmatch(r"replica (\d) was late by (\d+) ms or more .* by 2000 ms is replaced",
                             busy["finding"])
         assert said and int(said[1]) == late and 1000 < int(said[2]) < 60000, busy
 

@@ -8,8 +8,10 @@ import signal
 import socket
 import subprocess
 import tempfile
+import time
 
 from lib import cell as cells
+from lib.replica import metrics, stand_still
 
 NOBODY = 65534
 LINE = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z (ERROR|WARNING|INFO|DEBUG) \S")
@@ -45,21 +47,25 @@ def election():
 
 def slow():
     """A change that takes long is logged with what it waited for, once in a while"""
-    with cells.Cell(3, ["--slow-ms", "100", "--lease-ms", "3000"]) as cell:
+    # No other change must be slow, also on a busy machine, and the master must outlast this one.
+    with cells.Cell(3, ["--slow-ms", "1500", "--lease-ms", "6000"]) as cell:
         master = cell.wait_master()
         others = [i for i in (1, 2, 3) if i != master]
-        with subprocess.Popen([cells.CHUBBY, "lock", "/ls/local/a b", "--", "cat"], env=cell.env,
-                              stdin=subprocess.PIPE) as holder:
-            cells.wait_for("the lock", lambda: cell.locks("/ls/local/a b"))
+        with subprocess.Popen([cells.CHUBBY, "lock", "/ls/local/a b", "--", "sh", "-c",
+                               "echo; exec cat"], env=cell.env, stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as holder:
+            assert holder.stdout.readline() == b"\n", "the lock was not granted"
             for i in others:
-                cell.pause(i)
+                stand_still(cell, i)
             holder.stdin.close()
             try:
-                holder.wait(0.4)
-            except subprocess.TimeoutExpired:
-                pass
-            for i in others:
-                cell.resume(i)
+                cells.wait_for("the release to reach the master",
+                               lambda: metrics(cell, master)["pending_calls"])
+                slow_at = time.monotonic() + 2
+                cells.wait_for("the release to be slow", lambda: time.monotonic() > slow_at)
+            finally:
+                for i in others:
+                    cell.resume(i)
         said = cells.wait_for("the log to tell", lambda: [
             x for x in log(cell, master).splitlines() if " slow: " in x])
         assert "waited for the answers of the other replicas" in said[0], said

@@ -13,6 +13,8 @@ JOB = "/ls/local/job"
 MACHINES = (1, 2, 3)
 # Of those that chubby(1) lists.
 USAGE, UNAVAILABLE, BUSY = 64, 69, 75
+# What doctor finds wrong after one stall or one write of 200 ms.
+OF_A_BUSY_MACHINE = ("load", "disks")
 
 
 class Apart(Machines):
@@ -123,10 +125,13 @@ def forgotten_by_a_restore():
         def found():
             r = c.chubby("doctor", "--json", check=False)
             return {f["about"]: f for f in json.loads(r.stdout)["findings"]
-                    if f["verdict"] == "wrong"}
-        cells.wait_for("both to follow", lambda: "no further replica may fail: 2 of 3" in
-                       found().get("redundancy", {}).get("finding", ""))
-        told = found()
+                    if f["verdict"] == "wrong" and f["about"] not in OF_A_BUSY_MACHINE}
+
+        def both_follow():
+            told = found()
+            finding = told.get("redundancy", {}).get("finding", "")
+            return told if "no further replica may fail: 2 of 3" in finding else None
+        told = cells.wait_for("both to follow", both_follow)
         assert set(told) == {"replicas", "redundancy"}, told
         assert "replica 3 " in told["replicas"]["finding"], told
         assert "another cell" in told["replicas"]["finding"], told
