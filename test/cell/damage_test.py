@@ -11,6 +11,7 @@ from lib.replica import STEADY, back, count, log_text, metrics, newest, replica_
 
 # The log is trimmed soon, and state and log meet again only in another replica's state.
 TRIMMED = ("--keep-slots", "100")
+INSTALLS = "starting anew to install it"
 
 
 def churn(c, commands):
@@ -21,6 +22,8 @@ def trim(c):
     """Until no log reaches back to the first slot."""
     def trimmed():
         churn(c, 1000)
+        # A follower that fell behind so short a log takes a snapshot, and starts anew for it.
+        c.wait_alike()
         return all(metrics(c, r)["trimmed_slot"] > 0 for r in range(1, 6))
     cells.wait_for("the logs to be trimmed", trimmed, 60)
 
@@ -65,9 +68,10 @@ def fetched():
         trim(c)
         victim = c.master() % 5 + 1
         c.wait_alike()
+        before = count(c, victim, INSTALLS)
         heals(c, victim, lambda: flip(path(c, victim, "state.db")))
         assert count(c, victim, "votes, and takes the state of another one") == 1
-        assert count(c, victim, "starting anew to install it") == 1
+        assert count(c, victim, INSTALLS) == before + 1
         assert len(aside(c, victim)) == 1, aside(c, victim)
         churn(c, 100)
         c.wait_alike()
@@ -83,10 +87,11 @@ def majority():
         stop(c, *victims)
         for v in victims:
             flip(path(c, v, "state.db"))
+        before = {v: count(c, v, INSTALLS) for v in victims}
         c.allow_restarts()
         for v in victims:
             cells.wait_for("the state to be taken", lambda: count(
-                c, v, "starting anew to install it") == 1, 30, 0.1)
+                c, v, INSTALLS) == before[v] + 1, 30, 0.1)
         c.chubby("put", "/ls/local/after", "written")
         c.wait_alike()
 
