@@ -1,18 +1,23 @@
 """A replica that was away beyond the trimmed log comes back by snapshot while the others serve."""
+import contextlib
 import os
 import random
 import re
+import resource
+import signal
+import subprocess
 import tempfile
 import time
 
 from lib import cell as cells
+from lib import replica_files
 from lib.replica import back, count, log_text, newest
 
 FILES = int(os.environ.get("CHUBBY_TEST_FILES", "100"))
 FILE_BYTES = 100 << 10
 COMMANDS = int(os.environ.get("CHUBBY_TEST_COMMANDS", "10000"))
 KILLS = int(os.environ.get("CHUBBY_TEST_KILLS", "6"))
-FETCHING = "fetching a snapshot"
+INSTALLS = "starting anew to install it"
 # An early trim, so that a short absence is long enough.
 OPTIONS = ("--keep-slots", "2000")
 
@@ -77,7 +82,7 @@ def under_load():
         results = cells.finish(traffic)
         assert all(r["sections"] > 0 and r["expiries"] == 0 for r in results), results
         for v in victims:
-            assert count(c, v, "starting anew to install it") > 0, "not by snapshot"
+            assert count(c, v, INSTALLS) > 0, "not by snapshot"
         gap = max(r["longest_gap_s"] for r in results)
         print(f"     {target} revisions behind, back in {took:.1f} s; "
               f"longest gap of a client meanwhile {gap:.2f} s")
@@ -98,6 +103,33 @@ def is_ready(c, replica):
     return os.path.exists(os.path.join(c.data, str(replica), "snapshot.ready"))
 
 
+@contextlib.contextmanager
+def receiver(c, victim, may_finish=False):
+    """Runs the victim, and kills it in the end. A transfer takes a tenth of a second, and a test
+    may be later than that. So the kernel ends the victim before its file has all of the snapshot,
+    unless it may finish."""
+    def limit():
+        most = resource.getrlimit(resource.RLIMIT_FSIZE)[1]
+        resource.setrlimit(resource.RLIMIT_FSIZE, (FILES * FILE_BYTES, most))
+        resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+    with contextlib.suppress(FileNotFoundError):  # it would be taken for the next transfer
+        os.remove(replica_files.path(c, victim, "snapshot.part"))
+    with open(replica_files.path(c, victim, "log"), "a") as log, subprocess.Popen(
+            [cells.CHUBBYD, "run", *options_of(c, victim)], stderr=log,
+            preexec_fn=None if may_finish else limit) as p:
+        try:
+            yield p
+        finally:
+            p.kill()
+
+
+def options_of(c, replica):
+    """As `chubbyd dev` gives them."""
+    tls = os.path.join(c.data, "tls", str(replica))
+    return ["--data", os.path.join(c.data, str(replica)), *OPTIONS] + (
+        ["--tls", f"{tls}/client-port", "--tls-peer", f"{tls}/peer-port"] if c.tls else [])
+
+
 def kill_receiver():
     """the receiver is killed at random moments, again and again: it still comes back"""
     rng = random.Random()
@@ -108,25 +140,22 @@ def kill_receiver():
         target = newest(c)
         traffic = [c.worker(i, 600) for i in (2, 3)]
         began = time.monotonic()
+        for _ in range(KILLS - 1):
+            bytes_there = rng.randrange(1, FILES * FILE_BYTES)
+            with receiver(c, victim):
+                cells.wait_for("its piece", lambda: part_bytes(c, victim) >= bytes_there, 30,
+                               0.0005)
+            assert part_bytes(c, victim) and not is_ready(c, victim), "no kill during the transfer"
+        # The last kill comes as soon as all of it is there.
+        with receiver(c, victim, may_finish=True):
+            cells.wait_for("all pieces", lambda: is_ready(c, victim) or count(c, victim, INSTALLS),
+                           30, 0.0005)
         c.allow_restarts()
-        within = begun = 0
-        for k in range(KILLS):
-            # Somewhere in the transfer, and last as soon as all of it is there.
-            bytes_there = rng.randrange(1, FILES * FILE_BYTES) if k < KILLS - 1 else 1 << 40
-            cells.wait_for("another transfer", lambda: begun < count(c, victim, FETCHING), 30,
-                           0.0005)
-            cells.wait_for("its piece", lambda: part_bytes(c, victim) >= bytes_there or
-                           is_ready(c, victim), 30, 0.0005)
-            begun = count(c, victim, FETCHING)
-            within += not is_ready(c, victim)
-            c.kill(victim)
         back(c, victim, target)
         for w in traffic:
             w.terminate()
         cells.finish(traffic)
-        assert within >= KILLS - 2, f"only {within} of {KILLS} kills during the transfer"
-        print(f"     killed {KILLS} times, {within} of them during the transfer, in "
-              f"{time.monotonic() - began:.1f} s")
+        print(f"     killed {KILLS} times in {time.monotonic() - began:.1f} s")
         c.wait_alike()
         left = [f for f in os.listdir(os.path.join(c.data, str(victim))) if "snapshot" in f]
         assert not left, left
@@ -139,16 +168,23 @@ def kill_sender():
         victim = c.master() % 5 + 1
         leave_behind(c, victim)
         target = newest(c)
-        old = c.pid(victim)
-        c.allow_restarts()
-        cells.wait_for("the victim's process", lambda: c.pid(victim) != old, 10)
-        c.hold_restarts()
-        cells.wait_for("a transfer", lambda: part_bytes(c, victim) > 0, 30, 0.0005)
-        sender = re.findall(r"replica (\d+) trimmed", log_text(c, victim))[-1]
-        c.kill(int(sender))
-        assert not is_ready(c, victim), "the transfer was over before the kill"
-        began = time.monotonic()
-        back(c, victim, target)
+        for _ in range(5):
+            with receiver(c, victim) as p:
+                cells.wait_for("a transfer", lambda: part_bytes(c, victim) > 0, 30, 0.0005)
+                os.kill(p.pid, signal.SIGSTOP)
+                os.waitid(os.P_PID, p.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+                if part_bytes(c, victim) > FILES * FILE_BYTES / 2:
+                    continue  # too late: the last pieces might be on their way
+                resource.prlimit(p.pid, resource.RLIMIT_FSIZE,
+                                 resource.getrlimit(resource.RLIMIT_FSIZE))
+                sender = re.findall(r"replica (\d+) trimmed", log_text(c, victim))[-1]
+                c.kill(int(sender))
+                p.send_signal(signal.SIGCONT)
+                began = time.monotonic()
+                back(c, victim, target)
+                break
+        else:
+            raise AssertionError("the receiver was never paused early in its transfer")
         senders = re.findall(r"replica (\d+) trimmed", log_text(c, victim))
         assert senders[-1] != sender, senders
         print(f"     senders {', '.join(senders)}; back {time.monotonic() - began:.1f} s after "
