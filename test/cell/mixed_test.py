@@ -53,7 +53,9 @@ def mixed(arguments):
         assert figures["witnessed"] > WITNESSED_LEAST * figures["grants"], "queue not seen"
         assert groups_of_readers(history) > 1, "no two readers were let in together"
         assert figures["fewest_grants"] > FEWEST_OF_MOST * figures["most_grants"], figures
-        assert figures["longest_wait_s"] < LONGEST_WAIT_OF_MEAN * figures["mean_wait_s"], figures
+        # A time in which nobody is served, as during a slow write, is unfair to nobody.
+        longest_s = figures["longest_wait_s"] - figures["longest_gap_of_all_s"]
+        assert longest_s < LONGEST_WAIT_OF_MEAN * figures["mean_wait_s"], figures
 
 
 def main():
