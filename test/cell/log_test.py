@@ -11,7 +11,7 @@ import tempfile
 import time
 
 from lib import cell as cells
-from lib.replica import metrics, stand_still
+from lib.replica import metrics
 
 NOBODY = 65534
 LINE = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z (ERROR|WARNING|INFO|DEBUG) \S")
@@ -56,7 +56,7 @@ def slow():
                               stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as holder:
             assert holder.stdout.readline() == b"\n", "the lock was not granted"
             for i in others:
-                stand_still(cell, i)
+                cell.pause(i)
             holder.stdin.close()
             try:
                 cells.wait_for("the release to reach the master",

@@ -9,7 +9,7 @@ import urllib.request
 
 from lib import cell
 from lib.cell import Cell, run, wait_for
-from lib.replica import STEADY, stand_still
+from lib.replica import STEADY
 
 TRY = os.path.join(cell.BUILD, "test", "cell", "try")
 NAME = "a-client-whose-name-no-other-memory-holds"
@@ -42,7 +42,7 @@ def spoil(c, replica):
                 places.append(begin + at)
                 at = data.find(NAME.encode(), at + 1)
         # Some places are free memory, which the replica may have used again since they were read.
-        stand_still(c, replica)
+        c.pause(replica)
         places = [at for at in places if holds_name(memory, at)]
         for at in places:
             os.pwrite(memory.fileno(), SPOILT.encode(), at)

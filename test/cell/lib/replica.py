@@ -40,18 +40,5 @@ def back(c, victim, target, seconds=60):
             replica_status(c, victim)), seconds, 0.1)
 
 
-def stand_still(c, replica):
-    """Pauses the replica, and waits for that: its threads go on until each has had the signal."""
-    def runs(task):
-        try:
-            with open(f"{tasks}/{task}/stat", encoding="utf-8") as f:
-                return f.read().rpartition(")")[2].split()[0] != "T"
-        except OSError:  # the thread has ended
-            return False
-    tasks = f"/proc/{c.pid(replica)}/task"
-    c.pause(replica)
-    cells.wait_for("the replica to stand still", lambda: not any(map(runs, os.listdir(tasks))))
-
-
 def newest(c):
     return max(r["revision"] for r in c.status()["replicas"])
