@@ -6,6 +6,10 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
+/* The kernel gives its list of locks in pieces, and skips lines if other locks end between two of
+ * them. So a lock counts as absent only after so many readings. */
+#define READINGS 8
+
 /* A file as /proc/locks names it. */
 struct file_id {
 	unsigned int major, minor;
@@ -41,15 +45,13 @@ static bool find_file_id(const char *path, struct file_id *ret_id)
 	return found;
 }
 
-int store_using_process(const char *directory)
+/* Returns the process that has locked the file; 0 if the kernel's list names none. */
+static int find_locker(const struct file_id *wanted)
 {
-	char *path = store_path(directory, STORE_FILE_LOCK);
-	struct file_id wanted;
+	FILE *f = fopen("/proc/locks", "re");
 	char line[256];
-	FILE *f = find_file_id(path, &wanted) ? fopen("/proc/locks", "re") : NULL;
 	int found = 0;
 
-	free(path);
 	/* "1: FLOCK  ADVISORY  WRITE 4711 08:01:12345 0 EOF" */
 	while (f != NULL && found == 0 && fgets(line, sizeof(line), f) != NULL) {
 		struct file_id p;
@@ -57,10 +59,24 @@ int store_using_process(const char *directory)
 
 		if (sscanf(line, "%*[^:]: FLOCK ADVISORY WRITE %d %x:%x:%llu", &process, &p.major,
 			   &p.minor, &p.inode) == 4 &&
-		    p.inode == wanted.inode && p.major == wanted.major && p.minor == wanted.minor)
+		    p.inode == wanted->inode && p.major == wanted->major &&
+		    p.minor == wanted->minor)
 			found = process;
 	}
 	if (f != NULL)
 		fclose(f);
+	return found;
+}
+
+int store_using_process(const char *directory)
+{
+	char *path = store_path(directory, STORE_FILE_LOCK);
+	struct file_id wanted;
+	bool exists = find_file_id(path, &wanted);
+	int found = 0;
+
+	free(path);
+	for (int i = 0; exists && found == 0 && i < READINGS; i++)
+		found = find_locker(&wanted);
 	return found;
 }

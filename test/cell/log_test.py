@@ -7,6 +7,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 import tempfile
 import time
 
@@ -145,6 +146,27 @@ def checked():
                              "/nowhere")
         assert status == 0 and said.count("there would be none, since /nowhere") == 2, said
     cells.release_base(base)
+
+
+LOCKS_COME_AND_GO = """
+import fcntl, tempfile
+files = [tempfile.TemporaryFile() for _ in range(60)]
+while True:
+    for how in fcntl.LOCK_EX, fcntl.LOCK_UN:
+        for f in files:
+            fcntl.lockf(f, how)
+"""
+
+
+def checked_among_locks():
+    """--check finds the running replica while other programs lock and unlock their own files"""
+    with cells.Cell(1) as c, subprocess.Popen([sys.executable, "-c", LOCKS_COME_AND_GO]) as other:
+        try:
+            for _ in range(200):
+                said = check("--data", os.path.join(c.data, "1"))[1]
+                assert "it runs now" in said, said
+        finally:
+            other.kill()
 
 
 def for_whom():
@@ -288,5 +310,5 @@ def without_a_disk():
 
 
 if __name__ == "__main__":
-    cells.run(election, slow, forms, checked, for_whom, reload, under_nohup, another_signal,
-              without_a_disk)
+    cells.run(election, slow, forms, checked, checked_among_locks, for_whom, reload, under_nohup,
+              another_signal, without_a_disk)
