@@ -6,7 +6,8 @@ import subprocess
 
 from lib import cell as cells
 from lib.relay import Relay
-from lib.away import STEADY, Away, chubby, wait_served
+from lib.away import Away, chubby, wait_served
+from lib.replica import STEADY
 
 HOLDER = os.path.join(cells.BUILD, "test", "cell", "holder")
 # A client finds a connection dead when a third of its lease, less about 0.5 s, is left. The rest

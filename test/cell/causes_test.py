@@ -7,9 +7,9 @@ import subprocess
 import time
 
 from lib import cell as cells
-from lib.away import STEADY
 from lib.encrypted import ALL, ROOT, Encrypted
 from lib.relay import Relay
+from lib.replica import STEADY
 
 # A session, a question to the master without one, and questions to each server.
 WAYS = ("ls", "/ls/peers"), ("locks",), ("status",)

@@ -12,6 +12,7 @@ import time
 
 from lib import cell as cells
 from lib import raw
+from lib.replica import STEADY
 
 PATH = "/ls/local/cli"
 
@@ -445,7 +446,7 @@ def bench(c):
 def each_command():
     """each command on a cell of three"""
     # The lease outlasts the stalls of a busy machine: calls by hand do not follow a new master.
-    with cells.Cell(replicas=3, options=("--lease-ms", "3000")) as c:
+    with cells.Cell(replicas=3, options=STEADY) as c:
         for test in (usage, help_of_each, status, lock_options, who, check, printable, unread,
                      torn_output, many_waiters, many_sessions, session_end, lock_delay, multi,
                      bench, member):

@@ -13,6 +13,7 @@ import subprocess
 import time
 
 from lib import cell as cells
+from lib.replica import STEADY
 
 SCRIPTS = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", "..", "cli", "completion"))
 
@@ -181,7 +182,7 @@ def installed(c):
 def in_each_shell():
     """completion in the shells that are installed"""
     # The lease outlasts the stalls of a busy machine: completion does not wait for an election.
-    with cells.Cell(replicas=3, options=("--lease-ms", "3000")) as c:
+    with cells.Cell(replicas=3, options=STEADY) as c:
         c.chubby("mkdir", "/ls/local/directory")
         env = environment(c)
         for test in bash, zsh, fish, sessions, no_cell, nonsense, installed:

@@ -8,6 +8,7 @@ import grpc
 
 from lib import cell as cells
 from lib import raw
+from lib.replica import STEADY
 
 SERVING, NOT_SERVING, SERVICE_UNKNOWN = b"\x08\x01", b"\x08\x02", b"\x08\x03"
 MASTER = "chubby.v1.Chubby"
@@ -89,7 +90,7 @@ def watcher(c, service):
 def health():
     """Health is SERVING at each replica of a cell with a master, and of the master's at it alone"""
     # The lease outlasts the stalls of a busy machine, so the master stays the same.
-    with cells.Cell(3, ("--lease-ms", "3000")) as cell:
+    with cells.Cell(3, STEADY) as cell:
         master = cell.wait_master()
         channels = {i: channel(cell, i) for i in (1, 2, 3)}
         for i, c in channels.items():

@@ -4,8 +4,9 @@ import json
 import subprocess
 
 from lib import cell as cells
-from lib.away import STEADY, Away, chubby, wait_served
+from lib.away import Away, chubby, wait_served
 from lib.relay import Relay
+from lib.replica import STEADY
 
 REPLICAS = 3
 # A master that has hardly begun stays: its clients may be on their way.

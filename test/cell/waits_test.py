@@ -14,6 +14,7 @@ from xml.etree import ElementTree
 
 from lib import cell as cells
 from lib import raw
+from lib.replica import STEADY
 
 PACKAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "libchubby",
                        "python")
@@ -267,7 +268,7 @@ def at(unix_ms: int) -> str:
 def ends() -> None:
     """the history tells each end of a hold after a failover, and who held the lock when"""
     # The lease outlasts the stalls of a busy machine: calls by hand do not follow a new master.
-    with cells.Cell(replicas=3, options=("--lease-ms", "3000")) as c, commands(c) as start:
+    with cells.Cell(replicas=3, options=STEADY) as c, commands(c) as start:
         with contextlib.closing(raw.Raw(raw.master_of(c.servers))) as connection:
             user, waiter = raw.User(connection), raw.User(connection)
             handle = acquire(user, A, owner="released")

@@ -7,9 +7,6 @@ import tempfile
 
 from lib import cell as cells
 
-# Options of a replica with which a master stays even if a busy machine holds it up for 2 s.
-STEADY = ("--lease-ms", "3000")
-
 
 class Away:
     """A cell whose replicas listen elsewhere than it says: `told(i, port)` is the address that the
