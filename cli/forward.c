@@ -167,6 +167,13 @@ void forward_reaped(struct forward *f, pid_t pid)
 	f->witness.pid = 0;
 }
 
+static bool continue_is_pending(void)
+{
+	sigset_t pending;
+
+	return sigpending(&pending) == 0 && sigismember(&pending, SIGCONT) == 1;
+}
+
 bool forward_group_stops(struct forward *f, int stop_signal)
 {
 	int64_t unrelated_ns = clock_now_ns() - UNRELATED_AFTER_NS;
@@ -174,11 +181,17 @@ bool forward_group_stops(struct forward *f, int stop_signal)
 
 	if (!f->command_ended && getpgid(f->command->pid) != getpgrp())
 		return false;
-	if (!signal_witness_ask(&f->witness, &seen))
-		return true;
-	/* A command may need some time before it stops, for example to restore the terminal. */
-	return seen.at_ns[stop_signal] > unrelated_ns &&
-	       seen.at_ns[stop_signal] > seen.at_ns[SIGCONT];
+	if (signal_witness_ask(&f->witness, &seen)) {
+		int64_t at_ns = seen.at_ns[stop_signal];
+
+		/* A command may need time before it stops, for example to restore the terminal. */
+		if (at_ns <= unrelated_ns || at_ns <= seen.at_ns[SIGCONT] ||
+		    at_ns <= f->last_stop_ns)
+			return false;
+		f->last_stop_ns = at_ns;
+	}
+	/* A stop would discard a SIGCONT that came while the witness was asked. */
+	return !continue_is_pending();
 }
 
 void forward_end(struct forward *f)

@@ -32,7 +32,8 @@ struct forward {
 		int64_t after_ns, due_ns; /* when it came at the earliest; when to pass it on */
 	} waiting[FORWARD_MAX];           /* in the order of arrival */
 	uint32_t count;
-	int64_t quiet_at_ns; /* when there was no signal to take */
+	int64_t quiet_at_ns;  /* when there was no signal to take */
+	int64_t last_stop_ns; /* when the last signal came that stopped the whole group */
 };
 
 /* Begins for a command that does not run yet. Until forward_end() there is a witness. */
@@ -54,7 +55,7 @@ void forward_reaped(struct forward *f, pid_t pid);
  * that come from now on. */
 void forward_command_ended(struct forward *f);
 /* Tells whether the whole group was stopped a moment ago, and not the command alone, and whether it
- * has not been continued since. */
+ * has not been continued since. Each signal to the group counts once. */
 bool forward_group_stops(struct forward *f, int stop_signal);
 /* Drops the signals that are left: no process is there that they are for. */
 void forward_end(struct forward *f);

@@ -230,6 +230,20 @@ def stopped_alone():
     ends(p, 76)
 
 
+def stopped_alone_after_all():
+    """the same holds right after the whole group was stopped, and the wrapper alone continued"""
+    p = lock("k2", "sleep", "66", process_group=0)
+    command = beside.await_below(p.pid, "sleep 66")
+    os.killpg(p.pid, signal.SIGTSTP)
+    cells.wait_for("both to stop", lambda: state_of(p.pid) == state_of(command) == "T")
+    os.kill(p.pid, signal.SIGCONT)
+    cells.wait_for("the command to go on", lambda: state_of(command) != "T")
+    os.kill(command, signal.SIGTSTP)
+    cells.wait_for("it to stop", lambda: state_of(command) == "T")
+    lose("k2")
+    ends(p, 76)
+
+
 def lost_unseen():
     """a command that ended after its lock was lost is no success, whoever slept meanwhile"""
     p = lock("l", "cat", options=["--lease", "3s"], stdin=subprocess.PIPE)
@@ -307,4 +321,5 @@ def conflict():
 if __name__ == "__main__":
     beside.run(CELL, sigchld_ignored, interrupted_while_waiting, interrupted_once_per,
                stays_in_its_group, collects_orphans, another_user, without_proc, stops_everything,
-               nobody_reads, stopped_alone, lost_unseen, silent_cell, parent_gone, conflict)
+               nobody_reads, stopped_alone, stopped_alone_after_all, lost_unseen, silent_cell,
+               parent_gone, conflict)
