@@ -16,7 +16,7 @@ PACKAGES_QUICK=(libcmocka-dev sqlite3 clang-format mandoc)
 PACKAGES_TEST=(
 	libcmocka-dev python3-grpcio python3-protobuf protobuf-compiler-grpc
 	clang-format clang-tidy shellcheck pyflakes3 abigail-tools valgrind
-	pycodestyle gunicorn
+	mypy pycodestyle gunicorn
 	sqlite3 jq iproute2 iptables strace systemd systemd-container zsh fish mandoc sudo graphviz
 	libinih-dev debootstrap openssl
 	git python3-venv nodejs
