@@ -65,26 +65,27 @@ __attribute__((constructor)) static void perhaps_begin_late(void)
 		stand_still(START_MS);
 }
 
-SHIM int poll(struct pollfd *fds, nfds_t count, int timeout_ms)
+/* The parameters have the names that they have in the headers of the C library. */
+SHIM int poll(struct pollfd *fds, nfds_t nfds, int timeout)
 {
-	int result = plain_poll(fds, count, timeout_ms);
+	int result = plain_poll(fds, nfds, timeout);
 
 	perhaps_stall();
 	return result;
 }
 
-SHIM int epoll_wait(int fd, struct epoll_event *events, int count, int timeout_ms)
+SHIM int epoll_wait(int fd, struct epoll_event *events, int maxevents, int timeout)
 {
-	int result = epoll_pwait(fd, events, count, timeout_ms, NULL);
+	int result = epoll_pwait(fd, events, maxevents, timeout, NULL);
 
 	perhaps_stall();
 	return result;
 }
 
-SHIM ssize_t write(int fd, const void *data, size_t size)
+SHIM ssize_t write(int fd, const void *buf, size_t n)
 {
 	perhaps_stall();
-	return syscall(SYS_write, fd, data, size);
+	return syscall(SYS_write, fd, buf, n);
 }
 
 SHIM ssize_t sendmsg(int fd, const struct msghdr *message, int flags)
@@ -93,8 +94,8 @@ SHIM ssize_t sendmsg(int fd, const struct msghdr *message, int flags)
 	return syscall(SYS_sendmsg, fd, message, flags);
 }
 
-SHIM int fdatasync(int fd)
+SHIM int fdatasync(int fildes)
 {
 	perhaps_stall();
-	return (int)syscall(SYS_fdatasync, fd);
+	return (int)syscall(SYS_fdatasync, fildes);
 }
