@@ -351,6 +351,8 @@ enum error store_start(struct store *s, const struct store_callbacks *callbacks,
 	page_check_clear(s->directory);
 	s->scrubs_state = s->state.db != NULL;
 	e = last_run_note_start(s, ret_trouble);
+	if (e == ERROR_STORAGE_CORRUPT)
+		page_check_request(s->directory);
 	if (e != ERROR_OK)
 		return e;
 	e = db_open(s->directory, STORE_FILE_LOG, false, &s->checkpointer, ret_trouble);

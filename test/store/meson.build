@@ -22,6 +22,9 @@ flips_sources = files('flip_host.c', 'flip_truth.c', 'place.c')
 flips_exe = executable('flips', flips_main, flips_sources,
   include_directories: [lib_inc, daemon_inc], dependencies: [store_dep, engine_dep])
 test('store-flips', flips_exe, suite: 'unit', timeout: 120)
+# This bit is in free space that the first write of a start uses.
+test('store-flips-start', flips_exe, args: ['--file', 'log.db', '--story', '1', '--bit', '92367'],
+  suite: 'unit')
 test('store-flips-all', flips_exe, args: ['--flips', '10000'], suite: 'nightly', timeout: 3600)
 
 # Both with bugs to plant in the store (mutants.txt); see test/sim/mutate.
