@@ -24,7 +24,8 @@ def trim(c):
         churn(c, 1000)
         # A follower that fell behind so short a log takes a snapshot, and starts anew for it.
         c.wait_alike()
-        return all(metrics(c, r)["trimmed_slot"] > 0 for r in range(1, 6))
+        # The first slot of a new cell has no row, and counts as trimmed from the beginning.
+        return all(metrics(c, r)["trimmed_slot"] > 1 for r in range(1, 6))
     cells.wait_for("the logs to be trimmed", trimmed, 60)
 
 
