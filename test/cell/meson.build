@@ -125,7 +125,8 @@ test('members-networks', python, args: [files('members_test.py'), '--networks', 
   depends: [cell_storm, chubbyd_exe, chubby_exe])
 # Watches of the library.
 cell_events = executable('events', 'programs/events.c', 'programs/events_cell.c',
-  'programs/events_ends.c', 'programs/events_kinds.c', 'programs/events_slow.c', 'programs/want.c',
+  'programs/events_ends.c', 'programs/events_kinds.c', 'programs/events_slow.c',
+  'programs/waiter.c', 'programs/want.c',
   dependencies: [chubby_dep, threads_dep])
 test('upgrade', python, args: files('upgrade_test.py'), suite: 'cell', timeout: 300, priority: 2,
   env: cell_env, depends: [release, cell_events, cell_storm, cell_worker, chubbyd_exe, chubby_exe])
@@ -165,7 +166,7 @@ endforeach
 cell_async = executable('async',
   'programs/async.c', 'programs/async_blocked.c', 'programs/async_callbacks.c',
   'programs/async_ends.c', 'programs/async_queue.c', 'programs/async_reasons.c',
-  'programs/async_storm.c',
+  'programs/async_storm.c', 'programs/waiter.c', 'programs/want.c',
   include_directories: lib_inc, dependencies: [chubby_dep, threads_dep])
 test('async', python, args: files('async_test.py'), suite: 'cell', timeout: 300,
   priority: 1, env: cell_env, depends: [cell_async, chubbyd_exe, chubby_exe])

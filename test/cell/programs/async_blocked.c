@@ -11,6 +11,7 @@
 /* ---- the connection goes -------------------------------------------------------------------- */
 
 #define ROUNDS 25
+#define PATIENCE_S 60
 
 static atomic_bool over;
 
@@ -37,7 +38,8 @@ static void waiters_await(struct chubby_handle *h, uint32_t count)
 	struct chubby_error e = {0};
 	struct chubby_stat stat;
 
-	for (;; poll(NULL, 0, 1)) {
+	for (time_t until = time(NULL) + PATIENCE_S;; poll(NULL, 0, 1)) {
+		WANT(time(NULL) < until);
 		WANT_CODE(chubby_stat(h, &stat, &e), CHUBBY_OK, &e);
 		if (stat.lock_waiters == count)
 			return;

@@ -3,6 +3,7 @@
  * left of it.
  */
 #include "async.h"
+#include "waiter.h"
 
 #include <malloc.h>
 #include <poll.h>
@@ -36,31 +37,11 @@ static void on_end(void *context, struct chubby_call *call)
 	tally_add(&n->told);
 }
 
-static atomic_int waiter_id;
-
-static void *waits(void *context)
+static enum chubby_code waits(void *call)
 {
-	struct chubby_call *call = context;
 	struct chubby_error e = {0};
 
-	atomic_store(&waiter_id, gettid());
-	WANT_CODE(chubby_acquire_finish(call, &e), CHUBBY_CANCELLED, &e);
-	return NULL;
-}
-
-static bool waiter_is_asleep(void)
-{
-	char path[64], state = 0;
-	FILE *f;
-
-	snprintf(path, sizeof(path), "/proc/self/task/%d/stat", atomic_load(&waiter_id));
-	f = fopen(path, "r");
-	if (f == NULL)
-		return false;
-	if (fscanf(f, "%*d (%*[^)]) %c", &state) != 1)
-		state = 0;
-	fclose(f);
-	return state == 'S';
+	return chubby_acquire_finish(call, &e);
 }
 
 void run_ends(const char *servers)
@@ -71,7 +52,7 @@ void run_ends(const char *servers)
 	struct chubby_handle *holder;
 	struct chubby_call *call;
 	struct tally *told = &n.told;
-	pthread_t thread;
+	struct waiter waiter;
 
 	(void)servers;
 	n.cell = async_connect(NULL, NULL);
@@ -86,13 +67,11 @@ void run_ends(const char *servers)
 	WANT_CODE(chubby_acquire_start(async_open(n.cell, "/ls/local/ends"), &o, NULL, NULL, &call,
 				       &e),
 		  CHUBBY_OK, &e);
-	WANT(pthread_create(&thread, NULL, waits, call) == 0);
-	/* The thread must be inside the call before the connection is freed. It also sleeps for a
-	 * moment at a mutex, so one look is not enough. */
-	for (int asleep = 0; asleep < 10; asleep = waiter_is_asleep() ? asleep + 1 : 0)
-		WANT(!chubby_call_wait(call, 5));
+	/* The thread must be inside the call before the connection is freed. */
+	waiter_begin(&waiter, waits, call);
+	WANT(!chubby_call_is_done(call));
 	chubby_disconnect(n.cell);
-	pthread_join(thread, NULL);
+	WANT(waiter_end(&waiter) == CHUBBY_CANCELLED);
 	WANT(tally_count(told) == LEFT);
 }
 

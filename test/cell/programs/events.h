@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "waiter.h"
 #include "want.h"
 
 #define ROOT "/ls/local/"
@@ -55,19 +56,6 @@ void heard_note(void *heard, struct chubby_handle *h, const struct chubby_event 
 void heard_unblock(struct heard *heard);
 /* Waits until the connection's callbacks have been told all changes so far. */
 void callbacks_settle(struct chubby *cell);
-
-/* A thread that runs a function which waits in the library. */
-struct waiter {
-	enum chubby_code (*function)(void *argument);
-	void *argument;
-	pthread_t thread;
-	atomic_int id;
-	atomic_bool is_over;
-	enum chubby_code code;
-};
-/* Starts the thread, and returns when it waits or has ended. */
-void waiter_begin(struct waiter *w, enum chubby_code (*function)(void *), void *argument);
-enum chubby_code waiter_end(struct waiter *w);
 
 /* The modes of the program. */
 void run_kinds(void); /* events_kinds.c */
