@@ -122,8 +122,8 @@ void signal_witness_end(struct signal_witness *w)
 
 /* ---- the witness ---------------------------------------------------------------------------- */
 
-/* Answers with moments, not with ages: these would grow while an answer is late. Returns false if
- * the wrapper is gone. */
+/* Tells the wrapper when each signal came. Returns false if the wrapper is gone. The answer holds
+ * moments, because ages would grow while the answer is late. */
 static bool answer(const struct signals_seen *seen)
 {
 	char asked;

@@ -170,7 +170,7 @@ def late_witness():
             cells.wait_for("the witness to take it", lambda: re.search(
                 r"ShdPnd:\s0+\n", proc(witness, "status")), interval=0)
             os.kill(witness, signal.SIGSTOP)
-            threading.Event().wait(0.3)  # so long it has no processor
+            threading.Event().wait(0.3)  # This is the fault: the witness is late by so much.
             os.kill(witness, signal.SIGCONT)
         late.append(time.monotonic() - began > 0.6)
 

@@ -3,6 +3,7 @@ behind."""
 import json
 import os
 import subprocess
+import time
 
 from lib import cell as cells
 
@@ -84,9 +85,15 @@ def once(c):
             return len(f.readlines())
 
     assert job("1h", "exit 3").wait(30) == 3
-    # Longer than the time: who waited meanwhile was asked for at the same moment.
-    # On a busy machine the four starts may be seconds apart.
-    starts = [job("4s", f"echo x >>{ran}; sleep 4.5") for _ in range(4)]
+    # The job runs until the other three wait, and until its period is over.
+    gate = os.path.join(c.data, "gate")
+    os.mkfifo(gate)
+    with open(gate, "r+b", 0) as opener:
+        starts = [job("4s", f"{{ echo x >>{ran}; read x; }} <{gate}") for _ in range(4)]
+        cells.wait_for("the job and three waiters", lambda: os.path.exists(ran) and any(
+            x["waiter_count"] == 3 for x in c.locks(path)))
+        cells.wait_for("the end of the period", lambda: time.time() > os.path.getmtime(ran) + 4.5)
+        opener.write(b"\n")
     for p in starts:
         out, err = p.communicate(timeout=60)
         assert (p.returncode, out, err) == (0, "", ""), (p.returncode, out, err)

@@ -142,16 +142,17 @@ def job_control():
         t.end()
 
 
+# The time between the signal and the stop is what is tested: the command waits for nothing in it.
 SLOW_TO_STOP = """
-import os, signal, time
-def tidy_up(number, _):
-    time.sleep(0.1)
-    signal.signal(number, signal.SIG_DFL)
-    os.kill(os.getpid(), number)
-signal.signal(signal.SIGTSTP, tidy_up)
+import signal, time
+signal.signal(signal.SIGINT, signal.SIG_DFL)
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTSTP])
 print("ready", flush=True)
-while True:
-    time.sleep(0.01)
+signal.sigwait([signal.SIGTSTP])
+time.sleep(0.1)
+signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGTSTP])
+signal.raise_signal(signal.SIGTSTP)
+signal.pause()
 """
 
 
