@@ -56,8 +56,9 @@
 #define CELL_ACL_NAMES 3
 #define CELL_MEMBERS_MAX_BYTES ((size_t)160 << 10) /* as WIRE_MEMBERS_MAX_BYTES */
 /* The newest format of entries and rows: 3 has numbered and ephemeral nodes in a multi, 4 has cache
- * leases and the owners of locks, and 5 has the history and the search for circles. */
-#define CELL_FORMAT 5
+ * leases and the owners of locks, and 5 has the history and the search for circles. CONTRIBUTING.md
+ * lists what 6 has. */
+#define CELL_FORMAT 6
 #define CELL_FORMAT_CACHE 4
 #define CELL_FORMAT_OWNERS 4
 #define CELL_FORMAT_HISTORY 5
