@@ -139,6 +139,7 @@ static struct whole_lock gathering_end(struct gathering *g)
  * master of an earlier version does not know `one`, and lists all that is below the node too. */
 static bool answer_take(struct gathering *g, const struct reply *answer, struct request *r)
 {
+	g->lock.revision = answer->revision;
 	for (uint32_t i = 0; i < answer->list_locks.count; i++) {
 		const struct wire_lock_status *l = &answer->list_locks.locks[i];
 

@@ -23,6 +23,7 @@ struct whole_lock {
 	bool found; /* a node that was never locked is in no list */
 	struct wire_lock_status status;
 	int64_t now_unix_ms;
+	uint64_t revision; /* of the last answer to lock_fetch() */
 };
 
 /* Makes an arena that has room for any number of locks. */

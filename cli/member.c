@@ -380,9 +380,29 @@ static int promote(const struct cli *c, struct chubby_operator *o)
 	return simple(c, o, WIRE_MEMBER_PROMOTE, "a voter");
 }
 
+/* The request names the member's address too. It may be sent again after the removal, when a new
+ * member has got the number. */
 static int removal(const struct cli *c, struct chubby_operator *o)
 {
-	return simple(c, o, WIRE_MEMBER_REMOVE, "no member any more: it may be switched off");
+	struct request r = {.kind = MESSAGE_CHANGE_MEMBER,
+			    .change_member.change = WIRE_MEMBER_REMOVE};
+	struct reply members = {0};
+	struct replica_id replica;
+	struct arena arena;
+	int status = parse_replica(c->arguments[1], &r.change_member.replica);
+
+	if (status != 0)
+		return status;
+	status = ask_members(c, o, &arena, &members);
+	for (uint32_t i = 0; status == 0 && i < members.status.replica_count; i++) {
+		if (replica_equal(members.status.replicas[i].id, r.change_member.replica))
+			r.change_member.peer_address = members.status.replicas[i].peer_address;
+	}
+	if (status == 0)
+		status = change(c, o, &r, &replica);
+	arena_release(&arena);
+	return status != 0 ? status
+			   : done(c, replica, "no member any more: it may be switched off");
 }
 
 static int move(const struct cli *c, struct chubby_operator *o)

@@ -16,92 +16,99 @@ static void print_holder(const char *path, const struct wire_lock_party *p)
 	    p->session.n);
 }
 
-/* Revokes the grants of a session, or with 0 all of them, and adds their number to `*revoked`.
- * Returns 0, or an exit code. */
-static int revoke_of(const struct cli *c, struct chubby_operator *o, struct session_id session,
-		     uint32_t *revoked)
+/* One command. The lock may change hands while a person thinks, and between two attempts of a
+ * request. So the tool looks at the lock first, and only the grants that it saw are revoked. */
+struct revocation {
+	const struct cli *cli;
+	struct chubby_operator *master;
+	struct whole_lock seen;
+	uint32_t revoked;
+	bool was_repeated; /* an attempt whose answer was lost may have revoked more */
+};
+
+/* Revokes the grants of a session, or with 0 of all sessions. Returns 0, or an exit code. */
+static int revoke_of(struct revocation *v, struct session_id session)
 {
+	const struct cli *c = v->cli;
 	const struct request ask = {.kind = MESSAGE_REVOKE_LOCK,
 				    .revoke_lock = {.path = bytes_of_text(c->arguments[0]),
 						    .session = session,
 						    .reason = bytes_of_text(
-							    c->reason != NULL ? c->reason : "")}};
+							    c->reason != NULL ? c->reason : ""),
+						    .granted_until = v->seen.revision}};
 	struct chubby_error e;
 	struct arena arena;
 	struct reply r;
-	int status = 0;
+	enum error error;
 
 	arena_init(&arena, REPLY_ARENA_BYTES);
-	if (operator_call(o, &ask, false, timeout_ms(c) * NS_PER_MS, &arena, &r, &e) == ERROR_OK) {
-		*revoked += r.revoke_lock.revoked;
-	} else if (e.code == CHUBBY_NOT_FOUND) {
-		say("%s: %s", c->arguments[0], e.message);
-		status = error_exit_code(ERROR_NOT_FOUND);
-	} else {
-		status = failure(&e);
-	}
+	error = operator_call(v->master, &ask, false, timeout_ms(c) * NS_PER_MS, &arena, &r, &e);
 	arena_release(&arena);
-	return status;
+	v->was_repeated = v->was_repeated || operator_call_was_repeated(v->master);
+	if (error == ERROR_OK) {
+		v->revoked += r.revoke_lock.revoked;
+		return 0;
+	}
+	if (error != ERROR_NOT_FOUND && error != ERROR_HANDLE_STALE)
+		return failure(&e);
+	/* The node was deleted since it was seen, and its holders are gone with it. */
+	if (v->seen.status.holder_count > 0)
+		return 0;
+	say("%s: %s", c->arguments[0], e.message);
+	return error_exit_code(ERROR_NOT_FOUND);
 }
 
-/* Shows the holders, and asks. The lock may change hands while the person thinks, so only those
- * that were shown lose it. */
-static int revoke_shown(const struct cli *c, struct chubby_operator *o,
-			const struct wire_lock_status *lock, uint32_t *revoked)
+/* Revokes the grants that were seen. A master of an earlier version ignores `granted_until`, so the
+ * requests also name the sessions, unless --yes would need many of them. */
+static int revoke_seen(struct revocation *v)
 {
+	const struct wire_lock_status *lock = &v->seen.status;
 	int status = 0;
 
+	if (v->cli->yes && lock->holder_count != 1)
+		return revoke_of(v, (struct session_id){0});
+	for (uint32_t i = 0; i < lock->holder_count && status == 0; i++)
+		status = revoke_of(v, lock->holders[i].session);
+	return status;
+}
+
+static bool is_agreed(const struct cli *c, const struct wire_lock_status *lock)
+{
+	if (c->yes || lock->holder_count == 0)
+		return true;
 	for (uint32_t i = 0; i < lock->holder_count; i++)
 		print_holder(c->arguments[0], &lock->holders[i]);
-	if (!is_confirmed("Its work may be stopped in the middle. Revoke the lock?"))
-		return EXIT_NOBODY;
-	for (uint32_t i = 0; i < lock->holder_count && status == 0; i++)
-		status = revoke_of(c, o, lock->holders[i].session, revoked);
-	if (status == 0 && *revoked == 0) {
-		say("%s: that holder has given the lock back meanwhile; nothing was changed",
-		    c->arguments[0]);
-		return EXIT_NOBODY;
-	}
-	return status;
+	return is_confirmed("Its work may be stopped in the middle. Revoke the lock?");
 }
 
-static int revoke_asking(const struct cli *c, struct chubby_operator *o, uint32_t *revoked)
+static int report(const struct revocation *v)
 {
-	struct whole_lock lock;
-	struct arena arena;
-	int status;
-
-	lock_arena_init(&arena);
-	status = lock_fetch(c, o, bytes_of_text(c->arguments[0]), &arena, &lock);
-	if (status == 0 && lock.status.holder_count > 0)
-		status = revoke_shown(c, o, &lock.status, revoked);
-	arena_release(&arena);
-	return status;
-}
-
-static int report(const struct cli *c, uint32_t revoked)
-{
+	const struct cli *c = v->cli;
 	const char *path = c->arguments[0];
+	const uint32_t holders = v->seen.status.holder_count;
+	const uint32_t revoked = v->was_repeated ? holders : v->revoked;
 	int status = 0;
 
 	if (c->json)
 		status = print_json(json_pack("{s:o, s:I}", "path",
 					      json_of_bytes(bytes_of_text(path)), "revoked",
 					      (json_int_t)revoked));
+	else if (revoked == 0 && holders > 0)
+		say("%s: that holder has given the lock back meanwhile; nothing was changed", path);
 	else if (revoked == 0)
 		say("%s: nobody holds this lock", path);
 	else
 		say("%s: revoked; the next one gets it after the lock-delay (`chubby who %s`)",
 		    path, path);
-	if (revoked == 0)
+	if (holders == 0)
 		hint_at_locks_below(c, false);
 	return revoked == 0 ? EXIT_NOBODY : status;
 }
 
 int command_revoke(const struct cli *c)
 {
-	struct chubby_operator *o;
-	uint32_t revoked = 0;
+	struct revocation v = {.cli = c};
+	struct arena arena;
 	int status;
 
 	if (c->reason != NULL && strlen(c->reason) > WIRE_NAME_MAX_BYTES) {
@@ -110,11 +117,16 @@ int command_revoke(const struct cli *c)
 	}
 	if (!c->yes && !can_ask("revoke"))
 		return EXIT_USAGE;
-	status = operator_connect(c, &o);
+	status = operator_connect(c, &v.master);
 	if (status != 0)
 		return status;
-	status = c->yes ? revoke_of(c, o, (struct session_id){0}, &revoked)
-			: revoke_asking(c, o, &revoked);
-	operator_close(o);
-	return status != 0 ? status : report(c, revoked);
+	lock_arena_init(&arena);
+	status = lock_fetch(c, v.master, bytes_of_text(c->arguments[0]), &arena, &v.seen);
+	if (status == 0)
+		status = is_agreed(c, &v.seen.status) ? revoke_seen(&v) : EXIT_NOBODY;
+	operator_close(v.master);
+	if (status == 0)
+		status = report(&v);
+	arena_release(&arena);
+	return status;
 }

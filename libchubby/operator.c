@@ -42,6 +42,7 @@ struct chubby_operator {
 		struct caller *caller; /* owned; NULL until it is used */
 	} known[ADDRESSES_MAX];        /* the list's servers first, in its order */
 	uint32_t master;               /* the last server that answered as master */
+	uint32_t attempts;             /* of the last operator_call() */
 };
 
 enum error operator_open(const char *servers, const char *cell,
@@ -392,11 +393,13 @@ enum error operator_call(struct chubby_operator *o, const struct request *r, boo
 	uint32_t at = any_replica ? 0 : o->master, vain = 0;
 	struct search search = {.turn = at};
 
+	o->attempts = 0;
 	while (clock_now_ns() < until_ns) {
 		struct timespec pause = {.tv_nsec = ROUND_PAUSE_NS};
 		struct reply reply = {0};
 		uint32_t next = at;
 
+		o->attempts++;
 		switch (attempt(o, at, r, until_ns, arena, &reply, &next)) {
 		case ATTEMPT_DONE:
 			o->master = at;
@@ -424,4 +427,9 @@ enum error operator_call(struct chubby_operator *o, const struct request *r, boo
 			nanosleep(&pause, NULL);
 	}
 	return nobody(&search, o, ret_error);
+}
+
+bool operator_call_was_repeated(const struct chubby_operator *o)
+{
+	return o->attempts > 1;
 }

@@ -40,11 +40,15 @@ MUST_USE CHUBBY_API enum error operator_open(const char *servers, const char *ce
 CHUBBY_API void operator_close(struct chubby_operator *o);
 
 /* Sends `r` to the master (or, with `any_replica`, to whichever answers first), following
- * NOT_MASTER answers until the deadline; UNAVAILABLE says which servers did not answer. */
+ * NOT_MASTER answers until the deadline; UNAVAILABLE says which servers did not answer. The request
+ * is sent again if an answer is late, so a second copy of it must do no harm. */
 MUST_USE CHUBBY_API enum error operator_call(struct chubby_operator *o, const struct request *r,
 					     bool any_replica, int64_t timeout_ns,
 					     struct arena *arena, struct reply *ret_reply,
 					     struct chubby_error *ret_error);
+/* Returns whether the last operator_call() sent its request more than once. Then an attempt may
+ * have taken effect of which the answer says nothing. */
+CHUBBY_API bool operator_call_was_repeated(const struct chubby_operator *o);
 /* Sends `r` to one server, by its position in the list. UNAVAILABLE comes with a sentence about
  * the server. */
 MUST_USE CHUBBY_API enum error operator_call_server(struct chubby_operator *o, uint32_t server,

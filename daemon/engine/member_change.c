@@ -215,6 +215,11 @@ static bool left_just_now(const struct engine *e, struct replica_id replica)
 	return false;
 }
 
+static bool is_at_other_address(const struct engine_member *m, struct bytes expected)
+{
+	return expected.size > 0 && !bytes_equal(expected, bytes_of_text(m->peer_address));
+}
+
 /* Checks that all replicas can read the newest format of the log: older versions cannot. A replica
  * that is away may come back as an older version, unless an operator says that it is `gone` for
  * ever. */
@@ -280,6 +285,12 @@ static enum error change(struct engine *e, int64_t now_ns, struct member_plan *p
 			return ERROR_EXISTS;
 		if (m == NULL)
 			return refuse_unknown(e, *ret_who);
+		if (is_at_other_address(m, r->change_member.peer_address))
+			return member_refuse(
+				e, ERROR_GUARD_FAILED,
+				"replica %u is at %s now: it has moved, or a new member "
+				"has got its number; see `chubby member list`",
+				m->replica.n, m->peer_address);
 		plan_remove(plan, m);
 		if (plan->count == 0)
 			return member_refuse(e, ERROR_GUARD_FAILED,

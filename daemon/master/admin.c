@@ -295,6 +295,7 @@ void end_session_of_request(struct master *m, struct inbound *in)
 static void revoke_holds(struct master *m, struct inbound *in, const struct node *n)
 {
 	struct session_id who = in->r->revoke_lock.session;
+	const uint64_t until = in->r->revoke_lock.granted_until;
 	struct reply none = {.kind = MESSAGE_REVOKE_LOCK};
 	uint32_t count = n->lock == NULL ? 0 : n->lock->holder_count, revoked = 0;
 	struct bytes reason = BYTES_NONE;
@@ -305,7 +306,8 @@ static void revoke_holds(struct master *m, struct inbound *in, const struct node
 		const struct lock_holder *h = &n->lock->holders[i];
 		struct bytes text;
 
-		if (who.n != 0 && h->session.n != who.n)
+		if ((who.n != 0 && h->session.n != who.n) ||
+		    (until != 0 && h->grant.revision.n > until))
 			continue;
 		text = revocation_note(m, in, h);
 		if (revoked == 0 && cell_meta(m->cell)->format >= CELL_FORMAT_HISTORY)
@@ -345,10 +347,11 @@ void revoke_applied(struct master *m, const struct open_call *c, const struct re
 {
 	struct reply out = {.kind = MESSAGE_REVOKE_LOCK};
 
-	if (r->error != ERROR_OK) {
+	/* The last hold may have ended meanwhile, also by an earlier attempt of the same caller. */
+	if (r->error != ERROR_OK && r->error != ERROR_NOT_FOUND) {
 		reply_error(m, c->call, MESSAGE_REVOKE_LOCK, r->error, NULL);
 		return;
 	}
-	out.revoke_lock.revoked = (uint32_t)c->ticket;
+	out.revoke_lock.revoked = (uint32_t)c->ticket - (r->error == ERROR_NOT_FOUND);
 	reply_with(m, c->call, false, &out);
 }

@@ -336,6 +336,7 @@ struct request {
 			struct bytes path;
 			struct session_id session;
 			struct bytes reason;
+			uint64_t granted_until; /* a revision; 0: any */
 		} revoke_lock;
 		struct {
 			struct replica_id to;

@@ -244,6 +244,7 @@ static const struct field revoke_lock_rows[] = {
 	TEXT(RevokeLockRequest, path, request, revoke_lock.path, WIRE_PATH_MAX_BYTES),
 	U64(RevokeLockRequest, session_id, request, revoke_lock.session),
 	SHOWN(RevokeLockRequest, reason, request, revoke_lock.reason, WIRE_NAME_MAX_BYTES),
+	U64(RevokeLockRequest, granted_until, request, revoke_lock.granted_until),
 };
 
 static const struct field transfer_master_rows[] = {

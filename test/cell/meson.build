@@ -66,7 +66,7 @@ test('backup', python, args: files('backup_test.py'), suite: 'cell', timeout: 30
   env: cell_env, depends: [shelf_shim, cell_worker, chubbyd_exe, chubby_exe])
 # The command line tool: its commands, completion in the shells, the examples of its manual page,
 # its settings and the daemon's.
-foreach name, seconds : {'access': 120, 'cli': 240, 'completion': 120, 'jobs': 60, 'log': 180, 'man': 180, 'pki': 60, 'service': 60, 'settings': 60, 'standard': 120, 'terminal': 60}
+foreach name, seconds : {'access': 120, 'cli': 240, 'completion': 120, 'jobs': 60, 'log': 180, 'man': 180, 'pki': 60, 'sent_again': 120, 'service': 60, 'settings': 60, 'standard': 120, 'terminal': 60}
   test(name, python, args: files(name + '_test.py'), suite: 'cell', timeout: seconds,
     priority: 1, env: cell_env, depends: [chubbyd_exe, chubby_exe])
 endforeach

@@ -290,6 +290,40 @@ static void ended_while_unmarked(void **state)
 	world_free(&w);
 }
 
+/* Property: a revocation that names a revision takes no later grant, however often it is sent, and
+ * a copy of it that waits beside the first one is no error. */
+static void revoke_sent_again(void **state)
+{
+	struct request r = {.kind = MESSAGE_REVOKE_LOCK};
+	struct request acquire = {.kind = MESSAGE_ACQUIRE, .acquire.mode = WIRE_LOCK_EXCLUSIVE};
+	struct call_id first, second;
+	struct world w;
+
+	(void)state;
+	world_new(&w);
+	world_begin(&w);
+	for (uint64_t i = 1; i <= 2; i++) {
+		acquire.session = world_session(&w, i);
+		acquire.handle = world_open(&w, acquire.session, "/ls/local/x", 1);
+		assert_int_equal(world_call(&w, i, &acquire)->acquire.grant.present, i == 1);
+	}
+	r.revoke_lock.path = bytes_of_text("/ls/local/x");
+	r.revoke_lock.granted_until = cell_meta(w.cell)->revision.n;
+	w.hold = true;
+	first = world_send(&w, 0, &r);
+	second = world_send(&w, 0, &r);
+	w.hold = false;
+	world_take(&w);
+	assert_int_equal(world_answer(&w, first)->reply.revoke_lock.revoked, 1);
+	assert_int_equal(world_answer(&w, second)->reply.error, ERROR_OK);
+	assert_int_equal(world_answer(&w, second)->reply.revoke_lock.revoked, 0);
+	world_fail_over(&w);
+	assert_int_equal(world_call(&w, 0, &r)->revoke_lock.revoked, 0);
+	assert_int_equal(cell_node_at(w.cell, bytes_of_text("/x"))->lock->holders[0].session.n,
+			 acquire.session.n);
+	world_free(&w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -297,6 +331,7 @@ int main(void)
 		cmocka_unit_test(pages_of_locks),        cmocka_unit_test(pages_of_large_locks),
 		cmocka_unit_test(arguments_stay_unseen), cmocka_unit_test(pages_of_sessions),
 		cmocka_unit_test(revoke_by_session),     cmocka_unit_test(ended_while_unmarked),
+		cmocka_unit_test(revoke_sent_again),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
