@@ -64,6 +64,7 @@
 #define CELL_FORMAT_HISTORY 5
 #define CELL_FORMAT_CIRCLES 5
 #define CELL_FORMAT_ORIGINS 5 /* an entry that concerns caches is bound to its origin_epoch */
+#define CELL_FORMAT_SHARES 6  /* a full history evicts from the principal that uses most of it */
 #define CELL_CACHE_LEASE_MAX_NS (60 * NS_PER_S)
 #define CELL_CACHED_NAMES_BYTES 128
 #define CELL_NUMBER_DIGITS 20     /* of a numbered node */

@@ -59,10 +59,18 @@ bool cell_history_has_excess(const struct cell *c, int64_t wall_unix_ms)
 		 oldest->last.ended_unix_ms < wall_unix_ms - limits.age_ms));
 }
 
+static struct page_entry *page_to_remove(struct cell *c)
+{
+	if (c->meta.format >= CELL_FORMAT_SHARES &&
+	    c->history->totals.size_bytes > cell_history_limits(c).size_bytes)
+		return largest_share_oldest_page(c->history);
+	return TAILQ_FIRST(&c->history->by_age);
+}
+
 static void remove_excess(struct cell *c, uint32_t pages)
 {
 	while (pages-- > 0 && cell_history_has_excess(c, c->meta.wall_unix_ms))
-		page_remove(c, TAILQ_FIRST(&c->history->by_age));
+		page_remove(c, page_to_remove(c));
 }
 
 /* Removes the first pages of a path, as long as the others have enough holds. */

@@ -3,6 +3,7 @@
  *
  *   history.c        notes a hold, and keeps the limits
  *   history_pages.c  the pages and their indexes; loads and checks them
+ *   history_shares.c which page is removed when the history is too large
  *   history_holds.c  the bytes of a hold in a page
  *   history_find.c   answers questions
  *
@@ -10,7 +11,7 @@
  * cost a busy lock two statements of SQLite for each release. Only the last page of a path grows,
  * and pages are removed as a whole.
  *
- * All pages stand in one list, in the order of their last holds. So the page that has to go next is
+ * All pages stand in one list, in the order of their last holds. So the page that is too old next is
  * the first one of that list, and it is also the first one of its path.
  */
 #ifndef CHUBBY_CELL_HISTORY_H
@@ -26,6 +27,9 @@
 TAILQ_HEAD(page_list, page_entry);
 RB_HEAD(page_tree, page_entry);
 RB_HEAD(path_tree, path_history);
+RB_HEAD(share_path_tree, path_history);
+RB_HEAD(share_name_tree, history_share);
+RB_HEAD(share_size_tree, history_share);
 
 /* The numbers of a hold from which the next one in its page is counted; zero before the first. */
 struct hold_base {
@@ -55,12 +59,22 @@ struct path_history {
 	struct bytes path; /* follows in the same memory */
 	struct page_list pages;
 	uint64_t holds;
+	uint64_t size_bytes; /* of its pages */
+	RB_ENTRY(path_history) in_share;
+	/* What its share knows of it. */
+	struct {
+		struct history_share *share; /* NULL: none yet */
+		uint64_t size_bytes;
+		uint64_t oldest; /* number of the last hold in its first page */
+	} counted;
 };
 
 struct history {
 	struct page_tree pages; /* owned */
 	struct path_tree paths; /* owned */
 	struct page_list by_age;
+	struct share_name_tree shares; /* owned */
+	struct share_size_tree shares_by_size;
 	struct history_totals totals;
 };
 
@@ -90,6 +104,16 @@ MUST_USE enum error page_load(struct cell *c, const struct history_page *stored)
 void pages_link(struct cell *c);
 /* Returns NULL, or what is wrong with the pages (C8). */
 const char *pages_check(const struct cell *c);
+
+/* ---- history_shares.c ---------------------------------------------------------------------- */
+
+/* Counts a path for the share to which its last hold belongs. */
+void share_assign(struct history *h, struct path_history *of, const struct past_hold *last);
+/* Tell the share that the path has lost a page, or that the path is gone. */
+void share_update(struct history *h, struct path_history *of);
+void share_leave(struct history *h, struct path_history *of);
+/* The history must not be empty. */
+struct page_entry *largest_share_oldest_page(struct history *h);
 
 /* ---- history.c ----------------------------------------------------------------------------- */
 

@@ -49,6 +49,7 @@ void history_free(struct history *h)
 	}
 	while ((of = RB_ROOT(&h->paths)) != NULL) {
 		RB_REMOVE(path_tree, &h->paths, of);
+		share_leave(h, of);
 		free(of);
 	}
 	free(h);
@@ -88,6 +89,18 @@ static uint64_t page_cost_bytes(const struct page_entry *p)
 	return 320 + 2 * size + (size > SMALL_PAGE_BYTES ? BLOCK_BYTES : 0);
 }
 
+static void page_size_add(struct cell *c, const struct page_entry *p)
+{
+	c->history->totals.size_bytes += page_cost_bytes(p);
+	p->of->size_bytes += page_cost_bytes(p);
+}
+
+static void page_size_subtract(struct cell *c, const struct page_entry *p)
+{
+	c->history->totals.size_bytes -= page_cost_bytes(p);
+	p->of->size_bytes -= page_cost_bytes(p);
+}
+
 static struct path_history *path_history_ensure(struct cell *c, struct bytes path)
 {
 	struct path_history *of = path_history_find(c, path);
@@ -115,7 +128,7 @@ static struct page_entry *page_new(struct cell *c, struct path_history *of, uint
 	p->from_unix_ms = INT64_MAX;
 	p->to_unix_ms = INT64_MIN;
 	CHECK(RB_INSERT(page_tree, &c->history->pages, p) == NULL);
-	c->history->totals.size_bytes += page_cost_bytes(p);
+	page_size_add(c, p);
 	return p;
 }
 
@@ -132,10 +145,10 @@ static void page_add_bytes(struct cell *c, struct page_entry *p, struct bytes mo
 
 	if (data == NULL || room_for(holds->size + more.size) != room_for(holds->size))
 		data = mem_realloc_array(data, room_for(holds->size + more.size), 1);
-	c->history->totals.size_bytes -= page_cost_bytes(p);
+	page_size_subtract(c, p);
 	memcpy(data + holds->size, more.data, more.size);
 	*holds = (struct bytes){data, holds->size + more.size};
-	c->history->totals.size_bytes += page_cost_bytes(p);
+	page_size_add(c, p);
 }
 
 static void page_count_hold(struct cell *c, struct page_entry *p, const struct past_hold *hold)
@@ -178,6 +191,7 @@ struct path_history *pages_append(struct cell *c, struct bytes path, const struc
 	page_add_bytes(c, p, (struct bytes){bytes, size});
 	page_count_hold(c, p, hold);
 	page_touch(c, &p->page, &p->row);
+	share_assign(c->history, of, hold);
 	return of;
 }
 
@@ -193,11 +207,14 @@ void page_remove(struct cell *c, struct page_entry *p)
 	row_forget(c, ROW_PAGE, p->page.first, &p->row);
 	of->holds -= p->count;
 	h->totals.holds -= p->count;
-	h->totals.size_bytes -= page_cost_bytes(p);
-	if (of->holds == 0) {
+	page_size_subtract(c, p);
+	if (of->holds > 0) {
+		share_update(h, of);
+	} else {
 		if (p->last.ended_unix_ms > c->meta.history.forgotten_unix_ms)
 			c->meta.history.forgotten_unix_ms = p->last.ended_unix_ms;
 		RB_REMOVE(path_tree, &h->paths, of);
+		share_leave(h, of);
 		free(of);
 	}
 	owned_free(&p->page.holds);
@@ -235,6 +252,19 @@ static int compare_ages(const void *left, const void *right)
 	return a < b ? -1 : a > b;
 }
 
+static void shares_link(struct cell *c)
+{
+	struct path_history *of;
+
+	RB_FOREACH(of, path_tree, &c->history->paths) {
+		struct past_hold holds[HISTORY_PAGE_HOLDS_MAX];
+		const uint32_t count = holds_read(TAILQ_LAST(&of->pages, page_list)->page.holds,
+						  holds);
+
+		share_assign(c->history, of, &holds[count - 1]);
+	}
+}
+
 void pages_link(struct cell *c)
 {
 	struct page_entry **all, *p;
@@ -252,6 +282,7 @@ void pages_link(struct cell *c)
 		TAILQ_INSERT_TAIL(&all[i]->of->pages, all[i], in_path);
 	}
 	free(all);
+	shares_link(c);
 }
 
 const char *pages_check(const struct cell *c)

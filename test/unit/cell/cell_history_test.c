@@ -195,6 +195,62 @@ static void the_size_is_never_exceeded(void **state)
 	assert_true(find(f, "/1") == 0 && complete_after(f, "/1") >= 2015);
 }
 
+/* Ends a hold on each of 200 new paths, which fill a history of the least size twice. */
+static void flood(struct fixture *f, const char *principal, int name_bytes, size_t owner_bytes)
+{
+	static const uint8_t owner[CELL_TEXT_MAX_BYTES];
+	const struct entry create = {.kind = ENTRY_SESSION_CREATE,
+				     .session_create.principal = bytes_of_text(principal)};
+	const struct session_id s = apply(f, &create).session;
+
+	for (int i = 0; i < 200; i++) {
+		char path[CELL_PATH_MAX_BYTES];
+		struct entry e;
+
+		snprintf(path, sizeof(path), "/%0*llu", name_bytes,
+			 (unsigned long long)cell_meta(f->cell)->revision.n);
+		e = acquire_entry(s, make_file(f, path), 1, LOCK_EXCLUSIVE);
+		e.acquire.owner = (struct bytes){owner, owner_bytes};
+		assert_int_equal(apply(f, &e).error, ERROR_OK);
+		release(f, s, e.acquire.instance, 1);
+	}
+	assert_true(cell_history_totals(f->cell).size_bytes <= HISTORY_SIZE_MIN_BYTES);
+}
+
+/* The flood comes from another principal, or has long holds. */
+static void a_flood_evicts_its_own_holds(void **state)
+{
+	struct fixture *f = *state, copy;
+	const struct session_id s = make_session(f);
+	const uint64_t lock = make_file(f, "/nightly");
+
+	set_limits(f, (struct history_limits){.holds = 100, .size_bytes = HISTORY_SIZE_MIN_BYTES});
+	for (int64_t day = 1; day <= 10; day++)
+		hold_at(f, s, lock, day * DAY_MS);
+	flood(f, "mallory", 150, 0);
+	copy = (struct fixture){.cell = reload(f->cell)};
+	flood(f, "alice", 200, 200);
+	assert_true(find(f, "/nightly") == 10 && complete_after(f, "/nightly") == 0);
+	/* A replica that has loaded its state evicts the same pages. */
+	flood(&copy, "alice", 200, 200);
+	assert_true(digest_equal(cell_digest(copy.cell), cell_digest(f->cell)));
+	cell_free(copy.cell);
+	flood(f, "alice", 150, 0);
+	assert_true(find(f, "/nightly") == 0 && complete_after(f, "/nightly") >= 10 * DAY_MS);
+}
+
+/* Replicas of the former version evict by age alone, so all others must do the same. */
+static void a_cell_of_format_5_evicts_by_age(void **state)
+{
+	struct fixture *f = *state;
+
+	cell_raise_format(f->cell, CELL_FORMAT_HISTORY);
+	set_limits(f, (struct history_limits){.holds = 100, .size_bytes = HISTORY_SIZE_MIN_BYTES});
+	hold_at(f, make_session(f), make_file(f, "/nightly"), DAY_MS);
+	flood(f, "mallory", 150, 0);
+	assert_int_equal(find(f, "/nightly"), 0);
+}
+
 static void old_holds_go_in_portions(void **state)
 {
 	struct fixture *f = *state;
@@ -329,6 +385,9 @@ int main(void)
 		CASE(a_multi_that_is_undone_leaves_nothing),
 		CASE(a_busy_lock_loses_only_its_own_holds),
 		CASE(the_size_is_never_exceeded),
+		CASE(a_flood_evicts_its_own_holds),
+		cmocka_unit_test_setup_teardown(a_cell_of_format_5_evicts_by_age, fixture_setup,
+						fixture_teardown),
 		CASE(old_holds_go_in_portions),
 		cmocka_unit_test_setup_teardown(the_history_knows_when_it_was_not_kept,
 						fixture_setup, fixture_teardown),
