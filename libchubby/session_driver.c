@@ -102,15 +102,13 @@ static void unimplemented_explain(struct chubby_call *c)
 	c->says_all = true;
 }
 
-/* Ends a call. `arena` is the one of the answer; NULL: the call was never sent. */
+/* Ends a call. `was_sent` is false if the session core has never seen it. */
 static void call_done(struct chubby *cell, struct chubby_call *c, const struct reply *r,
-		      struct arena *arena)
+		      bool was_sent)
 {
 	c->error = r->error;
 	if (r->error == ERROR_OK) {
 		c->reply = *r;
-		c->arena = *arena;
-		arena_init(arena, TRANSPORT_ARENA_MAX_BYTES);
 	} else {
 		snprintf(c->message, sizeof(c->message), "%.*s", (int)r->message.size,
 			 r->message.size > 0 ? (const char *)r->message.data : "");
@@ -119,7 +117,7 @@ static void call_done(struct chubby *cell, struct chubby_call *c, const struct r
 	if (r->error == ERROR_UNIMPLEMENTED)
 		unimplemented_explain(c);
 	cache_call_answered(c, r);
-	holds_answered(cell, c, arena != NULL);
+	holds_answered(cell, c, was_sent);
 	client_call_answered(c); /* from here on the call may be gone */
 }
 
@@ -212,9 +210,17 @@ static void watches_accept(struct chubby *cell, const struct session_action *act
 	}
 }
 
-/* Carries out the actions of the session core. A successful answer takes the arena of its
- * message. */
-static void actions_carry_out(struct chubby *cell, struct arena *arena)
+/* Gives the call the memory of the message that answers it. */
+static void message_hand_over(struct chubby_call *c, struct arena *message)
+{
+	CHECK(message != NULL);
+	c->arena = *message;
+	arena_init(message, TRANSPORT_ARENA_MAX_BYTES);
+}
+
+/* Carries out the actions of the session core. `message` is the arena of the message that has led
+ * to them; NULL: there was none. */
+static void actions_carry_out(struct chubby *cell, struct arena *message)
 {
 	uint32_t count;
 	const struct session_action *actions = session_actions(cell->session, &count);
@@ -244,7 +250,9 @@ static void actions_carry_out(struct chubby *cell, struct arena *arena)
 			request_send(cell, a);
 			break;
 		case SESSION_DONE:
-			call_done(cell, a->context, &a->reply, arena);
+			if (a->takes_message)
+				message_hand_over(a->context, message);
+			call_done(cell, a->context, &a->reply, true);
 			break;
 		case SESSION_NEWS:
 			state_tell(cell, a);
@@ -272,12 +280,9 @@ static void actions_carry_out(struct chubby *cell, struct arena *arena)
 static void watch_begin_here(struct chubby *cell, struct chubby_call *c)
 {
 	const struct reply accepted = {.kind = MESSAGE_WATCH};
-	struct arena none;
 
-	arena_init(&none, TRANSPORT_ARENA_MAX_BYTES);
 	watch_accepted(cell, c);
-	call_done(cell, c, &accepted, &none);
-	arena_release(&none);
+	call_done(cell, c, &accepted, false);
 }
 
 static void call_begin(struct chubby *cell, int64_t now_ns, struct chubby_call *c)
@@ -294,7 +299,7 @@ static void call_begin(struct chubby *cell, int64_t now_ns, struct chubby_call *
 	/* A call that was posted behind a poison is not ended by that, so this is checked here
 	 * as well. */
 	if (client_call_is_cancelled(c))
-		call_done(cell, c, &cancelled, NULL);
+		call_done(cell, c, &cancelled, false);
 	else if (c->watch.flags != 0 && !watch_needs_cell(cell, c))
 		watch_begin_here(cell, c);
 	else
@@ -322,15 +327,6 @@ static bool post_handle(struct chubby *cell, int64_t now_ns, struct post *p)
 	return false;
 }
 
-static void without_arena(struct chubby *cell)
-{
-	struct arena none;
-
-	arena_init(&none, TRANSPORT_ARENA_MAX_BYTES);
-	actions_carry_out(cell, &none);
-	arena_release(&none);
-}
-
 /* Returns the time for the next input of the core. If the cache lease is over by then, the spare
  * handles are closed first, and as of its end: the process may have stood still for so long that
  * the core would let a session with handles expire. */
@@ -342,7 +338,7 @@ static int64_t input_time(struct chubby *cell)
 	while (now_ns >= due_ns && (c = spare_handle_closing(cell)) != NULL) {
 		/* The core's time must not go back. */
 		call_begin(cell, due_ns > cell->input_ns ? due_ns : cell->input_ns, c);
-		without_arena(cell);
+		actions_carry_out(cell, NULL);
 	}
 	cell->input_ns = now_ns;
 	return now_ns;
@@ -357,7 +353,7 @@ static void posts_handle(struct chubby *cell)
 
 		if (!post_handle(cell, input_time(cell), p))
 			free(p);
-		without_arena(cell);
+		actions_carry_out(cell, NULL);
 		p = next;
 	}
 }
@@ -384,7 +380,7 @@ void session_driver_posted(struct chubby *cell)
 		transport_user_secure(cell->member.user, cell->tls);
 		if (library_thread_recall(cell, cell_id))
 			session_agree(cell->session, cell_id);
-		without_arena(cell);
+		actions_carry_out(cell, NULL);
 	}
 	link_activity_tell(cell, clock_now_ns());
 	posts_handle(cell);
@@ -422,7 +418,7 @@ void session_driver_tick(struct chubby *cell)
 
 	link_activity_tell(cell, now_ns);
 	session_tick(cell->session, now_ns);
-	without_arena(cell);
+	actions_carry_out(cell, NULL);
 }
 
 int64_t session_driver_next_tick(const struct chubby *cell)
@@ -451,7 +447,7 @@ void session_driver_end(struct chubby *cell)
 		if (late.error == ERROR_OK)
 			late.error = ERROR_CANCELLED;
 		if (p->kind == POST_CALL)
-			call_done(cell, p->call, &late, NULL);
+			call_done(cell, p->call, &late, false);
 		else if (p->kind == POST_CANCEL)
 			client_call_cancel_answered(p->call);
 		else

@@ -9,7 +9,8 @@
 
 /* ---- completion ----------------------------------------------------------------------------- */
 
-void caller_told(struct session *s, struct call *c, const struct reply *r)
+static void caller_tell(struct session *s, struct call *c, const struct reply *r,
+			bool takes_message)
 {
 	struct session_action *a;
 
@@ -23,6 +24,21 @@ void caller_told(struct session *s, struct call *c, const struct reply *r)
 	a->context = c->context;
 	a->reply = *r;
 	a->reply.cachable = cache_may_keep(s, c, r);
+	a->takes_message = takes_message;
+}
+
+void caller_told(struct session *s, struct call *c, const struct reply *r)
+{
+	caller_tell(s, c, r, r->error == ERROR_OK);
+}
+
+void caller_told_ok(struct session *s, struct call *c)
+{
+	struct reply ok = {.kind = c->request.kind};
+
+	if (ok.kind == MESSAGE_ACQUIRE)
+		ok.acquire.grant.present = true;
+	caller_tell(s, c, &ok, false);
 }
 
 void call_complete(struct session *s, struct call *c, const struct reply *r)
@@ -37,6 +53,8 @@ void call_fail(struct session *s, struct call *c, enum error e, const char *text
 
 	if (text != NULL)
 		r.message = bytes_of_text(text);
+	if (e == ERROR_OK)
+		caller_told_ok(s, c);
 	call_complete(s, c, &r);
 }
 
@@ -329,9 +347,7 @@ static void call_deadline(struct session *s, struct call *c, const char *text)
 		acquire_deadline(s, c);
 	} else if (c->request.kind == MESSAGE_CLOSE) {
 		/* The caller gets its answer now, and the Close goes on without it. */
-		struct reply ok = {.kind = MESSAGE_CLOSE};
-
-		caller_told(s, c, &ok);
+		caller_told_ok(s, c);
 		call_deadline_set(s, c, TIME_NEVER);
 	} else {
 		call_abandon(s, c, call_fate(s, c), text);

@@ -130,6 +130,9 @@ struct session_action {
 	struct request request;
 	void *context;
 	struct reply reply;
+	/* DONE: `reply` points into the message that is being handled, and no later action does.
+	 * So the caller may keep that memory. Other successful replies point to nothing. */
+	bool takes_message;
 	struct wire_event event;
 	enum session_state state;
 	enum error reason;

@@ -374,8 +374,11 @@ void numbers_forget(struct session *s);
 /* Tells the caller, and ends the call. */
 void call_complete(struct session *s, struct call *c, const struct reply *r);
 void call_fail(struct session *s, struct call *c, enum error e, const char *text);
-/* Tells the caller alone. */
+/* Tells the caller alone. A successful reply must come from the message that is being handled. */
 void caller_told(struct session *s, struct call *c, const struct reply *r);
+/* Tells the caller of a success that no message has brought. An acquire gets a grant without a
+ * name. */
+void caller_told_ok(struct session *s, struct call *c);
 
 /* ---- undo.c ---- */
 /* Ends the call for its caller with `e`. A lock or a handle that the call may get is given back. */

@@ -147,12 +147,12 @@ static struct call *acquire_before(const struct session *s, struct bytes handle,
  * handle holds now does not come from that acquire. */
 static void claim_over(struct session *s, const struct call *later, struct bytes handle)
 {
-	struct reply gone = {.kind = MESSAGE_ACQUIRE};
 	struct call *c;
 
-	gone.acquire.grant.present = true; /* without the name of a grant */
-	while ((c = acquire_before(s, handle, later->id)) != NULL)
-		call_complete(s, c, &gone);
+	while ((c = acquire_before(s, handle, later->id)) != NULL) {
+		caller_told_ok(s, c);
+		call_free(s, c);
+	}
 }
 
 void claims_over(struct session *s, const struct call *later)

@@ -100,12 +100,15 @@ static void take_action(struct life *l, const struct session_action *a)
 static void take(struct life *l)
 {
 	const struct session_action *actions;
-	uint32_t count;
+	uint32_t count, takers = 0;
 	char text[256];
 
 	actions = session_actions(l->s, &count);
-	for (uint32_t i = 0; i < count; i++)
+	for (uint32_t i = 0; i < count; i++) {
+		takers += actions[i].takes_message;
 		take_action(l, &actions[i]);
+	}
+	CHECK(takers <= 1);
 	session_actions_done(l->s);
 	CHECK(session_invariants(l->s) == NULL);
 	session_trouble(l->s, text, sizeof(text));

@@ -212,6 +212,67 @@ static void try_without_an_answer(void **state)
 	end(&c);
 }
 
+/* A close gives up in the tick that comes with the answer to another call. */
+static void close_that_gives_up_takes_no_message(void **state)
+{
+	struct client c;
+	struct connected l;
+	int read, close;
+	uint64_t id;
+
+	(void)state;
+	begin(&c);
+	l = client_connect(&c);
+	call(&c, MESSAGE_GET_CONTENTS_AND_STAT, TIME_NEVER, &read);
+	id = sent(&c, MESSAGE_GET_CONTENTS_AND_STAT)->call_id;
+	call_by(&c, 3, MESSAGE_CLOSE, c.now + 100 * MS, &close);
+	c.now += 100 * MS;
+	refuse(&c, l.link, id, MESSAGE_GET_CONTENTS_AND_STAT, ERROR_OK);
+	assert_int_equal(done(&c, &close)->reply.error, ERROR_OK);
+	assert_false(done(&c, &close)->takes_message);
+	assert_true(done(&c, &read)->takes_message);
+	end(&c);
+}
+
+/* The grant of a later acquire shows that an earlier wait of the handle is over. */
+static void wait_that_is_over_takes_no_message(void **state)
+{
+	struct reply granted = {.kind = MESSAGE_ACQUIRE};
+	struct client c;
+	struct connected l;
+	int first, second;
+
+	(void)state;
+	granted.acquire.grant = a_grant();
+	begin(&c);
+	l = queued(&c, TIME_NEVER, &first);
+	call(&c, MESSAGE_ACQUIRE, TIME_NEVER, &second);
+	message(&c, l.link, sent(&c, MESSAGE_ACQUIRE)->call_id, &granted);
+	assert_int_equal(done(&c, &first)->reply.error, ERROR_OK);
+	assert_false(done(&c, &first)->takes_message);
+	assert_true(done(&c, &second)->takes_message);
+	end(&c);
+}
+
+/* The end of a session ends its closes with OK. */
+static void close_in_an_ended_session_takes_no_message(void **state)
+{
+	struct client c;
+	struct connected l;
+	int close;
+
+	(void)state;
+	begin(&c);
+	l = client_connect(&c);
+	opened(&c, l.link);
+	opened(&c, l.link);
+	call(&c, MESSAGE_CLOSE, TIME_NEVER, &close);
+	refuse(&c, l.link, 0, MESSAGE_SESSION_ENDED, ERROR_SESSION_EXPIRED);
+	assert_int_equal(done(&c, &close)->reply.error, ERROR_OK);
+	assert_false(done(&c, &close)->takes_message);
+	end(&c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -223,6 +284,9 @@ int main(void)
 		cmocka_unit_test(claims_wait_for_undo),
 		cmocka_unit_test(grant_in_jeopardy_is_not_believed),
 		cmocka_unit_test(try_without_an_answer),
+		cmocka_unit_test(close_that_gives_up_takes_no_message),
+		cmocka_unit_test(wait_that_is_over_takes_no_message),
+		cmocka_unit_test(close_in_an_ended_session_takes_no_message),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
