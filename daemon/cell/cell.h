@@ -65,6 +65,8 @@
 #define CELL_FORMAT_CIRCLES 5
 #define CELL_FORMAT_ORIGINS 5 /* an entry that concerns caches is bound to its origin_epoch */
 #define CELL_FORMAT_SHARES 6  /* a full history evicts from the principal that uses most of it */
+/* A multi grants no lock of a node that it deletes. */
+#define CELL_FORMAT_NO_LAST_GRANT 6
 #define CELL_CACHE_LEASE_MAX_NS (60 * NS_PER_S)
 #define CELL_CACHED_NAMES_BYTES 128
 #define CELL_NUMBER_DIGITS 20     /* of a numbered node */

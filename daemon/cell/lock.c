@@ -487,7 +487,9 @@ void lock_settle(struct cell *c, struct node_entry *n)
 {
 	struct lock_entry *l = lock_of(n);
 
-	while (l->lock.waiter_count > 0 && lock_admits(&l->lock, l->lock.waiters[0].mode))
+	/* A restore ends all sessions, so those that wait must not pass for holders on the way. */
+	while (!c->is_being_restored && l->lock.waiter_count > 0 &&
+	       lock_admits(&l->lock, l->lock.waiters[0].mode))
 		grant_head(c, n);
 	lock_touch(c, l);
 	used_lock_update(c, n);

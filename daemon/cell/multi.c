@@ -334,10 +334,25 @@ static void undo_all(struct multi *m)
 
 /* ---- the end that is seen outside ---------------------------------------------------------- */
 
+/* Returns whether the waiters of the step's lock lose their node in this multi. They must not be
+ * granted the lock before that: they could never use it, and the history would name them. */
+static bool waiters_lose_node(const struct multi *m, const struct step *step)
+{
+	if (m->c->meta.format < CELL_FORMAT_NO_LAST_GRANT)
+		return false;
+	for (const struct step *later = step + 1; later < m->steps + m->step_count; later++) {
+		if (later->kind == MULTI_DELETE && later->node == step->node)
+			return true;
+	}
+	return false;
+}
+
 /* Does what is seen outside, in the order of the operations. After a node's DELETE no step names
  * it. */
-static void finish_step(struct cell *c, struct step *step)
+static void finish_step(const struct multi *m, struct step *step)
 {
+	struct cell *c = m->c;
+
 	switch (step->kind) {
 	case MULTI_CREATE:
 		node_effect(c, EFFECT_NODE_CREATED, step->node);
@@ -355,7 +370,8 @@ static void finish_step(struct cell *c, struct step *step)
 		/* fall through */
 	case MULTI_ACQUIRE:
 		owned_free(&step->holder.owner);
-		lock_settle(c, step->node);
+		if (!waiters_lose_node(m, step))
+			lock_settle(c, step->node);
 		break;
 	default:
 		CHECK_UNREACHABLE("no operation");
@@ -444,7 +460,7 @@ enum error apply_multi(struct cell *c, const struct entry *e, struct result *r)
 	error = run(&m, r, &at);
 	if (error == ERROR_OK) {
 		for (uint32_t i = 0; i < m.step_count; i++)
-			finish_step(c, &m.steps[i]);
+			finish_step(&m, &m.steps[i]);
 	} else {
 		undo_all(&m);
 		*r = (struct result){.generation = at};

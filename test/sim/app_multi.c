@@ -174,6 +174,8 @@ static void exchange(struct world *w, struct sim_app *a, struct app_op *op, uint
 
 static void replace(struct sim_app *a, struct app_op *op, uint32_t node)
 {
+	if (a->handles[node].hold.held && a->handles[node].fencing_token % 2 == 0)
+		part(a, op, node, MULTI_RELEASE);
 	part(a, op, node, MULTI_DELETE);
 	part(a, op, node, MULTI_CREATE);
 }

@@ -1,6 +1,6 @@
 /*
  * The rule for the history of locks: it has each hold that an entry ends, once, with its true end,
- * and no other hold.
+ * and no other hold. No hold begins on a node that the same entry deletes.
  */
 #include "checker_model.h"
 
@@ -70,6 +70,18 @@ static void holds_check(struct world *w, const struct model *m, const struct cel
 	}
 }
 
+static void grants_check(struct world *w, const struct cell *c, const struct outcome *o)
+{
+	for (uint32_t i = 0; i < o->effect_count; i++) {
+		const struct effect *f = &o->effects[i];
+
+		if (f->kind == EFFECT_GRANTED && cell_node(c, f->instance) == NULL)
+			sim_fail(w,
+				 "session %llu only waited, and is granted a lock that is deleted",
+				 (unsigned long long)f->session.n);
+	}
+}
+
 void model_past_check(struct world *w, struct model *m, const struct cell *c, const struct entry *e,
 		      const struct outcome *o)
 {
@@ -84,5 +96,7 @@ void model_past_check(struct world *w, struct model *m, const struct cell *c, co
 
 		holds_check(w, m, c, e, o, (struct bytes){path, sizeof(path)});
 	}
+	if (cell_meta(c)->format >= CELL_FORMAT_NO_LAST_GRANT)
+		grants_check(w, c, o);
 	m->revision = cell_meta(c)->revision.n;
 }

@@ -148,6 +148,60 @@ static void a_multi_that_is_undone_leaves_nothing(void **state)
 	assert_int_equal(find(f, "/l"), 1);
 }
 
+/* Makes "/l", with a holder without a lock-delay and two waiters. Returns the holder. */
+static struct session_id holder_with_waiters(struct fixture *f)
+{
+	const uint64_t lock = make_file(f, "/l");
+	struct entry e = acquire_entry(make_session(f), lock, 1, LOCK_EXCLUSIVE);
+
+	e.acquire.lock_delay_ns = 0;
+	apply(f, &e);
+	for (int i = 0; i < 2; i++)
+		acquire(f, make_session(f), lock, 1, LOCK_EXCLUSIVE);
+	return e.session;
+}
+
+static void a_restore_makes_no_waiter_a_holder(void **state)
+{
+	struct fixture *f = *state;
+	const struct session_id holder = holder_with_waiters(f);
+
+	cell_become_successor(f->cell, &(struct cell_genesis){.format = CELL_FORMAT},
+			      (struct revision){1000}, (struct epoch){9});
+	assert_sound(f->cell);
+	assert_int_equal(find(f, "/l"), 1);
+	assert_true(found[0].session.n == holder.n && found[0].end == HOLD_RESTORED);
+}
+
+static void release_and_delete(struct fixture *f)
+{
+	const struct multi_op ops[] = {
+		{.kind = MULTI_RELEASE, .path = bytes_of_text("/l"), .handle = {1}},
+		{.kind = MULTI_DELETE, .path = bytes_of_text("/l")},
+	};
+	const struct entry e = {.kind = ENTRY_MULTI,
+				.session = holder_with_waiters(f),
+				.multi = {2, ops}};
+
+	assert_int_equal(apply(f, &e).error, ERROR_OK);
+}
+
+/* An older format keeps the grant, since replicas of the older version make it. */
+static void a_multi_that_deletes_makes_no_waiter_a_holder(void **state)
+{
+	struct fixture *f = *state;
+
+	cell_raise_format(f->cell, CELL_FORMAT_NO_LAST_GRANT - 1);
+	release_and_delete(f);
+	assert_int_equal(count_effects(f, EFFECT_GRANTED), 1);
+	assert_int_equal(find(f, "/l"), 2);
+	cell_raise_format(f->cell, CELL_FORMAT_NO_LAST_GRANT);
+	release_and_delete(f);
+	assert_int_equal(count_effects(f, EFFECT_GRANTED), 0);
+	assert_int_equal(count_effects(f, EFFECT_WAIT_ENDED), 2);
+	assert_true(find(f, "/l") == 3 && found[0].end == HOLD_RELEASED);
+}
+
 static void a_busy_lock_loses_only_its_own_holds(void **state)
 {
 	struct fixture *f = *state;
@@ -383,6 +437,9 @@ int main(void)
 		CASE(a_hold_is_told_with_all_that_is_known),
 		CASE(every_end_has_its_name),
 		CASE(a_multi_that_is_undone_leaves_nothing),
+		CASE(a_restore_makes_no_waiter_a_holder),
+		cmocka_unit_test_setup_teardown(a_multi_that_deletes_makes_no_waiter_a_holder,
+						fixture_setup, fixture_teardown),
 		CASE(a_busy_lock_loses_only_its_own_holds),
 		CASE(the_size_is_never_exceeded),
 		CASE(a_flood_evicts_its_own_holds),
