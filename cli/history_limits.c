@@ -78,10 +78,12 @@ static int limits_set(const struct cli *c, struct chubby_operator *o)
 	struct reply reply;
 	int status = with_limits(c, o, erasure_confirm);
 
-	if (status != 0)
-		return status;
-	status = history_ask(c, o, &r, &arena, &reply);
-	arena_release(&arena);
+	/* Each answer follows a batch of erased holds, so this ends. */
+	for (bool more = true; status == 0 && more;) {
+		status = history_ask(c, o, &r, &arena, &reply);
+		more = status == 0 && reply.set_history_limits.more;
+		arena_release(&arena);
+	}
 	return status;
 }
 

@@ -51,6 +51,7 @@ void master_begin(struct master *m, const struct moment *at)
 	m->epoch = cell_meta(m->cell)->epoch;
 	m->leader = m->config.self;
 	m->next_origin = 1;
+	m->history_batch = 0;
 	m->last_now_ns = at->now_ns;
 	m->raise_proposed = false;
 	m->reaped = 0;
@@ -207,6 +208,8 @@ void master_applied(struct master *m, const struct moment *at, const struct entr
 		unmark_applied(m, at, e, &outcome->result);
 	if (e->kind == ENTRY_LOCK_DELAY_END && e->origin_epoch.n == m->epoch.n)
 		lock_delay_end_applied(m);
+	if (e->kind == ENTRY_HISTORY_LIMITS)
+		history_limits_applied(m, at, e);
 	watches_tell_first(m);
 	digest_due(m, at);
 }

@@ -159,5 +159,17 @@ void history_expire(struct master *m, const struct moment *at)
 	struct entry e = {.kind = ENTRY_HISTORY_LIMITS};
 
 	if (cell_history_has_excess(m->cell, at->wall_unix_ms))
-		propose(m, at, &e);
+		m->history_batch = propose(m, at, &e);
+}
+
+bool history_has_excess(const struct master *m)
+{
+	return cell_history_has_excess(m->cell, cell_meta(m->cell)->wall_unix_ms);
+}
+
+void history_limits_applied(struct master *m, const struct moment *at, const struct entry *e)
+{
+	/* One batch follows the other, however many requests there are. */
+	if (e->origin_epoch.n == m->epoch.n && e->origin_number >= m->history_batch)
+		history_expire(m, at);
 }

@@ -361,6 +361,7 @@ struct master {
 	struct timer retry;
 	struct timer mark;
 	bool raise_proposed;
+	uint64_t history_batch; /* origin number of the latest entry of history_expire() */
 	const struct inbound *current_request; /* request that is handled now; NULL: none */
 	/* Caller of the request that the log has decided, and that is answered now; likewise. */
 	const struct subject *current_subject;
@@ -794,6 +795,10 @@ void history_request(struct master *m, struct inbound *in);
 void set_history_limits_request(struct master *m, struct inbound *in);
 /* Proposes an entry that removes old pages, if there are some. A busy cell needs none. */
 void history_expire(struct master *m, const struct moment *at);
+/* Returns whether the last entry has left pages that are beyond the limits. */
+bool history_has_excess(const struct master *m);
+/* Goes on removing such pages at once, since they may have texts that an operator wants gone. */
+void history_limits_applied(struct master *m, const struct moment *at, const struct entry *e);
 
 /* ---- deadlocks.c ----------------------------------------------------------------------------- */
 

@@ -217,6 +217,9 @@ void reply_to_result(struct master *m, const struct moment *at, const struct ope
 		if (out.error == ERROR_SESSION_EXPIRED)
 			out.error = ERROR_NOT_FOUND;
 		break;
+	case MESSAGE_SET_HISTORY_LIMITS:
+		out.set_history_limits.more = history_has_excess(m);
+		break;
 	case MESSAGE_CLOSE:
 		out.error = ERROR_OK; /* Close never fails */
 		break;

@@ -79,7 +79,7 @@ enum message_kind {
 	MESSAGE_JOIN,
 	MESSAGE_CHECK_ACCESS,
 	MESSAGE_HISTORY,
-	MESSAGE_SET_HISTORY_LIMITS, /* reply: only a revision */
+	MESSAGE_SET_HISTORY_LIMITS,
 	/* Pushed on a stream */
 	MESSAGE_WAIT_ENDED,
 	MESSAGE_SESSION_ENDED, /* reply.error says why; no body */
@@ -601,6 +601,9 @@ struct reply {
 			uint64_t total_holds, total_bytes;
 			int64_t now_unix_ms;
 		} history; /* with revision */
+		struct {
+			bool more;
+		} set_history_limits; /* with revision */
 		struct {
 			uint32_t count;
 			const struct wire_session_status *sessions;

@@ -194,6 +194,7 @@ static const struct field history_rows[] = {
 
 static const struct field set_history_limits_rows[] = {
 	REVISION(SetHistoryLimitsReply),
+	BOOL(SetHistoryLimitsReply, more, reply, set_history_limits.more),
 };
 
 static const struct field list_sessions_rows[] = {

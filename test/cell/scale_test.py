@@ -4,6 +4,7 @@ usage: scale_test.py [TEST...]
 
 These tests count. test/bench/scale has the times, with a million locks.
 """
+import json
 import os
 import re
 import sqlite3
@@ -61,6 +62,19 @@ def sizes_with(*limits: str) -> tuple[int, int, dict[str, float]]:
         return memory, (pages - free) * page_bytes, figures
 
 
+def history_is_erased() -> None:
+    """when history-limits has returned, the holds of 20,000 locks are gone, also from a backup"""
+    with cells.Cell(1, tls=False) as c:
+        with filled.locks(c, "/ls/local/many", MANY, 0):
+            pass
+        c.chubby("lock", "--owner", "a secret", "/ls/local/job", "--", "true")
+        left = json.loads(c.chubby("history-limits", "--holds", "0", "--yes", "--json").stdout)
+        assert left["total_holds"] == 0, left
+        c.chubby("backup", os.path.join(c.data, "backup"))
+        with open(os.path.join(c.data, "backup"), "rb") as backup:
+            assert b"a secret" not in backup.read()
+
+
 def history_keeps_its_size() -> None:
     """holds of many paths with long owners take no more of state.db than the limit"""
     memory, disk, figures = sizes_with("--holds", "0")
@@ -81,4 +95,4 @@ def history_keeps_its_size() -> None:
 
 
 if __name__ == "__main__":
-    cells.run(calls_do_not_grow, history_keeps_its_size)
+    cells.run(calls_do_not_grow, history_is_erased, history_keeps_its_size)

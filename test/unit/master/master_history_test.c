@@ -139,6 +139,45 @@ static void an_idle_cell_forgets_too(void **state)
 	scene_free(w);
 }
 
+/* No time passes here. However many requests there are, the master has one batch under way. */
+static void an_erasure_goes_on_at_once_and_says_when_it_is_over(void **state)
+{
+	struct world *w = scene_new(CELL_FORMAT);
+	struct request r = {.kind = MESSAGE_SET_HISTORY_LIMITS,
+			    .principal = bytes_of_text(ADMINISTRATOR),
+			    .set_history_limits.has_holds = true};
+	const struct session_id s = session_of(w, USER);
+	struct call_id first;
+
+	for (int i = 0; i < 10000; i++) {
+		char path[16];
+		const struct bytes name = {(uint8_t *)path, (size_t)sprintf(path, "/%d", i)};
+		const struct multi_op ops[] = {
+			{.kind = MULTI_CREATE, .path = name, .node_kind = NODE_FILE},
+			{.kind = MULTI_ACQUIRE, .path = name, .mode = LOCK_EXCLUSIVE},
+			{.kind = MULTI_DELETE, .path = name},
+		};
+		struct outcome outcome;
+
+		cell_apply(w->cell,
+			   &(struct entry){.kind = ENTRY_MULTI, .session = s, .multi = {3, ops}},
+			   &outcome);
+	}
+	assert_int_equal(cell_history_totals(w->cell).holds, 10000);
+	w->hold = true;
+	first = world_send(w, 0, &r);
+	world_send(w, 0, &r);
+	world_apply_next(w);
+	world_apply_next(w);
+	assert_true(world_answer(w, first)->reply.set_history_limits.more);
+	assert_int_equal(w->log_count, 1);
+	w->hold = false;
+	world_take(w);
+	assert_int_equal(cell_history_totals(w->cell).holds, 0);
+	assert_false(world_call(w, 0, &r)->set_history_limits.more);
+	scene_free(w);
+}
+
 static void an_older_format_says_what_to_do(void **state)
 {
 	struct world *w = scene_new(CELL_FORMAT_HISTORY - 1);
@@ -207,6 +246,7 @@ int main(void)
 		cmocka_unit_test(a_revocation_keeps_its_reason_when_it_is_proposed_again),
 		cmocka_unit_test(the_reasons_of_many_revocations_fit_into_the_output),
 		cmocka_unit_test(an_idle_cell_forgets_too),
+		cmocka_unit_test(an_erasure_goes_on_at_once_and_says_when_it_is_over),
 		cmocka_unit_test(an_older_format_says_what_to_do),
 		cmocka_unit_test(a_refusal_names_no_lock_that_the_caller_may_not_see),
 	};
