@@ -114,8 +114,8 @@ static void events_note(struct watching *w, struct chubby_changes *changes)
 {
 	for (size_t i = 0; i < changes->count; i++)
 		event_note(w, changes->events[i]);
-	if (changes->revision > w->after)
-		w->after = changes->revision;
+	/* It goes back if the cell has gone back. */
+	w->after = changes->revision;
 	chubby_changes_free(changes);
 }
 
@@ -250,10 +250,12 @@ static int children_note(struct watching *w, const struct change *c)
 /* Takes the later changes out of the list that the contents of this generation show already. */
 static int catch_up(struct watching *w, struct change *c, uint64_t generation)
 {
+	const uint64_t began = w->after;
 	struct change *later;
 	int status = 0;
 
-	while (status == 0 && w->after < generation)
+	/* A cell that has gone back may never reach the generation. */
+	while (status == 0 && w->after >= began && w->after < generation)
 		status = changes_fetch(w);
 	later = w->changes;
 	while (c->revision < generation && (later = change_of(later, c->path)) != NULL) {

@@ -236,6 +236,8 @@ CHUBBY_API uint64_t chubby_session_id(const struct chubby *cell);
 /* True while the lease runs on this side, so that the session is neither in jeopardy nor
  * expired. */
 CHUBBY_API bool chubby_session_is_safe(const struct chubby *cell);
+/* True when the session is over for good. CHUBBY_UNAVAILABLE alone does not tell that. */
+CHUBBY_API bool chubby_session_is_expired(const struct chubby *cell);
 /* Returns how many milliseconds of the lease are left on this side; 0 in jeopardy and after. */
 CHUBBY_API int64_t chubby_session_lease_left_ms(const struct chubby *cell);
 
@@ -445,7 +447,7 @@ struct chubby_event {
 	uint32_t merged;     /* earlier changes of this kind for which it stands too */
 	uint64_t revision;   /* of the change: whatever you read from now on is as new */
 	const char *name;    /* CHILD_…: the child, or its path below the directory; else "" */
-	const char *message; /* LOCK_LOST: why; else "" */
+	const char *message; /* LOCK_LOST, and some LOST: why; else "" */
 };
 
 /* The event is valid until the callback returns. */
@@ -467,7 +469,8 @@ CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_watch(struct chubby_handle *h
 /* Waits for the next event of a handle that is watched without a callback, for `wait_ms` at most
  * (-1: no limit). Give it to chubby_event_free(). DEADLINE_EXCEEDED: there was none. CANCELLED: the
  * handle was poisoned or closed. After the last event, HANDLE_STALE: the node was deleted;
- * SESSION_EXPIRED: the session is over. */
+ * PERMISSION_DENIED: a new master found the right to read gone; SESSION_EXPIRED: the session is
+ * over. */
 CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_next_event(struct chubby_handle *handle,
 							      int64_t wait_ms,
 							      struct chubby_event **ret_event,

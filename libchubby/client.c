@@ -440,6 +440,11 @@ int64_t chubby_session_lease_left_ms(const struct chubby *cell)
 	return cell->pid == getpid() && until_ns > now_ns ? (until_ns - now_ns) / NS_PER_MS : 0;
 }
 
+bool chubby_session_is_expired(const struct chubby *cell)
+{
+	return atomic_load(&cell->expired);
+}
+
 bool chubby_session_is_safe(const struct chubby *cell)
 {
 	return cell->pid == getpid() && atomic_load(&cell->safe_until_ns) > clock_now_ns();

@@ -203,6 +203,9 @@ struct wire_held *holds_list(struct chubby *cell, uint32_t *ret_count);
 /* ---- watch.c: on the library thread --------------------------------------------------------- */
 /* Tells the application events of its handles. */
 void events_arrived(struct chubby *cell, const struct wire_event *events, uint32_t count);
+/* Does the same for an event that the session core has made. An EVENT_LOST comes with the reason
+ * for which the master refuses the watch from now on, or with OK. */
+void own_event_arrived(struct chubby *cell, const struct wire_event *e, enum chubby_code refusal);
 /* Wakes the threads that wait for events, since the session is over. */
 void events_end(struct chubby *cell);
 /* Notes that the watch of a handle begins to be asked. False: the cell need not hear of it. */

@@ -46,6 +46,7 @@ struct event_queue {
 	struct told_event *events; /* owned; oldest first */
 	uint32_t count;
 	size_t size_bytes;
+	enum chubby_code refusal; /* why the master refuses the watch; OK: it does not */
 	bool node_is_gone;
 	bool closed;      /* the handle is about to be freed */
 	uint32_t waiters; /* threads in chubby_next_event() */

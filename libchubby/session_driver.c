@@ -264,7 +264,7 @@ static void actions_carry_out(struct chubby *cell, struct arena *message)
 				events_arrived(cell, a->reply.watch.events,
 					       a->reply.watch.event_count);
 			else
-				events_arrived(cell, &a->event, 1);
+				own_event_arrived(cell, &a->event, (enum chubby_code)a->reason);
 			break;
 		case SESSION_CACHE_DROP:
 			cache_drop(cell, a->path);

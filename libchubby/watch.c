@@ -28,7 +28,10 @@ static struct chubby_handle *handle_numbered(const struct chubby *cell, uint64_t
 	return h;
 }
 
-static void event_arrived(struct chubby_handle *h, const struct wire_event *e)
+/* `refusal` is NULL for an event of the master. It changes together with the queue, so that a
+ * thread which has taken the event finds the new one. */
+static void event_arrived(struct chubby_handle *h, const struct wire_event *e,
+			  const enum chubby_code *refusal)
 {
 	struct told_event *t = told_event_new(e);
 
@@ -37,6 +40,8 @@ static void event_arrived(struct chubby_handle *h, const struct wire_event *e)
 		return;
 	}
 	callback_threads_lock();
+	if (refusal != NULL && e->kind == WIRE_EVENT_LOST)
+		h->queue.refusal = *refusal;
 	if (!event_queue_offer(h, t))
 		free(t);
 	event_queues_limit(h->cell);
@@ -50,8 +55,19 @@ void events_arrived(struct chubby *cell, const struct wire_event *events, uint32
 		struct chubby_handle *h = handle_numbered(cell, events[i].handle_number);
 
 		if (h != NULL)
-			event_arrived(h, &events[i]);
+			event_arrived(h, &events[i], NULL);
 	}
+	pthread_mutex_unlock(&cell->users_mutex);
+}
+
+void own_event_arrived(struct chubby *cell, const struct wire_event *e, enum chubby_code refusal)
+{
+	struct chubby_handle *h;
+
+	pthread_mutex_lock(&cell->users_mutex);
+	h = handle_numbered(cell, e->handle_number);
+	if (h != NULL)
+		event_arrived(h, e, &refusal);
 	pthread_mutex_unlock(&cell->users_mutex);
 }
 
@@ -84,6 +100,7 @@ void watch_accepted(struct chubby *cell, const struct chubby_call *c)
 	h = handle_numbered(cell, c->handle_number);
 	if (h != NULL) {
 		callback_threads_lock();
+		h->queue.refusal = CHUBBY_OK;
 		event_queue_direct(h, &c->watch);
 		callback_threads_unlock();
 		grant_loss_tell(h);
@@ -186,6 +203,10 @@ static struct outlook outlook_of(const struct chubby_handle *h)
 		return (struct outlook){CHUBBY_SESSION_EXPIRED, "the session is over"};
 	if (q->node_is_gone)
 		return (struct outlook){CHUBBY_HANDLE_STALE, "the node was deleted"};
+	if (q->refusal != CHUBBY_OK)
+		return (struct outlook){q->refusal,
+					"the new master refuses the watch; the right to read "
+					"may have been taken away: open the node again"};
 	return (struct outlook){CHUBBY_DEADLINE_EXCEEDED, "there was none in time"};
 }
 

@@ -34,6 +34,8 @@ static enum error apply_epoch(struct cell *c, const struct entry *e, struct resu
 	c->meta.epoch.n++;
 	c->meta.master = e->epoch.master;
 	c->meta.master_ballot = e->epoch.ballot;
+	if (c->meta.format >= CELL_FORMAT_EPOCH_BEGAN)
+		c->meta.epoch_began = c->meta.revision;
 	f = effect_add(c, EFFECT_EPOCH);
 	f->revision = c->meta.revision;
 	return ERROR_OK;

@@ -67,6 +67,7 @@
 #define CELL_FORMAT_SHARES 6  /* a full history evicts from the principal that uses most of it */
 /* A multi grants no lock of a node that it deletes. */
 #define CELL_FORMAT_NO_LAST_GRANT 6
+#define CELL_FORMAT_EPOCH_BEGAN 6
 #define CELL_CACHE_LEASE_MAX_NS (60 * NS_PER_S)
 #define CELL_CACHED_NAMES_BYTES 128
 #define CELL_NUMBER_DIGITS 20     /* of a numbered node */
@@ -463,6 +464,9 @@ struct cell_meta {
 	uint32_t format;
 	struct cache_terms cache; /* owned */
 	struct history_meta history;
+	/* Revision at which the epoch began; 0: not known. The cell has had each revision since
+	 * then. Before it, some may have been skipped. */
+	struct revision epoch_began;
 };
 
 /* ---- effects ------------------------------------------------------------------------------- */

@@ -120,6 +120,8 @@ struct digest digest_of_meta(const struct cell_meta *m)
 		put_bytes(&i, m->cache.names);
 	}
 	put_history(&i, &m->history);
+	if (m->epoch_began.n != 0)
+		put_u64(&i, m->epoch_began.n);
 	return image_hash(&i);
 }
 

@@ -71,6 +71,7 @@ void cell_become_successor(struct cell *c, const struct cell_genesis *genesis,
 		m->revision = revision;
 	if (epoch.n > m->epoch.n)
 		m->epoch = epoch;
+	m->epoch_began.n = 0;
 	m->master.n = 0;
 	m->master_ballot = BALLOT_NONE;
 	meta_touch(c);

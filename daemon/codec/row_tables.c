@@ -32,6 +32,7 @@ static const struct field meta_rows[] = {
 	U64(MetaRow, history_last_number, meta_wire, meta.history.last_number),
 	I64(MetaRow, history_began_unix_ms, meta_wire, meta.history.began_unix_ms),
 	I64(MetaRow, history_forgotten_unix_ms, meta_wire, meta.history.forgotten_unix_ms),
+	U64(MetaRow, epoch_began, meta_wire, meta.epoch_began),
 };
 
 static const struct field keeper_rows[] = {

@@ -6,11 +6,15 @@
 
 #define CAPACITY_LEAST 64u
 
-void changes_init(struct changes *c, uint64_t revision, uint32_t most)
+void changes_init(struct changes *c, uint64_t own_since, uint64_t revision, uint32_t most)
 {
 	CHECK(most > 0);
-	*c = (struct changes){
-		.most = most, .first = 1, .end = 1, .since = revision, .locks_since = UINT64_MAX};
+	*c = (struct changes){.most = most,
+			      .first = 1,
+			      .end = 1,
+			      .since = revision,
+			      .locks_since = UINT64_MAX,
+			      .own_since = own_since};
 }
 
 uint64_t path_place(struct bytes path)
@@ -76,6 +80,11 @@ void changes_add(struct changes *c, const struct change *change)
 	*added = *change;
 	added->path.data = mem_dup(change->path.data, change->path.size);
 	c->path_bytes += change->path.size;
+}
+
+bool changes_had_revision(const struct changes *c, uint64_t revision)
+{
+	return revision >= c->own_since;
 }
 
 uint64_t changes_after(const struct changes *c, uint64_t revision)

@@ -42,14 +42,20 @@ struct changes {
 	size_t path_bytes;
 	uint64_t since;       /* revision; all changes of nodes above it are there */
 	uint64_t locks_since; /* likewise for changes of locks; UINT64_MAX: none are noted */
+	uint64_t own_since;   /* revision; see changes_had_revision() */
 };
 
-/* Begins at that revision of the cell; keeps `most` changes. */
-void changes_init(struct changes *c, uint64_t revision, uint32_t most);
+/* Begins at that revision of the cell, which has had all revisions from `own_since` up to it. Keeps
+ * `most` changes. */
+void changes_init(struct changes *c, uint64_t own_since, uint64_t revision, uint32_t most);
 void changes_release(struct changes *c);
 /* Adds a change, whose path is copied. The oldest ones make room. */
 void changes_add(struct changes *c, const struct change *change);
 const struct change *change_at(const struct changes *c, uint64_t number);
+/* Returns whether the cell is known to have had a revision that is not above its present one. A
+ * client that names another one may have seen a past that this cell never had: that of the cell
+ * from whose backup it was restored, or its own before all its disks went back. */
+bool changes_had_revision(const struct changes *c, uint64_t revision);
 /* Returns the number of the first change above that revision. */
 uint64_t changes_after(const struct changes *c, uint64_t revision);
 /* Returns a revision all of whose changes stand before that number; 0: none is known. It is the

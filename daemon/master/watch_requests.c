@@ -29,14 +29,14 @@ static bool is_complete_since(const struct master *m, const struct watch *w, uin
 static uint64_t gather_since(struct master *m, struct watch *w, uint64_t after, bool *ret_more)
 {
 	uint64_t revision = cell_meta(m->cell)->revision.n;
+	/* Otherwise the client may have seen changes that this cell never made, and neither the
+	 * list nor a file knows of them. */
+	const bool is_own = after <= revision && changes_had_revision(&m->changes, after);
 
 	*ret_more = false;
-	if (after == 0 || after == revision ||
-	    (after < revision && is_unchanged_since(m, w, after)))
+	if (after == 0 || after == revision || (is_own && is_unchanged_since(m, w, after)))
 		return revision;
-	/* A revision that this cell has not reached is one of another cell. */
-	if (after > revision || !is_complete_since(m, w, after) ||
-	    watch_lost_its_directory(m, w, after)) {
+	if (!is_own || !is_complete_since(m, w, after) || watch_lost_its_directory(m, w, after)) {
 		batch_add(m->batch, w, WIRE_EVENT_LOST, revision);
 		return revision;
 	}

@@ -47,6 +47,9 @@
 void watches_init(struct master *m)
 {
 	struct master_watch_limits *limits = &m->config.watch_limits;
+	const struct cell_meta *meta = cell_meta(m->cell);
+	const uint64_t own_since = meta->epoch_began.n != 0 ? meta->epoch_began.n
+							    : meta->revision.n;
 
 	CHECK(limits->events_at_once <= MASTER_EVENTS_AT_ONCE);
 	if (limits->changes == 0)
@@ -57,7 +60,7 @@ void watches_init(struct master *m)
 		limits->events_sent = MASTER_EVENTS_SENT_MAX;
 	if (limits->portion == 0)
 		limits->portion = MASTER_PORTION;
-	changes_init(&m->changes, cell_meta(m->cell)->revision.n, limits->changes);
+	changes_init(&m->changes, own_since, meta->revision.n, limits->changes);
 }
 
 void watch_locks_wanted(struct master *m)

@@ -71,6 +71,11 @@ static void *follow(void *watch)
 			code = CHUBBY_OK;
 		if (code == CHUBBY_OK)
 			code = refresh(w, &a);
+		/* Every call of a session that has outlived its grace period says UNAVAILABLE. */
+		if (code == CHUBBY_UNAVAILABLE && chubby_session_is_expired(w->recipe.cell))
+			code = attempt_fail(&a, CHUBBY_SESSION_EXPIRED,
+					    "the session has expired, since no master answered "
+					    "within the grace period: connect again");
 		if (code != CHUBBY_OK && code != CHUBBY_CANCELLED && code != told) {
 			w->must_tell = true;
 			w->on_data(w->context, NULL, NULL, &a.error);

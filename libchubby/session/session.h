@@ -112,7 +112,8 @@ enum session_action_kind {
 	SESSION_DONE,       /* the call of `context` is over: `reply` */
 	SESSION_NEWS,       /* the state is now `state`, because of `reason` */
 	/* `reply.watch` has events; if it has none, `event` is one. They come before the result of
-	 * a call that shows what they tell. */
+	 * a call that shows what they tell. With EVENT_LOST, `reason` says why the master refuses
+	 * the watch, if it does. */
 	SESSION_EVENTS,
 	SESSION_CACHE_DROP,  /* drop the copies of `path`; if that is empty, all copies */
 	SESSION_CACHE_LEASE, /* copies may be read until `until_ns`; 0: not at all */

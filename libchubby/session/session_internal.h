@@ -80,6 +80,7 @@ struct watch {
 	uint64_t handle_number;
 	uint32_t event_mask;
 	bool below;
+	bool is_denied; /* the last master that was asked has refused it */
 	enum watch_state {
 		WATCH_UNASKED, /* the master does not know of it */
 		WATCH_ASKED,   /* a Watch is under way: */

@@ -11,6 +11,9 @@
  * A watch that is TOLD may still be behind. The master then says `more`, and pushes the rest when
  * the session has said what has arrived, or before it answers a call.
  *
+ * A watch that a master refuses stays UNASKED until the next link. The application hears of the
+ * refusal, and of its end, by EVENT_LOST.
+ *
  * A watch of a path is an ordinary call, which the master holds until there are events.
  */
 #include "session/session_internal.h"
@@ -61,15 +64,18 @@ static void events_tell(struct session *s, const struct reply *r)
 	}
 }
 
-static void event_tell(struct session *s, const struct watch *w, uint32_t kind, uint64_t revision,
-		       struct bytes message)
+static struct session_action *event_tell(struct session *s, const struct watch *w, uint32_t kind,
+					 uint64_t revision, struct bytes message)
 {
-	action_add(s, SESSION_EVENTS)->event = (struct wire_event){
+	struct session_action *a = action_add(s, SESSION_EVENTS);
+
+	a->event = (struct wire_event){
 		.kind = kind,
 		.handle_number = w->handle_number,
 		.revision = revision,
 		.message = message,
 	};
+	return a;
 }
 
 /* The master waits to hear that its events arrive. Its answer says nothing new. */
@@ -162,6 +168,9 @@ static void watch_told(struct session *s, struct watch *w, const struct reply *r
 	if (w->epoch.n != 0 && w->epoch.n != s->epoch.n &&
 	    (w->event_mask & EVENT_BIT(WIRE_EVENT_MASTER_FAILED_OVER)) != 0)
 		event_tell(s, w, WIRE_EVENT_MASTER_FAILED_OVER, w->after, BYTES_NONE);
+	if (w->is_denied)
+		event_tell(s, w, WIRE_EVENT_LOST, w->after, BYTES_NONE);
+	w->is_denied = false;
 	if (r->watch.more) {
 		watches_settle(s);
 		arrived_send(s, r->revision);
@@ -197,9 +206,11 @@ void watch_call_answered(struct session *s, struct call *c, const struct reply *
 	call_complete(s, c, r);
 }
 
-/* The master will not tell this watch anything: its handle is no good any more. */
+/* The node was deleted while no master knew the watch. The answer does not say what had changed
+ * before that. */
 static void watch_over(struct session *s, struct watch *w, const struct reply *r)
 {
+	event_tell(s, w, WIRE_EVENT_LOST, w->after, BYTES_NONE);
 	event_tell(s, w, WIRE_EVENT_HANDLE_INVALID, w->after, r->message);
 	watch_forget(s, (struct bytes){w->handle, w->handle_size});
 }
@@ -240,8 +251,14 @@ bool watch_answered(struct session *s, uint64_t call_id, const struct reply *r)
 				   "the master is of an older version, which sends no events"));
 		s->watches_refused = true;
 		break;
-	default:
+	case ERROR_HANDLE_STALE:
 		watch_over(s, w, r);
+		break;
+	default:
+		/* Mostly the right to read is gone. This master keeps to that; the next one checks
+		 * it again. */
+		event_tell(s, w, WIRE_EVENT_LOST, w->after, r->message)->reason = r->error;
+		w->is_denied = true;
 		break;
 	}
 	return true;

@@ -69,18 +69,48 @@ def failover() -> None:
         events.drive("failover", c.env, chubby=c.chubby, failover=kill_master)
 
 
+def restore() -> None:
+    """a data watch and a feed hear that a restore has undone a change"""
+    with cells.Cell(replicas=1, tls=False) as c:
+        backup = os.path.join(c.data, "backup")
+        events.drive("restore", c.env, chubby=c.chubby, backup=lambda: c.chubby("backup", backup),
+                     restore=lambda: events.restore(c, backup))
+
+
+def outage() -> None:
+    """a data watch ends with SESSION_EXPIRED when an outage has ended its session"""
+    with cells.Cell(replicas=1) as c:
+        events.drive("outage", c.env, pause=lambda: c.pause(1))
+
+
+def guest_of(c: cells.Cell) -> dict[str, str]:
+    """Returns the environment of a client without a role."""
+    guest = os.path.join(c.data, "tls", "guest")
+    subprocess.run([cells.CHUBBY, "pki", "issue", "client", "guest", "--pki",
+                    os.path.join(c.data, "tls", "authority"), "--out", guest],
+                   check=True, stdout=subprocess.DEVNULL, timeout=60)
+    return dict(c.env, CHUBBY_TLS=guest)
+
+
+def rights() -> None:
+    """a watch hears that a new master denies it, and goes on when a later one allows it"""
+    with cells.Cell(replicas=1, tls=True) as c:
+        def start_again() -> None:
+            c.stop()
+            c.start()
+
+        events.drive("rights", guest_of(c), chubby=c.chubby, restart=start_again)
+
+
 def names() -> None:
     """no watch and no feed tells a name in a directory that the client may not read"""
     with cells.Cell(replicas=1, tls=True) as c:
-        guest = os.path.join(c.data, "tls", "guest")
-        subprocess.run([cells.CHUBBY, "pki", "issue", "client", "guest", "--pki",
-                        os.path.join(c.data, "tls", "authority"), "--out", guest],
-                       check=True, stdout=subprocess.DEVNULL, timeout=60)
         for directory in ("open", "open/secret"):
             c.chubby("mkdir", f"/ls/local/{directory}")
         c.chubby("acl", "set", "/ls/local/open/secret", "--read", "administer")
-        events.drive("names", dict(c.env, CHUBBY_TLS=guest), chubby=c.chubby)
+        events.drive("names", guest_of(c), chubby=c.chubby)
 
 
 if __name__ == "__main__":
-    cells.run(kinds, lost, slow, threads, ends, feed, restart, failover, names)
+    cells.run(kinds, lost, slow, threads, ends, feed, restart, failover, restore, outage, rights,
+              names)

@@ -150,7 +150,7 @@ foreach name, long : {'watch': '0', 'watch-long': '1'}
   test(name, python, args: files('watch_test.py'),
     suite: name == 'watch' ? ['cell'] : ['cell', 'nightly'], timeout: long == '1' ? 1800 : 300,
     priority: 1, env: cell_env + {'CHUBBY_TEST_LONG': long},
-    depends: [cell_watchers, chubbyd_exe, chubby_exe])
+    depends: [cell_watchers, libchubby, chubbyd_exe, chubby_exe])
 endforeach
 # The clients' caches. The long run holds times to their bounds, so it needs the machine.
 cell_cacher = executable('cacher', 'programs/cacher.c', dependencies: [chubby_dep, threads_dep])

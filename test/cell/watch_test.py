@@ -3,6 +3,7 @@ import fcntl
 import json
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -10,6 +11,7 @@ import threading
 import time
 
 from lib import cell as cells
+from lib import events
 from lib.replica import metrics_text
 
 LONG = os.environ.get("CHUBBY_TEST_LONG") == "1"
@@ -25,10 +27,10 @@ WATCHERS_PROGRAM = os.path.join(cells.BUILD, "test", "cell", "watchers")
 class Watching:
     """chubby watch PATH, whose lines are read as they come, or slowly."""
 
-    def __init__(self, c, slow_s=0.0):
+    def __init__(self, c, slow_s=0.0, words=(cells.CHUBBY, "watch", "--now")):
         self.lines = []
         self.slow_s = slow_s
-        self.process = subprocess.Popen([cells.CHUBBY, "watch", "--now", PATH], env=c.env,
+        self.process = subprocess.Popen([*words, PATH], env=c.env, stdin=subprocess.PIPE,
                                         stdout=subprocess.PIPE, text=True)
         fcntl.fcntl(self.process.stdout, fcntl.F_SETPIPE_SZ, 4096)  # soon full if read slowly
         self.reader = threading.Thread(target=self.read, daemon=True)
@@ -202,6 +204,46 @@ changes are lost"""
             watching.wait()
 
 
+PYTHON_WATCH = """
+import chubby, sys
+with chubby.Client() as client:
+    client.data_watch(sys.argv[1])(lambda value, _stat: print("present", int(value), flush=True))
+    sys.stdin.read()
+"""
+
+
+def undone():
+    """chubby watch and Python show the former value after the disk went back, or was restored"""
+    with cells.Cell(1, tls=False) as c:
+        copy, backup = os.path.join(c.data, "copy"), os.path.join(c.data, "backup")
+        c.chubby("put", PATH, "1")
+        c.chubby("backup", backup)
+        c.stop()
+        shutil.copytree(os.path.join(c.data, "1"), copy, ignore=shutil.ignore_patterns("*.sock*"))
+        c.start()
+        package = os.path.join(os.path.dirname(__file__), "..", "..", "libchubby", "python")
+        c.env.update(PYTHONPATH=package,
+                     CHUBBY_LIBRARY=os.path.join(cells.BUILD, "libchubby", "libchubby.so"))
+        watchers = [Watching(c), Watching(c, words=(sys.executable, "-c", PYTHON_WATCH))]
+
+        def all_show(value):
+            cells.wait_for(f"value {value}", lambda: {w.last() for w in watchers} == {value}, 50)
+
+        try:
+            for go_back in lambda: events.replace_disk(c, copy), lambda: events.restore(c, backup):
+                # So many revisions that a cell which has gone back is still below them.
+                for value in range(2, 12):
+                    c.chubby("put", PATH, str(value))
+                all_show(11)
+                go_back()
+                all_show(1)
+        finally:
+            for w in watchers:
+                w.process.kill()
+                w.process.wait()
+        assert sum(line.startswith("lost") for line in watchers[0].lines) == 2, watchers[0].lines
+
+
 def turns_above(c, replica, bound):
     """How many turns of the replica's loop took longer than that bound of the histogram."""
     buckets = dict(re.findall(r'^chubby_loop_turn_seconds_bucket{le="(.*)"} (\d+)$',
@@ -229,5 +271,5 @@ def many():
 
 
 if __name__ == "__main__":
-    cells.run(over_killed_masters, revoked, revoked_while_away, commands, trees, many,
+    cells.run(over_killed_masters, revoked, revoked_while_away, commands, trees, undone, many,
               only=sys.argv[1:])

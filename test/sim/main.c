@@ -174,17 +174,23 @@ static void gather(struct tally *t, const struct world *w)
 }
 
 /* Returns false if an invariant is violated. */
+static bool verdict(const struct world *w, uint64_t seed)
+{
+	if (!w->failed)
+		return true;
+	printf("seed %" PRIu64 "%s violates at %.6f s: %s\n", seed,
+	       w->options->origin != NULL ? ", restored," : "", (double)w->now_ns / 1e9,
+	       w->failure);
+	printf("replay: %s\n", replay_command);
+	fflush(stdout);
+	return false;
+}
+
 static bool run_world(struct world *w, const struct sim_options *o, uint64_t seed, struct tally *t)
 {
 	sim_world_run(w, o, seed);
 	gather(t, w);
-	if (!w->failed)
-		return true;
-	printf("seed %" PRIu64 "%s violates at %.6f s: %s\n", seed,
-	       o->origin != NULL ? ", restored," : "", (double)w->now_ns / 1e9, w->failure);
-	printf("replay: %s\n", replay_command);
-	fflush(stdout);
-	return false;
+	return verdict(w, seed);
 }
 
 /* Lets another cell begin with a backup of the one that is over. */
@@ -203,7 +209,7 @@ static bool run_restored(const struct arguments *a, struct world *over, uint64_t
 	o.until_ns = RESTORED_UNTIL_NS;
 	o.origin = &origin;
 	w = mem_zalloc(sizeof(*w));
-	passed = run_world(w, &o, seed, t);
+	passed = run_world(w, &o, seed, t) && verdict(over, seed);
 	t->restored++;
 	sim_world_release(w);
 	free(w);

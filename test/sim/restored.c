@@ -52,17 +52,31 @@ void sim_backup_take(struct world *w)
 	sim_state_copy(&w->backup, &h->disk.state);
 }
 
+static uint64_t holder_count(const struct cell *c)
+{
+	uint64_t count = 0;
+
+	for (const struct node *n = cell_locked_after(c, 0); n != NULL;
+	     n = cell_locked_after(c, n->instance))
+		count += n->lock->holder_count;
+	return count;
+}
+
 /* Makes a restored cell. Its numbers continue from the clock, which is ahead of the numbers of any
  * cell: daemon/commands/restore.c. */
-static void restored_begin(struct cell *c)
+static void restored_begin(struct world *over, struct cell *c)
 {
 	const struct cell_meta *m = cell_meta(c);
 	struct cell_genesis genesis = genesis_of(ID_RESTORED);
 	int64_t now_s = m->wall_unix_ms / 1000 + 60;
+	const uint64_t holds = m->history.last_number + holder_count(c);
+	const bool has_history = m->format >= CELL_FORMAT_HISTORY;
 
 	genesis.wall_unix_ms = now_s * 1000;
 	cell_become_successor(c, &genesis, (struct revision){(uint64_t)now_s << 20},
 			      (struct epoch){m->epoch.n + ((uint64_t)1 << 10)});
+	if (has_history && m->history.last_number != holds)
+		sim_fail(over, "a restore ends other holds than those of the backup");
 }
 
 bool sim_origin_make(struct world *over, struct sim_origin *ret_origin)
@@ -74,7 +88,7 @@ bool sim_origin_make(struct world *over, struct sim_origin *ret_origin)
 	sim_disk_init(&d);
 	sim_state_copy(&d.state, &over->backup);
 	ret_origin->cell = sim_disk_load(over, &d);
-	restored_begin(ret_origin->cell);
+	restored_begin(over, ret_origin->cell);
 	/* The log begins after slot 1. */
 	d.state.slot.n = 0;
 	sim_disk_save_begin(&d, ret_origin->cell, (struct slot){1});

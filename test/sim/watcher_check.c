@@ -313,6 +313,22 @@ static void check_gone(struct world *w, const struct sim_app *a, struct sim_view
 	v->is_over = true;
 }
 
+/* Checks that the view has all changes before the deletion of its node. */
+static void check_told_before_end(struct world *w, const struct sim_app *a,
+				  const struct sim_view *v)
+{
+	const struct sim_changes *k = w->apps->changes;
+
+	for (uint64_t i = v->next; i < k->count; i++) {
+		const struct sim_change *c = &k->changes[i];
+
+		if (c->kind == DELETED && c->instance == v->instance)
+			return;
+		if (is_owed(v, c))
+			missed(w, a, v, c, "it was told of the deletion");
+	}
+}
+
 static void check_lock_lost(struct world *w, const struct sim_app *a, struct watcher_slot *s,
 			    const struct wire_event *e)
 {
@@ -364,15 +380,17 @@ void sim_check_events(struct world *w, const struct sim_app *a, struct watcher_s
 void sim_check_own_event(struct world *w, const struct sim_app *a, struct watcher_slot *s,
 			 const struct wire_event *e)
 {
-	if (e->kind == WIRE_EVENT_HANDLE_INVALID)
+	if (e->kind == WIRE_EVENT_HANDLE_INVALID) {
+		check_told_before_end(w, a, &s->view);
 		check_gone(w, a, &s->view);
-	else if (e->kind == WIRE_EVENT_LOST) /* the application may read at once */
+	} else if (e->kind == WIRE_EVENT_LOST) { /* the application may read at once */
 		s->view.covered = sim_checker_head(w->checker);
-	else if (e->revision < s->view.last)
+	} else if (e->revision < s->view.last) {
 		sim_fail(w, "events: a%u watches %s, and its session goes back to revision %llu",
 			 a->index, s->view.path, (unsigned long long)e->revision);
-	else
+	} else {
 		s->view.last = e->revision;
+	}
 }
 
 void sim_check_view(struct world *w, const struct sim_app *a, struct sim_view *v, uint64_t revision,

@@ -66,7 +66,10 @@ void run_ends(void); /* events_ends.c */
 void run_feed(void); /* events_cell.c */
 void run_failover(void);
 void run_restart(void);
+void run_restore(void);
+void run_outage(void);
 void run_names(void);
+void run_rights(void);
 void run_versions(void);
 
 #endif

@@ -125,6 +125,7 @@ void run_failover(void)
 	struct chubby_handle *kept = file_at(cell, ROOT "kept");
 	struct chubby_handle *unfinished = file_at(cell, ROOT "unfinished");
 	struct chubby_handle *gone = file_at(cell, ROOT "gone");
+	struct chubby_handle *emptied = directory_at(cell, ROOT "emptied");
 	uint64_t after = present_revision(cell);
 	struct chubby_call *call;
 	struct waiter w;
@@ -134,6 +135,8 @@ void run_failover(void)
 	WANT_OK(chubby_watch(master, CHUBBY_WATCH_FAILOVERS, NULL, NULL, &error));
 	WANT_OK(chubby_watch(gone, 0, NULL, NULL, &error));
 	WANT_OK(chubby_delete(gone, &error));
+	(void)file_at(cell, ROOT "emptied/a");
+	WANT_OK(chubby_watch(emptied, CHUBBY_WATCH_CHILDREN, NULL, NULL, &error));
 	WANT_OK(chubby_acquire(lock, NULL, &error));
 	WANT_OK(chubby_acquire(kept, NULL, &error));
 	WANT_OK(chubby_watch(lock, CHUBBY_WATCH_LOST, NULL, NULL, &error));
@@ -141,7 +144,8 @@ void run_failover(void)
 	late_await(cell, &w);
 	ask("away failover ; chubby mkdir " ROOT "tree/a/b ; chubby rm " ROOT "tree/a/b ; "
 	    "chubby put " ROOT "late 1 ; chubby revoke --yes " ROOT "lock ; "
-	    "chubby revoke --yes " ROOT "unfinished");
+	    "chubby revoke --yes " ROOT "unfinished ; chubby rm " ROOT "emptied/a ; "
+	    "chubby rm " ROOT "emptied");
 	WANT_OK(waiter_end(&w));
 	WANT_EVENT(master, MASTER_FAILED_OVER, "");
 	WANT_EVENT(lock, LOCK_LOST, "");
@@ -159,6 +163,8 @@ void run_failover(void)
 	/* The new master says it again, and the application hears it once. */
 	WANT_EVENT(gone, HANDLE_INVALID, "");
 	WANT_CODE(event_skip(gone, 0), CHUBBY_HANDLE_STALE);
+	WANT_EVENT(emptied, LOST, "");
+	WANT_CODE(event_skip(emptied, 0), CHUBBY_HANDLE_STALE);
 	chubby_disconnect(cell);
 }
 
@@ -170,7 +176,6 @@ void run_restart(void)
 	uint64_t after = present_revision(cell);
 
 	WANT_OK(chubby_watch(tree, 0, NULL, NULL, &error));
-	WANT_OK(chubby_watch(same, 0, NULL, NULL, &error));
 	/* The first restart ends the connection, on which the event would arrive. */
 	ask("away restart ; chubby mkdir " ROOT "restarted/a ; restart");
 	WANT(WANT_EVENT(tree, LOST, "") > after);
@@ -178,7 +183,81 @@ void run_restart(void)
 	(void)file_at(cell, ROOT "restarted/b");
 	WANT_EVENT(tree, CHILD_ADDED, "b");
 	WANT_FEED(cell, ROOT "restarted", &after, "2 b;");
-	WANT_NO_EVENT(same); /* a file shows by itself that it has not changed */
+	/* A file shows by itself that it has not changed. */
+	WANT_OK(chubby_watch(same, 0, NULL, NULL, &error));
+	ask("away chubby mkdir " ROOT "elsewhere ; restart");
+	WANT_FEED(cell, ROOT "same", &after, "");
+	WANT_NO_EVENT(same);
+	chubby_disconnect(cell);
+}
+
+/* What a data watch was told last. */
+struct data_told {
+	sem_t called;
+	enum chubby_code code;
+	char text[16];
+};
+
+static void data_note(void *context, const struct chubby_contents *contents,
+		      const struct chubby_stat *stat, const struct chubby_error *trouble)
+{
+	struct data_told *told = context;
+
+	/* While the session lives, the watch goes on by itself. */
+	if (trouble != NULL && trouble->code == CHUBBY_UNAVAILABLE)
+		return;
+	told->code = trouble != NULL ? trouble->code : CHUBBY_OK;
+	snprintf(told->text, sizeof(told->text), "%s",
+		 contents != NULL ? (char *)contents->data : "");
+	sem_post(&told->called);
+}
+
+static struct chubby_data_watch *data_watched(struct chubby *cell, struct data_told *told)
+{
+	struct chubby_data_watch *watch;
+
+	sem_init(&told->called, 0, 0);
+	WANT_OK(chubby_data_watch_new(cell, ROOT "data", data_note, told, &watch, &error));
+	await(&told->called);
+	return watch;
+}
+
+void run_restore(void)
+{
+	struct chubby *cell = connected();
+	struct chubby_data_watch *watch;
+	struct data_told told;
+	uint64_t after;
+
+	ask("chubby put " ROOT "data good ; backup ; chubby put " ROOT "data bad");
+	watch = data_watched(cell, &told);
+	after = present_revision(cell);
+	ask("restore");
+	WANT_FEED(cell, ROOT "data", &after, "9 ;");
+	await(&told.called);
+	WANT(strcmp(told.text, "good") == 0);
+	WANT_FEED(cell, ROOT "data", &after, "");
+	chubby_data_watch_free(watch);
+	chubby_disconnect(cell);
+}
+
+void run_outage(void)
+{
+	struct chubby_options options = chubby_options_default();
+	struct chubby_data_watch *watch;
+	struct data_told told;
+	struct chubby *cell;
+
+	options.lease_ms = 3000;
+	options.grace_ms = 1000;
+	WANT_OK(chubby_connect(&options, &cell, &error));
+	(void)file_at(cell, ROOT "data");
+	watch = data_watched(cell, &told);
+	WANT(!chubby_session_is_expired(cell));
+	ask("pause");
+	await(&told.called);
+	WANT(told.code == CHUBBY_SESSION_EXPIRED && chubby_session_is_expired(cell));
+	chubby_data_watch_free(watch);
 	chubby_disconnect(cell);
 }
 
@@ -213,6 +292,32 @@ void run_names(void)
 	WANT_FEED(cell, ROOT "open", &after, "2 news;9 ;3 secret;");
 	after = first;
 	WANT_FEED(cell, ROOT "open/secret", &after, "9 ;12 ;");
+	chubby_disconnect(cell);
+}
+
+void run_rights(void)
+{
+	struct chubby *cell = connected();
+	struct chubby_handle *h;
+
+	ask("chubby put " ROOT "file 1 ; chubby mkdir " ROOT "acl ; "
+	    "chubby put " ROOT "acl/readers spiffe://local/client/other");
+	WANT_OK(chubby_open(cell, ROOT "file", CHUBBY_READ, NULL, 0, &h, NULL, &error));
+	WANT_OK(chubby_watch(h, 0, NULL, NULL, &error));
+	/* The handle keeps its right as long as the master stays. */
+	ask("chubby acl set " ROOT "file --read readers ; chubby put " ROOT "file 2");
+	WANT_EVENT(h, CONTENTS_MODIFIED, "");
+	ask("restart");
+	WANT_EVENT(h, LOST, "");
+	WANT_CODE(event_skip(h, PATIENCE_MS), CHUBBY_PERMISSION_DENIED);
+	ask("chubby put " ROOT "acl/readers spiffe://local/client/guest ; restart");
+	settle(cell);
+	WANT_EVENT(h, LOST, "");
+	while (event_skip(h, 0) == CHUBBY_OK)
+		continue;
+	WANT_NO_EVENT(h);
+	ask("chubby put " ROOT "file 3");
+	WANT_EVENT(h, CONTENTS_MODIFIED, "");
 	chubby_disconnect(cell);
 }
 

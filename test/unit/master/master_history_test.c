@@ -151,7 +151,8 @@ static void an_erasure_goes_on_at_once_and_says_when_it_is_over(void **state)
 
 	for (int i = 0; i < 10000; i++) {
 		char path[16];
-		const struct bytes name = {(uint8_t *)path, (size_t)sprintf(path, "/%d", i)};
+		const int size = snprintf(path, sizeof(path), "/%d", i);
+		const struct bytes name = {(uint8_t *)path, (size_t)size};
 		const struct multi_op ops[] = {
 			{.kind = MULTI_CREATE, .path = name, .node_kind = NODE_FILE},
 			{.kind = MULTI_ACQUIRE, .path = name, .mode = LOCK_EXCLUSIVE},

@@ -71,6 +71,41 @@ static void a_watch_ends_with_its_node(void **state)
 	end(&c);
 }
 
+static void changes_before_an_unseen_deletion_are_lost(void **state)
+{
+	struct client c;
+	struct connected at_link = next_master(&c, watching(&c), 20);
+
+	(void)state;
+	refuse(&c, at_link.link, sent(&c, MESSAGE_WATCH)->call_id, MESSAGE_WATCH,
+	       ERROR_HANDLE_STALE);
+	assert_int_equal(count_of(&c, SESSION_EVENTS), 2);
+	assert_int_equal(find(&c, SESSION_EVENTS)->event.kind, WIRE_EVENT_LOST);
+	assert_null(c.s->watches);
+	end(&c);
+}
+
+/* The master that has refused is not asked again. The next one may find the right. */
+static void a_lost_right_is_no_deletion(void **state)
+{
+	struct client c;
+	struct connected at_link = next_master(&c, watching(&c), 20);
+
+	(void)state;
+	refuse(&c, at_link.link, sent(&c, MESSAGE_WATCH)->call_id, MESSAGE_WATCH,
+	       ERROR_PERMISSION_DENIED);
+	assert_int_equal(count_of(&c, SESSION_EVENTS), 1);
+	assert_int_equal(find(&c, SESSION_EVENTS)->event.kind, WIRE_EVENT_LOST);
+	assert_int_equal(find(&c, SESSION_EVENTS)->reason, ERROR_PERMISSION_DENIED);
+	kept_alive(&c, &at_link, 0, LEASE, 20);
+	assert_int_equal(c.s->watches->state, WATCH_UNASKED);
+	at_link = next_master(&c, at_link, 21);
+	watch_answer(&c, at_link.link, sent(&c, MESSAGE_WATCH)->call_id, 200);
+	assert_int_equal(find(&c, SESSION_EVENTS)->event.kind, WIRE_EVENT_LOST);
+	assert_int_equal(find(&c, SESSION_EVENTS)->reason, ERROR_OK);
+	end(&c);
+}
+
 static void a_watch_under_way_ends_with_its_handle(void **state)
 {
 	struct client c;
@@ -138,6 +173,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(an_older_master_is_no_silence),
 		cmocka_unit_test(a_watch_ends_with_its_node),
+		cmocka_unit_test(changes_before_an_unseen_deletion_are_lost),
+		cmocka_unit_test(a_lost_right_is_no_deletion),
 		cmocka_unit_test(a_watch_under_way_ends_with_its_handle),
 		cmocka_unit_test(a_new_epoch_is_asked_again),
 		cmocka_unit_test(a_late_grant_overtakes_no_event),
