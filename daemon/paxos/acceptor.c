@@ -193,7 +193,7 @@ static void acceptor_answer(struct paxos *p, uint64_t number, uint32_t from,
 
 void acceptor_on_heartbeat(struct paxos *p, uint32_t from, const struct paxos_message *m)
 {
-	if (contradiction_in_heartbeat(p, from, m) || !acceptor_follow(p, from, m))
+	if (contradiction_in_watermark(p, from, m) || !acceptor_follow(p, from, m))
 		return;
 	acceptor_answer(p, 0, from, m, PAXOS_HEARTBEAT_ACK);
 }
@@ -205,16 +205,14 @@ void acceptor_on_accept(struct paxos *p, uint32_t from, const struct paxos_messa
 				  (unsigned)member_id(p, from).n);
 		return;
 	}
-	if (!acceptor_follow(p, from, m))
+	if (contradiction_in_watermark(p, from, m) || !acceptor_follow(p, from, m))
 		return;
 
 	if (m->slot.n <= p->durable.chosen.n) {
-		/* An older master may propose a value that has lost. */
-		if (!ballot_less(m->ballot, p->newest.ballot) &&
-		    contradiction_found(p, from, m->slot, m->value))
+		if (contradiction_disputes(p, m))
 			return;
-		/* The slot is known as chosen, hence with this very value. The answer waits until
-		 * that is durable. */
+		/* The slot is known as chosen: with this very value, unless the sender has lost and
+		 * cannot get a majority. The answer waits until that is durable. */
 		uint64_t number = m->slot.n <= p->persisted_chosen.n ? 0 : write_touch(p);
 		acceptor_answer(p, number, from, m, PAXOS_ACCEPTED);
 		return;

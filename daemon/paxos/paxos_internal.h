@@ -313,9 +313,12 @@ struct paxos {
 
 	/* The acceptor. `durable` is the state as the next write will store it. */
 	struct paxos_durable durable;
-	/* The newest chosen entry, of the slot `durable.chosen`. Its value was chosen in its ballot
-	 * or in an older one, and is NULL while it is not known. */
+	/* The newest chosen entry, of the slot `durable.chosen`; its value is NULL while it is not
+	 * known. The ballot that chose the value may be older or newer than that of the entry. */
 	struct paxos_accepted newest;
+	/* The last ACCEPT that had another value than the chosen one, without that value; slot 0:
+	 * there was none. */
+	struct paxos_accepted disputed;
 	struct tail_entry tail[TAIL_WINDOW];
 	uint32_t tail_count;    /* entries that are present */
 	uint64_t promise_write; /* the write that makes `promised` and the longest lease durable */
@@ -532,8 +535,10 @@ void reports_release(struct reports *r);
  * they differ: then this replica takes no part any more. */
 bool contradiction_found(struct paxos *p, uint32_t from, struct slot slot,
 			 const struct value *value);
-/* Compares the checksum in a heartbeat in the same way. */
-bool contradiction_in_heartbeat(struct paxos *p, uint32_t from, const struct paxos_message *m);
+/* Compares the watermark of an ACCEPT or HEARTBEAT, and its checksum, in the same way. */
+bool contradiction_in_watermark(struct paxos *p, uint32_t from, const struct paxos_message *m);
+/* Returns whether an ACCEPT has another value than the one that is known as chosen in its slot. */
+bool contradiction_disputes(struct paxos *p, const struct paxos_message *m);
 
 /* learner.c */
 /* Makes chosen what a watermark covers that was told under `ballot`, and fetches what is

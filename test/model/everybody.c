@@ -10,12 +10,10 @@
  *
  * usage: everybody [NAME=NUMBER...], names as in the table `options`. Exit status 1: a violation.
  */
-#include <inttypes.h>
-#include <stdarg.h>
+#include "search.h"
+
 #include <stdbool.h>
 #include <stdint.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 enum { ACCEPTORS_MAX = 5, BALLOTS_MAX = 4 };
@@ -29,13 +27,8 @@ static int rounds = 2;   /* how often everybody tells */
 static int promises = 1; /* promises are told, too */
 static int proposed = 1; /* a master tells what it proposed, though its own disk is not done */
 static int missing = 0;  /* so many voters need not tell */
-static int millions = 20;
 
-static const struct {
-	const char *name;
-	int *value;
-	int most;
-} options[] = {
+static const struct search_option options[] = {
 	{"acceptors", &acceptors, ACCEPTORS_MAX},
 	{"ballots", &ballots, BALLOTS_MAX},
 	{"cuts", &cuts, 3},
@@ -45,7 +38,7 @@ static const struct {
 	{"promises", &promises, 1},
 	{"proposed", &proposed, 1},
 	{"missing", &missing, ACCEPTORS_MAX},
-	{"millions", &millions, 400},
+	{0},
 };
 
 /* Ballots count from 1; 0: none. */
@@ -72,57 +65,16 @@ struct state {
 	uint8_t cuts, lies, restarts;
 };
 
-struct step {
-	uint32_t from;
-	char text[28];
-};
-
-static struct step *steps;
-static struct state *states; /* a ring: the level that is expanded, and the next one */
-static uint64_t *seen;
-static uint64_t seen_size;
-static uint32_t step_count, current;
-static uint64_t state_first, state_count, state_capacity;
-static bool violated;
-
-static uint64_t fingerprint(const struct state *s)
-{
-	const uint8_t *bytes = (const uint8_t *)s;
-	uint64_t h = UINT64_C(0x9e3779b97f4a7c15), word;
-
-	for (size_t i = 0; i < sizeof(*s); i += sizeof(word)) {
-		size_t left = sizeof(*s) - i;
-
-		word = 0;
-		memcpy(&word, bytes + i, left < sizeof(word) ? left : sizeof(word));
-		h = (h ^ word) * UINT64_C(0xff51afd7ed558ccd);
-		h ^= h >> 32;
-	}
-	h *= UINT64_C(0xff51afd7ed558ccd);
-	return (h ^ h >> 32) | 1;
-}
-
-static bool is_new(const struct state *s)
-{
-	uint64_t h = fingerprint(s), at = h & (seen_size - 1);
-
-	while (seen[at] != 0) {
-		if (seen[at] == h)
-			return false;
-		at = (at + 1) & (seen_size - 1);
-	}
-	seen[at] = h;
-	return true;
-}
-
 static bool majority(unsigned mask)
 {
 	return __builtin_popcount(mask) > acceptors / 2;
 }
 
 /* Forgets what nobody can ask about any more. */
-static void tidy(struct state *s)
+static void normalize(void *state)
 {
+	struct state *s = state;
+
 	for (int b = 1; b <= ballots; b++) {
 		struct ballot *x = &s->b[b];
 
@@ -133,27 +85,6 @@ static void tidy(struct state *s)
 		if (x->over)
 			x->accepted = 0;
 	}
-}
-
-__attribute__((format(printf, 2, 3))) static void visit(const struct state *s, const char *text,
-							...)
-{
-	struct state next = *s;
-	va_list values;
-
-	tidy(&next);
-	if (violated || !is_new(&next))
-		return;
-	if (step_count == (uint32_t)millions * 1000000 || state_count == state_capacity) {
-		fprintf(stderr, "more states than fit: raise millions\n");
-		exit(2);
-	}
-	steps[step_count].from = current;
-	va_start(values, text);
-	vsnprintf(steps[step_count].text, sizeof(steps->text), text, values);
-	va_end(values);
-	step_count++;
-	states[(state_first + state_count++) % state_capacity] = next;
 }
 
 /* The process ends: whoever led or stood counts no answer any more, and what was told is gone. */
@@ -176,7 +107,7 @@ static void stops(const struct state *now, int a)
 	if (now->restarts < restarts) {
 		life_ends(&s, a);
 		s.restarts++;
-		visit(&s, "%d restarts", a);
+		search_visit(&s, "%d restarts", a);
 	}
 	for (int lie = 0; now->cuts < cuts && lie <= (now->lies < lies); lie++) {
 		s = *now;
@@ -186,7 +117,7 @@ static void stops(const struct state *now, int a)
 		s.lies += (uint8_t)lie;
 		if (lie)
 			s.a[a].promised = s.a[a].accepted = 0;
-		visit(&s, "%d loses power%s", a, lie ? ", all" : "");
+		search_visit(&s, "%d loses power%s", a, lie ? ", all" : "");
 	}
 }
 
@@ -208,7 +139,7 @@ static void tells(const struct state *now, int from, int to)
 		r->got_promised = now->a[from].promised;
 	if (r->got_accepted < accepted)
 		r->got_accepted = accepted;
-	visit(&s, "%d tells %d", from, to);
+	search_visit(&s, "%d tells %d", from, to);
 }
 
 static void goes_on(const struct state *now, int a)
@@ -221,7 +152,7 @@ static void goes_on(const struct state *now, int a)
 	if (r->unsure < rounds) {
 		r->unsure++;
 		r->told = 0;
-		visit(&s, "%d asks everybody anew", a);
+		search_visit(&s, "%d asks everybody anew", a);
 		return;
 	}
 	uint8_t accepted = r->accepted > r->got_accepted ? r->accepted : r->got_accepted;
@@ -230,7 +161,7 @@ static void goes_on(const struct state *now, int a)
 	*r = (struct acceptor){.accepted = accepted, .promised = promised};
 	if (r->promised < accepted)
 		r->promised = accepted;
-	visit(&s, "%d takes part again", a);
+	search_visit(&s, "%d takes part again", a);
 }
 
 static void promise(struct state *s, int a, int b)
@@ -251,18 +182,18 @@ static void acts_in(const struct state *now, int a, int b)
 	if (ballot->owner == 0 && b > r->promised) {
 		s.b[b].owner = (uint8_t)(a + 1);
 		promise(&s, a, b);
-		visit(&s, "%d stands in ballot %d", a, b);
+		search_visit(&s, "%d stands in ballot %d", a, b);
 		return;
 	}
 	if (ballot->owner != 0 && b > r->promised) {
 		promise(&s, a, b);
-		visit(&s, "%d promises ballot %d", a, b);
+		search_visit(&s, "%d promises ballot %d", a, b);
 		s = *now;
 	}
 	if (ballot->value != 0 && b >= r->promised && r->accepted != b) {
 		s.a[a].promised = s.a[a].accepted = (uint8_t)b;
 		s.b[b].accepted |= (uint8_t)(1 << a);
-		visit(&s, "%d accepts in ballot %d", a, b);
+		search_visit(&s, "%d accepts in ballot %d", a, b);
 	}
 }
 
@@ -277,8 +208,9 @@ static void leads(const struct state *now, int b)
 		if (!majority(ballot->accepted) || now->decided == ballot->value)
 			return;
 		s.decided = ballot->value;
-		visit(&s, "ballot %d tells a client", b);
-		violated = violated || now->decided != 0;
+		search_visit(&s, "ballot %d tells a client", b);
+		if (now->decided != 0)
+			search_violation("two values for one slot");
 		return;
 	}
 	for (int newer = b + 1; newer <= ballots; newer++) {
@@ -295,11 +227,11 @@ static void leads(const struct state *now, int b)
 				highest = ballot->row[a];
 		}
 		s.b[b].value = highest > 0 ? now->b[highest].value : (uint8_t)b;
-		visit(&s, "ballot %d: elected by %x", b, mask);
+		search_visit(&s, "ballot %d: elected by %x", b, mask);
 	}
 }
 
-static void expand(const struct state *now)
+static void expand(const void *now)
 {
 	for (int a = 0; a < acceptors; a++) {
 		stops(now, a);
@@ -313,65 +245,9 @@ static void expand(const struct state *now)
 		leads(now, b);
 }
 
-static void tell_story(uint32_t last)
-{
-	if (last == 0)
-		return;
-	tell_story(steps[last].from);
-	printf("  %s\n", steps[last].text);
-}
-
-static bool read_option(const char *text)
-{
-	for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
-		size_t size = strlen(options[i].name);
-		char *end;
-
-		if (strncmp(text, options[i].name, size) != 0 || text[size] != '=')
-			continue;
-		long number = strtol(text + size + 1, &end, 10);
-		*options[i].value = (int)number;
-		return *end == '\0' && end != text + size + 1 && number >= 0 &&
-		       number <= options[i].most;
-	}
-	return false;
-}
-
 int main(int argc, char **argv)
 {
-	struct state first = {0};
-	uint64_t expanded = 0;
+	const struct search_model model = {options, sizeof(struct state), expand, normalize};
 
-	for (int i = 1; i < argc; i++) {
-		if (!read_option(argv[i])) {
-			fprintf(stderr, "no such option, or out of its bounds: %s\n", argv[i]);
-			return 64;
-		}
-	}
-	for (seen_size = 1024; seen_size < (uint64_t)millions * 1500000;)
-		seen_size *= 2;
-	state_capacity = (uint64_t)millions * 1000000;
-	steps = calloc((size_t)millions * 1000000, sizeof(*steps));
-	states = calloc(state_capacity, sizeof(*states));
-	seen = calloc(seen_size, sizeof(*seen));
-	if (steps == NULL || states == NULL || seen == NULL) {
-		fprintf(stderr, "not enough memory: lower millions\n");
-		return 2;
-	}
-	visit(&first, "%s", "");
-	while (state_count > 0 && !violated) {
-		struct state now = states[state_first];
-
-		state_first = (state_first + 1) % state_capacity;
-		state_count--;
-		current = (uint32_t)expanded++;
-		expand(&now);
-	}
-	if (violated) {
-		printf("VIOLATION: two values for one slot\n");
-		tell_story(step_count - 1);
-		return 1;
-	}
-	printf("no violation: all %" PRIu32 " states\n", step_count);
-	return 0;
+	return search_main(&model, argc, argv);
 }

@@ -1,5 +1,5 @@
 # Rules of the protocol, checked on a model before they are built: all states within small bounds.
-everybody = executable('everybody', 'everybody.c')
+everybody = executable('everybody', 'everybody.c', 'search.c')
 test('model-everybody', everybody, args: ['ballots=2', 'cuts=1'], suite: 'sim', timeout: 120)
 test('model-everybody-more', everybody, args: ['ballots=2', 'cuts=2'], suite: ['sim', 'nightly'],
   timeout: 1200)
@@ -7,6 +7,15 @@ test('model-everybody-more', everybody, args: ['ballots=2', 'cuts=2'], suite: ['
 foreach without : ['rounds=1', 'promises=0', 'proposed=0', 'missing=1']
   test('model-everybody-' + without, everybody, args: ['ballots=2', 'cuts=1', without],
     suite: 'sim', timeout: 120, should_fail: true)
+endforeach
+
+verdict_model = executable('verdict', 'verdict.c', 'search.c')
+test('model-verdict', verdict_model, suite: 'sim', timeout: 120)
+test('model-verdict-forgets', verdict_model, args: ['acceptors=3', 'forgets=2'], suite: 'sim',
+  timeout: 120)
+foreach without : ['waits=0', 'ballot=0', 'resigns=0']
+  test('model-verdict-' + without, find_program('sh'),
+    args: ['-c', '"$0" "$@"; test $? -eq 1', verdict_model, without], suite: 'sim', timeout: 120)
 endforeach
 
 watch_model = executable('watch', 'watch.c')

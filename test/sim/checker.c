@@ -362,6 +362,9 @@ void sim_check_step(struct host *h)
 		sim_fail(w, "r%u master: %s", h->id.n, trouble);
 	check_masters(h);
 	sim_check_members(h);
+	/* The canon has one history: a run ends when a loss goes unnoticed. */
+	if (paxos_contradiction(h->paxos).n != 0 && w->undetectable == 0)
+		sim_fail(w, "r%u stops by mistake: %s", h->id.n, paxos_trouble(h->paxos));
 	if (paxos_role(h->paxos) == PAXOS_LOST && !h->rolled_back && !h->unread)
 		sim_fail(w, "r%u says that it lost its memory, and did not: %s", h->id.n,
 			 paxos_trouble(h->paxos) == NULL ? "" : paxos_trouble(h->paxos));

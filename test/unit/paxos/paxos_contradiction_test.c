@@ -138,19 +138,41 @@ static void test_flipped_bit(void **state)
 	value_unref(kept);
 }
 
-/* Its master proposes something else for a slot that is decided. */
+/* Its master proposes something else for a slot that is decided, and has that chosen. */
 static void test_another_master(void **state)
 {
 	struct one *o = back_again();
 	struct paxos_message m = one_accept(one_ballot(9, 3), 3, "ours");
 
 	one_step(o, 3, &m);
-	assert_int_equal(paxos_contradiction(o->p).n, 0);
 	m = one_accept(one_ballot(9, 3), 3, "theirs");
+	m.chosen = (struct slot){2};
+	one_step(o, 3, &m);
+	one_persist(o);
+	assert_int_equal(paxos_contradiction(o->p).n, 0);
+	m = one_accept(one_ballot(9, 3), 4, "next");
+	m.chosen = (struct slot){3};
 	one_step(o, 3, &m);
 	one_persist(o);
 	assert_null(one_sent(o, PAXOS_ACCEPTED, 3));
 	assert_stopped(o, true);
+}
+
+/* The row has ballot 5, and ballot 12 chose its value. Ballot 9 has lost, and its ACCEPT is late. */
+static void test_late_accept_of_a_loser(void **state)
+{
+	struct one *o = back_again();
+	struct paxos_message m = one_accept(one_ballot(9, 3), 3, "a value that has lost");
+
+	m.chosen = (struct slot){2};
+	one_step(o, 3, &m);
+	one_persist(o);
+	assert_null(one_sent(o, PAXOS_ACCEPTED, 3));
+	m = heartbeat("ours");
+	m.ballot = one_ballot(12, 3);
+	one_step(o, 3, &m);
+	assert_int_equal(paxos_role(o->p), PAXOS_FOLLOWER);
+	one_free(o);
 }
 
 /* Members believe whoever found it, and do not spread it: after a new start they may go on. */
@@ -177,6 +199,7 @@ int main(void)
 		cmocka_unit_test(test_the_same_log),
 		cmocka_unit_test(test_not_chosen_there),
 		cmocka_unit_test(test_another_master),
+		cmocka_unit_test(test_late_accept_of_a_loser),
 		cmocka_unit_test(test_told_by_a_witness),
 		cmocka_unit_test(test_histories_of_one_length),
 		cmocka_unit_test(test_flipped_bit),
