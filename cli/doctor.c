@@ -180,6 +180,8 @@ static void look_at_removed(const struct diagnosis *p, struct findings *f)
 /* Returns what to do if there is no master, or soon will be none. */
 static const char *advice_for_majority(const struct diagnosis *p)
 {
+	if (status_too_far(p->asked, p->count) != NULL)
+		return "set a longer lease, as the line `distance` says";
 	if (p->there >= majority_of(p))
 		return "an election takes half a second: ask again; if there is still none, see to "
 		       "the network between the replicas";
@@ -366,11 +368,35 @@ static void look_at_moves(const struct diagnosis *p, struct findings *f)
 	end_part(f, "addresses", "the replicas are where the cell expects them");
 }
 
+static void look_at_distance(const struct diagnosis *p, struct findings *f)
+{
+	const struct asked *a = status_too_far(p->asked, p->count);
+	const double longest_ms = (double)status_round_trip_ns(p->asked, p->count) / NS_PER_MS;
+	const int digits = longest_ms < 10 ? 1 : 0;
+	char *advice;
+
+	if (a == NULL && longest_ms > 0)
+		find(f, VERDICT_OK, "distance", NULL,
+		     "round trips between the replicas take up to %.*f ms", digits, longest_ms);
+	if (a != NULL) {
+		advice = mem_format("set lease-ms = %" PRId64 " on all replicas, and restart one after "
+				    "the other: see \"Replicas far apart\" in docs/operations.md",
+				    a->reply.status.lease_needed_ns / NS_PER_MS);
+		find(f, VERDICT_WRONG, "distance", advice,
+		     "round trips between the replicas take up to %.*f ms: with lease-ms = %" PRId64
+		     ", replica %" PRIu32 " could not stay master",
+		     digits, longest_ms, a->reply.status.lease_ns / NS_PER_MS,
+		     a->reply.status.replica.n);
+		free(advice);
+	}
+	f->told = false;
+}
+
 static void look_at_trouble(const struct diagnosis *p, const struct asked *a, struct findings *f)
 {
 	const struct wire_replica_status *s = status_own_word(a);
 
-	if (s != NULL && s->trouble.size > 0)
+	if (s != NULL && s->trouble.size > 0 && a->reply.status.lease_needed_ns == 0)
 		find(f, VERDICT_WRONG, "trouble",
 		     doctor_advice(s->state, s->trouble, p->there >= majority_of(p)),
 		     "replica %" PRIu32 ": %.*s", s->id.n, (int)s->trouble.size,
@@ -533,6 +559,7 @@ static void examine(struct diagnosis *p, struct findings *f)
 		look_at_replicas(p, f);
 		look_at_removed(p, f);
 		look_at_moves(p, f);
+		look_at_distance(p, f);
 		look_at_each(p, f);
 	} else {
 		tell_silence(p, f);

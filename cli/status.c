@@ -558,13 +558,14 @@ static bool is_mixed(const struct view *v)
 /* Says why there is no master, and what to do about it; returns the exit status. */
 static int no_master(const struct cli *c, const struct view *v)
 {
-	const struct reply *heard = heard_of(v);
+	const struct asked *too_far = status_too_far(v->asked, v->asked_count);
+	const struct reply *heard = too_far == NULL ? heard_of(v) : NULL;
 	uint32_t needed = v->voting / 2 + 1, lost = 0;
 
 	if (heard_of_shut(v) != NULL) {
 		say("replica %" PRIu32 ", the master, wants a certificate: say --tls, or set "
 		    "CHUBBY_TLS",
-		    heard->status.master.n);
+		    heard_of_shut(v)->status.master.n);
 		return error_exit_code(ERROR_UNAUTHENTICATED);
 	}
 	for (uint32_t i = 0; i < v->row_count; i++)
@@ -579,6 +580,10 @@ static int no_master(const struct cli *c, const struct view *v)
 		say("none of %" PRIu32 " servers answered within %" PRId64
 		    " ms: is the cell running, and is --servers right?",
 		    v->asked_count, server_timeout_ms(c));
+	else if (too_far != NULL)
+		say("no master: the round trips between the replicas are too long for their lease: "
+		    "set lease-ms = %" PRId64 " on all replicas",
+		    too_far->reply.status.lease_needed_ns / NS_PER_MS);
 	else if (v->answering >= needed)
 		say("no master: %" PRIu32 " of %" PRIu32 " replicas answer, %" PRIu32
 		    " needed; an election is under way",

@@ -34,6 +34,11 @@ struct asked {
  * the caller releases them, before it closes `o`. */
 uint32_t status_ask(const struct cli *c, struct chubby_operator *o, int64_t timeout_ns,
 		    struct asked asked[ASKED_MAX]);
+/* Returns the longest round trip between two replicas that the answers name; 0: none. */
+int64_t status_round_trip_ns(const struct asked asked[], uint32_t count);
+/* Returns the answer that asks for the longest lease, since the replicas are too far apart for the
+ * present one; NULL: none does. */
+const struct asked *status_too_far(const struct asked asked[], uint32_t count);
 void status_release(struct asked asked[], uint32_t count);
 
 /* ---- status_members.c ---- */

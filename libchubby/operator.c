@@ -17,8 +17,10 @@
 #include "transport/caller.h"
 #include "transport/transport.h"
 
-/* Longest wait for one server while there are others. */
+/* Longest wait for one server while there are others. It doubles each time that the server has
+ * used it up: a distant one needs several round trips for a connection, and one for its log. */
 #define TRY_NS (1 * NS_PER_S)
+#define TRY_DOUBLED_MAX 3u
 #define HOLD_NS (1 * NS_PER_S)
 /* Pause after a round in which no master answered. */
 #define ROUND_PAUSE_NS (100 * NS_PER_MS)
@@ -259,8 +261,8 @@ static uint32_t follow(struct chubby_operator *o, uint32_t i, const struct reply
 }
 
 static enum attempt attempt(struct chubby_operator *o, uint32_t i, const struct request *r,
-			    int64_t until_ns, struct arena *arena, struct reply *ret_reply,
-			    uint32_t *ret_next)
+			    int64_t try_ns, int64_t until_ns, struct arena *arena,
+			    struct reply *ret_reply, uint32_t *ret_next)
 {
 	int64_t left_ns = until_ns - clock_now_ns();
 	enum error e;
@@ -273,7 +275,7 @@ static enum attempt attempt(struct chubby_operator *o, uint32_t i, const struct 
 		*ret_next = follow(o, i, ret_reply, until_ns);
 		return *ret_next == i ? ATTEMPT_SILENT : ATTEMPT_ELSEWHERE;
 	}
-	e = ask(o, i, r, time_earlier(left_ns, TRY_NS), arena, ret_reply);
+	e = ask(o, i, r, time_earlier(left_ns, try_ns), arena, ret_reply);
 	if (e == ERROR_UNAVAILABLE)
 		return ATTEMPT_SILENT;
 	if (e != ERROR_OK) {
@@ -291,6 +293,7 @@ struct search {
 	uint32_t turn; /* the server whose turn it is */
 	bool answered[ADDRESSES_MAX];
 	bool silent[ADDRESSES_MAX];
+	uint8_t doubled[ADDRESSES_MAX]; /* how often TRY_NS is doubled for this server */
 	bool unasked; /* a server could not be asked, since this process has no descriptor left */
 	/* The server could not prove its identity, or wants a certificate that this client does
 	 * not have. */
@@ -397,10 +400,11 @@ enum error operator_call(struct chubby_operator *o, const struct request *r, boo
 	while (clock_now_ns() < until_ns) {
 		struct timespec pause = {.tv_nsec = ROUND_PAUSE_NS};
 		struct reply reply = {0};
+		int64_t began_ns = clock_now_ns(), try_ns = TRY_NS << search.doubled[at];
 		uint32_t next = at;
 
 		o->attempts++;
-		switch (attempt(o, at, r, until_ns, arena, &reply, &next)) {
+		switch (attempt(o, at, r, try_ns, until_ns, arena, &reply, &next)) {
 		case ATTEMPT_DONE:
 			o->master = at;
 			if (reply.error == ERROR_OK)
@@ -411,6 +415,10 @@ enum error operator_call(struct chubby_operator *o, const struct request *r, boo
 			at = search_next(&search, o, next);
 			break;
 		case ATTEMPT_SILENT:
+			if (reply.error != ERROR_NOT_MASTER &&
+			    clock_now_ns() - began_ns >= try_ns &&
+			    search.doubled[at] < TRY_DOUBLED_MAX)
+				search.doubled[at]++;
 			if (!was_cut_short(&search, at, &reply, until_ns))
 				search_note(&search, o, at, &reply);
 			if (nobody_is_trusted(&search, o)) {

@@ -48,6 +48,7 @@ struct codec_gossip {
 	bool master_sought;
 	uint64_t contradiction;         /* slot for which it found two chosen values; 0: none */
 	struct incarnation incarnation; /* incarnation of its disk, if it found such a slot */
+	int64_t sent_ns, echo_ns;       /* see engine/distance.h; 0: not told */
 };
 
 /* The chosen log for a peer that is behind. The owner of the struct holds a reference to each
@@ -59,13 +60,16 @@ struct codec_learn {
 	struct slot trimmed;
 };
 
-#define CODEC_SNAPSHOT_CHUNK_MAX_BYTES ((size_t)256 << 10)
+/* Size of a piece of a snapshot, unless the receiver asks for more; and the largest size. */
+#define CODEC_SNAPSHOT_CHUNK_BYTES ((size_t)256 << 10)
+#define CODEC_SNAPSHOT_CHUNK_MAX_BYTES ((size_t)2 << 20)
 
 /* Asks for the piece at `offset`. Id 0: of any snapshot, from its beginning. */
 struct codec_snapshot_request {
 	uint64_t id;
 	uint64_t offset;
 	struct slot above; /* a state up to this slot is of no use */
+	uint32_t size_bytes; /* of the piece; 0: CODEC_SNAPSHOT_CHUNK_BYTES */
 };
 
 /* One piece of a snapshot, which is an SQLite image. The codec makes and verifies its checksum. */

@@ -90,6 +90,8 @@ static const struct field gossip_rows[] = {
 	U64(Gossip, contradiction, codec_gossip, contradiction),
 	FIXED64(Gossip, incarnation_high, codec_gossip, incarnation.high),
 	FIXED64(Gossip, incarnation_low, codec_gossip, incarnation.low),
+	I64(Gossip, sent_ns, codec_gossip, sent_ns),
+	I64(Gossip, echo_ns, codec_gossip, echo_ns),
 };
 const struct fields codec_gossip_fields = FIELDS(gossip_rows);
 
@@ -105,6 +107,7 @@ static const struct field snapshot_request_rows[] = {
 	FIXED64(SnapshotRequest, id, codec_snapshot_request, id),
 	U64(SnapshotRequest, offset, codec_snapshot_request, offset),
 	U64(SnapshotRequest, above_slot, codec_snapshot_request, above),
+	U32(SnapshotRequest, size_bytes, codec_snapshot_request, size_bytes),
 };
 const struct fields codec_snapshot_request_fields = FIELDS(snapshot_request_rows);
 

@@ -281,7 +281,8 @@ void engine_handover_prepare(struct engine *e, struct engine_time at)
 
 	if (e->master == NULL)
 		return;
-	e->prepared_at_ns = at.now_ns + cell_meta(e->cell)->cache.lease_ns + ENGINE_HANDOVER_NS;
+	e->prepared_at_ns = at.now_ns + cell_meta(e->cell)->cache.lease_ns + ENGINE_HANDOVER_NS +
+			    2 * e->round_trip_ns;
 	master_handover_prepare(e->master, &moment);
 }
 
@@ -299,7 +300,8 @@ void engine_resign(struct engine *e, struct engine_time at)
 		    e->epoch.n != 0 ? ", handing mastership over" : "");
 	e->resigned = e->resign_now = true;
 	e->epoch.n = 0;
-	e->stop_at_ns = at.now_ns + ENGINE_HANDOVER_NS;
+	/* The last values, the release, the probe and phase 1 take a round trip each. */
+	e->stop_at_ns = at.now_ns + ENGINE_HANDOVER_NS + 4 * e->round_trip_ns;
 	if (e->master != NULL)
 		master_end(e->master, &moment);
 }
@@ -384,7 +386,7 @@ void engine_tick(struct engine *e, struct engine_time at)
 	if (at.now_ns >= e->gossip_at_ns || engine_state(e) != e->gossip_state) {
 		e->gossip_at_ns = at.now_ns + GOSSIP_EVERY_NS;
 		e->gossip_state = engine_state(e);
-		notice_update(e);
+		notice_update(e, at.now_ns);
 		engine_gossip(e, at.now_ns);
 		consistency_check(e, at.now_ns);
 		e->status_changed = true;

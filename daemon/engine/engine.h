@@ -36,7 +36,7 @@
 #define ENGINE_FORMAT CELL_FORMAT
 #define ENGINE_FORMAT_MEMBERS 2
 
-/* Longest wait of a replica that stops for a successor. */
+/* Longest wait of a replica that stops for a successor, beside the round trips to its peers. */
 #define ENGINE_HANDOVER_NS (500 * NS_PER_MS)
 
 struct engine_time {
@@ -226,6 +226,7 @@ struct engine_job {
 	struct replica_id peer;
 	struct slot from, through;
 	struct slot above, trimmed;
+	size_t size_bytes;              /* READ_SNAPSHOT: of the piece, at most */
 	struct codec_snapshot snapshot; /* TAKE: the piece with its data */
 };
 

@@ -6,6 +6,7 @@
  *   peers.c          frames and gossip of peers; the log for peers that are behind
  *   snapshot.c       the state for peers whose missing log is trimmed
  *   status.c         the answer to `chubby status`
+ *   distance.c       the round trip to a peer
  *   notice.c         problems that a person should look at
  *   consistency.c    compares the states of the replicas
  *   member_list.c    the members of the cell, and their addresses
@@ -19,6 +20,7 @@
 
 #include "base/arena.h"
 #include "base/check.h"
+#include "engine/distance.h"
 #include "engine/engine.h"
 #include "engine/member_list.h"
 #include "engine/save_schedule.h"
@@ -54,6 +56,7 @@ struct engine_peer {
 	int64_t readmitted_ns;
 	struct codec_gossip gossip; /* its texts are empty: they are below */
 	struct checkpoints checkpoints;
+	struct distance distance;
 	char trouble[TROUBLE_BYTES];
 	char version[64];
 	/* Address for clients; empty: as the configuration says. */
@@ -68,6 +71,8 @@ struct snapshot_fetch {
 	struct codec_snapshot about; /* id 0: the first piece has not come */
 	uint64_t size_bytes;         /* taken so far */
 	bool taking;                 /* the host stores a piece, perhaps of an earlier fetch */
+	uint32_t piece_bytes;        /* size of the pieces that it asks for */
+	int64_t asked_ns;
 	int64_t ask_at_ns;
 	int64_t give_up_ns;
 };
@@ -154,6 +159,9 @@ struct engine {
 	char notice[TROUBLE_BYTES];  /* set by the host; empty: nothing */
 	char hidden[TROUBLE_BYTES];  /* why the others do not find it; empty: they may */
 	bool majority_lost;          /* a majority of the replicas lost its memory, as they say */
+	char too_far[TROUBLE_BYTES]; /* why its lease is too short for the distance; or empty */
+	int64_t lease_needed_ns;     /* ... the lease that would do */
+	int64_t round_trip_ns;       /* the longest one to a peer; at most the lease */
 	int64_t started_ns;
 	int64_t stop_at_ns;
 	struct save_schedule save_schedule;
@@ -245,6 +253,8 @@ struct incarnation incarnation_of_bytes(struct bytes b);
 
 /* ---- peers.c */
 struct engine_peer *engine_peer(struct engine *e, struct replica_id id);
+/* Returns whether the peer is connected, and was heard a moment ago. */
+bool engine_peer_is_alive(const struct engine_peer *p, int64_t now_ns);
 /* Returns the address at which clients reach a member of the cell. */
 struct bytes engine_address(const struct engine *e, const struct engine_member *m);
 /* Fills in the addresses of all members, and returns their number. */
@@ -266,7 +276,7 @@ bool consistency_is_known(const struct engine *e);
 
 /* ---- notice.c */
 /* Updates the notice from what the others say of themselves. */
-void notice_update(struct engine *e);
+void notice_update(struct engine *e, int64_t now_ns);
 
 /* ---- snapshot.c */
 /* Fetches a snapshot, since paxos finds that nothing else helps. */

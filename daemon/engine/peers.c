@@ -6,6 +6,9 @@
 #include "base/address.h"
 #include "wire/path.h"
 
+/* Longest silence of a peer that still counts as alive. */
+#define ALIVE_WITHIN_NS (1500 * NS_PER_MS)
+
 struct engine_peer *engine_peer(struct engine *e, struct replica_id id)
 {
 	for (uint32_t i = 0; i < e->peer_count; i++) {
@@ -13,6 +16,11 @@ struct engine_peer *engine_peer(struct engine *e, struct replica_id id)
 			return &e->peers[i];
 	}
 	return NULL;
+}
+
+bool engine_peer_is_alive(const struct engine_peer *p, int64_t now_ns)
+{
+	return p->connected && p->heard_ns != 0 && now_ns - p->heard_ns < ALIVE_WITHIN_NS;
 }
 
 struct bytes engine_address(const struct engine *e, const struct engine_member *m)
@@ -152,6 +160,21 @@ static void clients_search_master_at(struct engine *e, struct engine_time at,
 	e->yields_to = replica;
 }
 
+/* Lets the timeouts follow the farthest peer. One that is silent counts too: it may come back. */
+static void round_trip_update(struct engine *e)
+{
+	int64_t longest_ns = 0;
+
+	for (uint32_t i = 0; i < e->peer_count; i++) {
+		int64_t round_trip_ns = distance_round_trip_ns(&e->peers[i].distance);
+
+		if (longest_ns < round_trip_ns)
+			longest_ns = round_trip_ns;
+	}
+	e->round_trip_ns = time_earlier(longest_ns, e->config.lease_ns);
+	paxos_set_round_trip(e->paxos, e->round_trip_ns);
+}
+
 static void gossip_heard(struct engine *e, struct engine_time at, struct engine_peer *p,
 			 const struct codec_gossip *g)
 {
@@ -161,6 +184,8 @@ static void gossip_heard(struct engine *e, struct engine_time at, struct engine_
 	paxos_peer_knows(e->paxos, at.now_ns, p->replica, (struct slot){g->chosen});
 	p->gossip = *g;
 	p->told = true;
+	distance_heard(&p->distance, e->started_ns, at.now_ns, g);
+	round_trip_update(e);
 	consistency_heard(p, g);
 	consistency_check(e, at.now_ns);
 	p->gossip.trouble = p->gossip.version = p->gossip.address = BYTES_NONE;
@@ -208,6 +233,7 @@ void engine_peer_connected(struct engine *e, struct engine_time at, struct repli
 	p->gone = false;
 	/* The peer may have come back as another version, or with another state. */
 	p->told = false;
+	p->distance.their_sent_ns = 0;
 	memset(&p->checkpoints, 0, sizeof(p->checkpoints));
 	engine_observe_lease_expiry(e, at);
 	paxos_peer_connected(e->paxos, at.now_ns, peer);
@@ -247,8 +273,10 @@ void engine_gossip(struct engine *e, int64_t now_ns)
 	if (e->config.advertise != NULL)
 		g.address = bytes_of_text(e->config.advertise);
 	for (uint32_t i = 0; i < e->peer_count; i++) {
-		if (e->peers[i].connected)
-			engine_peer_message(e, e->peers[i].replica, PEER_GOSSIP)->gossip = g;
+		if (!e->peers[i].connected)
+			continue;
+		distance_tell(&e->peers[i].distance, now_ns, &g);
+		engine_peer_message(e, e->peers[i].replica, PEER_GOSSIP)->gossip = g;
 	}
 }
 

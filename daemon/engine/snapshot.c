@@ -10,7 +10,8 @@
  *   job: verifies, makes it ready      ◄──────     last SnapshotChunk
  *   the process restarts, and the store installs it
  *
- * The sender keeps nothing about a receiver: one image serves all that ask.
+ * The sender keeps nothing about a receiver: one image serves all that ask. Only one piece
+ * is under way, so a receiver asks a distant sender for larger and larger pieces.
  */
 #include "engine_internal.h"
 
@@ -35,6 +36,14 @@
 
 /* ---- sending -------------------------------------------------------------------------------- */
 
+static size_t piece_bytes_of(const struct codec_snapshot_request *q)
+{
+	if (q->size_bytes < CODEC_SNAPSHOT_CHUNK_BYTES)
+		return CODEC_SNAPSHOT_CHUNK_BYTES;
+	return q->size_bytes < CODEC_SNAPSHOT_CHUNK_MAX_BYTES ? q->size_bytes
+							      : CODEC_SNAPSHOT_CHUNK_MAX_BYTES;
+}
+
 void snapshot_asked(struct engine *e, struct engine_peer *p, const struct codec_snapshot_request *q)
 {
 	/* A read is under way already. The peer asks again, or asks another replica. */
@@ -46,6 +55,7 @@ void snapshot_asked(struct engine *e, struct engine_peer *p, const struct codec_
 			      .peer = p->replica,
 			      .above = q->above,
 			      .trimmed = paxos_durable(e->paxos)->trimmed,
+			      .size_bytes = piece_bytes_of(q),
 			      .snapshot = {.id = q->id, .offset = q->offset},
 		      });
 }
@@ -96,8 +106,28 @@ static void ask(struct engine *e, int64_t now_ns)
 			.id = f->about.id,
 			.offset = f->size_bytes,
 			.above = needed_above(e),
+			.size_bytes = f->piece_bytes,
 		};
-	f->ask_at_ns = now_ns + ASK_AGAIN_NS;
+	f->asked_ns = now_ns;
+	f->ask_at_ns = now_ns + ASK_AGAIN_NS + PAXOS_BULK_ROUND_TRIPS / 2 * e->round_trip_ns;
+}
+
+static int64_t give_up_at(const struct engine *e, int64_t now_ns)
+{
+	return now_ns + GIVE_UP_NS + PAXOS_BULK_ROUND_TRIPS * e->round_trip_ns;
+}
+
+/* Doubles the pieces while the distance decides how long one takes, and halves them when the speed
+ * of the line does. */
+static void piece_size_adapt(struct engine *e, int64_t now_ns)
+{
+	struct snapshot_fetch *f = &e->fetch;
+	int64_t took_ns = now_ns - f->asked_ns;
+
+	if (took_ns < 3 * e->round_trip_ns && f->piece_bytes < CODEC_SNAPSHOT_CHUNK_MAX_BYTES)
+		f->piece_bytes *= 2;
+	else if (took_ns > 6 * e->round_trip_ns && f->piece_bytes > CODEC_SNAPSHOT_CHUNK_BYTES)
+		f->piece_bytes /= 2;
 }
 
 static void begin(struct engine *e, int64_t now_ns, struct replica_id from)
@@ -105,7 +135,8 @@ static void begin(struct engine *e, int64_t now_ns, struct replica_id from)
 	e->fetch = (struct snapshot_fetch){
 		.from = from,
 		.taking = e->fetch.taking,
-		.give_up_ns = now_ns + GIVE_UP_NS,
+		.piece_bytes = CODEC_SNAPSHOT_CHUNK_BYTES,
+		.give_up_ns = give_up_at(e, now_ns),
 	};
 	ask(e, now_ns);
 }
@@ -195,6 +226,7 @@ void snapshot_piece(struct engine *e, int64_t now_ns, struct replica_id from,
 		abandon(e, "this replica is as far by now");
 		return;
 	}
+	piece_size_adapt(e, now_ns);
 	f->about = *s;
 	f->about.data = BYTES_NONE; /* belongs to the frame */
 	f->taking = true;
@@ -232,7 +264,7 @@ void engine_snapshot_taken(struct engine *e, struct engine_time at,
 		*f = (struct snapshot_fetch){0};
 	} else {
 		f->size_bytes = size_bytes;
-		f->give_up_ns = at.now_ns + GIVE_UP_NS;
+		f->give_up_ns = give_up_at(e, at.now_ns);
 		ask(e, at.now_ns);
 	}
 }

@@ -5,9 +5,6 @@
 
 #include "wire/path.h"
 
-/* Longest silence of a peer that still counts as alive. */
-#define ALIVE_WITHIN_NS (1500 * NS_PER_MS)
-
 enum wire_replica_state engine_state(const struct engine *e)
 {
 	if (e->storage_failed || paxos_contradiction(e->paxos).n != 0)
@@ -75,10 +72,11 @@ static void peer_status(const struct engine_peer *p, int64_t now_ns, struct wire
 	s->chosen_slot = p->gossip.chosen;
 	s->trouble = bytes_of_text(p->trouble);
 	s->version = bytes_of_text(p->version);
-	if (p->connected && p->heard_ns != 0 && now_ns - p->heard_ns < ALIVE_WITHIN_NS)
-		s->state = (enum wire_replica_state)p->gossip.state;
-	else
-		s->state = WIRE_REPLICA_UNKNOWN;
+	s->state = WIRE_REPLICA_UNKNOWN;
+	if (!engine_peer_is_alive(p, now_ns))
+		return;
+	s->state = (enum wire_replica_state)p->gossip.state;
+	s->round_trip_us = (uint64_t)(distance_round_trip_ns(&p->distance) + NS_PER_US - 1) / NS_PER_US;
 }
 
 /* Returns how many more replicas may fail before there is no majority, counting only those that
@@ -155,5 +153,7 @@ void engine_status(const struct engine *e, struct engine_time at, const struct r
 	out->status.replicas = ret_status->replicas;
 	out->status.node_count = cell_node_count(e->cell);
 	out->status.session_count = cell_session_count(e->cell);
+	if (engine_notice(e) == e->too_far)
+		out->status.lease_needed_ns = e->lease_needed_ns;
 	out->status.uptime_ns = at.now_ns - e->started_ns;
 }

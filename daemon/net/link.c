@@ -21,7 +21,8 @@
  * may be is told by the lease. Pings find a peer that stopped without closing its connections.
  */
 #define PING_EVERY_MS 1000
-/* The most time for an attempt, after several that ran out of time. */
+/* The time for an attempt doubles up to this, after several that ran out of time; with a long
+ * lease it doubles once. */
 #define PATIENCE_MOST_NS (2 * NS_PER_S)
 /* A failure must last so long to be written to the log: a peer may only be starting anew. That its
  * first stream is broken may be noticed a little later than that the second one is. */
@@ -214,7 +215,10 @@ static void link_greeted(struct net *n, struct link *l, struct bytes frame)
 		return;
 	}
 	l->state = LINK_UP;
-	l->patience_ns = n->peers->patience_ns;
+	/* A distant peer will take as long the next time. */
+	l->patience_ns = time_earlier(2 * (clock_now_ns() - l->dialled_ns), l->patience_ns);
+	if (l->patience_ns < n->peers->patience_ns)
+		l->patience_ns = n->peers->patience_ns;
 	peer_trouble_end(&l->trouble);
 	if (!l->bulk) {
 		peer_reached(l->peer);
@@ -257,9 +261,9 @@ static void link_sent(struct net *n, struct op *op, bool ok)
 /* Gives the next attempt more time. A connection takes processor time on both ends. Where that is
  * scarce, all replicas that start at once would cut off each other's, begin anew, and never come to
  * an end. */
-static void link_be_patient(struct link *l)
+static void link_be_patient(const struct net *n, struct link *l)
 {
-	if (l->patience_ns < PATIENCE_MOST_NS)
+	if (l->patience_ns < PATIENCE_MOST_NS || l->patience_ns == n->peers->patience_ns)
 		l->patience_ns *= 2;
 }
 
@@ -276,7 +280,7 @@ static void link_failed(struct net *n, struct link *l, const char *why)
 	/* gRPC's clock is a little ahead of clock_now_ns(). */
 	in_time = now_ns - l->dialled_ns < l->patience_ns - l->patience_ns / 8;
 	if (!in_time)
-		link_be_patient(l);
+		link_be_patient(n, l);
 	peer_trouble_add(&l->trouble, peer_trouble_reason(why, in_time), where);
 	if (l->untried > 0)
 		return;

@@ -18,6 +18,14 @@ static void acceptor_refuse(struct paxos *p, uint32_t from, const struct paxos_m
 	reply->sequence = m->sequence;
 }
 
+/* Gives the candidate that was just promised the time to finish phase 1, and to send its first
+ * heartbeat, before others stand. */
+static void acceptor_hold(struct paxos *p, struct ballot ballot)
+{
+	p->hold_ballot = ballot;
+	p->hold_until_ns = paxos_after(p, p->config.heartbeat_ns, 2);
+}
+
 /* Raises the promise. A master or candidate with a lower ballot stops here. */
 void acceptor_promise(struct paxos *p, struct ballot ballot)
 {
@@ -33,9 +41,7 @@ void acceptor_promise(struct paxos *p, struct ballot ballot)
 
 	p->durable.promised = ballot;
 	(void)write_promise(p);
-	/* The candidate that was just promised gets time to finish phase 1 before others stand. */
-	p->hold_ballot = ballot;
-	p->hold_until_ns = p->now_ns + p->config.heartbeat_ns;
+	acceptor_hold(p, ballot);
 	if (!own && p->election_due_ns < p->hold_until_ns)
 		election_schedule(p, p->hold_until_ns);
 }
@@ -112,7 +118,6 @@ static void acceptor_send_promise(struct paxos *p, uint32_t from, const struct p
 	struct paxos_message promise = {
 		.kind = PAXOS_PROMISE,
 		.ballot = m->ballot,
-		.sequence = m->sequence,
 	};
 
 	CHECK(ballot_equal(m->ballot, p->durable.promised));
@@ -140,8 +145,7 @@ void acceptor_on_prepare(struct paxos *p, uint32_t from, const struct paxos_mess
 			return;
 		acceptor_promise(p, m->ballot);
 	} else {
-		p->hold_ballot = m->ballot;
-		p->hold_until_ns = p->now_ns + p->config.heartbeat_ns;
+		acceptor_hold(p, m->ballot);
 	}
 	acceptor_send_promise(p, from, m);
 }
@@ -254,10 +258,10 @@ void acceptor_on_release(struct paxos *p, uint32_t from, const struct paxos_mess
 	output_note_minor(p, "replica %u leaves mastership", (unsigned)member_id(p, from).n);
 	if (!replica_equal(m->successor, p->config.self)) {
 		if (p->role == PAXOS_FOLLOWER)
-			election_schedule(p, p->now_ns + p->config.lease_ns / 2);
+			election_schedule(p, paxos_after(p, p->config.lease_ns / 2, 2));
 		return;
 	}
-	p->candidate.handover_until_ns = p->now_ns + p->config.lease_ns / 2;
+	p->candidate.handover_until_ns = paxos_after(p, p->config.lease_ns / 2, 1);
 	p->candidate.due_ns = p->now_ns;
 	p->election_due_ns = p->now_ns;
 	election_tick(p);

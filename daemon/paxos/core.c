@@ -95,6 +95,18 @@ int64_t paxos_jitter(struct paxos *p, int64_t bound_ns)
 	return rng_between(&p->rng, 0, bound_ns);
 }
 
+/* No master can keep its lease over a longer round trip, so a longer timeout would not help. */
+void paxos_set_round_trip(struct paxos *p, int64_t round_trip_ns)
+{
+	CHECK(round_trip_ns >= 0);
+	p->round_trip_ns = time_earlier(round_trip_ns, p->config.lease_ns);
+}
+
+int64_t paxos_after(const struct paxos *p, int64_t timeout_ns, int round_trips)
+{
+	return p->now_ns + timeout_ns + round_trips * p->round_trip_ns;
+}
+
 /*
  * Every call begins here. After a late turn of the loop (a stopped process, a busy machine), no
  * timeout fires for the time of a heartbeat, so that what peers and disk sent meanwhile is read

@@ -6,7 +6,9 @@
  *      '----refused, or no majority in time-'
  *
  * The probe keeps flapping and half-deaf replicas from deposing a master that works: they never
- * get a yes while a lease runs, and without a majority of yes no ballot is raised.
+ * get a yes while a lease runs, and without a majority of yes no ballot is raised. A candidate probes
+ * about once a heartbeat, which is sooner than a distant replica can answer. So a yes counts for
+ * the time of a lease from the sending of its probe, unless a later answer takes it back.
  */
 #include "paxos_internal.h"
 
@@ -74,18 +76,30 @@ static void election_give_up(struct paxos *p, const char *why)
 		    (unsigned long long)p->candidate.ballot.round, why);
 }
 
-void election_probe(struct paxos *p)
+static bool majority_would_promise(const struct paxos *p)
+{
+	uint32_t yes = member_bit(p->self);
+
+	for (uint32_t i = 0; i < p->places.count; i++) {
+		const struct peer *peer = &p->peers[i];
+
+		if (peer->would_promise && peer->probed_ns >= p->candidate.began_ns &&
+		    p->now_ns - peer->probed_ns <= p->config.lease_ns)
+			yes |= member_bit(i);
+	}
+	return membership_quorum(p, yes);
+}
+
+static void election_probe(struct paxos *p)
 {
 	struct candidate *c = &p->candidate;
 
 	CHECK(p->role == PAXOS_CANDIDATE);
 	c->phase = CANDIDATE_PROBING;
-	c->attempt++;
-	c->yes = member_bit(p->self);
 	c->due_ns = p->now_ns + p->config.heartbeat_ns + paxos_jitter(p, STAGGER_NS);
 	for (uint32_t i = 0; i < p->places.count; i++)
 		election_resend(p, i);
-	if (membership_quorum(p, c->yes))
+	if (majority_would_promise(p))
 		election_prepare(p);
 }
 
@@ -98,10 +112,7 @@ void election_resend(struct paxos *p, uint32_t member)
 	if (member == p->self || !membership_votes(p, member))
 		return;
 	if (c->phase == CANDIDATE_PROBING) {
-		if ((c->yes & bit) != 0)
-			return;
-		struct paxos_message *m = send_now(p, member, PAXOS_PROBE);
-		m->sequence = c->attempt;
+		send_now(p, member, PAXOS_PROBE)->sequence = (uint64_t)p->now_ns;
 		return;
 	}
 	/* While catching up, the candidate asks for the promise again, so that its holder waits for
@@ -111,7 +122,6 @@ void election_resend(struct paxos *p, uint32_t member)
 	struct paxos_message *m = send_after(p, c->own_write, member, PAXOS_PREPARE);
 	m->ballot = c->ballot;
 	m->slot = c->from;
-	m->sequence = c->attempt;
 }
 
 void election_prepare(struct paxos *p)
@@ -137,8 +147,8 @@ void election_prepare(struct paxos *p)
 	c->promised = 0;
 	c->refused = 0;
 	c->reported_chosen = p->durable.chosen;
-	c->due_ns = p->now_ns + p->config.heartbeat_ns;
-	c->deadline_ns = p->now_ns + 10 * p->config.heartbeat_ns;
+	c->due_ns = paxos_after(p, p->config.heartbeat_ns, 1);
+	c->deadline_ns = paxos_after(p, 10 * p->config.heartbeat_ns, 4);
 	reports_reset(&p->reports, c->from);
 	for (uint32_t i = 0; i < p->places.count; i++) {
 		p->peers[i].covered = p->durable.chosen;
@@ -160,6 +170,7 @@ void election_tick(struct paxos *p)
 			return;
 		}
 		paxos_move(p, PAXOS_CANDIDATE);
+		c->began_ns = p->now_ns;
 		election_probe(p);
 		return;
 	}
@@ -174,7 +185,7 @@ void election_tick(struct paxos *p)
 			election_probe(p);
 			return;
 		}
-		c->due_ns = p->now_ns + p->config.heartbeat_ns;
+		c->due_ns = paxos_after(p, p->config.heartbeat_ns, 1);
 		if (p->persisted < c->own_write)
 			return;
 		for (uint32_t i = 0; i < p->places.count; i++)
@@ -195,13 +206,16 @@ int64_t election_next_tick(const struct paxos *p)
 void election_on_probe_reply(struct paxos *p, uint32_t from, const struct paxos_message *m)
 {
 	struct candidate *c = &p->candidate;
+	struct peer *peer = &p->peers[from];
+	int64_t sent_ns = (int64_t)m->sequence;
 
-	if (p->role != PAXOS_CANDIDATE || c->phase != CANDIDATE_PROBING ||
-	    m->sequence != c->attempt)
+	if (p->role != PAXOS_CANDIDATE || c->phase != CANDIDATE_PROBING || sent_ns < c->began_ns ||
+	    sent_ns > p->now_ns || sent_ns < peer->probed_ns)
 		return;
+	peer->probed_ns = sent_ns;
+	peer->would_promise = m->granted;
 	if (m->granted) {
-		c->yes |= member_bit(from);
-		if (membership_quorum(p, c->yes))
+		if (majority_would_promise(p))
 			election_prepare(p);
 		return;
 	}
@@ -343,7 +357,7 @@ void election_check(struct paxos *p)
 	}
 	if (c->phase == CANDIDATE_PREPARING) {
 		c->phase = CANDIDATE_CATCHING_UP;
-		c->deadline_ns = p->now_ns + CATCH_UP_NS;
+		c->deadline_ns = paxos_after(p, CATCH_UP_NS, 10);
 	}
 	learner_want(p, true);
 }

@@ -63,12 +63,18 @@ void lead_heartbeat(struct paxos *p)
 	lease_refresh(p);
 }
 
+/* Returns the age at which an accept without an answer counts as lost. */
+static int64_t lead_lost_ns(const struct paxos *p)
+{
+	return 2 * p->config.heartbeat_ns + p->round_trip_ns;
+}
+
 /* Sends again what a peer has not acknowledged; `all`: whatever its age. A peer that has been
  * silent gets nothing: it would only pile up in its connection. */
 void lead_retransmit(struct paxos *p, uint32_t member, bool all)
 {
 	size_t size_bytes = 0;
-	int64_t old_ns = 2 * p->config.heartbeat_ns;
+	int64_t old_ns = lead_lost_ns(p);
 
 	CHECK(p->role == PAXOS_MASTER && member != p->self);
 	CHECK(p->peers[member].unsent.n == 0);
@@ -96,7 +102,7 @@ static void lead_retransmit_all(struct paxos *p)
 	}
 	for (uint64_t n = p->durable.chosen.n + 1; n < p->master.next.n; n++) {
 		struct tail_entry *e = tail_get(p, (struct slot){n});
-		if (p->now_ns - e->sent_ns >= 2 * p->config.heartbeat_ns)
+		if (p->now_ns - e->sent_ns >= lead_lost_ns(p))
 			e->sent_ns = p->now_ns;
 	}
 }
@@ -174,7 +180,7 @@ void lead_leave(struct paxos *p)
 	fanout_send_all(p);
 	p->master.leaving = true;
 	p->master.lease_until_ns = LEASE_NONE;
-	p->master.leave_by_ns = p->now_ns + RESIGN_WAIT_NS;
+	p->master.leave_by_ns = paxos_after(p, RESIGN_WAIT_NS, 1);
 	proposer_drop_queue(p);
 	lead_progress(p);
 }

@@ -114,7 +114,7 @@ void learner_want(struct paxos *p, bool urgent)
 	if (!l->asked_log) {
 		/* No peer that is known to be ahead still has that part of the log. */
 		output_current(p)->view.snapshot_from = member_id(p, member);
-		l->deadline_ns = p->now_ns + SNAPSHOT_TIMEOUT_NS;
+		l->deadline_ns = paxos_after(p, SNAPSHOT_TIMEOUT_NS, PAXOS_BULK_ROUND_TRIPS);
 		return;
 	}
 	struct paxos_message *m = send_now(p, member, PAXOS_LEARN);
@@ -123,7 +123,7 @@ void learner_want(struct paxos *p, bool urgent)
 	bool compares = p->newest.value != NULL && !p->peers[member].compared &&
 			p->peers[member].trimmed.n < p->durable.chosen.n;
 	m->slot = compares ? p->durable.chosen : slot_next(p->durable.chosen);
-	l->deadline_ns = p->now_ns + LEARN_TIMEOUT_NS;
+	l->deadline_ns = paxos_after(p, LEARN_TIMEOUT_NS, PAXOS_BULK_ROUND_TRIPS / 2);
 }
 
 void learner_notice_lag(struct paxos *p)

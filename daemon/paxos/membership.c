@@ -58,7 +58,6 @@ static void place_clear(struct paxos *p, uint32_t place)
 	};
 	for (uint32_t i = 0; i < TAIL_WINDOW; i++)
 		p->tail[i].acks &= others;
-	p->candidate.yes &= others;
 	p->candidate.promised &= others;
 	p->candidate.refused &= others;
 	p->master.first = 0;

@@ -73,13 +73,18 @@
 #define PAXOS_DEFER_NS (5 * NS_PER_MS)
 
 /* Most values under way before commands wait for one of them to be chosen, unless a batch is full.
- * Behind the first value commands may wait for a while as well: see PAXOS_BATCH_DELAY_NS. */
+ * Behind the first value commands may wait for a while as well: see PAXOS_BATCH_DELAY_NS. Among
+ * distant replicas, PAXOS_DISTANT_WINDOW values may leave in each round trip, evenly spaced. */
 #define PAXOS_WINDOW 2
+#define PAXOS_DISTANT_WINDOW 16
 
 /* Longest time that commands wait in order to share a value with later ones. Commands of
  * paxos_propose_batched() always may wait. While a value is under way all commands wait, until they
  * are as many as that value has. */
 #define PAXOS_BATCH_DELAY_NS (1 * NS_PER_MS)
+
+/* Round trips that a long message may need, since TCP begins with a small window after a pause. */
+#define PAXOS_BULK_ROUND_TRIPS 10
 
 /* Most bytes of commands that wait to be proposed; beyond, paxos_propose() refuses. */
 #define PAXOS_QUEUE_MAX_BYTES ((size_t)32 << 20)
@@ -193,8 +198,9 @@ struct paxos_message {
 	struct slot trimmed;
 	int64_t lease_ns;  /* ACCEPT, HEARTBEAT: L; REFUSAL, PROBE_REPLY: what remains */
 	uint64_t checksum; /* HEARTBEAT: of the value in the slot `chosen`; 0: not told */
-	uint64_t sequence; /* HEARTBEAT, ACCEPT: echoed in the answer, for the lease;
-					  PROBE, PREPARE: attempt; CHALLENGE…VERDICT: nonce */
+	/* HEARTBEAT, ACCEPT, PROBE: the time of sending, which the answer repeats;
+	 * CHALLENGE…VERDICT: nonce. */
+	uint64_t sequence;
 	uint32_t part;     /* PROMISE: number of this part, from 0 */
 	/* PROMISE, RECALL: no further part; covers all slots that follow; GREET_STATE: my last
 	 * write may be torn; VERDICT: RECALL follows. */
@@ -350,6 +356,10 @@ void paxos_learned(struct paxos *p, int64_t now_ns, struct replica_id from,
  * that missed the change by which the master joined gets no messages of that master: this is how it
  * notices that it is behind. */
 void paxos_peer_knows(struct paxos *p, int64_t now_ns, struct replica_id peer, struct slot chosen);
+
+/* Sets the longest round trip to a peer, as the host has measured it. Each timeout that waits for
+ * peers grows by as many round trips as their answers need. */
+void paxos_set_round_trip(struct paxos *p, int64_t round_trip_ns);
 
 /* Tells that the log is trimmed up to `slot`. */
 void paxos_trimmed(struct paxos *p, struct slot slot);

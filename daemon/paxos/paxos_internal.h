@@ -72,6 +72,8 @@
 /* Most values that may be kept back from some member; beyond, it gets them at once. */
 #define DEFER_MAX_SLOTS 64u
 
+/* The timeouts below are those of replicas in one place: see paxos_after(). */
+
 /* Elections. */
 #define STAGGER_NS (50 * NS_PER_MS)       /* spread of candidacies after a lease ended */
 #define HANDOVER_RETRY_NS (3 * NS_PER_MS) /* pause of the named successor after a refusal */
@@ -140,6 +142,9 @@ struct peer {
 	int64_t acked_sent_ns;    /* as master: sending time of the newest message it answered */
 	int64_t refused_since_ns; /* as master: TIME_NEVER, or since when it refuses our ballot */
 	int64_t refused_last_ns;
+	/* As candidate: sending time of the newest probe that it answered, and that answer. */
+	int64_t probed_ns;
+	bool would_promise;
 
 	/* Used by a master. Our own disk's answers are counted here as well (`durable_ns`). */
 	struct slot unsent;      /* accepts from here on have not been sent to it; 0: all have */
@@ -176,9 +181,8 @@ struct report {
 
 struct candidate {
 	enum candidate_phase phase;
-	uint64_t attempt;            /* number of the probe, never reused in this life */
+	int64_t began_ns;            /* answers to earlier probes do not count */
 	uint64_t voters_version;     /* the voters that are counted */
-	uint32_t yes;                /* member bits: would promise */
 	struct ballot ballot;        /* once preparing */
 	uint64_t own_write;          /* the write that makes our own promise durable */
 	struct slot from;            /* first slot of the prepared range */
@@ -281,6 +285,7 @@ struct paxos {
 	struct paxos_config config;
 	struct rng rng;
 	int64_t now_ns;
+	int64_t round_trip_ns; /* the longest one to a peer; at most the lease */
 	uint64_t life; /* random number of this start, never 0 */
 
 	struct paxos_history history;
@@ -365,6 +370,8 @@ void paxos_mark_lost(struct paxos *p, const char *why);
 bool paxos_takes_part(const struct paxos *p);
 bool paxos_late(const struct paxos *p);
 int64_t paxos_jitter(struct paxos *p, int64_t bound_ns);
+/* Returns the time at which a timeout ends that begins now, and includes so many round trips. */
+int64_t paxos_after(const struct paxos *p, int64_t timeout_ns, int round_trips);
 /* Begins every call that brings the time: sets it, and notices a loop that was late. */
 void paxos_begin_call(struct paxos *p, int64_t now_ns);
 void paxos_note_round(struct paxos *p, struct ballot ballot);
@@ -507,7 +514,6 @@ void lead_cross_border(struct paxos *p);
 
 /* election.c */
 void election_schedule(struct paxos *p, int64_t due_ns);
-void election_probe(struct paxos *p);
 void election_prepare(struct paxos *p);
 void election_tick(struct paxos *p);
 int64_t election_next_tick(const struct paxos *p);

@@ -169,18 +169,33 @@ static int64_t queue_ready_ns(const struct paxos *p)
 	return m->queue_since_ns + PAXOS_BATCH_DELAY_NS;
 }
 
+/* Returns when a value may leave although the window is full. Among distant replicas a command would
+ * otherwise wait for up to a round trip before its own one begins. */
+static int64_t window_opens_ns(const struct paxos *p)
+{
+	const struct tail_entry *last = tail_peek(p, (struct slot){p->master.next.n - 1});
+	int64_t apart_ns = p->round_trip_ns / PAXOS_DISTANT_WINDOW;
+
+	return last != NULL && apart_ns >= PAXOS_BATCH_DELAY_NS ? last->sent_ns + apart_ns
+								: TIME_NEVER;
+}
+
 /* Returns whether commands wait for others to share their value. A full batch does not wait. */
 static bool queue_waits_for_more(const struct paxos *p, uint64_t in_flight)
 {
 	if (p->master.queue_bytes >= BATCH_BYTES || p->master.queue_count >= BATCH_COMMANDS)
 		return false;
-	return in_flight >= PAXOS_WINDOW || p->now_ns < queue_ready_ns(p);
+	return p->now_ns < (in_flight >= PAXOS_WINDOW ? window_opens_ns(p) : queue_ready_ns(p));
 }
 
 int64_t proposer_due_ns(const struct paxos *p)
 {
-	int64_t ready_ns = p->master.queue_head != NULL ? queue_ready_ns(p) : TIME_NEVER;
+	if (p->master.queue_head == NULL)
+		return TIME_NEVER;
 
+	int64_t ready_ns = queue_ready_ns(p);
+	if (ready_ns <= p->now_ns && proposer_in_flight(p) >= PAXOS_WINDOW)
+		ready_ns = window_opens_ns(p);
 	/* If the queue is ready already, it waits for an event, not for a time. */
 	return ready_ns > p->now_ns ? ready_ns : TIME_NEVER;
 }

@@ -149,6 +149,13 @@ void vetting_start(struct paxos *p)
 		vetting_tick(p);
 }
 
+/* Returns how long this replica waits for all voters. They answer two questions twice, and the lease
+ * that this replica may have granted must end. */
+static int64_t vetting_all_voters_wait_ns(const struct paxos *p)
+{
+	return ALL_VOTERS_WAIT_NS + p->config.lease_ns + 4 * p->round_trip_ns;
+}
+
 void vetting_tick(struct paxos *p)
 {
 	if (p->now_ns < p->greet_due_ns)
@@ -158,7 +165,7 @@ void vetting_tick(struct paxos *p)
 		vetting_ask_again(p, MEMBER_NONE);
 	for (uint32_t i = 0; i < p->places.count; i++)
 		vetting_ask(p, i);
-	p->greet_due_ns = p->now_ns + GREET_RETRY_NS;
+	p->greet_due_ns = paxos_after(p, GREET_RETRY_NS, 1);
 	if (p->memory == PAXOS_MEMORY_WHOLE)
 		return;
 	recall_tell_trouble(p);
@@ -169,7 +176,7 @@ void vetting_tick(struct paxos *p)
 	/* The other replicas have a master, which can make this replica a new member. Until then
 	 * this replica goes on telling the others what it knows: they may wait for it as well. */
 	if (p->memory == PAXOS_MEMORY_UNSURE && !p->gave_up &&
-	    p->now_ns - p->unsure_ns > ALL_VOTERS_WAIT_NS && p->contact_ns != 0 &&
+	    p->now_ns - p->unsure_ns > vetting_all_voters_wait_ns(p) && p->contact_ns != 0 &&
 	    p->now_ns - p->contact_ns < p->config.lease_ns) {
 		p->gave_up = true;
 		output_note(p, "not all others can tell what this replica may have forgotten, and "

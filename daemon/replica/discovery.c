@@ -23,8 +23,8 @@
 /* Pause between two rounds, which grows. */
 #define PAUSE_FIRST_NS (1 * NS_PER_S)
 #define PAUSE_MOST_NS (10 * NS_PER_S)
-/* Timeout of one question. */
-#define ASK_NS (1 * NS_PER_S)
+/* Timeout of one question: enough for a new connection with TLS to another continent. */
+#define ASK_NS (3 * NS_PER_S)
 #define REPLY_MAX_BYTES ((size_t)1 << 20)
 #define FOUND_MAX 32
 

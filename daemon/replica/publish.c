@@ -174,6 +174,7 @@ static void publish_members(const struct replica *r, struct web_snapshot *s)
 					? s->chosen_slot - from->chosen_slot
 					: 0;
 		to->silent_ns = from->heard_ns_ago;
+		to->round_trip_ns = (int64_t)from->round_trip_us * NS_PER_US;
 	}
 }
 

@@ -188,6 +188,7 @@ static void add_peers(const struct web_snapshot *s, struct buffer *b)
 		{"peer_voting", "1 for members that vote"},
 		{"peer_lag_slots", "slots of the log that it is behind this replica"},
 		{"peer_silent_seconds", "since this replica heard of it last; -1: never"},
+		{"peer_round_trip_seconds", "to that replica and back; 0: not known"},
 	};
 
 	for (size_t row = 0; row < sizeof(rows) / sizeof(rows[0]); row++) {
@@ -199,6 +200,7 @@ static void add_peers(const struct web_snapshot *s, struct buffer *b)
 				m->voting,
 				(double)m->lag_slots,
 				m->silent_ns < 0 ? -1 : seconds(m->silent_ns),
+				seconds(m->round_trip_ns),
 			};
 
 			if (m->replica != s->replica)

@@ -46,6 +46,7 @@ struct web_member {
 	uint64_t revision;
 	uint64_t lag_slots; /* slots of the log by which it is behind this replica */
 	int64_t silent_ns;  /* time since it was last heard; -1: never. 0 for this replica */
+	int64_t round_trip_ns; /* 0: not known */
 };
 
 struct web_times {

@@ -404,6 +404,7 @@ struct wire_replica_status {
 	struct bytes version;
 	struct bytes link_trouble; /* empty: it can be reached */
 	struct bytes reached_at;   /* empty: at `peer_address`, or not at all */
+	uint64_t round_trip_us;    /* 0: not known */
 };
 
 struct wire_lock_party {
@@ -576,7 +577,7 @@ struct reply {
 			int64_t now_unix_ms; /* this and the following: 0 if not known */
 			uint32_t write_us;
 			uint32_t turn_us;
-			int64_t lease_ns;
+			int64_t lease_ns, lease_needed_ns;
 			uint64_t disk_free_bytes, disk_bytes;
 			uint32_t open_files, open_files_max;
 			int64_t certificate_until_unix_s;

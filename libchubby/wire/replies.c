@@ -168,6 +168,7 @@ static const struct field status_rows[] = {
 	MS_DOWN(StatusReply, lease_ms, reply, status.lease_ns),
 	CELL_ID(StatusReply),
 	TEXT(StatusReply, listens_at, reply, status.listens_at, WIRE_ADDRESS_MAX_BYTES),
+	MS_DOWN(StatusReply, lease_needed_ms, reply, status.lease_needed_ns),
 };
 
 static const struct field list_locks_rows[] = {

@@ -195,7 +195,7 @@ static void write_other_frame(struct setting *s)
 				      .digest_high = 1,
 				      .digest_low = 2};
 	struct codec_learn learn = {2, entries, {5}, {3}};
-	struct codec_snapshot_request question = {7, 4096, {3}};
+	struct codec_snapshot_request question = {.id = 7, .offset = 4096, .above = {3}};
 	struct codec_snapshot piece = {7, {5}, {9}, 8192, 77, 4096, bytes_of_text("a piece")};
 	enum error e = codec_frame_hello(&s->out, &hello);
 

@@ -29,14 +29,14 @@
 
 bool sim_winding_down(const struct world *w)
 {
-	return w->now_ns > w->options->until_ns - WIND_DOWN_NS;
+	return w->now_ns > w->options->until_ns - sim_stretched(w, WIND_DOWN_NS);
 }
 
 /* ---- life ----------------------------------------------------------------------------------- */
 
 static void act_later(struct world *w, struct sim_app *a, int64_t most_ns)
 {
-	int64_t wait_ns = rng_between(&w->client_rng, THINK_MIN_NS, most_ns);
+	int64_t wait_ns = sim_stretched(w, rng_between(&w->client_rng, THINK_MIN_NS, most_ns));
 
 	sim_push(w, &(struct sim_event){.at_ns = w->now_ns + wait_ns,
 					.kind = EVENT_APP_ACT,
@@ -65,7 +65,7 @@ void sim_app_begin(struct world *w, struct sim_app *a)
 		.cell = bytes_of_text("sim"),
 		.host = bytes_of_text("sim"),
 		.command = bytes_of_text(a->command),
-		.grace_ns = GRACE_NS,
+		.grace_ns = sim_stretched(w, GRACE_NS),
 		.connect_ns = 20 * NS_PER_S,
 		.drift_ppm = DRIFT_PPM_DEFAULT,
 		.server_count = w->host_count,
@@ -85,6 +85,7 @@ void sim_app_begin(struct world *w, struct sim_app *a)
 	config.lease_ns = rng_between(&w->client_rng, LEASE_MIN_NS,
 				      rng_chance(&w->client_rng, LONG_LEASE_PPM) ? LONG_LEASE_MAX_NS
 										 : LEASE_MAX_NS);
+	config.lease_ns = sim_stretched(w, config.lease_ns);
 	if (a->visitor != NULL)
 		sim_visitor_begin(w, a, &config);
 	sim_watcher_begin(w, a);
@@ -156,7 +157,7 @@ static void close_session(struct world *w, struct sim_app *a)
 
 	sim_trace(w, "a%u closes its session", a->index);
 	a->closing = true;
-	session_close(a->session, now_ns, now_ns + NS_PER_S);
+	session_close(a->session, now_ns, now_ns + sim_stretched(w, NS_PER_S));
 	sim_app_carry_out(w, a);
 }
 
@@ -226,7 +227,7 @@ static void call(struct world *w, struct sim_app *a)
 	if (rng_chance(&w->client_rng, patience_ppm(w, op)))
 		r.deadline_ns = sim_app_now(w, a) +
 				rng_between(&w->client_rng, NS_PER_MS,
-					    op->verb == VERB_ACQUIRE ? 4 * NS_PER_S : SOON_NS);
+					    op->verb == VERB_ACQUIRE ? 4 * NS_PER_S : SOON_NS + 4 * w->distance.longest_ns);
 	op->call = session_call(a->session, sim_app_now(w, a), &r);
 	sim_app_carry_out(w, a);
 }
@@ -242,7 +243,7 @@ static void cut_off(struct world *w, struct sim_app *a)
 void sim_app_act(struct world *w, struct sim_app *a)
 {
 	struct rng *rng = &w->client_rng;
-	bool faults = !w->calm && w->now_ns < w->options->until_ns - CALM_NS &&
+	bool faults = !w->calm && w->now_ns < w->options->until_ns - sim_stretched(w, CALM_NS) &&
 		      w->options->profile->loss_ppm > 0;
 
 	if (a->visitor != NULL) {

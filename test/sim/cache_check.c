@@ -230,7 +230,8 @@ void sim_check_cachers_end(struct world *w)
 		for (uint32_t j = 0; a->alive && a->cacher != NULL && j < CACHER_THREADS; j++) {
 			const struct cacher_thread *t = &a->cacher->threads[j];
 
-			if (t->is_sent && w->now_ns - t->asked_ns > ANSWERED_WITHIN_NS)
+			if (t->is_sent &&
+			    w->now_ns - t->asked_ns > sim_stretched(w, ANSWERED_WITHIN_NS))
 				sim_fail(w, "liveness: a%u still waits for an answer to %s of %s",
 					 i, message_kind_name(t->request.kind),
 					 sim_cached[t->read.target].path);

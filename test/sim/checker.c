@@ -465,20 +465,27 @@ static bool messages_are_late(const struct world *w)
 	return w->options->profile->slow_max_ns > MASTER_WITHIN_NS && !sim_members_can_spare_one(w);
 }
 
+/* Returns whether a master was just elected, perhaps only for the next one of several changes. */
+static bool members_are_changing(const struct world *w)
+{
+	return w->changes && w->now_ns - w->elected_ns < sim_stretched(w, NS_PER_S);
+}
+
 void sim_check_settled(struct world *w)
 {
-	int64_t again_ns = w->now_ns + MASTER_WITHIN_NS;
+	int64_t again_ns = w->now_ns + sim_stretched(w, MASTER_WITHIN_NS);
 
 	/* A master is elected again after a change of members, and above the promise of a replica
 	 * that refuses it, which takes some milliseconds. A busy one may hear a moment late that
 	 * its lease goes on. */
-	if (sim_serving(w) != NULL || w->now_ns - w->served_ns <= NS_PER_S)
+	if (sim_serving(w) != NULL || w->now_ns - w->served_ns <= sim_stretched(w, NS_PER_S))
 		return;
-	if ((awaits_state(w) || messages_are_late(w)) && again_ns < w->options->until_ns)
+	if ((awaits_state(w) || messages_are_late(w) || members_are_changing(w)) &&
+	    again_ns < w->options->until_ns)
 		sim_push(w, &(struct sim_event){.at_ns = again_ns, .kind = EVENT_SETTLED});
 	else
 		sim_fail(w, "liveness: no master %d s after the faults stopped",
-			 (int)(MASTER_WITHIN_NS / NS_PER_S));
+			 (int)(sim_stretched(w, MASTER_WITHIN_NS) / NS_PER_S));
 }
 
 static void check_converged(struct world *w, const struct host *master, struct host *h)

@@ -64,7 +64,8 @@ static void send(struct world *w, struct sim_client *c, uint32_t lane)
 	l->request.attempt = ++w->attempts;
 	if (l->request.entry.number != 0)
 		l->request.entry.lowest_unanswered = lowest_unanswered(c);
-	l->retry_at_ns = w->now_ns + rng_between(&w->client_rng, RETRY_MIN_NS, RETRY_MAX_NS);
+	l->retry_at_ns = w->now_ns +
+			 sim_stretched(w, rng_between(&w->client_rng, RETRY_MIN_NS, RETRY_MAX_NS));
 	sim_net_to_host(w, c->target, &l->request);
 	wake(w, c, l->retry_at_ns);
 }
@@ -91,7 +92,7 @@ void sim_client_act(struct world *w, uint32_t index)
 	struct sim_client *c = &w->clients[index];
 	/* The last calls begin early enough to be answered. */
 	int64_t think_ns = w->options->profile->think_max_ns;
-	bool closing = w->now_ns > w->options->until_ns - 4 * NS_PER_S;
+	bool closing = w->now_ns > w->options->until_ns - sim_stretched(w, 4 * NS_PER_S);
 
 	if (think_ns == 0)
 		think_ns = THINK_MAX_NS;

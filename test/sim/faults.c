@@ -74,7 +74,7 @@ static int64_t mean_of(const struct world *w, enum sim_fault fault)
 
 static void schedule(struct world *w, enum sim_fault fault)
 {
-	int64_t mean_ns = mean_of(w, fault);
+	int64_t mean_ns = sim_stretched(w, mean_of(w, fault));
 
 	if (mean_ns == 0)
 		return;

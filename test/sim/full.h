@@ -92,7 +92,7 @@ void sim_pipes_host_gone(struct host *h);
 void sim_pipes_release(struct world *w);
 void sim_ask(struct world *w, uint32_t app, uint32_t life, uint64_t question, uint32_t host,
 	     const struct buffer *bytes);
-void sim_answer(struct world *w, uint32_t app, uint32_t life, uint64_t question, bool answered,
+void sim_answer(struct host *h, uint32_t app, uint32_t life, uint64_t question, bool answered,
 		const struct buffer *bytes);
 /* Returns false if the pipe ended at another process, or no process is there; the sender is then
  * told. */

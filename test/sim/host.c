@@ -71,6 +71,7 @@ static void elected_note(struct host *h)
 	sim_hash(h->world, h->index, paxos_ballot(h->paxos).round, 0);
 	sim_trace(h->world, "r%u is elected", h->id.n);
 	h->world->elections++;
+	h->world->elected_ns = h->world->now_ns;
 }
 
 /* ---- what the engine asks for --------------------------------------------------------------- */
@@ -289,8 +290,10 @@ static void trim(struct host *h)
 {
 	struct world *w = h->world;
 	uint64_t through = h->disk.state.slot.n;
-	bool harsh = rng_chance(&w->disk_rng, 500000);
-	uint64_t keep = (uint64_t)rng_between(&w->disk_rng, 0, harsh ? 5 : 100);
+	bool harsh = w->keep_slots >= 0 || rng_chance(&w->disk_rng, 500000);
+	uint64_t keep = (uint64_t)(w->keep_slots >= 0
+					   ? w->keep_slots
+					   : rng_between(&w->disk_rng, 0, harsh ? 5 : 100));
 
 	for (uint32_t i = 0; i < w->host_count && !harsh; i++)
 		if (!w->hosts[i].spare && w->hosts[i].disk.durable.chosen.n < through)
@@ -314,7 +317,7 @@ static void on_saved(struct host *h, struct sim_event *e)
 	}
 	sim_disk_watermark(h);
 	sim_disk_save_end(&h->disk);
-	if (w->options->profile->trims && rng_chance(&w->disk_rng, 300000))
+	if (w->keep_slots >= 0 || (w->options->profile->trims && rng_chance(&w->disk_rng, 300000)))
 		trim(h);
 }
 

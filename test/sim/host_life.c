@@ -10,8 +10,6 @@
 
 #include "engine/member_list.h"
 
-#define LEASE_NS (400 * NS_PER_MS)
-#define HEARTBEAT_NS (100 * NS_PER_MS)
 #define HANDOVER_CHECK_NS (20 * NS_PER_MS)
 
 /* Loads the cell as the disk has it: the saved rows, then the log from there on. */
@@ -87,8 +85,8 @@ static struct engine *engine_make(struct host *h)
 		.cache_limits = w->cache_limits,
 		.audit = true,
 		.version = "simulated",
-		.lease_ns = LEASE_NS,
-		.heartbeat_ns = HEARTBEAT_NS,
+		.lease_ns = w->distance.lease_ns,
+		.heartbeat_ns = SIM_HEARTBEAT_NS,
 		.drift_ppm = DRIFT_PPM_DEFAULT,
 		.stand_back = h->stands_back,
 		.bare = !w->options->profile->full,

@@ -75,15 +75,18 @@ static void on_abort(int signal_number)
 static void replay_prepare(const struct arguments *a, uint64_t seed)
 {
 	const struct sim_options *o = &a->options;
-	char mutant[24] = "";
+	char mutant[24] = "", distance[32] = "";
 
 	if (a->mutant_name != NULL)
 		snprintf(mutant, sizeof(mutant), " --mutant %d", a->mutant);
+	if (o->distance_is_given)
+		snprintf(distance, sizeof(distance), " --distance %d",
+			 (int)(o->distance_ns / NS_PER_MS));
 	snprintf(replay_command, sizeof(replay_command),
 		 "sim --seed %" PRIu64 " --profile %s --until %ds --replicas %u --spares %u "
-		 "--clients %u%s",
+		 "--clients %u%s%s",
 		 seed, o->profile->name, (int)(o->until_ns / NS_PER_S), o->replicas, o->spares,
-		 o->clients, mutant);
+		 o->clients, distance, mutant);
 }
 
 static void failovers_gather(struct tally *t, const struct world *w)
@@ -235,7 +238,7 @@ static int usage(void)
 {
 	fprintf(stderr,
 		"usage: sim --seed N | --seeds A..B  [--until 60s] [--profile P] [--trace]\n"
-		"           [--replicas N] [--spares N] [--clients N] [--mutant N]\n"
+		"           [--replicas N] [--spares N] [--clients N] [--distance MS] [--mutant N]\n"
 		"       sim --scenario FILE [--trace] [--mutant N]\n"
 		"profiles, of the whole stack: chaos sessions crash lossy failover partial rot\n"
 		"          replace spoilt unreached\n"
@@ -336,6 +339,10 @@ static bool option_parse(struct arguments *a, int option, const char *text)
 			return false;
 		o->clients = (uint32_t)n;
 		return *end == '\0';
+	case 'd':
+		o->distance_is_given = number_parse(text, SIM_DISTANCE_MAX_NS / NS_PER_MS, &n, &end);
+		o->distance_ns = (int64_t)n * NS_PER_MS;
+		return o->distance_is_given && *end == '\0';
 	case 't':
 		o->trace = true;
 		return true;
@@ -359,6 +366,7 @@ static bool arguments_parse(int argc, char **argv, struct arguments *a)
 		{"replicas", required_argument, NULL, 'r'},
 		{"spares", required_argument, NULL, 'x'},
 		{"clients", required_argument, NULL, 'c'},
+		{"distance", required_argument, NULL, 'd'},
 		{"scenario", required_argument, NULL, 'o'},
 		{NULL, 0, NULL, 0},
 	};

@@ -74,13 +74,14 @@ static void ask(struct world *w, uint32_t who)
 	e->attempt = ++w->members->attempts;
 	e->asked = true;
 	if (!is_lost(w))
-		sim_push(w, &(struct sim_event){.at_ns = sim_net_arrival(w),
+		sim_push(w, &(struct sim_event){.at_ns = sim_net_arrival(w, who, e->target),
 						.kind = EVENT_MEMBER_CALL_TO_HOST,
 						.target = e->target,
 						.payload = packet_new(who, e->attempt,
 								      e->request.kind, &bytes)});
 	buffer_release(&bytes);
-	ask_later(w, who, rng_between(&w->member_rng, PATIENCE_NS / 2, PATIENCE_NS));
+	ask_later(w, who,
+		  sim_stretched(w, rng_between(&w->member_rng, PATIENCE_NS / 2, PATIENCE_NS)));
 }
 
 static void draw_bytes(struct world *w, uint8_t bytes[WIRE_INCARNATION_BYTES])
@@ -98,7 +99,7 @@ void sim_member_call_begin(struct world *w, uint32_t who, const struct request *
 	e->request = *r;
 	e->request.cell = bytes_of_text("sim");
 	e->began_ns = w->now_ns;
-	e->until_ns = w->now_ns + GIVE_UP_NS;
+	e->until_ns = w->now_ns + sim_stretched(w, GIVE_UP_NS);
 	e->target = (uint32_t)rng_below(&w->member_rng, w->host_count);
 	if (w->scenario != NULL && sim_scenario_master(w) != NULL)
 		e->target = sim_scenario_master(w)->index;
@@ -193,7 +194,7 @@ static void wake(struct world *w, uint32_t who, uint64_t attempt)
 	if (!e->open || e->attempt != attempt)
 		return;
 	if (e->asked) {
-		sim_push(w, &(struct sim_event){.at_ns = sim_net_arrival(w),
+		sim_push(w, &(struct sim_event){.at_ns = sim_net_arrival(w, who, e->target),
 						.kind = EVENT_MEMBER_CALL_GONE,
 						.target = e->target,
 						.number = call_of(who, attempt)});
@@ -201,12 +202,13 @@ static void wake(struct world *w, uint32_t who, uint64_t attempt)
 	}
 	/* Near the end no member changes any more: each new master would give the sessions of dead
 	 * apps some more time. */
-	if (w->now_ns < e->until_ns && w->now_ns < w->options->until_ns - QUIET_NS) {
+	if (w->now_ns < e->until_ns &&
+	    w->now_ns < w->options->until_ns - sim_stretched(w, QUIET_NS)) {
 		ask(w, who);
 		return;
 	}
 	if (w->now_ns >= e->until_ns && w->masterless_ns < e->began_ns &&
-	    w->now_ns - w->young_ns > SETTLED_NS)
+	    w->now_ns - w->young_ns > sim_stretched(w, SETTLED_NS))
 		sim_fail(w,
 			 "liveness: there is a master, and a call about members came to nothing");
 	over(w, who, ERROR_DEADLINE_EXCEEDED, NULL);
@@ -267,7 +269,7 @@ void sim_member_call_answer(struct host *h, const struct engine_answer *a)
 		free(p);
 		return;
 	}
-	sim_push(w, &(struct sim_event){.at_ns = sim_net_arrival(w),
+	sim_push(w, &(struct sim_event){.at_ns = sim_net_arrival(w, h->index, who),
 					.kind = EVENT_MEMBER_CALL_ANSWERED,
 					.target = who,
 					.payload = p});

@@ -6,7 +6,7 @@ sim_sources = files('app.c', 'app_calls.c', 'app_check.c', 'app_history.c', 'app
   'cacher.c', 'checker.c', 'checker_memory.c',
   'checker_circles.c', 'checker_model.c', 'checker_multi.c', 'checker_past.c',
   'client.c', 'client_calls.c', 'clock.c', 'disk.c',
-  'disk_damage.c', 'faults.c', 'host.c', 'host_life.c', 'host_serve.c', 'member_calls.c',
+  'disk_damage.c', 'distance.c', 'faults.c', 'host.c', 'host_life.c', 'host_serve.c', 'member_calls.c',
   'members.c', 'mutant.c', 'net.c', 'operator.c', 'pipe.c', 'profile.c', 'queue.c', 'replace.c',
   'restored.c', 'scenario.c', 'scenario_app.c', 'scenario_host.c', 'scenario_members.c',
   'scenario_cache.c', 'scenario_watch.c',

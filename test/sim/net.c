@@ -9,6 +9,8 @@
 
 /* How many messages in a million are encoded and decoded, to exercise the codec. */
 #define CODEC_PPM 10000
+/* A connection takes three round trips: TCP, TLS, and the hellos. */
+#define CONNECT_WAYS 6
 
 struct paxos_message *sim_message_copy(const struct paxos_message *m)
 {
@@ -51,10 +53,10 @@ static struct paxos_message *message_through_codec(struct world *w, const struct
 	return copy;
 }
 
-int64_t sim_net_arrival(struct world *w)
+int64_t sim_net_arrival(struct world *w, uint32_t from, uint32_t to)
 {
 	const struct sim_profile *p = w->options->profile;
-	int64_t at_ns = w->now_ns + rng_between(&w->net_rng, 20 * NS_PER_US, p->delay_max_ns);
+	int64_t at_ns = w->now_ns + sim_distance_ns(w, from, to) + rng_between(&w->net_rng, 20 * NS_PER_US, p->delay_max_ns);
 
 	if (!w->calm && rng_chance(&w->net_rng, w->net.slow_ppm))
 		at_ns += rng_between(&w->net_rng, 0, p->slow_max_ns);
@@ -70,7 +72,7 @@ static void deliver(struct host *from, struct host *to, const struct paxos_messa
 						  : sim_message_copy(m);
 	if (copy == NULL)
 		return;
-	sim_push(w, &(struct sim_event){.at_ns = sim_net_arrival(w),
+	sim_push(w, &(struct sim_event){.at_ns = sim_net_arrival(w, from->index, to->index),
 					.kind = EVENT_MESSAGE,
 					.target = to->index,
 					.source = from->index,
@@ -164,7 +166,7 @@ void sim_net_send_peer_message(struct host *from, const struct engine_peer_messa
 	if (l->kind == PEER_GOSSIP && !w->calm && rng_chance(&w->net_rng, w->net.loss_ppm))
 		return;
 	sim_hash(w, from->index << 8 | to->index, l->kind, 0);
-	sim_push(w, &(struct sim_event){.at_ns = sim_net_arrival(w),
+	sim_push(w, &(struct sim_event){.at_ns = sim_net_arrival(w, from->index, to->index),
 					.kind = EVENT_PEER_FRAME,
 					.target = to->index,
 					.source = from->index,
@@ -191,7 +193,8 @@ static void call_as_stranger(struct host *from, struct host *to)
 /* Connects two hosts. Each of them refuses a host that it does not know as a member. */
 static void connect(struct world *w, uint32_t a, uint32_t b)
 {
-	int64_t at_ns = w->now_ns + rng_between(&w->net_rng, NS_PER_MS, 200 * NS_PER_MS);
+	int64_t at_ns = w->now_ns + CONNECT_WAYS * sim_distance_ns(w, a, b) +
+			rng_between(&w->net_rng, NS_PER_MS, 200 * NS_PER_MS);
 
 	if (w->net.cut[a][b] > 0 || w->net.cut[b][a] > 0)
 		return;
@@ -339,7 +342,7 @@ void sim_net_to_host(struct world *w, uint32_t target, const struct sim_request 
 {
 	if (!w->calm && rng_chance(&w->net_rng, w->net.loss_ppm))
 		return;
-	sim_push(w, &(struct sim_event){.at_ns = sim_net_arrival(w),
+	sim_push(w, &(struct sim_event){.at_ns = sim_net_arrival(w, r->client, target),
 					.kind = EVENT_REQUEST,
 					.target = target,
 					.payload = mem_dup(r, sizeof(*r))});
@@ -350,7 +353,7 @@ void sim_net_to_client(struct world *w, const struct sim_reply *r)
 	sim_check_answered(w, r->attempt);
 	if (!w->calm && rng_chance(&w->net_rng, w->net.loss_ppm))
 		return;
-	sim_push(w, &(struct sim_event){.at_ns = sim_net_arrival(w),
+	sim_push(w, &(struct sim_event){.at_ns = sim_net_arrival(w, w->clients[r->client].target, r->client),
 					.kind = EVENT_REPLY,
 					.target = r->client,
 					.payload = mem_dup(r, sizeof(*r))});

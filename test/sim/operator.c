@@ -20,9 +20,11 @@ static struct rng *rng(struct world *w)
 
 static void act_later(struct world *w)
 {
-	sim_push(w, &(struct sim_event){.at_ns = w->now_ns + rng_between(rng(w), ACT_MEAN_NS / 20,
-									 2 * ACT_MEAN_NS),
-					.kind = EVENT_OPERATOR});
+	sim_push(w,
+		 &(struct sim_event){.at_ns = w->now_ns +
+					      sim_stretched(w, rng_between(rng(w), ACT_MEAN_NS / 20,
+									   2 * ACT_MEAN_NS)),
+				     .kind = EVENT_OPERATOR});
 }
 
 void sim_operator_begin(struct world *w)

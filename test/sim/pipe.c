@@ -73,7 +73,7 @@ void sim_pipe_open(struct world *w, uint32_t app, uint32_t life, uint64_t link, 
 /* Tells the host that the pipe is closed. That arrives like bytes, after all that was sent. */
 static void notify_host(struct world *w, struct sim_pipe *p)
 {
-	int64_t at_ns = sim_net_arrival(w);
+	int64_t at_ns = sim_net_arrival(w, p->end.app, p->host);
 
 	if (at_ns < p->to_host_at_ns)
 		at_ns = p->to_host_at_ns;
@@ -89,7 +89,7 @@ static void notify_host(struct world *w, struct sim_pipe *p)
 static void notify_app(struct world *w, struct sim_pipe *p)
 {
 	struct sim_packet *lost = packet_new(NULL);
-	int64_t at_ns = sim_net_arrival(w);
+	int64_t at_ns = sim_net_arrival(w, p->host, p->end.app);
 
 	if (at_ns < p->to_app_at_ns)
 		at_ns = p->to_app_at_ns;
@@ -123,9 +123,9 @@ static void pipe_break(struct world *w, struct sim_pipe *p)
 }
 
 /* Returns when the next packet arrives: never before the one that was sent before it. */
-static int64_t in_order(struct world *w, int64_t *last_ns)
+static int64_t in_order(struct world *w, const struct sim_pipe *p, int64_t *last_ns)
 {
-	int64_t at_ns = sim_net_arrival(w);
+	int64_t at_ns = sim_net_arrival(w, p->end.app, p->host);
 
 	if (!w->calm && w->options->profile->loss_ppm > 0 && rng_chance(&w->net_rng, STALL_PPM))
 		at_ns += rng_between(&w->net_rng, 0, STALL_MAX_NS);
@@ -203,7 +203,7 @@ void sim_pipe_to_host(struct world *w, uint32_t app, uint32_t life, uint64_t lin
 	packet->app = app;
 	packet->life = life;
 	p->to_host_at_ns = when_connected(w, app, sim_reached_at(w, p->host, p->to_host_at_ns));
-	sim_push(w, &(struct sim_event){.at_ns = in_order(w, &p->to_host_at_ns),
+	sim_push(w, &(struct sim_event){.at_ns = in_order(w, p, &p->to_host_at_ns),
 					.kind = EVENT_PACKET_TO_HOST,
 					.target = p->host,
 					.payload = packet});
@@ -223,7 +223,7 @@ void sim_pipe_to_app(struct world *w, uint64_t pipe, const struct buffer *bytes)
 	packet->life = p->end.life;
 	p->to_app_at_ns = when_connected(w, p->end.app,
 					 sim_reached_at(w, p->host, p->to_app_at_ns));
-	sim_push(w, &(struct sim_event){.at_ns = in_order(w, &p->to_app_at_ns),
+	sim_push(w, &(struct sim_event){.at_ns = in_order(w, p, &p->to_app_at_ns),
 					.kind = EVENT_PACKET_TO_APP,
 					.target = p->end.app,
 					.payload = packet});
@@ -257,16 +257,17 @@ void sim_pipes_release(struct world *w)
 
 /* ---- unary questions ------------------------------------------------------------------------ */
 
-void sim_answer(struct world *w, uint32_t app, uint32_t life, uint64_t question, bool answered,
+void sim_answer(struct host *h, uint32_t app, uint32_t life, uint64_t question, bool answered,
 		const struct buffer *bytes)
 {
+	struct world *w = h->world;
 	struct sim_packet *packet = packet_new(bytes);
 
 	packet->question = question;
 	packet->app = app;
 	packet->life = life;
 	packet->answered = answered;
-	sim_push(w, &(struct sim_event){.at_ns = sim_net_arrival(w),
+	sim_push(w, &(struct sim_event){.at_ns = sim_net_arrival(w, h->index, app),
 					.kind = EVENT_ANSWER,
 					.target = app,
 					.payload = packet});
@@ -282,7 +283,7 @@ void sim_ask(struct world *w, uint32_t app, uint32_t life, uint64_t question, ui
 	packet->life = life;
 	sim_push(w, &(struct sim_event){.at_ns = sim_reached_at(w, host,
 								when_connected(w, app,
-									       sim_net_arrival(w))),
+									       sim_net_arrival(w, app, host))),
 					.kind = EVENT_PACKET_TO_HOST,
 					.target = host,
 					.payload = packet});
@@ -304,7 +305,7 @@ bool sim_pipe_reaches(struct host *h, const struct sim_packet *packet)
 
 	if (packet->question != 0) {
 		if (h->state == HOST_DOWN)
-			sim_answer(w, packet->app, packet->life, packet->question, false, NULL);
+			sim_answer(h, packet->app, packet->life, packet->question, false, NULL);
 		return h->state != HOST_DOWN;
 	}
 	p = sim_pipe_find(w, packet->pipe);

@@ -68,7 +68,7 @@ static void step_begin(struct world *w, const struct host *newcomer, struct repl
 
 	k->involved[0] = newcomer->index;
 	k->involved[1] = old.n - 1;
-	k->kill_at_ns = w->now_ns + rng_between(&w->member_rng, 0, STEP_NS);
+	k->kill_at_ns = w->now_ns + rng_between(&w->member_rng, 0, sim_stretched(w, STEP_NS));
 	ask(w, WIRE_MEMBER_ADD, newcomer, old);
 }
 

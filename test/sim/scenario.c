@@ -88,9 +88,9 @@ static void finish(struct sim_scenario *s)
 
 	sim_scenario_faults_end(s);
 	s->over = true;
-	s->options.until_ns = w->now_ns + AFTER_NS;
+	s->options.until_ns = w->now_ns + sim_stretched(w, AFTER_NS);
 	sim_world_calm_schedule(w);
-	while (step(s, s->options.until_ns - WIND_DOWN_NS))
+	while (step(s, s->options.until_ns - sim_stretched(w, WIND_DOWN_NS)))
 		;
 	for (uint32_t i = 0; i < SCENARIO_APPS && !w->failed; i++)
 		sim_push(w, &(struct sim_event){.at_ns = w->now_ns + (i + 1) * NS_PER_MS,
@@ -161,7 +161,7 @@ static void perform(struct sim_scenario *s, struct words *t)
 }
 
 /* Reads a setting of the world, before it begins: "seeds 1..20", "replicas 3", "spares 2",
- * "disks lie", "disks distrusted", "masterless 2s", "changes 2", "rest 1ms". */
+ * "disks lie", "disks distrusted", "masterless 2s", "changes 2", "rest 1ms", "distance 80ms", "lease 2s". */
 static bool setting(struct sim_scenario *s, struct words *t)
 {
 	unsigned long long first, last;
@@ -191,6 +191,12 @@ static bool setting(struct sim_scenario *s, struct words *t)
 	}
 	if (words_next_is(t, "changes") && t->at < t->count)
 		return sscanf(words_take(t), "%u", &s->watch_limits.changes) == 1;
+	if (words_next_is(t, "distance")) {
+		s->options.distance_is_given = true;
+		return words_time(t, &s->options.distance_ns);
+	}
+	if (words_next_is(t, "lease"))
+		return words_time(t, &s->options.lease_ns);
 	if (words_next_is(t, "rest"))
 		return words_time(t, &s->cache_limits.rest_ns);
 	if (words_next_is(t, "masterless") && words_time(t, &span_ns)) {

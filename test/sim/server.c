@@ -65,7 +65,7 @@ static void send_answer(struct host *h, const struct server_call *c, const struc
 	if (e != ERROR_OK)
 		sim_fail(h->world, "r%u: an answer cannot be encoded", h->id.n);
 	/* A refusal tells the session core nothing except that it was refused. */
-	sim_answer(h->world, c->app, c->life, c->question, r->error == ERROR_OK, &bytes);
+	sim_answer(h, c->app, c->life, c->question, r->error == ERROR_OK, &bytes);
 	buffer_release(&bytes);
 }
 

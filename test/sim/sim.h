@@ -32,6 +32,7 @@
 #include "checker.h"
 #include "codec/codec.h"
 #include "disk.h"
+#include "distance.h"
 #include "engine/engine.h"
 #include "paxos/paxos.h"
 #include "work.h"
@@ -108,6 +109,9 @@ struct sim_options {
 	uint32_t replicas, clients; /* members at the beginning */
 	uint32_t spares;            /* hosts that may join them; 0: the members stay */
 	int64_t until_ns;
+	bool distance_is_given; /* otherwise the seed decides */
+	int64_t distance_ns;    /* between any two hosts, in each direction */
+	int64_t lease_ns;       /* 0: as the distance needs */
 	enum sim_mutant mutant;
 	bool trace;
 	bool old_cell; /* an older version made the cell, so its state has no format */
@@ -370,8 +374,9 @@ void sim_net_calm(struct world *w);
 void sim_net_to_host(struct world *w, uint32_t target, const struct sim_request *r);
 void sim_net_to_client(struct world *w, const struct sim_reply *r);
 struct paxos_message *sim_message_copy(const struct paxos_message *m);
-/* Returns when an ordinary message that is sent now arrives. */
-int64_t sim_net_arrival(struct world *w);
+/* Returns when an ordinary message that is sent now arrives. The ends are the indexes of two hosts,
+ * or of a host and a client. */
+int64_t sim_net_arrival(struct world *w, uint32_t from, uint32_t to);
 
 /* ---- clients -------------------------------------------------------------------------------- */
 
@@ -429,6 +434,9 @@ void sim_call_done(struct world *w, struct sim_client *c, uint32_t lane, const s
 
 struct world {
 	const struct sim_options *options;
+	struct sim_options stretched; /* what `options` points to in the run of a seed */
+	struct sim_distance distance;
+	int64_t keep_slots; /* most slots that a log keeps below its state; -1: it keeps all */
 	uint64_t seed;
 	int64_t now_ns;
 	bool calm;    /* no further faults */
@@ -457,6 +465,7 @@ struct world {
 	uint64_t applied_near_end; /* slots, at any replica: all must reach it before the end */
 	/* Times without a master, from a crash of the serving one to the next one's epoch. */
 	int64_t served_ns;           /* when a master was last seen */
+	int64_t elected_ns;          /* when one was last elected */
 	int64_t excused_ns;          /* when there was last a reason to have none */
 	int64_t masterless_ns;       /* when there had last been none for a second */
 	int64_t young_ns;            /* when one served last that had started shortly before */

@@ -116,8 +116,8 @@ static void image_make(struct host *h)
 	i->slot = h->disk.state.slot;
 	i->checksum = checksum_of(buffer_view(&i->bytes));
 	i->piece_bytes = i->bytes.size / (1 + rng_below(&h->world->disk_rng, PIECES_MAX)) + 1;
-	if (i->piece_bytes > CODEC_SNAPSHOT_CHUNK_MAX_BYTES)
-		i->piece_bytes = CODEC_SNAPSHOT_CHUNK_MAX_BYTES;
+	if (i->piece_bytes > CODEC_SNAPSHOT_CHUNK_BYTES)
+		i->piece_bytes = CODEC_SNAPSHOT_CHUNK_BYTES;
 	h->image = i;
 }
 

@@ -58,7 +58,7 @@ void sim_unreached_check(struct world *w)
 		if (h->serves_since_ns == 0 || w->now_ns - h->serves_since_ns < STAYS_NS ||
 		    w->now_ns >= h->unreached_until_ns || !clients_search(w))
 			h->searched_ns = w->now_ns;
-		if (w->now_ns - h->searched_ns > NOTICED_NS)
+		if (w->now_ns - h->searched_ns > sim_stretched(w, NOTICED_NS))
 			sim_fail(w, "r%u leads on, though no client reaches it", h->id.n);
 	}
 }

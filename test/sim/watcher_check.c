@@ -465,13 +465,18 @@ void sim_check_path_read(struct world *w, const struct sim_app *a, const struct 
 static uint64_t revision_due(const struct world *w)
 {
 	const struct sim_changes *k = w->apps->changes;
+	int64_t due_ns = w->now_ns - sim_stretched(w, TOLD_WITHIN_NS);
 	uint64_t revision = 0;
 
-	for (uint64_t i = 0; i < k->count && k->changes[i].at_ns < w->now_ns - TOLD_WITHIN_NS; i++)
+	/* A distant watcher that gets a few events in each round trip cannot keep up with apps that
+	 * wind down. */
+	if (w->distance.longest_ns > 0 &&
+	    w->watch_limits.events_at_once + w->watch_limits.events_sent > 0)
+		due_ns -= sim_stretched(w, 3 * TOLD_WITHIN_NS);
+	for (uint64_t i = 0; i < k->count && k->changes[i].at_ns < due_ns; i++)
 		revision = k->changes[i].revision;
 	for (uint64_t i = 0; i < k->loss_count; i++) {
-		if (k->losses[i].at_ns < w->now_ns - TOLD_WITHIN_NS &&
-		    k->losses[i].revision > revision)
+		if (k->losses[i].at_ns < due_ns && k->losses[i].revision > revision)
 			revision = k->losses[i].revision;
 	}
 	return revision;

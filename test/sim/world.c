@@ -13,7 +13,8 @@
 /* The faults stop this long before the end. */
 #define CALM_BEFORE_END_NS (15 * NS_PER_S)
 #define SETTLE_NS (5 * NS_PER_S)
-#define CHANGES_PPM 700000 /* share of the seeds in which members change */
+#define SHORT_LOGS_PPM 250000 /* share of the seeds with a small keep-slots */
+#define CHANGES_PPM 700000    /* share of the seeds in which members change */
 
 void sim_hash(struct world *w, uint64_t a, uint64_t b, uint64_t c)
 {
@@ -78,6 +79,9 @@ static bool recall_waits(const struct world *w)
 static void probe(struct world *w)
 {
 	int64_t bound_ns = w->options->profile->masterless_max_ns;
+
+	if (w->scenario == NULL)
+		bound_ns = sim_stretched(w, bound_ns);
 
 	/* Allows a longer time without a master where members change: one fault may come on top of
 	 * a disk that is gone. The time for which a recall must wait does not count either. */
@@ -213,6 +217,19 @@ static uint32_t draw_below(struct world *w, uint32_t bound_ppm)
 	return (uint32_t)rng_below(&w->fault_rng, bound_ppm + 1);
 }
 
+/* Draws how much of its log a replica keeps. Profiles that rebuild a state from the first slot on
+ * need all of it. */
+static void keep_slots_draw(struct world *w, uint64_t seed)
+{
+	const struct sim_profile *p = w->options->profile;
+	struct rng rng;
+
+	rng_init(&rng, ~seed);
+	if (p->rollback_mean_ns == 0 && p->wrong_state_mean_ns == 0 && p->visitors == 0 &&
+	    rng_chance(&rng, SHORT_LOGS_PPM))
+		w->keep_slots = rng_between(&rng, 0, rng_chance(&rng, 500000) ? 3 : 40);
+}
+
 void sim_world_begin(struct world *w, const struct sim_options *options, uint64_t seed)
 {
 	struct sim_scenario *scenario = w->scenario;
@@ -233,6 +250,8 @@ void sim_world_begin(struct world *w, const struct sim_options *options, uint64_
 	rng_init(&w->work_rng, rng_next(&root));
 	rng_init(&w->watch_rng, rng_next(&root));
 	rng_init(&w->cache_rng, rng_next(&root));
+	sim_distance_draw(w, rng_next(&root));
+	w->keep_slots = -1;
 	sim_cache_limits_draw(w);
 	if (scenario == NULL)
 		sim_watch_limits_draw(w);
@@ -285,17 +304,27 @@ bool sim_world_step(struct world *w, int64_t limit_ns)
 
 void sim_world_calm_schedule(struct world *w)
 {
-	int64_t until_ns = w->options->until_ns, calm_ns = until_ns - CALM_BEFORE_END_NS;
+	int64_t until_ns = w->options->until_ns,
+		calm_ns = until_ns - sim_stretched(w, CALM_BEFORE_END_NS);
 
 	CHECK(calm_ns >= w->now_ns);
 	sim_push(w, &(struct sim_event){.at_ns = calm_ns, .kind = EVENT_CALM});
-	sim_push(w, &(struct sim_event){.at_ns = calm_ns + SETTLE_NS, .kind = EVENT_SETTLED});
-	sim_push(w, &(struct sim_event){.at_ns = until_ns - NS_PER_S, .kind = EVENT_NEAR_END});
+	sim_push(w, &(struct sim_event){.at_ns = calm_ns + sim_stretched(w, SETTLE_NS),
+					.kind = EVENT_SETTLED});
+	sim_push(w, &(struct sim_event){.at_ns = until_ns - sim_stretched(w, NS_PER_S),
+					.kind = EVENT_NEAR_END});
 }
 
 void sim_world_run(struct world *w, const struct sim_options *options, uint64_t seed)
 {
 	sim_world_begin(w, options, seed);
+	keep_slots_draw(w, seed);
+	w->stretched = *options;
+	w->stretched.until_ns = sim_stretched(w, options->until_ns);
+	w->options = options = &w->stretched;
+	sim_trace(w, "%u sites, up to %lld ms apart; lease %lld ms; keep-slots %lld",
+		  w->distance.sites, (long long)(w->distance.longest_ns / NS_PER_MS),
+		  (long long)(w->distance.lease_ns / NS_PER_MS), (long long)w->keep_slots);
 	sim_faults_schedule(w);
 	sim_world_calm_schedule(w);
 	if (w->changes)
@@ -307,7 +336,7 @@ void sim_world_run(struct world *w, const struct sim_options *options, uint64_t 
 	/* A change of members may come into force at the last moment: its master must then be
 	 * elected again. */
 	while (w->changes && !w->failed && w->undetectable == 0 && sim_serving(w) == NULL &&
-	       sim_world_step(w, options->until_ns + NS_PER_S))
+	       sim_world_step(w, options->until_ns + sim_stretched(w, NS_PER_S)))
 		;
 	if (!w->failed && w->undetectable == 0)
 		sim_check_end(w);

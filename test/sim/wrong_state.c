@@ -70,7 +70,7 @@ void sim_wrong_state_check(struct world *w)
 			h->wrong_serving_ns = 0;
 		else if (h->wrong_serving_ns == 0)
 			h->wrong_serving_ns = w->now_ns;
-		else if (w->now_ns - h->wrong_serving_ns > SERVES_MAX_NS)
+		else if (w->now_ns - h->wrong_serving_ns > sim_stretched(w, SERVES_MAX_NS))
 			sim_fail(w, "r%u serves with a wrong state, though a majority has another",
 				 h->id.n);
 	}

@@ -179,7 +179,7 @@ static struct codec_snapshot piece_of_snapshot(struct setting *s, uint8_t *data,
 static void snapshots_are_read_as_written(void **state)
 {
 	static uint8_t data[CODEC_SNAPSHOT_CHUNK_MAX_BYTES + 1];
-	struct codec_snapshot_request q = {77, 1 << 20, {900}};
+	struct codec_snapshot_request q = {.id = 77, .offset = 1 << 20, .above = {900}};
 	struct codec_frame frame;
 	struct codec_snapshot piece;
 	struct setting s;

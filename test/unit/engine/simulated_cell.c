@@ -165,6 +165,9 @@ void make(struct simulated_cell *c, uint32_t count)
 		.profile = &c->profile,
 		.replicas = count,
 		.until_ns = FOR_EVER_NS,
+		.distance_is_given = true,
+		.distance_ns = c->distance_ns,
+		.lease_ns = LEASE_NS,
 		.old_cell = c->first_format,
 	};
 	c->world = mem_zalloc(sizeof(*c->world));

@@ -17,7 +17,7 @@
 
 #include "sim.h"
 
-#define LEASE_NS (400 * NS_PER_MS) /* of the simulator's masters */
+#define LEASE_NS SIM_LEASE_NS
 #define SAID_MAX 64
 
 /* An answer to a call of the test. */
@@ -52,6 +52,7 @@ struct simulated_cell {
 	struct replica replicas[3];
 
 	/* Set by the test before make(). */
+	int64_t distance_ns; /* between the replicas, in each direction; the lease is LEASE_NS */
 	bool first_format;   /* older versions may belong to the cell */
 	bool snapshots_hang; /* nobody is given the state of another replica */
 };

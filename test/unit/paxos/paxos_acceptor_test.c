@@ -47,7 +47,6 @@ static void test_promise_before_fsync(void **state)
 	const struct paxos_message *promise = one_sent(o, PAXOS_PROMISE, 2);
 	assert_non_null(promise);
 	assert_true(promise->last);
-	assert_int_equal(promise->sequence, 9);
 
 	m = one_accept(one_ballot(5, 2), 1, "x");
 	one_step(o, 2, &m);
