@@ -49,6 +49,7 @@ struct codec_gossip {
 	uint64_t contradiction;         /* slot for which it found two chosen values; 0: none */
 	struct incarnation incarnation; /* incarnation of its disk, if it found such a slot */
 	int64_t sent_ns, echo_ns;       /* see engine/distance.h; 0: not told */
+	int64_t wall_unix_ms;           /* its own wall clock; 0: not told */
 };
 
 /* The chosen log for a peer that is behind. The owner of the struct holds a reference to each
@@ -68,7 +69,7 @@ struct codec_learn {
 struct codec_snapshot_request {
 	uint64_t id;
 	uint64_t offset;
-	struct slot above; /* a state up to this slot is of no use */
+	struct slot above;   /* a state up to this slot is of no use */
 	uint32_t size_bytes; /* of the piece; 0: CODEC_SNAPSHOT_CHUNK_BYTES */
 };
 

@@ -92,6 +92,7 @@ static const struct field gossip_rows[] = {
 	FIXED64(Gossip, incarnation_low, codec_gossip, incarnation.low),
 	I64(Gossip, sent_ns, codec_gossip, sent_ns),
 	I64(Gossip, echo_ns, codec_gossip, echo_ns),
+	I64(Gossip, wall_unix_ms, codec_gossip, wall_unix_ms),
 };
 const struct fields codec_gossip_fields = FIELDS(gossip_rows);
 

@@ -23,7 +23,7 @@ struct moment engine_moment(const struct engine *e, struct engine_time at)
 	return (struct moment){
 		.now_ns = at.now_ns,
 		.lease_until_ns = paxos_lease_until(e->paxos),
-		.wall_unix_ms = at.wall_unix_ms,
+		.wall_unix_ms = wall_clock_read(&e->wall_clock, at.now_ns, at.wall_unix_ms),
 		.unread_since_ns = e->unread_since_ns,
 	};
 }
@@ -387,7 +387,7 @@ void engine_tick(struct engine *e, struct engine_time at)
 		e->gossip_at_ns = at.now_ns + GOSSIP_EVERY_NS;
 		e->gossip_state = engine_state(e);
 		notice_update(e, at.now_ns);
-		engine_gossip(e, at.now_ns);
+		engine_gossip(e, at);
 		consistency_check(e, at.now_ns);
 		e->status_changed = true;
 	}

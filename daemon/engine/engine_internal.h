@@ -14,6 +14,7 @@
  *   member_change.c  changes that operators and new replicas ask for
  *   save_schedule.c  when the state is saved
  *   turn.c           how long the host's loop does one thing
+ *   wall_clock.c     the time of day, as most replicas have it
  */
 #ifndef CHUBBY_ENGINE_ENGINE_INTERNAL_H
 #define CHUBBY_ENGINE_ENGINE_INTERNAL_H
@@ -24,6 +25,7 @@
 #include "engine/engine.h"
 #include "engine/member_list.h"
 #include "engine/save_schedule.h"
+#include "engine/wall_clock.h"
 
 #define GOSSIP_EVERY_NS (500 * NS_PER_MS)
 #define ENTRY_ARENA_MAX_BYTES ((size_t)4 << 20)
@@ -55,6 +57,7 @@ struct engine_peer {
 	/* When it was last admitted again by itself, with a new disk; 0: never. */
 	int64_t readmitted_ns;
 	struct codec_gossip gossip; /* its texts are empty: they are below */
+	int64_t wall_offset_ms;     /* see wall_clock.h; known if `gossip` has a time */
 	struct checkpoints checkpoints;
 	struct distance distance;
 	char trouble[TROUBLE_BYTES];
@@ -174,6 +177,7 @@ struct engine {
 	bool peers_changed;
 	uint32_t peer_count;
 	struct engine_peer peers[MEMBERS_MAX];
+	struct wall_clock wall_clock;
 	struct snapshot_fetch fetch;
 	int64_t state_due_ns;      /* without state: when to ask the next peer for a snapshot */
 	uint32_t state_from;       /* ... index of that peer */
@@ -261,7 +265,7 @@ struct bytes engine_address(const struct engine *e, const struct engine_member *
 uint32_t engine_servers(const struct engine *e, struct master_server ret_servers[MEMBERS_MAX]);
 /* Updates the peers after the member list changed. */
 void engine_peers_update(struct engine *e);
-void engine_gossip(struct engine *e, int64_t now_ns);
+void engine_gossip(struct engine *e, struct engine_time at);
 void engine_serve_log(struct engine *e, const struct paxos_serve *serve);
 
 /* ---- consistency.c */

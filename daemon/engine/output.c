@@ -295,7 +295,7 @@ static void mastership_won(struct engine *e, struct engine_time at)
 {
 	struct entry entry = {
 		.kind = ENTRY_EPOCH,
-		.wall_unix_ms = at.wall_unix_ms,
+		.wall_unix_ms = wall_clock_read(&e->wall_clock, at.now_ns, at.wall_unix_ms),
 		.epoch = {.master = e->config.self, .ballot = paxos_ballot(e->paxos)},
 	};
 

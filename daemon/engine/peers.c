@@ -175,6 +175,22 @@ static void round_trip_update(struct engine *e)
 	paxos_set_round_trip(e->paxos, e->round_trip_ns);
 }
 
+/* Takes the time of day from the gossip of a peer. An absurd one counts as not told. */
+static void wall_clock_heard(struct engine *e, int64_t now_ns, struct engine_peer *p)
+{
+	int64_t offsets_ms[MEMBERS_MAX];
+	uint32_t count = 0;
+
+	if (p->gossip.wall_unix_ms < 0 || p->gossip.wall_unix_ms > INT64_MAX / NS_PER_MS)
+		p->gossip.wall_unix_ms = 0;
+	p->wall_offset_ms = wall_clock_offset_ms(now_ns, p->gossip.wall_unix_ms);
+	for (uint32_t i = 0; i < e->peer_count; i++) {
+		if (e->peers[i].gossip.wall_unix_ms != 0)
+			offsets_ms[count++] = e->peers[i].wall_offset_ms;
+	}
+	wall_clock_set(&e->wall_clock, offsets_ms, count);
+}
+
 static void gossip_heard(struct engine *e, struct engine_time at, struct engine_peer *p,
 			 const struct codec_gossip *g)
 {
@@ -186,6 +202,7 @@ static void gossip_heard(struct engine *e, struct engine_time at, struct engine_
 	p->told = true;
 	distance_heard(&p->distance, e->started_ns, at.now_ns, g);
 	round_trip_update(e);
+	wall_clock_heard(e, at.now_ns, p);
 	consistency_heard(p, g);
 	consistency_check(e, at.now_ns);
 	p->gossip.trouble = p->gossip.version = p->gossip.address = BYTES_NONE;
@@ -251,7 +268,7 @@ void engine_peer_lost(struct engine *e, struct replica_id peer)
 	snapshot_peer_lost(e, peer);
 }
 
-void engine_gossip(struct engine *e, int64_t now_ns)
+void engine_gossip(struct engine *e, struct engine_time at)
 {
 	const char *notice = engine_notice(e);
 	struct codec_gossip g = {
@@ -260,6 +277,7 @@ void engine_gossip(struct engine *e, int64_t now_ns)
 		.state = engine_state(e),
 		.version = bytes_of_text(e->config.version),
 		.format = ENGINE_FORMAT,
+		.wall_unix_ms = at.wall_unix_ms,
 	};
 
 	consistency_tell(e, &g);
@@ -267,7 +285,7 @@ void engine_gossip(struct engine *e, int64_t now_ns)
 		g.contradiction = paxos_contradiction(e->paxos).n;
 		g.incarnation = engine_incarnation(e);
 	}
-	g.master_sought = e->master != NULL && master_clients_search_it(e->master, now_ns);
+	g.master_sought = e->master != NULL && master_clients_search_it(e->master, at.now_ns);
 	if (notice != NULL)
 		g.trouble = bytes_of_text(notice);
 	if (e->config.advertise != NULL)
@@ -275,7 +293,7 @@ void engine_gossip(struct engine *e, int64_t now_ns)
 	for (uint32_t i = 0; i < e->peer_count; i++) {
 		if (!e->peers[i].connected)
 			continue;
-		distance_tell(&e->peers[i].distance, now_ns, &g);
+		distance_tell(&e->peers[i].distance, at.now_ns, &g);
 		engine_peer_message(e, e->peers[i].replica, PEER_GOSSIP)->gossip = g;
 	}
 }

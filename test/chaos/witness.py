@@ -21,6 +21,7 @@ HOLDS_MAX = 100000
 SIZE_BYTES = 48 << 20
 ENDS = ("revoked", "node_deleted", "session_ended", "session_closed")
 LEASE_S = 60.0      # outlasts the faults, so that no such hold ends by itself
+GOSSIP_MS = 1000    # a master follows a majority of wrong clocks until it hears that they are right
 
 
 def wall_minus_steady_ms() -> float:
@@ -150,7 +151,8 @@ class Witness:
         rare = set(self.records)
         self.add_storm(storm)
         self.add_deaths(deaths)
-        wrong = [past.wrong_span(self.ms(began), self.served_after(self.ms(ended)), ahead_s * 1000)
+        wrong = [past.wrong_span(self.ms(began), self.served_after(self.ms(ended) + GOSSIP_MS),
+                                 ahead_s * 1000)
                  for replica in self.c.all.values()
                  for began, ended, ahead_s in replica.control.wrong_walls]
         drift_ms = abs(wall_minus_steady_ms() - self.offset_ms)

@@ -168,6 +168,7 @@ unit_tests = {
     'engine_damage': [simulated_cell],
     'save_pace': [engine_dep, fixtures['cell']],
     'turn': [engine_dep],
+    'wall_clock': [simulated_cell],
   },
   'store': {
     'store_aside': [store_dep],
