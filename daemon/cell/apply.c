@@ -6,10 +6,12 @@
  *   3 session     SESSION_EXPIRED unless it is live: checked in the apply that grants, so that
  *                 no grant follows its session's end
  *   4 exactly-once a number that was answered is answered again, and nothing changes
- *   5 sequencer   the grant that the request is bound to is still held, or SEQUENCER_INVALID
- *   6 the entry itself; its result, a refusal too, is stored under its number
+ *   5 order       the request that this one must follow has been applied, or UNAVAILABLE
+ *   6 sequencer   the grant that the request is bound to is still held, or SEQUENCER_INVALID
+ *   7 the entry itself; its result, a refusal too, is stored under its number
  *
- * After EPOCH_CHANGED and MALFORMED no result is stored: the request may come again and be applied.
+ * After EPOCH_CHANGED, UNAVAILABLE and MALFORMED no result is stored: the request may come again
+ * and be applied.
  */
 #include "cell/cell_internal.h"
 
@@ -142,6 +144,8 @@ static enum error apply_guarded(struct cell *c, const struct entry *e, struct re
 {
 	const struct grant_guard *g = &e->guard_grant;
 
+	if (e->after != 0 && result_is_awaited(c, e))
+		return ERROR_UNAVAILABLE;
 	if (g->mode != LOCK_FREE &&
 	    cell_check_grant(c, g->instance, g->mode, g->grant, g->token) != ERROR_OK)
 		return ERROR_SEQUENCER_INVALID;
@@ -167,7 +171,7 @@ static void apply_numbered(struct cell *c, const struct entry *e, struct outcome
 	r->revision = c->meta.revision;
 	/* The entry may have ended its own session. */
 	s = session_find(c, e->session);
-	if (s == NULL || r->error == ERROR_MALFORMED)
+	if (s == NULL || r->error == ERROR_MALFORMED || r->error == ERROR_UNAVAILABLE)
 		return;
 	stored.result = *r;
 	result_store(c, s, e->lowest_unanswered, &stored);

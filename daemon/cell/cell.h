@@ -68,6 +68,7 @@
 /* A multi grants no lock of a node that it deletes. */
 #define CELL_FORMAT_NO_LAST_GRANT 6
 #define CELL_FORMAT_EPOCH_BEGAN 6
+#define CELL_FORMAT_ORDER 6 /* an entry names the entry of its session that it must follow */
 #define CELL_CACHE_LEASE_MAX_NS (60 * NS_PER_S)
 #define CELL_CACHED_NAMES_BYTES 128
 #define CELL_NUMBER_DIGITS 20     /* of a numbered node */
@@ -170,6 +171,10 @@ struct entry {
 	struct session_id session;
 	uint64_t number;            /* request number, from 1; 0: not exactly-once */
 	uint64_t lowest_unanswered; /* results below this number are dropped */
+	/* The number of a request of the session that must have been applied, unless its result is
+	 * dropped. Otherwise this entry changes nothing: UNAVAILABLE, and no result is stored.
+	 * 0: none. */
+	uint64_t after;
 	/* The epoch in which the entry counts; in another one it changes nothing: EPOCH_CHANGED,
 	 * and no result is stored. Epoch-bound entries need it; others may have it (0: not
 	 * bound). */

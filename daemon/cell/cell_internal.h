@@ -472,6 +472,8 @@ MUST_USE enum error result_find(const struct session *s, uint64_t number,
 /* Drops the results below `lowest_unanswered`, then stores this one. */
 void result_store(struct cell *c, struct session_entry *s, uint64_t lowest_unanswered,
 		  const struct stored_result *stored);
+/* Returns whether the request that the entry must follow may still be applied. */
+bool result_is_awaited(const struct cell *c, const struct entry *e);
 void result_append(struct session_entry *s, const struct stored_result *stored);
 
 /* ---- multi.c ------------------------------------------------------------------------------- */

@@ -44,6 +44,18 @@ enum error result_find(const struct session *s, uint64_t number, uint64_t lowest
 	return ERROR_NOT_FOUND;
 }
 
+bool result_is_awaited(const struct cell *c, const struct entry *e)
+{
+	const struct session_entry *entry = session_find(c, e->session);
+	const struct session *s = entry != NULL ? &entry->session : NULL;
+	uint32_t at;
+
+	if (s == NULL || e->after < e->lowest_unanswered || e->after < s->lowest_unanswered)
+		return false;
+	at = result_position(s, e->after);
+	return at == s->result_count || s->results[at].number != e->after;
+}
+
 static void forget_below(struct cell *c, struct session *s, uint64_t lowest_unanswered)
 {
 	uint32_t gone = result_position(s, lowest_unanswered);

@@ -195,6 +195,7 @@ static const struct field entry_rows[] = {
 	U64(Entry, lowest_unanswered, entry, lowest_unanswered),
 	U64(Entry, guard_epoch, entry, guard_epoch),
 	MESSAGE(Entry, guard_grant, entry, guard_grant, &grant_guard_fields),
+	U64(Entry, after, entry, after),
 	BODY(epoch, ENTRY_EPOCH, epoch),
 	BODY(session_create, ENTRY_SESSION_CREATE, session_create),
 	BODY(session_end, ENTRY_SESSION_END, session_end),

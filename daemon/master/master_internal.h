@@ -3,6 +3,7 @@
  *
  *   master.c          life, timers
  *   requests.c        the way of a request: common checks, dispatch, the answer
+ *   order.h           the order of a session's changes
  *   methods.c         what each method needs: one table
  *   access.c          what the ACL files of the cell say
  *   rights.c          whether a request is allowed
@@ -41,6 +42,7 @@
 #include "master/cache.h"
 #include "master/changes.h"
 #include "master/master.h"
+#include "master/order.h"
 #include "base/timers.h"
 
 #include "base/table.h"
@@ -194,6 +196,7 @@ struct lease {
 	uint32_t events_sent;   /* since it last said that they arrive */
 	struct lost_lock *lost; /* owned; locks that it lost, and was not told of: lost_locks.c */
 	struct cache_reader cache;
+	struct order order;
 	/* Handles that are dropped when there are too many, the oldest first: closed ones of this
 	 * epoch, and rebuilt ones. */
 	struct handle_queue {

@@ -345,6 +345,7 @@ void multi_applied(struct master *m, const struct open_call *c, const struct res
 		break;
 	case ERROR_SESSION_EXPIRED:
 	case ERROR_EPOCH_CHANGED:
+	case ERROR_UNAVAILABLE:
 	case ERROR_REQUEST_OUT_OF_WINDOW:
 	case ERROR_MALFORMED:
 	case ERROR_SEQUENCER_INVALID:

@@ -169,6 +169,8 @@ struct open_call *propose_for(struct master *m, struct inbound *in, struct entry
 	if ((e->kind == ENTRY_RELEASE || e->kind == ENTRY_CANCEL) && !release_has_room(m, in, e))
 		return NULL;
 	e->guard_grant = in->guard;
+	if (session != NULL && cell_meta(m->cell)->format >= CELL_FORMAT_ORDER)
+		order_chain(&session->order, in->r, e);
 	return call_pend(m, in, propose_in_order(m, in->at, e, session));
 }
 
@@ -221,7 +223,9 @@ void reply_to_result(struct master *m, const struct moment *at, const struct ope
 		out.set_history_limits.more = history_has_excess(m);
 		break;
 	case MESSAGE_CLOSE:
-		out.error = ERROR_OK; /* Close never fails */
+		/* Close never fails. But it comes again if it has overtaken a change. */
+		if (out.error != ERROR_UNAVAILABLE)
+			out.error = ERROR_OK;
 		break;
 	default:
 		if (r->error == ERROR_GENERATION_MISMATCH)
@@ -312,6 +316,27 @@ static bool session_resolve(struct master *m, struct inbound *in)
 	return true;
 }
 
+static void serve_in_session(struct master *m, struct inbound *in)
+{
+	const uint32_t earlier_replies = m->out.reply_count;
+
+	if (!order_takes(&in->lease->order, in->r)) {
+		reply_error(m, in->call, in->r->kind, ERROR_UNAVAILABLE,
+			    "the change before this request was refused: send that one first");
+		return;
+	}
+	if (!sequencer_guards(m, in))
+		return;
+	/* These two show no state, and must not undo the limits of pushes. */
+	if (in->r->kind != MESSAGE_KEEP_ALIVE && in->r->kind != MESSAGE_WATCH)
+		watches_before_answer(m, in->lease);
+	handlers[in->r->kind](m, in);
+	for (uint32_t i = earlier_replies; i < m->out.reply_count; i++) {
+		if (m->out.replies[i].call.n == in->call.n)
+			order_answered(&in->lease->order, in->r, m->out.replies[i].reply.error);
+	}
+}
+
 void request_serve(struct master *m, struct inbound *in)
 {
 	const struct method *method = method_of(in->r->kind);
@@ -322,14 +347,10 @@ void request_serve(struct master *m, struct inbound *in)
 		reply_error(m, in->call, in->r->kind, ERROR_UNIMPLEMENTED, NULL);
 		return;
 	}
-	if (method->in_session || (method->may_be_in_session && in->r->session.n != 0)) {
-		if (!session_resolve(m, in) || !sequencer_guards(m, in))
-			return;
-		/* These two show no state, and must not undo the limits of pushes. */
-		if (in->r->kind != MESSAGE_KEEP_ALIVE && in->r->kind != MESSAGE_WATCH)
-			watches_before_answer(m, in->lease);
-	}
-	handlers[in->r->kind](m, in);
+	if (!method->in_session && (!method->may_be_in_session || in->r->session.n == 0))
+		handlers[in->r->kind](m, in);
+	else if (session_resolve(m, in))
+		serve_in_session(m, in);
 }
 
 void master_request(struct master *m, const struct moment *at, struct call_id call,

@@ -161,65 +161,28 @@ static void call_send(struct session *s, struct call *c)
 	c->sent_ns = s->now_ns;
 	c->sent_count++;
 	c->cache_drops = s->cache.drops;
-	if (c->request.kind == MESSAGE_CLOSE)
-		closed_add(s, c);
+	if (request_is_change(&c->request))
+		order_send(s, c);
 	session_header(s, &c->request);
 	c->request.lowest_unanswered = s->lowest_number;
 	link_send(s, c->id, &c->request);
 }
 
-/* Whether the call must not be sent, since its handle was closed. The next master would rebuild
- * the handle, and grant it a lock. Other changes that were sent before may have taken effect.
- * They are sent again, so that their result is known. */
-static bool is_in_vain(const struct session *s, const struct call *c)
-{
-	bool gets_locks = c->request.kind == MESSAGE_ACQUIRE || c->request.kind == MESSAGE_MULTI;
-
-	return (c->sent_count == 0 || gets_locks) && c->caller_waits && closed_names(s, c);
-}
-
-/* Sends calls in the order in which the application made them, with two exceptions. A full
- * window holds up changes alone, and an undo holds up only calls for the same lock. Calls with a
- * number do not wait for an undo: they were sent before, and until they are answered the window
- * may have no room for the calls that undo. */
+/* Sends calls in the order in which the application made them, but reads pass changes that have
+ * to wait. */
 void calls_pump(struct session *s)
 {
-	struct call *change = s->changes.head, *look = s->looks.head;
-
 	if (s->link_state != LINK_LIVE || s->state != SESSION_SAFE)
 		return;
-	while ((change != NULL || look != NULL) && s->sent.count < SESSION_IN_FLIGHT_MAX) {
-		bool changes = look == NULL || (change != NULL && change->id < look->id);
-		struct call *c = changes ? change : look;
+	while (s->sent.count < SESSION_IN_FLIGHT_MAX) {
+		struct call *change = order_next(s), *look = s->looks.head;
 
+		if (change == NULL && look == NULL)
+			return;
 		CHECK(!s->closing);
-		if (changes)
-			change = c->next;
-		else
-			look = c->next;
-		if (changes && is_in_vain(s, c)) {
-			bool may_have_begun = c->request.kind == MESSAGE_MULTI && c->sent_count > 0;
-
-			call_abandon(s, c,
-				     may_have_begun ? ERROR_OUTCOME_UNKNOWN : ERROR_HANDLE_CLOSED,
-				     "a handle was closed meanwhile");
-			change = s->changes.head;
-			look = s->looks.head;
-			continue;
-		}
-		if (c->request.number == 0 && waits_for_undo(s, c))
-			continue;
-		if (changes && c->request.number == 0) {
-			c->request.number = number_next(s);
-			if (c->request.number == 0) {
-				change = NULL; /* the window is full */
-				continue;
-			}
-		}
-		call_send(s, c);
+		call_send(s, look == NULL || (change != NULL && change->id < look->id) ? change
+										       : look);
 	}
-	if (s->changes.count == 0 && s->later.count == 0)
-		closed_forget(s);
 }
 
 /* Queues the calls of a lost link again. They go first on the next link, in their old order. */
@@ -227,6 +190,7 @@ void calls_requeue(struct session *s)
 {
 	struct call *c, *next;
 
+	order_restart(s);
 	while (s->held.tail != NULL)
 		call_place(s, s->held.tail, CALL_QUEUED);
 	for (c = s->sent.tail; c != NULL; c = next) {
@@ -245,10 +209,13 @@ void calls_requeue(struct session *s)
 
 /* ---- answers -------------------------------------------------------------------------------- */
 
-static void call_again(struct session *s, struct call *c, int64_t not_before_ns)
+static void call_again(struct session *s, struct call *c, const struct reply *r,
+		       int64_t not_before_ns)
 {
 	bool undone = c->abandoned && !c->seeks && c->request.kind != MESSAGE_ACQUIRE;
 
+	if (request_is_change(&c->request))
+		order_restart(s);
 	if (undone && c->sent_count == 1)
 		call_free(s, c); /* it took no effect */
 	else if (undone)
@@ -258,6 +225,9 @@ static void call_again(struct session *s, struct call *c, int64_t not_before_ns)
 			c->told = s->told;
 		multi_again(s, c);
 		call_queue(s, c, not_before_ns);
+		/* This attempt does not count: the change may only have followed a refused one. */
+		if (r->error == ERROR_UNAVAILABLE && c->position != 0)
+			c->sent_count--;
 	}
 }
 
@@ -278,7 +248,7 @@ static bool gives_back(const struct call *c)
 
 static void call_comes_back(struct session *s, struct call *c, const struct reply *r)
 {
-	call_again(s, c,
+	call_again(s, c, r,
 		   s->now_ns +
 			   (r->retry_after_ns > COME_BACK_NS ? r->retry_after_ns : COME_BACK_NS));
 }
@@ -294,7 +264,7 @@ void call_answered(struct session *s, struct call *c, const struct reply *r)
 		return;
 	case ERROR_EPOCH_CHANGED:
 		link_epoch_told(s, r->epoch);
-		call_again(s, c, s->now_ns);
+		call_again(s, c, r, s->now_ns);
 		return;
 	case ERROR_UNAVAILABLE:
 		/* The call took no effect at that master; the same number may be sent again. */

@@ -8,11 +8,6 @@
 
 /* ---- numbers -------------------------------------------------------------------------------- */
 
-uint64_t number_next(struct session *s)
-{
-	return s->next_number < s->lowest_number + SESSION_WINDOW ? s->next_number++ : 0;
-}
-
 static void number_done(struct session *s, struct call *c)
 {
 	uint64_t number = c->request.number;
@@ -42,7 +37,9 @@ static struct call_list *list_of(struct session *s, const struct call *c)
 {
 	switch (c->state) {
 	case CALL_QUEUED:
-		return request_is_numbered(&c->request) ? &s->changes : &s->looks;
+		if (!request_is_change(&c->request))
+			return &s->looks;
+		return c->undoes && c->position == 0 ? &s->undos : &s->changes;
 	case CALL_LATER:
 		return &s->later;
 	case CALL_SENT:
@@ -56,10 +53,11 @@ static struct call_list *list_of(struct session *s, const struct call *c)
 	return c->unasked ? &s->unasked : &s->waiting;
 }
 
-static void list_insert(struct call_list *l, struct call *c, bool first)
+/* `next` is the call before which it is to stand; NULL: at the end. */
+static void list_insert(struct call_list *l, struct call *c, struct call *next)
 {
-	c->previous = first ? NULL : l->tail;
-	c->next = first ? l->head : NULL;
+	c->previous = next != NULL ? next->previous : l->tail;
+	c->next = next;
 	if (c->previous != NULL)
 		c->previous->next = c;
 	else
@@ -85,24 +83,43 @@ static void list_remove(struct call_list *l, struct call *c)
 	l->count--;
 }
 
+/* Queues a call that was sent before. It goes before those that were not, of which there may be
+ * very many, and a change goes behind earlier changes. */
+static void list_insert_again(struct call_list *l, struct call *c)
+{
+	struct call *next = l->head;
+
+	while (next != NULL && next->position != 0 && next->position < c->position)
+		next = next->next;
+	list_insert(l, c, next);
+}
+
 void call_place(struct session *s, struct call *c, enum call_state state)
 {
-	bool was_sent = c->state == CALL_SENT || c->sent_count > 0;
+	bool was_sent = c->sent_count > 0 || c->position != 0;
 
 	list_remove(list_of(s, c), c);
 	c->state = state;
 	if (state == CALL_WAITING)
 		number_done(s, c); /* the answer gave it a place in the queue */
-	/* A call that was sent before goes first, since its number keeps the window from moving
-	 * on. */
-	list_insert(list_of(s, c), c, state == CALL_QUEUED && was_sent);
+	if (state == CALL_QUEUED && was_sent)
+		list_insert_again(list_of(s, c), c);
+	else
+		list_insert(list_of(s, c), c, NULL);
+}
+
+void call_undoes_first(struct session *s, struct call *c)
+{
+	list_remove(list_of(s, c), c);
+	call_undoes(s, c);
+	list_insert(list_of(s, c), c, NULL);
 }
 
 void call_unasked_set(struct session *s, struct call *c, bool unasked)
 {
 	list_remove(list_of(s, c), c);
 	c->unasked = unasked;
-	list_insert(list_of(s, c), c, false);
+	list_insert(list_of(s, c), c, NULL);
 }
 
 void call_only_looks(struct session *s, struct call *c)
@@ -111,9 +128,10 @@ void call_only_looks(struct session *s, struct call *c)
 	list_remove(list_of(s, c), c);
 	number_done(s, c);
 	c->request.open.create = WIRE_CREATE_NEVER;
+	c->request.after = c->position = 0;
 	c->seeks = true;
 	c->state = CALL_QUEUED;
-	list_insert(list_of(s, c), c, true);
+	list_insert_again(list_of(s, c), c);
 }
 
 /* ---- time ----------------------------------------------------------------------------------- */
@@ -191,7 +209,7 @@ struct call *call_new(struct session *s, const struct request *r, uint64_t handl
 	c->deadline_ns = TIME_NEVER;
 	c->timer.owner = c;
 	c->state = CALL_QUEUED;
-	list_insert(list_of(s, c), c, false);
+	list_insert(list_of(s, c), c, NULL);
 	HASH_ADD(hh, s->calls, id, sizeof(c->id), c);
 	return c;
 }

@@ -109,7 +109,6 @@ void session_free(struct session *s)
 	HASH_ITER(hh, s->calls, c, next)
 		call_free(s, c);
 	session_actions_done(s);
-	closed_forget(s);
 	watches_forget(s);
 	timers_release(&s->timers);
 	survey_drop(s);

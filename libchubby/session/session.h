@@ -31,6 +31,7 @@
  *   call      one request of the application, completed exactly once
  *   number    of a mutation: given when it is first sent, kept when it is sent again; the window is
  *             64 above the lowest that is unanswered
+ *   change    a mutation or a Close; changes take effect in the order of their calls (order.c)
  *   copy      an answer that the driver keeps (docs/cache.md). The core has none: it says which
  *             answers may be kept, which copies to drop, and until when copies may be read
  *   lease     ends at (send time of the request + what the answer told), shortened for drift

@@ -7,12 +7,12 @@
  *   cell.c       ... and its cell
  *   link.c       the link to the master: KeepAlives, and the lease
  *   call.c       calls: sending, answers, time
+ *   order.c      which change is sent next
  *   queue.c      the lists, timers and numbers of calls
  *   lock_wait.c  the wait for a lock
  *   undo.c       undoes calls that lost their caller
  *   watch.c      tells the application of changes
  *   cache.c      the cache lease, and invalidations
- *   closed.c     handles that were closed
  *   rest.c       a session without handles
  *
  * A session may have a hundred thousand calls that wait for locks. So no event may need a walk over
@@ -51,11 +51,12 @@ struct call {
 	int64_t sent_ns;
 	int64_t not_before_ns; /* LATER: the master asked the client to come back then */
 	struct timer timer;    /* at the deadline or at not_before_ns, whichever is earlier */
-	uint32_t sent_count;
-	uint64_t cache_drops; /* session->cache.drops when it was sent */
-	bool unasked;         /* in the list session->unasked */
-	bool abandoned;       /* the caller is gone: what the call gets is undone */
-	bool again;           /* a multi that is counted in session->multis_again */
+	uint32_t sent_count;   /* attempts that may have taken effect */
+	uint64_t position;     /* of a change, in the order of first attempts; 0: it had none */
+	uint64_t cache_drops;  /* session->cache.drops when it was sent */
+	bool unasked;          /* in the list session->unasked */
+	bool abandoned;        /* the caller is gone: what the call gets is undone */
+	bool again;            /* a multi that is counted in session->multis_again */
 	bool undoes; /* calls for the lock of the same handle wait until this one is over */
 	bool seeks;  /* it looks for what an abandoned call may have got */
 	/* Revision of the latest grant that callers know of: of any grant, when the first link
@@ -99,12 +100,6 @@ struct claimed {
 	uint8_t handle[WIRE_HANDLE_MAX_BYTES];
 	uint32_t undoing;    /* number of calls that undo something */
 	struct call *claims; /* a list: acquires with a ticket, and calls that seek a lock */
-	UT_hash_handle hh;
-};
-
-/* A handle that was closed before older calls on it were sent. */
-struct closed {
-	uint8_t handle[WIRE_HANDLE_MAX_BYTES];
 	UT_hash_handle hh;
 };
 
@@ -224,15 +219,16 @@ struct session {
 	struct call *tickets; /* by ticket */
 	struct call *waits;   /* by wait_id */
 	struct timers timers; /* of calls */
-	/* Queued calls are changes, which need a number, and reads. A full window holds up the
-	 * changes. */
-	struct call_list changes, looks, later, sent, held, waiting;
+	/* Queued calls are changes, reads, and changes that undo something and were never sent. */
+	struct call_list changes, looks, undos, later, sent, held, waiting;
+	uint64_t last_position;
+	uint64_t last_sent; /* number that the next change has to name; 0: none */
+	bool restarts;      /* no change is sent until all that are under way have come back */
 	struct call_list unasked; /* calls that wait, and whose tickets the client must ask about */
 	bool waits_refused;       /* ask about some waits again, with the next KeepAlive */
 	uint64_t handles;         /* that the application has open */
 	bool keeps_nodes;         /* a multi has made an ephemeral node */
 	struct claimed *claimed;  /* owned; by handle */
-	struct closed *closed;    /* owned; by handle */
 	uint64_t told;            /* revision of the latest grant that was told */
 	bool granted;             /* a caller was told of a grant, perhaps without a revision */
 	uint32_t multis_again;    /* number of multis that were sent before their link was lost */
@@ -357,8 +353,8 @@ void call_free(struct session *s, struct call *c);
 void call_place(struct session *s, struct call *c, enum call_state state);
 /* Moves a call that waits between the lists `waiting` and `unasked`. */
 void call_unasked_set(struct session *s, struct call *c, bool unasked);
-/* Makes the call QUEUED, or LATER if `not_before_ns` is in the future. Calls with a number go
- * before calls without one. */
+/* Makes the call QUEUED, or LATER if `not_before_ns` is in the future. A change that was sent
+ * before gets its old position. */
 void call_queue(struct session *s, struct call *c, int64_t not_before_ns);
 void call_deadline_set(struct session *s, struct call *c, int64_t deadline_ns);
 void call_ticket_set(struct session *s, struct call *c, uint64_t ticket);
@@ -366,8 +362,8 @@ void call_wait_set(struct session *s, struct call *c, uint64_t wait_id);
 /* Changes an OPEN whose link is lost, and which is queued again: it opens the node, and does not
  * make one. */
 void call_only_looks(struct session *s, struct call *c);
-/* The next number; 0: the window is full. */
-uint64_t number_next(struct session *s);
+/* Moves a new call to the list `undos`. */
+void call_undoes_first(struct session *s, struct call *c);
 /* Numbers start again, since this is another session. */
 void numbers_forget(struct session *s);
 
@@ -438,12 +434,17 @@ void cache_lease_ask(struct session *s);
 /* Gives up the cache lease, and drops all copies. */
 void cache_forget(struct session *s);
 
-/* ---- closed.c ---- */
-/* Notes that a Close is sent. From here on, older calls on its handle that were not sent are
- * refused. */
-void closed_add(struct session *s, const struct call *close);
-bool closed_names(const struct session *s, const struct call *c);
-void closed_forget(struct session *s);
+/* ---- order.c ---- */
+/* Whether the request keeps its order among the changes: it has a number, or is a Close. */
+bool request_is_change(const struct request *r);
+/* Returns the change that may be sent now; NULL: none. */
+struct call *order_next(struct session *s);
+/* Gives that change its number, and makes it name the change before it. */
+void order_send(struct session *s, struct call *c);
+/* Notes that a change has to be sent again, or that the link is lost. */
+void order_restart(struct session *s);
+
+/* ---- undo.c, again ---- */
 void open_answered(struct session *s, struct call *c, const struct reply *r);
 void multi_answered(struct session *s, struct call *c, const struct reply *r);
 /* Call this before the call is freed. */

@@ -239,7 +239,7 @@ struct call *call_follow_up(struct session *s, struct bytes handle, uint64_t han
 	struct request r = {.kind = kind, .handle = handle};
 	struct call *c = call_new(s, &r, handle_number);
 
-	call_undoes(s, c);
+	call_undoes_first(s, c);
 	return c;
 }
 

@@ -208,6 +208,7 @@ struct request {
 	struct epoch epoch;
 	uint64_t number;
 	uint64_t lowest_unanswered;
+	uint64_t after; /* number of the change that must take effect first; 0: none */
 	struct bytes cell;
 	struct bytes cell_id; /* the cell that the client knows; empty: not checked */
 	struct bytes guard_sequencer;

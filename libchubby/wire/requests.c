@@ -20,6 +20,7 @@ static const struct field header_rows[] = {
 	TEXT(Header, cell, request, cell, CELL_TEXT_MAX),
 	BYTES(Header, guard_sequencer, request, guard_sequencer, WIRE_SEQUENCER_MAX_BYTES),
 	BOOL(Header, cache, request, cache),
+	U64(Header, after, request, after),
 };
 static const struct fields header = FIELDS(header_rows);
 

@@ -27,6 +27,13 @@ foreach without : ['applied=0', 'resume=0', 'failover=0', 'failover=2', 'full=0'
     args: ['-c', '"$0" "$@"; test $? -eq 1', watch_model, without], suite: 'sim', timeout: 120)
 endforeach
 
+order_model = executable('order', 'order.c', 'search.c')
+test('model-order', order_model, suite: 'sim', timeout: 120)
+foreach without : ['gate=0', 'shut=0', 'chain=0', 'drain=0']
+  test('model-order-' + without, find_program('sh'),
+    args: ['-c', '"$0" "$@"; test $? -eq 1', order_model, without], suite: 'sim', timeout: 120)
+endforeach
+
 # The models of the cache and of membership; cache.md and membership.md have their rules. They are
 # the only C++ of the project. GCC cannot see that their bounds keep each index within its array.
 add_languages('cpp', native: false)

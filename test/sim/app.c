@@ -48,6 +48,7 @@ static void send(struct world *w, struct sim_app *a, const struct session_action
 	struct buffer bytes;
 
 	sim_watcher_name_held(a, &r);
+	sim_order_sent(a, &r);
 	buffer_init(&bytes, WIRE_MESSAGE_MAX_BYTES);
 	if (wire_encode_client_envelope(action->call_id, &r, &bytes) != ERROR_OK)
 		sim_fail(w, "a%u: a request cannot be encoded", a->index);

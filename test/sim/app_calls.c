@@ -47,6 +47,7 @@ static struct app_op *ask_open(struct sim_app *a, uint32_t node)
 	struct app_op *op;
 
 	h->token_size = 0;
+	h->closed_behind = 0;
 	h->sequencer_size = 0;
 	h->number.n = a->last_handle + 1;
 	op = sim_app_op(a, node, VERB_OPEN, MESSAGE_OPEN);

@@ -16,10 +16,6 @@ struct sim_versions {
 		struct sim_version *versions; /* owned; in order */
 		uint32_t count, capacity;
 	} targets[CACHED_TARGETS];
-	/* The last numbered entry of each app. */
-	struct {
-		uint64_t session, epoch, origin_number;
-	} last[SIM_CLIENTS_MAX];
 };
 
 static const char *const aspect_names[ASPECTS] = {"metadata", "contents", "names"};
@@ -171,20 +167,6 @@ void sim_check_value(struct world *w, const struct sim_app *a, const struct cach
 		 (unsigned long long)since);
 }
 
-static void check_order(struct world *w, const struct sim_app *a, const struct entry *e)
-{
-	struct sim_versions *k = w->apps->versions;
-
-	if (k->last[a->index].session == e->session.n &&
-	    k->last[a->index].epoch == e->origin_epoch.n &&
-	    k->last[a->index].origin_number > e->origin_number)
-		sim_fail(w, "cache: request %llu of a%u was overtaken by a later one",
-			 (unsigned long long)e->number, a->index);
-	k->last[a->index].session = e->session.n;
-	k->last[a->index].epoch = e->origin_epoch.n;
-	k->last[a->index].origin_number = e->origin_number;
-}
-
 static bool changes_nodes(const struct outcome *o)
 {
 	for (uint32_t i = 0; i < o->effect_count; i++) {
@@ -207,16 +189,13 @@ void sim_cache_applied(struct world *w, const struct cell *c, const struct entry
 	if (changes)
 		versions_add(w->apps->versions, c);
 	for (uint32_t i = 0; i < w->options->clients; i++) {
-		const struct sim_app *a = &w->apps->apps[i];
+		struct sim_app *a = &w->apps->apps[i];
 
 		if (changes)
 			sim_check_copies(w, a);
 		if (!a->alive || session_identity(a->session).n != e->session.n)
 			continue;
-		/* The entries of a session that has ended change nothing, in whatever order. */
-		if (e->number != 0 && e->origin_epoch.n == cell_meta(c)->epoch.n &&
-		    o->result.error != ERROR_SESSION_EXPIRED)
-			check_order(w, a, e);
+		sim_order_applied(w, a, e, o);
 		if (e->kind == ENTRY_SESSION_END && o->result.error == ERROR_OK && may_read(w, a))
 			sim_fail(w, "cache: the session of a%u ends while its cache lease runs", i);
 	}

@@ -10,8 +10,7 @@
  *
  * Invariants (cache_check.c): while an app's cache lease runs by its own clock, its session lives
  * and each of its copies is what the canon has now; a read returns a value that was current at some
- * moment between its call and its answer, so none is older than an event before it; the entries of
- * a session are applied in the order in which the master took them.
+ * moment between its call and its answer, so none is older than an event before it.
  *
  * Invariants (cache_waits.c): no cache lease is longer than the term; a change waits only for cache
  * leases that were given before it arrived, and for those of former masters; locks, and new names

@@ -211,7 +211,7 @@ static void effected_note(struct checker *k, const struct entry *e, const struct
 
 	if (e->number == 0 || o->repeated || o->result.error == ERROR_EPOCH_CHANGED ||
 	    o->result.error == ERROR_REQUEST_OUT_OF_WINDOW ||
-	    o->result.error == ERROR_SESSION_EXPIRED)
+	    o->result.error == ERROR_SESSION_EXPIRED || o->result.error == ERROR_UNAVAILABLE)
 		return;
 	memset(&key, 0, sizeof(key));
 	key.key.session = e->session.n;

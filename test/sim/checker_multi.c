@@ -152,7 +152,7 @@ static enum error expect_op(struct expected *f, const struct entry *e, const str
 static bool refused_as_a_whole(enum error e)
 {
 	return e == ERROR_SEQUENCER_INVALID || e == ERROR_REQUEST_OUT_OF_WINDOW ||
-	       e == ERROR_SESSION_EXPIRED || e == ERROR_EPOCH_CHANGED;
+	       e == ERROR_SESSION_EXPIRED || e == ERROR_EPOCH_CHANGED || e == ERROR_UNAVAILABLE;
 }
 
 static void judge(struct world *w, const struct model *m, const struct entry *e,

@@ -181,6 +181,15 @@ struct app_handle {
 	size_t sequencer_size;
 	bool counter_read;
 	uint64_t counter_value, counter_generation;
+	uint64_t closed_behind; /* the last request that was sent before its Close; 0: none */
+};
+
+/* Numbers of the requests of one session. */
+struct app_order {
+	uint64_t session;
+	uint64_t sent;                 /* the highest one */
+	uint64_t passed;               /* up to this one, none may take effect any more */
+	uint64_t epoch, origin_number; /* of the last entry with a number */
 };
 
 struct sim_visitor;
@@ -198,6 +207,7 @@ struct sim_app {
 	int64_t answered_ns; /* true time of the last answer to a call */
 	struct app_handle handles[APP_NODES];
 	struct app_op ops[APP_OPS_MAX];
+	struct app_order order;
 	struct sim_visitor *visitor; /* owned; NULL: an ordinary app */
 	struct sim_watcher *watcher; /* owned; NULL: this life watches nothing (watcher.h) */
 	struct sim_cacher *cacher;   /* owned; NULL: this life keeps no copies (cacher.h) */
@@ -340,6 +350,13 @@ void sim_check_gone(struct world *w, const struct sim_app *a, uint32_t node);
 /* Handles a write under a lock that reaches the storage, perhaps long after it was sent. */
 void sim_check_storage(struct world *w, const struct app_write *write);
 void sim_check_apps_end(struct world *w, const struct host *master);
+
+/* ---- app_order.c ---------------------------------------------------------------------------- */
+
+void sim_order_sent(struct sim_app *a, const struct request *r);
+/* Checks a command of the app's session; called after the canon has grown by it. */
+void sim_order_applied(struct world *w, struct sim_app *a, const struct entry *e,
+		       const struct outcome *o);
 
 /* ---- app_history.c -------------------------------------------------------------------------- */
 

@@ -2,7 +2,7 @@
 # The program below uses its objects, so that they are compiled once; only main.c differs.
 sim_main = files('main.c')
 sim_sources = files('app.c', 'app_calls.c', 'app_check.c', 'app_history.c', 'app_judge.c',
-  'app_life.c', 'app_multi.c', 'app_multi_done.c', 'cache_check.c', 'cache_waits.c',
+  'app_life.c', 'app_multi.c', 'app_multi_done.c', 'app_order.c', 'cache_check.c', 'cache_waits.c',
   'cacher.c', 'checker.c', 'checker_memory.c',
   'checker_circles.c', 'checker_model.c', 'checker_multi.c', 'checker_past.c',
   'client.c', 'client_calls.c', 'clock.c', 'disk.c',

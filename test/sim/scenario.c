@@ -197,6 +197,8 @@ static bool setting(struct sim_scenario *s, struct words *t)
 	}
 	if (words_next_is(t, "lease"))
 		return words_time(t, &s->options.lease_ns);
+	if (words_next_is(t, "waiting") && t->at < t->count)
+		return sscanf(words_take(t), "%u", &s->cache_limits.waiting) == 1;
 	if (words_next_is(t, "rest"))
 		return words_time(t, &s->cache_limits.rest_ns);
 	if (words_next_is(t, "masterless") && words_time(t, &span_ns)) {

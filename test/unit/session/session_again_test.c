@@ -21,9 +21,9 @@ static struct connected back(struct client *c, struct connected l, const char *a
 	return l;
 }
 
-/* A multi is sent again after a change of the master, and finds no room there. Before its next
- * attempt another thread acquires by the same handle, and is told so. Then the multi is cancelled:
- * the grant that somebody believes in is none of its own. */
+/* A multi is sent again after a change of the master, and finds no room there. An older master
+ * still grants the lock to a later acquire by the same handle. Then the multi is cancelled: the
+ * grant that somebody believes in is none of its own. */
 static void grant_told_while_a_multi_waits_to_be_retried(void **state)
 {
 	const uint32_t handle = HANDLE;
@@ -35,7 +35,7 @@ static void grant_told_while_a_multi_waits_to_be_retried(void **state)
 	struct client c;
 	struct connected l;
 	int multi, acquire;
-	uint64_t id;
+	uint64_t id, acquire_id;
 
 	(void)state;
 	granted.acquire.grant = found.wait.grant = grant_at(8);
@@ -44,48 +44,17 @@ static void grant_told_while_a_multi_waits_to_be_retried(void **state)
 	opened(&c, l.link);
 	id = call_multi(&c, &op, 1, &multi);
 	l = back(&c, l, "d:4", 4);
-	refuse(&c, l.link, sent(&c, MESSAGE_MULTI)->call_id, MESSAGE_MULTI,
-	       ERROR_RESOURCE_EXHAUSTED);
-	assert_null(done(&c, &multi));
 	call(&c, MESSAGE_ACQUIRE, TIME_NEVER, &acquire);
-	message(&c, l.link, sent(&c, MESSAGE_ACQUIRE)->call_id, &granted);
+	acquire_id = sent(&c, MESSAGE_ACQUIRE)->call_id;
+	refuse(&c, l.link, id, MESSAGE_MULTI, ERROR_RESOURCE_EXHAUSTED);
+	assert_null(done(&c, &multi));
+	message(&c, l.link, acquire_id, &granted);
 	assert_int_equal(done(&c, &acquire)->reply.error, ERROR_OK);
 	session_cancel(c.s, c.now, id);
 	look(&c);
 	if (sent(&c, MESSAGE_CANCEL) != NULL)
 		message(&c, l.link, sent(&c, MESSAGE_CANCEL)->call_id, &found);
 	assert_null(sent(&c, MESSAGE_RELEASE));
-	end(&c);
-}
-
-/* An acquire waits to be tried again when its handle is closed. The next master rebuilds the handle
- * from its token: either it is not asked, or what it grants is given back. */
-static void acquire_retried_after_its_handle_was_closed(void **state)
-{
-	struct reply granted = {.kind = MESSAGE_ACQUIRE};
-	struct client c;
-	struct connected l;
-	int acquire, close;
-
-	(void)state;
-	granted.acquire.grant = grant_at(8);
-	begin(&c);
-	l = client_connect(&c);
-	opened(&c, l.link);
-	opened(&c, l.link);
-	call(&c, MESSAGE_ACQUIRE, TIME_NEVER, &acquire);
-	l = back(&c, l, "d:4", 4);
-	refuse(&c, l.link, sent(&c, MESSAGE_ACQUIRE)->call_id, MESSAGE_ACQUIRE,
-	       ERROR_RESOURCE_EXHAUSTED);
-	call(&c, MESSAGE_CLOSE, TIME_NEVER, &close);
-	refuse(&c, l.link, sent(&c, MESSAGE_CLOSE)->call_id, MESSAGE_CLOSE, ERROR_OK);
-	assert_non_null(done(&c, &close));
-	l = back(&c, l, "b:2", 5);
-	at(&c, 100 * MS);
-	if (sent(&c, MESSAGE_ACQUIRE) != NULL) {
-		message(&c, l.link, sent(&c, MESSAGE_ACQUIRE)->call_id, &granted);
-		assert_non_null(sent(&c, MESSAGE_RELEASE));
-	}
 	end(&c);
 }
 
@@ -179,7 +148,6 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(held_watch_keeps_its_end),
 		cmocka_unit_test(grant_told_while_a_multi_waits_to_be_retried),
-		cmocka_unit_test(acquire_retried_after_its_handle_was_closed),
 		cmocka_unit_test(grant_of_the_gap_is_asked_for_again),
 		cmocka_unit_test(acquire_behind_a_release_that_was_given_up),
 	};

@@ -131,38 +131,11 @@ static void release_ends_a_wait(void **state)
 	}
 }
 
-/* A full window holds up an acquire, and not the Close behind it. The next master would rebuild the
- * handle from its token, and grant it a lock that nobody can release. */
-static void closed_handles_ask_nothing(void **state)
-{
-	int sets[SESSION_WINDOW], acquire, close;
-	struct client c;
-	struct connected l;
-
-	(void)state;
-	begin(&c);
-	l = client_connect(&c);
-	opened(&c, l.link);
-	opened(&c, l.link);
-	for (int i = 0; i < (int)SESSION_WINDOW; i++)
-		call_by(&c, 3, MESSAGE_SET_CONTENTS, TIME_NEVER, &sets[i]);
-	call(&c, MESSAGE_ACQUIRE, TIME_NEVER, &acquire);
-	assert_null(sent(&c, MESSAGE_ACQUIRE));
-	call(&c, MESSAGE_CLOSE, TIME_NEVER, &close);
-	refuse(&c, l.link, sent(&c, MESSAGE_CLOSE)->call_id, MESSAGE_CLOSE, ERROR_OK);
-	assert_non_null(done(&c, &close));
-	l = back(&c, l);
-	refuse(&c, l.link, sent(&c, MESSAGE_SET_CONTENTS)->call_id, MESSAGE_SET_CONTENTS, ERROR_OK);
-	assert_null(sent(&c, MESSAGE_ACQUIRE));
-	end(&c);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(lock_of_a_lost_multi),
 		cmocka_unit_test(release_ends_a_wait),
-		cmocka_unit_test(closed_handles_ask_nothing),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

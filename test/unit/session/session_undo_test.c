@@ -311,7 +311,6 @@ static void refused_repeat_is_asked_again(void **state)
 	begin(&c);
 	l = client_connect(&c);
 	(void)begun(&c, MESSAGE_ACQUIRE, &a);
-	(void)begun(&c, MESSAGE_SET_CONTENTS, &b);
 	l = fail_over(&c, l, "d:4", 4);
 	kept_alive(&c, &l, 0, LEASE, 4);
 	refuse(&c, l.link, sent(&c, MESSAGE_ACQUIRE)->call_id, MESSAGE_ACQUIRE,
