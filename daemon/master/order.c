@@ -12,10 +12,20 @@ bool order_takes(struct order *o, const struct request *r)
 	return true;
 }
 
+/* Returns whether the request may succeed if it comes again, as it does when this answer is lost.
+ * An Open is left out: programs often open a node to see whether it is there. */
+static bool may_succeed_later(const struct request *r, enum error error)
+{
+	if (error == ERROR_RESOURCE_EXHAUSTED || error == ERROR_UNAVAILABLE)
+		return true;
+	return r->kind != MESSAGE_OPEN &&
+	       (error == ERROR_NOT_FOUND || error == ERROR_PERMISSION_DENIED ||
+		error == ERROR_INVALID_ARGUMENT);
+}
+
 void order_answered(struct order *o, const struct request *r, enum error error)
 {
-	if ((r->number != 0 || r->after != 0) &&
-	    (error == ERROR_RESOURCE_EXHAUSTED || error == ERROR_UNAVAILABLE))
+	if ((r->number != 0 || r->after != 0) && may_succeed_later(r, error))
 		o->taken = 0;
 }
 

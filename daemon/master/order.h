@@ -6,6 +6,9 @@
  * change is the last one that it has taken. The log may still refuse or lose an entry, and keep the
  * next one. So each entry names the entry before it, and the cell refuses it without that one. The
  * two differ if a change needs no entry.
+ *
+ * An Open without an entry leaves no trace. If its answer is lost, it comes again, and may then
+ * make its node after later changes.
  */
 #ifndef CHUBBY_MASTER_ORDER_H
 #define CHUBBY_MASTER_ORDER_H

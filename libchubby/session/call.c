@@ -248,9 +248,13 @@ static bool gives_back(const struct call *c)
 
 static void call_comes_back(struct session *s, struct call *c, const struct reply *r)
 {
+	/* A change that has followed a refused one only waits for that. */
+	const int64_t least_ns = r->error == ERROR_UNAVAILABLE && c->request.after != 0
+					 ? 0
+					 : COME_BACK_NS;
+
 	call_again(s, c, r,
-		   s->now_ns +
-			   (r->retry_after_ns > COME_BACK_NS ? r->retry_after_ns : COME_BACK_NS));
+		   s->now_ns + (r->retry_after_ns > least_ns ? r->retry_after_ns : least_ns));
 }
 
 void call_answered(struct session *s, struct call *c, const struct reply *r)

@@ -63,6 +63,18 @@ static void a_request_behind_a_missing_one_is_refused(void **state)
 	world_free(&s.w);
 }
 
+/* Rights may have changed when the request comes again, after its answer was lost. */
+static void a_request_behind_a_refusal_that_may_not_last_is_refused(void **state)
+{
+	struct scene s;
+
+	scene_begin(&s, CELL_FORMAT);
+	assert_int_equal(result_of(&s, change(&s, MESSAGE_SET_ACL, 2, 0)), ERROR_PERMISSION_DENIED);
+	assert_int_equal(result_of(&s, change(&s, MESSAGE_RELEASE, 3, 2)), ERROR_UNAVAILABLE);
+	assert_int_equal(result_of(&s, change(&s, MESSAGE_RELEASE, 3, 0)), ERROR_OK);
+	world_free(&s.w);
+}
+
 static void an_entry_behind_one_that_the_log_refuses_changes_nothing(void **state)
 {
 	static const enum message_kind kinds[] = {MESSAGE_RELEASE, MESSAGE_CLOSE};
@@ -109,6 +121,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_request_behind_a_missing_one_is_refused),
+		cmocka_unit_test(a_request_behind_a_refusal_that_may_not_last_is_refused),
 		cmocka_unit_test(an_entry_behind_one_that_the_log_refuses_changes_nothing),
 		cmocka_unit_test(entries_name_nothing_in_older_cells_or_for_older_clients),
 	};
