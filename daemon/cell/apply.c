@@ -101,6 +101,7 @@ static const struct entry_rule entry_rules[ENTRY_KIND_END] = {
 	[ENTRY_DIGEST] = {.apply = apply_digest},
 	[ENTRY_CACHE_TERMS] = {.apply = apply_cache_terms, .epoch_bound = true},
 	[ENTRY_HISTORY_LIMITS] = {.apply = apply_history_limits},
+	[ENTRY_CONTINUE] = {.apply = apply_continue},
 };
 
 static bool is_well_formed(const struct entry *e)
@@ -177,6 +178,14 @@ static void apply_numbered(struct cell *c, const struct entry *e, struct outcome
 	result_store(c, s, e->lowest_unanswered, &stored);
 }
 
+/* A session that has ended takes only a repetition of its end. */
+static bool is_of_ended_session(const struct cell *c, const struct entry *e)
+{
+	const struct session_entry *s = session_find(c, e->session);
+
+	return s == NULL || (s->session.ended && e->kind != ENTRY_SESSION_END);
+}
+
 static void apply_checked(struct cell *c, const struct entry *e, struct outcome *outcome)
 {
 	struct result *r = &outcome->result;
@@ -184,7 +193,7 @@ static void apply_checked(struct cell *c, const struct entry *e, struct outcome 
 
 	if (is_of_other_epoch(c, e))
 		r->error = ERROR_EPOCH_CHANGED;
-	else if (of_session && session_find(c, e->session) == NULL)
+	else if (of_session && is_of_ended_session(c, e))
 		r->error = ERROR_SESSION_EXPIRED;
 	else if (of_session && e->number != 0)
 		apply_numbered(c, e, outcome);
@@ -215,6 +224,7 @@ void cell_apply(struct cell *c, const struct entry *e, struct outcome *ret_outco
 
 	c->effect_count = 0;
 	c->grants_made = 0;
+	c->steps_left = e->batch != 0 ? e->batch : INT64_MAX;
 	deleted_paths_free(c);
 	revision_advance(c);
 	if (is_well_formed(e)) {

@@ -154,6 +154,7 @@ void cell_free(struct cell *c)
 		return;
 	free_objects(c);
 	free_lists(c->index);
+	unfinished_clear(c);
 	CHECK(RB_EMPTY(&c->index->acl_names));
 	owned_free(&c->meta.name);
 	owned_free(&c->meta.cache.names);

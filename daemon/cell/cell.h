@@ -17,6 +17,7 @@
  *   handle     a number that the client chose within its session; (session, handle) holds locks
  *   keepers    the open handles of an ephemeral node; it is deleted without them
  *   page       some ended holds of one path, as a part of the history
+ *   step       work of a few microseconds: to grant, or to end, one hold, wait or keeper
  *   circle     sessions of which each waits for the next one
  *   row        what is stored for one object: node, lock, session, page, or the cell itself
  *
@@ -25,8 +26,8 @@
  *
  * Invariants (checked by cell_invariants)
  *   C1  a lock has holders of one mode; exclusive means exactly one
- *   C2  every holder, waiter and keeper belongs to a live session
- *   C3  waiters stand in order of their tickets; none waits for a lock that it could have
+ *   C2  every holder, waiter and keeper belongs to a session of the cell
+ *   C3  waiters stand in order of their tickets; one that could have the lock is unfinished work
  *   C4  every node but the root has a parent directory; an ephemeral directory is one too
  *   C5  every grant's token is at least the node's instance, and at most the revision
  *   C6  the digest equals a digest that is computed over all rows
@@ -64,6 +65,7 @@
 #define CELL_FORMAT_HISTORY 5
 #define CELL_FORMAT_CIRCLES 5
 #define CELL_FORMAT_ORIGINS 5 /* an entry that concerns caches is bound to its origin_epoch */
+#define CELL_FORMAT_BATCHES 6 /* entry.batch, ENTRY_CONTINUE, and rows of unfinished work */
 #define CELL_FORMAT_SHARES 6  /* a full history evicts from the principal that uses most of it */
 /* A multi grants no lock of a node that it deletes. */
 #define CELL_FORMAT_NO_LAST_GRANT 6
@@ -73,6 +75,7 @@
 #define CELL_CACHED_NAMES_BYTES 128
 #define CELL_NUMBER_DIGITS 20     /* of a numbered node */
 #define CELL_REASON_MAX_BYTES 528 /* of a revocation: a principal, some words, and the reason */
+#define CELL_BATCH_MAX 1024u      /* steps that take a few milliseconds */
 #define CELL_WITHIN_MAX 16        /* sessions around a session */
 
 enum node_kind { NODE_FILE = 1, NODE_DIRECTORY = 2 };
@@ -123,6 +126,7 @@ enum entry_kind {
 	ENTRY_CACHE_TERMS,    /* says what a new master has to wait for (epoch-bound) */
 	/* Sets the limits that it names, and removes a portion of the pages beyond them. */
 	ENTRY_HISTORY_LIMITS,
+	ENTRY_CONTINUE, /* does a batch of the work that earlier entries left unfinished */
 	ENTRY_KIND_END,
 };
 
@@ -182,6 +186,10 @@ struct entry {
 	/* The grant that must still be held, or else the result is SEQUENCER_INVALID. A request
 	 * that was applied before gets its stored result all the same. */
 	struct grant_guard guard_grant;
+	/* The steps after which the entry leaves its work unfinished: see unfinished.c. 0: it does
+	 * all of it. */
+	uint32_t batch;
+	uint32_t weight; /* not in the log: all steps that its proposer expects */
 
 	union {
 		struct {
@@ -330,6 +338,8 @@ struct node {
 	struct bytes path; /* owned */
 	enum node_kind kind;
 	bool ephemeral;
+	/* Its waiters and keepers are still to be removed. Only its row shows it; no lookup does. */
+	bool deleted;
 	struct bytes contents;        /* owned; empty for directories */
 	uint64_t contents_generation; /* revision of the last write; files only */
 	uint64_t acl_generation;
@@ -417,7 +427,9 @@ struct session {
 	uint32_t pid;
 	int64_t lease_ns;
 	bool caches;
-	bool ended; /* never true: the keepers of a session are removed in the apply that ends it */
+	/* Its holds, waits and keepers are still to be removed. Its entries are refused. */
+	bool ended;
+	enum session_end_reason end_reason; /* 0 unless it has ended */
 	int64_t created_unix_ms;
 	/* An older session, perhaps gone, that keeps its locks until this one ends. 0: none. */
 	struct session_id within;
@@ -484,7 +496,8 @@ enum effect_kind {
 	/* A holder lost the lock or released it: session, handle, instance, grant. */
 	EFFECT_HOLD_ENDED,
 	EFFECT_SESSION_CREATED,  /* session */
-	EFFECT_SESSION_ENDED,    /* session, reason */
+	EFFECT_SESSION_ENDING,   /* session, reason: it has ended, but work is left for later */
+	EFFECT_SESSION_ENDED,    /* session, reason: nothing is left of it */
 	EFFECT_NODE_CREATED,     /* instance */
 	EFFECT_NODE_CHANGED,     /* instance: contents or ACL */
 	EFFECT_NODE_DELETED,     /* instance: handles on it are stale */
@@ -560,6 +573,14 @@ struct cell *cell_new_by_clock(const struct cell_genesis *genesis);
  * pass, is MALFORMED and changes nothing but the revision. `ret_outcome` is borrowed until the next
  * call. */
 void cell_apply(struct cell *c, const struct entry *e, struct outcome *ret_outcome);
+
+/* The steps that an entry would take now. A batch can stop the divisible ones. */
+struct entry_steps {
+	uint32_t divisible, fixed;
+};
+struct entry_steps cell_entry_steps(const struct cell *c, const struct entry *e);
+/* Returns whether ENTRY_CONTINUE has work to do. */
+bool cell_has_unfinished(const struct cell *c);
 
 const struct cell_meta *cell_meta(const struct cell *c);
 /* Sets the members, which are copied; at most CELL_MEMBERS_MAX_BYTES. Every replica sets the same
@@ -650,8 +671,7 @@ struct session_id cell_grant_session(const struct cell *c, uint64_t instance, st
 
 /* ---- circles: circles.c says who waits for whom --------------------------------------------- */
 
-/* Holds and waits that one search looks at. A slot full of such searches must take much less than
- * the master's lease. */
+/* Holds and waits that one search looks at. */
 #define CIRCLE_STEPS_MAX 4096
 #define CIRCLE_LINKS_MAX 8
 

@@ -12,6 +12,8 @@
  *   lock_users.c  index: which (session, handle) holds or awaits which lock
  *   used_locks.c  index: the locks that are in use, by their paths
  *   circles.c     finds the circle that a new waiter would close
+ *   unfinished.c  index: the work that entries have left for ENTRY_CONTINUE
+ *   entry_steps.c estimates the work of an entry
  *   history.c     notes ended holds, and removes the old ones; history.h has its other files
  *   results.c     exactly-once: the stored results of a session
  *   multi.c       several operations, all or none
@@ -58,6 +60,7 @@ RB_HEAD(reapable_tree, reapable);
 RB_HEAD(acl_tree, acl_name);
 RB_HEAD(used_tree, used_lock);
 RB_HEAD(awaited_tree, used_lock);
+RB_HEAD(unfinished_tree, unfinished);
 
 struct node_entry {
 	struct node node; /* first member: a pointer to it points to the entry as well */
@@ -74,6 +77,7 @@ struct lock_entry {
 	struct lock lock; /* first member */
 	RB_ENTRY(lock_entry) by_instance;
 	struct tracked row;
+	struct lock_holder *holder_base; /* owned; lock.holders points into it */
 	struct lock_waiter *waiter_base; /* owned; lock.waiters points into it */
 	uint32_t waiter_capacity;
 	uint32_t holder_capacity;
@@ -102,7 +106,11 @@ struct session_entry {
 	struct tracked row;
 	uint32_t result_capacity;
 	uint32_t lock_capacity;
-	bool ending; /* all its locks are being dropped: session_end_now() */
+	bool drops_locks; /* session.locks is brought up to date afterwards: drop_locks() */
+	/* The session around it, so that a search needs no lookup for it; may be NULL. */
+	struct session_entry *outer;
+	uint32_t inner_count; /* sessions whose `outer` it is */
+	bool is_gone;         /* it is in no index, and is freed with the last of these */
 	/* The search with this number has found that the session waits for `next`. */
 	struct {
 		uint64_t search;
@@ -158,6 +166,7 @@ struct cell_index {
 	struct used_tree used_locks;
 	size_t used_lock_count;
 	struct awaited_tree awaited_locks;
+	struct unfinished_tree unfinished;
 	uint64_t searches; /* for circles; not replicated */
 };
 
@@ -191,13 +200,13 @@ struct cell {
 	uint64_t session_count;
 	struct cell_lock_totals lock_totals;
 	struct history *history; /* owned */
-	bool is_being_restored;
 
 	/* Owned; paths of the nodes that the latest apply deleted, to which effects point. */
 	struct bytes *deleted_paths;
 	uint32_t deleted_count, deleted_capacity;
 
 	/* Used by the apply that is under way. */
+	int64_t steps_left; /* of its batch */
 	uint32_t grants_made;
 	struct effect *effects; /* owned */
 	uint32_t effect_count;
@@ -225,6 +234,30 @@ void deleted_paths_free(struct cell *c);
 /* Takes a further revision inside one entry, for a multi whose parts need numbers of their own. */
 void revision_advance(struct cell *c);
 
+/* Returns the steps that it takes to move elements of an array. Every replica must count alike, so
+ * this does not depend on the size that an element has on this machine. */
+static inline uint32_t moving_steps(uint32_t count)
+{
+	return count / 1024;
+}
+
+/* Does the same for the removal of an element, for which the shorter side of the array moves. */
+static inline uint32_t removal_steps(uint32_t position, uint32_t count)
+{
+	return moving_steps(position < count / 2 ? position : count - position);
+}
+
+/* ---- unfinished.c -------------------------------------------------------------------------- */
+
+enum unfinished_kind { UNFINISHED_LOCK, UNFINISHED_SESSION, UNFINISHED_NODE };
+
+/* `key` is an instance, or the id of a session. */
+void unfinished_set(struct cell *c, enum unfinished_kind kind, uint64_t key, bool is_unfinished);
+void unfinished_clear(struct cell *c);
+/* Returns NULL, or what is wrong with the index. */
+const char *unfinished_check(const struct cell *c);
+enum error apply_continue(struct cell *c, const struct entry *e, struct result *r);
+
 /* ---- index.c ------------------------------------------------------------------------------- */
 
 RB_PROTOTYPE(name_tree, node_entry, by_name, node_compare_names)
@@ -237,7 +270,8 @@ RB_PROTOTYPE(reapable_tree, reapable, link, reapable_compare)
 RB_PROTOTYPE(acl_tree, acl_name, link, acl_compare)
 
 struct node_entry *node_find(const struct cell *c, uint64_t instance);
-/* First at or above `instance`. */
+struct node_entry *node_find_also_deleted(const struct cell *c, uint64_t instance);
+/* First at or above `instance`, also a deleted one. */
 struct node_entry *node_from(const struct cell *c, uint64_t instance);
 struct lock_entry *lock_find(const struct cell *c, uint64_t instance);
 /* First at or above `instance`. */
@@ -286,8 +320,9 @@ void node_set_contents(struct cell *c, struct node_entry *n, struct bytes conten
 
 void node_add_keeper(struct cell *c, struct node_entry *n, struct keeper keeper);
 void node_remove_keeper(struct cell *c, struct node_entry *n, struct keeper keeper);
-/* Removes all keepers of the session, which stand side by side. */
+/* Remove keepers until the batch is over: those of the session, or any. */
 void node_remove_keepers_of(struct cell *c, struct node_entry *n, struct session_id session);
+void node_remove_some_keepers(struct cell *c, struct node_entry *n);
 bool node_has_keeper(const struct node_entry *n, struct keeper keeper);
 bool keeper_before(struct keeper a, struct keeper b);
 /* Returns the session's first place as a keeper, by instance and handle. */
@@ -319,8 +354,10 @@ struct node_entry *node_make(struct cell *c, struct node_entry *parent,
 MUST_USE enum error node_deletable(const struct cell *c, const struct node_entry *n,
 				   struct session_id session, uint64_t expected_generation,
 				   struct result *r);
-/* Ends all holds and waits, and destroys the node. It is out of its parent's children already. */
+/* Ends all holds, and destroys the node; later, if it has more waiters and keepers than the batch
+ * has steps. It is out of its parent's children already. */
 void node_finish_delete(struct cell *c, struct node_entry *n);
+void node_delete_continue(struct cell *c, struct node_entry *n);
 MUST_USE enum error node_writable(const struct node_entry *n, uint64_t expected_generation,
 				  struct bytes contents, struct result *r);
 void node_effect(struct cell *c, enum effect_kind kind, const struct node_entry *n);
@@ -342,6 +379,8 @@ struct lock_user *lock_user_find(const struct cell *c, struct session_id session
 /* Returns the session's next lock user at or after (instance, handle). */
 struct lock_user *lock_user_from(const struct cell *c, struct session_id session, uint64_t instance,
 				 struct handle_id handle);
+/* Returns the next lock user of the same session, or NULL. */
+struct lock_user *lock_user_next(struct lock_user *user);
 /* Adds a lock user of a live session. The caller says whether it holds or waits. */
 struct lock_user *lock_user_add(struct cell *c, struct session_entry *s, struct node_entry *n,
 				struct handle_id handle);
@@ -416,12 +455,12 @@ void lock_drop_holder_later(struct cell *c, struct node_entry *n, uint32_t posit
 			    enum error why, struct pending_drops *gaps);
 void lock_drop_waiter_later(struct cell *c, struct node_entry *n, uint32_t position, enum error why,
 			    struct pending_drops *gaps);
-void lock_finish_drops(struct lock_entry *l, struct pending_drops *gaps);
-/* Ends all holds and waits with `why`, and grants nothing: the node is deleted. */
-void lock_drop_all(struct cell *c, struct node_entry *n, enum error why);
+void lock_finish_drops(struct cell *c, struct lock_entry *l, struct pending_drops *gaps);
 void lock_end_delay(struct cell *c, struct node_entry *n);
-/* Grants the lock to waiters that can have it, and updates digest, dirty row and reapable nodes.
- * Must end every change of a lock. */
+/* Returns whether the first waiter could have the lock of the node now. */
+bool lock_has_grants_left(const struct node_entry *n);
+/* Grants the lock to waiters that can have it, until the batch is over, and to one in any case.
+ * Updates digest, dirty row and indexes. Must end every change of a lock. */
 void lock_settle(struct cell *c, struct node_entry *n);
 
 /* Returns UINT32_MAX if there is no holder with that grant. */
@@ -450,7 +489,11 @@ enum error apply_revoke(struct cell *c, const struct entry *e, struct result *r)
 
 /* ---- session.c ----------------------------------------------------------------------------- */
 
+/* Points to the session around this one, if the cell has it. */
+void session_link_outer(struct cell *c, struct session_entry *s);
 void session_entry_free(struct session_entry *s);
+/* Removes what a session that has ended still has, until the batch is over; then the session. */
+void session_end_continue(struct cell *c, struct session_entry *s);
 int64_t session_clamp_lease(int64_t lease_ns);
 void session_insert_lock(struct session_entry *s, uint64_t instance);
 void session_remove_lock(struct session_entry *s, uint64_t instance);

@@ -13,7 +13,8 @@
  *
  * The search goes backwards: it collects the sessions that wait for the new waiter, until one of
  * them is a party of the lock. Most new waiters hold little, so it ends at once, however long the
- * queue is. It looks at each waiter at most twice. Every replica counts the same steps.
+ * queue is. It looks at each waiter at most twice. Every replica counts the same steps. The way
+ * to an outer session counts as none, so it must need no lookup: a waiter may have 16 of them.
  */
 #include "cell/cell_internal.h"
 
@@ -38,19 +39,12 @@ static bool conflict(enum lock_mode a, enum lock_mode b)
 	return a == LOCK_EXCLUSIVE || b == LOCK_EXCLUSIVE;
 }
 
-static struct lock_user *next_of_session(struct lock_user *user)
-{
-	struct lock_user *next = RB_NEXT(lock_user_tree, NULL, user);
-
-	return next != NULL && next->session.n == user->session.n ? next : NULL;
-}
-
 /* Returns whether the session holds the lock, or awaits it with a ticket below `ticket`. */
 static bool is_ahead(struct search *s, struct session_id id, const struct lock *l, uint64_t ticket)
 {
 	struct lock_user *user = lock_user_from(s->c, id, l->instance, (struct handle_id){0});
 
-	for (; user != NULL && user->instance == l->instance; user = next_of_session(user)) {
+	for (; user != NULL && user->instance == l->instance; user = lock_user_next(user)) {
 		if (user->holds)
 			return true;
 		if (user->ticket.n == ticket)
@@ -107,18 +101,18 @@ static void add_waiters(struct search *s, struct session_entry *party, const str
 /* Adds the sessions that wait for this one. Returns true if the new waiter would be among them. */
 static bool look_at(struct search *s, struct session_entry *session)
 {
-	struct lock_user *user = lock_user_from(s->c, session->session.id, 0,
-						(struct handle_id){0});
-	struct session_entry *outer = session_find(s->c, session->session.within);
+	struct lock_user *user = NULL;
 
-	if (is_new(s, outer))
-		add(s, outer, session, 0);
-	for (; user != NULL && step(s); user = next_of_session(user)) {
+	if (is_new(s, session->outer) && !session->outer->is_gone)
+		add(s, session->outer, session, 0);
+	if (session->session.lock_count > 0)
+		user = lock_user_from(s->c, session->session.id, 0, (struct handle_id){0});
+	for (; user != NULL && step(s); user = lock_user_next(user)) {
 		const struct lock_entry *l = lock_of(user->node);
 		const uint32_t at = user->holds ? 0 : lock_waiter_position(&l->lock, user->ticket);
 		const enum lock_mode mode = user->holds ? l->lock.mode : l->lock.waiters[at].mode;
 
-		if (!user->holds && l->lock.waiters[at].probe)
+		if (user->node->node.deleted || (!user->holds && l->lock.waiters[at].probe))
 			continue;
 		if (user->instance == s->instance && conflict(mode, s->mode))
 			return true;

@@ -143,6 +143,8 @@ struct digest digest_of_node(const struct node *n)
 		put_bytes(&i, n->acl[use]);
 	put_u64(&i, (uint64_t)n->created_unix_ms);
 	put_u64(&i, (uint64_t)n->modified_unix_ms);
+	if (n->deleted)
+		put_u64(&i, n->deleted);
 	return image_hash(&i);
 }
 
@@ -173,7 +175,7 @@ struct digest digest_of_session(const struct session *s)
 	put_u64(&i, s->pid);
 	put_u64(&i, (uint64_t)s->lease_ns);
 	put_u64(&i, s->caches);
-	put_u64(&i, s->ended);
+	put_u64(&i, s->ended + 2 * (uint64_t)s->end_reason);
 	put_u64(&i, (uint64_t)s->created_unix_ms);
 	put_u64(&i, (uint64_t)s->mark_left_ns);
 	put_u64(&i, s->mark_epoch.n);

@@ -78,7 +78,7 @@ static struct tracked *find_row(struct cell *c, struct row *row)
 		row->meta = &c->meta;
 		return &c->meta_row;
 	case ROW_NODE:
-		n = node_find(c, row->key);
+		n = node_find_also_deleted(c, row->key);
 		row->node = n == NULL ? NULL : &n->node;
 		return n == NULL ? NULL : &n->row;
 	case ROW_LOCK:

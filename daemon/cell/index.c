@@ -65,12 +65,19 @@ RB_GENERATE(keep_tree, keep, link, keep_compare)
 RB_GENERATE(reapable_tree, reapable, link, reapable_compare)
 RB_GENERATE(acl_tree, acl_name, link, acl_compare)
 
-struct node_entry *node_find(const struct cell *c, uint64_t instance)
+struct node_entry *node_find_also_deleted(const struct cell *c, uint64_t instance)
 {
 	struct node_entry key;
 
 	key.node.instance = instance;
 	return RB_FIND(node_tree, &c->index->nodes, &key);
+}
+
+struct node_entry *node_find(const struct cell *c, uint64_t instance)
+{
+	struct node_entry *n = node_find_also_deleted(c, instance);
+
+	return n != NULL && !n->node.deleted ? n : NULL;
 }
 
 struct node_entry *node_from(const struct cell *c, uint64_t instance)

@@ -45,7 +45,7 @@ static const char *check_waiters(const struct cell *c, const struct lock *l)
 		if (w->ticket.n > c->meta.revision.n)
 			return "C3: a ticket of the future";
 	}
-	if (l->waiter_count > 0 && lock_admits(l, l->waiters[0].mode))
+	if (l->waiter_count > 0 && lock_admits(l, l->waiters[0].mode) && !cell_has_unfinished(c))
 		return "C3: somebody waits for a lock that it could have";
 	return NULL;
 }
@@ -112,8 +112,8 @@ static const char *check_children(struct node_entry *n)
 
 static bool looks_reapable(const struct node *n)
 {
-	return n->ephemeral && n->keeper_count == 0 && n->child_count == 0 &&
-	       (n->lock == NULL || (n->lock->mode == LOCK_FREE && n->lock->delay_ns == 0));
+	return n->ephemeral && !n->deleted && n->keeper_count == 0 && n->child_count == 0 &&
+	       (n->lock == NULL || !lock_is_in_use(n->lock));
 }
 
 static const char *check_node(const struct cell *c, struct node_entry *n)
@@ -122,9 +122,11 @@ static const char *check_node(const struct cell *c, struct node_entry *n)
 	const struct lock_entry *l = lock_find(c, n->node.instance);
 	const char *broken;
 
-	if ((parent == NULL) != (n == c->index->root))
+	if (n->node.deleted && (n->node.child_count > 0 || (l != NULL && l->lock.holder_count > 0)))
+		return "a deleted node has children or holders";
+	if (!n->node.deleted && (parent == NULL) != (n == c->index->root))
 		return "C4: a node but the root has no parent";
-	if (node_at(c, n->node.path) != n)
+	if ((node_at(c, n->node.path) != n) != n->node.deleted)
 		return "C4: a node is not found by its path";
 	if (n->node.instance > c->meta.revision.n ||
 	    n->node.contents_generation > c->meta.revision.n ||
@@ -148,8 +150,8 @@ static const char *check_session(const struct cell *c, const struct session *s)
 		if (i > 0 && s->results[i - 1].number >= s->results[i].number)
 			return "C7: results do not stand in order";
 	}
-	if (s->id.n > c->meta.revision.n || s->ended)
-		return "a session is of the future, or ended";
+	if (s->id.n > c->meta.revision.n || s->ended != (s->end_reason != 0))
+		return "a session is of the future, or ended without a reason";
 	if (s->lease_ns > c->meta.longest_lease_ns)
 		return "a session's lease is longer than the cell's longest";
 	return NULL;
@@ -175,7 +177,7 @@ static const char *check_objects(const struct cell *c, struct totals *t)
 	struct session_entry *s;
 
 	RB_FOREACH(n, node_tree, &c->index->nodes) {
-		t->nodes++;
+		t->nodes += !n->node.deleted;
 		t->children += n->node.child_count;
 		t->keepers += n->node.keeper_count;
 		t->reapables += n->reapable;
@@ -185,7 +187,7 @@ static const char *check_objects(const struct cell *c, struct totals *t)
 		t->lock_users += l->lock.holder_count + l->lock.waiter_count;
 		t->held += l->lock.holder_count > 0;
 		t->waiters += l->lock.waiter_count;
-		if (broken == NULL && node_find(c, l->lock.instance) == NULL)
+		if (broken == NULL && node_find_also_deleted(c, l->lock.instance) == NULL)
 			broken = "a lock belongs to no node";
 		broken = broken != NULL ? broken : check_lock(c, &l->lock);
 	}
@@ -237,6 +239,7 @@ const char *cell_invariants(const struct cell *c)
 		return broken;
 	broken = check_counts(c, &totals);
 	broken = broken != NULL ? broken : used_locks_check(c);
+	broken = broken != NULL ? broken : unfinished_check(c);
 	broken = broken != NULL ? broken : pages_check(c);
 	if (broken != NULL)
 		return broken;

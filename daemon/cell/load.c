@@ -44,7 +44,8 @@ static bool node_is_sound(const struct node *n)
 		return false;
 	if (n->kind == NODE_FILE && n->checksum != bytes_hash(n->contents))
 		return false;
-	if ((n->path.size == 1) != (n->parent == 0) || (n->keeper_count > 0 && !n->ephemeral))
+	if ((n->deleted && n->parent == 0) || (n->path.size == 1) != (n->parent == 0) ||
+	    (n->keeper_count > 0 && !n->ephemeral))
 		return false;
 	for (uint32_t i = 1; i < n->keeper_count; i++)
 		if (!keeper_before(n->keepers[i - 1], n->keepers[i]))
@@ -56,12 +57,14 @@ static enum error load_node(struct cell *c, const struct node *stored)
 {
 	struct node_entry *n;
 
-	if (stored == NULL || !node_is_sound(stored) || node_find(c, stored->instance) != NULL)
+	if (stored == NULL || !node_is_sound(stored) ||
+	    node_find_also_deleted(c, stored->instance) != NULL)
 		return ERROR_STORAGE_CORRUPT;
 	n = node_entry_new(stored->instance, stored->path);
 	n->node.parent = stored->parent;
 	n->node.kind = stored->kind;
 	n->node.ephemeral = stored->ephemeral;
+	n->node.deleted = stored->deleted;
 	n->node.contents = owned_copy(stored->contents);
 	n->node.contents_generation = stored->contents_generation;
 	n->node.acl_generation = stored->acl_generation;
@@ -74,7 +77,8 @@ static enum error load_node(struct cell *c, const struct node *stored)
 	n->node.created_unix_ms = stored->created_unix_ms;
 	n->node.modified_unix_ms = stored->modified_unix_ms;
 	CHECK(RB_INSERT(node_tree, &c->index->nodes, n) == NULL);
-	c->node_count++;
+	c->node_count += !stored->deleted;
+	unfinished_set(c, UNFINISHED_NODE, stored->instance, stored->deleted);
 	return ERROR_OK;
 }
 
@@ -131,7 +135,8 @@ static enum error load_lock(struct cell *c, const struct lock *stored)
 
 static bool session_is_sound(const struct session *s)
 {
-	if (s->within.n >= s->id.n || s->ended || s->result_count > CELL_RESULTS_MAX ||
+	if (s->within.n >= s->id.n || s->ended != (s->end_reason != 0) ||
+	    (unsigned)s->end_reason > SESSION_END_IDLE || s->result_count > CELL_RESULTS_MAX ||
 	    s->principal.size > CELL_TEXT_MAX_BYTES || s->host.size > CELL_TEXT_MAX_BYTES ||
 	    s->command.size > CELL_TEXT_MAX_BYTES)
 		return false;
@@ -157,6 +162,8 @@ static enum error load_session(struct cell *c, const struct session *stored)
 	s->session.pid = stored->pid;
 	s->session.lease_ns = stored->lease_ns;
 	s->session.caches = stored->caches;
+	s->session.ended = stored->ended;
+	s->session.end_reason = stored->end_reason;
 	s->session.created_unix_ms = stored->created_unix_ms;
 	s->session.within = stored->within;
 	s->session.mark_left_ns = stored->mark_left_ns;
@@ -166,6 +173,7 @@ static enum error load_session(struct cell *c, const struct session *stored)
 		result_append(s, &stored->results[i]);
 	CHECK(RB_INSERT(session_tree, &c->index->sessions, s) == NULL);
 	c->session_count++;
+	unfinished_set(c, UNFINISHED_SESSION, stored->id.n, stored->ended);
 	return ERROR_OK;
 }
 
@@ -194,6 +202,8 @@ static const char *link_node(struct cell *c, struct node_entry *n)
 	struct node_entry *parent;
 	size_t parent_size;
 
+	if (n->node.deleted)
+		return NULL;
 	if (n->node.parent == 0) {
 		if (c->index->root != NULL)
 			return "is a second root";
@@ -247,12 +257,13 @@ static struct lock_user *link_lock_user(struct cell *c, struct session_id sessio
 static const char *link_lock(struct cell *c, struct lock_entry *l)
 {
 	struct lock *lock = &l->lock;
-	struct node_entry *n = node_find(c, lock->instance);
+	struct node_entry *n = node_find_also_deleted(c, lock->instance);
 
 	if (n == NULL)
 		return "belongs to no node";
 	n->node.lock = lock;
 	used_lock_update(c, n);
+	unfinished_set(c, UNFINISHED_LOCK, lock->instance, lock_has_grants_left(n));
 	for (uint32_t i = 0; i < lock->holder_count; i++) {
 		struct lock_user *user = link_lock_user(c, lock->holders[i].session, n,
 							lock->holders[i].handle);
@@ -277,8 +288,11 @@ static char *link_all(struct cell *c)
 {
 	struct node_entry *n;
 	struct lock_entry *l;
+	struct session_entry *s;
 	const char *trouble;
 
+	RB_FOREACH(s, session_tree, &c->index->sessions)
+		session_link_outer(c, s);
 	RB_FOREACH(n, node_tree, &c->index->nodes) {
 		trouble = link_node(c, n);
 		if (trouble == NULL)

@@ -11,8 +11,8 @@
  * go on. Only waiters at the head of the queue are granted the lock, consecutive shared ones
  * together. So no request overtakes another, and a waiting writer is not starved.
  *
- * Every change ends with lock_settle(), after which no waiter is left that could have the lock
- * (C3).
+ * Every change ends with lock_settle(). A waiter that could have the lock after that is unfinished
+ * work (C3).
  */
 #include "cell/cell_internal.h"
 
@@ -78,18 +78,39 @@ static void owner_free(struct lock_entry *l, struct bytes *owner)
 		owned_free(owner);
 }
 
+/* Makes room at the end of the holders, which move in their memory like the queue. */
+static void make_room_for_holder(struct lock_entry *l)
+{
+	struct lock *lock = &l->lock;
+	uint32_t head = l->holder_base == NULL ? 0 : (uint32_t)(lock->holders - l->holder_base);
+
+	if (head + lock->holder_count < l->holder_capacity)
+		return;
+	if (head >= l->holder_capacity / 2 && head > 0) {
+		memmove(l->holder_base, lock->holders,
+			lock->holder_count * sizeof(lock->holders[0]));
+		lock->holders = l->holder_base;
+		return;
+	}
+	l->holder_capacity = grown_capacity(l->holder_capacity, head + lock->holder_count + 1);
+	l->holder_base = mem_realloc_array(l->holder_base, l->holder_capacity,
+					   sizeof(lock->holders[0]));
+	lock->holders = l->holder_base + head;
+}
+
 void lock_put_holder(struct lock_entry *l, uint32_t position, const struct lock_holder *h)
 {
 	struct lock *lock = &l->lock;
 
 	CHECK(position <= lock->holder_count);
-	if (lock->holder_count == l->holder_capacity) {
-		l->holder_capacity = grown_capacity(l->holder_capacity, lock->holder_count + 1);
-		lock->holders = mem_realloc_array(lock->holders, l->holder_capacity,
-						  sizeof(lock->holders[0]));
+	if (position < lock->holder_count / 2 && lock->holders > l->holder_base) {
+		lock->holders--;
+		memmove(lock->holders, lock->holders + 1, position * sizeof(lock->holders[0]));
+	} else {
+		make_room_for_holder(l);
+		memmove(lock->holders + position + 1, lock->holders + position,
+			(lock->holder_count - position) * sizeof(lock->holders[0]));
 	}
-	memmove(lock->holders + position + 1, lock->holders + position,
-		(lock->holder_count - position) * sizeof(lock->holders[0]));
 	lock->holders[position] = *h;
 	lock->holders[position].owner = owner_copy(l, h->owner);
 	lock->holder_count++;
@@ -101,20 +122,27 @@ static void shrink_holders(struct lock_entry *l)
 		return;
 	l->lock.mode = LOCK_FREE;
 	if (l->holder_capacity > KEPT_CAPACITY) {
-		free(l->lock.holders);
-		l->lock.holders = NULL;
+		free(l->holder_base);
+		l->holder_base = NULL;
 		l->holder_capacity = 0;
 	}
+	l->lock.holders = l->holder_base;
 }
 
+/* Removes a holder. The shorter side of the array moves. */
 static void remove_holder(struct lock_entry *l, uint32_t position)
 {
 	struct lock *lock = &l->lock;
 
 	CHECK(position < lock->holder_count);
 	lock->holder_count--;
-	memmove(lock->holders + position, lock->holders + position + 1,
-		(lock->holder_count - position) * sizeof(lock->holders[0]));
+	if (position < lock->holder_count / 2) {
+		memmove(lock->holders + 1, lock->holders, position * sizeof(lock->holders[0]));
+		lock->holders++;
+	} else {
+		memmove(lock->holders + position, lock->holders + position + 1,
+			(lock->holder_count - position) * sizeof(lock->holders[0]));
+	}
 	shrink_holders(l);
 }
 
@@ -192,11 +220,20 @@ static void finish_holder_drops(struct lock_entry *l, const struct pending_drops
 	shrink_holders(l);
 }
 
-void lock_finish_drops(struct lock_entry *l, struct pending_drops *gaps)
+static uint32_t closing_steps(uint32_t gaps, uint32_t first, uint32_t count)
+{
+	return gaps == 0   ? 0
+	       : gaps == 1 ? removal_steps(first, count)
+			   : moving_steps(count - first);
+}
+
+void lock_finish_drops(struct cell *c, struct lock_entry *l, struct pending_drops *gaps)
 {
 	struct lock *lock = &l->lock;
 	uint32_t to = gaps->first;
 
+	c->steps_left -= closing_steps(gaps->holds, gaps->first_hold, lock->holder_count) +
+			 closing_steps(gaps->count, gaps->first, lock->waiter_count);
 	finish_holder_drops(l, gaps);
 	if (gaps->count == 1) {
 		remove_waiter(l, gaps->first);
@@ -234,7 +271,7 @@ void lock_entry_free(struct lock_entry *l)
 		owner_free(l, &l->lock.holders[i].owner);
 	for (uint32_t i = 0; i < l->lock.waiter_count; i++)
 		owner_free(l, &l->lock.waiters[i].owner);
-	free(l->lock.holders);
+	free(l->holder_base);
 	free(l->waiter_base);
 	free(l->used);
 	free(l);
@@ -247,6 +284,7 @@ void lock_destroy(struct cell *c, struct node_entry *n)
 	CHECK(l->lock.holder_count == 0 && l->lock.waiter_count == 0);
 	lock_count(c, l);
 	used_lock_remove(c, l);
+	unfinished_set(c, UNFINISHED_LOCK, l->lock.instance, false);
 	row_forget(c, ROW_LOCK, l->lock.instance, &l->row);
 	RB_REMOVE(lock_tree, &c->index->locks, l);
 	n->node.lock = NULL;
@@ -434,16 +472,6 @@ void lock_drop_waiter_later(struct cell *c, struct node_entry *n, uint32_t posit
 	gaps->count++;
 }
 
-void lock_drop_all(struct cell *c, struct node_entry *n, enum error why)
-{
-	struct lock *lock = n->node.lock;
-
-	while (lock->holder_count > 0)
-		lock_drop_holder(c, n, lock->holder_count - 1, false, why);
-	while (lock->waiter_count > 0)
-		lock_drop_waiter(c, n, 0, why);
-}
-
 void lock_end_delay(struct cell *c, struct node_entry *n)
 {
 	struct lock *lock = n->node.lock;
@@ -483,14 +511,30 @@ static void grant_head(struct cell *c, struct node_entry *n)
 	f->waited_ms = waited_ms(c, &w);
 }
 
+bool lock_has_grants_left(const struct node_entry *n)
+{
+	const struct lock *l = n->node.lock;
+
+	return l != NULL && l->waiter_count > 0 && !n->node.deleted &&
+	       lock_admits(l, l->waiters[0].mode);
+}
+
 void lock_settle(struct cell *c, struct node_entry *n)
 {
 	struct lock_entry *l = lock_of(n);
+	bool has_grants_left = lock_has_grants_left(n);
 
-	/* A restore ends all sessions, so those that wait must not pass for holders on the way. */
-	while (!c->is_being_restored && l->lock.waiter_count > 0 &&
-	       lock_admits(&l->lock, l->lock.waiters[0].mode))
-		grant_head(c, n);
+	while (has_grants_left) {
+		/* No grant follows the end of its session. */
+		if (cell_has_unfinished(c) && cell_session(c, l->lock.waiters[0].session)->ended)
+			lock_drop_waiter(c, n, 0, ERROR_SESSION_EXPIRED);
+		else
+			grant_head(c, n);
+		has_grants_left = lock_has_grants_left(n);
+		if (--c->steps_left <= 0)
+			break;
+	}
+	unfinished_set(c, UNFINISHED_LOCK, l->lock.instance, has_grants_left);
 	lock_touch(c, l);
 	used_lock_update(c, n);
 	node_update_reapable(c, n);

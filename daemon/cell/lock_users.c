@@ -28,6 +28,13 @@ struct lock_user *lock_user_from(const struct cell *c, struct session_id session
 	return found != NULL && found->session.n == session.n ? found : NULL;
 }
 
+struct lock_user *lock_user_next(struct lock_user *user)
+{
+	struct lock_user *next = RB_NEXT(lock_user_tree, NULL, user);
+
+	return next != NULL && next->session.n == user->session.n ? next : NULL;
+}
+
 struct lock_user *lock_user_add(struct cell *c, struct session_entry *s, struct node_entry *n,
 				struct handle_id handle)
 {

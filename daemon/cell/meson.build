@@ -2,9 +2,9 @@
 cc.has_header('bsd/sys/tree.h', required: true)
 cell_lib = static_library('cell',
   files('acl.c', 'apply.c', 'cell.c', 'changed_paths.c', 'circles.c', 'digest.c', 'dirty.c',
-        'history.c', 'history_find.c', 'history_holds.c', 'history_pages.c',
+        'entry_steps.c', 'history.c', 'history_find.c', 'history_holds.c', 'history_pages.c',
         'history_shares.c', 'index.c', 'invariants.c', 'load.c',
         'lock.c', 'lock_ops.c', 'lock_users.c', 'multi.c', 'node_ops.c', 'results.c', 'rows.c',
-        'session.c', 'successor.c', 'tree.c', 'used_locks.c'),
+        'session.c', 'successor.c', 'tree.c', 'unfinished.c', 'used_locks.c'),
   include_directories: [lib_inc, daemon_inc], dependencies: [xxhash_dep])
 cell_dep = declare_dependency(link_with: cell_lib, include_directories: daemon_inc, dependencies: base_dep)

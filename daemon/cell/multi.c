@@ -58,11 +58,14 @@ static bool is_guard(enum multi_kind kind)
 
 static bool is_held_by(const struct cell *c, const struct lock *l, const struct multi_op *op)
 {
+	const struct session_id session = {op->number};
+	struct lock_user *user;
+
 	if (op->handle.n != 0)
-		return cell_holder(c, l->instance, (struct session_id){op->number}, op->handle) !=
-		       NULL;
-	for (uint32_t i = 0; i < l->holder_count; i++)
-		if (l->holders[i].session.n == op->number)
+		return cell_holder(c, l->instance, session, op->handle) != NULL;
+	for (user = lock_user_from(c, session, l->instance, op->handle);
+	     user != NULL && user->instance == l->instance; user = lock_user_next(user))
+		if (user->holds)
 			return true;
 	return false;
 }

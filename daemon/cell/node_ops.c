@@ -156,20 +156,60 @@ enum error node_deletable(const struct cell *c, const struct node_entry *n,
 	return ERROR_OK;
 }
 
+/* Removes waiters and keepers until the batch is over. Returns true if the node has none left, and
+ * no lock. */
+static bool remove_parties(struct cell *c, struct node_entry *n)
+{
+	const struct lock *l = n->node.lock;
+
+	for (; l != NULL && l->waiter_count > 0 && c->steps_left > 0; c->steps_left--)
+		lock_drop_waiter(c, n, 0, ERROR_HANDLE_STALE);
+	if (l != NULL && l->waiter_count == 0)
+		lock_destroy(c, n);
+	node_remove_some_keepers(c, n);
+	return n->node.lock == NULL && n->node.keeper_count == 0;
+}
+
+static void keep_as_deleted(struct cell *c, struct node_entry *n)
+{
+	c->node_count -= !n->node.deleted;
+	n->node.deleted = true;
+	if (n->node.kind == NODE_FILE)
+		node_set_contents(c, n, BYTES_NONE);
+	node_touch(c, n);
+	node_update_reapable(c, n);
+	if (n->node.lock != NULL)
+		lock_settle(c, n);
+	unfinished_set(c, UNFINISHED_NODE, n->node.instance, true);
+}
+
+void node_delete_continue(struct cell *c, struct node_entry *n)
+{
+	if (!remove_parties(c, n)) {
+		keep_as_deleted(c, n);
+		return;
+	}
+	unfinished_set(c, UNFINISHED_NODE, n->node.instance, false);
+	deleted_path_keep(c, &n->node.path);
+	node_destroy(c, n);
+}
+
 void node_finish_delete(struct cell *c, struct node_entry *n)
 {
 	struct node_entry *parent = node_parent(c, n);
+	const struct lock *l = n->node.lock;
 
 	CHECK(parent != NULL);
-	if (n->node.lock != NULL) {
+	if (l != NULL) {
+		/* All holds end now: a new node of this path may be locked by the next entry. */
 		for (uint32_t i = 0; i < n->node.lock->holder_count; i++)
 			history_note(c, n, i, HOLD_NODE_DELETED);
-		lock_drop_all(c, n, ERROR_HANDLE_STALE);
-		lock_destroy(c, n);
+		while (l->holder_count > 0)
+			lock_drop_holder(c, n, l->holder_count - 1, false, ERROR_HANDLE_STALE);
 	}
+	(void)remove_parties(c, n);
 	node_effect(c, EFFECT_NODE_DELETED, n);
-	deleted_path_keep(c, &n->node.path);
-	node_destroy(c, n);
+	node_delete_continue(c, n);
 	/* An ephemeral directory may have waited for its last child to be deleted. */
 	node_update_reapable(c, parent);
 }

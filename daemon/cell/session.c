@@ -1,10 +1,10 @@
 /*
  * Sessions: created, marked, ended (docs/design.md, 4).
  *
- * The end of a session is one entry that leaves nothing behind. Its waiters leave their queues, its
- * locks are freed (after their lock-delay if it failed), its keepers are removed from the ephemeral
- * nodes, and its stored results are dropped. So no holder, waiter or keeper outlives its session,
- * and an ended session need not stay recorded.
+ * The end of a session leaves nothing behind. Its waiters leave their queues, its locks are freed
+ * (after their lock-delay if it failed), its keepers are removed from the ephemeral nodes, and its
+ * stored results are dropped. If that takes more than one batch, the session stays recorded as
+ * ended until it is done. So no holder, waiter or keeper outlives the row of its session.
  */
 #include "cell/cell_internal.h"
 
@@ -13,14 +13,25 @@
 #include <stdlib.h>
 #include <string.h>
 
+void session_link_outer(struct cell *c, struct session_entry *s)
+{
+	s->outer = s->session.within.n != 0 ? session_find(c, s->session.within) : NULL;
+	if (s->outer != NULL)
+		s->outer->inner_count++;
+}
+
 void session_entry_free(struct session_entry *s)
 {
+	if (s->outer != NULL && --s->outer->inner_count == 0 && s->outer->is_gone)
+		free(s->outer);
 	owned_free(&s->session.principal);
 	owned_free(&s->session.host);
 	owned_free(&s->session.command);
 	free(s->session.results);
 	free(s->session.locks);
-	free(s);
+	s->is_gone = true;
+	if (s->inner_count == 0)
+		free(s);
 }
 
 struct bytes command_for_display(struct bytes command)
@@ -71,7 +82,7 @@ void session_insert_lock(struct session_entry *s, uint64_t instance)
 	struct session *session = &s->session;
 	uint32_t at = position_after(session, instance);
 
-	CHECK(!s->ending);
+	CHECK(!s->drops_locks);
 	if (session->lock_count == s->lock_capacity) {
 		s->lock_capacity = grown_capacity(s->lock_capacity, session->lock_count + 1);
 		session->locks = mem_realloc_array(session->locks, s->lock_capacity,
@@ -88,7 +99,7 @@ void session_remove_lock(struct session_entry *s, uint64_t instance)
 	struct session *session = &s->session;
 	uint32_t at;
 
-	if (s->ending)
+	if (s->drops_locks)
 		return;
 	at = position_after(session, instance);
 	CHECK(at > 0 && session->locks[at - 1] == instance);
@@ -147,6 +158,7 @@ enum error apply_session_create(struct cell *c, const struct entry *e, struct re
 	session->created_unix_ms = c->meta.wall_unix_ms;
 	if (may_be_within(c, session, e->session_create.within))
 		session->within = e->session_create.within;
+	session_link_outer(c, s);
 	session->mark_left_ns = -1;
 	session->lowest_unanswered = 1;
 	if (session->lease_ns > c->meta.longest_lease_ns)
@@ -162,12 +174,12 @@ enum error apply_session_create(struct cell *c, const struct entry *e, struct re
 
 /* ---- end ----------------------------------------------------------------------------------- */
 
-static enum hold_end hold_end_of(const struct cell *c, enum session_end_reason reason)
+static enum hold_end hold_end_of(enum session_end_reason reason)
 {
 	if (reason == SESSION_END_CLOSED)
 		return HOLD_SESSION_CLOSED;
 	if (reason == SESSION_END_REVOKED)
-		return c->is_being_restored ? HOLD_RESTORED : HOLD_SESSION_ENDED;
+		return HOLD_SESSION_ENDED;
 	return HOLD_SESSION_EXPIRED;
 }
 
@@ -183,19 +195,18 @@ static void drop_hold(struct cell *c, const struct lock_user *user, enum hold_en
 	lock_drop_holder_later(c, n, at, end != HOLD_SESSION_CLOSED, ERROR_SESSION_EXPIRED, gaps);
 }
 
-/* Drops all holds and waits of the session, but grants nothing yet: a lock that the session frees
- * must not go to another handle of its own. Returns each node once, so that the caller need not
- * look for any of them again. */
-static uint32_t drop_locks(struct cell *c, struct session_entry *s, enum hold_end end,
-			   struct node_entry **ret_nodes)
+/* Drops holds and waits of the session until the batch is over, but grants nothing yet. Returns
+ * each node once, so that the caller need not look for any of them again. */
+static uint32_t drop_locks(struct cell *c, struct session_entry *s, struct node_entry **ret_nodes)
 {
-	uint32_t count = 0;
-	struct session_id id = s->session.id;
-	struct lock_user *user = lock_user_from(c, id, 0, (struct handle_id){0});
+	const enum hold_end end = hold_end_of(s->session.end_reason);
+	struct lock_user *user = lock_user_from(c, s->session.id, 0, (struct handle_id){0});
 	struct pending_drops gaps = {0};
+	uint32_t count = 0, dropped = 0;
 
-	while (user != NULL) {
-		struct lock_user *next = RB_NEXT(lock_user_tree, &c->index->lock_users, user);
+	s->drops_locks = true;
+	while (user != NULL && c->steps_left > 0) {
+		struct lock_user *next = lock_user_next(user);
 		struct node_entry *n = user->node;
 		const struct lock *l = n->node.lock;
 
@@ -204,12 +215,18 @@ static uint32_t drop_locks(struct cell *c, struct session_entry *s, enum hold_en
 		else
 			lock_drop_waiter_later(c, n, lock_waiter_position(l, user->ticket),
 					       ERROR_SESSION_EXPIRED, &gaps);
-		user = next != NULL && next->session.n == id.n ? next : NULL;
-		if (user == NULL || user->instance != n->node.instance) {
-			lock_finish_drops(lock_of(n), &gaps);
+		dropped++;
+		user = next;
+		if (--c->steps_left == 0 || user == NULL || user->node != n) {
+			lock_finish_drops(c, lock_of(n), &gaps);
 			ret_nodes[count++] = n;
 		}
 	}
+	s->drops_locks = false;
+	s->session.lock_count -= dropped;
+	if (dropped > 0)
+		memmove(s->session.locks, s->session.locks + dropped,
+			s->session.lock_count * sizeof(s->session.locks[0]));
 	return count;
 }
 
@@ -217,8 +234,8 @@ static void drop_keepers(struct cell *c, struct session_id id)
 {
 	struct keep *k;
 
-	while ((k = keep_first(c, id)) != NULL) {
-		struct node_entry *n = node_find(c, k->instance);
+	while (c->steps_left > 0 && (k = keep_first(c, id)) != NULL) {
+		struct node_entry *n = node_find_also_deleted(c, k->instance);
 
 		node_remove_keepers_of(c, n, id);
 		node_touch(c, n);
@@ -226,21 +243,20 @@ static void drop_keepers(struct cell *c, struct session_id id)
 	}
 }
 
-static void session_end_now(struct cell *c, struct session_entry *s, enum hold_end end)
+static void end_effect(struct cell *c, enum effect_kind kind, const struct session *s)
 {
-	struct session_id id = s->session.id;
-	struct node_entry **nodes = mem_alloc((s->session.lock_count + 1) *
-					      sizeof(struct node_entry *));
-	uint32_t count;
+	struct effect *f = effect_add(c, kind);
 
-	s->ending = true;
-	count = drop_locks(c, s, end, nodes);
-	CHECK(lock_user_from(c, id, 0, (struct handle_id){0}) == NULL);
-	for (uint32_t i = 0; i < count; i++)
-		lock_settle(c, nodes[i]);
-	free(nodes);
-	drop_keepers(c, id);
+	f->session = s->id;
+	f->reason = s->end_reason;
+}
 
+static void session_destroy(struct cell *c, struct session_entry *s)
+{
+	const struct session_id id = s->session.id;
+
+	end_effect(c, EFFECT_SESSION_ENDED, &s->session);
+	unfinished_set(c, UNFINISHED_SESSION, id.n, false);
 	for (uint32_t i = 0; i < s->session.result_count; i++)
 		digest_subtract(&c->digest, digest_of_result(id, &s->session.results[i]));
 	row_forget(c, ROW_SESSION, id.n, &s->row);
@@ -249,18 +265,44 @@ static void session_end_now(struct cell *c, struct session_entry *s, enum hold_e
 	session_entry_free(s);
 }
 
+void session_end_continue(struct cell *c, struct session_entry *s)
+{
+	const struct session_id id = s->session.id;
+	struct node_entry **nodes = mem_alloc((s->session.lock_count + 1) *
+					      sizeof(struct node_entry *));
+	const uint32_t count = drop_locks(c, s, nodes);
+
+	/* From here on lock_settle() passes over the waiters that the session has left. */
+	if (s->session.lock_count > 0)
+		unfinished_set(c, UNFINISHED_SESSION, id.n, true);
+	for (uint32_t i = 0; i < count; i++)
+		lock_settle(c, nodes[i]);
+	free(nodes);
+	drop_keepers(c, id);
+	if (s->session.lock_count == 0 && keep_first(c, id) == NULL) {
+		session_destroy(c, s);
+		return;
+	}
+	unfinished_set(c, UNFINISHED_SESSION, id.n, true);
+	session_touch(c, s);
+}
+
 enum error apply_session_end(struct cell *c, const struct entry *e, struct result *r)
 {
-	enum session_end_reason reason = e->session_end.reason;
-	struct effect *f;
+	struct session_entry *s = session_find(c, e->session);
+	const enum session_end_reason reason = e->session_end.reason;
 
 	if (reason < SESSION_END_CLOSED || reason > SESSION_END_IDLE)
 		return ERROR_MALFORMED;
-	session_end_now(c, session_find(c, e->session), hold_end_of(c, reason));
-	f = effect_add(c, EFFECT_SESSION_ENDED);
-	f->session = e->session;
-	f->reason = reason;
 	r->session = e->session;
+	if (s->session.ended)
+		return s->session.end_reason == reason ? ERROR_OK : ERROR_SESSION_EXPIRED;
+	s->session.ended = true;
+	s->session.end_reason = reason;
+	session_end_continue(c, s);
+	s = session_find(c, e->session);
+	if (s != NULL)
+		end_effect(c, EFFECT_SESSION_ENDING, &s->session);
 	return ERROR_OK;
 }
 

@@ -14,13 +14,40 @@
 
 #include <string.h>
 
+/* Ends holds and waits lock by lock, each from the end of its array, so that nothing moves. */
+static void end_holds_and_waits(struct cell *c)
+{
+	struct lock_entry *l;
+
+	RB_FOREACH(l, lock_tree, &c->index->locks) {
+		struct node_entry *n = node_find_also_deleted(c, l->lock.instance);
+
+		if (l->lock.holder_count + l->lock.waiter_count == 0)
+			continue;
+		revision_advance(c);
+		for (uint32_t i = 0; i < l->lock.holder_count; i++)
+			history_note(c, n, i, HOLD_RESTORED);
+		while (l->lock.waiter_count > 0)
+			lock_drop_waiter(c, n, l->lock.waiter_count - 1, ERROR_SESSION_EXPIRED);
+		while (l->lock.holder_count > 0)
+			lock_drop_holder(c, n, l->lock.holder_count - 1, true,
+					 ERROR_SESSION_EXPIRED);
+		lock_settle(c, n);
+		c->effect_count = 0;
+	}
+}
+
+/* The newest session goes first, since keepers stand in the order of their sessions. */
 static void end_sessions(struct cell *c)
 {
-	const struct session *s;
+	const struct session_entry *s;
 	struct outcome outcome;
 
-	while ((s = cell_session_after(c, (struct session_id){0})) != NULL) {
-		struct entry e = {.kind = ENTRY_SESSION_END, .session = s->id};
+	end_holds_and_waits(c);
+	if (cell_has_unfinished(c))
+		cell_apply(c, &(struct entry){.kind = ENTRY_CONTINUE}, &outcome);
+	while ((s = RB_MAX(session_tree, &c->index->sessions)) != NULL) {
+		struct entry e = {.kind = ENTRY_SESSION_END, .session = s->session.id};
 
 		e.session_end.reason = SESSION_END_REVOKED;
 		cell_apply(c, &e, &outcome);
@@ -49,9 +76,7 @@ void cell_become_successor(struct cell *c, const struct cell_genesis *genesis,
 {
 	struct cell_meta *m = &c->meta;
 
-	c->is_being_restored = true;
 	end_sessions(c);
-	c->is_being_restored = false;
 	reap(c);
 	m->cell_id_high = genesis->cell_id_high;
 	m->cell_id_low = genesis->cell_id_low;

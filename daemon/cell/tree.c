@@ -153,7 +153,7 @@ void node_destroy(struct cell *c, struct node_entry *n)
 	}
 	row_forget(c, ROW_NODE, n->node.instance, &n->row);
 	RB_REMOVE(node_tree, &c->index->nodes, n);
-	c->node_count--;
+	c->node_count -= !n->node.deleted;
 	node_entry_free(c, n);
 }
 
@@ -256,9 +256,18 @@ void node_remove_keepers_of(struct cell *c, struct node_entry *n, struct session
 	uint32_t first = keeper_position(&n->node, (struct keeper){.session = session});
 	uint32_t end = first;
 
-	while (end < n->node.keeper_count && n->node.keepers[end].session.n == session.n)
+	do
 		end++;
+	while (--c->steps_left > 0 && end < n->node.keeper_count &&
+	       n->node.keepers[end].session.n == session.n);
+	c->steps_left -= moving_steps(n->node.keeper_count - end);
 	remove_keepers(c, n, first, end - first);
+}
+
+void node_remove_some_keepers(struct cell *c, struct node_entry *n)
+{
+	for (; n->node.keeper_count > 0 && c->steps_left > 0; c->steps_left--)
+		remove_keepers(c, n, n->node.keeper_count - 1, 1);
 }
 
 struct keep *keep_find(const struct cell *c, uint64_t instance, struct keeper keeper)
@@ -289,8 +298,8 @@ struct keep *keep_first(const struct cell *c, struct session_id session)
 void node_update_reapable(struct cell *c, struct node_entry *n)
 {
 	const struct lock *l = n->node.lock;
-	bool free_of_locks = l == NULL || (l->mode == LOCK_FREE && !lock_delayed(l));
-	bool reapable = n->node.ephemeral && n->node.keeper_count == 0 &&
+	bool free_of_locks = l == NULL || !lock_is_in_use(l);
+	bool reapable = n->node.ephemeral && !n->node.deleted && n->node.keeper_count == 0 &&
 			n->node.child_count == 0 && free_of_locks;
 	struct reapable *listed;
 
@@ -347,7 +356,13 @@ const struct node *cell_locked_after(const struct cell *c, uint64_t after)
 {
 	struct lock_entry *l = after == UINT64_MAX ? NULL : lock_from(c, after + 1);
 
-	return l == NULL ? NULL : cell_node(c, l->lock.instance);
+	for (; l != NULL; l = RB_NEXT(lock_tree, &c->index->locks, l)) {
+		const struct node *n = cell_node(c, l->lock.instance);
+
+		if (n != NULL) /* otherwise it is deleted */
+			return n;
+	}
+	return NULL;
 }
 
 const struct node *cell_reapable_after(const struct cell *c, uint64_t after)

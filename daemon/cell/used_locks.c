@@ -47,7 +47,7 @@ void used_lock_update(struct cell *c, struct node_entry *n)
 {
 	struct lock_entry *l = lock_of(n);
 
-	if (!lock_is_in_use(&l->lock)) {
+	if (n->node.deleted || !lock_is_in_use(&l->lock)) {
 		used_lock_remove(c, l);
 		return;
 	}
@@ -82,7 +82,10 @@ const char *used_locks_check(const struct cell *c)
 	size_t count = 0;
 
 	RB_FOREACH(l, lock_tree, &c->index->locks) {
-		if ((l->used != NULL) != lock_is_in_use(&l->lock) ||
+		const bool is_used = lock_is_in_use(&l->lock) &&
+				     node_find(c, l->lock.instance) != NULL;
+
+		if ((l->used != NULL) != is_used ||
 		    (l->used != NULL && l->used->awaited != (l->lock.waiter_count > 0)))
 			return "the index of the locks in use does not agree with a lock";
 		count += l->used != NULL;

@@ -219,5 +219,7 @@ static const struct field entry_rows[] = {
 	BODY(digest, ENTRY_DIGEST, digest_body),
 	BODY(cache_terms, ENTRY_CACHE_TERMS, cache_terms),
 	BODY(history_limits, ENTRY_HISTORY_LIMITS, history_limits),
+	BODY(continuation, ENTRY_CONTINUE, empty),
+	U32(Entry, batch, entry, batch),
 };
 const struct fields codec_entry = FIELDS(entry_rows);

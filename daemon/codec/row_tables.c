@@ -54,6 +54,7 @@ static const struct field node_rows[] = {
 	I64(NodeRow, created_unix_ms, node, created_unix_ms),
 	I64(NodeRow, modified_unix_ms, node, modified_unix_ms),
 	MESSAGES(NodeRow, keepers, node, keepers, keeper_count, &keeper_fields, CODEC_ROW_LIST_MAX),
+	BOOL(NodeRow, deleted, node, deleted),
 };
 
 static const struct field holder_rows[] = {
@@ -125,6 +126,7 @@ static const struct field session_rows[] = {
 	MESSAGES(SessionRow, results, session_wire, session.results, session.result_count,
 		 &result_fields, CELL_RESULTS_MAX),
 	U64(SessionRow, within, session_wire, session.within),
+	ENUM(SessionRow, end_reason, session_wire, session.end_reason, SESSION_END_IDLE),
 };
 
 static const struct field page_rows[] = {

@@ -154,6 +154,7 @@ static struct master *master_start(const struct engine *e, int64_t now_ns)
 		.access = e->config.access,
 		.watch_limits = e->config.watch_limits,
 		.cache_limits = e->config.cache_limits,
+		.batch_max = e->config.batch_max,
 		.audit = e->config.audit,
 		.started_ns = now_ns,
 		.heartbeat_ns = e->config.heartbeat_ns,

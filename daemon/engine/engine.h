@@ -62,7 +62,8 @@ struct engine_config {
 	struct master_access access;
 	struct master_watch_limits watch_limits;
 	struct master_cache_limits cache_limits;
-	bool audit; /* make audit records: see `audit_records` */
+	uint32_t batch_max; /* see struct master_config */
+	bool audit;         /* make audit records: see `audit_records` */
 	const char *version;
 	/* Address at which clients reach this replica; NULL: as `members` says. */
 	const char *advertise;

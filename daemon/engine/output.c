@@ -10,6 +10,8 @@
 /* Most slots that may be left for the next turn; a replica that catches up has many. */
 #define CHOSEN_LEFT_MAX 16384u
 
+_Static_assert(CELL_BATCH_MAX <= PAXOS_SLOT_WEIGHT, "a slot has room for 128 small entries");
+
 void engine_output_init(struct engine *e)
 {
 	for (uint32_t kind = 0; kind < MESSAGE_KIND_END; kind++)
@@ -79,9 +81,12 @@ enum error engine_propose(struct engine *e, struct engine_time at, const struct 
 	error = codec_encode_entry(entry, &e->entry_bytes);
 	if (error != ERROR_OK)
 		return error;
-	if (e->master != NULL && master_can_wait(e->master, entry))
-		return paxos_propose_batched(e->paxos, at.now_ns, buffer_view(&e->entry_bytes));
-	return paxos_propose(e->paxos, at.now_ns, buffer_view(&e->entry_bytes));
+	if (e->master == NULL)
+		return paxos_propose(e->paxos, at.now_ns, buffer_view(&e->entry_bytes));
+	return paxos_propose_hinted(e->paxos, at.now_ns, buffer_view(&e->entry_bytes),
+				    (struct paxos_hints){.may_wait = master_can_wait(e->master,
+										     entry),
+							 .weight = entry->weight});
 }
 
 static void refusal_keep(struct engine *e, const struct entry *entry, enum error error)

@@ -11,7 +11,18 @@ static void reap(struct master *m, const struct moment *at, uint64_t instance)
 	struct entry e = {.kind = ENTRY_NODE_REAP, .keep = {.instance = instance}};
 
 	m->reaped++;
+	m->reaping++;
 	propose(m, at, &e);
+}
+
+static bool reap_has_room(const struct master *m)
+{
+	return m->reaped < MASTER_PORTION && m->reaping < MASTER_REAPING_MAX;
+}
+
+bool reap_may_continue(const struct master *m)
+{
+	return m->reap_left && m->reaping < MASTER_REAPING_MAX;
 }
 
 void reap_from(struct master *m, uint64_t after)
@@ -23,20 +34,21 @@ void reap_from(struct master *m, uint64_t after)
 
 void reap_continue(struct master *m, const struct moment *at)
 {
-	const struct node *n = NULL;
+	while (m->reap_left && reap_has_room(m)) {
+		const struct node *n = cell_reapable_after(m->cell, m->reap_after);
 
-	while (m->reaped < MASTER_PORTION &&
-	       (n = cell_reapable_after(m->cell, m->reap_after)) != NULL) {
+		m->reap_left = n != NULL;
+		if (n == NULL)
+			return;
 		reap(m, at, n->instance);
 		m->reap_after = n->instance;
 	}
-	m->reap_left = n != NULL;
 }
 
 /* Deletes the node now or in a later tick: a session may leave thousands. */
 static void node_reapable(struct master *m, const struct moment *at, uint64_t instance)
 {
-	if (m->reaped < MASTER_PORTION)
+	if (reap_has_room(m))
 		reap(m, at, instance);
 	else
 		reap_from(m, instance - 1);
@@ -54,12 +66,14 @@ void master_begin(struct master *m, const struct moment *at)
 	m->history_batch = 0;
 	m->last_now_ns = at->now_ns;
 	m->raise_proposed = false;
-	m->reaped = 0;
+	m->reaped = m->reaping = 0;
+	m->batches.steps_under_way = m->batches.continuing = 0;
 	reachability_begin(m, at);
 	timers_set(&m->timers, &m->mark, m->session_now_ns + MASTER_MARK_EVERY_NS);
 	cache_begin(m, at);
 	takeover_begin(m);
 	takeover_continue(m, at);
+	batches_continue(m, at, NULL);
 	find_master_answer_waiting(m, at);
 }
 
@@ -74,7 +88,7 @@ void master_end(struct master *m, const struct moment *at)
 	m->leader = (struct replica_id){0};
 	HASH_ITER(hh, m->leases, l, next) {
 		l->keepalive = NULL;
-		l->acquiring = NULL;
+		l->acquiring = l->ending_call = NULL;
 		HASH_CLEAR(by_origin, l->waits);
 	}
 	calls_refuse_begin(m);
@@ -89,33 +103,95 @@ void master_end(struct master *m, const struct moment *at)
 	quotas_clear(m);
 	m->takeover.phase = TAKEOVER_OVER;
 	m->reap_left = false;
-	calls_refuse_some(m);
+	calls_answer_due(m);
 	leases_free_some(m);
 }
 
+static void answer(struct master *m, const struct moment *at, struct open_call *c,
+		   const struct entry *e, const struct result *r)
+{
+	slow_check(m, at, c);
+	m->current_subject = c->subject;
+	reply_to_result(m, at, c, r);
+	audit_multi(m, c->subject, e, r);
+	m->current_subject = NULL;
+	call_done(m, c);
+}
+
+/* ---- the end of a session ------------------------------------------------------------------- */
+
 /* Answers the held calls of a session that ended, with the reason. */
-static void session_ended(struct master *m, const struct effect *e)
+static void end_announce(struct master *m, struct lease *l, enum session_end_reason reason)
+{
+	enum error why = reason == SESSION_END_CLOSED ? ERROR_CANCELLED : ERROR_SESSION_EXPIRED;
+	struct reply push = {.kind = MESSAGE_SESSION_ENDED, .error = ERROR_SESSION_EXPIRED};
+
+	for (uint32_t i = 0; l->waits != NULL || l->keepalive != NULL; i++) {
+		struct open_call *c = l->waits != NULL ? l->waits : l->keepalive;
+
+		if (l->waits != NULL && i >= MASTER_WAITS_AT_ONCE) {
+			waits_answer_later(m, l, c, why);
+			continue;
+		}
+		reply_error(m, c->call, c->kind, why, session_end_text(reason));
+		lease_drop_held(m, l, c);
+		call_done(m, c);
+	}
+	if (reason != SESSION_END_CLOSED) {
+		push.message = bytes_of_text(session_end_text(reason));
+		push_to(m, l->stream, &push);
+	}
+}
+
+/* A client that has not asked for the end hears of it before its locks go to others. */
+static void session_ending(struct master *m, const struct effect *e)
 {
 	struct lease *l = lease_find(m, e->session);
-	enum error why = e->reason == SESSION_END_CLOSED ? ERROR_CANCELLED : ERROR_SESSION_EXPIRED;
-	struct reply push = {.kind = MESSAGE_SESSION_ENDED, .error = ERROR_SESSION_EXPIRED};
+
+	lease_ended(m, l, e->reason);
+	if (e->reason == SESSION_END_CLOSED)
+		return;
+	end_announce(m, l, e->reason);
+	lease_bind_stream(m, l, (struct stream_id){0});
+}
+
+static void ending_call_answer(struct master *m, const struct moment *at, struct lease *l)
+{
+	if (l->ending_call != NULL)
+		answer(m, at, l->ending_call, &(struct entry){.kind = ENTRY_SESSION_END},
+		       &(struct result){.revision = cell_meta(m->cell)->revision});
+	l->ending_call = NULL;
+}
+
+/* Lets the call that ends a session wait until the locks of that session are free. Returns false if
+ * they are. Of several such calls the newest waits: the others are of connections that are gone. */
+static bool ending_call_waits(struct master *m, const struct moment *at, struct open_call *c,
+			      const struct entry *e, const struct result *r)
+{
+	struct lease *l;
+
+	if (e->kind != ENTRY_SESSION_END || r->error != ERROR_OK ||
+	    cell_session(m->cell, e->session) == NULL)
+		return false;
+	l = lease_find(m, e->session);
+	ending_call_answer(m, at, l);
+	l->ending_call = c;
+	return true;
+}
+
+static void session_ended(struct master *m, const struct moment *at, const struct effect *e)
+{
+	struct lease *l = lease_find(m, e->session);
 
 	streams_session_ended(m, e->session);
 	if (l == NULL)
 		return; /* of before this mastership, which had not come to it yet */
-	while (l->waits != NULL || l->keepalive != NULL) {
-		struct open_call *c = l->waits != NULL ? l->waits : l->keepalive;
-
-		reply_error(m, c->call, c->kind, why, session_end_text(e->reason));
-		lease_drop_held(m, l, c);
-		call_done(m, c);
-	}
-	if (e->reason != SESSION_END_CLOSED) {
-		push.message = bytes_of_text(session_end_text(e->reason));
-		push_to(m, l->stream, &push);
-	}
+	ending_call_answer(m, at, l);
+	end_announce(m, l, e->reason);
 	lease_remove(m, l);
 }
+
+/* ---- applied entries ------------------------------------------------------------------------ */
 
 static void effect_seen(struct master *m, const struct moment *at, const struct effect *e)
 {
@@ -134,8 +210,11 @@ static void effect_seen(struct master *m, const struct moment *at, const struct 
 	case EFFECT_SESSION_CREATED:
 		(void)lease_add(m, at, cell_session(m->cell, e->session));
 		break;
+	case EFFECT_SESSION_ENDING:
+		session_ending(m, e);
+		break;
 	case EFFECT_SESSION_ENDED:
-		session_ended(m, e);
+		session_ended(m, at, e);
 		break;
 	case EFFECT_LOCK_DELAY_BEGAN:
 		lock_delay_watch(m, e->instance, e->delay_ns, e->revision);
@@ -165,17 +244,6 @@ static void digest_due(struct master *m, const struct moment *at)
 		propose(m, at, &e);
 }
 
-static void answer(struct master *m, const struct moment *at, struct open_call *c,
-		   const struct entry *e, const struct result *r)
-{
-	slow_check(m, at, c);
-	m->current_subject = c->subject;
-	reply_to_result(m, at, c, r);
-	audit_multi(m, c->subject, e, r);
-	m->current_subject = NULL;
-	call_done(m, c);
-}
-
 void master_applied(struct master *m, const struct moment *at, const struct entry *e,
 		    const struct outcome *outcome)
 {
@@ -188,11 +256,16 @@ void master_applied(struct master *m, const struct moment *at, const struct entr
 	}
 	session_clock_advance(m, at);
 	lock_waits_applied(m, at, e, outcome);
-	if (e->origin_epoch.n == m->epoch.n)
+	if (e->origin_epoch.n == m->epoch.n) {
 		cache_decided(m, at, e);
+		batch_decided(m, e);
+		m->reaping -= e->kind == ENTRY_NODE_REAP && m->reaping > 0;
+	}
 	/* A session must be known before its creation is answered. All other calls are answered
 	 * before the effects, so that an answer to the caller comes before pushes about it. */
 	c = e->origin_epoch.n == m->epoch.n ? call_pending(m, e->origin_number) : NULL;
+	if (c != NULL && ending_call_waits(m, at, c, e, &outcome->result))
+		c = NULL;
 	if (c != NULL && e->kind != ENTRY_SESSION_CREATE) {
 		watches_before_push(m, c->session);
 		answer(m, at, c, e, &outcome->result);
@@ -210,6 +283,7 @@ void master_applied(struct master *m, const struct moment *at, const struct entr
 		lock_delay_end_applied(m);
 	if (e->kind == ENTRY_HISTORY_LIMITS)
 		history_limits_applied(m, at, e);
+	batches_continue(m, at, e);
 	watches_tell_first(m);
 	digest_due(m, at);
 }

@@ -28,7 +28,7 @@ static const char *lease_invariants(const struct master *m, const struct lease *
 static const char *call_invariants(const struct master *m)
 {
 	const struct lease *l, *next;
-	uint32_t places = m->find_count + m->refused_count + m->watching_count +
+	uint32_t places = m->find_count + m->due_count + m->watching_count +
 			  HASH_CNT(by_origin, m->pending);
 
 	HASH_ITER(hh, m->leases, l, next) {

@@ -7,6 +7,8 @@
 #include "master/master_internal.h"
 
 #define HANDLES_FREED_IN_A_TICK 16384
+/* A slot may end 128 sessions. */
+#define HANDLES_FREED_AT_ONCE (HANDLES_FREED_IN_A_TICK / 128)
 /* With more unsaved changes than this, session ends wait until the state is saved, but no longer
  * than this time. */
 #define UNSAVED_MAX_BYTES ((size_t)1 << 20)
@@ -129,6 +131,8 @@ static struct lease *lease_inherit(struct master *m, const struct session *s)
 	l->heard_ns += return_within_ns(m);
 	former_lease_expect(m, l, s);
 	timers_set(&m->expiries, &l->expiry, lease_ends_at(l));
+	if (s->ended)
+		lease_ended(m, l, s->end_reason);
 	return l;
 }
 
@@ -272,23 +276,31 @@ void lease_retire(struct master *m, struct lease *l)
 	LL_PREPEND(m->former, l);
 }
 
+/* Frees the lease that was retired last, and returns the number of its objects. */
+static uint32_t lease_free_first(struct master *m)
+{
+	struct lease *l = m->former;
+	const uint32_t count = 1 + HASH_COUNT(l->handles) + cache_notes_free(m, l);
+
+	LL_DELETE(m->former, l);
+	handles_clear(l);
+	free(l);
+	return count;
+}
+
 /* Frees a few leases at a time, since each may have thousands of handles and copies. */
 void leases_free_some(struct master *m)
 {
-	for (uint32_t freed = 0; m->former != NULL && freed < HANDLES_FREED_IN_A_TICK; freed++) {
-		struct lease *l = m->former;
-
-		LL_DELETE(m->former, l);
-		freed += l->open_handles + cache_notes_free(m, l);
-		handles_clear(l);
-		free(l);
-	}
+	for (uint32_t freed = 0; m->former != NULL && freed < HANDLES_FREED_IN_A_TICK;)
+		freed += lease_free_first(m);
 }
 
 void lease_remove(struct master *m, struct lease *l)
 {
 	lease_retire(m, l);
-	leases_free_some(m);
+	if (HASH_COUNT(l->handles) + cache_copy_count(m, l) + l->cache.invalid_count <=
+	    HANDLES_FREED_AT_ONCE)
+		(void)lease_free_first(m);
 }
 
 void lease_extend(struct master *m, const struct moment *at, struct lease *l)
@@ -319,6 +331,14 @@ void lease_expire(struct master *m, const struct moment *at, struct lease *l)
 		m->ending_ns = m->session_now_ns;
 	m->ending += l->end_cost;
 	propose(m, at, &e);
+}
+
+void lease_ended(struct master *m, struct lease *l, enum session_end_reason reason)
+{
+	l->end_reason = reason;
+	l->expiry_proposed = true;
+	timers_cancel(&m->expiries, &l->expiry);
+	timers_cancel(&m->timers, &l->answer);
 }
 
 bool lease_is_idle(const struct master *m, const struct moment *at, const struct lease *l)

@@ -189,6 +189,8 @@ void wait_timeout(struct master *m, struct open_call *c)
 {
 	struct lease *l = lease_find(m, c->session);
 
+	if (c->state == CALL_DUE)
+		return;
 	CHECK(l != NULL);
 	reply_error(m, c->call, MESSAGE_WAIT, ERROR_DEADLINE_EXCEEDED,
 		    "the place in the queue is kept: wait again, or cancel");
@@ -200,6 +202,35 @@ void wait_timeout(struct master *m, struct open_call *c)
 static const char queue_left[] =
 	"the wait_ms of the acquire ran out: it is in the queue no more; acquire again";
 
+static void wait_answer(struct master *m, struct call_id call, const struct wire_grant *grant,
+			enum error error)
+{
+	struct reply out = {.kind = MESSAGE_WAIT, .error = error};
+
+	if (error == ERROR_RESOURCE_EXHAUSTED)
+		out.retry_after_ns = RETRY_AFTER_NS;
+	if (error == ERROR_DEADLINE_EXCEEDED)
+		out.message = bytes_of_text(queue_left);
+	if (grant != NULL)
+		out.wait.grant = *grant;
+	reply_with(m, call, false, &out);
+}
+
+void wait_answer_due(struct master *m, const struct open_call *c)
+{
+	const struct lock_holder *h = cell_holder(m->cell, c->instance, c->session, c->handle);
+	struct wire_grant grant;
+
+	/* The grant may be over by now. */
+	if (c->outcome != ERROR_OK || h == NULL) {
+		wait_answer(m, c->call, NULL, c->outcome != ERROR_OK ? c->outcome : ERROR_NOT_HELD);
+		return;
+	}
+	watches_before_push(m, c->session);
+	grant = holder_grant(m, c->instance, h);
+	wait_answer(m, c->call, &grant, ERROR_OK);
+}
+
 /* Answers the held Wait calls on a ticket. */
 static void waits_answer(struct master *m, const struct effect *e, const struct wire_grant *grant,
 			 enum error error)
@@ -208,16 +239,12 @@ static void waits_answer(struct master *m, const struct effect *e, const struct 
 	struct open_call *c;
 
 	CHECK(l != NULL);
-	while ((c = lease_wait(l, e->ticket.n)) != NULL) {
-		struct reply out = {.kind = MESSAGE_WAIT, .error = error};
-
-		if (error == ERROR_RESOURCE_EXHAUSTED)
-			out.retry_after_ns = RETRY_AFTER_NS;
-		if (error == ERROR_DEADLINE_EXCEEDED)
-			out.message = bytes_of_text(queue_left);
-		if (grant != NULL)
-			out.wait.grant = *grant;
-		reply_with(m, c->call, false, &out);
+	for (uint32_t i = 0; (c = lease_wait(l, e->ticket.n)) != NULL; i++) {
+		if (i == MASTER_WAITS_AT_ONCE) {
+			waits_answer_later(m, l, c, error);
+			return;
+		}
+		wait_answer(m, c->call, grant, error);
 		lease_drop_held(m, l, c);
 		call_done(m, c);
 	}

@@ -104,6 +104,11 @@ static void lost_free(struct lease *l, struct lost_lock *lost)
 	free(lost);
 }
 
+uint32_t lost_lock_count(const struct lease *l)
+{
+	return HASH_COUNT(l->lost);
+}
+
 void lost_locks_clear(struct lease *l)
 {
 	while (l->lost != NULL)

@@ -19,6 +19,8 @@ struct master *master_new(const struct master_config *config, const struct cell 
 	m->cell = cell;
 	if (m->config.stretch_sessions == 0)
 		m->config.stretch_sessions = MASTER_STRETCH_SESSIONS;
+	if (m->config.batch_max == 0)
+		m->config.batch_max = CELL_BATCH_MAX;
 	m->retry.kind = TIMER_RETRY;
 	m->retry.owner = m;
 	m->mark.kind = TIMER_MARK;
@@ -37,8 +39,8 @@ void master_free(struct master *m)
 	if (m == NULL)
 		return;
 	master_end(m, &never);
-	while (m->refused != NULL)
-		calls_refuse_some(m);
+	while (m->due != NULL)
+		calls_answer_due(m);
 	while (m->former != NULL)
 		leases_free_some(m);
 	lock_waits_free(m);
@@ -93,16 +95,16 @@ static void timer_fired(struct master *m, const struct moment *at, const struct 
 /* Returns whether a former mastership left work to do, or calls that can be answered now. */
 static bool has_backlog(const struct master *m)
 {
-	return m->waiting_left || m->refused != NULL || m->former != NULL ||
-	       (m->serving && (!takeover_is_over(m) || m->reap_left));
+	return m->waiting_left || m->due != NULL || m->former != NULL ||
+	       (m->serving && (!takeover_is_over(m) || reap_may_continue(m)));
 }
 
 static void backlog_continue(struct master *m, const struct moment *at)
 {
 	if (m->waiting_left)
 		find_master_answer_waiting(m, at);
-	if (m->refused != NULL)
-		calls_refuse_some(m);
+	if (m->due != NULL)
+		calls_answer_due(m);
 	if (m->former != NULL)
 		leases_free_some(m);
 	if (!m->serving)
@@ -110,7 +112,7 @@ static void backlog_continue(struct master *m, const struct moment *at)
 	if (!takeover_is_over(m))
 		takeover_continue(m, at);
 	m->reaped = 0;
-	if (m->reap_left)
+	if (reap_may_continue(m))
 		reap_continue(m, at);
 }
 

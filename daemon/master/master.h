@@ -122,6 +122,11 @@
 /* Most session ends that the log has not decided yet: each counts for one, and for each of its
  * locks. Further ones wait, so that requests of clients come in between. */
 #define MASTER_ENDING_MAX 4096u
+/* Likewise for deletions of ephemeral nodes. */
+#define MASTER_REAPING_MAX 1024u
+/* Wait calls of one ticket, or of a session that ends, that the entry answers; ticks answer the
+ * others. */
+#define MASTER_WAITS_AT_ONCE 4u
 #define MASTER_FIND_HOLD_MAX_NS (10 * NS_PER_S)
 /* Longest wait of a KeepAlive that comes to an elected master before it serves. */
 #define MASTER_EARLY_HOLD_NS (500 * NS_PER_MS)
@@ -256,6 +261,7 @@ struct master_config {
 	int64_t heartbeat_ns; /* least frequency at which a leader is heard; 0: does not matter */
 	/* Above this number leases get longer; 0: MASTER_STRETCH_SESSIONS. */
 	uint32_t stretch_sessions;
+	uint32_t batch_max; /* most steps in the batch of an entry; 0: CELL_BATCH_MAX */
 	struct master_watch_limits watch_limits;
 	struct master_cache_limits cache_limits;
 	uint32_t server_count;

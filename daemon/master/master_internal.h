@@ -18,6 +18,7 @@
  *   admin.c           requests of operators
  *   find.c            FindMaster
  *   output.c          replies, pushes and proposals that gather during a call
+ *   batches.c         how much work an entry may do, and a slot
  *   pending.c         open calls: pending on a proposal, or held for an event
  *   streams.c         which calls and which sessions a stream carries
  *   leases.c          sessions' leases, the session clock, expiry
@@ -98,7 +99,7 @@ struct multi_acquire {
  *   NEW ──► PENDING ──┬──► over      waits for its proposal, in the log: m->pending
  *    ├────► HELD ─────┤              waits for an event of its session: the session's lease
  *    ├────► WATCHING ─┤              waits for a change: m->watched
- *    │                └──► REFUSED   waits to hear that the mastership is over: m->refused
+ *    │                └──► DUE       one of many calls whose outcome is known: m->due
  *    └────► SEEKING ─────► over      waits for a master: m->finding
  */
 enum call_state {
@@ -106,7 +107,7 @@ enum call_state {
 	CALL_PENDING,
 	CALL_HELD,
 	CALL_WATCHING,
-	CALL_REFUSED,
+	CALL_DUE,
 	CALL_SEEKING,
 	CALL_STATE_END,
 };
@@ -129,6 +130,7 @@ struct open_call {
 	uint64_t checksum;
 	enum lock_mode mode; /* ACQUIRE */
 	uint64_t ticket;
+	enum error outcome;     /* DUE: NOT_MASTER, or how its wait has ended */
 	uint64_t origin_number; /* PENDING: number of its proposal */
 	int64_t received_ns;
 	int64_t waited_ns; /* PENDING: for readers, before its entry was proposed */
@@ -171,10 +173,13 @@ struct lease {
 	bool expiry_proposed; /* or another end that the master decided on */
 	uint32_t end_cost;    /* what it counts for in m->ending */
 	bool ends_idle;       /* the proposed end is that of an idle session */
-	bool got_all_pushes;  /* heard from this master, and got all pushes since */
-	bool created_here;    /* created in this mastership, which thus knows all its handles */
-	bool keeps_nodes;     /* it may have made ephemeral nodes without a handle, by a multi */
-	bool marked;          /* a mark may be in the log: see lease_marks.c */
+	/* Not 0: the session has ended, and the cell still removes what it had. */
+	enum session_end_reason end_reason;
+	struct open_call *ending_call; /* pending until that is done */
+	bool got_all_pushes;           /* heard from this master, and got all pushes since */
+	bool created_here; /* created in this mastership, which thus knows all its handles */
+	bool keeps_nodes;  /* it may have made ephemeral nodes without a handle, by a multi */
+	bool marked;       /* a mark may be in the log: see lease_marks.c */
 	bool unmark_proposed;
 	/* Quota of its client; NULL: the client has not come to this master yet. */
 	struct quota *quota;
@@ -333,9 +338,9 @@ struct master {
 	uint32_t ending;
 	int64_t ending_ns;
 	int64_t rest_until_ns;
-	struct lease *former;      /* owned; of former masterships, to be freed */
-	struct open_call *refused; /* calls of a former mastership, to be answered; a list */
-	uint32_t refused_count;
+	struct lease *former;  /* owned; of former masterships, to be freed */
+	struct open_call *due; /* calls to be answered, some in each tick; a list */
+	uint32_t due_count;
 	struct takeover takeover;
 	struct reachability reachability;
 	/* Waits with a time limit; every replica counts them, not only the master. */
@@ -357,7 +362,13 @@ struct master {
 	struct revocation *revocations; /* owned; the latest ones: lost_locks.c */
 	bool reap_left; /* ephemeral nodes above `reap_after` must be checked, and deleted */
 	uint64_t reap_after;
-	uint32_t reaped; /* deletions since the last tick */
+	uint32_t reaped;  /* deletions since the last tick */
+	uint32_t reaping; /* deletions that the log has not decided yet */
+	/* Of entries that the log has not decided yet: the steps of those with large batches, and
+	 * the number of continuations. */
+	struct {
+		uint32_t steps_under_way, continuing;
+	} batches;
 	/* Refused proposals that come again, and how many of them are releases. */
 	uint32_t retry_count, delayed_releases;
 	struct entry *retries; /* owned */
@@ -439,6 +450,14 @@ struct wire_grant grant_of(struct master *m, uint64_t instance, enum lock_mode m
 			   struct grant grant, struct revision token, uint64_t generation);
 void output_release(struct master *m);
 
+/* ---- batches.c */
+/* Sets the batch and the weight of an entry that goes to the log now. */
+void batch_assign(struct master *m, struct entry *e);
+/* Takes an entry of this mastership that was applied, or refused by the log. */
+void batch_decided(struct master *m, const struct entry *e);
+/* Proposes to continue the work that the cell has left unfinished. `applied` may be NULL. */
+void batches_continue(struct master *m, const struct moment *at, const struct entry *applied);
+
 /* ---- pending.c */
 /* Registers a call that waits for its proposal. */
 struct open_call *call_pend(struct master *m, const struct inbound *in, uint64_t origin_number);
@@ -449,9 +468,13 @@ struct open_call *call_pending(struct master *m, uint64_t origin_number);
 void call_may_get_lock(struct lease *l, struct open_call *c);
 /* Removes and frees a call that was answered. */
 void call_done(struct master *m, struct open_call *c);
-/* Answer the calls of a mastership that is over with NOT_MASTER, some of them in each tick. */
+/* Make calls due: those of a mastership that is over, or the Wait calls of one ticket, of which
+ * `first` is the first. */
 void calls_refuse_begin(struct master *m);
-void calls_refuse_some(struct master *m);
+void waits_answer_later(struct master *m, struct lease *l, struct open_call *first,
+			enum error outcome);
+/* Answers a batch of the calls that are due. */
+void calls_answer_due(struct master *m);
 void retry_now(struct master *m, const struct moment *at);
 void retries_clear(struct master *m);
 extern const char release_first[]; /* tells the client why an acquire is refused */
@@ -502,6 +525,8 @@ void lease_remove(struct master *m, struct lease *l);
 void lease_retire(struct master *m, struct lease *l);
 void lease_extend(struct master *m, const struct moment *at, struct lease *l);
 void lease_expire(struct master *m, const struct moment *at, struct lease *l);
+/* Notes that the session has ended, although the cell still has it. */
+void lease_ended(struct master *m, struct lease *l, enum session_end_reason reason);
 bool lease_is_idle(const struct master *m, const struct moment *at, const struct lease *l);
 void lease_end_idle(struct master *m, const struct moment *at, struct lease *l);
 /* Explains to a client why it lost its session; empty: the error's own text is enough. */
@@ -670,6 +695,7 @@ void acquire_request(struct master *m, struct inbound *in);
 void acquire_applied(struct master *m, const struct open_call *c, const struct result *r);
 void wait_request(struct master *m, struct inbound *in);
 void wait_timeout(struct master *m, struct open_call *c);
+void wait_answer_due(struct master *m, const struct open_call *c);
 void cancel_request(struct master *m, struct inbound *in);
 void cancel_applied(struct master *m, const struct open_call *c, const struct result *r);
 void release_request(struct master *m, struct inbound *in);
@@ -771,6 +797,7 @@ void repeated_grant_check(struct master *m, const struct moment *at, const struc
 void held_locks_check(struct master *m, struct inbound *in);
 /* Takes lost locks that are still to be told, as events in the output's memory. */
 const struct wire_event *lost_locks_take(struct master *m, struct lease *l, uint32_t *ret_count);
+uint32_t lost_lock_count(const struct lease *l);
 void lost_locks_clear(struct lease *l);
 
 /* ---- takeover.c */
@@ -785,6 +812,8 @@ bool takeover_covers_session(const struct master *m, struct session_id id);
 /* Checks the ephemeral nodes above `after` again, and deletes those without keepers. */
 void reap_from(struct master *m, uint64_t after);
 void reap_continue(struct master *m, const struct moment *at);
+/* Returns whether reap_continue() has something to do now. */
+bool reap_may_continue(const struct master *m);
 
 /* ---- multi.c */
 void multi_request(struct master *m, struct inbound *in);

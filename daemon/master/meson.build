@@ -1,5 +1,5 @@
 master_lib = static_library('master',
-  files('access.c', 'admin.c', 'audit.c', 'cache_changes.c', 'cache_leases.c', 'cache_readers.c', 'cache_terms.c',
+  files('access.c', 'admin.c', 'audit.c', 'batches.c', 'cache_changes.c', 'cache_leases.c', 'cache_readers.c', 'cache_terms.c',
         'changes.c', 'contenders.c', 'deadlocks.c', 'failover.c', 'find.c', 'handles.c', 'history.c',
         'invariants.c', 'lease_marks.c', 'leases.c', 'lock_delays.c', 'lock_waits.c', 'locks.c', 'lost_locks.c',
         'master.c', 'methods.c', 'multi.c', 'nodes.c', 'order.c', 'output.c', 'pending.c', 'quota.c', 'reachability.c', 'requests.c', 'rights.c', 'sequencers.c',

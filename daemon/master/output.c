@@ -49,7 +49,8 @@ void push_to(struct master *m, struct stream_id stream, const struct reply *r)
 void output_proposal(struct master *m, const struct entry *e)
 {
 	GROW(m->out.proposals, m->out.proposal_count, m->out.proposal_capacity);
-	m->out.proposals[m->out.proposal_count++] = *e;
+	m->out.proposals[m->out.proposal_count] = *e;
+	batch_assign(m, &m->out.proposals[m->out.proposal_count++]);
 }
 
 uint64_t propose_in_order(struct master *m, const struct moment *at, struct entry *e,

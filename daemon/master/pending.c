@@ -12,9 +12,9 @@ static void call_move(struct master *m, struct open_call *c, enum call_state to)
 			      [CALL_HELD] = true,
 			      [CALL_WATCHING] = true,
 			      [CALL_SEEKING] = true},
-		[CALL_PENDING] = {[CALL_REFUSED] = true},
-		[CALL_HELD] = {[CALL_REFUSED] = true},
-		[CALL_WATCHING] = {[CALL_REFUSED] = true},
+		[CALL_PENDING] = {[CALL_DUE] = true},
+		[CALL_HELD] = {[CALL_DUE] = true},
+		[CALL_WATCHING] = {[CALL_DUE] = true},
 	};
 
 	CHECK(allowed[c->state][to]);
@@ -101,10 +101,10 @@ void call_done(struct master *m, struct open_call *c)
 	free(c);
 }
 
-static void refused_remove(struct master *m, struct open_call *c)
+static void due_remove(struct master *m, struct open_call *c)
 {
-	DL_DELETE2(m->refused, c, prev_held, next_held);
-	m->refused_count--;
+	DL_DELETE2(m->due, c, prev_held, next_held);
+	m->due_count--;
 }
 
 void master_call_gone(struct master *m, struct call_id call)
@@ -126,8 +126,8 @@ void master_call_gone(struct master *m, struct call_id call)
 		break;
 	case CALL_WATCHING:
 		break;
-	case CALL_REFUSED:
-		refused_remove(m, c);
+	case CALL_DUE:
+		due_remove(m, c);
 		break;
 	case CALL_SEEKING:
 		seeker_remove(m, c);
@@ -139,22 +139,40 @@ void master_call_gone(struct master *m, struct call_id call)
 	call_done(m, c);
 }
 
+static void leave_mastership(struct master *m, struct open_call *c)
+{
+	timers_cancel(&m->timers, &c->timer);
+	quota_call_done(c);
+	c->outcome = ERROR_NOT_MASTER;
+}
+
 /* Takes a call out of all lists of the mastership, and queues it for its refusal. */
 static void refuse_later(struct master *m, struct open_call *c)
 {
 	if (c->state == CALL_PENDING)
 		HASH_DELETE(by_origin, m->pending, c);
-	call_move(m, c, CALL_REFUSED);
+	call_move(m, c, CALL_DUE);
 	watch_call_gone(m, c);
 	c->may_get_lock = false;
-	timers_cancel(&m->timers, &c->timer);
-	quota_call_done(c);
+	leave_mastership(m, c);
 	if (c->call.n == 0) { /* no client waits for the answer */
 		call_done(m, c);
 		return;
 	}
-	DL_APPEND2(m->refused, c, prev_held, next_held);
-	m->refused_count++;
+	DL_APPEND2(m->due, c, prev_held, next_held);
+	m->due_count++;
+}
+
+void waits_answer_later(struct master *m, struct lease *l, struct open_call *first,
+			enum error outcome)
+{
+	HASH_DELETE(by_origin, l->waits, first);
+	for (struct open_call *c = first; c != NULL; c = c->next_held) {
+		call_move(m, c, CALL_DUE);
+		c->outcome = outcome;
+		m->due_count++;
+	}
+	DL_CONCAT2(m->due, first, prev_held, next_held);
 }
 
 void calls_refuse_begin(struct master *m)
@@ -166,16 +184,21 @@ void calls_refuse_begin(struct master *m)
 	HASH_ITER(by_call, m->calls, c, next) {
 		if (c->state == CALL_HELD || c->state == CALL_WATCHING)
 			refuse_later(m, c);
+		else if (c->state == CALL_DUE)
+			leave_mastership(m, c);
 	}
 }
 
-void calls_refuse_some(struct master *m)
+void calls_answer_due(struct master *m)
 {
-	for (uint32_t i = 0; i < MASTER_PORTION && m->refused != NULL; i++) {
-		struct open_call *c = m->refused;
+	for (uint32_t i = 0; i < MASTER_PORTION && m->due != NULL; i++) {
+		struct open_call *c = m->due;
 
-		refused_remove(m, c);
-		not_master(m, c->call, c->kind);
+		due_remove(m, c);
+		if (c->outcome == ERROR_NOT_MASTER)
+			not_master(m, c->call, c->kind);
+		else
+			wait_answer_due(m, c);
 		call_done(m, c);
 	}
 }
@@ -186,7 +209,8 @@ static bool is_persistent(enum entry_kind kind)
 {
 	return kind == ENTRY_SESSION_END || kind == ENTRY_CANCEL || kind == ENTRY_RELEASE ||
 	       kind == ENTRY_REVOKE || kind == ENTRY_CLOSE || kind == ENTRY_NODE_REAP ||
-	       kind == ENTRY_LOCK_DELAY_END || kind == ENTRY_SESSION_UNMARK;
+	       kind == ENTRY_LOCK_DELAY_END || kind == ENTRY_SESSION_UNMARK ||
+	       kind == ENTRY_CONTINUE;
 }
 
 static bool has_reason(const struct entry *e)
@@ -226,6 +250,7 @@ static void retry_later(struct master *m, const struct entry *e)
 		m->retries = mem_realloc_array(m->retries, count == 0 ? 1 : (size_t)count * 2,
 					       sizeof(*m->retries));
 	m->retries[m->retry_count++] = *e;
+	m->retries[count].batch = 0;
 	if (has_reason(e))
 		m->retries[count].revoke.reason.data = mem_dup(e->revoke.reason.data,
 							       e->revoke.reason.size);
@@ -254,6 +279,7 @@ void master_proposal_refused(struct master *m, const struct moment *at, const st
 	if (!m->serving || e->origin_epoch.n != m->epoch.n)
 		return;
 	cache_decided(m, at, e);
+	batch_decided(m, e);
 	c = call_pending(m, e->origin_number);
 	if (is_retried(m, c, e, error)) {
 		retry_later(m, e);

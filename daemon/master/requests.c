@@ -285,6 +285,14 @@ static bool session_resolve(struct master *m, struct inbound *in)
 			    "the session belongs to another principal: make one of your own");
 		return false;
 	}
+	/* A client that has closed its session may come back to wait until its locks are free. */
+	if (in->lease->end_reason != 0 &&
+	    (in->lease->end_reason != SESSION_END_CLOSED ||
+	     (r->kind != MESSAGE_KEEP_ALIVE && r->kind != MESSAGE_END_SESSION))) {
+		reply_error(m, in->call, r->kind, ERROR_SESSION_EXPIRED,
+			    session_end_text(in->lease->end_reason));
+		return false;
+	}
 	if (stream_is_left(m, in->stream, r->session)) {
 		reply_error(m, in->call, r->kind,
 			    r->kind == MESSAGE_KEEP_ALIVE ? ERROR_CANCELLED : ERROR_UNAVAILABLE,

@@ -78,13 +78,16 @@
 #define PAXOS_WINDOW 2
 #define PAXOS_DISTANT_WINDOW 16
 
-/* Longest time that commands wait in order to share a value with later ones. Commands of
- * paxos_propose_batched() always may wait. While a value is under way all commands wait, until they
+/* Longest time that commands wait in order to share a value with later ones. Commands with
+ * the hint `may_wait` always may wait. While a value is under way all commands wait, until they
  * are as many as that value has. */
 #define PAXOS_BATCH_DELAY_NS (1 * NS_PER_MS)
 
 /* Round trips that a long message may need, since TCP begins with a small window after a pause. */
 #define PAXOS_BULK_ROUND_TRIPS 10
+
+/* Most weight of the commands in one slot. A heavier command gets a slot of its own. */
+#define PAXOS_SLOT_WEIGHT 1280u
 
 /* Most bytes of commands that wait to be proposed; beyond, paxos_propose() refuses. */
 #define PAXOS_QUEUE_MAX_BYTES ((size_t)32 << 20)
@@ -326,9 +329,14 @@ void paxos_storage_failed(struct paxos *p, int64_t now_ns);
 /* Adds a command to the log; it is copied. NOT_MASTER, TOO_LARGE (beyond a value),
  * RESOURCE_EXHAUSTED. */
 MUST_USE enum error paxos_propose(struct paxos *p, int64_t now_ns, struct bytes command);
-/* Does the same for a command that is not urgent. It leaves with the next urgent one, in the order
- * in which they came, or after PAXOS_BATCH_DELAY_NS. */
-MUST_USE enum error paxos_propose_batched(struct paxos *p, int64_t now_ns, struct bytes command);
+struct paxos_hints {
+	/* The command is not urgent. It leaves with the next urgent one, in the order in which they
+	 * came, or after PAXOS_BATCH_DELAY_NS. */
+	bool may_wait;
+	uint32_t weight; /* the work of applying it: see PAXOS_SLOT_WEIGHT */
+};
+MUST_USE enum error paxos_propose_hinted(struct paxos *p, int64_t now_ns, struct bytes command,
+					 struct paxos_hints hints);
 
 /*
  * Proposes other members; paxos_history() tells when they are in force. GUARD_FAILED: the cell

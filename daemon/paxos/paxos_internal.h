@@ -209,6 +209,7 @@ struct reports {
 struct command {
 	struct command *next;
 	uint32_t size_bytes;
+	uint32_t weight;
 	uint8_t data[];
 };
 
@@ -228,6 +229,7 @@ struct master {
 	struct command **queue_end;
 	uint32_t queue_count;
 	size_t queue_bytes;
+	uint64_t queue_weight;
 	int64_t queue_since_ns; /* when the oldest waiting command came */
 	/* When the first command may wait no longer for others to share its value. */
 	int64_t queue_due_ns;

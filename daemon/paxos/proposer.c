@@ -26,11 +26,15 @@ void proposer_drop_queue(struct paxos *p)
 	p->master.queue_end = &p->master.queue_head;
 	p->master.queue_count = 0;
 	p->master.queue_bytes = 0;
+	p->master.queue_weight = 0;
 	p->master.queue_due_ns = TIME_NEVER;
 }
 
-static enum error queue_add(struct paxos *p, int64_t now_ns, int64_t due_ns, struct bytes command)
+enum error paxos_propose_hinted(struct paxos *p, int64_t now_ns, struct bytes command,
+				struct paxos_hints hints)
 {
+	const int64_t due_ns = hints.may_wait ? now_ns + PAXOS_BATCH_DELAY_NS : now_ns;
+
 	p->now_ns = now_ns;
 	if (p->role != PAXOS_MASTER || p->master.leaving)
 		return ERROR_NOT_MASTER;
@@ -46,6 +50,8 @@ static enum error queue_add(struct paxos *p, int64_t now_ns, int64_t due_ns, str
 	struct command *c = mem_alloc(sizeof(*c) + command.size);
 	c->next = NULL;
 	c->size_bytes = (uint32_t)command.size;
+	c->weight = hints.weight;
+	p->master.queue_weight += hints.weight;
 	if (command.size > 0)
 		memcpy(c->data, command.data, command.size);
 	*p->master.queue_end = c;
@@ -58,12 +64,7 @@ static enum error queue_add(struct paxos *p, int64_t now_ns, int64_t due_ns, str
 
 enum error paxos_propose(struct paxos *p, int64_t now_ns, struct bytes command)
 {
-	return queue_add(p, now_ns, now_ns, command);
-}
-
-enum error paxos_propose_batched(struct paxos *p, int64_t now_ns, struct bytes command)
-{
-	return queue_add(p, now_ns, now_ns + PAXOS_BATCH_DELAY_NS, command);
+	return paxos_propose_hinted(p, now_ns, command, (struct paxos_hints){0});
 }
 
 struct paxos_message *proposer_send_accept(struct paxos *p, struct slot slot, struct value *value,
@@ -109,6 +110,7 @@ static struct value *proposer_next_value(struct paxos *p)
 {
 	struct value_builder builder;
 	size_t taken_bytes = 0;
+	uint64_t weight = 0;
 	uint32_t taken = 0;
 
 	CHECK(p->master.queue_head != NULL);
@@ -117,13 +119,16 @@ static struct value *proposer_next_value(struct paxos *p)
 		struct command *c = p->master.queue_head;
 		size_t more_bytes = c->size_bytes + VALUE_FRAME_BYTES;
 
-		if (taken_bytes > 0 && taken_bytes + more_bytes > BATCH_BYTES)
+		weight += c->weight;
+		if (taken_bytes > 0 &&
+		    (taken_bytes + more_bytes > BATCH_BYTES || weight > PAXOS_SLOT_WEIGHT))
 			break;
 		bool fits = value_builder_add(&builder, (struct bytes){c->data, c->size_bytes});
 		CHECK(fits);
 		taken_bytes += more_bytes;
 		p->master.queue_head = c->next;
 		p->master.queue_count--;
+		p->master.queue_weight -= c->weight;
 		p->master.queue_bytes -= c->size_bytes + sizeof(*c);
 		free(c);
 	}
@@ -183,7 +188,8 @@ static int64_t window_opens_ns(const struct paxos *p)
 /* Returns whether commands wait for others to share their value. A full batch does not wait. */
 static bool queue_waits_for_more(const struct paxos *p, uint64_t in_flight)
 {
-	if (p->master.queue_bytes >= BATCH_BYTES || p->master.queue_count >= BATCH_COMMANDS)
+	if (p->master.queue_bytes >= BATCH_BYTES || p->master.queue_count >= BATCH_COMMANDS ||
+	    p->master.queue_weight >= PAXOS_SLOT_WEIGHT)
 		return false;
 	return p->now_ns < (in_flight >= PAXOS_WINDOW ? window_opens_ns(p) : queue_ready_ns(p));
 }

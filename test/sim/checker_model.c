@@ -207,7 +207,10 @@ void model_granted(struct world *w, struct model *m, const struct cell *c, struc
 	bool joins = l->held > 0 && l->mode == LOCK_SHARED && what->mode == LOCK_SHARED;
 	struct sim_grant noted = *what;
 
-	if (l->held > 0 && !joins)
+	if (cell_session(c, what->session) == NULL || cell_session(c, what->session)->ended)
+		sim_fail(w, "lock %llu is granted to a session that has ended",
+			 (unsigned long long)l->instance);
+	else if (l->held > 0 && !joins)
 		sim_fail(w, "lock %llu is granted while it is held",
 			 (unsigned long long)l->instance);
 	/* After a failed shared hold the lock-delay bars only exclusive ones. */
@@ -334,11 +337,12 @@ void model_effect(struct world *w, struct model *m, const struct cell *c, const 
 		delay_ended(w, l);
 		break;
 	case EFFECT_NODE_DELETED:
-		if (l->held > 0 || l->waiting > 0)
+		/* Later batches may end the waits. */
+		if (l->held > 0 || (l->waiting > 0 && !cell_has_unfinished(c)))
 			sim_fail(w, "lock %llu goes while it is held or awaited",
 				 (unsigned long long)l->instance);
 		gone_note(m, l->instance, cell_meta(c)->revision.n);
-		l->instance = 0;
+		l->instance = l->waiting = 0;
 		l->delayed_after = LOCK_FREE;
 		break;
 	default:

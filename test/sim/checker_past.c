@@ -6,18 +6,31 @@
 
 #define LOOKED_AT 64
 
-static enum hold_end true_end(const struct entry *e, const struct effect *f)
+/* Returns why the session has ended, in this entry or in an earlier one; 0: it lives. */
+static enum session_end_reason end_reason(const struct cell *c, const struct outcome *o,
+					  struct session_id id)
+{
+	for (uint32_t i = 0; i < o->effect_count; i++) {
+		if (o->effects[i].kind == EFFECT_SESSION_ENDED && o->effects[i].session.n == id.n)
+			return o->effects[i].reason;
+	}
+	return cell_session(c, id)->end_reason;
+}
+
+static enum hold_end true_end(const struct entry *e, const struct effect *f,
+			      enum session_end_reason reason)
 {
 	if (f->error == ERROR_HANDLE_STALE)
 		return HOLD_NODE_DELETED;
 	if (e->kind == ENTRY_REVOKE)
 		return HOLD_REVOKED;
-	if (e->kind != ENTRY_SESSION_END)
+	if (e->kind == ENTRY_SESSION_END)
+		reason = e->session_end.reason;
+	else if (e->kind != ENTRY_CONTINUE)
 		return HOLD_RELEASED;
-	if (e->session_end.reason == SESSION_END_CLOSED)
+	if (reason == SESSION_END_CLOSED)
 		return HOLD_SESSION_CLOSED;
-	return e->session_end.reason == SESSION_END_REVOKED ? HOLD_SESSION_ENDED
-							    : HOLD_SESSION_EXPIRED;
+	return reason == SESSION_END_REVOKED ? HOLD_SESSION_ENDED : HOLD_SESSION_EXPIRED;
 }
 
 static struct bytes path_of(const struct cell *c, const struct outcome *o, uint64_t instance)
@@ -29,10 +42,10 @@ static struct bytes path_of(const struct cell *c, const struct outcome *o, uint6
 	return cell_node(c, instance)->path;
 }
 
-static bool tells(const struct past_hold *h, const struct entry *e, const struct effect *f)
+static bool tells(const struct past_hold *h, const struct effect *f, enum hold_end end)
 {
 	return h->session.n == f->session.n && h->handle.n == f->handle.n &&
-	       h->token.n == f->token.n && h->mode == f->mode && h->end == true_end(e, f);
+	       h->token.n == f->token.n && h->mode == f->mode && h->end == end;
 }
 
 static void holds_check(struct world *w, const struct model *m, const struct cell *c,
@@ -62,7 +75,8 @@ static void holds_check(struct world *w, const struct model *m, const struct cel
 
 		if (f->kind != EFFECT_HOLD_ENDED || !bytes_equal(path_of(c, o, f->instance), path))
 			continue;
-		while (k < noted && !tells(&holds[k], e, f))
+		while (k < noted &&
+		       !tells(&holds[k], f, true_end(e, f, end_reason(c, o, f->session))))
 			k++;
 		if (k == noted)
 			sim_fail(w, "the history does not tell how the hold of session %llu ended",

@@ -83,6 +83,7 @@ static struct engine *engine_make(struct host *h)
 		.cell = sim_cell(w),
 		.watch_limits = w->watch_limits,
 		.cache_limits = w->cache_limits,
+		.batch_max = w->batch_max,
 		.audit = true,
 		.version = "simulated",
 		.lease_ns = w->distance.lease_ns,

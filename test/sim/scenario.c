@@ -199,6 +199,8 @@ static bool setting(struct sim_scenario *s, struct words *t)
 		return words_time(t, &s->options.lease_ns);
 	if (words_next_is(t, "waiting") && t->at < t->count)
 		return sscanf(words_take(t), "%u", &s->cache_limits.waiting) == 1;
+	if (words_next_is(t, "batch") && t->at < t->count)
+		return sscanf(words_take(t), "%u", &s->batch_max) == 1;
 	if (words_next_is(t, "rest"))
 		return words_time(t, &s->cache_limits.rest_ns);
 	if (words_next_is(t, "masterless") && words_time(t, &span_ns)) {

@@ -92,6 +92,7 @@ struct sim_scenario {
 	struct sim_profile profile;
 	struct master_watch_limits watch_limits;
 	struct master_cache_limits cache_limits;
+	uint32_t batch_max;
 	uint64_t first_seed, last_seed;
 	FILE *story; /* NULL: only the first seed's story is written */
 	uint32_t line;

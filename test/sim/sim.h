@@ -447,6 +447,7 @@ struct world {
 		work_rng, watch_rng, cache_rng;
 	struct master_watch_limits watch_limits;
 	struct master_cache_limits cache_limits;
+	uint32_t batch_max;
 	int64_t cache_terms_ns[MEMBERS_MAX]; /* length of the cache leases of each host */
 	uint32_t cachers_ppm;                /* share of the lives of apps that cache */
 	uint32_t host_count;                 /* the first members, then spares */

@@ -230,6 +230,12 @@ static void keep_slots_draw(struct world *w, uint64_t seed)
 		w->keep_slots = rng_between(&rng, 0, rng_chance(&rng, 500000) ? 3 : 40);
 }
 
+/* In half of the seeds the batches are so small that a few clients leave work unfinished. */
+static uint32_t batch_max_draw(struct rng *rng)
+{
+	return rng_chance(rng, 500000) ? (uint32_t)rng_between(rng, 1, 2) : 0;
+}
+
 void sim_world_begin(struct world *w, const struct sim_options *options, uint64_t seed)
 {
 	struct sim_scenario *scenario = w->scenario;
@@ -253,6 +259,7 @@ void sim_world_begin(struct world *w, const struct sim_options *options, uint64_
 	sim_distance_draw(w, rng_next(&root));
 	w->keep_slots = -1;
 	sim_cache_limits_draw(w);
+	w->batch_max = scenario != NULL ? scenario->batch_max : batch_max_draw(&root);
 	if (scenario == NULL)
 		sim_watch_limits_draw(w);
 	else

@@ -135,6 +135,7 @@ unit_tests = {
     'hold_late': [master_dep, session_dep],
     'master': [master_dep],
     'master_admin': [master_dep],
+    'master_batches': [master_dep],
     'master_calls': [master_dep],
     'master_contenders': [master_dep],
     'master_history': [master_dep],

@@ -224,7 +224,7 @@ static void nodes(void **state)
 
 static void sessions(void **state)
 {
-	static const char *const future = "a session is of the future, or ended";
+	static const char *const future = "a session is of the future, or ended without a reason";
 	static const char *const lock_users =
 		"a session's locks are not those in the index of lock users";
 	struct scene x = scene_make(*state);

@@ -249,11 +249,11 @@ static const uint32_t weights[ENTRY_KIND_END] = {
 	[ENTRY_EPOCH] = 1,          [ENTRY_SESSION_CREATE] = 6, [ENTRY_SESSION_END] = 4,
 	[ENTRY_NODE_CREATE] = 16,   [ENTRY_NODE_DELETE] = 5,    [ENTRY_NODE_WRITE] = 5,
 	[ENTRY_NODE_SET_ACL] = 2,   [ENTRY_KEEP] = 4,           [ENTRY_CLOSE] = 8,
-	[ENTRY_NODE_REAP] = 6,      [ENTRY_ACQUIRE] = 30,       [ENTRY_RELEASE] = 18,
+	[ENTRY_NODE_REAP] = 10,     [ENTRY_ACQUIRE] = 30,       [ENTRY_RELEASE] = 18,
 	[ENTRY_CANCEL] = 4,         [ENTRY_LOCK_DELAY_END] = 8, [ENTRY_REVOKE] = 2,
 	[ENTRY_MULTI] = 10,         [ENTRY_SESSION_MARK] = 2,   [ENTRY_SESSION_UNMARK] = 1,
 	[ENTRY_SESSION_CACHES] = 1, [ENTRY_LEASE_RAISE] = 1,    [ENTRY_DIGEST] = 2,
-	[ENTRY_CACHE_TERMS] = 2,    [ENTRY_HISTORY_LIMITS] = 1,
+	[ENTRY_CACHE_TERMS] = 2,    [ENTRY_HISTORY_LIMITS] = 1, [ENTRY_CONTINUE] = 2,
 };
 
 static enum entry_kind any_kind(struct run *r)
@@ -278,6 +278,8 @@ static struct entry any_entry(struct run *r)
 		e.session = any_session(r);
 	}
 	e.wall_unix_ms = (int64_t)below(r, 100000);
+	if (cell_meta(r->cells[0])->format >= CELL_FORMAT_BATCHES)
+		e.batch = (uint32_t)below(r, 3);
 	s = cell_session(r->cells[0], e.session);
 	if (s != NULL && sometimes(r, 60)) {
 		/* Wide: a number that comes again is mostly another kind's, and refused. */
@@ -328,7 +330,7 @@ static void check_outcome(struct run *r, const struct entry *e, const struct out
 		assert_int_not_equal(f->kind, EFFECT_DIGEST_DIFFERS);
 		if (f->kind != EFFECT_GRANTED)
 			continue;
-		assert_non_null(cell_session(r->cells[0], f->session));
+		assert_false(cell_session(r->cells[0], f->session)->ended);
 		assert_non_null(cell_holder(r->cells[0], f->instance, f->session, f->handle));
 		assert_int_equal(cell_check_grant(r->cells[0], f->instance, f->mode, f->grant,
 						  f->token),
@@ -369,6 +371,7 @@ static uint64_t fingerprint(const struct row *row)
 		h = mix(h, row->meta->revision.n);
 	} else if (row->kind == ROW_NODE) {
 		h = mix(mix(h, row->node->contents_generation), row->node->acl_generation);
+		h = mix(h, row->node->deleted);
 		for (uint32_t i = 0; i < row->node->keeper_count; i++)
 			h = mix(mix(h, row->node->keepers[i].session.n),
 				row->node->keepers[i].handle.n);
@@ -383,6 +386,7 @@ static uint64_t fingerprint(const struct row *row)
 	} else {
 		h = mix(mix(h, row->session->lowest_unanswered),
 			(uint64_t)row->session->mark_left_ns + row->session->caches);
+		h = mix(h, row->session->end_reason);
 		for (uint32_t i = 0; i < row->session->result_count; i++)
 			h = mix(h, row->session->results[i].number);
 	}
@@ -454,7 +458,7 @@ static void random_entries_keep_two_cells_alike(void **state)
 			cell_raise_format(r->cells[i], seed % 4 == 0 ? 0 : CELL_FORMAT);
 		for (int i = 1; i <= ENTRIES; i++) {
 			step(r);
-			if (i % 250 == 0)
+			if (i % 250 == 0 || (cell_has_unfinished(r->cells[0]) && sometimes(r, 5)))
 				store_and_load(r);
 			if (sometimes(r, 1))
 				store_and_compare(r);

@@ -315,6 +315,10 @@ static void places_go_at_once(void **state)
 	cell_apply(w.cell, &end, &o);
 	began = clock();
 	master_applied(w.master, &w.at, &end, &o);
+	while (master_next_tick(w.master, &w.at) <= w.at.now_ns) {
+		master_output_done(w.master);
+		master_tick(w.master, &w.at);
+	}
 	assert_true(clock() - began < 2 * CLOCKS_PER_SEC);
 	assert_int_equal(w.master->call_count, 0);
 	master_output_done(w.master);

@@ -394,13 +394,15 @@ static void test_ballot_reused(void **state)
  * is over. */
 static void test_patient_command(void **state)
 {
+	const struct paxos_hints patient = {.may_wait = true};
 	struct one *o = one_simple(3);
 	const struct paxos_message *accept;
 	struct bytes command;
 	size_t cursor = 0;
 
 	one_elect(o);
-	assert_int_equal(paxos_propose_batched(o->p, o->now_ns, bytes_of_text("a")), ERROR_OK);
+	assert_int_equal(paxos_propose_hinted(o->p, o->now_ns, bytes_of_text("a"), patient),
+			 ERROR_OK);
 	flush(o);
 	assert_null(one_sent(o, PAXOS_ACCEPT, 2));
 	assert_int_equal(paxos_next_tick(o->p), o->now_ns + PAXOS_BATCH_DELAY_NS);
@@ -412,7 +414,8 @@ static void test_patient_command(void **state)
 	assert_true(value_next(accept->value, &cursor, &command));
 	assert_true(bytes_equal(command, bytes_of_text("a")));
 
-	assert_int_equal(paxos_propose_batched(o->p, o->now_ns, bytes_of_text("c")), ERROR_OK);
+	assert_int_equal(paxos_propose_hinted(o->p, o->now_ns, bytes_of_text("c"), patient),
+			 ERROR_OK);
 	one_tick(o, PAXOS_BATCH_DELAY_NS - 1);
 	assert_null(one_sent(o, PAXOS_ACCEPT, 2));
 	one_tick(o, 1);

@@ -1,0 +1,193 @@
+/*
+ * Estimates how many steps an entry will take, so that the master can keep a slot short.
+ *
+ * The estimate reads the state before the entries that are still under way. So it may be too low,
+ * and only the `batch` of the entry bounds the steps that can be divided.
+ */
+#include "cell/cell_internal.h"
+
+/* A path of this size has up to 16 components, each of which is looked up. */
+#define PATH_BYTES_OF_A_STEP 32
+#define LOOKUPS_OF_A_STEP 32
+#define MARKS_OF_A_STEP 4
+
+static uint32_t at_most_a_batch(uint32_t count)
+{
+	return count < CELL_BATCH_MAX ? count : CELL_BATCH_MAX;
+}
+
+/* Adds the grants that follow if the lock gets free. */
+static void add_grants(const struct lock *l, struct entry_steps *steps)
+{
+	uint32_t count = l->waiter_count > 0;
+
+	while (count < l->waiter_count && steps->divisible + count < CELL_BATCH_MAX &&
+	       l->waiters[0].mode == LOCK_SHARED && l->waiters[count].mode == LOCK_SHARED)
+		count++;
+	steps->divisible += count;
+}
+
+static void add_holder_leaves(const struct lock *l, uint32_t position, struct entry_steps *steps)
+{
+	steps->fixed += removal_steps(position, l->holder_count);
+	if (l->holder_count == 1)
+		add_grants(l, steps);
+}
+
+static void add_user_leaves(const struct lock_user *user, struct entry_steps *steps)
+{
+	const struct lock *l = user != NULL ? user->node->node.lock : NULL;
+
+	if (l == NULL)
+		return;
+	if (user->holds)
+		add_holder_leaves(l, lock_holder_position(l, user->grant), steps);
+	else
+		steps->fixed += removal_steps(lock_waiter_position(l, user->ticket),
+					      l->waiter_count);
+}
+
+static void add_keepers_move(const struct node *n, struct entry_steps *steps)
+{
+	if (n != NULL)
+		steps->fixed += moving_steps(n->keeper_count);
+}
+
+static void add_path(const struct node *n, struct entry_steps *steps)
+{
+	if (n != NULL)
+		steps->fixed += (uint32_t)n->path.size / PATH_BYTES_OF_A_STEP;
+}
+
+static void add_deletion(const struct node *n, struct session_id session, struct entry_steps *steps)
+{
+	const struct lock *l = n != NULL ? n->lock : NULL;
+
+	if (n != NULL)
+		steps->divisible += at_most_a_batch(n->keeper_count);
+	if (l == NULL)
+		return;
+	steps->divisible += at_most_a_batch(l->waiter_count);
+	if (l->holder_count > 0 && l->holders[0].session.n == session.n)
+		steps->fixed += l->holder_count;
+}
+
+/* The cell charges what this entry moves to its batch, but takes the first step in any case. */
+static void add_session_end(const struct cell *c, struct session_id id, struct entry_steps *steps)
+{
+	struct lock_user *user = lock_user_from(c, id, 0, (struct handle_id){0});
+	struct keep *k = keep_first(c, id);
+
+	for (; user != NULL && steps->divisible + steps->fixed < CELL_BATCH_MAX;
+	     user = lock_user_next(user)) {
+		steps->divisible++;
+		add_user_leaves(user, steps);
+	}
+	for (;
+	     k != NULL && k->session.n == id.n && steps->divisible + steps->fixed < CELL_BATCH_MAX;
+	     k = RB_NEXT(keep_tree, &c->index->keeps, k)) {
+		steps->divisible++;
+		add_keepers_move(cell_node(c, k->instance), steps);
+	}
+	steps->divisible += steps->fixed;
+}
+
+static void add_multi(const struct cell *c, const struct entry *e, struct entry_steps *steps)
+{
+	for (uint32_t i = 0; i < e->multi.count; i++) {
+		const struct multi_op *op = &e->multi.ops[i];
+		const uint32_t before = steps->fixed;
+		const struct session *holder;
+
+		if (op->kind == MULTI_RELEASE) {
+			add_user_leaves(lock_user_find(c, e->session, op->instance, op->handle),
+					steps);
+			steps->fixed += steps->fixed - before; /* it may be undone */
+		} else if (op->kind == MULTI_DELETE) {
+			add_deletion(cell_node_at(c, op->path), e->session, steps);
+		} else if (op->kind == MULTI_GUARD_HOLDER && op->handle.n == 0) {
+			holder = cell_session(c, (struct session_id){op->number});
+			steps->fixed += holder != NULL ? holder->lock_count / LOOKUPS_OF_A_STEP : 0;
+		}
+		steps->fixed += 1 + (uint32_t)op->path.size / PATH_BYTES_OF_A_STEP;
+	}
+}
+
+static void add_revocation(const struct node *n, struct grant grant, struct entry_steps *steps)
+{
+	const uint32_t at = n != NULL && n->lock != NULL ? lock_holder_position(n->lock, grant)
+							 : UINT32_MAX;
+
+	if (at != UINT32_MAX)
+		add_holder_leaves(n->lock, at, steps);
+}
+
+struct entry_steps cell_entry_steps(const struct cell *c, const struct entry *e)
+{
+	struct entry_steps steps = {0};
+	const struct node *n;
+
+	switch (e->kind) {
+	case ENTRY_SESSION_END:
+		add_session_end(c, e->session, &steps);
+		break;
+	case ENTRY_NODE_CREATE:
+		steps.fixed = (uint32_t)e->node_create.path.size / PATH_BYTES_OF_A_STEP;
+		if (e->node_create.ephemeral || !e->node_create.exclusive)
+			add_keepers_move(cell_node_at(c, e->node_create.path), &steps);
+		break;
+	case ENTRY_NODE_DELETE:
+	case ENTRY_NODE_REAP:
+		n = cell_node(c, e->kind == ENTRY_NODE_REAP ? e->keep.instance
+							    : e->node_delete.instance);
+		add_path(n, &steps);
+		add_deletion(n, e->session, &steps);
+		break;
+	case ENTRY_NODE_WRITE:
+		add_path(cell_node(c, e->node_write.instance), &steps);
+		break;
+	case ENTRY_CLOSE:
+		add_user_leaves(lock_user_find(c, e->session, e->keep.instance, e->keep.handle),
+				&steps);
+		/* fall through */
+	case ENTRY_KEEP:
+		add_keepers_move(cell_node(c, e->keep.instance), &steps);
+		break;
+	case ENTRY_ACQUIRE:
+		if (e->acquire.refuse_deadlock && !e->acquire.probe)
+			steps.fixed = CIRCLE_STEPS_MAX / LOOKUPS_OF_A_STEP;
+		break;
+	case ENTRY_RELEASE:
+		add_user_leaves(lock_user_find(c, e->session, e->release.instance,
+					       e->release.handle),
+				&steps);
+		break;
+	case ENTRY_CANCEL:
+		add_user_leaves(lock_user_find(c, e->session, e->cancel.instance, e->cancel.handle),
+				&steps);
+		break;
+	case ENTRY_LOCK_DELAY_END:
+		n = cell_node(c, e->lock_delay_end.instance);
+		if (n != NULL && n->lock != NULL)
+			add_grants(n->lock, &steps);
+		break;
+	case ENTRY_REVOKE:
+		add_revocation(cell_node(c, e->revoke.instance), e->revoke.grant, &steps);
+		break;
+	case ENTRY_MULTI:
+		add_multi(c, e, &steps);
+		break;
+	case ENTRY_SESSION_MARK:
+		steps.fixed = e->session_mark.count / MARKS_OF_A_STEP;
+		break;
+	case ENTRY_HISTORY_LIMITS:
+		steps.fixed = CELL_BATCH_MAX;
+		break;
+	case ENTRY_CONTINUE:
+		steps.divisible = CELL_BATCH_MAX;
+		break;
+	default:
+		break;
+	}
+	return steps;
+}

@@ -1,0 +1,159 @@
+/*
+ * Keeps slots short (docs/design.md, 5). Every replica applies a slot in one go.
+ *
+ * Each proposal gets a weight: the steps that it will take. The log closes a slot when its weights
+ * reach PAXOS_SLOT_WEIGHT. Work that can be divided is also limited by the entry's batch, so it
+ * takes no longer if the state changes before the entry is applied. What is left over is done by
+ * ENTRY_CONTINUE.
+ */
+#include "master/access.h"
+#include "master/master_internal.h"
+
+/* The batch of an entry that is expected to be small. A slot has room for 128 of them. */
+#define BATCH_LEAST (CELL_BATCH_MAX / 128)
+/* Most continuations that the log has not decided yet. Requests of clients queue behind them. */
+#define CONTINUING_MAX 4u
+/* Objects of the master that are freed, or events that are made, in the time of a step. */
+#define OBJECTS_OF_A_STEP 16u
+#define ACL_BYTES_OF_A_STEP 64u
+
+static bool takes_a_batch(enum entry_kind kind)
+{
+	switch (kind) {
+	case ENTRY_SESSION_END:
+	case ENTRY_NODE_DELETE:
+	case ENTRY_CLOSE:
+	case ENTRY_ACQUIRE:
+	case ENTRY_RELEASE:
+	case ENTRY_CANCEL:
+	case ENTRY_LOCK_DELAY_END:
+	case ENTRY_REVOKE:
+	case ENTRY_MULTI:
+	case ENTRY_CONTINUE:
+		return true;
+	default:
+		return false;
+	}
+}
+
+/* Requests that need large batches share one, so that a crowd of them delays no other request. */
+static bool has_large_batch(const struct entry *e)
+{
+	return e->batch > BATCH_LEAST && e->kind != ENTRY_CONTINUE;
+}
+
+static uint32_t batch_for(const struct master *m, const struct entry *e, uint32_t steps)
+{
+	if (steps < BATCH_LEAST ||
+	    (e->kind != ENTRY_CONTINUE && m->batches.steps_under_way >= CELL_BATCH_MAX))
+		steps = BATCH_LEAST;
+	return steps < m->config.batch_max ? steps : m->config.batch_max;
+}
+
+/* ---- steps that only the master knows -------------------------------------------------------- */
+
+static uint32_t acl_steps(struct bytes path, struct bytes contents)
+{
+	return contents.size <= ACCESS_FILE_MAX_BYTES && access_is_acl_path(path)
+		       ? (uint32_t)contents.size / ACL_BYTES_OF_A_STEP
+		       : 0;
+}
+
+/* A replica indexes an ACL when its file is written. */
+static uint32_t indexing_steps(const struct master *m, const struct entry *e)
+{
+	const struct node *n;
+	uint32_t steps = 0;
+
+	if (m->config.access.open)
+		return 0;
+	if (e->kind == ENTRY_NODE_CREATE)
+		return acl_steps(e->node_create.path, e->node_create.contents);
+	if (e->kind == ENTRY_NODE_WRITE && (n = cell_node(m->cell, e->node_write.instance)) != NULL)
+		return acl_steps(n->path, e->node_write.contents);
+	for (uint32_t i = 0; e->kind == ENTRY_MULTI && i < e->multi.count; i++)
+		steps += acl_steps(e->multi.ops[i].path, e->multi.ops[i].contents);
+	return steps;
+}
+
+/* A deletion also ends the holds that its session is about to get. */
+static uint32_t deleting_steps(const struct lease *l, const struct entry *e)
+{
+	bool deletes = e->kind == ENTRY_NODE_DELETE;
+	uint32_t steps = 0;
+
+	for (uint32_t i = 0; e->kind == ENTRY_MULTI && i < e->multi.count; i++)
+		deletes = deletes || e->multi.ops[i].kind == MULTI_DELETE;
+	for (const struct open_call *c = l->acquiring;
+	     deletes && c != NULL && steps < CELL_BATCH_MAX; c = c->next_held)
+		steps += c->kind == MESSAGE_MULTI ? c->acquire_count : 1;
+	return steps;
+}
+
+/* Nobody waits for a session that has no lock, is getting none, and is within no other one. */
+static bool search_ends_at_once(const struct master *m, const struct lease *l)
+{
+	const struct session *s = cell_session(m->cell, (struct session_id){l->session});
+
+	return s != NULL && s->lock_count == 0 && s->within.n == 0 && l->acquiring == NULL;
+}
+
+static uint32_t fixed_steps(struct master *m, const struct entry *e, uint32_t of_cell)
+{
+	const bool searches = e->kind == ENTRY_ACQUIRE && of_cell > 0;
+	const struct lease *l = NULL;
+	uint32_t steps = of_cell + indexing_steps(m, e);
+
+	if (searches || e->kind == ENTRY_SESSION_END || e->kind == ENTRY_NODE_DELETE ||
+	    e->kind == ENTRY_MULTI)
+		l = lease_find(m, e->session);
+	if (l == NULL)
+		return steps;
+	if (searches)
+		return search_ends_at_once(m, l) ? 0 : steps;
+	if (e->kind == ENTRY_SESSION_END && (l->watches != NULL || l->lost != NULL))
+		steps += (HASH_COUNT(l->handles) + lost_lock_count(l)) / OBJECTS_OF_A_STEP;
+	return steps + deleting_steps(l, e);
+}
+
+/* ---- proposals ------------------------------------------------------------------------------- */
+
+void batch_assign(struct master *m, struct entry *e)
+{
+	const struct entry_steps steps = cell_entry_steps(m->cell, e);
+
+	if (takes_a_batch(e->kind) && cell_meta(m->cell)->format >= CELL_FORMAT_BATCHES)
+		e->batch = batch_for(m, e, steps.divisible);
+	if (has_large_batch(e))
+		m->batches.steps_under_way += e->batch;
+	e->weight = (e->batch != 0 ? e->batch : steps.divisible) + fixed_steps(m, e, steps.fixed);
+}
+
+void batch_decided(struct master *m, const struct entry *e)
+{
+	/* The host may give an entry to the log beside the master. */
+	if (has_large_batch(e) && m->batches.steps_under_way >= e->batch)
+		m->batches.steps_under_way -= e->batch;
+}
+
+static void continuation_propose(struct master *m, const struct moment *at)
+{
+	m->batches.continuing++;
+	propose(m, at, &(struct entry){.kind = ENTRY_CONTINUE});
+}
+
+void batches_continue(struct master *m, const struct moment *at, const struct entry *applied)
+{
+	const bool has_continued = applied != NULL && applied->kind == ENTRY_CONTINUE &&
+				   applied->origin_epoch.n == m->epoch.n &&
+				   m->batches.continuing > 0;
+
+	m->batches.continuing -= has_continued;
+	if (!cell_has_unfinished(m->cell))
+		return;
+	if (has_continued || m->batches.continuing == 0)
+		continuation_propose(m, at);
+	/* Long work gets more entries under way, since each takes a round trip. */
+	if (has_continued && m->batches.continuing < CONTINUING_MAX)
+		continuation_propose(m, at);
+}
