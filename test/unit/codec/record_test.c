@@ -244,8 +244,9 @@ static void damaged_entries_do_no_harm(void **state)
 		assert_int_equal(codec_encode_entry(&e, &s.out), ERROR_OK);
 		b = buffer_view(&s.out);
 		b.size = rng_below(&s.rng, b.size);
-		/* The body stands last and is one field. */
-		assert_int_equal(codec_decode_entry(b, &s.arena, &back), ERROR_MALFORMED);
+		/* The body is one field, and only the batch follows it. */
+		assert_true(codec_decode_entry(b, &s.arena, &back) == ERROR_MALFORMED ||
+			    (e.batch != 0 && back.batch == 0));
 		b = damaged(&s.rng, &s.arena, buffer_view(&s.out));
 		if (codec_decode_entry(b, &s.arena, &back) != ERROR_OK)
 			continue;
