@@ -52,7 +52,7 @@ struct heard {
 	char message[256];                     /* the latest one */
 };
 struct heard *heard_new(bool blocks);
-void heard_note(void *heard, struct chubby_handle *h, const struct chubby_event *event);
+void heard_note(void *context, struct chubby_handle *h, const struct chubby_event *event);
 void heard_unblock(struct heard *heard);
 /* Waits until the connection's callbacks have been told all changes so far. */
 void callbacks_settle(struct chubby *cell);

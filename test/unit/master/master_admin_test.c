@@ -138,7 +138,7 @@ static void pages_of_large_locks(void **state)
 	world_new(&w);
 	cell_apply(w.cell, &e, &o);
 	s = o.result.session;
-	for (char name = 'a'; name <= 'f'; name++) {
+	for (int name = 'a'; name <= 'f'; name++) {
 		char path[] = {'/', name, 0};
 
 		e = (struct entry){.kind = ENTRY_NODE_CREATE, .session = s};
