@@ -379,7 +379,8 @@ static void look_at_distance(const struct diagnosis *p, struct findings *f)
 		find(f, VERDICT_OK, "distance", NULL,
 		     "round trips between the replicas take up to %.*f ms", digits, longest_ms);
 	if (a != NULL) {
-		advice = mem_format("set lease-ms = %" PRId64 " on all replicas, and restart one after "
+		advice = mem_format("set lease-ms = %" PRId64
+				    " on all replicas, and restart one after "
 				    "the other: see \"Replicas far apart\" in docs/operations.md",
 				    a->reply.status.lease_needed_ns / NS_PER_MS);
 		find(f, VERDICT_WRONG, "distance", advice,

@@ -94,8 +94,9 @@ const struct asked *status_too_far(const struct asked asked[], uint32_t count)
 	const struct asked *found = NULL;
 
 	for (uint32_t i = 0; i < count; i++) {
-		if (asked[i].answered && asked[i].reply.status.lease_needed_ns >
-			(found != NULL ? found->reply.status.lease_needed_ns : 0))
+		if (asked[i].answered &&
+		    asked[i].reply.status.lease_needed_ns >
+			    (found != NULL ? found->reply.status.lease_needed_ns : 0))
 			found = &asked[i];
 	}
 	return found;

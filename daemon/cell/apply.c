@@ -30,9 +30,12 @@ struct entry_rule {
 
 static enum error apply_epoch(struct cell *c, const struct entry *e, struct result *r)
 {
+	const struct revision least = cell_revision_at(c, e->epoch.clock_unix_ms);
+	const uint64_t skipped = least.n > c->meta.revision.n ? least.n - c->meta.revision.n : 0;
 	struct effect *f;
 
 	(void)r;
+	c->meta.revision.n += skipped;
 	c->meta.epoch.n++;
 	c->meta.master = e->epoch.master;
 	c->meta.master_ballot = e->epoch.ballot;
@@ -40,6 +43,7 @@ static enum error apply_epoch(struct cell *c, const struct entry *e, struct resu
 		c->meta.epoch_began = c->meta.revision;
 	f = effect_add(c, EFFECT_EPOCH);
 	f->revision = c->meta.revision;
+	f->skipped = skipped;
 	return ERROR_OK;
 }
 

@@ -92,6 +92,8 @@ struct cell *cell_new(const struct cell_genesis *genesis)
 	c->meta.wall_unix_ms = genesis->wall_unix_ms;
 	c->meta.revision.n = GENESIS_REVISION;
 	c->meta.format = genesis->format;
+	if (genesis->format >= CELL_FORMAT_CLOCK)
+		c->meta.first_revision = c->meta.revision;
 
 	root = node_entry_new(GENESIS_REVISION, bytes_of_text("/"));
 	root->node.kind = NODE_DIRECTORY;
@@ -159,6 +161,7 @@ void cell_free(struct cell *c)
 	owned_free(&c->meta.name);
 	owned_free(&c->meta.cache.names);
 	owned_free(&c->meta.members);
+	owned_free(&c->meta.lineage);
 	history_free(c->history);
 	free(c->index);
 	free(c->ring);
@@ -187,10 +190,20 @@ void cell_set_members(struct cell *c, struct bytes members)
 	meta_touch(c);
 }
 
+void cell_set_lineage(struct cell *c, struct bytes lineage)
+{
+	CHECK(lineage.size <= CELL_LINEAGE_MAX_BYTES);
+	owned_free(&c->meta.lineage);
+	c->meta.lineage = owned_copy(lineage);
+	meta_touch(c);
+}
+
 void cell_raise_format(struct cell *c, uint32_t format)
 {
 	if (format <= c->meta.format)
 		return;
+	if (format >= CELL_FORMAT_CLOCK && c->meta.format < CELL_FORMAT_CLOCK)
+		c->meta.first_revision = c->meta.revision;
 	c->meta.format = format;
 	meta_touch(c);
 }

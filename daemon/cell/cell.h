@@ -71,6 +71,9 @@
 #define CELL_FORMAT_NO_LAST_GRANT 6
 #define CELL_FORMAT_EPOCH_BEGAN 6
 #define CELL_FORMAT_ORDER 6 /* an entry names the entry of its session that it must follow */
+#define CELL_FORMAT_LINEAGE 6
+#define CELL_FORMAT_CLOCK 6 /* an epoch raises the revision by the clock */
+#define CELL_LINEAGE_MAX_BYTES ((size_t)8 << 10)
 #define CELL_CACHE_LEASE_MAX_NS (60 * NS_PER_S)
 #define CELL_CACHED_NAMES_BYTES 128
 #define CELL_NUMBER_DIGITS 20     /* of a numbered node */
@@ -195,6 +198,8 @@ struct entry {
 		struct {
 			struct replica_id master;
 			struct ballot ballot; /* lets the master recognise its own entry */
+			/* A time that two clocks have reached, for cell_revision_at(); 0: none. */
+			int64_t clock_unix_ms;
 		} epoch;
 		struct {
 			struct bytes principal;
@@ -338,7 +343,8 @@ struct node {
 	struct bytes path; /* owned */
 	enum node_kind kind;
 	bool ephemeral;
-	/* Its waiters and keepers are still to be removed. Only its row shows it; no lookup does. */
+	/* Its waiters and keepers are still to be removed. Only its row shows it; no lookup
+	 * does. */
 	bool deleted;
 	struct bytes contents;        /* owned; empty for directories */
 	uint64_t contents_generation; /* revision of the last write; files only */
@@ -484,6 +490,11 @@ struct cell_meta {
 	/* Revision at which the epoch began; 0: not known. The cell has had each revision since
 	 * then. Before it, some may have been skipped. */
 	struct revision epoch_began;
+	/* The revision with which the cell began, or at which it got CELL_FORMAT_CLOCK; else 0. No
+	 * part of the digest. */
+	struct revision first_revision;
+	/* Owned; written by the engine (engine/lineage.h). No part of the digest. */
+	struct bytes lineage;
 };
 
 /* ---- effects ------------------------------------------------------------------------------- */
@@ -526,6 +537,7 @@ struct effect {
 	int64_t delay_ns;
 	int64_t waited_ms; /* GRANTED: time in the queue, by the display clock */
 	struct revision revision;
+	uint64_t skipped; /* EPOCH: so many revisions before `revision` were left out */
 };
 
 struct outcome {
@@ -567,8 +579,15 @@ void cell_become_successor(struct cell *c, const struct cell_genesis *genesis,
 /* Does what cell_new() does, for a cell that may take the place of another one: its revisions, and
  * with them its session numbers and fencing tokens, begin at the time in `genesis`. */
 struct cell *cell_new_by_clock(const struct cell_genesis *genesis);
+/*
+ * Returns the least revision of an epoch that begins at that time. If all disks go back to an
+ * earlier state, the next epoch so begins above every token that the cell has forgotten. It is
+ * halfway between the cell's first revision and that of a cell that is made at that time. The other
+ * half lets a successor begin above it, although its clock is behind by half of this cell's age.
+ */
+struct revision cell_revision_at(const struct cell *c, int64_t unix_ms);
 
-/* Applies the entry at the next revision (a MULTI may take several; genesis is revision 1). It
+/* Applies the entry at the next revision (a MULTI or an EPOCH may take several; genesis is 1). It
  * never fails: a refused request is a result. An entry that makes no sense, which a decoder let
  * pass, is MALFORMED and changes nothing but the revision. `ret_outcome` is borrowed until the next
  * call. */
@@ -586,6 +605,8 @@ const struct cell_meta *cell_meta(const struct cell *c);
 /* Sets the members, which are copied; at most CELL_MEMBERS_MAX_BYTES. Every replica sets the same
  * ones after the same entry. */
 void cell_set_members(struct cell *c, struct bytes members);
+/* Sets the lineage in the same way; at most CELL_LINEAGE_MAX_BYTES. */
+void cell_set_lineage(struct cell *c, struct bytes lineage);
 /* Raises the format, if it is lower. Every replica does so after the same entry. */
 void cell_raise_format(struct cell *c, uint32_t format);
 struct digest cell_digest(const struct cell *c);

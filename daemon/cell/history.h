@@ -11,8 +11,8 @@
  * cost a busy lock two statements of SQLite for each release. Only the last page of a path grows,
  * and pages are removed as a whole.
  *
- * All pages stand in one list, in the order of their last holds. So the page that is too old next is
- * the first one of that list, and it is also the first one of its path.
+ * All pages stand in one list, in the order of their last holds. So the page that is too old next
+ * is the first one of that list, and it is also the first one of its path.
  */
 #ifndef CHUBBY_CELL_HISTORY_H
 #define CHUBBY_CELL_HISTORY_H

@@ -24,12 +24,14 @@ static enum error load_meta(struct cell *c, const struct cell_meta *m)
 {
 	if (m == NULL || c->meta.revision.n != 0 || m->revision.n == 0 ||
 	    m->revision.n > REVISION_MAX || m->epoch_began.n > m->revision.n ||
-	    !cache_terms_are_sound(&m->cache) || !history_meta_is_sound(m))
+	    m->first_revision.n > m->revision.n || !cache_terms_are_sound(&m->cache) ||
+	    !history_meta_is_sound(m))
 		return ERROR_STORAGE_CORRUPT;
 	c->meta = *m;
 	c->meta.cache.names = owned_copy(m->cache.names);
 	c->meta.name = owned_copy(m->name);
 	c->meta.members = owned_copy(m->members);
+	c->meta.lineage = owned_copy(m->lineage);
 	return ERROR_OK;
 }
 

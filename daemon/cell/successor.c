@@ -82,8 +82,9 @@ void cell_become_successor(struct cell *c, const struct cell_genesis *genesis,
 	m->cell_id_low = genesis->cell_id_low;
 	owned_free(&m->name);
 	m->name = owned_copy(genesis->name);
-	/* The members of the earlier cell are no members of this one. */
+	/* The members of the earlier cell are no members of this one, and its slots no slots. */
 	owned_free(&m->members);
+	owned_free(&m->lineage);
 	cell_raise_format(c, genesis->format);
 	memcpy(m->handle_key, genesis->handle_key, sizeof(m->handle_key));
 	if (genesis->wall_unix_ms > m->wall_unix_ms)
@@ -96,6 +97,8 @@ void cell_become_successor(struct cell *c, const struct cell_genesis *genesis,
 		m->revision = revision;
 	if (epoch.n > m->epoch.n)
 		m->epoch = epoch;
+	if (m->format >= CELL_FORMAT_CLOCK)
+		m->first_revision = m->revision;
 	m->epoch_began.n = 0;
 	m->master.n = 0;
 	m->master_ballot = BALLOT_NONE;
@@ -103,16 +106,31 @@ void cell_become_successor(struct cell *c, const struct cell_genesis *genesis,
 	digest_remember(c);
 }
 
+/* Returns the numbers that are reserved up to that time, at so many a second. */
+static uint64_t numbers_until(int64_t unix_ms, uint64_t per_s)
+{
+	const uint64_t last_ms = CELL_REVISION_START_MAX / CELL_REVISIONS_PER_S * 1000;
+	uint64_t ms = unix_ms > 0 ? (uint64_t)unix_ms : 0;
+
+	/* The product stays below 2^63: last_ms has 43 bits. */
+	return (ms < last_ms ? ms : last_ms) * per_s / 1000;
+}
+
 struct cell *cell_new_by_clock(const struct cell_genesis *genesis)
 {
-	uint64_t now_ms = genesis->wall_unix_ms > 0 ? (uint64_t)genesis->wall_unix_ms : 0;
-	const uint64_t last_ms = CELL_REVISION_START_MAX / CELL_REVISIONS_PER_S * 1000;
+	const int64_t now_ms = genesis->wall_unix_ms;
 	struct cell *c = cell_new(genesis);
 
-	if (now_ms > last_ms)
-		now_ms = last_ms;
-	/* The product stays below 2^63: last_ms has 43 bits. */
-	cell_become_successor(c, genesis, (struct revision){now_ms * CELL_REVISIONS_PER_S / 1000},
-			      (struct epoch){now_ms * CELL_EPOCHS_PER_S / 1000});
+	cell_become_successor(c, genesis,
+			      (struct revision){numbers_until(now_ms, CELL_REVISIONS_PER_S)},
+			      (struct epoch){numbers_until(now_ms, CELL_EPOCHS_PER_S)});
 	return c;
+}
+
+struct revision cell_revision_at(const struct cell *c, int64_t unix_ms)
+{
+	if (c->meta.format < CELL_FORMAT_CLOCK)
+		return (struct revision){0};
+	return (struct revision){
+		(c->meta.first_revision.n + numbers_until(unix_ms, CELL_REVISIONS_PER_S)) / 2};
 }

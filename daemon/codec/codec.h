@@ -34,6 +34,14 @@ struct codec_hello {
 	struct bytes peer_address;
 };
 
+/* Where a replica's state stands in its history (engine/lineage.h). All zero: not told. */
+struct codec_position {
+	struct slot applied;
+	struct slot mark;               /* newest marked slot */
+	uint64_t checksum;              /* of the value in that slot */
+	struct incarnation incarnation; /* of its disk */
+};
+
 struct codec_gossip {
 	uint64_t revision;
 	uint64_t chosen;
@@ -49,7 +57,8 @@ struct codec_gossip {
 	uint64_t contradiction;         /* slot for which it found two chosen values; 0: none */
 	struct incarnation incarnation; /* incarnation of its disk, if it found such a slot */
 	int64_t sent_ns, echo_ns;       /* see engine/distance.h; 0: not told */
-	int64_t wall_unix_ms;           /* its own wall clock; 0: not told */
+	struct codec_position position;
+	int64_t wall_unix_ms; /* its wall clock; 0: not told */
 };
 
 /* The chosen log for a peer that is behind. The owner of the struct holds a reference to each
@@ -69,8 +78,9 @@ struct codec_learn {
 struct codec_snapshot_request {
 	uint64_t id;
 	uint64_t offset;
-	struct slot above;   /* a state up to this slot is of no use */
-	uint32_t size_bytes; /* of the piece; 0: CODEC_SNAPSHOT_CHUNK_BYTES */
+	struct slot above;              /* a state up to this slot is of no use */
+	uint32_t size_bytes;            /* of the piece; 0: CODEC_SNAPSHOT_CHUNK_BYTES */
+	struct codec_position position; /* of the state that the snapshot is to replace */
 };
 
 /* One piece of a snapshot, which is an SQLite image. The codec makes and verifies its checksum. */

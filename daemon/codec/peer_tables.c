@@ -58,6 +58,7 @@ static const struct field message_rows[] = {
 	MESSAGES_INLINE(PaxosMessage, seen, message_wire, message.seen, message.seen_count,
 			&codec_seen),
 	FIXED64(PaxosMessage, checksum, message_wire, message.checksum),
+	I64(PaxosMessage, wall_unix_ms, message_wire, message.wall_unix_ms),
 };
 const struct fields codec_message = FIELDS(message_rows);
 
@@ -74,6 +75,15 @@ static const struct field hello_rows[] = {
 	TEXT(Hello, peer_address, codec_hello, peer_address, WIRE_ADDRESS_MAX_BYTES),
 };
 const struct fields codec_hello_fields = FIELDS(hello_rows);
+
+static const struct field position_rows[] = {
+	U64(Position, applied_slot, codec_position, applied),
+	U64(Position, mark_slot, codec_position, mark),
+	FIXED64(Position, mark_checksum, codec_position, checksum),
+	FIXED64(Position, incarnation_high, codec_position, incarnation.high),
+	FIXED64(Position, incarnation_low, codec_position, incarnation.low),
+};
+static const struct fields position_fields = FIELDS(position_rows);
 
 static const struct field gossip_rows[] = {
 	U64(Gossip, revision, codec_gossip, revision),
@@ -93,6 +103,7 @@ static const struct field gossip_rows[] = {
 	I64(Gossip, sent_ns, codec_gossip, sent_ns),
 	I64(Gossip, echo_ns, codec_gossip, echo_ns),
 	I64(Gossip, wall_unix_ms, codec_gossip, wall_unix_ms),
+	MESSAGE(Gossip, position, codec_gossip, position, &position_fields),
 };
 const struct fields codec_gossip_fields = FIELDS(gossip_rows);
 
@@ -109,6 +120,7 @@ static const struct field snapshot_request_rows[] = {
 	U64(SnapshotRequest, offset, codec_snapshot_request, offset),
 	U64(SnapshotRequest, above_slot, codec_snapshot_request, above),
 	U32(SnapshotRequest, size_bytes, codec_snapshot_request, size_bytes),
+	MESSAGE(SnapshotRequest, position, codec_snapshot_request, position, &position_fields),
 };
 const struct fields codec_snapshot_request_fields = FIELDS(snapshot_request_rows);
 

@@ -30,6 +30,7 @@ static const struct fields empty_fields = {0};
 static const struct field epoch_rows[] = {
 	U32(EpochBody, master, entry, epoch.master),
 	MESSAGE(EpochBody, ballot, entry, epoch.ballot, &codec_ballot),
+	I64(EpochBody, clock_unix_ms, entry, epoch.clock_unix_ms),
 };
 static const struct fields epoch_fields = FIELDS(epoch_rows);
 

@@ -33,6 +33,8 @@ static const struct field meta_rows[] = {
 	I64(MetaRow, history_began_unix_ms, meta_wire, meta.history.began_unix_ms),
 	I64(MetaRow, history_forgotten_unix_ms, meta_wire, meta.history.forgotten_unix_ms),
 	U64(MetaRow, epoch_began, meta_wire, meta.epoch_began),
+	BYTES(MetaRow, lineage, meta_wire, meta.lineage, CELL_LINEAGE_MAX_BYTES),
+	U64(MetaRow, first_revision, meta_wire, meta.first_revision),
 };
 
 static const struct field keeper_rows[] = {

@@ -11,7 +11,10 @@
  * the slots that it applied in the last two seconds, the one whose number can be halved most often.
  * However fast the log grows, all replicas choose the same number at some moment. A replica that
  * applied nothing in that time takes its newest slot.
+ *
+ * States may also differ because the logs did: lineage.h tells that, and then the cell stops.
  */
+#include "engine/lineage.h"
 #include "engine_internal.h"
 
 #include <stdio.h>
@@ -61,10 +64,34 @@ static const struct checkpoint *checkpoint_before(const struct checkpoints *c, u
 
 /* ---- what this replica tells ---------------------------------------------------------------- */
 
-void consistency_applied(struct engine *e)
+static void lineage_mark(struct engine *e, const struct value *value)
 {
-	if (!e->stateless)
-		checkpoint_keep(&e->checkpoints, e->applied, cell_digest(e->cell));
+	struct buffer lineage;
+
+	buffer_init(&lineage, CELL_LINEAGE_MAX_BYTES);
+	lineage_add(cell_meta(e->cell)->lineage, e->applied, value_checksum(value), &lineage);
+	cell_set_lineage(e->cell, buffer_view(&lineage));
+	buffer_release(&lineage);
+}
+
+void consistency_applied(struct engine *e, const struct value *value, bool began_epoch)
+{
+	if (e->stateless)
+		return;
+	if (cell_meta(e->cell)->format >= CELL_FORMAT_LINEAGE &&
+	    (began_epoch || codec_change_format(value) != 0))
+		lineage_mark(e, value);
+	checkpoint_keep(&e->checkpoints, e->applied, cell_digest(e->cell));
+}
+
+struct codec_position consistency_position(const struct engine *e)
+{
+	struct codec_position position = {0};
+
+	if (!e->stateless && !e->diverged)
+		position = lineage_position(cell_meta(e->cell)->lineage, e->applied);
+	position.incarnation = engine_incarnation(e);
+	return position;
 }
 
 /* Returns the checkpoint above `since` whose slot has the highest level. */
@@ -88,9 +115,10 @@ void consistency_tell(struct engine *e, struct codec_gossip *g)
 	e->told_applied[TOLD_APPLIED - 1] = e->applied;
 	chosen = checkpoint_chosen(&e->checkpoints, since);
 	if (chosen == NULL) {
-		consistency_applied(e);
+		checkpoint_keep(&e->checkpoints, e->applied, cell_digest(e->cell));
 		chosen = checkpoint_at(&e->checkpoints, e->applied);
 	}
+	g->position = consistency_position(e);
 	g->digest_slot = chosen->slot.n;
 	g->digest_high = chosen->digest.high;
 	g->digest_low = chosen->digest.low;
@@ -104,6 +132,18 @@ void consistency_heard(struct engine_peer *p, const struct codec_gossip *g)
 }
 
 /* ---- what follows from it ------------------------------------------------------------------- */
+
+void consistency_compare_history(struct engine *e, int64_t now_ns, const struct engine_peer *p,
+				 const struct codec_position *position)
+{
+	struct slot slot = lineage_contradiction(cell_meta(e->cell)->lineage, e->applied, position);
+	const struct engine_member *m = member_list_find(&e->member_list, p->replica);
+
+	/* A disk that was removed or replaced tells nothing of this cell. */
+	if (slot.n != 0 && engine_memory_is_good(e) && m != NULL &&
+	    incarnation_equal(m->incarnation, position->incarnation))
+		paxos_contradict(e->paxos, now_ns, p->replica, slot);
+}
 
 static const struct checkpoints *checkpoints_of(const struct engine *e, struct replica_id replica)
 {
@@ -199,7 +239,9 @@ void consistency_check(struct engine *e, int64_t now_ns)
 	const struct checkpoint *own = NULL;
 	struct difference difference = {0};
 
-	if (e->diverged || e->stateless || e->storage_failed)
+	/* With two histories no state is wrong: the operator needs each of them. */
+	if (e->diverged || e->stateless || e->storage_failed ||
+	    paxos_contradiction(e->paxos).n != 0)
 		return;
 	/* The loop goes from the newest slot down to the first one for which a majority agrees:
 	 * that one settles all slots before it. */

@@ -41,7 +41,7 @@
 
 struct engine_time {
 	int64_t now_ns;       /* the host's clock, which NTP does not steer */
-	int64_t wall_unix_ms; /* for display */
+	int64_t wall_unix_ms; /* for display, and for the first revision of an epoch */
 };
 
 struct engine_member {

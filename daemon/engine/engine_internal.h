@@ -6,6 +6,8 @@
  *   peers.c          frames and gossip of peers; the log for peers that are behind
  *   snapshot.c       the state for peers whose missing log is trimmed
  *   status.c         the answer to `chubby status`
+ *   lineage.c        compares their histories
+ *   epoch_clock.c    the time by which a new epoch raises the revision
  *   distance.c       the round trip to a peer
  *   notice.c         problems that a person should look at
  *   consistency.c    compares the states of the replicas
@@ -54,6 +56,7 @@ struct engine_peer {
 	bool told;             /* `gossip` came on this connection */
 	bool gone;             /* gone for ever, as an operator said who finishes an upgrade */
 	int64_t heard_ns;      /* last frame; 0: never */
+	int64_t wall_unix_ms;  /* what its wall clock showed last; 0: not told */
 	/* When it was last admitted again by itself, with a new disk; 0: never. */
 	int64_t readmitted_ns;
 	struct codec_gossip gossip; /* its texts are empty: they are below */
@@ -92,6 +95,7 @@ struct refusal {
 struct chosen_queue {
 	uint32_t count, next, capacity;
 	struct paxos_accepted *slots; /* owned; from `next` on with one reference each */
+	bool began_epoch;             /* a command of `next` that is applied began an epoch */
 	size_t cursor;                /* position in the value of `next`; 0: not begun */
 	struct value *done;           /* owned; applied, and part of the current output */
 };
@@ -270,13 +274,21 @@ void engine_serve_log(struct engine *e, const struct paxos_serve *serve);
 
 /* ---- consistency.c */
 /* Tells that a whole slot is applied. */
-void consistency_applied(struct engine *e);
+void consistency_applied(struct engine *e, const struct value *value, bool began_epoch);
+struct codec_position consistency_position(const struct engine *e);
+/* Stops this replica, and with it the cell, if that peer's state comes from another history. */
+void consistency_compare_history(struct engine *e, int64_t now_ns, const struct engine_peer *p,
+				 const struct codec_position *position);
 void consistency_tell(struct engine *e, struct codec_gossip *g);
 void consistency_heard(struct engine_peer *p, const struct codec_gossip *g);
 /* Compares the digests that all replicas have told. */
 void consistency_check(struct engine *e, int64_t now_ns);
 /* Returns false if too many voters have older versions, which do not tell their digests. */
 bool consistency_is_known(const struct engine *e);
+
+/* ---- epoch_clock.c */
+/* Returns the time for the entry that begins an epoch; 0: the entry gets none. */
+int64_t epoch_clock_unix_ms(const struct engine *e, int64_t own_unix_ms);
 
 /* ---- notice.c */
 /* Updates the notice from what the others say of themselves. */
@@ -285,7 +297,7 @@ void notice_update(struct engine *e, int64_t now_ns);
 /* ---- snapshot.c */
 /* Fetches a snapshot, since paxos finds that nothing else helps. */
 void snapshot_wanted(struct engine *e, int64_t now_ns, struct replica_id from);
-void snapshot_asked(struct engine *e, struct engine_peer *p,
+void snapshot_asked(struct engine *e, int64_t now_ns, struct engine_peer *p,
 		    const struct codec_snapshot_request *q);
 void snapshot_piece(struct engine *e, int64_t now_ns, struct replica_id from,
 		    const struct codec_snapshot *s);

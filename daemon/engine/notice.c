@@ -31,7 +31,8 @@ static uint32_t count_lost(const struct engine *e, uint32_t *ret_voters)
 }
 
 /* Returns the round trip to the peer if it votes and answers; otherwise 0. */
-static int64_t voter_round_trip_ns(const struct engine *e, const struct engine_peer *p, int64_t now_ns)
+static int64_t voter_round_trip_ns(const struct engine *e, const struct engine_peer *p,
+				   int64_t now_ns)
 {
 	const struct engine_member *m = member_list_find(&e->member_list, p->replica);
 
@@ -79,12 +80,13 @@ static void distance_check(struct engine *e, int64_t now_ns)
 		return;
 	}
 	e->lease_needed_ns = distance_lease_ns(round_trip_ns, e->config.heartbeat_ns);
-	(void)snprintf(e->too_far, sizeof(e->too_far),
-		       "the round trip to replica %u takes %lld ms, which is too long for lease-ms = "
-		       "%lld: set lease-ms = %lld on all replicas",
-		       p->replica.n, (long long)(round_trip_ns / NS_PER_MS),
-		       (long long)(e->config.lease_ns / NS_PER_MS),
-		       (long long)(e->lease_needed_ns / NS_PER_MS));
+	(void)snprintf(
+		e->too_far, sizeof(e->too_far),
+		"the round trip to replica %u takes %lld ms, which is too long for lease-ms = "
+		"%lld: set lease-ms = %lld on all replicas",
+		p->replica.n, (long long)(round_trip_ns / NS_PER_MS),
+		(long long)(e->config.lease_ns / NS_PER_MS),
+		(long long)(e->lease_needed_ns / NS_PER_MS));
 	if (!was_too_far)
 		engine_note(e, ENGINE_WARNING, "%s", e->too_far);
 }

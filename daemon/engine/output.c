@@ -190,6 +190,7 @@ static void command_apply(struct engine *e, struct engine_time at, struct bytes 
 			    "a command of the log cannot be decoded; it has no effect");
 	}
 	cell_apply(e->cell, entry, outcome);
+	e->chosen.began_epoch = e->chosen.began_epoch || entry->kind == ENTRY_EPOCH;
 	e->out.applied.entry = entry;
 	e->out.applied.outcome = outcome;
 	if (e->paxos == NULL)
@@ -220,7 +221,8 @@ static bool chosen_apply(struct engine *e, struct engine_time at)
 	e->applied = a->slot;
 	e->moved = true;
 	members_applied(e, a->slot, a->value);
-	consistency_applied(e);
+	consistency_applied(e, a->value, q->began_epoch);
+	q->began_epoch = false;
 	q->cursor = 0;
 	q->done = a->value;
 	q->next++;
@@ -304,6 +306,7 @@ static void mastership_won(struct engine *e, struct engine_time at)
 		.epoch = {.master = e->config.self, .ballot = paxos_ballot(e->paxos)},
 	};
 
+	entry.epoch.clock_unix_ms = epoch_clock_unix_ms(e, at.wall_unix_ms);
 	e->elected = false;
 	if (e->resigned || paxos_role(e->paxos) != PAXOS_MASTER)
 		return;

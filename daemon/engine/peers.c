@@ -197,9 +197,11 @@ static void gossip_heard(struct engine *e, struct engine_time at, struct engine_
 	const struct engine_member *m = member_list_find(&e->member_list, p->replica);
 	struct address a;
 
+	consistency_compare_history(e, at.now_ns, p, &g->position);
 	paxos_peer_knows(e->paxos, at.now_ns, p->replica, (struct slot){g->chosen});
 	p->gossip = *g;
 	p->told = true;
+	p->wall_unix_ms = g->wall_unix_ms;
 	distance_heard(&p->distance, e->started_ns, at.now_ns, g);
 	round_trip_update(e);
 	wall_clock_heard(e, at.now_ns, p);
@@ -227,13 +229,20 @@ void engine_peer_frame(struct engine *e, struct engine_time at, struct replica_i
 	if (p == NULL)
 		return;
 	p->heard_ns = at.now_ns;
-	for (uint32_t i = 0; i < frame->message_count; i++)
-		paxos_step(e->paxos, at.now_ns, from, &frame->messages[i]);
+	for (uint32_t i = 0; i < frame->message_count; i++) {
+		const struct paxos_message *m = &frame->messages[i];
+
+		if (m->kind == PAXOS_PREPARE)
+			paxos_set_wall_clock(e->paxos, at.wall_unix_ms);
+		if (m->kind == PAXOS_PROMISE)
+			p->wall_unix_ms = m->wall_unix_ms;
+		paxos_step(e->paxos, at.now_ns, from, m);
+	}
 	if (frame->has_learn)
 		paxos_learned(e->paxos, at.now_ns, from, frame->learn.entries,
 			      frame->learn.entry_count, frame->learn.chosen, frame->learn.trimmed);
 	if (frame->has_snapshot_request)
-		snapshot_asked(e, p, &frame->snapshot_request);
+		snapshot_asked(e, at.now_ns, p, &frame->snapshot_request);
 	if (frame->has_snapshot)
 		snapshot_piece(e, at.now_ns, from, &frame->snapshot);
 	if (frame->has_gossip)

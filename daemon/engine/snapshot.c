@@ -44,8 +44,11 @@ static size_t piece_bytes_of(const struct codec_snapshot_request *q)
 							      : CODEC_SNAPSHOT_CHUNK_MAX_BYTES;
 }
 
-void snapshot_asked(struct engine *e, struct engine_peer *p, const struct codec_snapshot_request *q)
+void snapshot_asked(struct engine *e, int64_t now_ns, struct engine_peer *p,
+		    const struct codec_snapshot_request *q)
 {
+	/* The snapshot would wipe out the last trace of the peer's history. */
+	consistency_compare_history(e, now_ns, p, &q->position);
 	/* A read is under way already. The peer asks again, or asks another replica. */
 	if (p->snapshot_reading || !engine_memory_is_good(e))
 		return;
@@ -107,6 +110,7 @@ static void ask(struct engine *e, int64_t now_ns)
 			.offset = f->size_bytes,
 			.above = needed_above(e),
 			.size_bytes = f->piece_bytes,
+			.position = consistency_position(e),
 		};
 	f->asked_ns = now_ns;
 	f->ask_at_ns = now_ns + ASK_AGAIN_NS + PAXOS_BULK_ROUND_TRIPS / 2 * e->round_trip_ns;

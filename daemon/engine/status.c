@@ -76,7 +76,8 @@ static void peer_status(const struct engine_peer *p, int64_t now_ns, struct wire
 	if (!engine_peer_is_alive(p, now_ns))
 		return;
 	s->state = (enum wire_replica_state)p->gossip.state;
-	s->round_trip_us = (uint64_t)(distance_round_trip_ns(&p->distance) + NS_PER_US - 1) / NS_PER_US;
+	s->round_trip_us = (uint64_t)(distance_round_trip_ns(&p->distance) + NS_PER_US - 1) /
+			   NS_PER_US;
 }
 
 /* Returns how many more replicas may fail before there is no majority, counting only those that

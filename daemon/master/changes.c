@@ -82,8 +82,21 @@ void changes_add(struct changes *c, const struct change *change)
 	c->path_bytes += change->path.size;
 }
 
+void changes_skip(struct changes *c, uint64_t first, uint64_t end)
+{
+	struct changes_gap *oldest = &c->gaps[c->gap_count++ % CHANGES_GAPS_MAX];
+
+	if (c->own_since < oldest->end)
+		c->own_since = oldest->end;
+	*oldest = (struct changes_gap){first, end};
+}
+
 bool changes_had_revision(const struct changes *c, uint64_t revision)
 {
+	for (uint32_t i = 0; i < c->gap_count && i < CHANGES_GAPS_MAX; i++) {
+		if (revision >= c->gaps[i].first && revision < c->gaps[i].end)
+			return false;
+	}
 	return revision >= c->own_since;
 }
 

@@ -12,6 +12,7 @@
 
 #include <stdbool.h>
 
+#define CHANGES_GAPS_MAX 32u
 #define CHANGES_PATHS_MAX_BYTES ((size_t)8 << 20)
 
 enum change_kind {
@@ -43,6 +44,11 @@ struct changes {
 	uint64_t since;       /* revision; all changes of nodes above it are there */
 	uint64_t locks_since; /* likewise for changes of locks; UINT64_MAX: none are noted */
 	uint64_t own_since;   /* revision; see changes_had_revision() */
+	/* The latest ranges of revisions that an epoch has skipped; a ring. */
+	struct changes_gap {
+		uint64_t first, end;
+	} gaps[CHANGES_GAPS_MAX];
+	uint32_t gap_count;
 };
 
 /* Begins at that revision of the cell, which has had all revisions from `own_since` up to it. Keeps
@@ -51,6 +57,8 @@ void changes_init(struct changes *c, uint64_t own_since, uint64_t revision, uint
 void changes_release(struct changes *c);
 /* Adds a change, whose path is copied. The oldest ones make room. */
 void changes_add(struct changes *c, const struct change *change);
+/* Notes that the cell never had the revisions from `first` up to `end`, which it has now. */
+void changes_skip(struct changes *c, uint64_t first, uint64_t end);
 const struct change *change_at(const struct changes *c, uint64_t number);
 /* Returns whether the cell is known to have had a revision that is not above its present one. A
  * client that names another one may have seen a past that this cell never had: that of the cell

@@ -322,6 +322,8 @@ void watches_applied(struct master *m, const struct entry *e, const struct outco
 			note(m, CHANGE_DELETED, f->instance, f->parent, f->path);
 		else if (f->kind == EFFECT_GRANTED && locks && f->grant.revision.n == f->token.n)
 			note_granted(m, f);
+		else if (f->kind == EFFECT_EPOCH && f->skipped > 0)
+			changes_skip(&m->changes, f->revision.n - f->skipped, f->revision.n);
 	}
 	if (!locks || o->repeated)
 		return;

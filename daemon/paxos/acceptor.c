@@ -77,6 +77,7 @@ static struct paxos_message *tail_part(struct paxos *p, uint32_t to, uint64_t af
 	part->promised = p->durable.promised;
 	part->granted = like->granted;
 	part->sequence = like->sequence;
+	part->wall_unix_ms = like->wall_unix_ms;
 	part->trimmed = p->durable.trimmed;
 	part->slot = first;
 	return part;
@@ -118,6 +119,7 @@ static void acceptor_send_promise(struct paxos *p, uint32_t from, const struct p
 	struct paxos_message promise = {
 		.kind = PAXOS_PROMISE,
 		.ballot = m->ballot,
+		.wall_unix_ms = p->wall_unix_ms,
 	};
 
 	CHECK(ballot_equal(m->ballot, p->durable.promised));

@@ -9,13 +9,13 @@
  * would be used a second time, and nothing would show it.
  *
  * So a replica remembers the newest value that it knows as chosen. It compares that value with the
- * checksum in the master's heartbeats, and with the log of each peer that it learns from. Where they
- * differ, the replica stops, and tells the others, which stop as well. An operator decides which
- * history goes on. The engine compares whole states in the same way (engine/lineage.h).
+ * checksum in the master's heartbeats, and with the log of each peer that it learns from. Where
+ * they differ, the replica stops, and tells the others, which stop as well. An operator decides
+ * which history goes on. The engine compares whole states in the same way (engine/lineage.h).
  *
  * An ACCEPT with another value proves nothing, whatever its ballot: its sender may have lost, and
- * this replica does not know which ballot chose its own value. The proof comes when the watermark of
- * that sender's ballot covers the slot. test/model/verdict.c checks these rules.
+ * this replica does not know which ballot chose its own value. The proof comes when the watermark
+ * of that sender's ballot covers the slot. test/model/verdict.c checks these rules.
  */
 #include "paxos_internal.h"
 
@@ -84,6 +84,13 @@ bool contradiction_in_watermark(struct paxos *p, uint32_t from, const struct pax
 	return m->checksum != 0 && p->newest.value != NULL && m->chosen.n == p->newest.slot.n &&
 	       m->checksum != value_checksum(p->newest.value) &&
 	       (newest_is_damaged(p) || report_contradiction(p, member_id(p, from), m->chosen));
+}
+
+void paxos_contradict(struct paxos *p, int64_t now_ns, struct replica_id peer, struct slot slot)
+{
+	p->now_ns = now_ns;
+	if (p->role != PAXOS_LOST && !p->storage_failed)
+		(void)report_contradiction(p, peer, slot);
 }
 
 struct slot paxos_contradiction(const struct paxos *p)

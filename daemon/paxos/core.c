@@ -102,6 +102,11 @@ void paxos_set_round_trip(struct paxos *p, int64_t round_trip_ns)
 	p->round_trip_ns = time_earlier(round_trip_ns, p->config.lease_ns);
 }
 
+void paxos_set_wall_clock(struct paxos *p, int64_t wall_unix_ms)
+{
+	p->wall_unix_ms = wall_unix_ms;
+}
+
 int64_t paxos_after(const struct paxos *p, int64_t timeout_ns, int round_trips)
 {
 	return p->now_ns + timeout_ns + round_trips * p->round_trip_ns;

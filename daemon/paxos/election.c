@@ -6,9 +6,9 @@
  *      '----refused, or no majority in time-'
  *
  * The probe keeps flapping and half-deaf replicas from deposing a master that works: they never
- * get a yes while a lease runs, and without a majority of yes no ballot is raised. A candidate probes
- * about once a heartbeat, which is sooner than a distant replica can answer. So a yes counts for
- * the time of a lease from the sending of its probe, unless a later answer takes it back.
+ * get a yes while a lease runs, and without a majority of yes no ballot is raised. A candidate
+ * probes about once a heartbeat, which is sooner than a distant replica can answer. So a yes counts
+ * for the time of a lease from the sending of its probe, unless a later answer takes it back.
  */
 #include "paxos_internal.h"
 

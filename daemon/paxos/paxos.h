@@ -204,7 +204,8 @@ struct paxos_message {
 	/* HEARTBEAT, ACCEPT, PROBE: the time of sending, which the answer repeats;
 	 * CHALLENGE…VERDICT: nonce. */
 	uint64_t sequence;
-	uint32_t part;     /* PROMISE: number of this part, from 0 */
+	int64_t wall_unix_ms; /* PROMISE: see paxos_set_wall_clock() */
+	uint32_t part;        /* PROMISE: number of this part, from 0 */
 	/* PROMISE, RECALL: no further part; covers all slots that follow; GREET_STATE: my last
 	 * write may be torn; VERDICT: RECALL follows. */
 	bool last;
@@ -369,6 +370,9 @@ void paxos_peer_knows(struct paxos *p, int64_t now_ns, struct replica_id peer, s
  * peers grows by as many round trips as their answers need. */
 void paxos_set_round_trip(struct paxos *p, int64_t round_trip_ns);
 
+/* Sets the time that promises carry from now on. Only the candidate's host reads it. */
+void paxos_set_wall_clock(struct paxos *p, int64_t wall_unix_ms);
+
 /* Tells that the log is trimmed up to `slot`. */
 void paxos_trimmed(struct paxos *p, struct slot slot);
 
@@ -401,6 +405,8 @@ enum paxos_memory paxos_memory(const struct paxos *p);
  * found the slot tells the others, which call paxos_contradicted().
  */
 struct slot paxos_contradiction(const struct paxos *p);
+/* Tells that the host has found such a slot, by the state of that peer. */
+void paxos_contradict(struct paxos *p, int64_t now_ns, struct replica_id peer, struct slot slot);
 bool paxos_found_contradiction(const struct paxos *p);
 void paxos_contradicted(struct paxos *p, int64_t now_ns, struct replica_id witness,
 			struct incarnation incarnation, struct slot slot);

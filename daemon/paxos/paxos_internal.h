@@ -288,6 +288,7 @@ struct paxos {
 	struct rng rng;
 	int64_t now_ns;
 	int64_t round_trip_ns; /* the longest one to a peer; at most the lease */
+	int64_t wall_unix_ms;
 	uint64_t life; /* random number of this start, never 0 */
 
 	struct paxos_history history;

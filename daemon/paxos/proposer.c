@@ -174,8 +174,8 @@ static int64_t queue_ready_ns(const struct paxos *p)
 	return m->queue_since_ns + PAXOS_BATCH_DELAY_NS;
 }
 
-/* Returns when a value may leave although the window is full. Among distant replicas a command would
- * otherwise wait for up to a round trip before its own one begins. */
+/* Returns when a value may leave although the window is full. Among distant replicas a command
+ * would otherwise wait for up to a round trip before its own one begins. */
 static int64_t window_opens_ns(const struct paxos *p)
 {
 	const struct tail_entry *last = tail_peek(p, (struct slot){p->master.next.n - 1});

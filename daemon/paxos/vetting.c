@@ -149,8 +149,8 @@ void vetting_start(struct paxos *p)
 		vetting_tick(p);
 }
 
-/* Returns how long this replica waits for all voters. They answer two questions twice, and the lease
- * that this replica may have granted must end. */
+/* Returns how long this replica waits for all voters. They answer two questions twice, and the
+ * lease that this replica may have granted must end. */
 static int64_t vetting_all_voters_wait_ns(const struct paxos *p)
 {
 	return ALL_VOTERS_WAIT_NS + p->config.lease_ns + 4 * p->round_trip_ns;

@@ -57,7 +57,8 @@ static void serve(struct replica *r, struct work *w, const struct engine_job *jo
 	if (!image_serves(w, job) && job->snapshot.id == 0)
 		p.error = make_image(r, w, &p.text);
 	if (p.error == ERROR_OK && image_serves(w, job)) {
-		p.error = store_image_read(w->image, job->snapshot.offset, job->size_bytes, &p.data);
+		p.error = store_image_read(w->image, job->snapshot.offset, job->size_bytes,
+					   &p.data);
 		if (p.error == ERROR_OK) {
 			about = store_image_about(w->image);
 			out->id = w->image_id;

@@ -44,8 +44,8 @@ struct web_member {
 	bool voting;
 	bool takes_part;
 	uint64_t revision;
-	uint64_t lag_slots; /* slots of the log by which it is behind this replica */
-	int64_t silent_ns;  /* time since it was last heard; -1: never. 0 for this replica */
+	uint64_t lag_slots;    /* slots of the log by which it is behind this replica */
+	int64_t silent_ns;     /* time since it was last heard; -1: never. 0 for this replica */
 	int64_t round_trip_ns; /* 0: not known */
 };
 

@@ -5,7 +5,7 @@ import subprocess
 
 from lib import cell as cells
 from lib.replica_files import aside, stop, votes
-from lib.replica import count, replica_status
+from lib.replica import count, metrics, replica_status
 
 
 def home(c, replica):
@@ -40,8 +40,8 @@ def put_back_unseen(c, *replicas):
                     shutil.copyfileobj(source, to)
 
 
-def start(c, replica):
-    return subprocess.Popen([cells.CHUBBYD, "run", "--data", home(c, replica)],
+def start(c, replica, *options):
+    return subprocess.Popen([cells.CHUBBYD, "run", "--data", home(c, replica), *options],
                             stderr=subprocess.DEVNULL)
 
 
@@ -123,25 +123,27 @@ def two_of_three():
         assert token(c) > last
 
 
+def stopped_by_two_histories(c):
+    for r in 1, 2, 3:
+        cells.wait_for("each replica to say why it stops", lambda at=r: (
+            lambda s: s and "two histories" in s.get("trouble", ""))(replica_status(c, at)))
+    assert c.master() is None
+
+
 def two_histories():
     """two of three virtual machines are put back, and go on; the third one ends that"""
     with cells.Cell(replicas=3) as c:
         keep(c, 1, 2)
         c.chubby("put", "/ls/local/day", "written")
-        last = [token(c) for _ in range(4)][-1]
         c.wait_alike()
         stop(c, 1, 2, 3)
         put_back_unseen(c, 1, 2)
         run = [start(c, r) for r in (1, 2)]
         try:
             cells.wait_for("the two to have a master", c.master)
-            assert token(c) < last, "this test shows nothing"
+            assert c.chubby("cat", "/ls/local/day", check=False).returncode == 2
             run.append(start(c, 3))
-            for r in 1, 2, 3:
-                cells.wait_for("each replica to say why it stops", lambda at=r: (
-                    lambda s: s and "two histories" in s.get("trouble", ""))(
-                        replica_status(c, at)))
-            assert c.master() is None
+            stopped_by_two_histories(c)
             told = c.chubby("doctor", check=False).stdout
             assert "stop all replicas: see" in told, told
         finally:
@@ -149,5 +151,53 @@ def two_histories():
         c.allow_restarts()
 
 
+def is_trimmed_above(c, replica, slot):
+    return metrics(c, replica)["trimmed_slot"] > slot
+
+
+def write_until_trimmed(c, replicas, slot):
+    def trimmed():
+        c.chubby("put", "/ls/local/filler", "x")
+        return all(is_trimmed_above(c, r, slot) for r in replicas)
+    cells.wait_for("the logs to be trimmed", trimmed, 60)
+
+
+def two_histories_trimmed():
+    """the third one ends that too if no log reaches back to it, and its state is not replaced"""
+    short_log = ("--keep-slots", "2")
+    with cells.Cell(replicas=3, options=short_log) as c:
+        keep(c, 1, 2)
+        c.chubby("put", "/ls/local/day", "written")
+        day = c.wait_alike()[2]
+        stop(c, 1, 2, 3)
+        put_back_unseen(c, 1, 2)
+        web = [("--listen-web", f"127.0.0.1:{c.base + 200 + r}") for r in range(4)]
+        run = [start(c, r, *short_log, *web[r]) for r in (1, 2)]
+        try:
+            cells.wait_for("the two to have a master", c.master)
+            write_until_trimmed(c, (1, 2), day["chosen"] + 10)
+            run.append(start(c, 3))
+            stopped_by_two_histories(c)
+            assert replica_status(c, 3)["chosen"] <= day["chosen"] + 10
+        finally:
+            end(run)
+        c.allow_restarts()
+
+
+def all_go_back():
+    """all virtual machines are put back: changes are lost, but no token is given again"""
+    with cells.Cell(replicas=3) as c:
+        keep(c, 1, 2, 3)
+        c.chubby("put", "/ls/local/day", "written")
+        last = [token(c) for _ in range(4)][-1]
+        stop(c, 1, 2, 3)
+        put_back_unseen(c, 1, 2, 3)
+        c.allow_restarts()
+        c.wait_alike()
+        assert c.chubby("cat", "/ls/local/day", check=False).returncode == 2
+        assert last < token(c) < 2 ** 53
+
+
 if __name__ == "__main__":
-    cells.run(one_of_five, one_and_one_away, two_of_three, two_histories)
+    cells.run(one_of_five, one_and_one_away, two_of_three, two_histories, two_histories_trimmed,
+              all_go_back)

@@ -227,7 +227,9 @@ static void call(struct world *w, struct sim_app *a)
 	if (rng_chance(&w->client_rng, patience_ppm(w, op)))
 		r.deadline_ns = sim_app_now(w, a) +
 				rng_between(&w->client_rng, NS_PER_MS,
-					    op->verb == VERB_ACQUIRE ? 4 * NS_PER_S : SOON_NS + 4 * w->distance.longest_ns);
+					    op->verb == VERB_ACQUIRE
+						    ? 4 * NS_PER_S
+						    : SOON_NS + 4 * w->distance.longest_ns);
 	op->call = session_call(a->session, sim_app_now(w, a), &r);
 	sim_app_carry_out(w, a);
 }

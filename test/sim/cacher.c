@@ -300,7 +300,8 @@ static void act_drawn(struct world *w, struct sim_app *a)
 	const struct cacher_handle *h = &a->cacher->handles[target];
 	struct cacher_thread *t = sim_cacher_thread(w, a, target);
 
-	if (w->now_ns < w->options->until_ns - sim_stretched(w, EVICT_BEFORE_END_NS) && rng_chance(rng(w), EVICT_PPM))
+	if (w->now_ns < w->options->until_ns - sim_stretched(w, EVICT_BEFORE_END_NS) &&
+	    rng_chance(rng(w), EVICT_PPM))
 		sim_cacher_evict(w, a);
 	if (t == NULL)
 		return;

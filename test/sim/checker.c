@@ -20,6 +20,7 @@ struct canon_slot {
 };
 
 struct canon_command {
+	uint64_t revision;
 	struct digest digest;
 	uint64_t result_hash;
 	uint64_t session, number;
@@ -42,8 +43,8 @@ struct checker {
 	struct canon_slot *slots; /* owned; indexed by slot */
 	uint64_t slot_capacity;
 	uint64_t origin;                /* the revision that the cell began with */
-	struct canon_command *commands; /* owned; indexed by revision above the origin */
-	uint64_t command_capacity;
+	struct canon_command *commands; /* owned; in the order of their revisions */
+	uint64_t command_count, command_capacity;
 	uint64_t head; /* newest revision of the canon */
 	uint64_t acked_revision, acked_count;
 	struct effected *effected; /* owned */
@@ -230,12 +231,29 @@ static void effected_note(struct checker *k, const struct entry *e, const struct
 	HASH_ADD(hh, k->effected, key, sizeof(f->key), f);
 }
 
+/* Returns the command that ended at that revision, or else one that is all zero. */
 static struct canon_command *command_at(struct checker *k, uint64_t revision)
 {
+	uint64_t low = 0, high = k->command_count;
+
 	CHECK(revision >= k->origin);
-	k->commands = array_grow(k->commands, &k->command_capacity, revision - k->origin,
+	while (low < high) {
+		uint64_t middle = low + (high - low) / 2;
+
+		if (k->commands[middle].revision < revision)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return &k->commands[k->commands[low].revision == revision ? low : k->command_count];
+}
+
+/* Appends a command. The array always has one more, which is all zero. */
+static void command_add(struct checker *k, const struct canon_command *command)
+{
+	k->commands = array_grow(k->commands, &k->command_capacity, k->command_count + 1,
 				 sizeof(*k->commands));
-	return &k->commands[revision - k->origin];
+	k->commands[k->command_count++] = *command;
 }
 
 static void canon_append(struct host *h, const struct entry *e, const struct outcome *o,
@@ -244,12 +262,13 @@ static void canon_append(struct host *h, const struct entry *e, const struct out
 	struct checker *k = h->world->checker;
 
 	k->head = cell_meta(h->cell)->revision.n;
-	*command_at(k, k->head) = *now;
+	command_add(k, now);
 	sim_hash(h->world, k->head, now->digest.high, now->result_hash);
 	sim_trace(h->world, "revision %llu: entry of kind %d, session %llu, number %llu: %s",
 		  (unsigned long long)k->head, (int)e->kind, (unsigned long long)e->session.n,
 		  (unsigned long long)e->number, error_name(o->result.error));
 	effected_note(k, e, o, k->head);
+	sim_check_epoch_clock(h, e);
 	sim_model_apply(h->world, k->model, h->cell, e, o);
 	sim_history_applied(h->world, h->cell, e, o);
 	sim_changes_applied(h->world, h->cell, e, o);
@@ -283,6 +302,7 @@ void sim_check_applied(struct host *h, const struct entry *e, const struct outco
 	struct checker *k = h->world->checker;
 	uint64_t revision = cell_meta(h->cell)->revision.n;
 	struct canon_command now = {
+		.revision = revision,
 		.digest = cell_digest(h->cell),
 		.result_hash = result_hash(&o->result),
 		.session = e->session.n,
@@ -295,7 +315,7 @@ void sim_check_applied(struct host *h, const struct entry *e, const struct outco
 	for (uint32_t i = 0; i < o->effect_count && h->world->wrong_states == 0; i++)
 		if (o->effects[i].kind == EFFECT_DIGEST_DIFFERS)
 			sim_fail(h->world, "digest: r%u says so itself", h->id.n);
-	/* A multi may take several revisions. */
+	/* A multi or an epoch may take several revisions. */
 	if (revision > k->head && h->revision.n != k->head)
 		sim_fail(h->world, "history: r%u is at revision %llu, the canon at %llu", h->id.n,
 			 (unsigned long long)revision, (unsigned long long)k->head);
@@ -324,7 +344,7 @@ void sim_check_loaded(struct host *h)
 	if (k->head == 0) {
 		/* The canon begins with what genesis wrote, or a restore. */
 		k->head = k->origin = revision;
-		command_at(k, revision)->digest = now;
+		command_add(k, &(struct canon_command){.revision = revision, .digest = now});
 	}
 	if (revision > k->head)
 		sim_fail(h->world, "r%u starts beyond the canon", h->id.n);
@@ -361,6 +381,7 @@ void sim_check_step(struct host *h)
 	if (trouble != NULL)
 		sim_fail(w, "r%u master: %s", h->id.n, trouble);
 	check_masters(h);
+	sim_wall_clock_note(h);
 	sim_check_members(h);
 	/* The canon has one history: a run ends when a loss goes unnoticed. */
 	if (paxos_contradiction(h->paxos).n != 0 && w->undetectable == 0)

@@ -71,6 +71,10 @@ bool sim_checker_counter_at(const struct checker *k, uint32_t counter, uint64_t 
 struct host *sim_serving(struct world *w);
 void sim_check_settled(struct world *w);
 void sim_check_end(struct world *w);
+/* checker_clock.c: notes what the host's wall clock shows; checks an entry that was just
+ * applied. */
+void sim_wall_clock_note(struct host *h);
+void sim_check_epoch_clock(struct host *h, const struct entry *e);
 /* checker_model.c: what locks and counters must look like, by the canon alone. */
 struct model;
 struct model *sim_model_new(void);

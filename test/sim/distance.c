@@ -16,8 +16,9 @@ static void place_at_random(struct sim_distance *d, struct rng *rng)
 	d->longest_ns = rng_chance(rng, 200000) ? most_ns : rng_between(rng, NS_PER_MS, most_ns);
 	d->sites = rng_chance(rng, 700000) ? (uint32_t)rng_between(rng, 2, 3) : MEMBERS_MAX;
 	for (uint32_t i = 0; i < d->sites; i++)
-		d->to_centre_ns[i] = rng_chance(rng, 600000) ? d->longest_ns / 2
-							     : rng_between(rng, 0, d->longest_ns / 2);
+		d->to_centre_ns[i] = rng_chance(rng, 600000)
+					     ? d->longest_ns / 2
+					     : rng_between(rng, 0, d->longest_ns / 2);
 }
 
 void sim_distance_draw(struct world *w, uint64_t seed)

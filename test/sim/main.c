@@ -238,7 +238,8 @@ static int usage(void)
 {
 	fprintf(stderr,
 		"usage: sim --seed N | --seeds A..B  [--until 60s] [--profile P] [--trace]\n"
-		"           [--replicas N] [--spares N] [--clients N] [--distance MS] [--mutant N]\n"
+		"           [--replicas N] [--spares N] [--clients N] [--distance MS]\n"
+		"           [--mutant N]\n"
 		"       sim --scenario FILE [--trace] [--mutant N]\n"
 		"profiles, of the whole stack: chaos sessions crash lossy failover partial rot\n"
 		"          replace spoilt unreached\n"
@@ -340,7 +341,8 @@ static bool option_parse(struct arguments *a, int option, const char *text)
 		o->clients = (uint32_t)n;
 		return *end == '\0';
 	case 'd':
-		o->distance_is_given = number_parse(text, SIM_DISTANCE_MAX_NS / NS_PER_MS, &n, &end);
+		o->distance_is_given = number_parse(text, SIM_DISTANCE_MAX_NS / NS_PER_MS, &n,
+						    &end);
 		o->distance_ns = (int64_t)n * NS_PER_MS;
 		return o->distance_is_given && *end == '\0';
 	case 't':

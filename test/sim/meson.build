@@ -4,7 +4,7 @@ sim_main = files('main.c')
 sim_sources = files('app.c', 'app_calls.c', 'app_check.c', 'app_history.c', 'app_judge.c',
   'app_life.c', 'app_multi.c', 'app_multi_done.c', 'app_order.c', 'cache_check.c', 'cache_waits.c',
   'cacher.c', 'checker.c', 'checker_memory.c',
-  'checker_circles.c', 'checker_model.c', 'checker_multi.c', 'checker_past.c',
+  'checker_circles.c', 'checker_clock.c', 'checker_model.c', 'checker_multi.c', 'checker_past.c',
   'client.c', 'client_calls.c', 'clock.c', 'disk.c',
   'disk_damage.c', 'distance.c', 'faults.c', 'host.c', 'host_life.c', 'host_serve.c', 'member_calls.c',
   'members.c', 'mutant.c', 'net.c', 'operator.c', 'pipe.c', 'profile.c', 'queue.c', 'replace.c',

@@ -56,7 +56,8 @@ static struct paxos_message *message_through_codec(struct world *w, const struct
 int64_t sim_net_arrival(struct world *w, uint32_t from, uint32_t to)
 {
 	const struct sim_profile *p = w->options->profile;
-	int64_t at_ns = w->now_ns + sim_distance_ns(w, from, to) + rng_between(&w->net_rng, 20 * NS_PER_US, p->delay_max_ns);
+	int64_t at_ns = w->now_ns + sim_distance_ns(w, from, to) +
+			rng_between(&w->net_rng, 20 * NS_PER_US, p->delay_max_ns);
 
 	if (!w->calm && rng_chance(&w->net_rng, w->net.slow_ppm))
 		at_ns += rng_between(&w->net_rng, 0, p->slow_max_ns);
@@ -353,7 +354,8 @@ void sim_net_to_client(struct world *w, const struct sim_reply *r)
 	sim_check_answered(w, r->attempt);
 	if (!w->calm && rng_chance(&w->net_rng, w->net.loss_ppm))
 		return;
-	sim_push(w, &(struct sim_event){.at_ns = sim_net_arrival(w, w->clients[r->client].target, r->client),
+	sim_push(w, &(struct sim_event){.at_ns = sim_net_arrival(w, w->clients[r->client].target,
+								 r->client),
 					.kind = EVENT_REPLY,
 					.target = r->client,
 					.payload = mem_dup(r, sizeof(*r))});

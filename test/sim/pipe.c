@@ -281,12 +281,13 @@ void sim_ask(struct world *w, uint32_t app, uint32_t life, uint64_t question, ui
 	packet->question = question;
 	packet->app = app;
 	packet->life = life;
-	sim_push(w, &(struct sim_event){.at_ns = sim_reached_at(w, host,
-								when_connected(w, app,
-									       sim_net_arrival(w, app, host))),
-					.kind = EVENT_PACKET_TO_HOST,
-					.target = host,
-					.payload = packet});
+	sim_push(w,
+		 &(struct sim_event){.at_ns = sim_reached_at(
+					     w, host,
+					     when_connected(w, app, sim_net_arrival(w, app, host))),
+				     .kind = EVENT_PACKET_TO_HOST,
+				     .target = host,
+				     .payload = packet});
 	late->question = question;
 	late->app = app;
 	late->life = life;

@@ -161,7 +161,8 @@ static void perform(struct sim_scenario *s, struct words *t)
 }
 
 /* Reads a setting of the world, before it begins: "seeds 1..20", "replicas 3", "spares 2",
- * "disks lie", "disks distrusted", "masterless 2s", "changes 2", "rest 1ms", "distance 80ms", "lease 2s". */
+ * "disks lie", "disks distrusted", "masterless 2s", "changes 2", "rest 1ms", "distance 80ms",
+ * "lease 2s". */
 static bool setting(struct sim_scenario *s, struct words *t)
 {
 	unsigned long long first, last;

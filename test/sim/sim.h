@@ -258,6 +258,7 @@ struct host {
 	bool storage_failed;
 	bool stands_back; /* this life follows a storage error */
 	int64_t wall_offset_ms;
+	int64_t wall_latest_ms;   /* the latest time that its wall clock ever showed */
 	uint64_t newest_sequence; /* newest one that it sent as a master; for a mutant */
 	/* unreached.c: true times */
 	int64_t unreached_until_ns; /* no client reaches it until then */
@@ -461,6 +462,7 @@ struct world {
 	struct sim_apps *apps;         /* owned; full profiles only, in place of clients */
 	struct sim_scenario *scenario; /* borrowed; NULL: the seed alone decides */
 	uint64_t trace_hash, steps, elections, snapshots;
+	int64_t wall_earliest_ms; /* the earliest time that any wall clock showed */
 	uint64_t acked_at_calm;
 	int64_t settled_ns;
 	uint64_t applied_near_end; /* slots, at any replica: all must reach it before the end */

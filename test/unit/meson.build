@@ -169,6 +169,8 @@ unit_tests = {
   'engine': {
     'engine': [simulated_cell],
     'engine_damage': [simulated_cell],
+    'engine_distance': [simulated_cell],
+    'lineage': [engine_dep],
     'save_pace': [engine_dep, fixtures['cell']],
     'turn': [engine_dep],
     'wall_clock': [simulated_cell],

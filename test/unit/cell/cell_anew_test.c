@@ -149,6 +149,38 @@ static void absurd_clocks_make_a_cell(void **state)
 	}
 }
 
+static uint64_t epoch_at(struct cell *c, int64_t clock_unix_ms)
+{
+	struct entry e = {.kind = ENTRY_EPOCH,
+			  .epoch = {.master = {1}, .clock_unix_ms = clock_unix_ms}};
+	struct outcome o;
+
+	cell_apply(c, &e, &o);
+	assert_sound(c);
+	return o.result.revision.n;
+}
+
+/* An epoch raises the revision half as fast as new cells begin, and never lowers it. */
+static void an_epoch_follows_the_clock(void **state)
+{
+	const int64_t made_ms = 1800000000000;
+	const uint64_t first = UINT64_C(1800000000) << 20;
+	struct cell_genesis genesis = other;
+	struct cell *c;
+
+	genesis.wall_unix_ms = made_ms;
+	genesis.format = CELL_FORMAT_CLOCK - 1;
+	c = cell_new_by_clock(&genesis);
+	assert_int_equal(epoch_at(c, made_ms + 10000), first + 1);
+	assert_int_equal(epoch_at(c, 0), first + 2);
+	cell_raise_format(c, CELL_FORMAT_CLOCK);
+	assert_int_equal(epoch_at(c, made_ms + 10000), first + 1 + (10 << 19));
+	assert_int_equal(epoch_at(c, made_ms), first + 2 + (10 << 19));
+	assert_int_equal(epoch_at(c, INT64_MIN), first + 3 + (10 << 19));
+	assert_true(epoch_at(c, INT64_MAX) < CELL_REVISION_START_MAX);
+	cell_free(c);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, fixture_setup, fixture_teardown)
 
 int main(void)
@@ -161,6 +193,7 @@ int main(void)
 		TEST(ephemeral_nodes_go_with_their_parents),
 		TEST(numbers_of_a_new_cell_begin_at_its_clock),
 		TEST(absurd_clocks_make_a_cell),
+		TEST(an_epoch_follows_the_clock),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,6 @@
 /*
- * master: work that is too long for one entry is done in batches. Clients see the same outcome, also
- * if the master changes in the middle.
+ * master: work that is too long for one entry is done in batches. Clients see the same outcome,
+ * also if the master changes in the middle.
  */
 #include "master_fixture.h"
 
@@ -64,7 +64,8 @@ static struct session_id session_with_many_locks(struct world *w)
 	return s;
 }
 
-/* Lets a session take "/l", and many shared waiters queue behind it. Returns the holder's handle. */
+/* Lets a session take "/l", and many shared waiters queue behind it. Returns the holder's
+ * handle. */
 static struct bytes lock_with_many_waiters(struct world *w, struct session_id holder)
 {
 	const struct bytes handle = world_open(w, holder, "/ls/local/l", 1);

@@ -125,6 +125,46 @@ static void a_watch_of_a_queued_place_is_told(void **state)
 	world_free(&s.w);
 }
 
+static uint32_t events_after(struct scene *s, uint64_t after)
+{
+	struct request watch = follow("/ls/local/a", after);
+	struct call_id call;
+
+	watch.watch.wait_ns = NS_PER_MS;
+	call = world_send(&s->w, 0, &watch);
+	world_pass(&s->w, 2 * NS_PER_MS);
+	return world_answer(&s->w, call)->reply.watch.event_count;
+}
+
+/* A revision that an epoch has skipped is one of the past that the cell has forgotten. */
+static void a_skipped_revision_is_lost(void **state)
+{
+	struct entry epoch = {.kind = ENTRY_EPOCH, .epoch.master = {1}};
+	uint64_t before = 0, first;
+	struct outcome o;
+	struct scene s;
+
+	(void)state;
+	scene_begin(&s, true);
+	cell_raise_format(s.w.cell, CELL_FORMAT);
+	change(&s, MULTI_CREATE, "/ls/local/a", 1);
+	first = revision(&s);
+	for (uint32_t i = 1; i <= CHANGES_GAPS_MAX + 1; i++) {
+		before = revision(&s);
+		epoch.epoch.clock_unix_ms += 1000;
+		master_end(s.w.master, &s.w.at);
+		cell_apply(s.w.cell, &epoch, &o);
+		master_applied(s.w.master, &s.w.at, &epoch, &o);
+		master_begin(s.w.master, &s.w.at);
+		world_take(&s.w);
+		s.w.answer_count = 0;
+		assert_int_equal(events_after(&s, before), 0);
+		assert_int_equal(events_after(&s, before + 1), 1);
+		assert_int_equal(events_after(&s, first + 1), 1);
+	}
+	world_free(&s.w);
+}
+
 /* Changes elsewhere are no reason for EVENT_LOST, however many there are while a call is held. */
 static void a_quiet_path_loses_nothing(void **state)
 {
@@ -373,6 +413,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_watch_of_a_queued_place_is_told),
+		cmocka_unit_test(a_skipped_revision_is_lost),
 		cmocka_unit_test(a_quiet_path_loses_nothing),
 		cmocka_unit_test(the_events_before_an_answer_have_a_limit),
 		cmocka_unit_test(changes_elsewhere_cost_a_watcher_nothing),

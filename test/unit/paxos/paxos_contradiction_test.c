@@ -158,7 +158,8 @@ static void test_another_master(void **state)
 	assert_stopped(o, true);
 }
 
-/* The row has ballot 5, and ballot 12 chose its value. Ballot 9 has lost, and its ACCEPT is late. */
+/* The row has ballot 5, and ballot 12 chose its value. Ballot 9 has lost, and its ACCEPT is
+ * late. */
 static void test_late_accept_of_a_loser(void **state)
 {
 	struct one *o = back_again();

@@ -1,0 +1,140 @@
+/* engine: replicas that are far apart, and the clocks of their machines. */
+#include "simulated_cell.h"
+
+#define YEAR_MS (INT64_C(365) * 86400 * 1000)
+
+static const struct request create = {.kind = MESSAGE_CREATE_SESSION};
+
+static struct simulated_cell *distant_cell(int64_t distance_ms)
+{
+	struct simulated_cell *c = mem_zalloc(sizeof(*c));
+
+	c->distance_ns = distance_ms * NS_PER_MS;
+	make(c, 3);
+	run(c, 8 * NS_PER_S);
+	return c;
+}
+
+static struct reply *status_of(const struct replica *r, struct engine_status *ret_status)
+{
+	engine_status(r->engine, now(r), &(struct request){.kind = MESSAGE_STATUS}, ret_status);
+	return &ret_status->reply;
+}
+
+/* Property: within the limit of the lease a cell serves, and knows its round trips. */
+static void round_trips_are_measured(void **state)
+{
+	struct simulated_cell *c = distant_cell(80);
+	const uint32_t m = master_of(c);
+	struct engine_status s;
+
+	assert_int_equal(status_of(&c->replicas[m], &s)->status.lease_needed_ns, 0);
+	for (uint32_t i = 0; i < 3; i++) {
+		assert_null(engine_notice(c->replicas[i].engine));
+		if (i != m)
+			assert_in_range(s.replicas[i].round_trip_us, 160000, 165000);
+	}
+	release(c);
+}
+
+/* Property: beyond it every replica names the round trip and the lease, with or without a master,
+ * and writes that to its log once. */
+static void a_short_lease_is_named(void **state)
+{
+	for (int64_t distance_ms = 125; distance_ms <= 300; distance_ms += 175) {
+		struct simulated_cell *c = distant_cell(distance_ms);
+		struct engine_status s;
+
+		for (uint32_t i = 0; i < 3; i++) {
+			const char *logged = strstr(c->replicas[i].notes, "the round trip to");
+
+			assert_non_null(logged);
+			assert_null(strstr(logged + 1, "the round trip to"));
+			assert_non_null(
+				strstr(engine_notice(c->replicas[i].engine), "set lease-ms"));
+			assert_int_equal(status_of(&c->replicas[i], &s)->status.lease_needed_ns,
+					 8 * distance_ms * NS_PER_MS);
+		}
+		release(c);
+	}
+}
+
+/* Property: a replica that was stopped reads old gossip, and does not take that for a distance. */
+static void a_pause_is_no_distance(void **state)
+{
+	struct simulated_cell *c = distant_cell(0);
+
+	for (int64_t pause_ms = 3000; pause_ms < 3500; pause_ms += 100) {
+		for (uint32_t i = 0; i < 3; i++)
+			c->replicas[i].notes[0] = '\0';
+		c->replicas[0].host->state = HOST_PAUSED;
+		run(c, pause_ms * NS_PER_MS);
+		sim_host_resume(c->replicas[0].host);
+		run(c, 4 * NS_PER_S);
+		for (uint32_t i = 0; i < 3; i++)
+			assert_null(strstr(c->replicas[i].notes, "round trip"));
+	}
+	release(c);
+}
+
+/* Property: a command does not wait for the round trips of those before it. */
+static void commands_do_not_queue_behind_a_round_trip(void **state)
+{
+	struct simulated_cell *c = distant_cell(80);
+	const uint32_t m = master_of(c);
+
+	for (uint64_t call = 1; call <= 6; call++) {
+		ask(c, m, call, &create);
+		run(c, 15 * NS_PER_MS);
+	}
+	run(c, 160 * NS_PER_MS);
+	assert_int_equal(c->replicas[m].said_count, 6);
+	release(c);
+}
+
+/* Lets the other replicas elect a master, and returns by how many seconds of the clock that has
+ * raised the revision. */
+static uint64_t seconds_of_an_election(struct simulated_cell *c)
+{
+	const uint32_t m = master_of(c);
+	const uint64_t before = cell_meta(engine_cell(c->replicas[m].engine))->revision.n;
+
+	run(c, NS_PER_S);
+	cut(c, m);
+	run(c, 2 * NS_PER_S);
+	heal(c);
+	run(c, NS_PER_S);
+	assert_int_not_equal(master_of(c), m);
+	return (cell_meta(engine_cell(c->replicas[m].engine))->revision.n - before) >> 19;
+}
+
+/* Property: an election follows the right clocks, wherever the wrong one is. */
+static void one_wrong_clock_decides_nothing(void **state)
+{
+	for (uint32_t trial = 0; trial < 6; trial++) {
+		struct simulated_cell *c = distant_cell(0);
+		const int64_t right_ms = now(&c->replicas[0]).wall_unix_ms + 86400000;
+
+		for (uint32_t i = 0; i < 3; i++)
+			c->replicas[i].host->wall_offset_ms += right_ms -
+							       now(&c->replicas[i]).wall_unix_ms;
+		(void)seconds_of_an_election(c);
+		c->replicas[trial % 3].host->wall_offset_ms += trial < 3 ? 200 * YEAR_MS
+									 : -50 * YEAR_MS;
+		assert_in_range(seconds_of_an_election(c), 2, 5);
+		release(c);
+	}
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(round_trips_are_measured),
+		cmocka_unit_test(a_short_lease_is_named),
+		cmocka_unit_test(a_pause_is_no_distance),
+		cmocka_unit_test(commands_do_not_queue_behind_a_round_trip),
+		cmocka_unit_test(one_wrong_clock_decides_nothing),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
