@@ -632,7 +632,12 @@ struct changed_paths {
 	uint32_t count;
 	struct changed_path {
 		struct bytes path; /* borrowed from the entry or the cell */
-		enum path_change { PATH_CHANGED, PATH_CREATED, PATH_GETS_CHILD } change;
+		enum path_change {
+			PATH_CHANGED,
+			PATH_DELETED,
+			PATH_CREATED,
+			PATH_GETS_CHILD
+		} change;
 	} paths[2 * MULTI_OPS_MAX + 1]; /* the caller may add one */
 };
 void cell_changed_paths(const struct cell *c, const struct entry *e,

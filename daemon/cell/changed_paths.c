@@ -28,7 +28,7 @@ static void add_created(struct changed_paths *out, struct bytes path, bool numbe
 
 static void add_deleted(struct changed_paths *out, struct bytes path)
 {
-	add(out, path, PATH_CHANGED);
+	add(out, path, PATH_DELETED);
 	add(out, path_directory(path), PATH_CHANGED);
 }
 

@@ -32,6 +32,7 @@ struct cached_path {
 	struct cache_note *readers; /* a list; their copies are valid */
 	uint32_t users;             /* notes and changes that point here, and its rest */
 	uint32_t changes;           /* that have arrived, and are not decided */
+	uint32_t deletions;         /* those of them that delete its node */
 	/* Invalidations of this round whose readers had a cache lease, and have not answered; and
 	 * when the last of these leases ends. */
 	uint32_t unacked, round;
@@ -159,6 +160,8 @@ bool change_has_room(struct master *m, struct inbound *in, const struct entry *e
 /* Does the same for an entry that gives something back, and that no other limit refuses. */
 bool release_has_room(struct master *m, struct inbound *in, const struct entry *e);
 void change_decided(struct master *m, const struct moment *at, const struct entry *e);
+/* Returns whether the node may be gone before the log comes to the session's next entry. */
+bool deletion_may_come_first(const struct master *m, const struct lease *l, struct bytes path);
 /* Says that entries which wait may go on. */
 void changes_may_go_on(struct master *m);
 /* Proposes those that need not wait any more. */

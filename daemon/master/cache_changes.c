@@ -27,7 +27,10 @@ struct cache_change {
 	struct cache_change *prev, *next;
 	UT_hash_handle hh;
 	uint32_t path_count;
-	struct cached_path *paths[];
+	struct touched_path {
+		struct cached_path *path;
+		bool is_deleted;
+	} paths[];
 };
 
 /* ---- copies of entries ---------------------------------------------------------------------- */
@@ -126,7 +129,7 @@ static bool concerns_former_leases(const struct master *m, const struct changed_
 	for (uint32_t i = 0; former_leases_run(m) && i < paths->count; i++) {
 		const struct changed_path *p = &paths->paths[i];
 
-		if (p->change == PATH_CHANGED ||
+		if (p->change == PATH_CHANGED || p->change == PATH_DELETED ||
 		    (p->change == PATH_GETS_CHILD && former_leases_cover_names(m, p->path)))
 			return true;
 	}
@@ -141,8 +144,8 @@ static int64_t free_at(const struct master *m, const struct cache_change *c)
 	if (c->after_former && m->cache.former_until_ns > at_ns)
 		at_ns = m->cache.former_until_ns;
 	for (uint32_t i = 0; i < c->path_count; i++) {
-		if (cached_path_read_until(c->paths[i]) > at_ns)
-			at_ns = cached_path_read_until(c->paths[i]);
+		if (cached_path_read_until(c->paths[i].path) > at_ns)
+			at_ns = cached_path_read_until(c->paths[i].path);
 	}
 	return at_ns;
 }
@@ -219,8 +222,10 @@ static void change_free(struct master *m, const struct moment *at, struct cache_
 {
 	if (c->entry != NULL)
 		wait_end(m, c);
-	for (uint32_t i = 0; i < c->path_count; i++)
-		cached_path_changed(m, at, c->paths[i]);
+	for (uint32_t i = 0; i < c->path_count; i++) {
+		c->paths[i].path->deletions -= c->paths[i].is_deleted;
+		cached_path_changed(m, at, c->paths[i].path);
+	}
 	HASH_DEL(m->cache.changes, c);
 	free(c);
 }
@@ -240,12 +245,16 @@ bool change_waits(struct master *m, const struct moment *at, struct entry *e, st
 		e->guard_epoch = m->epoch;
 	if (paths.count == 0 && !is_behind && ended == NULL)
 		return false;
-	c = mem_zalloc(sizeof(*c) + paths.count * sizeof(struct cached_path *));
+	c = mem_zalloc(sizeof(*c) + paths.count * sizeof(c->paths[0]));
 	c->origin_number = e->origin_number;
 	c->after_former = concerns_former_leases(m, &paths);
-	for (; c->path_count < paths.count; c->path_count++)
-		c->paths[c->path_count] = cached_path_will_change(m, at,
-								  paths.paths[c->path_count].path);
+	for (; c->path_count < paths.count; c->path_count++) {
+		struct touched_path *t = &c->paths[c->path_count];
+
+		t->path = cached_path_will_change(m, at, paths.paths[c->path_count].path);
+		t->is_deleted = paths.paths[c->path_count].change == PATH_DELETED;
+		t->path->deletions += t->is_deleted;
+	}
 	if (ended != NULL) {
 		ended->cache.is_ending = true;
 		c->not_before_ns = ended->cache.until_ns;
@@ -267,6 +276,15 @@ void change_decided(struct master *m, const struct moment *at, const struct entr
 	HASH_FIND(hh, m->cache.changes, &e->origin_number, sizeof(e->origin_number), c);
 	if (c != NULL)
 		change_free(m, at, c);
+}
+
+bool deletion_may_come_first(const struct master *m, const struct lease *l, struct bytes path)
+{
+	const struct cached_path *p = cached_path_find(m, path);
+
+	/* In an earlier format the entry of a former master may still be chosen. */
+	return (p != NULL && p->deletions > 0) || l->cache.waiting > 0 ||
+	       cell_meta(m->cell)->format < CELL_FORMAT_CACHE;
 }
 
 void changes_may_go_on(struct master *m)

@@ -277,9 +277,10 @@ void open_request(struct master *m, struct inbound *in)
 		return;
 	}
 	if (n->ephemeral && !cell_keeps(m->cell, n->instance, r->session, r->open.handle_number)) {
-		/* The node may be gone when the log comes to the entry. Then a new one is made, but
-		 * only for a principal that may create it. */
+		/* If the node is gone when the log comes to the entry, a new one is made, but only
+		 * for a principal that may create it. Such an entry has to wait for readers. */
 		if (r->open.create == WIRE_CREATE_MAY &&
+		    deletion_may_come_first(m, in->lease, inner) &&
 		    creation_allowed(m, r->principal, inner, &why))
 			open_create(m, in, inner);
 		else

@@ -496,6 +496,55 @@ static void the_right_to_create_is_checked_again_after_the_wait(void **state)
 	world_free(&w);
 }
 
+static struct call_id open_ephemeral(struct world *w, struct session_id session)
+{
+	struct request r = {.kind = MESSAGE_OPEN, .session = session};
+
+	r.open.path = bytes_of_text("/ls/local/e");
+	r.open.handle_number.n = 3;
+	r.open.write = r.open.ephemeral = true;
+	r.open.create = WIRE_CREATE_MAY;
+	return world_send(w, 0, &r);
+}
+
+static void an_ephemeral_node_is_opened_at_once_unless_it_is_being_deleted(void **state)
+{
+	struct request delete = {.kind = MESSAGE_DELETE};
+	struct call_id open;
+	struct scene s;
+
+	scene_begin(&s);
+	delete.session = s.writer;
+	delete.handle = world_answer(&s.w, open_ephemeral(&s.w, s.writer))->reply.open.handle;
+	assert_true(read_path(&s.w, &s.reader, "/ls/local/e"));
+	assert_true(is_done(&s, open_ephemeral(&s.w, world_session(&s.w, 0))));
+	assert_false(is_done(&s, write_file(&s, delete.handle, 0)));
+	assert_true(is_done(&s, open_ephemeral(&s.w, world_session(&s.w, 0))));
+	(void)world_send(&s.w, 0, &delete);
+	open = open_ephemeral(&s.w, world_session(&s.w, 0));
+	assert_waits(&s, open, TERM);
+	assert_true(world_answer(&s.w, open)->reply.open.created);
+	world_free(&s.w);
+}
+
+/* A deletion that arrives later may overtake an open that waits behind a write. */
+static void an_open_behind_a_write_makes_its_ephemeral_node_again(void **state)
+{
+	struct request delete = {.kind = MESSAGE_DELETE};
+	struct call_id open;
+	struct scene s;
+
+	scene_begin(&s);
+	delete.session = world_session(&s.w, 0);
+	delete.handle = world_answer(&s.w, open_ephemeral(&s.w, delete.session))->reply.open.handle;
+	(void)write_file(&s, s.a, 0);
+	open = open_ephemeral(&s.w, s.writer);
+	assert_true(is_done(&s, world_send(&s.w, 0, &delete)));
+	assert_waits(&s, open, TERM);
+	assert_true(world_answer(&s.w, open)->reply.open.created);
+	world_free(&s.w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -519,6 +568,8 @@ int main(void)
 		cmocka_unit_test(releases_that_wait_have_a_limit),
 		cmocka_unit_test(the_paths_of_copies_have_a_limit_in_bytes),
 		cmocka_unit_test(a_reader_that_stops_before_an_extension_delays_one_write),
+		cmocka_unit_test(an_ephemeral_node_is_opened_at_once_unless_it_is_being_deleted),
+		cmocka_unit_test(an_open_behind_a_write_makes_its_ephemeral_node_again),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
