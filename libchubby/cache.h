@@ -6,6 +6,7 @@
  *   cache_fill.c     on the library thread: which reads ask for a copy; keeping and dropping
  *   cache_read.c     on threads of the application: answers from copies
  *   cache_handles.c  handles that the application has closed, and will probably open again
+ *   cache_exit.c     gives the cache leases back when the process exits
  *
  * The session core (session/cache.c) says which answers may be kept, which copies to drop, and
  * until when copies may be read. A read that finds no copy makes a call of its own, and never joins
@@ -31,6 +32,8 @@ struct cache {
 	struct recent_read *recent; /* owned; by key, the oldest first */
 	uint64_t drops;             /* how often the core has said to drop something */
 	uint64_t told_hits;
+	bool is_out;                              /* an exit waits for it */
+	struct chubby *exit_previous, *exit_next; /* among those that an exit has to end */
 
 	/* The cell's users_mutex guards these. Only the library thread changes the first. */
 	bool takes_spares;
@@ -100,5 +103,15 @@ int64_t spare_handles_due_ns(const struct chubby *cell);
 /* Lets no more handles be kept, and returns the call that closes one of them; NULL: none is
  * left. */
 struct chubby_call *spare_handle_closing(struct chubby *cell);
+
+/* ---- cache_exit.c --------------------------------------------------------------------------- */
+/* Installs the exit handler, once. */
+void cache_exit_watch(void);
+/* The next two are for the library thread. Call this one after a session has handled something. */
+void cache_exit_note(struct chubby *cell);
+/* Returns a session whose cache must be ended now, since the process exits; NULL: none. */
+struct chubby *cache_exit_next(void);
+/* Call this in the child of a fork(). */
+void cache_exit_forked(void);
 
 #endif

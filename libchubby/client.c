@@ -222,6 +222,7 @@ static enum chubby_code connect_begin(const struct chubby_config *config, struct
 		free(tls);
 		return CHUBBY_INVALID_ARGUMENT;
 	}
+	cache_exit_watch(); /* after OpenSSL is loaded, so that it runs before OpenSSL ends */
 	cell = cell_new(config, &servers, tls);
 	cell->connect_is_news = is_news;
 	cell->cache.limit_bytes = cache_bytes;

@@ -176,6 +176,7 @@ void session_driver_posted(struct chubby *cell);
 /* Handles an event of this session. */
 void session_driver_event(struct chubby *cell, struct transport_event *ev);
 void session_driver_tick(struct chubby *cell);
+void session_driver_cache_end(struct chubby *cell);
 int64_t session_driver_next_tick(const struct chubby *cell);
 bool session_driver_is_over(const struct chubby *cell);
 /* Ends the posts that are left in the inbox. */

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/names.h"
 #include "base/thread.h"
+#include "cache.h"
 #include "callback_threads.h"
 #include "library_thread.h"
 #include "tls_choice.h"
@@ -32,6 +33,7 @@ static void child_begins(void)
 	thread_forked();
 	callback_threads_forked();
 	library_thread_forked();
+	cache_exit_forked();
 }
 
 static void begin(void)

@@ -63,6 +63,7 @@ static void member_served(struct library_thread *t, struct chubby *cell)
 	if (sent < cell->member.calls_sent)
 		atomic_fetch_add(&t->calls_answered, cell->member.calls_sent - sent);
 	cell->member.calls_sent = sent;
+	cache_exit_note(cell);
 	if (session_driver_is_over(cell)) {
 		timers_cancel(&t->timers, &cell->member.timer);
 		session_driver_end(cell);
@@ -152,6 +153,16 @@ static void timers_serve(struct library_thread *t)
 	}
 }
 
+static void exit_serve(struct library_thread *t)
+{
+	struct chubby *cell;
+
+	while ((cell = cache_exit_next()) != NULL) {
+		session_driver_cache_end(cell);
+		member_served(t, cell);
+	}
+}
+
 static void *library_thread_main(void *argument)
 {
 	struct library_thread *t = argument;
@@ -176,6 +187,7 @@ static void *library_thread_main(void *argument)
 		 * for missing. */
 		if (transport_has_heard(t->transport))
 			timers_serve(t);
+		exit_serve(t);
 	}
 	transport_leave(t->transport);
 	return NULL;
@@ -264,6 +276,16 @@ void library_thread_each(void (*look)(struct chubby *cell, void *context), void 
 		look(cell, context);
 	}
 	pthread_mutex_unlock(&the_mutex);
+}
+
+bool library_thread_try_wake(void)
+{
+	if (pthread_mutex_trylock(&the_mutex) != 0)
+		return false;
+	if (the_thread != NULL)
+		transport_stir(the_thread->transport);
+	pthread_mutex_unlock(&the_mutex);
+	return true;
 }
 
 void library_thread_forked(void)

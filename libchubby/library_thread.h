@@ -50,6 +50,8 @@ struct library_thread *library_thread_ready(struct chubby *cell);
 /* Serves the sessions that are ready, unless another thread does. The caller holds no mutex of
  * the library. */
 void library_thread_serve(struct library_thread *t);
+/* Wakes the library thread without waiting for anything. False: try again. */
+bool library_thread_try_wake(void);
 
 /* Call this in the child of a fork(), which does not have its parent's thread. */
 void library_thread_forked(void);

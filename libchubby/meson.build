@@ -7,7 +7,7 @@ endif
 
 chubby_client = static_library('chubby_client',
   files('acl.c', 'acquire.c', 'client_call.c', 'client_call_start.c', 'client_call_wait.c', 'callback_threads.c', 'callbacks.c',
-    'cache_fill.c', 'cache_handles.c', 'cache_read.c', 'contenders.c', 'copies.c', 'changes.c', 'event_queue.c',
+    'cache_exit.c', 'cache_fill.c', 'cache_handles.c', 'cache_read.c', 'contenders.c', 'copies.c', 'changes.c', 'event_queue.c',
     'client.c', 'client_enter.c', 'config.c', 'error_report.c', 'forks.c', 'handle.c', 'handle_hold.c',
     'library_thread.c', 'lock_all.c', 'lock_path.c', 'multi.c', 'node.c', 'node_read.c', 'operator.c', 'self_deadlock.c',
     'sequencer.c', 'server_list.c', 'session_driver.c', 'cancellation.c', 'signal_mask.c', 'tls_choice.c',

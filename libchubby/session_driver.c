@@ -421,6 +421,15 @@ void session_driver_tick(struct chubby *cell)
 	actions_carry_out(cell, NULL);
 }
 
+void session_driver_cache_end(struct chubby *cell)
+{
+	int64_t now_ns = input_time(cell);
+
+	link_activity_tell(cell, now_ns);
+	session_cache_end(cell->session, now_ns);
+	actions_carry_out(cell, NULL);
+}
+
 int64_t session_driver_next_tick(const struct chubby *cell)
 {
 	return time_earlier(session_next_tick(cell->session), spare_handles_due_ns(cell));

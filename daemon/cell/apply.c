@@ -106,6 +106,7 @@ static const struct entry_rule entry_rules[ENTRY_KIND_END] = {
 	[ENTRY_CACHE_TERMS] = {.apply = apply_cache_terms, .epoch_bound = true},
 	[ENTRY_HISTORY_LIMITS] = {.apply = apply_history_limits},
 	[ENTRY_CONTINUE] = {.apply = apply_continue},
+	[ENTRY_SESSION_CACHE_END] = {.apply = apply_session_caches, .needs_session = true},
 };
 
 static bool is_well_formed(const struct entry *e)

@@ -61,6 +61,7 @@
  * lists what 6 has. */
 #define CELL_FORMAT 6
 #define CELL_FORMAT_CACHE 4
+#define CELL_FORMAT_CACHE_END 6
 #define CELL_FORMAT_OWNERS 4
 #define CELL_FORMAT_HISTORY 5
 #define CELL_FORMAT_CIRCLES 5
@@ -129,7 +130,8 @@ enum entry_kind {
 	ENTRY_CACHE_TERMS,    /* says what a new master has to wait for (epoch-bound) */
 	/* Sets the limits that it names, and removes a portion of the pages beyond them. */
 	ENTRY_HISTORY_LIMITS,
-	ENTRY_CONTINUE, /* does a batch of the work that earlier entries left unfinished */
+	ENTRY_CONTINUE,          /* does a batch of the work that earlier entries left unfinished */
+	ENTRY_SESSION_CACHE_END, /* the session caches no more */
 	ENTRY_KIND_END,
 };
 

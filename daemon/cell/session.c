@@ -353,7 +353,7 @@ enum error apply_session_caches(struct cell *c, const struct entry *e, struct re
 	struct session_entry *s = session_find(c, e->session);
 
 	(void)r;
-	s->session.caches = true;
+	s->session.caches = e->kind == ENTRY_SESSION_CACHES;
 	session_touch(c, s);
 	return ERROR_OK;
 }

@@ -221,6 +221,7 @@ static const struct field entry_rows[] = {
 	BODY(cache_terms, ENTRY_CACHE_TERMS, cache_terms),
 	BODY(history_limits, ENTRY_HISTORY_LIMITS, history_limits),
 	BODY(continuation, ENTRY_CONTINUE, empty),
+	BODY(session_cache_end, ENTRY_SESSION_CACHE_END, empty),
 	U32(Entry, batch, entry, batch),
 };
 const struct fields codec_entry = FIELDS(entry_rows);

@@ -58,6 +58,7 @@ struct cache_reader {
 	bool is_announced;     /* its ENTRY_SESSION_CACHES is proposed */
 	bool is_unconfirmed;   /* it may still read under a lease of a former master */
 	bool is_ending;        /* an operator ends it: its lease is not extended */
+	bool has_ended;        /* its client has given the cache up */
 	uint64_t hits, misses;
 };
 

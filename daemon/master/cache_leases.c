@@ -57,6 +57,23 @@ static void lease_prepare(struct master *m, const struct moment *at, struct leas
 	propose(m, at, &e);
 }
 
+/* Takes back all that the session has. Its client reads no copy any more, of whatever epoch. */
+static void reader_end(struct master *m, const struct moment *at, struct lease *l)
+{
+	struct entry e = {.kind = ENTRY_SESSION_CACHE_END,
+			  .session = {l->session},
+			  .guard_epoch = m->epoch};
+
+	l->cache.has_ended = true;
+	l->cache.until_ns = 0;
+	(void)cache_notes_free(m, l);
+	former_lease_over(m, l);
+	/* The session may outlive its client by a whole lease, and the next master would wait. */
+	if ((l->cache.is_announced || session_caches(m, l)) &&
+	    cell_meta(m->cell)->format >= CELL_FORMAT_CACHE_END)
+		propose(m, at, &e);
+}
+
 void cache_keepalive_heard(struct master *m, const struct inbound *in)
 {
 	const struct request *r = in->r;
@@ -68,9 +85,12 @@ void cache_keepalive_heard(struct master *m, const struct inbound *in)
 			cache_acknowledged(m, l, r->keep_alive.acked_invalidations[i]);
 		former_lease_over(m, l);
 	}
+	if (r->keep_alive.cache_ended && !l->cache.has_ended)
+		reader_end(m, in->at, l);
 	l->cache.hits = r->keep_alive.cache_hits;
 	l->cache.misses = r->keep_alive.cache_misses;
-	l->cache.wants_lease = r->keep_alive.reads_cache && !m->cache.is_leaving &&
+	l->cache.wants_lease = r->keep_alive.reads_cache && !l->cache.has_ended &&
+			       !m->cache.is_leaving &&
 			       cell_meta(m->cell)->format >= CELL_FORMAT_CACHE;
 	if (l->cache.wants_lease)
 		lease_prepare(m, in->at, l);

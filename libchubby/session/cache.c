@@ -14,6 +14,22 @@ void session_cache_used(struct session *s, int64_t now_ns, uint64_t hits, uint64
 	s->cache.misses = misses;
 }
 
+void session_cache_end(struct session *s, int64_t now_ns)
+{
+	session_tick(s, now_ns);
+	s->cache.has_ended = true;
+	/* No copy is read any more by the time that the master hears of it (rule 12). */
+	cache_forget(s);
+	if (session_cache_is_out(s) && !s->closing)
+		keepalive_send(s, true);
+}
+
+bool session_cache_is_out(const struct session *s)
+{
+	return s->cache.is_out && (s->state == SESSION_SAFE || s->state == SESSION_JEOPARDY) &&
+	       (!s->cache.has_ended || s->link_state == LINK_LIVE);
+}
+
 static bool lease_is_wanted(const struct session *s)
 {
 	return s->cache.has_copies && s->now_ns < s->cache.wanted_until_ns;
@@ -22,7 +38,10 @@ static bool lease_is_wanted(const struct session *s)
 void cache_ask(struct session *s, struct request *r)
 {
 	s->cache.asked = lease_is_wanted(s);
+	s->cache.is_out = s->cache.is_out || s->cache.asked;
+	s->cache.told_end = s->cache.has_ended;
 	r->keep_alive.reads_cache = s->cache.asked;
+	r->keep_alive.cache_ended = s->cache.has_ended;
 	r->keep_alive.acked_invalidation_count = s->cache.acked != 0;
 	r->keep_alive.acked_invalidations = &s->cache.acked;
 	r->keep_alive.cache_hits = s->cache.hits;
@@ -73,7 +92,8 @@ static void lease_take(struct session *s, int64_t sent_ns, const struct reply *r
 
 void cache_kept_alive(struct session *s, int64_t sent_ns, const struct reply *r)
 {
-	if (r->epoch.n != s->epoch.n || s->closing)
+	s->cache.is_out = s->cache.is_out && !s->cache.told_end;
+	if (r->epoch.n != s->epoch.n || s->closing || s->cache.has_ended)
 		return;
 	/* In this order: the lease must never cover a copy that is invalid (rule 3). */
 	copies_drop(s, r);
@@ -83,7 +103,8 @@ void cache_kept_alive(struct session *s, int64_t sent_ns, const struct reply *r)
 bool cache_may_keep(struct session *s, const struct call *c, const struct reply *r)
 {
 	/* An invalidation may have overtaken the answer (rule 8). */
-	if (!r->cachable || !c->request.cache || c->cache_drops != s->cache.drops)
+	if (!r->cachable || !c->request.cache || c->cache_drops != s->cache.drops ||
+	    s->cache.has_ended)
 		return false;
 	s->cache.has_copies = true;
 	s->cache.wanted_until_ns = s->now_ns + SESSION_CACHE_WANTED_NS;

@@ -43,6 +43,7 @@ void session_forget(struct session *s)
 	s->grace_until_ns = TIME_NEVER;
 	cell_forget(s);
 	cache_forget(s);
+	s->cache.is_out = false;
 	watches_forget(s);
 	numbers_forget(s);
 }

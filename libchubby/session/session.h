@@ -182,6 +182,11 @@ void session_close(struct session *s, int64_t now_ns, int64_t deadline_ns);
 /* Tells that the application has read from the cache since the last such call. The driver does so
  * before it passes on the answer to a KeepAlive. The numbers are for operators. */
 void session_cache_used(struct session *s, int64_t now_ns, uint64_t hits, uint64_t misses);
+/* Gives the cache up for good, and tells the master. The session goes on without one. */
+void session_cache_end(struct session *s, int64_t now_ns);
+/* Whether changes may have to wait for the cache of this session. After session_cache_end() this
+ * is false as soon as the master has answered, or cannot be reached. */
+bool session_cache_is_out(const struct session *s);
 
 /* Takes the answer to a question. `answered` is false if the server could not be reached. Then
  * the message of the reply says why, and its error is UNAUTHENTICATED if the server could not

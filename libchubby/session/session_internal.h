@@ -144,12 +144,14 @@ struct server {
 };
 
 struct session_cache {
-	bool has_copies;         /* the driver may have some */
-	bool asked;              /* the KeepAlive under way asks for a cache lease */
-	int64_t until_ns;        /* end of the cache lease, as the driver knows it */
-	int64_t wanted_until_ns; /* so long KeepAlives ask for one */
-	uint64_t acked;          /* number of the latest invalidation of this epoch */
-	uint64_t drops;          /* counts the times that copies became invalid */
+	bool has_copies;          /* the driver may have some */
+	bool asked;               /* the KeepAlive under way asks for a cache lease */
+	bool is_out;              /* some KeepAlive did, and the master has not heard of the end */
+	bool has_ended, told_end; /* the latter: the KeepAlive under way says so */
+	int64_t until_ns;         /* end of the cache lease, as the driver knows it */
+	int64_t wanted_until_ns;  /* so long KeepAlives ask for one */
+	uint64_t acked;           /* number of the latest invalidation of this epoch */
+	uint64_t drops;           /* counts the times that copies became invalid */
 	uint64_t hits, misses;
 };
 

@@ -236,7 +236,7 @@ struct request {
 			bool immediate;
 			uint32_t held_count;
 			const struct wire_held *held;
-			bool reads_cache;
+			bool reads_cache, cache_ended;
 			uint64_t cache_hits, cache_misses;
 		} keep_alive;
 		struct {

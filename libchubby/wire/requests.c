@@ -59,6 +59,7 @@ static const struct field keep_alive_rows[] = {
 	BOOL(KeepAliveRequest, reads_cache, request, keep_alive.reads_cache),
 	U64(KeepAliveRequest, cache_hits, request, keep_alive.cache_hits),
 	U64(KeepAliveRequest, cache_misses, request, keep_alive.cache_misses),
+	BOOL(KeepAliveRequest, cache_ended, request, keep_alive.cache_ended),
 };
 
 static const struct field end_session_rows[] = {

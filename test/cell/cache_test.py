@@ -11,6 +11,7 @@ import random
 import resource
 import select
 import signal
+import statistics
 import subprocess
 import sys
 import threading
@@ -21,6 +22,7 @@ from lib.machines import Machines
 
 LONG = os.environ.get("CHUBBY_TEST_LONG") == "1"
 CACHER = os.path.join(cells.BUILD, "test", "cell", "cacher")
+LIBRARY = os.path.join(cells.BUILD, "libchubby", "libchubby.so")
 RELEASE = os.path.join(cells.BUILD, "test", "cell", "release-a9507f1.build", "daemon", "chubbyd")
 SESSIONS, DEAD = (1000, 10) if LONG else (40, 2)
 REPLICAS = 3 if LONG else 1     # where the master stays; one replica is there sooner
@@ -62,6 +64,10 @@ class Client:
 
     def resume(self):
         self.process.send_signal(signal.SIGCONT)
+
+    def exit(self, *words):
+        self.send(*words or ["return"])
+        assert self.process.wait(30) == 0
 
     def kill(self):
         self.process.kill()
@@ -215,6 +221,76 @@ def expired_reader():
     gone_reader(("2000",), expire)
 
 
+def exited_reader():
+    """a reader that returns from main() delays no write, and keeps its lock like a dead process"""
+    with with_clients(cells.Cell(REPLICAS)) as (c, client):
+        reader, writer = reader_and_writer(client)
+        reader("crowd", B, 10)
+        reader("hold", "/ls/local/job")
+        reader.exit()
+        first_s = writer("put", A, "new").seconds
+        usual_s = statistics.median(writer("put", path, "new").seconds for path in (B, A) * 5)
+        tell(f"the next write took {first_s * 1e3:.1f} ms, later ones {usual_s * 1e3:.1f} ms")
+        assert changes_waited(c) == 0
+        assert c.locks("/ls/local/job")[0]["holders"]
+
+
+SCRIPT = """
+import ctypes, sys
+lib, cell, contents = ctypes.CDLL(sys.argv[1]), ctypes.c_void_p(), (ctypes.c_void_p * 2)()
+assert lib.chubby_connect(None, ctypes.byref(cell), None) == 0
+while lib.chubby_cache_statistic(cell, 1) == 0:
+    assert lib.chubby_read(cell, sys.argv[2].encode(), contents, None, None) == 0
+"""
+
+
+def exited_script():
+    """a Python script that has read from the cache, and simply ends, delays no write"""
+    with with_clients(cells.Cell(REPLICAS)) as (c, client):
+        writer = client()
+        writer("put", A, "old")
+        subprocess.run([sys.executable, "-c", SCRIPT, LIBRARY, A], env=c.env, check=True,
+                       timeout=60)
+        tell(f"the next write took {writer('put', A, 'new').seconds * 1e3:.1f} ms")
+        assert changes_waited(c) == 0
+
+
+def exited_child():
+    """the exit of a forked child leaves its parent the cache"""
+    with with_clients(cells.Cell(REPLICAS)) as (c, client):
+        reader, writer = reader_and_writer(client)
+        reader("fork")
+        writer("put", A, "new")
+        assert changes_waited(c) == 1
+        assert reader("warm", A).text == "new"
+
+
+def exit_does_not_hang():
+    """a reader exits from a signal handler within the library, and while the master is stopped"""
+    with with_clients(cells.Cell(1)) as (c, client):
+        c.chubby("put", A, "old")
+        readers = [client() for _ in range(8)]
+        for reader in readers:
+            reader("follow", A)
+        for reader in readers[1:]:
+            reader.exit("interrupt", A)
+        c.pause(1)
+        readers[0].exit()
+
+
+def killed_master_after_an_exit():
+    """after a failover nothing waits for a reader that has exited"""
+    with with_clients(cells.Cell(3)) as (c, client):
+        reader, writer = reader_and_writer(client)
+        reader.exit()
+        # The end of the cache is in the log before this entry.
+        writer("put", "/ls/local/other", "new")
+        c.hold_restarts()
+        c.kill(c.wait_master())
+        tell(f"the write took {writer('put', A, 'new').seconds:.2f} s from the kill")
+        assert changes_waited(c) == 0
+
+
 def failover(c, client, followed, before_the_kill):
     """Kills the master of many sessions, some of them dead. Returns when each call was answered."""
     c.chubby("mkdir", "/ls/local/locks")
@@ -344,5 +420,6 @@ if __name__ == "__main__":
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     # These mostly wait. Their like is in the short run, or in test/chaos.
     more = (busy_caches, killed_reader, expired_reader) if LONG or sys.argv[1:] else ()
-    cells.run(warm_caches, stopped_reader, ended_reader, killed_master,
+    cells.run(warm_caches, stopped_reader, ended_reader, exited_reader, exited_script, exited_child,
+              exit_does_not_hang, killed_master, killed_master_after_an_exit,
               killed_master_without_readers, handover, acl, unfinished_upgrade, *more)

@@ -46,6 +46,8 @@ part 11b "a forgotten reader's invalidation holds up no change" evict=1 silent_e
 part 12a "an operator ends a session at once" ends=1 end_at_once=1 changes=1
 part 12b "an operator's end is not bound to its epoch" \
 	ends=1 ghosts=1 unbound=2 paths=1 changes=1 failovers=2
+part 12c "a client that gives its cache up goes on reading" exits=1 exit_reads=1 changes=1
+part 12d "or takes answers that are under way" exits=1 exit_reads=2 changes=1
 part 13a "a new master does not wait" no_barrier=1 changes=1 failovers=1
 part 13b "a new master waits by its own, shorter setting" \
 	short_barrier=1 term=2 changes=1 failovers=1
@@ -73,6 +75,7 @@ leases="planned=1 paths=1 changes=1 failovers=1" names="names=1 changes=1 failov
 # Unless the options say otherwise, there are 1 session, 2 paths, 2 changes and 1 failover.
 with quick "1 path; idle sessions" paths=1 idle=1 log_size=20
 with quick "1 change; names" changes=1 names=1 log_size=20
+with quick "1 path, threads; a client gives its cache up" paths=1 threads=1 exits=1 log_size=20
 with slow "idle sessions; the log says when leases run" idle=1 planned=1
 with slow "the log says where names are cached" names=1
 with slow "reads by several threads" threads=1

@@ -20,6 +20,7 @@
 #define SLOW_MAX_NS (1500 * NS_PER_MS)
 #define IMPATIENT_PPM 100000 /* share of the changes that their callers give up soon */
 #define EVICT_PPM 3000
+#define END_PPM 100000 /* share of one act in twenty */
 #define EVICT_BEFORE_END_NS (26 * NS_PER_S)
 
 const struct cached_name sim_cached[CACHED_TARGETS] = {
@@ -202,6 +203,13 @@ void sim_cacher_op(struct cacher_thread *t, uint32_t kind, uint32_t target)
 					      : WIRE_NODE_FILE;
 }
 
+void sim_cacher_end(struct world *w, struct sim_app *a)
+{
+	sim_trace(w, "a%u gives its cache up", a->index);
+	session_cache_end(a->session, sim_app_now(w, a));
+	sim_app_carry_out(w, a);
+}
+
 void sim_cacher_evict(struct world *w, struct sim_app *a)
 {
 	const struct host *master = sim_serving(w);
@@ -303,6 +311,10 @@ static void act_drawn(struct world *w, struct sim_app *a)
 	if (w->now_ns < w->options->until_ns - sim_stretched(w, EVICT_BEFORE_END_NS) &&
 	    rng_chance(rng(w), EVICT_PPM))
 		sim_cacher_evict(w, a);
+	if (draw == 19 && rng_chance(rng(w), END_PPM)) {
+		sim_cacher_end(w, a);
+		return;
+	}
 	if (t == NULL)
 		return;
 	if (h->state == APP_OPEN && h->is_dead)

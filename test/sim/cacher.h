@@ -128,6 +128,8 @@ void sim_cacher_change(struct world *w, struct sim_app *a, struct cacher_thread 
 		       enum message_kind kind);
 /* Adds an operation to the thread's multi. */
 void sim_cacher_op(struct cacher_thread *t, uint32_t kind, uint32_t target);
+/* Gives the cache up, as libchubby does at an exit. The app's threads go on. */
+void sim_cacher_end(struct world *w, struct sim_app *a);
 /* Makes the operator end the app's session. */
 void sim_cacher_evict(struct world *w, struct sim_app *a);
 

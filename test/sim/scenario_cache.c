@@ -95,6 +95,10 @@ bool sim_scenario_cache_command(struct sim_scenario *s, struct sim_app *a, struc
 		return handle_call(s, a, t, MESSAGE_OPEN);
 	if (words_next_is(t, "set"))
 		return handle_call(s, a, t, MESSAGE_SET_CONTENTS);
+	if (words_next_is(t, "uncache")) {
+		sim_cacher_end(s->world, a);
+		return true;
+	}
 	if (!words_next_is(t, "poll") || !words_target(t, &a->cacher->favourite))
 		return false;
 	sim_cacher_later(s->world, a, CACHER_ACT_STEADY, 0);

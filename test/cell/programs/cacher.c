@@ -12,16 +12,23 @@
  *   put PATH TEXT    writes a file, and makes it if there is none
  *   lock PATH        takes a lock, and releases it
  *   session          TEXT is the number of the session
+ *   hold PATH        takes a lock, and keeps it
+ *   fork             makes a child that calls exit() at once
+ *   return           returns from main() without a disconnect and an answer, while the thread reads
+ *   interrupt PATH   begins reads until a signal handler calls exit()
  *
  * usage: cacher [LEASE_MS]
  */
 #include <inttypes.h>
 #include <poll.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/wait.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "chubby.h"
 
@@ -180,6 +187,41 @@ static enum chubby_code lock_once(const char *path)
 	return code;
 }
 
+static enum chubby_code hold(const char *path)
+{
+	struct chubby_lock *lock;
+
+	return chubby_lock(own, path, NULL, &lock, NULL);
+}
+
+static enum chubby_code child_exits(void)
+{
+	const pid_t child = fork();
+	int status;
+
+	if (child == 0)
+		exit(0);
+	return child > 0 && waitpid(child, &status, 0) == child && status == 0 ? CHUBBY_OK
+									       : CHUBBY_INTERNAL;
+}
+
+static void on_alarm(int number)
+{
+	exit(0); /* NOLINT(bugprone-signal-handler,cert-sig30-c): programs do so */
+}
+
+/* The thread waits for no answer, so the signal often finds it with a mutex of the library. */
+static enum chubby_code interrupt(const char *path)
+{
+	struct chubby_call *call;
+
+	signal(SIGALRM, on_alarm);
+	ualarm(20000, 0);
+	while (chubby_read_start(own, path, NULL, NULL, &call, NULL) == CHUBBY_OK)
+		chubby_call_discard(call);
+	return CHUBBY_INTERNAL;
+}
+
 static void rest(bool for_good)
 {
 	pthread_mutex_lock(&mutex);
@@ -207,6 +249,12 @@ static enum chubby_code carry_out(const char *line, char ret_text[WORD_BYTES])
 		return put(s.path, more);
 	if (strcmp(verb, "lock") == 0)
 		return lock_once(s.path);
+	if (strcmp(verb, "hold") == 0)
+		return hold(s.path);
+	if (strcmp(verb, "fork") == 0)
+		return child_exits();
+	if (strcmp(verb, "interrupt") == 0)
+		return interrupt(s.path);
 	if (strcmp(verb, "rest") == 0)
 		rest(false);
 	else if (strcmp(verb, "session") == 0)
@@ -233,8 +281,11 @@ int main(int argc, char **argv)
 	while (fgets(line, sizeof(line), stdin) != NULL) {
 		char text[WORD_BYTES] = "";
 		double began_s = now_s();
-		enum chubby_code code = carry_out(line, text);
+		enum chubby_code code;
 
+		if (strcmp(line, "return\n") == 0)
+			return 0;
+		code = carry_out(line, text);
 		printf("%s %.6f %" PRIu64 " %s\n", chubby_code_name(code), now_s() - began_s,
 		       chubby_cache_statistic(own, CHUBBY_CACHE_HITS), text);
 		fflush(stdout);

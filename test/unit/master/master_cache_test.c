@@ -545,6 +545,28 @@ static void an_open_behind_a_write_makes_its_ephemeral_node_again(void **state)
 	world_free(&s.w);
 }
 
+static void a_reader_that_gives_its_cache_up_lets_changes_go_on(void **state)
+{
+	struct request r = {.kind = MESSAGE_KEEP_ALIVE};
+	struct call_id write;
+	struct scene s;
+
+	scene_begin(&s);
+	write = write_file(&s, s.a, 0);
+	r.session = s.reader.session;
+	r.keep_alive.immediate = r.keep_alive.cache_ended = true;
+	(void)world_send(&s.w, 0, &r);
+	world_pass(&s.w, 0);
+	assert_true(is_done(&s, write));
+	assert_false(cell_session(s.w.cell, r.session)->caches);
+	/* A client that asks again must not cause two entries each time. */
+	r.keep_alive.cache_ended = false;
+	r.keep_alive.reads_cache = true;
+	assert_int_equal(world_call(&s.w, 0, &r)->keep_alive.cache_ns, 0);
+	assert_false(cell_session(s.w.cell, r.session)->caches);
+	world_free(&s.w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -570,6 +592,7 @@ int main(void)
 		cmocka_unit_test(a_reader_that_stops_before_an_extension_delays_one_write),
 		cmocka_unit_test(an_ephemeral_node_is_opened_at_once_unless_it_is_being_deleted),
 		cmocka_unit_test(an_open_behind_a_write_makes_its_ephemeral_node_again),
+		cmocka_unit_test(a_reader_that_gives_its_cache_up_lets_changes_go_on),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -155,6 +155,40 @@ static void the_cache_is_closed_before_the_session(void **state)
 	end(&c);
 }
 
+static void the_cache_is_closed_before_the_master_hears_of_its_end(void **state)
+{
+	struct client c;
+	struct connected l = warm(&c);
+	int context;
+
+	assert_true(session_cache_is_out(c.s));
+	session_cache_end(c.s, c.now);
+	look(&c);
+	assert_int_equal(find(&c, SESSION_CACHE_LEASE)->until_ns, 0);
+	assert_true(find(&c, SESSION_CACHE_DROP) < sent(&c, MESSAGE_KEEP_ALIVE));
+	assert_true(sent(&c, MESSAGE_KEEP_ALIVE)->request.keep_alive.cache_ended);
+	l.keepalive = sent(&c, MESSAGE_KEEP_ALIVE)->call_id;
+	assert_true(session_cache_is_out(c.s));
+	/* An older master knows nothing of the end. */
+	answer_lease(&c, &l, 0, 0, 3);
+	assert_null(find(&c, SESSION_CACHE_LEASE));
+	assert_false(session_cache_is_out(c.s));
+	answer_cachable(&c, &l, read_for_copy(&c, &context));
+	assert_false(done(&c, &context)->reply.cachable);
+	end(&c);
+}
+
+static void the_end_of_the_cache_waits_for_no_new_link(void **state)
+{
+	struct client c;
+	struct connected l = warm(&c);
+
+	session_link_lost(c.s, c.now, l.link, NULL);
+	session_cache_end(c.s, c.now);
+	assert_false(session_cache_is_out(c.s));
+	end(&c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -165,6 +199,8 @@ int main(void)
 		cmocka_unit_test(a_new_stream_keeps_the_copies),
 		cmocka_unit_test(leases_are_asked_for_only_while_the_cache_is_read),
 		cmocka_unit_test(the_cache_is_closed_before_the_session),
+		cmocka_unit_test(the_cache_is_closed_before_the_master_hears_of_its_end),
+		cmocka_unit_test(the_end_of_the_cache_waits_for_no_new_link),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
