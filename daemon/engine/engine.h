@@ -274,6 +274,9 @@ struct engine_output {
 	} applied;
 };
 
+/* Returns whether a message of the output is to go over the connection for long messages, since it
+ * would hold up the heartbeats to a distant peer. The host asks once for each message. */
+bool engine_message_is_long(struct engine *e, const struct paxos_envelope *m);
 /* Takes the output after each event: answers, and what else follows at once. NULL: nothing is
  * left. */
 const struct engine_output *engine_answers(struct engine *e, struct engine_time at);

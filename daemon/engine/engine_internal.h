@@ -190,6 +190,7 @@ struct engine {
 	/* The output. What gathers in the arrays is given out with the next output, and dropped at
 	 * the call after it. */
 	struct engine_output out;
+	int64_t messages_ns; /* when its messages were made */
 	bool given;
 	bool master_given; /* the master's output was given as well */
 	uint32_t note_count, note_capacity;

@@ -307,6 +307,14 @@ void engine_gossip(struct engine *e, struct engine_time at)
 	}
 }
 
+bool engine_message_is_long(struct engine *e, const struct paxos_envelope *m)
+{
+	struct engine_peer *p = e->round_trip_ns >= PAXOS_DISTANT_NS ? engine_peer(e, m->to) : NULL;
+
+	return p != NULL && distance_holds_up(&p->distance, e->messages_ns,
+					      paxos_message_value_bytes(&m->message));
+}
+
 /* ---- serving the log ------------------------------------------------------------------------ */
 
 /* Returns the last slot of one answer: a frame holds only so many, however small their values

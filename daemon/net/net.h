@@ -132,6 +132,8 @@ void net_stream_close(struct net *n, struct net_stream stream, const struct repl
  * connected, larger than CODEC_FRAME_MAX_BYTES, or beyond NET_PEER_QUEUE_MAX_BYTES. Frames that
  * gather behind one that is on its way arrive as one, except on Bulk. */
 bool net_peer_send(struct net *n, struct replica_id to, struct bytes frame, bool bulk);
+/* Returns whether the connection for long messages to that peer stands. */
+bool net_peer_takes_bulk(struct net *n, struct replica_id replica);
 bool net_peer_connected(const struct net *n, struct replica_id replica);
 
 /* Returns when the last frame of that replica came; 0: never, or it is no peer. */

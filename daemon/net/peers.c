@@ -87,6 +87,13 @@ bool net_peer_connected(const struct net *n, struct replica_id replica)
 	return p != NULL && p->links[0].state == LINK_UP;
 }
 
+bool net_peer_takes_bulk(struct net *n, struct replica_id replica)
+{
+	const struct peer *p = peer_find(n, replica);
+
+	return p != NULL && p->links[1].state == LINK_UP;
+}
+
 uint32_t net_peers(const struct net *n, struct replica_id ret_peers[MEMBERS_MAX])
 {
 	uint32_t count = 0;

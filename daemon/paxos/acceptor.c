@@ -18,12 +18,12 @@ static void acceptor_refuse(struct paxos *p, uint32_t from, const struct paxos_m
 	reply->sequence = m->sequence;
 }
 
-/* Gives the candidate that was just promised the time to finish phase 1, and to send its first
- * heartbeat, before others stand. */
-static void acceptor_hold(struct paxos *p, struct ballot ballot)
+void acceptor_hold(struct paxos *p, struct ballot ballot)
 {
 	p->hold_ballot = ballot;
 	p->hold_until_ns = paxos_after(p, p->config.heartbeat_ns, 2);
+	if (!replica_equal(ballot.replica, p->config.self) && p->election_due_ns < p->hold_until_ns)
+		election_schedule(p, p->hold_until_ns);
 }
 
 /* Raises the promise. A master or candidate with a lower ballot stops here. */
@@ -42,8 +42,6 @@ void acceptor_promise(struct paxos *p, struct ballot ballot)
 	p->durable.promised = ballot;
 	(void)write_promise(p);
 	acceptor_hold(p, ballot);
-	if (!own && p->election_due_ns < p->hold_until_ns)
-		election_schedule(p, p->hold_until_ns);
 }
 
 void acceptor_on_probe(struct paxos *p, uint32_t from, const struct paxos_message *m)
@@ -83,9 +81,27 @@ static struct paxos_message *tail_part(struct paxos *p, uint32_t to, uint64_t af
 	return part;
 }
 
+/* Returns whether a long answer to the same request may still be under way. Further copies would
+ * fill the connection. Otherwise notes that such an answer leaves now. */
+static bool tail_is_under_way(struct paxos *p, uint32_t to, const struct paxos_message *like)
+{
+	struct peer *peer = &p->peers[to];
+
+	if (p->now_ns < peer->tail_until_ns && ballot_equal(peer->tail_ballot, like->ballot) &&
+	    peer->tail_sequence == like->sequence)
+		return true;
+	peer->tail_ballot = like->ballot;
+	peer->tail_sequence = like->sequence;
+	peer->tail_until_ns = p->now_ns + tail_transfer_ns(p);
+	return false;
+}
+
 void acceptor_send_tail(struct paxos *p, uint32_t to, uint64_t after, struct slot first,
 			const struct paxos_message *like)
 {
+	if (tail_is_under_way(p, to, like))
+		return;
+
 	struct paxos_message *part = tail_part(p, to, after, first, like);
 	uint32_t capacity = 0;
 	uint32_t number = 0, found = 0;

@@ -327,6 +327,7 @@ void paxos_peer_connected(struct paxos *p, int64_t now_ns, struct replica_id pee
 		return;
 	/* The peer may have come back with another log. */
 	p->peers[member].compared = false;
+	p->peers[member].tail_until_ns = 0;
 	vetting_ask(p, member);
 	if (p->role == PAXOS_CANDIDATE)
 		election_resend(p, member);

@@ -148,7 +148,8 @@ void election_prepare(struct paxos *p)
 	c->refused = 0;
 	c->reported_chosen = p->durable.chosen;
 	c->due_ns = paxos_after(p, p->config.heartbeat_ns, 1);
-	c->deadline_ns = paxos_after(p, 10 * p->config.heartbeat_ns, 4);
+	c->deadline_ns = paxos_after(p, 10 * p->config.heartbeat_ns + tail_transfer_ns(p),
+				     PAXOS_BULK_ROUND_TRIPS);
 	reports_reset(&p->reports, c->from);
 	for (uint32_t i = 0; i < p->places.count; i++) {
 		p->peers[i].covered = p->durable.chosen;
@@ -188,6 +189,7 @@ void election_tick(struct paxos *p)
 		c->due_ns = paxos_after(p, p->config.heartbeat_ns, 1);
 		if (p->persisted < c->own_write)
 			return;
+		acceptor_hold(p, c->ballot);
 		for (uint32_t i = 0; i < p->places.count; i++)
 			election_resend(p, i);
 	}

@@ -66,7 +66,7 @@ void lead_heartbeat(struct paxos *p)
 /* Returns the age at which an accept without an answer counts as lost. */
 static int64_t lead_lost_ns(const struct paxos *p)
 {
-	return 2 * p->config.heartbeat_ns + p->round_trip_ns;
+	return 2 * p->config.heartbeat_ns + p->round_trip_ns + tail_transfer_ns(p);
 }
 
 /* Sends again what a peer has not acknowledged; `all`: whatever its age. A peer that has been
@@ -78,7 +78,7 @@ void lead_retransmit(struct paxos *p, uint32_t member, bool all)
 
 	CHECK(p->role == PAXOS_MASTER && member != p->self);
 	CHECK(p->peers[member].unsent.n == 0);
-	if (!all && p->peers[member].heard_ns < p->now_ns - 2 * old_ns)
+	if (!all && p->peers[member].heard_ns < p->now_ns - 4 * p->config.heartbeat_ns)
 		return;
 	for (uint64_t n = p->durable.chosen.n + 1; n < p->master.next.n; n++) {
 		const struct tail_entry *e = tail_peek(p, (struct slot){n});

@@ -16,8 +16,7 @@ void learner_choose_next(struct paxos *p)
 	CHECK(e != NULL);
 	struct slot slot = e->slot;
 	struct ballot ballot = e->ballot;
-	struct value *value = e->value;
-	e->value = NULL;
+	struct value *value = value_ref(e->value);
 	tail_clear(p, e);
 	output_choose(p, slot, ballot, value);
 }

@@ -51,3 +51,14 @@ struct paxos_accepted *message_add_accepted(struct paxos_message *m, uint32_t *c
 	*row = (struct paxos_accepted){0};
 	return row;
 }
+
+size_t paxos_message_value_bytes(const struct paxos_message *m)
+{
+	size_t size_bytes = m->value != NULL ? value_bytes(m->value).size : 0;
+
+	for (uint32_t i = 0; i < m->accepted_count; i++) {
+		if (m->accepted[i].value != NULL)
+			size_bytes += value_bytes(m->accepted[i].value).size;
+	}
+	return size_bytes;
+}

@@ -83,8 +83,12 @@
  * are as many as that value has. */
 #define PAXOS_BATCH_DELAY_NS (1 * NS_PER_MS)
 
-/* Round trips that a long message may need, since TCP begins with a small window after a pause. */
+/* After a pause TCP sends only a few packets in a round trip, and then twice as many in each
+ * further one. So more than PAXOS_BULK_BYTES may need PAXOS_BULK_ROUND_TRIPS. That matters from a
+ * round trip of PAXOS_DISTANT_NS on. */
+#define PAXOS_BULK_BYTES ((size_t)8 << 10)
 #define PAXOS_BULK_ROUND_TRIPS 10
+#define PAXOS_DISTANT_NS (16 * NS_PER_MS)
 
 /* Most weight of the commands in one slot. A heavier command gets a slot of its own. */
 #define PAXOS_SLOT_WEIGHT 1280u
@@ -222,6 +226,8 @@ struct paxos_message {
 
 /* Drops what the message owns (values, the array). The struct itself belongs to the caller. */
 void paxos_message_release(struct paxos_message *m);
+/* Returns the size of the values that the message carries. */
+size_t paxos_message_value_bytes(const struct paxos_message *m);
 const char *paxos_kind_name(enum paxos_kind kind);
 
 struct paxos_envelope {

@@ -50,6 +50,12 @@
  * meanwhile. */
 #define BATCH_COMMANDS 128u
 
+/* Among distant replicas: bytes of values under way from which on no further one leaves. HTTP/2
+ * carries no more in a round trip, and the next master gets them all in each promise. */
+#define DISTANT_TAIL_BYTES ((size_t)1 << 20)
+/* Time that a slow line may need for them, beside the round trips. */
+#define DISTANT_TAIL_NS (2 * NS_PER_S)
+
 /* Bytes of values in one part of a promise. */
 #define PROMISE_PART_BYTES ((size_t)1 << 20)
 
@@ -153,6 +159,12 @@ struct peer {
 	int64_t unanswered_ns;
 	int64_t durable_ns; /* smoothed time from an accept to its durable answer; 0: unknown */
 	int64_t sample_ns;  /* sending time of the accept that was measured last */
+
+	/* The tail that was sent to it last: for which request, and until when it may be under
+	 * way. */
+	struct ballot tail_ballot;
+	uint64_t tail_sequence;
+	int64_t tail_until_ns;
 
 	bool compared;        /* its log was compared with the newest slot that was known here */
 	enum verdict verdict; /* about us */
@@ -329,6 +341,7 @@ struct paxos {
 	struct paxos_accepted disputed;
 	struct tail_entry tail[TAIL_WINDOW];
 	uint32_t tail_count;    /* entries that are present */
+	size_t tail_bytes;      /* of their values */
 	uint64_t promise_write; /* the write that makes `promised` and the longest lease durable */
 	int64_t restart_until_ns;
 	struct ballot grant_ballot;
@@ -412,6 +425,8 @@ struct tail_entry *tail_put(struct paxos *p, struct slot slot, struct ballot bal
 			    struct value *value);
 void tail_clear(struct paxos *p, struct tail_entry *e);
 void tail_release(struct paxos *p);
+/* Returns how much longer than a round trip the values of the tail may need to reach a peer. */
+int64_t tail_transfer_ns(const struct paxos *p);
 /* Returns NULL, or why what the disk returned contradicts itself. */
 const char *tail_load(struct paxos *p, struct paxos_recovered *recovered);
 
@@ -443,6 +458,9 @@ static inline uint32_t member_bit(uint32_t member)
 /* acceptor.c */
 bool ballot_same_owner(struct ballot a, struct ballot b);
 void acceptor_promise(struct paxos *p, struct ballot ballot);
+/* Gives the candidate of that ballot the time to finish phase 1, and to send its first heartbeat,
+ * before others stand. */
+void acceptor_hold(struct paxos *p, struct ballot ballot);
 /* Sends what was accepted from `first` on, in parts. The parts are contiguous: each covers every
  * slot from its `slot` to its last entry, and the last part covers all that follow. So parts of
  * different sendings may be combined. `like` is a message with all other fields. */

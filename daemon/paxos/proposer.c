@@ -179,15 +179,19 @@ static int64_t queue_ready_ns(const struct paxos *p)
 static int64_t window_opens_ns(const struct paxos *p)
 {
 	const struct tail_entry *last = tail_peek(p, (struct slot){p->master.next.n - 1});
-	int64_t apart_ns = p->round_trip_ns / PAXOS_DISTANT_WINDOW;
 
-	return last != NULL && apart_ns >= PAXOS_BATCH_DELAY_NS ? last->sent_ns + apart_ns
-								: TIME_NEVER;
+	if (last == NULL || p->round_trip_ns < PAXOS_DISTANT_NS)
+		return TIME_NEVER;
+	return last->sent_ns + p->round_trip_ns / PAXOS_DISTANT_WINDOW;
 }
 
-/* Returns whether commands wait for others to share their value. A full batch does not wait. */
+/* Returns whether commands wait for others to share their value. A full batch waits only
+ * behind long values to distant replicas. */
 static bool queue_waits_for_more(const struct paxos *p, uint64_t in_flight)
 {
+	if (p->round_trip_ns >= PAXOS_DISTANT_NS && in_flight > 0 &&
+	    p->tail_bytes >= DISTANT_TAIL_BYTES)
+		return true;
 	if (p->master.queue_bytes >= BATCH_BYTES || p->master.queue_count >= BATCH_COMMANDS ||
 	    p->master.queue_weight >= PAXOS_SLOT_WEIGHT)
 		return false;

@@ -42,6 +42,7 @@ struct tail_entry *tail_put(struct paxos *p, struct slot slot, struct ballot bal
 	tail_clear(p, e);
 	e->present = true;
 	p->tail_count++;
+	p->tail_bytes += value_bytes(kept).size;
 	e->slot = slot;
 	e->ballot = ballot;
 	e->value = kept;
@@ -50,8 +51,10 @@ struct tail_entry *tail_put(struct paxos *p, struct slot slot, struct ballot bal
 
 void tail_clear(struct paxos *p, struct tail_entry *e)
 {
-	if (e->present)
+	if (e->present) {
 		p->tail_count--;
+		p->tail_bytes -= value_bytes(e->value).size;
+	}
 	value_unref(e->value);
 	*e = (struct tail_entry){0};
 }
@@ -60,6 +63,13 @@ void tail_release(struct paxos *p)
 {
 	for (uint32_t i = 0; i < TAIL_WINDOW; i++)
 		tail_clear(p, &p->tail[i]);
+}
+
+int64_t tail_transfer_ns(const struct paxos *p)
+{
+	if (p->round_trip_ns < PAXOS_DISTANT_NS || p->tail_bytes <= PAXOS_BULK_BYTES)
+		return 0;
+	return DISTANT_TAIL_NS + PAXOS_BULK_ROUND_TRIPS * p->round_trip_ns;
 }
 
 const char *tail_load(struct paxos *p, struct paxos_recovered *recovered)

@@ -55,11 +55,25 @@ static void frame_send(struct replica *r, struct frame *f)
 	f->messages = 0;
 }
 
+/* Returns false if there is no connection for long messages. A full one drops the message. */
+static bool message_send_long(struct replica *r, const struct paxos_envelope *m)
+{
+	struct buffer frame;
+	bool sent;
+
+	buffer_init(&frame, CODEC_FRAME_MAX_BYTES);
+	sent = codec_frame_message(&frame, &m->message) == ERROR_OK &&
+	       (net_peer_send(r->net, m->to, buffer_view(&frame), true) ||
+		net_peer_takes_bulk(r->net, m->to));
+	buffer_release(&frame);
+	return sent;
+}
+
 static void message_add(struct replica *r, const struct paxos_envelope *m)
 {
 	struct frame *f = frame_for(r, m->to);
 
-	if (f == NULL)
+	if (f == NULL || (engine_message_is_long(r->engine, m) && message_send_long(r, m)))
 		return;
 	if (f->messages < CODEC_FRAME_MESSAGES_MAX &&
 	    codec_frame_message(&f->bytes, &m->message) == ERROR_OK) {

@@ -29,7 +29,7 @@ endforeach
 foreach name, seconds : {
   'tour': 120, 'fencing': 120, 'lock': 300, 'failover': 600, 'catchup': 600, 'snapshot': 300, 'tls': 120,
   'python': 180, 'refusal': 180, 'multi': 300, 'ephemeral': 300, 'clock': 180, 'doctor': 180, 'damage': 300,
-  'copies': 180,
+  'copies': 240, 'distance': 180,
 }
   test(name, python, args: files(name + '_test.py'),
     suite: name in cell_alone ? ['cell', 'alone'] : ['cell'], timeout: seconds,

@@ -12,6 +12,8 @@ import time
 
 SOL_PACKET, PACKET_VNET_HDR, PACKET_OUTGOING = 263, 15, 4
 ETH_P_ALL = 3
+SO_RCVBUFFORCE = 33
+BURST_BYTES = 16 << 20
 FRAME_MAX = 1 << 17
 UNDER_WAY_MAX = 4096        # beyond it frames are lost, as they are in any queue
 
@@ -20,6 +22,10 @@ def card(name):
     s = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ETH_P_ALL))
     # Frames come as the kernel has them, larger than a wire takes and without their sums.
     s.setsockopt(SOL_PACKET, PACKET_VNET_HDR, 1)
+    try:  # a burst of TCP must fit while this process waits for a processor
+        s.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, BURST_BYTES)
+    except PermissionError:
+        s.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, BURST_BYTES)
     s.bind((name, 0))
     s.setblocking(False)
     return s

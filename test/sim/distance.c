@@ -8,6 +8,10 @@
 /* A longer run cannot be stretched: the clocks of hosts end after an hour. */
 #define STRETCHED_RUN_MAX_NS (800 * NS_PER_S)
 
+#define WINDOW_FIRST_BYTES (14 << 10)
+#define WINDOW_MAX_BYTES (1 << 20)
+#define WINDOW_KEPT_NS (200 * NS_PER_MS)
+
 static void place_at_random(struct sim_distance *d, struct rng *rng)
 {
 	/* Short distances are more common, and the limit itself is tried often. */
@@ -53,6 +57,26 @@ int64_t sim_distance_ns(const struct world *w, uint32_t a, uint32_t b)
 	a %= d->sites;
 	b %= d->sites;
 	return a == b ? 0 : d->to_centre_ns[a] + d->to_centre_ns[b];
+}
+
+int64_t sim_line_takes_ns(struct world *w, uint32_t from, uint32_t to, bool is_long,
+			  size_t size_bytes)
+{
+	struct sim_line *l = &w->distance.lines[from][to][is_long];
+	const int64_t round_trip_ns = 2 * sim_distance_ns(w, from, to);
+
+	if (l->window_bytes == 0 || w->now_ns - l->free_ns > round_trip_ns + WINDOW_KEPT_NS)
+		l->window_bytes = WINDOW_FIRST_BYTES;
+	if (l->free_ns < w->now_ns)
+		l->free_ns = w->now_ns;
+	for (int64_t left = (int64_t)size_bytes; left > 0; left -= WINDOW_FIRST_BYTES) {
+		int64_t part = left < WINDOW_FIRST_BYTES ? left : WINDOW_FIRST_BYTES;
+
+		l->free_ns += part * round_trip_ns / l->window_bytes;
+		if (part == WINDOW_FIRST_BYTES && l->window_bytes < WINDOW_MAX_BYTES)
+			l->window_bytes += part;
+	}
+	return l->free_ns - w->now_ns;
 }
 
 int64_t sim_stretched(const struct world *w, int64_t span_ns)

@@ -101,7 +101,8 @@ static void messages_send(struct host *h, const struct engine_output *out)
 		}
 		sim_memory_sent(h, m);
 		sim_work_sent(h, m);
-		sim_net_send(h, out->messages[i].to, m);
+		sim_net_send(h, out->messages[i].to, m,
+			     engine_message_is_long(h->engine, &out->messages[i]));
 	}
 	for (uint32_t i = 0; i < out->peer_message_count; i++)
 		sim_net_send_peer_message(h, &out->peer_messages[i]);

@@ -31,7 +31,7 @@ static void accept_old(struct host *h, uint32_t source, const struct paxos_messa
 	reply.slot = m->slot;
 	reply.chosen = paxos_chosen(h->paxos);
 	reply.sequence = m->sequence;
-	sim_net_send(h, h->world->hosts[source].id, &reply);
+	sim_net_send(h, h->world->hosts[source].id, &reply, false);
 }
 
 /* Handles the same acceptance once more, as if the acceptor's neighbour had sent it. */

@@ -64,7 +64,8 @@ int64_t sim_net_arrival(struct world *w, uint32_t from, uint32_t to)
 	return at_ns;
 }
 
-static void deliver(struct host *from, struct host *to, const struct paxos_message *m)
+static void deliver(struct host *from, struct host *to, const struct paxos_message *m,
+		    int64_t queued_ns)
 {
 	struct world *w = from->world;
 	struct paxos_message *copy;
@@ -73,17 +74,20 @@ static void deliver(struct host *from, struct host *to, const struct paxos_messa
 						  : sim_message_copy(m);
 	if (copy == NULL)
 		return;
-	sim_push(w, &(struct sim_event){.at_ns = sim_net_arrival(w, from->index, to->index),
+	sim_push(w, &(struct sim_event){.at_ns = sim_net_arrival(w, from->index, to->index) +
+						 queued_ns,
 					.kind = EVENT_MESSAGE,
 					.target = to->index,
 					.source = from->index,
 					.payload = copy});
 }
 
-void sim_net_send(struct host *from, struct replica_id to_id, const struct paxos_message *m)
+void sim_net_send(struct host *from, struct replica_id to_id, const struct paxos_message *m,
+		  bool is_long)
 {
 	struct world *w = from->world;
 	struct host *to = sim_host(w, to_id);
+	int64_t queued_ns;
 
 	if (!engine_speaks_with(from->engine, to_id))
 		return;
@@ -97,9 +101,11 @@ void sim_net_send(struct host *from, struct replica_id to_id, const struct paxos
 		return;
 	if (!w->calm && rng_chance(&w->net_rng, w->net.loss_ppm))
 		return;
-	deliver(from, to, m);
+	queued_ns = sim_line_takes_ns(w, from->index, to->index, is_long,
+				      paxos_message_value_bytes(m));
+	deliver(from, to, m, queued_ns);
 	if (!w->calm && rng_chance(&w->net_rng, w->net.duplicate_ppm))
-		deliver(from, to, m);
+		deliver(from, to, m, queued_ns);
 }
 
 static enum error peer_message_encode(const struct engine_peer_message *l, struct buffer *frame)

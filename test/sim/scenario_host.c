@@ -167,6 +167,20 @@ static void trim(struct sim_scenario *s, struct host *h)
 	sim_host_drain(h);
 }
 
+/* Lets a master propose 8 MiB at once, in writes that find no file. */
+static void flood(struct sim_scenario *s, struct host *h)
+{
+	static const uint8_t zeros[CELL_CONTENTS_MAX_BYTES];
+	const struct entry e = {.kind = ENTRY_NODE_WRITE,
+				.node_write.contents = {zeros, sizeof(zeros)}};
+
+	for (int i = 0; i < 32 && must_be(s, h, HOST_UP); i++) {
+		if (engine_propose(h->engine, sim_host_time(h), &e) != ERROR_OK)
+			sim_scenario_fail(s, "it proposes nothing");
+	}
+	sim_host_drain(h);
+}
+
 static bool each(struct sim_scenario *s, struct words *t,
 		 void (*act)(struct sim_scenario *s, struct host *h))
 {
@@ -325,6 +339,8 @@ bool sim_scenario_host_command(struct sim_scenario *s, struct words *t)
 		return each(s, t, tear);
 	if (words_next_is(t, "trim"))
 		return each(s, t, trim);
+	if (words_next_is(t, "flood"))
+		return each(s, t, flood);
 	if (words_next_is(t, "forget"))
 		return forget(s, t);
 	if (words_next_is(t, "disk"))

@@ -357,7 +357,8 @@ struct sim_net {
 	uint64_t cuts;
 };
 
-void sim_net_send(struct host *from, struct replica_id to, const struct paxos_message *m);
+void sim_net_send(struct host *from, struct replica_id to, const struct paxos_message *m,
+		  bool is_long);
 struct sim_peer_frame {
 	struct codec_frame frame;
 	struct arena arena;

@@ -92,6 +92,37 @@ static void commands_do_not_queue_behind_a_round_trip(void **state)
 	release(c);
 }
 
+/* Property: a replica asks a distant peer for larger and larger pieces of a snapshot. */
+static void pieces_of_a_snapshot_grow(void **state)
+{
+	struct simulated_cell *c = distant_cell(80);
+	const uint32_t m = master_of(c), away = (m + 1) % 3;
+	size_t largest_bytes = 0;
+
+	for (uint64_t call = 1; largest_bytes <= CODEC_SNAPSHOT_CHUNK_BYTES; call++) {
+		assert_in_range(call, 1, 5); /* the simulator may send a snapshot in one piece */
+		cut(c, away);
+		ask(c, m, call, &create);
+		run(c, 6 * NS_PER_S);
+		for (uint32_t i = 0; i < 3; i++) {
+			struct host *h = c->replicas[i].host;
+
+			sim_disk_trim(&h->disk, h->disk.state.slot);
+			engine_trimmed(h->engine, h->disk.trimmed);
+		}
+		heal(c);
+		run(c, 6 * NS_PER_S);
+		assert_int_equal(c->world->snapshots, call);
+		for (uint32_t i = 0; i < 3 * SAID_MAX; i++) {
+			const struct engine_job *job = &c->replicas[i % 3].jobs[i / 3];
+
+			if (job->kind == JOB_READ_SNAPSHOT && largest_bytes < job->size_bytes)
+				largest_bytes = job->size_bytes;
+		}
+	}
+	release(c);
+}
+
 /* Lets the other replicas elect a master, and returns by how many seconds of the clock that has
  * raised the revision. */
 static uint64_t seconds_of_an_election(struct simulated_cell *c)
@@ -133,6 +164,7 @@ int main(void)
 		cmocka_unit_test(a_short_lease_is_named),
 		cmocka_unit_test(a_pause_is_no_distance),
 		cmocka_unit_test(commands_do_not_queue_behind_a_round_trip),
+		cmocka_unit_test(pieces_of_a_snapshot_grow),
 		cmocka_unit_test(one_wrong_clock_decides_nothing),
 	};
 
