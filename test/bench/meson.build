@@ -39,6 +39,11 @@ bench_costs = executable('costs', 'costs.c', include_directories: [lib_inc, daem
   link_args: ['-Wl,--wrap=malloc', '-Wl,--wrap=calloc', '-Wl,--wrap=realloc'])
 bench_session_costs = executable('session_costs', 'session_costs.c', dependencies: session_dep)
 
+# A distant cell keeps its locks, and replaces a killed master in time.
+test('distance-long', find_program('distance'), args: ['160', '500'], suite: ['cell', 'nightly'],
+  timeout: 900, is_parallel: false, env: {'CHUBBY_BUILD': meson.project_build_root()},
+  depends: [chubbyd_exe, chubby_exe])
+
 # Reads from the cache beside reads from the master; it needs a running cell.
 executable('cache_reads', 'cache_reads.c', dependencies: [chubby_dep, threads_dep])
 

@@ -45,7 +45,7 @@ def serves():
 
 
 def too_far():
-    """with round trips of 500 ms and the usual lease, status, doctor and the log name the setting"""
+    """at 500 ms with the usual lease, status, doctor and the log name the round trip and lease"""
     with Distant(0.25) as c:
         for i in 1, 2, 3:
             cells.wait_for("the warning", lambda at=i: "too long for lease-ms = 400" in c.log(at))
