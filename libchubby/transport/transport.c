@@ -264,8 +264,11 @@ static void events_look(struct transport *t, bool may_wait)
 	atomic_store(&t->waits, true);
 	transport_leave(t);
 	may_wait = may_wait && !atomic_load(&t->posted) && !atomic_load(&t->named);
-	count = epoll_wait(t->epoll, t->events, EVENTS_AT_ONCE, may_wait ? -1 : 0);
-	CHECK(count >= 0 || errno == EINTR);
+	/* A stop of the process ends the wait with EINTR, without what has arrived meanwhile. */
+	do
+		count = epoll_wait(t->epoll, t->events, EVENTS_AT_ONCE, may_wait ? -1 : 0);
+	while (count < 0 && errno == EINTR);
+	CHECK(count >= 0);
 	looked_ns = clock_now_ns();
 	transport_enter(t);
 	if (looked_ns > t->looked_ns)

@@ -8,6 +8,7 @@
 
 #include <netinet/in.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
@@ -145,12 +146,53 @@ static void test_silence_is_no_lateness(void **state)
 	close(fd);
 }
 
+static int interrupted_server;
+static int64_t interrupted_until_ns;
+
+/* Does what a stop of the process does: the wait ends with EINTR, after the deadline. */
+static void interrupt(int number)
+{
+	close(interrupted_server);
+	while (clock_now_ns() <= interrupted_until_ns)
+		continue;
+}
+
+static void test_what_came_during_a_stop_is_before_the_deadline(void **state)
+{
+	struct transport *t = transport_new();
+	struct transport_event ev;
+	struct transport_user *u;
+	char address[32];
+
+	assert_non_null(t);
+	interrupted_server = silent_server(address);
+	u = transport_user_new(t, state, false);
+	transport_enter(t);
+	transport_connect(u, address, 1);
+	assert_true(transport_send(u, 1, 1, &(struct request){.kind = MESSAGE_KEEP_ALIVE}));
+	while (transport_moved(u, 1) == 0)
+		transport_next(t, clock_now_ns() + 10 * NS_PER_MS, &ev);
+	interrupted_until_ns = clock_now_ns() + 300 * NS_PER_MS;
+	signal(SIGALRM, interrupt);
+	ualarm(50000, 0);
+	/* An earlier alarm of the transport may end a wait too soon. */
+	do
+		transport_next(t, interrupted_until_ns, &ev);
+	while (ev.kind == TRANSPORT_TIMEOUT && clock_now_ns() < interrupted_until_ns);
+	assert_int_equal(ev.kind, TRANSPORT_LINK_LOST);
+	arena_release(&ev.arena);
+	transport_leave(t);
+	transport_user_end(u);
+	transport_free(t);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(test_stirred_although_served),
 		cmocka_unit_test(test_no_address),
 		cmocka_unit_test(test_silence_is_no_lateness),
+		cmocka_unit_test(test_what_came_during_a_stop_is_before_the_deadline),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
