@@ -48,6 +48,7 @@ static void claimed_drop_unused(struct session *s, struct claimed *h)
 {
 	if (h->undoing > 0 || h->claims != NULL)
 		return;
+	CHECK(s->claimed != NULL);
 	HASH_DEL(s->claimed, h);
 	free(h);
 }

@@ -153,6 +153,7 @@ static int64_t interrupted_until_ns;
 static void interrupt(int number)
 {
 	close(interrupted_server);
+	/* NOLINTNEXTLINE(bugprone-signal-handler,cert-sig30-c): it only reads clocks */
 	while (clock_now_ns() <= interrupted_until_ns)
 		continue;
 }
