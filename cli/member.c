@@ -75,10 +75,12 @@ static int change(const struct cli *c, struct chubby_operator *o, const struct r
 	arena_init(&arena, REPLY_MAX_BYTES);
 	for (;;) {
 		const struct timespec pause = {.tv_nsec = AGAIN_NS};
-		int64_t left_ns = until_ns - clock_now_ns();
+		int64_t began_ns = clock_now_ns(), left_ns = until_ns - began_ns, took_ns;
 
 		e = operator_call(o, r, false, left_ns > 0 ? left_ns : 1, &arena, &reply, &why);
-		if (e != ERROR_BUSY || left_ns <= AGAIN_NS)
+		/* A further attempt that runs out of time would hide this refusal. */
+		took_ns = clock_now_ns() - began_ns;
+		if (e != ERROR_BUSY || left_ns - took_ns <= AGAIN_NS + took_ns)
 			break;
 		nanosleep(&pause, NULL);
 		arena_release(&arena);

@@ -293,6 +293,7 @@ struct search {
 	uint32_t turn; /* the server whose turn it is */
 	bool answered[ADDRESSES_MAX];
 	bool silent[ADDRESSES_MAX];
+	bool late[ADDRESSES_MAX];       /* it was silent, but it can be reached */
 	uint8_t doubled[ADDRESSES_MAX]; /* how often TRY_NS is doubled for this server */
 	bool unasked; /* a server could not be asked, since this process has no descriptor left */
 	/* The server could not prove its identity, or wants a certificate that this client does
@@ -320,6 +321,7 @@ static void search_note(struct search *s, const struct chubby_operator *o, uint3
 		return;
 	}
 	s->silent[at] = true;
+	s->late[at] = r->error == ERROR_DEADLINE_EXCEEDED;
 	s->unasked = s->unasked || r->error == ERROR_RESOURCE_EXHAUSTED;
 	snprintf(s->trouble, sizeof(s->trouble), "%.100s: %.*s", o->known[at].address,
 		 (int)r->message.size, (const char *)r->message.data);
@@ -338,10 +340,10 @@ static bool was_cut_short(const struct search *s, uint32_t at, const struct repl
 
 /* Chooses the next server. If ports are forwarded, the address that the cell has for its master
  * may not be reachable from here, while one of the given addresses is. So each gets its turn,
- * and a silent server is not asked before that. */
+ * and a server that was not reached is not asked before that. */
 static uint32_t search_next(struct search *s, const struct chubby_operator *o, uint32_t named)
 {
-	if (named != s->turn && !s->silent[named])
+	if (named != s->turn && (!s->silent[named] || s->late[named]))
 		return named;
 	s->turn = (s->turn + 1) % o->count;
 	return s->turn;

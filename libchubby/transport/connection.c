@@ -425,6 +425,8 @@ static const char *receive(struct connection *c, struct bytes received)
 	bool first = c->heard_ns == 0;
 
 	c->heard_ns = clock_now_ns();
+	if (first)
+		c->connected_ns = c->heard_ns;
 	if (c->tls != NULL)
 		return receive_tls(c, received);
 	if (first && received.size >= 2 && received.data[0] == 21 && received.data[1] == 3) {

@@ -86,13 +86,14 @@ void question_tick(struct question *q)
 	int64_t late_ns = clock_now_ns() - c->transport->looked_ns;
 	int64_t since_ns = connected ? c->connected_ns : dial_began(c->dial);
 
-	/* The server had less time than that, since this process was late. */
+	/* The server had less time than that, since it is far away, or this process was late. */
 	if (since_ns > q->asked_ns && since_ns + q->timeout_ns > c->transport->looked_ns) {
 		timers_set(&c->transport->timers, &q->timer, since_ns + q->timeout_ns + late_ns);
 		return;
 	}
 	if (connected && c->heard_ns < q->asked_ns)
 		connection_doubt(c);
+	q->is_late = connected && c->heard_ns != 0;
 	snprintf(q->trouble, sizeof(q->trouble), "%s",
 		 connected ? "something listens there, but gave no answer in time: a replica that "
 			     "is stopped or busy, or another program"
@@ -230,6 +231,7 @@ bool questions_take(struct transport *t, struct transport_event *ret)
 		ret->reply.error = q->distrusted       ? ERROR_UNAUTHENTICATED
 				   : q->wants_tls      ? ERROR_PERMISSION_DENIED
 				   : q->no_descriptors ? ERROR_RESOURCE_EXHAUSTED
+				   : q->is_late        ? ERROR_DEADLINE_EXCEEDED
 						       : ERROR_UNAVAILABLE;
 		text = bytes_of_text(q->trouble);
 		if (arena_copy(&ret->arena, text, &text))

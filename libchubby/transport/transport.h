@@ -49,8 +49,8 @@ struct transport_event {
 	/* False: the server was not reached, or did not answer in time. Then the reply's message
 	 * is a sentence that says why. Its error is UNAVAILABLE; UNAUTHENTICATED if the server
 	 * could not prove its identity; PERMISSION_DENIED if it hung up on plain text, as a
-	 * server does that wants TLS; or RESOURCE_EXHAUSTED if this process has no descriptor
-	 * left to ask it. */
+	 * server does that wants TLS; RESOURCE_EXHAUSTED if this process has no descriptor
+	 * left to ask it; or DEADLINE_EXCEEDED if it has sent something, but no answer in time. */
 	bool answered;
 	uint32_t places; /* number of addresses that the server's name has; 0: not known */
 	uint64_t link;

@@ -178,7 +178,7 @@ struct connection {
 	bool distrusted;             /* it failed since the server could not prove its identity */
 	bool wants_tls;              /* it failed, since the server seems to want TLS */
 	bool no_descriptors;         /* it failed since this process has none left */
-	int64_t connected_ns;        /* the time at which its socket was connected */
+	int64_t connected_ns;        /* when its socket was connected; then, its first bytes came */
 	int64_t heard_ns;            /* 0: nothing yet */
 	int64_t sent_ns;             /* the time of the first bytes sent after that; 0: none yet */
 	bool doubted;                /* something sent before that got no answer */
@@ -233,6 +233,7 @@ struct question {
 	bool over;                                        /* in transport->answered */
 	char trouble[TROUBLE_BYTES];                      /* why there is no answer */
 	bool distrusted, wants_tls, no_descriptors;       /* see struct connection */
+	bool is_late;                                     /* see struct transport_event */
 	struct question *previous, *next;                 /* in connection->questions */
 	struct question *previous_of_user, *next_of_user; /* in user->questions */
 	struct question *previous_answered, *next_answered;

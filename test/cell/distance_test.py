@@ -64,5 +64,41 @@ def distant_operator():
         assert "sessions" in json.loads(told.stdout), told
 
 
+def distant_handshake():
+    """an operator's command stays with a server whose handshake and answer take over a second"""
+    with cells.Cell(1, tls=True) as c:
+        def stays():
+            with Relay(c.base + 1, delay_s=0.27) as first, Relay(c.base + 1) as second:
+                c.chubby("sessions", "--servers", f"127.0.0.1:{first.port},127.0.0.1:{second.port}")
+                return second.accepted == 0
+        # On a busy machine the first server may really be too late.
+        assert any(stays() for _ in range(5))
+
+
+def slow_master():
+    """a master whose answer is late is asked again as soon as another server names it"""
+    with cells.Cell(5, ["--lease-ms", "10000"]) as c:
+        master = c.master()
+        follower, *others = (i for i in range(1, 6) if i != master)
+        with Relay(c.base + follower) as second, Relay(c.base + follower) as third:
+            for i in others:
+                c.pause(i)
+            servers = ",".join(f"127.0.0.1:{p}" for p in (c.base + master, second.port, third.port))
+            late = c.chubby("history-limits", "--holds", "2000", "--timeout", "2.5", "--servers",
+                            servers, check=False)
+            assert late.returncode == 69 and third.accepted == 0, (late, third.accepted)
+
+
+def distant_refusal():
+    """a distant master's refusal is told, not the timeout of a last attempt that had no chance"""
+    with cells.Cell(3, ["--lease-ms", "2000"], tls=False) as c:
+        master = c.master()
+        with Relay(c.base + master, delay_s=0.3) as relay:
+            said = (c.chubby("member", "replace", str(master % 3 + 1), "--timeout", "2",
+                             "--servers", f"127.0.0.1:{relay.port}", check=False).stderr
+                    for _ in range(3))
+            assert any("stop it before its disk is replaced" in each for each in said)
+
+
 if __name__ == "__main__":
-    cells.run(serves, too_far, distant_operator)
+    cells.run(serves, too_far, distant_operator, distant_handshake, slow_master, distant_refusal)
