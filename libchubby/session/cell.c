@@ -22,9 +22,9 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Longest wait for an answer to the survey. A running server needs one round trip, and a busy
- * one somewhat more. */
-#define SURVEY_NS (1 * NS_PER_S)
+/* Longest wait for the answers to the survey. A distant server needs three round trips for a new
+ * connection and its answer. The question to a silent server ends by itself, after a second. */
+#define SURVEY_NS (5 * NS_PER_S)
 /* Pause before the next search, if one of two cells has no master yet: it may be the cell that
  * is meant. */
 #define LOOK_AGAIN_NS (200 * NS_PER_MS)

@@ -195,11 +195,27 @@ static void silent_servers_are_no_evidence(void **state)
 	assert_non_null(find(&c, SESSION_CONNECT));
 	end(&c);
 	begin_survey(&c, &first, &other);
-	assert_true(session_next_tick(c.s) <= c.now + NS_PER_S);
-	at(&c, NS_PER_S - 1);
+	assert_true(session_next_tick(c.s) <= c.now + 5 * NS_PER_S);
+	at(&c, 5 * NS_PER_S - 1);
 	assert_null(find(&c, SESSION_CONNECT));
 	at(&c, 1);
 	assert_non_null(find(&c, SESSION_CONNECT));
+	end(&c);
+}
+
+/* A new connection with TLS takes three round trips, here of 600 ms each. */
+static void a_distant_server_of_another_cell_is_heard(void **state)
+{
+	const char *first, *other;
+	struct client c;
+	uint64_t q;
+
+	(void)state;
+	q = begin_survey(&c, &first, &other);
+	at(&c, 1800 * MS);
+	assert_null(find(&c, SESSION_CONNECT));
+	names_master(&c, q, OTHERS, other, &other, 1);
+	assert_int_equal(session_state(c.s), SESSION_CLOSED);
 	end(&c);
 }
 
@@ -462,6 +478,7 @@ int main(void)
 		cmocka_unit_test(servers_of_two_cells_get_no_session),
 		cmocka_unit_test(other_cell_may_have_a_master_soon),
 		cmocka_unit_test(silent_servers_are_no_evidence),
+		cmocka_unit_test(a_distant_server_of_another_cell_is_heard),
 		cmocka_unit_test(cell_that_names_all_servers_is_meant),
 		cmocka_unit_test(known_servers_are_not_asked_again),
 		cmocka_unit_test(each_address_of_a_name_is_asked),
