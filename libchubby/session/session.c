@@ -232,6 +232,8 @@ void session_message(struct session *s, int64_t now_ns, uint64_t link, uint64_t 
 	} else if (s->closing && s->end_call_id != 0) {
 		if (call_id == s->end_call_id)
 			session_end_told(s, r);
+		else if (call_id == s->keepalive_id && r->error == ERROR_OK)
+			s->keepalive_immediate = false; /* the link is not silent */
 	} else if (call_id == s->attach_id || call_id == s->keepalive_id) {
 		link_answered(s, r);
 	} else if ((c = call_find(s, call_id)) != NULL) {

@@ -94,6 +94,31 @@ static void a_slow_call_is_no_dead_master(void **state)
 	end(&c);
 }
 
+/* A slow call has led to a test of the link, whose answer comes behind EndSession. A new link to a
+ * distant master would take longer than the client waits. */
+static void a_link_that_answers_is_kept_for_closing(void **state)
+{
+	struct client c;
+	struct connected l;
+	uint64_t end_call;
+	int context;
+
+	begin(&c);
+	l = client_connect(&c);
+	call(&c, MESSAGE_GET_STAT, TIME_NEVER, &context);
+	at(&c, SESSION_SUSPECT_NS);
+	l.keepalive = sent(&c, MESSAGE_KEEP_ALIVE)->call_id;
+	session_close(c.s, c.now, c.now + 2 * NS_PER_S);
+	look(&c);
+	end_call = sent(&c, MESSAGE_END_SESSION)->call_id;
+	message(&c, l.link, l.keepalive, &(struct reply){.kind = MESSAGE_KEEP_ALIVE});
+	at(&c, 1200 * MS);
+	assert_null(find(&c, SESSION_DISCONNECT));
+	message(&c, l.link, end_call, &(struct reply){.kind = MESSAGE_END_SESSION});
+	assert_true(session_end_is_known(c.s));
+	end(&c);
+}
+
 static void what_was_lost_on_the_way_is_sent_again(void **state)
 {
 	struct client c;
@@ -328,6 +353,7 @@ int main(void)
 		cmocka_unit_test(a_forgotten_connection_costs_no_lease),
 		cmocka_unit_test(who_was_not_heard_is_not_called_again),
 		cmocka_unit_test(a_slow_call_is_no_dead_master),
+		cmocka_unit_test(a_link_that_answers_is_kept_for_closing),
 		cmocka_unit_test(what_was_lost_on_the_way_is_sent_again),
 		cmocka_unit_test(the_only_server_is_asked_again),
 		cmocka_unit_test(a_slow_line_is_not_silent),
