@@ -149,7 +149,8 @@ static void clients_search_master_at(struct engine *e, struct engine_time at,
 {
 	struct moment moment = engine_moment(e, at);
 
-	if (e->master == NULL || e->epoch.n == 0 || !master_is_unreachable(e->master, &moment))
+	if (e->master == NULL || e->epoch.n == 0 ||
+	    !master_is_unreachable(e->master, &moment, e->round_trip_ns))
 		return;
 	engine_note(e, ENGINE_WARNING,
 		    "no client reaches this replica any more, and clients look for the master at "

@@ -301,8 +301,8 @@ struct epoch master_epoch(const struct cell_meta *meta, struct replica_id leader
  * hears it. */
 bool master_clients_search_it(const struct master *m, int64_t now_ns);
 /* Handles that news from another replica, which comes twice a second. Returns true if this master
- * hears no client any more, and that replica must lead. */
-bool master_is_unreachable(struct master *m, const struct moment *at);
+ * hears no client any more, and that replica must lead. The round trip is the longest to a peer. */
+bool master_is_unreachable(struct master *m, const struct moment *at, int64_t round_trip_ns);
 
 enum request_layer master_request_layer(enum message_kind kind);
 

@@ -6,7 +6,8 @@
  * master. The reason may be one client's own trouble. So the master asks its other clients: it
  * answers some of the KeepAlives that it holds, and a client that gets such an answer sends the
  * next KeepAlive at once. If the master hears no session within a second, it hands the mastership
- * to the replica that the clients reach.
+ * to the replica that the clients reach. Among distant replicas it waits a round trip longer: a
+ * client asks for the master while its last change is under way, and that news comes late.
  *
  * Both signs are needed, so clients that are away change nothing. A new master stays for a while in
  * any case, because its clients are on their way to it. A master without sessions hands over too:
@@ -71,8 +72,9 @@ static void ask_clients(struct master *m, const struct moment *at)
 	}
 }
 
-bool master_is_unreachable(struct master *m, const struct moment *at)
+bool master_is_unreachable(struct master *m, const struct moment *at, int64_t round_trip_ns)
 {
+	const int64_t within_ns = ANSWER_WITHIN_NS + round_trip_ns;
 	struct reachability *r = &m->reachability;
 
 	/* A message that waits to be read may come from a client. */
@@ -81,10 +83,9 @@ bool master_is_unreachable(struct master *m, const struct moment *at)
 	if (r->asked_ns != 0 && r->heard_ns >= r->asked_ns)
 		r->asked_ns = 0; /* some client reaches this master */
 	if (r->asked_ns != 0)
-		return at->now_ns - r->asked_ns >= ANSWER_WITHIN_NS;
+		return at->now_ns - r->asked_ns >= within_ns;
 	if (at->now_ns - r->began_ns < NEW_MASTER_STAYS_NS ||
-	    at->now_ns - r->tested_ns < TEST_EVERY_NS ||
-	    at->now_ns - r->heard_ns < ANSWER_WITHIN_NS)
+	    at->now_ns - r->tested_ns < TEST_EVERY_NS || at->now_ns - r->heard_ns < within_ns)
 		return false;
 	r->tested_ns = r->asked_ns = at->now_ns;
 	session_clock_advance(m, at);

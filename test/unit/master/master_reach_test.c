@@ -14,7 +14,7 @@ static bool sought_for(struct world *w, struct world_client *alive, int64_t ns)
 			world_pass_with(w, alive, GOSSIP_NS);
 		else
 			world_pass(w, GOSSIP_NS);
-		if (master_is_unreachable(w->master, &w->at))
+		if (master_is_unreachable(w->master, &w->at, 0))
 			return true;
 		world_take(w);
 	}
@@ -61,6 +61,28 @@ static void young_or_without_clients(void **state)
 	world_free(&w);
 }
 
+/* Property: with round trips of 600 ms, the questions of a client that has ended its session are
+ * still reported for 2.5 s. The master outlasts them, and yields only to questions that go on. */
+static void late_news_of_a_client_that_left(void **state)
+{
+	int64_t silent_ns = 0;
+	struct world w;
+
+	(void)state;
+	world_new(&w);
+	world_begin(&w);
+	world_pass(&w, 11 * NS_PER_S);
+	world_open(&w, world_session(&w, 1), "/ls/local/x", 1);
+	do {
+		world_take(&w);
+		world_pass(&w, GOSSIP_NS);
+		silent_ns += GOSSIP_NS;
+		assert_true(silent_ns <= 5 * NS_PER_S);
+	} while (!master_is_unreachable(w.master, &w.at, 600 * NS_PER_MS));
+	assert_true(silent_ns > 3 * NS_PER_S);
+	world_free(&w);
+}
+
 /* Property: a replica says that clients look for the master while they name one that it hears. */
 static void who_asks_here(void **state)
 {
@@ -89,6 +111,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(silence_of_all_counts),
 		cmocka_unit_test(young_or_without_clients),
+		cmocka_unit_test(late_news_of_a_client_that_left),
 		cmocka_unit_test(who_asks_here),
 	};
 
