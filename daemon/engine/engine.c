@@ -152,6 +152,7 @@ static struct master *master_start(const struct engine *e, int64_t now_ns)
 	struct master_config config = {
 		.self = e->config.self,
 		.access = e->config.access,
+		.limits = e->config.limits,
 		.watch_limits = e->config.watch_limits,
 		.cache_limits = e->config.cache_limits,
 		.batch_max = e->config.batch_max,

@@ -60,6 +60,7 @@ struct engine_config {
 	struct replica_id self;
 	struct cell_genesis cell;
 	struct master_access access;
+	struct master_limits limits;
 	struct master_watch_limits watch_limits;
 	struct master_cache_limits cache_limits;
 	uint32_t batch_max; /* see struct master_config */

@@ -160,7 +160,7 @@ static void wait_for_master(struct master *m, struct inbound *in, int64_t wait_n
 {
 	struct open_call *c;
 
-	if (m->find_count >= MASTER_HELD_MAX) {
+	if (m->find_count >= m->config.limits.held) {
 		reply_error(m, in->call, in->r->kind, ERROR_RESOURCE_EXHAUSTED, NULL);
 		return;
 	}

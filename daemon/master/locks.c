@@ -165,7 +165,7 @@ void wait_request(struct master *m, struct inbound *in)
 			    "this handle is not in the lock's queue");
 		return;
 	}
-	if (m->call_count >= MASTER_HELD_MAX) {
+	if (m->call_count >= m->config.limits.held) {
 		reply_error(m, in->call, MESSAGE_WAIT, ERROR_RESOURCE_EXHAUSTED, NULL);
 		return;
 	}

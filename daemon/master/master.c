@@ -19,6 +19,12 @@ struct master *master_new(const struct master_config *config, const struct cell 
 	m->cell = cell;
 	if (m->config.stretch_sessions == 0)
 		m->config.stretch_sessions = MASTER_STRETCH_SESSIONS;
+	if (m->config.limits.sessions == 0)
+		m->config.limits.sessions = MASTER_SESSIONS_MAX;
+	if (m->config.limits.pending == 0)
+		m->config.limits.pending = MASTER_PENDING_MAX;
+	if (m->config.limits.held == 0)
+		m->config.limits.held = MASTER_HELD_MAX;
 	if (m->config.batch_max == 0)
 		m->config.batch_max = CELL_BATCH_MAX;
 	m->retry.kind = TIMER_RETRY;

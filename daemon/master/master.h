@@ -231,6 +231,13 @@ enum request_layer {
 /* Roles of operators. Each has the rights of those before it. */
 enum role { ROLE_NONE, ROLE_LOOK, ROLE_OPERATE, ROLE_ADMINISTER };
 
+/* Limits of the whole cell. 0 stands for the usual value; tests make them smaller. */
+struct master_limits {
+	uint32_t sessions; /* MASTER_SESSIONS_MAX */
+	uint32_t pending;  /* MASTER_PENDING_MAX */
+	uint32_t held;     /* MASTER_HELD_MAX */
+};
+
 /* Limits of watches. 0 stands for the usual value; tests make them smaller. */
 struct master_watch_limits {
 	uint32_t changes;        /* latest changes that a replica keeps */
@@ -262,6 +269,7 @@ struct master_config {
 	/* Above this number leases get longer; 0: MASTER_STRETCH_SESSIONS. */
 	uint32_t stretch_sessions;
 	uint32_t batch_max; /* most steps in the batch of an entry; 0: CELL_BATCH_MAX */
+	struct master_limits limits;
 	struct master_watch_limits watch_limits;
 	struct master_cache_limits cache_limits;
 	uint32_t server_count;

@@ -110,7 +110,7 @@ static void watch_call(struct master *m, struct inbound *in, struct watch *w)
 		watch_free(m, w);
 		return;
 	}
-	if (m->call_count >= MASTER_HELD_MAX) {
+	if (m->call_count >= m->config.limits.held) {
 		reply_error(m, in->call, MESSAGE_WATCH, ERROR_RESOURCE_EXHAUSTED, NULL);
 		watch_free(m, w);
 		return;

@@ -81,6 +81,7 @@ static struct engine *engine_make(struct host *h)
 	struct engine_config c = {
 		.self = h->id,
 		.cell = sim_cell(w),
+		.limits = w->limits,
 		.watch_limits = w->watch_limits,
 		.cache_limits = w->cache_limits,
 		.batch_max = w->batch_max,

@@ -433,6 +433,7 @@ int main(int argc, char **argv)
 		return usage();
 	if (a.options.clients == 0)
 		a.options.clients = a.options.profile->full ? APPS_DEFAULT : CLIENTS_DEFAULT;
+	a.options.draws_limits = a.scenario == NULL;
 	mutant = a.mutant_name != NULL;
 	signal(SIGABRT, on_abort);
 	signal(SIGSEGV, on_abort);

@@ -109,6 +109,7 @@ struct sim_options {
 	uint32_t replicas, clients; /* members at the beginning */
 	uint32_t spares;            /* hosts that may join them; 0: the members stay */
 	int64_t until_ns;
+	bool draws_limits;      /* the seed may make the master's limits small */
 	bool distance_is_given; /* otherwise the seed decides */
 	int64_t distance_ns;    /* between any two hosts, in each direction */
 	int64_t lease_ns;       /* 0: as the distance needs */
@@ -447,6 +448,7 @@ struct world {
 	struct sim_queue queue;
 	struct rng net_rng, disk_rng, fault_rng, client_rng, host_rng, member_rng, backup_rng,
 		work_rng, watch_rng, cache_rng;
+	struct master_limits limits;
 	struct master_watch_limits watch_limits;
 	struct master_cache_limits cache_limits;
 	uint32_t batch_max;

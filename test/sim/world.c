@@ -13,8 +13,9 @@
 /* The faults stop this long before the end. */
 #define CALM_BEFORE_END_NS (15 * NS_PER_S)
 #define SETTLE_NS (5 * NS_PER_S)
-#define SHORT_LOGS_PPM 250000 /* share of the seeds with a small keep-slots */
-#define CHANGES_PPM 700000    /* share of the seeds in which members change */
+#define SMALL_LIMIT_PPM 150000 /* share of the seeds in which one limit of the master is small */
+#define SHORT_LOGS_PPM 250000  /* share of the seeds with a small keep-slots */
+#define CHANGES_PPM 700000     /* share of the seeds in which members change */
 
 void sim_hash(struct world *w, uint64_t a, uint64_t b, uint64_t c)
 {
@@ -236,6 +237,23 @@ static uint32_t batch_max_draw(struct rng *rng)
 	return rng_chance(rng, 500000) ? (uint32_t)rng_between(rng, 1, 2) : 0;
 }
 
+/* Draws limits that the apps reach, so that the master refuses some of their calls for now. */
+static void limits_draw(struct world *w, uint64_t seed)
+{
+	const uint32_t apps = w->options->clients;
+	struct rng rng;
+
+	rng_init(&rng, seed);
+	if (w->options->profile->visitors > 0)
+		return;
+	if (rng_chance(&rng, SMALL_LIMIT_PPM))
+		w->limits.pending = (uint32_t)rng_between(&rng, 1, 6);
+	if (rng_chance(&rng, SMALL_LIMIT_PPM))
+		w->limits.held = (uint32_t)rng_between(&rng, apps, 2 * (int64_t)apps);
+	if (rng_chance(&rng, SMALL_LIMIT_PPM))
+		w->limits.sessions = (uint32_t)rng_between(&rng, apps, apps + 2);
+}
+
 void sim_world_begin(struct world *w, const struct sim_options *options, uint64_t seed)
 {
 	struct sim_scenario *scenario = w->scenario;
@@ -260,6 +278,8 @@ void sim_world_begin(struct world *w, const struct sim_options *options, uint64_
 	w->keep_slots = -1;
 	sim_cache_limits_draw(w);
 	w->batch_max = scenario != NULL ? scenario->batch_max : batch_max_draw(&root);
+	if (options->draws_limits)
+		limits_draw(w, rng_next(&root));
 	if (scenario == NULL)
 		sim_watch_limits_draw(w);
 	else
