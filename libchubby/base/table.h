@@ -20,4 +20,10 @@
 #define HASH_INITIAL_NUM_BUCKETS 4U
 #define HASH_INITIAL_NUM_BUCKETS_LOG2 2U
 
+/* A table moves all its entries when it doubles, which takes too long for a large one. So it takes
+ * its final size early. The macros of uthash call this after they have doubled it. */
+#undef uthash_expand_fyi
+#define uthash_expand_fyi(table) table_doubled(table)
+void table_doubled(UT_hash_table *t);
+
 #endif

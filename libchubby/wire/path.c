@@ -8,13 +8,27 @@
 
 /* ---- texts ---- */
 
+/* Most characters are ASCII, and need no call. */
+static size_t character_at(struct bytes b, size_t offset, uint32_t *ret_point)
+{
+	uint32_t point = 0;
+	size_t size;
+
+	*ret_point = b.data[offset];
+	if (*ret_point < 0x80)
+		return 1;
+	size = utf8_read(b.data + offset, b.size - offset, &point);
+	*ret_point = point;
+	return size;
+}
+
 struct bytes text_shown(struct bytes b, size_t max_bytes)
 {
 	struct bytes shown = {b.data, 0};
 	uint32_t point;
 
 	while (shown.size < b.size) {
-		size_t size = utf8_read(b.data + shown.size, b.size - shown.size, &point);
+		size_t size = character_at(b, shown.size, &point);
 
 		if (size == 0 || point == 0 || size > max_bytes - shown.size)
 			break;
@@ -48,7 +62,7 @@ static const char *name_trouble(struct bytes name)
 	if (is_dots(name))
 		return "\".\" and \"..\" are no names";
 	for (size_t i = 0; i < name.size; i += size) {
-		size = utf8_read(name.data + i, name.size - i, &point);
+		size = character_at(name, i, &point);
 		if (size == 0)
 			return "the path is not valid UTF-8";
 		if (point < 0x20 || (point >= 0x7f && point < 0xa0))
