@@ -403,6 +403,9 @@ static inline bool lock_is_in_use(const struct lock *l)
 	return l->holder_count > 0 || l->waiter_count > 0 || l->delay_ns > 0;
 }
 
+/* Returns the number of holders whose grants are not newer than this one. */
+uint32_t lock_holders_until(const struct lock *l, struct grant grant);
+
 /* The answer to a request, which is stored and given again when the request is repeated. It has
  * numbers only, and at most 128 bytes when stored. */
 struct result {
@@ -622,6 +625,8 @@ const struct lock_holder *cell_holder(const struct cell *c, uint64_t instance,
 				      struct session_id session, struct handle_id handle);
 const struct lock_waiter *cell_waiter(const struct cell *c, uint64_t instance,
 				      struct session_id session, struct handle_id handle);
+/* Returns the node at the path, or else the nearest one above it; never NULL. */
+const struct node *cell_node_nearest(const struct cell *c, struct bytes path);
 /* Returns whether that handle is a keeper of the ephemeral node. */
 bool cell_keeps(const struct cell *c, uint64_t instance, struct session_id session,
 		struct handle_id handle);

@@ -167,7 +167,8 @@ struct cell_index {
 	size_t used_lock_count;
 	struct awaited_tree awaited_locks;
 	struct unfinished_tree unfinished;
-	uint64_t searches; /* for circles; not replicated */
+	uint32_t inner_sessions; /* those with an `outer` */
+	uint64_t searches;       /* for circles; not replicated */
 };
 
 struct dirty_key {

@@ -10,6 +10,7 @@
 #define PATH_BYTES_OF_A_STEP 32
 #define LOOKUPS_OF_A_STEP 32
 #define MARKS_OF_A_STEP 4
+#define OUTER_SESSIONS_OF_A_STEP 64
 
 static uint32_t at_most_a_batch(uint32_t count)
 {
@@ -122,6 +123,15 @@ static void add_revocation(const struct node *n, struct grant grant, struct entr
 		add_holder_leaves(n->lock, at, steps);
 }
 
+/* Each waiter that a search finds takes two of its steps, and leads to its outer sessions. */
+static uint32_t search_steps(const struct cell *c)
+{
+	const uint32_t most = CIRCLE_STEPS_MAX / 2 * CELL_WITHIN_MAX;
+	const uint32_t outer = c->index->inner_sessions < most ? c->index->inner_sessions : most;
+
+	return CIRCLE_STEPS_MAX / LOOKUPS_OF_A_STEP + outer / OUTER_SESSIONS_OF_A_STEP;
+}
+
 struct entry_steps cell_entry_steps(const struct cell *c, const struct entry *e)
 {
 	struct entry_steps steps = {0};
@@ -155,7 +165,7 @@ struct entry_steps cell_entry_steps(const struct cell *c, const struct entry *e)
 		break;
 	case ENTRY_ACQUIRE:
 		if (e->acquire.refuse_deadlock && !e->acquire.probe)
-			steps.fixed = CIRCLE_STEPS_MAX / LOOKUPS_OF_A_STEP;
+			steps.fixed = search_steps(c);
 		break;
 	case ENTRY_RELEASE:
 		add_user_leaves(lock_user_find(c, e->session, e->release.instance,

@@ -30,21 +30,27 @@ static bool grant_less(struct grant a, struct grant b)
 	return a.revision.n != b.revision.n ? a.revision.n < b.revision.n : a.index < b.index;
 }
 
-uint32_t lock_holder_position(const struct lock *l, struct grant grant)
+uint32_t lock_holders_until(const struct lock *l, struct grant grant)
 {
 	uint32_t low = 0, high = l->holder_count;
 
 	while (low < high) {
 		uint32_t middle = low + (high - low) / 2;
 
-		if (grant_less(l->holders[middle].grant, grant))
-			low = middle + 1;
-		else
+		if (grant_less(grant, l->holders[middle].grant))
 			high = middle;
+		else
+			low = middle + 1;
 	}
-	if (low == l->holder_count || grant_less(grant, l->holders[low].grant))
-		return UINT32_MAX;
 	return low;
+}
+
+uint32_t lock_holder_position(const struct lock *l, struct grant grant)
+{
+	const uint32_t count = lock_holders_until(l, grant);
+
+	return count == 0 || grant_less(l->holders[count - 1].grant, grant) ? UINT32_MAX
+									    : count - 1;
 }
 
 uint32_t lock_waiter_position(const struct lock *l, struct revision ticket)

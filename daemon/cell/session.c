@@ -16,8 +16,10 @@
 void session_link_outer(struct cell *c, struct session_entry *s)
 {
 	s->outer = s->session.within.n != 0 ? session_find(c, s->session.within) : NULL;
-	if (s->outer != NULL)
-		s->outer->inner_count++;
+	if (s->outer == NULL)
+		return;
+	s->outer->inner_count++;
+	c->index->inner_sessions++;
 }
 
 void session_entry_free(struct session_entry *s)
@@ -262,6 +264,7 @@ static void session_destroy(struct cell *c, struct session_entry *s)
 	row_forget(c, ROW_SESSION, id.n, &s->row);
 	RB_REMOVE(session_tree, &c->index->sessions, s);
 	c->session_count--;
+	c->index->inner_sessions -= s->outer != NULL;
 	session_entry_free(s);
 }
 

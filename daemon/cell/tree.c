@@ -330,6 +330,19 @@ const struct node *cell_node_at(const struct cell *c, struct bytes path)
 	return n == NULL ? NULL : &n->node;
 }
 
+const struct node *cell_node_nearest(const struct cell *c, struct bytes path)
+{
+	const struct node_entry *at = c->index->root, *child = at;
+
+	for (size_t start = 1, end = 1; child != NULL && start < path.size; start = ++end) {
+		while (end < path.size && path.data[end] != '/')
+			end++;
+		child = node_child(at, (struct bytes){path.data + start, end - start});
+		at = child != NULL ? child : at;
+	}
+	return &at->node;
+}
+
 const struct node *cell_node(const struct cell *c, uint64_t instance)
 {
 	struct node_entry *n = node_find(c, instance);

@@ -11,6 +11,7 @@ static const char list_directory[] = "/acl";
 /* An ACL to be read, and the line that includes it. */
 struct source {
 	struct bytes name;
+	uint64_t hash; /* of the name */
 	/* Index of the source that included it; its own index: the node or the role named it. */
 	uint32_t from;
 	uint32_t line;
@@ -19,7 +20,6 @@ struct source {
 struct search {
 	const struct access *a;
 	struct bytes principal;
-	bool explains; /* also looks for the reason why the principal was not found */
 	uint32_t count;
 	struct source sources[ACCESS_FILES_MAX];
 	/* The line that names the principal. */
@@ -109,57 +109,38 @@ bool access_list_exists(const struct access *a, struct bytes name)
 	return (n != NULL && n->kind == NODE_FILE) || (n == NULL && is_role(name));
 }
 
-static bool is_space(uint8_t c)
+static bool is_list(const struct node *n)
 {
-	return c == ' ' || c == '\t' || c == '\v' || c == '\f';
+	return n->kind == NODE_FILE && n->contents.size <= ACCESS_FILE_MAX_BYTES;
 }
 
-/* Cuts off the next line; its end is a newline, a carriage return, or both. */
-static struct bytes take_line(struct bytes *rest)
+void access_index_all(const struct access *a)
 {
-	const uint8_t *newline = memchr(rest->data, '\n', rest->size), *r;
-	struct bytes line = {rest->data,
-			     newline != NULL ? (size_t)(newline - rest->data) : rest->size};
-	size_t end;
+	const struct node *directory = cell_node_at(a->cell, bytes_of_text(list_directory));
+	const struct node *n = NULL;
 
-	r = memchr(line.data, '\r', line.size);
-	if (r != NULL)
-		line.size = (size_t)(r - line.data);
-	end = line.size;
-	if (end + 1 < rest->size && rest->data[end] == '\r' && rest->data[end + 1] == '\n')
-		end++;
-	if (end < rest->size)
-		end++;
-	rest->data += end;
-	rest->size -= end;
-	return line;
-}
-
-/* Removes the comment and the spaces around. */
-static struct bytes trim(struct bytes line)
-{
-	const uint8_t *end = line.data + line.size, *mark = memchr(line.data, '#', line.size);
-
-	while (mark != NULL && mark > line.data && !is_space(mark[-1]))
-		mark = memchr(mark + 1, '#', (size_t)(end - mark - 1));
-	if (mark != NULL)
-		line.size = (size_t)(mark - line.data);
-	while (line.size > 0 && is_space(line.data[line.size - 1]))
-		line.size--;
-	while (line.size > 0 && is_space(line.data[0])) {
-		line.data++;
-		line.size--;
+	while (!a->config.open && directory != NULL &&
+	       (n = cell_child_after(a->cell, directory->instance,
+				     n != NULL ? node_name(n) : BYTES_NONE)) != NULL) {
+		if (is_list(n))
+			(void)acl_index_file(a->index, n);
 	}
-	return line;
 }
 
-static bool pattern_matches(struct bytes pattern, struct bytes principal)
+void access_index_changes(const struct access *a, const struct outcome *o)
 {
-	if (pattern.size == 0 || pattern.data[pattern.size - 1] != '*')
-		return bytes_equal(pattern, principal);
-	pattern.size--;
-	return principal.size >= pattern.size &&
-	       (pattern.size == 0 || memcmp(principal.data, pattern.data, pattern.size) == 0);
+	for (uint32_t i = 0; !a->config.open && i < o->effect_count; i++) {
+		const struct effect *f = &o->effects[i];
+		const struct node *n;
+
+		if (!access_is_acl_path(f->path))
+			continue;
+		n = cell_node(a->cell, f->instance);
+		if (n != NULL && is_list(n))
+			(void)acl_index_file(a->index, n);
+		else
+			acl_index_forget(a->index, f->instance);
+	}
 }
 
 /* ---- the search ----------------------------------------------------------------------------- */
@@ -173,23 +154,25 @@ static void note_trouble(struct search *s, uint32_t in, const char *trouble)
 }
 
 /* Adds an ACL. Each is read once, so that the search ends even if two include each other. */
-static void include(struct search *s, struct bytes name, uint32_t from, uint32_t line)
+static void include(struct search *s, const struct acl_include *acl, uint32_t from)
 {
 	for (uint32_t i = 0; i < s->count; i++) {
-		if (bytes_equal(s->sources[i].name, name))
+		if (s->sources[i].hash == acl->hash && bytes_equal(s->sources[i].name, acl->name))
 			return;
 	}
 	if (s->count == ACCESS_FILES_MAX) {
 		note_trouble(s, from, "includes more ACLs than the 32 that are read");
 		return;
 	}
-	s->sources[s->count++] = (struct source){name, from, line};
+	s->sources[s->count++] = (struct source){acl->name, acl->hash, from, acl->line};
 }
 
 static bool search_file(struct search *s, uint32_t at)
 {
 	const struct node *n = list_file(s->a, s->sources[at].name);
-	struct bytes rest;
+	const struct acl_include *includes;
+	const struct acl_file *file;
+	uint32_t count;
 
 	if (n == NULL || n->kind != NODE_FILE) {
 		/* A role needs no file: without one only the built-in administrators have it. */
@@ -197,51 +180,55 @@ static bool search_file(struct search *s, uint32_t at)
 			note_trouble(s, at, n == NULL ? "does not exist" : "is a directory");
 		return false;
 	}
-	rest = n->contents;
-	if (rest.size > ACCESS_FILE_MAX_BYTES) {
+	if (!is_list(n)) {
 		note_trouble(s, at, "is larger than 64 KiB, and counts for nobody");
 		return false;
 	}
-	if (rest.size >= 3 && memcmp(rest.data, "\xef\xbb\xbf", 3) == 0)
-		rest = (struct bytes){rest.data + 3, rest.size - 3};
-	for (uint32_t line = 1; rest.size > 0; line++) {
-		struct bytes entry = trim(take_line(&rest));
-
-		if (entry.size > 1 && entry.data[0] == '@') {
-			include(s, trim((struct bytes){entry.data + 1, entry.size - 1}), at, line);
-		} else if (entry.size > 0 && pattern_matches(entry, s->principal)) {
-			s->found_in = at;
-			s->found_line = line;
-			return true;
-		}
-	}
-	if (s->explains && !text_valid(n->contents))
+	file = acl_index_file(s->a->index, n);
+	s->found_in = at;
+	s->found_line = acl_file_line_of(file, s->principal);
+	if (s->found_line != 0)
+		return true;
+	includes = acl_file_includes(file, &count);
+	/* Once the search is full and has a trouble, an include adds nothing. */
+	for (uint32_t i = 0; i < count && (s->count < ACCESS_FILES_MAX || s->trouble == NULL); i++)
+		include(s, &includes[i], at);
+	if (!acl_file_is_text(file))
 		note_trouble(s, at, "is not saved as UTF-8 text");
 	return false;
 }
 
+/* Returns whether the ACL has the principal. `s` tells why only if the search `explains`. */
 static bool search(struct search *s, const struct access *a, struct bytes principal,
 		   struct bytes list, bool explains)
 {
-	s->explains = explains;
+	const struct revision revision = cell_meta(a->cell)->revision;
+	bool found = false;
+
+	if (!explains && acl_index_recall(a->index, revision, principal, list, &found))
+		return found;
 	s->a = a;
 	s->principal = principal;
 	s->count = 0;
 	s->trouble = NULL;
-	include(s, list, 0, 0);
-	for (uint32_t i = 0; i < s->count; i++) {
-		if (search_file(s, i))
-			return true;
-	}
-	return false;
+	include(s, &(struct acl_include){list, bytes_hash(list), 0}, 0);
+	for (uint32_t i = 0; i < s->count && !found; i++)
+		found = search_file(s, i);
+	if (!explains)
+		acl_index_remember(a->index, revision, principal, list, found);
+	return found;
 }
 
 static void say_found(const struct search *s, struct access_why *why)
 {
-	struct bytes cell = cell_meta(s->a->cell)->name;
-	const struct source *in = &s->sources[s->found_in];
-	const struct source *from = &s->sources[in->from];
+	const struct source *in, *from;
+	struct bytes cell;
 
+	if (why == NULL)
+		return;
+	cell = cell_meta(s->a->cell)->name;
+	in = &s->sources[s->found_in];
+	from = &s->sources[in->from];
 	if (in == from)
 		access_say(why, "line %u of /ls/%.*s/acl/%.*s names %.*s", s->found_line,
 			   SHOWN(cell), SHOWN(in->name), SHOWN(s->principal));
@@ -326,7 +313,8 @@ enum role access_role(const struct access *a, struct bytes principal, struct acc
 	if (is_always_administrator(a, principal, ret_why))
 		return ROLE_ADMINISTER;
 	for (int role = ROLE_ADMINISTER; principal.size > 0 && role > ROLE_NONE; role--) {
-		if (!search(&s, a, principal, bytes_of_text(role_name((enum role)role)), false))
+		if (!search(&s, a, principal, bytes_of_text(role_name((enum role)role)),
+			    ret_why != NULL))
 			continue;
 		say_found(&s, ret_why);
 		return (enum role)role;
@@ -360,12 +348,13 @@ bool access_may(const struct access *a, struct bytes principal, struct bytes pat
 		say_found(&s, ret_why);
 		return true;
 	}
-	if (search(&role, a, principal, bytes_of_text(role_name(ROLE_ADMINISTER)), false)) {
+	if (search(&role, a, principal, bytes_of_text(role_name(ROLE_ADMINISTER)),
+		   ret_why != NULL)) {
 		say_found(&role, ret_why != NULL ? &role_why : NULL);
 		access_say(ret_why, "%s: administrators may do everything", role_why.text);
 		return true;
 	}
-	if (acl[use].size > 0)
+	if (acl[use].size > 0 && ret_why != NULL)
 		say_missed(&s, ret_why);
 	else
 		access_say(ret_why,

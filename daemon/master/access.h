@@ -12,23 +12,28 @@
  * line, the two bytes of a Windows line end and a byte order mark do not count. A file that cannot
  * be read gives no rights, and neither does what lies beyond the limits below.
  *
- * This layer is pure: it reads the cell, and keeps nothing.
+ * This layer is pure: it reads the cell, and keeps only an index of these files.
  */
 #ifndef CHUBBY_MASTER_ACCESS_H
 #define CHUBBY_MASTER_ACCESS_H
 
 #include "cell/cell.h"
+#include "master/acl_index.h"
 #include "master/master.h"
 
-#define ACCESS_FILE_MAX_BYTES ((size_t)64 << 10)
-#define ACCESS_FILES_MAX 32 /* files that one check reads: an ACL, and those that it includes */
 #define ACCESS_WHY_BYTES 1024
 
 /* The input of a check of rights; everything is borrowed. */
 struct access {
 	const struct cell *cell;
 	struct master_access config;
+	struct acl_index *index;
 };
+
+/* Index all ACLs, or those that an entry has changed. Otherwise the first check would have to read
+ * up to 32 files. */
+void access_index_all(const struct access *a);
+void access_index_changes(const struct access *a, const struct outcome *o);
 
 /* A reason, as a sentence for a person; valid UTF-8. */
 struct access_why {

@@ -1,4 +1,4 @@
-/* Requests of operators: list locks and sessions, end a session, revoke a lock. */
+/* Requests of operators: list locks and sessions, end a session. */
 #include "master/master_internal.h"
 #include "wire/handle.h"
 #include "wire/path.h"
@@ -107,9 +107,11 @@ static void listing_add(struct master *m, struct listing *l, const struct node *
 static uint64_t list_by_instance(struct master *m, const struct request *r, struct listing *l)
 {
 	const struct node *n = cell_locked_after(m->cell, r->list_locks.after);
+	const uint64_t work_until = rights_work(m) + RIGHTS_WORK_MAX;
 	uint64_t last = 0;
 
-	for (; n != NULL && listing_has_room(l); n = cell_locked_after(m->cell, last)) {
+	for (; n != NULL && listing_has_room(l) && rights_work(m) < work_until;
+	     n = cell_locked_after(m->cell, last)) {
 		last = n->instance;
 		if ((lock_is_in_use(n->lock) || r->list_locks.all) &&
 		    is_at_or_below(n->path, l->inner))
@@ -162,18 +164,19 @@ static int by_instance(const void *left, const void *right)
 }
 
 /* Makes a page in the order of list_by_instance(), from the index, so that free locks cost nothing.
- * Returns false if the list has too many locks in use to sort them in one call. In a cell with so
- * many, only the first page makes the attempt. */
+ * Returns false if the list has too many locks in use, or too many ACLs, for one call. In a cell with so
+ * many locks, only the first page makes the attempt. */
 static bool list_sorted(struct master *m, struct listing *l, uint64_t after, uint64_t *ret_next)
 {
 	const struct node *found[LIST_LOOKED_MAX], *n;
+	const uint64_t work_until = rights_work(m) + RIGHTS_WORK_MAX;
 	size_t count = 0, looked = 0, i = 0;
 
 	if (after != 0 && cell_used_lock_count(m->cell) > LIST_LOOKED_MAX)
 		return false;
 	for (n = used_after(m, l, BYTES_NONE, false); n != NULL;
 	     n = used_after(m, l, n->path, false)) {
-		if (++looked > LIST_LOOKED_MAX)
+		if (++looked > LIST_LOOKED_MAX || rights_work(m) >= work_until)
 			return false;
 		/* The end of a page must not tell whether a hidden lock is in use. */
 		if (n->instance > after && (l->sees_all || may_see_lock(m, &l->check, n)))
@@ -289,69 +292,4 @@ void end_session_of_request(struct master *m, struct inbound *in)
 		return;
 	}
 	propose_for(m, in, &e);
-}
-
-/* Revokes each grant by an entry of its own; the call waits for the last one. */
-static void revoke_holds(struct master *m, struct inbound *in, const struct node *n)
-{
-	struct session_id who = in->r->revoke_lock.session;
-	const uint64_t until = in->r->revoke_lock.granted_until;
-	struct reply none = {.kind = MESSAGE_REVOKE_LOCK};
-	uint32_t count = n->lock == NULL ? 0 : n->lock->holder_count, revoked = 0;
-	struct bytes reason = BYTES_NONE;
-	struct entry last = {0};
-	struct open_call *c;
-
-	for (uint32_t i = 0; i < count; i++) {
-		const struct lock_holder *h = &n->lock->holders[i];
-		struct bytes text;
-
-		if ((who.n != 0 && h->session.n != who.n) ||
-		    (until != 0 && h->grant.revision.n > until))
-			continue;
-		text = revocation_note(m, in, h);
-		if (revoked == 0 && cell_meta(m->cell)->format >= CELL_FORMAT_HISTORY)
-			reason = output_copy(m, text_shown(text, CELL_REASON_MAX_BYTES));
-		if (revoked++ > 0)
-			propose(m, in->at, &last);
-		last = (struct entry){
-			.kind = ENTRY_REVOKE,
-			.revoke = {.instance = n->instance, .grant = h->grant, .reason = reason},
-		};
-	}
-	if (revoked == 0) {
-		reply_with(m, in->call, true, &none);
-		return;
-	}
-	c = propose_for(m, in, &last);
-	if (c != NULL)
-		c->ticket = revoked;
-}
-
-void revoke_lock_request(struct master *m, struct inbound *in)
-{
-	const struct node *n;
-	struct bytes inner;
-
-	if (!path_resolve(m, in, in->r->revoke_lock.path, &inner))
-		return;
-	n = cell_node_at(m->cell, inner);
-	if (n == NULL) {
-		reply_error(m, in->call, in->r->kind, ERROR_NOT_FOUND, NULL);
-		return;
-	}
-	revoke_holds(m, in, n);
-}
-
-void revoke_applied(struct master *m, const struct open_call *c, const struct result *r)
-{
-	struct reply out = {.kind = MESSAGE_REVOKE_LOCK};
-
-	/* The last hold may have ended meanwhile, also by an earlier attempt of the same caller. */
-	if (r->error != ERROR_OK && r->error != ERROR_NOT_FOUND) {
-		reply_error(m, c->call, MESSAGE_REVOKE_LOCK, r->error, NULL);
-		return;
-	}
-	out.revoke_lock.revoked = (uint32_t)c->ticket - (r->error == ERROR_NOT_FOUND);
-	reply_with(m, c->call, false, &out);
 }

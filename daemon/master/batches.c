@@ -13,7 +13,7 @@
 #define BATCH_LEAST (CELL_BATCH_MAX / 128)
 /* Most continuations that the log has not decided yet. Requests of clients queue behind them. */
 #define CONTINUING_MAX 4u
-/* Objects of the master that are freed, or events that are made, in the time of a step. */
+/* Objects of the master that are freed in the time of a step. */
 #define OBJECTS_OF_A_STEP 16u
 #define ACL_BYTES_OF_A_STEP 64u
 
@@ -76,6 +76,14 @@ static uint32_t indexing_steps(const struct master *m, const struct entry *e)
 	return steps;
 }
 
+/* The master checks each use of the new handle when it answers an Open. */
+static uint32_t opening_steps(const struct master *m, const struct entry *e)
+{
+	if (m->config.access.open || (e->kind != ENTRY_NODE_CREATE && e->kind != ENTRY_KEEP))
+		return 0;
+	return CELL_ACL_NAMES * acl_index_reads_of_a_search(m->acls);
+}
+
 /* A deletion also ends the holds that its session is about to get. */
 static uint32_t deleting_steps(const struct lease *l, const struct entry *e)
 {
@@ -102,7 +110,7 @@ static uint32_t fixed_steps(struct master *m, const struct entry *e, uint32_t of
 {
 	const bool searches = e->kind == ENTRY_ACQUIRE && of_cell > 0;
 	const struct lease *l = NULL;
-	uint32_t steps = of_cell + indexing_steps(m, e);
+	uint32_t steps = of_cell + indexing_steps(m, e) + opening_steps(m, e);
 
 	if (searches || e->kind == ENTRY_SESSION_END || e->kind == ENTRY_NODE_DELETE ||
 	    e->kind == ENTRY_MULTI)
@@ -111,8 +119,9 @@ static uint32_t fixed_steps(struct master *m, const struct entry *e, uint32_t of
 		return steps;
 	if (searches)
 		return search_ends_at_once(m, l) ? 0 : steps;
-	if (e->kind == ENTRY_SESSION_END && (l->watches != NULL || l->lost != NULL))
-		steps += (HASH_COUNT(l->handles) + lost_lock_count(l)) / OBJECTS_OF_A_STEP;
+	if (e->kind == ENTRY_SESSION_END)
+		steps += (l->watch_count + lost_lock_count(l) + HASH_CNT(by_origin, l->waits)) /
+			 OBJECTS_OF_A_STEP;
 	return steps + deleting_steps(l, e);
 }
 

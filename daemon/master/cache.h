@@ -37,6 +37,7 @@ struct cached_path {
 	 * when the last of these leases ends. */
 	uint32_t unacked, round;
 	int64_t unacked_until_ns;
+	uint32_t woken;        /* readers that were woken for these changes */
 	bool is_read;          /* its changes have found readers */
 	int64_t rest_until_ns; /* not cachable before; 0: it is not in the list of resting paths */
 	struct cached_path *prev, *next;
@@ -69,6 +70,7 @@ struct master_cache {
 	uint32_t note_count;
 	uint32_t *name_notes; /* owned; for each bit, the notes that need it; NULL: none yet */
 	uint64_t last_invalidation;
+	uint32_t invalidated; /* copies, since the last tick */
 
 	struct cache_change *changes; /* owned; by the number of the proposal */
 	struct cache_change *waiting; /* a list of those that are not proposed, oldest first */
@@ -81,8 +83,11 @@ struct master_cache {
 	uint32_t unconfirmed;    /* sessions that may have such leases */
 	int64_t leases_until_ns; /* end of the last lease of this master */
 	int64_t review_ns;       /* when the terms in the log are compared with what is needed */
-	bool is_leaving;         /* the mastership is about to be handed over */
-	bool lease_asked;        /* since the last review, as the next one */
+	/* The sessions after this one are still to hear that the log allows leases. */
+	struct session_id woken_until;
+	bool wakes;
+	bool is_leaving;  /* the mastership is about to be handed over */
+	bool lease_asked; /* since the last review, as the next one */
 	uint8_t names_asked[CELL_CACHED_NAMES_BYTES];
 	bool is_proposed; /* these terms are on their way into the log: */
 	int64_t proposed_lease_ns;
@@ -97,9 +102,11 @@ struct master_cache {
 bool cache_offer_node(struct master *m, const struct inbound *in, const struct node *n);
 bool cache_offer_absence(struct master *m, const struct inbound *in, struct bytes path);
 struct cached_path *cached_path_find(const struct master *m, struct bytes path);
-/* Invalidates all copies of the path, which is not cachable until cached_path_changed(). */
+/* Notes a change of the path, which is not cachable until cached_path_changed(). */
 struct cached_path *cached_path_will_change(struct master *m, const struct moment *at,
 					    struct bytes path);
+/* Invalidates its copies, up to a batch between two ticks. Returns false if readers are left. */
+bool cached_path_invalidate(struct master *m, const struct moment *at, struct cached_path *p);
 void cached_path_changed(struct master *m, const struct moment *at, struct cached_path *p);
 /* Returns until when a client may read a copy that is invalid; 0: none has one. */
 int64_t cached_path_read_until(const struct cached_path *p);
@@ -138,6 +145,8 @@ bool terms_allow_names(const struct master *m, uint32_t bit);
 void terms_ask_leases(struct master *m, const struct moment *at);
 void terms_ask_names(struct master *m, const struct moment *at, uint32_t bit);
 void terms_decided(struct master *m, const struct moment *at);
+/* Wakes a batch of the sessions that have waited for the log to allow leases. */
+void terms_wake_some(struct master *m);
 /* Takes out of the log what no client needs any more. */
 void terms_review(struct master *m, const struct moment *at);
 /* Return whether a client may still read under a lease of a former master: anything, or names in

@@ -13,6 +13,7 @@
 #define WAITING_MAX_BYTES ((size_t)16 << 20)
 /* Entries that are proposed in one tick. */
 #define PROPOSED_MAX 512u
+#define PROPOSED_MAX_BYTES ((size_t)256 << 10)
 /* A session with fewer entries that wait may give locks back, whatever other sessions do. */
 #define RELEASES_ALWAYS 128u
 
@@ -150,6 +151,18 @@ static int64_t free_at(const struct master *m, const struct cache_change *c)
 	return at_ns;
 }
 
+/* Invalidates the copies that the change makes old. Returns false if the next tick has to go on. */
+static bool invalidate_some(struct master *m, const struct moment *at, const struct cache_change *c)
+{
+	for (uint32_t i = 0; i < c->path_count; i++) {
+		if (!cached_path_invalidate(m, at, c->paths[i].path)) {
+			m->cache.pass_ns = at->now_ns;
+			return false;
+		}
+	}
+	return true;
+}
+
 static bool may_have_to_wait(const struct master *m, const struct inbound *in,
 			     const struct entry *e)
 {
@@ -261,7 +274,7 @@ bool change_waits(struct master *m, const struct moment *at, struct entry *e, st
 		c->after_former = ended->cache.is_unconfirmed;
 	}
 	HASH_ADD(hh, m->cache.changes, origin_number, sizeof(c->origin_number), c);
-	if (!is_behind && free_at(m, c) <= at->now_ns)
+	if (invalidate_some(m, at, c) && !is_behind && free_at(m, c) <= at->now_ns)
 		return false;
 	wait_begin(m, c, e, session);
 	if (!is_behind)
@@ -334,14 +347,16 @@ static void change_propose(struct master *m, const struct moment *at, struct cac
 void changes_go_on(struct master *m, const struct moment *at)
 {
 	struct cache_change *c, *next;
+	const uint64_t work_until = rights_work(m) + RIGHTS_WORK_MAX;
 	uint32_t proposed = 0;
+	size_t bytes = 0;
 
 	m->cache.pass++;
 	m->cache.pass_ns = TIME_NEVER;
 	DL_FOREACH_SAFE(m->cache.waiting, c, next) {
 		struct lease *l = c->is_in_order ? lease_find(m, c->entry->session) : NULL;
 		bool gets_lock = c->entry->kind == ENTRY_ACQUIRE || c->entry->kind == ENTRY_MULTI;
-		int64_t at_ns = free_at(m, c);
+		int64_t at_ns = invalidate_some(m, at, c) ? free_at(m, c) : TIME_NEVER;
 
 		if (l != NULL && l->cache.blocked_pass == m->cache.pass)
 			continue;
@@ -354,12 +369,14 @@ void changes_go_on(struct master *m, const struct moment *at)
 				l->cache.blocked_pass = m->cache.pass;
 			continue;
 		}
-		if (proposed++ == PROPOSED_MAX || output_is_full(m)) {
+		if (proposed++ == PROPOSED_MAX || bytes >= PROPOSED_MAX_BYTES ||
+		    rights_work(m) >= work_until || output_is_full(m)) {
 			m->cache.pass_ns = at->now_ns;
 			return;
 		}
 		if (l != NULL)
 			l->cache.waiting--;
+		bytes += c->entry_bytes;
 		change_propose(m, at, c);
 	}
 }

@@ -27,6 +27,8 @@ void cache_init(struct master *m)
 		limits->copies_of_session = MASTER_COPIES_OF_SESSION_MAX;
 	if (limits->invalidations == 0)
 		limits->invalidations = MASTER_INVALIDATIONS_MAX;
+	if (limits->invalidated == 0)
+		limits->invalidated = MASTER_INVALIDATED_MAX;
 	if (limits->woken == 0)
 		limits->woken = MASTER_READERS_WOKEN_MAX;
 	if (limits->waiting == 0)
@@ -175,7 +177,7 @@ void cache_begin(struct master *m, const struct moment *at)
 			       : TIME_NEVER;
 	c->pass_ns = TIME_NEVER;
 	c->leases_until_ns = 0;
-	c->is_proposed = c->lease_asked = false;
+	c->is_proposed = c->lease_asked = c->wakes = false;
 	memset(c->names_asked, 0, sizeof(c->names_asked));
 }
 
@@ -187,6 +189,8 @@ void cache_end(struct master *m, const struct moment *at)
 
 void cache_tick(struct master *m, const struct moment *at)
 {
+	m->cache.invalidated = 0;
+	terms_wake_some(m);
 	former_leases_check(m, at->now_ns);
 	if (at->now_ns >= m->cache.review_ns)
 		terms_review(m, at);
@@ -198,6 +202,8 @@ int64_t cache_next_tick(const struct master *m)
 {
 	const struct master_cache *c = &m->cache;
 
+	if (c->wakes)
+		return m->last_now_ns;
 	return time_earlier(time_earlier(c->pass_ns, c->review_ns),
 			    former_leases_run(m) ? c->former_until_ns : TIME_NEVER);
 }

@@ -15,6 +15,9 @@
 /* With more bytes of paths than these, one invalidation of everything stands for them. */
 #define INVALIDATIONS_MAX_BYTES ((size_t)32 << 10)
 
+/* Rests that one change ends. */
+#define RESTS_ENDED_MAX 64u
+
 struct cache_note {
 	struct cached_path *path; /* key in reader->copies */
 	struct lease *lease;
@@ -64,7 +67,10 @@ static void path_leave(struct master *m, struct cached_path *p)
 
 void cache_rests_end(struct master *m, int64_t now_ns)
 {
-	while (m->cache.resting != NULL && m->cache.resting->rest_until_ns <= now_ns) {
+	uint32_t left = now_ns == TIME_NEVER ? UINT32_MAX : RESTS_ENDED_MAX;
+
+	while (m->cache.resting != NULL && m->cache.resting->rest_until_ns <= now_ns &&
+	       left-- > 0) {
 		struct cached_path *p = m->cache.resting;
 
 		DL_DELETE(m->cache.resting, p);
@@ -120,23 +126,29 @@ static bool invalidate(struct master *m, const struct moment *at, struct cache_n
 	return true;
 }
 
+bool cached_path_invalidate(struct master *m, const struct moment *at, struct cached_path *p)
+{
+	for (; p->readers != NULL && m->cache.invalidated < m->config.cache_limits.invalidated;
+	     m->cache.invalidated++) {
+		struct lease *l = p->readers->lease;
+
+		/* To wake thousands would take as long as to wait for their next answers. */
+		if (invalidate(m, at, p->readers) && p->woken++ < m->config.cache_limits.woken)
+			cache_wake(m, l);
+	}
+	return p->readers == NULL;
+}
+
 struct cached_path *cached_path_will_change(struct master *m, const struct moment *at,
 					    struct bytes path)
 {
 	struct cached_path *p;
-	uint32_t woken = 0;
 
 	cache_rests_end(m, at->now_ns);
 	p = path_use(m, path);
-	p->changes++;
+	if (p->changes++ == 0)
+		p->woken = 0;
 	p->is_read = p->is_read || p->readers != NULL;
-	while (p->readers != NULL) {
-		struct lease *l = p->readers->lease;
-
-		/* To wake thousands would take as long as to wait for their next answers. */
-		if (invalidate(m, at, p->readers) && woken++ < m->config.cache_limits.woken)
-			cache_wake(m, l);
-	}
 	return p;
 }
 

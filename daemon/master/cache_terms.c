@@ -11,6 +11,8 @@
  */
 #include "master/master_internal.h"
 
+#define SESSIONS_AT_ONCE 2048u
+
 static bool has_bit(struct bytes set, uint32_t bit)
 {
 	return set.size > 0 && (set.data[bit / 8] >> (bit % 8) & 1) != 0;
@@ -113,8 +115,25 @@ void terms_decided(struct master *m, const struct moment *at)
 	/* Sessions wait for the first leases. Later entries about names concern none of them. */
 	if (c->leases_until_ns > at->now_ns || !terms_allow_leases(m))
 		return;
-	for (struct lease *l = m->leases; c->lease_asked && l != NULL; l = l->hh.next)
-		cache_lease_allowed(m, l);
+	c->wakes = c->lease_asked;
+	c->woken_until = (struct session_id){0};
+	terms_wake_some(m);
+}
+
+void terms_wake_some(struct master *m)
+{
+	struct master_cache *c = &m->cache;
+
+	for (uint32_t i = 0; c->wakes && i < SESSIONS_AT_ONCE; i++) {
+		const struct session *s = cell_session_after(m->cell, c->woken_until);
+
+		c->wakes = s != NULL;
+		if (s == NULL)
+			return;
+		c->woken_until = s->id;
+		if (s->caches)
+			cache_lease_allowed(m, lease_find(m, s->id));
+	}
 }
 
 void terms_review(struct master *m, const struct moment *at)

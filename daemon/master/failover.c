@@ -95,6 +95,7 @@ void master_end(struct master *m, const struct moment *at)
 	HASH_ITER(hh, m->leases, l, next)
 		lease_retire(m, l);
 	timers_cancel(&m->timers, &m->mark);
+	m->marks_left = 0;
 	watches_stop(m);
 	cache_end(m, at);
 	revocations_clear(m);
@@ -193,7 +194,8 @@ static void session_ended(struct master *m, const struct moment *at, const struc
 
 /* ---- applied entries ------------------------------------------------------------------------ */
 
-static void effect_seen(struct master *m, const struct moment *at, const struct effect *e)
+static void effect_seen(struct master *m, const struct moment *at, const struct effect *e,
+			const struct effect *next)
 {
 	switch (e->kind) {
 	case EFFECT_GRANTED:
@@ -205,7 +207,7 @@ static void effect_seen(struct master *m, const struct moment *at, const struct 
 		lock_wait_ended(m, e);
 		break;
 	case EFFECT_HOLD_ENDED:
-		hold_ended(m, at, e);
+		hold_ended(m, at, e, next);
 		break;
 	case EFFECT_SESSION_CREATED:
 		(void)lease_add(m, at, cell_session(m->cell, e->session));
@@ -249,6 +251,7 @@ void master_applied(struct master *m, const struct moment *at, const struct entr
 {
 	struct open_call *c;
 
+	rights_applied(m, outcome);
 	watches_applied(m, e, outcome);
 	if (!m->serving) {
 		lock_waits_applied(m, at, e, outcome);
@@ -264,7 +267,8 @@ void master_applied(struct master *m, const struct moment *at, const struct entr
 	/* A session must be known before its creation is answered. All other calls are answered
 	 * before the effects, so that an answer to the caller comes before pushes about it. */
 	c = e->origin_epoch.n == m->epoch.n ? call_pending(m, e->origin_number) : NULL;
-	if (c != NULL && ending_call_waits(m, at, c, e, &outcome->result))
+	if (c != NULL && (ending_call_waits(m, at, c, e, &outcome->result) ||
+			  revoke_goes_on(m, at, c, &outcome->result)))
 		c = NULL;
 	if (c != NULL && e->kind != ENTRY_SESSION_CREATE) {
 		watches_before_push(m, c->session);
@@ -272,7 +276,8 @@ void master_applied(struct master *m, const struct moment *at, const struct entr
 		c = NULL;
 	}
 	for (uint32_t i = 0; i < outcome->effect_count; i++)
-		effect_seen(m, at, &outcome->effects[i]);
+		effect_seen(m, at, &outcome->effects[i],
+			    i + 1 < outcome->effect_count ? &outcome->effects[i + 1] : NULL);
 	if (c != NULL)
 		answer(m, at, c, e, &outcome->result);
 	if (e->kind == ENTRY_ACQUIRE && outcome->result.ticket.n != 0)

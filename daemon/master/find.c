@@ -15,6 +15,10 @@
 
 /* Heartbeats that a leader may miss before it may be dead. */
 #define HEARTBEATS_MISSED 2
+/* Locks in a KeepAlive whose check costs as much as an answer. */
+#define LOCKS_OF_A_CALL 64u
+/* A KeepAlive with so few locks may wait, however many the others name. */
+#define LOCKS_ALWAYS 8u
 
 static struct master_server *server_find(struct master *m, struct replica_id replica)
 {
@@ -135,6 +139,13 @@ void seeker_remove(struct master *m, struct open_call *c)
 {
 	DL_DELETE2(m->finding, c, prev_held, next_held);
 	m->find_count--;
+	m->early_locks -= c->held_count;
+}
+
+/* Returns what the call counts for in a batch of MASTER_PORTION. */
+static uint32_t seeker_cost(const struct open_call *c)
+{
+	return 1 + c->held_count / LOCKS_OF_A_CALL;
 }
 
 /* Copies what the request says about its caller, in one block. */
@@ -158,17 +169,24 @@ static void copy_caller(struct open_call *c, const struct request *r)
  * streams of a session the newer one counts. */
 static void wait_for_master(struct master *m, struct inbound *in, int64_t wait_ns)
 {
+	const uint32_t locks = in->r->kind == MESSAGE_KEEP_ALIVE ? in->r->keep_alive.held_count : 0;
 	struct open_call *c;
 
 	if (m->find_count >= m->config.limits.held) {
 		reply_error(m, in->call, in->r->kind, ERROR_RESOURCE_EXHAUSTED, NULL);
 		return;
 	}
+	/* The client looks for the master again, as it would have done a moment earlier. */
+	if (locks > LOCKS_ALWAYS && m->early_locks + locks > MASTER_EARLY_LOCKS_MAX) {
+		not_master(m, in->call, in->r->kind);
+		return;
+	}
 	c = call_hold(m, in, CALL_SEEKING);
 	c->lost = in->r->kind == MESSAGE_FIND_MASTER ? in->r->find_master.lost : (struct epoch){0};
 	copy_caller(c, in->r);
-	if (in->r->kind == MESSAGE_KEEP_ALIVE && in->r->keep_alive.held_count > 0) {
-		c->held_count = in->r->keep_alive.held_count;
+	if (locks > 0) {
+		c->held_count = locks;
+		m->early_locks += locks;
 		c->held = mem_dup(in->r->keep_alive.held, c->held_count * sizeof(*c->held));
 	}
 	DL_APPEND2(m->finding, c, prev_held, next_held);
@@ -243,7 +261,7 @@ static void handle_early(struct master *m, const struct moment *at, const struct
  * answers all before it. */
 void find_master_answer_waiting(struct master *m, const struct moment *at)
 {
-	uint32_t left = MASTER_PORTION;
+	uint32_t done = 0;
 	struct reply known;
 
 	m->waiting_left = false;
@@ -256,10 +274,11 @@ void find_master_answer_waiting(struct master *m, const struct moment *at)
 		if (c->kind == MESSAGE_FIND_MASTER &&
 		    !leader_can_be_named(m, c->lost, c->received_ns, at->now_ns))
 			return;
-		if (left-- == 0) {
+		if (done >= MASTER_PORTION) {
 			m->waiting_left = true;
 			return;
 		}
+		done += seeker_cost(c);
 		seeker_remove(m, c);
 		c->principal = BYTES_NONE;
 		c->held = NULL;
@@ -277,11 +296,13 @@ void find_master_timeout(struct master *m, const struct moment *at)
 {
 	bool is_known = answer_known(m);
 	struct reply known = {0};
+	uint32_t done = 0;
 	struct timer *t;
 
-	while ((t = timers_expire(&m->find_timers, at->now_ns)) != NULL) {
+	while (done < MASTER_PORTION && (t = timers_expire(&m->find_timers, at->now_ns)) != NULL) {
 		struct open_call *c = t->owner, was = *c;
 
+		done += seeker_cost(c);
 		seeker_remove(m, c);
 		c->principal = BYTES_NONE;
 		c->held = NULL;

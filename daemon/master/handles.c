@@ -33,7 +33,7 @@ static struct open_handle *handle_insert(struct lease *l, const struct handle_to
 	h->event_mask = t->event_mask;
 	HASH_ADD(hh, l->handles, number, sizeof(h->number), h);
 	l->open_handles++;
-	quota_handle(l, 1);
+	quota_count(l, QUOTA_HANDLES, 1);
 	return h;
 }
 
@@ -60,7 +60,7 @@ static void forget_oldest(struct lease *l, struct handle_queue *q)
 	q->count--;
 	if (!h->closed) {
 		l->open_handles--;
-		quota_handle(l, -1);
+		quota_count(l, QUOTA_HANDLES, -1);
 	}
 	HASH_DEL(l->handles, h);
 	free(h);
@@ -88,7 +88,7 @@ void handle_close(struct lease *l, struct open_handle *h)
 	CHECK(!h->closed && l->open_handles > 0);
 	h->closed = true;
 	l->open_handles--;
-	quota_handle(l, -1);
+	quota_count(l, QUOTA_HANDLES, -1);
 	if (h->rebuilt)
 		return;
 	queue_add(&l->closed, h);

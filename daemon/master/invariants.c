@@ -28,9 +28,10 @@ static const char *lease_invariants(const struct master *m, const struct lease *
 static const char *call_invariants(const struct master *m)
 {
 	const struct lease *l, *next;
-	uint32_t places = m->find_count + m->due_count + m->watching_count +
-			  HASH_CNT(by_origin, m->pending);
+	uint32_t places = m->find_count + m->watching_count + HASH_CNT(by_origin, m->pending);
 
+	for (const struct open_call *c = m->due; c != NULL; c = c->next_held)
+		places++;
 	HASH_ITER(hh, m->leases, l, next) {
 		places += l->keepalive != NULL ? 1 : 0;
 		for (const struct open_call *w = l->waits; w != NULL; w = w->by_origin.next) {

@@ -14,18 +14,22 @@
 #include "master/master_internal.h"
 
 #define MARKS_PER_ENTRY 4096
+/* Pause between two entries of one round, in which other messages are handled. */
+#define ENTRIES_APART_NS (2 * NS_PER_MS)
 
 void silent_add(struct master *m, struct lease *l)
 {
 	CHECK(!l->silent);
 	DL_APPEND(m->silent, l);
 	l->silent = true;
+	m->silent_count++;
 }
 
 void silent_remove(struct master *m, struct lease *l)
 {
 	if (l->silent)
 		DL_DELETE(m->silent, l);
+	m->silent_count -= l->silent;
 	l->silent = false;
 }
 
@@ -51,20 +55,25 @@ static void marks_propose(struct master *m, const struct moment *at,
 		propose(m, at, &e);
 }
 
-void marks_write(struct master *m, const struct moment *at)
+/* A round looks at each silent session, and moves it to the end of the list. */
+bool marks_write(struct master *m, const struct moment *at)
 {
 	struct session_mark *marks = NULL;
 	uint32_t count = 0;
-	struct lease *l;
 
-	timers_set(&m->timers, &m->mark, m->session_now_ns + MASTER_MARK_EVERY_NS);
-	DL_FOREACH(m->silent, l) {
+	if (m->marks_left == 0) {
+		m->marks_left = m->silent_count;
+		m->marks_round_ns = m->session_now_ns;
+	}
+	if (m->marks_left > m->silent_count)
+		m->marks_left = m->silent_count;
+	for (uint32_t i = 0; i < MARKS_PER_ENTRY && m->marks_left > 0; i++, m->marks_left--) {
+		struct lease *l = m->silent;
+
+		silent_remove(m, l);
+		silent_add(m, l);
 		if (!mark_is_due(m, l))
 			continue;
-		if (count == MARKS_PER_ENTRY) {
-			marks_propose(m, at, marks, count);
-			count = 0;
-		}
 		if (count == 0)
 			marks = output_alloc(m, MARKS_PER_ENTRY * sizeof(*marks));
 		l->marked = true;
@@ -74,6 +83,10 @@ void marks_write(struct master *m, const struct moment *at)
 		};
 	}
 	marks_propose(m, at, marks, count);
+	timers_set(&m->timers, &m->mark,
+		   m->marks_left > 0 ? m->session_now_ns + ENTRIES_APART_NS
+				     : m->marks_round_ns + MASTER_MARK_EVERY_NS);
+	return m->marks_left == 0;
 }
 
 /* Proposes to remove the mark, since the client is there again. No further mark is proposed until

@@ -263,7 +263,7 @@ void lease_retire(struct master *m, struct lease *l)
 {
 	CHECK(l->keepalive == NULL && l->waits == NULL && m->ending >= l->end_cost);
 	lease_bind_stream(m, l, (struct stream_id){0});
-	lost_locks_clear(l);
+	lost_locks_clear(m, l);
 	former_lease_over(m, l);
 	l->cache.until_ns = 0;
 	silent_remove(m, l);

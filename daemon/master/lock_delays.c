@@ -128,7 +128,8 @@ int64_t lock_delay_left_ns(const struct master *m, const struct node *n)
  * when the session asked, it may be in the background list. */
 void lock_delay_has_waiter(struct master *m, const struct node *n)
 {
-	if (n != NULL && n->lock != NULL && n->lock->delay_ns > 0)
+	if (n != NULL && n->lock != NULL && n->lock->delay_ns > 0 &&
+	    lock_delay_left_ns(m, n) <= BEGINNINGS_APART_NS)
 		heap_push(&m->delays,
 			  (struct lock_delay){began_at(m, n->lock->delay_began) + n->lock->delay_ns,
 					      n->lock->delay_ns, n->instance,

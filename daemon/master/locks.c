@@ -189,7 +189,7 @@ void wait_timeout(struct master *m, struct open_call *c)
 {
 	struct lease *l = lease_find(m, c->session);
 
-	if (c->state == CALL_DUE)
+	if (call_is_due(m, c))
 		return;
 	CHECK(l != NULL);
 	reply_error(m, c->call, MESSAGE_WAIT, ERROR_DEADLINE_EXCEEDED,

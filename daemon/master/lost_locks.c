@@ -6,6 +6,9 @@
  * a message may be lost with a stream or a master. So a client that comes back names the locks that
  * it believes to hold, and hears which of them it lost.
  *
+ * News that waits counts for the quota of its client. Beyond that it is dropped, and the client
+ * learns it when it names the lock again.
+ *
  * Only the master that was asked tells the holder who revoked its lock, and why. The history has
  * that text too.
  */
@@ -14,6 +17,7 @@
 #include "wire/path.h"
 
 #define REVOCATIONS_MAX 16384u
+#define LOST_ALWAYS 4u    /* that wait for a session, whatever the quotas say */
 #define LOST_AT_ONCE 512u /* in one message, each with its reason */
 
 _Static_assert(WIRE_HELD_MAX >= MASTER_HANDLES_PER_SESSION_MAX, "a KeepAlive can name all locks");
@@ -54,27 +58,31 @@ static void revocation_free(struct master *m, struct revocation *r)
 	free(r);
 }
 
-struct bytes revocation_note(struct master *m, const struct inbound *in,
-			     const struct lock_holder *h)
+char *revocation_text(const struct request *r)
+{
+	struct bytes who = text_shown(r->principal, CELL_TEXT_MAX_BYTES);
+	struct bytes why = r->revoke_lock.reason;
+
+	if (who.size == 0)
+		who = bytes_of_text("an operator");
+	return mem_format("%.*s revoked it%s%.*s", (int)who.size, (const char *)who.data,
+			  why.size > 0 ? ": " : "", (int)why.size,
+			  why.size > 0 ? (const char *)why.data : "");
+}
+
+void revocation_note(struct master *m, const struct lock_holder *h, const char *text)
 {
 	const struct hold_name hold = {h->session.n, h->handle.n, h->grant.revision.n};
-	struct bytes who = text_shown(in->r->principal, CELL_TEXT_MAX_BYTES);
-	struct bytes why = in->r->revoke_lock.reason;
 	struct revocation *r = revocation_find(m, &hold);
 
 	if (r != NULL)
 		revocation_free(m, r);
 	if (HASH_COUNT(m->revocations) == REVOCATIONS_MAX)
 		revocation_free(m, m->revocations); /* the oldest */
-	if (who.size == 0)
-		who = bytes_of_text("an operator");
 	r = mem_zalloc(sizeof(*r));
 	r->hold = hold;
-	r->text = mem_format("%.*s revoked it%s%.*s", (int)who.size, (const char *)who.data,
-			     why.size > 0 ? ": " : "", (int)why.size,
-			     why.size > 0 ? (const char *)why.data : "");
+	r->text = mem_strdup(text);
 	HASH_ADD(hh, m->revocations, hold, sizeof(r->hold), r);
-	return bytes_of_text(r->text);
 }
 
 void revocations_clear(struct master *m)
@@ -85,23 +93,40 @@ void revocations_clear(struct master *m)
 
 /* ---- telling -------------------------------------------------------------------------------- */
 
-static void lost_add(struct lease *l, struct hold_name hold, const char *reason)
+/* News for a session with a stream leaves at once. */
+static bool has_room(const struct master *m, const struct lease *l)
+{
+	if (l->stream.n != 0 || HASH_COUNT(l->lost) < LOST_ALWAYS)
+		return HASH_COUNT(l->lost) < WIRE_HELD_MAX;
+	return HASH_COUNT(l->lost) < WIRE_HELD_MAX && m->lost_count < MASTER_LOST_MAX &&
+	       !quota_is_reached(l->quota, QUOTA_LOST);
+}
+
+static void lost_add(struct master *m, struct lease *l, struct hold_name hold, const char *reason)
 {
 	struct lost_lock *lost;
 
 	HASH_FIND(hh, l->lost, &hold, sizeof(hold), lost);
-	if (lost != NULL || HASH_COUNT(l->lost) >= WIRE_HELD_MAX)
+	if (lost != NULL)
 		return;
+	if (!has_room(m, l)) {
+		l->got_all_pushes = false;
+		return;
+	}
 	lost = mem_zalloc(sizeof(*lost));
 	lost->hold = hold;
 	lost->reason = reason;
 	HASH_ADD(hh, l->lost, hold, sizeof(lost->hold), lost);
+	m->lost_count++;
+	quota_count(l, QUOTA_LOST, 1);
 }
 
-static void lost_free(struct lease *l, struct lost_lock *lost)
+static void lost_free(struct master *m, struct lease *l, struct lost_lock *lost)
 {
 	HASH_DEL(l->lost, lost);
 	free(lost);
+	m->lost_count--;
+	quota_count(l, QUOTA_LOST, -1);
 }
 
 uint32_t lost_lock_count(const struct lease *l)
@@ -109,10 +134,10 @@ uint32_t lost_lock_count(const struct lease *l)
 	return HASH_COUNT(l->lost);
 }
 
-void lost_locks_clear(struct lease *l)
+void lost_locks_clear(struct master *m, struct lease *l)
 {
 	while (l->lost != NULL)
-		lost_free(l, l->lost);
+		lost_free(m, l, l->lost);
 }
 
 const struct wire_event *lost_locks_take(struct master *m, struct lease *l, uint32_t *ret_count)
@@ -120,7 +145,7 @@ const struct wire_event *lost_locks_take(struct master *m, struct lease *l, uint
 	uint32_t count = HASH_COUNT(l->lost) < LOST_AT_ONCE ? HASH_COUNT(l->lost) : LOST_AT_ONCE;
 	struct wire_event *events = count > 0 ? output_alloc(m, count * sizeof(*events)) : NULL;
 
-	for (*ret_count = 0; *ret_count < count && l->lost != NULL; lost_free(l, l->lost)) {
+	for (*ret_count = 0; *ret_count < count && l->lost != NULL; lost_free(m, l, l->lost)) {
 		const struct revocation *r = revocation_find(m, &l->lost->hold);
 
 		events[(*ret_count)++] = (struct wire_event){
@@ -153,19 +178,30 @@ static void lost_tell(struct master *m, const struct moment *at, struct hold_nam
 
 	if (l == NULL)
 		return;
-	lost_add(l, hold, reason);
+	lost_add(m, l, hold, reason);
 	lost_push(m, l);
 	if (l->lost != NULL && l->keepalive != NULL && !l->expiry_proposed && !l->marked)
 		keepalive_answer(m, at, l);
 }
 
-void hold_ended(struct master *m, const struct moment *at, const struct effect *e)
+void hold_ended(struct master *m, const struct moment *at, const struct effect *e,
+		const struct effect *next)
 {
+	const struct hold_name hold = {e->session.n, e->handle.n, e->grant.revision.n};
+	const char *reason = e->error == ERROR_LOCK_LOST ? "an operator revoked it"
+							 : "its node was deleted";
+	struct lease *l;
+
 	/* Otherwise the holder released it, or its session ended. */
-	if (e->error == ERROR_LOCK_LOST || e->error == ERROR_HANDLE_STALE)
-		lost_tell(m, at, (struct hold_name){e->session.n, e->handle.n, e->grant.revision.n},
-			  e->error == ERROR_LOCK_LOST ? "an operator revoked it"
-						      : "its node was deleted");
+	if (e->error != ERROR_LOCK_LOST && e->error != ERROR_HANDLE_STALE)
+		return;
+	l = lease_find(m, e->session);
+	/* A deletion may end thousands of holds of one session. They share their messages. */
+	if (l != NULL && next != NULL && next->kind == e->kind && next->error == e->error &&
+	    next->session.n == e->session.n && HASH_COUNT(l->lost) + 1 < LOST_AT_ONCE)
+		lost_add(m, l, hold, reason);
+	else
+		lost_tell(m, at, hold, reason);
 }
 
 void repeated_grant_check(struct master *m, const struct moment *at, const struct open_call *c,
@@ -192,7 +228,7 @@ void held_locks_check(struct master *m, struct inbound *in)
 		if (held->revision > cell_meta(m->cell)->revision.n)
 			continue;
 		if (h == NULL || h->grant.revision.n != held->revision)
-			lost_add(in->lease,
+			lost_add(m, in->lease,
 				 (struct hold_name){r->session.n, held->handle_number,
 						    held->revision},
 				 unknown_reason);

@@ -1,4 +1,5 @@
 /* Creates and frees a master, and runs its timers. */
+#include "master/acl_index.h"
 #include "master/master_internal.h"
 
 /* Longest time by which sessions end later because the master has not read all messages of
@@ -32,6 +33,7 @@ struct master *master_new(const struct master_config *config, const struct cell 
 	m->mark.kind = TIMER_MARK;
 	m->mark.owner = m;
 	arena_init(&m->out.arena, OUTPUT_ARENA_MAX_BYTES);
+	rights_init(m);
 	lock_waits_load(m);
 	watches_init(m);
 	cache_init(m);
@@ -50,6 +52,7 @@ void master_free(struct master *m)
 	while (m->former != NULL)
 		leases_free_some(m);
 	lock_waits_free(m);
+	acl_index_free(m->acls);
 	changes_release(&m->changes);
 	free(m->batch);
 	free(m->cache.name_notes);
@@ -90,8 +93,8 @@ static void timer_fired(struct master *m, const struct moment *at, const struct 
 		retry_now(m, at);
 		break;
 	case TIMER_MARK:
-		marks_write(m, at);
-		history_expire(m, at);
+		if (marks_write(m, at))
+			history_expire(m, at);
 		break;
 	default:
 		CHECK_UNREACHABLE("a timer of no kind");
@@ -102,6 +105,7 @@ static void timer_fired(struct master *m, const struct moment *at, const struct 
 static bool has_backlog(const struct master *m)
 {
 	return m->waiting_left || m->due != NULL || m->former != NULL ||
+	       m->closed_streams != NULL ||
 	       (m->serving && (!takeover_is_over(m) || reap_may_continue(m)));
 }
 
@@ -113,6 +117,7 @@ static void backlog_continue(struct master *m, const struct moment *at)
 		calls_answer_due(m);
 	if (m->former != NULL)
 		leases_free_some(m);
+	closed_streams_continue(m);
 	if (!m->serving)
 		return;
 	if (!takeover_is_over(m))
@@ -141,7 +146,7 @@ void master_tick(struct master *m, const struct moment *at)
 	session_clock_advance(m, at);
 	if (!m->serving)
 		return;
-	m->told_now = 0;
+	m->told_now = m->urgent_work = 0;
 	watches_tell_some(m);
 	for (uint32_t i = 0;
 	     i < MASTER_PORTION && (t = timers_expire(&m->timers, m->session_now_ns)) != NULL; i++)

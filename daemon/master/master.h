@@ -88,10 +88,15 @@
 #define MASTER_CLOSED_REMEMBERED_MAX 256
 #define MASTER_PENDING_MAX 20000
 #define MASTER_HELD_MAX 400000
+/* Lost locks of which sessions without a stream are still to hear: see lost_locks.c. */
+#define MASTER_LOST_MAX 200000
+/* Locks that are named by KeepAlives which wait for this replica to serve: see find.c. */
+#define MASTER_EARLY_LOCKS_MAX 2000000
 /* Limits of each principal, or of each address of clients without one: see quota.c. */
 #define MASTER_SESSIONS_OF_ONE_MAX 50000
 #define MASTER_HANDLES_OF_ONE_MAX 1000000
 #define MASTER_HELD_OF_ONE_MAX 100000
+#define MASTER_LOST_OF_ONE_MAX 50000
 #define MASTER_PENDING_OF_ONE_MAX 10000
 #define MASTER_NEW_SESSIONS_OF_ONE_PER_S 1000
 #define MASTER_NEW_SESSIONS_OF_ONE_BURST 2000
@@ -135,6 +140,7 @@
 #define MASTER_CHANGES_MAX 65536u
 #define MASTER_EVENTS_AT_ONCE 512u
 #define MASTER_EVENTS_SENT_MAX 1024u
+#define MASTER_URGENT_WORK_MAX 200000u
 /* The usual values of struct master_cache_limits. */
 #define MASTER_CACHE_LEASE_NS (2 * NS_PER_S)
 #define MASTER_CACHE_REST_NS (1 * NS_PER_S)
@@ -142,6 +148,7 @@
 #define MASTER_COPIES_MAX 2000000u
 #define MASTER_COPIES_OF_SESSION_MAX 8192u
 #define MASTER_INVALIDATIONS_MAX 1024u
+#define MASTER_INVALIDATED_MAX 8192u
 #define MASTER_READERS_WOKEN_MAX 500u
 #define MASTER_CHANGES_WAITING_MAX 5000u
 /* Revisions from one digest in the log to the next. */
@@ -244,6 +251,7 @@ struct master_watch_limits {
 	uint32_t events_at_once; /* from so many events on, a message takes no further entry */
 	uint32_t events_sent;    /* events that a session gets before it says that they arrive */
 	uint32_t portion;        /* watches that are told between two ticks */
+	uint32_t urgent_work;    /* for events that must leave before the messages of one slot */
 };
 
 /* Times and limits of the clients' caches (cache.h). 0 stands for the usual value. */
@@ -254,6 +262,7 @@ struct master_cache_limits {
 	uint32_t copies;   /* noted for all sessions; beyond it no answer is cachable */
 	uint32_t copies_of_session; /* 2 at least; beyond it the oldest ones are invalidated */
 	uint32_t invalidations;     /* in one answer; beyond it the client drops all copies */
+	uint32_t invalidated;       /* copies between two ticks */
 	uint32_t woken;   /* readers that hear of a change at once; others a second later */
 	uint32_t waiting; /* entries that wait; beyond it RESOURCE_EXHAUSTED */
 };

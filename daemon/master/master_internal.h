@@ -6,6 +6,7 @@
  *   order.h           the order of a session's changes
  *   methods.c         what each method needs: one table
  *   access.c          what the ACL files of the cell say
+ *   acl_index.c       these files as hash tables
  *   rights.c          whether a request is allowed
  *   audit.c           audit records: which client did what
  *   quota.c           limits for each client
@@ -16,6 +17,7 @@
  *   sequencers.c      whether the grant of a sequencer is still held
  *   multi.c           several operations in one entry
  *   admin.c           requests of operators
+ *   revoke.c          RevokeLock
  *   find.c            FindMaster
  *   output.c          replies, pushes and proposals that gather during a call
  *   batches.c         how much work an entry may do, and a slot
@@ -60,7 +62,14 @@ enum timer_kind {
 	TIMER_MARK,             /* owner: struct master */
 };
 
-enum quota_kind { QUOTA_SESSIONS, QUOTA_HANDLES, QUOTA_HELD, QUOTA_PENDING, QUOTA_KINDS };
+enum quota_kind {
+	QUOTA_SESSIONS,
+	QUOTA_HANDLES,
+	QUOTA_HELD,
+	QUOTA_PENDING,
+	QUOTA_LOST,
+	QUOTA_KINDS
+};
 
 /* Counts the sessions, handles and calls of one client. */
 struct quota {
@@ -142,6 +151,7 @@ struct open_call {
 	uint32_t acquire_count;
 	struct multi_acquire *acquired; /* MULTI: the locks that it acquires; owned */
 	struct watch *watch;            /* WATCHING; owned */
+	struct revoking *revoking;      /* REVOKE_LOCK; owned */
 	struct subject *subject;        /* for the audit; owned; NULL: no audit */
 	struct quota *quota;            /* client that it counts for; NULL: none */
 	enum quota_kind quota_kind;
@@ -196,6 +206,7 @@ struct lease {
 	uint32_t open_handles;
 	/* Watches of its handles, by place; and those of whole directories. */
 	struct watch *watches, *watches_below;
+	uint32_t watch_count;
 	uint64_t told;          /* number of the first change that it was not told, */
 	bool is_behind;         /* if it is behind the others; see watches.c */
 	uint32_t events_sent;   /* since it last said that they arrive */
@@ -232,7 +243,9 @@ struct stream {
 	struct lease *leases;     /* sessions that get their pushes there; a list */
 	struct stream_left *left; /* by session */
 	struct open_call *calls;  /* a list */
-	int64_t used_ns;          /* last call without a session; session clock */
+	bool is_closed;           /* it is in master->closed_streams */
+	struct stream *prev_closed, *next_closed;
+	int64_t used_ns; /* last call without a session; session clock */
 	UT_hash_handle hh;
 };
 
@@ -324,6 +337,7 @@ struct master {
 	uint64_t next_origin;
 	uint32_t call_count;
 	uint32_t find_count;
+	uint32_t early_locks;      /* that the KeepAlives among these calls name */
 	struct open_call *calls;   /* by call id; owned unless the client is gone */
 	struct open_call *pending; /* by number of the proposal; owned */
 	struct open_call *finding; /* calls that wait for a master, oldest first */
@@ -331,8 +345,9 @@ struct master {
 	struct lease *leases;
 	struct lease *silent; /* silent sessions: the same objects, a list */
 	struct stream *streams;
-	struct session_left *left; /* owned; by session */
-	struct timers expiries;    /* ends of sessions; on the session clock */
+	struct stream *closed_streams; /* those that still have sessions; a list */
+	struct session_left *left;     /* owned; by session */
+	struct timers expiries;        /* ends of sessions; on the session clock */
 	/* Cost of the session ends that the log has not decided yet, when the first of them was
 	 * proposed, and the time before which no others are. */
 	uint32_t ending;
@@ -340,7 +355,6 @@ struct master {
 	int64_t rest_until_ns;
 	struct lease *former;  /* owned; of former masterships, to be freed */
 	struct open_call *due; /* calls to be answered, some in each tick; a list */
-	uint32_t due_count;
 	struct takeover takeover;
 	struct reachability reachability;
 	/* Waits with a time limit; every replica counts them, not only the master. */
@@ -355,11 +369,13 @@ struct master {
 	uint64_t all_told, round_began;               /* numbers of changes */
 	int64_t tell_from_ns;                         /* on the session clock */
 	uint32_t told_now;                            /* since the last tick */
-	uint32_t watching_count;                      /* calls that wait for a change */
-	uint32_t below_count, lock_watches;           /* of all watches */
-	struct watch_batch *batch;                    /* owned; empty between two messages */
-	int64_t locks_wanted_until_ns;  /* so long changes of locks are noted; session clock */
-	struct revocation *revocations; /* owned; the latest ones: lost_locks.c */
+	/* Work for events that had to leave before other messages, in the last few entries. */
+	uint32_t urgent_work, urgent_entries;
+	uint32_t watching_count;            /* calls that wait for a change */
+	uint32_t below_count, lock_watches; /* of all watches */
+	struct watch_batch *batch;          /* owned; empty between two messages */
+	int64_t locks_wanted_until_ns;      /* so long changes of locks are noted; session clock */
+	struct revocation *revocations;     /* owned; the latest ones: lost_locks.c */
 	bool reap_left; /* ephemeral nodes above `reap_after` must be checked, and deleted */
 	uint64_t reap_after;
 	uint32_t reaped;  /* deletions since the last tick */
@@ -374,6 +390,8 @@ struct master {
 	struct entry *retries; /* owned */
 	struct timer retry;
 	struct timer mark;
+	uint32_t silent_count, marks_left; /* silent sessions; those that this round has not seen */
+	int64_t marks_round_ns;            /* when that round began */
 	bool raise_proposed;
 	uint64_t history_batch; /* origin number of the latest entry of history_expire() */
 	const struct inbound *current_request; /* request that is handled now; NULL: none */
@@ -382,8 +400,10 @@ struct master {
 	uint64_t audit_records_lost;
 	int64_t slow_ns; /* 0: slow changes are not noted */
 	struct master_slow slow;
-	struct quota *quotas;              /* by name, owned */
-	uint32_t quota_sweep;              /* size of `quotas` from which idle ones are removed */
+	struct acl_index *acls; /* owned */
+	uint32_t lost_count;    /* lost locks that are still to be told, of all sessions */
+	struct quota *quotas;   /* by name, owned */
+	uint32_t quota_sweep;   /* size of `quotas` from which idle ones are removed */
 	uint64_t limited[QUOTA_KINDS + 1]; /* refusals; the last one counts those of new sessions */
 
 	struct {
@@ -461,6 +481,8 @@ void batches_continue(struct master *m, const struct moment *at, const struct en
 /* ---- pending.c */
 /* Registers a call that waits for its proposal. */
 struct open_call *call_pend(struct master *m, const struct inbound *in, uint64_t origin_number);
+/* Lets it wait for another proposal instead. */
+void call_pend_again(struct master *m, struct open_call *c, uint64_t origin_number);
 /* Registers a call that is HELD or SEEKING; the caller puts it into its list. */
 struct open_call *call_hold(struct master *m, const struct inbound *in, enum call_state state);
 struct open_call *call_pending(struct master *m, uint64_t origin_number);
@@ -473,6 +495,8 @@ void call_done(struct master *m, struct open_call *c);
 void calls_refuse_begin(struct master *m);
 void waits_answer_later(struct master *m, struct lease *l, struct open_call *first,
 			enum error outcome);
+/* Returns whether the call is in m->due. A Wait there may still have the state HELD. */
+bool call_is_due(struct master *m, const struct open_call *c);
 /* Answers a batch of the calls that are due. */
 void calls_answer_due(struct master *m);
 void retry_now(struct master *m, const struct moment *at);
@@ -499,6 +523,7 @@ void streams_clear(struct master *m);
 /* Returns whether the session has had another stream since this one. What comes by this one is
  * late. */
 bool stream_is_left(struct master *m, struct stream_id stream, struct session_id session);
+void closed_streams_continue(struct master *m);
 void streams_session_ended(struct master *m, struct session_id session);
 
 /* ---- leases.c */
@@ -539,7 +564,8 @@ void lease_drop_held(struct master *m, struct lease *l, struct open_call *c);
 /* ---- lease_marks.c */
 void silent_add(struct master *m, struct lease *l);
 void silent_remove(struct master *m, struct lease *l);
-void marks_write(struct master *m, const struct moment *at);
+/* Marks a batch of the silent sessions. Returns true after the last batch of a round. */
+bool marks_write(struct master *m, const struct moment *at);
 void unmark_propose(struct master *m, const struct moment *at, struct lease *l);
 void unmark_applied(struct master *m, const struct moment *at, const struct entry *e,
 		    const struct result *r);
@@ -565,6 +591,13 @@ void handle_close(struct lease *l, struct open_handle *h);
 void handles_clear(struct lease *l);
 
 /* ---- rights.c */
+void rights_init(struct master *m);
+/* Takes every applied entry, on every replica. */
+void rights_applied(struct master *m, const struct outcome *o);
+/* Returns how many files of ACLs all checks have read. A request that checks many nodes ends its
+ * page after RIGHTS_WORK_MAX more. */
+uint64_t rights_work(const struct master *m);
+#define RIGHTS_WORK_MAX 512u
 /* Checks one principal's right to read many nodes. Most neighbours name the same ACL, so the last
  * result is kept. */
 struct read_check {
@@ -629,12 +662,16 @@ void audit_granted(struct master *m, const struct effect *e);
 void quota_bind(struct master *m, struct lease *l, struct bytes principal, struct bytes from);
 void quota_attach(struct lease *l, struct quota *q);
 void quota_leave(struct lease *l);
-/* Counts one more open handle, or one less. */
-void quota_handle(struct lease *l, int change);
+/* Counts one more open handle or lost lock, or one less. */
+void quota_count(struct lease *l, enum quota_kind kind, int change);
+/* `q` may be NULL. */
+bool quota_is_reached(const struct quota *q, enum quota_kind kind);
 void quota_call(struct open_call *c, struct quota *q, enum quota_kind kind);
 void quota_call_done(struct open_call *c);
 /* Returns whether the client may have one more; otherwise answers the call. */
 bool quota_allows(struct master *m, struct inbound *in, enum quota_kind kind);
+/* The same for a release, a cancel, a close and the end of a session, whose limit is higher. */
+bool quota_allows_giving_back(struct master *m, struct inbound *in);
 /* Returns the quota of the session, or of a caller that has none. */
 struct quota *quota_of_caller(struct master *m, const struct inbound *in);
 /* Returns whether that client may have one more; otherwise answers the call. */
@@ -783,13 +820,14 @@ void watch_call_gone(struct master *m, struct open_call *c);
 void watches_applied(struct master *m, const struct entry *e, const struct outcome *o);
 
 /* ---- lost_locks.c */
-/* Notes why the request takes a grant away. */
-/* The result is the reason, until the next call. */
-struct bytes revocation_note(struct master *m, const struct inbound *in,
-			     const struct lock_holder *h);
+/* Returns why the request takes grants away; the caller frees it. */
+char *revocation_text(const struct request *r);
+/* Notes that reason for one grant. */
+void revocation_note(struct master *m, const struct lock_holder *h, const char *text);
 void revocations_clear(struct master *m);
-/* Tells the holder, unless it ended the hold itself. */
-void hold_ended(struct master *m, const struct moment *at, const struct effect *e);
+/* Tells the holder, unless it ended the hold itself. `next` is the effect behind it, or NULL. */
+void hold_ended(struct master *m, const struct moment *at, const struct effect *e,
+		const struct effect *next);
 /* Tells the client of an acquire that was sent again, if the grant that it gets is over. */
 void repeated_grant_check(struct master *m, const struct moment *at, const struct open_call *c,
 			  const struct result *r);
@@ -798,7 +836,7 @@ void held_locks_check(struct master *m, struct inbound *in);
 /* Takes lost locks that are still to be told, as events in the output's memory. */
 const struct wire_event *lost_locks_take(struct master *m, struct lease *l, uint32_t *ret_count);
 uint32_t lost_lock_count(const struct lease *l);
-void lost_locks_clear(struct lease *l);
+void lost_locks_clear(struct master *m, struct lease *l);
 
 /* ---- takeover.c */
 void takeover_begin(struct master *m);
@@ -841,7 +879,12 @@ const char *explain_deadlock(struct master *m, const struct open_call *c, enum e
 void list_locks_request(struct master *m, struct inbound *in);
 void list_sessions_request(struct master *m, struct inbound *in);
 void end_session_of_request(struct master *m, struct inbound *in);
+
+/* ---- revoke.c */
 void revoke_lock_request(struct master *m, struct inbound *in);
+/* Returns true if the call is a revocation that now waits for a further batch. */
+bool revoke_goes_on(struct master *m, const struct moment *at, struct open_call *c,
+		    const struct result *r);
 void revoke_applied(struct master *m, const struct open_call *c, const struct result *r);
 
 /* ---- find.c */

@@ -429,6 +429,8 @@ void close_request(struct master *m, struct inbound *in)
 		reply_error(m, in->call, MESSAGE_CLOSE, error, why);
 		return;
 	}
+	if (!quota_allows_giving_back(m, in))
+		return;
 	CHECK(handle_unseal(r->handle, cell_meta(m->cell)->handle_key, &t) == ERROR_OK);
 	if (error == ERROR_OK) {
 		watch_end(m, in->handle);
@@ -438,7 +440,7 @@ void close_request(struct master *m, struct inbound *in)
 	e.keep.handle = t.number;
 	n = cell_node(m->cell, t.instance);
 	if (n != NULL && leaves_something(m, n, in->lease, t.number)) {
-		/* Only a repeated close may be refused. */
+		/* Only a repeated close may be refused now. */
 		if (error == ERROR_OK || release_has_room(m, in, &e))
 			propose_for(m, in, &e);
 	} else if (error != ERROR_OK) {
@@ -508,6 +510,7 @@ void read_dir_request(struct master *m, struct inbound *in)
 	struct read_check o = {.principal = in->r->principal};
 	uint32_t limit = in->r->read_dir.limit, count = 0;
 	struct wire_dir_entry *entries;
+	const uint64_t work_until = rights_work(m) + RIGHTS_WORK_MAX;
 	const struct node *child;
 	size_t bytes = 0;
 
@@ -521,7 +524,8 @@ void read_dir_request(struct master *m, struct inbound *in)
 		limit = WIRE_READ_DIR_LIMIT;
 	entries = output_alloc(m, limit * sizeof(*entries));
 	child = cell_child_after(m->cell, in->node->instance, in->r->read_dir.after);
-	while (child != NULL && count < limit && bytes < READ_DIR_MAX_BYTES) {
+	while (child != NULL && count < limit && bytes < READ_DIR_MAX_BYTES &&
+	       rights_work(m) < work_until) {
 		entries[count].name = node_name(child);
 		entries[count].stat = stat_for(m, &o, child);
 		bytes += entries[count].name.size + sizeof(struct wire_stat);

@@ -55,6 +55,13 @@ struct open_call *call_pend(struct master *m, const struct inbound *in, uint64_t
 	return c;
 }
 
+void call_pend_again(struct master *m, struct open_call *c, uint64_t origin_number)
+{
+	HASH_DELETE(by_origin, m->pending, c);
+	c->origin_number = origin_number;
+	HASH_ADD(by_origin, m->pending, origin_number, sizeof(c->origin_number), c);
+}
+
 struct open_call *call_hold(struct master *m, const struct inbound *in, enum call_state state)
 {
 	struct open_call *c = call_register(m, in);
@@ -94,6 +101,7 @@ void call_done(struct master *m, struct open_call *c)
 	CHECK(m->call_count > 0);
 	m->call_count--;
 	free(c->acquired);
+	free(c->revoking);
 	free(c->held);
 	free((void *)(uintptr_t)c->principal.data);
 	free(c->subject);
@@ -101,10 +109,30 @@ void call_done(struct master *m, struct open_call *c)
 	free(c);
 }
 
+bool call_is_due(struct master *m, const struct open_call *c)
+{
+	const struct lease *l;
+
+	if (c->state != CALL_HELD || c->kind != MESSAGE_WAIT)
+		return c->state == CALL_DUE;
+	l = lease_find(m, c->session);
+	return l == NULL || lease_wait(l, c->ticket) == NULL;
+}
+
+/* One slot may end the waits of 100,000 calls, and has no time to visit them. So only the first call
+ * of a ticket gets the outcome, and passes it on. */
+static void pass_outcome_on(struct master *m, const struct open_call *c)
+{
+	if (c->state == CALL_DUE && c->next_held != NULL && c->next_held->state == CALL_HELD) {
+		call_move(m, c->next_held, CALL_DUE);
+		c->next_held->outcome = c->outcome;
+	}
+}
+
 static void due_remove(struct master *m, struct open_call *c)
 {
+	pass_outcome_on(m, c);
 	DL_DELETE2(m->due, c, prev_held, next_held);
-	m->due_count--;
 }
 
 void master_call_gone(struct master *m, struct call_id call)
@@ -114,7 +142,7 @@ void master_call_gone(struct master *m, struct call_id call)
 	HASH_FIND(by_call, m->calls, &call, sizeof(call), c);
 	if (c == NULL)
 		return;
-	switch (c->state) {
+	switch (call_is_due(m, c) ? CALL_DUE : c->state) {
 	case CALL_PENDING:
 		/* The request takes effect all the same; only no client waits for the answer. */
 		HASH_DELETE(by_call, m->calls, c);
@@ -160,18 +188,14 @@ static void refuse_later(struct master *m, struct open_call *c)
 		return;
 	}
 	DL_APPEND2(m->due, c, prev_held, next_held);
-	m->due_count++;
 }
 
 void waits_answer_later(struct master *m, struct lease *l, struct open_call *first,
 			enum error outcome)
 {
 	HASH_DELETE(by_origin, l->waits, first);
-	for (struct open_call *c = first; c != NULL; c = c->next_held) {
-		call_move(m, c, CALL_DUE);
-		c->outcome = outcome;
-		m->due_count++;
-	}
+	call_move(m, first, CALL_DUE);
+	first->outcome = outcome;
 	DL_CONCAT2(m->due, first, prev_held, next_held);
 }
 
@@ -179,6 +203,8 @@ void calls_refuse_begin(struct master *m)
 {
 	struct open_call *c, *next;
 
+	for (c = m->due; c != NULL; c = c->next_held)
+		pass_outcome_on(m, c);
 	HASH_ITER(by_origin, m->pending, c, next)
 		refuse_later(m, c);
 	HASH_ITER(by_call, m->calls, c, next) {
@@ -308,11 +334,8 @@ void retry_now(struct master *m, const struct moment *at)
 		struct open_call *c = call_pending(m, retries[i].origin_number);
 		uint64_t number = propose_again(m, at, retries[i], &reason);
 
-		if (c == NULL)
-			continue;
-		HASH_DELETE(by_origin, m->pending, c);
-		c->origin_number = number;
-		HASH_ADD(by_origin, m->pending, origin_number, sizeof(c->origin_number), c);
+		if (c != NULL)
+			call_pend_again(m, c, number);
 	}
 	retries_free(retries, count);
 }

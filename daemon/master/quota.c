@@ -27,6 +27,7 @@ static const struct limits {
 	[QUOTA_HANDLES] = {"open handles", MASTER_HANDLES_OF_ONE_MAX, UINT32_MAX},
 	[QUOTA_HELD] = {"calls that wait for a lock", MASTER_HELD_OF_ONE_MAX, MASTER_HELD_MAX},
 	[QUOTA_PENDING] = {"changes under way", MASTER_PENDING_OF_ONE_MAX, MASTER_PENDING_MAX},
+	[QUOTA_LOST] = {"lost locks", MASTER_LOST_OF_ONE_MAX, MASTER_LOST_MAX},
 };
 
 /* Matches "127.0.0.1:4711", "[::1]:4711", and an empty text, if the host does not know the
@@ -114,6 +115,7 @@ void quota_attach(struct lease *l, struct quota *q)
 	l->quota = q;
 	q->used[QUOTA_SESSIONS]++;
 	q->used[QUOTA_HANDLES] += l->open_handles;
+	q->used[QUOTA_LOST] += lost_lock_count(l);
 }
 
 void quota_bind(struct master *m, struct lease *l, struct bytes principal, struct bytes from)
@@ -133,10 +135,10 @@ void quota_leave(struct lease *l)
 	l->quota = NULL;
 }
 
-void quota_handle(struct lease *l, int change)
+void quota_count(struct lease *l, enum quota_kind kind, int change)
 {
 	if (l->quota != NULL)
-		l->quota->used[QUOTA_HANDLES] += (uint32_t)change;
+		l->quota->used[kind] += (uint32_t)change;
 }
 
 void quota_call(struct open_call *c, struct quota *q, enum quota_kind kind)
@@ -187,18 +189,36 @@ bool quota_allows(struct master *m, struct inbound *in, enum quota_kind kind)
 	return quota_has_room(m, in, in->lease != NULL ? in->lease->quota : NULL, kind);
 }
 
+static uint32_t limit_of(const struct quota *q, enum quota_kind kind)
+{
+	return q->is_local_anonymous ? limits[kind].of_all : limits[kind].of_one;
+}
+
+bool quota_allows_giving_back(struct master *m, struct inbound *in)
+{
+	const struct quota *q = in->lease != NULL ? in->lease->quota : NULL;
+	/* Each session of the client may release a lock and end at the same moment. */
+	const uint32_t most = q != NULL ? 2 * limit_of(q, QUOTA_SESSIONS) : 0;
+
+	if (q == NULL || q->used[QUOTA_PENDING] < most)
+		return true;
+	m->limited[QUOTA_PENDING]++;
+	refuse(m, in, q, most, limits[QUOTA_PENDING].what, RETRY_AFTER_NS);
+	return false;
+}
+
+bool quota_is_reached(const struct quota *q, enum quota_kind kind)
+{
+	return q != NULL && q->used[kind] >= limit_of(q, kind);
+}
+
 bool quota_has_room(struct master *m, struct inbound *in, const struct quota *q,
 		    enum quota_kind kind)
 {
-	uint32_t most;
-
-	if (q == NULL)
-		return true;
-	most = q->is_local_anonymous ? limits[kind].of_all : limits[kind].of_one;
-	if (q->used[kind] < most)
+	if (!quota_is_reached(q, kind))
 		return true;
 	m->limited[kind]++;
-	refuse(m, in, q, most, limits[kind].what, FULL_RETRY_NS);
+	refuse(m, in, q, limit_of(q, kind), limits[kind].what, FULL_RETRY_NS);
 	return false;
 }
 

@@ -166,6 +166,9 @@ struct open_call *propose_for(struct master *m, struct inbound *in, struct entry
 	}
 	if (!always && (!quota_allows(m, in, QUOTA_PENDING) || !change_has_room(m, in, e)))
 		return NULL;
+	/* A close has asked before it closed its handle. */
+	if (always && e->kind != ENTRY_CLOSE && !quota_allows_giving_back(m, in))
+		return NULL;
 	if ((e->kind == ENTRY_RELEASE || e->kind == ENTRY_CANCEL) && !release_has_room(m, in, e))
 		return NULL;
 	e->guard_grant = in->guard;

@@ -16,7 +16,28 @@
 
 static struct access access_of(const struct master *m)
 {
-	return (struct access){m->cell, m->config.access};
+	return (struct access){m->cell, m->config.access, m->acls};
+}
+
+void rights_init(struct master *m)
+{
+	struct access a;
+
+	m->acls = acl_index_new();
+	a = access_of(m);
+	access_index_all(&a);
+}
+
+void rights_applied(struct master *m, const struct outcome *o)
+{
+	const struct access a = access_of(m);
+
+	access_index_changes(&a, o);
+}
+
+uint64_t rights_work(const struct master *m)
+{
+	return acl_index_reads(m->acls);
 }
 
 /* Copies a text for one reply. */
@@ -238,13 +259,7 @@ bool may_look(const struct master *m, struct bytes principal)
 /* Returns the node from which a new one at the path would inherit: the nearest directory above. */
 static const struct node *nearest_directory(const struct master *m, struct bytes path)
 {
-	const struct node *n = NULL;
-
-	while (n == NULL) {
-		path = path_directory(path);
-		n = cell_node_at(m->cell, path);
-	}
-	return n;
+	return cell_node_nearest(m->cell, path_directory(path));
 }
 
 bool parent_is_checked(const struct master *m, struct bytes path)
@@ -259,9 +274,7 @@ bool path_allowed(struct master *m, struct bytes principal, struct bytes path, u
 
 	if (m->config.access.open)
 		return true;
-	n = cell_node_at(m->cell, path);
-	if (n == NULL)
-		n = nearest_directory(m, path);
+	n = cell_node_nearest(m->cell, path);
 	return rights_denied(m, principal, path, n->acl, uses, ret_why) == 0;
 }
 

@@ -9,6 +9,9 @@
  */
 #include "master/master_internal.h"
 
+/* Sessions and watches that leave closed streams in one go. */
+#define UNBOUND_AT_ONCE 4096u
+
 static struct stream *stream_find(const struct master *m, struct stream_id id)
 {
 	struct stream *s;
@@ -32,7 +35,7 @@ static struct stream *stream_ensure(struct master *m, struct stream_id id)
 
 static void stream_drop_unused(struct master *m, struct stream *s)
 {
-	if (s->leases != NULL || s->calls != NULL || s->left != NULL)
+	if (s->leases != NULL || s->calls != NULL || s->left != NULL || s->is_closed)
 		return;
 	HASH_DEL(m->streams, s);
 	free(s);
@@ -188,22 +191,43 @@ bool stream_is_left(struct master *m, struct stream_id stream, struct session_id
 	return s != NULL && left_find(s, session.n) != NULL;
 }
 
+/* ---- streams that are closed ---------------------------------------------------------------- */
+
+/* Takes a batch of sessions off a closed stream, and frees it after the last one. Until then their
+ * pushes are lost, as they were before the master heard of the close. Returns the work. */
+static uint32_t closed_clear_some(struct master *m, struct stream *s)
+{
+	uint32_t work = 1;
+
+	for (; s->leases != NULL && work < UNBOUND_AT_ONCE; work++) {
+		work += s->leases->watch_count;
+		lease_bind_stream(m, s->leases, (struct stream_id){0});
+	}
+	for (; s->left != NULL && work < UNBOUND_AT_ONCE; work++)
+		left_remove(m, s->left);
+	if (s->leases != NULL || s->left != NULL)
+		return work;
+	DL_DELETE2(m->closed_streams, s, prev_closed, next_closed);
+	s->is_closed = false;
+	stream_drop_unused(m, s);
+	return work;
+}
+
+void closed_streams_continue(struct master *m)
+{
+	for (uint32_t work = 0; m->closed_streams != NULL && work < UNBOUND_AT_ONCE;)
+		work += closed_clear_some(m, m->closed_streams);
+}
+
 void master_stream_closed(struct master *m, struct stream_id stream)
 {
-	struct stream *s;
+	struct stream *s = stream_find(m, stream);
 
-	/* The last call frees the stream as well, unless a session is bound to it. */
-	while ((s = stream_find(m, stream)) != NULL && s->calls != NULL)
+	if (s == NULL || s->is_closed)
+		return;
+	s->is_closed = true;
+	DL_APPEND2(m->closed_streams, s, prev_closed, next_closed);
+	while (s->calls != NULL)
 		master_call_gone(m, s->calls->call);
-	if (s != NULL) {
-		left_forget(m, s);
-		/* The last session frees it as well. */
-		while (s->leases != NULL && s->leases->next_bound != NULL)
-			lease_bind_stream(m, s->leases, (struct stream_id){0});
-		if (s->leases != NULL)
-			lease_bind_stream(m, s->leases, (struct stream_id){0});
-		else
-			stream_drop_unused(m, s);
-	}
-	CHECK(stream_find(m, stream) == NULL);
+	(void)closed_clear_some(m, s);
 }

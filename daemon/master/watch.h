@@ -60,7 +60,7 @@ bool watch_lost_its_directory(const struct master *m, const struct watch *w, uin
 struct watch_batch {
 	uint32_t count;
 	size_t bytes;
-	uint32_t hidden; /* counts changes that an ACL hides, which cost as much as events */
+	uint32_t unseen; /* work that makes no event, counted in events: checks of rights */
 	struct wire_event events[WATCH_BATCH_MAX];
 };
 

@@ -5,6 +5,8 @@
 
 /* Earlier events that are looked at for one with which a new one can be merged. */
 #define MERGE_LOOK_BACK 16u
+/* Events that cost as much as the search in one file of an ACL. */
+#define EVENTS_OF_AN_ACL_FILE 4u
 
 /* ---- the event of a change ------------------------------------------------------------------ */
 
@@ -68,6 +70,16 @@ static uint32_t own_event(const struct master *m, struct watch *w, const struct 
 	return 0;
 }
 
+static bool may_read(struct master *m, const struct watch *w, const struct node *directory)
+{
+	const uint64_t work = rights_work(m);
+	const bool denied = rights_denied(m, w->principal, directory->path, directory->acl,
+					  HANDLE_READ, NULL) != 0;
+
+	m->batch->unseen += denied + (uint32_t)(rights_work(m) - work) * EVENTS_OF_AN_ACL_FILE;
+	return !denied;
+}
+
 /* Returns the same for a change below the watched directory, with its path from there. */
 static uint32_t child_event(struct master *m, const struct watch *w, const struct change *c,
 			    struct bytes *ret_name)
@@ -84,12 +96,12 @@ static uint32_t child_event(struct master *m, const struct watch *w, const struc
 	/* A reader of a directory may know the names in it. A handle keeps that right for its own
 	 * directory. The ACL of a directory that is gone is not known any more. */
 	if (c->parent != w->instance && !m->config.access.open) {
-		if (cell_node(m->cell, c->parent) == NULL)
+		const struct node *parent = cell_node(m->cell, c->parent);
+
+		if (parent == NULL)
 			return WIRE_EVENT_LOST;
-		if (!path_allowed(m, w->principal, directory, HANDLE_READ, NULL)) {
-			m->batch->hidden++;
+		if (!may_read(m, w, parent))
 			return 0;
-		}
 	}
 	*ret_name = (struct bytes){c->path.data + skipped, c->path.size - skipped};
 	return c->kind == CHANGE_CREATED   ? WIRE_EVENT_CHILD_ADDED

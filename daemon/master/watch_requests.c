@@ -308,6 +308,8 @@ void watches_applied(struct master *m, const struct entry *e, const struct outco
 {
 	bool locks;
 
+	if (++m->urgent_entries % MASTER_PORTION == 0)
+		m->urgent_work = 0;
 	if (m->lock_watches == 0 && m->session_now_ns > m->locks_wanted_until_ns)
 		m->changes.locks_since = UINT64_MAX;
 	locks = m->changes.locks_since != UINT64_MAX;

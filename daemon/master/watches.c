@@ -39,6 +39,8 @@
  * all processors, and the writer's answer needs one to leave. */
 #define CROWD_PORTIONS 8u
 #define CROWD_PAUSE_NS (4 * NS_PER_MS)
+/* This part of the urgent work is done for a session, however much others have cost. */
+#define URGENT_PART_ALWAYS 12500u
 /* With more changes than these for one session, it is as good to look at all. */
 #define PICKED_MAX 512u
 /* Changes of locks are noted for so long after their last watch, whose client may come back. */
@@ -58,6 +60,8 @@ void watches_init(struct master *m)
 		limits->events_at_once = MASTER_EVENTS_AT_ONCE;
 	if (limits->events_sent == 0)
 		limits->events_sent = MASTER_EVENTS_SENT_MAX;
+	if (limits->urgent_work == 0)
+		limits->urgent_work = MASTER_URGENT_WORK_MAX;
 	if (limits->portion == 0)
 		limits->portion = MASTER_PORTION;
 	changes_init(&m->changes, own_since, meta->revision.n, limits->changes);
@@ -161,6 +165,7 @@ static void lease_watch_add(struct master *m, struct lease *l, struct watch *w)
 		l->told = m->changes.end;
 		l->is_behind = false;
 	}
+	l->watch_count++;
 	if (first == NULL) {
 		HASH_ADD(hh, l->watches, place, sizeof(w->place), w);
 	} else {
@@ -175,6 +180,7 @@ static void lease_watch_remove(struct lease *l, struct watch *w)
 {
 	struct watch *first = lease_watches_at(l, w->place);
 
+	l->watch_count--;
 	if (first == w) {
 		HASH_DEL(l->watches, w);
 		if (w->same != NULL)
@@ -282,11 +288,12 @@ static uint32_t add_change(struct master *m, struct watch *w, uint64_t number)
 	if (batch_is_full(m->batch))
 		push_batch(m, w->lease, changes_revision_before(&m->changes, number), false);
 	bytes = m->batch->bytes;
-	m->batch->hidden = 0;
+	m->batch->unseen = 0;
 	batch_add_change(m, m->batch, w, change_at(&m->changes, number));
-	if (m->batch->bytes == bytes && m->batch->hidden == 0)
+	if (m->batch->bytes == bytes && m->batch->unseen == 0)
 		return 1;
-	return WORK_OF_EVENT + (uint32_t)(m->batch->bytes - bytes) / WORK_OF_NAME_BYTES;
+	return WORK_OF_EVENT * (m->batch->unseen + (m->batch->bytes != bytes)) +
+	       (uint32_t)(m->batch->bytes - bytes) / WORK_OF_NAME_BYTES;
 }
 
 /* Does the same for all watches of the session. */
@@ -430,13 +437,38 @@ void watches_before_answer(struct master *m, struct lease *l)
 		(void)tell(m, l, true);
 }
 
+/* Makes the client connect again, and ask for its events from where it is. It ignores what else
+ * comes on this stream, so nothing overtakes these events. */
+static void stream_give_up(struct master *m, struct lease *l)
+{
+	const struct reply over = {
+		.kind = MESSAGE_WATCH,
+		.error = ERROR_UNAVAILABLE,
+		.message = bytes_of_text("the master is too busy for the events of this session: "
+					 "open a new stream, and watch again"),
+	};
+
+	l->told = lease_first_untold(m, l);
+	l->is_behind = true;
+	push_to(m, l->stream, &over);
+}
+
 void watches_before_push(struct master *m, struct session_id session)
 {
 	struct lease *l = m->watched != NULL && session.n != 0 ? lease_find(m, session) : NULL;
+	const uint32_t most = m->config.watch_limits.urgent_work;
+	const uint64_t untold = l != NULL && l->watches != NULL
+					? m->changes.end - lease_first_untold(m, l)
+					: 0;
 
-	/* One entry may concern thousands of sessions. */
-	if (l != NULL && !output_is_full(m))
-		watches_before_answer(m, l);
+	/* One slot may concern a thousand sessions, with ten thousand watches each. */
+	if (untold == 0)
+		return;
+	if (output_is_full(m) ||
+	    (m->urgent_work >= most && untold * l->watch_count > most / URGENT_PART_ALWAYS))
+		stream_give_up(m, l);
+	else
+		m->urgent_work += tell(m, l, true);
 }
 
 void watch_is_behind(struct master *m, const struct watch *w)
@@ -479,12 +511,12 @@ uint64_t watch_gather(struct master *m, struct watch *w, bool *ret_more)
 	uint64_t last = 0;
 
 	*ret_more = false;
-	m->batch->hidden = 0;
+	m->batch->unseen = 0;
 	for (; w->told < m->changes.end; w->told++) {
 		const struct change *c = change_at(&m->changes, w->told);
 
 		if (c->revision != last &&
-		    (batch_is_enough(m) || m->batch->hidden >= WORK_PORTION / WORK_OF_EVENT)) {
+		    (batch_is_enough(m) || m->batch->unseen >= WORK_PORTION / WORK_OF_EVENT)) {
 			*ret_more = true;
 			return last;
 		}

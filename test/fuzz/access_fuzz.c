@@ -105,10 +105,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	principal = cut(&rest, "\0", 1);
 	/* Others are not let in. */
-	if (size > 4096 || !text_valid(principal))
+	if (size > 4096 || principal.size > WIRE_TEXT_MAX_BYTES || !text_valid(principal))
 		return 0;
 	cell = cell_new(&g);
 	a.cell = cell;
+	a.index = acl_index_new();
 	make(cell, "/acl", BYTES_NONE, NODE_DIRECTORY);
 	for (int i = 0; i < FILES; i++) {
 		char path[] = "/acl/a";
@@ -124,6 +125,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		CHECK(may == (principal.size > 0 && expected(files, principal)));
 	else
 		CHECK(may);
+	acl_index_free(a.index);
 	cell_free(cell);
 	return 0;
 }

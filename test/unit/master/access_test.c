@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "master/access.h"
+#include "master/master_internal.h"
 
 #define ANN "spiffe://local/client/ann"
 #define BOB "spiffe://local/client/bob"
@@ -13,7 +14,7 @@
 
 static struct access judge(const struct world *w)
 {
-	return (struct access){w->cell, {.own_uid = DAEMON_UID}};
+	return (struct access){w->cell, {.own_uid = DAEMON_UID}, w->master->acls};
 }
 
 static bool may(struct world *w, const char *principal, const char *path, enum acl_use use,

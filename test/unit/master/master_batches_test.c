@@ -230,20 +230,24 @@ static void many_waits_for_one_ticket_are_answered_by_ticks(void **state)
 	struct request wait = {.kind = MESSAGE_WAIT,
 			       .session = waiter,
 			       .handle = world_open(w, waiter, "/ls/local/l", 1)};
-	struct call_id calls[MASTER_WAITS_AT_ONCE + 2];
+	struct call_id calls[MASTER_WAITS_AT_ONCE + 5], *late = calls + MASTER_WAITS_AT_ONCE;
 
 	world_acquire(w, 0, holder, release.handle, 0);
 	world_acquire(w, 0, waiter, wait.handle, 0);
-	for (uint32_t i = 0; i < MASTER_WAITS_AT_ONCE + 2; i++)
+	for (uint32_t i = 0; i < MASTER_WAITS_AT_ONCE + 5; i++)
 		calls[i] = world_send(w, 0, &wait);
 	world_call(w, 0, &release);
-	assert_null(world_answer(w, calls[MASTER_WAITS_AT_ONCE]));
+	assert_null(world_answer(w, late[0]));
+	master_call_gone(w->master, late[0]);
+	master_call_gone(w->master, late[3]);
 	assert_null(master_invariants(w->master));
-	master_call_gone(w->master, calls[MASTER_WAITS_AT_ONCE + 1]);
 	world_pass(w, 0);
-	for (uint32_t i = 0; i <= MASTER_WAITS_AT_ONCE; i++)
-		assert_true(world_answer(w, calls[i])->reply.wait.grant.present);
-	assert_null(world_answer(w, calls[MASTER_WAITS_AT_ONCE + 1]));
+	for (const struct call_id *c = calls; c < late + 5; c++) {
+		if (c == &late[0] || c == &late[3])
+			assert_null(world_answer(w, *c));
+		else
+			assert_true(world_answer(w, *c)->reply.wait.grant.present);
+	}
 }
 
 int main(void)

@@ -81,7 +81,7 @@ static void a_revocation_keeps_its_reason_when_it_is_proposed_again(void **state
 	scene_free(w);
 }
 
-/* An operator revokes a lock with the most holders three times, while the log takes nothing. */
+/* An operator revokes a lock with the most holders again and again, while the log takes nothing. */
 static void the_reasons_of_many_revocations_fit_into_the_output(void **state)
 {
 	struct world *w = scene_new(CELL_FORMAT);
@@ -102,7 +102,7 @@ static void the_reasons_of_many_revocations_fit_into_the_output(void **state)
 	memset(why, 'x', sizeof(why));
 	for (e.acquire.handle.n = 1; e.acquire.handle.n <= CELL_HOLDERS_MAX; e.acquire.handle.n++)
 		cell_apply(w->cell, &e, &outcome);
-	for (int round = 0; round < 3; round++) {
+	for (int round = 0; round < 600; round++) {
 		master_request(w->master, &w->at, (struct call_id){w->next_call++},
 			       (struct stream_id){0}, &r);
 		out = master_output(w->master);

@@ -1,0 +1,124 @@
+/*
+ * RevokeLock: an operator takes a lock away from its holders.
+ *
+ * Each grant is revoked by an entry of its own. A lock may have 100,000 holders, so the entries are
+ * proposed in batches, and the call waits for the last entry of each.
+ */
+#include "master/master_internal.h"
+
+#include "wire/path.h"
+
+#define REVOKED_AT_ONCE 512u
+
+/* What a call revokes. One block with its text. */
+struct revoking {
+	uint64_t instance;
+	struct session_id session; /* 0: any */
+	uint64_t granted_until;
+	struct grant last; /* that was proposed */
+	uint32_t count;    /* of these */
+	char text[];
+};
+
+/* Proposes a batch but for its last entry, which is returned. False: no grant is left. */
+static bool batch_propose(struct master *m, const struct moment *at, struct revoking *v,
+			  struct entry *ret_last)
+{
+	const struct node *n = cell_node(m->cell, v->instance);
+	const struct lock *l = n != NULL ? n->lock : NULL;
+	struct entry e = {.kind = ENTRY_REVOKE, .revoke.instance = v->instance};
+	uint32_t count = 0;
+
+	if (l == NULL)
+		return false;
+	if (cell_meta(m->cell)->format >= CELL_FORMAT_HISTORY)
+		e.revoke.reason = output_copy(m, text_shown(bytes_of_text(v->text),
+							    CELL_REASON_MAX_BYTES));
+	for (uint32_t i = lock_holders_until(l, v->last);
+	     i < l->holder_count && count < REVOKED_AT_ONCE; i++) {
+		const struct lock_holder *h = &l->holders[i];
+
+		if ((v->session.n != 0 && h->session.n != v->session.n) ||
+		    h->grant.revision.n > v->granted_until)
+			continue;
+		revocation_note(m, h, v->text);
+		if (count++ > 0)
+			propose(m, at, ret_last);
+		e.revoke.grant = v->last = h->grant;
+		*ret_last = e;
+	}
+	v->count += count;
+	return count > 0;
+}
+
+static struct revoking *revoking_new(const struct master *m, const struct request *r,
+				     uint64_t instance)
+{
+	const uint64_t now = cell_meta(m->cell)->revision.n, until = r->revoke_lock.granted_until;
+	char *text = revocation_text(r);
+	struct revoking *v = mem_zalloc(sizeof(*v) + strlen(text) + 1);
+
+	v->instance = instance;
+	v->session = r->revoke_lock.session;
+	v->granted_until = until != 0 && until < now ? until : now;
+	memcpy(v->text, text, strlen(text) + 1);
+	free(text);
+	return v;
+}
+
+void revoke_lock_request(struct master *m, struct inbound *in)
+{
+	const struct reply none = {.kind = MESSAGE_REVOKE_LOCK};
+	struct open_call *c = NULL;
+	const struct node *n;
+	struct revoking *v;
+	struct bytes inner;
+	struct entry last;
+
+	if (!path_resolve(m, in, in->r->revoke_lock.path, &inner))
+		return;
+	n = cell_node_at(m->cell, inner);
+	if (n == NULL) {
+		reply_error(m, in->call, in->r->kind, ERROR_NOT_FOUND, NULL);
+		return;
+	}
+	v = revoking_new(m, in->r, n->instance);
+	if (batch_propose(m, in->at, v, &last))
+		c = propose_for(m, in, &last);
+	else
+		reply_with(m, in->call, true, &none);
+	if (c != NULL)
+		c->revoking = v;
+	else
+		free(v);
+}
+
+/* The last hold may have ended meanwhile, also by an earlier attempt of the same caller. */
+static bool has_failed(const struct result *r)
+{
+	return r->error != ERROR_OK && r->error != ERROR_NOT_FOUND;
+}
+
+bool revoke_goes_on(struct master *m, const struct moment *at, struct open_call *c,
+		    const struct result *r)
+{
+	struct entry last;
+
+	if (c->revoking == NULL || has_failed(r))
+		return false;
+	c->revoking->count -= r->error == ERROR_NOT_FOUND;
+	if (!batch_propose(m, at, c->revoking, &last))
+		return false;
+	call_pend_again(m, c, propose(m, at, &last));
+	return true;
+}
+
+void revoke_applied(struct master *m, const struct open_call *c, const struct result *r)
+{
+	struct reply out = {.kind = MESSAGE_REVOKE_LOCK, .revoke_lock.revoked = c->revoking->count};
+
+	if (has_failed(r))
+		reply_error(m, c->call, MESSAGE_REVOKE_LOCK, r->error, NULL);
+	else
+		reply_with(m, c->call, false, &out);
+}
