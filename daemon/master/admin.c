@@ -164,8 +164,8 @@ static int by_instance(const void *left, const void *right)
 }
 
 /* Makes a page in the order of list_by_instance(), from the index, so that free locks cost nothing.
- * Returns false if the list has too many locks in use, or too many ACLs, for one call. In a cell with so
- * many locks, only the first page makes the attempt. */
+ * Returns false if the list has too many locks in use, or too many ACLs, for one call. In a cell
+ * with so many locks, only the first page makes the attempt. */
 static bool list_sorted(struct master *m, struct listing *l, uint64_t after, uint64_t *ret_next)
 {
 	const struct node *found[LIST_LOOKED_MAX], *n;

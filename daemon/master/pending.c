@@ -119,8 +119,8 @@ bool call_is_due(struct master *m, const struct open_call *c)
 	return l == NULL || lease_wait(l, c->ticket) == NULL;
 }
 
-/* One slot may end the waits of 100,000 calls, and has no time to visit them. So only the first call
- * of a ticket gets the outcome, and passes it on. */
+/* One slot may end the waits of 100,000 calls, and has no time to visit them. So only the first
+ * call of a ticket gets the outcome, and passes it on. */
 static void pass_outcome_on(struct master *m, const struct open_call *c)
 {
 	if (c->state == CALL_DUE && c->next_held != NULL && c->next_held->state == CALL_HELD) {

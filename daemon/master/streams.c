@@ -207,6 +207,7 @@ static uint32_t closed_clear_some(struct master *m, struct stream *s)
 		left_remove(m, s->left);
 	if (s->leases != NULL || s->left != NULL)
 		return work;
+	/* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): it does not know the list's form */
 	DL_DELETE2(m->closed_streams, s, prev_closed, next_closed);
 	s->is_closed = false;
 	stream_drop_unused(m, s);

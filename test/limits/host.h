@@ -3,8 +3,8 @@
  * request to the bytes of its answer. Its disk is done at the next turn, and its clock stands still
  * while it works. Clients have names, and everything is audited.
  *
- * The daemon can end a turn after each event and after each slot. So the longest turn that it cannot
- * shorten is the longest event, the longest tick and the longest slot together.
+ * The daemon can end a turn after each event and after each slot. So the longest turn that it
+ * cannot shorten is the longest event, the longest tick and the longest slot together.
  */
 #ifndef CHUBBY_TEST_LIMITS_HOST_H
 #define CHUBBY_TEST_LIMITS_HOST_H

@@ -71,13 +71,14 @@ static int run(const struct limit_row *row, uint32_t divisor)
 
 int main(int argc, char **argv)
 {
+	const uint32_t divisor = argc == 3 ? (uint32_t)strtoul(argv[2], NULL, 10) : 0;
 	const struct limit_row *row;
 
 	if (argc == 2 && strcmp(argv[1], "--list") == 0)
 		return list();
-	for (size_t n = 0; argc == 3 && atoi(argv[2]) > 0 && (row = row_at(n)) != NULL; n++) {
+	for (size_t n = 0; divisor > 0 && (row = row_at(n)) != NULL; n++) {
 		if (strcmp(row->name, argv[1]) == 0)
-			return run(row, (uint32_t)atoi(argv[2]));
+			return run(row, divisor);
 	}
 	fprintf(stderr, "usage: limits --list | limits ROW DIVISOR\n");
 	return 64;

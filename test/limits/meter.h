@@ -1,4 +1,5 @@
-/* Measures work: in instructions under callgrind, and otherwise in nanoseconds of processor time. */
+/* Measures work: in instructions under callgrind, and otherwise in nanoseconds of processor
+ * time. */
 #ifndef CHUBBY_TEST_LIMITS_METER_H
 #define CHUBBY_TEST_LIMITS_METER_H
 

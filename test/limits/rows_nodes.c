@@ -59,7 +59,7 @@ static void keepers_come_and_go(struct host *h)
 					   .session = s,
 					   .handle = handle_for(h, s, node, i)});
 	host_settle(h);
-	CHECK(h->tally.answers[ERROR_OK] == 2 * SLOT_ENTRIES);
+	CHECK(h->tally.answers[ERROR_OK] == (uint64_t)2 * SLOT_ENTRIES);
 }
 
 /* A principal opens all handles that it may have. */

@@ -88,6 +88,7 @@ static void waiting_session_ended(struct host *h)
 	const struct session_id s = new_session(h);
 	const uint64_t lock = new_file(h, PATH_LONG);
 
+	CHECK(handles > 0);
 	add_parties(h, lock, sized(h, CELL_WAITERS_MAX) - handles, LOCK_EXCLUSIVE);
 	for (uint64_t i = 1; i <= handles; i++)
 		acquire(h, s, lock, i, LOCK_EXCLUSIVE);

@@ -207,7 +207,7 @@ static void sessions_with_locks_closed(struct host *h)
 		host_send(h, i,
 			  (struct request){.kind = MESSAGE_KEEP_ALIVE, .session = sessions[i]});
 	end_all(h, sessions, count);
-	CHECK(h->tally.pushes == count * locks);
+	CHECK(h->tally.pushes == (uint64_t)count * locks);
 }
 
 /* Sessions are closed that stand in the middle of the holders of several full locks. */
