@@ -297,7 +297,9 @@ void lock_granted(struct master *m, const struct effect *e)
 void lock_wait_ended(struct master *m, const struct effect *e)
 {
 	CHECK(e->error != ERROR_OK);
-	ticket_news(m, e, NULL, e->error);
+	/* The entry may have removed a session that this master had not visited yet. */
+	if (lease_find(m, e->session) != NULL)
+		ticket_news(m, e, NULL, e->error);
 }
 
 /* ---- cancel and release -------------------------------------------------------------------- */

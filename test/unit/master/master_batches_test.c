@@ -154,6 +154,30 @@ static void an_ended_session_does_not_come_back_with_a_new_master(void **state)
 	assert_true(cell_lock_totals(w->cell).held == 0 && cell_session_count(w->cell) == 0);
 }
 
+/* A new master visits its sessions in batches, and the continuation may be faster. */
+static void a_session_is_finished_before_the_new_master_has_visited_it(void **state)
+{
+	struct world *w = *state;
+	struct request end = {.kind = MESSAGE_END_SESSION};
+	struct session_id holder = world_session(w, 0);
+	uint64_t instance;
+
+	world_acquire(w, 0, holder, world_open(w, holder, "/ls/local/l", 1), 0);
+	instance = cell_node_at(w->cell, bytes_of_text("/l"))->instance;
+	for (uint32_t i = 0; i < 3000; i++)
+		apply_beside(w, (struct entry){.kind = ENTRY_SESSION_CREATE,
+					       .session_create.lease_ns = 12 * NS_PER_S});
+	end.session = world_session(w, 0);
+	for (uint64_t i = 1; i <= MANY; i++)
+		acquire_beside(w, end.session, instance, i, LOCK_SHARED);
+	first_batch(w, 0, end);
+	world_lose_log(w);
+	world_fail_over(w);
+	finish(w);
+	assert_null(cell_session(w->cell, end.session));
+	assert_int_equal(cell_lock_totals(w->cell).waiters, 0);
+}
+
 static void shared_waiters_get_one_token_in_batches(void **state)
 {
 	struct world *w = *state;
@@ -257,6 +281,7 @@ int main(void)
 		CASE(a_close_is_answered_when_the_locks_are_free),
 		CASE(a_close_that_is_sent_again_waits_too),
 		CASE(an_ended_session_does_not_come_back_with_a_new_master),
+		CASE(a_session_is_finished_before_the_new_master_has_visited_it),
 		CASE(shared_waiters_get_one_token_in_batches),
 		CASE(a_deleted_node_is_gone_before_its_waiters),
 		CASE(a_backup_with_unfinished_work_is_restored),
