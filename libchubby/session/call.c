@@ -292,6 +292,11 @@ void call_answered(struct session *s, struct call *c, const struct reply *r)
 	default:
 		break;
 	}
+	/* The next master would rebuild the handle, and grant it a lock that nobody releases. */
+	if (c->request.kind == MESSAGE_CLOSE && order_close_was_early(s, c)) {
+		call_again(s, c, r, s->now_ns);
+		return;
+	}
 	if (r->error == ERROR_OK)
 		claims_over(s, c);
 	/* A Watch may have been under way when the handle was closed. */

@@ -58,6 +58,23 @@ void order_send(struct session *s, struct call *c)
 		s->last_sent = c->request.number;
 }
 
+static bool has_earlier_acquire(const struct call_list *l, const struct call *close)
+{
+	for (const struct call *c = l->head; c != NULL; c = c->next) {
+		if (c->position == 0 && c->state == CALL_QUEUED)
+			break; /* the rest was never sent */
+		if ((c->request.kind == MESSAGE_ACQUIRE || c->request.kind == MESSAGE_MULTI) &&
+		    c->position < close->position)
+			return true;
+	}
+	return false;
+}
+
+bool order_close_was_early(const struct session *s, const struct call *close)
+{
+	return has_earlier_acquire(&s->changes, close) || has_earlier_acquire(&s->later, close);
+}
+
 void order_restart(struct session *s)
 {
 	s->restarts = true;

@@ -443,6 +443,10 @@ bool request_is_change(const struct request *r);
 struct call *order_next(struct session *s);
 /* Gives that change its number, and makes it name the change before it. */
 void order_send(struct session *s, struct call *c);
+/* Whether the Close was answered, although an earlier change that may get a lock has to be sent
+ * again. A master takes such a Close if only its log has refused that change, and an older master
+ * always does. */
+bool order_close_was_early(const struct session *s, const struct call *close);
 /* Notes that a change has to be sent again, or that the link is lost. */
 void order_restart(struct session *s);
 

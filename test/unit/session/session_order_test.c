@@ -133,6 +133,49 @@ static void only_undoing_passes_a_change_that_waits_for_it(void **state)
 	end(&c);
 }
 
+/* A master takes a Close behind a change that its log has refused, and an older master takes every
+ * Close. The next master rebuilds the handle for that change, and grants it the lock. */
+static void close_that_has_overtaken_an_acquire_comes_again(void **state)
+{
+	const uint32_t handle = 9;
+	const struct wire_multi_op op = {
+		.kind = WIRE_MULTI_ACQUIRE,
+		.handle = {(const uint8_t *)&handle, sizeof(handle)},
+	};
+
+	(void)state;
+	for (int is_multi = 0; is_multi < 2; is_multi++) {
+		const enum message_kind kind = is_multi ? MESSAGE_MULTI : MESSAGE_ACQUIRE;
+		uint64_t acquire_id, close_id;
+		int acquire, close;
+		struct client c;
+		struct connected l;
+
+		begin(&c);
+		l = client_connect(&c);
+		opened(&c, l.link);
+		if (is_multi)
+			(void)call_multi(&c, &op, 1, &acquire);
+		else
+			call_by(&c, handle, kind, TIME_NEVER, &acquire);
+		acquire_id = sent(&c, kind)->call_id;
+		call_by(&c, handle, MESSAGE_CLOSE, TIME_NEVER, &close);
+		close_id = sent(&c, MESSAGE_CLOSE)->call_id;
+		refuse(&c, l.link, acquire_id, kind, ERROR_UNAVAILABLE);
+		refuse(&c, l.link, close_id, MESSAGE_CLOSE, ERROR_OK);
+		l = fail_over(&c, l, "b:2", 5);
+		kept_alive(&c, &l, 0, LEASE, 5);
+		at(&c, 100 * MS);
+		assert_non_null(sent(&c, kind));
+		assert_non_null(sent(&c, MESSAGE_CLOSE));
+		assert_true(sent(&c, kind) < sent(&c, MESSAGE_CLOSE));
+		refuse(&c, l.link, acquire_id, kind, ERROR_BUSY);
+		refuse(&c, l.link, close_id, MESSAGE_CLOSE, ERROR_OK);
+		assert_non_null(done(&c, &close));
+		end(&c);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -140,6 +183,7 @@ int main(void)
 		cmocka_unit_test(refused_change_waits_for_earlier_answers),
 		cmocka_unit_test(close_waits_behind_a_full_window),
 		cmocka_unit_test(only_undoing_passes_a_change_that_waits_for_it),
+		cmocka_unit_test(close_that_has_overtaken_an_acquire_comes_again),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
