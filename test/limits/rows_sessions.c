@@ -332,7 +332,7 @@ const struct limit_row session_rows[] = {
 	ROW(sessions_with_locks_closed, .methods = {MESSAGE_END_SESSION},
 	    .entries = {ENTRY_SESSION_END, ENTRY_CONTINUE}),
 	ROW(sessions_in_crowds_closed, .methods = {MESSAGE_END_SESSION}),
-	ROW(session_with_nodes_closed, .entries = {ENTRY_NODE_REAP}, .kept_mib = 20, .divisor = 30),
+	ROW(session_with_nodes_closed, .entries = {ENTRY_NODE_REAP}, .kept_mib = 20, .divisor = 5),
 	ROW(caching_sessions_closed, .methods = {MESSAGE_END_SESSION}),
 	ROW(caches_given_up, .entries = {ENTRY_SESSION_CACHE_END}),
 	ROW(watching_sessions_closed, .methods = {MESSAGE_END_SESSION}),
