@@ -47,5 +47,5 @@ test('distance-long', find_program('distance'), args: ['160', '500'], suite: ['c
 # Reads from the cache beside reads from the master; it needs a running cell.
 executable('cache_reads', 'cache_reads.c', dependencies: [chubby_dep, threads_dep])
 
-# Many locks, for test/bench/scale and test/cell/scale_test.py.
+# Many locks, for test/bench/scale and test/cell/costs/scale_test.py.
 bench_fill = executable('fill', 'fill.c', dependencies: [chubby_dep, threads_dep])

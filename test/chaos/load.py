@@ -1,6 +1,6 @@
 """Clients of a cell under chaos, and what is demanded of what they saw.
 
-  storm    clients that use every feature of locks and files (../cell/programs/storm.c), judged by
+  storm    clients that use every feature of locks and files (../cell/locks/storm.c), judged by
            ../cell/lib/storm_check.py
   jobs     processes under `chubby lock` that write into a fenced table, some of them stopped beyond
            their lease, judged by ../cell/lib/nightly.py

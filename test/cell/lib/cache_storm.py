@@ -1,4 +1,4 @@
-"""Clients that read counters through their caches (programs/cache_storm.c), and their judge.
+"""Clients that read counters through their caches (cache/cache_storm.c), and their judge.
 
 A counter only rises. So its history is linearizable if no number is acknowledged twice, no read
 returns a number before somebody has sent it, and no read returns a number although a higher one was

@@ -1,4 +1,4 @@
-"""Runs the program `events` (programs/events.c), and does to its cell what it asks for.
+"""Runs the program `events` (events/events.c), and does to its cell what it asks for.
 
 A line of the program has steps with " ; " between them: `chubby WORD...`, or the name of an action.
 With `away` before them the program is stopped meanwhile, so that it hears nothing of them.

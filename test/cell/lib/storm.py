@@ -1,4 +1,4 @@
-"""Many clients (programs/storm.c) whose histories storm_check.py judges."""
+"""Many clients (locks/storm.c) whose histories storm_check.py judges."""
 import os
 import subprocess
 

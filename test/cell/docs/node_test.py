@@ -1,0 +1,221 @@
+"""Programs for Node.js with the stock gRPC client, which npm has: one that calls the cell and ends
+by itself, and the example of docs/node.md.
+
+The packages have the versions that the page names, and are kept in the build directory.
+Exit status: 0, 1, or 77 if there is no npm, or it reaches no packages.
+"""
+import contextlib
+import os
+import queue
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import threading
+import time
+
+from lib import cell as cells
+
+TOP = os.path.abspath(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", ".."))
+PROTO = f"{TOP}/proto"
+EXAMPLE = f"{TOP}/docs/examples/chubby_lock.mjs"
+ROOM = os.path.abspath(f"{cells.BUILD}/test/cell/node")
+LOCK, FILE = "/ls/local/job", "/ls/local/orders"
+LEASE_S = 12
+CLIENT = """
+const grpc = require("@grpc/grpc-js"), loader = require("@grpc/proto-loader");
+const made = loader.loadSync(["chubby/v1/chubby.proto", "chubby/v1/admin.proto"],
+                             {includeDirs: [process.argv[2]]});
+const services = grpc.loadPackageDefinition(made).chubby.v1;
+for (const [service, method] of [[services.Chubby, "FindMaster"], [services.Admin, "status"]]) {
+  const client = new service(process.argv[3], grpc.credentials.createInsecure());
+  client[method]({}, {deadline: Date.now() + 10000}, (error, reply) => {
+    if (error)
+      throw error;
+    client.close();
+    console.log(method, reply.self ?? reply.cell);
+  });
+}
+"""
+
+
+def closes() -> None:
+    """the clients of both services answer, and close"""
+    with cells.Cell(replicas=1, tls=False) as c:
+        p = subprocess.run(["node", "-", PROTO, c.servers], input=CLIENT, cwd=ROOM,
+                           capture_output=True, text=True, timeout=30, check=False)
+        assert p.returncode == 0, p.stderr
+        assert sorted(p.stdout.splitlines()) == ["FindMaster true", "status local"], p.stdout
+
+
+class Example:
+    """The example in a process of its own."""
+
+    def __init__(self, c, file=FILE):
+        self.process = subprocess.Popen(["node", "chubby_lock.mjs", LOCK, file], cwd=ROOM,
+                                        env=c.env, stdout=subprocess.PIPE,
+                                        stderr=subprocess.STDOUT, text=True)
+        self.lines = queue.Queue()
+        threading.Thread(target=self.read, daemon=True).start()
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.process.kill()
+        self.process.wait()
+
+    def read(self):
+        for line in self.process.stdout:
+            self.lines.put(line.rstrip("\n"))
+        self.lines.put(None)
+
+    def line(self):
+        return self.lines.get(timeout=30)
+
+    def prints(self, text):
+        """Returns the token in the next line, which must show this text."""
+        line = self.line()
+        found = re.fullmatch(rf"token (\d+): {text}", line or "")
+        assert found, line
+        return int(found[1])
+
+    def ends(self, *statuses):
+        """Returns the lines that were not read yet."""
+        rest = list(iter(self.line, None))
+        assert self.process.wait(30) in statuses, (self.process.returncode, rest)
+        return rest
+
+
+@contextlib.contextmanager
+def cell_with_file(replicas=1):
+    with cells.Cell(replicas=replicas, tls=False) as c:
+        c.chubby("put", FILE, "one")
+        yield c
+
+
+def is_free(c):
+    return c.chubby("lock", "--try", LOCK, "--", "true", check=False).returncode == 0
+
+
+def waiters(c):
+    return [waiter for lock in c.locks(LOCK) for waiter in lock["waiters"]]
+
+
+def short() -> None:
+    """the example has at most 40 lines of 100 columns"""
+    with open(EXAMPLE, encoding="utf-8") as f:
+        lines = f.read().splitlines()
+    assert len(lines) <= 40 and max(map(len, lines)) <= 100
+
+
+def works() -> None:
+    """the example holds the lock, prints changes, and frees the lock when its work is done"""
+    with cell_with_file() as c, Example(c) as example:
+        token = example.prints("one")
+        who = c.chubby("who", LOCK).stdout
+        assert str(example.process.pid) in who and "chubby_lock.mjs" in who, who
+        assert int(c.locks(LOCK)[0]["holders"][0]["token"]) == token
+        assert not is_free(c)
+        for text in "two", "stop":
+            c.chubby("put", FILE, text)
+            assert example.prints(text) == token
+        assert example.ends(0) == [] and is_free(c)
+
+
+def signals() -> None:
+    """a signal frees the lock, or the place in its queue, at once; the next token is larger"""
+    with cell_with_file() as c, Example(c) as first:
+        token = first.prints("one")
+        with Example(c) as impatient:
+            cells.wait_for("a waiter", lambda: waiters(c))
+            impatient.process.terminate()
+            assert impatient.ends(143) == [] and not waiters(c)
+        with Example(c) as second:
+            cells.wait_for("a waiter", lambda: waiters(c))
+            first.process.send_signal(signal.SIGINT)
+            assert first.ends(130) == []
+            assert not waiters(c) and second.prints("one") > token
+            second.process.terminate()
+            assert second.ends(143) == [] and is_free(c)
+
+
+def refused() -> None:
+    """a refusal ends the example with its reason, and frees the lock"""
+    with cell_with_file() as c, Example(c, "/ls/local/missing") as example:
+        assert example.ends(1) == ["not found"] and is_free(c)
+
+
+def revoked() -> None:
+    """the example ends when its lock is revoked"""
+    with cell_with_file() as c, Example(c) as example:
+        example.prints("one")
+        c.chubby("revoke", "--yes", LOCK)
+        said, = example.ends(76)
+        assert said.startswith("lost: "), said
+
+
+def failover() -> None:
+    """lock, token, watch and queue survive a killed master, for longer than a lease"""
+    with cell_with_file(replicas=3) as c, Example(c) as example:
+        token = example.prints("one")
+        with Example(c) as waiter:
+            cells.wait_for("a waiter", lambda: waiters(c))
+            master = c.wait_master()
+            c.hold_restarts()
+            c.kill(master)
+            c.chubby("put", FILE, "two")
+            assert example.prints("two") == token
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                example.process.wait(LEASE_S + 1)
+            c.chubby("put", FILE, "three")
+            assert example.prints("three") == token
+            example.process.terminate()
+            assert example.ends(143) == [] and waiter.prints("three") > token
+
+
+def silent_cell() -> None:
+    """if the cell is silent, the example gives up its lock when the lease is over"""
+    with cell_with_file() as c, Example(c) as example:
+        example.prints("one")
+        c.pause(1)
+        began = time.monotonic()
+        assert example.line() == "lost: the lease is over"
+        # The second beyond the lease is for a busy machine.
+        assert LEASE_S / 2 < time.monotonic() - began < LEASE_S + 1
+        assert example.ends(76) == []
+
+
+def paused() -> None:
+    """after a pause beyond its lease the example does no more work, though some is waiting"""
+    with cell_with_file() as c, Example(c) as example:
+        example.prints("one")
+        example.process.send_signal(signal.SIGSTOP)
+        c.chubby("put", FILE, "two")
+        cells.wait_for("the end of the session", interval=0.2,
+                       condition=lambda: not any(lock["holders"] for lock in c.locks(LOCK)))
+        example.process.send_signal(signal.SIGCONT)
+        assert example.ends(76) == ["lost: the lease is over"]
+
+
+def install():
+    """Does what the page says. Returns False if npm cannot get the packages."""
+    with open(f"{TOP}/docs/node.md", encoding="utf-8") as f:
+        command = re.search(r"(?m)^npm install .*$", f.read()).group().split()
+    os.makedirs(ROOM, exist_ok=True)
+    shutil.copy(EXAMPLE, ROOM)
+    shutil.copy(f"{PROTO}/chubby/v1/chubby.proto", ROOM)
+    return subprocess.run([*command, "--silent", "--no-audit", "--no-fund", "--ignore-scripts",
+                           "--prefer-offline", "--no-package-lock", "--save-exact"], cwd=ROOM,
+                          timeout=120, check=False).returncode == 0
+
+
+if __name__ == "__main__":
+    if shutil.which("npm") is None:
+        print("npm is not installed: nothing was looked at")
+        sys.exit(77)
+    if not install():
+        print("npm has no packages: nothing was looked at")
+        sys.exit(77)
+    cells.run(closes, short, works, signals, refused, revoked, failover, silent_cell, paused)

@@ -1,0 +1,346 @@
+"""Who has held a lock, and who waits for whom, as `chubby` shows it."""
+from __future__ import annotations
+
+import contextlib
+import ctypes
+import json
+import os
+import signal
+import subprocess
+import sys
+import time
+from typing import Any, Callable, Iterator
+from xml.etree import ElementTree
+
+from lib import cell as cells
+from lib import raw
+from lib.replica import STEADY
+
+PACKAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..", "libchubby",
+                       "python")
+LIBRARY = os.path.abspath(os.path.join(cells.BUILD, "libchubby", "libchubby.so"))
+# These two hold the first path, and then wait for the second one.
+CLOSES_CIRCLE = """
+import sys, chubby
+with chubby.Client() as client, client.lock(sys.argv[1]):
+    input()
+    try:
+        client.lock(sys.argv[2], refuse_deadlock=True).acquire(timeout=10)
+    except chubby.Deadlock as error:
+        print(error, file=sys.stderr)
+    client.lock(sys.argv[2]).acquire()
+"""
+WANTS_SLOT = """
+import sys, chubby
+with chubby.Client() as client, client.lock(sys.argv[1]):
+    client.semaphore(sys.argv[2], 2).acquire()
+"""
+A, B = "/ls/local/a", "/ls/local/b"
+HOSTILE = '"]; x -> y \\N &lt;<b>\x1b[2J\\'
+
+
+def ask(c: cells.Cell, *arguments: str, status: int = 0) -> Any:
+    r = c.chubby(*arguments, "--json", check=False)
+    assert r.returncode == status, r
+    return json.loads(r.stdout)
+
+
+def await_parties(c: cells.Cell, path: str, count: int) -> None:
+    cells.wait_for(f"{count} parties of {path}", lambda: count == sum(
+        len(lock["holders"]) + lock["waiter_count"] for lock in c.locks(path)))
+
+
+@contextlib.contextmanager
+def commands(c: cells.Cell) -> Iterator[Callable[..., subprocess.Popen[str]]]:
+    """Yields a function that starts `chubby`, or a script. At the end all of them are killed."""
+    started = []
+
+    def start(*arguments: str, script: str = "") -> subprocess.Popen[str]:
+        program = [sys.executable, "-c", script] if script else [cells.CHUBBY]
+        env = dict(c.env, PYTHONPATH=PACKAGE, CHUBBY_LIBRARY=LIBRARY)
+        started.append(subprocess.Popen(
+            [*program, *arguments], env=env, text=True, start_new_session=True,
+            stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE))
+        return started[-1]
+
+    try:
+        yield start
+    finally:
+        for process in started:
+            if process.poll() is None:
+                os.killpg(process.pid, signal.SIGKILL)
+            process.communicate()
+
+
+@contextlib.contextmanager
+def one_replica() -> Iterator[tuple[cells.Cell, raw.Raw]]:
+    with cells.Cell(replicas=1) as c, contextlib.closing(raw.Raw(raw.master_of(c.servers))) as r:
+        yield c, r
+
+
+def acquire(user: raw.User, path: str, mode: int = raw.pb.LOCK_EXCLUSIVE, **more: Any) -> bytes:
+    handle = user.open(path)
+    user.raw.good("Acquire", raw.pb.AcquireRequest(header=user.header(True), handle=handle,
+                                                   mode=mode, lock_delay_ms=0, **more))
+    return handle
+
+
+def release(user: raw.User, handle: bytes) -> None:
+    user.raw.good("Release", raw.pb.ReleaseRequest(header=user.header(True), handle=handle))
+
+
+def drawn(c: cells.Cell) -> ElementTree.Element:
+    svg = subprocess.run(["dot", "-Tsvg"], input=c.chubby("locks", "--graph", "--dot").stdout,
+                         capture_output=True, text=True, timeout=60, check=True)
+    assert not svg.stderr, svg.stderr
+    return ElementTree.fromstring(svg.stdout)
+
+
+def planned() -> None:
+    """circles of two and of five are refused where asked, and else shown at once"""
+    with one_replica() as (c, connection), commands(c) as start:
+        for size in (2, 5):
+            paths = [f"/ls/local/{size}-{i}" for i in range(size)]
+            users = [raw.User(connection) for _ in paths[1:]]
+            last = start(paths[-1], paths[0], script=CLOSES_CIRCLE)
+            await_parties(c, paths[-1], 1)
+            for user, path in zip(users, paths):
+                acquire(user, path)
+            for user, path in zip(users, paths[1:]):
+                acquire(user, path, refuse_deadlock=True)
+            assert ask(c, "deadlocks")["deadlocks"] == []
+            print(file=last.stdin, flush=True)
+            await_parties(c, paths[0], 2)
+            (circle,) = ask(c, "deadlocks", status=1)["deadlocks"]
+            links = circle["sessions"]
+            assert [link["path"] for link in links] == paths[1:] + paths[:1], links
+            assert [link["session"] for link in links[:-1]] == [user.id for user in users]
+            assert links[-1]["pid"] == last.pid == links[-2]["behind"]["pid"], links
+            advice = c.chubby("deadlocks", check=False).stdout.split("`")[1].split()
+            assert advice[:3] == ["chubby", "session", "end"], advice
+            c.chubby(*advice[1:])
+            assert last.wait(30) == 0 and c.chubby("deadlocks").stdout == "no deadlock\n"
+            refusal = last.stderr.read()
+            assert all(f"{path} behind" in refusal for path in paths), refusal
+
+
+def by_setting() -> None:
+    """with the setting of a connection, the calls that take a path are refused too"""
+    lib, pointer = ctypes.CDLL(LIBRARY), ctypes.c_void_p
+    lib.chubby_config_new.restype = pointer
+    config, cell, lock = pointer(lib.chubby_config_new()), pointer(), pointer()
+    with one_replica() as (c, connection):
+        for name, value, code in (("servers", c.servers, 0), ("deadlocks", "refuse", 0),
+                                  ("deadlocks", "no", raw.pb.INVALID_ARGUMENT)):
+            assert lib.chubby_config_set(config, name.encode(), value.encode(), None) == code
+        assert lib.chubby_config_connect(config, None, None, ctypes.byref(cell), None) == 0
+        try:
+            assert lib.chubby_lock(cell, A.encode(), None, ctypes.byref(lock), None) == 0
+            user = raw.User(connection)
+            acquire(user, B)
+            acquire(user, A)
+            code = lib.chubby_lock(cell, B.encode(), None, ctypes.byref(lock), None)
+            assert code == raw.pb.DEADLOCK, code
+        finally:
+            lib.chubby_disconnect(cell)
+            lib.chubby_config_free(config)
+
+
+def nested() -> None:
+    """nested commands that take two locks in both orders are shown, and refused where asked"""
+    for option in ("", "--no-deadlock"):
+        with cells.Cell(replicas=1) as c, commands(c) as start:
+            both = [start("lock", outer, "--", "sh", "-c", f'read go; "$0" lock {option} "$1" true',
+                          cells.CHUBBY, inner) for outer, inner in ((A, B), (B, A))]
+            await_parties(c, A, 1)
+            await_parties(c, B, 1)
+            print(file=both[0].stdin, flush=True)
+            await_parties(c, B, 2)
+            c.chubby("deadlocks")
+            print(file=both[1].stdin, flush=True)
+            if option:
+                assert [p.wait(30) for p in both] == [0, 75]
+                said = both[1].stderr.read()
+                assert "deadlock" in said and f"{B} behind" in said, said
+                continue
+            await_parties(c, A, 2)
+            links = ask(c, "deadlocks", status=1)["deadlocks"][0]["sessions"]
+            assert [link["path"] for link in links] == [None, B, None, A], links
+            assert [link["pid"] for link in links[::2]] == [p.pid for p in both], links
+            assert c.chubby("locks", "--graph").stdout.count("in a deadlock") == 4
+            assert "runs" in "".join(drawn(c).itertext())
+
+
+def other_cell() -> None:
+    """a session is within the nearest one of its own cell, and in none of another cell"""
+    with cells.Cell(replicas=1) as c, commands(c) as start:
+        start("lock", A, "--", "sh", "-c", '"$0" put "$1" "$CHUBBY_WITHIN"; sleep 60',
+              cells.CHUBBY, B)
+        name = cells.wait_for("the name", lambda: c.chubby("cat", B, check=False).stdout)
+        session = ask(c, "who", A)["holders"][0]["session"]
+        foreign = f"{'0' * 32}:{session}"
+        for count, value in enumerate([foreign, f"{foreign},{name}", name + "x", "x" * 9000], 2):
+            c.env["CHUBBY_WITHIN"] = value
+            start("lock", A, "--", "true")
+            await_parties(c, A, count)
+        assert [w["within"] for w in ask(c, "who", A)["waiters"]] == [[], [session], [], []]
+
+
+def no_circles() -> None:
+    """threads that take turns on one lock, and waits for any slot, are no circle"""
+    with one_replica() as (c, connection), commands(c) as start:
+        for user in [raw.User(connection), raw.User(connection)] * 2:
+            acquire(user, A, refuse_deadlock=True)
+        # The holder of a slot awaits B. The holder of B waits for any slot: the other one will do.
+        start("lock", "--slots", "2", "/ls/local/s", "--", "sleep", "60")
+        await_parties(c, "/ls/local/s/slot-1", 1)
+        user = raw.User(connection)
+        acquire(user, "/ls/local/s/slot-2")
+        prober = start(B, "/ls/local/s", script=WANTS_SLOT)
+        await_parties(c, "/ls/local/s/slot-2", 2)
+        acquire(user, B, refuse_deadlock=True)
+        c.chubby("deadlocks")
+        prober.send_signal(signal.SIGINT)
+        await_parties(c, "/ls/local/s/slot-2", 1)
+        start("lock", "--slots", "2", "/ls/local/s", "--", "true")
+        await_parties(c, "/ls/local/s/slot-2", 2)
+        assert ask(c, "who", "/ls/local/s/slot-2")["waiters"][0]["probe"]
+
+
+def in_pages() -> None:
+    """lists go on beyond a page, and so does a circle at the end of a long queue"""
+    with one_replica() as (c, connection):
+        c.chubby("mkdir", "/ls/local/d")
+        first, second, crowd = (raw.User(connection) for _ in range(3))
+        names = [f"n{i:04}" for i in range(2200)]
+        for at in range(0, len(names), 50):
+            c.chubby("multi", "-", stdin="".join(
+                f"create /ls/local/d/{name} x\n" for name in names[at:at + 50]))
+        assert c.chubby("ls", "/ls/local/d").stdout.split() == names
+        assert [e["name"] for e in ask(c, "ls", "/ls/local/d")["entries"]] == names
+        for begun, count in (("n2199", 1), ("n21", 100), ("n", 4 * 512 + 1), ("À", 0), ("o", 0)):
+            offered = c.chubby(".complete", "cat", f"/ls/local/d/{begun}").stdout.splitlines()
+            assert len(offered) == count, (begun, len(offered))
+        for name in reversed(names[:300]):
+            acquire(crowd, f"/ls/local/d/{name}")
+        assert [lock["path"][-5:] for lock in c.locks()] == names[:300]
+        assert len(ask(c, "locks", "--all")["locks"]) == 300
+        acquire(first, A)
+        acquire(second, B)
+        for _ in range(300):
+            acquire(raw.User(connection), A)
+        acquire(second, A)
+        acquire(first, B)
+        assert len(ask(c, "sessions")["sessions"]) == 303
+        graph = ask(c, "locks", "--graph")
+        assert [len(lock["waiters"]) for lock in graph["locks"]] == [301, 1]
+        assert [s["session"] for s in graph["deadlocks"][0]["sessions"]] == [first.id, second.id]
+        for _ in range(300):
+            release(crowd, acquire(crowd, "/ls/local/often"))
+        tokens = [hold["token"] for hold in ask(c, "history", "/ls/local/often")["holds"]]
+        assert len(set(tokens)) == 300 and tokens == sorted(tokens, reverse=True)
+
+
+def hostile() -> None:
+    """owners, hosts and paths stay text on a terminal and for Graphviz"""
+    with one_replica() as (c, connection):
+        path = '/ls/local/"];x->y\\N&lt;\u202e\\'
+        users = [raw.User(connection), raw.User(connection)]
+        users[0].id = connection.good("CreateSession", raw.pb.CreateSessionRequest(
+            lease_ms=60000, host=HOSTILE, command=HOSTILE)).session_id
+        for user, wanted in zip(users * 2, (path, B, B, path)):
+            acquire(user, wanted, owner=HOSTILE)
+        for arguments in (["deadlocks"], ["locks", "--graph"], ["locks", "--dot"],
+                          ["history", path], ["who", path, "--at", "0s"]):
+            for more in ([], ["--json"]) if "--dot" not in arguments else ([],):
+                text = c.chubby(*arguments, *more, check=False).stdout
+                assert "x -> y" in text and "\x1b" not in text and "\u202e" not in text, text
+        picture = drawn(c)
+        assert sum(part.get("class") == "node" for part in picture.iter()) == 4
+        assert HOSTILE.replace("\x1b", "?") in picture.itertext()
+        assert ask(c, "history", path)["holds"][0]["owner"] == HOSTILE
+
+
+def at(unix_ms: int) -> str:
+    return f"@{unix_ms // 1000}.{unix_ms % 1000:03}"
+
+
+def ends() -> None:
+    """the history tells each end of a hold after a failover, and who held the lock when"""
+    # The lease outlasts the stalls of a busy machine: calls by hand do not follow a new master.
+    with cells.Cell(replicas=3, options=STEADY) as c, commands(c) as start:
+        with contextlib.closing(raw.Raw(raw.master_of(c.servers))) as connection:
+            user, waiter = raw.User(connection), raw.User(connection)
+            handle = acquire(user, A, owner="released")
+            acquire(waiter, A, owner="session_ended")
+            release(user, handle)
+            c.chubby("session", "end", str(waiter.id))
+            acquire(user, A, owner="revoked")
+            c.chubby("revoke", "--yes", "--reason", "wrong input", A)
+            handle = acquire(user, A, owner="node_deleted")
+            connection.good("Delete", raw.pb.DeleteRequest(header=user.header(True), handle=handle))
+        assert ask(c, "history", A)["holds"][0]["end"] == "node_deleted"
+        c.chubby("lock", "--owner", "session_closed", A, "--", "sleep", "0.01")
+        dying = start("lock", "--owner", "session_expired", "--lease", "2", "--lock-delay", "0", A)
+        await_parties(c, A, 1)
+        dying.kill()
+        c.hold_restarts()  # the master would be back before its lease ends
+        c.kill(c.wait_master())
+        await_parties(c, A, 0)
+        start("lock", "--owner", "running", A)
+        await_parties(c, A, 1)
+        holds = ask(c, "history", A)["holds"]
+        assert [h["end"] for h in holds] == [h["owner"] for h in holds] == [
+            "running", "session_expired", "session_closed", "node_deleted", "revoked",
+            "session_ended", "released"], holds
+        assert "wrong input" in holds[4]["reason"] and holds[6]["waiter_count"] == 1, holds
+        expired = holds[1]
+        assert expired["pid"] == dying.pid, expired
+        assert ask(c, "who", A, "--at", at(expired["since_unix_ms"] + 1))["holds"] == [expired]
+        free = ask(c, "who", A, "--at", at(expired["ended_unix_ms"] + 1), status=1)
+        assert free["holds"] == [] and free["before"] == expired, free
+        assert len(ask(c, "history", A, "--since", at(expired["ended_unix_ms"]))["holds"]) == 2
+        minute = time.strftime("%H:%M", time.localtime(expired["ended_unix_ms"] // 1000))
+        assert expired in ask(c, "who", A, "--at", minute)["holds"]
+        assert ask(c, "who", A, "--at", "2h ago", status=1)["before"] is None
+        assert c.chubby("history", A).stderr == ""
+        for path, when, status in ((A, "2999-01-01", 64), (A, "noon", 64), (B, "0s", 2)):
+            assert c.chubby("who", path, "--at", when, check=False).returncode == status, when
+
+
+def slots() -> None:
+    """a question about the past of a semaphore points to its slots"""
+    with cells.Cell(replicas=1) as c:
+        c.chubby("lock", "--slots", "2", A, "--", "true")
+        (hold,) = ask(c, "history", f"{A}/slot-1")["holds"]
+        for arguments in (["who", A, "--at", at(hold["since_unix_ms"])], ["history", A]):
+            said = c.chubby(*arguments, check=False).stderr
+            assert f"`chubby locks --all {A}`" in said, (arguments, said)
+
+
+def limits() -> None:
+    """lower limits need a yes, and the commands say what they have erased"""
+    with one_replica() as (c, connection):
+        user = raw.User(connection)
+        for _ in range(100):
+            release(user, acquire(user, A))
+        first = ask(c, "history", A)["holds"][-1]
+        for wrong in ("--holds=100001", "--age=30", "--size=2G", "--size=1K", "--holds=5"):
+            assert c.chubby("history-limits", wrong, check=False, stdin="").returncode == 64, wrong
+        now = ask(c, "history-limits", "--age", "90d", "--size", "64M")
+        assert [now[name] for name in ("holds", "age_ms", "size_bytes", "total_holds")] == [
+            1000, 90 * 86400000, 64 << 20, 100], now
+        c.chubby("history-limits", "--holds", "5", "--yes")
+        release(user, acquire(user, A))
+        assert 5 <= len(ask(c, "history", A)["holds"]) <= 5 + 32
+        assert ask(c, "who", A, "--at", at(first["since_unix_ms"]), status=4)["held"] is None
+        assert "may be missing" in c.chubby("history", A).stderr
+        c.chubby("history-limits", "--holds", "0", "--yes")
+        said = c.chubby("history", A)
+        assert said.stdout == "" and "is off" in said.stderr, said
+        ask(c, "who", A, "--at", "0s", status=4)
+
+
+if __name__ == "__main__":
+    cells.run(planned, by_setting, nested, other_cell, no_circles, in_pages, hostile, ends, slots,
+              limits)

@@ -1,0 +1,196 @@
+"""Page, metrics and alerts tell the same truth of a failover, a lost majority, a full disk, and a
+clock that runs away.
+
+usage: alarms_test.py [TEST...]
+
+A real Prometheus reads the replicas, with the rules of deploy/monitoring; they do not wait here.
+With CHUBBY_SHOTS=DIR Chromium leaves pictures of the page there. Exit status: 0, 1, or 77 if
+prometheus is not installed, or there can be no disk of its own.
+"""
+import contextlib
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import urllib.parse
+
+from lib import cell as cells
+from lib import clock_shim
+from lib import doctor
+from lib import names_world
+from lib import browser
+from lib.replica import STEADY
+
+TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..")
+DISK_MB = 1200
+STEERED_PPM = 50000
+# They look at minutes, in which this test does all kinds of things.
+NO_MATTER = {"ChubbyMasterChanges", "ChubbySlowDisk", "ChubbyLocksLost", "ChubbyBusyMachine"}
+
+
+class Prometheus:
+    """With the project's rules and a scrape each second."""
+
+    def __init__(self, c):
+        self.data = tempfile.mkdtemp(prefix="chubby-prometheus-")
+        self.port = c.base + 209
+        with open(os.path.join(TOP, "deploy", "monitoring", "alerts.yml"), encoding="utf-8") as f:
+            rules = re.sub(r"(?m)^ +for: .*\n", "", f.read())
+        with open(f"{self.data}/alerts.yml", "w", encoding="utf-8") as f:
+            f.write(rules)
+        targets = [f"127.0.0.1:{c.base + 200 + i}" for i in range(1, c.replicas + 1)]
+        with open(f"{self.data}/prometheus.yml", "w", encoding="utf-8") as f:
+            json.dump({"global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
+                       "rule_files": ["alerts.yml"], "scrape_configs": [{
+                           "job_name": "chubby",
+                           "static_configs": [{"targets": targets, "labels": {"cell": "local"}}],
+                       }]}, f)
+        self.process = subprocess.Popen(
+            ["prometheus", f"--config.file={self.data}/prometheus.yml",
+             f"--storage.tsdb.path={self.data}/data", f"--web.listen-address=127.0.0.1:{self.port}",
+             "--log.level=error"])
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.process.terminate()
+        self.process.wait(30)
+        shutil.rmtree(self.data, ignore_errors=True)
+
+    def alarms(self):
+        """Those that are raised now."""
+        try:
+            with browser.DIRECT.open(f"http://127.0.0.1:{self.port}/api/v1/alerts",
+                                      timeout=10) as answer:
+                found = json.load(answer)["data"]["alerts"]
+        except OSError:
+            return None
+        return {a["labels"]["alertname"] for a in found if a["state"] == "firing"} - NO_MATTER
+
+    def value(self, query):
+        url = f"http://127.0.0.1:{self.port}/api/v1/query?query={urllib.parse.quote(query)}"
+        with browser.DIRECT.open(url, timeout=10) as answer:
+            found = json.load(answer)["data"]["result"]
+        return float(found[0]["value"][1]) if found else None
+
+    def wait_for_value(self, query, wanted):
+        """Prometheus reads each replica at another moment, so an alarm of one replica does not show
+        that the figures of the others are new."""
+        cells.wait_for(f"{query} to be {wanted}", lambda: self.value(query) == wanted, 40, 0.5)
+
+    def wait_for(self, *wanted):
+        try:
+            cells.wait_for(f"the alarms {wanted}", lambda: self.alarms() == set(wanted), 40, 0.5)
+        except AssertionError as e:
+            raise AssertionError(f"{e}; there are {self.alarms()}") from e
+
+
+def page(c, replica, what, told):
+    return cells.wait_for(f"the page to tell of {what}", lambda: next(
+        (s for s in [browser.seen(c, replica)] if told(s)), None), 30)
+
+
+def failures():
+    """a failover, a lost majority, and all well again"""
+    with cells.Cell(3, STEADY, tls=False) as c, Prometheus(c) as p:
+        first = c.wait_master()
+        p.wait_for()
+        assert page(c, first, "a cell that works", lambda s: s["tolerates"] == 1)["master"] == first
+        c.hold_restarts()
+        c.kill(first)
+        second = c.wait_master(other_than=first)
+        p.wait_for("ChubbyReplicaDown", "ChubbyNoRedundancy")
+        s = page(c, second, "the new master", lambda s: s["master"] == second)
+        assert s["tolerates"] == 0
+        p.wait_for_value("max(chubby_failures_tolerated)", 0)
+        p.wait_for_value("sum(chubby_is_master)", 1)
+        c.kill(second)
+        last = ({1, 2, 3} - {first, second}).pop()
+        p.wait_for("ChubbyReplicaDown", "ChubbyNoMaster")
+        page(c, last, "no master", lambda s: s["master"] == 0)
+        p.wait_for_value("sum(chubby_is_master)", 0)
+        c.allow_restarts()
+        p.wait_for()
+        page(c, last, "a cell that works", lambda s: s["master"] != 0 and s["tolerates"] == 1)
+
+
+def disk_full():
+    """a full disk: which replica it is, and that the others go on"""
+    with cells.Cell(3, STEADY, tls=False) as c, Prometheus(c) as p:
+        master = c.wait_master()
+        victim = master % 3 + 1
+        data = os.path.join(c.data, str(victim))
+        c.hold_restarts()
+        c.kill(victim)
+        own = tempfile.mkdtemp(prefix="chubby-disk-")
+        names_world.run("mount", "-t", "tmpfs", "-o", f"size={DISK_MB}M", "tmpfs", own)
+        names_world.run("cp", "-a", f"{data}/.", own)
+        names_world.run("mount", "--move", own, data)
+        os.rmdir(own)
+        try:
+            c.allow_restarts()
+            # There is no alarm before the first scrape either, so that does not show it is back.
+            c.wait_whole()
+            p.wait_for()
+            with open(f"{data}/video", "wb") as f:
+                os.posix_fallocate(f.fileno(), 0, (DISK_MB - 50) << 20)
+            fill(data)
+            for i in range(30):
+                c.chubby("put", "/ls/local/f", "x" * 4000 + str(i))
+            p.wait_for("ChubbyDiskFull", "ChubbyReplicaAiling", "ChubbyNoRedundancy")
+            s = page(c, victim, "the full disk", lambda s: "full" in (s["trouble"] or ""))
+            assert not next(r for r in s["replicas"] if r["id"] == victim)["takes_part"], s
+            findings = doctor.doctor(c)[2]
+            assert doctor.found(findings, "redundancy", "wrong"), findings
+            # On a busy machine the disks of the others may be named as slow.
+            (disk,) = (x for x in doctor.found(findings, "disks", "wrong")
+                       if f"replica {victim} " in x["finding"])
+            assert "make room" in disk["advice"], disk
+            doctor.has_advice(findings)
+            at = f'{{instance="127.0.0.1:{c.base + 200 + victim}"}}'
+            free = os.statvfs(data)
+            most = free.f_bavail * free.f_frsize + 65536
+            p.wait_for_value(f"chubby_disk_free_bytes{at} <= bool {most}", 1)
+            p.wait_for_value("chubby_healthy" + at, 0)
+            p.wait_for_value("sum(chubby_healthy)", 2)
+            browser.shoot(c, victim, "disk-full", browser.WIDE)
+            for name in "video", "rest":
+                os.remove(f"{data}/{name}")
+            p.wait_for()
+        finally:
+            c.stop()
+            names_world.run("umount", data)
+
+
+def fill(data):
+    """To the last block."""
+    with open(f"{data}/rest", "wb", buffering=0) as f, contextlib.suppress(OSError):
+        while True:
+            f.write(b"x" * 4096)
+
+
+def clock():
+    """a clock that runs away from the hardware's counter"""
+    with contextlib.ExitStack() as stack:
+        with clock_shim.environment(clock_shim.shim(STEER_PPM=STEERED_PPM)):
+            c = stack.enter_context(cells.Cell(3, tls=False))
+        p = stack.enter_context(Prometheus(c))
+        p.wait_for("ChubbyClockRunsAway")
+        p.wait_for_value(f"count(abs(chubby_clock_rate_ppm - {STEERED_PPM}) < {STEERED_PPM / 5})",
+                         c.replicas)
+        page(c, 1, "the clock", lambda s: "clock runs" in str(s))
+        browser.shoot(c, 1, "clock", browser.WIDE)
+
+
+if __name__ == "__main__":
+    if not shutil.which("prometheus"):
+        print("prometheus is not installed")
+        sys.exit(77)
+    names_world.enter_or_skip()
+    names_world.run("ip", "link", "set", "lo", "up")
+    names_world.run("mount", "--make-rprivate", "/")
+    cells.run(failures, disk_full, clock)

@@ -1,0 +1,80 @@
+"""deploy/monitoring: its rules raise the right alarms, and what it asks for is there.
+
+Exit status: 0, 1, or 77 if promtool is not installed.
+"""
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import urllib.request
+
+from lib import cell as cells
+
+TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..")
+MONITORING = os.path.join(TOP, "deploy", "monitoring")
+SKIPPED = 77
+
+
+def read(*path):
+    with open(os.path.join(TOP, *path), encoding="utf-8") as f:
+        return f.read()
+
+
+def alerts():
+    """The rules' name, the manual's part about each, and what it says to do."""
+    text = read("deploy", "monitoring", "alerts.yml")
+    return [(re.search(r"alert: (\w+)", part).group(1),
+             re.findall(r"runbook: docs/operations\.md#(\S+)", part),
+             re.findall(r'action: "(.+)"', part)) for part in text.split("\n      - ")[1:]]
+
+
+def rules():
+    """promtool finds that each trouble raises its own alarm, and a healthy cell none"""
+    for words in (["check", "config", "prometheus.yml"], ["test", "rules", "alerts_test.yml"]):
+        r = subprocess.run(["promtool", *words], cwd=MONITORING, capture_output=True, text=True,
+                           timeout=60)
+        assert r.returncode == 0, r.stdout + r.stderr
+    tested = set(re.findall(r'alertname="(\w+)"', read("deploy", "monitoring", "alerts_test.yml")))
+    assert tested == {name for name, _, _ in alerts()}, tested
+
+
+def manual():
+    """each alert says what to do, and has a part of the manual"""
+    titles = {t.lower() for t in re.findall(r"(?m)^#+ (Chubby\w+)$", read("docs", "operations.md"))}
+    for name, runbook, action in alerts():
+        assert runbook == [name.lower()] and action, name
+        assert name.lower() in titles, f"docs/operations.md has nothing about {name}"
+    assert len(titles) == len(alerts()), titles
+
+
+def names():
+    """rules, dashboard and docs/metrics.md name what a replica exports, and docs/metrics.md all"""
+    with cells.Cell(3, tls=True) as c:
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        with opener.open(f"http://127.0.0.1:{c.base + 201}/metrics", timeout=10) as answer:
+            text = answer.read().decode()
+    families = set(re.findall(r"(?m)^# TYPE (chubby_\w+) ", text))
+    series = {name: set(re.findall(r'(\w+)="', labels or ""))
+              for name, labels in re.findall(r"(?m)^(chubby_\w+)(\{.*\})? ", text)}
+    dashboard = json.loads(read("deploy", "monitoring", "dashboard.json"))
+    queries = [t["expr"] for panel in dashboard["panels"] for t in panel["targets"]]
+    rule_file = read("deploy", "monitoring", "alerts.yml")
+    asked = set(re.findall(r"\bchubby_\w+", " ".join(queries) + rule_file))
+    assert len(queries) > 10 and asked <= set(series), asked - set(series)
+    # `cell`, `instance` and `job` come from Prometheus.
+    for panel in dashboard["panels"]:
+        for target in panel["targets"]:
+            known = set().union(*(series[n] for n in re.findall(r"\bchubby_\w+", target["expr"])))
+            used = set(re.findall(r"{{(\w+)}}", target["legendFormat"]))
+            assert used <= known | {"cell", "instance"}, (panel["title"], used)
+    told = set(re.findall(r"`(chubby_\w+)", read("docs", "metrics.md")))
+    assert told == families, (told ^ families)
+
+
+if __name__ == "__main__":
+    if not shutil.which("promtool"):
+        print("promtool is not installed")
+        sys.exit(SKIPPED)
+    cells.run(rules, manual, names)

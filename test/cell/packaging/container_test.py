@@ -1,0 +1,130 @@
+"""deploy/Containerfile, without a container engine: its steps in clean roots that debootstrap made,
+and then a replica and the tool as the image would run them.
+
+Environment: CHUBBY_ROOT, a root that debootstrap made; without it one is made here. Exit status: 0,
+1, or 77 if this must be root, and is not.
+"""
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+
+from lib import cell as cells
+
+TOP = os.path.abspath(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", ".."))
+FILE = f"{TOP}/deploy/Containerfile"
+PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+
+
+def run(*words, **more):
+    r = subprocess.run(words, text=True, capture_output=True, timeout=3000, check=False, **more)
+    said = r.stdout[-3000:] + r.stderr[-3000:]
+    assert r.returncode == 0, f"status {r.returncode} of {words}\n{said}"
+    return r.stdout
+
+
+def instructions():
+    """(word, arguments) in their order."""
+    with open(FILE, encoding="utf-8") as f:
+        text = re.sub(r"(?m)^#.*\n", "", f.read()).replace("\\\n", "")
+    return [line.split(None, 1) for line in text.splitlines() if line.strip()]
+
+
+class Image:
+    """What the instructions make: a root for each stage, and how the last one is run."""
+
+    def __init__(self, at):
+        self.at = at
+        self.roots = {}  # by the name of the stage
+        self.root = self.user = None
+        self.words = {}
+        self.base = os.environ.get("CHUBBY_ROOT")
+        if self.base is None:
+            self.base = f"{at}/base"
+            run("debootstrap", "--variant=minbase", "bookworm", self.base)
+        run("git", "clone", "--quiet", "--no-local", TOP, f"{at}/context")
+        for word, arguments in instructions():
+            getattr(self, f"do_{word.lower()}")(arguments)
+
+    def env(self):
+        passed = {k: v for k, v in os.environ.items() if k.lower().endswith("_proxy")}
+        return dict(passed, PATH=PATH, HOME="/")
+
+    def inside(self, *words):
+        """As in a container: with a /proc, which is gone with the command."""
+        user = [f"--userspec={self.user}"] if self.user else []
+        return ["unshare", "--mount", "sh", "-ec", 'mount -t proc proc "$0/proc"; exec chroot "$@"',
+                self.root, *user, self.root, *words]
+
+    def do_from(self, arguments):
+        image, *name = arguments.split(" AS ")
+        assert image == "docker.io/library/debian:bookworm-slim", image
+        self.root = f"{self.at}/{len(self.roots)}"
+        self.roots[name[0] if name else self.root] = self.root
+        self.user = None
+        run("cp", "-a", self.base, self.root)
+
+    def do_copy(self, arguments):
+        *options, source, target = arguments.split()
+        stage = self.roots[options[0].split("=")[1]] if options else f"{self.at}/context"
+        run("cp", "-a", f"{stage}/{source}", f"{self.root}{target}")
+
+    def do_run(self, arguments):
+        run(*self.inside("sh", "-c", arguments), env=self.env())
+
+    def do_user(self, arguments):
+        self.user = arguments
+
+    def do_volume(self, path):
+        """An engine gives a new volume the owner that the directory has in the image."""
+        assert os.path.isdir(f"{self.root}{path}"), path
+
+    def do_expose(self, _):
+        pass
+
+    def do_entrypoint(self, arguments):
+        self.words["entrypoint"] = json.loads(arguments)
+
+    def do_cmd(self, arguments):
+        self.words["cmd"] = json.loads(arguments)
+
+
+def steps():
+    """every step of deploy/Containerfile works; the image serves a lock, and not as root"""
+    at = tempfile.mkdtemp(prefix="chubby-container-")
+    base = cells.free_base(1)
+    try:
+        image = Image(at)
+        assert image.user and not image.user.startswith("0"), image.user
+        start = image.inside(*image.words["entrypoint"])
+        # Without data it says what to do.
+        r = subprocess.run([*start, *image.words["cmd"]], capture_output=True, text=True,
+                           env=image.env(), timeout=30, check=False)
+        assert r.returncode == 1 and "holds no replica" in r.stderr, r
+        run(*start, "init", "--cell", "c", "--out", "/var/lib/chubby/new", "--replica",
+            f"1=127.0.0.1:{base + 1},127.0.0.1:{base + 101}", env=image.env())
+        with subprocess.Popen([*start, "run", "--data", "/var/lib/chubby/new/1", "--listen-unix",
+                               "/run/chubby/socket"], env=image.env()) as p:
+            try:
+                said = run(*image.inside("chubby", "lock", "--timeout", "30s", "/ls/c/a", "--",
+                                         "echo", "alone"),
+                           env=dict(image.env(), CHUBBY_CELL="c",
+                                    CHUBBY_SERVERS="unix:/run/chubby/socket"))
+                assert said == "alone\n", said
+                assert os.stat(f"/proc/{p.pid}").st_uid == int(image.user.split(":")[0])
+            finally:
+                p.terminate()
+            assert p.wait(30) == 0
+    finally:
+        cells.release_base(base)
+        shutil.rmtree(at)
+
+
+if __name__ == "__main__":
+    if os.geteuid() != 0:
+        print("nothing was looked at: only root can make roots")
+        sys.exit(77)
+    cells.run(steps)

@@ -1,0 +1,121 @@
+"""The Python package as pip installs it into a new virtual environment: from a git URL, from the
+sdist, and for editing. Each installation takes a lock in a real cell.
+
+pip gets no index, no cache and no settings of this machine, so it can download nothing. The git
+repository is made here from the working tree, so changes are tested before they are committed.
+"""
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tarfile
+import tempfile
+import zipfile
+from pathlib import Path
+
+from lib import cell as cells
+
+TOP = Path(__file__).resolve().parents[3]
+VERSION = re.search(r'PROJECT_VERSION "(.*)"', (TOP / "libchubby/base/version.h").read_text())[1]
+STEM = f"chubby_lock-{VERSION}"
+PROGRAM = """import chubby, importlib.metadata
+with chubby.Client() as client, client.lock("/ls/local/job") as lock:
+    print(chubby.__file__, importlib.metadata.version("chubby-lock"), lock.token > 0, sep="\\n")
+"""
+
+
+def run(*words, status=0, cell=None):
+    env = {name: value for name, value in (cell.env if cell else os.environ).items()
+           if not name.startswith(("PIP_", "GIT_", "PYTHON"))}
+    env.update(PIP_CONFIG_FILE=os.devnull, PIP_NO_INDEX="1", PIP_NO_CACHE_DIR="1",
+               PIP_DISABLE_PIP_VERSION_CHECK="1", GIT_CONFIG_GLOBAL=os.devnull,
+               CHUBBY_LIBRARY=os.path.abspath(f"{cells.BUILD}/libchubby/libchubby.so.0"))
+    r = subprocess.run(words, env=env, cwd=ROOM, capture_output=True, text=True, timeout=120,
+                       check=False)
+    assert r.returncode == status, f"status {r.returncode} of {words}\n{r.stdout}{r.stderr}"
+    return r.stdout if status == 0 else r.stderr
+
+
+def checkout(name):
+    """Copies the part of the repository that the package is built from."""
+    top = ROOM / name
+    shutil.copytree(TOP / "libchubby/python", top / "libchubby/python",
+                    copy_function=shutil.copyfile)
+    for file in "meson.build", "LICENSE":
+        shutil.copy(TOP / file, top)
+    return top
+
+
+def build(package, out):
+    """Returns the paths of the wheel and of the sdist."""
+    said = run(sys.executable, package / "build_package.py", ROOM / out)
+    return [Path(line) for line in said.splitlines()]
+
+
+def install_and_lock(*what):
+    """Returns the directory from which the package was imported. Removes the package again."""
+    pip, python = ROOM / "venv/bin/pip", ROOM / "venv/bin/python"
+    run(pip, "install", *what)
+    with cells.Cell(replicas=1) as c:
+        file, version, has_token = run(python, "-c", PROGRAM, cell=c).splitlines()
+    assert (version, has_token) == (VERSION, "True"), (version, has_token)
+    assert Path(file).with_name("py.typed").exists()
+    run(pip, "uninstall", "-y", "chubby-lock")
+    assert "No module named 'chubby'" in run(python, "-c", "import chubby", status=1)
+    return Path(file).parent
+
+
+def from_git():
+    """pip installs the package from a git URL"""
+    top = checkout("repository")
+    git = ("git", "-C", top, "-c", "user.name=Test", "-c", "user.email=test@chubby.example")
+    for words in ("init",), ("add", "."), ("commit", "-m", "Add the package"):
+        run(*git, *words)
+    found = install_and_lock(f"git+{top.as_uri()}#subdirectory=libchubby/python")
+    assert ROOM / "venv" in found.parents, found
+
+
+def from_sdist():
+    """pip installs the package from the sdist, which needs nothing of the repository"""
+    top = checkout("gone")
+    _, sdist = build(top / "libchubby/python", "sdist")
+    shutil.rmtree(top)
+    assert ROOM / "venv" in install_and_lock(sdist).parents
+
+
+def editable():
+    """an installation for editing imports the files of the checkout"""
+    package = checkout("edited") / "libchubby/python"
+    assert install_and_lock("-e", package) == package / "chubby"
+
+
+def reproducible():
+    """the sdist builds the same bytes as the checkout, whatever times and modes its files have"""
+    package = checkout("first") / "libchubby/python"
+    (package / "chubby/notes.txt").write_text("This file is no part of the package.")
+    wheel, sdist = build(package, "first-out")
+    with zipfile.ZipFile(wheel) as archive:
+        assert archive.read(f"{STEM}.dist-info/LICENSE") == (TOP / "LICENSE").read_bytes()
+        assert "chubby/notes.txt" not in archive.namelist()
+    with tarfile.open(sdist) as archive:
+        assert {entry.name.split("/")[0] for entry in archive} == {STEM}
+    run("tar", "-xf", sdist)
+    (ROOM / STEM / "chubby/__init__.py").chmod(0o700)
+    for first, second in zip((wheel, sdist), build(ROOM / STEM, "second-out")):
+        assert first.read_bytes() == second.read_bytes(), first.name
+
+
+def torn_out():
+    """without the rest of the repository, the backend says what it lacks"""
+    top = checkout("torn")
+    (top / "meson.build").unlink()
+    said = run(sys.executable, top / "libchubby/python/build_package.py", "torn-out", status=1)
+    assert "cannot read the version" in said, said
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as room:
+        ROOM = Path(room).resolve()
+        run(sys.executable, "-m", "venv", "venv")
+        cells.run(from_git, from_sdist, editable, reproducible, torn_out)

@@ -1,0 +1,86 @@
+"""deploy/quickstart: its cells are each one's own. What it builds is there already."""
+import os
+import re
+import shutil
+import subprocess
+import tempfile
+
+from lib import cell as cells
+
+ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..")
+QUICKSTART = os.path.join(ROOT, "deploy", "quickstart")
+
+
+def start(data, *options):
+    return subprocess.Popen([QUICKSTART, "--data", data, *options], stdout=subprocess.PIPE,
+                            stderr=subprocess.STDOUT, text=True)
+
+
+def within(data, script):
+    """What a shell prints that has sourced the cell's env."""
+    r = subprocess.run(["sh", "-c", f". '{data}/env' && {script}"], capture_output=True, text=True,
+                       timeout=60, check=False)
+    assert r.returncode == 0, (script, r.stderr)
+    return r.stdout.strip()
+
+
+def at_once():
+    """four started at one moment are four cells with ports of their own; each env leads home"""
+    top = tempfile.mkdtemp(prefix="chubby-quickstart-")
+    places = [os.path.join(top, str(i)) for i in range(4)]
+    try:
+        for p in [start(place) for place in places]:
+            said, _ = p.communicate(timeout=120)
+            assert p.returncode == 0, said
+        servers = [s for place in places for s in within(place, "echo $CHUBBY_SERVERS").split(",")]
+        assert len(set(servers)) == 20, servers
+        for place in places:
+            within(place, f"chubby put /ls/local/home {place}")
+        for place in places:
+            assert within(place, "chubby cat /ls/local/home") == place
+    finally:
+        for place in places:
+            subprocess.run([QUICKSTART, "--stop", "--data", place], check=True,
+                           stdout=subprocess.DEVNULL)
+        left = [place for place in places if os.path.exists(os.path.join(place, "env"))]
+        shutil.rmtree(top)
+    assert left == [], "what leads to a cell that is over will lead to another one's"
+
+
+def taken():
+    """with ports of somebody else it says so, and its advice works: another --port"""
+    top = tempfile.mkdtemp(prefix="chubby-quickstart-")
+    base, other = cells.free_base(5), cells.free_base(5)
+    with cells.socket.create_server(("127.0.0.1", base + 3)):
+        p = start(top, f"--port={base}")
+        said, _ = p.communicate(timeout=120)
+    try:
+        assert p.returncode == 1 and f"port {base + 3} is taken" in said, said
+        option = re.search(r"(--port) BASE", said).group(1)
+        p = start(top, option, str(other))
+        said, _ = p.communicate(timeout=120)
+        assert p.returncode == 0 and f"127.0.0.1:{other + 1}" in said, said
+    finally:
+        subprocess.run([QUICKSTART, "--stop", "--data", top], check=True,
+                       stdout=subprocess.DEVNULL)
+        shutil.rmtree(top)
+
+
+def with_tls():
+    """--tls, in a directory with a blank: the lines that it prints are all that others need"""
+    top = tempfile.mkdtemp(prefix="chubby quickstart-")
+    try:
+        p = start(top, "--tls")
+        said, _ = p.communicate(timeout=120)
+        assert p.returncode == 0, said
+        env = re.search(r"(?m)^  (\. .*)$", said).group(1)
+        line = re.search(r"export CHUBBY_TLS=.*", said).group(0)
+        within(top, f"{env} && unset CHUBBY_TLS && ! chubby ls --timeout 2s && {line} && chubby ls")
+    finally:
+        subprocess.run([QUICKSTART, "--stop", "--data", top], check=True,
+                       stdout=subprocess.DEVNULL)
+        shutil.rmtree(top)
+
+
+if __name__ == "__main__":
+    cells.run(at_once, taken, with_tls)

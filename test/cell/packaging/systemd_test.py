@@ -1,0 +1,158 @@
+"""deploy/chubbyd.service under a real systemd, in a container of its own: this machine's files
+behind an overlay, and no network. What happens there leaves nothing behind.
+
+Exit status 77 if this must be root, and is not, or if there is no systemd-nspawn.
+"""
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+
+from lib import cell as cells
+
+TOP = os.path.abspath(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", ".."))
+SKIPPED = 77
+
+# Runs once when the container is up, and ends it.
+UNIT = """[Unit]
+DefaultDependencies=no
+After=basic.target
+Requires=basic.target
+SuccessAction=exit-force
+FailureAction=exit-force
+[Service]
+Type=oneshot
+TimeoutStartSec=100
+ExecStart=/bin/bash /test/script
+StandardOutput=file:/test/out
+StandardError=file:/test/err
+"""
+
+SCRIPT = """
+cp /test/chubbyd /test/chubby /usr/bin
+getent passwd chubby >/dev/null || useradd --system --no-create-home chubby
+mkdir -p /etc/chubby /etc/systemd/system/chubbyd.service.d
+cp /test/chubbyd.conf /etc/chubby
+cp /test/chubbyd.service /etc/systemd/system
+ip link set lo up
+rm -rf /var/lib/chubby
+chubbyd init --cell s --out /made --replica 1=127.0.0.1:7401,127.0.0.1:7501,127.0.0.1:7601
+export CHUBBY_SERVERS=127.0.0.1:7401 CHUBBY_CELL=s
+
+# Its name, and the exit status of the command.
+tell() { name=$1; shift; timeout 25 "$@"; echo "$name $?" >>/test/told; }
+set_to() { sed -i "s|^#\\?$1 = .*|$1 = $2|" /etc/chubby/chubbyd.conf; }
+# Waits for the file; tell() gives up after 25 seconds.
+backup_made() { until ls /mnt/nas/chubby/*.backup; do sleep 0.1; done; }
+# Waits for a line, since audit log and journal are written a moment later.
+audited() { until grep -q "$1" /var/log/chubby.log; do sleep 0.1; done; }
+logged() { until journalctl -u chubbyd | grep -q "$1"; do sleep 0.1; done; }
+export -f backup_made audited logged
+
+cp -r /made/1 /var/lib/chubby
+chown -R chubby: /var/lib/chubby
+tell check chubbyd run --check --config /etc/chubby/chubbyd.conf
+
+# The file server is away, and the unit names its directory.
+printf '[Service]\\nReadWritePaths=/mnt/nas/chubby\\n' >/etc/systemd/system/chubbyd.service.d/a.conf
+set_to backup-directory /mnt/nas/chubby
+set_to backup-every 1s
+install -o chubby /dev/null /var/log/chubby.log
+set_to audit-log /var/log/chubby.log
+systemctl daemon-reload
+tell no-backup-disk systemctl start chubbyd
+tell check-beside chubbyd run --check --config /etc/chubby/chubbyd.conf
+tell serves chubby put --timeout 20s /ls/s/a 1
+tell audit-in-var-log bash -c 'audited \\"/ls/s/a\\"'
+mkdir -p /mnt/nas
+mount -t tmpfs none /mnt/nas
+install -d -o chubby /mnt/nas/chubby
+tell backup-disk-is-back bash -c backup_made
+inside="nsenter --mount --target $(systemctl show --property MainPID --value chubbyd)"
+tell srv-is-open $inside touch /srv/file
+tell etc-is-closed $inside touch /etc/file
+tell usr-is-closed $inside touch /usr/file
+
+set_to lease-ms 1s
+tell slip systemctl reload chubbyd
+tell serves-after-slip chubby cat /ls/s/a
+set_to lease-ms 500
+tell reload systemctl reload chubbyd
+
+# To a larger disk: by a link, and by the settings.
+systemctl stop chubbyd
+mkdir /data
+mv /var/lib/chubby /data/chubby
+ln -s /data/chubby /var/lib/chubby
+tell link systemctl start chubbyd
+tell same-data chubby cat --timeout 20s /ls/s/a
+systemctl stop chubbyd
+mv /data/chubby /srv/chubby
+set_to data /srv/chubby
+tell other-data systemctl start chubbyd
+systemctl stop chubbyd
+
+# As `chubbyd join` by root leaves it.
+rm /var/lib/chubby
+mv /srv/chubby /var/lib/chubby
+chown -R root: /var/lib/chubby
+set_to data /var/lib/chubby
+tell made-by-root systemctl start chubbyd
+
+# Where the service sees nothing.
+systemctl stop chubbyd
+mv /var/lib/chubby /home/chubby
+set_to data /home/chubby
+tell hidden systemctl start chubbyd
+journalctl --sync
+tell hidden-and-why bash -c 'logged "sandbox .*ProtectHome=no"'
+journalctl -u chubbyd --no-pager -o cat >/test/log
+"""
+
+NOT_ZERO = {"etc-is-closed", "usr-is-closed", "slip", "hidden"}
+
+
+def boot(at):
+    for name in ("build/daemon/chubbyd", "build/cli/chubby", "deploy/chubbyd.conf",
+                 "deploy/chubbyd.service"):
+        path = os.path.join(TOP, name) if name.startswith("deploy") else \
+            os.path.join(cells.BUILD, name.removeprefix("build/"))
+        shutil.copy(path, at)
+    for name, text in (("script", SCRIPT), ("test.service", UNIT)):
+        with open(f"{at}/{name}", "w", encoding="utf-8") as f:
+            f.write(text)
+    os.mkdir(f"{at}/root")
+    # The root is mounted in a namespace of its own: what removes the directory later meets nothing.
+    return subprocess.run(
+        ["unshare", "--mount", "sh", "-ec", 'mount --bind / "$1/root"; exec systemd-nspawn --quiet '
+         '--directory="$1/root" --volatile=overlay --private-network --machine="chubby-test-$$" '
+         '--register=no --keep-unit --bind="$1:/test" '
+         '--bind-ro="$1/test.service:/etc/systemd/system/test.service" '
+         '--boot systemd.unit=test.service', "boot", at],
+        stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=150, check=False)
+
+
+def service():
+    """the service starts where its disks are away, elsewhere, links or root's; a slip is told"""
+    with tempfile.TemporaryDirectory(prefix="chubby-systemd-") as at:
+        booted = boot(at)
+
+        def read(name):
+            if not os.path.exists(f"{at}/{name}"):
+                return ""
+            with open(f"{at}/{name}", encoding="utf-8", errors="replace") as f:
+                return f.read()
+        told = dict(line.split() for line in read("told").splitlines())
+        wanted = [line.split()[1] for line in SCRIPT.splitlines() if line.startswith("tell ")]
+        wrong = [name for name in wanted if name not in told or
+                 (told[name] == "0") == (name in NOT_ZERO)]
+        assert not wrong, f"{wrong} of {told}\n{booted.stdout[-500:]}{booted.stderr[-500:]}" \
+            f"{read('err')[-2000:]}\n{read('log')[-4000:]}"
+
+
+if __name__ == "__main__":
+    if os.getuid() != 0 or shutil.which("systemd-nspawn") is None:
+        print("skipped: this needs root, and systemd-nspawn (Debian's package systemd-container)")
+        sys.exit(SKIPPED)
+    cells.run(service)

@@ -1,0 +1,560 @@
+"""The recipes, from the command line and from C, and `chubby watch` and `chubby revoke`.
+
+usage: recipes_test.py [--seconds N] [--seed N] [--under COMMAND] [TEST...]
+
+--seconds and --seed are those of the storm; from 60 seconds on it is the long form. --under runs
+the C program under a tool like valgrind.
+"""
+import argparse
+import contextlib
+import json
+import os
+import pty
+import random
+import re
+import select
+import shlex
+import signal
+import subprocess
+import time
+
+from lib import cell as cells
+import job_storm
+
+PROGRAM = os.path.join(cells.BUILD, "test", "cell", "recipes")
+PATIENCE_S = 50  # less than the minute after which a wait looks again without an event
+
+
+class Process:
+    def __init__(self, env, words, stdin=subprocess.PIPE):
+        self.p = subprocess.Popen(words, env=env, stdin=stdin, stdout=subprocess.PIPE,
+                                  stderr=subprocess.PIPE, bufsize=0, start_new_session=True)
+
+    def line(self):
+        assert select.select([self.p.stdout], [], [], PATIENCE_S)[0], f"silent: {self.p.args}"
+        line = self.p.stdout.readline().decode()
+        assert line, f"{self.p.args} has ended: {self.p.stderr.read()}"
+        return line[:-1]
+
+    def until(self, last):
+        """The lines before this one."""
+        return list(iter(self.line, last))
+
+    def tell(self, line=""):
+        self.p.stdin.write(line.encode() + b"\n")
+
+    def signal(self, number):
+        os.killpg(self.p.pid, number)
+
+    def end(self, status=0, seconds=PATIENCE_S):
+        out, err = self.p.communicate(timeout=seconds)
+        assert self.p.returncode == status, f"{self.p.args}: {self.p.returncode}: {out} {err}"
+        return out.decode() + err.decode()
+
+
+class Cell(cells.Cell):
+    """A cell that ends the processes which a test has left."""
+
+    def __init__(self, replicas=1):
+        super().__init__(replicas)
+        self.started = []
+
+    def __exit__(self, *trouble):
+        for p in self.started:
+            if p.p.poll() is None:
+                p.signal(signal.SIGKILL)
+                p.p.wait()
+        super().__exit__(*trouble)
+
+    def begin(self, *arguments, program=(cells.CHUBBY,), **more):
+        self.started.append(Process(self.env, [*program, *arguments], **more))
+        return self.started[-1]
+
+    def case(self, name):
+        return self.begin(name, program=[*shlex.split(OPTIONS.under), PROGRAM])
+
+    def refuses(self, status, words, *arguments):
+        r = self.chubby(*arguments, check=False)
+        assert r.returncode == status and words in r.stderr, r
+
+    def json(self, *arguments):
+        return json.loads(self.chubby("--json", *arguments, check=False).stdout)
+
+    def briefly(self, command, *arguments):
+        """Runs a command with a short --timeout. That also limits the wait for the cell, so the
+        time is raised for as long as a busy machine gives no answer within it."""
+        for ms in 50, 500, 5000, 20000:
+            r = self.chubby(command, "--timeout", f"{ms}ms", *arguments, check=False)
+            if r.returncode != 69:
+                break
+        return r
+
+    def await_lock(self, path, holders, waiters):
+        cells.wait_for(f"{holders} to hold {path}, and {waiters} to wait", lambda: sum(
+            (len(x["holders"]), x["waiter_count"]) == (holders, waiters)
+            for x in self.locks(path)), PATIENCE_S)
+
+    def await_arrivals(self, path, count):
+        cells.wait_for(f"{count} at {path}", lambda: self.chubby(
+            "ls", path, check=False).stdout.count("waiter-") == count, PATIENCE_S, 0.05)
+
+    def fail_over(self):
+        self.kill(self.wait_master())
+        self.wait_master()
+
+
+def is_long():
+    return OPTIONS.seconds >= 60
+
+
+def stays(what):
+    """A command that prints, and ends with the status that it is told."""
+    return ["--", "sh", "-c", f'echo "{what}"; read -r status; exit "$status"']
+
+
+def election():
+    """an election: followers see each leader, over a failover, and never a dead or deposed one"""
+    path = "/ls/local/e"
+    with Cell(3) as c:
+        c.refuses(1, "nobody leads", "leader", path)
+        follower = c.begin("leader", "--follow", path)
+        assert follower.line() == ""
+        a = c.begin("elect", "--lock-delay", "0", "--address", "a\x1b[2J", path, *stays("a"))
+        assert a.line() == "a" and follower.line() == "a?[2J"
+        assert c.json("leader", path)["address"] == "a\x1b[2J"
+        c.refuses(75, "another candidate leads", "elect", "--try", path, "true")
+        r = c.briefly("elect", "-E", "7", path, "true")
+        assert r.returncode == 7 and "time is over" in r.stderr, r
+        b = c.begin("elect", "--address", "b", path, *stays("$CHUBBY_FENCING_TOKEN"))
+        c.await_lock(path, 1, 1)
+        c.fail_over()
+        c.chubby("revoke", "--yes", "--reason", "it is slow", path)
+        assert "revoked it: it is slow" in a.p.stderr.readline().decode()
+        a.p.wait(PATIENCE_S)
+        a.end(76)
+        assert set(follower.until("b")) <= {""}
+        assert c.json("leader", path) == {"path": path, "address": "b", "token": int(b.line())}
+        b.tell("5")
+        b.end(5)
+        assert follower.line() == ""
+        # The address is gone with the session, while the lock-delay still keeps others out.
+        dying = c.begin("elect", "--lease", "3", "--lock-delay", "60", "--address", "c", path)
+        assert follower.line() == "c"
+        dying.signal(signal.SIGKILL)
+        assert follower.line() == ""
+        assert c.json("leader", path) == {"path": path, "address": None, "token": None}
+
+
+def semaphore():
+    """a semaphore: N are inside, others follow in order, and nobody brings another N"""
+    path = "/ls/local/s"
+    with Cell(3) as c:
+        def user(*more):
+            return c.begin("lock", "--slots", "2", *more, path,
+                           *stays("$CHUBBY_SLOT $CHUBBY_LOCK_PATH $CHUBBY_FENCING_TOKEN"))
+        first = user()
+        slot, lock, token = first.line().split()
+        assert (slot, lock) == ("1", path + "/slot-1")
+        second = user()
+        assert second.line().startswith("2 ")
+        c.refuses(75, "all slots are taken", "lock", "--slots", "2", "--try", path, "true")
+        c.refuses(64, "is 2, not 3", "lock", "--slots", "3", path, "true")
+        c.refuses(1, "slots", "rm", "-r", path)
+        c.refuses(64, "is 2, not 3", "lock", "--slots", "3", path, "true")
+        third = user()
+        c.await_lock(path + "/slot-2", 1, 1)
+        c.fail_over()
+        # This one dies while it waits, and must not leave its lock-delay on the slot.
+        dying = user("--lease", "3", "--lock-delay", "60")
+        c.await_lock(path, 1, 1)
+        first.tell("0")
+        first.end()
+        slot, _, later = third.line().split()
+        assert slot == "1" and int(later) > int(token)
+        c.await_lock(path + "/slot-2", 1, 1)
+        dying.signal(signal.SIGKILL)
+        second.tell("0")
+        second.end()
+        last = user()
+        assert last.line().startswith("2 ")
+        waiting = user()
+        c.await_lock(path + "/slot-2", 1, 1)
+        waiting.p.terminate()
+        waiting.end(-signal.SIGTERM)
+        for p in third, last:
+            p.tell("0")
+            p.end()
+
+
+def queue():
+    """a queue: a job stays until a command succeeds, and comes back from a worker that dies"""
+    path = "/ls/local/q"
+    with Cell(3) as c:
+        def worker(*more):
+            return c.begin("queue", "take", *more, path, "--", "sh", "-c",
+                           'echo "$(cat) $CHUBBY_FENCING_TOKEN"; exec sleep 600')
+        c.refuses(2, "not found", "queue", "list", path)
+        c.refuses(75, "no job is free", "queue", "take", "--try", path)
+        idle = c.begin("queue", "take", path, "--", "sh", "-c", 'cat; echo " $CHUBBY_JOB"')
+        c.await_lock(path, 1, 0)
+        c.fail_over()
+        number = c.json("queue", "put", path, "-5")["job"]
+        assert idle.end() == f"-5 {number}\n"
+        c.chubby("queue", "put", path, "-", stdin="a\0b")
+        c.chubby("queue", "put", path, "second")
+        c.refuses(3, "", "queue", "take", path, "--", "sh", "-c", "exit 3")
+        c.refuses(127, "no-such-program", "queue", "take", path, "--", "no-such-program")
+        assert c.json("queue", "take", path)["contents"] == "a\0b"
+        dying = worker("--lease", "3", "--lock-delay", "500ms")
+        job, token = dying.line().split()
+        [listed] = c.json("queue", "list", path)["jobs"]
+        assert job == "second" and listed["taken"] and listed["size_bytes"] == 6, listed
+        assert re.fullmatch(rf"taken +\S+ +6 {listed['path']}\n",
+                            c.chubby("queue", "list", path).stdout)
+        heir = worker("--lock-delay", "0")
+        c.await_lock(path, 1, 0)
+        dying.signal(signal.SIGKILL)
+        job, later = heir.line().split()
+        assert job == "second" and int(later) > int(token)
+        last = c.begin("queue", "take", path)
+        c.await_lock(path, 1, 0)
+        c.chubby("revoke", "--yes", listed["path"])
+        heir.end(76)
+        assert last.end() == "second"
+        assert c.json("queue", "list", path)["jobs"] == []
+
+
+def stopped_worker():
+    """a job goes back if its worker was told to stop, even if the command then ends with 0"""
+    path = "/ls/local/q"
+    with Cell() as c:
+        def worker():
+            p = c.begin("queue", "take", path, "--", "sh", "-c",
+                        'trap "echo told" TERM; trap "exit 0" USR1; echo in; '
+                        'for i in $(seq 1000); do sleep 0.05; done; exit 1')
+            assert p.line() == "in"
+            return p
+        c.chubby("queue", "put", path, "job")
+        p = worker()
+        p.p.terminate()
+        assert p.line() == "told"
+        p.p.send_signal(signal.SIGUSR1)
+        assert "goes back" in p.end(-signal.SIGTERM)
+        assert [job["taken"] for job in c.json("queue", "list", path)["jobs"]] == [False]
+        # SIGUSR1 alone does not ask a program to end.
+        p = worker()
+        p.p.send_signal(signal.SIGUSR1)
+        p.end()
+        assert c.json("queue", "list", path)["jobs"] == []
+
+
+def nesting():
+    """a recipe below a command that holds what it needs says so, and does not wait in silence"""
+    with Cell() as c:
+        one = ["lock", "--slots", "1", "/ls/local/one", "--"]
+        two = ["lock", "--slots", "2", "/ls/local/two", "--"]
+        elect = ["elect", "/ls/local/e", "--"]
+        take = ["queue", "take", "/ls/local/q", "--"]
+        c.chubby("mkdir", "/ls/local/q")
+        for outer, inner in [(one, one), ([*two, cells.CHUBBY, *two], two), (elect, elect),
+                             (["lock", "/ls/local/one", "--"], one),
+                             (["lock", "/ls/local/q", "--"], take)]:
+            c.refuses(64, "neither would ever go on", *outer, cells.CHUBBY, *inner, "true")
+        assert c.chubby(*two, cells.CHUBBY, *two, "true").stderr == ""
+        p = c.begin(*one, cells.CHUBBY, "lock", "--timeout", "10m", *one[1:], "true")
+        assert b"only when that one has ended" in p.p.stderr.readline()
+        p.p.terminate()
+        p.end(-signal.SIGTERM)
+
+
+def revoked_number():
+    """a semaphore gets no other N while a user is inside, even if its file `slots` is removed"""
+    path = "/ls/local/s"
+    with Cell() as c:
+        def user():
+            return c.begin("lock", "--slots", "1", "--lock-delay", "0", path, *stays("in"))
+        inside = user()
+        inside.line()
+        waiting = user()
+        c.await_lock(path + "/slot-1", 1, 1)
+        c.chubby("revoke", "--yes", path + "/slots")
+        c.refuses(1, "slot-1 stays", "rm", "-r", path)
+        c.refuses(1, "slot-1 is in use", "lock", "--slots", "2", "--try", path, "true")
+        inside.tell("0")
+        inside.end()
+        assert "was removed" in waiting.end(76)
+        c.chubby("lock", "--slots", "2", path, "true")
+
+
+def barrier():
+    """a barrier: the dead and those who left do not count, the stopped miss nothing"""
+    path = "/ls/local/b"
+    with Cell(3) as c:
+        stopped = c.begin("barrier", "--lease", "60", path, "3")
+        dying = c.begin("barrier", "--lease", "3", path, "3")
+        c.await_arrivals(path, 2)
+        c.refuses(64, "for 3 participants, not 4", "barrier", path, "4")
+        dying.signal(signal.SIGKILL)
+        c.await_arrivals(path, 1)
+        assert json.loads(c.briefly("barrier", "--json", path, "3").stdout)["opened"] is False
+        interrupted = c.begin("barrier", path, "3")
+        c.await_arrivals(path, 2)
+        interrupted.p.terminate()
+        interrupted.end(-signal.SIGTERM)
+        c.refuses(75, "fewer than 3", "barrier", "--timeout", "0", path, "3")
+        second = c.begin("barrier", path, "3")
+        c.await_arrivals(path, 2)
+        c.fail_over()
+        assert second.p.poll() is None and stopped.p.poll() is None
+        stopped.signal(signal.SIGSTOP)
+        assert c.json("barrier", path, "3") == {"path": path, "count": 3, "opened": True}
+        second.end()
+        for count in 3, 2:
+            for p in [c.begin("barrier", path, str(count)) for _ in range(2 * count)]:
+                p.end()
+        stopped.signal(signal.SIGCONT)
+        stopped.end()
+
+
+def reloading():
+    """configuration: C and a command get the newest contents, over deletion and a failover"""
+    path = "/ls/local/data"
+    with Cell(3) as c:
+        c.chubby("put", path, "one")
+        program = c.case("data")
+        command = c.begin("watch", "--now", path, "--", "sh", "-c",
+                          'echo "$CHUBBY_EVENT $(cat)"; exit 1')
+        assert (program.line(), command.line()) == ("one", "present one")
+        c.chubby("rm", path)
+        assert (program.line(), command.line()) == ("none", "deleted ")
+        c.fail_over()
+        c.chubby("put", path, "two")
+        assert program.line() == "two"
+        # A master that was started again may not know the changes, and then the state is told.
+        line = command.line()
+        assert line in ("created two", "present two"), line
+        c.chubby("put", path, "last")
+        assert program.end() == "last\n"
+        assert command.line() == "written last"
+        command.p.terminate()
+        assert "status 1; the next change runs it again" in command.end(-signal.SIGTERM)
+
+
+def watching():
+    """chubby watch shows or counts each change, ends on the last one, and passes signals on"""
+    with Cell() as c:
+        c.chubby("multi", "mkdir", "/ls/local/w", "create", "/ls/local/w/n", "0",
+                 "mkdir", "/ls/local/w/d", "create", "/ls/local/w/d/deep", "x")
+        w = c.begin("watch", "--now", "--json", "/ls/local/w")
+        assert [json.loads(w.line())["path"][9:] for _ in range(3)] == ["/w", "/w/d", "/w/n"]
+        writer = c.begin("-ec", 'for i in $(seq 100); do "$0" multi write /ls/local/w/n "$i" '
+                         'create /ls/local/w/t x delete /ls/local/w/t; done; '
+                         '"$0" mkdir /ls/local/w/end', cells.CHUBBY, program=["sh"])
+        lines = list(iter(lambda: (x := json.loads(w.line()))["path"][-3:] != "end" and x, False))
+        writer.end()
+        for name, changes in ("n", 100), ("t", 200):
+            own = [x for x in lines if x["path"] == "/ls/local/w/" + name]
+            assert sum(1 + x["missed"] for x in own) == changes, own
+            assert own[-1].get("contents") == "100" or own[-1]["event"] == "deleted", own[-1]
+        trapping = c.begin("watch", "--now", "/ls/local/w/n", "--", "sh", "-c",
+                           'trap "echo told; exit" TERM; cat; echo; while :; do sleep 0.05; done')
+        assert trapping.line() == "100"
+        trapping.p.terminate()
+        assert trapping.end(-signal.SIGTERM) == "told\n"
+        c.refuses(127, "no-such-program", "watch", "--now", "/ls/local/w/n", "--",
+                  "no-such-program")
+
+
+def revoking():
+    """chubby revoke asks, and takes the lock only from the holder that it has shown"""
+    path = "/ls/local/r"
+    with Cell() as c, contextlib.ExitStack() as terminals:
+        def asked():
+            keyboard, terminal = pty.openpty()
+            for fd in keyboard, terminal:
+                terminals.callback(os.close, fd)
+            p = c.begin("revoke", path, stdin=terminal)
+            assert b"is held by pid" in p.p.stderr.readline()
+            return p, keyboard
+        first = c.begin("lock", path, *stays("in"))
+        first.line()
+        second = c.begin("lock", path, "--", "sh", "-c", "echo in; exec sleep 600")
+        p, keyboard = asked()
+        os.write(keyboard, b"n\n")
+        assert "nothing was changed" in p.end(1)
+        p, keyboard = asked()
+        first.tell("0")
+        second.line()
+        os.write(keyboard, b"y\n")
+        assert "meanwhile" in p.end(1)
+        p, keyboard = asked()
+        os.write(keyboard, b"y\n")
+        p.end()
+        assert "revoked it" in second.end(76)
+        c.refuses(1, "", "revoke", "--yes", "--json", path)
+
+
+def patience():
+    """waiters still hear after minutes of silence, and after minutes without a cell"""
+    with Cell() as idle, Cell() as away:
+        listeners = {}
+        for c in idle, away:
+            listeners[c] = (c.begin("leader", "--follow", "/ls/local/e"), c.case("data"),
+                            c.begin("watch", "--now", "/ls/local/data"))
+            c.chubby("put", "/ls/local/data", "one")
+            assert listeners[c][0].line() == "" and listeners[c][1].until("one") in ([], ["none"])
+            assert listeners[c][2].line().endswith(" one")
+        worker = idle.begin("queue", "take", "/ls/local/q")
+        participant = idle.begin("barrier", "/ls/local/b", "2")
+        away.pause(1)
+        # This is longer than a held call, the life of an idle session, and the grace period.
+        until = time.monotonic() + 130
+        cells.wait_for("the silence to end", lambda: time.monotonic() > until, 140, 1)
+        away.resume(1)
+        for c, (follower, program, watch) in listeners.items():
+            c.wait_master()
+            if c is away:
+                assert program.line() == "trouble"
+            c.begin("elect", "--address", "late", "/ls/local/e")
+            c.chubby("put", "/ls/local/data", "last")
+            assert follower.line() == "late" and watch.line().endswith(" last")
+            assert program.end() in ("last\n", "one\nlast\n")
+        idle.chubby("queue", "put", "/ls/local/q", "late")
+        idle.chubby("barrier", "/ls/local/b", "2")
+        assert (worker.end(), participant.end()) == ("late", "")
+
+
+def words():
+    """wrong words are refused with advice; completion; numbered nodes of chubby multi"""
+    with Cell() as c:
+        c.chubby("put", "/ls/local/file", "x")
+        for said, *arguments in [
+                ("1 to 256", "lock", "--slots", "0", "/ls/local/x", "true"),
+                ("combined", "lock", "--slots", "2", "--shared", "/ls/local/x", "true"),
+                ("1 to 1024", "elect", "--address", "", "/ls/local/x", "true"),
+                ("1 to 1000", "barrier", "/ls/local/x", "many"),
+                ("put, take or list", "queue", "pop", "/ls/local/x"),
+                ("usage", "queue", "put", "/ls/local/x"),
+                ("usage", "queue", "put", "--try", "/ls/local/x", "job"),
+                ("usage", "queue", "take", "/ls/local/x", "true"),
+                ("no command", "queue", "take", "/ls/local/x", "--"),
+                ("no command", "watch", "/ls/local/x", "/ls/local/y", "--"),
+                ("255 bytes", "revoke", "--yes", "--reason", "x" * 256, "/ls/local/x"),
+                ("path", "barrier", "nowhere", "2")]:
+            c.refuses(64, said, *arguments)
+        for path, status, said in ("file", 1, "take another path"), ("no/x", 2, "mkdir -p"):
+            path = "/ls/local/" + path
+            c.refuses(status, said, "elect", path, "true")
+            c.refuses(status, said, "lock", "--slots", "2", path, "true")
+            c.refuses(status, said, "queue", "put", path, "job")
+            c.refuses(status, said, "barrier", path, "1")
+        c.chubby("lock", "--slots", "2", "/ls/local/s", "true")
+        c.chubby("barrier", "/ls/local/b", "1")
+        for status, said, *arguments in [
+                (64, "the cell's root", "queue", "put", "/ls/local", "job"),
+                (64, "the cell's root", "barrier", "/ls/local", "1"),
+                (64, "of a semaphore", "queue", "put", "/ls/local/s", "job"),
+                (64, "of a barrier", "queue", "put", "/ls/local/b", "job"),
+                (2, "/ls/local/none: not found", "revoke", "--yes", "/ls/local/none"),
+                (64, "begin after the slash", "multi", "create-numbered", "/ls/local/s/", "x"),
+                (1, "this is a file", "leader", "/ls/local/file")]:
+            c.refuses(status, said, *arguments)
+        for path in "/ls/local/s", "/ls/local/b":  # only the first was ever locked
+            c.refuses(1, f"`chubby locks {path}`", "who", path)
+            c.refuses(1, f"`chubby locks {path}`", "revoke", "--yes", path)
+        assert c.chubby("who", "/ls/local/s/slot-1", check=False).stderr == ""
+        for command, option, said in [("queue", "try", "no job"), ("lock", "try", "lock is busy"),
+                                      ("watch", "json", "each line"),
+                                      ("leader", "json", "each line")]:
+            [line] = re.findall(rf"(?m)^  --{option} .*", c.chubby("help", command).stdout)
+            assert said in line, line
+        for offered, *line in [("take\t", "queue", "t"),
+                               ("/ls/local/file\t", "queue", "take", "/ls/local/f"),
+                               (".command 5\n", "queue", "take", "/ls/local/x", "--", ""),
+                               (".command 4\n", "watch", "/ls/local/x", "--", "")]:
+            assert c.chubby(".complete", *line).stdout.startswith(offered), line
+        assert (c.json("put", "/ls/local/new", "x")["contents_generation"]
+                == c.json("stat", "/ls/local/new")["contents_generation"]
+                == c.json("stat", "/ls/local/new")["instance"])  # it was never empty
+        made = c.chubby("multi", "create-numbered", "/ls/local/n-", "a").stdout.strip()
+        [later] = c.json("multi", "create-numbered", "/ls/local/n-", "b")["numbered"]
+        assert re.fullmatch(r"/ls/local/n-\d{20}", made) and later > made
+        assert c.chubby("cat", later).stdout == "b"
+
+
+def counted_arrival():
+    """from C: a participant that the barrier has counted goes on, also if refused or cancelled"""
+    with Cell() as c:
+        for name in "counted", "cancelled-arrival":
+            c.case(name).end()
+
+
+def threads():
+    """from C: slots and barriers under contention, lost locks, bad arguments"""
+    with Cell() as c:
+        for name in "slots", "phases", "held-jobs", "refusals":
+            c.case(name).end(seconds=300)
+        for name in "revoked-job", "deposed":
+            p = c.case(name)
+            c.chubby("revoke", "--yes", p.line())
+            p.tell()
+            p.end()
+        p = c.case("all-slots")
+        p.line()
+        c.await_lock("/ls/local/wide/slot-256", 1, 1)
+        p.tell()
+        p.end()
+
+
+def cancelling():
+    """from C: another thread ends each kind of wait, and nothing of it stays in the cell"""
+    with Cell() as c:
+        p = c.case("cancel")
+        p.line()
+        c.await_lock("/ls/local/c-election", 1, 1)
+        c.await_lock("/ls/local/c-slots/slot-1", 1, 1)
+        c.await_lock("/ls/local/c-queue", 1, 0)
+        c.await_arrivals("/ls/local/c-barrier", 1)
+        p.tell()
+        assert p.line() == "cancelled"
+        cells.wait_for("only the leader and the first user to be left", lambda: sorted(
+            (x["path"][10:], len(x["holders"]), x["waiter_count"]) for x in c.locks()) == [
+                ("c-election", 1, 0), ("c-slots/slot-1", 1, 0), ("c-slots/slots", 1, 0)])
+        c.await_arrivals("/ls/local/c-barrier", 0)
+        p.tell()
+        p.end()
+
+
+def many_jobs():
+    """20 workers do 400 jobs (long: 5,000), each once, and a take lists one or two batches"""
+    with Cell() as c:
+        counted = json.loads(c.case("most-jobs" if is_long() else "many-jobs").end(seconds=600))
+        print("    ", counted)
+        assert counted["listed"] < 150 * counted["jobs"], counted
+        assert counted["acquires"] < 2.5 * counted["jobs"], counted
+        assert c.json("queue", "list", "/ls/local/many")["jobs"] == []
+        c.refuses(75, "no job", "queue", "take", "--try", "/ls/local/many")
+        assert c.chubby("ls", "/ls/local/many").stdout.count("batch-") == 1
+
+
+def storm():
+    """while masters and workers die, no job is lost or done twice, and at most 5 are inside"""
+    print(f"     seed {OPTIONS.seed}", flush=True)
+    with Cell(3) as c:
+        counts = job_storm.Storm(c, OPTIONS.seed).run(OPTIONS.seconds)
+    print("    ", counts)
+    if is_long():
+        assert counts["most inside"] == job_storm.SLOTS, counts
+        assert counts["masters killed"] >= 5 and counts["of them inside"] >= 5, counts
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--seconds", type=int, default=5)
+    parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
+    parser.add_argument("--under", default="")
+    parser.add_argument("tests", nargs="*")
+    OPTIONS = parser.parse_args()
+    cells.run(election, semaphore, queue, stopped_worker, nesting, revoked_number, barrier,
+              reloading, watching, revoking, words, counted_arrival, threads, cancelling,
+              many_jobs, storm, *([patience] if is_long() else []), only=OPTIONS.tests)
