@@ -5,9 +5,9 @@
  * code is 1 when an invariant was violated, 2 for wrong arguments. With --mutant, a violation is
  * what is wanted: the exit code is 0 as soon as one is found.
  */
-#include "members.h"
-#include "restored.h"
-#include "scenario.h"
+#include "members/members.h"
+#include "scenario/scenario.h"
+#include "world/restored.h"
 
 #include <getopt.h>
 #include <inttypes.h>

@@ -1,24 +1,29 @@
 # One binary, which the tests run on fixed seeds. `sim --seed N --trace` prints what happens in a seed.
 # The program below uses its objects, so that they are compiled once; only main.c differs.
 sim_main = files('main.c')
-sim_sources = files('app.c', 'app_calls.c', 'app_check.c', 'app_history.c', 'app_judge.c',
-  'app_life.c', 'app_multi.c', 'app_multi_done.c', 'app_order.c', 'cache_check.c', 'cache_waits.c',
-  'cacher.c', 'checker.c', 'checker_memory.c',
-  'checker_circles.c', 'checker_clock.c', 'checker_model.c', 'checker_multi.c', 'checker_past.c',
-  'client.c', 'client_calls.c', 'clock.c', 'disk.c',
-  'disk_damage.c', 'distance.c', 'faults.c', 'host.c', 'host_life.c', 'host_serve.c', 'member_calls.c',
-  'members.c', 'mutant.c', 'net.c', 'operator.c', 'pipe.c', 'profile.c', 'queue.c', 'replace.c',
-  'restored.c', 'scenario.c', 'scenario_app.c', 'scenario_host.c', 'scenario_members.c',
-  'scenario_cache.c', 'scenario_watch.c',
-  'scenario_words.c', 'server.c', 'snapshot.c', 'unreached.c', 'visitors.c',
-  'watcher.c', 'watcher_check.c', 'watcher_numbers.c', 'work.c',
-  'world.c', 'wrong_state.c')
+sim_sources = []
+foreach folder, names : {
+  'world': ['clock', 'disk', 'disk_damage', 'distance', 'faults', 'host', 'host_life', 'host_serve',
+    'mutant', 'net', 'pipe', 'profile', 'queue', 'restored', 'server', 'snapshot', 'unreached',
+    'work', 'world', 'wrong_state'],
+  'members': ['member_calls', 'members', 'operator', 'replace'],
+  'apps': ['app', 'app_calls', 'app_life', 'app_multi', 'app_multi_done', 'cacher', 'client',
+    'client_calls', 'visitors', 'watcher'],
+  'checks': ['app_check', 'app_history', 'app_judge', 'app_order', 'cache_check', 'cache_waits',
+    'checker', 'checker_circles', 'checker_clock', 'checker_memory', 'checker_model',
+    'checker_multi', 'checker_past', 'watcher_check', 'watcher_numbers'],
+  'scenario': ['scenario', 'scenario_app', 'scenario_cache', 'scenario_host', 'scenario_members',
+    'scenario_watch', 'scenario_words'],
+}
+  foreach name : names
+    sim_sources += files(folder / name + '.c')
+  endforeach
+endforeach
 # The applications' own part of the cache has planted bugs, like the code of the libraries.
-sim_driver = files('cache_copies.c')
+sim_driver = files('apps/cache_copies.c')
 sim_deps = [base_dep, engine_dep, session_dep, lin_dep]
 sim_exe = executable('sim', sim_main, sim_sources, sim_driver,
-  include_directories: [lib_inc, daemon_inc], implicit_include_directories: false,
-  dependencies: sim_deps)
+  include_directories: [lib_inc, daemon_inc], dependencies: sim_deps)
 
 # The same program with planted bugs (mutants.txt): copies of the sources replace those of the
 # libraries. Never installed.

@@ -5,6 +5,13 @@
  * same run, byte for byte, on every machine and in every build: all decisions use integers from
  * seeded generators, never addresses, hash order, floating point or the real clock.
  *
+ * Folders
+ *   world/     hosts, their disks and clocks, the network, and the faults
+ *   members/   the operator who changes the members
+ *   apps/      the clients, and what they ask
+ *   checks/    what must hold of the replicas, and of what clients are told
+ *   scenario/  the interpreter of the scripts in scenarios/
+ *
  * Vocabulary
  *   world      everything of one run: the queue of events, the generators, hosts, clients, checker
  *   host       one replica: its process (paxos, cell, pending calls), its clock and its disk
@@ -29,13 +36,13 @@
 #include "base/check.h"
 #include "base/rng.h"
 #include "cell/cell.h"
-#include "checker.h"
+#include "checks/checker.h"
 #include "codec/codec.h"
-#include "disk.h"
-#include "distance.h"
 #include "engine/engine.h"
 #include "paxos/paxos.h"
-#include "work.h"
+#include "world/disk.h"
+#include "world/distance.h"
+#include "world/work.h"
 
 #define SIM_CLIENTS_MAX 64
 #define SIM_LOCKS 4    /* "/l0".. are locked */

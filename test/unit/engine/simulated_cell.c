@@ -4,7 +4,7 @@
  */
 #include "simulated_cell.h"
 
-#include "wrong_state.h"
+#include "world/wrong_state.h"
 
 #define CALL_OF_TEST (UINT64_C(1) << 62) /* the simulator takes these for calls of its tools */
 #define FOR_EVER_NS (INT64_C(1000000) * NS_PER_S)

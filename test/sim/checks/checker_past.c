@@ -1,0 +1,116 @@
+/*
+ * The rule for the history of locks: it has each hold that an entry ends, once, with its true end,
+ * and no other hold. No hold begins on a node that the same entry deletes.
+ */
+#include "checks/checker_model.h"
+
+#define LOOKED_AT 64
+
+/* Returns why the session has ended, in this entry or in an earlier one; 0: it lives. */
+static enum session_end_reason end_reason(const struct cell *c, const struct outcome *o,
+					  struct session_id id)
+{
+	for (uint32_t i = 0; i < o->effect_count; i++) {
+		if (o->effects[i].kind == EFFECT_SESSION_ENDED && o->effects[i].session.n == id.n)
+			return o->effects[i].reason;
+	}
+	return cell_session(c, id)->end_reason;
+}
+
+static enum hold_end true_end(const struct entry *e, const struct effect *f,
+			      enum session_end_reason reason)
+{
+	if (f->error == ERROR_HANDLE_STALE)
+		return HOLD_NODE_DELETED;
+	if (e->kind == ENTRY_REVOKE)
+		return HOLD_REVOKED;
+	if (e->kind == ENTRY_SESSION_END)
+		reason = e->session_end.reason;
+	else if (e->kind != ENTRY_CONTINUE)
+		return HOLD_RELEASED;
+	if (reason == SESSION_END_CLOSED)
+		return HOLD_SESSION_CLOSED;
+	return reason == SESSION_END_REVOKED ? HOLD_SESSION_ENDED : HOLD_SESSION_EXPIRED;
+}
+
+static struct bytes path_of(const struct cell *c, const struct outcome *o, uint64_t instance)
+{
+	for (uint32_t i = 0; i < o->effect_count; i++) {
+		if (o->effects[i].kind == EFFECT_NODE_DELETED && o->effects[i].instance == instance)
+			return o->effects[i].path;
+	}
+	return cell_node(c, instance)->path;
+}
+
+static bool tells(const struct past_hold *h, const struct effect *f, enum hold_end end)
+{
+	return h->session.n == f->session.n && h->handle.n == f->handle.n &&
+	       h->token.n == f->token.n && h->mode == f->mode && h->end == end;
+}
+
+static void holds_check(struct world *w, const struct model *m, const struct cell *c,
+			const struct entry *e, const struct outcome *o, struct bytes path)
+{
+	const struct history_query q = {.path = path,
+					.before = UINT64_MAX,
+					.ended_before = {UINT64_MAX},
+					.since_unix_ms = INT64_MIN,
+					.until_unix_ms = INT64_MAX};
+	struct past_hold holds[LOOKED_AT];
+	uint32_t ended = 0, noted = 0, found;
+
+	for (uint32_t i = 0; i < o->effect_count; i++)
+		ended += o->effects[i].kind == EFFECT_HOLD_ENDED &&
+			 bytes_equal(path_of(c, o, o->effects[i].instance), path);
+	CHECK(ended < LOOKED_AT);
+	found = cell_history_find(c, &q, ended + 1, holds);
+	while (noted < found && holds[noted].ended.n > m->revision)
+		noted++;
+	if (noted != ended)
+		sim_fail(w, "%u holds of %.*s end, and the history has %u", ended, (int)path.size,
+			 (const char *)path.data, noted);
+	for (uint32_t i = 0; noted == ended && i < o->effect_count; i++) {
+		const struct effect *f = &o->effects[i];
+		uint32_t k = 0;
+
+		if (f->kind != EFFECT_HOLD_ENDED || !bytes_equal(path_of(c, o, f->instance), path))
+			continue;
+		while (k < noted &&
+		       !tells(&holds[k], f, true_end(e, f, end_reason(c, o, f->session))))
+			k++;
+		if (k == noted)
+			sim_fail(w, "the history does not tell how the hold of session %llu ended",
+				 (unsigned long long)f->session.n);
+	}
+}
+
+static void grants_check(struct world *w, const struct cell *c, const struct outcome *o)
+{
+	for (uint32_t i = 0; i < o->effect_count; i++) {
+		const struct effect *f = &o->effects[i];
+
+		if (f->kind == EFFECT_GRANTED && cell_node(c, f->instance) == NULL)
+			sim_fail(w,
+				 "session %llu only waited, and is granted a lock that is deleted",
+				 (unsigned long long)f->session.n);
+	}
+}
+
+void model_past_check(struct world *w, struct model *m, const struct cell *c, const struct entry *e,
+		      const struct outcome *o)
+{
+	/* A multi that is undone must leave nothing in the history. */
+	bool concerns = e->kind == ENTRY_MULTI;
+
+	for (uint32_t i = 0; i < o->effect_count; i++)
+		concerns = concerns || o->effects[i].kind == EFFECT_HOLD_ENDED;
+	for (uint8_t i = 0;
+	     concerns && cell_meta(c)->format >= CELL_FORMAT_HISTORY && i < SIM_LOCKS; i++) {
+		const uint8_t path[] = {'/', 'l', (uint8_t)('0' + i)};
+
+		holds_check(w, m, c, e, o, (struct bytes){path, sizeof(path)});
+	}
+	if (cell_meta(c)->format >= CELL_FORMAT_NO_LAST_GRANT)
+		grants_check(w, c, o);
+	m->revision = cell_meta(c)->revision.n;
+}

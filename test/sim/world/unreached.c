@@ -1,0 +1,64 @@
+/*
+ * A replica that no client reaches, though the other replicas do. What is sent arrives when the
+ * connection works again, as with TCP. If that replica leads, another one must take over: the
+ * clients lose nothing but some seconds.
+ */
+#include "world/unreached.h"
+
+#define LASTS_MIN_NS (1 * NS_PER_S)
+#define LASTS_MAX_NS (25 * NS_PER_S)
+/* A master stays for ten seconds at least. Then clients notice that it is silent, another replica
+ * tells it so, and it asks its clients for a second; a moment later if it has asked them just
+ * before. */
+#define STAYS_NS (10 * NS_PER_S)
+#define NOTICED_NS (8 * NS_PER_S)
+
+int64_t sim_reached_at(const struct world *w, uint32_t host, int64_t at_ns)
+{
+	int64_t until_ns = w->hosts[host].unreached_until_ns;
+
+	return at_ns < until_ns ? until_ns : at_ns;
+}
+
+void sim_unreached(struct world *w, struct host *h)
+{
+	for (uint32_t i = 0; i < w->host_count; i++) {
+		if (w->now_ns < w->hosts[i].unreached_until_ns)
+			return; /* one at a time: clients reach the others */
+	}
+	if (h == NULL)
+		return;
+	h->unreached_until_ns = w->now_ns + rng_between(&w->fault_rng, LASTS_MIN_NS, LASTS_MAX_NS);
+	sim_trace(w, "r%u: no client reaches it", h->id.n);
+}
+
+/* Returns whether clients search for a master. Clients that gave up meanwhile, and begin with a new
+ * session, have lost no master: they do not count. */
+static bool clients_search(const struct world *w)
+{
+	for (uint32_t i = 0; i < w->host_count; i++) {
+		const struct host *h = &w->hosts[i];
+
+		if (h->state == HOST_UP && engine_master(h->engine) != NULL &&
+		    master_clients_search_it(engine_master(h->engine), sim_host_now(h)))
+			return true;
+	}
+	return false;
+}
+
+void sim_unreached_check(struct world *w)
+{
+	for (uint32_t i = 0; i < w->host_count; i++) {
+		struct host *h = &w->hosts[i];
+
+		if (!sim_host_serves(h))
+			h->serves_since_ns = 0;
+		else if (h->serves_since_ns == 0)
+			h->serves_since_ns = w->now_ns;
+		if (h->serves_since_ns == 0 || w->now_ns - h->serves_since_ns < STAYS_NS ||
+		    w->now_ns >= h->unreached_until_ns || !clients_search(w))
+			h->searched_ns = w->now_ns;
+		if (w->now_ns - h->searched_ns > sim_stretched(w, NOTICED_NS))
+			sim_fail(w, "r%u leads on, though no client reaches it", h->id.n);
+	}
+}
