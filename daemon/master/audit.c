@@ -252,11 +252,14 @@ void audit_multi(struct master *m, const struct subject *s, const struct entry *
 void audit_granted(struct master *m, const struct effect *e)
 {
 	struct master_audit_record *d = m->config.audit ? audit_record_add(m) : NULL;
+	const struct session *waiter;
 
 	if (d == NULL)
 		return;
+	waiter = cell_session(m->cell, e->session);
+	CHECK(waiter != NULL);
 	d->action = "Acquire";
-	d->principal = output_copy(m, cell_session(m->cell, e->session)->principal);
+	d->principal = output_copy(m, waiter->principal);
 	d->session = e->session;
 	d->path = recorded_path(m, cell_node(m->cell, e->instance)->path);
 	d->detail = bytes_of_text(e->mode == LOCK_SHARED ? "shared, after a wait"
