@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "base/complain.h"
 #include "base/version.h"
 #include "commands/commands.h"
@@ -22,13 +23,14 @@ static const char usage_text[] =
 	"                                            a new cell with the contents of a backup\n"
 	"       chubbyd version\n"
 	"\n"
-	"chubbyd COMMAND --help tells more.\n";
+	"chubbyd COMMAND --help says more.\n";
 
 int main(int argc, char **argv)
 {
 	const char *command = argc > 1 ? argv[1] : "--help";
 	char dev[] = "chubbyd dev";
 
+	mem_avoid_pauses();
 	if (strcmp(command, "run") == 0)
 		return command_run(argc - 1, argv + 1);
 	if (strcmp(command, "init") == 0)

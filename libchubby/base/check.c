@@ -1,5 +1,6 @@
 #include "check.h"
 
+#include <malloc.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
@@ -91,4 +92,11 @@ char *mem_format(const char *format, ...)
 	text = mem_vformat(format, arguments);
 	va_end(arguments);
 	return text;
+}
+
+void mem_avoid_pauses(void)
+{
+#ifdef M_MXFAST
+	mallopt(M_MXFAST, 0);
+#endif
 }

@@ -37,4 +37,10 @@ __attribute__((format(printf, 1, 2), malloc, returns_nonnull)) char *mem_format(
 __attribute__((format(printf, 1, 0), malloc, returns_nonnull)) char *mem_vformat(const char *format,
 										 va_list arguments);
 
+/*
+ * For a program that must answer in time. glibc puts small freed blocks aside, and merges all of
+ * them in one later call: that takes 25 ms after a large batch. This makes it merge each at once.
+ */
+void mem_avoid_pauses(void);
+
 #endif

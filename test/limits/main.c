@@ -6,6 +6,7 @@
  */
 #include "rows.h"
 
+#include "base/check.h"
 #include "wire/codec.h"
 
 #include <inttypes.h>
@@ -74,6 +75,7 @@ int main(int argc, char **argv)
 	const uint32_t divisor = argc == 3 ? (uint32_t)strtoul(argv[2], NULL, 10) : 0;
 	const struct limit_row *row;
 
+	mem_avoid_pauses(); /* as chubbyd does */
 	if (argc == 2 && strcmp(argv[1], "--list") == 0)
 		return list();
 	for (size_t n = 0; divisor > 0 && (row = row_at(n)) != NULL; n++) {
