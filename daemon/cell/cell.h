@@ -73,7 +73,8 @@
 #define CELL_FORMAT_EPOCH_BEGAN 6
 #define CELL_FORMAT_ORDER 6 /* an entry names the entry of its session that it must follow */
 #define CELL_FORMAT_LINEAGE 6
-#define CELL_FORMAT_CLOCK 6 /* an epoch raises the revision by the clock */
+#define CELL_FORMAT_OUTER_LIMIT 6 /* the search for a circle counts outer sessions */
+#define CELL_FORMAT_CLOCK 6       /* an epoch raises the revision by the clock */
 #define CELL_LINEAGE_MAX_BYTES ((size_t)8 << 10)
 #define CELL_CACHE_LEASE_MAX_NS (60 * NS_PER_S)
 #define CELL_CACHED_NAMES_BYTES 128
@@ -704,7 +705,7 @@ struct session_id cell_grant_session(const struct cell *c, uint64_t instance, st
 
 /* ---- circles: circles.c says who waits for whom --------------------------------------------- */
 
-/* Holds and waits that one search looks at. */
+/* Holds and waits that one search looks at; and as many outer sessions. */
 #define CIRCLE_STEPS_MAX 4096
 #define CIRCLE_LINKS_MAX 8
 

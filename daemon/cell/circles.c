@@ -13,8 +13,8 @@
  *
  * The search goes backwards: it collects the sessions that wait for the new waiter, until one of
  * them is a party of the lock. Most new waiters hold little, so it ends at once, however long the
- * queue is. It looks at each waiter at most twice. Every replica counts the same steps. The way
- * to an outer session counts as none, so it must need no lookup: a waiter may have 16 of them.
+ * queue is. It looks at each waiter at most twice. Every replica counts the same steps. Outer
+ * sessions have a limit of their own, so that they do not shorten the queues that can be searched.
  */
 #include "cell/cell_internal.h"
 
@@ -24,6 +24,7 @@ struct search {
 	const struct cell *c;
 	uint64_t number;
 	uint32_t steps;
+	uint32_t outer_sessions;
 	uint64_t instance; /* of the lock that the new waiter wants */
 	enum lock_mode mode;
 	struct session_entry *last; /* of the sessions that were found */
@@ -32,6 +33,12 @@ struct search {
 static bool step(struct search *s)
 {
 	return ++s->steps <= CIRCLE_STEPS_MAX;
+}
+
+static bool is_too_long(const struct search *s)
+{
+	return s->steps > CIRCLE_STEPS_MAX || (s->outer_sessions > CIRCLE_STEPS_MAX &&
+					       cell_meta(s->c)->format >= CELL_FORMAT_OUTER_LIMIT);
 }
 
 static bool conflict(enum lock_mode a, enum lock_mode b)
@@ -103,8 +110,10 @@ static bool look_at(struct search *s, struct session_entry *session)
 {
 	struct lock_user *user = NULL;
 
-	if (is_new(s, session->outer) && !session->outer->is_gone)
+	if (is_new(s, session->outer) && !session->outer->is_gone) {
+		s->outer_sessions++;
 		add(s, session->outer, session, 0);
+	}
 	if (session->session.lock_count > 0)
 		user = lock_user_from(s->c, session->session.id, 0, (struct handle_id){0});
 	for (; user != NULL && step(s); user = lock_user_next(user)) {
@@ -144,9 +153,9 @@ enum error cell_circle_find(const struct cell *c, struct session_id session, uin
 		add(&s, waiter, NULL, instance);
 		found = waiter;
 	}
-	while (found != NULL && s.steps <= CIRCLE_STEPS_MAX && !look_at(&s, found))
+	while (found != NULL && !is_too_long(&s) && !look_at(&s, found))
 		found = found->found.queued;
-	if (s.steps > CIRCLE_STEPS_MAX)
+	if (is_too_long(&s))
 		return ERROR_TOO_LARGE;
 	if (found == NULL)
 		return ERROR_OK;

@@ -126,7 +126,9 @@ static void add_revocation(const struct node *n, struct grant grant, struct entr
 /* Each waiter that a search finds takes two of its steps, and leads to its outer sessions. */
 static uint32_t search_steps(const struct cell *c)
 {
-	const uint32_t most = CIRCLE_STEPS_MAX / 2 * CELL_WITHIN_MAX;
+	const uint32_t most = cell_meta(c)->format >= CELL_FORMAT_OUTER_LIMIT
+				      ? CIRCLE_STEPS_MAX
+				      : CIRCLE_STEPS_MAX / 2 * CELL_WITHIN_MAX;
 	const uint32_t outer = c->index->inner_sessions < most ? c->index->inner_sessions : most;
 
 	return CIRCLE_STEPS_MAX / LOOKUPS_OF_A_STEP + outer / OUTER_SESSIONS_OF_A_STEP;

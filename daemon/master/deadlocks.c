@@ -67,15 +67,15 @@ const char *explain_deadlock(struct master *m, const struct open_call *c, enum e
 
 	if (error == ERROR_TOO_LARGE) {
 		add(&s,
-		    "the search for a deadlock ends after %d holds and waits, and more depend on "
-		    "this session: ask without that search",
+		    "the search for a deadlock stops after %d holds and waits, or as many outer "
+		    "sessions, and more depend on this session: ask without that search",
 		    CIRCLE_STEPS_MAX);
 		return s.text;
 	}
 	/* A request that was sent again gets its stored result, whatever has changed since. */
 	if (caller == NULL || c->mode == LOCK_FREE ||
 	    cell_circle_find(m->cell, c->session, c->instance, c->mode, &circle) != ERROR_DEADLOCK)
-		return "waiting would have been a deadlock, but that circle is gone now";
+		return "waiting would have been a deadlock, but that cycle is gone now";
 	check.principal = caller->principal;
 	for (; i < circle.length && s.size < ENOUGH_BYTES; i++) {
 		if (i + 1 == CIRCLE_LINKS_MAX && i + 1 < circle.length)
@@ -86,6 +86,6 @@ const char *explain_deadlock(struct master *m, const struct open_call *c, enum e
 					       : NULL);
 	}
 	if (i < circle.length)
-		add(&s, ", and so on: the circle has %" PRIu32 " sessions", circle.length);
+		add(&s, ", and so on: the cycle has %" PRIu32 " sessions", circle.length);
 	return s.text;
 }

@@ -25,7 +25,7 @@ static void connect_all(struct host *h)
 }
 
 /* A slot of acquires is refused for a deadlock, which each finds after the longest search: the
- * waiters of the caller's lock run within other sessions. */
+ * waiters of the caller's lock run within as many other sessions as the search may follow. */
 static void deadlocks_searched(struct host *h)
 {
 	const struct session_id caller = new_session(h), other = new_session(h);
@@ -37,7 +37,7 @@ static void deadlocks_searched(struct host *h)
 
 	acquire(h, caller, popular, 1, LOCK_EXCLUSIVE);
 	for (uint32_t i = sized(h, CIRCLE_STEPS_MAX / 2 - 8); i > 0; i--) {
-		last = new_nested_session(h);
+		last = i % (CELL_WITHIN_MAX / 2) == 1 ? new_nested_session(h) : new_session(h);
 		acquire(h, last, popular, 1, LOCK_EXCLUSIVE);
 	}
 	for (int i = 0; i < CELL_WITHIN_MAX; i++)

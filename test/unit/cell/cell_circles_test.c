@@ -127,6 +127,31 @@ static void the_search_has_a_limit_that_a_long_queue_ahead_does_not_reach(void *
 	assert_false(waits(f, second, holder, 2));
 }
 
+static void the_search_follows_a_limited_number_of_outer_sessions(void **state)
+{
+	struct fixture *f = *state;
+	const struct session_id holder = make_session(f);
+	const uint64_t hot = make_file(f, "/hot"), second = make_file(f, "/second");
+	struct circle circle;
+
+	assert_int_equal(careful(f, holder, hot, 1), ERROR_OK);
+	assert_int_equal(careful(f, make_session(f), second, 1), ERROR_OK);
+	for (uint32_t i = 0; i <= CIRCLE_STEPS_MAX / CELL_WITHIN_MAX; i++) {
+		struct entry create = {.kind = ENTRY_SESSION_CREATE};
+
+		assert_int_equal(cell_circle_find(f->cell, holder, second, LOCK_SHARED, &circle),
+				 ERROR_OK);
+		for (int k = 0; k <= CELL_WITHIN_MAX; k++)
+			create.session_create.within = apply_quickly(f, create).session;
+		apply_quickly(f,
+			      acquire_entry(create.session_create.within, hot, 1, LOCK_EXCLUSIVE));
+	}
+	/* Replicas of an earlier version must come to the same result. */
+	assert_int_equal(cell_circle_find(f->cell, holder, second, LOCK_SHARED, &circle), ERROR_OK);
+	cell_raise_format(f->cell, CELL_FORMAT_OUTER_LIMIT);
+	assert_int_equal(careful(f, holder, second, 2), ERROR_TOO_LARGE);
+}
+
 /* ---- random graphs ------------------------------------------------------------------------- */
 
 struct graph {
@@ -273,6 +298,7 @@ int main(void)
 		CASE(threads_on_one_lock_are_no_circle),
 		CASE(only_the_same_principal_can_be_within),
 		CASE(the_search_has_a_limit_that_a_long_queue_ahead_does_not_reach),
+		CASE(the_search_follows_a_limited_number_of_outer_sessions),
 		cmocka_unit_test(random_graphs_agree_with_brute_force),
 	};
 
