@@ -338,7 +338,7 @@ int command_backup(const struct cli *c)
 	int status;
 
 	if (strcmp(c->arguments[0], "-") == 0) {
-		say("a backup is not written to standard output, since it may have to begin anew: "
+		say("a backup is not written to standard output, since it may have to start over: "
 		    "name a file");
 		return EXIT_USAGE;
 	}

@@ -23,13 +23,13 @@ static const struct command commands[] = {
 			"Creates the node if there is none. The command finds CHUBBY_LOCK_PATH,\n"
 			"CHUBBY_SEQUENCER and CHUBBY_FENCING_TOKEN in its environment; it gets\n"
 			"every signal that this process gets, and its exit status is passed on\n"
-			"(if a signal ended it, this process ends by the same one). If the lock\n"
+			"(if a signal killed it, this process dies by the same one). If the lock\n"
 			"may be lost, the command and what it started get SIGTERM, later\n"
 			"SIGKILL, and the status is 76. If the command was stopped, the lock is\n"
-			"kept until all that it started has ended. There is no limit to the wait\n"
+			"kept until all that it started has exited. There is no limit to the wait\n"
 			"for the lock, and one of ten seconds for the cell; --timeout sets both.\n"
-			"Without a command the lock is given back when the process that started\n"
-			"this one ends, unless nohup, setsid or --outlive-parent keeps it.\n"
+			"Without a command the lock is released when the process that started\n"
+			"this one exits, unless nohup, setsid or --outlive-parent keeps it.\n"
 			"With --slots PATH is a directory with N locks, and the command gets one\n"
 			"of them: CHUBBY_SLOT is its number. All users must name the same N.\n",
 		.takes = TAKES_TRY | TAKES_SHARED | TAKES_SLOTS | TAKES_OWNER | TAKES_LOCK_DELAY |
@@ -89,7 +89,7 @@ static const struct command commands[] = {
 		.name = "deadlocks",
 		.group = "Locks",
 		.synopsis = "",
-		.summary = "which sessions wait for each other in a circle",
+		.summary = "which sessions wait for each other in a cycle",
 		.details =
 			"Names their hosts, processes and locks, and says what to do. Exit status\n"
 			"0 if there is no deadlock, 1 if there is one. `chubby locks --graph`\n"
@@ -104,10 +104,10 @@ static const struct command commands[] = {
 		.synopsis = "PATH",
 		.summary = "take this lock away from who holds it",
 		.details =
-			"Shows the holders and asks before. The holder is told at once, with the\n"
-			"reason; `chubby lock` stops its command. Others get the lock after the\n"
-			"lock-delay, so that what the holder still sends can arrive. Exit status\n"
-			"1 if nobody holds it, or you said no.\n",
+			"Shows the holders and asks before. The holder is notified at once, with\n"
+			"the reason; `chubby lock` stops its command. Others get the lock after\n"
+			"the lock-delay, so that what the holder still sends can arrive. Exit\n"
+			"status 1 if nobody holds it, or you said no.\n",
 		.takes = TAKES_REVOKE,
 		.least = 1,
 		.most = 1,
@@ -337,9 +337,9 @@ static const struct command commands[] = {
 			"  list PATH             the jobs, oldest first\n"
 			"\n"
 			"The command gets the job on its standard input, and runs under the\n"
-			"job's lock, as with `chubby lock`. If it ends with status 0, the job is\n"
-			"removed. If it fails, or the worker dies or is told to stop, the job\n"
-			"goes back to its place. Status 75: no job came in time. Status 76: the\n"
+			"job's lock, as with `chubby lock`. If it exits with status 0, the job is\n"
+			"removed. If it fails, or the worker dies or gets a stop signal, the job\n"
+			"goes back to the queue. Status 75: no job came in time. Status 76: the\n"
 			"lock was lost, and another worker may do the job again. Only `take` has\n"
 			"lock options.\n",
 		.takes = TAKES_TRY | TAKES_LOCK_DELAY | TAKES_LEASE | TAKES_KILL_AFTER |
@@ -356,7 +356,7 @@ static const struct command commands[] = {
 		.synopsis = "PATH N",
 		.summary = "wait until N participants have arrived",
 		.details =
-			"Then these N end with status 0, and the barrier is closed for the next\n"
+			"Then these N exit with status 0, and the barrier is closed for the next\n"
 			"ones. N is 1 to 1000, and the same for all who wait together. A\n"
 			"participant that was interrupted does not count, nor does a dead one\n"
 			"after its lease. Exit status 75 if too few came within --timeout.\n",
@@ -437,10 +437,10 @@ static const struct command commands[] = {
 		.summary = "who belongs to the cell; replicas come, move and leave",
 		.details =
 			"  list                          the same as without a verb\n"
-			"  add CLIENTS PEERS             admit a new replica; tells how it joins\n"
+			"  add CLIENTS PEERS             admit a new replica; prints how it joins\n"
 			"  promote REPLICA               give it a vote\n"
 			"  remove REPLICA                take it out\n"
-			"  replace REPLICA CLIENTS PEERS a new machine takes its place\n"
+			"  replace REPLICA CLIENTS PEERS a new machine replaces it\n"
 			"  replace REPLICA               the same machine with a new disk\n"
 			"  address REPLICA CLIENTS PEERS where it is from now on\n"
 			"\n"
@@ -475,7 +475,7 @@ static const struct command commands[] = {
 		.summary = "save all nodes, locks and sessions in a file",
 		.details =
 			"Any replica can give it, also while there is no master. The file appears\n"
-			"when it is whole. Only its owner may read it: it has the contents of all\n"
+			"when complete. Only its owner may read it: it has the contents of all\n"
 			"files, also of those that few may read in the cell. `chubbyd verify\n"
 			"FILE` reads it again, and prints the same digest if no byte has changed.\n"
 			"`chubbyd restore` makes a new cell of it. --timeout is how long a\n"
@@ -519,7 +519,7 @@ static const struct command commands[] = {
 			"of one client, then the rates of several: each with its own lock, all\n"
 			"with one lock, writes of 100 bytes, and reads. The clients are threads\n"
 			"of this process. Its nodes are ephemeral, below /ls/CELL/bench-SESSION,\n"
-			"and are gone when it ends.\n",
+			"and are gone when it exits.\n",
 		.takes = TAKES_SIZE,
 		.least = 0,
 		.most = 0,
@@ -597,7 +597,7 @@ void print_overview(FILE *f)
 			commands[i].summary);
 	}
 	fputs("\nEvery command takes --servers, --cell, --timeout, --json and --help.\n"
-	      "Paths are /ls/CELL/NAME/…; `chubby help COMMAND` tells more, chubby(1) all.\n",
+	      "Paths are /ls/CELL/NAME/…; `chubby help COMMAND` says more, chubby(1) all.\n",
 	      f);
 }
 

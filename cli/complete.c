@@ -369,7 +369,7 @@ static void offer_argument(struct line *l, int count, char **words)
 		offer(l, "add", "admit a new replica");
 		offer(l, "promote", "give a replica its vote");
 		offer(l, "remove", "take a replica out of the cell");
-		offer(l, "replace", "put a new machine or disk in a replica's place");
+		offer(l, "replace", "replace a replica's machine or disk");
 		offer(l, "address", "say where a replica is now");
 		break;
 	case ARGUMENT_ACL_VERB:

@@ -187,18 +187,18 @@ static const char *advice_for_majority(const struct diagnosis *p)
 		       "the network between the replicas";
 	if (p->voters - p->lost < majority_of(p))
 		return "keep copies of all data directories; then make a new cell of a replica "
-		       "that is whole, or of a backup: see "
+		       "that is intact, or of a backup: see "
 		       "\"When the majority is gone for ever\" in docs/operations.md";
 	if (p->silent > 0)
 		return "start the replicas that do not answer; if their disks are gone for ever, "
 		       "see \"Too many disks are lost\" in docs/operations.md";
-	return "mend what the replicas complain of, below";
+	return "fix what the replicas report, below";
 }
 
 static void look_at_replicas(const struct diagnosis *p, struct findings *f)
 {
 	const char *missing = p->silent > 0          ? "bring the missing replicas back"
-			      : p->there < p->voters ? "mend what the replicas complain of, below"
+			      : p->there < p->voters ? "fix what the replicas report, below"
 						     : "chubby member add";
 
 	look_at_members(p, f);
@@ -305,9 +305,9 @@ static void look_at_certificate(const struct diagnosis *p, const struct asked *a
 		return;
 	time_format(until_s * 1000, text, sizeof(text));
 	find(f, left_s < 7 * DAY_S ? VERDICT_WRONG : VERDICT_NOTE, "certificates",
-	     "put new ones in their place: the replica takes them without a restart",
+	     "replace them: the replica loads the new ones without a restart",
 	     "a certificate of replica %" PRIu32 " %s %s", a->reply.status.replica.n,
-	     left_s < 0 ? "ended" : "ends", text);
+	     left_s < 0 ? "expired" : "expires", text);
 }
 
 static void look_at_links(const struct diagnosis *p, const struct asked *a, struct findings *f)
@@ -413,7 +413,7 @@ static void look_at_backups(const struct diagnosis *p, const struct asked *a, st
 {
 	if (a->reply.status.backup_failures > 0)
 		find(f, VERDICT_WRONG, "backups",
-		     "make one now: chubby backup FILE; then mend what the log of the replica says",
+		     "make one now: chubby backup FILE; then fix what the log of the replica says",
 		     "replica %" PRIu32 " failed to make a scheduled one, %" PRIu32
 		     " times since the last good one",
 		     a->reply.status.replica.n, a->reply.status.backup_failures);
@@ -473,7 +473,7 @@ static void look_at_each(const struct diagnosis *p, struct findings *f)
 		{look_at_disk, "disks", "fast enough, with room"},
 		{look_at_loop, "load", "the replicas hear each other in time"},
 		{look_at_files, "open files", "enough are allowed"},
-		{look_at_certificate, "certificates", "none ends soon"},
+		{look_at_certificate, "certificates", "none expires soon"},
 		{look_at_backups, "backups", "no scheduled one failed"},
 		{look_at_version, "versions", "all the same"},
 	};

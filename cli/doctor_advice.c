@@ -17,17 +17,17 @@ static const struct {
 	{"damaged files were replaced",
 	 "look at them, and remove the directory; replace the disk if it happens again"},
 	{"is full", "make room on its disk: it takes part again by itself, without a restart"},
-	{"a majority of the replicas lost its memory", majority_lost},
+	{"a majority of the replicas lost its Paxos state", majority_lost},
+	{"a majority of the replicas lost its memory", majority_lost}, /* older daemons */
 	{"has a whole state",
 	 "start the replicas that are down; if there are none: chubbyd restore --help"},
 	{"after its next start",
-	 "replace its disk, or start it anew, while all others are well: see docs/damage.md"},
+	 "replace its disk, or restart it, while all others are healthy: see docs/damage.md"},
 	{"no other machine reaches it", "do so on its machine, and restart it"},
 	{"is the address of replica", "do so on its machine, and restart it"},
-	{"certificate for",
-	 "put new files in their place: the replica takes them without a restart"},
+	{"certificate for", "replace the files: the replica loads the new ones without a restart"},
 	{"clock runs", "see \"ChubbyClockRunsAway\" in docs/operations.md"},
-	{"two histories", "stop all replicas: see \"Two histories\" in docs/operations.md"},
+	{"two histories", "stop all replicas: see \"Diverged logs\" in docs/operations.md"},
 	{"no majority tells which is right",
 	 "start the replicas that are down; if all run, keep copies of all data directories, and "
 	 "report the fault"},
@@ -45,8 +45,8 @@ const char *doctor_advice(enum wire_replica_state state, struct bytes trouble, b
 	}
 	switch (state) {
 	case WIRE_REPLICA_LOST:
-		return majority ? "wait a minute: it asks the others for a new start; if that does "
-				  "not help, see docs/damage.md"
+		return majority ? "wait a minute: it asks the others to admit it again; if that "
+				  "does not help, see docs/damage.md"
 				: majority_lost;
 	case WIRE_REPLICA_FAILED:
 		return "see to its disk: it takes part again by itself when that works";

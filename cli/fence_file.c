@@ -68,7 +68,7 @@ static int fence_lock(const struct cli *c, const char *fence, int fd)
 		if (errno != EWOULDBLOCK)
 			return failed(fence, "lock");
 		if (left_ms <= 0) {
-			say("%s is still locked by another process, which may be stopped", fence);
+			say("%s is still locked by another process, which may be suspended", fence);
 			return error_exit_code(ERROR_BUSY);
 		}
 		poll(NULL, 0, POLL_MS);

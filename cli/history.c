@@ -15,8 +15,7 @@ static const struct end {
 } ends[] = {
 	[WIRE_HOLD_RUNNING] = {"running", "still held"},
 	[WIRE_HOLD_RELEASED] = {"released", "released"},
-	[WIRE_HOLD_SESSION_CLOSED] = {"session_closed",
-				      "given back: the holder closed its session"},
+	[WIRE_HOLD_SESSION_CLOSED] = {"session_closed", "released: the holder closed its session"},
 	[WIRE_HOLD_SESSION_EXPIRED] = {"session_expired", "lost: the holder's session expired"},
 	[WIRE_HOLD_SESSION_ENDED] = {"session_ended", "lost: an operator ended the session"},
 	[WIRE_HOLD_REVOKED] = {"revoked", "revoked"},

@@ -68,7 +68,7 @@ static bool parent_ended(struct holding *h)
 	if (!parent_is_gone(&h->parent))
 		return false;
 	parent_forget(&h->parent);
-	say("%s: the process that started this one has ended, and so this one ends%s", h->path,
+	say("%s: the process that started this one has exited, and so this one exits%s", h->path,
 	    h->cli->parent == PARENT_DIE_WITH ? "" : " (--outlive-parent prevents that)");
 	return true;
 }
@@ -119,7 +119,7 @@ static void loss_explain(struct holding *h, char *text, size_t size_bytes)
 	if (atomic_load(&h->taken) != NULL)
 		snprintf(text, size_bytes, "%s", atomic_load(&h->taken));
 	else if (ended == CHUBBY_OK)
-		snprintf(text, size_bytes, "the session's lease ran out before the cell answered");
+		snprintf(text, size_bytes, "the session's lease expired before the cell answered");
 	else if (chubby_stat(h->handle, &s, &e) != CHUBBY_OK)
 		snprintf(text, size_bytes, "%s", session_end_reason(&e, ended));
 	else

@@ -52,14 +52,14 @@ static void say_what_is_awaited(const struct leftovers *l, const char *path,
 
 	descendants_format(left, left->count, who, sizeof(who));
 	kill_format(left, how, sizeof(how));
-	say("%s: the command has ended, but %s still run%s: %s until all that the "
-	    "command started has ended%s%s%s",
+	say("%s: the command has exited, but %s still run%s: %s until all that the "
+	    "command started has exited%s%s%s",
 	    path, who, left->count > 1 ? "" : "s",
 	    l->keep_lock ? "the lock is kept" : "this process waits", left->pid != 0 ? " (" : "",
 	    left->pid != 0 ? how : "",
 	    left->pid == 0    ? ""
-	    : left->count > 1 ? " ends them)"
-			      : " ends it)");
+	    : left->count > 1 ? " stops them)"
+			      : " stops it)");
 }
 
 bool leftovers_remain(struct leftovers *l, const char *path, const struct run *command,
@@ -92,7 +92,7 @@ void leftovers_report(const char *path, const struct run *command)
 	if (left.count == 0)
 		return;
 	descendants_format(&left, left.count, who, sizeof(who));
-	say("%s: the lock was given back when the command ended, but %s still "
-	    "run%s (--wait-for-all keeps the lock until all have ended)",
+	say("%s: the lock was released when the command exited, but %s still "
+	    "run%s (--wait-for-all keeps the lock until all have exited)",
 	    path, who, left.count > 1 ? "" : "s");
 }

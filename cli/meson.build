@@ -1,6 +1,7 @@
 # Options and settings are a library of their own, so that tests can link them.
-cli_parse = static_library('cli_parse', files('bench_show.c', 'moment.c', 'multi_words.c',
-    'options.c', 'output.c', 'settings.c', 'suggest.c', 'wait_circles.c', 'wait_graph.c'),
+cli_parse = static_library('cli_parse', files('bench_show.c', 'doctor_advice.c', 'moment.c',
+    'multi_words.c', 'options.c', 'output.c', 'settings.c', 'suggest.c', 'wait_circles.c',
+    'wait_graph.c'),
   include_directories: lib_inc, dependencies: [wire_dep, jansson_dep])
 cli_parse_dep = declare_dependency(link_with: cli_parse,
   include_directories: [lib_inc, include_directories('.')],
@@ -16,7 +17,7 @@ chubby_exe = executable('chubby',
   files('deadlocks.c', 'history.c', 'history_limits.c', 'lock_list.c', 'party.c', 'waits_dot.c',
     'waits_show.c'),
   files('acl.c', 'atomic_file.c', 'backup.c', 'bench.c', 'commands.c', 'complete.c', 'connect.c',
-    'descendants.c', 'doctor.c', 'doctor_advice.c', 'forward.c', 'holding.c', 'leftovers.c',
+    'descendants.c', 'doctor.c', 'forward.c', 'holding.c', 'leftovers.c',
     'lock_command.c', 'locks.c', 'main.c', 'member.c', 'multi.c', 'nested.c', 'nodes.c', 'once.c',
     'parent.c', 'pki.c', 'processes.c', 'remove.c', 'revoke.c', 'run.c', 'sessions.c', 'signal_witness.c',
     'signals.c', 'status.c', 'status_ask.c', 'status_members.c', 'stdin_owner.c', 'stop.c',

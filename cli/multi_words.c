@@ -173,8 +173,7 @@ int multi_plan_add(struct multi_plan *p, const struct bytes words[], size_t coun
 		if (op_read(&words[i], count - i, line, k, op) != 0)
 			return EXIT_USAGE;
 		if (is_guard(op) && p->count > 0 && !is_guard(op - 1))
-			return complain(line, "%s is a guard: guards stand before operations",
-					name);
+			return complain(line, "%s is a guard: guards come before operations", name);
 		p->lines[p->count++] = line;
 		i += words_needed(k);
 		if (line > 0 && i < count)

@@ -44,13 +44,13 @@ static bool waits_for_us(struct holding *h, const struct nested *n)
 static int report(struct holding *h, const struct nested *n, const char *what)
 {
 	if (h->cli->settings.timeout_ms < 0 && waits_for_us(h, n)) {
-		say("%s: this runs under a `chubby` that holds %s and waits for this one to end, "
+		say("%s: this runs under a `chubby` that holds %s and waits for this one to exit, "
 		    "so neither would ever go on. Take the lock once, or take another one here",
 		    h->path, what);
 		return EXIT_USAGE;
 	}
-	say("%s: the `chubby` that this was started under holds %s: it is free only when that one "
-	    "has ended",
+	say("%s: the `chubby` that this was started under holds %s: it is free only "
+	    "when that one has exited",
 	    h->path, what);
 	return 0;
 }

@@ -91,7 +91,8 @@ static int job_use(struct holding *h, void *worker, char *const command[])
 				    : job_print(h, job, contents);
 	/* Many programs end with status 0 when they are told to stop, with their work half done. */
 	if (status == 0 && !h->lost && signal_asks_to_end(h->asked_to_end)) {
-		say("%s: this worker was told to stop, so the job goes back to the queue", h->path);
+		say("%s: this worker was asked to stop, so the job goes back to the queue",
+		    h->path);
 		h->ended_by = h->asked_to_end;
 		return 128 + h->ended_by;
 	}

@@ -94,7 +94,7 @@ static int report(const struct revocation *v)
 					      json_of_bytes(bytes_of_text(path)), "revoked",
 					      (json_int_t)revoked));
 	else if (revoked == 0 && holders > 0)
-		say("%s: that holder has given the lock back meanwhile; nothing was changed", path);
+		say("%s: that holder has released the lock meanwhile; nothing was changed", path);
 	else if (revoked == 0)
 		say("%s: nobody holds this lock", path);
 	else

@@ -55,7 +55,7 @@ int lock_slot(const struct cli *c)
 		return EXIT_USAGE;
 	}
 	if (c->no_deadlock) {
-		say("--slots cannot be combined with --no-deadlock: the cell finds no circles "
+		say("--slots cannot be combined with --no-deadlock: the cell finds no cycles "
 		    "through a wait for any slot. Limit the wait with --timeout");
 		return EXIT_USAGE;
 	}

@@ -420,7 +420,7 @@ static void show_text(const struct cli *c, const struct view *v)
 		const struct reply *r = heard_of_shut(v);
 
 		printf("cell %s: master %" PRIu32 ", epoch %" PRIu64
-		       "; it wants a certificate, and tells nothing without one\n",
+		       "; it wants a certificate, and reports nothing without one\n",
 		       cell_name(c, v, name, sizeof(name)), r->status.master.n, r->epoch.n);
 	} else if (v->master != NULL && v->answering + v->shut < v->voting / 2 + 1) {
 		const struct reply *r = &v->master->reply;
@@ -590,9 +590,9 @@ static int no_master(const struct cli *c, const struct view *v)
 		    v->answering, v->voting, needed);
 	else if (lost > 0)
 		say("no master: %" PRIu32 " of %" PRIu32 " replicas can take part, %" PRIu32
-		    " needed; %" PRIu32 " lost their memory: start the missing ones, or see "
+		    " needed; %" PRIu32 " lost their Paxos state: start the missing ones, or see "
 		    "`chubbyd restore --help` for a new cell from a backup, or from a replica "
-		    "that is whole",
+		    "that is intact",
 		    v->answering, v->voting, needed, lost);
 	else
 		say("no master: %" PRIu32 " of %" PRIu32 " replicas answered within %" PRId64

@@ -38,7 +38,7 @@ bool status_leads(const struct asked *a)
 const char status_foreign[] = "a replica of another cell of this name answers there";
 const char status_make_once[] =
 	"run `chubbyd init` once, and give each machine one of the directories that it makes; if "
-	"the cell was made anew, stop the replicas of the former one";
+	"the cell was recreated, stop the replicas of the former one";
 
 /* Tells whose answer counts more: a master's before others, then that of a replica that does not
  * know itself as removed, and among equals that with the newest history. */

@@ -56,10 +56,10 @@ static void say_who_is_left(struct stop *s, const struct descendants *left)
 	descendants_format(left, left->refused, who, sizeof(who));
 	if (left->refused > 0)
 		say("cannot stop %s: not permitted, since it runs as another user. It goes on "
-		    "without the lock; end it as root",
+		    "without the lock; kill it as root",
 		    who);
 	else
-		say("%s does not end; it goes on without the lock%s", who,
+		say("%s does not exit; it goes on without the lock%s", who,
 		    processes_can_be_found() ? "" : ", and cannot be found without /proc");
 }
 

@@ -53,8 +53,8 @@ static void print_edge(const struct graph_party *p)
 	if (p->holds)
 		printf("  l%" PRIu64 " -> s%" PRIu64 " [label=\"held", lock, session);
 	else
-		printf("  s%" PRIu64 " -> l%" PRIu64 " [style=%s, label=\"%s, place %td", session,
-		       lock, p->who->probe || p->takes_turns ? "dotted" : "dashed",
+		printf("  s%" PRIu64 " -> l%" PRIu64 " [style=%s, label=\"%s, position %td",
+		       session, lock, p->who->probe || p->takes_turns ? "dotted" : "dashed",
 		       p->who->probe ? "probes" : "waits", p->who - p->lock->waiters + 1);
 	printf(", %s%s", mode_name(p->who->mode), p->who->owner.size > 0 ? "\\n" : "");
 	print_label(p->who->owner);

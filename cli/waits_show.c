@@ -71,7 +71,7 @@ void print_circles(const struct waits *w)
 		char age[32];
 
 		age_format(w->now_unix_ms - c->since_unix_ms, age, sizeof(age));
-		printf("A deadlock of %" PRIu32 " sessions has stood for %s:\n", c->length, age);
+		printf("A deadlock of %" PRIu32 " sessions has lasted %s:\n", c->length, age);
 		for (uint32_t k = 0; k < c->length; k++)
 			print_link(w, c, k);
 		printf("To end it, stop one of these processes, or run `chubby session end %" PRIu64
@@ -130,7 +130,7 @@ static void print_place(const struct graph_party *p)
 {
 	const struct wire_lock_status *l = p->lock;
 
-	printf(", place %td in the queue, ", p->who - l->waiters + 1);
+	printf(", position %td in the queue, ", p->who - l->waiters + 1);
 	if (l->holder_count == 0)
 		printf("in lock-delay");
 	else
@@ -138,7 +138,7 @@ static void print_place(const struct graph_party *p)
 	if (l->holder_count > 1)
 		printf(" and %" PRIu32 " more", l->holder_count - 1);
 	if (p->who->probe)
-		printf(" (a probe: any of several locks will do)");
+		printf(" (any of several locks will do)");
 	else if (p->takes_turns)
 		printf(" (behind itself)");
 }
@@ -165,6 +165,6 @@ void print_graph(const struct waits *w)
 		}
 	}
 	if (g->circle_count > 0)
-		printf("\n%" PRIu32 " %s: `chubby deadlocks` tells more\n", g->circle_count,
+		printf("\n%" PRIu32 " %s: `chubby deadlocks` says more\n", g->circle_count,
 		       g->circle_count == 1 ? "deadlock" : "deadlocks");
 }

@@ -82,7 +82,7 @@ static int run_command(struct holding *h, char *const command[], const struct ch
 	if (!h->command_ended || h->command.failed)
 		return status;
 	if (status != 0)
-		say("%s: the command ended with status %d; the next change runs it again", c->path,
+		say("%s: the command exited with status %d; the next change runs it again", c->path,
 		    status);
 	return 0;
 }

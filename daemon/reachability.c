@@ -96,7 +96,7 @@ static char *copied_trouble(const struct config *c, const struct store_identity 
 	if (owner != 0)
 		return mem_format("advertise-peer = %s is the address of replica %u, and this is "
 				  "replica %u: set it to where the others reach this one, or this "
-				  "machine takes the place of replica %u when its disk is lost",
+				  "machine replaces replica %u when its disk is lost",
 				  c->advertise_peer, owner, id->self.n, owner);
 	owner = owner_of(c->advertise, c->listen, false, id);
 	if (owner != 0)

@@ -75,7 +75,7 @@ static void give_back(struct chubby *cell, enum message_kind kind, struct bytes 
 	const struct client_request ask = {
 		.request = {.kind = kind, .handle = token},
 		.deadline_ns = TIME_NEVER,
-		.verb = "give back",
+		.verb = "release",
 		.guard = grant != NULL ? bytes_to_text(grant->sequencer) : NULL,
 	};
 	struct chubby_call *call = client_call_new(cell, NULL, &ask);

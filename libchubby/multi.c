@@ -138,7 +138,7 @@ static enum chubby_code op_check(const struct judging *j, bool operations_began,
 		return refuse(j, CHUBBY_INVALID_ARGUMENT, "there is no such kind");
 	if (is_guard(op->kind) && operations_began)
 		return refuse(j, CHUBBY_INVALID_ARGUMENT,
-			      "guards stand before operations: move it up");
+			      "guards come before operations: move it up");
 	why = name_trouble(op, kinds[op->kind].takes);
 	if (why == NULL)
 		why = field_trouble(op, kinds[op->kind].takes);

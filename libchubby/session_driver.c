@@ -89,7 +89,7 @@ static struct post *inbox_take(struct chubby *cell)
 static void unimplemented_explain(struct chubby_call *c)
 {
 	static const char *const lacks[MESSAGE_KIND_END] = {
-		[MESSAGE_WATCH] = "tells no changes",
+		[MESSAGE_WATCH] = "reports no changes",
 		[MESSAGE_READ] = "reads a file only by a handle",
 		[MESSAGE_CONTENDERS] = "shows the queue of a lock only to `chubby who`",
 	};

@@ -47,7 +47,7 @@ static const char dev_text[] =
 	"--tls encrypts all ports but those of web pages, with certificates that it makes in\n"
 	"DIR/tls. DIR/env names an administrator's.\n"
 	"SIGTERM or Ctrl-C stops all. A replica that dies starts again after half a second; one\n"
-	"that fails three times before it ever ran ends dev with status 1.\n"
+	"that fails three times before it ever ran makes dev exit with status 1.\n"
 	"OPTIONS go to each chubbyd run.\n";
 
 static void write_pid(const struct dev *d, const struct child *c)
@@ -159,10 +159,10 @@ static void child_ended(struct dev *d, pid_t pid, int status)
 			return;
 		judge_end(d, c, status);
 		if (WIFSIGNALED(status))
-			log_warning("replica %u was ended by signal %d; it starts again in 0.5 s",
+			log_warning("replica %u was killed by signal %d; it starts again in 0.5 s",
 				    c->id, WTERMSIG(status));
 		else if (!d->hopeless)
-			log_warning("replica %u ended with status %d (see %s/%u/log); it starts "
+			log_warning("replica %u exited with status %d (see %s/%u/log); it starts "
 				    "again in 0.5 s",
 				    c->id, WEXITSTATUS(status), d->data, c->id);
 		return;

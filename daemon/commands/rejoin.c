@@ -87,7 +87,7 @@ static bool prepare_disk(const char *data)
 			return true;
 		if (!told)
 			log_error("%s%s", trouble,
-				  e == ERROR_STORAGE_FULL ? ": this replica asks for a new start "
+				  e == ERROR_STORAGE_FULL ? ": this replica asks for admission "
 							    "when there is room"
 							  : "");
 		free(trouble);
@@ -118,7 +118,7 @@ bool rejoin_cell(const struct config *config)
 		return true;
 	unblock_signals();
 	if (want.peer_address == NULL) {
-		log_error("%s holds no store, and --join cannot tell which member this is: say "
+		log_error("%s holds no store, and --join does not know which member this is: say "
 			  "--advertise-peer or --listen-peer",
 			  config->data);
 		return false;
@@ -129,7 +129,7 @@ bool rejoin_cell(const struct config *config)
 		return false;
 	log_warning("%s holds no store: asking to be admitted again as the member at %s",
 		    config->data, want.peer_address);
-	service_wait("Has an empty disk, and asks the other replicas for a new start.");
+	service_wait("Has an empty disk, and asks the other replicas to admit it.");
 	e = admission_ask(&want, &a, &trouble);
 	good = e == ERROR_EXISTS ||
 	       (e == ERROR_OK && admission_create_store(&a, config->data, ADMISSION_FOR_EVER_NS,

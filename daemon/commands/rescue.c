@@ -88,7 +88,7 @@ static void tell(const struct rescue *r)
 {
 	TELL("this replica's state goes up to slot %llu", (unsigned long long)r->applied.n);
 	if (r->applied.n > r->chosen.n)
-		TELL("nobody is left who knows whether what stands above slot %llu was chosen. It "
+		TELL("nobody is left who knows whether what is above slot %llu was chosen. It "
 		     "is taken, since a client may have seen what it did",
 		     (unsigned long long)r->chosen.n);
 	if (r->newest.n > r->applied.n)

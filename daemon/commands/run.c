@@ -31,13 +31,13 @@ static const char run_text[] =
 	"  --check                say whether it would start, and change nothing\n"
 	"  --config FILE          settings, key = value under [chubbyd]; flags win over it\n"
 	"  --data DIR             the data directory\n"
-	"  --listen HOST:PORT     where clients come in (default: as told to chubbyd init)\n"
+	"  --listen HOST:PORT     where clients come in (default: as given to chubbyd init)\n"
 	"  --listen-peer HOST:PORT, --listen-web HOST:PORT   likewise\n"
 	"  --listen-unix PATH     a UNIX socket for clients of this machine, who are known by\n"
 	"                         their user and need no certificate\n"
 	"  --advertise HOST:PORT  where clients reach it, if elsewhere: by a forwarded port\n"
 	"  --join HOST:PORT,...   where clients reach some of the other replicas: if DIR holds no\n"
-	"                         store, this member lost its disk, and asks them for a new start\n"
+	"                         store, this member lost its disk, and asks them to admit it\n"
 	"  --advertise-peer HOST:PORT   which member it is then: where the others reach it\n"
 	"                         (default: --listen-peer)\n"
 	"  --tls DIR              encrypt the port for clients: DIR holds tls.crt, tls.key and\n"
@@ -49,7 +49,7 @@ static const char run_text[] =
 	"  --keep-slots N         slots kept for replicas that were away (500000)\n"
 	"  --trust-last-write yes start although this replica may have forgotten something, when\n"
 	"                         the replicas that know what it was are gone for ever\n"
-	"  --distrust-disk yes    after a power cut wait until all other replicas have told what\n"
+	"  --distrust-disk yes    after a power cut wait until all other replicas have sent what\n"
 	"                         this disk may have lost, although it had been synced\n"
 	"  --backup-directory DIR make scheduled backups there (default: none)\n"
 	"  --backup-every TIME    how often, such as 30m, 6h or 1d (1d)\n"
@@ -230,8 +230,8 @@ int command_run(int argc, char **argv)
 	    result == REPLICA_STATE_GIVEN_UP) {
 		/* Start from the beginning, so that nothing in memory
 		 * outlives what was on the disk. */
-		log_info("reading the disk anew");
-		service_wait("Reads its disk anew.");
+		log_info("reading the disk again");
+		service_wait("Reads its disk again.");
 		if (result == REPLICA_STORAGE_FAILED)
 			setenv(CONFIG_STAND_BACK_VARIABLE, "1", 1);
 		if (result == REPLICA_STATE_GIVEN_UP)

@@ -116,7 +116,7 @@ static void look_at_store(struct check *k)
 			tell(k, FINDING_WRONG, "data", "%s: %s", data, why);
 		else
 			tell(k, FINDING_WRONG, "data",
-			     "neither log.db nor state.db in %s tells whose they are: see "
+			     "neither log.db nor state.db in %s says whose they are: see "
 			     "docs/damage.md",
 			     data);
 		free(why);

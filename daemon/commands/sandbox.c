@@ -23,7 +23,7 @@ static char *judge(const char *path)
 	for (size_t i = 0; i < sizeof(closed) / sizeof(closed[0]); i++) {
 		if (strncmp(path, closed[i].place, strlen(closed[i].place)) == 0)
 			return mem_format("the sandbox of the service keeps it from writing to %s: "
-					  "choose another place, or type `systemctl edit chubbyd`, "
+					  "choose another path, or type `systemctl edit chubbyd`, "
 					  "and there [Service] and %s",
 					  path, closed[i].way_out);
 	}

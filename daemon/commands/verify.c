@@ -12,7 +12,7 @@
 static const char verify_text[] =
 	"usage: chubbyd verify [--json] FILE\n"
 	"\n"
-	"Reads a backup, finds out whether any byte of it has changed, and tells what it holds.\n"
+	"Reads a backup, finds out whether any byte of it has changed, and prints what it holds.\n"
 	"It loads the state as a replica does: that takes as much memory, and no cell.\n";
 
 struct contents {

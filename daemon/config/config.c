@@ -376,7 +376,7 @@ static void tell_repeated(const struct config *c, const char *name)
 	for (size_t i = 0; i < SETTINGS; i++) {
 		if (strcmp(name, settings[i].name) == 0 && !settings[i].list &&
 		    (c->given & UINT64_C(1) << i) != 0)
-			log_warning("%s stands more than once in the settings: its last line "
+			log_warning("%s appears more than once in the settings: its last line "
 				    "counts",
 				    name);
 	}

@@ -173,11 +173,11 @@ void engine_start(struct engine *e, struct engine_time at, struct paxos_recovere
 	if (e->members_unknown) {
 		/* A wrong member list gives a wrong majority. */
 		recovered->memory = PAXOS_MEMORY_LOST;
-		trouble = "its state does not tell who belongs to the cell";
+		trouble = "its state does not say who belongs to the cell";
 	}
 	if (recovered->memory == PAXOS_MEMORY_LOST) {
 		engine_load(e, cell_new(&e->config.cell), (struct slot){0});
-		engine_trouble_set(e, trouble != NULL ? trouble : "its memory is lost");
+		engine_trouble_set(e, trouble != NULL ? trouble : "its Paxos state is lost");
 	}
 	config = paxos_configuration(e);
 	recovered->applied = e->applied;

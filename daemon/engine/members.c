@@ -343,8 +343,8 @@ static bool advance_members(struct engine *e, int64_t now_ns)
 		if (propose(e, now_ns, &plan) != ERROR_OK)
 			continue;
 		if (m->voting)
-			engine_note(e, ENGINE_INFO, "replica %u takes the place of replica %u",
-				    m->replica.n, old->replica.n);
+			engine_note(e, ENGINE_INFO, "replica %u replaces replica %u", m->replica.n,
+				    old->replica.n);
 		else
 			engine_note(e, ENGINE_INFO, "replica %u has caught up: it gets a vote",
 				    m->replica.n);

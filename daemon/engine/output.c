@@ -171,7 +171,7 @@ static void digest_check(struct engine *e, const struct outcome *outcome)
 			    "%llu: %s",
 			    (unsigned long long)outcome->effects[i].revision.n,
 			    e->diverged ? "it stops serving; keep its directory for inspection"
-					: "a majority of the replicas tells which is right");
+					: "a majority of the replicas agrees on a state");
 	}
 }
 

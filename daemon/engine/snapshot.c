@@ -244,8 +244,7 @@ static void ready(struct engine *e, const struct codec_snapshot *s)
 {
 	if (s->slot.n <= needed_above(e).n || paxos_role(e->paxos) == PAXOS_MASTER)
 		return; /* of no use any more, as that start will see */
-	engine_note(e, ENGINE_INFO,
-		    "a snapshot of slot %llu is complete: starting anew to install it",
+	engine_note(e, ENGINE_INFO, "a snapshot of slot %llu is complete: restarting to install it",
 		    (unsigned long long)s->slot.n);
 	e->restart = true;
 }

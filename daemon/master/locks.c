@@ -103,7 +103,7 @@ static const char *explain_busy(struct master *m, const struct node *n)
 		return NULL;
 	text = output_alloc(m, size);
 	snprintf(text, size,
-		 "its last holder failed, and its lock-delay ends in %" PRId64 ".%" PRId64 " s",
+		 "its last holder failed, and its lock-delay expires in %" PRId64 ".%" PRId64 " s",
 		 lock_delay_left_ns(m, n) / NS_PER_S,
 		 lock_delay_left_ns(m, n) % NS_PER_S / (NS_PER_S / 10));
 	return text;
@@ -193,7 +193,7 @@ void wait_timeout(struct master *m, struct open_call *c)
 		return;
 	CHECK(l != NULL);
 	reply_error(m, c->call, MESSAGE_WAIT, ERROR_DEADLINE_EXCEEDED,
-		    "the place in the queue is kept: wait again, or cancel");
+		    "the position in the queue is kept: wait again, or cancel");
 	lease_drop_held(m, l, c);
 	call_done(m, c);
 }

@@ -1,4 +1,4 @@
-/* methods: one table of what each method needs (docs/access.md shows the result). */
+/* methods: one table of what each method needs (proto/chubby/v1/README.md shows the result). */
 #ifndef CHUBBY_MASTER_METHODS_H
 #define CHUBBY_MASTER_METHODS_H
 
@@ -14,7 +14,7 @@ struct method {
 	uint32_t uses;
 	/* Releases something: allowed even if the handle's right was taken away since. */
 	bool gives_back;
-	const char *also; /* further checks, for docs/access.md */
+	const char *also; /* further checks, for that table */
 };
 
 /* Returns what a kind of request needs; NULL for one that no client sends. */

@@ -240,7 +240,7 @@ static struct multi_op *resolve_ops(struct master *m, struct inbound *in, uint32
 			e = ERROR_UNAVAILABLE;
 		}
 		if (e == ERROR_OK && is_guard(op->kind) && operations) {
-			why = "guards stand before operations";
+			why = "guards come before operations";
 			e = ERROR_INVALID_ARGUMENT;
 		}
 		if (e != ERROR_OK) {

@@ -37,8 +37,8 @@ static const char *other_cell(struct master *m)
 	char *text = output_alloc(m, size);
 
 	snprintf(text, size,
-		 "this replica is of another cell that is also called %.*s: it was made anew, or "
-		 "twice",
+		 "this replica is of another cell that is also called %.*s: it was "
+		 "recreated, or made twice",
 		 (int)own.size, (const char *)own.data);
 	return text;
 }

@@ -42,7 +42,7 @@ void create_session_request(struct master *m, struct inbound *in)
 	}
 	if (cell_session_count(m->cell) >= m->config.limits.sessions) {
 		reply_error(m, in->call, r->kind, ERROR_RESOURCE_EXHAUSTED,
-			    "the cell has as many sessions as it can bear");
+			    "the cell has as many sessions as it allows");
 		return;
 	}
 	if (cell_meta(m->cell)->format >= CELL_FORMAT_CIRCLES)

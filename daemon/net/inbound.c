@@ -276,7 +276,7 @@ static void inbound_greet(struct net *n, struct inbound *i, struct bytes frame)
 		return;
 	}
 	if (peer->inbound[i->bulk] != NULL)
-		inbound_end(n, peer->inbound[i->bulk], "a newer stream took the place of this one");
+		inbound_end(n, peer->inbound[i->bulk], "a newer stream replaced this one");
 	n->peers->strangers--;
 	i->state = INBOUND_KNOWN;
 	i->peer = peer;

@@ -94,7 +94,7 @@ static bool place_free(struct net *n, uint32_t wanted)
 	place_leave(n, oldest);
 	oldest->ended = true;
 	(void)grpc_call_cancel_with_status(oldest->call, GRPC_STATUS_RESOURCE_EXHAUSTED,
-					   "others need the place of this stream", NULL);
+					   "this stream is closed to make room for others", NULL);
 	return true;
 }
 

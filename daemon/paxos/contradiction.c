@@ -24,9 +24,10 @@
 static void end(struct paxos *p, struct slot slot, const char *who)
 {
 	p->contradiction = slot;
+	/* `chubby doctor` knows this message by the words in brackets, in all its versions. */
 	(void)snprintf(p->trouble, sizeof(p->trouble),
-		       "two histories: %s other values for slot %llu and others, so acknowledged "
-		       "changes are lost. The cell stops: see \"Two histories\" in "
+		       "diverged logs (two histories): %s other values for slot %llu and others, "
+		       "so acknowledged changes are lost. The cell stops: see \"Diverged logs\" in "
 		       "docs/operations.md",
 		       who, (unsigned long long)slot.n);
 	paxos_move(p, PAXOS_LOST);

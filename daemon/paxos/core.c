@@ -74,7 +74,8 @@ void paxos_mark_lost(struct paxos *p, const char *why)
 {
 	CHECK(p->role != PAXOS_LOST);
 	(void)snprintf(p->trouble, sizeof(p->trouble),
-		       "memory lost (%s); this replica takes no part until it is readmitted", why);
+		       "Paxos state lost (%s); this replica takes no part until it is readmitted",
+		       why);
 	paxos_move(p, PAXOS_LOST);
 	output_note(p, "%s", p->trouble);
 }
@@ -399,6 +400,6 @@ const char *paxos_trouble(const struct paxos *p)
 	if (p->role == PAXOS_UNVETTED && p->doubt[0] != '\0')
 		return p->doubt;
 	if (p->role == PAXOS_UNVETTED)
-		return "waits for a majority to confirm that its memory is whole";
+		return "waits for a majority to confirm that its Paxos state is intact";
 	return NULL;
 }

@@ -216,7 +216,7 @@ const char *membership_trouble(const struct paxos *p)
 		return NULL;
 	for (uint32_t i = 0; i < p->history.now.count; i++) {
 		if (replica_equal(p->history.now.members[i].replica, self->replica))
-			return "it was replaced: another disk has its place in the cell";
+			return "it was replaced: the cell now uses another disk for this replica";
 	}
 	return "it was removed from the cell";
 }

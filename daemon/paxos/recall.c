@@ -105,7 +105,7 @@ void recall_on_recall(struct paxos *p, uint32_t from, const struct paxos_message
 	    m->sequence != p->life || peer->verdict != VERDICT_WHOLE || p->recall_write != 0)
 		return;
 	if (!recall_is_sound(m)) {
-		output_note(p, "replica %u tells of accepted slots that make no sense; ignored",
+		output_note(p, "replica %u reports accepted slots that make no sense; ignored",
 			    (unsigned)member_id(p, from).n);
 		return;
 	}
@@ -296,7 +296,7 @@ void recall_tell_trouble(struct paxos *p)
 	}
 	if (p->memory == PAXOS_MEMORY_UNSURE || alone)
 		(void)snprintf(p->doubt, sizeof(p->doubt),
-			       "its %s; it waits for all others to tell what it may have forgotten "
+			       "its %s; it waits for all others to send what it may have forgotten "
 			       "(not heard: %s); if they are gone for ever, start it with "
 			       "--trust-last-write",
 			       alone ? "last write before the stop may be torn"

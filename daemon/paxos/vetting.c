@@ -89,7 +89,7 @@ void vetting_check(struct paxos *p)
 	reports_release(&p->recalled);
 	int64_t due_ns = p->now_ns + lease_bar_ns(p, election_next_ballot(p));
 	election_schedule(p, due_ns);
-	output_note_minor(p, "memory confirmed by %u others; taking part from slot %llu on",
+	output_note_minor(p, "Paxos state confirmed by %u others; taking part from slot %llu on",
 			  (unsigned)whole, (unsigned long long)p->durable.chosen.n + 1);
 }
 
@@ -179,7 +179,7 @@ void vetting_tick(struct paxos *p)
 	    p->now_ns - p->unsure_ns > vetting_all_voters_wait_ns(p) && p->contact_ns != 0 &&
 	    p->now_ns - p->contact_ns < p->config.lease_ns) {
 		p->gave_up = true;
-		output_note(p, "not all others can tell what this replica may have forgotten, and "
+		output_note(p, "not all others can send what this replica may have forgotten, and "
 			       "there is a master: it must admit this replica again");
 	}
 }

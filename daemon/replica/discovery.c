@@ -130,7 +130,7 @@ static void *discovery_main(void *job)
 		if (operator_call_server(o, i, &question, ASK_NS, &arena, &reply, &why) == ERROR_OK)
 			take(s, &reply);
 		else
-			log_debug("%s does not tell where it is: %s", operator_server_address(o, i),
+			log_debug("%s does not say where it is: %s", operator_server_address(o, i),
 				  why.message);
 		arena_release(&arena);
 	}

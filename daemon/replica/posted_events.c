@@ -87,7 +87,7 @@ static void log_is_damaged(struct replica *r, const char *found)
 {
 	char *notice = mem_format("%s. This replica goes on with what it has in memory, but "
 				  "will take no part after its next start: replace its disk "
-				  "while the others are well",
+				  "while the others are healthy",
 				  found);
 
 	r->log_damaged = true;
@@ -102,7 +102,7 @@ static void damaged(struct replica *r, const struct posted_event *p)
 		log_is_damaged(r, p->text);
 		return;
 	}
-	log_warning("%s; the state is written anew from memory", p->text);
+	log_warning("%s; the state is rewritten from memory", p->text);
 	if (engine_memory_is_good(r->engine))
 		replica_save(r);
 }
@@ -110,7 +110,7 @@ static void damaged(struct replica *r, const struct posted_event *p)
 static void state_replaced(struct replica *r, const struct posted_event *p)
 {
 	r->damage_set_aside = (uint32_t)p->number;
-	log_info("the state is written anew");
+	log_info("the state is rewritten");
 	/* A damaged log matters more. */
 	if (!r->log_damaged)
 		replica_damage_notice(r, p->text);

@@ -49,8 +49,8 @@ static void await_room(const struct readmission *a)
 
 	while (!atomic_load(&a->done) && store_probe(a->data, &trouble) != ERROR_OK) {
 		if (!told)
-			log_error("the disk takes no writes: this replica asks for its new start "
-				  "when it does (%s)",
+			log_error("the disk takes no writes: this replica asks for admission when "
+				  "it does (%s)",
 				  trouble);
 		told = true;
 		free(trouble);
@@ -102,7 +102,7 @@ static struct readmission *begin(const struct replica *r)
 	if (a->from[0] == '\0' || !thread_start_detached(ask_main, a))
 		atomic_store(&a->done, true);
 	else
-		log_info("asking the master to admit this replica again, with a new start");
+		log_info("asking the master to admit this replica again, as a new member");
 	return a;
 }
 
@@ -130,7 +130,7 @@ bool readmission_create_store(struct replica *r)
 	if (good)
 		log_info("admitted again; the files of before are in %s", where);
 	else
-		log_error("admitted again, but the new start failed: %s", trouble);
+		log_error("admitted again, but starting as a new member failed: %s", trouble);
 	free(where);
 	free(trouble);
 	return good;

@@ -9,7 +9,7 @@ static void keep_audit(const struct replica *r, struct config *fresh)
 {
 	if ((r->audit != NULL) == (fresh->audit_log != NULL))
 		return;
-	log_warning("settings: audit-log begins or ends with the next start");
+	log_warning("settings: audit-log is switched on or off at the next start");
 	free(fresh->audit_log);
 	fresh->audit_log = r->config->audit_log != NULL ? mem_strdup(r->config->audit_log) : NULL;
 }

@@ -295,7 +295,7 @@ static void state_set_aside(const struct replica *r)
 	if (store_set_state_aside(r->config->data,
 				  "the state differed from that of a majority of the replicas",
 				  &where, &trouble) == ERROR_OK)
-		log_warning("the state that differed is in %s; this replica makes it anew", where);
+		log_warning("the state that differed is in %s; this replica rebuilds it", where);
 	else
 		log_error("the state that differs cannot be set aside: %s", trouble);
 	free(where);

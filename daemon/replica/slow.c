@@ -112,7 +112,8 @@ static void find_cause(const struct slow *s, const struct master_slow *change, c
 
 	if (loop_ns >= took_ns / 2 && loop_ns >= disk_ns)
 		snprintf(text, size,
-			 "this process, which was busy, stopped or without a processor for %lld ms",
+			 "this process, which was busy, suspended or without a processor "
+			 "for %lld ms",
 			 (long long)(loop_ns / NS_PER_MS));
 	else if (change->waited_ns >= took_ns / 2)
 		snprintf(text, size,

@@ -146,7 +146,7 @@ static enum error load_state(struct replica *r, const struct paxos_durable *dura
 	if (e != ERROR_OK)
 		return e;
 	if (store_damage(r->store) != NULL)
-		log_warning("%s; the state is made anew", store_damage(r->store)->found);
+		log_warning("%s; the state is rebuilt", store_damage(r->store)->found);
 	engine_load(r->engine, cell, applied);
 	return replay(r, durable->chosen, ret_trouble);
 }

@@ -115,7 +115,8 @@ static enum error load_state(sqlite3 *db, const char *file, const struct backup_
 	    (identity.cell_id_high != about->cell_id_high ||
 	     identity.cell_id_low != about->cell_id_low || mark.slot.n != about->slot.n ||
 	     mark.revision.n != about->revision.n)) {
-		*ret_trouble = mem_format("%s: its end tells of another state than it holds", file);
+		*ret_trouble = mem_format("%s: its end describes another state than it holds",
+					  file);
 		e = ERROR_STORAGE_CORRUPT;
 	}
 	return e == ERROR_OK ? state_load(db, file, &identity, &mark, ret_cell, ret_trouble) : e;

@@ -47,8 +47,8 @@ enum error identity_find(const char *directory, struct store_identity *ret_ident
 		return e;
 	}
 	free(trouble);
-	*ret_trouble = mem_format("%s: neither log.db nor state.db tells whose they are: set the "
-				  "directory aside and join the cell anew",
+	*ret_trouble = mem_format("%s: neither log.db nor state.db says whose they are: set the "
+				  "directory aside and join the cell again",
 				  directory);
 	return ERROR_STORAGE_CORRUPT;
 }

@@ -182,13 +182,13 @@ static enum error examine_log(struct store *s, char **ret_trouble)
 	if (s->log.unsure)
 		memory_mark_unsure(
 			s, mem_format("an earlier start found that the disk may have gone back, "
-				      "and the others have not yet told what it lacks"));
+				      "and the others have not yet sent what it lacks"));
 	else if (s->log.doubt)
 		memory_mark_doubtful(
 			s,
 			mem_format(
 				"an earlier start found the end of the write-ahead log doubtful, "
-				"and no majority has confirmed this replica's memory since"));
+				"and no majority has confirmed this replica's Paxos state since"));
 	return ERROR_OK;
 }
 

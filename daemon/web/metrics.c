@@ -92,8 +92,8 @@ static void add_single(const struct web_snapshot *s, struct buffer *b)
 		{"log_damaged", "gauge", "1 when the log was found damaged while the replica runs",
 		 s->log_damaged},
 		{"states_differ", "gauge",
-		 "1 while this replica's state differs from another's, and no majority tells which "
-		 "is right",
+		 "1 while this replica's state differs from another's, and no majority "
+		 "agrees on a state",
 		 s->states_differ},
 		{"scrub_rounds_total", "counter", "times that all stored rows were read again",
 		 s->scrub_rounds},
@@ -172,10 +172,10 @@ static void add_histograms(const struct web_times *t, struct buffer *b)
 	add_histogram(b, "log_sync_seconds", "until a write to the log was durable on this disk",
 		      &t->log_sync);
 	add_histogram(b, "lock_wait_seconds",
-		      "how long clients stood in a queue before they got a lock; by the master",
+		      "how long clients waited in a queue before they got a lock; by the master",
 		      &t->lock_wait);
-	add_histogram(b, "loop_turn_seconds", "turns of the replica's loop, without waiting",
-		      &t->turn);
+	add_histogram(b, "loop_turn_seconds",
+		      "iterations of the replica's event loop, without waiting", &t->turn);
 }
 
 /* Adds metrics for each other replica, with its number as the label. */
@@ -274,7 +274,7 @@ void page_metrics(const struct web_snapshot *s, struct buffer *b)
 	add_single(s, b);
 	if (s->encrypted) {
 		add_head(b, "certificate_expires_seconds", "gauge",
-			 "time until the certificate ends");
+			 "time until the certificate expires");
 		add(b,
 		    "chubby_certificate_expires_seconds{port=\"clients\"} %lld\n"
 		    "chubby_certificate_expires_seconds{port=\"peers\"} %lld\n",

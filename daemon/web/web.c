@@ -91,7 +91,7 @@ static enum MHD_Result healthz(struct MHD_Connection *connection, const struct w
 {
 	if (loop_hangs(s))
 		return respond(connection, MHD_HTTP_SERVICE_UNAVAILABLE, "text/plain",
-			       "the replica's loop does not turn\n");
+			       "the replica's event loop hangs\n");
 	if (s->healthy || alive)
 		return respond(connection, MHD_HTTP_OK, "text/plain", "ok\n");
 	return respond(connection, MHD_HTTP_SERVICE_UNAVAILABLE, "text/plain",

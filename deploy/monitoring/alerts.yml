@@ -131,7 +131,7 @@ groups:
         expr: chubby_certificate_expires_seconds < 7 * 86400
         labels: {severity: page}
         annotations:
-          summary: "The certificate of {{ $labels.instance }} for {{ $labels.port }} ends in {{ $value | humanizeDuration }}."
+          summary: "The certificate of {{ $labels.instance }} for {{ $labels.port }} expires in {{ $value | humanizeDuration }}."
           action: "Replace it by a new one. No restart is needed."
           runbook: docs/operations.md#chubbycertificateends
 
@@ -152,7 +152,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Clients of cell {{ $labels.cell }} lost about {{ $value | humanize }} locks within 10 minutes."
-          action: "See on a status page whose sessions ended, and find out why these clients were silent."
+          action: "See on a status page whose sessions expired, and find out why these clients were silent."
           runbook: docs/operations.md#chubbylockslost
 
       - alert: ChubbyClientsLimited

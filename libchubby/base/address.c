@@ -41,9 +41,9 @@ static const char *host_trouble(struct bytes host, bool in_brackets)
 	if (in_brackets)
 		return inet_pton(AF_INET6, text, &v6) == 1
 			       ? NULL
-			       : "what stands in brackets is no IPv6 address";
+			       : "what is in brackets is no IPv6 address";
 	if (memchr(host.data, ':', host.size) != NULL)
-		return "an IPv6 address stands in brackets, as in [::1]:7401";
+		return "an IPv6 address goes in brackets, as in [::1]:7401";
 	return NULL;
 }
 

@@ -26,13 +26,13 @@ static int work(struct chubby *cell, struct chubby_handle *h)
 	snprintf(sequencer, sizeof(sequencer), "%s", chubby_sequencer(h));
 	/* Another process that got the sequencer checks it like this: */
 	if (chubby_check_sequencer(cell, sequencer, &token, &error) == CHUBBY_OK)
-		printf("the sequencer stands, with token %" PRIu64 "\n", token);
+		printf("the sequencer is valid, with token %" PRIu64 "\n", token);
 	if (chubby_release(h, &error) != CHUBBY_OK) {
 		fprintf(stderr, "acquire: %s\n", error.message);
 		return 1;
 	}
 	if (chubby_check_sequencer(cell, sequencer, NULL, &error) == CHUBBY_SEQUENCER_INVALID)
-		printf("released: the sequencer stands no more\n");
+		printf("released: the sequencer is no longer valid\n");
 	return 0;
 }
 

@@ -29,7 +29,7 @@ static bool stand_by(struct chubby_handle *h, struct chubby_error *error)
 	if (!stop)
 		return chubby_acquire_finish(call, error) == CHUBBY_OK;
 	chubby_call_discard(call); /* this also gives back a lock that came just now */
-	snprintf(error->message, sizeof(error->message), "told to end");
+	snprintf(error->message, sizeof(error->message), "asked to exit");
 	return false;
 }
 

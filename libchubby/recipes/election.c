@@ -73,7 +73,7 @@ static enum chubby_code lock_obtain(struct attempt *a, struct chubby_handle **re
 	chubby_close_start(directory);
 	if (code == CHUBBY_BUSY || code == CHUBBY_DEADLINE_EXCEEDED)
 		return attempt_fail(a, code, "another candidate leads%s",
-				    a->is_try ? "" : ", and the time is over");
+				    a->is_try ? "" : ", and the wait timed out");
 	return code;
 }
 

@@ -204,7 +204,7 @@ static enum chubby_code call_await(struct attempt *a, struct chubby_call *call, 
 
 enum chubby_code attempt_wait(struct attempt *a, struct chubby_call *call)
 {
-	return call_await(a, call, a->until_ns, CHUBBY_DEADLINE_EXCEEDED, "the time is over");
+	return call_await(a, call, a->until_ns, CHUBBY_DEADLINE_EXCEEDED, "the wait timed out");
 }
 
 enum chubby_code attempt_step(struct attempt *a, struct chubby_call *call)

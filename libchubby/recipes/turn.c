@@ -81,7 +81,7 @@ static enum chubby_code probes_await(struct attempt *a, struct probes *p, uint64
 	enum chubby_code code = recipe_sleep(a->recipe, p->calls, p->call_count, a->until_ns);
 
 	if (code != CHUBBY_OK)
-		return attempt_fail(a, code, "the wait was cancelled, or its time is over");
+		return attempt_fail(a, code, "the wait was cancelled, or timed out");
 	for (size_t i = 0; i < p->call_count && code == CHUBBY_OK; i++) {
 		struct chubby_call *call = p->calls[i];
 
@@ -151,5 +151,5 @@ enum chubby_code turn_search(struct attempt *a, struct chubby_handle *directory,
 		return code;
 	if (a->is_try)
 		return attempt_fail(a, CHUBBY_BUSY, "%s", s->nothing);
-	return attempt_fail(a, CHUBBY_DEADLINE_EXCEEDED, "%s, and the time is over", s->nothing);
+	return attempt_fail(a, CHUBBY_DEADLINE_EXCEEDED, "%s, and the wait timed out", s->nothing);
 }

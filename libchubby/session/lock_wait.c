@@ -252,7 +252,8 @@ static void wait_answer(struct session *s, struct call *c, const struct reply *r
 		 * was no link. */
 		if (s->now_ns < c->deadline_ns && c->state == CALL_WAITING) {
 			call_fail(s, c, ERROR_CANCELLED,
-				  "the place in the queue was lost (an operator, or its deadline)");
+				  "the position in the queue was lost (an operator, or "
+				  "its deadline)");
 			return;
 		}
 		call_fail(s, c, late_error(c), late_text(c));

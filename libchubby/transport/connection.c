@@ -376,7 +376,7 @@ static void connection_send(struct connection *c)
 		more = c->tls != NULL ? gather_encrypted(c) : gather(c, &c->unsent);
 	} while (!c->failed && connection_write(c) && more);
 	if (!c->failed && http2_is_over(c->http2))
-		fail(c, "it ended the connection");
+		fail(c, "it closed the connection");
 }
 
 void connections_flush(struct transport *t)

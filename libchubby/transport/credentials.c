@@ -252,9 +252,9 @@ static SSL_CTX *context_read(const char *directory, struct mark ret_marks[FILES]
 	static enum taken (*const take[FILES])(SSL_CTX *,
 					       const struct buffer *) = {own_take, key_take,
 									 authorities_take};
-	static const char *const wanted[FILES] = {
-		"no certificate stands in it", "no private key without a passphrase stands in it",
-		"no certificate stands in it"};
+	static const char *const wanted[FILES] = {"it contains no certificate",
+						  "it contains no private key without a passphrase",
+						  "it contains no certificate"};
 	SSL_CTX *context = context_new();
 	struct buffer text;
 	bool good = true;

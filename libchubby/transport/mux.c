@@ -372,7 +372,7 @@ static bool part_take(struct lane *l, const struct lane_part *part, struct trans
 	if (part->end || e != ERROR_OK) {
 		report_lost(l, ret);
 		if (e != ERROR_OK || ret->reply.error == ERROR_OK)
-			report_trouble(part->end ? "it ended the session's stream"
+			report_trouble(part->end ? "it closed the session's stream"
 						 : "its answer cannot be understood",
 				       ret);
 		if (part->end)
@@ -402,7 +402,7 @@ static bool unfold_next(struct transport *t, struct mux *k, struct transport_eve
 	if (k->rest.size == 0 && !http2_call_take(&k->call, &k->rest)) {
 		unfold_end(t, k);
 		if (k->call.over)
-			mux_break(t, k, "it ended the stream");
+			mux_break(t, k, "it closed the stream");
 		return false;
 	}
 	if (k->rest.size == 0)

@@ -120,7 +120,7 @@ const char *openssl_load(void)
 	return trouble;
 }
 
-const char openssl_has_ended[] = "this program is ending, and OpenSSL has ended already";
+const char openssl_has_ended[] = "this program is exiting, and OpenSSL has shut down already";
 
 bool openssl_enter(void)
 {

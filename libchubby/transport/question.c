@@ -96,7 +96,7 @@ void question_tick(struct question *q)
 	q->is_late = connected && c->heard_ns != 0;
 	snprintf(q->trouble, sizeof(q->trouble), "%s",
 		 connected ? "something listens there, but gave no answer in time: a replica that "
-			     "is stopped or busy, or another program"
+			     "is suspended or busy, or another program"
 			   : c->dial->trouble);
 	question_over(q);
 	question_detach(q);

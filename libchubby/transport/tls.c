@@ -270,7 +270,7 @@ static enum tls_result failed(struct tls *t)
 		alert_trouble(SSL_AD_PROTOCOL_VERSION, t->trouble);
 	else
 		snprintf(t->trouble, sizeof(t->trouble), "TLS with it failed: %s",
-			 text != NULL ? text : "it ended the connection");
+			 text != NULL ? text : "it closed the connection");
 	return TLS_FAILED;
 }
 

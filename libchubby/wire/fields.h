@@ -202,18 +202,18 @@ MUST_USE bool fields_end(struct buffer *b, const struct fields_mark *mark);
 
 #define FIELD_INNER(m, f, s, at, table)                                                            \
 	.number = FIELD_TAG(m, f), .type = FIELD_MESSAGE, .offset = offsetof(struct s, at),        \
-	.message = (table), .trouble = #m "." #f " stands twice"
+	.message = (table), .trouble = #m "." #f " appears twice"
 #define MESSAGE(m, f, s, at, table) {FIELD_INNER(m, f, s, at, table)}
 /* A message whose fields are members of `s` itself. */
 #define FLAT(m, f, table)                                                                          \
 	{.number = FIELD_TAG(m, f), .type = FIELD_MESSAGE, .message = (table),                     \
-	 .trouble = #m "." #f " stands twice"}
+	 .trouble = #m "." #f " appears twice"}
 #define MESSAGE_IF(m, f, s, at, table, flag)                                                       \
 	{FIELD_INNER(m, f, s, at, table), .aux = FIELD_AT(s, flag, 1), .flags = FIELD_IF_FLAG}
 #define FLAT_IF_ERROR(m, f, s, table, error_at)                                                    \
 	{.number = FIELD_TAG(m, f), .type = FIELD_MESSAGE, .message = (table),                     \
 	 .aux = FIELD_AT(s, error_at, 4), .flags = FIELD_IF_ERROR,                                 \
-	 .trouble = #m "." #f " stands twice"}
+	 .trouble = #m "." #f " appears twice"}
 /* A case of a oneof whose fields are members of `s` itself: there when `kind_at` is `value`. */
 #define CASE(m, f, s, kind_at, value, table)                                                       \
 	{.number = FIELD_TAG(m, f), .type = FIELD_MESSAGE, .message = (table),                     \

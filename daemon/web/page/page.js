@@ -163,7 +163,7 @@ function drawCircle({length, links}) {
 	const end = 2 + links.length * STEP, bottom = more > 0 ? end + 30 : end - 2;
 	if (more > 0) {
 		parts.push(line(`${plural(more, "session", "sessions")} more`, 8, end + 15, RIGHT, "lock"));
-		sentences.push(`The circle goes on with ${plural(more, "session", "sessions")}.`);
+		sentences.push(`The cycle goes on with ${plural(more, "session", "sessions")}.`);
 	}
 	parts.push(arrow(`M${X} ${more > 0 ? end + 20 : end - 32}V${bottom}H${WIDTH - 4}V${2 + BOX / 2}H${RIGHT + 7}`,
 		RIGHT + 1, 2 + BOX / 2, "left", "dead"));
@@ -282,7 +282,7 @@ function waitsVerdict({circles, circle_count: count, searched_all: whole}) {
 	if (count === 0)
 		return whole ? "There is no deadlock." : "";
 	if (count > 1 || circles[0].length > 5)
-		return `${plural(count, "deadlock", "deadlocks")}: the sessions in a circle wait for each other until one gives up.`;
+		return `${plural(count, "deadlock", "deadlocks")}: the sessions in a cycle wait for each other until one gives up.`;
 	const ids = circles[0].links.map((p) => p.session).sort((a, b) => a - b);
 	return `Sessions ${ids.join(", ")} wait for each other: none of them will get its lock until one gives up.`;
 }

@@ -112,7 +112,7 @@ class FencedFile:
             except BlockingIOError:
                 if time.monotonic() >= until:
                     raise TimeoutError(f"{self._fence} is still locked by another process, which "
-                                       "may be stopped.") from None
+                                       "may be suspended.") from None
             time.sleep(POLL_S)
 
     def _raise_to(self, fd: int, token: int) -> bool:

@@ -66,7 +66,7 @@ class Session:
             # In this order, either _at_exit() finds the session, or the session finds the flag.
             _sessions.add(self)
             if _is_exiting:
-                raise Cancelled("The program is ending, so no session is opened any more.")
+                raise Cancelled("The program is exiting, so no session is opened any more.")
             self.use(checked, lib.chubby_config_connect_start, config, callbacks.on_session,
                      self._number, self.cell)
         except BaseException:

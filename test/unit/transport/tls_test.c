@@ -248,13 +248,13 @@ static void bad_files(void **state)
 	expect_text(trouble, "nowhere/tls.crt: No such file or directory");
 	text_write(s->directory, "tls.crt", "nonsense\n");
 	assert_false(credentials_check(s->directory, trouble));
-	expect_text(trouble, "/tls.crt: no certificate stands in it");
+	expect_text(trouble, "/tls.crt: it contains no certificate");
 	certificate_write(&other, s->directory, "tls.crt");
 	assert_false(credentials_check(s->directory, trouble));
 	expect_text(trouble, "tls.key is not the key of the certificate in tls.crt");
 	text_write(s->directory, "tls.key", "");
 	assert_false(credentials_check(s->directory, trouble));
-	expect_text(trouble, "/tls.key: no private key");
+	expect_text(trouble, "/tls.key: it contains no private key");
 	certificate_write_key(&other, s->directory);
 	file_remove(s->directory, "ca.crt");
 	assert_false(credentials_check(s->directory, trouble));
