@@ -3,8 +3,8 @@
 chaos_shim = shared_library('chaos_shim', 'shim.c', 'shim_disk.c',
   dependencies: dependency('threads'),
   override_options: ['b_sanitize=none'])
-chaos_needs = [chaos_shim, cell_storm, cell_cache_storm, cell_holder, fenced_write, chubbyd_exe,
-  chubby_exe]
+chaos_needs = [chaos_shim, cell_programs['storm'], cell_programs['cache_storm'],
+  cell_programs['holder'], fenced_write, chubbyd_exe, chubby_exe]
 test('chaos', find_program('run'), args: ['--minutes', '1', '--seed', '1', '--need-world'],
   suite: 'chaos', timeout: 400, is_parallel: false, env: cell_env, depends: chaos_needs)
 test('chaos-long', find_program('run'), args: ['--minutes', '10', '--need-world'],
@@ -18,7 +18,7 @@ test('chaos-upgrade', find_program('run'),
   suite: ['chaos', 'nightly'], timeout: 1200, is_parallel: false, env: cell_env,
   depends: [chaos_needs, release])
 # A replica that waits for its failed disk.
-test('disk', python, args: files('disk_test.py'), suite: 'cell', timeout: 200, priority: 2,
-  env: cell_env, depends: [chaos_shim, chubbyd_exe, chubby_exe])
+test('disk', python, args: cell_run + files('disk_test.py'), suite: 'cell', timeout: 200,
+  priority: 200, env: cell_env, depends: [chaos_shim, chubbyd_exe, chubby_exe])
 # The judge of the history of locks, judged by histories that lie.
-test('chaos-past', python, args: files('past_test.py'), suite: 'unit', env: cell_env)
+test('chaos-past', python, args: cell_run + files('past_test.py'), suite: 'unit', env: cell_env)

@@ -1,14 +1,8 @@
 """The judge of the history (past.py) accepts a true history, and finds each kind of lie.
-
-usage: past_test.py [TEST...]
 """
-import os
-import sys
+import past
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cell"))
-
-from lib import cell as cells  # noqa: E402
-import past  # noqa: E402
+from lib.cases import case
 
 RELEASED = ("released",)
 RECORDS = [past.Record(1, 100, RELEASED, 10, 110, 200, 210),
@@ -31,6 +25,7 @@ def says(lock: past.Lock, words: str) -> None:
     assert len(lock.complaints) == 1 and words in lock.complaints[0], (words, lock.complaints)
 
 
+@case
 def holds_are_judged() -> None:
     """a hold that is missing, doubled, invented, or has a wrong end or time is found"""
     for holds in (TRUE, [LAST, EXPIRED, FIRST]):
@@ -43,6 +38,7 @@ def holds_are_judged() -> None:
         says(past.Lock("/a", RECORDS, holds, []), words)
 
 
+@case
 def moments_are_judged() -> None:
     """a holder that is left out is found, and so is one that cannot have held the lock"""
     lock = past.Lock("/a", RECORDS, TRUE, [])
@@ -54,6 +50,7 @@ def moments_are_judged() -> None:
         says(lock, words)
 
 
+@case
 def wrong_clocks_excuse_little() -> None:
     """a wrong clock excuses only the times that were taken while it had an effect"""
     late = [LAST, EXPIRED, {**FIRST, "ended_unix_ms": 3600205}]
@@ -61,7 +58,3 @@ def wrong_clocks_excuse_little() -> None:
     assert not lock.is_clear(150) and lock.is_clear(550)
     assert lock.judge_moment(550, [LAST, late[2]]) and not lock.complaints
     says(past.Lock("/a", RECORDS, late, [past.wrong_span(120, 150, 3600000)]), "time is wrong")
-
-
-if __name__ == "__main__":
-    cells.run(holds_are_judged, moments_are_judged, wrong_clocks_excuse_little)

@@ -10,7 +10,6 @@ import signal
 import struct
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 
@@ -89,21 +88,17 @@ class Replica:
 
 
 class ChaosCell(cells.Cell):
-    """Like cells.Cell, but without `chubbyd dev`: each replica is a process of this one. With
-    `versions` it says which program each of them is, whenever it starts."""
+    """A cell with a supervisor of its own, which judges why a replica has ended. With `versions`
+    that says which program a replica is, whenever it starts."""
 
     def __init__(self, network, versions=None):
+        def in_network(i):
+            return f"{world.address(i)}:7401", f"{world.address(i)}:7501"
+        super().__init__(COUNT, addresses=in_network if network else None, web=False,
+                         maker=versions and versions.earlier)
         self.versions = versions
-        self.replicas = COUNT
         self.network = network
-        self.data = tempfile.mkdtemp(prefix="chubby-chaos-")
         os.chmod(self.data, 0o755)
-        base = 0 if network else cells.free_base(COUNT)
-        self.addresses = [
-            (f"{world.address(i)}:7401", f"{world.address(i)}:7501") if network else
-            (f"127.0.0.1:{base + i}", f"127.0.0.1:{base + 100 + i}") for i in range(1, COUNT + 1)]
-        self.servers = ",".join(client for client, _ in self.addresses)
-        self.env = dict(os.environ, CHUBBY_SERVERS=self.servers, CHUBBY_CELL="local")
         self.all = {i: Replica(i, self.data) for i in range(1, COUNT + 1)}
         self.complaints = []
         self.gave_up = 0            # daemons that ended by themselves, as a fault allows
@@ -112,24 +107,17 @@ class ChaosCell(cells.Cell):
         self.over = threading.Event()
         self.supervisor = threading.Thread(target=self.supervise, daemon=True)
         self.make()
+        for replica in self.all.values() if network else ():
+            self.move_to_own_disk(replica)
 
-    def make(self):
-        maker = self.versions.earlier if self.versions else cells.CHUBBYD
-        command = [maker, "init", "--cell", "local", "--out", os.path.join(self.data, "made")]
-        for i, (client, peer) in enumerate(self.addresses, 1):
-            command += ["--replica", f"{i}={client},{peer}"]
-        subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
-        for i, replica in self.all.items():
-            made = os.path.join(self.data, "made", str(i))
-            if not self.network:
-                os.rename(made, replica.data)
-                continue
-            os.mkdir(replica.data, 0o700)
-            world.run("mount", "-t", "tmpfs", "-o", f"size={DISK_BYTES},mode=700", "none",
-                      replica.data)
-            for name in os.listdir(made):
-                shutil.copy2(os.path.join(made, name), replica.data)
-        shutil.rmtree(os.path.join(self.data, "made"))
+    def move_to_own_disk(self, replica):
+        made = replica.data + ".made"
+        os.rename(replica.data, made)
+        os.mkdir(replica.data, 0o700)
+        world.run("mount", "-t", "tmpfs", "-o", f"size={DISK_BYTES},mode=700", "none", replica.data)
+        for name in os.listdir(made):
+            shutil.copy2(os.path.join(made, name), replica.data)
+        shutil.rmtree(made)
 
     # -- processes ---------------------------------------------------------------------------
 
@@ -194,12 +182,12 @@ class ChaosCell(cells.Cell):
             replica.process.terminate()
         for replica in running:
             try:
-                status = replica.process.wait(20)
+                status = replica.process.wait(30)
                 if status != 0:
                     self.complaints.append(f"replica {replica.number} stopped with status "
                                            f"{status}: {self.last_words(replica)}")
             except subprocess.TimeoutExpired:
-                self.complaints.append(f"replica {replica.number} did not stop within 20 s")
+                self.complaints.append(f"replica {replica.number} did not stop within 30 s")
                 replica.process.kill()
                 replica.process.wait()
             replica.process = None

@@ -10,6 +10,8 @@ import shutil
 import subprocess
 import sys
 
+from lib import cases
+
 INSIDE = "CHUBBY_CHAOS_WORLD"
 SUBNET = "10.77.0"
 HOST = f"{SUBNET}.254"
@@ -18,13 +20,13 @@ TOOLS = ("unshare", "nsenter", "ip", "tc", "iptables")
 
 def enter():
     """Starts this program again in a world of its own and does not return; or returns why it
-    cannot; None: it is inside."""
+    cannot, as an exception of lib.cases; None: it is inside."""
     if os.environ.get(INSIDE):
         return None
     os.environ["PATH"] += ":/usr/sbin:/sbin"
     missing = [tool for tool in TOOLS if not shutil.which(tool)]
     if missing:
-        return f"not installed: {', '.join(missing)}"
+        return cases.Missing(f"not installed: {', '.join(missing)}")
     command = ["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
     if os.geteuid() != 0:
         command.append("--map-root-user")
@@ -32,7 +34,7 @@ def enter():
                            capture_output=True, text=True)
     if tried.returncode != 0:
         who = "" if os.geteuid() == 0 else ", and this is not root"
-        return f"no namespaces{who}: {tried.stderr.strip()}"
+        return cases.Skipped(f"no namespaces{who}: {tried.stderr.strip()}")
     sys.stdout.flush()
     os.environ[INSIDE] = "yes"
     atexit._run_exitfuncs()  # else this process would leave its files behind

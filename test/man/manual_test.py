@@ -187,11 +187,8 @@ def cases_of(path: str) -> set[str]:
     if path.endswith(".c"):
         defined = re.findall(r"(?m)^static void (\w+)\(void \*\*", text)
         return set(defined) & set(re.findall(r"\w+", text.partition("\nint main(")[2]))
-    tree = list(ast.walk(ast.parse(text)))
-    run = {argument.id for call in tree
-           if isinstance(call, ast.Call) and ast.unparse(call.func).split(".")[-1] == "run"
-           for argument in call.args if isinstance(argument, ast.Name)}
-    return run & {node.name for node in tree if isinstance(node, ast.FunctionDef)}
+    return {node.name for node in ast.parse(text).body if isinstance(node, ast.FunctionDef) and
+            any(ast.unparse(mark).endswith("case") for mark in node.decorator_list)}
 
 
 def guarantees() -> Iterator[str]:
@@ -220,8 +217,6 @@ def main():
              quotations, links, guarantees]
     if shutil.which("mandoc"):
         tests.append(lint)
-    else:
-        print("mandoc is not installed: the form of the pages was not looked at")
     wanted = sys.argv[1:] or [test.__name__ for test in tests]
     if not set(wanted) <= {test.__name__ for test in tests}:
         sys.exit(f"the tests are: {' '.join(test.__name__ for test in tests)}")
@@ -234,6 +229,8 @@ def main():
         for line in wrong:
             print(f"     {line}")
         failed += len(wrong)
+    if lint not in tests:
+        print("mandoc is not installed: the form of the pages was not looked at")
     return 1 if failed else 0 if lint in tests else 77
 
 

@@ -1,5 +1,3 @@
-# The manual pages, and the programs that they quote.
+# The manual pages.
 test('manual', python, args: files('manual_test.py'), suite: 'tidy', timeout: 120,
   env: {'PYTHONDONTWRITEBYTECODE': '1'})
-test('examples', python, args: files('../cell/docs/examples_test.py'), suite: 'cell', timeout: 240,
-  priority: 2, env: cell_env, depends: example_programs + [chubbyd_exe, chubby_exe])

@@ -12,8 +12,12 @@ import time
 import world
 import chubby
 from chubby import _bell, aio
-from faults_test import silence
-from world import PATIENCE_S, path, raises, revoke, wait_for
+from world import PATIENCE_S, path, raises, revoke, silence, wait_for
+
+from lib import cases
+from lib.cases import case
+
+cases.share(world.running)
 
 
 def in_loop(test):
@@ -31,6 +35,7 @@ async def until(ask, wanted):
         await asyncio.sleep(0.01)
 
 
+@case
 def same_names():
     """both interfaces have the same methods, with the same parameters"""
     for name in aio.__all__:
@@ -42,6 +47,7 @@ def same_names():
         assert ours == theirs, name
 
 
+@case
 @in_loop
 async def many_tasks(client):
     """100 tasks wait without threads; those that are not cancelled are served in order"""
@@ -70,6 +76,7 @@ async def many_tasks(client):
     await until(first.contenders, [])
 
 
+@case
 @in_loop
 async def cancelled_anywhere(client):
     """a task that is cancelled at any step leaves no lock, slot or job taken"""
@@ -93,6 +100,7 @@ async def cancelled_anywhere(client):
             assert await held.acquire()
 
 
+@case
 @in_loop
 async def revoked(client):
     """a lost lock cancels the body, raises LockLost, and calls on_lost in the loop"""
@@ -114,6 +122,7 @@ async def revoked(client):
         await client.election(path()).run(lead)
 
 
+@case
 @in_loop
 async def terms(client):
     """lead() elects again after a loss, and resigns when the loop is left"""
@@ -129,6 +138,7 @@ async def terms(client):
     await until(election.leader, None)
 
 
+@case
 @in_loop
 async def recipes(client):
     """tasks share a semaphore, a counter, a queue and barriers"""
@@ -154,6 +164,7 @@ async def recipes(client):
     assert sorted(await workers) == [1, 2, 3, 4, 5, 6] and await jobs.size() == 0
 
 
+@case
 @in_loop
 async def watches(client):
     """watches and listeners run in the loop, and close() ends them"""
@@ -173,6 +184,7 @@ async def watches(client):
     assert client.state is chubby.State.LOST
 
 
+@case
 @in_loop
 async def plain_with(client):
     """a plain `with` says what to write instead"""
@@ -183,6 +195,7 @@ async def plain_with(client):
             pass
 
 
+@case
 @in_loop
 async def full_pipe(client):
     """calls that end while the pipe of the loop is full are not forgotten"""
@@ -197,6 +210,7 @@ async def full_pipe(client):
     assert all(await asyncio.gather(*tasks))
 
 
+@case
 def many_loops():
     """a loop that is closed leaves no descriptor, although its client stays"""
     client, where = aio.Client(), path()
@@ -218,6 +232,7 @@ def many_loops():
     asyncio.run(client.close())
 
 
+@case
 def closed_loop():
     """a lock that is granted after its loop was closed goes back"""
     with chubby.Client() as client:
@@ -231,8 +246,3 @@ def closed_loop():
         wait_for("the lock to be free", lambda: not lock.contenders())
         assert not task.done()
         asyncio.run(other.close())
-
-
-if __name__ == "__main__":
-    world.run(same_names, many_tasks, cancelled_anywhere, revoked, terms, recipes, watches,
-              plain_with, full_pipe, many_loops, closed_loop)

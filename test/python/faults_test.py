@@ -1,6 +1,5 @@
 """The package while masters are killed, the cell is silent, and sessions expire."""
 import asyncio
-import contextlib
 import queue
 import signal
 import threading
@@ -8,20 +7,15 @@ import threading
 import world
 import chubby
 from chubby import State, aio
-from world import LONG, PATIENCE_S, Behind, ended, path, python, raises, wait_for
+from world import LONG, PATIENCE_S, Behind, ended, path, python, raises, silence, wait_for
+
+from lib import cases
+from lib.cases import case
+
+cases.share(lambda: world.running(world.cells.SHORT_LEASE_MS))
 
 
-@contextlib.contextmanager
-def silence():
-    for replica in (1, 2, 3):
-        world.cell.pause(replica)
-    try:
-        yield
-    finally:
-        for replica in (1, 2, 3):
-            world.cell.resume(replica)
-
-
+@case
 def killed_masters():
     """threads and tasks go on without an error while masters are killed"""
     where, tokens, stop, inside = path(), [], threading.Event(), threading.Lock()
@@ -60,6 +54,7 @@ def killed_masters():
     world.cell.wait_whole()  # The next test pauses each replica, so each must have started again.
 
 
+@case
 def silent_cell():
     """in jeopardy nothing counts as held, and a lock is lost when its lock-delay is over"""
     states, lost, data = queue.Queue(), queue.Queue(), queue.Queue()
@@ -83,6 +78,7 @@ def silent_cell():
         assert [data.get(timeout=PATIENCE_S) for _ in range(2)] == [b"", b"new"]
 
 
+@case
 def sleeping_leader():
     """a task that sleeps in its term is woken by jeopardy, long before its lock is lost"""
     async def lead():
@@ -97,6 +93,7 @@ def sleeping_leader():
     asyncio.run(lead())
 
 
+@case
 def paused_leader():
     """a leader that was paused beyond its lease knows it at once, and is elected again"""
     with chubby.Client() as client:
@@ -118,7 +115,3 @@ for term in chubby.Client(lease=2).lead(sys.argv[1], "paused", lock_delay=0):
             leader.send_signal(signal.SIGCONT)
         held, second = ended(leader)[0].split()
         assert held == "False" and first < between < int(second)
-
-
-if __name__ == "__main__":
-    world.run(killed_masters, silent_cell, sleeping_leader, paused_leader)

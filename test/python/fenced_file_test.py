@@ -15,6 +15,9 @@ from world import raises
 
 import chubby
 
+from lib import cases
+from lib.cases import case
+
 # This program adds 1 to a number under a lock, and waits for a line before it writes.
 WORKER = """
 import sys, chubby
@@ -43,6 +46,8 @@ for token in range(1, 51):
     file.write(token, b"x")
 """
 
+cases.share(world.running)
+
 
 @contextlib.contextmanager
 def new_file(**options):
@@ -60,6 +65,7 @@ def names(file):
     return sorted(os.listdir(os.path.dirname(file.path)))
 
 
+@case
 def refusals():
     """a read raises the fence, even that of a missing file; a refused write leaves nothing"""
     with new_file() as file:
@@ -75,6 +81,7 @@ def refusals():
         assert names(file) == ["count", "count.fence"]
 
 
+@case
 def with_the_tool():
     """the package and the tool read each other's tokens"""
     with new_file() as file:
@@ -85,6 +92,7 @@ def with_the_tool():
             file.write(7, b"late")
 
 
+@case
 def bad_input():
     """bad tokens, links, and a fence that holds no token change nothing"""
     with new_file() as file:
@@ -106,12 +114,14 @@ def bad_input():
             assert names(file) == ["count.fence"]
 
 
+@case
 def missing_directory():
     """a read that could not keep its token does not look like the read of a missing file"""
     with new_file() as file, raises(OSError, "create its directory"):
         chubby.FencedFile(file.path + "/below").read(6)
 
 
+@case
 def closed_stderr():
     """a thread that writes to a closed standard error reaches neither the fence nor the file"""
     with new_file() as file:
@@ -120,6 +130,7 @@ def closed_stderr():
         assert file.read(50) == b"x"
 
 
+@case
 def interrupts():
     """the fence is free as soon as KeyboardInterrupt has left a call"""
     draws = random.Random(1)
@@ -136,6 +147,7 @@ def interrupts():
     signal.signal(signal.SIGALRM, before)
 
 
+@case
 def unsynced_token():
     """a read syncs its token, even if an earlier one has written it and failed"""
     with new_file() as file:
@@ -147,6 +159,7 @@ def unsynced_token():
         assert sync.called
 
 
+@case
 def rights():
     """a new file follows the umask, and a replaced one keeps its mode"""
     with new_file() as file:
@@ -161,6 +174,7 @@ def rights():
         assert os.stat(file.path).st_mode & 0o777 == 0o604
 
 
+@case
 def busy():
     """a process that stands inside the fence keeps others out"""
     with new_file(timeout=0.05) as file, open(file.path + ".fence", "wb") as fence:
@@ -170,6 +184,7 @@ def busy():
         assert names(file) == ["count.fence"]
 
 
+@case
 def one_step():
     """no newer holder passes between the check of a token and the replacement of the file"""
     def late_rename(*paths):
@@ -184,6 +199,7 @@ def one_step():
         assert renamed.call_count == 1 and file.read(6) == b"five"
 
 
+@case
 def rivals():
     """while an old holder writes without a pause, no write follows the read of a new one"""
     def write_until_refused(token, began):
@@ -203,6 +219,7 @@ def rivals():
             assert pathlib.Path(file.path).read_bytes() == seen
 
 
+@case
 def paused():
     """a holder that is paused beyond its lease cannot write"""
     path = world.path()
@@ -219,8 +236,3 @@ def paused():
         worker.stdin.write("\n")
         assert world.ended(worker, 3)[0] == "refused\n"
         assert pathlib.Path(file.path).read_bytes() == b"110"
-
-
-if __name__ == "__main__":
-    world.run(refusals, with_the_tool, bad_input, missing_directory, closed_stderr, interrupts,
-              unsynced_token, rights, busy, one_step, rivals, paused)

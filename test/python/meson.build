@@ -3,17 +3,19 @@ if get_option('b_sanitize') != 'none'
   subdir_done()
 endif
 python_needs = [libchubby, chubbyd_exe, chubby_exe]
-test('python-native', python, args: files('native_test.py'), suite: 'abi', env: cell_env,
+test('python-native', python, args: cell_run + files('native_test.py'), suite: 'abi', env: cell_env,
   depends: libchubby)
+test('basic-python', python, args: [cell_run, files('threads_test.py'), 'nodes', 'exclusion'],
+  suite: 'basic', timeout: 120, env: cell_env, depends: python_needs)
 foreach name : ['threads', 'aio', 'process', 'faults', 'schedules', 'manual', 'migrating',
     'fenced_file']
-  test('python-' + name, python, args: files(name + '_test.py'), suite: 'cell', timeout: 300,
-    priority: 1, env: cell_env, depends: python_needs)
+  test('python-' + name, python, args: cell_run + files(name + '_test.py'), suite: 'cell',
+    timeout: 300, priority: 100, env: cell_env, depends: python_needs)
 endforeach
 foreach name : ['process', 'faults']
-  test('python-' + name + '-long', python, args: files(name + '_test.py'),
-    suite: ['cell', 'nightly'], timeout: 900, priority: 1,
-    env: cell_env + {'CHUBBY_TEST_LONG': '1'}, depends: python_needs)
+  test('python-' + name + '-long', python, args: cell_run + files(name + '_test.py'),
+    suite: ['cell', 'nightly'], timeout: 900, env: cell_env + {'CHUBBY_TEST_LONG': '1'},
+    depends: python_needs)
 endforeach
 test('python-versions', find_program(meson.current_source_dir() / 'versions'),
   suite: ['cell', 'nightly'], timeout: 1800, env: cell_env, depends: python_needs)

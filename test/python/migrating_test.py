@@ -13,13 +13,18 @@ from typing import Iterator
 import world
 from world import cells, ended, wait_for
 
+from lib import cases
+from lib.cases import case
+
 with open(f"{world.ROOT}/docs/migrating.md", encoding="utf-8") as f:
     PAGE = f.read()
-TOOLS = os.path.dirname(os.path.abspath(cells.CHUBBY))
+TOOLS = os.path.dirname(cells.CHUBBY)
 JOB = "/ls/local/job"
 ELECTION = "/ls/local/shop/scheduler"
 # The job notes each run, and lasts until its input ends.
 SCRIPT = '#!/bin/sh\necho "$CHUBBY_FENCING_TOKEN" >>runs\ncat\nexit "${STATUS:-0}"\n'
+
+cases.share(world.running)
 
 
 def blocks(language: str) -> list[str]:
@@ -73,6 +78,7 @@ def home() -> Iterator[Home]:
         yield Home(directory, stack)
 
 
+@case
 def every_command() -> None:
     """each command of the tables and sentences runs the job under a lock, and passes its status"""
     assert len(commands()) >= 20, commands()
@@ -88,6 +94,7 @@ def every_command() -> None:
             assert len(tokens) == 2 and all(t.isdigit() for t in tokens), (line, tokens)
 
 
+@case
 def statuses() -> None:
     """the statuses of the page are true, and the job runs only where the page says so"""
     with home() as h, socket.socket() as deaf:
@@ -107,6 +114,7 @@ def statuses() -> None:
         ended(holder, 76)
 
 
+@case
 def cron_job() -> None:
     """in cron's environment, each step of the move excludes the step before and the one after"""
     old, both, new, once = [line.split(None, 5)[5] for line in blocks("crontab")]
@@ -137,6 +145,7 @@ def candidates() -> int:
     return sum(len(x["holders"]) + x["waiter_count"] for x in world.cell.locks(ELECTION))
 
 
+@case
 def election() -> None:
     """of two candidates one leads, the other follows after Ctrl-C, and stands again after a loss"""
     # The lock-delay after the revoke would only make the test longer.
@@ -167,6 +176,7 @@ def election() -> None:
     assert len(blocks("sh")) == 2, "the page has a block of commands that no test runs"
 
 
+@case
 def instead_of_redis() -> None:
     """the program works if the lock is free, and does nothing if it is busy"""
     assert "working with token" in ended(world.python(programs()[1]))[0]
@@ -174,7 +184,3 @@ def instead_of_redis() -> None:
         holder = h.hold(f"chubby lock {JOB} -- ./job")
         assert ended(world.python(programs()[1])) == ("", "")
         ended(holder)
-
-
-if __name__ == "__main__":
-    world.run(every_command, statuses, cron_job, election, instead_of_redis)

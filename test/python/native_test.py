@@ -12,6 +12,8 @@ from unittest import mock
 import world
 from chubby import Code, _native as n
 
+from lib.cases import case
+
 ABI = xml.parse(f"{world.ROOT}/test/abi/libchubby.abi").getroot()
 TYPES = {e.get("id"): e for e in ABI.iter() if e.get("id")}
 with open(f"{world.ROOT}/test/abi/header.json", encoding="utf-8") as f:
@@ -81,12 +83,14 @@ def differences():
             yield f"struct {name} is {theirs}, not {ours}"
 
 
+@case
 def alike():
     """every function, struct and number of the package is that of the library"""
     found = list(differences())
     assert not found, "\n".join(found)
 
 
+@case
 def planted():
     """a wrong type, a missing parameter, a wrong member and a wrong number are each found"""
     class Contents(c.Structure):
@@ -101,6 +105,7 @@ def planted():
             assert list(differences())
 
 
+@case
 def declared():
     """the package calls no function that its table lacks"""
     for name in glob.glob(f"{world.PACKAGE}/chubby/*.py"):
@@ -110,7 +115,3 @@ def declared():
         for call in re.findall(r'\.ask\((?:a, )?"(\w+)"', text):
             used |= {call + "_start", call + "_finish"}
         assert used <= set(n.FUNCTIONS), f"{name}: {used - set(n.FUNCTIONS)}"
-
-
-if __name__ == "__main__":
-    world.cells.run(alike, planted, declared)

@@ -1,4 +1,5 @@
 """The package in its process: forks, signals, exits, threads and descriptors."""
+import importlib.util
 import os
 import random
 import signal
@@ -11,6 +12,10 @@ import world
 import chubby
 from world import LONG, PATIENCE_S, ended, path, python, together, wait_for
 
+from lib import cases, ports
+from lib.cases import case
+
+cases.share(world.running)
 client = chubby.Client()
 
 FORKS = """
@@ -138,13 +143,17 @@ while count() != before:
 """
 
 
+@case
 def forks():
     """forked workers use the parent's client, and the parent keeps its lock"""
     assert ended(python(FORKS, path()))[0] == "20\n"
 
 
+@case
 def gunicorn():
     """the workers of gunicorn --preload use a client that was connected before the fork"""
+    if not importlib.util.find_spec("gunicorn"):
+        raise cases.Missing("gunicorn is not installed")
     where = path()
     with tempfile.TemporaryDirectory() as directory, socket.socket() as listener:
         with open(f"{directory}/site_of_test.py", "w", encoding="utf-8") as f:
@@ -169,12 +178,14 @@ def gunicorn():
     assert client.get(where)[0] == b"x" * 24 and "Traceback" not in errors, errors
 
 
+@case
 def interrupts():
     """KeyboardInterrupt ends every wait, and a signal handler may close the client"""
-    nobody = f"127.0.0.1:{world.cells.free_base(1) + 1}"
+    nobody = f"127.0.0.1:{ports.free_base(1) + 1}"
     assert ended(python(WAITS, path(), nobody))[0] == "interrupted\n" * 10 + "closed\n"
 
 
+@case
 def control_c():
     """SIGINT ends a program that waits, and its locks are free at once"""
     with client.lock(path()) as lock:
@@ -187,6 +198,7 @@ def control_c():
         assert client.lock(lock.path + "x").acquire(blocking=False)
 
 
+@case
 def no_finalizers():
     """no code runs when a lock is collected, because Python would ignore Ctrl-C there"""
     with client.lock(path()) as lock:
@@ -198,28 +210,30 @@ def no_finalizers():
     assert "call" not in events
 
 
+@case
 def exits():
     """programs that exit at random moments neither crash nor complain, and leave no lock"""
-    def one(_):
+    chance = random.Random(cases.seed())
+
+    def one(moment):
         top = path()
-        errors = ended(python(BUSY, top, str(random.uniform(0.001, 0.15))))[1]
+        errors = ended(python(BUSY, top, str(moment)))[1]
         assert not errors, errors
         assert not client.lock(top + "/lock").contenders(), world.cell.locks(top + "/lock")
 
     for _ in range(100 if LONG else 5):
-        together(2, one)
+        moments = [chance.uniform(0.001, 0.15) for _ in range(2)]
+        together(2, lambda i: one(moments[i]))
 
 
+@case
 def leaks():
     """closed clients leave no thread, descriptor or callback behind"""
     ended(python(LEAKS, path(), "50" if LONG else "4"))
 
 
+@case
 def no_library():
     """without the library, the import says which package to install"""
     program = python("import os; os.environ['CHUBBY_LIBRARY'] = '/nowhere'; import chubby")
     assert "libchubby0" in ended(program, 1)[1]
-
-
-if __name__ == "__main__":
-    world.run(forks, gunicorn, interrupts, control_c, no_finalizers, exits, leaks, no_library)

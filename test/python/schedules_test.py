@@ -9,10 +9,15 @@ import sys
 import world
 import chubby
 from chubby import State, _bell, aio
-from faults_test import silence
-from world import PACKAGE, PATIENCE_S, path, raises, revoke, wait_for
+from world import PACKAGE, PATIENCE_S, path, raises, revoke, silence, wait_for
+
+from lib import cases
+from lib.cases import case
+
+cases.share(lambda: world.running(world.cells.SHORT_LEASE_MS))
 
 
+@case
 def write_in_replaced_session():
     """a write that may have taken effect never raises SessionExpired, which invites a repeat"""
     async def main(observer):
@@ -32,6 +37,7 @@ def write_in_replaced_session():
         asyncio.run(main(observer))
 
 
+@case
 def acquired_through_a_helper_task():
     """a task that acquired through wait_for() never sees or releases the grant of another task"""
     async def main():
@@ -66,6 +72,7 @@ def acquired_through_a_helper_task():
     asyncio.run(asyncio.wait_for(main(), PATIENCE_S))
 
 
+@case
 def granted_before_jeopardy():
     """a grant that its task sees only in jeopardy is lost when its lock-delay is over"""
     async def main(observer):
@@ -88,6 +95,7 @@ def granted_before_jeopardy():
         asyncio.run(main(observer))
 
 
+@case
 def exit_in_on_lost():
     """sys.exit() in one on_lost does not keep the holders of other locks from being told"""
     told = queue.Queue()
@@ -100,13 +108,14 @@ def exit_in_on_lost():
         for _ in range(2):
             assert client.lock(path(), on_lost=leave, lock_delay=0).acquire()
         with silence():
-            assert told.get(timeout=PATIENCE_S) is not told.get(timeout=5)
+            assert told.get(timeout=PATIENCE_S) is not told.get(timeout=PATIENCE_S)
 
 
 def has_work(loop):
     return loop._ready or loop._selector.select(0)
 
 
+@case
 def cancelled_get():
     """a get() that is cancelled at any step loses no job"""
     async def main():
@@ -150,6 +159,7 @@ def is_interrupted(step, function):
     return False
 
 
+@case
 def interrupted_anywhere():
     """Ctrl-C at any step of acquire() or release() leaves no lock that nobody knows of"""
     with chubby.Client() as client:
@@ -165,15 +175,16 @@ def interrupted_anywhere():
                 break
             if lock.is_held:
                 lock.release()
-            assert lock.acquire(timeout=5), f"step {step} of release"
+            assert lock.acquire(timeout=PATIENCE_S), f"step {step} of release"
 
 
+@case
 def interrupted_exit():
     """Ctrl-C at any step within __exit__() frees the lock, and at its entry release() still does"""
     with chubby.Client() as client:
         lock = client.lock(path())
         for step in itertools.count():
-            assert lock.acquire(timeout=5), f"step {step - 1}"
+            assert lock.acquire(timeout=PATIENCE_S), f"step {step - 1}"
             if not is_interrupted(step, functools.partial(lock.__exit__, None, None, None)):
                 break
             if step == 0:
@@ -181,6 +192,7 @@ def interrupted_exit():
             assert not lock.is_held, f"step {step}"
 
 
+@case
 def interrupted_get():
     """Ctrl-C at any step of get() loses no job, and doubles none"""
     with chubby.Client() as client:
@@ -192,6 +204,7 @@ def interrupted_get():
             assert jobs.get(5) == b"job" and jobs.size() == 0, f"step {step}"
 
 
+@case
 def get_at_the_end_of_a_loop():
     """asyncio.run() cancels all tasks, as after Ctrl-C, and a job that was just removed returns"""
     async def main():
@@ -206,9 +219,3 @@ def get_at_the_end_of_a_loop():
         asyncio.run(main())
         asyncio.run(client.close())
         assert jobs.get(5) == b"job" and jobs.size() == 0
-
-
-if __name__ == "__main__":
-    world.run(write_in_replaced_session, acquired_through_a_helper_task, granted_before_jeopardy,
-              exit_in_on_lost, cancelled_get, interrupted_anywhere, interrupted_exit,
-              interrupted_get, get_at_the_end_of_a_loop)

@@ -6,9 +6,15 @@ import world
 import chubby
 from world import PATIENCE_S, Behind, command, ended, path, raises, revoke, together, wait_for
 
+from lib import cases, ports
+from lib.cases import case
+
 client = chubby.Client()
 
+cases.share(world.running)
 
+
+@case
 def nodes():
     """files and directories are made, read, written and deleted"""
     top = path()
@@ -39,6 +45,7 @@ def nodes():
     assert client.exists(top) is None
 
 
+@case
 def exclusion():
     """threads that share one lock object are inside one at a time, with growing tokens"""
     lock, tokens, inside = client.lock(path() + "/below/lock"), [], threading.Lock()
@@ -56,10 +63,11 @@ def exclusion():
     assert not lock.is_held and not client.check_sequencer(lock.sequencer)
 
 
+@case
 def waits():
     """a wait ends by its time limit, by cancel() or by close(), and the object stays usable"""
     with client.lock(path(), identifier="first") as first, chubby.Client() as other:
-        assert "(threads_test.py)" in world.cell.chubby("who", first.path).stdout
+        assert "(run)" in world.cell.chubby("who", first.path).stdout
         second = other.lock(first.path, identifier="second")
         for how in ({"blocking": False}, {"timeout": 0}, {"timeout": 0.0004}, {"timeout": 0.05}):
             assert not second.acquire(**how)
@@ -84,6 +92,7 @@ def waits():
         assert not first.acquire(blocking=False)
 
 
+@case
 def unreferenced():
     """a lock stays held when nobody refers to it any more"""
     with chubby.Client() as other:
@@ -93,6 +102,7 @@ def unreferenced():
         assert not client.lock(where).acquire(blocking=False)
 
 
+@case
 def revoked():
     """a revoked lock calls on_lost once, and raises LockLost at the end of its block"""
     lost = queue.Queue()
@@ -108,6 +118,7 @@ def revoked():
         assert lock.is_held and lost.empty()
 
 
+@case
 def elections():
     """candidates of Python and of the command line follow each other, and see each other"""
     election = client.election(path(), "python")
@@ -120,6 +131,7 @@ def elections():
     assert candidate.result() == "python\n" and election.leader() is None
 
 
+@case
 def terms():
     """lead() elects again after a loss, and resigns when the loop is left"""
     where, tokens = path(), []
@@ -134,6 +146,7 @@ def terms():
     wait_for("the resignation", lambda: client.election(where).leader() is None)
 
 
+@case
 def semaphores():
     """a semaphore shares its slots with the command line, and each slot has one user"""
     semaphore = client.semaphore(path(), 3, identifier="python")
@@ -159,6 +172,7 @@ def semaphores():
         assert ended(late)[0] == "1\n"
 
 
+@case
 def queues():
     """jobs pass between Python and the command line in order, and each is consumed once"""
     jobs = client.queue(path() + "/below", lock_delay=0)
@@ -190,6 +204,7 @@ def queues():
         waiter.result()
 
 
+@case
 def barriers():
     """a barrier holds until it is removed, and a counting one until enough have come"""
     barrier = client.barrier(path() + "/below")
@@ -206,6 +221,7 @@ def barriers():
     assert together(3, lambda _: meeting.leave() and meeting.enter()) == [True] * 3
 
 
+@case
 def counters():
     """a counter counts every addition once"""
     counter = client.counter(path(), default=100)
@@ -216,6 +232,7 @@ def counters():
     assert counter.value == 142
 
 
+@case
 def watches():
     """watches tell each state, from before their node is made until after it is deleted"""
     top, data, names = path(), queue.Queue(), queue.Queue()
@@ -235,6 +252,7 @@ def watches():
              lambda: all(t.name != "chubby-watch" for t in threading.enumerate()))
 
 
+@case
 def mistakes():
     """bad arguments and a cell that is not there raise errors that say what is wrong"""
     with raises(chubby.ChubbyError, "/ls/"):
@@ -245,12 +263,7 @@ def mistakes():
         client.lock(path(), identifier="x" * 257).acquire()
     with raises(chubby.ChubbyError, "directory"):
         client.semaphore(client.create(path())).acquire()
-    nobody = f"127.0.0.1:{world.cells.free_base(1) + 1}"
+    nobody = f"127.0.0.1:{ports.free_base(1) + 1}"
     for words in nobody, "/ls/local: no master: 0 of 1 servers answer;":
         with raises(chubby.Unavailable, words), chubby.Client(nobody, connect_timeout=0.2) as alone:
             alone.exists("/ls/local")
-
-
-if __name__ == "__main__":
-    world.run(nodes, exclusion, waits, unreferenced, revoked, elections, terms, semaphores, queues,
-              barriers, counters, watches, mistakes)

@@ -2,21 +2,23 @@
 
 With CHUBBY_TEST_LONG=1 the tests repeat more, and kill more masters.
 """
+import contextlib
 import itertools
 import os
 import subprocess
 import sys
 import threading
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from lib import cases
+from lib import cell as cells
+
+ROOT = cells.TOP
 PACKAGE = os.path.join(ROOT, "libchubby", "python")
-sys.path[:0] = [PACKAGE, os.path.join(ROOT, "test", "cell")]
-os.environ.update(PYTHONPATH=PACKAGE, CHUBBY_LIBRARY=os.path.abspath(os.path.join(
-    os.environ.get("CHUBBY_BUILD", "build"), "libchubby", "libchubby.so")))
+sys.path.insert(0, PACKAGE)
+os.environ.update(PYTHONPATH=PACKAGE,
+                  CHUBBY_LIBRARY=os.path.join(cells.BUILD, "libchubby", "libchubby.so"))
 
-from lib import cell as cells  # noqa: E402
-
-LONG = os.environ.get("CHUBBY_TEST_LONG") == "1"
+LONG = cases.LONG
 PATIENCE_S = 60
 wait_for = cells.wait_for
 cell = None
@@ -30,6 +32,17 @@ def path():
 
 def revoke(lock_path):
     cell.chubby("revoke", "--yes", "--reason", "a test", lock_path)
+
+
+@contextlib.contextmanager
+def silence():
+    for replica in (1, 2, 3):
+        cell.pause(replica)
+    try:
+        yield
+    finally:
+        for replica in (1, 2, 3):
+            cell.resume(replica)
 
 
 def command(*arguments):
@@ -93,12 +106,10 @@ def together(count, function):
     return [thread.result() for thread in [Behind(function, i) for i in range(count)]]
 
 
-def run(*tests):
+@contextlib.contextmanager
+def running(lease_ms=cells.LEASE_MS):
+    """For cases.share()."""
     global cell
-    with cells.Cell(replicas=3) as cell:
+    with cells.Cell(replicas=3, lease_ms=lease_ms) as cell:
         os.environ.update(cell.env)
-        try:
-            cells.run(*tests)
-        except SystemExit as end:
-            if end.code:
-                raise
+        yield

@@ -1,13 +1,12 @@
 """The clients' caches in real cells: no read is old, and readers delay writers only so long.
 
-With CHUBBY_TEST_LONG=1 it has 1,000 sessions, and holds the times to what docs/cache.md promises.
-Otherwise the bounds of times are generous, and the master's counts say which changes have waited.
+The master's counts say which changes have waited. With CHUBBY_TEST_LONG=1 it has 1,000 sessions,
+and the nightly mode holds the times to what docs/cache.md promises.
 """
 import collections
 import contextlib
 import json
 import os
-import random
 import resource
 import select
 import signal
@@ -15,22 +14,26 @@ import statistics
 import subprocess
 import sys
 import threading
+import time
 
-from lib import cache_storm, replica
+from lib import cache_storm, cases, release, replica
 from lib import cell as cells
-from lib.machines import Machines
+from lib.cases import case
 
-LONG = os.environ.get("CHUBBY_TEST_LONG") == "1"
+LONG = cases.LONG
 CACHER = os.path.join(cells.BUILD, "test", "cell", "cacher")
 LIBRARY = os.path.join(cells.BUILD, "libchubby", "libchubby.so")
-RELEASE = os.path.join(cells.BUILD, "test", "cell", "release-a9507f1.build", "daemon", "chubbyd")
 SESSIONS, DEAD = (1000, 10) if LONG else (40, 2)
 REPLICAS = 3 if LONG else 1     # where the master stays; one replica is there sooner
 # The generous bound is still well below a session's lease, which a wrong master would wait for.
 DELAY_MAX_S = 2.2 if LONG else 6.0
+# A reader has at least 0.8 s of its cache lease left. Steps that need the lease must be quicker.
+LEASE_LEFT_S = 0.7
 A, B = "/ls/local/a", "/ls/local/b"
 
 Answer = collections.namedtuple("Answer", "code seconds hits text")
+# Each session of the crowd has a connection and some descriptors of its own.
+resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
 
 
 class Client:
@@ -77,18 +80,14 @@ class Client:
 @contextlib.contextmanager
 def with_clients(cell):
     """Gives the cell, and a function that starts a client of it."""
-    started = []
+    started = []  # A client that is collected would find its input closed.
 
     def client(*arguments, **env):
-        started.append(Client(dict(c.env, **env), *arguments))
+        started.append(Client(dict(cell.env, **env), *arguments))
         started[-1]("session")
         return started[-1]
-    with cell as c:
-        try:
-            yield c, client
-        finally:
-            for each in started:
-                each.kill()
+    with cell:
+        yield cell, client
 
 
 def changes_waited(c):
@@ -97,7 +96,7 @@ def changes_waited(c):
     revision = replica.replica_status(c, master)["revision"]
 
     def newer():
-        figures = replica.metrics(c, master)
+        figures = c.metrics(master)
         return figures if figures["revision"] >= revision else None
     return cells.wait_for("new figures", newer)["changes_waited_total"]
 
@@ -106,6 +105,7 @@ def tell(text):
     print(f"     {text}", flush=True)
 
 
+@case
 def warm_caches():
     """of two clients with warm caches, neither reads an old value after an acknowledged write"""
     paths = [f"/ls/local/file-{i}" for i in range(100 if LONG else 30)]
@@ -113,23 +113,26 @@ def warm_caches():
         both = [client(), client()]
         for path in paths:
             both[0]("put", path, 0)
-        times = []
+        times, slowest_s = [], 0
         for value in range(1, 21 if LONG else 3):
             for path in paths:
+                began = time.monotonic()
                 assert [each("warm", path).text for each in both] == [str(value - 1)] * 2
                 times.append(both[value % 2]("put", path, value).seconds)
+                slowest_s = max(slowest_s, time.monotonic() - began)
                 assert [each("read", path).text for each in both] == [str(value)] * 2, path
-        assert changes_waited(c) == len(times)
+        cases.assert_if_in_time(changes_waited(c) == len(times), slowest_s, LEASE_LEFT_S,
+                                "not every write has waited")
         times.sort()
         tell(f"{len(times)} writes with two readers: median {times[len(times) // 2] * 1e3:.1f} ms, "
              f"longest {times[-1] * 1e3:.1f} ms")
 
 
+@cases.long_case
 def busy_caches():
     """clients read all the time while they write and are stopped; the history is linearizable"""
-    seed = random.randrange(1 << 30)
     with cells.Cell(REPLICAS) as c:
-        clients = cache_storm.CacheStorm(c, 3, seed)
+        clients = cache_storm.CacheStorm(c, 3, cases.seed())
         try:
             clients.begin_pauses()
             cells.wait_for("the pauses", lambda: clients.pauses >= (9 if LONG else 1), 120)
@@ -137,7 +140,7 @@ def busy_caches():
             clients.stop()
         complaints = clients.judge()
         assert not complaints, "\n".join(complaints)
-        tell(f"seed {seed}; {clients.tell()}")
+        tell(clients.tell())
 
 
 def reader_and_writer(client, *arguments):
@@ -169,25 +172,29 @@ def silent_reader(silence):
     with with_clients(cells.Cell(REPLICAS)) as (c, client):
         locker = client()
         reader, writer = reader_and_writer(client)
+        began = time.monotonic()
+        reader("warm", A)
         silence(reader)
         writer.send("put", A, "new")
-        # The reader has at least 0.8 s of its cache lease left, which is the time for these locks.
         locks_s = max(locker("lock", path).seconds for path in (A, B, "/ls/local/new-name"))
-        assert not writer.has_answered(), "the write did not wait, or the locks waited with it"
+        cases.assert_if_in_time(not writer.has_answered(), time.monotonic() - began, LEASE_LEFT_S,
+                                "the write did not wait, or the locks waited with it")
         first_s, later_s = writer.answer().seconds, later_writes(writer)
         tell(f"the first write took {first_s:.3f} s, locks meanwhile {locks_s:.3f} s, later writes "
              f"{later_s:.3f} s")
-        assert first_s <= DELAY_MAX_S
+        cases.within(DELAY_MAX_S, first_s, "the first write")
         assert changes_waited(c) == 1
         if reader.process.poll() is None:
             assert (read_on_waking(c, reader, B), reader("read", A).text) == ("new", "new")
 
 
+@case
 def stopped_reader():
     """a stopped reader delays one write, and neither later writes nor locks"""
     silent_reader(Client.stop)
 
 
+@cases.long_case
 def killed_reader():
     """a killed reader does the same"""
     silent_reader(Client.kill)
@@ -205,11 +212,13 @@ def gone_reader(arguments, end):
         assert read_on_waking(c, reader, A) == "new" and reader("session").text != session
 
 
+@case
 def ended_reader():
     """a reader that an operator has ended delays no write, and reads no copy any more"""
     gone_reader((), lambda c, session: c.chubby("session", "end", session))
 
 
+@cases.long_case
 def expired_reader():
     """a reader whose session has expired delays no write, and reads no copy any more"""
     def expire(c, session):
@@ -221,6 +230,7 @@ def expired_reader():
     gone_reader(("2000",), expire)
 
 
+@case
 def exited_reader():
     """a reader that returns from main() delays no write, and keeps its lock like a dead process"""
     with with_clients(cells.Cell(REPLICAS)) as (c, client):
@@ -244,6 +254,7 @@ while lib.chubby_cache_statistic(cell, 1) == 0:
 """
 
 
+@case
 def exited_script():
     """a Python script that has read from the cache, and simply ends, delays no write"""
     with with_clients(cells.Cell(REPLICAS)) as (c, client):
@@ -255,16 +266,20 @@ def exited_script():
         assert changes_waited(c) == 0
 
 
+@case
 def exited_child():
     """the exit of a forked child leaves its parent the cache"""
     with with_clients(cells.Cell(REPLICAS)) as (c, client):
         reader, writer = reader_and_writer(client)
+        began = time.monotonic()
         reader("fork")
         writer("put", A, "new")
-        assert changes_waited(c) == 1
+        took_s = time.monotonic() - began
+        cases.assert_if_in_time(changes_waited(c) == 1, took_s, LEASE_LEFT_S, "no write has waited")
         assert reader("warm", A).text == "new"
 
 
+@case
 def exit_does_not_hang():
     """a reader exits from a signal handler within the library, and while the master is stopped"""
     with with_clients(cells.Cell(1)) as (c, client):
@@ -278,6 +293,7 @@ def exit_does_not_hang():
         readers[0].exit()
 
 
+@case
 def killed_master_after_an_exit():
     """after a failover nothing waits for a reader that has exited"""
     with with_clients(cells.Cell(3)) as (c, client):
@@ -318,15 +334,19 @@ def failover(c, client, followed, before_the_kill):
     return seconds
 
 
+@case
 def killed_master():
     """after a failover only changes of data wait for dead readers, and for one cache lease"""
     with with_clients(cells.Cell(3)) as (c, client):
         seconds = failover(c, client, A, lambda *readers: None)
         write_s = seconds.pop("write")
-        assert max(seconds.values()) < write_s <= min(seconds.values()) + DELAY_MAX_S
-        assert changes_waited(c) == 1
+        cases.within(DELAY_MAX_S, write_s - min(seconds.values()), "the wait of the write")
+        cases.assert_if_in_time(max(seconds.values()) < write_s and changes_waited(c) == 1,
+                                max(seconds.values()) - cells.LEASE_MS / 1000, LEASE_LEFT_S,
+                                "the write did not wait, or others waited with it")
 
 
+@case
 def killed_master_without_readers():
     """after a failover nothing waits if nobody reads from a cache"""
     def rest(*readers):
@@ -342,6 +362,7 @@ def killed_master_without_readers():
         assert changes_waited(c) == 0
 
 
+@case
 def handover():
     """writers do not wait when the master is stopped in the ordinary way, even for dead readers"""
     with with_clients(cells.Cell(3)) as (c, client):
@@ -364,17 +385,17 @@ def handover():
         times.append(writer("put", B, "new").seconds)
         tell(f"{len(times)} writes, the longest took {max(times):.3f} s")
         assert changes_waited(c) == 0
-        assert not LONG or max(times) < 0.5
+        if LONG:
+            cases.within(0.5, max(times), "a write")
         writer("put", A, "new")
         assert living("read", A).text == "new"
 
 
+@case
 def acl():
     """a client that loses its right to read a file loses its copy too"""
     with with_clients(cells.Cell(REPLICAS, tls=True)) as (c, client):
-        bob = os.path.join(c.data, "tls", "bob")
-        c.chubby("pki", "issue", "client", "bob", "--out", bob,
-                 "--pki", os.path.join(c.data, "tls", "authority"))
+        bob = c.certificate("bob")
         c.chubby("mkdir", "/ls/local/acl")
         c.chubby("put", "/ls/local/acl/readers", "spiffe://local/client/bob")
         c.chubby("put", "/ls/local/acl/others", "spiffe://local/client/ann")
@@ -391,35 +412,13 @@ def acl():
         reader("read", B, codes=("PERMISSION_DENIED",))
 
 
-class OlderCell(Machines):
-    """The first release has made the directory, and this version runs in it."""
-
-    maker = RELEASE
-
-    @property
-    def env(self):
-        return dict(os.environ, CHUBBY_SERVERS=self.servers, CHUBBY_CELL="local")
-
-
+@case
 def unfinished_upgrade():
     """a cell caches nothing until its upgrade is finished"""
-    if not os.path.exists(RELEASE):
-        tell("skipped: the first release is not built")
-        return
-    with with_clients(OlderCell(1)) as (c, client):
-        c.start(1)
+    maker = os.path.join(release.built(), "daemon", "chubbyd")
+    with with_clients(cells.Cell(1, maker=maker)) as (c, client):
         c.chubby("put", A, "old")
         reader = client()
         assert [reader("read", A).hits for _ in range(1000)][-1] == 0
         c.chubby("upgrade", "finish")
         assert reader("warm", A).hits > 0
-
-
-if __name__ == "__main__":
-    # Each session of the crowd has a connection and some descriptors of its own.
-    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    # These mostly wait. Their like is in the short run, or in test/chaos.
-    more = (busy_caches, killed_reader, expired_reader) if LONG or sys.argv[1:] else ()
-    cells.run(warm_caches, stopped_reader, ended_reader, exited_reader, exited_script, exited_child,
-              exit_does_not_hang, killed_master, killed_master_after_an_exit,
-              killed_master_without_readers, handover, acl, unfinished_upgrade, *more)

@@ -6,12 +6,14 @@ import subprocess
 import threading
 import time
 
-from lib import beside
+from lib import beside, cases
 from lib import cell as cells
 from lib.beside import alike
+from lib.cases import case
 from lib.processes import children, descendants, name_of, proc, state_of
 
 CELL = cells.Cell(replicas=1)
+cases.share(lambda: CELL)
 ALL = sorted(signal.valid_signals() - {signal.SIGKILL, signal.SIGSTOP, signal.SIGRTMAX})
 NOTHING = {signal.SIGCHLD, signal.SIGCONT, signal.SIGURG, signal.SIGWINCH, signal.SIGTSTP,
            signal.SIGTTIN, signal.SIGTTOU}
@@ -31,6 +33,7 @@ def to_group(s, numbers):
         s.wait_told(i)
 
 
+@case
 def each_signal():
     """each signal, sent to the process or to its group, reaches the command once and in order"""
     every = [beside.name(n) for n in ALL]
@@ -38,6 +41,7 @@ def each_signal():
     assert alike(CELL, to_group, ALL, **OWN_GROUP) == every
 
 
+@case
 def ignored():
     """what is ignored or blocked at the start is so for the command, and ends nothing"""
     quiet = [signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGPIPE, signal.SIGTERM,
@@ -53,6 +57,7 @@ def ignored():
     assert alike(CELL, tell, before=["env", "--default-signal", *env], **SERVICE) == []
 
 
+@case
 def ended_by():
     """a signal that ends the command ends `chubby lock`, whoever of them it was sent to"""
     def start(wrapper):
@@ -74,6 +79,7 @@ def ended_by():
             assert said[0] == said[1] == (b"", -number), (number, kind, said)
 
 
+@case
 def without_terminal():
     """under nohup and setsid"""
     def hang_up(s):
@@ -85,6 +91,7 @@ def without_terminal():
         assert alike(CELL, tell, [1, 15], before=["setsid"]) == ["SIGHUP", "SIGTERM"]
 
 
+@case
 def time_out():
     """timeout(1) tells both its child and their group: the command hears it once"""
     def happens(s):
@@ -113,6 +120,7 @@ def told_in_time(scenario, *arguments, **options):
     raise AssertionError("this machine is too busy to tell several processes in time")
 
 
+@case
 def services():
     """a service manager tells the main process alone, or it first and then each other one"""
     def mixed(s):
@@ -139,6 +147,7 @@ def services():
                 assert sorted(told) == sorted([number.name, "SIGCONT"]), told
 
 
+@case
 def by_words():
     """who looks for the command by its words, as `pkill -f` does, tells it once"""
     def tell(s, late):
@@ -159,6 +168,7 @@ def witness_of(s):
         (pid for pid in children(s.pid) if name_of(pid) == "signal-witness"), 0))
 
 
+@case
 def late_witness():
     """a signal to the group is not passed on, even if the witness is slow to say that it saw it"""
     def tell(s, late):
@@ -177,6 +187,7 @@ def late_witness():
     assert told_in_time(tell, **OWN_GROUP) == ["SIGHUP", "SIGUSR1"]
 
 
+@case
 def stopped_witness():
     """a witness that stays stopped delays the first signal, and not each one"""
     def tell(s):
@@ -189,25 +200,21 @@ def stopped_witness():
     assert alike(CELL, tell, **OWN_GROUP) == ["SIGRTMIN"] * 60
 
 
+@case
 def process_1():
     """as process 1 of a container"""
     first = ["unshare", "--pid", "--fork", "--mount-proc", "--kill-child", "setsid"]
-    if beside.can(first):
-        for tell in to_process, to_group:
-            told = alike(CELL, tell, [1, 2, 15], before=first, below=1, **OWN_GROUP)
-            assert told == ["SIGHUP", "SIGINT", "SIGTERM"]
+    cases.needs_permission(*first)
+    for tell in to_process, to_group:
+        told = alike(CELL, tell, [1, 2, 15], before=first, below=1, **OWN_GROUP)
+        assert told == ["SIGHUP", "SIGINT", "SIGTERM"]
 
 
+@case
 def sudo():
     """sudo, around it or under it, passes on what it hears"""
     command = ["sudo", "-n", "--preserve-env=CHUBBY_SERVERS"]
-    if beside.can(command):
-        for where in "before", "inside":
-            told = alike(CELL, to_process, [1, 15], last=signal.SIGUSR2, **{where: command},
-                         **SERVICE)
-            assert told == ["SIGHUP", "SIGTERM"], told
-
-
-if __name__ == "__main__":
-    beside.run(CELL, each_signal, ignored, ended_by, without_terminal, time_out, services,
-               by_words, late_witness, stopped_witness, process_1, sudo)
+    cases.needs_permission(*command)
+    for where in "before", "inside":
+        told = alike(CELL, to_process, [1, 15], last=signal.SIGUSR2, **{where: command}, **SERVICE)
+        assert told == ["SIGHUP", "SIGTERM"], told

@@ -11,10 +11,12 @@ import sys
 import tempfile
 import termios
 
-from lib import beside
+from lib import beside, cases
 from lib import cell as cells
+from lib.cases import case
 
 CELL = cells.Cell(replicas=1)
+cases.share(lambda: CELL)
 KEYS = {"SIGINT": b"\x03", "SIGQUIT": b"\x1c", "SIGTSTP": b"\x1a"}
 
 
@@ -102,6 +104,7 @@ def both(happens, **options):
     return outcomes
 
 
+@case
 def keys():
     """each key that sends a signal, and a new size, are told to the command once"""
     def happen(t, log):
@@ -116,6 +119,7 @@ def keys():
         assert alone == under == [*KEYS, "SIGWINCH"], (alone, under)
 
 
+@case
 def closed():
     """the command hears of the end of its terminal once, in a shell's job and without a shell"""
     def happen(t, log):
@@ -127,6 +131,7 @@ def closed():
         assert sorted(alone) == sorted(under) == ["SIGCONT", "SIGHUP"], (alone, under)
 
 
+@case
 def job_control():
     """a key stops the command and `chubby lock`, the shell continues both, a key ends both"""
     for wrapper in [], beside.LOCK:
@@ -156,6 +161,7 @@ signal.pause()
 """
 
 
+@case
 def slow_to_stop():
     """the shell gets its prompt back from a command that tidies up before it stops, as pagers do"""
     for wrapper in [], beside.LOCK:
@@ -169,6 +175,7 @@ def slow_to_stop():
         t.end()
 
 
+@case
 def left_behind():
     """while `chubby lock` waits for what its command left behind, the shell can stop and continue
     it"""
@@ -188,6 +195,7 @@ def left_behind():
     t.events.close()
 
 
+@case
 def loop():
     """Ctrl-C ends a loop of the shell, not only the command of the moment"""
     for wrapper in [], beside.LOCK:
@@ -197,7 +205,3 @@ def loop():
         t.press("SIGINT")
         assert b"went on" not in t.read(), t.said
         t.end()
-
-
-if __name__ == "__main__":
-    beside.run(CELL, keys, closed, job_control, slow_to_stop, left_behind, loop)

@@ -6,11 +6,13 @@ import signal
 import subprocess
 import tempfile
 
-from lib import beside
+from lib import beside, cases
 from lib import cell as cells
+from lib.cases import case
 from lib.processes import descendants, name_of, state_of, words_of
 
 CELL = cells.Cell(replicas=1)
+cases.share(lambda: CELL)
 
 # Ends when somebody has opened and closed $GO, and by no signal that asks for it.
 LEFT = """#!/bin/sh
@@ -126,6 +128,7 @@ def outcomes(end, options=(), flock=False, awaited=False):
     return {start: (*s.finish(awaited), s) for start, s in subjects.items()}
 
 
+@case
 def beside_flock():
     """the lock is free when nothing is left, where flock(1) says so too: after a signal, whoever
     got it, and with --wait-for-all after each end"""
@@ -141,12 +144,13 @@ def beside_flock():
             assert s.process.returncode == want, f"{start}, {end}: {s.process.returncode}"
 
 
+@case
 def services():
     """a command that ends by itself may leave a service: the lock is free at once, and the service
     is named"""
     for start, (alone, said, s) in outcomes(ITSELF).items():
         assert not alone, f"{start}: the next one had to wait"
-        assert s.process.returncode == 0 and "given back" in said, f"{start}: {said}"
+        assert s.process.returncode == 0 and "was released" in said, f"{start}: {said}"
         assert re.search(r"process \d+ \(left\)", said), f"{start}: {said}"
 
 
@@ -157,6 +161,7 @@ def lock(path, script, *options, before=(), **more):
                             start_new_session=True, **more)
 
 
+@case
 def told_too():
     """whoever asks the wrapper alone asks those that the command leaves behind as well, but nobody
     in another session"""
@@ -168,7 +173,7 @@ def told_too():
     assert f"process {below['sleep 602']} (sleep) still runs" in said, said
     assert words_of(below["sleep 601"]) is None, "the other one was not told"
     # What the message says does end it.
-    subprocess.run(["sh", "-c", re.search(r"\((kill [\d ]+) ends it\)", said)[1]], check=True)
+    subprocess.run(["sh", "-c", re.search(r"\((kill [\d ]+) stops it\)", said)[1]], check=True)
     assert p.wait(30) == -signal.SIGTERM
     p.communicate()
 
@@ -177,6 +182,7 @@ def names_below(pid):
     return [name_of(child) for child in descendants(pid)]
 
 
+@case
 def second_signal():
     """a second signal reaches what was left behind, once: from a terminal, and from `kill`"""
     worker = 'trap "echo told" TERM; while :; do sleep 0.05; done'
@@ -198,6 +204,7 @@ def second_signal():
         p.communicate(timeout=30)
 
 
+@case
 def lost_meanwhile():
     """when the lock is lost while something is awaited, that is stopped: status 76"""
     p = lock("lost", "setsid sleep 603 & echo; wait", "--kill-after", "1s")
@@ -212,6 +219,7 @@ def lost_meanwhile():
     assert words_of(worker) is None
 
 
+@case
 def nothing_left():
     """a command that leaves nothing ends as ever, and nobody says anything"""
     for options in [], ["--wait-for-all"]:
@@ -220,6 +228,7 @@ def nothing_left():
         assert (p.returncode, out, err) == (3, "", ""), (p.returncode, out, err)
 
 
+@case
 def others():
     """a child that the caller had before is not the command's: nobody waits for it"""
     p = subprocess.Popen(
@@ -234,6 +243,7 @@ def others():
     assert p.communicate(timeout=30)[1] == ""
 
 
+@case
 def hidden():
     """another user's process, which /proc may hide, is awaited as well"""
     # Root without these rights stands for an ordinary user, who may use sudo.
@@ -242,8 +252,7 @@ def hidden():
              'mount -t proc -o hidepid=2 proc /proc && exec "$@"', "sh", "setpriv",
              "--regid=65534", "--clear-groups", f"--bounding-set={rights}", f"--inh-caps={rights}"]
     nobody = "setpriv --reuid=65534 --regid=65534 --clear-groups"
-    if not beside.can([*hides, *nobody.split()]):
-        return
+    cases.needs_permission(*hides, *nobody.split())
     p = lock("hidden", f"{nobody} sleep 605 & echo; wait", before=hides)
     p.stdout.readline()
     worker = cells.wait_for("the worker", lambda: [
@@ -255,8 +264,3 @@ def hidden():
     os.kill(worker, signal.SIGKILL)
     assert p.wait(30) == -signal.SIGTERM
     p.communicate()
-
-
-if __name__ == "__main__":
-    beside.run(CELL, beside_flock, services, told_too, second_signal, lost_meanwhile, nothing_left,
-               others, hidden)

@@ -5,11 +5,13 @@ import subprocess
 import tempfile
 import time
 
-from lib import beside
+from lib import beside, cases, ports
 from lib import cell as cells
+from lib.cases import case
 from lib.processes import children, descendants, name_of, state_of, words_of
 
 CELL = cells.Cell(replicas=1)
+cases.share(lambda: CELL)
 NOBODY = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"]
 # A container's process 1.
 FIRST = ["unshare", "--pid", "--fork", "--mount-proc", "--kill-child"]
@@ -43,12 +45,13 @@ def ends(p, status, says=""):
     return err
 
 
+@case
 def sigchld_ignored():
     """who starts it may ignore SIGCHLD: the end of the command, and of a replica, is noticed"""
     env = ["env", "--ignore-signal=CHLD"]
     ends(lock("a", "sh", "-c", "exit 3", before=env), 3)
     with tempfile.TemporaryDirectory() as data:
-        base = cells.free_base(1)
+        base = ports.free_base(1)
         dev = subprocess.Popen([*env, cells.CHUBBYD, "dev", "--data", data, "--replicas", "1",
                                 "--port", str(base)], stderr=subprocess.DEVNULL)
 
@@ -67,39 +70,48 @@ def sigchld_ignored():
         finally:
             dev.terminate()
             dev.wait(30)
-            cells.release_base(base)
+            ports.release_base(base)
 
 
-def interrupted_while_waiting():
-    """a signal ends the wait for the cell and for the lock, in order, and as process 1 too"""
+def interrupt_waits(before, status):
     silent = ["--servers", "127.0.0.1:1", "--timeout", "60"]
     holder = lock("b", stdout=subprocess.PIPE)
     assert holder.stdout.readline()
-    for before, status in ([], -signal.SIGTERM), (FIRST, 128 + signal.SIGTERM):
-        if before and not beside.can(before):
-            continue
-        for options in silent, []:
-            p = lock("b", "true", before=before, options=options)
-            pid = p.pid
-            if before:
-                pid = cells.wait_for("process 1", lambda: children(p.pid))[0]
-            if options:
-                cells.wait_for("signals to be taken", lambda: takes(pid, signal.SIGTERM))
-            else:
-                cells.wait_for("a waiter", lambda: waits("b"))
-            began = time.monotonic()
-            os.kill(pid, signal.SIGTERM)
-            ends(p, status)
-            assert time.monotonic() - began < 5
+    for options in silent, []:
+        p = lock("b", "true", before=before, options=options)
+        pid = p.pid
+        if before:
+            pid = cells.wait_for("process 1", lambda: children(p.pid))[0]
+        if options:
+            cells.wait_for("signals to be taken", lambda: takes(pid, signal.SIGTERM))
+        else:
+            cells.wait_for("a waiter", lambda: waits("b"))
+        began = time.monotonic()
+        os.kill(pid, signal.SIGTERM)
+        ends(p, status)
+        cases.within(5, time.monotonic() - began, "its exit")
     assert not waits("b")
     holder.terminate()
     ends(holder, 0)  # interrupted, as it says
 
 
+@case
+def interrupted_while_waiting():
+    """a signal ends the wait for the cell and for the lock, in order"""
+    interrupt_waits([], -signal.SIGTERM)
+
+
+@case
+def interrupted_as_process_1():
+    """the same holds for process 1"""
+    cases.needs_permission(*FIRST)
+    interrupt_waits(FIRST, 128 + signal.SIGTERM)
+
+
+@case
 def interrupted_once_per():
     """process 1 hears a signal also while it asks the cell for the time of the run"""
-    if not beside.can(FIRST):
-        return
+    cases.needs_permission(*FIRST)
     p = lock("b", "true", before=FIRST,
              options=["--once-per", "1h", "--servers", "127.0.0.1:1", "--timeout", "60"])
     first = cells.wait_for("process 1", lambda: children(p.pid))[0]
@@ -117,10 +129,10 @@ def takes(pid, number, how="SigBlk"):
     return int(mask, 16) >> (number - 1) & 1
 
 
+@case
 def stays_in_its_group():
     """it never leaves its process group, also where a namespace hides who leads that"""
-    if not beside.can(FIRST):
-        return
+    cases.needs_permission(*FIRST)
     p = lock("b", "sleep", "66", before=FIRST)
     first = cells.wait_for("process 1", lambda: children(p.pid))[0]
     cells.wait_for("the command", lambda: "sleep" in names_below(first))
@@ -132,10 +144,10 @@ def stays_in_its_group():
     assert not held("b")
 
 
+@case
 def collects_orphans():
     """process 1 collects what others left behind, while it waits and while it holds"""
-    if not beside.can(FIRST):
-        return
+    cases.needs_permission(*FIRST)
     holder = lock("c")
     assert holder.stdout.readline()
     orphans = '(sleep 0.1 &); exec "$@"'
@@ -151,12 +163,12 @@ def collects_orphans():
     ends(p, 128 + signal.SIGTERM)
 
 
+@case
 def another_user():
     """a command that may not be stopped is named, and waited for"""
     # Root without the right to signal others stands for an ordinary user with sudo.
     weak = ["setpriv", "--bounding-set=-kill", "--inh-caps=-kill"]
-    if not beside.can([*weak, *NOBODY]):
-        return
+    cases.needs_permission(*weak, *NOBODY)
     p = lock("d", *NOBODY, "sleep", "60", before=weak, options=["--kill-after", "100ms"])
     cells.wait_for("the command", lambda: held("d") and "sleep" in names_below(p.pid))
     command = next(pid for pid in children(p.pid) if name_of(pid) == "sleep")
@@ -174,10 +186,10 @@ def names_below(pid):
     return [name_of(child) for child in descendants(pid)]
 
 
+@case
 def without_proc():
     """without /proc the command starts, and is stopped with its process group"""
-    if not beside.can(NO_PROC):
-        return
+    cases.needs_permission(*NO_PROC)
     ends(lock("e", "sh", "-c", "exit 4", before=NO_PROC), 4)
     p = lock("e", "sh", "-c", "sleep 60; true", before=NO_PROC, process_group=0,
              options=["--kill-after", "20s"])
@@ -186,6 +198,7 @@ def without_proc():
     ends(p, 76, "stopping the command")
 
 
+@case
 def stops_everything():
     """when the lock is lost all that the command started is stopped, and nothing else"""
     p = lock("f", "sh", "-c", "(setsid sleep 61 &); sleep 62; true", process_group=0,
@@ -201,6 +214,7 @@ def stops_everything():
     p.communicate(timeout=30)
 
 
+@case
 def nobody_reads():
     """a lost lock stops the command although nobody reads what is said about it"""
     reads, writes = os.pipe()
@@ -218,6 +232,7 @@ def nobody_reads():
     os.close(writes)
 
 
+@case
 def stopped_alone():
     """a command that is stopped alone, and may be continued alone, is watched on"""
     # In a group that a shell watches: the kernel stops no other with this signal.
@@ -230,6 +245,7 @@ def stopped_alone():
     ends(p, 76)
 
 
+@case
 def stopped_alone_after_all():
     """the same holds right after the whole group was stopped, and the wrapper alone continued"""
     p = lock("k2", "sleep", "66", process_group=0)
@@ -244,6 +260,7 @@ def stopped_alone_after_all():
     ends(p, 76)
 
 
+@case
 def lost_unseen():
     """a command that ended after its lock was lost is no success, whoever slept meanwhile"""
     p = lock("l", "cat", options=["--lease", "3s"], stdin=subprocess.PIPE)
@@ -258,6 +275,7 @@ def lost_unseen():
     ends(p, 76, "lost")
 
 
+@case
 def silent_cell():
     """a cell that falls silent is no busy lock"""
     holder = lock("m")
@@ -273,6 +291,7 @@ def silent_cell():
     holder.communicate(timeout=30)
 
 
+@case
 def parent_gone():
     """without a command it ends with who started it, unless that is not meant"""
     script = 'echo $$; "$@" >/dev/null & read x; true'
@@ -293,14 +312,15 @@ def parent_gone():
             cells.wait_for("the lock to be free", lambda: not held("g"))
             return True
 
-    assert not outlives([], seconds=10)
+    assert not outlives([], seconds=30)
     assert outlives([], options=["--outlive-parent"])
     assert outlives(["nohup"]) and outlives(["setsid"])
     assert outlives([], "sleep", "60")
-    assert not outlives([], "sleep", "60", options=["--die-with-parent"], seconds=10)
-    assert not outlives(["nohup"], options=["--die-with-parent"], seconds=10)
+    assert not outlives([], "sleep", "60", options=["--die-with-parent"], seconds=30)
+    assert not outlives(["nohup"], options=["--die-with-parent"], seconds=30)
 
 
+@case
 def conflict():
     """a busy lock has a status of its own if it is given one, and no other failure has it"""
     holder = lock("h")
@@ -309,17 +329,9 @@ def conflict():
     ends(lock("h", "true", options=["--try", "-E", "9"]), 9, "busy")
     assert ends(lock("h", "true", options=["--try", "--quiet"]), 75) == ""
     ends(lock("missing/h", "true", options=["--try", "--quiet"]), 2, "missing")
-    # The timeout also limits the wait for the cell, which a busy machine makes long.
-    ends(lock("h", "true", options=["--timeout", "2500ms", "--conflict-exit-code", "0"]), 0)
+    CELL.briefly("lock", "--conflict-exit-code", "0", "/ls/local/h", "true").check_returncode()
     ends(lock("i", "sh", "-c", "exit 75", options=["-E", "9"]), 75)
     ends(lock("i", "true", options=["-E", "9", "--servers", "127.0.0.1:1", "--timeout", "1"]), 69)
     ends(lock("i", "true", options=["-E", "256"]), 64, "from 0 to 255")
     holder.terminate()
     ends(holder, 0)
-
-
-if __name__ == "__main__":
-    beside.run(CELL, sigchld_ignored, interrupted_while_waiting, interrupted_once_per,
-               stays_in_its_group, collects_orphans, another_user, without_proc, stops_everything,
-               nobody_reads, stopped_alone, stopped_alone_after_all, lost_unseen, silent_cell,
-               parent_gone, conflict)

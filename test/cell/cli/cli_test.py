@@ -1,5 +1,4 @@
 """The command line tool: what each command says, in words and in JSON, and its exit status."""
-import contextlib
 import fcntl
 import json
 import os
@@ -7,14 +6,15 @@ import re
 import signal
 import socket
 import subprocess
-import tempfile
 import time
 
 from lib import cell as cells
-from lib import raw
-from lib.replica import STEADY
+from lib import cases, processes, raw
+from lib.cases import case
 
 PATH = "/ls/local/cli"
+
+cases.share(lambda: cells.Cell(replicas=3))
 
 
 def json_of(c, *arguments, status=0, stdin=None):
@@ -47,6 +47,7 @@ def running(c, *options):
     return p
 
 
+@case
 def usage(c):
     """words that are not understood: status 64, what is wrong, and the nearest that is right"""
     refused(c, 64, "lokc", says='there is no command "lokc"; did you mean lock?')
@@ -87,6 +88,7 @@ def usage(c):
         assert r.returncode == 64 and r.stderr.startswith(f"chubbyd {command}: "), r
 
 
+@case
 def help_of_each(c):
     """--help of each command says its options, and nothing on standard error"""
     overview = c.chubby("help").stdout
@@ -103,27 +105,7 @@ def help_of_each(c):
         assert not any(line.endswith(" ") for line in r.stdout.splitlines()), name
 
 
-@contextlib.contextmanager
-def other_cell():
-    """Where a cell of another name listens."""
-    base = cells.free_base(1)
-    with tempfile.TemporaryDirectory() as directory:
-        where = ",".join(f"127.0.0.1:{base + 1 + o}" for o in (0, 100, 200))
-        subprocess.run([cells.CHUBBYD, "init", "--cell", "other", "--replica", f"1={where}",
-                        "--out", directory + "/made"], check=True, stdout=subprocess.DEVNULL)
-        with subprocess.Popen([cells.CHUBBYD, "run", "--data", directory + "/made/1"],
-                              stderr=subprocess.DEVNULL) as p:
-            try:
-                at = where.split(",", maxsplit=1)[0]
-                cells.wait_for("the other cell", lambda: subprocess.run(
-                    [cells.CHUBBY, "status", "--servers", at], capture_output=True,
-                    check=False).returncode == 0)
-                yield at
-            finally:
-                p.terminate()
-    cells.release_base(base)
-
-
+@case
 def status(c):
     """status: any one replica leads to all; another cell, and each kind of silence, is named"""
     for server in c.servers.split(","):
@@ -131,7 +113,8 @@ def status(c):
         assert r["master"] and r["answering"] == 3, r
         assert {x["state"] for x in r["replicas"]} == {"master", "follower"}, r
     refused(c, 64, "status", "--cell", "nope", says="this is cell local, not nope")
-    with other_cell() as at:
+    with cells.Cell(1, name="other", tls=False) as other:
+        at = other.servers
         refused(c, 64, "status", "--servers", f"{c.servers},{at}",
                 says=f"two cells: {c.servers.split(',')[0]} of local, {at} of other")
     with socket.create_server(("127.0.0.1", 0)) as mute, socket.socket() as free:
@@ -148,6 +131,7 @@ def status(c):
         assert [x["address"] for x in r["replicas"]][0] == "caf\u00e9:1", r
 
 
+@case
 def member(c):
     """member: a refusal says how to go on; an election is waited for"""
     r = refused(c, 75, "member", "replace", "1", "--timeout", "3", says="stop it before")
@@ -164,10 +148,19 @@ def member(c):
     c.chubby("member", "remove", str(new))
     c.kill(c.wait_master())
     c.chubby("member")
+    c.settle()
 
 
+@case
 def lock_options(c):
     """lock: --lease is granted, --shared shares, --try and --timeout give up with 75"""
+    def gives_up(timeout):
+        began, timeout_s = time.monotonic(), int(timeout[:-2]) / 1000
+        r = c.chubby("lock", "--timeout", timeout, PATH, "--", "true", check=False)
+        assert time.monotonic() - began >= timeout_s, r
+        cases.within(timeout_s + 7.5, time.monotonic() - began, "giving up")
+        return r
+
     a = start(c, "lock", "--shared", "--lease", "5s", PATH, "--", "sleep", "60")
     b = start(c, "lock", "--shared", PATH, "--", "sleep", "60")
     try:
@@ -176,16 +169,14 @@ def lock_options(c):
         leases = {s["pid"]: s["lease_ms"] for s in json_of(c, "sessions")["sessions"]}
         assert leases[a.pid] == 5000 and leases[b.pid] == 12000, leases
         refused(c, 75, "lock", "--try", PATH, "--", "true")
-        began = time.monotonic()
-        # The timeout also limits the wait for the cell, which a busy machine makes long.
-        refused(c, 75, "lock", "--timeout", "2500ms", PATH, "--", "true")
-        assert 2.5 <= time.monotonic() - began < 10
+        assert cells.briefly(gives_up).returncode == 75
     finally:
         for p in a, b:
             p.terminate()
             p.communicate(timeout=30)
 
 
+@case
 def who(c):
     """who: status 0 and the holder with pid, command and token; 1 if free; 2 if there is no node"""
     refused(c, 2, "who", "/ls/local/nothing", says="not found")
@@ -218,10 +209,11 @@ def who(c):
     assert c.chubby("who", PATH, check=False).returncode == 1
 
 
+@case
 def check(c):
     """check: 0 while the lock is held, 3 afterwards; a wrong --cell is another mistake"""
     r = c.chubby("lock", PATH, "--", "sh", "-c",
-                 f'{os.path.abspath(cells.CHUBBY)} check "$CHUBBY_SEQUENCER" >&2; '
+                 f'{cells.CHUBBY} check "$CHUBBY_SEQUENCER" >&2; '
                  'echo "$CHUBBY_SEQUENCER"')
     sequencer = r.stdout.strip()
     assert r.stderr.startswith("valid: "), r
@@ -231,6 +223,7 @@ def check(c):
     refused(c, 64, "check", "--cell", "nope", sequencer, says="this is cell local, not nope")
 
 
+@case
 def printable(c):
     """what other people's processes are called moves no cursor, in words and in JSON"""
     bad = "\u009b31m\x7f\u202e"
@@ -246,8 +239,10 @@ def printable(c):
         p.communicate(timeout=30)
 
 
+@case
 def unread(c):
     """a reader that has seen enough is no news; a full disk is"""
+    c.chubby("put", "/ls/local/twice", "2")
     read, write = os.pipe()
     os.close(read)
     with os.fdopen(write, "w") as gone, open("/dev/full", "w", encoding="utf-8") as full:
@@ -258,6 +253,7 @@ def unread(c):
                 assert r.returncode == 1 and r.stderr == says, (words, r)
 
 
+@case
 def torn_output(c):
     """a pipe that does not wait takes a part: status 0 means that it took all"""
     c.chubby("mkdir", "/ls/local/torn")
@@ -277,6 +273,7 @@ def torn_output(c):
             assert (p.wait(60) == 0) == (got == whole), (p.returncode, got, whole)
 
 
+@case
 def many_waiters(c):
     """locks: waiters in the order in which they came, and how many more there are"""
     connection = raw.Raw(raw.master_of(c.servers))
@@ -297,6 +294,7 @@ def many_waiters(c):
         connection.close()
 
 
+@case
 def many_sessions(c):
     """sessions: more than a page of them, each once; with pid, command, lease, left and counts"""
     connection = raw.Raw(raw.master_of(c.servers))
@@ -321,6 +319,7 @@ def many_sessions(c):
         p.communicate(timeout=30)
 
 
+@case
 def session_end(c):
     """session end: the holder's command is stopped with 76 at once, and the next one waits for the
     lock-delay; ended again it is not found"""
@@ -330,14 +329,14 @@ def session_end(c):
     r = json_of(c, "session", "end", str(mine["session"]))
     assert r["session"] == mine["session"] and r["pid"] == p.pid, r
     left = r["held"][0].pop("lock_delay_left_ms")
-    assert 0 < left <= 3000, r
+    cases.assert_if_in_time(0 < left <= 3000, time.monotonic() - began, 3, r)
     assert r["held"] == [{"path": PATH, "mode": "exclusive", "token": mine["token"],
                           "taken": False}], r
     _, err = p.communicate(timeout=30)
     took = time.monotonic() - began
     assert p.returncode == 76 and "is lost" in err, (p.returncode, err)
     assert "ended by an operator" in err, err
-    assert took < 10, f"{took} s: the lease is 60 s"
+    cases.within(10, took, "stopping the command")
     refused(c, 2, "session", "end", str(mine["session"]), says="no session")
     c.chubby("lock", PATH, "--", "true")
     assert time.monotonic() - began >= 3, "the lock-delay was cut short"
@@ -349,6 +348,7 @@ def session_end(c):
     p.communicate(timeout=30)
 
 
+@case
 def lock_delay(c):
     """locks: what is left of a lock-delay, less and less; --try says that it is one"""
     path = "/ls/local/delayed"
@@ -362,10 +362,12 @@ def lock_delay(c):
                    first["lock_delay_left_ms"] - 200)
     # A new master, which a busy machine may bring, begins it anew.
     cells.wait_for("the same in words", lambda: re.search(
-        r"in lock-delay of 60\.0 s, 5\d\.\d s left", c.chubby("locks", path).stdout))
-    refused(c, 75, "lock", "--try", path, "--", "true", says="lock-delay ends in 5")
+        r"in lock-delay of 60\.0 s, [1-5]\d\.\d s left", c.chubby("locks", path).stdout))
+    said = refused(c, 75, "lock", "--try", path, "--", "true").stderr
+    assert re.search(r"lock-delay expires in [1-5]\d", said), said
 
 
+@case
 def multi(c):
     """multi: all or nothing, from arguments and from input; the one that failed is named"""
     c.chubby("put", "/ls/local/m", "1")
@@ -401,7 +403,7 @@ delete /ls/local/n
                         (["exist", "/ls/local/m"], "did you mean exists?"),
                         (["delete", "m"], "paths begin with /ls/"),
                         (["token", "/ls/local/m", "x"], "is no number"),
-                        (["delete", "/ls/local/m", "exists", "/ls/local/d"], "guards stand before"),
+                        (["delete", "/ls/local/m", "exists", "/ls/local/d"], "guards come before"),
                         (["exists", "/ls/local/m"] * 65, "more than 64")):
         refused(c, 64, "multi", *words, says=says)
     for text, says in (("delete /ls/local/m x\n", "line 1: \"x\" is one word too many"),
@@ -419,6 +421,7 @@ delete /ls/local/n
     assert c.chubby("cat", PATH).stdout == "guarded"
 
 
+@case
 def bench(c):
     """bench: five parts with rates and ordered percentiles, and nothing is left of it"""
     r = json_of(c, "bench", "--seconds", "1", "--clients", "3")
@@ -443,35 +446,12 @@ def bench(c):
     cells.wait_for("its nodes to be gone", lambda: "bench-" not in c.chubby("ls").stdout)
 
 
-def each_command():
-    """each command on a cell of three"""
-    # The lease outlasts the stalls of a busy machine: calls by hand do not follow a new master.
-    with cells.Cell(replicas=3, options=STEADY) as c:
-        for test in (usage, help_of_each, status, lock_options, who, check, printable, unread,
-                     torn_output, many_waiters, many_sessions, session_end, lock_delay, multi,
-                     bench, member):
-            began = time.monotonic()
-            try:
-                test(c)
-            except AssertionError as e:
-                raise AssertionError(f"{' '.join(test.__doc__.split())}: {e}") from e
-            print(f"  ok {' '.join(test.__doc__.split())} ({time.monotonic() - began:.1f} s)",
-                  flush=True)
-
-
-class Unawaited(cells.Cell):
-    """A cell that is looked at from its first moment on."""
-
-    def wait_master(self, seconds=30.0, other_than=None):
-        return None
-
-    def wait_whole(self):
-        return None
-
-
+@case
 def first_look():
     """status: as soon as five replicas take part, two may fail; one that is dead is not counted"""
-    with Unawaited(replicas=5) as c:
+    with cells.Cell(replicas=5, started=False) as c:
+        c.start_dev()
+
         def up():
             r = c.status()
             states = sorted(x["state"] for x in r["replicas"])
@@ -490,6 +470,7 @@ def first_look():
         c.allow_restarts()
 
 
+@case
 def stopped_cell():
     """a silent cell: the command is stopped at the local end of its lease, also one that ignores
     SIGTERM, and the status is 76"""
@@ -513,10 +494,12 @@ def stopped_cell():
         assert p.returncode == 76, p.returncode
         with open(marks) as f:
             assert "term" in f.read()
-        # At most the lease, then the grace between the signals; a machine may be busy.
-        assert 1 <= took < 12, took
+        # At most the lease, then the grace between the signals.
+        assert took >= 1, took
+        cases.within(12, took, "stopping the command")
 
 
+@case
 def wrapper_killed():
     """the command dies with its wrapper, even by kill -9"""
     with cells.Cell(replicas=1) as c:
@@ -524,16 +507,4 @@ def wrapper_killed():
         child = int(p.stdout.readline())
         p.kill()
         p.wait(30)
-        cells.wait_for("the command to die", lambda: not alive(child))
-
-
-def alive(pid):
-    try:
-        with open(f"/proc/{pid}/stat") as f:
-            return f.read().rsplit(")", 1)[1].split()[0] != "Z"
-    except (FileNotFoundError, ProcessLookupError):
-        return False
-
-
-if __name__ == "__main__":
-    cells.run(each_command, first_look, stopped_cell, wrapper_killed)
+        cells.wait_for("the command to die", lambda: processes.has_ended(child))

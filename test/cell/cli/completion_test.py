@@ -1,22 +1,19 @@
-"""Completion in bash, zsh and fish, as a person at the keyboard meets it.
-
-A shell that is not installed is passed over, and named.
-"""
+"""Completion in bash, zsh and fish, as a person at the keyboard meets it."""
+import contextlib
 import json
 import os
 import pty
 import re
 import select
-import shutil
 import signal
 import subprocess
 import time
 
+from lib import cases
 from lib import cell as cells
-from lib.replica import STEADY
+from lib.cases import case
 
-SCRIPTS = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", "..", "..", "cli",
-                                       "completion"))
+SCRIPTS = os.path.join(cells.TOP, "cli", "completion")
 
 # Behind a command's output: before the prompt a tab would be no request.
 PROMPT = r"{}\r?\n[^>]*> "
@@ -63,7 +60,7 @@ class Shell:
     def type(self, text):
         os.write(self.terminal, text.encode())
 
-    def until(self, pattern, seconds=20.0):
+    def until(self, pattern, seconds=cases.HANG_S):
         """Reads until the screen shows it; colours and the like are left out."""
         end = time.monotonic() + seconds
         while not re.search(pattern, self.seen):
@@ -90,11 +87,20 @@ def tabs(shell, first, lines):
         shell.until(PROMPT.format(f"{i}-done"))
 
 
+@cases.share
+@contextlib.contextmanager
+def prepared_cell():
+    with cells.Cell(replicas=3) as c:
+        c.chubby("mkdir", "/ls/local/directory")
+        c.env = environment(c)
+        yield c
+
+
 def environment(c):
     """The tool in the path, and a command that nothing else has the name of."""
     bin_directory = os.path.join(c.data, "bin")
     os.makedirs(bin_directory)
-    os.symlink(os.path.abspath(cells.CHUBBY), os.path.join(bin_directory, "chubby"))
+    os.symlink(cells.CHUBBY, os.path.join(bin_directory, "chubby"))
     os.symlink("/bin/true", os.path.join(bin_directory, "chubby-only-this"))
     for name in "two words", "colon:x":
         c.chubby("put", f"/ls/local/directory/{name}", "x")
@@ -103,9 +109,10 @@ def environment(c):
     return dict(c.env, PATH=f"{bin_directory}:{os.environ['PATH']}", HOME=c.data)
 
 
-def bash(c, env):
+@case
+def bash(c):
     """bash: commands, options, paths with blanks and colons, and the command under the lock"""
-    shell = Shell(["bash", "--norc", "--noprofile", "-i"], env,
+    shell = Shell(["bash", "--norc", "--noprofile", "-i"], c.env,
                   f"bind 'set enable-bracketed-paste off' && . {SCRIPTS}/chubby.bash")
     try:
         tabs(shell, c.servers.split(",")[0], TYPED)
@@ -113,9 +120,11 @@ def bash(c, env):
         shell.close()
 
 
-def zsh(c, env):
+@case
+def zsh(c):
     """zsh: the same"""
-    shell = Shell(["zsh", "-f", "-i"], env,
+    cases.needs("zsh")
+    shell = Shell(["zsh", "-f", "-i"], c.env,
                   f"unset zle_bracketed_paste; fpath=({SCRIPTS} $fpath); autoload -Uz compinit && "
                   "compinit -u -D")
     try:
@@ -124,19 +133,22 @@ def zsh(c, env):
         shell.close()
 
 
-def fish(c, env):
+@case
+def fish(c):
     """fish: the same, by its own `complete -C`"""
+    cases.needs("fish")
     for typed, want in TYPED + INNER:
         typed, want = (t.format(first=c.servers.split(",")[0]) for t in (typed, want))
         word = want.rstrip()[len(typed) - len(typed.rsplit(" ", 1)[-1]):].lstrip()
         r = subprocess.run(["fish", "--no-config", "-c",
                             f"source {SCRIPTS}/chubby.fish; complete -C $argv[1]", typed],
-                           env=env, cwd=c.data, capture_output=True, text=True, timeout=60,
+                           env=c.env, cwd=c.data, capture_output=True, text=True, timeout=60,
                            check=True)
         offered = [line.split("\t")[0] for line in r.stdout.splitlines()]
         assert word in offered, f"{typed}: {word!r} is not in {r.stdout!r}"
 
 
+@case
 def sessions(c):
     """session end: the sessions that there are, without what could move the cursor"""
     p = subprocess.Popen([cells.CHUBBY, "lock", "--full-command", "/ls/local/a", "--", "sh", "-c",
@@ -154,14 +166,17 @@ def sessions(c):
         p.communicate(timeout=30)
 
 
+@case
 def no_cell(c):
     """without a cell completion of paths offers nothing, says nothing, and does not keep one
     waiting"""
     began = time.monotonic()
     r = c.chubby(".complete", "--servers", "127.0.0.1:1", "cat", "/ls/local/a")
-    assert r.stdout == "" and time.monotonic() - began < 5, r
+    assert r.stdout == "", r
+    cases.within(5, time.monotonic() - began, "the completion")
 
 
+@case
 def nonsense(c):
     """whatever stands on the line, completion ends with status 0"""
     for words in ([], ["--"], ["nosuch", ""], ["lock", "--timeout"], ["lock", "--timeout", ""],
@@ -170,6 +185,7 @@ def nonsense(c):
         c.chubby(".complete", *words)
 
 
+@case
 def installed(c):
     """the scripts go where each shell looks"""
     r = subprocess.run(["meson", "introspect", "--installed", cells.BUILD], capture_output=True,
@@ -178,25 +194,3 @@ def installed(c):
     for end in ("share/bash-completion/completions/chubby", "share/zsh/site-functions/_chubby",
                 "share/fish/vendor_completions.d/chubby.fish"):
         assert any(p.endswith(end) for p in places), end
-
-
-def in_each_shell():
-    """completion in the shells that are installed"""
-    # The lease outlasts the stalls of a busy machine: completion does not wait for an election.
-    with cells.Cell(replicas=3, options=STEADY) as c:
-        c.chubby("mkdir", "/ls/local/directory")
-        env = environment(c)
-        for test in bash, zsh, fish, sessions, no_cell, nonsense, installed:
-            name = " ".join(test.__doc__.split())
-            if test in (bash, zsh, fish):
-                if shutil.which(test.__name__) is None:
-                    print(f"  passed over, {test.__name__} is not installed: {name}", flush=True)
-                    continue
-                test(c, env)
-            else:
-                test(c)
-            print(f"  ok {name}", flush=True)
-
-
-if __name__ == "__main__":
-    cells.run(in_each_shell)

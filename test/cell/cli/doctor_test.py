@@ -2,21 +2,20 @@
 import os
 import re
 import resource
-import shutil
 import socket
 import time
 
 from lib import cell as cells
+from lib.cases import case
 from lib.doctor import doctor, found, has_advice
 from lib import clock_shim
 from lib import replica_files
-from lib.replica import STEADY
 
 
+@case
 def redundancy():
     """A replica that is gone is named by both, with what to do; a whole cell has nothing wrong"""
-    with cells.Cell(3, STEADY) as cell:
-        cell.wait_alike()
+    with cells.Cell(3) as cell:
         cells.wait_for("the followers to reach each other",
                        lambda: found(doctor(cell)[2], "network", "ok"))
         _, _, findings = doctor(cell)
@@ -37,10 +36,10 @@ def redundancy():
         cell.allow_restarts()
 
 
+@case
 def machine():
     """A clock that is wrong and few open files are found, of each replica"""
-    cell = cells.Cell(1)
-    try:
+    with cells.Cell(1, started=False) as cell:
         with clock_shim.environment(clock_shim.shim(WALL_S=int(time.time()) + 3600)):
             cell.start()
         resource.prlimit(cell.pid(1), resource.RLIMIT_NOFILE, (300, 300))
@@ -51,17 +50,13 @@ def machine():
         assert "may open 300" in files["finding"], files
         (alone,) = found(findings, "redundancy", "note")
         assert "the cell stops when it fails" in alone["finding"], alone
-    finally:
-        cell.stop()
-        cells.release_base(cell.base)
-        shutil.rmtree(cell.data, ignore_errors=True)
 
 
+@case
 def load():
     """A replica that stood still is named for a minute; one that has just begun is not"""
     # Half of the lease counts as wrong, and a busy machine is late by less.
-    with cells.Cell(3, STEADY) as cell:
-        cell.wait_alike()
+    with cells.Cell(3) as cell:
         assert not found(doctor(cell)[2], "load", "wrong"), doctor(cell)[2]
         late = next(i for i in (1, 2, 3) if i != cell.master())
         cell.pause(late)
@@ -72,18 +67,18 @@ def load():
         (busy,) = cells.wait_for("it to be named", lambda: [
             x for x in found(doctor(cell)[2], "load", "wrong")
             if f"replica {late} " in x["finding"]])
-        said = re.fullmatch(r"replica (\d) was late by (\d+) ms or more .* by 2000 ms is replaced",
+        said = re.fullmatch(r"replica (\d) was late by (\d+) ms or more .* by 3000 ms is replaced",
                             busy["finding"])
-        assert said and int(said[1]) == late and 1000 < int(said[2]) < 60000, busy
+        assert said and int(said[1]) == late and 1500 < int(said[2]) < 60000, busy
 
 
+@case
 def damage():
     """Damaged files that were set aside are told of until they are removed"""
     with cells.Cell(3) as cell:
-        cell.wait_alike()
         hurt = cell.wait_master() % 3 + 1
         # After a kill the write-ahead log may have the first page, which would hide the damage.
-        replica_files.stop(cell, hurt)
+        cell.stop(hurt)
         path = os.path.join(cell.data, str(hurt), "state.db")
         with open(path, "r+b") as f:
             f.write(b"\xff" * 100)
@@ -94,11 +89,11 @@ def damage():
         has_advice(doctor(cell)[2])
 
 
+@case
 def removed():
     """A removed replica that still runs is named, and counts for nothing, down to the last one"""
     # The master removes a replica only if a majority has answered within three heartbeats.
-    with cells.Cell(5, (*STEADY, "--heartbeat-ms", "500")) as cell:
-        cell.wait_alike()
+    with cells.Cell(5, ("--heartbeat-ms", "1000")) as cell:
         last = cell.master()
         left, gone = {1, 2, 3, 4, 5}, set()
         for i in (5, 4, 3, 2, 1):
@@ -137,10 +132,10 @@ def removed():
         cell.allow_restarts()
 
 
+@case
 def majority_silent():
     """Two of three do not answer: nothing is advised that needs a majority"""
     with cells.Cell(3) as cell:
-        cell.wait_alike()
         cell.hold_restarts()
         for i in (1, 2):
             cell.kill(i)
@@ -153,14 +148,15 @@ def majority_silent():
         cell.allow_restarts()
 
 
+@case
 def majority_damaged():
     """Two of three lost their memory, and answer: there is nothing to start, but much to keep"""
     with cells.Cell(3) as cell:
         cell.chubby("put", "/ls/local/a", "1")
-        cell.wait_alike()
+        cell.settle()
         leader = cell.wait_master()
         hurt = [(leader + i) % 3 + 1 for i in range(2)]
-        replica_files.stop(cell, *hurt)
+        cell.stop(*hurt)
         for i in hurt:
             replica_files.flip(replica_files.path(cell, i, "log.db"))
         cell.allow_restarts()
@@ -173,6 +169,7 @@ def majority_damaged():
         has_advice(findings)
 
 
+@case
 def backups():
     """Backups by the clock that fail are told of, until one is good"""
     with cells.Cell(1) as cell:
@@ -187,6 +184,7 @@ def backups():
         cells.wait_for("a good one", lambda: found(doctor(cell)[2], "backups", "ok"))
 
 
+@case
 def silence():
     """Where no replica answers, the status is 69 and each server is named"""
     with cells.Cell(1) as cell, socket.socket() as mute:
@@ -197,17 +195,10 @@ def silence():
         assert at in found(findings, "replicas", "wrong")[0]["finding"], findings
 
 
+@case
 def rights():
     """Who may not look hears which ACL his name belongs into"""
     with cells.Cell(1, tls=True) as cell:
-        own = os.path.join(cell.data, "joe")
-        cell.chubby("pki", "issue", "client", "joe", "--pki",
-                    os.path.join(cell.data, "tls", "authority"), "--out", own)
-        _, verdict, findings = doctor(cell, "--tls", own)
+        _, verdict, findings = doctor(cell, "--tls", cell.certificate("joe"))
         (denied,) = found(findings, "rights", "wrong")
         assert verdict == "wrong" and "spiffe://local/client/joe" in denied["finding"], denied
-
-
-if __name__ == "__main__":
-    cells.run(redundancy, removed, majority_silent, majority_damaged, machine, load, damage,
-              backups, silence, rights)

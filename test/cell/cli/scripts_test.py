@@ -6,11 +6,13 @@ import signal
 import socket
 import subprocess
 
-from lib import beside
+from lib import cases
 from lib import cell as cells
+from lib.cases import case
 
 CELL = cells.Cell(replicas=1)
-BIN = os.path.dirname(os.path.abspath(cells.CHUBBY))
+cases.share(lambda: CELL)
+BIN = os.path.dirname(cells.CHUBBY)
 
 
 def script(text, shell="sh", **more):
@@ -23,6 +25,7 @@ def script(text, shell="sh", **more):
 LOCK = "chubby lock --lock-delay 0"
 
 
+@case
 def twice():
     """a lock that a script takes again below itself is refused where that would wait for ever"""
     refused = {
@@ -40,6 +43,7 @@ def twice():
         assert (r.returncode, r.stdout) == (64, "") and "holds the same lock" in r.stderr, (what, r)
 
 
+@case
 def twice_in_turn():
     """the same lock below itself works as ever where it can: behind the first, shared, another one,
     or for as long as --timeout says"""
@@ -55,13 +59,14 @@ def twice_in_turn():
         r = script(text, cwd=CELL.data)
         assert (r.returncode, r.stdout) == (0, "runs\n"), (what, r)
         assert ("holds the same lock" in r.stderr) == (what == "in the background"), (what, r)
-    # The timeout also limits the wait for the cell, which a busy machine makes long.
-    r = script(f"{LOCK} /ls/local/a -- {LOCK} --timeout 2500ms /ls/local/a -- echo runs")
+    r = cells.briefly(lambda timeout: script(
+        f"{LOCK} /ls/local/a -- {LOCK} --timeout {timeout} /ls/local/a -- echo runs"))
     assert r.returncode == 75 and "holds the same lock" in r.stderr, r
     r = script(f"{LOCK} /ls/local/a -- {LOCK} --try /ls/local/a -- echo runs")
     assert r.returncode == 75 and "busy" in r.stderr, r
 
 
+@case
 def no_value():
     """`chubby put PATH $value` without a value empties no file, and takes no list of a loop"""
     for shell in "sh", "bash":
@@ -80,6 +85,7 @@ def no_value():
             CELL.chubby("rm", "/ls/local/three")
 
 
+@case
 def values_from_input():
     """what is meant for it `chubby put PATH` reads as ever, and an empty file is made and stays"""
     for text, want in {
@@ -109,6 +115,7 @@ def holder(path, *command, options=()):
     return found[0]["command"]
 
 
+@case
 def secrets():
     """nobody sees or stores the arguments of a command, unless that is asked for"""
     command = ["sh", "-c", "exec sleep 60", "dump", "--password=hunter2"]
@@ -131,6 +138,7 @@ def contents(path):
         return f.read()
 
 
+@case
 def deleted():
     """a backup has nothing of a file that was removed, nor of a session that has ended"""
     CELL.chubby("put", "/ls/local/deleted", "hunter3 " * 1000)
@@ -144,6 +152,7 @@ def deleted():
     assert "hunter3" not in left and "hunter4" not in left
 
 
+@case
 def letters():
     """a word that is no UTF-8, or is cut within a letter, leaves the others legible"""
     full = ["--full-command"]
@@ -165,6 +174,7 @@ with socket.socket(fileno=3) as s:
 """
 
 
+@case
 def service():
     """under a service manager the sockets and the watchdog are the command's, and nobody else's"""
     with socket.socket() as s:
@@ -187,9 +197,10 @@ def service():
     assert r.stdout == "1 1x 7\n", r
 
 
+@case
 def who():
     """the manual's question whether a lock is free has no answer where no cell answers"""
-    with open(os.path.join(os.path.dirname(__file__), "..", "..", "..", "cli", "chubby.1"),
+    with open(os.path.join(cells.TOP, "cli", "chubby.1"),
               encoding="utf-8") as f:
         line = next(x for x in f if x.startswith("if chubby who "))
     assert script(line).stdout.endswith("free\n")
@@ -202,8 +213,3 @@ def who():
         p.send_signal(signal.SIGINT)
     r = script("export CHUBBY_SERVERS=127.0.0.1:1 CHUBBY_TIMEOUT=1s; " + line)
     assert r.stdout == "" and "chubby" in r.stderr, r
-
-
-if __name__ == "__main__":
-    beside.run(CELL, twice, twice_in_turn, no_value, values_from_input, secrets, deleted, letters,
-               service, who)

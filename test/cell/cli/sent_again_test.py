@@ -10,7 +10,8 @@ import subprocess
 import grpc
 
 from lib import cell as cells
-from lib import raw
+from lib import ports, raw
+from lib.cases import case
 
 PATH = "/ls/local/job"
 
@@ -72,19 +73,21 @@ def revoked_once(*modes):
                 job.wait(60)
 
 
+@case
 def revoke():
     """the waiter that has got a revoked lock keeps it, and the tool reports who has lost it"""
     revoked_once([])
     revoked_once(["--shared"], ["--shared"])
 
 
+@case
 def member_remove():
     """a new member that has got the number of a removed one stays"""
     with cells.Cell(replicas=1, tls=False) as c:
         def add(port):
             c.chubby("member", "add", "--learner", f"127.0.0.1:{port}", f"127.0.0.1:{port + 100}")
 
-        base = cells.free_base(2)
+        base = ports.free_base(2)
         add(base + 1)
         with LosesAnAnswer(c, "ChangeMember", lambda: add(base + 2)) as proxy:
             said = c.chubby("member", "remove", "2", "--servers", proxy.address, check=False)
@@ -92,10 +95,11 @@ def member_remove():
         assert [m["address"] for m in c.members()[1:]] == [f"127.0.0.1:{base + 2}"], c.members()
 
 
+@case
 def the_others():
     """adding a member, ending a session and setting the history's limits succeed when repeated"""
     with cells.Cell(replicas=1, tls=False) as c:
-        base, holder = cells.free_base(1), c.hold_lock(PATH)
+        base, holder = ports.free_base(1), c.hold_lock(PATH)
         try:
             for method, *words in (
                     ("ChangeMember", "member", "add", "--learner", f"127.0.0.1:{base + 1}",
@@ -111,7 +115,3 @@ def the_others():
         finally:
             holder.terminate()
             holder.communicate(timeout=60)
-
-
-if __name__ == "__main__":
-    cells.run(revoke, member_remove, the_others)

@@ -8,6 +8,7 @@ import subprocess
 import tempfile
 
 from lib import cell as cells
+from lib.cases import case
 
 
 def silent(host):
@@ -97,6 +98,7 @@ def daemon(text):
         return r.returncode, r.stderr.replace(f.name, "FILE")
 
 
+@case
 def forms():
     """every form in which editors and people save settings says the same to both programs"""
     wrong = []
@@ -112,6 +114,7 @@ def forms():
     assert not wrong, "\n".join(wrong)
 
 
+@case
 def causes():
     """what cannot be understood is refused with status 64, the file, the line and the cause"""
     for text, words in {
@@ -139,6 +142,7 @@ def causes():
             assert word in said, f"{text!r}: no {word!r} in {said!r}"
 
 
+@case
 def repeated():
     """a list may stand in several lines, and of another setting that does the last line counts"""
     got = tool("".join(f"servers = {server}\n" for server in SERVERS).encode() +
@@ -156,12 +160,9 @@ def repeated():
             return r.stdout, r.stderr
         said, complaints = check()
         assert f"it would ask {','.join(SERVERS)} to be" in said, said
-        assert DATA.split("#")[0] in said and "data stands more than once" in complaints, complaints
+        assert DATA.split("#")[0] in said, said
+        assert "data appears more than once" in complaints, complaints
         assert "join" not in complaints, complaints
         # Flags win over the file, all of them.
         said, _ = check("--join", "b:1", "--join", "c:1")
         assert "it would ask b:1,c:1 to be" in said, said
-
-
-if __name__ == "__main__":
-    cells.run(forms, causes, repeated)

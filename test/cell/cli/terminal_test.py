@@ -8,6 +8,7 @@ import tempfile
 import unicodedata
 
 from lib import cell as cells
+from lib.cases import case
 
 KINDS = {
     "an escape sequence": b"\x1b[31m",
@@ -51,6 +52,7 @@ def judge_all(program, places, env):
     assert not wrong, "\n".join(wrong)
 
 
+@case
 def tool():
     """chubby: commands, options, values, servers, paths and operations"""
     with cells.Cell(replicas=1) as c:
@@ -66,6 +68,7 @@ def tool():
         }, c.env)
 
 
+@case
 def listing():
     """chubby ls: a terminal gets no name that turns the direction of writing, a program gets it"""
     name = "report\u202efdp.exe"
@@ -85,6 +88,7 @@ def listing():
             assert b"report?fdp.exe\r\n" in shown, repr(shown)
 
 
+@case
 def settings():
     """chubby: the environment and the file of settings"""
     wrong = []
@@ -103,6 +107,7 @@ def settings():
     assert not wrong, "\n".join(wrong)
 
 
+@case
 def daemon():
     """chubbyd: commands, options and values, in refusals and in the log"""
     judge_all(cells.CHUBBYD, lambda w: {
@@ -119,7 +124,3 @@ def daemon():
         "an option of dev": ["dev", b"--" + w],
         "a directory of dev": ["dev", "--data", b"/nonexistent/" + w],
     }, os.environ)
-
-
-if __name__ == "__main__":
-    cells.run(tool, listing, settings, daemon)

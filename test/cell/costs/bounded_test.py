@@ -1,16 +1,20 @@
 """Clients, nodes and locks come and go for ever: what the replicas need does not grow.
 
-usage: bounded_test.py [--seconds N] [--keep-slots N] [--clients N]
+usage: test/cell/run bounded [--seconds N] [--keep-slots N] [--clients N]
 """
-import argparse
 import os
 import re
 import subprocess
 import time
 
+from lib import cases
 from lib import cell as cells
+from lib.cases import case
 
 COME_AND_GO = os.path.join(cells.BUILD, "test", "cell", "come_and_go")
+SECONDS = cases.option("seconds", 45.0)
+KEEP_SLOTS = cases.option("keep-slots", 2000)
+CLIENTS = cases.option("clients", 4)
 # What a long run may need more than its own middle: memory is given back in pieces.
 GROWTH = 1.1
 SLACK_BYTES = 4 << 20
@@ -65,30 +69,19 @@ def judge(samples):
             f"{most['descriptors']} descriptors a replica")
 
 
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--seconds", type=float, default=45)
-    parser.add_argument("--keep-slots", type=int, default=2000)
-    parser.add_argument("--clients", type=int, default=4)
-    arguments = parser.parse_args()
-
-    def bounded():
-        """what a replica needs stays the same while clients, nodes and locks come and go"""
-        with cells.Cell(options=("--keep-slots", str(arguments.keep_slots))) as c:
-            clients = [subprocess.Popen([COME_AND_GO, c.servers, str(i)], stdout=subprocess.PIPE,
-                                        stderr=subprocess.PIPE, text=True)
-                       for i in range(arguments.clients)]
-            try:
-                samples = observe(c, arguments.seconds)
-            finally:
-                for p in clients:
-                    p.terminate()
-            lives = sum(int(finished(p)) for p in clients)
-            cells.wait_for("nothing to be left of them", lambda: nothing_left(c), 30, 0.2)
-            revision = c.wait_alike()[0]["revision"]
-            print(f"     {lives} clients, {revision} revisions: {judge(samples)}", flush=True)
-
-    cells.run(bounded, only=())
+@case
+def bounded():
+    """what a replica needs stays the same while clients, nodes and locks come and go"""
+    with cells.Cell(options=("--keep-slots", str(KEEP_SLOTS))) as c:
+        clients = [subprocess.Popen([COME_AND_GO, c.servers, str(i)], stdout=subprocess.PIPE,
+                                    stderr=subprocess.PIPE, text=True) for i in range(CLIENTS)]
+        samples = observe(c, SECONDS)
+        for p in clients:
+            p.terminate()
+        lives = sum(int(finished(p)) for p in clients)
+        cells.wait_for("nothing to be left of them", lambda: nothing_left(c))
+        revision = c.settle()[0]["revision"]
+        print(f"     {lives} clients, {revision} revisions: {judge(samples)}", flush=True)
 
 
 def finished(client):
@@ -99,7 +92,3 @@ def finished(client):
 
 def nothing_left(c):
     return c.chubby("ls", "/ls/local").stdout == ""
-
-
-if __name__ == "__main__":
-    main()

@@ -2,16 +2,17 @@
 messages, bytes; allocations and instructions of the layers that the master's thread runs for it.
 Times are for test/bench/run.
 """
+import contextlib
 import json
 import os
 import re
-import shutil
 import subprocess
 import tempfile
 import time
 
+from lib import cases
 from lib import cell as cells
-from lib.replica import metrics
+from lib.cases import case
 
 COSTS = os.path.join(cells.BUILD, "test", "bench", "costs")
 SESSION_COSTS = os.path.join(cells.BUILD, "test", "bench", "session_costs")
@@ -19,17 +20,22 @@ SESSION_COSTS = os.path.join(cells.BUILD, "test", "bench", "session_costs")
 PAIRS = 1000
 # Heartbeats with their answers, gossip: whatever clients do.
 IDLE_FRAMES_A_SECOND = 120
+USUAL_HEARTBEAT = ("--heartbeat-ms", "100")
+
+
+@cases.share
+@contextlib.contextmanager
+def plain_build():
+    cells.needs_plain_build("have costs of their own")
+    yield
 
 
 def counted(c):
-    """What all replicas together have counted, by name. They publish it now and then: it is what it
-    was at the newest revision, or later."""
-    newest = max(r["revision"] for r in c.wait_alike())
+    """What all replicas together have counted, by name."""
+    c.settle()
     sums = {}
-    for i in range(1, c.replicas + 1):
-        own = cells.wait_for("news of a replica", lambda at=i: (
-            lambda m: m if m.get("revision", 0) >= newest else None)(metrics(c, at)))
-        for name, value in own.items():
+    for i in c.first_machines():
+        for name, value in c.metrics(i).items():
             sums[name] = sums.get(name, 0) + value
     return sums
 
@@ -55,9 +61,10 @@ def load(c, work, clients, repeats):
     return costs
 
 
+@case
 def one_client():
     """an operation of one client is one log write, and one commit of a replica at most"""
-    with cells.Cell() as c:
+    with cells.Cell(options=USUAL_HEARTBEAT) as c:
         costs = load(c, "pair", 1, PAIRS)
         assert 0.95 <= costs["rows"] <= 1.05, costs
         assert costs["commits"] <= 1.1, costs
@@ -65,21 +72,24 @@ def one_client():
         assert costs["frames"] <= 10, costs
 
 
+@case
 def many_clients():
     """those of 64 clients share commits and messages: at most 0.15 commits each"""
-    with cells.Cell() as c:
+    with cells.Cell(options=USUAL_HEARTBEAT) as c:
         costs = load(c, "pair", 64, 10 * PAIRS)
         assert costs["rows"] <= 0.15 and costs["commits"] <= 0.15, costs
         assert costs["frames"] <= 1.2, costs
 
 
+@case
 def handoffs():
     """a lock that goes from hand to hand costs one log write for its release and its next owner"""
-    with cells.Cell() as c:
+    with cells.Cell(options=USUAL_HEARTBEAT) as c:
         costs = load(c, "handoff", 8, PAIRS)
         assert costs["rows"] <= 1.05, costs
 
 
+@case
 def large_values():
     """a value of 100 KiB is written twice by each replica: to the write-ahead log, and in its place
 
@@ -99,7 +109,7 @@ def large_values():
                             str(size), "--repeats", str(repeats)], check=True,
                            stdout=subprocess.DEVNULL,
                            timeout=200, env=dict(os.environ, GRPC_VERBOSITY="NONE"))
-            c.wait_alike()
+            c.settle()
 
         write("fill", 400)
         before = written()
@@ -111,6 +121,7 @@ def large_values():
 
 def instructions_of(function, *command):
     """What the function executes in a run of the command, with all that it calls."""
+    cases.needs("valgrind")
     # Meson has malloc() fill what it gives, for its tests.
     env = {k: v for k, v in os.environ.items() if k != "MALLOC_PERTURB_"}
     with tempfile.TemporaryDirectory() as directory:
@@ -120,17 +131,16 @@ def instructions_of(function, *command):
     return int(re.search(r"Collected : (\d+)", r.stderr).group(1))
 
 
+@case
 def waiting_calls():
     """a client's operation costs the same, whether 10 of its calls wait for locks or 50,000"""
-    if shutil.which("valgrind") is None:
-        print("     instructions are not counted: there is no valgrind")
-        return
     few, many = (instructions_of("operations", SESSION_COSTS, waiters, 500) / 500
                  for waiters in (10, 50000))
     print(f"     {few:.0f} and {many:.0f} instructions")
     assert 1000 < many <= 1.5 * few, (few, many)
 
 
+@case
 def long_queue():
     """replicas do not save the queue of a lock again for each hand-over, however long it is"""
     path, clients = "queue", 25000
@@ -165,8 +175,9 @@ def long_queue():
     assert saves <= seconds + 2, saves
 
 
+@case
 def own_layers():
-    """the layers of the master's thread allocate and compute no more than they did"""
+    """the layers of the master's thread allocate no more than they did"""
     # Meson has malloc() fill what it gives, for its tests.
     env = {k: v for k, v in os.environ.items() if k != "MALLOC_PERTURB_"}
     r = subprocess.run([COSTS, str(PAIRS)], capture_output=True, text=True, timeout=60, check=True,
@@ -174,14 +185,11 @@ def own_layers():
     allocations = float(r.stdout.split()[0])
     print(f"     {allocations} allocations a pair")
     assert allocations <= 16, allocations
-    if shutil.which("valgrind") is None:
-        print("     instructions are not counted: there is no valgrind")
-        return
+
+
+@case
+def own_instructions():
+    """the same layers compute no more than they did"""
     instructions = instructions_of("pairs", COSTS, PAIRS) / PAIRS
     print(f"     {instructions:.0f} instructions a pair")
     assert 10000 < instructions <= 70000, instructions
-
-
-if __name__ == "__main__":
-    cells.run(one_client, many_clients, handoffs, large_values, long_queue, own_layers,
-              waiting_calls)

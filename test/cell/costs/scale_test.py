@@ -1,7 +1,5 @@
 """Many locks cost the questions of operators nothing, and their history stays within its size.
 
-usage: scale_test.py [TEST...]
-
 These tests count. test/bench/scale has the times, with a million locks.
 """
 import json
@@ -11,6 +9,7 @@ import sqlite3
 
 from lib import cell as cells
 from lib import filled
+from lib.cases import case
 
 SMALL = "/ls/local/small"
 # A walk over so many locks needs several calls.
@@ -28,6 +27,7 @@ def calls_of(c: cells.Cell, *words: str) -> int:
     return int(filled.fresh_metrics(c, 1)["chubby_requests_total"] - before) // runs
 
 
+@case
 def calls_do_not_grow() -> None:
     """locks, who and ls need as many calls among 20,000 other locks as without them"""
     small = [("locks", SMALL), ("who", f"{SMALL}/0/0"), ("ls", f"{SMALL}/0")]
@@ -62,6 +62,7 @@ def sizes_with(*limits: str) -> tuple[int, int, dict[str, float]]:
         return memory, (pages - free) * page_bytes, figures
 
 
+@case
 def history_is_erased() -> None:
     """when history-limits has returned, the holds of 20,000 locks are gone, also from a backup"""
     with cells.Cell(1, tls=False) as c:
@@ -75,6 +76,7 @@ def history_is_erased() -> None:
             assert b"a secret" not in backup.read()
 
 
+@case
 def history_keeps_its_size() -> None:
     """holds of many paths with long owners take no more of state.db than the limit"""
     memory, disk, figures = sizes_with("--holds", "0")
@@ -92,7 +94,3 @@ def history_keeps_its_size() -> None:
         else:  # This load would break the small limit, and the file would show it.
             assert holds == MANY, figures
             assert with_disk - disk > LIMIT_BYTES
-
-
-if __name__ == "__main__":
-    cells.run(calls_do_not_grow, history_is_erased, history_keeps_its_size)

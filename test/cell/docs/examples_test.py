@@ -7,8 +7,9 @@ import subprocess
 import tempfile
 
 from lib import cell as cells
+from lib.cases import case
+from lib.cell import TOP
 
-TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..")
 EXAMPLES = os.path.join(cells.BUILD, "libchubby", "examples")
 
 
@@ -32,24 +33,27 @@ def end(p):
     return out
 
 
+@case
 def connect():
     """connect: a session, and a sentence where there is no cell"""
     with cells.Cell(replicas=1) as c:
         out = run(c, "connect")
         left = re.fullmatch(r"session \d+, safe, (\d+) ms of its lease left\n", out)
-        assert left and 15000 < int(left[1]) <= 20000, out
+        assert left and 12000 < int(left[1]) <= 20000, out
         c.env = dict(c.env, CHUBBY_SERVERS="127.0.0.1:1")
         assert run(c, "connect", status=1).startswith("connect: ")
 
 
+@case
 def settings():
     """config: the session has the lease of the command line; a wrong name is told"""
     with cells.Cell(replicas=1) as c:
         left = re.fullmatch(r"(\d+) ms of the lease left\n", run(c, "config", "lease=20s"))
-        assert left and 15000 < int(left[1]) <= 20000, left
+        assert left and 12000 < int(left[1]) <= 20000, left
         assert "known are" in run(c, "config", "leash=20s", status=1)
 
 
+@case
 def members():
     """open: who is there, and not who died"""
     with cells.Cell(replicas=3) as c:
@@ -69,6 +73,7 @@ def members():
             "ls", "/ls/local/members").stdout == "", 40, 0.2)
 
 
+@case
 def counter():
     """get: eight processes count at once, and no count is lost"""
     with cells.Cell(replicas=3) as c:
@@ -79,6 +84,7 @@ def counter():
         assert sorted(counts) == list(range(1, 33)), counts
 
 
+@case
 def cached():
     """cache: reads come from the cache, and the first one after a write shows that write"""
     with cells.Cell(replicas=1) as c:
@@ -104,6 +110,7 @@ def cached():
         assert "CHUBBY_CACHE_BYTES = plenty: want a size" in run(c, "cache", status=1)
 
 
+@case
 def lists():
     """acl: one name changes, the others stay; and there must be such an ACL"""
     with cells.Cell(replicas=1) as c:
@@ -117,13 +124,14 @@ def lists():
         assert (names["read"], names["write"], names["change"]) == ("", "deployers", "administer")
 
 
+@case
 def sequencers():
     """acquire: the sequencer stands while the lock is held; a busy lock is waited for in vain"""
     with cells.Cell(replicas=3) as c:
         out = run(c, "acquire", "/ls/local/job")
         said = re.fullmatch(r"holding /ls/local/job with token (\d+)\n"
-                            r"the sequencer stands, with token (\d+)\n"
-                            r"released: the sequencer stands no more\n", out)
+                            r"the sequencer is valid, with token (\d+)\n"
+                            r"released: the sequencer is no longer valid\n", out)
         assert said and said[1] == said[2], out
         out = run(c, "lock", "/ls/local/job")
         assert int(re.fullmatch(r"holding /ls/local/job with token (\d+)\n", out)[1]) > int(said[1])
@@ -133,6 +141,7 @@ def sequencers():
         holder.wait(30)
 
 
+@case
 def move():
     """multi: a file is moved whole or not at all"""
     with cells.Cell(replicas=3) as c:
@@ -149,6 +158,7 @@ def move():
         assert c.chubby("cat", "/ls/local/to").stdout == "what it says"
 
 
+@case
 def codes():
     """error: does the job, or leaves it to who does; and says what is wrong"""
     with cells.Cell(replicas=3) as c:
@@ -162,6 +172,7 @@ def codes():
         assert "(INVALID_PATH)" in run(c, "error", "job", status=1)
 
 
+@case
 def two_locks():
     """lock_all: many take two locks, named in either order; none waits in a circle"""
     with cells.Cell(replicas=3) as c:
@@ -177,6 +188,7 @@ def two_locks():
         cells.wait_for("the locks to be free", lambda: c.locks() == [])
 
 
+@case
 def election():
     """elect: the leader is found; while nobody stands for it, an old address is not believed"""
     with cells.Cell(replicas=3) as c:
@@ -201,6 +213,7 @@ def election():
         assert "sequencer" in run(c, "elect", "find", status=1)
 
 
+@case
 def standing_by():
     """standby: SIGTERM ends who waits for the lock, and who holds it, at once and in order"""
     with cells.Cell(replicas=3) as c:
@@ -210,7 +223,7 @@ def standing_by():
         cells.wait_for("two to wait", lambda: any(
             x["waiter_count"] == 2 for x in c.locks("/ls/local/service")))
         second.terminate()
-        assert "told to end" in second.communicate(timeout=10)[1] and second.returncode == 0
+        assert "asked to exit" in second.communicate(timeout=30)[1] and second.returncode == 0
         first.terminate()
         assert end(first) == ""
         assert third.stdout.readline().startswith("serving")
@@ -218,6 +231,7 @@ def standing_by():
         end(third)
 
 
+@case
 def at_once():
     """call: many files are read at once; a lock that does not come in time is given up"""
     with cells.Cell(replicas=3) as c:
@@ -240,6 +254,7 @@ def at_once():
         holder.wait(30)
 
 
+@case
 def following() -> None:
     """watch: shows each value of a file, and ends when the file is deleted"""
     with cells.Cell(replicas=1) as c:
@@ -253,6 +268,7 @@ def following() -> None:
         assert end(p) == ""
 
 
+@case
 def since() -> None:
     """changes: each run lists what has changed since the revision of the run before"""
     with cells.Cell(replicas=1) as c:
@@ -270,6 +286,7 @@ def since() -> None:
 
 # ---- recipes -------------------------------------------------------------------------------------
 
+@case
 def recipe_election():
     """election: a follower is told each leader, and that there is none"""
     with cells.Cell(replicas=1) as c:
@@ -287,6 +304,7 @@ def recipe_election():
             follower.communicate()
 
 
+@case
 def recipe_semaphore():
     """semaphore: two are inside, and the third gets the slot that is given back"""
     with cells.Cell(replicas=1) as c:
@@ -303,6 +321,7 @@ def recipe_semaphore():
         end(inside[0])
 
 
+@case
 def recipe_queue():
     """queue: jobs are done once, in order"""
     with cells.Cell(replicas=1) as c:
@@ -311,6 +330,7 @@ def recipe_queue():
         assert run(c, "queue") == ""
 
 
+@case
 def recipe_barrier():
     """barrier: two wait for the third, and all go through both phases"""
     with cells.Cell(replicas=1) as c:
@@ -321,6 +341,7 @@ def recipe_barrier():
         assert [run(c, "barrier"), *map(end, early)] == ["phase 1\nphase 2\n"] * 3
 
 
+@case
 def recipe_reload():
     """reload: the settings follow a file that is made, written, removed and made again"""
     with cells.Cell(replicas=1) as c:
@@ -347,8 +368,8 @@ def installed(directory):
 
 
 def readme_program():
-    """What the README shows from C, with what it leaves to the reader."""
-    with open(os.path.join(TOP, "README.md"), encoding="utf-8") as f:
+    """What the tour shows from C, with what it leaves to the reader."""
+    with open(os.path.join(TOP, "docs", "tour.md"), encoding="utf-8") as f:
         said = f.read().split("## From C", 1)[1]
     include, _, body = re.search(r"```c\n(.*?)```", said, re.S)[1].partition("\n")
     command = re.search(r"`(cc .*?)`", said)[1]
@@ -373,8 +394,9 @@ int main(void)
 """
 
 
+@case
 def stranger():
-    """what the README shows from C compiles by its own command, and runs"""
+    """what the tour shows from C compiles by its own command, and runs"""
     command, program = readme_program()
     with cells.Cell(replicas=1) as c, tempfile.TemporaryDirectory() as room:
         env = dict(installed(os.path.join(room, "root")), CHUBBY_SERVERS=c.servers)
@@ -401,6 +423,7 @@ def page_blocks():
             for b in re.findall(r"(?m)^\.Bd.*\n((?:.*\n)*?)\.Ed$", shown)]
 
 
+@case
 def daemon_page():
     """the examples of chubbyd.8: a cell to try out, the directories of one, settings, a restore"""
     tries, init, settings, restore = page_blocks()
@@ -408,7 +431,7 @@ def daemon_page():
         r = subprocess.run(["sh", "-ec", tries.replace("/tmp/cell", c.data)], env=c.env,
                            capture_output=True, text=True, timeout=60)
         assert r.returncode == 0 and r.stdout.endswith("alone\n"), r
-        tools = f"{os.path.dirname(os.path.abspath(cells.CHUBBYD))}:{os.environ['PATH']}"
+        tools = f"{os.path.dirname(cells.CHUBBYD)}:{os.environ['PATH']}"
         r = subprocess.run(["sh", "-ec", init], cwd=c.data, env=dict(c.env, PATH=tools),
                            capture_output=True, text=True, timeout=60)
         assert r.returncode == 0, r
@@ -425,9 +448,3 @@ def daemon_page():
         r = subprocess.run([cells.CHUBBYD, "run", "--config", conf, "--data", c.data + "/none"],
                            capture_output=True, text=True, timeout=30)
         assert r.returncode == 1 and "holds no replica" in r.stderr, r
-
-
-if __name__ == "__main__":
-    cells.run(connect, settings, members, counter, sequencers, move, codes, two_locks, standing_by,
-              at_once, following, since, election, recipe_election, recipe_semaphore, recipe_queue,
-              recipe_barrier, recipe_reload, cached, stranger, daemon_page)

@@ -10,12 +10,14 @@ import subprocess
 import tempfile
 
 from lib import cell as cells
+from lib import ports
+from lib.cases import case
+from lib.cell import TOP
 
-ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..")
 
 
 def page(path):
-    with open(os.path.join(ROOT, path), encoding="utf-8") as f:
+    with open(os.path.join(TOP, path), encoding="utf-8") as f:
         return f.read()
 
 
@@ -59,6 +61,7 @@ def script(text, env, directory):
     return r.stdout
 
 
+@case
 def chubby():
     """every example of chubby(1) ends with status 0, and there is one of each command"""
     scripts = examples("cli/chubby.1")
@@ -73,6 +76,7 @@ def chubby():
             assert re.search(rf"\bchubby {command}\b", every), f"no example of {command}"
 
 
+@case
 def names():
     """chubby(1) names each command, each option, and each exit status that a tool can end with"""
     text = page("cli/chubby.1")
@@ -115,10 +119,11 @@ def stop(processes):
         p.wait(60)
 
 
+@case
 def chubbyd_dev():
     """chubbyd(8): a cell to try out, and what to do with it"""
     scripts = examples("daemon/chubbyd.8")
-    base = cells.free_base(5)
+    base = ports.free_base(5)
     with tempfile.TemporaryDirectory() as directory:
         start = ours(of(scripts, "chubbyd dev"), base, directory).strip() + f" --port {base}"
         p = subprocess.Popen(["sh", "-c", "exec " + start], env=tools(os.environ), cwd=directory,
@@ -134,11 +139,12 @@ def chubbyd_dev():
             stop([p])
 
 
+@case
 def chubbyd_three():
     """chubbyd(8): a cell of three, made, started with the page's settings, saved, restored, and in
     good health"""
     scripts = examples("daemon/chubbyd.8")
-    base = cells.free_base(3)
+    base = ports.free_base(3)
     processes = []
     with tempfile.TemporaryDirectory() as directory:
         script(ours(of(scripts, "chubbyd init"), base, directory), os.environ, directory)
@@ -164,7 +170,3 @@ def chubbyd_three():
                 ["sh", "-ec", ask], capture_output=True, check=False).returncode == 0)
         finally:
             stop(processes)
-
-
-if __name__ == "__main__":
-    cells.run(chubby, names, chubbyd_dev, chubbyd_three)

@@ -2,7 +2,6 @@
 by itself, and the example of docs/node.md.
 
 The packages have the versions that the page names, and are kept in the build directory.
-Exit status: 0, 1, or 77 if there is no npm, or it reaches no packages.
 """
 import contextlib
 import os
@@ -11,13 +10,14 @@ import re
 import shutil
 import signal
 import subprocess
-import sys
 import threading
 import time
 
+from lib import cases
 from lib import cell as cells
+from lib.cases import case
+from lib.cell import TOP
 
-TOP = os.path.abspath(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", ".."))
 PROTO = f"{TOP}/proto"
 EXAMPLE = f"{TOP}/docs/examples/chubby_lock.mjs"
 ROOM = os.path.abspath(f"{cells.BUILD}/test/cell/node")
@@ -40,6 +40,7 @@ for (const [service, method] of [[services.Chubby, "FindMaster"], [services.Admi
 """
 
 
+@case
 def closes() -> None:
     """the clients of both services answer, and close"""
     with cells.Cell(replicas=1, tls=False) as c:
@@ -90,7 +91,8 @@ class Example:
 
 @contextlib.contextmanager
 def cell_with_file(replicas=1):
-    with cells.Cell(replicas=replicas, tls=False) as c:
+    with cells.Cell(replicas, tls=False, lease_ms=cells.SHORT_LEASE_MS if replicas > 1
+                    else cells.LEASE_MS) as c:
         c.chubby("put", FILE, "one")
         yield c
 
@@ -103,6 +105,7 @@ def waiters(c):
     return [waiter for lock in c.locks(LOCK) for waiter in lock["waiters"]]
 
 
+@case
 def short() -> None:
     """the example has at most 40 lines of 100 columns"""
     with open(EXAMPLE, encoding="utf-8") as f:
@@ -110,6 +113,7 @@ def short() -> None:
     assert len(lines) <= 40 and max(map(len, lines)) <= 100
 
 
+@case
 def works() -> None:
     """the example holds the lock, prints changes, and frees the lock when its work is done"""
     with cell_with_file() as c, Example(c) as example:
@@ -124,6 +128,7 @@ def works() -> None:
         assert example.ends(0) == [] and is_free(c)
 
 
+@case
 def signals() -> None:
     """a signal frees the lock, or the place in its queue, at once; the next token is larger"""
     with cell_with_file() as c, Example(c) as first:
@@ -141,12 +146,14 @@ def signals() -> None:
             assert second.ends(143) == [] and is_free(c)
 
 
+@case
 def refused() -> None:
     """a refusal ends the example with its reason, and frees the lock"""
     with cell_with_file() as c, Example(c, "/ls/local/missing") as example:
         assert example.ends(1) == ["not found"] and is_free(c)
 
 
+@case
 def revoked() -> None:
     """the example ends when its lock is revoked"""
     with cell_with_file() as c, Example(c) as example:
@@ -156,6 +163,7 @@ def revoked() -> None:
         assert said.startswith("lost: "), said
 
 
+@case
 def failover() -> None:
     """lock, token, watch and queue survive a killed master, for longer than a lease"""
     with cell_with_file(replicas=3) as c, Example(c) as example:
@@ -175,18 +183,21 @@ def failover() -> None:
             assert example.ends(143) == [] and waiter.prints("three") > token
 
 
+@case
 def silent_cell() -> None:
     """if the cell is silent, the example gives up its lock when the lease is over"""
+    began = time.monotonic()
     with cell_with_file() as c, Example(c) as example:
         example.prints("one")
         c.pause(1)
-        began = time.monotonic()
+        paused = time.monotonic()
         assert example.line() == "lost: the lease is over"
-        # The second beyond the lease is for a busy machine.
-        assert LEASE_S / 2 < time.monotonic() - began < LEASE_S + 1
+        assert time.monotonic() - began > LEASE_S / 2
+        cases.within(LEASE_S + 1, time.monotonic() - paused, "giving up")
         assert example.ends(76) == []
 
 
+@case
 def paused() -> None:
     """after a pause beyond its lease the example does no more work, though some is waiting"""
     with cell_with_file() as c, Example(c) as example:
@@ -199,23 +210,18 @@ def paused() -> None:
         assert example.ends(76) == ["lost: the lease is over"]
 
 
-def install():
-    """Does what the page says. Returns False if npm cannot get the packages."""
+@cases.share
+@contextlib.contextmanager
+def installed():
+    """Does what the page says."""
+    cases.needs("npm")
     with open(f"{TOP}/docs/node.md", encoding="utf-8") as f:
         command = re.search(r"(?m)^npm install .*$", f.read()).group().split()
     os.makedirs(ROOM, exist_ok=True)
     shutil.copy(EXAMPLE, ROOM)
     shutil.copy(f"{PROTO}/chubby/v1/chubby.proto", ROOM)
-    return subprocess.run([*command, "--silent", "--no-audit", "--no-fund", "--ignore-scripts",
-                           "--prefer-offline", "--no-package-lock", "--save-exact"], cwd=ROOM,
-                          timeout=120, check=False).returncode == 0
-
-
-if __name__ == "__main__":
-    if shutil.which("npm") is None:
-        print("npm is not installed: nothing was looked at")
-        sys.exit(77)
-    if not install():
-        print("npm has no packages: nothing was looked at")
-        sys.exit(77)
-    cells.run(closes, short, works, signals, refused, revoked, failover, silent_cell, paused)
+    if subprocess.run([*command, "--silent", "--no-audit", "--no-fund", "--ignore-scripts",
+                       "--prefer-offline", "--no-package-lock", "--save-exact"], cwd=ROOM,
+                      timeout=120, check=False).returncode != 0:
+        raise cases.Skipped("npm reaches no packages")
+    yield

@@ -14,9 +14,11 @@ import sys
 import tempfile
 import threading
 
+from lib import cases
 from lib import cell as cells
+from lib.cases import case
+from lib.cell import TOP
 
-TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..")
 EXAMPLE = os.path.join(TOP, "docs", "examples", "chubby_lock.py")
 SAY = 'echo "$CHUBBY_FENCING_TOKEN $CHUBBY_SEQUENCER"; exec cat'
 
@@ -51,6 +53,7 @@ def waiters(c, path):
     return len(locks[0]["waiters"]) if locks else 0
 
 
+@case
 def one_after_the_other():
     """a second Python client waits for its ticket; its token is larger; the first one's is void"""
     with cells.Cell(replicas=3) as c:
@@ -73,15 +76,16 @@ def one_after_the_other():
             finish(p)
 
 
+@case
 def failover():
     """kill -9 of the master: the holder keeps its lock, the waiter its place, both clients go on"""
-    with cells.Cell() as c:
+    with cells.Cell(lease_ms=cells.SHORT_LEASE_MS) as c:
         holder = start(c, "/ls/local/job", SAY)
         token, sequencer = grant_of(holder)
         waiter = start(c, "/ls/local/job", SAY)
         cells.wait_for("the second to queue", lambda: waiters(c, "/ls/local/job") == 1)
         for _ in range(2):
-            fail_over(c)
+            c.fail_over()
             cells.wait_for("the sequencer to be checked", lambda: standing(c, sequencer))
             assert waiters(c, "/ls/local/job") == 1 and holder.poll() is None
         finish(holder)
@@ -90,29 +94,22 @@ def failover():
         finish(waiter)
 
 
-def fail_over(c):
-    old = c.wait_master()
-    c.hold_restarts()  # Otherwise the same replica could be elected again.
-    c.kill(old)
-    c.wait_master(other_than=old)
-    c.allow_restarts()
-
-
+@case
 def same_number():
     """a numbered call that is sent again to the next master has no second effect"""
     sys.path.insert(0, os.path.dirname(EXAMPLE))
     import chubby_lock as chubby
-    with cells.Cell() as c:
+    with cells.Cell(lease_ms=cells.SHORT_LEASE_MS) as c:
         session = chubby.Session(c.servers.split(","))
         handle = session.open("/ls/local/a", create=chubby.pb.OpenRequest.CREATE_MAY, write=True)
         write = chubby.pb.SetContentsRequest(handle=handle, contents=b"once")
         written = session.change("SetContents", write)
 
         # Each time as if the answer had been lost: the request as it was, to the next master.
-        fail_over(c)
+        c.fail_over()
         assert session.call("SetContents", write) == written
         grant = session.acquire(handle)
-        fail_over(c)
+        c.fail_over()
         acquire = chubby.pb.AcquireRequest(handle=handle, mode=chubby.pb.LOCK_EXCLUSIVE)
         acquire.header.session_id = session.id
         acquire.header.number = acquire.header.lowest_unanswered = session.number
@@ -135,6 +132,7 @@ def same_number():
             assert e.code == chubby.pb.SESSION_EXPIRED, e
 
 
+@case
 def stopped_client():
     """a client that is stopped past its lease fails when it wakes, also if its command has ended"""
     with cells.Cell(replicas=3) as c:
@@ -142,17 +140,18 @@ def stopped_client():
                 start(c, "/ls/local/other", SAY.replace("exec cat", "cat; echo ended"))]
         sequencers = [grant_of(p)[1] for p in both]
         for p in both:
-            os.kill(p.pid, cells.signal.SIGSTOP)
+            os.kill(p.pid, signal.SIGSTOP)
         for sequencer in sequencers:
             cells.wait_for("the session to expire", lambda s=sequencer: not standing(c, s), 40, 0.2)
         both[1].stdin.close()
         assert both[1].stdout.readline() == "ended\n"
         for p in both:
-            os.kill(p.pid, cells.signal.SIGCONT)
+            os.kill(p.pid, signal.SIGCONT)
             assert p.wait(30) == 76, p.returncode
             assert "lost" in p.stderr.read()
 
 
+@case
 def revoked() -> None:
     """a revoked lock stops the command and says so, also if no KeepAlive was there to tell it"""
     with cells.Cell(replicas=1) as c:
@@ -174,12 +173,13 @@ def revoked() -> None:
         assert "revoked it" in said, said
 
 
+@case
 def watched() -> None:
     """the page's watch shows each value, also one that was written while it had no master"""
     program = os.path.join(os.path.dirname(EXAMPLE), "chubby_watch.py")
     with open(program, encoding="utf-8") as f:
         assert page()[3] in f.read(), "the page shows another program"
-    with cells.Cell(replicas=3) as c:
+    with cells.Cell(replicas=3, lease_ms=cells.SHORT_LEASE_MS) as c:
         p = subprocess.Popen(["timeout", "--foreground", "120", sys.executable, program,
                               "/ls/local/settings"], env=c.env, stdout=subprocess.PIPE, text=True)
 
@@ -193,10 +193,10 @@ def watched() -> None:
             with open(f"/proc/{p.pid}/task/{p.pid}/children", encoding="ascii") as f:
                 watcher = int(f.read())
             for value in ("second", "third"):
-                c.wait_alike()
+                c.settle()
                 os.kill(watcher, signal.SIGSTOP)
                 try:
-                    fail_over(c)
+                    c.fail_over()
                     c.chubby("put", "/ls/local/settings", value)
                 finally:
                     os.kill(watcher, signal.SIGCONT)
@@ -216,6 +216,7 @@ def watched() -> None:
 LEAVES = 'exec 9>"{file}"; flock 9; (setsid sleep 601 &); sleep 602 & echo ready; {then}'
 
 
+@case
 def nothing_works_on() -> None:
     """the lock is given back when all that the command started has ended, whatever ended it"""
     with cells.Cell(replicas=1) as c:
@@ -241,6 +242,7 @@ def nothing_works_on() -> None:
             assert out == ("" if why == "lost" else "alone\n"), (why, out, err)
 
 
+@case
 def stubborn() -> None:
     """what does not act on SIGTERM, or is stopped, is ended all the same"""
     with cells.Cell(replicas=1) as c:
@@ -256,6 +258,7 @@ trap 'echo "$n"; exit 7' TERM
 echo ready; while :; do sleep 0.05; done"""
 
 
+@case
 def signals():
     """a signal ends the command, or the wait for the lock, and the lock is free when all is over"""
     with cells.Cell(replicas=1) as c:
@@ -283,6 +286,7 @@ def signals():
         assert p.communicate(timeout=30) == ("", None) and p.returncode == 3, p.returncode
 
 
+@case
 def terminal():
     """Ctrl-C reaches the command once: the terminal sends it to the whole group"""
     with cells.Cell(replicas=1) as c:
@@ -311,6 +315,7 @@ def terminal():
             assert said.count(b"told") == 1, said
 
 
+@case
 def what_users_get_wrong():
     """no such command, or one that cannot run: a sentence, and the lock is free; missing files"""
     with cells.Cell(replicas=1) as c:
@@ -332,6 +337,7 @@ def what_users_get_wrong():
         assert says in p.stderr, p.stderr
 
 
+@case
 def installed() -> None:
     """it finds the .proto files where the package has them"""
     with tempfile.TemporaryDirectory() as room:
@@ -356,10 +362,11 @@ def page() -> list[str]:
         return re.findall(r"(?ms)^```python\n(.*?)^```", f.read())
 
 
+@case
 def under_the_tool() -> None:
     """the page's program takes the lock by itself, and its storage turns away an old holder"""
     with cells.Cell(replicas=1) as c:
-        tools = f"{os.path.dirname(os.path.abspath(cells.CHUBBY))}:{os.environ['PATH']}"
+        tools = f"{os.path.dirname(cells.CHUBBY)}:{os.environ['PATH']}"
         env = dict(c.env, PATH=tools)
         count, database = os.path.join(c.data, "count"), os.path.join(c.data, "counter.db")
         with open(count, "w", encoding="utf-8") as f:
@@ -375,13 +382,14 @@ def under_the_tool() -> None:
         db.close()
 
 
+@case
 def for_a_while() -> None:
     """the page's process that holds a lock for another one: with a token, and until that ends"""
     with cells.Cell(replicas=1) as c:
         holds, gives_back = page()[1].split("...", 1)
         script = (f"import subprocess\n{holds}\nprint(token, flush=True)\ninput()\n"
                   f"assert holder.poll() is None\n...{gives_back}\nassert holder.returncode == 0\n")
-        tools = f"{os.path.dirname(os.path.abspath(cells.CHUBBY))}:{os.environ['PATH']}"
+        tools = f"{os.path.dirname(cells.CHUBBY)}:{os.environ['PATH']}"
         tokens = []
         for ends in "in order", "killed":
             p = subprocess.Popen([sys.executable, "-c", script], env=dict(c.env, PATH=tools),
@@ -394,10 +402,12 @@ def for_a_while() -> None:
             else:
                 p.communicate("\n", timeout=30)
                 assert p.returncode == 0
-            cells.wait_for("the lock to be free", lambda: c.locks("/ls/local/job") == [], 5)
+            cells.wait_for("the lock to be free", lambda: c.locks("/ls/local/job") == [],
+                           cases.bound(5, 20))  # A dead holder would keep it for 22 s.
         assert tokens[0] < tokens[1], tokens
 
 
+@case
 def later_version():
     """a refusal whose code came later means what its gRPC status says, and is told by its number"""
     spec = importlib.util.spec_from_file_location("chubby_lock", EXAMPLE)
@@ -477,6 +487,7 @@ def session_with(keep_alive):
         server.stop(None).wait()
 
 
+@case
 def master_given_up():
     """a call goes on when the thread that renews the lease gives up the master meanwhile"""
     with session_with(lambda request: "hold") as (example, session):
@@ -491,6 +502,7 @@ def master_given_up():
         example.now = real_now
 
 
+@case
 def lost_renewal():
     """the KeepAlive after one whose answer was lost asks for an answer at once"""
     asked = []
@@ -502,9 +514,3 @@ def lost_renewal():
     with session_with(keep_alive):
         cells.wait_for("three KeepAlives", lambda: len(asked) == 3)
     assert asked == [True, False, True], asked
-
-
-if __name__ == "__main__":
-    cells.run(one_after_the_other, failover, same_number, stopped_client, revoked, watched,
-              nothing_works_on, stubborn, signals, terminal, what_users_get_wrong, installed,
-              under_the_tool, for_a_while, later_version, master_given_up, lost_renewal)

@@ -1,55 +1,99 @@
-"""The README's tour, command by command, as written."""
-import json
+"""The commands of README.md and docs/tour.md, typed into one shell. What they print must have the
+form that the page shows."""
 import os
+import queue
 import re
 import shlex
+import socket
 import subprocess
+import threading
 
+from lib import cases
 from lib import cell as cells
+from lib.cases import case
+from lib.cell import TOP
 
-ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..")
-README = os.path.join(ROOT, "README.md")
 STATE = "~/.local/state/chubby-quickstart"
 
 
-def has_sanitizers():
-    with open(os.path.join(cells.BUILD, "meson-info", "intro-buildoptions.json")) as f:
-        return any(o["name"] == "b_sanitize" and o["value"] not in ("none", [], ["none"])
-                   for o in json.load(f))
+def steps(page):
+    """Yields each command of the page's console blocks, with the lines of its output."""
+    with open(os.path.join(TOP, page), encoding="utf-8") as f:
+        blocks = re.findall(r"```console\n(.*?)```", f.read(), re.S)
+    for block in blocks:
+        for step in re.split(r"(?m)^\$ ", block)[1:]:
+            command, _, output = step.partition("\nEND\n" if "<<'END'" in step else "\n")
+            yield command + ("\nEND" if "<<'END'" in step else ""), output.splitlines()
 
 
-def commands():
-    """The lines of the shell blocks between "A tour" and "From C", but for the quickstart's own:
-    it would build again under this test. Then a line for each block of Python."""
-    with open(README) as f:
-        tour = f.read().split("## A tour", 1)[1].split("\n## ", 1)[0]
-    for block in re.findall(r"```sh\n(.*?)```", tour, re.S):
-        for line in block.strip().splitlines():
-            if not line.startswith("deploy/quickstart") and not line.startswith(". "):
-                yield line
-    if has_sanitizers():
-        return  # Python cannot load such a library.
-    for block in re.findall(r"```python\n(.*?)```", tour, re.S):
-        exports = re.search(r"`(export PYTHONPATH=.*?)`", tour)[1]
-        exports = exports.replace("$PWD/build", shlex.quote(os.path.abspath(cells.BUILD)))
-        yield f"{exports}; /usr/bin/python3 -B -c {shlex.quote(block)}"
+def form(line):
+    """Leaves out what differs between runs: numbers, digests, the host and the home directory."""
+    line = line.replace(f" at {socket.gethostname()},", " at web3,")
+    line = re.sub(r"/\S+/result", "result", line)
+    return " ".join(re.sub(r"\b[0-9a-f]{8,16}\b|\d+", "0", line).split())
 
 
-def tour():
-    """every command of the README's tour ends with status 0"""
-    lines = list(commands())
-    assert len(lines) >= 15, lines
+class Shell:
+    def __init__(self, env):
+        statuses, writer = os.pipe()
+        self.process = subprocess.Popen(["bash"], env=env, cwd=TOP, text=True, pass_fds=[writer],
+                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                        stderr=subprocess.STDOUT)
+        os.close(writer)
+        self.status_fd = writer
+        self.lines, self.statuses = self.read(self.process.stdout), self.read(open(statuses))
+
+    @staticmethod
+    def read(file):
+        lines = queue.Queue()
+        threading.Thread(target=lambda: [lines.put(line) for line in file], daemon=True).start()
+        return lines
+
+    def type(self, command, count):
+        """Returns the status and so many lines. Further lines fail the next command."""
+        self.process.stdin.write(f"{{ {command}\n}} </dev/null; echo $? >&{self.status_fd}\n")
+        self.process.stdin.flush()
+        said = []
+        try:
+            status = int(self.statuses.get(timeout=2 * cases.HANG_S))
+            while len(said) < count:
+                said.append(self.lines.get(timeout=cases.HANG_S))
+        except queue.Empty:
+            raise AssertionError(f"$ {command}\nprinted only: {said}") from None
+        return status, said
+
+
+def follow(page, at_least):
+    commands = list(steps(page))
+    assert len(commands) >= at_least, commands
     with cells.Cell() as c:
-        examples = os.path.join(os.path.abspath(cells.BUILD), "libchubby", "examples")
-        env = dict(c.env, PATH=f"{examples}:{os.path.dirname(os.path.abspath(cells.CHUBBY))}:"
-                               f"{os.path.dirname(os.path.abspath(cells.CHUBBYD))}:"
-                               f"{os.environ['PATH']}")
-        for line in lines:
-            r = subprocess.run(["sh", "-c", line.replace(STATE, shlex.quote(c.data))], env=env,
-                               capture_output=True, text=True, timeout=60,
-                               stdin=subprocess.DEVNULL, cwd=ROOT)
-            assert r.returncode == 0, f"$ {line}\nstatus {r.returncode}\n{r.stdout}{r.stderr}"
+        examples = os.path.join(cells.BUILD, "libchubby", "examples")
+        shell = Shell(dict(c.env, TZ="UTC", PATH=f"{examples}:{os.environ['PATH']}"))
+        tokens = {}  # those of this cell, by those of the page
+        for command, shown in [*commands, ("echo end", ["end"])]:
+            if command.startswith("python3") and cells.has_sanitizers():
+                continue  # Python cannot load such a library.
+            if "chubby status" in command:
+                c.settle()
+            typed = command.replace(STATE, shlex.quote(c.data))
+            typed = typed.replace("$PWD/build", shlex.quote(cells.BUILD))
+            typed = re.sub(r"\d{16}", lambda token: tokens[token[0]], typed)
+            status, said = shell.type(typed, len(shown))
+            # Which replica is master differs between runs.
+            order = sorted if command == "chubby status" else list
+            assert status == 0 and order(map(form, said)) == order(map(form, shown)), \
+                f"$ {command}\nstatus {status}\n{''.join(said)}"
+            tokens.update((ours.split()[1], theirs.split()[1])
+                          for ours, theirs in zip(shown, said) if ours.startswith("token "))
 
 
-if __name__ == "__main__":
-    cells.run(tour)
+@case
+def readme():
+    """the commands of the README succeed, and print what it shows"""
+    follow("README.md", 6)
+
+
+@case
+def tour():
+    """the commands of the tour succeed, and print what it shows"""
+    follow("docs/tour.md", 30)

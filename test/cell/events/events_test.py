@@ -1,9 +1,9 @@
 """Events in libchubby, against real cells. events*.c have the details of each test."""
 import os
-import subprocess
 
 from lib import cell as cells
 from lib import events
+from lib.cases import case
 
 
 def alone(mode: str) -> None:
@@ -12,36 +12,43 @@ def alone(mode: str) -> None:
         events.drive(mode, c.env, chubby=c.chubby)
 
 
+@case
 def kinds() -> None:
     """each kind of event reaches the watches that ask for it; a watch that fails changes nothing"""
     alone("kinds")
 
 
+@case
 def lost() -> None:
     """a holder hears once that it lost its lock, whenever it asks; its release says LOCK_LOST"""
     alone("lost")
 
 
+@case
 def slow() -> None:
     """events that are not taken become EVENT_LOST, but never the end of a lock or of a node"""
     alone("slow")
 
 
+@case
 def threads() -> None:
     """each event goes to one of many threads, and to one of two watches that replace each other"""
     alone("threads")
 
 
+@case
 def ends() -> None:
     """close, poison, disconnect, fork, cancellation and expiry meet waiters and callbacks"""
     alone("ends")
 
 
+@case
 def feed() -> None:
     """the feed has each change below a directory once, in order, from any revision that it knows"""
     alone("feed")
 
 
+@case
 def restart() -> None:
     """after all replicas have restarted, a watcher that missed something is told EVENT_LOST"""
     with cells.Cell(replicas=1) as c:
@@ -55,28 +62,30 @@ def restart() -> None:
         events.drive("restart", c.env, chubby=c.chubby, restart=start_again)
 
 
+@case
 def failover() -> None:
     """a client that was away while the master died hears each change, and of its revoked lock"""
     with cells.Cell(replicas=3) as c:
         def kill_master() -> None:
-            c.wait_alike()
+            c.settle()
             old = c.wait_master()
             c.hold_restarts()  # a replica that has just started knows no changes
             c.kill(old)
             c.wait_master(other_than=old)
 
-        c.wait_alike()
         events.drive("failover", c.env, chubby=c.chubby, failover=kill_master)
 
 
+@case
 def restore() -> None:
     """a data watch and a feed hear that a restore has undone a change"""
     with cells.Cell(replicas=1, tls=False) as c:
         backup = os.path.join(c.data, "backup")
         events.drive("restore", c.env, chubby=c.chubby, backup=lambda: c.chubby("backup", backup),
-                     restore=lambda: events.restore(c, backup))
+                     restore=lambda: c.restore(backup))
 
 
+@case
 def outage() -> None:
     """a data watch ends with SESSION_EXPIRED when an outage has ended its session"""
     with cells.Cell(replicas=1) as c:
@@ -85,13 +94,10 @@ def outage() -> None:
 
 def guest_of(c: cells.Cell) -> dict[str, str]:
     """Returns the environment of a client without a role."""
-    guest = os.path.join(c.data, "tls", "guest")
-    subprocess.run([cells.CHUBBY, "pki", "issue", "client", "guest", "--pki",
-                    os.path.join(c.data, "tls", "authority"), "--out", guest],
-                   check=True, stdout=subprocess.DEVNULL, timeout=60)
-    return dict(c.env, CHUBBY_TLS=guest)
+    return dict(c.env, CHUBBY_TLS=c.certificate("guest"))
 
 
+@case
 def rights() -> None:
     """a watch hears that a new master denies it, and goes on when a later one allows it"""
     with cells.Cell(replicas=1, tls=True) as c:
@@ -102,6 +108,7 @@ def rights() -> None:
         events.drive("rights", guest_of(c), chubby=c.chubby, restart=start_again)
 
 
+@case
 def names() -> None:
     """no watch and no feed tells a name in a directory that the client may not read"""
     with cells.Cell(replicas=1, tls=True) as c:
@@ -109,8 +116,3 @@ def names() -> None:
             c.chubby("mkdir", f"/ls/local/{directory}")
         c.chubby("acl", "set", "/ls/local/open/secret", "--read", "administer")
         events.drive("names", guest_of(c), chubby=c.chubby)
-
-
-if __name__ == "__main__":
-    cells.run(kinds, lost, slow, threads, ends, feed, restart, failover, restore, outage, rights,
-              names)

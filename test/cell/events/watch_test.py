@@ -10,11 +10,11 @@ import sys
 import threading
 import time
 
+from lib import cases
 from lib import cell as cells
-from lib import events
-from lib.replica import metrics_text
+from lib.cases import case
 
-LONG = os.environ.get("CHUBBY_TEST_LONG") == "1"
+LONG = cases.LONG
 KILLS = 20 if LONG else 3
 COUNT = 10000 if LONG else 900
 WATCHERS = 10000 if LONG else 1000
@@ -49,7 +49,7 @@ class Watching:
 
     def end(self):
         self.process.send_signal(signal.SIGINT)
-        self.process.wait(10)
+        self.process.wait(30)
         self.reader.join(60)
         return self.lines
 
@@ -66,9 +66,10 @@ def account(lines):
     return f"{len(values)} values shown, {missed} counted as missed, {lost} times changes lost"
 
 
+@case
 def over_killed_masters():
     """a writer counts while masters are killed: each value is shown, or counted as missed"""
-    with cells.Cell() as c:
+    with cells.Cell(lease_ms=cells.SHORT_LEASE_MS) as c:
         c.chubby("put", PATH, "0")
         quick, slow, stopped = Watching(c), Watching(c, slow_s=0.01), Watching(c)
         for w in (quick, slow, stopped):
@@ -79,7 +80,6 @@ def over_killed_masters():
         since = time.monotonic()
         for kill in range(KILLS):
             victim = c.wait_master()
-            old = c.pid(victim)
             numbers = range(kill * COUNT // KILLS + 1, (kill + 1) * COUNT // KILLS + 1)
             writer.stdin.write("".join(f"{n}\n" for n in numbers))
             writer.stdin.flush()
@@ -87,8 +87,7 @@ def over_killed_masters():
                            60, 0.001)
             c.kill(victim)
             cells.wait_for("the last of them", lambda n=numbers: quick.last() == n[-1], 120)
-            cells.wait_for("the dead replica's return", lambda v=victim, o=old: c.pid(v) != o, 30)
-            c.wait_alike()
+            c.settle()
         writer.stdin.close()
         cells.wait_for("the pause", lambda: time.monotonic() > since + PAUSE_S, PAUSE_S + 10, 0.1)
         stopped.process.send_signal(signal.SIGCONT)
@@ -113,13 +112,14 @@ def stop(process):
     os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
 
+@case
 def revoked():
-    """a revoked lock stops its command within a second, and the message says who did it and why"""
+    """a revoked lock stops its command, and the message says who did it and why"""
     with cells.Cell(3) as c:
         holder = run_job(c)
         began = time.monotonic()
         c.chubby("revoke", "--yes", "--reason", "moving hosts", "/ls/local/job")
-        _, said = holder.communicate(timeout=20)
+        _, said = holder.communicate(timeout=30)
         took = time.monotonic() - began
         assert holder.returncode == 76, holder.returncode
         assert "revoked it: moving hosts" in said, said
@@ -130,6 +130,7 @@ def revoked():
         print(f"     the command ended {took:.2f} s after the revoke began")
 
 
+@case
 def revoked_while_away():
     """a holder that was cut off from the master hears of the revoke when it is back"""
     with cells.Cell() as c:
@@ -143,6 +144,7 @@ def revoked_while_away():
         assert holder.returncode == 76, (holder.returncode, said)
 
 
+@case
 def commands():
     """a command runs for each change, with the new contents on its standard input"""
     with cells.Cell(3) as c:
@@ -163,9 +165,10 @@ def commands():
         c.chubby("rm", PATH)
         cells.wait_for("the end", lambda: lines()[2:] == [f"deleted {PATH} "])
         watching.send_signal(signal.SIGINT)
-        watching.wait(10)
+        watching.wait(30)
 
 
+@case
 def trees():
     """a directory is watched with all below it; after a restart of all replicas a line says that \
 changes are lost"""
@@ -212,6 +215,7 @@ with chubby.Client() as client:
 """
 
 
+@case
 def undone():
     """chubby watch and Python show the former value after the disk went back, or was restored"""
     with cells.Cell(1, tls=False) as c:
@@ -219,9 +223,9 @@ def undone():
         c.chubby("put", PATH, "1")
         c.chubby("backup", backup)
         c.stop()
-        shutil.copytree(os.path.join(c.data, "1"), copy, ignore=shutil.ignore_patterns("*.sock*"))
+        shutil.copytree(c.directory(1), f"{copy}/1", ignore=shutil.ignore_patterns("*.sock*"))
         c.start()
-        package = os.path.join(os.path.dirname(__file__), "..", "..", "..", "libchubby", "python")
+        package = os.path.join(cells.TOP, "libchubby", "python")
         c.env.update(PYTHONPATH=package,
                      CHUBBY_LIBRARY=os.path.join(cells.BUILD, "libchubby", "libchubby.so"))
         watchers = [Watching(c), Watching(c, words=(sys.executable, "-c", PYTHON_WATCH))]
@@ -229,8 +233,13 @@ def undone():
         def all_show(value):
             cells.wait_for(f"value {value}", lambda: {w.last() for w in watchers} == {value}, 50)
 
+        def put_back():
+            c.stop()
+            c.take_directories(copy)
+            c.start()
+
         try:
-            for go_back in lambda: events.replace_disk(c, copy), lambda: events.restore(c, backup):
+            for go_back in put_back, lambda: c.restore(backup):
                 # So many revisions that a cell which has gone back is still below them.
                 for value in range(2, 12):
                     c.chubby("put", PATH, str(value))
@@ -247,10 +256,11 @@ def undone():
 def turns_above(c, replica, bound):
     """How many turns of the replica's loop took longer than that bound of the histogram."""
     buckets = dict(re.findall(r'^chubby_loop_turn_seconds_bucket{le="(.*)"} (\d+)$',
-                              metrics_text(c, replica), re.M))
+                              c.page(replica, "/metrics"), re.M))
     return int(buckets["+Inf"]) - int(buckets[bound]), int(buckets["+Inf"])
 
 
+@case
 def many():
     """thousands of sessions watch one file: each is told of each write, once"""
     with cells.Cell() as c:
@@ -268,8 +278,3 @@ def many():
         print(f"     with {WATCHERS} watchers a write takes {crowd['write']} us, and one that "
               f"nobody watches {crowd['other']} us; the last is told after {crowd['last']} us")
         print(f"     {long} of {turns} turns of the master's loop took more than 20 ms")
-
-
-if __name__ == "__main__":
-    cells.run(over_killed_masters, revoked, revoked_while_away, commands, trees, undone, many,
-              only=sys.argv[1:])

@@ -1,4 +1,4 @@
-"""usage: fence_storm_test.py STORAGE [TEST...]
+"""usage: test/cell/run fence_storm [--storage KIND] [CASE...]
 
 Eight workers add 1 to a number under one lock, while masters are killed and holders are stopped
 beyond their lease. A write is stale if it began after a holder with a larger token had read.
@@ -14,60 +14,23 @@ import subprocess
 import sys
 import time
 
-from fences import TOP, storages
+from fences import started
+from lib import cases
+from lib import cell as cells
+from lib.cases import case
+from lib.cell import TOP
 
-LONG = os.environ.get("CHUBBY_TEST_LONG") == "1"
+LONG = cases.LONG
+KIND = cases.option("storage", "sqlite")
+WORKER = os.path.join(os.path.dirname(__file__), "fence_worker.py")
 WORKERS = 8
-WRITES_IN_TURN = 5
-PACE_S = 0.03  # between a read and its write; it keeps the load modest
-
-
-def work(kind, room, chubby, fenced):
-    """A careless worker, which never asks whether it still has its lock."""
-    storage = storages.KINDS[kind](room, chubby).connect()
-    log = os.open(f"{room}/events", os.O_WRONLY | os.O_APPEND)
-    parent = os.getppid()
-
-    def note(what, token, at):
-        os.write(log, f"{what} {os.getpid()} {token} {at}\n".encode())
-
-    def turn(token):
-        for _ in range(WRITES_IN_TURN):
-            value = storage.read(token if fenced else None)
-            note("read", token, time.monotonic_ns())
-            time.sleep(PACE_S)
-            with contextlib.suppress(FileNotFoundError):
-                os.unlink(f"{room}/pause")  # only one worker succeeds
-                note("paused", token, 0)
-                os.killpg(0, signal.SIGSTOP)
-            began = time.monotonic_ns()
-            storage.write(token if fenced else None, value + 1)
-            note("wrote", token, began)
-
-    note("ready", 0, 0)
-    while not os.path.exists(f"{room}/end") and os.getppid() == parent:
-        with subprocess.Popen(
-                [chubby, "lock", "--lease", "1s", "--lock-delay", "0", "--timeout", "20s",
-                 storages.LOCK, "--", "sh", "-c", 'echo "$CHUBBY_FENCING_TOKEN"; exec cat'],
-                stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as holder:
-            token = holder.stdout.readline()
-            try:
-                if token and not os.path.exists(f"{room}/end"):
-                    turn(int(token))
-            except storages.Refused:
-                note("refused", int(token), 0)
-
-
-if __name__ == "__main__" and sys.argv[1:2] == ["--work"]:
-    sys.exit(work(*sys.argv[2:5], sys.argv[5] == "fenced"))
-
-from lib import cell as cells  # the workers need none of it
 
 
 class Storm:
     def __init__(self, cell, storage):
         self.cell, self.room = cell, storage.room
         self.pauses = self.kills = 0
+        self.chance = random.Random(cases.seed())
 
     def events(self, what):
         """Returns the process, the token and the time of each such event."""
@@ -92,10 +55,10 @@ class Storm:
 
     def random_pause(self):
         """Stops who read last, wherever it is: perhaps inside its transaction."""
-        time.sleep(random.uniform(0.2, 1))
+        time.sleep(self.chance.uniform(0.2, 1))
         pid = self.events("read")[-1][0]
         os.killpg(pid, signal.SIGSTOP)
-        time.sleep(random.uniform(1.5, 3))
+        time.sleep(self.chance.uniform(1.5, 3))
         os.killpg(pid, signal.SIGCONT)
         self.pauses += 1
 
@@ -120,7 +83,7 @@ def blow(cell, storage, fenced, seconds):
             os.unlink(f"{s.room}/{name}")
     s.touch("events")
     storage.write(None, 0)
-    workers = [subprocess.Popen([sys.executable, __file__, "--work", KIND, s.room, storage.chubby,
+    workers = [subprocess.Popen([sys.executable, "-B", WORKER, KIND, s.room, storage.chubby,
                                  "fenced" if fenced else "plain"], env=cell.env,
                                 start_new_session=True) for _ in range(WORKERS)]
     try:
@@ -147,9 +110,10 @@ def blow(cell, storage, fenced, seconds):
     return stale, lost, refused
 
 
+@case
 def storm():
     """stale writes stand without the fence, and none with it"""
-    with cells.Cell(replicas=3) as c, storages.started(KIND, cells.CHUBBY) as storage:
+    with cells.Cell(replicas=3, lease_ms=cells.SHORT_LEASE_MS) as c, started(KIND) as storage:
         stale, lost, _ = blow(c, storage, False, 20 if LONG else 0)
         assert stale > 0 and lost > 0, "the pauses did no harm"
         storage.install()
@@ -157,20 +121,16 @@ def storm():
         assert stale == 0 and lost == 0 and refused >= 2
 
 
+@case
 def demo():
     """the demo loses an update without the fence, and none with it"""
     with cells.Cell(replicas=1) as c:
         r = subprocess.run([os.path.join(TOP, "deploy", "demo-fencing"), "--build", cells.BUILD,
                             "--storage", KIND], env=c.env, capture_output=True, text=True,
                            timeout=150)
+    if "is not installed" in r.stderr:
+        raise cases.Missing(r.stderr)
     assert r.returncode == 0, r.stdout + r.stderr
     plain, fenced = r.stdout.split("== ")[1:]
     assert "an update is lost" in plain, r.stdout
     assert "REFUSED by the storage" in fenced and "no update is lost" in fenced, r.stdout
-
-
-if __name__ == "__main__":
-    if len(sys.argv) < 2 or sys.argv[1] not in storages.KINDS:
-        sys.exit(__doc__)
-    KIND = sys.argv[1]
-    cells.run(storm, demo, only=sys.argv[2:])

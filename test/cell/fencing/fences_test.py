@@ -12,10 +12,13 @@ import subprocess
 import sys
 import tempfile
 
+from fences import started, storages
+from lib import cases
 from lib import cell as cells
-from fences import TOP, storages
+from lib.cases import case
+from lib.cell import TOP
 
-CHUBBY = os.path.abspath(cells.CHUBBY)
+CHUBBY = cells.CHUBBY
 LOCK = storages.LOCK
 T = 9_007_199_254_740_992  # 16 digits; a double cannot tell T + 1 from it
 SECRET = "s3cr'et/ @x"
@@ -118,9 +121,10 @@ def stopped_holder_is_ended(s, token, setting):
 LEVELS = "READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"
 
 
+@case
 def postgresql():
     """PostgreSQL: the rule, isolation levels, rights, the seat belt, and an earlier fence"""
-    with storages.started("postgresql", CHUBBY) as s:
+    with started("postgresql") as s:
         s.run("CREATE SCHEMA chubby; CREATE TABLE chubby.fences (lock text PRIMARY KEY, "
               "token bigint NOT NULL); INSERT INTO chubby.fences VALUES ('earlier', 50);"
               "CREATE FUNCTION chubby.fence(lock text, token bigint) RETURNS void "
@@ -194,9 +198,10 @@ def mariadb_mistakes(s, token):
     assert s.read(token) == 1
 
 
+@case
 def mariadb():
     """MariaDB: the rule, isolation levels, autocommit, rights, and an earlier fence"""
-    with storages.started("mariadb", CHUBBY) as s:
+    with started("mariadb") as s:
         s.run("CREATE TABLE fences AS SELECT 50 AS token")
         s.run("CREATE PROCEDURE fence() SELECT token FROM fences")
         the_rule(s)
@@ -231,9 +236,10 @@ def mariadb():
         fence("install", url)
 
 
+@case
 def sqlite():
     """SQLite: the rule, a busy database, odd names of files, and an earlier fence"""
-    with storages.started("sqlite", CHUBBY) as s:
+    with started("sqlite") as s:
         s.db.executescript("CREATE TABLE fences AS SELECT 50 AS token;"
                            "CREATE VIEW fence AS SELECT * FROM fences")
         the_rule(s)
@@ -260,9 +266,10 @@ def sqlite():
         fence("install", f"sqlite:{s.room}/no/such.db", status=1)
 
 
+@case
 def redis():
     """Redis: the rule, the fence alone, what is no token, and passwords"""
-    with storages.started("redis", CHUBBY) as s:
+    with started("redis") as s:
         s.run("FUNCTION", "LOAD", "#!lua name=chubby\n"
               "redis.register_function('chubby_fenced', function() end)")
         the_rule(s)
@@ -286,9 +293,10 @@ def redis():
         fence("install", f"redis://default:{SECRET_IN_URL}@/0?socket={s.socket}")
 
 
+@case
 def files():
     """files: the rule, modes, missing and damaged files, and a fence that stays locked"""
-    with storages.started("file", CHUBBY) as s:
+    with started("file") as s:
         the_rule(s)
         path = f"{s.room}/a"
         fence("read", path, "--token", 6, status=2)
@@ -317,6 +325,7 @@ def files():
         assert sorted(os.listdir(s.room)) == ["a", "a.fence", "link", "number", "number.fence"]
 
 
+@case
 def closed_outputs():
     """a refusal leaves the token alone, also in a process without standard output and error"""
     with tempfile.TemporaryDirectory() as room:
@@ -330,14 +339,15 @@ def closed_outputs():
                 assert fence("read", path, "--token", 9).stdout == "new"
 
 
+@case
 def killed_writers():
     """a file is never torn and never goes back, although its writers race and are killed"""
     with tempfile.TemporaryDirectory() as room:
-        path, largest = f"{room}/a", 0
+        path, largest, chance = f"{room}/a", 0, random.Random(cases.seed())
         fence("write", path, "--token", T, stdin=f"{T}\n" * 2000)
         for turn in range(40):
             writers = []
-            for token in random.sample(range(T + turn, T + turn + 6), 4):
+            for token in chance.sample(range(T + turn, T + turn + 6), 4):
                 w = subprocess.Popen([CHUBBY, "fence", "write", path, "--token", str(token)],
                                      stdin=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
                 w.stdin.write(f"{token}\n" * 2000)
@@ -345,7 +355,7 @@ def killed_writers():
             for w, _ in writers:
                 w.stdin.close()
             with contextlib.suppress(subprocess.TimeoutExpired):
-                writers[0][0].wait(random.uniform(0, 0.003))
+                writers[0][0].wait(chance.uniform(0, 0.003))
             writers[0][0].kill()
             assert all(w.wait() in (0, 3, -signal.SIGKILL) for w, _ in writers)
             largest = max([largest] + [token for w, token in writers if w.returncode == 0])
@@ -355,6 +365,7 @@ def killed_writers():
             largest = int(lines[0])
 
 
+@case
 def command_lines():
     """a password reaches the client only in the environment, and a URL never becomes an option"""
     with tempfile.TemporaryDirectory() as room:
@@ -398,6 +409,7 @@ def command_lines():
         assert json.loads(fence("show", kind, "--json").stdout)["script"] == script
 
 
+@case
 def worker_of_the_page():
     """the Python worker of docs/fencing.md is short, and counts on after its leader was stopped"""
     with open(os.path.join(TOP, "docs", "fencing.md"), encoding="utf-8") as f:
@@ -407,7 +419,7 @@ def worker_of_the_page():
     # With the default times each change of the leader would take half a minute.
     program = program.replace("Client()", "Client(lease=3)")
     program = program.replace("(LOCK)", "(LOCK, lock_delay=0)")
-    with cells.Cell(replicas=1) as c, storages.started("postgresql", CHUBBY) as s:
+    with cells.Cell(replicas=1) as c, started("postgresql") as s:
         env = dict(c.env, DATABASE_URL=s.url(), PYTHONPATH=os.path.join(TOP, "libchubby", "python"),
                    CHUBBY_LIBRARY=os.path.abspath(f"{cells.BUILD}/libchubby/libchubby.so"),
                    PATH=f"{os.path.dirname(CHUBBY)}:{os.environ['PATH']}")
@@ -437,8 +449,3 @@ def worker_of_the_page():
             for w in workers:
                 w.kill()
                 w.wait()
-
-
-if __name__ == "__main__":
-    cells.run(command_lines, files, closed_outputs, killed_writers, sqlite, redis, postgresql,
-              mariadb, worker_of_the_page)

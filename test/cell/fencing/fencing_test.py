@@ -4,12 +4,15 @@ import signal
 import subprocess
 import time
 
+from lib import cases
 from lib import cell as cells
+from lib.cases import case
+from lib.cell import TOP
 
 EXAMPLES = os.path.join(cells.BUILD, "libchubby", "examples")
-TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..")
 
 
+@case
 def demo():
     """a paused holder costs an update, unless the storage sees each token before it is read"""
     with cells.Cell(replicas=3) as c:
@@ -26,11 +29,13 @@ def write(c, database, value, token):
                           env=dict(c.env, CHUBBY_FENCING_TOKEN=str(token)), capture_output=True)
 
 
+@case
 def dead_client():
     """kill -9 of a holder: free after lease and lock-delay, not before; its token is refused"""
     lock_delay = 3.0
     with cells.Cell(replicas=3) as c:
         database = os.path.join(c.data, "results.db")
+        began = time.monotonic()
         holder = subprocess.Popen(
             [cells.CHUBBY, "lock", "/ls/local/job", "--lock-delay", f"{int(lock_delay)}s", "--",
              "sh", "-c", 'echo "$CHUBBY_FENCING_TOKEN $CHUBBY_SEQUENCER"; exec sleep 600'],
@@ -62,16 +67,12 @@ def dead_client():
         out, _ = waiter.communicate(timeout=30)
         freed = time.monotonic()
         assert int(out) > int(token), (out, token)
-        assert ended - killed > 4, f"the lease of 12 s ended after {ended - killed:.1f} s"
-        assert there - killed < 13.5, f"{there - killed:.1f} s"
+        assert ended - began > 11, f"the lease of 12 s ended after {ended - began:.1f} s"
         assert freed - there > lock_delay - 0.1, f"free {freed - there:.1f} s after the session"
-        assert freed - ended < lock_delay + 3, f"{freed - ended:.1f} s"
+        cases.within(13.5, there - killed, "the end of the session")
+        cases.within(lock_delay + 3, freed - ended, "the lock-delay")
         assert c.chubby("check", sequencer, check=False).returncode == 3
         assert write(c, database, "second", out.strip()).returncode == 0
         assert write(c, database, "stale", token).returncode == 3
         print(f"     session ended {ended - killed:.1f} s after the kill, lock free "
               f"{freed - ended:.1f} s later")
-
-
-if __name__ == "__main__":
-    cells.run(demo, dead_client)

@@ -1,17 +1,18 @@
 """A nightly job under a lock, while masters are killed and jobs are stopped beyond their lease.
 
-usage: nightly_test.py [--seconds N] [--seed N]
+usage: test/cell/run nightly [--seconds N] [--seed N]
 """
-import argparse
 import collections
 import os
 import random
 import time
 
 from lib import cell as cells
-from lib import nightly
+from lib import cases, nightly
+from lib.cases import case
 from lib.night_job import Contender, PARTS, STATUSES, history_of, last_job, pause, wait_some
 
+SECONDS = cases.option("seconds", 45.0)
 CONTENDERS = 3
 KILL_EVERY_S = 7.0
 
@@ -33,15 +34,18 @@ def disturb(c, rng, seconds):
     return kills, pauses
 
 
-def jobs(arguments):
-    rng = random.Random(arguments.seed)
-    with cells.Cell() as c:
+@case
+def jobs():
+    """a job under a lock writes into a fenced table: no stale write, whatever is killed or
+    stopped"""
+    rng = random.Random(cases.seed())
+    with cells.Cell(lease_ms=cells.SHORT_LEASE_MS) as c:
         database = os.path.join(c.data, "results.db")
         contenders = [Contender(c, i, database) for i in range(CONTENDERS)]
         for contender in contenders:
             contender.start()
         cells.wait_for("the first job", lambda: any(k.statuses[0] for k in contenders), 60)
-        kills, pauses = disturb(c, rng, arguments.seconds)
+        kills, pauses = disturb(c, rng, SECONDS)
         acknowledged, errors = [], ""
         for contender in contenders:
             written, err = contender.finish()
@@ -51,7 +55,7 @@ def jobs(arguments):
         statuses = sum((k.statuses for k in contenders), collections.Counter())
         table = history_of(database)
         refused = errors.count("fenced_write: refused")
-        print(f"     {arguments.seconds:.0f} s, {kills} masters killed, {pauses} jobs paused "
+        print(f"     {SECONDS:.0f} s, {kills} masters killed, {pauses} jobs paused "
               f"beyond their lease: {statuses[0]} jobs done, {statuses[3]} turned away, "
               f"{statuses[76]} stopped by `chubby lock`\n     {len(table)} writes in the table, "
               f"{refused} stale ones refused", flush=True)
@@ -59,22 +63,3 @@ def jobs(arguments):
         complaints = nightly.judge(table, acknowledged + written, PARTS, token)
         assert not complaints, "\n".join(complaints[:20])
         assert kills > 0 and pauses > 0 and refused > 0, "nothing was tried"
-
-
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--seconds", type=float, default=45)
-    parser.add_argument("--seed", type=int, default=random.randrange(1 << 30))
-    arguments = parser.parse_args()
-    print(f"     repeat with: {os.path.basename(__file__)} --seconds {arguments.seconds} "
-          f"--seed {arguments.seed}", flush=True)
-
-    def test():
-        """a job under a lock writes into a fenced table: no stale write, whatever is killed or \
-stopped"""
-        jobs(arguments)
-    cells.run(test, only=())
-
-
-if __name__ == "__main__":
-    main()

@@ -5,9 +5,8 @@ A process may stand still anywhere, for longer than its lease: the lock goes to 
 the first one works on as if nothing had happened. Here the pauses are drawn from a seed. An
 operator revokes the lock, so that nobody has to wait for the end of a lease.
 
-usage: updates_test.py [--stories N] [TEST...]
+usage: test/cell/run updates [--stories N] [CASE...]
 """
-import argparse
 import collections
 import os
 import random
@@ -18,12 +17,13 @@ import tempfile
 from collections.abc import Iterator
 
 from lib import cell as cells
-from lib import raw
+from lib.cases import case
+from lib.cell import TOP
+from lib import cases, raw
 
-TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..")
 PATH = "/ls/local/counter"
 SEED = 28
-STORIES = 1000
+STORIES = cases.option("stories", 200)
 # A session that sends no KeepAlive has a minute.
 STORIES_PER_SESSION = 100
 RULES = "token before the first read", "token with each write"
@@ -141,6 +141,7 @@ def tell(lock: Lock, storage: Storage, chance: random.Random) -> collections.Cou
     return written
 
 
+@case
 def no_update_is_lost() -> None:
     """stories of paused processes: only the token before the first read loses no update"""
     lost: collections.Counter = collections.Counter()
@@ -162,8 +163,10 @@ def no_update_is_lost() -> None:
     assert lost[RULES[1]] > 0, "the story of the paused process did not happen"
 
 
+@case
 def scripts_stop() -> None:
     """what docs/fencing.md has for SQLite stops a script whose token is too old"""
+    cases.needs("sqlite3")
     with open(os.path.join(TOP, "docs", "fencing.md"), encoding="utf-8") as f:
         section = f.read().split("\n## SQLite\n", 1)[1]
     with open(os.path.join(TOP, "deploy", "fencing", "sqlite.sql"), encoding="utf-8") as f:
@@ -184,12 +187,3 @@ def scripts_stop() -> None:
             assert (r.returncode == 0) == taken and ("too old" in r.stderr) != taken, (token, r)
             value = script("SELECT value FROM result;").stdout.strip()
             assert (value == str(token)) == taken, (token, value)
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--stories", type=int, default=STORIES)
-    parser.add_argument("tests", nargs="*")
-    arguments = parser.parse_args()
-    STORIES = arguments.stories
-    cells.run(no_update_is_lost, scripts_stop, only=arguments.tests)

@@ -4,7 +4,9 @@ import os
 import subprocess
 import time
 
+from lib import cases
 from lib import cell as cells
+from lib.cases import case
 
 SEVERAL = os.path.join(cells.BUILD, "test", "cell", "several")
 PATH = "/ls/local/e"
@@ -43,76 +45,67 @@ def there(c):
     return r.returncode == 0
 
 
-def gone(c, seconds=10):
+def gone(c, seconds=cases.HANG_S):
     cells.wait_for("the node to go", lambda: not there(c), seconds)
 
 
-def kill_master(c):
-    victim = c.wait_master()
-    old = c.pid(victim)
-    c.kill(victim)
-    cells.wait_for("the dead replica's return", lambda: c.pid(victim) != old and all(
-        r["state"] in ("master", "follower") for r in c.status()["replicas"]), 20)
-    c.wait_master()
-
-
+@case
 def unused_handle():
     """a handle that is never used keeps its node through kills of the master, beyond its lease"""
-    with cells.Cell() as c:
+    with cells.Cell(lease_ms=cells.SHORT_LEASE_MS) as c:
         client = Client(c)
         began = time.monotonic()
         for _ in range(KILLS):
-            kill_master(c)
+            c.fail_over()
             assert there(c), "gone after a failover"
         cells.wait_for("two leases", lambda: time.monotonic() - began > 2 * LEASE_S, 30, 0.2)
         assert there(c), "gone after a lease"
         assert client.close_one() == 0
         gone(c)
         client.end()
-        c.wait_alike()
+        c.settle()
 
 
+@case
 def two_handles():
     """of two handles of a session each keeps the node, also at a master that saw neither"""
-    with cells.Cell() as c:
+    with cells.Cell(lease_ms=cells.SHORT_LEASE_MS) as c:
         client = Client(c, handles=2)
-        kill_master(c)
+        c.fail_over()
         assert client.close_one() == 1
         assert there(c), "gone with one handle open"
-        kill_master(c)
+        c.fail_over()
         assert there(c), "gone with one handle open, after a failover"
         assert client.close_one() == 0
         gone(c)
         client.end()
 
 
+@case
 def two_sessions():
     """two sessions keep it: one goes, and it stays; the last goes, and so does it"""
-    with cells.Cell() as c:
+    with cells.Cell(lease_ms=cells.SHORT_LEASE_MS) as c:
         one, two = Client(c), Client(c)
-        kill_master(c)
+        c.fail_over()
         one.end()
         assert there(c), "gone with the first session"
-        kill_master(c)
+        c.fail_over()
         assert there(c), "gone with the first session, after a failover"
         two.end()
         gone(c)
-        c.wait_alike()
+        c.settle()
 
 
+@case
 def crash():
     """a client that dies takes its node along when its lease is over, and not before"""
-    with cells.Cell() as c:
+    with cells.Cell(lease_ms=cells.SHORT_LEASE_MS) as c:
         client = Client(c)
-        kill_master(c)
+        c.fail_over()
         client.crash()
         began = time.monotonic()
         assert there(c), "gone at once"
         # A KeepAlive may have been answered just before: then the whole lease is left.
-        gone(c, LEASE_S + 10)
+        gone(c, cases.bound(LEASE_S + 10))
         print(f"     gone {time.monotonic() - began:.1f} s after the crash")
-        c.wait_alike()
-
-
-if __name__ == "__main__":
-    cells.run(unused_handle, two_handles, two_sessions, crash)
+        c.settle()

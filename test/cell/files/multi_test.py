@@ -6,6 +6,7 @@ import tempfile
 
 from lib import cell as cells
 from lib import raw
+from lib.cases import case
 from lib.raw import pb
 
 SEVERAL = os.path.join(cells.BUILD, "test", "cell", "several")
@@ -22,21 +23,14 @@ def finish(process, timeout=60):
     return json.loads(out) if out.strip() else None
 
 
-def kill_master(c):
-    """kill -9, and until another master is there."""
-    victim = c.wait_master()
-    old = c.pid(victim)
-    c.kill(victim)
-    cells.wait_for("the dead replica's return", lambda: c.pid(victim) != old, 20)
-    c.wait_master()
-
-
+@case
 def one_client():
     """multi, lock_all and set_sequencer do what chubby.h says, and refuse what it does not allow"""
     with cells.Cell(replicas=3) as c:
         finish(several(c, "check"))
 
 
+@case
 def any_language():
     """a refusal of a unary call names the operation in its details, and 0 is not nothing"""
     with cells.Cell(replicas=1) as c:
@@ -60,9 +54,10 @@ def any_language():
         connection.close()
 
 
+@case
 def exactly_once():
     """multis of four clients across two kill -9 of the master take effect exactly once"""
-    with cells.Cell() as c:
+    with cells.Cell(lease_ms=cells.SHORT_LEASE_MS) as c:
         clients = [several(c, "transfer", i) for i in range(4)]
 
         def moved(i):
@@ -72,7 +67,7 @@ def exactly_once():
         for _ in range(2):
             before = [moved(i) for i in range(4)]
             cells.wait_for("moves", lambda: all(moved(i) > before[i] + 5 for i in range(4)))
-            kill_master(c)
+            c.fail_over()
         before = [moved(i) for i in range(4)]
         cells.wait_for("moves after the kills",
                        lambda: all(moved(i) > before[i] + 5 for i in range(4)))
@@ -81,9 +76,10 @@ def exactly_once():
         for r in map(finish, clients):
             assert r["moved"] == moved(r["id"]), r
             assert int(c.chubby("cat", f"/ls/local/from-{r['id']}").stdout) == -r["moved"], r
-        c.wait_alike()
+        c.settle()
 
 
+@case
 def no_circle():
     """eight clients that want overlapping sets in random order: no deadlock, never two inside"""
     with cells.Cell(replicas=3) as c, tempfile.TemporaryDirectory() as inside:
@@ -93,9 +89,10 @@ def no_circle():
         assert c.locks() == [], "something is still held"
 
 
+@case
 def no_circle_across_kills():
     """the same across two kill -9 of the master"""
-    with cells.Cell() as c, tempfile.TemporaryDirectory() as inside:
+    with cells.Cell(lease_ms=cells.SHORT_LEASE_MS) as c, tempfile.TemporaryDirectory() as inside:
         clients = [several(c, "lock-all", i, inside, 100000) for i in range(8)]
         seen = set()
 
@@ -112,14 +109,10 @@ def no_circle_across_kills():
         cells.wait_for("all clients to begin a round", all_have_begun)
         for _ in range(2):
             wait_entered()
-            kill_master(c)
+            c.fail_over()
         wait_entered()
         for p in clients:
             p.terminate()
         for r in [finish(p, 120) for p in clients]:
             assert r["rounds"] > 0, r
         assert c.locks() == [], "something is still held"
-
-
-if __name__ == "__main__":
-    cells.run(one_client, any_language, exactly_once, no_circle, no_circle_across_kills)

@@ -2,7 +2,6 @@
 import os
 import signal
 import subprocess
-import sys
 import tempfile
 
 from lib import cell as cells
@@ -23,14 +22,6 @@ def await_below(pid, words):
     """The process below this one that has this command line, once there is one."""
     return cells.wait_for(words, lambda: next(
         (found for found in descendants(pid) if words_of(found) == words), None))
-
-
-def can(command):
-    """Whether this machine lets us; says so if not."""
-    if subprocess.run([*command, "true"], capture_output=True, check=False).returncode == 0:
-        return True
-    print(f"  skipped, since this is not permitted here: {' '.join(command)}", flush=True)
-    return False
 
 
 class Log:
@@ -112,16 +103,3 @@ def alike(c, scenario, *arguments, **options):
                     for wrapped in (False, True))
     assert alone == under, f"alone {alone}\nunder chubby lock {under}"
     return alone[1]
-
-
-def run(c, *tests):
-    """cells.run(), with one cell for all of them."""
-    try:
-        with c:
-            try:
-                cells.run(*tests)
-            except SystemExit as e:
-                if e.code:
-                    raise
-    except SystemExit as e:
-        sys.exit(e.code)

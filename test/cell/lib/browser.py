@@ -6,7 +6,8 @@ import subprocess
 import tempfile
 import urllib.request
 
-DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+from lib.cell import DIRECT
+
 SHOTS = os.environ.get("CHUBBY_SHOTS")
 WIDE, PHONE = "1100,1900", "390,2600"
 
@@ -14,7 +15,7 @@ WIDE, PHONE = "1100,1900", "390,2600"
 def ask(c, replica, path="/status.json", **headers):
     request = urllib.request.Request(f"http://127.0.0.1:{c.base + 200 + replica}{path}",
                                      headers=headers)
-    return DIRECT.open(request, timeout=10)
+    return DIRECT.open(request, timeout=30)
 
 
 def seen(c, replica):
@@ -24,8 +25,7 @@ def seen(c, replica):
 
 def metrics(c, replica):
     """By name and labels, as they are written."""
-    with ask(c, replica, "/metrics") as answer:
-        text = answer.read().decode()
+    text = c.page(replica, "/metrics")
     return {name: float(value) for name, value in re.findall(r"(?m)^(chubby_\S+) (\S+)$", text)}
 
 

@@ -1,270 +1,528 @@
-"""A real cell for tests: chubbyd dev on loopback in a directory of its own.
+"""A real cell for tests, on loopback and in a directory of its own.
 
-Environment: CHUBBY_BUILD, the build directory; CHUBBY_TEST_TLS=1, each cell speaks TLS, and all
-that a test starts has an administrator's certificate.
+Environment: CHUBBY_BUILD, the build directory; CHUBBY_TEST_TLS=1, each cell of `chubbyd dev` speaks
+TLS, and all that a test starts has an administrator's certificate.
 """
+from __future__ import annotations
+
+import functools
 import json
 import os
+import re
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
 import threading
 import time
+import urllib.request
+from typing import Any, Callable, Iterable, Sequence
 
-from lib import reports
-from lib.processes import state_of
+from lib import cases, ports, processes, reports
 
-BUILD = os.environ.get("CHUBBY_BUILD", "build")
+TOP = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", "..", ".."))
+BUILD = os.path.abspath(os.environ.get("CHUBBY_BUILD", os.path.join(TOP, "build")))
 CHUBBYD = os.path.join(BUILD, "daemon", "chubbyd")
 CHUBBY = os.path.join(BUILD, "cli", "chubby")
 WORKER = os.path.join(BUILD, "test", "cell", "worker")
 DRIVER = os.path.join(BUILD, "test", "bench", "driver")
 TLS = os.environ.get("CHUBBY_TEST_TLS") == "1"
 
+# A master keeps this lease through the stalls of a busy machine. Each failover takes as long.
+LEASE_MS = 3000
+# The daemon's default. It is for tests that need quick failovers, and tolerate unplanned ones.
+SHORT_LEASE_MS = 400
+DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
+reports.collect()
 # Who ignores a signal passes that on to what he starts, and the tests send signals: so they begin
 # as from a terminal, also under nohup and as a job in the background.
 for number in signal.valid_signals():
     if signal.getsignal(number) == signal.SIG_IGN and number != signal.SIGPIPE:
         signal.signal(number, signal.SIG_DFL)
 
-# Bases of ports are below those that the kernel gives to connections: a replica that is started
-# again would find its port taken by one. A base has nine ports after each of the offsets 0, 100
-# and 200. There are many bases, because closed connections keep a port busy for a minute.
-BASES = [block + i for block in range(20000, 32400, 300) for i in range(0, 100, 10)]
-REPORTS = reports.Reports()
-reserved = {}  # by base: a socket whose name no other test has
 
-
-def reserve(base):
-    """Tests that run at once look for ports at once: the same would be free for both."""
-    s = socket.socket(socket.AF_UNIX)
-    try:
-        s.bind(f"\0chubby-test-ports-{base}")
-    except OSError:
-        s.close()
-        return False
-    reserved[base] = s
-    return True
-
-
-def release_base(base):
-    reserved.pop(base).close()
-
-
-def free_base(count):
-    """A base port such that BASE+1.. with the offsets 0, 100 and 200 are free; this process alone
-    uses it until it ends, or calls release_base()."""
-    first = os.getpid() % len(BASES)
-    for base in (*BASES[first:], *BASES[:first]):
-        if not reserve(base):
-            continue
-        sockets = []
-        try:
-            for i in range(1, count + 1):
-                for offset in (0, 100, 200):
-                    s = socket.socket()
-                    sockets.append(s)
-                    s.bind(("127.0.0.1", base + offset + i))
-            return base
-        except OSError:
-            release_base(base)
-        finally:
-            for s in sockets:
-                s.close()
-    raise RuntimeError("no free ports")
-
-
-def wait_for(what, condition, seconds=30.0, interval=0.02):
-    """Polls the condition until it holds; fails with `what` after the deadline."""
-    end = time.monotonic() + seconds
-    pause = threading.Event()
+def wait_for(what: Any, condition: Callable[[], Any], seconds: float = cases.HANG_S,
+             interval: float | None = None) -> Any:
+    """Polls the condition until it holds, and returns its value. Most conditions start a process,
+    so the interval grows with the wait."""
+    began = time.monotonic()
     while True:
         value = condition()
         if value:
             return value
-        if time.monotonic() > end:
+        waited = time.monotonic() - began
+        if waited > seconds:
             raise AssertionError(f"not within {seconds} s: {what}")
-        pause.wait(interval)
+        threading.Event().wait(min(0.01 + waited / 10, 0.1) if interval is None else interval)
 
 
-def is_whole(status, count):
-    """Whether `chubby status --json` shows a master, and that all other replicas follow it."""
-    states = sorted(r["state"] for r in status["replicas"])
-    return states == ["follower"] * (count - 1) + ["master"] and \
-        status["tolerates"] == (count - 1) // 2
+def is_whole(status: dict[str, Any], count: int) -> bool:
+    """Whether `chubby status --json` shows a master, which with its followers has so many votes."""
+    voters = sorted(r["state"] for r in status["replicas"]
+                    if r["voting"] and r["state"] in ("master", "follower"))
+    return voters == ["follower"] * (count - 1) + ["master"] and \
+        status["tolerates"] == count - status["needed"]
+
+
+def has_sanitizers() -> bool:
+    with open(os.path.join(BUILD, "meson-info", "intro-buildoptions.json"), encoding="utf-8") as f:
+        return any(o["name"] == "b_sanitize" and o["value"] not in ("none", [], ["none"])
+                   for o in json.load(f))
+
+
+def needs_plain_build(why: str) -> None:
+    if has_sanitizers():
+        raise cases.Skipped(f"this build has sanitizers, which {why}")
+
+
+def briefly(run: Callable[[str], Any]) -> Any:
+    """Runs a command with a --timeout after which it is to give up. The option also limits the wait
+    for the cell, so the time is raised for as long as a busy machine makes the status 69."""
+    for ms in 100, 1000, 5000, 20000:
+        r = run(f"{ms}ms")
+        if r.returncode != 69:
+            break
+    return r
 
 
 class Cell:
-    def __init__(self, replicas=5, options=(), tls=TLS, name=None):
-        self.name = name
-        self.replicas = replicas
-        self.tls = tls
-        self.options = list(options)
-        self.data = tempfile.mkdtemp(prefix="chubby-cell-")
-        self.base = free_base(replicas)
-        self.servers = ",".join(f"127.0.0.1:{self.base + i}" for i in range(1, replicas + 1))
-        self.env = dict(os.environ, CHUBBY_SERVERS=self.servers, CHUBBY_CELL="local")
-        if tls:
-            self.env["CHUBBY_TLS"] = os.path.join(self.data, "tls", "administrator")
-        if TLS:  # for programs that get no environment of their own
-            os.environ["CHUBBY_TLS"] = self.env["CHUBBY_TLS"]
-        self.process = None
-        self.stopped = set()
+    """`with Cell(3) as c:` makes a cell, starts it, and lets it settle. The end of the block ends
+    every process that was started inside it, by whatever means. After a failure the logs are
+    shown, and the directory is kept.
 
-    def __enter__(self):
+    `chubbyd dev` runs the replicas, and restarts one that dies. With `by_hand` they are children of
+    the test, which starts and stops each of them, and may add machines up to number 10.
+
+      options     go to every replica
+      lease_ms    is the master's lease
+      started     False: the test calls start()
+
+    These imply `by_hand`:
+
+      addresses   returns the addresses of a machine for clients and for peers; None: the usual one
+      forwarded   the replicas listen at their usual addresses; `addresses` lead there or nowhere
+      joining     a replica with an empty disk asks the first machines for admission
+      maker       is the chubbyd that makes the directories
+      inside      returns the words before a command that is to run on a machine
+      web         False: the replicas serve no web pages
+    """
+
+    open_cells: list[Cell] = []
+
+    def __init__(self, replicas: int = 5, options: Iterable[str] = (), *, tls: bool | None = None,
+                 name: str = "local", lease_ms: int = LEASE_MS, started: bool = True,
+                 by_hand: bool = False,
+                 addresses: Callable[[int], Sequence[str | None]] | None = None,
+                 forwarded: bool = False, joining: bool = False, maker: str | None = None,
+                 inside: Callable[[int], list[str]] | None = None, web: bool = True) -> None:
+        self.replicas, self.options, self.name = replicas, list(options), name
+        self.lease_ms, self.starts_itself = lease_ms, started
+        self.by_hand = bool(by_hand or addresses or joining or maker or inside or not web)
+        self.tls = TLS and not self.by_hand if tls is None else tls
+        self.addresses = addresses or (lambda i: (None, None))
+        self.inside = inside or (lambda i: [])
+        self.forwarded, self.joining, self.web = forwarded, joining, web
+        self.maker = maker or CHUBBYD
+        self.programs: dict[int, str] = {}  # of machines that run another chubbyd than this build's
+        self.dev: subprocess.Popen[bytes] | None = None
+        self.running: dict[int, subprocess.Popen[Any]] = {}  # replicas that were started by hand
+        self.listening: dict[int, str] = {}                  # where these are, for clients
+        self.paused: set[int] = set()
+        self.restarts_held = False
+
+    def __enter__(self) -> Cell:
+        self.older_processes = processes.started()
+        Cell.open_cells.append(self)
+        assert self.env  # Clients keep the environment of this moment.
         try:
-            self.start()
-            self.wait_whole()
-        except BaseException:  # with what the replicas said
+            if self.by_hand:
+                self.make(*self.first_machines())
+            if self.by_hand and self.tls:
+                self.pki("init", self.tls_of("authority"), "--cell", self.name)
+                self.certificate("administrator", "administrator", "dev")
+                for i in self.first_machines():
+                    self.certify_replica(i)
+            if self.starts_itself:
+                self.start()
+        except BaseException:
             self.__exit__(*sys.exc_info())
             raise
         return self
 
-    def __exit__(self, kind, value, trace):
-        self.stop()
-        release_base(self.base)
-        if kind is None:
-            shutil.rmtree(self.data, ignore_errors=True)
-        else:
-            print(f"the cell's directory is kept: {self.data}", file=sys.stderr)
-            for i in range(1, self.replicas + 1):
-                path = os.path.join(self.data, str(i), "log")
-                if os.path.exists(path):
-                    with open(path, errors="replace") as f:
-                        print(f"-- replica {i}\n" + "".join(f.readlines()[-15:]),
-                              file=sys.stderr)
-
-    def start(self):
-        self.process = subprocess.Popen(
-            [CHUBBYD, "dev", "--data", self.data, "--replicas", str(self.replicas), "--port",
-             str(self.base)] + (["--tls"] if self.tls else []) +
-            (["--cell", self.name] if self.name else []) +
-            (["--"] + self.options if self.options else []),
-            stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    def __exit__(self, kind: Any, value: Any, trace: Any) -> None:
         try:
-            self.wait_master()
-        except BaseException:  # nobody would stop it: __exit__ is for what was entered
+            self.end_clients()
             self.stop()
-            raise
-
-    def stop(self):
-        if self.process is None:
-            return
-        for i in list(self.stopped):
-            self.resume(i)
-        self.process.send_signal(signal.SIGCONT)
-        self.process.terminate()
-        try:
-            self.process.wait(30)
-        except subprocess.TimeoutExpired:
-            self.process.kill()
-            self.process.wait()
-            raise AssertionError("chubbyd dev did not stop within 30 s")
         finally:
-            self.process = None
+            Cell.open_cells.remove(self)
+            self.end_clients()  # and the replicas that would not stop
+            ports.release_base(self.base)
+        if kind is None or issubclass(kind, (cases.Skipped, cases.Late)):
+            shutil.rmtree(self.data, ignore_errors=True)
+            return
+        print(f"the cell's directory is kept: {self.data}")
+        for i in sorted({*self.first_machines(), *self.listening}):
+            print(f"-- replica {i}", *self.log(i).splitlines()[-15:], sep="\n")
 
-    # -- the tools ---------------------------------------------------------------------------
+    def end_clients(self) -> None:
+        daemons = {p.pid for c in Cell.open_cells for p in (c.dev, *c.running.values()) if p}
+        processes.end_started(spare=self.older_processes | daemons)
 
-    def chubby(self, *arguments, check=True, timeout=60, stdin=None):
-        r = subprocess.run([CHUBBY, *arguments], env=self.env, capture_output=True, text=True,
-                           timeout=timeout, input=stdin)
-        if check and r.returncode != 0:
-            raise AssertionError(f"chubby {' '.join(arguments)}: status {r.returncode}: "
-                                 f"{r.stdout}{r.stderr}")
-        return r
+    # -- where things are --------------------------------------------------------------------
 
-    def status(self):
+    @functools.cached_property
+    def data(self) -> str:
+        path = tempfile.mkdtemp(prefix="chubby-cell-")
+        if self.by_hand and self.tls:
+            os.mkdir(os.path.join(path, "tls"))
+        return path
+
+    @functools.cached_property
+    def base(self) -> int:
+        """Machine i has the ports base + i for clients, + 100 for peers, and + 200 for the web."""
+        return ports.free_base(ports.PER_BASE)
+
+    @functools.cached_property
+    def servers(self) -> str:
+        """Clients know only the first machines, whatever becomes of them."""
+        return ",".join(self.clients_at(i) for i in self.first_machines())
+
+    @functools.cached_property
+    def env(self) -> dict[str, str]:
+        env = dict(os.environ, CHUBBY_SERVERS=self.servers, CHUBBY_CELL="local")
+        env.pop("CHUBBY_TLS", None)
+        if self.tls:
+            env["CHUBBY_TLS"] = self.tls_of("administrator")
+        if self.tls and TLS:  # for programs that get no environment of their own
+            os.environ["CHUBBY_TLS"] = env["CHUBBY_TLS"]
+        return env
+
+    def first_machines(self) -> range:
+        return range(1, self.replicas + 1)
+
+    def path(self, *parts: str) -> str:
+        return os.path.join(self.data, *parts)
+
+    def directory(self, i: int) -> str:
+        return self.path(str(i))
+
+    def tls_of(self, who: Any) -> str:
+        return self.path("tls", str(who))
+
+    def loopback(self, offset: int) -> str:
+        return f"127.0.0.1:{self.base + offset}"
+
+    def clients_at(self, i: int) -> str:
+        return self.addresses(i)[0] or self.loopback(i)
+
+    def peers_at(self, i: int) -> str:
+        return self.addresses(i)[1] or self.loopback(100 + i)
+
+    def alive(self) -> str:
+        """Returns the servers that the tool asks: in a cell by hand, where replicas listen now."""
+        return self.by_hand and ",".join(self.listening[i] for i in self.running) or self.servers
+
+    # -- directories and certificates --------------------------------------------------------
+
+    def replica_options(self, *machines: int) -> list[str]:
+        """Returns the options that name these machines to `chubbyd init` and `restore`."""
+        return [f"--replica={i}={self.clients_at(i)},{self.peers_at(i)}" +
+                (f",{self.loopback(200 + i)}" if self.web else "")
+                for i in machines or self.first_machines()]
+
+    def make(self, *machines: int) -> None:
+        """Gives these machines the directories of a new cell."""
+        subprocess.run([self.maker, "init", "--cell", self.name, *self.replica_options(*machines),
+                        "--out", self.path("made")], check=True, stdout=subprocess.DEVNULL)
+        self.take_directories(self.path("made"), *machines)
+
+    def take_directories(self, out: str, *machines: int) -> None:
+        """Replaces the directories of stopped replicas by those that init or restore has made."""
+        for i in machines or self.first_machines():
+            shutil.rmtree(self.directory(i), ignore_errors=True)
+            os.rename(os.path.join(out, str(i)), self.directory(i))
+
+    def restore(self, backup: str) -> str:
+        """Replaces the cell by a restored one at its addresses. Returns what the command said."""
+        self.stop()
+        out = tempfile.mkdtemp(dir=self.data)
+        said = subprocess.run([CHUBBYD, "restore", backup, *self.replica_options(), "--out", out],
+                              check=True, stdout=subprocess.PIPE, text=True, timeout=120).stdout
+        self.take_directories(out)
+        self.start()
+        return said
+
+    def pki(self, *arguments: str) -> None:
+        subprocess.run([CHUBBY, "pki", *arguments], check=True, stdout=subprocess.DEVNULL)
+
+    def certificate(self, who: Any, *subject: str) -> str:
+        """Issues one, by default for a client without a role. Returns its directory."""
+        self.pki("issue", *subject or ("client", who), "--pki", self.tls_of("authority"), "--out",
+                 self.tls_of(who))
+        return self.tls_of(who)
+
+    def certify_replica(self, i: int) -> None:
+        self.certificate(i, "replica", str(i), self.clients_at(i).rpartition(":")[0])
+
+    # -- replicas ----------------------------------------------------------------------------
+
+    def common_options(self) -> list[str]:
+        # The master counts a follower as silent after three heartbeats.
+        return ["--lease-ms", str(self.lease_ms), "--heartbeat-ms",
+                str(max(100, self.lease_ms // 10)), *self.options]
+
+    def tls_options(self, i: Any) -> list[str]:
+        return ["--tls", f"{self.tls_of(i)}/client-port", "--tls-peer",
+                f"{self.tls_of(i)}/peer-port"] if self.tls else []
+
+    def start(self, *machines: int, options: Iterable[str] = (), **how: Any) -> None:
+        """Starts the whole cell, and lets it settle. Or starts these replicas by hand, with further
+        options and arguments of Popen, and does not wait for them."""
+        for i in machines or (self.first_machines() if self.by_hand else ()):
+            self.start_by_hand(i, list(options), how)
+        if not machines and not self.by_hand:
+            self.start_dev()
+        if not machines:
+            self.settle()
+
+    def start_dev(self) -> None:
+        self.dev = subprocess.Popen(
+            [CHUBBYD, "dev", "--data", self.data, "--replicas", str(self.replicas), "--port",
+             str(self.base), "--cell", self.name, *(["--tls"] if self.tls else []), "--",
+             *self.common_options()], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+
+    def start_by_hand(self, i: int, options: list[str], how: dict[str, Any]) -> None:
+        assert i not in self.running or self.running[i].poll() is not None, f"replica {i} runs"
+        words = [*self.common_options(), *self.tls_options(i)]
+        if self.web:
+            words += ["--listen-web", self.loopback(200 + i)]
+        if self.forwarded:
+            words += ["--listen", self.loopback(i), "--listen-peer", self.loopback(100 + i)]
+        if self.joining:
+            words += ["--join", self.servers, "--advertise-peer", self.peers_at(i)]
+        words += options
+        self.listening[i] = dict(zip(words, words[1:])).get("--listen", self.clients_at(i))
+        with open(self.log_path(i), "ab") as log:
+            self.running[i] = subprocess.Popen(
+                [*self.inside(i), self.programs.get(i, CHUBBYD), "run", "--data",
+                 self.directory(i), *words], **{"stderr": log, **how})
+
+    def stop(self, *machines: int, how: int = signal.SIGTERM) -> None:
+        """Stops these replicas until the test starts them or allows restarts; or the whole cell."""
+        if machines:
+            if self.dev and not set(machines) <= set(self.running):
+                self.hold_restarts()
+            self.end(machines, how)
+            return
+        for i in list(self.paused):
+            self.resume(i)
+        self.end(list(self.running), how)
+        if self.dev:
+            self.allow_restarts()
+            self.dev.terminate()
+            self.dev.wait(cases.HANG_S)
+            self.dev = None
+
+    def end(self, machines: Sequence[int], how: int) -> None:
+        pids = [self.pid(i) for i in machines]
+        for i, pid in zip(machines, pids):
+            if i in self.running:
+                self.running[i].send_signal(how)
+            else:
+                os.kill(pid, how)
+        for i, pid in zip(machines, pids):
+            self.paused.discard(i)
+            wait_for(f"replica {i} to exit", lambda: processes.has_ended(pid), interval=0.002)
+            if i in self.running:
+                self.running.pop(i).wait()
+
+    def pid(self, i: int) -> int:
+        if i in self.running:
+            return self.running[i].pid
+        with open(self.path(str(i), "pid"), encoding="ascii") as f:
+            return int(f.read())
+
+    # -- faults ------------------------------------------------------------------------------
+
+    def kill(self, *machines: int) -> None:
+        self.end(machines, signal.SIGKILL)
+
+    def lose_disk(self, *machines: int) -> None:
+        self.kill(*machines)
+        for i in machines:
+            shutil.rmtree(self.directory(i))
+
+    def pause(self, i: int) -> None:
+        pid = self.pid(i)
+        os.kill(pid, signal.SIGSTOP)
+        self.paused.add(i)
+        wait_for("the replica to stand still", lambda: processes.state_of(pid) == "T",
+                 interval=0.001)
+
+    def resume(self, i: int) -> None:
+        self.paused.discard(i)
+        os.kill(self.pid(i), signal.SIGCONT)
+
+    def hold_restarts(self) -> None:
+        """Replicas that die stay dead until allow_restarts()."""
+        self.dev.send_signal(signal.SIGSTOP)
+        self.restarts_held = True
+
+    def allow_restarts(self) -> None:
+        self.dev.send_signal(signal.SIGCONT)
+        self.restarts_held = False
+
+    def fail_over(self) -> int:
+        """Kills the master, and waits until another replica leads and the dead one follows again.
+        Returns the new master."""
+        old = self.wait_master()
+        self.stop(old, how=signal.SIGKILL)
+        self.wait_master(other_than=old)
+        self.start(old) if self.by_hand else self.allow_restarts()
+        return self.wait_whole()
+
+    # -- waiting -----------------------------------------------------------------------------
+
+    def expected(self) -> list[int]:
+        """Returns the machines whose replicas run, or are about to be restarted."""
+        supervised = [i for i in self.first_machines() if self.dev and not (
+            self.restarts_held and processes.has_ended(self.pid(i)))]
+        return sorted({*supervised, *self.running} - self.paused)
+
+    def wait_status(self, what: str, holds: Callable[[Any], Any], seconds: float) -> Any:
+        last = None
+
+        def status_that_holds() -> Any:
+            nonlocal last
+            last = self.status()
+            return last if holds(last) else None
+        try:
+            return wait_for(what, status_that_holds, seconds)
+        except AssertionError as e:
+            raise AssertionError(f"{e}; the status is {last}") from None
+
+    def wait_master(self, seconds: float = cases.HANG_S, other_than: int | None = None) -> int:
+        return self.wait_status("a master", lambda s: s["master"] and
+                                s["master"]["id"] != other_than, seconds)["master"]["id"]
+
+    def wait_whole(self) -> int:
+        """Waits until every running replica votes, and returns the master. This is for a cell under
+        load, which never settles."""
+        return self.wait_status("all replicas to take part", lambda s: s["master"] and is_whole(
+            s, len(self.expected())), cases.HANG_S)["master"]["id"]
+
+    def settle(self) -> list[dict[str, Any]]:
+        """Waits until every running replica votes, has the same revision and digest as the others,
+        and has published its metrics for that revision. Returns their rows of the status."""
+        def rows(status: Any) -> list[dict[str, Any]]:
+            return [r for r in status["replicas"] if r["state"] in ("master", "follower")]
+
+        def has_published(i: int, revision: int) -> bool:
+            try:
+                figures = self.metrics(i)
+            except OSError:
+                return False
+            return figures.get("healthy") == 1 and figures["revision"] >= revision
+
+        def is_settled(status: Any) -> bool:
+            machines = self.expected()
+            states = {(r["revision"], r.get("digest")) for r in rows(status)}
+            if not status["master"] or not is_whole(status, len(machines)) or len(states) > 1:
+                return False
+            revision, digest = states.pop()
+            return digest and all(has_published(i, revision) for i in machines if self.web)
+        return rows(self.wait_status("the cell to settle", is_settled, 2 * cases.HANG_S))
+
+    def wait_logged(self, i: int, words: str, times: int = 1,
+                    seconds: float = cases.HANG_S) -> None:
+        wait_for(f"replica {i} to log: {words}", lambda: self.log(i).count(words) >= times, seconds)
+
+    # -- what the cell says ------------------------------------------------------------------
+
+    def log_path(self, i: int) -> str:
+        return self.path(f"log-{i}") if self.by_hand else self.path(str(i), "log")
+
+    def log(self, i: int) -> str:
+        if not os.path.exists(self.log_path(i)):
+            return ""
+        with open(self.log_path(i), encoding="utf-8", errors="replace") as f:
+            return f.read()
+
+    def page(self, i: int, path: str) -> str:
+        with DIRECT.open(f"http://{self.loopback(200 + i)}{path}", timeout=cases.HANG_S) as answer:
+            return answer.read().decode()
+
+    def metrics(self, i: int) -> dict[str, int]:
+        """Returns the whole numbers without labels, by their names without `chubby_`."""
+        return {name: int(value) for name, value in
+                re.findall(r"(?m)^chubby_(\w+) (\d+)$", self.page(i, "/metrics"))}
+
+    def status(self) -> dict[str, Any]:
         r = self.chubby("status", "--json", check=False)
         try:
             return json.loads(r.stdout)
         except ValueError:
             return {"master": None, "replicas": [], "error": r.stderr}
 
-    def master(self):
+    def master(self) -> int | None:
         m = self.status().get("master")
         return m["id"] if m else None
 
-    def wait_master(self, seconds=30.0, other_than=None):
-        def there():
-            m = self.master()
-            return m if m and m != other_than else None
-        return wait_for("a master", there, seconds)
-
-    def wait_whole(self):
-        """Until all replicas take part. A majority has a master while the others still start."""
-        wait_for("all replicas to take part", lambda: is_whole(self.status(), self.replicas))
-
-    def wait_alike(self, seconds=60.0):
-        """Until all replicas take part, and are at one revision with one digest. A replica that
-        has just started may have the right state before it takes part."""
-        def alike():
-            status = self.status()
-            replicas = status["replicas"]
-            if not is_whole(status, self.replicas) or any(not r.get("digest") for r in replicas):
-                return None
-            same = len({(r["revision"], r["digest"]) for r in replicas}) == 1
-            return replicas if same else None
-        return wait_for("equal revisions and digests", alike, seconds, 0.1)
-
-    def members(self):
-        """As `chubby member --json` says."""
+    def members(self) -> list[dict[str, Any]]:
         return json.loads(self.chubby("member", "--json").stdout)
 
-    def locks(self, path=None):
-        """What is held or awaited, as `chubby locks --json` says."""
+    def locks(self, path: str | None = None) -> list[dict[str, Any]]:
+        """Returns what is held or awaited."""
         r = json.loads(self.chubby("locks", "--json").stdout)
         return [x for x in r["locks"] if path is None or x["path"] == path]
 
-    def hold_lock(self, path):
-        """A process that holds the lock until it is terminated."""
-        p = subprocess.Popen([CHUBBY, "lock", path, "--", "sh", "-c", "sleep 600"], env=self.env,
-                             stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
-        wait_for("the lock to be held", lambda: any(x["holders"] for x in self.locks(path)))
+    # -- clients -----------------------------------------------------------------------------
+
+    def chubby(self, *arguments: str, check: bool = True, timeout: float = 60,
+               stdin: str | None = None, servers: str | None = None,
+               tls: str | None = None) -> subprocess.CompletedProcess[str]:
+        """Runs the tool. `tls` is the directory of another certificate, or empty for none."""
+        env = dict(self.env)
+        if servers is not None or self.by_hand:
+            env["CHUBBY_SERVERS"] = self.alive() if servers is None else servers
+        if tls is not None:
+            env["CHUBBY_TLS"] = tls
+        r = subprocess.run([CHUBBY, *arguments], env=env, capture_output=True, text=True,
+                           timeout=timeout, input=stdin, check=False)
+        if check and r.returncode != 0:
+            raise AssertionError(f"chubby {' '.join(arguments)}: status {r.returncode}: "
+                                 f"{r.stdout}{r.stderr}")
+        return r
+
+    def refuses(self, status: int, words: str, *arguments: str, **more: Any) -> str:
+        """The tool must exit with this status and these words. Returns its whole message."""
+        r = self.chubby(*arguments, check=False, **more)
+        assert r.returncode == status and words in r.stderr, r
+        return r.stderr
+
+    def briefly(self, command: str, *arguments: str) -> subprocess.CompletedProcess[str]:
+        return briefly(lambda t: self.chubby(command, "--timeout", t, *arguments, check=False))
+
+    def hold_lock(self, path: str, *options: str, **environment: str) -> subprocess.Popen[str]:
+        """Returns a process that holds the lock until it is terminated."""
+        p = subprocess.Popen([CHUBBY, "lock", *options, path, "--", "sh", "-c",
+                              "echo; exec sleep 100000"], env=dict(self.env, **environment),
+                             stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+        assert p.stdout.readline(), p.stderr.read()
         return p
 
-    def reader(self, server):
-        """Reads /ls/local/a, knowing of one server only."""
-        return subprocess.Popen([CHUBBY, "cat", "/ls/local/a", "--servers", server,
-                                 "--timeout", "40"], env=self.env, stdout=subprocess.PIPE,
-                                stderr=subprocess.DEVNULL, text=True)
-
-    # -- faults ------------------------------------------------------------------------------
-
-    def pid(self, replica):
-        with open(os.path.join(self.data, str(replica), "pid")) as f:
-            return int(f.read())
-
-    def kill(self, replica):
-        os.kill(self.pid(replica), signal.SIGKILL)
-
-    def pause(self, replica):
-        pid = self.pid(replica)
-        os.kill(pid, signal.SIGSTOP)
-        self.stopped.add(replica)
-        wait_for("the replica to stand still", lambda: state_of(pid) == "T", interval=0.001)
-
-    def resume(self, replica):
-        self.stopped.discard(replica)
-        os.kill(self.pid(replica), signal.SIGCONT)
-
-    def hold_restarts(self):
-        """Replicas that die stay dead until allow_restarts()."""
-        self.process.send_signal(signal.SIGSTOP)
-
-    def allow_restarts(self):
-        self.process.send_signal(signal.SIGCONT)
-
-    def worker(self, number, seconds, mode="both", *more):
+    def worker(self, number: int, seconds: float, mode: str = "both", *more: str,
+               servers: str | None = None) -> subprocess.Popen[str]:
+        """Starts programs/worker.c."""
         return subprocess.Popen(
-            [WORKER, "--servers", self.servers, "--id", str(number), "--seconds", str(seconds),
-             "--mode", mode, *more], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+            [WORKER, "--servers", servers or self.servers, "--id", str(number), "--seconds",
+             str(seconds), "--mode", mode, *more], env=self.env, stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE, text=True)
 
 
-def finish(workers, timeout=120):
+def finish(workers: Iterable[subprocess.Popen[str]], timeout: float = 120) -> list[Any]:
     """Waits for workers; returns what each counted, and fails with what they complained of."""
     results, complaints = [], []
     for w in workers:
@@ -276,40 +534,3 @@ def finish(workers, timeout=120):
     if complaints:
         raise AssertionError("workers failed:\n" + "\n".join(complaints))
     return results
-
-
-def chosen(tests, names):
-    """The tests with these names, or all if there are none."""
-    there = [test.__name__ for test in tests]
-    unknown = [name for name in names if name not in there]
-    if unknown:
-        sys.exit(f"no such test: {' '.join(unknown)}; there are: {' '.join(there)}")
-    return [test for test in tests if not names or test.__name__ in names]
-
-
-def story(*tests):
-    """Of tests that need what those before them did, all up to the last one that the command line
-    names."""
-    return tests[:tests.index(chosen(tests, sys.argv[1:])[-1]) + 1]
-
-
-def run(*tests, only=None):
-    """Runs test functions one after the other: all, or those that the command line names. Where it
-    has options too, `only` are the names in it. The property is in each test's first line."""
-    failed = 0
-    for test in chosen(tests, sys.argv[1:] if only is None else only):
-        began = time.monotonic()
-        said = test.__doc__.strip().splitlines()[0]
-        trouble = None
-        try:
-            test()
-        except Exception as e:  # a test must not hide the others
-            trouble = e
-        complaints = REPORTS.take()
-        if trouble is None and not complaints:
-            print(f"ok   {said} ({time.monotonic() - began:.1f} s)", flush=True)
-        else:
-            failed += 1
-            print(f"FAIL {said}: {trouble or 'a sanitizer complained'}", flush=True)
-            print(complaints, end="", flush=True)
-    sys.exit(1 if failed else 0)

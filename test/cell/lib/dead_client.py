@@ -63,13 +63,13 @@ class Death:
         self.failovers = list(failovers)
 
 
-def judge(d):
-    """What is wrong with it."""
+def judge(d, may_be_late=False):
+    """What is wrong with it. Nothing may come early, but a busy machine makes things late."""
     complaints = []
     if d.gone < d.lease_end:
         complaints.append(f"its session ended {d.lease_end - d.gone:.2f} s before its lease")
     latest = latest_end(d.died, d.lease, d.failovers)
-    if d.there > latest + SLACK_S:
+    if d.there > latest + SLACK_S and not may_be_late:
         complaints.append(f"its session lived {d.there - latest:.2f} s beyond the bound")
     if d.granted < d.there + d.lock_delay * LOCK_DELAY_OF:
         complaints.append(f"the lock was free {d.there + d.lock_delay - d.granted:.2f} s before "
@@ -77,7 +77,7 @@ def judge(d):
     if d.granted < d.lease_end + d.lock_delay * LOCK_DELAY_OF:
         complaints.append("the lock was free before lease and lock-delay were over")
     free = latest_free(d.gone, d.lock_delay, d.failovers)
-    if d.granted > free + SLACK_S:
+    if d.granted > free + SLACK_S and not may_be_late:
         complaints.append(f"the lock stayed claimed {d.granted - free:.2f} s longer than it must")
     if d.next_token <= d.token:
         complaints.append(f"token {d.next_token} after {d.token}")

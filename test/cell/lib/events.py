@@ -4,7 +4,6 @@ A line of the program has steps with " ; " between them: `chubby WORD...`, or th
 With `away` before them the program is stopped meanwhile, so that it hears nothing of them.
 """
 import os
-import shutil
 import signal
 import subprocess
 from typing import Callable, Mapping
@@ -12,24 +11,6 @@ from typing import Callable, Mapping
 from lib import cell as cells
 
 PROGRAM = os.path.join(cells.BUILD, "test", "cell", "events")
-
-
-def replace_disk(c: cells.Cell, directory: str) -> None:
-    """Starts a cell of one replica again with this data directory."""
-    c.stop()
-    shutil.rmtree(os.path.join(c.data, "1"))
-    os.rename(directory, os.path.join(c.data, "1"))
-    c.start()
-
-
-def restore(c: cells.Cell, backup: str) -> None:
-    """Replaces a cell of one replica by one that is restored at its addresses."""
-    out = os.path.join(c.data, "restored")
-    addresses = ",".join(f"127.0.0.1:{c.base + offset}" for offset in (1, 101, 201))
-    c.stop()
-    subprocess.run([cells.CHUBBYD, "restore", backup, "--out", out, "--replica", f"1={addresses}"],
-                   check=True, capture_output=True, timeout=60)
-    replace_disk(c, os.path.join(out, "1"))
 
 
 def carry_out(p: subprocess.Popen, line: str, actions: Mapping[str, Callable]) -> None:

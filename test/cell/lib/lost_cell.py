@@ -3,7 +3,6 @@ import os
 import subprocess
 
 from lib import cell as cells
-from lib.machines import Machines
 
 JOB = "/ls/local/job"
 # Of those that chubby(1) lists.
@@ -22,38 +21,24 @@ class Holder:
             [chubby, "lock", "--timeout", "60s", JOB, "--", "sh", "-c",
              'echo "$CHUBBY_FENCING_TOKEN $CHUBBY_SEQUENCER" >"$0.new" && mv "$0.new" "$0" && '
              "exec sleep 1000", grant],
-            env=dict(os.environ, CHUBBY_SERVERS=c.servers, CHUBBY_CELL="local"),
-            stderr=subprocess.PIPE, text=True)
+            env=c.env, stderr=subprocess.PIPE, text=True)
         cells.wait_for(f"the {name} holder's grant", lambda: os.path.exists(grant), 60)
         with open(grant, encoding="utf-8") as f:
             token, self.sequencer = f.read().split()
         self.token = int(token)
 
-    def stop(self):
-        if self.process.poll() is None:
-            self.process.terminate()
-        self.process.communicate(timeout=30)
-
 
 def lost_with_its_cell(count, old_chubby=cells.CHUBBY):
-    machines = range(1, count + 1)
-    with Machines(count) as c:
-        c.start(*machines)
-        cells.wait_for("a master", c.master)
-        holders = [Holder(c, "old", old_chubby)]
-        try:
-            c.lose_disk(*machines)
-            c.make(*machines)
-            c.start(*machines)
-            # The first session of the new cell, as the other one was the first of the former.
-            holders.append(Holder(c, "new"))
-            old, new = holders
-            _, said = old.process.communicate(timeout=TOLD_WITHIN_S)
-            assert old.process.returncode == LOCK_LOST, (old.process.returncode, said)
-            assert new.process.poll() is None, "the new holder lost its lock too"
-            assert new.token > old.token, (new.token, old.token)
-            assert c.chubby("check", old.sequencer, check=False).returncode == NOT_VALID
-            assert c.chubby("check", new.sequencer, check=False).returncode == 0
-        finally:
-            for holder in holders:
-                holder.stop()
+    with cells.Cell(count, joining=True) as c:
+        old = Holder(c, "old", old_chubby)
+        c.lose_disk(*c.first_machines())
+        c.make()
+        c.start(*c.first_machines())
+        # The first session of the new cell, as the other one was the first of the former.
+        new = Holder(c, "new")
+        _, said = old.process.communicate(timeout=TOLD_WITHIN_S)
+        assert old.process.returncode == LOCK_LOST, (old.process.returncode, said)
+        assert new.process.poll() is None, "the new holder lost its lock too"
+        assert new.token > old.token, (new.token, old.token)
+        assert c.chubby("check", old.sequencer, check=False).returncode == NOT_VALID
+        assert c.chubby("check", new.sequencer, check=False).returncode == 0

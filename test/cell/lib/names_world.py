@@ -2,6 +2,7 @@
 that can be forgotten. The program that enters starts itself again in new namespaces, which end with
 it; nothing in there reaches the machine's network or its files."""
 import atexit
+import contextlib
 import functools
 import os
 import re
@@ -13,35 +14,27 @@ import sys
 import tempfile
 import threading
 
+from lib import cases
+
 INSIDE = "CHUBBY_NAMES_WORLD"
 TTL_S = 0
 
 
-def enter():
-    """Does not return outside, unless there can be no such world: then the reason."""
-    if os.environ.get(INSIDE):
-        return None
-    command = ["unshare", "--net", "--mount", "--fork", "--kill-child"]
-    if os.geteuid() != 0:
-        command.append("--map-root-user")
-    if shutil.which("unshare") is None:
-        return "unshare is not installed"
-    tried = subprocess.run([*command, "ip", "link", "set", "lo", "up"], capture_output=True,
-                           text=True, check=False)
-    if tried.returncode != 0:
-        return f"no namespaces: {tried.stderr.strip()}"
-    sys.stdout.flush()
-    os.environ[INSIDE] = "yes"
-    atexit._run_exitfuncs()  # else this process would leave its files behind
-    os.execvp(command[0], [*command, sys.executable, *sys.argv])
-
-
-def enter_or_skip():
-    """As enter(), but a test that cannot enter ends as skipped, and says why."""
-    trouble = enter()
-    if trouble is not None:
-        print(f"skipped: {trouble}")
-        sys.exit(77)
+@contextlib.contextmanager
+def world():
+    """For cases.share(). Outside it starts the test again, or skips it."""
+    if not os.environ.get(INSIDE):
+        command = ["unshare", "--net", "--mount", "--fork", "--kill-child"]
+        if os.geteuid() != 0:
+            command.append("--map-root-user")
+        cases.needs("ip")
+        cases.needs_permission(*command)
+        os.environ[INSIDE] = "yes"
+        atexit._run_exitfuncs()  # else this process would leave its files behind
+        os.execvp(command[0], [*command, sys.executable, *sys.argv])
+    run("ip", "link", "set", "lo", "up")
+    run("mount", "--make-rprivate", "/")
+    yield
 
 
 def run(*command):
@@ -59,8 +52,6 @@ class Names:
         self.at = tempfile.mkdtemp(prefix="chubby-names-")
         atexit.register(shutil.rmtree, self.at, ignore_errors=True)
         self.dns, self.silent, self.asked, self.delay_s = {}, False, 0, 0.0
-        run("ip", "link", "set", "lo", "up")
-        run("mount", "--make-rprivate", "/")
         self.hosts({})
         self.write("resolv.conf", "nameserver 127.0.0.1\n")
         self.write("nsswitch.conf", "hosts: files dns\n")
@@ -108,6 +99,14 @@ class Names:
 def names():
     """Those of this world."""
     return Names()
+
+
+@contextlib.contextmanager
+def world_with_names():
+    """The same, where no lookup asks the servers that this machine knows."""
+    with world():
+        names()
+        yield
 
 
 def forget_connections(ports):

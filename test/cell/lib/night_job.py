@@ -8,10 +8,10 @@ import threading
 import time
 
 from lib import cell as cells
+from lib.processes import has_ended
 
 EXAMPLES = os.path.join(cells.BUILD, "libchubby", "examples")
-HERE = os.path.dirname(os.path.abspath(__file__))
-JOB = os.path.join(HERE, "..", "..", "..", "libchubby", "examples", "nightly.sh")
+JOB = os.path.join(cells.TOP, "libchubby", "examples", "nightly.sh")
 PATH = "/ls/local/nightly"
 LEASE_S = 2.0
 PARTS = 20
@@ -66,15 +66,6 @@ def family(pid):
         except OSError:
             continue    # it ended meanwhile
     return found
-
-
-def has_ended(pid):
-    """Also if nobody has reaped it."""
-    try:
-        with open(f"/proc/{pid}/stat") as f:
-            return f.read().rpartition(")")[2].split()[0] == "Z"
-    except OSError:
-        return True
 
 
 def tell(pids, number):

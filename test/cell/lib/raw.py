@@ -8,6 +8,8 @@ import time
 
 import grpc
 
+from lib import cases
+
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..",
                                 "docs", "examples"))
 import chubby_lock  # noqa: E402 (the path comes first)
@@ -17,8 +19,7 @@ admin_pb, admin_rpc = chubby_lock.generate(os.environ.get("CHUBBY_PROTO") or chu
                                            "chubby/v1/admin")
 Code = grpc.StatusCode
 
-# One slow call is none: a refusal costs the server nothing. A busy test machine may.
-DEADLINE_S = 5.0
+DEADLINE_S = cases.bound(5.0)
 
 # chubby.v1.Code -> the gRPC status that carries it.
 STATUS_OF = {}

@@ -1,9 +1,8 @@
-"""The files of a replica: it is stopped, a file is spoilt, and what was set aside is looked at."""
+"""The files of a replica: a file is spoilt, and what was set aside is looked at."""
 import json
 import os
+import resource
 import signal
-
-from lib import cell as cells
 
 
 def path(c, replica, name):
@@ -27,22 +26,10 @@ def aside(c, replica):
             if d.startswith("damaged-")}
 
 
-def ended(pid):
-    """Nobody waits for it while restarts are held. Its files are open until its last thread has
-    ended, which may be later than the first one."""
-    with open(f"/proc/{pid}/stat", encoding="utf-8") as f:
-        state = f.read().rpartition(")")[2].split()[0]
-    return state == "Z" and len(os.listdir(f"/proc/{pid}/task")) == 1
-
-
-def stop(c, *victims, how=signal.SIGTERM):
-    """With SIGTERM as an operator does: all that was written is in the main files then."""
-    c.hold_restarts()
-    pids = [c.pid(v) for v in victims]
-    for pid in pids:
-        os.kill(pid, how)
-    for pid in pids:
-        cells.wait_for("the replica to end", lambda: ended(pid))
+def small_disk():
+    """For a process that begins: no file gets larger, until somebody changes that."""
+    signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
+    resource.setrlimit(resource.RLIMIT_FSIZE, (20000, resource.getrlimit(resource.RLIMIT_FSIZE)[1]))
 
 
 def votes(c, replica):

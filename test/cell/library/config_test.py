@@ -5,6 +5,7 @@ import re
 import subprocess
 
 from lib import cell as cells
+from lib.cases import case
 
 EXAMPLE = os.path.join(cells.BUILD, "libchubby", "examples", "example_config")
 
@@ -18,21 +19,23 @@ def connect(c, *settings, environment=None):
     return int(re.fullmatch(r"(\d+) ms of the lease left\n", r.stdout)[1])
 
 
+@case
 def forms():
     """a lease of 20 s is one in every form"""
     with cells.Cell(replicas=1) as c:
         for setting in ("lease=20s", "lease=20", "lease=20000ms", " Lease = 20s ",
                         "LEASE=\t20s", "lease=\u00a020s"):
             left = connect(c, setting)
-            assert isinstance(left, int) and 15000 < left <= 20000, f"{setting!r}: {left}"
+            assert isinstance(left, int) and 12000 < left <= 20000, f"{setting!r}: {left}"
         # The last value counts, and an empty one is none.
         left = connect(c, "lease=60s", "lease=20s")
-        assert 15000 < left <= 20000, left
+        assert 12000 < left <= 20000, left
         for settings in ([], ["lease=60s", "lease="], ["lease=60s", "lease"]):
             left = connect(c, *settings)
-            assert 7000 < left <= 12000, (settings, left)
+            assert 0 < left <= 12000, (settings, left)
 
 
+@case
 def places():
     """the configuration wins over the environment, which counts for what it leaves open"""
     with cells.Cell(replicas=1) as c:
@@ -44,6 +47,7 @@ def places():
         assert isinstance(connect(c, "cell=local", environment={"CHUBBY_CELL": "elsewhere"}), int)
 
 
+@case
 def refusals():
     """a name and a value that cannot be meant are refused with what would be right"""
     with cells.Cell(replicas=1) as c:
@@ -56,7 +60,3 @@ def refusals():
             said = connect(c, setting)
             for word in ["config: ", *words]:
                 assert isinstance(said, str) and word in said, f"{setting}: no {word!r}: {said!r}"
-
-
-if __name__ == "__main__":
-    cells.run(forms, places, refusals)

@@ -3,7 +3,9 @@ import os
 import re
 import subprocess
 
+from lib import cases
 from lib import cell as cells
+from lib.cases import case
 
 FORKS = os.path.join(cells.BUILD, "test", "cell", "forks")
 LIBRARY = os.path.join(cells.BUILD, "libchubby", "libchubby.so.0")
@@ -17,18 +19,21 @@ def forks(c, *arguments):
     return r.stdout
 
 
+@case
 def after_disconnecting():
     """a server that used the cell and disconnected can fork workers that use it"""
     with cells.Cell(replicas=1) as c:
         forks(c, "after", CHILDREN)
 
 
+@case
 def while_connected():
     """children of a connected process connect anew, and their parent keeps its lock"""
     with cells.Cell(replicas=1) as c:
         forks(c, "connected", CHILDREN)
 
 
+@case
 def costs():
     """a connection takes one thread and less than 4 MB"""
     with cells.Cell(replicas=1) as c:
@@ -38,21 +43,17 @@ def costs():
         assert 0 < kilobytes < 4096, kilobytes
 
 
+@case
 def no_threads():
     """where the system gives no further thread, connecting fails with words and nothing else"""
-    if os.geteuid() != 0:
-        print("     skipped: only root can become a user whom the limit binds")
-        return
+    cases.needs_root("become a user whom the limit binds")
     with cells.Cell(replicas=1) as c:
         assert "no further thread" in forks(c, "threadless")
 
 
+@case
 def no_cxx():
     """the library brings no C++ into a program"""
     r = subprocess.run(["ldd", LIBRARY], capture_output=True, text=True, check=True)
     names = re.findall(r"^\s*(\S+)", r.stdout, re.M)
     assert names and not [n for n in names if re.search(r"stdc\+\+|absl|grpc|protobuf\.", n)], names
-
-
-if __name__ == "__main__":
-    cells.run(after_disconnecting, while_connected, costs, no_threads, no_cxx)

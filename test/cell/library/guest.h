@@ -6,7 +6,8 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#define LEASE_MS 2000
+/* A session is renewed when a third of its lease is left. A stall must be shorter than that. */
+#define LEASE_MS 9000
 
 int complain(const char *what, const struct chubby_error *e);
 struct chubby *connected(chubby_session_callback *on_session, void *context);

@@ -73,7 +73,7 @@ int guest_realtime(const char *how)
 	    sched_setscheduler(0, SCHED_FIFO, &p) != 0)
 		return 77;
 	lock = locked(connected(NULL, NULL), "/ls/local/guest");
-	for (end = now_ms() + INT64_C(2) * LEASE_MS; now_ms() < end;)
+	for (end = now_ms() + LEASE_MS + 500; now_ms() < end;)
 		continue; /* works, and never gives way */
 	return chubby_lock_is_held(lock) ? 0 : 1;
 }

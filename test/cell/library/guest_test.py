@@ -1,4 +1,6 @@
 """The library as a guest of other programs: it bears what they do, and lets them end."""
+import concurrent.futures
+import contextlib
 import json
 import os
 import re
@@ -6,8 +8,11 @@ import shutil
 import subprocess
 import tempfile
 import threading
+import time
 
+from lib import cases
 from lib import cell as cells
+from lib.cases import case
 
 GUEST = os.path.join(cells.BUILD, "test", "cell", "guest")
 CANNOT_TELL = 77  # this machine, or this user
@@ -17,12 +22,12 @@ def guest(c, *arguments, status=0, seconds=40):
     r = subprocess.run([GUEST, *arguments], env=c.env, capture_output=True, text=True,
                        timeout=seconds)
     if r.returncode == CANNOT_TELL and status == 0:
-        print(f"     {' '.join(arguments)}: not here")
-    else:
-        assert r.returncode == status, f"{arguments}: {r.returncode}: {r.stdout}{r.stderr}"
+        raise cases.Skipped(f"this machine does not allow `guest {' '.join(arguments)}`")
+    assert r.returncode == status, f"{arguments}: {r.returncode}: {r.stdout}{r.stderr}"
     return r
 
 
+@case
 def ends():
     """a callback may end the program, whose exit handler disconnects"""
     with cells.Cell(replicas=1) as c:
@@ -33,10 +38,11 @@ def ends():
             sessions = [p.stdout.readline().strip() for _ in range(count)]
             for session in sessions:
                 c.chubby("session", "end", session, check=False)
-            assert p.wait(20) == 5, (how, p.returncode)
+            assert p.wait(30) == 5, (how, p.returncode)
             p.stdout.close()
 
 
+@case
 def leaves():
     """a callback may end its own thread, and disconnect"""
     with cells.Cell(replicas=1) as c:
@@ -44,14 +50,19 @@ def leaves():
         guest(c, "leaves")
 
 
+@case
 def cancels():
     """a thread that is cancelled while it waits ends at once, leaves nothing, and harms no other"""
-    with cells.Cell(replicas=3) as c:
-        for how in "lock", "all", "acquire", "wait", "reads":
-            guest(c, "cancels", how)
-        assert not c.locks(), c.locks()
+    ways = "lock", "all", "acquire", "wait", "reads"
+    # Each waits for longer than its lease, so they run at the same time.
+    with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(5) as pool:
+        each = [stack.enter_context(cells.Cell(replicas=1)) for _ in ways]
+        list(pool.map(guest, each, ["cancels"] * len(ways), ways))
+        for c in each:
+            assert not c.locks(), c.locks()
 
 
+@case
 def twice():
     """who would wait for himself for ever is told; for another thread of his he waits"""
     with cells.Cell(replicas=3) as c:
@@ -61,6 +72,7 @@ def twice():
         guest(c, "twice", "handed")
 
 
+@case
 def starts():
     """what a callback starts blocks the signals that the program blocks, and no others"""
     with cells.Cell(replicas=1) as c:
@@ -68,12 +80,7 @@ def starts():
         assert re.fullmatch(r"SigBlk:\s+0000000000000200\n", said), said  # SIGUSR1
 
 
-def realtime():
-    """a real-time thread that never gives way keeps its lock"""
-    with cells.Cell(replicas=3) as c:
-        guest(c, "realtime")
-
-
+@case
 def removed():
     """a lock is taken, and a file written, although others remove its node between the steps"""
     with cells.Cell(replicas=3) as c:
@@ -110,6 +117,7 @@ default_properties = fips=yes
 """
 
 
+@case
 def openssl():
     """the program may end, and have OpenSSL free all, while the library speaks TLS"""
     with cells.Cell(replicas=1, tls=True) as c:
@@ -117,6 +125,7 @@ def openssl():
             guest(c, "openssl")
 
 
+@case
 def policy():
     """where OpenSSL may not do what TLS needs, client and daemon say so"""
     with cells.Cell(replicas=1, tls=True) as c:
@@ -134,16 +143,14 @@ def policy():
         assert r.returncode > 0 and "OpenSSL" in r.stdout, r
 
 
+@case
 def node():
     """a module of Node.js, which has an OpenSSL inside, connects with TLS"""
-    binary = shutil.which("node")
-    shared = binary and subprocess.run(
-        [binary, "-p", "process.config.variables.node_shared_openssl"], capture_output=True,
-        text=True, check=False).stdout.strip()
-    if shared != "false" or not shutil.which("cc"):
-        print("     skipped: there is no node with OpenSSL inside")
-        return
-    top = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..", "libchubby")
+    cases.needs("node", "cc")
+    if subprocess.run(["node", "-p", "process.config.variables.node_shared_openssl"],
+                      capture_output=True, text=True, check=True).stdout.strip() != "false":
+        raise cases.Skipped("this node has no OpenSSL inside")
+    top = os.path.join(cells.TOP, "libchubby")
     library = os.path.join(cells.BUILD, "libchubby")
     with cells.Cell(replicas=1, tls=True) as c, tempfile.TemporaryDirectory() as room:
         source, module = os.path.join(room, "module.c"), os.path.join(room, "module.node")
@@ -161,18 +168,17 @@ void *napi_register_module_v1(void *env, void *exports)
 """)
         subprocess.run(["cc", "-shared", "-fPIC", "-o", module, source, "-I", top, "-L", library,
                         f"-Wl,-rpath,{library}", "-lchubby"], check=True)
-        r = subprocess.run([binary, "-e", "require(process.argv[1])", module], env=c.env,
+        r = subprocess.run(["node", "-e", "require(process.argv[1])", module], env=c.env,
                            capture_output=True, text=True, timeout=30)
         assert r.returncode == 0, r
 
 
 # ---- rights and limits ---------------------------------------------------------------------------
 
+@case
 def set_user_id():
     """a program with more rights than its caller goes by nothing that he chooses"""
-    if os.geteuid() != 0:
-        print("     skipped: not root")
-        return
+    cases.needs_root("run a program as another user")
     with cells.Cell(replicas=1, tls=False) as c, tempfile.TemporaryDirectory() as room:
         os.chmod(room, 0o755)
         program = os.path.join(room, "chubby")
@@ -194,12 +200,14 @@ def set_user_id():
         assert r.returncode != 0, "its own user may choose"
 
 
+@case
 def few_descriptors():
     """who has no descriptor left is told that, and not that replicas are down"""
     with cells.Cell(replicas=5) as c:
         told = 0
         for limit in range(8, 30):
             for command in (["ls"], ["doctor", "--json"]):
+                began = time.monotonic()
                 r = subprocess.run(["prlimit", f"--nofile={limit}", cells.CHUBBY, *command],
                                    env=c.env, capture_output=True, text=True, timeout=60)
                 if r.returncode == 0 or "error while loading" in r.stderr:
@@ -212,13 +220,10 @@ def few_descriptors():
                     found = [x["about"] for x in findings if x["verdict"] == "wrong"]
                     if not found and json.loads(r.stdout)["verdict"] == "wrong":
                         continue
-                    assert found == ["this process"], (limit, said)
+                    # It takes a replica for silent that is 1.5 s late.
+                    cases.assert_if_in_time(found == ["this process"], time.monotonic() - began, 1,
+                                            (limit, said))
                     said = json.dumps(findings) + r.stderr
                 assert "majority" not in said and "disk" not in said, (limit, said)
                 told += "no descriptor left" in said
         assert told > 0
-
-
-if __name__ == "__main__":
-    cells.run(ends, leaves, cancels, twice, starts, realtime, removed, openssl, policy, node,
-              set_user_id, few_descriptors)

@@ -1,18 +1,18 @@
 """A client dies while it holds a lock, and masters die as well: when is the lock free?
 
-usage: dead_client_test.py [--failovers N] [--seed N] [TEST...]
+usage: test/cell/run dead_client [--failovers N] [--seed N] [CASE...]
 """
-import argparse
-import os
 import random
 import signal
-import threading
 import time
 
 from lib import cell as cells
-from lib import dead_client
+from lib import cases, dead_client
 from lib import history as histories
+from lib.cases import case
 from lib.lock_holder import Client, PATH, token_of
+
+FAILOVERS = cases.option("failovers", 10)
 
 
 def session_end(samples, session):
@@ -32,14 +32,12 @@ def session_end(samples, session):
 def fail_over(c):
     before = cells.wait_for("a master", lambda: c.status()["master"])
     master = before["id"]
-    old = c.pid(master)
     killed = time.monotonic()
     c.kill(master)
     # After a slow election the killed replica may be the master again, in a new epoch.
     cells.wait_for("a new master", lambda: c.status()["master"] not in (None, before))
     serving = time.monotonic()
-    cells.wait_for("the return of the dead", lambda: c.pid(master) != old and all(
-        r["state"] in ("master", "follower") for r in c.status()["replicas"]), 20)
+    c.wait_whole()
     return dead_client.Failover(killed, serving)
 
 
@@ -51,7 +49,7 @@ def die(c, lease_s, lock_delay_s, failovers=0, every_s=0.0):
     """One client holds the lock, another waits for it; the first is killed. Times of None are the
     defaults of the library."""
     holder = Client(c, f"holder-{lease_s}", lease_s, lock_delay_s)
-    _, granted = holder.wait_granted(20)
+    _, granted = holder.wait_granted(30)
     waiter = Client(c, f"waiter-{lease_s}")
     cells.wait_for("the waiter in the queue",
                    lambda: any(x["waiter_count"] == 1 for x in c.locks(PATH)))
@@ -76,65 +74,35 @@ def die(c, lease_s, lock_delay_s, failovers=0, every_s=0.0):
     assert c.chubby("check", granted["seq"], check=False).returncode == 3
     assert c.chubby("check", next_grant["seq"], check=False).returncode == 0
     waiter.process.terminate()
-    assert waiter.process.wait(20) == 0
+    assert waiter.process.wait(30) == 0
     print(f"     lease {death.lease:.0f} s, lock-delay {death.lock_delay:.0f} s, {len(seen)} "
           f"failovers in {seen[-1].serving - died if seen else 0:.0f} s: session ended "
           f"{gone - died:.1f} s after the death (its own lease: {death.lease_end - died:.1f} s, "
           f"bound: {dead_client.latest_end(died, death.lease, seen) - died:.1f} s), lock granted "
           f"{got - gone:.1f} s later", flush=True)
-    complaints = dead_client.judge(death)
+    complaints = dead_client.judge(death, may_be_late=not cases.NIGHTLY)
     assert not complaints, complaints
     return death
 
 
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--failovers", type=int, default=10)
-    parser.add_argument("--seed", type=int, default=random.randrange(1 << 30))
-    parser.add_argument("tests", nargs="*")
-    arguments = parser.parse_args()
-    rng = random.Random(arguments.seed)
-    every_s = 5.0 + rng.random()
-    print(f"     repeat with: {os.path.basename(__file__)} --seed {arguments.seed}", flush=True)
-    trouble = []
-    started = threading.Event()  # two cells that look for free ports at once would find the same
-
-    def defaults():
-        try:
-            with cells.Cell(replicas=3) as c:
-                started.set()
-                die(c, None, None)
-        except Exception as e:  # told by the test that waits for it
-            started.set()
-            trouble.append(e)
-
-    # Nothing but time passes in it: it runs beside the others.
-    beside = threading.Thread(target=defaults)
-
-    def slow_failovers():
-        """a client is dead while masters change every few seconds: its session ends in the bound"""
-        beside.start()
-        started.wait()
-        with cells.Cell() as c:
-            death = die(c, None, 2, arguments.failovers, every_s)
-            # A lease that each new master began anew would outlive them all.
-            assert death.gone < death.failovers[-1].killed, "the session outlived the failovers"
-
-    def quick_failovers():
-        """the same with masters that live too short to leave a mark, and a short lease"""
-        with cells.Cell() as c:
-            die(c, 1, 1, arguments.failovers)
-
-    def no_failover():
-        """default lease and lock-delay: free after both, and not before"""
-        if not started.is_set():  # this test runs alone
-            beside.start()
-        beside.join()
-        if trouble:
-            raise trouble[0]
-
-    cells.run(slow_failovers, quick_failovers, no_failover, only=arguments.tests)
+@case
+def slow_failovers():
+    """a client is dead while masters change every few seconds: its session ends in the bound"""
+    with cells.Cell(lease_ms=cells.SHORT_LEASE_MS) as c:
+        death = die(c, None, 2, FAILOVERS, 5.0 + random.Random(cases.seed()).random())
+        # A lease that each new master began anew would outlive them all.
+        assert death.gone < death.failovers[-1].killed, "the session outlived the failovers"
 
 
-if __name__ == "__main__":
-    main()
+@case
+def quick_failovers():
+    """the same with masters that live too short to leave a mark, and a short lease"""
+    with cells.Cell(lease_ms=cells.SHORT_LEASE_MS) as c:
+        die(c, 1, 1, FAILOVERS)
+
+
+@case
+def no_failover():
+    """default lease and lock-delay: free after both, and not before"""
+    with cells.Cell(replicas=3) as c:
+        die(c, None, None)

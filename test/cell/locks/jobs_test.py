@@ -5,9 +5,13 @@ import os
 import subprocess
 import time
 
+from lib import cases
 from lib import cell as cells
+from lib.cases import case
 
 AREA = "/ls/local/jobs"
+
+cases.share(lambda: cells.Cell(replicas=3))
 
 
 def start(c, *arguments):
@@ -19,6 +23,7 @@ def there(c, path):
     return c.chubby("stat", path, check=False).returncode == 0
 
 
+@case
 def remove_tree(c):
     """rm -r: all that is below, but nothing whose lock is held, nor what is above it"""
     for d in "a/b/c", "busy/x", "z/empty":
@@ -47,6 +52,7 @@ def remove_tree(c):
     assert r.returncode == 64 and "root stays" in r.stderr, r
 
 
+@case
 def ephemeral(c):
     """lock --ephemeral: the node goes with the last who holds or awaits it, tokens grow all the
     same, and a node that was there before stays"""
@@ -72,6 +78,7 @@ def ephemeral(c):
     assert c.chubby("cat", path).stdout == "mine"
 
 
+@case
 def once(c):
     """lock --once-per: one start runs the job, the others end with 0 in silence, also those that
     waited for longer than that; a run that failed does not count"""
@@ -106,18 +113,3 @@ def once(c):
     for wrong in ["--shared", path, "true"], ["--ephemeral", path, "true"], [path]:
         r = c.chubby("lock", "--once-per", "1h", *wrong, check=False)
         assert r.returncode == 64 and "wants a command" in r.stderr, r
-
-
-def each():
-    """jobs and their locks, on a cell of three"""
-    with cells.Cell(replicas=3) as c:
-        for test in remove_tree, ephemeral, once:
-            try:
-                test(c)
-            except AssertionError as e:
-                raise AssertionError(f"{' '.join(test.__doc__.split())}: {e}") from e
-            print(f"  ok {' '.join(test.__doc__.split())}", flush=True)
-
-
-if __name__ == "__main__":
-    cells.run(each)

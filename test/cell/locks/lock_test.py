@@ -2,13 +2,19 @@
 import os
 import signal
 import subprocess
+import time
 
+from lib import cases
 from lib import cell as cells
+from lib.cases import case
 
 SHELLS = 8
-TIMES = int(os.environ.get("CHUBBY_TEST_LOCKS", "100"))
+LONG_DELAY = "--lock-delay", "60s"
+GOODBYE_S = 2  # for which a client tries to tell the cell that it leaves
+TIMES = cases.option("locks", 100)
 
 
+@case
 def critical_sections():
     """chubby lock from 8 shells at once: never two inside, tokens grow in the order of sections"""
     with cells.Cell() as c:
@@ -32,6 +38,7 @@ def critical_sections():
         assert c.locks("/ls/local/a") == []
 
 
+@case
 def exit_status():
     """the command's own exit status is passed on, and its environment names the lock"""
     with cells.Cell(replicas=3) as c:
@@ -48,6 +55,7 @@ def exit_status():
         assert c.chubby("check", r.stdout, check=False).returncode == 3
 
 
+@case
 def single_replica():
     """a cell of one replica works and survives kill -9"""
     with cells.Cell(replicas=1) as c:
@@ -57,10 +65,11 @@ def single_replica():
         assert c.chubby("cat", "/ls/local/a").stdout == "1"
 
 
+@case
 def waits_through_jeopardy():
     """a silence of the cell while the lock is waited for costs its later holder nothing, and is not
     taken for the reason when that loses it"""
-    with cells.Cell(replicas=3) as c:
+    with cells.Cell(replicas=3, lease_ms=cells.SHORT_LEASE_MS) as c:
         holder = subprocess.Popen([cells.CHUBBY, "lock", "/ls/local/a"], env=c.env,
                                   stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
         assert holder.stdout.readline()
@@ -107,38 +116,38 @@ def waits_through_jeopardy():
         assert second.returncode == 76 and "ended by an operator" in err, err
 
 
+@case
 def given_back_while_the_master_stands_still():
     """a lock whose command ends while the master is stopped is free soon"""
-    with cells.Cell(replicas=3) as c:
+    with cells.Cell(replicas=3, lease_ms=cells.SHORT_LEASE_MS) as c:
         master = c.wait_master()
-        p = subprocess.Popen([cells.CHUBBY, "lock", "/ls/local/a", "--", "cat"], env=c.env,
-                             stdin=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+        p = subprocess.Popen([cells.CHUBBY, "lock", *LONG_DELAY, "/ls/local/a", "--", "cat"],
+                             env=c.env, stdin=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         cells.wait_for("the lock to be held", lambda: c.locks("/ls/local/a"))
         c.pause(master)
         c.wait_master(other_than=master)
+        began = time.monotonic()
         _, err = p.communicate(timeout=30)
-        assert err == "" and p.returncode == 0, err
-        # Without the goodbye it would be taken for the lease and the lock-delay, 27 s.
-        c.chubby("lock", "--timeout", "5s", "/ls/local/a", "--", "true")
+        cases.assert_if_in_time(err == "" and p.returncode == 0, time.monotonic() - began,
+                                GOODBYE_S, err)
+        # Without the goodbye it would be taken for the lease and the lock-delay, 72 s.
+        c.chubby("lock", "--timeout", str(cases.bound(5)), "/ls/local/a", "--", "true")
         c.resume(master)
 
 
+@case
 def given_back_without_a_master():
     """a lock whose command ends while there is no master is free soon, or said to be taken"""
-    with cells.Cell(replicas=3) as c:
+    with cells.Cell(replicas=3, lease_ms=cells.SHORT_LEASE_MS) as c:
         c.hold_restarts()
         master = c.wait_master()
-        r = c.chubby("lock", "/ls/local/a", "--", "kill", "-9", str(c.pid(master)))
-        assert r.stderr == "", r.stderr
+        began = time.monotonic()
+        r = c.chubby("lock", *LONG_DELAY, "/ls/local/a", "--", "kill", "-9", str(c.pid(master)))
+        cases.assert_if_in_time(r.stderr == "", time.monotonic() - began, GOODBYE_S, r.stderr)
         c.wait_master(other_than=master)
-        # Without the goodbye it would be taken for the lease and the lock-delay, 27 s.
-        r = c.chubby("lock", "--timeout", "5s", "/ls/local/a", "--", "true")
+        # Without the goodbye it would be taken for the lease and the lock-delay, 72 s.
+        r = c.chubby("lock", "--timeout", str(cases.bound(5)), "/ls/local/a", "--", "true")
         last = next(i for i in (1, 2, 3) if i not in (master, c.master()))
         r = c.chubby("lock", "/ls/local/a", "--", "kill", "-9", str(c.pid(last)))
         assert "did not confirm that the lock is free" in r.stderr, r.stderr
         c.allow_restarts()
-
-
-if __name__ == "__main__":
-    cells.run(critical_sections, exit_status, single_replica, waits_through_jeopardy,
-              given_back_while_the_master_stands_still, given_back_without_a_master)

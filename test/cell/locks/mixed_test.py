@@ -1,16 +1,17 @@
 """Shared and exclusive clients on one lock: nothing overlaps that must not, nobody starves, FIFO.
 
-usage: mixed_test.py [--seconds N] [--clients N] [--seed N]
+usage: test/cell/run mixed [--seconds N] [--clients N] [--seed N]
 """
-import argparse
 import os
-import random
 import threading
 
 from lib import cell as cells
 from lib import history as histories
-from lib import storm
+from lib import cases, storm
+from lib.cases import case
 
+SECONDS = cases.option("seconds", 20.0)
+CLIENTS = cases.option("clients", 32)
 # Waits are spread by luck alone: who draws long holds before him waits longer.
 LONGEST_WAIT_OF_MEAN = 6
 FEWEST_OF_MOST = 0.5            # grants of one client and of another
@@ -26,17 +27,18 @@ def groups_of_readers(history):
     return max(groups.values(), default=0)
 
 
-def mixed(arguments):
+@case
+def mixed():
+    """many clients on one lock in both modes: no forbidden overlap, FIFO, nobody starves"""
     with cells.Cell() as c:
         directory = os.path.join(c.data, "histories")
-        clients = storm.start_clients(c, arguments.clients, directory, arguments.seed,
-                                           "--mixed")
+        clients = storm.start_clients(c, CLIENTS, directory, cases.seed(), "--mixed")
         progress = histories.Progress(directory)
         sampler = None
         try:
-            storm.everybody_goes_on(progress, arguments.clients)
+            storm.everybody_goes_on(progress, CLIENTS)
             sampler = histories.Sampler(c.servers)
-            threading.Event().wait(arguments.seconds)
+            threading.Event().wait(SECONDS)
             assert all(p.poll() is None for p in clients), "a client gave up"
         finally:
             samples = sampler.stop() if sampler else []
@@ -44,10 +46,9 @@ def mixed(arguments):
             progress.close()
             for complaint in complaints:
                 print(f"     {complaint}", flush=True)
-        history, figures = storm.judge(c, arguments.clients, directory, samples, 1,
-                                            complaints, calm=True)
-        storm.tell("calm", figures, arguments.seconds)
-        print(f"     {figures['grants'] / arguments.seconds:.0f} grants/s, largest group of "
+        history, figures = storm.judge(c, CLIENTS, directory, samples, 1, complaints, calm=True)
+        storm.tell("calm", figures, SECONDS)
+        print(f"     {figures['grants'] / SECONDS:.0f} grants/s, largest group of "
               f"readers {groups_of_readers(history)}")
         assert not figures["refusals"] and figures["jeopardies"] == 0, figures
         assert figures["witnessed"] > WITNESSED_LEAST * figures["grants"], "queue not seen"
@@ -55,23 +56,4 @@ def mixed(arguments):
         assert figures["fewest_grants"] > FEWEST_OF_MOST * figures["most_grants"], figures
         # A time in which nobody is served, as during a slow write, is unfair to nobody.
         longest_s = figures["longest_wait_s"] - figures["longest_gap_of_all_s"]
-        assert longest_s < LONGEST_WAIT_OF_MEAN * figures["mean_wait_s"], figures
-
-
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--seconds", type=float, default=20)
-    parser.add_argument("--clients", type=int, default=32)
-    parser.add_argument("--seed", type=int, default=random.randrange(1 << 30))
-    arguments = parser.parse_args()
-    print(f"     repeat with: {os.path.basename(__file__)} --seconds {arguments.seconds} "
-          f"--seed {arguments.seed}", flush=True)
-
-    def test():
-        """many clients on one lock in both modes: no forbidden overlap, FIFO, nobody starves"""
-        mixed(arguments)
-    cells.run(test, only=())
-
-
-if __name__ == "__main__":
-    main()
+        cases.within(LONGEST_WAIT_OF_MEAN * figures["mean_wait_s"], longest_s, "the longest wait")

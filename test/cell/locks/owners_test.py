@@ -2,10 +2,10 @@
 import json
 import os
 import subprocess
-import sys
 
 from lib import cell as cells
 from lib import raw
+from lib.cases import case
 
 EXAMPLE = os.path.join(cells.BUILD, "libchubby", "examples", "example_contenders")
 
@@ -19,6 +19,7 @@ def contenders(c, *arguments):
                           timeout=60, check=False)
 
 
+@case
 def named():
     """the owners of a holder and a waiter are shown, and outlive the master"""
     with cells.Cell() as c:
@@ -48,6 +49,7 @@ def contenders_shown(c, path):
     return sum(len(lock["holders"]) + lock["waiter_count"] for lock in c.locks(path))
 
 
+@case
 def recipes_and_limits():
     """slots and candidates have owners; a text that cannot be one is refused"""
     with cells.Cell(replicas=1) as c:
@@ -64,6 +66,7 @@ def recipes_and_limits():
         assert refused.returncode == 64 and "UTF-8" in refused.stderr, refused
 
 
+@case
 def whole_queue():
     """300 shared holders and 700 waiters come in pages, in their order"""
     with cells.Cell(replicas=1) as c:
@@ -83,7 +86,3 @@ def whole_queue():
         finally:
             user.end()
             connection.close()
-
-
-if __name__ == "__main__":
-    cells.run(named, recipes_and_limits, whole_queue, only=sys.argv[1:])

@@ -1,13 +1,12 @@
 """The rules of storm_check.py find what they are for: they pass good histories and no bad one."""
-import functools
 import os
-import sys
 import tempfile
 
 from lib import dead_client
 from lib import history as histories
 from lib import nightly
 from lib import storm_check
+from lib.cases import case
 
 # Two writers and two readers of one lock: 0 writes, 1 and 2 read together, 3 writes, 0 writes.
 # The queue behind 0 is 1, 2, 3, and it is listed at 25..26.
@@ -135,6 +134,7 @@ BAD = [
 ]
 
 
+@case
 def place_lost():
     """A ticket that changed while one waited: a new master that forgot the queue."""
     with tempfile.TemporaryDirectory(prefix="chubby-history-") as directory:
@@ -145,9 +145,10 @@ def place_lost():
     samples = [histories.Sample(25, 26, "a", QUEUE),
                histories.Sample(27, 28, "a", [(103, 1, 17, "x")])]
     complaints, _ = storm_check.queue(history, samples)
-    return any("lost its place" in c for c in complaints)
+    assert any("lost its place" in c for c in complaints), complaints
 
 
+@case
 def left_behind():
     """A place that was given up is listed while nobody is heard, not while others are answered."""
     s = 10**9
@@ -169,9 +170,10 @@ def left_behind():
                    for t, ticket in ((10, 14), (12, 17))]
         complained.append(any("lost its place" in c
                               for c in storm_check.queue(history, samples)[0]))
-    return complained == [False, True]
+    assert complained == [False, True], complained
 
 
+@case
 def starved():
     """One that waits while another is served four times."""
     greedy = ["1 session id=101"]
@@ -187,7 +189,7 @@ def starved():
                 "76 freed lock=a"])):
             with open(os.path.join(directory, name), "w") as f:
                 f.write("\n".join(lines + ["95 end"]) + "\n")
-        return len(storm_check.starvation(histories.read_all(directory))) > 0
+        assert storm_check.starvation(histories.read_all(directory))
 
 
 # One that died at 100 with a lease until 110, and two failovers.
@@ -206,15 +208,14 @@ BAD_DEATHS = [
 ]
 
 
+@case
 def deaths():
     """What is known wrong about deaths is found; the rest is let pass."""
     wrong = [what for what, changes in BAD_DEATHS
              if not dead_client.judge(dead_client.Death(**dict(DEATH, **changes)))]
     if dead_client.judge(dead_client.Death(**DEATH)):
         wrong.append("the good death")
-    for what in wrong:
-        print(f"FAIL {what}")
-    return not wrong
+    assert not wrong, wrong
 
 
 def job(token, *rows):
@@ -238,44 +239,25 @@ BAD_NIGHTS = [
 ]
 
 
+@case
 def nights():
     """What is known wrong about tables is found; the rest is let pass."""
     told = [(5, "part-1", "claimed"), (9, "part-2", nightly.result_of("part-2"))]
     wrong = [what for what, table in BAD_NIGHTS if not nightly.judge(table, told, 2, 9)]
     if nightly.judge(NIGHT, told, 2, 9):
         wrong.append("the good night")
-    for what in wrong:
-        print(f"FAIL {what}")
-    return not wrong
+    assert not wrong, wrong
 
 
-def complains(rule, arguments):
-    """None if the rule sees what is wrong."""
-    complaint = judge(*arguments)
-    if complaint is None or f"{rule}: " not in complaint:
-        return f"{rule} says nothing ({complaint})"
-    return None
+@case
+def good_history():
+    """The good history passes."""
+    assert judge() is None, judge()
 
 
-def main():
-    tests = {"the good history": judge}
-    for what, rule, arguments in BAD:
-        tests[what] = functools.partial(complains, rule, arguments)
-    for test in (place_lost, left_behind, starved, deaths, nights):
-        tests[test.__name__] = lambda t=test: None if t() else t.__doc__
-    wanted = sys.argv[1:] or list(tests)
-    unknown = [name for name in wanted if name not in tests]
-    if unknown:
-        sys.exit(f"no such test: {unknown}; there are: {list(tests)}")
-    failed = 0
-    for name in wanted:
-        trouble = tests[name]()
-        if trouble is not None:
-            failed += 1
-            print(f"FAIL {name}: {trouble}")
-    print(f"{len(wanted) - failed} of {len(wanted)} tests judged rightly")
-    sys.exit(1 if failed else 0)
-
-
-if __name__ == "__main__":
-    main()
+@case
+def bad_histories():
+    """Each bad history is found by the rule that is for it."""
+    unseen = [f"{what}: {rule} says nothing" for what, rule, arguments in BAD
+              if f"{rule}: " not in (judge(*arguments) or "")]
+    assert not unseen, unseen

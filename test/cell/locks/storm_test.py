@@ -1,35 +1,30 @@
 """Every feature of locks, from many clients, while masters are killed.
 
-usage: storm_test.py [--kills N] [--clients N] [--seed N]
+usage: test/cell/run storm [--kills N] [--clients N] [--seed N]
 """
-import argparse
 import os
 import random
 import time
 
+from lib import cases
 from lib import cell as cells
 from lib import history as histories
+from lib.cases import case
 from lib.storm import LOCKS, everybody_goes_on, judge, start_clients, stop_clients, tell
 
+KILLS = cases.option("kills", 12, nightly=20)
+CLIENTS = cases.option("clients", 16)
 EVERY_SO_MANY_TWO = 4           # of the kills, each such takes another replica with the master
 WITNESSED_LEAST = 0.1           # of the grants; the others hardly waited, or after a cancel
 KILLS_FOR_ALL = 10              # in a shorter run not every feature has its turn
 
 
 def kill_once(c, rng, two):
-    """kill -9 of the master, and of one more; returns once all are back."""
+    """kill -9 of the master, and of one more."""
     victims = [c.wait_master()]
     if two:
         victims.append(rng.choice([i for i in range(1, 6) if i != victims[0]]))
-    old = {i: c.pid(i) for i in victims}
-    for i in victims:
-        c.kill(i)
-    return old
-
-
-def all_back(c, old):
-    return all(c.pid(i) != pid for i, pid in old.items()) and all(
-        r["state"] in ("master", "follower") for r in c.status()["replicas"])
+    c.kill(*victims)
 
 
 def rest(rng):
@@ -47,21 +42,23 @@ def all_was_used(history, figures):
     assert set(history.checks) == {(True, "OK"), (False, "SEQUENCER_INVALID")}
 
 
-def storm(arguments):
-    rng = random.Random(arguments.seed)
-    with cells.Cell() as c:
+@case
+def storm():
+    """kill -9 of masters under clients that use every feature of locks"""
+    rng = random.Random(cases.seed())
+    with cells.Cell(lease_ms=cells.SHORT_LEASE_MS) as c:
         directory = os.path.join(c.data, "histories")
-        clients = start_clients(c, arguments.clients, directory, arguments.seed)
+        clients = start_clients(c, CLIENTS, directory, cases.seed())
         progress = histories.Progress(directory)
         sampler = histories.Sampler(c.servers)
         began = time.monotonic()
         try:
-            everybody_goes_on(progress, arguments.clients)
-            for k in range(arguments.kills):
+            everybody_goes_on(progress, CLIENTS)
+            for k in range(KILLS):
                 rest(rng)
-                old = kill_once(c, rng, two=k % EVERY_SO_MANY_TWO == EVERY_SO_MANY_TWO - 1)
-                everybody_goes_on(progress, arguments.clients)
-                cells.wait_for("the return of the dead", lambda: all_back(c, old), 20)
+                kill_once(c, rng, two=k % EVERY_SO_MANY_TWO == EVERY_SO_MANY_TWO - 1)
+                everybody_goes_on(progress, CLIENTS)
+                c.wait_whole()
                 gone = [i for i, p in enumerate(clients) if p.poll() is not None]
                 assert not gone, f"clients {gone} gave up"
         finally:
@@ -71,28 +68,9 @@ def storm(arguments):
             for complaint in complaints:
                 print(f"     {complaint}", flush=True)
         seconds = time.monotonic() - began
-        history, figures = judge(c, arguments.clients, directory, samples, LOCKS, complaints)
-        tell(f"{arguments.kills} kills", figures, seconds)
+        history, figures = judge(c, CLIENTS, directory, samples, LOCKS, complaints)
+        tell(f"{KILLS} kills", figures, seconds)
         assert figures["witnessed"] > WITNESSED_LEAST * figures["grants"], "the queue was not seen"
-        if arguments.kills >= KILLS_FOR_ALL:
+        if KILLS >= KILLS_FOR_ALL:
             all_was_used(history, figures)
-        c.wait_alike()
-
-
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--kills", type=int, default=20)
-    parser.add_argument("--clients", type=int, default=16)
-    parser.add_argument("--seed", type=int, default=random.randrange(1 << 30))
-    arguments = parser.parse_args()
-    print(f"     repeat with: {os.path.basename(__file__)} --kills {arguments.kills} "
-          f"--seed {arguments.seed}", flush=True)
-
-    def test():
-        """kill -9 of masters under clients that use every feature of locks"""
-        storm(arguments)
-    cells.run(test, only=())
-
-
-if __name__ == "__main__":
-    main()
+        c.settle()

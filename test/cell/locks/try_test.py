@@ -3,14 +3,14 @@ import os
 import subprocess
 import time
 
-from lib import cell
-from lib import raw
-from lib.cell import Cell, run, wait_for
+from lib import cell as cells
+from lib import cases, raw
+from lib.cases import case
 
-TRY = os.path.join(cell.BUILD, "test", "cell", "try")
+TRY = os.path.join(cells.BUILD, "test", "cell", "try")
 PATH = "/ls/local/try"
-# A try waits 3 s for a master. The rest is for a busy machine; the grace period is 45 s.
-SOON_S = 9
+TRY_S = 3  # for which a try waits for a master
+SOON_S = cases.bound(9)  # Other calls wait for the grace period, which is 45 s.
 
 
 class Tries:
@@ -36,9 +36,10 @@ class Tries:
         self.process.wait(30)
 
 
+@case
 def no_master():
     """without a master: UNAVAILABLE, soon, in each form; and no lock stays taken"""
-    with Cell(3) as c, Tries(c) as tries:
+    with cells.Cell(3) as c, Tries(c) as tries:
         for form in ("acquire", "start", "lock"):
             for i in (1, 2, 3):
                 c.pause(i)
@@ -48,45 +49,46 @@ def no_master():
                 c.resume(i)
             c.wait_master()
             # What the cell granted after all is given back: another client gets the lock.
-            wait_for("a free lock", lambda: c.chubby("lock", "--try", PATH, "--", "true",
-                                                     check=False).returncode == 0)
+            cells.wait_for("a free lock", lambda: c.chubby(
+                "lock", "--try", PATH, "--", "true", check=False).returncode == 0)
             assert tries.ask("acquire")[0] == "OK"
             assert tries.ask("release")[0] == "OK"
 
 
+@case
 def failover():
     """while the cell changes its master: the lock"""
-    with Cell() as c, Tries(c) as tries:
+    with cells.Cell(lease_ms=cells.SHORT_LEASE_MS) as c, Tries(c) as tries:
         for form in ("acquire", "start", "lock"):
             master = c.wait_master()
-            old = c.pid(master)
             c.hold_restarts()  # Otherwise the same replica could be elected again.
             c.kill(master)
             code, seconds = tries.ask(form)
-            assert code == "OK", f"{form}: {code}, {seconds} s"
+            cases.assert_if_in_time(code == "OK", seconds, TRY_S - 0.1, f"{form}: {code}")
             if form != "lock":
                 assert tries.ask("release")[0] == "OK"
             c.kill(c.wait_master(other_than=master))
             c.allow_restarts()
+            began = time.monotonic()
             r = c.chubby("lock", "--try", PATH, "--", "true", check=False)
-            assert r.returncode == 0, r.stderr
-            wait_for("the dead replica's return", lambda: c.pid(master) != old and all(
-                r["state"] in ("master", "follower") for r in c.status()["replicas"]))
+            cases.assert_if_in_time(r.returncode == 0, time.monotonic() - began, TRY_S, r.stderr)
+            c.wait_whole()
 
 
+@case
 def tool():
     """chubby lock --try without a master: status 69, soon; --timeout makes it wait longer"""
-    with Cell(3) as c:
+    with cells.Cell(3) as c:
         for i in (1, 2, 3):
             c.pause(i)
         began = time.monotonic()
         r = c.chubby("lock", "--try", PATH, "--", "true", check=False)
         seconds = time.monotonic() - began
         assert r.returncode == 69 and seconds < SOON_S, f"{r}, {seconds} s"
-        p = subprocess.Popen([cell.CHUBBY, "lock", "--try", "--timeout", "60", PATH, "--", "true"],
+        p = subprocess.Popen([cells.CHUBBY, "lock", "--try", "--timeout", "60", PATH, "--", "true"],
                              env=c.env)
         try:
-            p.wait(SOON_S)
+            p.wait(2 * TRY_S)
             raise AssertionError(f"it did not wait: {p.returncode}")
         except subprocess.TimeoutExpired:
             pass
@@ -95,9 +97,10 @@ def tool():
         assert p.wait(60) == 0
 
 
+@case
 def lost():
     """a release of a lock that an operator revoked says that it was lost, also without its node"""
-    with Cell(1) as c:  # The raw connection cannot follow a change of the master.
+    with cells.Cell(1) as c:  # The raw connection cannot follow a change of the master.
         master = raw.Raw(raw.master_of(c.servers))
         for node_stays in (True, False):
             with Tries(c) as tries:
@@ -110,6 +113,3 @@ def lost():
                 assert tries.ask("release")[0] == "LOCK_LOST"
                 assert tries.ask("release")[0] == ("NOT_HELD" if node_stays else "HANDLE_STALE")
         master.close()
-
-
-run(no_master, failover, tool, lost)

@@ -13,10 +13,10 @@ from typing import Any, Callable, Iterator
 from xml.etree import ElementTree
 
 from lib import cell as cells
-from lib import raw
-from lib.replica import STEADY
+from lib import cases, raw
+from lib.cases import case
 
-PACKAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..", "libchubby",
+PACKAGE = os.path.join(cells.TOP, "libchubby",
                        "python")
 LIBRARY = os.path.abspath(os.path.join(cells.BUILD, "libchubby", "libchubby.so"))
 # These two hold the first path, and then wait for the second one.
@@ -90,14 +90,17 @@ def release(user: raw.User, handle: bytes) -> None:
 
 
 def drawn(c: cells.Cell) -> ElementTree.Element:
+    cases.needs("dot")
     svg = subprocess.run(["dot", "-Tsvg"], input=c.chubby("locks", "--graph", "--dot").stdout,
                          capture_output=True, text=True, timeout=60, check=True)
     assert not svg.stderr, svg.stderr
     return ElementTree.fromstring(svg.stdout)
 
 
+@case
 def planned() -> None:
     """circles of two and of five are refused where asked, and else shown at once"""
+    cells.needs_plain_build("Python cannot load")
     with one_replica() as (c, connection), commands(c) as start:
         for size in (2, 5):
             paths = [f"/ls/local/{size}-{i}" for i in range(size)]
@@ -124,8 +127,10 @@ def planned() -> None:
             assert all(f"{path} behind" in refusal for path in paths), refusal
 
 
+@case
 def by_setting() -> None:
     """with the setting of a connection, the calls that take a path are refused too"""
+    cells.needs_plain_build("Python cannot load")
     lib, pointer = ctypes.CDLL(LIBRARY), ctypes.c_void_p
     lib.chubby_config_new.restype = pointer
     config, cell, lock = pointer(lib.chubby_config_new()), pointer(), pointer()
@@ -146,6 +151,7 @@ def by_setting() -> None:
             lib.chubby_config_free(config)
 
 
+@case
 def nested() -> None:
     """nested commands that take two locks in both orders are shown, and refused where asked"""
     for option in ("", "--no-deadlock"):
@@ -171,6 +177,7 @@ def nested() -> None:
             assert "runs" in "".join(drawn(c).itertext())
 
 
+@case
 def other_cell() -> None:
     """a session is within the nearest one of its own cell, and in none of another cell"""
     with cells.Cell(replicas=1) as c, commands(c) as start:
@@ -186,8 +193,10 @@ def other_cell() -> None:
         assert [w["within"] for w in ask(c, "who", A)["waiters"]] == [[], [session], [], []]
 
 
+@case
 def no_circles() -> None:
     """threads that take turns on one lock, and waits for any slot, are no circle"""
+    cells.needs_plain_build("Python cannot load")
     with one_replica() as (c, connection), commands(c) as start:
         for user in [raw.User(connection), raw.User(connection)] * 2:
             acquire(user, A, refuse_deadlock=True)
@@ -207,6 +216,7 @@ def no_circles() -> None:
         assert ask(c, "who", "/ls/local/s/slot-2")["waiters"][0]["probe"]
 
 
+@case
 def in_pages() -> None:
     """lists go on beyond a page, and so does a circle at the end of a long queue"""
     with one_replica() as (c, connection):
@@ -241,6 +251,7 @@ def in_pages() -> None:
         assert len(set(tokens)) == 300 and tokens == sorted(tokens, reverse=True)
 
 
+@case
 def hostile() -> None:
     """owners, hosts and paths stay text on a terminal and for Graphviz"""
     with one_replica() as (c, connection):
@@ -265,10 +276,10 @@ def at(unix_ms: int) -> str:
     return f"@{unix_ms // 1000}.{unix_ms % 1000:03}"
 
 
+@case
 def ends() -> None:
     """the history tells each end of a hold after a failover, and who held the lock when"""
-    # The lease outlasts the stalls of a busy machine: calls by hand do not follow a new master.
-    with cells.Cell(replicas=3, options=STEADY) as c, commands(c) as start:
+    with cells.Cell(replicas=3) as c, commands(c) as start:
         with contextlib.closing(raw.Raw(raw.master_of(c.servers))) as connection:
             user, waiter = raw.User(connection), raw.User(connection)
             handle = acquire(user, A, owner="released")
@@ -308,6 +319,7 @@ def ends() -> None:
             assert c.chubby("who", path, "--at", when, check=False).returncode == status, when
 
 
+@case
 def slots() -> None:
     """a question about the past of a semaphore points to its slots"""
     with cells.Cell(replicas=1) as c:
@@ -318,6 +330,7 @@ def slots() -> None:
             assert f"`chubby locks --all {A}`" in said, (arguments, said)
 
 
+@case
 def limits() -> None:
     """lower limits need a yes, and the commands say what they have erased"""
     with one_replica() as (c, connection):
@@ -339,8 +352,3 @@ def limits() -> None:
         said = c.chubby("history", A)
         assert said.stdout == "" and "is off" in said.stderr, said
         ask(c, "who", A, "--at", "0s", status=4)
-
-
-if __name__ == "__main__":
-    cells.run(planned, by_setting, nested, other_cell, no_circles, in_pages, hostile, ends, slots,
-              limits)

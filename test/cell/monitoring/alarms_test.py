@@ -1,11 +1,8 @@
 """Page, metrics and alerts tell the same truth of a failover, a lost majority, a full disk, and a
 clock that runs away.
 
-usage: alarms_test.py [TEST...]
-
 A real Prometheus reads the replicas, with the rules of deploy/monitoring; they do not wait here.
-With CHUBBY_SHOTS=DIR Chromium leaves pictures of the page there. Exit status: 0, 1, or 77 if
-prometheus is not installed, or there can be no disk of its own.
+With CHUBBY_SHOTS=DIR Chromium leaves pictures of the page there.
 """
 import contextlib
 import json
@@ -13,22 +10,28 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 import tempfile
 import urllib.parse
 
 from lib import cell as cells
-from lib import clock_shim
+from lib.cases import case
+from lib.cell import TOP
+from lib import cases, clock_shim
 from lib import doctor
 from lib import names_world
 from lib import browser
-from lib.replica import STEADY
 
-TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..")
 DISK_MB = 1200
 STEERED_PPM = 50000
 # They look at minutes, in which this test does all kinds of things.
 NO_MATTER = {"ChubbyMasterChanges", "ChubbySlowDisk", "ChubbyLocksLost", "ChubbyBusyMachine"}
+
+
+@cases.share
+def world():
+    """A disk that fills up is a mount of its own."""
+    cases.needs("prometheus")
+    return names_world.world()
 
 
 class Prometheus:
@@ -64,8 +67,8 @@ class Prometheus:
     def alarms(self):
         """Those that are raised now."""
         try:
-            with browser.DIRECT.open(f"http://127.0.0.1:{self.port}/api/v1/alerts",
-                                      timeout=10) as answer:
+            with cells.DIRECT.open(f"http://127.0.0.1:{self.port}/api/v1/alerts",
+                                   timeout=30) as answer:
                 found = json.load(answer)["data"]["alerts"]
         except OSError:
             return None
@@ -73,7 +76,7 @@ class Prometheus:
 
     def value(self, query):
         url = f"http://127.0.0.1:{self.port}/api/v1/query?query={urllib.parse.quote(query)}"
-        with browser.DIRECT.open(url, timeout=10) as answer:
+        with cells.DIRECT.open(url, timeout=30) as answer:
             found = json.load(answer)["data"]["result"]
         return float(found[0]["value"][1]) if found else None
 
@@ -94,9 +97,10 @@ def page(c, replica, what, told):
         (s for s in [browser.seen(c, replica)] if told(s)), None), 30)
 
 
+@case
 def failures():
     """a failover, a lost majority, and all well again"""
-    with cells.Cell(3, STEADY, tls=False) as c, Prometheus(c) as p:
+    with cells.Cell(3, tls=False) as c, Prometheus(c) as p:
         first = c.wait_master()
         p.wait_for()
         assert page(c, first, "a cell that works", lambda s: s["tolerates"] == 1)["master"] == first
@@ -118,9 +122,10 @@ def failures():
         page(c, last, "a cell that works", lambda s: s["master"] != 0 and s["tolerates"] == 1)
 
 
+@case
 def disk_full():
     """a full disk: which replica it is, and that the others go on"""
-    with cells.Cell(3, STEADY, tls=False) as c, Prometheus(c) as p:
+    with cells.Cell(3, tls=False) as c, Prometheus(c) as p:
         master = c.wait_master()
         victim = master % 3 + 1
         data = os.path.join(c.data, str(victim))
@@ -173,6 +178,7 @@ def fill(data):
             f.write(b"x" * 4096)
 
 
+@case
 def clock():
     """a clock that runs away from the hardware's counter"""
     with contextlib.ExitStack() as stack:
@@ -184,13 +190,3 @@ def clock():
                          c.replicas)
         page(c, 1, "the clock", lambda s: "clock runs" in str(s))
         browser.shoot(c, 1, "clock", browser.WIDE)
-
-
-if __name__ == "__main__":
-    if not shutil.which("prometheus"):
-        print("prometheus is not installed")
-        sys.exit(77)
-    names_world.enter_or_skip()
-    names_world.run("ip", "link", "set", "lo", "up")
-    names_world.run("mount", "--make-rprivate", "/")
-    cells.run(failures, disk_full, clock)

@@ -11,18 +11,15 @@ import sys
 import tempfile
 import time
 
+from lib import cases, ports
 from lib import cell as cells
-from lib.replica import metrics
+from lib.cases import case
 
 NOBODY = 65534
 LINE = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z (ERROR|WARNING|INFO|DEBUG) \S")
 
 
-def log(cell, replica):
-    with open(os.path.join(cell.data, str(replica), "log"), encoding="utf-8") as f:
-        return f.read()
-
-
+@case
 def election():
     """Each line has its time and level, and an election is told by those who saw it"""
     with cells.Cell(3) as cell:
@@ -33,23 +30,24 @@ def election():
         new = cell.wait_master(other_than=master)
         cells.wait_for("the new one to tell", lambda: re.search(
             r"this replica is the master now, in epoch \d+; there was none for \d+ ms",
-            log(cell, new)))
+            cell.log(new)))
         follower = other if new == third else third
         cells.wait_for("the other one to tell", lambda: re.search(
-            rf"replica {new} is the master now", log(cell, follower)))
-        for line in log(cell, new).splitlines():
+            rf"replica {new} is the master now", cell.log(follower)))
+        for line in cell.log(new).splitlines():
             assert LINE.match(line), line
         cell.kill(new)
         cells.wait_for("the last one to say whom it misses", lambda: re.search(
             r"WARNING there has been no master for \d+ s: this replica reaches 1 of 3 .*2 are "
-            r"needed; not reached: \d, \d", log(cell, follower)))
+            r"needed; not reached: \d, \d", cell.log(follower)))
         cell.allow_restarts()
 
 
+@case
 def slow():
     """A change that takes long is logged with what it waited for, once in a while"""
     # No other change must be slow, also on a busy machine, and the master must outlast this one.
-    with cells.Cell(3, ["--slow-ms", "1500", "--lease-ms", "6000"]) as cell:
+    with cells.Cell(3, ["--slow-ms", "1500"], lease_ms=6000) as cell:
         master = cell.wait_master()
         others = [i for i in (1, 2, 3) if i != master]
         with subprocess.Popen([cells.CHUBBY, "lock", "/ls/local/a b", "--", "sh", "-c",
@@ -61,18 +59,19 @@ def slow():
             holder.stdin.close()
             try:
                 cells.wait_for("the release to reach the master",
-                               lambda: metrics(cell, master)["pending_calls"])
+                               lambda: cell.metrics(master)["pending_calls"])
                 slow_at = time.monotonic() + 2
                 cells.wait_for("the release to be slow", lambda: time.monotonic() > slow_at)
             finally:
                 for i in others:
                     cell.resume(i)
         said = cells.wait_for("the log to tell", lambda: [
-            x for x in log(cell, master).splitlines() if " slow: " in x])
+            x for x in cell.log(master).splitlines() if " slow: " in x])
         assert "waited for the answers of the other replicas" in said[0], said
         assert len(said) == 1, said
 
 
+@case
 def forms():
     """The journal gets priorities and no time; JSON is JSON whatever a line holds"""
     with tempfile.TemporaryDirectory() as at:
@@ -81,15 +80,15 @@ def forms():
         with open(os.path.join(at, "out"), "w+", encoding="utf-8") as out:
             s = os.fstat(out.fileno())
             env = dict(os.environ, JOURNAL_STREAM=f"{s.st_dev}:{s.st_ino}")
-            subprocess.run(command, env=env, stderr=out, timeout=20, check=False)
+            subprocess.run(command, env=env, stderr=out, timeout=30, check=False)
             out.seek(0)
             assert out.read().startswith(f"<3>{path} holds no replica"), "for the journal"
         env["JOURNAL_STREAM"] = "1:1"  # of somebody who redirected standard error since
-        r = subprocess.run(command, env=env, capture_output=True, text=True, timeout=20,
+        r = subprocess.run(command, env=env, capture_output=True, text=True, timeout=30,
                            check=False)
         assert LINE.match(r.stderr), r.stderr
         r = subprocess.run([*command, "--log-format", "json"], capture_output=True, text=True,
-                           timeout=20, check=False)
+                           timeout=30, check=False)
         line = json.loads(r.stderr)
         assert line["level"] == "error" and line["message"].startswith(path), line
 
@@ -116,9 +115,10 @@ def files(directory):
     return found
 
 
+@case
 def checked():
     """--check says whether a replica would start, also beside one that runs, and changes nothing"""
-    base = cells.free_base(1)
+    base = ports.free_base(1)
     with tempfile.TemporaryDirectory() as at:
         data = made(os.path.join(at, "c"), base)
         before = files(data)
@@ -145,7 +145,6 @@ def checked():
         status, said = check("--data", data, "--audit-log", "/nowhere/log", "--backup-directory",
                              "/nowhere")
         assert status == 0 and said.count("there would be none, since /nowhere") == 2, said
-    cells.release_base(base)
 
 
 LOCKS_COME_AND_GO = """
@@ -158,6 +157,7 @@ while True:
 """
 
 
+@case
 def checked_among_locks():
     """--check finds the running replica while other programs lock and unlock their own files"""
     with cells.Cell(1) as c, subprocess.Popen([sys.executable, "-c", LOCKS_COME_AND_GO]) as other:
@@ -169,12 +169,11 @@ def checked_among_locks():
             other.kill()
 
 
+@case
 def for_whom():
     """--check by root judges for the user who owns the data, as the service would start"""
-    if os.getuid() != 0:
-        print("     not looked at: this is not root")
-        return
-    base = cells.free_base(1)
+    cases.needs_root("judge for another user")
+    base = ports.free_base(1)
     with tempfile.TemporaryDirectory() as at:
         os.chmod(at, 0o755)
         data, settings = made(os.path.join(at, "c"), base), os.path.join(at, "conf")
@@ -192,12 +191,12 @@ def for_whom():
         os.chmod(settings, 0o644)
         status, said = check("--config", settings)
         assert status == 0 and "judged for nobody" in said, said
-    cells.release_base(base)
 
 
+@case
 def reload():
     """SIGHUP applies what a running replica can, and names what needs a restart"""
-    base = cells.free_base(1)
+    base = ports.free_base(1)
     with tempfile.TemporaryDirectory() as at:
         data = made(os.path.join(at, "c"), base)
         shelf, settings = os.path.join(at, "shelf"), os.path.join(at, "conf")
@@ -243,52 +242,34 @@ def reload():
             assert p.poll() is None
         finally:
             p.terminate()
-            assert p.wait(20) == 0
-    cells.release_base(base)
+            assert p.wait(30) == 0
 
 
+@case
 def under_nohup():
     """Under nohup, which leaves it ignored, SIGHUP has the settings read again as well"""
-    base = cells.free_base(1)
-    with tempfile.TemporaryDirectory() as at:
-        data, path = made(os.path.join(at, "c"), base), os.path.join(at, "log")
-
-        def count(words):
-            with open(path, encoding="utf-8") as f:
-                return f.read().count(words)
-        with open(path, "w", encoding="utf-8") as out, subprocess.Popen(
-                ["nohup", cells.CHUBBYD, "run", "--data", data], stdin=subprocess.DEVNULL,
-                stdout=subprocess.DEVNULL, stderr=out) as p:
-            try:
-                cells.wait_for("it to serve", lambda: count("is the master now"))
-                for times in (1, 2):
-                    p.send_signal(signal.SIGHUP)
-                    cells.wait_for("the settings to be read",
-                                   lambda n=times: count("read the settings again") == n)
-            finally:
-                p.terminate()
-            assert p.wait(20) == 0
-    cells.release_base(base)
+    with cells.Cell(1, inside=lambda _: ["nohup"], started=False) as c:
+        c.start(1, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
+        c.wait_logged(1, "is the master now")
+        p = c.running[1]
+        for times in (1, 2):
+            p.send_signal(signal.SIGHUP)
+            c.wait_logged(1, "read the settings again", times)
+        p.terminate()
+        assert p.wait(30) == 0
 
 
+@case
 def another_signal():
     """SIGUSR1, by which other programs are told to open their logs anew, changes nothing"""
-    base = cells.free_base(1)
-    with tempfile.TemporaryDirectory() as at:
-        data, path = made(os.path.join(at, "c"), base), os.path.join(at, "log")
-        with open(path, "w", encoding="utf-8") as out, subprocess.Popen(
-                [cells.CHUBBYD, "run", "--data", data], stderr=out) as p:
-            try:
-                cells.wait_for("it to serve", lambda: "is the master now" in open(
-                    path, encoding="utf-8").read())
-                p.send_signal(signal.SIGUSR1)
-                p.terminate()
-                assert p.wait(20) == 0
-            finally:
-                p.kill()
-    cells.release_base(base)
+    with cells.Cell(1, by_hand=True) as c:
+        p = c.running[1]
+        p.send_signal(signal.SIGUSR1)
+        p.terminate()
+        assert p.wait(30) == 0
 
 
+@case
 def without_a_disk():
     """Who waits to be admitted with a new disk ends when he is told to, also as a replica that
     found its disk empty when it began anew, and had blocked the signals before"""
@@ -304,11 +285,6 @@ def without_a_disk():
                 cells.wait_for("it to ask", lambda: "asking to be admitted" in open(
                     path, encoding="utf-8").read())
                 p.terminate()
-                assert p.wait(20) == -signal.SIGTERM
+                assert p.wait(30) == -signal.SIGTERM
             finally:
                 p.kill()
-
-
-if __name__ == "__main__":
-    cells.run(election, slow, forms, checked, checked_among_locks, for_whom, reload, under_nohup,
-              another_signal, without_a_disk)

@@ -1,20 +1,15 @@
-"""deploy/monitoring: its rules raise the right alarms, and what it asks for is there.
-
-Exit status: 0, 1, or 77 if promtool is not installed.
-"""
+"""deploy/monitoring: its rules raise the right alarms, and what it asks for is there."""
 import json
 import os
 import re
-import shutil
 import subprocess
-import sys
-import urllib.request
 
+from lib import cases
 from lib import cell as cells
+from lib.cases import case
+from lib.cell import TOP
 
-TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..")
 MONITORING = os.path.join(TOP, "deploy", "monitoring")
-SKIPPED = 77
 
 
 def read(*path):
@@ -30,8 +25,10 @@ def alerts():
              re.findall(r'action: "(.+)"', part)) for part in text.split("\n      - ")[1:]]
 
 
+@case
 def rules():
     """promtool finds that each trouble raises its own alarm, and a healthy cell none"""
+    cases.needs("promtool")
     for words in (["check", "config", "prometheus.yml"], ["test", "rules", "alerts_test.yml"]):
         r = subprocess.run(["promtool", *words], cwd=MONITORING, capture_output=True, text=True,
                            timeout=60)
@@ -40,6 +37,7 @@ def rules():
     assert tested == {name for name, _, _ in alerts()}, tested
 
 
+@case
 def manual():
     """each alert says what to do, and has a part of the manual"""
     titles = {t.lower() for t in re.findall(r"(?m)^#+ (Chubby\w+)$", read("docs", "operations.md"))}
@@ -49,12 +47,11 @@ def manual():
     assert len(titles) == len(alerts()), titles
 
 
+@case
 def names():
     """rules, dashboard and docs/metrics.md name what a replica exports, and docs/metrics.md all"""
     with cells.Cell(3, tls=True) as c:
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        with opener.open(f"http://127.0.0.1:{c.base + 201}/metrics", timeout=10) as answer:
-            text = answer.read().decode()
+        text = c.page(1, "/metrics")
     families = set(re.findall(r"(?m)^# TYPE (chubby_\w+) ", text))
     series = {name: set(re.findall(r'(\w+)="', labels or ""))
               for name, labels in re.findall(r"(?m)^(chubby_\w+)(\{.*\})? ", text)}
@@ -71,10 +68,3 @@ def names():
             assert used <= known | {"cell", "instance"}, (panel["title"], used)
     told = set(re.findall(r"`(chubby_\w+)", read("docs", "metrics.md")))
     assert told == families, (told ^ families)
-
-
-if __name__ == "__main__":
-    if not shutil.which("promtool"):
-        print("promtool is not installed")
-        sys.exit(SKIPPED)
-    cells.run(rules, manual, names)

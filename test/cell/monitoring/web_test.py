@@ -1,21 +1,18 @@
 """The status page and the metrics of real replicas: they tell the truth, names stay text.
 
-usage: web_test.py [TEST...]
-
-Chromium looks at the page where it is installed. With CHUBBY_SHOTS=DIR it leaves pictures there.
+Chromium looks at the page. With CHUBBY_SHOTS=DIR it leaves pictures there.
 """
 import html
 import json
 import re
-import shutil
 import urllib.error
 import urllib.request
 
-from lib import cell as cells
-from lib import raw
 import web_scene
-from lib.browser import DIRECT, PHONE, WIDE, ask, browse, metrics, seen, shoot
-from lib.replica import STEADY
+from lib import cell as cells
+from lib import cases, raw
+from lib.browser import PHONE, WIDE, ask, browse, metrics, seen, shoot
+from lib.cases import case
 
 
 def board(c, replica, locks):
@@ -24,12 +21,11 @@ def board(c, replica, locks):
         (s for s in [seen(c, replica)] if s["board"] and len(s["board"]["locks"]) == locks), None))
 
 
+@case
 def names_stay_text():
     """markup in names and in what clients say of themselves is text on the page"""
-    if not shutil.which("chromium"):
-        print("chromium is not installed: nobody looks at the page")
-        return
-    with cells.Cell(3, STEADY, tls=False) as c:
+    cases.needs("chromium")
+    with cells.Cell(3, tls=False) as c:
         clients = web_scene.set_up(raw.Raw(raw.master_of(c.servers)))
         board(c, 1, 5)
         cells.wait_for("the page to count all replicas", lambda: seen(c, 1)["tolerates"] == 1)
@@ -53,9 +49,10 @@ def words_of(page: str, part: str) -> list[str]:
             for figure in re.findall(f'(?s)<figure class="{part}">(.*?)</figure>', page)]
 
 
-def deadlocks_are_drawn() -> None:
+@case
+def deadlocks_are_found() -> None:
     """circles are found among many awaited locks and in a long queue, and only true ones"""
-    with cells.Cell(1, STEADY, tls=False) as c:
+    with cells.Cell(1, tls=False) as c:
         master = raw.Raw(raw.master_of(c.servers))
         planned = web_scene.set_up_circles(master)
 
@@ -65,20 +62,6 @@ def deadlocks_are_drawn() -> None:
                 sorted(link["session"] for link in circle["links"]) for circle in b["circles"]
             ) == sorted(sorted(client.id for client in circle) for circle in wanted)
         cells.wait_for("the planned circles", lambda: circles_are(planned, 13))
-        if shutil.which("chromium"):
-            page = browse(c, 1, "--dump-dom")
-            circles, trees = words_of(page, "circle"), "\n".join(words_of(page, "tree"))
-            assert "<img" not in page and "3 deadlocks among the clients" in page, page
-            assert sorted(re.match(r"Deadlock of (\d) sessions, for \d+ s", text).group(1)
-                          for text in circles) == ["2", "3", "5"], circles
-            assert any("waits for its command" in text for text in circles), circles
-            assert any(web_scene.EVIL in text for text in circles), circles
-            assert "37 more wait for /queue" in trees, trees
-            assert "in the queue behind writer" in trees, trees
-            assert not re.search(r"(prober|threads) pid[^)]*\) waits", trees), trees
-            assert "Only a part of the waits for 13 locks is drawn" in page, page
-            shoot(c, 1, "circles-light", WIDE)
-            shoot(c, 1, "circles-phone-dark", PHONE, "--force-dark-mode")
         first, second = (web_scene.Client(master, "crowd", "crowd", pid) for pid in (1, 2))
         for i in range(400):
             assert first.lock(f"a{i}") and not second.lock(f"a{i}")
@@ -89,6 +72,29 @@ def deadlocks_are_drawn() -> None:
                        lambda: metrics(c, 1)["chubby_history_holds"] == 1)
 
 
+@case
+def deadlocks_are_drawn() -> None:
+    """the page draws each circle, and a part of the other waits"""
+    cases.needs("chromium")
+    with cells.Cell(1, tls=False) as c:
+        web_scene.set_up_circles(raw.Raw(raw.master_of(c.servers)))
+        cells.wait_for("all waits", lambda: (seen(c, 1)["board"] or {}).get("awaited_count") == 13)
+        page = browse(c, 1, "--dump-dom")
+        circles, trees = words_of(page, "circle"), "\n".join(words_of(page, "tree"))
+        assert "<img" not in page and "3 deadlocks among the clients" in page, page
+        assert sorted(re.match(r"Deadlock of (\d) sessions, for \d+ s", text).group(1)
+                      for text in circles) == ["2", "3", "5"], circles
+        assert any("waits for its command" in text for text in circles), circles
+        assert any(web_scene.EVIL in text for text in circles), circles
+        assert "37 more wait for /queue" in trees, trees
+        assert "in the queue behind writer" in trees, trees
+        assert not re.search(r"(prober|threads) pid[^)]*\) waits", trees), trees
+        assert "Only a part of the waits for 13 locks is drawn" in page, page
+        shoot(c, 1, "circles-light", WIDE)
+        shoot(c, 1, "circles-phone-dark", PHONE, "--force-dark-mode")
+
+
+@case
 def nothing_else_is_served():
     """no action, no page for other sites, and a policy that allows nothing from elsewhere"""
     with cells.Cell(1, tls=False) as c:
@@ -103,7 +109,7 @@ def nothing_else_is_served():
             request = urllib.request.Request(f"http://127.0.0.1:{c.base + 201}{path}", data=data,
                                              headers=headers)
             try:
-                with DIRECT.open(request, timeout=10):
+                with cells.DIRECT.open(request, timeout=30):
                     raise AssertionError(f"{path} {headers} {data} was answered")
             except urllib.error.HTTPError as refusal:
                 assert refusal.code == code, (path, headers, refusal.code)
@@ -111,9 +117,10 @@ def nothing_else_is_served():
             assert json.load(answer)["cell"] == "local"
 
 
+@case
 def truth_in_trouble():
     """locks, a failover and a lost majority are seen as they are"""
-    with cells.Cell(3, STEADY, tls=False) as c:
+    with cells.Cell(3, tls=False) as c:
         c.hold_restarts()
         master = c.wait_master()
         clients = web_scene.set_up(raw.Raw(raw.master_of(c.servers)))
@@ -150,7 +157,3 @@ def truth_in_trouble():
         assert "nobody else is yet" in s["events"][0]["text"], s["events"]
         shoot(c, last, "lost-majority", PHONE)
         c.allow_restarts()
-
-
-if __name__ == "__main__":
-    cells.run(names_stay_text, deadlocks_are_drawn, nothing_else_is_served, truth_in_trouble)

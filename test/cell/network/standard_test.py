@@ -8,7 +8,7 @@ import grpc
 
 from lib import cell as cells
 from lib import raw
-from lib.replica import STEADY
+from lib.cases import case
 
 SERVING, NOT_SERVING, SERVICE_UNKNOWN = b"\x08\x01", b"\x08\x02", b"\x08\x03"
 MASTER = "chubby.v1.Chubby"
@@ -56,7 +56,7 @@ def channel(cell, replica, certificate=None):
 
 def check(c, service):
     return c.unary_unary("/grpc.health.v1.Health/Check")(
-        text(1, service) if service else b"", timeout=10)
+        text(1, service) if service else b"", timeout=30)
 
 
 def refusal(call):
@@ -70,7 +70,7 @@ def refusal(call):
 def reflect(c, version, *questions):
     call = c.stream_stream(
         f"/grpc.reflection.{version}.ServerReflection/ServerReflectionInfo")
-    return [dict(fields(answer)) for answer in call(iter(questions), timeout=10)]
+    return [dict(fields(answer)) for answer in call(iter(questions), timeout=30)]
 
 
 def watcher(c, service):
@@ -87,10 +87,10 @@ def watcher(c, service):
     return said
 
 
+@case
 def health():
     """Health is SERVING at each replica of a cell with a master, and of the master's at it alone"""
-    # The lease outlasts the stalls of a busy machine, so the master stays the same.
-    with cells.Cell(3, STEADY) as cell:
+    with cells.Cell(3) as cell:
         master = cell.wait_master()
         channels = {i: channel(cell, i) for i in (1, 2, 3)}
         for i, c in channels.items():
@@ -103,15 +103,15 @@ def health():
         other = 1 + master % 3
         old, new = watcher(channels[master], MASTER), watcher(channels[other], MASTER)
         nobody = watcher(channels[other], "nobody")
-        assert old.get(timeout=10) == SERVING
-        assert new.get(timeout=10) == NOT_SERVING
-        assert nobody.get(timeout=10) == SERVICE_UNKNOWN
+        assert old.get(timeout=30) == SERVING
+        assert new.get(timeout=30) == NOT_SERVING
+        assert nobody.get(timeout=30) == SERVICE_UNKNOWN
         third = ({1, 2, 3} - {master, other}).pop()
         cell.hold_restarts()
         cell.kill(third)
         os.kill(cell.pid(master), 15)
-        assert old.get(timeout=10) == NOT_SERVING, "who ends is to be left alone first"
-        assert old.get(timeout=10) == grpc.StatusCode.UNAVAILABLE
+        assert old.get(timeout=30) == NOT_SERVING, "who ends is to be left alone first"
+        assert old.get(timeout=30) == grpc.StatusCode.UNAVAILABLE
         c = channels[other]
         cells.wait_for("it to notice that it is alone", lambda: check(c, "") == NOT_SERVING)
         assert check(c, "process") == SERVING, "a restart would not help it"
@@ -119,6 +119,7 @@ def health():
         cells.wait_for("the majority to be back", lambda: check(c, "") == SERVING)
 
 
+@case
 def reflection():
     """Reflection lists the services, and describes each with what it needs"""
     with cells.Cell(1) as cell:
@@ -142,6 +143,7 @@ def reflection():
             grpc.StatusCode.UNIMPLEMENTED
 
 
+@case
 def two_names() -> None:
     """either name of the method closes a handle and frees its lock; reflection has both"""
     with cells.Cell(1) as cell:
@@ -160,6 +162,7 @@ def two_names() -> None:
         connection.close()
 
 
+@case
 def certificates():
     """Who shows no certificate may ask for the health, and for nothing else"""
     with cells.Cell(1, tls=True) as cell:
@@ -168,7 +171,3 @@ def certificates():
         assert reflect(c, "v1", text(7, "*"))
         assert refusal(lambda: c.unary_unary("/chubby.v1.Chubby/FindMaster")(b"")) == \
             grpc.StatusCode.UNAUTHENTICATED
-
-
-if __name__ == "__main__":
-    cells.run(health, reflection, two_names, certificates)

@@ -1,20 +1,19 @@
 """deploy/Containerfile, without a container engine: its steps in clean roots that debootstrap made,
 and then a replica and the tool as the image would run them.
 
-Environment: CHUBBY_ROOT, a root that debootstrap made; without it one is made here. Exit status: 0,
-1, or 77 if this must be root, and is not.
+Environment: CHUBBY_ROOT, a root that debootstrap made; without it one is made here.
 """
 import json
 import os
 import re
 import shutil
 import subprocess
-import sys
 import tempfile
 
-from lib import cell as cells
+from lib import cases, ports
+from lib.cases import case
+from lib.cell import TOP
 
-TOP = os.path.abspath(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", ".."))
 FILE = f"{TOP}/deploy/Containerfile"
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
@@ -92,10 +91,13 @@ class Image:
         self.words["cmd"] = json.loads(arguments)
 
 
+@case
 def steps():
     """every step of deploy/Containerfile works; the image serves a lock, and not as root"""
+    cases.needs_root("make roots")
+    cases.needs("debootstrap")
     at = tempfile.mkdtemp(prefix="chubby-container-")
-    base = cells.free_base(1)
+    base = ports.free_base(1)
     try:
         image = Image(at)
         assert image.user and not image.user.startswith("0"), image.user
@@ -119,12 +121,5 @@ def steps():
                 p.terminate()
             assert p.wait(30) == 0
     finally:
-        cells.release_base(base)
+        ports.release_base(base)
         shutil.rmtree(at)
-
-
-if __name__ == "__main__":
-    if os.geteuid() != 0:
-        print("nothing was looked at: only root can make roots")
-        sys.exit(77)
-    cells.run(steps)

@@ -1,21 +1,18 @@
 """The first commands of README.md on bare machines: `deploy/quickstart`, a lock, and then
-`test/run --quick`, which install all that they need.
+`test/run`, which install all that they need. `test/run` then also passes for another user.
 
-usage: machines_test.py [TEST...]
-
-The machines are Debian's minimal systems, made by debootstrap. Exit status: 0, 1, or 77 if this
-must be root, and is not.
+The machines are Debian's minimal systems, made by debootstrap.
 """
 import os
 import re
 import shutil
 import subprocess
-import sys
 import tempfile
 
-from lib import cell as cells
+from lib import cases
+from lib.cases import case
+from lib.cell import TOP
 
-TOP = os.path.abspath(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", ".."))
 ENV = dict({k: v for k, v in os.environ.items() if k.lower().endswith("_proxy")},
            PATH="/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", HOME="/root",
            LANG="C.UTF-8")
@@ -29,6 +26,12 @@ deploy/quickstart
 chubby lock /ls/local/job -- echo "alone on $(sed -n 's/^VERSION_ID=//p' /etc/os-release)"
 deploy/quickstart --stop
 """
+AS_USER = """
+useradd --create-home anna
+git clone --quiet --no-local . /home/anna/chubby
+chown -R anna: /home/anna/chubby
+su - anna -c 'cd chubby && test/run'
+"""
 
 
 def run(*words):
@@ -38,8 +41,11 @@ def run(*words):
 
 
 def first_commands(release, version):
+    cases.needs_root("make roots")
+    cases.needs("debootstrap")
     root = tempfile.mkdtemp(prefix=f"chubby-{release}-")
     try:
+        os.chmod(root, 0o755)
         # What it mounts there is gone with it.
         run("unshare", "--mount", "debootstrap", "--variant=minbase", release, root)
         with open(f"{root}/etc/hosts", "w", encoding="utf-8") as f:
@@ -47,25 +53,21 @@ def first_commands(release, version):
         run("git", "clone", "--quiet", "--no-local", TOP, f"{root}/chubby")
         said = run(*INSIDE, root, QUICKSTART)
         assert f'alone on "{version}"' in said, said
-        said = run(*INSIDE, root, "test/run --quick")
-        print(said.splitlines()[-1], flush=True)
-        assert re.search(r"\n[1-9]\d* passed, 0 failed, \d+ skipped\n$", said), said[-3000:]
+        for script in "test/run", AS_USER:
+            said = run(*INSIDE, root, script)
+            print(said.splitlines()[-1], flush=True)
+            assert re.search(r"\n[1-9]\d* passed, 0 failed, \d+ skipped\n$", said), said[-3000:]
     finally:
         shutil.rmtree(root)
 
 
+@case
 def debian_12():
     """on a bare Debian 12"""
     first_commands("bookworm", "12")
 
 
+@case
 def debian_13():
     """on a bare Debian 13"""
     first_commands("trixie", "13")
-
-
-if __name__ == "__main__":
-    if os.geteuid() != 0:
-        print("nothing was looked at: only root can make roots")
-        sys.exit(77)
-    cells.run(debian_12, debian_13)

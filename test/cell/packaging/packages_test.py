@@ -7,9 +7,9 @@ test makes; ssh and scp lead there. No systemd runs in them: systemctl is
 a script that starts the daemon as the unit says, and this test listens where systemd would.
 
 Environment: CHUBBY_PACKAGES, a directory with packages that deploy/package made; CHUBBY_ROOT, a
-root that debootstrap made. Without them they are made here. Exit status: 0, 1, or 77 if this must
-be root, and is not, or there can be no such network.
+root that debootstrap made. Without them they are made here.
 """
+import contextlib
 import glob
 import json
 import os
@@ -24,9 +24,10 @@ import threading
 import time
 
 from lib import cell as cells
-from lib import names_world
+from lib.cases import case
+from lib.cell import TOP
+from lib import cases, names_world
 
-TOP = os.path.abspath(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", ".."))
 AT = "CHUBBY_PACKAGES_WORLD"  # the directory of all this, inside
 MACHINES = ("10.0.0.1", "10.0.0.2", "10.0.0.3")
 DESK = "desk"
@@ -139,9 +140,7 @@ class World:
         self.told = {machine: [] for machine in MACHINES}
         self.env = {"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
                     "HOME": "/root", "LANG": "C.UTF-8", "DEBIAN_FRONTEND": "noninteractive"}
-        names_world.run("mount", "--make-rprivate", "/")
         names_world.run("mount", "-t", "tmpfs", "tmpfs", "/run")
-        names_world.run("ip", "link", "set", "lo", "up")
         names_world.run("ip", "link", "add", "cell", "type", "bridge")
         names_world.run("ip", "address", "add", "10.0.0.4/24", "dev", "cell")
         names_world.run("ip", "link", "set", "cell", "up")
@@ -249,6 +248,7 @@ def keeps_settings():
         return re.search(r"(?m)^apt-get install -y (-o \S+) \./chubby_VERSION", f.read()).group(1)
 
 
+@case
 def page():
     """the page leads from packages to a cell that serves; nothing starts before there are data"""
     install, make, bring, lock = steps()
@@ -289,6 +289,7 @@ def takes_part(number):
     return replicas()[number]["state"] in ("master", "follower")
 
 
+@case
 def killed():
     """a replica that was killed: the alert's entry leads to one that takes part"""
     os.kill(WORLD.pid(MACHINES[1]), signal.SIGKILL)
@@ -298,6 +299,7 @@ def killed():
     cells.wait_for("the replica to take part again", lambda: takes_part(2), 30, 0.5)
 
 
+@case
 def disk_full():
     """a full disk: the replica says so, and goes on by itself when there is room"""
     WORLD.on(MACHINES[0], "dd if=/dev/zero of=/var/lib/chubby/video bs=1M 2>&1 || true")
@@ -317,6 +319,7 @@ def disk_full():
                    lambda: takes_part(1) and not replicas()[1].get("trouble"), 60, 0.5)
 
 
+@case
 def certificate_ended():
     """a certificate that has ended: the others refuse the replica until it is renewed"""
     at = f"{WORLD.at}/{DESK}/root"
@@ -368,6 +371,7 @@ class Busy:
         assert found["failed"] == 0 and pause_ms < PAUSE_MOST_MS
 
 
+@case
 def upgrade():
     """an upgrade restarts one replica after the other; a lock stays held, nothing is lost, and
     busy clients hardly notice"""
@@ -398,6 +402,7 @@ def upgrade():
         holder.wait(30)
 
 
+@case
 def python():
     """with the packages that the page names, Debian's Python takes a lock; a removal leaves
     nothing that could be imported"""
@@ -409,6 +414,7 @@ def python():
              "test ! -e /usr/lib/python3/dist-packages/chubby")
 
 
+@case
 def contents():
     """each package has its own things, and what a shell or a compiler looks for is found"""
     WORLD.on(DESK, "apt-get install -y ./packages/*.deb")
@@ -430,6 +436,7 @@ def contents():
         assert not set(paths) - set(have), (package, set(paths) - set(have))
 
 
+@case
 def again():
     """after a removal, which takes the empty directory along, it is made anew for the daemon"""
     WORLD.on(DESK, "apt-get remove -y chubbyd")
@@ -439,6 +446,7 @@ def again():
     assert said == "chubby 700\n", said
 
 
+@case
 def removal():
     """what is removed has stopped, and its data stay"""
     machine = MACHINES[2]
@@ -450,14 +458,12 @@ def removal():
 
 
 def outside():
-    if os.geteuid() != 0:
-        print("nothing was looked at: only root can make roots")
-        return 77
+    cases.needs_root("make roots")
+    cases.needs("debootstrap")
     at = tempfile.mkdtemp(prefix="chubby-packages-")
     try:
         prepare(at)
-        return subprocess.run([sys.executable, *sys.argv], env=dict(os.environ, **{AT: at}),
-                              check=False).returncode
+        return cases.run_again(**{AT: at})
     finally:
         # The machines have this one's /dev, in a world that ends with them.
         with open("/proc/self/mountinfo", encoding="utf-8") as f:
@@ -465,13 +471,15 @@ def outside():
         shutil.rmtree(at)
 
 
-if __name__ == "__main__":
+@cases.story
+@contextlib.contextmanager
+def machines():
+    global WORLD
     if AT not in os.environ:
         sys.exit(outside())
-    names_world.enter_or_skip()
-    WORLD = World(os.environ[AT])
-    try:
-        cells.run(*cells.story(page, killed, disk_full, certificate_ended, upgrade, python,
-                               contents, again, removal), only=())
-    finally:
-        WORLD.end()
+    with names_world.world():
+        WORLD = World(os.environ[AT])
+        try:
+            yield
+        finally:
+            WORLD.end()

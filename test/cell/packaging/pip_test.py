@@ -4,6 +4,7 @@ sdist, and for editing. Each installation takes a lock in a real cell.
 pip gets no index, no cache and no settings of this machine, so it can download nothing. The git
 repository is made here from the working tree, so changes are tested before they are committed.
 """
+import contextlib
 import os
 import re
 import shutil
@@ -14,15 +15,27 @@ import tempfile
 import zipfile
 from pathlib import Path
 
+from lib import cases
 from lib import cell as cells
+from lib.cases import case
 
-TOP = Path(__file__).resolve().parents[3]
+TOP = Path(cells.TOP)
 VERSION = re.search(r'PROJECT_VERSION "(.*)"', (TOP / "libchubby/base/version.h").read_text())[1]
 STEM = f"chubby_lock-{VERSION}"
 PROGRAM = """import chubby, importlib.metadata
 with chubby.Client() as client, client.lock("/ls/local/job") as lock:
     print(chubby.__file__, importlib.metadata.version("chubby-lock"), lock.token > 0, sep="\\n")
 """
+
+
+@cases.share
+@contextlib.contextmanager
+def virtual_environment():
+    global ROOM
+    with tempfile.TemporaryDirectory() as room:
+        ROOM = Path(room).resolve()
+        run(sys.executable, "-m", "venv", "venv")
+        yield
 
 
 def run(*words, status=0, cell=None):
@@ -66,6 +79,7 @@ def install_and_lock(*what):
     return Path(file).parent
 
 
+@case
 def from_git():
     """pip installs the package from a git URL"""
     top = checkout("repository")
@@ -76,6 +90,7 @@ def from_git():
     assert ROOM / "venv" in found.parents, found
 
 
+@case
 def from_sdist():
     """pip installs the package from the sdist, which needs nothing of the repository"""
     top = checkout("gone")
@@ -84,12 +99,14 @@ def from_sdist():
     assert ROOM / "venv" in install_and_lock(sdist).parents
 
 
+@case
 def editable():
     """an installation for editing imports the files of the checkout"""
     package = checkout("edited") / "libchubby/python"
     assert install_and_lock("-e", package) == package / "chubby"
 
 
+@case
 def reproducible():
     """the sdist builds the same bytes as the checkout, whatever times and modes its files have"""
     package = checkout("first") / "libchubby/python"
@@ -106,16 +123,10 @@ def reproducible():
         assert first.read_bytes() == second.read_bytes(), first.name
 
 
+@case
 def torn_out():
     """without the rest of the repository, the backend says what it lacks"""
     top = checkout("torn")
     (top / "meson.build").unlink()
     said = run(sys.executable, top / "libchubby/python/build_package.py", "torn-out", status=1)
     assert "cannot read the version" in said, said
-
-
-if __name__ == "__main__":
-    with tempfile.TemporaryDirectory() as room:
-        ROOM = Path(room).resolve()
-        run(sys.executable, "-m", "venv", "venv")
-        cells.run(from_git, from_sdist, editable, reproducible, torn_out)

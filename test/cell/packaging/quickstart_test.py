@@ -1,14 +1,26 @@
 """deploy/quickstart: its cells are each one's own. What it builds is there already."""
+import contextlib
 import os
 import re
 import shutil
+import socket
 import subprocess
 import tempfile
 
+from lib import cases, ports
 from lib import cell as cells
+from lib.cases import case
+from lib.cell import TOP
 
-ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..")
-QUICKSTART = os.path.join(ROOT, "deploy", "quickstart")
+QUICKSTART = os.path.join(TOP, "deploy", "quickstart")
+
+
+@cases.share
+@contextlib.contextmanager
+def usual_build():
+    if cells.BUILD != os.path.join(TOP, "build"):
+        raise cases.Skipped("the quickstart uses the directory build, and this is another one")
+    yield
 
 
 def start(data, *options):
@@ -24,6 +36,7 @@ def within(data, script):
     return r.stdout.strip()
 
 
+@case
 def at_once():
     """four started at one moment are four cells with ports of their own; each env leads home"""
     top = tempfile.mkdtemp(prefix="chubby-quickstart-")
@@ -47,11 +60,12 @@ def at_once():
     assert left == [], "what leads to a cell that is over will lead to another one's"
 
 
+@case
 def taken():
     """with ports of somebody else it says so, and its advice works: another --port"""
     top = tempfile.mkdtemp(prefix="chubby-quickstart-")
-    base, other = cells.free_base(5), cells.free_base(5)
-    with cells.socket.create_server(("127.0.0.1", base + 3)):
+    base, other = ports.free_base(5), ports.free_base(5)
+    with socket.create_server(("127.0.0.1", base + 3)):
         p = start(top, f"--port={base}")
         said, _ = p.communicate(timeout=120)
     try:
@@ -66,6 +80,7 @@ def taken():
         shutil.rmtree(top)
 
 
+@case
 def with_tls():
     """--tls, in a directory with a blank: the lines that it prints are all that others need"""
     top = tempfile.mkdtemp(prefix="chubby quickstart-")
@@ -80,7 +95,3 @@ def with_tls():
         subprocess.run([QUICKSTART, "--stop", "--data", top], check=True,
                        stdout=subprocess.DEVNULL)
         shutil.rmtree(top)
-
-
-if __name__ == "__main__":
-    cells.run(at_once, taken, with_tls)

@@ -11,20 +11,23 @@ import subprocess
 import tempfile
 import textwrap
 
+from lib import cases, ports
 from lib import cell as cells
-from lib.replica import STEADY
+from lib.cases import case
 
-DEPLOY = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..", "deploy")
+DEPLOY = os.path.join(cells.TOP, "deploy")
 UNIT = os.path.join(DEPLOY, "chubbyd.service")
 CONF = os.path.join(DEPLOY, "chubbyd.conf")
 MANIFEST = os.path.join(DEPLOY, "kubernetes", "cell.yaml")
 
 
 def analyze(*arguments):
+    cases.needs("systemd-analyze")
     return subprocess.run(["systemd-analyze", "--no-pager", *arguments], text=True, timeout=60,
                           capture_output=True, check=True).stdout
 
 
+@case
 def rating():
     """systemd rates the sandbox OK or better"""
     said = analyze("security", "--offline=true", UNIT)
@@ -74,17 +77,16 @@ def traced(directory, port):
         return set(re.findall(r"(?m)^\d+ +(\w+)\(", f.read()))
 
 
+@case
 def room():
     """a replica with TLS makes no system call that the sandbox refuses"""
-    if shutil.which("strace") is None:
-        print("     not looked at: there is no strace")
-        return
-    base = cells.free_base(1)
+    cases.needs("strace")
+    base = ports.free_base(1)
     directory = tempfile.mkdtemp(prefix="chubby-service-")
     try:
         called = traced(directory, base + 1)
     finally:
-        cells.release_base(base)
+        ports.release_base(base)
         shutil.rmtree(directory)
     assert len(called) > 30, called
     # SQLite gives its files to the database's owner, if it runs as root.
@@ -115,15 +117,17 @@ def one_replica(directory, base):
     return f"{directory}/1"
 
 
+@case
 def tells():
     """systemd is told when the replica takes part, what it does, and that it turns and stops"""
-    base = cells.free_base(1)
+    base = ports.free_base(1)
     with tempfile.TemporaryDirectory(prefix="chubby-service-") as directory:
         for name in f"{directory}/notify", f"@chubby-service-{os.getpid()}":
             data = one_replica(f"{directory}/{len(name)}", base)
             listener = Listener(name)
             with subprocess.Popen(
-                    [cells.CHUBBYD, "run", "--data", data, *STEADY], stderr=subprocess.DEVNULL,
+                    [cells.CHUBBYD, "run", "--data", data, "--lease-ms", str(cells.LEASE_MS)],
+                    stderr=subprocess.DEVNULL,
                     env=dict(os.environ, NOTIFY_SOCKET=name, WATCHDOG_USEC="400000")) as p:
                 told = listener.until("READY=1")
                 assert "WATCHDOG=1" in told and "WATCHDOG_USEC=400000" in told, told
@@ -151,12 +155,13 @@ def tells():
                 p.terminate()
                 assert "READY=1" not in listener.until("STOPPING=1")
                 assert p.wait(30) == 0
-    cells.release_base(base)
+    ports.release_base(base)
 
 
+@case
 def cannot_take_part():
     """a replica that asks the others for a new start counts as started, and need not ping"""
-    base = cells.free_base(1)
+    base = ports.free_base(1)
     with tempfile.TemporaryDirectory(prefix="chubby-service-") as directory:
         listener = Listener(f"{directory}/notify")
         with subprocess.Popen(
@@ -167,28 +172,30 @@ def cannot_take_part():
                          WATCHDOG_USEC="400000")) as p:
             told = listener.until("STATUS=")
             p.terminate()
-    cells.release_base(base)
+    ports.release_base(base)
     assert told[0] == "READY=1" and f"WATCHDOG_USEC={2 ** 64 - 1}" in told, told
     assert "empty disk" in told[-1], told
 
 
+@case
 def not_yet():
     """a replica whose port is taken for a while is started until it is free, however often"""
     with open(UNIT, encoding="utf-8") as f:
         unit, service = f.read().split("\n[Service]\n")
     assert "\nStartLimitIntervalSec=0\n" in unit and "\nRestart=always\n" in service
     final = re.search(r"(?m)^RestartPreventExitStatus=(.*)$", service).group(1).split()
-    base = cells.free_base(1)
+    base = ports.free_base(1)
     with tempfile.TemporaryDirectory(prefix="chubby-service-") as directory:
         data = one_replica(f"{directory}/cell", base)
         with socket.create_server(("127.0.0.1", base + 1)):
             r = subprocess.run([cells.CHUBBYD, "run", "--data", data], capture_output=True,
                                text=True, timeout=30, check=False,
                                env=dict(os.environ, NOTIFY_SOCKET=f"{directory}/notify"))
-    cells.release_base(base)
+    ports.release_base(base)
     assert "in use" in r.stderr and r.returncode > 0 and str(r.returncode) not in final, r
 
 
+@case
 def new_cell():
     """the step that brings a pod its part of a new cell does so after it was cut short, and once"""
     with open(MANIFEST, encoding="utf-8") as f:
@@ -212,6 +219,7 @@ def new_cell():
             assert os.listdir(f"{directory}/volume/data") == ["whole"]
 
 
+@case
 def explained():
     """deploy/chubbyd.conf has each setting, and the daemon takes every line of it"""
     said = subprocess.run([cells.CHUBBYD, "run", "--help"], capture_output=True, text=True,
@@ -228,11 +236,3 @@ def explained():
                             f"{directory}/none"], capture_output=True, text=True, timeout=30,
                            check=False)
         assert r.returncode == 1 and "holds no replica" in r.stderr, r
-
-
-if __name__ == "__main__":
-    SANDBOX = (rating, room)
-    if shutil.which("systemd-analyze") is None:
-        print("systemd-analyze is not installed: nobody looked at the sandbox")
-        SANDBOX = ()
-    cells.run(*SANDBOX, tells, cannot_take_part, not_yet, new_cell, explained)

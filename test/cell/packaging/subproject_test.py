@@ -8,10 +8,11 @@ import shutil
 import subprocess
 import tempfile
 
-from lib import beside
+from lib import cases
 from lib import cell as cells
+from lib.cases import case
+from lib.cell import TOP
 
-TOP = os.path.abspath(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", ".."))
 DAEMON_ALONE = ["libgrpc-dev", "libsqlite3-dev", "libjansson-dev", "libmicrohttpd-dev",
                 "libbsd-dev", "libcmocka-dev", "protobuf-compiler-grpc"]
 # Debian's files of these packages are gone for the command, and for nobody else.
@@ -80,11 +81,11 @@ def repository(at: str) -> str:
     return run(*git, "rev-parse", "HEAD").strip()
 
 
-def files_to_hide() -> str | None:
-    """Of the packages that only the daemon needs; None if nothing can be hidden."""
+def files_to_hide() -> str:
+    """Of the packages that only the daemon needs."""
+    cases.needs("dpkg-query")
     with tempfile.TemporaryDirectory() as layer:
-        if not shutil.which("dpkg-query") or not beside.can([*WITHOUT, layer, "/nothing"]):
-            return None
+        cases.needs_permission(*WITHOUT, layer, "/nothing")
     installed = [package for package in DAEMON_ALONE if subprocess.run(
         ["dpkg-query", "-L", package], capture_output=True, check=False).returncode == 0]
     assert "libgrpc-dev" in installed
@@ -92,6 +93,7 @@ def files_to_hide() -> str | None:
     return " ".join(file for file in files if file.startswith("/usr/") and not os.path.isdir(file))
 
 
+@case
 def subproject() -> None:
     """a project of a few lines takes the library from a git URL, and needs no gRPC for it"""
     with tempfile.TemporaryDirectory() as room, cells.Cell(replicas=1) as c:
@@ -115,6 +117,7 @@ def subproject() -> None:
         assert run("build/job", at=f"{room}/job", CHUBBY_SERVERS=c.servers) == "alone\n"
 
 
+@case
 def another_directory() -> None:
     """the commands for another directory install there, although the project was built before"""
     with tempfile.TemporaryDirectory() as room:
@@ -128,7 +131,3 @@ def another_directory() -> None:
         config, = glob.glob(f"{room}/there/**/pkgconfig", recursive=True)
         flags = run("pkg-config", "--cflags", "libchubby", PKG_CONFIG_PATH=config)
         assert f"{room}/there/include" in flags, flags
-
-
-if __name__ == "__main__":
-    cells.run(subproject, another_directory)

@@ -1,18 +1,16 @@
 """deploy/chubbyd.service under a real systemd, in a container of its own: this machine's files
 behind an overlay, and no network. What happens there leaves nothing behind.
-
-Exit status 77 if this must be root, and is not, or if there is no systemd-nspawn.
 """
 import os
 import shutil
 import subprocess
-import sys
 import tempfile
 
+from lib import cases
 from lib import cell as cells
+from lib.cases import case
+from lib.cell import TOP
 
-TOP = os.path.abspath(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", ".."))
-SKIPPED = 77
 
 # Runs once when the container is up, and ends it.
 UNIT = """[Unit]
@@ -133,8 +131,11 @@ def boot(at):
         stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=150, check=False)
 
 
+@case
 def service():
     """the service starts where its disks are away, elsewhere, links or root's; a slip is told"""
+    cases.needs_root("start a container")
+    cases.needs("systemd-nspawn")
     with tempfile.TemporaryDirectory(prefix="chubby-systemd-") as at:
         booted = boot(at)
 
@@ -149,10 +150,3 @@ def service():
                  (told[name] == "0") == (name in NOT_ZERO)]
         assert not wrong, f"{wrong} of {told}\n{booted.stdout[-500:]}{booted.stderr[-500:]}" \
             f"{read('err')[-2000:]}\n{read('log')[-4000:]}"
-
-
-if __name__ == "__main__":
-    if os.getuid() != 0 or shutil.which("systemd-nspawn") is None:
-        print("skipped: this needs root, and systemd-nspawn (Debian's package systemd-container)")
-        sys.exit(SKIPPED)
-    cells.run(service)

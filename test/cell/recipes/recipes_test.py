@@ -1,16 +1,14 @@
 """The recipes, from the command line and from C, and `chubby watch` and `chubby revoke`.
 
-usage: recipes_test.py [--seconds N] [--seed N] [--under COMMAND] [TEST...]
+usage: test/cell/run recipes [--seconds N] [--seed N] [--under COMMAND] [CASE...]
 
 --seconds and --seed are those of the storm; from 60 seconds on it is the long form. --under runs
 the C program under a tool like valgrind.
 """
-import argparse
 import contextlib
 import json
 import os
 import pty
-import random
 import re
 import select
 import shlex
@@ -18,10 +16,14 @@ import signal
 import subprocess
 import time
 
-from lib import cell as cells
 import job_storm
+from lib import cases
+from lib import cell as cells
+from lib.cases import case
 
 PROGRAM = os.path.join(cells.BUILD, "test", "cell", "recipes")
+SECONDS = cases.option("seconds", 5)
+UNDER = cases.option("under", "")
 PATIENCE_S = 50  # less than the minute after which a wait looks again without an event
 
 
@@ -52,59 +54,40 @@ class Process:
         return out.decode() + err.decode()
 
 
-class Cell(cells.Cell):
-    """A cell that ends the processes which a test has left."""
+def one_replica():
+    return cells.Cell(1)
 
-    def __init__(self, replicas=1):
-        super().__init__(replicas)
-        self.started = []
 
-    def __exit__(self, *trouble):
-        for p in self.started:
-            if p.p.poll() is None:
-                p.signal(signal.SIGKILL)
-                p.p.wait()
-        super().__exit__(*trouble)
+def three_replicas():
+    """Failovers must be quick beside the short leases of the sessions here."""
+    return cells.Cell(3, lease_ms=cells.SHORT_LEASE_MS)
 
-    def begin(self, *arguments, program=(cells.CHUBBY,), **more):
-        self.started.append(Process(self.env, [*program, *arguments], **more))
-        return self.started[-1]
 
-    def case(self, name):
-        return self.begin(name, program=[*shlex.split(OPTIONS.under), PROGRAM])
+def begin(c, *arguments, program=(cells.CHUBBY,), **more):
+    return Process(c.env, [*program, *arguments], **more)
 
-    def refuses(self, status, words, *arguments):
-        r = self.chubby(*arguments, check=False)
-        assert r.returncode == status and words in r.stderr, r
 
-    def json(self, *arguments):
-        return json.loads(self.chubby("--json", *arguments, check=False).stdout)
+def from_c(c, name):
+    return begin(c, name, program=[*shlex.split(UNDER), PROGRAM])
 
-    def briefly(self, command, *arguments):
-        """Runs a command with a short --timeout. That also limits the wait for the cell, so the
-        time is raised for as long as a busy machine gives no answer within it."""
-        for ms in 50, 500, 5000, 20000:
-            r = self.chubby(command, "--timeout", f"{ms}ms", *arguments, check=False)
-            if r.returncode != 69:
-                break
-        return r
 
-    def await_lock(self, path, holders, waiters):
-        cells.wait_for(f"{holders} to hold {path}, and {waiters} to wait", lambda: sum(
-            (len(x["holders"]), x["waiter_count"]) == (holders, waiters)
-            for x in self.locks(path)), PATIENCE_S)
+def json_of(c, *arguments):
+    return json.loads(c.chubby("--json", *arguments, check=False).stdout)
 
-    def await_arrivals(self, path, count):
-        cells.wait_for(f"{count} at {path}", lambda: self.chubby(
-            "ls", path, check=False).stdout.count("waiter-") == count, PATIENCE_S, 0.05)
 
-    def fail_over(self):
-        self.kill(self.wait_master())
-        self.wait_master()
+def await_lock(c, path, holders, waiters):
+    cells.wait_for(f"{holders} to hold {path}, and {waiters} to wait", lambda: sum(
+        (len(x["holders"]), x["waiter_count"]) == (holders, waiters)
+        for x in c.locks(path)), PATIENCE_S)
+
+
+def await_arrivals(c, path, count):
+    cells.wait_for(f"{count} at {path}", lambda: c.chubby(
+        "ls", path, check=False).stdout.count("waiter-") == count, PATIENCE_S)
 
 
 def is_long():
-    return OPTIONS.seconds >= 60
+    return SECONDS >= 60
 
 
 def stays(what):
@@ -112,45 +95,47 @@ def stays(what):
     return ["--", "sh", "-c", f'echo "{what}"; read -r status; exit "$status"']
 
 
+@case
 def election():
     """an election: followers see each leader, over a failover, and never a dead or deposed one"""
     path = "/ls/local/e"
-    with Cell(3) as c:
+    with three_replicas() as c:
         c.refuses(1, "nobody leads", "leader", path)
-        follower = c.begin("leader", "--follow", path)
+        follower = begin(c, "leader", "--follow", path)
         assert follower.line() == ""
-        a = c.begin("elect", "--lock-delay", "0", "--address", "a\x1b[2J", path, *stays("a"))
+        a = begin(c, "elect", "--lock-delay", "0", "--address", "a\x1b[2J", path, *stays("a"))
         assert a.line() == "a" and follower.line() == "a?[2J"
-        assert c.json("leader", path)["address"] == "a\x1b[2J"
+        assert json_of(c, "leader", path)["address"] == "a\x1b[2J"
         c.refuses(75, "another candidate leads", "elect", "--try", path, "true")
         r = c.briefly("elect", "-E", "7", path, "true")
-        assert r.returncode == 7 and "time is over" in r.stderr, r
-        b = c.begin("elect", "--address", "b", path, *stays("$CHUBBY_FENCING_TOKEN"))
-        c.await_lock(path, 1, 1)
+        assert r.returncode == 7 and "timed out" in r.stderr, r
+        b = begin(c, "elect", "--address", "b", path, *stays("$CHUBBY_FENCING_TOKEN"))
+        await_lock(c, path, 1, 1)
         c.fail_over()
         c.chubby("revoke", "--yes", "--reason", "it is slow", path)
         assert "revoked it: it is slow" in a.p.stderr.readline().decode()
         a.p.wait(PATIENCE_S)
         a.end(76)
         assert set(follower.until("b")) <= {""}
-        assert c.json("leader", path) == {"path": path, "address": "b", "token": int(b.line())}
+        assert json_of(c, "leader", path) == {"path": path, "address": "b", "token": int(b.line())}
         b.tell("5")
         b.end(5)
         assert follower.line() == ""
         # The address is gone with the session, while the lock-delay still keeps others out.
-        dying = c.begin("elect", "--lease", "3", "--lock-delay", "60", "--address", "c", path)
+        dying = begin(c, "elect", "--lease", "3", "--lock-delay", "60", "--address", "c", path)
         assert follower.line() == "c"
         dying.signal(signal.SIGKILL)
         assert follower.line() == ""
-        assert c.json("leader", path) == {"path": path, "address": None, "token": None}
+        assert json_of(c, "leader", path) == {"path": path, "address": None, "token": None}
 
 
+@case
 def semaphore():
     """a semaphore: N are inside, others follow in order, and nobody brings another N"""
     path = "/ls/local/s"
-    with Cell(3) as c:
+    with three_replicas() as c:
         def user(*more):
-            return c.begin("lock", "--slots", "2", *more, path,
+            return begin(c, "lock", "--slots", "2", *more, path,
                            *stays("$CHUBBY_SLOT $CHUBBY_LOCK_PATH $CHUBBY_FENCING_TOKEN"))
         first = user()
         slot, lock, token = first.line().split()
@@ -162,23 +147,23 @@ def semaphore():
         c.refuses(1, "slots", "rm", "-r", path)
         c.refuses(64, "is 2, not 3", "lock", "--slots", "3", path, "true")
         third = user()
-        c.await_lock(path + "/slot-2", 1, 1)
+        await_lock(c, path + "/slot-2", 1, 1)
         c.fail_over()
         # This one dies while it waits, and must not leave its lock-delay on the slot.
         dying = user("--lease", "3", "--lock-delay", "60")
-        c.await_lock(path, 1, 1)
+        await_lock(c, path, 1, 1)
         first.tell("0")
         first.end()
         slot, _, later = third.line().split()
         assert slot == "1" and int(later) > int(token)
-        c.await_lock(path + "/slot-2", 1, 1)
+        await_lock(c, path + "/slot-2", 1, 1)
         dying.signal(signal.SIGKILL)
         second.tell("0")
         second.end()
         last = user()
         assert last.line().startswith("2 ")
         waiting = user()
-        c.await_lock(path + "/slot-2", 1, 1)
+        await_lock(c, path + "/slot-2", 1, 1)
         waiting.p.terminate()
         waiting.end(-signal.SIGTERM)
         for p in third, last:
@@ -186,50 +171,52 @@ def semaphore():
             p.end()
 
 
+@case
 def queue():
     """a queue: a job stays until a command succeeds, and comes back from a worker that dies"""
     path = "/ls/local/q"
-    with Cell(3) as c:
+    with three_replicas() as c:
         def worker(*more):
-            return c.begin("queue", "take", *more, path, "--", "sh", "-c",
+            return begin(c, "queue", "take", *more, path, "--", "sh", "-c",
                            'echo "$(cat) $CHUBBY_FENCING_TOKEN"; exec sleep 600')
         c.refuses(2, "not found", "queue", "list", path)
         c.refuses(75, "no job is free", "queue", "take", "--try", path)
-        idle = c.begin("queue", "take", path, "--", "sh", "-c", 'cat; echo " $CHUBBY_JOB"')
-        c.await_lock(path, 1, 0)
+        idle = begin(c, "queue", "take", path, "--", "sh", "-c", 'cat; echo " $CHUBBY_JOB"')
+        await_lock(c, path, 1, 0)
         c.fail_over()
-        number = c.json("queue", "put", path, "-5")["job"]
+        number = json_of(c, "queue", "put", path, "-5")["job"]
         assert idle.end() == f"-5 {number}\n"
         c.chubby("queue", "put", path, "-", stdin="a\0b")
         c.chubby("queue", "put", path, "second")
         c.refuses(3, "", "queue", "take", path, "--", "sh", "-c", "exit 3")
         c.refuses(127, "no-such-program", "queue", "take", path, "--", "no-such-program")
-        assert c.json("queue", "take", path)["contents"] == "a\0b"
+        assert json_of(c, "queue", "take", path)["contents"] == "a\0b"
         dying = worker("--lease", "3", "--lock-delay", "500ms")
         job, token = dying.line().split()
-        [listed] = c.json("queue", "list", path)["jobs"]
+        [listed] = json_of(c, "queue", "list", path)["jobs"]
         assert job == "second" and listed["taken"] and listed["size_bytes"] == 6, listed
         assert re.fullmatch(rf"taken +\S+ +6 {listed['path']}\n",
                             c.chubby("queue", "list", path).stdout)
         heir = worker("--lock-delay", "0")
-        c.await_lock(path, 1, 0)
+        await_lock(c, path, 1, 0)
         dying.signal(signal.SIGKILL)
         job, later = heir.line().split()
         assert job == "second" and int(later) > int(token)
-        last = c.begin("queue", "take", path)
-        c.await_lock(path, 1, 0)
+        last = begin(c, "queue", "take", path)
+        await_lock(c, path, 1, 0)
         c.chubby("revoke", "--yes", listed["path"])
         heir.end(76)
         assert last.end() == "second"
-        assert c.json("queue", "list", path)["jobs"] == []
+        assert json_of(c, "queue", "list", path)["jobs"] == []
 
 
+@case
 def stopped_worker():
     """a job goes back if its worker was told to stop, even if the command then ends with 0"""
     path = "/ls/local/q"
-    with Cell() as c:
+    with one_replica() as c:
         def worker():
-            p = c.begin("queue", "take", path, "--", "sh", "-c",
+            p = begin(c, "queue", "take", path, "--", "sh", "-c",
                         'trap "echo told" TERM; trap "exit 0" USR1; echo in; '
                         'for i in $(seq 1000); do sleep 0.05; done; exit 1')
             assert p.line() == "in"
@@ -240,17 +227,18 @@ def stopped_worker():
         assert p.line() == "told"
         p.p.send_signal(signal.SIGUSR1)
         assert "goes back" in p.end(-signal.SIGTERM)
-        assert [job["taken"] for job in c.json("queue", "list", path)["jobs"]] == [False]
+        assert [job["taken"] for job in json_of(c, "queue", "list", path)["jobs"]] == [False]
         # SIGUSR1 alone does not ask a program to end.
         p = worker()
         p.p.send_signal(signal.SIGUSR1)
         p.end()
-        assert c.json("queue", "list", path)["jobs"] == []
+        assert json_of(c, "queue", "list", path)["jobs"] == []
 
 
+@case
 def nesting():
     """a recipe below a command that holds what it needs says so, and does not wait in silence"""
-    with Cell() as c:
+    with one_replica() as c:
         one = ["lock", "--slots", "1", "/ls/local/one", "--"]
         two = ["lock", "--slots", "2", "/ls/local/two", "--"]
         elect = ["elect", "/ls/local/e", "--"]
@@ -261,22 +249,23 @@ def nesting():
                              (["lock", "/ls/local/q", "--"], take)]:
             c.refuses(64, "neither would ever go on", *outer, cells.CHUBBY, *inner, "true")
         assert c.chubby(*two, cells.CHUBBY, *two, "true").stderr == ""
-        p = c.begin(*one, cells.CHUBBY, "lock", "--timeout", "10m", *one[1:], "true")
-        assert b"only when that one has ended" in p.p.stderr.readline()
+        p = begin(c, *one, cells.CHUBBY, "lock", "--timeout", "10m", *one[1:], "true")
+        assert b"only when that one has exited" in p.p.stderr.readline()
         p.p.terminate()
         p.end(-signal.SIGTERM)
 
 
+@case
 def revoked_number():
     """a semaphore gets no other N while a user is inside, even if its file `slots` is removed"""
     path = "/ls/local/s"
-    with Cell() as c:
+    with one_replica() as c:
         def user():
-            return c.begin("lock", "--slots", "1", "--lock-delay", "0", path, *stays("in"))
+            return begin(c, "lock", "--slots", "1", "--lock-delay", "0", path, *stays("in"))
         inside = user()
         inside.line()
         waiting = user()
-        c.await_lock(path + "/slot-1", 1, 1)
+        await_lock(c, path + "/slot-1", 1, 1)
         c.chubby("revoke", "--yes", path + "/slots")
         c.refuses(1, "slot-1 stays", "rm", "-r", path)
         c.refuses(1, "slot-1 is in use", "lock", "--slots", "2", "--try", path, "true")
@@ -286,43 +275,45 @@ def revoked_number():
         c.chubby("lock", "--slots", "2", path, "true")
 
 
+@case
 def barrier():
     """a barrier: the dead and those who left do not count, the stopped miss nothing"""
     path = "/ls/local/b"
-    with Cell(3) as c:
-        stopped = c.begin("barrier", "--lease", "60", path, "3")
-        dying = c.begin("barrier", "--lease", "3", path, "3")
-        c.await_arrivals(path, 2)
+    with three_replicas() as c:
+        stopped = begin(c, "barrier", "--lease", "60", path, "3")
+        dying = begin(c, "barrier", "--lease", "3", path, "3")
+        await_arrivals(c, path, 2)
         c.refuses(64, "for 3 participants, not 4", "barrier", path, "4")
         dying.signal(signal.SIGKILL)
-        c.await_arrivals(path, 1)
+        await_arrivals(c, path, 1)
         assert json.loads(c.briefly("barrier", "--json", path, "3").stdout)["opened"] is False
-        interrupted = c.begin("barrier", path, "3")
-        c.await_arrivals(path, 2)
+        interrupted = begin(c, "barrier", path, "3")
+        await_arrivals(c, path, 2)
         interrupted.p.terminate()
         interrupted.end(-signal.SIGTERM)
         c.refuses(75, "fewer than 3", "barrier", "--timeout", "0", path, "3")
-        second = c.begin("barrier", path, "3")
-        c.await_arrivals(path, 2)
+        second = begin(c, "barrier", path, "3")
+        await_arrivals(c, path, 2)
         c.fail_over()
         assert second.p.poll() is None and stopped.p.poll() is None
         stopped.signal(signal.SIGSTOP)
-        assert c.json("barrier", path, "3") == {"path": path, "count": 3, "opened": True}
+        assert json_of(c, "barrier", path, "3") == {"path": path, "count": 3, "opened": True}
         second.end()
         for count in 3, 2:
-            for p in [c.begin("barrier", path, str(count)) for _ in range(2 * count)]:
+            for p in [begin(c, "barrier", path, str(count)) for _ in range(2 * count)]:
                 p.end()
         stopped.signal(signal.SIGCONT)
         stopped.end()
 
 
+@case
 def reloading():
     """configuration: C and a command get the newest contents, over deletion and a failover"""
     path = "/ls/local/data"
-    with Cell(3) as c:
+    with three_replicas() as c:
         c.chubby("put", path, "one")
-        program = c.case("data")
-        command = c.begin("watch", "--now", path, "--", "sh", "-c",
+        program = from_c(c, "data")
+        command = begin(c, "watch", "--now", path, "--", "sh", "-c",
                           'echo "$CHUBBY_EVENT $(cat)"; exit 1')
         assert (program.line(), command.line()) == ("one", "present one")
         c.chubby("rm", path)
@@ -340,14 +331,15 @@ def reloading():
         assert "status 1; the next change runs it again" in command.end(-signal.SIGTERM)
 
 
+@case
 def watching():
     """chubby watch shows or counts each change, ends on the last one, and passes signals on"""
-    with Cell() as c:
+    with one_replica() as c:
         c.chubby("multi", "mkdir", "/ls/local/w", "create", "/ls/local/w/n", "0",
                  "mkdir", "/ls/local/w/d", "create", "/ls/local/w/d/deep", "x")
-        w = c.begin("watch", "--now", "--json", "/ls/local/w")
+        w = begin(c, "watch", "--now", "--json", "/ls/local/w")
         assert [json.loads(w.line())["path"][9:] for _ in range(3)] == ["/w", "/w/d", "/w/n"]
-        writer = c.begin("-ec", 'for i in $(seq 100); do "$0" multi write /ls/local/w/n "$i" '
+        writer = begin(c, "-ec", 'for i in $(seq 100); do "$0" multi write /ls/local/w/n "$i" '
                          'create /ls/local/w/t x delete /ls/local/w/t; done; '
                          '"$0" mkdir /ls/local/w/end', cells.CHUBBY, program=["sh"])
         lines = list(iter(lambda: (x := json.loads(w.line()))["path"][-3:] != "end" and x, False))
@@ -356,7 +348,7 @@ def watching():
             own = [x for x in lines if x["path"] == "/ls/local/w/" + name]
             assert sum(1 + x["missed"] for x in own) == changes, own
             assert own[-1].get("contents") == "100" or own[-1]["event"] == "deleted", own[-1]
-        trapping = c.begin("watch", "--now", "/ls/local/w/n", "--", "sh", "-c",
+        trapping = begin(c, "watch", "--now", "/ls/local/w/n", "--", "sh", "-c",
                            'trap "echo told; exit" TERM; cat; echo; while :; do sleep 0.05; done')
         assert trapping.line() == "100"
         trapping.p.terminate()
@@ -365,20 +357,21 @@ def watching():
                   "no-such-program")
 
 
+@case
 def revoking():
     """chubby revoke asks, and takes the lock only from the holder that it has shown"""
     path = "/ls/local/r"
-    with Cell() as c, contextlib.ExitStack() as terminals:
+    with one_replica() as c, contextlib.ExitStack() as terminals:
         def asked():
             keyboard, terminal = pty.openpty()
             for fd in keyboard, terminal:
                 terminals.callback(os.close, fd)
-            p = c.begin("revoke", path, stdin=terminal)
+            p = begin(c, "revoke", path, stdin=terminal)
             assert b"is held by pid" in p.p.stderr.readline()
             return p, keyboard
-        first = c.begin("lock", path, *stays("in"))
+        first = begin(c, "lock", path, *stays("in"))
         first.line()
-        second = c.begin("lock", path, "--", "sh", "-c", "echo in; exec sleep 600")
+        second = begin(c, "lock", path, "--", "sh", "-c", "echo in; exec sleep 600")
         p, keyboard = asked()
         os.write(keyboard, b"n\n")
         assert "nothing was changed" in p.end(1)
@@ -394,18 +387,19 @@ def revoking():
         c.refuses(1, "", "revoke", "--yes", "--json", path)
 
 
+@cases.long_case
 def patience():
     """waiters still hear after minutes of silence, and after minutes without a cell"""
-    with Cell() as idle, Cell() as away:
+    with one_replica() as idle, one_replica() as away:
         listeners = {}
         for c in idle, away:
-            listeners[c] = (c.begin("leader", "--follow", "/ls/local/e"), c.case("data"),
-                            c.begin("watch", "--now", "/ls/local/data"))
+            listeners[c] = (begin(c, "leader", "--follow", "/ls/local/e"), from_c(c, "data"),
+                            begin(c, "watch", "--now", "/ls/local/data"))
             c.chubby("put", "/ls/local/data", "one")
             assert listeners[c][0].line() == "" and listeners[c][1].until("one") in ([], ["none"])
             assert listeners[c][2].line().endswith(" one")
-        worker = idle.begin("queue", "take", "/ls/local/q")
-        participant = idle.begin("barrier", "/ls/local/b", "2")
+        worker = begin(idle, "queue", "take", "/ls/local/q")
+        participant = begin(idle, "barrier", "/ls/local/b", "2")
         away.pause(1)
         # This is longer than a held call, the life of an idle session, and the grace period.
         until = time.monotonic() + 130
@@ -415,7 +409,7 @@ def patience():
             c.wait_master()
             if c is away:
                 assert program.line() == "trouble"
-            c.begin("elect", "--address", "late", "/ls/local/e")
+            begin(c, "elect", "--address", "late", "/ls/local/e")
             c.chubby("put", "/ls/local/data", "last")
             assert follower.line() == "late" and watch.line().endswith(" last")
             assert program.end() in ("last\n", "one\nlast\n")
@@ -424,9 +418,10 @@ def patience():
         assert (worker.end(), participant.end()) == ("late", "")
 
 
+@case
 def words():
     """wrong words are refused with advice; completion; numbered nodes of chubby multi"""
-    with Cell() as c:
+    with one_replica() as c:
         c.chubby("put", "/ls/local/file", "x")
         for said, *arguments in [
                 ("1 to 256", "lock", "--slots", "0", "/ls/local/x", "true"),
@@ -473,88 +468,80 @@ def words():
                                (".command 5\n", "queue", "take", "/ls/local/x", "--", ""),
                                (".command 4\n", "watch", "/ls/local/x", "--", "")]:
             assert c.chubby(".complete", *line).stdout.startswith(offered), line
-        assert (c.json("put", "/ls/local/new", "x")["contents_generation"]
-                == c.json("stat", "/ls/local/new")["contents_generation"]
-                == c.json("stat", "/ls/local/new")["instance"])  # it was never empty
+        assert (json_of(c, "put", "/ls/local/new", "x")["contents_generation"]
+                == json_of(c, "stat", "/ls/local/new")["contents_generation"]
+                == json_of(c, "stat", "/ls/local/new")["instance"])  # it was never empty
         made = c.chubby("multi", "create-numbered", "/ls/local/n-", "a").stdout.strip()
-        [later] = c.json("multi", "create-numbered", "/ls/local/n-", "b")["numbered"]
+        [later] = json_of(c, "multi", "create-numbered", "/ls/local/n-", "b")["numbered"]
         assert re.fullmatch(r"/ls/local/n-\d{20}", made) and later > made
         assert c.chubby("cat", later).stdout == "b"
 
 
+@case
 def counted_arrival():
     """from C: a participant that the barrier has counted goes on, also if refused or cancelled"""
-    with Cell() as c:
+    with one_replica() as c:
         for name in "counted", "cancelled-arrival":
-            c.case(name).end()
+            from_c(c, name).end()
 
 
+@case
 def threads():
     """from C: slots and barriers under contention, lost locks, bad arguments"""
-    with Cell() as c:
+    with one_replica() as c:
         for name in "slots", "phases", "held-jobs", "refusals":
-            c.case(name).end(seconds=300)
+            from_c(c, name).end(seconds=300)
         for name in "revoked-job", "deposed":
-            p = c.case(name)
+            p = from_c(c, name)
             c.chubby("revoke", "--yes", p.line())
             p.tell()
             p.end()
-        p = c.case("all-slots")
+        p = from_c(c, "all-slots")
         p.line()
-        c.await_lock("/ls/local/wide/slot-256", 1, 1)
+        await_lock(c, "/ls/local/wide/slot-256", 1, 1)
         p.tell()
         p.end()
 
 
+@case
 def cancelling():
     """from C: another thread ends each kind of wait, and nothing of it stays in the cell"""
-    with Cell() as c:
-        p = c.case("cancel")
+    with one_replica() as c:
+        p = from_c(c, "cancel")
         p.line()
-        c.await_lock("/ls/local/c-election", 1, 1)
-        c.await_lock("/ls/local/c-slots/slot-1", 1, 1)
-        c.await_lock("/ls/local/c-queue", 1, 0)
-        c.await_arrivals("/ls/local/c-barrier", 1)
+        await_lock(c, "/ls/local/c-election", 1, 1)
+        await_lock(c, "/ls/local/c-slots/slot-1", 1, 1)
+        await_lock(c, "/ls/local/c-queue", 1, 0)
+        await_arrivals(c, "/ls/local/c-barrier", 1)
         p.tell()
         assert p.line() == "cancelled"
         cells.wait_for("only the leader and the first user to be left", lambda: sorted(
             (x["path"][10:], len(x["holders"]), x["waiter_count"]) for x in c.locks()) == [
                 ("c-election", 1, 0), ("c-slots/slot-1", 1, 0), ("c-slots/slots", 1, 0)])
-        c.await_arrivals("/ls/local/c-barrier", 0)
+        await_arrivals(c, "/ls/local/c-barrier", 0)
         p.tell()
         p.end()
 
 
+@case
 def many_jobs():
     """20 workers do 400 jobs (long: 5,000), each once, and a take lists one or two batches"""
-    with Cell() as c:
-        counted = json.loads(c.case("most-jobs" if is_long() else "many-jobs").end(seconds=600))
+    with one_replica() as c:
+        counted = json.loads(from_c(c, "most-jobs" if is_long() else "many-jobs").end(seconds=600))
         print("    ", counted)
         assert counted["listed"] < 150 * counted["jobs"], counted
         assert counted["acquires"] < 2.5 * counted["jobs"], counted
-        assert c.json("queue", "list", "/ls/local/many")["jobs"] == []
+        assert json_of(c, "queue", "list", "/ls/local/many")["jobs"] == []
         c.refuses(75, "no job", "queue", "take", "--try", "/ls/local/many")
         assert c.chubby("ls", "/ls/local/many").stdout.count("batch-") == 1
 
 
+@case
 def storm():
     """while masters and workers die, no job is lost or done twice, and at most 5 are inside"""
-    print(f"     seed {OPTIONS.seed}", flush=True)
-    with Cell(3) as c:
-        counts = job_storm.Storm(c, OPTIONS.seed).run(OPTIONS.seconds)
+    with three_replicas() as c:
+        counts = job_storm.Storm(c, cases.seed()).run(SECONDS)
     print("    ", counts)
     if is_long():
         assert counts["most inside"] == job_storm.SLOTS, counts
         assert counts["masters killed"] >= 5 and counts["of them inside"] >= 5, counts
-
-
-if __name__ == "__main__":
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--seconds", type=int, default=5)
-    parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
-    parser.add_argument("--under", default="")
-    parser.add_argument("tests", nargs="*")
-    OPTIONS = parser.parse_args()
-    cells.run(election, semaphore, queue, stopped_worker, nesting, revoked_number, barrier,
-              reloading, watching, revoking, words, counted_arrival, threads, cancelling,
-              many_jobs, storm, *([patience] if is_long() else []), only=OPTIONS.tests)

@@ -1,24 +1,26 @@
 """A replica that was away catches up from the log while the others serve."""
-import os
 import time
 
+from lib import cases
 from lib import cell as cells
+from lib.cases import case
 
-COMMANDS = int(os.environ.get("CHUBBY_TEST_COMMANDS", "200000"))
+COMMANDS = cases.option("commands", 50000, nightly=200000)
 
 
+@case
 def away():
-    """a replica that was away for 200,000 commands catches up while the others serve"""
+    """a replica that was away for many commands catches up while the others serve"""
     with cells.Cell() as c:
         c.chubby("put", "/ls/local/a", "1")
-        master = c.master()
-        victim = master % 5 + 1
+        victim = c.master() % 5 + 1
+        before = c.settle()[0]["revision"]
         c.hold_restarts()
         c.kill(victim)
         flood = c.worker(1, 600, "flood", "--count", str(COMMANDS), "--threads", "48")
         cells.finish([flood], timeout=300)
         target = max(r["revision"] for r in c.status()["replicas"])
-        assert target >= COMMANDS
+        assert target - before >= COMMANDS
         traffic = c.worker(2, 600)
         began = time.monotonic()
         c.allow_restarts()
@@ -29,11 +31,12 @@ def away():
         traffic.terminate()
         result = cells.finish([traffic])[0]
         assert result["sections"] > 0
-        print(f"     {target} revisions behind, caught up in {took:.1f} s; "
+        print(f"     {target - before} revisions behind, caught up in {took:.1f} s; "
               f"longest gap of a client meanwhile {result['longest_gap_s']:.2f} s")
-        c.wait_alike()
+        c.settle()
 
 
+@case
 def small_slots():
     """a replica behind by more small slots than a frame may hold catches up"""
     with cells.Cell(replicas=3) as c:
@@ -46,8 +49,4 @@ def small_slots():
         status = c.status()
         assert max(r["chosen"] for r in status["replicas"]) > 6000, status
         c.allow_restarts()
-        c.wait_alike(20)
-
-
-if __name__ == "__main__":
-    cells.run(away, small_slots)
+        c.settle()

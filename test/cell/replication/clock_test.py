@@ -4,6 +4,7 @@ import os
 import subprocess
 
 from lib import cell as cells
+from lib.cases import case
 from lib.clock_shim import environment, shim
 
 STEERED_S = float(os.environ.get("CHUBBY_STEERED_S", "25"))
@@ -23,6 +24,7 @@ def holders_of(c):
     return {x["path"]: x["holders"][0]["session"] for x in c.locks() if x["holders"]}
 
 
+@case
 def steered():
     """NTP steers by a tenth, either way: every lock stays with its holder, every replica up"""
     with contextlib.ExitStack() as stack:
@@ -43,14 +45,11 @@ def steered():
             assert p.returncode == 0 and said == "", (p.returncode, said)
 
 
+@case
 def suspended():
     """a machine that wakes after its lease stops the command at once"""
     with cells.Cell(replicas=3) as c:
         p, _ = hold(c, "/ls/local/job", shim(SUSPEND_AFTER_S=4), "--lease", "60s")
         # The cell counts sixty seconds; a timer that stands still meanwhile would ring after 45.
-        assert p.wait(20) == 76, p.returncode
+        assert p.wait(30) == 76, p.returncode
         assert "lost" in p.stderr.read()
-
-
-if __name__ == "__main__":
-    cells.run(steered, suspended)

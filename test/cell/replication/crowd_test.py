@@ -1,14 +1,23 @@
 """Many clients lose their master at the same moment: all come back, and no session is lost. What
 they ask meanwhile is counted, since times depend on the machine; those are for test/bench/run.
 """
+import contextlib
 import json
 import subprocess
 
+from lib import cases
 from lib import cell as cells
-from lib.replica import metrics
+from lib.cases import case
 
 SESSIONS = 1000
 PROCESSES = 2
+
+
+@cases.share
+@contextlib.contextmanager
+def plain_build():
+    cells.needs_plain_build("are too slow for so many clients")
+    yield
 
 
 class Crowd:
@@ -39,20 +48,19 @@ def sessions(c):
 
 def master_lost(c, *options):
     """How many requests the replicas heard that were not master, while all clients came back."""
-    c.wait_alike()
     with Crowd(c, *options):
         c.hold_restarts()
         before, old = sessions(c), c.master()
         assert len(before) == SESSIONS, len(before)
         left = [i for i in range(1, c.replicas + 1) if i != old]
-        counted = {i: metrics(c, i) for i in left}
+        counted = {i: c.metrics(i) for i in left}
         c.kill(old)
         master = c.wait_master(other_than=old)
         # Each has a KeepAlive there, which waits.
         cells.wait_for("all clients at the new master",
-                       lambda: metrics(c, master)["held_calls"] >= SESSIONS, 100)
+                       lambda: c.metrics(master)["held_calls"] >= SESSIONS, 100)
         assert sessions(c) == before, "sessions were lost"
-        now = {i: metrics(c, i) for i in left}
+        now = {i: c.metrics(i) for i in left}
         assert now[master]["elections_total"] == counted[master]["elections_total"] + 1, now
         asked = sum(now[i]["requests_total"] - counted[i]["requests_total"]
                     for i in left if i != master)
@@ -61,18 +69,16 @@ def master_lost(c, *options):
     return asked
 
 
+@case
 def one_process():
     """the sessions of a process ask once for all of them"""
     with cells.Cell(5) as c:
         assert master_lost(c) <= SESSIONS / 2
 
 
+@case
 def own_connections():
     """clients with a connection each come back, with a few questions each"""
     with cells.Cell(5) as c:
         # Some 2 where there are processors for all, 3 on a busy machine; it was 20 once.
         assert master_lost(c, "--own-connections") <= 6 * SESSIONS
-
-
-if __name__ == "__main__":
-    cells.run(one_process, own_connections)

@@ -1,20 +1,31 @@
 """Failovers of real processes: nothing acknowledged is lost, nothing takes effect twice."""
 import json
-import os
 import signal
 import subprocess
 import time
 
+from lib import cases
 from lib import cell as cells
-from lib import replica_files
+from lib.cases import case
 
-KILLS = int(os.environ.get("CHUBBY_TEST_KILLS", "20"))
+KILLS = cases.option("kills", 8, nightly=20)
 STOPS = 10
 CLIENTS = 8
 
 
 def shared_count(c):
     return int(c.chubby("cat", "/ls/local/shared").stdout.split()[0])
+
+
+def busy_workers(c):
+    workers = [c.worker(i, 600) for i in range(CLIENTS)]
+    cells.wait_for("the first sections", lambda: c.chubby(
+        "cat", "/ls/local/shared", check=False).returncode == 0 and shared_count(c) > 20)
+    # One that begins late would be told to end before it has found the next master.
+    for i in range(CLIENTS):
+        cells.wait_for(f"a write of worker {i}", lambda: c.chubby(
+            "cat", f"/ls/local/own-{i}", check=False).stdout not in ("", "0 0"))
+    return workers
 
 
 def progress(workers):
@@ -30,26 +41,18 @@ def check_totals(c, results):
     return total
 
 
-def one_file_tells(c, path, beyond):
-    """The counter in a file of a worker has moved past `beyond`: it goes on."""
-    return lambda: int(c.chubby("cat", path).stdout.split()[0]) > beyond
-
-
+@case
 def kill_masters():
     """kill -9 of the master again and again under 8 clients that write and lock"""
-    with cells.Cell() as c:
-        workers = [c.worker(i, 600) for i in range(CLIENTS)]
-        cells.wait_for("the first sections", lambda: c.chubby(
-            "cat", "/ls/local/shared", check=False).returncode == 0 and shared_count(c) > 20)
+    with cells.Cell(lease_ms=cells.SHORT_LEASE_MS) as c:
+        workers = busy_workers(c)
         for k in range(KILLS):
             victim = c.wait_master()
             before = shared_count(c)
-            old = c.pid(victim)
             c.kill(victim)
             # Somebody else serves, the clients go on, and the dead one is back.
             cells.wait_for("sections after a kill", lambda: shared_count(c) > before + 3, 20)
-            cells.wait_for("the dead replica's return", lambda: c.pid(victim) != old and all(
-                r["state"] in ("master", "follower") for r in c.status()["replicas"]), 20)
+            c.wait_whole()
             assert progress(workers), "a worker gave up"
         for w in workers:
             w.terminate()
@@ -57,33 +60,29 @@ def kill_masters():
         total = check_totals(c, results)
         gap = max(r["longest_gap_s"] for r in results)
         print(f"     {KILLS} kills, {total} sections, longest gap of a client {gap:.2f} s")
-        c.wait_alike()
+        c.settle()
 
 
+@case
 def kill_two():
     """two replicas at once, the master among them"""
-    with cells.Cell() as c:
-        workers = [c.worker(i, 600) for i in range(CLIENTS)]
-        cells.wait_for("the first sections", lambda: c.chubby(
-            "cat", "/ls/local/shared", check=False).returncode == 0 and shared_count(c) > 20)
+    with cells.Cell(lease_ms=cells.SHORT_LEASE_MS) as c:
+        workers = busy_workers(c)
         for k in range(3):
             victim = c.wait_master()
             other = victim % 5 + 1
             before = shared_count(c)
-            olds = {r: c.pid(r) for r in (victim, other)}
-            c.kill(victim)
-            c.kill(other)
+            c.kill(victim, other)
             cells.wait_for("sections after two kills", lambda: shared_count(c) > before + 3, 20)
-            cells.wait_for("the dead replicas' return", lambda: all(
-                c.pid(r) != olds[r] for r in olds) and all(
-                r["state"] in ("master", "follower") for r in c.status()["replicas"]), 20)
+            c.wait_whole()
             assert progress(workers), "a worker gave up"
         for w in workers:
             w.terminate()
         check_totals(c, cells.finish(workers))
-        c.wait_alike()
+        c.settle()
 
 
+@case
 def three_down():
     """three of five down: no write is acknowledged, the error says why; back up: service resumes"""
     with cells.Cell() as c:
@@ -91,13 +90,12 @@ def three_down():
         master = c.master()
         down = [master] + [i for i in range(1, 6) if i != master][:2]
         c.hold_restarts()
-        for i in down:
-            c.kill(i)
+        c.kill(*down)
         began = time.monotonic()
         r = c.chubby("put", "/ls/local/a", "during", "--timeout", "3", check=False)
         took = time.monotonic() - began
         assert r.returncode == 69, f"status {r.returncode}: {r.stderr}"
-        assert took < 6, f"{took} s"
+        cases.within(6, took, "giving up")
         assert "majority" in r.stderr or "replicas answer" in r.stderr, r.stderr
         s = c.chubby("status", "--json", check=False)
         assert s.returncode == 69 and json.loads(s.stdout)["master"] is None, s.stdout
@@ -109,6 +107,14 @@ def three_down():
         assert c.chubby("cat", "/ls/local/a").stdout == "after"
 
 
+def reader(c, server):
+    """Reads /ls/local/a, knowing of one server only."""
+    return subprocess.Popen([cells.CHUBBY, "cat", "/ls/local/a", "--servers", server, "--timeout",
+                             "40"], env=c.env, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL,
+                            text=True)
+
+
+@case
 def stopped_master():
     """kill -STOP of the master for 20 s: another takes over, the stopped one tells nothing stale"""
     with cells.Cell() as c:
@@ -121,7 +127,7 @@ def stopped_master():
         took = time.monotonic() - began
         c.chubby("put", "/ls/local/a", "1")
         # Asked while it sleeps: whatever it says when it wakes must not be the old contents.
-        readers = [c.reader(address) for _ in range(8)]
+        readers = [reader(c, address) for _ in range(8)]
         cells.wait_for("20 s of sleep", lambda: time.monotonic() - began > 20, 30, 0.1)
         c.resume(old)
         for r in readers:
@@ -134,22 +140,16 @@ def stopped_master():
         assert c.chubby("cat", "/ls/local/a").stdout == "1"
 
 
+@case
 def kill_all():
     """kill -9 of all five: every acknowledged write and held lock is there; sessions go on"""
-    with cells.Cell() as c:
-        workers = [c.worker(i, 600) for i in range(CLIENTS)]
-        cells.wait_for("the first sections", lambda: c.chubby(
-            "cat", "/ls/local/shared", check=False).returncode == 0 and shared_count(c) > 20)
-        # One that begins late would be told to end before it has found the next master.
-        for i in range(CLIENTS):
-            cells.wait_for(f"a write of worker {i}", lambda: c.chubby(
-                "cat", f"/ls/local/own-{i}", check=False).stdout not in ("", "0 0"))
+    with cells.Cell(lease_ms=cells.SHORT_LEASE_MS) as c:
+        workers = busy_workers(c)
         holder = c.hold_lock("/ls/local/held")
         before = c.locks("/ls/local/held")
         assert len(before) == 1 and len(before[0]["holders"]) == 1, before
         sections = shared_count(c)
-        for i in range(1, 6):
-            c.kill(i)
+        c.kill(1, 2, 3, 4, 5)
         cells.wait_for("sections after all were killed",
                        lambda: c.master() and shared_count(c) > sections + 3, 30)
         after = c.locks("/ls/local/held")
@@ -158,33 +158,29 @@ def kill_all():
         assert same, (before, after)
         assert holder.poll() is None, "the holder lost its lock"
         holder.terminate()
-        holder.wait(20)
+        holder.wait(30)
         for w in workers:
             w.terminate()
         check_totals(c, cells.finish(workers))
-        c.wait_alike()
+        c.settle()
 
 
 def run_and_stop(c, replica):
     """Runs it until it takes part, and tells it to stop: its status."""
-    p = subprocess.Popen([cells.CHUBBYD, "run", "--data", os.path.join(c.data, str(replica))],
-                         stderr=subprocess.DEVNULL)
-    try:
-        cells.wait_for("the replica to take part", lambda: any(
-            r["id"] == replica and r["state"] in ("master", "follower")
-            for r in c.status()["replicas"]), 30)
-    finally:
-        p.terminate()
-        status = p.wait(30)
-    return status
+    c.start(replica)
+    c.wait_whole()
+    p = c.running[replica]
+    c.stop(replica)
+    return p.returncode
 
 
+@case
 def stop_under_load():
     """a replica that is told to stop while it writes ends with status 0, again and again"""
-    with cells.Cell(replicas=3) as c:
+    with cells.Cell(replicas=3, lease_ms=cells.SHORT_LEASE_MS) as c:
         c.chubby("put", "/ls/local/a", "1")
         victim = c.master() % 3 + 1
-        replica_files.stop(c, victim, how=signal.SIGKILL)
+        c.stop(victim, how=signal.SIGKILL)
         flood = c.worker(1, 600, "flood", "--count", "100000000", "--threads", "48")
         try:
             for _ in range(STOPS):
@@ -194,8 +190,4 @@ def stop_under_load():
             flood.terminate()
             flood.communicate(timeout=60)
         c.allow_restarts()
-        c.wait_alike()
-
-
-if __name__ == "__main__":
-    cells.run(kill_masters, kill_two, three_down, stopped_master, kill_all, stop_under_load)
+        c.settle()

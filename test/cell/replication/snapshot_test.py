@@ -5,19 +5,19 @@ import random
 import re
 import resource
 import signal
-import subprocess
 import tempfile
 import time
 
 from lib import cell as cells
-from lib import replica_files
-from lib.replica import back, count, log_text, newest
+from lib import cases, replica_files
+from lib.cases import case
+from lib.replica import back, count, newest
 
-FILES = int(os.environ.get("CHUBBY_TEST_FILES", "100"))
+FILES = cases.option("files", 100)
 FILE_BYTES = 100 << 10
-COMMANDS = int(os.environ.get("CHUBBY_TEST_COMMANDS", "10000"))
-KILLS = int(os.environ.get("CHUBBY_TEST_KILLS", "6"))
-INSTALLS = "starting anew to install it"
+COMMANDS = cases.option("commands", 10000)
+KILLS = cases.option("kills", 6)
+INSTALLS = "restarting to install it"
 # An early trim, so that a short absence is long enough.
 OPTIONS = ("--keep-slots", "2000")
 
@@ -36,8 +36,7 @@ def fill(c):
 def leave_behind(c, *victims):
     """The victims miss more than the others keep."""
     c.hold_restarts()
-    for v in victims:
-        c.kill(v)
+    c.kill(*victims)
     fill(c)
     # Few threads: each slot takes few commands.
     flood = c.worker(1, 600, "flood", "--count", str(COMMANDS), "--threads", "3")
@@ -57,6 +56,7 @@ def exists(c, number):
     return c.chubby("stat", f"/ls/local/ephemeral-{number}", check=False).returncode == 0
 
 
+@case
 def under_load():
     """two replicas away beyond the trimmed log come back by snapshot under load; equal digests"""
     with cells.Cell(options=OPTIONS) as c:
@@ -64,7 +64,6 @@ def under_load():
         goes = keep_ephemeral(c, 7)
         master = c.master()
         victims = (master % 5 + 1, (master + 1) % 5 + 1)
-        c.wait_alike()
         leave_behind(c, *victims)
         # One ephemeral node goes and one comes while they are away.
         goes.terminate()
@@ -86,7 +85,7 @@ def under_load():
         gap = max(r["longest_gap_s"] for r in results)
         print(f"     {target} revisions behind, back in {took:.1f} s; "
               f"longest gap of a client meanwhile {gap:.2f} s")
-        c.wait_alike()
+        c.settle()
         assert exists(c, 8) and not exists(c, 7)
         comes.terminate()
         cells.finish([goes, comes])
@@ -114,25 +113,15 @@ def receiver(c, victim, may_finish=False):
         resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     with contextlib.suppress(FileNotFoundError):  # it would be taken for the next transfer
         os.remove(replica_files.path(c, victim, "snapshot.part"))
-    with open(replica_files.path(c, victim, "log"), "a") as log, subprocess.Popen(
-            [cells.CHUBBYD, "run", *options_of(c, victim)], stderr=log,
-            preexec_fn=None if may_finish else limit) as p:
-        try:
-            yield p
-        finally:
-            p.kill()
+    c.start(victim, preexec_fn=None if may_finish else limit)
+    yield c.running[victim]
+    c.kill(victim)
 
 
-def options_of(c, replica):
-    """As `chubbyd dev` gives them."""
-    tls = os.path.join(c.data, "tls", str(replica))
-    return ["--data", os.path.join(c.data, str(replica)), *OPTIONS] + (
-        ["--tls", f"{tls}/client-port", "--tls-peer", f"{tls}/peer-port"] if c.tls else [])
-
-
+@case
 def kill_receiver():
     """the receiver is killed at random moments, again and again: it still comes back"""
-    rng = random.Random()
+    rng = random.Random(cases.seed())
     with cells.Cell(options=OPTIONS) as c:
         c.chubby("put", "/ls/local/a", "1")
         victim = c.master() % 5 + 1
@@ -156,14 +145,15 @@ def kill_receiver():
             w.terminate()
         cells.finish(traffic)
         print(f"     killed {KILLS} times in {time.monotonic() - began:.1f} s")
-        c.wait_alike()
+        c.settle()
         left = [f for f in os.listdir(os.path.join(c.data, str(victim))) if "snapshot" in f]
         assert not left, left
 
 
+@case
 def kill_sender():
     """the sender is killed during the transfer and stays away: another one serves"""
-    with cells.Cell(options=OPTIONS) as c:
+    with cells.Cell(options=OPTIONS, lease_ms=cells.SHORT_LEASE_MS) as c:
         c.chubby("put", "/ls/local/a", "1")
         victim = c.master() % 5 + 1
         leave_behind(c, victim)
@@ -177,7 +167,7 @@ def kill_sender():
                     continue  # too late: the last pieces might be on their way
                 resource.prlimit(p.pid, resource.RLIMIT_FSIZE,
                                  resource.getrlimit(resource.RLIMIT_FSIZE))
-                sender = re.findall(r"replica (\d+) trimmed", log_text(c, victim))[-1]
+                sender = re.findall(r"replica (\d+) trimmed", c.log(victim))[-1]
                 c.kill(int(sender))
                 p.send_signal(signal.SIGCONT)
                 began = time.monotonic()
@@ -185,13 +175,9 @@ def kill_sender():
                 break
         else:
             raise AssertionError("the receiver was never paused early in its transfer")
-        senders = re.findall(r"replica (\d+) trimmed", log_text(c, victim))
+        senders = re.findall(r"replica (\d+) trimmed", c.log(victim))
         assert senders[-1] != sender, senders
         print(f"     senders {', '.join(senders)}; back {time.monotonic() - began:.1f} s after "
               f"the kill")
         c.allow_restarts()
-        c.wait_alike()
-
-
-if __name__ == "__main__":
-    cells.run(under_load, kill_receiver, kill_sender)
+        c.settle()

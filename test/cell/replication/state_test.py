@@ -5,13 +5,11 @@ import glob
 import os
 import subprocess
 import tempfile
-import urllib.request
 
-from lib import cell
-from lib.cell import Cell, run, wait_for
-from lib.replica import STEADY
+from lib import cell as cells
+from lib.cases import case
 
-TRY = os.path.join(cell.BUILD, "test", "cell", "try")
+TRY = os.path.join(cells.BUILD, "test", "cell", "try")
 NAME = "a-client-whose-name-no-other-memory-holds"
 SPOILT = "a-client-whose-name-is-wrong-by-a-few-bit"
 
@@ -82,54 +80,56 @@ def asides(c, replica):
 
 
 def one_is_wrong(of_master):
-    with Cell() as c, Client(c) as client:
+    with cells.Cell() as c, Client(c) as client:
         client.change()
-        c.wait_alike()
+        c.settle()
         master = c.wait_master()
         victim = master if of_master else master % 5 + 1
         old = c.pid(victim)
         assert spoil(c, victim) > 0
         client.change()
-        wait_for("the wrong state to be set aside", lambda: asides(c, victim), 20, 0.1)
-        wait_for("the replica's return", lambda: any(
+        cells.wait_for("the wrong state to be set aside", lambda: asides(c, victim), 20, 0.1)
+        cells.wait_for("the replica's return", lambda: any(
             r["id"] == victim and r["state"] == "follower" for r in c.status()["replicas"]), 20)
         assert c.pid(victim) == old, "its process is another one"
         if of_master:
             assert c.wait_master() != victim
         client.change()
-        c.wait_alike()
+        c.settle()
         for other in range(1, 6):
             assert other == victim or not asides(c, other), f"replica {other} gave up its state"
 
 
+@case
 def master():
     """a master with a wrong state gives it up; another one leads"""
     one_is_wrong(True)
 
 
+@case
 def follower():
     """a follower with a wrong state gives it up; the master stays"""
     one_is_wrong(False)
 
 
 def states_differ(c, replica):
-    url = f"http://127.0.0.1:{c.base + 200 + replica}/metrics"
-    with urllib.request.urlopen(url, timeout=10) as page:
-        return "\nchubby_states_differ 1\n" in page.read().decode()
+    return c.metrics(replica)["states_differ"] == 1
 
 
+@case
 def nobody_knows():
     """two states, and no third one that tells which is right: both replicas say so"""
-    with Cell(3, STEADY) as c, Client(c) as client:
+    with cells.Cell(3) as c, Client(c) as client:
         client.change()
-        c.wait_alike()
+        c.settle()
         master = c.wait_master()
         away, other = master % 3 + 1, (master + 1) % 3 + 1
         c.hold_restarts()
         c.kill(away)
         assert spoil(c, master) > 0
         client.change()
-        wait_for("both to say so", lambda: states_differ(c, master) and states_differ(c, other), 30)
+        cells.wait_for("both to say so",
+                       lambda: states_differ(c, master) and states_differ(c, other))
         said = {r["id"]: r.get("trouble") or "" for r in c.status()["replicas"]}
         for i in (master, other):
             assert "no majority tells which is right" in said[i], said
@@ -137,11 +137,8 @@ def nobody_knows():
         assert c.wait_master() == master
         client.change()
         c.allow_restarts()
-        wait_for("the wrong state to be set aside", lambda: asides(c, master), 30, 0.1)
+        cells.wait_for("the wrong state to be set aside", lambda: asides(c, master), 30, 0.1)
         client.change()
-        c.wait_alike()
+        c.settle()
         assert not asides(c, other) and not asides(c, away)
-        wait_for("the metric to be taken back", lambda: not states_differ(c, other))
-
-
-run(master, follower, nobody_knows)
+        cells.wait_for("the metric to be taken back", lambda: not states_differ(c, other))

@@ -1,86 +1,11 @@
-"""Bad input to every method of a cell: a clear error each, and the daemon lives.
-
-After every case a good request is served; at the end no replica has started again. With a build
-that has sanitizers, reports.py tells what they saw.
-
-usage: bad_input_test.py [descriptors | cases | rim | TEST]...
-"""
-import functools
-import sys
+"""Bad input to every method of a cell, made from the descriptors of the protocol."""
 import zlib
 
 import mutants
-from lib import cell as cells
-from lib.raw import Code, Raw, User, admin_pb, master_of, pb
+from bench import bench_case
+from lib.raw import User, admin_pb, pb
 
 SERVICES = {"Chubby": pb, "Admin": admin_pb}
-
-
-class Bench:
-    """A cell, a connection to its master, and a session that must be served all the time."""
-
-    def __init__(self, cell):
-        self.cell = cell
-        self.pids = {i: cell.pid(i) for i in range(1, cell.replicas + 1)}
-        self.raw = Raw(master_of(cell.servers))
-        self.user = User(self.raw)
-        self.witness = User(self.raw)
-        self.handle = self.witness.fresh()
-        self.cases = 0
-        self.faults = []
-
-    def fault(self, what):
-        self.faults.append(what)
-        print(f"     {what}", flush=True)
-        assert len(self.faults) < 40, "too much is wrong"
-
-    def serves(self, after):
-        """The cell answers a good request, in time; now and then one that goes through the log."""
-        self.cases += 1
-        header = pb.Header(session_id=self.witness.id)
-        outcome = self.raw.call("GetStat", pb.GetStatRequest(header=header, handle=self.handle))
-        assert outcome.status == Code.OK, f"after {after}: GetStat: {outcome}"
-        if self.cases % 50 == 0:
-            self.raw.good("KeepAlive", pb.KeepAliveRequest(header=header, immediate=True))
-            self.raw.good("SetContents", pb.SetContentsRequest(
-                header=self.witness.header(True), handle=self.handle, contents=b"good"))
-            self.raw.good("KeepAlive", pb.KeepAliveRequest(
-                header=pb.Header(session_id=self.user.id), immediate=True))
-
-    def judge(self, label, outcome, expected, ours=True):
-        """`expected`: OK, a code's name, several with blanks between, or as in mutants.py."""
-        if expected == "refused":
-            if outcome.status == Code.OK:
-                self.fault(f"{label}: was accepted")
-        elif expected != "clear" and outcome.code not in expected.split():
-            self.fault(f"{label}: {outcome} instead of {expected}")
-        trouble = outcome.trouble(ours)
-        if trouble:
-            self.fault(f"{label}: {trouble}: {outcome}")
-        self.serves(label)
-
-    def expect(self, label, method, request, expected, service="Chubby"):
-        self.judge(f"{method}: {label}", self.raw.call(method, request, service), expected)
-
-    def finish(self):
-        """What must hold of the daemons after all that."""
-        for i, pid in self.pids.items():
-            assert self.cell.pid(i) == pid, f"replica {i} has started again"
-        assert master_of(self.cell.servers) == self.raw.address, "mastership moved"
-        assert not self.faults, f"{len(self.faults)} faults in {self.cases} cases"
-        print(f"     {self.cases} cases")
-
-
-def with_bench(test):
-    @functools.wraps(test)
-    def run():
-        # A lease that outlasts the stalls of a busy machine: the master must stay, to be asked.
-        with cells.Cell(replicas=3, options=("--lease-ms", "5000")) as c:
-            c.wait_alike()
-            bench = Bench(c)
-            test(bench)
-            bench.finish()
-    return run
 
 
 # -- good requests, of which the bad ones are made ----------------------------------------------
@@ -221,6 +146,7 @@ def implemented(b, service, method):
     return True
 
 
+@bench_case
 def generated(b):
     """every field of every method's request: too large, out of range, of a wrong type, cut off"""
     for service, method in every_method(b):
@@ -239,6 +165,7 @@ def generated(b):
             b.judge(f"{method.name}: {label}", call(b, service, method, data), expected)
 
 
+@bench_case
 def missing(b):
     """every field missing, one at a time and all of them: refused where it is needed, only there"""
     for service, method in every_method(b):
@@ -255,13 +182,3 @@ def missing(b):
         needs = any(f in NEEDED or f"{method.name}.{f}" in NEEDED for f in fields)
         b.judge(f"{method.name}, empty", call(b, service, method, b""),
                 "refused" if needs or not there else "OK")
-
-
-if __name__ == "__main__":
-    import bad_input_cases
-    import bad_input_rim
-    groups = {"descriptors": [generated, missing], "cases": bad_input_cases.TESTS,
-              "rim": bad_input_rim.TESTS}
-    wanted = [test for name in sys.argv[1:]
-              for test in ([t.__name__ for t in groups[name]] if name in groups else [name])]
-    cells.run(*[with_bench(t) for tests in groups.values() for t in tests], only=wanted)

@@ -10,14 +10,16 @@ import subprocess
 import tempfile
 import threading
 
+from lib import cases
 from lib import cell as cells
+from lib.cases import case
 
 DAY_S = 86400
 
 
 def pki(directory, *arguments, status=0):
     """What it says: on standard output, or in the other case on standard error."""
-    r = subprocess.run([os.path.abspath(cells.CHUBBY), "pki", *arguments], cwd=directory,
+    r = subprocess.run([cells.CHUBBY, "pki", *arguments], cwd=directory,
                        capture_output=True, text=True, timeout=60, check=False,
                        env={"PATH": os.environ["PATH"]})
     assert r.returncode == status, f"{arguments}: {r.returncode}: {r.stdout}{r.stderr}"
@@ -25,6 +27,7 @@ def pki(directory, *arguments, status=0):
 
 
 def openssl(directory, *arguments, good=True):
+    cases.needs("openssl")
     r = subprocess.run(["openssl", *arguments], cwd=directory, capture_output=True, text=True,
                        timeout=60, check=False)
     assert (r.returncode == 0) == good, f"{arguments}: {r.returncode}: {r.stdout}{r.stderr}"
@@ -75,6 +78,7 @@ class Place:
         shutil.rmtree(self.path)
 
 
+@case
 def authorities():
     """init: two authorities for ten years, which sign for no further ones; one reader for keys"""
     with Place() as d:
@@ -103,6 +107,7 @@ def authorities():
         assert "name a new directory in it" in said and not os.listdir(f"{d}/here"), said
 
 
+@case
 def replicas():
     """issue replica: both ports can serve and dial, each by its own authority"""
     with Place() as d:
@@ -130,6 +135,7 @@ def replicas():
         assert len(serials) == 2 and all(len(s) == len("serial=\n") + 32 for s in serials), serials
 
 
+@case
 def clients():
     """issue client, administrator: they can dial and not serve; a shell takes what is printed"""
     with Place() as d:
@@ -154,6 +160,7 @@ def clients():
         assert times(d, "d/tls.crt")[1] == times(d, "short/clients-ca.crt")[1]
 
 
+@case
 def wrong_words():
     """what no certificate should say is refused with the cause, and nothing is made"""
     with Place() as d:
@@ -223,6 +230,7 @@ def watch(directory, over, seen):
         os.close(fd)
 
 
+@case
 def renewal():
     """renew: a new key, the same names, owner and mode; who watches never sees half of it"""
     with Place() as d:
@@ -257,6 +265,7 @@ def renewal():
         assert sorted(os.listdir(f"{d}/r")) == ["client-port", "peer-port"]
 
 
+@case
 def renewal_beside_others():
     """renew: other files in the directory stay, and a link to it goes on leading there"""
     with Place() as d:
@@ -274,6 +283,7 @@ def renewal_beside_others():
         assert sorted(os.listdir(d)) == ["a", "ca", "link"]
 
 
+@case
 def strangers():
     """renew: a certificate that others signed gets no new one, whatever it claims to be"""
     with Place() as d:
@@ -288,6 +298,7 @@ def strangers():
         assert contents(d) == before
 
 
+@case
 def succession():
     """a new authority follows an old one: at each step everybody trusts all that are in use"""
     def append(source, to):
@@ -322,6 +333,7 @@ def core_limit(pid):
         return re.search(r"Max core file size +(\w+) +(\w+)", f.read()).groups()
 
 
+@case
 def dev():
     """chubbyd dev --tls: encrypted at later starts too; certificates change under a held lock"""
     with cells.Cell(replicas=3, tls=True) as c:
@@ -348,11 +360,5 @@ def dev():
         c.tls = False
         c.options = ["--core-files", "yes"]
         c.start()
-        c.wait_whole()  # the other two are enough for a master
         assert core_limit(c.pid(1)) == core_limit("self")
         assert c.chubby("cat", "/ls/local/a").stdout == "1"
-
-
-if __name__ == "__main__":
-    cells.run(authorities, replicas, clients, wrong_words, renewal, renewal_beside_others,
-              strangers, succession, dev)

@@ -2,7 +2,6 @@
 whose certificates and authorities are replaced.
 
 The machines are addresses and directories in a network of this test's own; ssh and scp lead there.
-Exit status: 0, 1, or 77 if there can be no such network.
 """
 import os
 import re
@@ -13,10 +12,9 @@ import sys
 import tempfile
 
 from lib import cell as cells
-from lib import names_world
+from lib import cases, names_world
+from lib.cases import case
 
-PAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..", "docs",
-                    "security.md")
 OTHERS = ("vault ",)  # what needs services of others
 SCP = """#!/bin/sh
 for to; do :; done
@@ -27,15 +25,17 @@ SSH = """#!/bin/sh
 cd "$MACHINES/$1" && exec sh -c "$2"
 """
 
+cases.share(names_world.world)
 
-def blocks():
+
+def blocks(page):
     """What the page has for the shell, by the heading above it."""
-    with open(PAGE, encoding="utf-8") as f:
+    with open(os.path.join(cells.TOP, "docs", page), encoding="utf-8") as f:
         text = f.read().replace("10.0.0.", "127.0.1.")
     found = {}
     for section in re.split(r"(?m)^##+ ", text):
         heading = section.split("\n", 1)[0]
-        found[heading] = [b for b in re.findall(r"(?ms)^```sh\n(.*?)^```", section)
+        found[heading] = [b for b in re.findall(r"(?ms)^ *```sh\n(.*?)^ *```", section)
                           if not b.startswith(OTHERS)]
     return found
 
@@ -97,12 +97,15 @@ class Desk:
                                 text=True)
 
 
+@case
 def page():
-    """the page's five commands make an encrypted cell; a lock is held while all secrets change"""
-    commands = blocks()
-    start, first, client = commands["Three machines, five commands"]
-    assert len(re.findall(r"(?m)^(?:chubby|for)", start)) == 5, start
+    """the page's commands make an encrypted cell; a lock is held while all secrets change"""
+    commands = blocks("security.md")
+    _, make, _, first = blocks("install.md")["Three machines that serve"]
+    start, client = commands["An encrypted cell"]
     with Desk() as d:
+        # These machines share a loopback address, so only one could serve its web pages there.
+        d.run(make.replace(",127.0.0.1:7601", ""))
         d.run(start)
         assert "alone\n" in d.run(first)
         # Two replicas serve. The third one may still be starting.
@@ -123,9 +126,3 @@ def page():
         finally:
             holder.terminate()
             holder.wait(30)
-
-
-if __name__ == "__main__":
-    names_world.enter_or_skip()
-    names_world.run("ip", "link", "set", "lo", "up")
-    cells.run(page)

@@ -9,14 +9,13 @@ import stat
 import subprocess
 import threading
 import time
-import urllib.request
 
 from lib import cell as cells
-from lib import relay
-from lib.replica import STEADY
+from lib import cases, processes, relay
+from lib.cases import case
 
 SHIM = os.path.join(cells.BUILD, "test", "cell", "libshelf_shim.so")
-FILES = int(os.environ.get("CHUBBY_TEST_FILES", "100"))
+FILES = cases.option("files", 40, nightly=100)
 
 
 def chubbyd(*arguments, check=True):
@@ -38,35 +37,6 @@ def token(c, path="/ls/local/lock"):
 
 def contents(c, name):
     return c.chubby("cat", f"/ls/local/{name}").stdout
-
-
-class Restored:
-    """The replicas of a restored cell, at the ports that the former one had."""
-
-    chubby, status, master = cells.Cell.chubby, cells.Cell.status, cells.Cell.master
-    wait_master, wait_alike = cells.Cell.wait_master, cells.Cell.wait_alike
-
-    def __init__(self, former, out):
-        self.replicas, self.env, self.out, self.running = former.replicas, former.env, out, []
-
-    def __enter__(self):
-        for i in range(1, self.replicas + 1):
-            with open(f"{self.out}/{i}/log", "w") as log:
-                self.running.append(subprocess.Popen(
-                    [cells.CHUBBYD, "run", "--data", f"{self.out}/{i}"], stderr=log))
-        self.wait_master()
-        return self
-
-    def __exit__(self, *_):
-        for p in self.running:
-            p.terminate()
-        for p in self.running:
-            p.wait(30)
-
-
-def replica_options(c):
-    return [word for i in range(1, c.replicas + 1) for word in
-            ("--replica", f"{i}=127.0.0.1:{c.base + i},127.0.0.1:{c.base + 100 + i}")]
 
 
 class Pairs:
@@ -95,12 +65,13 @@ class Pairs:
         self.thread.join()
 
 
+@case
 def one_revision():
     """a backup under load is of one revision, with all that was written before; a new cell has its
     contents, and none of the old one's sessions, locks and tokens"""
     with cells.Cell(replicas=3) as c:
-        path, out = f"{c.data}/cell.backup", f"{c.data}/restored"
-        holder = c.hold_lock("/ls/local/held")
+        path, out = c.path("cell.backup"), c.path("restored")
+        holder = c.hold_lock("/ls/local/held", "--lock-delay", "1s")
         load = c.worker(1, 600)
         cells.wait_for("the worker's session", lambda: c.chubby(
             "stat", "/ls/local/own-1", check=False).returncode == 0)
@@ -121,30 +92,29 @@ def one_revision():
         holder.terminate()
         holder.wait()
         former_epoch = c.status()["master"]["epoch"]
-        c.stop()
 
-        said = chubbyd("restore", path, *replica_options(c), "--out", out).stdout
+        said = c.restore(path)
         floor = int(re.search(r"above (\d+)", said)[1])
         assert after < floor < 2**53, said
-        with Restored(c, out) as new:
-            assert contents(new, "a") == contents(new, "b")
-            assert before <= int(contents(new, "a")) <= pairs.last
-            assert token(new) > floor
-            held = json.loads(new.chubby("locks", "--json").stdout)["locks"]
-            assert not any(x["holders"] or x["waiters"] for x in held), held
-            assert new.status()["master"]["epoch"] > former_epoch
-            # Free when its lock-delay is over, as after any holder that failed.
-            assert token(new, "/ls/local/held") > floor
-            new.wait_alike()
-            # A backup of the restored cell can be restored too.
-            new.chubby("backup", path + "2")
-        said = chubbyd("restore", path + "2", *replica_options(c), "--out", out + "2").stdout
+        assert contents(c, "a") == contents(c, "b")
+        assert before <= int(contents(c, "a")) <= pairs.last
+        assert token(c) > floor
+        held = json.loads(c.chubby("locks", "--json").stdout)["locks"]
+        assert not any(x["holders"] or x["waiters"] for x in held), held
+        assert c.status()["master"]["epoch"] > former_epoch
+        # Free when its lock-delay is over, as after any holder that failed.
+        assert token(c, "/ls/local/held") > floor
+        c.settle()
+        # A backup of the restored cell can be restored too.
+        c.chubby("backup", path + "2")
+        said = chubbyd("restore", path + "2", *c.replica_options(), "--out", out).stdout
         again = int(re.search(r"above (\d+)", said)[1])
         assert again > floor
         # Not ahead of the clock, by which a later restore of the first backup begins.
         assert again < (time.time() + 5) * 2**20, (again, time.time())
 
 
+@case
 def overwriting():
     """a file that is there stays, unless --force replaces it; nothing half is left behind"""
     with cells.Cell(replicas=1) as c:
@@ -193,13 +163,14 @@ def fill(c):
     """Megabytes of state."""
     for i in range(FILES):
         c.chubby("put", f"/ls/local/big-{i}", "-", stdin=str(i % 10) * 250000)
-    c.wait_alike()
+    c.settle()
 
 
+@case
 def gone_in_the_middle():
     """when a replica dies while it is read, the backup comes from another one; who interrupts the
     tool leaves nothing behind"""
-    with cells.Cell(3, STEADY) as c:
+    with cells.Cell(3) as c:
         fill(c)
         directory = f"{c.data}/backups"
         os.mkdir(directory)
@@ -232,6 +203,7 @@ def gone_in_the_middle():
         assert verify(f"{directory}/x")["nodes"] == FILES + 1
 
 
+@case
 def cut_in_the_middle():
     """a way to a replica that is cut goes on where it was: nothing begins anew"""
     with cells.Cell(replicas=1) as c:
@@ -242,11 +214,12 @@ def cut_in_the_middle():
         assert verify(f"{c.data}/x")["nodes"] == FILES + 1
 
 
+@case
 def without_master():
     """a replica gives its state also when no majority is left"""
     with cells.Cell(replicas=3) as c:
         c.chubby("put", "/ls/local/a", "1")
-        c.wait_alike()
+        c.settle()
         c.hold_restarts()
         for i in 1, 2:
             c.kill(i)
@@ -257,55 +230,50 @@ def without_master():
         c.allow_restarts()
 
 
+@case
 def last_survivor():
     """what was acknowledged is with a majority, also when each replica is the only one left"""
-    with cells.Cell(replicas=3) as c:
-        r = chubbyd("restore", "--from-replica", f"{c.data}/1", *replica_options(c), "--out",
+    with cells.Cell(replicas=3, by_hand=True, lease_ms=cells.SHORT_LEASE_MS) as c:
+        r = chubbyd("restore", "--from-replica", f"{c.data}/1", *c.replica_options(), "--out",
                     f"{c.data}/none", check=False)
         assert r.returncode == 64 and "--others-are-gone" in r.stderr, r
         pairs = Pairs(c)
         # One that joined late may lack the first slots for a while, and with them all others.
-        c.wait_alike()
+        c.settle()
         # A replica saves its state when it ends: --without-log finds the two files there.
         c.stop()
         c.start()
-        c.wait_whole()
         with pairs:
             cells.wait_for("some pairs", lambda: pairs.last > 30)
             r = chubbyd("restore", "--from-replica", f"{c.data}/1", "--others-are-gone",
-                        *replica_options(c), "--out", f"{c.data}/none", check=False)
+                        *c.replica_options(), "--out", f"{c.data}/none", check=False)
             assert r.returncode == 1 and "another daemon uses" in r.stderr, r
-            c.hold_restarts()
-            for i in range(1, 4):
-                c.kill(i)
+            c.kill(1, 2, 3)
             cells.wait_for("the writer to notice", lambda: not pairs.thread.is_alive(), 60)
         written = pairs.last
-        pids = [c.pid(i) for i in range(1, 4)]
-        c.process.kill()  # else it would start them anew
-        c.process.wait()
-        c.process = None
-        assert not any(os.path.exists(f"/proc/{pid}/exe") for pid in pids)
         have = 0
         for i in range(1, 4):
-            out = f"{c.data}/from-{i}"
-            chubbyd("restore", "--from-replica", f"{c.data}/{i}", "--others-are-gone",
-                    *replica_options(c), "--out", out)
-            with Restored(c, out) as new:
+            with cells.Cell(3, by_hand=True, started=False) as new:
+                chubbyd("restore", "--from-replica", c.directory(i), "--others-are-gone",
+                        *new.replica_options(), "--out", new.path("restored"))
+                new.take_directories(new.path("restored"))
+                new.start()
                 n = int(contents(new, "a"))
                 assert contents(new, "b") == str(n)
                 assert n <= written + 1, (n, written)
                 have += n >= written
-                new.wait_alike()
+                new.settle()
         assert have >= 2, have
 
         os.remove(f"{c.data}/1/promise")  # which the log is not believed without
         command = ["restore", "--from-replica", f"{c.data}/1", "--others-are-gone",
-                   *replica_options(c), "--out", f"{c.data}/without"]
+                   *c.replica_options(), "--out", f"{c.data}/without"]
         r = chubbyd(*command, check=False)
         assert r.returncode == 1 and "--without-log" in r.stderr, r
         assert "with 3 nodes" in chubbyd(*command, "--without-log").stdout
 
 
+@case
 def by_the_clock():
     """a replica makes backups by itself, keeps the newest, and tells of them"""
     with cells.Cell(replicas=1) as c:
@@ -327,120 +295,86 @@ def by_the_clock():
         first = cells.wait_for("a backup", made)[0]
         cells.wait_for("the first to go", lambda: first not in made() and len(made()) == 2)
         assert not os.path.exists(f"{directory}/{wrong}")
-        with open(f"{c.data}/1/log") as log:
-            assert "backup of revision" in log.read()
-        with urllib.request.urlopen(f"http://127.0.0.1:{c.base + 201}/metrics", timeout=5) as page:
-            told = dict(line.split() for line in page.read().decode().splitlines()
-                        if line[0] != "#")
-        assert int(told["chubby_backup_last_success_timestamp_seconds"]) > 1700000000
-        assert int(told["chubby_backup_last_size_bytes"]) > 4096
+        assert "backup of revision" in c.log(1)
+        told = cells.wait_for("its metrics", lambda: (
+            m if (m := c.metrics(1))["backup_last_size_bytes"] else None))
+        assert told["backup_last_success_timestamp_seconds"] > 1700000000
+        assert told["backup_last_size_bytes"] > 4096
         c.stop()
         assert verify(f"{directory}/{made()[-1]}")["nodes"] == 2
         assert os.path.exists(f"{directory}/local-1-mine.backup")
 
 
+@contextlib.contextmanager
+def with_shelf():
+    """Gives a cell that is not started, and a directory for its backups (shelf_shim.c)."""
+    with cells.Cell(1, by_hand=True, started=False, lease_ms=cells.SHORT_LEASE_MS) as c:
+        os.mkdir(c.path("backups"))
+        yield c, c.path("backups")
+
+
+def start_with_shelf(c, *options):
+    c.start(1, options=("--backup-directory", c.path("backups"), *options),
+            env=dict(os.environ, LD_PRELOAD=SHIM, SHELF_SHIM=c.path("backups")))
+    return c.running[1]
+
+
+@case
 def hung_shelf():
     """a replica starts, serves and ends while the disk for its backups does not answer"""
-    with cells.Cell(replicas=1) as c:
-        directory = f"{c.data}/backups"
-        os.mkdir(directory)
-        c.stop()
+    with with_shelf() as (c, directory):
         for i, hangs in enumerate(("no-list", "no-sync")):
             open(f"{directory}/{hangs}", "w").close()
-            p = subprocess.Popen(
-                [cells.CHUBBYD, "run", "--data", f"{c.data}/1", "--backup-directory", directory],
-                env=dict(os.environ, LD_PRELOAD=SHIM, SHELF_SHIM=directory),
-                stderr=subprocess.DEVNULL)
-            try:
-                c.wait_master()
-                if hangs == "no-sync":
-                    cells.wait_for("a backup that hangs", lambda: os.path.exists(
-                        f"{directory}/local-1-unfinished"))
-                c.chubby("put", f"/ls/local/{hangs}", "1")
-                c.chubby("backup", f"{c.data}/{hangs}")
-                assert verify(f"{c.data}/{hangs}")["nodes"] == 2 + i
-            finally:
-                p.terminate()
-                try:
-                    p.wait(20)
-                except subprocess.TimeoutExpired:
-                    p.kill()
-                    raise
+            p = start_with_shelf(c)
+            c.wait_master()
+            if hangs == "no-sync":
+                cells.wait_for("a backup that hangs", lambda: os.path.exists(
+                    f"{directory}/local-1-unfinished"))
+            c.chubby("put", f"/ls/local/{hangs}", "1")
+            c.chubby("backup", f"{c.data}/{hangs}")
+            assert verify(f"{c.data}/{hangs}")["nodes"] == 2 + i
+            c.stop()
             assert p.returncode == 0, p.returncode
             os.remove(f"{directory}/{hangs}")
         assert not [n for n in os.listdir(directory) if n.endswith(".backup")]
 
 
+def on_their_way(pid):
+    """Threads that write a backup, or look for the last one"""
+    return sum(processes.proc(pid, f"task/{task}/comm") == "backup-copy\n"
+               for task in os.listdir(f"/proc/{pid}/task"))
+
+
+@case
 def reloaded_in_the_middle():
     """settings that are read again while a backup is written do it no harm"""
-    with cells.Cell(replicas=1) as c:
-        directory = f"{c.data}/backups"
-        os.mkdir(directory)
-        c.stop()
+    with with_shelf() as (c, directory):
         open(f"{directory}/no-sync", "w").close()
-        with open(f"{c.data}/said", "w+") as said:
-            p = subprocess.Popen(
-                [cells.CHUBBYD, "run", "--data", f"{c.data}/1", "--backup-directory", directory],
-                env=dict(os.environ, LD_PRELOAD=SHIM, SHELF_SHIM=directory), stderr=said)
-
-            def told(words):
-                with open(f"{c.data}/said") as log:
-                    return log.read().count(words)
-
-            def on_their_way():
-                """Threads that write a backup, or look for the last one"""
-                names = []
-                for task in os.listdir(f"/proc/{p.pid}/task"):
-                    with contextlib.suppress(OSError):  # it has ended since
-                        with open(f"/proc/{p.pid}/task/{task}/comm") as comm:
-                            names.append(comm.read())
-                return names.count("backup-copy\n")
-
-            try:
-                half = f"{directory}/local-1-unfinished"
-                cells.wait_for("a backup that hangs", lambda: os.path.exists(half))
-                # Whoever looked for the last backup, to begin another one, would hang here.
-                open(f"{directory}/no-list", "w").close()
-                for i in range(1, 3):
-                    p.send_signal(signal.SIGHUP)
-                    cells.wait_for("the settings", lambda: told("read the settings again") == i)
-                    assert on_their_way() == 1, "another backup is on its way"
-                os.remove(f"{directory}/no-list")
-                os.remove(f"{directory}/no-sync")
-                cells.wait_for("the backup", lambda: told("backup of revision"), 10)
-            finally:
-                p.terminate()
-                p.wait(20)
-            assert not told("no backup was made")
+        p = start_with_shelf(c)
+        half = f"{directory}/local-1-unfinished"
+        cells.wait_for("a backup that hangs", lambda: os.path.exists(half))
+        # Whoever looked for the last backup, to begin another one, would hang here.
+        open(f"{directory}/no-list", "w").close()
+        for i in range(1, 3):
+            p.send_signal(signal.SIGHUP)
+            c.wait_logged(1, "read the settings again", i)
+            assert on_their_way(p.pid) == 1, "another backup is on its way"
+        os.remove(f"{directory}/no-list")
+        os.remove(f"{directory}/no-sync")
+        c.wait_logged(1, "backup of revision")
+        c.stop()
+        assert "no backup was made" not in c.log(1)
         made = os.listdir(directory)
         assert len(made) == 1 and verify(f"{directory}/{made[0]}")["nodes"] == 1, made
 
 
+@case
 def names_not_synced():
     """where the directory of the backups cannot be synced, they do not fill its disk"""
-    with cells.Cell(replicas=1) as c:
-        directory = f"{c.data}/backups"
-        os.mkdir(directory)
-        c.stop()
+    with with_shelf() as (c, directory):
         open(f"{directory}/no-names", "w").close()
-        with open(f"{c.data}/said", "w+") as said:
-            p = subprocess.Popen(
-                [cells.CHUBBYD, "run", "--data", f"{c.data}/1", "--backup-directory", directory,
-                 "--backup-every", "1s", "--backup-keep", "1"],
-                env=dict(os.environ, LD_PRELOAD=SHIM, SHELF_SHIM=directory), stderr=said)
-
-            def failures():
-                with open(f"{c.data}/said") as log:
-                    return log.read().count("no backup was made: cannot sync")
-            try:
-                cells.wait_for("some failures", lambda: failures() >= 3)
-            finally:
-                p.terminate()
-                p.wait(20)
+        start_with_shelf(c, "--backup-every", "1s", "--backup-keep", "1")
+        c.wait_logged(1, "no backup was made: cannot sync", 3)
+        c.stop()
         made = [n for n in os.listdir(directory) if n.endswith(".backup")]
         assert len(made) <= 1, made
-
-
-if __name__ == "__main__":
-    cells.run(one_revision, overwriting, gone_in_the_middle, cut_in_the_middle, without_master,
-              last_survivor, by_the_clock, hung_shelf, reloaded_in_the_middle, names_not_synced)

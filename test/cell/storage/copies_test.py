@@ -1,55 +1,39 @@
 """Data directories that were put back to older copies: the others tell what is missing there."""
 import os
 import shutil
-import subprocess
 
 from lib import cell as cells
-from lib.replica_files import aside, stop, votes
-from lib.replica import count, metrics, replica_status
-
-
-def home(c, replica):
-    return os.path.join(c.data, str(replica))
+from lib.cases import case
+from lib.replica_files import aside, votes
+from lib.replica import count, replica_status
 
 
 def keep(c, *replicas):
     """Copies of the directories, made while their replicas are stopped."""
-    stop(c, *replicas)
+    c.stop(*replicas)
     for r in replicas:
-        shutil.copytree(home(c, r), home(c, r) + ".old")
+        shutil.copytree(c.directory(r), c.directory(r) + ".old")
     c.allow_restarts()
-    c.wait_alike()
+    c.settle()
 
 
 def put_back(c, *replicas):
     for r in replicas:
-        shutil.rmtree(home(c, r))
-        os.rename(home(c, r) + ".old", home(c, r))
+        shutil.rmtree(c.directory(r))
+        os.rename(c.directory(r) + ".old", c.directory(r))
 
 
 def put_back_unseen(c, *replicas):
     """As a snapshot of a whole virtual disk does: the files seem to be the same ones."""
     for r in replicas:
-        for at, _, names in os.walk(home(c, r) + ".old"):
+        for at, _, names in os.walk(c.directory(r) + ".old"):
             for name in names:
                 old = os.path.join(at, name)
-                now = os.path.join(home(c, r), os.path.relpath(old, home(c, r) + ".old"))
+                now = os.path.join(c.directory(r), os.path.relpath(old, c.directory(r) + ".old"))
                 # Files that are written in place keep the time at which they were made.
                 with open(old, "rb") as source, open(now, "r+b") as to:
                     to.truncate(0)
                     shutil.copyfileobj(source, to)
-
-
-def start(c, replica, *options):
-    return subprocess.Popen([cells.CHUBBYD, "run", "--data", home(c, replica), *options],
-                            stderr=subprocess.DEVNULL)
-
-
-def end(replicas):
-    for p in replicas:
-        p.terminate()
-    for p in replicas:
-        p.wait(30)
 
 
 def token(c):
@@ -59,6 +43,7 @@ def token(c):
     return int(r.stdout)
 
 
+@case
 def one_of_five():
     """a replica with an older directory is told what it lacks, and stays the member that it was"""
     with cells.Cell() as c:
@@ -66,16 +51,17 @@ def one_of_five():
         keep(c, victim)
         for i in range(20):
             c.chubby("put", "/ls/local/later", str(i))
-        stop(c, victim)
+        c.stop(victim)
         put_back(c, victim)
         c.allow_restarts()
         cells.wait_for("the copy to be noticed", lambda: count(c, victim, "is a copy, made at"))
-        c.wait_alike()
+        c.settle()
         # A new member would have set its files aside.
         assert not aside(c, victim), aside(c, victim)
         assert c.chubby("cat", "/ls/local/later").stdout.strip() == "19"
 
 
+@case
 def one_and_one_away():
     """where not all others are there, the master makes the replica a new member after a while"""
     with cells.Cell() as c:
@@ -83,42 +69,37 @@ def one_and_one_away():
         victim, away = master % 5 + 1, (master + 1) % 5 + 1
         keep(c, victim)
         c.chubby("put", "/ls/local/later", "written")
-        stop(c, victim, away)
+        c.stop(victim, away)
         put_back(c, victim)
-        alone = subprocess.Popen([cells.CHUBBYD, "run", "--data", home(c, victim)],
-                                 stderr=subprocess.PIPE, text=True)
-        try:
-            assert any("admitted again; the files" in line for line in alone.stderr), "it ended"
-            cells.wait_for("its vote", lambda: votes(c, victim), 60, 0.1)
-        finally:
-            alone.terminate()
-            alone.communicate(timeout=30)
+        c.start(victim)
+        c.wait_logged(victim, "admitted again; the files", seconds=60)
+        cells.wait_for("its vote", lambda: votes(c, victim), 60, 0.1)
+        c.stop(victim)
         c.allow_restarts()
-        c.wait_alike()
+        c.settle()
         assert len(aside(c, victim)) == 1, aside(c, victim)
 
 
+@case
 def two_of_three():
     """two of three replicas with older directories wait for the third one, and nothing is lost"""
     with cells.Cell(replicas=3) as c:
         keep(c, 1, 2)
         c.chubby("put", "/ls/local/later", "written")
         last = token(c)
-        c.wait_alike()
-        stop(c, 1, 2, 3)
+        c.settle()
+        c.stop(1, 2, 3)
         put_back(c, 1, 2)
-        two = [start(c, r) for r in (1, 2)]
-        try:
-            for r in 1, 2:
-                told = cells.wait_for("the replica to say whom it waits for", lambda at=r: (
-                    lambda s: s and "(not heard: 3)" in s.get("trouble", "") and s)(
-                        replica_status(c, at)))
-                assert "may have gone back" in told["trouble"], told
-            assert c.master() is None
-        finally:
-            end(two)
+        c.start(1, 2)
+        for r in 1, 2:
+            told = cells.wait_for("the replica to say whom it waits for", lambda at=r: (
+                lambda s: s and "(not heard: 3)" in s.get("trouble", "") and s)(
+                    replica_status(c, at)))
+            assert "may have gone back" in told["trouble"], told
+        assert c.master() is None
+        c.stop(1, 2)
         c.allow_restarts()
-        c.wait_alike()
+        c.settle()
         assert c.chubby("cat", "/ls/local/later").stdout.strip() == "written"
         assert token(c) > last
 
@@ -130,29 +111,26 @@ def stopped_by_two_histories(c):
     assert c.master() is None
 
 
+@case
 def two_histories():
     """two of three virtual machines are put back, and go on; the third one ends that"""
     with cells.Cell(replicas=3) as c:
         keep(c, 1, 2)
         c.chubby("put", "/ls/local/day", "written")
-        c.wait_alike()
-        stop(c, 1, 2, 3)
+        c.settle()
+        c.stop(1, 2, 3)
         put_back_unseen(c, 1, 2)
-        run = [start(c, r) for r in (1, 2)]
-        try:
-            cells.wait_for("the two to have a master", c.master)
-            assert c.chubby("cat", "/ls/local/day", check=False).returncode == 2
-            run.append(start(c, 3))
-            stopped_by_two_histories(c)
-            told = c.chubby("doctor", check=False).stdout
-            assert "stop all replicas: see" in told, told
-        finally:
-            end(run)
-        c.allow_restarts()
+        c.start(1, 2)
+        cells.wait_for("the two to have a master", c.master)
+        assert c.chubby("cat", "/ls/local/day", check=False).returncode == 2
+        c.start(3)
+        stopped_by_two_histories(c)
+        told = c.chubby("doctor", check=False).stdout
+        assert "stop all replicas: see" in told, told
 
 
 def is_trimmed_above(c, replica, slot):
-    return metrics(c, replica)["trimmed_slot"] > slot
+    return c.metrics(replica)["trimmed_slot"] > slot
 
 
 def write_until_trimmed(c, replicas, slot):
@@ -162,42 +140,33 @@ def write_until_trimmed(c, replicas, slot):
     cells.wait_for("the logs to be trimmed", trimmed, 60)
 
 
+@case
 def two_histories_trimmed():
     """the third one ends that too if no log reaches back to it, and its state is not replaced"""
-    short_log = ("--keep-slots", "2")
-    with cells.Cell(replicas=3, options=short_log) as c:
+    with cells.Cell(replicas=3, options=("--keep-slots", "2")) as c:
         keep(c, 1, 2)
         c.chubby("put", "/ls/local/day", "written")
-        day = c.wait_alike()[2]
-        stop(c, 1, 2, 3)
+        day = c.settle()[2]
+        c.stop(1, 2, 3)
         put_back_unseen(c, 1, 2)
-        web = [("--listen-web", f"127.0.0.1:{c.base + 200 + r}") for r in range(4)]
-        run = [start(c, r, *short_log, *web[r]) for r in (1, 2)]
-        try:
-            cells.wait_for("the two to have a master", c.master)
-            write_until_trimmed(c, (1, 2), day["chosen"] + 10)
-            run.append(start(c, 3))
-            stopped_by_two_histories(c)
-            assert replica_status(c, 3)["chosen"] <= day["chosen"] + 10
-        finally:
-            end(run)
-        c.allow_restarts()
+        c.start(1, 2)
+        cells.wait_for("the two to have a master", c.master)
+        write_until_trimmed(c, (1, 2), day["chosen"] + 10)
+        c.start(3)
+        stopped_by_two_histories(c)
+        assert replica_status(c, 3)["chosen"] <= day["chosen"] + 10
 
 
+@case
 def all_go_back():
     """all virtual machines are put back: changes are lost, but no token is given again"""
     with cells.Cell(replicas=3) as c:
         keep(c, 1, 2, 3)
         c.chubby("put", "/ls/local/day", "written")
         last = [token(c) for _ in range(4)][-1]
-        stop(c, 1, 2, 3)
+        c.stop(1, 2, 3)
         put_back_unseen(c, 1, 2, 3)
         c.allow_restarts()
-        c.wait_alike()
+        c.settle()
         assert c.chubby("cat", "/ls/local/day", check=False).returncode == 2
         assert last < token(c) < 2 ** 53
-
-
-if __name__ == "__main__":
-    cells.run(one_of_five, one_and_one_away, two_of_three, two_histories, two_histories_trimmed,
-              all_go_back)

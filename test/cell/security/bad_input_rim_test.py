@@ -1,5 +1,5 @@
 """Bad input at the rim: calls that no method takes, Session streams that go wrong, sizes, and bytes
-that are no gRPC. Each function gets a Bench of bad_input_test.py."""
+that are no gRPC."""
 import queue
 import random
 import re
@@ -8,13 +8,16 @@ import urllib.request
 
 import grpc
 
+from bench import bench_case
+from lib import cases
 from lib import cell as cells
 from lib.raw import Code, Outcome, Raw, pb
 
 MIB = 1 << 20
-STREAM_S = 10.0
+STREAM_S = cases.bound(10.0)
 
 
+@bench_case
 def unknown(b):
     """methods and services that there are not, sizes beyond the limits, compression, metadata"""
     for path in ("/chubby.v1.Chubby/Nope", "/chubby.v1.Nope/Open", "/chubby.v2.Chubby/Open", "/a",
@@ -95,6 +98,7 @@ class Stream:
         self.call.cancel()
 
 
+@bench_case
 def first_envelopes(b):
     """first envelopes that are none: the stream is refused with the reason"""
     for what, data, expected in (
@@ -138,10 +142,11 @@ def first_envelopes(b):
 def open_streams(b):
     """As the master's metrics tell."""
     host, port = b.raw.address.split(":")
-    with urllib.request.urlopen(f"http://{host}:{int(port) + 200}/metrics", timeout=5) as page:
+    with urllib.request.urlopen(f"http://{host}:{int(port) + 200}/metrics", timeout=30) as page:
         return int(re.search(rb"^chubby_streams (\d+)", page.read(), re.M).group(1))
 
 
+@bench_case
 def crowded_streams(b):
     """more calls on a stream than it bears; twice the same call; a client that does not read"""
     s = Stream(b.raw)
@@ -197,6 +202,7 @@ def crowded_streams(b):
     s.close()
 
 
+@bench_case
 def strangers(b):
     """what is no gRPC: noise, HTTP/1, TLS, floods of connections, on every port"""
     port = int(b.raw.address.split(":")[1])
@@ -233,6 +239,7 @@ def strangers(b):
         b.serves(f"the end of 200 connections on port {port + offset}")
 
 
+@bench_case
 def peers(b):
     """clients at the peers' port: streams that do not begin with a hello are refused"""
     host, port = b.raw.address.split(":")
@@ -258,6 +265,7 @@ def peers(b):
     b.serves("a hundred strangers that left")
 
 
+@bench_case
 def hasty(b):
     """thousands of calls that are cancelled as soon as they are made"""
     header = pb.Header(session_id=b.user.id)
@@ -273,6 +281,3 @@ def hasty(b):
     b.serves("300 KeepAlives of one session")
     for call in calls:
         call.cancel()
-
-
-TESTS = [unknown, first_envelopes, crowded_streams, strangers, peers, hasty]

@@ -1,5 +1,5 @@
-"""Bad input that needs to be thought of: paths, handles, numbers, contradictions, sequencers. Each
-function of TESTS gets a Bench of bad_input_test.py."""
+"""Bad input that needs to be thought of: paths, handles, numbers, contradictions, sequencers."""
+from bench import bench_case
 from lib.raw import Code, Raw, User, admin_pb, pb
 
 CREATE = pb.OpenRequest
@@ -26,6 +26,7 @@ GOOD_PATHS = ["/ls/local/" + 255 * "n", "/ls/local/" + 127 * "é", "/ls/local/..
               "/ls/local/a%2fb", "/ls/local/\U0001f512"]
 
 
+@bench_case
 def paths(b):
     """paths against the grammar, wherever a request has one"""
     u = b.user
@@ -66,6 +67,7 @@ WITH_HANDLE = {
 }
 
 
+@bench_case
 def handles(b):
     """handles that are noise, another's, closed, stale, opened for less, or have one bit flipped"""
     u, other = b.user, User(b.raw)
@@ -102,6 +104,7 @@ def handles(b):
     other.end()
 
 
+@bench_case
 def numbers(b):
     """request numbers, sessions and epochs that are not the client's"""
     u = b.user
@@ -159,6 +162,7 @@ def numbers(b):
             b.fault(f"epoch {epoch}: the current one is not told: {outcome.error}")
 
 
+@bench_case
 def contradictions(b):
     """requests that are well formed and cannot be meant"""
     u, other = b.user, User(b.raw)
@@ -268,6 +272,7 @@ def sequencers(b, good):
             b.fault(f"CheckSequencer: {bytes(flipped)!r} is said to stand")
 
 
+@bench_case
 def elsewhere(b):
     """every method asked of a replica that is not the master: who is, or an answer"""
     for server in b.cell.servers.split(","):
@@ -285,6 +290,3 @@ def elsewhere(b):
                 if outcome.code == "NOT_MASTER" and outcome.error.master_address != b.raw.address:
                     b.fault(f"{method.name} of {server}: the master is not told")
         raw.close()
-
-
-TESTS = [paths, handles, numbers, contradictions, elsewhere]

@@ -1,0 +1,144 @@
+"""The cases of a test in Python, as test/cell/run finds and runs them.
+
+    @case
+    def survives():
+        '''a file survives the death of the master'''
+        with Cell(3) as c:
+            ...
+
+Cases run in the order of their file. Outside the nightly mode nothing depends on luck: seed() is
+fixed, and a timeout only finds a hang. within() and bound() take the bounds on times.
+
+Environment:
+  CHUBBY_TEST_NIGHTLY=1   seeds are random, and bounds on times hold
+  CHUBBY_TEST_LONG=1      tests repeat more, and their long cases run too
+  CI=true                 a case fails if it would be skipped for want of a program
+"""
+from __future__ import annotations
+
+import functools
+import os
+import random
+import shutil
+import subprocess
+import sys
+import types
+from typing import Any, Callable, ContextManager, NoReturn
+
+NIGHTLY = os.environ.get("CHUBBY_TEST_NIGHTLY") == "1"
+LONG = os.environ.get("CHUBBY_TEST_LONG") == "1"
+HANG_S = 30.0  # What has not happened by then will not happen.
+
+# These are between this module and the runner.
+OPTIONS: dict[str, str] = {}
+KNOWN_OPTIONS = {"seed"}
+REPORT_FD = 1
+shared = types.SimpleNamespace(context=None, is_story=False)
+
+
+def case(function: Callable[..., Any], is_long: bool = False) -> Callable[..., Any]:
+    """Marks a case. Its docstring states the property that it tests."""
+    assert function.__doc__, f"{function.__name__} does not say what it tests"
+    function.is_long = is_long
+    return function
+
+
+def long_case(function: Callable[..., Any]) -> Callable[..., Any]:
+    """Marks a case that runs only if it is named, or with CHUBBY_TEST_LONG=1."""
+    return case(function, is_long=True)
+
+
+def share(context: Callable[[], ContextManager[Any]]) -> Callable[[], ContextManager[Any]]:
+    """All cases of the file run inside this context. A case with a parameter gets its value."""
+    shared.context = context
+    return context
+
+
+def story(context: Callable[[], ContextManager[Any]]) -> Callable[[], ContextManager[Any]]:
+    """Is like share(), for cases that need what the earlier ones did: these always run too."""
+    shared.is_story = True
+    return share(context)
+
+
+def option(name: str, default: Any, nightly: Any = None) -> Any:
+    """Returns the value of `--name VALUE`. The nightly mode may have a larger default. A test asks
+    for its options when it is imported."""
+    KNOWN_OPTIONS.add(name)
+    if NIGHTLY and nightly is not None:
+        default = nightly
+    return type(default)(OPTIONS.get(name, default))
+
+
+def run_again(**environment: str) -> int:
+    """Runs the same cases in another process, which reports them. Returns its exit status."""
+    return subprocess.run([sys.executable, *sys.argv], env=dict(os.environ, **environment),
+                          stdout=REPORT_FD, check=False).returncode
+
+
+# ---- luck ----------------------------------------------------------------------------------------
+
+@functools.lru_cache(maxsize=None)
+def seed() -> int:
+    number = option("seed", random.SystemRandom().randrange(1 << 30) if NIGHTLY else 1)
+    print(f"repeat with --seed {number}", flush=True)
+    return number
+
+
+def within(limit_s: float, took_s: float, what: str) -> None:
+    """States a bound on a measured time. Only the nightly mode holds a test to it."""
+    assert took_s <= limit_s or not NIGHTLY, f"{what} took {took_s:.2f} s, more than {limit_s:g} s"
+
+
+def bound(limit_s: float, hang_s: float = HANG_S) -> float:
+    """Returns a timeout that is a bound in the nightly mode, and otherwise only finds a hang."""
+    return limit_s if NIGHTLY else hang_s
+
+
+class Late(AssertionError):
+    """The case has missed the moment that it needs. The runner repeats it a few times."""
+
+
+def assert_if_in_time(holds: Any, took_s: float, window_s: float, message: Any) -> None:
+    """Asserts what must hold if some steps took less than the window, such as a lease."""
+    if not holds and took_s > window_s:
+        raise Late(f"{message}, after {took_s:.2f} s in place of {window_s:g} s")
+    assert holds, message
+
+
+# ---- skips ---------------------------------------------------------------------------------------
+
+class Skipped(Exception):
+    """The case cannot run on this machine, or as this user."""
+
+    fails = False
+
+
+class Missing(Skipped):
+    """The case needs a program that is not installed."""
+
+    fails = os.environ.get("CI") == "true"
+
+
+def needs(*programs: str) -> None:
+    for program in programs:
+        if shutil.which(program) is None:
+            raise Missing(f"{program} is not installed")
+
+
+def needs_root(why: str) -> None:
+    if os.geteuid() != 0:
+        raise Skipped(f"only root can {why}")
+
+
+def needs_permission(*command: str) -> None:
+    """The command, such as unshare or sudo, must be allowed to run another one."""
+    needs(command[0])
+    r = subprocess.run([*command, "true"], capture_output=True, text=True, check=False)
+    if r.returncode != 0:
+        raise Skipped(f"{command[0]} is not permitted here: {r.stderr.strip()}")
+
+
+def exit_skipped(name: str, why: Skipped) -> NoReturn:
+    """Ends a test that is a program of its own, and has no cases."""
+    print(f"not ok 1 {name}: {why}" if why.fails else f"ok 1 {name} # SKIP {why}", flush=True)
+    sys.exit(1 if why.fails else 77)
