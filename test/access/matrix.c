@@ -1,6 +1,6 @@
 /*
  * Asks a real master for each method as each kind of principal, and prints who gets it, as the
- * table of docs/access.md. What a method needs (master/methods.h) is compared with that.
+ * table of proto/chubby/v1/README.md. What a method needs (master/methods.h) is compared with that.
  */
 #include <stdio.h>
 

@@ -1,4 +1,4 @@
-# Who may call what: docs/access.md, the master and the protocol agree.
+# Who may call what: proto/chubby/v1/README.md, the master and the protocol agree.
 if cmocka_dep.found()
   matrix_exe = executable('matrix', 'matrix.c', include_directories: [lib_inc, daemon_inc],
     c_args: unit_args, dependencies: [fixtures['master'], cmocka_dep])

@@ -10,7 +10,7 @@
  *   driver mixed --peer P --servers S            sessions, and few calls beside their KeepAlives
  *   driver peers                                 the systems that this build can talk to
  *
- * test/bench/run calls it; docs/benchmarks.md tells what is measured how.
+ * test/bench/run calls it; README.md says what is measured how.
  */
 #include <getopt.h>
 #include <pthread.h>

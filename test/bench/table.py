@@ -1,10 +1,8 @@
 """The result as tables: for the terminal, and for docs/benchmarks.md."""
-import re
 import statistics
 
-# What stands between each pair in a page is written by put_results(): the main rows, and the rest.
-MAIN_MARKS = "<!-- main figures: test/bench/run writes them -->\n", "<!-- /main figures -->\n"
-OTHER_MARKS = "<!-- other figures: test/bench/run writes them -->\n", "<!-- /other figures -->\n"
+# put_results() writes what is between these marks in a page.
+MARKS = "<!-- main figures: test/bench/run writes them -->\n", "<!-- /main figures -->\n"
 
 
 def idle_rows(workload, title):
@@ -83,8 +81,8 @@ ROWS = [
          "longest", "ms"))],
     ("stop", "median_ms", "leader stopped: time without writes, median", "ms"),
     ("stop", "max_ms", "leader stopped: time without writes, longest", "ms"),
-    ("handover", "median_ms", "leader told to end: time without writes, median", "ms"),
-    ("handover", "max_ms", "leader told to end: time without writes, longest", "ms"),
+    ("handover", "median_ms", "leader shut down: time without writes, median", "ms"),
+    ("handover", "max_ms", "leader shut down: time without writes, longest", "ms"),
     *[row for count in (1000, 10000, 100000, 1000000) for row in (
         ("nodes", f"rate_{count}", f"{count:,} nodes: 64 clients, own locks", "pairs/s"),
         ("nodes", f"bytes_a_node_{count}", f"{count:,} nodes: memory of the largest server, "
@@ -113,7 +111,7 @@ MAIN_ROWS = [
     ("nodes", "bytes_a_node_100000", "Memory of the largest server for each of 100,000 nodes", "B"),
     ("failover", "median_ms", "Leader killed: time without writes, median", "ms"),
     ("crowd4000", "median_ms", "The same with 4,000 clients connected", "ms"),
-    ("handover", "median_ms", "Leader told to end: time without writes, median", "ms"),
+    ("handover", "median_ms", "Leader shut down: time without writes, median", "ms"),
 ]
 
 
@@ -181,22 +179,14 @@ def measured(about):
 
 
 def has_marks(page):
-    return all(0 <= page.find(begin) < page.find(end) for begin, end in (MAIN_MARKS, OTHER_MARKS))
-
-
-def put_between(page, marks, text):
-    begin, end = marks
-    return re.sub(re.escape(begin) + ".*?" + re.escape(end),
-                  lambda _: f"{begin}\n{text}\n{end}", page, count=1, flags=re.DOTALL)
+    return 0 <= page.find(MARKS[0]) < page.find(MARKS[1])
 
 
 def put_results(page, cells, systems, about):
-    """`page` with all rows between its marks, each row once, in place of what stood there."""
-    main = {row[:2] for row in MAIN_ROWS}
-    others = [row for row in ROWS if row[:2] not in main]
-    page = put_between(page, MAIN_MARKS, markdown(lines_of(cells, systems, MAIN_ROWS, False)) +
-                       "\n" + measured(about))
-    return put_between(page, OTHER_MARKS, markdown(lines_of(cells, systems, others, False)))
+    """`page` with the main rows between its marks, instead of what was there."""
+    before, _, rest = page.partition(MARKS[0])
+    rows_ = markdown(lines_of(cells, systems, MAIN_ROWS, False))
+    return f"{before}{MARKS[0]}\n{rows_}\n{measured(about)}\n{rest[rest.index(MARKS[1]):]}"
 
 
 def plain(cells, systems):
