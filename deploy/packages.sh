@@ -11,15 +11,18 @@ PACKAGES_BUILD=(
 # What `test/run --quick` needs besides.
 # shellcheck disable=SC2034
 PACKAGES_QUICK=(libcmocka-dev sqlite3 clang-format mandoc)
-# libinih-dev is for an earlier release, which the test of upgrades builds.
+# What `test/run` needs besides.
+PACKAGES_BASIC=(
+	"${PACKAGES_QUICK[@]}" python3-grpcio python3-protobuf protobuf-compiler-grpc
+	abigail-tools valgrind jq openssl git
+)
+# What `test/run --all` needs besides. libinih-dev is for an earlier release, which the test of
+# upgrades builds.
 # shellcheck disable=SC2034
 PACKAGES_TEST=(
-	libcmocka-dev python3-grpcio python3-protobuf protobuf-compiler-grpc
-	clang-format clang-tidy shellcheck pyflakes3 abigail-tools valgrind
-	mypy pycodestyle gunicorn
-	sqlite3 jq iproute2 iptables strace systemd systemd-container zsh fish mandoc sudo graphviz
-	libinih-dev debootstrap openssl
-	git python3-venv nodejs
+	"${PACKAGES_BASIC[@]}" clang-tidy shellcheck pyflakes3 mypy pycodestyle gunicorn
+	iproute2 iptables strace systemd systemd-container zsh fish sudo graphviz
+	libinih-dev debootstrap python3-venv nodejs
 )
 # Other builds of Node.js than Debian's have npm inside, and conflict with Debian's package of it.
 command -v npm >/dev/null || PACKAGES_TEST+=(npm)

@@ -3,13 +3,20 @@
 unit_args = '-Wno-null-dereference'
 unit_dep = declare_dependency(
   link_with: static_library('cases', 'unit/cases.c', dependencies: cmocka_dep, build_by_default: false),
+  include_directories: include_directories('unit'),
   link_args: '-Wl,--wrap=_cmocka_run_group_tests', dependencies: cmocka_dep)
 
-# A directory a suite; `meson test -C build --suite NAME` runs one of them, `test/run` runs all.
+# Programs with sanitizers are several times as slow, so their tests take fewer seeds.
+sanitized = get_option('b_sanitize') != 'none'
+
+# A directory a suite; `meson test -C build --suite NAME` runs one of them, `test/run --all` all.
 subdir('lin')
 subdir('sim')
 subdir('unit')
-subdir('model')
+# Models contain no code of the product, so sanitizers have nothing to find there.
+if not sanitized
+  subdir('model')
+endif
 subdir('store')
 subdir('fuzz')
 subdir('bench')
@@ -21,6 +28,8 @@ subdir('access')
 subdir('chaos')
 subdir('abi')
 subdir('man')
+
+test('results', python, args: cell_run + files('results_test.py'), suite: 'unit', env: cell_env)
 
 # It takes the schemas from npm.
 test('kubernetes', find_program(meson.current_source_dir() / 'kubernetes/check'),
@@ -35,6 +44,6 @@ if get_option('b_sanitize') == 'none' and get_option('optimization') not in ['0'
   test('hardened', find_program(meson.current_source_dir() / 'hardened'),
     args: [chubbyd_exe, chubby_exe, libchubby], suite: 'unit')
 endif
-# Takes some minutes on all processors, so `test/run --quick` goes without.
+# Takes some minutes on all processors, so only `test/run --all` runs it.
 test('lint', find_program(meson.current_source_dir() / 'lint'),
   args: meson.project_build_root(), suite: 'lint', timeout: 2400)

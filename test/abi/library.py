@@ -71,6 +71,9 @@ def compare(baseline, built, header):
             f.write(describe(built, header))
         breaks = _diff(baseline, now, "--no-added-syms")
         additions = "" if breaks else _diff(baseline, now, "--harmless")
+    # Later versions of abidiff call a void pointer that gets a type harmless. Callers see an error.
+    if "entity changed from" in additions:
+        breaks, additions = additions, ""
     return [breaks] if breaks else [], [additions] if additions else []
 
 

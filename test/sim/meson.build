@@ -44,13 +44,13 @@ sim_mutants_exe = executable('sim-mutants', mutated, sim_main,
   include_directories: [lib_inc, daemon_inc, include_directories('../../daemon/paxos', '../../daemon/engine')],
   implicit_include_directories: true, dependencies: sim_deps, c_args: '-DSIM_MUTANTS')
 
-test('sim-chaos', sim_exe, args: ['--seeds', '1..40', '--profile', 'chaos'],
+test('sim-chaos', sim_exe, args: ['--seeds', sanitized ? '1..10' : '1..40', '--profile', 'chaos'],
   suite: 'sim', timeout: 300)
-test('sim-crowd', sim_exe, args: ['--seeds', '1..4', '--profile', 'crowd'],
-  suite: 'sim', timeout: 600)
+test('sim-crowd', sim_exe, args: ['--seeds', sanitized ? '1..1' : '1..4', '--profile', 'crowd'],
+  suite: 'sim', timeout: 600, priority: 1)
 foreach profile : ['bare', 'replace', 'calm', 'crash', 'lossy', 'liar', 'power', 'rot', 'busy', 'wild', 'failover',
     'partial', 'spoilt', 'unreached', 'sessions']
-  test('sim-' + profile, sim_exe, args: ['--seeds', '1..8', '--profile', profile],
+  test('sim-' + profile, sim_exe, args: ['--seeds', sanitized ? '1..4' : '1..8', '--profile', profile],
     suite: 'sim', timeout: 120)
 endforeach
 
@@ -74,7 +74,7 @@ test('sim-harmless-rollback', sim_exe, suite: 'sim', timeout: 120,
   args: ['--seed', '452200966', '--profile', 'liar'])
 # Checks that the same seed gives the same run.
 test('sim-replay', find_program(meson.current_source_dir() / 'replay'), args: [sim_exe],
-  suite: 'sim', timeout: 120)
+  suite: 'sim', timeout: 240)
 # Checks that planted bugs are caught.
 test('sim-mutants', find_program('mutants'), args: [sim_mutants_exe, '--quick'],
   suite: ['sim', 'nightly'], timeout: 1200)

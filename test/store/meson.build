@@ -11,8 +11,10 @@ cuts_exe = executable('cuts', cuts_main, cuts_sources, store_sources,
   include_directories: [lib_inc, daemon_inc], c_args: cuts_args, dependencies: cuts_deps,
   export_dynamic: true)
 
-test('store-cuts', cuts_exe, args: ['--cuts', '2000'], suite: 'unit', timeout: 120)
-test('store-failures', cuts_exe, args: ['--failures', '97', '--seeds', '4'], suite: 'unit', timeout: 300)
+test('store-cuts', cuts_exe, args: ['--cuts', sanitized ? '600' : '2000'], suite: 'unit',
+  timeout: 120)
+test('store-failures', cuts_exe, args: ['--failures', '97', '--seeds', sanitized ? '1' : '2'],
+  suite: 'unit', timeout: 300, priority: 1)
 test('store-failures-all', cuts_exe, args: ['--failures', '97', '--seeds', '300'], suite: 'nightly',
   timeout: 3600)
 

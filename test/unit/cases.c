@@ -4,6 +4,8 @@
  * Every unit test links this file. Its main() calls cmocka_run_group_tests(), and the linker leads
  * that call here first (--wrap in meson.build).
  */
+#include "cases.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdbool.h>
@@ -28,6 +30,13 @@ static char **wanted;
 __attribute__((constructor)) static void wanted_take(int count, char **arguments)
 {
 	wanted = arguments + (count > 0 ? 1 : 0);
+}
+
+bool cases_nightly(void)
+{
+	const char *nightly = getenv("CHUBBY_TEST_NIGHTLY");
+
+	return nightly != NULL && nightly[0] != '\0';
 }
 
 static bool is_wanted(const char *name)

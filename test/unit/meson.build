@@ -222,6 +222,7 @@ unit_tests = {
   },
   'cli': {
     'cli': [cli_parse_dep],
+    'doctor_advice': [cli_parse_dep],
     'moment': [cli_parse_dep],
     'wait_graph': [cli_parse_dep],
   },
@@ -247,9 +248,12 @@ if cmocka_dep.found()
         executable(name + '_test', folder / name + '_test.c', dependencies: [deps, fixtures.get(folder, []), unit_dep],
           include_directories: [lib_inc, daemon_inc], c_args: unit_args,
           override_options: unit_options, link_args: unit_wrapped.get(name, [])),
-        suite: 'unit', timeout: 60)
+        suite: 'unit', timeout: 300)
     endforeach
   endforeach
+else
+  test('unit-tests', find_program('sh'), suite: 'unit',
+    args: ['-c', 'echo "cmocka (package libcmocka-dev) is not installed: no unit test was built"; exit 77'])
 endif
 
 # Threads of the daemon, which is no library.

@@ -1,6 +1,6 @@
 /*
  * Changes of members: which hosts belong to the cell, which are to join it, and an operator who
- * changes it. Most seeds have one; docs/testing.md tells what happens then.
+ * changes it. Most seeds have one; test/sim/scenarios/README.md tells what happens then.
  *
  * Vocabulary
  *   era           the slots that the same list of members governs. It comes from the canon, by a

@@ -1,6 +1,6 @@
 /*
  * Scenarios: a calm world of the whole stack in which nothing happens except what a script says,
- * and the story of what came of it. docs/testing.md explains the language.
+ * and the story of what came of it. test/sim/scenarios/README.md explains the language.
  *
  * The lines of a script are commands; an indented line below a command is what happened in it, as
  * recorded (scenario.c). Numbers that a run makes up are told in the order in which they appear:

@@ -377,25 +377,66 @@ static void seen_is_bounded(void **state)
 	setting_release(&s);
 }
 
+static void encode_frame(const struct codec_frame *f, struct buffer *out)
+{
+	if (f->has_hello)
+		assert_int_equal(codec_frame_hello(out, &f->hello), ERROR_OK);
+	for (uint32_t i = 0; i < f->message_count; i++)
+		assert_int_equal(codec_frame_message(out, &f->messages[i]), ERROR_OK);
+	if (f->has_learn)
+		assert_int_equal(codec_frame_learn(out, &f->learn), ERROR_OK);
+	if (f->has_gossip)
+		assert_int_equal(codec_frame_gossip(out, &f->gossip), ERROR_OK);
+	if (f->has_snapshot_request)
+		assert_int_equal(codec_frame_snapshot_request(out, &f->snapshot_request), ERROR_OK);
+	if (f->has_snapshot)
+		assert_int_equal(codec_frame_snapshot(out, &f->snapshot), ERROR_OK);
+}
+
+/* Bytes are refused, or what is decoded of them encodes and decodes to the same. Returns whether
+ * they were a frame that has any part. */
+static bool check_round_trip(struct bytes b, struct arena *arena)
+{
+	struct codec_frame frame, again;
+	struct buffer once, twice;
+	bool has_parts;
+
+	if (codec_decode_frame(b, arena, &frame) != ERROR_OK)
+		return false;
+	buffer_init(&once, CODEC_FRAME_MAX_BYTES);
+	buffer_init(&twice, CODEC_FRAME_MAX_BYTES);
+	encode_frame(&frame, &once);
+	assert_int_equal(codec_decode_frame(buffer_view(&once), arena, &again), ERROR_OK);
+	assert_int_equal(again.message_count, frame.message_count);
+	for (uint32_t i = 0; i < frame.message_count; i++)
+		assert_same_message(&frame.messages[i], &again.messages[i]);
+	assert_same(&codec_hello_fields, &frame.hello, &again.hello);
+	assert_same(&codec_gossip_fields, &frame.gossip, &again.gossip);
+	encode_frame(&again, &twice);
+	assert_true(bytes_equal(buffer_view(&once), buffer_view(&twice)));
+	has_parts = once.size > 0;
+	buffer_release(&once);
+	buffer_release(&twice);
+	codec_frame_release(&again);
+	codec_frame_release(&frame);
+	return has_parts;
+}
+
 static void damaged_frames_do_no_harm(void **state)
 {
 	struct setting s;
 
 	setting_init(&s, 27);
 	for (int i = 0; i < 40000; i++, setting_next(&s)) {
-		struct codec_frame frame;
 		struct paxos_message m = random_message(&s);
 		struct codec_learn learn = {.entry_count = m.accepted_count, .entries = m.accepted};
 		struct bytes b;
 
 		assert_int_equal(codec_frame_message(&s.out, &m), ERROR_OK);
 		assert_int_equal(codec_frame_learn(&s.out, &learn), ERROR_OK);
-		b = damaged(&s.rng, &s.arena, buffer_view(&s.out));
-		if (codec_decode_frame(b, &s.arena, &frame) == ERROR_OK)
-			codec_frame_release(&frame);
+		check_round_trip(damaged(&s.rng, &s.arena, buffer_view(&s.out)), &s.arena);
 		b = (struct bytes){s.out.data, rng_below(&s.rng, s.out.size)};
-		if (codec_decode_frame(b, &s.arena, &frame) == ERROR_OK)
-			codec_frame_release(&frame);
+		check_round_trip(b, &s.arena);
 		paxos_message_release(&m);
 	}
 	setting_release(&s);
@@ -404,19 +445,21 @@ static void damaged_frames_do_no_harm(void **state)
 static void garbage_is_no_frame(void **state)
 {
 	struct setting s;
+	int frames = 0;
 
 	setting_init(&s, 28);
 	for (int i = 0; i < 100000; i++, setting_next(&s)) {
 		uint8_t garbage[48];
-		struct bytes b = {garbage, rng_below(&s.rng, sizeof(garbage) + 1)};
-		struct codec_frame frame;
+		struct bytes b = {garbage, 1 + rng_below(&s.rng, i % 4 < 2 ? sizeof(garbage) : 6)};
 
 		/* Small bytes are tags, lengths and numbers more often than large ones. */
 		for (size_t n = 0; n < b.size; n++)
-			garbage[n] = (uint8_t)(rng_next(&s.rng) >> (i % 2 == 0 ? 0 : 59));
-		if (codec_decode_frame(b, &s.arena, &frame) == ERROR_OK)
-			codec_frame_release(&frame);
+			garbage[n] = (uint8_t)(rng_next(&s.rng) >>
+					       (56 + rng_below(&s.rng, i % 2 * 7 + 1)));
+		frames += check_round_trip(b, &s.arena);
 	}
+	/* Few are frames, and enough for the property to be tried. */
+	assert_in_range(frames, 10, 1000);
 	setting_release(&s);
 }
 

@@ -228,6 +228,22 @@ static void unreadable_entries_are_not_written(void **state)
 	setting_release(&s);
 }
 
+/* Bytes are refused, or the entry that is decoded of them encodes and decodes to the same. Returns
+ * whether they were an entry. */
+static bool check_entry_round_trip(struct setting *s, struct bytes b)
+{
+	struct entry e, again;
+
+	if (codec_decode_entry(b, &s->arena, &e) != ERROR_OK)
+		return false;
+	buffer_clear(&s->out);
+	assert_int_equal(codec_encode_entry(&e, &s->out), ERROR_OK);
+	assert_int_equal(codec_decode_entry(buffer_view(&s->out), &s->arena, &again), ERROR_OK);
+	assert_int_equal(again.kind, e.kind);
+	assert_same(&codec_entry, &e, &again);
+	return true;
+}
+
 /* No prefix of an entry is that entry; damage is refused or gives what can be written again. */
 static void damaged_entries_do_no_harm(void **state)
 {
@@ -248,33 +264,7 @@ static void damaged_entries_do_no_harm(void **state)
 		assert_true(codec_decode_entry(b, &s.arena, &back) == ERROR_MALFORMED ||
 			    (e.batch != 0 && back.batch == 0));
 		b = damaged(&s.rng, &s.arena, buffer_view(&s.out));
-		if (codec_decode_entry(b, &s.arena, &back) != ERROR_OK)
-			continue;
-		buffer_clear(&s.out);
-		assert_int_equal(codec_encode_entry(&back, &s.out), ERROR_OK);
-		assert_int_equal(codec_decode_entry(buffer_view(&s.out), &s.arena, &e), ERROR_OK);
-		assert_int_equal(e.kind, back.kind);
-		assert_same(&codec_entry, &back, &e);
-	}
-	setting_release(&s);
-}
-
-static void garbage_is_no_record(void **state)
-{
-	struct setting s;
-
-	setting_init(&s, 35);
-	for (int i = 0; i < 100000; i++, setting_next(&s)) {
-		uint8_t garbage[48];
-		struct bytes b = {garbage, rng_below(&s.rng, sizeof(garbage) + 1)};
-		struct entry e;
-		struct row row;
-
-		for (size_t n = 0; n < b.size; n++)
-			garbage[n] = (uint8_t)(rng_next(&s.rng) >> (i % 2 == 0 ? 0 : 59));
-		(void)!codec_decode_entry(b, &s.arena, &e);
-		(void)!codec_decode_row(1 + (enum row_kind)rng_below(&s.rng, 5), i & 3, b, &s.arena,
-					&row);
+		check_entry_round_trip(&s, b);
 	}
 	setting_release(&s);
 }
@@ -351,6 +341,47 @@ static void assert_same_row(const struct row *a, const struct row *b)
 	}
 }
 
+/* Bytes are refused, or the row that is decoded of them encodes and decodes to the same. Returns
+ * whether they were a row. */
+static bool check_row_round_trip(struct setting *s, enum row_kind kind, uint64_t key,
+				 struct bytes b)
+{
+	struct row row, again;
+
+	if (codec_decode_row(kind, key, b, &s->arena, &row) != ERROR_OK)
+		return false;
+	buffer_clear(&s->out);
+	assert_int_equal(codec_encode_row(&row, &s->out), ERROR_OK);
+	assert_int_equal(codec_decode_row(kind, key, buffer_view(&s->out), &s->arena, &again),
+			 ERROR_OK);
+	assert_same_row(&row, &again);
+	return true;
+}
+
+static void garbage_is_no_record(void **state)
+{
+	int entries = 0, rows = 0;
+	struct setting s;
+
+	setting_init(&s, 35);
+	for (int i = 0; i < 400000; i++, setting_next(&s)) {
+		uint8_t garbage[48];
+		struct bytes b = {garbage, 1 + rng_below(&s.rng, i % 4 < 2 ? sizeof(garbage) : 6)};
+
+		/* Small bytes are tags, lengths and numbers more often than large ones. */
+		for (size_t n = 0; n < b.size; n++)
+			garbage[n] = (uint8_t)(rng_next(&s.rng) >>
+					       (56 + rng_below(&s.rng, i % 2 * 7 + 1)));
+		entries += check_entry_round_trip(&s, b);
+		rows += check_row_round_trip(&s, 1 + (enum row_kind)rng_below(&s.rng, 5),
+					     rng_below(&s.rng, 4), b);
+	}
+	/* Few are records, and enough for the property to be tried. */
+	assert_in_range(entries, 10, 4000);
+	assert_in_range(rows, 10, 4000);
+	setting_release(&s);
+}
+
 static void rows_are_read_as_written(void **state)
 {
 	struct setting s;
@@ -373,7 +404,7 @@ static void rows_are_read_as_written(void **state)
 							  &s.arena, &other),
 					 ERROR_MALFORMED);
 			b = damaged(&s.rng, &s.arena, buffer_view(&s.out));
-			(void)!codec_decode_row(kind, row.key, b, &s.arena, &other);
+			check_row_round_trip(&s, kind, row.key, b);
 		}
 	}
 	setting_release(&s);

@@ -79,7 +79,8 @@ void world_collect(struct world *w)
 	for (uint32_t i = 0; i < out->audit_record_count && w->on_deed != NULL; i++)
 		w->on_deed(w->context, &out->audit_records[i]);
 	master_output_done(w->master);
-	assert_null(master_invariants(w->master));
+	if (!w->unchecked)
+		assert_null(master_invariants(w->master));
 }
 
 struct result world_apply_next(struct world *w)

@@ -44,7 +44,8 @@ struct world {
 	struct cell *cell;
 	struct master *master;
 	struct moment at;
-	bool hold; /* proposals wait in `log` */
+	bool hold;      /* proposals wait in `log` */
+	bool unchecked; /* steps do not check the invariants, which visit everything */
 	uint32_t log_first, log_count;
 	struct buffer log[LOG_MAX]; /* a ring: what is proposed and not applied */
 	uint32_t answer_count;

@@ -4,6 +4,8 @@
  */
 #include "master_fixture.h"
 
+#include "cases.h"
+
 #include <time.h>
 
 #include "cell/cell_internal.h"
@@ -247,7 +249,7 @@ static void held_calls_go_at_once(void **state)
 	assert_int_equal(w.master->call_count, MASTER_HELD_OF_ONE_MAX);
 	began = clock();
 	master_stream_closed(w.master, (struct stream_id){2});
-	assert_true(clock() - began < 2 * CLOCKS_PER_SEC);
+	assert_in_time(clock() - began < 2 * CLOCKS_PER_SEC);
 	assert_int_equal(w.master->call_count, 0);
 	world_free(&w);
 }
@@ -282,7 +284,7 @@ static void closing_is_cheap_under_load(void **state)
 		assert_int_equal(master_output(w.master)->reply_count, 2);
 		master_output_done(w.master);
 	}
-	assert_true(clock() - began < 2 * CLOCKS_PER_SEC);
+	assert_in_time(clock() - began < 2 * CLOCKS_PER_SEC);
 	world_free(&w);
 }
 
@@ -306,6 +308,7 @@ static void places_go_at_once(void **state)
 	end.session = wait.session = acquire.session = world_session(&w, 2);
 	acquire.acquire.mode = WIRE_LOCK_SHARED;
 	for (uint64_t i = 1; i <= MASTER_HANDLES_PER_SESSION_MAX; i++) {
+		w.unchecked = i < MASTER_HANDLES_PER_SESSION_MAX;
 		w.answer_count = 0;
 		wait.handle = acquire.handle = world_open(&w, wait.session, "/ls/local/x", i);
 		assert_int_equal(world_call(&w, 2, &acquire)->error, ERROR_OK);
@@ -319,7 +322,7 @@ static void places_go_at_once(void **state)
 		master_output_done(w.master);
 		master_tick(w.master, &w.at);
 	}
-	assert_true(clock() - began < 2 * CLOCKS_PER_SEC);
+	assert_in_time(clock() - began < 2 * CLOCKS_PER_SEC);
 	assert_int_equal(w.master->call_count, 0);
 	master_output_done(w.master);
 	world_free(&w);
@@ -359,7 +362,7 @@ static void kept_by_a_crowd(void **state)
 	began = clock();
 	for (uint32_t i = 0; i < CELL_HOLDERS_MAX; i++)
 		assert_int_equal(call_alone(&w, &open), ERROR_OK);
-	assert_true(clock() - began < 2 * CLOCKS_PER_SEC);
+	assert_in_time(clock() - began < 2 * CLOCKS_PER_SEC);
 	world_free(&w);
 }
 

@@ -105,8 +105,10 @@ static void test_every_address(void **state)
 	struct net_config config = config_alone();
 	struct net *n;
 
-	if (place_is_elsewhere(try_listen("[::1]:0", 0)))
-		skip(); /* a machine without IPv6 */
+	if (place_is_elsewhere(try_listen("[::1]:0", 0))) {
+		print_message("ok %s # SKIP this machine has no IPv6\n", __func__);
+		skip();
+	}
 	config.insecure_plaintext_beyond_loopback = true;
 	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
 		config.listen_client = rows[i].listen;

@@ -4,6 +4,8 @@
  */
 #include "net_raw.h"
 
+#include "cases.h"
+
 #include <netinet/in.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -322,7 +324,7 @@ static void test_reconnects(void **state)
 		assert_int_equal(read_mark(expect(p->b, p->a, NET_PEER_FRAME).frame), 40 + round);
 	}
 	print_message("slowest reconnection: %lld ms\n", (long long)(worst_ns / NS_PER_MS));
-	assert_true(worst_ns < 2 * NS_PER_S);
+	assert_in_time(worst_ns < 2 * NS_PER_S);
 	buffer_release(&frame);
 }
 

@@ -310,7 +310,7 @@ static void test_nothing_after_memory_is_lost(void **state)
 	one_tick(o, NS_PER_S);
 	assert_int_equal(paxos_chosen(o->p).n, 0);
 	assert_int_equal(o->out->message_count + o->out->write_count, 0);
-	assert_non_null(strstr(paxos_trouble(o->p), "memory lost"));
+	assert_non_null(strstr(paxos_trouble(o->p), "Paxos state lost"));
 	value_unref(value);
 	one_free(o);
 }

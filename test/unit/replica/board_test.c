@@ -4,6 +4,8 @@
  */
 #include "cell_fixture.h"
 
+#include "cases.h"
+
 #include <jansson.h>
 #include <time.h>
 
@@ -127,7 +129,7 @@ static void many_locks(void **state)
 		if (whole)
 			buffer_release(&text);
 	}
-	assert_true(longest_ns < STEP_MOST_NS);
+	assert_in_time(longest_ns < STEP_MOST_NS);
 	board_free(b);
 	assert_sound(f->cell);
 }

@@ -1,0 +1,52 @@
+"""test/results and test/cell/run: nothing passes silently."""
+import json
+import os
+import subprocess
+import tempfile
+
+from lib.cases import case
+from lib.cell import TOP
+
+HEAD = "from lib import cases\nfrom lib.cases import case\n"
+GOOD = '@case\ndef good():\n    "passes"\n'
+
+
+def outcome(source, ci=""):
+    """Runs a file of cases, and returns the status and the output of test/results for it."""
+    env = dict(os.environ, CI=ci)
+    with tempfile.TemporaryDirectory() as room:
+        with open(f"{room}/some_test.py", "w", encoding="utf-8") as f:
+            f.write(HEAD + source)
+        r = subprocess.run([f"{TOP}/test/cell/run", f.name], capture_output=True, text=True,
+                           env=env, check=False)
+        with open(f"{room}/log.json", "w", encoding="utf-8") as f:
+            json.dump({"name": "some", "result": "FAIL" if r.returncode else "OK",
+                       "stdout": r.stdout, "stderr": r.stderr}, f)
+        r = subprocess.run([f"{TOP}/test/results", f.name], capture_output=True, text=True,
+                           env=env, check=False)
+    return r.returncode, r.stdout
+
+
+@case
+def failures():
+    """a case that fails fails the run, and the last lines say why"""
+    status, said = outcome(GOOD + '@case\ndef bad():\n    "fails"\n    assert 0, "two holders"\n')
+    assert status == 1 and "two holders" in said and said.endswith(" 1 failed, 0 skipped\n"), said
+
+
+@case
+def skips():
+    """a skipped case counts as skipped and says why; in CI a missing program is a failure"""
+    source = GOOD + '@case\ndef needy():\n    "skips"\n    cases.needs("no-such-program")\n'
+    status, said = outcome(source)
+    assert status == 0 and "needy: no-such-program is not installed" in said, said
+    assert said.endswith("1 passed, 0 failed, 1 skipped\n"), said
+    status, said = outcome(source, ci="true")
+    assert status == 1 and "no-such-program is not installed" in said, said
+
+
+@case
+def forgotten():
+    """a function that would never run fails its file"""
+    status, said = outcome(GOOD + 'def never():\n    "is no case"\n')
+    assert status == 1 and "@case is missing: never" in said, said
