@@ -47,6 +47,7 @@ static struct revocation *revocation_find(const struct master *m, const struct h
 {
 	struct revocation *r;
 
+	/* NOLINTNEXTLINE(clang-analyzer-core.UndefinedBinaryOperatorResult): all bytes are set */
 	HASH_FIND(hh, m->revocations, hold, sizeof(*hold), r);
 	return r;
 }

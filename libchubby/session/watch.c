@@ -101,8 +101,10 @@ void watch_pushed(struct session *s, const struct reply *r)
 
 static void asked_remove(struct session *s, struct watch *w)
 {
-	if (w->state == WATCH_ASKED)
+	if (w->state == WATCH_ASKED) {
+		CHECK(s->watches_asked != NULL);
 		HASH_DELETE(hh_asked, s->watches_asked, w);
+	}
 	w->state = WATCH_UNASKED;
 }
 
