@@ -141,6 +141,8 @@ struct open_call {
 	uint64_t ticket;
 	enum error outcome;     /* DUE: NOT_MASTER, or how its wait has ended */
 	uint64_t origin_number; /* PENDING: number of its proposal */
+	bool is_numbered;       /* PENDING: it counts in the order of its session */
+	bool may_repeat;        /* PENDING: see order_may_repeat() */
 	int64_t received_ns;
 	int64_t waited_ns; /* PENDING: for readers, before its entry was proposed */
 	struct epoch lost; /* FIND_MASTER: epoch of the master that its client lost; 0: none */

@@ -1,5 +1,7 @@
 #include "master/order.h"
 
+#include "base/check.h"
+
 bool order_takes(struct order *o, const struct request *r)
 {
 	if (r->after != 0 && r->after != o->taken)
@@ -35,4 +37,22 @@ void order_chain(struct order *o, const struct request *r, struct entry *e)
 		e->after = o->proposed;
 	if (e->number != 0)
 		o->proposed = e->number;
+}
+
+void order_entry_begins(struct order *o, uint64_t number)
+{
+	o->undecided++;
+	if (number > o->highest)
+		o->highest = number;
+}
+
+void order_entry_ends(struct order *o)
+{
+	CHECK(o->undecided > 0);
+	o->undecided--;
+}
+
+bool order_may_repeat(const struct order *o, uint64_t number)
+{
+	return number != 0 && number <= o->highest && o->undecided > 0;
 }

@@ -16,10 +16,12 @@
 #include "cell/cell.h"
 #include "wire/message.h"
 
-/* A session's part. Both are numbers of requests; 0: none. */
+/* A session's part. The first three are numbers of requests; 0: none. */
 struct order {
-	uint64_t taken;    /* the last one that was not refused for now */
-	uint64_t proposed; /* the last one that has an entry */
+	uint64_t taken;     /* the last one that was not refused for now */
+	uint64_t proposed;  /* the last one that has an entry */
+	uint64_t highest;   /* the highest one that has had an entry */
+	uint32_t undecided; /* how many of these entries wait for the log */
 };
 
 /* Takes a request, unless it would overtake an earlier one. */
@@ -28,5 +30,11 @@ MUST_USE bool order_takes(struct order *o, const struct request *r);
 void order_answered(struct order *o, const struct request *r, enum error error);
 /* Makes the entry of the request follow the session's previous entry. */
 void order_chain(struct order *o, const struct request *r, struct entry *e);
+/* Counts the entry of a numbered request, from its proposal until its call is done. */
+void order_entry_begins(struct order *o, uint64_t number);
+void order_entry_ends(struct order *o);
+/* Returns whether an earlier attempt of this request may still be chosen. Such a request is never
+ * refused for room: its client would give up at last, and tell its caller that nothing happened. */
+bool order_may_repeat(const struct order *o, uint64_t number);
 
 #endif

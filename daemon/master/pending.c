@@ -50,6 +50,11 @@ struct open_call *call_pend(struct master *m, const struct inbound *in, uint64_t
 	call_move(m, c, CALL_PENDING);
 	c->origin_number = origin_number;
 	c->subject = audit_subject(m, in);
+	c->is_numbered = in->lease != NULL && in->r->number != 0;
+	if (c->is_numbered) {
+		c->may_repeat = order_may_repeat(&in->lease->order, in->r->number);
+		order_entry_begins(&in->lease->order, in->r->number);
+	}
 	quota_call(c, in->lease != NULL ? in->lease->quota : NULL, QUOTA_PENDING);
 	HASH_ADD(by_origin, m->pending, origin_number, sizeof(c->origin_number), c);
 	return c;
@@ -86,10 +91,13 @@ void call_may_get_lock(struct lease *l, struct open_call *c)
 
 void call_done(struct master *m, struct open_call *c)
 {
-	struct lease *l = c->may_get_lock ? lease_find(m, c->session) : NULL;
+	/* There is none if its session has ended. */
+	struct lease *l = c->may_get_lock || c->is_numbered ? lease_find(m, c->session) : NULL;
 
-	if (l != NULL) /* otherwise its session has ended */
+	if (l != NULL && c->may_get_lock)
 		DL_DELETE2(l->acquiring, c, prev_held, next_held);
+	if (l != NULL && c->is_numbered)
+		order_entry_ends(&l->order);
 	watch_call_gone(m, c);
 	m->watching_count -= c->state == CALL_WATCHING;
 	if (c->call.n != 0)
@@ -181,7 +189,7 @@ static void refuse_later(struct master *m, struct open_call *c)
 		HASH_DELETE(by_origin, m->pending, c);
 	call_move(m, c, CALL_DUE);
 	watch_call_gone(m, c);
-	c->may_get_lock = false;
+	c->may_get_lock = c->is_numbered = false;
 	leave_mastership(m, c);
 	if (c->call.n == 0) { /* no client waits for the answer */
 		call_done(m, c);
@@ -312,6 +320,11 @@ void master_proposal_refused(struct master *m, const struct moment *at, const st
 	} else if (c != NULL) {
 		if (error == ERROR_NOT_MASTER)
 			not_master(m, c->call, c->kind);
+		else if (error == ERROR_RESOURCE_EXHAUSTED && c->may_repeat)
+			reply_with(m, c->call, true,
+				   &(struct reply){.kind = c->kind,
+						   .error = ERROR_UNAVAILABLE,
+						   .retry_after_ns = RETRY_AFTER_NS});
 		else
 			reply_error(m, c->call, c->kind, error, NULL);
 		call_done(m, c);

@@ -343,8 +343,14 @@ static void serve_in_session(struct master *m, struct inbound *in)
 		watches_before_answer(m, in->lease);
 	handlers[in->r->kind](m, in);
 	for (uint32_t i = earlier_replies; i < m->out.reply_count; i++) {
-		if (m->out.replies[i].call.n == in->call.n)
-			order_answered(&in->lease->order, in->r, m->out.replies[i].reply.error);
+		struct reply *r = &m->out.replies[i].reply;
+
+		if (m->out.replies[i].call.n != in->call.n)
+			continue;
+		if (r->error == ERROR_RESOURCE_EXHAUSTED &&
+		    order_may_repeat(&in->lease->order, in->r->number))
+			r->error = ERROR_UNAVAILABLE;
+		order_answered(&in->lease->order, in->r, r->error);
 	}
 }
 

@@ -117,12 +117,29 @@ static void entries_name_nothing_in_older_cells_or_for_older_clients(void **stat
 	}
 }
 
+/* A client may give up after RESOURCE_EXHAUSTED, and tells its caller that nothing happened. */
+static void a_repetition_of_an_undecided_change_is_not_refused_for_room(void **state)
+{
+	struct call_id again;
+	struct scene s;
+
+	scene_begin(&s, CELL_FORMAT);
+	(void)change(&s, MESSAGE_SET_CONTENTS, 2, 0);
+	again = change(&s, MESSAGE_SET_CONTENTS, 2, 0);
+	(void)world_apply_next(&s.w);
+	world_refuse_next(&s.w, ERROR_RESOURCE_EXHAUSTED);
+	assert_int_equal(result_of(&s, again), ERROR_UNAVAILABLE);
+	assert_int_equal(result_of(&s, change(&s, MESSAGE_SET_CONTENTS, 2, 0)), ERROR_OK);
+	world_free(&s.w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_request_behind_a_missing_one_is_refused),
 		cmocka_unit_test(a_request_behind_a_refusal_that_may_not_last_is_refused),
 		cmocka_unit_test(an_entry_behind_one_that_the_log_refuses_changes_nothing),
+		cmocka_unit_test(a_repetition_of_an_undecided_change_is_not_refused_for_room),
 		cmocka_unit_test(entries_name_nothing_in_older_cells_or_for_older_clients),
 	};
 
