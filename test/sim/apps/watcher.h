@@ -82,6 +82,7 @@ struct sim_watcher {
 	struct watcher_slot slots[SLOTS];
 	const char *to_read;   /* a file of which an event has told; NULL: none */
 	struct wire_held held; /* for the KeepAlive that is being sent */
+	int64_t told_ns;       /* true time of the latest event */
 	uint32_t serial;       /* of the latest numbered create */
 	uint64_t kept;    /* number of the latest ephemeral node that it was told of; 0: none */
 	uint64_t kept_at; /* revision of that answer */

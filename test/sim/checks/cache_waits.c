@@ -69,8 +69,10 @@ static void proposed(struct host *h, struct sim_waits *k, const struct entry *e)
 		const struct sim_wait *r = &k->apps[i].requests[e->number % WAITS_OF_APP];
 		int64_t late_ns = sim_host_now(h) - r->due_ns;
 
+		/* After a pause a request shares its turn with KeepAlives, and may wait for leases
+		 * that this check sees only in the output of that turn. */
 		if (r->session != e->session.n || r->number != e->number ||
-		    h->resumed_ns > r->arrived_true_ns)
+		    h->resumed_ns >= r->arrived_true_ns)
 			continue;
 		w->apps->cache_waits += w->now_ns > r->arrived_true_ns && h->work.slowness == 0;
 		if (late_ns > (h->work.slowness > 0 ? BUSY_SLACK_NS : SLACK_NS))

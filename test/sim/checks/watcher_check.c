@@ -468,11 +468,6 @@ static uint64_t revision_due(const struct world *w)
 	int64_t due_ns = w->now_ns - sim_stretched(w, TOLD_WITHIN_NS);
 	uint64_t revision = 0;
 
-	/* A distant watcher that gets a few events in each round trip cannot keep up with apps that
-	 * wind down. */
-	if (w->distance.longest_ns > 0 &&
-	    w->watch_limits.events_at_once + w->watch_limits.events_sent > 0)
-		due_ns -= sim_stretched(w, 3 * TOLD_WITHIN_NS);
 	for (uint64_t i = 0; i < k->count && k->changes[i].at_ns < due_ns; i++)
 		revision = k->changes[i].revision;
 	for (uint64_t i = 0; i < k->loss_count; i++) {
@@ -482,6 +477,14 @@ static uint64_t revision_due(const struct world *w)
 	return revision;
 }
 
+/* A distant watcher that gets a few events in each round trip may be far behind. It must go on. */
+static bool is_catching_up(const struct world *w, const struct sim_app *a)
+{
+	return w->distance.longest_ns > 0 &&
+	       w->watch_limits.events_at_once + w->watch_limits.events_sent > 0 &&
+	       w->now_ns - a->watcher->told_ns < sim_stretched(w, TOLD_WITHIN_NS);
+}
+
 void sim_check_watchers_end(struct world *w)
 {
 	uint64_t revision = revision_due(w);
@@ -489,7 +492,7 @@ void sim_check_watchers_end(struct world *w)
 	for (uint32_t i = 0; i < w->options->clients; i++) {
 		struct sim_app *a = &w->apps->apps[i];
 
-		if (a->watcher == NULL || !sim_app_leased(w, a))
+		if (a->watcher == NULL || !sim_app_leased(w, a) || is_catching_up(w, a))
 			continue;
 		check_handles(w, a, revision, "the run ended");
 		if (a->watcher->slots[SLOT_OF_PATH].state == SLOT_WATCHING)
