@@ -535,7 +535,9 @@ void sim_check_end(struct world *w)
 	struct host *master = sim_serving(w);
 
 	if (master == NULL) {
-		sim_fail(w, "liveness: no master at the end");
+		/* The run may end while the master is elected again above a higher promise. */
+		if (w->now_ns - w->served_ns > sim_stretched(w, NS_PER_S))
+			sim_fail(w, "liveness: no master at the end");
 		return;
 	}
 	now = sim_members_of(w, w->members->known + 1);
