@@ -22,8 +22,8 @@ struct sim_memory {
 	struct ballot sent_promised;
 	struct slot sent_newest;
 	struct ballot ended_promised;
-	struct slot ended_newest;
-	struct paxos_recovered found; /* rows owned, without values */
+	struct slot ended_from, ended_newest; /* the newest slots that it had without a gap */
+	struct paxos_recovered found;         /* rows owned, without values */
 };
 
 struct checker *sim_checker_new(struct world *w);

@@ -15,6 +15,9 @@ void sim_memory_sent(struct host *h, const struct paxos_message *m)
 	if (!accepts && m->kind != PAXOS_PROMISE && m->kind != PAXOS_HEARTBEAT &&
 	    m->kind != PAXOS_HEARTBEAT_ACK)
 		return;
+	/* Nobody hears an answer to a master that has crashed, so nobody relies on it. */
+	if (m->kind == PAXOS_ACCEPTED && sim_host(h->world, m->ballot.replica)->state == HOST_DOWN)
+		return;
 	if (ballot_less(h->memory.sent_promised, m->ballot))
 		h->memory.sent_promised = m->ballot;
 	if (accepts && h->memory.sent_newest.n < m->slot.n)
@@ -33,6 +36,10 @@ void sim_memory_ended(struct host *h)
 		h->memory.ended_promised = h->memory.sent_promised;
 	if (h->memory.sent_newest.n < h->memory.ended_newest.n)
 		h->memory.ended_newest = h->memory.sent_newest;
+	uint64_t gap = h->memory.ended_newest.n;
+	while (gap > h->disk.trimmed.n && h->disk.log[gap].value != NULL)
+		gap--;
+	h->memory.ended_from.n = gap > h->disk.trimmed.n ? gap + 1 : 0;
 }
 
 void sim_memory_found(struct host *h, const struct paxos_recovered *found)
@@ -61,11 +68,12 @@ static bool found_holds(const struct paxos_recovered *found, const struct paxos_
 }
 
 /* Returns whether this life began with all that the former one can have acknowledged: its promise,
- * and each slot either as chosen or as accepted in the ballot of that promise. */
+ * and its newest slots either as chosen or as accepted in the ballot of that promise. */
 static bool nothing_is_lost(const struct host *h)
 {
 	const struct paxos_seen all = {.promised = h->memory.ended_promised,
 				       .accepted = h->memory.ended_promised,
+				       .from = h->memory.ended_from,
 				       .through = h->memory.ended_newest};
 
 	return found_holds(&h->memory.found, &all);
