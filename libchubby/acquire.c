@@ -207,6 +207,11 @@ const char *chubby_sequencer(const struct chubby_handle *h)
 	return handle_holds(h) ? h->sequencer : NULL;
 }
 
+const char *chubby_fence_name(const struct chubby_handle *h)
+{
+	return handle_holds(h) ? h->fence_name : NULL;
+}
+
 uint64_t chubby_token(const struct chubby_handle *h)
 {
 	return handle_holds(h) ? h->fencing_token : 0;

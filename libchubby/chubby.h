@@ -542,8 +542,12 @@ CHUBBY_API const char *chubby_sequencer(const struct chubby_handle *handle);
  * at the same time have the same token. If they write, the storage must check their sequencers
  * as well. */
 CHUBBY_API uint64_t chubby_token(const struct chubby_handle *handle);
+/* Returns the name under which storage keeps the tokens of the handle's lock: its full path with
+ * the real name of the cell, also if it was opened below /ls/local. NULL if the handle does not
+ * hold its lock. The text stays valid until the handle is closed. */
+CHUBBY_API const char *chubby_fence_name(const struct chubby_handle *handle);
 /* True if the handle holds the lock and the session's lease runs on this side. After an operator
- * has revoked the lock it is false, while the two functions above still name the lost grant. */
+ * has revoked the lock it is false, while the functions above still name the lost grant. */
 CHUBBY_API bool chubby_is_held(const struct chubby_handle *handle);
 
 /* Makes later calls on this handle depend on another lock: they return SEQUENCER_INVALID,
@@ -692,6 +696,7 @@ CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_lock_all(
 /* Releases the lock and frees it; NULL is allowed. */
 CHUBBY_API void chubby_unlock(struct chubby_lock *lock);
 CHUBBY_API uint64_t chubby_lock_token(const struct chubby_lock *lock);
+CHUBBY_API const char *chubby_lock_fence_name(const struct chubby_lock *lock);
 CHUBBY_API const char *chubby_lock_sequencer(const struct chubby_lock *lock);
 CHUBBY_API bool chubby_lock_is_held(const struct chubby_lock *lock);
 /* Returns the handle that holds the lock, for chubby_watch() and chubby_set(). It belongs to the

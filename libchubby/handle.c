@@ -24,6 +24,7 @@ static void handle_free(struct chubby_handle *h)
 	pthread_cond_destroy(&h->queue.changed);
 	free(h->loss);
 	free(h->sequencer);
+	free(h->fence_name);
 	free(h->guard);
 	free(h->owner);
 	free(h->path);

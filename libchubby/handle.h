@@ -28,7 +28,8 @@ struct chubby_handle {
 	atomic_bool taken_away; /* the cell took the latest grant away; likewise */
 	pthread_mutex_t mutex;
 	struct hold hold;
-	char *sequencer; /* owned; of the latest grant, NULL before the first */
+	char *sequencer;  /* owned; of the latest grant, NULL before the first */
+	char *fence_name; /* owned; NULL before the first grant, then constant */
 	uint64_t fencing_token;
 	uint64_t grant;            /* revision of the latest grant, */
 	uint64_t lost_grant;       /* and of the latest one that the cell took away */

@@ -18,6 +18,7 @@
 
 #include "base/check.h"
 #include "self_deadlock.h"
+#include "wire/sequencer.h"
 
 /* Called with the users_mutex. */
 static struct chubby_handle *handle_of(const struct chubby *cell, struct bytes token)
@@ -257,6 +258,21 @@ struct hold_mark holds_mark(const struct chubby_call *c, const struct chubby_han
 	return row != NULL ? row->mark : (struct hold_mark){0};
 }
 
+/* Takes only the name of the cell from the sequencer. If a grant is repeated after its node was
+ * deleted, its sequencer names the root, and that fence would accept the old token. */
+static char *fence_name_new(const struct chubby_handle *h, struct bytes sequencer)
+{
+	struct bytes cell, inner;
+	struct sequencer s;
+	const char *why;
+
+	if (sequencer_parse(sequencer, &s) != ERROR_OK ||
+	    path_parse(s.path, &cell, &inner, &why) != ERROR_OK)
+		return mem_strdup(h->path);
+	return mem_format("/ls/%.*s%.*s", (int)cell.size, (const char *)cell.data,
+			  h->inner.size > 1 ? (int)h->inner.size : 0, (const char *)h->inner.data);
+}
+
 bool grant_keep(struct chubby_handle *h, struct hold_mark asked, const struct wire_grant *g)
 {
 	if (g->fencing_token == 0)
@@ -265,6 +281,8 @@ bool grant_keep(struct chubby_handle *h, struct hold_mark asked, const struct wi
 	if (hold_begin(&h->hold, asked)) {
 		free(h->sequencer);
 		h->sequencer = bytes_to_text(g->sequencer);
+		if (h->fence_name == NULL)
+			h->fence_name = fence_name_new(h, g->sequencer);
 		h->fencing_token = g->fencing_token;
 		h->grant = g->revision;
 		h->taker = self_deadlock_thread();

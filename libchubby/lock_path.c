@@ -193,6 +193,11 @@ uint64_t chubby_lock_token(const struct chubby_lock *l)
 	return chubby_token(l->handle);
 }
 
+const char *chubby_lock_fence_name(const struct chubby_lock *l)
+{
+	return chubby_fence_name(l->handle);
+}
+
 const char *chubby_lock_sequencer(const struct chubby_lock *l)
 {
 	return chubby_sequencer(l->handle);

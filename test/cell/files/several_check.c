@@ -122,6 +122,7 @@ static void several_locks(struct chubby *cell)
 	WANT(CHUBBY_BUSY, chubby_multi(cell, take, 3, NULL, &at, &e));
 	MUST(at == 2);
 	MUST(!chubby_is_held(a) && !chubby_is_held(b) && chubby_sequencer(a) == NULL);
+	MUST(chubby_fence_name(a) == NULL);
 	WANT(CHUBBY_OK, chubby_release(c2, &e));
 	WANT(CHUBBY_OK, chubby_multi(cell, take, 3, NULL, &at, &e));
 	MUST(chubby_is_held(a) && chubby_is_held(b) && chubby_is_held(c));

@@ -34,6 +34,7 @@ static void all_in_the_callers_order(struct chubby *cell)
 	for (int i = 0; i < 3; i++) {
 		MUST(chubby_lock_is_held(locks[i]) && !is_free(cell, paths[i]));
 		MUST(strstr(chubby_lock_sequencer(locks[i]), paths[i]) != NULL);
+		MUST(strcmp(chubby_lock_fence_name(locks[i]), paths[i]) == 0);
 	}
 	/* Taken in the order of their names, so the tokens grow in that order. */
 	MUST(chubby_lock_token(locks[1]) < chubby_lock_token(locks[2]));
