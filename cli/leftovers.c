@@ -79,17 +79,23 @@ bool leftovers_remain(struct leftovers *l, const char *path, const struct run *c
 	return true;
 }
 
+static bool a_child_runs(void)
+{
+	while (waitpid(-1, NULL, WNOHANG) > 0)
+		continue; /* those that have ended */
+	return has_child();
+}
+
 void leftovers_report(const char *path, const struct run *command)
 {
 	struct descendants left;
 	char who[80];
 
-	while (waitpid(-1, NULL, WNOHANG) > 0)
-		continue; /* those that have ended */
-	if (!has_child())
+	if (!a_child_runs())
 		return;
 	left = look(command, 0);
-	if (left.count == 0)
+	/* A child that has ended during the search looks like one that /proc hides. */
+	if (left.count == 0 || !a_child_runs())
 		return;
 	descendants_format(&left, left.count, who, sizeof(who));
 	say("%s: the lock was released when the command exited, but %s still "

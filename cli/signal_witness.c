@@ -113,10 +113,12 @@ void signal_witness_end(struct signal_witness *w)
 {
 	if (w->pid == 0)
 		return;
-	close(w->line);
+	/* The line is closed last. A witness that saw its end would begin to exit, and with a
+	 * sanitizer that starts a process, which the kill would leave to us. */
 	kill(w->pid, SIGKILL);
 	while (waitpid(w->pid, NULL, 0) < 0 && errno == EINTR)
 		continue;
+	close(w->line);
 	w->pid = 0;
 }
 
