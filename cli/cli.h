@@ -67,6 +67,7 @@ struct cli {
 	int before_separator; /* how many arguments stood before it */
 	bool yes, now, follow, graph, dot, no_deadlock;
 	const char *token;   /* NULL: not given */
+	const char *lock;    /* NULL: not given */
 	uint64_t slots;      /* 0: not given */
 	const char *address; /* NULL: not given */
 	const char *owner;   /* NULL: not given */

@@ -21,7 +21,7 @@ static const struct command commands[] = {
 		.summary = "run a command under a lock, or hold it until interrupted",
 		.details =
 			"Creates the node if there is none. The command finds CHUBBY_LOCK_PATH,\n"
-			"CHUBBY_SEQUENCER and CHUBBY_FENCING_TOKEN in its environment; it gets\n"
+			"CHUBBY_SEQUENCER, CHUBBY_FENCE_NAME and CHUBBY_FENCING_TOKEN; it gets\n"
 			"every signal that this process gets, and its exit status is passed on\n"
 			"(if a signal killed it, this process dies by the same one). If the lock\n"
 			"may be lost, the command and what it started get SIGTERM, later\n"
@@ -138,7 +138,8 @@ static const struct command commands[] = {
 			"URL is postgresql://USER@HOST:PORT/DATABASE, mariadb://…, redis://… or\n"
 			"sqlite:PATH. The database's own client does the work, and finds the\n"
 			"password as always: PGPASSWORD, MYSQL_PWD, REDISCLI_AUTH. FILE.fence\n"
-			"keeps the largest token; exit status 3 if yours is smaller. The rule:\n"
+			"keeps the largest token; exit status 3 if yours is smaller. A file\n"
+			"remembers its lock, and takes only the token of that one. The rule:\n"
 			"first the fence, then read, then write. No cell needs to run.\n",
 		.takes = TAKES_TOKEN,
 		.least = 2,

@@ -16,8 +16,8 @@ int command_fence(const struct cli *c)
 		say("fence wants install, show, read or write first (chubby help fence)");
 		return EXIT_USAGE;
 	}
-	if (c->token != NULL) {
-		say("--token is for `fence read` and `fence write` (chubby help fence)");
+	if (c->token != NULL || c->lock != NULL) {
+		say("--token and --lock are for the verbs read and write (chubby help fence)");
 		return EXIT_USAGE;
 	}
 	return strcmp(verb, "install") == 0 ? fence_install(c) : fence_show(c);

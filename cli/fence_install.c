@@ -1,7 +1,7 @@
 /*
  * chubby fence install and show. The storage's own client program runs the script, so this tool
  * needs no driver. The script is constant. The user's text reaches the client only as the value of
- * an option that is chosen here, a password only through the environment, and no shell runs.
+ * an option that is chosen here, a password never as an argument, and no shell runs.
  */
 #include "fence.h"
 
@@ -12,6 +12,7 @@
 #include <spawn.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -20,6 +21,9 @@
 
 #define WORDS_MAX (24 + 2 * FENCE_URL_PARAMETERS_MAX)
 #define POLL_MS 5
+#define PASSWORD_MAX_BYTES 2000 /* for MariaDB, which reads lines of 4096 bytes */
+#define NO_OPTION_FILE                                                                             \
+	"its password cannot be passed on: there is no memory or file descriptor left"
 #define EXIT_CANNOT_RUN 126
 #define EXIT_NO_PROGRAM 127
 
@@ -58,7 +62,8 @@ static void add_option(struct words *w, const char *option, const char *value)
 	}
 }
 
-/* Adds each parameter of the URL as its option. `known` has pairs of both, and ends with NULL. */
+/* Adds each parameter of the URL as its option. `known` has pairs of both, and ends with NULL. An
+ * empty option stands for a parameter without a value, which the caller handles. */
 static bool add_parameters(struct words *w, const struct fence_url *u, const char *const known[])
 {
 	for (size_t i = 0; i < u->parameter_count; i++) {
@@ -66,7 +71,8 @@ static bool add_parameters(struct words *w, const struct fence_url *u, const cha
 
 		while (known[k] != NULL && strcmp(known[k], u->parameters[i].name) != 0)
 			k += 2;
-		if (known[k] == NULL)
+		if (known[k] == NULL ||
+		    (known[k + 1][0] == '\0' && u->parameters[i].value[0] != '\0'))
 			return false;
 		add_option(w, known[k + 1], u->parameters[i].value);
 	}
@@ -88,6 +94,7 @@ static void setting_print(FILE *f, const char *name, const char *value)
 
 static const char *postgresql_arguments(struct words *w, const struct fence_url *u)
 {
+	const char *hosts = fence_url_parameter(u, "host");
 	char *settings = NULL;
 	size_t size = 0;
 	FILE *f;
@@ -96,10 +103,14 @@ static const char *postgresql_arguments(struct words *w, const struct fence_url 
 		const char *name = u->parameters[i].name;
 
 		if (name[0] == '\0' || name[strspn(name, "abcdefghijklmnopqrstuvwxyz_")] != '\0')
-			return "the name of a parameter has only small letters and \"_\"";
+			return "a parameter is not one of libpq: leave out those of your driver";
 		if (strstr(name, "password") != NULL || strstr(name, "secret") != NULL)
 			return "secrets other than the password belong in libpq's service file";
 	}
+	if (u->password[0] != '\0' &&
+	    (fence_url_parameter(u, "service") != NULL || getenv("PGSERVICE") != NULL) &&
+	    !fence_postgresql_services_hide())
+		return NO_OPTION_FILE;
 	f = open_memstream(&settings, &size);
 	CHECK(f != NULL);
 	setting_print(f, "fallback_application_name", "chubby");
@@ -109,6 +120,9 @@ static const char *postgresql_arguments(struct words *w, const struct fence_url 
 	setting_print(f, "dbname", u->database);
 	for (size_t i = 0; i < u->parameter_count; i++)
 		setting_print(f, u->parameters[i].name, u->parameters[i].value);
+	/* The first host that answers may be a standby. */
+	if (strchr(hosts != NULL ? hosts : u->host, ',') != NULL)
+		setting_print(f, "target_session_attrs", "read-write");
 	CHECK(fclose(f) == 0);
 	add(w, "--no-psqlrc", "");
 	add(w, "--no-password", "");
@@ -120,23 +134,46 @@ static const char *postgresql_arguments(struct words *w, const struct fence_url 
 
 static const char *mariadb_arguments(struct words *w, const struct fence_url *u)
 {
-	static const char *const known[] = {"socket",    "--socket=",  "ssl-ca",
-					    "--ssl-ca=", "ssl-cert",   "--ssl-cert=",
-					    "ssl-key",   "--ssl-key=", NULL};
+	static const char *const known[] = {"socket",
+					    "--socket=",
+					    "ssl-ca",
+					    "--ssl-ca=",
+					    "ssl-cert",
+					    "--ssl-cert=",
+					    "ssl-key",
+					    "--ssl-key=",
+					    "ssl-verify-server-cert",
+					    "--ssl-verify-server-cert=",
+					    NULL};
+	const char *socket = fence_url_parameter(u, "socket");
 
+	/* An administrator may write to a replica too, so trying each host would be a guess. */
+	if (strchr(u->host, ',') != NULL)
+		return "it has several hosts: name only the primary";
+	if (strlen(u->password) > PASSWORD_MAX_BYTES)
+		return "its password has more than 2000 bytes";
+	if (u->password[0] != '\0') {
+		char *options = fence_mariadb_options(u->password);
+
+		if (options == NULL)
+			return NO_OPTION_FILE;
+		add(w, "--defaults-file=", options); /* it must be the first option */
+		free(options);
+	}
 	add(w, "--batch", "");
 	add(w, "--skip-force", ""); /* an option file may say that errors do not count */
 	add_option(w, "--user=", u->user);
 	add_option(w, "--host=", u->host);
+	/* A host in an option file would win against the socket. */
+	if (socket != NULL && socket[0] != '\0' && u->host[0] == '\0')
+		add(w, "--host=localhost", "");
 	add_option(w, "--port=", u->port);
 	/* For "localhost" the client would ignore the port, and reach another server. */
 	if (u->port[0] != '\0')
 		add(w, "--protocol=tcp", "");
 	add_option(w, "--database=", u->database);
-	for (size_t i = 0; i < u->parameter_count; i++) {
-		if (strcmp(u->parameters[i].name, "ssl-ca") == 0)
-			add(w, "--ssl-verify-server-cert", "");
-	}
+	if (fence_url_parameter(u, "ssl-ca") != NULL)
+		add(w, "--ssl-verify-server-cert", "");
 	return add_parameters(w, u, known)
 		       ? NULL
 		       : "its parameters may be socket, ssl-ca, ssl-cert and ssl-key";
@@ -144,14 +181,21 @@ static const char *mariadb_arguments(struct words *w, const struct fence_url *u)
 
 static const char *redis_arguments(struct words *w, const struct fence_url *u)
 {
-	static const char *const known[] = {"socket", "-s",  "cacert", "--cacert", "cert",
-					    "--cert", "key", "--key",  NULL};
+	static const char *const known[] = {"socket",   "-s",  "cacert", "--cacert", "cert",
+					    "--cert",   "key", "--key",  "tls",      "",
+					    "insecure", "",    NULL};
 
+	if (strchr(u->host, ',') != NULL)
+		return "it has several hosts: install the fence on each primary by itself";
 	/* The number of the database does not matter: functions belong to the whole server. */
 	add(w, "-e", "");
 	add_option(w, "--user", u->user);
 	add_option(w, "-h", u->host);
 	add_option(w, "-p", u->port);
+	if (fence_url_parameter(u, "tls") != NULL)
+		add(w, "--tls", "");
+	if (fence_url_parameter(u, "insecure") != NULL)
+		add(w, "--insecure", "");
 	if (!add_parameters(w, u, known))
 		return "its parameters may be socket, cacert, cert and key";
 	add(w, "-x", "");
@@ -163,13 +207,19 @@ static const char *redis_arguments(struct words *w, const struct fence_url *u)
 
 static const char *sqlite_arguments(struct words *w, const struct fence_url *u)
 {
-	if (u->database[0] == '\0')
-		return "the path of the database is missing";
+	char *path = NULL;
+	const char *trouble = fence_sqlite_find(u->database, &path);
+
+	if (trouble != NULL)
+		return trouble;
+	if (access(path, F_OK) != 0 && errno == ENOENT)
+		say("%s does not exist yet, so the fence goes into a new database", path);
 	add(w, "-bail", "");
 	add(w, "-batch", "");
 	add_option(w, "-init", "/dev/null");
 	/* Behind "./", a name is neither an option nor a URI nor ":memory:". */
-	add(w, u->database[0] == '/' ? "" : "./", u->database);
+	add(w, path[0] == '/' ? "" : "./", path);
+	free(path);
 	return NULL;
 }
 
@@ -227,20 +277,48 @@ static const struct scheme {
 	const char *name;
 	const struct storage *storage;
 	const char *option; /* that the client gets for this scheme, or NULL */
+	bool is_socket;     /* the path of the URL is that of a socket */
 } schemes[] = {
-	{"postgresql", &postgresql, NULL}, {"postgres", &postgresql, NULL},
-	{"mariadb", &mariadb, NULL},       {"mysql", &mariadb, NULL},
-	{"sqlite", &sqlite, NULL},         {"redis", &redis, NULL},
-	{"rediss", &redis, "--tls"},
+	{"postgresql", &postgresql, NULL, false}, {"postgres", &postgresql, NULL, false},
+	{"postgis", &postgresql, NULL, false},    {"pgsql", &postgresql, NULL, false},
+	{"mariadb", &mariadb, NULL, false},       {"mysql", &mariadb, NULL, false},
+	{"mysql2", &mariadb, NULL, false},        {"sqlite", &sqlite, NULL, false},
+	{"sqlite3", &sqlite, NULL, false},        {"redis", &redis, NULL, false},
+	{"rediss", &redis, "--tls", false},       {"redis+socket", &redis, NULL, true},
+	{"redis+unix", &redis, NULL, true},       {"unix", &redis, NULL, true},
 };
 
 static const struct scheme *scheme_find(const char *name, size_t size)
 {
 	for (size_t i = 0; i < sizeof(schemes) / sizeof(schemes[0]); i++) {
-		if (strlen(schemes[i].name) == size && strncmp(schemes[i].name, name, size) == 0)
+		if (strlen(schemes[i].name) == size &&
+		    strncasecmp(schemes[i].name, name, size) == 0)
 			return &schemes[i];
 	}
 	return NULL;
+}
+
+/* Reads "[jdbc:]SCHEME[+DRIVER]:". Returns NULL after a message. */
+static const struct scheme *scheme_read(char *url, enum fence_url_style *ret_style, char **ret_rest)
+{
+	const bool is_jdbc = strncasecmp(url, "jdbc:", 5) == 0;
+	char *name = is_jdbc ? url + 5 : url;
+	const size_t size = strcspn(name, ":"), plus = strcspn(name, "+:");
+	const struct scheme *whole = scheme_find(name, size), *first = scheme_find(name, plus);
+
+	if (name[size] != ':' || first == NULL) {
+		say("fence install wants postgresql://…, mariadb://…, redis://… or sqlite:PATH; "
+		    "files need no installation (chubby help fence)");
+		return NULL;
+	}
+	if (whole == NULL && !fence_driver_is_known(name + plus + 1, size - plus - 1)) {
+		say("the driver behind \"+\" is unknown: give the server's own address, as %s://…",
+		    first->name);
+		return NULL;
+	}
+	*ret_style = is_jdbc ? FENCE_URL_JDBC : whole == NULL ? FENCE_URL_DRIVER : FENCE_URL_PLAIN;
+	*ret_rest = name + size + 1;
+	return whole != NULL ? whole : first;
 }
 
 /* ---- running the client ---------------------------------------------------------------------- */
@@ -300,22 +378,49 @@ static int client_run(const struct cli *c, const struct storage *s, const struct
 	return 1;
 }
 
+/* For `redis-cli -u`, one word before "@" is the password. It is the user only if there is another
+ * password. */
+static void redis_login_read(struct fence_url *u)
+{
+	const char *other = getenv(redis.password_variable);
+
+	if (u->has_one_word && u->password[0] == '\0' &&
+	    (other == NULL || other[0] == '\0' || strcmp(other, u->user) == 0)) {
+		u->password = u->user;
+		u->user = "";
+	}
+}
+
 /* Makes the client's command line from what follows the scheme's colon, and puts the password into
  * the environment. Returns NULL, or what is wrong. */
-static const char *client_prepare(const struct storage *s, char *rest, struct words *w)
+static const char *client_prepare(const struct scheme *scheme, enum fence_url_style style,
+				  char *rest, struct words *w)
 {
+	const struct storage *s = scheme->storage;
 	const char *trouble;
 	struct fence_url u;
 
+	if (rest[0] != '\0' && strchr("\r\n", rest[strlen(rest) - 1]) != NULL)
+		return "it ends with a line break";
 	if (s->password_variable == NULL)
 		return s->arguments(w, &(struct fence_url){.database = rest});
 	if (strncmp(rest, "//", 2) != 0)
 		return "\"//\" must follow the colon";
-	trouble = fence_url_init(&u, rest + 2);
+	trouble = fence_url_init(&u, rest + 2, style);
 	/* Other users can read the arguments of this process for as long as it runs. */
 	memset(rest + 2, '*', strlen(rest + 2));
-	if (trouble == NULL)
+	if (trouble == NULL && scheme->is_socket) {
+		if (u.host[0] != '\0' || u.database[0] == '\0')
+			trouble = "the absolute path of the socket must follow \"//\"";
+		add(w, "-s", "");
+		add(w, "/", u.database);
+	}
+	if (trouble == NULL) {
+		if (s == &redis)
+			redis_login_read(&u);
+		fence_parameters_translate(&u, s->kind);
 		trouble = s->arguments(w, &u);
+	}
 	if (trouble == NULL && u.password[0] != '\0')
 		CHECK(setenv(s->password_variable, u.password, 1) == 0);
 	fence_url_release(&u);
@@ -324,26 +429,23 @@ static const char *client_prepare(const struct storage *s, char *rest, struct wo
 
 int fence_install(const struct cli *c)
 {
-	char *url = c->arguments[1], *colon = strchr(url, ':');
-	const struct scheme *scheme = colon != NULL ? scheme_find(url, (size_t)(colon - url))
-						    : NULL;
+	enum fence_url_style style = FENCE_URL_PLAIN;
+	char *rest = NULL;
+	const struct scheme *scheme = scheme_read(c->arguments[1], &style, &rest);
 	const struct storage *s;
 	struct words w = {0};
 	const char *trouble;
 	int status;
 
-	if (scheme == NULL) {
-		say("fence install wants postgresql://…, mariadb://…, redis://… or sqlite:PATH; "
-		    "files need no installation (chubby help fence)");
+	if (scheme == NULL)
 		return EXIT_USAGE;
-	}
 	s = scheme->storage;
 	add(&w, s->program, "");
 	if (scheme->option != NULL)
 		add(&w, scheme->option, "");
-	trouble = client_prepare(s, colon + 1, &w);
+	trouble = client_prepare(scheme, style, rest, &w);
 	if (trouble != NULL)
-		say("the URL is malformed: %s (chubby help fence)", trouble);
+		say("the URL cannot be used: %s (chubby help fence)", trouble);
 	status = trouble != NULL ? EXIT_USAGE : client_run(c, s, &w);
 	for (size_t i = 0; i < w.count; i++)
 		free(w.list[i]);

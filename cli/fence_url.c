@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/check.h"
 
@@ -47,18 +48,26 @@ static const char *decoded(char *text)
 	return text;
 }
 
-static const char *authority_read(struct fence_url *u, char *host)
+void fence_url_decode(char *text)
 {
-	char *at = strrchr(host, '@'), *port;
+	if (escapes_are_valid(text))
+		decoded(text);
+}
+
+static void list_add(char **list, const char *item)
+{
+	char *longer = *list != NULL ? mem_format("%s,%s", *list, item) : mem_strdup(item);
+
+	free(*list);
+	*list = longer;
+}
+
+/* Adds HOST[:PORT] to the lists. */
+static const char *host_read(struct fence_url *u, char *host)
+{
 	uint64_t number;
+	char *port;
 
-	if (at != NULL) {
-		char *user = host;
-
-		host = cut(user, at);
-		u->password = decoded(cut(user, strchr(user, ':')));
-		u->user = decoded(user);
-	}
 	if (host[0] == '[') {
 		char *end = strchr(host, ']');
 
@@ -72,57 +81,126 @@ static const char *authority_read(struct fence_url *u, char *host)
 	}
 	if (*port != '\0' && (!number_parse(port, &number) || number < 1 || number > UINT16_MAX))
 		return "its port is no number from 1 to 65535";
-	u->host = decoded(host);
-	u->port = port;
+	list_add(&u->host, decoded(host));
+	list_add(&u->port, port);
 	return NULL;
+}
+
+static const char *authority_read(struct fence_url *u, char *hosts)
+{
+	char *at = strrchr(hosts, '@'), *host;
+	const char *trouble = NULL;
+
+	if (at != NULL) {
+		char *user = hosts;
+
+		hosts = cut(user, at);
+		u->has_one_word = strchr(user, ':') == NULL;
+		u->password = decoded(cut(user, strchr(user, ':')));
+		u->user = decoded(user);
+	}
+	if (*hosts == '\0')
+		return NULL;
+	while (trouble == NULL && (host = strsep(&hosts, ",")) != NULL)
+		trouble = host_read(u, host);
+	return trouble;
+}
+
+static bool is_either(const char *name, const char *one, const char *other)
+{
+	return strcasecmp(name, one) == 0 || strcasecmp(name, other) == 0;
 }
 
 static const char *parameters_read(struct fence_url *u, char *rest)
 {
-	while (*rest != '\0') {
-		char *name = rest, *equals;
-		struct fence_parameter p;
+	/* SQLAlchemy writes several hosts as ?host=HOST:PORT&host=HOST:PORT. */
+	const bool has_hosts = u->style == FENCE_URL_DRIVER && u->host == NULL;
+	const char *trouble = NULL;
+
+	while (trouble == NULL && *rest != '\0') {
+		char *name = rest, *value;
 
 		rest = cut(name, strchr(name, '&'));
-		equals = strchr(name, '=');
-		if (equals == NULL)
+		if (strchr(name, '=') == NULL)
 			return "each parameter is written as NAME=VALUE";
-		p.value = decoded(cut(name, equals));
-		p.name = decoded(name);
-		if (strcmp(p.name, "password") == 0)
-			u->password = p.value;
+		value = cut(name, strchr(name, '='));
+		decoded(name);
+		decoded(value);
+		if (is_either(name, "password", "passwd") || is_either(name, "pwd", "pass"))
+			u->password = value;
+		else if (is_either(name, "user", "username"))
+			u->user = value[0] != '\0' ? value : u->user;
+		else if (has_hosts && strcmp(name, "host") == 0 && strpbrk(value, "/,%") == NULL)
+			trouble = host_read(u, value);
 		else if (u->parameter_count == FENCE_URL_PARAMETERS_MAX)
-			return "it has too many parameters";
+			trouble = "it has too many parameters";
 		else
-			u->parameters[u->parameter_count++] = p;
+			u->parameters[u->parameter_count++] = (struct fence_parameter){name, value};
 	}
-	return NULL;
+	return trouble;
 }
 
-const char *fence_url_init(struct fence_url *u, const char *rest)
+static bool has_password(const char *part)
 {
-	const char *trouble;
+	return strcasestr(part, "password=") != NULL || strcasestr(part, "pwd=") != NULL;
+}
+
+/* Behind a wrong separator, a password would become a part of the client's arguments. */
+static bool password_is_misplaced(const struct fence_url *u)
+{
+	bool found = has_password(u->user) || has_password(u->host) || has_password(u->database);
+
+	for (size_t i = 0; i < u->parameter_count; i++)
+		found = found || has_password(u->parameters[i].value);
+	return found;
+}
+
+const char *fence_url_init(struct fence_url *u, const char *rest, enum fence_url_style style)
+{
+	const char *trouble, *stray = strchr(rest + strcspn(rest, "/?"), '@');
 	char *query;
 
-	*u = (struct fence_url){.text = mem_strdup(rest),
+	*u = (struct fence_url){.style = style,
+				.text = mem_strdup(rest),
 				.user = "",
 				.password = "",
-				.host = "",
-				.port = "",
 				.database = ""};
 	if (!escapes_are_valid(rest))
 		return "\"%\" needs two hexadecimal digits, and is itself written as %25";
-	/* Otherwise the second half of a password with "/" would pass for a database's name. */
-	if (strchr(rest + strcspn(rest, "/?"), '@') != NULL)
+	/* Otherwise the second half of a password with "/" would pass for a database's name. JDBC
+	 * has its user and password among the parameters. */
+	if (stray != NULL && (style != FENCE_URL_JDBC || stray < rest + strcspn(rest, "?")))
 		return "in a password \"/\" is %2F and \"?\" is %3F; behind the host \"@\" is %40";
 	query = cut(u->text, strchr(u->text, '?'));
 	u->database = decoded(cut(u->text, strchr(u->text, '/')));
 	trouble = authority_read(u, u->text);
-	return trouble != NULL ? trouble : parameters_read(u, query);
+	if (trouble == NULL)
+		trouble = parameters_read(u, query);
+	if (u->host == NULL) {
+		u->host = mem_strdup("");
+		u->port = mem_strdup("");
+	}
+	/* If no host has a port, the client chooses it as usual. */
+	if (u->port[strspn(u->port, ",")] == '\0')
+		u->port[0] = '\0';
+	if (trouble == NULL && password_is_misplaced(u))
+		trouble = "\"?\" comes before the first parameter, and \"&\" before each other one";
+	return trouble;
+}
+
+const char *fence_url_parameter(const struct fence_url *u, const char *name)
+{
+	for (size_t i = u->parameter_count; i > 0; i--) {
+		if (strcmp(u->parameters[i - 1].name, name) == 0)
+			return u->parameters[i - 1].value;
+	}
+	return NULL;
 }
 
 void fence_url_release(struct fence_url *u)
 {
 	free(u->text);
-	u->text = NULL;
+	free(u->host);
+	free(u->port);
+	*u = (struct fence_url){0};
 }

@@ -253,6 +253,8 @@ static int use(struct holding *h, char *const command[], const struct holder *ki
 	if (chubby_watch_start(h->handle, CHUBBY_WATCH_LOST, on_taken, h, NULL, NULL, &watch, &e) !=
 	    CHUBBY_OK)
 		say("%s", e.message);
+	/* If the sequencer is still there afterwards, the name was there too. */
+	h->fence_name = chubby_fence_name(h->handle);
 	h->sequencer = chubby_sequencer(h->handle);
 	if (h->sequencer == NULL)
 		lock_mark_lost(h); /* the session ended just now */

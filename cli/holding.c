@@ -279,6 +279,7 @@ int hold_for_command(struct holding *h, char *const command[], int input)
 	struct run_environment e = {
 		.path = h->path,
 		.sequencer = h->sequencer,
+		.fence_name = h->fence_name,
 		.fencing_token = h->held ? chubby_token(h->handle) : 0,
 		.input = input,
 	};

@@ -25,6 +25,7 @@ struct holding {
 	struct chubby *cell;
 	struct chubby_handle *handle; /* of the lock; NULL: there is none */
 	const char *sequencer;        /* of its grant; the handle owns it */
+	const char *fence_name;       /* likewise */
 	struct signals signals;
 	struct parent parent;
 	int news;              /* eventfd: a call is done, or the session's state changed */

@@ -13,7 +13,8 @@ fence_scripts = custom_target('fence_scripts', output: 'fence_scripts.c',
   command: [find_program('/usr/bin/python3'), files('fence_scripts.py'), '@OUTPUT@', '@INPUT@'])
 
 chubby_exe = executable('chubby',
-  files('fence.c', 'fence_file.c', 'fence_install.c', 'fence_url.c'), fence_scripts,
+  files('fence.c', 'fence_drivers.c', 'fence_file.c', 'fence_install.c', 'fence_locks.c',
+    'fence_password.c', 'fence_sqlite.c', 'fence_url.c'), fence_scripts,
   files('deadlocks.c', 'history.c', 'history_limits.c', 'lock_list.c', 'party.c', 'waits_dot.c',
     'waits_show.c'),
   files('acl.c', 'atomic_file.c', 'backup.c', 'bench.c', 'commands.c', 'complete.c', 'connect.c',

@@ -56,6 +56,7 @@ enum {
 	OPTION_OUT,
 	OPTION_DAYS,
 	OPTION_TOKEN,
+	OPTION_LOCK,
 	OPTION_YES,
 	OPTION_REASON,
 	OPTION_NOW,
@@ -145,6 +146,7 @@ static const struct option_row rows[] = {
 	{OPTION_NOW, "now", NULL, TAKES_WATCH, 0, "begin with what is there now"},
 	{OPTION_TOKEN, "token", "N", TAKES_TOKEN, 0,
 	 "read, write: the token ($CHUBBY_FENCING_TOKEN)"},
+	{OPTION_LOCK, "lock", "PATH", TAKES_TOKEN, 0, "read, write: the lock that guards the file"},
 	{OPTION_TIMEOUT, "timeout", "TIME", TAKES_TOKEN, 0, "longest wait for the storage (10s)"},
 	{OPTION_PKI, "pki", "DIR", TAKES_PKI, 0, "where the authorities are"},
 	{OPTION_OUT, "out", "OUT", TAKES_PKI, 0, "the new directory for the certificates"},
@@ -344,7 +346,8 @@ static int value_take(struct cli *c, int option)
 		c->authority = optarg;
 		return 0;
 	case OPTION_TOKEN:
-		c->token = optarg;
+	case OPTION_LOCK:
+		*(option == OPTION_LOCK ? &c->lock : &c->token) = optarg;
 		return 0;
 	case OPTION_OUT:
 		c->out = optarg;

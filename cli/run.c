@@ -78,6 +78,7 @@ static int environment_set(const struct run_environment *e, char *ret_digits[NUM
 	snprintf(token, sizeof(token), "%" PRIu64, e->fencing_token);
 	if (setenv("CHUBBY_LOCK_PATH", e->path, 1) == 0 &&
 	    setenv("CHUBBY_SEQUENCER", e->sequencer, 1) == 0 &&
+	    setenv("CHUBBY_FENCE_NAME", e->fence_name, 1) == 0 &&
 	    setenv(WITHIN_VARIABLE, e->within, 1) == 0 &&
 	    (e->outer_sequencers != NULL ? setenv(OUTER_VARIABLE, e->outer_sequencers, 1)
 					 : unsetenv(OUTER_VARIABLE)) == 0 &&

@@ -13,7 +13,8 @@
 struct run_environment {
 	const char *path;
 	const char *sequencer; /* NULL: there is no lock, and the variables stay as they are */
-	const char *within;    /* of operator_within() */
+	const char *fence_name;
+	const char *within;           /* of operator_within() */
 	const char *outer_sequencers; /* of nested_outer(); NULL: none */
 	uint64_t fencing_token;
 	int input; /* becomes its standard input; -1: that of this process */

@@ -1,6 +1,5 @@
 // node chubby_lock.mjs LOCK FILE: holds LOCK, and prints FILE until it says "stop". See node.md.
-import grpc from "@grpc/grpc-js";
-import {loadSync} from "@grpc/proto-loader";
+import grpc from "@grpc/grpc-js"; import {loadSync} from "@grpc/proto-loader";
 import {setTimeout as sleep} from "node:timers/promises";
 const [path, file] = process.argv.slice(2), {UNAVAILABLE, DEADLINE_EXCEEDED} = grpc.status;
 const {v1} = grpc.loadPackageDefinition(loadSync("chubby.proto", {defaults: true})).chubby;
@@ -31,10 +30,11 @@ const lock = await call("Open", {path, handleNumber: 1, write: true, create: "CR
 const grant = (await call("Acquire", {handle: lock.handle, mode: "LOCK_EXCLUSIVE"}, 2)).grant ??
   (await call("Wait", {handle: lock.handle, waitMs: 5000})).grant;
 held = [{instance: lock.stat.instance, handleNumber: 1, revision: grant.revision}];
-for (let text; text !== "stop";) { // This loop is the work. Give your storage the fencing token.
+const fenceName = path.split("/").fill(`${grant.sequencer}`.split("/")[2], 2, 3).join("/");
+for (let text; text !== "stop";) { // This loop is the work. Give your storage the name and token.
   let {contents, revision} = await call("Read", {path: file}), events = [];
   if (!holds()) await end(76, "lost: the lease is over");
-  console.log(`token ${grant.fencingToken}: ${text = contents.toString().trim()}`);
+  console.log(`token ${grant.fencingToken} of ${fenceName}: ${text = contents.toString().trim()}`);
   while (text !== "stop" && !events.length)
     ({events, revision} = await call("Watch", {path: file, after: revision, waitMs: 5000})); }
 await end(0);

@@ -5,10 +5,10 @@ usage: chubby_lock.py [--servers HOST:PORT,...] [--shared] PATH COMMAND [ARGUMEN
 
     chubby_lock.py --servers 127.0.0.1:7401,127.0.0.1:7402 /ls/local/nightly -- ./nightly-job
 
-The command finds CHUBBY_SEQUENCER and CHUBBY_FENCING_TOKEN in its environment. Before it reads
-anything in its storage, it should write the token there, and the storage should refuse smaller
-tokens from then on. Then a job that was paused for longer than its lease does no harm when it
-continues.
+The command finds CHUBBY_SEQUENCER, CHUBBY_FENCE_NAME and CHUBBY_FENCING_TOKEN in its environment.
+Before it reads anything in its storage, it should write the token there under that name, and the
+storage should refuse smaller tokens from then on. Then a job that was paused for longer than its
+lease does no harm when it continues.
 
 SIGTERM, SIGINT, SIGHUP and SIGQUIT are passed on to the command. When it has ended, everything that
 it started and left running gets SIGTERM, and SIGKILL after 5 seconds. Only then the lock is
@@ -516,12 +516,23 @@ class Job:
         return not left
 
 
+def environment_under(wanted: Wanted) -> dict[str, str]:
+    """Returns the variables that `chubby lock` would give the command."""
+    sequencer = wanted.grant.sequencer.decode()
+    name = wanted.path.split("/")
+    name[2] = sequencer.split("/")[2]  # the real name of the cell, in place of "local"
+    # `chubby fence` must know of the locks around this one, or it may take the wrong token.
+    outer = [os.environ.get(x, "") for x in ("CHUBBY_SEQUENCER", "CHUBBY_OUTER_SEQUENCERS")]
+    return dict(os.environ, CHUBBY_LOCK_PATH=wanted.path, CHUBBY_SEQUENCER=sequencer,
+                CHUBBY_OUTER_SEQUENCERS="\n".join(filter(None, outer)),
+                CHUBBY_FENCE_NAME="/".join(name),
+                CHUBBY_FENCING_TOKEN=str(wanted.grant.fencing_token))
+
+
 def run_under(wanted: Wanted, command: list[str], signals: Signals) -> tuple[int | None, bool]:
     """Runs the command, and stops it if the lock may be lost. Returns when no process that it
     started is left: its status, and whether it had the lock to its end."""
-    job = Job(command, dict(os.environ, CHUBBY_LOCK_PATH=wanted.path,
-                            CHUBBY_SEQUENCER=wanted.grant.sequencer.decode(),
-                            CHUBBY_FENCING_TOKEN=str(wanted.grant.fencing_token)), signals.mask)
+    job = Job(command, environment_under(wanted), signals.mask)
     held = True
     while True:
         taken = signals.next(LOOK_EVERY_S)

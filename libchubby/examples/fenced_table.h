@@ -22,7 +22,7 @@ enum fenced_result {
 /* A lock and the token of its holder. With token 0 the rule does not apply, as in a storage
  * without fencing, for the demonstration. */
 struct fence {
-	const char *lock;
+	const char *lock; /* its fence name, which is the same however a holder spells the path */
 	uint64_t token;
 };
 

@@ -3,8 +3,8 @@
  *
  *   chubby lock /ls/local/nightly -- fenced_write results.db nightly "it is done"
  *
- * The lock and its token come from CHUBBY_LOCK_PATH and CHUBBY_FENCING_TOKEN. Ends with 0 if it has
- * written, and with 3 if the table refused: the lock was lost meanwhile, and a later holder has
+ * The lock and its token come from CHUBBY_FENCE_NAME and CHUBBY_FENCING_TOKEN. Ends with 0 if it
+ * has written, and with 3 if the table refused: the lock was lost meanwhile, and a later holder has
  * written. A script must write once before it reads anything there.
  */
 #include <sqlite3.h>
@@ -16,8 +16,8 @@
 int main(int argc, char **argv)
 {
 	const char *text = getenv("CHUBBY_FENCING_TOKEN");
-	const char *path = getenv("CHUBBY_LOCK_PATH");
-	struct fence fence = {path != NULL ? path : "",
+	const char *name = getenv("CHUBBY_FENCE_NAME");
+	struct fence fence = {name != NULL ? name : "",
 			      text != NULL ? strtoull(text, NULL, 10) : 0};
 	enum fenced_result result;
 	struct sqlite3 *db;

@@ -35,12 +35,13 @@ static int write_result(struct sqlite3 *db, char **argv, const struct fence *f, 
 
 static int work(char **argv, const struct chubby_lock *lock, bool use_token, bool pause_here)
 {
-	const struct fence f = {PATH, use_token ? chubby_lock_token(lock) : 0};
+	const struct fence f = {chubby_lock_fence_name(lock),
+				use_token ? chubby_lock_token(lock) : 0};
 	struct sqlite3 *db = fenced_open(argv[1]);
 	int status = 1;
 
 	/* This comes before anything is read there. */
-	if (db != NULL && fenced_take(db, &f) == FENCED_WRITTEN) {
+	if (db != NULL && f.lock != NULL && fenced_take(db, &f) == FENCED_WRITTEN) {
 		/* The check is correct here, but says nothing about the time of the write below. */
 		if (chubby_lock_is_held(lock) && pause_here)
 			raise(SIGSTOP);

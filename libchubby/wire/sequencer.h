@@ -3,7 +3,8 @@
  *
  *   1:x:<instance>:<grant revision>.<index>:<token>:<lock generation>:/ls/<cell>/path
  *
- * 'x' is exclusive, 's' shared. Users must not read them; the master checks that the grant stands.
+ * 'x' is exclusive, 's' shared. The master checks that the grant stands. Users may read only the
+ * name of the cell, behind the first "/ls/".
  */
 #ifndef CHUBBY_WIRE_SEQUENCER_H
 #define CHUBBY_WIRE_SEQUENCER_H

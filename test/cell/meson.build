@@ -117,6 +117,8 @@ cell_tests = [
   ['events',           'cell',    300, 'events'],
   ['examples',         'cell',    240, 'examples'],
   ['failover',         'cell',    600, 'worker'],
+  ['fence_locks',      'cell',    120, ''],
+  ['fence_urls',       'cell',    120, ''],
   ['fences',           'cell',    300, ''],
   ['fencing',          'cell',    120, 'examples'],
   ['forks',            'cell',    300, 'forks'],

@@ -8,6 +8,7 @@ import signal
 import subprocess
 import tempfile
 import threading
+import types
 from unittest import mock
 
 import world
@@ -55,10 +56,14 @@ def new_file(**options):
         yield chubby.FencedFile(pathlib.Path(room, "count"), **options)
 
 
-def tool(verb, file, token, contents=b""):
-    return subprocess.run([world.cells.CHUBBY, "fence", verb, file.path, "--token", str(token)],
-                          input=contents, capture_output=True, timeout=world.PATIENCE_S,
-                          check=False)
+def tool(verb, file, token, *options):
+    return subprocess.run([world.cells.CHUBBY, "fence", verb, file.path, "--token", str(token),
+                           *options], input=b"of the tool", capture_output=True,
+                          timeout=world.PATIENCE_S, check=False)
+
+
+def hold(name, token):
+    return types.SimpleNamespace(fence_name=name, token=token)
 
 
 def names(file):
@@ -86,10 +91,49 @@ def with_the_tool():
     """the package and the tool read each other's tokens"""
     with new_file() as file:
         file.write(7, b"seven")
-        assert tool("write", file, 6, b"six").returncode == 3
+        assert tool("write", file, 6).returncode == 3
         assert tool("read", file, 8).stdout == b"seven"
         with raises(chubby.StaleToken, "has seen 8"):
             file.write(7, b"late")
+
+
+@case
+def own_lock():
+    """an earlier fence keeps its token and learns its lock; then other locks are refused"""
+    job, disk = "/ls/berlin/jöb", "/ls/berlin/disk"
+    with new_file() as file:
+        fence, name = pathlib.Path(file.path + ".fence"), pathlib.Path(file.path + ".fence-name")
+        fence.write_bytes(b"%020d\n" % 50)
+        with raises(chubby.StaleToken):
+            file.write(hold(disk, 49), b"late")
+        file.write(hold(job, 50), b"fifty")
+        for other in disk, "/ls/paris/jöb":
+            with raises(ValueError, "guarded by the lock " + job):
+                file.write(hold(other, 60), b"other")
+            with raises(ValueError, "guarded by the lock " + job):
+                chubby.FencedFile(file.path, lock=other).read(60)
+        with raises(ValueError, "guarded by the lock " + disk):
+            chubby.FencedFile(file.path, lock=disk).read(hold(job, 60))
+        with raises(chubby.StaleToken):
+            file.read(49)
+        assert fence.read_bytes() == b"%020d\n" % 50
+        assert chubby.FencedFile(file.path, lock="/ls/local/jöb").read(51) == b"fifty"
+        assert tool("read", file, 60, "--lock", disk).returncode == 64
+        fence.unlink()
+        assert tool("read", file, 1, "--lock", disk).returncode == 0
+        with raises(ValueError, "guarded by the lock " + disk):
+            file.read(hold(job, 60))
+        name.write_bytes(b"job\n")
+        with raises(OSError, "holds no name"):
+            file.read(hold(job, 60))
+        name.write_bytes(b"/ls/berlin/di")  # its writer was killed
+        file.read(hold(job, 60))
+        assert name.read_bytes() == job.encode() + b"\n"
+        fence.unlink()
+        assert file.read(hold(disk, 1)) == b"fifty"
+        for bad in "job", "/ls/local/a/", "/ls/local/..", "/ls/local/a\n", "/ls/local/" + "x" * 256:
+            with raises(ValueError, "full path"):
+                chubby.FencedFile(file.path, lock=bad)
 
 
 @case

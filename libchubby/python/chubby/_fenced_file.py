@@ -5,12 +5,13 @@
 from __future__ import annotations
 
 import contextlib
+import errno
 import fcntl
 import os
 import re
 import stat
 import time
-from typing import Callable, TypeVar
+from typing import Callable, Protocol, TypeVar
 
 from ._errors import LockLost
 from ._native import as_bytes
@@ -19,6 +20,8 @@ DIGITS = 20
 TOKEN_MAX = 2**63 - 1
 POLL_S = 0.002
 STORED_TOKEN = re.compile(rb"[0-9]{%d}\n" % DIGITS)
+NAME = re.compile(r"/ls/([a-z0-9._-]{1,63})((?:/(?!\.\.?(?:/|\Z))[^/\0-\x1f\x7f-\x9f]+){0,128})")
+NAME_MAX_BYTES = len("/ls/") + 63 + 1024
 
 T = TypeVar("T")
 
@@ -27,38 +30,55 @@ class StaleToken(LockLost):
     """The storage has seen a larger token, so somebody else has got the lock since."""
 
 
+class Held(Protocol):
+    """A hold of a lock, a slot, a term or a job."""
+
+    @property
+    def token(self) -> int: ...
+
+    @property
+    def fence_name(self) -> str: ...
+
+
 class FencedFile:
     """A file whose readers and writers show their fencing token. It needs no cell.
+
+    Give the calls a hold. The file then remembers its lock, and raises ValueError for a hold of
+    another one. A bare token counts as one of `lock`; without that, its lock is not checked.
 
     A call waits up to `timeout` seconds for another process that is inside the fence, and then
     raises TimeoutError. Threads may share the object.
     """
 
-    def __init__(self, path: str | os.PathLike[str], timeout: float = 10) -> None:
+    def __init__(self, path: str | os.PathLike[str], timeout: float = 10, *,
+                 lock: str | None = None) -> None:
         if not os.fspath(path):
             raise ValueError("The name of the file is empty.")
         # A later change of the working directory must not lead to another file.
         self.path = os.fspath(path) if os.path.isabs(path) else os.path.join(os.getcwd(), path)
         self.timeout = timeout
+        self.lock = None if lock is None else _checked_name(lock)
         self._fence = self.path + ".fence"
+        # Earlier programs refuse a fence that has anything but a token.
+        self._name_path = self.path + ".fence-name"
 
-    def read(self, token: int) -> bytes:
+    def read(self, token: int | Held) -> bytes:
         """Returns the contents. From now on the file refuses smaller tokens.
 
         The token is kept even if the file does not exist yet, which raises FileNotFoundError.
         """
-        _check(token)
+        number, name = self._identify(token)
         _occupy_standard_descriptors()
         self._status()
         # An earlier call may have written this token, and failed before it was on the disk.
-        file = self._pass(token, lambda: open(self.path, "rb"), always_sync=True)
+        file = self._pass(number, name, lambda: open(self.path, "rb"), always_sync=True)
         # Writers replace the file, so a slow reader need not keep them out.
         with file:
             return file.read()
 
-    def write(self, token: int, data: bytes) -> None:
+    def write(self, token: int | Held, data: bytes) -> None:
         """Replaces the whole file in one step, and returns when that is on the disk."""
-        _check(token)
+        number, name = self._identify(token)
         data = as_bytes(data)
         _occupy_standard_descriptors()
         old = self._status()
@@ -72,11 +92,26 @@ class FencedFile:
                 if old is not None:
                     _give_rights(fd, old)
                 os.fsync(fd)
-            self._pass(token, lambda: self._replace_by(part), always_sync=False)
+            self._pass(number, name, lambda: self._replace_by(part), always_sync=False)
         except BaseException:
             with contextlib.suppress(OSError):
                 os.unlink(part)
             raise
+
+    def _identify(self, given: int | Held) -> tuple[int, str | None]:
+        """Returns the token, and the name of its lock if that is known."""
+        # A test with isinstance() or hasattr() would read the token twice.
+        token = getattr(given, "token", given)
+        if isinstance(token, bool) or not isinstance(token, int):
+            raise TypeError(f"A fencing token is an int or a hold, not {type(token).__name__}.")
+        if not 1 <= token <= TOKEN_MAX:
+            raise ValueError(f"{token} is no fencing token: use `token` of a lock or a term.")
+        if isinstance(given, int):
+            return token, self.lock
+        name = _checked_name(given.fence_name)
+        if self.lock is not None and not _names_match(self.lock, name):
+            raise ValueError(f"{self.path} is guarded by the lock {self.lock}, not by {name}.")
+        return token, name
 
     def _status(self) -> os.stat_result | None:
         """Refuses a symbolic link, which would give the file a second name and a second fence."""
@@ -88,7 +123,7 @@ class FencedFile:
             raise OSError(f"{self.path} is a link or no ordinary file, and cannot have a fence.")
         return status
 
-    def _pass(self, token: int, step: Callable[[], T], always_sync: bool) -> T:
+    def _pass(self, token: int, name: str | None, step: Callable[[], T], always_sync: bool) -> T:
         """Refuses the token, or makes it the largest one and takes the step, with the fence locked.
 
         A context manager in Python would leave the fence locked after an unlucky Ctrl-C.
@@ -96,7 +131,7 @@ class FencedFile:
         with open(self._fence, "r+b", buffering=0, opener=_open_fence) as fence:
             try:
                 self._lock(fence.fileno())
-                if self._raise_to(fence.fileno(), token) or always_sync:
+                if self._raise_to(fence.fileno(), token, name) or always_sync:
                     os.fdatasync(fence.fileno())
                 return step()
             finally:
@@ -115,15 +150,25 @@ class FencedFile:
                                        "may be suspended.") from None
             time.sleep(POLL_S)
 
-    def _raise_to(self, fd: int, token: int) -> bool:
+    def _raise_to(self, fd: int, token: int, name: str | None) -> bool:
         """Returns whether the token is new."""
         stored = os.pread(fd, DIGITS + 2, 0)
         if stored and not STORED_TOKEN.fullmatch(stored):
             raise OSError(f"{self._fence} holds no token: it is damaged, or belongs to another "
                           "program.")
         seen = int(stored or 0)
+        if seen == 0:
+            # Whoever deletes the token wants a new fence, perhaps for a new cell.
+            with contextlib.suppress(OSError):
+                os.unlink(self._name_path)
+        guard = None if name is None else self._read_name()
+        if name is not None and guard is not None and not _names_match(guard, name):
+            raise ValueError(f"{self.path} is guarded by the lock {guard}, not by {name}: use that "
+                             f"lock, or delete {self._name_path} when none of its holders is left.")
         if token < seen:
             raise StaleToken(f"fencing token {token} is too old: {self._fence} has seen {seen}")
+        if name is not None and guard is None:
+            self._write_name(name)
         if token == seen:
             return False
         if not stored:
@@ -131,6 +176,45 @@ class FencedFile:
         if os.pwrite(fd, b"%0*d\n" % (DIGITS, token), 0) != DIGITS + 1:
             raise OSError(f"{self._fence} cannot be written: the disk may be full.")
         return True
+
+    def _read_name(self) -> str | None:
+        """Returns None if there is no name, or if its writer did not get as far as the newline."""
+        try:
+            fd = os.open(self._name_path, os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK)
+        except OSError as error:
+            if error.errno in (errno.ENOENT, errno.ENAMETOOLONG):
+                return None
+            raise
+        try:
+            line, newline, more = os.read(fd, NAME_MAX_BYTES + 2).partition(b"\n")
+        finally:
+            os.close(fd)
+        if not newline:
+            return None
+        with contextlib.suppress(ValueError):
+            if not more:
+                return _checked_name(line.decode())
+        raise OSError(f"{self._name_path} holds no name of a lock: it is damaged, or belongs to "
+                      "another program.")
+
+    def _write_name(self, name: str) -> None:
+        with contextlib.suppress(OSError):
+            os.unlink(self._name_path)
+        try:
+            fd = os.open(self._name_path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o644)
+        except OSError as error:
+            # A reader need not be able to make files here. It leaves the name to the next writer.
+            if error.errno in (errno.EACCES, errno.EROFS, errno.ENAMETOOLONG):
+                return
+            raise
+        with open(fd, "wb") as file:
+            # Everybody who passes the fence must read the name, whatever the umask is.
+            with contextlib.suppress(OSError):
+                os.fchmod(fd, 0o644)
+            file.write(name.encode() + b"\n")
+            file.flush()
+            os.fsync(fd)
+        self._sync_directory()
 
     def _replace_by(self, part: str) -> None:
         os.rename(part, self.path)
@@ -144,11 +228,20 @@ class FencedFile:
             os.close(fd)
 
 
-def _check(token: int) -> None:
-    if isinstance(token, bool) or not isinstance(token, int):
-        raise TypeError(f"A fencing token is an int, not {type(token).__name__}.")
-    if not 1 <= token <= TOKEN_MAX:
-        raise ValueError(f"{token} is no fencing token: use `token` of a lock or a term.")
+def _checked_name(name: str) -> str:
+    if not isinstance(name, str):
+        raise TypeError(f"The name of a lock is a str, not {type(name).__name__}.")
+    found = NAME.fullmatch(name)
+    if (found is None or len(found[2].encode()) > 1024
+            or any(len(part) > 255 for part in found[2].encode().split(b"/"))):
+        raise ValueError(f"{name!r} is not the full path of a lock, such as /ls/local/job.")
+    return name
+
+
+def _names_match(one: str, other: str) -> bool:
+    """Without a cell nobody knows which one "local" is, so it matches each."""
+    a, b = one.split("/")[2:], other.split("/")[2:]
+    return a[1:] == b[1:] and (a[0] == b[0] or "local" in (a[0], b[0]))
 
 
 def _occupy_standard_descriptors() -> None:

@@ -78,7 +78,7 @@ class Example:
     def prints(self, text):
         """Returns the token in the next line, which must show this text."""
         line = self.line()
-        found = re.fullmatch(rf"token (\d+): {text}", line or "")
+        found = re.fullmatch(rf"token (\d+) of {LOCK}: {text}", line or "")
         assert found, line
         return int(found[1])
 

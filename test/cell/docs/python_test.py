@@ -375,6 +375,7 @@ def under_the_tool() -> None:
         assert [p.wait(60) for p in several] == [0] * 5
         old = subprocess.run([sys.executable, count, database], capture_output=True, text=True,
                              check=False, env=dict(env, CHUBBY_LOCK_PATH="/ls/local/counter",
+                                                   CHUBBY_FENCE_NAME="/ls/local/counter",
                                                    CHUBBY_FENCING_TOKEN="1"))
         assert old.returncode == 1 and "somebody else" in old.stderr, old
         db = sqlite3.connect(database)

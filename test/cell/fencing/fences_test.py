@@ -177,6 +177,13 @@ def postgresql():
         fence("install", f"postgres://owner:{SECRET_IN_URL}{rest}")
         fence("install", f"postgres://owner{rest}", env={"PGPASSWORD": SECRET})
         assert "authentication" in fence("install", f"postgres://owner:s3cr{rest}", status=1).stderr
+        with open(f"{s.room}/services", "w") as f:
+            f.write(f"[shop]\nhost={s.room}\npassword=another\ndbname=it's host=x\n")
+        fence("install", f"postgres://owner:{SECRET_IN_URL}@?service=shop",
+              env={"PGSERVICEFILE": f"{s.room}/services"})
+        away, there = (x.replace("/", "%2F") for x in (f"{s.room}/away", s.room))
+        fence("install", f"postgresql+psycopg2://owner:{SECRET_IN_URL}@{away}:1,{there}:5432"
+              "/it's%20host=x")
 
 
 def mariadb_mistakes(s, token):
@@ -234,6 +241,12 @@ def mariadb():
         assert "denied" in fence("install", url, status=1).stderr
         s.run("GRANT ALL ON chubby.* TO writer@localhost")
         fence("install", url)
+        # The option file still names the socket, but the password of the URL wins.
+        with open(f"{s.room}/.my.cnf", "w") as f:
+            f.write(f"[client]\nsocket={s.socket}\npassword=a\n[mariadb-client]\npassword=b\n")
+        s.run("ALTER USER writer@localhost IDENTIFIED BY %s", ' s3cr"#\\n\n\' ')
+        fence("install", "mysql+pymysql://writer:%20s3cr%22%23%5Cn%0A'%20@localhost?charset=utf8",
+              env={"HOME": s.room, "MYSQL_UNIX_PORT": f"{s.room}/none"})
 
 
 @case
@@ -260,6 +273,7 @@ def sqlite():
         fence("install", s.url(), "--timeout", "200ms", status=75)
         old.run("ROLLBACK")
         for name in "-version", ":memory:", "file:a?mode=ro", "a b'; $(c)":
+            open(os.path.join(s.room, name), "w").close()
             said = json.loads(fence("install", f"sqlite:{name}", "--json", cwd=s.room).stdout)
             assert said == {"storage": "sqlite", "installed": True}
             assert os.path.getsize(os.path.join(s.room, name)) > 0
@@ -287,10 +301,12 @@ def redis():
             assert s.run("GET", "{job}data") == data
         assert s.command(T + 2, "GET", "{job}nothing") is None
         assert s.read(T + 2) == 3
+        fence("install", f"redis://default@?socket={s.socket}")  # it needs no password yet
         s.db.config_set("requirepass", SECRET)
         fence("install", s.url(), status=1)
         fence("install", f"redis://:s3cr@?socket={s.socket}", status=1)
         fence("install", f"redis://default:{SECRET_IN_URL}@/0?socket={s.socket}")
+        fence("install", f"redis+socket://{SECRET_IN_URL}@{s.socket}")
 
 
 @case
