@@ -34,7 +34,7 @@ PACKAGES_MONITORING=(chromium prometheus)
 # shellcheck disable=SC2034
 PACKAGES_FENCES=(
 	postgresql postgresql-client mariadb-server mariadb-client redis-server redis-tools
-	python3-psycopg2 python3-pymysql python3-redis
+	python3-psycopg2 python3-pymysql python3-redis pgbouncer
 )
 # What deploy/package needs beside.
 # shellcheck disable=SC2034

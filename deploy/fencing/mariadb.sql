@@ -1,5 +1,8 @@
 -- The fence of chubby for MariaDB. It is safe to run this again: every token stays.
 -- Then GRANT EXECUTE ON chubby.* to everybody who writes.
+-- MariaDB commits each step by itself, so an older fence must go on working after each of them.
+-- Procedures keep the sql_mode under which they were made.
+SET @chubby_sql_mode = @@sql_mode, sql_mode = 'STRICT_TRANS_TABLES,NO_ENGINE_SUBSTITUTION';
 CREATE DATABASE IF NOT EXISTS chubby;
 -- `uses` makes each call change the row, even if the token is the same. With
 -- innodb_snapshot_isolation, a transaction that read before its fence then fails.
@@ -10,33 +13,89 @@ CREATE TABLE IF NOT EXISTS chubby.fences (
     uses BIGINT UNSIGNED NOT NULL
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC;
 
--- This is the fence for a transaction that has just begun:
---   CALL chubby.fence('/ls/local/job', TOKEN);
+-- /ls/local/X is an alias of the first /ls/CELL/X that passes the fence, whose row has the largest
+-- token of both. alias_of is empty for other names, and NULL until the fence has examined the name.
+-- It is invisible because older procedures insert three values. Writers queue behind this
+-- statement, so its wait has a limit.
+ALTER TABLE chubby.fences WAIT 10 ADD IF NOT EXISTS
+    alias_of VARCHAR(700) CHARACTER SET utf8mb4 COLLATE utf8mb4_nopad_bin INVISIBLE;
+
+-- InnoDB locks the gap before a row that is the first of its page, even in a search by its key.
+-- A new name in that gap would wait. So each row gets a spacer just before it, which leaves no
+-- room for a name: the spacer of 'job' is 'joa' followed by the largest character. It must
+-- be there before the first search for the row.
 DELIMITER //
-CREATE OR REPLACE PROCEDURE chubby.fence(
-    IN wanted VARCHAR(701) CHARACTER SET utf8mb4, IN new_token BIGINT UNSIGNED)
+CREATE OR REPLACE PROCEDURE chubby.add_spacer(IN name VARCHAR(700) CHARACTER SET utf8mb4)
     MODIFIES SQL DATA
 BEGIN
+    DECLARE code INT DEFAULT ORD(CONVERT(RIGHT(name, 1) USING utf32));
+
+    IF code > 0 AND CHAR_LENGTH(name) < 700 THEN
+        INSERT IGNORE INTO chubby.fences (`lock`, token, uses, alias_of) VALUES (CONCAT(
+            LEFT(name, CHAR_LENGTH(name) - 1),
+            CONVERT(CHAR(code - 1 USING utf32) USING utf8mb4), _utf8mb4 X'F48FBFBF'), 0, 0, '');
+    END IF;
+END //
+
+-- This is the fence for a transaction that has just begun:
+--   CALL chubby.fence('/ls/local/job', TOKEN);
+-- Each row is first touched by an INSERT. A search for a missing row would lock a gap of the index,
+-- and so block other locks. A SELECT without FOR UPDATE would take the snapshot too early.
+CREATE OR REPLACE PROCEDURE chubby.fence(
+    IN wanted VARCHAR(701) CHARACTER SET utf8mb4 COLLATE utf8mb4_nopad_bin,
+    IN new_token BIGINT UNSIGNED)
+    MODIFIES SQL DATA
+passing: BEGIN
     IF @@autocommit AND NOT @@in_transaction THEN
         SIGNAL SQLSTATE 'CHF02'
             SET MESSAGE_TEXT = 'chubby.fence() guards nothing outside a transaction';
     END IF;
-    -- The row stays locked until the transaction ends, so a newer holder waits for that end.
-    UPDATE chubby.fences SET uses = uses + 1 WHERE `lock` = wanted AND token = new_token;
-    IF ROW_COUNT() = 0 THEN
-        -- Without a strict sql_mode, MariaDB cuts a long name, and turns a bad token into 0 or
-        -- into the largest number, which would keep every later holder out.
-        IF (new_token BETWEEN 1 AND 9223372036854775807 AND CHAR_LENGTH(wanted) <= 700) IS NOT TRUE
-        THEN
-            SIGNAL SQLSTATE '22023' SET MESSAGE_TEXT =
-                'the fence needs a lock of at most 700 characters, and a token from 1 to 2^63 - 1';
-        END IF;
-        INSERT INTO chubby.fences VALUES (wanted, new_token, 1) ON DUPLICATE KEY UPDATE
-            uses = uses + (token <= new_token), token = GREATEST(token, new_token);
-        IF (SELECT token FROM chubby.fences WHERE `lock` = wanted FOR UPDATE) > new_token THEN
-            SIGNAL SQLSTATE 'CHF01' SET MESSAGE_TEXT = 'the fencing token is too old';
-        END IF;
+    -- Without a strict sql_mode, MariaDB cuts a long name, and turns a bad token into 0 or into
+    -- the largest number, which would keep every later holder out.
+    IF (new_token BETWEEN 1 AND 9223372036854775807 AND CHAR_LENGTH(wanted) <= 700) IS NOT TRUE THEN
+        SIGNAL SQLSTATE '22023' SET MESSAGE_TEXT =
+            'the fence needs a lock of at most 700 characters, and a token from 1 to 2^63 - 1';
     END IF;
+    LOOP
+        -- The row stays locked until the transaction ends, so a newer holder waits for that end.
+        INSERT INTO chubby.fences VALUES (wanted, new_token, 1) ON DUPLICATE KEY UPDATE
+            uses = uses + (token = new_token AND alias_of <=> '');
+        -- The count is 2 only for a changed row: for a known token, under a name that is no alias.
+        IF ROW_COUNT() = 2 THEN
+            LEAVE passing;
+        END IF;
+        BEGIN
+            DECLARE seen BIGINT UNSIGNED;
+            DECLARE target, alias VARCHAR(710) CHARACTER SET utf8mb4 COLLATE utf8mb4_nopad_bin;
+
+            CALL chubby.add_spacer(wanted);
+            SELECT token, alias_of INTO seen, target FROM chubby.fences
+                WHERE `lock` = wanted FOR UPDATE;
+            IF target IS NULL AND wanted LIKE '/ls/_%' AND wanted NOT LIKE '/ls//%' THEN
+                SET alias = CONCAT('/ls/local',
+                    SUBSTR(wanted, LOCATE('/', CONCAT(wanted, '/'), 5)));
+                IF alias <> wanted AND CHAR_LENGTH(alias) <= 700 THEN
+                    -- This waits for a holder that passed the alias, and takes its token over.
+                    INSERT INTO chubby.fences (`lock`, token, uses, alias_of)
+                        VALUES (alias, 0, 0, wanted)
+                        ON DUPLICATE KEY UPDATE alias_of = IFNULL(NULLIF(alias_of, ''), wanted);
+                    CALL chubby.add_spacer(alias);
+                    SELECT IF(alias_of = wanted, GREATEST(token, seen), seen) INTO seen
+                        FROM chubby.fences WHERE `lock` = alias FOR UPDATE;
+                END IF;
+            END IF;
+            UPDATE chubby.fences SET uses = uses + (seen <= new_token),
+                token = GREATEST(seen, new_token), alias_of = IFNULL(target, '')
+                WHERE `lock` = wanted;
+            IF seen > new_token THEN
+                SIGNAL SQLSTATE 'CHF01' SET MESSAGE_TEXT = 'the fencing token is too old';
+            END IF;
+            IF IFNULL(target, '') = '' THEN
+                LEAVE passing;
+            END IF;
+            SET wanted = target;
+        END;
+    END LOOP;
 END //
 
 -- This replaces START TRANSACTION, and so saves a round trip:
@@ -44,16 +103,54 @@ END //
 CREATE OR REPLACE PROCEDURE chubby.begin_fenced(
     IN wanted VARCHAR(701) CHARACTER SET utf8mb4, IN new_token BIGINT UNSIGNED)
     MODIFIES SQL DATA
-BEGIN
+passing: BEGIN
     IF @@in_transaction THEN
         -- START TRANSACTION would commit what was written without the fence.
         SIGNAL SQLSTATE 'CHF02' SET MESSAGE_TEXT =
             'a transaction is open already: roll it back before chubby.begin_fenced()';
     END IF;
     START TRANSACTION;
-    UPDATE chubby.fences SET uses = uses + 1 WHERE `lock` = wanted AND token = new_token;
-    IF ROW_COUNT() = 0 THEN
-        CALL chubby.fence(wanted, new_token);
+    IF new_token BETWEEN 1 AND 9223372036854775807 AND CHAR_LENGTH(wanted) <= 700 THEN
+        INSERT INTO chubby.fences VALUES (wanted, new_token, 1) ON DUPLICATE KEY UPDATE
+            uses = uses + (token = new_token AND alias_of <=> '');
+        IF ROW_COUNT() = 2 THEN
+            LEAVE passing;
+        END IF;
+        CALL chubby.add_spacer(wanted);
     END IF;
+    CALL chubby.fence(wanted, new_token);
+END //
+
+-- This upgrades the rows of an older fence by passing their tokens again. A path that it knows in
+-- only one cell gets its alias, and a token that it stored under an alias reaches the real name.
+BEGIN NOT ATOMIC
+    DECLARE done INT DEFAULT 0;
+
+    -- Open transactions of the older procedures count too.
+    SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED;
+    START TRANSACTION;
+    FOR old IN (
+        SELECT MIN(`lock`) AS name, MIN(token) AS token FROM chubby.fences
+            WHERE `lock` LIKE '/ls/_%' AND CONCAT(`lock`, '/') NOT LIKE '/ls/local/%'
+            GROUP BY SUBSTR(`lock`, LOCATE('/', CONCAT(`lock`, '/'), 5))
+            HAVING COUNT(*) = 1 AND COUNT(alias_of) = 0
+        UNION ALL
+        SELECT f.`lock`, a.token FROM chubby.fences a JOIN chubby.fences f ON f.`lock` = a.alias_of
+            WHERE f.token < a.token
+    ) DO
+        BEGIN
+            DECLARE CONTINUE HANDLER FOR SQLSTATE 'CHF01' BEGIN END;
+
+            -- Short transactions keep writers from waiting long.
+            IF done % 100 = 0 THEN
+                COMMIT;
+                START TRANSACTION;
+            END IF;
+            SET done = done + 1;
+            CALL chubby.fence(old.name, old.token);
+        END;
+    END FOR;
+    COMMIT;
 END //
 DELIMITER ;
+SET sql_mode = @chubby_sql_mode;

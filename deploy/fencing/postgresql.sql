@@ -1,31 +1,91 @@
 -- The fence of chubby for PostgreSQL. It is safe to run this again: every token stays.
 -- Run it in one transaction. Then GRANT USAGE ON SCHEMA chubby to everybody who writes.
+
+-- An upgrade must see the tokens of the transactions that it has waited for.
+SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
 SELECT pg_advisory_xact_lock(hashtext('chubby fence install'));
 CREATE SCHEMA IF NOT EXISTS chubby;
-CREATE TABLE IF NOT EXISTS chubby.fences (lock text PRIMARY KEY, token bigint NOT NULL)
-    WITH (fillfactor = 50);
+-- /ls/local/X is an alias of the first /ls/CELL/X that passes the fence. The rows of such a pair
+-- name each other in other_name, and the row of the real name has the largest token of both.
+-- other_name is empty for a name without a partner, and NULL until the fence has looked for one.
+CREATE TABLE IF NOT EXISTS chubby.fences (
+    lock text PRIMARY KEY, token bigint NOT NULL, other_name text
+) WITH (fillfactor = 50);
+
+-- This upgrades an older fence. Its functions still work with the new column.
+DO $$
+DECLARE
+    usual text := current_setting('lock_timeout');
+BEGIN
+    -- Writers queue behind ALTER TABLE, even if the client of this script is gone.
+    SET LOCAL lock_timeout = '10s';
+    IF NOT EXISTS (SELECT FROM pg_attribute
+                   WHERE attrelid = 'chubby.fences'::regclass AND attname = 'other_name') THEN
+        ALTER TABLE chubby.fences ADD other_name text;
+    END IF;
+    -- A path that the older fence knows in only one cell gets its alias now.
+    WITH sole AS (
+        SELECT regexp_replace(lock, '^/ls/[^/]+', '/ls/local') AS alias, min(lock) AS lock
+        FROM chubby.fences WHERE lock ~ '^/ls/(?!local(/|$))[^/]'
+        GROUP BY 1 HAVING count(*) = 1 AND count(other_name) = 0
+    ), bound AS (
+        INSERT INTO chubby.fences AS f SELECT alias, 0, lock FROM sole
+        ON CONFLICT (lock) DO UPDATE SET other_name = excluded.other_name
+            WHERE coalesce(f.other_name, '') = ''
+        RETURNING f.*
+    )
+    UPDATE chubby.fences f SET other_name = bound.lock FROM bound WHERE f.lock = bound.other_name;
+    UPDATE chubby.fences f SET token = a.token FROM chubby.fences a
+        WHERE f.other_name = a.lock AND a.lock ~ '^/ls/local(/|$)' AND f.token < a.token;
+    PERFORM set_config('lock_timeout', usual, true);
+END $$;
 
 -- This is the fence as a function: SELECT chubby.fence('/ls/local/job', TOKEN);
 -- SECURITY DEFINER lets writers raise a token, although they have no right to the table.
+-- Only INSERT ... ON CONFLICT touches the table. SELECT and UPDATE would take predicate locks on
+-- whole pages under SERIALIZABLE, so that transactions of different locks would fail each other.
 CREATE OR REPLACE FUNCTION chubby.fence(lock text, token bigint) RETURNS void
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
+    seen bigint;
+    other text;
+    alias chubby.fences;
     noted text;
 BEGIN
     -- The row stays locked until the transaction ends, so a newer holder waits for that end.
-    UPDATE chubby.fences f SET token = $2 WHERE f.lock = $1 AND f.token <= $2;
-    IF NOT FOUND THEN
-        -- The lock is new, or the token is too old.
-        INSERT INTO chubby.fences AS f VALUES ($1, $2) ON CONFLICT ON CONSTRAINT fences_pkey
-        DO UPDATE SET token = excluded.token WHERE f.token <= excluded.token;
-        IF NOT FOUND THEN
+    INSERT INTO chubby.fences AS f VALUES ($1, $2) ON CONFLICT ON CONSTRAINT fences_pkey
+        DO UPDATE SET token = f.token RETURNING f.token, f.other_name INTO seen, other;
+    IF seen <> $2 OR other IS NULL THEN
+        IF other IS NULL AND $1 ~ '^/ls/(?!local(/|$))[^/]' THEN
+            -- This waits for a holder that passed the alias, and takes its token over.
+            INSERT INTO chubby.fences AS f
+                VALUES (regexp_replace($1, '^/ls/[^/]+', '/ls/local'), 0, $1)
+                ON CONFLICT ON CONSTRAINT fences_pkey
+                DO UPDATE SET other_name = coalesce(nullif(f.other_name, ''), $1)
+                RETURNING f.* INTO alias;
+            IF alias.other_name = $1 THEN
+                other := alias.lock;
+                seen := greatest(seen, alias.token);
+            END IF;
+        END IF;
+        IF seen > $2 THEN
             RAISE EXCEPTION 'fencing token % of % is too old', $2, $1 USING ERRCODE = 'CHF01';
         END IF;
+        other := coalesce(other, '');
+        INSERT INTO chubby.fences VALUES ($1, $2) ON CONFLICT ON CONSTRAINT fences_pkey
+            DO UPDATE SET token = $2, other_name = other;
+        -- A crash must not forget a new token. Later commits of its holder stay asynchronous.
+        IF current_setting('synchronous_commit') = 'off' THEN
+            noted := set_config('synchronous_commit', 'on', true);
+        END IF;
+    END IF;
+    IF other <> '' AND starts_with($1 || '/', '/ls/local/') THEN
+        PERFORM chubby.fence(other, $2);
     END IF;
     -- chubby.fenced() reads this list of the transaction's locks. An assignment is cheaper than
     -- PERFORM, which would start a query.
     noted := set_config('chubby.fences',
-        concat(current_setting('chubby.fences', true), $1, E'\n'), true);
+        concat(current_setting('chubby.fences', true), $1, E'\n', other, E'\n'), true);
 END $$;
 
 -- Each transaction begins with: BEGIN; CALL chubby.enter_fence('/ls/local/job', TOKEN);
@@ -34,35 +94,35 @@ END $$;
 CREATE OR REPLACE PROCEDURE chubby.enter_fence(lock text, token bigint)
 LANGUAGE plpgsql SECURITY DEFINER AS $$
 DECLARE
-    noted pg_catalog.text;
+    other pg_catalog.text;
 BEGIN
     -- A lock on the row would not be enough. Under REPEATABLE READ, only a changed row tells a
     -- newer holder that its snapshot is too old.
-    UPDATE chubby.fences f SET token = $2
-        WHERE f.lock OPERATOR(pg_catalog.=) $1 AND f.token OPERATOR(pg_catalog.=) $2;
-    IF FOUND THEN
-        noted := pg_catalog.set_config('chubby.fences',
-            pg_catalog.concat(pg_catalog.current_setting('chubby.fences', true), $1, E'\n'), true);
+    INSERT INTO chubby.fences AS f VALUES ($1, $2) ON CONFLICT ON CONSTRAINT fences_pkey
+        DO UPDATE SET token = $2 WHERE f.token OPERATOR(pg_catalog.=) $2
+        RETURNING f.other_name INTO other;
+    IF other OPERATOR(pg_catalog.=) '' OR pg_catalog.starts_with(other, '/ls/local/') THEN
+        other := pg_catalog.set_config('chubby.fences', pg_catalog.concat(
+            pg_catalog.current_setting('chubby.fences', true), $1, E'\n', other, E'\n'), true);
     ELSE
+        -- The token or the name is new, the token is too old, or the name is an alias.
         PERFORM chubby.fence($1, $2);
     END IF;
 END $$;
 
--- The seat belt: with this trigger, a table refuses transactions that did not call the fence.
+-- With this guard trigger, a table refuses transactions that did not call the fence.
 --   CREATE TRIGGER fenced BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON result
 --       FOR EACH STATEMENT EXECUTE FUNCTION chubby.fenced('/ls/local/job');
 CREATE OR REPLACE FUNCTION chubby.fenced() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
-    -- Most transactions have one lock, and each further expression costs time.
-    IF TG_LEVEL = 'STATEMENT' AND current_setting('chubby.fences', true) = TG_ARGV[0] || E'\n' THEN
+    -- One expression decides the usual case, because each further one costs time.
+    IF TG_LEVEL = 'STATEMENT' AND strpos(E'\n' || current_setting('chubby.fences', true),
+                                         E'\n' || TG_ARGV[0] || E'\n') > 0 THEN
         RETURN NULL;
     END IF;
     IF TG_LEVEL <> 'STATEMENT' THEN
         -- A trigger for each row that returns NULL would drop the row without an error.
         RAISE EXCEPTION 'the trigger % must be FOR EACH STATEMENT', TG_NAME;
-    END IF;
-    IF TG_ARGV[0] = ANY (string_to_array(current_setting('chubby.fences', true), E'\n')) THEN
-        RETURN NULL;
     END IF;
     RAISE EXCEPTION 'a transaction that writes to % must begin with chubby.fence(%, TOKEN)',
         TG_TABLE_NAME, quote_literal(TG_ARGV[0]) USING ERRCODE = 'CHF02';

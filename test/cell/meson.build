@@ -119,6 +119,7 @@ cell_tests = [
   ['failover',         'cell',    600, 'worker'],
   ['fence_locks',      'cell',    120, ''],
   ['fence_urls',       'cell',    120, ''],
+  ['fence_names',      'cell',    600, ''],
   ['fences',           'cell',    300, ''],
   ['fencing',          'cell',    120, 'examples'],
   ['forks',            'cell',    300, 'forks'],

@@ -12,7 +12,7 @@ import subprocess
 import sys
 import tempfile
 
-from fences import started, storages
+from fences import another, fails, install_older, started, storages
 from lib import cases
 from lib import cell as cells
 from lib.cases import case
@@ -33,20 +33,6 @@ def fence(*arguments, status=0, stdin="", env=None, cwd=None):
     assert r.returncode == status, (arguments, r)
     assert "s3cr" not in r.stdout + r.stderr, r
     return r
-
-
-def fails(why, function, *arguments):
-    """Calls the function, which must fail with these words or this SQLSTATE."""
-    try:
-        function(*arguments)
-    except Exception as e:
-        assert why in f"{e} {getattr(e, 'pgcode', '')}", (why, e)
-    else:
-        raise AssertionError(f"no error \"{why}\" for {arguments}")
-
-
-def another(s, *login):
-    return type(s)(s.room, s.chubby).connect(*login)
 
 
 def the_rule(s):
@@ -296,8 +282,7 @@ def redis():
         fails("needs a key and a token", s.run, *alone)
         for data in b"ready", b"a text that is longer than a token":
             s.run("SET", "{job}data", data)  # the caller forgets the key of the fence
-            fails("holds no token", s.run, "FCALL", "chubby_fenced", 1, "{job}data", T + 2, "GET",
-                  "{job}data")
+            fails("holds no token", s.run, "FCALL", "chubby_fence", 1, "{job}data", T + 2)
             assert s.run("GET", "{job}data") == data
         assert s.command(T + 2, "GET", "{job}nothing") is None
         assert s.read(T + 2) == 3
@@ -307,6 +292,79 @@ def redis():
         fence("install", f"redis://:s3cr@?socket={s.socket}", status=1)
         fence("install", f"redis://default:{SECRET_IN_URL}@/0?socket={s.socket}")
         fence("install", f"redis+socket://{SECRET_IN_URL}@{s.socket}")
+
+
+@case
+def redis_commands():
+    """Redis: an upgrade, a forgotten key, large integers, long commands, and a full server"""
+    with started("redis") as s:
+        install_older(s)
+        s.write(T, 100)
+        s.install()
+        fails("FENCED", s.write, T - 1, 0)
+        for keys in ["{job}number"], ["{job}number", "{job}fence"]:
+            fails("the command uses it", s.run, "FCALL", "chubby_fenced", len(keys), *keys, T,
+                  "MGET", "{job}other", "{job}number")
+        fails("a command", s.run, "FCALL", "chubby_fenced", 1, "{job}number", T)
+        assert s.read(T) == 100
+        s.command(T, "SET", "{job}name", "{job}fence")  # This is a value, and no key.
+
+        for start in T - 4, 4 - T, 1 << 62:
+            s.run("MSET", "{job}id", start, "plain", start)
+            for name, *by in (["incr"], ["INCRBY", 6], ["DECR"], ["DECRBY", 13]):
+                plain, reply = s.run(name, "plain", *by), s.command(T, name, "{job}id", *by)
+                assert reply == (plain if abs(plain) < T else b"%d" % plain), (name, reply)
+        assert int(s.command(T, "HINCRBY", "{job}ids", "a", T + 1)) == T + 1
+        fails("has run", s.command, T, "BITFIELD", "{job}bits", "INCRBY", "i64", 0, T + 1)
+
+        for count in 6997, 6998, 7029, 7030, 8000, 99_998:
+            items = [b"%d" % i for i in range(count)]
+            assert s.command(T, "RPUSH", "{job}list", *items) == count
+            assert s.run("LPOP", "{job}list", count) == items
+        fails("at most 100000", s.command, T, "RPUSH", "{job}list", *range(99_999))
+
+        s.run("RPUSH", "{job}work", *[b"x" * 10000] * 500)
+        s.db.config_set("maxmemory", s.db.info("memory")["used_memory"] - 2_000_000)
+        assert s.read(T + 1) == 100, "a new holder passes the fence of a full server"
+        assert s.run("FCALL", "chubby_fence", 1, "{job}fence", T + 1) == b"OK"
+        assert all(s.read(T + 1) == 100 for _ in range(100))
+        fails("maxmemory", s.write, T + 1, 0)
+        fails("maxmemory", s.command, T + 1, "XGROUP", "CREATE", "{job}s", "g", "$", "MKSTREAM")
+        fails("FENCED", s.command, T, "DEL", "{job}work")
+        assert s.command(T + 1, "LPOP", "{job}work")
+        assert s.command(T + 1, "DEL", "{job}work") == 1
+        s.write(T + 1, 101)
+        s.run("ACL", "SETUSER", "default", "-info", "-command")
+        s.write(T + 1, 102)
+        fails("the command uses it", s.run, "FCALL", "chubby_fenced", 1, "{job}number", T, "GET",
+              "{job}number")
+
+
+@case
+def postgresql_crash():
+    """PostgreSQL: a crash forgets no token, although commits are asynchronous"""
+    with started("postgresql") as s:
+        s.install()
+        s.run("ALTER ROLE postgres SET synchronous_commit = off")
+        # A stopped WAL writer leaves every asynchronous commit in memory.
+        find = "SELECT pid FROM pg_stat_activity WHERE backend_type = 'walwriter'"
+        (writer,), = cells.wait_for("the WAL writer", lambda: s.run(find))
+        s.connect()
+        setting = "SHOW synchronous_commit"
+        for name in "job", "/ls/berlin/job", LOCK, LOCK:
+            token = T + s.run("SELECT txid_current()")[0][0]
+            for wanted in "on", "off":
+                assert s.transaction(None, f"CALL chubby.enter_fence('{name}', {token})",
+                                     setting) == [(wanted,)], name
+        s.run("CHECKPOINT")
+        os.kill(writer, signal.SIGSTOP)
+        try:
+            s.read(token + 1)
+        finally:
+            os.kill(writer, signal.SIGKILL)
+        cells.wait_for("the crash", lambda: BESIDE.submit(s.run, "SELECT 1").exception())
+        cells.wait_for("the recovery", lambda: not BESIDE.submit(s.connect).exception())
+        fails("too old", s.write, token, 1)
 
 
 @case
@@ -425,9 +483,29 @@ def command_lines():
         assert json.loads(fence("show", kind, "--json").stdout)["script"] == script
 
 
+@contextlib.contextmanager
+def pooler(s):
+    """Runs PgBouncer in transaction mode, and yields its URL."""
+    cases.needs("/usr/sbin/pgbouncer")
+    with open(f"{s.room}/pooler.ini", "w") as f:
+        f.write(f"[databases]\npostgres = host={s.room} port=5432 user=postgres\n[pgbouncer]\n"
+                f"unix_socket_dir = {s.room}\nlisten_port = 6432\nauth_type = any\n"
+                "pool_mode = transaction\n")
+    user = ["-u", "nobody"] if os.getuid() == 0 else []
+    with subprocess.Popen(["/usr/sbin/pgbouncer", "-q", *user, f"{s.room}/pooler.ini"]) as process:
+        try:
+            url = s.url().replace("port=5432", "port=6432")
+            connect = storages.driver("psycopg2").connect
+            cells.wait_for("the pooler", lambda: not BESIDE.submit(connect, url).exception())
+            yield url
+        finally:
+            process.kill()
+
+
 @case
 def worker_of_the_page():
-    """the Python worker of docs/fencing.md is short, and counts on after its leader was stopped"""
+    """the Python worker of docs/fencing.md is short, works through a pooler, and counts on after
+    its leader was stopped"""
     with open(os.path.join(TOP, "docs", "fencing.md"), encoding="utf-8") as f:
         section = f.read().split("\n## A worker in Python\n", 1)[1]
     setup, program = (re.search(rf"(?ms)^```{x}\n(.*?)^```", section)[1] for x in ("sh", "python"))
@@ -435,8 +513,8 @@ def worker_of_the_page():
     # With the default times each change of the leader would take half a minute.
     program = program.replace("Client()", "Client(lease=3)")
     program = program.replace("(LOCK)", "(LOCK, lock_delay=0)")
-    with cells.Cell(replicas=1) as c, started("postgresql") as s:
-        env = dict(c.env, DATABASE_URL=s.url(), PYTHONPATH=os.path.join(TOP, "libchubby", "python"),
+    with cells.Cell(replicas=1) as c, started("postgresql") as s, pooler(s) as url:
+        env = dict(c.env, DATABASE_URL=url, PYTHONPATH=os.path.join(TOP, "libchubby", "python"),
                    CHUBBY_LIBRARY=os.path.abspath(f"{cells.BUILD}/libchubby/libchubby.so"),
                    PATH=f"{os.path.dirname(CHUBBY)}:{os.environ['PATH']}")
         subprocess.run(["sh", "-ec", setup], env=env, check=True, stdout=subprocess.DEVNULL)

@@ -1,0 +1,338 @@
+"""usage: test/cell/run fence_names [--names N] [CASE...]
+
+The fences in SQL with many names: the two names of one lock meet, different locks leave each other
+alone, and an upgrade keeps the tokens of an older fence.
+"""
+import concurrent.futures
+import contextlib
+import itertools
+import random
+import subprocess
+import threading
+
+from fences import another, fails, install_older, started, steps, storages
+from lib import cases
+from lib import cell as cells
+from lib.cases import case
+
+NAMES = cases.option("names", 160, nightly=10_000)
+WORKERS = 16
+LEVELS = "READ UNCOMMITTED", "READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"
+BESIDE = concurrent.futures.ThreadPoolExecutor(WORKERS)
+PATHS = itertools.count()
+
+
+@cases.share
+@contextlib.contextmanager
+def servers():
+    with started("postgresql") as p, started("mariadb") as m, started("sqlite") as s:
+        # A case that fails may leave a transaction open, which must not hang the later cases.
+        p.run("ALTER ROLE postgres SET idle_in_transaction_session_timeout = '40s'")
+        m.run("SET GLOBAL idle_transaction_timeout = 40")
+        yield p.connect(), m.connect(), s
+
+
+def new_names(*in_cells):
+    path = next(PATHS)
+    return [f"/ls/{cell}/é/{path}" for cell in in_cells]
+
+
+def client(s, level, is_other_form=False):
+    db = another(s)
+    if isinstance(s, storages.Postgresql):
+        db.run(f"SET default_transaction_isolation = '{level}'")
+        other = "BEGIN; SELECT chubby.fence(%s, %s)"
+    else:
+        db.run(f"SET SESSION TRANSACTION ISOLATION LEVEL {level}")
+        other = ""
+    if is_other_form:
+        db.begin_fenced = other
+    return db
+
+
+def enter(db, name, token):
+    if not db.begin_fenced:
+        db.run(db.begin)
+    db.run(db.begin_fenced or db.fence, name, token)
+
+
+def passes(db, name, token, *statements, end="COMMIT"):
+    try:
+        enter(db, name, token)
+        for statement in statements:
+            db.run(statement)
+    except Exception as e:
+        db.run("ROLLBACK")
+        if isinstance(e, storages.Refused):
+            return False
+        raise
+    db.run(end)
+    return True
+
+
+def keeps(db, names, token):
+    """Checks that this is the largest token under each of the names."""
+    for name in names:
+        assert not passes(db, name, token - 1), (db, name, token)
+        assert passes(db, name, token, end="ROLLBACK"), (db, name, token)
+
+
+def wait_for_waiter(s):
+    query = ("SELECT 1 FROM pg_locks WHERE NOT granted" if isinstance(s, storages.Postgresql) else
+             "SHOW STATUS WHERE variable_name = 'Innodb_row_lock_current_waits' AND value > 0")
+    cells.wait_for("a transaction that waits", lambda: s.run(query), 30, 0.002)
+
+
+def table(s):
+    return "chubby_fences" if isinstance(s, storages.Sqlite) else "chubby.fences"
+
+
+def back_to_older(s):
+    """Leaves an older fence without tokens."""
+    if isinstance(s, storages.Sqlite):
+        s.db.executescript("DROP TABLE IF EXISTS chubby_fences;"
+                           "DROP TABLE IF EXISTS chubby_aliases")
+    else:
+        s.run("DROP SCHEMA IF EXISTS chubby" + " CASCADE" * isinstance(s, storages.Postgresql))
+    install_older(s)
+
+
+@case
+def random_calls(all_storages):
+    """random calls, rollbacks and savepoints are judged as if `local` were the first cell seen"""
+    chance = random.Random(cases.seed())
+    for s in all_storages:
+        s.install()
+        for path in "", "/", *(f"/{next(PATHS)}/local/a_%" for _ in range(30)):
+            local, largest, bound = f"/ls/local{path}", {}, None
+            real = [f"/ls/{cell}{path}" for cell in ("berlin", "localx", "LOCAL")]
+            for turn in range(25):
+                name = chance.choice([local, local, *real, f"ls/berlin{path}", f"/ls//{path}"])
+                token = turn + chance.randint(1, 8)
+                partner = bound or (name if name in real else None)
+                key = local if name == partner else name
+                end = chance.choice(["COMMIT", "COMMIT", "ROLLBACK", "ROLLBACK TO a"])
+                s.run(s.begin)
+                s.run("SAVEPOINT a")
+                if token < largest.get(key, 0):
+                    fails("too old", s.run, s.fence, name, token)
+                    s.run("ROLLBACK")
+                    continue
+                s.run(s.fence, name, token)
+                s.run(end)
+                if end == "COMMIT":
+                    largest[key], bound = token, partner
+                elif end != "ROLLBACK":
+                    s.run("COMMIT")
+        # After a new cell, the manual says to delete the rows of both names.
+        local, berlin, tokyo = new_names("local", "berlin", "tokyo")
+        assert passes(s, berlin, 9)
+        s.run(f"DELETE FROM {table(s)} WHERE {table(s)}.lock IN ('{local}', '{berlin}')")
+        assert passes(s, tokyo, 5) and passes(s, berlin, 2)
+        keeps(s, [local, tokyo], 5)
+
+
+@case
+def two_holders(all_storages):
+    """a second holder waits for the first under either name, also if the names are new, and is
+    then judged by what the first has committed"""
+    for s, level in itertools.product(all_storages[:2], LEVELS[1:]):
+        s.install()
+        clients = itertools.cycle([client(s, level, form) for form in (False, True, False)])
+        for known, one, two, end, token in itertools.product(
+                ([], [0], [0, 1]), (0, 1), (0, 1), ("COMMIT", "ROLLBACK"), (4, 6)):
+            names, first, second = new_names("local", "berlin"), next(clients), next(clients)
+            for i in known:
+                assert passes(s, names[i], 4)
+            s.run("UPDATE number SET value = 0")
+            enter(first, names[one], 5)
+            late = names[two], token, "UPDATE number SET value = value + 1"
+            result = BESIDE.submit(passes, second, *late)
+            wait_for_waiter(s)
+            first.run("UPDATE number SET value = 10")
+            first.run(end)
+            if getattr(result.exception(), "pgcode", "") == "40001":
+                assert end == "COMMIT" and level != "READ COMMITTED"
+                result = BESIDE.submit(passes, second, *late)
+            is_stale = end == "COMMIT" and token == 4
+            schedule = s, level, known, one, two, end, token
+            assert result.result() != is_stale, schedule
+            assert s.read(None) == 10 * (end == "COMMIT") + (not is_stale), schedule
+            keeps(s, names, 5 if is_stale else token)
+
+
+@case
+def early_snapshot(all_storages):
+    """a snapshot from before a write under the lock's other name does not pass the fence"""
+    for s, error in zip(all_storages, ("40001", "1020")):
+        s.install()
+        early = client(s, "REPEATABLE READ")
+        if error == "1020":
+            early.run("SET innodb_snapshot_isolation = ON")
+        for is_known, step in itertools.product((False, True), (1, -1)):
+            names = new_names("local", "berlin")[::step]
+            assert not is_known or all(passes(s, name, 5) for name in names)
+            early.run("BEGIN")
+            early.run("SELECT * FROM number")
+            assert passes(s, names[0], 5)
+            fails(error, early.run, s.fence, names[1], 6)
+            early.run("ROLLBACK")
+
+
+@case
+def different_locks(all_storages):
+    """transactions under different locks neither wait for each other nor fail"""
+    def work(db, names, barrier):
+        try:
+            for i, name in enumerate(names):
+                # The name is new; for some the token is then known, and then larger.
+                for token in (5, 5, 6) if i % 8 < 2 else (5,):
+                    enter(db, name, token)
+                    barrier.wait(cases.HANG_S)  # All are behind their fences at the same time.
+                    db.run("INSERT INTO results VALUES (1)")
+                    db.run("COMMIT")
+        except Exception:
+            barrier.abort()
+            db.db.close()
+            raise
+
+    for s in all_storages[:2]:
+        s.install()
+        s.run("CREATE TABLE results (value INTEGER)")
+        for level in LEVELS:
+            # Two cells have the same path. Only its first use concerns both.
+            twins = new_names("berlin", "tokyo")
+            assert all(passes(s, name, 1) for name in twins)
+            if isinstance(s, storages.Postgresql):
+                s.run("ANALYZE chubby.fences")
+            names = [twins[i] if i < 2 else new_names(("local", "berlin", "tokyo")[i % 3])[0]
+                     for i in range(NAMES - NAMES % -WORKERS)]
+            barrier = threading.Barrier(WORKERS)
+            clients = [client(s, level, i % 4 == 0) for i in range(WORKERS)]
+            results = [BESIDE.submit(work, db, names[i::WORKERS], barrier)
+                       for i, db in enumerate(clients)]
+            errors = [r.exception() for r in results]
+            assert not any(errors), (s, level, errors)
+            for db in clients:
+                db.db.close()
+
+
+@case
+def first_of_a_page(all_storages):
+    """MariaDB: a new name does not wait for its neighbour, wherever the pages of the index end"""
+    s = all_storages[1]
+    s.install()
+    other = another(s)
+    other.run("SET innodb_lock_wait_timeout = 0")
+    # Few of these names fit on a page.
+    names = [f"/ls/berlin/{'x' * 600}/{i:03}{'5é😀'[i % 3]}" for i in range(120)]
+    for cell, token, last in ("berlin", 5, "1"), ("berlin", 5, "2"), ("local", 6, "4"):
+        for name in names:
+            enter(s, name.replace("berlin", cell), token)
+            assert passes(other, name[:-1] + last, 1, end="ROLLBACK")
+            s.run("COMMIT")
+
+
+@case
+def guard_trigger(all_storages):
+    """PostgreSQL: a guard trigger of an older fence accepts both names, and no other cell"""
+    s = all_storages[0]
+    back_to_older(s)
+    guarded = [new_names("local", "berlin", "tokyo") for _ in range(2)]
+    for i, names in enumerate(guarded):
+        s.run(f"CREATE TABLE guarded{i} (value int); CREATE TRIGGER fenced BEFORE INSERT ON "
+              f"guarded{i} FOR EACH STATEMENT EXECUTE FUNCTION chubby.fenced('{names[i]}')")
+        assert passes(s, names[i], 5)
+    s.install()
+    for db in s, client(s, "READ COMMITTED", True):
+        for i, (local, berlin, tokyo) in enumerate(guarded):
+            insert = f"INSERT INTO guarded{i} VALUES (1)"
+            for name in local, berlin, berlin, local:
+                assert passes(db, name, 5, insert)
+            for name in tokyo, tokyo, f"x{local}", f"{berlin}x":
+                fails("CHF02", passes, db, name, 5, insert)
+
+
+def fill_older(s):
+    """Stores tokens in an older fence. Returns what each name refuses before and after the
+    upgrade."""
+    back_to_older(s)
+    before, after = {}, {}
+    for local, berlin in (50, None), (None, 50), (50, 60), (60, 50):
+        names = new_names("local", "berlin")
+        before.update({name: token for name, token in zip(names, (local, berlin)) if token})
+        after.update(dict.fromkeys(names, max(local or 0, berlin or 0)))
+    apart = dict(zip(["job", *new_names("berlin", "tokyo")], (30, 20, 10)))
+    for name, token in {**before, **apart}.items():
+        assert passes(s, name, token)
+    return {**before, **apart}, {**after, **apart}
+
+
+def keeps_all(s, tokens):
+    for name, token in tokens.items():
+        keeps(s, [name], token)
+
+
+@case
+def upgrade(all_storages):
+    """an upgrade keeps each token under both names, while writers run, and after a downgrade"""
+    def write(db, cell, running, end):
+        name, = new_names(cell)
+        for token in itertools.count(2):
+            assert passes(db, name, token) and not passes(db, name, token - 1)
+            running.set()
+            if end.wait(0.005):  # The pause lets the others have SQLite's only lock.
+                return name, token
+
+    for s in all_storages:
+        _, after = fill_older(s)
+        end, running = threading.Event(), [threading.Event() for _ in range(4)]
+        writers = [BESIDE.submit(write, another(s), cell, event, end)
+                   for cell, event in zip(["local", "berlin"] * 2, running)]
+        try:
+            assert all(event.wait(cases.HANG_S) for event in running)
+            s.install()
+        finally:
+            end.set()
+        for name, token in (w.result() for w in writers):
+            after.update({name.replace("berlin", "local"): token,
+                          name.replace("local", "berlin"): token})
+        keeps_all(s, after)
+        for step in 1, -1:
+            names = new_names("local", "berlin")[::step]
+            assert all(passes(s, name, 5) for name in names)
+            install_older(s)
+            assert passes(s, names[0], 7)
+            s.install()
+            keeps(s, names, 7)
+
+
+@case
+def interrupted_upgrade(all_storages):
+    """an upgrade that ends early weakens nothing, and the next one completes it"""
+    for s in all_storages:
+        before, after = fill_older(s)
+        holder, names = another(s), new_names("berlin", "local")
+        enter(holder, names[0], 5)
+        r = subprocess.run([cells.CHUBBY, "fence", "install", "--timeout", "300ms", s.url()],
+                           capture_output=True)
+        holder.run("COMMIT")
+        assert r.returncode == 75, r
+        assert not any(passes(s, name, token - 1) for name, token in before.items())
+        s.install()
+        keeps_all(s, {**after, **dict.fromkeys(names, 5)})
+        if not isinstance(s, storages.Sqlite):
+            enter(holder, names[0], 6)
+            s.install()  # With nothing to upgrade, it waits for no writer.
+            holder.run("COMMIT")
+    s = all_storages[1]
+    script = subprocess.check_output([cells.CHUBBY, "fence", "show", "mariadb"], text=True)
+    for count in range(3, len(steps(s, script))):
+        before, after = fill_older(s)
+        for step in steps(another(s), script)[:count]:
+            step()
+        for db in s, client(s, "REPEATABLE READ", True):
+            assert not any(passes(db, name, token - 1) for name, token in before.items()), count
+            assert passes(db, new_names("berlin")[0], 1)
+        s.install()
+        keeps_all(s, after)
