@@ -13,6 +13,21 @@ static void part_print(FILE *f, const char *before, const char *part)
 		fprintf(f, "%%%02x", (unsigned char)*at);
 }
 
+/* Both are lists with commas. */
+static void hosts_print(FILE *f, const char *host, const char *port)
+{
+	for (;; host++) {
+		for (; *host != '\0' && *host != ','; host++)
+			fprintf(f, "%%%02x", (unsigned char)*host);
+		fprintf(f, ":%.*s", (int)strcspn(port, ","), port);
+		port += strcspn(port, ",");
+		if (*host == '\0')
+			return;
+		port += *port == ',';
+		fputc(',', f);
+	}
+}
+
 /* The caller frees the text. */
 static char *url_of(const struct fence_url *u)
 {
@@ -23,8 +38,8 @@ static char *url_of(const struct fence_url *u)
 	CHECK(f != NULL);
 	part_print(f, "", u->user);
 	part_print(f, ":", u->password);
-	part_print(f, "@", u->host);
-	fprintf(f, ":%s", u->port);
+	fputc('@', f);
+	hosts_print(f, u->host, u->port);
 	part_print(f, "/", u->database);
 	for (size_t i = 0; i < u->parameter_count; i++) {
 		part_print(f, i == 0 ? "?" : "&", u->parameters[i].name);
@@ -38,12 +53,12 @@ static void check_parts(const struct fence_url *u)
 {
 	char *text = url_of(u), *text_again;
 	struct fence_url again;
-	const char *trouble = fence_url_init(&again, text);
+	const char *trouble = fence_url_init(&again, text, FENCE_URL_PLAIN);
 
 	CHECK(trouble == NULL);
 	text_again = url_of(&again);
 	CHECK(strcmp(text, text_again) == 0);
-	CHECK(u->port[strspn(u->port, "0123456789")] == '\0');
+	CHECK(u->port[strspn(u->port, "0123456789,")] == '\0');
 	CHECK(u->parameter_count <= FENCE_URL_PARAMETERS_MAX);
 	/* Parameters become arguments of a program, which other users can read. */
 	for (size_t i = 0; i < u->parameter_count; i++)
@@ -57,7 +72,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	char *text = bytes_to_text((struct bytes){data, size});
 	struct fence_url u;
-	const char *trouble = fence_url_init(&u, text);
+	const char *trouble = fence_url_init(&u, text, (enum fence_url_style)(size % 3));
 
 	free(text); /* the parts must not point into it */
 	if (trouble == NULL)
