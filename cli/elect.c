@@ -81,7 +81,8 @@ static int leader_print(const struct cli *c, struct chubby_contents *address, ui
 
 		status = c->follow ? print_json_line(j) : print_json(j);
 	} else if (token != 0 || c->follow) {
-		print_bytes(text);
+		/* An empty line means that nobody leads. */
+		print_bytes(token != 0 && text.size == 0 && c->follow ? bytes_of_text("-") : text);
 		putchar('\n');
 		status = fflush(stdout) != 0 ? output_failed() : 0;
 	} else {
