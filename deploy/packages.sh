@@ -23,6 +23,7 @@ PACKAGES_TEST=(
 	"${PACKAGES_BASIC[@]}" clang-tidy shellcheck pyflakes3 mypy pycodestyle gunicorn
 	iproute2 iptables strace systemd systemd-container zsh fish sudo graphviz
 	libinih-dev debootstrap python3-venv nodejs
+	python3-gevent python3-eventlet python3-celery uwsgi-core uwsgi-plugin-python3
 )
 # Other builds of Node.js than Debian's have npm inside, and conflict with Debian's package of it.
 command -v npm >/dev/null || PACKAGES_TEST+=(npm)

@@ -116,8 +116,8 @@ END $$;
 CREATE OR REPLACE FUNCTION chubby.fenced() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
     -- One expression decides the usual case, because each further one costs time.
-    IF TG_LEVEL = 'STATEMENT'
-        AND TG_ARGV[0] = ANY (string_to_array(current_setting('chubby.fences', true), E'\n')) THEN
+    IF TG_LEVEL = 'STATEMENT' AND strpos(E'\n' || current_setting('chubby.fences', true),
+                                         E'\n' || TG_ARGV[0] || E'\n') > 0 THEN
         RETURN NULL;
     END IF;
     IF TG_LEVEL <> 'STATEMENT' THEN

@@ -6,12 +6,14 @@ import gc
 import glob
 import inspect
 import os
+import sys
 import threading
 import time
+from unittest import mock
 
 import world
 import chubby
-from chubby import _bell, aio
+from chubby import _handle, _holder, _looping, aio
 from world import PATIENCE_S, path, raises, revoke, silence, wait_for
 
 from lib import cases
@@ -44,6 +46,9 @@ def same_names():
                          if not key.startswith("_")} for module in (aio, chubby))
         if name == "Counter":
             del ours["get"], theirs["value"]
+        if name == "Client":  # A loop does not go on in a forked child.
+            theirs["data_watch"].remove("after_fork")
+            theirs["children_watch"].remove("after_fork")
         assert ours == theirs, name
 
 
@@ -65,7 +70,7 @@ async def many_tasks(client):
 
         await until(waiting, 100)
         assert all(t.name != "chubby-call" for t in threading.enumerate())
-        assert not await client.lock(where).acquire(timeout=0.01)
+        assert not await asyncio.ensure_future(client.lock(where).acquire(timeout=0.01))
         await until(waiting, 100)  # The wait that has ended leaves the queue in the background.
         # It has no name, and a slow master may let it enter the queue only now.
         order = [name for name in await first.contenders() if name]
@@ -120,6 +125,71 @@ async def revoked(client):
 
     with raises(chubby.LockLost):
         await client.election(path()).run(lead)
+
+
+@case
+@in_loop
+async def loss_after_a_cancellation(client):
+    """a loss raises LockLost in a task that was cancelled before, but never hides a cancellation"""
+    async def lose(is_cancelled_too):
+        asyncio.current_task().cancel()
+        with raises(asyncio.CancelledError):
+            await asyncio.Event().wait()
+        async with client.lock(path()) as hold:
+            revoke(hold.path)
+            wait_for("the loss", lambda: asyncio.get_running_loop()._ready)
+            if is_cancelled_too:
+                asyncio.get_running_loop().call_soon(asyncio.current_task().cancel)
+            await asyncio.Event().wait()
+
+    with raises(chubby.LockLost):
+        await asyncio.ensure_future(lose(False))
+    if sys.version_info >= (3, 11):
+        with raises(asyncio.CancelledError):
+            await asyncio.ensure_future(lose(True))
+
+
+@case
+@in_loop
+async def decorators_and_timeouts(client):
+    """a lock decorates a coroutine function, and `async with` raises LockTimeout in time"""
+    lock = client.lock(path(), timeout=0.05)
+
+    @lock
+    async def locked(number):
+        return number, lock.is_held
+
+    assert await locked(1) == (1, True) and not lock.is_held
+    async with client.lock(lock.path):
+        with raises(chubby.LockTimeout):
+            await asyncio.ensure_future(locked(1))
+        with raises(chubby.AlreadyHeld, "another object"):
+            await locked(1)
+    with raises(TypeError, "async def"):
+        lock(print)
+
+
+@case
+@in_loop
+async def handles(client):
+    """used lock objects leave no handle without the collector, and kept ones a limited number"""
+    where = path()
+    gc.collect()
+    _handle.close_collected()
+    before, kept = _handle.open_count(), [client.lock(where) for _ in range(30)]
+    gc.disable()
+    try:
+        for _ in range(30):
+            async with client.lock(where, on_lost=print):
+                pass
+        assert _handle.open_count() <= before + 1
+    finally:
+        gc.enable()
+    with mock.patch.object(_holder, "MANY_HANDLES", before + 10):
+        for lock in kept:
+            async with lock:
+                pass
+    assert _handle.open_count() == before + 10
 
 
 @case
@@ -200,7 +270,7 @@ async def plain_with(client):
 async def full_pipe(client):
     """calls that end while the pipe of the loop is full are not forgotten"""
     await client.exists("/ls/local")
-    bell = _bell.bell_of(asyncio.get_running_loop())
+    bell = _looping.bell_of(asyncio.get_running_loop())
     fcntl.fcntl(bell.read_end, 1031, 4096)  # F_SETPIPE_SZ: the pipe holds 512 addresses.
     tasks = [asyncio.ensure_future(client.exists("/ls/local")) for _ in range(600)]
     with silence():
@@ -218,7 +288,7 @@ def many_loops():
     async def work():
         async with client.lock(where):
             with raises(asyncio.TimeoutError):
-                await asyncio.wait_for(client.lock(where).acquire(), 0.01)
+                await asyncio.wait_for(asyncio.ensure_future(client.lock(where).acquire()), 0.01)
 
     def pipes():
         gc.collect()

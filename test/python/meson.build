@@ -8,13 +8,13 @@ test('python-native', python, args: cell_run + files('native_test.py'), suite: '
 test('basic-python', python, args: [cell_run, files('threads_test.py'), 'nodes', 'exclusion'],
   suite: 'basic', timeout: 120, env: cell_env, depends: python_needs)
 foreach name : ['threads', 'aio', 'process', 'faults', 'schedules', 'manual', 'migrating',
-    'fenced_file']
+    'fenced_file', 'holds', 'sharing', 'greenlets', 'servers', 'alike']
   test('python-' + name, python, args: cell_run + files(name + '_test.py'), suite: 'cell',
     timeout: 300, priority: 100, env: cell_env, depends: python_needs)
 endforeach
-foreach name : ['process', 'faults']
+foreach name : ['process', 'faults', 'sharing', 'servers']
   test('python-' + name + '-long', python, args: cell_run + files(name + '_test.py'),
-    suite: ['cell', 'nightly'], timeout: 900, env: cell_env + {'CHUBBY_TEST_LONG': '1'},
+    suite: ['cell', 'nightly'], timeout: 1800, env: cell_env + {'CHUBBY_TEST_LONG': '1'},
     depends: python_needs)
 endforeach
 test('python-versions', find_program(meson.current_source_dir() / 'versions'),

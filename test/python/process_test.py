@@ -1,16 +1,12 @@
 """The package in its process: forks, signals, exits, threads and descriptors."""
-import importlib.util
-import os
 import random
 import signal
-import socket
-import subprocess
 import sys
 import tempfile
 
 import world
 import chubby
-from world import LONG, PATIENCE_S, ended, path, python, together, wait_for
+from world import LONG, ended, path, python, together, wait_for
 
 from lib import cases, ports
 from lib.cases import case
@@ -41,27 +37,64 @@ with client.lock(top + "/kept") as kept:
 print(len(client.get(turn.path)[0]))
 """
 
-APPLICATION = """
-import chubby, os
+LATE_THREAD = """
+import chubby, multiprocessing, multiprocessing.util, sys, threading
+def work(top, is_exiting, inside):
+    with chubby.Client() as observer, client.lock(top) as hold:
+        inside.set()
+        is_exiting.wait()
+        assert observer.check_sequencer(hold.sequencer)
+    assert client.lock(top).acquire()  # The end of the worker must free it.
+    print("kept")
+def target(top):
+    is_exiting, inside = threading.Event(), threading.Event()
+    multiprocessing.util.Finalize(None, is_exiting.set, exitpriority=-1)
+    threading.Thread(target=work, args=(top, is_exiting, inside)).start()
+    inside.wait()
+def token(given, top):
+    with given.lock(top) as hold:
+        return hold.token, id(given._session)
 client = chubby.Client()
-lock = client.lock(os.environ["LOCK"])
-with lock:
-    pass
-def application(_environment, respond):
-    with lock:
-        client.set(lock.path, client.get(lock.path)[0] + b"x")
-    respond("200 OK", [])
-    return [b"done"]
+if __name__ == "__main__":
+    for method in "fork", "forkserver", "spawn":
+        worker = multiprocessing.get_context(method).Process(target=target, args=sys.argv[1:])
+        worker.start()
+        worker.join()
+        with chubby.Client() as observer:
+            assert not observer.lock(sys.argv[1]).contenders()
+    with client, multiprocessing.get_context("spawn").Pool(1) as pool:
+        tokens, sessions = zip(*pool.starmap(token, [(client, sys.argv[1])] * 3, 1))
+    print(len(set(tokens)), len(set(sessions)))
+"""
+
+WATCHES = """
+import chubby, os, queue, sys, warnings
+warnings.simplefilter("ignore", DeprecationWarning)
+client, top, seen = chubby.Client(), sys.argv[1], queue.SimpleQueue()
+client.create(top, b"old")
+client.data_watch(top, after_fork=True)(lambda data, _: seen.put(data))
+client.data_watch(top + "-silent", after_fork=False)(lambda *_: None)
+client.data_watch(top + "-left")(lambda *_: None)
+with client.lock(top) as hold:
+    child = os.fork()
+    if child == 0:
+        assert not hold.is_held and not client.lock(top).acquire(blocking=False)
+        client.set(top, b"new")
+        while seen.get(timeout=30) != b"new":
+            pass
+        os._exit(0)
+    assert os.waitpid(child, 0)[1] == 0 and client.check_sequencer(hold.sequencer)
 """
 
 WAITS = """
 import asyncio, chubby, chubby.aio, signal, sys
 client, top = chubby.Client(), sys.argv[1]
 signal.signal(signal.SIGALRM, signal.default_int_handler)
-client.lock(top + "/lock").acquire()
-client.semaphore(top + "/semaphore").acquire()
+other = chubby.Client()
+other.lock(top + "/lock").acquire()
+other.semaphore(top + "/semaphore").acquire()
 client.barrier(top + "/barrier").create()
-leading = client.lead(top + "/election")
+leading = other.lead(top + "/election")
 term = next(leading)
 for wait in (client.lock(top + "/lock").acquire, client.semaphore(top + "/semaphore").acquire,
              client.barrier(top + "/barrier").wait, client.double_barrier(top + "/two", 2).enter,
@@ -150,32 +183,22 @@ def forks():
 
 
 @case
-def gunicorn():
-    """the workers of gunicorn --preload use a client that was connected before the fork"""
-    if not importlib.util.find_spec("gunicorn"):
-        raise cases.Missing("gunicorn is not installed")
-    where = path()
-    with tempfile.TemporaryDirectory() as directory, socket.socket() as listener:
-        with open(f"{directory}/site_of_test.py", "w", encoding="utf-8") as f:
-            f.write(APPLICATION)
-        listener.bind(("127.0.0.1", 0))
-        listener.listen(64)
-        server = subprocess.Popen(
-            [sys.executable, "-m", "gunicorn", "--preload", "--workers", "3", "--chdir", directory,
-             "--bind", f"fd://{listener.fileno()}", "site_of_test"], stderr=subprocess.PIPE,
-            pass_fds=[listener.fileno()], env=dict(os.environ, LOCK=where), text=True)
+def workers():
+    """a worker keeps its locks until its threads have ended, and may get a pickled client"""
+    with tempfile.NamedTemporaryFile("w", suffix=".py") as program:
+        program.write(LATE_THREAD)
+        program.flush()
+        out, errors = ended(python(f"import os, sys; os.execv(sys.executable, [sys.executable, "
+                                   f"'-u', {program.name!r}, {path()!r}])"))
+    assert out == "kept\n" * 3 + "3 1\n", errors
 
-        def ask(_):
-            with socket.create_connection(listener.getsockname(), PATIENCE_S) as connection:
-                connection.sendall(b"GET / HTTP/1.0\r\n\r\n")
-                assert connection.makefile("rb").read().endswith(b"done")
 
-        try:
-            together(24, ask)
-        finally:
-            server.terminate()
-            errors = ended(server)[1]
-    assert client.get(where)[0] == b"x" * 24 and "Traceback" not in errors, errors
+@case
+def watches_and_forks():
+    """a watch follows a fork if it was asked to, and one that stays behind says so once"""
+    top = path()
+    errors = ended(python(WATCHES, top))[1].splitlines()
+    assert len(errors) == 1 and f"watch of {top}-left stays in the parent" in errors[0], errors
 
 
 @case

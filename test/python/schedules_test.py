@@ -5,10 +5,12 @@ import functools
 import itertools
 import queue
 import sys
+import threading
+from unittest import mock
 
 import world
 import chubby
-from chubby import State, _bell, aio
+from chubby import State, _attempt, _looping, aio
 from world import PACKAGE, PATIENCE_S, path, raises, revoke, silence, wait_for
 
 from lib import cases
@@ -84,7 +86,7 @@ def granted_before_jeopardy():
             late = asyncio.ensure_future(lock.acquire())
             await asyncio.sleep(0)
             wait_for("the grant", lambda: observer.lock(lock.path).contenders() == ["late"])
-            calls = _bell.bell_of(asyncio.get_running_loop()).calls
+            calls = _looping.bell_of(asyncio.get_running_loop()).calls
             wait_for("the answer", lambda: all(call.is_done() for call in calls.values()))
             with silence():
                 wait_for("jeopardy", lambda: client.state is State.SUSPENDED)
@@ -202,6 +204,69 @@ def interrupted_get():
             if not is_interrupted(step, lambda: jobs.get(None)):
                 break
             assert jobs.get(5) == b"job" and jobs.size() == 0, f"step {step}"
+
+
+@case
+def closed_during_get():
+    """close() at any step of get() loses no job"""
+    with chubby.Client() as observer:
+        jobs = observer.queue(path())
+        for step in itertools.count():
+            jobs.put(b"job")
+            client, calls, closers = chubby.Client(), itertools.count(), []
+
+            def close_at_step(call, *arguments, start=_attempt.Call.start):
+                start(call, *arguments)
+                if call._session is client._session and next(calls) == step:
+                    closers.append(world.Behind(client.close))
+                    wait_for("the closing", lambda: call._session._is_closing)
+
+            with mock.patch.object(_attempt.Call, "start", close_at_step), client:
+                try:
+                    found = client.queue(jobs.path).get(None)
+                except chubby.Cancelled:
+                    found = jobs.get(PATIENCE_S if jobs.size() else 0)
+            assert found == b"job" and jobs.size() == 0, f"step {step}"
+            if not closers:
+                break
+            closers[0].result()
+        assert step >= 2
+
+
+@case
+def cancelled_after_close():
+    """a job returns to the queue if its task is cancelled only after the client was closed"""
+    async def main():
+        client = aio.Client()
+        getter = asyncio.ensure_future(client.queue(jobs.path).get(None))
+        await asyncio.sleep(0)
+        jobs.put(b"job")
+        wait_for("the removal", lambda: not jobs.size())
+        client._close()
+        getter.cancel()
+        await asyncio.wait([getter])
+
+    with chubby.Client() as observer:
+        jobs = observer.queue(path())
+        asyncio.run(main())
+        assert jobs.get(PATIENCE_S) == b"job"
+
+
+@case
+def next_session_before_the_listeners():
+    """listeners get LOST even if the next session is open before they are called"""
+    states, may_return = queue.Queue(), threading.Event()
+    with chubby.Client(lease=2, grace=1) as client:
+        client.add_listener(states.put)
+        lock = client.lock(path(), on_lost=lambda _: may_return.wait(PATIENCE_S), lock_delay=60)
+        assert lock.acquire()
+        with silence():
+            wait_for("the expiry", lambda: client.state is State.LOST)
+        assert client.exists(lock.path)
+        told = [states.get(timeout=PATIENCE_S) for _ in range(3)]
+        may_return.set()
+        assert told[:2] == [State.CONNECTED, State.SUSPENDED] and told[2] is State.LOST, told
+        assert states.get(timeout=PATIENCE_S) is State.CONNECTED
 
 
 @case

@@ -1,4 +1,6 @@
 """The package with threads, and together with the command line on the same paths."""
+import datetime
+import pathlib
 import queue
 import threading
 
@@ -253,6 +255,58 @@ def watches():
 
 
 @case
+def arguments():
+    """a list of servers, a Path, a timedelta and a timeout of -1 mean what people expect"""
+    brief, where = datetime.timedelta(milliseconds=20), pathlib.PurePosixPath(path())
+    with chubby.Client(world.cell.servers.split(","), lease=brief * 200) as other:
+        other.create(where)
+        assert other.exists(where) and other.queue(where.with_suffix(".q")).take(brief) is None
+        with other.lock(where, lock_delay=brief) as first:
+            second = client.lock(where, identifier="second")
+            assert first.path == str(where)
+            assert not second.acquire(timeout=brief) and not second.acquire(timeout=-0.5)
+            waiter = Behind(lambda: second.acquire(True, -1) and second.hold)
+            wait_for("the waiter", lambda: second._attempts and len(first.contenders()) == 2)
+        waiter.result().release()
+
+
+@case
+def decorators_and_timeouts():
+    """a lock decorates a function, and `with` raises LockTimeout when its time is over"""
+    lock = client.lock(path(), timeout=0.05)
+
+    @lock
+    def locked(number, *, more):
+        """has a text"""
+        return number + more, lock.is_held
+
+    assert locked(1, more=2) == (3, True) and locked.__doc__ == "has a text" and not lock.is_held
+    with chubby.Client() as other, other.lock(lock.path), other.semaphore(path()) as slot:
+        with raises(chubby.LockTimeout, f"chubby who {lock.path}"):
+            locked(1, more=2)
+        with raises(TimeoutError), client.semaphore(slot.path, timeout=0):
+            pass
+    with raises(TypeError, "generator"):
+        lock(lambda: (yield))
+
+
+@case
+def coroutine_functions():
+    """an `async def` is refused where it would never run, and a hidden one is logged"""
+    async def function(*_):
+        pass
+
+    for use in (lambda f: client.lock(path(), on_lost=f), client.add_listener,
+                client.lock(path()), client.data_watch(path())):
+        with raises(TypeError, "chubby.aio"):
+            use(function)
+    with world.logged() as lines, raises(chubby.LockLost):
+        with client.lock(path(), on_lost=lambda lock: function(lock)) as hold:
+            revoke(hold.path)
+            assert "returned a coroutine" in lines.get(timeout=PATIENCE_S)
+
+
+@case
 def mistakes():
     """bad arguments and a cell that is not there raise errors that say what is wrong"""
     with raises(chubby.ChubbyError, "/ls/"):
@@ -261,8 +315,11 @@ def mistakes():
         chubby.Client(lease=0.1).exists("/ls/local")
     with raises(chubby.ChubbyError, "256"):
         client.lock(path(), identifier="x" * 257).acquire()
-    with raises(chubby.ChubbyError, "directory"):
-        client.semaphore(client.create(path())).acquire()
+    for name, value in ("servers", [7401]), ("tls", 1), ("cell", b"x"), ("lease", "12"):
+        with raises(TypeError, name):
+            chubby.Client(**{name: value})
+    with raises(ValueError, "NaN"):
+        client.lock(path()).acquire(timeout=float("nan"))
     nobody = f"127.0.0.1:{ports.free_base(1) + 1}"
     for words in nobody, "/ls/local: no master: 0 of 1 servers answer;":
         with raises(chubby.Unavailable, words), chubby.Client(nobody, connect_timeout=0.2) as alone:

@@ -4,7 +4,9 @@ With CHUBBY_TEST_LONG=1 the tests repeat more, and kill more masters.
 """
 import contextlib
 import itertools
+import logging
 import os
+import queue
 import subprocess
 import sys
 import threading
@@ -43,6 +45,19 @@ def silence():
     finally:
         for replica in (1, 2, 3):
             cell.resume(replica)
+
+
+@contextlib.contextmanager
+def logged():
+    """Gives a queue of what the package logs."""
+    lines, log = queue.Queue(), logging.getLogger("chubby")
+    handler = logging.Handler()
+    handler.emit = lambda record: lines.put(handler.format(record))
+    log.addHandler(handler)
+    try:
+        yield lines
+    finally:
+        log.removeHandler(handler)
 
 
 def command(*arguments):

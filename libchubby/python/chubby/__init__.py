@@ -2,14 +2,15 @@
 
     import chubby
 
-    with chubby.Client() as client, client.lock("/ls/local/job") as lock:
-        write(result, lock.token)
+    with chubby.Client() as client, client.lock("/ls/local/job") as hold:
+        write(result, hold.token)
 
 chubby.aio has the same for asyncio.
 """
-from ._errors import (AlreadyHeld, Cancelled, ChubbyError, Code, Deadlock, Exists,
-                      GenerationMismatch, InvalidArgument, LockLost, NotEmpty, NotFound, NotHeld,
-                      OutcomeUnknown, PermissionDenied, SessionExpired, Unavailable)
+from ._errors import (AlreadyHeld, AmbiguousHold, Cancelled, ChubbyError, Code, Deadlock, Exists,
+                      GenerationMismatch, InvalidArgument, LockLost, LockTimeout, NotEmpty,
+                      NotFound, NotHeld, OutcomeUnknown, PermissionDenied, SessionExpired,
+                      Unavailable)
 from ._fenced_file import FencedFile, StaleToken
 from ._nodes import Stat
 from ._session import State
@@ -17,9 +18,9 @@ from ._threads import (Barrier, Client, Counter, DoubleBarrier, Election, Job, L
                        Semaphore, Term, Watch)
 
 __all__ = [
-    "AlreadyHeld", "Barrier", "Cancelled", "ChubbyError", "Client", "Code", "Counter", "Deadlock",
-    "DoubleBarrier", "Election", "Exists", "FencedFile", "GenerationMismatch", "InvalidArgument",
-    "Job", "Lock", "LockLost", "NotEmpty", "NotFound", "NotHeld", "OutcomeUnknown",
-    "PermissionDenied", "Queue", "Semaphore", "SessionExpired", "StaleToken", "Stat", "State",
-    "Term", "Unavailable", "Watch",
+    "AlreadyHeld", "AmbiguousHold", "Barrier", "Cancelled", "ChubbyError", "Client", "Code",
+    "Counter", "Deadlock", "DoubleBarrier", "Election", "Exists", "FencedFile",
+    "GenerationMismatch", "InvalidArgument", "Job", "Lock", "LockLost", "LockTimeout", "NotEmpty",
+    "NotFound", "NotHeld", "OutcomeUnknown", "PermissionDenied", "Queue", "Semaphore",
+    "SessionExpired", "StaleToken", "Stat", "State", "Term", "Unavailable", "Watch",
 ]

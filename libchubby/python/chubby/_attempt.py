@@ -1,7 +1,8 @@
 """One operation of the application, with its time limit, and the calls that it starts.
 
 The logic of the package is written once, as coroutines that wait only through an Attempt. In
-asyncio these waits suspend the task. With threads they block, so the coroutine never suspends.
+asyncio these waits suspend the task. With threads they block, and under gevent or eventlet they
+switch to the hub, so the coroutine never suspends.
 """
 from __future__ import annotations
 
@@ -9,13 +10,14 @@ import abc
 import contextlib
 import functools
 import math
-import threading
 import time
 import warnings
 from typing import Any, Callable, TypeVar
 
 from . import _callbacks as callbacks
+from . import _forks as forks
 from . import _native as n
+from . import _system
 from ._errors import Cancelled, ChubbyError, OutcomeUnknown, SessionExpired, Unavailable
 from ._native import lib
 from ._session import Session, checked
@@ -79,6 +81,7 @@ class TimeIsOver(Exception):
 
 class Attempt(abc.ABC):
     def __init__(self, connect: Callable[[], Session], timeout: float | None) -> None:
+        forks.check()
         self._connect = connect
         self._session: Session | None = None
         self.deadline = math.inf if timeout is None else time.monotonic() + max(timeout, 0)
@@ -173,7 +176,7 @@ class Attempt(abc.ABC):
                 drop()
             self.wake()
 
-        threading.Thread(target=work, name="chubby-call", daemon=True).start()
+        _system.start("chubby-call", work)
         try:
             await self.until(lambda: results or errors, math.inf)
             if errors:
@@ -201,6 +204,8 @@ class Attempt(abc.ABC):
                     raise TimeIsOver
                 raise Unavailable(
                     "No master answered in time. `chubby status` shows the state of the cell.")
+            if forks.is_uwsgi_master():
+                self.session.await_first_callback()
             call.finish(getattr(lib, f"chubby_{name}_finish"), *results)
         except ChubbyError:
             try:

@@ -1,13 +1,13 @@
-"""Tells an event loop through a pipe which calls are done.
+"""Tells an event loop or a hub through a pipe which calls are done.
 
 A callback in Python would cost two more switches of threads for each call.
 """
 from __future__ import annotations
 
-import asyncio
-import contextvars
+import contextlib
 import ctypes
 import os
+import posix
 import select
 import weakref
 from typing import Callable
@@ -19,22 +19,26 @@ from ._session import Session, checked
 
 _NOTIFY = ctypes.cast(lib.chubby_call_notify, DoneCallback)
 _READ_BYTES = 65536
-_bells: dict[int, Bell] = {}  # The key is the id of the loop.
 
 
 class Bell:
     """The pipe of one loop. It stays open while the loop or an unfinished call refers to it."""
 
     def __init__(self) -> None:
-        self.read_end, write_end = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
-        for descriptor in self.read_end, write_end:
+        self.read_end, self._write_end = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
+        for descriptor in self.read_end, self._write_end:
             weakref.finalize(self, os.close, descriptor).atexit = False
-        self.context = ctypes.byref(ctypes.c_int(write_end))
+        self.context = ctypes.byref(ctypes.c_int(self._write_end))
         self.calls: dict[int | None, RingingCall] = {}  # The key is the address in the library.
+
+    def ring(self) -> None:
+        """Makes the pipe readable, with an address that no call has."""
+        with contextlib.suppress(BlockingIOError):
+            posix.write(self._write_end, bytes(8))  # eventlet replaces the functions of `os`.
 
     def listen(self) -> None:
         try:
-            data = os.read(self.read_end, _READ_BYTES)
+            data = posix.read(self.read_end, _READ_BYTES)
         except BlockingIOError:
             return
         may_lack_some = len(data) >= select.PIPE_BUF
@@ -42,26 +46,6 @@ class Bell:
             call = self.calls.get(address)
             if call is not None:
                 call.on_done()
-
-
-def bell_of(loop: asyncio.AbstractEventLoop) -> Bell:
-    bell = _bells.get(id(loop))
-    if bell is None:
-        bell = Bell()
-        # Only the loop refers to this bound method, and a loop drops its readers when it is closed.
-        reader = bell.listen
-        weakref.finalize(reader, _loop_is_closed, id(loop), bell).atexit = False
-        contextvars.Context().run(loop.add_reader, bell.read_end, reader)
-        _bells[id(loop)] = bell
-    return bell
-
-
-def _loop_is_closed(key: int, bell: Bell) -> None:
-    """Nobody can be woken any more, so locks that the calls get must go back."""
-    if _bells.get(key) is bell:
-        del _bells[key]
-    for call in list(bell.calls.values()):
-        call.discard()
 
 
 class RingingCall(Call):

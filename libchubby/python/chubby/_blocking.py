@@ -3,9 +3,9 @@ from __future__ import annotations
 
 import contextlib
 import math
-import threading
 from typing import Any, Callable, Coroutine, TypeVar
 
+from . import _green, _system
 from ._attempt import Attempt, Call
 from ._session import Session
 
@@ -15,10 +15,28 @@ T = TypeVar("T")
 SLICE_SECONDS = 0.1
 
 
+class _Thread:
+    """Stands for a thread while that lives, also for one that C has started."""
+
+
+class _Here(_system.local):
+    def __init__(self) -> None:
+        self.thread = _Thread()
+
+
+_here = _Here()
+
+
+def current_thread() -> object:
+    """Under gevent and eventlet, a greenlet counts as a thread."""
+    greenlet = _green.spawned_greenlet()
+    return _here.thread if greenlet is None else greenlet
+
+
 class BlockingAttempt(Attempt):
     def __init__(self, connect: Callable[[], Session], timeout: float | None) -> None:
         super().__init__(connect, timeout)
-        self._asleep = threading.Lock()
+        self._asleep = _system.Lock()
         self._asleep.acquire()
 
     def new_call(self) -> Call:
@@ -47,4 +65,4 @@ def run(coroutine: Coroutine[Any, Any, T]) -> T:
     except StopIteration as stop:
         result: T = stop.value
         return result
-    raise AssertionError("A coroutine with a BlockingAttempt never suspends.")
+    raise AssertionError("A coroutine of chubby.Client never suspends.")

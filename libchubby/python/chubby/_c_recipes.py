@@ -2,11 +2,11 @@
 from __future__ import annotations
 
 import functools
-import threading
 from typing import Callable, TypeVar
 
 from . import _native as n
 from . import _nodes as nodes
+from . import _system
 from ._attempt import Attempt
 from ._errors import Cancelled, NotFound
 from ._native import lib
@@ -20,7 +20,7 @@ class _Recipe:
 
     def __init__(self, session: Session, kind: str) -> None:
         self._session, self._kind = session, kind
-        self._mutex = threading.RLock()
+        self._mutex = _system.RLock()
         self._pointer = n.pointer()
         self._is_cancelled = False
 

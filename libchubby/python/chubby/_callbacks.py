@@ -5,13 +5,14 @@ function, which lives for ever, and its context is a number in a table.
 """
 from __future__ import annotations
 
+import inspect
 import itertools
 import logging
-import os
-import threading
 from typing import Any, Callable
 
+from . import _forks as forks
 from . import _native as n
+from ._system import get_ident
 
 log = logging.getLogger("chubby")
 
@@ -31,13 +32,27 @@ def forget(number: int) -> None:
 
 
 def is_inside() -> bool:
-    return threading.get_ident() in _running
+    return get_ident() in _running
+
+
+def any_runs() -> bool:
+    """Tells whether another thread is in a callback."""
+    return bool(_running - {get_ident()})
+
+
+def call_plain(function: Callable[..., object], *arguments: object) -> object:
+    result = function(*arguments)
+    if inspect.iscoroutine(result):
+        result.close()
+        raise TypeError(f"{function!r} has returned a coroutine, which chubby.Client cannot run. "
+                        "Use chubby.aio.Client.")
+    return result
 
 
 def call_logged(function: Callable[..., object], *arguments: object) -> None:
     """Calls a function of the application, whose failure must not keep others from being told."""
     try:
-        function(*arguments)
+        call_plain(function, *arguments)
     except (Exception, SystemExit):
         log.exception("The callback %r has failed.", function)
 
@@ -45,11 +60,11 @@ def call_logged(function: Callable[..., object], *arguments: object) -> None:
 def _dispatch(number: int, *arguments: object) -> None:
     function = _table.get(number)
     if function is not None:
-        _running.add(threading.get_ident())
+        _running.add(get_ident())
         try:
             function(*arguments)
         finally:
-            _running.discard(threading.get_ident())
+            _running.discard(get_ident())
 
 
 def _event(number: int, _handle: int, event: Any) -> None:
@@ -62,4 +77,4 @@ on_done = n.DoneCallback(lambda number, _call: _dispatch(number))
 on_lock_lost = n.EventCallback(_event)
 NO_DONE = n.DoneCallback(0)
 
-os.register_at_fork(after_in_child=_running.clear)
+forks.resets.append(_running.clear)

@@ -2,18 +2,23 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import os
 import sys
-import threading
 import weakref
-from typing import Callable, Iterator
+from typing import Any, Callable, Iterable, Iterator
 
-from . import _callbacks as callbacks
+from . import _arguments as arguments
+from . import _forks as forks
+from . import _system
+from ._arguments import Path, Seconds
 from ._attempt import Attempt
 from ._errors import Code
+from ._listeners import Listeners
 from ._session import Session, State
 
 _clients: weakref.WeakSet[BaseClient] = weakref.WeakSet()
+_unpickled: dict[bytes, BaseClient] = {}
 
 
 def _script_name() -> str | None:
@@ -26,35 +31,48 @@ def _script_name() -> str | None:
 
 
 class BaseClient:
-    def __init__(self, servers: str | None = None, *, cell: str | None = None,
-                 tls: str | None = None, lease: float = 12, grace: float = 45,
-                 connect_timeout: float = 10) -> None:
-        """Asks nobody: the first call opens the session. Times are seconds.
+    def __init__(self, servers: str | Iterable[str] | None = None, *, cell: str | None = None,
+                 tls: Path | None = None, lease: Seconds = 12, grace: Seconds = 45,
+                 connect_timeout: Seconds = 10) -> None:
+        """Asks nobody: the first call opens the session. Times are seconds or timedeltas.
 
-        `servers` is "host:port,host:port", and `tls` the directory with the certificates. The
-        defaults are $CHUBBY_SERVERS, $CHUBBY_CELL and $CHUBBY_TLS.
+        `servers` is "host:port,host:port" or a list, and `tls` the directory with the certificates.
+        The defaults are $CHUBBY_SERVERS, $CHUBBY_CELL and $CHUBBY_TLS.
         """
-        texts = {"servers": servers, "cell": cell, "tls": tls, "command": _script_name()}
-        times = {"lease": lease, "grace": grace, "connect": connect_timeout}
-        self._settings = {name: value for name, value in texts.items() if value is not None}
-        self._settings.update({name: f"{round(value * 1000)}ms" for name, value in times.items()})
-        self._mutex = threading.RLock()
+        texts = {"servers": None if servers is None else arguments.servers(servers),
+                 "cell": cell, "tls": tls, "command": _script_name()}
+        times = {"lease": arguments.seconds("lease", lease),
+                 "grace": arguments.seconds("grace", grace),
+                 "connect": arguments.seconds("connect_timeout", connect_timeout)}
+        settings = {name: arguments.text(name, value) for name, value in texts.items()
+                    if value is not None}
+        settings.update({name: f"{round(value * 1000)}ms" for name, value in times.items()})
+        self._begin(os.urandom(16), settings)
+
+    def _begin(self, identity: bytes, settings: dict[str, str]) -> None:
+        self._identity, self._settings = identity, settings
+        self._mutex = _system.RLock()
         self._session: Session | None = None
-        self._listeners: dict[Callable[[State], object], Callable[[State], object]] = {}
+        self._session_count = 0
+        self._listeners = Listeners({})
         self._lasting: set[Attempt] = set()
         _clients.add(self)
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        """Another process gets the settings, and what a subclass has added."""
+        ours = ("_identity", "_settings", "_mutex", "_session", "_session_count", "_listeners",
+                "_lasting", "_hub")
+        added = {name: value for name, value in vars(self).items() if name not in ours}
+        return _unpickle, (type(self), self._identity, self._settings), added
+
     @property
     def state(self) -> State:
+        forks.check()
         session = self._session
         return State.LOST if session is None else session.state
 
     def remove_listener(self, listener: Callable[[State], object]) -> None:
-        self._listeners.pop(listener, None)
-
-    def _tell(self, state: State) -> None:
-        for listener in self._listeners.copy().values():
-            callbacks.call_logged(listener, state)
+        self._listeners.functions.pop(listener, None)
 
     def _connected(self) -> Session:
         """Returns the session. It opens one at first, after an expiry, and in a forked child."""
@@ -65,7 +83,9 @@ class BaseClient:
             old = self._session
             if old is not None and not old.is_over:
                 return old
-            session = self._session = Session(self._settings, self._tell)
+            self._session_count += 1
+            report = functools.partial(self._listeners.report, self._session_count)
+            session = self._session = Session(self._settings, report)
         if old is not None and not old.is_inherited:
             old.refuse(Code.SESSION_EXPIRED, "The session has expired. Try again in the new one.")
             old.close_in_background()
@@ -81,21 +101,30 @@ class BaseClient:
             self._lasting.discard(a)
 
     def _close(self) -> None:
+        forks.check()
         for a in self._lasting.copy():
             a.cancel()
         with self._mutex:
-            session, self._session = self._session, None
+            session, self._session, number = self._session, None, self._session_count
         if session is not None:
-            was_open = session.state is not State.LOST
             session.close()
-            if was_open:
-                self._tell(State.LOST)
+            self._listeners.report(number, State.LOST)
+
+
+def _unpickle(kind: type[BaseClient], identity: bytes, settings: dict[str, str]) -> BaseClient:
+    """A pool pickles a client for each task, and all tasks of a worker shall share one session."""
+    client = _unpickled.get(identity)
+    if client is None:
+        client = kind.__new__(kind)
+        client._begin(identity, settings)
+    return _unpickled.setdefault(identity, client)
 
 
 def _in_child() -> None:
     for client in _clients:
-        client._mutex = threading.RLock()
+        client._mutex = _system.RLock()
+        client._listeners = Listeners(client._listeners.functions)
         client._lasting.clear()
 
 
-os.register_at_fork(after_in_child=_in_child)
+forks.resets.append(_in_child)

@@ -2,24 +2,40 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import time
 
+from . import _arguments as arguments
 from . import _native as n
 from . import _nodes as nodes
+from ._arguments import Path, Seconds
 from ._attempt import Attempt
 from ._callbacks import log
 from ._errors import (ChubbyError, Code, Exists, LockLost, NotFound, OutcomeUnknown,
-                      SessionExpired, Unavailable)
+                      SessionExpired, Unavailable, error_of)
 from ._grant import Grant, wait_for_lock
 from ._handle import Handle
 from ._holder import Holder, Source, closed_on_failure
+from ._holds import Hold
 
 RETRY_SECONDS = 1.0
 
 
 class Candidate(Source):
+    def __init__(self, path: Path, address: str, lock_delay: Seconds) -> None:
+        self._address = n.encode(address or os.uname().nodename)  # As under `chubby elect`.
+        start = self._address[:n.OWNER_MAX_BYTES]
+        try:
+            owner = start.decode()
+        except UnicodeDecodeError as error:
+            owner = start[:error.start].decode()
+        super().__init__(path, owner, lock_delay)
+
     async def obtain(self, a: Attempt) -> Grant:
-        directory = await nodes.open_directory(a, self.path, n.WRITE)
+        if len(self._address) > n.ADDRESS_MAX_BYTES:
+            raise error_of(Code.TOO_LARGE, f"The identifier of a candidate for {self.path} may "
+                           f"have {n.ADDRESS_MAX_BYTES} bytes, not {len(self._address)}.")
+        directory = await nodes.open_recipe(a, self.path)
         with closed_on_failure(directory):
             await self.prepare(a, directory)
             await wait_for_lock(a, directory, n.EXCLUSIVE_MODE, self.lock_delay)
@@ -28,7 +44,7 @@ class Candidate(Source):
             return grant
 
     async def _announce(self, a: Attempt, grant: Grant) -> Handle:
-        path, text = f"{self.path}/leader", n.encode(f"{grant.sequencer}\n{self.identifier}")
+        path, text = f"{self.path}/leader", n.encode(f"{grant.sequencer}\n") + self._address
         flags = n.READ | n.CREATE | n.EXCLUSIVE | n.EPHEMERAL
         while True:
             with contextlib.suppress(Exists):
@@ -49,12 +65,17 @@ class Candidate(Source):
 
 async def leader(a: Attempt, path: str) -> str | None:
     """The file may outlive the lock, so it counts only if the master confirms its sequencer."""
+    nodes.check_recipe_path(path)
     try:
         data, _ = await nodes.get(a, f"{path}/leader")
     except NotFound:
-        return None
-    sequencer, _newline, address = n.decode(data).partition("\n")
-    return address if await nodes.check_sequencer(a, sequencer) else None
+        try:
+            await nodes.get(a, path)
+        except ChubbyError:
+            return None
+        raise nodes.not_a_directory(path) from None
+    sequencer, newline, address = n.decode(data).partition("\0")[0].partition("\n")
+    return address if newline and await nodes.check_sequencer(a, sequencer) else None
 
 
 class BaseTerm(Holder):
@@ -69,22 +90,33 @@ class BaseTerm(Holder):
             self._has_lapsed = True
         return not self._has_lapsed
 
-    async def _win(self, a: Attempt) -> None:
+    def _hand(self, hold: Hold) -> Hold:
+        self._ledger.handed = hold
+        return hold
+
+    def _resign(self) -> None:
+        """Gives the lead back in the background."""
+        for hold in list(self._ledger.open):
+            hold.abandon()
+
+    async def _win(self, a: Attempt) -> Hold:
         """Stands for election until this candidate leads, in as many sessions as it takes."""
         while True:
             try:
-                await self._acquire(a)
-                return
+                hold = await self._acquire(a, self._caller(), self._hand)
+                if hold is not None:
+                    return hold
             except (SessionExpired, Unavailable, OutcomeUnknown, LockLost) as error:
                 log.warning("The election %s goes on after an error: %s", self.path, error)
             await a.pause(RETRY_SECONDS)
             a.renew()
 
-    async def _wait(self, a: Attempt, seconds: float) -> bool:
+    async def _wait(self, a: Attempt, seconds: Seconds) -> bool:
+        end = time.monotonic() + arguments.seconds("seconds", seconds)
         grant = self._require_grant()
         grant.sleepers.add(a)
         try:
-            await a.until(lambda: not self.held, time.monotonic() + seconds)
+            await a.until(lambda: not self.held, end)
         finally:
             grant.sleepers.discard(a)
         return self.held

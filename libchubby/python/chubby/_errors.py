@@ -98,6 +98,10 @@ class NotHeld(ChubbyError):
     code = Code.NOT_HELD
 
 
+class AmbiguousHold(NotHeld):
+    """A shared lock object cannot know which of its holds is meant."""
+
+
 class LockLost(ChubbyError):
     """The lock was taken away, so somebody else may hold it."""
 
@@ -140,7 +144,14 @@ class Cancelled(ChubbyError):
     code = Code.CANCELLED
 
 
+# These are the exceptions for errors of the library. Those below come only from the package.
 _CLASSES = {kind.code: kind for kind in ChubbyError.__subclasses__()}
+
+
+class LockTimeout(ChubbyError, TimeoutError):
+    """`with` or a decorator did not get the lock within its `timeout`."""
+
+    code = Code.DEADLINE_EXCEEDED
 
 
 def error_of(number: int, message: str) -> ChubbyError:

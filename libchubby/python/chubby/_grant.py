@@ -2,10 +2,10 @@
 from __future__ import annotations
 
 import contextlib
-import threading
 from typing import Callable, Iterator
 
 from . import _native as n
+from . import _system
 from ._attempt import Attempt, TimeIsOver
 from ._errors import ChubbyError, Code, LockLost, NotHeld, OutcomeUnknown
 from ._handle import Handle
@@ -44,14 +44,22 @@ class Grant:
         self.others: list[Handle] = []
         self.token: int = handle.use(lib.chubby_token)
         self.sequencer = n.decode(handle.use(lib.chubby_sequencer))
+        self.fence_name = n.decode(handle.use(lib.chubby_fence_name))
+        self.is_shared = False
         self.slot = 0  # Only a semaphore has slots.
         self.why_lost: str | None = None
+        self.was_in_doubt = False  # The application was told that `is_held` is false.
         self.on_lost: list[Callable[[], object]] = []
         self.sleepers: set[Attempt] = set()  # They sleep while `is_held` is true.
-        self._end = threading.Lock()  # The release or the loss takes it, whichever is first.
+        self._key: object = None
+        self._end = _system.Lock()  # The release or the loss takes it, whichever is first.
 
-    def begin(self) -> None:
+    def begin(self, key: object = None) -> None:
+        """`key` names the holder and the lock, if the holder could ask for it a second time."""
         session = self.handle.session
+        if key is not None:
+            self._key = key
+            session.held.setdefault(key, []).append(self)
         session.grants.add(self)
         self.handle.on_lost = self.lose
         if self.handle.why_lost is not None:
@@ -63,10 +71,22 @@ class Grant:
 
     @property
     def is_held(self) -> bool:
-        try:
-            return not self._end.locked() and bool(self.handle.use(lib.chubby_is_held))
-        except ChubbyError:
+        if self._end.locked():
             return False
+        with contextlib.suppress(ChubbyError):
+            if self.handle.use(lib.chubby_is_held):
+                return True
+        self.was_in_doubt = True
+        return False
+
+    @property
+    def is_live(self) -> bool:
+        """Is true also in jeopardy."""
+        return not self._end.locked() and not self.handle.session.is_over
+
+    @property
+    def is_inherited(self) -> bool:
+        return self.handle.session.is_inherited
 
     def loss(self) -> LockLost:
         why = (self.why_lost or "its session has ended").rstrip(".")
@@ -76,8 +96,9 @@ class Grant:
     def lose(self, why: str) -> None:
         if self._end.acquire(blocking=False):
             self.why_lost = why
+            to_tell = self.on_lost.copy()
             self.close()
-            for function in self.on_lost.copy():
+            for function in to_tell:
                 function()
 
     def wake_sleepers(self) -> None:
@@ -86,8 +107,13 @@ class Grant:
 
     def _detach(self) -> None:
         self.wake_sleepers()
-        self.handle.session.grants.discard(self)
+        session = self.handle.session
+        session.grants.discard(self)
+        others = [grant for grant in session.held.pop(self._key, ()) if grant is not self]
+        if others:
+            session.held[self._key] = others
         self.handle.on_lost = None
+        self.on_lost.clear()  # A cycle of references would keep the handle open.
         for handle in self.others:
             handle.close()
 
@@ -109,7 +135,7 @@ class Grant:
     @contextlib.contextmanager
     def ending(self, a: Attempt) -> Iterator[None]:
         """Surrounds the call that ends the grant, and raises LockLost if it was lost before."""
-        if self.handle.session.is_inherited:
+        if self.is_inherited:
             raise NotHeld(f"The lock {self.handle.path} belongs to the parent process.")
         if not self._end.acquire(blocking=False):
             raise self.loss()

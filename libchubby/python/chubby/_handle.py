@@ -3,12 +3,12 @@ from __future__ import annotations
 
 import contextlib
 import functools
-import threading
 import weakref
 from typing import Any, Callable
 
 from . import _callbacks as callbacks
 from . import _native as n
+from . import _system
 from ._attempt import Attempt, Call
 from ._errors import Code, error_of
 from ._native import lib
@@ -32,6 +32,11 @@ def close_collected() -> None:
             _close_once(_collected.pop())
 
 
+def open_count() -> int:
+    """Counts the handles of the process, with those that only the collector would close."""
+    return len(_closers)
+
+
 def _close(session: Session, close: Callable[[], object], numbers: list[int]) -> None:
     for number in numbers:
         callbacks.forget(number)
@@ -47,7 +52,7 @@ class Handle:
         close = free_owner or functools.partial(lib.chubby_close_start, self.pointer)
         self.why_lost: str | None = None
         self.on_lost: Callable[[str], None] | None = None
-        self._mutex = threading.RLock()
+        self._mutex = _system.RLock()
         self._is_closed = False
         self._numbers: list[int] = []
         self._reference = weakref.ref(self, _collected.append)

@@ -3,26 +3,35 @@ from __future__ import annotations
 
 import contextlib
 import functools
-from typing import Any, Awaitable, Callable, Iterator, TypeVar
+import weakref
+from typing import Any, Awaitable, Callable, Iterator, NoReturn, TypeVar
 
+from . import _arguments as arguments
 from . import _callbacks as callbacks
+from . import _handle
 from . import _native as n
 from . import _nodes as nodes
+from ._arguments import Path, Seconds
 from ._attempt import Attempt, TimeIsOver
-from ._errors import AlreadyHeld, ChubbyError, Code, NotHeld
+from ._errors import AlreadyHeld, ChubbyError, Code, LockLost, LockTimeout, NotHeld
 from ._grant import Grant, wait_for_lock
 from ._handle import Handle
+from ._holds import Hold, Ledger, Nobody
 from ._native import lib
 from ._session import checked
 
 T = TypeVar("T")
+Self = TypeVar("Self", bound="Holder")
+
+# A session may have 10,000 handles. Beyond this many in the process, none is kept for later.
+MANY_HANDLES = 2000
 
 
 class Waiter:
     """An object with waits that another thread or task can end."""
 
-    def __init__(self, path: str) -> None:
-        self.path = path
+    def __init__(self, path: Path) -> None:
+        self.path = arguments.path(path)
         self._attempts: set[Attempt] = set()
 
     def cancel(self) -> None:
@@ -39,9 +48,9 @@ class Waiter:
             self._attempts.discard(a)
 
     async def _waiting(self, a: Attempt, wait: Callable[..., Awaitable[T]],
-                       *arguments: object) -> T:
+                       *more: object) -> T:
         with self._cancellable(a):
-            return await wait(a, *arguments)
+            return await wait(a, *more)
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.path}>"
@@ -50,11 +59,12 @@ class Waiter:
 class Source:
     """Obtains the grants of a plain lock. Recipes have subclasses."""
 
-    def __init__(self, path: str, identifier: str, lock_delay: float, shared: bool = False,
+    def __init__(self, path: Path, identifier: str, lock_delay: Seconds, shared: bool = False,
                  refuse_deadlock: bool = False) -> None:
-        if not 0 <= lock_delay <= 60:
-            raise ValueError(f"lock_delay must be 0 to 60 seconds, not {lock_delay}.")
-        self.path, self.identifier, self.lock_delay = path, identifier, lock_delay
+        self.path, self.identifier = arguments.path(path), identifier
+        self.lock_delay = arguments.lock_delay(lock_delay)
+        # A cell has two names, and a semaphore is not the lock of its directory.
+        self.key = ("lock", *self.path.split("/", 3)[3:])
         self._mode = n.SHARED if shared else n.EXCLUSIVE_MODE
         self._refuses_deadlock = refuse_deadlock
         self._idle: list[Handle] = []
@@ -80,14 +90,20 @@ class Source:
             handle = await self.prepare(a, await nodes.open_with_parents(a, self.path, n.WRITE))
         try:  # Ctrl-C could come at the exit of a `with`, when the lock is held already.
             await wait_for_lock(a, handle, self._mode, self.lock_delay)
-            return Grant(handle, self.lock_delay)
+            grant = Grant(handle, self.lock_delay)
+            grant.is_shared = self._mode == n.SHARED
+            return grant
         except BaseException:
             handle.close()
             raise
 
+    def is_kept_out_by(self, grants: list[Grant]) -> bool:
+        """Tells whether a wait would last until one of these grants of the same key has ended."""
+        return any(self._mode != n.SHARED or not grant.is_shared for grant in grants)
+
     def take_back(self, handle: Handle) -> None:
         """Keeps a released handle, so that the next acquire need not open one."""
-        if self._idle:
+        if self._idle or _handle.open_count() > MANY_HANDLES:
             handle.close()
         else:
             self._idle.append(handle)
@@ -107,28 +123,48 @@ def closed_on_failure(handle: Handle) -> Iterator[None]:
 
 
 class Holder(Waiter):
-    """Threads or tasks may share one object. Then each of them has its own grant."""
+    """Threads or tasks may share one object. Its ledger knows which hold each of them means."""
 
     def __init__(self, source: Source, on_lost: Callable[[Any], object] | None,
-                 caller: Callable[[], object]) -> None:
+                 timeout: Seconds | None, caller: Callable[[], object]) -> None:
         super().__init__(source.path)
         self._source, self._on_lost, self._caller = source, on_lost, caller
-        self._grants: dict[object, Grant] = {}
-        self._latest: Grant | None = None
+        self._timeout = arguments.lock_timeout(timeout)
+        self._ledger = Ledger(source.path)
 
-    def _grant(self) -> Grant | None:
-        return self._grants.get(self._caller(), self._latest)
+    def __eq__(self, other: object) -> bool:
+        """A hold equals its lock object, which on_lost gets, so both are one key of a dict."""
+        return isinstance(other, Holder) and other._ledger.root is self._ledger.root
+
+    def __hash__(self) -> int:
+        return hash(self._ledger.root)
+
+    def __reduce__(self) -> NoReturn:
+        raise TypeError(f"A {type(self).__name__} belongs to its process, and cannot be pickled or "
+                        "copied. Pass its token, or pass the client and acquire there.")
 
     def _require_grant(self) -> Grant:
-        grant = self._grant()
-        if grant is None:
-            raise NotHeld(f"{self.path} was never acquired by this object: acquire it first.")
-        return grant
+        return self._ledger.meant(self._caller()).grant
+
+    def _standing_for(self: Self, hold: Hold) -> Self:
+        view = object.__new__(type(self))
+        view.__dict__.update(self.__dict__, _ledger=self._ledger.hand(hold))
+        return view
+
+    @property
+    def hold(self: Self) -> Self:
+        """Is after acquire() what `with` gives: an object for this one hold, on any thread."""
+        return self._standing_for(self._ledger.meant(self._caller()))
 
     @property
     def token(self) -> int:
         """The fencing token. It stays after a loss, so that the storage can refuse it."""
         return self._require_grant().token
+
+    @property
+    def fence_name(self) -> str:
+        """The name under which a fence keeps the tokens of this lock or slot."""
+        return self._require_grant().fence_name
 
     @property
     def sequencer(self) -> str:
@@ -138,69 +174,126 @@ class Holder(Waiter):
     @property
     def is_held(self) -> bool:
         """Asks nobody. It is False from the moment at which the lease has run out here."""
-        grant = self._grant()
-        return grant is not None and grant.is_held
+        return self._ledger.is_held(self._caller())
 
-    def _has_live_grant(self, caller: object) -> bool:
-        own = self._grants.get(caller)
-        return own is not None and own.why_lost is None and not own.handle.session.is_over
-
-    async def _acquire(self, a: Attempt, asker: object = None) -> bool:
-        """`asker` is the task for which the present task acquires, as under wait_for()."""
-        caller = self._caller()
-        if self._has_live_grant(caller):
+    def _refuse_own(self, a: Attempt, caller: object) -> None:
+        if any(hold.grant.is_live for hold in self._ledger.root.own(caller)):
             raise AlreadyHeld(f"You hold {self.path} already: release it first.")
-        grant = None
+        held = a.session.held.get((weakref.ref(caller), self._source.key), [])
+        if a.wait_ms() >= 0 and self._source.is_kept_out_by([g for g in held if g.is_live]):
+            raise AlreadyHeld(f"You hold {self.path} through another object, and would wait for "
+                              "yourself: release it first.")
+
+    async def _acquire(self, a: Attempt, asker: object,
+                       then: Callable[[Hold], T]) -> T | None:
+        """Returns then(hold), or None if the time is over. Call `_ledger.ask(asker)` first.
+
+        The present task may acquire for another one, as under wait_for().
+        """
+        self._refuse_own(a, asker if isinstance(asker, Nobody) else self._caller())
+        grant = hold = None
         try:
             with self._cancellable(a):
                 grant = await again_if_deleted(a, self._source.obtain)
+            hold = Hold(grant, asker)
             if self._on_lost is not None:
-                tell = functools.partial(callbacks.call_logged, self._on_lost, self)
-                grant.on_lost.append(lambda: a.post(tell))
-            if asker is not None and not self._has_live_grant(asker):
-                caller = asker
-            self._latest = self._grants[caller] = grant
-            grant.begin()
+                grant.on_lost.append(functools.partial(self._tell, a, hold, self._on_lost))
+            self._ledger.add(hold, asker)
+            grant.begin((hold.owner, self._source.key))
+            return then(hold)
         except TimeIsOver:
-            return False
-        except BaseException:
-            if grant is not None:  # After Ctrl-C, nobody would know that the lock is held.
-                if self._grants.get(caller) is grant:
-                    del self._grants[caller]
+            return None
+        except BaseException:  # After Ctrl-C, nobody would know that the lock is held.
+            if hold is not None:
+                self._ledger.leave(hold)
+                hold.abandon(leaves_work=False)
+            elif grant is not None:
                 grant.close()
             raise
+
+    def _tell(self, a: Attempt, hold: Hold, on_lost: Callable[[Any], object]) -> None:
+        call = functools.partial(callbacks.call_logged, on_lost, self)
+        if not a.post(lambda: self._ledger.calling_back(hold, call)):
+            callbacks.log.error("%s on_lost cannot run: its event loop is closed.",
+                                hold.grant.loss())
+
+    def _begin_block(self: Self, hold: Hold) -> Self:
+        view = self._standing_for(hold)
+        self._ledger.enter(hold)
+        return view
+
+    async def _enter(self: Self, a: Attempt) -> Self:
+        caller = self._caller()
+        self._ledger.ask(caller)
+        view = await self._acquire(a, caller, self._begin_block)
+        if view is None:
+            raise LockTimeout(f"{self.path} was not free within {self._timeout:g} seconds. "
+                              f"`chubby who {self.path}` shows who has it.")
+        return view
+
+    async def _leave(self, attempt: Callable[[], Attempt], kind: type[BaseException] | None,
+                     is_in_haste: bool) -> None:
+        """Ends a block of `with`. `is_in_haste`: a silent cell must not delay the exception."""
+        caller = self._caller()
+        block = self._ledger.block(caller)
+        # The body may have released its hold, and acquired another one.
+        bare = [hold for hold in self._ledger.root.own(caller) if not hold.is_in_block]
+        hold = block if block is not None and block.is_open else bare[-1] if bare else block
+        if hold is None:
+            if not is_in_haste:
+                raise NotHeld(f"{self.path} is not held by this object: acquire it first.")
+            return
+        try:
+            if block is not None:
+                self._ledger.leave(block)
+                block.end_body(kind)
+            if is_in_haste:
+                hold.abandon()
+            elif not await self._release(attempt(), hold, _leaves_work(kind)) and (
+                    hold.grant.why_lost is not None):
+                raise hold.grant.loss()
+        except BaseException as error:
+            hold.abandon()
+            # The body's exception is the one to see.
+            if not isinstance(error, LockLost) or kind is None or is_in_haste:
+                raise
+
+    async def _release(self, a: Attempt, hold: Hold, leaves_work: bool = False) -> bool:
+        """Returns False if somebody else has given the hold back."""
+        places = hold.places
+        if not hold.claim():
+            return False
+        try:
+            hold.close(leaves_work)
+            await hold.grant.release(a)
+        except BaseException as error:  # After Ctrl-C, nobody could release it any more.
+            hold.close(leaves_work)
+            hold.grant.close()
+            for ledger, _ in places if isinstance(error, LockLost) else ():
+                ledger.doubt(hold)
+            raise
+        self._source.take_back(hold.grant.handle)
         return True
 
-    def _take_grant(self, asker: object = None) -> Grant:
-        """Takes the grant of the caller, or else one that another thread or task has acquired."""
-        for caller in (asker or self._caller(), *reversed(self._grants.copy())):
-            grant = self._grants.pop(caller, None)
-            if grant is not None:
-                return grant
-        raise NotHeld(f"{self.path} is not held by this object: acquire it first.")
-
-    async def _release(self, a: Attempt, asker: object = None) -> None:
-        grant = self._take_grant(asker)
-        try:
-            await grant.release(a)
-        except BaseException:  # After Ctrl-C, nobody could release it any more.
-            grant.close()
-            raise
-        self._source.take_back(grant.handle)
-
-    def _abandon(self) -> None:
-        """Gives the lock back in the background, if it is held."""
-        with contextlib.suppress(NotHeld):
-            self._take_grant().close()
+    async def _release_for(self, a: Attempt, asker: object) -> None:
+        if not await self._release(a, self._ledger.to_release(asker)):
+            raise NotHeld(f"{self.path} was released by another thread or task.")
 
     def _abandon_own(self) -> None:
-        """Does the same as _abandon(), but never takes the grant of another thread or task."""
-        grant = self._grants.pop(self._caller(), None)
-        if grant is not None:
-            grant.close()
+        """Gives back the hold of the block that Ctrl-C has kept the caller from leaving."""
+        caller = self._caller()
+        for hold in self._ledger.root.own(caller)[-1:]:
+            self._ledger.leave(hold)
+            hold.abandon()
 
     async def _contenders(self, a: Attempt) -> list[str]:
         return [owner for owner, _ in await nodes.contenders(a, self.path)]
+
+
+def _leaves_work(kind: type[BaseException] | None) -> bool:
+    """A timeout ends a wait, but not the work in an executor for which the body has waited."""
+    return kind is not None and (not issubclass(kind, Exception) or issubclass(kind, LockLost)
+                                 or kind.__name__ == "TimeoutError")
 
 
 async def again_if_deleted(a: Attempt, obtain: Callable[[Attempt], Awaitable[Grant]]) -> Grant:

@@ -2,12 +2,37 @@
 from __future__ import annotations
 
 import asyncio
+import contextvars
 import math
+import weakref
 from typing import Callable
 
 from ._attempt import Attempt, Call
-from ._bell import RingingCall, bell_of
+from ._bell import Bell, RingingCall
+from ._blocking import current_thread
 from ._session import Session
+
+_bells: dict[int, Bell] = {}  # The key is the id of the loop.
+
+
+def bell_of(loop: asyncio.AbstractEventLoop) -> Bell:
+    bell = _bells.get(id(loop))
+    if bell is None:
+        bell = Bell()
+        # Only the loop refers to this bound method, and a loop drops its readers when it is closed.
+        reader = bell.listen
+        weakref.finalize(reader, _loop_is_closed, id(loop), bell).atexit = False
+        contextvars.Context().run(loop.add_reader, bell.read_end, reader)
+        _bells[id(loop)] = bell
+    return bell
+
+
+def _loop_is_closed(key: int, bell: Bell) -> None:
+    """Nobody can be woken any more, so locks that the calls get must go back."""
+    if _bells.get(key) is bell:
+        del _bells[key]
+    for call in list(bell.calls.values()):
+        call.discard()
 
 
 def post(loop: asyncio.AbstractEventLoop, function: Callable[[], object]) -> bool:
@@ -20,9 +45,9 @@ def post(loop: asyncio.AbstractEventLoop, function: Callable[[], object]) -> boo
 
 def current_task() -> object:
     try:
-        return asyncio.current_task()
+        return asyncio.current_task() or current_thread()
     except RuntimeError:  # A thread without a loop may look at a lock too.
-        return None
+        return current_thread()
 
 
 class LoopAttempt(Attempt):

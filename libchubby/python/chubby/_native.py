@@ -19,6 +19,7 @@ EVENT_LOCK_LOST, WATCH_LOST = 10, 1024
 GUARD_HOLDER, OP_DELETE = 4, 8
 REFUSE_DEADLOCK, PROBE = 1, 2
 SEMAPHORE_MAX_SLOTS, BARRIER_MAX_COUNT = 256, 1000
+OWNER_MAX_BYTES, ADDRESS_MAX_BYTES, RECIPE_PATH_MAX_BYTES = 256, 1024, 900
 
 pointer = c.c_void_p
 text, size, flag = c.c_char_p, c.c_size_t, c.c_bool
@@ -123,6 +124,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "release_finish": (enum, pointer, ERROR),
     "token": (u64, pointer),
     "sequencer": (text, pointer),
+    "fence_name": (text, pointer),
     "is_held": (flag, pointer),
     "check_sequencer_start": (enum, pointer, text, *START),
     "check_sequencer_finish": (enum, pointer, to(u64), ERROR),

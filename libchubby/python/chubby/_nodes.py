@@ -44,8 +44,28 @@ async def open_directory(a: Attempt, path: str, flags: int) -> Handle:
     handle = await open_with_parents(a, path, flags | n.READ | n.DIRECTORY)
     if not (await stat(a, handle)).is_directory:
         handle.close()
-        raise error_of(Code.NOT_DIRECTORY,
-                       f"{path} is a file, and a directory is needed: take another path.")
+        raise not_a_directory(path)
+    return handle
+
+
+def not_a_directory(path: str) -> ChubbyError:
+    return error_of(Code.NOT_DIRECTORY,
+                    f"{path} is a file, and a directory is needed: take another path.")
+
+
+def check_recipe_path(path: str) -> None:
+    if len(n.encode(path)) > n.RECIPE_PATH_MAX_BYTES:
+        raise error_of(Code.INVALID_PATH, f"The path of a recipe may have "
+                       f"{n.RECIPE_PATH_MAX_BYTES} bytes, and {path[:100]}... has more.")
+
+
+async def open_recipe(a: Attempt, path: str) -> Handle:
+    """Opens the directory of an election or a semaphore, with the checks of the C library."""
+    check_recipe_path(path)
+    handle = await open_directory(a, path, n.WRITE)
+    if path.count("/") < 3:
+        handle.close()
+        raise error_of(Code.INVALID_PATH, f"{path} is the cell's root: name a directory below it.")
     return handle
 
 

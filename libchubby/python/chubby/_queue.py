@@ -1,18 +1,19 @@
 """Queues, by the recipe of the C library."""
 from __future__ import annotations
 
+import contextlib
 import ctypes
-import threading
 import time
 from typing import Callable, Tuple
 
 from . import _c_recipes as c_recipes
 from . import _native as n
 from . import _nodes as nodes
+from . import _system
 from ._attempt import ANSWER_SECONDS, Attempt
 from ._blocking import BlockingAttempt, run
 from ._callbacks import log
-from ._errors import ChubbyError, Code, NotHeld
+from ._errors import Cancelled, ChubbyError, Code, LockLost, NotHeld, OutcomeUnknown
 from ._grant import Grant
 from ._handle import Handle
 from ._holder import closed_on_failure
@@ -28,16 +29,22 @@ class BaseJob:
     def __init__(self, taken: Taken) -> None:
         self._grant, self.number, self.data = taken
         self.token, self.sequencer = self._grant.token, self._grant.sequencer
-        self._is_finished = False
+        self.fence_name = self._grant.fence_name
+        self._unfinished = [True]  # Of several threads, only one can pop this.
+
+    @property
+    def _is_finished(self) -> bool:
+        return not self._unfinished
 
     @property
     def is_held(self) -> bool:
         return self._grant.is_held
 
     async def _finish(self, a: Attempt, consume: bool) -> None:
-        if self._is_finished:
-            raise NotHeld(f"Job {self.number} was consumed or released before.")
-        self._is_finished = True
+        try:
+            self._unfinished.pop()
+        except IndexError:
+            raise NotHeld(f"Job {self.number} was consumed or released before.") from None
         with self._grant.handle as handle:
             if not consume:
                 await self._grant.release(a)
@@ -102,7 +109,7 @@ class Removal:
                  timeout: float | None) -> None:
         self.attempt = BlockingAttempt(connect, timeout)
         self._path, self._lock_delay = path, lock_delay
-        self._busy = threading.Lock()
+        self._busy = _system.Lock()
         self._data: bytes | None = None
 
     async def _remove(self) -> bytes | None:
@@ -111,9 +118,19 @@ class Removal:
             if taken is not None:
                 job = BaseJob(taken)
                 self.attempt.shield()
-                await job._finish(self.attempt, consume=True)
+                with contextlib.closing(job._grant), self.attempt.session.finishing():
+                    await self._consume(job)
                 self._data = job.data
             return self._data
+
+    async def _consume(self, job: BaseJob) -> None:
+        try:
+            await job._finish(self.attempt, consume=True)
+        except (Cancelled, LockLost):
+            if not self.attempt.session.is_closed:
+                raise
+            raise OutcomeUnknown(f"The client was closed before the cell answered, so job "
+                                 f"{job.number} of {self._path} may have been removed.") from None
 
     async def result(self, a: Attempt) -> bytes | None:
         self.attempt.join(a.session)
@@ -121,23 +138,28 @@ class Removal:
 
     async def undo(self, a: Attempt) -> None:
         """Ends the removal, and waits for a limited time until its job is in the queue again."""
-        done = threading.Event()
+        done: list[bool] = []
 
         def put_back() -> None:
             try:
                 with self._busy:
                     if self._data is not None:
-                        b = BlockingAttempt(lambda: self.attempt.session, None)
-                        run(put(b, self._path, self._data))
+                        self._put_back(self._data)
             except ChubbyError as error:
                 log.error("An interrupted get() may have lost a job of %s: %s", self._path, error)
             finally:
-                done.set()
+                done.append(True)
                 a.wake()
 
         self.attempt.cancel()
-        threading.Thread(target=put_back, name="chubby-call", daemon=True).start()
-        await a.until(done.is_set, time.monotonic() + ANSWER_SECONDS)
+        _system.start("chubby-call", put_back)
+        await a.until(lambda: done, time.monotonic() + ANSWER_SECONDS)
+
+    def _put_back(self, data: bytes) -> None:
+        """Has a session of its own, because the application may close its client meanwhile."""
+        session = Session(self.attempt.session.settings, lambda _state: None)
+        with contextlib.closing(session), session.finishing():
+            run(put(BlockingAttempt(lambda: session, None), self._path, data))
 
 
 async def size(a: Attempt, path: str) -> int:

@@ -2,9 +2,11 @@
 from __future__ import annotations
 
 import contextlib
+import re
 
 from . import _native as n
 from . import _nodes as nodes
+from ._arguments import Path, Seconds
 from ._attempt import Attempt, Call, TimeIsOver
 from ._errors import ChubbyError, Code, InvalidArgument, LockLost, NotFound, error_of
 from ._grant import Grant, try_lock, wait_for_lock
@@ -14,14 +16,17 @@ from ._native import lib
 
 
 class Slots(Source):
-    def __init__(self, path: str, identifier: str, lock_delay: float, count: int) -> None:
+    def __init__(self, path: Path, identifier: str, lock_delay: Seconds, count: int) -> None:
         if not 1 <= count <= n.SEMAPHORE_MAX_SLOTS:
             raise ValueError(f"max_leases must be 1 to {n.SEMAPHORE_MAX_SLOTS}, not {count}.")
         super().__init__(path, identifier, lock_delay)
-        self._count = count
+        self.key, self._count = ("semaphore", *self.key[1:]), count
+
+    def is_kept_out_by(self, grants: list[Grant]) -> bool:
+        return len(grants) >= self._count
 
     async def obtain(self, a: Attempt) -> Grant:
-        with await nodes.open_directory(a, self.path, n.WRITE) as directory:
+        with await nodes.open_recipe(a, self.path) as directory:
             self.name(directory)
             agreement = await self._open_number(a, directory)
             with closed_on_failure(agreement):
@@ -49,12 +54,15 @@ class Slots(Source):
 
     async def _check_number(self, a: Attempt) -> None:
         try:
-            number = n.decode((await nodes.get(a, f"{self.path}/slots"))[0]).strip()
+            digits = re.match(rb"[0-9]{1,19}", (await nodes.get(a, f"{self.path}/slots"))[0])
         except NotFound:
             raise LockLost(f"{self.path}/slots was removed meanwhile: try again.") from None
-        if number != str(self._count):
+        if digits is None:
+            raise InvalidArgument(f"{self.path}/slots holds no number: take another path.")
+        number = int(digits[0])
+        if number != self._count:
             raise InvalidArgument(
-                f"The semaphore {self.path} has {number[:20]} slots, not {self._count}. All users "
+                f"The semaphore {self.path} has {number} slots, not {self._count}. All users "
                 "must name the same number. To change it, remove the directory while nobody "
                 "uses it.")
 
@@ -121,7 +129,8 @@ async def _give_back(a: Attempt, call: Call, handle: Handle) -> None:
 
 
 def _taken(entries: dict[str, nodes.Stat]) -> list[str]:
-    return [name for name, stat in entries.items() if name.startswith("slot-") and stat.is_locked]
+    return [name for name, stat in entries.items()
+            if stat.is_locked and re.fullmatch("slot-0*[1-9][0-9]*", name)]
 
 
 async def lease_holders(a: Attempt, path: str) -> list[str]:

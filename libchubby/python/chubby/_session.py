@@ -2,15 +2,19 @@
 from __future__ import annotations
 
 import atexit
+import contextlib
 import enum
+import importlib
 import os
 import sys
 import threading
 import time
-from typing import TYPE_CHECKING, Any, Callable
+from typing import TYPE_CHECKING, Any, Callable, Iterator
 
 from . import _callbacks as callbacks
+from . import _forks as forks
 from . import _native as n
+from . import _system
 from ._errors import Cancelled, ChubbyError, Code, SessionExpired, error_of
 from ._native import lib
 
@@ -29,6 +33,8 @@ _STATES = {n.SESSION_SAFE: State.CONNECTED, n.SESSION_JEOPARDY: State.SUSPENDED,
            n.SESSION_EXPIRED_EVENT: State.LOST}
 _sessions: set[Session] = set()
 _is_exiting = False
+_CLOSED = "The client was closed. A new call opens a new session."
+_FINISH_SECONDS = 3.0
 
 
 def checked(function: Callable[..., int], *arguments: object) -> None:
@@ -39,6 +45,12 @@ def checked(function: Callable[..., int], *arguments: object) -> None:
         raise error_of(code, n.decode(error.message))
 
 
+def _wait_while(condition: Callable[[], object]) -> None:
+    end = time.monotonic() + _FINISH_SECONDS
+    while condition() and time.monotonic() < end:
+        _system.sleep(0.001)
+
+
 class Session:
     """chubby_disconnect() frees all handles and calls, so each use of them goes through use()."""
 
@@ -46,18 +58,21 @@ class Session:
         self.cell = n.pointer()
         self.state = State.LOST
         self.is_over = False
-        self.is_inherited = False
+        self.settings = settings
         self.grants: set[Grant] = set()  # A lock stays held even if nobody refers to it.
+        self.held: dict[object, list[Grant]] = {}  # These are the same, by holder and lock.
         self.ephemerals: dict[str, Handle] = {}  # These keep the nodes of create() alive.
         self.on_close: set[Callable[[], object]] = set()  # These end waits in the library.
         self.to_free: set[Callable[[], object]] = set()  # These free the objects of recipes.
         self.lent: set[object] = set()  # The library may use these until the connection is freed.
         self._on_state = on_state
+        self._is_inherited = self._is_closing = False
+        self._unfinished: set[object] = set()
         self._refusal: tuple[Code, str] | None = None
         self._users: dict[object, int] = {}
-        self._timers: list[threading.Timer] = []
+        self._timers: list[_system.Timer] = []
         self._doubted_since: float | None = None
-        self._closing = threading.RLock()
+        self._closing = _system.RLock()
         self._number = callbacks.register(self._changed)
         config = lib.chubby_config_new()
         try:
@@ -76,13 +91,29 @@ class Session:
             lib.chubby_config_free(config)
         _close_with_worker()
 
+    @property
+    def is_inherited(self) -> bool:
+        forks.check()
+        return self._is_inherited
+
+    @property
+    def is_closed(self) -> bool:
+        """Is true if the application has closed the session, or has forked."""
+        return self._refusal is not None and self._refusal[0] is Code.CANCELLED
+
+    @property
+    def is_used_here(self) -> bool:
+        """Is true if a signal handler has interrupted use() on this thread."""
+        return _system.get_ident() in self._users.copy().values()
+
     def require_open(self) -> None:
+        forks.check()
         if self._refusal is not None:
             raise error_of(*self._refusal)
 
     def require_open_or_expired(self) -> None:
         """Raises if the application has closed the session, so that nothing reopens it."""
-        if self._refusal is not None and self._refusal[0] is Code.CANCELLED:
+        if self.is_closed:
             self.require_open()
 
     def use(self, function: Callable[..., Any], *arguments: object) -> Any:
@@ -92,7 +123,7 @@ class Session:
         """
         key = object()
         try:
-            self._users[key] = threading.get_ident()
+            self._users[key] = _system.get_ident()
             self.require_open()
             return function(*arguments)
         except SessionExpired:
@@ -106,6 +137,21 @@ class Session:
             return self.use(function, *arguments)
         except ChubbyError:
             return None
+
+    @contextlib.contextmanager
+    def finishing(self) -> Iterator[None]:
+        """Surrounds a change whose outcome must be known. close() waits for it, for a while."""
+        key = object()
+        try:
+            self._unfinished.add(key)
+            if self._is_closing:
+                raise Cancelled(_CLOSED)
+            yield
+        finally:
+            self._unfinished.discard(key)
+
+    def await_first_callback(self) -> None:
+        _wait_while(lambda: self.state is State.LOST and not self.is_over or callbacks.any_runs())
 
     def _changed(self, event: int, _reason: int) -> None:
         self.state = _STATES[event]
@@ -138,10 +184,7 @@ class Session:
                 self._lose(lock_delay,
                            "the cell was silent for longer than the lease and the lock-delay")
 
-        timer = threading.Timer(since + lock_delay - time.monotonic(), give_up)
-        timer.daemon = True
-        self._timers.append(timer)
-        timer.start()
+        self._timers.append(_system.Timer(since + lock_delay - time.monotonic(), give_up))
 
     def _lose(self, lock_delay: float, why: str) -> None:
         for grant in self.grants.copy():
@@ -150,9 +193,9 @@ class Session:
 
     def _stop_timers(self) -> None:
         self._doubted_since = None
-        timers, self._timers = self._timers, []
-        for timer in timers:
-            timer.cancel()
+        with contextlib.suppress(IndexError):  # Another thread may take the last one.
+            while self._timers:
+                self._timers.pop().cancel()
 
     def refuse(self, code: Code, why: str) -> None:
         """Lets nobody into the library any more."""
@@ -161,17 +204,19 @@ class Session:
         self.is_over = True
 
     def close(self) -> None:
-        self.refuse(Code.CANCELLED, "The client was closed. A new call opens a new session.")
         if self.is_inherited:
             return
-        if threading.get_ident() in self._users.copy().values():
-            self.close_in_background()  # A signal handler has interrupted use().
+        self._is_closing = True
+        _wait_while(lambda: self._unfinished)
+        self.refuse(Code.CANCELLED, _CLOSED)
+        if self.is_used_here:
+            self.close_in_background()
         else:
             self._disconnect()
 
     def close_in_background(self) -> None:
         try:
-            threading.Thread(target=self._disconnect, name="chubby-close", daemon=False).start()
+            _system.start("chubby-close", self._disconnect, daemon=False)
         except RuntimeError:
             pass  # The interpreter is ending, and _at_exit() closes the session.
 
@@ -184,7 +229,7 @@ class Session:
             for function in self.on_close.copy():
                 function()
             while self._users:
-                time.sleep(0.001)
+                _system.sleep(0.001)
             for function in self.to_free.copy():
                 function()
             cell, self.cell = self.cell, n.pointer()
@@ -197,10 +242,17 @@ class Session:
         self._stop_timers()
         self.state = State.LOST
         self._lose(float("inf"), "its session has ended")
+        if not self.is_closed:
+            self._on_state(State.LOST)  # The next session may have come before the callback.
+
+
+def is_any_open() -> bool:
+    return bool(_sessions)
 
 
 def _at_exit() -> None:
     global _is_exiting
+    forks.check()
     _is_exiting = True
     for session in _sessions.copy():
         session.grants.clear()  # The end of the program is no loss that anybody must be told.
@@ -212,14 +264,36 @@ def _close_with_worker() -> None:
     global _finalized_pid
     process = sys.modules.get("multiprocessing.process")
     if process is not None and process.parent_process() and _finalized_pid != os.getpid():
-        from multiprocessing.util import Finalize
+        util: Any = importlib.import_module("multiprocessing.util")
         _finalized_pid = os.getpid()
-        Finalize(None, _at_exit, exitpriority=0)
+        util.Finalize(None, _exit_after_threads, exitpriority=0)
+        # The finalizers may have run already.
+        if util.is_exiting() and threading.current_thread() is not threading.main_thread():
+            _exit_after_threads()
+
+
+def _exit_after_threads() -> None:
+    """A worker runs its finalizers first, and then waits for the threads that are no daemons."""
+    def others() -> list[threading.Thread]:
+        return [thread for thread in threading.enumerate()
+                if not thread.daemon and thread.is_alive() and thread.name != "chubby-exit"]
+
+    def wait_and_exit() -> None:
+        while threads := others():
+            threads[0].join()
+        _at_exit()
+
+    if others() in ([], [threading.main_thread()]):
+        _at_exit()
+    else:
+        threading.Thread(target=wait_and_exit, name="chubby-exit", daemon=False).start()
 
 
 def _in_child() -> None:
+    global _is_exiting
+    _is_exiting = False
     for session in _sessions:
-        session.is_inherited = True
+        session._is_inherited = True
         session.state = State.LOST
         session.refuse(Code.CANCELLED, "This belongs to the parent process: ask again here.")
     _sessions.clear()
@@ -227,4 +301,4 @@ def _in_child() -> None:
 
 _finalized_pid = 0
 atexit.register(_at_exit)
-os.register_at_fork(after_in_child=_in_child)
+forks.resets.append(_in_child)

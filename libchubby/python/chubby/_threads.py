@@ -2,53 +2,74 @@
 from __future__ import annotations
 
 import contextlib
-import threading
-from typing import Any, Callable, Iterator, TypeVar
+import functools
+import sys
+from typing import Any, Callable, Iterator, TypeVar, cast, overload
 
-from . import _barriers, _counter, _election, _nodes, _queue, _semaphore, _watches
-from ._blocking import BlockingAttempt, run
+from . import _arguments as arguments
+from . import _barriers, _counter, _election, _green, _nodes, _queue, _semaphore, _watches
+from . import _callbacks as callbacks
+from . import _watch_threads
+from ._arguments import Path, Seconds
+from ._attempt import Attempt
+from ._blocking import BlockingAttempt, current_thread, run
 from ._client import BaseClient
-from ._errors import LockLost
 from ._grant import LOCK_DELAY
 from ._holder import Holder, Source, Waiter
+from ._holds import Nobody
 from ._nodes import Stat
 from ._session import State
 
 T = TypeVar("T")
 Self = TypeVar("Self", bound="_Held")
-Watcher = TypeVar("Watcher", bound=Callable[..., Any])
+Function = TypeVar("Function", bound=Callable[..., Any])
+
+_POOL = "concurrent.futures.thread"
 
 
 class _Held(Holder):
     def __init__(self, client: Client, source: Source,
-                 on_lost: Callable[[Any], object] | None) -> None:
-        super().__init__(source, on_lost, threading.current_thread)
+                 on_lost: Callable[[Any], object] | None, timeout: Seconds | None = None) -> None:
+        arguments.require_plain("on_lost", on_lost)
+        super().__init__(source, on_lost, timeout, current_thread)
         self._client = client
 
-    def acquire(self, blocking: bool = True, timeout: float | None = None) -> bool:
+    def acquire(self, blocking: bool = True, timeout: Seconds | None = None) -> bool:
         """Waits in the order of arrival. Returns False if it was not free in time."""
-        return run(self._acquire(self._client._attempt(timeout if blocking else 0)))
+        a = self._client._attempt(arguments.lock_timeout(timeout) if blocking else 0)
+        # After `await asyncio.to_thread(lock.acquire)`, the thread of the pool is not the holder.
+        below = sys._getframe().f_back
+        is_pool = below is not None and below.f_globals.get("__name__") == _POOL
+        asker = Nobody() if is_pool else self._caller()
+        self._ledger.ask(asker)
+        return bool(run(self._acquire(a, asker, bool)))
 
     def release(self) -> None:
         """Gives it back. Raises LockLost if it was lost meanwhile."""
-        run(self._release(self._client._attempt()))
+        run(self._release_for(self._client._attempt(), self._caller()))
 
     def __enter__(self: Self) -> Self:
-        self.acquire()
-        return self
+        """Returns an object for this one hold, which may be passed to other threads."""
+        return run(self._enter(self._client._attempt(self._timeout)))
 
-    def __exit__(self, kind: object, *_: object) -> None:
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         try:
-            if kind is None:
-                self.release()
-            elif kind is KeyboardInterrupt or kind is SystemExit:
-                self._abandon()  # A cell that is silent must not delay the end of the program.
-            else:
-                with contextlib.suppress(LockLost):  # The body's exception is the one to see.
-                    self.release()
-        except BaseException:
-            self._abandon_own()  # Ctrl-C may come before the release has begun.
+            run(self._leave(self._client._attempt, kind, kind in (KeyboardInterrupt, SystemExit)))
+        except (KeyboardInterrupt, SystemExit):
+            self._abandon_own()
             raise
+
+    def __call__(self, func: Function) -> Function:
+        """Decorates a function, so that each call of it is inside `with`."""
+        arguments.require_plain("The decorated function", func)
+        arguments.require_no_generator(func)
+
+        @functools.wraps(func)
+        def locked(*args: object, **kwargs: object) -> object:
+            with self:
+                return callbacks.call_plain(functools.partial(func, *args, **kwargs))
+
+        return cast(Function, locked)
 
 
 class Lock(_Held):
@@ -62,7 +83,7 @@ class Lock(_Held):
 class Term(Lock, _election.BaseTerm):
     """The time for which a candidate leads, from Client.lead() or Election.run()."""
 
-    def wait(self, seconds: float) -> bool:
+    def wait(self, seconds: Seconds) -> bool:
         """Sleeps, but not beyond the end of the term. Returns `held`."""
         return run(self._wait(self._client._attempt(), seconds))
 
@@ -81,11 +102,11 @@ class Semaphore(_Held):
 
 
 class _Recipe(Waiter):
-    def __init__(self, client: Client, path: str) -> None:
+    def __init__(self, client: Client, path: Path) -> None:
         super().__init__(path)
         self._client = client
 
-    def _attempt(self, timeout: float | None = None) -> BlockingAttempt:
+    def _attempt(self, timeout: Seconds | None = None) -> Attempt:
         return self._client._attempt(timeout)
 
 
@@ -101,8 +122,8 @@ class Election(_Recipe):
         """Waits for the lead, calls func(term), and resigns. Raises LockLost if it was lost."""
         term = Term(self._client, self._candidate, self._on_lost)
         with contextlib.ExitStack() as stack:
-            stack.callback(term._abandon)  # Ctrl-C may come right after the election.
-            run(self._waiting(self._attempt(), term._win))
+            stack.callback(term._resign)  # Ctrl-C may come right after the election.
+            term._ledger.enter(run(self._waiting(self._attempt(), term._win)))
             stack.push(term.__exit__)
             result = func(term)
         return result
@@ -126,7 +147,7 @@ class Barrier(_Recipe):
         """Lets everybody go on. Returns False if there was no barrier."""
         return run(_barriers.remove(self._attempt(), self.path))
 
-    def wait(self, timeout: float | None = None) -> bool:
+    def wait(self, timeout: Seconds | None = None) -> bool:
         """Returns False if the barrier was not removed in time."""
         return run(self._waiting(self._attempt(timeout), _barriers.wait, self.path))
 
@@ -134,16 +155,16 @@ class Barrier(_Recipe):
 class DoubleBarrier(_Recipe):
     """Lets `num_clients` participants go on together, from Client.double_barrier()."""
 
-    def __init__(self, client: Client, path: str, num_clients: int) -> None:
+    def __init__(self, client: Client, path: Path, num_clients: int) -> None:
         super().__init__(client, path)
         self.num_clients = _barriers.checked_count(num_clients)
 
-    def enter(self, timeout: float | None = None) -> bool:
+    def enter(self, timeout: Seconds | None = None) -> bool:
         """Waits for the others. Returns False if too few came in time."""
         return run(self._waiting(self._attempt(timeout), _barriers.meet, self.path,
                                  self.num_clients))
 
-    def leave(self, timeout: float | None = None) -> bool:
+    def leave(self, timeout: Seconds | None = None) -> bool:
         """Waits for the others again, at the barrier PATH/leave."""
         return run(self._waiting(self._attempt(timeout), _barriers.meet, f"{self.path}/leave",
                                  self.num_clients))
@@ -152,8 +173,8 @@ class DoubleBarrier(_Recipe):
 class Counter:
     """A whole number in a file, from Client.counter()."""
 
-    def __init__(self, client: Client, path: str, default: int) -> None:
-        self._client, self.path, self.default = client, path, default
+    def __init__(self, client: Client, path: Path, default: int) -> None:
+        self._client, self.path, self.default = client, arguments.path(path), default
 
     @property
     def value(self) -> int:
@@ -201,17 +222,18 @@ class Job(_queue.BaseJob):
 class Queue(_Recipe):
     """A queue of jobs, from Client.queue()."""
 
-    def __init__(self, client: Client, path: str, lock_delay: float) -> None:
+    def __init__(self, client: Client, path: Path, lock_delay: Seconds) -> None:
         super().__init__(client, path)
-        self._lock_delay = lock_delay
+        self._lock_delay = arguments.lock_delay(lock_delay)
 
     def put(self, value: bytes) -> int:
         """Adds a job, and returns its number."""
         return run(_queue.put(self._attempt(), self.path, value))
 
-    def get(self, timeout: float | None = 0) -> bytes | None:
+    def get(self, timeout: Seconds | None = 0) -> bytes | None:
         """Removes the oldest job and returns it, or None. By default it does not wait."""
-        removal = _queue.Removal(self._client._connected, self.path, self._lock_delay, timeout)
+        removal = _queue.Removal(self._client._connected, self.path, self._lock_delay,
+                                 arguments.timeout(timeout))
         try:
             with self._cancellable(removal.attempt):
                 return run(removal.result(self._attempt()))
@@ -219,7 +241,13 @@ class Queue(_Recipe):
             run(removal.undo(self._attempt()))
             raise
 
-    def take(self, timeout: float | None = None) -> Job | None:
+    @overload
+    def take(self, timeout: None = None) -> Job: ...
+
+    @overload
+    def take(self, timeout: Seconds) -> Job | None: ...
+
+    def take(self, timeout: Seconds | None = None) -> Job | None:
         """Waits for the oldest free job, and locks it. Returns None if none came in time."""
         taken = run(self._waiting(self._attempt(timeout), _queue.take, self.path, self._lock_delay))
         return None if taken is None else Job(self._client, taken)
@@ -242,53 +270,59 @@ class Watch(_Recipe):
     ends when the function returns False, with cancel(), or when the client is closed.
     """
 
-    def __init__(self, client: Client, path: str, look: _watches.Look) -> None:
+    def __init__(self, client: Client, path: Path, look: _watches.Look,
+                 after_fork: bool | None) -> None:
         super().__init__(client, path)
-        self._look = look
+        self._look, self._after_fork = look, after_fork
 
-    def __call__(self, func: Watcher) -> Watcher:
-        a = self._attempt()
-        follower = _watches.Follower(a, self.path, self._look)
-
-        async def tell(*arguments: object) -> object:
-            return func(*arguments)
-
-        def follow(registration: contextlib.ExitStack) -> None:
-            with registration:
-                run(follower.follow(tell))
-
-        with contextlib.ExitStack() as stack:
-            stack.enter_context(self._cancellable(a))
-            stack.enter_context(self._client._until_closed(a))
-            if func(*run(follower.next())) is not False:
-                threading.Thread(target=follow, args=(stack.pop_all(),), name="chubby-watch",
-                                 daemon=True).start()
+    def __call__(self, func: Function) -> Function:
+        arguments.require_plain("The function of a watch", func)
+        _watch_threads.Following(self, self._client, self._look, func).begin(self._attempt(),
+                                                                             self._after_fork)
         return func
 
 
 class Client(BaseClient):
     """A client of a cell. Threads may share it, and a forked child gets a session of its own."""
 
-    def _attempt(self, timeout: float | None = None) -> BlockingAttempt:
-        return BlockingAttempt(self._connected, timeout)
+    _hub: _green.Hub | None = None  # Under gevent and eventlet, listeners run in this hub.
+
+    def _attempt(self, timeout: Seconds | None = None) -> Attempt:
+        hub = _green.hub()
+        if hub is None:
+            return BlockingAttempt(self._connected, arguments.timeout(timeout))
+        self._hub = hub
+        return _green.GreenAttempt(self._connected, arguments.timeout(timeout), hub)
 
     def add_listener(self, listener: Callable[[State], object]) -> None:
         """Has a thread of the library call listener(state) with each change of `state`."""
-        self._listeners[listener] = listener
+        arguments.require_plain("The listener", listener)
 
-    def lock(self, path: str, *, shared: bool = False, identifier: str = "",
+        def tell(state: State) -> None:
+            call, hub = functools.partial(callbacks.call_logged, listener, state), self._hub
+            if hub is None or hub.is_inherited:
+                call()
+            else:
+                hub.run(call)
+
+        self._listeners.functions[listener] = tell
+
+    def lock(self, path: Path, *, shared: bool = False, identifier: str = "",
              on_lost: Callable[[Lock], object] | None = None,
-             lock_delay: float = LOCK_DELAY, refuse_deadlock: bool = False) -> Lock:
+             lock_delay: Seconds = LOCK_DELAY, refuse_deadlock: bool = False,
+             timeout: Seconds | None = None) -> Lock:
         """Returns a lock that is not acquired yet. Others see `identifier` in contenders().
 
         If the session expires, the cell keeps the lock from others for `lock_delay` seconds.
         With `refuse_deadlock`, a wait that would close a circle of sessions raises Deadlock.
+        `with` and the decorator raise LockTimeout if they have waited for `timeout` seconds.
         """
-        return Lock(self, Source(path, identifier, lock_delay, shared, refuse_deadlock), on_lost)
+        return Lock(self, Source(path, identifier, lock_delay, shared, refuse_deadlock), on_lost,
+                    timeout)
 
-    def lead(self, path: str, identifier: str = "", *,
+    def lead(self, path: Path, identifier: str = "", *,
              on_lost: Callable[[Term], object] | None = None,
-             lock_delay: float = LOCK_DELAY) -> Iterator[Term]:
+             lock_delay: Seconds = LOCK_DELAY) -> Iterator[Term]:
         """Yields a term each time this candidate is elected, and resigns after the loop's body."""
         a, candidate = self._attempt(), _election.Candidate(path, identifier, lock_delay)
         while True:
@@ -298,63 +332,68 @@ class Client(BaseClient):
                     run(term._win(a))
                     yield term
                 finally:
-                    term._abandon()
+                    term._resign()
             a.renew()
 
-    def election(self, path: str, identifier: str = "", *,
+    def election(self, path: Path, identifier: str = "", *,
                  on_lost: Callable[[Term], object] | None = None,
-                 lock_delay: float = LOCK_DELAY) -> Election:
+                 lock_delay: Seconds = LOCK_DELAY) -> Election:
         return Election(self, _election.Candidate(path, identifier, lock_delay), on_lost)
 
-    def semaphore(self, path: str, max_leases: int = 1, *, identifier: str = "",
+    def semaphore(self, path: Path, max_leases: int = 1, *, identifier: str = "",
                   on_lost: Callable[[Semaphore], object] | None = None,
-                  lock_delay: float = LOCK_DELAY) -> Semaphore:
-        return Semaphore(self, _semaphore.Slots(path, identifier, lock_delay, max_leases), on_lost)
+                  lock_delay: Seconds = LOCK_DELAY, timeout: Seconds | None = None) -> Semaphore:
+        return Semaphore(self, _semaphore.Slots(path, identifier, lock_delay, max_leases), on_lost,
+                         timeout)
 
-    def barrier(self, path: str) -> Barrier:
+    def barrier(self, path: Path) -> Barrier:
         return Barrier(self, path)
 
-    def double_barrier(self, path: str, num_clients: int) -> DoubleBarrier:
+    def double_barrier(self, path: Path, num_clients: int) -> DoubleBarrier:
         return DoubleBarrier(self, path, num_clients)
 
-    def counter(self, path: str, default: int = 0) -> Counter:
+    def counter(self, path: Path, default: int = 0) -> Counter:
         return Counter(self, path, default)
 
-    def queue(self, path: str, *, lock_delay: float = LOCK_DELAY) -> Queue:
+    def queue(self, path: Path, *, lock_delay: Seconds = LOCK_DELAY) -> Queue:
         return Queue(self, path, lock_delay)
 
-    def data_watch(self, path: str) -> Watch:
-        """Decorates func(data, stat). Both are None while there is no such file."""
-        return Watch(self, path, _watches.look_at_data)
+    def data_watch(self, path: Path, *, after_fork: bool | None = None) -> Watch:
+        """Decorates func(data, stat). Both are None while there is no such file.
 
-    def children_watch(self, path: str) -> Watch:
+        With after_fork=True the watch also runs in each forked child. Otherwise it stays in the
+        parent, and a fork logs a warning unless after_fork is False.
+        """
+        return Watch(self, path, _watches.look_at_data, after_fork)
+
+    def children_watch(self, path: Path, *, after_fork: bool | None = None) -> Watch:
         """Decorates func(names). The list is empty while there is no such directory."""
-        return Watch(self, path, _watches.look_at_children)
+        return Watch(self, path, _watches.look_at_children, after_fork)
 
-    def get(self, path: str) -> tuple[bytes, Stat]:
-        return run(_nodes.get(self._attempt(), path))
+    def get(self, path: Path) -> tuple[bytes, Stat]:
+        return run(_nodes.get(self._attempt(), arguments.path(path)))
 
-    def set(self, path: str, value: bytes, version: int = -1) -> int:
+    def set(self, path: Path, value: bytes, version: int = -1) -> int:
         """Writes a file that exists, if it has this version or that is -1. Returns the new one."""
-        return run(_nodes.write(self._attempt(), path, value, version))
+        return run(_nodes.write(self._attempt(), arguments.path(path), value, version))
 
-    def create(self, path: str, value: bytes = b"", *, ephemeral: bool = False,
+    def create(self, path: Path, value: bytes = b"", *, ephemeral: bool = False,
                makepath: bool = False) -> str:
         """Makes a file. An ephemeral file ends with the session. Raises Exists if it is there."""
-        return run(_nodes.create(self._attempt(), path, value, ephemeral, makepath))
+        return run(_nodes.create(self._attempt(), arguments.path(path), value, ephemeral, makepath))
 
-    def ensure_path(self, path: str) -> None:
+    def ensure_path(self, path: Path) -> None:
         """Makes the directory, and those above it, if they are missing."""
-        run(_nodes.ensure_path(self._attempt(), path))
+        run(_nodes.ensure_path(self._attempt(), arguments.path(path)))
 
-    def delete(self, path: str, version: int = -1, recursive: bool = False) -> None:
-        run(_nodes.delete(self._attempt(), path, version, recursive))
+    def delete(self, path: Path, version: int = -1, recursive: bool = False) -> None:
+        run(_nodes.delete(self._attempt(), arguments.path(path), version, recursive))
 
-    def exists(self, path: str) -> Stat | None:
-        return run(_nodes.exists(self._attempt(), path))
+    def exists(self, path: Path) -> Stat | None:
+        return run(_nodes.exists(self._attempt(), arguments.path(path)))
 
-    def get_children(self, path: str) -> list[str]:
-        return run(_nodes.get_children(self._attempt(), path))
+    def get_children(self, path: Path) -> list[str]:
+        return run(_nodes.get_children(self._attempt(), arguments.path(path)))
 
     def check_sequencer(self, sequencer: str) -> bool:
         """Asks the master whether the grant of a lock's sequencer is still valid."""
@@ -362,7 +401,11 @@ class Client(BaseClient):
 
     def close(self) -> None:
         """Ends the session, with its locks, waits and watches. A later call opens a new one."""
-        self._close()
+        session = self._session
+        if _green.hub() is None or session is None or session.is_used_here:
+            self._close()
+        else:
+            run(self._attempt().in_thread(self._close))  # Other greenlets go on meanwhile.
 
     def __enter__(self) -> Client:
         return self

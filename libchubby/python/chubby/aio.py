@@ -1,7 +1,7 @@
 """The interface for asyncio. It has the names of `chubby`, and whatever asks the cell is awaited.
 
-    async with chubby.aio.Client() as client, client.lock("/ls/local/job") as lock:
-        await write(result, lock.token)
+    async with chubby.aio.Client() as client, client.lock("/ls/local/job") as hold:
+        await write(result, hold.token)
 
 Callbacks run in the event loop. Exceptions, State and Stat are those of `chubby`.
 """
@@ -9,15 +9,19 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import functools
 import inspect
 import sys
-from typing import TYPE_CHECKING, Any, AsyncIterator, Awaitable, Callable, Coroutine, TypeVar
+from typing import (TYPE_CHECKING, Any, AsyncIterator, Awaitable, Callable, Coroutine, TypeVar,
+                    cast, overload)
 
+from . import _arguments as arguments
 from . import _barriers, _counter, _election, _looping, _nodes, _queue, _semaphore, _watches
+from ._arguments import Path, Seconds
 from ._client import BaseClient
-from ._errors import LockLost
 from ._grant import LOCK_DELAY, Grant
 from ._holder import Holder, Source, Waiter
+from ._holds import Hold
 from ._looping import LoopAttempt
 from ._nodes import Stat
 from ._session import State
@@ -27,7 +31,7 @@ __all__ = ["Barrier", "Client", "Counter", "DoubleBarrier", "Election", "Job", "
 
 T = TypeVar("T")
 Self = TypeVar("Self", bound="_Held")
-Watcher = TypeVar("Watcher", bound=Callable[..., Any])
+Function = TypeVar("Function", bound=Callable[..., Any])
 
 _tasks: set[asyncio.Future[Any]] = set()  # A loop keeps only weak references to its tasks.
 
@@ -64,6 +68,9 @@ class _Body:
     def __init__(self, grant: Grant) -> None:
         self._grant, self._task = grant, asyncio.current_task()
         self._was_cancelled = False
+        self._earlier = 0  # Cancellations that the task has survived do not count.
+        if sys.version_info >= (3, 11) and self._task is not None:
+            self._earlier = self._task.cancelling()
         loop = asyncio.get_running_loop()
         grant.on_lost.append(lambda: _looping.post(loop, self._cancel))
         if grant.why_lost is not None:
@@ -77,68 +84,69 @@ class _Body:
         """Turns the cancellation into LockLost, unless somebody else has cancelled the task too."""
         task, self._task = self._task, None
         if task is not None and self._was_cancelled:
-            others = 0
+            others = False
             if sys.version_info >= (3, 11):
-                others = task.uncancel()
+                others = task.uncancel() > self._earlier
             if kind is asyncio.CancelledError and not others:
                 raise self._grant.loss() from None
 
 
 class _Held(Holder, _NeedsAsyncWith):
     def __init__(self, client: Client, source: Source,
-                 on_lost: Callable[[Any], object] | None) -> None:
-        super().__init__(source, None if on_lost is None else _spawning(on_lost),
+                 on_lost: Callable[[Any], object] | None, timeout: Seconds | None = None) -> None:
+        super().__init__(source, None if on_lost is None else _spawning(on_lost), timeout,
                          _looping.current_task)
         self._client = client
-        self._bodies: dict[object, _Body] = {}
 
     # These two note the calling task at once, because wait_for(), shield() and gather() run the
     # coroutine in another task.
     def acquire(self, blocking: bool = True,
-                timeout: float | None = None) -> Coroutine[Any, Any, bool]:
+                timeout: Seconds | None = None) -> Coroutine[Any, Any, bool]:
         """Waits in the order of arrival. Returns False if it was not free in time."""
-        async def acquire(asker: object) -> bool:
-            return await self._acquire(self._client._attempt(timeout if blocking else 0), asker)
+        async def acquire(asker: object, limit: float | None) -> bool:
+            return bool(await self._acquire(self._client._attempt(limit), asker, bool))
 
-        return acquire(self._caller())
+        asker = self._caller()
+        self._ledger.ask(asker)
+        return acquire(asker, arguments.lock_timeout(timeout) if blocking else 0)
 
     def release(self) -> Coroutine[Any, Any, None]:
         """Gives it back. Raises LockLost if it was lost meanwhile."""
         async def release(asker: object) -> None:
-            await self._release(self._client._attempt(), asker)
+            await self._release_for(self._client._attempt(), asker)
 
         return release(self._caller())
 
-    def _begin_body(self) -> None:
-        self._bodies[self._caller()] = _Body(self._require_grant())
+    def _begin_block(self: Self, hold: Hold) -> Self:
+        view = super()._begin_block(hold)
+        hold.body = _Body(hold.grant)
+        return view
 
     async def __aenter__(self: Self) -> Self:
-        await self._acquire(self._client._attempt())
-        self._begin_body()
-        return self
+        """Returns an object for this one hold, which may be passed to other tasks and threads."""
+        return await self._enter(self._client._attempt(self._timeout))
 
-    async def __aexit__(self, kind: object, *_: object) -> None:
+    async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
         try:
-            if kind is None:
-                self._end_body(kind)
-                await self._release(self._client._attempt())
-            elif isinstance(kind, type) and issubclass(kind, Exception):
-                self._end_body(kind)
-                with contextlib.suppress(LockLost):  # The body's exception is the one to see.
-                    await self._release(self._client._attempt())
-            else:
-                self._abandon()  # A cell that is silent must not delay a cancellation.
-                self._end_body(kind)
+            await self._leave(self._client._attempt, kind,
+                              kind is not None and not issubclass(kind, Exception))
         except (KeyboardInterrupt, SystemExit):
-            self._abandon_own()  # Ctrl-C may come before the release has begun.
+            self._abandon_own()
             raise
 
-    def _end_body(self, kind: object) -> None:
-        # A fixture or a generator may leave the block in another task than it entered it.
-        for caller in (self._caller(), *self._bodies):
-            if caller in self._bodies:
-                self._bodies.pop(caller).end(kind)
-                return
+    def __call__(self, func: Function) -> Function:
+        """Decorates a coroutine function, so that each call of it is inside `async with`."""
+        arguments.require_no_generator(func)
+        if not inspect.iscoroutinefunction(func):
+            raise TypeError(f"This {type(self).__name__} is of chubby.aio, so it decorates only an "
+                            "`async def`. For a plain function, use chubby.Client.")
+
+        @functools.wraps(func)
+        async def locked(*args: object, **kwargs: object) -> object:
+            async with self:
+                return await func(*args, **kwargs)
+
+        return cast(Function, locked)
 
 
 class Lock(_Held):
@@ -152,7 +160,7 @@ class Lock(_Held):
 class Term(Lock, _election.BaseTerm):
     """The time for which a candidate leads, from Client.lead() or Election.run()."""
 
-    async def wait(self, seconds: float) -> bool:
+    async def wait(self, seconds: Seconds) -> bool:
         """Sleeps, but not beyond the end of the term. Returns `held`."""
         return await self._wait(self._client._attempt(), seconds)
 
@@ -171,11 +179,11 @@ class Semaphore(_Held):
 
 
 class _Recipe(Waiter):
-    def __init__(self, client: Client, path: str) -> None:
+    def __init__(self, client: Client, path: Path) -> None:
         super().__init__(path)
         self._client = client
 
-    def _attempt(self, timeout: float | None = None) -> LoopAttempt:
+    def _attempt(self, timeout: Seconds | None = None) -> LoopAttempt:
         return self._client._attempt(timeout)
 
 
@@ -190,8 +198,7 @@ class Election(_Recipe):
     async def run(self, func: Callable[[Term], Awaitable[T]]) -> T:
         """Waits for the lead, and awaits func(term). A loss cancels that, and raises LockLost."""
         term = Term(self._client, self._candidate, self._on_lost)
-        await self._waiting(self._attempt(), term._win)
-        term._begin_body()
+        term._begin_block(await self._waiting(self._attempt(), term._win))
         async with contextlib.AsyncExitStack() as stack:
             stack.push_async_exit(term.__aexit__)
             result = await func(term)
@@ -216,7 +223,7 @@ class Barrier(_Recipe):
         """Lets everybody go on. Returns False if there was no barrier."""
         return await _barriers.remove(self._attempt(), self.path)
 
-    async def wait(self, timeout: float | None = None) -> bool:
+    async def wait(self, timeout: Seconds | None = None) -> bool:
         """Returns False if the barrier was not removed in time."""
         return await self._waiting(self._attempt(timeout), _barriers.wait, self.path)
 
@@ -224,16 +231,16 @@ class Barrier(_Recipe):
 class DoubleBarrier(_Recipe):
     """Lets `num_clients` participants go on together, from Client.double_barrier()."""
 
-    def __init__(self, client: Client, path: str, num_clients: int) -> None:
+    def __init__(self, client: Client, path: Path, num_clients: int) -> None:
         super().__init__(client, path)
         self.num_clients = _barriers.checked_count(num_clients)
 
-    async def enter(self, timeout: float | None = None) -> bool:
+    async def enter(self, timeout: Seconds | None = None) -> bool:
         """Waits for the others. Returns False if too few came in time."""
         return await self._waiting(self._attempt(timeout), _barriers.meet, self.path,
                                    self.num_clients)
 
-    async def leave(self, timeout: float | None = None) -> bool:
+    async def leave(self, timeout: Seconds | None = None) -> bool:
         """Waits for the others again, at the barrier PATH/leave."""
         return await self._waiting(self._attempt(timeout), _barriers.meet, f"{self.path}/leave",
                                    self.num_clients)
@@ -242,8 +249,8 @@ class DoubleBarrier(_Recipe):
 class Counter:
     """A whole number in a file, from Client.counter()."""
 
-    def __init__(self, client: Client, path: str, default: int) -> None:
-        self._client, self.path, self.default = client, path, default
+    def __init__(self, client: Client, path: Path, default: int) -> None:
+        self._client, self.path, self.default = client, arguments.path(path), default
 
     async def get(self) -> int:
         return (await _counter.read(self._client._attempt(), self.path, self.default))[0]
@@ -282,17 +289,18 @@ class Job(_queue.BaseJob, _NeedsAsyncWith):
 class Queue(_Recipe):
     """A queue of jobs, from Client.queue()."""
 
-    def __init__(self, client: Client, path: str, lock_delay: float) -> None:
+    def __init__(self, client: Client, path: Path, lock_delay: Seconds) -> None:
         super().__init__(client, path)
-        self._lock_delay = lock_delay
+        self._lock_delay = arguments.lock_delay(lock_delay)
 
     async def put(self, value: bytes) -> int:
         """Adds a job, and returns its number."""
         return await _queue.put(self._attempt(), self.path, value)
 
-    async def get(self, timeout: float | None = 0) -> bytes | None:
+    async def get(self, timeout: Seconds | None = 0) -> bytes | None:
         """Removes the oldest job and returns it, or None. By default it does not wait."""
-        removal = _queue.Removal(self._client._connected, self.path, self._lock_delay, timeout)
+        removal = _queue.Removal(self._client._connected, self.path, self._lock_delay,
+                                 arguments.timeout(timeout))
         try:
             with self._cancellable(removal.attempt):
                 return await removal.result(self._attempt())
@@ -302,7 +310,13 @@ class Queue(_Recipe):
         finally:
             removal.attempt.cancel()  # The coroutine may be closed without a loop.
 
-    async def take(self, timeout: float | None = None) -> Job | None:
+    @overload
+    async def take(self, timeout: None = None) -> Job: ...
+
+    @overload
+    async def take(self, timeout: Seconds) -> Job | None: ...
+
+    async def take(self, timeout: Seconds | None = None) -> Job | None:
         """Waits for the oldest free job, and locks it. Returns None if none came in time."""
         taken = await self._waiting(self._attempt(timeout), _queue.take, self.path,
                                     self._lock_delay)
@@ -320,13 +334,13 @@ class Watch(_Recipe):
     function returns False, with cancel(), or when the client is closed.
     """
 
-    def __init__(self, client: Client, path: str, look: _watches.Look) -> None:
+    def __init__(self, client: Client, path: Path, look: _watches.Look) -> None:
         super().__init__(client, path)
         self._look = look
 
-    def __call__(self, func: Watcher) -> Watcher:
-        async def tell(*arguments: object) -> object:
-            result = func(*arguments)
+    def __call__(self, func: Function) -> Function:
+        async def tell(*state: object) -> object:
+            result = func(*state)
             return await result if inspect.isawaitable(result) else result
 
         a, stack = self._attempt(), contextlib.ExitStack()
@@ -340,22 +354,24 @@ class Watch(_Recipe):
 class Client(BaseClient, _NeedsAsyncWith):
     """A client of a cell. Its methods are those of chubby.Client, where they are described."""
 
-    def _attempt(self, timeout: float | None = None) -> LoopAttempt:
-        return LoopAttempt(self._connected, timeout)
+    def _attempt(self, timeout: Seconds | None = None) -> LoopAttempt:
+        return LoopAttempt(self._connected, arguments.timeout(timeout))
 
     def add_listener(self, listener: Callable[[State], object]) -> None:
         """Has the running loop call listener(state) with each change of `state`."""
         loop, call = asyncio.get_running_loop(), _spawning(listener)
-        self._listeners[listener] = lambda state: _looping.post(loop, lambda: call(state))
+        self._listeners.functions[listener] = lambda state: _looping.post(loop, lambda: call(state))
 
-    def lock(self, path: str, *, shared: bool = False, identifier: str = "",
+    def lock(self, path: Path, *, shared: bool = False, identifier: str = "",
              on_lost: Callable[[Lock], object] | None = None,
-             lock_delay: float = LOCK_DELAY, refuse_deadlock: bool = False) -> Lock:
-        return Lock(self, Source(path, identifier, lock_delay, shared, refuse_deadlock), on_lost)
+             lock_delay: Seconds = LOCK_DELAY, refuse_deadlock: bool = False,
+             timeout: Seconds | None = None) -> Lock:
+        return Lock(self, Source(path, identifier, lock_delay, shared, refuse_deadlock), on_lost,
+                    timeout)
 
-    async def lead(self, path: str, identifier: str = "", *,
+    async def lead(self, path: Path, identifier: str = "", *,
                    on_lost: Callable[[Term], object] | None = None,
-                   lock_delay: float = LOCK_DELAY) -> AsyncIterator[Term]:
+                   lock_delay: Seconds = LOCK_DELAY) -> AsyncIterator[Term]:
         a, candidate = self._attempt(), _election.Candidate(path, identifier, lock_delay)
         while True:
             term = Term(self, candidate, on_lost)
@@ -364,58 +380,60 @@ class Client(BaseClient, _NeedsAsyncWith):
                 try:
                     yield term
                 finally:
-                    term._abandon()
+                    term._resign()
             a.renew()
 
-    def election(self, path: str, identifier: str = "", *,
+    def election(self, path: Path, identifier: str = "", *,
                  on_lost: Callable[[Term], object] | None = None,
-                 lock_delay: float = LOCK_DELAY) -> Election:
+                 lock_delay: Seconds = LOCK_DELAY) -> Election:
         return Election(self, _election.Candidate(path, identifier, lock_delay), on_lost)
 
-    def semaphore(self, path: str, max_leases: int = 1, *, identifier: str = "",
+    def semaphore(self, path: Path, max_leases: int = 1, *, identifier: str = "",
                   on_lost: Callable[[Semaphore], object] | None = None,
-                  lock_delay: float = LOCK_DELAY) -> Semaphore:
-        return Semaphore(self, _semaphore.Slots(path, identifier, lock_delay, max_leases), on_lost)
+                  lock_delay: Seconds = LOCK_DELAY, timeout: Seconds | None = None) -> Semaphore:
+        return Semaphore(self, _semaphore.Slots(path, identifier, lock_delay, max_leases), on_lost,
+                         timeout)
 
-    def barrier(self, path: str) -> Barrier:
+    def barrier(self, path: Path) -> Barrier:
         return Barrier(self, path)
 
-    def double_barrier(self, path: str, num_clients: int) -> DoubleBarrier:
+    def double_barrier(self, path: Path, num_clients: int) -> DoubleBarrier:
         return DoubleBarrier(self, path, num_clients)
 
-    def counter(self, path: str, default: int = 0) -> Counter:
+    def counter(self, path: Path, default: int = 0) -> Counter:
         return Counter(self, path, default)
 
-    def queue(self, path: str, *, lock_delay: float = LOCK_DELAY) -> Queue:
+    def queue(self, path: Path, *, lock_delay: Seconds = LOCK_DELAY) -> Queue:
         return Queue(self, path, lock_delay)
 
-    def data_watch(self, path: str) -> Watch:
+    def data_watch(self, path: Path) -> Watch:
         return Watch(self, path, _watches.look_at_data)
 
-    def children_watch(self, path: str) -> Watch:
+    def children_watch(self, path: Path) -> Watch:
         return Watch(self, path, _watches.look_at_children)
 
-    async def get(self, path: str) -> tuple[bytes, Stat]:
-        return await _nodes.get(self._attempt(), path)
+    async def get(self, path: Path) -> tuple[bytes, Stat]:
+        return await _nodes.get(self._attempt(), arguments.path(path))
 
-    async def set(self, path: str, value: bytes, version: int = -1) -> int:
-        return await _nodes.write(self._attempt(), path, value, version)
+    async def set(self, path: Path, value: bytes, version: int = -1) -> int:
+        return await _nodes.write(self._attempt(), arguments.path(path), value, version)
 
-    async def create(self, path: str, value: bytes = b"", *, ephemeral: bool = False,
+    async def create(self, path: Path, value: bytes = b"", *, ephemeral: bool = False,
                      makepath: bool = False) -> str:
-        return await _nodes.create(self._attempt(), path, value, ephemeral, makepath)
+        return await _nodes.create(self._attempt(), arguments.path(path), value, ephemeral,
+                                   makepath)
 
-    async def ensure_path(self, path: str) -> None:
-        await _nodes.ensure_path(self._attempt(), path)
+    async def ensure_path(self, path: Path) -> None:
+        await _nodes.ensure_path(self._attempt(), arguments.path(path))
 
-    async def delete(self, path: str, version: int = -1, recursive: bool = False) -> None:
-        await _nodes.delete(self._attempt(), path, version, recursive)
+    async def delete(self, path: Path, version: int = -1, recursive: bool = False) -> None:
+        await _nodes.delete(self._attempt(), arguments.path(path), version, recursive)
 
-    async def exists(self, path: str) -> Stat | None:
-        return await _nodes.exists(self._attempt(), path)
+    async def exists(self, path: Path) -> Stat | None:
+        return await _nodes.exists(self._attempt(), arguments.path(path))
 
-    async def get_children(self, path: str) -> list[str]:
-        return await _nodes.get_children(self._attempt(), path)
+    async def get_children(self, path: Path) -> list[str]:
+        return await _nodes.get_children(self._attempt(), arguments.path(path))
 
     async def check_sequencer(self, sequencer: str) -> bool:
         return await _nodes.check_sequencer(self._attempt(), sequencer)

@@ -1,0 +1,266 @@
+"""Knows which hold a caller means, when threads, tasks or greenlets share a lock object.
+
+A caller means the hold that it has acquired, or else that of the `with` block in which its task was
+started. Anybody else means the one hold for which work may still run. That is an open hold, or one
+that ended before its work did: it was lost, or its block was interrupted. If there are several such
+holds, nobody can know which one is meant.
+
+There is no mutex, because signal handlers get here at any moment. So the order of steps matters.
+"""
+from __future__ import annotations
+
+import contextlib
+import contextvars
+import weakref
+from typing import Any, Callable, Optional, Tuple
+
+from ._errors import AmbiguousHold, NotHeld
+from ._grant import Grant
+
+
+class Nobody:
+    """Is the caller when a pool runs acquire() itself, for somebody who is not known."""
+
+
+def has_ended(caller: Any) -> bool:
+    is_done = getattr(caller, "done", None)
+    return caller is None or bool(is_done() if is_done else getattr(caller, "dead", False))
+
+
+class Hold:
+    """A grant, from its acquire until the application gives it back. A lost one stays open."""
+
+    def __init__(self, grant: Grant, owner: object) -> None:
+        self.grant, self.owner = grant, weakref.ref(owner)
+        self.is_anonymous = isinstance(owner, Nobody)
+        self.is_open = True
+        self.is_in_block = False
+        self.body: Any = None  # Only asyncio has an object that cancels the body of a block.
+        self.context: contextvars.Token[Any] | None = None
+        self.places: list[tuple[Ledger, list[Hold]]] = []
+        self._unclaimed = [True]  # Of several threads, only one can pop this.
+
+    def claim(self) -> bool:
+        """Returns True to the one caller that may give the grant back."""
+        try:
+            return self._unclaimed.pop()
+        except IndexError:
+            return False
+
+    def close(self, leaves_work: bool) -> None:
+        """`leaves_work`: work that began under this hold may go on."""
+        grant = self.grant
+        if grant.why_lost is not None or grant.was_in_doubt:
+            leaves_work = True
+        for ledger, own in self.places:
+            if leaves_work and not grant.is_inherited:
+                ledger.doubt(self)
+            ledger.open.pop(self, None)
+            if self in own:
+                own.remove(self)
+        self.is_open = False
+        self.places = []
+
+    def end_body(self, kind: object) -> None:
+        body, self.body = self.body, None
+        if body is not None:
+            body.end(kind)
+
+    def abandon(self, leaves_work: bool = True) -> None:
+        """Gives the lock back in the background, unless somebody else does."""
+        if self.claim():
+            try:
+                self.close(leaves_work)
+                self.grant.close()
+            except BaseException:  # After Ctrl-C, nobody else could do it.
+                self.close(leaves_work)
+                self.grant.close()
+                raise
+
+
+# A context has the hold of its `with` block, or that of its on_lost with the object that this got.
+_Inherited = Optional[Tuple[Hold, Optional["Ledger"]]]
+
+
+class Ledger:
+    """The holds of one lock object.
+
+    What `with` gives is a lock object too. It begins with the hold that it was `handed`, and what
+    is acquired through it is also in the ledger of its `root`.
+    """
+
+    def __init__(self, path: str, root: Ledger | None = None) -> None:
+        self._path, self._root = path, root
+        self.open: dict[Hold, None] = {}
+        self.handed: Hold | None = None
+        self._latest: Hold | None = None
+        self._doubts: list[Hold] = []  # Two say as much as any larger number.
+        # This has every caller that has tried to acquire, with its open holds.
+        self._own: weakref.WeakKeyDictionary[object, list[Hold]] = weakref.WeakKeyDictionary()
+        self._askers = 0
+        self._blocks: dict[Hold, None] = {} if root is None else root._blocks
+        self._inherited: contextvars.ContextVar[_Inherited] = (
+            contextvars.ContextVar("chubby", default=None) if root is None else root._inherited)
+
+    @property
+    def root(self) -> Ledger:
+        return self._root or self
+
+    # ---- The beginning and the end of a hold ----
+
+    def ask(self, caller: object) -> None:
+        """From now on, the caller never means the hold of somebody else."""
+        self._list_of(caller)
+        if self._root is not None:
+            self._root._list_of(caller)
+        inherited = self._inherited.get()
+        if inherited is not None and (inherited[1] or inherited[0].owner() is not caller):
+            self._inherited.set(None)
+
+    def _list_of(self, caller: object) -> list[Hold]:
+        own = self._own.get(caller)
+        if own is None:
+            own = self._own[caller] = []
+            self._askers += 1
+        return own
+
+    def own(self, caller: object) -> list[Hold]:
+        return self._own.get(caller) or []
+
+    def add(self, hold: Hold, caller: object) -> None:
+        for former in self.root.own(caller).copy():
+            if not former.grant.is_live:  # A program need not release what it has lost.
+                former.abandon()
+        if self._root is not None:
+            self._root.note(hold, caller)
+        self.note(hold, caller)
+
+    def note(self, hold: Hold, caller: object) -> None:
+        own = self._list_of(caller)
+        hold.places.append((self, own))
+        own.append(hold)
+        self.open[hold] = None
+        self._latest = hold
+
+    def hand(self, hold: Hold) -> Ledger:
+        """Returns the ledger for an object that stands for this hold."""
+        for ledger, _ in hold.places:
+            if ledger.handed is hold:
+                return ledger
+        ledger = Ledger(self._path, self.root)
+        ledger.handed = ledger._latest = hold
+        owner = hold.owner()
+        if hold.is_open:
+            ledger.note(hold, Nobody() if owner is None else owner)
+        return ledger
+
+    def doubt(self, hold: Hold) -> None:
+        if len(self._doubts) < 2 and hold not in self._doubts:
+            self._doubts.append(hold)
+
+    # ---- Blocks of `with` ----
+
+    def enter(self, hold: Hold) -> None:
+        hold.is_in_block = True
+        self._blocks[hold] = None
+        hold.context = self._inherited.set((hold, None))
+
+    def block(self, caller: object) -> Hold | None:
+        """Returns the hold of the block that the caller leaves, if it was entered."""
+        inherited = self._inherited.get()
+        hold = inherited[0] if inherited is not None and inherited[0] in self._blocks else None
+        if hold is not None and hold.owner() is caller:
+            return hold
+        blocks = list(self._blocks)
+        for own in reversed(blocks):
+            if own.owner() is caller:
+                return own
+        if self.root.own(caller):  # An ExitStack may call __exit__() for a plain acquire().
+            return None
+        # A fixture or a generator may leave the block in another task than it entered it.
+        if hold is None and len(blocks) > 1:
+            raise AmbiguousHold(f"Several `with` blocks of {self._path} are open, and this thread "
+                                "or task has entered none: give each its own lock object.")
+        return hold or next(iter(blocks), None)
+
+    def leave(self, block: Hold) -> None:
+        self._blocks.pop(block, None)
+        context, block.context = block.context, None
+        if context is not None:
+            with contextlib.suppress(ValueError):  # The block was entered in another context.
+                self._inherited.reset(context)
+
+    def calling_back(self, hold: Hold, function: Callable[[], object]) -> None:
+        """Calls the function in a context in which this object means this hold."""
+        context = contextvars.copy_context()
+        context.run(self._inherited.set, (hold, self))
+        context.run(function)
+
+    # ---- Questions ----
+
+    def _known(self, caller: object) -> list[Hold] | None:
+        """Returns the holds that the caller may mean, or None if it is a stranger."""
+        hold, told = self._inherited.get() or (None, None)
+        if hold is not None and told is not None and self in (told, told._root):
+            return [hold]
+        own = self._own.get(caller)
+        if own:
+            return own.copy()
+        if hold is not None and (hold in self.open or self._root is None):
+            return [hold] if hold.is_open or hold is self._latest else []
+        if own is None:
+            return None
+        latest = self._latest
+        return [latest] if latest is not None and latest.owner() is caller else []
+
+    def _open_here(self) -> list[Hold]:
+        return [hold for hold in list(self.open) if not hold.grant.is_inherited]
+
+    def _guessed(self) -> list[Hold]:
+        latest = self._latest
+        holds = self._open_here()
+        holds += [hold for hold in self._doubts if hold not in holds]
+        if latest is None or (holds and (holds[0].is_open or holds[0] is latest)):
+            return holds
+        return [*holds, latest]
+
+    def meant(self, caller: object) -> Hold:
+        known = self._known(caller)
+        holds = self._guessed() if known is None else known
+        if len(holds) == 1:
+            return holds[0]
+        if self._latest is None:
+            raise NotHeld(f"{self._path} was never acquired by this object: acquire it first.")
+        raise self._ambiguous()
+
+    def is_held(self, caller: object) -> bool:
+        known = self._known(caller)
+        if known is not None:
+            return any(hold.grant.is_held for hold in known)
+        return any(hold.grant.is_held for hold in list(self.open)) and (
+            self.meant(caller).grant.is_held)
+
+    def to_release(self, caller: object) -> Hold:
+        known = self._known(caller)
+        holds = known[-1:] if known and known[-1].is_open else self._open_here()
+        if not holds:
+            raise NotHeld(f"{self._path} is not held by this object: acquire it first.")
+        if len(holds) > 1 and known is None:
+            raise self._ambiguous()
+        hold = holds[0]
+        if len(holds) == 1 and (known is None or hold in known or hold.is_anonymous) and (
+                hold.owner() is caller or hold is self.handed or self._was_left_to_others(hold)):
+            return hold
+        raise NotHeld(f"Another thread or task holds {self._path}. To let you release it, that one "
+                      "must pass you what `with` gave it, or its `lock.hold`.")
+
+    def _was_left_to_others(self, hold: Hold) -> bool:
+        """As with threading.Lock, one thread may acquire, and another one release."""
+        if hold.is_in_block:
+            return False
+        return has_ended(hold.owner()) or (self._askers == 1 and not self._doubts)
+
+    def _ambiguous(self) -> AmbiguousHold:
+        return AmbiguousHold(
+            f"This object is shared, and cannot know which hold of {self._path} you mean. Write "
+            "`with lock as hold`, or take `lock.hold` after acquire(), and use that.")
