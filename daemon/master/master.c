@@ -1,5 +1,5 @@
 /* Creates and frees a master, and runs its timers. */
-#include "master/acl_index.h"
+#include "master/access/acl_index.h"
 #include "master/master_internal.h"
 
 /* Longest time by which sessions end later because the master has not read all messages of

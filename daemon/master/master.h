@@ -64,9 +64,9 @@
  * A lock-delay that runs when the master changes begins again with the next one, since time is not
  * in the log. That is safe: the delay is the least time that a failed holder's lock stays claimed,
  * never the most. It ends at most one whole delay (60 s) after the last failover: at once if a
- * client waits for the lock or asks for it, otherwise in the background (lock_delays.c).
+ * client waits for the lock or asks for it, otherwise in the background (locks/delays.c).
  *
- * The wait_ms of an acquire does not begin again: see lock_waits.c.
+ * The wait_ms of an acquire does not begin again: see locks/waits.c.
  *
  * Replies marked `needs_lease` read state or extend a lease: the host reads the clock again after
  * the call and sends them only if the master lease still runs (docs/design.md, 3).
@@ -88,7 +88,7 @@
 #define MASTER_CLOSED_REMEMBERED_MAX 256
 #define MASTER_PENDING_MAX 20000
 #define MASTER_HELD_MAX 400000
-/* Lost locks of which sessions without a stream are still to hear: see lost_locks.c. */
+/* Lost locks of which sessions without a stream are still to hear: see sessions/lost_locks.c. */
 #define MASTER_LOST_MAX 200000
 /* Locks that are named by KeepAlives which wait for this replica to serve: see find.c. */
 #define MASTER_EARLY_LOCKS_MAX 2000000

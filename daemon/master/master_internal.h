@@ -24,10 +24,10 @@
  *   pending.c         open calls: pending on a proposal, or held for an event
  *   streams.c         which calls and which sessions a stream carries
  *   leases.c          sessions' leases, the session clock, expiry
- *   lease_marks.c     remaining lease time of silent sessions, in the log
+ *   sessions/marks.c     remaining lease time of silent sessions, in the log
  *   handles.c         handle tokens and the table of open ones
- *   lock_waits.c      the longest wait of an acquire
- *   lock_delays.c     lock-delays after failed sessions
+ *   locks/waits.c      the longest wait of an acquire
+ *   locks/delays.c     lock-delays after failed sessions
  *   reachability.c    whether clients reach the master
  *   slow.c            changes that took long
  *   watch.h           clients that are told of changes: a list of its own files
@@ -42,10 +42,10 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "master/cache.h"
-#include "master/changes.h"
+#include "master/cache/cache.h"
+#include "master/watch/changes.h"
 #include "master/master.h"
-#include "master/order.h"
+#include "master/calls/order.h"
 #include "base/timers.h"
 
 #include "base/table.h"
@@ -191,7 +191,7 @@ struct lease {
 	bool got_all_pushes;           /* heard from this master, and got all pushes since */
 	bool created_here; /* created in this mastership, which thus knows all its handles */
 	bool keeps_nodes;  /* it may have made ephemeral nodes without a handle, by a multi */
-	bool marked;       /* a mark may be in the log: see lease_marks.c */
+	bool marked;       /* a mark may be in the log: see sessions/marks.c */
 	bool unmark_proposed;
 	/* Quota of its client; NULL: the client has not come to this master yet. */
 	struct quota *quota;
@@ -209,10 +209,11 @@ struct lease {
 	/* Watches of its handles, by place; and those of whole directories. */
 	struct watch *watches, *watches_below;
 	uint32_t watch_count;
-	uint64_t told;          /* number of the first change that it was not told, */
-	bool is_behind;         /* if it is behind the others; see watches.c */
-	uint32_t events_sent;   /* since it last said that they arrive */
-	struct lost_lock *lost; /* owned; locks that it lost, and was not told of: lost_locks.c */
+	uint64_t told;        /* number of the first change that it was not told, */
+	bool is_behind;       /* if it is behind the others; see watches.c */
+	uint32_t events_sent; /* since it last said that they arrive */
+	struct lost_lock
+		*lost; /* owned; locks that it lost, and was not told of: sessions/lost_locks.c */
 	struct cache_reader cache;
 	struct order order;
 	/* Handles that are dropped when there are too many, the oldest first: closed ones of this
@@ -377,7 +378,7 @@ struct master {
 	uint32_t below_count, lock_watches; /* of all watches */
 	struct watch_batch *batch;          /* owned; empty between two messages */
 	int64_t locks_wanted_until_ns;      /* so long changes of locks are noted; session clock */
-	struct revocation *revocations;     /* owned; the latest ones: lost_locks.c */
+	struct revocation *revocations;     /* owned; the latest ones: sessions/lost_locks.c */
 	bool reap_left; /* ephemeral nodes above `reap_after` must be checked, and deleted */
 	uint64_t reap_after;
 	uint32_t reaped;  /* deletions since the last tick */
@@ -563,7 +564,7 @@ struct open_call *lease_wait(const struct lease *l, uint64_t ticket);
 void lease_hold_wait(struct lease *l, struct open_call *c);
 void lease_drop_held(struct master *m, struct lease *l, struct open_call *c);
 
-/* ---- lease_marks.c */
+/* ---- sessions/marks.c */
 void silent_add(struct master *m, struct lease *l);
 void silent_remove(struct master *m, struct lease *l);
 /* Marks a batch of the silent sessions. Returns true after the last batch of a round. */
@@ -761,7 +762,7 @@ void check_sequencer_request(struct master *m, struct inbound *in);
  * call. Entries of the request are bound to the same grant. */
 bool sequencer_guards(struct master *m, struct inbound *in);
 
-/* ---- lock_waits.c */
+/* ---- locks/waits.c */
 /* Begins to count the waits in a state that was loaded. */
 void lock_waits_load(struct master *m);
 /* Begins to count a wait that the entry began, and drops those that it ended. Called on every
@@ -775,7 +776,7 @@ int64_t lock_waits_next(const struct master *m, const struct moment *at);
 void lock_waits_free(struct master *m);
 const char *lock_waits_invariants(const struct master *m);
 
-/* ---- lock_delays.c */
+/* ---- locks/delays.c */
 /* Records a delay that began, now or before this mastership. */
 void lock_delay_watch(struct master *m, uint64_t instance, int64_t delay_ns, struct revision began);
 /* Returns how long the lock-delay still lasts, at most; 0: there is none. */
@@ -811,7 +812,7 @@ void watches_leave_stream(struct master *m, struct lease *l, bool for_another);
 void watch_timeout(struct master *m, struct open_call *c);
 void watches_stop(struct master *m);
 
-/* ---- watch_requests.c */
+/* ---- requests/watch.c */
 void watch_request(struct master *m, struct inbound *in);
 /* Begins the watch of a handle that was opened for events. */
 void watch_opened(struct master *m, struct lease *l, struct open_handle *h);
@@ -821,7 +822,7 @@ void watch_call_gone(struct master *m, struct open_call *c);
 /* Notes what an entry has changed. Called on every replica. */
 void watches_applied(struct master *m, const struct entry *e, const struct outcome *o);
 
-/* ---- lost_locks.c */
+/* ---- sessions/lost_locks.c */
 /* Returns why the request takes grants away; the caller frees it. */
 char *revocation_text(const struct request *r);
 /* Notes that reason for one grant. */

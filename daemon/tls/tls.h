@@ -133,7 +133,7 @@ struct client_identity *client_identity_ref(struct client_identity *i);
 void client_identity_unref(struct client_identity *i); /* NULL is allowed */
 
 /* Limits of one client, whatever the number of its connections. This layer and net count, and the
- * maxima are in limits.c. Limits on sessions, handles and calls are in daemon/master/quota.c. */
+ * maxima are in limits.c. Limits on sessions, handles and calls are in master/calls/quota.c. */
 enum client_limit {
 	LIMIT_CONNECTIONS,
 	LIMIT_REFUSED_CONNECTIONS,

@@ -4,7 +4,7 @@
  */
 #include "fuzz.h"
 
-#include "master/access.h"
+#include "master/access/access.h"
 #include "wire/path.h"
 
 #define FILES 3

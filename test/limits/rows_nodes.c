@@ -1,7 +1,7 @@
 /* Rows about nodes: reads, changes, and those who cache or watch them. */
 #include "rows.h"
 
-#include "master/access.h"
+#include "master/access/access.h"
 
 #include <string.h>
 

@@ -1,6 +1,6 @@
 #include "scenes.h"
 
-#include "master/access.h"
+#include "master/access/access.h"
 #include "wire/handle.h"
 #include "wire/path.h"
 

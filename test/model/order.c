@@ -1,5 +1,5 @@
 /*
- * An explicit-state model of the order of a session's changes (daemon/master/order.c,
+ * An explicit-state model of the order of a session's changes (daemon/master/calls/order.c,
  * libchubby/session/call.c). The session sends changes without waiting for answers, and sends again
  * those that were refused for now or lost. None may take effect after a later one.
  *

@@ -1,7 +1,7 @@
 /*
- * An explicit-state model of watches (daemon/master/watches.c, libchubby/session/watch.c): every
- * replica keeps the latest changes, a watch is a place in this list, and a client goes on by naming
- * the last revision that it knows.
+ * An explicit-state model of watches (daemon/master/watch/watches.c, libchubby/session/watch.c):
+ * every replica keeps the latest changes, a watch is a place in this list, and a client goes on by
+ * naming the last revision that it knows.
  *
  * One session watches two files, and reads. Its link carries messages in order, as late as it
  * likes, and loses all of them when it breaks. A master that was replaced goes on pushing what it

@@ -55,7 +55,7 @@ void sim_order_applied(struct world *w, struct sim_app *a, const struct entry *e
 	if (e->number != 0 && o->result.error != ERROR_EPOCH_CHANGED &&
 	    o->result.error != ERROR_SESSION_EXPIRED)
 		check_proposed_in_order(w, a, e);
-	/* The first attempt of an Open may have found the node: see master/order.h. */
+	/* The first attempt of an Open may have found the node: see master/calls/order.h. */
 	if (!was_tried(o) || (e->kind == ENTRY_NODE_CREATE && e->number <= order->passed))
 		return;
 	if (e->number != 0 && e->number <= order->passed)

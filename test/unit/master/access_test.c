@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-#include "master/access.h"
+#include "master/access/access.h"
 #include "master/master_internal.h"
 
 #define ANN "spiffe://local/client/ann"

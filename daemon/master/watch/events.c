@@ -1,5 +1,5 @@
 /* What a change means to a watch, and the events that gather for one message. */
-#include "master/watch.h"
+#include "master/watch/watch.h"
 
 #include "wire/handle.h"
 

@@ -12,7 +12,7 @@
  * Only the master that was asked tells the holder who revoked its lock, and why. The history has
  * that text too.
  */
-#include "master/watch.h"
+#include "master/watch/watch.h"
 
 #include "wire/path.h"
 

@@ -2,10 +2,10 @@
  * The master's part of the clients' caches (Chubby section 2.7; docs/cache.md). The numbers of the
  * rules are those of test/model/cache.md, where each has the story that goes wrong without it.
  *
- *   cache_readers.c   which session may have a copy of which path; invalidations
- *   cache_leases.c    which session may read its copies, and until when
- *   cache_terms.c     what the log says about all that, for the next master
- *   cache_changes.c   changes that wait until no client can read what they make old
+ *   cache/readers.c   which session may have a copy of which path; invalidations
+ *   cache/leases.c    which session may read its copies, and until when
+ *   cache/terms.c     what the log says about all that, for the next master
+ *   cache/changes.c   changes that wait until no client can read what they make old
  *
  * The paper lets a change wait for the whole lease of a silent session. Here a session reads its
  * copies under a short cache lease, and the change waits only for that.
@@ -96,7 +96,7 @@ struct master_cache {
 	uint64_t leases_given, changes_waited; /* since the start of the replica */
 };
 
-/* ---- cache_readers.c */
+/* ---- cache/readers.c */
 /* Return whether the caller may keep the answer about a node, or about a path without one. If so,
  * it is a reader of the path from now on. */
 bool cache_offer_node(struct master *m, const struct inbound *in, const struct node *n);
@@ -118,7 +118,7 @@ uint32_t cache_copy_count(const struct master *m, const struct lease *l);
 uint32_t cache_notes_free(struct master *m, struct lease *l);
 void cache_rests_end(struct master *m, int64_t now_ns);
 
-/* ---- cache_leases.c */
+/* ---- cache/leases.c */
 void cache_init(struct master *m);
 /* Takes what a KeepAlive says about the cache. */
 void cache_keepalive_heard(struct master *m, const struct inbound *in);
@@ -137,7 +137,7 @@ void cache_end(struct master *m, const struct moment *at);
 void cache_tick(struct master *m, const struct moment *at);
 int64_t cache_next_tick(const struct master *m);
 
-/* ---- cache_terms.c */
+/* ---- cache/terms.c */
 /* Return whether the log allows cache leases, or cached names in the directory of that bit. */
 bool terms_allow_leases(const struct master *m);
 bool terms_allow_names(const struct master *m, uint32_t bit);
@@ -159,7 +159,7 @@ void former_lease_over(struct master *m, struct lease *l);
 /* Ends the wait for former leases, if their time is over or all sessions have given them up. */
 void former_leases_check(struct master *m, int64_t now_ns);
 
-/* ---- cache_changes.c */
+/* ---- cache/changes.c */
 /* Invalidates what the entry makes old. Returns true if the entry has to wait; then it is copied,
  * and proposed later. `session`: the entry must follow the earlier ones of that session; may be
  * NULL. */

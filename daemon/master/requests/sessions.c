@@ -4,7 +4,7 @@
  *
  * A KeepAlive (Chubby section 2.8) is held until the session's lease nears its end. It is answered
  * at once by a new master, when the client asks for that, or when pushes to it may have been lost.
- * A session that reads from its cache gets answers sooner: see cache_leases.c.
+ * A session that reads from its cache gets answers sooner: see cache/leases.c.
  */
 #include "master/master_internal.h"
 #include "wire/path.h"

@@ -1,4 +1,4 @@
-#include "master/order.h"
+#include "master/calls/order.h"
 
 #include "base/check.h"
 

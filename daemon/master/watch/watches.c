@@ -22,7 +22,7 @@
  * A session is behind when its client has to say that the pushes arrive before it gets more. It
  * keeps its own place in the list then, and the rounds pass it by.
  */
-#include "master/watch.h"
+#include "master/watch/watch.h"
 
 #include "wire/handle.h"
 

@@ -7,7 +7,7 @@
  * deleted by then. Calls that change nothing get no record, except opens: they say who may have
  * read what.
  */
-#include "master/access.h"
+#include "master/access/access.h"
 #include "master/master_internal.h"
 
 #include <inttypes.h>

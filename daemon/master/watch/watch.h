@@ -2,10 +2,10 @@
  * watch: what the files about watches share. No file outside this directory includes it.
  *
  *   changes.c          the latest changes
- *   watch_events.c     what a change means to a watch; the events for one message
+ *   watch/events.c     what a change means to a watch; the events for one message
  *   watches.c          who watches which place; tells sessions and calls
- *   watch_requests.c   the requests; which changes an entry made
- *   lost_locks.c       tells holders that they lost their lock
+ *   requests/watch.c   the requests; which changes an entry made
+ *   sessions/lost_locks.c       tells holders that they lost their lock
  */
 #ifndef CHUBBY_MASTER_WATCH_H
 #define CHUBBY_MASTER_WATCH_H
@@ -50,7 +50,7 @@ struct watch {
 	UT_hash_handle hh; /* in the session's table, for the first one at the place */
 };
 
-/* ---- watch_events.c */
+/* ---- watch/events.c */
 
 /* Returns whether a directory above a watched path was deleted after that revision, in a cell with
  * ACLs. Its ACL is gone with it, so the watch may not learn whether a node was at the path. */

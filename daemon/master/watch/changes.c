@@ -1,4 +1,4 @@
-#include "master/changes.h"
+#include "master/watch/changes.h"
 
 #include "base/check.h"
 

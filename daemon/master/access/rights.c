@@ -5,7 +5,7 @@
  * Rights are checked when a handle is opened, and the handle keeps them (Chubby section 2.3). A
  * master that rebuilds a handle from its token did not see the open, and checks again.
  */
-#include "master/access.h"
+#include "master/access/access.h"
 #include "master/master_internal.h"
 #include "master/methods.h"
 

@@ -1,4 +1,4 @@
-#include "master/access.h"
+#include "master/access/access.h"
 
 #include <stdarg.h>
 #include <stdio.h>

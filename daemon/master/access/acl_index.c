@@ -1,4 +1,4 @@
-#include "master/acl_index.h"
+#include "master/access/acl_index.h"
 
 #include "base/table.h"
 #include "wire/message.h"

@@ -18,7 +18,7 @@
 #define CHUBBY_MASTER_ACCESS_H
 
 #include "cell/cell.h"
-#include "master/acl_index.h"
+#include "master/access/acl_index.h"
 #include "master/master.h"
 
 #define ACCESS_WHY_BYTES 1024

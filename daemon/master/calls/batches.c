@@ -6,7 +6,7 @@
  * takes no longer if the state changes before the entry is applied. What is left over is done by
  * ENTRY_CONTINUE.
  */
-#include "master/access.h"
+#include "master/access/access.h"
 #include "master/master_internal.h"
 
 /* The batch of an entry that is expected to be small. A slot has room for 128 of them. */
