@@ -10,15 +10,15 @@ subdir('net')
 subdir('web')
 
 # A library of its own, so that a test can judge clocks that this host does not have.
-clock_watch = static_library('clock_watch', files('clock_watch.c', 'config/config.c'),
+clock_watch = static_library('clock_watch', files('replica/common/clock_watch.c', 'config/config.c'),
   include_directories: [lib_inc, daemon_inc], dependencies: [wire_dep])
 clock_watch_dep = declare_dependency(link_with: clock_watch,
   include_directories: [lib_inc, daemon_inc], dependencies: [wire_dep])
 
 # A library of its own, so that tests can fill disks and files that are smaller than real ones.
-audit_lib = static_library('audit', files('replica/audit.c', 'replica/audit_line.c'),
+audit_lib = static_library('audit', files('replica/report/audit.c', 'replica/report/audit_line.c'),
   include_directories: [lib_inc, daemon_inc], dependencies: [cell_dep, threads_dep])
-board_lib = static_library('board', files('replica/board.c', 'replica/board_circles.c'),
+board_lib = static_library('board', files('replica/report/board.c', 'replica/report/board_circles.c'),
   include_directories: [lib_inc, daemon_inc])
 board_dep = declare_dependency(link_with: board_lib, include_directories: [lib_inc, daemon_inc],
   dependencies: [cell_dep])
@@ -37,14 +37,14 @@ half_closed_dep = declare_dependency(link_with: half_closed_lib,
   include_directories: [lib_inc, daemon_inc], dependencies: [base_dep])
 
 chubbyd_exe = executable('chubbyd',
-  files('main.c', 'reachability.c', 'commands/dev.c', 'commands/dev_cell.c', 'commands/dev_ports.c', 'commands/dev_tls.c', 'commands/rejoin.c', 'commands/init.c',
+  files('main.c', 'replica/address_check.c', 'commands/dev.c', 'commands/dev_cell.c', 'commands/dev_ports.c', 'commands/dev_tls.c', 'commands/rejoin.c', 'commands/init.c',
         'commands/join.c', 'commands/access_timeout.c', 'commands/reload.c', 'commands/rescue.c',
         'commands/restore.c', 'commands/run.c', 'commands/run_check.c', 'config/run_settings.c',
         'commands/sandbox.c', 'commands/service_user.c', 'commands/verify.c'),
-  files('replica/admission.c', 'replica/meters.c', 'replica/backup_copy.c', 'replica/backup_directory.c', 'replica/backup_thread.c',
-        'replica/backups.c', 'replica/engine_output.c', 'replica/disk.c', 'replica/disk_wait.c', 'replica/posted_events.c',
-        'replica/publish.c', 'replica/reader.c', 'replica/readmission.c', 'replica/reload.c',
-        'replica/replica.c', 'replica/discovery.c', 'replica/service.c', 'replica/slow.c', 'replica/snapshots.c', 'replica/start.c', 'replica/master_changes.c'),
+  files('replica/admission.c', 'replica/report/meters.c', 'replica/backup/backup_copy.c', 'replica/backup/backup_directory.c', 'replica/backup/backup_thread.c',
+        'replica/backup/backups.c', 'replica/engine_output.c', 'replica/disk.c', 'replica/disk_wait.c', 'replica/posted_events.c',
+        'replica/report/publish.c', 'replica/reader.c', 'replica/readmission.c', 'replica/reload.c',
+        'replica/replica.c', 'replica/discovery.c', 'replica/report/service.c', 'replica/report/slow.c', 'replica/snapshots.c', 'replica/start.c', 'replica/report/master_changes.c'),
   include_directories: [lib_inc, daemon_inc],
   dependencies: [audit_dep, board_dep, clock_watch_dep, half_closed_dep, volume_dep, paxos_dep, cell_dep, engine_dep, store_dep, net_dep, web_dep, wire_dep,
                  threads_dep, chubby_client_dep, pki_dep],

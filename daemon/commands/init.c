@@ -13,7 +13,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/complain.h"
-#include "clock_watch.h"
+#include "replica/common/clock_watch.h"
 #include "commands/commands.h"
 #include "config/config.h"
 #include "wire/path.h"

@@ -10,7 +10,7 @@
 #include "base/complain.h"
 #include "base/log.h"
 #include "chubby.h"
-#include "clock_watch.h"
+#include "replica/common/clock_watch.h"
 #include "commands/commands.h"
 #include "config/config.h"
 #include "replica/admission.h"

@@ -24,7 +24,7 @@
 #include "base/complain.h"
 #include "base/directory.h"
 #include "base/utf8.h"
-#include "clock_watch.h"
+#include "replica/common/clock_watch.h"
 #include "commands/commands.h"
 #include "wire/path.h"
 

@@ -16,13 +16,13 @@
 #include "base/check.h"
 #include "base/place.h"
 #include "base/utf8.h"
-#include "clock_watch.h"
+#include "replica/common/clock_watch.h"
 #include "commands/volume.h"
 #include "commands/access_timeout.h"
 #include "commands/sandbox.h"
 #include "commands/service_user.h"
 #include "net/net.h"
-#include "reachability.h"
+#include "replica/address_check.h"
 #include "store/store.h"
 
 /* Timeout of a name's lookup. A silent DNS server counts as one that does not know the name. */

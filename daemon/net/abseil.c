@@ -4,7 +4,7 @@
  * some thousand connections that come at once it takes most of the time of the thread that accepts
  * them.
  */
-#include "net/net_internal.h"
+#include "net/queue/queue.h"
 
 #include <dlfcn.h>
 #include <stdio.h>

@@ -5,7 +5,7 @@
  */
 #include "base/log.h"
 #include "base/place.h"
-#include "net/peers.h"
+#include "net/peers/peers.h"
 #include "net/server.h"
 
 #include <errno.h>

@@ -1,11 +1,11 @@
-#include "net/net_internal.h"
+#include "net/queue/queue.h"
 
 #include "base/log.h"
-#include "net/calls.h"
-#include "net/connections.h"
-#include "net/local.h"
-#include "net/peers.h"
-#include "net/probe.h"
+#include "net/clients/calls.h"
+#include "net/accept/connections.h"
+#include "net/accept/local.h"
+#include "net/peers/peers.h"
+#include "net/clients/probe.h"
 #include "net/server.h"
 
 #include <grpc/support/log.h>

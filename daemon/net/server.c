@@ -1,9 +1,9 @@
 #include "net/server.h"
 
-#include "net/calls.h"
-#include "net/connections.h"
-#include "net/payload.h"
-#include "net/peers.h"
+#include "net/clients/calls.h"
+#include "net/accept/connections.h"
+#include "net/queue/payload.h"
+#include "net/peers/peers.h"
 #include "wire/lanes.h"
 
 /* The size of any hello or frame with its envelope is less. */

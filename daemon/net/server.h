@@ -3,10 +3,10 @@
 #define CHUBBY_NET_SERVER_H
 
 #include "base/names.h"
-#include "net/listener_watch.h"
-#include "net/net_internal.h"
-#include "net/peer_tls.h"
-#include "net/plain_acceptor.h"
+#include "net/accept/listener_watch.h"
+#include "net/queue/queue.h"
+#include "net/peers/peer_tls.h"
+#include "net/accept/accept.h"
 
 struct server {
 	grpc_server *grpc;

@@ -63,7 +63,7 @@
 #include "base/ids.h"
 #include "base/time.h"
 #include "base/value.h"
-#include "paxos/history.h"
+#include "paxos/member_log.h"
 
 /*
  * Longest delay before members outside the first majority are sent an accept (fanout.c). It bounds

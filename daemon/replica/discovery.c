@@ -10,7 +10,7 @@
  *
  * A thread asks, and nothing waits for it: the last of the two to let go frees what both use.
  */
-#include "replica_internal.h"
+#include "replica/replica_internal.h"
 
 #include <stdio.h>
 #include <stdlib.h>

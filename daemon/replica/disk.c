@@ -5,7 +5,7 @@
  * that thread: replica_disk_works_again() only looks whether it is done. The last of the two to let
  * go frees what both use.
  */
-#include "replica_internal.h"
+#include "replica/replica_internal.h"
 
 #include <stdatomic.h>
 

@@ -1,6 +1,6 @@
 /* Does what the engine puts out: sends answers and frames, makes writes,
  * gives jobs to other threads. */
-#include "replica_internal.h"
+#include "replica/replica_internal.h"
 
 #include "base/address.h"
 

@@ -1,6 +1,6 @@
 /* Events that other threads post to the loop:
  * the store's writers, the readers, the signal thread. */
-#include "replica_internal.h"
+#include "replica/replica_internal.h"
 
 void replica_post(struct replica *r, struct posted_event p)
 {

@@ -1,5 +1,5 @@
 /* Starts and stops threads that do jobs of the engine; one of them reads the log for peers. */
-#include "replica_internal.h"
+#include "replica/replica_internal.h"
 
 #include <signal.h>
 

@@ -8,7 +8,7 @@
  * thread does it, and nothing waits for that thread:
  * the last of the two to let go frees what both use.
  */
-#include "replica_internal.h"
+#include "replica/replica_internal.h"
 
 #include <stdatomic.h>
 #include <stdio.h>

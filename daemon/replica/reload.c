@@ -1,7 +1,7 @@
 /* SIGHUP: reads the settings again.
  * A running replica applies what it can, and the log names the rest. */
 #include "config/run_settings.h"
-#include "replica_internal.h"
+#include "replica/replica_internal.h"
 
 /* Keeps the audit log on or off, as it was at the start:
  * the master decides then whether it notes who does what. */

@@ -1,5 +1,5 @@
 /* The loop of one replica, and its end. */
-#include "replica_internal.h"
+#include "replica/replica_internal.h"
 
 #include <signal.h>
 #include <stdlib.h>

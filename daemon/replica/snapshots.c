@@ -1,6 +1,6 @@
 /* The thread for snapshots, in both directions: it does all that blocks, and the engine decides.
  * The sender's image is removed when no replica asks for it any more. */
-#include "replica_internal.h"
+#include "replica/replica_internal.h"
 
 /* Time after which something is removed that nobody asked for. */
 #define UNUSED_NS (30 * NS_PER_S)

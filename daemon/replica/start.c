@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "reachability.h"
+#include "replica/address_check.h"
 #include "replica/half_closed.h"
-#include "replica_internal.h"
+#include "replica/replica_internal.h"
 
 /* Pause between two looks whether clients of a former cell have noticed its end. */
 #define FORMER_LOOK_NS (50 * NS_PER_MS)

@@ -6,7 +6,7 @@
  * and travels with it. A value without commands is the no-op.
  *
  * A change of the cell's members is a value of its own, without commands: the length 0xFFFFFFFF,
- * and the rest is the change (daemon/paxos/history.h). Older versions refuse it as damaged.
+ * and the rest is the change (daemon/paxos/member_log.h). Older versions refuse it as damaged.
  *
  * Not thread-safe: the counts belong to the thread that owns the replica. That thread may only
  * *hand* a reference to another thread, which hands it back.

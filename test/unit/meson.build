@@ -264,7 +264,7 @@ if cmocka_dep.found()
     unused_wrapped += '-Wl,--wrap=' + name
   endforeach
   test('unused',
-    executable('unused_test', 'replica/unused_test.c', '../../daemon/replica/backup_thread.c',
+    executable('unused_test', 'replica/unused_test.c', '../../daemon/replica/backup/backup_thread.c',
       '../../daemon/replica/snapshots.c', dependencies: [store_dep, unit_dep],
       include_directories: [lib_inc, daemon_inc], c_args: unit_args, link_args: unused_wrapped),
     suite: 'unit', timeout: 60)

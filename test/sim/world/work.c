@@ -15,7 +15,7 @@
 #define PROPOSAL_NS (4 * NS_PER_US)
 #define SLOWNESS_MAX 5
 #define TURN_MAX_NS (100 * NS_PER_MS) /* a quarter of the lease */
-/* Connections that are admitted at a time (daemon/net/plain_acceptor.c). */
+/* Connections that are admitted at a time (daemon/net/accept/plain_acceptor.c). */
 #define ADMITTED_MAX 32
 #define ADMITTED_EVERY_NS (20 * NS_PER_MS) /* while the replica has no time for more */
 

@@ -1,5 +1,5 @@
 /* The reason why a peer cannot be reached is written to the log once, soon, then rarely. */
-#include "net/peer_trouble.h"
+#include "net/peers/peer_trouble.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -4,7 +4,7 @@
  */
 #include "net_fixture.h"
 
-#include "net/stream_internal.h"
+#include "net/clients/stream_internal.h"
 #include "wire/lanes.h"
 
 #define SESSIONS "/chubby.v1.Chubby/Sessions"

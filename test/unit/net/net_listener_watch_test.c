@@ -4,7 +4,7 @@
  */
 #include "net_fixture.h"
 
-#include "net/listener_watch.h"
+#include "net/accept/listener_watch.h"
 
 #include <netinet/in.h>
 #include <poll.h>

@@ -5,7 +5,7 @@
  */
 #include "net_fixture.h"
 
-#include "net/id_table.h"
+#include "net/queue/id_table.h"
 #include "wire/lanes.h"
 
 #include <pthread.h>

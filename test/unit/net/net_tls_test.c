@@ -4,9 +4,9 @@
  */
 #include "net_tls_fixture.h"
 
-#include "net/clients.h"
-#include "net/connections.h"
-#include "net/peers.h"
+#include "net/clients/clients.h"
+#include "net/accept/connections.h"
+#include "net/peers/peers.h"
 #include "tls/ports.h"
 
 #include <arpa/inet.h>

@@ -13,7 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "replica/audit.h"
+#include "replica/report/audit.h"
 
 #define ANN "spiffe://local/client/ann"
 #define LINES_MAX 64

@@ -10,8 +10,8 @@
 #include <time.h>
 
 #include "base/rng.h"
-#include "replica/board.h"
-#include "replica/board_circles.h"
+#include "replica/report/board.h"
+#include "replica/report/board_circles.h"
 
 #define MANY 100000
 #define STEP_MOST_NS (20 * NS_PER_MS)

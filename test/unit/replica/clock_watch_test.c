@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "base/time.h"
-#include "clock_watch.h"
+#include "replica/common/clock_watch.h"
 
 #define LIMIT_PPM 10000
 #define NOVEMBER_2026_MS INT64_C(1795000000000)

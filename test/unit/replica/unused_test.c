@@ -5,7 +5,7 @@
  *
  * The threads are those of the daemon. Their clock and what they give back are played here.
  */
-#include "replica/backups_internal.h"
+#include "replica/backup/backups_internal.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,0 +1,219 @@
+#include "net/accept/local.h"
+
+#include "base/log.h"
+#include "net/accept/connections.h"
+#include "net/accept/local_count.h"
+#include "net/server.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#define BACKLOG 1024
+/* The pause after accept() failed for want of descriptors. */
+#define PAUSE_MS 100
+
+struct local {
+	char *path; /* owned */
+	dev_t device;
+	ino_t inode;
+	int listener, stop;
+	pthread_t thread;
+	grpc_server *server;
+	struct connections *connections;
+	struct local_count count; /* belongs to the thread, as does the next */
+	struct log_limit refusals;
+};
+
+/* Whether another process listens there. Removes the socket of a process that was killed. */
+static bool is_taken(const struct sockaddr_un *a, const char **ret_why)
+{
+	struct stat there;
+	int fd, code;
+
+	if (lstat(a->sun_path, &there) != 0)
+		return false;
+	*ret_why = "there is another file";
+	if (!S_ISSOCK(there.st_mode))
+		return true;
+	fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	code = fd >= 0 && connect(fd, (const struct sockaddr *)a, sizeof(*a)) == 0 ? 0 : errno;
+	if (fd >= 0)
+		close(fd);
+	*ret_why = "another process listens there";
+	if (code != ECONNREFUSED)
+		return true;
+	*ret_why = "an old socket there cannot be removed";
+	return unlink(a->sun_path) != 0;
+}
+
+static enum error listen_at(struct local *l, const char *path, char **ret_trouble)
+{
+	struct sockaddr_un a = {.sun_family = AF_UNIX};
+	const char *why = NULL;
+	struct stat made;
+
+	if (path[0] != '/' || strlen(path) >= sizeof(a.sun_path)) {
+		*ret_trouble =
+			mem_format("cannot listen on \"%s\": a UNIX socket needs an absolute "
+				   "path of less than %zu bytes",
+				   path, sizeof(a.sun_path));
+		return ERROR_INVALID_ARGUMENT;
+	}
+	memcpy(a.sun_path, path, strlen(path));
+	if (!is_taken(&a, &why)) {
+		l->listener = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+		if (l->listener >= 0 &&
+		    bind(l->listener, (const struct sockaddr *)&a, sizeof(a)) == 0 &&
+		    chmod(path, 0666) == 0 && listen(l->listener, BACKLOG) == 0 &&
+		    lstat(path, &made) == 0) {
+			l->path = mem_strdup(path);
+			l->device = made.st_dev;
+			l->inode = made.st_ino;
+			return ERROR_OK;
+		}
+		why = strerror(errno);
+	}
+	*ret_trouble = mem_format("cannot listen on %s: %s", path, why);
+	return ERROR_UNAVAILABLE;
+}
+
+/* Refuses a user that has too many connections, so that descriptors are left for the others. */
+static bool is_admitted(struct local *l, const struct client_identity *client)
+{
+	int64_t now_ns = clock_now_ns();
+	char sentence[96];
+
+	if (local_count_admits(&l->count, client, now_ns))
+		return true;
+	snprintf(sentence, sizeof(sentence), "%s, who has %u open",
+		 (const char *)client->principal.data, l->count.max);
+	if (log_limit_allows(&l->refusals, sentence, now_ns))
+		log_warning("net: refused a connection of %s, of %s",
+			    (const char *)client->address.data, sentence);
+	return false;
+}
+
+static void give(struct local *l, int fd)
+{
+	struct client_identity *client;
+	struct ucred user;
+	socklen_t size = sizeof(user);
+	struct stat own;
+	int number;
+
+	if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &user, &size) != 0 || fstat(fd, &own) != 0) {
+		close(fd);
+		return;
+	}
+	client = client_identity_local(user.uid, user.pid);
+	if (is_admitted(l, client)) {
+		number = connections_give(l->connections, l->server, fd, client);
+		if (number >= 0)
+			local_count_add(&l->count, client, number, own.st_ino);
+	} else {
+		close(fd);
+	}
+	client_identity_unref(client);
+}
+
+static void *local_main(void *context)
+{
+	struct local *l = context;
+	struct pollfd waits[2] = {{.fd = l->listener, .events = POLLIN},
+				  {.fd = l->stop, .events = POLLIN}};
+
+	for (;;) {
+		int fd;
+
+		(void)poll(waits, 2, -1);
+		if (waits[1].revents != 0)
+			return NULL;
+		fd = accept4(l->listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+		if (fd >= 0)
+			give(l, fd);
+		else if (errno != EAGAIN && errno != EINTR && errno != ECONNABORTED)
+			(void)poll(&waits[1], 1, PAUSE_MS);
+	}
+}
+
+static uint32_t max_of_one_user(void)
+{
+	struct rlimit files;
+
+	CHECK(getrlimit(RLIMIT_NOFILE, &files) == 0);
+	return files.rlim_cur / 4 < (rlim_t)client_limits[LIMIT_LOCAL_CONNECTIONS]
+		       ? (uint32_t)files.rlim_cur / 4
+		       : (uint32_t)client_limits[LIMIT_LOCAL_CONNECTIONS];
+}
+
+enum error local_open(struct net *n, const char *path, char **ret_trouble)
+{
+	struct local *l = mem_zalloc(sizeof(*l));
+	enum error e;
+
+	l->listener = -1;
+	e = listen_at(l, path, ret_trouble);
+	if (e != ERROR_OK) {
+		if (l->listener >= 0)
+			close(l->listener);
+		free(l);
+		return e;
+	}
+	l->connections = n->connections;
+	l->count.max = max_of_one_user();
+	l->stop = eventfd(0, EFD_CLOEXEC);
+	CHECK(l->stop >= 0);
+	n->local = l;
+	return ERROR_OK;
+}
+
+void local_start(struct net *n)
+{
+	struct local *l = n->local;
+
+	if (l == NULL)
+		return;
+	l->server = n->client_server->grpc;
+	CHECK(pthread_create(&l->thread, NULL, local_main, l) == 0);
+}
+
+void local_stop(struct net *n)
+{
+	struct local *l = n->local;
+	const uint64_t one = 1;
+	struct stat there;
+
+	if (l == NULL || l->path == NULL)
+		return;
+	if (l->server != NULL) {
+		CHECK(write(l->stop, &one, sizeof(one)) == sizeof(one));
+		CHECK(pthread_join(l->thread, NULL) == 0);
+	}
+	close(l->listener);
+	/* Another process may have taken the place. */
+	if (lstat(l->path, &there) == 0 && there.st_dev == l->device && there.st_ino == l->inode)
+		(void)unlink(l->path);
+	free(l->path);
+	l->path = NULL;
+}
+
+void local_release(struct net *n)
+{
+	struct local *l = n->local;
+
+	if (l == NULL)
+		return;
+	local_stop(n);
+	local_count_release(&l->count);
+	close(l->stop);
+	free(l);
+	n->local = NULL;
+}

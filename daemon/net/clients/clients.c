@@ -1,0 +1,99 @@
+#include "net/clients/clients.h"
+
+#include "base/log.h"
+#include "net/accept/connections.h"
+#include "net/server.h"
+
+#include <grpc/support/alloc.h>
+#include <stdio.h>
+#include <string.h>
+
+/* Longest part of a log line that is compared with earlier ones. */
+#define REFUSAL_LINE_BYTES 512
+
+struct client_identity *client_of_call(struct net *n, grpc_call *call)
+{
+	char *name = grpc_call_get_peer(call);
+	int number;
+	struct client_identity *i = connections_find(n->connections, name, &number);
+
+	if (n->client_server->plain != NULL)
+		plain_acceptor_heard(n->client_server->plain, number);
+	gpr_free(name);
+	if (i != NULL)
+		return i;
+	/* With certificates, a client that is not known is refused. */
+	return client_identity_new("", "",
+				   n->client_server->tls != NULL ? "the connection is over" : NULL,
+				   INT64_MAX);
+}
+
+const char *client_refusal(struct net *n, const struct client_identity *i)
+{
+	char line[REFUSAL_LINE_BYTES];
+
+	if (i->refusal == NULL || i->address.size == 0)
+		return i->refusal;
+	/* Another machine with the same mistake gets a line of its own. */
+	snprintf(line, sizeof(line), "%.*s: %s", (int)i->host.size, (const char *)i->host.data,
+		 i->refusal);
+	if (log_limit_allows(&n->refusals, line, clock_now_ns()))
+		log_warning("net: refused a client at %s: %s", (const char *)i->address.data,
+			    i->refusal);
+	return i->refusal;
+}
+
+/* ---- limits --------------------------------------------------------------------------------- */
+
+struct client_usage *client_usage_begin(struct net *n, struct bytes principal)
+{
+	struct client_usage *u;
+
+	if (principal.size == 0)
+		return NULL;
+	HASH_FIND(hh, n->usages, principal.data, principal.size, u);
+	if (u == NULL) {
+		u = mem_zalloc(sizeof(*u) + principal.size);
+		memcpy(u->principal, principal.data, principal.size);
+		HASH_ADD_KEYPTR(hh, n->usages, u->principal, principal.size, u);
+	}
+	u->calls++;
+	return u;
+}
+
+void client_usage_end(struct net *n, struct client_usage *u)
+{
+	if (u == NULL || --u->calls > 0)
+		return;
+	CHECK(u->streams == 0 && u->unread_bytes == 0);
+	HASH_DEL(n->usages, u);
+	free(u);
+}
+
+bool client_usage_open_stream(struct client_usage *u)
+{
+	if (u != NULL && u->streams >= client_limits[LIMIT_STREAMS])
+		return false;
+	if (u != NULL)
+		u->streams++;
+	return true;
+}
+
+void client_usage_close_stream(struct client_usage *u)
+{
+	if (u != NULL)
+		u->streams--;
+}
+
+bool client_usage_send(struct client_usage *u, size_t bytes)
+{
+	if (u != NULL)
+		u->unread_bytes += (int64_t)bytes;
+	return u == NULL || u->unread_bytes <= client_limits[LIMIT_UNREAD_BYTES];
+}
+
+void client_usage_read(struct client_usage *u, size_t bytes)
+{
+	if (u != NULL)
+		u->unread_bytes -= (int64_t)bytes;
+}

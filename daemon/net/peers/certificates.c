@@ -1,0 +1,31 @@
+/* Tells the replica and its operators about its certificates, with the answers of the layer tls. */
+#include "net/peers/peers.h"
+
+enum error net_certificates_check(const struct net_config *config, const char *clients_at,
+				  const char *peers_at, char **ret_notice, char **ret_trouble)
+{
+	struct tls_ports *ports;
+	enum error e = tls_ports_open(config->tls, config->tls_peer, &ports, ret_trouble);
+
+	if (e != ERROR_OK)
+		return e;
+	*ret_notice = tls_ports_notice(ports, config->self.replica, clients_at, peers_at);
+	tls_ports_free(ports);
+	return ERROR_OK;
+}
+
+void net_certificates_review(const struct net *n, struct bytes cell, const char *clients_at,
+			     const char *peers_at)
+{
+	tls_ports_review(n->tls, n->peers->self.replica, cell, clients_at, peers_at);
+}
+
+bool net_certificate_ends(const struct net *n, bool peers, int64_t *ret_left_s)
+{
+	return tls_port_ends(n->tls, peers ? TLS_PEERS : TLS_CLIENTS, ret_left_s);
+}
+
+char *net_certificate_notice(const struct net *n)
+{
+	return tls_ports_age_notice(n->tls);
+}

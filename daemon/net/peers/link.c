@@ -1,0 +1,490 @@
+#include "base/log.h"
+#include "base/place.h"
+#include "net/peers/peers.h"
+#include "net/server.h"
+
+#include <grpc/support/alloc.h>
+#include <stdio.h>
+#include <string.h>
+
+/*
+ * A stream that this replica opens to a peer, on a channel (so a connection) of its own.
+ *
+ *   DOWN --dial--> CALLING --(their hello)--> UP
+ *     ^               |                       |
+ *     +--- failed ----+------- broken --------+
+ *
+ * Each attempt is one call on a new channel to one address in digits. It fails as soon as the
+ * channel does, so that the reason is known, and the next one begins without gRPC's back-off. An
+ * attempt whose packets were dropped is given up soon, since the system would wait ever longer
+ * before it sends others; but not before an answer can be there, and how far apart the replicas
+ * may be is told by the lease. Pings find a peer that stopped without closing its connections.
+ */
+#define PING_EVERY_MS 1000
+/* The time for an attempt doubles up to this, after several that ran out of time; with a long
+ * lease it doubles once. */
+#define PATIENCE_MOST_NS (2 * NS_PER_S)
+/* A failure must last so long to be written to the log: a peer may only be starting anew. That its
+ * first stream is broken may be noticed a little later than that the second one is. */
+#define NEWS_AFTER_NS NS_PER_S
+#define BULK_NEWS_AFTER_NS (10 * NS_PER_S)
+/* A dialled peer that refuses this replica is asked again after this. */
+#define REDIAL_NS (200 * NS_PER_MS)
+/* The most frames in one message; the receiver takes the concatenation for one frame. */
+#define FRAMES_PER_MESSAGE_MAX 64
+
+static grpc_channel *link_channel(const struct net *n, const struct link *l)
+{
+	const grpc_arg args[] = {
+		net_arg(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1),
+		/* The time for an attempt to connect, the greeting of HTTP/2 included. */
+		net_arg(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, (int)(l->patience_ns / NS_PER_MS)),
+		net_arg(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 100),
+		net_arg(GRPC_ARG_KEEPALIVE_TIME_MS, PING_EVERY_MS),
+		net_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, peers_ping_timeout_ms(n)),
+		net_arg(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1),
+		net_arg(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0),
+		net_arg(GRPC_ARG_HTTP2_BDP_PROBE, 0),
+		net_arg(GRPC_ARG_ENABLE_CHANNELZ, 0),
+		net_arg(GRPC_ARG_ENABLE_PER_MESSAGE_COMPRESSION, 0),
+		net_arg(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0),
+		net_arg(GRPC_ARG_ENABLE_DEADLINE_CHECKS, 0),
+		net_arg(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, 65536), /* hellos only */
+		net_arg(GRPC_ARG_ENABLE_RETRIES, 0),
+		/* Proxies that the environment names are not meant for replicas. */
+		net_arg(GRPC_ARG_ENABLE_HTTP_PROXY, 0),
+		net_arg(GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1),
+		/* The peer's name, whatever the address that is dialled. */
+		{.type = GRPC_ARG_STRING,
+		 .key = (char *)(uintptr_t)GRPC_ARG_DEFAULT_AUTHORITY,
+		 .value.string = l->peer->address},
+	};
+	const grpc_channel_args list = {
+		.num_args = sizeof(args) / sizeof(args[0]),
+		.args = (grpc_arg *)(uintptr_t)args,
+	};
+	grpc_channel_credentials *credentials = peer_tls_channel(n->peers->tls, l->peer->replica,
+								 l->peer->resolver.address.host);
+	char target[RESOLVER_TARGET_BYTES];
+	grpc_channel *channel;
+
+	resolver_target(&l->place, target);
+	channel = grpc_channel_create(target, credentials, &list);
+	grpc_channel_credentials_release(credentials);
+	return channel;
+}
+
+/* ---- sending -------------------------------------------------------------------------------- */
+
+/* Takes a frame from the queue, and those behind it that may be put together with it. Bulk frames
+ * are large already and go one by one. */
+static uint32_t link_gather(struct link *l, grpc_slice slices[FRAMES_PER_MESSAGE_MAX])
+{
+	struct joined_frame joined = {0};
+	uint32_t count = 0;
+	bool joins = !l->bulk && l->queue.count > 1 &&
+		     joined_frame_add(&joined, slice_queue_peek(&l->queue));
+
+	do {
+		slices[count++] = slice_queue_pop(&l->queue);
+	} while (joins && l->queue.count > 0 && count < FRAMES_PER_MESSAGE_MAX &&
+		 joined_frame_add(&joined, slice_queue_peek(&l->queue)));
+	return count;
+}
+
+/* Sends what has gathered while the last message was under way. */
+static void link_flush(struct net *n, struct link *l)
+{
+	grpc_slice slices[FRAMES_PER_MESSAGE_MAX];
+	grpc_op op = {.op = GRPC_OP_SEND_MESSAGE};
+	grpc_byte_buffer *message;
+	uint32_t count;
+
+	if (l->state != LINK_UP || l->sending || l->queue.count == 0)
+		return;
+	count = link_gather(l, slices);
+	message = grpc_raw_byte_buffer_create(slices, count);
+	n->counters.peer_bytes_sent += grpc_byte_buffer_length(message);
+	op.data.send_message.send_message = message;
+	l->sending = true;
+	l->batches++;
+	net_batch(n, l->call, &op, 1, &l->sent);
+	grpc_byte_buffer_destroy(message);
+	for (uint32_t i = 0; i < count; i++)
+		grpc_slice_unref(slices[i]);
+}
+
+bool net_peer_send(struct net *n, struct replica_id to, struct bytes frame, bool bulk)
+{
+	struct peer *p = peer_find(n, to);
+	struct link *l = p != NULL ? &p->links[bulk] : NULL;
+
+	if (l == NULL || l->state != LINK_UP || frame.size == 0 ||
+	    frame.size > CODEC_FRAME_MAX_BYTES ||
+	    l->queue.bytes + frame.size > NET_PEER_QUEUE_MAX_BYTES) {
+		n->counters.peer_frames_dropped++;
+		return false;
+	}
+	slice_queue_push(&l->queue,
+			 grpc_slice_from_copied_buffer((const char *)frame.data, frame.size));
+	n->counters.peer_frames_sent++;
+	link_flush(n, l);
+	return true;
+}
+
+bool link_is_over(const struct link *l)
+{
+	return l->call == NULL && l->batches == 0;
+}
+
+bool link_all_sent(const struct net *n)
+{
+	for (uint32_t i = 0; i < n->peers->count; i++)
+		for (int bulk = 0; bulk < 2; bulk++) {
+			const struct link *l = &n->peers->all[i].links[bulk];
+
+			if (l->state == LINK_UP && (l->sending || l->queue.count > 0))
+				return false;
+		}
+	return true;
+}
+
+/* ---- life ----------------------------------------------------------------------------------- */
+
+static void link_retry_at(struct net *n, struct link *l, int64_t at_ns)
+{
+	l->retry_ns = at_ns;
+	n->peers->links_due_ns = time_earlier(n->peers->links_due_ns, at_ns);
+}
+
+static void link_forget_call(struct link *l)
+{
+	grpc_metadata_array_destroy(&l->initial);
+	grpc_metadata_array_destroy(&l->trailing);
+	grpc_slice_unref(l->status_text);
+	l->status_text = grpc_empty_slice();
+	grpc_call_unref(l->call);
+	grpc_channel_destroy(l->channel);
+	l->call = NULL;
+	l->channel = NULL;
+}
+
+/* Plans the next attempt after the last batch of a broken call: at once where another address of
+ * the peer is still to be tried, else after a pause. */
+static void link_settle(struct net *n, struct link *l)
+{
+	if (l->batches > 0 || l->state != LINK_DOWN || l->call == NULL)
+		return;
+	link_forget_call(l);
+	if (!n->closing && !l->peer->left)
+		link_retry_at(n, l, l->untried > 0 ? 0 : l->round_ns + REDIAL_NS);
+}
+
+static void link_read(struct net *n, struct link *l, bool first)
+{
+	grpc_op ops[2] = {0};
+	size_t count = 0;
+
+	if (first) {
+		ops[count].op = GRPC_OP_RECV_INITIAL_METADATA;
+		ops[count++].data.recv_initial_metadata.recv_initial_metadata = &l->initial;
+	}
+	ops[count].op = GRPC_OP_RECV_MESSAGE;
+	ops[count++].data.recv_message.recv_message = &l->incoming;
+	l->batches++;
+	net_batch(n, l->call, ops, count, &l->received);
+}
+
+/* Takes the first answer, which must be the hello of the replica that was meant. */
+static void link_greeted(struct net *n, struct link *l, struct bytes frame)
+{
+	const char *trouble = "the first answer is no hello";
+	struct codec_frame f = {0};
+
+	if (codec_decode_frame(frame, &n->arena, &f) == ERROR_OK && f.has_hello) {
+		trouble = hello_trouble(n, &f.hello);
+		if (trouble == NULL && !replica_equal(f.hello.replica, l->peer->replica))
+			trouble = "another replica answers at this address";
+		if (trouble == NULL)
+			l->peer->format = f.hello.format;
+	}
+	codec_frame_release(&f);
+	if (trouble != NULL) {
+		l->refusal = trouble;
+		(void)grpc_call_cancel(l->call, NULL);
+		return;
+	}
+	l->state = LINK_UP;
+	/* A distant peer will take as long the next time. */
+	l->patience_ns = time_earlier(2 * (clock_now_ns() - l->dialled_ns), l->patience_ns);
+	if (l->patience_ns < n->peers->patience_ns)
+		l->patience_ns = n->peers->patience_ns;
+	peer_trouble_end(&l->trouble);
+	if (!l->bulk) {
+		peer_reached(l->peer);
+		log_info("net: connected to replica %u at %s", l->peer->replica.n,
+			 l->peer->address);
+		net_emit(n, NET_PEER_CONNECTED)->replica = l->peer->replica;
+	}
+	/* Since the handshake the authorities may have changed. */
+	link_verify(n, l);
+}
+
+static void link_received(struct net *n, struct op *op, bool ok)
+{
+	struct link *l = CONTAINER_OF(op, struct link, received);
+	grpc_byte_buffer *incoming = l->incoming;
+
+	l->batches--;
+	l->incoming = NULL;
+	/* NULL: the call is over, and its status is about to say why. Later frames mean nothing. */
+	if (incoming != NULL) {
+		struct bytes frame = net_borrow(n, incoming);
+
+		if (l->state == LINK_CALLING)
+			link_greeted(n, l, frame);
+		link_read(n, l, false);
+	}
+	link_settle(n, l);
+}
+
+static void link_sent(struct net *n, struct op *op, bool ok)
+{
+	struct link *l = CONTAINER_OF(op, struct link, sent);
+
+	l->batches--;
+	l->sending = false;
+	link_flush(n, l);
+	link_settle(n, l);
+}
+
+/* Gives the next attempt more time. A connection takes processor time on both ends. Where that is
+ * scarce, all replicas that start at once would cut off each other's, begin anew, and never come to
+ * an end. */
+static void link_be_patient(const struct net *n, struct link *l)
+{
+	if (l->patience_ns < PATIENCE_MOST_NS || l->patience_ns == n->peers->patience_ns)
+		l->patience_ns *= 2;
+}
+
+/* Notes that an attempt failed, for a reason in plain words or gRPC's. */
+static void link_failed(struct net *n, struct link *l, const char *why)
+{
+	const struct resolver *r = &l->peer->resolver;
+	int64_t now_ns = clock_now_ns();
+	char where[PLACE_TEXT_BYTES] = "";
+	bool in_time;
+
+	if ((!r->is_number || l->peer->strays) && r->found.count > 0)
+		place_format(&l->place, where);
+	/* gRPC's clock is a little ahead of clock_now_ns(). */
+	in_time = now_ns - l->dialled_ns < l->patience_ns - l->patience_ns / 8;
+	if (!in_time)
+		link_be_patient(n, l);
+	peer_trouble_add(&l->trouble, peer_trouble_reason(why, in_time), where);
+	if (l->untried > 0)
+		return;
+	if (r->found.count > 0 && r->found.trouble[0] != '\0')
+		peer_trouble_add(&l->trouble, r->found.trouble, "");
+	if (!l->bulk && peer_turn(n, l->peer))
+		return;
+	if (l->peer->retired) {
+		peer_trouble_end(&l->trouble);
+		return;
+	}
+	/* Where both links fail, the line of the first one is enough. */
+	if (l->bulk && l->peer->links[0].state != LINK_UP)
+		peer_trouble_end(&l->trouble);
+	else if (peer_trouble_round(&l->trouble, now_ns))
+		log_warning("net: cannot reach replica %u at %s: %s; trying again",
+			    l->peer->replica.n, l->peer->address, l->trouble.written);
+}
+
+static void link_ended(struct net *n, struct op *op, bool ok)
+{
+	struct link *l = CONTAINER_OF(op, struct link, ended);
+	bool was_up = l->state == LINK_UP;
+	char *text = grpc_slice_to_c_string(l->status_text);
+
+	l->batches--;
+	l->state = LINK_DOWN;
+	slice_queue_release(&l->queue);
+	if (was_up) {
+		/* Dials the peer again at once, at the same address. */
+		l->round_ns = 0;
+		l->untried = 0;
+		l->next_place--;
+	} else if (!n->closing && !l->peer->left) {
+		link_failed(n, l, l->refusal != NULL ? l->refusal : text);
+	}
+	if (was_up && !l->bulk) {
+		if (!n->closing)
+			log_info("net: lost replica %u at %s: %s", l->peer->replica.n,
+				 l->peer->address, text);
+		peer_lost(n, l->peer);
+		net_emit(n, NET_PEER_LOST)->replica = l->peer->replica;
+	}
+	gpr_free(text);
+	link_settle(n, l);
+}
+
+static void link_call(struct net *n, struct link *l)
+{
+	struct codec_hello hello = n->peers->self;
+	grpc_op ops[2] = {0};
+	grpc_op status = {.op = GRPC_OP_RECV_STATUS_ON_CLIENT};
+	grpc_byte_buffer *message;
+	grpc_slice slice;
+
+	hello.to = l->peer->replica;
+	buffer_clear(&n->scratch);
+	CHECK(codec_frame_hello(&n->scratch, &hello) == ERROR_OK);
+	slice = net_scratch_slice(n);
+	message = grpc_raw_byte_buffer_create(&slice, 1);
+	grpc_slice_unref(slice);
+
+	l->state = LINK_CALLING;
+	l->channel = link_channel(n, l);
+	l->call = grpc_channel_create_call(l->channel, NULL, GRPC_PROPAGATE_DEFAULTS, n->queue,
+					   grpc_slice_from_static_string(
+						   l->bulk ? "/chubby.internal.Peer/Bulk"
+							   : "/chubby.internal.Peer/Exchange"),
+					   NULL, gpr_inf_future(GPR_CLOCK_REALTIME), NULL);
+	grpc_metadata_array_init(&l->initial);
+	grpc_metadata_array_init(&l->trailing);
+	status.data.recv_status_on_client.trailing_metadata = &l->trailing;
+	status.data.recv_status_on_client.status = &l->status;
+	status.data.recv_status_on_client.status_details = &l->status_text;
+	l->batches += 2;
+	net_batch(n, l->call, &status, 1, &l->ended);
+	ops[0].op = GRPC_OP_SEND_INITIAL_METADATA;
+	ops[1].op = GRPC_OP_SEND_MESSAGE;
+	ops[1].data.send_message.send_message = message;
+	l->sending = true;
+	net_batch(n, l->call, ops, 2, &l->sent);
+	grpc_byte_buffer_destroy(message);
+	link_read(n, l, true);
+}
+
+/* Dials the peer's next address, as soon as one is known. */
+static void link_dial(struct net *n, struct link *l, int64_t now_ns)
+{
+	struct resolver *r = &l->peer->resolver;
+	int64_t again_ns;
+
+	l->naming = !resolver_find(n, r, now_ns, &again_ns);
+	if (l->naming) {
+		link_retry_at(n, l, again_ns);
+		return;
+	}
+	if (l->untried == 0 || l->untried > r->found.count) {
+		l->untried = r->found.count;
+		l->round_ns = now_ns;
+	}
+	l->retry_ns = TIME_NEVER;
+	l->dialled_ns = now_ns;
+	l->refusal = NULL;
+	if (r->found.count == 0) {
+		link_failed(n, l, r->found.trouble);
+		link_retry_at(n, l, now_ns + REDIAL_NS);
+		return;
+	}
+	l->untried--;
+	l->place = r->found.places[l->next_place++ % r->found.count];
+	link_call(n, l);
+}
+
+void link_named(struct net *n)
+{
+	for (uint32_t i = 0; i < n->peers->count; i++)
+		for (int bulk = 0; bulk < 2; bulk++) {
+			struct link *l = &n->peers->all[i].links[bulk];
+
+			if (l->naming)
+				link_retry_at(n, l, 0);
+		}
+}
+
+void link_wake(struct net *n, struct peer *p)
+{
+	for (int bulk = 0; bulk < 2; bulk++)
+		if (p->links[bulk].call == NULL)
+			link_retry_at(n, &p->links[bulk], 0);
+}
+
+/* Whether the peer is a former member: it is answered, but not looked for. */
+static bool link_rests(const struct link *l)
+{
+	const struct peer *p = l->peer;
+
+	return p->retired && p->inbound[0] == NULL && p->inbound[1] == NULL;
+}
+
+int64_t link_tick(struct net *n, int64_t now_ns)
+{
+	if (now_ns < n->peers->links_due_ns)
+		return n->peers->links_due_ns;
+	n->peers->links_due_ns = TIME_NEVER;
+	if (n->closing)
+		return TIME_NEVER;
+	for (uint32_t i = 0; i < n->peers->count; i++)
+		for (int bulk = 0; bulk < 2; bulk++) {
+			struct link *l = &n->peers->all[i].links[bulk];
+
+			if (l->retry_ns <= now_ns && link_rests(l))
+				l->retry_ns = TIME_NEVER;
+			else if (l->retry_ns <= now_ns)
+				link_dial(n, l, now_ns);
+			else
+				n->peers->links_due_ns = time_earlier(n->peers->links_due_ns,
+								      l->retry_ns);
+		}
+	return n->peers->links_due_ns;
+}
+
+void link_open(struct net *n, struct peer *p, bool bulk)
+{
+	struct link *l = &p->links[bulk];
+
+	*l = (struct link){
+		.peer = p,
+		.bulk = bulk,
+		.sent.done = link_sent,
+		.received.done = link_received,
+		.ended.done = link_ended,
+		.status_text = grpc_empty_slice(),
+		.patience_ns = n->peers->patience_ns,
+	};
+	peer_trouble_init(&l->trouble, bulk ? BULK_NEWS_AFTER_NS : NEWS_AFTER_NS);
+	link_retry_at(n, l, 0);
+}
+
+void link_cancel(struct link *l)
+{
+	if (l->call != NULL)
+		(void)grpc_call_cancel(l->call, NULL);
+}
+
+void link_verify(struct net *n, struct link *l)
+{
+	char *refusal;
+
+	if (l->state != LINK_UP)
+		return;
+	refusal = peer_tls_verify(n->peers->tls, l->call, l->peer->replica,
+				  l->peer->resolver.address.host, true, TLS_ANY_TIME);
+	if (refusal == NULL)
+		return;
+	/* The peer may have another certificate by now. If not, the next attempt logs that. */
+	if (!l->bulk)
+		log_info("net: hung up on replica %u at %s: %s", l->peer->replica.n,
+			 l->peer->address, refusal);
+	free(refusal);
+	link_cancel(l);
+}
+
+void link_release(struct link *l)
+{
+	CHECK(l->call == NULL);
+	slice_queue_release(&l->queue);
+}

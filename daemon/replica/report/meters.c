@@ -1,0 +1,178 @@
+/* Counts and events of one replica, taken from what its engine puts out. */
+#include "replica/report/meters.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "wire/path.h"
+
+void meters_init(struct meters *m)
+{
+	memset(m, 0, sizeof(*m));
+	m->times.commit.least_ns = 100 * NS_PER_US;
+	m->times.turn.least_ns = 100 * NS_PER_US;
+	m->times.lock_wait.least_ns = 10 * NS_PER_MS;
+}
+
+void meters_event(struct meters *m, const char *kind, int64_t unix_ms, const char *format, ...)
+{
+	struct web_event *event = &m->events[m->event_count++ % WEB_EVENTS_MAX];
+	va_list arguments;
+
+	event->unix_ms = unix_ms;
+	event->kind = kind;
+	va_start(arguments, format);
+	vsnprintf(event->text, sizeof(event->text), format, arguments);
+	va_end(arguments);
+}
+
+void meters_answered(struct meters *m, enum error error)
+{
+	if (error != ERROR_OK && (unsigned)error < WEB_REASONS_MAX)
+		m->refusals[error]++;
+}
+
+void meters_turn(struct meters *m, int64_t took_ns)
+{
+	histogram_add(&m->times.turn, took_ns);
+}
+
+void meters_master(struct meters *m, struct replica_id master)
+{
+	if (master.n == 0 && m->master.n != 0)
+		meters_event(m, "election", clock_wall_unix_ms(),
+			     "replica %u is master no more, and nobody else is yet", m->master.n);
+	m->master = master;
+}
+
+/* ---- what is applied ------------------------------------------------------------------------ */
+
+static void time_proposals(struct meters *m, const struct engine_output *out)
+{
+	int64_t now_ns = clock_now_ns();
+
+	for (uint32_t i = 0; i < out->proposal_count; i++) {
+		uint64_t number = out->proposals[i].origin_number;
+
+		m->proposals[number % METERS_PROPOSALS] = (struct meters_proposal){number, now_ns};
+	}
+}
+
+static void time_commit(struct meters *m, const struct entry *entry)
+{
+	struct meters_proposal *p = &m->proposals[entry->origin_number % METERS_PROPOSALS];
+
+	if (entry->origin_number == 0 || p->number != entry->origin_number)
+		return;
+	histogram_add(&m->times.commit, clock_now_ns() - p->at_ns);
+	p->number = 0;
+}
+
+/* Returns the path of a lock that was lost. If its node is gone too, there is none. */
+static struct bytes lost_path(const struct cell *cell, uint64_t instance)
+{
+	const struct node *n = cell_node(cell, instance);
+
+	return n == NULL ? bytes_of_text("one of a file that is gone") : text_shown(n->path, 128);
+}
+
+/* Notes one event for all that an entry took away. */
+static void tell_loss(struct meters *m, const struct entry *entry, uint64_t lost, struct bytes path)
+{
+	unsigned long long session = entry->session.n, more = lost - (lost > 0);
+
+	if (entry->kind == ENTRY_REVOKE)
+		meters_event(m, "lock", entry->wall_unix_ms, "an operator revoked the lock %.*s",
+			     (int)path.size, (const char *)path.data);
+	else if (lost == 0)
+		meters_event(m, "session", entry->wall_unix_ms, "session %llu ended: %s", session,
+			     entry->session_end.reason == SESSION_END_EXPIRED
+				     ? "its client was silent"
+				     : "an operator ended it");
+	else
+		meters_event(m, "lock", entry->wall_unix_ms,
+			     "session %llu ended, since %s, and lost the lock %.*s%s", session,
+			     entry->session_end.reason == SESSION_END_EXPIRED
+				     ? "its client was silent"
+				     : "an operator wanted it",
+			     (int)path.size, (const char *)path.data,
+			     more > 0 ? " and others" : "");
+}
+
+/* Looks for sessions that failed, and for revoked locks.
+ * A client that gives up a lock itself loses nothing. */
+static void look_for_loss(struct meters *m, const struct cell *cell, const struct entry *entry,
+			  const struct outcome *o)
+{
+	enum session_end_reason reason = entry->session_end.reason;
+	struct bytes path = BYTES_NONE;
+	uint64_t lost = 0;
+
+	if (o->result.error != ERROR_OK || o->repeated)
+		return;
+	if (entry->kind == ENTRY_SESSION_END &&
+	    (reason == SESSION_END_CLOSED || reason == SESSION_END_IDLE))
+		return;
+	for (uint32_t i = 0; i < o->effect_count; i++) {
+		if (o->effects[i].kind != EFFECT_HOLD_ENDED)
+			continue;
+		if (lost++ == 0)
+			path = lost_path(cell, o->effects[i].instance);
+	}
+	m->locks_lost += lost;
+	m->sessions_expired += entry->kind == ENTRY_SESSION_END && reason == SESSION_END_EXPIRED;
+	tell_loss(m, entry, lost, path);
+}
+
+/* Counts grants on the master alone, so that a sum over all replicas is right. */
+static void count_grants(struct meters *m, const struct entry *entry, const struct outcome *o)
+{
+	if (entry->kind == ENTRY_ACQUIRE && !o->repeated && o->result.error == ERROR_OK &&
+	    o->result.ticket.n == 0)
+		m->grants++;
+	for (uint32_t i = 0; i < o->effect_count; i++) {
+		if (o->effects[i].kind != EFFECT_GRANTED)
+			continue;
+		m->grants++;
+		histogram_add(&m->times.lock_wait, o->effects[i].waited_ms * NS_PER_MS);
+	}
+}
+
+static void look_at_entry(struct meters *m, const struct engine *e, const struct entry *entry,
+			  const struct outcome *o)
+{
+	struct epoch epoch = engine_epoch(e);
+
+	if (epoch.n != 0) {
+		if (entry->origin_epoch.n == epoch.n)
+			time_commit(m, entry);
+		count_grants(m, entry, o);
+	}
+	if (entry->kind == ENTRY_SESSION_END || entry->kind == ENTRY_REVOKE)
+		look_for_loss(m, engine_cell(e), entry, o);
+	if (entry->kind == ENTRY_EPOCH && o->result.error == ERROR_OK) {
+		m->elections++;
+		meters_event(m, "election", entry->wall_unix_ms,
+			     "replica %u became master, epoch %llu", entry->epoch.master.n,
+			     (unsigned long long)cell_meta(engine_cell(e))->epoch.n);
+	}
+}
+
+void meters_output(struct meters *m, const struct engine *e, const struct engine_output *out)
+{
+	for (uint32_t i = 0; i < out->answer_count; i++)
+		meters_answered(m, out->answers[i].reply->error);
+	if (out->proposal_count > 0)
+		time_proposals(m, out);
+	if (out->applied.entry != NULL)
+		look_at_entry(m, e, out->applied.entry, out->applied.outcome);
+}
+
+void meters_begin(struct meters *m, const char *version)
+{
+	m->elections = m->sessions_expired = m->locks_lost = 0;
+	meters_event(m, "replica", clock_wall_unix_ms(), "this replica started, version %s",
+		     version);
+}

@@ -1,0 +1,364 @@
+/* Shows the state of this replica, and of its cell:
+ * to `chubby status`, on the web pages, and to systemd. */
+#include "replica/replica_internal.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/resource.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "wire/path.h"
+
+/* Pause between two steps of a board, and between two boards. The time that the last board took is
+ * added to the second one. */
+#define BOARD_PAUSE_NS (10 * NS_PER_MS)
+#define BOARD_REST_NS (1 * NS_PER_S)
+
+static uint64_t resident_bytes(void)
+{
+	unsigned long long pages = 0, resident = 0;
+	FILE *f = fopen("/proc/self/statm", "re");
+
+	if (f == NULL)
+		return 0;
+	if (fscanf(f, "%llu %llu", &pages, &resident) != 2)
+		resident = 0;
+	fclose(f);
+	return resident * (uint64_t)sysconf(_SC_PAGESIZE);
+}
+
+/* Returns when the first of the two certificates ends; 0: plaintext. */
+static int64_t certificate_until_unix_s(const struct replica *r)
+{
+	int64_t clients_s, peers_s;
+
+	if (!net_certificate_ends(r->net, false, &clients_s) ||
+	    !net_certificate_ends(r->net, true, &peers_s))
+		return 0;
+	return clock_wall_unix_ms() / 1000 + time_earlier(clients_s, peers_s);
+}
+
+/* Adds what `chubby doctor` wants to know about the machine. */
+static void add_machine(struct replica *r, struct reply *reply)
+{
+	struct statvfs disk;
+	struct rlimit files;
+	int lowest = open("/", O_PATH | O_CLOEXEC);
+
+	reply->status.now_unix_ms = clock_wall_unix_ms();
+	reply->status.write_us = (uint32_t)(slow_longest_write_ns(r) / NS_PER_US);
+	reply->status.turn_us = (uint32_t)(slow_longest_turn_ns(r) / NS_PER_US);
+	reply->status.lease_ns = r->config->lease_ms * NS_PER_MS;
+	reply->status.certificate_until_unix_s = certificate_until_unix_s(r);
+	reply->status.damage_set_aside = r->damage_set_aside;
+	if (r->backups != NULL)
+		reply->status.backup_failures = backups_figures(r->backups).failures_now;
+	if (statvfs(r->config->data, &disk) == 0) {
+		reply->status.disk_free_bytes = (uint64_t)disk.f_bavail * disk.f_frsize;
+		reply->status.disk_bytes = (uint64_t)disk.f_blocks * disk.f_frsize;
+	}
+	/* The lowest free number is about how many files are open;
+	 * counting them would take long. */
+	if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur < UINT32_MAX) {
+		reply->status.open_files_max = (uint32_t)files.rlim_cur;
+		reply->status.open_files = lowest >= 0 ? (uint32_t)lowest
+						       : reply->status.open_files_max;
+	}
+	if (lowest >= 0)
+		close(lowest);
+}
+
+static void add_links(struct replica *r, struct engine_status *status)
+{
+	for (uint32_t i = 0; i < status->reply.status.replica_count; i++) {
+		const char *trouble = net_peer_trouble(r->net, status->replicas[i].id);
+
+		const char *strays = net_peer_strays(r->net, status->replicas[i].id);
+
+		if (trouble != NULL)
+			status->replicas[i].link_trouble = bytes_of_text(trouble);
+		if (strays != NULL)
+			status->replicas[i].reached_at = bytes_of_text(strays);
+	}
+}
+
+void replica_status(struct replica *r, struct net_call call, const struct request *request)
+{
+	struct engine_status status;
+
+	engine_status(r->engine, replica_time(), request, &status);
+	if (status.reply.error == ERROR_OK) {
+		status.reply.status.resident_bytes = resident_bytes();
+		add_machine(r, &status.reply);
+		add_links(r, &status);
+		status.reply.status.listens_at = bytes_of_text(replica_listens_at(r));
+	}
+	net_reply(r->net, call, &status.reply);
+}
+
+/* ---- notices -------------------------------------------------------------------------------- */
+
+/* Shows the most important notice: damaged files come before a certificate that ends soon, and that
+ * before the clock. */
+static void show_notice(struct replica *r)
+{
+	engine_notice_set(r->engine,
+			  r->damage_notice != NULL ? r->damage_notice : r->machine_notice);
+}
+
+void replica_damage_notice(struct replica *r, const char *notice)
+{
+	free(r->damage_notice);
+	r->damage_notice = notice != NULL ? mem_strdup(notice) : NULL;
+	show_notice(r);
+}
+
+static void look_at_machine(struct replica *r)
+{
+	free(r->machine_notice);
+	r->machine_notice = net_certificate_notice(r->net);
+	if (r->machine_notice == NULL)
+		r->machine_notice = clock_watch_notice(&r->clock_watch);
+	show_notice(r);
+}
+
+/* ---- the web pages' snapshot ---------------------------------------------------------------- */
+
+static const char *state_name(enum wire_replica_state state)
+{
+	static const char *const names[] = {"unknown", "starting", "follower", "candidate",
+					    "master",  "lost",     "failed"};
+
+	return names[state];
+}
+
+static void text_keep(char *to, size_t size, struct bytes from)
+{
+	struct bytes shown = text_shown(from, size - 1);
+
+	snprintf(to, size, "%.*s", (int)shown.size, (const char *)shown.data);
+}
+
+static void publish_certificates(const struct replica *r, struct web_snapshot *s)
+{
+	s->encrypted = net_certificate_ends(r->net, false, &s->client_certificate_left_s) &&
+		       net_certificate_ends(r->net, true, &s->peer_certificate_left_s);
+}
+
+/* Shows the members as `chubby status` does. */
+static void publish_members(const struct replica *r, struct web_snapshot *s)
+{
+	const struct request question = {.kind = MESSAGE_STATUS};
+	struct engine_status status;
+
+	engine_status(r->engine, replica_time(), &question, &status);
+	s->master = status.reply.status.master.n;
+	s->tolerates = status.reply.status.tolerates;
+	s->member_count = status.reply.status.replica_count;
+	for (uint32_t i = 0; i < s->member_count; i++) {
+		const struct wire_replica_status *from = &status.replicas[i];
+		struct web_member *to = &s->members[i];
+
+		to->replica = from->id.n;
+		text_keep(to->address, sizeof(to->address), from->address);
+		text_keep(to->version, sizeof(to->version), from->version);
+		text_keep(to->trouble, sizeof(to->trouble), from->trouble);
+		snprintf(to->state, sizeof(to->state), "%s", state_name(from->state));
+		to->voting = from->voting;
+		to->takes_part = from->state == WIRE_REPLICA_FOLLOWER ||
+				 from->state == WIRE_REPLICA_CANDIDATE ||
+				 from->state == WIRE_REPLICA_MASTER;
+		to->revision = from->revision;
+		to->lag_slots = s->chosen_slot > from->chosen_slot
+					? s->chosen_slot - from->chosen_slot
+					: 0;
+		to->silent_ns = from->heard_ns_ago;
+		to->round_trip_ns = (int64_t)from->round_trip_us * NS_PER_US;
+	}
+}
+
+static void publish_meters(const struct replica *r, const struct store_counters *disk,
+			   struct web_snapshot *s)
+{
+	const struct meters *m = r->meters;
+	const struct cell *cell = engine_cell(r->engine);
+	struct cell_lock_totals locks = cell_lock_totals(cell);
+
+	s->locks_held = locks.held;
+	s->lock_waiters = locks.waiters;
+	s->history_holds = cell_history_totals(cell).holds;
+	s->history_bytes = cell_history_totals(cell).size_bytes;
+	s->history_limit_bytes = cell_history_limits(cell).size_bytes;
+	s->lock_grants = m->grants;
+	s->locks_lost = m->locks_lost;
+	s->sessions_expired = m->sessions_expired;
+	s->elections = m->elections;
+	s->longest_turn_ns = slow_longest_turn_ns(r);
+	s->lease_ns = r->config->lease_ms * NS_PER_MS;
+	s->clock_rate_ppm = clock_watch_rate_ppm(&r->clock_watch);
+	s->times = m->times;
+	s->times.log_sync = disk->log_sync;
+	s->event_count = m->event_count;
+	memcpy(s->refusals, m->refusals, sizeof(s->refusals));
+	memcpy(s->events, m->events, sizeof(s->events));
+}
+
+static void publish_counts(const struct master_counters *calls, const struct net_counters *traffic,
+			   const struct store_counters *disk, struct web_snapshot *s)
+{
+	s->handles = calls->handles;
+	s->pending_calls = calls->pending;
+	s->held_calls = calls->held;
+	s->requests = traffic->requests;
+	s->replies = traffic->replies;
+	s->pushes = traffic->pushes;
+	s->malformed = traffic->malformed;
+	s->streams = traffic->streams_open;
+	s->peer_frames_sent = traffic->peer_frames_sent;
+	s->peer_frames_received = traffic->peer_frames_received;
+	s->peer_bytes_sent = traffic->peer_bytes_sent;
+	s->tls_connections = traffic->tls_connections;
+	s->tls_handshakes = traffic->tls_handshakes;
+	s->tls_failed_handshakes = traffic->tls_failed_handshakes;
+	s->tls_slowed = traffic->tls_slowed;
+	s->tls_closed = traffic->tls_closed;
+	s->trimmed_slot = disk->trimmed.n;
+	s->log_commits = disk->log_commits;
+	s->log_rows = disk->log_rows;
+	s->log_bytes = disk->log_bytes;
+	s->state_commits = disk->state_commits;
+	s->state_rows = disk->state_rows;
+	s->state_bytes = disk->state_bytes;
+	s->promise_syncs = disk->promise_syncs;
+	s->limited_sessions = calls->limited_sessions;
+	s->limited_new_sessions = calls->limited_new_sessions;
+	s->limited_handles = calls->limited_handles;
+	s->cached_copies = calls->cached_copies;
+	s->cache_leases = calls->cache_leases;
+	s->invalidations = calls->invalidations;
+	s->changes_waiting = calls->changes_waiting;
+	s->changes_waited = calls->changes_waited;
+	s->limited_calls = calls->limited_calls;
+	s->scrub_rounds = disk->scrub_rounds;
+}
+
+void replica_publish(struct replica *r)
+{
+	const struct paxos *paxos = engine_paxos(r->engine);
+	const struct cell *cell = engine_cell(r->engine);
+	struct master_counters calls;
+	struct store_counters disk;
+	struct net_counters traffic;
+	const char *notice;
+	struct web_snapshot s = {
+		.replica = r->identity->self.n,
+		.healthy = engine_takes_part(r->engine),
+		.epoch = cell_meta(cell)->epoch.n,
+		.revision = cell_meta(cell)->revision.n,
+		.chosen_slot = paxos_chosen(paxos).n,
+		.applied_slot = engine_applied(r->engine).n,
+		.nodes = cell_node_count(cell),
+		.sessions = cell_session_count(cell),
+		.published_ns = clock_now_ns(),
+		.version = PROJECT_VERSION,
+		.directory = r->config->data,
+	};
+
+	look_at_machine(r);
+	if (r->web == NULL)
+		return;
+	notice = engine_notice(r->engine);
+	master_counters(engine_master(r->engine), &calls);
+	store_counters(r->store, &disk);
+	net_counters(r->net, &traffic);
+	snprintf(s.cell, sizeof(s.cell), "%s", r->identity->cell_name);
+	snprintf(s.state, sizeof(s.state), "%s", state_name(engine_state(r->engine)));
+	snprintf(s.trouble, sizeof(s.trouble), "%s", notice != NULL ? notice : "");
+	publish_counts(&calls, &traffic, &disk, &s);
+	if (r->audit != NULL) {
+		struct audit_counters audit = audit_counters(r->audit);
+
+		s.audit_lines = audit.lines;
+		s.audit_dropped = audit.dropped + calls.audit_records_lost;
+	}
+	if (r->backups != NULL) {
+		struct backup_figures backups = backups_figures(r->backups);
+
+		s.backup_unix_ms = backups.good_unix_ms;
+		s.backup_bytes = backups.good_bytes;
+		s.backup_failures = backups.failures;
+	}
+	publish_certificates(r, &s);
+	s.damage_set_aside = r->damage_set_aside;
+	s.log_damaged = r->log_damaged;
+	s.states_differ = engine_is_split(r->engine);
+	publish_members(r, &s);
+	meters_master(r->meters, (struct replica_id){s.master});
+	publish_meters(r, &disk, &s);
+	web_publish(r->web, &s);
+}
+
+/* ---- the web page's board ------------------------------------------------------------------- */
+
+void replica_board_turn(struct replica *r, int64_t now_ns)
+{
+	int64_t began_ns;
+	struct buffer text;
+
+	if (!web_watched(r->web, now_ns)) {
+		/* A page that is opened later must not begin with an old board. */
+		if (r->board != NULL)
+			web_board(r->web, &(struct buffer){0});
+		board_free(r->board);
+		r->board = NULL;
+		r->board_at_ns = TIME_NEVER;
+		return;
+	}
+	if (r->board == NULL) {
+		r->board = board_new();
+		r->board_began_ns = now_ns;
+	} else if (now_ns < r->board_at_ns) {
+		return;
+	}
+	began_ns = clock_now_ns();
+	if (board_step(r->board, engine_cell(r->engine), clock_now_ns, &text)) {
+		web_board(r->web, &text);
+		r->board_at_ns = began_ns + BOARD_REST_NS + (began_ns - r->board_began_ns);
+		r->board_began_ns = r->board_at_ns;
+	} else {
+		r->board_at_ns = began_ns + BOARD_PAUSE_NS;
+	}
+}
+
+/* ---- systemd -------------------------------------------------------------------------------- */
+
+void replica_tell_service(struct replica *r)
+{
+	int64_t now_ns = clock_now_ns();
+	const char *notice;
+	struct replica_id leader;
+	char status[SERVICE_STATUS_MAX_BYTES];
+	int size;
+
+	if (r->stop_asked)
+		service_stop(&r->service);
+	if (now_ns < service_next_turn(&r->service) || r->stop_asked)
+		return;
+	leader = paxos_leader(engine_paxos(r->engine), now_ns);
+	size = snprintf(status, sizeof(status), "Replica %u of cell %s ", r->identity->self.n,
+			r->identity->cell_name);
+	notice = engine_notice(r->engine);
+	if (!engine_takes_part(r->engine))
+		snprintf(status + size, sizeof(status) - (size_t)size, "takes no part: %s",
+			 notice != NULL ? notice : state_name(engine_state(r->engine)));
+	else if (replica_equal(leader, r->identity->self))
+		snprintf(status + size, sizeof(status) - (size_t)size, "is the master.");
+	else if (leader.n != 0)
+		snprintf(status + size, sizeof(status) - (size_t)size, "follows replica %u.",
+			 leader.n);
+	else
+		snprintf(status + size, sizeof(status) - (size_t)size,
+			 "takes part, and knows no master.");
+	service_turn(&r->service, now_ns, engine_takes_part(r->engine), status);
+}
