@@ -263,7 +263,7 @@ static void look_at_addresses(struct check *k)
 {
 	const struct config *c = k->config;
 	bool anywhere = c->insecure_plaintext_beyond_loopback;
-	char *trouble = reachability_trouble(c, &k->identity);
+	char *trouble = address_check(c, &k->identity);
 
 	look_at_address(k, "clients", c->listen, k->own != NULL ? k->own->address : NULL,
 			anywhere || c->tls != NULL);

@@ -1,11 +1,9 @@
 #include "net/queue/queue.h"
 
 #include "base/log.h"
-#include "net/clients/calls.h"
+#include "net/clients/clients.h"
 #include "net/accept/connections.h"
-#include "net/accept/local.h"
 #include "net/peers/peers.h"
-#include "net/clients/probe.h"
 #include "net/server.h"
 
 #include <grpc/support/log.h>
@@ -20,21 +18,6 @@
 #define ARENA_MAX_BYTES ((size_t)8 << 20)
 /* An answer may exceed what a request may hold by its frame. */
 #define SCRATCH_MAX_BYTES ((size_t)8 << 20)
-
-struct net_event *net_emit(struct net *n, enum net_event_kind kind)
-{
-	CHECK(n->event.kind == 0);
-	n->event.kind = kind;
-	return &n->event;
-}
-
-void net_batch(struct net *n, grpc_call *call, const grpc_op *ops, size_t count, struct op *op)
-{
-	grpc_call_error e = grpc_call_start_batch(call, ops, count, op, NULL);
-
-	CHECK(e == GRPC_CALL_OK);
-	n->outstanding++;
-}
 
 /* ---- the queue ------------------------------------------------------------------------------ */
 
@@ -108,7 +91,7 @@ static int64_t tick(struct net *n, int64_t now_ns)
 /* Whether something waits that only net_turn() does. */
 static bool turn_is_due(const struct net *n)
 {
-	return streams_need_turn(n) || inbound_needs_turn(n) || server_needs_turn(n);
+	return streams_need_turn(n) || inbound_needs_turn(n) || methods_need_turn(n);
 }
 
 void net_next(struct net *n, int64_t deadline_ns, struct net_event *ret_event)
@@ -153,7 +136,7 @@ void net_turn(struct net *n)
 	n->budget = NET_TURN_BUDGET;
 	lanes_flush(n);
 	inbound_turn(n);
-	server_turn(n);
+	methods_turn(n);
 	stream_turn(n);
 }
 
@@ -210,7 +193,7 @@ static struct net *net_alloc(const struct net_config *config)
 	peer_tls_obey_system();
 	grpc_init();
 	n->queue = grpc_completion_queue_create_for_next(NULL);
-	n->posts = posts_new(n);
+	n->posts = posts_new(n, peers_woken);
 	n->unary = unary_calls_new();
 	n->streams = streams_new();
 	n->probes = probes_new();

@@ -1,6 +1,6 @@
 #include "net/server.h"
 
-#include "net/clients/calls.h"
+#include "net/clients/clients.h"
 #include "net/accept/connections.h"
 #include "net/queue/payload.h"
 #include "net/peers/peers.h"
@@ -18,23 +18,6 @@
 #define ARMED_UNARY 64
 #define ARMED_STREAM 32
 #define ARMED_PEER 4
-
-/* The methods of clients. */
-struct methods {
-	struct method all[METHOD_USES];
-	uint32_t owed;  /* of all */
-	uint32_t first; /* in this turn */
-};
-
-grpc_arg net_arg(const char *key, int value)
-{
-	/* gRPC declares keys without const but only reads them. */
-	return (grpc_arg){
-		.type = GRPC_ARG_INTEGER,
-		.key = (char *)(uintptr_t)key,
-		.value.integer = value,
-	};
-}
 
 /* A method that the peers' server does not have. */
 struct stray {
@@ -95,50 +78,6 @@ static void stray_arm(struct net *n)
 	CHECK(grpc_server_request_call(n->peer_server->grpc, &s->call, &s->details, &s->metadata,
 				       n->queue, n->queue, &s->arrived) == GRPC_CALL_OK);
 	n->outstanding++;
-}
-
-static void method_arm(struct net *n, struct method *m)
-{
-	if (m->use == METHOD_UNARY)
-		unary_arm(n, m);
-	else
-		stream_arm(n, m);
-}
-
-void method_rearm(struct net *n, struct method *m)
-{
-	if (n->draining || n->closing)
-		return;
-	if (n->budget > 0) {
-		n->budget--;
-		method_arm(n, m);
-		return;
-	}
-	m->owed++;
-	n->methods->owed++;
-}
-
-bool server_needs_turn(const struct net *n)
-{
-	return n->methods->owed > 0 && !n->draining && !n->closing;
-}
-
-void server_turn(struct net *n)
-{
-	if (!server_needs_turn(n))
-		return;
-	/* Each turn begins with another method, so that none waits behind a busy one for ever. */
-	n->methods->first = (n->methods->first + 1) % METHOD_USES;
-	for (uint32_t i = 0; i < METHOD_USES && n->methods->owed > 0; i++) {
-		struct method *m = &n->methods->all[(n->methods->first + i) % METHOD_USES];
-
-		while (m->owed > 0 && n->budget > 0) {
-			n->budget--;
-			m->owed--;
-			n->methods->owed--;
-			method_arm(n, m);
-		}
-	}
 }
 
 static grpc_server *server_create(struct net *n, const grpc_arg *args, size_t count)

@@ -7,7 +7,7 @@
  *   message.c        ownership and names of messages
  *   tail.c           accepted values above the watermark
  *   membership.c     members, their places in all tables, majorities, changes
- *   history.c        changes of members as the log has them
+ *   member_log.c     changes of members as the log has them
  *   acceptor.c       promises and acceptances
  *   lease.c          both sides of the lease: grants to a master, and the master's own belief
  *   proposer.c       commands into values, values into slots, acknowledgements into choices

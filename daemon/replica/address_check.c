@@ -106,7 +106,7 @@ static char *copied_trouble(const struct config *c, const struct store_identity 
 	return NULL;
 }
 
-char *reachability_trouble(const struct config *c, const struct store_identity *id)
+char *address_check(const struct config *c, const struct store_identity *id)
 {
 	char *trouble = copied_trouble(c, id);
 

@@ -133,34 +133,6 @@ static void send_to_peers(struct replica *r, const struct engine_output *out)
 		frame_send(r, &r->frames[i]);
 }
 
-/* Returns where the others reach this replica, by its settings, or as the members expect it. */
-static const char *own_peer_address(const struct replica *r)
-{
-	uint32_t count;
-	const struct engine_member *members = engine_members(r->engine, &count);
-
-	if (r->config->advertise_peer != NULL)
-		return r->config->advertise_peer;
-	for (uint32_t i = 0; r->config->listen_peer != NULL && i < count; i++) {
-		if (replica_equal(members[i].replica, r->identity->self))
-			return members[i].peer_address;
-	}
-	return replica_own_member(r)->peer_address;
-}
-
-/* Returns where this replica listens. The settings count first here, since the members may expect
- * it at an address where it never was. */
-const char *replica_listens_at(const struct replica *r)
-{
-	const char *set = r->config->listen_peer;
-	struct address a;
-
-	if (r->config->advertise_peer == NULL && set != NULL &&
-	    address_parse(bytes_of_text(set), &a) == NULL && address_call_trouble(&a) == NULL)
-		return set;
-	return own_peer_address(r);
-}
-
 static bool is_among(const struct engine_member *members, uint32_t count, struct replica_id replica)
 {
 	for (uint32_t i = 0; i < count; i++) {
@@ -178,7 +150,7 @@ void replica_update_peers(struct replica *r)
 	uint32_t known_count = net_peers(r->net, known), count = engine_peers(r->engine, peers);
 
 	net_format_set(r->net, engine_format(r->engine));
-	net_address_set(r->net, own_peer_address(r));
+	net_address_set(r->net, replica_peer_address(r));
 	for (uint32_t i = 0; i < known_count; i++) {
 		if (!engine_speaks_with(r->engine, known[i]))
 			net_peer_remove(r->net, known[i]);
@@ -198,17 +170,6 @@ void replica_update_peers(struct replica *r)
 }
 
 /* ---- the disk ------------------------------------------------------------------------------- */
-
-void replica_save(struct replica *r)
-{
-	enum store_gathered g = store_gather_state(r->store, engine_cell(r->engine),
-						   engine_applied(r->engine));
-
-	r->gathering = g == GATHER_GOES_ON;
-	if (!r->gathering)
-		engine_saved(r->engine, replica_time(), g == GATHER_DONE,
-			     g == GATHER_DONE ? store_saved_bytes(r->store) : 0);
-}
 
 static void write_to_disk(struct replica *r, const struct engine_output *out)
 {

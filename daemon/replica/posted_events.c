@@ -2,11 +2,6 @@
  * the store's writers, the readers, the signal thread. */
 #include "replica/replica_internal.h"
 
-void replica_post(struct replica *r, struct posted_event p)
-{
-	net_post(r->net, mem_dup(&p, sizeof(p)));
-}
-
 static void on_persisted(void *context, uint64_t number, uint32_t count)
 {
 	(void)count; /* `count` in an event is that of its values */

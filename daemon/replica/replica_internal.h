@@ -7,18 +7,10 @@
  *   posted_events.c   what other threads tell the loop
  *   reader.c          the thread that reads the log for peers
  *   snapshots.c       the thread for snapshots in both directions
- *   audit.c           who did what, in a file
- *   backups.c         backups, on request and on a schedule: see backups_internal.h
  *   readmission.c     a new start, after the memory was lost
  *   discovery.c       where the others are, when there is no master
  *   disk.c            waits for a disk that failed
- *   meters.c          counts of its own work, and the latest events
- *   board.c           locks and sessions for the status page
- *   master_changes.c  logs who is master
- *   slow.c            logs changes that took long
  *   reload.c          settings that are read again
- *   publish.c         answers `chubby status`; figures for the web pages; a sentence for systemd
- *   service.c         messages to systemd
  */
 #ifndef CHUBBY_REPLICA_INTERNAL_H
 #define CHUBBY_REPLICA_INTERNAL_H
@@ -37,12 +29,10 @@
 #include "config/config.h"
 #include "engine/engine.h"
 #include "net/net.h"
-#include "replica/report/audit.h"
 #include "replica/backup/backups.h"
-#include "replica/report/board.h"
-#include "replica/report/meters.h"
 #include "replica/replica.h"
-#include "replica/report/service.h"
+#include "replica/common/common.h"
+#include "replica/report/report.h"
 #include "store/store.h"
 #include "web/web.h"
 
@@ -85,19 +75,6 @@ struct posted_event {
 	bool log;                       /* DAMAGED: true: the log; false: the state */
 };
 
-/* A thread that does jobs of the engine, one after the other. */
-struct worker {
-	pthread_t thread;
-	pthread_mutex_t mutex;
-	pthread_cond_t condition; /* on CLOCK_MONOTONIC */
-	bool stop;
-	uint32_t job_count; /* at most one of a kind for each peer, and one to receive */
-	struct worker_job {
-		struct engine_job job; /* the snapshot's data is not used */
-		struct buffer data;    /* TAKE_SNAPSHOT: owned */
-	} jobs[MEMBERS_MAX + 1];
-};
-
 struct frame {
 	struct replica_id to;
 	struct buffer bytes; /* gathers the messages of one output for this peer */
@@ -110,39 +87,6 @@ struct discovery {
 	uint32_t taken;            /* how many of its results were used */
 	int64_t next_ns;
 	int64_t pause_ns; /* grows as long as there is no master */
-};
-
-/* The last master that the log named. */
-struct master_changes {
-	struct replica_id master; /* 0: none */
-	int64_t since_ns;         /* 0: not looked yet */
-	int64_t tell_ns;          /* when the log says that there is none */
-};
-
-struct stall {
-	int64_t from_ns, to_ns;
-};
-
-#define LONGEST_PARTS 13
-
-/* The longest stalls of the last minute. */
-struct longest {
-	struct longest_part {
-		int64_t number; /* which five seconds these are */
-		int64_t took_ns;
-	} parts[LONGEST_PARTS];
-};
-
-/* See slow.c. */
-struct slow {
-	struct stall loop, disk;
-	uint64_t write; /* that is under way; 0: none */
-	int64_t write_ns;
-	struct longest longest_write, longest_turn;
-	int64_t turn_ended_ns;      /* the last one; 0: there was none */
-	struct master_slow slowest; /* since the last log line */
-	char cause[128];
-	int64_t told_ns;
 };
 
 struct replica {
@@ -197,35 +141,20 @@ static inline struct engine_time replica_time(void)
 /* ---- start.c */
 /* Starts the replica. False: the reason is in the log; what was made so far is in `r`. */
 bool replica_start(struct replica *r);
-/* Returns the addresses with which the cell was made, or this replica joined. */
-const struct store_member *replica_own_member(const struct replica *r);
 
 /* ---- engine_output.c */
 /* Makes sure that there is a frame for that replica. */
 void frame_begin(struct replica *r, struct replica_id to);
 /* Tells the network layer which replicas the engine speaks with, and where. */
 void replica_update_peers(struct replica *r);
-/* Returns where this replica listens for others, in a form that they can use,
- * as far as it can tell. */
-const char *replica_listens_at(const struct replica *r);
 /* Does what must be done at once. Called after each event. */
 void replica_answer(struct replica *r);
 /* Does the rest at the end of a turn, or as much of it as keeps the turn short. */
 void replica_flush(struct replica *r);
 /* Does all of it, when nobody waits for this replica. */
 void replica_flush_all(struct replica *r);
-/* Begins to save the state, or goes on with it. */
-void replica_save(struct replica *r);
 
 /* ---- reader.c */
-/* Starts a thread that nothing waits for, since what it uses may hang.
- * False: the system gives none. */
-bool thread_start_detached(void *(*run)(void *), void *argument);
-void worker_start(struct worker *w, void *(*run)(void *), struct replica *r);
-void worker_stop(struct worker *w);
-void worker_give(struct worker *w, const struct engine_job *job);
-/* Takes a job, with the mutex held. False: there is none. */
-bool worker_take(struct worker *w, struct worker_job *ret_job);
 void *replica_reader_main(void *replica);
 
 /* ---- snapshots.c */
@@ -245,32 +174,8 @@ void discovery_end(struct replica *r);
 /* Returns "host:port,…": where clients reach the other replicas, or did. The caller frees it. */
 char *replica_other_addresses(const struct replica *r);
 
-/* ---- publish.c */
-/* Sets what `status` shows of damaged files; NULL: nothing any more. */
-void replica_damage_notice(struct replica *r, const char *notice);
-void replica_status(struct replica *r, struct net_call call, const struct request *request);
-void replica_publish(struct replica *r);
-/* Goes on with the board, while somebody looks at the page. Called in each turn. */
-void replica_board_turn(struct replica *r, int64_t now_ns);
-
-/* ---- master_changes.c, slow.c: in each turn of the loop */
-void replica_log_master_changes(struct replica *r, int64_t now_ns);
-void slow_turn(struct replica *r, int64_t now_ns);
-/* Notes a turn of the loop, which should have begun at `due_ns` at the latest. */
-void slow_loop(struct replica *r, int64_t due_ns, int64_t began_ns, int64_t ended_ns);
-void slow_write_begins(struct replica *r, uint64_t number);
-void slow_write_done(struct replica *r, uint64_t number);
-/* Returns the longest write of the last minute; 0: there was none. */
-int64_t slow_longest_write_ns(const struct replica *r);
-/* Returns the longest turn of the last minute.
- * One that was woken late counts from when it should have been. */
-int64_t slow_longest_turn_ns(const struct replica *r);
-
 /* ---- reload.c */
 void replica_reload(struct replica *r);
-
-/* Tells systemd how this replica is. Called after each turn. */
-void replica_tell_service(struct replica *r);
 
 /* ---- disk.c */
 /* Tells whether the disk takes writes again. Never waits: call it in each turn. */
@@ -283,7 +188,6 @@ enum replica_exit replica_await_room(const struct replica *r);
 /* ---- posted_events.c */
 struct store_callbacks replica_store_callbacks(struct replica *r);
 void replica_handle_posted(struct replica *r, struct posted_event *p);
-void replica_post(struct replica *r, struct posted_event p);
 /* Frees an event with all that it owns, when the loop has ended. */
 void replica_drop_posted(struct posted_event *p);
 

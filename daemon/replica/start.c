@@ -215,21 +215,12 @@ static void report_damage(struct replica *r)
 /* Reports an address at which the others do not find this replica: no other one knows why. */
 static void report_address(struct replica *r)
 {
-	char *trouble = reachability_trouble(r->config, r->identity);
+	char *trouble = address_check(r->config, r->identity);
 
 	if (trouble != NULL)
 		log_warning("%s", trouble);
 	engine_hidden_set(r->engine, trouble);
 	free(trouble);
-}
-
-const struct store_member *replica_own_member(const struct replica *r)
-{
-	for (uint32_t i = 0; i < r->identity->member_count; i++) {
-		if (replica_equal(r->identity->members[i].replica, r->identity->self))
-			return &r->identity->members[i];
-	}
-	CHECK_UNREACHABLE("an identity without this replica");
 }
 
 /* Returns the setting, or else the address with which the cell was made. */

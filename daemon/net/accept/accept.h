@@ -1,23 +1,32 @@
 /*
- * plain_acceptor: accepts the connections of clients that speak plain text, and gives them to gRPC.
+ * accept: how the connections of clients reach gRPC. The layer tls accepts those over TLS.
  *
- * A listener of gRPC's own would accept all connections that wait, one after the other, on the
- * replica's thread. When thousands of clients come at once, as after the end of a master, the
- * replicas would not hear each other meanwhile, and elect one master after the other.
- *
- * So a thread of its own accepts them, and gives gRPC a few at a time: the next one when the first
- * call of another has arrived. A client that hung up while it waited costs nothing more. While the
- * replica has no time for clients, hardly any connection gets to gRPC.
+ *   plain_acceptor.c  the thread that accepts connections without TLS
+ *   local.c           connections by a UNIX socket, which local_count.c counts
+ *   connections.c     connections that gRPC was given, and whose they are
+ *   listener_watch.c  finds out whether gRPC still listens, where it accepts by itself
  */
-#ifndef CHUBBY_NET_PLAIN_ACCEPTOR_H
-#define CHUBBY_NET_PLAIN_ACCEPTOR_H
+#ifndef CHUBBY_NET_ACCEPT_H
+#define CHUBBY_NET_ACCEPT_H
 
-#include <grpc/grpc.h>
-#include <stdbool.h>
-#include <stdint.h>
+#include "base/names.h"
+#include "net/accept/listener_watch.h"
+#include "net/queue/queue.h"
 
-struct plain_acceptor;
-struct connections;
+struct server {
+	grpc_server *grpc;
+	/* Owned; one of them listens for clients, over TLS or in plain text. Both are NULL for
+	 * peers: gRPC listens. */
+	struct tls_acceptor *tls;
+	struct plain_acceptor *plain;
+	int port;
+	uint32_t watch_count;
+	struct listener_watch watches[NAMES_PLACES_MAX]; /* one for each address of gRPC's */
+	bool started, stopping, stopped;
+	struct op stopped_op;
+};
+
+/* ---- plain_acceptor.c ----------------------------------------------------------------------- */
 
 /* A client that has not sent the beginning of HTTP/2 for so long is cut off. */
 #define PLAIN_ACCEPTOR_SILENT_NS (5 * NS_PER_S)
@@ -41,5 +50,15 @@ int64_t plain_acceptor_waits_since(const struct plain_acceptor *a);
 void plain_acceptor_stop(struct plain_acceptor *a);
 /* NULL is allowed. */
 void plain_acceptor_free(struct plain_acceptor *a);
+
+/* ---- local.c -------------------------------------------------------------------------------- */
+
+/* Listens there. INVALID_ARGUMENT, UNAVAILABLE with a sentence that the caller frees. */
+MUST_USE enum error local_open(struct net *n, const char *path, char **ret_trouble);
+/* To be called once the clients' server has started. Without a UNIX socket these do nothing. */
+void local_start(struct net *n);
+/* Takes no further connections, and removes the socket. */
+void local_stop(struct net *n);
+void local_release(struct net *n);
 
 #endif

@@ -1,9 +1,13 @@
-#include "net/accept/local.h"
+/*
+ * Accepts the connections of clients on this machine, by a UNIX socket. The kernel says
+ * which user's process each client is, so it needs no certificate. gRPC would not tell that: so a
+ * thread of its own accepts the connections, and gives them to gRPC.
+ */
+#include "net/accept/accept.h"
 
 #include "base/log.h"
 #include "net/accept/connections.h"
 #include "net/accept/local_count.h"
-#include "net/server.h"
 
 #include <errno.h>
 #include <poll.h>

@@ -1,3 +1,14 @@
+/*
+ * Accepts the connections of clients that speak plain text, and gives them to gRPC.
+ *
+ * A listener of gRPC's own would accept all connections that wait, one after the other, on the
+ * replica's thread. When thousands of clients come at once, as after the end of a master, the
+ * replicas would not hear each other meanwhile, and elect one master after the other.
+ *
+ * So a thread of its own accepts them, and gives gRPC a few at a time: the next one when the first
+ * call of another has arrived. A client that hung up while it waited costs nothing more. While the
+ * replica has no time for clients, hardly any connection gets to gRPC.
+ */
 #include "net/accept/accept.h"
 
 #include <errno.h>

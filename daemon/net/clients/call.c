@@ -1,8 +1,5 @@
-#include "net/clients/calls.h"
 #include "net/clients/clients.h"
 #include "net/queue/payload.h"
-#include "net/clients/probe.h"
-#include "net/server.h"
 
 #include <utlist.h>
 

@@ -2,7 +2,6 @@
 
 #include "base/log.h"
 #include "net/accept/connections.h"
-#include "net/server.h"
 
 #include <grpc/support/alloc.h>
 #include <stdio.h>

@@ -1,9 +1,8 @@
 /* Answers calls for the health of this replica, and for its methods, without asking the replica.
  * Any client may ask, also one that is refused otherwise. */
-#include "net/clients/probe.h"
+#include "net/clients/clients.h"
 
 #include "base/table.h"
-#include "net/clients/clients.h"
 #include "net/queue/payload.h"
 
 #include <string.h>

@@ -6,11 +6,9 @@
 #define CHUBBY_NET_STREAM_INTERNAL_H
 
 #include "base/table.h"
-#include "net/clients/calls.h"
 #include "net/clients/clients.h"
 #include "net/accept/connections.h"
 #include "net/queue/payload.h"
-#include "net/server.h"
 
 /* The most lanes of one Sessions stream. */
 #define NET_LANES_MAX 1024

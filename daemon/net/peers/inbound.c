@@ -1,6 +1,6 @@
 #include "base/log.h"
 #include "net/peers/peers.h"
-#include "net/server.h"
+#include "net/accept/accept.h"
 
 #include <stdio.h>
 #include <string.h>

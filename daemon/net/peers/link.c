@@ -1,7 +1,6 @@
 #include "base/log.h"
 #include "base/place.h"
 #include "net/peers/peers.h"
-#include "net/server.h"
 
 #include <grpc/support/alloc.h>
 #include <stdio.h>

@@ -1,6 +1,15 @@
 /*
  * peers: the other replicas. This replica opens two streams to each, its links, and each peer opens
  * two, which are inbound.
+ *
+ *   peers.c         which peers there are, and where each is dialled
+ *   link.c          streams that this replica opens to peers: an Exchange and a Bulk link for each
+ *   inbound.c       streams that peers opened
+ *   resolver.c      looks up where a peer is
+ *   peer_trouble.c  why a peer is not reached, for the log
+ *   joined_frame.c  which frames for a peer may be put together
+ *   peer_tls.c      TLS between replicas; refused_handshakes.c
+ *   certificates.c  what operators learn of the certificates
  */
 #ifndef CHUBBY_NET_PEERS_H
 #define CHUBBY_NET_PEERS_H

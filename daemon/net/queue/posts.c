@@ -3,7 +3,6 @@
  * wake the replica's thread. There is one wake-up for all that is posted until that thread looks.
  */
 #include "net/queue/queue.h"
-#include "net/peers/peers.h"
 
 #include <pthread.h>
 
@@ -21,6 +20,7 @@ struct posts {
 	struct post_list taken;
 	size_t next; /* of `taken` */
 	struct op wake;
+	void (*woken)(struct net *n);
 	grpc_channel *lame;
 	grpc_call *wake_call;
 };
@@ -38,15 +38,16 @@ static void posts_woken(struct net *n, struct op *op, bool ok)
 	p->waking = false;
 	pthread_mutex_unlock(&p->lock);
 	p->next = 0;
-	peers_woken(n);
+	p->woken(n);
 }
 
-struct posts *posts_new(struct net *n)
+struct posts *posts_new(struct net *n, void (*woken)(struct net *n))
 {
 	struct posts *p = mem_zalloc(sizeof(*p));
 
 	CHECK(pthread_mutex_init(&p->lock, NULL) == 0);
 	p->wake.done = posts_woken;
+	p->woken = woken;
 	p->lame = grpc_lame_client_channel_create("posts", GRPC_STATUS_UNAVAILABLE, "posts");
 	p->wake_call = grpc_channel_create_call(p->lame, NULL, GRPC_PROPAGATE_DEFAULTS, n->queue,
 						grpc_slice_from_static_string("/post"), NULL,

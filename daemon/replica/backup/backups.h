@@ -1,5 +1,5 @@
 /*
- * Backups of this replica's state, made on a thread of their own: for clients, which fetch them
+ * backup: backups of this replica's state, made on a thread of their own: for clients, which fetch them
  * piece by piece, and on a schedule, into a directory.
  *
  * A backup holds all that was applied when it was asked for. state.db is behind that. So the loop
