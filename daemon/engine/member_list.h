@@ -1,7 +1,7 @@
 /*
  * member_list: the members of the cell, and their addresses, as far as the log is applied.
  *
- * The log has changes of members (paxos/member_log.h). After the part that paxos reads, a change holds
+ * The log has changes of members (member_log.h). After the part that paxos reads, a change holds
  * what the other replicas need to know: for each member, in the same order,
  *
  *   u8 flags | u8 replica that it replaces, or 0 | address for clients, NUL |

@@ -1,5 +1,5 @@
 /*
- * backup: backups of this replica's state, made on a thread of their own: for clients, which fetch them
+ * backup: copies of this replica's state, made on their own thread: for clients, which fetch them
  * piece by piece, and on a schedule, into a directory.
  *
  * A backup holds all that was applied when it was asked for. state.db is behind that. So the loop

@@ -4,7 +4,7 @@
  *
  * Vocabulary
  *   era           the slots that the same list of members governs. It comes from the canon, by a
- *                 rule of its own: what daemon/paxos/member_log.c makes of the log is compared with it
+ *                 rule of its own: what paxos/member_log.c makes of the log is compared with it
  *   member call   a call about members that is repeated until it is answered, as the tools do: by
  *                 the operator (`chubby member`), or by a spare that wants to join (`chubbyd join`)
  *   removed disk  the disk that was taken out of a host last. It may be plugged in again
