@@ -7,6 +7,7 @@
  *                                                each has cached one file before
  *   driver gaps  --peer P --servers S            one writer; a line for each pause between two
  *                                                acknowledged writes, until standard input ends
+ *   driver hold  --peer P --servers S            one client that gets a lock, and keeps it
  *   driver mixed --peer P --servers S            sessions, and few calls beside their KeepAlives
  *   driver peers                                 the systems that this build can talk to
  *
@@ -36,8 +37,8 @@ static const struct peer *const peers[] = {
 #define PEER_COUNT (sizeof(peers) / sizeof(peers[0]))
 
 static const char usage[] =
-	"usage: driver load|idle|gaps|mixed|waiters --peer NAME --servers HOST:PORT,… [--work W]\n"
-	"       [--clients N] [--seconds S] [--warm S] [--size BYTES] [--pids PID,…]\n"
+	"usage: driver load|idle|gaps|hold|mixed|waiters --peer NAME --servers HOST:PORT,…\n"
+	"       [--work W] [--clients N] [--seconds S] [--warm S] [--size BYTES] [--pids PID,…]\n"
 	"       [--prefix TEXT] [--first N] [--lease-ms N] [--call-ms N] [--poll-ms N]\n"
 	"       [--repeats N] [--all-servers] [--shared-connection | --sharing N]\n"
 	"       [--own-connections] [--cache]\n"
@@ -301,6 +302,8 @@ int main(int argc, char **argv)
 		return idle_run(&r);
 	if (strcmp(argv[optind], "gaps") == 0)
 		return gaps_run(&r);
+	if (strcmp(argv[optind], "hold") == 0)
+		return hold_run(&r);
 	if (strcmp(argv[optind], "mixed") == 0)
 		return mixed_run(&r);
 	if (strcmp(argv[optind], "waiters") == 0)

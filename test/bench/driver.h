@@ -140,6 +140,7 @@ void clients_disconnect(const struct run *r, struct peer_client **clients);
 int load_run(const struct run *r);
 int idle_run(const struct run *r);
 int gaps_run(const struct run *r);
+int hold_run(const struct run *r);
 int mixed_run(const struct run *given);
 int waiters_run(const struct run *r);
 

@@ -13,9 +13,9 @@ bench_etcd_pb = custom_target('bench_etcd_pb', input: 'etcd.proto',
   output: ['@BASENAME@.pb.c', '@BASENAME@.pb.h'], depend_files: ['etcd.options'],
   command: [protoc, '-I@CURRENT_SOURCE_DIR@',
     '--nanopb_out=--options-path=@CURRENT_SOURCE_DIR@ --error-on-unmatched:@OUTDIR@', '@INPUT@'])
-bench_sources = files('driver.c', 'driver_gaps.c', 'driver_idle.c', 'driver_load.c',
-  'driver_mixed.c', 'driver_samples.c', 'driver_waiters.c', 'peer_chubby.c', 'peer_etcd.c',
-  'peer_etcd_call.c', 'peer_etcd_lease.c')
+bench_sources = files('driver.c', 'driver_gaps.c', 'driver_hold.c', 'driver_idle.c',
+  'driver_load.c', 'driver_mixed.c', 'driver_samples.c', 'driver_waiters.c', 'peer_chubby.c',
+  'peer_etcd.c', 'peer_etcd_call.c', 'peer_etcd_lease.c')
 bench_deps = [chubby_dep, grpc_dep, nanopb_dep, jansson_dep, threads_dep]
 bench_args = []
 zookeeper_lib = cc.find_library('zookeeper_mt', has_headers: 'zookeeper/zookeeper.h', required: false)

@@ -6,16 +6,12 @@ import table
 
 # Workload, value, title, unit, what is better.
 PANELS = [
-    ("latency", "first_p50_us", "One client: acquire, p50", "us", "less"),
+    ("latency", "first_p50_us", "One client takes a free lock", "µs", "less"),
     ("own", "rate", "64 clients, own locks", "pairs/s", "more"),
-    ("own", "cpu_ms_per_1000", "CPU of all servers, 1,000 pairs", "ms", "less"),
     ("contend32", "rate", "One lock, 32 clients", "handoffs/s", "more"),
-    ("contend32", "first_p99_us", "One lock, 32 clients: wait, p99", "us", "less"),
     ("read64", "rate", "Linearizable reads, 64 clients", "reads/s", "more"),
-    ("write100", "rate", "Writes of 100 B, 64 clients", "writes/s", "more"),
+    ("crash", "median_s", "Holder killed, to the next holder", "s", "less"),
     ("failover", "median_ms", "Leader killed, to the next write", "ms", "less"),
-    ("idle1000", "grown_mb", "1,000 idle sessions: servers' growth", "MB", "less"),
-    ("idle10000", "grown_mb", "10,000 idle sessions: servers' growth", "MB", "less"),
 ]
 COLOURS = {"chubby": "#1b6ca8", "etcd": "#d9822b", "zookeeper": "#7a9a3a",
            "redis-always": "#b0b0b0", "redis-everysec": "#d0d0d0"}
@@ -39,7 +35,7 @@ def panel(x, y, title, unit, better, bars):
         parts.append(f'<rect x="{x + LEFT}" y="{top + 2}" height="{ROW - 6}" '
                      f'width="{max(1, value / most * BAR):.1f}" fill="{colour}"/>')
         parts.append(text(x + LEFT + max(1, value / most * BAR) + 5, top + 13,
-                          table.number(value), 11))
+                          table.two_digits(value), 11))
     return "\n".join(parts)
 
 

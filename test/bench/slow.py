@@ -183,7 +183,8 @@ class Writer:
 def disturbed(system, directory, driver, times, number, clients=0):
     """`number`: the signal that the leader gets. `clients`: so many are connected beside the one
     that writes, each by a connection of its own."""
-    if not system.consensus:
+    # ZooKeeper's C library has two threads for each client, which would take the servers' time.
+    if not system.consensus or (clients and system.peer == "zookeeper"):
         return None
     pauses = []
     with started(system, directory):
@@ -220,6 +221,38 @@ def pause_after(writer, at):
                         lambda: writer.pause_at(at), ACKNOWLEDGED_WITHIN_S)
     except TimeoutError:
         raise DriverFailed(f"no write was acknowledged within {ACKNOWLEDGED_WITHIN_S} s") from None
+
+
+# ---- holders that crash ------------------------------------------------------------------------
+
+# The kills are spread over the longest time between two renewals, which is etcd's.
+KILLS_WITHIN_S = 20
+NEXT_HOLDER_WITHIN_S = 120
+
+
+def crash(system, directory, driver, count):
+    """Each of `count` locks has a holder and a waiter. Redis has no default for a lock's life."""
+    if not system.consensus:
+        return None
+    with started(system, directory):
+        holders, waiters, killed = [], [], []
+        try:
+            for i in range(count):
+                holders.append(driver.process("hold", system, f"crash-{i}"))
+                line_of(holders[-1], CONNECT_WITHIN_S)
+                waiters.append(driver.process("hold", system, f"crash-{i}", first=1))
+            began = time.monotonic()
+            for i, holder in enumerate(holders):
+                time.sleep(max(0, began + (i + 0.5) * KILLS_WITHIN_S / count - time.monotonic()))
+                killed.append(time.monotonic())
+                holder.kill()
+            waits = [line_of(waiter, NEXT_HOLDER_WITHIN_S)["held_ns"] / 1e9 - at
+                     for waiter, at in zip(waiters, killed)]
+        finally:
+            ended(holders + waiters)
+    if min(waits) <= 0:
+        raise DriverFailed("crash: a waiter got its lock while the holder lived")
+    return {"median_s": statistics.median(waits), "max_s": max(waits)}
 
 
 # ---- a lock with many waiters ------------------------------------------------------------------
@@ -362,6 +395,7 @@ SLOW = {
                   40, 100),
     "crowd4000": (lambda s, d, driver, a: disturbed(s, d, driver, a, signal.SIGKILL, 4000), 3, 10,
                   80, 150),
+    "crash": (crash, 7, 15, 60, 60),
     "waiters": (lambda s, d, driver, a: waiters(s, d, driver, *a), ([1000, 50000], 2),
                 ([1000, 50000], 5), 65, 95),
     "nodes": (lambda s, d, driver, a: nodes(s, d, driver, a[s.name == "chubby"], a[2]),

@@ -79,6 +79,8 @@ ROWS = [
          "writes, median", "ms"),
         (f"crowd{count}", "max_ms", f"leader killed under {count:,} clients: time without writes, "
          "longest", "ms"))],
+    ("crash", "median_s", "holder killed: time to the next holder, median", "s"),
+    ("crash", "max_s", "holder killed: time to the next holder, longest", "s"),
     ("stop", "median_ms", "leader stopped: time without writes, median", "ms"),
     ("stop", "max_ms", "leader stopped: time without writes, longest", "ms"),
     ("handover", "median_ms", "leader shut down: time without writes, median", "ms"),
@@ -96,23 +98,19 @@ ROWS = [
 
 # The same for somebody who chooses a lock service.
 MAIN_ROWS = [
-    ("latency", "first_p50_us", "One client takes a free lock: median", "us"),
-    ("latency", "first_p99_us", "One client takes a free lock: 99th percentile", "us"),
-    ("own", "rate", "64 clients, each takes and releases its own lock", "pairs/s"),
-    ("own", "cpu_ms_per_1000", "CPU of all servers for 1,000 such pairs", "ms"),
-    ("contend32", "rate", "32 clients want one lock: it goes to another client", "times/s"),
-    ("contend32", "first_p99_us", "32 clients want one lock: wait, 99th percentile", "us"),
-    ("read64", "rate", "64 clients read 100 B", "reads/s"),
+    ("latency", "first_p50_us", "One client takes a free lock: median", "µs"),
+    ("latency", "first_p99_us", "One client takes a free lock: 99th percentile", "µs"),
+    ("own", "rate", "64 clients each take and release their own lock", "pairs/s"),
+    ("contend32", "rate", "32 clients want one lock: it goes to another one", "times/s"),
     ("write100", "rate", "64 clients write 100 B", "writes/s"),
-    ("write100k", "rate", "8 clients write 100 KiB", "writes/s"),
+    ("read64", "rate", "64 clients read 100 B from the servers", "reads/s"),
+    ("readcached1", "rate", "One client reads 100 B from a cache that is never stale", "reads/s"),
+    ("crash", "median_s", "Holder killed: time to the next holder, with the defaults", "s"),
+    ("failover", "median_ms", "Leader killed: time without writes", "ms"),
+    ("handover", "median_ms", "Leader shut down: time without writes", "ms"),
     ("memory", "resident_mb", "Memory of all servers, without clients", "MB"),
-    ("idle10000", "grown_mb", "Memory of all servers for 10,000 idle sessions", "MB"),
-    ("idle10000", "cpu_percent", "CPU of all servers for 10,000 idle sessions", "% of a core"),
-    ("nodes", "bytes_a_node_100000", "Memory of the largest server for each of 100,000 nodes", "B"),
-    ("failover", "median_ms", "Leader killed: time without writes, median", "ms"),
-    ("crowd4000", "median_ms", "The same with 4,000 clients connected", "ms"),
-    ("handover", "median_ms", "Leader shut down: time without writes, median", "ms"),
 ]
+MAIN_WORKLOADS = {row[0] for row in MAIN_ROWS}
 
 
 def medians(cells):
@@ -140,6 +138,14 @@ def number(value):
     return f"{value:.1f}" if size >= 10 else f"{value:.2f}" if size >= 1 else f"{value:.3f}"
 
 
+def two_digits(value):
+    """Runs differ by a tenth, so a third digit would say nothing."""
+    if not value:
+        return number(value)
+    value = float(f"{value:.2g}")
+    return f"{value:,.0f}" if value >= 10 else f"{value:#.2g}"
+
+
 def ratio(value, ours):
     """How many times ours a peer's value is."""
     return "" if not ours or value is None else f"{number(value / ours)} ×"
@@ -155,11 +161,12 @@ def rows(cells, systems, wanted):
 
 
 def lines_of(cells, systems, wanted, ratios):
-    """The heading, then a line for each row; `ratios`: peers with their ratio to ours."""
+    """The heading, then a line for each row; `ratios`: all digits, and the peers' ratios."""
+    shown = number if ratios else two_digits
     yield ["", *(s.label + ("" if s.consensus else " (no consensus)") for s in systems)]
     for title, values in rows(cells, systems, wanted):
         ours = values.get("chubby")
-        yield [title, *(number(values[s.name]) +
+        yield [title, *(shown(values[s.name]) +
                         (f" ({ratio(values[s.name], ours)})" if ratios and ours and
                          s.name != "chubby" and values[s.name] is not None else "")
                         for s in systems)]
