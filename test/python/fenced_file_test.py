@@ -114,6 +114,10 @@ def own_lock():
                 chubby.FencedFile(file.path, lock=other).read(60)
         with raises(ValueError, "guarded by the lock " + disk):
             chubby.FencedFile(file.path, lock=disk).read(hold(job, 60))
+        with mock.patch.dict(os.environ, CHUBBY_FENCE_NAME=disk, CHUBBY_FENCING_TOKEN="60"):
+            with raises(ValueError, "guarded by the lock " + job):
+                file.read(60)
+            assert file.read(50) == b"fifty"
         with raises(chubby.StaleToken):
             file.read(49)
         assert fence.read_bytes() == b"%020d\n" % 50

@@ -1,5 +1,6 @@
 """A fenced counter under the servers in which Python programs run, while masters are killed."""
 import contextlib
+import gc
 import importlib.util
 import os
 import socket
@@ -149,6 +150,7 @@ def celery_prefork():
         site.start("redis-server", "--bind", "127.0.0.1", "--port", str(port), "--save", "",
                    "--dir", site.room)
         wait_for("Redis", lambda: answers(redis, port))
+        stack.callback(gc.collect)  # A result that is collected talks to Redis.
         broker, apps = f"redis://127.0.0.1:{port}", threading.local()
         site.start(sys.executable, "-m", "celery", "--app", "served", "worker", "--pool", "prefork",
                    "--concurrency", "3", "--without-mingle", "--without-gossip", BROKER=broker,

@@ -40,11 +40,19 @@ class Held(Protocol):
     def fence_name(self) -> str: ...
 
 
+def _wrapping_lock(token: int) -> str | None:
+    """Returns the lock of the `chubby lock` that runs this program, if the token is that one's."""
+    name = os.environ.get("CHUBBY_FENCE_NAME")
+    is_its = name and os.environ.get("CHUBBY_FENCING_TOKEN") == str(token)
+    return _checked_name(name) if name and is_its else None
+
+
 class FencedFile:
     """A file whose readers and writers show their fencing token. It needs no cell.
 
     Give the calls a hold. The file then remembers its lock, and raises ValueError for a hold of
-    another one. A bare token counts as one of `lock`; without that, its lock is not checked.
+    another one. A bare token counts as one of `lock`, or of the `chubby lock` that has given it.
+    Otherwise its lock is not checked.
 
     A call waits up to `timeout` seconds for another process that is inside the fence, and then
     raises TimeoutError. Threads may share the object.
@@ -107,7 +115,7 @@ class FencedFile:
         if not 1 <= token <= TOKEN_MAX:
             raise ValueError(f"{token} is no fencing token: use `token` of a lock or a term.")
         if isinstance(given, int):
-            return token, self.lock
+            return token, self.lock or _wrapping_lock(token)
         name = _checked_name(given.fence_name)
         if self.lock is not None and not _names_match(self.lock, name):
             raise ValueError(f"{self.path} is guarded by the lock {self.lock}, not by {name}.")

@@ -262,5 +262,6 @@ class Ledger:
 
     def _ambiguous(self) -> AmbiguousHold:
         return AmbiguousHold(
-            f"This object is shared, and cannot know which hold of {self._path} you mean. Write "
-            "`with lock as hold`, or take `lock.hold` after acquire(), and use that.")
+            f"This object cannot know which hold of {self._path} you mean: it has several, or work "
+            "of an earlier one may still run. Write `with lock as hold`, or take `lock.hold` on "
+            "the thread that has acquired it, and use that.")
