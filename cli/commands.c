@@ -1,5 +1,5 @@
 /* The commands in one table, and what --help says about them. */
-#include "cli.h"
+#include "common/cli.h"
 
 #include <string.h>
 

@@ -9,7 +9,7 @@
  *
  * Paths and sessions come from the cell, which has a moment to answer.
  */
-#include "cli.h"
+#include "common/cli.h"
 
 #include <dirent.h>
 #include <inttypes.h>
@@ -18,7 +18,7 @@
 
 #include "base/check.h"
 #include "base/utf8.h"
-#include "multi_words.h"
+#include "files/multi_words.h"
 #include "wire/path.h"
 
 #define PATIENCE_MS 700

@@ -1,14 +1,14 @@
 /*
  * chubby: locks and small files of a Chubby cell, from the shell.
  */
-#include "cli.h"
+#include "common/cli.h"
 
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "signal_witness.h"
+#include "child/signal_witness.h"
 
 /* Returns where the command's name stands.
  * Options may stand before it too: `chubby --servers X status`. */

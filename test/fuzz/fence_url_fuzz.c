@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "fence.h"
+#include "fence/fence.h"
 
 static void part_print(FILE *f, const char *before, const char *part)
 {

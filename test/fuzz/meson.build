@@ -35,7 +35,7 @@ fuzz_targets = {
 }
 # Beside the target itself.
 fuzz_sources = {
-  'fence_url': files('../../cli/fence_url.c'),
+  'fence_url': files('../../cli/fence/fence_url.c'),
   'servers': files('../../libchubby/error_report.c', '../../libchubby/server_list.c'),
 }
 fuzz_inc = [lib_inc, daemon_inc, include_directories('../../cli', '../unit/cli')]

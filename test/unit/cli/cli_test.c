@@ -10,9 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "bench.h"
-#include "cli.h"
-#include "multi_words.h"
+#include "admin/bench.h"
+#include "common/cli.h"
+#include "files/multi_words.h"
 #include "settings_text.h"
 
 static int run_nothing(const struct cli *c)

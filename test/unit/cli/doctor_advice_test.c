@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#include "doctor.h"
+#include "admin/doctor.h"
 
 static void old_and_new_words(void **state)
 {

@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-#include "moment.h"
+#include "common/moment.h"
 
 #define NOW_UNIX_MS INT64_C(1792922400000) /* 2026-10-25T10:00Z, hours after summer time ended */
 

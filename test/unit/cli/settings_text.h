@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "cli.h"
+#include "common/cli.h"
 
 static inline bool settings_read_text(struct settings *s, const char *text)
 {

@@ -1,0 +1,491 @@
+/* `chubby member` and `chubby upgrade`: show and change who belongs to the cell. */
+#include "common/cli.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "base/address.h"
+#include "base/check.h"
+#include "base/clock.h"
+
+#define REPLY_MAX_BYTES ((size_t)1 << 20)
+/* Pause before asking again. The master answers when a change is complete, but another one may be
+ * under way before. */
+#define AGAIN_NS (200 * NS_PER_MS)
+
+/* One verb of `chubby member`. */
+struct verb {
+	const char *name;
+	const char *arguments;
+	int least, most;
+	int (*run)(const struct cli *c, struct chubby_operator *o);
+};
+
+/* ---- asking the master ---------------------------------------------------------------------- */
+
+/* Explains that a replica has this address already. Mostly the token of an admitted replica got
+ * lost, and the master does not say what helps. */
+static bool explain_known_address(const struct request *r, const char *why)
+{
+	static const char before[] = "replica ", after[] = " has this address";
+	size_t size = strlen(why), around = sizeof(before) + sizeof(after) - 2;
+
+	if (r->change_member.change != WIRE_MEMBER_ADD || size <= around ||
+	    strncmp(why, before, sizeof(before) - 1) != 0 ||
+	    strcmp(why + size - (sizeof(after) - 1), after) != 0)
+		return false;
+	say("%s; if it has not joined yet, `chubby member replace %.*s` prints a new token", why,
+	    (int)(size - around), why + sizeof(before) - 1);
+	return true;
+}
+
+/* Prints a refusal without the general text of its code, which would only confuse: a refusal
+ * explains itself. */
+static int refused(const struct request *r, const struct chubby_error *e)
+{
+	const char *general = error_text((enum error)e->code), *why = e->message;
+	size_t size = strlen(general);
+
+	if (e->code == CHUBBY_UNIMPLEMENTED) {
+		say("the master still runs an older version, which knows no changes of members: "
+		    "upgrade every replica, then say `chubby upgrade finish`");
+		return error_exit_code((enum error)e->code);
+	}
+	if (explain_known_address(r, why))
+		return error_exit_code((enum error)e->code);
+	if (strncmp(why, general, size) == 0 && strncmp(why + size, ": ", 2) == 0)
+		why += size + 2;
+	else if (e->code != CHUBBY_BUSY) /* nobody holds a lock here */
+		return failure(e);
+	say("%s", why);
+	return error_exit_code((enum error)e->code);
+}
+
+static int change(const struct cli *c, struct chubby_operator *o, const struct request *r,
+		  struct replica_id *ret_replica)
+{
+	int64_t until_ns = clock_now_ns() + timeout_ms(c) * NS_PER_MS;
+	struct reply reply = {0};
+	struct chubby_error why;
+	struct arena arena;
+	enum error e;
+
+	arena_init(&arena, REPLY_MAX_BYTES);
+	for (;;) {
+		const struct timespec pause = {.tv_nsec = AGAIN_NS};
+		int64_t began_ns = clock_now_ns(), left_ns = until_ns - began_ns, took_ns;
+
+		e = operator_call(o, r, false, left_ns > 0 ? left_ns : 1, &arena, &reply, &why);
+		/* A further attempt that runs out of time would hide this refusal. */
+		took_ns = clock_now_ns() - began_ns;
+		if (e != ERROR_BUSY || left_ns - took_ns <= AGAIN_NS + took_ns)
+			break;
+		nanosleep(&pause, NULL);
+		arena_release(&arena);
+	}
+	arena_release(&arena);
+	if (e != ERROR_OK)
+		return refused(r, &why);
+	*ret_replica = reply.change_member.replica;
+	return 0;
+}
+
+static int parse_replica(const char *text, struct replica_id *ret_replica)
+{
+	uint64_t n;
+
+	if (!number_parse(text, &n) || n < 1 || n > REPLICA_ID_MAX) {
+		say("\"%s\" is no replica's number; `chubby member list` shows them", text);
+		return EXIT_USAGE;
+	}
+	ret_replica->n = (uint32_t)n;
+	return 0;
+}
+
+/* Reads an address; "-" keeps what is there. */
+static int parse_address(const char *text, struct bytes *ret_address)
+{
+	struct address a;
+	const char *trouble;
+
+	*ret_address = BYTES_NONE;
+	if (strcmp(text, "-") == 0)
+		return 0;
+	trouble = address_parse(bytes_of_text(text), &a);
+	if (trouble == NULL && a.port[strspn(a.port, "0")] == '\0')
+		trouble = "a port is a number from 1 to 65535";
+	if (trouble == NULL)
+		trouble = address_call_trouble(&a);
+	if (trouble != NULL) {
+		say("the address \"%s\": %s", text, trouble);
+		return EXIT_USAGE;
+	}
+	*ret_address = bytes_of_text(text);
+	return 0;
+}
+
+static int parse_addresses(char **arguments, struct request *r)
+{
+	int status = parse_address(arguments[0], &r->change_member.address);
+	struct address clients, peers;
+
+	if (status == 0)
+		status = parse_address(arguments[1], &r->change_member.peer_address);
+	if (status != 0 || address_parse(r->change_member.address, &clients) != NULL ||
+	    address_parse(r->change_member.peer_address, &peers) != NULL ||
+	    !address_equal(&clients, &peers))
+		return status;
+	say("clients and the other replicas need a port each, and both are %s", arguments[0]);
+	return EXIT_USAGE;
+}
+
+static int done(const struct cli *c, struct replica_id replica, const char *what)
+{
+	if (c->json)
+		return print_json(
+			json_pack("{s:i, s:s}", "replica", (int)replica.n, "change", what));
+	printf("replica %u is %s\n", replica.n, what);
+	return 0;
+}
+
+/* ---- list ----------------------------------------------------------------------------------- */
+
+static const char *state_of(const struct wire_replica_status *s)
+{
+	static const char *const names[] = {
+		[WIRE_REPLICA_UNKNOWN] = "silent",    [WIRE_REPLICA_STARTING] = "starting",
+		[WIRE_REPLICA_FOLLOWER] = "follower", [WIRE_REPLICA_CANDIDATE] = "candidate",
+		[WIRE_REPLICA_MASTER] = "master",     [WIRE_REPLICA_LOST] = "lost",
+		[WIRE_REPLICA_FAILED] = "failed",
+	};
+
+	return (size_t)s->state < sizeof(names) / sizeof(names[0]) ? names[s->state] : "unknown";
+}
+
+static uint64_t behind(const struct reply *r, const struct wire_replica_status *s)
+{
+	uint64_t newest = 0;
+
+	for (uint32_t i = 0; i < r->status.replica_count; i++) {
+		if (r->status.replicas[i].chosen_slot > newest)
+			newest = r->status.replicas[i].chosen_slot;
+	}
+	return newest - s->chosen_slot;
+}
+
+static json_t *json_of_members(const struct reply *r)
+{
+	json_t *list = json_array();
+
+	for (uint32_t i = 0; i < r->status.replica_count; i++) {
+		const struct wire_replica_status *s = &r->status.replicas[i];
+
+		json_array_append_new(list,
+				      json_pack("{s:i, s:b, s:s, s:o, s:o, s:I}", "replica",
+						(int)s->id.n, "voting", s->voting, "state",
+						state_of(s), "address", json_of_bytes(s->address),
+						"peer_address", json_of_bytes(s->peer_address),
+						"slots_behind", (json_int_t)behind(r, s)));
+	}
+	return list;
+}
+
+static void print_members(const struct reply *r)
+{
+	int width = 7;
+
+	for (uint32_t i = 0; i < r->status.replica_count; i++) {
+		int columns = (int)text_columns(r->status.replicas[i].address);
+
+		width = columns > width ? columns : width;
+	}
+	printf("REPLICA  VOTES  STATE      BEHIND  %-*s  PEERS\n", width, "CLIENTS");
+	for (uint32_t i = 0; i < r->status.replica_count; i++) {
+		const struct wire_replica_status *s = &r->status.replicas[i];
+
+		printf("%7u  %-5s  %-9s  %6" PRIu64 "  ", s->id.n, s->voting ? "yes" : "no",
+		       state_of(s), behind(r, s));
+		print_bytes(s->address);
+		printf("%*s  ", width - (int)text_columns(s->address), "");
+		print_bytes(s->peer_address);
+		printf("\n");
+	}
+}
+
+/* Asks the master, which knows most about the others. Only a master answers the first question. The
+ * second goes to the server that answered it,
+ * whose address need not be the one that the cell has. */
+static int ask_members(const struct cli *c, struct chubby_operator *o, struct arena *arena,
+		       struct reply *ret_reply)
+{
+	struct request find = {.kind = MESSAGE_LIST_SESSIONS}, status = {.kind = MESSAGE_STATUS};
+	int result;
+
+	find.list_sessions.limit = 1;
+	result = operator_ask(c, o, &find, arena, ret_reply);
+	if (result != 0)
+		return result;
+	arena_release(arena);
+	return operator_ask(c, o, &status, arena, ret_reply);
+}
+
+static int list(const struct cli *c, struct chubby_operator *o)
+{
+	struct reply reply = {0};
+	struct arena arena;
+	int status = ask_members(c, o, &arena, &reply);
+
+	if (status == 0 && c->json)
+		status = print_json(json_of_members(&reply));
+	else if (status == 0)
+		print_members(&reply);
+	arena_release(&arena);
+	return status;
+}
+
+/* ---- add, replace --------------------------------------------------------------------------- */
+
+static void token_format(const uint8_t token[WIRE_INCARNATION_BYTES], char ret_text[33])
+{
+	static const char digits[] = "0123456789abcdef";
+
+	for (size_t i = 0; i < WIRE_INCARNATION_BYTES; i++) {
+		ret_text[2 * i] = digits[token[i] >> 4];
+		ret_text[2 * i + 1] = digits[token[i] & 15];
+	}
+	ret_text[2 * (size_t)WIRE_INCARNATION_BYTES] = '\0';
+}
+
+/* Returns the servers that can answer the new replica; the caller frees the text. */
+static char *servers_but(const struct reply *r, struct replica_id newcomer)
+{
+	struct buffer text;
+	char *ret;
+
+	buffer_init(&text, REPLY_MAX_BYTES);
+	for (uint32_t i = 0; i < r->status.replica_count; i++) {
+		const struct wire_replica_status *s = &r->status.replicas[i];
+		bool fits = true;
+
+		if (replica_equal(s->id, newcomer) || s->state == WIRE_REPLICA_UNKNOWN)
+			continue;
+		if (text.size > 0)
+			fits = buffer_append(&text, bytes_of_text(","));
+		fits = fits && buffer_append(&text, s->address);
+		CHECK(fits);
+	}
+	ret = bytes_to_text(buffer_view(&text));
+	buffer_release(&text);
+	return ret;
+}
+
+static int show_join(const struct cli *c, struct chubby_operator *o, struct replica_id newcomer,
+		     const char *token)
+{
+	struct reply reply = {0};
+	struct arena arena;
+	int status = ask_members(c, o, &arena, &reply);
+	char *servers, *command;
+
+	if (status != 0) {
+		arena_release(&arena);
+		return status;
+	}
+	servers = servers_but(&reply, newcomer);
+	command = mem_format("chubbyd join --data DIR --from %s --token %s", servers, token);
+	if (c->json)
+		status = print_json(json_pack("{s:i, s:s, s:s, s:s}", "replica", (int)newcomer.n,
+					      "token", token, "from", servers, "command", command));
+	else
+		printf("replica %u may join. On its machine, with a directory of your choice:\n\n"
+		       "  %s\n"
+		       "  chubbyd run --data DIR\n\n"
+		       "The token works once.%s\n",
+		       newcomer.n, command,
+		       c->learner ? " The replica gets no vote before `chubby member promote`."
+				  : " The replica gets its vote when it has caught up.");
+	free(command);
+	free(servers);
+	arena_release(&arena);
+	return status;
+}
+
+static int admit(const struct cli *c, struct chubby_operator *o, struct request *r)
+{
+	uint8_t token[WIRE_INCARNATION_BYTES];
+	char text[2 * WIRE_INCARNATION_BYTES + 1];
+	struct replica_id replica;
+	int status;
+
+	clock_random_bytes(token, sizeof(token));
+	token_format(token, text);
+	r->kind = MESSAGE_CHANGE_MEMBER;
+	r->change_member.change = WIRE_MEMBER_ADD;
+	r->change_member.token = (struct bytes){token, sizeof(token)};
+	r->change_member.stays_learner = c->learner;
+	status = change(c, o, r, &replica);
+	r->change_member.token = BYTES_NONE;
+	return status != 0 ? status : show_join(c, o, replica, text);
+}
+
+static int add(const struct cli *c, struct chubby_operator *o)
+{
+	struct request r = {0};
+	int status = parse_addresses(c->arguments + 1, &r);
+
+	return status != 0 ? status : admit(c, o, &r);
+}
+
+/* Replaces a replica: with addresses by another machine,
+ * without them by another disk of the same one. */
+static int replace(const struct cli *c, struct chubby_operator *o)
+{
+	struct request r = {0};
+	struct replica_id old;
+	int status = parse_replica(c->arguments[1], &old);
+
+	if (status == 0 && c->argument_count == 3) {
+		say("a new machine needs two addresses: one for clients, one for the other "
+		    "replicas");
+		return EXIT_USAGE;
+	}
+	if (status == 0 && c->argument_count == 4) {
+		r.change_member.replaces = old;
+		status = parse_addresses(c->arguments + 2, &r);
+	} else {
+		r.change_member.replica = old;
+	}
+	return status != 0 ? status : admit(c, o, &r);
+}
+
+/* ---- the rest ------------------------------------------------------------------------------- */
+
+static int simple(const struct cli *c, struct chubby_operator *o, enum wire_member_change which,
+		  const char *what)
+{
+	struct request r = {.kind = MESSAGE_CHANGE_MEMBER};
+	struct replica_id replica;
+	int status = parse_replica(c->arguments[1], &r.change_member.replica);
+
+	r.change_member.change = which;
+	if (status == 0 && which == WIRE_MEMBER_ADDRESS)
+		status = parse_addresses(c->arguments + 2, &r);
+	if (status == 0)
+		status = change(c, o, &r, &replica);
+	return status != 0 ? status : done(c, replica, what);
+}
+
+static int promote(const struct cli *c, struct chubby_operator *o)
+{
+	return simple(c, o, WIRE_MEMBER_PROMOTE, "a voter");
+}
+
+/* The request names the member's address too. It may be sent again after the removal, when a new
+ * member has got the number. */
+static int removal(const struct cli *c, struct chubby_operator *o)
+{
+	struct request r = {.kind = MESSAGE_CHANGE_MEMBER,
+			    .change_member.change = WIRE_MEMBER_REMOVE};
+	struct reply members = {0};
+	struct replica_id replica;
+	struct arena arena;
+	int status = parse_replica(c->arguments[1], &r.change_member.replica);
+
+	if (status != 0)
+		return status;
+	status = ask_members(c, o, &arena, &members);
+	for (uint32_t i = 0; status == 0 && i < members.status.replica_count; i++) {
+		if (replica_equal(members.status.replicas[i].id, r.change_member.replica))
+			r.change_member.peer_address = members.status.replicas[i].peer_address;
+	}
+	if (status == 0)
+		status = change(c, o, &r, &replica);
+	arena_release(&arena);
+	return status != 0 ? status
+			   : done(c, replica, "no member any more: it may be switched off");
+}
+
+static int move(const struct cli *c, struct chubby_operator *o)
+{
+	return simple(c, o, WIRE_MEMBER_ADDRESS, "expected at its new address");
+}
+
+static const struct verb verbs[] = {
+	{"list", "", 1, 1, list},
+	{"add", " CLIENTS PEERS", 3, 3, add},
+	{"promote", " REPLICA", 2, 2, promote},
+	{"remove", " REPLICA", 2, 2, removal},
+	{"replace", " REPLICA [CLIENTS PEERS]", 2, 4, replace},
+	{"address", " REPLICA CLIENTS PEERS", 4, 4, move},
+};
+
+#define VERB_COUNT (sizeof(verbs) / sizeof(verbs[0]))
+
+static int run(const struct cli *c, const struct verb *v)
+{
+	struct chubby_operator *o;
+	int status = operator_connect(c, &o);
+
+	if (status != 0)
+		return status;
+	status = v->run(c, o);
+	operator_close(o);
+	return status;
+}
+
+int command_member(const struct cli *c)
+{
+	const char *word = c->argument_count > 0 ? c->arguments[0] : "list";
+	const char *names[VERB_COUNT], *found[SUGGESTIONS_MAX];
+	char meant[160];
+
+	for (size_t i = 0; i < VERB_COUNT; i++) {
+		const struct verb *v = &verbs[i];
+
+		names[i] = v->name;
+		if (strcmp(word, v->name) != 0)
+			continue;
+		if (c->argument_count > 0 &&
+		    (c->argument_count < v->least || c->argument_count > v->most)) {
+			say("usage: chubby member %s%s", v->name, v->arguments);
+			return EXIT_USAGE;
+		}
+		return run(c, v);
+	}
+	suggestions_format(found, suggest(word, names, VERB_COUNT, found), "", meant,
+			   sizeof(meant));
+	say("chubby member knows list, add, promote, remove, replace and address, not \"%s\"%s",
+	    word, meant);
+	return EXIT_USAGE;
+}
+
+static int finish_upgrade(const struct cli *c, struct chubby_operator *o)
+{
+	struct request r = {.kind = MESSAGE_CHANGE_MEMBER};
+	struct replica_id nobody;
+	int status = 0;
+
+	r.change_member.change = WIRE_MEMBER_FINISH_UPGRADE;
+	if (c->argument_count == 2)
+		status = parse_replica(c->arguments[1], &r.change_member.replica);
+	if (status == 0)
+		status = change(c, o, &r, &nobody);
+	if (status == 0 && c->json)
+		return print_json(json_pack("{s:b}", "finished", 1));
+	if (status == 0)
+		printf("the upgrade is finished: the cell uses all that this version knows, and "
+		       "older versions refuse its directories\n");
+	return status;
+}
+
+int command_upgrade(const struct cli *c)
+{
+	static const struct verb finish = {"finish", " [REPLICA]", 1, 2, finish_upgrade};
+
+	if (strcmp(c->arguments[0], finish.name) == 0)
+		return run(c, &finish);
+	say("chubby upgrade knows \"finish\" only, not \"%s\"", c->arguments[0]);
+	return EXIT_USAGE;
+}

@@ -1,0 +1,68 @@
+/* chubby status: asks all servers about themselves at the same time, and keeps their answers. */
+#ifndef CHUBBY_CLI_STATUS_H
+#define CHUBBY_CLI_STATUS_H
+
+#include <pthread.h>
+
+#include "common/cli.h"
+
+/* Servers that were given, and those that the answers name besides. */
+#define ASKED_MAX (32u + MEMBERS_MAX)
+
+/* One server, and what it answered. */
+struct asked {
+	struct chubby_operator *o;       /* the caller's, or its own if an answer named it */
+	struct chubby_operator *o_owned; /* NULL, or `o` */
+	uint32_t server;                 /* its position in `o` */
+	char *address;                   /* owned */
+	int64_t timeout_ns;
+	pthread_t thread;
+	bool threaded;
+	bool answered;
+	bool removed;                         /* it answers, but no longer belongs to the cell */
+	bool foreign;                         /* it answered, but for another cell of that name */
+	int64_t began_unix_ms, ended_unix_ms; /* by the clock of this machine */
+	struct reply reply;                   /* points into `arena` */
+	struct arena arena;                   /* owned */
+	/* UNAVAILABLE: the message says in which way it was silent; UNAUTHENTICATED:
+	 * it wants a certificate. */
+	struct chubby_error error;
+};
+
+/* Asks the servers of the list, then the replicas that the answers name and that have not answered
+ * yet. Returns how many entries of `asked` are filled;
+ * the caller releases them, before it closes `o`. */
+uint32_t status_ask(const struct cli *c, struct chubby_operator *o, int64_t timeout_ns,
+		    struct asked asked[ASKED_MAX]);
+/* Returns the longest round trip between two replicas that the answers name; 0: none. */
+int64_t status_round_trip_ns(const struct asked asked[], uint32_t count);
+/* Returns the answer that asks for the longest lease, since the replicas are too far apart for the
+ * present one; NULL: none does. */
+const struct asked *status_too_far(const struct asked asked[], uint32_t count);
+void status_release(struct asked asked[], uint32_t count);
+
+/* ---- status_members.c ---- */
+
+/* Tells whether the replica counts as a voter. One that lost its memory has no vote, but still
+ * counts: that is why a majority may be missing. */
+bool status_counts(const struct wire_replica_status *s);
+bool status_takes_part(const struct wire_replica_status *s);
+/* Returns what an answer says about the replica that gave it; NULL:
+ * it knows that it was removed. */
+const struct wire_replica_status *status_own_word(const struct asked *a);
+bool status_leads(const struct asked *a);
+/* Returns the answer that counts on who belongs to the cell: the master's, or else that with the
+ * newest history; NULL: no server answered. Marks replicas that were removed and still run. Also
+ * marks servers of another cell with the same name, which count as silent. */
+const struct asked *status_members(struct asked asked[], uint32_t count);
+/* Returns a server of another cell if nobody can say which of the two is meant, since both have a
+ * master, or `known` has none; NULL: there is none. Call it after status_members(). */
+const struct asked *status_two_cells(const struct asked asked[], uint32_t count,
+				     const struct asked *known);
+/* Parts of sentences: what a server of another cell does, and how to mend two cells of one name. */
+extern const char status_foreign[], status_make_once[];
+/* Tells whether this replica was removed, and was not reported before:
+ * it may have been asked at two addresses. */
+bool status_tells_removed(const struct asked asked[], uint32_t i);
+
+#endif

@@ -1,0 +1,72 @@
+/*
+ * Holds a lock: while a command runs under it, or until interrupted.
+ *
+ * One thread waits for everything with one poll(): signals, news of the library, the parent's end,
+ * and time. Signals are taken from the beginning, so that each ends things in order. The process
+ * that started this one sees what the command alone would show: this one stops when the command is
+ * stopped, and ends by the signal that ended the command.
+ */
+#ifndef CHUBBY_CLI_HOLDING_H
+#define CHUBBY_CLI_HOLDING_H
+
+#include <stdatomic.h>
+
+#include "common/cli.h"
+#include "forward.h"
+#include "parent.h"
+#include "leftovers.h"
+#include "run.h"
+#include "signals.h"
+#include "stop.h"
+
+struct holding {
+	const struct cli *cli;
+	const char *path;
+	struct chubby *cell;
+	struct chubby_handle *handle; /* of the lock; NULL: there is none */
+	const char *sequencer;        /* of its grant; the handle owns it */
+	const char *fence_name;       /* likewise */
+	struct signals signals;
+	struct parent parent;
+	int news;              /* eventfd: a call is done, or the session's state changed */
+	int timer;             /* timerfd */
+	atomic_bool connected; /* there was a session */
+	atomic_bool unsafe;    /* jeopardy or expiry was reported */
+	atomic_bool expired;   /* the session is over for good */
+	atomic_int ended;      /* the reason, once the session is over for good */
+	bool held, lost;
+	_Atomic(char *) taken; /* owned; who took the lock away, and why; NULL: nobody */
+	int ended_by; /* the signal that ended the wait, the holding or the command; 0: none */
+	int64_t asked_unix_ms; /* of --once-per; 0: not given */
+
+	/* These belong to a command: */
+	struct run command;
+	struct forward forward;
+	struct stop stop;
+	int command_status; /* of waitpid(); set with command_ended */
+	int stopped_by;     /* the signal that stopped it; 0: it runs */
+	bool command_ended;
+	int asked_to_end; /* the signal for that, to the command or to this process; 0: none came */
+	struct leftovers leftovers;
+};
+
+/* Waits until there is a signal or news, at most until `until_ns`. */
+void holding_wait(struct holding *h, int64_t until_ns);
+/* Acts on signals as any process does, when there is no command. Sets `ended_by` if one ends it. */
+void holding_take_signals(struct holding *h);
+/* Lets signals act on this process at once, until the caller sets the mask `ret_taken` again. */
+void holding_let_signals_act(const struct holding *h, sigset_t *ret_taken);
+/* Returns what the library says of a session that is over. */
+const char *session_end_reason(const struct chubby_error *e, enum chubby_code ended);
+/* Says that the lock may be lost, and stops the command. */
+void lock_mark_lost(struct holding *h);
+/* Holds the lock until interrupted, or until it is lost. Returns the exit status. */
+int hold_alone(struct holding *h);
+/* Does the same while the command runs, and for what it left behind if it was stopped. It
+ * may be called again, and also without a lock. `input` is the command's standard input; -1: that
+ * of this process. */
+int hold_for_command(struct holding *h, char *const command[], int input);
+/* Does the same with these bytes as the command's standard input. */
+int hold_for_command_fed(struct holding *h, char *const command[], struct bytes input);
+
+#endif

@@ -1,0 +1,192 @@
+/*
+ * chubby rm -r: removes a node and all that is below it, children first.
+ *
+ * Nodes are deleted in batches, each in one instant. The cell deletes no node whose lock is held,
+ * however late it was granted: such a node leaves its batch and stays,
+ * and so do the directories above it.
+ */
+#include "common/cli.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+
+struct removal {
+	struct chubby *cell;
+	uint64_t removed, held; /* nodes */
+	int status;             /* of the first node that has to stay */
+	bool over;              /* the cell does not answer any more */
+};
+
+struct batch {
+	bool stays; /* one of these nodes stays, or one of an earlier batch */
+	size_t count;
+	char *paths[CHUBBY_MULTI_MAX_OPS]; /* owned */
+};
+
+static void batch_drop(struct batch *b, size_t i)
+{
+	free(b->paths[i]);
+	b->paths[i] = b->paths[--b->count];
+}
+
+/* Says why a node stays. Returns false if it does not, since somebody else removed it meanwhile. */
+static bool node_stays(struct removal *r, const char *path, const struct chubby_error *e)
+{
+	int status = error_exit_code((enum error)e->code);
+
+	if (e->code == CHUBBY_NOT_FOUND || e->code == CHUBBY_HANDLE_STALE)
+		return false;
+	if (e->code == CHUBBY_LOCK_HELD) {
+		r->held++;
+		say("%s stays: its lock is held or in lock-delay (`chubby who` shows by whom)",
+		    path);
+	} else {
+		say("%s stays: %s", path, chubby_code_text(e->code));
+	}
+	if (r->status == 0)
+		r->status = status;
+	return true;
+}
+
+/* Ends the removal with an error that is not about one node, and says it once. */
+static void removal_end(struct removal *r, const struct chubby_error *e)
+{
+	if (!r->over)
+		r->status = failure(e);
+	r->over = true;
+}
+
+/* Deletes what can be deleted. A node that makes the batch fail leaves it, one each time. */
+static void batch_remove(struct removal *r, struct batch *b)
+{
+	while (b->count > 0 && !r->over) {
+		struct chubby_op ops[CHUBBY_MULTI_MAX_OPS] = {{.kind = 0}};
+		size_t failed = CHUBBY_MULTI_NO_OP;
+		struct chubby_error e;
+
+		for (size_t i = 0; i < b->count; i++)
+			ops[i] = (struct chubby_op){.kind = CHUBBY_OP_DELETE, .path = b->paths[i]};
+		if (chubby_multi(r->cell, ops, b->count, NULL, &failed, &e) == CHUBBY_OK) {
+			r->removed += b->count;
+			break;
+		}
+		if (failed >= b->count) {
+			removal_end(r, &e);
+			b->stays = true;
+			break;
+		}
+		b->stays |= node_stays(r, b->paths[failed], &e);
+		batch_drop(b, failed);
+	}
+	while (b->count > 0)
+		batch_drop(b, 0);
+}
+
+static void batch_add(struct removal *r, struct batch *b, char *path)
+{
+	b->paths[b->count++] = path;
+	if (b->count == CHUBBY_MULTI_MAX_OPS)
+		batch_remove(r, b);
+}
+
+/* Lists a directory. Returns false if it stays. One that is gone has no children any more. */
+static bool list(struct removal *r, const char *path, struct chubby_dir *ret_dir)
+{
+	struct chubby_handle *h;
+	struct chubby_error e;
+	bool listed = false;
+
+	if (chubby_open(r->cell, path, CHUBBY_READ, NULL, 0, &h, NULL, &e) == CHUBBY_OK) {
+		listed = chubby_read_dir(h, ret_dir, &e) == CHUBBY_OK;
+		chubby_close_start(h);
+	}
+	if (listed)
+		return true;
+	if (e.code != CHUBBY_SESSION_EXPIRED && e.code != CHUBBY_UNAVAILABLE)
+		return !node_stays(r, path, &e);
+	removal_end(r, &e);
+	return false;
+}
+
+/* Removes what is in a directory. Returns false if something stays. Paths are at most 128 names
+ * deep, and so is this recursion. */
+static bool empty(struct removal *r, const char *path)
+{
+	struct batch *b = mem_zalloc(sizeof(*b));
+	struct chubby_dir dir = {0};
+	bool all;
+
+	b->stays = !list(r, path, &dir);
+
+	for (size_t i = 0; i < dir.count && !r->over; i++) {
+		char *child = mem_format("%s/%s", path, dir.entries[i].name);
+
+		if (dir.entries[i].stat.kind == CHUBBY_DIR && !empty(r, child)) {
+			free(child);
+			b->stays = true;
+			continue;
+		}
+		batch_add(r, b, child);
+	}
+	batch_remove(r, b);
+	all = !b->stays && !r->over;
+	chubby_dir_free(&dir);
+	free(b);
+	return all;
+}
+
+static int remove_all(struct removal *r, const char *path)
+{
+	struct batch *b = mem_zalloc(sizeof(*b));
+	struct chubby_handle *h;
+	struct chubby_error e;
+	struct chubby_stat s;
+
+	/* Only for the named node it is an error if it is not there. */
+	if (chubby_open(r->cell, path, CHUBBY_READ, NULL, 0, &h, NULL, &e) != CHUBBY_OK ||
+	    chubby_stat(h, &s, &e) != CHUBBY_OK) {
+		r->status = failure(&e);
+	} else {
+		chubby_close_start(h);
+		if (s.kind != CHUBBY_DIR || empty(r, path)) {
+			batch_add(r, b, mem_strdup(path));
+			batch_remove(r, b);
+		}
+	}
+	free(b);
+	return r->status;
+}
+
+/* Tells whether the path is "/ls/CELL". The root stays, and nobody means to empty it. */
+static bool is_root(const char *path)
+{
+	size_t size;
+
+	if (strncmp(path, "/ls/", 4) != 0)
+		return false;
+	size = 4 + strcspn(path + 4, "/");
+	return path[size] == '\0' || path[size + 1] == '\0';
+}
+
+int remove_tree(const struct cli *c, const char *path)
+{
+	struct removal r = {.status = 0};
+	int status;
+
+	if (is_root(path)) {
+		say("%s: the cell's root stays; name what to remove", path);
+		return EXIT_USAGE;
+	}
+	status = cell_connect(c, NULL, NULL, NULL, &r.cell);
+	if (status != 0)
+		return status;
+	status = remove_all(&r, path);
+	chubby_disconnect(r.cell);
+	if (c->json && (status == 0 || r.removed > 0 || r.held > 0) &&
+	    print_json(json_pack("{s:s, s:I, s:I}", "path", path, "removed", (json_int_t)r.removed,
+				 "held", (json_int_t)r.held)) != 0)
+		return 1;
+	return status;
+}
