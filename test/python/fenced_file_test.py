@@ -1,5 +1,6 @@
 """A FencedFile refuses old tokens, alone and together with `chubby fence`."""
 import contextlib
+import datetime
 import fcntl
 import os
 import pathlib
@@ -225,7 +226,8 @@ def rights():
 @case
 def busy():
     """a process that stands inside the fence keeps others out"""
-    with new_file(timeout=0.05) as file, open(file.path + ".fence", "wb") as fence:
+    brief = datetime.timedelta(milliseconds=50)
+    with new_file(timeout=brief) as file, open(file.path + ".fence", "wb") as fence:
         fcntl.flock(fence, fcntl.LOCK_EX)
         with raises(TimeoutError, "still locked"):
             file.write(1, b"")

@@ -68,10 +68,28 @@ def main():
 join(spawn(main))
 """
 
+NEVER_WAITS = """
+import chubby, gevent.event, subprocess, sys
+from chubby._bell import RingingCall
+def start_and_stall(call, *arguments, start=RingingCall.start):
+    start(call, *arguments)
+    call.wait(50000)
+RingingCall.start = start_and_stall
+lost = gevent.event.Event()
+gevent.sleep(0)
+assert chubby.Client().lock(sys.argv[1], on_lost=lambda _: lost.set()).acquire()
+subprocess.run([sys.argv[2], "revoke", "--yes", sys.argv[1]], check=True, capture_output=True)
+assert lost.wait(20)
+"""
 
-def check(library, *starts):
+
+def needs(library):
     if not importlib.util.find_spec(library):
         raise cases.Missing(f"{library} is not installed")
+
+
+def check(library, *starts):
+    needs(library)
     programs = [python(start + PROGRAM, path(), world.cells.CHUBBY) for start in starts]
     said = [program.stdout.readline() for program in programs]
     with silence():
@@ -92,3 +110,10 @@ def gevent():
 def eventlet():
     """the same holds under eventlet"""
     check("eventlet", PATCH_EVENTLET + EVENTLET, "import chubby\n" + PATCH_EVENTLET + EVENTLET)
+
+
+@case
+def answers_before_the_wait():
+    """on_lost runs even if the process was so slow that no call has had to wait in the hub"""
+    needs("gevent")
+    ended(python(NEVER_WAITS, path(), world.cells.CHUBBY))

@@ -39,6 +39,11 @@ def held_elsewhere(lock):
         thread.result()
 
 
+def wait_until_free(lock):
+    """A wait that has timed out leaves the queue in the background."""
+    wait_for("a free lock", lambda: not lock.contenders())
+
+
 def in_loop(test):
     async def main():
         async with aio.Client() as other:
@@ -94,6 +99,39 @@ def work_that_has_ended():
 
 
 @case
+def pool_that_locks_too():
+    """a thread of a pool does not give the token of its own former hold to the work of another"""
+    lock, slots = client.lock(path(), lock_delay=0), client.semaphore(path(), 2)
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        assert pool.submit(lock(lambda: lock.token)).result() == pool.submit(
+            lambda: lock.token).result()
+        with raises(LockLost), lock:
+            revoke(lock.path)
+            pool.submit(lock(int)).result()
+            late = pool.submit(lambda: lock.token).exception()
+        assert isinstance(late, AmbiguousHold)
+        with slots:
+            pool.submit(slots(int)).result()
+            with raises(AmbiguousHold):
+                pool.submit(lambda: slots.slot).result()
+
+
+@case
+def loss_in_a_pool():
+    """a lock that a pool has acquired, lost and acquired again is free after both releases"""
+    lock = client.lock(path(), lock_delay=0)
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        assert pool.submit(lock.acquire).result()
+        revoke(lock.path)
+        wait_for("the loss", lambda: not lock.hold._require_grant().is_live)
+        assert pool.submit(lock.acquire).result()
+        for holders in 1, 0:
+            with raises(AmbiguousHold):
+                pool.submit(lock.release).result()
+            assert len(lock.contenders()) == holders
+
+
+@case
 def releases():
     """only the thread that got a hold, or was handed it, releases it"""
     lock = client.lock(path())
@@ -108,13 +146,14 @@ def releases():
                 elsewhere(stranger)
         assert hold.is_held
         elsewhere(hold.release)
-        assert not lock.is_held and not lock.contenders()
+        assert not lock.is_held
+        wait_until_free(lock)
     assert lock.acquire()
     for stranger in lock.release, impatient:
         with raises(NotHeld, "must pass you"):
             elsewhere(stranger)
     elsewhere(lock.hold.release)
-    assert not lock.contenders()
+    wait_until_free(lock)
 
 
 @case
@@ -133,7 +172,7 @@ def like_threading():
         second = one.submit(client.lock(lock.path).acquire, timeout=0.01)
         assert not second.result() and lock.is_held
         lock.release()
-    assert not lock.contenders()
+    wait_until_free(lock)
 
 
 @case
@@ -171,6 +210,22 @@ def second_object():
     election = client.election(path())
     with raises(AlreadyHeld):
         election.run(lambda _: election.run(print))
+
+
+@case
+def after_break():
+    """a task may lead again right after `break`, although the loop resigns for it only later"""
+    async def test(other):
+        where, tokens = path(), set()
+        for _ in range(2):
+            async for term in other.lead(where):
+                tokens.add(term.token)
+                with raises(AlreadyHeld):
+                    await other.lock(where).acquire()
+                break
+        assert len(tokens) == 2
+
+    in_loop(test)
 
 
 @case

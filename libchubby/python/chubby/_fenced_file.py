@@ -13,6 +13,7 @@ import stat
 import time
 from typing import Callable, Protocol, TypeVar
 
+from ._arguments import Seconds, seconds
 from ._errors import LockLost
 from ._native import as_bytes
 
@@ -58,13 +59,13 @@ class FencedFile:
     raises TimeoutError. Threads may share the object.
     """
 
-    def __init__(self, path: str | os.PathLike[str], timeout: float = 10, *,
+    def __init__(self, path: str | os.PathLike[str], timeout: Seconds = 10, *,
                  lock: str | None = None) -> None:
         if not os.fspath(path):
             raise ValueError("The name of the file is empty.")
         # A later change of the working directory must not lead to another file.
         self.path = os.fspath(path) if os.path.isabs(path) else os.path.join(os.getcwd(), path)
-        self.timeout = timeout
+        self.timeout = seconds("timeout", timeout)
         self.lock = None if lock is None else _checked_name(lock)
         self._fence = self.path + ".fence"
         # Earlier programs refuse a fence that has anything but a token.

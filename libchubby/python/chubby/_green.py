@@ -128,6 +128,7 @@ class GreenAttempt(Attempt):
         self._asleep: Any = None
 
     def new_call(self) -> Call:
+        self._hub.attend()  # Callbacks need the reader even if no call ever has to wait.
         return RingingCall(self.session, self._hub.bell, self._end_doze)
 
     def post(self, function: Callable[[], object]) -> bool:

@@ -25,6 +25,9 @@ Self = TypeVar("Self", bound="Holder")
 
 # A session may have 10,000 handles. Beyond this many in the process, none is kept for later.
 MANY_HANDLES = 2000
+# After `break`, an asynchronous generator has its lock until the loop has closed it. That takes a
+# turn for each generator that surrounds it.
+_CLOSING_TURNS = 16
 
 
 class Waiter:
@@ -176,13 +179,16 @@ class Holder(Waiter):
         """Asks nobody. It is False from the moment at which the lease has run out here."""
         return self._ledger.is_held(self._caller())
 
-    def _refuse_own(self, a: Attempt, caller: object) -> None:
+    async def _refuse_own(self, a: Attempt, caller: object) -> None:
         if any(hold.grant.is_live for hold in self._ledger.root.own(caller)):
             raise AlreadyHeld(f"You hold {self.path} already: release it first.")
         held = a.session.held.get((weakref.ref(caller), self._source.key), [])
-        if a.wait_ms() >= 0 and self._source.is_kept_out_by([g for g in held if g.is_live]):
-            raise AlreadyHeld(f"You hold {self.path} through another object, and would wait for "
-                              "yourself: release it first.")
+        for _ in range(_CLOSING_TURNS):
+            if a.wait_ms() < 0 or not self._source.is_kept_out_by([g for g in held if g.is_live]):
+                return
+            await a.doze(0)
+        raise AlreadyHeld(f"You hold {self.path} through another object, and would wait for "
+                          "yourself: release it first.")
 
     async def _acquire(self, a: Attempt, asker: object,
                        then: Callable[[Hold], T]) -> T | None:
@@ -190,10 +196,10 @@ class Holder(Waiter):
 
         The present task may acquire for another one, as under wait_for().
         """
-        self._refuse_own(a, asker if isinstance(asker, Nobody) else self._caller())
         grant = hold = None
         try:
             with self._cancellable(a):
+                await self._refuse_own(a, asker if isinstance(asker, Nobody) else self._caller())
                 grant = await again_if_deleted(a, self._source.obtain)
             hold = Hold(grant, asker)
             if self._on_lost is not None:
@@ -276,8 +282,11 @@ class Holder(Waiter):
         return True
 
     async def _release_for(self, a: Attempt, asker: object) -> None:
-        if not await self._release(a, self._ledger.to_release(asker)):
+        hold = self._ledger.to_release(asker)
+        if not await self._release(a, hold):
             raise NotHeld(f"{self.path} was released by another thread or task.")
+        if hold.is_disputed and hold is not self._ledger.handed:
+            raise self._ledger.ambiguous()
 
     def _abandon_own(self) -> None:
         """Gives back the hold of the block that Ctrl-C has kept the caller from leaving."""

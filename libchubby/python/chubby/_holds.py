@@ -35,6 +35,7 @@ class Hold:
         self.is_anonymous = isinstance(owner, Nobody)
         self.is_open = True
         self.is_in_block = False
+        self.is_disputed = False  # Its release may come from the holder of a lost hold.
         self.body: Any = None  # Only asyncio has an object that cancels the body of a block.
         self.context: contextvars.Token[Any] | None = None
         self.places: list[tuple[Ledger, list[Hold]]] = []
@@ -211,7 +212,10 @@ class Ledger:
         if own is None:
             return None
         latest = self._latest
-        return [latest] if latest is not None and latest.owner() is caller else []
+        if latest is None or latest.owner() is not caller:
+            return []
+        # A thread of a pool may have gone on to the work of somebody else's hold.
+        return [latest] if self._askers == 1 or self._guessed() == [latest] else []
 
     def _open_here(self) -> list[Hold]:
         return [hold for hold in list(self.open) if not hold.grant.is_inherited]
@@ -231,7 +235,7 @@ class Ledger:
             return holds[0]
         if self._latest is None:
             raise NotHeld(f"{self._path} was never acquired by this object: acquire it first.")
-        raise self._ambiguous()
+        raise self.ambiguous()
 
     def is_held(self, caller: object) -> bool:
         known = self._known(caller)
@@ -245,8 +249,8 @@ class Ledger:
         holds = known[-1:] if known and known[-1].is_open else self._open_here()
         if not holds:
             raise NotHeld(f"{self._path} is not held by this object: acquire it first.")
-        if len(holds) > 1 and known is None:
-            raise self._ambiguous()
+        if len(holds) > 1 and (self._drop_lost(holds) or known is None):
+            raise self.ambiguous()
         hold = holds[0]
         if len(holds) == 1 and (known is None or hold in known or hold.is_anonymous) and (
                 hold.owner() is caller or hold is self.handed or self._was_left_to_others(hold)):
@@ -254,13 +258,23 @@ class Ledger:
         raise NotHeld(f"Another thread or task holds {self._path}. To let you release it, that one "
                       "must pass you what `with` gave it, or its `lock.hold`.")
 
+    def _drop_lost(self, holds: list[Hold]) -> bool:
+        """Counts a release for a lost hold of a pool, so that the last release frees the lock."""
+        for lost in holds:
+            if lost.is_anonymous and not lost.grant.is_live:
+                for hold in holds:
+                    hold.is_disputed = hold.is_anonymous
+                lost.abandon()
+                return True
+        return False
+
     def _was_left_to_others(self, hold: Hold) -> bool:
         """As with threading.Lock, one thread may acquire, and another one release."""
         if hold.is_in_block:
             return False
         return has_ended(hold.owner()) or (self._askers == 1 and not self._doubts)
 
-    def _ambiguous(self) -> AmbiguousHold:
+    def ambiguous(self) -> AmbiguousHold:
         return AmbiguousHold(
             f"This object cannot know which hold of {self._path} you mean: it has several, or work "
             "of an earlier one may still run. Write `with lock as hold`, or take `lock.hold` on "
