@@ -2,6 +2,7 @@
 import asyncio
 import concurrent.futures
 import contextlib
+import contextvars
 import queue
 import threading
 
@@ -129,6 +130,64 @@ def loss_in_a_pool():
             with raises(AmbiguousHold):
                 pool.submit(lock.release).result()
             assert len(lock.contenders()) == holders
+
+
+def dependency(lock):
+    with lock as hold:
+        yield hold
+
+
+def step(pool, generator):
+    """FastAPI runs each step of a dependency so: on any thread, in a copy of the context."""
+    return pool.submit(contextvars.copy_context().run, next, generator, None)
+
+
+@case
+def requests_on_one_thread():
+    """a thread of a pool may wait for a lock that it has acquired for another request"""
+    where = path()
+    first, second = (dependency(client.lock(where, timeout=PATIENCE_S)) for _ in range(2))
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        hold = step(pool, first).result()
+        waiter = step(pool, second)
+        wait_for("the waiter", lambda: waiter.done() or len(hold.contenders()) == 2)
+        first.close()
+        assert waiter.result().token > hold.token
+        second.close()
+
+    async def blocks_the_loop():
+        client.lock(where).acquire(timeout=0.01)
+
+    async def test(_):
+        with client.lock(where), raises(AlreadyHeld):
+            await contextvars.Context().run(asyncio.ensure_future, blocks_the_loop())
+
+    in_loop(test)
+
+
+@case
+def generators_that_change_threads():
+    """a generator releases its own slot, also on a thread or in a task that has another one"""
+    slots = client.semaphore(path(), 2)
+    first, second = dependency(slots), dependency(slots)
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        holds = next(first), step(pool, second).result()
+        step(pool, first).result()
+        assert [hold.is_held for hold in holds] == [False, True]
+        second.close()
+
+    async def test(other):
+        async def holding():
+            async with slots as hold:
+                yield hold
+
+        slots, generator = other.semaphore(path(), 2), holding()
+        theirs = await asyncio.ensure_future(generator.__anext__())
+        async with slots as own:
+            await generator.aclose()
+            assert own.is_held and not theirs.is_held
+
+    in_loop(test)
 
 
 @case

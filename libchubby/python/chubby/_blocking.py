@@ -2,7 +2,9 @@
 from __future__ import annotations
 
 import contextlib
+import contextvars
 import math
+import sys
 from typing import Any, Callable, Coroutine, TypeVar
 
 from . import _green, _system
@@ -25,12 +27,28 @@ class _Here(_system.local):
 
 
 _here = _Here()
+_job: contextvars.ContextVar[tuple[int, object]] = contextvars.ContextVar("chubby-job")
 
 
 def current_thread() -> object:
     """Under gevent and eventlet, a greenlet counts as a thread."""
     greenlet = _green.spawned_greenlet()
     return _here.thread if greenlet is None else greenlet
+
+
+def current_job() -> object:
+    """Tells apart the jobs of a pool that gives each its own context, as asyncio.to_thread() does.
+
+    The tasks of a loop are one job, because a blocking wait stops them all.
+    """
+    get_loop = getattr(sys.modules.get("asyncio"), "_get_running_loop", None)
+    if get_loop is not None and get_loop() is not None:
+        return None
+    job = _job.get(None)
+    if job is None or job[0] != _system.get_ident():
+        job = _system.get_ident(), object()
+        _job.set(job)
+    return job
 
 
 class BlockingAttempt(Attempt):

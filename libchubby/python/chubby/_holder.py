@@ -179,10 +179,14 @@ class Holder(Waiter):
         """Asks nobody. It is False from the moment at which the lease has run out here."""
         return self._ledger.is_held(self._caller())
 
+    def _key_of(self, caller: object) -> object:
+        """Is the same for all objects through which the caller could wait for itself."""
+        return weakref.ref(caller), self._source.key
+
     async def _refuse_own(self, a: Attempt, caller: object) -> None:
         if any(hold.grant.is_live for hold in self._ledger.root.own(caller)):
             raise AlreadyHeld(f"You hold {self.path} already: release it first.")
-        held = a.session.held.get((weakref.ref(caller), self._source.key), [])
+        held = a.session.held.get(self._key_of(caller), [])
         for _ in range(_CLOSING_TURNS):
             if a.wait_ms() < 0 or not self._source.is_kept_out_by([g for g in held if g.is_live]):
                 return
@@ -205,7 +209,7 @@ class Holder(Waiter):
             if self._on_lost is not None:
                 grant.on_lost.append(functools.partial(self._tell, a, hold, self._on_lost))
             self._ledger.add(hold, asker)
-            grant.begin((hold.owner, self._source.key))
+            grant.begin(self._key_of(asker))
             return then(hold)
         except TimeIsOver:
             return None
@@ -228,20 +232,24 @@ class Holder(Waiter):
         self._ledger.enter(hold)
         return view
 
-    async def _enter(self: Self, a: Attempt) -> Self:
+    async def _enter(self: Self, a: Attempt, generator: int | None) -> Self:
+        def begin(hold: Hold) -> Self:
+            hold.generator = generator
+            return self._begin_block(hold)
+
         caller = self._caller()
         self._ledger.ask(caller)
-        view = await self._acquire(a, caller, self._begin_block)
+        view = await self._acquire(a, caller, begin)
         if view is None:
             raise LockTimeout(f"{self.path} was not free within {self._timeout:g} seconds. "
                               f"`chubby who {self.path}` shows who has it.")
         return view
 
     async def _leave(self, attempt: Callable[[], Attempt], kind: type[BaseException] | None,
-                     is_in_haste: bool) -> None:
+                     is_in_haste: bool, generator: int | None) -> None:
         """Ends a block of `with`. `is_in_haste`: a silent cell must not delay the exception."""
         caller = self._caller()
-        block = self._ledger.block(caller)
+        block = self._ledger.block(caller, generator)
         # The body may have released its hold, and acquired another one.
         bare = [hold for hold in self._ledger.root.own(caller) if not hold.is_in_block]
         hold = block if block is not None and block.is_open else bare[-1] if bare else block

@@ -11,6 +11,8 @@ from __future__ import annotations
 
 import contextlib
 import contextvars
+import inspect
+import sys
 import weakref
 from typing import Any, Callable, Optional, Tuple
 
@@ -27,6 +29,13 @@ def has_ended(caller: Any) -> bool:
     return caller is None or bool(is_done() if is_done else getattr(caller, "dead", False))
 
 
+def calling_generator() -> int | None:
+    """Identifies the generator whose `with` has called the caller. It may change threads."""
+    frame = sys._getframe(1).f_back
+    kinds = inspect.CO_GENERATOR | inspect.CO_ASYNC_GENERATOR
+    return id(frame) if frame is not None and frame.f_code.co_flags & kinds else None
+
+
 class Hold:
     """A grant, from its acquire until the application gives it back. A lost one stays open."""
 
@@ -35,6 +44,7 @@ class Hold:
         self.is_anonymous = isinstance(owner, Nobody)
         self.is_open = True
         self.is_in_block = False
+        self.generator: int | None = None  # The block is in this generator.
         self.is_disputed = False  # Its release may come from the holder of a lost hold.
         self.body: Any = None  # Only asyncio has an object that cancels the body of a block.
         self.context: contextvars.Token[Any] | None = None
@@ -166,8 +176,11 @@ class Ledger:
         self._blocks[hold] = None
         hold.context = self._inherited.set((hold, None))
 
-    def block(self, caller: object) -> Hold | None:
+    def block(self, caller: object, generator: int | None) -> Hold | None:
         """Returns the hold of the block that the caller leaves, if it was entered."""
+        for own in reversed(list(self._blocks)) if generator is not None else ():
+            if own.generator == generator:
+                return own
         inherited = self._inherited.get()
         hold = inherited[0] if inherited is not None and inherited[0] in self._blocks else None
         if hold is not None and hold.owner() is caller:

@@ -12,11 +12,11 @@ from . import _callbacks as callbacks
 from . import _watch_threads
 from ._arguments import Path, Seconds
 from ._attempt import Attempt
-from ._blocking import BlockingAttempt, current_thread, run
+from ._blocking import BlockingAttempt, current_job, current_thread, run
 from ._client import BaseClient
 from ._grant import LOCK_DELAY
 from ._holder import Holder, Source, Waiter
-from ._holds import Nobody
+from ._holds import Nobody, calling_generator
 from ._nodes import Stat
 from ._session import State
 
@@ -34,6 +34,9 @@ class _Held(Holder):
         super().__init__(source, on_lost, timeout, current_thread)
         self._client = client
 
+    def _key_of(self, caller: object) -> object:
+        return super()._key_of(caller), current_job()
+
     def acquire(self, blocking: bool = True, timeout: Seconds | None = None) -> bool:
         """Waits in the order of arrival. Returns False if it was not free in time."""
         a = self._client._attempt(arguments.lock_timeout(timeout) if blocking else 0)
@@ -50,11 +53,12 @@ class _Held(Holder):
 
     def __enter__(self: Self) -> Self:
         """Returns an object for this one hold, which may be passed to other threads."""
-        return run(self._enter(self._client._attempt(self._timeout)))
+        return run(self._enter(self._client._attempt(self._timeout), calling_generator()))
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         try:
-            run(self._leave(self._client._attempt, kind, kind in (KeyboardInterrupt, SystemExit)))
+            run(self._leave(self._client._attempt, kind, kind in (KeyboardInterrupt, SystemExit),
+                            calling_generator()))
         except (KeyboardInterrupt, SystemExit):
             self._abandon_own()
             raise

@@ -21,7 +21,7 @@ from ._arguments import Path, Seconds
 from ._client import BaseClient
 from ._grant import LOCK_DELAY, Grant
 from ._holder import Holder, Source, Waiter
-from ._holds import Hold
+from ._holds import Hold, calling_generator
 from ._looping import LoopAttempt
 from ._nodes import Stat
 from ._session import State
@@ -124,12 +124,13 @@ class _Held(Holder, _NeedsAsyncWith):
 
     async def __aenter__(self: Self) -> Self:
         """Returns an object for this one hold, which may be passed to other tasks and threads."""
-        return await self._enter(self._client._attempt(self._timeout))
+        return await self._enter(self._client._attempt(self._timeout), calling_generator())
 
     async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
         try:
             await self._leave(self._client._attempt, kind,
-                              kind is not None and not issubclass(kind, Exception))
+                              kind is not None and not issubclass(kind, Exception),
+                              calling_generator())
         except (KeyboardInterrupt, SystemExit):
             self._abandon_own()
             raise
