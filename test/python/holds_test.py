@@ -227,6 +227,11 @@ def like_threading():
         for _ in range(2):
             assert elsewhere(lock.acquire)
             one.submit(lock.release).result()
+        slots = client.semaphore(path(), 2)
+        assert one.submit(slots.acquire).result() and one.submit(slots.acquire).result()
+        slots.release()
+        assert slots.slot == 1
+        slots.release()
         assert one.submit(lock.acquire).result()
         second = one.submit(client.lock(lock.path).acquire, timeout=0.01)
         assert not second.result() and lock.is_held

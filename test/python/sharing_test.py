@@ -20,8 +20,8 @@ from lib.cases import case
 
 ROUNDS = cases.option("rounds", 100000 if LONG else 1500)
 ROUNDS_OF_A_SESSION = 5000
-KINDS = "lock", "lock", "semaphore"
-cases.share(lambda: world.running(world.cells.SHORT_LEASE_MS))
+KINDS = "lock", "lock", "lock", "lock", "semaphore"
+cases.share(lambda: world.running(world.cells.SHORT_LEASE_MS, replicas=1))
 
 
 class Storage:

@@ -38,12 +38,12 @@ def revoke(lock_path):
 
 @contextlib.contextmanager
 def silence():
-    for replica in (1, 2, 3):
+    for replica in cell.first_machines():
         cell.pause(replica)
     try:
         yield
     finally:
-        for replica in (1, 2, 3):
+        for replica in cell.first_machines():
             cell.resume(replica)
 
 
@@ -122,9 +122,9 @@ def together(count, function):
 
 
 @contextlib.contextmanager
-def running(lease_ms=cells.LEASE_MS):
+def running(lease_ms=cells.LEASE_MS, replicas=3):
     """For cases.share()."""
     global cell
-    with cells.Cell(replicas=3, lease_ms=lease_ms) as cell:
+    with cells.Cell(replicas=replicas, lease_ms=lease_ms) as cell:
         os.environ.update(cell.env)
         yield

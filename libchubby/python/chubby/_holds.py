@@ -262,6 +262,8 @@ class Ledger:
         holds = known[-1:] if known and known[-1].is_open else self._open_here()
         if not holds:
             raise NotHeld(f"{self._path} is not held by this object: acquire it first.")
+        if all(hold.is_anonymous and hold.grant.is_live for hold in holds):
+            holds = holds[-1:]  # Nobody can have learnt the token or slot of the last of several.
         if len(holds) > 1 and (self._drop_lost(holds) or known is None):
             raise self.ambiguous()
         hold = holds[0]
