@@ -245,6 +245,7 @@ static void handle_early(struct master *m, const struct moment *at, const struct
 	struct inbound in = {.call = c->call,
 			     .stream = c->stream,
 			     .r = &r,
+			     .method = c->method,
 			     .at = at,
 			     .received_ns = c->received_ns};
 

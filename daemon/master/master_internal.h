@@ -42,9 +42,11 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "master/access/access.h"
 #include "master/cache/cache.h"
 #include "master/watch/changes.h"
 #include "master/master.h"
+#include "master/methods.h"
 #include "master/calls/order.h"
 #include "base/timers.h"
 
@@ -127,6 +129,7 @@ struct open_call {
 	struct call_id call;   /* 0: its client is gone */
 	struct stream_id stream;
 	enum message_kind kind;
+	const struct method *method;
 	struct session_id session;
 	struct handle_id handle;
 	uint64_t instance;
@@ -428,6 +431,7 @@ struct inbound {
 	struct call_id call;
 	struct stream_id stream;
 	const struct request *r;
+	const struct method *method;
 	const struct moment *at;
 	int64_t received_ns;
 	struct grant_guard guard;   /* grant of its sequencer, if it has one */
@@ -613,6 +617,9 @@ bool read_check_allows(struct master *m, struct read_check *o, const struct node
 bool may_see_lock(struct master *m, struct read_check *o, const struct node *n);
 /* Returns whether the principal has the role LOOK, or a higher one. */
 bool may_look(const struct master *m, struct bytes principal);
+/* Returns OK, or why the caller may not make this request at all. */
+MUST_USE enum error caller_check(const struct master *m, const struct request *r,
+				 const struct method *method, struct access_why *why);
 /* Returns whether the caller has a name, if it needs one; otherwise answers the call. */
 bool caller_named(struct master *m, struct inbound *in);
 /* Returns whether the caller has a name and the role that the method needs; otherwise answers the
@@ -651,8 +658,7 @@ void check_access_request(struct master *m, struct inbound *in);
 /* ---- audit.c */
 /* Makes an audit record of an answer, if it deserves one. */
 void audit_reply(struct master *m, const struct reply *r);
-void audit_request(struct master *m, const struct request *r, struct bytes inner, enum error error,
-		   struct bytes why);
+void audit_request(struct master *m, const struct inbound *in, const struct reply *r);
 /* Returns what the audit needs of a call later; freed with free(). NULL: no audit. */
 struct subject *audit_subject(struct master *m, const struct inbound *in);
 /* Makes audit records of the operations of a multi, if the entry is one and was carried out. */
@@ -692,14 +698,14 @@ void request_serve(struct master *m, struct inbound *in);
 /* Returns true if the request names no cell, or ours, by name and by id. Otherwise answers the
  * call. */
 bool cell_matches(struct master *m, struct inbound *in);
-/* Returns the log entry of a numbered request; 0 for kinds that carry no number. */
-enum entry_kind numbered_entry(enum message_kind kind);
 /* Looks the number up. Returns true if the call is answered: as a repeat, outside the window, or
  * since the number belongs to another kind of request. */
 bool request_repeated(struct master *m, struct inbound *in);
 /* Answers a call whose entry was applied, now or long ago. */
 void reply_to_result(struct master *m, const struct moment *at, const struct open_call *c,
 		     const struct result *r);
+/* Returns the answer that only passes the result on. */
+struct reply plain_reply(struct master *m, const struct open_call *c, const struct result *r);
 /* Proposes on behalf of the call and registers it as pending. Returns NULL if it was refused. */
 struct open_call *propose_for(struct master *m, struct inbound *in, struct entry *e);
 /* Returns the path inside the cell of a full one, checked against this cell. */
@@ -710,18 +716,20 @@ bool path_resolve(struct master *m, struct inbound *in, struct bytes full, struc
 
 /* ---- sessions.c */
 void create_session_request(struct master *m, struct inbound *in);
-void create_session_applied(struct master *m, const struct open_call *c, const struct result *r);
+void create_session_applied(struct master *m, const struct moment *at, const struct open_call *c,
+			    const struct result *r);
 void end_session_request(struct master *m, struct inbound *in);
 void keepalive_request(struct master *m, struct inbound *in);
 void keepalive_answer(struct master *m, const struct moment *at, struct lease *l);
 
 /* ---- nodes.c */
 void open_request(struct master *m, struct inbound *in);
-/* Keeps the parts of an open that may make the node, which its answer needs. */
-void open_remember(struct open_call *c, const struct request *r);
+bool open_repeated(struct master *m, struct inbound *in, struct open_call *c);
 void open_applied(struct master *m, const struct moment *at, const struct open_call *c,
 		  const struct result *r);
 void close_request(struct master *m, struct inbound *in);
+void close_applied(struct master *m, const struct moment *at, const struct open_call *c,
+		   const struct result *r);
 void get_request(struct master *m, struct inbound *in);
 void read_request(struct master *m, struct inbound *in);
 void read_dir_request(struct master *m, struct inbound *in);
@@ -732,12 +740,15 @@ void delete_request(struct master *m, struct inbound *in);
 /* ---- locks.c */
 enum lock_mode lock_mode_of(const struct request *r); /* mode of an ACQUIRE */
 void acquire_request(struct master *m, struct inbound *in);
-void acquire_applied(struct master *m, const struct open_call *c, const struct result *r);
+void acquire_applied(struct master *m, const struct moment *at, const struct open_call *c,
+		     const struct result *r);
+bool lock_repeated(struct master *m, struct inbound *in, struct open_call *c); /* ACQUIRE, CANCEL */
 void wait_request(struct master *m, struct inbound *in);
 void wait_timeout(struct master *m, struct open_call *c);
 void wait_answer_due(struct master *m, const struct open_call *c);
 void cancel_request(struct master *m, struct inbound *in);
-void cancel_applied(struct master *m, const struct open_call *c, const struct result *r);
+void cancel_applied(struct master *m, const struct moment *at, const struct open_call *c,
+		    const struct result *r);
 void release_request(struct master *m, struct inbound *in);
 struct wire_grant holder_grant(struct master *m, uint64_t instance, const struct lock_holder *h);
 void lock_granted(struct master *m, const struct effect *e);
@@ -858,18 +869,19 @@ bool reap_may_continue(const struct master *m);
 
 /* ---- multi.c */
 void multi_request(struct master *m, struct inbound *in);
-void multi_applied(struct master *m, const struct open_call *c, const struct result *r);
+void multi_applied(struct master *m, const struct moment *at, const struct open_call *c,
+		   const struct result *r);
 /* Finds the locks that a repeated multi acquired; in the output's memory. */
-void multi_repeated(struct master *m, const struct inbound *in, struct open_call *repeat);
+bool multi_repeated(struct master *m, struct inbound *in, struct open_call *c);
 
 /* ---- history.c ------------------------------------------------------------------------------- */
 
 void history_request(struct master *m, struct inbound *in);
 void set_history_limits_request(struct master *m, struct inbound *in);
+void set_history_limits_applied(struct master *m, const struct moment *at,
+				const struct open_call *c, const struct result *r);
 /* Proposes an entry that removes old pages, if there are some. A busy cell needs none. */
 void history_expire(struct master *m, const struct moment *at);
-/* Returns whether the last entry has left pages that are beyond the limits. */
-bool history_has_excess(const struct master *m);
 /* Goes on removing such pages at once, since they may have texts that an operator wants gone. */
 void history_limits_applied(struct master *m, const struct moment *at, const struct entry *e);
 
@@ -882,13 +894,16 @@ const char *explain_deadlock(struct master *m, const struct open_call *c, enum e
 void list_locks_request(struct master *m, struct inbound *in);
 void list_sessions_request(struct master *m, struct inbound *in);
 void end_session_of_request(struct master *m, struct inbound *in);
+void end_session_of_applied(struct master *m, const struct moment *at, const struct open_call *c,
+			    const struct result *r);
 
 /* ---- revoke.c */
 void revoke_lock_request(struct master *m, struct inbound *in);
 /* Returns true if the call is a revocation that now waits for a further batch. */
 bool revoke_goes_on(struct master *m, const struct moment *at, struct open_call *c,
 		    const struct result *r);
-void revoke_applied(struct master *m, const struct open_call *c, const struct result *r);
+void revoke_applied(struct master *m, const struct moment *at, const struct open_call *c,
+		    const struct result *r);
 
 /* ---- find.c */
 /* Removes the call from the list of those that wait for a master; the call itself stays. */

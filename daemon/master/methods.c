@@ -1,79 +1,131 @@
-#include "master/methods.h"
+#include "master/master_internal.h"
+
+#include <inttypes.h>
+#include <stdio.h>
 
 #include "wire/handle.h"
+#include "wire/path.h"
+
+#define SHOWN(b) (int)(b).size, (b).size > 0 ? (const char *)(b).data : ""
+
+static void create_session_detail(const struct request *r, char text[AUDIT_DETAIL_BYTES])
+{
+	struct bytes command = command_for_display(r->create_session.command);
+
+	snprintf(text, AUDIT_DETAIL_BYTES, "%.*s, process %" PRIu32 " at %.*s", SHOWN(command),
+		 r->create_session.pid, SHOWN(r->create_session.host));
+}
+
+static void open_detail(const struct request *r, char text[AUDIT_DETAIL_BYTES])
+{
+	snprintf(text, AUDIT_DETAIL_BYTES, "to%s%s%s", r->open.read ? " read" : "",
+		 r->open.write ? " write" : "", r->open.change_acl ? " change-acl" : "");
+}
+
+static void set_acl_detail(const struct request *r, char text[AUDIT_DETAIL_BYTES])
+{
+	snprintf(text, AUDIT_DETAIL_BYTES, "read=%.*s write=%.*s change=%.*s",
+		 SHOWN(r->set_acl.acl[0]), SHOWN(r->set_acl.acl[1]), SHOWN(r->set_acl.acl[2]));
+}
+
+static void acquire_detail(const struct request *r, char text[AUDIT_DETAIL_BYTES])
+{
+	snprintf(text, AUDIT_DETAIL_BYTES, lock_mode_of(r) == LOCK_SHARED ? "shared" : "exclusive");
+}
+
+static void end_session_of_detail(const struct request *r, char text[AUDIT_DETAIL_BYTES])
+{
+	snprintf(text, AUDIT_DETAIL_BYTES, "session %" PRIu64, r->end_session_of.session.n);
+}
+
+static void revoke_detail(const struct request *r, char text[AUDIT_DETAIL_BYTES])
+{
+	if (r->revoke_lock.session.n == 0)
+		snprintf(text, AUDIT_DETAIL_BYTES, "of every holder");
+	else
+		snprintf(text, AUDIT_DETAIL_BYTES, "of session %" PRIu64, r->revoke_lock.session.n);
+}
+
+static void change_member_detail(const struct request *r, char text[AUDIT_DETAIL_BYTES])
+{
+	snprintf(text, AUDIT_DETAIL_BYTES, "replica %" PRIu32, r->change_member.replica.n);
+}
 
 /* clang-format off */
 static const struct method methods[MESSAGE_KIND_END] = {
-	[MESSAGE_FIND_MASTER] = {"FindMaster"},
-	[MESSAGE_CREATE_SESSION] = {"CreateSession"},
-	[MESSAGE_KEEP_ALIVE] = {"KeepAlive", .in_session = true},
-	[MESSAGE_END_SESSION] = {"EndSession", .in_session = true},
-	[MESSAGE_OPEN] = {"Open", .in_session = true,
-		.also = "what it asks for, of the node; to make one, write of its parent"},
-	[MESSAGE_CLOSE] = {"Close", .in_session = true, .gives_back = true},
-	[MESSAGE_GET_CONTENTS_AND_STAT] = {"GetContentsAndStat", .in_session = true,
-		.uses = HANDLE_READ},
-	[MESSAGE_GET_STAT] = {"GetStat", .in_session = true, .uses = HANDLE_READ},
-	[MESSAGE_READ_DIR] = {"ReadDir", .in_session = true, .uses = HANDLE_READ},
-	[MESSAGE_SET_CONTENTS] = {"SetContents", .in_session = true, .uses = HANDLE_WRITE},
-	[MESSAGE_SET_ACL] = {"SetAcl", .in_session = true, .uses = HANDLE_CHANGE_ACL},
-	[MESSAGE_DELETE] = {"Delete", .in_session = true, .uses = HANDLE_WRITE},
-	[MESSAGE_ACQUIRE] = {"Acquire", .in_session = true, .uses = HANDLE_WRITE},
-	[MESSAGE_WAIT] = {"Wait", .in_session = true, .uses = HANDLE_WRITE},
-	[MESSAGE_CANCEL] = {"Cancel", .in_session = true, .uses = HANDLE_WRITE, .gives_back = true},
-	[MESSAGE_RELEASE] = {"Release", .in_session = true, .uses = HANDLE_WRITE,
-		.gives_back = true},
-	[MESSAGE_CHECK_SEQUENCER] = {"CheckSequencer", .also = "read on the lock's node"},
-	[MESSAGE_READ] = {"Read", .may_be_in_session = true, .also = "read on the node"},
-	[MESSAGE_WATCH] = {"Watch", .may_be_in_session = true,
+	[MESSAGE_FIND_MASTER] = {find_master_request},
+	[MESSAGE_CREATE_SESSION] = {create_session_request, .reply = create_session_applied,
+		.is_audited = true, .detail = create_session_detail},
+	[MESSAGE_KEEP_ALIVE] = {keepalive_request, .in_session = true},
+	[MESSAGE_END_SESSION] = {end_session_request, .in_session = true, .is_audited = true},
+	[MESSAGE_OPEN] = {open_request, .in_session = true,
+		.also = "what it asks for, of the node; to make one, write of its parent",
+		.entry = ENTRY_NODE_CREATE, .repeat = open_repeated, .reply = open_applied,
+		.is_audited = true, .detail = open_detail},
+	[MESSAGE_CLOSE] = {close_request, .in_session = true, .gives_back = true,
+		.reply = close_applied},
+	[MESSAGE_GET_CONTENTS_AND_STAT] = {get_request, .in_session = true, .uses = HANDLE_READ},
+	[MESSAGE_GET_STAT] = {get_request, .in_session = true, .uses = HANDLE_READ},
+	[MESSAGE_READ_DIR] = {read_dir_request, .in_session = true, .uses = HANDLE_READ},
+	[MESSAGE_SET_CONTENTS] = {set_contents_request, .in_session = true, .uses = HANDLE_WRITE,
+		.entry = ENTRY_NODE_WRITE, .is_audited = true},
+	[MESSAGE_SET_ACL] = {set_acl_request, .in_session = true, .uses = HANDLE_CHANGE_ACL,
+		.entry = ENTRY_NODE_SET_ACL, .is_audited = true, .detail = set_acl_detail},
+	[MESSAGE_DELETE] = {delete_request, .in_session = true, .uses = HANDLE_WRITE,
+		.entry = ENTRY_NODE_DELETE, .is_audited = true},
+	[MESSAGE_ACQUIRE] = {acquire_request, .in_session = true, .uses = HANDLE_WRITE,
+		.entry = ENTRY_ACQUIRE, .repeat = lock_repeated, .reply = acquire_applied,
+		.is_audited = true, .detail = acquire_detail},
+	[MESSAGE_WAIT] = {wait_request, .in_session = true, .uses = HANDLE_WRITE},
+	[MESSAGE_CANCEL] = {cancel_request, .in_session = true, .uses = HANDLE_WRITE,
+		.gives_back = true,
+		.entry = ENTRY_CANCEL, .repeat = lock_repeated, .reply = cancel_applied},
+	[MESSAGE_RELEASE] = {release_request, .in_session = true, .uses = HANDLE_WRITE,
+		.gives_back = true, .entry = ENTRY_RELEASE, .is_audited = true},
+	[MESSAGE_CHECK_SEQUENCER] = {check_sequencer_request, .also = "read on the lock's node"},
+	[MESSAGE_READ] = {read_request, .may_be_in_session = true, .also = "read on the node"},
+	[MESSAGE_WATCH] = {watch_request, .may_be_in_session = true,
 		.also = "read on the node; for what is below it, on each directory"},
-	[MESSAGE_CONTENDERS] = {"Contenders", .in_session = true,
+	[MESSAGE_CONTENDERS] = {contenders_request, .in_session = true,
 		.also = "a handle for reading or for writing"},
-	[MESSAGE_MULTI] = {"Multi", .in_session = true,
+	/* Each of its operations gets an audit record: see audit_multi(). */
+	[MESSAGE_MULTI] = {multi_request, .in_session = true,
 		.also = "read each node that a guard names, but for a lock of your own session; "
-			"write each other node without a handle"},
-	[MESSAGE_STATUS] = {"Status", .layer = REQUEST_OF_HOST, .role = ROLE_LOOK,
+			"write each other node without a handle",
+		.entry = ENTRY_MULTI, .repeat = multi_repeated, .reply = multi_applied},
+	[MESSAGE_STATUS] = {.layer = REQUEST_OF_HOST, .role = ROLE_LOOK,
 		.also = "a replica needs none"},
-	[MESSAGE_LIST_LOCKS] = {"ListLocks", .role = ROLE_LOOK,
+	[MESSAGE_LIST_LOCKS] = {list_locks_request, .role = ROLE_LOOK,
 		.also = "without it, the locks that one may read or take, below such a path"},
-	[MESSAGE_LIST_SESSIONS] = {"ListSessions", .role = ROLE_LOOK},
-	[MESSAGE_END_SESSION_OF] = {"EndSessionOf", .role = ROLE_OPERATE},
-	[MESSAGE_REVOKE_LOCK] = {"RevokeLock", .role = ROLE_OPERATE},
-	[MESSAGE_TRANSFER_MASTER] = {"TransferMaster", .role = ROLE_OPERATE},
+	[MESSAGE_LIST_SESSIONS] = {list_sessions_request, .role = ROLE_LOOK},
+	[MESSAGE_END_SESSION_OF] = {end_session_of_request, .role = ROLE_OPERATE,
+		.reply = end_session_of_applied,
+		.is_audited = true, .detail = end_session_of_detail},
+	[MESSAGE_REVOKE_LOCK] = {revoke_lock_request, .role = ROLE_OPERATE,
+		.reply = revoke_applied, .is_audited = true, .detail = revoke_detail},
+	[MESSAGE_TRANSFER_MASTER] = {.role = ROLE_OPERATE},
 	/* A backup holds every file, and the secret of all handles. */
-	[MESSAGE_BACKUP] = {"Backup", .layer = REQUEST_OF_HOST, .role = ROLE_ADMINISTER},
-	[MESSAGE_CHANGE_MEMBER] = {"ChangeMember", .layer = REQUEST_OF_ENGINE,
-		.role = ROLE_ADMINISTER},
-	[MESSAGE_JOIN] = {"Join", .layer = REQUEST_OF_ENGINE,
+	[MESSAGE_BACKUP] = {.layer = REQUEST_OF_HOST, .role = ROLE_ADMINISTER, .is_audited = true},
+	[MESSAGE_CHANGE_MEMBER] = {.layer = REQUEST_OF_ENGINE, .role = ROLE_ADMINISTER,
+		.is_audited = true, .detail = change_member_detail},
+	[MESSAGE_JOIN] = {.layer = REQUEST_OF_ENGINE, .is_audited = true,
 		.also = "the token of `chubby member add`; without one, to be that replica"},
-	[MESSAGE_CHECK_ACCESS] = {"CheckAccess",
+	[MESSAGE_CHECK_ACCESS] = {check_access_request,
 		.also = "the role look, to ask about another principal"},
-	[MESSAGE_HISTORY] = {"History", .role = ROLE_LOOK,
+	[MESSAGE_HISTORY] = {history_request, .role = ROLE_LOOK,
 		.also = "without it, the holds of a node that one may read or take"},
 	/* Lower limits erase who did what. */
-	[MESSAGE_SET_HISTORY_LIMITS] = {"SetHistoryLimits", .role = ROLE_ADMINISTER},
-};
-
-static const struct method others[] = {
-	{"Chubby.Session", .also = "each message in it is a request of its own"},
-	{"Chubby.Sessions", .also = "each message in it is a request of its own"},
+	[MESSAGE_SET_HISTORY_LIMITS] = {set_history_limits_request, .role = ROLE_ADMINISTER,
+		.reply = set_history_limits_applied, .is_audited = true},
 };
 /* clang-format on */
 
 const struct method *method_of(enum message_kind kind)
 {
-	return (unsigned)kind < MESSAGE_KIND_END && methods[kind].name != NULL ? &methods[kind]
-									       : NULL;
+	return &methods[(unsigned)kind < MESSAGE_KIND_END ? kind : MESSAGE_NONE];
 }
 
 enum request_layer master_request_layer(enum message_kind kind)
 {
-	const struct method *method = method_of(kind);
-
-	return method != NULL ? method->layer : REQUEST_OF_MASTER;
-}
-
-const struct method *method_other(uint32_t index)
-{
-	return index < sizeof(others) / sizeof(others[0]) ? &others[index] : NULL;
+	return method_of(kind)->layer;
 }

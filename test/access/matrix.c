@@ -257,6 +257,8 @@ static bool is_asked(enum message_kind kind)
 
 int main(void)
 {
+	static const char *const streams[] = {"Chubby.Session", "Chubby.Sessions"};
+
 	printf("| method |");
 	for (size_t a = 0; a < ASKERS; a++)
 		printf(" %s |", askers[a].name);
@@ -268,6 +270,8 @@ int main(void)
 		const struct question *q = &questions[i];
 		const struct method *m = method_of(q->kind);
 
+		/* A method whose row is missing would admit every caller. */
+		CHECK(m->serve != NULL || m->layer != REQUEST_OF_MASTER || m->role != ROLE_NONE);
 		print_name(q->kind);
 		printf("%s%s |", q->words != NULL ? " " : "", q->words != NULL ? q->words : "");
 		for (size_t a = 0; a < ASKERS; a++)
@@ -275,17 +279,17 @@ int main(void)
 			       a + 1 < ASKERS ? " |" : "");
 		print_needs(m);
 	}
-	for (uint32_t i = 0; method_other(i) != NULL; i++) {
-		printf("| `%s` |", method_other(i)->name);
+	for (size_t i = 0; i < sizeof(streams) / sizeof(streams[0]); i++) {
+		printf("| `%s` |", streams[i]);
 		for (size_t a = 0; a < ASKERS; a++)
 			printf(" %s", a + 1 < ASKERS ? "|" : "");
-		print_needs(method_other(i));
+		print_needs(&(struct method){.also = "each message in it is a request of its own"});
 	}
 	for (int kind = 0; kind < MESSAGE_KIND_END; kind++) {
-		if (method_of((enum message_kind)kind) != NULL &&
+		if (wire_method_path((enum message_kind)kind) != NULL &&
 		    !is_asked((enum message_kind)kind)) {
 			fprintf(stderr, "nobody asks for %s\n",
-				method_of((enum message_kind)kind)->name);
+				message_kind_name((enum message_kind)kind));
 			return 1;
 		}
 	}

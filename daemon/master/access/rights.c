@@ -5,9 +5,7 @@
  * Rights are checked when a handle is opened, and the handle keeps them (Chubby section 2.3). A
  * master that rebuilds a handle from its token did not see the open, and checks again.
  */
-#include "master/access/access.h"
 #include "master/master_internal.h"
-#include "master/methods.h"
 
 #include <stdio.h>
 
@@ -85,10 +83,8 @@ static enum error check_name(const struct master *m, const struct request *r,
 	return ERROR_OK;
 }
 
-static enum role role_needed(const struct master *m, const struct request *r)
+static enum role role_needed(const struct master *m, const struct request *r, enum role usual)
 {
-	const struct method *method = method_of(r->kind);
-
 	if (r->kind == MESSAGE_JOIN && r->join.token.size == 0 && !is_replica(m, r))
 		return ROLE_ADMINISTER;
 	if (r->kind == MESSAGE_STATUS && is_replica(m, r))
@@ -101,12 +97,11 @@ static enum role role_needed(const struct master *m, const struct request *r)
 	if (r->kind == MESSAGE_CHECK_ACCESS && r->check_access.principal.size > 0 &&
 	    !bytes_equal(r->check_access.principal, r->principal))
 		return ROLE_LOOK;
-	return method != NULL ? method->role : ROLE_NONE;
+	return usual;
 }
 
-/* Returns OK, or why the caller may not make this request at all. */
-static enum error check_caller(const struct master *m, const struct request *r,
-			       struct access_why *why)
+enum error caller_check(const struct master *m, const struct request *r,
+			const struct method *method, struct access_why *why)
 {
 	struct access a = access_of(m);
 	struct access_why role_why;
@@ -115,7 +110,7 @@ static enum error check_caller(const struct master *m, const struct request *r,
 
 	if (a.config.open || e != ERROR_OK)
 		return e;
-	needed = role_needed(m, r);
+	needed = role_needed(m, r, method->role);
 	if (needed == ROLE_NONE)
 		return ERROR_OK;
 	has = access_role(&a, r->principal, &role_why);
@@ -129,24 +124,6 @@ static enum error check_caller(const struct master *m, const struct request *r,
 			   message_kind_name(r->kind), role_name(needed), role_name(has),
 			   role_why.text);
 	return ERROR_PERMISSION_DENIED;
-}
-
-bool master_refuses(const struct master *m, const struct request *r, struct reply *ret_refusal,
-		    char ret_why[WIRE_TEXT_MAX_BYTES])
-{
-	struct access_why why;
-	enum error e = check_caller(m, r, &why);
-
-	if (e == ERROR_OK)
-		return false;
-	_Static_assert(ACCESS_WHY_BYTES <= WIRE_TEXT_MAX_BYTES, "a reason fits into a reply");
-	memcpy(ret_why, why.text, strlen(why.text) + 1);
-	*ret_refusal = (struct reply){
-		.kind = r->kind,
-		.error = e,
-		.message = text_shown(bytes_of_text(ret_why), WIRE_TEXT_MAX_BYTES),
-	};
-	return true;
 }
 
 static bool admitted(struct master *m, struct inbound *in, enum error e,
@@ -168,7 +145,7 @@ bool caller_named(struct master *m, struct inbound *in)
 bool caller_admitted(struct master *m, struct inbound *in)
 {
 	struct access_why why;
-	enum error e = check_caller(m, in->r, &why);
+	enum error e = caller_check(m, in->r, in->method, &why);
 
 	return admitted(m, in, e, &why);
 }

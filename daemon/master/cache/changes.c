@@ -6,7 +6,6 @@
  * write that the lock protects. An operator's end of a session waits in the same list, for that
  * session's own cache lease (rule 12).
  */
-#include "master/access/access.h"
 #include "master/master_internal.h"
 
 /* The queue of the log has room for all of them at once. */

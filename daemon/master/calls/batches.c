@@ -6,7 +6,6 @@
  * takes no longer if the state changes before the entry is applied. What is left over is done by
  * ENTRY_CONTINUE.
  */
-#include "master/access/access.h"
 #include "master/master_internal.h"
 
 /* The batch of an entry that is expected to be small. A slot has room for 128 of them. */

@@ -30,6 +30,7 @@ static struct open_call *call_register(struct master *m, const struct inbound *i
 	c->call = in->call;
 	c->stream = in->stream;
 	c->kind = in->r->kind;
+	c->method = in->method;
 	c->session = in->r->session;
 	c->received_ns = in->received_ns;
 	c->timer.owner = c;

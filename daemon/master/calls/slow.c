@@ -4,8 +4,6 @@
  */
 #include "master/master_internal.h"
 
-#include "master/methods.h"
-
 void slow_check(struct master *m, const struct moment *at, const struct open_call *c)
 {
 	int64_t took_ns = at->now_ns - c->received_ns;
@@ -18,7 +16,7 @@ void slow_check(struct master *m, const struct moment *at, const struct open_cal
 	s->count++;
 	if (took_ns <= s->answered_ns - s->received_ns)
 		return;
-	s->action = method_of(c->kind)->name;
+	s->action = message_kind_name(c->kind);
 	s->session = c->session;
 	s->received_ns = c->received_ns;
 	s->answered_ns = at->now_ns;

@@ -293,3 +293,15 @@ void end_session_of_request(struct master *m, struct inbound *in)
 	}
 	propose_for(m, in, &e);
 }
+
+void end_session_of_applied(struct master *m, const struct moment *at, const struct open_call *c,
+			    const struct result *r)
+{
+	struct reply out = plain_reply(m, c, r);
+
+	/* The session has ended while this call waited for its cache lease, perhaps by an earlier
+	 * attempt of the same caller. A later call would get the same answer. */
+	if (out.error == ERROR_SESSION_EXPIRED)
+		out.error = ERROR_NOT_FOUND;
+	reply_with(m, c->call, false, &out);
+}

@@ -154,17 +154,22 @@ void set_history_limits_request(struct master *m, struct inbound *in)
 	propose_for(m, in, &e);
 }
 
+void set_history_limits_applied(struct master *m, const struct moment *at,
+				const struct open_call *c, const struct result *r)
+{
+	struct reply out = plain_reply(m, c, r);
+
+	out.set_history_limits.more = cell_history_has_excess(m->cell,
+							      cell_meta(m->cell)->wall_unix_ms);
+	reply_with(m, c->call, false, &out);
+}
+
 void history_expire(struct master *m, const struct moment *at)
 {
 	struct entry e = {.kind = ENTRY_HISTORY_LIMITS};
 
 	if (cell_history_has_excess(m->cell, at->wall_unix_ms))
 		m->history_batch = propose(m, at, &e);
-}
-
-bool history_has_excess(const struct master *m)
-{
-	return cell_history_has_excess(m->cell, cell_meta(m->cell)->wall_unix_ms);
 }
 
 void history_limits_applied(struct master *m, const struct moment *at, const struct entry *e)

@@ -74,6 +74,17 @@ void acquire_request(struct master *m, struct inbound *in)
 	call_may_get_lock(in->lease, c);
 }
 
+bool lock_repeated(struct master *m, struct inbound *in, struct open_call *c)
+{
+	if (!handle_resolve(m, in, 0))
+		return false;
+	c->handle.n = in->handle->number;
+	c->instance = in->handle->instance;
+	if (c->kind == MESSAGE_ACQUIRE)
+		c->mode = lock_mode_of(in->r);
+	return true;
+}
+
 bool master_can_wait(const struct master *m, const struct entry *e)
 {
 	const struct node *n;
@@ -109,11 +120,13 @@ static const char *explain_busy(struct master *m, const struct node *n)
 	return text;
 }
 
-void acquire_applied(struct master *m, const struct open_call *c, const struct result *r)
+void acquire_applied(struct master *m, const struct moment *at, const struct open_call *c,
+		     const struct result *r)
 {
 	struct reply out = {.kind = MESSAGE_ACQUIRE, .revision = r->revision.n};
 	const struct lock_holder *h;
 
+	repeated_grant_check(m, at, c, r);
 	if (r->error == ERROR_DEADLOCK || r->error == ERROR_TOO_LARGE) {
 		reply_error(m, c->call, MESSAGE_ACQUIRE, r->error,
 			    explain_deadlock(m, c, r->error));
@@ -326,7 +339,8 @@ void cancel_request(struct master *m, struct inbound *in)
  * the waiter is gone, it does not matter why. A cancel that comes again tells only of the grant
  * that it found: the handle may have released that one since, and hold the lock by a later acquire.
  */
-void cancel_applied(struct master *m, const struct open_call *c, const struct result *r)
+void cancel_applied(struct master *m, const struct moment *at, const struct open_call *c,
+		    const struct result *r)
 {
 	struct reply out = {.kind = MESSAGE_CANCEL};
 	const struct lock_holder *h = cell_holder(m->cell, c->instance, c->session, c->handle);

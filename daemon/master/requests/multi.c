@@ -303,23 +303,24 @@ void multi_request(struct master *m, struct inbound *in)
 /* ---- out ----------------------------------------------------------------------------------- */
 
 /* Reads the tokens alone: the handles may be closed by now, and their nodes gone. */
-void multi_repeated(struct master *m, const struct inbound *in, struct open_call *repeat)
+bool multi_repeated(struct master *m, struct inbound *in, struct open_call *c)
 {
 	const struct request *r = in->r;
 
-	repeat->acquired = output_alloc(m, r->multi.count * sizeof(*repeat->acquired));
+	c->acquired = output_alloc(m, r->multi.count * sizeof(*c->acquired));
 	for (uint32_t i = 0; i < r->multi.count; i++) {
-		struct multi_acquire *acquire = &repeat->acquired[repeat->acquire_count];
+		struct multi_acquire *acquire = &c->acquired[c->acquire_count];
 		struct handle_token t;
 
 		if (r->multi.ops[i].kind != MULTI_ACQUIRE)
 			continue;
-		repeat->acquire_count++;
+		c->acquire_count++;
 		if (handle_unseal(r->multi.ops[i].handle, cell_meta(m->cell)->handle_key, &t) ==
 			    ERROR_OK &&
 		    t.session.n == r->session.n)
 			*acquire = (struct multi_acquire){t.instance, t.number};
 	}
+	return true;
 }
 
 /* Returns the grant that this multi made, if it is still held. The handle held nothing before, so a
@@ -335,7 +336,8 @@ static struct wire_grant acquire_grant(struct master *m, const struct open_call 
 	return holder_grant(m, acquire->instance, h);
 }
 
-void multi_applied(struct master *m, const struct open_call *c, const struct result *r)
+void multi_applied(struct master *m, const struct moment *at, const struct open_call *c,
+		   const struct result *r)
 {
 	struct reply out = {.kind = MESSAGE_MULTI, .revision = r->revision.n};
 	struct wire_grant *grants;

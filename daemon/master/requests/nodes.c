@@ -90,7 +90,8 @@ static void open_answer(struct master *m, struct call_id call, struct lease *l,
 	watch_opened(m, l, handle_find(l, number));
 }
 
-void open_remember(struct open_call *c, const struct request *r)
+/* Keeps the parts of an open that may make the node, which its answer needs. */
+static void open_remember(struct open_call *c, const struct request *r)
 {
 	c->handle = r->open.handle_number;
 	c->uses = uses_of(r);
@@ -99,6 +100,12 @@ void open_remember(struct open_call *c, const struct request *r)
 	c->ephemeral = r->open.ephemeral;
 	c->size_bytes = (uint32_t)r->open.contents.size;
 	c->checksum = bytes_hash(r->open.contents);
+}
+
+bool open_repeated(struct master *m, struct inbound *in, struct open_call *c)
+{
+	open_remember(c, in->r);
+	return true;
 }
 
 /* Returns the path of an open. A relative name is joined to the directory of the handle
@@ -448,6 +455,17 @@ void close_request(struct master *m, struct inbound *in)
 	} else {
 		reply_with(m, in->call, false, &ok);
 	}
+}
+
+void close_applied(struct master *m, const struct moment *at, const struct open_call *c,
+		   const struct result *r)
+{
+	struct reply out = plain_reply(m, c, r);
+
+	/* Close never fails. But it comes again if it has overtaken a change. */
+	if (out.error != ERROR_UNAVAILABLE)
+		out.error = ERROR_OK;
+	reply_with(m, c->call, false, &out);
 }
 
 void read_request(struct master *m, struct inbound *in)

@@ -113,7 +113,8 @@ bool revoke_goes_on(struct master *m, const struct moment *at, struct open_call 
 	return true;
 }
 
-void revoke_applied(struct master *m, const struct open_call *c, const struct result *r)
+void revoke_applied(struct master *m, const struct moment *at, const struct open_call *c,
+		    const struct result *r)
 {
 	struct reply out = {.kind = MESSAGE_REVOKE_LOCK, .revoke_lock.revoked = c->revoking->count};
 

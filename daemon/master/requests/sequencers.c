@@ -98,7 +98,7 @@ bool sequencer_guards(struct master *m, struct inbound *in)
 		return true;
 	if (r->number != 0 &&
 	    cell_stored_result(m->cell, r->session, r->number, r->lowest_unanswered,
-			       numbered_entry(r->kind), &done) == ERROR_OK)
+			       in->method->entry, &done) == ERROR_OK)
 		return true;
 	e = sequencer_check(m, r->guard_sequencer, &s);
 	if (e != ERROR_INVALID_ARGUMENT && !may_know_grant(m, r, &s, &why)) {

@@ -55,7 +55,8 @@ void create_session_request(struct master *m, struct inbound *in)
 		quota_call(c, q, QUOTA_PENDING);
 }
 
-void create_session_applied(struct master *m, const struct open_call *c, const struct result *r)
+void create_session_applied(struct master *m, const struct moment *at, const struct open_call *c,
+			    const struct result *r)
 {
 	struct lease *l = lease_find(m, r->session);
 	struct reply out = {.kind = MESSAGE_CREATE_SESSION, .epoch = m->epoch};

@@ -1,7 +1,6 @@
 /* The requests of clients that watch nodes, and the changes that an entry made. */
 #include "master/watch/watch.h"
 
-#include "master/methods.h"
 #include "wire/handle.h"
 
 /* ---- requests ------------------------------------------------------------------------------- */

@@ -12,7 +12,6 @@
  * uses one, it is rebuilt again.
  */
 #include "master/master_internal.h"
-#include "master/methods.h"
 #include "wire/handle.h"
 
 struct open_handle *handle_find(struct lease *l, struct handle_id number)
@@ -162,7 +161,7 @@ enum error handle_lookup(struct master *m, struct lease *l, struct bytes token, 
 bool handle_resolve(struct master *m, struct inbound *in, uint32_t uses)
 {
 	const char *why = NULL;
-	bool gives_back = method_of(in->r->kind)->gives_back;
+	bool gives_back = in->method->gives_back;
 	enum error e = handle_lookup(m, in->lease, in->r->handle, uses, gives_back, &in->handle,
 				     &why);
 
@@ -183,7 +182,7 @@ bool handle_resolve(struct master *m, struct inbound *in, uint32_t uses)
 
 bool handle_of_method(struct master *m, struct inbound *in)
 {
-	return handle_resolve(m, in, method_of(in->r->kind)->uses);
+	return handle_resolve(m, in, in->method->uses);
 }
 
 enum error handle_add(struct master *m, struct lease *l, struct handle_id number, uint64_t instance,
