@@ -9,7 +9,7 @@
  *
  * Paths and sessions come from the cell, which has a moment to answer.
  */
-#include "common/cli.h"
+#include "commands.h"
 
 #include <dirent.h>
 #include <inttypes.h>
@@ -21,7 +21,7 @@
 #include "files/multi_words.h"
 #include "wire/path.h"
 
-#define PATIENCE_MS 700
+#define TIMEOUT_MS 700
 #define PAGES_MAX 4 /* of a directory; each has up to 512 names */
 #define LAST_CHARACTER "\xf4\x8f\xbf\xbd"
 
@@ -29,21 +29,12 @@
 struct line {
 	struct cli cli;
 	const char *word;    /* the one to complete */
+	const char *first;   /* the first argument; NULL: there is none yet */
 	int arguments;       /* how many the command has already */
 	bool no_options;     /* they have ended */
 	bool wants_value;    /* the word is the value of an option */
 	int command_line_at; /* where another program's command line begins; 0: nowhere */
 };
-
-/* Returns the settings for a command that never waits for long, whichever command is completed. */
-static struct cli quick_settings(const struct line *l)
-{
-	static const struct command plain = {.takes = 0};
-	struct cli c = l->cli;
-
-	c.command = &plain;
-	return c;
-}
 
 static void offer(const struct line *l, const char *candidate, const char *what)
 {
@@ -75,21 +66,20 @@ static void argument_take(struct line *l, const char *word)
 		l->arguments = l->cli.command == NULL ? -1 : 0;
 		return;
 	}
-	l->arguments++;
-	l->no_options = l->no_options || (m->takes & TAKES_WORDS) != 0;
+	if (l->arguments++ == 0)
+		l->first = word;
+	l->no_options = l->no_options || m->grammar == OPTIONS_FIRST;
 }
 
 /* Tells whether another program's command line begins with this word. */
 static bool begins_command_line(const struct line *l, const char *word)
 {
-	const unsigned takes = l->cli.command != NULL ? l->cli.command->takes : 0;
-
 	if (l->arguments <= 0)
 		return false;
-	if ((takes & (TAKES_VERB | TAKES_WATCH)) != 0)
+	if (l->cli.command->grammar == COMMAND_AFTER_DASHES)
 		return l->no_options;
 	/* Behind the path every word may begin the command, unless it looks like an option. */
-	return (takes & TAKES_COMMAND) != 0 && (l->no_options || word[0] != '-');
+	return l->cli.command->grammar == COMMAND_AFTER_PATH && (l->no_options || word[0] != '-');
 }
 
 static void line_read(struct line *l, int count, char **words)
@@ -105,7 +95,7 @@ static void line_read(struct line *l, int count, char **words)
 			argument_take(l, words[i]);
 		} else if (strcmp(words[i], "--") == 0) {
 			l->no_options = true;
-		} else if (option_wants_value(words[i])) {
+		} else if (option_wants_value(l->cli.command, words[i])) {
 			l->wants_value = i + 2 == count;
 			if (!l->wants_value)
 				setting_take(l, words[i], words[i + 1]);
@@ -173,7 +163,6 @@ static void offer_paths(struct line *l)
 	char *directory, root[128];
 	struct chubby_handle *h;
 	struct chubby_error e;
-	struct cli c = quick_settings(l);
 	struct chubby *cell;
 
 	snprintf(root, sizeof(root), "/ls/%s/", cell_in_paths(&l->cli.settings));
@@ -182,7 +171,7 @@ static void offer_paths(struct line *l)
 		return;
 	}
 	if (strncmp(l->word, "/ls/", 4) != 0 || slash - l->word < 4 ||
-	    cell_connect(&c, NULL, NULL, NULL, &cell) != 0)
+	    cell_connect(&l->cli, &cell) != 0)
 		return;
 	directory = mem_strdup(l->word);
 	directory[slash - l->word] = '\0';
@@ -222,18 +211,12 @@ static void offer_sessions(struct line *l)
 
 /* ---- what the tool knows -------------------------------------------------------------------- */
 
-static void offer_options(const struct line *l)
+static void offer_options(struct line *l)
 {
-	static const struct command any = {.takes = 0};
-	const struct command *m = l->cli.command != NULL ? l->cli.command : &any;
-	const struct option_row *rows;
+	struct option_row rows[OPTIONS_MAX];
 	char candidate[40];
-	size_t count;
 
-	rows = options_all(&count);
-	for (size_t i = 0; i < count; i++) {
-		if (!option_belongs(&rows[i], m))
-			continue;
+	for (size_t i = 0, count = options_list(&l->cli, rows); i < count; i++) {
 		snprintf(candidate, sizeof(candidate), "--%s", rows[i].name);
 		offer(l, candidate, rows[i].help);
 	}
@@ -241,12 +224,8 @@ static void offer_options(const struct line *l)
 
 static void offer_commands(const struct line *l)
 {
-	const struct command *m;
-	size_t count;
-
-	m = commands_all(&count);
-	for (size_t i = 0; i < count; i++)
-		offer(l, m[i].name, m[i].summary);
+	for (size_t i = 0; commands[i] != NULL; i++)
+		offer(l, commands[i]->name, commands[i]->summary);
 }
 
 /* Offers files: for "backups/mo" what is in backups.
@@ -297,60 +276,32 @@ static void offer_multi(struct line *l, int count, char **words)
 	}
 }
 
-/* Offers a word of `chubby pki`: the first argument is a verb, and the second one depends on it. */
-static void offer_pki(const struct line *l, int count, char **words)
+/* Returns the fixed words that may stand next; NULL: the argument is no fixed word. */
+static const struct word *words_wanted(const struct line *l)
 {
-	bool issues = false;
+	const struct word *verb = l->cli.command->verbs;
 
-	for (int i = 0; i + 1 < count; i++)
-		issues = issues || strcmp(words[i], "issue") == 0;
-	if (l->arguments == 0) {
-		offer(l, "init", "make the authorities of a cell");
-		offer(l, "issue", "make certificates for a replica, client or administrator");
-		offer(l, "renew", "make new ones with the same names");
-	} else if (l->arguments == 1 && issues) {
-		offer(l, "replica", "for both ports of a replica");
-		offer(l, "client", "for whoever uses the cell");
-		offer(l, "administrator", "for whoever may do everything in it");
-	} else if (l->arguments == 1) {
-		offer_files(l);
-	}
-}
-
-/* Offers a word of `chubby fence`: a verb, and then what that verb works on. */
-static void offer_fence(const struct line *l, int count, char **words)
-{
-	static const char *const kinds[] = {"postgresql", "mariadb", "sqlite", "redis"};
-	bool shows = false, installs = false;
-
-	for (int i = 0; i + 1 < count; i++) {
-		shows = shows || strcmp(words[i], "show") == 0;
-		installs = installs || strcmp(words[i], "install") == 0;
-	}
-	if (l->arguments == 0) {
-		offer(l, "install", "put the fence into a database");
-		offer(l, "show", "print the script that does so");
-		offer(l, "read", "pass a file's fence, then print the file");
-		offer(l, "write", "pass a file's fence, then replace the file");
-	} else if (shows) {
-		for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++)
-			offer(l, kinds[i], "");
-	} else if (!installs) {
-		offer_files(l);
-	}
+	if (verb == NULL || l->arguments == 0)
+		return verb;
+	while (verb->name != NULL && strcmp(verb->name, l->first) != 0)
+		verb++;
+	return l->arguments == 1 ? verb->next : NULL;
 }
 
 static void offer_argument(struct line *l, int count, char **words)
 {
 	const struct command *m = l->cli.command;
-	enum argument_kind kind = l->arguments == 0 ? m->first : m->then;
+	const struct word *fixed = words_wanted(l);
 
-	if ((m->most >= 0 && l->arguments >= m->most) ||
-	    ((m->takes & TAKES_VERB) != 0 && l->arguments >= 2))
+	if (m->most >= 0 && l->arguments >= m->most)
 		return;
-	switch (kind) {
+	if (fixed != NULL) {
+		for (; fixed->name != NULL; fixed++)
+			offer(l, fixed->name, fixed->help);
+		return;
+	}
+	switch (m->completes[l->arguments < 2 ? l->arguments : 2]) {
 	case ARGUMENT_FREE:
-	case ARGUMENT_COMMAND_LINE:
 		break;
 	case ARGUMENT_PATH:
 		offer_paths(l);
@@ -358,32 +309,8 @@ static void offer_argument(struct line *l, int count, char **words)
 	case ARGUMENT_COMMAND_NAME:
 		offer_commands(l);
 		break;
-	case ARGUMENT_SESSION_VERB:
-		offer(l, "end", "end a session");
-		break;
 	case ARGUMENT_SESSION_ID:
 		offer_sessions(l);
-		break;
-	case ARGUMENT_MEMBER_VERB:
-		offer(l, "list", "who belongs to the cell");
-		offer(l, "add", "admit a new replica");
-		offer(l, "promote", "give a replica its vote");
-		offer(l, "remove", "take a replica out of the cell");
-		offer(l, "replace", "replace a replica's machine or disk");
-		offer(l, "address", "say where a replica is now");
-		break;
-	case ARGUMENT_ACL_VERB:
-		offer(l, "get", "the ACLs that a node names");
-		offer(l, "set", "name others");
-		offer(l, "check", "who may do what, and why");
-		break;
-	case ARGUMENT_QUEUE_VERB:
-		offer(l, "put", "add a job");
-		offer(l, "take", "wait for a job, and run a command for it");
-		offer(l, "list", "show the jobs");
-		break;
-	case ARGUMENT_UPGRADE_VERB:
-		offer(l, "finish", "use new formats: there is no way back");
 		break;
 	case ARGUMENT_MULTI:
 		offer_multi(l, count, words);
@@ -391,19 +318,13 @@ static void offer_argument(struct line *l, int count, char **words)
 	case ARGUMENT_FILE:
 		offer_files(l);
 		break;
-	case ARGUMENT_FENCE:
-		offer_fence(l, count, words);
-		break;
-	case ARGUMENT_PKI:
-		offer_pki(l, count, words);
-		break;
 	}
 }
 
 int complete(int argc, char **argv)
 {
 	struct line l = {.word = argc > 0 ? argv[argc - 1] : "",
-			 .cli.settings.timeout_ms = PATIENCE_MS};
+			 .cli.settings.timeout_ms = TIMEOUT_MS};
 
 	line_read(&l, argc, argv);
 	/* Settings that cannot be understood are for other commands to complain of. */

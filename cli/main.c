@@ -1,7 +1,7 @@
 /*
  * chubby: locks and small files of a Chubby cell, from the shell.
  */
-#include "common/cli.h"
+#include "commands.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -17,7 +17,7 @@ static int command_position(int argc, char **argv)
 	for (int i = 1; i < argc; i++) {
 		if (argv[i][0] != '-')
 			return i;
-		if (option_wants_value(argv[i]))
+		if (option_wants_value(NULL, argv[i]))
 			i++;
 	}
 	return 0;
@@ -44,7 +44,7 @@ static int command_run(struct cli *c, int argc, char **argv)
 	 * and does not mean to hold the lock until interrupted. */
 	if (c->separated && c->argument_count == c->before_separator) {
 		say("there is no command behind \"--\"%s (chubby help %s)",
-		    m->then == ARGUMENT_COMMAND_LINE ? "; without \"--\" the lock is just held"
+		    m->grammar == COMMAND_AFTER_PATH ? "; without \"--\" the lock is just held"
 						     : "",
 		    m->name);
 		return EXIT_USAGE;
@@ -55,7 +55,7 @@ static int command_run(struct cli *c, int argc, char **argv)
 		status = m->run(c);
 	}
 	/* For a holder of a lock, output that is lost matters least. */
-	lost = fflush(stdout) != 0 || ((m->takes & TAKES_COMMAND) == 0 && ferror(stdout) != 0);
+	lost = fflush(stdout) != 0 || (!m->holds_lock && ferror(stdout) != 0);
 	return lost && status == 0 ? output_failed() : status;
 }
 
@@ -75,7 +75,7 @@ int main(int argc, char **argv)
 			     (strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0);
 
 		if (argc > 1 && strcmp(argv[1], "--version") == 0)
-			return command_version(&c);
+			return command_version.run(&c);
 		print_overview(asked ? stdout : stderr);
 		return asked ? 0 : EXIT_USAGE;
 	}

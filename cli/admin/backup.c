@@ -5,7 +5,7 @@
  * this user wrote is in the backup. Followers are asked first, since the master has enough to do.
  * If one fails in the middle, the next begins anew: the files of two replicas differ.
  */
-#include "common/cli.h"
+#include "admin.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -16,7 +16,6 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "common/atomic_file.h"
-#include "status.h"
 
 #define ASK_MS 1500
 /* Longest wait for a piece: a replica copies its state before it sends the first one. */
@@ -30,6 +29,15 @@
 #define BAR_COLUMNS 30
 /* Digits at the end of the file, before the end of the line. */
 #define DIGEST_DIGITS 16u
+
+static struct {
+	bool force;
+} options;
+
+static const struct option_row option_rows[] = {
+	OPTION_FLAG(options.force, "force", "replace FILE if it is there"),
+	{0},
+};
 
 struct backup {
 	const struct cli *cli;
@@ -325,7 +333,7 @@ static int backup(struct backup *b, struct chubby_operator *o)
 	return status;
 }
 
-int command_backup(const struct cli *c)
+static int backup_main(const struct cli *c)
 {
 	const char *terminal = getenv("TERM");
 	struct backup b = {
@@ -342,7 +350,7 @@ int command_backup(const struct cli *c)
 		    "name a file");
 		return EXIT_USAGE;
 	}
-	if (!atomic_file_begin(&b.file, c->arguments[0], c->force))
+	if (!atomic_file_begin(&b.file, c->arguments[0], options.force))
 		return 1;
 	status = operator_connect(c, &o);
 	if (status == 0) {
@@ -352,3 +360,21 @@ int command_backup(const struct cli *c)
 	atomic_file_release(&b.file);
 	return status;
 }
+
+const struct command command_backup = {
+	.name = "backup",
+	.group = "Cell",
+	.synopsis = "FILE",
+	.summary = "save all nodes, locks and sessions in a file",
+	.details = "Any replica can give it, also while there is no master. The file appears\n"
+		   "when complete. Only its owner may read it: it has the contents of all\n"
+		   "files, also of those that few may read in the cell. `chubbyd verify\n"
+		   "FILE` reads it again, and prints the same digest if no byte has changed.\n"
+		   "`chubbyd restore` makes a new cell of it. --timeout is how long a\n"
+		   "replica may be silent (60s).\n",
+	.options = option_rows,
+	.least = 1,
+	.most = 1,
+	.completes = {ARGUMENT_FILE},
+	.run = backup_main,
+};

@@ -7,7 +7,7 @@
  *
  * All nodes that it makes are ephemeral: if this process is killed, they go with the sessions.
  */
-#include "bench.h"
+#include "admin.h"
 
 #include <inttypes.h>
 #include <pthread.h>
@@ -22,6 +22,17 @@
 #include "base/clock.h"
 
 #define CONTENTS_BYTES 100
+
+static struct {
+	uint64_t seconds, clients;
+} options = {.seconds = 3, .clients = 16};
+
+static const struct option_row option_rows[] = {
+	OPTION_NUMBER(options.seconds, "seconds", 1, 60, "how long each part takes, 1 to 60 (3)"),
+	OPTION_NUMBER(options.clients, "clients", 2, 256,
+		      "clients in the parts that have several, 2 to 256 (16)"),
+	{0},
+};
 
 static volatile sig_atomic_t interrupted;
 
@@ -128,12 +139,12 @@ static void *client_run(void *argument)
 	return NULL;
 }
 
-static void part_say(const struct cli *c, const struct measure *m)
+static void part_say(const struct measure *m)
 {
 	if (!isatty(STDERR_FILENO))
 		return;
 	fprintf(stderr, "%s: %" PRIu64 " client%s, %" PRIu64 " s …\n", m->title, m->clients,
-		m->clients == 1 ? "" : "s", c->seconds);
+		m->clients == 1 ? "" : "s", options.seconds);
 }
 
 static int part_collect(struct bench *b, struct measure *m)
@@ -159,13 +170,13 @@ static int part_run(struct bench *b, bench_work *work, struct measure *m)
 {
 	int64_t began_ns;
 
-	part_say(b->cli, m);
+	part_say(m);
 	b->work = work;
 	CHECK(pthread_barrier_init(&b->start, NULL, (unsigned)m->clients + 1) == 0);
 	for (uint32_t i = 0; i < m->clients; i++)
 		CHECK(pthread_create(&b->clients[i].thread, NULL, client_run, &b->clients[i]) == 0);
 	began_ns = clock_now_ns();
-	b->until_ns = began_ns + (int64_t)b->cli->seconds * NS_PER_S;
+	b->until_ns = began_ns + (int64_t)options.seconds * NS_PER_S;
 	pthread_barrier_wait(&b->start);
 	for (uint32_t i = 0; i < m->clients; i++)
 		pthread_join(b->clients[i].thread, NULL);
@@ -176,7 +187,7 @@ static int part_run(struct bench *b, bench_work *work, struct measure *m)
 
 static int parts_run(struct bench *b, struct measure m[MEASURES_MAX], size_t *ret_count)
 {
-	const uint64_t n = b->cli->clients;
+	const uint64_t n = options.clients;
 	const struct {
 		bench_work *work;
 		struct measure measure;
@@ -256,8 +267,11 @@ static int directory_make(struct bench *b)
 static int client_open(struct bench *b, struct client *c)
 {
 	char name[24];
-	int status = cell_connect(b->cli, "chubby bench", NULL, NULL, &c->cell);
+	struct chubby_options session = cell_options(b->cli);
+	int status;
 
+	session.command = "chubby bench";
+	status = cell_connect_with(&session, &c->cell);
 	if (status == 0 && c->number == 1)
 		status = directory_make(b);
 	snprintf(name, sizeof(name), "%" PRIu32, c->number);
@@ -297,15 +311,15 @@ static void signals_take(void)
 	sigaction(SIGTERM, &a, NULL);
 }
 
-int command_bench(const struct cli *c)
+static int bench_main(const struct cli *c)
 {
 	struct measure m[MEASURES_MAX] = {{0}};
-	struct bench b = {.cli = c, .client_count = (uint32_t)c->clients};
+	struct bench b = {.cli = c, .client_count = (uint32_t)options.clients};
 	size_t count = 0;
 	int status;
 
 	say("loading the cell for about %" PRIu64 " s with up to %" PRIu64 " clients",
-	    c->seconds * MEASURES_MAX, c->clients);
+	    options.seconds * MEASURES_MAX, options.clients);
 	signals_take();
 	b.clients = mem_zalloc(b.client_count * sizeof(*b.clients));
 	status = clients_open(&b);
@@ -315,10 +329,25 @@ int command_bench(const struct cli *c)
 	if (status == 0 && interrupted != 0)
 		status = 128 + (int)interrupted;
 	if (status == 0)
-		status = bench_show(c, cell_in_paths(&c->settings), m, count);
+		status = bench_show(c, cell_in_paths(&c->settings), options.seconds,
+				    options.clients, m, count);
 	for (size_t i = 0; i < count; i++) {
 		samples_release(&m[i].first);
 		samples_release(&m[i].second);
 	}
 	return status;
 }
+
+const struct command command_bench = {
+	.name = "bench",
+	.group = "Cell",
+	.synopsis = "",
+	.summary = "measure this cell, for a few seconds",
+	.details = "Loads the cell while it runs, and does not ask before. Shows the latency\n"
+		   "of one client, then the rates of several: each with its own lock, all\n"
+		   "with one lock, writes of 100 bytes, and reads. The clients are threads\n"
+		   "of this process. Its nodes are ephemeral, below /ls/CELL/bench-SESSION,\n"
+		   "and are gone when it exits.\n",
+	.options = option_rows,
+	.run = bench_main,
+};

@@ -1,5 +1,5 @@
 /* Prints the result of a measurement: percentiles of all samples, as a table or as JSON. */
-#include "bench.h"
+#include "admin.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -131,7 +131,8 @@ static void print_measure(const struct measure *m)
 	}
 }
 
-int bench_show(const struct cli *c, const char *cell, const struct measure m[], size_t count)
+int bench_show(const struct cli *c, const char *cell, uint64_t seconds, uint64_t clients,
+	       const struct measure m[], size_t count)
 {
 	json_t *parts;
 
@@ -146,6 +147,6 @@ int bench_show(const struct cli *c, const char *cell, const struct measure m[], 
 	for (size_t i = 0; i < count; i++)
 		json_array_append_new(parts, json_of_measure(&m[i]));
 	return print_json(json_pack("{s:s, s:I, s:I, s:o}", "cell", cell, "seconds",
-				    (json_int_t)c->seconds, "clients", (json_int_t)c->clients,
-				    "parts", parts));
+				    (json_int_t)seconds, "clients", (json_int_t)clients, "parts",
+				    parts));
 }

@@ -13,7 +13,7 @@
 #include "base/time.h"
 #include "base/version.h"
 #include "doctor.h"
-#include "status.h"
+#include "admin.h"
 
 #define SERVER_TIMEOUT_MS 1500
 #define LOOKUP_PATIENCE_S 2
@@ -569,7 +569,7 @@ static void examine(struct diagnosis *p, struct findings *f)
 	look_at_this_machine(f);
 }
 
-int command_doctor(const struct cli *c)
+static int doctor_main(const struct cli *c)
 {
 	struct findings f = {.json = c->json, .list = c->json ? json_array() : NULL};
 	int64_t patience_ms = c->settings.timeout_ms > 0 ? c->settings.timeout_ms
@@ -596,3 +596,15 @@ int command_doctor(const struct cli *c)
 	operator_close(o);
 	return status;
 }
+
+const struct command command_doctor = {
+	.name = "doctor",
+	.group = "Cell",
+	.synopsis = "",
+	.summary = "what is wrong, or soon will be, and what to do",
+	.details = "Looks at redundancy, versions, clocks, disks, open files, certificates,\n"
+		   "names and damaged files of all replicas, and at this machine's clock.\n"
+		   "Exit status 0 if nothing is wrong, 1 if something is, 69 if no replica\n"
+		   "answers.\n",
+	.run = doctor_main,
+};

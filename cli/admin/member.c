@@ -1,5 +1,5 @@
 /* `chubby member` and `chubby upgrade`: show and change who belongs to the cell. */
-#include "common/cli.h"
+#include "admin.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -14,6 +14,15 @@
 /* Pause before asking again. The master answers when a change is complete, but another one may be
  * under way before. */
 #define AGAIN_NS (200 * NS_PER_MS)
+
+static struct {
+	bool learner;
+} options;
+
+static const struct option_row option_rows[] = {
+	OPTION_FLAG(options.learner, "learner", "the new replica gets no vote by itself"),
+	{0},
+};
 
 /* One verb of `chubby member`. */
 struct verb {
@@ -304,8 +313,8 @@ static int show_join(const struct cli *c, struct chubby_operator *o, struct repl
 		       "  chubbyd run --data DIR\n\n"
 		       "The token works once.%s\n",
 		       newcomer.n, command,
-		       c->learner ? " The replica gets no vote before `chubby member promote`."
-				  : " The replica gets its vote when it has caught up.");
+		       options.learner ? " The replica gets no vote before `chubby member promote`."
+				       : " The replica gets its vote when it has caught up.");
 	free(command);
 	free(servers);
 	arena_release(&arena);
@@ -324,7 +333,7 @@ static int admit(const struct cli *c, struct chubby_operator *o, struct request 
 	r->kind = MESSAGE_CHANGE_MEMBER;
 	r->change_member.change = WIRE_MEMBER_ADD;
 	r->change_member.token = (struct bytes){token, sizeof(token)};
-	r->change_member.stays_learner = c->learner;
+	r->change_member.stays_learner = options.learner;
 	status = change(c, o, r, &replica);
 	r->change_member.token = BYTES_NONE;
 	return status != 0 ? status : show_join(c, o, replica, text);
@@ -435,7 +444,7 @@ static int run(const struct cli *c, const struct verb *v)
 	return status;
 }
 
-int command_member(const struct cli *c)
+static int member_main(const struct cli *c)
 {
 	const char *word = c->argument_count > 0 ? c->arguments[0] : "list";
 	const char *names[VERB_COUNT], *found[SUGGESTIONS_MAX];
@@ -480,7 +489,7 @@ static int finish_upgrade(const struct cli *c, struct chubby_operator *o)
 	return status;
 }
 
-int command_upgrade(const struct cli *c)
+static int upgrade_main(const struct cli *c)
 {
 	static const struct verb finish = {"finish", " [REPLICA]", 1, 2, finish_upgrade};
 
@@ -489,3 +498,55 @@ int command_upgrade(const struct cli *c)
 	say("chubby upgrade knows \"finish\" only, not \"%s\"", c->arguments[0]);
 	return EXIT_USAGE;
 }
+
+static const struct word verb_words[] = {
+	{.name = "list", .help = "who belongs to the cell"},
+	{.name = "add", .help = "admit a new replica"},
+	{.name = "promote", .help = "give a replica its vote"},
+	{.name = "remove", .help = "take a replica out of the cell"},
+	{.name = "replace", .help = "replace a replica's machine or disk"},
+	{.name = "address", .help = "say where a replica is now"},
+	{0},
+};
+
+const struct command command_member = {
+	.name = "member",
+	.group = "Cell",
+	.synopsis = "[VERB …]",
+	.summary = "who belongs to the cell; replicas come, move and leave",
+	.details = "  list                          the same as without a verb\n"
+		   "  add CLIENTS PEERS             admit a new replica; prints how it joins\n"
+		   "  promote REPLICA               give it a vote\n"
+		   "  remove REPLICA                take it out\n"
+		   "  replace REPLICA CLIENTS PEERS a new machine replaces it\n"
+		   "  replace REPLICA               the same machine with a new disk\n"
+		   "  address REPLICA CLIENTS PEERS where it is from now on\n"
+		   "\n"
+		   "CLIENTS and PEERS are HOST:PORT: where clients and where the other\n"
+		   "replicas reach it; with `address`, \"-\" keeps one. A change that would\n"
+		   "leave the cell without a working majority is refused.\n",
+	.options = option_rows,
+	.most = 4,
+	.verbs = verb_words,
+	.run = member_main,
+};
+
+static const struct word upgrade_words[] = {
+	{.name = "finish", .help = "use new formats: there is no way back"},
+	{0},
+};
+
+const struct command command_upgrade = {
+	.name = "upgrade",
+	.group = "Cell",
+	.synopsis = "finish [REPLICA]",
+	.summary = "use new formats, once every replica runs the new version",
+	.details = "Until then each replica may go back to the version before. Afterwards\n"
+		   "older versions refuse its directory. The command is refused while a\n"
+		   "replica runs an older version, or does not answer. REPLICA is one that\n"
+		   "is gone for ever.\n",
+	.least = 1,
+	.most = 2,
+	.verbs = upgrade_words,
+	.run = upgrade_main,
+};

@@ -1,12 +1,25 @@
 /* chubby pki: makes certificates for cells that have no authority of their own, and says what to do
  * with them. It reads and writes files only; pki/pki.h makes them. */
-#include "common/cli.h"
+#include "admin.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "pki/pki.h"
+
+static struct {
+	const char *authority, *out; /* directories; NULL: not given */
+	uint64_t days;               /* 0: not given */
+} options;
+
+static const struct option_row option_rows[] = {
+	OPTION_TEXT(options.authority, "pki", "DIR", "where the authorities are"),
+	OPTION_TEXT(options.out, "out", "OUT", "the new directory for the certificates"),
+	OPTION_NUMBER(options.days, "days", 1, 36500,
+		      "how long they are valid (90; for init 3650)"),
+	{0},
+};
 
 static int usage(const char *sentence)
 {
@@ -70,9 +83,9 @@ static int init(const struct cli *c)
 
 	if (c->argument_count != 2 || c->settings.cell == NULL)
 		return usage("usage: chubby pki init DIR --cell NAME");
-	if (c->authority != NULL || c->out != NULL)
+	if (options.authority != NULL || options.out != NULL)
 		return usage("the authorities are made in DIR: --pki and --out are for `issue`");
-	e = pki_init(directory, c->settings.cell, (int)c->days, &made, &trouble);
+	e = pki_init(directory, c->settings.cell, (int)options.days, &made, &trouble);
 	if (e != ERROR_OK)
 		return refused(e, trouble);
 	if (c->json)
@@ -131,7 +144,7 @@ static bool wish_read(const struct cli *c, struct pki_subject *ret_wish)
 			.kind = (enum pki_kind)i,
 			.name = c->arguments[2],
 			.hosts = i == PKI_REPLICA ? c->arguments[3] : NULL,
-			.days = (int)c->days,
+			.days = (int)options.days,
 		};
 		return true;
 	}
@@ -149,16 +162,16 @@ static int issue(const struct cli *c)
 		return usage(
 			"usage: chubby pki issue replica N HOST[,HOST…], or issue client NAME, "
 			"or issue administrator NAME");
-	if (c->authority == NULL || c->out == NULL)
+	if (options.authority == NULL || options.out == NULL)
 		return usage("say where the authorities are, and which directory to make: --pki "
 			     "DIR --out OUT");
-	e = pki_issue(c->authority, &wish, c->out, &made, &trouble);
+	e = pki_issue(options.authority, &wish, options.out, &made, &trouble);
 	if (e != ERROR_OK)
 		return refused(e, trouble);
 	if (c->json)
-		return print_made(&made, c->out);
+		return print_made(&made, options.out);
 	time_format(made.until_unix_ms, until, sizeof(until));
-	shown = shown_path(c->out);
+	shown = shown_path(options.out);
 	if (wish.kind == PKI_REPLICA)
 		show_replica(c, shown, until);
 	else
@@ -176,9 +189,9 @@ static int renew(const struct cli *c)
 	struct pki_made made;
 	enum error e;
 
-	if (c->argument_count != 2 || c->authority == NULL || c->out != NULL)
+	if (c->argument_count != 2 || options.authority == NULL || options.out != NULL)
 		return usage("usage: chubby pki renew OUT --pki DIR");
-	e = pki_renew(c->authority, out, (int)c->days, &made, &trouble);
+	e = pki_renew(options.authority, out, (int)options.days, &made, &trouble);
 	if (e != ERROR_OK)
 		return refused(e, trouble);
 	if (c->json)
@@ -191,7 +204,7 @@ static int renew(const struct cli *c)
 	return 0;
 }
 
-int command_pki(const struct cli *c)
+static int pki_main(const struct cli *c)
 {
 	static const struct {
 		const char *verb;
@@ -204,3 +217,42 @@ int command_pki(const struct cli *c)
 	}
 	return usage("chubby pki init, issue or renew");
 }
+
+static const struct word kind_words[] = {
+	{.name = "replica", .help = "for both ports of a replica"},
+	{.name = "client", .help = "for whoever uses the cell"},
+	{.name = "administrator", .help = "for whoever may do everything in it"},
+	{0},
+};
+
+static const struct word verb_words[] = {
+	{.name = "init", .help = "make the authorities of a cell"},
+	{.name = "issue",
+	 .help = "make certificates for a replica, client or administrator",
+	 .next = kind_words},
+	{.name = "renew", .help = "make new ones with the same names"},
+	{0},
+};
+
+const struct command command_pki = {
+	.name = "pki",
+	.group = "Cell",
+	.synopsis = "init | issue | renew …",
+	.summary = "certificates, for cells without an authority of their own",
+	.details = "  init DIR --cell NAME          make the cell's two authorities in DIR\n"
+		   "  issue replica N HOST[,HOST…]  for both ports of replica N, which is\n"
+		   "                                reached by these names and addresses\n"
+		   "  issue client NAME             for a user of the cell\n"
+		   "  issue administrator NAME      for one who may do everything in it\n"
+		   "  renew OUT                     new key and certificate, same names\n"
+		   "\n"
+		   "`issue` and `renew` want --pki DIR, and `issue` --out OUT, which is new.\n"
+		   "Each says what to do next. No cell needs to run. Keep DIR away from the\n"
+		   "machines of the cell: whoever has it can pretend to be anybody.\n",
+	.options = option_rows,
+	.least = 2,
+	.most = 4,
+	.verbs = verb_words,
+	.completes = {ARGUMENT_FREE, ARGUMENT_FILE},
+	.run = pki_main,
+};

@@ -1,6 +1,6 @@
 /* chubby status: asks every server of the list about itself, all at the same time, so that a
  * stopped one costs no more than its own silence; then the replicas that the answers name. */
-#include "status.h"
+#include "admin.h"
 
 #include <inttypes.h>
 #include <poll.h>
@@ -602,7 +602,7 @@ static int no_master(const struct cli *c, const struct view *v)
 	return error_exit_code(ERROR_UNAVAILABLE);
 }
 
-int command_status(const struct cli *c)
+static int status_main(const struct cli *c)
 {
 	const struct chubby_error *refused;
 	struct chubby_operator *o;
@@ -628,3 +628,14 @@ int command_status(const struct cli *c)
 	operator_close(o);
 	return status;
 }
+
+const struct command command_status = {
+	.name = "status",
+	.group = "Cell",
+	.synopsis = "",
+	.summary = "replicas, master, and how many more may fail",
+	.details = "Asks every server of the list, then the replicas that the answers name;\n"
+		   "each has 1.5 seconds to answer, or --timeout. Exit status 69 if there\n"
+		   "is no master.\n",
+	.run = status_main,
+};

@@ -1,4 +1,4 @@
-#include "status.h"
+#include "admin.h"
 
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 /* Finds out who belongs to the cell, when several replicas answer. One that was removed hears
  * nothing any more, and still names the members that it knew last. */
-#include "status.h"
+#include "admin.h"
 
 #include <stdio.h>
 

@@ -15,6 +15,8 @@
 /* Stands before a command that is shown with its arguments. Earlier versions always showed them,
  * behind a colon: of those a master keeps only the program's name. */
 #define FULL_COMMAND_BEGINS " -- "
+/* Longest wait for the cell with --try: a change of the master is over by then. */
+#define TIMEOUT_TRY_MS 3000
 
 /* ---- news of the library -------------------------------------------------------------------- */
 
@@ -119,12 +121,26 @@ enum chubby_code holder_call(struct holding *h, const struct blocking *call,
 	return r.code;
 }
 
-struct chubby_acquire_options holder_options(const struct cli *c)
+bool holder_only_tries(const struct holding *h)
 {
+	return h->options->try_only ||
+	       (h->cli->command->holds_lock && h->cli->settings.timeout_ms == 0);
+}
+
+int64_t holder_connect_ms(const struct holding *h)
+{
+	return holder_only_tries(h) && h->cli->settings.timeout_ms <= 0
+		       ? TIMEOUT_TRY_MS
+		       : cell_options(h->cli).connect_ms;
+}
+
+struct chubby_acquire_options holder_acquire_options(const struct holding *h)
+{
+	const struct cli *c = h->cli;
 	struct chubby_acquire_options o = chubby_acquire_options_default();
 
-	o.lock_delay_ms = c->lock_delay_ms;
-	if (lock_is_tried(c))
+	o.lock_delay_ms = h->options->lock_delay_ms;
+	if (holder_only_tries(h))
 		o.wait_ms = -1;
 	else if (c->settings.timeout_ms > 0)
 		o.wait_ms = c->settings.timeout_ms;
@@ -154,9 +170,9 @@ int holder_wait_for(struct holding *h, const struct blocking *call)
 	h->held = code == CHUBBY_OK;
 	if (code != CHUBBY_BUSY && code != CHUBBY_DEADLINE_EXCEEDED)
 		return code == CHUBBY_OK ? 0 : holder_failure(h, &e);
-	if (!h->cli->quiet)
+	if (!h->options->quiet)
 		say("%s", e.message);
-	return h->cli->conflict_status;
+	return (int)h->options->conflict_status;
 }
 
 /* ---- the session ---------------------------------------------------------------------------- */
@@ -179,13 +195,13 @@ static void mend_text(char *text)
 
 /* Writes what all who use the cell see of the session, and its replicas store: the name of the
  * program that runs under the lock. Its arguments may be secrets. */
-static void command_describe(const struct cli *c, char *const command[], char *text,
+static void command_describe(const struct holding *h, char *const command[], char *text,
 			     size_t size_bytes)
 {
 	const char *slash = command[0] != NULL ? strrchr(command[0], '/') : NULL;
-	size_t used = (size_t)snprintf(text, size_bytes, "chubby %s", c->command->name);
+	size_t used = (size_t)snprintf(text, size_bytes, "chubby %s", h->cli->command->name);
 
-	if (c->full_command) {
+	if (h->options->full_command) {
 		for (size_t i = 0; command[i] != NULL && used < size_bytes; i++)
 			used += (size_t)snprintf(text + used, size_bytes - used, "%s%s",
 						 i == 0 ? FULL_COMMAND_BEGINS : " ", command[i]);
@@ -196,12 +212,15 @@ static void command_describe(const struct cli *c, char *const command[], char *t
 	mend_text(text);
 }
 
-int holder_begin(struct holding *h, const struct cli *c, const char *path, char *const command[],
-		 bool takes_signals)
+int holder_begin(struct holding *h, const struct cli *c, const struct holder_options *o,
+		 const char *path, char *const command[], bool takes_signals)
 {
+	struct chubby_options session = cell_options(c);
+	struct chubby_error e;
 	char shown[160];
 
 	*h = (struct holding){.cli = c,
+			      .options = o,
 			      .path = path,
 			      .signals = {.fd = -1},
 			      .parent = {.fd = -1},
@@ -211,12 +230,19 @@ int holder_begin(struct holding *h, const struct cli *c, const char *path, char 
 	h->news = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	h->timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
 	CHECK(h->news >= 0 && h->timer >= 0);
-	if (c->parent == PARENT_DIE_WITH ||
-	    (c->parent == PARENT_AS_STARTED && (c->command->takes & TAKES_COMMAND) != 0 &&
-	     command[0] == NULL && !parent_is_to_be_outlived()))
+	if (o->parent == PARENT_DIE_WITH ||
+	    (o->parent == PARENT_AS_STARTED && c->command->holds_lock && command[0] == NULL &&
+	     !parent_is_to_be_outlived()))
 		parent_watch(&h->parent);
-	command_describe(c, command, shown, sizeof(shown));
-	return cell_connect_start(c, shown, on_session, h, &h->cell);
+	command_describe(h, command, shown, sizeof(shown));
+	session.command = shown;
+	session.connect_ms = holder_connect_ms(h);
+	session.lease_ms = o->lease_ms;
+	/* Waiting for a lock has a limit of its own, and a session survives what it can. */
+	session.call_ms = 0;
+	session.on_session = on_session;
+	session.context = h;
+	return chubby_connect_start(&session, &h->cell, &e) == CHUBBY_OK ? 0 : failure(&e);
 }
 
 int holder_end(struct holding *h, int status)
@@ -268,12 +294,12 @@ static int use(struct holding *h, char *const command[], const struct holder *ki
 	return error_exit_code(ERROR_LOCK_LOST);
 }
 
-int holder_run(const struct cli *c, const char *path, char *const command[],
-	       const struct holder *kind, void *context)
+int holder_run(const struct cli *c, const struct holder_options *o, const char *path,
+	       char *const command[], const struct holder *kind, void *context)
 {
 	char *lock_path = NULL;
 	struct holding h;
-	int status = holder_begin(&h, c, path, command, true);
+	int status = holder_begin(&h, c, o, path, command, true);
 
 	if (status == 0)
 		status = kind->obtain(&h, context);

@@ -20,13 +20,13 @@ struct holder {
 
 /* Connects, obtains the lock, uses it, and gives it back. `command` ends with NULL, and may be
  * empty. Returns the exit status, unless it ends this process by a signal. */
-int holder_run(const struct cli *c, const char *path, char *const command[],
-	       const struct holder *kind, void *context);
+int holder_run(const struct cli *c, const struct holder_options *o, const char *path,
+	       char *const command[], const struct holder *kind, void *context);
 
 /* The first and the last step of holder_run(), for commands that hold no lock. Call holder_end()
  * also after a failure. Without `takes_signals` a signal acts on this process at once. */
-int holder_begin(struct holding *h, const struct cli *c, const char *path, char *const command[],
-		 bool takes_signals);
+int holder_begin(struct holding *h, const struct cli *c, const struct holder_options *o,
+		 const char *path, char *const command[], bool takes_signals);
 int holder_end(struct holding *h, int status);
 
 /* The callback for calls that are awaited; its context is the holding. */
@@ -49,7 +49,11 @@ enum chubby_code holder_call(struct holding *h, const struct blocking *call,
  * says why, and returns the exit status, which may be 0 if that was asked for. */
 int holder_wait_for(struct holding *h, const struct blocking *call);
 /* Returns the wait and the lock-delay that the command line asks for. */
-struct chubby_acquire_options holder_options(const struct cli *c);
+struct chubby_acquire_options holder_acquire_options(const struct holding *h);
+/* Tells whether the command takes a lock, and does not wait for it. */
+bool holder_only_tries(const struct holding *h);
+/* Returns how long connecting may take. */
+int64_t holder_connect_ms(const struct holding *h);
 /* Says why the node could not be opened or made. Returns the exit code. */
 int holder_failure(struct holding *h, struct chubby_error *e);
 

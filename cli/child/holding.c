@@ -69,7 +69,7 @@ static bool parent_ended(struct holding *h)
 		return false;
 	parent_forget(&h->parent);
 	say("%s: the process that started this one has exited, and so this one exits%s", h->path,
-	    h->cli->parent == PARENT_DIE_WITH ? "" : " (--outlive-parent prevents that)");
+	    h->options->parent == PARENT_DIE_WITH ? "" : " (--outlive-parent prevents that)");
 	return true;
 }
 
@@ -152,7 +152,7 @@ void lock_mark_lost(struct holding *h)
 	    why, stopping);
 	if (h->command.pid != 0)
 		stop_begin(&h->stop, &h->command, h->command_ended, h->forward.witness.pid,
-			   h->cli->kill_after_ms * NS_PER_MS);
+			   h->options->kill_after_ms * NS_PER_MS);
 }
 
 /* ---- holding -------------------------------------------------------------------------------- */
@@ -238,7 +238,7 @@ static void signals_pass_on(struct holding *h)
 /* Tells whether to keep the lock for what the command left behind when it ended. */
 static bool leftovers_keep_lock(struct holding *h)
 {
-	if (h->asked_to_end == 0 && !h->cli->wait_for_all &&
+	if (h->asked_to_end == 0 && !h->options->wait_for_all &&
 	    !status_tells_of_signal(h->command_status))
 		return false;
 	if (leftovers_remain(&h->leftovers, h->path, &h->command, h->forward.witness.pid))

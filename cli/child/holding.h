@@ -19,8 +19,61 @@
 #include "signals.h"
 #include "stop.h"
 
+enum parent_tie { PARENT_AS_STARTED, PARENT_DIE_WITH, PARENT_OUTLIVE };
+
+/* The options that commands share which hold a lock. Each has them in its own struct. */
+struct holder_options {
+	bool try_only;
+	int64_t lock_delay_ms; /* -1: the cell's default */
+	int64_t lease_ms;      /* 0: the library's default */
+	int64_t kill_after_ms;
+	uint64_t conflict_status; /* exit status when the lock is busy */
+	bool quiet;               /* say nothing if the lock is busy */
+	int parent;               /* enum parent_tie: whether this process exits with its parent */
+	bool wait_for_all;        /* keep the lock until all that the command started has exited */
+	bool full_command;        /* operators see its arguments too */
+};
+
+#define KILL_AFTER_DEFAULT_MS 5000
+#define EXIT_BUSY 75
+#define HOLDER_DEFAULTS                                                                            \
+	{                                                                                          \
+		.lock_delay_ms = -1, .kill_after_ms = KILL_AFTER_DEFAULT_MS,                       \
+		.conflict_status = EXIT_BUSY                                                       \
+	}
+#define HOLDER_TIMEOUT_HELP "longest wait for the lock (no limit), and for the cell (10s)"
+
+/* clang-format off */
+#define HOLDER_LEASE_OPTION(o) \
+	OPTION_TIME((o).lease_ms, "lease", 1000, 60000, \
+		    "how long this process may be silent, 1s to 60s (12s)", \
+		    .want = "a time from 1s to 60s")
+#define HOLDER_TIME_OPTIONS(o) \
+	OPTION_TIME((o).lock_delay_ms, "lock-delay", 0, 60000, \
+		    "how long the lock of a failed holder stays taken (15s)", \
+		    .want = "a time up to 60s, such as 5s or 250ms"), \
+	HOLDER_LEASE_OPTION(o), \
+	OPTION_TIME((o).kill_after_ms, "kill-after", 0, INT64_MAX, \
+		    "from SIGTERM to SIGKILL when the lock is lost (5s)")
+#define HOLDER_COMMAND_OPTIONS(o) \
+	OPTION_NUMBER((o).conflict_status, "conflict-exit-code", 0, 255, \
+		      "status if the lock is busy or not free in time, 0 to 255 (75)", \
+		      .letter = 'E'), \
+	OPTION_FLAG((o).quiet, "quiet", \
+		    "say nothing if the lock is busy or not free in time; for cron"), \
+	OPTION_CHOICE((o).parent, "die-with-parent", PARENT_DIE_WITH, \
+		      "exit when the process that started this one has exited"), \
+	OPTION_CHOICE((o).parent, "outlive-parent", PARENT_OUTLIVE, \
+		      "go on when that process has exited, also without a command"), \
+	OPTION_FLAG((o).wait_for_all, "wait-for-all", \
+		    "keep the lock until all that the command started has exited"), \
+	OPTION_FLAG((o).full_command, "full-command", \
+		    "show the command's arguments to all who use the cell")
+/* clang-format on */
+
 struct holding {
 	const struct cli *cli;
+	const struct holder_options *options;
 	const char *path;
 	struct chubby *cell;
 	struct chubby_handle *handle; /* of the lock; NULL: there is none */
@@ -37,7 +90,6 @@ struct holding {
 	bool held, lost;
 	_Atomic(char *) taken; /* owned; who took the lock away, and why; NULL: nobody */
 	int ended_by; /* the signal that ended the wait, the holding or the command; 0: none */
-	int64_t asked_unix_ms; /* of --once-per; 0: not given */
 
 	/* These belong to a command: */
 	struct run command;

@@ -55,14 +55,13 @@ static int report(struct holding *h, const struct nested *n, const char *what)
 	return 0;
 }
 
-int outer_locks_check(struct holding *h)
+int outer_locks_check(struct holding *h, bool shared)
 {
-	const struct cli *c = h->cli;
 	struct nested n;
 	size_t from = 0;
 	int status = 0;
 
-	while (status == 0 && !lock_is_tried(c) && nested_next(h->path, c->shared, &from, &n)) {
+	while (status == 0 && !holder_only_tries(h) && nested_next(h->path, shared, &from, &n)) {
 		if (stands(h, n.sequencer))
 			status = report(h, &n, "the same lock");
 		nested_release(&n);
@@ -88,13 +87,13 @@ static bool is_under_slot(struct holding *h, uint32_t slot, size_t *depth)
 	return is_held;
 }
 
-int outer_slots_check(struct holding *h)
+int outer_slots_check(struct holding *h, uint32_t slots)
 {
 	struct nested outermost = {0};
-	bool has_all = !lock_is_tried(h->cli);
+	bool has_all = !holder_only_tries(h);
 	int status = 0;
 
-	for (uint32_t slot = 1; slot <= (uint32_t)h->cli->slots && has_all; slot++)
+	for (uint32_t slot = 1; slot <= slots && has_all; slot++)
 		has_all = is_under_slot(h, slot, &outermost.depth);
 	if (has_all)
 		status = report(h, &outermost, "the last slot");

@@ -9,8 +9,8 @@
 
 /* Says so if this process runs under the lock of its own path. Returns the exit status if that lock
  * would never be free, or 0. */
-int outer_locks_check(struct holding *h);
+int outer_locks_check(struct holding *h, bool shared);
 /* Does the same if this process runs under all slots of its semaphore. */
-int outer_slots_check(struct holding *h);
+int outer_slots_check(struct holding *h, uint32_t slots);
 
 #endif

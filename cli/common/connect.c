@@ -11,18 +11,6 @@ int64_t timeout_ms(const struct cli *c)
 	return c->settings.timeout_ms >= 0 ? c->settings.timeout_ms : TIMEOUT_DEFAULT_MS;
 }
 
-bool lock_is_tried(const struct cli *c)
-{
-	return c->try_only || ((c->command->takes & TAKES_TRY) != 0 && c->settings.timeout_ms == 0);
-}
-
-int64_t connect_timeout_ms(const struct cli *c)
-{
-	if (c->settings.timeout_ms > 0)
-		return c->settings.timeout_ms;
-	return lock_is_tried(c) ? TIMEOUT_TRY_MS : TIMEOUT_DEFAULT_MS;
-}
-
 const char *cell_in_paths(const struct settings *s)
 {
 	return s->cell != NULL && s->cell[0] != '\0' ? s->cell : "local";
@@ -38,42 +26,30 @@ bool same_node(struct bytes a, struct bytes b)
 	       bytes_equal(inner_a, inner_b);
 }
 
-static struct chubby_options options_of(const struct cli *c, const char *shown,
-					chubby_session_callback *on_session, void *context)
+struct chubby_options cell_options(const struct cli *c)
 {
 	struct chubby_options o = chubby_options_default();
 
 	o.servers = c->settings.servers;
 	o.cell = c->settings.cell;
-	o.connect_ms = connect_timeout_ms(c);
-	o.lease_ms = c->lease_ms;
-	o.command = shown;
-	/* Waiting for a lock has a limit of its own, and a session survives what it can. */
-	o.call_ms = c->follow || (c->command->takes & (TAKES_COMMAND | TAKES_WATCH | TAKES_WAIT)) !=
-					    0
-			    ? 0
-			    : o.connect_ms;
-	o.on_session = on_session;
-	o.context = context;
+	/* "Do not wait" does not mean that the cell need not be found. */
+	o.connect_ms = c->settings.timeout_ms > 0 ? c->settings.timeout_ms : TIMEOUT_DEFAULT_MS;
+	o.call_ms = o.connect_ms;
 	return o;
 }
 
-int cell_connect(const struct cli *c, const char *shown, chubby_session_callback *on_session,
-		 void *context, struct chubby **ret_cell)
+int cell_connect_with(const struct chubby_options *o, struct chubby **ret_cell)
 {
-	struct chubby_options o = options_of(c, shown, on_session, context);
 	struct chubby_error e;
 
-	return chubby_connect(&o, ret_cell, &e) == CHUBBY_OK ? 0 : failure(&e);
+	return chubby_connect(o, ret_cell, &e) == CHUBBY_OK ? 0 : failure(&e);
 }
 
-int cell_connect_start(const struct cli *c, const char *shown, chubby_session_callback *on_session,
-		       void *context, struct chubby **ret_cell)
+int cell_connect(const struct cli *c, struct chubby **ret_cell)
 {
-	struct chubby_options o = options_of(c, shown, on_session, context);
-	struct chubby_error e;
+	const struct chubby_options o = cell_options(c);
 
-	return chubby_connect_start(&o, ret_cell, &e) == CHUBBY_OK ? 0 : failure(&e);
+	return cell_connect_with(&o, ret_cell);
 }
 
 int operator_connect(const struct cli *c, struct chubby_operator **ret_operator)

@@ -5,6 +5,8 @@
 
 #include "common/cli.h"
 
+extern const struct command command_fence;
+
 /* The storage has seen a larger token. It is the status of a sequencer that is no longer valid. */
 #define EXIT_FENCED EXIT_INVALID_SEQUENCER
 
@@ -79,7 +81,7 @@ struct fence_locks {
 bool fence_name_is_valid(const char *name);
 /* Reads the options and the environment. Returns 0, or the exit status after a message. Release `l`
  * in either case. */
-int fence_locks_init(struct fence_locks *l, const struct cli *c);
+int fence_locks_init(struct fence_locks *l, const char *given_token, const char *given_lock);
 void fence_locks_release(struct fence_locks *l);
 /* Chooses the hold for a file that the lock `guard` guards; NULL: the file does not know its lock.
  * Returns 0, or the exit status after a message. */
@@ -91,7 +93,7 @@ int fence_install(const struct cli *c);
 int fence_show(const struct cli *c);
 
 /* ---- fence_file.c ---- */
-int fence_read(const struct cli *c);
-int fence_write(const struct cli *c);
+int fence_read(const struct cli *c, const char *token, const char *lock);
+int fence_write(const struct cli *c, const char *token, const char *lock);
 
 #endif

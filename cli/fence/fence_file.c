@@ -337,11 +337,11 @@ static int file_write(const struct cli *c, const struct fence_locks *locks)
 	return status == 0 && c->json ? print_json(result_of(path, token)) : status;
 }
 
-static int with_locks(const struct cli *c,
+static int with_locks(const struct cli *c, const char *token, const char *lock,
 		      int (*verb)(const struct cli *c, const struct fence_locks *locks))
 {
 	struct fence_locks locks;
-	int status = fence_locks_init(&locks, c);
+	int status = fence_locks_init(&locks, token, lock);
 
 	if (status == 0)
 		status = verb(c, &locks);
@@ -349,12 +349,12 @@ static int with_locks(const struct cli *c,
 	return status;
 }
 
-int fence_read(const struct cli *c)
+int fence_read(const struct cli *c, const char *token, const char *lock)
 {
-	return with_locks(c, file_read);
+	return with_locks(c, token, lock, file_read);
 }
 
-int fence_write(const struct cli *c)
+int fence_write(const struct cli *c, const char *token, const char *lock)
 {
-	return with_locks(c, file_write);
+	return with_locks(c, token, lock, file_write);
 }

@@ -117,10 +117,10 @@ static int lock_option_take(struct fence_locks *l, const char *name)
 	return 0;
 }
 
-int fence_locks_init(struct fence_locks *l, const struct cli *c)
+int fence_locks_init(struct fence_locks *l, const char *given_token, const char *given_lock)
 {
 	const char *variable = getenv("CHUBBY_FENCING_TOKEN");
-	const char *text = c->token != NULL ? c->token : variable;
+	const char *text = given_token != NULL ? given_token : variable;
 	uint64_t token = 0, inherited = 0;
 	struct fence_hold h;
 
@@ -135,10 +135,10 @@ int fence_locks_init(struct fence_locks *l, const struct cli *c)
 	}
 	holds_read(l, token_parse(variable, &inherited) ? inherited : 0);
 	/* A script that has changed the variable has chosen its token too. */
-	if (c->token != NULL || l->count == 0 || l->holds[0].token != token)
+	if (given_token != NULL || l->count == 0 || l->holds[0].token != token)
 		l->given = holds_find(l, NULL, token, &h) == 1 ? h
 							       : (struct fence_hold){NULL, token};
-	return c->lock != NULL ? lock_option_take(l, c->lock) : 0;
+	return given_lock != NULL ? lock_option_take(l, given_lock) : 0;
 }
 
 void fence_locks_release(struct fence_locks *l)

@@ -1,5 +1,5 @@
 /* chubby acl: shows and sets who may use a node, and says why. */
-#include "common/cli.h"
+#include "files.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -10,6 +10,20 @@
 
 /* Attempts to change the names, since another client may change one of them meanwhile. */
 #define TRIES 5
+
+static struct {
+	const char *acl[3]; /* to read, write, change; NULL: not given */
+	bool recursive;
+} options;
+
+static const struct option_row option_rows[] = {
+	OPTION_TEXT(options.acl[0], "read", "ACL", "set: who may read it; '' for everybody"),
+	OPTION_TEXT(options.acl[1], "write", "ACL", "set: who may write and lock it"),
+	OPTION_TEXT(options.acl[2], "change", "ACL", "set: who may change these names"),
+	OPTION_FLAG(options.recursive, "recursive", "set: also for all that is below it",
+		    .letter = 'r'),
+	{0},
+};
 
 static const char *const uses[] = {"read", "write", "change"};
 #define USES 3
@@ -51,7 +65,7 @@ static int get(const struct cli *c)
 	struct chubby_error e;
 	struct chubby_handle *h;
 	struct chubby *cell;
-	int status = cell_connect(c, NULL, NULL, NULL, &cell);
+	int status = cell_connect(c, &cell);
 
 	if (status != 0)
 		return status;
@@ -65,10 +79,10 @@ static int get(const struct cli *c)
 
 /* ---- set ------------------------------------------------------------------------------------ */
 
-static bool names_fit(const struct cli *c)
+static bool names_fit(void)
 {
 	for (int i = 0; i < USES; i++) {
-		if (c->acl[i] == NULL || strlen(c->acl[i]) <= CHUBBY_ACL_NAME_MAX_BYTES)
+		if (options.acl[i] == NULL || strlen(options.acl[i]) <= CHUBBY_ACL_NAME_MAX_BYTES)
 			continue;
 		say("--%s: a name has at most 255 bytes", uses[i]);
 		return false;
@@ -76,19 +90,19 @@ static bool names_fit(const struct cli *c)
 	return true;
 }
 
-static void take_names(const struct cli *c, struct chubby_acl *acl)
+static void take_names(struct chubby_acl *acl)
 {
 	char *const to[USES] = {acl->read, acl->write, acl->change};
 
 	for (int i = 0; i < USES; i++) {
-		if (c->acl[i] != NULL)
-			memcpy(to[i], c->acl[i], strlen(c->acl[i]) + 1);
+		if (options.acl[i] != NULL)
+			memcpy(to[i], options.acl[i], strlen(options.acl[i]) + 1);
 	}
 }
 
-static bool is_whole(const struct cli *c)
+static bool is_whole(void)
 {
-	return c->acl[0] != NULL && c->acl[1] != NULL && c->acl[2] != NULL;
+	return options.acl[0] != NULL && options.acl[1] != NULL && options.acl[2] != NULL;
 }
 
 /* One call of `chubby acl set`. */
@@ -109,26 +123,25 @@ static enum chubby_code open_to_set(const struct setting *s, const char *path,
 					    ret_handle, NULL, ret_error);
 
 	*ret_reads = code == CHUBBY_OK;
-	if (code != CHUBBY_PERMISSION_DENIED || s->c->recursive || !is_whole(s->c))
+	if (code != CHUBBY_PERMISSION_DENIED || options.recursive || !is_whole())
 		return code;
 	return chubby_open(s->cell, path, CHUBBY_CHANGE_ACL, NULL, 0, ret_handle, NULL, ret_error);
 }
 
 /* Sets the names that the options give; the others stay as they are. */
-static enum chubby_code set_names(const struct cli *c, struct chubby_handle *h,
-				  struct chubby_acl *ret_acl, uint64_t *ret_generation,
-				  struct chubby_error *ret_error)
+static enum chubby_code set_names(struct chubby_handle *h, struct chubby_acl *ret_acl,
+				  uint64_t *ret_generation, struct chubby_error *ret_error)
 {
 	enum chubby_code code = CHUBBY_GENERATION_MISMATCH;
 
 	*ret_acl = (struct chubby_acl){0};
 	*ret_generation = 0;
 	for (int i = 0; i < TRIES && code == CHUBBY_GENERATION_MISMATCH; i++) {
-		code = is_whole(c) ? CHUBBY_OK
-				   : chubby_get_acl(h, ret_acl, ret_generation, ret_error);
+		code = is_whole() ? CHUBBY_OK
+				  : chubby_get_acl(h, ret_acl, ret_generation, ret_error);
 		if (code != CHUBBY_OK)
 			return code;
-		take_names(c, ret_acl);
+		take_names(ret_acl);
 		code = chubby_set_acl(h, ret_acl, *ret_generation, ret_generation, ret_error);
 	}
 	return code;
@@ -156,7 +169,7 @@ static void set_child(struct setting *s, const char *path, bool is_directory)
 	enum chubby_code code = open_to_set(s, path, &h, &reads, &e);
 
 	if (code == CHUBBY_OK) {
-		code = set_names(s->c, h, &acl, &generation, &e);
+		code = set_names(h, &acl, &generation, &e);
 		if (code == CHUBBY_OK && is_directory)
 			set_below(s, h);
 		chubby_close_start(h);
@@ -203,7 +216,7 @@ static void tell_rest(const struct setting *s, bool is_open)
 	if (is_open)
 		say("everybody may still change these names, and so take them back: "
 		    "--change administer leaves that to administrators");
-	if (s->left > 0 && !s->c->recursive)
+	if (s->left > 0 && !options.recursive)
 		say("the %" PRIu64 " node%s in it keep%s the ACLs that %s: --recursive sets those "
 		    "as well, and all below",
 		    s->left, s->left == 1 ? "" : "s", s->left == 1 ? "s" : "",
@@ -219,10 +232,10 @@ static int set_node(struct setting *s, struct chubby_handle *h, bool reads)
 	bool is_open;
 	json_t *j;
 
-	if (set_names(s->c, h, &acl, &generation, &e) != CHUBBY_OK ||
+	if (set_names(h, &acl, &generation, &e) != CHUBBY_OK ||
 	    (reads && chubby_stat(h, &stat, &e) != CHUBBY_OK))
 		return failure(&e);
-	if (s->c->recursive && stat.kind == CHUBBY_DIR)
+	if (options.recursive && stat.kind == CHUBBY_DIR)
 		set_below(s, h);
 	else if (reads)
 		s->left = stat.child_count;
@@ -248,9 +261,9 @@ static int set(const struct cli *c)
 	bool reads;
 	int status;
 
-	if (!names_fit(c))
+	if (!names_fit())
 		return EXIT_USAGE;
-	status = cell_connect(c, NULL, NULL, NULL, &s.cell);
+	status = cell_connect(c, &s.cell);
 	if (status != 0)
 		return status;
 	if (open_to_set(&s, c->arguments[1], &h, &reads, &e) == CHUBBY_OK)
@@ -329,10 +342,10 @@ static int check(const struct cli *c)
 
 /* ---- the command ---------------------------------------------------------------------------- */
 
-int command_acl(const struct cli *c)
+static int acl_main(const struct cli *c)
 {
 	const char *verb = c->arguments[0];
-	bool names = c->acl[0] != NULL || c->acl[1] != NULL || c->acl[2] != NULL;
+	bool names = options.acl[0] != NULL || options.acl[1] != NULL || options.acl[2] != NULL;
 
 	if (strcmp(verb, "get") != 0 && strcmp(verb, "set") != 0 && strcmp(verb, "check") != 0) {
 		say("chubby acl knows get, set and check, not \"%s\"", verb);
@@ -344,7 +357,7 @@ int command_acl(const struct cli *c)
 				  "an ACL");
 		return EXIT_USAGE;
 	}
-	if (c->recursive && strcmp(verb, "set") != 0) {
+	if (options.recursive && strcmp(verb, "set") != 0) {
 		say("--recursive belongs to `chubby acl set`");
 		return EXIT_USAGE;
 	}
@@ -358,3 +371,28 @@ int command_acl(const struct cli *c)
 		return set(c);
 	return check(c);
 }
+
+static const struct word verb_words[] = {
+	{.name = "get", .help = "the ACLs that a node names"},
+	{.name = "set", .help = "name others"},
+	{.name = "check", .help = "who may do what, and why"},
+	{0},
+};
+
+const struct command command_acl = {
+	.name = "acl",
+	.group = "Nodes",
+	.synopsis = "get|set|check PATH",
+	.summary = "who may read and write a node, and why",
+	.details = "  get PATH                the names of its ACLs\n"
+		   "  set PATH --write ACL    change some of them; the others stay\n"
+		   "  check PATH [PRINCIPAL]  what you may do with it, or somebody else\n"
+		   "\n"
+		   "An ACL is a file in /ls/CELL/acl, with a principal on each line.\n",
+	.options = option_rows,
+	.least = 2,
+	.most = 3,
+	.verbs = verb_words,
+	.completes = {ARGUMENT_FREE, ARGUMENT_PATH, ARGUMENT_PATH},
+	.run = acl_main,
+};

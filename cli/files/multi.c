@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "common/cli.h"
+#include "files.h"
 
 #define TEXT_MAX_BYTES ((size_t)4 << 20)
 
@@ -124,7 +124,7 @@ static int plan_run(const struct cli *c, const struct multi_plan *p)
 	struct chubby_error e;
 	uint64_t revision = 0, numbers[CHUBBY_MULTI_MAX_OPS];
 	struct chubby *cell;
-	int status = cell_connect(c, NULL, NULL, NULL, &cell);
+	int status = cell_connect(c, &cell);
 
 	if (status != 0)
 		return status;
@@ -137,7 +137,7 @@ static int plan_run(const struct cli *c, const struct multi_plan *p)
 	return status;
 }
 
-int command_multi(const struct cli *c)
+static int multi_main(const struct cli *c)
 {
 	struct multi_plan *p = mem_zalloc(sizeof(*p));
 	uint8_t *input = NULL;
@@ -157,3 +157,36 @@ int command_multi(const struct cli *c)
 	free(p);
 	return status;
 }
+
+const struct command command_multi = {
+	.name = "multi",
+	.group = "Nodes",
+	.synopsis = "GUARD… [--] OPERATION… | -",
+	.summary = "conditions and changes in one instant: all or nothing",
+	.details = "Guards\n"
+		   "  exists PATH            there is such a node\n"
+		   "  absent PATH            there is none\n"
+		   "  generation PATH N      of its contents, as `chubby stat` shows it\n"
+		   "  holder PATH SESSION    that session holds the lock\n"
+		   "  token PATH N           the lock is held with this fencing token\n"
+		   "Operations\n"
+		   "  create PATH CONTENTS   a new file\n"
+		   "  create-numbered PREFIX CONTENTS\n"
+		   "                         the same, with a number behind PREFIX that\n"
+		   "                         is larger than all before; prints the path\n"
+		   "  mkdir PATH             a new directory\n"
+		   "  write PATH CONTENTS    of a file that is there\n"
+		   "  delete PATH            a file, or an empty directory\n"
+		   "\n"
+		   "At most 64, guards first. With \"-\" they come from standard input,\n"
+		   "one in each line, words quoted if need be: 'literally', or with\n"
+		   "escapes, \"\\n \\t \\\" \\\\ \\xHH\". Lines that begin with # are\n"
+		   "ignored. CONTENTS of \"-\" on the command line is standard input.\n"
+		   "If one fails, nothing is done, and a message names it; the status is\n"
+		   "1 for a guard or a conflict, 2 if a node is not found.\n",
+	.grammar = OPTIONS_FIRST,
+	.least = 1,
+	.most = -1,
+	.completes = {ARGUMENT_MULTI, ARGUMENT_MULTI, ARGUMENT_MULTI},
+	.run = multi_main,
+};

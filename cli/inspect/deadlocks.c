@@ -1,7 +1,6 @@
 /* chubby deadlocks and chubby locks --graph: ask the master who waits for whom. */
 #include "base/check.h"
-#include "lock_list.h"
-#include "party.h"
+#include "inspect.h"
 #include "waits.h"
 
 #define EXIT_DEADLOCK 1
@@ -107,7 +106,7 @@ static int deadlocks_show(const struct cli *c, const struct waits *w)
 	return w->graph.circle_count > 0 ? EXIT_DEADLOCK : status;
 }
 
-int command_deadlocks(const struct cli *c)
+static int deadlocks_main(const struct cli *c)
 {
 	return with_waits(c, deadlocks_show);
 }
@@ -125,19 +124,31 @@ static int graph_show(const struct cli *c, const struct waits *w)
 			json_list_add(&list, json_of_lock(&w->locks[i], w->now_unix_ms));
 		return json_list_end(&list);
 	}
-	if (c->dot)
-		print_dot(w);
-	else
-		print_graph(w);
+	print_graph(w);
 	return 0;
 }
 
-int locks_graph(const struct cli *c)
+static int dot_show(const struct cli *c, const struct waits *w)
 {
-	if (c->all || (c->dot && c->json)) {
-		say("%s", c->all ? "the graph has only locks with waiters: leave out --all"
-				 : "--dot and --json are two forms of the graph: choose one");
-		return EXIT_USAGE;
-	}
-	return with_waits(c, graph_show);
+	int status = w->lock_count == 0 && c->argument_count > 0 ? node_there(c) : 0;
+
+	if (status == 0)
+		print_dot(w);
+	return status;
 }
+
+int locks_graph(const struct cli *c, bool as_dot)
+{
+	return with_waits(c, as_dot ? dot_show : graph_show);
+}
+
+const struct command command_deadlocks = {
+	.name = "deadlocks",
+	.group = "Locks",
+	.synopsis = "",
+	.summary = "which sessions wait for each other in a cycle",
+	.details = "Names their hosts, processes and locks, and says what to do. Exit status\n"
+		   "0 if there is no deadlock, 1 if there is one. `chubby locks --graph`\n"
+		   "shows all waits.\n",
+	.run = deadlocks_main,
+};

@@ -2,11 +2,19 @@
 #include <inttypes.h>
 
 #include "base/clock.h"
-#include "history.h"
-#include "party.h"
+#include "inspect.h"
 
 #define PAGE 256
 #define REPLY_ARENA_BYTES ((size_t)4 << 20)
+
+static struct {
+	struct moment since; /* 0: not given */
+} options;
+
+static const struct option_row option_rows[] = {
+	OPTION_MOMENT(options.since, "since", "only holds that lasted until then, or longer"),
+	{0},
+};
 
 /* ---- one hold ------------------------------------------------------------------------------- */
 
@@ -241,9 +249,9 @@ static int history_finish(struct inquiry *q)
 	return status;
 }
 
-int command_history(const struct cli *c)
+static int history_main(const struct cli *c)
 {
-	return inquiry_run(c, (struct moment){.first_unix_ms = c->when.first_unix_ms},
+	return inquiry_run(c, (struct moment){.first_unix_ms = options.since.first_unix_ms},
 			   history_finish);
 }
 
@@ -295,7 +303,22 @@ static int who_at_finish(struct inquiry *q)
 	return status != 0 ? status : answer;
 }
 
-int who_at(const struct cli *c)
+int who_at(const struct cli *c, struct moment when)
 {
-	return inquiry_run(c, c->when, who_at_finish);
+	return inquiry_run(c, when, who_at_finish);
 }
+
+const struct command command_history = {
+	.name = "history",
+	.group = "Locks",
+	.synopsis = "PATH",
+	.summary = "who has held this lock, and how each hold ended",
+	.details = "The latest hold comes first. The node may be gone. A message says how\n"
+		   "far the history reaches back. Exit status 2 if neither the cell nor its\n"
+		   "history knows the path, 4 before `chubby upgrade finish`.\n" WHEN_DETAILS,
+	.options = option_rows,
+	.least = 1,
+	.most = 1,
+	.completes = {ARGUMENT_PATH},
+	.run = history_main,
+};

@@ -1,7 +1,29 @@
 /* chubby history-limits: shows and sets how much history the cell keeps. */
 #include <inttypes.h>
 
-#include "history.h"
+#include "inspect.h"
+
+#define HOLDS_NOT_GIVEN UINT64_MAX
+
+static struct {
+	uint64_t holds;
+	int64_t age_ms;      /* 0: not given */
+	uint64_t size_bytes; /* 0: not given */
+	bool yes;
+} options = {.holds = HOLDS_NOT_GIVEN};
+
+static const struct option_row option_rows[] = {
+	OPTION_NUMBER(options.holds, "holds", 0, 100000,
+		      "how many to keep of each lock, up to 100000; 0: none"),
+	OPTION_AGE(options.age_ms, "age", 1000, 10 * DURATION_MAX_MS,
+		   "how long to keep a hold, 1s to 3650d",
+		   .want = "a time from 1s to 3650d, such as 12h or 30d"),
+	OPTION_SIZE(options.size_bytes, "size", 64 << 10, 1 << 30,
+		    "how much to keep of all locks, 64K to 1G",
+		    .want = "a size from 64K to 1G, such as 32M"),
+	OPTION_FLAG(options.yes, "yes", "do not ask before"),
+	{0},
+};
 
 static void size_format(uint64_t bytes, char *text, size_t size_bytes)
 {
@@ -36,17 +58,17 @@ static int limits_show(const struct cli *c, const struct reply *r)
 	return 0;
 }
 
-static bool is_lower(const struct cli *c, const struct wire_history_limits *now)
+static bool is_lower(const struct wire_history_limits *now)
 {
-	return (c->has_holds && c->limits.holds < now->holds) ||
-	       (c->limits.age_ms != 0 && c->limits.age_ms < now->age_ms) ||
-	       (c->limits.size_bytes != 0 && c->limits.size_bytes < now->size_bytes);
+	return options.holds < now->holds ||
+	       (options.age_ms != 0 && options.age_ms < now->age_ms) ||
+	       (options.size_bytes != 0 && options.size_bytes < now->size_bytes);
 }
 
 /* Returns 0 if the new limits erase nothing, or if a person agrees. */
 static int erasure_confirm(const struct cli *c, const struct reply *now)
 {
-	if (c->yes || !is_lower(c, &now->history.limits))
+	if (options.yes || !is_lower(&now->history.limits))
 		return 0;
 	if (!can_ask("history-limits: a lower limit erases history"))
 		return EXIT_USAGE;
@@ -72,8 +94,13 @@ static int with_limits(const struct cli *c, struct chubby_operator *o,
 
 static int limits_set(const struct cli *c, struct chubby_operator *o)
 {
-	const struct request r = {.kind = MESSAGE_SET_HISTORY_LIMITS,
-				  .set_history_limits = {c->has_holds, c->limits}};
+	const bool has_holds = options.holds != HOLDS_NOT_GIVEN;
+	const struct request r = {
+		.kind = MESSAGE_SET_HISTORY_LIMITS,
+		.set_history_limits = {has_holds,
+				       {.holds = has_holds ? (uint32_t)options.holds : 0,
+					.age_ms = options.age_ms,
+					.size_bytes = options.size_bytes}}};
 	struct arena arena;
 	struct reply reply;
 	int status = with_limits(c, o, erasure_confirm);
@@ -87,17 +114,28 @@ static int limits_set(const struct cli *c, struct chubby_operator *o)
 	return status;
 }
 
-int command_history_limits(const struct cli *c)
+static int history_limits_main(const struct cli *c)
 {
 	struct chubby_operator *o;
 	int status = operator_connect(c, &o);
 
 	if (status != 0)
 		return status;
-	if (c->has_holds || c->limits.age_ms != 0 || c->limits.size_bytes != 0)
+	if (options.holds != HOLDS_NOT_GIVEN || options.age_ms != 0 || options.size_bytes != 0)
 		status = limits_set(c, o);
 	if (status == 0)
 		status = with_limits(c, o, limits_show);
 	operator_close(o);
 	return status;
 }
+
+const struct command command_history_limits = {
+	.name = "history-limits",
+	.group = "Cell",
+	.synopsis = "",
+	.summary = "show or set how much history of locks the cell keeps",
+	.details = "Limits that are not named stay as they are. A lower limit erases holds\n"
+		   "for ever, so the command asks before. Exit status 1 if you said no.\n",
+	.options = option_rows,
+	.run = history_limits_main,
+};

@@ -1,4 +1,4 @@
-#include "lock_list.h"
+#include "inspect.h"
 
 #include <string.h>
 

@@ -1,4 +1,4 @@
-#include "party.h"
+#include "inspect.h"
 
 #include <inttypes.h>
 
@@ -76,4 +76,22 @@ json_t *json_of_lock(const struct wire_lock_status *l, int64_t now_unix_ms)
 			 (json_int_t)l->waiter_count, "lock_delay_ms",
 			 (json_int_t)(l->lock_delay_ns / NS_PER_MS), "lock_delay_left_ms",
 			 (json_int_t)(l->lock_delay_left_ns / NS_PER_MS));
+}
+
+void print_lock(const struct wire_lock_status *l, int64_t now_unix_ms)
+{
+	print_bytes(l->path);
+	printf("  %s", mode_name(l->mode));
+	if (l->lock_delay_ns > 0)
+		printf(", in lock-delay of %.1f s, %.1f s left",
+		       (double)l->lock_delay_ns / NS_PER_S,
+		       (double)l->lock_delay_left_ns / NS_PER_S);
+	printf("\n");
+	for (uint32_t i = 0; i < l->holder_count; i++)
+		print_party("holder", &l->holders[i], now_unix_ms);
+	for (uint32_t i = 0; i < l->shown_waiter_count; i++)
+		print_party("waiting", &l->waiters[i], now_unix_ms);
+	if (l->waiter_count > l->shown_waiter_count)
+		printf("  … and %" PRIu32 " more waiting: `chubby who` shows all\n",
+		       l->waiter_count - l->shown_waiter_count);
 }

@@ -4,9 +4,20 @@
 #include <string.h>
 
 #include "base/time.h"
-#include "lock_list.h"
+#include "inspect.h"
 
 #define REPLY_ARENA_BYTES ((size_t)1 << 20)
+
+static struct {
+	bool yes;
+	const char *reason;
+} options = {.reason = ""};
+
+static const struct option_row option_rows[] = {
+	OPTION_FLAG(options.yes, "yes", "do not ask before"),
+	OPTION_TEXT(options.reason, "reason", "TEXT", "what the holder reads"),
+	{0},
+};
 
 static void print_holder(const char *path, const struct wire_lock_party *p)
 {
@@ -33,8 +44,7 @@ static int revoke_of(struct revocation *v, struct session_id session)
 	const struct request ask = {.kind = MESSAGE_REVOKE_LOCK,
 				    .revoke_lock = {.path = bytes_of_text(c->arguments[0]),
 						    .session = session,
-						    .reason = bytes_of_text(
-							    c->reason != NULL ? c->reason : ""),
+						    .reason = bytes_of_text(options.reason),
 						    .granted_until = v->seen.revision}};
 	struct chubby_error e;
 	struct arena arena;
@@ -65,7 +75,7 @@ static int revoke_seen(struct revocation *v)
 	const struct wire_lock_status *lock = &v->seen.status;
 	int status = 0;
 
-	if (v->cli->yes && lock->holder_count != 1)
+	if (options.yes && lock->holder_count != 1)
 		return revoke_of(v, (struct session_id){0});
 	for (uint32_t i = 0; i < lock->holder_count && status == 0; i++)
 		status = revoke_of(v, lock->holders[i].session);
@@ -74,7 +84,7 @@ static int revoke_seen(struct revocation *v)
 
 static bool is_agreed(const struct cli *c, const struct wire_lock_status *lock)
 {
-	if (c->yes || lock->holder_count == 0)
+	if (options.yes || lock->holder_count == 0)
 		return true;
 	for (uint32_t i = 0; i < lock->holder_count; i++)
 		print_holder(c->arguments[0], &lock->holders[i]);
@@ -105,17 +115,17 @@ static int report(const struct revocation *v)
 	return revoked == 0 ? EXIT_NOBODY : status;
 }
 
-int command_revoke(const struct cli *c)
+static int revoke_main(const struct cli *c)
 {
 	struct revocation v = {.cli = c};
 	struct arena arena;
 	int status;
 
-	if (c->reason != NULL && strlen(c->reason) > WIRE_NAME_MAX_BYTES) {
+	if (strlen(options.reason) > WIRE_NAME_MAX_BYTES) {
 		say("--reason: want at most %d bytes", WIRE_NAME_MAX_BYTES);
 		return EXIT_USAGE;
 	}
-	if (!c->yes && !can_ask("revoke"))
+	if (!options.yes && !can_ask("revoke"))
 		return EXIT_USAGE;
 	status = operator_connect(c, &v.master);
 	if (status != 0)
@@ -130,3 +140,19 @@ int command_revoke(const struct cli *c)
 	arena_release(&arena);
 	return status;
 }
+
+const struct command command_revoke = {
+	.name = "revoke",
+	.group = "Locks",
+	.synopsis = "PATH",
+	.summary = "take this lock away from who holds it",
+	.details = "Shows the holders and asks before. The holder is notified at once, with\n"
+		   "the reason; `chubby lock` stops its command. Others get the lock after\n"
+		   "the lock-delay, so that what the holder still sends can arrive. Exit\n"
+		   "status 1 if nobody holds it, or you said no.\n",
+	.options = option_rows,
+	.least = 1,
+	.most = 1,
+	.completes = {ARGUMENT_PATH},
+	.run = revoke_main,
+};

@@ -2,7 +2,7 @@
 #ifndef CHUBBY_CLI_WAITS_H
 #define CHUBBY_CLI_WAITS_H
 
-#include "common/cli.h"
+#include "inspect.h"
 #include "wait_graph.h"
 
 /* One listing of the locks that have waiters. It owns all that it points to. */

@@ -1,7 +1,7 @@
 /* Shows waits and their circles as text and as JSON. */
 #include <inttypes.h>
 
-#include "party.h"
+#include "inspect.h"
 #include "waits.h"
 
 static const struct graph_session *session_behind(const struct waits *w,

@@ -1,5 +1,14 @@
 /* chubby barrier: waits until enough participants have arrived. */
-#include "child/holder.h"
+#include "locks.h"
+
+static struct {
+	struct holder_options holder;
+} options = {.holder = HOLDER_DEFAULTS};
+
+static const struct option_row option_rows[] = {
+	HOLDER_LEASE_OPTION(options.holder),
+	{0},
+};
 
 struct participant {
 	struct chubby_barrier *barrier; /* owned */
@@ -42,7 +51,7 @@ static int take_part(struct holding *h, uint32_t count)
 	return error_exit_code((enum error)code);
 }
 
-int command_barrier(const struct cli *c)
+static int barrier_main(const struct cli *c)
 {
 	static char *const no_command[] = {NULL};
 	struct holding h;
@@ -55,8 +64,25 @@ int command_barrier(const struct cli *c)
 		    c->arguments[1], CHUBBY_BARRIER_MAX_COUNT);
 		return EXIT_USAGE;
 	}
-	status = holder_begin(&h, c, c->arguments[0], no_command, true);
+	status = holder_begin(&h, c, &options.holder, c->arguments[0], no_command, true);
 	if (status == 0)
 		status = take_part(&h, (uint32_t)count);
 	return holder_end(&h, status);
 }
+
+const struct command command_barrier = {
+	.name = "barrier",
+	.group = "Recipes",
+	.synopsis = "PATH N",
+	.summary = "wait until N participants have arrived",
+	.details = "Then these N exit with status 0, and the barrier is closed for the next\n"
+		   "ones. N is 1 to 1000, and the same for all who wait together. A\n"
+		   "participant that was interrupted does not count, nor does a dead one\n"
+		   "after its lease. Exit status 75 if too few came within --timeout.\n",
+	.options = option_rows,
+	.timeout_help = "longest wait for the others (no limit), and for the cell (10s)",
+	.least = 2,
+	.most = 2,
+	.completes = {ARGUMENT_PATH},
+	.run = barrier_main,
+};

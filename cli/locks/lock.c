@@ -11,10 +11,45 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "base/clock.h"
-#include "common/cli.h"
-#include "child/holder.h"
-#include "child/outer_locks.h"
+#include "wire/path.h"
+#include "locks.h"
+
+static struct {
+	struct holder_options holder;
+	bool shared, no_deadlock, ephemeral;
+	uint64_t slots;      /* 0: not given */
+	const char *owner;   /* NULL: not given */
+	int64_t once_per_ms; /* 0: not given */
+} options = {.holder = HOLDER_DEFAULTS};
+
+static int owner_take(const char *text)
+{
+	options.owner = text;
+	if (strlen(text) <= CHUBBY_OWNER_MAX_BYTES && text_valid(bytes_of_text(text)))
+		return 0;
+	say("--owner wants a text in UTF-8 of at most %d bytes", CHUBBY_OWNER_MAX_BYTES);
+	return EXIT_USAGE;
+}
+
+static const struct option_row option_rows[] = {
+	OPTION_FLAG(options.holder.try_only, "try", "do not wait: status 75 if the lock is busy"),
+	OPTION_FLAG(options.shared, "shared", "take a shared lock, which others may hold too"),
+	OPTION_NUMBER(options.slots, "slots", 1, CHUBBY_SEMAPHORE_MAX_SLOTS,
+		      "a semaphore: let N hold it at once, 1 to 256"),
+	OPTION(TYPE_OTHER, "owner", "TEXT", .take = owner_take,
+	       .help = "what `chubby who` shows for this holder, such as an order number"),
+	OPTION_FLAG(options.no_deadlock, "no-deadlock",
+		    "status 75 instead of a wait that would be a deadlock"),
+	HOLDER_TIME_OPTIONS(options.holder),
+	OPTION_TIME(options.once_per_ms, "once-per", 1, INT64_MAX,
+		    "do not run it if it succeeded anywhere within this time; for cron"),
+	OPTION_FLAG(options.ephemeral, "ephemeral",
+		    "remove a new node when nobody holds its lock or waits for it"),
+	HOLDER_COMMAND_OPTIONS(options.holder),
+	{0},
+};
 
 /* ---- obtaining ------------------------------------------------------------------------------ */
 
@@ -22,17 +57,20 @@
  * the master is lost after that, the call would wait as long as the session lives. */
 static int64_t open_until_ns(const struct holding *h)
 {
-	return lock_is_tried(h->cli) ? clock_now_ns() + 2 * connect_timeout_ms(h->cli) * NS_PER_MS
-				     : TIME_NEVER;
+	return holder_only_tries(h) ? clock_now_ns() + 2 * holder_connect_ms(h) * NS_PER_MS
+				    : TIME_NEVER;
 }
 
 static int open_node(struct holding *h)
 {
+	const int flags = CHUBBY_WRITE | CHUBBY_CREATE |
+			  (options.ephemeral ? CHUBBY_EPHEMERAL : 0) |
+			  (options.once_per_ms > 0 ? CHUBBY_READ : 0);
 	struct chubby_call *call;
 	struct chubby_error e;
 
-	if (chubby_open_start(h->cell, h->path, lock_node_flags(h->cli), NULL, 0, holder_on_done, h,
-			      &call, &e) != CHUBBY_OK)
+	if (chubby_open_start(h->cell, h->path, flags, NULL, 0, holder_on_done, h, &call, &e) !=
+	    CHUBBY_OK)
 		return failure(&e);
 	/* A call that is left open ends with the session. */
 	if (!holder_await_until(h, call, open_until_ns(h)))
@@ -61,19 +99,18 @@ static int64_t wait_left_ms(int64_t until_ns)
 static int acquire(struct holding *h, int64_t until_ns, bool *ret_removed)
 {
 	struct chubby_acquire_options o = chubby_acquire_options_default();
-	const struct cli *c = h->cli;
 	struct chubby_call *call;
 	struct chubby_error e;
 	bool is_busy;
 	int status;
 
 	*ret_removed = false;
-	o.mode = c->shared ? CHUBBY_SHARED : CHUBBY_EXCLUSIVE_MODE;
-	o.wait_ms = lock_is_tried(c) ? -1 : wait_left_ms(until_ns);
-	o.lock_delay_ms = c->lock_delay_ms;
-	if (chubby_set_owner(h->handle, c->owner, &e) != CHUBBY_OK ||
-	    chubby_set_wait_flags(h->handle, c->no_deadlock ? CHUBBY_REFUSE_DEADLOCK : 0, &e) !=
-		    CHUBBY_OK ||
+	o.mode = options.shared ? CHUBBY_SHARED : CHUBBY_EXCLUSIVE_MODE;
+	o.wait_ms = holder_only_tries(h) ? -1 : wait_left_ms(until_ns);
+	o.lock_delay_ms = options.holder.lock_delay_ms;
+	if (chubby_set_owner(h->handle, options.owner, &e) != CHUBBY_OK ||
+	    chubby_set_wait_flags(h->handle, options.no_deadlock ? CHUBBY_REFUSE_DEADLOCK : 0,
+				  &e) != CHUBBY_OK ||
 	    chubby_acquire_start(h->handle, &o, holder_on_done, h, &call, &e) != CHUBBY_OK)
 		return failure(&e);
 	if (!holder_await(h, call))
@@ -88,24 +125,25 @@ static int acquire(struct holding *h, int64_t until_ns, bool *ret_removed)
 	/* If the cell fell silent, nothing is known about the lock. */
 	is_busy = e.code == CHUBBY_BUSY ||
 		  (e.code == CHUBBY_DEADLINE_EXCEEDED && chubby_session_lease_left_ms(h->cell) > 0);
-	if (is_busy && c->quiet)
-		return c->conflict_status;
+	if (is_busy && options.holder.quiet)
+		return (int)options.holder.conflict_status;
 	status = failure(&e);
-	return is_busy ? c->conflict_status : status;
+	return is_busy ? (int)options.holder.conflict_status : status;
 }
 
 /* Opens the node and takes its lock. Some programs remove the node when they are done with the
  * lock: then it is made anew. */
-static int obtain(struct holding *h)
+static int obtain(struct holding *h, void *context)
 {
 	int64_t wait_ms = h->cli->settings.timeout_ms, until_ns = TIME_NEVER;
 	int status = open_node(h);
 	bool removed = true;
 
+	(void)context;
 	if (wait_ms > 0)
 		until_ns = clock_now_ns() + wait_ms * NS_PER_MS;
 	if (status == 0)
-		status = outer_locks_check(h);
+		status = outer_locks_check(h, options.shared);
 	while (status == 0 && removed) {
 		status = acquire(h, until_ns, &removed);
 		if (removed) {
@@ -118,15 +156,107 @@ static int obtain(struct holding *h)
 
 /* ---- one run for all machines --------------------------------------------------------------- */
 
+/*
+ * With --once-per, if several machines start the same job, one of them runs it.
+ *
+ * The lock's node keeps when the last run that succeeded was asked for, by the master's clock: the
+ * machines' own clocks differ, and may have started this. Each start notes its moment before it
+ * waits for the lock. So a start that waited for an hour, while another one ran the job, knows that
+ * this run was also its own.
+ */
+
+#define STAMP_NAME "last_run_unix_ms"
+
+/* Notes the moment of this start by the master's clock, if --once-per was given. Call it before
+ * signals are blocked. Returns 0, or an exit code after a message. */
+static int once_begin(const struct cli *c, int64_t *ret_asked_unix_ms)
+{
+	struct request r = {.kind = MESSAGE_LIST_LOCKS};
+	struct chubby_operator *o;
+	struct arena arena;
+	struct reply reply;
+	int status;
+
+	if (options.once_per_ms == 0)
+		return 0;
+	if (c->argument_count < 2 || options.shared || options.ephemeral) {
+		say("--once-per wants a command, and neither --shared nor --ephemeral");
+		return EXIT_USAGE;
+	}
+	status = operator_connect(c, &o);
+	if (status != 0)
+		return status;
+	signals_end_init(true);
+	/* The answer has the master's time, whatever is locked. */
+	r.list_locks.path = bytes_of_text(c->arguments[0]);
+	r.list_locks.limit = 1;
+	status = operator_ask(c, o, &r, &arena, &reply);
+	if (status == 0)
+		*ret_asked_unix_ms = reply.list_locks.now_unix_ms;
+	arena_release(&arena);
+	operator_close(o);
+	signals_end_init(false);
+	return status;
+}
+
+/* Reads when the last run was; 0: there was none. False if another program wrote the contents. */
+static bool stamp_read(const struct chubby_contents *contents, int64_t *ret_unix_ms)
+{
+	json_t *j, *stamp;
+	bool good;
+
+	if (contents->size_bytes == 0) {
+		*ret_unix_ms = 0;
+		return true;
+	}
+	j = json_loadb(contents->data, contents->size_bytes, 0, NULL);
+	stamp = json_object_get(j, STAMP_NAME);
+	good = json_is_integer(stamp) && json_integer_value(stamp) > 0;
+	if (good)
+		*ret_unix_ms = json_integer_value(stamp);
+	json_decref(j);
+	return good;
+}
+
+/* Tells whether the run was done already, or another program wrote the node's contents. Then
+ * *ret_status is the exit status. */
+static bool once_is_over(const struct cli *c, const struct chubby_contents *contents,
+			 int64_t asked_unix_ms, int *ret_status)
+{
+	int64_t last_unix_ms = 0;
+
+	if (!stamp_read(contents, &last_unix_ms)) {
+		say("%s has contents of its own, where --once-per keeps the time of the last run: "
+		    "take another path",
+		    c->arguments[0]);
+		*ret_status = EXIT_USAGE;
+		return true;
+	}
+	*ret_status = 0;
+	/* Another start of the same run may have been asked for a moment later. */
+	return llabs(asked_unix_ms - last_unix_ms) < options.once_per_ms;
+}
+
+/* Returns what the node is to contain once the command has succeeded; the caller frees it. */
+static char *once_stamp(int64_t asked_unix_ms)
+{
+	json_t *j = json_pack("{s:I}", STAMP_NAME, (json_int_t)asked_unix_ms);
+	char *text = json_dumps(j, 0);
+
+	CHECK(text != NULL);
+	json_decref(j);
+	return text;
+}
+
 /* Returns true if the command is not to run; then *ret_status is the exit status. */
-static bool run_is_over(struct holding *h, int *ret_status)
+static bool run_is_over(struct holding *h, int64_t asked_unix_ms, int *ret_status)
 {
 	struct chubby_contents contents;
 	struct chubby_call *call;
 	struct chubby_error e;
 	bool over;
 
-	if (h->asked_unix_ms == 0)
+	if (asked_unix_ms == 0)
 		return false;
 	if (chubby_get_start(h->handle, holder_on_done, h, &call, &e) != CHUBBY_OK) {
 		*ret_status = failure(&e);
@@ -140,15 +270,15 @@ static bool run_is_over(struct holding *h, int *ret_status)
 		*ret_status = failure(&e);
 		return true;
 	}
-	over = once_is_over(h->cli, &contents, h->asked_unix_ms, ret_status);
+	over = once_is_over(h->cli, &contents, asked_unix_ms, ret_status);
 	chubby_contents_free(&contents);
 	return over;
 }
 
 /* Notes the run, while the lock is still held. */
-static void run_note(struct holding *h)
+static void run_note(struct holding *h, int64_t asked_unix_ms)
 {
-	char *stamp = once_stamp(h->asked_unix_ms);
+	char *stamp = once_stamp(asked_unix_ms);
 	struct chubby_call *call;
 	struct chubby_error e;
 
@@ -161,39 +291,124 @@ static void run_note(struct holding *h)
 	free(stamp);
 }
 
-/* ---- the command ---------------------------------------------------------------------------- */
+/* ---- a slot of a semaphore ------------------------------------------------------------------ */
 
-static int obtain_lock(struct holding *h, void *context)
+struct entering {
+	struct chubby_semaphore *semaphore; /* owned */
+	struct chubby_acquire_options options;
+};
+
+static enum chubby_code slot_await(void *entering, struct chubby_error *ret_error)
 {
-	h->asked_unix_ms = *(const int64_t *)context;
-	return obtain(h);
+	struct entering *e = entering;
+
+	return chubby_semaphore_acquire(e->semaphore, &e->options, ret_error);
 }
 
-static int use_lock(struct holding *h, void *context, char *const command[])
+static void slot_cancel(void *entering)
 {
-	int status = 0;
+	chubby_semaphore_cancel(((struct entering *)entering)->semaphore);
+}
 
-	(void)context;
-	if (command[0] == NULL)
-		return hold_alone(h);
-	if (run_is_over(h, &status))
+static int slot_obtain(struct holding *h, void *entering)
+{
+	const struct blocking wait = {slot_await, slot_cancel, entering};
+	struct entering *e = entering;
+	struct chubby_error error;
+	int status = outer_locks_check(h, false);
+
+	if (status == 0)
+		status = outer_slots_check(h, (uint32_t)options.slots);
+	if (status != 0)
 		return status;
-	status = hold_for_command(h, command, -1);
-	if (status == 0 && !h->lost && h->asked_unix_ms != 0)
-		run_note(h);
+	if (chubby_semaphore_new(h->cell, h->path, (uint32_t)options.slots, &e->semaphore,
+				 &error) != CHUBBY_OK ||
+	    chubby_semaphore_set_owner(e->semaphore, options.owner, &error) != CHUBBY_OK)
+		return failure(&error);
+	e->options = holder_acquire_options(h);
+	status = holder_wait_for(h, &wait);
+	h->handle = chubby_semaphore_handle(e->semaphore);
+	run_set_number("CHUBBY_SLOT", chubby_semaphore_slot(e->semaphore));
 	return status;
 }
 
-int command_lock(const struct cli *c)
+static void slot_release(void *entering)
 {
-	static const struct holder plain = {.obtain = obtain_lock, .use = use_lock};
+	chubby_semaphore_free(((struct entering *)entering)->semaphore);
+}
+
+static int lock_slot(const struct cli *c)
+{
+	static const struct holder slot = {.obtain = slot_obtain, .release = slot_release};
+	struct entering e = {0};
+
+	if (options.shared || options.ephemeral || options.once_per_ms != 0) {
+		say("--slots cannot be combined with --shared, --ephemeral or --once-per");
+		return EXIT_USAGE;
+	}
+	if (options.no_deadlock) {
+		say("--slots cannot be combined with --no-deadlock: the cell finds no cycles "
+		    "through a wait for any slot. Limit the wait with --timeout");
+		return EXIT_USAGE;
+	}
+	return holder_run(c, &options.holder, c->arguments[0], &c->arguments[1], &slot, &e);
+}
+
+/* ---- the command ---------------------------------------------------------------------------- */
+
+static int use_lock(struct holding *h, void *context, char *const command[])
+{
+	const int64_t asked_unix_ms = *(const int64_t *)context;
+	int status = 0;
+
+	if (command[0] == NULL)
+		return hold_alone(h);
+	if (run_is_over(h, asked_unix_ms, &status))
+		return status;
+	status = hold_for_command(h, command, -1);
+	if (status == 0 && !h->lost && asked_unix_ms != 0)
+		run_note(h, asked_unix_ms);
+	return status;
+}
+
+static int lock_main(const struct cli *c)
+{
+	static const struct holder plain = {.obtain = obtain, .use = use_lock};
 	int64_t asked_unix_ms = 0;
 	int status;
 
-	if (c->slots != 0)
+	if (options.slots != 0)
 		return lock_slot(c);
 	status = once_begin(c, &asked_unix_ms);
 	if (status != 0)
 		return status;
-	return holder_run(c, c->arguments[0], &c->arguments[1], &plain, &asked_unix_ms);
+	return holder_run(c, &options.holder, c->arguments[0], &c->arguments[1], &plain,
+			  &asked_unix_ms);
 }
+
+const struct command command_lock = {
+	.name = "lock",
+	.group = "Locks",
+	.synopsis = "PATH [-- COMMAND…]",
+	.summary = "run a command under a lock, or hold it until interrupted",
+	.details = "Creates the node if there is none. The command finds CHUBBY_LOCK_PATH,\n"
+		   "CHUBBY_SEQUENCER, CHUBBY_FENCE_NAME and CHUBBY_FENCING_TOKEN; it gets\n"
+		   "every signal that this process gets, and its exit status is passed on\n"
+		   "(if a signal killed it, this process dies by the same one). If the lock\n"
+		   "may be lost, the command and what it started get SIGTERM, later\n"
+		   "SIGKILL, and the status is 76. If the command was stopped, the lock is\n"
+		   "kept until all that it started has exited. There is no limit to the wait\n"
+		   "for the lock, and one of ten seconds for the cell; --timeout sets both.\n"
+		   "Without a command the lock is released when the process that started\n"
+		   "this one exits, unless nohup, setsid or --outlive-parent keeps it.\n"
+		   "With --slots PATH is a directory with N locks, and the command gets one\n"
+		   "of them: CHUBBY_SLOT is its number. All users must name the same N.\n",
+	.options = option_rows,
+	.timeout_help = HOLDER_TIMEOUT_HELP,
+	.holds_lock = true,
+	.grammar = COMMAND_AFTER_PATH,
+	.least = 1,
+	.most = -1,
+	.completes = {ARGUMENT_PATH},
+	.run = lock_main,
+};

@@ -4,8 +4,18 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "child/holder.h"
-#include "child/outer_locks.h"
+#include "locks.h"
+
+static struct {
+	struct holder_options holder;
+} options = {.holder = HOLDER_DEFAULTS};
+
+static const struct option_row option_rows[] = {
+	OPTION_FLAG(options.holder.try_only, "try", "do not wait: status 75 if no job is free"),
+	HOLDER_TIME_OPTIONS(options.holder),
+	HOLDER_COMMAND_OPTIONS(options.holder),
+	{0},
+};
 
 /* ---- taking --------------------------------------------------------------------------------- */
 
@@ -32,12 +42,13 @@ static int job_obtain(struct holding *h, void *worker)
 	const struct blocking wait = {job_await, job_await_cancel, worker};
 	struct worker *w = worker;
 	struct chubby_error e;
-	int status = outer_locks_check(h);
+	int status = outer_locks_check(h, false);
 
 	if (status != 0)
 		return status;
 	if (chubby_queue_new(h->cell, h->path, &w->queue, &e) != CHUBBY_OK)
 		return failure(&e);
+	w->options = holder_acquire_options(h);
 	status = holder_wait_for(h, &wait);
 	if (h->held)
 		h->handle = chubby_job_handle(w->job);
@@ -113,13 +124,13 @@ static void job_release(void *worker)
 static int take(const struct cli *c)
 {
 	static const struct holder job = {job_obtain, job_use, job_release};
-	struct worker w = {.options = holder_options(c)};
+	struct worker w = {0};
 
 	if (c->argument_count > 2 && (!c->separated || c->before_separator != 2)) {
 		say("usage: chubby queue take [OPTION…] PATH [-- COMMAND…] (chubby help queue)");
 		return EXIT_USAGE;
 	}
-	return holder_run(c, c->arguments[1], &c->arguments[2], &job, &w);
+	return holder_run(c, &options.holder, c->arguments[1], &c->arguments[2], &job, &w);
 }
 
 /* ---- putting and listing -------------------------------------------------------------------- */
@@ -178,16 +189,14 @@ static int list(const struct cli *c, struct chubby_queue *queue)
 /* Puts the job, or lists the queue if that is NULL. */
 static int put_or_list(const struct cli *c, const struct bytes *job)
 {
-	/* These verbs wait for no lock, so --timeout limits each of their calls. */
-	static const struct command quick = {.takes = 0};
 	struct chubby_queue *queue = NULL;
-	struct cli settings = *c;
+	struct chubby_options o = cell_options(c);
 	struct chubby_error e;
 	struct chubby *cell;
 	int status;
 
-	settings.command = &quick;
-	status = cell_connect(&settings, NULL, NULL, NULL, &cell);
+	o.lease_ms = options.holder.lease_ms;
+	status = cell_connect_with(&o, &cell);
 	if (status != 0)
 		return status;
 	if (chubby_queue_new(cell, c->arguments[1], &queue, &e) != CHUBBY_OK)
@@ -215,14 +224,14 @@ static int put_value(const struct cli *c)
 	return status;
 }
 
-static bool has_lock_options(const struct cli *c)
+static bool has_lock_options(const struct holder_options *o)
 {
-	return c->try_only || c->lock_delay_ms >= 0 || c->kill_after_ms != KILL_AFTER_DEFAULT_MS ||
-	       c->conflict_status != error_exit_code(ERROR_BUSY) ||
-	       c->parent != PARENT_AS_STARTED || c->wait_for_all || c->full_command || c->quiet;
+	return o->try_only || o->lock_delay_ms >= 0 || o->kill_after_ms != KILL_AFTER_DEFAULT_MS ||
+	       o->conflict_status != EXIT_BUSY || o->parent != PARENT_AS_STARTED ||
+	       o->wait_for_all || o->full_command || o->quiet;
 }
 
-int command_queue(const struct cli *c)
+static int queue_main(const struct cli *c)
 {
 	const char *verb = c->arguments[0];
 	const bool is_put = strcmp(verb, "put") == 0;
@@ -233,10 +242,44 @@ int command_queue(const struct cli *c)
 		say("queue: \"%.40s\": want put, take or list (chubby help queue)", verb);
 		return EXIT_USAGE;
 	}
-	if (c->argument_count != (is_put ? 3 : 2) || has_lock_options(c)) {
+	if (c->argument_count != (is_put ? 3 : 2) || has_lock_options(&options.holder)) {
 		say("usage: chubby queue %s, without options about locks (chubby help queue)",
 		    is_put ? "put PATH VALUE|-" : "list PATH");
 		return EXIT_USAGE;
 	}
 	return is_put ? put_value(c) : put_or_list(c, NULL);
 }
+
+static const struct word verb_words[] = {
+	{.name = "put", .help = "add a job"},
+	{.name = "take", .help = "wait for a job, and run a command for it"},
+	{.name = "list", .help = "show the jobs"},
+	{0},
+};
+
+const struct command command_queue = {
+	.name = "queue",
+	.group = "Recipes",
+	.synopsis = "put|take|list PATH …",
+	.summary = "jobs that stay until a worker has finished them",
+	.details = "  put PATH VALUE|-      add a job, up to 256 KiB; \"-\": standard input\n"
+		   "  take PATH -- COMMAND  wait for the oldest free job; run the command\n"
+		   "  take PATH             the same, but print the job and remove it\n"
+		   "  list PATH             the jobs, oldest first\n"
+		   "\n"
+		   "The command gets the job on its standard input, and runs under the\n"
+		   "job's lock, as with `chubby lock`. If it exits with status 0, the job is\n"
+		   "removed. If it fails, or the worker dies or gets a stop signal, the job\n"
+		   "goes back to the queue. Status 75: no job came in time. Status 76: the\n"
+		   "lock was lost, and another worker may do the job again. Only `take` has\n"
+		   "lock options.\n",
+	.options = option_rows,
+	.timeout_help = HOLDER_TIMEOUT_HELP,
+	.holds_lock = true,
+	.grammar = COMMAND_AFTER_DASHES,
+	.least = 2,
+	.most = -1,
+	.verbs = verb_words,
+	.completes = {ARGUMENT_FREE, ARGUMENT_PATH},
+	.run = queue_main,
+};

@@ -7,7 +7,7 @@
  * in the list. So each change is shown or counted, and the last line of a file is its newest state,
  * whatever happened to the master, to the connection or to this process meanwhile.
  */
-#include "watch.h"
+#include "locks.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -20,6 +20,18 @@
 #define CHANGES_MAX 100000u
 /* Answers without news after which a deletion is not expected any more. */
 #define IDLE_ANSWERS_MAX 3
+
+static struct {
+	struct holder_options holder;
+	bool recursive, now;
+} options = {.holder = HOLDER_DEFAULTS};
+
+static const struct option_row option_rows[] = {
+	OPTION_FLAG(options.recursive, "recursive", "also what is below its directories",
+		    .letter = 'r'),
+	OPTION_FLAG(options.now, "now", "begin with what is there now"),
+	{0},
+};
 
 struct watching {
 	struct holding *holding;
@@ -98,7 +110,7 @@ static void event_note(struct watching *w, const struct chubby_event *e)
 	enum change_kind kind = kind_of(e->kind);
 	struct change *c;
 
-	if (kind == CHANGE_PRESENT || (!w->holding->cli->recursive && strchr(e->name, '/') != NULL))
+	if (kind == CHANGE_PRESENT || (!options.recursive && strchr(e->name, '/') != NULL))
 		return;
 	if (w->count >= CHANGES_MAX) {
 		changes_drop(w);
@@ -320,7 +332,7 @@ static int show_gone(struct watching *w, struct change *c)
 
 static int show_directory(struct watching *w, const struct change *c)
 {
-	const bool goes_below = w->holding->cli->recursive || strcmp(c->path, w->path) == 0;
+	const bool goes_below = options.recursive || strcmp(c->path, w->path) == 0;
 	int status = show(w, c, NULL, 0);
 
 	return status == 0 && c->kind == CHANGE_PRESENT && goes_below ? children_note(w, c)
@@ -384,7 +396,7 @@ static int begin(struct watching *w)
 	if (chubby_changes(h->cell, w->path, CHUBBY_WATCH_BELOW, 0, 0, &changes, &e) != CHUBBY_OK)
 		return e.code == CHUBBY_INVALID_PATH ? failure(&e) : holder_failure(h, &e);
 	events_note(w, &changes);
-	if (h->cli->now) {
+	if (options.now) {
 		changes_drop(w);
 		now = change_new(w->path, "", CHANGE_PRESENT, w->after);
 		DL_APPEND(w->changes, now);
@@ -429,7 +441,7 @@ static int watch_all(struct holding *h, struct watching *all, int count)
 	return status;
 }
 
-int command_watch(const struct cli *c)
+static int watch_main(const struct cli *c)
 {
 	const int count = c->separated ? c->before_separator : c->argument_count;
 	char *const *command = &c->arguments[count];
@@ -447,7 +459,7 @@ int command_watch(const struct cli *c)
 		all[i] = (struct watching){.holding = &h,
 					   .command = command,
 					   .path = c->arguments[i]};
-	status = holder_begin(&h, c, c->arguments[0], command, command[0] != NULL);
+	status = holder_begin(&h, c, &options.holder, c->arguments[0], command, command[0] != NULL);
 	if (status == 0)
 		status = watch_all(&h, all, count);
 	for (int i = 0; i < count; i++)
@@ -455,3 +467,25 @@ int command_watch(const struct cli *c)
 	free(all);
 	return holder_end(&h, status);
 }
+
+const struct command command_watch = {
+	.name = "watch",
+	.group = "Nodes",
+	.synopsis = "PATH… [-- COMMAND…]",
+	.summary = "show each change, or run a command for it",
+	.details = "Prints a line for each file or directory that is created, written or\n"
+		   "deleted at PATH, or directly in it, with the new contents if they fit on\n"
+		   "a line. PATH need not exist yet. With COMMAND it runs that instead, with\n"
+		   "the new contents on its standard input, and CHUBBY_EVENT, CHUBBY_PATH,\n"
+		   "CHUBBY_REVISION and CHUBBY_MISSED in its environment. Changes that were\n"
+		   "overwritten before they could be read are counted as missed. Goes on\n"
+		   "when the master changes, until it is interrupted. With --now and a\n"
+		   "command it is configuration that reloads by itself.\n",
+	.options = option_rows,
+	.json_help = "a JSON object on each line of standard output",
+	.grammar = COMMAND_AFTER_DASHES,
+	.least = 1,
+	.most = -1,
+	.completes = {ARGUMENT_PATH, ARGUMENT_PATH, ARGUMENT_PATH},
+	.run = watch_main,
+};

@@ -1,5 +1,5 @@
 /* Shows one change of chubby watch: as a line, as JSON, or to a command. */
-#include "watch.h"
+#include "locks.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

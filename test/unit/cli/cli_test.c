@@ -10,30 +10,33 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "admin/bench.h"
+#include "admin/admin.h"
+#include "child/holder.h"
 #include "common/cli.h"
 #include "files/multi_words.h"
 #include "settings_text.h"
 
-static int run_nothing(const struct cli *c)
-{
-	return c->json ? 0 : 1;
-}
+static struct holder_options holder = HOLDER_DEFAULTS;
+static uint64_t generation;
 
-static const struct command lock_command = {
-	.name = "lock",
-	.takes = TAKES_TRY | TAKES_SHARED | TAKES_LOCK_DELAY | TAKES_LEASE | TAKES_KILL_AFTER |
-		 TAKES_COMMAND,
-	.least = 1,
-	.most = -1,
-	.run = run_nothing,
+static const struct option_row lock_rows[] = {
+	OPTION_FLAG(holder.try_only, "try", ""),
+	HOLDER_TIME_OPTIONS(holder),
+	HOLDER_COMMAND_OPTIONS(holder),
+	{0},
 };
 
-static const struct command put_command = {
-	.name = "put", .takes = TAKES_GENERATION, .least = 1, .most = 2, .run = run_nothing};
+static const struct option_row put_rows[] = {
+	OPTION_NUMBER(generation, "generation", 1, UINT64_MAX, ""),
+	{0},
+};
 
-static const struct command words_command = {
-	.name = "multi", .takes = TAKES_WORDS, .least = 1, .most = -1, .run = run_nothing};
+static const struct command lock_command = {.name = "lock",
+					    .options = lock_rows,
+					    .grammar = COMMAND_AFTER_PATH,
+					    .most = -1};
+static const struct command put_command = {.name = "put", .options = put_rows, .most = 2};
+static const struct command words_command = {.name = "multi", .grammar = OPTIONS_FIRST, .most = -1};
 
 #define WORDS_MAX 12
 
@@ -119,11 +122,13 @@ static void values_of_options(void **state)
 	char *argv[] = {name, try_only, delay, time, path, servers, command, after, NULL};
 	struct cli c = {.command = &lock_command};
 
+	holder = (struct holder_options)HOLDER_DEFAULTS;
 	assert_int_equal(options_parse(&c, 8, argv), 0);
-	assert_true(c.try_only);
+	assert_true(holder.try_only);
 	assert_false(c.json);
-	assert_int_equal(c.lock_delay_ms, 50000);
-	assert_int_equal(c.kill_after_ms, KILL_AFTER_DEFAULT_MS);
+	assert_int_equal(holder.lock_delay_ms, 50000);
+	assert_int_equal(holder.kill_after_ms, KILL_AFTER_DEFAULT_MS);
+	assert_int_equal(holder.conflict_status, error_exit_code(ERROR_BUSY));
 	assert_int_equal(c.settings.timeout_ms, -1);
 	assert_string_equal(c.settings.servers, "x:1");
 	assert_null(c.settings.cell);

@@ -1,16 +1,26 @@
 /*
- * chubby rm -r: removes a node and all that is below it, children first.
+ * chubby rm: removes a node, and with -r all that is below it, children first.
  *
  * Nodes are deleted in batches, each in one instant. The cell deletes no node whose lock is held,
  * however late it was granted: such a node leaves its batch and stays,
  * and so do the directories above it.
  */
-#include "common/cli.h"
+#include "files.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
+
+static struct {
+	bool recursive;
+} options;
+
+static const struct option_row option_rows[] = {
+	OPTION_FLAG(options.recursive, "recursive",
+		    "remove all that is below it too, except where a lock is held", .letter = 'r'),
+	{0},
+};
 
 struct removal {
 	struct chubby *cell;
@@ -170,7 +180,7 @@ static bool is_root(const char *path)
 	return path[size] == '\0' || path[size + 1] == '\0';
 }
 
-int remove_tree(const struct cli *c, const char *path)
+static int remove_tree(const struct cli *c, const char *path)
 {
 	struct removal r = {.status = 0};
 	int status;
@@ -179,7 +189,7 @@ int remove_tree(const struct cli *c, const char *path)
 		say("%s: the cell's root stays; name what to remove", path);
 		return EXIT_USAGE;
 	}
-	status = cell_connect(c, NULL, NULL, NULL, &r.cell);
+	status = cell_connect(c, &r.cell);
 	if (status != 0)
 		return status;
 	status = remove_all(&r, path);
@@ -190,3 +200,33 @@ int remove_tree(const struct cli *c, const char *path)
 		return 1;
 	return status;
 }
+
+static int removed(const struct cli *c, struct chubby_handle *h, const void *context)
+{
+	struct chubby_error e;
+
+	if (chubby_delete(h, &e) != CHUBBY_OK)
+		return node_refused(&e);
+	return c->json ? print_json(json_pack("{s:s}", "path", chubby_path(h))) : 0;
+}
+
+static int rm_main(const struct cli *c)
+{
+	if (options.recursive)
+		return remove_tree(c, c->arguments[0]);
+	return with_handle(c, c->arguments[0], CHUBBY_WRITE, NULL, removed);
+}
+
+const struct command command_rm = {
+	.name = "rm",
+	.group = "Nodes",
+	.synopsis = "PATH",
+	.summary = "remove a file, or an empty directory",
+	.details = "With -r nodes are removed in batches, children first. A node whose lock\n"
+		   "is held stays, with the directories above it: then the status is 1.\n",
+	.options = option_rows,
+	.least = 1,
+	.most = 1,
+	.completes = {ARGUMENT_PATH},
+	.run = rm_main,
+};

@@ -1,8 +1,15 @@
-/* The two parts of chubby watch share this: watch.c finds the changes, watch_show.c shows them. */
-#ifndef CHUBBY_CLI_WATCH_H
-#define CHUBBY_CLI_WATCH_H
+/* The commands that wait for a lock or a change, and may run another program then. child/
+ * supervises that program. */
+#ifndef CHUBBY_CLI_LOCKS_H
+#define CHUBBY_CLI_LOCKS_H
 
 #include "child/holder.h"
+#include "child/outer_locks.h"
+
+extern const struct command command_lock, command_watch, command_elect, command_leader,
+	command_queue, command_barrier;
+
+/* ---- watch.c finds the changes, and watch_show.c shows them --------------------------------- */
 
 enum change_kind {
 	CHANGE_PRESENT, /* no change: the node is there at the start, or after changes were lost */

@@ -1,10 +1,15 @@
-/* chubby status: asks all servers about themselves at the same time, and keeps their answers. */
-#ifndef CHUBBY_CLI_STATUS_H
-#define CHUBBY_CLI_STATUS_H
+/* The commands for those who run a cell: its health, members, backups and certificates. */
+#ifndef CHUBBY_CLI_ADMIN_H
+#define CHUBBY_CLI_ADMIN_H
 
 #include <pthread.h>
 
 #include "common/cli.h"
+
+extern const struct command command_status, command_doctor, command_member, command_upgrade,
+	command_backup, command_pki, command_bench;
+
+/* ---- status_ask.c: asks all servers about themselves at once -------------------------------- */
 
 /* Servers that were given, and those that the answers name besides. */
 #define ASKED_MAX (32u + MEMBERS_MAX)
@@ -41,7 +46,7 @@ int64_t status_round_trip_ns(const struct asked asked[], uint32_t count);
 const struct asked *status_too_far(const struct asked asked[], uint32_t count);
 void status_release(struct asked asked[], uint32_t count);
 
-/* ---- status_members.c ---- */
+/* ---- status_members.c ----------------------------------------------------------------------- */
 
 /* Tells whether the replica counts as a voter. One that lost its memory has no vote, but still
  * counts: that is why a majority may be missing. */
@@ -64,5 +69,42 @@ extern const char status_foreign[], status_make_once[];
 /* Tells whether this replica was removed, and was not reported before:
  * it may have been asked at two addresses. */
 bool status_tells_removed(const struct asked asked[], uint32_t i);
+
+/* ---- bench_show.c --------------------------------------------------------------------------- */
+
+/* Durations of many calls, all of them. At the maximum a client stops measuring. */
+struct samples {
+	uint32_t *us; /* owned */
+	size_t count, capacity;
+};
+#define SAMPLES_MAX ((size_t)4 << 20)
+
+/* Returns false, and adds nothing, when it is full. */
+bool samples_add(struct samples *s, int64_t ns);
+void samples_release(struct samples *s);
+
+/* Returns the smallest of the sorted samples that is not less than `percent` of them;
+ * 0 if there is none. */
+uint32_t samples_percentile(const struct samples *s, double percent);
+void samples_sort(struct samples *s);
+/* Adds all of `from`, and releases it. */
+void samples_move(struct samples *s, struct samples *from);
+
+/* One line of the result: many calls of one kind. */
+struct measure {
+	const char *name;  /* in JSON */
+	const char *title; /* for a person */
+	const char *unit;  /* what is counted */
+	uint64_t clients;
+	uint64_t count;
+	int64_t elapsed_ns;
+	struct samples first, second; /* sorted */
+	const char *first_name, *second_name;
+};
+
+#define MEASURES_MAX 5
+
+int bench_show(const struct cli *c, const char *cell, uint64_t seconds, uint64_t clients,
+	       const struct measure m[], size_t count);
 
 #endif

@@ -1,0 +1,70 @@
+/* chubby check: asks the master whether a sequencer is still valid. */
+#include "inspect.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/clock.h"
+
+#define CHECK_ARENA_BYTES ((size_t)1 << 20)
+
+static int check_show(const struct cli *c, const struct reply *r)
+{
+	bool valid = r->check_sequencer.valid;
+	int status = valid ? 0 : EXIT_INVALID_SEQUENCER;
+
+	if (c->json) {
+		(void)print_json(json_pack("{s:b, s:I, s:o, s:s}", "valid", valid, "token",
+					   (json_int_t)r->check_sequencer.fencing_token, "path",
+					   json_of_bytes(r->check_sequencer.path), "mode",
+					   mode_name(r->check_sequencer.mode)));
+		return status;
+	}
+	printf("%s: ", valid ? "valid" : "invalid");
+	print_bytes(r->check_sequencer.path);
+	printf(" %s, fencing token %" PRIu64 "%s\n", mode_name(r->check_sequencer.mode),
+	       r->check_sequencer.fencing_token,
+	       valid ? "" : ": released, lost or taken over since");
+	return status;
+}
+
+static int check_main(const struct cli *c)
+{
+	struct request r = {.kind = MESSAGE_CHECK_SEQUENCER};
+	struct reply reply = {0};
+	struct chubby_operator *o;
+	struct chubby_error e;
+	struct arena arena;
+	int status = operator_connect(c, &o);
+
+	if (status != 0)
+		return status;
+	if (strlen(c->arguments[0]) > WIRE_SEQUENCER_MAX_BYTES) {
+		operator_close(o);
+		say("this is no sequencer: it is too long");
+		return EXIT_INVALID_SEQUENCER;
+	}
+	r.check_sequencer.sequencer = bytes_of_text(c->arguments[0]);
+	arena_init(&arena, CHECK_ARENA_BYTES);
+	if (operator_call(o, &r, false, timeout_ms(c) * NS_PER_MS, &arena, &reply, &e) == ERROR_OK)
+		status = check_show(c, &reply);
+	else
+		status = failure(&e);
+	/* Our argument is no sequencer. But a wrong --cell says nothing about it. */
+	if (status == EXIT_USAGE && e.code != CHUBBY_WRONG_CELL)
+		status = EXIT_INVALID_SEQUENCER;
+	arena_release(&arena);
+	operator_close(o);
+	return status;
+}
+
+const struct command command_check = {
+	.name = "check",
+	.group = "Locks",
+	.synopsis = "SEQUENCER",
+	.summary = "is the sequencer's lock still held?",
+	.details = "Exit status 0 if it is, 3 if it is not.\n",
+	.least = 1,
+	.most = 1,
+	.run = check_main,
+};

@@ -1,0 +1,219 @@
+/* chubby session end: ends a session, and says what became of its locks. */
+#include "inspect.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/clock.h"
+
+/* Finds what there is to say about a session before it ends;
+ * *ret_session is NULL if there is none. */
+static int session_find(const struct cli *c, struct chubby_operator *o, uint64_t id,
+			json_t **ret_session)
+{
+	struct request r = {.kind = MESSAGE_LIST_SESSIONS};
+	struct reply reply = {0};
+	struct arena arena;
+	int status;
+
+	r.list_sessions.after = id - 1;
+	r.list_sessions.limit = 1;
+	*ret_session = NULL;
+	status = operator_ask(c, o, &r, &arena, &reply);
+	if (status == 0 && reply.list_sessions.count > 0 &&
+	    reply.list_sessions.sessions[0].session.n == id)
+		*ret_session = json_of_session(&reply.list_sessions.sessions[0],
+					       reply.list_sessions.now_unix_ms);
+	arena_release(&arena);
+	return status;
+}
+
+static void add_locks_of(uint64_t id, const struct wire_lock_status *l, json_t *held)
+{
+	for (uint32_t i = 0; i < l->holder_count; i++) {
+		if (l->holders[i].session.n != id)
+			continue;
+		json_array_append_new(held,
+				      json_pack("{s:o, s:s, s:I}", "path", json_of_bytes(l->path),
+						"mode", mode_name(l->holders[i].mode), "token",
+						(json_int_t)l->holders[i].fencing_token));
+	}
+}
+
+/* Adds what became of the locks that the session held: a waiter may have one of them by now. */
+static void add_fate_of(const struct wire_lock_status *l, json_t *held)
+{
+	json_t *path = json_of_bytes(l->path), *lock;
+	size_t i;
+
+	json_array_foreach(held, i, lock)
+	{
+		if (!json_equal(json_object_get(lock, "path"), path))
+			continue;
+		json_object_set_new(lock, "taken", json_boolean(l->holder_count > 0));
+		json_object_set_new(lock, "lock_delay_left_ms",
+				    json_integer(l->lock_delay_left_ns / NS_PER_MS));
+	}
+	json_decref(path);
+}
+
+struct held_locks {
+	uint64_t session;
+	json_t *held;
+};
+
+static int lock_note(const struct lock_walk *w, const struct wire_lock_status *l)
+{
+	const struct held_locks *of = w->context;
+
+	if (of->session != 0)
+		add_locks_of(of->session, l, of->held);
+	else
+		add_fate_of(l, of->held);
+	return 0;
+}
+
+/* Lists what the session holds, before its end; with id 0, what became of that. */
+static int locks_of(const struct cli *c, struct chubby_operator *o, uint64_t id, json_t *held)
+{
+	struct held_locks of = {id, held};
+	struct lock_walk w = {.visit = lock_note, .context = &of};
+
+	return locks_walk(c, o, &w);
+}
+
+static int end_session(const struct cli *c, struct chubby_operator *o, uint64_t id)
+{
+	struct request r = {.kind = MESSAGE_END_SESSION_OF};
+	struct reply reply = {0};
+	struct chubby_error e;
+	struct arena arena;
+	int status = 0;
+
+	r.end_session_of.session = (struct session_id){id};
+	arena_init(&arena, (size_t)1 << 20);
+	/* The session was there a moment ago. If it is gone, that is what was wanted, whoever did
+	 * it: perhaps an attempt of ours whose answer was lost. */
+	if (operator_call(o, &r, false, timeout_ms(c) * NS_PER_MS, &arena, &reply, &e) !=
+		    ERROR_OK &&
+	    e.code != CHUBBY_NOT_FOUND)
+		status = failure(&e);
+	arena_release(&arena);
+	return status;
+}
+
+static const char *text_of(const json_t *j, const char *key)
+{
+	const char *text = json_string_value(json_object_get(j, key));
+
+	return text != NULL ? text : "?";
+}
+
+static void print_text_of(const json_t *j, const char *key)
+{
+	print_bytes(bytes_of_text(text_of(j, key)));
+}
+
+static void print_ended(const json_t *session, const json_t *held)
+{
+	json_int_t left_ms;
+	size_t i;
+	json_t *lock;
+
+	printf("session %" JSON_INTEGER_FORMAT " is ended: ",
+	       json_integer_value(json_object_get(session, "session")));
+	print_text_of(session, "principal");
+	printf(" at ");
+	print_text_of(session, "host");
+	printf(", pid %" JSON_INTEGER_FORMAT " (",
+	       json_integer_value(json_object_get(session, "pid")));
+	print_text_of(session, "command");
+	printf(")\n");
+	json_array_foreach(held, i, lock)
+	{
+		printf("  held ");
+		print_text_of(lock, "path");
+		left_ms = json_integer_value(json_object_get(lock, "lock_delay_left_ms"));
+		printf(", %s, token %" JSON_INTEGER_FORMAT ": ", text_of(lock, "mode"),
+		       json_integer_value(json_object_get(lock, "token")));
+		if (left_ms > 0)
+			printf("free when its lock-delay expires, in %.1f s\n",
+			       (double)left_ms / 1000);
+		else
+			printf("%s\n", json_is_true(json_object_get(lock, "taken"))
+					       ? "others hold it"
+					       : "free now");
+	}
+	if (json_array_size(held) == 0)
+		printf("  held no lock\n");
+}
+
+static int end_and_show(const struct cli *c, struct chubby_operator *o, uint64_t id)
+{
+	json_t *session, *held;
+	int status = session_find(c, o, id, &session);
+
+	if (status != 0)
+		return status;
+	if (session == NULL) {
+		say("there is no session %" PRIu64 " (`chubby sessions` lists them)", id);
+		return error_exit_code(ERROR_NOT_FOUND);
+	}
+	held = json_array();
+	status = locks_of(c, o, id, held);
+	if (status == 0)
+		status = end_session(c, o, id);
+	if (status == 0)
+		status = locks_of(c, o, 0, held);
+	if (status == 0 && !c->json)
+		print_ended(session, held);
+	if (status == 0 && c->json) {
+		json_object_set(session, "held", held);
+		status = print_json(json_incref(session));
+	}
+	json_decref(held);
+	json_decref(session);
+	return status;
+}
+
+static int session_main(const struct cli *c)
+{
+	struct chubby_operator *o;
+	uint64_t id;
+	int status;
+
+	if (strcmp(c->arguments[0], "end") != 0) {
+		say("chubby session knows \"end\" only, not \"%s\"; `chubby sessions` lists them",
+		    c->arguments[0]);
+		return EXIT_USAGE;
+	}
+	if (!number_parse(c->arguments[1], &id) || id == 0) {
+		say("\"%s\" is no session's number; `chubby sessions` lists them", c->arguments[1]);
+		return EXIT_USAGE;
+	}
+	status = operator_connect(c, &o);
+	if (status != 0)
+		return status;
+	status = end_and_show(c, o, id);
+	operator_close(o);
+	return status;
+}
+
+static const struct word verb_words[] = {
+	{.name = "end", .help = "end a session"},
+	{0},
+};
+
+const struct command command_session = {
+	.name = "session",
+	.group = "Cell",
+	.synopsis = "end ID",
+	.summary = "end a session; its locks are free after their lock-delay",
+	.details = "Its waiting calls end, and its ephemeral nodes are removed. Exit status\n"
+		   "2 if there is no such session.\n",
+	.least = 2,
+	.most = 2,
+	.verbs = verb_words,
+	.completes = {ARGUMENT_FREE, ARGUMENT_SESSION_ID},
+	.run = session_main,
+};

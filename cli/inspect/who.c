@@ -1,0 +1,132 @@
+/* chubby who: shows who holds one lock, and who waits for it. */
+#include "inspect.h"
+
+#include "base/clock.h"
+
+static struct {
+	struct moment at; /* 0: not given */
+} options;
+
+static const struct option_row option_rows[] = {
+	OPTION_MOMENT(options.at, "at", "who held it then, and how that ended"),
+	{0},
+};
+
+int node_there(const struct cli *c)
+{
+	struct chubby_handle *h;
+	struct chubby_error e;
+	struct chubby *cell;
+	int status = cell_connect(c, &cell);
+
+	if (status != 0)
+		return status;
+	if (chubby_open(cell, c->arguments[0], CHUBBY_READ, NULL, 0, &h, NULL, &e) != CHUBBY_OK)
+		status = failure(&e);
+	chubby_disconnect(cell);
+	return status;
+}
+
+static int who_show(const struct cli *c, const struct wire_lock_status *l, int64_t now_unix_ms)
+{
+	bool held = l->holder_count > 0;
+	json_t *j;
+
+	if (!c->json) {
+		print_lock(l, now_unix_ms);
+		return held ? 0 : EXIT_NOBODY;
+	}
+	j = json_of_lock(l, now_unix_ms);
+	json_object_set_new(j, "held", json_boolean(held));
+	json_object_set_new(j, "now_unix_ms", json_integer((json_int_t)now_unix_ms));
+	return print_json(j) != 0 ? 1 : held ? 0 : EXIT_NOBODY;
+}
+
+static void hint_if_parent(const struct cli *c, const struct chubby_stat *s, bool also_free)
+{
+	if (s->kind != CHUBBY_DIR || s->child_count == 0)
+		return;
+	(void)fflush(stdout); /* the hint is to stand behind the answer */
+	say("%s is a directory: `chubby locks %s%s` shows the locks below it, such as slots and "
+	    "jobs",
+	    c->arguments[0], also_free ? "--all " : "", c->arguments[0]);
+}
+
+/* Shows a node that was never locked, and so is in no list. */
+static int who_never(const struct cli *c)
+{
+	struct wire_lock_status l = {.mode = WIRE_LOCK_FREE};
+	struct chubby_handle *h;
+	struct chubby_error e;
+	struct chubby_stat s;
+	struct chubby *cell;
+	int status = cell_connect(c, &cell);
+
+	if (status != 0)
+		return status;
+	if (chubby_open(cell, c->arguments[0], CHUBBY_READ, NULL, 0, &h, NULL, &e) != CHUBBY_OK ||
+	    chubby_stat(h, &s, &e) != CHUBBY_OK) {
+		status = failure(&e);
+	} else {
+		l.path = bytes_of_text(chubby_path(h));
+		l.instance = s.instance;
+		l.lock_generation = s.lock_generation;
+		status = who_show(c, &l, clock_wall_unix_ms());
+		hint_if_parent(c, &s, false);
+	}
+	chubby_disconnect(cell);
+	return status;
+}
+
+void hint_at_locks_below(const struct cli *c, bool also_free)
+{
+	struct chubby_handle *h;
+	struct chubby_stat s;
+	struct chubby *cell;
+
+	if (cell_connect(c, &cell) != 0)
+		return;
+	if (chubby_open(cell, c->arguments[0], CHUBBY_READ, NULL, 0, &h, NULL, NULL) == CHUBBY_OK &&
+	    chubby_stat(h, &s, NULL) == CHUBBY_OK)
+		hint_if_parent(c, &s, also_free);
+	chubby_disconnect(cell);
+}
+
+static int who_main(const struct cli *c)
+{
+	struct chubby_operator *o;
+	struct whole_lock lock;
+	struct arena arena;
+	int status;
+
+	if (options.at.first_unix_ms != 0)
+		return who_at(c, options.at);
+	status = operator_connect(c, &o);
+	if (status != 0)
+		return status;
+	lock_arena_init(&arena);
+	status = lock_fetch(c, o, bytes_of_text(c->arguments[0]), &arena, &lock);
+	operator_close(o);
+	if (status == 0 && lock.found)
+		status = who_show(c, &lock.status, lock.now_unix_ms);
+	arena_release(&arena);
+	if (lock.found && status == EXIT_NOBODY)
+		hint_at_locks_below(c, false);
+	return status != 0 || lock.found ? status : who_never(c);
+}
+
+const struct command command_who = {
+	.name = "who",
+	.group = "Locks",
+	.synopsis = "PATH",
+	.summary = "who holds this one lock, and who waits for it",
+	.details = "Exit status 0 if somebody holds it, 1 if nobody does, 2 if there is no\n"
+		   "such node, 69 if the cell does not answer. With --at: all who held it\n"
+		   "at that time, or else the holder before; 03:12 is a whole minute. Then\n"
+		   "the status is 4 if the history does not reach back so far.\n" WHEN_DETAILS,
+	.options = option_rows,
+	.least = 1,
+	.most = 1,
+	.completes = {ARGUMENT_PATH},
+	.run = who_main,
+};
