@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/complain.h"
+#include "base/os/complain.h"
 #include "base/version.h"
 #include "commands/commands.h"
 

@@ -1,3 +1,4 @@
+subdir('support')
 subdir('paxos')
 subdir('cell')
 subdir('master')
@@ -13,7 +14,7 @@ subdir('web')
 clock_watch = static_library('clock_watch', files('replica/common/clock_watch.c', 'config/config.c'),
   include_directories: [lib_inc, daemon_inc], dependencies: [wire_dep])
 clock_watch_dep = declare_dependency(link_with: clock_watch,
-  include_directories: [lib_inc, daemon_inc], dependencies: [wire_dep])
+  include_directories: [lib_inc, daemon_inc], dependencies: [support_dep, wire_dep])
 
 # A library of its own, so that tests can fill disks and files that are smaller than real ones.
 audit_lib = static_library('audit', files('replica/report/audit.c', 'replica/report/audit_line.c'),
@@ -23,7 +24,7 @@ board_lib = static_library('board', files('replica/report/board.c', 'replica/rep
 board_dep = declare_dependency(link_with: board_lib, include_directories: [lib_inc, daemon_inc],
   dependencies: [cell_dep])
 audit_dep = declare_dependency(link_with: audit_lib, include_directories: [lib_inc, daemon_inc],
-  dependencies: [cell_dep, threads_dep])
+  dependencies: [cell_dep, support_dep])
 
 # A library of its own, so that a test can say what fstab holds.
 volume_lib = static_library('volume', files('commands/volume.c'),

@@ -9,7 +9,7 @@
 
 #include "base/address.h"
 #include "base/check.h"
-#include "base/place.h"
+#include "base/os/place.h"
 #include "base/time.h"
 #include "base/version.h"
 #include "doctor.h"

@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/directory.h"
-#include "base/ordinary.h"
+#include "base/os/directory.h"
+#include "base/os/ordinary.h"
 #include "cli.h"
 
 static const int ends[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT};

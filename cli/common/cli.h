@@ -16,7 +16,7 @@
 #include "chubby.h"
 #include "command.h"
 #include "moment.h"
-#include "operator.h"
+#include "admin/operator.h"
 
 #define EXIT_USAGE 64
 #define EXIT_NOBODY 1 /* `chubby who`: the lock is free */

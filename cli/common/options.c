@@ -10,7 +10,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/complain.h"
+#include "base/os/complain.h"
 
 #define TIME_WANTED "a time such as 5, 5s, 250ms or 2m"
 #define SIZE_MAX_BYTES (UINT64_C(1) << 30)

@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/complain.h"
-#include "base/json.h"
+#include "base/os/complain.h"
+#include "base/formats/json.h"
 #include "base/utf8.h"
 
 static bool drops;

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/ini.h"
+#include "base/formats/ini.h"
 
 #define SYSTEM_FILE "/etc/chubby/chubby.conf"
 

@@ -22,7 +22,7 @@
 
 #include "common/atomic_file.h"
 #include "base/check.h"
-#include "base/directory.h"
+#include "base/os/directory.h"
 #include "wire/path.h"
 
 #define DIGITS 20

@@ -20,8 +20,8 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/complain.h"
-#include "base/log.h"
+#include "base/os/complain.h"
+#include "support/log.h"
 #include "base/time.h"
 #include "commands/commands.h"
 #include "config/config.h"

@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/complain.h"
-#include "base/log.h"
+#include "base/os/complain.h"
+#include "support/log.h"
 #include "base/time.h"
 #include "commands/commands.h"
 #include "config/config.h"

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/complain.h"
+#include "base/os/complain.h"
 #include "config/config.h"
 #include "commands/dev_internal.h"
 #include "pki/pki.h"

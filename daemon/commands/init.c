@@ -12,7 +12,7 @@
 #include "base/address.h"
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/complain.h"
+#include "base/os/complain.h"
 #include "replica/common/clock_watch.h"
 #include "commands/commands.h"
 #include "config/config.h"

@@ -10,7 +10,7 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
-#include "base/complain.h"
+#include "base/os/complain.h"
 #include "commands/commands.h"
 #include "commands/run_check.h"
 #include "config/run_settings.h"

@@ -11,8 +11,8 @@
 
 #include "base/arena.h"
 #include "base/check.h"
-#include "base/complain.h"
-#include "base/value.h"
+#include "base/os/complain.h"
+#include "paxos/paxos.h"
 #include "codec/codec.h"
 #include "store/store.h"
 

@@ -21,8 +21,8 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/complain.h"
-#include "base/directory.h"
+#include "base/os/complain.h"
+#include "base/os/directory.h"
 #include "base/utf8.h"
 #include "replica/common/clock_watch.h"
 #include "commands/commands.h"

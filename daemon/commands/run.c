@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/complain.h"
-#include "base/log.h"
+#include "base/os/complain.h"
+#include "support/log.h"
 #include "chubby.h"
 #include "commands/commands.h"
 #include "config/config.h"

@@ -14,7 +14,7 @@
 
 #include "base/address.h"
 #include "base/check.h"
-#include "base/place.h"
+#include "base/os/place.h"
 #include "base/utf8.h"
 #include "replica/common/clock_watch.h"
 #include "commands/volume.h"

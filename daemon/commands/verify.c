@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "base/complain.h"
+#include "base/os/complain.h"
 #include "commands/commands.h"
 #include "store/store.h"
 

@@ -8,7 +8,7 @@
 
 #include "base/address.h"
 #include "base/check.h"
-#include "base/ini.h"
+#include "base/formats/ini.h"
 #include "wire/message.h"
 
 #define CONFIG_TIME_MAX_S (INT64_C(86400) * 366)

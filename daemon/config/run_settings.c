@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/complain.h"
+#include "base/os/complain.h"
 
 static const struct option options[] = {
 	{"config", required_argument, NULL, 0},

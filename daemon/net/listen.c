@@ -3,8 +3,8 @@
  * rest: a client that comes by the other address would reach another program. So gRPC gets one
  * address in digits after the other here, and if one of them is taken the replica does not start.
  */
-#include "base/log.h"
-#include "base/place.h"
+#include "support/log.h"
+#include "base/os/place.h"
 #include "net/peers/peers.h"
 #include "net/server.h"
 

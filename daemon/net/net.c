@@ -1,6 +1,6 @@
 #include "net/queue/queue.h"
 
-#include "base/log.h"
+#include "support/log.h"
 #include "net/clients/clients.h"
 #include "net/accept/connections.h"
 #include "net/peers/peers.h"

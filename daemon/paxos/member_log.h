@@ -15,7 +15,7 @@
 
 #include "base/bytes.h"
 #include "base/ids.h"
-#include "base/value.h"
+#include "paxos/value.h"
 
 /*
  * Most slots that may be open (proposed, not known as chosen) at once. The slot from which a change

@@ -62,7 +62,7 @@
 #include "base/error.h"
 #include "base/ids.h"
 #include "base/time.h"
-#include "base/value.h"
+#include "paxos/value.h"
 #include "paxos/member_log.h"
 
 /*

@@ -4,7 +4,7 @@
 
 #include "base/address.h"
 #include "base/check.h"
-#include "base/place.h"
+#include "base/os/place.h"
 
 #define LOOKUP_PATIENCE_S 1
 

@@ -9,9 +9,9 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/log.h"
+#include "support/log.h"
 #include "engine/engine.h"
-#include "operator.h"
+#include "admin/operator.h"
 #include "replica/disk_wait.h"
 
 #define REPLY_MAX_BYTES ((size_t)1 << 20)

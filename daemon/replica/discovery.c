@@ -16,7 +16,7 @@
 #include <stdlib.h>
 
 #include "base/address.h"
-#include "operator.h"
+#include "admin/operator.h"
 
 /* Time without a master after which the others are asked. An election takes half a second. */
 #define ASK_AFTER_NS (2 * NS_PER_S)

@@ -22,8 +22,8 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/log.h"
-#include "base/log_limit.h"
+#include "support/log.h"
+#include "support/log_limit.h"
 #include "base/version.h"
 #include "replica/common/clock_watch.h"
 #include "config/config.h"

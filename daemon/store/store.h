@@ -27,7 +27,7 @@
 #ifndef CHUBBY_STORE_STORE_H
 #define CHUBBY_STORE_STORE_H
 
-#include "base/histogram.h"
+#include "support/histogram.h"
 #include "cell/cell.h"
 #include "paxos/paxos.h"
 

@@ -12,7 +12,7 @@
 #ifndef CHUBBY_TLS_ACCEPTOR_H
 #define CHUBBY_TLS_ACCEPTOR_H
 
-#include "base/log_limit.h"
+#include "support/log_limit.h"
 #include "tls/connection.h"
 
 #include <pthread.h>

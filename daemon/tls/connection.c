@@ -1,7 +1,7 @@
 #include "tls/acceptor.h"
 
 #include "base/clock.h"
-#include "base/log.h"
+#include "support/log.h"
 
 #include <errno.h>
 #include <netinet/in.h>

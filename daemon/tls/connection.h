@@ -8,7 +8,7 @@
 #ifndef CHUBBY_TLS_CONNECTION_H
 #define CHUBBY_TLS_CONNECTION_H
 
-#include "base/place.h"
+#include "base/os/place.h"
 #include "tls/context.h"
 #include "tls/throttle.h"
 #include "tls/window_updates.h"

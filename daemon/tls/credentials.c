@@ -1,7 +1,7 @@
 #include "tls/credentials.h"
 
 #include "base/check.h"
-#include "base/pem.h"
+#include "base/formats/pem.h"
 
 #include <errno.h>
 #include <fcntl.h>

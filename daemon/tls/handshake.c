@@ -2,7 +2,7 @@
 #include "tls/acceptor.h"
 
 #include "base/clock.h"
-#include "base/log.h"
+#include "support/log.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -4,4 +4,4 @@ tls_lib = static_library('tls',
   include_directories: [lib_inc, daemon_inc], implicit_include_directories: false,
   dependencies: [openssl_dep, threads_dep])
 tls_dep = declare_dependency(link_with: tls_lib, include_directories: daemon_inc,
-  dependencies: [base_dep, openssl_dep, threads_dep])
+  dependencies: [support_dep, openssl_dep, threads_dep])

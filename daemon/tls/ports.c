@@ -3,7 +3,7 @@
 #include "base/address.h"
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/log.h"
+#include "support/log.h"
 #include "tls/verify.h"
 
 #include <openssl/crypto.h>

@@ -10,7 +10,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/log.h"
+#include "support/log.h"
 
 #include <string.h>
 #include <time.h>

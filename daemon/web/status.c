@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "base/clock.h"
-#include "base/json.h"
+#include "base/formats/json.h"
 #include "base/time.h"
 
 static bool add_field(struct buffer *b, const char *name, const char *text)

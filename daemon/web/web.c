@@ -11,7 +11,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/place.h"
+#include "base/os/place.h"
 #include "base/time.h"
 #include "web/page.h"
 

@@ -18,7 +18,7 @@
 
 #include "base/bytes.h"
 #include "base/error.h"
-#include "base/histogram.h"
+#include "support/histogram.h"
 #include "base/ids.h"
 #include <stdbool.h>
 #include <stdint.h>

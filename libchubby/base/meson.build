@@ -6,10 +6,12 @@ foreach part : ['MAJOR ' + version_parts[0], 'MINOR ' + version_parts[1], 'PATCH
   assert(fs.read('../chubby.h').contains('CHUBBY_VERSION_' + part + '\n'), 'chubby.h: ' + part)
 endforeach
 
-# Pure: everything but clock.c, complain.c, directory.c, ini.c, log.c, names.c, ordinary.c, place.c and thread.c may be used by the simulator and the pure layers.
+# The simulator and the pure layers may use everything but clock.c, formats/ini.c and os/.
 # Implicit include directories would let base/time.h stand for <time.h>.
 base_lib = static_library('base',
-  files('address.c', 'arena.c', 'bytes.c', 'check.c', 'clock.c', 'complain.c', 'directory.c', 'duration.c', 'error.c', 'ini.c', 'json.c', 'log.c', 'log_limit.c', 'names.c', 'ordinary.c', 'pem.c', 'place.c', 'rng.c', 'table.c', 'thread.c', 'time.c', 'timers.c', 'utf8.c', 'value.c'),
+  files('address.c', 'arena.c', 'bytes.c', 'check.c', 'clock.c', 'duration.c', 'error.c', 'rng.c', 'table.c',
+    'time.c', 'timers.c', 'utf8.c', 'formats/ini.c', 'formats/json.c', 'formats/pem.c', 'os/complain.c',
+    'os/directory.c', 'os/names.c', 'os/ordinary.c', 'os/place.c', 'os/thread.c'),
   include_directories: lib_inc, implicit_include_directories: false,
   dependencies: [xxhash_dep.partial_dependency(compile_args: true, includes: true)], pic: true)
 base_dep = declare_dependency(link_with: base_lib, include_directories: lib_inc)

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/directory.h"
+#include "base/os/directory.h"
 
 static enum error trouble_of(const char *path, const char *what, char **ret_trouble)
 {

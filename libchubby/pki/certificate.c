@@ -7,7 +7,7 @@
 #include <time.h>
 
 #include "base/check.h"
-#include "base/pem.h"
+#include "base/formats/pem.h"
 
 /* Certificates begin a little in the past, so that machines accept them whose clocks are behind. */
 #define BACKDATED_S (-300)

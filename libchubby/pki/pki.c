@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/pem.h"
+#include "base/formats/pem.h"
 #include "pki/certificate.h"
 #include "pki/atomic_directory.h"
 #include "pki/subject.h"

@@ -17,7 +17,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "error_report.h"
+#include "support/error_report.h"
 
 #define WAITER_PREFIX "waiter-"
 /* Pause between two looks for a cancellation, while the own file is being made. */

@@ -10,7 +10,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "error_report.h"
+#include "support/error_report.h"
 
 /* Pause after a failure, which may come back at once. */
 #define RETRY_NS NS_PER_S

@@ -9,7 +9,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/duration.h"
-#include "error_report.h"
+#include "support/error_report.h"
 
 /* Shortest time that the cell gets for a step. A change of the master is over by then. */
 #define STEP_NS (3 * NS_PER_S)

@@ -13,8 +13,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "error_report.h"
-#include "owner.h"
+#include "support/error_report.h"
+#include "api/owner.h"
 
 #define SLOT_PREFIX "slot-"
 

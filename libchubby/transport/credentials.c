@@ -10,7 +10,7 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
-#include "base/pem.h"
+#include "base/formats/pem.h"
 #include "transport/descriptors.h"
 
 #define FILE_MAX_BYTES ((size_t)4 << 20)

@@ -5,7 +5,7 @@
  * The process has one transport for its sessions. The library thread takes one event after the
  * other with transport_next(): answers to questions, messages of links, and posts of other threads.
  * Each session is a user of the transport. The transport has no thread; only to look up a name it
- * uses one for that time (base/names.h).
+ * uses one for that time (base/os/names.h).
  *
  * Only the thread that has the turn may call these functions, except transport_wake(), _post() and
  * _visit(). transport_next() gives up the turn while it waits. Then a thread that has something to

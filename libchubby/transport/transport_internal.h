@@ -26,7 +26,7 @@
 #include <sys/epoll.h>
 
 #include "base/check.h"
-#include "base/names.h"
+#include "base/os/names.h"
 #include "base/table.h"
 #include "base/time.h"
 #include "base/timers.h"

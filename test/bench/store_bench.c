@@ -9,7 +9,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/time.h"
-#include "base/value.h"
+#include "paxos/value.h"
 #include "store/store.h"
 
 #include <inttypes.h>

@@ -1,7 +1,7 @@
 /* Files of settings: names and values come out clean, and the same text in UTF-16 says the same. */
 #include "fuzz.h"
 
-#include "base/ini.h"
+#include "base/formats/ini.h"
 #include "base/utf8.h"
 
 static void note(struct buffer *seen, const char *part)

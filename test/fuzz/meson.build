@@ -29,14 +29,14 @@ fuzz_targets = {
   'snapshot': [[store_dep], 150],
   'standard': [[standard_dep], 20000],
   'state': [[store_dep], 300],
-  'value': [[base_dep], 20000],
+  'value': [[paxos_dep], 20000],
   'verdict': [[chubby_client_dep, openssl_dep], 5000],
   'wal': [[store_dep], 1000],
 }
 # Beside the target itself.
 fuzz_sources = {
   'fence_url': files('../../cli/fence/fence_url.c'),
-  'servers': files('../../libchubby/error_report.c', '../../libchubby/server_list.c'),
+  'servers': files('../../libchubby/support/error_report.c', '../../libchubby/support/server_list.c'),
 }
 fuzz_inc = [lib_inc, daemon_inc, include_directories('../../cli', '../unit/cli')]
 

@@ -1,7 +1,7 @@
 /* The list of servers that an application or a person gives. */
 #include "fuzz.h"
 
-#include "server_list.h"
+#include "support/server_list.h"
 
 static void check_again(const struct server_list *list)
 {

@@ -1,7 +1,7 @@
 /* The value of a slot: framed commands. */
 #include "fuzz.h"
 
-#include "base/value.h"
+#include "paxos/value.h"
 
 /* The commands, or the change, framed again, are the same bytes. */
 static void check_again(const struct value *v, struct bytes b)

@@ -2,7 +2,7 @@
 #include "flip_truth.h"
 
 #include "base/check.h"
-#include "base/value.h"
+#include "paxos/value.h"
 #include "codec/codec.h"
 
 #include <stdio.h>

@@ -11,7 +11,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/rng.h"
-#include "base/value.h"
+#include "paxos/value.h"
 
 #ifdef CUTS_MUTANTS
 #include "planted.h"

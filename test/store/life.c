@@ -4,7 +4,7 @@
 #include "disk.h"
 
 #include "base/check.h"
-#include "base/value.h"
+#include "paxos/value.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
 #include "life.h"
 
 #include "base/check.h"
-#include "base/value.h"
+#include "paxos/value.h"
 
 #include <string.h>
 

@@ -2,7 +2,7 @@
 #include "truth.h"
 
 #include "base/check.h"
-#include "base/value.h"
+#include "paxos/value.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -3,7 +3,7 @@
 #include "life.h"
 
 #include "base/check.h"
-#include "base/value.h"
+#include "paxos/value.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -49,11 +49,10 @@ simulated_cell = declare_dependency(
 unit_tests = {
   'base': {
     'address': [base_dep],
-    'base': [base_dep],
+    'base': [support_dep],
     'ini': [base_dep],
     'names': [base_dep],
     'utf8': [base_dep],
-    'value': [base_dep],
   },
   'wire': {
     'path': [wire_dep],
@@ -112,6 +111,7 @@ unit_tests = {
     'paxos_proposer': [paxos_dep],
     'paxos_verdict': [paxos_dep],
     'paxos_vetting': [paxos_dep],
+    'value': [paxos_dep],
   },
   'cell': {
     'cell_anew': [cell_dep],
@@ -215,7 +215,7 @@ unit_tests = {
     'board': [board_dep, jansson_dep, fixtures['cell']],
     'clock_watch': [clock_watch_dep],
     'former_clients': [half_closed_dep],
-    'repeats': [base_dep],
+    'repeats': [support_dep],
   },
   'commands': {
     'late_volume': [volume_dep],

@@ -9,7 +9,7 @@
 #ifndef CHUBBY_NET_ACCEPT_H
 #define CHUBBY_NET_ACCEPT_H
 
-#include "base/names.h"
+#include "base/os/names.h"
 #include "net/accept/listener_watch.h"
 #include "net/queue/queue.h"
 

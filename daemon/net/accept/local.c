@@ -5,7 +5,7 @@
  */
 #include "net/accept/accept.h"
 
-#include "base/log.h"
+#include "support/log.h"
 #include "net/accept/connections.h"
 #include "net/accept/local_count.h"
 

@@ -25,7 +25,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/place.h"
+#include "base/os/place.h"
 #include "base/time.h"
 #include "net/accept/connections.h"
 

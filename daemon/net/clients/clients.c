@@ -1,6 +1,6 @@
 #include "net/clients/clients.h"
 
-#include "base/log.h"
+#include "support/log.h"
 #include "net/accept/connections.h"
 
 #include <grpc/support/alloc.h>

@@ -1,5 +1,5 @@
-#include "base/log.h"
-#include "base/place.h"
+#include "support/log.h"
+#include "base/os/place.h"
 #include "net/peers/peers.h"
 
 #include <grpc/support/alloc.h>

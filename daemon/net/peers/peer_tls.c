@@ -3,7 +3,7 @@
 #include "base/address.h"
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/names.h"
+#include "base/os/names.h"
 
 #include <grpc/support/string_util.h>
 #include <pthread.h>

@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/log_limit.h"
+#include "support/log_limit.h"
 
 #define PEER_TROUBLE_BYTES 256
 /* The time after which another reason may be written. */

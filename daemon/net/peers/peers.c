@@ -4,7 +4,7 @@
  *   where net_peer_set() said --(no answer, and there is a hint)--> where the hint says
  *              ^--------------------------(no answer, or lost)-----------------+
  */
-#include "base/log.h"
+#include "support/log.h"
 #include "net/peers/peers.h"
 
 #include <string.h>

@@ -14,7 +14,7 @@
 #ifndef CHUBBY_NET_PEERS_H
 #define CHUBBY_NET_PEERS_H
 
-#include "base/names.h"
+#include "base/os/names.h"
 #include "net/queue/payload.h"
 #include "net/peers/peer_tls.h"
 #include "net/peers/peer_trouble.h"

@@ -8,9 +8,9 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/log.h"
-#include "base/log_limit.h"
-#include "base/place.h"
+#include "support/log.h"
+#include "support/log_limit.h"
+#include "base/os/place.h"
 
 #include <dirent.h>
 #include <linux/tcp.h>

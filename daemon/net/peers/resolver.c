@@ -4,7 +4,7 @@
  * DNS server even where /etc/hosts has the answer. While the answer is late, the peer is tried
  * where it was last.
  */
-#include "base/place.h"
+#include "base/os/place.h"
 #include "net/peers/peers.h"
 
 #include <string.h>

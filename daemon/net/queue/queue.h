@@ -16,7 +16,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/log_limit.h"
+#include "support/log_limit.h"
 #include "base/time.h"
 #include "net/queue/id_table.h"
 #include "net/net.h"

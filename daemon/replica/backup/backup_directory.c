@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/directory.h"
+#include "base/os/directory.h"
 
 #define PIECE_BYTES ((size_t)1 << 20)
 #define TIME_FORMAT "%Y%m%dT%H%M%SZ"

@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/log.h"
+#include "support/log.h"
 #include "base/time.h"
 
 #define PPM INT64_C(1000000)

@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include "base/check.h"
-#include "base/log.h"
-#include "base/ordinary.h"
+#include "support/log.h"
+#include "base/os/ordinary.h"
 
 #define LINE_MAX_BYTES ((size_t)32 << 10)
 /* Pause after a failed write. */

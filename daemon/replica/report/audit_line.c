@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <time.h>
 
-#include "base/json.h"
+#include "base/formats/json.h"
 
 static bool add_field(struct buffer *b, const char *name, struct bytes text)
 {

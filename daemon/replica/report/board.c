@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/json.h"
+#include "base/formats/json.h"
 #include "replica/report/board_circles.h"
 
 #define HOLDERS_SHOWN 8

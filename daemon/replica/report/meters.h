@@ -6,7 +6,7 @@
 #ifndef CHUBBY_REPLICA_METERS_H
 #define CHUBBY_REPLICA_METERS_H
 
-#include "base/histogram.h"
+#include "support/histogram.h"
 #include "engine/engine.h"
 #include "web/web.h"
 

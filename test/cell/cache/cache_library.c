@@ -6,7 +6,7 @@
 
 #include <stdarg.h>
 
-#include "cache.h"
+#include "driver/cache.h"
 #include "transport/transport.h"
 
 struct sent sent;

@@ -6,8 +6,8 @@
 #include <sched.h>
 #include <semaphore.h>
 
-#include "client.h"
-#include "copies.h"
+#include "driver/driver.h"
+#include "driver/copies.h"
 
 #define SPARE_HANDLES_MAX 128
 #define READERS 4

@@ -4,7 +4,7 @@
 #ifndef CHUBBY_TEST_SIM_CHECKER_H
 #define CHUBBY_TEST_SIM_CHECKER_H
 
-#include "base/value.h"
+#include "paxos/value.h"
 #include "cell/cell.h"
 #include "paxos/paxos.h"
 

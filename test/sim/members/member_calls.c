@@ -1,7 +1,7 @@
 /*
  * Member calls: calls about members, between the tools and the replicas, in bytes. The caller goes
  * from replica to replica until a master answers, and repeats a call that is refused for the
- * moment, as libchubby/operator.c and daemon/commands/join.c do.
+ * moment, as libchubby/admin/operator.c and daemon/commands/join.c do.
  */
 #include "members/members.h"
 #include "scenario/scenario.h"

@@ -7,8 +7,8 @@
 #include "base/clock.h"
 #include "base/error.h"
 #include "base/ids.h"
-#include "base/log.h"
-#include "base/pem.h"
+#include "support/log.h"
+#include "base/formats/pem.h"
 #include "base/rng.h"
 #include "base/time.h"
 

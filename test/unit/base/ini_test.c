@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/ini.h"
+#include "base/formats/ini.h"
 
 #define SEEN_MAX_BYTES 4096
 

@@ -1,6 +1,6 @@
 /* Hosts are looked up by the system's rules; who asks is never kept waiting. */
 #include "base/check.h"
-#include "base/names.h"
+#include "base/os/names.h"
 
 #include <arpa/inet.h>
 #include <errno.h>

@@ -2,7 +2,7 @@
  * The store of copies: it returns what was put last, stays within its limits, and frees nothing
  * that a reader has in use.
  */
-#include "copies.h"
+#include "driver/copies.h"
 
 #include <pthread.h>
 #include <setjmp.h>

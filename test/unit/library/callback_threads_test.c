@@ -2,7 +2,7 @@
  * The threads of callbacks: one for all that are quick, and nobody waits for another's slow one.
  * The test is the library thread.
  */
-#include "callback_threads.h"
+#include "support/callback_threads.h"
 
 #include <poll.h>
 #include <semaphore.h>

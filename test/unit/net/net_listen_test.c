@@ -4,7 +4,7 @@
  */
 #include "net_fixture.h"
 
-#include "base/place.h"
+#include "base/os/place.h"
 
 #include <errno.h>
 #include <unistd.h>

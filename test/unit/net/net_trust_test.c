@@ -9,7 +9,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/log_limit.h"
+#include "support/log_limit.h"
 #include "pki.h"
 #include "tls/verify.h"
 

@@ -2,7 +2,7 @@
  * A note of the engine about a message of a peer is written once a minute, and every other note is
  * always written.
  */
-#include "base/log_limit.h"
+#include "support/log_limit.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

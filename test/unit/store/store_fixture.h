@@ -3,7 +3,7 @@
 #define CHUBBY_TEST_STORE_FIXTURE_H
 
 #include "base/check.h"
-#include "base/value.h"
+#include "paxos/value.h"
 #include "store/store.h"
 
 #include <setjmp.h>

@@ -1,0 +1,344 @@
+#include "ini.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/utf8.h"
+
+struct reader {
+	ini_taker *take;
+	void *context;
+	const char *section;
+	const char *only; /* NULL: all sections are the caller's */
+	/* The last setting waits here for lines that continue its value. */
+	struct ini_setting setting; /* name NULL: none */
+	unsigned setting_line;
+	char *value_end;
+	bool goes_on;
+};
+
+/* ---- blanks --------------------------------------------------------------------------------- */
+
+static char *skip_blanks(char *text)
+{
+	for (size_t size; (size = utf8_blank_at(text)) > 0;)
+		text += size;
+	return text;
+}
+
+/* Removes the blanks at the end of the text, and returns the new end. */
+static char *cut_blanks(char *text, char *end)
+{
+	for (size_t size; (size = utf8_blank_before(text, end)) > 0;)
+		end -= size;
+	*end = '\0';
+	return end;
+}
+
+/* Returns the beginning of the comment, or the end of the text. The text must begin behind a
+ * blank, or a "=". */
+static char *comment_of(char *text)
+{
+	bool behind_blank = true;
+
+	for (char *at = text; *at != '\0';) {
+		size_t blank = utf8_blank_at(at);
+
+		if (behind_blank && (*at == '#' || *at == ';'))
+			return at;
+		behind_blank = blank > 0;
+		at += blank > 0 ? blank : 1;
+	}
+	return text + strlen(text);
+}
+
+static bool is_comment(const char *text)
+{
+	return *text == '\0' || *text == '#' || *text == ';';
+}
+
+/* Brings a name into one form: letter case does not count, and "lease_ms" is "lease-ms". */
+static void fold(char *name)
+{
+	for (; *name != '\0'; name++) {
+		if (*name >= 'A' && *name <= 'Z')
+			*name = (char)(*name - 'A' + 'a');
+		else if (*name == '_')
+			*name = '-';
+	}
+}
+
+char *ini_value(char *text)
+{
+	text = skip_blanks(text);
+	cut_blanks(text, text + strlen(text));
+	return text;
+}
+
+char *ini_name(char *text)
+{
+	text = ini_value(text);
+	fold(text);
+	return text;
+}
+
+/* ---- lines ---------------------------------------------------------------------------------- */
+
+/* Finds the "]" of a line that begins a section; "[::1]:7401" does not begin one. */
+static char *section_end(char *text)
+{
+	char *end = *text == '[' ? strchr(text, ']') : NULL;
+
+	return end != NULL && (end[1] == '\0' || utf8_blank_at(end + 1) > 0) ? end : NULL;
+}
+
+/* Whether a line begins a new setting. Addresses have colons too, but no blank behind them. The
+ * text between quotation marks and in a comment does not count. */
+static bool looks_like_setting(char *text)
+{
+	size_t size = (size_t)(comment_of(text) - text);
+	const char *colon = memchr(text, ':', size);
+
+	if (*text == '"' || *text == '\'')
+		return false;
+	return section_end(text) != NULL || memchr(text, '=', size) != NULL ||
+	       (colon != NULL && utf8_blank_at(colon + 1) > 0);
+}
+
+/* Hands over the setting that waited, since its value is whole. */
+static char *setting_finish(struct reader *r)
+{
+	struct ini_setting s = r->setting;
+
+	r->setting = (struct ini_setting){0};
+	return s.name != NULL ? r->take(r->context, &s) : NULL;
+}
+
+/* Takes the text between quotation marks, unchanged. */
+static char *quoted_value(struct reader *r, char *text)
+{
+	char *end = strchr(text + 1, *text);
+
+	if (end == NULL)
+		return mem_format("the quotation mark %c is not closed", *text);
+	if (!is_comment(skip_blanks(end + 1)))
+		return mem_format("quotation marks enclose the whole value or nothing of it");
+	*end = '\0';
+	r->setting.value = text + 1;
+	r->goes_on = false;
+	return NULL;
+}
+
+static bool typographic_quote(const char *text)
+{
+	static const char *const quotes[] = {"\u201c", "\u201d", "\u201e", "\u2018",
+					     "\u2019", "\u201a", "\u00ab", "\u00bb"};
+
+	for (size_t i = 0; i < sizeof(quotes) / sizeof(quotes[0]); i++) {
+		if (strncmp(text, quotes[i], strlen(quotes[i])) == 0)
+			return true;
+	}
+	return false;
+}
+
+static char *value_begin(struct reader *r, char *text)
+{
+	text = skip_blanks(text);
+	if (*text == '"' || *text == '\'')
+		return quoted_value(r, text);
+	if (typographic_quote(text))
+		return mem_format("the value begins with a typographic quotation mark: write \" "
+				  "instead, or none");
+	r->value_end = cut_blanks(text, comment_of(text));
+	r->setting.value = text;
+	r->goes_on = r->value_end == text || r->value_end[-1] == ',';
+	return NULL;
+}
+
+/* Appends a piece of a value to the one before, with a blank between them. There is room, since
+ * a line ended there. */
+static char *value_continue(struct reader *r, char *text)
+{
+	size_t size;
+
+	if (r->value_end == r->setting.value)
+		return value_begin(r, text);
+	size = (size_t)(cut_blanks(text, comment_of(text)) - text);
+	*r->value_end++ = ' ';
+	memmove(r->value_end, text, size + 1);
+	r->value_end += size;
+	r->goes_on = r->value_end[-1] == ',';
+	return NULL;
+}
+
+static char *section_begin(struct reader *r, char *text)
+{
+	char *end = section_end(text);
+
+	if (end == NULL || (r->only == NULL && !is_comment(skip_blanks(end + 1))))
+		return mem_format("a section is a line of the form [name]");
+	text = skip_blanks(text + 1);
+	cut_blanks(text, end > text ? end : text);
+	fold(text);
+	r->section = text;
+	return NULL;
+}
+
+static bool is_for_others(const struct reader *r)
+{
+	return r->only != NULL && r->section[0] != '\0' && strcmp(r->section, r->only) != 0;
+}
+
+static char *line_take(struct reader *r, char *line, unsigned number)
+{
+	char *text = skip_blanks(line), *separator, *trouble;
+
+	if (is_comment(text) || (is_for_others(r) && section_end(text) == NULL))
+		return NULL;
+	if (r->setting.name != NULL && r->goes_on && text > line && !looks_like_setting(text)) {
+		trouble = value_continue(r, text);
+		r->setting_line = trouble != NULL ? number : r->setting_line;
+		return trouble;
+	}
+	trouble = setting_finish(r);
+	if (trouble != NULL)
+		return trouble;
+	r->setting_line = number;
+	if (*text == '[')
+		return section_begin(r, text);
+	separator = text + strcspn(text, "=:");
+	if (separator == text || *separator == '\0' || comment_of(text) < separator)
+		return mem_format("\"%.60s\" is not of the form key = value", text);
+	trouble = value_begin(r, separator + 1);
+	if (trouble != NULL)
+		return trouble;
+	cut_blanks(text, separator);
+	fold(text);
+	r->setting.section = r->section;
+	r->setting.name = text;
+	return NULL;
+}
+
+static char *line_refuse(struct reader *r, unsigned number, const char *why)
+{
+	r->setting_line = number;
+	return mem_format("%s", why);
+}
+
+/* Reads a text that it may change; `size` is without the NUL behind it. */
+static char *lines_read(struct reader *r, char *text, size_t size)
+{
+	char *trouble = NULL, *end = text + size;
+	unsigned number = 0;
+
+	while (trouble == NULL && text < end) {
+		size_t length = strcspn(text, "\r\n");
+		char *next = text + length;
+
+		number++;
+		if (length > INI_LINE_MAX_BYTES)
+			return line_refuse(r, number, "the line has more than 64 KiB");
+		if (*next == '\0' && next < end)
+			return line_refuse(r, number, "there is a NUL byte: this is no text");
+		next += next[0] == '\r' && next[1] == '\n' ? 2 : 1;
+		text[length] = '\0';
+		trouble = line_take(r, text, number);
+		text = next;
+	}
+	return trouble != NULL ? trouble : setting_finish(r);
+}
+
+/* ---- encodings ------------------------------------------------------------------------------ */
+
+static uint32_t unit_at(struct bytes b, size_t at, bool big)
+{
+	return big ? (uint32_t)b.data[at] << 8 | b.data[at + 1]
+		   : (uint32_t)b.data[at + 1] << 8 | b.data[at];
+}
+
+/* Converts UTF-16 to UTF-8, which takes at most three bytes for two. Incomplete characters
+ * become U+FFFD. */
+static size_t utf16_decode(struct bytes b, bool big, char *text)
+{
+	size_t used = 0;
+
+	for (size_t at = 0; at + 1 < b.size; at += 2) {
+		uint32_t point = unit_at(b, at, big), low;
+
+		if (point >= 0xd800 && point < 0xdc00 && at + 3 < b.size) {
+			low = unit_at(b, at + 2, big);
+			if (low >= 0xdc00 && low < 0xe000) {
+				point = 0x10000 + ((point - 0xd800) << 10) + (low - 0xdc00);
+				at += 2;
+			}
+		}
+		used += utf8_write(point, text + used);
+	}
+	return used;
+}
+
+/* Returns a copy in UTF-8 with a NUL behind it, which the caller frees. A settings file begins
+ * with an ASCII character. So a NUL beside the first byte shows UTF-16 if there is no byte-order
+ * mark. */
+static char *decode(struct bytes b, size_t *ret_size)
+{
+	const uint8_t *d = b.data;
+	bool little = b.size >= 2 && ((d[0] == 0xff && d[1] == 0xfe) || (d[0] != 0 && d[1] == 0));
+	bool big = b.size >= 2 && ((d[0] == 0xfe && d[1] == 0xff) || (d[0] == 0 && d[1] != 0));
+	char *text = mem_alloc(b.size / 2 * 3 + 2);
+
+	if (little || big) {
+		*ret_size = utf16_decode(b, big, text);
+	} else {
+		if (b.size > 0)
+			memcpy(text, d, b.size);
+		*ret_size = b.size;
+	}
+	text[*ret_size] = '\0';
+	return text;
+}
+
+/* ---- files ---------------------------------------------------------------------------------- */
+
+char *ini_read_text(const char *name, struct bytes text, const char *section, ini_taker *take,
+		    void *context)
+{
+	struct reader r = {.take = take, .context = context, .section = "", .only = section};
+	char *copy, *trouble, *sentence;
+	size_t size;
+
+	if (text.size > INI_FILE_MAX_BYTES)
+		return mem_format("%s has more than %zu MiB: it is no file of settings", name,
+				  INI_FILE_MAX_BYTES >> 20);
+	copy = decode(text, &size);
+	trouble = lines_read(&r, copy, size);
+	free(copy);
+	if (trouble == NULL)
+		return NULL;
+	sentence = mem_format("%s, line %u: %s", name, r.setting_line, trouble);
+	free(trouble);
+	return sentence;
+}
+
+char *ini_read_file(const char *path, const char *section, ini_taker *take, void *context)
+{
+	FILE *f = fopen(path, "re");
+	uint8_t *data;
+	char *trouble;
+	size_t size;
+
+	if (f == NULL)
+		return mem_format("cannot read %s: %s", path, strerror(errno));
+	/* One byte more than is allowed shows that the file is too large. */
+	data = mem_alloc(INI_FILE_MAX_BYTES + 1);
+	size = fread(data, 1, INI_FILE_MAX_BYTES + 1, f);
+	if (ferror(f))
+		trouble = mem_format("cannot read %s: %s", path, strerror(errno));
+	else
+		trouble = ini_read_text(path, (struct bytes){data, size}, section, take, context);
+	free(data);
+	fclose(f);
+	return trouble;
+}

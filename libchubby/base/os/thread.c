@@ -1,0 +1,127 @@
+#include "base/os/thread.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+
+#include "base/check.h"
+
+struct beginning {
+	void *(*function)(void *argument);
+	void *argument;
+};
+
+/* Number of running threads that began here. */
+static atomic_uint running;
+static _Thread_local bool is_own;
+
+/* The processors that the program was started with; none: not known. They are noted early, since
+ * the thread that begins another one may have bound itself to one of them. */
+static cpu_set_t processors;
+
+__attribute__((constructor)) static void processors_note(void)
+{
+	if (sched_getaffinity(0, sizeof(processors), &processors) != 0)
+		CPU_ZERO(&processors);
+}
+
+static void thread_ends(void *unused)
+{
+	(void)unused;
+	atomic_fetch_sub(&running, 1);
+}
+
+static void *thread_main(void *argument)
+{
+	struct beginning b = *(struct beginning *)argument;
+	void *result;
+
+	free(argument);
+	is_own = true;
+	(void)pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, NULL);
+	/* A callback of the application may end this thread. */
+	pthread_cleanup_push(thread_ends, NULL);
+	result = b.function(b.argument);
+	pthread_cleanup_pop(1);
+	return result;
+}
+
+/* Sets the attributes of an ordinary thread. Otherwise the new thread would inherit priority and
+ * processors from the thread that begins it. */
+static void make_ordinary(pthread_attr_t *a)
+{
+	const struct sched_param none = {.sched_priority = 0};
+	cpu_set_t own;
+	int policy = sched_getscheduler(0) & ~SCHED_RESET_ON_FORK;
+
+	if (policy == SCHED_FIFO || policy == SCHED_RR) {
+		(void)pthread_attr_setinheritsched(a, PTHREAD_EXPLICIT_SCHED);
+		(void)pthread_attr_setschedpolicy(a, SCHED_OTHER);
+		(void)pthread_attr_setschedparam(a, &none);
+	}
+	if (CPU_COUNT(&processors) > 0 && sched_getaffinity(0, sizeof(own), &own) == 0 &&
+	    !CPU_EQUAL(&own, &processors))
+		(void)pthread_attr_setaffinity_np(a, sizeof(processors), &processors);
+}
+
+bool thread_begin(void *(*function)(void *argument), void *argument, pthread_t *ret_thread)
+{
+	const int kind = ret_thread != NULL ? PTHREAD_CREATE_JOINABLE : PTHREAD_CREATE_DETACHED;
+	struct beginning *b = mem_alloc(sizeof(*b));
+	pthread_attr_t wanted, plain;
+	pthread_t thread;
+	sigset_t all;
+	int error;
+
+	*b = (struct beginning){function, argument};
+	pthread_attr_init(&wanted);
+	pthread_attr_init(&plain);
+	(void)pthread_attr_setdetachstate(&wanted, kind);
+	(void)pthread_attr_setdetachstate(&plain, kind);
+	sigfillset(&all);
+	(void)pthread_attr_setsigmask_np(&wanted, &all);
+	(void)pthread_attr_setsigmask_np(&plain, &all);
+	make_ordinary(&wanted);
+	atomic_fetch_add(&running, 1);
+	error = pthread_create(&thread, &wanted, thread_main, b);
+	/* These processors may not exist any more, or may be forbidden by now. */
+	if (error == EINVAL || error == EPERM)
+		error = pthread_create(&thread, &plain, thread_main, b);
+	pthread_attr_destroy(&wanted);
+	pthread_attr_destroy(&plain);
+	if (error != 0) {
+		atomic_fetch_sub(&running, 1);
+		free(b);
+		return false;
+	}
+	if (ret_thread != NULL)
+		*ret_thread = thread;
+	return true;
+}
+
+bool thread_is_own(void)
+{
+	return is_own;
+}
+
+bool thread_is_alone(void)
+{
+	DIR *all = is_own ? NULL : opendir("/proc/self/task");
+	uint32_t count = 0;
+	const struct dirent *e;
+
+	if (all == NULL)
+		return false;
+	while ((e = readdir(all)) != NULL)
+		count += e->d_name[0] != '.' ? 1 : 0;
+	closedir(all);
+	return count <= 1 + atomic_load(&running);
+}
+
+void thread_forked(void)
+{
+	atomic_store(&running, is_own ? 1 : 0);
+}

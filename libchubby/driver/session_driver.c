@@ -1,0 +1,466 @@
+/*
+ * Drives one session on the library thread: feeds the session core and carries out its actions.
+ */
+#include "driver/call.h"
+
+#include <stdio.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+
+/* Longest wait for the answer to EndSession: longer than an election takes. */
+#define CLOSE_PATIENCE_NS (2 * NS_PER_S)
+
+/* ---- the inbox ------------------------------------------------------------------------------ */
+
+static bool post(struct chubby *cell, struct post *p, bool is_applications)
+{
+	struct library_thread *thread = NULL;
+	bool taken;
+
+	pthread_mutex_lock(&cell->inbox_mutex);
+	taken = !cell->stopped;
+	if (p->kind == POST_CLOSE) {
+		/* This is the last post that is taken. */
+		atomic_store(&cell->leaving, true);
+		cell->stopped = true;
+	}
+	if (taken && is_applications)
+		holds_asked(cell, p->call);
+	if (taken) {
+		p->next = NULL;
+		if (cell->inbox_tail != NULL)
+			cell->inbox_tail->next = p;
+		else
+			cell->inbox_head = p;
+		cell->inbox_tail = p;
+		thread = library_thread_ready(cell);
+	}
+	pthread_mutex_unlock(&cell->inbox_mutex);
+	if (thread != NULL)
+		library_thread_serve(thread);
+	return taken;
+}
+
+bool session_driver_post(struct chubby *cell, struct post *p)
+{
+	return post(cell, p, false);
+}
+
+bool session_driver_call(struct chubby *cell, struct post *p)
+{
+	return post(cell, p, true);
+}
+
+bool session_driver_post_first(struct chubby *cell, struct post *p)
+{
+	struct library_thread *thread = NULL;
+	bool taken;
+
+	pthread_mutex_lock(&cell->inbox_mutex);
+	taken = !cell->stopped;
+	if (taken) {
+		p->next = cell->inbox_head;
+		cell->inbox_head = p;
+		if (cell->inbox_tail == NULL)
+			cell->inbox_tail = p;
+		thread = library_thread_ready(cell);
+	}
+	pthread_mutex_unlock(&cell->inbox_mutex);
+	if (thread != NULL)
+		library_thread_serve(thread);
+	return taken;
+}
+
+static struct post *inbox_take(struct chubby *cell)
+{
+	struct post *all;
+
+	pthread_mutex_lock(&cell->inbox_mutex);
+	all = cell->inbox_head;
+	cell->inbox_head = cell->inbox_tail = NULL;
+	pthread_mutex_unlock(&cell->inbox_mutex);
+	return all;
+}
+
+/* ---- what the session decides --------------------------------------------------------------- */
+
+/* An older master cannot name a request that it does not know, so the sentence is made here. */
+static void unimplemented_explain(struct chubby_call *c)
+{
+	static const char *const lacks[MESSAGE_KIND_END] = {
+		[MESSAGE_WATCH] = "reports no changes",
+		[MESSAGE_READ] = "reads a file only by a handle",
+		[MESSAGE_CONTENDERS] = "shows the queue of a lock only to `chubby who`",
+	};
+
+	if (lacks[c->request.kind] == NULL)
+		return;
+	snprintf(c->message, sizeof(c->message),
+		 "the master runs an older version, which %s: upgrade every replica",
+		 lacks[c->request.kind]);
+	c->says_all = true;
+}
+
+/* Ends a call. `was_sent` is false if the session core has never seen it. */
+static void call_done(struct chubby *cell, struct chubby_call *c, const struct reply *r,
+		      bool was_sent)
+{
+	c->error = r->error;
+	if (r->error == ERROR_OK) {
+		c->reply = *r;
+	} else {
+		snprintf(c->message, sizeof(c->message), "%.*s", (int)r->message.size,
+			 r->message.size > 0 ? (const char *)r->message.data : "");
+		c->failed_op = r->has_failed_op ? (int64_t)r->failed_op : -1;
+	}
+	if (r->error == ERROR_UNIMPLEMENTED)
+		unimplemented_explain(c);
+	cache_call_answered(c, r);
+	holds_answered(cell, c, was_sent);
+	client_call_answered(c); /* from here on the call may be gone */
+}
+
+static void connect_tell(struct chubby *cell, enum error e, struct bytes message)
+{
+	if (cell->connect_told)
+		return;
+	cell->connect_told = true;
+	cell->connect_error = e;
+	snprintf(cell->connect_message, sizeof(cell->connect_message), "%.*s", (int)message.size,
+		 message.size > 0 ? (const char *)message.data : "");
+	sem_post(&cell->connected);
+}
+
+static void publish(struct chubby *cell)
+{
+	bool safe = session_state(cell->session) == SESSION_SAFE;
+
+	if (safe && !atomic_load(&cell->has_name_prefix) &&
+	    session_name_prefix(cell->session, cell->name_prefix))
+		atomic_store(&cell->has_name_prefix, true);
+	atomic_store(&cell->safe_until_ns, safe ? session_lease_end(cell->session) : 0);
+	atomic_store(&cell->session_number, session_identity(cell->session).n);
+}
+
+static void state_tell(struct chubby *cell, const struct session_action *a)
+{
+	switch (a->state) {
+	case SESSION_SAFE:
+		if (session_agreed(cell->session) != NULL)
+			library_thread_agreed(cell, session_agreed(cell->session));
+		if (cell->jeopardy_told || (!cell->connect_told && cell->connect_is_news))
+			callbacks_add_event(&cell->callbacks, CHUBBY_SESSION_SAFE, CHUBBY_OK);
+		cell->jeopardy_told = false;
+		connect_tell(cell, ERROR_OK, BYTES_NONE);
+		break;
+	case SESSION_RESTING:
+		/* The cell answered, and nothing was lost. */
+		if (cell->jeopardy_told)
+			callbacks_add_event(&cell->callbacks, CHUBBY_SESSION_SAFE, CHUBBY_OK);
+		cell->jeopardy_told = false;
+		break;
+	case SESSION_JEOPARDY:
+		cell->jeopardy_told = true;
+		callbacks_add_event(&cell->callbacks, CHUBBY_SESSION_JEOPARDY, CHUBBY_OK);
+		break;
+	case SESSION_EXPIRED:
+		atomic_store(&cell->expired, true);
+		callbacks_add_event(&cell->callbacks, CHUBBY_SESSION_EXPIRED_EVENT,
+				    (enum chubby_code)a->reason);
+		break;
+	case SESSION_CLOSED:
+		atomic_store(&cell->expired, true);
+		if (cell->connect_is_news && !cell->connect_told && !atomic_load(&cell->leaving))
+			callbacks_add_event(&cell->callbacks, CHUBBY_SESSION_EXPIRED_EVENT,
+					    (enum chubby_code)a->reason);
+		connect_tell(cell, a->reason, a->reply.message);
+		break;
+	default:
+		break;
+	}
+}
+
+static void request_send(struct chubby *cell, const struct session_action *a)
+{
+	struct request r = a->request;
+	struct wire_held *held = NULL;
+
+	/* On a new link the cell says which locks were lost meanwhile. */
+	if (r.kind == MESSAGE_KEEP_ALIVE && r.keep_alive.immediate) {
+		held = holds_list(cell, &r.keep_alive.held_count);
+		r.keep_alive.held = held;
+	}
+	/* The functions of chubby.h have checked the size. */
+	CHECK(transport_send(cell->member.user, a->link, a->call_id, &r));
+	free(held);
+}
+
+/* Makes watches take effect that the cell has accepted. The core tells the events of such an answer
+ * before it ends the call. */
+static void watches_accept(struct chubby *cell, const struct session_action *actions,
+			   uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++) {
+		const struct chubby_call *c = actions[i].context;
+
+		if (actions[i].kind == SESSION_DONE && actions[i].reply.error == ERROR_OK &&
+		    c->watch.flags != 0)
+			watch_accepted(cell, c);
+	}
+}
+
+/* Gives the call the memory of the message that answers it. */
+static void message_hand_over(struct chubby_call *c, struct arena *message)
+{
+	CHECK(message != NULL);
+	c->arena = *message;
+	arena_init(message, TRANSPORT_ARENA_MAX_BYTES);
+}
+
+/* Carries out the actions of the session core. `message` is the arena of the message that has led
+ * to them; NULL: there was none. */
+static void actions_carry_out(struct chubby *cell, struct arena *message)
+{
+	uint32_t count;
+	const struct session_action *actions = session_actions(cell->session, &count);
+
+	publish(cell);
+	watches_accept(cell, actions, count);
+	for (uint32_t i = 0; i < count; i++) {
+		const struct session_action *a = &actions[i];
+
+		switch (a->kind) {
+		case SESSION_ASK:
+			/* The server may hold the answer for this time, and then it is under
+			 * way. */
+			CHECK(transport_ask(cell->member.user,
+					    session_server(cell->session, a->server), a->place,
+					    a->question, &a->request,
+					    a->request.find_master.wait_ns + NS_PER_S));
+			break;
+		case SESSION_CONNECT:
+			transport_connect(cell->member.user,
+					  session_server(cell->session, a->server), a->link);
+			break;
+		case SESSION_DISCONNECT:
+			transport_disconnect(cell->member.user, a->link, a->silent);
+			break;
+		case SESSION_SEND:
+			request_send(cell, a);
+			break;
+		case SESSION_DONE:
+			if (a->takes_message)
+				message_hand_over(a->context, message);
+			call_done(cell, a->context, &a->reply, true);
+			break;
+		case SESSION_NEWS:
+			state_tell(cell, a);
+			if (atomic_load(&cell->expired))
+				events_end(cell);
+			break;
+		case SESSION_EVENTS:
+			if (a->reply.watch.event_count > 0)
+				events_arrived(cell, a->reply.watch.events,
+					       a->reply.watch.event_count);
+			else
+				own_event_arrived(cell, &a->event, (enum chubby_code)a->reason);
+			break;
+		case SESSION_CACHE_DROP:
+			cache_drop(cell, a->path);
+			break;
+		case SESSION_CACHE_LEASE:
+			cache_lease_set(cell, a->until_ns);
+			break;
+		}
+	}
+	session_actions_done(cell->session);
+}
+
+static void watch_begin_here(struct chubby *cell, struct chubby_call *c)
+{
+	const struct reply accepted = {.kind = MESSAGE_WATCH};
+
+	watch_accepted(cell, c);
+	call_done(cell, c, &accepted, false);
+}
+
+static void call_begin(struct chubby *cell, int64_t now_ns, struct chubby_call *c)
+{
+	const struct reply cancelled = {.kind = c->request.kind, .error = ERROR_CANCELLED};
+	struct session_request r = {
+		.request = &c->request,
+		.deadline_ns = c->deadline_ns,
+		.handle_number = c->handle_number,
+		.context = c,
+	};
+
+	cache_call_begins(c, now_ns);
+	/* A call that was posted behind a poison is not ended by that, so this is checked here
+	 * as well. */
+	if (client_call_is_cancelled(c))
+		call_done(cell, c, &cancelled, false);
+	else if (c->watch.flags != 0 && !watch_needs_cell(cell, c))
+		watch_begin_here(cell, c);
+	else
+		c->session_call = session_call(cell->session, now_ns, &r);
+}
+
+/* Handles a post. True: it belongs to its sender again, and may be gone. */
+static bool post_handle(struct chubby *cell, int64_t now_ns, struct post *p)
+{
+	switch (p->kind) {
+	case POST_CALL:
+		call_begin(cell, now_ns, p->call);
+		return true;
+	case POST_CANCEL:
+		session_cancel(cell->session, now_ns, p->call->session_call);
+		client_call_cancel_answered(p->call);
+		return true;
+	case POST_POISON:
+		session_poison(cell->session, now_ns, p->handle_number);
+		return false;
+	case POST_CLOSE:
+		session_close(cell->session, now_ns, now_ns + CLOSE_PATIENCE_NS);
+		return false;
+	}
+	return false;
+}
+
+/* Returns the time for the next input of the core. If the cache lease is over by then, the spare
+ * handles are closed first, and as of its end: the process may have stood still for so long that
+ * the core would let a session with handles expire. */
+static int64_t input_time(struct chubby *cell)
+{
+	const int64_t due_ns = spare_handles_due_ns(cell), now_ns = clock_now_ns();
+	struct chubby_call *c;
+
+	while (now_ns >= due_ns && (c = spare_handle_closing(cell)) != NULL) {
+		/* The core's time must not go back. */
+		call_begin(cell, due_ns > cell->input_ns ? due_ns : cell->input_ns, c);
+		actions_carry_out(cell, NULL);
+	}
+	cell->input_ns = now_ns;
+	return now_ns;
+}
+
+static void posts_handle(struct chubby *cell)
+{
+	struct post *p = inbox_take(cell);
+
+	while (p != NULL) {
+		struct post *next = p->next; /* the post of a call is freed with the call */
+
+		if (!post_handle(cell, input_time(cell), p))
+			free(p);
+		actions_carry_out(cell, NULL);
+		p = next;
+	}
+}
+
+/* ---- what the library thread calls ---------------------------------------------------------- */
+
+/* Tells the session when bytes last moved on its link. This comes before any input with the
+ * time. */
+static void link_activity_tell(struct chubby *cell, int64_t now_ns)
+{
+	uint64_t link;
+
+	if (session_doubts_link(cell->session, now_ns, &link))
+		session_link_moved(cell->session, link, transport_moved(cell->member.user, link));
+}
+
+void session_driver_posted(struct chubby *cell)
+{
+	uint8_t cell_id[WIRE_CELL_ID_BYTES];
+
+	if (cell->member.user == NULL) {
+		cell->member.user = transport_user_new(library_thread_transport(cell), cell,
+						       cell->own_connection);
+		transport_user_secure(cell->member.user, cell->tls);
+		if (library_thread_recall(cell, cell_id))
+			session_agree(cell->session, cell_id);
+		actions_carry_out(cell, NULL);
+	}
+	link_activity_tell(cell, clock_now_ns());
+	posts_handle(cell);
+}
+
+void session_driver_event(struct chubby *cell, struct transport_event *ev)
+{
+	int64_t now_ns = input_time(cell);
+
+	link_activity_tell(cell, now_ns);
+	switch (ev->kind) {
+	case TRANSPORT_ANSWER:
+		if (ev->places > 1)
+			session_places(cell->session, ev->question, ev->places);
+		session_answer(cell->session, now_ns, ev->question, ev->answered, &ev->reply);
+		break;
+	case TRANSPORT_MESSAGE:
+		if (ev->reply.kind == MESSAGE_KEEP_ALIVE)
+			cache_use_tell(cell, now_ns);
+		session_message(cell->session, now_ns, ev->link, ev->call_id, &ev->reply);
+		break;
+	case TRANSPORT_LINK_LOST:
+		session_link_lost(cell->session, now_ns, ev->link, &ev->reply);
+		break;
+	case TRANSPORT_TIMEOUT:
+	case TRANSPORT_POSTED:
+		break;
+	}
+	actions_carry_out(cell, &ev->arena);
+}
+
+void session_driver_tick(struct chubby *cell)
+{
+	int64_t now_ns = input_time(cell);
+
+	link_activity_tell(cell, now_ns);
+	session_tick(cell->session, now_ns);
+	actions_carry_out(cell, NULL);
+}
+
+void session_driver_cache_end(struct chubby *cell)
+{
+	int64_t now_ns = input_time(cell);
+
+	link_activity_tell(cell, now_ns);
+	session_cache_end(cell->session, now_ns);
+	actions_carry_out(cell, NULL);
+}
+
+int64_t session_driver_next_tick(const struct chubby *cell)
+{
+	return time_earlier(session_next_tick(cell->session), spare_handles_due_ns(cell));
+}
+
+bool session_driver_is_over(const struct chubby *cell)
+{
+	return session_state(cell->session) == SESSION_CLOSED;
+}
+
+void session_driver_end(struct chubby *cell)
+{
+	struct post *p;
+
+	pthread_mutex_lock(&cell->inbox_mutex);
+	cell->stopped = true;
+	pthread_mutex_unlock(&cell->inbox_mutex);
+	p = inbox_take(cell);
+	while (p != NULL) {
+		struct post *next = p->next;
+		struct reply late = {.error = cell->connect_error,
+				     .message = bytes_of_text(cell->connect_message)};
+
+		if (late.error == ERROR_OK)
+			late.error = ERROR_CANCELLED;
+		if (p->kind == POST_CALL)
+			call_done(cell, p->call, &late, false);
+		else if (p->kind == POST_CANCEL)
+			client_call_cancel_answered(p->call);
+		else
+			free(p);
+		p = next;
+	}
+}

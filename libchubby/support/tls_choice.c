@@ -1,0 +1,56 @@
+#include "support/tls_choice.h"
+
+#include <pthread.h>
+
+#include "base/address.h"
+#include "base/check.h"
+#include "support/error_report.h"
+#include "transport/credentials.h"
+
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+static char *chosen; /* owned; guarded by the mutex; NULL: the environment decides */
+
+void chubby_use_tls(const char *directory)
+{
+	char *former;
+
+	pthread_mutex_lock(&mutex);
+	former = chosen;
+	chosen = directory != NULL ? mem_strdup(directory) : NULL;
+	pthread_mutex_unlock(&mutex);
+	free(former);
+}
+
+char *tls_choice(const char *wanted)
+{
+	const char *directory;
+	char *copy = NULL;
+
+	if (wanted != NULL)
+		return mem_strdup(wanted);
+	pthread_mutex_lock(&mutex);
+	directory = chosen != NULL ? chosen : secure_getenv("CHUBBY_TLS");
+	if (directory != NULL && directory[0] != '\0')
+		copy = mem_strdup(directory);
+	pthread_mutex_unlock(&mutex);
+	return copy;
+}
+
+void tls_choice_forked(void)
+{
+	pthread_mutex_init(&mutex, NULL);
+}
+
+enum error tls_choice_check(const char *tls, const struct server_list *servers,
+			    struct chubby_error *ret_error)
+{
+	char trouble[CREDENTIALS_TROUBLE_BYTES];
+	bool needed = false;
+
+	for (uint32_t i = 0; i < servers->count; i++)
+		needed = needed || address_unix_path(bytes_of_text(servers->addresses[i])) == NULL;
+	if (tls == NULL || !needed || credentials_check(tls, trouble))
+		return ERROR_OK;
+	error_report(ret_error, CHUBBY_INVALID_ARGUMENT, "tls: %s", trouble);
+	return ERROR_INVALID_ARGUMENT;
+}
