@@ -17,6 +17,7 @@
 #include "command.h"
 #include "moment.h"
 #include "admin/operator.h"
+#include "api/tool.h"
 
 #define EXIT_USAGE 64
 #define EXIT_NOBODY 1 /* `chubby who`: the lock is free */

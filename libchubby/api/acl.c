@@ -1,7 +1,7 @@
 /*
  * Reads and sets the names of a node's ACLs, which say who may use the node.
  */
-#include "driver/call.h"
+#include "api/api.h"
 
 #include <string.h>
 

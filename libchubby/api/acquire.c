@@ -1,7 +1,7 @@
 /*
  * Acquires and releases locks (Chubby section 2.4), and tells what a handle holds.
  */
-#include "driver/call.h"
+#include "api/api.h"
 
 #include "base/clock.h"
 #include "base/duration.h"
@@ -52,14 +52,6 @@ enum chubby_code chubby_set_wait_flags(struct chubby_handle *h, int flags,
 	atomic_store(&h->is_as_new, false);
 	atomic_store(&h->wait_flags, flags);
 	return CHUBBY_OK;
-}
-
-void wait_flags_add(struct request *r, const struct chubby_handle *h)
-{
-	const int flags = r->acquire.try_only ? 0 : atomic_load(&h->wait_flags);
-
-	r->acquire.refuse_deadlock = flags == CHUBBY_REFUSE_DEADLOCK;
-	r->acquire.probe = flags == CHUBBY_PROBE;
 }
 
 static enum chubby_code acquire_prepare(const struct chubby_acquire_options *options,

@@ -1,7 +1,7 @@
 /*
  * Changes of a path: calls that the cell holds until something has changed there.
  */
-#include "driver/call.h"
+#include "api/api.h"
 
 #include "base/check.h"
 #include "base/clock.h"

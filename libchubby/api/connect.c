@@ -1,7 +1,7 @@
 /*
  * Connects and disconnects.
  */
-#include "driver/call.h"
+#include "api/api.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -15,7 +15,7 @@
 #include "base/clock.h"
 #include "support/config.h"
 #include "driver/forks.h"
-#include "admin/operator.h"
+#include "api/tool.h"
 #include "support/cancellation.h"
 #include "support/tls_choice.h"
 

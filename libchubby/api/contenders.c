@@ -2,15 +2,10 @@
  * Names on locks: the text that an acquire carries, and the list of those who hold a lock or wait
  * for it.
  */
-#include "driver/call.h"
-
-#include <string.h>
+#include "api/api.h"
 
 #include "base/check.h"
 #include "api/owner.h"
-
-/* A lock has at most this many holders and waiters. A list that changes all the time ends here. */
-#define CONTENDERS_MAX ((size_t)200000)
 
 _Static_assert(CHUBBY_OWNER_MAX_BYTES == WIRE_OWNER_MAX_BYTES, "the limits of owners differ");
 
@@ -46,64 +41,6 @@ enum chubby_code chubby_set_owner(struct chubby_handle *h, const char *owner,
 	pthread_mutex_unlock(&h->mutex);
 	client_leave(h->cell);
 	return CHUBBY_OK;
-}
-
-void owner_add(struct chubby_call *call, struct chubby_handle *h)
-{
-	pthread_mutex_lock(&h->mutex);
-	if (h->owner != NULL) {
-		arena_init(&call->arguments, CALL_ARGUMENTS_MAX_BYTES);
-		CHECK(arena_copy(&call->arguments, bytes_of_text(h->owner),
-				 &call->request.acquire.owner));
-	}
-	pthread_mutex_unlock(&h->mutex);
-}
-
-static const char *text_put(char **at, struct bytes text)
-{
-	char *copy = *at;
-
-	if (text.size > 0)
-		memcpy(copy, text.data, text.size);
-	*at += text.size + 1;
-	return copy;
-}
-
-/* Makes a contender with its texts in one block. */
-static struct chubby_contender *contender_new(const struct wire_lock_party *p)
-{
-	struct chubby_contender *c = mem_zalloc(sizeof(*c) + p->owner.size + p->principal.size +
-						p->host.size + p->command.size + 4);
-	char *at = (char *)(c + 1);
-
-	c->owner = text_put(&at, p->owner);
-	c->principal = text_put(&at, p->principal);
-	c->host = text_put(&at, p->host);
-	c->command = text_put(&at, p->command);
-	c->session = p->session.n;
-	c->token = p->fencing_token;
-	c->since_unix_ms = p->since_unix_ms;
-	c->pid = p->pid;
-	c->mode = (enum chubby_mode)p->mode;
-	return c;
-}
-
-bool contenders_take(struct chubby_call *call)
-{
-	const struct reply *r = &call->reply;
-	struct chubby_contenders *list = &call->contenders;
-	const struct bytes next = r->contenders.next;
-
-	list->items = mem_realloc_array(list->items, list->count + r->contenders.count,
-					sizeof(struct chubby_contender *));
-	for (uint32_t i = 0; i < r->contenders.count; i++)
-		list->items[list->count++] = contender_new(&r->contenders.parties[i]);
-	if (next.size == 0 || r->contenders.count == 0 || list->count >= CONTENDERS_MAX)
-		return false;
-	arena_release(&call->arguments);
-	arena_init(&call->arguments, CALL_ARGUMENTS_MAX_BYTES);
-	CHECK(arena_copy(&call->arguments, next, &call->request.contenders.after));
-	return true;
 }
 
 static const struct client_request ask_contenders = {.request.kind = MESSAGE_CONTENDERS,
@@ -143,12 +80,4 @@ enum chubby_code chubby_contenders(struct chubby_handle *h,
 
 	return code == CHUBBY_OK ? chubby_contenders_finish(&call, ret_contenders, ret_error)
 				 : code;
-}
-
-void chubby_contenders_free(struct chubby_contenders *contenders)
-{
-	for (size_t i = 0; i < contenders->count; i++)
-		free(contenders->items[i]);
-	free(contenders->items);
-	*contenders = (struct chubby_contenders){0};
 }

@@ -3,7 +3,7 @@
  * so that no two of them wait for each other. (chubby_multi() takes several locks at one instant,
  * but does not wait: docs/design.md, 4.)
  */
-#include "driver/handle.h"
+#include "api/api.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,7 +1,7 @@
 /*
  * Acquires the lock of a path: opens its node and acquires its lock together.
  */
-#include "driver/call.h"
+#include "api/api.h"
 
 #include "base/check.h"
 #include "base/clock.h"

@@ -2,7 +2,7 @@
  * Carries out several operations at once (docs/design.md, 4). What can be checked without the cell
  * is checked here. The master checks the rest, and returns the number of the wrong operation.
  */
-#include "driver/call.h"
+#include "api/api.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,19 +1,18 @@
 /*
  * Calls on nodes: open, close, contents, metadata, listings (Chubby section 2.6).
  */
-#include "driver/call.h"
+#include "api/api.h"
 
 #include <stdio.h>
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "admin/operator.h"
+#include "api/tool.h"
 #include "wire/path.h"
 
 #define CONTENTS_MAX_BYTES ((size_t)256 << 10)
 /* Closing goes on in the background after that. */
 #define CLOSE_WAIT_NS (2 * NS_PER_S)
-#define READ_DIR_MAX_ENTRIES ((size_t)10000000)
 
 /* ---- open and close ------------------------------------------------------------------------- */
 
@@ -188,12 +187,6 @@ void chubby_close(struct chubby_handle *h)
 	handle_close(h, 0);
 }
 
-void handle_give_back(struct chubby_handle *h)
-{
-	client_call_give_back(h->cell, MESSAGE_CLOSE, (struct bytes){h->token, h->token_size}, 0);
-	handle_unlink_free(h);
-}
-
 void chubby_close_start(struct chubby_handle *h)
 {
 	struct chubby *cell;
@@ -206,33 +199,6 @@ void chubby_close_start(struct chubby_handle *h)
 }
 
 /* ---- contents and metadata ------------------------------------------------------------------ */
-
-void stat_from_wire(const struct wire_stat *w, struct chubby_stat *ret_stat)
-{
-	*ret_stat = (struct chubby_stat){
-		.kind = w->kind == WIRE_NODE_DIRECTORY ? CHUBBY_DIR : CHUBBY_FILE,
-		.ephemeral = w->ephemeral,
-		.instance = w->instance,
-		.contents_generation = w->contents_generation,
-		.lock_generation = w->lock_generation,
-		.acl_generation = w->acl_generation,
-		.checksum = w->checksum,
-		.size_bytes = w->size_bytes,
-		.child_count = w->child_count,
-		.lock_mode = (enum chubby_mode)w->lock_mode,
-		.lock_holders = w->holder_count,
-		.lock_waiters = w->waiter_count,
-		.created_unix_ms = w->created_unix_ms,
-		.modified_unix_ms = w->modified_unix_ms,
-	};
-}
-
-void stat_forget_lock(struct chubby_stat *stat)
-{
-	stat->lock_generation = 0;
-	stat->lock_mode = CHUBBY_FREE;
-	stat->lock_holders = stat->lock_waiters = 0;
-}
 
 static enum chubby_code contents_finish(struct chubby_call *call, enum message_kind kind,
 					struct chubby_contents *ret_contents,
@@ -270,12 +236,6 @@ enum chubby_code chubby_get_finish(struct chubby_call *call, struct chubby_conte
 {
 	return contents_finish(call, MESSAGE_GET_CONTENTS_AND_STAT, ret_contents, ret_stat,
 			       ret_error);
-}
-
-void chubby_contents_free(struct chubby_contents *contents)
-{
-	free(contents->data);
-	*contents = (struct chubby_contents){0};
 }
 
 enum chubby_code read_prepare(const char *path, struct client_request *ret_request,
@@ -420,27 +380,6 @@ enum chubby_code chubby_delete(struct chubby_handle *h, struct chubby_error *ret
 
 /* ---- listings ------------------------------------------------------------------------------- */
 
-bool read_dir_take(struct chubby_call *call)
-{
-	const struct reply *r = &call->reply;
-	struct chubby_dir *dir = &call->dir;
-	size_t count = dir->count + r->read_dir.count;
-
-	dir->entries = mem_realloc_array(dir->entries, count, sizeof(*dir->entries));
-	for (uint32_t i = 0; i < r->read_dir.count; i++) {
-		struct chubby_dir_entry *e = &dir->entries[dir->count++];
-
-		e->name = bytes_to_text(r->read_dir.entries[i].name);
-		stat_from_wire(&r->read_dir.entries[i].stat, &e->stat);
-	}
-	/* A request with a limit wants one page. */
-	if (!r->read_dir.more || r->read_dir.count == 0 || call->request.read_dir.limit != 0 ||
-	    count >= READ_DIR_MAX_ENTRIES)
-		return false;
-	call->request.read_dir.after = bytes_of_text(dir->entries[count - 1].name);
-	return true;
-}
-
 static const struct client_request ask_list = {.request.kind = MESSAGE_READ_DIR, .verb = "list"};
 
 enum chubby_code chubby_read_dir_start(struct chubby_handle *h, chubby_done_callback *done,
@@ -493,12 +432,4 @@ enum chubby_code operator_read_dir_page(struct chubby_handle *h, struct dir_curs
 		snprintf(at->after, sizeof(at->after), "%s",
 			 ret_dir->entries[ret_dir->count - 1].name);
 	return CHUBBY_OK;
-}
-
-void chubby_dir_free(struct chubby_dir *dir)
-{
-	for (size_t i = 0; i < dir->count; i++)
-		free((void *)(uintptr_t)dir->entries[i].name);
-	free(dir->entries);
-	*dir = (struct chubby_dir){0};
 }

@@ -2,7 +2,7 @@
  * Reads that block, and that the cache may answer: contents, metadata, and the names in a
  * directory. Each looks for a copy first, and otherwise asks the master.
  */
-#include "driver/call.h"
+#include "api/api.h"
 
 static enum chubby_code flags_check(const char *verb, int flags, struct chubby_error *ret_error)
 {

@@ -1,7 +1,7 @@
 /*
  * Checks sequencers, and sets them on handles (Chubby section 2.4).
  */
-#include "driver/call.h"
+#include "api/api.h"
 
 #include <string.h>
 
@@ -83,8 +83,8 @@ enum chubby_code chubby_check_sequencer_finish(struct chubby_call *call, uint64_
 	return code;
 }
 
-enum chubby_code sequencer_check(struct chubby *cell, const char *sequencer, int64_t deadline_ns,
-				 uint64_t *ret_token, struct chubby_error *ret_error)
+enum chubby_code chubby_check_sequencer(struct chubby *cell, const char *sequencer,
+					uint64_t *ret_token, struct chubby_error *ret_error)
 {
 	struct client_request ask;
 	enum chubby_code code = check_prepare(sequencer, &ask, ret_error);
@@ -92,16 +92,9 @@ enum chubby_code sequencer_check(struct chubby *cell, const char *sequencer, int
 
 	if (code != CHUBBY_OK)
 		return code;
-	ask.deadline_ns = deadline_ns;
 	code = client_call_start_in(cell, &ask, form_blocking(&call), ret_error);
 	return code == CHUBBY_OK ? chubby_check_sequencer_finish(&call, ret_token, ret_error)
 				 : code;
-}
-
-enum chubby_code chubby_check_sequencer(struct chubby *cell, const char *sequencer,
-					uint64_t *ret_token, struct chubby_error *ret_error)
-{
-	return sequencer_check(cell, sequencer, 0, ret_token, ret_error);
 }
 
 enum chubby_code chubby_set_sequencer(struct chubby_handle *h, const char *sequencer,

@@ -48,7 +48,7 @@ struct cache_wish {
 	uint64_t drops; /* of the cache, when the call began */
 };
 
-/* ---- cache_fill.c: on the library thread ---------------------------------------------------- */
+/* ---- cache_fill.c: on the library thread ----------------------------------------------------- */
 /* Decides whether a call that begins asks for a copy. */
 void cache_call_begins(struct chubby_call *call, int64_t now_ns);
 /* Take the answer to a call, and the end of a listing whose pages have all been answered. */
@@ -62,7 +62,7 @@ void cache_use_tell(struct chubby *cell, int64_t now_ns);
 /* Frees the cache, which no thread uses any more. */
 void cache_release(struct cache *cache);
 
-/* ---- cache_read.c: on threads of the application -------------------------------------------- */
+/* ---- cache_read.c: on threads of the application --------------------------------------------- */
 
 /* A read that a copy may answer. */
 struct cache_read {
@@ -90,7 +90,7 @@ void cache_readers_await(const struct cache *cache);
 /* Returns a listing in the form that its copy has; the caller frees its data. */
 struct bytes cache_names_pack(const struct chubby_dir *dir);
 
-/* ---- cache_handles.c ------------------------------------------------------------------------ */
+/* ---- cache_handles.c ------------------------------------------------------------------------- */
 /* Keeps a handle that the application closes. False: the caller closes it as usual. The thread is
  * inside the library. */
 MUST_USE bool spare_handle_keep(struct chubby_handle *h);
@@ -104,7 +104,7 @@ int64_t spare_handles_due_ns(const struct chubby *cell);
  * left. */
 struct chubby_call *spare_handle_closing(struct chubby *cell);
 
-/* ---- cache_exit.c --------------------------------------------------------------------------- */
+/* ---- cache_exit.c ---------------------------------------------------------------------------- */
 /* Installs the exit handler, once. */
 void cache_exit_watch(void);
 /* The next two are for the library thread. Call this one after a session has handled something. */

@@ -51,7 +51,7 @@ struct chubby_call {
 	struct watch_wish watch;              /* of the WATCH of a handle; else its flags are 0 */
 	struct cache_wish cache;
 
-	/* See handle_hold.c. */
+	/* See hold.c. */
 	bool notes_held; /* an ACQUIRE or a RELEASE: */
 	struct hold_mark held;
 	struct held_row *held_rows; /* owned; of a DELETE or a MULTI */
@@ -128,7 +128,7 @@ static inline struct call_form form_telling(chubby_done_callback *done, void *co
 	return (struct call_form){.done = done, .context = context, .ret_call = ret_call};
 }
 
-/* ---- client_call_start.c -------------------------------------------------------------------- */
+/* ---- call_start.c ---------------------------------------------------------------------------- */
 
 /* Hands the request to the library thread. The caller has called client_enter(), and does not call
  * client_leave(): this function does so, or, if the call blocks, client_call_finish_end(). A call
@@ -160,7 +160,7 @@ void client_call_deadline_default(struct chubby_call *call);
 /* The library thread did not take the call: says so in its answer. */
 void client_call_refuse(struct chubby_call *call);
 
-/* ---- client_call.c -------------------------------------------------------------------------- */
+/* ---- call.c ---------------------------------------------------------------------------------- */
 
 /* Waits until the call is done. False: it cannot be finished like this, *ret_code says why, and
  * the call stays unfinished. True: *ret_code is its result, and client_call_finish_end() must
@@ -195,7 +195,7 @@ void client_call_unlink(struct chubby_call *call);
 /* Drops a reference; the last one frees the call. */
 void client_call_unref(struct chubby_call *call);
 
-/* ---- client_call.c, for the library thread -------------------------------------------------- */
+/* ---- call.c, for the library thread ---------------------------------------------------------- */
 
 /* The answer is there. */
 void client_call_answered(struct chubby_call *call);
@@ -204,13 +204,7 @@ void client_call_cancel_answered(struct chubby_call *call);
 /* Whether the call is to end before it begins. */
 bool client_call_is_cancelled(const struct chubby_call *call);
 
-/* ---- node.c --------------------------------------------------------------------------------- */
-
-/* Prepares the request that reads a file by its path. */
-MUST_USE enum chubby_code read_prepare(const char *path, struct client_request *ret_request,
-				       struct chubby_error *ret_error);
-
-/* ---- client_call_wait.c --------------------------------------------------------------------- */
+/* ---- call_wait.c ----------------------------------------------------------------------------- */
 
 /* The time at which an acquire that begins now, and does not wait for the lock, stops waiting
  * for a master. */

@@ -44,7 +44,7 @@ struct copies_visit {
 	uint32_t line, phase;
 };
 
-/* ---- for the owner -------------------------------------------------------------------------- */
+/* ---- for the owner --------------------------------------------------------------------------- */
 
 struct copies *copies_new(size_t limit_bytes);
 /* Frees the store, which has no readers any more. NULL is allowed. */
@@ -60,7 +60,7 @@ void copies_drop_all(struct copies *c);
 /* Frees what readers still had in use when it was dropped. */
 void copies_collect(struct copies *c);
 
-/* ---- for any thread ------------------------------------------------------------------------- */
+/* ---- for any thread -------------------------------------------------------------------------- */
 
 struct copies_visit copies_enter(struct copies *c);
 /* Returns a copy of one of these kinds, which is valid until the reader leaves; or NULL. */

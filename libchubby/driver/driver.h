@@ -1,40 +1,27 @@
 /*
- * The insides of the client library: the connection and the library thread.
+ * driver: the connection and the library thread, which carry the calls of api/ to the session core.
  *
  * Only the thread that has the turn (library_thread.h) uses the session core and the transport. A
  * function of chubby.h posts a call, and waits for that call alone; nothing is polled. What other
  * threads may read, such as whether the session is safe, is published in atomics.
  *
- *   client.c, config.c  connect and disconnect, and the settings for that
- *   client_enter.c      lets threads of the application enter the library, and leave it
+ *   enter.c             lets threads of the application enter the library, and leave it
  *   library_thread.c    the thread that serves all sessions of the process
  *   session_driver.c    one session on it: feeds the core (session/), carries out its actions
- *   client_call_start.c, client_call_wait.c, client_call.c
- *                       the one path of all calls, those that block and those that do not
- *   node.c, node_read.c, acl.c, acquire.c, sequencer.c, multi.c
- *                       the calls of chubby.h: what each asks, and what its answer means
- *   lock_path.c, lock_all.c
- *                       locks by their paths, with these calls
+ *   call.h              the one path of all calls, those that block and those that do not
+ *   results.c           the results of chubby.h, made from answers
  *   cache.h             the cache, and its files
- *   handle.c, handle_hold.c
- *                       handles, and what they hold
- *   watch.c, event_queue.c
- *                       watches of handles, and their events that wait for the application
- *   changes.c           changes of paths
- *   callbacks.c, callback_threads.c
- *                       callbacks of the application, and the threads that run them
- *   signal_mask.c       the signals that are blocked in callbacks
+ *   handle.c, hold.c    handles, and what they hold
+ *   events.c, event_queue.c, callbacks.c
+ *                       the events and callbacks that wait for the application
  *   self_deadlock.c     a thread that waits for a lock which its own process holds
- *   cancellation.c      threads that are cancelled in the library
- *   operator.c          calls without a session, for the command line tool
  *   forks.c             lets a forked child begin without the state of its parent
- *   server_list.c, tls_choice.c, error_report.c
  *
  * Lifetimes: chubby_disconnect() waits until the library thread is done with the session and no
  * thread is inside the library with it, and then frees handles and locks.
  */
-#ifndef CHUBBY_CLIENT_H
-#define CHUBBY_CLIENT_H
+#ifndef CHUBBY_DRIVER_H
+#define CHUBBY_DRIVER_H
 
 #include <pthread.h>
 #include <semaphore.h>
@@ -146,7 +133,7 @@ void client_leave(struct chubby *cell);
  * cancelled, and undoes what they have begun. */
 void client_leave_all(struct chubby *cell);
 
-/* ---- callbacks.c ---------------------------------------------------------------------------- */
+/* ---- callbacks.c ----------------------------------------------------------------------------- */
 void callbacks_init(struct callbacks *c, chubby_session_callback *function, void *context,
 		    void (*over)(struct callbacks *c));
 /* Announces callbacks. */
@@ -170,7 +157,7 @@ void callbacks_await_replaced(struct callbacks *c, uint64_t handle_number);
  * thread runs it. */
 void callbacks_remove_call(struct callbacks *c, struct chubby_call *call);
 
-/* ---- session_driver.c: on the library thread ------------------------------------------------ */
+/* ---- session_driver.c: on the library thread ------------------------------------------------- */
 /* Handles the inbox; the first call begins the session. */
 void session_driver_posted(struct chubby *cell);
 /* Handles an event of this session. */
@@ -182,7 +169,7 @@ bool session_driver_is_over(const struct chubby *cell);
 /* Ends the posts that are left in the inbox. */
 void session_driver_end(struct chubby *cell);
 
-/* ---- session_driver.c: from any thread ------------------------------------------------------ */
+/* ---- session_driver.c: from any thread ------------------------------------------------------- */
 /* Puts a post into the inbox. False: it was not taken. */
 bool session_driver_post(struct chubby *cell, struct post *p);
 /* Does the same with a call of the application, and notes in the same step what the call may
@@ -192,7 +179,7 @@ bool session_driver_call(struct chubby *cell, struct post *p);
  * done. */
 bool session_driver_post_first(struct chubby *cell, struct post *p);
 
-/* ---- handle_hold.c: what a call means for what handles hold --------------------------------- */
+/* ---- hold.c: what a call means for what handles hold ----------------------------------------- */
 /* Notes a call that is being posted. Called with the inbox_mutex. */
 void holds_asked(struct chubby *cell, struct chubby_call *c);
 /* Notes the answer, on the library thread. If the call was not sent, it certainly changed
@@ -201,7 +188,7 @@ void holds_answered(struct chubby *cell, struct chubby_call *c, bool was_sent);
 /* Lists the locks that handles hold, WIRE_HELD_MAX at most; the caller frees the list. */
 struct wire_held *holds_list(struct chubby *cell, uint32_t *ret_count);
 
-/* ---- watch.c: on the library thread --------------------------------------------------------- */
+/* ---- events.c: on the library thread --------------------------------------------------------- */
 /* Tells the application events of its handles. */
 void events_arrived(struct chubby *cell, const struct wire_event *events, uint32_t count);
 /* Does the same for an event that the session core has made. An EVENT_LOST comes with the reason
@@ -213,9 +200,5 @@ void events_end(struct chubby *cell);
 bool watch_needs_cell(struct chubby *cell, const struct chubby_call *c);
 /* Makes the watch of a handle take effect. This comes before the events in its answer. */
 void watch_accepted(struct chubby *cell, const struct chubby_call *c);
-
-/* ---- handle.c, lock_path.c ------------------------------------------------------------------- */
-void handles_free(struct chubby *cell);
-void locks_free(struct chubby *cell);
 
 #endif

@@ -127,3 +127,28 @@ char *handle_guard(struct chubby_handle *h)
 	pthread_mutex_unlock(&h->mutex);
 	return guard;
 }
+
+void handle_give_back(struct chubby_handle *h)
+{
+	client_call_give_back(h->cell, MESSAGE_CLOSE, (struct bytes){h->token, h->token_size}, 0);
+	handle_unlink_free(h);
+}
+
+void owner_add(struct chubby_call *call, struct chubby_handle *h)
+{
+	pthread_mutex_lock(&h->mutex);
+	if (h->owner != NULL) {
+		arena_init(&call->arguments, CALL_ARGUMENTS_MAX_BYTES);
+		CHECK(arena_copy(&call->arguments, bytes_of_text(h->owner),
+				 &call->request.acquire.owner));
+	}
+	pthread_mutex_unlock(&h->mutex);
+}
+
+void wait_flags_add(struct request *r, const struct chubby_handle *h)
+{
+	const int flags = r->acquire.try_only ? 0 : atomic_load(&h->wait_flags);
+
+	r->acquire.refuse_deadlock = flags == CHUBBY_REFUSE_DEADLOCK;
+	r->acquire.probe = flags == CHUBBY_PROBE;
+}

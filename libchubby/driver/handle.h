@@ -49,12 +49,14 @@ struct chubby_handle {
 
 struct chubby_call;
 
-/* ---- handle.c ------------------------------------------------------------------------------- */
+/* ---- handle.c -------------------------------------------------------------------------------- */
 /* Makes the handle that an OPEN got. The caller has checked the answer. */
 struct chubby_handle *handle_new(struct chubby *cell, const struct request *asked,
 				 const struct reply *answer);
 /* Frees the handle. Calls that are under way do not refer to it any more. */
 void handle_unlink_free(struct chubby_handle *h);
+/* Frees the handles that are left when the connection is freed. */
+void handles_free(struct chubby *cell);
 /* Refuses NULL with INVALID_ARGUMENT and a sentence. */
 MUST_USE enum chubby_code handle_check(const struct chubby_handle *h,
 				       struct chubby_error *ret_error);
@@ -66,22 +68,14 @@ MUST_USE char *handle_guard(struct chubby_handle *h);
 /* Returns whether a copy may answer a read of the handle. If not, the master has to check
  * something, or the read fails. */
 bool handle_may_use_copies(const struct chubby_handle *h);
-
-/* ---- node.c --------------------------------------------------------------------------------- */
-/* Do the same as chubby_open() and chubby_close(), with the time at which the caller stops
- * waiting; 0: as usual. */
-MUST_USE enum chubby_code handle_open(struct chubby *cell, const char *path, int flags,
-				      const void *initial, size_t initial_bytes,
-				      int64_t deadline_ns, struct chubby_handle **ret_handle,
-				      bool *ret_created, struct chubby_error *ret_error);
-void handle_close(struct chubby_handle *h, int64_t deadline_ns);
-/* Asks the master for a handle for reading. `may_keep`: see struct cache_wish. */
-MUST_USE enum chubby_code handle_open_to_read(struct chubby *cell, const char *path, bool may_keep,
-					      struct chubby_handle **ret_handle,
-					      struct chubby_error *ret_error);
 /* Frees the handle, and closes it in the background. */
 void handle_give_back(struct chubby_handle *h);
+/* Gives an ACQUIRE the handle's text. */
+void owner_add(struct chubby_call *call, struct chubby_handle *h);
+/* Gives an ACQUIRE the handle's flags. */
+void wait_flags_add(struct request *r, const struct chubby_handle *h);
 
+/* ---- results.c ------------------------------------------------------------------------------- */
 void stat_from_wire(const struct wire_stat *w, struct chubby_stat *ret_stat);
 /* Sets the members to 0 that tell about the node's lock. */
 void stat_forget_lock(struct chubby_stat *stat);
@@ -89,20 +83,17 @@ void stat_forget_lock(struct chubby_stat *stat);
 /* Adds a page to the call's listing. True: there are more, and the call asks for the next one. */
 MUST_USE bool read_dir_take(struct chubby_call *call);
 
-/* ---- contenders.c --------------------------------------------------------------------------- */
-/* Gives an ACQUIRE the handle's text. */
-void owner_add(struct chubby_call *call, struct chubby_handle *h);
 /* Does for the contenders of a lock what read_dir_take() does. */
 MUST_USE bool contenders_take(struct chubby_call *call);
 
-/* ---- watch.c -------------------------------------------------------------------------------- */
+/* ---- events.c -------------------------------------------------------------------------------- */
 /* Wakes the threads that wait for an event of the handle. */
 void handle_events_wake(struct chubby_handle *h);
 /* Frees the events of a handle that is being closed. Afterwards no other thread runs its callback,
  * or waits for its events. */
 void handle_events_end(struct chubby_handle *h);
 
-/* ---- handle_hold.c: session/hold.h, for handles that threads share -------------------------- */
+/* ---- hold.c: session/hold.h, for handles that threads share ---------------------------------- */
 /* Notes a grant and copies it. It came with the answer to the request of `asked`. False: the
  * grant had already ended, and the handle does not hold the lock by it. */
 bool grant_keep(struct chubby_handle *h, struct hold_mark asked, const struct wire_grant *g);
@@ -115,53 +106,5 @@ struct hold_mark holds_mark(const struct chubby_call *c, const struct chubby_han
 /* Whether the handle does not hold its lock any more after this operation of a multi. Called
  * with the users_mutex. */
 bool handle_hold_ends_with(const struct chubby_handle *h, const struct wire_multi_op *op);
-
-/* ---- acquire.c, sequencer.c ----------------------------------------------------------------- */
-/* Gives an ACQUIRE the handle's flags. */
-void wait_flags_add(struct request *r, const struct chubby_handle *h);
-/* The mode that a caller asks for. No mode means an exclusive lock. */
-enum wire_lock_mode wire_mode_asked(enum chubby_mode mode);
-MUST_USE enum chubby_code acquire_options_check(const struct chubby_acquire_options *o,
-						struct chubby_error *ret_error);
-
-/* Does the same as chubby_acquire(). `try_until_ns` is 0, or, if the call does not wait for the
- * lock, the time at which it stops waiting for a master: UNAVAILABLE. */
-MUST_USE enum chubby_code handle_acquire(struct chubby_handle *h,
-					 const struct chubby_acquire_options *options,
-					 int64_t try_until_ns, struct chubby_error *ret_error);
-/* Does the same as chubby_check_sequencer(), with the time at which the caller stops waiting; 0:
- * as usual. */
-MUST_USE enum chubby_code sequencer_check(struct chubby *cell, const char *sequencer,
-					  int64_t deadline_ns, uint64_t *ret_token,
-					  struct chubby_error *ret_error);
-
-/* ---- lock_path.c ----------------------------------------------------------------------------- */
-/* Until when chubby_lock() and chubby_lock_all() wait. */
-struct lock_until {
-	int64_t try_ns;      /* for a master, if they do not wait for the lock; else 0 */
-	int64_t deadline_ns; /* for the lock; TIME_NEVER: there is no limit */
-};
-struct lock_until lock_until(const struct chubby *cell, const struct chubby_acquire_options *o);
-
-/* A lock that chubby_lock() or chubby_lock_all() is to get. */
-struct wanted_lock {
-	struct chubby *cell;
-	const char *path;
-	const char *owner; /* may be NULL */
-	const struct chubby_acquire_options *options;
-	const struct lock_until *until;
-	struct chubby_handle *handle; /* NULL: not opened yet */
-};
-/* Opens the node, and makes it if it does not exist. lock_obtain() does so too. */
-MUST_USE enum chubby_code lock_prepare(struct wanted_lock *w, struct chubby_error *ret_error);
-/* Acquires the lock. If the node is deleted meanwhile, it is made again. */
-MUST_USE enum chubby_code lock_obtain(struct wanted_lock *w, struct chubby_error *ret_error);
-/* Closes the handle after a failure, which releases the lock. This goes on in the background if
- * there is no master. */
-void lock_give_up(struct wanted_lock *w, enum chubby_code failure);
-/* Does the same without waiting, for cancellation_undo_set(). */
-void lock_abandon(void *wish);
-/* Makes the lock that these functions return. It owns the handle from then on. */
-struct chubby_lock *lock_of_handle(struct chubby_handle *h);
 
 #endif

@@ -57,7 +57,20 @@ static void look_for_holder(struct chubby *cell, void *context)
 /* Asks the cell, since the lock may be one of another cell, or may be lost by now. */
 static bool is_held(struct chubby *cell, const char *sequencer)
 {
-	return sequencer_check(cell, sequencer, client_try_deadline(cell), NULL, NULL) == CHUBBY_OK;
+	const struct client_request ask = {
+		.request = {.kind = MESSAGE_CHECK_SEQUENCER,
+			    .check_sequencer.sequencer = bytes_of_text(sequencer)},
+		.deadline_ns = client_try_deadline(cell),
+	};
+	struct chubby_call call;
+	enum chubby_code code = client_call_start_in(cell, &ask, form_blocking(&call), NULL);
+	bool held;
+
+	if (code != CHUBBY_OK || !client_call_finish_begin(&call, ask.request.kind, &code, NULL))
+		return false;
+	held = code == CHUBBY_OK && call.reply.check_sequencer.valid;
+	client_call_finish_end(&call);
+	return held;
 }
 
 /* Whether only the waiting thread could release the lock. */

@@ -1,7 +1,8 @@
 /*
  * Calls: numbered when first sent, sent again on a new link under the same number, completed once.
  */
-#include "session/session_internal.h"
+#include "session/calls.h"
+#include "session/search.h"
 
 #define COME_BACK_NS (50 * NS_PER_MS)
 /* Attempts to send a change again while the window has no room. They take some seconds. */

@@ -17,7 +17,7 @@
  * Replicas of 0.2.1 and before do not tell the id. They prove nothing, and neither do servers that
  * are silent.
  */
-#include "session/session_internal.h"
+#include "session/search.h"
 
 #include <stdio.h>
 #include <string.h>

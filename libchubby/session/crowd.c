@@ -7,7 +7,7 @@
  * return. A session without a call takes a random part of that time, asks one replica at a time,
  * and waits longer after each attempt in vain. A master with few clients does not ask for that.
  */
-#include "session/session_internal.h"
+#include "session/search.h"
 
 /* Time for an election, in which clients should not ask. */
 #define ELECTION_NS (500 * NS_PER_MS)

@@ -3,7 +3,7 @@
  * holds the question. The session asks while it has no link, and beside a link that has fallen
  * silent.
  */
-#include "session/session_internal.h"
+#include "session/search.h"
 
 #include <stdio.h>
 #include <string.h>

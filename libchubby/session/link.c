@@ -2,7 +2,8 @@
  * Keeps the link to the master: attaches, sends KeepAlives, and follows the lease that their
  * answers tell.
  */
-#include "session/session_internal.h"
+#include "session/calls.h"
+#include "session/search.h"
 
 #include "base/address.h"
 

@@ -6,7 +6,8 @@
  * A grant that arrives in jeopardy may have ended long ago. So the client does not rely on it, and
  * asks again when the session is safe.
  */
-#include "session/session_internal.h"
+#include "session/calls.h"
+#include "session/search.h"
 
 /* The error of an acquire that took too long. An acquire that does not wait for the lock has
  * waited for a master. */

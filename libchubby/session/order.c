@@ -9,7 +9,7 @@
  * Only calls that undo something pass other changes, which may be waiting for them. They give back
  * what no caller knows of.
  */
-#include "session/session_internal.h"
+#include "session/calls.h"
 
 bool request_is_change(const struct request *r)
 {

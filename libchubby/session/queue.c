@@ -2,7 +2,7 @@
  * Keeps the place of each call: its list, its timer, the keys by which it is found, and its number.
  * Every operation takes as long with a hundred thousand calls as with one.
  */
-#include "session/session_internal.h"
+#include "session/calls.h"
 
 #include <string.h>
 

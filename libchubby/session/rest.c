@@ -4,7 +4,8 @@
  * call opens another session. A session that had a handle when it ended has expired, and stays
  * expired.
  */
-#include "session/session_internal.h"
+#include "session/calls.h"
+#include "session/search.h"
 
 bool session_has_nothing(const struct session *s)
 {

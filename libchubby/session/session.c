@@ -1,7 +1,8 @@
 /*
  * Moves a session through its states, by its lease and its link to the master.
  */
-#include "session/session_internal.h"
+#include "session/calls.h"
+#include "session/search.h"
 
 #include <stdio.h>
 #include <string.h>

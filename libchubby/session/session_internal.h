@@ -15,6 +15,8 @@
  *   cache.c      the cache lease, and invalidations
  *   rest.c       a session without handles
  *
+ * search.h and calls.h declare the functions of the search and of calls.
+ *
  * A session may have a hundred thousand calls that wait for locks. So no event may need a walk over
  * all of them.
  */
@@ -262,9 +264,9 @@ void session_end_send(struct session *s);
 void link_open(struct session *s, uint32_t server);
 /* Connects to the same server again, since the link fell silent. */
 void link_renew(struct session *s);
-/* Forgets the link, and queues what was sent on it again. The caller then looks for the master. */
 /* Takes the epoch that an answer on the link names. */
 void link_epoch_told(struct session *s, struct epoch epoch);
+/* Forgets the link, and queues what was sent on it again. The caller then looks for the master. */
 void link_drop(struct session *s);
 /* The server of this link is no master, or cannot be reached: looks for another one. */
 void link_failed(struct session *s);
@@ -285,125 +287,6 @@ void link_answered(struct session *s, const struct reply *r);
 void link_pushed(struct session *s, const struct reply *r);
 /* Begins jeopardy, and ends the grace period. */
 void lease_tick(struct session *s);
-
-/* ---- crowd.c ---- */
-/* Whether the master told that thousands of clients must spread their return. */
-bool crowd_is_there(const struct session *s);
-/* Whether that holds, and this session has no call that waits for an answer. */
-bool crowd_rests(const struct session *s);
-/* The additional time that an answer may take, since other clients are served first. */
-int64_t crowd_queue_ns(const struct session *s, int64_t since_ns);
-/* The time between the first question and the one after `asked` questions. */
-int64_t crowd_ask_after_ns(const struct session *s, uint32_t asked);
-/* Chooses when the next attempt begins. `was_live`: the link that is gone had carried answers. */
-void crowd_put_off(struct session *s, bool was_live);
-/* Whether a call has come since, so that the attempt must begin now. */
-bool crowd_is_left(const struct session *s);
-void crowd_leave(struct session *s);
-
-/* ---- find.c ---- */
-void find_begin(struct session *s);
-void find_end(struct session *s);
-void find_tick(struct session *s);
-int64_t find_next_tick(const struct session *s);
-/* Whether the session has no link, and will ask no server for the master. */
-bool find_is_stuck(const struct session *s);
-/* Takes the answer "not master", with the address of the master if the replica knows it. The
- * link has failed for that reason. */
-void find_hint(struct session *s, struct bytes address);
-/* Finds the index of an address, and adds it if it is new; false if there is no room. An address
- * that was learnt, and that no server names any more, makes room. A server must not be able to
- * name a socket on this machine. */
-bool server_learn(struct session *s, struct bytes address, uint32_t *ret_server);
-
-/* Notes a sentence for people about a server. */
-void server_note(const struct session *s, uint32_t server, const struct reply *why,
-		 char text[SESSION_TROUBLE_BYTES]);
-
-/* ---- cell.c ---- */
-/* The id of the cell, for requests; empty: not known. */
-struct bytes cell_known(const struct session *s);
-/* Notes the cell of a server that has answered. True: it is another cell than the session's. */
-bool cell_is_other(struct session *s, struct server *v, const struct reply *r);
-/* Call this after that, or when a server did not answer. Ends the session if its cell cannot
- * have a majority any more. False: it may. */
-bool cell_ends(struct session *s);
-/* The master has made the session. */
-void cell_joined(struct session *s, const struct reply *r);
-/* Notes that the session belongs to no cell. */
-void cell_forget(struct session *s);
-/* A new search begins: servers may have moved since the last one. */
-void cell_ask_anew(struct session *s);
-/* Whether two servers of the application belong to different cells; then `text` gets a sentence
- * about them. */
-bool cell_trouble(const struct session *s, char *text, size_t size_bytes);
-/* Handles that a server has named the master. True: a link to it may be opened. False: a survey
- * has begun, which opens the link later, or the session was refused. */
-bool survey_passed(struct session *s, struct server *teller, uint32_t master,
-		   const struct reply *r);
-/* Takes an answer of the survey. False: the question was not one of the survey. */
-bool survey_answer(struct session *s, uint64_t question, const struct reply *r);
-void survey_tick(struct session *s);
-int64_t survey_next_tick(const struct session *s);
-void survey_drop(struct session *s);
-
-/* ---- queue.c ---- */
-struct call *call_find(const struct session *s, uint64_t id);
-struct call *call_new(struct session *s, const struct request *r, uint64_t handle_number);
-void call_free(struct session *s, struct call *c);
-/* Moves the call to the list of its state. */
-void call_place(struct session *s, struct call *c, enum call_state state);
-/* Moves a call that waits between the lists `waiting` and `unasked`. */
-void call_unasked_set(struct session *s, struct call *c, bool unasked);
-/* Makes the call QUEUED, or LATER if `not_before_ns` is in the future. A change that was sent
- * before gets its old position. */
-void call_queue(struct session *s, struct call *c, int64_t not_before_ns);
-void call_deadline_set(struct session *s, struct call *c, int64_t deadline_ns);
-void call_ticket_set(struct session *s, struct call *c, uint64_t ticket);
-void call_wait_set(struct session *s, struct call *c, uint64_t wait_id);
-/* Changes an OPEN whose link is lost, and which is queued again: it opens the node, and does not
- * make one. */
-void call_only_looks(struct session *s, struct call *c);
-/* Moves a new call to the list `undos`. */
-void call_undoes_first(struct session *s, struct call *c);
-/* Numbers start again, since this is another session. */
-void numbers_forget(struct session *s);
-
-/* ---- call.c ---- */
-/* Tells the caller, and ends the call. */
-void call_complete(struct session *s, struct call *c, const struct reply *r);
-void call_fail(struct session *s, struct call *c, enum error e, const char *text);
-/* Tells the caller alone. A successful reply must come from the message that is being handled. */
-void caller_told(struct session *s, struct call *c, const struct reply *r);
-/* Tells the caller of a success that no message has brought. An acquire gets a grant without a
- * name. */
-void caller_told_ok(struct session *s, struct call *c);
-
-/* ---- undo.c ---- */
-/* Ends the call for its caller with `e`. A lock or a handle that the call may get is given back. */
-void call_abandon(struct session *s, struct call *c, enum error e, const char *text);
-void call_undoes(struct session *s, struct call *c);
-/* Makes an internal call on a handle, without a caller, that undoes what another call did. */
-struct call *call_follow_up(struct session *s, struct bytes handle, uint64_t handle_number,
-			    enum message_kind kind);
-/* Releases the lock if the handle still holds it under this grant. The handle may have released
- * it since, and hold it again. */
-void call_give_back(struct session *s, struct bytes handle, uint64_t handle_number,
-		    const struct wire_grant *grant);
-/* Whether the call must wait, since something on the lock of its handle is being undone. */
-bool waits_for_undo(const struct session *s, const struct call *c);
-/* Call this before the call is freed. */
-void undo_forget(struct session *s, struct call *c);
-/* Looks on the next link for what an abandoned call may have got, since its link is lost. */
-void undo_seek(struct session *s, struct call *c);
-/* Notes that the acquire has a ticket, or that it has none any more. */
-void undo_claim_add(struct session *s, struct call *c);
-void undo_claim_remove(struct session *s, struct call *c);
-/* Ends what the handles of this call asked for before, since the call has succeeded. */
-void claims_over(struct session *s, const struct call *later);
-/* Notes that a caller is told that the handle holds the lock. */
-void claim_told(struct session *s, struct bytes handle, const struct wire_grant *grant);
-void seek_answered(struct session *s, struct call *c, const struct reply *r);
 
 /* ---- watch.c ---- */
 /* Whether the master holds this call until something has changed. */
@@ -436,30 +319,6 @@ void cache_lease_ask(struct session *s);
 /* Gives up the cache lease, and drops all copies. */
 void cache_forget(struct session *s);
 
-/* ---- order.c ---- */
-/* Whether the request keeps its order among the changes: it has a number, or is a Close. */
-bool request_is_change(const struct request *r);
-/* Returns the change that may be sent now; NULL: none. */
-struct call *order_next(struct session *s);
-/* Gives that change its number, and makes it name the change before it. */
-void order_send(struct session *s, struct call *c);
-/* Whether the Close was answered, although an earlier change that may get a lock has to be sent
- * again. A master takes such a Close if only its log has refused that change, and an older master
- * always does. */
-bool order_close_was_early(const struct session *s, const struct call *close);
-/* Notes that a change has to be sent again, or that the link is lost. */
-void order_restart(struct session *s);
-
-/* ---- undo.c, again ---- */
-void open_answered(struct session *s, struct call *c, const struct reply *r);
-void multi_answered(struct session *s, struct call *c, const struct reply *r);
-/* Call this before the call is freed. */
-void multi_forget(struct call *c);
-/* Notes that a multi is sent again. From here on the session notes each grant that it tells to a
- * caller. */
-void multi_again(struct session *s, struct call *c);
-void multi_again_over(struct session *s, struct call *c);
-
 /* ---- rest.c ---- */
 /* Whether the session has neither a handle nor a call on one. */
 bool session_has_nothing(const struct session *s);
@@ -467,31 +326,6 @@ bool session_has_nothing(const struct session *s);
 void session_forget(struct session *s);
 void rest_begin(struct session *s);
 void rest_end(struct session *s);
-
-/* ---- call.c, again ---- */
-bool request_is_numbered(const struct request *r);
-/* The error for the caller if the result of the call will not be known. */
-enum error call_fate(const struct session *s, const struct call *c);
-void calls_pump(struct session *s);
-void calls_requeue(struct session *s);
-void calls_fail_all(struct session *s, bool closing);
-/* Ends the calls when the grace period is over and the session goes on. */
-void calls_give_up(struct session *s);
-extern const char grace_text[];
-void calls_tick(struct session *s);
-int64_t calls_next_tick(const struct session *s);
-void call_answered(struct session *s, struct call *c, const struct reply *r);
-
-/* ---- lock_wait.c ---- */
-void acquire_answered(struct session *s, struct call *c, const struct reply *r);
-void acquire_deadline(struct session *s, struct call *c);
-/* call_abandon() of an acquire. */
-void acquire_abandon(struct session *s, struct call *c, enum error e, const char *text);
-void cancel_answered(struct session *s, struct call *c, const struct reply *r);
-void wait_ended(struct session *s, const struct reply *push);
-void wait_answered(struct session *s, struct call *c, const struct reply *r);
-/* Asks about every ticket, a few at a time. Called on a new link, and when jeopardy ends. */
-void waits_ask(struct session *s);
 
 /* ---- within.c ------------------------------------------------------------------------------- */
 /* Returns the nearest session of this cell that is around this one, or 0. */

@@ -12,7 +12,7 @@
  * A lock is given back by the name of its grant. For the handle may have released the lock since,
  * and hold it again by another call, whose caller relies on it.
  */
-#include "session/session_internal.h"
+#include "session/calls.h"
 
 #include <string.h>
 #include <utlist.h>

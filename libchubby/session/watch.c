@@ -16,7 +16,8 @@
  *
  * A watch of a path is an ordinary call, which the master holds until there are events.
  */
-#include "session/session_internal.h"
+#include "session/calls.h"
+#include "session/search.h"
 
 #include <string.h>
 

@@ -1,0 +1,27 @@
+/* Calls in a session that only the command line tool uses. They are not a stable interface. */
+#ifndef CHUBBY_API_TOOL_H
+#define CHUBBY_API_TOOL_H
+
+#include "chubby.h"
+#include "wire/message.h"
+
+/* Does the same as chubby_disconnect(). False: the cell did not confirm that it has ended the
+ * session, so that its locks may stay taken for a while. */
+bool operator_disconnect(struct chubby *cell);
+
+/* Names the sessions that wait for this process, the nearest first, with commas between them. */
+#define WITHIN_VARIABLE "CHUBBY_WITHIN"
+/* Returns that variable for a process for which this session waits; the caller frees it. */
+char *operator_within(struct chubby *cell);
+
+/* A place in a directory. */
+struct dir_cursor {
+	char after[WIRE_NAME_MAX_BYTES + 1]; /* the next page has names above this one */
+	bool is_over;
+};
+/* Does the same as chubby_read_dir() for one page, and moves the cursor behind it. */
+MUST_USE enum chubby_code operator_read_dir_page(struct chubby_handle *h, struct dir_cursor *at,
+						 struct chubby_dir *ret_dir,
+						 struct chubby_error *ret_error);
+
+#endif

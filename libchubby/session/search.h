@@ -1,0 +1,68 @@
+/* The search of the session core for the master, and for its cell. */
+#ifndef CHUBBY_SESSION_SEARCH_H
+#define CHUBBY_SESSION_SEARCH_H
+
+#include "session/session_internal.h"
+
+/* ---- find.c ---- */
+void find_begin(struct session *s);
+void find_end(struct session *s);
+void find_tick(struct session *s);
+int64_t find_next_tick(const struct session *s);
+/* Whether the session has no link, and will ask no server for the master. */
+bool find_is_stuck(const struct session *s);
+/* Takes the answer "not master", with the address of the master if the replica knows it. The
+ * link has failed for that reason. */
+void find_hint(struct session *s, struct bytes address);
+/* Finds the index of an address, and adds it if it is new; false if there is no room. An address
+ * that was learnt, and that no server names any more, makes room. A server must not be able to
+ * name a socket on this machine. */
+bool server_learn(struct session *s, struct bytes address, uint32_t *ret_server);
+
+/* Notes a sentence for people about a server. */
+void server_note(const struct session *s, uint32_t server, const struct reply *why,
+		 char text[SESSION_TROUBLE_BYTES]);
+
+/* ---- crowd.c ---- */
+/* Whether the master told that thousands of clients must spread their return. */
+bool crowd_is_there(const struct session *s);
+/* Whether that holds, and this session has no call that waits for an answer. */
+bool crowd_rests(const struct session *s);
+/* The additional time that an answer may take, since other clients are served first. */
+int64_t crowd_queue_ns(const struct session *s, int64_t since_ns);
+/* The time between the first question and the one after `asked` questions. */
+int64_t crowd_ask_after_ns(const struct session *s, uint32_t asked);
+/* Chooses when the next attempt begins. `was_live`: the link that is gone had carried answers. */
+void crowd_put_off(struct session *s, bool was_live);
+/* Whether a call has come since, so that the attempt must begin now. */
+bool crowd_is_left(const struct session *s);
+void crowd_leave(struct session *s);
+
+/* ---- cell.c ---- */
+/* The id of the cell, for requests; empty: not known. */
+struct bytes cell_known(const struct session *s);
+/* Notes the cell of a server that has answered. True: it is another cell than the session's. */
+bool cell_is_other(struct session *s, struct server *v, const struct reply *r);
+/* Call this after that, or when a server did not answer. Ends the session if its cell cannot
+ * have a majority any more. False: it may. */
+bool cell_ends(struct session *s);
+/* The master has made the session. */
+void cell_joined(struct session *s, const struct reply *r);
+/* Notes that the session belongs to no cell. */
+void cell_forget(struct session *s);
+/* A new search begins: servers may have moved since the last one. */
+void cell_ask_anew(struct session *s);
+/* Whether two servers of the application belong to different cells; then `text` gets a sentence
+ * about them. */
+bool cell_trouble(const struct session *s, char *text, size_t size_bytes);
+/* Handles that a server has named the master. True: a link to it may be opened. False: a survey
+ * has begun, which opens the link later, or the session was refused. */
+bool survey_passed(struct session *s, struct server *teller, uint32_t master,
+		   const struct reply *r);
+/* Takes an answer of the survey. False: the question was not one of the survey. */
+bool survey_answer(struct session *s, uint64_t question, const struct reply *r);
+void survey_tick(struct session *s);
+int64_t survey_next_tick(const struct session *s);
+void survey_drop(struct session *s);
+
+#endif
