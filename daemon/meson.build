@@ -49,6 +49,6 @@ chubbyd_exe = executable('chubbyd',
         'replica/replica.c', 'replica/discovery.c', 'replica/report/service.c', 'replica/report/slow.c', 'replica/snapshots.c', 'replica/start.c', 'replica/report/master_changes.c'),
   include_directories: [lib_inc, daemon_inc],
   dependencies: [audit_dep, board_dep, clock_watch_dep, half_closed_dep, volume_dep, paxos_dep, cell_dep, engine_dep, store_dep, net_dep, web_dep, wire_dep,
-                 threads_dep, chubby_client_dep, pki_dep],
+                 threads_dep, chubby_admin_dep, pki_dep],
   install: true)
 install_man('chubbyd.8')

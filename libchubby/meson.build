@@ -5,6 +5,19 @@ if not library_alone
   subdir('pki')
 endif
 
+part_options = {'include_directories': lib_inc, 'implicit_include_directories': false,
+  'dependencies': [wire_dep, nghttp2_dep, openssl_headers_dep, threads_dep], 'pic': true}
+chubby_transport = static_library('chubby_transport',
+  files('transport/caller.c', 'transport/certificate_error.c', 'transport/connection.c',
+    'transport/credentials.c', 'transport/descriptors.c', 'transport/dial.c', 'transport/http2.c',
+    'transport/mux.c', 'transport/openssl.c', 'transport/question.c', 'transport/shared_question.c',
+    'transport/tls.c', 'transport/transport.c'),
+  kwargs: part_options)
+chubby_support = static_library('chubby_support',
+  files('support/callback_threads.c', 'support/cancellation.c', 'support/config.c', 'support/error_report.c',
+    'support/server_list.c', 'support/signal_mask.c', 'support/tls_choice.c'),
+  kwargs: part_options)
+chubby_admin = static_library('chubby_admin', 'admin/operator.c', kwargs: part_options)
 chubby_client = static_library('chubby_client',
   files('recipes/barrier.c', 'recipes/data_watch.c', 'recipes/election.c', 'recipes/queue.c',
     'recipes/queue_take.c', 'recipes/recipe.c', 'recipes/semaphore.c', 'recipes/steps.c', 'recipes/turn.c',
@@ -12,24 +25,21 @@ chubby_client = static_library('chubby_client',
     'api/lock_path.c', 'api/multi.c', 'api/node.c', 'api/node_read.c', 'api/sequencer.c', 'api/watch.c',
     'driver/cache_exit.c', 'driver/cache_fill.c', 'driver/cache_handles.c', 'driver/cache_read.c',
     'driver/call.c', 'driver/call_start.c', 'driver/call_wait.c', 'driver/callbacks.c', 'driver/copies.c',
-    'driver/enter.c', 'driver/event_queue.c', 'driver/events.c', 'driver/results.c', 'driver/forks.c', 'driver/handle.c', 'driver/hold.c',
-    'driver/library_thread.c', 'driver/self_deadlock.c', 'driver/session_driver.c', 'admin/operator.c',
-    'support/callback_threads.c', 'support/cancellation.c', 'support/config.c', 'support/error_report.c',
-    'support/server_list.c', 'support/signal_mask.c', 'support/tls_choice.c', 'transport/caller.c',
-    'transport/certificate_error.c', 'transport/connection.c', 'transport/credentials.c',
-    'transport/descriptors.c', 'transport/dial.c', 'transport/http2.c', 'transport/mux.c',
-    'transport/openssl.c', 'transport/question.c', 'transport/shared_question.c', 'transport/tls.c',
-    'transport/transport.c'),
-  include_directories: lib_inc, implicit_include_directories: false,
-  dependencies: [wire_dep, nghttp2_dep, openssl_headers_dep, threads_dep], pic: true)
-# For the command line tool, which uses the operator's calls as well.
-chubby_client_dep = declare_dependency(link_with: [chubby_client, session_lib],
+    'driver/enter.c', 'driver/event_queue.c', 'driver/events.c', 'driver/forks.c', 'driver/handle.c',
+    'driver/hold.c', 'driver/library_thread.c', 'driver/results.c', 'driver/self_deadlock.c',
+    'driver/session_driver.c'),
+  kwargs: part_options)
+# The daemon makes only the operator's calls. The command line tool has sessions as well.
+chubby_admin_dep = declare_dependency(link_with: [chubby_admin, chubby_support, chubby_transport],
   include_directories: lib_inc, dependencies: [wire_dep, nghttp2_dep, threads_dep])
+chubby_client_dep = declare_dependency(link_with: [chubby_client, session_lib],
+  dependencies: chubby_admin_dep)
 
 # Only what chubby.h declares is visible: the symbols of the static parts stay inside.
 libchubby_map = meson.current_source_dir() / 'libchubby.map'
 libchubby = shared_library('chubby', soversion: '0', version: meson.project_version(),
-  link_whole: chubby_client, link_args: ['-Wl,--version-script=' + libchubby_map, '-Wl,-z,nodelete'],
+  link_whole: [chubby_client, chubby_support, chubby_transport],
+  link_args: ['-Wl,--version-script=' + libchubby_map, '-Wl,-z,nodelete'],
   link_depends: 'libchubby.map',
   dependencies: [session_dep, nghttp2_dep, threads_dep], install: true)
 # A name without the version, for deploy/quickstart.

@@ -196,7 +196,7 @@ static enum chubby_code connect_begin(const struct chubby_config *config, struct
 				      bool is_news, struct chubby **ret_cell,
 				      struct chubby_error *ret_error)
 {
-	enum chubby_code code = config_check(config, ret_error);
+	enum chubby_code code = config_check_times(config, ret_error);
 	struct server_list servers;
 	struct chubby *cell, *former;
 	size_t cache_bytes = 0;

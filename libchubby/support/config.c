@@ -36,7 +36,8 @@ struct chubby_config config_of_options(const struct chubby_options *options)
 	};
 }
 
-enum chubby_code config_check(const struct chubby_config *config, struct chubby_error *ret_error)
+enum chubby_code config_check_times(const struct chubby_config *config,
+				    struct chubby_error *ret_error)
 {
 	const int64_t waits_ms[] = {config->grace_ms, config->connect_ms, config->call_ms};
 	const int64_t lease_ms = config->lease_ms;

@@ -26,7 +26,8 @@ struct chubby_config {
 struct chubby_config config_of_options(const struct chubby_options *options);
 /* INVALID_ARGUMENT if a time is out of its range. Only options can be wrong in this way, since
  * chubby_config_set() takes no such value. */
-enum chubby_code config_check(const struct chubby_config *config, struct chubby_error *ret_error);
+enum chubby_code config_check_times(const struct chubby_config *config,
+				    struct chubby_error *ret_error);
 /* INVALID_ARGUMENT if no cell can have this name. */
 enum chubby_code config_check_cell(const char *name, struct chubby_error *ret_error);
 /* Finds the limit of the cache. INVALID_ARGUMENT if the environment has a wrong one. */
