@@ -527,19 +527,23 @@ static bool two_cells(const struct diagnosis *p, struct findings *f)
 	return true;
 }
 
-/* Reports that this process lacks descriptors:
- * then nothing is known about replicas that it could not ask. */
+/* Reports that this process lacks descriptors or the like: then nothing is known about replicas
+ * that it could not ask. */
 static bool lacks_descriptors(const struct diagnosis *p, struct findings *f)
 {
+	const char *cause = NULL;
 	uint32_t unasked = 0;
 
-	for (uint32_t i = 0; i < p->count; i++)
-		unasked += !p->asked[i].answered && operator_lacks_descriptors(&p->asked[i].error);
+	for (uint32_t i = 0; i < p->count; i++) {
+		if (operator_shortage(p->asked[i].o, p->asked[i].server) == SHORTAGE_NONE)
+			continue;
+		cause = p->asked[i].error.message;
+		unasked++;
+	}
 	if (unasked == 0)
 		return false;
-	find(f, VERDICT_WRONG, "this process", "raise its limit (ulimit -n), and ask again",
-	     "it has no descriptor left to ask %" PRIu32 " of %" PRIu32 " replicas", unasked,
-	     p->count);
+	find(f, VERDICT_WRONG, "this process", cause,
+	     "it could not ask %" PRIu32 " of %" PRIu32 " replicas", unasked, p->count);
 	f->told = false;
 	return true;
 }

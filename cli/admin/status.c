@@ -562,6 +562,10 @@ static int no_master(const struct cli *c, const struct view *v)
 	const struct reply *heard = too_far == NULL ? heard_of(v) : NULL;
 	uint32_t needed = v->voting / 2 + 1, lost = 0;
 
+	for (uint32_t i = 0; i < v->asked_count; i++) {
+		if (operator_shortage(v->asked[i].o, v->asked[i].server) != SHORTAGE_NONE)
+			return failure(&v->asked[i].error);
+	}
 	if (heard_of_shut(v) != NULL) {
 		say("replica %" PRIu32 ", the master, wants a certificate: say --tls, or set "
 		    "CHUBBY_TLS",

@@ -149,14 +149,12 @@ struct chubby_acquire_options holder_acquire_options(const struct holding *h)
 
 int holder_failure(struct holding *h, struct chubby_error *e)
 {
-	char why[sizeof(e->message)];
+	const char *why = operator_trouble(h->cell);
 
 	/* If there is no session, the node is not to blame. The callback that tells of a new
 	 * session runs on another thread, and may be later than a refusal. */
-	if (!atomic_load(&h->connected) && chubby_session_id(h->cell) == 0) {
-		snprintf(why, sizeof(why), "%s", session_end_reason(e, e->code));
-		memcpy(e->message, why, sizeof(why));
-	}
+	if (!atomic_load(&h->connected) && chubby_session_id(h->cell) == 0 && why != NULL)
+		snprintf(e->message, sizeof(e->message), "%s", why);
 	return failure_at(e, h->path, CHUBBY_CREATE);
 }
 

@@ -94,36 +94,16 @@ void holding_let_signals_act(const struct holding *h, sigset_t *ret_taken)
 	pthread_sigmask(SIG_SETMASK, h->signals.fd >= 0 ? &h->signals.blocked : NULL, ret_taken);
 }
 
-/* Returns why a session is over. Every call of such a session says it, without asking any server:
- * it stands behind the code's own text, if there is more to say. */
-const char *session_end_reason(const struct chubby_error *e, enum chubby_code ended)
-{
-	const char *known = chubby_code_text(ended), *more = strstr(e->message, known);
-
-	/* A sentence about a missing master takes the place of the code's text. */
-	if (more == NULL && ended == CHUBBY_UNAVAILABLE && strstr(e->message, "no master") != NULL)
-		more = strstr(e->message, ": ");
-	else if (more != NULL)
-		more += strlen(known);
-	return more != NULL && strncmp(more, ": ", 2) == 0 ? more + 2 : known;
-}
-
 /* ---- losing the lock ------------------------------------------------------------------------ */
 
 static void loss_explain(struct holding *h, char *text, size_t size_bytes)
 {
-	enum chubby_code ended = (enum chubby_code)atomic_load(&h->ended);
-	struct chubby_error e;
-	struct chubby_stat s;
-
 	if (atomic_load(&h->taken) != NULL)
 		snprintf(text, size_bytes, "%s", atomic_load(&h->taken));
-	else if (ended == CHUBBY_OK)
+	else if (atomic_load(&h->ended) == CHUBBY_OK)
 		snprintf(text, size_bytes, "the session's lease expired before the cell answered");
-	else if (chubby_stat(h->handle, &s, &e) != CHUBBY_OK)
-		snprintf(text, size_bytes, "%s", session_end_reason(&e, ended));
 	else
-		snprintf(text, size_bytes, "%s", chubby_code_text(ended));
+		snprintf(text, size_bytes, "%s", operator_trouble(h->cell));
 }
 
 /* Returns when the lease ends unless the cell renews it. The library would report that, but may be

@@ -108,8 +108,6 @@ void holding_wait(struct holding *h, int64_t until_ns);
 void holding_take_signals(struct holding *h);
 /* Lets signals act on this process at once, until the caller sets the mask `ret_taken` again. */
 void holding_let_signals_act(const struct holding *h, sigset_t *ret_taken);
-/* Returns what the library says of a session that is over. */
-const char *session_end_reason(const struct chubby_error *e, enum chubby_code ended);
 /* Says that the lock may be lost, and stops the command. */
 void lock_mark_lost(struct holding *h);
 /* Holds the lock until interrupted, or until it is lost. Returns the exit status. */

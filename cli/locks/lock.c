@@ -76,7 +76,9 @@ static int open_node(struct holding *h)
 	if (!holder_await_until(h, call, open_until_ns(h)))
 		return 128 + h->ended_by;
 	if (!chubby_call_is_done(call)) {
-		say("%s: no master answered in time", h->path);
+		const char *why = operator_trouble(h->cell);
+
+		say("%s: %s", h->path, why != NULL ? why : "no master answered in time");
 		return error_exit_code(ERROR_UNAVAILABLE);
 	}
 	if (chubby_open_finish(call, &h->handle, NULL, &e) == CHUBBY_OK)

@@ -15,7 +15,6 @@
 #include "support/server_list.h"
 #include "support/tls_choice.h"
 #include "transport/caller.h"
-#include "transport/transport.h"
 
 /* Longest wait for one server while there are others. It doubles each time that the server has
  * used it up: a distant one needs several round trips for a connection, and one for its log. */
@@ -27,11 +26,7 @@
 /* Pause before a server that hung up is dialled again. A server that is ending hangs up as well,
  * but only once. */
 #define HANG_UP_PAUSE_NS (150 * NS_PER_MS)
-/* As in session/find.c. */
-#define SHUT_NS (9 * NS_PER_S)
-#define ADDRESSES_MAX 32u
 #define REPLY_MAX_BYTES ((size_t)1 << 20)
-#define TROUBLE_BYTES 384
 
 struct chubby_operator {
 	struct server_list servers;
@@ -42,7 +37,7 @@ struct chubby_operator {
 	struct {
 		char *address;         /* owned */
 		struct caller *caller; /* owned; NULL until it is used */
-	} known[ADDRESSES_MAX];        /* the list's servers first, in its order */
+	} known[TRIALS_SERVERS_MAX];   /* the list's servers first, in its order */
 	uint32_t master;               /* the last server that answered as master */
 	uint32_t attempts;             /* of the last operator_call() */
 };
@@ -118,6 +113,22 @@ static struct caller *caller_of(struct chubby_operator *o, uint32_t i)
 	return c;
 }
 
+enum shortage operator_shortage(struct chubby_operator *o, uint32_t server)
+{
+	const struct caller *c;
+
+	pthread_mutex_lock(&o->mutex);
+	c = o->known[server].caller;
+	pthread_mutex_unlock(&o->mutex);
+	return c != NULL ? caller_shortage(c) : SHORTAGE_DESCRIPTORS;
+}
+
+static enum error lacking(enum shortage shortage, struct chubby_error *ret_error)
+{
+	error_report(ret_error, CHUBBY_RESOURCE_EXHAUSTED, "%s", shortage_message(shortage));
+	return ERROR_RESOURCE_EXHAUSTED;
+}
+
 /* Asks one server. UNAVAILABLE: the message of *ret_reply says why. */
 static enum error ask(struct chubby_operator *o, uint32_t i, const struct request *r,
 		      int64_t timeout_ns, struct arena *arena, struct reply *ret_reply)
@@ -129,32 +140,17 @@ static enum error ask(struct chubby_operator *o, uint32_t i, const struct reques
 		with_cell.cell = bytes_of_text(o->cell);
 	if (c != NULL)
 		return caller_call(c, &with_cell, timeout_ns, arena, ret_reply);
-	*ret_reply = (struct reply){
-		.error = ERROR_RESOURCE_EXHAUSTED,
-		.message = bytes_of_text(TRANSPORT_NO_DESCRIPTOR " to reach it with: raise its "
-								 "limit (ulimit -n)"),
-	};
+	*ret_reply = (struct reply){.error = ERROR_RESOURCE_EXHAUSTED};
 	return ERROR_UNAVAILABLE;
 }
 
 static enum error refusal(const struct reply *r, struct chubby_error *ret_error)
 {
-	const char *general = error_text(r->error);
-	/* For changes of members, the master's sentence is complete. */
-	bool whole = r->message.size > 0 &&
-		     (r->kind == MESSAGE_CHANGE_MEMBER || r->kind == MESSAGE_JOIN ||
-		      memmem(r->message.data, r->message.size, general, strlen(general)) != NULL);
+	/* For changes of members, the master's message is complete. */
+	const bool is_whole = r->kind == MESSAGE_CHANGE_MEMBER || r->kind == MESSAGE_JOIN;
 
-	if (r->error == ERROR_OK)
-		return ERROR_OK;
-	if (whole) {
-		error_report(ret_error, (enum chubby_code)r->error, "%.*s", (int)r->message.size,
-			     (const char *)r->message.data);
-		return r->error;
-	}
-	error_report(ret_error, (enum chubby_code)r->error, "%s%s%.*s", general,
-		     r->message.size > 0 ? ": " : "", (int)r->message.size,
-		     r->message.size > 0 ? (const char *)r->message.data : "");
+	if (r->error != ERROR_OK)
+		error_report_refusal(ret_error, NULL, r->error, r->message, is_whole);
 	return r->error;
 }
 
@@ -172,6 +168,8 @@ enum error operator_call_server(struct chubby_operator *o, uint32_t server, cons
 		nanosleep(&pause, NULL);
 		e = ask(o, server, r, timeout_ns, arena, &reply);
 	}
+	if (e != ERROR_OK && operator_shortage(o, server) != SHORTAGE_NONE)
+		return lacking(operator_shortage(o, server), ret_error);
 	if (e != ERROR_OK) {
 		if (reply.error == ERROR_PERMISSION_DENIED) {
 			error_report(ret_error, CHUBBY_UNAUTHENTICATED, "%s: %.*s",
@@ -188,11 +186,6 @@ enum error operator_call_server(struct chubby_operator *o, uint32_t server, cons
 	return refusal(&reply, ret_error);
 }
 
-bool operator_lacks_descriptors(const struct chubby_error *e)
-{
-	return strstr(e->message, TRANSPORT_NO_DESCRIPTOR) != NULL;
-}
-
 /* ---- the master ----------------------------------------------------------------------------- */
 
 /* Returns the index of an address, and adds it if it is new; `otherwise` if there is no room. */
@@ -200,8 +193,7 @@ static uint32_t learn(struct chubby_operator *o, struct bytes address, uint32_t 
 {
 	uint32_t found = otherwise;
 
-	/* A server must not be able to name a socket on this machine. */
-	if (address_unix_path(address) != NULL)
+	if (!trial_allows(address, false))
 		return otherwise;
 	pthread_mutex_lock(&o->mutex);
 	for (uint32_t i = 0; i < o->count; i++) {
@@ -210,7 +202,7 @@ static uint32_t learn(struct chubby_operator *o, struct bytes address, uint32_t 
 			return i;
 		}
 	}
-	if (o->count < ADDRESSES_MAX && address.size > 0) {
+	if (o->count < TRIALS_SERVERS_MAX) {
 		found = o->count;
 		o->known[o->count++].address = bytes_to_text(address);
 	}
@@ -291,42 +283,26 @@ static enum attempt attempt(struct chubby_operator *o, uint32_t i, const struct 
 /* The state of a search that asks one server after the other. */
 struct search {
 	uint32_t turn; /* the server whose turn it is */
-	bool answered[ADDRESSES_MAX];
-	bool silent[ADDRESSES_MAX];
-	bool late[ADDRESSES_MAX];       /* it was silent, but it can be reached */
-	uint8_t doubled[ADDRESSES_MAX]; /* how often TRY_NS is doubled for this server */
-	bool unasked; /* a server could not be asked, since this process has no descriptor left */
-	/* The server could not prove its identity, or wants a certificate that this client does
-	 * not have. */
-	bool distrusted[ADDRESSES_MAX];
-	int64_t shut_ns[ADDRESSES_MAX];     /* it hangs up on plain text since; 0: no */
-	char trouble[TROUBLE_BYTES];        /* why a server did not answer, with its address */
-	char master_trouble[TROUBLE_BYTES]; /* the same for a server that was named as master */
+	struct trials trials;
+	bool silent[TRIALS_SERVERS_MAX];
+	bool late[TRIALS_SERVERS_MAX];       /* it was silent, but it can be reached */
+	uint8_t doubled[TRIALS_SERVERS_MAX]; /* how often TRY_NS is doubled for this server */
 };
 
-static void search_note(struct search *s, const struct chubby_operator *o, uint32_t at,
-			const struct reply *r)
+static void search_note(struct search *s, struct chubby_operator *o, uint32_t at,
+			const struct reply *r, bool answered)
 {
-	int64_t now_ns = clock_now_ns();
+	struct trials *t = &s->trials;
 
-	s->answered[at] = r->error == ERROR_NOT_MASTER;
-	if (r->error != ERROR_PERMISSION_DENIED)
-		s->shut_ns[at] = 0;
-	else if (s->shut_ns[at] == 0)
-		s->shut_ns[at] = now_ns;
-	s->distrusted[at] = r->error == ERROR_UNAUTHENTICATED ||
-			    (s->shut_ns[at] != 0 && now_ns - s->shut_ns[at] >= SHUT_NS);
-	if (s->answered[at]) {
-		s->master_trouble[0] = '\0'; /* this server knows of no master */
+	trial_note(&t->of[at], clock_now_ns(), answered, r->error);
+	if (answered)
 		return;
-	}
+	t->of[at].shortage = operator_shortage(o, at);
 	s->silent[at] = true;
 	s->late[at] = r->error == ERROR_DEADLINE_EXCEEDED;
-	s->unasked = s->unasked || r->error == ERROR_RESOURCE_EXHAUSTED;
-	snprintf(s->trouble, sizeof(s->trouble), "%.100s: %.*s", o->known[at].address,
-		 (int)r->message.size, (const char *)r->message.data);
+	trial_describe(o->known[at].address, r, t->trouble);
 	if (at != s->turn)
-		memcpy(s->master_trouble, s->trouble, sizeof(s->trouble));
+		trial_describe(o->known[at].address, r, t->master_trouble);
 }
 
 /* Tells whether the end of the search cut an attempt short that was not the first at this server.
@@ -334,7 +310,7 @@ static void search_note(struct search *s, const struct chubby_operator *o, uint3
 static bool was_cut_short(const struct search *s, uint32_t at, const struct reply *r,
 			  int64_t until_ns)
 {
-	return (s->answered[at] || s->silent[at]) && r->error != ERROR_NOT_MASTER &&
+	return (s->trials.of[at].answered || s->silent[at]) && r->error != ERROR_NOT_MASTER &&
 	       clock_now_ns() >= until_ns;
 }
 
@@ -349,44 +325,16 @@ static uint32_t search_next(struct search *s, const struct chubby_operator *o, u
 	return s->turn;
 }
 
-/* Whether no server has a valid certificate, or accepts this client's. Then waiting does not
- * help. */
-static bool nobody_is_trusted(const struct search *s, const struct chubby_operator *o)
-{
-	for (uint32_t i = 0; i < o->count; i++) {
-		if (!s->distrusted[i])
-			return false;
-	}
-	return true;
-}
-
 static enum error nobody(const struct search *s, const struct chubby_operator *o,
 			 struct chubby_error *ret_error)
 {
-	uint32_t answering = 0;
+	const enum shortage shortage = trials_shortage(&s->trials, o->count);
+	char text[sizeof(ret_error->message)];
 
-	for (uint32_t i = 0; i < o->servers.count; i++)
-		answering += s->answered[i] ? 1 : 0;
-	if (s->unasked)
-		error_report(ret_error, CHUBBY_UNAVAILABLE,
-			     "no master: %u of %u servers answer, and this process has no "
-			     "descriptor left to ask others: raise its limit (ulimit -n)",
-			     answering, o->servers.count);
-	else if (answering > 0 && s->master_trouble[0] != '\0')
-		error_report(ret_error, CHUBBY_UNAVAILABLE,
-			     "no master: %u of %u servers answer; they name a master that cannot "
-			     "be reached from here: %s (see --advertise of chubbyd)",
-			     answering, o->servers.count, s->master_trouble);
-	else if (answering > 0)
-		error_report(ret_error, CHUBBY_UNAVAILABLE,
-			     "no master: %u of %u servers answer, and none knows a master; a "
-			     "majority of the replicas must run",
-			     answering, o->servers.count);
-	else
-		error_report(ret_error, CHUBBY_UNAVAILABLE,
-			     "none of the servers answers (%u of %u): is the cell running, and is "
-			     "--servers right? %s",
-			     answering, o->servers.count, s->trouble);
+	if (shortage != SHORTAGE_NONE)
+		return lacking(shortage, ret_error);
+	trials_explain(&s->trials, o->servers.count, o->known[0].address, "", text, sizeof(text));
+	error_report(ret_error, CHUBBY_UNAVAILABLE, "%s", text);
 	return ERROR_UNAVAILABLE;
 }
 
@@ -413,7 +361,7 @@ enum error operator_call(struct chubby_operator *o, const struct request *r, boo
 				*ret_reply = reply;
 			return refusal(&reply, ret_error);
 		case ATTEMPT_ELSEWHERE:
-			search.answered[at] = true;
+			search_note(&search, o, at, &reply, true);
 			at = search_next(&search, o, next);
 			break;
 		case ATTEMPT_SILENT:
@@ -422,10 +370,13 @@ enum error operator_call(struct chubby_operator *o, const struct request *r, boo
 			    search.doubled[at] < TRY_DOUBLED_MAX)
 				search.doubled[at]++;
 			if (!was_cut_short(&search, at, &reply, until_ns))
-				search_note(&search, o, at, &reply);
-			if (nobody_is_trusted(&search, o)) {
+				search_note(&search, o, at, &reply,
+					    reply.error == ERROR_NOT_MASTER);
+			if (reply.error == ERROR_NOT_MASTER) /* this server knows of no master */
+				search.trials.master_trouble[0] = '\0';
+			if (trials_trust_nobody(&search.trials, o->count)) {
 				error_report(ret_error, CHUBBY_UNAUTHENTICATED, "%s",
-					     search.trouble);
+					     search.trials.trouble);
 				return ERROR_UNAUTHENTICATED;
 			}
 			at = search_next(&search, o, search.turn);

@@ -9,7 +9,7 @@
 #define CHUBBY_OPERATOR_H
 
 #include "chubby.h"
-#include "wire/message.h"
+#include "wire/trials.h"
 
 struct chubby_operator; /* opaque */
 
@@ -34,9 +34,9 @@ MUST_USE enum error operator_call_server(struct chubby_operator *o, uint32_t ser
 					 const struct request *r, int64_t timeout_ns,
 					 struct arena *arena, struct reply *ret_reply,
 					 struct chubby_error *ret_error);
-/* Whether the error says that the server was not asked, since this process has no descriptor
- * left. */
-bool operator_lacks_descriptors(const struct chubby_error *e);
+/* Returns the local cause for which the latest call to this server has failed, if there is one.
+ * Such a call returns RESOURCE_EXHAUSTED, as a server does whose limit is reached. */
+enum shortage operator_shortage(struct chubby_operator *o, uint32_t server);
 uint32_t operator_server_count(const struct chubby_operator *o);
 const char *operator_server_address(const struct chubby_operator *o, uint32_t server);
 

@@ -217,10 +217,11 @@ static enum chubby_code connect_begin(const struct chubby_config *config, struct
 		return CHUBBY_INVALID_ARGUMENT;
 	forks_watch(); /* this comes before any lock that a child would need */
 	tls = tls_choice(config->tls);
-	if (tls_choice_check(tls, &servers, ret_error) != ERROR_OK) {
+	code = (enum chubby_code)tls_choice_check(tls, &servers, ret_error);
+	if (code != CHUBBY_OK) {
 		server_list_release(&servers);
 		free(tls);
-		return CHUBBY_INVALID_ARGUMENT;
+		return code;
 	}
 	cache_exit_watch(); /* after OpenSSL is loaded, so that it runs before OpenSSL ends */
 	cell = cell_new(config, &servers, tls);
@@ -432,6 +433,11 @@ char *operator_within(struct chubby *cell)
 	return mem_format("%.*s%" PRIu64 "%s%s", (int)sizeof(cell->name_prefix), cell->name_prefix,
 			  chubby_session_id(cell), cell->within[0] != '\0' ? "," : "",
 			  cell->within);
+}
+
+const char *operator_trouble(const struct chubby *cell)
+{
+	return atomic_load(&cell->expired) ? cell->end_message : shortage_message(cell->shortage);
 }
 
 int64_t chubby_session_lease_left_ms(const struct chubby *cell)

@@ -9,6 +9,10 @@
  * session, so that its locks may stay taken for a while. */
 bool operator_disconnect(struct chubby *cell);
 
+/* Returns why the session is over or could not begin, or else what this process lacks to reach the
+ * cell; NULL: neither. The text stays until chubby_disconnect(). */
+const char *operator_trouble(const struct chubby *cell);
+
 /* Names the sessions that wait for this process, the nearest first, with commas between them. */
 #define WITHIN_VARIABLE "CHUBBY_WITHIN"
 /* Returns that variable for a process for which this session waits; the caller frees it. */

@@ -3,8 +3,6 @@
  */
 #include "driver/call.h"
 
-#include <string.h>
-
 #include "base/check.h"
 
 /* ---- life ----------------------------------------------------------------------------------- */
@@ -276,19 +274,10 @@ void chubby_call_discard(struct chubby_call *call)
 
 enum chubby_code client_call_result(const struct chubby_call *call, struct chubby_error *ret_error)
 {
-	const char *text = error_text(call->error), *message = call->message;
-	enum chubby_code code = (enum chubby_code)call->error;
-
 	if (call->error == ERROR_OK)
 		return CHUBBY_OK;
-	if (message[0] == '\0')
-		return error_report(ret_error, code, "%s: %s", call->what, text);
-	/* The sentence may contain the text of the code, or say more exactly why there is no
-	 * master: once is enough. */
-	if (call->says_all || code == CHUBBY_DEADLOCK || strstr(message, text) != NULL ||
-	    (call->error == ERROR_UNAVAILABLE && strstr(message, "no master") != NULL))
-		return error_report(ret_error, code, "%s: %s", call->what, message);
-	return error_report(ret_error, code, "%s: %s: %s", call->what, text, message);
+	return error_report_refusal(ret_error, call->what, call->error,
+				    bytes_of_text(call->message), call->says_all);
 }
 
 bool client_call_finish_begin(struct chubby_call *call, enum message_kind kind,

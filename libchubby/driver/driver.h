@@ -108,7 +108,9 @@ struct chubby {
 	atomic_uint_fast64_t session_number;
 	char name_prefix[SESSION_PREFIX_BYTES]; /* written once, before the next one is set */
 	atomic_bool has_name_prefix;
-	atomic_bool expired; /* no lock is held any more */
+	char end_message[CALL_MESSAGE_BYTES]; /* written once, before the next one is set */
+	atomic_bool expired;                  /* no lock is held any more */
+	_Atomic enum shortage shortage;       /* see session_shortage() */
 	atomic_uint_fast64_t last_handle_number;
 
 	pthread_mutex_t users_mutex; /* guards the next three */

@@ -102,6 +102,23 @@ static void unimplemented_explain(struct chubby_call *c)
 	c->says_all = true;
 }
 
+/* Returns the message of a failure. If no master answered since this process could not reach any,
+ * that is the cause to report. */
+static struct bytes cause_of(const struct chubby *cell, enum error e, struct bytes message)
+{
+	const char *local = shortage_message(cell->shortage);
+	const bool is_late = e == ERROR_UNAVAILABLE || e == ERROR_DEADLINE_EXCEEDED ||
+			     e == ERROR_OUTCOME_UNKNOWN;
+
+	return is_late && local != NULL ? bytes_of_text(local) : message;
+}
+
+static void message_keep(char to[CALL_MESSAGE_BYTES], struct bytes message)
+{
+	snprintf(to, CALL_MESSAGE_BYTES, "%.*s", (int)message.size,
+		 message.size > 0 ? (const char *)message.data : "");
+}
+
 /* Ends a call. `was_sent` is false if the session core has never seen it. */
 static void call_done(struct chubby *cell, struct chubby_call *c, const struct reply *r,
 		      bool was_sent)
@@ -110,8 +127,7 @@ static void call_done(struct chubby *cell, struct chubby_call *c, const struct r
 	if (r->error == ERROR_OK) {
 		c->reply = *r;
 	} else {
-		snprintf(c->message, sizeof(c->message), "%.*s", (int)r->message.size,
-			 r->message.size > 0 ? (const char *)r->message.data : "");
+		message_keep(c->message, cause_of(cell, r->error, r->message));
 		c->failed_op = r->has_failed_op ? (int64_t)r->failed_op : -1;
 	}
 	if (r->error == ERROR_UNIMPLEMENTED)
@@ -127,8 +143,7 @@ static void connect_tell(struct chubby *cell, enum error e, struct bytes message
 		return;
 	cell->connect_told = true;
 	cell->connect_error = e;
-	snprintf(cell->connect_message, sizeof(cell->connect_message), "%.*s", (int)message.size,
-		 message.size > 0 ? (const char *)message.data : "");
+	message_keep(cell->connect_message, message);
 	sem_post(&cell->connected);
 }
 
@@ -141,6 +156,16 @@ static void publish(struct chubby *cell)
 		atomic_store(&cell->has_name_prefix, true);
 	atomic_store(&cell->safe_until_ns, safe ? session_lease_end(cell->session) : 0);
 	atomic_store(&cell->session_number, session_identity(cell->session).n);
+}
+
+static void end_publish(struct chubby *cell, const struct session_action *a)
+{
+	const struct bytes why = cause_of(cell, a->reason, a->reply.message);
+
+	if (!atomic_load(&cell->expired))
+		message_keep(cell->end_message,
+			     why.size > 0 ? why : bytes_of_text(error_text(a->reason)));
+	atomic_store(&cell->expired, true);
 }
 
 static void state_tell(struct chubby *cell, const struct session_action *a)
@@ -165,12 +190,12 @@ static void state_tell(struct chubby *cell, const struct session_action *a)
 		callbacks_add_event(&cell->callbacks, CHUBBY_SESSION_JEOPARDY, CHUBBY_OK);
 		break;
 	case SESSION_EXPIRED:
-		atomic_store(&cell->expired, true);
+		end_publish(cell, a);
 		callbacks_add_event(&cell->callbacks, CHUBBY_SESSION_EXPIRED_EVENT,
 				    (enum chubby_code)a->reason);
 		break;
 	case SESSION_CLOSED:
-		atomic_store(&cell->expired, true);
+		end_publish(cell, a);
 		if (cell->connect_is_news && !cell->connect_told && !atomic_load(&cell->leaving))
 			callbacks_add_event(&cell->callbacks, CHUBBY_SESSION_EXPIRED_EVENT,
 					    (enum chubby_code)a->reason);
@@ -391,6 +416,9 @@ void session_driver_event(struct chubby *cell, struct transport_event *ev)
 	int64_t now_ns = input_time(cell);
 
 	link_activity_tell(cell, now_ns);
+	if (ev->shortage != SHORTAGE_NONE)
+		session_lacks(cell->session, ev->kind == TRANSPORT_ANSWER ? ev->question : ev->link,
+			      ev->shortage);
 	switch (ev->kind) {
 	case TRANSPORT_ANSWER:
 		if (ev->places > 1)
@@ -409,6 +437,8 @@ void session_driver_event(struct chubby *cell, struct transport_event *ev)
 	case TRANSPORT_POSTED:
 		break;
 	}
+	if (ev->shortage != SHORTAGE_NONE || cell->shortage != SHORTAGE_NONE)
+		cell->shortage = session_shortage(cell->session);
 	actions_carry_out(cell, &ev->arena);
 }
 

@@ -132,7 +132,7 @@ void session_cancel(struct session *s, int64_t now_ns, uint64_t call)
 	c = call_find(s, call);
 	if (c == NULL || !c->caller_waits)
 		return;
-	call_abandon(s, c, ERROR_CANCELLED, "the application cancelled it");
+	call_abandon(s, c, ERROR_CANCELLED, "the application asked for that");
 	calls_pump(s);
 }
 
@@ -352,7 +352,7 @@ void calls_tick(struct session *s)
 		struct call *c = timer->owner;
 
 		if (s->now_ns >= c->deadline_ns)
-			call_deadline(s, c, "no answer in time");
+			call_deadline(s, c, "no master answered in time");
 		else
 			call_queue(s, c, c->not_before_ns);
 	}

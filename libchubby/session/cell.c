@@ -114,7 +114,7 @@ static bool cell_is_gone(const struct session *s)
 			continue;
 		if (is_taken(s, i))
 			taken++;
-		else if (!v->tried || v->answered)
+		else if (!v->tried || s->trials.of[i].answered)
 			return false;
 	}
 	return taken > 0;

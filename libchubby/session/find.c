@@ -24,9 +24,6 @@
  * the time in which the others hear of it. */
 #define DEPOSED_NEWS_NS (20 * NS_PER_MS)
 #define DEPOSED_AGAIN_NS (8 * NS_PER_MS)
-/* Time for which a server must hang up on plain text before the client reports that the server
- * wants TLS. A load balancer without a running replica behind it hangs up as well, for a moment. */
-#define SHUT_NS (9 * NS_PER_S)
 
 /* The pause after `vain` attempts that led to nothing. */
 static int64_t doubled_ns(int64_t pause_ns, uint32_t vain)
@@ -72,9 +69,7 @@ bool server_learn(struct session *s, struct bytes address, uint32_t *ret_server)
 {
 	struct server *v;
 
-	if (address.size == 0 || address.size >= sizeof(v->address) ||
-	    memchr(address.data, 0, address.size) != NULL ||
-	    (s->given_count > 0 && address_unix_path(address) != NULL))
+	if (!trial_allows(address, s->given_count == 0))
 		return false;
 	for (uint32_t i = 0; i < s->server_count; i++) {
 		if (bytes_equal(bytes_of_text(s->servers[i].address), address)) {
@@ -91,6 +86,7 @@ bool server_learn(struct session *s, struct bytes address, uint32_t *ret_server)
 	v->ask_at_ns = TIME_NEVER;
 	v->named_ns = s->now_ns;
 	*ret_server = v->replica = (uint32_t)(v - s->servers);
+	s->trials.of[v->replica] = (struct trial){0};
 	return true;
 }
 
@@ -299,29 +295,6 @@ static bool is_one_name(const struct session *s, const struct server *v)
 	return true;
 }
 
-/* Whether no server accepts or shows a valid certificate. Then waiting does not help. */
-static bool nobody_is_trusted(const struct session *s)
-{
-	for (uint32_t i = 0; i < s->server_count; i++) {
-		if (!s->servers[i].distrusted)
-			return false;
-	}
-	return true;
-}
-
-/* Whether waiting does not help: the server has a certificate that the client does not trust, or
- * wants one from the client. */
-static bool is_final(struct server *v, int64_t now_ns, bool answered, const struct reply *r)
-{
-	if (answered || r->error != ERROR_PERMISSION_DENIED) {
-		v->shut_ns = 0;
-		return !answered && r->error == ERROR_UNAUTHENTICATED;
-	}
-	if (v->shut_ns == 0)
-		v->shut_ns = now_ns;
-	return now_ns - v->shut_ns >= SHUT_NS;
-}
-
 void session_answer(struct session *s, int64_t now_ns, uint64_t question, bool answered,
 		    const struct reply *r)
 {
@@ -341,9 +314,7 @@ void session_answer(struct session *s, int64_t now_ns, uint64_t question, bool a
 	v->question = 0;
 	v->tried = true;
 	v->named_ns = now_ns;
-	v->answered = answered;
-	v->unasked = !answered && r->error == ERROR_RESOURCE_EXHAUSTED;
-	v->distrusted = is_final(v, now_ns, answered, r);
+	trial_note(&s->trials.of[v - s->servers], now_ns, answered, r->error);
 	other = answered && cell_is_other(s, v, r);
 	if ((other || !answered) && cell_ends(s))
 		return;
@@ -354,12 +325,13 @@ void session_answer(struct session *s, int64_t now_ns, uint64_t question, bool a
 	}
 	if (other || r->error != ERROR_OK || r->kind != MESSAGE_FIND_MASTER) {
 		if (!answered || r->error == ERROR_UNAUTHENTICATED)
-			server_note(s, (uint32_t)(v - s->servers), r, s->server_trouble);
+			trial_describe(v->address, r, s->trials.trouble);
 		s->unauthenticated = answered && r->error == ERROR_UNAUTHENTICATED;
-		if (s->state == SESSION_CONNECTING && nobody_is_trusted(s)) {
+		if (s->state == SESSION_CONNECTING &&
+		    trials_trust_nobody(&s->trials, s->server_count)) {
 			session_refuse(s, &(struct reply){.error = ERROR_UNAUTHENTICATED,
 							  .message = bytes_of_text(
-								  s->server_trouble)});
+								  s->trials.trouble)});
 			return;
 		}
 		v->ask_at_ns = retry_ns(s, v);
@@ -401,49 +373,27 @@ const char *session_server(const struct session *s, uint32_t server)
 	return s->servers[server].address;
 }
 
-void server_note(const struct session *s, uint32_t server, const struct reply *why,
-		 char text[SESSION_TROUBLE_BYTES])
+void session_lacks(struct session *s, uint64_t id, enum shortage shortage)
 {
-	if (why->message.size > 0)
-		snprintf(text, SESSION_TROUBLE_BYTES, "%.100s: %.*s", s->servers[server].address,
-			 (int)why->message.size, (const char *)why->message.data);
+	for (uint32_t i = 0; i < s->server_count; i++) {
+		if (s->servers[i].question == id || (s->link == id && s->link_server == i))
+			s->trials.of[i].shortage = shortage;
+	}
 }
 
-/* Says which servers answer, since that decides what a person should do. */
+enum shortage session_shortage(const struct session *s)
+{
+	return trials_shortage(&s->trials, s->server_count);
+}
+
 void session_trouble(const struct session *s, char *text, size_t size_bytes)
 {
-	char mixed[SESSION_TROUBLE_BYTES] = "";
-	uint32_t answering = 0, unasked = 0;
-	size_t used;
+	char mixed[TRIALS_TROUBLE_BYTES];
+	const char *cause = cell_trouble(s, mixed, sizeof(mixed)) ? mixed : s->cells_trouble;
 
-	for (uint32_t i = 0; i < s->given_count; i++) {
-		answering += s->servers[i].answered ? 1 : 0;
-		unasked += s->servers[i].unasked ? 1 : 0;
-	}
-	snprintf(text, size_bytes, "no master: %u of %u servers answer", answering, s->given_count);
-	used = strlen(text);
-	if (cell_trouble(s, mixed, sizeof(mixed)) || s->cells_trouble[0] != '\0')
-		snprintf(text + used, size_bytes - used, "; %s",
-			 mixed[0] != '\0' ? mixed : s->cells_trouble);
-	else if (unasked > 0)
-		snprintf(text + used, size_bytes - used,
-			 "; %u could not be asked, since this process has no descriptor left: "
-			 "raise its limit (ulimit -n)",
-			 unasked);
-	else if (answering > 0 && s->master_trouble[0] != '\0')
-		snprintf(text + used, size_bytes - used,
-			 "; they name a master that cannot be reached from here: %s (see "
-			 "--advertise of chubbyd)",
-			 s->master_trouble);
-	else if (answering > 0)
-		snprintf(text + used, size_bytes - used,
-			 "; a majority of the replicas must run and reach each other (first "
-			 "server: %s)",
-			 s->servers[0].address);
-	else if (s->server_trouble[0] != '\0')
-		snprintf(text + used, size_bytes - used,
-			 "; is the cell running, and is the address right? %s", s->server_trouble);
+	if (session_shortage(s) != SHORTAGE_NONE)
+		snprintf(text, size_bytes, "%s", shortage_message(session_shortage(s)));
 	else
-		snprintf(text + used, size_bytes - used, "; is the cell running, and is %s right?",
-			 s->servers[0].address);
+		trials_explain(&s->trials, s->given_count, s->servers[0].address, cause, text,
+			       size_bytes);
 }

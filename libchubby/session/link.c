@@ -192,7 +192,7 @@ static void grace_over(struct session *s)
 		return;
 	}
 	session_expire(s, ERROR_UNAVAILABLE,
-		       bytes_of_text(s->unauthenticated ? s->server_trouble : grace_text));
+		       bytes_of_text(s->unauthenticated ? s->trials.trouble : grace_text));
 }
 
 void lease_tick(struct session *s)
@@ -220,7 +220,9 @@ static void link_live(struct session *s)
 	s->slow_attaches = 0;
 	s->named_again = 0;
 	s->vouched_ns = 0;
-	s->master_trouble[0] = '\0';
+	s->trials.master_trouble[0] = '\0';
+	for (uint32_t i = 0; i < s->server_count; i++)
+		s->trials.of[i].shortage = SHORTAGE_NONE;
 	s->cells_trouble[0] = '\0';
 	s->unauthenticated = false;
 	find_end(s);
@@ -356,7 +358,7 @@ static void link_refused(struct session *s, const struct reply *r)
 		return;
 	}
 	if (r->error == ERROR_UNAUTHENTICATED) {
-		server_note(s, s->link_server, r, s->server_trouble);
+		trial_describe(s->servers[s->link_server].address, r, s->trials.trouble);
 		s->unauthenticated = true;
 	}
 	link_failed(s);
@@ -371,7 +373,7 @@ void session_link_lost(struct session *s, int64_t now_ns, uint64_t link, const s
 	 * master. */
 	if (why != NULL && why->error == ERROR_UNAVAILABLE && s->link_state == LINK_ATTACHING &&
 	    s->link_server >= s->given_count)
-		server_note(s, s->link_server, why, s->master_trouble);
+		trial_describe(s->servers[s->link_server].address, why, s->trials.master_trouble);
 	if (why != NULL && why->error != ERROR_OK)
 		link_refused(s, why);
 	else

@@ -15,13 +15,8 @@ bool find_is_stuck(const struct session *s);
  * link has failed for that reason. */
 void find_hint(struct session *s, struct bytes address);
 /* Finds the index of an address, and adds it if it is new; false if there is no room. An address
- * that was learnt, and that no server names any more, makes room. A server must not be able to
- * name a socket on this machine. */
+ * that was learnt, and that no server names any more, makes room. */
 bool server_learn(struct session *s, struct bytes address, uint32_t *ret_server);
-
-/* Notes a sentence for people about a server. */
-void server_note(const struct session *s, uint32_t server, const struct reply *why,
-		 char text[SESSION_TROUBLE_BYTES]);
 
 /* ---- crowd.c ---- */
 /* Whether the master told that thousands of clients must spread their return. */

@@ -46,9 +46,9 @@
 #ifndef CHUBBY_SESSION_H
 #define CHUBBY_SESSION_H
 
-#include "wire/message.h"
+#include "wire/trials.h"
 
-#define SESSION_SERVERS_MAX 32
+#define SESSION_SERVERS_MAX TRIALS_SERVERS_MAX
 #define SESSION_WINDOW 64
 /* Most calls on the link at one time. Further ones wait. */
 #define SESSION_IN_FLIGHT_MAX 512
@@ -234,7 +234,12 @@ void session_agree(struct session *s, const uint8_t cell_id[WIRE_CELL_ID_BYTES])
 /* Whether the cell knows that this closed session is over. If not, its locks stay taken until
  * its lease has run out in the cell. */
 bool session_end_is_known(const struct session *s);
-/* Writes a sentence for a person into `text`: which servers answer. */
+/* Notes that a question or a link has failed for a local cause. The driver calls this before
+ * session_answer() or session_link_lost(). */
+void session_lacks(struct session *s, uint64_t id, enum shortage shortage);
+/* Returns the local cause for which the session has no link, if there is one. */
+enum shortage session_shortage(const struct session *s);
+/* Writes for a person why no master was found. */
 void session_trouble(const struct session *s, char *text, size_t size_bytes);
 
 /* NULL, or the invariant that does not hold. */

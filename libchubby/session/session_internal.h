@@ -31,8 +31,6 @@
 #include "base/check.h"
 #include "base/rng.h"
 
-#define SESSION_TROUBLE_BYTES 384
-
 enum call_state {
 	CALL_QUEUED,     /* to be sent, or sent again */
 	CALL_LATER,      /* the same, but not before its timer */
@@ -130,12 +128,6 @@ struct server {
 	int64_t ask_at_ns;
 	int64_t avoid_until_ns; /* as a master: a link to it was lost or refused a moment ago */
 	int64_t named_ns;       /* when it last answered, or a server named it */
-	bool answered;          /* its last question was answered by the replica itself */
-	/* Its last question failed since it could not prove its identity, or wants a certificate
-	 * that this client does not have. */
-	bool distrusted;
-	int64_t shut_ns; /* the time since which it hangs up on plain text; 0: it does not */
-	bool unasked;    /* it could not be asked, since this process has no descriptor left */
 	bool tried;
 	uint32_t vain;          /* number of its latest questions that led to nothing */
 	struct cell_id cell_id; /* as it said in this search for a master */
@@ -182,8 +174,9 @@ struct session {
 	struct cell_id cell_id; /* of the cell whose session it is, or is about to be */
 	struct cell_id agreed;  /* to which all servers of the application belong */
 	struct survey *survey;  /* owned; NULL: none is under way */
-	char cells_trouble[SESSION_TROUBLE_BYTES]; /* on servers of different cells; or empty */
+	char cells_trouble[TRIALS_TROUBLE_BYTES]; /* on servers of different cells; or empty */
 	struct server servers[SESSION_SERVERS_MAX];
+	struct trials trials;
 	uint32_t server_count;
 	uint32_t given_count; /* the application named the first of them, the cell all others */
 	bool seeking;
@@ -195,8 +188,6 @@ struct session {
 	int64_t return_at_ns; /* the time of the next attempt, */
 	bool rests_calmly;    /* which begins sooner if a call comes */
 	uint32_t vain;        /* attempts that led to nothing since the last link that worked */
-	/* "host:port: why" of the last server, and of the last master, that was not reached. */
-	char server_trouble[SESSION_TROUBLE_BYTES], master_trouble[SESSION_TROUBLE_BYTES];
 	bool unauthenticated; /* the last server refuses this client, since the last link */
 
 	enum link_state link_state;

@@ -6,6 +6,8 @@
 #include "base/check.h"
 #include "support/error_report.h"
 #include "transport/credentials.h"
+#include "transport/descriptors.h"
+#include "wire/trials.h"
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static char *chosen; /* owned; guarded by the mutex; NULL: the environment decides */
@@ -45,12 +47,19 @@ enum error tls_choice_check(const char *tls, const struct server_list *servers,
 			    struct chubby_error *ret_error)
 {
 	char trouble[CREDENTIALS_TROUBLE_BYTES];
+	enum shortage shortage;
 	bool needed = false;
 
 	for (uint32_t i = 0; i < servers->count; i++)
 		needed = needed || address_unix_path(bytes_of_text(servers->addresses[i])) == NULL;
 	if (tls == NULL || !needed || credentials_check(tls, trouble))
 		return ERROR_OK;
+	shortage = shortage_of(descriptor_open_error());
+	if (shortage != SHORTAGE_NONE) {
+		error_report(ret_error, CHUBBY_RESOURCE_EXHAUSTED, "%s",
+			     shortage_message(shortage));
+		return ERROR_RESOURCE_EXHAUSTED;
+	}
 	error_report(ret_error, CHUBBY_INVALID_ARGUMENT, "tls: %s", trouble);
 	return ERROR_INVALID_ARGUMENT;
 }

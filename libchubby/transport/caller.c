@@ -12,6 +12,7 @@ struct caller {
 	struct transport_user *user;
 	pthread_mutex_t mutex; /* held by the thread that makes a call */
 	uint64_t last_question;
+	_Atomic enum shortage shortage;
 };
 
 struct caller *caller_new(const char *address, const char *tls)
@@ -53,6 +54,7 @@ enum error caller_call(struct caller *c, const struct request *r, int64_t timeou
 	while (asked && ev.kind != TRANSPORT_ANSWER)
 		transport_next(c->transport, TIME_NEVER, &ev); /* the question has a deadline */
 	transport_leave(c->transport);
+	c->shortage = ev.shortage;
 	pthread_mutex_unlock(&c->mutex);
 	if (!asked)
 		return ERROR_TOO_LARGE;
@@ -60,4 +62,9 @@ enum error caller_call(struct caller *c, const struct request *r, int64_t timeou
 	*arena = ev.arena;
 	*ret_reply = ev.reply;
 	return ev.answered ? ERROR_OK : ERROR_UNAVAILABLE;
+}
+
+enum shortage caller_shortage(const struct caller *c)
+{
+	return c->shortage;
 }

@@ -5,7 +5,7 @@
 #ifndef CHUBBY_TRANSPORT_CALLER_H
 #define CHUBBY_TRANSPORT_CALLER_H
 
-#include "wire/message.h"
+#include "wire/trials.h"
 
 struct caller;
 
@@ -20,5 +20,7 @@ void caller_free(struct caller *c);
  * thread may call this; several threads take turns. */
 MUST_USE enum error caller_call(struct caller *c, const struct request *r, int64_t timeout_ns,
 				struct arena *arena, struct reply *ret_reply);
+/* Returns the local cause for which the latest call has failed, if there is one. */
+enum shortage caller_shortage(const struct caller *c);
 
 #endif

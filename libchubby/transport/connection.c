@@ -220,7 +220,7 @@ void connection_dial_on(struct connection *c, int64_t now_ns)
 	case DIAL_FAILED:
 		memcpy(trouble, c->dial->trouble, sizeof(trouble));
 		c->wants_tls = c->dial->wants_tls;
-		c->no_descriptors = c->dial->no_descriptors;
+		c->shortage = c->wants_tls ? SHORTAGE_NONE : c->dial->shortage;
 		fail(c, trouble);
 		return;
 	case DIAL_CONNECTED:

@@ -1,8 +1,10 @@
 #include "transport/descriptors.h"
 
+#include <errno.h>
 #include <pthread.h>
 #include <stdint.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include "base/check.h"
@@ -42,6 +44,19 @@ void descriptor_close(int fd)
 	opened[fd / BITS] &= ~(UINT64_C(1) << (fd % BITS));
 	close(fd);
 	pthread_mutex_unlock(&mutex);
+}
+
+int descriptor_open_error(void)
+{
+	int fd, error;
+
+	pthread_mutex_lock(&mutex);
+	fd = eventfd(0, EFD_CLOEXEC);
+	error = fd < 0 ? errno : 0;
+	if (fd >= 0)
+		close(fd);
+	pthread_mutex_unlock(&mutex);
+	return error;
 }
 
 void descriptors_fork_begin(void)

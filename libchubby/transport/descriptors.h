@@ -12,6 +12,8 @@
 void descriptor_open_begin(void);
 void descriptor_open_end(int fd);
 void descriptor_close(int fd);
+/* Returns the errno with which opening a descriptor fails now, or 0. */
+int descriptor_open_error(void);
 
 /* Call these around a fork(): before it, after it in the parent, and in the child, which closes
  * its copies. */

@@ -42,9 +42,6 @@ void socket_trouble(int error, char text[TROUBLE_BYTES])
 {
 	if (error == ECONNREFUSED)
 		snprintf(text, TROUBLE_BYTES, "nothing listens there");
-	else if (error == EMFILE)
-		snprintf(text, TROUBLE_BYTES,
-			 TRANSPORT_NO_DESCRIPTOR " to reach it with: raise its limit (ulimit -n)");
 	else
 		snprintf(text, TROUBLE_BYTES, "%s", strerror(error));
 }
@@ -146,6 +143,8 @@ static void names_take(struct transport *t, struct dial *d, int64_t now_ns)
 	again = f->unanswered && d->patience_s == PATIENCE_FIRST_S;
 	if (f->trouble[0] != '\0')
 		memcpy(d->trouble, f->trouble, sizeof(f->trouble));
+	if (f->count == 0)
+		d->shortage = f->lacks_thread ? SHORTAGE_THREADS : shortage_of(f->system_error);
 	if (f->count > 0) {
 		d->found = *f;
 		d->tried = 0;
@@ -174,6 +173,17 @@ static void names_recall(struct dial *d, int64_t now_ns)
 
 /* ---- attempts ------------------------------------------------------------------------------- */
 
+/* Notes why an attempt could not begin. With IPv6, EADDRNOTAVAIL mostly means that this machine
+ * has no such address. */
+static void attempt_refused(struct dial *d, const struct names_place *p, int error)
+{
+	if (error == EADDRNOTAVAIL && p->address.ss_family == AF_INET)
+		d->shortage = SHORTAGE_PORTS;
+	else if (shortage_of(error) != SHORTAGE_NONE)
+		d->shortage = shortage_of(error);
+	socket_trouble(error, d->trouble);
+}
+
 static void attempt_begin(struct transport *t, struct dial *d, struct attempt *attempt,
 			  int64_t now_ns)
 {
@@ -186,13 +196,12 @@ static void attempt_begin(struct transport *t, struct dial *d, struct attempt *a
 	fd = socket(p->address.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 	descriptor_open_end(fd);
 	if (fd < 0) {
-		d->no_descriptors = errno == EMFILE;
-		socket_trouble(errno, d->trouble);
+		attempt_refused(d, p, errno);
 		return;
 	}
 	if (connect(fd, (const struct sockaddr *)&p->address, p->size) != 0 &&
 	    errno != EINPROGRESS) {
-		socket_trouble(errno, d->trouble);
+		attempt_refused(d, p, errno);
 		descriptor_close(fd);
 		return;
 	}

@@ -58,6 +58,7 @@ struct mux {
 	uint64_t last_lane;
 	struct bytes rest; /* the unread part of the received message */
 	bool unfolding, breaking;
+	enum shortage shortage;      /* of its connection, when it broke */
 	char trouble[TROUBLE_BYTES]; /* why it broke, if no replica said so */
 	struct mux *previous_unfolding, *next_unfolding, *previous_breaking, *next_breaking;
 };
@@ -133,6 +134,7 @@ static void mux_break(struct transport *t, struct mux *k, const char *trouble)
 	if (k->breaking)
 		return;
 	snprintf(k->trouble, sizeof(k->trouble), "%s", trouble);
+	k->shortage = c->shortage;
 	k->breaking = true;
 	DL_APPEND2(t->breaking, k, previous_breaking, next_breaking);
 	if (k->call.status == GRPC_UNAUTHENTICATED)
@@ -355,6 +357,7 @@ static void break_next(struct mux *k, struct transport_event *ret)
 	struct lane *l = k->lanes;
 
 	report_lost(l, ret);
+	ret->shortage = k->shortage;
 	if (k->call.details.size == 0 ||
 	    wire_decode_status(buffer_view(&k->call.details), &ret->arena, &ret->reply) != ERROR_OK)
 		report_trouble(k->trouble, ret);

@@ -1,10 +1,13 @@
 #include "transport/openssl.h"
 
 #include <dlfcn.h>
+#include <errno.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <string.h>
 #include <time.h>
+
+#include "transport/descriptors.h"
 
 #define TEXT_OF(x) #x
 #define LIBRARY(version) "libssl.so." TEXT_OF(version)
@@ -19,7 +22,7 @@ struct openssl openssl;
 static pthread_key_t visited;
 static pthread_once_t tried = PTHREAD_ONCE_INIT;
 static const char *trouble;
-static atomic_bool ended;
+static atomic_bool was_tried, ended;
 /* A thread inside OpenSSL holds this lock for reading, and never twice. A thread that forks
  * takes it for writing, and must get its turn. */
 #define NOBODY_INSIDE PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP
@@ -116,7 +119,11 @@ static void load_guarded(void)
 
 const char *openssl_load(void)
 {
+	/* Without a descriptor OpenSSL would count as not installed, for the life of the process. */
+	if (!atomic_load(&was_tried) && descriptor_open_error() == EMFILE)
+		return "there is no descriptor left to load OpenSSL";
 	pthread_once(&tried, load_guarded);
+	atomic_store(&was_tried, true);
 	return trouble;
 }
 

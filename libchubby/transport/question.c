@@ -50,7 +50,7 @@ static void trouble_of(struct question *q, const struct connection *c)
 	snprintf(q->trouble, sizeof(q->trouble), "%s", c->trouble);
 	q->distrusted = c->distrusted;
 	q->wants_tls = c->wants_tls;
-	q->no_descriptors = c->no_descriptors;
+	q->shortage = c->shortage;
 }
 
 /* Removes the question from its connection. */
@@ -228,12 +228,13 @@ bool questions_take(struct transport *t, struct transport_event *ret)
 	if (!ret->answered) {
 		trouble_take(q);
 		ret->reply = (struct reply){0};
-		ret->reply.error = q->distrusted       ? ERROR_UNAUTHENTICATED
-				   : q->wants_tls      ? ERROR_PERMISSION_DENIED
-				   : q->no_descriptors ? ERROR_RESOURCE_EXHAUSTED
-				   : q->is_late        ? ERROR_DEADLINE_EXCEEDED
-						       : ERROR_UNAVAILABLE;
-		text = bytes_of_text(q->trouble);
+		ret->reply.error = q->distrusted  ? ERROR_UNAUTHENTICATED
+				   : q->wants_tls ? ERROR_PERMISSION_DENIED
+				   : q->shortage  ? ERROR_RESOURCE_EXHAUSTED
+				   : q->is_late   ? ERROR_DEADLINE_EXCEEDED
+						  : ERROR_UNAVAILABLE;
+		ret->shortage = q->shortage;
+		text = bytes_of_text(q->shortage ? shortage_message(q->shortage) : q->trouble);
 		if (arena_copy(&ret->arena, text, &text))
 			ret->reply.message = text;
 	}

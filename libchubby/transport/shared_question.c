@@ -96,6 +96,7 @@ void question_share(struct question *q, struct bytes message)
 		f->places = question_places(q);
 		f->distrusted = q->distrusted;
 		f->wants_tls = q->wants_tls;
+		f->shortage = q->shortage;
 		question_over(f);
 	}
 }

@@ -24,12 +24,10 @@
 #ifndef CHUBBY_TRANSPORT_TRANSPORT_H
 #define CHUBBY_TRANSPORT_TRANSPORT_H
 
-#include "wire/message.h"
+#include "wire/trials.h"
 
 /* Largest decoded message. */
 #define TRANSPORT_ARENA_MAX_BYTES ((size_t)16 << 20)
-/* These words are in the sentence about a server that could not be asked for this reason. */
-#define TRANSPORT_NO_DESCRIPTOR "this process has no descriptor left"
 
 struct transport;
 struct transport_user;
@@ -49,10 +47,11 @@ struct transport_event {
 	/* False: the server was not reached, or did not answer in time. Then the reply's message
 	 * is a sentence that says why. Its error is UNAVAILABLE; UNAUTHENTICATED if the server
 	 * could not prove its identity; PERMISSION_DENIED if it hung up on plain text, as a
-	 * server does that wants TLS; RESOURCE_EXHAUSTED if this process has no descriptor
-	 * left to ask it; or DEADLINE_EXCEEDED if it has sent something, but no answer in time. */
+	 * server does that wants TLS; RESOURCE_EXHAUSTED if there is a shortage; or
+	 * DEADLINE_EXCEEDED if it has sent something, but no answer in time. */
 	bool answered;
-	uint32_t places; /* number of addresses that the server's name has; 0: not known */
+	enum shortage shortage; /* why the question or the link has failed on this side */
+	uint32_t places;        /* number of addresses that the server's name has; 0: not known */
 	uint64_t link;
 	uint64_t call_id;
 	struct reply reply; /* points into `arena` */

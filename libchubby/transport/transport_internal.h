@@ -130,8 +130,8 @@ struct dial {
 	uint32_t under_way;
 	int64_t next_ns, end_ns;
 	char trouble[TROUBLE_BYTES];
-	bool wants_tls;      /* see connection->wants_tls */
-	bool no_descriptors; /* see connection->no_descriptors */
+	bool wants_tls; /* see connection->wants_tls */
+	enum shortage shortage;
 };
 
 enum dial_state { DIAL_UNDER_WAY, DIAL_CONNECTED, DIAL_FAILED };
@@ -177,7 +177,7 @@ struct connection {
 	char trouble[TROUBLE_BYTES]; /* why it failed */
 	bool distrusted;             /* it failed since the server could not prove its identity */
 	bool wants_tls;              /* it failed, since the server seems to want TLS */
-	bool no_descriptors;         /* it failed since this process has none left */
+	enum shortage shortage;      /* it failed for this local cause */
 	int64_t connected_ns;        /* when its socket was connected; then, its first bytes came */
 	int64_t heard_ns;            /* 0: nothing yet */
 	int64_t sent_ns;             /* the time of the first bytes sent after that; 0: none yet */
@@ -230,9 +230,10 @@ struct question {
 	enum message_kind kind;
 	int64_t asked_ns, timeout_ns;
 	struct timer timer;
-	bool over;                                        /* in transport->answered */
-	char trouble[TROUBLE_BYTES];                      /* why there is no answer */
-	bool distrusted, wants_tls, no_descriptors;       /* see struct connection */
+	bool over;                   /* in transport->answered */
+	char trouble[TROUBLE_BYTES]; /* why there is no answer */
+	enum shortage shortage;
+	bool distrusted, wants_tls;                       /* see struct connection */
 	bool is_late;                                     /* see struct transport_event */
 	struct question *previous, *next;                 /* in connection->questions */
 	struct question *previous_of_user, *next_of_user; /* in user->questions */

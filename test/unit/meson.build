@@ -89,6 +89,7 @@ unit_tests = {
   'library': {
     'cache_copies': [chubby_client_dep],
     'callback_threads': [chubby_client_dep],
+    'causes': [chubby_client_dep],
     'client_arguments': [chubby_dep],
   },
   'paxos': {

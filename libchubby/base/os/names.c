@@ -142,13 +142,17 @@ static void find(const struct address *a, struct names_found *f)
 {
 	const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
 	struct addrinfo *list = NULL;
-	int code = getaddrinfo(a->host, a->port, &hints, &list);
+	int code;
 
+	errno = 0;
+	code = getaddrinfo(a->host, a->port, &hints, &list);
 	if (code == 0) {
 		found_take(f, list);
 		freeaddrinfo(list);
 		return;
 	}
+	/* If it cannot open its files, the resolver may say that the name is not known. */
+	f->system_error = code == EAI_MEMORY ? ENOMEM : errno;
 	f->unanswered = code == EAI_AGAIN;
 	snprintf(f->trouble, sizeof(f->trouble), "its name cannot be resolved: %s",
 		 code == EAI_SYSTEM ? strerror(errno) : gai_strerror(code));
@@ -237,9 +241,11 @@ struct lookup *lookup_begin(const struct address *a, int patience_s, void (*done
 	l->done = done;
 	l->context = context;
 	l->owners = 2;
-	if (atomic_fetch_add(&lookups_running, 1) < NAMES_LOOKUPS_MAX &&
-	    thread_begin(lookup_main, l, NULL))
-		return l;
+	if (atomic_fetch_add(&lookups_running, 1) < NAMES_LOOKUPS_MAX) {
+		if (thread_begin(lookup_main, l, NULL))
+			return l;
+		l->found.lacks_thread = true;
+	}
 	atomic_fetch_sub(&lookups_running, 1);
 	l->owners = 1;
 	l->over = true;

@@ -34,6 +34,8 @@ struct names_place {
 struct names_found {
 	char trouble[NAMES_TROUBLE_BYTES]; /* why no address was found now; empty: some were */
 	bool unanswered;                   /* no DNS server answered in time */
+	bool lacks_thread;                 /* the system gave none for the lookup */
+	int system_error;                  /* errno after a lookup that has failed */
 	uint32_t count;
 	struct names_place places[NAMES_PLACES_MAX]; /* in the order in which to try them */
 };

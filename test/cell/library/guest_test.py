@@ -206,7 +206,7 @@ def few_descriptors():
     with cells.Cell(replicas=5) as c:
         told = 0
         for limit in range(8, 30):
-            for command in (["ls"], ["doctor", "--json"]):
+            for command in (["ls"], ["status"], ["doctor", "--json"]):
                 began = time.monotonic()
                 r = subprocess.run(["prlimit", f"--nofile={limit}", cells.CHUBBY, *command],
                                    env=c.env, capture_output=True, text=True, timeout=60)
@@ -225,5 +225,6 @@ def few_descriptors():
                                             (limit, said))
                     said = json.dumps(findings) + r.stderr
                 assert "majority" not in said and "disk" not in said, (limit, said)
+                assert command[0] == "doctor" or "answer" not in r.stderr, (limit, said)
                 told += "no descriptor left" in said
         assert told > 0

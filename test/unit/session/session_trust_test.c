@@ -152,12 +152,65 @@ static void one_name(void **state)
 	}
 }
 
+/* A master that was named, but to which this process cannot open a link, is not blamed. */
+static void link_without_descriptor(void **state)
+{
+	const struct reply why = {.error = ERROR_UNAVAILABLE};
+	uint64_t link;
+	struct client c;
+
+	begin(&c);
+	answer_question(&c, find(&c, SESSION_ASK)->question, "z:9", 1);
+	link = find(&c, SESSION_CONNECT)->link;
+	session_lacks(c.s, link, SHORTAGE_DESCRIPTORS);
+	session_link_lost(c.s, c.now, link, &why);
+	while (session_state(c.s) == SESSION_CONNECTING)
+		at(&c, NS_PER_S);
+	assert_int_equal(find(&c, SESSION_NEWS)->reason, ERROR_RESOURCE_EXHAUSTED);
+	assert_string_equal(c.s->reason_text, shortage_message(SHORTAGE_DESCRIPTORS));
+	end(&c);
+}
+
+/* A shortage counts until that server was asked, or the session has a link. */
+static void shortage_ends(void **state)
+{
+	const char *const servers[] = {"a:1", "b:2"};
+	uint64_t first, second;
+	struct client c;
+
+	begin_with(&c, servers, 2);
+	first = c.got[0].question;
+	second = c.got[1].question;
+	session_lacks(c.s, first, SHORTAGE_PORTS);
+	answer(&c, first, false, ERROR_RESOURCE_EXHAUSTED, "no port");
+	answer(&c, second, false, ERROR_UNAVAILABLE, "nothing listens there");
+	assert_int_equal(session_shortage(c.s), SHORTAGE_PORTS);
+	at(&c, NS_PER_S);
+	first = c.got[0].question;
+	second = c.got[1].question;
+	answer(&c, first, false, ERROR_UNAVAILABLE, "nothing listens there");
+	answer(&c, second, false, ERROR_UNAVAILABLE, "nothing listens there");
+	assert_int_equal(session_shortage(c.s), SHORTAGE_NONE);
+	end(&c);
+
+	begin(&c);
+	c.s->trials.of[4].shortage = SHORTAGE_PORTS;
+	(void)client_connect(&c);
+	assert_int_equal(session_shortage(c.s), SHORTAGE_NONE);
+	end(&c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(refused_client),     cmocka_unit_test(refused_session),
-		cmocka_unit_test(distrusted_servers), cmocka_unit_test(shut_servers),
-		cmocka_unit_test(unix_sockets),       cmocka_unit_test(one_name),
+		cmocka_unit_test(refused_client),
+		cmocka_unit_test(refused_session),
+		cmocka_unit_test(distrusted_servers),
+		cmocka_unit_test(shut_servers),
+		cmocka_unit_test(unix_sockets),
+		cmocka_unit_test(one_name),
+		cmocka_unit_test(link_without_descriptor),
+		cmocka_unit_test(shortage_ends),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
