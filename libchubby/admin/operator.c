@@ -305,7 +305,7 @@ static void search_note(struct search *s, struct chubby_operator *o, uint32_t at
 		trial_describe(o->known[at].address, r, t->master_trouble);
 }
 
-/* Tells whether the end of the search cut an attempt short that was not the first at this server.
+/* Returns whether the end of the search cut an attempt short that was not the first at this server.
  * Such an attempt says less about the server than the earlier ones. */
 static bool was_cut_short(const struct search *s, uint32_t at, const struct reply *r,
 			  int64_t until_ns)
@@ -382,7 +382,7 @@ enum error operator_call(struct chubby_operator *o, const struct request *r, boo
 			at = search_next(&search, o, search.turn);
 			break;
 		}
-		/* This also limits the rate when servers name each other in a circle: one may
+		/* This also limits the rate when servers name each other in a cycle: one may
 		 * name a master that has just started again. */
 		if (++vain % (o->count + 1) == 0)
 			nanosleep(&pause, NULL);

@@ -28,7 +28,7 @@ MUST_USE enum error operator_call(struct chubby_operator *o, const struct reques
 /* Returns whether the last operator_call() sent its request more than once. Then an attempt may
  * have taken effect of which the answer says nothing. */
 bool operator_call_was_repeated(const struct chubby_operator *o);
-/* Sends `r` to one server, by its position in the list. UNAVAILABLE comes with a sentence about
+/* Sends `r` to one server, by its position in the list. UNAVAILABLE comes with a message about
  * the server. */
 MUST_USE enum error operator_call_server(struct chubby_operator *o, uint32_t server,
 					 const struct request *r, int64_t timeout_ns,

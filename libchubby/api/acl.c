@@ -23,7 +23,7 @@ enum chubby_code chubby_get_acl_start(struct chubby_handle *h, chubby_done_callb
 				      void *context, struct chubby_call **ret_call,
 				      struct chubby_error *ret_error)
 {
-	return client_call_start_on(h, &ask_get_acl, form_telling(done, context, ret_call),
+	return client_call_start_on(h, &ask_get_acl, form_callback(done, context, ret_call),
 				    ret_error);
 }
 
@@ -93,7 +93,7 @@ enum chubby_code chubby_set_acl_start(struct chubby_handle *h, const struct chub
 
 	if (code != CHUBBY_OK)
 		return code;
-	return client_call_start_on(h, &ask, form_telling(done, context, ret_call), ret_error);
+	return client_call_start_on(h, &ask, form_callback(done, context, ret_call), ret_error);
 }
 
 enum chubby_code chubby_set_acl_finish(struct chubby_call *call, uint64_t *ret_generation,

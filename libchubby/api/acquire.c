@@ -1,5 +1,5 @@
 /*
- * Acquires and releases locks (Chubby section 2.4), and tells what a handle holds.
+ * Acquires and releases locks (Chubby section 2.4), and says what a handle holds.
  */
 #include "api/api.h"
 
@@ -89,7 +89,7 @@ enum chubby_code chubby_acquire_start(struct chubby_handle *h,
 
 	if (code != CHUBBY_OK)
 		return code;
-	return client_call_start_on(h, &ask, form_telling(done, context, ret_call), ret_error);
+	return client_call_start_on(h, &ask, form_callback(done, context, ret_call), ret_error);
 }
 
 /* Notes that the handle holds the lock, which was granted, unless it has already lost it again. */
@@ -155,7 +155,7 @@ enum chubby_code chubby_release_start(struct chubby_handle *h, chubby_done_callb
 				      void *context, struct chubby_call **ret_call,
 				      struct chubby_error *ret_error)
 {
-	return client_call_start_on(h, &ask_release, form_telling(done, context, ret_call),
+	return client_call_start_on(h, &ask_release, form_callback(done, context, ret_call),
 				    ret_error);
 }
 
@@ -165,7 +165,7 @@ enum chubby_code chubby_release_finish(struct chubby_call *call, struct chubby_e
 
 	if (!client_call_finish_begin(call, MESSAGE_RELEASE, &code, ret_error))
 		return code;
-	/* An application that believed it held the lock is told that it had lost it. */
+	/* An application that believed it held the lock learns that it had lost it. */
 	if ((code == CHUBBY_NOT_HELD || code == CHUBBY_HANDLE_STALE) && call->held.held)
 		code = error_report(ret_error, CHUBBY_LOCK_LOST,
 				    "%s: the lock was lost before: an operator revoked it, or its "

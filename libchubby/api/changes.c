@@ -47,7 +47,7 @@ enum chubby_code chubby_changes_start(struct chubby *cell, const char *path, int
 
 	if (code != CHUBBY_OK)
 		return code;
-	return client_call_start_in(cell, &ask, form_telling(done, context, ret_call), ret_error);
+	return client_call_start_in(cell, &ask, form_callback(done, context, ret_call), ret_error);
 }
 
 enum chubby_code chubby_changes_finish(struct chubby_call *call, struct chubby_changes *ret_changes,
@@ -64,7 +64,7 @@ enum chubby_code chubby_changes_finish(struct chubby_call *call, struct chubby_c
 		changes.count = r->watch.event_count;
 		changes.events = mem_alloc((changes.count + 1) * sizeof(struct chubby_event *));
 		for (size_t i = 0; i < changes.count; i++)
-			changes.events[i] = &told_event_new(&r->watch.events[i])->event;
+			changes.events[i] = &queued_event_new(&r->watch.events[i])->event;
 		*ret_changes = changes;
 	}
 	client_call_finish_end(call);

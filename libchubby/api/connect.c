@@ -184,13 +184,13 @@ static void cell_callbacks_over(struct callbacks *c)
 	cell_free((struct chubby *)(void *)((char *)c - offsetof(struct chubby, callbacks)));
 }
 
-/* The callback that is told the events of a session. */
+/* The callback that gets the events of a session. */
 struct listener {
 	chubby_session_callback *function; /* may be NULL */
 	void *context;
 };
 
-/* Makes the connection; its session opens in the background. `is_news`: callbacks tell whether
+/* Makes the connection; its session opens in the background. `is_news`: callbacks report whether
  * it opens. */
 static enum chubby_code connect_begin(const struct chubby_config *config, struct listener listener,
 				      bool is_news, struct chubby **ret_cell,

@@ -50,7 +50,7 @@ enum chubby_code chubby_contenders_start(struct chubby_handle *h, chubby_done_ca
 					 void *context, struct chubby_call **ret_call,
 					 struct chubby_error *ret_error)
 {
-	return client_call_start_on(h, &ask_contenders, form_telling(done, context, ret_call),
+	return client_call_start_on(h, &ask_contenders, form_callback(done, context, ret_call),
 				    ret_error);
 }
 

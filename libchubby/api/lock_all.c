@@ -18,7 +18,7 @@
 struct wanted {
 	struct wanted_lock lock;
 	struct bytes inner; /* without the cell, which may be named or "local" */
-	size_t place;       /* in the caller's arrays */
+	size_t position;    /* in the caller's arrays */
 };
 
 static int compare(const void *a, const void *b)
@@ -39,7 +39,7 @@ static enum chubby_code wanted_of(const char *const paths[], size_t count, struc
 		struct bytes cell;
 		const char *why = "a path is needed";
 
-		wanted[i] = (struct wanted){.lock.path = paths[i], .place = i};
+		wanted[i] = (struct wanted){.lock.path = paths[i], .position = i};
 		if (paths[i] == NULL ||
 		    path_parse(bytes_of_text(paths[i]), &cell, &wanted[i].inner, &why) != ERROR_OK)
 			return error_report(ret_error, CHUBBY_INVALID_PATH,
@@ -132,7 +132,7 @@ enum chubby_code chubby_lock_all(struct chubby *cell, const char *const paths[],
 	cancellation_undo_set(NULL, NULL);
 	for (size_t i = 0; i < count; i++) {
 		if (code == CHUBBY_OK)
-			ret_locks[wanted[i].place] = lock_of_handle(wanted[i].lock.handle);
+			ret_locks[wanted[i].position] = lock_of_handle(wanted[i].lock.handle);
 		else
 			lock_give_up(&wanted[i].lock, code);
 	}

@@ -284,7 +284,7 @@ enum chubby_code chubby_multi_start(struct chubby *cell, const struct chubby_op 
 				    chubby_done_callback *done, void *context,
 				    struct chubby_call **ret_call, struct chubby_error *ret_error)
 {
-	return multi_start(cell, ops, count, form_telling(done, context, ret_call), NULL,
+	return multi_start(cell, ops, count, form_callback(done, context, ret_call), NULL,
 			   ret_error);
 }
 
@@ -348,7 +348,7 @@ static int64_t first_new_kind(const struct request *r)
 	return -1;
 }
 
-/* As with chubby_release(), an application that believed it held the lock is told that it had lost
+/* As with chubby_release(), an application that believed it held the lock learns that it had lost
  * it. */
 static enum chubby_code refusal(const struct chubby_call *call, size_t failed_op,
 				struct chubby_error *ret_error)

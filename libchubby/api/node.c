@@ -80,7 +80,7 @@ enum chubby_code chubby_open_start(struct chubby *cell, const char *path, int fl
 
 	if (code != CHUBBY_OK)
 		return code;
-	return client_call_start_in(cell, &ask, form_telling(done, context, ret_call), ret_error);
+	return client_call_start_in(cell, &ask, form_callback(done, context, ret_call), ret_error);
 }
 
 enum chubby_code chubby_open_finish(struct chubby_call *call, struct chubby_handle **ret_handle,
@@ -228,7 +228,7 @@ enum chubby_code chubby_get_start(struct chubby_handle *h, chubby_done_callback 
 				  void *context, struct chubby_call **ret_call,
 				  struct chubby_error *ret_error)
 {
-	return client_call_start_on(h, &ask_get, form_telling(done, context, ret_call), ret_error);
+	return client_call_start_on(h, &ask_get, form_callback(done, context, ret_call), ret_error);
 }
 
 enum chubby_code chubby_get_finish(struct chubby_call *call, struct chubby_contents *ret_contents,
@@ -261,7 +261,7 @@ enum chubby_code chubby_read_start(struct chubby *cell, const char *path,
 
 	if (code != CHUBBY_OK)
 		return code;
-	return client_call_start_in(cell, &ask, form_telling(done, context, ret_call), ret_error);
+	return client_call_start_in(cell, &ask, form_callback(done, context, ret_call), ret_error);
 }
 
 enum chubby_code chubby_read_finish(struct chubby_call *call, struct chubby_contents *ret_contents,
@@ -276,7 +276,8 @@ enum chubby_code chubby_stat_start(struct chubby_handle *h, chubby_done_callback
 				   void *context, struct chubby_call **ret_call,
 				   struct chubby_error *ret_error)
 {
-	return client_call_start_on(h, &ask_stat, form_telling(done, context, ret_call), ret_error);
+	return client_call_start_on(h, &ask_stat, form_callback(done, context, ret_call),
+				    ret_error);
 }
 
 enum chubby_code chubby_stat_finish(struct chubby_call *call, struct chubby_stat *ret_stat,
@@ -324,7 +325,7 @@ enum chubby_code chubby_set_start(struct chubby_handle *h, const void *data, siz
 
 	if (code != CHUBBY_OK)
 		return code;
-	return client_call_start_on(h, &ask, form_telling(done, context, ret_call), ret_error);
+	return client_call_start_on(h, &ask, form_callback(done, context, ret_call), ret_error);
 }
 
 enum chubby_code chubby_set_finish(struct chubby_call *call, uint64_t *ret_generation,
@@ -360,7 +361,7 @@ enum chubby_code chubby_delete_start(struct chubby_handle *h, chubby_done_callba
 				     void *context, struct chubby_call **ret_call,
 				     struct chubby_error *ret_error)
 {
-	return client_call_start_on(h, &ask_delete, form_telling(done, context, ret_call),
+	return client_call_start_on(h, &ask_delete, form_callback(done, context, ret_call),
 				    ret_error);
 }
 
@@ -386,7 +387,8 @@ enum chubby_code chubby_read_dir_start(struct chubby_handle *h, chubby_done_call
 				       void *context, struct chubby_call **ret_call,
 				       struct chubby_error *ret_error)
 {
-	return client_call_start_on(h, &ask_list, form_telling(done, context, ret_call), ret_error);
+	return client_call_start_on(h, &ask_list, form_callback(done, context, ret_call),
+				    ret_error);
 }
 
 enum chubby_code chubby_read_dir_finish(struct chubby_call *call, struct chubby_dir *ret_dir,

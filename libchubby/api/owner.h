@@ -4,7 +4,7 @@
 
 #include "chubby.h"
 
-/* Refuses what cannot be the owner of a lock, with a sentence. NULL can. */
+/* Refuses what cannot be the owner of a lock, with a message. NULL can. */
 CHUBBY_MUST_USE enum chubby_code owner_check(const char *owner, struct chubby_error *ret_error);
 
 #endif

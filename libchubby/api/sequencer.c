@@ -64,7 +64,7 @@ enum chubby_code chubby_check_sequencer_start(struct chubby *cell, const char *s
 
 	if (code != CHUBBY_OK)
 		return code;
-	return client_call_start_in(cell, &ask, form_telling(done, context, ret_call), ret_error);
+	return client_call_start_in(cell, &ask, form_callback(done, context, ret_call), ret_error);
 }
 
 enum chubby_code chubby_check_sequencer_finish(struct chubby_call *call, uint64_t *ret_token,

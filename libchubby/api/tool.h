@@ -18,7 +18,7 @@ const char *operator_trouble(const struct chubby *cell);
 /* Returns that variable for a process for which this session waits; the caller frees it. */
 char *operator_within(struct chubby *cell);
 
-/* A place in a directory. */
+/* A position in a directory. */
 struct dir_cursor {
 	char after[WIRE_NAME_MAX_BYTES + 1]; /* the next page has names above this one */
 	bool is_over;

@@ -33,7 +33,7 @@ static enum chubby_code watch_start(struct chubby_handle *h, struct watch_wish w
 	/* The library must know of the node's end, or chubby_next_event() would wait for ever. */
 	ask.request.watch.event_mask = (uint32_t)(wish.flags & ~CHUBBY_WATCH_BELOW) |
 				       CHUBBY_WATCH_END;
-	/* The cell tells every holder that it lost its lock, so that needs no watch there. */
+	/* The cell notifies every holder that it lost its lock, so that needs no watch there. */
 	ask.request.watch.end = wish.flags == CHUBBY_WATCH_LOST;
 	cell = h->cell;
 	code = client_enter(cell, ret_error);
@@ -52,7 +52,7 @@ enum chubby_code chubby_watch_start(struct chubby_handle *h, int flags,
 				    struct chubby_call **ret_call, struct chubby_error *ret_error)
 {
 	return watch_start(h, (struct watch_wish){flags, on_event, event_context},
-			   form_telling(done, context, ret_call), ret_error);
+			   form_callback(done, context, ret_call), ret_error);
 }
 
 enum chubby_code chubby_watch_finish(struct chubby_call *call, struct chubby_error *ret_error)

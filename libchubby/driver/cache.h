@@ -31,7 +31,7 @@ struct cache {
 	/* The library thread uses these. */
 	struct recent_read *recent; /* owned; by key, the oldest first */
 	uint64_t drops;             /* how often the core has said to drop something */
-	uint64_t told_hits;
+	uint64_t reported_hits;
 	bool is_out;                              /* an exit waits for it */
 	struct chubby *exit_previous, *exit_next; /* among those that an exit has to end */
 
@@ -57,8 +57,8 @@ void cache_listing_ended(struct chubby_call *call);
 /* Carry out SESSION_CACHE_DROP and SESSION_CACHE_LEASE. */
 void cache_drop(struct chubby *cell, struct bytes full_path);
 void cache_lease_set(struct chubby *cell, int64_t until_ns);
-/* Tells the core if copies were read since the last time, so that it extends the cache lease. */
-void cache_use_tell(struct chubby *cell, int64_t now_ns);
+/* Notifies the core if copies were read since the last time, so that it extends the cache lease. */
+void cache_use_report(struct chubby *cell, int64_t now_ns);
 /* Frees the cache, which no thread uses any more. */
 void cache_release(struct cache *cache);
 

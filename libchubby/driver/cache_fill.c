@@ -169,7 +169,7 @@ void cache_lease_set(struct chubby *cell, int64_t until_ns)
 	atomic_store(&cell->cache.until_ns, until_ns);
 }
 
-void cache_use_tell(struct chubby *cell, int64_t now_ns)
+void cache_use_report(struct chubby *cell, int64_t now_ns)
 {
 	struct cache *cache = &cell->cache;
 	struct copies *copies = atomic_load(&cache->copies);
@@ -179,9 +179,9 @@ void cache_use_tell(struct chubby *cell, int64_t now_ns)
 		return;
 	copies_collect(copies);
 	hits = copies_statistic(copies, CHUBBY_CACHE_HITS);
-	if (hits != cache->told_hits)
+	if (hits != cache->reported_hits)
 		session_cache_used(cell->session, now_ns, hits, atomic_load(&cache->misses));
-	cache->told_hits = hits;
+	cache->reported_hits = hits;
 }
 
 void cache_release(struct cache *cache)

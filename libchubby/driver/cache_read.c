@@ -140,7 +140,7 @@ bool cache_knows_node(const struct chubby_handle *h)
 
 /* ---- answering ------------------------------------------------------------------------------ */
 
-/* Makes the same sentence as the call would. */
+/* Makes the same message as the call would. */
 static enum chubby_code absence_report(const struct cache_read *read,
 				       struct chubby_error *ret_error)
 {

@@ -301,7 +301,7 @@ bool client_call_finish_begin(struct chubby_call *call, enum message_kind kind,
 	if (call->blocks) {
 		client_call_wait_here(call);
 	} else {
-		(void)client_call_wait_told(call, -1);
+		(void)client_call_wait_done(call, -1);
 		callbacks_remove_call(&call->cell->callbacks, call);
 	}
 	*ret_code = client_call_result(call, ret_error);

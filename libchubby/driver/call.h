@@ -91,7 +91,7 @@ struct chubby_call {
 
 	/* Guarded by the callback threads' mutex. */
 	bool queued;
-	uint64_t order; /* see struct told_event */
+	uint64_t order; /* see struct queued_event */
 	struct chubby_call *queued_previous, *queued_next;
 };
 
@@ -122,8 +122,8 @@ static inline struct call_form form_blocking(struct chubby_call *here)
 	return (struct call_form){.here = here};
 }
 
-static inline struct call_form form_telling(chubby_done_callback *done, void *context,
-					    struct chubby_call **ret_call)
+static inline struct call_form form_callback(chubby_done_callback *done, void *context,
+					     struct chubby_call **ret_call)
 {
 	return (struct call_form){.done = done, .context = context, .ret_call = ret_call};
 }
@@ -148,7 +148,7 @@ MUST_USE enum chubby_code client_call_start_on(struct chubby_handle *h,
 					       struct call_form form,
 					       struct chubby_error *ret_error);
 
-/* Refuses what is no path, with INVALID_PATH and a sentence. */
+/* Refuses what is no path, with INVALID_PATH and a message. */
 MUST_USE enum chubby_code path_argument_check(const char *verb, const char *path,
 					      struct chubby_error *ret_error);
 
@@ -171,7 +171,7 @@ void client_call_finish_end(struct chubby_call *call);
 /* Finishes a call whose answer is its code alone. */
 MUST_USE enum chubby_code client_call_finish(struct chubby_call *call, enum message_kind kind,
 					     struct chubby_error *ret_error);
-/* OK, or the sentence "what: why" in ret_error. */
+/* OK, or the message "what: why" in ret_error. */
 enum chubby_code client_call_result(const struct chubby_call *call, struct chubby_error *ret_error);
 
 /* Sends a CLOSE or a RELEASE without waiting for its answer. */
@@ -215,6 +215,6 @@ void client_call_wait_here(struct chubby_call *call);
 /* Returns the end of a wait that begins now, on the monotonic clock; nothing if it is below 0. */
 struct timespec client_wait_until(int64_t wait_ms);
 /* Waits for a call that does not block; -1: without a limit. True: it is done. */
-bool client_call_wait_told(struct chubby_call *call, int64_t wait_ms);
+bool client_call_wait_done(struct chubby_call *call, int64_t wait_ms);
 
 #endif

@@ -153,8 +153,8 @@ static void send_blocking(struct chubby_call *call)
 	sem_post(&call->answered);
 }
 
-static enum chubby_code send_telling(struct chubby_call *call, struct call_form form,
-				     struct chubby_error *ret_error)
+static enum chubby_code send_with_callback(struct chubby_call *call, struct call_form form,
+					   struct chubby_error *ret_error)
 {
 	struct chubby *cell = call->cell;
 	struct chubby_call *former;
@@ -200,7 +200,7 @@ static enum chubby_code start(struct chubby *cell, struct chubby_handle *h,
 		send_blocking(form.here);
 		return CHUBBY_OK;
 	}
-	code = send_telling(client_call_new(cell, h, ask), form, ret_error);
+	code = send_with_callback(client_call_new(cell, h, ask), form, ret_error);
 	client_leave(cell);
 	return code;
 }

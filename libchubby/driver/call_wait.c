@@ -141,7 +141,7 @@ struct timespec client_wait_until(int64_t wait_ms)
 	return until;
 }
 
-bool client_call_wait_told(struct chubby_call *call, int64_t wait_ms)
+bool client_call_wait_done(struct chubby_call *call, int64_t wait_ms)
 {
 	struct chubby *cell = call->cell;
 	const struct timespec until = client_wait_until(wait_ms);
@@ -176,7 +176,7 @@ bool chubby_call_wait(struct chubby_call *call, int64_t wait_ms)
 		return false;
 	pthread_cleanup_push(await_abandon, call->cell);
 	cancellation_allow();
-	done = client_call_wait_told(call, wait_ms);
+	done = client_call_wait_done(call, wait_ms);
 	cancellation_forbid();
 	pthread_cleanup_pop(0);
 	client_leave(call->cell);

@@ -1,5 +1,5 @@
 /*
- * Keeps what the application's callbacks are still to be told: events of the session, events of
+ * Keeps what the application's callbacks have not been given yet: events of the session, events of
  * handles (event_queue.h), and calls that are done.
  *
  * Events of the session are few, and the latest one counts. Calls are linked into the queue
@@ -41,9 +41,9 @@ static void queued_remove(struct callbacks *c, struct chubby_call *call)
 }
 
 /* The news for a callback: a call that is done, an event of a handle, or one of the session. */
-struct told {
+struct delivery {
 	struct callbacks *callbacks;
-	struct told_event *of_handle; /* owned; NULL: it is none */
+	struct queued_event *of_handle; /* owned; NULL: it is none */
 	chubby_event_callback *on_event;
 	chubby_done_callback *done; /* NULL: it is an event */
 	void *context;
@@ -52,22 +52,22 @@ struct told {
 	enum chubby_code reason;
 };
 
-static void thread_lost(void *told)
+static void thread_lost(void *delivery)
 {
-	const struct told *t = told;
+	const struct delivery *t = delivery;
 	struct callbacks *c = t->callbacks;
 
 	free(t->of_handle);
 	callback_threads_lock();
 	c->running = NULL;
-	c->telling = 0;
+	c->delivering = 0;
 	callback_threads_unlock();
 	callback_threads_lost(&c->member);
 }
 
 /* Runs a callback of the application. Called with the mutex, which it releases meanwhile. The
  * callback may do anything, even end the thread. */
-static void tell(struct told *t)
+static void deliver(struct delivery *t)
 {
 	struct callbacks *c = t->callbacks;
 	sigset_t mask;
@@ -91,23 +91,23 @@ static void tell(struct told *t)
 	callback_threads_lock();
 }
 
-static void event_tell(struct callbacks *c)
+static void event_deliver(struct callbacks *c)
 {
-	struct told t = {.callbacks = c,
-			 .event = c->events[0].event,
-			 .reason = c->events[0].reason};
+	struct delivery t = {.callbacks = c,
+			     .event = c->events[0].event,
+			     .reason = c->events[0].reason};
 
 	c->count--;
 	memmove(&c->events[0], &c->events[1], c->count * sizeof(c->events[0]));
-	tell(&t);
+	deliver(&t);
 }
 
-static void handle_tell(struct callbacks *c)
+static void handle_deliver(struct callbacks *c)
 {
-	struct chubby_handle *h = c->told->handle;
-	struct told t = {.callbacks = c,
-			 .on_event = h->queue.wish.on_event,
-			 .context = h->queue.wish.context};
+	struct chubby_handle *h = c->due->handle;
+	struct delivery t = {.callbacks = c,
+			     .on_event = h->queue.wish.on_event,
+			     .context = h->queue.wish.context};
 
 	/* chubby_disconnect() closes the handle, and is not to wait for thousands of callbacks. */
 	if (atomic_load(&h->cell->leaving)) {
@@ -115,30 +115,30 @@ static void handle_tell(struct callbacks *c)
 		return;
 	}
 	t.of_handle = event_queue_take(h);
-	c->telling = h->number;
-	c->telling_is_replaced = false;
-	tell(&t);
-	c->telling = 0;
+	c->delivering = h->number;
+	c->delivering_is_replaced = false;
+	deliver(&t);
+	c->delivering = 0;
 	free(t.of_handle);
 }
 
-static void call_tell(struct callbacks *c)
+static void call_deliver(struct callbacks *c)
 {
 	struct chubby_call *call = c->queued_head;
-	struct told t = {.callbacks = c,
-			 .done = call->function,
-			 .context = call->context,
-			 .call = call};
+	struct delivery t = {.callbacks = c,
+			     .done = call->function,
+			     .context = call->context,
+			     .call = call};
 
 	queued_remove(c, call);
 	c->running = call;
-	tell(&t);
+	deliver(&t);
 	c->running = NULL;
 }
 
 static bool has_more(const struct callbacks *c)
 {
-	return c->count > 0 || c->told != NULL || c->queued_head != NULL;
+	return c->count > 0 || c->due != NULL || c->queued_head != NULL;
 }
 
 static struct callbacks *callbacks_of(struct callback_threads_member *m)
@@ -146,19 +146,19 @@ static struct callbacks *callbacks_of(struct callback_threads_member *m)
 	return (struct callbacks *)(void *)((char *)m - offsetof(struct callbacks, member));
 }
 
-static bool callbacks_tell(struct callback_threads_member *m)
+static bool callbacks_deliver(struct callback_threads_member *m)
 {
 	struct callbacks *c = callbacks_of(m);
 
-	/* An event comes before the result of a call that shows what it tells. Later events do not:
+	/* An event comes before the result of a call that shows what it reports. Later events do not:
 	 * a slow callback may never come to their end. */
 	if (c->count > 0)
-		event_tell(c);
-	else if (c->told != NULL &&
-		 (c->queued_head == NULL || c->told->order < c->queued_head->order))
-		handle_tell(c);
+		event_deliver(c);
+	else if (c->due != NULL &&
+		 (c->queued_head == NULL || c->due->order < c->queued_head->order))
+		handle_deliver(c);
 	else if (c->queued_head != NULL) /* else the call was removed meanwhile */
-		call_tell(c);
+		call_deliver(c);
 	return has_more(c);
 }
 
@@ -183,7 +183,7 @@ void callbacks_init(struct callbacks *c, chubby_session_callback *function, void
 	c->over = over;
 	c->function = function;
 	c->context = context;
-	c->member.tell = callbacks_tell;
+	c->member.deliver = callbacks_deliver;
 	c->member.over = callbacks_over;
 	if (function != NULL)
 		callbacks_expect(c);
@@ -195,16 +195,16 @@ bool callbacks_stop(struct callbacks *c)
 }
 
 /* Whether another thread runs the event callback of the handle. Called with the mutex. */
-static bool is_told_elsewhere(const struct callbacks *c, uint64_t handle_number)
+static bool is_delivered_elsewhere(const struct callbacks *c, uint64_t handle_number)
 {
-	return c->telling != 0 && c->telling == handle_number &&
+	return c->delivering != 0 && c->delivering == handle_number &&
 	       !pthread_equal(pthread_self(), c->member.thread);
 }
 
 void callbacks_await_handle(struct callbacks *c, uint64_t handle_number)
 {
 	callback_threads_lock();
-	while (is_told_elsewhere(c, handle_number))
+	while (is_delivered_elsewhere(c, handle_number))
 		callback_threads_wait();
 	callback_threads_unlock();
 }
@@ -212,7 +212,7 @@ void callbacks_await_handle(struct callbacks *c, uint64_t handle_number)
 void callbacks_await_replaced(struct callbacks *c, uint64_t handle_number)
 {
 	callback_threads_lock();
-	while (is_told_elsewhere(c, handle_number) && c->telling_is_replaced)
+	while (is_delivered_elsewhere(c, handle_number) && c->delivering_is_replaced)
 		callback_threads_wait();
 	callback_threads_unlock();
 }
@@ -222,10 +222,10 @@ void callbacks_release_waiters(struct callbacks *c)
 	callback_threads_lock();
 	if (pthread_equal(pthread_self(), c->member.thread)) {
 		c->running = NULL;
-		c->telling = 0;
+		c->delivering = 0;
 	}
 	callback_threads_unlock();
-	callback_threads_told();
+	callback_threads_delivered();
 }
 
 /* Adds an event. If the callback is slow, older events are lost, but never the latest one. */

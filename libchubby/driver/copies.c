@@ -282,7 +282,7 @@ size_t copy_cost_bytes(const struct copy *copy)
 	return sizeof(struct kept) + copy->path.size + copy->cell.size + copy->data.size;
 }
 
-/* Copies the bytes to `to`, and lets them point there. Returns the place behind them. */
+/* Copies the bytes to `to`, and lets them point there. Returns the position behind them. */
 static uint8_t *bytes_move(struct bytes *b, uint8_t *to)
 {
 	if (b->size > 0)

@@ -64,11 +64,11 @@ struct callbacks {
 	struct callback_threads_member member;
 	struct chubby_call *queued_head, *queued_tail;
 	struct chubby_call *running; /* its callback runs now, and may have freed it */
-	struct told_event *told;     /* borrowed from the queues of handles; oldest first */
+	struct queued_event *due;    /* borrowed from the queues of handles; oldest first */
 	size_t events_bytes;         /* of all queues, also those without a callback */
 	uint64_t order;              /* of the latest event of a handle, or call that is done */
-	uint64_t telling;            /* number of the handle whose callback runs now; 0: none */
-	bool telling_is_replaced;    /* that handle has another callback by now */
+	uint64_t delivering;         /* number of the handle whose callback runs now; 0: none */
+	bool delivering_is_replaced; /* that handle has another callback by now */
 	uint32_t count;
 	struct {
 		enum chubby_session_event event;
@@ -97,9 +97,9 @@ struct chubby {
 	atomic_bool disconnecting;
 
 	sem_t connected;      /* posted once: safe, or refused */
-	bool connect_is_news; /* no thread waits for it: callbacks tell whether it opens */
-	bool connect_told;
-	bool jeopardy_told;
+	bool connect_is_news; /* no thread waits for it: callbacks report whether it opens */
+	bool connect_reported;
+	bool jeopardy_reported;
 	/* Why connecting failed. Later calls fail with the same reason. */
 	enum error connect_error;
 	char connect_message[CALL_MESSAGE_BYTES];
@@ -191,7 +191,7 @@ void holds_answered(struct chubby *cell, struct chubby_call *c, bool was_sent);
 struct wire_held *holds_list(struct chubby *cell, uint32_t *ret_count);
 
 /* ---- events.c: on the library thread --------------------------------------------------------- */
-/* Tells the application events of its handles. */
+/* Delivers events of handles to the application. */
 void events_arrived(struct chubby *cell, const struct wire_event *events, uint32_t count);
 /* Does the same for an event that the session core has made. An EVENT_LOST comes with the reason
  * for which the master refuses the watch from now on, or with OK. */

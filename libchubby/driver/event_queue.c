@@ -7,10 +7,10 @@
 
 _Static_assert((int)CHUBBY_EVENT_NODE_DELETED == (int)WIRE_EVENT_DELETED, "the protocol's numbers");
 
-struct told_event *told_event_new(const struct wire_event *e)
+struct queued_event *queued_event_new(const struct wire_event *e)
 {
-	const size_t size_bytes = sizeof(struct told_event) + e->name.size + e->message.size + 2;
-	struct told_event *t = mem_zalloc(size_bytes);
+	const size_t size_bytes = sizeof(struct queued_event) + e->name.size + e->message.size + 2;
+	struct queued_event *t = mem_zalloc(size_bytes);
 	char *name = (char *)(t + 1), *message = name + e->name.size + 1;
 
 	if (e->name.size > 0)
@@ -32,39 +32,39 @@ struct told_event *told_event_new(const struct wire_event *e)
 
 /* ---- the two lists -------------------------------------------------------------------------- */
 
-static void told_append(struct callbacks *c, struct told_event *e)
+static void due_append(struct callbacks *c, struct queued_event *e)
 {
 	e->order = ++c->order;
-	DL_APPEND2(c->told, e, prev_told, next_told);
+	DL_APPEND2(c->due, e, prev_due, next_due);
 	callback_threads_ready(&c->member);
 }
 
-static void told_remove(struct callbacks *c, struct told_event *e)
+static void due_remove(struct callbacks *c, struct queued_event *e)
 {
-	CHECK(c->told != NULL);
-	DL_DELETE2(c->told, e, prev_told, next_told);
+	CHECK(c->due != NULL);
+	DL_DELETE2(c->due, e, prev_due, next_due);
 }
 
-static void size_forget(struct chubby_handle *h, struct told_event *e)
+static void size_forget(struct chubby_handle *h, struct queued_event *e)
 {
 	h->queue.size_bytes -= e->size_bytes;
 	h->cell->callbacks.events_bytes -= e->size_bytes;
 	e->size_bytes = 0;
 }
 
-static void unlink_event(struct chubby_handle *h, struct told_event *e)
+static void unlink_event(struct chubby_handle *h, struct queued_event *e)
 {
 	CHECK(h->queue.events != NULL);
 	DL_DELETE(h->queue.events, e);
 	h->queue.count--;
 	size_forget(h, e);
 	if (h->queue.wish.on_event != NULL)
-		told_remove(&h->cell->callbacks, e);
+		due_remove(&h->cell->callbacks, e);
 }
 
-struct told_event *event_queue_take(struct chubby_handle *h)
+struct queued_event *event_queue_take(struct chubby_handle *h)
 {
-	struct told_event *e = h->queue.events;
+	struct queued_event *e = h->queue.events;
 
 	CHECK(e != NULL);
 	unlink_event(h, e);
@@ -79,12 +79,12 @@ void event_queue_clear(struct chubby_handle *h)
 
 /* ---- limits --------------------------------------------------------------------------------- */
 
-/* Replaces each row of events that may be dropped by one EVENT_LOST. That has the place of the
+/* Replaces each row of events that may be dropped by one EVENT_LOST. That has the position of the
  * row's first event, so that it comes before the results of later calls, and the revision of the
  * last one. */
 static void shorten(struct chubby_handle *h)
 {
-	struct told_event *e, *next, *lock_lost = NULL, *lost = NULL;
+	struct queued_event *e, *next, *lock_lost = NULL, *lost = NULL;
 
 	DL_FOREACH(h->queue.events, e) {
 		if (e->event.kind == CHUBBY_EVENT_LOCK_LOST)
@@ -135,7 +135,7 @@ static bool is_wanted(const struct watch_wish *wish, enum chubby_event_kind kind
 	return kind != 0 && (wish->flags & (1 << kind)) != 0;
 }
 
-bool event_queue_offer(struct chubby_handle *h, struct told_event *e)
+bool event_queue_offer(struct chubby_handle *h, struct queued_event *e)
 {
 	struct event_queue *q = &h->queue;
 
@@ -155,7 +155,7 @@ bool event_queue_offer(struct chubby_handle *h, struct told_event *e)
 	q->size_bytes += e->size_bytes;
 	h->cell->callbacks.events_bytes += e->size_bytes;
 	if (q->wish.on_event != NULL)
-		told_append(&h->cell->callbacks, e);
+		due_append(&h->cell->callbacks, e);
 	if (q->count > EVENT_QUEUE_MAX)
 		shorten(h);
 	return true;
@@ -165,21 +165,21 @@ void event_queue_direct(struct chubby_handle *h, const struct watch_wish *wish)
 {
 	struct callbacks *c = &h->cell->callbacks;
 	struct event_queue *q = &h->queue;
-	struct told_event *e, *next;
+	struct queued_event *e, *next;
 
 	DL_FOREACH_SAFE(q->events, e, next) {
 		if (!is_wanted(wish, e->event.kind)) {
 			unlink_event(h, e);
 			free(e);
 		} else if (q->wish.on_event == NULL && wish->on_event != NULL) {
-			told_append(c, e);
+			due_append(c, e);
 		} else if (q->wish.on_event != NULL && wish->on_event == NULL) {
-			told_remove(c, e);
+			due_remove(c, e);
 		}
 	}
-	if (c->telling == h->number &&
+	if (c->delivering == h->number &&
 	    (q->wish.on_event != wish->on_event || q->wish.context != wish->context))
-		c->telling_is_replaced = true;
+		c->delivering_is_replaced = true;
 	q->wish = *wish;
 	pthread_cond_broadcast(&q->changed);
 }

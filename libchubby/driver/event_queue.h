@@ -24,26 +24,26 @@
 
 struct chubby;
 
-/* An event that the application is still to be told. */
-struct told_event {
+/* An event that is still to be delivered to the application. */
+struct queued_event {
 	struct chubby_event event; /* its texts follow in the same memory */
 	struct chubby_handle *handle;
-	size_t size_bytes;              /* what dropping it would gain; 0: it is kept */
-	uint64_t order;                 /* among all that the connection's callbacks are told */
-	struct told_event *prev, *next; /* in the handle's queue */
-	struct told_event *prev_told, *next_told; /* in the list of the connection */
+	size_t size_bytes;                /* what dropping it would gain; 0: it is kept */
+	uint64_t order;                   /* among all that the connection's callbacks get */
+	struct queued_event *prev, *next; /* in the handle's queue */
+	struct queued_event *prev_due, *next_due; /* in the list of the connection */
 };
 
 /* The arguments of chubby_watch(). */
 struct watch_wish {
-	int flags;                       /* events to tell; 0: the handle is not watched */
+	int flags;                       /* events to deliver; 0: the handle is not watched */
 	chubby_event_callback *on_event; /* NULL: chubby_next_event() takes them */
 	void *context;
 };
 
 struct event_queue {
 	struct watch_wish wish;
-	struct told_event *events; /* owned; oldest first */
+	struct queued_event *events; /* owned; oldest first */
 	uint32_t count;
 	size_t size_bytes;
 	enum chubby_code refusal; /* why the master refuses the watch; OK: it does not */
@@ -54,14 +54,14 @@ struct event_queue {
 };
 
 /* Returns a copy of the event; free() frees it. This needs no mutex. */
-struct told_event *told_event_new(const struct wire_event *e);
+struct queued_event *queued_event_new(const struct wire_event *e);
 
 /* Queues the event and owns it. False: the handle's watch does not ask for it. */
-MUST_USE bool event_queue_offer(struct chubby_handle *h, struct told_event *e);
+MUST_USE bool event_queue_offer(struct chubby_handle *h, struct queued_event *e);
 /* Removes the oldest event, which must exist. The caller frees it. */
-struct told_event *event_queue_take(struct chubby_handle *h);
+struct queued_event *event_queue_take(struct chubby_handle *h);
 void event_queue_clear(struct chubby_handle *h);
-/* Sets what is told, and to whom. This holds for the events that wait as well. */
+/* Sets what is delivered, and to whom. This holds for the events that wait as well. */
 void event_queue_direct(struct chubby_handle *h, const struct watch_wish *wish);
 /* Keeps the queues of the connection within their limit. Call it with the users_mutex too. */
 void event_queues_limit(struct chubby *cell);

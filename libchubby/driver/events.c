@@ -23,7 +23,7 @@ static struct chubby_handle *handle_numbered(const struct chubby *cell, uint64_t
 static void event_arrived(struct chubby_handle *h, const struct wire_event *e,
 			  const enum chubby_code *refusal)
 {
-	struct told_event *t = told_event_new(e);
+	struct queued_event *t = queued_event_new(e);
 
 	if (e->kind == WIRE_EVENT_LOCK_LOST) {
 		grant_lost(h, e->grant, t);
@@ -93,7 +93,7 @@ void watch_accepted(struct chubby *cell, const struct chubby_call *c)
 		h->queue.refusal = CHUBBY_OK;
 		event_queue_direct(h, &c->watch);
 		callback_threads_unlock();
-		grant_loss_tell(h);
+		grant_loss_report(h);
 	}
 	pthread_mutex_unlock(&cell->users_mutex);
 }

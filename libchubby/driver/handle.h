@@ -33,7 +33,7 @@ struct chubby_handle {
 	uint64_t fencing_token;
 	uint64_t grant;            /* revision of the latest grant, */
 	uint64_t lost_grant;       /* and of the latest one that the cell took away */
-	struct told_event *loss;   /* owned; tells of that, until a watch has taken it */
+	struct queued_event *loss; /* owned; reports that, until a watch has taken it */
 	uint64_t threatened_grant; /* the latest one whose node another handle was to delete */
 	uint64_t taker;            /* the thread that got it: self_deadlock_thread() */
 	char *guard;               /* owned; the sequencer that every call brings, NULL: none */
@@ -57,7 +57,7 @@ struct chubby_handle *handle_new(struct chubby *cell, const struct request *aske
 void handle_unlink_free(struct chubby_handle *h);
 /* Frees the handles that are left when the connection is freed. */
 void handles_free(struct chubby *cell);
-/* Refuses NULL with INVALID_ARGUMENT and a sentence. */
+/* Refuses NULL with INVALID_ARGUMENT and a message. */
 MUST_USE enum chubby_code handle_check(const struct chubby_handle *h,
 				       struct chubby_error *ret_error);
 
@@ -77,7 +77,7 @@ void wait_flags_add(struct request *r, const struct chubby_handle *h);
 
 /* ---- results.c ------------------------------------------------------------------------------- */
 void stat_from_wire(const struct wire_stat *w, struct chubby_stat *ret_stat);
-/* Sets the members to 0 that tell about the node's lock. */
+/* Sets the members to 0 that describe the node's lock. */
 void stat_forget_lock(struct chubby_stat *stat);
 
 /* Adds a page to the call's listing. True: there are more, and the call asks for the next one. */
@@ -98,9 +98,9 @@ void handle_events_end(struct chubby_handle *h);
  * grant had already ended, and the handle does not hold the lock by it. */
 bool grant_keep(struct chubby_handle *h, struct hold_mark asked, const struct wire_grant *g);
 /* Notes that the cell took this grant away, and owns the event that says so. */
-void grant_lost(struct chubby_handle *h, uint64_t grant, struct told_event *event);
-/* Tells a new watch that the handle has lost its lock before. */
-void grant_loss_tell(struct chubby_handle *h);
+void grant_lost(struct chubby_handle *h, uint64_t grant, struct queued_event *event);
+/* Notifies a new watch that the handle has lost its lock before. */
+void grant_loss_report(struct chubby_handle *h);
 /* Returns what the handle held when this DELETE or MULTI was asked. */
 struct hold_mark holds_mark(const struct chubby_call *c, const struct chubby_handle *h);
 /* Whether the handle does not hold its lock any more after this operation of a multi. Called

@@ -29,10 +29,10 @@ static struct chubby_handle *handle_of(const struct chubby *cell, struct bytes t
 	return h;
 }
 
-/* Shows the state of the hold to other threads. A loss is told once, and only while the application
+/* Shows the state of the hold to other threads. A loss is reported once, and only while the application
  * believes in that grant: the news may come before the thread that finishes the acquire, or while
  * the handle's own release or delete is under way. A delete by another handle ends the hold when it
- * is asked, and is told all the same. Called with the handle's mutex. */
+ * is asked, and is reported all the same. Called with the handle's mutex. */
 static void hold_publish(struct chubby_handle *h)
 {
 	const bool taken_away = h->grant != 0 && h->grant == h->lost_grant;
@@ -294,7 +294,7 @@ bool grant_keep(struct chubby_handle *h, struct hold_mark asked, const struct wi
 
 /* ---- the cell takes a lock away ------------------------------------------------------------- */
 
-void grant_lost(struct chubby_handle *h, uint64_t grant, struct told_event *event)
+void grant_lost(struct chubby_handle *h, uint64_t grant, struct queued_event *event)
 {
 	pthread_mutex_lock(&h->mutex);
 	if (grant > h->lost_grant) {
@@ -308,7 +308,7 @@ void grant_lost(struct chubby_handle *h, uint64_t grant, struct told_event *even
 	pthread_mutex_unlock(&h->mutex);
 }
 
-void grant_loss_tell(struct chubby_handle *h)
+void grant_loss_report(struct chubby_handle *h)
 {
 	pthread_mutex_lock(&h->mutex);
 	hold_publish(h);

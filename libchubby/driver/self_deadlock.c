@@ -82,11 +82,11 @@ static bool is_alone(struct search *s)
 	return !s->has_callbacks;
 }
 
-static void tell(const struct search *s)
+static void warn_once(const struct search *s)
 {
-	static atomic_bool told;
+	static atomic_bool warned;
 
-	if (!atomic_exchange(&told, true))
+	if (!atomic_exchange(&warned, true))
 		complain("libchubby",
 			 "a thread waits for the lock of %.300s, which it holds itself: the wait "
 			 "ends only if another thread releases the lock",
@@ -102,7 +102,7 @@ bool self_deadlock_check(const struct chubby_call *call, bool again)
 	if (s.sequencer != NULL && is_held(call->cell, s.sequencer)) {
 		for_ever = is_alone(&s);
 		if (!for_ever && again && s.by_this_thread)
-			tell(&s);
+			warn_once(&s);
 	}
 	free(s.sequencer);
 	return for_ever;

@@ -9,7 +9,7 @@
 #include "base/clock.h"
 
 /* Longest wait for the answer to EndSession: longer than an election takes. */
-#define CLOSE_PATIENCE_NS (2 * NS_PER_S)
+#define CLOSE_TIMEOUT_NS (2 * NS_PER_S)
 
 /* ---- the inbox ------------------------------------------------------------------------------ */
 
@@ -85,7 +85,7 @@ static struct post *inbox_take(struct chubby *cell)
 
 /* ---- what the session decides --------------------------------------------------------------- */
 
-/* An older master cannot name a request that it does not know, so the sentence is made here. */
+/* An older master cannot name a request that it does not know, so the message is made here. */
 static void unimplemented_explain(struct chubby_call *c)
 {
 	static const char *const lacks[MESSAGE_KIND_END] = {
@@ -137,11 +137,11 @@ static void call_done(struct chubby *cell, struct chubby_call *c, const struct r
 	client_call_answered(c); /* from here on the call may be gone */
 }
 
-static void connect_tell(struct chubby *cell, enum error e, struct bytes message)
+static void connect_report(struct chubby *cell, enum error e, struct bytes message)
 {
-	if (cell->connect_told)
+	if (cell->connect_reported)
 		return;
-	cell->connect_told = true;
+	cell->connect_reported = true;
 	cell->connect_error = e;
 	message_keep(cell->connect_message, message);
 	sem_post(&cell->connected);
@@ -168,25 +168,25 @@ static void end_publish(struct chubby *cell, const struct session_action *a)
 	atomic_store(&cell->expired, true);
 }
 
-static void state_tell(struct chubby *cell, const struct session_action *a)
+static void state_report(struct chubby *cell, const struct session_action *a)
 {
 	switch (a->state) {
 	case SESSION_SAFE:
 		if (session_agreed(cell->session) != NULL)
 			library_thread_agreed(cell, session_agreed(cell->session));
-		if (cell->jeopardy_told || (!cell->connect_told && cell->connect_is_news))
+		if (cell->jeopardy_reported || (!cell->connect_reported && cell->connect_is_news))
 			callbacks_add_event(&cell->callbacks, CHUBBY_SESSION_SAFE, CHUBBY_OK);
-		cell->jeopardy_told = false;
-		connect_tell(cell, ERROR_OK, BYTES_NONE);
+		cell->jeopardy_reported = false;
+		connect_report(cell, ERROR_OK, BYTES_NONE);
 		break;
 	case SESSION_RESTING:
 		/* The cell answered, and nothing was lost. */
-		if (cell->jeopardy_told)
+		if (cell->jeopardy_reported)
 			callbacks_add_event(&cell->callbacks, CHUBBY_SESSION_SAFE, CHUBBY_OK);
-		cell->jeopardy_told = false;
+		cell->jeopardy_reported = false;
 		break;
 	case SESSION_JEOPARDY:
-		cell->jeopardy_told = true;
+		cell->jeopardy_reported = true;
 		callbacks_add_event(&cell->callbacks, CHUBBY_SESSION_JEOPARDY, CHUBBY_OK);
 		break;
 	case SESSION_EXPIRED:
@@ -196,10 +196,11 @@ static void state_tell(struct chubby *cell, const struct session_action *a)
 		break;
 	case SESSION_CLOSED:
 		end_publish(cell, a);
-		if (cell->connect_is_news && !cell->connect_told && !atomic_load(&cell->leaving))
+		if (cell->connect_is_news && !cell->connect_reported &&
+		    !atomic_load(&cell->leaving))
 			callbacks_add_event(&cell->callbacks, CHUBBY_SESSION_EXPIRED_EVENT,
 					    (enum chubby_code)a->reason);
-		connect_tell(cell, a->reason, a->reply.message);
+		connect_report(cell, a->reason, a->reply.message);
 		break;
 	default:
 		break;
@@ -221,7 +222,7 @@ static void request_send(struct chubby *cell, const struct session_action *a)
 	free(held);
 }
 
-/* Makes watches take effect that the cell has accepted. The core tells the events of such an answer
+/* Makes watches take effect that the cell has accepted. The core reports the events of such an answer
  * before it ends the call. */
 static void watches_accept(struct chubby *cell, const struct session_action *actions,
 			   uint32_t count)
@@ -280,7 +281,7 @@ static void actions_carry_out(struct chubby *cell, struct arena *message)
 			call_done(cell, a->context, &a->reply, true);
 			break;
 		case SESSION_NEWS:
-			state_tell(cell, a);
+			state_report(cell, a);
 			if (atomic_load(&cell->expired))
 				events_end(cell);
 			break;
@@ -346,7 +347,7 @@ static bool post_handle(struct chubby *cell, int64_t now_ns, struct post *p)
 		session_poison(cell->session, now_ns, p->handle_number);
 		return false;
 	case POST_CLOSE:
-		session_close(cell->session, now_ns, now_ns + CLOSE_PATIENCE_NS);
+		session_close(cell->session, now_ns, now_ns + CLOSE_TIMEOUT_NS);
 		return false;
 	}
 	return false;
@@ -385,9 +386,9 @@ static void posts_handle(struct chubby *cell)
 
 /* ---- what the library thread calls ---------------------------------------------------------- */
 
-/* Tells the session when bytes last moved on its link. This comes before any input with the
+/* Reports to the session when bytes last moved on its link. This comes before any input with the
  * time. */
-static void link_activity_tell(struct chubby *cell, int64_t now_ns)
+static void link_activity_report(struct chubby *cell, int64_t now_ns)
 {
 	uint64_t link;
 
@@ -407,7 +408,7 @@ void session_driver_posted(struct chubby *cell)
 			session_agree(cell->session, cell_id);
 		actions_carry_out(cell, NULL);
 	}
-	link_activity_tell(cell, clock_now_ns());
+	link_activity_report(cell, clock_now_ns());
 	posts_handle(cell);
 }
 
@@ -415,7 +416,7 @@ void session_driver_event(struct chubby *cell, struct transport_event *ev)
 {
 	int64_t now_ns = input_time(cell);
 
-	link_activity_tell(cell, now_ns);
+	link_activity_report(cell, now_ns);
 	if (ev->shortage != SHORTAGE_NONE)
 		session_lacks(cell->session, ev->kind == TRANSPORT_ANSWER ? ev->question : ev->link,
 			      ev->shortage);
@@ -427,7 +428,7 @@ void session_driver_event(struct chubby *cell, struct transport_event *ev)
 		break;
 	case TRANSPORT_MESSAGE:
 		if (ev->reply.kind == MESSAGE_KEEP_ALIVE)
-			cache_use_tell(cell, now_ns);
+			cache_use_report(cell, now_ns);
 		session_message(cell->session, now_ns, ev->link, ev->call_id, &ev->reply);
 		break;
 	case TRANSPORT_LINK_LOST:
@@ -446,7 +447,7 @@ void session_driver_tick(struct chubby *cell)
 {
 	int64_t now_ns = input_time(cell);
 
-	link_activity_tell(cell, now_ns);
+	link_activity_report(cell, now_ns);
 	session_tick(cell->session, now_ns);
 	actions_carry_out(cell, NULL);
 }
@@ -455,7 +456,7 @@ void session_driver_cache_end(struct chubby *cell)
 {
 	int64_t now_ns = input_time(cell);
 
-	link_activity_tell(cell, now_ns);
+	link_activity_report(cell, now_ns);
 	session_cache_end(cell->session, now_ns);
 	actions_carry_out(cell, NULL);
 }

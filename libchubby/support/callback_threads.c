@@ -21,7 +21,7 @@ struct worker {
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t called = PTHREAD_COND_INITIALIZER;
-static pthread_cond_t told = PTHREAD_COND_INITIALIZER;
+static pthread_cond_t delivered = PTHREAD_COND_INITIALIZER;
 
 /* Guarded by the mutex. */
 static struct {
@@ -61,7 +61,7 @@ void callback_threads_unlock(void)
 
 void callback_threads_wait(void)
 {
-	pthread_cond_wait(&told, &mutex);
+	pthread_cond_wait(&delivered, &mutex);
 }
 
 bool callback_threads_wait_on(pthread_cond_t *condition, const struct timespec *until)
@@ -71,9 +71,9 @@ bool callback_threads_wait_on(pthread_cond_t *condition, const struct timespec *
 	return pthread_cond_clockwait(condition, &mutex, CLOCK_MONOTONIC, until) == 0;
 }
 
-void callback_threads_told(void)
+void callback_threads_delivered(void)
 {
-	pthread_cond_broadcast(&told);
+	pthread_cond_broadcast(&delivered);
 }
 
 /* ---- members -------------------------------------------------------------------------------- */
@@ -115,7 +115,7 @@ static bool member_serve(struct worker *w, struct callback_threads_member *m)
 	m->thread = pthread_self();
 	w->since_ns = clock_now_ns();
 	within++;
-	more = m->tell(m);
+	more = m->deliver(m);
 	if (forks != forks_before)
 		return false;
 	within--;
@@ -128,7 +128,7 @@ static bool member_serve(struct worker *w, struct callback_threads_member *m)
 		member_end(m);
 	else if (more)
 		ready_add(m);
-	pthread_cond_broadcast(&told);
+	pthread_cond_broadcast(&delivered);
 	return true;
 }
 
@@ -241,7 +241,7 @@ static void relieve(int64_t now_ns)
 		if (w->since_ns == 0)
 			continue;
 		more++;
-		if (w->held_up || now_ns - w->since_ns < CALLBACK_PATIENCE_NS)
+		if (w->held_up || now_ns - w->since_ns < CALLBACK_DELAY_MAX_NS)
 			continue;
 		w->held_up = true;
 		threads.quick--;
@@ -261,14 +261,14 @@ static int64_t ready_look(void)
 	now_ns = clock_now_ns();
 	since_ns = threads.ready->since_ns > threads.relieved_ns ? threads.ready->since_ns
 								 : threads.relieved_ns;
-	if (now_ns - since_ns < CALLBACK_PATIENCE_NS)
-		return since_ns + CALLBACK_PATIENCE_NS;
+	if (now_ns - since_ns < CALLBACK_DELAY_MAX_NS)
+		return since_ns + CALLBACK_DELAY_MAX_NS;
 	/* If workers were woken and have not begun, the processors are busy, and more workers
 	 * would not help. */
 	if (threads.calls == 0)
 		relieve(now_ns);
 	threads.relieved_ns = now_ns;
-	return now_ns + CALLBACK_PATIENCE_NS;
+	return now_ns + CALLBACK_DELAY_MAX_NS;
 }
 
 int64_t callback_threads_watch(void)
@@ -349,7 +349,7 @@ bool callback_threads_remove(struct callback_threads_member *m)
 		struct worker self = {.since_ns = 0};
 
 		if (!m->ready || (threads.workers != NULL && within == 0)) {
-			wait_until(&told, time_earlier(ready_look(), until_ns));
+			wait_until(&delivered, time_earlier(ready_look(), until_ns));
 		} else if (!member_serve(&self, m)) {
 			pthread_mutex_unlock(&mutex);
 			return true;
@@ -387,7 +387,7 @@ void callback_threads_lost(struct callback_threads_member *m)
 	}
 	if (threads.ready != NULL)
 		worker_call();
-	pthread_cond_broadcast(&told);
+	pthread_cond_broadcast(&delivered);
 	if (w != NULL)
 		worker_stopped(w);
 	else
@@ -403,7 +403,7 @@ void callback_threads_forked(void)
 {
 	pthread_mutex_init(&mutex, NULL);
 	pthread_cond_init(&called, NULL);
-	pthread_cond_init(&told, NULL);
+	pthread_cond_init(&delivered, NULL);
 	LL_CONCAT(inherited, threads.workers);
 	memset(&threads, 0, sizeof(threads));
 	forks++;

@@ -2,7 +2,7 @@
  * callback_threads: runs the application's callbacks, for all sessions of the process.
  *
  * One thread serves all sessions as long as callbacks are quick, so that a message for many
- * sessions wakes one thread only. If a callback has waited for CALLBACK_PATIENCE_NS behind those of
+ * sessions wakes one thread only. If a callback has waited for CALLBACK_DELAY_MAX_NS behind those of
  * other sessions, further threads start, twice as many each time. So no session waits long for
  * another one. A thread without a callback for CALLBACK_THREAD_REST_NS ends.
  *
@@ -21,7 +21,7 @@
 
 #include "base/time.h"
 
-#define CALLBACK_PATIENCE_NS (5 * NS_PER_MS)
+#define CALLBACK_DELAY_MAX_NS (5 * NS_PER_MS)
 #define CALLBACK_THREAD_REST_NS (500 * NS_PER_MS)
 /* Longest wait for other callbacks when a callback removes a member. */
 #define CALLBACK_WITHIN_NS (2 * NS_PER_S)
@@ -30,7 +30,7 @@
 struct callback_threads_member {
 	/* Runs one callback. Called with the mutex, which it releases meanwhile. True: there is
 	 * another one to run. */
-	bool (*tell)(struct callback_threads_member *m);
+	bool (*deliver)(struct callback_threads_member *m);
 	/* Called without the mutex, when a callback has returned for which
 	 * callback_threads_remove() did not wait: the member may be freed. May be NULL. */
 	void (*over)(struct callback_threads_member *m);
@@ -46,7 +46,7 @@ void callback_threads_unlock(void);
 /* Waits until some callback has ended. Call it with the mutex. */
 void callback_threads_wait(void);
 /* Wakes the threads that wait there. */
-void callback_threads_told(void);
+void callback_threads_delivered(void);
 /* Waits for another condition that the mutex guards, at most until a time of the monotonic clock;
  * NULL: without a limit. False: that time has come. */
 bool callback_threads_wait_on(pthread_cond_t *condition, const struct timespec *until);

@@ -17,7 +17,7 @@ struct server_list {
 };
 
 /* Reads `text`; NULL: $CHUBBY_SERVERS, or else the five ports of `chubbyd dev`. INVALID_ARGUMENT
- * comes with a sentence. */
+ * comes with a message. */
 MUST_USE enum error server_list_parse(const char *text, struct server_list *ret_list,
 				      struct chubby_error *ret_error);
 void server_list_release(struct server_list *list);

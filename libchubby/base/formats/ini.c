@@ -306,7 +306,7 @@ char *ini_read_text(const char *name, struct bytes text, const char *section, in
 		    void *context)
 {
 	struct reader r = {.take = take, .context = context, .section = "", .only = section};
-	char *copy, *trouble, *sentence;
+	char *copy, *trouble, *message;
 	size_t size;
 
 	if (text.size > INI_FILE_MAX_BYTES)
@@ -317,9 +317,9 @@ char *ini_read_text(const char *name, struct bytes text, const char *section, in
 	free(copy);
 	if (trouble == NULL)
 		return NULL;
-	sentence = mem_format("%s, line %u: %s", name, r.setting_line, trouble);
+	message = mem_format("%s, line %u: %s", name, r.setting_line, trouble);
 	free(trouble);
-	return sentence;
+	return message;
 }
 
 char *ini_read_file(const char *path, const char *section, ini_taker *take, void *context)

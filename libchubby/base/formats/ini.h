@@ -34,14 +34,14 @@ struct ini_setting {
 	const char *value;
 };
 
-/* Takes one setting. NULL, or a sentence that says what is wrong, which the reader frees. */
+/* Takes one setting. NULL, or a message that says what is wrong, which the reader frees. */
 typedef char *ini_taker(void *context, const struct ini_setting *setting);
 
-/* Gives each setting to `take`, until that returns a sentence. NULL, or a sentence "FILE, line
+/* Gives each setting to `take`, until that returns a message. NULL, or a message "FILE, line
  * N: …" that the caller frees. With `section` the file is shared with other programs: other
  * sections are skipped, whatever they contain. */
 char *ini_read_file(const char *path, const char *section, ini_taker *take, void *context);
-/* Does the same with a text that was read before; `name` is for the sentence. */
+/* Does the same with a text that was read before; `name` is for the message. */
 char *ini_read_text(const char *name, struct bytes text, const char *section, ini_taker *take,
 		    void *context);
 

@@ -11,11 +11,11 @@
 
 void vcomplain(const char *program, const char *format, va_list arguments)
 {
-	char *sentence = mem_vformat(format, arguments), *line;
+	char *message = mem_vformat(format, arguments), *line;
 	size_t size, written = 0;
 
-	sentence[utf8_make_printable(sentence, strlen(sentence))] = '\0';
-	line = mem_format("%s: %s\n", program, sentence);
+	message[utf8_make_printable(message, strlen(message))] = '\0';
+	line = mem_format("%s: %s\n", program, message);
 	size = strlen(line);
 	while (written < size) {
 		ssize_t n = write(STDERR_FILENO, line + written, size - written);
@@ -25,7 +25,7 @@ void vcomplain(const char *program, const char *format, va_list arguments)
 		written += n > 0 ? (size_t)n : 0;
 	}
 	free(line);
-	free(sentence);
+	free(message);
 }
 
 void complain(const char *program, const char *format, ...)

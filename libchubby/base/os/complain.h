@@ -10,12 +10,12 @@
 #include <getopt.h>
 #include <stdarg.h>
 
-/* Writes "PROGRAM: sentence", as one line in one write. */
+/* Writes "PROGRAM: message", as one line in one write. */
 __attribute__((format(printf, 2, 3))) void complain(const char *program, const char *format, ...);
 __attribute__((format(printf, 2, 0))) void vcomplain(const char *program, const char *format,
 						     va_list arguments);
 
-/* Returns a sentence about the option at which getopt_long() returned '?'; the caller frees it.
+/* Returns a message about the option at which getopt_long() returned '?'; the caller frees it.
  * getopt's own message has the word as it is: switch it off, with opterr = 0. */
 __attribute__((returns_nonnull)) char *option_trouble(char *const argv[],
 						      const struct option options[]);

@@ -19,7 +19,7 @@
 /* A lookup. Its caller and its thread both own it, and the last one frees it. */
 struct lookup {
 	struct address address;
-	int patience_s;
+	int timeout_s;
 	struct names_found found;
 	pthread_mutex_t mutex; /* guards what follows */
 	void (*done)(void *context);
@@ -34,7 +34,7 @@ static atomic_int lookups_running;
  * fork() copies as they are: a child that was made while a thread held one could never look up a
  * name. So a fork waits for these threads, but not while they wait for a DNS server, since they
  * hold no lock then. */
-#define FORK_PATIENCE_NS (50 * NS_PER_MS)
+#define FORK_TIMEOUT_NS (50 * NS_PER_MS)
 
 static pthread_mutex_t resolver_mutex = PTHREAD_MUTEX_INITIALIZER;
 static pthread_cond_t resolver_left = PTHREAD_COND_INITIALIZER;
@@ -178,10 +178,10 @@ static void resolve(const struct lookup *l, struct names_found *f)
 	pthread_mutex_lock(&resolver_mutex);
 	resolving++;
 	pthread_mutex_unlock(&resolver_mutex);
-	/* For this thread alone, a silent DNS server costs `patience_s`, not ten seconds. */
+	/* For this thread alone, a silent DNS server costs `timeout_s`, not ten seconds. */
 	ready = res_ninit(&_res) == 0;
 	if (ready) {
-		_res.retrans = l->patience_s;
+		_res.retrans = l->timeout_s;
 		_res.retry = 1;
 	}
 	find(&l->address, f);
@@ -223,14 +223,14 @@ static void *lookup_main(void *argument)
 	return NULL;
 }
 
-struct lookup *lookup_begin(const struct address *a, int patience_s, void (*done)(void *context),
+struct lookup *lookup_begin(const struct address *a, int timeout_s, void (*done)(void *context),
 			    void *context)
 {
 	struct lookup *l = mem_zalloc(sizeof(*l));
 
-	CHECK(patience_s >= 1);
+	CHECK(timeout_s >= 1);
 	l->address = *a;
-	l->patience_s = patience_s;
+	l->timeout_s = timeout_s;
 	l->owners = 1;
 	pthread_mutex_init(&l->mutex, NULL);
 	if (address_is_number(a)) {
@@ -279,7 +279,7 @@ void names_fork_begin(void)
 	struct timespec until;
 
 	clock_gettime(CLOCK_REALTIME, &until);
-	until.tv_nsec += FORK_PATIENCE_NS;
+	until.tv_nsec += FORK_TIMEOUT_NS;
 	until.tv_sec += until.tv_nsec / NS_PER_S;
 	until.tv_nsec %= NS_PER_S;
 	pthread_mutex_lock(&resolver_mutex);

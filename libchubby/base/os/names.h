@@ -42,10 +42,10 @@ struct names_found {
 
 struct lookup;
 
-/* Begins to look up the host. A DNS server is asked once, and has `patience_s` (1 or more) for
+/* Begins to look up the host. A DNS server is asked once, and has `timeout_s` (1 or more) for
  * each answer. `done` is called on another thread when the result is there, unless lookup_look()
  * returns it at once; it must not block, and must not call any function of this file. */
-struct lookup *lookup_begin(const struct address *a, int patience_s, void (*done)(void *context),
+struct lookup *lookup_begin(const struct address *a, int timeout_s, void (*done)(void *context),
 			    void *context);
 /* Returns the result, valid until lookup_end(); NULL: there is none yet. */
 const struct names_found *lookup_look(struct lookup *l);

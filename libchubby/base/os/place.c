@@ -163,13 +163,13 @@ static void tell(void *context)
 	sem_post(context);
 }
 
-void places_find(const struct address *a, int patience_s, struct names_found *ret_found)
+void places_find(const struct address *a, int timeout_s, struct names_found *ret_found)
 {
 	struct lookup *l;
 	sem_t told;
 
 	CHECK(sem_init(&told, 0, 0) == 0);
-	l = lookup_begin(a, patience_s, tell, &told);
+	l = lookup_begin(a, timeout_s, tell, &told);
 	while (lookup_look(l) == NULL)
 		(void)sem_wait(&told); /* a signal may end this early */
 	*ret_found = *lookup_look(l);

@@ -35,6 +35,6 @@ void places_choose_port(struct names_found *f);
 /* Looks up a host and waits for the result, for programs that start. If this machine has just
  * got such an IPv6 address, as at boot, it waits until programs can listen there, 5 seconds at
  * most. */
-void places_find(const struct address *a, int patience_s, struct names_found *ret_found);
+void places_find(const struct address *a, int timeout_s, struct names_found *ret_found);
 
 #endif

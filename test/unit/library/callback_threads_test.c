@@ -44,7 +44,7 @@ static bool tell(struct callback_threads_member *m)
 
 static void session_join(struct session *s, bool slow)
 {
-	*s = (struct session){.member.tell = tell, .slow = slow};
+	*s = (struct session){.member.deliver = tell, .slow = slow};
 	sem_init(&s->inside, 0, 0);
 	sem_init(&s->go_on, 0, 0);
 	sem_init(&s->done, 0, 0);
@@ -115,7 +115,7 @@ static void watch_until(sem_t *what)
 	while (sem_trywait(what) != 0) {
 		int64_t due_ns = callback_threads_watch(), now_ns = clock_now_ns();
 
-		assert_true(due_ns == TIME_NEVER || due_ns <= now_ns + CALLBACK_PATIENCE_NS);
+		assert_true(due_ns == TIME_NEVER || due_ns <= now_ns + CALLBACK_DELAY_MAX_NS);
 		poll(NULL, 0, 1);
 	}
 }
