@@ -171,13 +171,6 @@ static struct chubby *cell_new(const struct chubby_config *c, struct server_list
 	return cell;
 }
 
-static enum chubby_code nowhere_to(struct chubby_error *ret_error)
-{
-	error_report(ret_error, CHUBBY_INVALID_ARGUMENT,
-		     "ret_cell is NULL: it must point to the variable for the connection");
-	return CHUBBY_INVALID_ARGUMENT;
-}
-
 /* Called when the last callback has returned. */
 static void cell_callbacks_over(struct callbacks *c)
 {
@@ -280,35 +273,26 @@ static enum chubby_code connect_finish(struct chubby *cell, struct chubby **ret_
 	return code;
 }
 
-static enum chubby_code connect_blocking(const struct chubby_config *config,
-					 struct listener listener, struct chubby **ret_cell,
-					 struct chubby_error *ret_error)
+/* `config` may be NULL. */
+static enum chubby_code connect_with(const struct chubby_config *config, struct listener listener,
+				     bool blocks, struct chubby **ret_cell,
+				     struct chubby_error *ret_error)
 {
+	const struct chubby_config defaults = {0};
 	struct chubby *cell = NULL;
 	enum chubby_code code;
 
 	if (ret_cell == NULL)
-		return nowhere_to(ret_error);
+		return error_report(
+			ret_error, CHUBBY_INVALID_ARGUMENT,
+			"ret_cell is NULL: it must point to the variable for the connection");
 	cancellation_disable();
-	code = connect_begin(config, listener, false, &cell, ret_error);
-	if (code == CHUBBY_OK) {
+	code = connect_begin(config != NULL ? config : &defaults, listener, !blocks,
+			     blocks ? &cell : ret_cell, ret_error);
+	if (code == CHUBBY_OK && blocks) {
 		CHECK(cell != NULL);
 		code = connect_finish(cell, ret_cell, ret_error);
 	}
-	cancellation_restore();
-	return code;
-}
-
-static enum chubby_code connect_starting(const struct chubby_config *config,
-					 struct listener listener, struct chubby **ret_cell,
-					 struct chubby_error *ret_error)
-{
-	enum chubby_code code;
-
-	if (ret_cell == NULL)
-		return nowhere_to(ret_error);
-	cancellation_disable();
-	code = connect_begin(config, listener, true, ret_cell, ret_error);
 	cancellation_restore();
 	return code;
 }
@@ -324,7 +308,7 @@ enum chubby_code chubby_connect(const struct chubby_options *options, struct chu
 {
 	const struct chubby_config config = config_of_options(options);
 
-	return connect_blocking(&config, listener_of(options), ret_cell, ret_error);
+	return connect_with(&config, listener_of(options), true, ret_cell, ret_error);
 }
 
 enum chubby_code chubby_connect_start(const struct chubby_options *options,
@@ -332,17 +316,15 @@ enum chubby_code chubby_connect_start(const struct chubby_options *options,
 {
 	const struct chubby_config config = config_of_options(options);
 
-	return connect_starting(&config, listener_of(options), ret_cell, ret_error);
+	return connect_with(&config, listener_of(options), false, ret_cell, ret_error);
 }
 
 enum chubby_code chubby_config_connect(const struct chubby_config *config,
 				       chubby_session_callback *on_session, void *context,
 				       struct chubby **ret_cell, struct chubby_error *ret_error)
 {
-	const struct chubby_config defaults = {0};
-
-	return connect_blocking(config != NULL ? config : &defaults,
-				(struct listener){on_session, context}, ret_cell, ret_error);
+	return connect_with(config, (struct listener){on_session, context}, true, ret_cell,
+			    ret_error);
 }
 
 enum chubby_code chubby_config_connect_start(const struct chubby_config *config,
@@ -350,10 +332,8 @@ enum chubby_code chubby_config_connect_start(const struct chubby_config *config,
 					     struct chubby **ret_cell,
 					     struct chubby_error *ret_error)
 {
-	const struct chubby_config defaults = {0};
-
-	return connect_starting(config != NULL ? config : &defaults,
-				(struct listener){on_session, context}, ret_cell, ret_error);
+	return connect_with(config, (struct listener){on_session, context}, false, ret_cell,
+			    ret_error);
 }
 
 /* Waits until no thread is inside the library with this connection. False: one still is. */

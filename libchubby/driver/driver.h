@@ -191,11 +191,10 @@ void holds_answered(struct chubby *cell, struct chubby_call *c, bool was_sent);
 struct wire_held *holds_list(struct chubby *cell, uint32_t *ret_count);
 
 /* ---- events.c: on the library thread --------------------------------------------------------- */
-/* Delivers events of handles to the application. */
-void events_arrived(struct chubby *cell, const struct wire_event *events, uint32_t count);
-/* Does the same for an event that the session core has made. An EVENT_LOST comes with the reason
- * for which the master refuses the watch from now on, or with OK. */
-void own_event_arrived(struct chubby *cell, const struct wire_event *e, enum chubby_code refusal);
+/* Delivers events of handles to the application. `refusal` is NULL for those of the master. For an
+ * EVENT_LOST of the session core it is why the master refuses the watch from now on, or OK. */
+void events_arrived(struct chubby *cell, const struct wire_event *events, uint32_t count,
+		    const enum chubby_code *refusal);
 /* Wakes the threads that wait for events, since the session is over. */
 void events_end(struct chubby *cell);
 /* Notes that the watch of a handle begins to be asked. False: the cell need not hear of it. */

@@ -38,26 +38,16 @@ static void event_arrived(struct chubby_handle *h, const struct wire_event *e,
 	callback_threads_unlock();
 }
 
-void events_arrived(struct chubby *cell, const struct wire_event *events, uint32_t count)
+void events_arrived(struct chubby *cell, const struct wire_event *events, uint32_t count,
+		    const enum chubby_code *refusal)
 {
 	pthread_mutex_lock(&cell->users_mutex);
 	for (uint32_t i = 0; i < count; i++) {
 		struct chubby_handle *h = handle_numbered(cell, events[i].handle_number);
 
 		if (h != NULL)
-			event_arrived(h, &events[i], NULL);
+			event_arrived(h, &events[i], refusal);
 	}
-	pthread_mutex_unlock(&cell->users_mutex);
-}
-
-void own_event_arrived(struct chubby *cell, const struct wire_event *e, enum chubby_code refusal)
-{
-	struct chubby_handle *h;
-
-	pthread_mutex_lock(&cell->users_mutex);
-	h = handle_numbered(cell, e->handle_number);
-	if (h != NULL)
-		event_arrived(h, e, &refusal);
 	pthread_mutex_unlock(&cell->users_mutex);
 }
 

@@ -13,7 +13,7 @@
 
 /* ---- the inbox ------------------------------------------------------------------------------ */
 
-static bool post(struct chubby *cell, struct post *p, bool is_applications)
+static bool post(struct chubby *cell, struct post *p, bool is_applications, bool is_first)
 {
 	struct library_thread *thread = NULL;
 	bool taken;
@@ -28,12 +28,13 @@ static bool post(struct chubby *cell, struct post *p, bool is_applications)
 	if (taken && is_applications)
 		holds_asked(cell, p->call);
 	if (taken) {
-		p->next = NULL;
-		if (cell->inbox_tail != NULL)
-			cell->inbox_tail->next = p;
-		else
+		p->next = is_first ? cell->inbox_head : NULL;
+		if (is_first || cell->inbox_tail == NULL)
 			cell->inbox_head = p;
-		cell->inbox_tail = p;
+		else
+			cell->inbox_tail->next = p;
+		if (p->next == NULL)
+			cell->inbox_tail = p;
 		thread = library_thread_ready(cell);
 	}
 	pthread_mutex_unlock(&cell->inbox_mutex);
@@ -44,32 +45,17 @@ static bool post(struct chubby *cell, struct post *p, bool is_applications)
 
 bool session_driver_post(struct chubby *cell, struct post *p)
 {
-	return post(cell, p, false);
+	return post(cell, p, false, false);
 }
 
 bool session_driver_call(struct chubby *cell, struct post *p)
 {
-	return post(cell, p, true);
+	return post(cell, p, true, false);
 }
 
 bool session_driver_post_first(struct chubby *cell, struct post *p)
 {
-	struct library_thread *thread = NULL;
-	bool taken;
-
-	pthread_mutex_lock(&cell->inbox_mutex);
-	taken = !cell->stopped;
-	if (taken) {
-		p->next = cell->inbox_head;
-		cell->inbox_head = p;
-		if (cell->inbox_tail == NULL)
-			cell->inbox_tail = p;
-		thread = library_thread_ready(cell);
-	}
-	pthread_mutex_unlock(&cell->inbox_mutex);
-	if (thread != NULL)
-		library_thread_serve(thread);
-	return taken;
+	return post(cell, p, false, true);
 }
 
 static struct post *inbox_take(struct chubby *cell)
@@ -288,9 +274,10 @@ static void actions_carry_out(struct chubby *cell, struct arena *message)
 		case SESSION_EVENTS:
 			if (a->reply.watch.event_count > 0)
 				events_arrived(cell, a->reply.watch.events,
-					       a->reply.watch.event_count);
+					       a->reply.watch.event_count, NULL);
 			else
-				own_event_arrived(cell, &a->event, (enum chubby_code)a->reason);
+				events_arrived(cell, &a->event, 1,
+					       &(enum chubby_code){(enum chubby_code)a->reason});
 			break;
 		case SESSION_CACHE_DROP:
 			cache_drop(cell, a->path);

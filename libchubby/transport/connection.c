@@ -219,8 +219,8 @@ void connection_dial_on(struct connection *c, int64_t now_ns)
 		return;
 	case DIAL_FAILED:
 		memcpy(trouble, c->dial->trouble, sizeof(trouble));
-		c->wants_tls = c->dial->wants_tls;
-		c->shortage = c->wants_tls ? SHORTAGE_NONE : c->dial->shortage;
+		c->cause = c->dial->wants_tls ? ERROR_PERMISSION_DENIED : ERROR_OK;
+		c->shortage = c->dial->wants_tls ? SHORTAGE_NONE : c->dial->shortage;
 		fail(c, trouble);
 		return;
 	case DIAL_CONNECTED:
@@ -411,7 +411,7 @@ static const char *receive_tls(struct connection *c, struct bytes received)
 				trouble = http2_receive(c->http2, (struct bytes){plain, size});
 			break;
 		case TLS_FAILED:
-			c->distrusted = tls_distrusts(c->tls);
+			c->cause = tls_distrusts(c->tls) ? ERROR_UNAUTHENTICATED : ERROR_OK;
 			/* The server may write the reason to its log. */
 			(void)send(c->source.fd, c->unsent.data, c->unsent.size, MSG_NOSIGNAL);
 			return tls_trouble(c->tls);
@@ -430,7 +430,7 @@ static const char *receive(struct connection *c, struct bytes received)
 	if (c->tls != NULL)
 		return receive_tls(c, received);
 	if (first && received.size >= 2 && received.data[0] == 21 && received.data[1] == 3) {
-		c->wants_tls = true;
+		c->cause = ERROR_PERMISSION_DENIED;
 		return "it speaks TLS, and plain text came: say --tls, or set CHUBBY_TLS";
 	}
 	return http2_receive(c->http2, received);
@@ -440,9 +440,10 @@ static const char *closed(struct connection *c)
 {
 	if (c->heard_ns != 0 || address_unix_path(bytes_of_text(c->address)) != NULL)
 		return "it closed the connection";
-	c->wants_tls = c->tls == NULL;
-	return c->wants_tls ? dial_wants_tls
-			    : "it closed the connection without a word: it may speak no TLS";
+	if (c->tls != NULL)
+		return "it closed the connection without a word: it may speak no TLS";
+	c->cause = ERROR_PERMISSION_DENIED;
+	return dial_wants_tls;
 }
 
 static void connection_read(struct connection *c)

@@ -48,8 +48,7 @@ static void question_news(struct http2_call *c)
 static void trouble_of(struct question *q, const struct connection *c)
 {
 	snprintf(q->trouble, sizeof(q->trouble), "%s", c->trouble);
-	q->distrusted = c->distrusted;
-	q->wants_tls = c->wants_tls;
+	q->cause = c->shortage != SHORTAGE_NONE ? ERROR_RESOURCE_EXHAUSTED : c->cause;
 	q->shortage = c->shortage;
 }
 
@@ -93,7 +92,7 @@ void question_tick(struct question *q)
 	}
 	if (connected && c->heard_ns < q->asked_ns)
 		connection_doubt(c);
-	q->is_late = connected && c->heard_ns != 0;
+	q->cause = connected && c->heard_ns != 0 ? ERROR_DEADLINE_EXCEEDED : ERROR_OK;
 	snprintf(q->trouble, sizeof(q->trouble), "%s",
 		 connected ? "something listens there, but gave no answer in time: a replica that "
 			     "is suspended or busy, or another program"
@@ -227,12 +226,8 @@ bool questions_take(struct transport *t, struct transport_event *ret)
 		connection_refused(q->connection);
 	if (!ret->answered) {
 		trouble_take(q);
-		ret->reply = (struct reply){0};
-		ret->reply.error = q->distrusted  ? ERROR_UNAUTHENTICATED
-				   : q->wants_tls ? ERROR_PERMISSION_DENIED
-				   : q->shortage  ? ERROR_RESOURCE_EXHAUSTED
-				   : q->is_late   ? ERROR_DEADLINE_EXCEEDED
-						  : ERROR_UNAVAILABLE;
+		ret->reply = (struct reply){.error = q->cause != ERROR_OK ? q->cause
+									  : ERROR_UNAVAILABLE};
 		ret->shortage = q->shortage;
 		text = bytes_of_text(q->shortage ? shortage_message(q->shortage) : q->trouble);
 		if (arena_copy(&ret->arena, text, &text))

@@ -94,8 +94,7 @@ void question_share(struct question *q, struct bytes message)
 			snprintf(f->trouble, sizeof(f->trouble), "%s", q->trouble);
 		}
 		f->places = question_places(q);
-		f->distrusted = q->distrusted;
-		f->wants_tls = q->wants_tls;
+		f->cause = q->cause;
 		f->shortage = q->shortage;
 		question_over(f);
 	}

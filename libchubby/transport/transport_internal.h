@@ -130,7 +130,7 @@ struct dial {
 	uint32_t under_way;
 	int64_t next_ns, end_ns;
 	char trouble[TROUBLE_BYTES];
-	bool wants_tls; /* see connection->wants_tls */
+	bool wants_tls; /* a server hung up on plain text */
 	enum shortage shortage;
 };
 
@@ -175,8 +175,7 @@ struct connection {
 	bool failed;
 	int64_t failed_ns;           /* the time at which it failed */
 	char trouble[TROUBLE_BYTES]; /* why it failed */
-	bool distrusted;             /* it failed since the server could not prove its identity */
-	bool wants_tls;              /* it failed, since the server seems to want TLS */
+	enum error cause;            /* of that, as in a TRANSPORT_ANSWER; OK: no special one */
 	enum shortage shortage;      /* it failed for this local cause */
 	int64_t connected_ns;        /* when its socket was connected; then, its first bytes came */
 	int64_t heard_ns;            /* 0: nothing yet */
@@ -233,8 +232,7 @@ struct question {
 	bool over;                   /* in transport->answered */
 	char trouble[TROUBLE_BYTES]; /* why there is no answer */
 	enum shortage shortage;
-	bool distrusted, wants_tls;                       /* see struct connection */
-	bool is_late;                                     /* see struct transport_event */
+	enum error cause;                                 /* see struct connection */
 	struct question *previous, *next;                 /* in connection->questions */
 	struct question *previous_of_user, *next_of_user; /* in user->questions */
 	struct question *previous_answered, *next_answered;
