@@ -82,7 +82,7 @@ void config_release(struct config *c);
  * before the flags. INVALID_ARGUMENT with a sentence that the caller frees. */
 MUST_USE enum error config_set(struct config *c, const char *name, const char *value,
 			       char **ret_trouble);
-/* Reads the settings under [chubbyd]; base/formats/ini.h says how they may be written. INVALID_ARGUMENT
+/* Reads the settings under [chubbyd]; base/formats/ini.h has their form. INVALID_ARGUMENT
  * with a sentence that names the file and the line. */
 MUST_USE enum error config_read_file(struct config *c, const char *path, char **ret_trouble);
 /* Checks all settings together. */

@@ -150,8 +150,8 @@ static bool callbacks_deliver(struct callback_threads_member *m)
 {
 	struct callbacks *c = callbacks_of(m);
 
-	/* An event comes before the result of a call that shows what it reports. Later events do not:
-	 * a slow callback may never come to their end. */
+	/* An event comes before the result of a call that shows what it reports. Later events do
+	 * not: a slow callback may never come to their end. */
 	if (c->count > 0)
 		event_deliver(c);
 	else if (c->due != NULL &&

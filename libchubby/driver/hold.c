@@ -29,10 +29,10 @@ static struct chubby_handle *handle_of(const struct chubby *cell, struct bytes t
 	return h;
 }
 
-/* Shows the state of the hold to other threads. A loss is reported once, and only while the application
- * believes in that grant: the news may come before the thread that finishes the acquire, or while
- * the handle's own release or delete is under way. A delete by another handle ends the hold when it
- * is asked, and is reported all the same. Called with the handle's mutex. */
+/* Shows the state of the hold to other threads. A loss is reported once, and only while the
+ * application believes in that grant: the news may come before the thread that finishes the
+ * acquire, or while the handle's own release or delete is under way. A delete by another handle
+ * ends the hold when it is asked, and is reported all the same. Called with the handle's mutex. */
 static void hold_publish(struct chubby_handle *h)
 {
 	const bool taken_away = h->grant != 0 && h->grant == h->lost_grant;

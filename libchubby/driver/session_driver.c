@@ -208,8 +208,8 @@ static void request_send(struct chubby *cell, const struct session_action *a)
 	free(held);
 }
 
-/* Makes watches take effect that the cell has accepted. The core reports the events of such an answer
- * before it ends the call. */
+/* Makes watches take effect that the cell has accepted. The core reports the events of such an
+ * answer before it ends the call. */
 static void watches_accept(struct chubby *cell, const struct session_action *actions,
 			   uint32_t count)
 {

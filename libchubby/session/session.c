@@ -384,7 +384,7 @@ void session_tick(struct session *s, int64_t now_ns)
 		struct reply late = {.error = ERROR_UNAVAILABLE};
 		char text[sizeof(s->reason_text)];
 
-		/* A session that has worked before is tried again by those who wait for a master. */
+		/* After a session has worked, programs try again on UNAVAILABLE. */
 		if (!s->connected && session_shortage(s) != SHORTAGE_NONE)
 			late.error = ERROR_RESOURCE_EXHAUSTED;
 		session_trouble(s, text, sizeof(text));

@@ -2,8 +2,8 @@
  * callback_threads: runs the application's callbacks, for all sessions of the process.
  *
  * One thread serves all sessions as long as callbacks are quick, so that a message for many
- * sessions wakes one thread only. If a callback has waited for CALLBACK_DELAY_MAX_NS behind those of
- * other sessions, further threads start, twice as many each time. So no session waits long for
+ * sessions wakes one thread only. If a callback has waited for CALLBACK_DELAY_MAX_NS behind those
+ * of other sessions, further threads start, twice as many each time. So no session waits long for
  * another one. A thread without a callback for CALLBACK_THREAD_REST_NS ends.
  *
  * A callback may end its thread, which is then replaced. It may also end the program. Then exit

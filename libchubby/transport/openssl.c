@@ -119,7 +119,7 @@ static void load_guarded(void)
 
 const char *openssl_load(void)
 {
-	/* Without a descriptor OpenSSL would count as not installed, for the life of the process. */
+	/* Without a descriptor OpenSSL would count as not installed, until the process exits. */
 	if (!atomic_load(&was_tried) && descriptor_open_error() == EMFILE)
 		return "there is no descriptor left to load OpenSSL";
 	pthread_once(&tried, load_guarded);
