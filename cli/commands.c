@@ -114,7 +114,8 @@ void print_command(FILE *f, const struct command *m)
 	fprintf(f, "usage: chubby %s [OPTION…]%s%s\n\n%c%s%s\n%s\nOptions\n", m->name,
 		m->synopsis[0] != '\0' ? " " : "", m->synopsis,
 		m->summary[0] - (m->summary[0] >= 'a' && m->summary[0] <= 'z' ? 'a' - 'A' : 0),
-		m->summary + 1, m->summary[strlen(m->summary) - 1] == '?' ? "" : ".", m->details);
+		m->summary + 1, m->summary[strlen(m->summary) - 1] == '?' ? "" : ".",
+		m->details != NULL ? m->details : "");
 	for (size_t i = 0; i < count; i++) {
 		char left[40], letter[8] = "";
 
@@ -156,7 +157,6 @@ const struct command command_version = {
 	.group = "Cell",
 	.synopsis = "",
 	.summary = "print the version",
-	.details = "",
 	.run = version_main,
 };
 
@@ -165,7 +165,6 @@ const struct command command_help = {
 	.group = "Cell",
 	.synopsis = "[COMMAND]",
 	.summary = "explain a command",
-	.details = "",
 	.most = 1,
 	.completes = {ARGUMENT_COMMAND_NAME},
 	.run = help_main,

@@ -4,11 +4,10 @@
 #include "commands.h"
 
 #include <signal.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "child/signal_witness.h"
+#include "child/child.h"
 
 /* Returns where the command's name stands.
  * Options may stand before it too: `chubby --servers X status`. */

@@ -3,7 +3,7 @@ cli_parse = static_library('cli_parse',
   files('admin/bench_show.c', 'admin/doctor_advice.c', 'files/multi_words.c'),
   files('inspect/wait_circles.c', 'inspect/wait_graph.c'),
   files('common/moment.c', 'common/options.c', 'common/output.c', 'common/settings.c',
-    'common/suggest.c'),
+    'common/suggest.c', 'common/table.c'),
   include_directories: lib_inc, dependencies: [wire_dep, jansson_dep])
 cli_parse_dep = declare_dependency(link_with: cli_parse,
   include_directories: [lib_inc, include_directories('.')],

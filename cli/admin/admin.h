@@ -64,7 +64,7 @@ const struct asked *status_members(struct asked asked[], uint32_t count);
  * master, or `known` has none; NULL: there is none. Call it after status_members(). */
 const struct asked *status_two_cells(const struct asked asked[], uint32_t count,
 				     const struct asked *known);
-/* Parts of sentences: what a server of another cell does, and how to mend two cells of one name. */
+/* Parts of messages: what a server of another cell does, and how to mend two cells of one name. */
 extern const char status_foreign[], status_make_once[];
 /* Tells whether this replica was removed, and was not reported before:
  * it may have been asked at two addresses. */

@@ -2,7 +2,6 @@
 #include "admin.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -110,37 +109,39 @@ static json_t *json_of_measure(const struct measure *m)
 	return j;
 }
 
-static void print_samples(const char *name, const struct samples *s)
+static const struct column columns[] = {
+	{"", 26, false, 0},      {"clients", 7, true, 0}, {"rate", 18, true, 1},
+	{"", 9, false, 1},       {"p50 ms", 9, true, 0},  {"p99 ms", 9, true, 0},
+	{"longest", 9, true, 0}, {"samples", 9, true, 0},
+};
+
+static void print_samples(FILE *f, const char *name, const struct samples *s)
 {
-	printf("  %-9s %9.2f %9.2f %9.2f %9zu", name, ms_of(s, 50), ms_of(s, 99), ms_of(s, 100),
-	       s->count);
+	fprintf(f, "\t%s\t%.2f\t%.2f\t%.2f\t%zu\n", name, ms_of(s, 50), ms_of(s, 99), ms_of(s, 100),
+		s->count);
 }
 
-static void print_measure(const struct measure *m)
+static void print_measure(FILE *f, const struct measure *m)
 {
-	char count[80];
-
-	snprintf(count, sizeof(count), "%.0f %s/s", rate_of(m), m->unit);
-	printf("%-26s %7" PRIu64 "  %18s", m->title, m->clients, count);
-	print_samples(m->first_name, &m->first);
-	printf("\n");
+	fprintf(f, "%s\t%" PRIu64 "\t%.0f %s/s", m->title, m->clients, rate_of(m), m->unit);
+	print_samples(f, m->first_name, &m->first);
 	if (m->second_name != NULL) {
-		printf("%-26s %7s  %18s", "", "", "");
-		print_samples(m->second_name, &m->second);
-		printf("\n");
+		fputs("\t\t", f);
+		print_samples(f, m->second_name, &m->second);
 	}
 }
 
 int bench_show(const struct cli *c, const char *cell, uint64_t seconds, uint64_t clients,
 	       const struct measure m[], size_t count)
 {
+	struct table table;
 	json_t *parts;
 
 	if (!c->json) {
-		printf("%-26s %7s  %18s  %-9s %9s %9s %9s %9s\n", "", "clients", "rate", "",
-		       "p50 ms", "p99 ms", "longest", "samples");
+		table_begin(&table, columns, sizeof(columns) / sizeof(columns[0]));
 		for (size_t i = 0; i < count; i++)
-			print_measure(&m[i]);
+			print_measure(table.rows, &m[i]);
+		table_end(&table);
 		return 0;
 	}
 	parts = json_array();

@@ -2,7 +2,6 @@
  * says what is wrong, and what to do about it. */
 #include <inttypes.h>
 #include <stdarg.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/timex.h>

@@ -201,26 +201,27 @@ static json_t *json_of_members(const struct reply *r)
 	return list;
 }
 
+static const struct column columns[] = {
+	{"REPLICA", 7, true, 0}, {"VOTES", 5, false, 1},   {"STATE", 9, false, 1},
+	{"BEHIND", 6, true, 1},  {"CLIENTS", 0, false, 1}, {"PEERS", 0, false, 1},
+};
+
 static void print_members(const struct reply *r)
 {
-	int width = 7;
+	struct table table;
 
-	for (uint32_t i = 0; i < r->status.replica_count; i++) {
-		int columns = (int)text_columns(r->status.replicas[i].address);
-
-		width = columns > width ? columns : width;
-	}
-	printf("REPLICA  VOTES  STATE      BEHIND  %-*s  PEERS\n", width, "CLIENTS");
+	table_begin(&table, columns, sizeof(columns) / sizeof(columns[0]));
 	for (uint32_t i = 0; i < r->status.replica_count; i++) {
 		const struct wire_replica_status *s = &r->status.replicas[i];
 
-		printf("%7u  %-5s  %-9s  %6" PRIu64 "  ", s->id.n, s->voting ? "yes" : "no",
-		       state_of(s), behind(r, s));
-		print_bytes(s->address);
-		printf("%*s  ", width - (int)text_columns(s->address), "");
-		print_bytes(s->peer_address);
-		printf("\n");
+		fprintf(table.rows, "%u\t%s\t%s\t%" PRIu64 "\t", s->id.n, s->voting ? "yes" : "no",
+			state_of(s), behind(r, s));
+		fprint_bytes(table.rows, s->address);
+		fputc('\t', table.rows);
+		fprint_bytes(table.rows, s->peer_address);
+		fputc('\n', table.rows);
 	}
+	table_end(&table);
 }
 
 /* Asks the master, which knows most about the others. Only a master answers the first question. The

@@ -21,9 +21,9 @@ static const struct option_row option_rows[] = {
 	{0},
 };
 
-static int usage(const char *sentence)
+static int usage(const char *message)
 {
-	say("%s (chubby help pki)", sentence);
+	say("%s (chubby help pki)", message);
 	return EXIT_USAGE;
 }
 

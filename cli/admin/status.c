@@ -4,11 +4,8 @@
 
 #include <inttypes.h>
 #include <poll.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
-#include "base/check.h"
 #include "base/clock.h"
 
 /* Timeout of a server, well below the two seconds in which a person wants to know. */
@@ -338,57 +335,39 @@ static int show_json(const struct cli *c, const struct view *v)
 
 /* ---- text ----------------------------------------------------------------------------------- */
 
-#define ADDRESS_COLUMNS 22u
+static const struct column columns[] = {
+	{"id", 2, true, 0},      {"address", 22, false, 1}, {"state", 11, false, 0},
+	{"voting", 6, false, 0}, {"revision", 10, true, 0}, {"chosen", 10, true, 0},
+	{"digest", 0, false, 1},
+};
 
-static void print_column(struct bytes text, size_t columns)
-{
-	size_t used = text_columns(text);
-
-	print_bytes(text);
-	printf("%*s", used < columns ? (int)(columns - used) : 0, "");
-}
-
-/* Returns the width for revisions: those of a restored cell are long. */
-static int revision_columns(const struct view *v)
-{
-	int columns = 10;
-
-	for (uint32_t i = 0; i < v->row_count; i++) {
-		int own = snprintf(NULL, 0, "%" PRIu64, v->rows[i].status->revision);
-
-		columns = own > columns ? own : columns;
-	}
-	return columns;
-}
-
-static void print_row(const struct row *row, int columns)
+static void print_row(FILE *f, const struct row *row)
 {
 	const struct wire_replica_status *s = row->status;
 	char digest[64];
 
 	hex_format(s->digest, digest, sizeof(digest));
-	printf("%2" PRIu32 "  ", s->id.n);
-	print_column(s->address, ADDRESS_COLUMNS);
-	printf(" %-11s %-6s %*" PRIu64 " %10" PRIu64 "  %.8s", state_name(row),
-	       s->voting ? "yes" : "no", columns, s->revision, s->chosen_slot,
-	       digest[0] != '\0' ? digest : "-");
+	fprintf(f, "%" PRIu32 "\t", s->id.n);
+	fprint_bytes(f, s->address);
+	fprintf(f, "\t%s\t%s\t%" PRIu64 "\t%" PRIu64 "\t%.8s", state_name(row),
+		s->voting ? "yes" : "no", s->revision, s->chosen_slot,
+		digest[0] != '\0' ? digest : "-");
 	if (row->shut) {
-		printf("  %s", certificate_wanted);
+		fprintf(f, "  %s", certificate_wanted);
 	} else if (row->foreign) {
-		printf("  %s", status_foreign);
+		fprintf(f, "  %s", status_foreign);
 	} else if (s->trouble.size > 0) {
-		printf("  ");
-		print_bytes(s->trouble);
+		fprintf(f, "  ");
+		fprint_bytes(f, s->trouble);
 	}
-	printf("\n");
+	fprintf(f, "\n");
 }
 
-static void print_removed(const struct asked *a, int columns)
+static void print_removed(FILE *f, const struct asked *a)
 {
-	printf("%2" PRIu32 "  ", a->reply.status.replica.n);
-	print_column(bytes_of_text(a->address), ADDRESS_COLUMNS);
-	printf(" %-11s %-6s %*s %10s  %-8s  it left the cell, and still runs: stop it\n", "removed",
-	       "no", columns, "-", "-", "-");
+	fprintf(f, "%" PRIu32 "\t", a->reply.status.replica.n);
+	fprint_bytes(f, bytes_of_text(a->address));
+	fprintf(f, "\tremoved\tno\t-\t-\t-         it left the cell, and still runs: stop it\n");
 }
 
 /* Prints the voters that do not answer, or else what the first replica complains of. */
@@ -413,7 +392,7 @@ static void print_cause(const struct view *v)
 
 static void show_text(const struct cli *c, const struct view *v)
 {
-	const int columns = revision_columns(v);
+	struct table table;
 	char name[128];
 
 	if (heard_of_shut(v) != NULL) {
@@ -451,21 +430,21 @@ static void show_text(const struct cli *c, const struct view *v)
 	}
 	print_cause(v);
 	printf("\n");
-	printf("id  %-22s %-11s %-6s %*s %10s  %s\n", "address", "state", "voting", columns,
-	       "revision", "chosen", "digest");
+	table_begin(&table, columns, sizeof(columns) / sizeof(columns[0]));
 	for (uint32_t i = 0; i < v->row_count; i++)
-		print_row(&v->rows[i], columns);
+		print_row(table.rows, &v->rows[i]);
 	for (uint32_t i = 0; i < v->asked_count; i++) {
 		if (status_tells_removed(v->asked, i))
-			print_removed(&v->asked[i], columns);
+			print_removed(table.rows, &v->asked[i]);
 	}
 	for (uint32_t i = 0; v->row_count == 0 && i < v->asked_count; i++) {
-		printf(" ?  ");
-		print_column(bytes_of_text(v->asked[i].address), ADDRESS_COLUMNS);
-		printf(" unreachable: ");
-		print_bytes(bytes_of_text(v->asked[i].error.message));
-		printf("\n");
+		fputs("?\t", table.rows);
+		fprint_bytes(table.rows, bytes_of_text(v->asked[i].address));
+		fputs("\tunreachable: ", table.rows);
+		fprint_bytes(table.rows, bytes_of_text(v->asked[i].error.message));
+		fputc('\n', table.rows);
 	}
+	table_end(&table);
 }
 
 static void view_release(struct view *v)

@@ -2,8 +2,6 @@
  * nothing any more, and still names the members that it knew last. */
 #include "admin.h"
 
-#include <stdio.h>
-
 bool status_counts(const struct wire_replica_status *s)
 {
 	return s->voting || s->state == WIRE_REPLICA_LOST;

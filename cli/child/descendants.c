@@ -1,15 +1,12 @@
-#include "descendants.h"
+#include "parts.h"
 
 #include <errno.h>
 #include <inttypes.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
-
-#include "processes.h"
 
 bool has_child(void)
 {
@@ -42,7 +39,7 @@ static bool is_older(const struct process *p, pid_t command, uint64_t started_at
 static uint32_t depth_of(const struct processes *all, const struct process *p, pid_t command,
 			 uint64_t started_at, pid_t except)
 {
-	/* The limit matters if a process ended while the list was read: it may leave a circle. */
+	/* The limit matters if a process ended while the list was read: it may leave a cycle. */
 	for (uint32_t depth = 1; p != NULL && depth <= all->count; depth++) {
 		if (p->parent == getpid())
 			return !is_older(p, command, started_at) && p->pid != except ? depth : 0;

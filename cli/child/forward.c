@@ -1,8 +1,7 @@
-#include "forward.h"
+#include "parts.h"
 
 #include <errno.h>
 #include <limits.h>
-#include <signal.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -10,7 +9,6 @@
 #include "base/clock.h"
 #include "base/time.h"
 #include "common/cli.h"
-#include "descendants.h"
 
 /* Time in which the same signal may reach the command directly: systemd and pkill signal one
  * process after the other. It is enough for a busy machine, and the sender does not notice it. */
@@ -119,22 +117,22 @@ static void signal_leftovers(const struct forward *f, int number, bool our_group
 		(void)descendants_signal(pid, started_at, f->witness.pid, f->group, number);
 }
 
-static void pass_on(struct forward *f, const struct signalfd_siginfo *info, bool told)
+static void pass_on(struct forward *f, const struct signalfd_siginfo *info, bool group_got_it)
 {
 	int number = (int)info->ssi_signo;
 
 	if (f->command_ended) {
 		if (signal_asks_to_end(number))
-			signal_leftovers(f, number, told);
+			signal_leftovers(f, number, group_got_it);
 		return;
 	}
 	/* A command that moved to a process group of its own got nothing that was sent to ours. */
-	if (told && getpgid(f->command->pid) == getpgrp())
+	if (group_got_it && getpgid(f->command->pid) == getpgrp())
 		return;
 	forward_send(f->command->pid, info);
 	if (signal_asks_to_end(number)) {
 		f->passed_on = number;
-		f->passed_on_to_all = told;
+		f->passed_on_to_all = group_got_it;
 	}
 }
 

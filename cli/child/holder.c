@@ -1,7 +1,6 @@
-#include "holder.h"
+#include "child.h"
 
 #include <pthread.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>

@@ -1,10 +1,8 @@
-#include "holding.h"
+#include "child.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <poll.h>
-#include <signal.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -13,7 +11,6 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "nested.h"
 
 /* Pause between two looks at a parent that the kernel cannot watch for us. */
 #define PARENT_LOOK_NS NS_PER_S

@@ -1,13 +1,11 @@
-#include "leftovers.h"
+#include "parts.h"
 
-#include <stdio.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/clock.h"
 #include "base/time.h"
 #include "common/cli.h"
-#include "descendants.h"
 
 /* Time after which to say what is waited for. Most leftovers end within a moment, and nobody needs
  * to read about them. */

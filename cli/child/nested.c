@@ -1,16 +1,13 @@
-#include "nested.h"
+#include "parts.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/check.h"
 #include "common/cli.h"
-#include "processes.h"
 #include "wire/sequencer.h"
-#include "signal_witness.h"
 
 /* Longest list of locks around each other.
  * No sensible script goes deeper; what is further out is forgotten. */

@@ -1,12 +1,10 @@
-#include "outer_locks.h"
+#include "child.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "holder.h"
-#include "nested.h"
 
 #define NESTED_LOOKS 6
 #define NESTED_PAUSE_NS (50 * NS_PER_MS)

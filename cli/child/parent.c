@@ -1,6 +1,5 @@
-#include "parent.h"
+#include "parts.h"
 
-#include <signal.h>
 #include <sys/pidfd.h>
 #include <unistd.h>
 

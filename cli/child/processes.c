@@ -1,4 +1,4 @@
-#include "processes.h"
+#include "parts.h"
 
 #include <ctype.h>
 #include <dirent.h>

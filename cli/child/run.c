@@ -1,8 +1,7 @@
-#include "run.h"
+#include "parts.h"
 
 #include <errno.h>
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
@@ -11,9 +10,6 @@
 
 #include "base/check.h"
 #include "common/cli.h"
-#include "descendants.h"
-#include "nested.h"
-#include "processes.h"
 
 #define EXIT_NOT_FOUND 127
 #define EXIT_NOT_EXECUTABLE 126

@@ -1,9 +1,8 @@
-#include "signal_witness.h"
+#include "parts.h"
 
 #include <dlfcn.h>
 #include <errno.h>
 #include <poll.h>
-#include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>

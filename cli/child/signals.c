@@ -1,4 +1,4 @@
-#include "signals.h"
+#include "parts.h"
 
 #include <sys/prctl.h>
 #include <unistd.h>

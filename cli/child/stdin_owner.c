@@ -1,12 +1,8 @@
-#include "stdin_owner.h"
+#include "child.h"
 
 #include <inttypes.h>
-#include <stdio.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-#include "processes.h"
 
 /* Bytes and calls by which we know a shell's `read x`. It takes one byte at a time from a pipe, so
  * as to leave the rest, and a line with a path has at least this many. Output of commands, and

@@ -1,15 +1,11 @@
-#include "stop.h"
+#include "parts.h"
 
 #include <errno.h>
-#include <signal.h>
-#include <stdio.h>
 #include <unistd.h>
 
 #include "base/clock.h"
 #include "base/time.h"
 #include "common/cli.h"
-#include "descendants.h"
-#include "processes.h"
 
 #define PAUSE_FIRST_NS (100 * NS_PER_MS)
 #define PAUSE_MAX_NS (10 * NS_PER_S)

@@ -111,6 +111,7 @@ json_t *json_of_bytes(struct bytes b);
 /* Prints a name that comes from other people's processes:
  * what could move the cursor is shown as "?". */
 void print_bytes(struct bytes b);
+void fprint_bytes(FILE *f, struct bytes b);
 /* Returns the width of a UTF-8 text, if each code point takes one column. */
 size_t text_columns(struct bytes b);
 const char *mode_name(enum wire_lock_mode mode);
@@ -118,6 +119,27 @@ const char *mode_name(enum wire_lock_mode mode);
 void age_format(int64_t ms, char *text, size_t size_bytes);
 /* Writes "2026-11-21T04:05:06Z" into `text`. */
 void time_format(int64_t unix_ms, char *text, size_t size_bytes);
+
+/* ---- table.c ---- */
+#define TABLE_COLUMNS_MAX 8
+struct column {
+	const char *heading; /* NULL in all columns: the table has none */
+	int width;           /* the least */
+	bool right;          /* its values are aligned at the right */
+	int gap;             /* blanks before it, besides the one between all columns */
+};
+/* The caller writes lines to `rows`, with a tab between two values, and other people's text by
+ * fprint_bytes(). A line may have fewer values, and its last one may reach beyond its column. */
+struct table {
+	FILE *rows;
+	struct column columns[TABLE_COLUMNS_MAX];
+	size_t count, size_bytes;
+	char *text;
+};
+void table_begin(struct table *t, const struct column columns[], size_t count);
+/* Prints the rows so far, for a list that comes in pages. Later rows may widen a column. */
+void table_flush(struct table *t);
+void table_end(struct table *t); /* prints the rest */
 
 /* ---- connect.c ---- */
 /* Opens a session by the settings. Returns 0, or an exit code after a message. */

@@ -39,10 +39,10 @@ struct option_row {
 };
 
 /* The last argument of each is the help text, which `.letter = 'x'` or `.want = "…"` may follow. */
-#define OPTION(kind, option, shown, ...)                                                           \
-	{                                                                                          \
-		.type = (kind), .name = (option), .value = (shown), __VA_ARGS__                    \
-	}
+/* clang-format off */
+#define OPTION(kind, option, shown, ...) \
+	{.type = (kind), .name = (option), .value = (shown), __VA_ARGS__}
+/* clang-format on */
 #define OPTION_FLAG(field, option, ...)                                                            \
 	OPTION(TYPE_FLAG, option, NULL, .flag = &(field), .help = __VA_ARGS__)
 #define OPTION_CHOICE(field, option, n, ...)                                                       \
@@ -97,7 +97,7 @@ struct command {
 	const char *group;
 	const char *synopsis; /* after the name */
 	const char *summary;
-	const char *details; /* lines for --help */
+	const char *details; /* lines for --help; may be NULL */
 	const struct option_row *options;
 	const char *timeout_help, *json_help; /* NULL: the usual texts */
 	enum grammar grammar;

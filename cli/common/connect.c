@@ -1,6 +1,5 @@
 #include "cli.h"
 
-#include "base/check.h"
 #include "base/clock.h"
 #include "wire/path.h"
 

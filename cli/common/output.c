@@ -2,7 +2,6 @@
 
 #include <poll.h>
 #include <stdarg.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -256,9 +255,14 @@ bool is_confirmed(const char *question)
 
 void print_bytes(struct bytes b)
 {
+	fprint_bytes(stdout, b);
+}
+
+void fprint_bytes(FILE *f, struct bytes b)
+{
 	char *text = bytes_to_text(b);
 
-	fwrite(text, 1, utf8_make_printable(text, b.size), stdout);
+	fwrite(text, 1, utf8_make_printable(text, b.size), f);
 	free(text);
 }
 

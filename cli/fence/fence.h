@@ -35,7 +35,7 @@ struct fence_url {
 	size_t parameter_count;
 };
 
-/* Reads what follows "://". Returns NULL, or a sentence that says what is wrong. The sentence never
+/* Reads what follows "://". Returns NULL, or a message that says what is wrong. The message never
  * quotes the URL, since any part of a malformed one may be a password. Release `u` in either case.
  */
 const char *fence_url_init(struct fence_url *u, const char *rest, enum fence_url_style style);

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "child/nested.h"
+#include "child/child.h"
 #include "wire/path.h"
 #include "wire/sequencer.h"
 

@@ -35,7 +35,6 @@ const struct command command_cat = {
 	.group = "Nodes",
 	.synopsis = "PATH",
 	.summary = "print a file's contents",
-	.details = "",
 	.least = 1,
 	.most = 1,
 	.completes = {ARGUMENT_PATH},

@@ -70,7 +70,6 @@ const struct command command_mkdir = {
 	.group = "Nodes",
 	.synopsis = "PATH",
 	.summary = "make a directory",
-	.details = "",
 	.options = option_rows,
 	.least = 1,
 	.most = 1,

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "child/stdin_owner.h"
+#include "child/child.h"
 
 static struct {
 	uint64_t generation; /* 0: not given */

@@ -48,7 +48,6 @@ const struct command command_stat = {
 	.group = "Nodes",
 	.synopsis = "PATH",
 	.summary = "show a node's metadata",
-	.details = "",
 	.least = 1,
 	.most = 1,
 	.completes = {ARGUMENT_PATH},

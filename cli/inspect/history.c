@@ -65,7 +65,7 @@ static void print_hold(const char *role, const struct wire_hold *h, int64_t now_
 	span_format(h->longest_wait_ms, wait);
 	print_party(role, &h->who, lasted_until(h, now_unix_ms));
 	printf("    from   %s\n    until  %s, ", from, runs ? "now" : to);
-	/* A reason is a whole sentence: "anna revoked it: wrong input". */
+	/* A reason is a whole message: "anna revoked it: wrong input". */
 	print_bytes(h->reason.size > 0 ? h->reason : bytes_of_text(end_of(h)->text));
 	printf("\n");
 	if (h->waiter_count > 0)

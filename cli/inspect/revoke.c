@@ -1,6 +1,5 @@
 /* chubby revoke: takes a lock away from its holders. */
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/time.h"

@@ -2,10 +2,7 @@
 #include "inspect.h"
 
 #include <inttypes.h>
-#include <stdio.h>
-#include <string.h>
 
-#include "base/check.h"
 #include "base/clock.h"
 
 #define PAGE 256
@@ -39,28 +36,34 @@ json_t *json_of_session(const struct wire_session_status *s, int64_t now_unix_ms
 			 "cache", json_of_cache(s));
 }
 
-static void print_session(const struct wire_session_status *s, int64_t now_unix_ms)
+static const struct column columns[] = {
+	{"SESSION", 10, false, 0}, {"LOCKS", 5, true, 0}, {"HANDLES", 7, true, 0},
+	{"LEASE", 7, true, 0},     {"LEFT", 7, true, 0},  {"AGE", 7, true, 0},
+	{"PID", 8, true, 0},       {"WHO", 0, false, 1},
+};
+
+static void print_session(FILE *f, const struct wire_session_status *s, int64_t now_unix_ms)
 {
 	char age[32];
 
 	age_format(now_unix_ms - s->created_unix_ms, age, sizeof(age));
-	printf("%-10" PRIu64 " %5" PRIu32 " %7" PRIu32 " %6.1fs %6.1fs %7s %8" PRIu32 "  ",
-	       s->session.n, s->lock_count, s->handle_count, (double)s->lease_ns / NS_PER_S,
-	       (double)s->left_ns / NS_PER_S, age, s->pid);
-	print_bytes(s->principal);
-	printf(" at ");
-	print_bytes(s->host);
-	printf(": ");
-	print_bytes(s->command);
+	fprintf(f, "%" PRIu64 "\t%" PRIu32 "\t%" PRIu32 "\t%.1fs\t%.1fs\t%s\t%" PRIu32 "\t",
+		s->session.n, s->lock_count, s->handle_count, (double)s->lease_ns / NS_PER_S,
+		(double)s->left_ns / NS_PER_S, age, s->pid);
+	fprint_bytes(f, s->principal);
+	fprintf(f, " at ");
+	fprint_bytes(f, s->host);
+	fprintf(f, ": ");
+	fprint_bytes(f, s->command);
 	if (s->cached_count > 0 || s->cache_hits > 0)
-		printf("  (cache: %" PRIu32 " %s, %" PRIu64 " hits, %" PRIu64 " misses%s)",
-		       s->cached_count, s->cached_count == 1 ? "copy" : "copies", s->cache_hits,
-		       s->cache_misses, s->cache_left_ns > 0 ? ", in use" : "");
-	printf("\n");
+		fprintf(f, "  (cache: %" PRIu32 " %s, %" PRIu64 " hits, %" PRIu64 " misses%s)",
+			s->cached_count, s->cached_count == 1 ? "copy" : "copies", s->cache_hits,
+			s->cache_misses, s->cache_left_ns > 0 ? ", in use" : "");
+	fprintf(f, "\n");
 }
 
 static int sessions_page(const struct cli *c, struct chubby_operator *o, struct json_list *list,
-			 uint64_t *after)
+			 struct table *table, uint64_t *after)
 {
 	struct request r = {.kind = MESSAGE_LIST_SESSIONS};
 	struct reply reply = {0};
@@ -74,16 +77,17 @@ static int sessions_page(const struct cli *c, struct chubby_operator *o, struct 
 		json_list_begin(list, json_pack("{s:I}", "now_unix_ms",
 						(json_int_t)reply.list_sessions.now_unix_ms));
 	if (status == 0 && !c->json && *after == 0)
-		printf("%-10s %5s %7s %7s %7s %7s %8s  %s\n", "SESSION", "LOCKS", "HANDLES",
-		       "LEASE", "LEFT", "AGE", "PID", "WHO");
+		table_begin(table, columns, sizeof(columns) / sizeof(columns[0]));
 	for (uint32_t i = 0; status == 0 && i < reply.list_sessions.count; i++) {
 		const struct wire_session_status *s = &reply.list_sessions.sessions[i];
 
 		if (c->json)
 			json_list_add(list, json_of_session(s, reply.list_sessions.now_unix_ms));
 		else
-			print_session(s, reply.list_sessions.now_unix_ms);
+			print_session(table->rows, s, reply.list_sessions.now_unix_ms);
 	}
+	if (table->rows != NULL)
+		table_flush(table);
 	*after = reply.list_sessions.next;
 	arena_release(&arena);
 	return status != 0 ? status : output_status();
@@ -93,14 +97,17 @@ static int sessions_main(const struct cli *c)
 {
 	struct chubby_operator *o;
 	struct json_list list = {.name = "sessions"};
+	struct table table = {0};
 	uint64_t after = 0;
 	int status = operator_connect(c, &o);
 
 	if (status != 0)
 		return status;
 	do {
-		status = sessions_page(c, o, &list, &after);
+		status = sessions_page(c, o, &list, &table, &after);
 	} while (status == 0 && after != 0);
+	if (table.rows != NULL)
+		table_end(&table);
 	operator_close(o);
 	return c->json && status == 0 ? json_list_end(&list) : status;
 }

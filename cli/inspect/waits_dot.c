@@ -2,7 +2,6 @@
  * holders. Names of vertices are numbers, so the texts of users stand only in labels. */
 #include <inttypes.h>
 
-#include "base/check.h"
 #include "base/utf8.h"
 #include "waits.h"
 

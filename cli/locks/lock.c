@@ -1,13 +1,7 @@
 /*
  * chubby lock: takes a lock, runs a command under it or holds it until interrupted, and gives it
- * back.
- *
- *   OBTAINING ──granted──► HOLDING ──the command ended, or a signal──► over
- *       │                   │     │                                     ▲
- *       │                   │     └─stopped, and left something─► WAITING for all to end
- *       └─signal, refused   └─lease over─► LOSING ──all stopped──► over, with status 76
+ * back. child/child.h shows the states, and what happens to each signal.
  */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

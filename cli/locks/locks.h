@@ -3,8 +3,7 @@
 #ifndef CHUBBY_CLI_LOCKS_H
 #define CHUBBY_CLI_LOCKS_H
 
-#include "child/holder.h"
-#include "child/outer_locks.h"
+#include "child/child.h"
 
 extern const struct command command_lock, command_watch, command_elect, command_leader,
 	command_queue, command_barrier;

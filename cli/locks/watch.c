@@ -1,7 +1,7 @@
 /*
  * chubby watch: finds what changes, and reads the new contents.
  *
- * The cell tells the changes of a path after a revision, and they wait in a list. The contents of a
+ * The cell reports the changes of a path after a revision, and they wait in a list. The contents of a
  * file are read when its change is shown, so they may be newer than that change. Then the changes
  * up to these contents are fetched, taken out of the list, and counted as missed. Later ones stay
  * in the list. So each change is shown or counted, and the last line of a file is its newest state,
@@ -16,7 +16,7 @@
 #include "base/check.h"
 
 #define PATHS_MAX 1000
-/* Most changes of a path that wait to be shown. Beyond that they are dropped, and told as lost. */
+/* Most changes of a path that wait to be shown. Beyond that they are dropped, and shown as lost. */
 #define CHANGES_MAX 100000u
 /* Answers without news after which a deletion is not expected any more. */
 #define IDLE_ANSWERS_MAX 3
@@ -40,7 +40,7 @@ struct watching {
 	uint64_t after;           /* all changes up to this revision were fetched */
 	struct chubby_call *call; /* owned; asks for the next ones; NULL: none is under way */
 	struct change *changes;   /* owned */
-	uint32_t count;           /* of those that the cell has told */
+	uint32_t count;           /* of those that the cell has reported */
 	uint64_t generation;      /* of the contents of `path` itself that were shown last */
 	bool is_gone;             /* `path` is known to be missing */
 	bool complained;          /* it is known that the cell does not answer */
@@ -246,7 +246,7 @@ static int children_note(struct watching *w, const struct change *c)
 		code = directory_read(w, c->path, &dir, &e);
 	while (is_away(w, code, &e));
 	if (code == CHUBBY_NOT_FOUND || code == CHUBBY_HANDLE_STALE || code == CHUBBY_NOT_DIRECTORY)
-		return 0; /* its deletion will be told */
+		return 0; /* its deletion will be reported */
 	if (code != CHUBBY_OK)
 		return status_of(w, code, &e);
 	for (size_t i = dir.count; i > 0; i--) {
@@ -283,7 +283,7 @@ static int catch_up(struct watching *w, struct change *c, uint64_t generation)
 }
 
 /* The node is gone since this change, so its next change counts it. That change has been made
- * already, so the cell tells it at once, unless it was lost or an ACL hides it. */
+ * already, so the cell reports it at once, unless it was lost or an ACL hides it. */
 static int pass_on(struct watching *w, const struct change *c)
 {
 	struct change *next;

@@ -311,6 +311,9 @@ def many_sessions(c):
         assert 0 < mine["left_ms"] <= mine["lease_ms"] == 12000 and mine["host"], mine
         lines = c.chubby("sessions").stdout.splitlines()
         assert len(lines) == len(ids) + 1 and lines[0].startswith("SESSION"), lines[:2]
+        who = lines[0].index("WHO")
+        assert all(len(line[:who].split()) == 7 and line[who - 2:who] == "  "
+                   for line in lines), lines[:2]
     finally:
         for u in users:
             u.end()

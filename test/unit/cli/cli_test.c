@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "admin/admin.h"
-#include "child/holder.h"
+#include "child/child.h"
 #include "common/cli.h"
 #include "files/multi_words.h"
 #include "settings_text.h"
@@ -133,6 +133,35 @@ static void values_of_options(void **state)
 	assert_string_equal(c.settings.servers, "x:1");
 	assert_null(c.settings.cell);
 	assert_int_equal(c.argument_count, 3);
+}
+
+/* Each value stands below its heading, however long it is; a later page keeps the widths. */
+static void tables(void **state)
+{
+	static const struct column columns[] = {{"ID", 4, false, 0},
+						{"N", 0, true, 0},
+						{"WHO", 0, false, 1}};
+	FILE *const real = stdout;
+	struct table t;
+	size_t size;
+	char *text;
+
+	stdout = open_memstream(&text, &size);
+	table_begin(&t, columns, 3);
+	fputs("1234567\t100\t", t.rows);
+	fprint_bytes(t.rows, bytes_of_text("a\tb\nc"));
+	fputs("\nü\t2\tx\na short line\n", t.rows);
+	table_flush(&t);
+	fputs("3\t4\ty\n", t.rows);
+	table_end(&t);
+	fclose(stdout);
+	stdout = real;
+	assert_string_equal(text, "ID        N  WHO\n"
+				  "1234567 100  a b c\n"
+				  "ü         2  x\n"
+				  "a short line\n"
+				  "3         4  y\n");
+	free(text);
 }
 
 /* Times have a unit, or are seconds; nothing else is taken for one. */
@@ -416,6 +445,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(arguments_and_options),
 		cmocka_unit_test(values_of_options),
+		cmocka_unit_test(tables),
 		cmocka_unit_test(durations),
 		cmocka_unit_test(settings_from_a_file),
 		cmocka_unit_test(settings_refused),

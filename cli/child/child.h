@@ -1,0 +1,213 @@
+/*
+ * Supervises a child process: the command under `chubby lock`, `elect`, `queue take` or `watch`.
+ * The process that started this one sees what the command alone would show: this one stops when the
+ * command is stopped, and dies by the signal that killed the command. One thread waits for all with
+ * one poll(): signals, notifications of the library, the parent's exit, and time.
+ *
+ *   OBTAINING ─┬─granted, no command─► HOLDING ──a signal──────────────────────────► exit
+ *              └─granted─► RUNNING ─┬─the command exits────────────────────────────► exit
+ *                                   └─…after a signal, or --wait-for-all─► WAITING
+ *   WAITING ──all that the command started has exited──────────────────────────────► exit
+ *   HOLDING, RUNNING, WAITING ──the lock may be lost─► LOSING ──nothing is left────► exit 76
+ *
+ * Each exit closes the session, which releases the lock. LOSING sends SIGTERM to the command and to
+ * all that it started, and SIGKILL after --kill-after. While the command lives, LOSING passes
+ * signals on as RUNNING does, but does not stop with it.
+ *
+ *   signal           | OBTAINING | HOLDING   | RUNNING              | WAITING
+ *   -----------------+-----------+-----------+----------------------+---------------------------
+ *   SIGTERM, SIGINT, | die by it | exit 0    | pass it on           | pass it on to our process
+ *   SIGHUP, SIGQUIT  |           |           |                      | group and the command's
+ *   others that kill | die by it | die by it | pass it on           | drop it
+ *   SIGTSTP, SIGTTIN | stop      | stop      | pass it on; stop too | stop if our whole process
+ *   and SIGTTOU      |           |           | if the group stopped | group got it
+ *   SIGCONT, SIGURG, | drop it   | drop it   | pass it on           | drop it
+ *   SIGWINCH         |           |           |                      |
+ *   SIGCHLD          | reap children; RUNNING also passes on one that a process has sent
+ *   SIGSTOP          | stop without the command; the lease is not renewed, and may expire
+ *   SIGKILL          | die, and the kernel kills the command; the lock is kept for the rest of
+ *                    | the lease and for the lock-delay
+ *
+ * A signal is not passed on if the command has got it from the same sender. A signal that was
+ * ignored at the start stays ignored. The exit of a parent that is watched counts as SIGTERM.
+ *
+ * All guesses from /proc are in this folder. Add no more: a new case gets an option, or a line in
+ * the manual.
+ */
+#ifndef CHUBBY_CLI_CHILD_H
+#define CHUBBY_CLI_CHILD_H
+
+#include <stdatomic.h>
+
+#include "common/cli.h"
+#include "parts.h"
+
+/* ---- holding.c: the time under the lock ----------------------------------------------------- */
+
+enum parent_tie { PARENT_AS_STARTED, PARENT_DIE_WITH, PARENT_OUTLIVE };
+
+/* The options that commands share which hold a lock. Each has them in its own struct. */
+struct holder_options {
+	bool try_only;
+	int64_t lock_delay_ms; /* -1: the cell's default */
+	int64_t lease_ms;      /* 0: the library's default */
+	int64_t kill_after_ms;
+	uint64_t conflict_status; /* exit status when the lock is busy */
+	bool quiet;               /* say nothing if the lock is busy */
+	int parent;               /* enum parent_tie: whether this process exits with its parent */
+	bool wait_for_all;        /* keep the lock until all that the command started has exited */
+	bool full_command;        /* operators see its arguments too */
+};
+
+#define KILL_AFTER_DEFAULT_MS 5000
+#define EXIT_BUSY 75
+#define HOLDER_TIMEOUT_HELP "longest wait for the lock (no limit), and for the cell (10s)"
+
+/* clang-format off */
+#define HOLDER_DEFAULTS \
+	{.lock_delay_ms = -1, .kill_after_ms = KILL_AFTER_DEFAULT_MS, .conflict_status = EXIT_BUSY}
+#define HOLDER_LEASE_OPTION(o) \
+	OPTION_TIME((o).lease_ms, "lease", 1000, 60000, \
+		    "how long this process may be silent, 1s to 60s (12s)", \
+		    .want = "a time from 1s to 60s")
+#define HOLDER_TIME_OPTIONS(o) \
+	OPTION_TIME((o).lock_delay_ms, "lock-delay", 0, 60000, \
+		    "how long the lock of a failed holder stays taken (15s)", \
+		    .want = "a time up to 60s, such as 5s or 250ms"), \
+	HOLDER_LEASE_OPTION(o), \
+	OPTION_TIME((o).kill_after_ms, "kill-after", 0, INT64_MAX, \
+		    "from SIGTERM to SIGKILL when the lock is lost (5s)")
+#define HOLDER_COMMAND_OPTIONS(o) \
+	OPTION_NUMBER((o).conflict_status, "conflict-exit-code", 0, 255, \
+		      "status if the lock is busy or not free in time, 0 to 255 (75)", \
+		      .letter = 'E'), \
+	OPTION_FLAG((o).quiet, "quiet", \
+		    "say nothing if the lock is busy or not free in time; for cron"), \
+	OPTION_CHOICE((o).parent, "die-with-parent", PARENT_DIE_WITH, \
+		      "exit when the process that started this one has exited"), \
+	OPTION_CHOICE((o).parent, "outlive-parent", PARENT_OUTLIVE, \
+		      "go on when that process has exited, also without a command"), \
+	OPTION_FLAG((o).wait_for_all, "wait-for-all", \
+		    "keep the lock until all that the command started has exited"), \
+	OPTION_FLAG((o).full_command, "full-command", \
+		    "show the command's arguments to all who use the cell")
+/* clang-format on */
+
+struct holding {
+	const struct cli *cli;
+	const struct holder_options *options;
+	const char *path;
+	struct chubby *cell;
+	struct chubby_handle *handle; /* of the lock; NULL: there is none */
+	const char *sequencer;        /* of its grant; the handle owns it */
+	const char *fence_name;       /* likewise */
+	struct signals signals;
+	struct parent parent;
+	int news;              /* eventfd: a call is done, or the session's state changed */
+	int timer;             /* timerfd */
+	atomic_bool connected; /* there was a session */
+	atomic_bool unsafe;    /* jeopardy or expiry was reported */
+	atomic_bool expired;   /* the session is over for good */
+	atomic_int ended;      /* the reason, once the session is over for good */
+	bool held, lost;
+	_Atomic(char *) taken; /* owned; who took the lock away, and why; NULL: nobody */
+	int ended_by; /* the signal that ended the wait, the holding or the command; 0: none */
+
+	/* These belong to a command: */
+	struct run command;
+	struct forward forward;
+	struct stop stop;
+	int command_status; /* of waitpid(); set with command_ended */
+	int stopped_by;     /* the signal that stopped it; 0: it runs */
+	bool command_ended;
+	int asked_to_end; /* the signal for that, to the command or to this process; 0: none came */
+	struct leftovers leftovers;
+};
+
+/* Waits until there is a signal or news, at most until `until_ns`. */
+void holding_wait(struct holding *h, int64_t until_ns);
+/* Acts on signals as any process does, when there is no command. Sets `ended_by` if one ends it. */
+void holding_take_signals(struct holding *h);
+/* Lets signals act on this process at once, until the caller sets the mask `ret_taken` again. */
+void holding_let_signals_act(const struct holding *h, sigset_t *ret_taken);
+/* Says that the lock may be lost, and stops the command. */
+void lock_mark_lost(struct holding *h);
+/* Holds the lock until interrupted, or until it is lost. Returns the exit status. */
+int hold_alone(struct holding *h);
+/* Does the same while the command runs, and for what it left behind if it was stopped. It
+ * may be called again, and also without a lock. `input` is the command's standard input; -1: that
+ * of this process. */
+int hold_for_command(struct holding *h, char *const command[], int input);
+/* Does the same with these bytes as the command's standard input. */
+int hold_for_command_fed(struct holding *h, char *const command[], struct bytes input);
+
+/* ---- holder.c: the session, waits that a signal can end, and the exit ----------------------- */
+
+/* The steps that differ for a lock, a slot, a lead and a job. Results are exit statuses. */
+struct holder {
+	/* Waits for the lock. If it has got it, `held` and `handle` are set. */
+	int (*obtain)(struct holding *h, void *context);
+	/* Works under the lock. NULL: the command is run, or the lock is held until interrupted. */
+	int (*use)(struct holding *h, void *context, char *const command[]);
+	/* Frees what `obtain` has made, if anything, before the session ends. May be NULL. */
+	void (*release)(void *context);
+};
+
+/* Connects, obtains the lock, uses it, and gives it back. `command` ends with NULL, and may be
+ * empty. Returns the exit status, unless it ends this process by a signal. */
+int holder_run(const struct cli *c, const struct holder_options *o, const char *path,
+	       char *const command[], const struct holder *kind, void *context);
+
+/* The first and the last step of holder_run(), for commands that hold no lock. Call holder_end()
+ * also after a failure. Without `takes_signals` a signal acts on this process at once. */
+int holder_begin(struct holding *h, const struct cli *c, const struct holder_options *o,
+		 const char *path, char *const command[], bool takes_signals);
+int holder_end(struct holding *h, int status);
+
+/* The callback for calls that are awaited; its context is the holding. */
+void holder_on_done(void *context, struct chubby_call *call);
+/* Wait for a call. They return true once it is done, or it is `until_ns`; false if a signal came
+ * first. */
+bool holder_await(struct holding *h, const struct chubby_call *call);
+bool holder_await_until(struct holding *h, const struct chubby_call *call, int64_t until_ns);
+
+/* A function of the library that blocks, and the one that ends it from another thread. */
+struct blocking {
+	enum chubby_code (*run)(void *context, struct chubby_error *ret_error);
+	void (*cancel)(void *context);
+	void *context;
+};
+/* Runs the function on a thread of its own, and cancels it if a signal ends this process. */
+enum chubby_code holder_call(struct holding *h, const struct blocking *call,
+			     struct chubby_error *ret_error);
+/* Does the same for a function that waits for a lock, and sets `held` if it succeeds. Otherwise it
+ * says why, and returns the exit status, which may be 0 if that was asked for. */
+int holder_wait_for(struct holding *h, const struct blocking *call);
+/* Returns the wait and the lock-delay that the command line asks for. */
+struct chubby_acquire_options holder_acquire_options(const struct holding *h);
+/* Tells whether the command takes a lock, and does not wait for it. */
+bool holder_only_tries(const struct holding *h);
+/* Returns how long connecting may take. */
+int64_t holder_connect_ms(const struct holding *h);
+/* Says why the node could not be opened or made. Returns the exit code. */
+int holder_failure(struct holding *h, struct chubby_error *e);
+
+/* ---- outer_locks.c: a command must not wait for a lock that it was started under ------------ */
+
+/* Says so if this process runs under the lock of its own path. Returns the exit status if that lock
+ * would never be free, or 0. */
+int outer_locks_check(struct holding *h, bool shared);
+/* Does the same if this process runs under all slots of its semaphore. */
+int outer_slots_check(struct holding *h, uint32_t slots);
+
+/* ---- stdin_owner.c -------------------------------------------------------------------------- */
+
+/* Tells whose standard input this is: a value for this command, or a list that the shell which
+ * started it is reading, as in `while read -r path value; do chubby put "$path" $value; done`. */
+
+/* Tells whether the caller has read a part of the input, and so wants the rest for itself. A shell
+ * that was not started for the loop alone is not always recognised
+ * if the list comes through a pipe. */
+bool stdin_belongs_to_caller(void);
+
+#endif
