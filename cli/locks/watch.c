@@ -1,8 +1,8 @@
 /*
  * chubby watch: finds what changes, and reads the new contents.
  *
- * The cell reports the changes of a path after a revision, and they wait in a list. The contents of a
- * file are read when its change is shown, so they may be newer than that change. Then the changes
+ * The cell reports the changes of a path after a revision, and they wait in a list. The contents of
+ * a file are read when its change is shown, so they may be newer than that change. Then the changes
  * up to these contents are fetched, taken out of the list, and counted as missed. Later ones stay
  * in the list. So each change is shown or counted, and the last line of a file is its newest state,
  * whatever happened to the master, to the connection or to this process meanwhile.
