@@ -218,11 +218,8 @@ enum error net_open(const struct net_config *config, struct net **ret_net, char 
 		n->peers->tls = peer_tls_new(n->tls);
 		e = server_open(n, config, ret_trouble);
 	}
-	if (e == ERROR_OK && config->listen_unix != NULL)
-		e = local_open(n, config->listen_unix, ret_trouble);
 	if (e == ERROR_OK) {
 		server_start(n);
-		local_start(n);
 		tls_ports_watch(n->tls, certificates_changed, n);
 		peers_add(n, config);
 	}
@@ -241,7 +238,6 @@ void net_shutdown_begin(struct net *n, int64_t grace_ns)
 		return;
 	n->draining = true;
 	n->drain.end_ns = clock_now_ns() + grace_ns;
-	local_stop(n);
 	server_stop(n, n->client_server);
 	probes_drain(n);
 }
@@ -254,7 +250,6 @@ static bool abort_all(struct net *n)
 	n->closing = true;
 	if (n->tls != NULL)
 		tls_ports_unwatch(n->tls);
-	local_stop(n);
 	server_stop(n, n->client_server);
 	server_stop(n, n->peer_server);
 	server_cancel_calls(n);
@@ -285,7 +280,6 @@ static void net_free(struct net *n)
 	unary_calls_free(n->unary);
 	streams_free(n->streams);
 	free(n->probes);
-	local_release(n);
 	connections_free(n->connections);
 	id_table_release(&n->calls);
 	arena_release(&n->arena);

@@ -204,7 +204,7 @@ enum error server_open(struct net *n, const struct net_config *config, char **re
 	n->peer_server->grpc = server_create_peers(n);
 	if (config->tls != NULL)
 		n->client_server->tls = tls_acceptor_new(n->tls, &callbacks);
-	else
+	if (config->tls == NULL || config->listen_unix != NULL)
 		n->client_server->plain = plain_acceptor_new(n->connections);
 	e = server_listen(n, n->client_server, "clients", config->listen_client, clients_anywhere,
 			  ret_trouble);
@@ -215,6 +215,9 @@ enum error server_open(struct net *n, const struct net_config *config, char **re
 		server_register(n);
 	if (e == ERROR_OK && config->tls_peer != NULL)
 		refused_handshakes_watch(n->peer_server->port);
+	if (e == ERROR_OK && config->listen_unix != NULL)
+		e = plain_acceptor_listen_local(n->client_server->plain, config->listen_unix,
+						ret_trouble);
 	return e;
 }
 
@@ -224,7 +227,7 @@ void server_start(struct net *n)
 	n->client_server->started = true;
 	if (n->client_server->tls != NULL)
 		tls_acceptor_start(n->client_server->tls);
-	else
+	if (n->client_server->plain != NULL)
 		plain_acceptor_start(n->client_server->plain, n->client_server->grpc);
 	grpc_server_start(n->peer_server->grpc);
 	n->peer_server->started = true;

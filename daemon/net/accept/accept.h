@@ -13,10 +13,12 @@
 #include "net/accept/listener_watch.h"
 #include "net/queue/queue.h"
 
+struct local;
+
 struct server {
 	grpc_server *grpc;
-	/* Owned; one of them listens for clients, over TLS or in plain text. Both are NULL for
-	 * peers: gRPC listens. */
+	/* Owned. With TLS, `plain` exists only for a UNIX socket. Both are NULL for peers: gRPC
+	 * listens. */
 	struct tls_acceptor *tls;
 	struct plain_acceptor *plain;
 	int port;
@@ -35,6 +37,10 @@ struct server {
 struct plain_acceptor *plain_acceptor_new(struct connections *connections);
 /* Takes a socket that listens. To be called before plain_acceptor_start(). */
 void plain_acceptor_listen(struct plain_acceptor *a, int fd);
+/* Listens on a UNIX socket, likewise. INVALID_ARGUMENT, UNAVAILABLE with a message that the caller
+ * frees. */
+MUST_USE enum error plain_acceptor_listen_local(struct plain_acceptor *a, const char *path,
+						char **ret_trouble);
 void plain_acceptor_start(struct plain_acceptor *a, grpc_server *server);
 /* A call came by the connection with that descriptor. Any thread. */
 void plain_acceptor_heard(struct plain_acceptor *a, int fd);
@@ -53,12 +59,12 @@ void plain_acceptor_free(struct plain_acceptor *a);
 
 /* ---- local.c -------------------------------------------------------------------------------- */
 
-/* Listens there. INVALID_ARGUMENT, UNAVAILABLE with a sentence that the caller frees. */
-MUST_USE enum error local_open(struct net *n, const char *path, char **ret_trouble);
-/* To be called once the clients' server has started. Without a UNIX socket these do nothing. */
-void local_start(struct net *n);
-/* Takes no further connections, and removes the socket. */
-void local_stop(struct net *n);
-void local_release(struct net *n);
+/* Listens there; local_close() closes the listener. Errors as of plain_acceptor_listen_local(). */
+MUST_USE enum error local_open(const char *path, struct local **ret_local, int *ret_listener,
+			       char **ret_trouble);
+/* Gives gRPC a connection that was accepted, or closes it. */
+void local_give(struct local *l, struct connections *connections, grpc_server *server, int fd);
+/* Removes the socket, and frees `l`. */
+void local_close(struct local *l);
 
 #endif

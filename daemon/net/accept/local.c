@@ -1,7 +1,7 @@
 /*
- * Accepts the connections of clients on this machine, by a UNIX socket. The kernel says
- * which user's process each client is, so it needs no certificate. gRPC would not tell that: so a
- * thread of its own accepts the connections, and gives them to gRPC.
+ * The connections of clients on this machine, by a UNIX socket. The kernel says which user's
+ * process each client is, so it needs no certificate. gRPC would not report that, so the plain
+ * acceptor's thread accepts these connections too. They never wait in its queue.
  */
 #include "net/accept/accept.h"
 
@@ -10,29 +10,21 @@
 #include "net/accept/local_count.h"
 
 #include <errno.h>
-#include <poll.h>
-#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/eventfd.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
 #define BACKLOG 1024
-/* The pause after accept() failed for want of descriptors. */
-#define PAUSE_MS 100
 
 struct local {
 	char *path; /* owned */
 	dev_t device;
 	ino_t inode;
-	int listener, stop;
-	pthread_t thread;
-	grpc_server *server;
-	struct connections *connections;
-	struct local_count count; /* belongs to the thread, as does the next */
+	int listener;
+	struct local_count count;
 	struct log_limit refusals;
 };
 
@@ -105,7 +97,7 @@ static bool is_admitted(struct local *l, const struct client_identity *client)
 	return false;
 }
 
-static void give(struct local *l, int fd)
+void local_give(struct local *l, struct connections *connections, grpc_server *server, int fd)
 {
 	struct client_identity *client;
 	struct ucred user;
@@ -119,33 +111,13 @@ static void give(struct local *l, int fd)
 	}
 	client = client_identity_local(user.uid, user.pid);
 	if (is_admitted(l, client)) {
-		number = connections_give(l->connections, l->server, fd, client);
+		number = connections_give(connections, server, fd, client);
 		if (number >= 0)
 			local_count_add(&l->count, client, number, own.st_ino);
 	} else {
 		close(fd);
 	}
 	client_identity_unref(client);
-}
-
-static void *local_main(void *context)
-{
-	struct local *l = context;
-	struct pollfd waits[2] = {{.fd = l->listener, .events = POLLIN},
-				  {.fd = l->stop, .events = POLLIN}};
-
-	for (;;) {
-		int fd;
-
-		(void)poll(waits, 2, -1);
-		if (waits[1].revents != 0)
-			return NULL;
-		fd = accept4(l->listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
-		if (fd >= 0)
-			give(l, fd);
-		else if (errno != EAGAIN && errno != EINTR && errno != ECONNABORTED)
-			(void)poll(&waits[1], 1, PAUSE_MS);
-	}
 }
 
 static uint32_t max_of_one_user(void)
@@ -158,7 +130,8 @@ static uint32_t max_of_one_user(void)
 		       : (uint32_t)client_limits[LIMIT_LOCAL_CONNECTIONS];
 }
 
-enum error local_open(struct net *n, const char *path, char **ret_trouble)
+enum error local_open(const char *path, struct local **ret_local, int *ret_listener,
+		      char **ret_trouble)
 {
 	struct local *l = mem_zalloc(sizeof(*l));
 	enum error e;
@@ -171,53 +144,21 @@ enum error local_open(struct net *n, const char *path, char **ret_trouble)
 		free(l);
 		return e;
 	}
-	l->connections = n->connections;
 	l->count.max = max_of_one_user();
-	l->stop = eventfd(0, EFD_CLOEXEC);
-	CHECK(l->stop >= 0);
-	n->local = l;
+	*ret_local = l;
+	*ret_listener = l->listener;
 	return ERROR_OK;
 }
 
-void local_start(struct net *n)
+void local_close(struct local *l)
 {
-	struct local *l = n->local;
-
-	if (l == NULL)
-		return;
-	l->server = n->client_server->grpc;
-	CHECK(pthread_create(&l->thread, NULL, local_main, l) == 0);
-}
-
-void local_stop(struct net *n)
-{
-	struct local *l = n->local;
-	const uint64_t one = 1;
 	struct stat there;
 
-	if (l == NULL || l->path == NULL)
-		return;
-	if (l->server != NULL) {
-		CHECK(write(l->stop, &one, sizeof(one)) == sizeof(one));
-		CHECK(pthread_join(l->thread, NULL) == 0);
-	}
 	close(l->listener);
-	/* Another process may have taken the place. */
+	/* Another process may have replaced the socket. */
 	if (lstat(l->path, &there) == 0 && there.st_dev == l->device && there.st_ino == l->inode)
 		(void)unlink(l->path);
-	free(l->path);
-	l->path = NULL;
-}
-
-void local_release(struct net *n)
-{
-	struct local *l = n->local;
-
-	if (l == NULL)
-		return;
-	local_stop(n);
 	local_count_release(&l->count);
-	close(l->stop);
+	free(l->path);
 	free(l);
-	n->local = NULL;
 }

@@ -71,9 +71,11 @@ struct young {
 struct plain_acceptor {
 	struct connections *connections;
 	grpc_server *server;
-	struct pollfd polled[NAMES_PLACES_MAX + 1]; /* the last: `stop` */
+	struct pollfd polled[NAMES_PLACES_MAX + 2]; /* the listeners, `stop`, `local_listener` */
 	uint32_t listener_count;
 	int stop;
+	struct local *local; /* owned; NULL: no UNIX socket */
+	int local_listener;  /* -1 likewise, which poll() skips */
 	pthread_t thread;
 	bool started;
 	atomic_bool *opening; /* owned; by descriptor: its first call is awaited */
@@ -242,6 +244,18 @@ static bool accept_some(struct plain_acceptor *a, int listener)
 	return true;
 }
 
+/* Takes one connection in each pass, so that a flood of them keeps no other client out. False as
+ * above. */
+static bool accept_local(struct plain_acceptor *a)
+{
+	int fd = accept4(a->local_listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
+
+	if (fd < 0)
+		return errno == EAGAIN || errno == EINTR || errno == ECONNABORTED;
+	local_give(a->local, a->connections, a->server, fd);
+	return true;
+}
+
 /* ---- to gRPC -------------------------------------------------------------------------------- */
 
 /* Anybody can be at that address: the client is anonymous. */
@@ -325,7 +339,7 @@ static void await_events(struct plain_acceptor *a)
 	int ms = patience_ms(a);
 	int64_t from_ns = clock_now_ns(), late_ns;
 
-	if (poll(a->polled, a->listener_count + 1, ms) != 0 || ms < 0)
+	if (poll(a->polled, a->listener_count + 2, ms) != 0 || ms < 0)
 		return;
 	late_ns = clock_now_ns() - from_ns - ms * NS_PER_MS;
 	if (late_ns < a->woken_late_ns)
@@ -336,10 +350,11 @@ static void await_events(struct plain_acceptor *a)
 static void *plain_acceptor_main(void *context)
 {
 	struct plain_acceptor *a = context;
-	struct pollfd *stop = &a->polled[a->listener_count];
+	struct pollfd *stop = &a->polled[a->listener_count], *local = stop + 1;
 
 	pthread_setname_np(pthread_self(), "plain");
 	*stop = (struct pollfd){.fd = a->stop, .events = POLLIN};
+	*local = (struct pollfd){.fd = a->local_listener, .events = POLLIN};
 	for (;;) {
 		bool well = true;
 		int64_t now_ns;
@@ -352,6 +367,8 @@ static void *plain_acceptor_main(void *context)
 		for (uint32_t i = 0; i < a->listener_count; i++)
 			if ((a->polled[i].revents & POLLIN) != 0)
 				well = accept_some(a, a->polled[i].fd) && well;
+		if ((local->revents & POLLIN) != 0)
+			well = accept_local(a) && well;
 		now_ns = clock_now_ns();
 		young_sweep(a, now_ns);
 		waiting_sweep(a, now_ns);
@@ -374,6 +391,7 @@ struct plain_acceptor *plain_acceptor_new(struct connections *connections)
 
 	CHECK(getrlimit(RLIMIT_NOFILE, &files) == 0);
 	a->connections = connections;
+	a->local_listener = -1;
 	a->descriptors = files.rlim_cur < DESCRIPTORS_MAX ? (int)files.rlim_cur : DESCRIPTORS_MAX;
 	a->opening = mem_zalloc((size_t)a->descriptors * sizeof(a->opening[0]));
 	a->capacity = (uint32_t)a->descriptors / 4 + 1;
@@ -407,6 +425,13 @@ void plain_acceptor_listen(struct plain_acceptor *a, int fd)
 	a->polled[a->listener_count++] = (struct pollfd){.fd = fd, .events = POLLIN};
 }
 
+enum error plain_acceptor_listen_local(struct plain_acceptor *a, const char *path,
+				       char **ret_trouble)
+{
+	CHECK(!a->started && a->local == NULL);
+	return local_open(path, &a->local, &a->local_listener, ret_trouble);
+}
+
 void plain_acceptor_start(struct plain_acceptor *a, grpc_server *server)
 {
 	a->server = server;
@@ -423,6 +448,9 @@ void plain_acceptor_stop(struct plain_acceptor *a)
 		CHECK(pthread_join(a->thread, NULL) == 0);
 		a->started = false;
 	}
+	if (a->local != NULL)
+		local_close(a->local);
+	a->local = NULL;
 	while (a->listener_count > 0)
 		close(a->polled[--a->listener_count].fd);
 	while (a->count > 0)

@@ -68,7 +68,6 @@ struct net {
 	struct probes *probes;
 	struct client_usage *usages; /* each is owned by its calls and streams */
 	struct connections *connections;
-	struct local *local; /* NULL: no UNIX socket */
 	struct peers *peers;
 	struct tls_ports *tls;
 };
