@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 /* A silent DNS server must not keep a replica from its start for long; /etc/hosts costs nothing. */
-#define LOOKUP_PATIENCE_S 5
+#define LOOKUP_TIMEOUT_S 5
 /* Is returned beside errnos, and is none of them. */
 #define CERTIFICATES_REFUSED (-1)
 
@@ -48,7 +48,7 @@ static struct names_place v6_beside(const struct names_place *v4)
 }
 
 /* Listens for an acceptor of this process. Returns 0, or the errno that says why not. */
-static int own_place(struct server *s, const struct names_place *p)
+static int listen_own(struct server *s, const struct names_place *p)
 {
 	struct names_place bound = {.size = sizeof(bound.address)};
 	int fd, code = place_listen(p, false, &fd);
@@ -65,7 +65,7 @@ static int own_place(struct server *s, const struct names_place *p)
 }
 
 /* Makes gRPC listen. Returns 0, or the errno that says why not, or CERTIFICATES_REFUSED. */
-static int bind_place(struct server *s, const struct names_place *p, struct peer_tls *tls)
+static int listen_grpc(struct server *s, const struct names_place *p, struct peer_tls *tls)
 {
 	struct names_place bound = *p, six = v6_beside(p);
 	grpc_server_credentials *credentials;
@@ -105,7 +105,7 @@ static int bind_place(struct server *s, const struct names_place *p, struct peer
 
 /* Writes to the log that an address is missing. It may come after the start, as from a DHCP server.
  */
-static void tell_elsewhere(const char *purpose, const char *address, const struct names_place *p)
+static void log_elsewhere(const char *purpose, const char *address, const struct names_place *p)
 {
 	char text[PLACE_TEXT_BYTES];
 
@@ -126,8 +126,8 @@ static enum error bind_all(struct net *n, struct server *s, const char *purpose,
 
 	for (uint32_t i = 0; i < f->count; i++) {
 		code = s->tls != NULL || s->plain != NULL
-			       ? own_place(s, &f->places[i])
-			       : bind_place(s, &f->places[i], n->peers->tls);
+			       ? listen_own(s, &f->places[i])
+			       : listen_grpc(s, &f->places[i], n->peers->tls);
 		if (code != 0 && !place_is_elsewhere(code)) {
 			place_format(&f->places[i], text);
 			break;
@@ -138,7 +138,7 @@ static enum error bind_all(struct net *n, struct server *s, const char *purpose,
 	}
 	for (uint32_t i = 0; code == 0 && s->port > 0 && i < f->count; i++) {
 		if (missing[i])
-			tell_elsewhere(purpose, address, &f->places[i]);
+			log_elsewhere(purpose, address, &f->places[i]);
 	}
 	if (code == 0 && s->port > 0)
 		return ERROR_OK;
@@ -168,7 +168,7 @@ enum error server_listen(struct net *n, struct server *s, const char *purpose, c
 	if (wrong != NULL)
 		return refuse(ret_trouble, ERROR_INVALID_ARGUMENT,
 			      "cannot listen for %s on \"%s\": %s", purpose, address, wrong);
-	places_find(&a, LOOKUP_PATIENCE_S, &found);
+	places_find(&a, LOOKUP_TIMEOUT_S, &found);
 	if (found.count == 0)
 		return refuse(ret_trouble, ERROR_UNAVAILABLE, "cannot listen for %s on %s: %s",
 			      purpose, address, found.trouble);

@@ -102,7 +102,7 @@ struct net_event {
 	void *item;
 };
 
-/* Starts listening and dialling. *ret_trouble: a sentence that the caller frees (busy port, bad
+/* Starts listening and dialling. *ret_trouble: a message that the caller frees (busy port, bad
  * address, plaintext beyond loopback …). INVALID_ARGUMENT, UNAVAILABLE. */
 MUST_USE enum error net_open(const struct net_config *config, struct net **ret_net,
 			     char **ret_trouble);
@@ -154,7 +154,7 @@ bool net_peer_hint(struct net *n, struct replica_id replica, struct bytes peer_a
 
 /* Adds or changes a peer. If it was known at another address, it is dialled at this one when the
  * connection breaks. A process with the disk of that incarnation takes the place of one that has
- * another disk. INVALID_ARGUMENT with a sentence that the caller frees. */
+ * another disk. INVALID_ARGUMENT with a message that the caller frees. */
 MUST_USE enum error net_peer_set(struct net *n, const struct net_peer_config *peer,
 				 char **ret_trouble);
 /* Notes that a replica is no member any more, but may not know it yet. It is answered when it dials
@@ -195,7 +195,7 @@ void net_shutdown_begin(struct net *n, int64_t grace_ns);
 void net_close(struct net *n);
 
 /* Reads the certificates as net_open() does, with `tls`, `tls_peer` and `self.replica` alone.
- * *ret_notice: what an operator should know of them, or NULL. The caller frees both sentences; the
+ * *ret_notice: what an operator should know of them, or NULL. The caller frees both messages; the
  * addresses may be NULL. */
 MUST_USE enum error net_certificates_check(const struct net_config *config, const char *clients_at,
 					   const char *peers_at, char **ret_notice,

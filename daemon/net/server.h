@@ -27,7 +27,7 @@ void server_expect_event(const struct net *n, int64_t at_ns);
 void server_count_tls(const struct net *n, struct net_counters *counters);
 
 /* listen.c: listens on every address that the host of host:port has. `purpose` says for whom, in
- * the sentence that the caller frees. INVALID_ARGUMENT, UNAVAILABLE. */
+ * the message that the caller frees. INVALID_ARGUMENT, UNAVAILABLE. */
 MUST_USE enum error server_listen(struct net *n, struct server *s, const char *purpose,
 				  const char *address, bool beyond_loopback, char **ret_trouble);
 

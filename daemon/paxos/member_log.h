@@ -56,7 +56,7 @@ enum history_news {
 	HISTORY_PENDING,  /* the slot holds the change that is `next` now */
 	HISTORY_IN_FORCE, /* `next` became `now` */
 };
-/* Tells that the next slot is chosen, with this value. */
+/* Reports that the next slot is chosen, with this value. */
 enum history_news history_chosen(struct paxos_history *h, struct slot slot, const struct value *v);
 /* Returns the first slot that `next` governs. Until it is reached, the master proposes nothing
  * beyond it. SLOT_NONE: there is no such change. */

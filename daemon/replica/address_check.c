@@ -6,14 +6,14 @@
 #include "base/check.h"
 #include "base/os/place.h"
 
-#define LOOKUP_PATIENCE_S 1
+#define LOOKUP_TIMEOUT_S 1
 
 /* ---- names ---------------------------------------------------------------------------------- */
 
-/* Tells whether the host is found, and on loopback alone. */
+/* Returns whether the host is found, and on loopback alone. */
 static bool is_only_loopback(const struct address *a, struct names_found *ret_found)
 {
-	places_find(a, LOOKUP_PATIENCE_S, ret_found);
+	places_find(a, LOOKUP_TIMEOUT_S, ret_found);
 	for (uint32_t i = 0; i < ret_found->count; i++) {
 		if (!place_is_loopback(&ret_found->places[i]))
 			return false;
@@ -21,7 +21,7 @@ static bool is_only_loopback(const struct address *a, struct names_found *ret_fo
 	return ret_found->count > 0;
 }
 
-/* Tells whether another member is on another machine. */
+/* Returns whether another member is on another machine. */
 static bool others_are_elsewhere(const struct store_identity *id)
 {
 	for (uint32_t i = 0; i < id->member_count; i++) {
@@ -37,7 +37,7 @@ static bool others_are_elsewhere(const struct store_identity *id)
 	return false;
 }
 
-/* Tells whether a name in the settings stands for loopback on this machine alone. An address in
+/* Returns whether a name in the settings stands for loopback on this machine alone. An address in
  * digits, and localhost, are meant that way. */
 static bool is_loopback_name(const char *address, struct address *ret_address,
 			     struct names_found *ret_found)

@@ -13,7 +13,7 @@
 #include "config/config.h"
 #include "store/store.h"
 
-/* Returns NULL, or a sentence on what is wrong and what to do, which the caller frees. Waits for
+/* Returns NULL, or a message on what is wrong and what to do, which the caller frees. Waits for
  * the system's resolver. */
 char *address_check(const struct config *c, const struct store_identity *id);
 

@@ -98,7 +98,7 @@ static struct request request_of(const struct admission_options *want, const uin
 	return r;
 }
 
-/* Tells whether the error is temporary: the master changes, another change is under way, or the
+/* Returns whether the error is temporary: the master changes, another change is under way, or the
  * cell could not spare a vote just now. */
 static bool is_temporary(enum error e)
 {
@@ -109,7 +109,7 @@ static bool is_temporary(enum error e)
 struct retries {
 	int64_t until_ns;
 	int64_t master_ns; /* when a master answered last, or asking began; 0: the hint was given */
-	char told[512];
+	char logged[512];
 };
 
 /* Logs each reason once, and waits before the next question. */
@@ -118,8 +118,8 @@ static void wait_for_master(struct retries *p, enum error e, const char *why)
 	const struct timespec pause = {.tv_nsec = AGAIN_NS};
 	bool answered = e == ERROR_BUSY || e == ERROR_CANCELLED || e == ERROR_GUARD_FAILED;
 
-	if (answered && strncmp(p->told, why, sizeof(p->told) - 1) != 0) {
-		(void)snprintf(p->told, sizeof(p->told), "%s", why);
+	if (answered && strncmp(p->logged, why, sizeof(p->logged) - 1) != 0) {
+		(void)snprintf(p->logged, sizeof(p->logged), "%s", why);
 		log_info("waiting to be admitted: %s", why);
 	}
 	if (answered)
@@ -204,14 +204,14 @@ enum error admission_create_store(const struct admission *a, const char *data, i
 {
 	int64_t until_ns = clock_now_ns() + timeout_ns;
 
-	for (bool told = false;; told = true) {
+	for (bool logged = false;; logged = true) {
 		enum error e = store_join(data, &a->identity, buffer_view(&a->members),
 					  ret_trouble);
 
 		if ((e != ERROR_STORAGE_FULL && e != ERROR_STORAGE_IO) ||
 		    clock_now_ns() >= until_ns)
 			return e;
-		if (!told)
+		if (!logged)
 			log_error("%s. This disk was admitted, which happens once: make room, and "
 				  "let this process go on",
 				  *ret_trouble);

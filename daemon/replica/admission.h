@@ -27,12 +27,12 @@ struct admission {
 };
 
 /* Asks the master until it admits this disk; the log says what it waits for. *ret_trouble is a
- * sentence that the caller frees. */
+ * message that the caller frees. */
 MUST_USE enum error admission_ask(const struct admission_options *wish,
 				  struct admission *ret_admission, char **ret_trouble);
 /* Creates the store for which the disk was admitted. The master admits a disk once. So if the disk
  * is full or fails, this tries again for `timeout_ns`, and the log says so. CANCELLED: the process
- * was told to end. */
+ * was asked to stop. */
 MUST_USE enum error admission_create_store(const struct admission *a, const char *data,
 					   int64_t timeout_ns, char **ret_trouble);
 void admission_release(struct admission *a);

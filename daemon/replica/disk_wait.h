@@ -5,7 +5,7 @@
 
 #include <stdbool.h>
 
-/* Waits some seconds. True: the process was told to end, by SIGTERM or SIGINT. If these signals are
+/* Waits some seconds. True: the process is to stop, by SIGTERM or SIGINT. If these signals are
  * not blocked, they end it at once. */
 bool disk_wait(void);
 

@@ -142,7 +142,7 @@ static bool is_among(const struct engine_member *members, uint32_t count, struct
 	return false;
 }
 
-/* Tells the network layer that members came, moved or left, or that an upgrade was finished. */
+/* Reports to the network that members came, moved or left, or that an upgrade was finished. */
 void replica_update_peers(struct replica *r)
 {
 	struct replica_id known[MEMBERS_MAX];
@@ -211,7 +211,7 @@ static void do_output(struct replica *r, const struct engine_output *out)
 		net_reply(r->net, (struct net_call){out->answers[i].call.n}, out->answers[i].reply);
 	send_pushes(r, out, false);
 	for (uint32_t i = 0; i < out->audit_record_count; i++)
-		audit_tell(r->audit, &out->audit_records[i], clock_wall_unix_ms());
+		audit_add(r->audit, &out->audit_records[i], clock_wall_unix_ms());
 	if (out->message_count + out->peer_message_count > 0)
 		send_to_peers(r, out);
 	write_to_disk(r, out);

@@ -10,7 +10,7 @@ static void on_persisted(void *context, uint64_t number, uint32_t count)
 
 static void on_failed(void *context, enum error e, const char *trouble)
 {
-	(void)e; /* the sentence says it too */
+	(void)e; /* the message says it too */
 	replica_post(context,
 		     (struct posted_event){.kind = POST_STORE_FAILED, .text = mem_strdup(trouble)});
 }

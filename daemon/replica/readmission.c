@@ -1,5 +1,5 @@
 /*
- * Brings back a replica that lost its memory: it asks the master to be admitted with a new start,
+ * Brings back a replica that lost its Paxos state: it asks to be admitted with a new start,
  * and shows the incarnation of the disk that it has. So a disk that was replaced meanwhile is
  * refused.
  *
@@ -45,14 +45,14 @@ static void await_room(const struct readmission *a)
 {
 	const struct timespec pause = {.tv_sec = 1};
 	char *trouble = NULL;
-	bool told = false;
+	bool logged = false;
 
 	while (!atomic_load(&a->done) && store_probe(a->data, &trouble) != ERROR_OK) {
-		if (!told)
+		if (!logged)
 			log_error("the disk takes no writes: this replica asks for admission when "
 				  "it does (%s)",
 				  trouble);
-		told = true;
+		logged = true;
 		free(trouble);
 		trouble = NULL;
 		nanosleep(&pause, NULL);

@@ -158,12 +158,12 @@ static void turn(struct replica *r)
 	net_turn(r->net);
 	replica_board_turn(r, began_ns);
 	meters_turn(r->meters, clock_now_ns() - began_ns);
-	replica_tell_service(r);
+	replica_notify_service(r);
 }
 
 /* ---- the end -------------------------------------------------------------------------------- */
 
-/* Hands over the mastership, and tells the clients. */
+/* Hands over the mastership, and notifies the clients. */
 static void resign(struct replica *r)
 {
 	engine_resign(r->engine, replica_time());
@@ -215,14 +215,14 @@ static void release(struct replica *r)
 	free(r->machine_notice);
 }
 
-/* Tells whether the signal thread goes on. SIGUSR1 from another process means nothing;
+/* Returns whether the signal thread goes on. SIGUSR1 from another process means nothing;
  * end_signals() sends it when the loop has ended. */
 static bool goes_on_after(const struct replica *r, int number)
 {
 	return number == SIGHUP || (number == SIGUSR1 && !atomic_load(&r->loop_ended));
 }
 
-/* Handles signals. Returns the replica if it was told to stop, otherwise NULL. */
+/* Handles signals. Returns the replica if it was asked to stop, otherwise NULL. */
 static void *signal_main(void *argument)
 {
 	struct replica *r = argument;
@@ -248,12 +248,12 @@ static void *signal_main(void *argument)
  * here: otherwise the replica would restart. */
 static enum replica_exit end_signals(struct replica *r, pthread_t signals, enum replica_exit result)
 {
-	void *told_to_stop = NULL;
+	void *asked_to_stop = NULL;
 
 	atomic_store(&r->loop_ended, true);
 	pthread_kill(signals, SIGUSR1);
-	pthread_join(signals, &told_to_stop);
-	if (told_to_stop != NULL &&
+	pthread_join(signals, &asked_to_stop);
+	if (asked_to_stop != NULL &&
 	    (result == REPLICA_RESTART || result == REPLICA_STORAGE_FAILED ||
 	     result == REPLICA_STATE_GIVEN_UP))
 		return REPLICA_STOPPED;
@@ -276,7 +276,7 @@ static enum replica_exit wait_for_storage(struct replica *r)
 	return r->stop_asked ? REPLICA_STOPPED : REPLICA_STORAGE_FAILED;
 }
 
-/* Tells whether to give up the state, since a majority has another one. Without its own the replica
+/* Returns whether to drop the state, since a majority has another one. Without its own the replica
  * votes, and leads only when it has made or received a new one. */
 static bool gives_state_up(const struct replica *r)
 {
@@ -302,7 +302,7 @@ static void state_set_aside(const struct replica *r)
 	free(trouble);
 }
 
-/* Tells whether only a new process helps: a snapshot is to be installed, gRPC accepts no
+/* Returns whether only a new process helps: a snapshot is to be installed, gRPC accepts no
  * connections, or the disk begins anew. */
 static bool starts_anew(const struct replica *r)
 {

@@ -4,10 +4,10 @@
  *   start.c           reads the disk, replays the log, listens
  *   replica.c         the loop, the end
  *   engine_output.c   does what the engine puts out
- *   posted_events.c   what other threads tell the loop
+ *   posted_events.c   what other threads post to the loop
  *   reader.c          the thread that reads the log for peers
  *   snapshots.c       the thread for snapshots in both directions
- *   readmission.c     a new start, after the memory was lost
+ *   readmission.c     a new start, after the Paxos state was lost
  *   discovery.c       where the others are, when there is no master
  *   disk.c            waits for a disk that failed
  *   reload.c          settings that are read again
@@ -126,7 +126,7 @@ struct replica {
 	bool clock_failed;
 	struct clock_watch clock_watch;
 	struct discovery discovery;
-	struct readmission *readmission; /* after its memory was lost: under way, or done */
+	struct readmission *readmission; /* after its Paxos state was lost: under way, or done */
 	bool readmitted;
 	struct disk_test *disk_test; /* after storage failed: under way, or not read yet */
 	bool deaf;                   /* gRPC accepts no more connections */
@@ -145,7 +145,7 @@ bool replica_start(struct replica *r);
 /* ---- engine_output.c */
 /* Makes sure that there is a frame for that replica. */
 void frame_begin(struct replica *r, struct replica_id to);
-/* Tells the network layer which replicas the engine speaks with, and where. */
+/* Reports to the network layer which replicas the engine speaks with, and where. */
 void replica_update_peers(struct replica *r);
 /* Does what must be done at once. Called after each event. */
 void replica_answer(struct replica *r);
@@ -178,7 +178,7 @@ char *replica_other_addresses(const struct replica *r);
 void replica_reload(struct replica *r);
 
 /* ---- disk.c */
-/* Tells whether the disk takes writes again. Never waits: call it in each turn. */
+/* Returns whether the disk takes writes again. Never waits: call it in each turn. */
 bool replica_disk_works_again(struct replica *r);
 /* Ends the test, when the result does not matter any more. */
 void replica_disk_test_end(struct replica *r);

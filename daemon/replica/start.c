@@ -337,13 +337,13 @@ static uint32_t former_clients(const struct replica *r)
 }
 
 /* Waits for clients of a former cell that have not noticed its end, until the longest lease is over
- * that they may have. False: the process was told to end. */
+ * that they may have. False: the process was asked to stop. */
 static bool await_former_clients(struct replica *r)
 {
 	const struct timespec pause = {.tv_nsec = FORMER_LOOK_NS};
 	int64_t age_ns = (clock_wall_unix_ms() - r->identity->created_unix_ms) * NS_PER_MS;
 	int64_t until_ns = clock_now_ns() + CELL_SESSION_LEASE_MAX_NS - age_ns;
-	bool told = false;
+	bool logged = false;
 	sigset_t ends;
 	uint32_t count;
 
@@ -352,7 +352,7 @@ static bool await_former_clients(struct replica *r)
 	sigaddset(&ends, SIGINT);
 	while (store_is_untouched(r->store) && clock_now_ns() < until_ns &&
 	       (count = former_clients(r)) > 0) {
-		if (!told) {
+		if (!logged) {
 			log_warning(
 				"this cell is new, and %u clients have not closed their "
 				"connection to a former one at its addresses: they may hold its "
@@ -361,7 +361,7 @@ static bool await_former_clients(struct replica *r)
 				count, (long long)((until_ns - clock_now_ns()) / NS_PER_S + 1));
 			service_wait("Waits for clients of a former cell to notice its end.");
 		}
-		told = true;
+		logged = true;
 		if (sigtimedwait(&ends, NULL, &pause) > 0) {
 			r->stop_asked = true;
 			return false;

@@ -19,7 +19,7 @@ struct connections {
 	atomic_uint changes;
 	pthread_mutex_t lock;                /* guards the rest */
 	int first, count, next;              /* the new numbers */
-	int descriptors;                     /* so many have a place in the next */
+	int descriptors;                     /* so many have an entry in the next */
 	struct client_identity **identities; /* owned; by number */
 };
 

@@ -45,9 +45,9 @@ static void answered(struct listener_watch *w, int64_t now_ns)
 	w->next_ns = now_ns + WATCH_EVERY_NS;
 }
 
-static int64_t patience_ns(const struct listener_watch *w)
+static int64_t timeout_ns(const struct listener_watch *w)
 {
-	return w->scarce ? WATCH_SCARCE_PATIENCE_NS : WATCH_PATIENCE_NS;
+	return w->scarce ? WATCH_SCARCE_TIMEOUT_NS : WATCH_TIMEOUT_NS;
 }
 
 static void in_vain(struct listener_watch *w, int64_t now_ns)
@@ -86,7 +86,7 @@ static void look(struct listener_watch *w, int64_t now_ns)
 
 	if (n >= 0 || errno == ECONNRESET)
 		answered(w, now_ns);
-	else if (now_ns - w->since_ns >= patience_ns(w))
+	else if (now_ns - w->since_ns >= timeout_ns(w))
 		in_vain(w, now_ns);
 	else
 		w->next_ns = now_ns + (w->scarce ? LOOK_AFTER_NS : LOOK_AFTER_NS * 5);

@@ -1,12 +1,12 @@
 /*
  * Does a listener still take connections? gRPC 1.51 gives a listener up for good when accept()
- * fails once for want of descriptors (CVE-2023-4785), and tells nobody: peers that are connected
+ * fails once for want of descriptors (CVE-2023-4785), and logs nothing: peers that are connected
  * already go on, a master stays master, and no client reaches it any more. So the replica calls
  * itself, as a client would, and listens for the first bytes that gRPC sends unasked; a listener
  * that closes the connection is alive as well. With TLS the client speaks first: there the call
  * says that nothing will come, and the listener hangs up.
  *
- * Patience is short only after descriptors were seen to run out: then a needless start anew costs
+ * The timeout is short only after descriptors were seen to run out: then a needless restart costs
  * less than a replica that keeps its clients waiting. Else it is long. A machine with far more work
  * than processors answers after half a second and more, and replicas that start anew for this
  * reason add to its work, until no replica is left to be master. And only that time counts in which
@@ -24,9 +24,9 @@
 #define WATCH_EVERY_NS NS_PER_S
 #define WATCH_SCARCE_EVERY_NS (50 * NS_PER_MS)
 /* How long a call waits for bytes, and how many calls in a row must get none. */
-#define WATCH_PATIENCE_NS (3 * NS_PER_S)
+#define WATCH_TIMEOUT_NS (3 * NS_PER_S)
 #define WATCH_UNANSWERED_MAX 3
-#define WATCH_SCARCE_PATIENCE_NS (150 * NS_PER_MS)
+#define WATCH_SCARCE_TIMEOUT_NS (150 * NS_PER_MS)
 #define WATCH_SCARCE_UNANSWERED_MAX 2
 
 struct listener_watch {

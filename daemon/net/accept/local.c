@@ -85,15 +85,15 @@ static enum error listen_at(struct local *l, const char *path, char **ret_troubl
 static bool is_admitted(struct local *l, const struct client_identity *client)
 {
 	int64_t now_ns = clock_now_ns();
-	char sentence[96];
+	char message[96];
 
 	if (local_count_admits(&l->count, client, now_ns))
 		return true;
-	snprintf(sentence, sizeof(sentence), "%s, who has %u open",
+	snprintf(message, sizeof(message), "%s, who has %u open",
 		 (const char *)client->principal.data, l->count.max);
-	if (log_limit_allows(&l->refusals, sentence, now_ns))
+	if (log_limit_allows(&l->refusals, message, now_ns))
 		log_warning("net: refused a connection of %s, of %s",
-			    (const char *)client->address.data, sentence);
+			    (const char *)client->address.data, message);
 	return false;
 }
 

@@ -39,7 +39,7 @@
  * thread waits for one as well, and knows how long that takes. */
 #define LATE_NS (20 * NS_PER_MS)
 /* A client that sends nothing for so long does not keep the others waiting. */
-#define OPENING_PATIENCE_NS (50 * NS_PER_MS)
+#define OPENING_TIMEOUT_NS (50 * NS_PER_MS)
 /* The most connections that wait here, which is no more than a quarter of all descriptors either;
  * further ones wait in the kernel. */
 #define WAITING_MAX 16384u
@@ -79,7 +79,7 @@ struct plain_acceptor {
 	pthread_t thread;
 	bool started;
 	atomic_bool *opening; /* owned; by descriptor: its first call is awaited */
-	int descriptors;      /* so many have a place there */
+	int descriptors;      /* so many have an entry there */
 	atomic_int opening_count;
 	atomic_bool busy;
 	atomic_llong due_ns;   /* of the replica's thread; 0: it was not heard of */
@@ -93,7 +93,7 @@ struct plain_acceptor {
 	int64_t woken_late_ns; /* how late this thread got its processor, lately */
 	struct young *young;   /* owned; a ring of YOUNG_MAX, oldest first */
 	uint32_t young_first, young_count;
-	uint32_t young_patient; /* of these, the newest ones that are still counted as opening */
+	uint32_t young_opening; /* of these, the newest ones that are still counted as opening */
 };
 
 /* ---- which connections are opening ---------------------------------------------------------- */
@@ -151,9 +151,9 @@ static void cut_off_if_silent(const struct young *y)
 static void young_forget(struct plain_acceptor *a)
 {
 	cut_off_if_silent(young_at(a, 0));
-	if (a->young_patient == a->young_count) {
+	if (a->young_opening == a->young_count) {
 		opening_end(a, young_at(a, 0)->fd);
-		a->young_patient--;
+		a->young_opening--;
 	}
 	a->young_first++;
 	a->young_count--;
@@ -168,19 +168,19 @@ static void young_add(struct plain_acceptor *a, int fd, int64_t now_ns)
 	if (a->young_count == YOUNG_MAX)
 		young_forget(a);
 	*young_at(a, a->young_count++) = (struct young){fd, own.st_ino, now_ns};
-	a->young_patient++;
+	a->young_opening++;
 	opening_begin(a, fd);
 }
 
 static void young_sweep(struct plain_acceptor *a, int64_t now_ns)
 {
-	while (a->young_patient > 0) {
-		struct young *y = young_at(a, a->young_count - a->young_patient);
+	while (a->young_opening > 0) {
+		struct young *y = young_at(a, a->young_count - a->young_opening);
 
-		if (now_ns - y->since_ns < OPENING_PATIENCE_NS)
+		if (now_ns - y->since_ns < OPENING_TIMEOUT_NS)
 			break;
 		opening_end(a, y->fd);
-		a->young_patient--;
+		a->young_opening--;
 	}
 	while (a->young_count > 0 && now_ns - young_at(a, 0)->since_ns >= PLAIN_ACCEPTOR_SILENT_NS)
 		young_forget(a);
@@ -324,19 +324,19 @@ static void give_some(struct plain_acceptor *a)
 	}
 }
 
-static int patience_ms(const struct plain_acceptor *a)
+static int timeout_ms(const struct plain_acceptor *a)
 {
 	if (a->count > 0)
 		return has_time(a, clock_now_ns()) ? 1 : BUSY_POLL_MS;
-	if (a->young_patient > 0)
-		return (int)(OPENING_PATIENCE_NS / NS_PER_MS);
+	if (a->young_opening > 0)
+		return (int)(OPENING_TIMEOUT_NS / NS_PER_MS);
 	return a->young_count > 0 ? (int)(NS_PER_S / NS_PER_MS) : -1;
 }
 
 /* Waits for connections, and notices how late this thread is woken. */
 static void await_events(struct plain_acceptor *a)
 {
-	int ms = patience_ms(a);
+	int ms = timeout_ms(a);
 	int64_t from_ns = clock_now_ns(), late_ns;
 
 	if (poll(a->polled, a->listener_count + 2, ms) != 0 || ms < 0)

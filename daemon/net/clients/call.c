@@ -17,7 +17,7 @@
  *
  * Most calls cost three completions, arrived, read and answered: the batch that answers also takes
  * note of the call's end. Only a call that stays unanswered for WATCH_AFTER_NS gets a batch of
- * its own that tells when its client gives up; gRPC allows that batch once, so it is left out then
+ * its own that reports when its client gives up; gRPC allows that batch once, so it is omitted then
  * later.
  */
 struct unary {
@@ -191,9 +191,9 @@ void unary_reply(struct net *n, struct call *c, const struct reply *r)
 }
 
 /* Refuses a call before the replica hears of it. */
-static void unary_refuse(struct net *n, struct unary *u, enum error e, const char *sentence)
+static void unary_refuse(struct net *n, struct unary *u, enum error e, const char *message)
 {
-	const struct reply r = reply_refusing(e, sentence);
+	const struct reply r = reply_refusing(e, message);
 
 	unary_answer(n, u, &r);
 }

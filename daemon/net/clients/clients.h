@@ -125,7 +125,7 @@ void lanes_go_on(struct net *n);
 struct probes *probes_new(void); /* freed with free(), when there are no calls any more */
 /* Takes the call if its path is one of those; else false, and the call is the caller's. */
 bool probe_take(struct net *n, struct bytes path, grpc_call *call);
-/* Tells watchers that this replica is shutting down. */
+/* Reports to watchers that this replica is shutting down. */
 void probes_drain(struct net *n);
 
 #endif

@@ -266,9 +266,9 @@ void net_stream_close(struct net *n, struct net_stream stream, const struct repl
 /* ---- receiving ------------------------------------------------------------------------------ */
 
 static void lane_refuse_call(struct net *n, struct lane *l, uint64_t client_call_id, enum error e,
-			     const char *sentence)
+			     const char *message)
 {
-	const struct reply r = reply_refusing(e, sentence);
+	const struct reply r = reply_refusing(e, message);
 
 	/* Without a number there is no call to answer, so the lane itself is refused. */
 	if (client_call_id == 0)

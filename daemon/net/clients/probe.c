@@ -30,9 +30,9 @@ struct probe {
 	uint32_t batches;
 	bool silent; /* a Check without its question */
 	bool headers_sent, sending, ended, over;
-	bool watches; /* `service`, and was told `told` */
+	bool watches; /* `service`, whose last status was `reported` */
 	enum standard_service service;
-	enum standard_status told;
+	enum standard_status reported;
 	struct probe *prev, *next; /* in n->probes->all */
 	struct probe_host *by;     /* NULL: it takes no place */
 	struct probe *by_prev, *by_next;
@@ -158,7 +158,7 @@ static void probe_send(struct net *n, struct probe *p, bool last)
 }
 
 /* Ends a call. ERROR_OK: there is nothing more to send. */
-static void probe_end(struct net *n, struct probe *p, enum error e, const char *sentence)
+static void probe_end(struct net *n, struct probe *p, enum error e, const char *message)
 {
 	struct refusal refusal;
 	grpc_op ops[2] = {0};
@@ -171,7 +171,7 @@ static void probe_end(struct net *n, struct probe *p, enum error e, const char *
 	if (e == ERROR_OK) {
 		ops[count++].op = GRPC_OP_SEND_STATUS_FROM_SERVER;
 	} else {
-		const struct reply r = reply_refusing(e, sentence);
+		const struct reply r = reply_refusing(e, message);
 
 		refusal_init(n, &r, &refusal);
 		refusal_op(&refusal, &ops[count++]);
@@ -192,7 +192,7 @@ static void probe_read(struct net *n, struct probe *p)
 	net_batch(n, p->call, &op, 1, &p->received);
 }
 
-/* Tells a watcher what is new. */
+/* Reports to a watcher what is new. */
 static void probe_look(struct net *n, struct probe *p)
 {
 	enum standard_status now;
@@ -200,8 +200,8 @@ static void probe_look(struct net *n, struct probe *p)
 	if (!p->watches || p->sending || p->ended)
 		return;
 	now = standard_status_of(p->service, n->probes->health);
-	if (now != p->told) {
-		p->told = now;
+	if (now != p->reported) {
+		p->reported = now;
 		buffer_clear(&n->scratch);
 		standard_encode_status(now, &n->scratch);
 		probe_send(n, p, false);

@@ -98,7 +98,7 @@ struct streams {
 
 	struct id_table lanes; /* struct lane */
 	struct envelope *envelope_pool;
-	struct lane *lanes_over;  /* the replica is still to be told */
+	struct lane *lanes_over;  /* not yet reported to the replica */
 	struct stream *due;       /* with something gathered */
 	struct stream *unfolding; /* whose messages are being handed out in turns */
 	uint32_t in_a_row; /* parts that were handed out, then completions taken in between */
@@ -121,7 +121,7 @@ bool stream_check_client(struct net *n, struct stream *s);
 void lanes_free(struct streams *all);
 /* Returns NULL when the table of lanes is full, or the client has too many. */
 struct lane *lane_open(struct net *n, struct stream *s, uint64_t number);
-/* Forgets the lane and its calls. The replica will be told. */
+/* Forgets the lane and its calls. The replica will be notified. */
 void lane_over(struct net *n, struct lane *l);
 void lanes_over(struct net *n, struct stream *s);
 /* Forgets the calls of all lanes; the lanes stay. */

@@ -1,4 +1,4 @@
-/* Tells the replica and its operators about its certificates, with the answers of the layer tls. */
+/* Reports on the certificates to the replica and operators, with the answers of the layer tls. */
 #include "net/peers/peers.h"
 
 enum error net_certificates_check(const struct net_config *config, const char *clients_at,

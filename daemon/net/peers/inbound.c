@@ -199,9 +199,9 @@ static bool is_double(const struct peer *p, const struct codec_hello *h)
 	       incarnation_equal(p->speaks_as, p->incarnation);
 }
 
-/* Tells the replica of an unknown one. The members may have changed while this replica was away,
+/* Notifies the replica of an unknown one. The members may have changed while this replica was away,
  * and none may be left that it knows. The frame's bytes stay until the event was read. */
-static void tell_elsewhere(struct net *n, const struct codec_hello *h)
+static void log_elsewhere(struct net *n, const struct codec_hello *h)
 {
 	struct net_event *event;
 
@@ -224,7 +224,7 @@ static void inbound_frame(struct net *n, const struct inbound *i, struct bytes f
 }
 
 /* Verifies that the certificate is that of the replica which the hello names. A replica that is no
- * peer yet may say itself where it listens. Returns NULL, or a sentence that the caller frees. */
+ * peer yet may say itself where it listens. Returns NULL, or a message that the caller frees. */
 static char *certificate_trouble(const struct net *n, const struct inbound *i,
 				 const struct peer *peer, const struct codec_hello *h)
 {
@@ -261,7 +261,7 @@ static void inbound_greet(struct net *n, struct inbound *i, struct bytes frame)
 		trouble = certificate != NULL ? certificate : hello_trouble(n, &f.hello);
 		if (trouble == NULL && peer == NULL) {
 			trouble = "the replica is not a member of this cell";
-			tell_elsewhere(n, &f.hello);
+			log_elsewhere(n, &f.hello);
 		}
 		if (trouble == NULL && is_double(peer, &f.hello))
 			trouble = "another process is connected as the same replica; is this a "

@@ -22,7 +22,7 @@
 #define PING_EVERY_MS 1000
 /* The time for an attempt doubles up to this, after several that ran out of time; with a long
  * lease it doubles once. */
-#define PATIENCE_MOST_NS (2 * NS_PER_S)
+#define CONNECT_TIMEOUT_MAX_NS (2 * NS_PER_S)
 /* A failure must last so long to be written to the log: a peer may only be starting anew. That its
  * first stream is broken may be noticed a little later than that the second one is. */
 #define NEWS_AFTER_NS NS_PER_S
@@ -37,7 +37,7 @@ static grpc_channel *link_channel(const struct net *n, const struct link *l)
 	const grpc_arg args[] = {
 		net_arg(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1),
 		/* The time for an attempt to connect, the greeting of HTTP/2 included. */
-		net_arg(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, (int)(l->patience_ns / NS_PER_MS)),
+		net_arg(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, (int)(l->timeout_ns / NS_PER_MS)),
 		net_arg(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 100),
 		net_arg(GRPC_ARG_KEEPALIVE_TIME_MS, PING_EVERY_MS),
 		net_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, peers_ping_timeout_ms(n)),
@@ -215,9 +215,9 @@ static void link_greeted(struct net *n, struct link *l, struct bytes frame)
 	}
 	l->state = LINK_UP;
 	/* A distant peer will take as long the next time. */
-	l->patience_ns = time_earlier(2 * (clock_now_ns() - l->dialled_ns), l->patience_ns);
-	if (l->patience_ns < n->peers->patience_ns)
-		l->patience_ns = n->peers->patience_ns;
+	l->timeout_ns = time_earlier(2 * (clock_now_ns() - l->dialled_ns), l->timeout_ns);
+	if (l->timeout_ns < n->peers->timeout_ns)
+		l->timeout_ns = n->peers->timeout_ns;
 	peer_trouble_end(&l->trouble);
 	if (!l->bulk) {
 		peer_reached(l->peer);
@@ -260,10 +260,10 @@ static void link_sent(struct net *n, struct op *op, bool ok)
 /* Gives the next attempt more time. A connection takes processor time on both ends. Where that is
  * scarce, all replicas that start at once would cut off each other's, begin anew, and never come to
  * an end. */
-static void link_be_patient(const struct net *n, struct link *l)
+static void link_extend_timeout(const struct net *n, struct link *l)
 {
-	if (l->patience_ns < PATIENCE_MOST_NS || l->patience_ns == n->peers->patience_ns)
-		l->patience_ns *= 2;
+	if (l->timeout_ns < CONNECT_TIMEOUT_MAX_NS || l->timeout_ns == n->peers->timeout_ns)
+		l->timeout_ns *= 2;
 }
 
 /* Notes that an attempt failed, for a reason in plain words or gRPC's. */
@@ -277,9 +277,9 @@ static void link_failed(struct net *n, struct link *l, const char *why)
 	if ((!r->is_number || l->peer->strays) && r->found.count > 0)
 		place_format(&l->place, where);
 	/* gRPC's clock is a little ahead of clock_now_ns(). */
-	in_time = now_ns - l->dialled_ns < l->patience_ns - l->patience_ns / 8;
+	in_time = now_ns - l->dialled_ns < l->timeout_ns - l->timeout_ns / 8;
 	if (!in_time)
-		link_be_patient(n, l);
+		link_extend_timeout(n, l);
 	peer_trouble_add(&l->trouble, peer_trouble_reason(why, in_time), where);
 	if (l->untried > 0)
 		return;
@@ -452,7 +452,7 @@ void link_open(struct net *n, struct peer *p, bool bulk)
 		.received.done = link_received,
 		.ended.done = link_ended,
 		.status_text = grpc_empty_slice(),
-		.patience_ns = n->peers->patience_ns,
+		.timeout_ns = n->peers->timeout_ns,
 	};
 	peer_trouble_init(&l->trouble, bulk ? BULK_NEWS_AFTER_NS : NEWS_AFTER_NS);
 	link_retry_at(n, l, 0);

@@ -34,7 +34,7 @@ void peer_trouble_init(struct peer_trouble *t, int64_t least_ns);
 void peer_trouble_add(struct peer_trouble *t, const char *why, const char *where);
 /* Ends a round, in which each address had its turn. True: t->written is to be written now. */
 bool peer_trouble_round(struct peer_trouble *t, int64_t now_ns);
-/* The peer is reached, or another line tells of the failure. */
+/* The peer is reached, or another line reports the failure. */
 void peer_trouble_end(struct peer_trouble *t);
 
 #endif

@@ -29,9 +29,9 @@ struct peers *peers_new(const struct net_config *config)
 	p->self.peer_address = BYTES_NONE;
 	clock_random_bytes(&p->self.process, sizeof(p->self.process));
 	p->format = config->format;
-	p->patience_ns = config->lease_ns / 4 * 3;
-	if (p->patience_ns < CONNECT_LEAST_NS)
-		p->patience_ns = CONNECT_LEAST_NS;
+	p->timeout_ns = config->lease_ns / 4 * 3;
+	if (p->timeout_ns < CONNECT_LEAST_NS)
+		p->timeout_ns = CONNECT_LEAST_NS;
 	p->links_due_ns = TIME_NEVER;
 	p->beyond_loopback = may_be_anywhere(config);
 	return p;
@@ -67,9 +67,9 @@ void peers_free(struct peers *p)
 
 int peers_ping_timeout_ms(const struct net *n)
 {
-	int patience_ms = (int)(n->peers->patience_ns / NS_PER_MS);
+	int timeout_ms = (int)(n->peers->timeout_ns / NS_PER_MS);
 
-	return patience_ms > PING_TIMEOUT_LEAST_MS ? patience_ms : PING_TIMEOUT_LEAST_MS;
+	return timeout_ms > PING_TIMEOUT_LEAST_MS ? timeout_ms : PING_TIMEOUT_LEAST_MS;
 }
 
 struct peer *peer_find(struct net *n, struct replica_id replica)

@@ -29,8 +29,8 @@ struct resolver {
 	bool is_number;
 	struct lookup *lookup; /* under way; NULL: none */
 	int64_t asked_ns;
-	int64_t answered_ns; /* INT64_MIN: never */
-	uint32_t patience;   /* with a lookup: a place in the table */
+	int64_t answered_ns;   /* INT64_MIN: never */
+	uint32_t timeout_step; /* with a lookup: a position in the table */
 	struct names_found found;
 };
 
@@ -64,7 +64,7 @@ struct link {
 	/* Attempts go round the addresses of the peer. */
 	uint32_t next_place, untried;
 	int64_t round_ns;
-	int64_t patience_ns;      /* of an attempt */
+	int64_t timeout_ns;       /* of an attempt */
 	struct names_place place; /* dialled last, */
 	int64_t dialled_ns;       /* and when */
 	const char *refusal;      /* constant; why this replica hung up */
@@ -73,7 +73,7 @@ struct link {
 
 struct peer {
 	struct replica_id replica;
-	bool left;           /* its links come to their end; then the place is free */
+	bool left;           /* its links come to their end; then the entry is free */
 	bool retired;        /* dialled only while it speaks with this replica */
 	char *address;       /* owned; where it is dialled */
 	char *other;         /* owned; where it is dialled in turn with that; NULL: nowhere else */
@@ -98,7 +98,7 @@ struct peers {
 	struct codec_hello self;
 	char *own_address;    /* owned; what `self` tells as its peer_address */
 	uint32_t format;      /* that peers must be able to read */
-	int64_t patience_ns;  /* of an attempt to connect */
+	int64_t timeout_ns;   /* of an attempt to connect */
 	bool beyond_loopback; /* peers may be there */
 	struct peer_tls *tls; /* owned */
 	int64_t links_due_ns;
@@ -110,7 +110,7 @@ struct peers {
 
 struct peers *peers_new(const struct net_config *config);
 void peers_free(struct peers *p);
-/* Checks the addresses. INVALID_ARGUMENT with a sentence that the caller frees. */
+/* Checks the addresses. INVALID_ARGUMENT with a message that the caller frees. */
 MUST_USE enum error peers_check(const struct net_config *config, char **ret_trouble);
 void peers_add(struct net *n, const struct net_config *config);
 /* Cancels all links, and frees them when nothing of them is under way any more. */

@@ -16,8 +16,8 @@
 
 /* The times for one lookup after the other, as long as no DNS server answers: a slow one gets its
  * time. */
-static const int patience_s[] = {1, 1, 2, 5};
-#define PATIENCE_MOST (sizeof(patience_s) / sizeof(patience_s[0]) - 1)
+static const int timeout_s[] = {1, 1, 2, 5};
+#define TIMEOUT_STEP_MAX (sizeof(timeout_s) / sizeof(timeout_s[0]) - 1)
 
 void resolver_init(struct resolver *r, const char *address)
 {
@@ -38,14 +38,14 @@ static void answer_take(struct resolver *r, int64_t now_ns)
 
 	if (f == NULL)
 		return;
-	if (f->unanswered && r->patience < PATIENCE_MOST)
-		r->patience++;
+	if (f->unanswered && r->timeout_step < TIMEOUT_STEP_MAX)
+		r->timeout_step++;
 	r->found = *f;
 	r->answered_ns = now_ns;
 	resolver_release(r);
 }
 
-static void told(void *context)
+static void lookup_done(void *context)
 {
 	net_wake(context);
 }
@@ -60,13 +60,13 @@ bool resolver_find(struct net *n, struct resolver *r, int64_t now_ns, int64_t *r
 	answer_take(r, now_ns);
 	if (r->lookup == NULL && !is_fresh(r, now_ns)) {
 		r->asked_ns = now_ns;
-		r->lookup = lookup_begin(&r->address, patience_s[r->patience], told, n);
+		r->lookup = lookup_begin(&r->address, timeout_s[r->timeout_step], lookup_done, n);
 		answer_take(r, now_ns);
 	}
 	if (r->lookup == NULL)
 		return true;
 	if (r->found.count == 0)
-		*ret_again_ns = TIME_NEVER; /* told() comes first */
+		*ret_again_ns = TIME_NEVER; /* lookup_done() comes first */
 	else
 		*ret_again_ns = r->asked_ns + RECALL_AFTER_NS;
 	return now_ns >= *ret_again_ns;

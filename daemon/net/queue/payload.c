@@ -103,11 +103,11 @@ grpc_slice net_scratch_slice(struct net *n)
 	return net_slice_take(&n->scratch);
 }
 
-struct reply reply_refusing(enum error e, const char *sentence)
+struct reply reply_refusing(enum error e, const char *message)
 {
 	return (struct reply){
 		.error = e,
-		.message = sentence != NULL ? bytes_of_text(sentence) : BYTES_NONE,
+		.message = message != NULL ? bytes_of_text(message) : BYTES_NONE,
 	};
 }
 

@@ -31,8 +31,8 @@ void refusal_release(struct refusal *f);
 /* Fills a SEND_STATUS_FROM_SERVER; `f` must live until the batch is started. */
 void refusal_op(struct refusal *f, grpc_op *ret_op);
 
-/* Makes a reply of net itself; `sentence` must outlive it. */
-struct reply reply_refusing(enum error e, const char *sentence);
+/* Makes a reply of net itself; `message` must outlive it. */
+struct reply reply_refusing(enum error e, const char *message);
 /* Returns the bytes of a received message, owned by `n` until the next event. Takes the buffer. */
 struct bytes net_borrow(struct net *n, grpc_byte_buffer *buffer);
 /* Makes a slice of what is in the buffer, and empties it. */

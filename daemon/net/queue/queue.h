@@ -39,7 +39,7 @@ struct net {
 	uint64_t outstanding; /* operations under way, apart from those of posts.c */
 	bool draining;        /* since net_shutdown_begin() */
 	bool closing;         /* since net_close() */
-	bool listener_failed; /* the replica was told */
+	bool listener_failed; /* the replica was notified */
 	struct {
 		bool begun, over;
 		int64_t end_ns; /* what is left then is cut off */

@@ -13,7 +13,7 @@ struct backup_directory {
 };
 
 /* Copies the backup there, verifies the copy, and removes the oldest beyond `keep`. The file gets
- * its name when it is whole. The caller owns *ret_path, or else the sentence *ret_trouble. */
+ * its name when it is whole. The caller owns *ret_path, or else the message *ret_trouble. */
 MUST_USE enum error backup_directory_add(const struct backup_directory *directory,
 					 const struct store_backup *b, char **ret_path,
 					 char **ret_trouble);

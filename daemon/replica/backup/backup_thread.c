@@ -16,9 +16,9 @@ static void drop_unused(struct backups *b)
 	}
 }
 
-/* Returns a free place, or that of a backup that was read to its end;
+/* Returns a free entry, or that of a backup that was read to its end;
  * NULL if all are being read. */
-static struct backup_made *place(struct backups *b)
+static struct backup_made *free_entry(struct backups *b)
 {
 	struct backup_made *found = NULL;
 
@@ -34,7 +34,7 @@ static struct backup_made *place(struct backups *b)
 
 static struct backup_made *make(struct backups *b, struct posted_event *p)
 {
-	struct backup_made *m = place(b);
+	struct backup_made *m = free_entry(b);
 
 	if (m == NULL) {
 		p->text = mem_format("%d backups of this replica are being fetched already",

@@ -39,7 +39,7 @@ static void refuse(struct replica *r, struct net_call call, enum error e, const 
 	set_due(r->backups, 0, true);
 }
 
-/* Tells whether a backup is on its way to the directory, as far as one can tell. Two at once would
+/* Returns whether a backup is on its way to the directory, as far as is known. Two at once would
  * overwrite each other's unfinished file. */
 static bool is_on_its_way(const struct backups *b)
 {
@@ -166,7 +166,7 @@ void backups_request(struct replica *r, struct net_call call, const struct reque
 
 /* ---- the loop ------------------------------------------------------------------------------- */
 
-/* Tells whether this replica has applied what the backup must hold. Scheduled backups also need a
+/* Returns whether this replica has applied what the backup must hold. Scheduled backups also need a
  * master, since a replica that is cut off would save an old state. */
 static bool is_applied(const struct replica *r, const struct backup_waiting *w)
 {

@@ -36,17 +36,17 @@ struct clock_sample {
 /* Reads the clocks as close to each other as this host's load allows. Thread-safe. */
 struct clock_sample clock_sample_take(void);
 
-/* Returns NULL, or a sentence on why no lease may be measured on this host, which the caller frees.
+/* Returns NULL, or a message on why no lease may be measured on this host, which the caller frees.
  * `made_unix_ms` is when the cell was made; 0: it is about to be. Pure. */
 char *clock_sample_trouble(const struct clock_sample *s, int64_t made_unix_ms);
 /* Does the same for what happened from one sample to a later one. Pure. */
 char *clock_interval_trouble(const struct clock_sample *from, const struct clock_sample *to);
-/* Returns NULL, or a sentence on a counter that may be wrong by
+/* Returns NULL, or a message on a counter that may be wrong by
  * more than leases allow for. Pure. */
 char *clock_rate_doubt(const struct clock_sample *from, const struct clock_sample *to,
 		       int32_t drift_ppm);
 
-/* Checks the clocks at the start of a replica, and of a cell. Returns NULL or a sentence. Takes a
+/* Checks the clocks at the start of a replica, and of a cell. Returns NULL or a message. Takes a
  * few milliseconds. */
 char *clock_start_trouble(int64_t made_unix_ms);
 

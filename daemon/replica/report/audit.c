@@ -82,7 +82,7 @@ static void rotate(struct audit *a)
 			    strerror(errno));
 }
 
-/* Tells whether the open file is still in its place: another tool may have moved it away. */
+/* Returns whether the open file is still in its place: another tool may have moved it away. */
 static bool is_in_place(const struct audit *a)
 {
 	struct stat own, there;
@@ -302,7 +302,7 @@ void audit_reconfigure(struct audit *a, const char *path, uint32_t keep)
 	pthread_mutex_unlock(&a->mutex);
 }
 
-void audit_tell(struct audit *a, const struct master_audit_record *deed, int64_t wall_unix_ms)
+void audit_add(struct audit *a, const struct master_audit_record *deed, int64_t wall_unix_ms)
 {
 	struct buffer line;
 	bool fits;

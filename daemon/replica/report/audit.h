@@ -34,7 +34,7 @@ void audit_reconfigure(struct audit *a, const char *path, uint32_t keep);
 /* Writes what is left, and stops the thread. NULL is allowed. */
 void audit_close(struct audit *a);
 
-void audit_tell(struct audit *a, const struct master_audit_record *deed, int64_t wall_unix_ms);
+void audit_add(struct audit *a, const struct master_audit_record *deed, int64_t wall_unix_ms);
 
 struct audit_counters {
 	uint64_t lines;   /* accepted and not dropped */

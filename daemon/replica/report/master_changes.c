@@ -1,5 +1,5 @@
 /* Logs who the master is, since when there was none, and why there is none for long. The engine's
- * notes tell the rest of an election. */
+ * notes report the rest of an election. */
 #include "replica/replica_internal.h"
 
 #include <stdio.h>
@@ -36,7 +36,7 @@ static void log_no_master(struct replica *r, int64_t now_ns)
 	uint32_t there, voters;
 	char missing[128];
 
-	s->tell_ns = now_ns + NO_MASTER_AGAIN_NS;
+	s->log_at_ns = now_ns + NO_MASTER_AGAIN_NS;
 	list_missing(r, missing, sizeof(missing), &there, &voters);
 	log_warning("there has been no master for %lld s: this replica reaches %u of %u voting "
 		    "replicas, itself included, and %u are needed; not reached: %s%s",
@@ -86,10 +86,10 @@ void replica_log_master_changes(struct replica *r, int64_t now_ns)
 
 	if (s->since_ns == 0) {
 		s->since_ns = now_ns;
-		s->tell_ns = now_ns + NO_MASTER_NS;
+		s->log_at_ns = now_ns + NO_MASTER_NS;
 	}
 	if (replica_equal(master, before)) {
-		if (master.n == 0 && now_ns >= s->tell_ns && engine_takes_part(r->engine))
+		if (master.n == 0 && now_ns >= s->log_at_ns && engine_takes_part(r->engine))
 			log_no_master(r, now_ns);
 		return;
 	}
@@ -97,7 +97,7 @@ void replica_log_master_changes(struct replica *r, int64_t now_ns)
 	/* A master that is gone served until it was last heard, not until its lease ended. */
 	if (before.n != 0)
 		s->since_ns = heard_ns != 0 ? heard_ns : now_ns;
-	s->tell_ns = s->since_ns + NO_MASTER_NS;
+	s->log_at_ns = s->since_ns + NO_MASTER_NS;
 	if (master.n == 0)
 		log_lost_master(r, before);
 	else

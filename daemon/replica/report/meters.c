@@ -79,7 +79,8 @@ static struct bytes lost_path(const struct cell *cell, uint64_t instance)
 }
 
 /* Notes one event for all that an entry took away. */
-static void tell_loss(struct meters *m, const struct entry *entry, uint64_t lost, struct bytes path)
+static void event_of_loss(struct meters *m, const struct entry *entry, uint64_t lost,
+			  struct bytes path)
 {
 	unsigned long long session = entry->session.n, more = lost - (lost > 0);
 
@@ -123,7 +124,7 @@ static void look_for_loss(struct meters *m, const struct cell *cell, const struc
 	}
 	m->locks_lost += lost;
 	m->sessions_expired += entry->kind == ENTRY_SESSION_END && reason == SESSION_END_EXPIRED;
-	tell_loss(m, entry, lost, path);
+	event_of_loss(m, entry, lost, path);
 }
 
 /* Counts grants on the master alone, so that a sum over all replicas is right. */

@@ -23,7 +23,7 @@ struct meters {
 		uint64_t number;
 		int64_t at_ns;
 	} proposals[METERS_PROPOSALS];
-	struct replica_id master; /* as last told */
+	struct replica_id master; /* as last reported */
 };
 
 void meters_init(struct meters *m);

@@ -333,7 +333,7 @@ void replica_board_turn(struct replica *r, int64_t now_ns)
 
 /* ---- systemd -------------------------------------------------------------------------------- */
 
-void replica_tell_service(struct replica *r)
+void replica_notify_service(struct replica *r)
 {
 	int64_t now_ns = clock_now_ns();
 	const char *notice;

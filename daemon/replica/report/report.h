@@ -24,7 +24,7 @@ struct replica;
 struct master_changes {
 	struct replica_id master; /* 0: none */
 	int64_t since_ns;         /* 0: not looked yet */
-	int64_t tell_ns;          /* when the log says that there is none */
+	int64_t log_at_ns;        /* when the log says that there is none */
 };
 
 struct stall {
@@ -50,7 +50,7 @@ struct slow {
 	int64_t turn_ended_ns;      /* the last one; 0: there was none */
 	struct master_slow slowest; /* since the last log line */
 	char cause[128];
-	int64_t told_ns;
+	int64_t logged_ns;
 };
 
 /* ---- publish.c */
@@ -60,8 +60,8 @@ void replica_status(struct replica *r, struct net_call call, const struct reques
 void replica_publish(struct replica *r);
 /* Goes on with the board, while somebody looks at the page. Called in each turn. */
 void replica_board_turn(struct replica *r, int64_t now_ns);
-/* Tells systemd how this replica is. Called after each turn. */
-void replica_tell_service(struct replica *r);
+/* Reports to systemd how this replica is. Called after each turn. */
+void replica_notify_service(struct replica *r);
 
 /* ---- master_changes.c, slow.c: in each turn of the loop */
 void replica_log_master_changes(struct replica *r, int64_t now_ns);

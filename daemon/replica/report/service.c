@@ -18,7 +18,7 @@
 /* Time after which the start counts as done in any case. It is longer than an election. A replica
  * that takes no part by then waits for something that a restart would not bring, and systemd should
  * not wait for it: neither at boot nor while a package is upgraded. */
-#define PATIENCE_NS (30 * NS_PER_S)
+#define STARTING_NS (30 * NS_PER_S)
 /* Pings that may be lost, or late, before the watchdog kills the process. */
 #define PINGS_SPARE 4
 
@@ -74,7 +74,7 @@ void service_init(struct service *s, int64_t now_ns)
 		.watched = us != 0,
 		.every_ns = EVERY_NS,
 		.next_ns = now_ns,
-		.patient_ns = now_ns + PATIENCE_NS,
+		.starting_ns = now_ns + STARTING_NS,
 	};
 	if (us != 0 && us < (uint64_t)(EVERY_NS / NS_PER_US) * PINGS_SPARE)
 		s->every_ns = (int64_t)us * NS_PER_US / PINGS_SPARE;
@@ -90,7 +90,7 @@ void service_turn(struct service *s, int64_t now_ns, bool takes_part, const char
 	char lines[SERVICE_STATUS_MAX_BYTES + 128] = "", clean[SERVICE_STATUS_MAX_BYTES];
 	int size = 0;
 
-	if (!s->ready && (takes_part || now_ns >= s->patient_ns)) {
+	if (!s->ready && (takes_part || now_ns >= s->starting_ns)) {
 		s->ready = true;
 		size = snprintf(lines, sizeof(lines), "READY=1\n");
 		if (s->watched) /* service_wait() may have switched it off */
@@ -99,7 +99,7 @@ void service_turn(struct service *s, int64_t now_ns, bool takes_part, const char
 	}
 	if (s->ready && s->watched)
 		size += snprintf(lines + size, sizeof(lines) - (size_t)size, "WATCHDOG=1\n");
-	/* The sentence may quote another program, which must not add lines of its own. */
+	/* The message may quote another program, which must not add lines of its own. */
 	(void)snprintf(clean, sizeof(clean), "%s", status);
 	clean[utf8_make_printable(clean, strlen(clean))] = '\0';
 	if (strcmp(s->status, clean) != 0) {

@@ -1,5 +1,5 @@
 /*
- * service: tells systemd, or another supervisor that left NOTIFY_SOCKET in the environment, when
+ * service: reports to systemd, or another supervisor that set NOTIFY_SOCKET, when
  * the replica takes part, what it does, that its loop still turns, and that it stops.
  *
  * The form is that of sd_notify(3): lines of NAME=VALUE in a datagram.
@@ -19,8 +19,8 @@ struct service {
 	bool stopping;
 	bool watched; /* a watchdog restarts a process that does not ping in time */
 	int64_t every_ns;
-	int64_t next_ns;    /* when the next message is due */
-	int64_t patient_ns; /* until then, a replica that takes no part is still starting */
+	int64_t next_ns;     /* when the next message is due */
+	int64_t starting_ns; /* until then, a replica that takes no part is still starting */
 	char status[SERVICE_STATUS_MAX_BYTES]; /* as it was sent last */
 };
 
@@ -28,9 +28,9 @@ struct service {
 void service_init(struct service *s, int64_t now_ns);
 /* Returns the latest time at which service_turn() must be called again; INT64_MAX: never. */
 int64_t service_next_turn(const struct service *s);
-/* Reports that the loop turns, whether its replica takes part, and one sentence about it. */
+/* Reports that the loop turns, whether its replica takes part, and one message about it. */
 void service_turn(struct service *s, int64_t now_ns, bool takes_part, const char *status);
-/* Reports, once, that the replica was told to stop. */
+/* Reports, once, that the replica was asked to stop. */
 void service_stop(struct service *s);
 /* Reports a wait without turns of the loop, such as for reading the disk. Call it before. The start
  * then counts as done, and the watchdog expects no pings until the loop turns. */

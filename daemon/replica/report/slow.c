@@ -143,7 +143,7 @@ void slow_turn(struct replica *r, int64_t now_ns)
 		}
 		s->slowest.count = count;
 	}
-	if (s->slowest.count == 0 || (s->told_ns != 0 && now_ns - s->told_ns < SLOW_EVERY_NS))
+	if (s->slowest.count == 0 || (s->logged_ns != 0 && now_ns - s->logged_ns < SLOW_EVERY_NS))
 		return;
 	log_warning("slow: %llu change%s took %lld ms or longer; the slowest, %s%s%s%s of session "
 		    "%llu, took %lld ms and waited for %s",
@@ -155,5 +155,5 @@ void slow_turn(struct replica *r, int64_t now_ns)
 		    (long long)((s->slowest.answered_ns - s->slowest.received_ns) / NS_PER_MS),
 		    s->cause);
 	s->slowest = (struct master_slow){0};
-	s->told_ns = now_ns;
+	s->logged_ns = now_ns;
 }

@@ -105,8 +105,8 @@ static void test_failed(void **state)
 {
 	struct listener *l = *state;
 
-	assert_false(pass(l, (WATCH_UNANSWERED_MAX - 1) * WATCH_PATIENCE_NS));
-	assert_true(pass(l, 2 * WATCH_PATIENCE_NS));
+	assert_false(pass(l, (WATCH_UNANSWERED_MAX - 1) * WATCH_TIMEOUT_NS));
+	assert_true(pass(l, 2 * WATCH_TIMEOUT_NS));
 	assert_int_equal(listener_watch_tick(&l->watch, l->now_ns), TIME_NEVER);
 }
 
@@ -115,9 +115,9 @@ static void test_late_loop(void **state)
 {
 	struct listener *l = *state;
 
-	for (int i = 0; i < 4 * WATCH_UNANSWERED_MAX; i++, l->now_ns += WATCH_PATIENCE_NS)
+	for (int i = 0; i < 4 * WATCH_UNANSWERED_MAX; i++, l->now_ns += WATCH_TIMEOUT_NS)
 		assert_false(pass(l, STEP_NS));
-	assert_true(pass(l, (WATCH_UNANSWERED_MAX + 1) * WATCH_PATIENCE_NS));
+	assert_true(pass(l, (WATCH_UNANSWERED_MAX + 1) * WATCH_TIMEOUT_NS));
 }
 
 /* An answer in time takes back what was held against it. */
@@ -126,13 +126,13 @@ static void test_late_answer(void **state)
 	struct listener *l = *state;
 	int fds[WATCH_UNANSWERED_MAX], calls;
 
-	assert_false(pass(l, (WATCH_UNANSWERED_MAX - 1) * WATCH_PATIENCE_NS));
+	assert_false(pass(l, (WATCH_UNANSWERED_MAX - 1) * WATCH_TIMEOUT_NS));
 	calls = l->watch.unanswered + 1;
 	assert_in_range(calls, 2, WATCH_UNANSWERED_MAX);
 	for (int i = 0; i < calls; i++)
 		fds[i] = serve(l, i == calls - 1);
 	until_heard(l);
-	assert_false(pass(l, WATCH_PATIENCE_NS / 2));
+	assert_false(pass(l, WATCH_TIMEOUT_NS / 2));
 	assert_int_equal(l->watch.unanswered, 0);
 	for (int i = 0; i < calls; i++)
 		close(fds[i]);
@@ -161,7 +161,7 @@ static void test_scarcity(void **state)
 	assert_false(failed);
 	assert_true(l->watch.scarce);
 	assert_true(pass(l, WATCH_SCARCE_EVERY_NS +
-				    WATCH_SCARCE_UNANSWERED_MAX * WATCH_SCARCE_PATIENCE_NS +
+				    WATCH_SCARCE_UNANSWERED_MAX * WATCH_SCARCE_TIMEOUT_NS +
 				    500 * NS_PER_MS));
 }
 

@@ -144,7 +144,7 @@ static void write_some(struct audit *a, int count)
 					      .path = bytes_of_text("/ls/local/x")};
 
 	for (int i = 0; i < count; i++)
-		audit_tell(a, &d, 0);
+		audit_add(a, &d, 0);
 }
 
 /* Property: files do not grow beyond their size, and no more of them stay than asked for. */
