@@ -397,8 +397,7 @@ static void look_at_trouble(const struct diagnosis *p, const struct asked *a, st
 	const struct wire_replica_status *s = status_own_word(a);
 
 	if (s != NULL && s->trouble.size > 0 && a->reply.status.lease_needed_ns == 0)
-		find(f, VERDICT_WRONG, "trouble",
-		     doctor_advice(s->state, s->trouble, p->there >= majority_of(p)),
+		find(f, VERDICT_WRONG, "trouble", doctor_advice(s, p->there >= majority_of(p)),
 		     "replica %" PRIu32 ": %.*s", s->id.n, (int)s->trouble.size,
 		     (const char *)s->trouble.data);
 	else if (a->reply.status.damage_set_aside > 0)

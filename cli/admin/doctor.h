@@ -8,6 +8,6 @@
 
 /* Returns what to do about the trouble that a replica in this state reports. `majority`: enough
  * replicas take part for a master. */
-const char *doctor_advice(enum wire_replica_state state, struct bytes trouble, bool majority);
+const char *doctor_advice(const struct wire_replica_status *s, bool majority);
 
 #endif

@@ -7,43 +7,56 @@
 static const char majority_lost[] =
 	"keep a copy of its data directory, and go on as the line `master` says";
 
-/* Each line is for one sentence of the daemon, which it knows by some of its words; the first that
- * fits counts. If a later version words a sentence differently, the state still tells enough. */
+/* An older daemon sends no kind. Only then does the doctor look for these words in its message,
+ * and the first line that fits counts. A new kind needs no words. */
 static const struct {
+	enum wire_trouble kind;
 	const char *words, *advice;
 } advices[] = {
-	{"it was replaced", "stop it at once: see \"An old disk is back\" in docs/operations.md"},
-	{"it was removed", "stop it for good"},
-	{"damaged files were replaced",
+	{WIRE_TROUBLE_REPLACED, "it was replaced",
+	 "stop it at once: see \"An old disk is back\" in docs/operations.md"},
+	{WIRE_TROUBLE_REMOVED, "it was removed", "stop it for good"},
+	{WIRE_TROUBLE_FILES_SET_ASIDE, "damaged files were replaced",
 	 "look at them, and remove the directory; replace the disk if it happens again"},
-	{"is full", "make room on its disk: it takes part again by itself, without a restart"},
-	{"a majority of the replicas lost its Paxos state", majority_lost},
-	{"a majority of the replicas lost its memory", majority_lost}, /* older daemons */
-	{"has a whole state",
+	{WIRE_TROUBLE_DISK_FULL, "is full",
+	 "make room on its disk: it takes part again by itself, without a restart"},
+	{WIRE_TROUBLE_MAJORITY_LOST, "a majority of the replicas lost its Paxos state",
+	 majority_lost},
+	{WIRE_TROUBLE_MAJORITY_LOST, "a majority of the replicas lost its memory", majority_lost},
+	{WIRE_TROUBLE_NO_STATE, "has a whole state",
 	 "start the replicas that are down; if there are none: chubbyd restore --help"},
-	{"after its next start",
+	{WIRE_TROUBLE_LOG_DAMAGED, "after its next start",
 	 "replace its disk, or restart it, while all others are healthy: see docs/damage.md"},
-	{"no other machine reaches it", "do so on its machine, and restart it"},
-	{"is the address of replica", "do so on its machine, and restart it"},
-	{"certificate for", "replace the files: the replica loads the new ones without a restart"},
-	{"clock runs", "see \"ChubbyClockRunsAway\" in docs/operations.md"},
-	{"two histories", "stop all replicas: see \"Diverged logs\" in docs/operations.md"},
-	{"no majority tells which is right",
+	{WIRE_TROUBLE_ADDRESS, "no other machine reaches it",
+	 "do so on its machine, and restart it"},
+	{WIRE_TROUBLE_ADDRESS, "is the address of replica", "do so on its machine, and restart it"},
+	{WIRE_TROUBLE_CERTIFICATE, "certificate for",
+	 "replace the files: the replica loads the new ones without a restart"},
+	{WIRE_TROUBLE_CLOCK, "clock runs", "see \"ChubbyClockRunsAway\" in docs/operations.md"},
+	{WIRE_TROUBLE_LOGS_DIVERGED, "two histories",
+	 "stop all replicas: see \"Diverged logs\" in docs/operations.md"},
+	{WIRE_TROUBLE_STATES_SPLIT, "no majority tells which is right",
 	 "start the replicas that are down; if all run, keep copies of all data directories, and "
 	 "report the fault"},
-	{"differs from the other replicas",
+	{WIRE_TROUBLE_STATE_DIFFERS, "differs from the other replicas",
 	 "keep a copy of its data directory, and report the fault; then give it a new disk: "
 	 "chubby member replace"},
 };
 
-const char *doctor_advice(enum wire_replica_state state, struct bytes trouble, bool majority)
+static bool has_words(struct bytes text, const char *words)
+{
+	return words != NULL && memmem(text.data, text.size, words, strlen(words)) != NULL;
+}
+
+const char *doctor_advice(const struct wire_replica_status *s, bool majority)
 {
 	for (size_t i = 0; i < sizeof(advices) / sizeof(advices[0]); i++) {
-		if (memmem(trouble.data, trouble.size, advices[i].words,
-			   strlen(advices[i].words)) != NULL)
+		if (s->trouble_kind != WIRE_TROUBLE_UNSPECIFIED
+			    ? s->trouble_kind == advices[i].kind
+			    : has_words(s->trouble, advices[i].words))
 			return advices[i].advice;
 	}
-	switch (state) {
+	switch (s->state) {
 	case WIRE_REPLICA_LOST:
 		return majority ? "wait a minute: it asks the others to admit it again; if that "
 				  "does not help, see docs/damage.md"

@@ -110,7 +110,7 @@ void engine_load_without_state(struct engine *e, struct slot chosen, struct byte
 	e->stateless = true;
 	snprintf(sentence, sizeof(sentence),
 		 "it votes, but waits for the state of another replica: %s", why);
-	engine_trouble_set(e, sentence);
+	engine_trouble_set(e, WIRE_TROUBLE_OTHER, sentence);
 }
 
 void engine_read_change(struct engine *e, struct slot slot, const struct value *value)
@@ -177,7 +177,8 @@ void engine_start(struct engine *e, struct engine_time at, struct paxos_recovere
 	}
 	if (recovered->memory == PAXOS_MEMORY_LOST) {
 		engine_load(e, cell_new(&e->config.cell), (struct slot){0});
-		engine_trouble_set(e, trouble != NULL ? trouble : "its Paxos state is lost");
+		engine_trouble_set(e, WIRE_TROUBLE_OTHER,
+				   trouble != NULL ? trouble : "its Paxos state is lost");
 	}
 	config = paxos_configuration(e);
 	recovered->applied = e->applied;
@@ -242,13 +243,17 @@ void engine_keep_text(char *to, size_t size, struct bytes from)
 	to[shown.size] = '\0';
 }
 
-void engine_trouble_set(struct engine *e, const char *trouble)
+void engine_trouble_set(struct engine *e, enum wire_trouble kind, const char *trouble)
 {
+	e->trouble_kind = kind;
 	engine_keep_text(e->trouble, sizeof(e->trouble), bytes_of_text(trouble));
 }
 
-void engine_storage_failed(struct engine *e, struct engine_time at, const char *trouble)
+void engine_storage_failed(struct engine *e, struct engine_time at, enum error error,
+			   const char *trouble)
 {
+	const enum wire_trouble kind = error == ERROR_STORAGE_FULL ? WIRE_TROUBLE_DISK_FULL
+								   : WIRE_TROUBLE_OTHER;
 	struct moment moment = engine_moment(e, at);
 	char sentence[TROUBLE_BYTES];
 
@@ -256,13 +261,13 @@ void engine_storage_failed(struct engine *e, struct engine_time at, const char *
 	if (e->storage_failed) {
 		if (strcmp(sentence, e->trouble) == 0)
 			return;
-		engine_trouble_set(e, sentence);
+		engine_trouble_set(e, kind, sentence);
 		engine_note(e, ENGINE_ERROR, "%s", e->trouble);
 		return;
 	}
 	e->storage_failed = true;
 	e->epoch.n = 0;
-	engine_trouble_set(e, sentence);
+	engine_trouble_set(e, kind, sentence);
 	engine_note(e, ENGINE_ERROR,
 		    "%s; this replica promises and accepts nothing until its disk has been read "
 		    "and verified again",

@@ -107,7 +107,7 @@ void engine_start(struct engine *e, struct engine_time at, struct paxos_recovere
 		  const char *trouble, uint64_t seed);
 /* Sets what status shows about a replica that takes part, such as damage that was repaired. Copied;
  * NULL: nothing. */
-void engine_notice_set(struct engine *e, const char *notice);
+void engine_notice_set(struct engine *e, enum wire_trouble kind, const char *notice);
 /* Sets why the other replicas do not find this one, or may not: status shows that instead of saying
  * that it waits for them. Copied; NULL: they may find it. */
 void engine_hidden_set(struct engine *e, const char *why);
@@ -142,7 +142,8 @@ void engine_persisted(struct engine *e, struct engine_time at, uint64_t number);
 /* Tells that the store failed, for the reason `trouble`: this engine takes no part any more. The
  * host reads the disk again, and makes a new engine of what it finds. If it learns more about the
  * reason, it calls this again. */
-void engine_storage_failed(struct engine *e, struct engine_time at, const char *trouble);
+void engine_storage_failed(struct engine *e, struct engine_time at, enum error error,
+			   const char *trouble);
 void engine_trimmed(struct engine *e, struct slot slot);
 /* Gives the result of the `save` of an output: false while the save before is still under way. May
  * be called while that output is carried out. */

@@ -163,6 +163,7 @@ struct engine {
 	bool stateless;
 	bool restart;
 	char trouble[TROUBLE_BYTES]; /* why it takes no part; empty: paxos knows */
+	enum wire_trouble trouble_kind, notice_kind;
 	char notice[TROUBLE_BYTES];  /* set by the host; empty: nothing */
 	char hidden[TROUBLE_BYTES];  /* why the others do not find it; empty: they may */
 	bool majority_lost;          /* a majority of the replicas lost its memory, as they say */
@@ -222,7 +223,16 @@ void engine_job(struct engine *e, const struct engine_job *job);
 void engine_keep_text(char *to, size_t size, struct bytes from);
 /* Returns the incarnation of this replica's disk. */
 struct incarnation engine_incarnation(const struct engine *e);
-void engine_trouble_set(struct engine *e, const char *trouble);
+void engine_trouble_set(struct engine *e, enum wire_trouble kind, const char *trouble);
+
+/* A message for a person, and its kind for a program. */
+struct notice {
+	enum wire_trouble kind;
+	const char *text; /* NULL: there is nothing to report */
+};
+
+/* Returns engine_notice() with its kind. */
+struct notice notice_of(const struct engine *e);
 
 /* ---- output.c */
 void engine_output_init(struct engine *e);

@@ -102,8 +102,9 @@ void notice_update(struct engine *e, int64_t now_ns)
 	distance_check(e, now_ns);
 }
 
-void engine_notice_set(struct engine *e, const char *notice)
+void engine_notice_set(struct engine *e, enum wire_trouble kind, const char *notice)
 {
+	e->notice_kind = kind;
 	engine_keep_text(e->notice, sizeof(e->notice),
 			 notice != NULL ? bytes_of_text(notice) : BYTES_NONE);
 }
@@ -114,20 +115,47 @@ void engine_hidden_set(struct engine *e, const char *why)
 			 why != NULL ? bytes_of_text(why) : BYTES_NONE);
 }
 
-const char *engine_notice(const struct engine *e)
+static struct notice trouble_of(const struct engine *e)
 {
-	const char *trouble = engine_trouble(e);
-	bool waits = trouble == NULL || paxos_role(e->paxos) == PAXOS_UNVETTED;
+	static const enum wire_trouble kinds[] = {
+		[PAXOS_OTHER] = WIRE_TROUBLE_OTHER,
+		[PAXOS_LOGS_DIVERGED] = WIRE_TROUBLE_LOGS_DIVERGED,
+		[PAXOS_REPLACED] = WIRE_TROUBLE_REPLACED,
+		[PAXOS_REMOVED] = WIRE_TROUBLE_REMOVED,
+	};
+
+	if (e->trouble[0] != '\0' && (!e->stateless || paxos_role(e->paxos) != PAXOS_LOST))
+		return (struct notice){e->trouble_kind, e->trouble};
+	if (e->diverged)
+		return (struct notice){WIRE_TROUBLE_STATE_DIFFERS,
+				       "its state differs from the other replicas' digest"};
+	return (struct notice){kinds[paxos_trouble_kind(e->paxos)], paxos_trouble(e->paxos)};
+}
+
+const char *engine_trouble(const struct engine *e)
+{
+	return trouble_of(e).text;
+}
+
+struct notice notice_of(const struct engine *e)
+{
+	const struct notice trouble = trouble_of(e);
+	bool waits = trouble.text == NULL || paxos_role(e->paxos) == PAXOS_UNVETTED;
 
 	if (waits && e->hidden[0] != '\0')
-		return e->hidden;
-	if (trouble != NULL)
+		return (struct notice){WIRE_TROUBLE_ADDRESS, e->hidden};
+	if (trouble.text != NULL)
 		return trouble;
 	if (e->majority_lost)
-		return majority_lost;
+		return (struct notice){WIRE_TROUBLE_MAJORITY_LOST, majority_lost};
 	if (engine_is_split(e))
-		return e->split;
+		return (struct notice){WIRE_TROUBLE_STATES_SPLIT, e->split};
 	if (e->too_far[0] != '\0')
-		return e->too_far;
-	return e->notice[0] != '\0' ? e->notice : NULL;
+		return (struct notice){WIRE_TROUBLE_OTHER, e->too_far};
+	return (struct notice){e->notice_kind, e->notice[0] != '\0' ? e->notice : NULL};
+}
+
+const char *engine_notice(const struct engine *e)
+{
+	return notice_of(e).text;
 }

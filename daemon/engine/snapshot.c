@@ -176,7 +176,7 @@ static void no_peer_has_state(struct engine *e, int64_t now_ns)
 	if (now_ns - e->no_state_since_ns < NO_STATE_REPORT_NS || strcmp(e->trouble, sentence) == 0)
 		return;
 	engine_note(e, ENGINE_ERROR, "%s", sentence);
-	engine_trouble_set(e, sentence);
+	engine_trouble_set(e, WIRE_TROUBLE_NO_STATE, sentence);
 }
 
 /* Fetches a state from the next peer that has one. */

@@ -27,15 +27,6 @@ enum wire_replica_state engine_state(const struct engine *e)
 	return WIRE_REPLICA_FOLLOWER;
 }
 
-const char *engine_trouble(const struct engine *e)
-{
-	if (e->trouble[0] != '\0' && (!e->stateless || paxos_role(e->paxos) != PAXOS_LOST))
-		return e->trouble;
-	if (e->diverged)
-		return "its state differs from the other replicas' digest";
-	return paxos_trouble(e->paxos);
-}
-
 static bool takes_part(enum wire_replica_state state)
 {
 	return state == WIRE_REPLICA_FOLLOWER || state == WIRE_REPLICA_CANDIDATE ||
@@ -50,7 +41,7 @@ bool engine_takes_part(const struct engine *e)
 static void own_status(const struct engine *e, struct wire_replica_status *s, uint8_t digest[16])
 {
 	struct digest d = cell_digest(e->cell);
-	const char *notice = engine_notice(e);
+	const struct notice notice = notice_of(e);
 
 	for (int i = 0; i < 8; i++) {
 		digest[i] = (uint8_t)(d.high >> (56 - 8 * i));
@@ -61,8 +52,10 @@ static void own_status(const struct engine *e, struct wire_replica_status *s, ui
 	s->chosen_slot = paxos_chosen(e->paxos).n;
 	s->digest = (struct bytes){digest, 16};
 	s->version = bytes_of_text(e->config.version);
-	if (notice != NULL)
-		s->trouble = bytes_of_text(notice);
+	if (notice.text != NULL) {
+		s->trouble = bytes_of_text(notice.text);
+		s->trouble_kind = notice.kind;
+	}
 }
 
 static void peer_status(const struct engine_peer *p, int64_t now_ns, struct wire_replica_status *s)

@@ -207,6 +207,8 @@ struct slot membership_border(const struct paxos *p)
 	return history_border(&p->history);
 }
 
+static const char replaced[] = "it was replaced: the cell now uses another disk for this replica";
+
 const char *membership_trouble(const struct paxos *p)
 {
 	const struct paxos_member *self = &p->places.members[p->self];
@@ -216,9 +218,18 @@ const char *membership_trouble(const struct paxos *p)
 		return NULL;
 	for (uint32_t i = 0; i < p->history.now.count; i++) {
 		if (replica_equal(p->history.now.members[i].replica, self->replica))
-			return "it was replaced: the cell now uses another disk for this replica";
+			return replaced;
 	}
 	return "it was removed from the cell";
+}
+
+enum paxos_trouble_kind paxos_trouble_kind(const struct paxos *p)
+{
+	if (paxos_contradiction(p).n != 0)
+		return PAXOS_LOGS_DIVERGED;
+	if (p->trouble[0] != '\0' || membership_trouble(p) == NULL)
+		return PAXOS_OTHER;
+	return membership_trouble(p) == replaced ? PAXOS_REPLACED : PAXOS_REMOVED;
 }
 
 /* ---- changes -------------------------------------------------------------------------------- */

@@ -429,6 +429,9 @@ const struct paxos_durable *paxos_durable(const struct paxos *p);
 /* Says why this replica takes no part, for a person; NULL if it takes part. Valid until the next
  * call. */
 const char *paxos_trouble(const struct paxos *p);
+enum paxos_trouble_kind { PAXOS_OTHER, PAXOS_LOGS_DIVERGED, PAXOS_REPLACED, PAXOS_REMOVED };
+/* Says what that text is about. */
+enum paxos_trouble_kind paxos_trouble_kind(const struct paxos *p);
 
 /* Returns NULL, or the invariant that does not hold. */
 const char *paxos_invariants(const struct paxos *p);

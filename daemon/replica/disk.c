@@ -68,7 +68,7 @@ bool replica_disk_works_again(struct replica *r)
 	good = t->error == ERROR_OK;
 	/* The store has only SQLite's words for the failure; these say more. */
 	if (t->trouble != NULL)
-		engine_storage_failed(r->engine, replica_time(), t->trouble);
+		engine_storage_failed(r->engine, replica_time(), t->error, t->trouble);
 	replica_disk_test_end(r);
 	return good;
 }

@@ -10,9 +10,9 @@ static void on_persisted(void *context, uint64_t number, uint32_t count)
 
 static void on_failed(void *context, enum error e, const char *trouble)
 {
-	(void)e; /* the message says it too */
-	replica_post(context,
-		     (struct posted_event){.kind = POST_STORE_FAILED, .text = mem_strdup(trouble)});
+	replica_post(context, (struct posted_event){.kind = POST_STORE_FAILED,
+						    .error = e,
+						    .text = mem_strdup(trouble)});
 }
 
 static void on_values_done(void *context, struct value **values, uint32_t count)
@@ -69,7 +69,7 @@ struct store_callbacks replica_store_callbacks(struct replica *r)
 static void store_failed(struct replica *r, const struct posted_event *p)
 {
 	r->storage_failed = true;
-	engine_storage_failed(r->engine, replica_time(), p->text);
+	engine_storage_failed(r->engine, replica_time(), p->error, p->text);
 }
 
 /*

@@ -60,7 +60,7 @@ struct posted_event {
 	enum post_kind kind;
 	uint64_t number;       /* PERSISTED; SNAPSHOT_TAKEN: bytes so far; STATE_RENEWED:
 	                        * directories of damaged files */
-	enum error error;      /* LOG_READ, SNAPSHOT_…, BACKUP_READ */
+	enum error error;      /* STORE_FAILED, LOG_READ, SNAPSHOT_…, BACKUP_READ */
 	char *text;            /* STORE_FAILED, SNAPSHOT_…, BACKUP_READ, DAMAGED: owned;
 	                        * STATE_RENEWED: the notice about them */
 	struct value **values; /* VALUES_DONE: owned array */
@@ -116,6 +116,7 @@ struct replica {
 	bool log_damaged;          /* found while it runs */
 	char *damage_notice;       /* owned; NULL: none */
 	char *machine_notice;      /* owned; NULL: none */
+	enum wire_trouble machine_trouble;
 	struct master_changes master_changes;
 	struct log_limit notes;
 	struct slow slow;

@@ -391,11 +391,32 @@ enum wire_replica_state {
 	WIRE_REPLICA_FAILED,
 };
 
+/* See TroubleKind in admin.proto. */
+enum wire_trouble {
+	WIRE_TROUBLE_UNSPECIFIED,
+	WIRE_TROUBLE_OTHER,
+	WIRE_TROUBLE_REPLACED,
+	WIRE_TROUBLE_REMOVED,
+	WIRE_TROUBLE_FILES_SET_ASIDE,
+	WIRE_TROUBLE_DISK_FULL,
+	WIRE_TROUBLE_MAJORITY_LOST,
+	WIRE_TROUBLE_NO_STATE,
+	WIRE_TROUBLE_LOG_DAMAGED,
+	WIRE_TROUBLE_ADDRESS,
+	WIRE_TROUBLE_CERTIFICATE,
+	WIRE_TROUBLE_CLOCK,
+	WIRE_TROUBLE_LOGS_DIVERGED,
+	WIRE_TROUBLE_STATES_SPLIT,
+	WIRE_TROUBLE_STATE_DIFFERS,
+	WIRE_TROUBLE_NEWER, /* a later version has it */
+};
+
 struct wire_replica_status {
 	struct replica_id id;
 	struct bytes address;
 	struct bytes peer_address;
 	enum wire_replica_state state;
+	enum wire_trouble trouble_kind;
 	bool voting;
 	uint64_t revision;
 	uint64_t chosen_slot;

@@ -126,6 +126,8 @@ static const struct field replica_status_rows[] = {
 	SHOWN(ReplicaStatus, link_trouble, wire_replica_status, link_trouble, WIRE_TEXT_MAX_BYTES),
 	TEXT(ReplicaStatus, reached_at, wire_replica_status, reached_at, WIRE_ADDRESS_MAX_BYTES),
 	U64(ReplicaStatus, round_trip_us, wire_replica_status, round_trip_us),
+	ENUM_OR(ReplicaStatus, trouble_kind, wire_replica_status, trouble_kind,
+		WIRE_TROUBLE_STATE_DIFFERS, WIRE_TROUBLE_NEWER),
 };
 const struct fields wire_replica_status = FIELDS(replica_status_rows);
 

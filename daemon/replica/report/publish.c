@@ -103,8 +103,12 @@ void replica_status(struct replica *r, struct net_call call, const struct reques
  * before the clock. */
 static void show_notice(struct replica *r)
 {
-	engine_notice_set(r->engine,
-			  r->damage_notice != NULL ? r->damage_notice : r->machine_notice);
+	if (r->damage_notice == NULL)
+		engine_notice_set(r->engine, r->machine_trouble, r->machine_notice);
+	else if (r->log_damaged)
+		engine_notice_set(r->engine, WIRE_TROUBLE_LOG_DAMAGED, r->damage_notice);
+	else
+		engine_notice_set(r->engine, WIRE_TROUBLE_FILES_SET_ASIDE, r->damage_notice);
 }
 
 void replica_damage_notice(struct replica *r, const char *notice)
@@ -118,6 +122,8 @@ static void look_at_machine(struct replica *r)
 {
 	free(r->machine_notice);
 	r->machine_notice = net_certificate_notice(r->net);
+	r->machine_trouble = r->machine_notice != NULL ? WIRE_TROUBLE_CERTIFICATE
+						       : WIRE_TROUBLE_CLOCK;
 	if (r->machine_notice == NULL)
 		r->machine_notice = clock_watch_notice(&r->clock_watch);
 	show_notice(r);

@@ -385,7 +385,7 @@ void sim_host_storage_failed(struct host *h)
 	CHECK(h->state == HOST_UP);
 	sim_trace(h->world, "r%u: its storage fails", h->id.n);
 	h->storage_failed = true;
-	engine_storage_failed(h->engine, sim_host_time(h), "a write failed");
+	engine_storage_failed(h->engine, sim_host_time(h), ERROR_STORAGE_IO, "a write failed");
 	sim_host_drain(h);
 }
 

@@ -1,4 +1,4 @@
-/* The doctor recognises a trouble in the words of this daemon and in those of older ones. */
+/* The doctor recognises a trouble by its kind, and by its words only if the daemon is older. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -23,17 +23,35 @@ static void old_and_new_words(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-		const char *advice = doctor_advice(WIRE_REPLICA_CANDIDATE,
-						   bytes_of_text(cases[i].trouble), false);
+		const struct wire_replica_status s = {.state = WIRE_REPLICA_CANDIDATE,
+						      .trouble = bytes_of_text(cases[i].trouble)};
+		const char *advice = doctor_advice(&s, false);
 
 		if (strstr(advice, cases[i].advice) == NULL)
 			fail_msg("\"%s\" gets the advice \"%s\"", cases[i].trouble, advice);
 	}
 }
 
+static void the_kind_decides(void **state)
+{
+	struct wire_replica_status s = {.state = WIRE_REPLICA_FOLLOWER,
+					.trouble_kind = WIRE_TROUBLE_OTHER,
+					.trouble = bytes_of_text("/srv/it was removed: a path")};
+	const char *general = doctor_advice(&s, true);
+
+	(void)state;
+	assert_non_null(strstr(general, "see its log"));
+	while (s.trouble_kind++ < WIRE_TROUBLE_STATE_DIFFERS) {
+		assert_string_not_equal(doctor_advice(&s, true), general);
+		assert_int_equal(strstr(doctor_advice(&s, true), "for good") != NULL,
+				 s.trouble_kind == WIRE_TROUBLE_REMOVED);
+	}
+}
+
 int main(void)
 {
-	const struct CMUnitTest tests[] = {cmocka_unit_test(old_and_new_words)};
+	const struct CMUnitTest tests[] = {cmocka_unit_test(old_and_new_words),
+					   cmocka_unit_test(the_kind_decides)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

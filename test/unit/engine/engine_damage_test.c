@@ -4,6 +4,16 @@
  */
 #include "simulated_cell.h"
 
+/* Returns what the replica's status says of itself. */
+static enum wire_trouble kind_of(struct simulated_cell *c, uint32_t i)
+{
+	const struct request r = {.kind = MESSAGE_STATUS};
+	struct engine_status s;
+
+	engine_status(c->replicas[i].engine, now(&c->replicas[i]), &r, &s);
+	return s.replicas[i].trouble_kind;
+}
+
 /* Its vote counts, and it never leads, whoever else is gone. */
 static void without_state_it_votes(void **state)
 {
@@ -81,6 +91,7 @@ static void nobody_has_a_state(void **state)
 		assert_non_null(said);
 		assert_null(strstr(said + 1, "restore a backup"));
 		assert_non_null(strstr(engine_notice(c->replicas[i].engine), "restore a backup"));
+		assert_int_equal(kind_of(c, i), WIRE_TROUBLE_NO_STATE);
 	}
 	release(c);
 }
@@ -123,19 +134,23 @@ static void notice_is_shown(void **state)
 	make(c, 3);
 	/* One that nobody finds says so, and not that it waits for the others. */
 	assert_non_null(strstr(engine_notice(c->replicas[0].engine), "waits for"));
+	assert_int_equal(kind_of(c, 0), WIRE_TROUBLE_OTHER);
 	engine_hidden_set(c->replicas[0].engine, "it listens on loopback");
 	assert_string_equal(engine_notice(c->replicas[0].engine), "it listens on loopback");
+	assert_int_equal(kind_of(c, 0), WIRE_TROUBLE_ADDRESS);
 	engine_hidden_set(c->replicas[0].engine, NULL);
-	engine_notice_set(c->replicas[0].engine, "state.db was damaged");
+	engine_notice_set(c->replicas[0].engine, WIRE_TROUBLE_FILES_SET_ASIDE,
+			  "state.db was damaged");
 	run(c, 3 * NS_PER_S);
 	assert_true(engine_takes_part(c->replicas[0].engine));
 	assert_null(engine_trouble(c->replicas[0].engine));
+	assert_int_equal(kind_of(c, 0), WIRE_TROUBLE_FILES_SET_ASIDE);
 	for (uint32_t i = 0; i < 3; i++) {
 		engine_status(c->replicas[i].engine, now(&c->replicas[i]), &r, &s);
 		assert_true(bytes_equal(s.replicas[0].trouble, expected));
 		assert_int_equal(s.replicas[1].trouble.size, 0);
 	}
-	engine_notice_set(c->replicas[0].engine, NULL);
+	engine_notice_set(c->replicas[0].engine, WIRE_TROUBLE_FILES_SET_ASIDE, NULL);
 	assert_null(engine_notice(c->replicas[0].engine));
 	release(c);
 }
@@ -170,6 +185,7 @@ static void majority_is_right(void **state)
 		}
 		assert_false(engine_takes_part(e));
 		assert_non_null(strstr(engine_notice(e), "differs from the other replicas"));
+		assert_int_equal(kind_of(c, wrong), WIRE_TROUBLE_STATE_DIFFERS);
 		saves = c->replicas[wrong].saves;
 		run(c, 60 * NS_PER_S);
 		assert_int_equal(c->replicas[wrong].saves, saves);
@@ -204,6 +220,7 @@ static void nobody_knows_who_is_right(void **state)
 		assert_int_equal(engine_is_split(e), i != away);
 	}
 	assert_non_null(strstr(engine_notice(c->replicas[m].engine), "no majority tells"));
+	assert_int_equal(kind_of(c, m), WIRE_TROUBLE_STATES_SPLIT);
 	assert_non_null(strstr(c->replicas[other].notes, "no majority tells"));
 	heal(c);
 	run(c, 3 * NS_PER_S);

@@ -118,14 +118,14 @@ static void storage_failed(void **state)
 	r = led_by(c, &m);
 	e = r->engine;
 	r->host->storage_failed = true;
-	engine_storage_failed(e, now(r), "no space left");
+	engine_storage_failed(e, now(r), ERROR_STORAGE_FULL, "no space left");
 	answers(c, m);
 	assert_false(engine_serves(e, now(r).now_ns));
 	assert_false(engine_takes_part(e));
 	assert_false(engine_memory_is_good(e));
 	assert_string_equal(engine_trouble(e), "storage: no space left");
 	/* The host has found out more. */
-	engine_storage_failed(e, now(r), "a quota");
+	engine_storage_failed(e, now(r), ERROR_STORAGE_IO, "a quota");
 	answers(c, m);
 	assert_string_equal(engine_trouble(e), "storage: a quota");
 	run(c, 2 * NS_PER_S);
