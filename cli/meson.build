@@ -1,7 +1,6 @@
 # The parts that need no cell are a library of their own, so that tests can link them.
 cli_parse = static_library('cli_parse',
   files('admin/bench_show.c', 'admin/doctor_advice.c', 'files/multi_words.c'),
-  files('inspect/wait_circles.c', 'inspect/wait_graph.c'),
   files('common/moment.c', 'common/options.c', 'common/output.c', 'common/settings.c',
     'common/suggest.c', 'common/table.c'),
   include_directories: lib_inc, dependencies: [wire_dep, jansson_dep])

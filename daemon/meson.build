@@ -19,7 +19,7 @@ clock_watch_dep = declare_dependency(link_with: clock_watch,
 # A library of its own, so that tests can fill disks and files that are smaller than real ones.
 audit_lib = static_library('audit', files('replica/report/audit.c', 'replica/report/audit_line.c'),
   include_directories: [lib_inc, daemon_inc], dependencies: [cell_dep, threads_dep])
-board_lib = static_library('board', files('replica/report/board.c', 'replica/report/board_circles.c'),
+board_lib = static_library('board', files('replica/report/board.c', 'replica/report/board_cycles.c'),
   include_directories: [lib_inc, daemon_inc])
 board_dep = declare_dependency(link_with: board_lib, include_directories: [lib_inc, daemon_inc],
   dependencies: [cell_dep])

@@ -3,7 +3,8 @@
 #define CHUBBY_CLI_WAITS_H
 
 #include "inspect.h"
-#include "wait_graph.h"
+#include "common/cli.h"
+#include "wire/wait_graph.h"
 
 /* One listing of the locks that have waiters. It owns all that it points to. */
 struct waits {

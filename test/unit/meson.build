@@ -55,6 +55,7 @@ unit_tests = {
     'utf8': [base_dep],
   },
   'wire': {
+    'wait_graph': [wire_dep],
     'path': [wire_dep],
     'wire': [wire_dep, proto_dep],
     'wire_hostile': [wire_dep],
@@ -225,7 +226,6 @@ unit_tests = {
     'cli': [cli_parse_dep],
     'doctor_advice': [cli_parse_dep],
     'moment': [cli_parse_dep],
-    'wait_graph': [cli_parse_dep],
   },
 }
 

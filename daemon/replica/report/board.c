@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "base/formats/json.h"
-#include "replica/report/board_circles.h"
+#include "replica/report/board_cycles.h"
 
 #define HOLDERS_SHOWN 8
 #define WAITERS_SHOWN 16

@@ -5,7 +5,7 @@
  * time, BOARD_STEP_NS in each turn, and only while somebody looks at the page:
  *
  *   pick      takes BOARD_LOCKS_MAX locks from the index of those in use, the awaited ones first
- *   circles   searches the awaited locks (board_circles.h), and writes BOARD_CIRCLES_MAX circles
+ *   circles   searches the awaited locks (board_cycles.h), and writes BOARD_CIRCLES_MAX circles
  *   locks     writes each lock that was picked, as it is by then
  *   sessions  writes the first BOARD_SESSIONS_MAX
  *

@@ -11,7 +11,7 @@
 
 #include "base/rng.h"
 #include "replica/report/board.h"
-#include "replica/report/board_circles.h"
+#include "replica/report/board_cycles.h"
 
 #define MANY 100000
 #define STEP_MOST_NS (20 * NS_PER_MS)

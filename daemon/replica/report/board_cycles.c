@@ -4,7 +4,7 @@
  *
  * Parties and vertices are named by their places in two arrays. The place 0 means "none".
  */
-#include "replica/report/board_circles.h"
+#include "replica/report/board_cycles.h"
 
 #include <stdlib.h>
 

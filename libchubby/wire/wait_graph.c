@@ -1,5 +1,5 @@
-/* Makes the graph from a listing of locks. wait_circles.c searches it. */
-#include "wait_graph.h"
+/* Makes the graph from a listing of locks. wait_cycles.c searches it. */
+#include "wire/wait_graph.h"
 
 #include "base/table.h"
 
