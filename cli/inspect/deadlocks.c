@@ -60,12 +60,12 @@ static int waits_find(const struct cli *c, struct chubby_operator *o, struct wai
 	int status = waits_list(c, o, w);
 	struct waits second;
 
-	wait_graph_find_circles(&w->graph);
-	if (status != 0 || w->graph.circle_count == 0)
+	wait_graph_find_cycles(&w->graph);
+	if (status != 0 || w->graph.cycle_count == 0)
 		return status;
 	status = waits_list(c, o, &second);
 	wait_graph_confirm(&second.graph, &w->graph);
-	wait_graph_find_circles(&second.graph);
+	wait_graph_find_cycles(&second.graph);
 	waits_release(w);
 	*w = second;
 	return status;
@@ -99,11 +99,11 @@ static int deadlocks_show(const struct cli *c, const struct waits *w)
 
 	if (c->json)
 		status = print_json(json_of_waits(w));
-	else if (w->graph.circle_count == 0)
+	else if (w->graph.cycle_count == 0)
 		printf("no deadlock\n");
 	else
 		print_circles(w);
-	return w->graph.circle_count > 0 ? EXIT_DEADLOCK : status;
+	return w->graph.cycle_count > 0 ? EXIT_DEADLOCK : status;
 }
 
 static int deadlocks_main(const struct cli *c)

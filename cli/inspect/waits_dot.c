@@ -21,9 +21,9 @@ static void print_label(struct bytes b)
 	free(text);
 }
 
-static void print_end(bool in_circle)
+static void print_end(bool in_cycle)
 {
-	printf("%s];\n", in_circle ? ", color=red, fontcolor=red, penwidth=2" : "");
+	printf("%s];\n", in_cycle ? ", color=red, fontcolor=red, penwidth=2" : "");
 }
 
 static void print_session(const struct wait_graph *g, const struct graph_session *s)
@@ -38,11 +38,11 @@ static void print_session(const struct wait_graph *g, const struct graph_session
 		print_label(p->command);
 	}
 	printf("\"");
-	print_end(s->in_circle);
+	print_end(s->in_cycle);
 	if (s->outer == GRAPH_NONE)
 		return;
 	printf("  s%" PRIu64 " -> s%" PRIu64 " [label=\"runs\"", g->sessions[s->outer].id, s->id);
-	print_end(s->outer_in_circle);
+	print_end(s->outer_in_cycle);
 }
 
 static void print_edge(const struct graph_party *p)
@@ -58,7 +58,7 @@ static void print_edge(const struct graph_party *p)
 	printf(", %s%s", mode_name(p->who->mode), p->who->owner.size > 0 ? "\\n" : "");
 	print_label(p->who->owner);
 	printf("\"");
-	print_end(p->in_circle);
+	print_end(p->in_cycle);
 }
 
 void print_dot(const struct waits *w)

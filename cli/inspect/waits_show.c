@@ -5,7 +5,7 @@
 #include "waits.h"
 
 static const struct graph_session *session_behind(const struct waits *w,
-						  const struct graph_circle *c, uint32_t link)
+						  const struct graph_cycle *c, uint32_t link)
 {
 	return &w->graph.sessions[c->links[(link + 1) % c->length].session];
 }
@@ -24,7 +24,7 @@ static void print_session(const struct waits *w, const struct graph_session *s)
 		printf(": ");
 		print_process(process_of(w, s));
 	}
-	printf("%s\n", s->in_circle ? ", in a deadlock" : "");
+	printf("%s\n", s->in_cycle ? ", in a deadlock" : "");
 }
 
 /* Prints a line without its end. */
@@ -44,7 +44,7 @@ static void print_claim(const struct waits *w, const struct graph_party *p)
 
 /* ---- circles -------------------------------------------------------------------------------- */
 
-static void print_link(const struct waits *w, const struct graph_circle *c, uint32_t i)
+static void print_link(const struct waits *w, const struct graph_cycle *c, uint32_t i)
 {
 	const struct graph_link *link = &c->links[i];
 	const uint32_t blocker = c->links[(i + c->length - 1) % c->length].blocker;
@@ -66,8 +66,8 @@ static void print_link(const struct waits *w, const struct graph_circle *c, uint
 
 void print_circles(const struct waits *w)
 {
-	for (uint32_t i = 0; i < w->graph.circle_count; i++) {
-		const struct graph_circle *c = &w->graph.circles[i];
+	for (uint32_t i = 0; i < w->graph.cycle_count; i++) {
+		const struct graph_cycle *c = &w->graph.cycles[i];
 		char age[32];
 
 		age_format(w->now_unix_ms - c->since_unix_ms, age, sizeof(age));
@@ -82,7 +82,7 @@ void print_circles(const struct waits *w)
 	       "--no-deadlock`.\n");
 }
 
-static json_t *json_of_link(const struct waits *w, const struct graph_circle *c, uint32_t i)
+static json_t *json_of_link(const struct waits *w, const struct graph_cycle *c, uint32_t i)
 {
 	static const struct wire_lock_party unknown = {0};
 	const struct graph_link *link = &c->links[i];
@@ -109,8 +109,8 @@ json_t *json_of_circles(const struct waits *w)
 {
 	json_t *all = json_array();
 
-	for (uint32_t i = 0; i < w->graph.circle_count; i++) {
-		const struct graph_circle *c = &w->graph.circles[i];
+	for (uint32_t i = 0; i < w->graph.cycle_count; i++) {
+		const struct graph_cycle *c = &w->graph.cycles[i];
 		const int64_t age_ms = w->now_unix_ms - c->since_unix_ms;
 		json_t *links = json_array();
 
@@ -164,7 +164,7 @@ void print_graph(const struct waits *w)
 			printf("\n");
 		}
 	}
-	if (g->circle_count > 0)
-		printf("\n%" PRIu32 " %s: `chubby deadlocks` says more\n", g->circle_count,
-		       g->circle_count == 1 ? "deadlock" : "deadlocks");
+	if (g->cycle_count > 0)
+		printf("\n%" PRIu32 " %s: `chubby deadlocks` says more\n", g->cycle_count,
+		       g->cycle_count == 1 ? "deadlock" : "deadlocks");
 }

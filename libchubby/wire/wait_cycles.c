@@ -1,5 +1,5 @@
 /*
- * Finds the circles of a wait graph.
+ * Finds the cycles of a wait graph.
  *
  * A waiter may wait for all who are ahead of it, and an edge for each pair would be quadratic. So
  * each party has two vertices beside those of the sessions. One stands for this party and all that
@@ -22,7 +22,7 @@ struct vertex {
 	uint32_t order, low;  /* of Tarjan's algorithm; 0: not visited */
 	uint32_t group;       /* the root of its strongly connected component, or GRAPH_NONE */
 	uint32_t from;        /* the vertex from which a search has reached it */
-	bool is_reached;      /* by the search for a circle, as the next two */
+	bool is_reached;      /* by the search for a cycle, as the next two */
 	struct graph_link by; /* the last session on the way, and how it waits */
 	bool is_searched;     /* a root: its group has been looked at */
 };
@@ -32,7 +32,7 @@ struct search {
 	struct vertex *vertices; /* those of the sessions come first */
 	struct edge *edges;
 	uint32_t *list; /* room for all vertices: a stack, and later a queue */
-	uint32_t vertex_count, edge_count, listed, visited, circle_room;
+	uint32_t vertex_count, edge_count, listed, visited, cycle_room;
 };
 
 /* ---- edges ---------------------------------------------------------------------------------- */
@@ -54,19 +54,18 @@ static void party_edges_add(struct search *s, uint32_t i)
 {
 	const struct wait_graph *g = s->graph;
 	const struct graph_party *p = &g->parties[i];
-	const bool counts = !p->who->probe && !p->is_doubted;
-	const bool is_exclusive = p->who->mode == WIRE_LOCK_EXCLUSIVE;
+	const bool counts = !p->is_probe && !p->is_doubted;
 
 	if (counts)
 		edge_add(s, vertex_of(g, i, false), p->session, GRAPH_NONE);
-	if (counts && is_exclusive)
+	if (counts && p->is_exclusive)
 		edge_add(s, vertex_of(g, i, true), p->session, GRAPH_NONE);
-	if (i == 0 || g->parties[i - 1].lock != p->lock)
+	if (p->is_first)
 		return;
 	edge_add(s, vertex_of(g, i, false), vertex_of(g, i - 1, false), GRAPH_NONE);
 	edge_add(s, vertex_of(g, i, true), vertex_of(g, i - 1, true), GRAPH_NONE);
 	if (counts && !p->holds && !p->takes_turns)
-		edge_add(s, p->session, vertex_of(g, i - 1, !is_exclusive), i);
+		edge_add(s, p->session, vertex_of(g, i - 1, !p->is_exclusive), i);
 }
 
 static void search_init(struct search *s, struct wait_graph *g)
@@ -133,7 +132,7 @@ static void groups_find(struct search *s, uint32_t root)
 	}
 }
 
-/* ---- a circle in a group: a search by breadth, in which only sessions are steps -------------- */
+/* ---- a cycle in a group: a search by breadth, in which only sessions are steps -------------- */
 
 static bool is_new(const struct search *s, uint32_t at, uint32_t group)
 {
@@ -174,18 +173,18 @@ static void edge_follow(struct search *s, uint32_t from, const struct edge *e)
 	}
 }
 
-static void party_mark(struct graph_party *p, struct graph_circle *c)
+static void party_mark(struct graph_party *p, struct graph_cycle *c)
 {
-	p->in_circle = true;
-	if (p->who->since_unix_ms > c->since_unix_ms)
-		c->since_unix_ms = p->who->since_unix_ms;
+	p->in_cycle = true;
+	if (p->since_unix_ms > c->since_unix_ms)
+		c->since_unix_ms = p->since_unix_ms;
 }
 
 /* Notes the way by which the search has come back to its first session. */
-static void circle_add(struct search *s, uint32_t first)
+static void cycle_add(struct search *s, uint32_t first)
 {
 	struct wait_graph *g = s->graph;
-	struct graph_circle c = {.length = 1};
+	struct graph_cycle c = {.length = 1};
 	uint32_t at = first;
 
 	for (; s->vertices[at].by.session != first; at = s->vertices[at].by.session)
@@ -196,23 +195,23 @@ static void circle_add(struct search *s, uint32_t first)
 		const struct graph_link link = s->vertices[at].by;
 
 		c.links[i - 1] = link;
-		g->sessions[at].in_circle = true;
-		g->sessions[at].outer_in_circle = link.waiter == GRAPH_NONE;
+		g->sessions[at].in_cycle = true;
+		g->sessions[at].outer_in_cycle = link.waiter == GRAPH_NONE;
 		if (link.waiter != GRAPH_NONE) {
 			party_mark(&g->parties[link.waiter], &c);
 			party_mark(&g->parties[link.blocker], &c);
 		}
 		at = link.session;
 	}
-	if (g->circle_count == s->circle_room) {
-		s->circle_room = 2 * s->circle_room + 1;
-		g->circles = mem_realloc_array(g->circles, s->circle_room, sizeof(*g->circles));
+	if (g->cycle_count == s->cycle_room) {
+		s->cycle_room = 2 * s->cycle_room + 1;
+		g->cycles = mem_realloc_array(g->cycles, s->cycle_room, sizeof(*g->cycles));
 	}
-	g->circles[g->circle_count++] = c;
+	g->cycles[g->cycle_count++] = c;
 }
 
-/* Looks for a circle through the session, unless its group has had its search. */
-static void circle_find(struct search *s, uint32_t first)
+/* Looks for a cycle through the session, unless its group has had its search. */
+static void cycle_find(struct search *s, uint32_t first)
 {
 	struct vertex *root = &s->vertices[s->vertices[first].group];
 
@@ -228,10 +227,10 @@ static void circle_find(struct search *s, uint32_t first)
 			edge_follow(s, at, &s->edges[i]);
 	}
 	if (s->vertices[first].is_reached)
-		circle_add(s, first);
+		cycle_add(s, first);
 }
 
-void wait_graph_find_circles(struct wait_graph *g)
+void wait_graph_find_cycles(struct wait_graph *g)
 {
 	struct search s;
 
@@ -241,17 +240,17 @@ void wait_graph_find_circles(struct wait_graph *g)
 			groups_find(&s, i);
 	}
 	/* A waiter in the middle of a queue belongs to the group too, but its end frees no one.
-	 * So a circle begins with a holder for which the group waits, if there is one. */
+	 * So a cycle begins with a holder for which the group waits, if there is one. */
 	for (uint32_t i = 0; i < g->party_count; i++) {
 		const struct graph_party *p = &g->parties[i];
 		const uint32_t group = s.vertices[p->session].group;
 
 		if (p->holds && (s.vertices[vertex_of(g, i, false)].group == group ||
 				 s.vertices[vertex_of(g, i, true)].group == group))
-			circle_find(&s, p->session);
+			cycle_find(&s, p->session);
 	}
 	for (uint32_t i = 0; i < g->session_count; i++)
-		circle_find(&s, i);
+		cycle_find(&s, i);
 	free(s.vertices);
 	free(s.edges);
 	free(s.list);

@@ -1,4 +1,4 @@
-/* Makes the graph from a listing of locks. wait_cycles.c searches it. */
+/* Makes the graph from holders and waiters. wait_cycles.c searches it. */
 #include "wire/wait_graph.h"
 
 #include "base/table.h"
@@ -8,101 +8,106 @@
 struct known_session {
 	uint64_t id;
 	uint32_t index, last_party;
-	const struct wire_lock_status *last_lock; /* of its last party that is no probe */
+	uint32_t last_lock; /* counted from 1; of its last party that is no probe */
 	UT_hash_handle hh;
 };
 
-struct builder {
-	struct wait_graph *graph;
-	struct known_session *table; /* owns its entries */
-	uint32_t session_room;
-};
-
-static struct known_session *session_of(struct builder *b, uint64_t id)
+static struct known_session *session_of(struct wait_graph *g, uint64_t id)
 {
-	struct wait_graph *g = b->graph;
 	struct known_session *s;
 
-	HASH_FIND(hh, b->table, &id, sizeof(id), s);
+	HASH_FIND(hh, g->known, &id, sizeof(id), s);
 	if (s != NULL)
 		return s;
-	if (g->session_count == b->session_room) {
-		b->session_room = 2 * b->session_room + 16;
-		g->sessions = mem_realloc_array(g->sessions, b->session_room, sizeof(*g->sessions));
+	if (g->session_count == g->session_room) {
+		g->session_room = 2 * g->session_room + 16;
+		g->sessions = mem_realloc_array(g->sessions, g->session_room, sizeof(*g->sessions));
 	}
 	s = mem_alloc(sizeof(*s));
 	*s = (struct known_session){.id = id,
 				    .index = g->session_count++,
 				    .last_party = GRAPH_NONE};
-	HASH_ADD(hh, b->table, id, sizeof(s->id), s);
+	HASH_ADD(hh, g->known, id, sizeof(s->id), s);
 	g->sessions[s->index] = (struct graph_session){.id = id,
 						       .first_party = GRAPH_NONE,
 						       .outer = GRAPH_NONE};
 	return s;
 }
 
-static void outer_sessions_add(struct builder *b, uint32_t inner, const struct wire_lock_party *who)
+void wait_graph_add(struct wait_graph *g, struct graph_party party, struct session_id session,
+		    const uint64_t *within, uint32_t within_count)
 {
-	for (uint32_t i = 0; i < who->within_count; i++) {
-		const uint32_t outer = session_of(b, who->within[i])->index;
-
-		if (outer != inner)
-			b->graph->sessions[inner].outer = outer;
-		inner = outer;
-	}
-}
-
-static void party_add(struct builder *b, const struct wire_lock_status *lock,
-		      const struct wire_lock_party *who, bool holds)
-{
-	struct known_session *s = session_of(b, who->session.n);
-	struct wait_graph *g = b->graph;
+	struct known_session *s = session_of(g, session.n);
 	const uint32_t at = g->party_count++;
 
-	g->parties[at] = (struct graph_party){.lock = lock,
-					      .who = who,
-					      .session = s->index,
-					      .next_of_session = GRAPH_NONE,
-					      .holds = holds,
-					      .takes_turns = !holds && s->last_lock == lock};
+	if (at == g->party_room) {
+		g->party_room = 2 * g->party_room + 16;
+		g->parties = mem_realloc_array(g->parties, g->party_room, sizeof(party));
+	}
+	g->lock_count += party.is_first;
+	party.session = s->index;
+	party.next_of_session = GRAPH_NONE;
+	party.takes_turns = !party.holds && s->last_lock == g->lock_count;
+	g->parties[at] = party;
 	if (s->last_party == GRAPH_NONE)
 		g->sessions[s->index].first_party = at;
 	else
 		g->parties[s->last_party].next_of_session = at;
 	s->last_party = at;
-	if (!who->probe)
-		s->last_lock = lock;
-	outer_sessions_add(b, s->index, who);
+	if (!party.is_probe)
+		s->last_lock = g->lock_count;
+	for (uint32_t i = 0, inner = s->index; i < within_count; i++) {
+		const uint32_t outer = session_of(g, within[i])->index;
+
+		if (outer != inner)
+			g->sessions[inner].outer = outer;
+		inner = outer;
+	}
 }
 
-void wait_graph_init(struct wait_graph *g, const struct wire_lock_status *locks, size_t count)
+void wait_graph_seal(struct wait_graph *g)
 {
-	struct builder b = {.graph = g};
-	struct known_session *s, *next;
-	size_t parties = 0;
+	struct known_session *s = g->known, *next;
 
-	for (size_t i = 0; i < count; i++)
-		parties += locks[i].holder_count + locks[i].shown_waiter_count;
-	*g = (struct wait_graph){.parties = mem_realloc_array(NULL, parties, sizeof(*g->parties))};
-	for (size_t i = 0; i < count; i++) {
-		for (uint32_t k = 0; k < locks[i].holder_count; k++)
-			party_add(&b, &locks[i], &locks[i].holders[k], true);
-		for (uint32_t k = 0; k < locks[i].shown_waiter_count; k++)
-			party_add(&b, &locks[i], &locks[i].waiters[k], false);
-	}
-	s = b.table;
-	HASH_CLEAR(hh, b.table);
+	HASH_CLEAR(hh, g->known);
 	for (; s != NULL; s = next) {
 		next = s->hh.next;
 		free(s);
 	}
 }
 
+static void listed_add(struct wait_graph *g, const struct wire_lock_status *lock, uint32_t position)
+{
+	const bool holds = position < lock->holder_count;
+	const struct wire_lock_party *who = holds ? &lock->holders[position]
+						  : &lock->waiters[position - lock->holder_count];
+	const struct graph_party party = {.lock = lock,
+					  .who = who,
+					  .since_unix_ms = who->since_unix_ms,
+					  .is_first = position == 0,
+					  .is_exclusive = who->mode == WIRE_LOCK_EXCLUSIVE,
+					  .is_probe = who->probe,
+					  .holds = holds};
+
+	wait_graph_add(g, party, who->session, who->within, who->within_count);
+}
+
+void wait_graph_init(struct wait_graph *g, const struct wire_lock_status *locks, size_t count)
+{
+	*g = (struct wait_graph){0};
+	for (size_t i = 0; i < count; i++) {
+		for (uint32_t k = 0; k < locks[i].holder_count + locks[i].shown_waiter_count; k++)
+			listed_add(g, &locks[i], k);
+	}
+	wait_graph_seal(g);
+}
+
 void wait_graph_release(struct wait_graph *g)
 {
-	for (uint32_t i = 0; i < g->circle_count; i++)
-		free(g->circles[i].links);
-	free(g->circles);
+	wait_graph_seal(g);
+	for (uint32_t i = 0; i < g->cycle_count; i++)
+		free(g->cycles[i].links);
+	free(g->cycles);
 	free(g->parties);
 	free(g->sessions);
 	*g = (struct wait_graph){0};

@@ -12,9 +12,9 @@
 #define HOLDERS_SHOWN 8
 #define WAITERS_SHOWN 16
 #define HOLDS_SHOWN 4
-/* Steps of the search for circles after which the clock is read again. */
+/* Steps of the search for cycles after which the clock is read again. */
 #define SEARCH_PIECE 64
-/* Size from which on no circle or lock is begun. One more and all sessions fit into the rest. */
+/* Size from which on no cycle or lock is begun. One more and all sessions fit into the rest. */
 #define TEXT_ENOUGH_BYTES ((size_t)1 << 20)
 #define TEXT_MAX_BYTES ((size_t)4 << 20)
 
@@ -27,13 +27,14 @@ enum weight {
 };
 
 struct board {
-	enum { PICK_AWAITED, PICK_HELD, CIRCLES, LOCKS, SESSIONS } stage;
+	enum { PICK_AWAITED, PICK_HELD, CYCLES, LOCKS, SESSIONS } stage;
 	uint8_t after_path[CELL_NUMBERED_PATH_BYTES]; /* of the lock that was looked at last */
 	size_t after_path_size;
-	uint32_t looked;              /* locks in this stage */
-	uint32_t awaited_count;       /* locks with waiters that were seen */
-	struct circle_search *search; /* owned */
-	uint32_t circle_count;
+	uint32_t looked;             /* locks in this stage */
+	uint32_t awaited_count;      /* locks with waiters that were seen */
+	struct cycle_search *search; /* owned */
+	bool waits;                  /* for its thread: the rest of the step would be wasted */
+	uint32_t cycle_count;
 	uint64_t after; /* SESSIONS: the last one */
 	struct picks {
 		uint32_t count;
@@ -63,7 +64,7 @@ void board_free(struct board *b)
 void board_forget(struct board *b)
 {
 	buffer_release(&b->text);
-	circle_search_free(b->search);
+	cycle_search_free(b->search);
 	*b = (struct board){0};
 	buffer_init(&b->text, TEXT_MAX_BYTES);
 }
@@ -102,13 +103,13 @@ static bool pick_awaited(struct board *b, const struct cell *cell)
 	struct picks *p;
 
 	if (b->search == NULL)
-		b->search = circle_search_new(cell);
+		b->search = cycle_search_new();
 	if (n == NULL)
 		return true;
 	p = &b->picks[weigh(cell, n->lock)];
 	if (p->count < BOARD_LOCKS_MAX)
 		p->instances[p->count++] = n->instance;
-	return !circle_search_add(b->search, n->lock) || b->looked == BOARD_PARTIES_MAX;
+	return !cycle_search_add(b->search, n->lock) || b->looked == BOARD_PARTIES_MAX;
 }
 
 static bool is_picked(const struct picks *p, uint64_t instance)
@@ -258,7 +259,7 @@ static bool add_element(struct board *b, size_t before, bool fits)
 	return fits;
 }
 
-static bool add_circle(struct buffer *b, const struct cell *cell, const struct board_circle *c)
+static bool add_cycle(struct buffer *b, const struct cell *cell, const struct board_cycle *c)
 {
 	bool fits = json_add(b, "{\"length\":%u,\"since\":%" PRId64 ",\"links\":[", c->length,
 			     c->since_unix_ms);
@@ -277,22 +278,23 @@ static bool add_circle(struct buffer *b, const struct cell *cell, const struct b
 	return fits && json_add(b, "]}");
 }
 
-/* Searches for a while, and writes a circle that it finds. True: there is no further one. */
-static bool next_circle(struct board *b, const struct cell *cell)
+/* Searches for a while, and writes a cycle that it finds. True: there is no further one. */
+static bool next_cycle(struct board *b, const struct cell *cell)
 {
 	const size_t before = b->text.size;
-	enum circle_step step = CIRCLE_GOES_ON;
-	struct board_circle circle;
+	enum cycle_step step = CYCLE_GOES_ON;
+	struct board_cycle cycle;
 
-	for (int i = 0; i < SEARCH_PIECE && step == CIRCLE_GOES_ON; i++)
-		step = circle_search_step(b->search, cell, &circle);
-	if (step != CIRCLE_FOUND)
-		return step == CIRCLE_NO_MORE;
-	b->circle_count++;
-	if (b->written < BOARD_CIRCLES_MAX && before < TEXT_ENOUGH_BYTES)
+	for (int i = 0; i < SEARCH_PIECE && step == CYCLE_GOES_ON; i++)
+		step = cycle_search_step(b->search, cell, &cycle);
+	b->waits = step == CYCLE_WAITS;
+	if (step != CYCLE_FOUND)
+		return step == CYCLE_NO_MORE;
+	b->cycle_count++;
+	if (b->written < BOARD_CYCLES_MAX && before < TEXT_ENOUGH_BYTES)
 		add_element(b, before,
 			    json_add(&b->text, b->written > 0 ? "," : "") &&
-				    add_circle(&b->text, cell, &circle));
+				    add_cycle(&b->text, cell, &cycle));
 	return false;
 }
 
@@ -342,15 +344,14 @@ static void next_stage(struct board *b)
 	b->looked = b->written = 0;
 }
 
-static void end_circles(struct board *b)
+static void end_cycles(struct board *b)
 {
-	const bool whole = circle_search_is_whole(b->search) &&
-			   b->awaited_count < BOARD_PARTIES_MAX;
+	const bool whole = cycle_search_is_whole(b->search) && b->awaited_count < BOARD_PARTIES_MAX;
 
 	CHECK(json_add(&b->text,
 		       "],\"circle_count\":%u,\"awaited_count\":%u,\"searched_all\":%s,\"locks\":[",
-		       b->circle_count, b->awaited_count, whole ? "true" : "false"));
-	circle_search_free(b->search);
+		       b->cycle_count, b->awaited_count, whole ? "true" : "false"));
+	cycle_search_free(b->search);
 	b->search = NULL;
 }
 
@@ -366,8 +367,8 @@ bool board_step(struct board *b, const struct cell *cell, int64_t (*clock_ns)(vo
 		} else if (b->stage == PICK_HELD && pick_held(b, cell)) {
 			CHECK(json_add(&b->text, "{\"circles\":["));
 			next_stage(b);
-		} else if (b->stage == CIRCLES && next_circle(b, cell)) {
-			end_circles(b);
+		} else if (b->stage == CYCLES && next_cycle(b, cell)) {
+			end_cycles(b);
 			next_stage(b);
 		} else if (b->stage == LOCKS && next_lock(b, cell)) {
 			CHECK(json_add(&b->text, "],\"sessions\":["));
@@ -379,6 +380,6 @@ bool board_step(struct board *b, const struct cell *cell, int64_t (*clock_ns)(vo
 			board_forget(b);
 			return true;
 		}
-	} while (clock_ns() < until_ns);
+	} while (!b->waits && clock_ns() < until_ns);
 	return false;
 }

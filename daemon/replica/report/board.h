@@ -5,7 +5,7 @@
  * time, BOARD_STEP_NS in each turn, and only while somebody looks at the page:
  *
  *   pick      takes BOARD_LOCKS_MAX locks from the index of those in use, the awaited ones first
- *   circles   searches the awaited locks (board_cycles.h), and writes BOARD_CIRCLES_MAX circles
+ *   cycles   searches the awaited locks (board_cycles.h), and writes BOARD_CYCLES_MAX cycles
  *   locks     writes each lock that was picked, as it is by then
  *   sessions  writes the first BOARD_SESSIONS_MAX
  *
@@ -18,7 +18,7 @@
 
 #define BOARD_STEP_NS (1 * NS_PER_MS)
 #define BOARD_LOCKS_MAX 300
-#define BOARD_CIRCLES_MAX 12
+#define BOARD_CYCLES_MAX 12
 #define BOARD_SESSIONS_MAX 300
 
 struct board;

@@ -1,23 +1,25 @@
 /*
- * Finds the circles that stand in a cell, for the board. cell/circles.c says who waits for whom.
+ * Finds the deadlocks of a cell for the board, with the search of `chubby deadlocks`
+ * (wire/wait_graph.h).
  *
- * The search copies the parties of the awaited locks, and then works on that copy in small steps.
- * The copy does not show one moment, so each circle is compared with the cell afterwards. A ticket
- * or a grant that is gone never comes back. So a circle whose parts are all still there has really
+ * The replica's thread copies the parties of the awaited locks, and makes a graph of them in small
+ * steps. The search cannot pause, so a thread of its own searches a large graph.
+ *
+ * The copy does not show one moment, so each cycle is compared with the cell afterwards. A ticket
+ * or a grant that is gone never comes back. So a cycle whose parts are all still there has really
  * stood, at the moment when the copy was complete.
  *
- * No session is in two of the circles that are found. Every group of sessions that wait for each
- * other has at least one.
+ * Every group of sessions that wait for each other has one cycle.
  */
-#ifndef CHUBBY_REPLICA_BOARD_CIRCLES_H
-#define CHUBBY_REPLICA_BOARD_CIRCLES_H
+#ifndef CHUBBY_REPLICA_BOARD_CYCLES_H
+#define CHUBBY_REPLICA_BOARD_CYCLES_H
 
 #include "cell/cell.h"
 
 #define BOARD_PARTIES_MAX (1u << 18) /* holders and waiters that one search looks at */
 #define BOARD_LINKS_MAX 24
 
-struct board_circle {
+struct board_cycle {
 	uint32_t length;       /* `links` has the first ones */
 	int64_t since_unix_ms; /* when the last link was added */
 	struct board_link {
@@ -27,19 +29,20 @@ struct board_circle {
 	} links[BOARD_LINKS_MAX];
 };
 
-struct circle_search;
+struct cycle_search;
 
-struct circle_search *circle_search_new(const struct cell *cell);
+struct cycle_search *cycle_search_new(void);
 /* NULL is allowed. */
-void circle_search_free(struct circle_search *s);
+void cycle_search_free(struct cycle_search *s);
 /* Copies a lock, before the first step. False: the search has no room for it. */
-bool circle_search_add(struct circle_search *s, const struct lock *l);
+bool cycle_search_add(struct cycle_search *s, const struct lock *l);
 
-enum circle_step { CIRCLE_GOES_ON, CIRCLE_FOUND, CIRCLE_NO_MORE };
-/* Does a small piece of work. Writes `ret_circle` with CIRCLE_FOUND. */
-enum circle_step circle_search_step(struct circle_search *s, const struct cell *cell,
-				    struct board_circle *ret_circle);
-/* Returns whether no lock and no session was left out for lack of room. */
-bool circle_search_is_whole(const struct circle_search *s);
+enum cycle_step { CYCLE_GOES_ON, CYCLE_WAITS, CYCLE_FOUND, CYCLE_NO_MORE };
+/* Does a small piece of work. Writes `ret_cycle` with CYCLE_FOUND. CYCLE_WAITS: the other thread
+ * still searches. */
+enum cycle_step cycle_search_step(struct cycle_search *s, const struct cell *cell,
+				  struct board_cycle *ret_cycle);
+/* Returns whether no lock was left out for lack of room. */
+bool cycle_search_is_whole(const struct cycle_search *s);
 
 #endif

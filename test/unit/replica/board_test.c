@@ -196,7 +196,7 @@ static json_int_t number_at(const json_t *object, const char *name)
 }
 
 /* Makes `count` sessions of which each waits for the next one. Returns the first. */
-static struct session_id make_circle(struct fixture *f, const char *name, int count)
+static struct session_id make_cycle(struct fixture *f, const char *name, int count)
 {
 	const struct session_id first = make_session(f);
 	uint64_t node = 0;
@@ -215,32 +215,32 @@ static struct session_id make_circle(struct fixture *f, const char *name, int co
 	return first;
 }
 
-/* All circles are counted; the first ones are written, each with its first links. */
-static void many_circles(void **state)
+/* All cycles are counted; the first ones are written, each with its first links. */
+static void many_cycles(void **state)
 {
 	struct fixture *f = *state;
 	struct board *b = board_new();
-	const json_t *circles;
+	const json_t *cycles;
 	json_t *board;
 
-	make_circle(f, "a", 100);
-	for (int i = 0; i < 2 * BOARD_CIRCLES_MAX; i++)
-		make_circle(f, (char[]){(char)('b' + i), '\0'}, 2);
+	make_cycle(f, "a", 100);
+	for (int i = 0; i < 2 * BOARD_CYCLES_MAX; i++)
+		make_cycle(f, (char[]){(char)('b' + i), '\0'}, 2);
 	board = make_board(f, b, NULL);
-	circles = json_object_get(board, "circles");
-	assert_int_equal(number_at(board, "circle_count"), 2 * BOARD_CIRCLES_MAX + 1);
-	assert_int_equal(json_array_size(circles), BOARD_CIRCLES_MAX);
-	assert_int_equal(number_at(json_array_get(circles, 0), "length"), 100);
+	cycles = json_object_get(board, "circles");
+	assert_int_equal(number_at(board, "circle_count"), 2 * BOARD_CYCLES_MAX + 1);
+	assert_int_equal(json_array_size(cycles), BOARD_CYCLES_MAX);
+	assert_int_equal(number_at(json_array_get(cycles, 0), "length"), 100);
 	assert_true(json_is_true(json_object_get(board, "searched_all")));
 	json_decref(board);
 	board_free(b);
 }
 
-/* A circle that ends after its locks were copied is not shown. */
-static void circle_ends_meanwhile(void **state)
+/* A cycle that ends after its locks were copied is not shown. */
+static void cycle_ends_meanwhile(void **state)
 {
 	struct fixture *f = *state;
-	const struct session_id s = make_circle(f, "a", 3);
+	const struct session_id s = make_cycle(f, "a", 3);
 	struct board *b = board_new();
 	struct buffer text;
 	json_t *board;
@@ -252,6 +252,32 @@ static void circle_ends_meanwhile(void **state)
 	assert_int_equal(number_at(board, "circle_count"), 0);
 	json_decref(board);
 	board_free(b);
+}
+
+/* A large graph is searched on a thread, which may outlive its board. */
+static void long_cycle(void **state)
+{
+	struct fixture *f = *state;
+	const struct session_id first = make_cycle(f, "a", 2000);
+	struct cycle_search *s = cycle_search_new();
+	struct board *b = board_new();
+	json_t *board = make_board(f, b, NULL);
+	const json_t *cycle = json_array_get(json_object_get(board, "circles"), 0);
+	struct board_cycle found;
+
+	assert_int_equal(number_at(board, "circle_count"), 1);
+	assert_int_equal(number_at(cycle, "length"), 2000);
+	assert_int_equal(number_at(json_array_get(json_object_get(cycle, "links"), 0), "session"),
+			 first.n);
+	json_decref(board);
+	board_free(b);
+
+	for (const struct node *n = cell_used_lock_after(f->cell, BYTES_NONE, true); n != NULL;
+	     n = cell_used_lock_after(f->cell, n->path, true))
+		assert_true(cycle_search_add(s, n->lock));
+	while (cycle_search_step(s, f->cell, &found) == CYCLE_GOES_ON)
+		;
+	cycle_search_free(s);
 }
 
 /* More parties than the search has room for: the board says so. */
@@ -280,8 +306,8 @@ static void too_many_waiters(void **state)
 	board_free(b);
 }
 
-/* Adds random waits to a new cell, until the cell's own search says that one closes a circle. The
- * board must have a circle then, and none before. Returns whether there was one. */
+/* Adds random waits to a new cell, until the cell's own search says that one closes a cycle. The
+ * board must have a cycle then, and none before. Returns whether there was one. */
 static bool random_graph(struct fixture *f, struct board *b, struct rng *rng)
 {
 	struct session_id sessions[7];
@@ -304,12 +330,12 @@ static bool random_graph(struct fixture *f, struct board *b, struct rng *rng)
 		struct entry e = acquire_entry(s, node, handle,
 					       rng_below(rng, 2) == 0 ? LOCK_SHARED
 								      : LOCK_EXCLUSIVE);
-		struct circle circle;
+		struct circle cycle;
 		json_t *board;
 
 		e.acquire.probe = rng_below(rng, 8) == 0;
 		closes = !e.acquire.probe && cell_circle_find(f->cell, s, node, e.acquire.mode,
-							      &circle) == ERROR_DEADLOCK;
+							      &cycle) == ERROR_DEADLOCK;
 		assert_int_equal(apply(f, &e).error, ERROR_OK);
 		board = make_board(f, b, NULL);
 		assert_int_equal(number_at(board, "circle_count") > 0, closes);
@@ -321,16 +347,16 @@ static bool random_graph(struct fixture *f, struct board *b, struct rng *rng)
 static void agrees_with_the_cell(void **state)
 {
 	struct board *b = board_new();
-	uint32_t circles = 0;
+	uint32_t cycles = 0;
 	struct rng rng;
 
 	rng_init(&rng, 33);
 	for (int i = 0; i < 2000; i++) {
-		circles += random_graph(*state, b, &rng);
+		cycles += random_graph(*state, b, &rng);
 		fixture_teardown(state);
 		fixture_setup(state);
 	}
-	assert_in_range(circles, 200, 1900);
+	assert_in_range(cycles, 200, 1900);
 	board_free(b);
 }
 
@@ -342,9 +368,10 @@ int main(void)
 		cmocka_unit_test_setup_teardown(tangled_first, fixture_setup, fixture_teardown),
 		cmocka_unit_test_setup_teardown(cell_changes_meanwhile, fixture_setup,
 						fixture_teardown),
-		cmocka_unit_test_setup_teardown(many_circles, fixture_setup, fixture_teardown),
-		cmocka_unit_test_setup_teardown(circle_ends_meanwhile, fixture_setup,
+		cmocka_unit_test_setup_teardown(many_cycles, fixture_setup, fixture_teardown),
+		cmocka_unit_test_setup_teardown(cycle_ends_meanwhile, fixture_setup,
 						fixture_teardown),
+		cmocka_unit_test_setup_teardown(long_cycle, fixture_setup, fixture_teardown),
 		cmocka_unit_test_setup_teardown(too_many_waiters, fixture_setup, fixture_teardown),
 		cmocka_unit_test_setup_teardown(agrees_with_the_cell, fixture_setup,
 						fixture_teardown),

@@ -1,4 +1,4 @@
-/* The search for circles agrees with one that tries every pair, and stays linear in long queues. */
+/* The search for cycles agrees with one that tries every pair, and stays linear in long queues. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -111,8 +111,8 @@ static void scene_solve(struct scene *s)
 	}
 }
 
-static void circle_check(const struct scene *s, const struct wait_graph *g,
-			 const struct graph_circle *c)
+static void cycle_check(const struct scene *s, const struct wait_graph *g,
+			const struct graph_cycle *c)
 {
 	const uint64_t first = g->sessions[c->links[0].session].id;
 
@@ -132,10 +132,10 @@ static void circle_check(const struct scene *s, const struct wait_graph *g,
 	}
 }
 
-/* Each session that waits for itself is in the group of exactly one circle. */
+/* Each session that waits for itself is in the group of exactly one cycle. */
 static void random_graphs(void **state)
 {
-	uint32_t by_circles[3] = {0};
+	uint32_t by_cycles[3] = {0};
 
 	for (uint64_t seed = 1; seed <= GRAPHS; seed++) {
 		struct scene s = {0};
@@ -146,27 +146,26 @@ static void random_graphs(void **state)
 		scene_draw(&s, &r);
 		scene_solve(&s);
 		wait_graph_init(&g, s.locks, LOCKS);
-		wait_graph_find_circles(&g);
-		for (uint32_t i = 0; i < g.circle_count; i++)
-			circle_check(&s, &g, &g.circles[i]);
+		wait_graph_find_cycles(&g);
+		for (uint32_t i = 0; i < g.cycle_count; i++)
+			cycle_check(&s, &g, &g.cycles[i]);
 		for (int a = 1; a <= SESSIONS; a++) {
 			int groups = 0;
 
-			for (uint32_t i = 0; i < g.circle_count; i++) {
-				const uint64_t b = g.sessions[g.circles[i].links[0].session].id;
+			for (uint32_t i = 0; i < g.cycle_count; i++) {
+				const uint64_t b = g.sessions[g.cycles[i].links[0].session].id;
 
 				groups += s.steps[a][b] <= SESSIONS && s.steps[b][a] <= SESSIONS;
 			}
 			assert_int_equal(groups, s.steps[a][a] <= SESSIONS);
 		}
-		by_circles[g.circle_count < 2 ? g.circle_count : 2]++;
+		by_cycles[g.cycle_count < 2 ? g.cycle_count : 2]++;
 		wait_graph_release(&g);
 	}
-	assert_true(by_circles[0] > GRAPHS / 10 && by_circles[1] > GRAPHS / 10 &&
-		    by_circles[2] > 0);
+	assert_true(by_cycles[0] > GRAPHS / 10 && by_cycles[1] > GRAPHS / 10 && by_cycles[2] > 0);
 }
 
-/* The circle behind a long queue names the two holders, and none of those between them. */
+/* The cycle behind a long queue names the two holders, and none of those between them. */
 static void long_queue(void **state)
 {
 	struct wire_lock_party *queue = mem_realloc_array(NULL, MANY, sizeof(*queue));
@@ -179,14 +178,14 @@ static void long_queue(void **state)
 	locks[0] = lock(queue, 1, MANY);
 	locks[1] = lock(other, 1, 2);
 	wait_graph_init(&g, locks, 2);
-	wait_graph_find_circles(&g);
-	assert_int_equal(g.circle_count, 1);
-	assert_int_equal(g.circles[0].length, 2);
+	wait_graph_find_cycles(&g);
+	assert_int_equal(g.cycle_count, 1);
+	assert_int_equal(g.cycles[0].length, 2);
 	wait_graph_release(&g);
 	free(queue);
 }
 
-/* A circle counts only if the earlier listing had the same grants and tickets. */
+/* A cycle counts only if the earlier listing had the same grants and tickets. */
 static void second_listing(void **state)
 {
 	for (int change = 0; change < 3; change++) {
@@ -202,8 +201,8 @@ static void second_listing(void **state)
 		wait_graph_init(&first, locks, 2);
 		wait_graph_init(&second, locks + 2, 2);
 		wait_graph_confirm(&second, &first);
-		wait_graph_find_circles(&second);
-		assert_int_equal(second.circle_count, change == 0);
+		wait_graph_find_cycles(&second);
+		assert_int_equal(second.cycle_count, change == 0);
 		wait_graph_release(&first);
 		wait_graph_release(&second);
 	}
