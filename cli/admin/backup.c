@@ -57,14 +57,6 @@ struct backup {
 
 /* ---- progress ------------------------------------------------------------------------------- */
 
-static void size_format(uint64_t bytes, char *text, size_t size_bytes)
-{
-	if (bytes < 1 << 20)
-		snprintf(text, size_bytes, "%.1f KiB", (double)bytes / (1 << 10));
-	else
-		snprintf(text, size_bytes, "%.1f MiB", (double)bytes / (1 << 20));
-}
-
 static void show_progress(struct backup *b)
 {
 	char bar[BAR_COLUMNS + 1], size[32];

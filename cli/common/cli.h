@@ -11,7 +11,7 @@
 #include <jansson.h>
 #include <stdio.h>
 
-#include "base/duration.h"
+#include "base/units.h"
 #include "base/error.h"
 #include "chubby.h"
 #include "command.h"
@@ -52,8 +52,6 @@ struct cli {
 /* Lists the options of the command, if there is one, and then those of all commands, whose rows
  * point into `c`. Returns how many there are. */
 size_t options_list(struct cli *c, struct option_row ret_rows[OPTIONS_MAX]);
-/* Reads a decimal number and nothing else. */
-bool number_parse(const char *text, uint64_t *ret_number);
 /* Fills in `c` and the command's options (argv[0] is its name). Returns 0 or EXIT_USAGE. */
 int options_parse(struct cli *c, int argc, char **argv);
 
@@ -115,8 +113,6 @@ void fprint_bytes(FILE *f, struct bytes b);
 /* Returns the width of a UTF-8 text, if each code point takes one column. */
 size_t text_columns(struct bytes b);
 const char *mode_name(enum wire_lock_mode mode);
-/* Writes "12s", "5m03s", "2h10m" or "3d04h" into `text`. */
-void age_format(int64_t ms, char *text, size_t size_bytes);
 /* Writes "2026-11-21T04:05:06Z" into `text`. */
 void time_format(int64_t unix_ms, char *text, size_t size_bytes);
 

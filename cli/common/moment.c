@@ -8,6 +8,7 @@
 
 #define DIGITS "0123456789"
 #define DAY_MS INT64_C(86400000)
+#define SPAN_MAX_MS (24 * DURATION_MAX_MS)
 #define UNIX_DIGITS_MAX 11
 #define AGO " ago"
 
@@ -174,18 +175,8 @@ static int64_t unix_read(struct reading *r)
 
 bool span_parse(const char *text, int64_t *ret_ms)
 {
-	const size_t size = strlen(text);
-	char hours[32];
-
-	if (size == 0 || size >= sizeof(hours) || strchr("smhd", text[size - 1]) == NULL)
-		return false;
-	if (text[size - 1] != 'd')
-		return duration_parse(text, ret_ms);
-	snprintf(hours, sizeof(hours), "%.*sh", (int)size - 1, text);
-	if (!duration_parse(hours, ret_ms))
-		return false;
-	*ret_ms *= 24;
-	return true;
+	return text[strspn(text, DIGITS ".")] != '\0' &&
+	       duration_parse_within(text, SPAN_MAX_MS, ret_ms);
 }
 
 static int64_t ago_read(const char *text, int64_t now_unix_ms)

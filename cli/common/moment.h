@@ -18,7 +18,7 @@ struct moment {
 /* Reads a time. Without a zone it is local time, and without a date the last such time. The result
  * may be in the future. Returns false for a time that the calendar or the local zone skips. */
 bool moment_parse(const char *text, int64_t now_unix_ms, struct moment *ret_moment);
-/* Reads a length of time that has a unit: those of duration_parse(), or "d" for days. */
+/* Reads a length of time that has a unit. A bare number is refused, since it might mean days. */
 bool span_parse(const char *text, int64_t *ret_ms);
 /* Writes the local time: "2026-11-21 04:05:06.250+01:00". moment_parse() can read that. */
 void moment_format(int64_t unix_ms, char text[MOMENT_TEXT_BYTES]);

@@ -1,7 +1,6 @@
 /* Reads a command line by the rows of its command. */
 #include "cli.h"
 
-#include <errno.h>
 #include <getopt.h>
 #include <inttypes.h>
 #include <limits.h>
@@ -13,7 +12,6 @@
 #include "base/os/complain.h"
 
 #define TIME_WANTED "a time such as 5, 5s, 250ms or 2m"
-#define SIZE_MAX_BYTES (UINT64_C(1) << 30)
 /* getopt knows an option without a letter by this number plus that of its row. */
 #define FIRST_ROW_ID 256
 
@@ -46,37 +44,6 @@ size_t options_list(struct cli *c, struct option_row ret_rows[OPTIONS_MAX])
 	}
 	memcpy(&ret_rows[count], common, sizeof(common));
 	return count + common_count;
-}
-
-bool number_parse(const char *text, uint64_t *ret_number)
-{
-	char *end;
-	unsigned long long n;
-
-	if (text[0] < '0' || text[0] > '9')
-		return false;
-	errno = 0;
-	n = strtoull(text, &end, 10);
-	if (errno != 0 || *end != '\0')
-		return false;
-	*ret_number = n;
-	return true;
-}
-
-/* Reads "65536", "64K" or "64KiB", and so on with M and G. */
-static bool size_parse(const char *text, uint64_t *ret_bytes)
-{
-	static const char *const units[] = {"", "", "K", "KiB", "M", "MiB", "G", "GiB"};
-	const size_t digits = strspn(text, "0123456789");
-	const uint64_t number = strtoull(text, NULL, 10);
-
-	for (size_t i = 0; digits > 0 && i < sizeof(units) / sizeof(units[0]); i++) {
-		if (strcmp(text + digits, units[i]) == 0 && number <= SIZE_MAX_BYTES) {
-			*ret_bytes = number << (10 * (i / 2));
-			return true;
-		}
-	}
-	return false;
 }
 
 static bool is_within(const struct option_row *o, uint64_t n)
@@ -114,7 +81,7 @@ static int option_take(const struct option_row *o, const char *text)
 		is_valid = number_parse(text, o->number) && is_within(o, *o->number);
 		break;
 	case TYPE_SIZE:
-		is_valid = size_parse(text, o->number) && is_within(o, *o->number);
+		is_valid = size_parse(text, o->most, o->number) && is_within(o, *o->number);
 		break;
 	case TYPE_TIME:
 		is_valid = duration_parse(text, o->ms) && is_within(o, (uint64_t)*o->ms);

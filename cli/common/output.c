@@ -4,7 +4,6 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/check.h"
@@ -289,26 +288,10 @@ const char *mode_name(enum wire_lock_mode mode)
 	}
 }
 
-void age_format(int64_t ms, char *text, size_t size_bytes)
-{
-	long long s = ms > 0 ? (long long)(ms / 1000) : 0;
-
-	if (s < 60)
-		snprintf(text, size_bytes, "%llds", s);
-	else if (s < 3600)
-		snprintf(text, size_bytes, "%lldm%02llds", s / 60, s % 60);
-	else if (s < 86400)
-		snprintf(text, size_bytes, "%lldh%02lldm", s / 3600, s / 60 % 60);
-	else
-		snprintf(text, size_bytes, "%lldd%02lldh", s / 86400, s / 3600 % 24);
-}
-
 void time_format(int64_t unix_ms, char *text, size_t size_bytes)
 {
-	time_t t = (time_t)(unix_ms / 1000);
-	struct tm tm;
-
-	if (unix_ms <= 0 || gmtime_r(&t, &tm) == NULL ||
-	    strftime(text, size_bytes, "%Y-%m-%dT%H:%M:%SZ", &tm) == 0)
+	if (unix_ms > 0)
+		utc_format(unix_ms, UTC_ISO, text, size_bytes);
+	else
 		snprintf(text, size_bytes, "-");
 }

@@ -25,16 +25,6 @@ static const struct option_row option_rows[] = {
 	{0},
 };
 
-static void size_format(uint64_t bytes, char *text, size_t size_bytes)
-{
-	if (bytes < 1024)
-		snprintf(text, size_bytes, "%" PRIu64 " bytes", bytes);
-	else if (bytes < 1 << 20)
-		snprintf(text, size_bytes, "%.1f KiB", (double)bytes / 1024);
-	else
-		snprintf(text, size_bytes, "%.1f MiB", (double)bytes / (1 << 20));
-}
-
 static int limits_show(const struct cli *c, const struct reply *r)
 {
 	const struct wire_history_limits *l = &r->history.limits;

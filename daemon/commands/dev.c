@@ -18,6 +18,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/units.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/os/complain.h"
@@ -306,17 +307,6 @@ static bool lock_directory(const struct dev *d)
 	return true; /* held until the process ends */
 }
 
-static bool parse_range(const char *text, long low, long high, long *ret_number)
-{
-	char *end;
-	long n = strtol(text, &end, 10);
-
-	if (end == text || *end != '\0' || n < low || n > high)
-		return false;
-	*ret_number = n;
-	return true;
-}
-
 static int dev_usage(const char *what)
 {
 	complain("chubbyd dev", "%s; see --help", what);
@@ -333,10 +323,10 @@ static int not_understood(char *trouble)
 /* Reads "auto", or a base that leaves room for all ports. */
 static bool parse_port(struct dev *d, const char *text)
 {
-	long n = 0;
+	int64_t n = 0;
 
 	d->any_ports = strcmp(text, "auto") == 0;
-	if (!d->any_ports && !parse_range(text, 1, 65535 - WEB_PORT_OFFSET - MEMBERS_MAX, &n))
+	if (!d->any_ports && !integer_parse(text, 1, 65535 - WEB_PORT_OFFSET - MEMBERS_MAX, &n))
 		return false;
 	d->base_port = (int)n;
 	return true;
@@ -353,7 +343,7 @@ static int read_options(struct dev *d, int argc, char **argv)
 		{"help", no_argument, NULL, 'h'},
 		{NULL, 0, NULL, 0},
 	};
-	long n;
+	int64_t n;
 	int c;
 
 	opterr = 0;
@@ -370,7 +360,7 @@ static int read_options(struct dev *d, int argc, char **argv)
 			d->cell = mem_strdup(optarg);
 			break;
 		case 'n':
-			if (!parse_range(optarg, 1, MEMBERS_MAX, &n))
+			if (!integer_parse(optarg, 1, MEMBERS_MAX, &n))
 				return dev_usage("--replicas is 1..9");
 			d->count = (uint32_t)n;
 			break;

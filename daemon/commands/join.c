@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/units.h"
 #include "base/address.h"
 #include "base/check.h"
 #include "base/clock.h"
@@ -37,6 +38,19 @@ static const char join_text[] =
 	"  --timeout SECONDS      give up then (60)\n";
 
 /* ---- the command ---------------------------------------------------------------------------- */
+
+static bool timeout_parse(const char *text, int64_t *ret_ns)
+{
+	int64_t n;
+
+	if (integer_parse(text, 0, 86400, &n))
+		*ret_ns = n * NS_PER_S;
+	else if (duration_parse_within(text, 86400000, &n))
+		*ret_ns = n * NS_PER_MS;
+	else
+		return false;
+	return true;
+}
 
 static int wrong(const char *what)
 {
@@ -128,7 +142,7 @@ int command_join(int argc, char **argv)
 
 	opterr = 0;
 	while ((c = getopt_long(argc, argv, "h", options, NULL)) != -1) {
-		char *trouble, *end;
+		char *trouble;
 
 		switch (c) {
 		case 'h':
@@ -163,11 +177,9 @@ int command_join(int argc, char **argv)
 			want.token = (struct bytes){token, sizeof(token)};
 			break;
 		case 's':
-			want.timeout_ns = strtoll(optarg, &end, 10);
-			if (*end != '\0' || end == optarg || want.timeout_ns < 0 ||
-			    want.timeout_ns > 86400)
-				return wrong("--timeout is a number of seconds, up to 86400");
-			want.timeout_ns *= NS_PER_S;
+			if (!timeout_parse(optarg, &want.timeout_ns))
+				return wrong("--timeout is a number of seconds, up to 86400, or a "
+					     "time such as 2m");
 			break;
 		default:
 			trouble = option_trouble(argv, options);

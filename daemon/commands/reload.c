@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/units.h"
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/os/complain.h"
@@ -121,16 +122,13 @@ static int reload(int pid)
 
 int command_reload(int argc, char **argv)
 {
-	char *end;
-	long pid;
+	int64_t pid;
 
 	if (argc == 2 && (strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0)) {
 		fputs(reload_text, stdout);
 		return 0;
 	}
-	errno = 0;
-	pid = argc == 2 ? strtol(argv[1], &end, 10) : 0;
-	if (argc != 2 || errno != 0 || *end != '\0' || pid < 1 || pid > INT32_MAX) {
+	if (argc != 2 || !integer_parse(argv[1], 1, INT32_MAX, &pid)) {
 		complain(PROGRAM, "say the process that runs the replica, by its number; see "
 				  "--help");
 		return EXIT_USAGE;

@@ -19,6 +19,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/units.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/os/complain.h"
@@ -280,12 +281,7 @@ static int check(const struct restore_options *w)
 
 static int take_number(const char *text, uint64_t *ret_number)
 {
-	char *end;
-
-	errno = 0;
-	*ret_number = strtoull(text, &end, 10);
-	if (errno != 0 || *text < '0' || *text > '9' || *end != '\0' ||
-	    *ret_number > CELL_REVISION_START_MAX)
+	if (!number_parse(text, ret_number) || *ret_number > CELL_REVISION_START_MAX)
 		return wrong("--above wants a number that is far below 2^53");
 	return 0;
 }

@@ -3,9 +3,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "base/os/complain.h"
+#include "base/units.h"
 #include "commands/commands.h"
 #include "store/store.h"
 
@@ -31,12 +31,9 @@ static struct contents count(const struct cell *c)
 
 static void show(const struct backup_about *a, const struct contents *found)
 {
-	time_t taken_s = (time_t)(a->taken_unix_ms / 1000);
-	char taken[32] = "?";
-	struct tm utc;
+	char taken[UTC_TEXT_BYTES];
 
-	if (gmtime_r(&taken_s, &utc) != NULL)
-		strftime(taken, sizeof(taken), "%Y-%m-%dT%H:%M:%SZ", &utc);
+	utc_format(a->taken_unix_ms, UTC_ISO, taken, sizeof(taken));
 	printf("whole\n"
 	       "cell      %s (%016" PRIx64 "%016" PRIx64 ")\n"
 	       "taken     %s from replica %" PRIu32 "\n"

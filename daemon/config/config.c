@@ -1,17 +1,17 @@
 #include "config/config.h"
 
-#include <errno.h>
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
+#include "base/units.h"
 #include "base/address.h"
 #include "base/check.h"
 #include "base/formats/ini.h"
 #include "wire/message.h"
 
-#define CONFIG_TIME_MAX_S (INT64_C(86400) * 366)
+#define CONFIG_TIME_MAX_MS (INT64_C(86400000) * 366)
 
 void config_init(struct config *c)
 {
@@ -45,43 +45,15 @@ void config_release(struct config *c)
 	*c = (struct config){0};
 }
 
-static bool parse_number(const char *text, int64_t *ret_number)
-{
-	char *end;
-	long long n;
-
-	errno = 0;
-	n = strtoll(text, &end, 10);
-	if (errno != 0 || end == text || *end != '\0' || n < 0)
-		return false;
-	*ret_number = n;
-	return true;
-}
-
-/* Parses a time such as "30m", "6h" or "1d". */
+/* Reads a time of whole seconds, at least one. */
 static bool parse_time(const char *text, int64_t *ret_s)
 {
-	static const struct {
-		const char *unit;
-		int64_t s;
-	} units[] = {{"", 1}, {"s", 1}, {"m", 60}, {"h", 3600}, {"d", 86400}};
-	size_t digits = strspn(text, "0123456789");
-	char number[16];
-	int64_t n;
+	int64_t ms;
 
-	if (digits == 0 || digits >= sizeof(number))
+	if (!duration_parse_within(text, CONFIG_TIME_MAX_MS, &ms) || ms == 0 || ms % 1000 != 0)
 		return false;
-	memcpy(number, text, digits);
-	number[digits] = '\0';
-	for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++) {
-		if (strcmp(text + digits, units[i].unit) != 0)
-			continue;
-		if (!parse_number(number, &n) || n == 0 || n > CONFIG_TIME_MAX_S / units[i].s)
-			return false;
-		*ret_s = n * units[i].s;
-		return true;
-	}
-	return false;
+	*ret_s = ms / 1000;
+	return true;
 }
 
 static bool parse_flag(const char *text, bool *ret_flag)
@@ -238,7 +210,7 @@ static bool parse(const struct setting *s, const char *value, void *member)
 		*(char **)member = mem_strdup(value);
 		return true;
 	case KIND_NUMBER:
-		return parse_number(value, member);
+		return integer_parse(value, 0, INT64_MAX, member);
 	case KIND_TIME:
 		return parse_time(value, member);
 	case KIND_FLAG:

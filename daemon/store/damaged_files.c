@@ -18,6 +18,7 @@
  */
 #include "store_internal.h"
 
+#include "base/units.h"
 #include "base/clock.h"
 
 #include <dirent.h>
@@ -26,7 +27,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #define DAMAGED_PREFIX "damaged-"
@@ -71,14 +71,11 @@ static void write_why(const char *where, const char *why)
 static enum error make_directory(const char *directory, const char *why, char **ret_where,
 				 char **ret_trouble)
 {
-	time_t now = (time_t)(clock_wall_unix_ms() / 1000);
-	char when[32] = "";
+	char when[UTC_TEXT_BYTES];
 	char *where = NULL;
 	int error = EEXIST;
-	struct tm utc;
 
-	if (gmtime_r(&now, &utc) != NULL)
-		(void)!strftime(when, sizeof(when), "%Y%m%dT%H%M%SZ", &utc);
+	utc_format(clock_wall_unix_ms(), UTC_FILE_NAME, when, sizeof(when));
 	for (int i = 0; i < SAME_NAME_MAX && error == EEXIST; i++) {
 		free(where);
 		where = i == 0 ? mem_format("%s/" DAMAGED_PREFIX "%s", directory, when)

@@ -20,7 +20,8 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
+
+#include "base/units.h"
 
 #define LIFE_KEY "life"
 #define BOOT_BYTES 37
@@ -109,12 +110,9 @@ static enum error run_get(struct store *s, struct run *ret_run, char **ret_troub
 
 static char *copied(const struct store *s, int64_t birth)
 {
-	time_t seconds = birth / INT64_C(1000000000);
-	struct tm when;
-	char text[32] = "";
+	char text[UTC_TEXT_BYTES];
 
-	if (gmtime_r(&seconds, &when) != NULL)
-		(void)strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &when);
+	utc_format(birth / 1000000, UTC_ISO, text, sizeof(text));
 	return mem_format("%s is a copy, made at %s: it may lack what this replica has promised "
 			  "and accepted since",
 			  s->directory, text);

@@ -7,11 +7,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/clock.h"
 #include "base/utf8.h"
+#include "base/units.h"
 
 /* Longer messages are cut. */
 #define LOG_MESSAGE_BYTES 2048
@@ -63,18 +63,6 @@ bool log_goes_to_journal(void)
 	return strcmp(stream, own) == 0;
 }
 
-static void time_text(char text[40])
-{
-	int64_t unix_ms = clock_wall_unix_ms();
-	time_t seconds = (time_t)(unix_ms / 1000);
-	struct tm t;
-	size_t size;
-
-	gmtime_r(&seconds, &t);
-	size = strftime(text, 32, "%Y-%m-%dT%H:%M:%S", &t);
-	snprintf(text + size, 40 - size, ".%03dZ", (int)(unix_ms % 1000));
-}
-
 static size_t add_head(char *line, size_t room, enum log_form form, enum log_level level)
 {
 	char time[40];
@@ -83,10 +71,10 @@ static size_t add_head(char *line, size_t room, enum log_form form, enum log_lev
 	case LOG_FORM_JOURNAL:
 		return (size_t)snprintf(line, room, "<%d>", levels[level].journal);
 	case LOG_FORM_TEXT:
-		time_text(time);
+		utc_format(clock_wall_unix_ms(), UTC_ISO_MS, time, sizeof(time));
 		return (size_t)snprintf(line, room, "%s %s ", time, levels[level].name);
 	case LOG_FORM_JSON:
-		time_text(time);
+		utc_format(clock_wall_unix_ms(), UTC_ISO_MS, time, sizeof(time));
 		return (size_t)snprintf(line, room,
 					"{\"time\":\"%s\",\"level\":\"%s\",\"message\":\"", time,
 					levels[level].lower);

@@ -1,5 +1,6 @@
 #include "tls/certificate.h"
 
+#include "base/units.h"
 #include "base/check.h"
 
 #include <ctype.h>
@@ -22,12 +23,7 @@ int64_t unix_s_of(const ASN1_TIME *time)
 
 void text_of_time(int64_t unix_s, char ret_text[TIME_TEXT_BYTES])
 {
-	time_t seconds = (time_t)unix_s;
-	struct tm tm;
-
-	if (gmtime_r(&seconds, &tm) == NULL ||
-	    strftime(ret_text, TIME_TEXT_BYTES, "%Y-%m-%d %H:%M UTC", &tm) == 0)
-		snprintf(ret_text, TIME_TEXT_BYTES, "an unknown time");
+	utc_format(unix_s * 1000, UTC_MINUTES, ret_text, TIME_TEXT_BYTES);
 }
 
 STACK_OF(X509) * certificates_of(struct bytes pem)

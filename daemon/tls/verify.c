@@ -1,5 +1,6 @@
 #include "tls/verify.h"
 
+#include "base/units.h"
 #include "base/check.h"
 
 #include <openssl/err.h>
@@ -150,16 +151,13 @@ static bool names_replica(struct bytes uri, uint64_t *ret_replica, struct bytes 
 	static const char word[] = "/replica/";
 	const size_t length = sizeof(word) - 1;
 	size_t digits = uri.size;
-	uint64_t n = 0;
 
 	while (digits > 0 && uri.data[digits - 1] >= '0' && uri.data[digits - 1] <= '9')
 		digits--;
 	if (digits == uri.size || uri.size - digits > 10 || digits < length ||
 	    memcmp(uri.data + digits - length, word, length) != 0)
 		return false;
-	for (size_t i = digits; i < uri.size; i++)
-		n = n * 10 + (uint64_t)(uri.data[i] - '0');
-	*ret_replica = n;
+	number_scan((struct bytes){uri.data + digits, uri.size - digits}, UINT64_MAX, ret_replica);
 	*ret_before = (struct bytes){uri.data, digits - length};
 	return true;
 }

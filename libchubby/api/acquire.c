@@ -4,7 +4,7 @@
 #include "api/api.h"
 
 #include "base/clock.h"
-#include "base/duration.h"
+#include "base/units.h"
 
 #define LOCK_DELAY_MAX_MS 60000
 /* The cell ends the wait too, this much later, in case this process does not. */

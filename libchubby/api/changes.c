@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/duration.h"
+#include "base/units.h"
 
 /* Longest time for which the cell holds a question for changes. */
 #define HOLD_MS 60000

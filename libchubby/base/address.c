@@ -1,3 +1,4 @@
+#include "base/units.h"
 #include "base/address.h"
 
 #include <arpa/inet.h>
@@ -9,16 +10,12 @@
 
 static const char *port_trouble(struct bytes port)
 {
-	unsigned number = 0;
+	uint64_t number;
 
-	if (port.size == 0 || port.size >= ADDRESS_PORT_MAX_BYTES)
+	if (port.size == 0 || port.size >= ADDRESS_PORT_MAX_BYTES ||
+	    number_scan(port, 65535, &number) != port.size)
 		return "a port is a number from 1 to 65535";
-	for (size_t i = 0; i < port.size; i++) {
-		if (port.data[i] < '0' || port.data[i] > '9')
-			return "a port is a number from 1 to 65535";
-		number = number * 10 + (unsigned)(port.data[i] - '0');
-	}
-	return number <= 65535 ? NULL : "a port is a number from 1 to 65535";
+	return NULL;
 }
 
 static const char *host_trouble(struct bytes host, bool in_brackets)

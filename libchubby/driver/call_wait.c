@@ -10,9 +10,10 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/duration.h"
 #include "driver/self_deadlock.h"
 #include "support/cancellation.h"
+#include "base/units.h"
+#include "self_deadlock.h"
 
 int64_t client_try_deadline(const struct chubby *cell)
 {

@@ -3,9 +3,9 @@
 #include <openssl/crypto.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "base/units.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/formats/pem.h"
@@ -111,15 +111,6 @@ static enum error authority_open(struct authority *a, const char *directory, con
 	return e;
 }
 
-/* "2026-12-23 01:40:05" */
-static void time_write(char text[24])
-{
-	time_t now = (time_t)(clock_wall_unix_ms() / 1000);
-	struct tm tm;
-
-	CHECK(gmtime_r(&now, &tm) != NULL && strftime(text, 24, "%Y-%m-%d %H:%M:%S", &tm) > 0);
-}
-
 /* OK, unless OpenSSL could not write it. */
 static enum error written(const BIO *b, const char *name, char **ret_trouble)
 {
@@ -139,7 +130,7 @@ static enum error authority_add(struct atomic_directory *w, const char *cell, co
 	BIO *b;
 	enum error e;
 
-	time_write(now);
+	utc_format(clock_wall_unix_ms(), UTC_SECONDS, now, sizeof(now));
 	/* A cell may have several authorities over time, and has one for each port. */
 	snprintf(name, sizeof(name), "%s of %.30s (%s)", whose, cell, now);
 	snprintf(certificate, sizeof(certificate), "%s-ca.crt", whose);

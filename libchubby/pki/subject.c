@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/units.h"
 #include "base/check.h"
 #include "base/ids.h"
 
@@ -49,14 +50,9 @@ static bool name_valid(const char *name)
 /* Whether the name is "1" to "255", without leading zeros. */
 static bool number_valid(const char *name)
 {
-	size_t size = strlen(name);
-	unsigned n = 0;
+	uint64_t n;
 
-	if (size == 0 || size > 3 || strspn(name, digits) != size || name[0] == '0')
-		return false;
-	for (size_t i = 0; i < size; i++)
-		n = n * 10 + (unsigned)(name[i] - '0');
-	return n <= REPLICA_ID_MAX;
+	return name[0] != '0' && number_parse(name, &n) && n <= REPLICA_ID_MAX;
 }
 
 /* ---- hosts ----------------------------------------------------------------------------------- */

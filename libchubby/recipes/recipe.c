@@ -1,15 +1,14 @@
 /* Deadlines, errors and cancellation, which all recipes have in common. */
 #include "recipes/recipe.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/duration.h"
 #include "support/error_report.h"
+#include "base/units.h"
 
 /* Shortest time that the cell gets for a step. A change of the master is over by then. */
 #define STEP_NS (3 * NS_PER_S)
@@ -218,15 +217,10 @@ enum chubby_code attempt_step(struct attempt *a, struct chubby_call *call)
 const char *number_behind(const char *text, const char *prefix, uint64_t *ret_number)
 {
 	const size_t size = strlen(prefix);
-	unsigned long long number;
-	char *end;
+	size_t digits;
 
-	if (strncmp(text, prefix, size) != 0 || text[size] < '0' || text[size] > '9')
+	if (strncmp(text, prefix, size) != 0)
 		return NULL;
-	errno = 0;
-	number = strtoull(text + size, &end, 10);
-	if (errno != 0)
-		return NULL;
-	*ret_number = number;
-	return end;
+	digits = number_scan(bytes_of_text(text + size), UINT64_MAX, ret_number);
+	return digits > 0 ? text + size + digits : NULL;
 }

@@ -6,6 +6,8 @@
 
 #include <string.h>
 
+#include "base/units.h"
+
 #define ID_DIGITS ((size_t)2 * WIRE_CELL_ID_BYTES)
 #define NUMBER_DIGITS_MAX 19
 
@@ -26,14 +28,12 @@ bool session_name_prefix(const struct session *s, char ret_text[SESSION_PREFIX_B
 /* Returns 0 for a text that is no number. */
 static uint64_t number_read(const uint8_t *text, size_t size)
 {
-	uint64_t number = 0;
+	uint64_t n = 0;
 
-	for (size_t i = 0; i < size; i++) {
-		if (i == NUMBER_DIGITS_MAX || text[i] < '0' || text[i] > '9')
-			return 0;
-		number = number * 10 + (uint64_t)(text[i] - '0');
-	}
-	return number;
+	return size <= NUMBER_DIGITS_MAX &&
+			       number_scan((struct bytes){text, size}, UINT64_MAX, &n) == size
+		       ? n
+		       : 0;
 }
 
 struct session_id session_around(const struct session *s)

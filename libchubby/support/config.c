@@ -3,10 +3,12 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/duration.h"
 #include "base/formats/ini.h"
 #include "support/error_report.h"
 #include "support/server_list.h"
+#include "base/units.h"
+#include "error_report.h"
+#include "server_list.h"
 #include "wire/path.h"
 
 #define LEASE_MIN_MS 1000
@@ -66,15 +68,11 @@ enum chubby_code config_check_cell(const char *name, struct chubby_error *ret_er
 static enum chubby_code cache_bytes_parse(const char *name, const char *text, size_t *ret_bytes,
 					  struct chubby_error *ret_error)
 {
-	static const char *const units[] = {"", "KiB", "MiB", "GiB"};
-	const size_t digits = strspn(text, "0123456789");
-	const unsigned long long number = strtoull(text, NULL, 10);
+	uint64_t bytes;
 
-	for (size_t i = 0; digits > 0 && i < sizeof(units) / sizeof(units[0]); i++) {
-		if (strcmp(text + digits, units[i]) == 0 && number <= CACHE_MAX_BYTES >> (10 * i)) {
-			*ret_bytes = (size_t)number << (10 * i);
-			return CHUBBY_OK;
-		}
+	if (size_parse(text, CACHE_MAX_BYTES, &bytes)) {
+		*ret_bytes = (size_t)bytes;
+		return CHUBBY_OK;
 	}
 	return error_report(ret_error, CHUBBY_INVALID_ARGUMENT,
 			    "%s = %.60s: want a size from 0 to 1GiB, such as 65536 or 16MiB", name,

@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/units.h"
+
 /* "1:x:" and five numbers of at most 20 digits with their separators. */
 #define PREFIX_MAX_BYTES 128
 
@@ -52,15 +54,8 @@ static bool take_text(struct bytes *rest, const char *text)
 static bool take_number(struct bytes *rest, uint64_t max, const char *end, uint64_t *ret_number)
 {
 	uint64_t n = 0;
-	size_t digits = 0;
+	const size_t digits = number_scan(*rest, max, &n);
 
-	while (digits < rest->size && rest->data[digits] >= '0' && rest->data[digits] <= '9') {
-		/* Since max stays below 2^53, ten times n cannot overflow. */
-		n = n * 10 + (uint64_t)(rest->data[digits] - '0');
-		if (n > max)
-			return false;
-		digits++;
-	}
 	if (digits == 0 || (digits > 1 && rest->data[0] == '0'))
 		return false;
 	rest->data += digits;

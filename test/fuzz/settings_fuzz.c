@@ -20,8 +20,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct settings s = {.timeout_ms = -1};
 	char *text = bytes_to_text((struct bytes){data, size});
+	uint64_t n = 0;
 	int64_t ms = 0;
 
+	if (number_parse(text, &n))
+		CHECK(n == strtoull(text, NULL, 10));
+	if (size_parse(text, UINT32_MAX, &n))
+		CHECK(n <= UINT32_MAX && n >= strtoull(text, NULL, 10));
 	if (duration_parse(text, &ms))
 		CHECK(ms >= 0);
 	if (settings_read_text(&s, text))

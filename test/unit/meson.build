@@ -48,6 +48,7 @@ simulated_cell = declare_dependency(
 # A folder for each layer, and a line for each test: the file is NAME_test.c, the value what it links.
 unit_tests = {
   'base': {
+    'units': [base_dep],
     'address': [base_dep],
     'base': [support_dep],
     'ini': [base_dep],

@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/units.h"
 #include "base/check.h"
 #include "base/os/directory.h"
 
@@ -28,11 +29,8 @@ static char *prefix(const struct backup_directory *d)
 static char *path_of(const struct backup_directory *d, int64_t unix_ms)
 {
 	char text[TIME_BYTES + 1] = "", *before = prefix(d), *path;
-	time_t t = (time_t)(unix_ms / 1000);
-	struct tm utc;
 
-	if (gmtime_r(&t, &utc) != NULL)
-		strftime(text, sizeof(text), TIME_FORMAT, &utc);
+	utc_format(unix_ms, UTC_FILE_NAME, text, sizeof(text));
 	path = mem_format("%s/%s%s" SUFFIX, d->path, before, text);
 	free(before);
 	return path;

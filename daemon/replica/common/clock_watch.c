@@ -4,6 +4,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "base/units.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "support/log.h"
@@ -26,21 +27,12 @@
 
 /* ---- judging -------------------------------------------------------------------------------- */
 
-static void wall_text(int64_t unix_ms, char text[32])
-{
-	time_t seconds = (time_t)(unix_ms / 1000);
-	struct tm tm;
-
-	if (gmtime_r(&seconds, &tm) == NULL || strftime(text, 32, "%Y-%m-%d %H:%M UTC", &tm) == 0)
-		memcpy(text, "no date at all", sizeof("no date at all"));
-}
-
 static char *wall_trouble(int64_t wall_unix_ms, int64_t made_unix_ms)
 {
 	char now[32], made[32];
 
-	wall_text(wall_unix_ms, now);
-	wall_text(made_unix_ms, made);
+	utc_format(wall_unix_ms, UTC_MINUTES, now, sizeof(now));
+	utc_format(made_unix_ms, UTC_MINUTES, made, sizeof(made));
 	if (wall_unix_ms < WALL_LEAST_UNIX_MS || wall_unix_ms > WALL_MOST_UNIX_MS)
 		return mem_format("the wall clock says %s: set the clock, and let NTP keep it",
 				  now);

@@ -2,31 +2,22 @@
 #include "replica/report/audit.h"
 
 #include <inttypes.h>
-#include <time.h>
 
 #include "base/formats/json.h"
+#include "base/units.h"
 
 static bool add_field(struct buffer *b, const char *name, struct bytes text)
 {
 	return text.size == 0 || (json_add(b, ",\"%s\":", name) && json_text(b, text));
 }
 
-static bool add_time(struct buffer *b, int64_t unix_ms)
-{
-	time_t s = (time_t)(unix_ms / 1000);
-	struct tm tm;
-	char text[32];
-
-	if (gmtime_r(&s, &tm) == NULL ||
-	    strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", &tm) == 0)
-		text[0] = '\0';
-	return json_add(b, "{\"time\":\"%s.%03dZ\"", text, (int)(unix_ms % 1000));
-}
-
 bool audit_line(const struct master_audit_record *d, struct replica_id replica,
 		int64_t wall_unix_ms, struct buffer *ret_line)
 {
-	return add_time(ret_line, wall_unix_ms) &&
+	char time[UTC_TEXT_BYTES];
+
+	utc_format(wall_unix_ms, UTC_ISO_MS, time, sizeof(time));
+	return json_add(ret_line, "{\"time\":\"%s\"", time) &&
 	       json_add(ret_line, ",\"replica\":%u", replica.n) &&
 	       add_field(ret_line, "principal",
 			 d->principal.size > 0 ? d->principal : bytes_of_text("anonymous")) &&

@@ -1,6 +1,5 @@
 #include "replica/report/service.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -10,6 +9,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "base/units.h"
 #include "base/time.h"
 #include "base/utf8.h"
 
@@ -47,14 +47,9 @@ static void send_lines(const char *lines)
 static uint64_t number_in(const char *variable)
 {
 	const char *text = getenv(variable);
-	char *end;
 	uint64_t n;
 
-	if (text == NULL || text[0] < '0' || text[0] > '9')
-		return 0;
-	errno = 0;
-	n = strtoull(text, &end, 10);
-	return errno == 0 && *end == '\0' ? n : 0;
+	return text != NULL && number_parse(text, &n) ? n : 0;
 }
 
 /* Returns the watchdog's time; 0: there is none, or it is for another process. */

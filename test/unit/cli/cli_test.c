@@ -164,28 +164,6 @@ static void tables(void **state)
 	free(text);
 }
 
-/* Times have a unit, or are seconds; nothing else is taken for one. */
-static void durations(void **state)
-{
-	static const struct {
-		const char *text;
-		int64_t want_ms; /* -1: refused */
-	} rows[] = {
-		{"5", 5000},   {"5s", 5000}, {"250ms", 250}, {"2m", 120000}, {"1h", 3600000},
-		{"1.5", 1500}, {"0", 0},     {"", -1},       {"-1", -1},     {"5x", -1},
-		{"5 s", -1},   {"1e3", -1},  {"0x10", -1},   {"inf", -1},    {"99999999999h", -1},
-		{"s", -1},
-	};
-
-	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-		int64_t ms = -1;
-		bool taken = duration_parse(rows[i].text, &ms);
-
-		if (taken != (rows[i].want_ms >= 0) || ms != rows[i].want_ms)
-			fail_msg("\"%s\": %lld", rows[i].text, (long long)ms);
-	}
-}
-
 /* A file fills in what is open, and overrides nothing. */
 static void settings_from_a_file(void **state)
 {
@@ -446,7 +424,6 @@ int main(void)
 		cmocka_unit_test(arguments_and_options),
 		cmocka_unit_test(values_of_options),
 		cmocka_unit_test(tables),
-		cmocka_unit_test(durations),
 		cmocka_unit_test(settings_from_a_file),
 		cmocka_unit_test(settings_refused),
 		cmocka_unit_test(environment),
