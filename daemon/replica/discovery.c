@@ -151,7 +151,7 @@ static struct discovery_job *begin(const struct replica *r)
 	s->cell = mem_strdup(r->identity->cell_name);
 	s->first = r->discovery.pause_ns == 0;
 	master_cell_id(&own, s->cell_id);
-	if (s->from[0] == '\0' || !thread_start_detached(discovery_main, s))
+	if (s->from[0] == '\0' || !thread_begin(discovery_main, s, NULL))
 		atomic_store(&s->done, true);
 	return s;
 }

@@ -49,7 +49,7 @@ static struct disk_test *test_begin(const char *directory)
 	t->directory = mem_strdup(directory);
 	t->began_ns = clock_now_ns();
 	t->error = ERROR_RESOURCE_EXHAUSTED;
-	if (!thread_start_detached(test_main, t))
+	if (!thread_begin(test_main, t, NULL))
 		atomic_store(&t->done, true);
 	return t;
 }

@@ -99,7 +99,7 @@ static struct readmission *begin(const struct replica *r)
 	a->why = mem_strdup(engine_trouble(r->engine));
 	a->data = mem_strdup(r->config->data);
 	put_incarnation(a->token, r->identity->incarnation);
-	if (a->from[0] == '\0' || !thread_start_detached(ask_main, a))
+	if (a->from[0] == '\0' || !thread_begin(ask_main, a, NULL))
 		atomic_store(&a->done, true);
 	else
 		log_info("asking the master to admit this replica again, as a new member");

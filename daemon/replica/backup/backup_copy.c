@@ -30,7 +30,7 @@ struct backup_copy *backup_copy_begin(const struct backup_directory *directory,
 	c->directory = *directory;
 	c->directory.path = c->path = mem_strdup(directory->path);
 	c->directory.cell = c->cell = mem_strdup(directory->cell);
-	if (!thread_start_detached(copy_main, c)) {
+	if (!thread_begin(copy_main, c, NULL)) {
 		c->error = ERROR_RESOURCE_EXHAUSTED;
 		c->text = mem_strdup("the system gives no thread for it");
 		atomic_store(&c->done, true);

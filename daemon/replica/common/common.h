@@ -8,8 +8,7 @@
 #ifndef CHUBBY_REPLICA_COMMON_H
 #define CHUBBY_REPLICA_COMMON_H
 
-#include <pthread.h>
-
+#include "base/os/thread.h"
 #include "engine/engine.h"
 #include "store/store.h"
 
@@ -30,9 +29,6 @@ struct worker {
 };
 
 /* ---- threads.c */
-/* Starts a thread that nothing waits for, since what it uses may hang.
- * False: the system gives none. */
-bool thread_start_detached(void *(*run)(void *), void *argument);
 void worker_start(struct worker *w, void *(*run)(void *), struct replica *r);
 void worker_stop(struct worker *w);
 void worker_give(struct worker *w, const struct engine_job *job);

@@ -1,23 +1,6 @@
 /* Starts and stops the threads of the replica, and carries jobs and events between them. */
 #include "replica/replica_internal.h"
 
-#include <signal.h>
-
-bool thread_start_detached(void *(*run)(void *), void *argument)
-{
-	sigset_t all, before;
-	pthread_t thread;
-	bool runs;
-
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &before);
-	runs = pthread_create(&thread, NULL, run, argument) == 0;
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
-	if (runs)
-		pthread_detach(thread);
-	return runs;
-}
-
 void worker_start(struct worker *w, void *(*run)(void *), struct replica *r)
 {
 	pthread_condattr_t attributes;
