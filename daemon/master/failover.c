@@ -4,6 +4,9 @@
  */
 #include "master/master_internal.h"
 
+/* Most continuations that the log has not decided yet. Requests of clients queue behind them. */
+#define CONTINUING_MAX 4u
+
 /* ---- ephemeral nodes without a keeper ------------------------------------------------------- */
 
 static void reap(struct master *m, const struct moment *at, uint64_t instance)
@@ -52,6 +55,31 @@ static void node_reapable(struct master *m, const struct moment *at, uint64_t in
 		reap(m, at, instance);
 	else
 		reap_from(m, instance - 1);
+}
+
+/* ---- work that the cell has left unfinished: see calls/batches.c ---------------------------- */
+
+static void continuation_propose(struct master *m, const struct moment *at)
+{
+	m->batches.continuing++;
+	propose(m, at, &(struct entry){.kind = ENTRY_CONTINUE});
+}
+
+/* Proposes to continue it. `applied` may be NULL. */
+static void batches_continue(struct master *m, const struct moment *at, const struct entry *applied)
+{
+	const bool has_continued = applied != NULL && applied->kind == ENTRY_CONTINUE &&
+				   applied->origin_epoch.n == m->epoch.n &&
+				   m->batches.continuing > 0;
+
+	m->batches.continuing -= has_continued;
+	if (!cell_has_unfinished(m->cell))
+		return;
+	if (has_continued || m->batches.continuing == 0)
+		continuation_propose(m, at);
+	/* Long work gets more entries under way, since each takes a round trip. */
+	if (has_continued && m->batches.continuing < CONTINUING_MAX)
+		continuation_propose(m, at);
 }
 
 /* ---- a mastership --------------------------------------------------------------------------- */

@@ -55,7 +55,7 @@ void master_server_moved(struct master *m, struct replica_id replica, struct byt
 }
 
 /* Returns the leader's address, copied, since a replica may move before the answer leaves. */
-struct bytes leader_address(struct master *m)
+static struct bytes leader_address(struct master *m)
 {
 	const struct master_server *s = m->leader.n != 0 ? server_find(m, m->leader) : NULL;
 

@@ -228,6 +228,17 @@ struct lease {
 	UT_hash_handle hh;
 };
 
+struct hold_name {
+	uint64_t session, handle;
+	uint64_t grant; /* its revision */
+};
+
+struct lost_lock {
+	struct hold_name hold; /* key */
+	const char *reason;    /* a constant; for a revocation that is not known any more */
+	UT_hash_handle hh;
+};
+
 /* A stream that a session left for another one. */
 struct stream_left {
 	uint64_t session; /* key in stream->left */
@@ -462,12 +473,14 @@ uint64_t propose(struct master *m, const struct moment *at, struct entry *e);
 /* Does the same behind the entries of the session that wait; `session` may be NULL. */
 uint64_t propose_in_order(struct master *m, const struct moment *at, struct entry *e,
 			  struct lease *session);
-void output_proposal(struct master *m, const struct entry *e);
+/* Queues an entry that need not wait any more. Others than the cache call propose(). */
+void output_proposal(struct master *m, const struct entry *e, uint32_t access_steps);
 void *output_alloc(struct master *m, size_t size);
 /* Returns whether half of the output's memory is used. Then replies that can be asked for again are
  * left out. */
 bool output_is_full(const struct master *m);
 struct bytes output_copy(struct master *m, struct bytes b);
+const char *output_text(struct master *m, const char *text);
 /* Returns the id of the cell as the protocol has it. */
 struct bytes output_cell_id(struct master *m);
 struct bytes output_path(struct master *m, struct bytes inner);
@@ -478,12 +491,10 @@ struct wire_grant grant_of(struct master *m, uint64_t instance, enum lock_mode m
 void output_release(struct master *m);
 
 /* ---- batches.c */
-/* Sets the batch and the weight of an entry that goes to the log now. */
-void batch_assign(struct master *m, struct entry *e);
+/* Sets the batch and the weight of an entry that goes to the log now; see rights_steps(). */
+void batch_assign(struct master *m, struct entry *e, uint32_t access_steps);
 /* Takes an entry of this mastership that was applied, or refused by the log. */
 void batch_decided(struct master *m, const struct entry *e);
-/* Proposes to continue the work that the cell has left unfinished. `applied` may be NULL. */
-void batches_continue(struct master *m, const struct moment *at, const struct entry *applied);
 
 /* ---- pending.c */
 /* Registers a call that waits for its proposal. */
@@ -515,6 +526,9 @@ bool release_is_delayed(const struct master *m, uint64_t session, uint64_t insta
 			struct handle_id handle);
 
 /* ---- streams.c */
+struct stream *stream_find(const struct master *m, struct stream_id id);
+struct stream *stream_ensure(struct master *m, struct stream_id id);
+void stream_drop_unused(struct master *m, struct stream *s);
 void stream_add_call(struct master *m, struct open_call *c);
 void stream_remove_call(struct master *m, struct open_call *c);
 /* Notes a call by that stream that names no session: the session that is bound to the stream is in
@@ -537,7 +551,11 @@ void streams_session_ended(struct master *m, struct session_id session);
 /* Return what the session clock shows at that moment, and set it to that. */
 int64_t session_clock_at(const struct master *m, const struct moment *at);
 void session_clock_advance(struct master *m, const struct moment *at);
+/* Returns the lease of a session, or NULL. Makes it now if the session is older than this
+ * mastership, and the takeover has not come to it yet. */
 struct lease *lease_find(struct master *m, struct session_id id);
+/* Makes the lease of a session that is older than this mastership. Only for lease_find(). */
+struct lease *lease_inherit(struct master *m, const struct session *s);
 /* Makes the lease of a session that was created just now. */
 struct lease *lease_add(struct master *m, const struct moment *at, const struct session *s);
 /* Returns the time over which the clients should spread their return, if this master fails. */
@@ -598,6 +616,7 @@ void handle_close(struct lease *l, struct open_handle *h);
 void handles_clear(struct lease *l);
 
 /* ---- rights.c */
+struct access access_of(const struct master *m);
 void rights_init(struct master *m);
 /* Takes every applied entry, on every replica. */
 void rights_applied(struct master *m, const struct outcome *o);
@@ -605,6 +624,8 @@ void rights_applied(struct master *m, const struct outcome *o);
  * page after RIGHTS_WORK_MAX more. */
 uint64_t rights_work(const struct master *m);
 #define RIGHTS_WORK_MAX 512u
+/* Returns the steps that ACLs add to the weight of an entry. */
+uint32_t rights_steps(const struct master *m, const struct entry *e);
 /* Checks one principal's right to read many nodes. Most neighbours name the same ACL, so the last
  * result is kept. */
 struct read_check {
@@ -827,9 +848,8 @@ void watches_stop(struct master *m);
 void watch_request(struct master *m, struct inbound *in);
 /* Begins the watch of a handle that was opened for events. */
 void watch_opened(struct master *m, struct lease *l, struct open_handle *h);
-/* End the watch of a handle or of a call, if there is one. */
+/* Ends the watch of a handle, if it has one. */
 void watch_end(struct master *m, struct open_handle *h);
-void watch_call_gone(struct master *m, struct open_call *c);
 /* Notes what an entry has changed. Called on every replica. */
 void watches_applied(struct master *m, const struct entry *e, const struct outcome *o);
 
@@ -849,7 +869,6 @@ void repeated_grant_check(struct master *m, const struct moment *at, const struc
 void held_locks_check(struct master *m, struct inbound *in);
 /* Takes lost locks that are still to be told, as events in the output's memory. */
 const struct wire_event *lost_locks_take(struct master *m, struct lease *l, uint32_t *ret_count);
-uint32_t lost_lock_count(const struct lease *l);
 void lost_locks_clear(struct master *m, struct lease *l);
 
 /* ---- takeover.c */
@@ -857,8 +876,6 @@ void takeover_begin(struct master *m);
 /* Handles the next portion; call it until takeover_is_over(). */
 void takeover_continue(struct master *m, const struct moment *at);
 bool takeover_is_over(const struct master *m);
-/* Returns whether the session is older than this mastership, and has no lease yet. */
-bool takeover_covers_session(const struct master *m, struct session_id id);
 
 /* ---- failover.c */
 /* Checks the ephemeral nodes above `after` again, and deletes those without keepers. */
@@ -916,7 +933,11 @@ void find_master_early(struct master *m, struct inbound *in);
 bool find_master_queue(struct master *m, struct inbound *in);
 void find_master_answer_waiting(struct master *m, const struct moment *at);
 void find_master_timeout(struct master *m, const struct moment *at);
-struct bytes leader_address(struct master *m);
 void not_master(struct master *m, struct call_id call, enum message_kind kind);
+/* Changes the state; nothing else does. */
+void call_move(struct master *m, struct open_call *c, enum call_state to);
+/* Takes a batch of sessions off a closed stream, and frees it after the last one. Until then their
+ * pushes are lost, as they were before the master heard of the close. Returns the work. */
+uint32_t closed_stream_clear_some(struct master *m, struct stream *s);
 
 #endif

@@ -1,12 +1,12 @@
 master_lib = static_library('master',
-  files('dispatch.c', 'failover.c', 'find.c', 'invariants.c', 'master.c', 'methods.c', 'reachability.c', 'takeover.c',
+  files('dispatch.c', 'due.c', 'failover.c', 'find.c', 'invariants.c', 'master.c', 'methods.c', 'reachability.c', 'retries.c', 'takeover.c',
     'requests/admin.c', 'requests/contenders.c', 'requests/deadlocks.c', 'requests/history.c', 'requests/locks.c', 'requests/multi.c', 'requests/nodes.c', 'requests/request.c', 'requests/revoke.c', 'requests/sequencers.c', 'requests/sessions.c', 'requests/watch.c',
     'locks/delays.c', 'locks/waits.c',
     'sessions/handles.c', 'sessions/leases.c', 'sessions/lost_locks.c', 'sessions/marks.c', 'sessions/streams.c',
     'watch/changes.c', 'watch/events.c', 'watch/watches.c',
     'cache/changes.c', 'cache/leases.c', 'cache/readers.c', 'cache/terms.c',
     'access/access.c', 'access/acl_index.c', 'access/rights.c',
-    'calls/audit.c', 'calls/batches.c', 'calls/order.c', 'calls/output.c', 'calls/pending.c', 'calls/quota.c', 'calls/slow.c'),
+    'calls/audit.c', 'calls/batches.c', 'calls/callers.c', 'calls/order.c', 'calls/output.c', 'calls/pending.c', 'calls/quota.c', 'calls/slow.c'),
   include_directories: [lib_inc, daemon_inc])
 master_dep = declare_dependency(link_with: master_lib, include_directories: daemon_inc,
   dependencies: [cell_dep, wire_dep])

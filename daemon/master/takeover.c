@@ -27,12 +27,6 @@ bool takeover_is_over(const struct master *m)
 	return m->takeover.phase == TAKEOVER_OVER;
 }
 
-bool takeover_covers_session(const struct master *m, struct session_id id)
-{
-	return m->takeover.phase == TAKEOVER_SESSIONS && id.n > m->takeover.session.n &&
-	       id.n <= m->takeover.revision.n;
-}
-
 static bool sessions_continue(struct master *m)
 {
 	for (uint32_t i = 0; i < SESSIONS_IN_A_TICK; i++) {

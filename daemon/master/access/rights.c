@@ -12,7 +12,9 @@
 #include "wire/handle.h"
 #include "wire/path.h"
 
-static struct access access_of(const struct master *m)
+#define ACL_BYTES_OF_A_STEP 64u
+
+struct access access_of(const struct master *m)
 {
 	return (struct access){m->cell, m->config.access, m->acls};
 }
@@ -38,14 +40,31 @@ uint64_t rights_work(const struct master *m)
 	return acl_index_reads(m->acls);
 }
 
-/* Copies a text for one reply. */
-static const char *keep_text(struct master *m, const char *text)
+static uint32_t acl_steps(struct bytes path, struct bytes contents)
 {
-	size_t size = strlen(text) + 1;
-	char *kept = output_alloc(m, size);
+	return contents.size <= ACCESS_FILE_MAX_BYTES && access_is_acl_path(path)
+		       ? (uint32_t)contents.size / ACL_BYTES_OF_A_STEP
+		       : 0;
+}
 
-	memcpy(kept, text, size);
-	return kept;
+uint32_t rights_steps(const struct master *m, const struct entry *e)
+{
+	const struct node *n;
+	uint32_t steps = 0;
+
+	if (m->config.access.open)
+		return 0;
+	/* The master checks each use of the new handle when it answers an Open. */
+	if (e->kind == ENTRY_NODE_CREATE || e->kind == ENTRY_KEEP)
+		steps = CELL_ACL_NAMES * acl_index_reads_of_a_search(m->acls);
+	/* A replica indexes an ACL when its file is written. */
+	if (e->kind == ENTRY_NODE_CREATE)
+		return steps + acl_steps(e->node_create.path, e->node_create.contents);
+	if (e->kind == ENTRY_NODE_WRITE && (n = cell_node(m->cell, e->node_write.instance)) != NULL)
+		return acl_steps(n->path, e->node_write.contents);
+	for (uint32_t i = 0; e->kind == ENTRY_MULTI && i < e->multi.count; i++)
+		steps += acl_steps(e->multi.ops[i].path, e->multi.ops[i].contents);
+	return steps;
 }
 
 /* ---- the caller ----------------------------------------------------------------------------- */
@@ -130,7 +149,7 @@ static bool admitted(struct master *m, struct inbound *in, enum error e,
 		     const struct access_why *why)
 {
 	if (e != ERROR_OK)
-		reply_error(m, in->call, in->r->kind, e, keep_text(m, why->text));
+		reply_error(m, in->call, in->r->kind, e, output_text(m, why->text));
 	return e == ERROR_OK;
 }
 
@@ -201,7 +220,7 @@ uint32_t rights_denied(struct master *m, struct bytes principal, struct bytes pa
 			full = output_path(m, path);
 			access_say(&all, "you may not %s %.*s: %s", rights[i].words, (int)full.size,
 				   (const char *)full.data, why.text);
-			*ret_why = keep_text(m, all.text);
+			*ret_why = output_text(m, all.text);
 		}
 		denied |= rights[i].handle_use;
 	}
@@ -316,59 +335,8 @@ bool acl_names_exist(struct master *m, const struct bytes names[CELL_ACL_NAMES],
 			   (int)names[i].size, (const char *)names[i].data, (int)cell.size,
 			   (const char *)cell.data, (int)names[i].size,
 			   (const char *)names[i].data);
-		*ret_why = keep_text(m, why.text);
+		*ret_why = output_text(m, why.text);
 		return false;
 	}
 	return true;
-}
-
-/* ---- the question itself -------------------------------------------------------------------- */
-
-/* Returns whether the name can be a principal. Each begins with its kind: "spiffe:", "dns:",
- * "uid:". */
-static bool is_principal(const struct master *m, struct bytes name, struct access_why *why)
-{
-	struct bytes cell = cell_meta(m->cell)->name;
-
-	if (name.size == 0 || memchr(name.data, ':', name.size) != NULL)
-		return true;
-	access_say(why, "%.*s is no principal: do you mean spiffe://%.*s/client/%.*s?",
-		   (int)name.size, (const char *)name.data, (int)cell.size, (const char *)cell.data,
-		   (int)name.size, (const char *)name.data);
-	return false;
-}
-
-void check_access_request(struct master *m, struct inbound *in)
-{
-	const struct request *r = in->r;
-	struct bytes who = r->check_access.principal.size > 0 ? r->check_access.principal
-							      : r->principal;
-	struct reply out = {.kind = MESSAGE_CHECK_ACCESS};
-	struct access a = access_of(m);
-	struct access_why why;
-	const struct node *n;
-	struct bytes inner;
-
-	if (!path_resolve(m, in, r->check_access.path, &inner))
-		return;
-	n = cell_node_at(m->cell, inner);
-	if (n == NULL) {
-		reply_error(m, in->call, r->kind, ERROR_NOT_FOUND, NULL);
-		return;
-	}
-	if (!is_principal(m, r->check_access.principal, &why)) {
-		reply_error(m, in->call, r->kind, ERROR_INVALID_ARGUMENT, keep_text(m, why.text));
-		return;
-	}
-	out.check_access.principal = output_copy(m, who);
-	out.check_access.role = (uint32_t)access_role(&a, who, &why);
-	out.check_access.role_why = bytes_of_text(keep_text(m, why.text));
-	for (int i = 0; i < CELL_ACL_NAMES; i++) {
-		out.check_access.acl[i] = n->acl[i];
-		out.check_access.verdicts[i].allowed = access_may(&a, who, n->path, n->acl,
-								  (enum acl_use)i, &why);
-		out.check_access.verdicts[i].why = bytes_of_text(keep_text(m, why.text));
-	}
-	out.revision = cell_meta(m->cell)->revision.n;
-	reply_with(m, in->call, true, &out);
 }

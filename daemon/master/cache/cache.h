@@ -160,12 +160,7 @@ void former_lease_over(struct master *m, struct lease *l);
 void former_leases_check(struct master *m, int64_t now_ns);
 
 /* ---- cache/changes.c */
-/* Invalidates what the entry makes old. Returns true if the entry has to wait; then it is copied,
- * and proposed later. `session`: the entry must follow the earlier ones of that session; may be
- * NULL. */
-bool change_waits(struct master *m, const struct moment *at, struct entry *e,
-		  struct lease *session);
-/* Returns whether the entry may be given to change_waits(); otherwise answers the call. */
+/* Returns whether the entry may be given to propose_in_order(); otherwise answers the call. */
 bool change_has_room(struct master *m, struct inbound *in, const struct entry *e);
 /* Does the same for an entry that gives something back, and that no other limit refuses. */
 bool release_has_room(struct master *m, struct inbound *in, const struct entry *e);

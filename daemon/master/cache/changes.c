@@ -242,7 +242,11 @@ static void change_free(struct master *m, const struct moment *at, struct cache_
 	free(c);
 }
 
-bool change_waits(struct master *m, const struct moment *at, struct entry *e, struct lease *session)
+/* Invalidates what the entry makes old. Returns true if the entry has to wait; then it is copied,
+ * and proposed later. `session`: the entry must follow the earlier ones of that session; may be
+ * NULL. */
+static bool change_waits(struct master *m, const struct moment *at, struct entry *e,
+			 struct lease *session)
 {
 	struct lease *ended = is_operators_end(e) ? lease_find(m, e->session) : NULL;
 	bool is_behind = session != NULL && session->cache.waiting > 0;
@@ -279,6 +283,23 @@ bool change_waits(struct master *m, const struct moment *at, struct entry *e, st
 	if (!is_behind)
 		m->cache.pass_ns = time_earlier(m->cache.pass_ns, free_at(m, c));
 	return true;
+}
+
+uint64_t propose_in_order(struct master *m, const struct moment *at, struct entry *e,
+			  struct lease *session)
+{
+	CHECK(m->serving);
+	e->origin_epoch = m->epoch;
+	e->origin_number = m->next_origin++;
+	e->wall_unix_ms = at->wall_unix_ms;
+	if (!change_waits(m, at, e, session))
+		output_proposal(m, e, rights_steps(m, e));
+	return e->origin_number;
+}
+
+uint64_t propose(struct master *m, const struct moment *at, struct entry *e)
+{
+	return propose_in_order(m, at, e, NULL);
 }
 
 void change_decided(struct master *m, const struct moment *at, const struct entry *e)
@@ -337,10 +358,15 @@ static void change_propose(struct master *m, const struct moment *at, struct cac
 	(void)entry_copy(c->entry, e);
 	e->wall_unix_ms = at->wall_unix_ms;
 	wait_end(m, c);
-	if (!may_still_create(m, e))
-		master_proposal_refused(m, at, e, ERROR_PERMISSION_DENIED);
-	else
-		output_proposal(m, e);
+	if (may_still_create(m, e)) {
+		output_proposal(m, e, rights_steps(m, e));
+		return;
+	}
+	change_free(m, at, c);
+	if (call != NULL) {
+		reply_error(m, call->call, call->kind, ERROR_PERMISSION_DENIED, NULL);
+		call_done(m, call);
+	}
 }
 
 void changes_go_on(struct master *m, const struct moment *at)

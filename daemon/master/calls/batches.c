@@ -10,11 +10,8 @@
 
 /* The batch of an entry that is expected to be small. A slot has room for 128 of them. */
 #define BATCH_LEAST (CELL_BATCH_MAX / 128)
-/* Most continuations that the log has not decided yet. Requests of clients queue behind them. */
-#define CONTINUING_MAX 4u
 /* Objects of the master that are freed in the time of a step. */
 #define OBJECTS_OF_A_STEP 16u
-#define ACL_BYTES_OF_A_STEP 64u
 
 static bool takes_a_batch(enum entry_kind kind)
 {
@@ -51,38 +48,6 @@ static uint32_t batch_for(const struct master *m, const struct entry *e, uint32_
 
 /* ---- steps that only the master knows -------------------------------------------------------- */
 
-static uint32_t acl_steps(struct bytes path, struct bytes contents)
-{
-	return contents.size <= ACCESS_FILE_MAX_BYTES && access_is_acl_path(path)
-		       ? (uint32_t)contents.size / ACL_BYTES_OF_A_STEP
-		       : 0;
-}
-
-/* A replica indexes an ACL when its file is written. */
-static uint32_t indexing_steps(const struct master *m, const struct entry *e)
-{
-	const struct node *n;
-	uint32_t steps = 0;
-
-	if (m->config.access.open)
-		return 0;
-	if (e->kind == ENTRY_NODE_CREATE)
-		return acl_steps(e->node_create.path, e->node_create.contents);
-	if (e->kind == ENTRY_NODE_WRITE && (n = cell_node(m->cell, e->node_write.instance)) != NULL)
-		return acl_steps(n->path, e->node_write.contents);
-	for (uint32_t i = 0; e->kind == ENTRY_MULTI && i < e->multi.count; i++)
-		steps += acl_steps(e->multi.ops[i].path, e->multi.ops[i].contents);
-	return steps;
-}
-
-/* The master checks each use of the new handle when it answers an Open. */
-static uint32_t opening_steps(const struct master *m, const struct entry *e)
-{
-	if (m->config.access.open || (e->kind != ENTRY_NODE_CREATE && e->kind != ENTRY_KEEP))
-		return 0;
-	return CELL_ACL_NAMES * acl_index_reads_of_a_search(m->acls);
-}
-
 /* A deletion also ends the holds that its session is about to get. */
 static uint32_t deleting_steps(const struct lease *l, const struct entry *e)
 {
@@ -105,11 +70,10 @@ static bool search_ends_at_once(const struct master *m, const struct lease *l)
 	return s != NULL && s->lock_count == 0 && s->within.n == 0 && l->acquiring == NULL;
 }
 
-static uint32_t fixed_steps(struct master *m, const struct entry *e, uint32_t of_cell)
+static uint32_t fixed_steps(struct master *m, const struct entry *e, uint32_t steps)
 {
-	const bool searches = e->kind == ENTRY_ACQUIRE && of_cell > 0;
+	const bool searches = e->kind == ENTRY_ACQUIRE && steps > 0;
 	const struct lease *l = NULL;
-	uint32_t steps = of_cell + indexing_steps(m, e) + opening_steps(m, e);
 
 	if (searches || e->kind == ENTRY_SESSION_END || e->kind == ENTRY_NODE_DELETE ||
 	    e->kind == ENTRY_MULTI)
@@ -119,14 +83,14 @@ static uint32_t fixed_steps(struct master *m, const struct entry *e, uint32_t of
 	if (searches)
 		return search_ends_at_once(m, l) ? 0 : steps;
 	if (e->kind == ENTRY_SESSION_END)
-		steps += (l->watch_count + lost_lock_count(l) + HASH_CNT(by_origin, l->waits)) /
+		steps += (l->watch_count + HASH_COUNT(l->lost) + HASH_CNT(by_origin, l->waits)) /
 			 OBJECTS_OF_A_STEP;
 	return steps + deleting_steps(l, e);
 }
 
 /* ---- proposals ------------------------------------------------------------------------------- */
 
-void batch_assign(struct master *m, struct entry *e)
+void batch_assign(struct master *m, struct entry *e, uint32_t access_steps)
 {
 	const struct entry_steps steps = cell_entry_steps(m->cell, e);
 
@@ -134,7 +98,8 @@ void batch_assign(struct master *m, struct entry *e)
 		e->batch = batch_for(m, e, steps.divisible);
 	if (has_large_batch(e))
 		m->batches.steps_under_way += e->batch;
-	e->weight = (e->batch != 0 ? e->batch : steps.divisible) + fixed_steps(m, e, steps.fixed);
+	e->weight = (e->batch != 0 ? e->batch : steps.divisible) + fixed_steps(m, e, steps.fixed) +
+		    access_steps;
 }
 
 void batch_decided(struct master *m, const struct entry *e)
@@ -142,26 +107,4 @@ void batch_decided(struct master *m, const struct entry *e)
 	/* The host may give an entry to the log beside the master. */
 	if (has_large_batch(e) && m->batches.steps_under_way >= e->batch)
 		m->batches.steps_under_way -= e->batch;
-}
-
-static void continuation_propose(struct master *m, const struct moment *at)
-{
-	m->batches.continuing++;
-	propose(m, at, &(struct entry){.kind = ENTRY_CONTINUE});
-}
-
-void batches_continue(struct master *m, const struct moment *at, const struct entry *applied)
-{
-	const bool has_continued = applied != NULL && applied->kind == ENTRY_CONTINUE &&
-				   applied->origin_epoch.n == m->epoch.n &&
-				   m->batches.continuing > 0;
-
-	m->batches.continuing -= has_continued;
-	if (!cell_has_unfinished(m->cell))
-		return;
-	if (has_continued || m->batches.continuing == 0)
-		continuation_propose(m, at);
-	/* Long work gets more entries under way, since each takes a round trip. */
-	if (has_continued && m->batches.continuing < CONTINUING_MAX)
-		continuation_propose(m, at);
 }

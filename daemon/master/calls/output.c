@@ -46,28 +46,11 @@ void push_to(struct master *m, struct stream_id stream, const struct reply *r)
 		.stream = stream, .is_early = r->kind == MESSAGE_WATCH, .reply = *r};
 }
 
-void output_proposal(struct master *m, const struct entry *e)
+void output_proposal(struct master *m, const struct entry *e, uint32_t access_steps)
 {
 	GROW(m->out.proposals, m->out.proposal_count, m->out.proposal_capacity);
 	m->out.proposals[m->out.proposal_count] = *e;
-	batch_assign(m, &m->out.proposals[m->out.proposal_count++]);
-}
-
-uint64_t propose_in_order(struct master *m, const struct moment *at, struct entry *e,
-			  struct lease *session)
-{
-	CHECK(m->serving);
-	e->origin_epoch = m->epoch;
-	e->origin_number = m->next_origin++;
-	e->wall_unix_ms = at->wall_unix_ms;
-	if (!change_waits(m, at, e, session))
-		output_proposal(m, e);
-	return e->origin_number;
-}
-
-uint64_t propose(struct master *m, const struct moment *at, struct entry *e)
-{
-	return propose_in_order(m, at, e, NULL);
+	batch_assign(m, &m->out.proposals[m->out.proposal_count++], access_steps);
 }
 
 bool output_is_full(const struct master *m)
@@ -91,6 +74,11 @@ struct bytes output_copy(struct master *m, struct bytes b)
 	if (b.size > 0)
 		memcpy(copy, b.data, b.size);
 	return (struct bytes){copy, b.size};
+}
+
+const char *output_text(struct master *m, const char *text)
+{
+	return memcpy(output_alloc(m, strlen(text) + 1), text, strlen(text) + 1);
 }
 
 void master_cell_id(const struct cell_meta *meta, uint8_t ret_id[WIRE_CELL_ID_BYTES])

@@ -115,7 +115,7 @@ void quota_attach(struct lease *l, struct quota *q)
 	l->quota = q;
 	q->used[QUOTA_SESSIONS]++;
 	q->used[QUOTA_HANDLES] += l->open_handles;
-	q->used[QUOTA_LOST] += lost_lock_count(l);
+	q->used[QUOTA_LOST] += HASH_COUNT(l->lost);
 }
 
 void quota_bind(struct master *m, struct lease *l, struct bytes principal, struct bytes from)

@@ -1,4 +1,4 @@
-/* Requests of operators: list locks and sessions, end a session. */
+/* Requests of operators: list locks and sessions, end a session, ask for rights. */
 #include "master/master_internal.h"
 #include "wire/handle.h"
 #include "wire/path.h"
@@ -304,4 +304,53 @@ void end_session_of_applied(struct master *m, const struct moment *at, const str
 	if (out.error == ERROR_SESSION_EXPIRED)
 		out.error = ERROR_NOT_FOUND;
 	reply_with(m, c->call, false, &out);
+}
+
+/* Returns whether the name can be a principal. Each begins with its kind: "spiffe:", "dns:",
+ * "uid:". */
+static bool is_principal(const struct master *m, struct bytes name, struct access_why *why)
+{
+	struct bytes cell = cell_meta(m->cell)->name;
+
+	if (name.size == 0 || memchr(name.data, ':', name.size) != NULL)
+		return true;
+	access_say(why, "%.*s is no principal: do you mean spiffe://%.*s/client/%.*s?",
+		   (int)name.size, (const char *)name.data, (int)cell.size, (const char *)cell.data,
+		   (int)name.size, (const char *)name.data);
+	return false;
+}
+
+void check_access_request(struct master *m, struct inbound *in)
+{
+	const struct request *r = in->r;
+	struct bytes who = r->check_access.principal.size > 0 ? r->check_access.principal
+							      : r->principal;
+	struct reply out = {.kind = MESSAGE_CHECK_ACCESS};
+	struct access a = access_of(m);
+	struct access_why why;
+	const struct node *n;
+	struct bytes inner;
+
+	if (!path_resolve(m, in, r->check_access.path, &inner))
+		return;
+	n = cell_node_at(m->cell, inner);
+	if (n == NULL) {
+		reply_error(m, in->call, r->kind, ERROR_NOT_FOUND, NULL);
+		return;
+	}
+	if (!is_principal(m, r->check_access.principal, &why)) {
+		reply_error(m, in->call, r->kind, ERROR_INVALID_ARGUMENT, output_text(m, why.text));
+		return;
+	}
+	out.check_access.principal = output_copy(m, who);
+	out.check_access.role = (uint32_t)access_role(&a, who, &why);
+	out.check_access.role_why = bytes_of_text(output_text(m, why.text));
+	for (int i = 0; i < CELL_ACL_NAMES; i++) {
+		out.check_access.acl[i] = n->acl[i];
+		out.check_access.verdicts[i].allowed = access_may(&a, who, n->path, n->acl,
+								  (enum acl_use)i, &why);
+		out.check_access.verdicts[i].why = bytes_of_text(output_text(m, why.text));
+	}
+	out.revision = cell_meta(m->cell)->revision.n;
+	reply_with(m, in->call, true, &out);
 }

@@ -18,6 +18,19 @@ enum lock_mode lock_mode_of(const struct request *r)
 
 const char release_first[] = "an earlier release by this handle waits for room; try again";
 
+bool release_is_delayed(const struct master *m, uint64_t session, uint64_t instance,
+			struct handle_id handle)
+{
+	for (uint32_t i = 0; m->delayed_releases > 0 && i < m->retry_count; i++) {
+		const struct entry *e = &m->retries[i];
+
+		if (e->kind == ENTRY_RELEASE && e->session.n == session &&
+		    e->release.instance == instance && e->release.handle.n == handle.n)
+			return true;
+	}
+	return false;
+}
+
 void acquire_request(struct master *m, struct inbound *in)
 {
 	const struct request *r = in->r;

@@ -1,6 +1,6 @@
 /*
- * The requests of a client for its session: to create it, to keep it alive, to end it. leases.c has
- * the lease itself.
+ * The requests of a client for its session: to create it, to keep it alive, to end it. sessions/leases.c
+ * has the lease itself, and the answer to a KeepAlive.
  *
  * A KeepAlive (Chubby section 2.8) is held until the session's lease nears its end. It is answered
  * at once by a new master, when the client asks for that, or when pushes to it may have been lost.
@@ -92,36 +92,6 @@ static int64_t answer_time(const struct lease *l)
 	while (grid_ns > l->granted_ns / 32 && grid_ns > NS_PER_MS)
 		grid_ns /= 2;
 	return at_ns - at_ns % grid_ns;
-}
-
-/*
- * Extends the lease and answers. The client's lease ends at its send time plus what the answer
- * says; the deadline here is counted from now, which is later. The answer needs the master lease: a
- * deposed master extends nothing.
- */
-void keepalive_answer(struct master *m, const struct moment *at, struct lease *l)
-{
-	struct open_call *c = l->keepalive;
-	struct reply r = {.kind = MESSAGE_KEEP_ALIVE, .epoch = m->epoch};
-
-	CHECK(c != NULL);
-	if (lease_is_idle(m, at, l)) {
-		lease_end_idle(m, at, l);
-		return; /* answered when the session has ended */
-	}
-	lease_extend(m, at, l);
-	r.keep_alive.held_ns = at->now_ns - c->received_ns;
-	r.keep_alive.left_ns = l->deadline_ns - m->session_now_ns;
-	r.keep_alive.failed_over = !l->got_all_pushes;
-	r.keep_alive.return_within_ns = return_within_ns(m);
-	r.keep_alive.events = lost_locks_take(m, l, &r.keep_alive.event_count);
-	cache_answer(m, at, l, &r);
-	if (c->stream.n == l->stream.n)
-		r.revision = watches_told_until(m, l);
-	l->got_all_pushes = true;
-	reply_with(m, c->call, true, &r);
-	lease_drop_held(m, l, c);
-	call_done(m, c);
 }
 
 void keepalive_request(struct master *m, struct inbound *in)

@@ -115,7 +115,7 @@ static struct lease *lease_new(struct master *m, const struct session *s, int64_
  * more than a lease, since the session had extra time to return; but a marked session gets no more
  * of that.
  */
-static struct lease *lease_inherit(struct master *m, const struct session *s)
+struct lease *lease_inherit(struct master *m, const struct session *s)
 {
 	int64_t began_ns = m->takeover.began_ns;
 	struct lease *l = lease_new(m, s, began_ns);
@@ -134,20 +134,6 @@ static struct lease *lease_inherit(struct master *m, const struct session *s)
 	if (s->ended)
 		lease_ended(m, l, s->end_reason);
 	return l;
-}
-
-/* Returns the lease of a session. Makes it now if the session is older and the new master has not
- * come to it yet. */
-struct lease *lease_find(struct master *m, struct session_id id)
-{
-	const struct session *s;
-	struct lease *l;
-
-	HASH_FIND(hh, m->leases, &id.n, sizeof(id.n), l);
-	if (l != NULL || !takeover_covers_session(m, id))
-		return l;
-	s = cell_session(m->cell, id);
-	return s != NULL ? lease_inherit(m, s) : NULL;
 }
 
 struct lease *lease_add(struct master *m, const struct moment *at, const struct session *s)
@@ -185,6 +171,16 @@ struct open_call *lease_wait(const struct lease *l, uint64_t ticket)
 
 	HASH_FIND(by_origin, l->waits, &ticket, sizeof(ticket), first);
 	return first;
+}
+
+bool call_is_due(struct master *m, const struct open_call *c)
+{
+	const struct lease *l;
+
+	if (c->state != CALL_HELD || c->kind != MESSAGE_WAIT)
+		return c->state == CALL_DUE;
+	l = lease_find(m, c->session);
+	return l == NULL || lease_wait(l, c->ticket) == NULL;
 }
 
 void lease_hold_wait(struct lease *l, struct open_call *c)
@@ -307,6 +303,36 @@ void lease_extend(struct master *m, const struct moment *at, struct lease *l)
 {
 	CHECK(!l->expiry_proposed && !l->marked);
 	lease_set(m, l, lease_grantable(m, at, l));
+}
+
+/*
+ * Extends the lease and answers. The client's lease ends at its send time plus what the answer
+ * says; the deadline here is counted from now, which is later. The answer needs the master lease: a
+ * deposed master extends nothing.
+ */
+void keepalive_answer(struct master *m, const struct moment *at, struct lease *l)
+{
+	struct open_call *c = l->keepalive;
+	struct reply r = {.kind = MESSAGE_KEEP_ALIVE, .epoch = m->epoch};
+
+	CHECK(c != NULL);
+	if (lease_is_idle(m, at, l)) {
+		lease_end_idle(m, at, l);
+		return; /* answered when the session has ended */
+	}
+	lease_extend(m, at, l);
+	r.keep_alive.held_ns = at->now_ns - c->received_ns;
+	r.keep_alive.left_ns = l->deadline_ns - m->session_now_ns;
+	r.keep_alive.failed_over = !l->got_all_pushes;
+	r.keep_alive.return_within_ns = return_within_ns(m);
+	r.keep_alive.events = lost_locks_take(m, l, &r.keep_alive.event_count);
+	cache_answer(m, at, l, &r);
+	if (c->stream.n == l->stream.n)
+		r.revision = watches_told_until(m, l);
+	l->got_all_pushes = true;
+	reply_with(m, c->call, true, &r);
+	lease_drop_held(m, l, c);
+	call_done(m, c);
 }
 
 /* ---- end ----------------------------------------------------------------------------------- */

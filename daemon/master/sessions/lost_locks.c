@@ -24,20 +24,9 @@ _Static_assert(WIRE_HELD_MAX >= MASTER_HANDLES_PER_SESSION_MAX, "a KeepAlive can
 
 static const char unknown_reason[] = "an operator revoked it, or its node was deleted";
 
-struct hold_name {
-	uint64_t session, handle;
-	uint64_t grant; /* its revision */
-};
-
 struct revocation {
 	struct hold_name hold; /* key */
 	char *text;            /* owned */
-	UT_hash_handle hh;
-};
-
-struct lost_lock {
-	struct hold_name hold; /* key */
-	const char *reason;    /* a constant; for a revocation that is not known any more */
 	UT_hash_handle hh;
 };
 
@@ -128,11 +117,6 @@ static void lost_free(struct master *m, struct lease *l, struct lost_lock *lost)
 	free(lost);
 	m->lost_count--;
 	quota_count(l, QUOTA_LOST, -1);
-}
-
-uint32_t lost_lock_count(const struct lease *l)
-{
-	return HASH_COUNT(l->lost);
 }
 
 void lost_locks_clear(struct master *m, struct lease *l)

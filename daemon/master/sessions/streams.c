@@ -12,54 +12,6 @@
 /* Sessions and watches that leave closed streams in one go. */
 #define UNBOUND_AT_ONCE 4096u
 
-static struct stream *stream_find(const struct master *m, struct stream_id id)
-{
-	struct stream *s;
-
-	HASH_FIND(hh, m->streams, &id.n, sizeof(id.n), s);
-	return s;
-}
-
-static struct stream *stream_ensure(struct master *m, struct stream_id id)
-{
-	struct stream *s = stream_find(m, id);
-
-	CHECK(id.n != 0);
-	if (s != NULL)
-		return s;
-	s = mem_zalloc(sizeof(*s));
-	s->id = id.n;
-	HASH_ADD(hh, m->streams, id, sizeof(s->id), s);
-	return s;
-}
-
-static void stream_drop_unused(struct master *m, struct stream *s)
-{
-	if (s->leases != NULL || s->calls != NULL || s->left != NULL || s->is_closed)
-		return;
-	HASH_DEL(m->streams, s);
-	free(s);
-}
-
-void stream_add_call(struct master *m, struct open_call *c)
-{
-	if (c->stream.n != 0)
-		DL_APPEND(stream_ensure(m, c->stream)->calls, c);
-}
-
-void stream_remove_call(struct master *m, struct open_call *c)
-{
-	struct stream *s;
-
-	if (c->stream.n == 0)
-		return;
-	s = stream_find(m, c->stream);
-	CHECK(s != NULL);
-	DL_DELETE(s->calls, c);
-	c->stream.n = 0;
-	stream_drop_unused(m, s);
-}
-
 void stream_used(struct master *m, struct stream_id stream)
 {
 	struct stream *s = stream.n != 0 ? stream_find(m, stream) : NULL;
@@ -193,9 +145,7 @@ bool stream_is_left(struct master *m, struct stream_id stream, struct session_id
 
 /* ---- streams that are closed ---------------------------------------------------------------- */
 
-/* Takes a batch of sessions off a closed stream, and frees it after the last one. Until then their
- * pushes are lost, as they were before the master heard of the close. Returns the work. */
-static uint32_t closed_clear_some(struct master *m, struct stream *s)
+uint32_t closed_stream_clear_some(struct master *m, struct stream *s)
 {
 	uint32_t work = 1;
 
@@ -217,18 +167,5 @@ static uint32_t closed_clear_some(struct master *m, struct stream *s)
 void closed_streams_continue(struct master *m)
 {
 	for (uint32_t work = 0; m->closed_streams != NULL && work < UNBOUND_AT_ONCE;)
-		work += closed_clear_some(m, m->closed_streams);
-}
-
-void master_stream_closed(struct master *m, struct stream_id stream)
-{
-	struct stream *s = stream_find(m, stream);
-
-	if (s == NULL || s->is_closed)
-		return;
-	s->is_closed = true;
-	DL_APPEND2(m->closed_streams, s, prev_closed, next_closed);
-	while (s->calls != NULL)
-		master_call_gone(m, s->calls->call);
-	(void)closed_clear_some(m, s);
+		work += closed_stream_clear_some(m, m->closed_streams);
 }

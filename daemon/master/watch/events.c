@@ -1,4 +1,4 @@
-/* What a change means to a watch, and the events that gather for one message. */
+/* What a change means to a watch, the events for one message, and the changes of an entry. */
 #include "master/watch/watch.h"
 
 #include "wire/handle.h"
@@ -189,4 +189,119 @@ const struct wire_event *batch_take(struct master *m, struct watch_batch *b)
 	b->count = 0;
 	b->bytes = 0;
 	return (const struct wire_event *)(const void *)output_copy(m, events).data;
+}
+
+/* ---- the changes of an entry ---------------------------------------------------------------- */
+
+static void note(struct master *m, enum change_kind kind, uint64_t instance, uint64_t parent,
+		 struct bytes path)
+{
+	struct bytes directory = path_directory(path);
+	struct change c = {
+		.kind = kind,
+		.revision = cell_meta(m->cell)->revision.n,
+		.instance = instance,
+		.parent = parent,
+		.place = path_place(path),
+		.directory = path.size > 1 ? path_place(directory) : 0,
+		.path = path,
+	};
+	uint64_t number = m->changes.end;
+
+	c.previous_at_place = watched_place_link(m, c.place, number);
+	if (kind <= CHANGE_DELETED)
+		c.previous_at_directory = watched_place_link(m, c.directory, number);
+	changes_add(&m->changes, &c);
+	if (m->watched == NULL)
+		return;
+	watched_place_changed(m, c.place, number);
+	if (kind > CHANGE_DELETED || path.size == 1)
+		return;
+	watched_place_changed(m, c.directory, number);
+	while (m->below_count > 0 && directory.size > 1) {
+		directory = path_directory(directory);
+		watched_place_changed(m, path_place(directory), number);
+	}
+}
+
+static void note_lock(struct master *m, enum change_kind kind, const struct node *n)
+{
+	if (n != NULL)
+		note(m, kind, n->instance, n->parent, n->path);
+}
+
+/* Notes locks that were free and are held now, and requests that met a holder. */
+static void note_acquire(struct master *m, const struct entry *e, const struct result *r)
+{
+	const struct node *n = cell_node(m->cell, e->acquire.instance);
+
+	if (r->error == ERROR_BUSY || r->ticket.n != 0)
+		note_lock(m, CHANGE_CONTENDED, n);
+	else if (r->error == ERROR_OK && r->grant.revision.n == r->token.n)
+		note_lock(m, CHANGE_LOCKED, n);
+}
+
+/* Notes a lock that went to clients who waited, and that others still wait for. Thousands may share
+ * it at once: the first holder stands for all. */
+static void note_granted(struct master *m, const struct effect *f)
+{
+	const struct node *n = cell_node(m->cell, f->instance);
+
+	if (n == NULL || n->lock == NULL || n->lock->holder_count == 0 ||
+	    n->lock->holders[0].session.n != f->session.n ||
+	    n->lock->holders[0].handle.n != f->handle.n)
+		return;
+	note_lock(m, CHANGE_LOCKED, n);
+	if (n->lock->waiter_count > 0)
+		note_lock(m, CHANGE_CONTENDED, n);
+}
+
+static void note_multi(struct master *m, const struct entry *e, const struct result *r)
+{
+	if (r->error == ERROR_BUSY && r->generation < e->multi.count)
+		note_lock(m, CHANGE_CONTENDED,
+			  cell_node_at(m->cell, e->multi.ops[r->generation].path));
+	for (uint32_t i = 0; r->error == ERROR_OK && i < e->multi.count; i++) {
+		const struct multi_op *op = &e->multi.ops[i];
+		const struct node *n = op->kind == MULTI_ACQUIRE ? cell_node_at(m->cell, op->path)
+								 : NULL;
+		const struct lock_holder *h = n != NULL ? cell_holder(m->cell, n->instance,
+								      e->session, op->handle)
+							: NULL;
+
+		if (h != NULL && h == &n->lock->holders[0] &&
+		    h->grant.revision.n == n->lock->period.n)
+			note_lock(m, CHANGE_LOCKED, n);
+	}
+}
+
+void watches_applied(struct master *m, const struct entry *e, const struct outcome *o)
+{
+	bool locks;
+
+	if (++m->urgent_entries % MASTER_PORTION == 0)
+		m->urgent_work = 0;
+	if (m->lock_watches == 0 && m->session_now_ns > m->locks_wanted_until_ns)
+		m->changes.locks_since = UINT64_MAX;
+	locks = m->changes.locks_since != UINT64_MAX;
+	for (uint32_t i = 0; i < o->effect_count; i++) {
+		const struct effect *f = &o->effects[i];
+
+		if (f->kind == EFFECT_NODE_CREATED)
+			note(m, CHANGE_CREATED, f->instance, f->parent, f->path);
+		else if (f->kind == EFFECT_NODE_CHANGED && f->written)
+			note(m, CHANGE_WRITTEN, f->instance, f->parent, f->path);
+		else if (f->kind == EFFECT_NODE_DELETED)
+			note(m, CHANGE_DELETED, f->instance, f->parent, f->path);
+		else if (f->kind == EFFECT_GRANTED && locks && f->grant.revision.n == f->token.n)
+			note_granted(m, f);
+		else if (f->kind == EFFECT_EPOCH && f->skipped > 0)
+			changes_skip(&m->changes, f->revision.n - f->skipped, f->revision.n);
+	}
+	if (!locks || o->repeated)
+		return;
+	if (e->kind == ENTRY_ACQUIRE)
+		note_acquire(m, e, &o->result);
+	else if (e->kind == ENTRY_MULTI)
+		note_multi(m, e, &o->result);
 }

@@ -244,6 +244,12 @@ void watch_free(struct master *m, struct watch *w)
 	free(w);
 }
 
+void watch_end(struct master *m, struct open_handle *h)
+{
+	if (h->watch != NULL)
+		watch_free(m, h->watch);
+}
+
 void watches_leave_stream(struct master *m, struct lease *l, bool for_another)
 {
 	const struct reply over = {.kind = MESSAGE_WATCH,
@@ -549,6 +555,7 @@ static uint32_t answer_held(struct master *m, struct watch *w, bool is_late)
 	/* A handle keeps its rights. A path has those of this moment. */
 	if (w->instance == 0 && !path_allowed(m, w->principal, w->path, HANDLE_READ, &why)) {
 		reply_error(m, c->call, MESSAGE_WATCH, ERROR_PERMISSION_DENIED, why);
+		watch_free(m, w);
 		call_done(m, c);
 		return 0;
 	}
@@ -564,6 +571,7 @@ static uint32_t answer_held(struct master *m, struct watch *w, bool is_late)
 		return work;
 	work += m->batch->count * WORK_OF_EVENT;
 	watch_answer(m, c->call, revision, more);
+	watch_free(m, w);
 	call_done(m, c);
 	return work;
 }
