@@ -27,7 +27,7 @@ static bool session_resolve(struct master *m, struct inbound *in)
 			    session_end_text(in->lease->end_reason));
 		return false;
 	}
-	if (stream_is_left(m, in->stream, r->session)) {
+	if (stream_is_left(&m->streams, in->stream, r->session)) {
 		reply_error(m, in->call, r->kind,
 			    r->kind == MESSAGE_KEEP_ALIVE ? ERROR_CANCELLED : ERROR_UNAVAILABLE,
 			    "this session has another stream since");
@@ -42,7 +42,7 @@ static bool session_resolve(struct master *m, struct inbound *in)
 	}
 	quota_bind(m, in->lease, r->principal, r->from);
 	in->lease->heard_ns = m->session_now_ns;
-	reachability_client_heard(m, in->at);
+	m->reachability.heard_ns = in->at->now_ns;
 	if (r->kind != MESSAGE_KEEP_ALIVE)
 		in->lease->called_ns = m->session_now_ns;
 	if (r->kind != MESSAGE_KEEP_ALIVE && r->epoch.n != 0 && r->epoch.n != m->epoch.n) {

@@ -3,31 +3,31 @@
 
 /* One slot may end the waits of 100,000 calls, and has no time to visit them. So only the first
  * call of a ticket gets the outcome, and passes it on. */
-static void pass_outcome_on(struct master *m, const struct open_call *c)
+static void pass_outcome_on(struct calls *calls, const struct open_call *c)
 {
 	if (c->state == CALL_DUE && c->next_held != NULL && c->next_held->state == CALL_HELD) {
-		call_move(m, c->next_held, CALL_DUE);
+		call_move(calls, c->next_held, CALL_DUE);
 		c->next_held->outcome = c->outcome;
 	}
 }
 
-static void due_remove(struct master *m, struct open_call *c)
+static void due_remove(struct calls *calls, struct open_call *c)
 {
-	pass_outcome_on(m, c);
-	DL_DELETE2(m->due, c, prev_held, next_held);
+	pass_outcome_on(calls, c);
+	DL_DELETE2(calls->due, c, prev_held, next_held);
 }
 
 void master_call_gone(struct master *m, struct call_id call)
 {
 	struct open_call *c;
 
-	HASH_FIND(by_call, m->calls, &call, sizeof(call), c);
+	HASH_FIND(by_call, m->calls.by_id, &call, sizeof(call), c);
 	if (c == NULL)
 		return;
 	switch (call_is_due(m, c) ? CALL_DUE : c->state) {
 	case CALL_PENDING:
 		/* The request takes effect all the same; only no client waits for the answer. */
-		HASH_DELETE(by_call, m->calls, c);
+		HASH_DELETE(by_call, m->calls.by_id, c);
 		stream_remove_call(m, c);
 		c->call.n = 0;
 		return;
@@ -38,11 +38,11 @@ void master_call_gone(struct master *m, struct call_id call)
 		watch_free(m, c->watch);
 		break;
 	case CALL_DUE:
-		due_remove(m, c);
+		due_remove(&m->calls, c);
 		break;
 	case CALL_SEEKING:
-		seeker_remove(m, c);
-		break;
+		seeker_drop(m, c);
+		return;
 	case CALL_NEW:
 	case CALL_STATE_END:
 		CHECK_UNREACHABLE("a call without a place");
@@ -52,12 +52,12 @@ void master_call_gone(struct master *m, struct call_id call)
 
 void master_stream_closed(struct master *m, struct stream_id stream)
 {
-	struct stream *s = stream_find(m, stream);
+	struct stream *s = stream_find(&m->streams, stream);
 
 	if (s == NULL || s->is_closed)
 		return;
 	s->is_closed = true;
-	DL_APPEND2(m->closed_streams, s, prev_closed, next_closed);
+	DL_APPEND2(m->streams.closed, s, prev_closed, next_closed);
 	while (s->calls != NULL)
 		master_call_gone(m, s->calls->call);
 	(void)closed_stream_clear_some(m, s);
@@ -74,28 +74,28 @@ static void leave_mastership(struct master *m, struct open_call *c)
 static void refuse_later(struct master *m, struct open_call *c)
 {
 	if (c->state == CALL_PENDING)
-		HASH_DELETE(by_origin, m->pending, c);
+		HASH_DELETE(by_origin, m->calls.pending, c);
 	if (c->state == CALL_WATCHING)
 		watch_free(m, c->watch);
-	call_move(m, c, CALL_DUE);
+	call_move(&m->calls, c, CALL_DUE);
 	c->may_get_lock = c->is_numbered = false;
 	leave_mastership(m, c);
 	if (c->call.n == 0) { /* no client waits for the answer */
 		call_done(m, c);
 		return;
 	}
-	DL_APPEND2(m->due, c, prev_held, next_held);
+	DL_APPEND2(m->calls.due, c, prev_held, next_held);
 }
 
 void calls_refuse_begin(struct master *m)
 {
 	struct open_call *c, *next;
 
-	for (c = m->due; c != NULL; c = c->next_held)
-		pass_outcome_on(m, c);
-	HASH_ITER(by_origin, m->pending, c, next)
+	for (c = m->calls.due; c != NULL; c = c->next_held)
+		pass_outcome_on(&m->calls, c);
+	HASH_ITER(by_origin, m->calls.pending, c, next)
 		refuse_later(m, c);
-	HASH_ITER(by_call, m->calls, c, next) {
+	HASH_ITER(by_call, m->calls.by_id, c, next) {
 		if (c->state == CALL_HELD || c->state == CALL_WATCHING)
 			refuse_later(m, c);
 		else if (c->state == CALL_DUE)
@@ -105,10 +105,10 @@ void calls_refuse_begin(struct master *m)
 
 void calls_answer_due(struct master *m)
 {
-	for (uint32_t i = 0; i < MASTER_PORTION && m->due != NULL; i++) {
-		struct open_call *c = m->due;
+	for (uint32_t i = 0; i < MASTER_BATCH && m->calls.due != NULL; i++) {
+		struct open_call *c = m->calls.due;
 
-		due_remove(m, c);
+		due_remove(&m->calls, c);
 		if (c->outcome == ERROR_NOT_MASTER)
 			not_master(m, c->call, c->kind);
 		else

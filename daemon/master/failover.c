@@ -20,7 +20,7 @@ static void reap(struct master *m, const struct moment *at, uint64_t instance)
 
 static bool reap_has_room(const struct master *m)
 {
-	return m->reaped < MASTER_PORTION && m->reaping < MASTER_REAPING_MAX;
+	return m->reaped < MASTER_BATCH && m->reaping < MASTER_REAPING_MAX;
 }
 
 bool reap_may_continue(const struct master *m)
@@ -86,18 +86,18 @@ static void batches_continue(struct master *m, const struct moment *at, const st
 
 void master_begin(struct master *m, const struct moment *at)
 {
-	CHECK(!m->serving && m->leases == NULL && m->pending == NULL);
+	CHECK(!m->serving && m->sessions.leases == NULL && m->calls.pending == NULL);
 	m->serving = true;
 	m->epoch = cell_meta(m->cell)->epoch;
 	m->leader = m->config.self;
 	m->next_origin = 1;
 	m->history_batch = 0;
 	m->last_now_ns = at->now_ns;
-	m->raise_proposed = false;
+	m->sessions.raise_proposed = false;
 	m->reaped = m->reaping = 0;
 	m->batches.steps_under_way = m->batches.continuing = 0;
-	reachability_begin(m, at);
-	timers_set(&m->timers, &m->mark, m->session_now_ns + MASTER_MARK_EVERY_NS);
+	reachability_begin(&m->reachability, at);
+	timers_set(&m->timers, &m->sessions.mark, m->session_now_ns + MASTER_MARK_EVERY_NS);
 	cache_begin(m, at);
 	takeover_begin(m);
 	takeover_continue(m, at);
@@ -112,22 +112,22 @@ void master_end(struct master *m, const struct moment *at)
 	if (!m->serving)
 		return;
 	m->serving = false;
-	reachability_end(m, at);
+	m->reachability.ended_ns = at->now_ns;
 	m->leader = (struct replica_id){0};
-	HASH_ITER(hh, m->leases, l, next) {
+	HASH_ITER(hh, m->sessions.leases, l, next) {
 		l->keepalive = NULL;
 		l->acquiring = l->ending_call = NULL;
 		HASH_CLEAR(by_origin, l->waits);
 	}
 	calls_refuse_begin(m);
-	HASH_ITER(hh, m->leases, l, next)
+	HASH_ITER(hh, m->sessions.leases, l, next)
 		lease_retire(m, l);
-	timers_cancel(&m->timers, &m->mark);
-	m->marks_left = 0;
+	timers_cancel(&m->timers, &m->sessions.mark);
+	m->sessions.marks_left = 0;
 	watches_stop(m);
 	cache_end(m, at);
-	revocations_clear(m);
-	lock_delays_stop(m);
+	revocations_clear(&m->sessions);
+	lock_delays_stop(&m->delays);
 	retries_clear(m);
 	quotas_clear(m);
 	m->takeover.phase = TAKEOVER_OVER;
@@ -159,7 +159,7 @@ static void end_announce(struct master *m, struct lease *l, enum session_end_rea
 		struct open_call *c = l->waits != NULL ? l->waits : l->keepalive;
 
 		if (l->waits != NULL && i >= MASTER_WAITS_AT_ONCE) {
-			waits_answer_later(m, l, c, why);
+			waits_answer_later(&m->calls, l, c, why);
 			continue;
 		}
 		reply_error(m, c->call, c->kind, why, session_end_text(reason));
@@ -289,12 +289,12 @@ void master_applied(struct master *m, const struct moment *at, const struct entr
 	lock_waits_applied(m, at, e, outcome);
 	if (e->origin_epoch.n == m->epoch.n) {
 		cache_decided(m, at, e);
-		batch_decided(m, e);
+		batch_decided(&m->batches, e);
 		m->reaping -= e->kind == ENTRY_NODE_REAP && m->reaping > 0;
 	}
 	/* A session must be known before its creation is answered. All other calls are answered
 	 * before the effects, so that an answer to the caller comes before pushes about it. */
-	c = e->origin_epoch.n == m->epoch.n ? call_pending(m, e->origin_number) : NULL;
+	c = e->origin_epoch.n == m->epoch.n ? call_pending(&m->calls, e->origin_number) : NULL;
 	if (c != NULL && (ending_call_waits(m, at, c, e, &outcome->result) ||
 			  revoke_goes_on(m, at, c, &outcome->result)))
 		c = NULL;
@@ -313,10 +313,10 @@ void master_applied(struct master *m, const struct moment *at, const struct entr
 	if (e->kind == ENTRY_SESSION_UNMARK)
 		unmark_applied(m, at, e, &outcome->result);
 	if (e->kind == ENTRY_LOCK_DELAY_END && e->origin_epoch.n == m->epoch.n)
-		lock_delay_end_applied(m);
+		lock_delay_end_applied(&m->delays);
 	if (e->kind == ENTRY_HISTORY_LIMITS)
 		history_limits_applied(m, at, e);
 	batches_continue(m, at, e);
-	watches_tell_first(m);
+	watches_notify_first(m);
 	digest_due(m, at);
 }

@@ -135,17 +135,30 @@ static void no_master(struct master *m, struct call_id call)
 	reply_with(m, call, false, &r);
 }
 
-void seeker_remove(struct master *m, struct open_call *c)
+static void seeker_remove(struct master *m, struct open_call *c)
 {
 	DL_DELETE2(m->finding, c, prev_held, next_held);
 	m->find_count--;
-	m->early_locks -= c->held_count;
+	m->early_locks -= c->seeker.held_count;
 }
 
-/* Returns what the call counts for in a batch of MASTER_PORTION. */
+static void seeker_release(const struct open_call *c)
+{
+	free((void *)(uintptr_t)c->seeker.principal.data);
+	free(c->seeker.held);
+}
+
+void seeker_drop(struct master *m, struct open_call *c)
+{
+	seeker_remove(m, c);
+	seeker_release(c);
+	call_done(m, c);
+}
+
+/* Returns what the call counts for in a batch of MASTER_BATCH. */
 static uint32_t seeker_cost(const struct open_call *c)
 {
-	return 1 + c->held_count / LOCKS_OF_A_CALL;
+	return 1 + c->seeker.held_count / LOCKS_OF_A_CALL;
 }
 
 /* Copies what the request says about its caller, in one block. */
@@ -158,11 +171,11 @@ static void copy_caller(struct open_call *c, const struct request *r)
 	kept = mem_alloc(r->principal.size + r->from.size);
 	if (r->principal.size > 0)
 		memcpy(kept, r->principal.data, r->principal.size);
-	c->principal = (struct bytes){kept, r->principal.size};
+	c->seeker.principal = (struct bytes){kept, r->principal.size};
 	kept += r->principal.size;
 	if (r->from.size > 0)
 		memcpy(kept, r->from.data, r->from.size);
-	c->from = (struct bytes){kept, r->from.size};
+	c->seeker.from = (struct bytes){kept, r->from.size};
 }
 
 /* Lets the call wait for a master. Calls stay in the order in which they came, so that of two
@@ -182,12 +195,14 @@ static void wait_for_master(struct master *m, struct inbound *in, int64_t wait_n
 		return;
 	}
 	c = call_hold(m, in, CALL_SEEKING);
-	c->lost = in->r->kind == MESSAGE_FIND_MASTER ? in->r->find_master.lost : (struct epoch){0};
+	c->seeker.lost = in->r->kind == MESSAGE_FIND_MASTER ? in->r->find_master.lost
+							    : (struct epoch){0};
 	copy_caller(c, in->r);
 	if (locks > 0) {
-		c->held_count = locks;
+		c->seeker.held_count = locks;
 		m->early_locks += locks;
-		c->held = mem_dup(in->r->keep_alive.held, c->held_count * sizeof(*c->held));
+		c->seeker.held = mem_dup(in->r->keep_alive.held,
+					 c->seeker.held_count * sizeof(*c->seeker.held));
 	}
 	DL_APPEND2(m->finding, c, prev_held, next_held);
 	m->find_count++;
@@ -203,7 +218,7 @@ void find_master_request(struct master *m, struct inbound *in)
 		return;
 	if (in->r->find_master.lost.n != 0 && answer_known(m) &&
 	    is_epoch_of_leader(m, in->r->find_master.lost))
-		reachability_client_searches(m, in->at);
+		m->reachability.searched_ns = in->at->now_ns;
 	if (wait_ns <= 0 ? answer_known(m)
 			 : leader_can_be_named(m, in->r->find_master.lost, in->at->now_ns,
 					       in->at->now_ns)) {
@@ -240,8 +255,8 @@ static void handle_early(struct master *m, const struct moment *at, const struct
 {
 	struct request r = {.kind = MESSAGE_KEEP_ALIVE,
 			    .session = c->session,
-			    .principal = c->principal,
-			    .from = c->from};
+			    .principal = c->seeker.principal,
+			    .from = c->seeker.from};
 	struct inbound in = {.call = c->call,
 			     .stream = c->stream,
 			     .r = &r,
@@ -250,8 +265,8 @@ static void handle_early(struct master *m, const struct moment *at, const struct
 			     .received_ns = c->received_ns};
 
 	r.keep_alive.immediate = true;
-	r.keep_alive.held = c->held;
-	r.keep_alive.held_count = c->held_count;
+	r.keep_alive.held = c->seeker.held;
+	r.keep_alive.held_count = c->seeker.held_count;
 	if (m->serving)
 		request_serve(m, &in);
 	else
@@ -273,23 +288,20 @@ void find_master_answer_waiting(struct master *m, const struct moment *at)
 		struct open_call *c = m->finding, was = *c;
 
 		if (c->kind == MESSAGE_FIND_MASTER &&
-		    !leader_can_be_named(m, c->lost, c->received_ns, at->now_ns))
+		    !leader_can_be_named(m, c->seeker.lost, c->received_ns, at->now_ns))
 			return;
-		if (done >= MASTER_PORTION) {
+		if (done >= MASTER_BATCH) {
 			m->waiting_left = true;
 			return;
 		}
 		done += seeker_cost(c);
 		seeker_remove(m, c);
-		c->principal = BYTES_NONE;
-		c->held = NULL;
 		call_done(m, c);
 		if (was.kind == MESSAGE_FIND_MASTER)
 			reply_with(m, was.call, false, &known);
 		else
 			handle_early(m, at, &was);
-		free((void *)(uintptr_t)was.principal.data);
-		free(was.held);
+		seeker_release(&was);
 	}
 }
 
@@ -300,13 +312,11 @@ void find_master_timeout(struct master *m, const struct moment *at)
 	uint32_t done = 0;
 	struct timer *t;
 
-	while (done < MASTER_PORTION && (t = timers_expire(&m->find_timers, at->now_ns)) != NULL) {
+	while (done < MASTER_BATCH && (t = timers_expire(&m->find_timers, at->now_ns)) != NULL) {
 		struct open_call *c = t->owner, was = *c;
 
 		done += seeker_cost(c);
 		seeker_remove(m, c);
-		c->principal = BYTES_NONE;
-		c->held = NULL;
 		call_done(m, c);
 		if (was.kind != MESSAGE_FIND_MASTER) {
 			handle_early(m, at, &was);
@@ -318,8 +328,7 @@ void find_master_timeout(struct master *m, const struct moment *at)
 		} else {
 			no_master(m, was.call);
 		}
-		free((void *)(uintptr_t)was.principal.data);
-		free(was.held);
+		seeker_release(&was);
 	}
 }
 

@@ -28,18 +28,19 @@ static const char *lease_invariants(const struct master *m, const struct lease *
 static const char *call_invariants(const struct master *m)
 {
 	const struct lease *l, *next;
-	uint32_t places = m->find_count + m->watching_count + HASH_CNT(by_origin, m->pending);
+	uint32_t places = m->find_count + m->calls.watching_count +
+			  HASH_CNT(by_origin, m->calls.pending);
 
-	for (const struct open_call *c = m->due; c != NULL; c = c->next_held)
+	for (const struct open_call *c = m->calls.due; c != NULL; c = c->next_held)
 		places++;
-	HASH_ITER(hh, m->leases, l, next) {
+	HASH_ITER(hh, m->sessions.leases, l, next) {
 		places += l->keepalive != NULL ? 1 : 0;
 		for (const struct open_call *w = l->waits; w != NULL; w = w->by_origin.next) {
 			for (const struct open_call *c = w; c != NULL; c = c->next_held)
 				places++;
 		}
 	}
-	return places == m->call_count ? NULL : "M1: an open call that nothing will answer";
+	return places == m->calls.count ? NULL : "M1: an open call that nothing will answer";
 }
 
 const char *master_invariants(const struct master *m)
@@ -54,14 +55,16 @@ const char *master_invariants(const struct master *m)
 	if (broken != NULL)
 		return broken;
 	if (!m->serving)
-		return m->leases == NULL && m->quotas == NULL && m->pending == NULL &&
-				       m->timers.count + m->expiries.count == 0 &&
-				       m->retry_count == 0 && m->silent == NULL && m->ending == 0 &&
-				       m->delays.heap == NULL && m->watched == NULL &&
-				       m->cache.changes == NULL && m->cache.unconfirmed == 0
+		return m->sessions.leases == NULL && m->quotas == NULL &&
+				       m->calls.pending == NULL &&
+				       m->timers.count + m->sessions.expiries.count == 0 &&
+				       m->retry_count == 0 && m->sessions.silent == NULL &&
+				       m->sessions.ending == 0 && m->delays.heap == NULL &&
+				       m->watches.paths == NULL && m->cache.changes == NULL &&
+				       m->cache.unconfirmed == 0
 			       ? NULL
 			       : "M3: something is left of a mastership";
-	HASH_ITER(hh, m->leases, l, next) {
+	HASH_ITER(hh, m->sessions.leases, l, next) {
 		broken = lease_invariants(m, l);
 		if (broken != NULL)
 			return broken;
@@ -69,7 +72,7 @@ const char *master_invariants(const struct master *m)
 	if (m->cache.waiting != NULL && m->cache.pass_ns == TIME_NEVER)
 		return "M1: entries that wait, and that nothing will propose";
 	if (m->takeover.phase != TAKEOVER_SESSIONS &&
-	    HASH_COUNT(m->leases) != cell_session_count(m->cell))
+	    HASH_COUNT(m->sessions.leases) != cell_session_count(m->cell))
 		return "M4: a session without a lease";
 	return NULL;
 }

@@ -1,5 +1,4 @@
 /* Creates and frees a master, and runs its timers. */
-#include "master/access/acl_index.h"
 #include "master/master_internal.h"
 
 /* Longest time by which sessions end later because the master has not read all messages of
@@ -30,8 +29,8 @@ struct master *master_new(const struct master_config *config, const struct cell 
 		m->config.batch_max = CELL_BATCH_MAX;
 	m->retry.kind = TIMER_RETRY;
 	m->retry.owner = m;
-	m->mark.kind = TIMER_MARK;
-	m->mark.owner = m;
+	m->sessions.mark.kind = TIMER_MARK;
+	m->sessions.mark.owner = m;
 	arena_init(&m->out.arena, OUTPUT_ARENA_MAX_BYTES);
 	rights_init(m);
 	lock_waits_load(m);
@@ -47,26 +46,22 @@ void master_free(struct master *m)
 	if (m == NULL)
 		return;
 	master_end(m, &never);
-	while (m->due != NULL)
+	while (m->calls.due != NULL)
 		calls_answer_due(m);
-	while (m->former != NULL)
+	while (m->sessions.former != NULL)
 		leases_free_some(m);
-	lock_waits_free(m);
+	lock_waits_free(&m->waits);
 	acl_index_free(m->acls);
 	changes_release(&m->changes);
-	free(m->batch);
+	free(m->watches.batch);
 	free(m->cache.name_notes);
-	while (m->finding != NULL) {
-		struct open_call *c = m->finding;
-
-		seeker_remove(m, c);
-		call_done(m, c);
-	}
-	streams_clear(m);
+	while (m->finding != NULL)
+		seeker_drop(m, m->finding);
+	streams_clear(&m->streams);
 	for (uint32_t i = 0; i < m->config.server_count; i++)
 		free((void *)(uintptr_t)m->config.servers[i].address.data);
 	timers_release(&m->timers);
-	timers_release(&m->expiries);
+	timers_release(&m->sessions.expiries);
 	timers_release(&m->find_timers);
 	output_release(m);
 	free(m);
@@ -104,23 +99,23 @@ static void timer_fired(struct master *m, const struct moment *at, const struct 
 /* Returns whether a former mastership left work to do, or calls that can be answered now. */
 static bool has_backlog(const struct master *m)
 {
-	return m->waiting_left || m->due != NULL || m->former != NULL ||
-	       m->closed_streams != NULL ||
-	       (m->serving && (!takeover_is_over(m) || reap_may_continue(m)));
+	return m->waiting_left || m->calls.due != NULL || m->sessions.former != NULL ||
+	       m->streams.closed != NULL ||
+	       (m->serving && (!takeover_is_over(&m->takeover) || reap_may_continue(m)));
 }
 
 static void backlog_continue(struct master *m, const struct moment *at)
 {
 	if (m->waiting_left)
 		find_master_answer_waiting(m, at);
-	if (m->due != NULL)
+	if (m->calls.due != NULL)
 		calls_answer_due(m);
-	if (m->former != NULL)
+	if (m->sessions.former != NULL)
 		leases_free_some(m);
 	closed_streams_continue(m);
 	if (!m->serving)
 		return;
-	if (!takeover_is_over(m))
+	if (!takeover_is_over(&m->takeover))
 		takeover_continue(m, at);
 	m->reaped = 0;
 	if (reap_may_continue(m))
@@ -146,13 +141,14 @@ void master_tick(struct master *m, const struct moment *at)
 	session_clock_advance(m, at);
 	if (!m->serving)
 		return;
-	m->told_now = m->urgent_work = 0;
-	watches_tell_some(m);
+	m->watches.notified_now = m->watches.urgent_work = 0;
+	watches_notify_some(m);
 	for (uint32_t i = 0;
-	     i < MASTER_PORTION && (t = timers_expire(&m->timers, m->session_now_ns)) != NULL; i++)
+	     i < MASTER_BATCH && (t = timers_expire(&m->timers, m->session_now_ns)) != NULL; i++)
 		timer_fired(m, at, t);
 	while (sessions_may_end(m) &&
-	       (t = timers_expire(&m->expiries, m->session_now_ns - unread_ns(at))) != NULL)
+	       (t = timers_expire(&m->sessions.expiries, m->session_now_ns - unread_ns(at))) !=
+		       NULL)
 		lease_expire(m, at, t->owner);
 	lock_waits_end(m, at);
 	lock_delays_end(m, at);
@@ -162,8 +158,8 @@ void master_tick(struct master *m, const struct moment *at)
 /* Returns the next time on the session clock. */
 static int64_t next_due(const struct master *m)
 {
-	return time_earlier(time_earlier(timers_next(&m->timers), lock_delays_next(m)),
-			    time_earlier(sessions_end_next(m), watches_next(m)));
+	return time_earlier(time_earlier(timers_next(&m->timers), lock_delays_next(&m->delays)),
+			    time_earlier(sessions_end_next(m), watches_next(&m->watches)));
 }
 
 int64_t master_next_tick(const struct master *m, const struct moment *at)
@@ -184,15 +180,15 @@ int64_t master_next_tick(const struct master *m, const struct moment *at)
 		next_ns = time_earlier(next_ns, at->now_ns + (left_ns > 0 ? left_ns : 0));
 	}
 	next_ns = time_earlier(next_ns, cache_next_tick(m));
-	return time_earlier(next_ns, lock_waits_next(m, at));
+	return time_earlier(next_ns, lock_waits_next(&m->waits, at));
 }
 
 void master_counters(const struct master *m, struct master_counters *ret_counters)
 {
 	struct master_counters c = {.sessions = m->serving ? cell_session_count(m->cell) : 0};
 
-	c.pending = HASH_CNT(by_origin, m->pending);
-	c.held = m->call_count - c.pending;
+	c.pending = HASH_CNT(by_origin, m->calls.pending);
+	c.held = m->calls.count - c.pending;
 	c.audit_records_lost = m->audit_records_lost;
 	c.limited_sessions = m->limited[QUOTA_SESSIONS];
 	c.limited_handles = m->limited[QUOTA_HANDLES];

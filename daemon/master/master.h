@@ -6,6 +6,16 @@
  * master_begin() and master_end(). The host feeds it requests, applied entries and ticks, and after
  * each call takes master_output(): replies, pushes, and entries to propose.
  *
+ * A request passes dispatch.c to the handler in its row of methods.c. A change then goes to
+ * propose_in_order() in cache/changes.c: there a write waits until no client can read an old copy
+ * from its cache. When its entry is applied, failover.c answers the call.
+ *
+ * Each folder has a header of its name, and calls only the folders after it:
+ *   requests/  the handlers                   cache/   copies that clients keep; proposals
+ *   locks/     lock-delays, limited waits     access/  ACLs and roles
+ *   sessions/  leases, handles, lost locks    calls/   open calls, quotas, audit, the output
+ *   watch/     events for clients
+ *
  * Vocabulary
  *   call          one request, answered exactly once
  *   pending call  waits for its proposal to be applied
@@ -123,7 +133,7 @@
 #define MASTER_KEEPALIVE_GRID_NS (256 * NS_PER_MS)
 /* Clients or locks that one tick handles, where all of them need work, so that the host hears the
  * other replicas in between. */
-#define MASTER_PORTION 128u
+#define MASTER_BATCH 128u
 /* Most session ends that the log has not decided yet: each counts for one, and for each of its
  * locks. Further ones wait, so that requests of clients come in between. */
 #define MASTER_ENDING_MAX 4096u
@@ -250,7 +260,7 @@ struct master_watch_limits {
 	uint32_t changes;        /* latest changes that a replica keeps */
 	uint32_t events_at_once; /* from so many events on, a message takes no further entry */
 	uint32_t events_sent;    /* events that a session gets before it says that they arrive */
-	uint32_t portion;        /* watches that are told between two ticks */
+	uint32_t batch;          /* watches that are notified between two ticks */
 	uint32_t urgent_work;    /* for events that must leave before the messages of one slot */
 };
 
@@ -324,7 +334,7 @@ bool master_is_unreachable(struct master *m, const struct moment *at, int64_t ro
 enum request_layer master_request_layer(enum message_kind kind);
 
 /* Returns whether the caller may not make that request at all. Then `ret_refusal` is the answer,
- * with its sentence in `ret_why`. Meant for requests that other layers answer; master_request()
+ * with its message in `ret_why`. Meant for requests that other layers answer; master_request()
  * checks by itself. */
 bool master_refuses(const struct master *m, const struct request *r, struct reply *ret_refusal,
 		    char ret_why[WIRE_TEXT_MAX_BYTES]);

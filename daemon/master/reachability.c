@@ -27,28 +27,11 @@
 
 /* After a change of members the same master is elected again, a moment later: that does not make it
  * a new one. */
-void reachability_begin(struct master *m, const struct moment *at)
+void reachability_begin(struct reachability *r, const struct moment *at)
 {
-	struct reachability *r = &m->reachability;
-
 	if (r->ended_ns == 0 || at->now_ns - r->ended_ns >= REELECTED_WITHIN_NS)
 		r->began_ns = at->now_ns;
 	r->asked_ns = 0;
-}
-
-void reachability_end(struct master *m, const struct moment *at)
-{
-	m->reachability.ended_ns = at->now_ns;
-}
-
-void reachability_client_heard(struct master *m, const struct moment *at)
-{
-	m->reachability.heard_ns = at->now_ns;
-}
-
-void reachability_client_searches(struct master *m, const struct moment *at)
-{
-	m->reachability.searched_ns = at->now_ns;
 }
 
 bool master_clients_search_it(const struct master *m, int64_t now_ns)
@@ -62,10 +45,10 @@ bool master_clients_search_it(const struct master *m, int64_t now_ns)
  * together. */
 static void ask_clients(struct master *m, const struct moment *at)
 {
-	uint32_t step = HASH_COUNT(m->leases) / CLIENTS_ASKED + 1, passed = 0;
+	uint32_t step = HASH_COUNT(m->sessions.leases) / CLIENTS_ASKED + 1, passed = 0;
 	struct lease *l, *next;
 
-	HASH_ITER(hh, m->leases, l, next) {
+	HASH_ITER(hh, m->sessions.leases, l, next) {
 		if (passed++ % step == 0 && l->keepalive != NULL && !l->expiry_proposed &&
 		    !l->marked)
 			keepalive_answer(m, at, l);

@@ -77,8 +77,8 @@ void master_proposal_refused(struct master *m, const struct moment *at, const st
 	if (!m->serving || e->origin_epoch.n != m->epoch.n)
 		return;
 	cache_decided(m, at, e);
-	batch_decided(m, e);
-	c = call_pending(m, e->origin_number);
+	batch_decided(&m->batches, e);
+	c = call_pending(&m->calls, e->origin_number);
 	if (is_retried(m, c, e, error)) {
 		retry_later(m, e);
 	} else if (c != NULL) {
@@ -94,7 +94,7 @@ void master_proposal_refused(struct master *m, const struct moment *at, const st
 		call_done(m, c);
 	} else if (e->kind == ENTRY_LEASE_RAISE) {
 		/* The next session that needs a longer lease asks again. */
-		m->raise_proposed = false;
+		m->sessions.raise_proposed = false;
 	}
 	/* A digest or marks that are refused come again by themselves. */
 }
@@ -108,11 +108,11 @@ void retry_now(struct master *m, const struct moment *at)
 	m->retries = NULL;
 	m->retry_count = m->delayed_releases = 0;
 	for (uint32_t i = 0; i < count; i++) {
-		struct open_call *c = call_pending(m, retries[i].origin_number);
+		struct open_call *c = call_pending(&m->calls, retries[i].origin_number);
 		uint64_t number = propose_again(m, at, retries[i], &reason);
 
 		if (c != NULL)
-			call_pend_again(m, c, number);
+			call_pend_again(&m->calls, c, number);
 	}
 	retries_free(retries, count);
 }

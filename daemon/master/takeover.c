@@ -1,5 +1,5 @@
 /*
- * Takeover: a new master visits older sessions and locks in portions.
+ * Takeover: a new master visits older sessions and locks in batches.
  *
  * It serves at once. Sessions get their leases, and lock-delays begin again, as of the moment at
  * which the mastership began, but some thousands of them in each tick. A cell may have a hundred
@@ -8,7 +8,7 @@
  */
 #include "master/master_internal.h"
 
-/* Portions for one tick. Checking one session or lock takes a microsecond at most. */
+/* Batches for one tick. Checking one session or lock takes a microsecond at most. */
 #define SESSIONS_IN_A_TICK 2048
 #define LOCKS_IN_A_TICK 4096
 
@@ -22,9 +22,9 @@ void takeover_begin(struct master *m)
 	};
 }
 
-bool takeover_is_over(const struct master *m)
+bool takeover_is_over(const struct takeover *t)
 {
-	return m->takeover.phase == TAKEOVER_OVER;
+	return t->phase == TAKEOVER_OVER;
 }
 
 static bool sessions_continue(struct master *m)

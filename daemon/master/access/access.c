@@ -38,7 +38,7 @@ bool access_depends_on(struct bytes path)
 	       (path.size == size || path.data[size] == '/');
 }
 
-/* ---- sentences ------------------------------------------------------------------------------ */
+/* ---- messages ------------------------------------------------------------------------------ */
 
 void access_say(struct access_why *why, const char *format, ...)
 {

@@ -1,11 +1,6 @@
 /*
  * The master's part of the clients' caches (Chubby section 2.7; docs/cache.md). The numbers of the
- * rules are those of test/model/cache.md, where each has the story that goes wrong without it.
- *
- *   cache/readers.c   which session may have a copy of which path; invalidations
- *   cache/leases.c    which session may read its copies, and until when
- *   cache/terms.c     what the log says about all that, for the next master
- *   cache/changes.c   changes that wait until no client can read what they make old
+ * rules are those of test/model/cache.md, where each has the trace that goes wrong without it.
  *
  * The paper lets a change wait for the whole lease of a silent session. Here a session reads its
  * copies under a short cache lease, and the change waits only for that.
@@ -96,12 +91,32 @@ struct master_cache {
 	uint64_t leases_given, changes_waited; /* since the start of the replica */
 };
 
-/* ---- cache/readers.c */
+/* ---- changes.c: every proposal passes here, and a write waits here for its readers */
+/* Fills in origin and wall time, queues the entry, and returns its number. A change may have to
+ * wait for readers first. */
+uint64_t propose(struct master *m, const struct moment *at, struct entry *e);
+/* Does the same behind the entries of the session that wait; `session` may be NULL. */
+uint64_t propose_in_order(struct master *m, const struct moment *at, struct entry *e,
+			  struct lease *session);
+/* Returns whether the entry may be given to propose_in_order(); otherwise answers the call. */
+bool change_has_room(struct master *m, struct inbound *in, const struct entry *e);
+/* Does the same for an entry that gives something back, and that no other limit refuses. */
+bool release_has_room(struct master *m, struct inbound *in, const struct entry *e);
+void change_decided(struct master *m, const struct moment *at, const struct entry *e);
+/* Returns whether the node may be gone before the log comes to the session's next entry. */
+bool deletion_may_come_first(const struct master *m, const struct lease *l, struct bytes path);
+/* Says that entries which wait may go on. */
+void changes_may_go_on(struct master *m);
+/* Proposes those that need not wait any more. */
+void changes_go_on(struct master *m, const struct moment *at);
+void changes_forget(struct master *m, const struct moment *at);
+
+/* ---- readers.c: which session may have a copy of which path; invalidations */
 /* Return whether the caller may keep the answer about a node, or about a path without one. If so,
  * it is a reader of the path from now on. */
 bool cache_offer_node(struct master *m, const struct inbound *in, const struct node *n);
 bool cache_offer_absence(struct master *m, const struct inbound *in, struct bytes path);
-struct cached_path *cached_path_find(const struct master *m, struct bytes path);
+struct cached_path *cached_path_find(const struct master_cache *cache, struct bytes path);
 /* Notes a change of the path, which is not cachable until cached_path_changed(). */
 struct cached_path *cached_path_will_change(struct master *m, const struct moment *at,
 					    struct bytes path);
@@ -113,12 +128,12 @@ int64_t cached_path_read_until(const struct cached_path *p);
 void cache_acknowledged(struct master *m, struct lease *l, uint64_t number);
 /* Adds the invalidations that are not acknowledged to the answer to a KeepAlive. */
 void cache_invalidations_add(struct master *m, const struct lease *l, struct reply *r);
-uint32_t cache_copy_count(const struct master *m, const struct lease *l);
+uint32_t cache_copy_count(const struct master_cache *cache, const struct lease *l);
 /* Frees the notes of a session that reads no more. Returns their number. */
 uint32_t cache_notes_free(struct master *m, struct lease *l);
 void cache_rests_end(struct master *m, int64_t now_ns);
 
-/* ---- cache/leases.c */
+/* ---- leases.c: which session may read its copies, and until when */
 void cache_init(struct master *m);
 /* Takes what a KeepAlive says about the cache. */
 void cache_keepalive_heard(struct master *m, const struct inbound *in);
@@ -137,7 +152,7 @@ void cache_end(struct master *m, const struct moment *at);
 void cache_tick(struct master *m, const struct moment *at);
 int64_t cache_next_tick(const struct master *m);
 
-/* ---- cache/terms.c */
+/* ---- terms.c: what the log says about all that, for the next master */
 /* Return whether the log allows cache leases, or cached names in the directory of that bit. */
 bool terms_allow_leases(const struct master *m);
 bool terms_allow_names(const struct master *m, uint32_t bit);
@@ -151,26 +166,12 @@ void terms_wake_some(struct master *m);
 void terms_review(struct master *m, const struct moment *at);
 /* Return whether a client may still read under a lease of a former master: anything, or names in
  * that directory. */
-bool former_leases_run(const struct master *m);
+bool former_leases_run(const struct master_cache *cache);
 bool former_leases_cover_names(const struct master *m, struct bytes directory);
 /* Note that a session from before this mastership may have such a lease, and that it has none. */
-void former_lease_expect(struct master *m, struct lease *l, const struct session *s);
+void former_lease_expect(struct master_cache *cache, struct lease *l, const struct session *s);
 void former_lease_over(struct master *m, struct lease *l);
 /* Ends the wait for former leases, if their time is over or all sessions have given them up. */
 void former_leases_check(struct master *m, int64_t now_ns);
-
-/* ---- cache/changes.c */
-/* Returns whether the entry may be given to propose_in_order(); otherwise answers the call. */
-bool change_has_room(struct master *m, struct inbound *in, const struct entry *e);
-/* Does the same for an entry that gives something back, and that no other limit refuses. */
-bool release_has_room(struct master *m, struct inbound *in, const struct entry *e);
-void change_decided(struct master *m, const struct moment *at, const struct entry *e);
-/* Returns whether the node may be gone before the log comes to the session's next entry. */
-bool deletion_may_come_first(const struct master *m, const struct lease *l, struct bytes path);
-/* Says that entries which wait may go on. */
-void changes_may_go_on(struct master *m);
-/* Proposes those that need not wait any more. */
-void changes_go_on(struct master *m, const struct moment *at);
-void changes_forget(struct master *m, const struct moment *at);
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * Changes that wait for readers, before they are proposed (rule 4).
+ * Every proposal passes propose_in_order(), where a change may wait for its readers (rule 4).
  *
  * A change waits until each reader of its paths has acknowledged the invalidation, or has no cache
  * lease any more. What its session sends later waits behind it: a release must not overtake the
@@ -126,7 +126,7 @@ static void paths_of(const struct master *m, const struct entry *e, struct chang
 
 static bool concerns_former_leases(const struct master *m, const struct changed_paths *paths)
 {
-	for (uint32_t i = 0; former_leases_run(m) && i < paths->count; i++) {
+	for (uint32_t i = 0; former_leases_run(&m->cache) && i < paths->count; i++) {
 		const struct changed_path *p = &paths->paths[i];
 
 		if (p->change == PATH_CHANGED || p->change == PATH_DELETED ||
@@ -137,12 +137,12 @@ static bool concerns_former_leases(const struct master *m, const struct changed_
 }
 
 /* Returns when the change may be proposed at the latest; acknowledgements can make that sooner. */
-static int64_t free_at(const struct master *m, const struct cache_change *c)
+static int64_t free_at(const struct master_cache *cache, const struct cache_change *c)
 {
 	int64_t at_ns = c->not_before_ns;
 
-	if (c->after_former && m->cache.former_until_ns > at_ns)
-		at_ns = m->cache.former_until_ns;
+	if (c->after_former && cache->former_until_ns > at_ns)
+		at_ns = cache->former_until_ns;
 	for (uint32_t i = 0; i < c->path_count; i++) {
 		if (cached_path_read_until(c->paths[i].path) > at_ns)
 			at_ns = cached_path_read_until(c->paths[i].path);
@@ -169,7 +169,7 @@ static bool may_have_to_wait(const struct master *m, const struct inbound *in,
 
 	paths_of(m, e, &paths);
 	for (uint32_t i = 0; i < paths.count; i++) {
-		const struct cached_path *p = cached_path_find(m, paths.paths[i].path);
+		const struct cached_path *p = cached_path_find(&m->cache, paths.paths[i].path);
 
 		if (p != NULL && (p->readers != NULL || cached_path_read_until(p) > in->at->now_ns))
 			return true;
@@ -193,8 +193,8 @@ bool change_has_room(struct master *m, struct inbound *in, const struct entry *e
 	     c->waiting_bytes < WAITING_MAX_BYTES) ||
 	    !may_have_to_wait(m, in, e))
 		return true;
-	if (free_at(m, c->waiting) - in->at->now_ns > full.retry_after_ns)
-		full.retry_after_ns = free_at(m, c->waiting) - in->at->now_ns;
+	if (free_at(&m->cache, c->waiting) - in->at->now_ns > full.retry_after_ns)
+		full.retry_after_ns = free_at(&m->cache, c->waiting) - in->at->now_ns;
 	reply_with(m, in->call, true, &full);
 	return false;
 }
@@ -206,7 +206,7 @@ bool release_has_room(struct master *m, struct inbound *in, const struct entry *
 
 /* ---- from the arrival to the decision ------------------------------------------------------- */
 
-static void wait_begin(struct master *m, struct cache_change *c, const struct entry *e,
+static void wait_begin(struct master_cache *cache, struct cache_change *c, const struct entry *e,
 		       struct lease *session)
 {
 	c->entry_bytes = entry_copy(e, NULL);
@@ -215,17 +215,17 @@ static void wait_begin(struct master *m, struct cache_change *c, const struct en
 	c->is_in_order = session != NULL;
 	if (session != NULL)
 		session->cache.waiting++;
-	DL_APPEND(m->cache.waiting, c);
-	m->cache.waiting_count++;
-	m->cache.waiting_bytes += c->entry_bytes;
-	m->cache.changes_waited += c->path_count > 0;
+	DL_APPEND(cache->waiting, c);
+	cache->waiting_count++;
+	cache->waiting_bytes += c->entry_bytes;
+	cache->changes_waited += c->path_count > 0;
 }
 
-static void wait_end(struct master *m, struct cache_change *c)
+static void wait_end(struct master_cache *cache, struct cache_change *c)
 {
-	DL_DELETE(m->cache.waiting, c);
-	m->cache.waiting_count--;
-	m->cache.waiting_bytes -= c->entry_bytes;
+	DL_DELETE(cache->waiting, c);
+	cache->waiting_count--;
+	cache->waiting_bytes -= c->entry_bytes;
 	free(c->entry);
 	c->entry = NULL;
 }
@@ -233,7 +233,7 @@ static void wait_end(struct master *m, struct cache_change *c)
 static void change_free(struct master *m, const struct moment *at, struct cache_change *c)
 {
 	if (c->entry != NULL)
-		wait_end(m, c);
+		wait_end(&m->cache, c);
 	for (uint32_t i = 0; i < c->path_count; i++) {
 		c->paths[i].path->deletions -= c->paths[i].is_deleted;
 		cached_path_changed(m, at, c->paths[i].path);
@@ -277,11 +277,11 @@ static bool change_waits(struct master *m, const struct moment *at, struct entry
 		c->after_former = ended->cache.is_unconfirmed;
 	}
 	HASH_ADD(hh, m->cache.changes, origin_number, sizeof(c->origin_number), c);
-	if (invalidate_some(m, at, c) && !is_behind && free_at(m, c) <= at->now_ns)
+	if (invalidate_some(m, at, c) && !is_behind && free_at(&m->cache, c) <= at->now_ns)
 		return false;
-	wait_begin(m, c, e, session);
+	wait_begin(&m->cache, c, e, session);
 	if (!is_behind)
-		m->cache.pass_ns = time_earlier(m->cache.pass_ns, free_at(m, c));
+		m->cache.pass_ns = time_earlier(m->cache.pass_ns, free_at(&m->cache, c));
 	return true;
 }
 
@@ -313,7 +313,7 @@ void change_decided(struct master *m, const struct moment *at, const struct entr
 
 bool deletion_may_come_first(const struct master *m, const struct lease *l, struct bytes path)
 {
-	const struct cached_path *p = cached_path_find(m, path);
+	const struct cached_path *p = cached_path_find(&m->cache, path);
 
 	/* In an earlier format the entry of a former master may still be chosen. */
 	return (p != NULL && p->deletions > 0) || l->cache.waiting > 0 ||
@@ -351,13 +351,13 @@ static bool may_still_create(struct master *m, const struct entry *e)
 static void change_propose(struct master *m, const struct moment *at, struct cache_change *c)
 {
 	struct entry *e = output_alloc(m, c->entry_bytes);
-	struct open_call *call = call_pending(m, c->origin_number);
+	struct open_call *call = call_pending(&m->calls, c->origin_number);
 
 	if (call != NULL)
 		call->waited_ns = at->now_ns - call->received_ns;
 	(void)entry_copy(c->entry, e);
 	e->wall_unix_ms = at->wall_unix_ms;
-	wait_end(m, c);
+	wait_end(&m->cache, c);
 	if (may_still_create(m, e)) {
 		output_proposal(m, e, rights_steps(m, e));
 		return;
@@ -381,7 +381,7 @@ void changes_go_on(struct master *m, const struct moment *at)
 	DL_FOREACH_SAFE(m->cache.waiting, c, next) {
 		struct lease *l = c->is_in_order ? lease_find(m, c->entry->session) : NULL;
 		bool gets_lock = c->entry->kind == ENTRY_ACQUIRE || c->entry->kind == ENTRY_MULTI;
-		int64_t at_ns = invalidate_some(m, at, c) ? free_at(m, c) : TIME_NEVER;
+		int64_t at_ns = invalidate_some(m, at, c) ? free_at(&m->cache, c) : TIME_NEVER;
 
 		if (l != NULL && l->cache.blocked_pass == m->cache.pass)
 			continue;

@@ -205,7 +205,7 @@ int64_t cache_next_tick(const struct master *m)
 	if (c->wakes)
 		return m->last_now_ns;
 	return time_earlier(time_earlier(c->pass_ns, c->review_ns),
-			    former_leases_run(m) ? c->former_until_ns : TIME_NEVER);
+			    former_leases_run(&m->cache) ? c->former_until_ns : TIME_NEVER);
 }
 
 void master_handover_prepare(struct master *m, const struct moment *at)

@@ -31,26 +31,25 @@ struct cache_note {
 
 /* ---- paths ---------------------------------------------------------------------------------- */
 
-struct cached_path *cached_path_find(const struct master *m, struct bytes path)
+struct cached_path *cached_path_find(const struct master_cache *cache, struct bytes path)
 {
 	struct cached_path *p;
 
-	HASH_FIND(hh, m->cache.paths, path.size > 0 ? path.data : (const uint8_t *)"", path.size,
-		  p);
+	HASH_FIND(hh, cache->paths, path.size > 0 ? path.data : (const uint8_t *)"", path.size, p);
 	return p;
 }
 
-static struct cached_path *path_use(struct master *m, struct bytes path)
+static struct cached_path *path_use(struct master_cache *cache, struct bytes path)
 {
-	struct cached_path *p = cached_path_find(m, path);
+	struct cached_path *p = cached_path_find(cache, path);
 
 	if (p == NULL) {
 		p = mem_zalloc(sizeof(*p) + path.size);
 		p->size = (uint32_t)path.size;
 		if (path.size > 0)
 			memcpy(p->text, path.data, path.size);
-		HASH_ADD_KEYPTR(hh, m->cache.paths, p->text, p->size, p);
-		m->cache.path_bytes += p->size;
+		HASH_ADD_KEYPTR(hh, cache->paths, p->text, p->size, p);
+		cache->path_bytes += p->size;
 	}
 	p->users++;
 	return p;
@@ -145,7 +144,7 @@ struct cached_path *cached_path_will_change(struct master *m, const struct momen
 	struct cached_path *p;
 
 	cache_rests_end(m, at->now_ns);
-	p = path_use(m, path);
+	p = path_use(&m->cache, path);
 	if (p->changes++ == 0)
 		p->woken = 0;
 	p->is_read = p->is_read || p->readers != NULL;
@@ -223,9 +222,9 @@ void cache_invalidations_add(struct master *m, const struct lease *l, struct rep
 	r->keep_alive.invalidations = all;
 }
 
-uint32_t cache_copy_count(const struct master *m, const struct lease *l)
+uint32_t cache_copy_count(const struct master_cache *cache, const struct lease *l)
 {
-	const struct cached_path *rights = cached_path_find(m, BYTES_NONE);
+	const struct cached_path *rights = cached_path_find(cache, BYTES_NONE);
 	const struct cache_note *note;
 
 	HASH_FIND_PTR(l->cache.copies, &rights, note);
@@ -251,7 +250,7 @@ uint32_t cache_notes_free(struct master *m, struct lease *l)
 
 static void note_make(struct master *m, struct lease *l, struct bytes path, uint16_t bit)
 {
-	struct cached_path *p = path_use(m, path);
+	struct cached_path *p = path_use(&m->cache, path);
 	struct cache_note *note;
 
 	HASH_FIND_PTR(l->cache.copies, &p, note);
@@ -288,7 +287,7 @@ static void notes_limit(struct master *m, const struct moment *at, struct lease 
 /* No answer is cachable from the arrival of a change until the last one is decided (rule 6). */
 static bool is_barred(const struct master *m, const struct moment *at, struct bytes path)
 {
-	const struct cached_path *p = cached_path_find(m, path);
+	const struct cached_path *p = cached_path_find(&m->cache, path);
 
 	return p != NULL && (p->changes > 0 || p->rest_until_ns > at->now_ns);
 }

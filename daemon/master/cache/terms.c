@@ -144,7 +144,7 @@ void terms_review(struct master *m, const struct moment *at)
 								  : c->former_until_ns;
 
 	/* The next master must wait for the leases of this master's predecessors too. */
-	terms_propose(m, at, !former_leases_run(m));
+	terms_propose(m, at, !former_leases_run(&m->cache));
 	if (terms_allow_leases(m))
 		c->lease_asked = false;
 	memset(c->names_asked, 0, sizeof(c->names_asked));
@@ -157,9 +157,9 @@ void terms_review(struct master *m, const struct moment *at)
 
 /* ---- the leases of former masters ----------------------------------------------------------- */
 
-bool former_leases_run(const struct master *m)
+bool former_leases_run(const struct master_cache *cache)
 {
-	return m->cache.former_until_ns != 0;
+	return cache->former_until_ns != 0;
 }
 
 bool former_leases_cover_names(const struct master *m, struct bytes directory)
@@ -167,10 +167,10 @@ bool former_leases_cover_names(const struct master *m, struct bytes directory)
 	return has_bit(cell_meta(m->cell)->cache.names, cached_names_bit(directory));
 }
 
-void former_lease_expect(struct master *m, struct lease *l, const struct session *s)
+void former_lease_expect(struct master_cache *cache, struct lease *l, const struct session *s)
 {
 	l->cache.is_unconfirmed = s->caches;
-	m->cache.unconfirmed += s->caches;
+	cache->unconfirmed += s->caches;
 }
 
 void former_lease_over(struct master *m, struct lease *l)
@@ -187,7 +187,7 @@ void former_leases_check(struct master *m, int64_t now_ns)
 {
 	bool all_are_back = m->takeover.phase != TAKEOVER_SESSIONS && m->cache.unconfirmed == 0;
 
-	if (!former_leases_run(m) || (now_ns < m->cache.former_until_ns && !all_are_back))
+	if (!former_leases_run(&m->cache) || (now_ns < m->cache.former_until_ns && !all_are_back))
 		return;
 	m->cache.former_until_ns = 0;
 	changes_may_go_on(m);

@@ -20,7 +20,7 @@ struct subject {
 	uint8_t texts[];
 };
 
-/* ---- what is told --------------------------------------------------------------------------- */
+/* ---- what is recorded------------------------------------------------------------------------ */
 
 /* Returns whether the reply gets a record. A client that uses the session of another principal is
  * told that it has expired, so such a refusal gets one too. */
@@ -52,12 +52,7 @@ static struct master_audit_record *audit_record_add(struct master *m)
 		m->audit_records_lost++;
 		return NULL;
 	}
-	if (m->out.audit_record_count == m->out.audit_record_capacity) {
-		m->out.audit_record_capacity = m->out.audit_record_capacity * 2 + 16;
-		m->out.audit_records = mem_realloc_array(m->out.audit_records,
-							 m->out.audit_record_capacity,
-							 sizeof(*m->out.audit_records));
-	}
+	GROW(m->out.audit_records, m->out.audit_record_count, m->out.audit_record_capacity);
 	d = &m->out.audit_records[m->out.audit_record_count++];
 	*d = (struct master_audit_record){0};
 	return d;

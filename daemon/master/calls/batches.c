@@ -58,7 +58,7 @@ static uint32_t deleting_steps(const struct lease *l, const struct entry *e)
 		deletes = deletes || e->multi.ops[i].kind == MULTI_DELETE;
 	for (const struct open_call *c = l->acquiring;
 	     deletes && c != NULL && steps < CELL_BATCH_MAX; c = c->next_held)
-		steps += c->kind == MESSAGE_MULTI ? c->acquire_count : 1;
+		steps += c->kind == MESSAGE_MULTI ? c->multi.acquire_count : 1;
 	return steps;
 }
 
@@ -102,9 +102,9 @@ void batch_assign(struct master *m, struct entry *e, uint32_t access_steps)
 		    access_steps;
 }
 
-void batch_decided(struct master *m, const struct entry *e)
+void batch_decided(struct batches *b, const struct entry *e)
 {
 	/* The host may give an entry to the log beside the master. */
-	if (has_large_batch(e) && m->batches.steps_under_way >= e->batch)
-		m->batches.steps_under_way -= e->batch;
+	if (has_large_batch(e) && b->steps_under_way >= e->batch)
+		b->steps_under_way -= e->batch;
 }

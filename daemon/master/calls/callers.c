@@ -7,7 +7,7 @@ struct lease *lease_find(struct master *m, struct session_id id)
 	const struct session *s;
 	struct lease *l;
 
-	HASH_FIND(hh, m->leases, &id.n, sizeof(id.n), l);
+	HASH_FIND(hh, m->sessions.leases, &id.n, sizeof(id.n), l);
 	if (l != NULL || t->phase != TAKEOVER_SESSIONS || id.n <= t->session.n ||
 	    id.n > t->revision.n)
 		return l;
@@ -15,24 +15,24 @@ struct lease *lease_find(struct master *m, struct session_id id)
 	return s != NULL ? lease_inherit(m, s) : NULL;
 }
 
-struct stream *stream_find(const struct master *m, struct stream_id id)
+struct stream *stream_find(const struct streams *streams, struct stream_id id)
 {
 	struct stream *s;
 
-	HASH_FIND(hh, m->streams, &id.n, sizeof(id.n), s);
+	HASH_FIND(hh, streams->by_id, &id.n, sizeof(id.n), s);
 	return s;
 }
 
-struct stream *stream_ensure(struct master *m, struct stream_id id)
+struct stream *stream_ensure(struct streams *streams, struct stream_id id)
 {
-	struct stream *s = stream_find(m, id);
+	struct stream *s = stream_find(streams, id);
 
 	CHECK(id.n != 0);
 	if (s != NULL)
 		return s;
 	s = mem_zalloc(sizeof(*s));
 	s->id = id.n;
-	HASH_ADD(hh, m->streams, id, sizeof(s->id), s);
+	HASH_ADD(hh, streams->by_id, id, sizeof(s->id), s);
 	return s;
 }
 
@@ -40,14 +40,14 @@ void stream_drop_unused(struct master *m, struct stream *s)
 {
 	if (s->leases != NULL || s->calls != NULL || s->left != NULL || s->is_closed)
 		return;
-	HASH_DEL(m->streams, s);
+	HASH_DEL(m->streams.by_id, s);
 	free(s);
 }
 
-void stream_add_call(struct master *m, struct open_call *c)
+void stream_add_call(struct streams *streams, struct open_call *c)
 {
 	if (c->stream.n != 0)
-		DL_APPEND(stream_ensure(m, c->stream)->calls, c);
+		DL_APPEND(stream_ensure(streams, c->stream)->calls, c);
 }
 
 void stream_remove_call(struct master *m, struct open_call *c)
@@ -56,7 +56,7 @@ void stream_remove_call(struct master *m, struct open_call *c)
 
 	if (c->stream.n == 0)
 		return;
-	s = stream_find(m, c->stream);
+	s = stream_find(&m->streams, c->stream);
 	CHECK(s != NULL);
 	DL_DELETE(s->calls, c);
 	c->stream.n = 0;

@@ -6,14 +6,6 @@
 #include "wire/path.h"
 #include "wire/sequencer.h"
 
-#define GROW(array, count, capacity)                                                               \
-	do {                                                                                       \
-		if ((count) == (capacity)) {                                                       \
-			(capacity) = (capacity) == 0 ? 16 : (capacity)*2;                          \
-			(array) = mem_realloc_array((array), (capacity), sizeof(*(array)));        \
-		}                                                                                  \
-	} while (0)
-
 void reply_with(struct master *m, struct call_id call, bool needs_lease, const struct reply *r)
 {
 	audit_reply(m, r);

@@ -4,7 +4,7 @@
  */
 #include "master/master_internal.h"
 
-void call_move(struct master *m, struct open_call *c, enum call_state to)
+void call_move(struct calls *calls, struct open_call *c, enum call_state to)
 {
 	static const bool allowed[CALL_STATE_END][CALL_STATE_END] = {
 		[CALL_NEW] = {[CALL_PENDING] = true,
@@ -17,8 +17,8 @@ void call_move(struct master *m, struct open_call *c, enum call_state to)
 	};
 
 	CHECK(allowed[c->state][to]);
-	m->watching_count += to == CALL_WATCHING;
-	m->watching_count -= c->state == CALL_WATCHING;
+	calls->watching_count += to == CALL_WATCHING;
+	calls->watching_count -= c->state == CALL_WATCHING;
 	c->state = to;
 }
 
@@ -37,9 +37,9 @@ static struct open_call *call_register(struct master *m, const struct inbound *i
 		c->handle = (struct handle_id){in->handle->number};
 		c->instance = in->handle->instance;
 	}
-	m->call_count++;
-	HASH_ADD(by_call, m->calls, call, sizeof(c->call), c);
-	stream_add_call(m, c);
+	m->calls.count++;
+	HASH_ADD(by_call, m->calls.by_id, call, sizeof(c->call), c);
+	stream_add_call(&m->streams, c);
 	return c;
 }
 
@@ -47,7 +47,7 @@ struct open_call *call_pend(struct master *m, const struct inbound *in, uint64_t
 {
 	struct open_call *c = call_register(m, in);
 
-	call_move(m, c, CALL_PENDING);
+	call_move(&m->calls, c, CALL_PENDING);
 	c->origin_number = origin_number;
 	c->subject = audit_subject(m, in);
 	c->is_numbered = in->lease != NULL && in->r->number != 0;
@@ -56,30 +56,30 @@ struct open_call *call_pend(struct master *m, const struct inbound *in, uint64_t
 		order_entry_begins(&in->lease->order, in->r->number);
 	}
 	quota_call(c, in->lease != NULL ? in->lease->quota : NULL, QUOTA_PENDING);
-	HASH_ADD(by_origin, m->pending, origin_number, sizeof(c->origin_number), c);
+	HASH_ADD(by_origin, m->calls.pending, origin_number, sizeof(c->origin_number), c);
 	return c;
 }
 
-void call_pend_again(struct master *m, struct open_call *c, uint64_t origin_number)
+void call_pend_again(struct calls *calls, struct open_call *c, uint64_t origin_number)
 {
-	HASH_DELETE(by_origin, m->pending, c);
+	HASH_DELETE(by_origin, calls->pending, c);
 	c->origin_number = origin_number;
-	HASH_ADD(by_origin, m->pending, origin_number, sizeof(c->origin_number), c);
+	HASH_ADD(by_origin, calls->pending, origin_number, sizeof(c->origin_number), c);
 }
 
 struct open_call *call_hold(struct master *m, const struct inbound *in, enum call_state state)
 {
 	struct open_call *c = call_register(m, in);
 
-	call_move(m, c, state);
+	call_move(&m->calls, c, state);
 	return c;
 }
 
-struct open_call *call_pending(struct master *m, uint64_t origin_number)
+struct open_call *call_pending(struct calls *calls, uint64_t origin_number)
 {
 	struct open_call *c;
 
-	HASH_FIND(by_origin, m->pending, &origin_number, sizeof(origin_number), c);
+	HASH_FIND(by_origin, calls->pending, &origin_number, sizeof(origin_number), c);
 	return c;
 }
 
@@ -98,29 +98,29 @@ void call_done(struct master *m, struct open_call *c)
 		DL_DELETE2(l->acquiring, c, prev_held, next_held);
 	if (l != NULL && c->is_numbered)
 		order_entry_ends(&l->order);
-	m->watching_count -= c->state == CALL_WATCHING;
+	m->calls.watching_count -= c->state == CALL_WATCHING;
 	if (c->call.n != 0)
-		HASH_DELETE(by_call, m->calls, c);
+		HASH_DELETE(by_call, m->calls.by_id, c);
 	if (c->state == CALL_PENDING)
-		HASH_DELETE(by_origin, m->pending, c);
+		HASH_DELETE(by_origin, m->calls.pending, c);
 	stream_remove_call(m, c);
 	timers_cancel(c->state == CALL_SEEKING ? &m->find_timers : &m->timers, &c->timer);
-	CHECK(m->call_count > 0);
-	m->call_count--;
-	free(c->acquired);
-	free(c->revoking);
-	free(c->held);
-	free((void *)(uintptr_t)c->principal.data);
+	CHECK(m->calls.count > 0);
+	m->calls.count--;
+	if (c->kind == MESSAGE_MULTI)
+		free(c->multi.acquired);
+	if (c->kind == MESSAGE_REVOKE_LOCK)
+		free(c->revoking);
 	free(c->subject);
 	quota_call_done(c);
 	free(c);
 }
 
-void waits_answer_later(struct master *m, struct lease *l, struct open_call *first,
+void waits_answer_later(struct calls *calls, struct lease *l, struct open_call *first,
 			enum error outcome)
 {
 	HASH_DELETE(by_origin, l->waits, first);
-	call_move(m, first, CALL_DUE);
+	call_move(calls, first, CALL_DUE);
 	first->outcome = outcome;
-	DL_CONCAT2(m->due, first, prev_held, next_held);
+	DL_CONCAT2(calls->due, first, prev_held, next_held);
 }

@@ -258,7 +258,7 @@ const char *quota_invariants(const struct master *m)
 	const struct quota *q, *next;
 	uint64_t sessions = 0, handles = 0, counted_sessions = 0, counted_handles = 0;
 
-	HASH_ITER(hh, m->leases, l, next_lease) {
+	HASH_ITER(hh, m->sessions.leases, l, next_lease) {
 		sessions += l->quota != NULL ? 1 : 0;
 		handles += l->quota != NULL ? l->open_handles : 0;
 	}

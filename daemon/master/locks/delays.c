@@ -31,10 +31,7 @@ static void heap_push(struct lock_delays *d, struct lock_delay delay)
 {
 	uint32_t at = d->count++;
 
-	if (at == d->capacity) {
-		d->capacity = d->capacity == 0 ? 16 : d->capacity * 2;
-		d->heap = mem_realloc_array(d->heap, d->capacity, sizeof(d->heap[0]));
-	}
+	GROW(d->heap, at, d->capacity);
 	for (; at > 0 && is_before(&delay, &d->heap[(at - 1) / 2]); at = (at - 1) / 2)
 		d->heap[at] = d->heap[(at - 1) / 2];
 	d->heap[at] = delay;
@@ -167,10 +164,10 @@ static void end_propose(struct master *m, const struct moment *at, uint64_t inst
 	propose(m, at, &e);
 }
 
-void lock_delay_end_applied(struct master *m)
+void lock_delay_end_applied(struct lock_delays *d)
 {
-	if (m->delays.ending > 0)
-		m->delays.ending--;
+	if (d->ending > 0)
+		d->ending--;
 }
 
 void lock_delay_end_if_over(struct master *m, const struct moment *at, const struct node *n)
@@ -186,12 +183,7 @@ static bool is_urgent(const struct node *n)
 
 static void background_add(struct lock_delays *d, struct lock_delay delay)
 {
-	if (d->background_count == d->background_capacity) {
-		d->background_capacity = d->background_capacity == 0 ? 16
-								     : d->background_capacity * 2;
-		d->background = mem_realloc_array(d->background, d->background_capacity,
-						  sizeof(d->background[0]));
-	}
+	GROW(d->background, d->background_count, d->background_capacity);
 	d->background[d->background_count++] = delay;
 }
 
@@ -231,9 +223,8 @@ void lock_delays_end(struct master *m, const struct moment *at)
 	background_end(m, at);
 }
 
-int64_t lock_delays_next(const struct master *m)
+int64_t lock_delays_next(const struct lock_delays *d)
 {
-	const struct lock_delays *d = &m->delays;
 	int64_t next_ns = d->background_count > 0 && d->ending < BACKGROUND_UNDER_WAY_MAX
 				  ? d->background_ns
 				  : TIME_NEVER;
@@ -244,10 +235,10 @@ int64_t lock_delays_next(const struct master *m)
 	return next_ns;
 }
 
-void lock_delays_stop(struct master *m)
+void lock_delays_stop(struct lock_delays *d)
 {
-	free(m->delays.heap);
-	free(m->delays.background);
-	free(m->delays.beginnings);
-	m->delays = (struct lock_delays){0};
+	free(d->heap);
+	free(d->background);
+	free(d->beginnings);
+	*d = (struct lock_delays){0};
 }

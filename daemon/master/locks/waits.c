@@ -11,7 +11,7 @@
  * void. */
 #define AGAIN_NS (1 * NS_PER_S)
 
-static struct lock_wait *wait_find(struct master *m, uint64_t instance, uint64_t ticket)
+static struct lock_wait *wait_find(struct lock_waits *waits, uint64_t instance, uint64_t ticket)
 {
 	struct lock_wait *w, key;
 
@@ -19,14 +19,14 @@ static struct lock_wait *wait_find(struct master *m, uint64_t instance, uint64_t
 	memset(&key, 0, sizeof(key));
 	key.key.instance = instance;
 	key.key.ticket = ticket;
-	HASH_FIND(hh, m->waits, &key.key, sizeof(key.key), w);
+	HASH_FIND(hh, waits->by_key, &key.key, sizeof(key.key), w);
 	return w;
 }
 
-static void wait_drop(struct master *m, struct lock_wait *w)
+static void wait_drop(struct lock_waits *waits, struct lock_wait *w)
 {
-	timers_cancel(&m->wait_timers, &w->timer);
-	HASH_DEL(m->waits, w);
+	timers_cancel(&waits->timers, &w->timer);
+	HASH_DEL(waits->by_key, w);
 	free(w);
 }
 
@@ -35,7 +35,7 @@ static void wait_count(struct master *m, uint64_t instance, const struct lock_wa
 {
 	struct lock_wait *w;
 
-	if (waiter->wait_ns <= 0 || wait_find(m, instance, waiter->ticket.n) != NULL)
+	if (waiter->wait_ns <= 0 || wait_find(&m->waits, instance, waiter->ticket.n) != NULL)
 		return;
 	w = mem_zalloc(sizeof(*w));
 	w->key.instance = instance;
@@ -43,8 +43,8 @@ static void wait_count(struct master *m, uint64_t instance, const struct lock_wa
 	w->session = waiter->session;
 	w->handle = waiter->handle;
 	w->timer.owner = w;
-	HASH_ADD(hh, m->waits, key, sizeof(w->key), w);
-	timers_set(&m->wait_timers, &w->timer, since_ns + waiter->wait_ns);
+	HASH_ADD(hh, m->waits.by_key, key, sizeof(w->key), w);
+	timers_set(&m->waits.timers, &w->timer, since_ns + waiter->wait_ns);
 }
 
 void lock_waits_load(struct master *m)
@@ -66,11 +66,11 @@ void lock_waits_applied(struct master *m, const struct moment *at, const struct 
 	for (uint32_t i = 0; i < o->effect_count; i++) {
 		const struct effect *f = &o->effects[i];
 		struct lock_wait *w = f->kind == EFFECT_GRANTED || f->kind == EFFECT_WAIT_ENDED
-					      ? wait_find(m, f->instance, f->ticket.n)
+					      ? wait_find(&m->waits, f->instance, f->ticket.n)
 					      : NULL;
 
 		if (w != NULL)
-			wait_drop(m, w);
+			wait_drop(&m->waits, w);
 	}
 	if (e->kind != ENTRY_ACQUIRE || o->repeated || o->result.error != ERROR_OK ||
 	    o->result.ticket.n == 0)
@@ -88,8 +88,8 @@ void lock_waits_end(struct master *m, const struct moment *at)
 {
 	struct timer *t;
 
-	for (uint32_t i = 0; i < MASTER_PORTION && at->now_ns < at->lease_until_ns &&
-			     (t = timers_expire(&m->wait_timers, at->now_ns)) != NULL;
+	for (uint32_t i = 0; i < MASTER_BATCH && at->now_ns < at->lease_until_ns &&
+			     (t = timers_expire(&m->waits.timers, at->now_ns)) != NULL;
 	     i++) {
 		struct lock_wait *w = t->owner;
 		struct entry e = {
@@ -103,29 +103,29 @@ void lock_waits_end(struct master *m, const struct moment *at)
 		};
 
 		propose(m, at, &e);
-		timers_set(&m->wait_timers, t, at->now_ns + AGAIN_NS);
+		timers_set(&m->waits.timers, t, at->now_ns + AGAIN_NS);
 	}
 }
 
-int64_t lock_waits_next(const struct master *m, const struct moment *at)
+int64_t lock_waits_next(const struct lock_waits *waits, const struct moment *at)
 {
-	return at->now_ns < at->lease_until_ns ? timers_next(&m->wait_timers) : TIME_NEVER;
+	return at->now_ns < at->lease_until_ns ? timers_next(&waits->timers) : TIME_NEVER;
 }
 
-void lock_waits_free(struct master *m)
+void lock_waits_free(struct lock_waits *waits)
 {
 	struct lock_wait *w, *next;
 
-	HASH_ITER(hh, m->waits, w, next)
-		wait_drop(m, w);
-	timers_release(&m->wait_timers);
+	HASH_ITER(hh, waits->by_key, w, next)
+		wait_drop(waits, w);
+	timers_release(&waits->timers);
 }
 
 const char *lock_waits_invariants(const struct master *m)
 {
 	const struct lock_wait *w, *next;
 
-	HASH_ITER(hh, m->waits, w, next) {
+	HASH_ITER(hh, m->waits.by_key, w, next) {
 		const struct lock_waiter *waiter = cell_waiter(m->cell, w->key.instance, w->session,
 							       w->handle);
 

@@ -263,7 +263,7 @@ void list_sessions_request(struct master *m, struct inbound *in)
 			.created_unix_ms = s->created_unix_ms,
 			.lock_count = s->lock_count,
 			.handle_count = l->open_handles,
-			.cached_count = cache_copy_count(m, l),
+			.cached_count = cache_copy_count(&m->cache, l),
 			.cache_left_ns = cache_left > 0 ? cache_left : 0,
 			.cache_hits = l->cache.hits,
 			.cache_misses = l->cache.misses,

@@ -1,4 +1,4 @@
-/* Puts the circle for which an acquire was refused into words. The cell finds it: circles.c. */
+/* Puts the cycle for which an acquire was refused into words. The cell finds it: circles.c. */
 #include "master/master_internal.h"
 
 #include <inttypes.h>
@@ -13,12 +13,13 @@
 #define HOST_SHOWN_BYTES 40
 #define SHOWN(b) (int)(b).size, (const char *)(b).data
 
-struct sentence {
+struct message_text {
 	char *text; /* WIRE_TEXT_MAX_BYTES */
 	size_t size;
 };
 
-__attribute__((format(printf, 2, 3))) static void add(struct sentence *s, const char *format, ...)
+__attribute__((format(printf, 2, 3))) static void add(struct message_text *s, const char *format,
+						      ...)
 {
 	va_list arguments;
 	int size;
@@ -30,9 +31,9 @@ __attribute__((format(printf, 2, 3))) static void add(struct sentence *s, const 
 	s->size += (size_t)size;
 }
 
-/* Adds what one session of the circle waits for, and which one comes next; NULL: the caller. The
+/* Adds what one session of the cycle waits for, and which one comes next; NULL: the caller. The
  * caller learns only the number of a session that it could not see in a list of locks. */
-static void add_link(struct master *m, struct sentence *s, struct read_check *check,
+static void add_link(struct master *m, struct message_text *s, struct read_check *check,
 		     uint64_t instance, const struct session *next)
 {
 	const struct node *n = instance != 0 ? cell_node(m->cell, instance) : NULL;
@@ -60,7 +61,7 @@ static void add_link(struct master *m, struct sentence *s, struct read_check *ch
 const char *explain_deadlock(struct master *m, const struct open_call *c, enum error error)
 {
 	const struct session *caller = cell_session(m->cell, c->session);
-	struct sentence s = {.text = output_alloc(m, WIRE_TEXT_MAX_BYTES)};
+	struct message_text s = {.text = output_alloc(m, WIRE_TEXT_MAX_BYTES)};
 	struct read_check check = {0};
 	struct circle circle;
 	uint32_t i = 0;

@@ -34,7 +34,7 @@ bool release_is_delayed(const struct master *m, uint64_t session, uint64_t insta
 void acquire_request(struct master *m, struct inbound *in)
 {
 	const struct request *r = in->r;
-	const bool has_circles = cell_meta(m->cell)->format >= CELL_FORMAT_CIRCLES;
+	const bool finds_cycles = cell_meta(m->cell)->format >= CELL_FORMAT_CIRCLES;
 	int64_t delay = r->acquire.lock_delay_ns;
 	struct open_call *c;
 	struct entry e = {
@@ -49,7 +49,7 @@ void acquire_request(struct master *m, struct inbound *in)
 				.lock_delay_ns = delay < 0 ? CELL_LOCK_DELAY_DEFAULT_NS : delay,
 				.wait_ns = r->acquire.wait_ns,
 				.refuse_deadlock = r->acquire.refuse_deadlock,
-				.probe = r->acquire.probe && has_circles,
+				.probe = r->acquire.probe && finds_cycles,
 			},
 	};
 
@@ -63,7 +63,7 @@ void acquire_request(struct master *m, struct inbound *in)
 			    "the lock-delay is at most 60 s");
 		return;
 	}
-	if (r->acquire.refuse_deadlock && !has_circles) {
+	if (r->acquire.refuse_deadlock && !finds_cycles) {
 		reply_error(m, in->call, r->kind, ERROR_UNIMPLEMENTED,
 			    "this cell refuses deadlocks only after `chubby upgrade finish`");
 		return;
@@ -191,7 +191,7 @@ void wait_request(struct master *m, struct inbound *in)
 			    "this handle is not in the lock's queue");
 		return;
 	}
-	if (m->call_count >= m->config.limits.held) {
+	if (m->calls.count >= m->config.limits.held) {
 		reply_error(m, in->call, MESSAGE_WAIT, ERROR_RESOURCE_EXHAUSTED, NULL);
 		return;
 	}
@@ -209,7 +209,7 @@ void wait_request(struct master *m, struct inbound *in)
 	timers_set(&m->timers, &c->timer, m->session_now_ns + wait_ns);
 }
 
-/* Answers a Wait whose time is over. The place in the queue is kept: the client asks again, or
+/* Answers a Wait whose time is over. The position in the queue is kept: the client asks again, or
  * cancels. */
 void wait_timeout(struct master *m, struct open_call *c)
 {
@@ -267,7 +267,7 @@ static void waits_answer(struct master *m, const struct effect *e, const struct 
 	CHECK(l != NULL);
 	for (uint32_t i = 0; (c = lease_wait(l, e->ticket.n)) != NULL; i++) {
 		if (i == MASTER_WAITS_AT_ONCE) {
-			waits_answer_later(m, l, c, error);
+			waits_answer_later(&m->calls, l, c, error);
 			return;
 		}
 		wait_answer(m, c->call, grant, error);

@@ -257,13 +257,13 @@ static struct multi_op *resolve_ops(struct master *m, struct inbound *in, uint32
 static void keep_acquires(struct open_call *c, const struct multi_op *ops, uint32_t count,
 			  uint32_t acquires)
 {
-	c->acquired = mem_zalloc(acquires * sizeof(*c->acquired));
+	c->multi.acquired = mem_zalloc(acquires * sizeof(*c->multi.acquired));
 	for (uint32_t i = 0; i < count; i++) {
 		if (ops[i].kind == MULTI_ACQUIRE)
-			c->acquired[c->acquire_count++] = (struct multi_acquire){ops[i].instance,
-										 ops[i].handle};
+			c->multi.acquired[c->multi.acquire_count++] =
+				(struct multi_acquire){ops[i].instance, ops[i].handle};
 	}
-	CHECK(c->acquire_count == acquires);
+	CHECK(c->multi.acquire_count == acquires);
 }
 
 void multi_request(struct master *m, struct inbound *in)
@@ -307,14 +307,14 @@ bool multi_repeated(struct master *m, struct inbound *in, struct open_call *c)
 {
 	const struct request *r = in->r;
 
-	c->acquired = output_alloc(m, r->multi.count * sizeof(*c->acquired));
+	c->multi.acquired = output_alloc(m, r->multi.count * sizeof(*c->multi.acquired));
 	for (uint32_t i = 0; i < r->multi.count; i++) {
-		struct multi_acquire *acquire = &c->acquired[c->acquire_count];
+		struct multi_acquire *acquire = &c->multi.acquired[c->multi.acquire_count];
 		struct handle_token t;
 
 		if (r->multi.ops[i].kind != MULTI_ACQUIRE)
 			continue;
-		c->acquire_count++;
+		c->multi.acquire_count++;
 		if (handle_unseal(r->multi.ops[i].handle, cell_meta(m->cell)->handle_key, &t) ==
 			    ERROR_OK &&
 		    t.session.n == r->session.n)
@@ -358,10 +358,10 @@ void multi_applied(struct master *m, const struct moment *at, const struct open_
 		refuse(m, c->call, (uint32_t)r->generation, r->error, NULL);
 		return;
 	}
-	grants = output_alloc(m, c->acquire_count * sizeof(*grants));
-	for (uint32_t i = 0; i < c->acquire_count; i++)
-		grants[i] = acquire_grant(m, c, &c->acquired[i], r);
-	out.multi.grant_count = c->acquire_count;
+	grants = output_alloc(m, c->multi.acquire_count * sizeof(*grants));
+	for (uint32_t i = 0; i < c->multi.acquire_count; i++)
+		grants[i] = acquire_grant(m, c, &c->multi.acquired[i], r);
+	out.multi.grant_count = c->multi.acquire_count;
 	out.multi.grants = grants;
 	out.multi.first_number = r->instance;
 	reply_with(m, c->call, false, &out);

@@ -94,12 +94,12 @@ static void open_answer(struct master *m, struct call_id call, struct lease *l,
 static void open_remember(struct open_call *c, const struct request *r)
 {
 	c->handle = r->open.handle_number;
-	c->uses = uses_of(r);
-	c->event_mask = r->open.event_mask;
-	c->node_kind = r->open.kind;
-	c->ephemeral = r->open.ephemeral;
-	c->size_bytes = (uint32_t)r->open.contents.size;
-	c->checksum = bytes_hash(r->open.contents);
+	c->open.uses = uses_of(r);
+	c->open.event_mask = r->open.event_mask;
+	c->open.kind = r->open.kind;
+	c->open.ephemeral = r->open.ephemeral;
+	c->open.size_bytes = (uint32_t)r->open.contents.size;
+	c->open.checksum = bytes_hash(r->open.contents);
 }
 
 bool open_repeated(struct master *m, struct inbound *in, struct open_call *c)
@@ -204,8 +204,8 @@ static void open_keep(struct master *m, struct inbound *in, const struct node *n
 		return;
 	c->handle = r->open.handle_number;
 	c->instance = n->instance;
-	c->uses = uses_of(r);
-	c->event_mask = r->open.event_mask;
+	c->open.uses = uses_of(r);
+	c->open.event_mask = r->open.event_mask;
 }
 
 /* Events tell the names and times of changes. Answers the call if the handle may not know them. */
@@ -321,8 +321,8 @@ static void open_undo(struct master *m, const struct moment *at, const struct op
 static void stat_as_made(const struct open_call *c, const struct result *r, struct wire_stat *stat)
 {
 	stat->contents_generation = r->generation;
-	stat->size_bytes = c->size_bytes;
-	stat->checksum = r->kind == NODE_FILE ? c->checksum : 0;
+	stat->size_bytes = c->open.size_bytes;
+	stat->checksum = r->kind == NODE_FILE ? c->open.checksum : 0;
 	stat->acl_generation = r->instance;
 	stat->modified_unix_ms = stat->created_unix_ms;
 	stat->child_count = 0;
@@ -337,7 +337,7 @@ static struct wire_stat stat_of_deleted(const struct open_call *c, const struct 
 {
 	return (struct wire_stat){
 		.kind = r->kind == NODE_DIRECTORY ? WIRE_NODE_DIRECTORY : WIRE_NODE_FILE,
-		.ephemeral = c->ephemeral,
+		.ephemeral = c->open.ephemeral,
 		.instance = r->instance,
 		.contents_generation = r->generation,
 	};
@@ -353,7 +353,7 @@ static void open_succeeded(struct master *m, const struct open_call *c, const st
 		stat_as_made(c, r, &out.open.stat);
 	if (n != NULL)
 		hide_contents(m, l, n, &out.open.stat);
-	open_answer(m, c->call, l, c->handle, c->uses, c->event_mask, &out);
+	open_answer(m, c->call, l, c->handle, c->open.uses, c->open.event_mask, &out);
 }
 
 void open_applied(struct master *m, const struct moment *at, const struct open_call *c,
@@ -362,7 +362,7 @@ void open_applied(struct master *m, const struct moment *at, const struct open_c
 	struct lease *l = lease_find(m, c->session);
 	uint64_t instance = r->instance != 0 ? r->instance : c->instance;
 	const struct node *n = cell_node(m->cell, instance);
-	enum error refused = kind_refused(c->node_kind, n != NULL ? n->kind : r->kind);
+	enum error refused = kind_refused(c->open.kind, n != NULL ? n->kind : r->kind);
 	const char *why = NULL;
 
 	if (r->error != ERROR_OK) {
@@ -377,8 +377,9 @@ void open_applied(struct master *m, const struct moment *at, const struct open_c
 	if (refused != ERROR_OK) {
 		/* Another client made the node before this call did. */
 		reply_error(m, c->call, MESSAGE_OPEN, refused, NULL);
-	} else if (n != NULL && rights_denied(m, cell_session(m->cell, c->session)->principal,
-					      n->path, n->acl, rights_needed(c->uses), &why) != 0) {
+	} else if (n != NULL &&
+		   rights_denied(m, cell_session(m->cell, c->session)->principal, n->path, n->acl,
+				 rights_needed(c->open.uses), &why) != 0) {
 		/* Likewise, or the ACLs changed since. */
 		reply_error(m, c->call, MESSAGE_OPEN, ERROR_PERMISSION_DENIED, why);
 	} else {
@@ -389,14 +390,14 @@ void open_applied(struct master *m, const struct moment *at, const struct open_c
 }
 
 /* Returns whether an earlier request with this handle is on its way into the log, and may yet get
- * it a lock or a place in a queue. */
+ * it a lock or a position in a queue. */
 static bool acquire_is_under_way(const struct lease *l, struct handle_id handle)
 {
 	for (const struct open_call *c = l->acquiring; c != NULL; c = c->next_held) {
 		if (c->kind == MESSAGE_ACQUIRE && c->handle.n == handle.n)
 			return true;
-		for (uint32_t i = 0; i < c->acquire_count; i++) {
-			if (c->acquired[i].handle.n == handle.n)
+		for (uint32_t i = 0; c->kind == MESSAGE_MULTI && i < c->multi.acquire_count; i++) {
+			if (c->multi.acquired[i].handle.n == handle.n)
 				return true;
 		}
 	}

@@ -133,7 +133,7 @@ struct open_call *propose_for(struct master *m, struct inbound *in, struct entry
 	struct lease *session = e->kind != ENTRY_SESSION_END && e->session.n != 0 ? in->lease
 										  : NULL;
 
-	if (!always && HASH_CNT(by_origin, m->pending) >= m->config.limits.pending) {
+	if (!always && HASH_CNT(by_origin, m->calls.pending) >= m->config.limits.pending) {
 		reply_error(m, in->call, in->r->kind, ERROR_RESOURCE_EXHAUSTED,
 			    "too many operations are under way; try again");
 		return NULL;

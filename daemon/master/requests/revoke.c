@@ -41,7 +41,7 @@ static bool batch_propose(struct master *m, const struct moment *at, struct revo
 		if ((v->session.n != 0 && h->session.n != v->session.n) ||
 		    h->grant.revision.n > v->granted_until)
 			continue;
-		revocation_note(m, h, v->text);
+		revocation_note(&m->sessions, h, v->text);
 		if (count++ > 0)
 			propose(m, at, ret_last);
 		e.revoke.grant = v->last = h->grant;
@@ -104,12 +104,12 @@ bool revoke_goes_on(struct master *m, const struct moment *at, struct open_call 
 {
 	struct entry last;
 
-	if (c->revoking == NULL || has_failed(r))
+	if (c->kind != MESSAGE_REVOKE_LOCK || has_failed(r))
 		return false;
 	c->revoking->count -= r->error == ERROR_NOT_FOUND;
 	if (!batch_propose(m, at, c->revoking, &last))
 		return false;
-	call_pend_again(m, c, propose(m, at, &last));
+	call_pend_again(&m->calls, c, propose(m, at, &last));
 	return true;
 }
 

@@ -1,6 +1,6 @@
 /*
- * The requests of a client for its session: to create it, to keep it alive, to end it. sessions/leases.c
- * has the lease itself, and the answer to a KeepAlive.
+ * The requests of a client for its session: to create it, to keep it alive, to end it.
+ * sessions/leases.c has the lease itself, and the answer to a KeepAlive.
  *
  * A KeepAlive (Chubby section 2.8) is held until the session's lease nears its end. It is answered
  * at once by a new master, when the client asks for that, or when pushes to it may have been lost.
@@ -111,7 +111,7 @@ void keepalive_request(struct master *m, struct inbound *in)
 	if (in->stream.n != 0)
 		lease_bind_stream(m, l, in->stream);
 	l->keepalive = call_hold(m, in, CALL_HELD);
-	silent_remove(m, l);
+	silent_remove(&m->sessions, l);
 	/* If the end of the session is on its way into the log, that will answer the KeepAlive. If
 	 * this mastership is over before, the next master may still know the session. */
 	if (l->expiry_proposed)

@@ -1,5 +1,5 @@
 /* The requests of clients that watch nodes. */
-#include "master/watch/watch.h"
+#include "master/master_internal.h"
 
 #include "wire/handle.h"
 
@@ -15,7 +15,7 @@ static bool is_unchanged_since(const struct master *m, const struct watch *w, ui
 	       n->instance <= after && n->contents_generation <= after;
 }
 
-/* Returns whether the list has all that the watch would have been told since that revision. */
+/* Returns whether the list has all that the watch would have got since that revision. */
 static bool is_complete_since(const struct master *m, const struct watch *w, uint64_t after)
 {
 	if ((w->events & WATCH_LOCK_EVENTS) != 0 && after < m->changes.locks_since)
@@ -36,10 +36,10 @@ static uint64_t gather_since(struct master *m, struct watch *w, uint64_t after, 
 	if (after == 0 || after == revision || (is_own && is_unchanged_since(m, w, after)))
 		return revision;
 	if (!is_own || !is_complete_since(m, w, after) || watch_lost_its_directory(m, w, after)) {
-		batch_add(m->batch, w, WIRE_EVENT_LOST, revision);
+		batch_add(m->watches.batch, w, WIRE_EVENT_LOST, revision);
 		return revision;
 	}
-	w->told = changes_after(&m->changes, after);
+	w->cursor = changes_after(&m->changes, after);
 	return watch_gather(m, w, ret_more);
 }
 
@@ -52,18 +52,18 @@ static struct watch *watch_new(struct master *m, struct bytes path, uint32_t eve
 {
 	struct watch *w = mem_zalloc(sizeof(*w));
 
-	if (m->batch == NULL)
-		m->batch = mem_zalloc(sizeof(*m->batch));
+	if (m->watches.batch == NULL)
+		m->watches.batch = mem_zalloc(sizeof(*m->watches.batch));
 	w->path = own_copy(path);
-	w->place = path_place(path);
+	w->hash = path_hash(path);
 	w->events = events != 0 ? events : WATCH_DEFAULT_EVENTS;
-	w->told = m->changes.end;
+	w->cursor = m->changes.end;
 	if ((w->events & WATCH_LOCK_EVENTS) != 0)
 		watch_locks_wanted(m);
 	return w;
 }
 
-/* Tells a holder that others already wait for its lock. */
+/* Notifies a holder that others already wait for its lock. */
 static void add_waiters(struct master *m, const struct watch *w)
 {
 	const struct node *n = cell_node(m->cell, w->instance);
@@ -71,7 +71,7 @@ static void add_waiters(struct master *m, const struct watch *w)
 	if (n != NULL && n->lock != NULL && n->lock->waiter_count > 0 &&
 	    cell_holder(m->cell, w->instance, (struct session_id){w->lease->session},
 			(struct handle_id){w->handle->number}) != NULL)
-		batch_add(m->batch, w, WIRE_EVENT_CONFLICTING_LOCK_REQUEST,
+		batch_add(m->watches.batch, w, WIRE_EVENT_CONFLICTING_LOCK_REQUEST,
 			  cell_meta(m->cell)->revision.n);
 }
 
@@ -104,12 +104,12 @@ static void watch_call(struct master *m, struct inbound *in, struct watch *w)
 	bool more;
 
 	revision = gather_since(m, w, in->r->watch.after, &more);
-	if (m->batch->count > 0 || more) {
+	if (m->watches.batch->count > 0 || more) {
 		watch_answer(m, in->call, revision, more);
 		watch_free(m, w);
 		return;
 	}
-	if (m->call_count >= m->config.limits.held) {
+	if (m->calls.count >= m->config.limits.held) {
 		reply_error(m, in->call, MESSAGE_WATCH, ERROR_RESOURCE_EXHAUSTED, NULL);
 		watch_free(m, w);
 		return;
@@ -170,7 +170,7 @@ void watch_request(struct master *m, struct inbound *in)
 	}
 	if (!handle_resolve(m, in, r->watch.end ? 0 : HANDLE_READ))
 		return;
-	/* A watch that is replaced tells what it owes, unless the new one goes back itself. */
+	/* A watch that is replaced delivers what it owes, unless the new one goes back itself. */
 	if (in->handle->watch != NULL && r->watch.after == 0)
 		watches_before_answer(m, in->lease);
 	if (in->stream.n != 0 || r->watch.end)

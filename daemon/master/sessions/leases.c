@@ -12,7 +12,7 @@
 /* With more unsaved changes than this, session ends wait until the state is saved, but no longer
  * than this time. */
 #define UNSAVED_MAX_BYTES ((size_t)1 << 20)
-#define UNSAVED_PATIENCE_NS (500 * NS_PER_MS)
+#define UNSAVED_TIMEOUT_NS (500 * NS_PER_MS)
 /* The master proposes session ends for this long. Then it waits until the log has decided all of
  * them, and gives the replicas a rest. */
 #define ENDING_MAX_NS (50 * NS_PER_MS)
@@ -68,8 +68,8 @@ static int64_t lease_grantable(struct master *m, const struct moment *at, const 
 	    cell_meta(m->cell)->longest_lease_ns >= CELL_SESSION_LEASE_MAX_NS)
 		return lease_ns;
 	/* A new master would not know of the longer lease before that entry is applied. */
-	if (!m->raise_proposed) {
-		m->raise_proposed = true;
+	if (!m->sessions.raise_proposed) {
+		m->sessions.raise_proposed = true;
 		propose(m, at, &e);
 	}
 	return l->lease_ns;
@@ -90,10 +90,10 @@ static void lease_set(struct master *m, struct lease *l, int64_t left_ns)
 	if (until_ns > l->deadline_ns)
 		l->deadline_ns = until_ns;
 	l->granted_ns = l->deadline_ns - m->session_now_ns;
-	timers_set(&m->expiries, &l->expiry, lease_ends_at(l));
+	timers_set(&m->sessions.expiries, &l->expiry, lease_ends_at(l));
 }
 
-static struct lease *lease_new(struct master *m, const struct session *s, int64_t now_ns)
+static struct lease *lease_new(struct sessions *sessions, const struct session *s, int64_t now_ns)
 {
 	struct lease *l = mem_zalloc(sizeof(*l));
 
@@ -104,8 +104,8 @@ static struct lease *lease_new(struct master *m, const struct session *s, int64_
 	l->answer.owner = l;
 	l->answer.kind = TIMER_KEEPALIVE_ANSWER;
 	l->marked = s->mark_left_ns >= 0;
-	HASH_ADD(hh, m->leases, session, sizeof(l->session), l);
-	silent_add(m, l);
+	HASH_ADD(hh, sessions->leases, session, sizeof(l->session), l);
+	silent_add(sessions, l);
 	return l;
 }
 
@@ -118,7 +118,7 @@ static struct lease *lease_new(struct master *m, const struct session *s, int64_
 struct lease *lease_inherit(struct master *m, const struct session *s)
 {
 	int64_t began_ns = m->takeover.began_ns;
-	struct lease *l = lease_new(m, s, began_ns);
+	struct lease *l = lease_new(&m->sessions, s, began_ns);
 	int64_t given_ns = lease_given(m, s);
 	int64_t left_ns = l->marked ? s->mark_left_ns : given_ns;
 
@@ -129,8 +129,8 @@ struct lease *lease_inherit(struct master *m, const struct session *s)
 		l->return_until_ns += m->takeover.return_extra_ns;
 	/* Clients spread their return: before that time is over none of them is silent. */
 	l->heard_ns += return_within_ns(m);
-	former_lease_expect(m, l, s);
-	timers_set(&m->expiries, &l->expiry, lease_ends_at(l));
+	former_lease_expect(&m->cache, l, s);
+	timers_set(&m->sessions.expiries, &l->expiry, lease_ends_at(l));
 	if (s->ended)
 		lease_ended(m, l, s->end_reason);
 	return l;
@@ -138,7 +138,7 @@ struct lease *lease_inherit(struct master *m, const struct session *s)
 
 struct lease *lease_add(struct master *m, const struct moment *at, const struct session *s)
 {
-	struct lease *l = lease_new(m, s, m->session_now_ns);
+	struct lease *l = lease_new(&m->sessions, s, m->session_now_ns);
 
 	l->created_here = true;
 	lease_extend(m, at, l);
@@ -212,7 +212,7 @@ void lease_drop_held(struct master *m, struct lease *l, struct open_call *c)
 		l->keepalive = NULL;
 		l->heard_ns = m->session_now_ns;
 		timers_cancel(&m->timers, &l->answer);
-		silent_add(m, l);
+		silent_add(&m->sessions, l);
 		return;
 	}
 	drop_wait(l, c);
@@ -220,28 +220,29 @@ void lease_drop_held(struct master *m, struct lease *l, struct open_call *c)
 
 static bool accepts_more_ends(const struct master *m)
 {
-	return m->ending == 0 ||
-	       (m->ending < MASTER_ENDING_MAX && m->session_now_ns - m->ending_ns < ENDING_MAX_NS);
+	return m->sessions.ending == 0 ||
+	       (m->sessions.ending < MASTER_ENDING_MAX &&
+		m->session_now_ns - m->sessions.ending_ns < ENDING_MAX_NS);
 }
 
 /* Returns whether session ends may be proposed. They wait for a while if the replicas must still
  * save many changes. */
 bool sessions_may_end(const struct master *m)
 {
-	return accepts_more_ends(m) && m->session_now_ns >= m->rest_until_ns &&
+	return accepts_more_ends(m) && m->session_now_ns >= m->sessions.rest_until_ns &&
 	       (cell_dirty_bytes(m->cell) < UNSAVED_MAX_BYTES ||
-		m->session_now_ns - m->rest_until_ns >= UNSAVED_PATIENCE_NS);
+		m->session_now_ns - m->sessions.rest_until_ns >= UNSAVED_TIMEOUT_NS);
 }
 
 int64_t sessions_end_next(const struct master *m)
 {
-	int64_t at_ns = timers_next(&m->expiries);
+	int64_t at_ns = timers_next(&m->sessions.expiries);
 
-	if (at_ns < m->rest_until_ns)
-		at_ns = m->rest_until_ns;
+	if (at_ns < m->sessions.rest_until_ns)
+		at_ns = m->sessions.rest_until_ns;
 	if (cell_dirty_bytes(m->cell) >= UNSAVED_MAX_BYTES &&
-	    at_ns < m->rest_until_ns + UNSAVED_PATIENCE_NS)
-		at_ns = m->rest_until_ns + UNSAVED_PATIENCE_NS;
+	    at_ns < m->sessions.rest_until_ns + UNSAVED_TIMEOUT_NS)
+		at_ns = m->sessions.rest_until_ns + UNSAVED_TIMEOUT_NS;
 	/* With more ends under way, the master first waits for the log. */
 	return accepts_more_ends(m) ? at_ns : TIME_NEVER;
 }
@@ -250,35 +251,36 @@ int64_t sessions_end_next(const struct master *m)
  * were busy, so that clients get most of their time. */
 static void ending_decided(struct master *m, uint32_t cost)
 {
-	m->ending -= cost;
-	if (m->ending == 0)
-		m->rest_until_ns = m->session_now_ns + 2 * (m->session_now_ns - m->ending_ns);
+	m->sessions.ending -= cost;
+	if (m->sessions.ending == 0)
+		m->sessions.rest_until_ns = m->session_now_ns +
+					    2 * (m->session_now_ns - m->sessions.ending_ns);
 }
 
 void lease_retire(struct master *m, struct lease *l)
 {
-	CHECK(l->keepalive == NULL && l->waits == NULL && m->ending >= l->end_cost);
+	CHECK(l->keepalive == NULL && l->waits == NULL && m->sessions.ending >= l->end_cost);
 	lease_bind_stream(m, l, (struct stream_id){0});
-	lost_locks_clear(m, l);
+	lost_locks_clear(&m->sessions, l);
 	former_lease_over(m, l);
 	l->cache.until_ns = 0;
-	silent_remove(m, l);
-	timers_cancel(&m->expiries, &l->expiry);
+	silent_remove(&m->sessions, l);
+	timers_cancel(&m->sessions.expiries, &l->expiry);
 	timers_cancel(&m->timers, &l->answer);
 	quota_leave(l);
 	if (l->end_cost > 0)
 		ending_decided(m, l->end_cost);
-	HASH_DELETE(hh, m->leases, l);
-	LL_PREPEND(m->former, l);
+	HASH_DELETE(hh, m->sessions.leases, l);
+	LL_PREPEND(m->sessions.former, l);
 }
 
 /* Frees the lease that was retired last, and returns the number of its objects. */
 static uint32_t lease_free_first(struct master *m)
 {
-	struct lease *l = m->former;
+	struct lease *l = m->sessions.former;
 	const uint32_t count = 1 + HASH_COUNT(l->handles) + cache_notes_free(m, l);
 
-	LL_DELETE(m->former, l);
+	LL_DELETE(m->sessions.former, l);
 	handles_clear(l);
 	free(l);
 	return count;
@@ -287,14 +289,14 @@ static uint32_t lease_free_first(struct master *m)
 /* Frees a few leases at a time, since each may have thousands of handles and copies. */
 void leases_free_some(struct master *m)
 {
-	for (uint32_t freed = 0; m->former != NULL && freed < HANDLES_FREED_IN_A_TICK;)
+	for (uint32_t freed = 0; m->sessions.former != NULL && freed < HANDLES_FREED_IN_A_TICK;)
 		freed += lease_free_first(m);
 }
 
 void lease_remove(struct master *m, struct lease *l)
 {
 	lease_retire(m, l);
-	if (HASH_COUNT(l->handles) + cache_copy_count(m, l) + l->cache.invalid_count <=
+	if (HASH_COUNT(l->handles) + cache_copy_count(&m->cache, l) + l->cache.invalid_count <=
 	    HANDLES_FREED_AT_ONCE)
 		(void)lease_free_first(m);
 }
@@ -328,7 +330,7 @@ void keepalive_answer(struct master *m, const struct moment *at, struct lease *l
 	r.keep_alive.events = lost_locks_take(m, l, &r.keep_alive.event_count);
 	cache_answer(m, at, l, &r);
 	if (c->stream.n == l->stream.n)
-		r.revision = watches_told_until(m, l);
+		r.revision = watches_delivered_until(m, l);
 	l->got_all_pushes = true;
 	reply_with(m, c->call, true, &r);
 	lease_drop_held(m, l, c);
@@ -353,9 +355,9 @@ void lease_expire(struct master *m, const struct moment *at, struct lease *l)
 		return;
 	l->expiry_proposed = true;
 	l->end_cost = 1 + cell_session(m->cell, e.session)->lock_count;
-	if (m->ending == 0)
-		m->ending_ns = m->session_now_ns;
-	m->ending += l->end_cost;
+	if (m->sessions.ending == 0)
+		m->sessions.ending_ns = m->session_now_ns;
+	m->sessions.ending += l->end_cost;
 	propose(m, at, &e);
 }
 
@@ -363,7 +365,7 @@ void lease_ended(struct master *m, struct lease *l, enum session_end_reason reas
 {
 	l->end_reason = reason;
 	l->expiry_proposed = true;
-	timers_cancel(&m->expiries, &l->expiry);
+	timers_cancel(&m->sessions.expiries, &l->expiry);
 	timers_cancel(&m->timers, &l->answer);
 }
 
@@ -374,7 +376,7 @@ bool lease_is_idle(const struct master *m, const struct moment *at, const struct
 	CHECK(s != NULL);
 	return l->created_here && l->open_handles == 0 && !l->keeps_nodes && s->lock_count == 0 &&
 	       !l->cache.wants_lease && l->cache.until_ns <= at->now_ns &&
-	       m->session_now_ns - lease_called_ns(m, l) >= MASTER_IDLE_NS;
+	       m->session_now_ns - lease_called_ns(&m->streams, l) >= MASTER_IDLE_NS;
 }
 
 /* Proposes the end of an idle session, which is never extended from here on. */
@@ -389,7 +391,7 @@ void lease_end_idle(struct master *m, const struct moment *at, struct lease *l)
 
 	CHECK(!l->expiry_proposed);
 	l->expiry_proposed = l->ends_idle = true;
-	timers_cancel(&m->expiries, &l->expiry);
+	timers_cancel(&m->sessions.expiries, &l->expiry);
 	timers_cancel(&m->timers, &l->answer);
 	propose(m, at, &e);
 }

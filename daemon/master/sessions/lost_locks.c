@@ -1,10 +1,10 @@
 /*
- * Tells holders that they lost their lock: an operator revoked it, or its node was deleted (Chubby
- * section 2.5). A holder need not ask for that.
+ * Notifies holders that they lost their lock: an operator revoked it, or its node was deleted
+ * (Chubby section 2.5). A holder need not ask for that.
  *
- * It is told on the stream of its session. Without a stream the news waits for its KeepAlive. Such
- * a message may be lost with a stream or a master. So a client that comes back names the locks that
- * it believes to hold, and hears which of them it lost.
+ * It is notified on the stream of its session. Without a stream the news waits for its KeepAlive.
+ * Such a message may be lost with a stream or a master. So a client that comes back names the locks
+ * that it believes to hold, and hears which of them it lost.
  *
  * News that waits counts for the quota of its client. Beyond that it is dropped, and the client
  * learns it when it names the lock again.
@@ -12,7 +12,7 @@
  * Only the master that was asked tells the holder who revoked its lock, and why. The history has
  * that text too.
  */
-#include "master/watch/watch.h"
+#include "master/master_internal.h"
 
 #include "wire/path.h"
 
@@ -32,18 +32,19 @@ struct revocation {
 
 /* ---- why ------------------------------------------------------------------------------------ */
 
-static struct revocation *revocation_find(const struct master *m, const struct hold_name *hold)
+static struct revocation *revocation_find(const struct sessions *sessions,
+					  const struct hold_name *hold)
 {
 	struct revocation *r;
 
 	/* NOLINTNEXTLINE(clang-analyzer-core.UndefinedBinaryOperatorResult): all bytes are set */
-	HASH_FIND(hh, m->revocations, hold, sizeof(*hold), r);
+	HASH_FIND(hh, sessions->revocations, hold, sizeof(*hold), r);
 	return r;
 }
 
-static void revocation_free(struct master *m, struct revocation *r)
+static void revocation_free(struct sessions *sessions, struct revocation *r)
 {
-	HASH_DEL(m->revocations, r);
+	HASH_DEL(sessions->revocations, r);
 	free(r->text);
 	free(r);
 }
@@ -60,35 +61,35 @@ char *revocation_text(const struct request *r)
 			  why.size > 0 ? (const char *)why.data : "");
 }
 
-void revocation_note(struct master *m, const struct lock_holder *h, const char *text)
+void revocation_note(struct sessions *sessions, const struct lock_holder *h, const char *text)
 {
 	const struct hold_name hold = {h->session.n, h->handle.n, h->grant.revision.n};
-	struct revocation *r = revocation_find(m, &hold);
+	struct revocation *r = revocation_find(sessions, &hold);
 
 	if (r != NULL)
-		revocation_free(m, r);
-	if (HASH_COUNT(m->revocations) == REVOCATIONS_MAX)
-		revocation_free(m, m->revocations); /* the oldest */
+		revocation_free(sessions, r);
+	if (HASH_COUNT(sessions->revocations) == REVOCATIONS_MAX)
+		revocation_free(sessions, sessions->revocations); /* the oldest */
 	r = mem_zalloc(sizeof(*r));
 	r->hold = hold;
 	r->text = mem_strdup(text);
-	HASH_ADD(hh, m->revocations, hold, sizeof(r->hold), r);
+	HASH_ADD(hh, sessions->revocations, hold, sizeof(r->hold), r);
 }
 
-void revocations_clear(struct master *m)
+void revocations_clear(struct sessions *sessions)
 {
-	while (m->revocations != NULL)
-		revocation_free(m, m->revocations);
+	while (sessions->revocations != NULL)
+		revocation_free(sessions, sessions->revocations);
 }
 
-/* ---- telling -------------------------------------------------------------------------------- */
+/* ---- notifying ------------------------------------------------------------------------------ */
 
 /* News for a session with a stream leaves at once. */
-static bool has_room(const struct master *m, const struct lease *l)
+static bool has_room(const struct sessions *sessions, const struct lease *l)
 {
 	if (l->stream.n != 0 || HASH_COUNT(l->lost) < LOST_ALWAYS)
 		return HASH_COUNT(l->lost) < WIRE_HELD_MAX;
-	return HASH_COUNT(l->lost) < WIRE_HELD_MAX && m->lost_count < MASTER_LOST_MAX &&
+	return HASH_COUNT(l->lost) < WIRE_HELD_MAX && sessions->lost_count < MASTER_LOST_MAX &&
 	       !quota_is_reached(l->quota, QUOTA_LOST);
 }
 
@@ -99,7 +100,7 @@ static void lost_add(struct master *m, struct lease *l, struct hold_name hold, c
 	HASH_FIND(hh, l->lost, &hold, sizeof(hold), lost);
 	if (lost != NULL)
 		return;
-	if (!has_room(m, l)) {
+	if (!has_room(&m->sessions, l)) {
 		l->got_all_pushes = false;
 		return;
 	}
@@ -107,22 +108,22 @@ static void lost_add(struct master *m, struct lease *l, struct hold_name hold, c
 	lost->hold = hold;
 	lost->reason = reason;
 	HASH_ADD(hh, l->lost, hold, sizeof(lost->hold), lost);
-	m->lost_count++;
+	m->sessions.lost_count++;
 	quota_count(l, QUOTA_LOST, 1);
 }
 
-static void lost_free(struct master *m, struct lease *l, struct lost_lock *lost)
+static void lost_free(struct sessions *sessions, struct lease *l, struct lost_lock *lost)
 {
 	HASH_DEL(l->lost, lost);
 	free(lost);
-	m->lost_count--;
+	sessions->lost_count--;
 	quota_count(l, QUOTA_LOST, -1);
 }
 
-void lost_locks_clear(struct master *m, struct lease *l)
+void lost_locks_clear(struct sessions *sessions, struct lease *l)
 {
 	while (l->lost != NULL)
-		lost_free(m, l, l->lost);
+		lost_free(sessions, l, l->lost);
 }
 
 const struct wire_event *lost_locks_take(struct master *m, struct lease *l, uint32_t *ret_count)
@@ -130,8 +131,9 @@ const struct wire_event *lost_locks_take(struct master *m, struct lease *l, uint
 	uint32_t count = HASH_COUNT(l->lost) < LOST_AT_ONCE ? HASH_COUNT(l->lost) : LOST_AT_ONCE;
 	struct wire_event *events = count > 0 ? output_alloc(m, count * sizeof(*events)) : NULL;
 
-	for (*ret_count = 0; *ret_count < count && l->lost != NULL; lost_free(m, l, l->lost)) {
-		const struct revocation *r = revocation_find(m, &l->lost->hold);
+	for (*ret_count = 0; *ret_count < count && l->lost != NULL;
+	     lost_free(&m->sessions, l, l->lost)) {
+		const struct revocation *r = revocation_find(&m->sessions, &l->lost->hold);
 
 		events[(*ret_count)++] = (struct wire_event){
 			.kind = WIRE_EVENT_LOCK_LOST,
@@ -156,8 +158,8 @@ static void lost_push(struct master *m, struct lease *l)
 	}
 }
 
-static void lost_tell(struct master *m, const struct moment *at, struct hold_name hold,
-		      const char *reason)
+static void lost_notify(struct master *m, const struct moment *at, struct hold_name hold,
+			const char *reason)
 {
 	struct lease *l = lease_find(m, (struct session_id){hold.session});
 
@@ -186,7 +188,7 @@ void hold_ended(struct master *m, const struct moment *at, const struct effect *
 	    next->session.n == e->session.n && HASH_COUNT(l->lost) + 1 < LOST_AT_ONCE)
 		lost_add(m, l, hold, reason);
 	else
-		lost_tell(m, at, hold, reason);
+		lost_notify(m, at, hold, reason);
 }
 
 void repeated_grant_check(struct master *m, const struct moment *at, const struct open_call *c,
@@ -196,8 +198,9 @@ void repeated_grant_check(struct master *m, const struct moment *at, const struc
 
 	if (r->error == ERROR_OK && r->grant.revision.n != 0 &&
 	    (h == NULL || h->grant.revision.n != r->grant.revision.n))
-		lost_tell(m, at, (struct hold_name){c->session.n, c->handle.n, r->grant.revision.n},
-			  unknown_reason);
+		lost_notify(m, at,
+			    (struct hold_name){c->session.n, c->handle.n, r->grant.revision.n},
+			    unknown_reason);
 }
 
 void held_locks_check(struct master *m, struct inbound *in)

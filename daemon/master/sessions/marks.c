@@ -17,19 +17,19 @@
 /* Pause between two entries of one round, in which other messages are handled. */
 #define ENTRIES_APART_NS (2 * NS_PER_MS)
 
-void silent_add(struct master *m, struct lease *l)
+void silent_add(struct sessions *sessions, struct lease *l)
 {
 	CHECK(!l->silent);
-	DL_APPEND(m->silent, l);
+	DL_APPEND(sessions->silent, l);
 	l->silent = true;
-	m->silent_count++;
+	sessions->silent_count++;
 }
 
-void silent_remove(struct master *m, struct lease *l)
+void silent_remove(struct sessions *sessions, struct lease *l)
 {
 	if (l->silent)
-		DL_DELETE(m->silent, l);
-	m->silent_count -= l->silent;
+		DL_DELETE(sessions->silent, l);
+	sessions->silent_count -= l->silent;
 	l->silent = false;
 }
 
@@ -61,17 +61,18 @@ bool marks_write(struct master *m, const struct moment *at)
 	struct session_mark *marks = NULL;
 	uint32_t count = 0;
 
-	if (m->marks_left == 0) {
-		m->marks_left = m->silent_count;
-		m->marks_round_ns = m->session_now_ns;
+	if (m->sessions.marks_left == 0) {
+		m->sessions.marks_left = m->sessions.silent_count;
+		m->sessions.marks_round_ns = m->session_now_ns;
 	}
-	if (m->marks_left > m->silent_count)
-		m->marks_left = m->silent_count;
-	for (uint32_t i = 0; i < MARKS_PER_ENTRY && m->marks_left > 0; i++, m->marks_left--) {
-		struct lease *l = m->silent;
+	if (m->sessions.marks_left > m->sessions.silent_count)
+		m->sessions.marks_left = m->sessions.silent_count;
+	for (uint32_t i = 0; i < MARKS_PER_ENTRY && m->sessions.marks_left > 0;
+	     i++, m->sessions.marks_left--) {
+		struct lease *l = m->sessions.silent;
 
-		silent_remove(m, l);
-		silent_add(m, l);
+		silent_remove(&m->sessions, l);
+		silent_add(&m->sessions, l);
 		if (!mark_is_due(m, l))
 			continue;
 		if (count == 0)
@@ -83,10 +84,10 @@ bool marks_write(struct master *m, const struct moment *at)
 		};
 	}
 	marks_propose(m, at, marks, count);
-	timers_set(&m->timers, &m->mark,
-		   m->marks_left > 0 ? m->session_now_ns + ENTRIES_APART_NS
-				     : m->marks_round_ns + MASTER_MARK_EVERY_NS);
-	return m->marks_left == 0;
+	timers_set(&m->timers, &m->sessions.mark,
+		   m->sessions.marks_left > 0 ? m->session_now_ns + ENTRIES_APART_NS
+					      : m->sessions.marks_round_ns + MASTER_MARK_EVERY_NS);
+	return m->sessions.marks_left == 0;
 }
 
 /* Proposes to remove the mark, since the client is there again. No further mark is proposed until

@@ -14,15 +14,15 @@
 
 void stream_used(struct master *m, struct stream_id stream)
 {
-	struct stream *s = stream.n != 0 ? stream_find(m, stream) : NULL;
+	struct stream *s = stream.n != 0 ? stream_find(&m->streams, stream) : NULL;
 
 	if (s != NULL)
 		s->used_ns = m->session_now_ns;
 }
 
-int64_t lease_called_ns(const struct master *m, const struct lease *l)
+int64_t lease_called_ns(const struct streams *streams, const struct lease *l)
 {
-	const struct stream *s = l->stream.n != 0 ? stream_find(m, l->stream) : NULL;
+	const struct stream *s = l->stream.n != 0 ? stream_find(streams, l->stream) : NULL;
 
 	return s != NULL && s->used_ns > l->called_ns ? s->used_ns : l->called_ns;
 }
@@ -44,11 +44,11 @@ static void left_note(struct master *m, struct stream *s, uint64_t session)
 
 	if (left_find(s, session) != NULL)
 		return;
-	HASH_FIND(hh, m->left, &session, sizeof(session), of);
+	HASH_FIND(hh, m->streams.left, &session, sizeof(session), of);
 	if (of == NULL) {
 		of = mem_zalloc(sizeof(*of));
 		of->session = session;
-		HASH_ADD(hh, m->left, session, sizeof(of->session), of);
+		HASH_ADD(hh, m->streams.left, session, sizeof(of->session), of);
 	}
 	left = mem_zalloc(sizeof(*left));
 	left->session = session;
@@ -57,25 +57,25 @@ static void left_note(struct master *m, struct stream *s, uint64_t session)
 	HASH_ADD(hh, s->left, session, sizeof(left->session), left);
 }
 
-static void left_remove(struct master *m, struct stream_left *left)
+static void left_remove(struct streams *streams, struct stream_left *left)
 {
 	struct session_left *of;
 
-	HASH_FIND(hh, m->left, &left->session, sizeof(left->session), of);
+	HASH_FIND(hh, streams->left, &left->session, sizeof(left->session), of);
 	CHECK(of != NULL);
 	HASH_DEL(left->stream->left, left);
 	DL_DELETE2(of->all, left, previous, next);
 	if (of->all == NULL) {
-		HASH_DEL(m->left, of);
+		HASH_DEL(streams->left, of);
 		free(of);
 	}
 	free(left);
 }
 
-static void left_forget(struct master *m, struct stream *s)
+static void left_forget(struct streams *streams, struct stream *s)
 {
 	while (s->left != NULL)
-		left_remove(m, s->left);
+		left_remove(streams, s->left);
 }
 
 void streams_session_ended(struct master *m, struct session_id session)
@@ -86,11 +86,11 @@ void streams_session_ended(struct master *m, struct session_id session)
 	for (;;) {
 		struct stream *s;
 
-		HASH_FIND(hh, m->left, &session.n, sizeof(session.n), of);
+		HASH_FIND(hh, m->streams.left, &session.n, sizeof(session.n), of);
 		if (of == NULL)
 			return;
 		s = of->all->stream;
-		left_remove(m, of->all);
+		left_remove(&m->streams, of->all);
 		stream_drop_unused(m, s);
 	}
 }
@@ -104,7 +104,7 @@ void lease_bind_stream(struct master *m, struct lease *l, struct stream_id strea
 	if (l->stream.n == stream.n)
 		return;
 	if (l->stream.n != 0) {
-		s = stream_find(m, l->stream);
+		s = stream_find(&m->streams, l->stream);
 		CHECK(s != NULL);
 		/* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): it is in there */
 		DL_DELETE2(s->leases, l, prev_bound, next_bound);
@@ -120,25 +120,25 @@ void lease_bind_stream(struct master *m, struct lease *l, struct stream_id strea
 	l->stream = stream;
 	if (stream.n == 0)
 		return;
-	s = stream_ensure(m, stream);
+	s = stream_ensure(&m->streams, stream);
 	DL_APPEND2(s->leases, l, prev_bound, next_bound);
 }
 
-void streams_clear(struct master *m)
+void streams_clear(struct streams *streams)
 {
 	struct stream *s, *next;
 
-	HASH_ITER(hh, m->streams, s, next) {
+	HASH_ITER(hh, streams->by_id, s, next) {
 		CHECK(s->leases == NULL && s->calls == NULL);
-		HASH_DEL(m->streams, s);
-		left_forget(m, s);
+		HASH_DEL(streams->by_id, s);
+		left_forget(streams, s);
 		free(s);
 	}
 }
 
-bool stream_is_left(struct master *m, struct stream_id stream, struct session_id session)
+bool stream_is_left(struct streams *streams, struct stream_id stream, struct session_id session)
 {
-	const struct stream *s = stream.n != 0 ? stream_find(m, stream) : NULL;
+	const struct stream *s = stream.n != 0 ? stream_find(streams, stream) : NULL;
 
 	return s != NULL && left_find(s, session.n) != NULL;
 }
@@ -154,11 +154,11 @@ uint32_t closed_stream_clear_some(struct master *m, struct stream *s)
 		lease_bind_stream(m, s->leases, (struct stream_id){0});
 	}
 	for (; s->left != NULL && work < UNBOUND_AT_ONCE; work++)
-		left_remove(m, s->left);
+		left_remove(&m->streams, s->left);
 	if (s->leases != NULL || s->left != NULL)
 		return work;
 	/* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): it does not know the list's form */
-	DL_DELETE2(m->closed_streams, s, prev_closed, next_closed);
+	DL_DELETE2(m->streams.closed, s, prev_closed, next_closed);
 	s->is_closed = false;
 	stream_drop_unused(m, s);
 	return work;
@@ -166,6 +166,6 @@ uint32_t closed_stream_clear_some(struct master *m, struct stream *s)
 
 void closed_streams_continue(struct master *m)
 {
-	for (uint32_t work = 0; m->closed_streams != NULL && work < UNBOUND_AT_ONCE;)
-		work += closed_stream_clear_some(m, m->closed_streams);
+	for (uint32_t work = 0; m->streams.closed != NULL && work < UNBOUND_AT_ONCE;)
+		work += closed_stream_clear_some(m, m->streams.closed);
 }

@@ -17,11 +17,11 @@ void changes_init(struct changes *c, uint64_t own_since, uint64_t revision, uint
 			      .own_since = own_since};
 }
 
-uint64_t path_place(struct bytes path)
+uint64_t path_hash(struct bytes path)
 {
-	uint64_t place = bytes_hash(path);
+	uint64_t hash = bytes_hash(path);
 
-	return place != 0 ? place : 1;
+	return hash != 0 ? hash : 1;
 }
 
 static struct change *slot_of(const struct changes *c, uint64_t number)

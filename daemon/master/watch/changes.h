@@ -28,10 +28,10 @@ struct change {
 	uint64_t revision;  /* revision of the cell after the entry that made it */
 	uint64_t instance;  /* node that changed, */
 	uint64_t parent;    /* and the directory that it is in */
-	uint64_t place;     /* path_place() of its path, */
+	uint64_t hash;      /* path_hash() of its path, */
 	uint64_t directory; /* and of the directory that it is in; 0: the root is in none */
-	/* Numbers of the previous changes at these two places, while they are watched; 0: none. */
-	uint64_t previous_at_place, previous_at_directory;
+	/* Numbers of the previous changes at these two paths, while they are watched; 0: none. */
+	uint64_t previous_at_path, previous_at_directory;
 	struct bytes path; /* inside the cell; owned by the ring */
 };
 
@@ -71,6 +71,6 @@ uint64_t changes_after(const struct changes *c, uint64_t revision);
 uint64_t changes_revision_before(const struct changes *c, uint64_t number);
 
 /* Returns a hash that stands for a path. Two paths may share one. */
-uint64_t path_place(struct bytes path);
+uint64_t path_hash(struct bytes path);
 
 #endif

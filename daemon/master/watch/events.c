@@ -1,5 +1,5 @@
 /* What a change means to a watch, the events for one message, and the changes of an entry. */
-#include "master/watch/watch.h"
+#include "master/master_internal.h"
 
 #include "wire/handle.h"
 
@@ -51,7 +51,7 @@ static bool is_holder(const struct master *m, const struct watch *w, const struc
 /* Returns the kind of event that a change of the watched node itself is; 0: none. */
 static uint32_t own_event(const struct master *m, struct watch *w, const struct change *c)
 {
-	if (c->place != w->place || (w->instance != 0 && w->instance != c->instance) ||
+	if (c->hash != w->hash || (w->instance != 0 && w->instance != c->instance) ||
 	    !bytes_equal(w->path, c->path))
 		return 0;
 	switch (c->kind) {
@@ -76,7 +76,8 @@ static bool may_read(struct master *m, const struct watch *w, const struct node 
 	const bool denied = rights_denied(m, w->principal, directory->path, directory->acl,
 					  HANDLE_READ, NULL) != 0;
 
-	m->batch->unseen += denied + (uint32_t)(rights_work(m) - work) * EVENTS_OF_AN_ACL_FILE;
+	m->watches.batch->unseen += denied +
+				    (uint32_t)(rights_work(m) - work) * EVENTS_OF_AN_ACL_FILE;
 	return !denied;
 }
 
@@ -87,7 +88,7 @@ static uint32_t child_event(struct master *m, const struct watch *w, const struc
 	size_t skipped = w->path.size == 1 ? 1 : w->path.size + 1;
 	struct bytes directory;
 
-	if (c->kind > CHANGE_DELETED || (!w->below && c->directory != w->place) ||
+	if (c->kind > CHANGE_DELETED || (!w->below && c->directory != w->hash) ||
 	    !is_below(c->path, w->path))
 		return 0;
 	directory = path_directory(c->path);
@@ -113,8 +114,8 @@ static uint32_t child_event(struct master *m, const struct watch *w, const struc
 
 bool batch_is_enough(const struct master *m)
 {
-	return m->batch->count >= m->config.watch_limits.events_at_once ||
-	       m->batch->bytes >= WATCH_BATCH_MAX_BYTES / 2;
+	return m->watches.batch->count >= m->config.watch_limits.events_at_once ||
+	       m->watches.batch->bytes >= WATCH_BATCH_MAX_BYTES / 2;
 }
 
 bool batch_is_full(const struct watch_batch *b)
@@ -202,25 +203,25 @@ static void note(struct master *m, enum change_kind kind, uint64_t instance, uin
 		.revision = cell_meta(m->cell)->revision.n,
 		.instance = instance,
 		.parent = parent,
-		.place = path_place(path),
-		.directory = path.size > 1 ? path_place(directory) : 0,
+		.hash = path_hash(path),
+		.directory = path.size > 1 ? path_hash(directory) : 0,
 		.path = path,
 	};
 	uint64_t number = m->changes.end;
 
-	c.previous_at_place = watched_place_link(m, c.place, number);
+	c.previous_at_path = watched_path_link(m, c.hash, number);
 	if (kind <= CHANGE_DELETED)
-		c.previous_at_directory = watched_place_link(m, c.directory, number);
+		c.previous_at_directory = watched_path_link(m, c.directory, number);
 	changes_add(&m->changes, &c);
-	if (m->watched == NULL)
+	if (m->watches.paths == NULL)
 		return;
-	watched_place_changed(m, c.place, number);
+	watched_path_changed(m, c.hash, number);
 	if (kind > CHANGE_DELETED || path.size == 1)
 		return;
-	watched_place_changed(m, c.directory, number);
-	while (m->below_count > 0 && directory.size > 1) {
+	watched_path_changed(m, c.directory, number);
+	while (m->watches.below_count > 0 && directory.size > 1) {
 		directory = path_directory(directory);
-		watched_place_changed(m, path_place(directory), number);
+		watched_path_changed(m, path_hash(directory), number);
 	}
 }
 
@@ -279,9 +280,9 @@ void watches_applied(struct master *m, const struct entry *e, const struct outco
 {
 	bool locks;
 
-	if (++m->urgent_entries % MASTER_PORTION == 0)
-		m->urgent_work = 0;
-	if (m->lock_watches == 0 && m->session_now_ns > m->locks_wanted_until_ns)
+	if (++m->watches.urgent_entries % MASTER_BATCH == 0)
+		m->watches.urgent_work = 0;
+	if (m->watches.lock_watches == 0 && m->session_now_ns > m->watches.locks_wanted_until_ns)
 		m->changes.locks_since = UINT64_MAX;
 	locks = m->changes.locks_since != UINT64_MAX;
 	for (uint32_t i = 0; i < o->effect_count; i++) {

@@ -45,7 +45,7 @@ void sim_watch_limits_draw(struct world *w)
 	w->watch_limits.changes = small_or_usual(w, 24);
 	w->watch_limits.events_at_once = small_or_usual(w, 3);
 	w->watch_limits.events_sent = small_or_usual(w, 4);
-	w->watch_limits.portion = small_or_usual(w, 2);
+	w->watch_limits.batch = small_or_usual(w, 2);
 }
 
 const char *sim_watcher_path(const char *text)

@@ -129,25 +129,25 @@ static void one_dies_after_the_other(void **state)
  * that did not serve yet, and is answered later. */
 static void the_newer_stream_counts(void **state)
 {
-	struct session_id s[3 * MASTER_PORTION];
+	struct session_id s[3 * MASTER_BATCH];
 	struct call_id held;
 
 	(void)state;
 	world_new(&w);
 	world_begin(&w);
-	for (uint32_t i = 0; i < 3 * MASTER_PORTION; i++) {
+	for (uint32_t i = 0; i < 3 * MASTER_BATCH; i++) {
 		s[i] = world_session(&w, 0);
 		w.answer_count = 0;
 	}
 	master_end(w.master, &w.at);
 	world_take(&w);
 	master_set_leader(w.master, &w.at, (struct replica_id){1});
-	for (uint32_t i = 0; i < 3 * MASTER_PORTION; i++)
+	for (uint32_t i = 0; i < 3 * MASTER_BATCH; i++)
 		world_keep_alive(&w, 100 + i, s[i]);
 	world_begin(&w);
 	w.answer_count = 0;
 	/* The last of them comes again. */
-	held = world_keep_alive(&w, 2, s[3 * MASTER_PORTION - 1]);
+	held = world_keep_alive(&w, 2, s[3 * MASTER_BATCH - 1]);
 	for (int i = 0; i < 5; i++) {
 		world_pass(&w, NS_PER_MS);
 		if (world_answer(&w, held) != NULL)

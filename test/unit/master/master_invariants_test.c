@@ -49,7 +49,7 @@ static void leases(void **state)
 	       "M5: a mark in the log that the lease does not know of");
 	BREAKS(l->silent, true, quiet);
 	BREAKS(l->answer.position, 0, "M1: a KeepAlive that nothing will answer");
-	BREAKS(w.master->call_count, 9, "M1: an open call that nothing will answer");
+	BREAKS(w.master->calls.count, 9, "M1: an open call that nothing will answer");
 	BREAKS(w.cell->session_count, 2, "M4: a session without a lease");
 	world_free(&w);
 }
@@ -74,7 +74,7 @@ static void nothing_is_left(void **state)
 	world_take(&w);
 	BREAKS(w.master->timers.count, 1, left);
 	BREAKS(w.master->retry_count, 1, left);
-	BREAKS(w.master->silent, &lease, left);
+	BREAKS(w.master->sessions.silent, &lease, left);
 	world_free(&w);
 }
 

@@ -208,7 +208,7 @@ static void all_who_seek_are_answered(void **state)
 	master_set_leader(w.master, &w.at, (struct replica_id){2});
 	while (told < count) {
 		out = master_output(w.master);
-		assert_in_range(out->reply_count, 1, MASTER_PORTION);
+		assert_in_range(out->reply_count, 1, MASTER_BATCH);
 		assert_true(bytes_equal(out->replies[0].reply.find_master.address,
 					bytes_of_text("chubby.example.com:7400")));
 		told += out->reply_count;
@@ -246,11 +246,11 @@ static void held_calls_go_at_once(void **state)
 			       (struct stream_id){2}, &wait);
 		master_output_done(w.master);
 	}
-	assert_int_equal(w.master->call_count, MASTER_HELD_OF_ONE_MAX);
+	assert_int_equal(w.master->calls.count, MASTER_HELD_OF_ONE_MAX);
 	began = clock();
 	master_stream_closed(w.master, (struct stream_id){2});
 	assert_in_time(clock() - began < 2 * CLOCKS_PER_SEC);
-	assert_int_equal(w.master->call_count, 0);
+	assert_int_equal(w.master->calls.count, 0);
 	world_free(&w);
 }
 
@@ -323,7 +323,7 @@ static void places_go_at_once(void **state)
 		master_tick(w.master, &w.at);
 	}
 	assert_in_time(clock() - began < 2 * CLOCKS_PER_SEC);
-	assert_int_equal(w.master->call_count, 0);
+	assert_int_equal(w.master->calls.count, 0);
 	master_output_done(w.master);
 	world_free(&w);
 }
@@ -397,9 +397,9 @@ static void held_calls(void **state)
 	wait.handle = world_open(&w, t, "/ls/local/x", 1);
 	world_acquire(&w, 2, t, wait.handle, 1);
 	wait.wait.wait_ns = INT64_MAX;
-	w.master->call_count += MASTER_HELD_MAX;
+	w.master->calls.count += MASTER_HELD_MAX;
 	assert_int_equal(call_alone(&w, &wait), ERROR_RESOURCE_EXHAUSTED);
-	w.master->call_count -= MASTER_HELD_MAX;
+	w.master->calls.count -= MASTER_HELD_MAX;
 	call = world_send(&w, 2, &wait);
 	assert_null(world_answer(&w, call));
 	world_keep_alive(&w, 1, s);

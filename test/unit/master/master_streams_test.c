@@ -28,7 +28,7 @@ static void ended_sessions_leave_nothing(void **state)
 		assert_int_equal(world_call(&w, 2, &end)->error, ERROR_OK);
 	}
 	assert_int_equal(cell_session_count(w.cell), 0);
-	HASH_FIND(hh, w.master->streams, &first, sizeof(first), s);
+	HASH_FIND(hh, w.master->streams.by_id, &first, sizeof(first), s);
 	if (s != NULL)
 		LL_COUNT(s->left, left, count);
 	assert_in_range(count, 0, 10);

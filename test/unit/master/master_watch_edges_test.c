@@ -113,7 +113,7 @@ static void a_watch_of_a_queued_place_is_told(void **state)
 	scene_begin(&s, true);
 	change(&s, MULTI_CREATE, "/ls/local/a", 1);
 	first = world_send(&s.w, 0, &watch);
-	s.w.master->told_now = MASTER_PORTION; /* nobody is told before the next tick */
+	s.w.master->watches.notified_now = MASTER_BATCH; /* nobody is told before the next tick */
 	write_aside(&s, "/a");
 	master_call_gone(s.w.master, first);
 	second = world_send(&s.w, 0, &watch);
@@ -201,7 +201,7 @@ static void changes_elsewhere_cost_a_watcher_nothing(void **state)
 	open_with(&s, open_of(&s, "/ls/local/a"), &t);
 	watch.handle = t.handle;
 	assert_int_equal(ask(&s, STREAM, watch)->error, ERROR_OK);
-	s.w.master->told_now = MASTER_PORTION; /* nobody is told before the next tick */
+	s.w.master->watches.notified_now = MASTER_BATCH; /* nobody is told before the next tick */
 	write_aside(&s, "/a");
 	for (uint32_t i = 0; i < MASTER_CHANGES_MAX / 2; i++)
 		write_aside(&s, "/b");

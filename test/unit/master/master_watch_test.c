@@ -89,7 +89,7 @@ static void a_watch_ends(void **state)
 	close.session = s.reader;
 	close.handle = s.watched;
 	assert_int_equal(world_call(&s.w, 7, &close)->error, ERROR_OK);
-	assert_null(s.w.master->watched);
+	assert_null(s.w.master->watches.paths);
 	world_free(&s.w);
 }
 
@@ -134,7 +134,7 @@ static void a_path_needs_no_node(void **state)
 	(void)world_open(&s.w, s.writer, "/ls/local/later", 3);
 	assert_non_null(world_answer(&s.w, call));
 	assert_int_equal(world_answer(&s.w, call)->reply.watch.event_count, 1);
-	assert_null(s.w.master->calls);
+	assert_null(s.w.master->calls.by_id);
 	world_free(&s.w);
 }
 
@@ -142,7 +142,7 @@ static void a_path_needs_no_node(void **state)
  * answer. */
 static void many_are_told_in_portions(void **state)
 {
-	enum { MANY = MASTER_PORTION + 20 };
+	enum { MANY = MASTER_BATCH + 20 };
 	struct session_id last = {0};
 	uint8_t handle[WIRE_HANDLE_MAX_BYTES];
 	struct request stat = {.kind = MESSAGE_GET_STAT};
@@ -164,14 +164,14 @@ static void many_are_told_in_portions(void **state)
 	}
 	s.w.answer_count = 0;
 	set(&s.w, s.writer, s.written);
-	assert_false(watches_are_told(s.w.master));
+	assert_false(watches_are_idle(&s.w.master->watches));
 	assert_int_equal(pushes(&s.w, 100 + MANY - 1), 0);
 	stat.session = last;
 	assert_int_equal(world_call(&s.w, 100 + MANY - 1, &stat)->error, ERROR_OK);
 	assert_int_equal(pushes(&s.w, 100 + MANY - 1), 1);
 	for (int i = 0; i < 3; i++)
 		world_pass(&s.w, NS_PER_MS);
-	assert_true(watches_are_told(s.w.master));
+	assert_true(watches_are_idle(&s.w.master->watches));
 	assert_int_equal(pushes(&s.w, 100 + MANY - 1), 1);
 	assert_int_equal(pushes(&s.w, 100 + MANY - 2), 1);
 	world_free(&s.w);
