@@ -51,6 +51,7 @@ static const struct field message_rows[] = {
 	U32(PaxosMessage, part, message_wire, message.part),
 	BOOL(PaxosMessage, last, message_wire, message.last),
 	BOOL(PaxosMessage, granted, message_wire, message.granted),
+	BOOL(PaxosMessage, declines, message_wire, message.declines),
 	U32(PaxosMessage, successor, message_wire, message.successor),
 	MESSAGE_IF(PaxosMessage, value, message_wire, value, &codec_accepted, has_value),
 	MESSAGES(PaxosMessage, accepted, message_wire, accepted, accepted_count, &codec_accepted,

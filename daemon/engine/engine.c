@@ -83,6 +83,7 @@ void engine_free(struct engine *e)
 		return;
 	engine_output_release(e);
 	members_release(e);
+	transfer_release(&e->transfer);
 	master_free(e->master);
 	paxos_free(e->paxos);
 	cell_free(e->cell);
@@ -198,10 +199,12 @@ void engine_request(struct engine *e, struct engine_time at, struct call_id call
 	struct moment moment = engine_moment(e, at);
 
 	CHECK(master_request_layer(r->kind) != REQUEST_OF_HOST);
-	if (master_request_layer(r->kind) == REQUEST_OF_ENGINE)
-		members_request(e, at, call, r);
-	else
+	if (master_request_layer(r->kind) == REQUEST_OF_MASTER)
 		master_request(e->master, &moment, call, stream, r);
+	else if (r->kind == MESSAGE_TRANSFER_MASTER)
+		transfer_request(e, at, call, r);
+	else
+		members_request(e, at, call, r);
 }
 
 bool engine_refuses(struct engine *e, const struct request *r, struct reply *ret_refusal,
@@ -220,6 +223,7 @@ bool engine_refuses(struct engine *e, const struct request *r, struct reply *ret
 void engine_call_gone(struct engine *e, struct call_id call)
 {
 	members_call_gone(e, call);
+	transfer_call_gone(&e->transfer, call);
 	if (e->master != NULL)
 		master_call_gone(e->master, call);
 }
@@ -282,7 +286,7 @@ void engine_trimmed(struct engine *e, struct slot slot)
 	paxos_trimmed(e->paxos, slot);
 }
 
-void engine_handover_prepare(struct engine *e, struct engine_time at)
+void engine_cache_leases_end(struct engine *e, struct engine_time at)
 {
 	struct moment moment = engine_moment(e, at);
 
@@ -291,6 +295,12 @@ void engine_handover_prepare(struct engine *e, struct engine_time at)
 	e->prepared_at_ns = at.now_ns + cell_meta(e->cell)->cache.lease_ns + ENGINE_HANDOVER_NS +
 			    2 * e->round_trip_ns;
 	master_handover_prepare(e->master, &moment);
+}
+
+void engine_handover_prepare(struct engine *e, struct engine_time at)
+{
+	e->stops = true;
+	engine_cache_leases_end(e, at);
 }
 
 bool engine_handover_is_prepared(const struct engine *e, struct engine_time at)
@@ -399,6 +409,7 @@ void engine_tick(struct engine *e, struct engine_time at)
 		e->status_changed = true;
 	}
 	members_tick(e, at);
+	transfer_tick(e, at);
 	save_if_due(e, at.now_ns);
 }
 
@@ -413,6 +424,7 @@ int64_t engine_next_tick(const struct engine *e, struct engine_time at)
 	next_ns = time_earlier(next_ns, e->save_schedule.at_ns);
 	next_ns = time_earlier(next_ns, snapshot_next_tick(e));
 	next_ns = time_earlier(next_ns, members_next_tick(e));
+	next_ns = time_earlier(next_ns, transfer_next_tick(&e->transfer));
 	if (e->resigned && at.now_ns < e->stop_at_ns)
 		next_ns = time_earlier(next_ns, e->stop_at_ns);
 	return next_ns;

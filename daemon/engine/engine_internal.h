@@ -14,6 +14,7 @@
  *   member_list.c    the members of the cell, and their addresses
  *   members.c        calls about members, and changes that the master makes by itself
  *   member_change.c  changes that operators and new replicas ask for
+ *   transfer.c       moves the master to another replica, as an operator asks
  *   save_schedule.c  when the state is saved
  *   turn.c           how long the host's loop does one thing
  *   wall_clock.c     the time of day, as most replicas have it
@@ -125,6 +126,28 @@ struct member_call {
 	int64_t check_at_ns;
 };
 
+/* Most calls that wait for one transfer. */
+#define TRANSFER_CALLS_MAX 8
+
+/* The move of the master that an operator has asked for; transfer.c shows the phases. */
+struct transfer {
+	enum { TRANSFER_NONE, TRANSFER_CHECKING, TRANSFER_PREPARING, TRANSFER_YIELDED } phase;
+	struct request request; /* for the audit log; its principal and address are owned */
+	struct epoch epoch;     /* of the mastership that is to end */
+	bool prepares;          /* the master gives no cache leases, because of this transfer */
+	int64_t since_ns;       /* CHECKING: when it began, */
+	struct slot chosen;     /* and the watermark then */
+	struct replica_id successor; /* YIELDED */
+	bool yield_now;              /* clients have their answers; now paxos yields */
+	int64_t check_at_ns, give_up_ns;
+	uint32_t call_count;
+	struct call_id calls[TRANSFER_CALLS_MAX];
+	uint32_t answer_count; /* these wait to be given out, all with `reply` */
+	struct engine_answer answers[TRANSFER_CALLS_MAX];
+	struct reply reply;
+	char why[WIRE_TEXT_MAX_BYTES];
+};
+
 struct engine {
 	struct engine_config config;
 	struct cell *cell;     /* owned */
@@ -146,6 +169,7 @@ struct engine {
 	bool moved;                               /* a slot was applied since the last pause */
 	bool paused;                              /* the last turn left something over */
 	bool resigned;                            /* the process is about to end */
+	bool stops;                               /* it prepares for that */
 	int64_t prepared_at_ns;                   /* latest end of the preparation for a handover */
 	bool resign_now;             /* clients have their answers; now paxos resigns */
 	struct replica_id yields_to; /* likewise, paxos yields to this replica; 0: to none */
@@ -179,6 +203,7 @@ struct engine {
 	struct member_list member_list;
 	bool members_unknown; /* the members in the stored state make no sense */
 	struct member_call member_call;
+	struct transfer transfer;
 	bool peers_changed;
 	uint32_t peer_count;
 	struct engine_peer peers[MEMBERS_MAX];
@@ -233,6 +258,8 @@ struct notice {
 
 /* Returns engine_notice() with its kind. */
 struct notice notice_of(const struct engine *e);
+/* Lets the cache leases end, for a stop or a transfer: see engine_handover_is_prepared(). */
+void engine_cache_leases_end(struct engine *e, struct engine_time at);
 
 /* ---- output.c */
 void engine_output_init(struct engine *e);
@@ -248,6 +275,14 @@ void members_loaded(struct engine *e);
 bool members_self_removed(const struct engine *e);
 /* Tells that a whole slot is applied. */
 void members_applied(struct engine *e, struct slot slot, const struct value *value);
+/* Returns whether no change of the members is under way. */
+bool members_are_settled(const struct engine *e);
+/* Answers a request of the engine's own at once. member_refuse() has the message of a refusal. */
+void members_reply(struct engine *e, struct call_id call, const struct reply *r);
+/* Returns whether this replica serves, and the caller may make this request of it. Otherwise the
+ * call is answered. */
+bool members_admit(struct engine *e, struct engine_time at, struct call_id call,
+		   const struct request *r);
 void members_request(struct engine *e, struct engine_time at, struct call_id call,
 		     const struct request *r);
 void members_call_gone(struct engine *e, struct call_id call);
@@ -269,6 +304,18 @@ __attribute__((format(printf, 3, 4))) enum error member_refuse(struct engine *e,
 struct engine_member *plan_find(struct member_plan *plan, struct replica_id replica);
 void plan_remove(struct member_plan *plan, const struct engine_member *m);
 struct incarnation incarnation_of_bytes(struct bytes b);
+
+/* ---- transfer.c */
+void transfer_release(struct transfer *t);
+void transfer_request(struct engine *e, struct engine_time at, struct call_id call,
+		      const struct request *r);
+void transfer_call_gone(struct transfer *t, struct call_id call);
+void transfer_tick(struct engine *e, struct engine_time at);
+int64_t transfer_next_tick(const struct transfer *t);
+/* Returns whether there are answers, which are then in the output. */
+bool transfer_answers(struct transfer *t, struct engine_output *out);
+/* Returns whether this replica knows a reason, beside those of paxos, not to become the master. */
+bool transfer_is_declined(struct engine *e, int64_t now_ns);
 
 /* ---- peers.c */
 struct engine_peer *engine_peer(struct engine *e, struct replica_id id);

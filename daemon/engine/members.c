@@ -111,7 +111,7 @@ void members_applied(struct engine *e, struct slot slot, const struct value *val
 
 /* ---- answers -------------------------------------------------------------------------------- */
 
-static void answer(struct engine *e, struct call_id call, const struct reply *r)
+void members_reply(struct engine *e, struct call_id call, const struct reply *r)
 {
 	struct member_call *w = &e->member_call;
 
@@ -147,7 +147,7 @@ static void answer_not_master(struct engine *e, int64_t now_ns, struct call_id c
 
 	if (m != NULL && !replica_equal(leader, e->config.self))
 		r.master_address = engine_address(e, m);
-	answer(e, call, &r);
+	members_reply(e, call, &r);
 }
 
 static void answer_refusal(struct engine *e, struct call_id call, enum message_kind kind,
@@ -159,7 +159,7 @@ static void answer_refusal(struct engine *e, struct call_id call, enum message_k
 		.message = bytes_of_text(e->member_call.why),
 	};
 
-	answer(e, call, &r);
+	members_reply(e, call, &r);
 }
 
 static void answer_done(struct engine *e)
@@ -188,7 +188,7 @@ static void answer_done(struct engine *e)
 		r.join.peer_address = bytes_of_text(m->peer_address);
 		r.join.members = buffer_view(&w->members);
 	}
-	answer(e, w->call, &r);
+	members_reply(e, w->call, &r);
 	w->call.n = 0;
 }
 
@@ -211,7 +211,7 @@ static void answer_complete(struct engine *e)
 
 /* ---- changes -------------------------------------------------------------------------------- */
 
-static bool is_complete(const struct engine *e)
+bool members_are_settled(const struct engine *e)
 {
 	return e->member_list.history.next.count == 0 &&
 	       e->member_list.history.now.slot.n == paxos_history(e->paxos)->now.slot.n &&
@@ -241,7 +241,7 @@ static enum error propose(struct engine *e, int64_t now_ns, const struct member_
 /* Copies the members as they are; BUSY while they are about to change. */
 static enum error plan_begin(struct engine *e, struct member_plan *plan)
 {
-	if (!is_complete(e))
+	if (!members_are_settled(e))
 		return member_refuse(e, ERROR_BUSY, "another change of the members is under way");
 	plan->count = e->member_list.count;
 	plan->raises_format = false;
@@ -254,13 +254,9 @@ static enum error plan_begin(struct engine *e, struct member_plan *plan)
 static enum error request_change(struct engine *e, int64_t now_ns, const struct request *r,
 				 struct replica_id *ret_who)
 {
-	struct bytes name = cell_meta(e->cell)->name;
 	struct member_plan plan;
 	enum error error;
 
-	if (r->cell.size > 0 && !bytes_equal(r->cell, name))
-		return member_refuse(e, ERROR_WRONG_CELL, "this is cell %.*s", (int)name.size,
-				     (const char *)name.data);
 	if (e->member_call.call.n != 0)
 		return member_refuse(e, ERROR_BUSY, "another change of the members is under way");
 	error = plan_begin(e, &plan);
@@ -273,25 +269,41 @@ static enum error request_change(struct engine *e, int64_t now_ns, const struct 
 	return error;
 }
 
+bool members_admit(struct engine *e, struct engine_time at, struct call_id call,
+		   const struct request *r)
+{
+	struct bytes name = cell_meta(e->cell)->name;
+	struct reply refusal;
+
+	/* A replica that is behind does not know the roles of all principals yet. */
+	if (e->master != NULL && master_refuses(e->master, r, &refusal, e->member_call.why) &&
+	    (engine_serves(e, at.now_ns) || refusal.error == ERROR_UNAUTHENTICATED)) {
+		master_audit(e->master, r, refusal.error, refusal.message);
+		members_reply(e, call, &refusal);
+		return false;
+	}
+	if (!engine_serves(e, at.now_ns)) {
+		answer_not_master(e, at.now_ns, call, r->kind);
+		return false;
+	}
+	if (r->cell.size > 0 && !bytes_equal(r->cell, name)) {
+		answer_refusal(e, call, r->kind,
+			       member_refuse(e, ERROR_WRONG_CELL, "this is cell %.*s",
+					     (int)name.size, (const char *)name.data));
+		return false;
+	}
+	return true;
+}
+
 void members_request(struct engine *e, struct engine_time at, struct call_id call,
 		     const struct request *r)
 {
 	struct member_call *w = &e->member_call;
 	struct replica_id who = {0};
-	struct reply refusal;
 	enum error error;
 
-	/* A replica that is behind does not know the roles of all principals yet. */
-	if (e->master != NULL && master_refuses(e->master, r, &refusal, w->why) &&
-	    (engine_serves(e, at.now_ns) || refusal.error == ERROR_UNAUTHENTICATED)) {
-		master_audit(e->master, r, refusal.error, refusal.message);
-		answer(e, call, &refusal);
+	if (!members_admit(e, at, call, r))
 		return;
-	}
-	if (!engine_serves(e, at.now_ns)) {
-		answer_not_master(e, at.now_ns, call, r->kind);
-		return;
-	}
 	error = request_change(e, at.now_ns, r, &who);
 	if (e->master != NULL && (error == ERROR_OK || error == ERROR_EXISTS))
 		master_audit(e->master, r, ERROR_OK, BYTES_NONE);
@@ -372,7 +384,7 @@ void members_tick(struct engine *e, struct engine_time at)
 	if (at.now_ns < w->check_at_ns || w->answered)
 		return;
 	if (engine_serves(e, at.now_ns)) {
-		if (w->call.n != 0 && is_complete(e))
+		if (w->call.n != 0 && members_are_settled(e))
 			answer_complete(e);
 		waits = advance_members(e, at.now_ns);
 	} else if (engine_epoch(e).n != 0) {

@@ -399,7 +399,7 @@ static const struct engine_output *output_give(struct engine *e)
 const struct engine_output *engine_answers(struct engine *e, struct engine_time at)
 {
 	if (output_begin(e, at) || master_take(e, at) || members_answer(e) ||
-	    has_gathered_output(e))
+	    transfer_answers(&e->transfer, &e->out) || has_gathered_output(e))
 		return output_give(e);
 	return NULL;
 }
@@ -432,6 +432,10 @@ static bool step(struct engine *e, struct engine_time at)
 	if (e->yields_to.n != 0) {
 		paxos_yield(e->paxos, at.now_ns, e->yields_to);
 		e->yields_to.n = 0;
+	}
+	if (e->transfer.yield_now) {
+		e->transfer.yield_now = false;
+		paxos_transfer(e->paxos, at.now_ns, e->transfer.successor);
 	}
 	if (paxos_take(e, at) || leader_update(e, at))
 		return true;

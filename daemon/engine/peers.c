@@ -235,6 +235,8 @@ void engine_peer_frame(struct engine *e, struct engine_time at, struct replica_i
 
 		if (m->kind == PAXOS_PREPARE)
 			paxos_set_wall_clock(e->paxos, at.wall_unix_ms);
+		if (m->kind == PAXOS_HEARTBEAT)
+			paxos_set_declines(e->paxos, transfer_is_declined(e, at.now_ns));
 		if (m->kind == PAXOS_PROMISE)
 			p->wall_unix_ms = m->wall_unix_ms;
 		paxos_step(e->paxos, at.now_ns, from, m);

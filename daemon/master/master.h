@@ -307,11 +307,13 @@ void master_begin(struct master *m, const struct moment *at);
  * none. */
 void master_end(struct master *m, const struct moment *at);
 bool master_serving(const struct master *m);
-/* Prepares the last mastership of this replica for its end: it serves on, but gives no cache leases
- * any more. It is prepared when the log says that none runs, so that the next master need not wait
- * for them. */
+/* Prepares a mastership for its end: it serves on, but gives no cache leases any more. It is
+ * prepared when the log says that none runs, so that the next master need not wait for them. */
 void master_handover_prepare(struct master *m, const struct moment *at);
 bool master_handover_is_prepared(const struct master *m);
+/* Ends the preparation, since this replica runs on: from their next KeepAlives on, sessions get
+ * cache leases again. */
+void master_handover_end(struct master *m);
 
 /* Sets the replicas that belong to the cell from now on; copied. */
 void master_set_servers(struct master *m, const struct master_server *servers, uint32_t count);

@@ -46,6 +46,14 @@ static void revoke_detail(const struct request *r, char text[AUDIT_DETAIL_BYTES]
 		snprintf(text, AUDIT_DETAIL_BYTES, "of session %" PRIu64, r->revoke_lock.session.n);
 }
 
+static void transfer_master_detail(const struct request *r, char text[AUDIT_DETAIL_BYTES])
+{
+	if (r->transfer_master.to.n == 0)
+		snprintf(text, AUDIT_DETAIL_BYTES, "to another replica");
+	else
+		snprintf(text, AUDIT_DETAIL_BYTES, "to replica %" PRIu32, r->transfer_master.to.n);
+}
+
 static void change_member_detail(const struct request *r, char text[AUDIT_DETAIL_BYTES])
 {
 	snprintf(text, AUDIT_DETAIL_BYTES, "replica %" PRIu32, r->change_member.replica.n);
@@ -103,7 +111,8 @@ static const struct method methods[MESSAGE_KIND_END] = {
 		.is_audited = true, .detail = end_session_of_detail},
 	[MESSAGE_REVOKE_LOCK] = {revoke_lock_request, .role = ROLE_OPERATE,
 		.reply = revoke_applied, .is_audited = true, .detail = revoke_detail},
-	[MESSAGE_TRANSFER_MASTER] = {.role = ROLE_OPERATE},
+	[MESSAGE_TRANSFER_MASTER] = {.layer = REQUEST_OF_ENGINE, .role = ROLE_OPERATE,
+		.is_audited = true, .detail = transfer_master_detail},
 	/* A backup holds every file, and the secret of all handles. */
 	[MESSAGE_BACKUP] = {.layer = REQUEST_OF_HOST, .role = ROLE_ADMINISTER, .is_audited = true},
 	[MESSAGE_CHANGE_MEMBER] = {.layer = REQUEST_OF_ENGINE, .role = ROLE_ADMINISTER,

@@ -211,6 +211,7 @@ static void acceptor_answer(struct paxos *p, uint64_t number, uint32_t from,
 	reply->ballot = m->ballot;
 	reply->sequence = m->sequence;
 	reply->slot = kind == PAXOS_ACCEPTED ? m->slot : p->persisted_chosen;
+	reply->declines = kind == PAXOS_HEARTBEAT_ACK && (p->declines || !election_is_willing(p));
 }
 
 void acceptor_on_heartbeat(struct paxos *p, uint32_t from, const struct paxos_message *m)

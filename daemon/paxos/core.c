@@ -319,6 +319,20 @@ void paxos_yield(struct paxos *p, int64_t now_ns, struct replica_id successor)
 	lead_leave(p);
 }
 
+void paxos_transfer(struct paxos *p, int64_t now_ns, struct replica_id successor)
+{
+	bool leads = p->role == PAXOS_MASTER;
+
+	paxos_yield(p, now_ns, successor);
+	if (leads)
+		p->stands_back_once = true;
+}
+
+void paxos_set_declines(struct paxos *p, bool declines)
+{
+	p->declines = declines;
+}
+
 void paxos_peer_connected(struct paxos *p, int64_t now_ns, struct replica_id peer)
 {
 	uint32_t member = place_find(p, peer);

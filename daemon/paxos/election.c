@@ -33,6 +33,7 @@ void election_stand_back(struct paxos *p, int64_t duration_ns)
 {
 	p->stand_back_since_ns = p->now_ns;
 	p->stand_back_until_ns = p->now_ns + duration_ns;
+	p->stands_back_once = false;
 }
 
 /* Returns whether this replica still leaves mastership to others, after trouble with its disk. If
@@ -42,17 +43,23 @@ static bool election_stands_back(const struct paxos *p)
 {
 	int64_t since_ns = p->stand_back_since_ns;
 
+	if (p->stands_back_once && since_ns < p->others_led_ns)
+		return false;
 	if (since_ns < p->others_led_ns)
 		since_ns = p->others_led_ns;
 	return p->stand_back_until_ns > p->now_ns && membership_voters(&p->history.now) > 1 &&
 	       p->now_ns - since_ns < STAND_BACK_LEASES * p->config.lease_ns;
 }
 
-static bool election_may_stand(const struct paxos *p)
+bool election_is_willing(const struct paxos *p)
 {
 	return !p->resigned && membership_votes(p, p->self) && write_room(p) &&
-	       !election_stands_back(p) && !storage_stalled(p) &&
-	       lease_bar_ns(p, election_next_ballot(p)) == 0;
+	       !election_stands_back(p) && !storage_stalled(p);
+}
+
+static bool election_may_stand(const struct paxos *p)
+{
+	return election_is_willing(p) && lease_bar_ns(p, election_next_ballot(p)) == 0;
 }
 
 void election_step_back(struct paxos *p, int64_t due_ns)

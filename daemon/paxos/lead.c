@@ -318,7 +318,23 @@ void lead_on_heartbeat_ack(struct paxos *p, uint32_t from, const struct paxos_me
 	if (p->peers[from].durable_chosen.n < m->slot.n)
 		p->peers[from].durable_chosen = m->slot;
 	seen_promised(p, from, m->ballot);
-	lease_acknowledged(p, from, m->sequence);
+	if (lease_acknowledged(p, from, m->sequence) &&
+	    p->peers[from].heartbeat_sent_ns < (int64_t)m->sequence) {
+		p->peers[from].heartbeat_sent_ns = (int64_t)m->sequence;
+		p->peers[from].declines = m->declines;
+	}
+}
+
+enum paxos_fitness paxos_fitness(const struct paxos *p, struct replica_id replica, int64_t since_ns,
+				 struct slot chosen)
+{
+	uint32_t member = place_find(p, replica);
+
+	if (member == MEMBER_NONE || p->peers[member].heartbeat_sent_ns <= since_ns)
+		return PAXOS_SILENT;
+	if (p->peers[member].declines)
+		return PAXOS_DECLINES;
+	return p->peers[member].chosen.n < chosen.n ? PAXOS_BEHIND : PAXOS_FIT;
 }
 
 static bool lead_can_have_majority(const struct paxos *p)

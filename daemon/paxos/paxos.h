@@ -216,6 +216,7 @@ struct paxos_message {
 	/* PROBE_REPLY: yes; VERDICT: memory is whole; RECALL: the sender takes part itself;
 	 * GREET_STATE: do not judge, but tell me all, since my disk may have gone back. */
 	bool granted;
+	bool declines;                   /* HEARTBEAT_ACK: the sender should not lead now */
 	struct replica_id successor;     /* RELEASE: the replica that the master prefers */
 	struct value *value;             /* ACCEPT; one reference, owned by the message */
 	uint32_t accepted_count;         /* PROMISE, GREET_STATE, RECALL */
@@ -391,6 +392,19 @@ void paxos_resign(struct paxos *p, int64_t now_ns);
  * this replica is a follower that does not become a candidate for a while. The host must stop
  * reading under the lease before this call. */
 void paxos_yield(struct paxos *p, int64_t now_ns, struct replica_id successor);
+/* Does the same for a master that has no fault: it may lead again once another replica has led. */
+void paxos_transfer(struct paxos *p, int64_t now_ns, struct replica_id successor);
+
+/* Whether a replica could take over from this master. That is advice: a handover is safe with any
+ * successor, but with a bad one the cell has to wait for an ordinary election. */
+enum paxos_fitness { PAXOS_SILENT, PAXOS_DECLINES, PAXOS_BEHIND, PAXOS_FIT };
+/* Judges a replica by its answer to a heartbeat that left after `since_ns`, when the watermark was
+ * `chosen`. */
+enum paxos_fitness paxos_fitness(const struct paxos *p, struct replica_id replica, int64_t since_ns,
+				 struct slot chosen);
+/* Sets whether the host knows a reason why this replica should not lead. Only the answers to
+ * heartbeats say so: elections do not depend on it. */
+void paxos_set_declines(struct paxos *p, bool declines);
 
 /* Tells that there is a new connection to `peer`: greets and retransmits at once instead of at a
  * timer. */

@@ -148,6 +148,9 @@ struct peer {
 	int64_t acked_sent_ns;    /* as master: sending time of the newest message it answered */
 	int64_t refused_since_ns; /* as master: TIME_NEVER, or since when it refuses our ballot */
 	int64_t refused_last_ns;
+	/* As master: sending time of the newest heartbeat that it answered, and that answer. */
+	int64_t heartbeat_sent_ns;
+	bool declines;
 	/* As candidate: sending time of the newest probe that it answered, and that answer. */
 	int64_t probed_ns;
 	bool would_promise;
@@ -311,6 +314,7 @@ struct paxos {
 
 	enum paxos_role role;
 	bool resigned;
+	bool declines; /* paxos_set_declines() */
 	bool storage_failed;
 	enum paxos_memory memory;
 	struct paxos_message memory_state; /* what the disk held at the start; kept until vetted */
@@ -363,6 +367,7 @@ struct paxos {
 	int64_t unsure_ns; /* when this replica began to wait for all voters */
 	int64_t election_due_ns;
 	int64_t stand_back_since_ns, stand_back_until_ns;
+	bool stands_back_once;      /* only until another replica has led */
 	int64_t others_led_ns;      /* when another master was last heard; 0: never */
 	int64_t stand_again_due_ns; /* earliest time for a new ballot because of refusing peers */
 	int64_t late_until_ns;      /* the loop was late: no timeout fires before */
@@ -547,6 +552,8 @@ void election_resend(struct paxos *p, uint32_t member);
 void election_step_back(struct paxos *p, int64_t due_ns);
 /* Leaves mastership to others for so long, since this replica's disk is in trouble. */
 void election_stand_back(struct paxos *p, int64_t duration_ns);
+/* Returns whether this replica would become a candidate, if no lease barred it. */
+bool election_is_willing(const struct paxos *p);
 struct ballot election_next_ballot(const struct paxos *p);
 
 /* reports.c */

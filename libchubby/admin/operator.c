@@ -146,8 +146,9 @@ static enum error ask(struct chubby_operator *o, uint32_t i, const struct reques
 
 static enum error refusal(const struct reply *r, struct chubby_error *ret_error)
 {
-	/* For changes of members, the master's message is complete. */
-	const bool is_whole = r->kind == MESSAGE_CHANGE_MEMBER || r->kind == MESSAGE_JOIN;
+	/* For changes of members and for transfers, the master's message is complete. */
+	const bool is_whole = r->kind == MESSAGE_CHANGE_MEMBER || r->kind == MESSAGE_JOIN ||
+			      r->kind == MESSAGE_TRANSFER_MASTER;
 
 	if (r->error != ERROR_OK)
 		error_report_refusal(ret_error, NULL, r->error, r->message, is_whole);

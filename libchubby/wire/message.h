@@ -340,7 +340,7 @@ struct request {
 			uint64_t granted_until; /* a revision; 0: any */
 		} revoke_lock;
 		struct {
-			struct replica_id to;
+			struct replica_id to, from; /* 0: not named */
 		} transfer_master;
 		struct {
 			uint64_t id; /* 0: a new one */
@@ -645,6 +645,9 @@ struct reply {
 		struct {
 			struct replica_id replica;
 		} change_member; /* with revision */
+		struct {
+			struct replica_id master;
+		} transfer_master;
 		struct {
 			struct bytes cell;
 			uint64_t cell_id_high;

@@ -217,6 +217,10 @@ static const struct field backup_rows[] = {
 	FIXED64(BackupChunk, data_checksum, reply, backup.data_checksum),
 };
 
+static const struct field transfer_master_rows[] = {
+	U32(TransferMasterReply, master_replica_id, reply, transfer_master.master),
+};
+
 static const struct field change_member_rows[] = {
 	REVISION(ChangeMemberReply),
 	U32(ChangeMemberReply, replica_id, reply, change_member.replica),
@@ -284,6 +288,7 @@ const struct fields wire_replies[MESSAGE_KIND_END] = {
 	[MESSAGE_LIST_LOCKS] = FIELDS(list_locks_rows),
 	[MESSAGE_LIST_SESSIONS] = FIELDS(list_sessions_rows),
 	[MESSAGE_REVOKE_LOCK] = FIELDS(revoke_lock_rows),
+	[MESSAGE_TRANSFER_MASTER] = FIELDS(transfer_master_rows),
 	[MESSAGE_BACKUP] = FIELDS_BULK(backup_rows, reply, backup.data),
 	[MESSAGE_CHANGE_MEMBER] = FIELDS(change_member_rows),
 	[MESSAGE_JOIN] = FIELDS(join_rows),

@@ -252,6 +252,7 @@ static const struct field revoke_lock_rows[] = {
 static const struct field transfer_master_rows[] = {
 	CELL(TransferMasterRequest),
 	U32(TransferMasterRequest, to_replica_id, request, transfer_master.to),
+	U32(TransferMasterRequest, from_replica_id, request, transfer_master.from),
 };
 
 static const struct field backup_rows[] = {

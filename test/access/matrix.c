@@ -185,7 +185,7 @@ static void fill(struct world *w, const struct question *q, const char *who, str
 static bool is_elsewhere(enum message_kind kind)
 {
 	return kind == MESSAGE_STATUS || kind == MESSAGE_BACKUP || kind == MESSAGE_CHANGE_MEMBER ||
-	       kind == MESSAGE_JOIN;
+	       kind == MESSAGE_JOIN || kind == MESSAGE_TRANSFER_MASTER;
 }
 
 static bool is_served(const struct question *q, const char *who)

@@ -155,6 +155,7 @@ cell_tests = [
   ['systemd',          'cell',    180, ''],
   ['terminal',         'cell',    120, ''],
   ['tls',              'cell',    180, 'worker'],
+  ['transfer',         'cell',    300, 'worker'],
   ['try',              'cell',    240, 'try'],
   ['two_cells',        'cell',    240, ''],
   ['unreached',        'cell',    240, 'worker'],

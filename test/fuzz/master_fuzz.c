@@ -237,8 +237,7 @@ static void request(struct world *w, struct feed *f)
 	struct request r;
 	const char *trouble;
 
-	/* STATUS belongs to the host. */
-	if (w->call_count == CALLS_MAX || kind == MESSAGE_STATUS)
+	if (w->call_count == CALLS_MAX || master_request_layer(kind) != REQUEST_OF_MASTER)
 		return;
 	arena_init(&arena, ROW_ARENA_BYTES);
 	if (wire_decode_request(kind, feed_run(f), &arena, &r, &trouble) != ERROR_OK)

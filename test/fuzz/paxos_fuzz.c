@@ -110,7 +110,7 @@ static void say(struct life *l, struct feed *f)
 	m.promised = choice & 8 ? any_ballot(f) : BALLOT_NONE;
 	m.chosen.n = choice & 16 ? feed_below(f, 48) : 0;
 	m.trimmed.n = choice & 32 ? feed_below(f, 48) : 0;
-	m.last = m.granted = choice & 64;
+	m.last = m.granted = m.declines = choice & 64;
 	m.part = choice & 128 ? feed_byte(f) : 0;
 	m.lease_ns = feed_byte(f) * 10 * NS_PER_MS;
 	m.successor.n = feed_below(f, MEMBERS + 1);

@@ -208,7 +208,7 @@ static void replica_asked(struct host *h)
 	operate(h, (struct request){.kind = MESSAGE_STATUS});
 	operate(h, (struct request){.kind = MESSAGE_BACKUP});
 	operate(h, (struct request){.kind = MESSAGE_TRANSFER_MASTER});
-	CHECK(h->tally.answers[ERROR_OK] == 2 && h->reply.error == ERROR_UNIMPLEMENTED);
+	CHECK(h->tally.answers[ERROR_OK] == 2 && h->reply.error == ERROR_GUARD_FAILED);
 	operate(h, add);
 	host_pass(h, NS_PER_S);
 	operate(h, (struct request){.kind = MESSAGE_JOIN,

@@ -6,7 +6,7 @@ foreach folder, names : {
   'world': ['clock', 'disk', 'disk_damage', 'distance', 'faults', 'host', 'host_life', 'host_serve',
     'mutant', 'net', 'pipe', 'profile', 'queue', 'restored', 'server', 'snapshot', 'unreached',
     'work', 'world', 'wrong_state'],
-  'members': ['member_calls', 'members', 'operator', 'replace'],
+  'members': ['member_calls', 'members', 'operator', 'replace', 'transfers'],
   'apps': ['app', 'app_calls', 'app_life', 'app_multi', 'app_multi_done', 'cacher', 'client',
     'client_calls', 'visitors', 'watcher'],
   'checks': ['app_check', 'app_history', 'app_judge', 'app_order', 'cache_check', 'cache_waits',
@@ -49,7 +49,7 @@ test('sim-chaos', sim_exe, args: ['--seeds', sanitized ? '1..10' : '1..40', '--p
 test('sim-crowd', sim_exe, args: ['--seeds', sanitized ? '1..1' : '1..4', '--profile', 'crowd'],
   suite: 'sim', timeout: 600, priority: 1)
 foreach profile : ['bare', 'replace', 'calm', 'crash', 'lossy', 'liar', 'power', 'rot', 'busy', 'wild', 'failover',
-    'partial', 'spoilt', 'unreached', 'sessions']
+    'partial', 'spoilt', 'unreached', 'sessions', 'transfer']
   test('sim-' + profile, sim_exe, args: ['--seeds', sanitized ? '1..4' : '1..8', '--profile', profile],
     suite: 'sim', timeout: 120)
 endforeach

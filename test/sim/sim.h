@@ -64,7 +64,7 @@ struct sim_profile {
 	int64_t crash_mean_ns, pause_mean_ns, cut_mean_ns, slow_disk_mean_ns, disk_error_mean_ns;
 	int64_t resign_mean_ns, expire_mean_ns, rollback_mean_ns, restart_others_mean_ns;
 	int64_t flip_mean_ns, unreadable_mean_ns, full_mean_ns, wrong_state_mean_ns,
-		unreached_mean_ns;
+		unreached_mean_ns, transfer_mean_ns;
 	int32_t drift_ppm;         /* real bound of the clocks' rates */
 	int64_t think_max_ns;      /* between two calls of a lane; 0: the default */
 	uint32_t multi_ppm;        /* share of an app's actions that are a multi */

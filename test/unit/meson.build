@@ -175,6 +175,7 @@ unit_tests = {
     'engine_distance': [simulated_cell],
     'lineage': [engine_dep],
     'save_pace': [engine_dep, fixtures['cell']],
+    'transfer': [simulated_cell],
     'turn': [engine_dep],
     'wall_clock': [simulated_cell],
   },

@@ -215,6 +215,11 @@ void master_handover_prepare(struct master *m, const struct moment *at)
 		terms_review(m, at);
 }
 
+void master_handover_end(struct master *m)
+{
+	m->cache.is_leaving = false;
+}
+
 bool master_handover_is_prepared(const struct master *m)
 {
 	return !m->serving || (cell_meta(m->cell)->cache.lease_ns == 0 && !m->cache.is_proposed);

@@ -9,6 +9,7 @@
  *   flood    many threads that write as fast as they can, a given number of times in all
  *   ephemeral  keeps an ephemeral node open until it is told to stop
  *
+ * After SIGUSR1 and its next success it prints its longest pause, and begins to measure anew.
  * The last line on standard output is one JSON object. Exit status 1 if a check failed.
  */
 #include <errno.h>
@@ -42,12 +43,14 @@ struct worker {
 	atomic_long flooded;
 };
 
-static volatile sig_atomic_t stop_asked;
+static volatile sig_atomic_t stop_asked, gap_asked;
 
 static void on_signal(int number)
 {
-	(void)number;
-	stop_asked = 1;
+	if (number == SIGUSR1)
+		gap_asked = 1;
+	else
+		stop_asked = 1;
 }
 
 static double now_s(void)
@@ -95,6 +98,12 @@ static void succeeded(struct worker *w)
 	if (now - w->last_success > w->longest_gap_s)
 		w->longest_gap_s = now - w->last_success;
 	w->last_success = now;
+	if (!gap_asked)
+		return;
+	gap_asked = 0;
+	printf("%.4f\n", w->longest_gap_s);
+	fflush(stdout);
+	w->longest_gap_s = 0;
 }
 
 static bool open_file(struct worker *w, const char *name, struct chubby_handle **ret_handle)
@@ -302,6 +311,7 @@ int main(int argc, char **argv)
 		block_signals();
 	signal(SIGTERM, on_signal);
 	signal(SIGINT, on_signal);
+	signal(SIGUSR1, on_signal);
 	o.on_session = on_session;
 	o.context = &w;
 	o.connect_ms = 30000;

@@ -143,7 +143,9 @@ static void over(struct world *w, uint32_t who, enum error error, const struct r
 
 	e->open = e->asked = false;
 	sim_hash(w, who, (uint64_t)error, e->attempt);
-	if (who == CALL_OF_OPERATOR)
+	if (who >= CALL_OF_TRANSFER)
+		sim_transfer_answered(w, &e->request, error);
+	else if (who == CALL_OF_OPERATOR)
 		sim_operator_answered(w, e, error);
 	else if (error == ERROR_OK)
 		sim_host_join(&w->hosts[who], r, incarnation_of(e->life));
@@ -166,7 +168,7 @@ static void answered(struct world *w, uint32_t who, const struct sim_member_pack
 
 	if (!e->open || !e->asked || p->attempt != e->attempt)
 		return;
-	if (is_for_now(p->error)) {
+	if (who >= CALL_OF_TRANSFER ? p->error == ERROR_NOT_MASTER : is_for_now(p->error)) {
 		e->asked = false;
 		if (p->master.n != 0)
 			e->target = p->master.n - 1;
@@ -202,7 +204,7 @@ static void wake(struct world *w, uint32_t who, uint64_t attempt)
 	}
 	/* Near the end no member changes any more: each new master would give the sessions of dead
 	 * apps some more time. */
-	if (w->now_ns < e->until_ns &&
+	if (w->now_ns < e->until_ns && (who < CALL_OF_TRANSFER || !w->calm) &&
 	    w->now_ns < w->options->until_ns - sim_stretched(w, QUIET_NS)) {
 		ask(w, who);
 		return;
@@ -256,14 +258,17 @@ void sim_member_call_answer(struct host *h, const struct engine_answer *a)
 	buffer_init(&bytes, WIRE_MESSAGE_MAX_BYTES);
 	if (a->reply->error == ERROR_OK && wire_encode_reply(a->reply, &bytes) != ERROR_OK)
 		sim_fail(w, "r%u: the answer to a call about members cannot be encoded", h->id.n);
+	if (a->reply->kind == MESSAGE_TRANSFER_MASTER && who >= CALL_OF_TRANSFER &&
+	    who < MEMBER_CALLS_MAX && attempt == w->members->calls[who].attempt)
+		sim_transfer_check(h, &w->members->calls[who].request, a->reply);
 	p = packet_new(who, attempt, a->reply->kind, &bytes);
 	buffer_release(&bytes);
 	p->error = a->reply->error;
 	if (a->reply->master_address.size > 1)
 		p->master.n = (uint32_t)(a->reply->master_address.data[1] - '0');
 	sim_trace(w, "r%u answers %s%.0u: %s %.*s", h->id.n,
-		  who == CALL_OF_OPERATOR ? "the operator" : "spare ",
-		  who == CALL_OF_OPERATOR ? 0 : who + 1, error_name(p->error),
+		  who >= CALL_OF_OPERATOR ? "the operator" : "spare ",
+		  who >= CALL_OF_OPERATOR ? 0 : who + 1, error_name(p->error),
 		  (int)a->reply->message.size, (const char *)a->reply->message.data);
 	if (is_lost(w)) {
 		free(p);

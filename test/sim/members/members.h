@@ -32,8 +32,9 @@ struct sim_member_call {
 	int64_t began_ns, until_ns; /* the caller gives up at `until_ns` */
 };
 
-#define MEMBER_CALLS_MAX (MEMBERS_MAX + 1)
-#define CALL_OF_OPERATOR MEMBERS_MAX /* the others are those of hosts, by index */
+#define CALL_OF_OPERATOR MEMBERS_MAX            /* those before it belong to hosts, by index */
+#define CALL_OF_TRANSFER (CALL_OF_OPERATOR + 1) /* two more operators move the master */
+#define MEMBER_CALLS_MAX (CALL_OF_TRANSFER + 2)
 
 struct sim_members {
 	uint32_t era_count, era_capacity;
@@ -87,6 +88,15 @@ void sim_operator_disk_back(struct world *w, struct host *h);
 void sim_replace_act(struct world *w);
 /* Checks, when the faults stop, that all members have been replaced once. */
 void sim_replace_check(struct world *w);
+
+/* ---- transfers.c: moves the master ---------------------------------------------------------- */
+
+/* Lets an operator ask for a move; false: both wait for an answer. 0: the replica is not named. */
+bool sim_transfer_begin(struct world *w, struct replica_id to, struct replica_id from);
+void sim_transfer_at_random(struct world *w);
+/* Checks an answer as it leaves the host, and handles it when it has arrived. */
+void sim_transfer_check(struct host *h, const struct request *r, const struct reply *reply);
+void sim_transfer_answered(struct world *w, const struct request *r, enum error error);
 
 /* ---- member_calls.c ------------------------------------------------------------------------- */
 

@@ -37,6 +37,25 @@ static bool change(struct sim_scenario *s, struct words *t)
 	return true;
 }
 
+/* Handles "transfer", "transfer to r2", "transfer from r1". */
+static bool transfer(struct sim_scenario *s, struct words *t)
+{
+	struct replica_id to = {0}, from = {0};
+	struct replica_id *named = words_next_is(t, "to")     ? &to
+				   : words_next_is(t, "from") ? &from
+							      : NULL;
+	struct host *h;
+
+	if (named != NULL) {
+		if (!words_host(s, t, &h))
+			return false;
+		*named = h->id;
+	}
+	if (!sim_transfer_begin(s->world, to, from))
+		sim_scenario_fail(s, "both operators wait for an answer");
+	return true;
+}
+
 /* Takes the disk out: nothing of it is there, until the host joins again. */
 static bool lose(struct sim_scenario *s, struct words *t)
 {
@@ -88,6 +107,8 @@ bool sim_scenario_member_command(struct sim_scenario *s, struct words *t)
 {
 	if (words_next_is(t, "member"))
 		return change(s, t);
+	if (words_next_is(t, "transfer"))
+		return transfer(s, t);
 	if (words_next_is(t, "lose"))
 		return lose(s, t);
 	if (words_next_is(t, "join"))

@@ -21,6 +21,7 @@ enum sim_fault {
 	FAULT_FULL,
 	FAULT_WRONG_STATE,
 	FAULT_UNREACHED,
+	FAULT_TRANSFER,
 	FAULT_COUNT,
 };
 
@@ -63,6 +64,8 @@ static int64_t mean_of(const struct world *w, enum sim_fault fault)
 		return p->wrong_state_mean_ns;
 	case FAULT_UNREACHED:
 		return p->unreached_mean_ns;
+	case FAULT_TRANSFER:
+		return p->transfer_mean_ns;
 	case FAULT_CLOCK:
 	case FAULT_WALL:
 		return CLOCK_MEAN_NS;
@@ -381,6 +384,9 @@ void sim_fault(struct world *w, uint64_t fault)
 		break;
 	case FAULT_UNREACHED:
 		sim_unreached(w, victim(w));
+		break;
+	case FAULT_TRANSFER:
+		sim_transfer_at_random(w);
 		break;
 	case FAULT_COUNT:
 		CHECK_UNREACHABLE("no fault");

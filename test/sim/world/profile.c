@@ -96,6 +96,17 @@ static const struct sim_profile profiles[] = {
 		.drift_ppm = 1000, .full = true, SEVERAL,
 	},
 	{
+		/* Two operators move the master again and again, among some faults. */
+		.name = "transfer",
+		.loss_ppm = 30000, .duplicate_ppm = 30000, .slow_ppm = 10000,
+		.delay_max_ns = 3 * NS_PER_MS, .slow_max_ns = 2 * NS_PER_S,
+		.sync_max_ns = 5 * NS_PER_MS, .transfer_mean_ns = NS_PER_S,
+		.crash_mean_ns = 10 * NS_PER_S, .pause_mean_ns = 10 * NS_PER_S,
+		.cut_mean_ns = 15 * NS_PER_S, .slow_disk_mean_ns = 20 * NS_PER_S,
+		.resign_mean_ns = 15 * NS_PER_S, .drift_ppm = DRIFT_PPM_DEFAULT,
+		.trims = true, .works_ppm = 300000, .full = true, SEVERAL,
+	},
+	{
 		/* Crashes of one master after the other, to measure how long a cell is without
 		 * one. */
 		.name = "failover",

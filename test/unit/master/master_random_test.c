@@ -272,7 +272,7 @@ static enum message_kind any_kind(struct chaos *c)
 		return often[below(c, sizeof(often) / sizeof(often[0]))];
 	do
 		kind = (enum message_kind)(1 + below(c, MESSAGE_TRANSFER_MASTER));
-	while (kind == MESSAGE_STATUS ||
+	while (master_request_layer(kind) != REQUEST_OF_MASTER ||
 	       ((kind == MESSAGE_END_SESSION || kind == MESSAGE_END_SESSION_OF) && !one_in(c, 4)));
 	return kind;
 }

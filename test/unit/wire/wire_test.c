@@ -104,6 +104,7 @@ static void assert_same(const struct fields *t, const void *a, const void *b)
 	X(wire_replies[MESSAGE_LIST_LOCKS], ListLocksReply)                                        \
 	X(wire_replies[MESSAGE_LIST_SESSIONS], ListSessionsReply)                                  \
 	X(wire_replies[MESSAGE_REVOKE_LOCK], RevokeLockReply)                                      \
+	X(wire_replies[MESSAGE_TRANSFER_MASTER], TransferMasterReply)                              \
 	X(wire_replies[MESSAGE_BACKUP], BackupChunk)                                               \
 	X(wire_replies[MESSAGE_CHECK_ACCESS], CheckAccessReply)                                    \
 	X(wire_replies[MESSAGE_WAIT_ENDED], WaitEnded)                                             \
