@@ -169,6 +169,8 @@ def generated(b):
 def missing(b):
     """every field missing, one at a time and all of them: refused where it is needed, only there"""
     for service, method in every_method(b):
+        if method.name == "TransferMaster":
+            continue  # It needs no field, and would move the master: see transfer_test.py.
         there = implemented(b, service, method)
         for field in GOOD[method.name](b.user).DESCRIPTOR.fields:
             good = GOOD[method.name](b.user)
