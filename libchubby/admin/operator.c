@@ -125,8 +125,8 @@ enum shortage operator_shortage(struct chubby_operator *o, uint32_t server)
 
 static enum error lacking(enum shortage shortage, struct chubby_error *ret_error)
 {
-	error_report(ret_error, CHUBBY_RESOURCE_EXHAUSTED, "%s", shortage_message(shortage));
-	return ERROR_RESOURCE_EXHAUSTED;
+	error_report(ret_error, CHUBBY_UNAVAILABLE, "%s", shortage_message(shortage));
+	return ERROR_UNAVAILABLE;
 }
 
 /* Asks one server. UNAVAILABLE: the message of *ret_reply says why. */

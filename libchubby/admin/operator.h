@@ -35,7 +35,7 @@ MUST_USE enum error operator_call_server(struct chubby_operator *o, uint32_t ser
 					 struct arena *arena, struct reply *ret_reply,
 					 struct chubby_error *ret_error);
 /* Returns the local cause for which the latest call to this server has failed, if there is one.
- * Such a call returns RESOURCE_EXHAUSTED, as a server does whose limit is reached. */
+ * Such a call returns UNAVAILABLE, with the cause as its message. */
 enum shortage operator_shortage(struct chubby_operator *o, uint32_t server);
 uint32_t operator_server_count(const struct chubby_operator *o);
 const char *operator_server_address(const struct chubby_operator *o, uint32_t server);

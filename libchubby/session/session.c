@@ -384,9 +384,6 @@ void session_tick(struct session *s, int64_t now_ns)
 		struct reply late = {.error = ERROR_UNAVAILABLE};
 		char text[sizeof(s->reason_text)];
 
-		/* After a session has worked, programs try again on UNAVAILABLE. */
-		if (!s->connected && session_shortage(s) != SHORTAGE_NONE)
-			late.error = ERROR_RESOURCE_EXHAUSTED;
 		session_trouble(s, text, sizeof(text));
 		late.message = bytes_of_text(text);
 		session_refuse(s, &late);

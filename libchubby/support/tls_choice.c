@@ -56,9 +56,8 @@ enum error tls_choice_check(const char *tls, const struct server_list *servers,
 		return ERROR_OK;
 	shortage = shortage_of(descriptor_open_error());
 	if (shortage != SHORTAGE_NONE) {
-		error_report(ret_error, CHUBBY_RESOURCE_EXHAUSTED, "%s",
-			     shortage_message(shortage));
-		return ERROR_RESOURCE_EXHAUSTED;
+		error_report(ret_error, CHUBBY_UNAVAILABLE, "%s", shortage_message(shortage));
+		return ERROR_UNAVAILABLE;
 	}
 	error_report(ret_error, CHUBBY_INVALID_ARGUMENT, "tls: %s", trouble);
 	return ERROR_INVALID_ARGUMENT;

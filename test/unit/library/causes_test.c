@@ -63,7 +63,7 @@ static void says(const struct chubby_error *e, enum chubby_code code, const char
 
 static void lacks_descriptors(const struct chubby_error *e)
 {
-	says(e, CHUBBY_RESOURCE_EXHAUSTED, "this process has no descriptor left");
+	says(e, CHUBBY_UNAVAILABLE, "this process has no descriptor left");
 	assert_null(strstr(e->message, "answer"));
 }
 
@@ -112,13 +112,13 @@ static void operator_without_descriptor(void **state)
 		assert_int_equal(operator_open(address, NULL, &o, &e), ERROR_OK);
 		leave_free(i == 0 ? 0 : TRANSPORT_DESCRIPTORS);
 		assert_int_equal(operator_call_server(o, 0, &r, 30 * NS_PER_S, &arena, &reply, &e),
-				 ERROR_RESOURCE_EXHAUSTED);
+				 ERROR_UNAVAILABLE);
 		lacks_descriptors(&e);
 		assert_int_equal(operator_shortage(o, 0), SHORTAGE_DESCRIPTORS);
 		if (i == 0) {
 			assert_int_equal(operator_call(o, &r, true, 200 * NS_PER_MS, &arena, &reply,
 						       &e),
-					 ERROR_RESOURCE_EXHAUSTED);
+					 ERROR_UNAVAILABLE);
 			lacks_descriptors(&e);
 		}
 		free_all(state);

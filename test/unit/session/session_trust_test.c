@@ -166,7 +166,7 @@ static void link_without_descriptor(void **state)
 	session_link_lost(c.s, c.now, link, &why);
 	while (session_state(c.s) == SESSION_CONNECTING)
 		at(&c, NS_PER_S);
-	assert_int_equal(find(&c, SESSION_NEWS)->reason, ERROR_RESOURCE_EXHAUSTED);
+	assert_int_equal(find(&c, SESSION_NEWS)->reason, ERROR_UNAVAILABLE);
 	assert_string_equal(c.s->reason_text, shortage_message(SHORTAGE_DESCRIPTORS));
 	end(&c);
 }
