@@ -21,10 +21,7 @@ static int lock_keep(const struct lock_walk *walk, const struct wire_lock_status
 
 	if (status != 0 || !whole.found)
 		return status;
-	if (w->lock_count == in->room) {
-		in->room = 2 * in->room + 16;
-		w->locks = mem_realloc_array(w->locks, in->room, sizeof(*w->locks));
-	}
+	GROW(w->locks, w->lock_count, in->room);
 	w->locks[w->lock_count++] = whole.status;
 	return 0;
 }

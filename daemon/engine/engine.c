@@ -38,10 +38,7 @@ void engine_note(struct engine *e, enum engine_weight weight, const char *format
 	va_start(arguments, format);
 	vsnprintf(text, sizeof(text), format, arguments);
 	va_end(arguments);
-	if (e->note_count == e->note_capacity) {
-		e->note_capacity = e->note_capacity * 2 + 4;
-		e->notes = mem_realloc_array(e->notes, e->note_capacity, sizeof(*e->notes));
-	}
+	GROW(e->notes, e->note_count, e->note_capacity);
 	e->notes[e->note_count++] = (struct engine_note){weight, mem_strdup(text)};
 }
 

@@ -97,11 +97,7 @@ static void refusal_keep(struct engine *e, const struct entry *entry, enum error
 		r.reason = mem_dup(entry->revoke.reason.data, entry->revoke.reason.size);
 		r.entry.revoke.reason.data = r.reason;
 	}
-	if (e->refusal_count == e->refusal_capacity) {
-		e->refusal_capacity = e->refusal_capacity * 2 + 16;
-		e->refusals = mem_realloc_array(e->refusals, e->refusal_capacity,
-						sizeof(*e->refusals));
-	}
+	GROW(e->refusals, e->refusal_count, e->refusal_capacity);
 	e->refusals[e->refusal_count++] = r;
 }
 
@@ -244,10 +240,7 @@ static void chosen_add(struct engine *e, struct slot slot, struct value *value)
 	CHECK(slot.n == chosen_newest(e).n + 1);
 	if (q->next == q->count)
 		q->next = q->count = 0;
-	if (q->count == q->capacity) {
-		q->capacity = q->capacity * 2 + 16;
-		q->slots = mem_realloc_array(q->slots, q->capacity, sizeof(*q->slots));
-	}
+	GROW(q->slots, q->count, q->capacity);
 	q->slots[q->count++] = (struct paxos_accepted){.slot = slot, .value = value_ref(value)};
 }
 

@@ -19,15 +19,6 @@
 #define OUTPUT_ARENA_MAX_BYTES ((size_t)64 << 20)
 #define RETRY_AFTER_NS (100 * NS_PER_MS)
 
-/* Makes room for one more element. */
-#define GROW(array, count, capacity)                                                               \
-	do {                                                                                       \
-		if ((count) == (capacity)) {                                                       \
-			(capacity) = (capacity) == 0 ? 16 : (capacity)*2;                          \
-			(array) = mem_realloc_array((array), (capacity), sizeof(*(array)));        \
-		}                                                                                  \
-	} while (0)
-
 enum timer_kind {
 	TIMER_KEEPALIVE_ANSWER, /* owner: struct lease */
 	TIMER_HELD,             /* owner: struct open_call: Wait, on the session clock */

@@ -64,11 +64,7 @@ static struct paxos_message message_begin(const struct paxos *p, enum paxos_kind
 
 static struct paxos_envelope *output_add_message(struct output_buffer *g)
 {
-	if (g->message_count == g->message_capacity) {
-		g->message_capacity = g->message_capacity == 0 ? 8 : g->message_capacity * 2;
-		g->messages = mem_realloc_array(g->messages, g->message_capacity,
-						sizeof(g->messages[0]));
-	}
+	GROW(g->messages, g->message_count, g->message_capacity);
 	return &g->messages[g->message_count++];
 }
 
@@ -100,10 +96,7 @@ struct paxos_message *send_after(struct paxos *p, uint64_t number, uint32_t memb
 		for (uint32_t i = 0; i < p->held_count; i++)
 			p->held[i] = p->held[i + 1];
 	}
-	if (p->held_count == p->held_capacity) {
-		p->held_capacity = p->held_capacity == 0 ? 16 : p->held_capacity * 2;
-		p->held = mem_realloc_array(p->held, p->held_capacity, sizeof(p->held[0]));
-	}
+	GROW(p->held, p->held_count, p->held_capacity);
 	struct held *held = &p->held[p->held_count++];
 	held->number = number;
 	held->envelope.to = member_id(p, member);
@@ -154,11 +147,7 @@ uint64_t write_row(struct paxos *p, struct slot slot, struct ballot ballot, stru
 	struct output_buffer *g = output_current(p);
 	uint64_t number = write_touch(p);
 
-	if (g->write.accepted_count == g->row_capacity) {
-		g->row_capacity = g->row_capacity == 0 ? 8 : g->row_capacity * 2;
-		g->write.accepted = mem_realloc_array(g->write.accepted, g->row_capacity,
-						      sizeof(g->write.accepted[0]));
-	}
+	GROW(g->write.accepted, g->write.accepted_count, g->row_capacity);
 	g->write.accepted[g->write.accepted_count++] = (struct paxos_accepted){
 		.slot = slot,
 		.ballot = ballot,
@@ -213,10 +202,7 @@ void output_choose(struct paxos *p, struct slot slot, struct ballot ballot, stru
 	struct output_buffer *g = output_current(p);
 
 	CHECK(slot.n == p->durable.chosen.n + 1);
-	if (g->chosen_count == g->chosen_capacity) {
-		g->chosen_capacity = g->chosen_capacity == 0 ? 8 : g->chosen_capacity * 2;
-		g->chosen = mem_realloc_array(g->chosen, g->chosen_capacity, sizeof(g->chosen[0]));
-	}
+	GROW(g->chosen, g->chosen_count, g->chosen_capacity);
 	g->chosen[g->chosen_count++] = (struct paxos_accepted){slot, ballot, value};
 	p->durable.chosen = slot;
 	value_unref(p->newest.value);

@@ -20,6 +20,8 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "base/clock.h"
+
 enum error store_lock(const char *directory, int *ret_fd, char **ret_trouble)
 {
 	char *path = store_path(directory, STORE_FILE_LOCK);
@@ -523,7 +525,6 @@ static struct store *store_new(const char *directory, const struct store_options
 			       int lock_fd)
 {
 	struct store *s = mem_zalloc(sizeof(*s));
-	pthread_condattr_t monotonic;
 
 	s->directory = mem_strdup(directory);
 	s->lock_fd = lock_fd;
@@ -540,10 +541,7 @@ static struct store *store_new(const char *directory, const struct store_options
 	buffer_init(&s->shared.members, CELL_MEMBERS_MAX_BYTES);
 	pthread_cond_init(&s->shared.log_wake, NULL);
 	pthread_cond_init(&s->shared.state_wake, NULL);
-	CHECK(pthread_condattr_init(&monotonic) == 0);
-	CHECK(pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC) == 0);
-	CHECK(pthread_cond_init(&s->shared.scrub_wake, &monotonic) == 0);
-	pthread_condattr_destroy(&monotonic);
+	clock_condition_init(&s->shared.scrub_wake);
 	s->shared.queue_end = &s->shared.queue;
 	return s;
 }

@@ -178,7 +178,6 @@ static void *reload_main(void *argument)
 void tls_ports_watch(struct tls_ports *p, void (*changed)(void *context), void *context)
 {
 	static const char *const purposes[2] = {[TLS_CLIENTS] = "clients", [TLS_PEERS] = "peers"};
-	pthread_condattr_t monotonic;
 	pthread_attr_t detached;
 	pthread_t thread;
 	struct reload *r;
@@ -195,10 +194,7 @@ void tls_ports_watch(struct tls_ports *p, void (*changed)(void *context), void *
 	r->changed = changed;
 	r->context = context;
 	CHECK(pthread_mutex_init(&r->lock, NULL) == 0);
-	CHECK(pthread_condattr_init(&monotonic) == 0);
-	CHECK(pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC) == 0);
-	CHECK(pthread_cond_init(&r->wake, &monotonic) == 0);
-	pthread_condattr_destroy(&monotonic);
+	clock_condition_init(&r->wake);
 	CHECK(pthread_attr_init(&detached) == 0);
 	CHECK(pthread_attr_setdetachstate(&detached, PTHREAD_CREATE_DETACHED) == 0);
 	CHECK(pthread_create(&thread, &detached, reload_main, r) == 0);

@@ -37,6 +37,15 @@ __attribute__((format(printf, 1, 2), malloc, returns_nonnull)) char *mem_format(
 __attribute__((format(printf, 1, 0), malloc, returns_nonnull)) char *mem_vformat(const char *format,
 										 va_list arguments);
 
+/* Makes room for one more element in an array that has `count` of them. */
+#define GROW(array, count, capacity)                                                               \
+	do {                                                                                       \
+		if ((count) == (capacity)) {                                                       \
+			(capacity) = (capacity) == 0 ? 16 : (capacity)*2;                          \
+			(array) = mem_realloc_array((array), (capacity), sizeof(*(array)));        \
+		}                                                                                  \
+	} while (0)
+
 /*
  * For a program that must answer in time. glibc puts small freed blocks aside, and merges all of
  * them in one later call: that takes 25 ms after a large batch. This makes it merge each at once.

@@ -4,6 +4,7 @@
 #ifndef CHUBBY_BASE_CLOCK_H
 #define CHUBBY_BASE_CLOCK_H
 
+#include <pthread.h>
 #include <stdint.h>
 
 /* Returns nanoseconds of the hardware's counter, with the time that the machine was suspended.
@@ -24,5 +25,7 @@ int64_t clock_wall_unix_ms(void);
 
 /* Fills `ret_data` from the kernel's random source; stops the process if there is none. */
 void clock_random_bytes(void *ret_data, uint32_t size_bytes);
+/* Initializes a condition whose timed waits count on CLOCK_MONOTONIC. */
+void clock_condition_init(pthread_cond_t *condition);
 
 #endif

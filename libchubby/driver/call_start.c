@@ -118,15 +118,11 @@ struct chubby_call *client_call_new(struct chubby *cell, struct chubby_handle *h
 				    const struct client_request *ask)
 {
 	struct chubby_call *call = mem_alloc(sizeof(*call));
-	pthread_condattr_t monotonic;
 
 	call_init(call, cell, h, ask);
 	arguments_copy(call);
 	atomic_init(&call->references, 1);
-	pthread_condattr_init(&monotonic);
-	pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-	pthread_cond_init(&call->changed, &monotonic);
-	pthread_condattr_destroy(&monotonic);
+	clock_condition_init(&call->changed);
 	return call;
 }
 

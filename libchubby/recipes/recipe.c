@@ -31,14 +31,9 @@ enum chubby_code recipe_check(const struct chubby *cell, const char *kind, const
 
 void recipe_init(struct recipe *r, struct chubby *cell, const char *kind, const char *path)
 {
-	pthread_condattr_t monotonic;
-
 	*r = (struct recipe){.cell = cell, .path = mem_strdup(path), .kind = kind};
 	pthread_mutex_init(&r->mutex, NULL);
-	pthread_condattr_init(&monotonic);
-	pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-	pthread_cond_init(&r->changed, &monotonic);
-	pthread_condattr_destroy(&monotonic);
+	clock_condition_init(&r->changed);
 }
 
 void recipe_release(struct recipe *r)

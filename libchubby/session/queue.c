@@ -228,9 +228,6 @@ void call_free(struct session *s, struct call *c)
 	undo_forget(s, c);
 	multi_again_over(s, c);
 	multi_forget(c);
-	if (s->gone_count == s->gone_capacity) {
-		s->gone_capacity = s->gone_capacity == 0 ? 16 : s->gone_capacity * 2;
-		s->gone = mem_realloc_array(s->gone, s->gone_capacity, sizeof(struct call *));
-	}
+	GROW(s->gone, s->gone_count, s->gone_capacity);
 	s->gone[s->gone_count++] = c;
 }

@@ -203,10 +203,7 @@ static void cycle_add(struct search *s, uint32_t first)
 		}
 		at = link.session;
 	}
-	if (g->cycle_count == s->cycle_room) {
-		s->cycle_room = 2 * s->cycle_room + 1;
-		g->cycles = mem_realloc_array(g->cycles, s->cycle_room, sizeof(*g->cycles));
-	}
+	GROW(g->cycles, g->cycle_count, s->cycle_room);
 	g->cycles[g->cycle_count++] = c;
 }
 

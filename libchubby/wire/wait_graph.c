@@ -19,10 +19,7 @@ static struct known_session *session_of(struct wait_graph *g, uint64_t id)
 	HASH_FIND(hh, g->known, &id, sizeof(id), s);
 	if (s != NULL)
 		return s;
-	if (g->session_count == g->session_room) {
-		g->session_room = 2 * g->session_room + 16;
-		g->sessions = mem_realloc_array(g->sessions, g->session_room, sizeof(*g->sessions));
-	}
+	GROW(g->sessions, g->session_count, g->session_room);
 	s = mem_alloc(sizeof(*s));
 	*s = (struct known_session){.id = id,
 				    .index = g->session_count++,
@@ -40,10 +37,7 @@ void wait_graph_add(struct wait_graph *g, struct graph_party party, struct sessi
 	struct known_session *s = session_of(g, session.n);
 	const uint32_t at = g->party_count++;
 
-	if (at == g->party_room) {
-		g->party_room = 2 * g->party_room + 16;
-		g->parties = mem_realloc_array(g->parties, g->party_room, sizeof(party));
-	}
+	GROW(g->parties, at, g->party_room);
 	g->lock_count += party.is_first;
 	party.session = s->index;
 	party.next_of_session = GRAPH_NONE;

@@ -31,10 +31,7 @@ static uint32_t id_table_take(struct id_table *t)
 	}
 	if (t->count == ID_TABLE_MAX)
 		return ID_TABLE_MAX;
-	if (t->count == t->capacity) {
-		t->capacity = t->capacity == 0 ? 64 : t->capacity * 2;
-		t->entries = mem_realloc_array(t->entries, t->capacity, sizeof(*t->entries));
-	}
+	GROW(t->entries, t->count, t->capacity);
 	index = t->count++;
 	t->entries[index] = (struct id_table_entry){0};
 	return index;

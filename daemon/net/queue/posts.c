@@ -81,10 +81,7 @@ void net_post(struct net *n, void *item)
 
 	pthread_mutex_lock(&n->posts->lock);
 	CHECK(l->count < POSTED_MAX);
-	if (l->count == l->capacity) {
-		l->capacity = l->capacity == 0 ? 64 : l->capacity * 2;
-		l->items = mem_realloc_array(l->items, l->capacity, sizeof(*l->items));
-	}
+	GROW(l->items, l->count, l->capacity);
 	l->items[l->count++] = item;
 	unlock_and_wake(n->posts);
 }

@@ -1,5 +1,7 @@
 #include "replica/backup/backups_internal.h"
 
+#include "base/clock.h"
+
 /* Time in which a replica must catch up. If it cannot, another one should make the backup. */
 #define BEHIND_NS (5 * NS_PER_S)
 /* Pause after a scheduled backup that failed; shorter if they are made more often. */
@@ -255,7 +257,6 @@ void backups_reconfigure(struct replica *r)
 struct backups *backups_start(struct replica *r)
 {
 	struct backups *b = mem_zalloc(sizeof(*b));
-	pthread_condattr_t attributes;
 
 	b->replica = r;
 	b->directory = (struct backup_directory){
@@ -267,12 +268,9 @@ struct backups *backups_start(struct replica *r)
 	b->due_ns = TIME_NEVER;
 	if (b->directory.path != NULL)
 		b->copy = backup_copy_begin(&b->directory, NULL);
-	CHECK(pthread_condattr_init(&attributes) == 0);
-	CHECK(pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC) == 0);
 	CHECK(pthread_mutex_init(&b->mutex, NULL) == 0);
-	CHECK(pthread_cond_init(&b->condition, &attributes) == 0);
+	clock_condition_init(&b->condition);
 	CHECK(pthread_create(&b->thread, NULL, backup_thread_main, b) == 0);
-	pthread_condattr_destroy(&attributes);
 	return b;
 }
 

@@ -1,16 +1,13 @@
 /* Starts and stops the threads of the replica, and carries jobs and events between them. */
 #include "replica/replica_internal.h"
 
+#include "base/clock.h"
+
 void worker_start(struct worker *w, void *(*run)(void *), struct replica *r)
 {
-	pthread_condattr_t attributes;
-
-	CHECK(pthread_condattr_init(&attributes) == 0);
-	CHECK(pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC) == 0);
 	CHECK(pthread_mutex_init(&w->mutex, NULL) == 0);
-	CHECK(pthread_cond_init(&w->condition, &attributes) == 0);
+	clock_condition_init(&w->condition);
 	CHECK(pthread_create(&w->thread, NULL, run, r) == 0);
-	pthread_condattr_destroy(&attributes);
 }
 
 void worker_stop(struct worker *w)

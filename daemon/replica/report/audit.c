@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "support/log.h"
 #include "base/os/ordinary.h"
 
@@ -249,7 +250,6 @@ static void *audit_main(void *argument)
 struct audit *audit_open(const struct audit_config *config)
 {
 	struct audit *a = mem_zalloc(sizeof(*a));
-	pthread_condattr_t attributes;
 
 	a->config = *config;
 	a->config.path = a->path = mem_strdup(config->path);
@@ -259,12 +259,9 @@ struct audit *audit_open(const struct audit_config *config)
 		a->config.queue_max_bytes = AUDIT_QUEUE_MAX_BYTES;
 	a->fd = -1;
 	buffer_init(&a->waiting, a->config.queue_max_bytes);
-	CHECK(pthread_condattr_init(&attributes) == 0);
-	CHECK(pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC) == 0);
 	CHECK(pthread_mutex_init(&a->mutex, NULL) == 0);
-	CHECK(pthread_cond_init(&a->condition, &attributes) == 0);
+	clock_condition_init(&a->condition);
 	CHECK(pthread_create(&a->thread, NULL, audit_main, a) == 0);
-	pthread_condattr_destroy(&attributes);
 	return a;
 }
 
