@@ -131,7 +131,7 @@ const struct command command_handover = {
 	.synopsis = "[to|from REPLICA]",
 	.summary = "move the master to another replica",
 	.details = "  to REPLICA    let this replica lead, for example near its clients\n"
-		   "  from REPLICA  let another one lead, before you work on this machine\n"
+		   "  from REPLICA  let another one lead, before you work on its machine\n"
 		   "\n"
 		   "Without `to` the nearest voter that is up to date takes over. Locks and\n"
 		   "sessions stay. Nothing happens if the master is already where you want\n"

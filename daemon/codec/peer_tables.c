@@ -51,7 +51,6 @@ static const struct field message_rows[] = {
 	U32(PaxosMessage, part, message_wire, message.part),
 	BOOL(PaxosMessage, last, message_wire, message.last),
 	BOOL(PaxosMessage, granted, message_wire, message.granted),
-	BOOL(PaxosMessage, declines, message_wire, message.declines),
 	U32(PaxosMessage, successor, message_wire, message.successor),
 	MESSAGE_IF(PaxosMessage, value, message_wire, value, &codec_accepted, has_value),
 	MESSAGES(PaxosMessage, accepted, message_wire, accepted, accepted_count, &codec_accepted,
@@ -60,6 +59,7 @@ static const struct field message_rows[] = {
 			&codec_seen),
 	FIXED64(PaxosMessage, checksum, message_wire, message.checksum),
 	I64(PaxosMessage, wall_unix_ms, message_wire, message.wall_unix_ms),
+	BOOL(PaxosMessage, declines, message_wire, message.declines),
 };
 const struct fields codec_message = FIELDS(message_rows);
 
