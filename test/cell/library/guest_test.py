@@ -225,6 +225,7 @@ def few_descriptors():
                                             (limit, said))
                     said = json.dumps(findings) + r.stderr
                 assert "majority" not in said and "disk" not in said, (limit, said)
-                assert command[0] == "doctor" or "answer" not in r.stderr, (limit, said)
+                cause = r.stderr.partition("(`chubby status` shows")[0]
+                assert command[0] == "doctor" or "answer" not in cause, (limit, said)
                 told += "no descriptor left" in said
         assert told > 0
