@@ -41,6 +41,7 @@ class Call:
         self._pointer = n.pointer()
         self._unfinished = [True]  # Of several threads, only one can pop this.
         self._number = 0
+        self._is_done = False
         if wake is not None:
             self._number = callbacks.register(functools.partial(self._done, wake))
 
@@ -53,10 +54,10 @@ class Call:
         self._session.use(checked, function, *arguments, done, self._number, self._pointer)
 
     def is_done(self) -> bool:
-        return bool(self._session.use(lib.chubby_call_is_done, self._pointer))
+        return self._is_done or bool(self._session.use(lib.chubby_call_is_done, self._pointer))
 
-    def wait(self, milliseconds: int) -> bool:
-        return bool(self._session.use(lib.chubby_call_wait, self._pointer, milliseconds))
+    def wait(self, milliseconds: int) -> None:
+        self._is_done = self._session.use(lib.chubby_call_wait, self._pointer, milliseconds)
 
     def finish(self, function: Callable[..., int], *results: object) -> None:
         if not self._take():
@@ -64,11 +65,12 @@ class Call:
         self._session.use(checked, function, self._pointer, *results)
 
     def discard(self) -> None:
-        if self._take():
+        if self._unfinished and self._take():
             self._session.use_if_open(lib.chubby_call_discard, self._pointer)
 
     def _take(self) -> bool:
-        callbacks.forget(self._number)
+        if self._number:
+            callbacks.forget(self._number)
         try:
             return self._unfinished.pop()
         except IndexError:
@@ -199,6 +201,9 @@ class Attempt(abc.ABC):
         try:
             start(call, getattr(lib, f"chubby_{name}_start"), *arguments)
             may_have_written = writes
+            left = deadline - time.monotonic()
+            if left > 0 and not self.is_cancelled:
+                await self.doze(left, call)  # A call is hardly ever done at once.
             if not await self.until(call.is_done, deadline, call):
                 if waits:
                     raise TimeIsOver

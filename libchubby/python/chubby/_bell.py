@@ -72,7 +72,7 @@ class RingingCall(Call):
         self._session.use(self._end, checked, function, self._pointer, *results)
 
     def discard(self) -> None:
-        if self._take():
+        if self._unfinished and self._take():
             self._session.use_if_open(self._end, lib.chubby_call_discard, self._pointer)
 
     def _take(self) -> bool:

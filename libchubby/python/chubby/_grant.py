@@ -2,7 +2,7 @@
 from __future__ import annotations
 
 import contextlib
-from typing import Callable, Iterator
+from typing import Awaitable, Callable
 
 from . import _native as n
 from . import _system
@@ -36,15 +36,18 @@ async def wait_for_lock(a: Attempt, handle: Handle, mode: int, lock_delay: float
         raise TimeIsOver
 
 
+def _facts(pointer: object) -> tuple[int, bytes, bytes]:
+    return lib.chubby_token(pointer), lib.chubby_sequencer(pointer), lib.chubby_fence_name(pointer)
+
+
 class Grant:
     """It owns the handle that holds the lock, and the other handles that a recipe needs."""
 
     def __init__(self, handle: Handle, lock_delay: float) -> None:
         self.handle, self.lock_delay = handle, lock_delay
         self.others: list[Handle] = []
-        self.token: int = handle.use(lib.chubby_token)
-        self.sequencer = n.decode(handle.use(lib.chubby_sequencer))
-        self.fence_name = n.decode(handle.use(lib.chubby_fence_name))
+        self.token: int
+        self.token, self._sequencer, self._fence_name = handle.use(_facts)
         self.is_shared = False
         self.slot = 0  # Only a semaphore has slots.
         self.why_lost: str | None = None
@@ -68,6 +71,14 @@ class Grant:
             self.lose("its session has ended")
         else:
             session.limit_doubt(self.lock_delay)
+
+    @property
+    def sequencer(self) -> str:
+        return n.decode(self._sequencer)
+
+    @property
+    def fence_name(self) -> str:
+        return n.decode(self._fence_name)
 
     @property
     def is_held(self) -> bool:
@@ -106,12 +117,13 @@ class Grant:
             a.wake()
 
     def _detach(self) -> None:
-        self.wake_sleepers()
+        if self.sleepers:
+            self.wake_sleepers()
         session = self.handle.session
         session.grants.discard(self)
-        others = [grant for grant in session.held.pop(self._key, ()) if grant is not self]
-        if others:
-            session.held[self._key] = others
+        same = session.held.pop(self._key, [self])
+        if same != [self]:
+            session.held[self._key] = [grant for grant in same if grant is not self]
         self.handle.on_lost = None
         self.on_lost.clear()  # A cycle of references would keep the handle open.
         for handle in self.others:
@@ -126,27 +138,27 @@ class Grant:
     async def release(self, a: Attempt) -> None:
         """Gives the lock back. If this succeeds, the handle stays open for the next acquire."""
         try:
-            with self.ending(a):
-                await self.handle.ask(a, "release", ())
+            await self.end(a, self.handle.ask, "release", ())
         except OutcomeUnknown:
             self.why_lost = "its session has ended before the cell confirmed the release"
             raise self.loss() from None
 
-    @contextlib.contextmanager
-    def ending(self, a: Attempt) -> Iterator[None]:
-        """Surrounds the call that ends the grant, and raises LockLost if it was lost before."""
-        if self.is_inherited:
+    async def end(self, a: Attempt, call: Callable[..., Awaitable[object]],
+                  *arguments: object) -> None:
+        """Awaits call(a, ...), which ends the grant. Raises LockLost if that was lost before."""
+        session = self.handle.session
+        if session.is_inherited:
             raise NotHeld(f"The lock {self.handle.path} belongs to the parent process.")
         if not self._end.acquire(blocking=False):
             raise self.loss()
         try:
             self._detach()
-            a.join(self.handle.session)
-            yield
+            a.join(session)
+            await call(a, *arguments)
         except BaseException as error:
             self.handle.close()
             if isinstance(error, ChubbyError) and (error.code in _LOSSES or (
-                    error.code is Code.CANCELLED and self.handle.session.is_over)):
+                    error.code is Code.CANCELLED and session.is_over)):
                 self.why_lost = self.handle.why_lost or str(error)
                 raise self.loss() from None
             raise

@@ -4,13 +4,13 @@ from __future__ import annotations
 import contextlib
 import functools
 import weakref
-from typing import Any, Callable
+from typing import Any, Awaitable, Callable
 
 from . import _callbacks as callbacks
 from . import _native as n
 from . import _system
 from ._attempt import Attempt, Call
-from ._errors import Code, error_of
+from ._errors import ChubbyError, Code, error_of
 from ._native import lib
 from ._session import Session
 
@@ -71,15 +71,22 @@ class Handle:
         self.session.require_open()  # In a forked child, the mutex may be locked for ever.
         with self._mutex:
             if self._is_closed:
-                raise error_of(Code.HANDLE_CLOSED, f"{self.path} was closed by another thread.")
+                raise self._closed()
             return self.session.use(function, self.pointer, *arguments)
 
     def start(self, call: Call, function: Callable[..., int], *arguments: object) -> None:
-        self.use(lambda pointer: call.start(function, pointer, *arguments))
+        self.session.require_open()
+        with self._mutex:
+            if self._is_closed:
+                raise self._closed()
+            call.start(function, self.pointer, *arguments)
 
-    async def ask(self, a: Attempt, name: str, arguments: tuple[object, ...],
-                  *results: object, writes: bool = False) -> None:
-        await a.call(self.start, name, arguments, *results, writes=writes)
+    def _closed(self) -> ChubbyError:
+        return error_of(Code.HANDLE_CLOSED, f"{self.path} was closed by another thread.")
+
+    def ask(self, a: Attempt, name: str, arguments: tuple[object, ...],
+            *results: object, writes: bool = False) -> Awaitable[None]:
+        return a.call(self.start, name, arguments, *results, writes=writes)
 
     async def watch_for_loss(self, a: Attempt) -> None:
         reference = weakref.ref(self)

@@ -183,10 +183,10 @@ class Holder(Waiter):
         """Is the same for all objects through which the caller could wait for itself."""
         return weakref.ref(caller), self._source.key
 
-    async def _refuse_own(self, a: Attempt, caller: object) -> None:
+    async def _refuse_own(self, a: Attempt, caller: object, key: object) -> None:
         if any(hold.grant.is_live for hold in self._ledger.root.own(caller)):
             raise AlreadyHeld(f"You hold {self.path} already: release it first.")
-        held = a.session.held.get(self._key_of(caller), [])
+        held = a.session.held.get(key, [])
         for _ in range(_CLOSING_TURNS):
             if a.wait_ms() < 0 or not self._source.is_kept_out_by([g for g in held if g.is_live]):
                 return
@@ -202,14 +202,17 @@ class Holder(Waiter):
         """
         grant = hold = None
         try:
-            with self._cancellable(a):
-                await self._refuse_own(a, asker if isinstance(asker, Nobody) else self._caller())
-                grant = await again_if_deleted(a, self._source.obtain)
+            self._attempts.add(a)
+            caller = asker if isinstance(asker, Nobody) else self._caller()
+            key = self._key_of(caller)
+            if self._ledger.root.own(caller) or key in a.session.held:
+                await self._refuse_own(a, caller, key)
+            grant = await again_if_deleted(a, self._source.obtain)
             hold = Hold(grant, asker)
             if self._on_lost is not None:
                 grant.on_lost.append(functools.partial(self._tell, a, hold, self._on_lost))
             self._ledger.add(hold, asker)
-            grant.begin(self._key_of(asker))
+            grant.begin(key if asker is caller else self._key_of(asker))
             return then(hold)
         except TimeIsOver:
             return None
@@ -220,6 +223,8 @@ class Holder(Waiter):
             elif grant is not None:
                 grant.close()
             raise
+        finally:
+            self._attempts.discard(a)
 
     def _tell(self, a: Attempt, hold: Hold, on_lost: Callable[[Any], object]) -> None:
         call = functools.partial(callbacks.call_logged, on_lost, self)
@@ -250,9 +255,10 @@ class Holder(Waiter):
         """Ends a block of `with`. `is_in_haste`: a silent cell must not delay the exception."""
         caller = self._caller()
         block = self._ledger.block(caller, generator)
-        # The body may have released its hold, and acquired another one.
-        bare = [hold for hold in self._ledger.root.own(caller) if not hold.is_in_block]
-        hold = block if block is not None and block.is_open else bare[-1] if bare else block
+        hold = block
+        if block is None or not block.is_open:  # The body may have released, and acquired again.
+            bare = [hold for hold in self._ledger.root.own(caller) if not hold.is_in_block]
+            hold = bare[-1] if bare else block
         if hold is None:
             if not is_in_haste:
                 raise NotHeld(f"{self.path} is not held by this object: acquire it first.")

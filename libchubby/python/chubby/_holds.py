@@ -9,7 +9,6 @@ There is no mutex, because signal handlers get here at any moment. So the order 
 """
 from __future__ import annotations
 
-import contextlib
 import contextvars
 import inspect
 import sys
@@ -107,7 +106,7 @@ class Ledger:
         self._latest: Hold | None = None
         self._doubts: list[Hold] = []  # Two say as much as any larger number.
         # This has every caller that has tried to acquire, with its open holds.
-        self._own: weakref.WeakKeyDictionary[object, list[Hold]] = weakref.WeakKeyDictionary()
+        self._own: dict[weakref.ref[object], list[Hold]] = {}
         self._askers = 0
         self._blocks: dict[Hold, None] = {} if root is None else root._blocks
         self._inherited: contextvars.ContextVar[_Inherited] = (
@@ -129,14 +128,15 @@ class Ledger:
             self._inherited.set(None)
 
     def _list_of(self, caller: object) -> list[Hold]:
-        own = self._own.get(caller)
+        own = self._own.get(weakref.ref(caller))
         if own is None:
-            own = self._own[caller] = []
+            # Each `with` makes a ledger, and most have one caller, which need not be forgotten.
+            own = self._own[weakref.ref(caller, self._own.pop if self._askers else None)] = []
             self._askers += 1
         return own
 
     def own(self, caller: object) -> list[Hold]:
-        return self._own.get(caller) or []
+        return self._own.get(weakref.ref(caller)) or []
 
     def add(self, hold: Hold, caller: object) -> None:
         for former in self.root.own(caller).copy():
@@ -201,8 +201,10 @@ class Ledger:
         self._blocks.pop(block, None)
         context, block.context = block.context, None
         if context is not None:
-            with contextlib.suppress(ValueError):  # The block was entered in another context.
+            try:
                 self._inherited.reset(context)
+            except ValueError:
+                pass  # The block was entered in another context.
 
     def calling_back(self, hold: Hold, function: Callable[[], object]) -> None:
         """Calls the function in a context in which this object means this hold."""
@@ -217,7 +219,7 @@ class Ledger:
         hold, told = self._inherited.get() or (None, None)
         if hold is not None and told is not None and self in (told, told._root):
             return [hold]
-        own = self._own.get(caller)
+        own = self._own.get(weakref.ref(caller))
         if own:
             return own.copy()
         if hold is not None and (hold in self.open or self._root is None):

@@ -49,8 +49,7 @@ class BaseJob:
             if not consume:
                 await self._grant.release(a)
                 return
-            with self._grant.ending(a):
-                await nodes.multi(a, n.Op(kind=n.GUARD_HOLDER, handle=handle.pointer),
+            await self._grant.end(a, nodes.multi, n.Op(kind=n.GUARD_HOLDER, handle=handle.pointer),
                                   n.Op(kind=n.OP_DELETE, handle=handle.pointer))
 
 

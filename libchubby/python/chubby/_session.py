@@ -9,6 +9,7 @@ import os
 import sys
 import threading
 import time
+from os import getpid as _getpid
 from typing import TYPE_CHECKING, Any, Callable, Iterator
 
 from . import _callbacks as callbacks
@@ -65,7 +66,7 @@ class Session:
         self.on_close: set[Callable[[], object]] = set()  # These end waits in the library.
         self.to_free: set[Callable[[], object]] = set()  # These free the objects of recipes.
         self.lent: set[object] = set()  # The library may use these until the connection is freed.
-        self._on_state = on_state
+        self._on_state, self._pid = on_state, _getpid()
         self._is_inherited = self._is_closing = False
         self._unfinished: set[object] = set()
         self._refusal: tuple[Code, str] | None = None
@@ -124,7 +125,8 @@ class Session:
         key = object()
         try:
             self._users[key] = _system.get_ident()
-            self.require_open()
+            if self._refusal is not None or _getpid() != self._pid:
+                self.require_open()
             return function(*arguments)
         except SessionExpired:
             self.is_over = True  # The callback may come later than the caller's next call.
