@@ -987,6 +987,31 @@ CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_barrier_wait(struct chubby_ba
 CHUBBY_API void chubby_barrier_cancel(struct chubby_barrier *barrier);
 CHUBBY_API void chubby_barrier_free(struct chubby_barrier *barrier);
 
+/* Shards: workers divide a fixed number of locks among themselves. They are numbered from 0. */
+#define CHUBBY_SHARDS_MAX_COUNT 1024
+#define CHUBBY_SHARDS_MAX_WORKERS 1024
+
+/* Computes to which of `shards` shards a key belongs. The key is any bytes, and may be NULL if
+ * there are none. It asks nobody, and its result is the same in every version. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_shard_of(const void *key, size_t size_bytes,
+							    uint32_t shards, uint32_t *ret_shard,
+							    struct chubby_error *ret_error);
+
+/* An assignment computes which member of a group should work on each shard. It asks nobody either.
+ * It keeps 8 bytes for each shard and member, so that only new members cost hashes. One thread at a
+ * time may use it. */
+struct chubby_assignment;
+
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_assignment_new(
+	uint32_t shards, struct chubby_assignment **ret_assignment, struct chubby_error *ret_error);
+/* Sets ret_members[K], for each shard K, to the index of its member in `names`. These are 1 to 1024
+ * different names of 1 to 255 bytes. Neither their order nor earlier calls change who gets a shard,
+ * and the numbers of shards that the members get differ by one at most. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_assignment_compute(
+	struct chubby_assignment *assignment, const char *const names[], size_t count,
+	uint32_t ret_members[], struct chubby_error *ret_error);
+CHUBBY_API void chubby_assignment_free(struct chubby_assignment *assignment);
+
 /* A data watch: configuration that reloads by itself. Its `path` is a file, and it makes
  * nothing. */
 struct chubby_data_watch;

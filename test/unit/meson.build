@@ -89,6 +89,8 @@ unit_tests = {
     'transport_names': [chubby_client_dep, openssl_dep],
   },
   'library': {
+    'assignment': [chubby_dep, declare_dependency(
+      compile_args: '-DSHARD_VECTORS="@0@/library/shard_vectors.txt"'.format(meson.current_source_dir()))],
     'cache_copies': [chubby_client_dep],
     'callback_threads': [chubby_client_dep],
     'causes': [chubby_client_dep],

@@ -322,6 +322,13 @@ def recipe_semaphore():
 
 
 @case
+def shard_of():
+    """shard_of: the shard of a key and its worker, without a cell"""
+    out = subprocess.check_output([os.path.join(EXAMPLES, "example_shard_of")], text=True)
+    assert out == "shard 19 should go to bert\n", out
+
+
+@case
 def recipe_queue():
     """queue: jobs are done once, in order"""
     with cells.Cell(replicas=1) as c:
