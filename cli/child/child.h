@@ -12,7 +12,8 @@
  *
  * Each exit closes the session, which releases the lock. LOSING sends SIGTERM to the command and to
  * all that it started, and SIGKILL after --kill-after. While the command lives, LOSING passes
- * signals on as RUNNING does, but does not stop with it.
+ * signals on as RUNNING does, but does not stop with it. If the lease expires in OBTAINING, nothing
+ * is lost, and OBTAINING begins again in a new session.
  *
  *   signal           | OBTAINING | HOLDING   | RUNNING              | WAITING
  *   -----------------+-----------+-----------+----------------------+---------------------------
@@ -51,6 +52,7 @@ struct holder_options {
 	bool try_only;
 	int64_t lock_delay_ms; /* -1: the cell's default */
 	int64_t lease_ms;      /* 0: the library's default */
+	int64_t grace_ms;      /* likewise */
 	int64_t kill_after_ms;
 	uint64_t conflict_status; /* exit status when the lock is busy */
 	bool quiet;               /* say nothing if the lock is busy */
@@ -110,6 +112,9 @@ struct holding {
 	atomic_bool expired;   /* the session is over for good */
 	atomic_int ended;      /* the reason, once the session is over for good */
 	bool held, lost;
+	char shown[160];       /* the session's command, as operators see it */
+	int64_t wait_until_ns; /* the end of --timeout; 0: the wait has not begun */
+	bool is_obtaining, waits_again;
 	_Atomic(char *) taken; /* owned; who took the lock away, and why; NULL: nobody */
 	int ended_by; /* the signal that ended the wait, the holding or the command; 0: none */
 
@@ -145,11 +150,13 @@ int hold_for_command_fed(struct holding *h, char *const command[], struct bytes 
 
 /* The steps that differ for a lock, a slot, a lead and a job. Results are exit statuses. */
 struct holder {
-	/* Waits for the lock. If it has got it, `held` and `handle` are set. */
+	/* Waits for the lock. If it has got it, `held` and `handle` are set. It is called again for
+	 * each new session. */
 	int (*obtain)(struct holding *h, void *context);
 	/* Works under the lock. NULL: the command is run, or the lock is held until interrupted. */
 	int (*use)(struct holding *h, void *context, char *const command[]);
-	/* Frees what `obtain` has made, if anything, before the session ends. May be NULL. */
+	/* Frees what `obtain` has made, if anything, before the session ends. It leaves no pointer
+	 * to that in the context. May be NULL. */
 	void (*release)(void *context);
 };
 
@@ -163,6 +170,12 @@ int holder_run(const struct cli *c, const struct holder_options *o, const char *
 int holder_begin(struct holding *h, const struct cli *c, const struct holder_options *o,
 		 const char *path, char *const command[], bool takes_signals);
 int holder_end(struct holding *h, int status);
+/* The second step: calls `obtain` in as many sessions as it takes. The caller calls `release` for
+ * the last one. */
+int holder_obtain(struct holding *h, const struct holder *kind, void *context);
+/* Tells whether `obtain` has failed only because the lease has expired. Then it must return without
+ * a message, and is called again. holder_failure() and holder_wait_for() ask this themselves. */
+bool holder_waits_again(struct holding *h);
 
 /* The callback for calls that are awaited; its context is the holding. */
 void holder_on_done(void *context, struct chubby_call *call);
@@ -183,8 +196,12 @@ enum chubby_code holder_call(struct holding *h, const struct blocking *call,
 /* Does the same for a function that waits for a lock, and sets `held` if it succeeds. Otherwise it
  * says why, and returns the exit status, which may be 0 if that was asked for. */
 int holder_wait_for(struct holding *h, const struct blocking *call);
-/* Returns the wait and the lock-delay that the command line asks for. */
-struct chubby_acquire_options holder_acquire_options(const struct holding *h);
+/* Returns when --timeout ends, counted from the first call; TIME_NEVER: there is no limit. */
+int64_t holder_wait_until_ns(struct holding *h);
+/* Returns what is left of --timeout, which is at least 1 ms; 0: there is no limit. */
+int64_t holder_wait_left_ms(struct holding *h);
+/* Returns the wait that is left, and the lock-delay that the command line asks for. */
+struct chubby_acquire_options holder_acquire_options(struct holding *h);
 /* Tells whether the command takes a lock, and does not wait for it. */
 bool holder_only_tries(const struct holding *h);
 /* Returns how long connecting may take. */

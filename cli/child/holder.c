@@ -35,14 +35,15 @@ static void on_session(void *context, enum chubby_session_event event, enum chub
 	if (event == CHUBBY_SESSION_SAFE) {
 		atomic_store(&h->connected, true);
 		atomic_store(&h->unsafe, false); /* jeopardy that is over is no reason */
+		news_post(h);
 		return;
 	}
-	if (event == CHUBBY_SESSION_EXPIRED_EVENT)
-		atomic_store(&h->expired, true);
 	/* If the lease ran out here, jeopardy comes first: then that is the reason. */
 	if (event == CHUBBY_SESSION_EXPIRED_EVENT && !atomic_load(&h->unsafe))
 		atomic_store(&h->ended, (int)reason);
 	atomic_store(&h->unsafe, true);
+	if (event == CHUBBY_SESSION_EXPIRED_EVENT)
+		atomic_store(&h->expired, true);
 	news_post(h);
 }
 
@@ -133,16 +134,30 @@ int64_t holder_connect_ms(const struct holding *h)
 		       : cell_options(h->cli).connect_ms;
 }
 
-struct chubby_acquire_options holder_acquire_options(const struct holding *h)
+int64_t holder_wait_until_ns(struct holding *h)
 {
-	const struct cli *c = h->cli;
+	const int64_t wait_ms = holder_only_tries(h) ? 0 : h->cli->settings.timeout_ms;
+
+	if (h->wait_until_ns == 0)
+		h->wait_until_ns = wait_ms > 0 ? clock_now_ns() + wait_ms * NS_PER_MS : TIME_NEVER;
+	return h->wait_until_ns;
+}
+
+int64_t holder_wait_left_ms(struct holding *h)
+{
+	const int64_t until_ns = holder_wait_until_ns(h), left_ns = until_ns - clock_now_ns();
+
+	if (until_ns == TIME_NEVER)
+		return 0;
+	return left_ns > NS_PER_MS ? (left_ns + NS_PER_MS - 1) / NS_PER_MS : 1;
+}
+
+struct chubby_acquire_options holder_acquire_options(struct holding *h)
+{
 	struct chubby_acquire_options o = chubby_acquire_options_default();
 
 	o.lock_delay_ms = h->options->lock_delay_ms;
-	if (holder_only_tries(h))
-		o.wait_ms = -1;
-	else if (c->settings.timeout_ms > 0)
-		o.wait_ms = c->settings.timeout_ms;
+	o.wait_ms = holder_only_tries(h) ? -1 : holder_wait_left_ms(h);
 	return o;
 }
 
@@ -150,6 +165,8 @@ int holder_failure(struct holding *h, struct chubby_error *e)
 {
 	const char *why = operator_trouble(h->cell);
 
+	if (holder_waits_again(h))
+		return error_exit_code(ERROR_SESSION_EXPIRED);
 	/* If there is no session, the node is not to blame. The callback that tells of a new
 	 * session runs on another thread, and may be later than a refusal. */
 	if (!atomic_load(&h->connected) && chubby_session_id(h->cell) == 0 && why != NULL)
@@ -209,13 +226,25 @@ static void command_describe(const struct holding *h, char *const command[], cha
 	mend_text(text);
 }
 
+static int session_open(struct holding *h, int64_t connect_ms)
+{
+	struct chubby_options session = cell_options(h->cli);
+	struct chubby_error e;
+
+	session.command = h->shown;
+	session.connect_ms = connect_ms;
+	session.lease_ms = h->options->lease_ms;
+	session.grace_ms = h->options->grace_ms;
+	/* Waiting for a lock has a limit of its own, and a session survives what it can. */
+	session.call_ms = 0;
+	session.on_session = on_session;
+	session.context = h;
+	return chubby_connect_start(&session, &h->cell, &e) == CHUBBY_OK ? 0 : failure(&e);
+}
+
 int holder_begin(struct holding *h, const struct cli *c, const struct holder_options *o,
 		 const char *path, char *const command[], bool takes_signals)
 {
-	struct chubby_options session = cell_options(c);
-	struct chubby_error e;
-	char shown[160];
-
 	*h = (struct holding){.cli = c,
 			      .options = o,
 			      .path = path,
@@ -231,15 +260,8 @@ int holder_begin(struct holding *h, const struct cli *c, const struct holder_opt
 	    (o->parent == PARENT_AS_STARTED && c->command->holds_lock && command[0] == NULL &&
 	     !parent_is_to_be_outlived()))
 		parent_watch(&h->parent);
-	command_describe(h, command, shown, sizeof(shown));
-	session.command = shown;
-	session.connect_ms = holder_connect_ms(h);
-	session.lease_ms = o->lease_ms;
-	/* Waiting for a lock has a limit of its own, and a session survives what it can. */
-	session.call_ms = 0;
-	session.on_session = on_session;
-	session.context = h;
-	return chubby_connect_start(&session, &h->cell, &e) == CHUBBY_OK ? 0 : failure(&e);
+	command_describe(h, command, h->shown, sizeof(h->shown));
+	return session_open(h, holder_connect_ms(h));
 }
 
 int holder_end(struct holding *h, int status)
@@ -263,6 +285,77 @@ int holder_end(struct holding *h, int status)
 	return status;
 }
 
+/* ---- a wait that outlasts its session ------------------------------------------------------- */
+
+bool holder_waits_again(struct holding *h)
+{
+	if (!h->is_obtaining || !chubby_session_is_expired(h->cell))
+		return false;
+	/* The callback that tells the reason runs on another thread, and may be late. */
+	while (h->ended_by == 0 && !atomic_load(&h->expired)) {
+		holding_wait(h, TIME_NEVER);
+		holding_take_signals(h);
+	}
+	/* An operator who ends a session while its lease runs wants the wait to end. */
+	h->waits_again = atomic_load(&h->connected) && atomic_load(&h->ended) == CHUBBY_OK;
+	return h->waits_again;
+}
+
+/* A process that was paused may read a grant whose lease has run out. Only the cell knows whether
+ * it still stands. */
+static void grant_confirm(struct holding *h)
+{
+	while (h->ended_by == 0 && !chubby_session_is_safe(h->cell) && !atomic_load(&h->expired)) {
+		holding_wait(h, TIME_NEVER);
+		holding_take_signals(h);
+	}
+	if (h->ended_by != 0 || holder_waits_again(h))
+		h->held = false;
+}
+
+static int session_renew(struct holding *h)
+{
+	const int64_t left_ms = holder_wait_left_ms(h);
+
+	if (clock_now_ns() >= holder_wait_until_ns(h)) {
+		say("%s: the session has expired during the wait, and the wait timed out", h->path);
+		return error_exit_code(ERROR_DEADLINE_EXCEEDED);
+	}
+	if (!h->options->quiet)
+		say("%s: the session has expired during the wait; still waiting, in a new one",
+		    h->path);
+	(void)operator_disconnect(h->cell);
+	h->cell = NULL;
+	h->handle = NULL;
+	atomic_store(&h->connected, false);
+	atomic_store(&h->unsafe, false);
+	atomic_store(&h->expired, false);
+	/* The cell has answered before, so the settings are right, and it is worth waiting for. */
+	return session_open(h, holder_only_tries(h) ? holder_connect_ms(h)
+			       : left_ms > 0        ? left_ms
+						    : DURATION_MAX_MS);
+}
+
+int holder_obtain(struct holding *h, const struct holder *kind, void *context)
+{
+	int status;
+
+	h->is_obtaining = true;
+	do {
+		h->waits_again = false;
+		status = kind->obtain(h, context);
+		if (h->held)
+			grant_confirm(h);
+		if (h->ended_by != 0 || !h->waits_again)
+			break;
+		if (kind->release != NULL)
+			kind->release(context);
+		status = session_renew(h);
+	} while (status == 0);
+	h->is_obtaining = false;
+	return h->ended_by != 0 ? 128 + h->ended_by : status;
+}
+
 /* ---- from the wait to the end --------------------------------------------------------------- */
 
 static int use(struct holding *h, char *const command[], const struct holder *kind, void *context)
@@ -279,8 +372,8 @@ static int use(struct holding *h, char *const command[], const struct holder *ki
 	/* If the sequencer is still there afterwards, the name was there too. */
 	h->fence_name = chubby_fence_name(h->handle);
 	h->sequencer = chubby_sequencer(h->handle);
-	if (h->sequencer == NULL)
-		lock_mark_lost(h); /* the session ended just now */
+	if (h->sequencer == NULL || !chubby_is_held(h->handle))
+		lock_mark_lost(h); /* the lock was lost just now */
 	else if (kind->use != NULL)
 		status = kind->use(h, context, command);
 	else
@@ -299,7 +392,7 @@ int holder_run(const struct cli *c, const struct holder_options *o, const char *
 	int status = holder_begin(&h, c, o, path, command, true);
 
 	if (status == 0)
-		status = kind->obtain(&h, context);
+		status = holder_obtain(&h, kind, context);
 	if (h.held) {
 		/* The lock of a slot or a job is below the path. Messages outlive its handle. */
 		h.path = lock_path = mem_strdup(chubby_path(h.handle));

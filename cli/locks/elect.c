@@ -56,7 +56,10 @@ static int lead_obtain(struct holding *h, void *candidate)
 
 static void lead_release(void *candidate)
 {
-	chubby_election_free(((struct candidate *)candidate)->election);
+	struct candidate *c = candidate;
+
+	chubby_election_free(c->election);
+	c->election = NULL;
 }
 
 static int elect_main(const struct cli *c)

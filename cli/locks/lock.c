@@ -65,7 +65,7 @@ static int open_node(struct holding *h)
 
 	if (chubby_open_start(h->cell, h->path, flags, NULL, 0, holder_on_done, h, &call, &e) !=
 	    CHUBBY_OK)
-		return failure(&e);
+		return holder_failure(h, &e);
 	/* A call that is left open ends with the session. */
 	if (!holder_await_until(h, call, open_until_ns(h)))
 		return 128 + h->ended_by;
@@ -80,21 +80,11 @@ static int open_node(struct holding *h)
 	return holder_failure(h, &e);
 }
 
-/* Returns how long to wait; 0: there is no limit. */
-static int64_t wait_left_ms(int64_t until_ns)
-{
-	int64_t left_ns = until_ns - clock_now_ns();
-
-	if (until_ns == TIME_NEVER)
-		return 0;
-	return left_ns > NS_PER_MS ? (left_ns + NS_PER_MS - 1) / NS_PER_MS : 1;
-}
-
 /* Takes the lock. If it is not `held` afterwards, the exit status tells why; it may be 0, if that
  * was asked for. *ret_removed: somebody removed the node. */
-static int acquire(struct holding *h, int64_t until_ns, bool *ret_removed)
+static int acquire(struct holding *h, bool *ret_removed)
 {
-	struct chubby_acquire_options o = chubby_acquire_options_default();
+	struct chubby_acquire_options o = holder_acquire_options(h);
 	struct chubby_call *call;
 	struct chubby_error e;
 	bool is_busy;
@@ -102,13 +92,11 @@ static int acquire(struct holding *h, int64_t until_ns, bool *ret_removed)
 
 	*ret_removed = false;
 	o.mode = options.shared ? CHUBBY_SHARED : CHUBBY_EXCLUSIVE_MODE;
-	o.wait_ms = holder_only_tries(h) ? -1 : wait_left_ms(until_ns);
-	o.lock_delay_ms = options.holder.lock_delay_ms;
 	if (chubby_set_owner(h->handle, options.owner, &e) != CHUBBY_OK ||
 	    chubby_set_wait_flags(h->handle, options.no_deadlock ? CHUBBY_REFUSE_DEADLOCK : 0,
 				  &e) != CHUBBY_OK ||
 	    chubby_acquire_start(h->handle, &o, holder_on_done, h, &call, &e) != CHUBBY_OK)
-		return failure(&e);
+		return holder_failure(h, &e);
 	if (!holder_await(h, call))
 		return 128 + h->ended_by;
 	if (chubby_acquire_finish(call, &e) == CHUBBY_OK) {
@@ -116,7 +104,7 @@ static int acquire(struct holding *h, int64_t until_ns, bool *ret_removed)
 		return 0;
 	}
 	*ret_removed = e.code == CHUBBY_HANDLE_STALE;
-	if (*ret_removed)
+	if (*ret_removed || holder_waits_again(h))
 		return 0;
 	/* If the cell fell silent, nothing is known about the lock. */
 	is_busy = e.code == CHUBBY_BUSY ||
@@ -131,17 +119,14 @@ static int acquire(struct holding *h, int64_t until_ns, bool *ret_removed)
  * lock: then it is made anew. */
 static int obtain(struct holding *h, void *context)
 {
-	int64_t wait_ms = h->cli->settings.timeout_ms, until_ns = TIME_NEVER;
 	int status = open_node(h);
 	bool removed = true;
 
 	(void)context;
-	if (wait_ms > 0)
-		until_ns = clock_now_ns() + wait_ms * NS_PER_MS;
 	if (status == 0)
 		status = outer_locks_check(h, options.shared);
 	while (status == 0 && removed) {
-		status = acquire(h, until_ns, &removed);
+		status = acquire(h, &removed);
 		if (removed) {
 			chubby_close_start(h->handle);
 			status = open_node(h);
@@ -330,7 +315,10 @@ static int slot_obtain(struct holding *h, void *entering)
 
 static void slot_release(void *entering)
 {
-	chubby_semaphore_free(((struct entering *)entering)->semaphore);
+	struct entering *e = entering;
+
+	chubby_semaphore_free(e->semaphore);
+	e->semaphore = NULL;
 }
 
 static int lock_slot(const struct cli *c)

@@ -119,6 +119,8 @@ static void job_release(void *worker)
 
 	chubby_job_free(w->job);
 	chubby_queue_free(w->queue);
+	w->job = NULL;
+	w->queue = NULL;
 }
 
 static int take(const struct cli *c)

@@ -150,6 +150,7 @@ cell_tests = [
   ['settings',         'cell',    120, ''],
   ['snapshot',         'cell',    300, 'worker'],
   ['standard',         'cell',    120, ''],
+  ['standby',          'cell',    120, ''],
   ['state',            'cell',    240, 'try'],
   ['storm',            'cell',    400, 'storm'],
   ['systemd',          'cell',    180, ''],
