@@ -29,6 +29,8 @@
  *   SIGKILL          | die, and the kernel kills the command; the lock is kept for the rest of
  *                    | the lease and for the lock-delay
  *
+ * Without a lock there is no WAITING: a command under `watch` may start a service.
+ *
  * A signal is not passed on if the command has got it from the same sender. A signal that was
  * ignored at the start stays ignored. The exit of a parent that is watched counts as SIGTERM.
  *
@@ -59,6 +61,7 @@ struct holder_options {
 	int parent;               /* enum parent_tie: whether this process exits with its parent */
 	bool wait_for_all;        /* keep the lock until all that the command started has exited */
 	bool full_command;        /* operators see its arguments too */
+	const char *shown_as;     /* what operators see behind "chubby"; NULL: the command's name */
 };
 
 #define KILL_AFTER_DEFAULT_MS 5000
@@ -115,6 +118,8 @@ struct holding {
 	char shown[160];       /* the session's command, as operators see it */
 	int64_t wait_until_ns; /* the end of --timeout; 0: the wait has not begun */
 	bool is_obtaining, waits_again;
+	bool needs_reader;     /* a wait ends, as by SIGPIPE, when standard output has no reader */
+	bool is_unread;        /* that has happened */
 	_Atomic(char *) taken; /* owned; who took the lock away, and why; NULL: nobody */
 	int ended_by; /* the signal that ended the wait, the holding or the command; 0: none */
 

@@ -213,7 +213,9 @@ static void command_describe(const struct holding *h, char *const command[], cha
 			     size_t size_bytes)
 {
 	const char *slash = command[0] != NULL ? strrchr(command[0], '/') : NULL;
-	size_t used = (size_t)snprintf(text, size_bytes, "chubby %s", h->cli->command->name);
+	size_t used = (size_t)snprintf(text, size_bytes, "chubby %s",
+				       h->options->shown_as != NULL ? h->options->shown_as
+								    : h->cli->command->name);
 
 	if (h->options->full_command) {
 		for (size_t i = 0; command[i] != NULL && used < size_bytes; i++)
@@ -278,7 +280,9 @@ int holder_end(struct holding *h, int status)
 	close(h->news);
 	close(h->timer);
 	/* A shell looks at how its child ended: Ctrl-C ends a loop if it ended the command. */
-	if (h->ended_by != 0 && fflush(stdout) == 0)
+	if (h->is_unread)
+		status = 1; /* as after a write that has failed */
+	else if (h->ended_by != 0 && fflush(stdout) == 0)
 		signal_act_by_default(h->ended_by);
 	if (h->signals.fd >= 0)
 		close(h->signals.fd);
@@ -289,6 +293,8 @@ int holder_end(struct holding *h, int status)
 
 bool holder_waits_again(struct holding *h)
 {
+	bool has_cause;
+
 	if (!h->is_obtaining || !chubby_session_is_expired(h->cell))
 		return false;
 	/* The callback that tells the reason runs on another thread, and may be late. */
@@ -296,8 +302,13 @@ bool holder_waits_again(struct holding *h)
 		holding_wait(h, TIME_NEVER);
 		holding_take_signals(h);
 	}
-	/* An operator who ends a session while its lease runs wants the wait to end. */
-	h->waits_again = atomic_load(&h->connected) && atomic_load(&h->ended) == CHUBBY_OK;
+	/* The lease seems to run here if an operator has ended the session, and then the wait must
+	 * end. But it also does if the clock stood still with its virtual machine. Only the first
+	 * comes with a cause from the cell. */
+	has_cause = strcmp(operator_trouble(h->cell), chubby_code_text(CHUBBY_SESSION_EXPIRED)) !=
+		    0;
+	h->waits_again = atomic_load(&h->connected) &&
+			 (atomic_load(&h->ended) == CHUBBY_OK || !has_cause);
 	return h->waits_again;
 }
 
@@ -330,6 +341,7 @@ static int session_renew(struct holding *h)
 	atomic_store(&h->connected, false);
 	atomic_store(&h->unsafe, false);
 	atomic_store(&h->expired, false);
+	atomic_store(&h->ended, CHUBBY_OK);
 	/* The cell has answered before, so the settings are right, and it is worth waiting for. */
 	return session_open(h, holder_only_tries(h) ? holder_connect_ms(h)
 			       : left_ms > 0        ? left_ms

@@ -19,20 +19,26 @@
 
 void holding_wait(struct holding *h, int64_t until_ns)
 {
-	struct pollfd fds[4] = {
+	struct pollfd fds[5] = {
 		{.fd = h->news, .events = POLLIN},
 		{.fd = h->timer, .events = POLLIN},
 		{.fd = h->parent.fd, .events = POLLIN},
 		/* Signals for which there is no room wait in the kernel. */
 		{.fd = h->forward.count < FORWARD_MAX ? h->signals.fd : -1, .events = POLLIN},
+		/* A pipe without a reader shows an error, and a socket or a terminal a hangup. */
+		{.fd = h->needs_reader ? STDOUT_FILENO : -1},
 	};
 	uint64_t drained;
 
 	if (h->parent.pid != 0 && h->parent.fd < 0)
 		until_ns = time_earlier(until_ns, clock_now_ns() + PARENT_LOOK_NS);
 	clock_timer_set(h->timer, until_ns, clock_now_ns());
-	if (poll(fds, 4, -1) <= 0)
+	if (poll(fds, 5, -1) <= 0)
 		return;
+	if (fds[4].revents != 0) {
+		h->is_unread = true;
+		h->ended_by = SIGPIPE;
+	}
 	for (int i = 0; i < 2; i++) {
 		if (fds[i].revents != 0 && read(fds[i].fd, &drained, sizeof(drained)) < 0)
 			CHECK(errno == EAGAIN || errno == EINTR);
@@ -215,8 +221,8 @@ static void signals_pass_on(struct holding *h)
 /* Tells whether to keep the lock for what the command left behind when it ended. */
 static bool leftovers_keep_lock(struct holding *h)
 {
-	if (h->asked_to_end == 0 && !h->options->wait_for_all &&
-	    !status_tells_of_signal(h->command_status))
+	if (!h->held || (h->asked_to_end == 0 && !h->options->wait_for_all &&
+			 !status_tells_of_signal(h->command_status)))
 		return false;
 	if (leftovers_remain(&h->leftovers, h->path, &h->command, h->forward.witness.pid))
 		return true;
@@ -266,7 +272,7 @@ int hold_for_command(struct holding *h, char *const command[], int input)
 	e.outer_sequencers = outer;
 	e.within = within;
 	h->command_ended = false;
-	h->leftovers = (struct leftovers){.say_at_ns = TIME_NEVER, .keep_lock = h->held};
+	h->leftovers = (struct leftovers){.say_at_ns = TIME_NEVER};
 	status = run_start(command, &e, &h->signals, &h->command);
 	free(outer);
 	free(within);

@@ -43,17 +43,15 @@ static void kill_format(const struct descendants *left, char *text, size_t size_
 					 (long)left->listed[i]);
 }
 
-static void say_what_is_awaited(const struct leftovers *l, const char *path,
-				const struct descendants *left)
+static void say_what_is_awaited(const char *path, const struct descendants *left)
 {
 	char who[80], how[8 + DESCENDANTS_LISTED * 12];
 
 	descendants_format(left, left->count, who, sizeof(who));
 	kill_format(left, how, sizeof(how));
-	say("%s: the command has exited, but %s still run%s: %s until all that the "
+	say("%s: the command has exited, but %s still run%s: the lock is kept until all that the "
 	    "command started has exited%s%s%s",
-	    path, who, left->count > 1 ? "" : "s",
-	    l->keep_lock ? "the lock is kept" : "this process waits", left->pid != 0 ? " (" : "",
+	    path, who, left->count > 1 ? "" : "s", left->pid != 0 ? " (" : "",
 	    left->pid != 0 ? how : "",
 	    left->pid == 0    ? ""
 	    : left->count > 1 ? " stops them)"
@@ -71,7 +69,7 @@ bool leftovers_remain(struct leftovers *l, const char *path, const struct run *c
 	if (l->say_at_ns == TIME_NEVER)
 		l->say_at_ns = now_ns + SAY_AFTER_NS;
 	if (now_ns >= l->say_at_ns) {
-		say_what_is_awaited(l, path, &left);
+		say_what_is_awaited(path, &left);
 		l->say_at_ns = now_ns + SAY_AGAIN_NS;
 	}
 	return true;

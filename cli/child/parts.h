@@ -114,7 +114,6 @@ void stop_continue(struct stop *s, pid_t except, bool command_ended);
 
 struct leftovers {
 	int64_t say_at_ns; /* when to say what is waited for; TIME_NEVER: nothing is yet */
-	bool keep_lock;    /* the command ran under a lock */
 };
 
 /* Tells whether the status of waitpid() shows a signal: one that ended the command, or a process

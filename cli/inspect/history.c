@@ -1,5 +1,6 @@
 /* chubby history and chubby who --at: who has held a lock, and how that ended. */
 #include <inttypes.h>
+#include <string.h>
 
 #include "base/clock.h"
 #include "inspect.h"
@@ -38,6 +39,14 @@ static const struct end *end_of(const struct wire_hold *h)
 	return h->end <= WIRE_HOLD_RESTORED ? &ends[h->end] : &unknown;
 }
 
+static bool is_skipped(const struct wire_hold *h)
+{
+	static const char name[] = "chubby " ONCE_PER_SHOWN;
+
+	return h->end == WIRE_HOLD_RELEASED && h->who.command.size >= strlen(name) &&
+	       memcmp(h->who.command.data, name, strlen(name)) == 0;
+}
+
 static int64_t lasted_until(const struct wire_hold *h, int64_t now_unix_ms)
 {
 	return h->end == WIRE_HOLD_RUNNING ? now_unix_ms : h->ended_unix_ms;
@@ -49,6 +58,7 @@ static json_t *json_of_hold(const struct wire_hold *h, int64_t now_unix_ms)
 
 	json_object_set_new(j, "ended_unix_ms", json_integer(h->ended_unix_ms));
 	json_object_set_new(j, "end", json_string(end_of(h)->name));
+	json_object_set_new(j, "skipped", json_boolean(is_skipped(h)));
 	json_object_set_new(j, "reason", json_of_bytes(h->reason));
 	json_object_set_new(j, "waiter_count", json_integer(h->waiter_count));
 	json_object_set_new(j, "longest_wait_ms", json_integer(h->longest_wait_ms));
@@ -66,7 +76,10 @@ static void print_hold(const char *role, const struct wire_hold *h, int64_t now_
 	print_party(role, &h->who, lasted_until(h, now_unix_ms));
 	printf("    from   %s\n    until  %s, ", from, runs ? "now" : to);
 	/* A reason is a whole message: "anna revoked it: wrong input". */
-	print_bytes(h->reason.size > 0 ? h->reason : bytes_of_text(end_of(h)->text));
+	if (is_skipped(h))
+		printf("skipped: the command was not run");
+	else
+		print_bytes(h->reason.size > 0 ? h->reason : bytes_of_text(end_of(h)->text));
 	printf("\n");
 	if (h->waiter_count > 0)
 		printf("    queue  %" PRIu32 " %s, the first for %s\n", h->waiter_count,

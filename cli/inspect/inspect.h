@@ -7,6 +7,10 @@
 extern const struct command command_locks, command_who, command_history, command_deadlocks,
 	command_revoke, command_check, command_sessions, command_session, command_history_limits;
 
+/* How `chubby lock --once-per` names its session behind "chubby ". It releases a lock under which
+ * it has not run its command. After a run it closes the session instead. */
+#define ONCE_PER_SHOWN "lock --once-per"
+
 #define WHEN_DETAILS                                                                               \
 	"WHEN is 03:12 (the last such local time), 03:12:45.250, 2026-11-21T04:05\n"               \
 	"with or without a zone, @UNIXSECONDS, or 2h for two hours ago.\n"

@@ -37,26 +37,46 @@ static int leader_print(const struct cli *c, struct chubby_contents *address, ui
 	return status;
 }
 
-static int leader_show(const struct cli *c, struct chubby_election *election)
-{
+/* The leader that is known, or the next one. */
+struct following {
+	struct chubby_election *election; /* owned */
 	struct chubby_contents address;
+	uint64_t token;
+};
+
+static enum chubby_code leader_await(void *following, struct chubby_error *ret_error)
+{
+	struct following *f = following;
+
+	return chubby_election_next_leader(f->election, f->token, -1, &f->address, &f->token,
+					   ret_error);
+}
+
+static void leader_cancel(void *following)
+{
+	chubby_election_cancel(((struct following *)following)->election);
+}
+
+static int leaders_show(struct holding *h, struct following *f)
+{
+	const struct blocking next = {leader_await, leader_cancel, f};
 	struct chubby_error e;
 	bool complained = false;
-	uint64_t token;
 	int status;
 
-	if (chubby_election_get_leader(election, &address, &token, &e) != CHUBBY_OK)
+	if (chubby_election_new(h->cell, h->path, &f->election, &e) != CHUBBY_OK)
 		return failure(&e);
-	status = leader_print(c, &address, token);
-	if (!options.follow)
-		return token == 0 ? EXIT_NOBODY : status;
+	if (chubby_election_get_leader(f->election, &f->address, &f->token, &e) != CHUBBY_OK)
+		return holder_failure(h, &e);
+	status = leader_print(h->cli, &f->address, f->token);
 	while (status == 0) {
-		enum chubby_code code = chubby_election_next_leader(election, token, -1, &address,
-								    &token, &e);
+		enum chubby_code code = holder_call(h, &next, &e);
 
-		/* This session has no handle, so it outlasts any time without a master. */
 		if (code == CHUBBY_OK)
-			status = leader_print(c, &address, token);
+			status = leader_print(h->cli, &f->address, f->token);
+		else if (h->is_unread)
+			status = 1;
+		/* This session has no handle, so it outlasts any time without a master. */
 		else if (code != CHUBBY_UNAVAILABLE)
 			status = failure(&e);
 		else if (!complained)
@@ -66,25 +86,44 @@ static int leader_show(const struct cli *c, struct chubby_election *election)
 	return status;
 }
 
+static int follow(const struct cli *c)
+{
+	static const struct holder_options defaults = HOLDER_DEFAULTS;
+	static char *const no_command[] = {NULL};
+	struct following f = {0};
+	struct holding h;
+	int status = holder_begin(&h, c, &defaults, c->arguments[0], no_command, false);
+
+	h.needs_reader = true;
+	if (status == 0)
+		status = leaders_show(&h, &f);
+	chubby_election_free(f.election);
+	return holder_end(&h, status);
+}
+
 static int leader_main(const struct cli *c)
 {
-	struct chubby_election *election = NULL;
+	struct following f = {0};
 	struct chubby_error e;
 	struct chubby *cell;
 	struct chubby_options o = cell_options(c);
 	int status;
 
-	o.command = "chubby leader";
 	if (options.follow)
-		o.call_ms = 0;
+		return follow(c);
+	o.command = "chubby leader";
 	status = cell_connect_with(&o, &cell);
 	if (status != 0)
 		return status;
-	if (chubby_election_new(cell, c->arguments[0], &election, &e) == CHUBBY_OK)
-		status = leader_show(c, election);
-	else
+	if (chubby_election_new(cell, c->arguments[0], &f.election, &e) != CHUBBY_OK ||
+	    chubby_election_get_leader(f.election, &f.address, &f.token, &e) != CHUBBY_OK) {
 		status = failure(&e);
-	chubby_election_free(election);
+	} else {
+		status = leader_print(c, &f.address, f.token);
+		if (f.token == 0)
+			status = EXIT_NOBODY;
+	}
+	chubby_election_free(f.election);
 	chubby_disconnect(cell);
 	return status;
 }

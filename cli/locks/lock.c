@@ -2,11 +2,10 @@
  * chubby lock: takes a lock, runs a command under it or holds it until interrupted, and gives it
  * back. child/child.h shows the states, and what happens to each signal.
  */
-#include <stdlib.h>
 #include <string.h>
 
-#include "base/check.h"
 #include "base/clock.h"
+#include "inspect/inspect.h"
 #include "wire/path.h"
 #include "locks.h"
 
@@ -116,13 +115,15 @@ static int acquire(struct holding *h, bool *ret_removed)
 }
 
 /* Opens the node and takes its lock. Some programs remove the node when they are done with the
- * lock: then it is made anew. */
-static int obtain(struct holding *h, void *context)
+ * lock: then it is made anew. `once` is NULL without --once-per. */
+static int obtain(struct holding *h, void *once)
 {
 	int status = open_node(h);
 	bool removed = true;
 
-	(void)context;
+	/* Most starts that are skipped need no lock, and so stay out of its history. */
+	if (status == 0 && once != NULL && !once_is_due(h, once, open_until_ns(h), &status))
+		return status;
 	if (status == 0)
 		status = outer_locks_check(h, options.shared);
 	while (status == 0 && removed) {
@@ -132,144 +133,9 @@ static int obtain(struct holding *h, void *context)
 			status = open_node(h);
 		}
 	}
+	if (h->held && once != NULL)
+		(void)once_is_due(h, once, TIME_NEVER, &status);
 	return status;
-}
-
-/* ---- one run for all machines --------------------------------------------------------------- */
-
-/*
- * With --once-per, if several machines start the same job, one of them runs it.
- *
- * The lock's node keeps when the last run that succeeded was asked for, by the master's clock: the
- * machines' own clocks differ, and may have started this. Each start notes its moment before it
- * waits for the lock. So a start that waited for an hour, while another one ran the job, knows that
- * this run was also its own.
- */
-
-#define STAMP_NAME "last_run_unix_ms"
-
-/* Notes the moment of this start by the master's clock, if --once-per was given. Call it before
- * signals are blocked. Returns 0, or an exit code after a message. */
-static int once_begin(const struct cli *c, int64_t *ret_asked_unix_ms)
-{
-	struct request r = {.kind = MESSAGE_LIST_LOCKS};
-	struct chubby_operator *o;
-	struct arena arena;
-	struct reply reply;
-	int status;
-
-	if (options.once_per_ms == 0)
-		return 0;
-	if (c->argument_count < 2 || options.shared || options.ephemeral) {
-		say("--once-per wants a command, and neither --shared nor --ephemeral");
-		return EXIT_USAGE;
-	}
-	status = operator_connect(c, &o);
-	if (status != 0)
-		return status;
-	signals_end_init(true);
-	/* The answer has the master's time, whatever is locked. */
-	r.list_locks.path = bytes_of_text(c->arguments[0]);
-	r.list_locks.limit = 1;
-	status = operator_ask(c, o, &r, &arena, &reply);
-	if (status == 0)
-		*ret_asked_unix_ms = reply.list_locks.now_unix_ms;
-	arena_release(&arena);
-	operator_close(o);
-	signals_end_init(false);
-	return status;
-}
-
-/* Reads when the last run was; 0: there was none. False if another program wrote the contents. */
-static bool stamp_read(const struct chubby_contents *contents, int64_t *ret_unix_ms)
-{
-	json_t *j, *stamp;
-	bool good;
-
-	if (contents->size_bytes == 0) {
-		*ret_unix_ms = 0;
-		return true;
-	}
-	j = json_loadb(contents->data, contents->size_bytes, 0, NULL);
-	stamp = json_object_get(j, STAMP_NAME);
-	good = json_is_integer(stamp) && json_integer_value(stamp) > 0;
-	if (good)
-		*ret_unix_ms = json_integer_value(stamp);
-	json_decref(j);
-	return good;
-}
-
-/* Tells whether the run was done already, or another program wrote the node's contents. Then
- * *ret_status is the exit status. */
-static bool once_is_over(const struct cli *c, const struct chubby_contents *contents,
-			 int64_t asked_unix_ms, int *ret_status)
-{
-	int64_t last_unix_ms = 0;
-
-	if (!stamp_read(contents, &last_unix_ms)) {
-		say("%s has contents of its own, where --once-per keeps the time of the last run: "
-		    "take another path",
-		    c->arguments[0]);
-		*ret_status = EXIT_USAGE;
-		return true;
-	}
-	*ret_status = 0;
-	/* Another start of the same run may have been asked for a moment later. */
-	return llabs(asked_unix_ms - last_unix_ms) < options.once_per_ms;
-}
-
-/* Returns what the node is to contain once the command has succeeded; the caller frees it. */
-static char *once_stamp(int64_t asked_unix_ms)
-{
-	json_t *j = json_pack("{s:I}", STAMP_NAME, (json_int_t)asked_unix_ms);
-	char *text = json_dumps(j, 0);
-
-	CHECK(text != NULL);
-	json_decref(j);
-	return text;
-}
-
-/* Returns true if the command is not to run; then *ret_status is the exit status. */
-static bool run_is_over(struct holding *h, int64_t asked_unix_ms, int *ret_status)
-{
-	struct chubby_contents contents;
-	struct chubby_call *call;
-	struct chubby_error e;
-	bool over;
-
-	if (asked_unix_ms == 0)
-		return false;
-	if (chubby_get_start(h->handle, holder_on_done, h, &call, &e) != CHUBBY_OK) {
-		*ret_status = failure(&e);
-		return true;
-	}
-	if (!holder_await(h, call)) {
-		*ret_status = 128 + h->ended_by;
-		return true;
-	}
-	if (chubby_get_finish(call, &contents, NULL, &e) != CHUBBY_OK) {
-		*ret_status = failure(&e);
-		return true;
-	}
-	over = once_is_over(h->cli, &contents, asked_unix_ms, ret_status);
-	chubby_contents_free(&contents);
-	return over;
-}
-
-/* Notes the run, while the lock is still held. */
-static void run_note(struct holding *h, int64_t asked_unix_ms)
-{
-	char *stamp = once_stamp(asked_unix_ms);
-	struct chubby_call *call;
-	struct chubby_error e;
-
-	if (chubby_set_start(h->handle, stamp, strlen(stamp), 0, holder_on_done, h, &call, &e) !=
-		    CHUBBY_OK ||
-	    (holder_await(h, call) && chubby_set_finish(call, NULL, &e) != CHUBBY_OK))
-		say("the command succeeded, but the cell could not note it, so it may run once "
-		    "more: %s",
-		    e.message);
-	free(stamp);
 }
 
 /* ---- a slot of a semaphore ------------------------------------------------------------------ */
@@ -340,34 +206,37 @@ static int lock_slot(const struct cli *c)
 
 /* ---- the command ---------------------------------------------------------------------------- */
 
-static int use_lock(struct holding *h, void *context, char *const command[])
+static int once_use(struct holding *h, void *once, char *const command[])
 {
-	const int64_t asked_unix_ms = *(const int64_t *)context;
-	int status = 0;
+	return once_run(h, once, command);
+}
 
-	if (command[0] == NULL)
-		return hold_alone(h);
-	if (run_is_over(h, asked_unix_ms, &status))
+static int lock_once(const struct cli *c)
+{
+	static const struct holder job = {.obtain = obtain, .use = once_use};
+	struct once once = {.period_ms = options.once_per_ms};
+	int status;
+
+	if (c->argument_count < 2 || options.shared || options.ephemeral) {
+		say("--once-per wants a command, and neither --shared nor --ephemeral");
+		return EXIT_USAGE;
+	}
+	status = once_begin(c, &once);
+	if (status != 0)
 		return status;
-	status = hold_for_command(h, command, -1);
-	if (status == 0 && !h->lost && asked_unix_ms != 0)
-		run_note(h, asked_unix_ms);
-	return status;
+	options.holder.shown_as = ONCE_PER_SHOWN;
+	return holder_run(c, &options.holder, c->arguments[0], &c->arguments[1], &job, &once);
 }
 
 static int lock_main(const struct cli *c)
 {
-	static const struct holder plain = {.obtain = obtain, .use = use_lock};
-	int64_t asked_unix_ms = 0;
-	int status;
+	static const struct holder plain = {.obtain = obtain};
 
 	if (options.slots != 0)
 		return lock_slot(c);
-	status = once_begin(c, &asked_unix_ms);
-	if (status != 0)
-		return status;
-	return holder_run(c, &options.holder, c->arguments[0], &c->arguments[1], &plain,
-			  &asked_unix_ms);
+	if (options.once_per_ms != 0)
+		return lock_once(c);
+	return holder_run(c, &options.holder, c->arguments[0], &c->arguments[1], &plain, NULL);
 }
 
 const struct command command_lock = {

@@ -5,8 +5,26 @@
 
 #include "child/child.h"
 
-extern const struct command command_lock, command_watch, command_elect, command_leader,
-	command_queue, command_barrier;
+extern const struct command command_lock, command_watch, command_wait, command_elect,
+	command_leader, command_queue, command_barrier;
+
+/* ---- once.c: one run for all machines ------------------------------------------------------- */
+
+struct once {
+	int64_t period_ms;
+	int64_t asked_unix_ms;     /* the moment of this start by the master's clock */
+	int64_t asked_ns;          /* the same by the clock of this process */
+	uint64_t first_generation; /* of the node's contents, when they were first read */
+};
+
+/* Notes the moment of this start. Call it before signals are blocked. Returns 0, or an exit code
+ * after a message. */
+int once_begin(const struct cli *c, struct once *o);
+/* Reads the node, at most until `until_ns`, and tells whether the command is to run. If not, it
+ * releases the lock if that is held, and *ret_status is the exit status. */
+bool once_is_due(struct holding *h, struct once *o, int64_t until_ns, int *ret_status);
+/* Runs the command under the lock, and notes a success. Returns the exit status. */
+int once_run(struct holding *h, const struct once *o, char *const command[]);
 
 /* ---- watch.c finds the changes, and watch_show.c shows them --------------------------------- */
 
@@ -31,5 +49,25 @@ struct change {
  * no contents. Returns 0 if the watch is to go on, or else the exit status. */
 int change_show(struct holding *h, char *const command[], const struct change *c,
 		const struct chubby_contents *file, uint64_t generation);
+
+/* ---- watch_burst.c -------------------------------------------------------------------------- */
+
+/* The changes for which the command has not run yet. */
+struct burst {
+	int64_t quiet_ms; /* the pause that ends a burst */
+	uint64_t count;
+	int64_t first_ns, last_ns;
+	struct change last;
+	struct chubby_contents file; /* owned; of the last change; data NULL: it has none */
+};
+
+void burst_add(struct burst *b, const struct change *c, const struct chubby_contents *file);
+/* Returns when the burst ends unless another change comes; TIME_NEVER: there is none. */
+int64_t burst_quiet_at_ns(const struct burst *b);
+/* Tells whether the burst has lasted so long that it must end without a pause. */
+bool burst_is_overdue(const struct burst *b);
+/* Runs the command, and ends the burst. Returns what change_show() does. */
+int burst_run(struct burst *b, struct holding *h, char *const command[]);
+void burst_release(struct burst *b);
 
 #endif

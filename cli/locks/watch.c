@@ -14,6 +14,7 @@
 #include <utlist.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 
 #define PATHS_MAX 1000
 /* Most changes of a path that wait to be shown. Beyond that they are dropped, and shown as lost. */
@@ -24,20 +25,26 @@
 static struct {
 	struct holder_options holder;
 	bool recursive, now;
+	int64_t debounce_ms; /* 0: not given */
 } options = {.holder = HOLDER_DEFAULTS};
 
 static const struct option_row option_rows[] = {
 	OPTION_FLAG(options.recursive, "recursive", "also what is below its directories",
 		    .letter = 'r'),
 	OPTION_FLAG(options.now, "now", "begin with what is there now"),
+	OPTION_TIME(options.debounce_ms, "debounce", 1, 86400000,
+		    "run the command once, when changes have paused for this time",
+		    .want = "a time from 1ms to 1d, such as 500ms"),
 	{0},
 };
 
 struct watching {
 	struct holding *holding;
 	char *const *command;
+	struct burst *burst; /* borrowed; all paths share it */
 	const char *path;
-	uint64_t after;           /* all changes up to this revision were fetched */
+	uint64_t cut;   /* an overdue burst has the changes up to this revision; 0: none is */
+	uint64_t after; /* all changes up to this revision were fetched */
 	struct chubby_call *call; /* owned; asks for the next ones; NULL: none is under way */
 	struct change *changes;   /* owned */
 	uint32_t count;           /* of those that the cell has reported */
@@ -314,7 +321,10 @@ static int show(struct watching *w, const struct change *c, const struct chubby_
 		w->generation = generation;
 		w->is_gone = c->kind == CHANGE_DELETED;
 	}
-	return change_show(w->holding, w->command, c, file, generation);
+	if (options.debounce_ms == 0 || c->kind == CHANGE_LOST)
+		return change_show(w->holding, w->command, c, file, generation);
+	burst_add(w->burst, c, file);
+	return 0;
 }
 
 static int show_gone(struct watching *w, struct change *c)
@@ -417,6 +427,25 @@ static int step(struct watching *w, bool *is_busy)
 	return w->changes != NULL ? show_first(w) : changes_fetch(w);
 }
 
+/* Tells whether to run the command for the burst. One that is overdue still takes the changes that
+ * were fetched by then, so that it does not end in the middle of a multi. */
+static bool burst_is_over(struct watching *all, int count, bool is_busy)
+{
+	bool is_over = true;
+
+	if (!burst_is_overdue(all->burst))
+		return !is_busy && clock_now_ns() >= burst_quiet_at_ns(all->burst);
+	for (struct watching *w = all; w < all + count; w++) {
+		if (w->cut == 0)
+			w->cut = w->after;
+		if (w->changes != NULL && w->changes->revision <= w->cut)
+			is_over = false;
+	}
+	for (int i = 0; i < count && is_over; i++)
+		all[i].cut = 0;
+	return is_over;
+}
+
 static int watch_all(struct holding *h, struct watching *all, int count)
 {
 	int status = 0;
@@ -432,8 +461,10 @@ static int watch_all(struct holding *h, struct watching *all, int count)
 
 		for (int i = 0; i < count && status == 0; i++)
 			status = step(&all[i], &is_busy);
-		if (status == 0 && !is_busy)
-			holding_wait(h, TIME_NEVER);
+		if (status == 0 && burst_is_over(all, count, is_busy))
+			status = burst_run(all->burst, h, all->command);
+		else if (status == 0 && !is_busy)
+			holding_wait(h, burst_quiet_at_ns(all->burst));
 		holding_take_signals(h);
 		if (h->ended_by != 0)
 			status = 128 + h->ended_by;
@@ -445,6 +476,7 @@ static int watch_main(const struct cli *c)
 {
 	const int count = c->separated ? c->before_separator : c->argument_count;
 	char *const *command = &c->arguments[count];
+	struct burst burst = {.quiet_ms = options.debounce_ms};
 	struct watching *all;
 	struct holding h;
 	int status;
@@ -454,14 +486,21 @@ static int watch_main(const struct cli *c)
 		    PATHS_MAX);
 		return EXIT_USAGE;
 	}
+	if (options.debounce_ms != 0 && command[0] == NULL) {
+		say("watch: --debounce wants a command behind \"--\"");
+		return EXIT_USAGE;
+	}
 	all = mem_zalloc((size_t)count * sizeof(*all));
 	for (int i = 0; i < count; i++)
 		all[i] = (struct watching){.holding = &h,
 					   .command = command,
+					   .burst = &burst,
 					   .path = c->arguments[i]};
 	status = holder_begin(&h, c, &options.holder, c->arguments[0], command, command[0] != NULL);
+	h.needs_reader = command[0] == NULL;
 	if (status == 0)
 		status = watch_all(&h, all, count);
+	burst_release(&burst);
 	for (int i = 0; i < count; i++)
 		changes_drop(&all[i]);
 	free(all);
@@ -480,7 +519,9 @@ const struct command command_watch = {
 		   "CHUBBY_REVISION and CHUBBY_MISSED in its environment. Changes that were\n"
 		   "overwritten before they could be read are counted as missed. Goes on\n"
 		   "when the master changes, until it is interrupted. With --now and a\n"
-		   "command it is configuration that reloads by itself.\n",
+		   "command it is configuration that reloads by itself. With --debounce\n"
+		   "the command gets only the last change of a burst, and their number in\n"
+		   "CHUBBY_CHANGES. `chubby wait` waits only once.\n",
 	.options = option_rows,
 	.json_help = "a JSON object on each line of standard output",
 	.grammar = COMMAND_AFTER_DASHES,

@@ -2,6 +2,8 @@
 behind."""
 import json
 import os
+import pty
+import signal
 import subprocess
 import time
 
@@ -113,3 +115,71 @@ def once(c):
     for wrong in ["--shared", path, "true"], ["--ephemeral", path, "true"], [path]:
         r = c.chubby("lock", "--once-per", "1h", *wrong, check=False)
         assert r.returncode == 64 and "wants a command" in r.stderr, r
+
+
+def once_per(c, per, path, command):
+    return subprocess.Popen([cells.CHUBBY, "lock", "--once-per", per, path, "--", "sh", "-c",
+                             command], env=c.env, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                            stderr=subprocess.PIPE, text=True)
+
+
+def await_waiters(c, path, count):
+    cells.wait_for(f"{count} waiters", lambda: any(
+        x["waiter_count"] == count for x in c.locks(path)))
+
+
+@case
+def once_stopped(c):
+    """lock --once-per: a run that was told to stop does not count, although it exits with 0; the \
+history and a terminal tell skipped starts from runs"""
+    path = "/ls/local/stopped"
+    first = once_per(c, "1h", path, "trap 'kill $!; exit 0' TERM; sleep 60 & echo; wait")
+    assert first.stdout.readline()
+    others = []
+    for count in 1, 2:
+        others.append(once_per(c, "1h", path, "echo ran"))
+        await_waiters(c, path, count)
+    first.terminate()
+    assert "does not count" in first.communicate(timeout=30)[1]
+    assert first.returncode == -signal.SIGTERM
+    assert [p.communicate(timeout=30) for p in others] == [("ran\n", ""), ("", "")]
+    screen, terminal = pty.openpty()
+    subprocess.run([cells.CHUBBY, "lock", "--once-per", "1h", path, "--", "false"], env=c.env,
+                   stderr=terminal, check=True, timeout=30)
+    os.close(terminal)
+    with open(screen, encoding="utf-8") as f:
+        assert "skipped: a successful run began" in f.readline()
+    holds = json.loads(c.chubby("history", "--json", path).stdout)["holds"]
+    assert [(h["pid"], h["skipped"]) for h in holds] == [
+        (others[1].pid, True), (others[0].pid, False), (first.pid, False)], holds
+    assert c.chubby("history", path).stdout.count("skipped") == 1
+
+
+@case
+def once_piled_up(c):
+    """lock --once-per: of the starts behind a run that outlasts the period, only the first runs"""
+    path = "/ls/local/pile"
+    first = once_per(c, "1ms", path, "echo; cat")
+    assert first.stdout.readline()
+    pile, began = [], time.monotonic()
+    for count in 1, 2, 3:
+        pile.append(once_per(c, "1ms", path, "echo ran"))
+        await_waiters(c, path, count)
+    # A start knows the master's clock only as exactly as its question was quick.
+    until = time.monotonic() + (time.monotonic() - began)
+    cells.wait_for("the error of the clocks to pass", lambda: time.monotonic() > until)
+    first.communicate(timeout=30)
+    assert [p.communicate(timeout=30)[0] for p in pile] == ["ran\n", "", ""]
+
+
+@case
+def once_records(c):
+    """lock --once-per: records keep the field of earlier versions, theirs are understood, and one \
+from a wrong clock blocks nothing"""
+    path = "/ls/local/record"
+    for hours, printed in (-2, "ran\n"), (-0.5, ""), (0.5, ""), (2, "ran\n"):
+        c.chubby("put", path, json.dumps(
+            {"last_run_unix_ms": int((time.time() + hours * 3600) * 1000)}))
+        assert c.chubby("lock", "--once-per", "1h", path, "echo", "ran").stdout == printed, hours
+    record = json.loads(c.chubby("cat", path).stdout)
+    assert 0 < record["last_run_unix_ms"] <= record["began_unix_ms"], record

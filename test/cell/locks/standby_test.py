@@ -8,6 +8,7 @@ import subprocess
 from lib import cases
 from lib import cell as cells
 from lib.cases import case
+from lib.clock_shim import shim
 
 cases.share(lambda: cells.Cell(replicas=1))
 
@@ -101,6 +102,22 @@ def barrier(c):
     ends(early[0], 0, says="still waiting")
     _, said = early[1].communicate(timeout=cases.HANG_S)
     assert early[1].returncode == 76 and "may or may not" in said, said
+
+
+@case
+def clock_stood_still(c):
+    """a waiter goes on whose clock has not shown the pause, as in a virtual machine"""
+    cells.needs_plain_build("a shim is loaded")
+    holder = c.hold_lock("/ls/local/still")
+    p = subprocess.Popen([cells.CHUBBY, "lock", "--lease", "1s", "/ls/local/still", "--", "true"],
+                         env=dict(c.env, **shim(STILL=1)), stderr=subprocess.PIPE, text=True)
+    cells.wait_for("the waiter", lambda: is_queued(c, p))
+    pause(p)
+    resume_when_expired(c, p)
+    assert "still waiting" in p.stderr.readline()
+    for process in p, holder:
+        process.terminate()
+        process.communicate(timeout=cases.HANG_S)
 
 
 @case
