@@ -1,7 +1,8 @@
 # The parts that need no cell are a library of their own, so that tests can link them.
 cli_parse = static_library('cli_parse',
   files('admin/bench_show.c', 'admin/doctor_advice.c', 'files/multi_words.c'),
-  files('common/moment.c', 'common/options.c', 'common/output.c', 'common/settings.c',
+  files('common/moment.c', 'common/moment_words.c'),
+  files('common/options.c', 'common/output.c', 'common/settings.c',
     'common/suggest.c', 'common/table.c'),
   include_directories: lib_inc, dependencies: [wire_dep, jansson_dep])
 cli_parse_dep = declare_dependency(link_with: cli_parse,

@@ -11,7 +11,7 @@
 #include "base/clock.h"
 #include "base/os/complain.h"
 
-#define TIME_WANTED "a time such as 5, 5s, 250ms or 2m"
+#define TIME_WANTED "a time such as 5, 5s, 250ms, 2m or 1h30m"
 /* getopt knows an option without a letter by this number plus that of its row. */
 #define FIRST_ROW_ID 256
 
@@ -51,9 +51,11 @@ static bool is_within(const struct option_row *o, uint64_t n)
 	return n >= o->least && n <= o->most;
 }
 
-static int value_refuse(const struct option_row *o, const char *text)
+static int value_refuse(const struct option_row *o, const char *text, const char *cause)
 {
-	if (o->want != NULL || o->type == TYPE_TIME)
+	if (cause != NULL)
+		say("--%s %s: %s", o->name, text, cause);
+	else if (o->want != NULL || o->type == TYPE_TIME)
 		say("--%s %s: want %s", o->name, text, o->want != NULL ? o->want : TIME_WANTED);
 	else if (o->most == UINT64_MAX)
 		say("--%s %s: want a number from %" PRIu64, o->name, text, o->least);
@@ -65,6 +67,7 @@ static int value_refuse(const struct option_row *o, const char *text)
 
 static int option_take(const struct option_row *o, const char *text)
 {
+	const char *remark = NULL;
 	bool is_valid = true;
 
 	switch (o->type) {
@@ -85,17 +88,21 @@ static int option_take(const struct option_row *o, const char *text)
 		break;
 	case TYPE_TIME:
 		is_valid = duration_parse(text, o->ms) && is_within(o, (uint64_t)*o->ms);
+		remark = duration_cause(text);
 		break;
 	case TYPE_SPAN:
 		is_valid = span_parse(text, o->ms) && is_within(o, (uint64_t)*o->ms);
+		remark = span_cause(text);
 		break;
 	case TYPE_MOMENT:
-		is_valid = moment_parse(text, clock_wall_unix_ms(), o->moment);
+		is_valid = moment_parse(text, clock_wall_unix_ms(), o->moment, &remark);
 		break;
 	case TYPE_OTHER:
 		return o->take(text);
 	}
-	return is_valid ? 0 : value_refuse(o, text);
+	if (is_valid && remark != NULL)
+		say("--%s %s: %s", o->name, text, remark);
+	return is_valid ? 0 : value_refuse(o, text, remark);
 }
 
 /* Returns what is wrong with an option.

@@ -14,6 +14,13 @@ struct file {
 	char *servers; /* of this file so far; NULL if others came first */
 };
 
+static const char *timeout_trouble(const char *text)
+{
+	const char *cause = duration_cause(text);
+
+	return cause != NULL ? cause : "want a time such as 5s or 250ms";
+}
+
 /* Adds servers: each line may name one more, as other programs want it.
  * The texts live as long as the program. */
 static void servers_taken(struct file *f, const char *more)
@@ -46,8 +53,8 @@ static char *setting_taken(void *context, const struct ini_setting *given)
 		int64_t ms = -1;
 
 		if (given->value[0] != '\0' && !duration_parse(given->value, &ms))
-			return mem_format("timeout = %.60s: want a time such as 5s or 250ms",
-					  given->value);
+			return mem_format("timeout = %.60s: %s", given->value,
+					  timeout_trouble(given->value));
 		if (s->timeout_ms < 0)
 			s->timeout_ms = ms;
 	} else {
@@ -94,7 +101,7 @@ int settings_complete(struct settings *s)
 		s->tls = tls;
 	if (s->timeout_ms < 0 && timeout != NULL && timeout[0] != '\0' &&
 	    !duration_parse(timeout, &s->timeout_ms)) {
-		say("CHUBBY_TIMEOUT=%s: want a time such as 5s or 250ms", timeout);
+		say("CHUBBY_TIMEOUT=%s: %s", timeout, timeout_trouble(timeout));
 		return EXIT_USAGE;
 	}
 	if (config != NULL && config[0] == '/')

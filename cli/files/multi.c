@@ -14,12 +14,15 @@
 
 static int plan_from_input(struct multi_plan *p, uint8_t **ret_text)
 {
+	uint8_t *saved;
 	size_t size;
-	int status = input_read(TEXT_MAX_BYTES, ret_text, &size);
+	int status = input_read(TEXT_MAX_BYTES, &saved, &size);
 
 	if (status != 0)
 		return status;
-	return multi_plan_read(p, (char *)*ret_text, size);
+	status = multi_plan_read(p, (struct bytes){saved, size}, ret_text);
+	free(saved);
+	return status;
 }
 
 /* Reads contents of "-" from standard input; only one can be. */

@@ -4,6 +4,8 @@
 #include <stdarg.h>
 #include <string.h>
 
+#include "base/formats/saved_text.h"
+#include "base/utf8.h"
 #include "common/cli.h"
 
 enum operand { OPERAND_NONE, OPERAND_NUMBER, OPERAND_CONTENTS };
@@ -121,6 +123,13 @@ static int kind_unknown(const char *name, unsigned line)
 	const char *names[KIND_COUNT], *found[SUGGESTIONS_MAX];
 	char meant[160];
 
+	for (const char *at = name; *at != '\0'; at++) {
+		if ((unsigned char)*at >= 0x80 && utf8_blank_at(at) > 0)
+			return complain(line,
+					"\"%.100s\" has a no-break or invisible space, as "
+					"pasted text may: type a plain one",
+					name);
+	}
 	for (size_t i = 0; i < KIND_COUNT; i++)
 		names[i] = kinds[i].name;
 	suggestions_format(found, suggest(name, names, KIND_COUNT, found), "", meant,
@@ -134,7 +143,7 @@ static int op_read(const struct bytes words[], size_t count, unsigned line,
 {
 	struct chubby_op op = {.kind = k->kind, .node_kind = k->node_kind};
 
-	if (count < words_needed(k))
+	if (count < 2 || (k->operand != OPERAND_NONE && count < 3))
 		return complain(line, "%s wants %s", k->name, k->help);
 	op.path = (const char *)words[1].data;
 	if (!is_text(words[1]) || op.path[0] != '/')
@@ -238,7 +247,7 @@ static void read_quoted(struct reading *r, char quote)
 
 static bool is_blank(char c)
 {
-	return c == ' ' || c == '\t' || c == '\r';
+	return c == ' ' || c == '\t';
 }
 
 static void read_word(struct reading *r)
@@ -285,20 +294,62 @@ static int line_read(struct multi_plan *p, char *line, char *end, unsigned numbe
 	return multi_plan_add(p, words, count, number);
 }
 
-int multi_plan_read(struct multi_plan *p, char *text, size_t size_bytes)
+/* Returns the end of the line: LF, or a CR outside of quotes. A quoted CR is part of its word, but
+ * not in a text whose lines end with CR: there a stray quote would join two lines. */
+static char *line_end_of(char *at, const char *end, bool has_cr_lines)
 {
-	char *at = text, *end = text + size_bytes;
+	const bool is_comment = *at == '#';
+	char quote = '\0';
+
+	for (; at < end && *at != '\n'; at++) {
+		if (*at == '\r' && (quote == '\0' || is_comment || has_cr_lines))
+			break;
+		if (quote == '"' && *at == '\\' && (at[1] == '"' || at[1] == '\\'))
+			at++;
+		else if (quote == '\0' && (*at == '\'' || *at == '"'))
+			quote = *at;
+		else if (*at == quote)
+			quote = '\0';
+	}
+	return at;
+}
+
+static int lines_read(struct multi_plan *p, char *at, char *end)
+{
+	bool has_cr_lines = at < end && end[-1] == '\r' &&
+			    memchr(at, '\n', (size_t)(end - at)) == NULL;
 	unsigned number = 0;
 	int status = 0;
 
 	while (at < end && status == 0) {
-		char *line_end = memchr(at, '\n', (size_t)(end - at));
+		char *line_end;
+		bool is_cr_lf;
 
-		if (line_end == NULL)
-			line_end = end;
-		*line_end = '\0'; /* also at the end of the text: there is a byte behind it */
+		/* Among these is a byte-order mark, which each of several joined files may have. */
+		while (utf8_blank_at(at) > 0)
+			at += utf8_blank_at(at);
+		line_end = line_end_of(at, end, has_cr_lines);
+		is_cr_lf = line_end[0] == '\r' && line_end[1] == '\n';
+		has_cr_lines = has_cr_lines || (line_end[0] == '\r' && !is_cr_lf);
+		*line_end = '\0';
 		status = line_read(p, at, line_end, ++number);
-		at = line_end + 1;
+		at = line_end + (is_cr_lf ? 2 : 1);
 	}
 	return status;
+}
+
+int multi_plan_read(struct multi_plan *p, struct bytes saved, uint8_t **ret_words)
+{
+	bool is_damaged;
+	size_t size;
+	char *text = saved_text_decode(saved, &size, &is_damaged);
+
+	*ret_words = (uint8_t *)text;
+	if (is_damaged)
+		return complain(0, "the input is UTF-16 with an incomplete character: it is cut "
+				   "off or damaged");
+	if (saved.size >= 4 && (memcmp(saved.data, "\xff\xfe\0\0", 4) == 0 ||
+				memcmp(saved.data, "\0\0\xfe\xff", 4) == 0))
+		return complain(0, "the input is UTF-32: save it as UTF-8");
+	return lines_read(p, text, text + size);
 }

@@ -25,9 +25,9 @@ struct multi_plan {
 /* Adds what the words say; each word is followed by a NUL that is not counted. Returns 0, or
  * EXIT_USAGE after a message that names `line` if that is not 0. */
 int multi_plan_add(struct multi_plan *p, const struct bytes words[], size_t count, unsigned line);
-/* Does the same for each line of a text. The text is changed: the words are made in their place,
- * and the byte behind it is written to. */
-int multi_plan_read(struct multi_plan *p, char *text, size_t size_bytes);
+/* Does the same for each line of a text as an editor has saved it. The plan points into
+ * *ret_words, which the caller frees, also after a failure. */
+int multi_plan_read(struct multi_plan *p, struct bytes saved, uint8_t **ret_words);
 /* Writes "generation /ls/local/a 7", without contents. */
 void multi_op_format(const struct chubby_op *op, char *text, size_t size_bytes);
 

@@ -12,8 +12,9 @@ extern const struct command command_locks, command_who, command_history, command
 #define ONCE_PER_SHOWN "lock --once-per"
 
 #define WHEN_DETAILS                                                                               \
-	"WHEN is 03:12 (the last such local time), 03:12:45.250, 2026-11-21T04:05\n"               \
-	"with or without a zone, @UNIXSECONDS, or 2h for two hours ago.\n"
+	"WHEN is 03:12 (the last such local time), 'yesterday 03:12', '2 hours ago',\n"            \
+	"2h, 2026-11-21T04:05 with or without a zone, @UNIXSECONDS, or a time as\n"                \
+	"`date` and logs print it.\n"
 
 /* ---- lock_list.c: results are 0, or an exit code after a message ---------------------------- */
 

@@ -255,6 +255,8 @@ static char *value_trouble(const struct setting *s, const char *value, void *mem
 		return NULL;
 	if (s->kind == KIND_WORD)
 		return words_trouble(s, value);
+	if (s->kind == KIND_TIME && duration_cause(value) != NULL)
+		return mem_format("%s: \"%s\": %s", s->name, value, duration_cause(value));
 	return mem_format("%s: \"%s\" is no %s", s->name, value, kind_names[s->kind]);
 }
 

@@ -19,10 +19,12 @@ size_t number_scan(struct bytes text, uint64_t max, uint64_t *ret_number);
 bool number_parse(const char *text, uint64_t *ret_number);
 /* Also allows blanks and a sign before the digits, as chubbyd always has. */
 bool integer_parse(const char *text, int64_t min, int64_t max, int64_t *ret_number);
-/* Reads "5s", "250ms", "1.5m", "2h" or "1d". A bare number is seconds. The limit is for the part
- * before the point; that of duration_parse() is DURATION_MAX_MS. */
+/* Reads "250ms", "1.5m", "1d", "2w", "1h30m", "2 hours" or "PT30M". A bare number is seconds. The
+ * limit is for the parts before the points; that of duration_parse() is DURATION_MAX_MS. */
 bool duration_parse_within(const char *text, int64_t max_ms, int64_t *ret_ms);
 bool duration_parse(const char *text, int64_t *ret_ms);
+/* Returns why a duration is ambiguous, and what to write; NULL if it is none at all, or valid. */
+const char *duration_cause(const char *text);
 /* Reads "65536", "64K" or "64KiB", and so on with M and G. */
 bool size_parse(const char *text, uint64_t max_bytes, uint64_t *ret_bytes);
 

@@ -155,6 +155,9 @@ static enum chubby_code time_set(const struct chubby_config *c, const struct set
 	const int64_t most_ms = is_lease ? LEASE_MAX_MS : DURATION_MAX_MS;
 	int64_t ms = 0;
 
+	if (duration_cause(value) != NULL)
+		return error_report(ret_error, CHUBBY_INVALID_ARGUMENT, "%s = %.60s: %s", s->name,
+				    value, duration_cause(value));
 	if (value[0] != '\0' && (!duration_parse(value, &ms) || ms < least_ms || ms > most_ms))
 		return error_report(ret_error, CHUBBY_INVALID_ARGUMENT,
 				    "%s = %.60s: want a time %s, such as 5s%s", s->name, value,

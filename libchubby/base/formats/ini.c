@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/utf8.h"
+#include "saved_text.h"
 
 struct reader {
 	ini_taker *take;
@@ -250,56 +251,6 @@ static char *lines_read(struct reader *r, char *text, size_t size)
 	return trouble != NULL ? trouble : setting_finish(r);
 }
 
-/* ---- encodings ------------------------------------------------------------------------------ */
-
-static uint32_t unit_at(struct bytes b, size_t at, bool big)
-{
-	return big ? (uint32_t)b.data[at] << 8 | b.data[at + 1]
-		   : (uint32_t)b.data[at + 1] << 8 | b.data[at];
-}
-
-/* Converts UTF-16 to UTF-8, which takes at most three bytes for two. Incomplete characters
- * become U+FFFD. */
-static size_t utf16_decode(struct bytes b, bool big, char *text)
-{
-	size_t used = 0;
-
-	for (size_t at = 0; at + 1 < b.size; at += 2) {
-		uint32_t point = unit_at(b, at, big), low;
-
-		if (point >= 0xd800 && point < 0xdc00 && at + 3 < b.size) {
-			low = unit_at(b, at + 2, big);
-			if (low >= 0xdc00 && low < 0xe000) {
-				point = 0x10000 + ((point - 0xd800) << 10) + (low - 0xdc00);
-				at += 2;
-			}
-		}
-		used += utf8_write(point, text + used);
-	}
-	return used;
-}
-
-/* Returns a copy in UTF-8 with a NUL behind it, which the caller frees. A settings file begins
- * with an ASCII character. So a NUL beside the first byte shows UTF-16 if there is no byte-order
- * mark. */
-static char *decode(struct bytes b, size_t *ret_size)
-{
-	const uint8_t *d = b.data;
-	bool little = b.size >= 2 && ((d[0] == 0xff && d[1] == 0xfe) || (d[0] != 0 && d[1] == 0));
-	bool big = b.size >= 2 && ((d[0] == 0xfe && d[1] == 0xff) || (d[0] == 0 && d[1] != 0));
-	char *text = mem_alloc(b.size / 2 * 3 + 2);
-
-	if (little || big) {
-		*ret_size = utf16_decode(b, big, text);
-	} else {
-		if (b.size > 0)
-			memcpy(text, d, b.size);
-		*ret_size = b.size;
-	}
-	text[*ret_size] = '\0';
-	return text;
-}
-
 /* ---- files ---------------------------------------------------------------------------------- */
 
 char *ini_read_text(const char *name, struct bytes text, const char *section, ini_taker *take,
@@ -312,7 +263,7 @@ char *ini_read_text(const char *name, struct bytes text, const char *section, in
 	if (text.size > INI_FILE_MAX_BYTES)
 		return mem_format("%s has more than %zu MiB: it is no file of settings", name,
 				  INI_FILE_MAX_BYTES >> 20);
-	copy = decode(text, &size);
+	copy = saved_text_decode(text, &size, NULL);
 	trouble = lines_read(&r, copy, size);
 	free(copy);
 	if (trouble == NULL)

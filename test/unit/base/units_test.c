@@ -4,6 +4,8 @@
 #include <stddef.h>
 #include <cmocka.h>
 
+#include <string.h>
+
 #include "base/units.h"
 
 #define REFUSED (-1)
@@ -37,7 +39,24 @@ static void durations(void **state)
 		{"", REFUSED},
 		{"-1", REFUSED},
 		{"5x", REFUSED},
-		{"5 s", REFUSED},
+		{"5 s", 5000},
+		{".5s", 500},
+		{"2w", 1209600000},
+		{"1h30m", 5400000},
+		{"1H30M", 5400000},
+		{"1m05s", 65000},
+		{"3d04h", 273600000},
+		{"30min", 1800000},
+		{" 2\u00a0Hours ", 7200000},
+		{"1 day, 2 hours and 1.5 seconds", 93601500},
+		{"PT30M", 1800000},
+		{"P1DT12H", 129600000},
+		{"365d1s", REFUSED},
+		{"1h,", REFUSED},
+		{"1h and", REFUSED},
+		{"PT", REFUSED},
+		{"P5", REFUSED},
+		{"1millisecondsss", REFUSED},
 		{"1e3", REFUSED},
 		{"0x10", REFUSED},
 		{"inf", REFUSED},
@@ -51,6 +70,29 @@ static void durations(void **state)
 
 		expect(&rows[i], taken, ms);
 	}
+}
+
+/* What has two meanings is refused with its cause. */
+static void ambiguous_durations(void **state)
+{
+	static const char *const rows[][2] = {
+		{"1M", "months or minutes"}, {"P1M", "months or minutes"},
+		{"2 months", "differ"},      {"1y", "differ"},
+		{"1,5h", "comma"},           {"1,500", "comma"},
+		{"1:30", "colon"},           {"1h30", "its unit"},
+		{"1 500", "its unit"},       {"1m1m", "once"},
+	};
+	int64_t ms;
+
+	for (size_t i = 0; i < COUNT(rows); i++) {
+		const char *cause = duration_cause(rows[i][0]);
+
+		if (duration_parse(rows[i][0], &ms) || cause == NULL ||
+		    strstr(cause, rows[i][1]) == NULL)
+			fail_msg("\"%s\": %s", rows[i][0], cause != NULL ? cause : "no cause");
+	}
+	assert_null(duration_cause("1h30m"));
+	assert_null(duration_cause("soon"));
 }
 
 static void sizes(void **state)
@@ -113,6 +155,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(durations),
+		cmocka_unit_test(ambiguous_durations),
 		cmocka_unit_test(sizes),
 		cmocka_unit_test(numbers),
 		cmocka_unit_test(times_are_written),

@@ -288,13 +288,13 @@ static void nearest_words(void **state)
 
 static int plan_text(struct multi_plan *p, const char *text, char **ret_copy)
 {
-	size_t size = strlen(text);
+	uint8_t *words;
+	int status;
 
-	/* Exactly the room that is promised: a sanitizer sees whoever goes beyond. */
-	*ret_copy = malloc(size + 1);
-	memcpy(*ret_copy, text, size);
 	*p = (struct multi_plan){0};
-	return multi_plan_read(p, *ret_copy, size);
+	status = multi_plan_read(p, bytes_of_text(text), &words);
+	*ret_copy = (char *)words;
+	return status;
 }
 
 /* Lines become operations; quotes and escapes give any bytes. */
@@ -318,6 +318,62 @@ static void multi_lines(void **state)
 	assert_string_equal(p.ops[3].path, "/b c");
 	assert_int_equal(p.ops[3].size_bytes, 0);
 	assert_int_equal(p.ops[4].node_kind, CHUBBY_DIR);
+	free(copy);
+}
+
+/* Writes UTF-16 of a text in which each byte is a character, and 0xff the byte-order mark. */
+static size_t utf16_write(const char *text, bool big, uint8_t *out)
+{
+	size_t size = 0;
+
+	for (; *text != '\0'; text++, size += 2) {
+		out[size + (big ? 1 : 0)] = (uint8_t)*text;
+		out[size + (big ? 0 : 1)] = *text == '\xff' ? 0xfe : 0;
+	}
+	return size;
+}
+
+static void expect_saved(struct bytes saved, int status)
+{
+	struct multi_plan p = {0};
+	uint8_t *words;
+
+	assert_int_equal(multi_plan_read(&p, saved, &words), status);
+	if (status == 0) {
+		assert_int_equal(p.count, 2);
+		assert_string_equal(p.ops[0].data, "caf\u00e9");
+		assert_string_equal(p.ops[1].path, "/b");
+		assert_int_equal(p.lines[1], 3);
+	}
+	free(words);
+}
+
+/* The same lines mean the same, however an editor has saved them. Damage is refused. */
+static void multi_lines_saved(void **state)
+{
+	static const char *const texts[] = {
+		"\ufeff# it's\r\nwrite /a caf\u00e9\r\ndelete /b\r\n",
+		"# it's\rwrite /a 'caf\u00e9'\rdelete /b",
+		"\n\ufeffwrite /a caf\u00e9\n\ufeff\u00a0delete /b\r\n\x1a",
+	};
+	const char *wide = "\xff# it's\r\nwrite /a caf\xe9\r\ndelete /b\r\n";
+	struct multi_plan p;
+	uint8_t saved[128];
+	char *copy;
+
+	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+		expect_saved(bytes_of_text(texts[i]), 0);
+	for (int i = 0; i < 4; i++) {
+		const size_t size = utf16_write(wide + i / 2, i % 2 == 1, saved);
+
+		expect_saved((struct bytes){saved, size}, 0);
+		expect_saved((struct bytes){saved, size - 1}, EXIT_USAGE);
+		saved[size - 10] = saved[size - 9] = 0xd8;
+		expect_saved((struct bytes){saved, size}, EXIT_USAGE);
+	}
+	expect_saved(bytes_of_text("write /a it's\rwrite /b it's\r"), EXIT_USAGE);
+	assert_int_equal(plan_text(&p, "write /a \"\\\"\r\"\r\n", &copy), 0);
+	assert_string_equal(p.ops[0].data, "\"\r");
 	free(copy);
 }
 
@@ -432,6 +488,7 @@ int main(void)
 		cmocka_unit_test(json_of_text_with_nul),
 		cmocka_unit_test(nearest_words),
 		cmocka_unit_test(multi_lines),
+		cmocka_unit_test(multi_lines_saved),
 		cmocka_unit_test(multi_lines_refused),
 		cmocka_unit_test(multi_lines_random),
 		cmocka_unit_test(multi_wanted_words),
