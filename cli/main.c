@@ -66,6 +66,8 @@ int main(int argc, char **argv)
 	if (argc > 1 && strcmp(argv[1], WITNESS_NAME) == 0)
 		return signal_witness_run();
 	c.pipe_ignored = signal(SIGPIPE, SIG_IGN) == SIG_IGN;
+	if (argc > 1 && strcmp(argv[1], SUPERVISOR_NAME) == 0)
+		return supervisor_run(argv + 2, c.pipe_ignored);
 	if (argc > 1 && strcmp(argv[1], COMPLETE_NAME) == 0)
 		return complete(argc - 2, argv + 2);
 	at = command_position(argc, argv);

@@ -990,6 +990,78 @@ CHUBBY_API void chubby_barrier_free(struct chubby_barrier *barrier);
 /* Shards: workers divide a fixed number of locks among themselves. They are numbered from 0. */
 #define CHUBBY_SHARDS_MAX_COUNT 1024
 #define CHUBBY_SHARDS_MAX_WORKERS 1024
+#define CHUBBY_WORKER_NAME_MAX_BYTES 100
+
+/* A worker. Unlike other recipes it connects by itself, so that it can replace a session that has
+ * expired. Call the functions chubby_shards_set_X() before chubby_shards_run(). */
+struct chubby_shards;
+
+/* A shard that this worker holds. The library makes it, and later versions may add members. All of
+ * it is valid until the function returns that has got it, also after the shard is lost. */
+struct chubby_shard {
+	uint32_t number;
+	uint64_t token; /* each shard has its own tokens, and needs its own fence */
+	const char *sequencer;
+	const char *fence_name;
+	struct chubby *cell; /* the worker's connection, for further calls; close what you open */
+	struct chubby_handle *handle; /* of the lock, for guards; do not watch or close it */
+};
+
+enum chubby_shard_state {
+	CHUBBY_SHARD_HELD = 0,
+	CHUBBY_SHARD_HAND_OVER = 1, /* it is still held: finish the present step, and return */
+	CHUBBY_SHARD_LOST = 2,      /* another worker may have it: return at once */
+};
+
+typedef void chubby_shard_work(void *context, struct chubby_shard *shard);
+typedef void chubby_shard_callback(void *context, enum chubby_shard_state state);
+typedef void chubby_shards_log(void *context, const char *message);
+
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_shards_new(const char *path, uint32_t shards,
+							      struct chubby_shards **ret_shards,
+							      struct chubby_error *ret_error);
+/* The names of the workers decide which shards each gets. NULL: HOST-PID-RANDOM, as by default.
+ * While another worker has the name, this one waits. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_shards_set_name(struct chubby_shards *shards,
+								   const char *name,
+								   struct chubby_error *ret_error);
+/* Sets the owner of the shards' locks: see chubby_set_owner(). NULL: the name, as by default. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_shards_set_address(
+	struct chubby_shards *shards, const char *address, struct chubby_error *ret_error);
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_shards_set_lock_delay(
+	struct chubby_shards *shards, int64_t lock_delay_ms, struct chubby_error *ret_error);
+/* `log` (may be NULL) gets messages for people about what the worker overcomes by itself. It runs
+ * on the thread in chubby_shards_run(), and must not block. */
+CHUBBY_API void chubby_shards_set_log(struct chubby_shards *shards, chubby_shards_log *log,
+				      void *context);
+/* Joins the group, and calls `work` for each shard that this worker gets, on a thread of its own.
+ * A shard is released when its `work` has returned. If that was not asked to, it is called again
+ * after a pause, with a new token. After the session has expired, the worker joins again.
+ *
+ * Returns OK after chubby_shards_leave(). No `work` runs any more then, nor after a failure.
+ * `config` may be NULL, and must not change during the call. INVALID_ARGUMENT: the group has
+ * another number of shards. RESOURCE_EXHAUSTED: it is full. UNAVAILABLE: the cell has never
+ * answered. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_shards_run(struct chubby_shards *shards,
+							      const struct chubby_config *config,
+							      chubby_shard_work *work,
+							      void *context,
+							      struct chubby_error *ret_error);
+/* Makes the present run and all later ones hand over their shards, and return. It does not wait.
+ * Any thread may call it, but no signal handler. */
+CHUBBY_API void chubby_shards_leave(struct chubby_shards *shards);
+/* Frees a worker that does not run. NULL is allowed. */
+CHUBBY_API void chubby_shards_free(struct chubby_shards *shards);
+
+/* Waits until the work on the shard must stop, for `wait_ms` at most (-1: no limit), and returns
+ * its state. A state never goes back to an earlier one. */
+CHUBBY_API enum chubby_shard_state chubby_shard_wait(struct chubby_shard *shard, int64_t wait_ms);
+/* For work that waits for something else: `on_stop` is called, on any thread, for each state after
+ * HELD, also for one that the shard has already. It must neither block nor call these two
+ * functions. NULL ends that, and waits for a callback that runs: do so before `context` becomes
+ * invalid. */
+CHUBBY_API void chubby_shard_on_stop(struct chubby_shard *shard, chubby_shard_callback *on_stop,
+				     void *context);
 
 /* Computes to which of `shards` shards a key belongs. The key is any bytes, and may be NULL if
  * there are none. It asks nobody, and its result is the same in every version. */

@@ -182,6 +182,11 @@ int holder_obtain(struct holding *h, const struct holder *kind, void *context);
  * a message, and is called again. holder_failure() and holder_wait_for() ask this themselves. */
 bool holder_waits_again(struct holding *h);
 
+/* Writes what all who use the cell see of the session, and its replicas store: the name of the
+ * program that runs under the lock. Its arguments may be secrets. */
+void command_describe(const struct cli *c, const struct holder_options *o, char *const command[],
+		      char *text, size_t size_bytes);
+
 /* The callback for calls that are awaited; its context is the holding. */
 void holder_on_done(void *context, struct chubby_call *call);
 /* Wait for a call. They return true once it is done, or it is `until_ns`; false if a signal came

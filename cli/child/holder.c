@@ -207,17 +207,14 @@ static void mend_text(char *text)
 	}
 }
 
-/* Writes what all who use the cell see of the session, and its replicas store: the name of the
- * program that runs under the lock. Its arguments may be secrets. */
-static void command_describe(const struct holding *h, char *const command[], char *text,
-			     size_t size_bytes)
+void command_describe(const struct cli *c, const struct holder_options *o, char *const command[],
+		      char *text, size_t size_bytes)
 {
 	const char *slash = command[0] != NULL ? strrchr(command[0], '/') : NULL;
 	size_t used = (size_t)snprintf(text, size_bytes, "chubby %s",
-				       h->options->shown_as != NULL ? h->options->shown_as
-								    : h->cli->command->name);
+				       o->shown_as != NULL ? o->shown_as : c->command->name);
 
-	if (h->options->full_command) {
+	if (o->full_command) {
 		for (size_t i = 0; command[i] != NULL && used < size_bytes; i++)
 			used += (size_t)snprintf(text + used, size_bytes - used, "%s%s",
 						 i == 0 ? FULL_COMMAND_BEGINS : " ", command[i]);
@@ -262,7 +259,7 @@ int holder_begin(struct holding *h, const struct cli *c, const struct holder_opt
 	    (o->parent == PARENT_AS_STARTED && c->command->holds_lock && command[0] == NULL &&
 	     !parent_is_to_be_outlived()))
 		parent_watch(&h->parent);
-	command_describe(h, command, h->shown, sizeof(h->shown));
+	command_describe(c, o, command, h->shown, sizeof(h->shown));
 	return session_open(h, holder_connect_ms(h));
 }
 

@@ -48,6 +48,9 @@ void signal_act_by_default(int number);
 
 /* ---- run.c: starts the command so that it dies with this process ---------------------------- */
 
+#define EXIT_NOT_FOUND 127
+#define EXIT_NOT_EXECUTABLE 126
+
 /* The variables and the input that a command gets. */
 struct run_environment {
 	const char *path;
@@ -164,6 +167,9 @@ void signal_witness_start(struct signal_witness *w, char *const command[]);
 bool signal_witness_ask(struct signal_witness *w, struct signals_seen *ret_seen);
 void signal_witness_end(struct signal_witness *w);
 
+/* Returns the path of this program as another process finds it, which may be in `text`. */
+const char *program_path(char *text, size_t size_bytes);
+
 /* Runs as the witness itself: `chubby .witness`. */
 int signal_witness_run(void);
 #define WITNESS_NAME ".witness"
@@ -226,6 +232,33 @@ void forward_end(struct forward *f);
 /* Sends a signal to the command now, whichever processes got it too;
  * says so if that is not permitted. */
 void forward_send(pid_t command, const struct signalfd_siginfo *info);
+
+/* ---- supervisor.c: one of several commands -------------------------------------------------- */
+
+/*
+ * A process can tell what a command has started only if it has no other command. So each command of
+ * `chubby shards` runs below a process of its own, which is this program again, with run.c and
+ * stop.c. It has no session. It stops the command when it is asked to, and also whatever a command
+ * leaves behind. If the thread that has started it dies, it kills all of that at once. It exits
+ * when nothing is left: with 0, or with the result of run_start() or run_ended().
+ */
+
+struct supervised {
+	char *const *command;
+	char *const *variables;             /* "NAME=value"; the list ends with NULL */
+	struct run_environment environment; /* its input and its outer sequencers are not used */
+	int64_t kill_after_ms;
+	bool pipe_ignored;
+};
+
+/* Any thread may call this, and must collect the process. Returns false after a message. */
+bool supervisor_start(const struct supervised *what, pid_t *ret_pid);
+void supervisor_stop(pid_t pid);
+
+/* Runs as the supervisor itself: `chubby .supervisor COMMAND…`. */
+int supervisor_run(char *const command[], bool pipe_ignored);
+#define SUPERVISOR_NAME ".supervisor"
+#define SUPERVISOR_SHOWN "supervisor" /* in lists of processes */
 
 /* ---- parent.c: must this process exit with its parent, and has that exited? ----------------- */
 

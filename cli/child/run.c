@@ -11,9 +11,6 @@
 #include "base/check.h"
 #include "common/cli.h"
 
-#define EXIT_NOT_FOUND 127
-#define EXIT_NOT_EXECUTABLE 126
-
 /*
  * Variables in which a service manager says for which process its sockets and its watchdog are: the
  * one that it started, which is this one. They are meant for the command, whose number only its own

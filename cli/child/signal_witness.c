@@ -31,8 +31,7 @@ static const char *linker_path(void)
 	return base != NULL && dladdr(base, &info) != 0 ? info.dli_fname : NULL;
 }
 
-/* Returns the path of this program as another process finds it. */
-static const char *program_path(char *text, size_t size_bytes)
+const char *program_path(char *text, size_t size_bytes)
 {
 	const char *started_as = (const char *)getauxval(AT_EXECFN);
 

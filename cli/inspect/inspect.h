@@ -5,7 +5,8 @@
 #include "common/cli.h"
 
 extern const struct command command_locks, command_who, command_history, command_deadlocks,
-	command_revoke, command_check, command_sessions, command_session, command_history_limits;
+	command_revoke, command_check, command_sessions, command_session, command_history_limits,
+	command_shard_of;
 
 /* How `chubby lock --once-per` names its session behind "chubby ". It releases a lock under which
  * it has not run its command. After a run it closes the session instead. */
@@ -67,6 +68,7 @@ void print_lock(const struct wire_lock_status *l, int64_t now_unix_ms);
 int history_ask(const struct cli *c, struct chubby_operator *o, const struct request *r,
 		struct arena *ret_arena, struct reply *ret_reply);
 int who_at(const struct cli *c, struct moment when);
+int shards_show(const struct cli *c);
 int locks_graph(const struct cli *c, bool as_dot);
 json_t *json_of_session(const struct wire_session_status *s, int64_t now_unix_ms);
 /* Looks for the node of the first argument: one that was never locked is in no list. Returns 0, or

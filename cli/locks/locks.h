@@ -6,7 +6,7 @@
 #include "child/child.h"
 
 extern const struct command command_lock, command_watch, command_wait, command_elect,
-	command_leader, command_queue, command_barrier;
+	command_leader, command_queue, command_barrier, command_shards;
 
 /* ---- once.c: one run for all machines ------------------------------------------------------- */
 

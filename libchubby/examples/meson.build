@@ -9,6 +9,9 @@ example_programs = [example_lock]
 foreach name : ['acl', 'acquire', 'cache', 'call', 'changes', 'config', 'connect', 'contenders', 'elect', 'error', 'get', 'lock_all', 'multi', 'open', 'standby', 'watch']
   example_programs += executable('example_' + name, name + '.c', dependencies: chubby_dep)
 endforeach
-foreach name : ['barrier', 'election', 'queue', 'reload', 'semaphore', 'shard_of']
+foreach name : ['barrier', 'election', 'queue', 'reload', 'semaphore']
   example_programs += executable('example_' + name, name + '.c', dependencies: chubby_dep)
+endforeach
+foreach name : ['shard_of', 'shards']
+  example_programs += executable('example_' + name, 'shards' / name + '.c', dependencies: chubby_dep)
 endforeach

@@ -22,6 +22,15 @@ enum chubby_code recipe_check(const struct chubby *cell, const char *kind, const
 	if (cell == NULL || path == NULL)
 		return error_report(ret_error, CHUBBY_INVALID_ARGUMENT,
 				    "%s: the connection or the path is NULL", kind);
+	return recipe_check_path(kind, path, ret_error);
+}
+
+enum chubby_code recipe_check_path(const char *kind, const char *path,
+				   struct chubby_error *ret_error)
+{
+	if (path == NULL)
+		return error_report(ret_error, CHUBBY_INVALID_ARGUMENT, "%s: the path is NULL",
+				    kind);
 	if (strlen(path) > CHUBBY_RECIPE_PATH_MAX_BYTES)
 		return error_report(ret_error, CHUBBY_INVALID_PATH,
 				    "%s %.100s: the path may have at most %d bytes", kind, path,
@@ -72,21 +81,21 @@ static bool is_one_done(struct chubby_call *const calls[], size_t count)
 	return false;
 }
 
-/* Waits for the recipe's condition, whose clock is not that of clock_now_ns(). */
-static void changed_await(struct recipe *r, int64_t until_ns)
+/* The condition's clock is not that of clock_now_ns(). */
+void condition_await(pthread_cond_t *condition, pthread_mutex_t *mutex, int64_t until_ns)
 {
 	struct timespec at;
 	int64_t ns;
 
 	if (until_ns == TIME_NEVER) {
-		pthread_cond_wait(&r->changed, &r->mutex);
+		pthread_cond_wait(condition, mutex);
 		return;
 	}
 	clock_gettime(CLOCK_MONOTONIC, &at);
 	ns = at.tv_nsec + clock_step_ns(until_ns, clock_now_ns());
 	at.tv_sec += (time_t)(ns / NS_PER_S);
 	at.tv_nsec = (long)(ns % NS_PER_S);
-	(void)pthread_cond_timedwait(&r->changed, &r->mutex, &at);
+	(void)pthread_cond_timedwait(condition, mutex, &at);
 }
 
 enum chubby_code recipe_sleep(struct recipe *r, struct chubby_call *const calls[], size_t count,
@@ -96,7 +105,7 @@ enum chubby_code recipe_sleep(struct recipe *r, struct chubby_call *const calls[
 
 	pthread_mutex_lock(&r->mutex);
 	while (!r->cancelled && !is_one_done(calls, count) && clock_now_ns() < until_ns)
-		changed_await(r, until_ns);
+		condition_await(&r->changed, &r->mutex, until_ns);
 	if (r->cancelled)
 		code = CHUBBY_CANCELLED;
 	else if (clock_now_ns() >= until_ns)

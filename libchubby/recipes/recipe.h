@@ -44,6 +44,8 @@ struct attempt {
 /* Checks the arguments that every recipe has. */
 CHUBBY_MUST_USE enum chubby_code recipe_check(const struct chubby *cell, const char *kind,
 					      const char *path, struct chubby_error *ret_error);
+CHUBBY_MUST_USE enum chubby_code recipe_check_path(const char *kind, const char *path,
+						   struct chubby_error *ret_error);
 void recipe_init(struct recipe *r, struct chubby *cell, const char *kind, const char *path);
 void recipe_release(struct recipe *r);
 /* Ends the present attempt and all later ones. Any thread may call it. */
@@ -54,6 +56,9 @@ void recipe_on_done(void *recipe, struct chubby_call *call);
  * CANCELLED or DEADLINE_EXCEEDED. The calls must have recipe_on_done() as their callback. */
 enum chubby_code recipe_sleep(struct recipe *r, struct chubby_call *const calls[], size_t count,
 			      int64_t until_ns);
+
+/* Waits for a condition of clock_condition_init(), at most until `until_ns`. It may end early. */
+void condition_await(pthread_cond_t *condition, pthread_mutex_t *mutex, int64_t until_ns);
 
 /* Begins an attempt that waits for `wait_ms`; -1: no limit. */
 void attempt_begin(struct attempt *a, struct recipe *r, int64_t wait_ms);

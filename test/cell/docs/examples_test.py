@@ -322,6 +322,18 @@ def recipe_semaphore():
 
 
 @case
+def recipe_shards():
+    """shards: one worker gets all four shards, and stops its work on SIGTERM"""
+    with cells.Cell(replicas=1) as c:
+        worker = start(c, "shards", "anna")
+        begun = sorted(worker.stdout.readline().split(" with token ")[0] for _ in range(4))
+        assert begun == [f"shard {k}" for k in range(4)], begun
+        assert c.chubby("shard-of", "/ls/local/mail", "order-4711").stdout == "3 anna\n"
+        worker.terminate()
+        assert sorted(end(worker).splitlines()) == [f"shard {k} stops" for k in range(4)]
+
+
+@case
 def shard_of():
     """shard_of: the shard of a key and its worker, without a cell"""
     out = subprocess.check_output([os.path.join(EXAMPLES, "example_shard_of")], text=True)

@@ -1,0 +1,244 @@
+#include "parts.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <spawn.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "common/cli.h"
+
+/* Carries the order from the parent, a field in each line. No field can have a newline. */
+#define ORDER_VARIABLE "CHUBBY_SUPERVISOR"
+/* People and service managers do not send these. */
+#define SIGNAL_STOP SIGRTMIN
+#define SIGNAL_PARENT_DIED (SIGRTMIN + 1)
+
+/* ---- the parent's side ---------------------------------------------------------------------- */
+
+/* Returns this process's environment behind `own`, without the variables that those replace. */
+static char **environment_new(char *const own[])
+{
+	size_t count = 0, own_count = 0;
+	char **all;
+
+	while (environ[count] != NULL)
+		count++;
+	while (own[own_count] != NULL)
+		own_count++;
+	all = mem_zalloc((own_count + count + 2) * sizeof(*all));
+	memcpy(&all[1], own, own_count * sizeof(*all));
+	for (size_t i = 0, used = 1 + own_count; i < count; i++) {
+		bool is_replaced = false;
+
+		for (size_t j = 0; j < own_count; j++)
+			is_replaced |= strncmp(environ[i], own[j], strcspn(own[j], "=") + 1) == 0;
+		if (!is_replaced)
+			all[used++] = environ[i];
+	}
+	return all;
+}
+
+static int spawn(char *const argv[], char *const environment[], bool pipe_ignored, pid_t *ret_pid)
+{
+	posix_spawn_file_actions_t files;
+	posix_spawnattr_t attributes;
+	sigset_t all, by_default;
+	char path[64];
+	int error;
+
+	/* So the request to stop waits until the supervisor reads it. */
+	sigfillset(&all);
+	sigemptyset(&by_default);
+	sigaddset(&by_default, SIGNAL_STOP);
+	sigaddset(&by_default, SIGNAL_PARENT_DIED);
+	if (!pipe_ignored)
+		sigaddset(&by_default, SIGPIPE);
+	posix_spawnattr_init(&attributes);
+	posix_spawnattr_setsigmask(&attributes, &all);
+	posix_spawnattr_setsigdefault(&attributes, &by_default);
+	posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
+	posix_spawn_file_actions_init(&files);
+	posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+	error = posix_spawn(ret_pid, program_path(path, sizeof(path)), &files, &attributes, argv,
+			    environment);
+	posix_spawn_file_actions_destroy(&files);
+	posix_spawnattr_destroy(&attributes);
+	return error;
+}
+
+bool supervisor_start(const struct supervised *what, pid_t *ret_pid)
+{
+	static char name[] = "chubby", verb[] = SUPERVISOR_NAME;
+	const struct run_environment *e = &what->environment;
+	char **environment = environment_new(what->variables), **argv;
+	size_t words = 0;
+	int error;
+
+	while (what->command[words] != NULL)
+		words++;
+	argv = mem_zalloc((words + 3) * sizeof(*argv));
+	argv[0] = name;
+	argv[1] = verb;
+	memcpy(&argv[2], what->command, words * sizeof(*argv));
+	environment[0] = mem_format(ORDER_VARIABLE "=%ld\n%" PRId64 "\n%" PRIu64 "\n%s\n%s\n%s\n%s",
+				    (long)getpid(), what->kill_after_ms, e->fencing_token, e->path,
+				    e->sequencer, e->fence_name, e->within);
+	error = spawn(argv, environment, what->pipe_ignored, ret_pid);
+	if (error != 0)
+		say("cannot start %s: %s", what->command[0], strerror(error));
+	free(environment[0]);
+	free(environment);
+	free(argv);
+	return error == 0;
+}
+
+void supervisor_stop(pid_t pid)
+{
+	(void)kill(pid, SIGNAL_STOP);
+}
+
+/* ---- the supervisor ------------------------------------------------------------------------- */
+
+struct supervisor {
+	uint64_t parent, kill_after_ms;
+	struct run_environment environment;
+	struct signals signals;
+	struct run command;
+	struct stop stop;
+	int status; /* of waitpid(); set with has_ended */
+	bool is_asked, is_orphan, is_stopping, has_ended;
+};
+
+static bool number_next(char **rest, uint64_t *ret_number)
+{
+	return *rest != NULL && number_parse(strsep(rest, "\n"), ret_number);
+}
+
+/* The fields point into `order`. */
+static bool order_read(struct supervisor *s, char *order)
+{
+	struct run_environment *e = &s->environment;
+
+	if (!number_next(&order, &s->parent) || !number_next(&order, &s->kill_after_ms) ||
+	    !number_next(&order, &e->fencing_token))
+		return false;
+	e->path = strsep(&order, "\n");
+	e->sequencer = strsep(&order, "\n");
+	e->fence_name = strsep(&order, "\n");
+	e->within = order;
+	e->input = -1;
+	return e->within != NULL;
+}
+
+/* Other signals are dropped: those of the process group reach the command and the parent too. */
+static void signals_read(struct supervisor *s)
+{
+	struct signalfd_siginfo info;
+	int number;
+
+	while ((number = signals_next(&s->signals, &info)) != 0) {
+		s->is_asked |= number == SIGNAL_STOP;
+		s->is_orphan |= number == SIGNAL_PARENT_DIED;
+	}
+}
+
+static void reap(struct supervisor *s)
+{
+	int status;
+	pid_t pid;
+
+	while ((pid = waitpid(-1, &status, WNOHANG)) > 0) {
+		if (pid == s->command.pid && !s->has_ended) {
+			s->status = status;
+			s->has_ended = true;
+		}
+	}
+}
+
+static void signal_await(const struct supervisor *s)
+{
+	struct pollfd p = {.fd = s->signals.fd, .events = POLLIN};
+	const int64_t step_ns = s->is_stopping ? clock_step_ns(s->stop.next_ns, clock_now_ns()) : 0;
+	const struct timespec step = {step_ns / NS_PER_S, step_ns % NS_PER_S};
+
+	(void)ppoll(&p, 1, s->is_stopping ? &step : NULL, NULL);
+}
+
+/* Returns when nothing is left below this process. */
+static void supervise(struct supervisor *s)
+{
+	bool is_killing = false;
+
+	for (;;) {
+		signals_read(s);
+		reap(s);
+		if (!has_child())
+			return;
+		if (!s->is_stopping && (s->is_asked || s->is_orphan || s->has_ended)) {
+			s->is_stopping = true;
+			stop_begin(&s->stop, &s->command, s->has_ended, 0,
+				   (int64_t)s->kill_after_ms * NS_PER_MS);
+		}
+		/* Without the parent nobody renews the lease. */
+		if (s->is_orphan && !is_killing) {
+			is_killing = true;
+			s->stop.next_ns = 0;
+		}
+		if (s->is_stopping && clock_now_ns() >= s->stop.next_ns)
+			stop_continue(&s->stop, 0, s->has_ended);
+		signal_await(s);
+	}
+}
+
+static int command_run(struct supervisor *s, char *const command[])
+{
+	int status = run_start(command, &s->environment, &s->signals, &s->command);
+
+	if (status != 0)
+		return status;
+	run_begin(&s->command);
+	supervise(s);
+	status = run_ended(&s->command);
+	if (status != 0 || s->is_asked || s->is_orphan)
+		return status;
+	if (WIFSIGNALED(s->status))
+		say("%s: the command was killed by signal %d (%s)", s->environment.path,
+		    WTERMSIG(s->status), strsignal(WTERMSIG(s->status)));
+	else if (WEXITSTATUS(s->status) != 0)
+		say("%s: the command has exited with status %d", s->environment.path,
+		    WEXITSTATUS(s->status));
+	return 0;
+}
+
+int supervisor_run(char *const command[], bool pipe_ignored)
+{
+	const char *given = getenv(ORDER_VARIABLE);
+	char *order = mem_strdup(given != NULL ? given : ""), *outer = nested_outer();
+	struct supervisor s = {.environment.outer_sequencers = outer};
+	int status = 0;
+
+	say_without_waiting();
+	(void)prctl(PR_SET_NAME, SUPERVISOR_SHOWN);
+	signals_take(&s.signals, pipe_ignored);
+	sigemptyset(&s.signals.blocked);
+	if (!order_read(&s, order) || command[0] == NULL || unsetenv(ORDER_VARIABLE) != 0) {
+		say(SUPERVISOR_NAME " is only started by `chubby shards`");
+		status = EXIT_USAGE;
+	} else if (prctl(PR_SET_PDEATHSIG, SIGNAL_PARENT_DIED) == 0 &&
+		   (uint64_t)getppid() == s.parent) {
+		signals_read(&s);
+		if (!s.is_asked && !s.is_orphan)
+			status = command_run(&s, command);
+	}
+	free(outer);
+	free(order);
+	return status;
+}

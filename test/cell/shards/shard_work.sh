@@ -1,0 +1,36 @@
+#!/bin/sh
+# The work on one shard under `chubby shards`: shard_work.sh CHUBBY NAME. See group.py.
+chubby=$1 name=$2 shard=$CHUBBY_SHARD sleeper=
+
+report() {
+	echo "$1 $shard $CHUBBY_FENCING_TOKEN $name $2" >>log
+}
+
+finish() {
+	while [ -e "linger-$shard" ]; do sleep 0.05; done
+	report end -
+	exit 0
+}
+
+told() {
+	trap '' TERM
+	[ -z "$sleeper" ] || kill -9 "$!" 2>/dev/null
+	report told -
+	finish
+}
+
+trap told TERM
+report begin "$CHUBBY_SEQUENCER"
+[ ! -e "quit-$shard" ] || finish
+while [ -e "count-$shard" ]; do
+	n=$("$chubby" fence read "count-$shard") || n=
+	sleep 0.5
+	if [ -n "$n" ] && echo $((n + 1)) | "$chubby" fence write "count-$shard"; then
+		report wrote $((n + 1))
+	fi
+done
+sleeper=yes
+while :; do
+	sleep 100000 &
+	wait
+done
