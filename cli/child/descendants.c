@@ -54,7 +54,7 @@ struct descendants descendants_signal(pid_t command, uint64_t started_at, pid_t 
 	struct descendants found = {.count = 0};
 	struct processes all;
 
-	processes_read(&all);
+	processes_read_below(&all);
 	for (size_t i = 0; i < all.count; i++)
 		all.list[i].depth = depth_of(&all, &all.list[i], command, started_at, except);
 	/* Begin with the command: a shell whose command was ended before it would go on with the

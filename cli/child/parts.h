@@ -298,6 +298,9 @@ struct processes {
 
 /* Reads all processes; none without /proc, or with that of another process namespace. */
 void processes_read(struct processes *ret_processes);
+/* Reads at least those below this one. Where the kernel names the children of a process, the cost
+ * does not depend on what else runs on the machine. */
+void processes_read_below(struct processes *ret_processes);
 void processes_release(struct processes *p);
 /* Returns NULL if the process is not in the list. */
 const struct process *process_find(const struct processes *p, pid_t pid);

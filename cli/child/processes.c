@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <dirent.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,6 +13,9 @@
 
 /* PF_FORKNOEXEC of the kernel's include/linux/sched.h. */
 #define FORKED_WITHOUT_EXEC 0x40u
+/* Beyond these the list of all processes is the better way to find descendants. */
+#define DESCENDANTS_FOLLOWED_MAX 1024
+#define DESCENDANTS_PASSES_MAX 4
 
 bool process_read(pid_t pid, struct process *ret_process)
 {
@@ -66,6 +70,84 @@ static int by_pid(const void *a, const void *b)
 	const struct process *x = a, *y = b;
 
 	return (x->pid > y->pid) - (x->pid < y->pid);
+}
+
+static bool is_listed(const struct processes *p, pid_t pid)
+{
+	for (size_t i = 0; i < p->count; i++) {
+		if (p->list[i].pid == pid)
+			return true;
+	}
+	return false;
+}
+
+/* Adds the processes that a file "children" names. Returns false if there is no such file. */
+static bool file_add(struct processes *p, const char *path)
+{
+	FILE *f = fopen(path, "re");
+	char *word = NULL;
+	size_t size = 0;
+
+	if (f == NULL)
+		return false;
+	while (p->count < DESCENDANTS_FOLLOWED_MAX && getdelim(&word, &size, ' ', f) > 0) {
+		const pid_t pid = (pid_t)strtol(word, NULL, 10);
+
+		if (!is_listed(p, pid) && process_read(pid, &p->list[p->count]))
+			p->count++;
+	}
+	free(word);
+	fclose(f);
+	return true;
+}
+
+/* Each thread has its own children. Returns false if the kernel has named those of none. */
+static bool children_add(struct processes *p, pid_t parent)
+{
+	char path[64 + NAME_MAX];
+	const struct dirent *e;
+	bool were_named = false;
+	DIR *d;
+
+	snprintf(path, sizeof(path), "/proc/%ld/task", (long)parent);
+	d = opendir(path);
+	while (d != NULL && (e = readdir(d)) != NULL) {
+		snprintf(path, sizeof(path), "/proc/%ld/task/%s/children", (long)parent, e->d_name);
+		were_named |= isdigit((unsigned char)e->d_name[0]) && file_add(p, path);
+	}
+	if (d != NULL)
+		closedir(d);
+	return were_named;
+}
+
+/* A process that exits meanwhile can hide its siblings and its children from one pass. So the list
+ * counts only when a pass has added nothing to it. */
+static bool descendants_read(struct processes *p)
+{
+	for (int pass = 0; pass < DESCENDANTS_PASSES_MAX; pass++) {
+		const size_t known = p->count;
+
+		if (!children_add(p, getpid()))
+			return false;
+		for (size_t i = 0; i < p->count; i++)
+			(void)children_add(p, p->list[i].pid);
+		if (p->count == known)
+			return p->count < DESCENDANTS_FOLLOWED_MAX;
+	}
+	return false;
+}
+
+void processes_read_below(struct processes *ret_processes)
+{
+	struct processes p = {.list = mem_zalloc(DESCENDANTS_FOLLOWED_MAX * sizeof(*p.list))};
+
+	if (processes_can_be_found() && descendants_read(&p)) {
+		qsort(p.list, p.count, sizeof(*p.list), by_pid);
+		*ret_processes = p;
+	} else {
+		processes_release(&p);
+		processes_read(ret_processes);
+	}
 }
 
 void processes_read(struct processes *ret_processes)

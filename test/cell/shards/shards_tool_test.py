@@ -5,6 +5,7 @@ import json
 import os
 import re
 import signal
+import subprocess
 
 from group import Group
 from lib import cases, processes
@@ -94,6 +95,30 @@ def leftovers(c):
     start(g, 'sleep 100000 & echo "begin 0 $CHUBBY_FENCING_TOKEN a $!" >>log; exit 127')
     assert not living(begun(g, 2)[0])
     g.wait_said("a", "shard-0: the command has exited with status 127")
+    g.leave()
+
+
+@case
+def bystanders(c):
+    """stopping a command does not read the other processes of the machine"""
+    if not processes.proc(os.getpid(), "io") or not os.path.exists("/proc/thread-self/children"):
+        raise cases.Skipped("this kernel does not count reads, or does not name children")
+    g = Group(c, 1)
+    worker = start(g, 'echo "begin 0 $CHUBBY_FENCING_TOKEN a -" >>log; exec sleep 100000',
+                   "--lock-delay", "0")
+    others = [subprocess.Popen(["sleep", "100000"]) for _ in range(200)]
+
+    def reads():
+        """Those of a child are added when it is collected."""
+        return int(re.search(r"syscr: (\d+)", processes.proc(worker.pid, "io"))[1])
+    begun(g, 1)
+    before = reads()
+    c.chubby("revoke", "--yes", f"{g.path}/shard-0")
+    begun(g, 2)
+    assert reads() - before < len(others), reads() - before
+    for other in others:
+        other.kill()
+        other.wait()
     g.leave()
 
 
