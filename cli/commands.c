@@ -178,6 +178,7 @@ const struct command command_version = {
 	.group = "Cell",
 	.synopsis = "",
 	.summary = "print the version",
+	.no_cell_choice = true,
 	.run = version_main,
 };
 
@@ -188,5 +189,6 @@ const struct command command_help = {
 	.summary = "explain a command",
 	.most = 1,
 	.completes = {ARGUMENT_COMMAND_NAME},
+	.no_cell_choice = true,
 	.run = help_main,
 };

@@ -19,6 +19,7 @@
 #include "base/check.h"
 #include "base/utf8.h"
 #include "files/multi_words.h"
+#include "support/cell_table.h"
 #include "wire/path.h"
 
 #define TIMEOUT_MS 700
@@ -156,29 +157,49 @@ static void offer_entries(const struct line *l, struct chubby_handle *h, const c
 	offer(l, l->word, "there are more names");
 }
 
+static void offer_root(const struct line *l, const char *cell, const char *what)
+{
+	char *root = mem_format("/ls/%s/", cell);
+
+	offer(l, root, what);
+	free(root);
+}
+
+static void offer_roots(const struct line *l)
+{
+	const char *own = cell_in_paths(&l->cli.settings);
+	struct cell_table t;
+
+	offer_root(l, own, "the cell");
+	if (l->cli.settings.servers_are_option || cell_table_read(&t, NULL) != CHUBBY_OK)
+		return;
+	for (uint32_t i = 0; i < t.count; i++) {
+		if (strcmp(t.entries[i].name, own) != 0)
+			offer_root(l, t.entries[i].name, "a cell of the table");
+	}
+	cell_table_release(&t);
+}
+
 /* Offers paths: for "/ls/local/a/b" what is in /ls/local/a. */
 static void offer_paths(struct line *l)
 {
 	const char *slash = strrchr(l->word, '/');
-	char *directory, root[128];
 	struct chubby_handle *h;
-	struct chubby_error e;
 	struct chubby *cell;
+	char *directory;
 
-	snprintf(root, sizeof(root), "/ls/%s/", cell_in_paths(&l->cli.settings));
-	if (strncmp(root, l->word, strlen(l->word)) == 0 && strlen(l->word) < strlen(root)) {
-		offer(l, root, "the cell");
+	if (strncmp(l->word, "/ls/", 4) != 0 || slash - l->word < 4) {
+		offer_roots(l);
 		return;
 	}
-	if (strncmp(l->word, "/ls/", 4) != 0 || slash - l->word < 4 ||
-	    cell_connect(&l->cli, &cell) != 0)
-		return;
-	directory = mem_strdup(l->word);
-	directory[slash - l->word] = '\0';
-	if (chubby_open(cell, directory, CHUBBY_READ, NULL, 0, &h, NULL, &e) == CHUBBY_OK)
-		offer_entries(l, h, slash + 1);
+	directory = mem_format("%.*s", (int)(slash - l->word), l->word);
+	if (cell_choose(&l->cli, (const char *[]){directory}, 1, NULL) == CHUBBY_OK &&
+	    cell_connect(&l->cli, &cell) == 0) {
+		if (chubby_open(cell, directory, CHUBBY_READ, NULL, 0, &h, NULL, NULL) == CHUBBY_OK)
+			offer_entries(l, h, slash + 1);
+		chubby_disconnect(cell);
+	}
 	free(directory);
-	chubby_disconnect(cell);
 }
 
 static void offer_sessions(struct line *l)
@@ -188,7 +209,7 @@ static void offer_sessions(struct line *l)
 	struct chubby_operator *o;
 	struct arena arena;
 
-	if (operator_connect(&l->cli, &o) != 0)
+	if (cell_choose(&l->cli, NULL, 0, NULL) != CHUBBY_OK || operator_connect(&l->cli, &o) != 0)
 		return;
 	if (operator_ask(&l->cli, o, &r, &arena, &reply) == 0) {
 		for (uint32_t i = 0; i < reply.list_sessions.count; i++) {
@@ -302,6 +323,7 @@ static void offer_argument(struct line *l, int count, char **words)
 	}
 	switch (m->completes[l->arguments < 2 ? l->arguments : 2]) {
 	case ARGUMENT_FREE:
+	case ARGUMENT_SEQUENCER:
 		break;
 	case ARGUMENT_PATH:
 		offer_paths(l);

@@ -49,10 +49,11 @@ static int command_run(struct cli *c, int argc, char **argv)
 		return EXIT_USAGE;
 	}
 	status = settings_complete(&c->settings);
-	if (status == 0) {
-		chubby_use_tls(c->settings.tls);
+	chubby_use_tls(c->settings.tls);
+	if (status == 0 && !m->no_cell_choice)
+		status = cell_choose_by_arguments(c);
+	if (status == 0)
 		status = m->run(c);
-	}
 	/* For a holder of a lock, output that is lost matters least. */
 	lost = fflush(stdout) != 0 || (!m->holds_lock && ferror(stdout) != 0);
 	return lost && status == 0 ? output_failed() : status;

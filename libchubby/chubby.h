@@ -145,7 +145,8 @@ typedef void chubby_session_callback(void *context, enum chubby_session_event ev
 struct chubby_options {
 	/* "host:port,host:port", and "unix:/path" on the same machine; NULL: $CHUBBY_SERVERS, or
 	 * 127.0.0.1:7401 and the next four ports. All must belong to one cell. A set-user-ID
-	 * program ignores the environment of the user who started it, here and below. */
+	 * program ignores the environment of the user who started it, here and below.
+	 * With NULL, a cell that the table of cells lists is found there: see chubby-cells(5). */
 	const char *servers;
 	const char *cell;    /* NULL: $CHUBBY_CELL, or "local" */
 	int64_t lease_ms;    /* 1000..60000; 0: 12000 */
@@ -214,6 +215,13 @@ CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_config_connect(
 CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_config_connect_start(
 	const struct chubby_config *config, chubby_session_callback *on_session, void *context,
 	struct chubby **ret_cell, struct chubby_error *ret_error);
+
+/* Tells whether the paths /ls/CELL/… belong to a connection with these settings. If not, connect
+ * once more, with the setting `cell`. This may read the table of cells, and asks nobody. `config`
+ * may be NULL. WRONG_CELL: the table lacks the cell, and no servers are named elsewhere. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_config_covers(const struct chubby_config *config,
+								 const char *cell, bool *ret_covers,
+								 struct chubby_error *ret_error);
 
 /* Sets whether the sessions that are opened from now on share connections. By default they do,
  * which costs the cell and this process least. Connections of their own are useful for

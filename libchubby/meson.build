@@ -14,7 +14,8 @@ chubby_transport = static_library('chubby_transport',
     'transport/tls.c', 'transport/transport.c'),
   kwargs: part_options)
 chubby_support = static_library('chubby_support',
-  files('support/callback_threads.c', 'support/cancellation.c', 'support/config.c', 'support/error_report.c',
+  files('support/callback_threads.c', 'support/cancellation.c', 'support/cell_route.c',
+    'support/cell_table.c', 'support/config.c', 'support/error_report.c',
     'support/server_list.c', 'support/signal_mask.c', 'support/tls_choice.c'),
   kwargs: part_options)
 chubby_admin = static_library('chubby_admin', 'admin/operator.c', kwargs: part_options)
@@ -28,7 +29,7 @@ chubby_client = static_library('chubby_client',
     'driver/call.c', 'driver/call_start.c', 'driver/call_wait.c', 'driver/callbacks.c', 'driver/copies.c',
     'driver/enter.c', 'driver/event_queue.c', 'driver/events.c', 'driver/forks.c', 'driver/handle.c',
     'driver/hold.c', 'driver/library_thread.c', 'driver/results.c', 'driver/self_deadlock.c',
-    'driver/session_driver.c'),
+    'driver/discovery.c', 'driver/session_driver.c'),
   kwargs: part_options)
 # The daemon makes only the operator's calls. The command line tool has sessions as well.
 chubby_admin_dep = declare_dependency(link_with: [chubby_admin, chubby_support, chubby_transport],

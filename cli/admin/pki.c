@@ -254,5 +254,6 @@ const struct command command_pki = {
 	.most = 4,
 	.verbs = verb_words,
 	.completes = {ARGUMENT_FREE, ARGUMENT_FILE},
+	.no_cell_choice = true,
 	.run = pki_main,
 };

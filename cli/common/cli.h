@@ -33,6 +33,9 @@ struct settings {
 	const char *cell;    /* NULL: the library's default */
 	const char *tls;     /* a directory; empty: no TLS; NULL: the library's default */
 	int64_t timeout_ms;  /* -1: not given */
+	bool servers_are_option, tls_is_option; /* so that the table of cells does not count */
+	/* The cell that the source of `servers` names, or a later source; empty: none. */
+	char servers_cell[64];
 };
 
 /* One call of the program. The options that only its command has are in that command's file. */
@@ -136,6 +139,14 @@ void table_begin(struct table *t, const struct column columns[], size_t count);
 /* Prints the rows so far, for a list that comes in pages. Later rows may widen a column. */
 void table_flush(struct table *t);
 void table_end(struct table *t); /* prints the rest */
+
+/* ---- cell_choice.c ---- */
+/* Changes the settings to those of the cell of these paths, or of --cell if there are none. Call it
+ * once. WRONG_CELL: the paths are of several cells. */
+MUST_USE enum chubby_code cell_choose(struct cli *c, const char *const paths[], size_t count,
+				      struct chubby_error *ret_error);
+/* Does that for the command's arguments. Returns 0, or an exit code after a message. */
+int cell_choose_by_arguments(struct cli *c);
 
 /* ---- connect.c ---- */
 /* Opens a session by the settings. Returns 0, or an exit code after a message. */

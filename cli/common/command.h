@@ -73,10 +73,11 @@ enum grammar {
 	COMMAND_AFTER_DASHES, /* at "--", behind which another program's words may follow */
 };
 
-/* What completion offers for an argument. */
+/* What completion offers for an argument. Paths and sequencers also choose the cell. */
 enum argument_kind {
 	ARGUMENT_FREE, /* nothing */
 	ARGUMENT_PATH,
+	ARGUMENT_SEQUENCER,
 	ARGUMENT_FILE,         /* of this machine */
 	ARGUMENT_COMMAND_NAME, /* one of our commands */
 	ARGUMENT_SESSION_ID,
@@ -102,6 +103,7 @@ struct command {
 	const char *timeout_help, *json_help; /* NULL: the usual texts */
 	enum grammar grammar;
 	bool holds_lock;          /* so output that is lost does not change its exit status */
+	bool no_cell_choice;      /* it needs no cell, or calls cell_choose() itself */
 	int least, most;          /* number of arguments; most -1: any */
 	const struct word *verbs; /* for the first argument */
 	enum argument_kind completes[3]; /* the first argument, the second, and all later ones */

@@ -55,7 +55,7 @@ static const char *hint_of(enum chubby_code code)
 	case CHUBBY_IS_DIRECTORY:
 		return "`chubby ls` lists directories";
 	case CHUBBY_WRONG_CELL:
-		return "paths begin with /ls/CELL; --cell names the cell";
+		return "paths begin with /ls/CELL; --cell names the cell; see chubby-cells(5)";
 	default:
 		return NULL;
 	}

@@ -12,6 +12,7 @@
 struct file {
 	struct settings *settings;
 	char *servers; /* of this file so far; NULL if others came first */
+	char cell[64];
 };
 
 static const char *timeout_trouble(const char *text)
@@ -19,6 +20,14 @@ static const char *timeout_trouble(const char *text)
 	const char *cause = duration_cause(text);
 
 	return cause != NULL ? cause : "want a time such as 5s or 250ms";
+}
+
+/* Notes the cell that a source has named, once its servers are read. A name from an earlier source
+ * than the servers is meant to choose among several cells, and says nothing about them. */
+static void servers_named(struct settings *s, const char *cell)
+{
+	if (s->servers != NULL && s->servers_cell[0] == '\0' && cell != NULL)
+		snprintf(s->servers_cell, sizeof(s->servers_cell), "%s", cell);
 }
 
 /* Adds servers: each line may name one more, as other programs want it.
@@ -46,6 +55,8 @@ static char *setting_taken(void *context, const struct ini_setting *given)
 	} else if (strcmp(given->name, "cell") == 0) {
 		if (s->cell == NULL && given->value[0] != '\0')
 			s->cell = mem_strdup(given->value);
+		if (f->cell[0] == '\0')
+			snprintf(f->cell, sizeof(f->cell), "%s", given->value);
 	} else if (strcmp(given->name, "tls") == 0) {
 		if (s->tls == NULL && given->value[0] != '\0')
 			s->tls = mem_strdup(given->value);
@@ -77,26 +88,32 @@ static bool reading_over(char *trouble)
 bool settings_read_file(struct settings *s, const char *path)
 {
 	struct file f = {.settings = s};
+	char *trouble;
 
 	/* A file also counts as missing if this user may not look into its directory,
 	 * as after `sudo -u`. */
 	if (access(path, F_OK) != 0)
 		return true;
-	return reading_over(ini_read_file(path, "chubby", setting_taken, &f));
+	trouble = ini_read_file(path, "chubby", setting_taken, &f);
+	servers_named(s, f.cell);
+	return reading_over(trouble);
 }
 
 int settings_complete(struct settings *s)
 {
 	const char *servers = secure_getenv("CHUBBY_SERVERS"), *cell = secure_getenv("CHUBBY_CELL");
 	const char *tls = secure_getenv("CHUBBY_TLS");
-	const char *timeout = secure_getenv("CHUBBY_TIMEOUT"), *home = secure_getenv("HOME");
-	const char *config = secure_getenv("XDG_CONFIG_HOME");
-	char path[4096] = "";
+	const char *timeout = secure_getenv("CHUBBY_TIMEOUT");
+	bool is_read;
+	char *own;
 
+	s->servers_are_option = s->servers != NULL;
+	s->tls_is_option = s->tls != NULL;
 	if (s->servers == NULL && servers != NULL && servers[0] != '\0')
 		s->servers = servers;
 	if (s->cell == NULL && cell != NULL && cell[0] != '\0')
 		s->cell = cell;
+	servers_named(s, cell);
 	if (s->tls == NULL && tls != NULL && tls[0] != '\0')
 		s->tls = tls;
 	if (s->timeout_ms < 0 && timeout != NULL && timeout[0] != '\0' &&
@@ -104,12 +121,8 @@ int settings_complete(struct settings *s)
 		say("CHUBBY_TIMEOUT=%s: %s", timeout, timeout_trouble(timeout));
 		return EXIT_USAGE;
 	}
-	if (config != NULL && config[0] == '/')
-		snprintf(path, sizeof(path), "%s/chubby.conf", config);
-	else if (home != NULL && home[0] == '/')
-		snprintf(path, sizeof(path), "%s/.config/chubby.conf", home);
-	if ((path[0] != '\0' && !settings_read_file(s, path)) ||
-	    !settings_read_file(s, SYSTEM_FILE))
-		return EXIT_USAGE;
-	return 0;
+	own = ini_user_file("chubby.conf");
+	is_read = (own == NULL || settings_read_file(s, own)) && settings_read_file(s, SYSTEM_FILE);
+	free(own);
+	return is_read ? 0 : EXIT_USAGE;
 }

@@ -72,5 +72,6 @@ const struct command command_fence = {
 	.most = 2,
 	.verbs = verb_words,
 	.completes = {ARGUMENT_FREE, ARGUMENT_FILE},
+	.no_cell_choice = true,
 	.run = fence_main,
 };

@@ -126,9 +126,16 @@ static int plan_run(const struct cli *c, const struct multi_plan *p)
 	size_t failed = CHUBBY_MULTI_NO_OP;
 	struct chubby_error e;
 	uint64_t revision = 0, numbers[CHUBBY_MULTI_MAX_OPS];
+	const char *paths[CHUBBY_MULTI_MAX_OPS];
+	struct cli in_cell = *c;
 	struct chubby *cell;
-	int status = cell_connect(c, &cell);
+	int status;
 
+	for (size_t i = 0; i < p->count; i++)
+		paths[i] = p->ops[i].path;
+	if (cell_choose(&in_cell, paths, p->count, &e) != CHUBBY_OK)
+		return refused(c, p, failed, &e);
+	status = cell_connect(&in_cell, &cell);
 	if (status != 0)
 		return status;
 	if (chubby_multi_numbered(cell, p->ops, p->count, numbers, &revision, &failed, &e) !=
@@ -191,5 +198,6 @@ const struct command command_multi = {
 	.least = 1,
 	.most = -1,
 	.completes = {ARGUMENT_MULTI, ARGUMENT_MULTI, ARGUMENT_MULTI},
+	.no_cell_choice = true,
 	.run = multi_main,
 };

@@ -66,5 +66,6 @@ const struct command command_check = {
 	.details = "Exit status 0 if it is, 3 if it is not.\n",
 	.least = 1,
 	.most = 1,
+	.completes = {ARGUMENT_SEQUENCER},
 	.run = check_main,
 };

@@ -11,6 +11,7 @@
 #include "base/address.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "support/cell_route.h"
 #include "support/error_report.h"
 #include "support/server_list.h"
 #include "support/tls_choice.h"
@@ -37,6 +38,7 @@ struct chubby_operator {
 	struct {
 		char *address;         /* owned */
 		struct caller *caller; /* owned; NULL until it is used */
+		bool has_required_id;  /* as it said; see cell_id_required() */
 	} known[TRIALS_SERVERS_MAX];   /* the list's servers first, in its order */
 	uint32_t master;               /* the last server that answered as master */
 	uint32_t attempts;             /* of the last operator_call() */
@@ -130,8 +132,8 @@ static enum error lacking(enum shortage shortage, struct chubby_error *ret_error
 }
 
 /* Asks one server. UNAVAILABLE: the message of *ret_reply says why. */
-static enum error ask(struct chubby_operator *o, uint32_t i, const struct request *r,
-		      int64_t timeout_ns, struct arena *arena, struct reply *ret_reply)
+static enum error exchange(struct chubby_operator *o, uint32_t i, const struct request *r,
+			   int64_t timeout_ns, struct arena *arena, struct reply *ret_reply)
 {
 	struct request with_cell = *r;
 	struct caller *c = caller_of(o, i);
@@ -142,6 +144,50 @@ static enum error ask(struct chubby_operator *o, uint32_t i, const struct reques
 		return caller_call(c, &with_cell, timeout_ns, arena, ret_reply);
 	*ret_reply = (struct reply){.error = ERROR_RESOURCE_EXHAUSTED};
 	return ERROR_UNAVAILABLE;
+}
+
+/* Replaces the answer by a refusal if it comes from another cell than the required one. */
+static void id_check(struct chubby_operator *o, uint32_t i, struct arena *arena, struct reply *r)
+{
+	char text[TRIALS_TROUBLE_BYTES];
+
+	if (!trial_is_other_cell(o->known[i].address, r, cell_id_required(), text)) {
+		o->known[i].has_required_id = r->cell_id.size > 0;
+		return;
+	}
+	*r = (struct reply){.kind = r->kind, .error = ERROR_WRONG_CELL};
+	if (!arena_copy(arena, bytes_of_text(text), &r->message))
+		r->message = BYTES_NONE;
+}
+
+/* Does the same as exchange(), but only with a server of the required cell. Most requests cannot
+ * name the id, so the server is asked for it first. */
+static enum error ask(struct chubby_operator *o, uint32_t i, const struct request *r,
+		      int64_t timeout_ns, struct arena *arena, struct reply *ret_reply)
+{
+	const struct request find = {.kind = MESSAGE_FIND_MASTER};
+	const bool tells_id = r->kind == MESSAGE_STATUS || r->kind == MESSAGE_FIND_MASTER;
+	const int64_t until_ns = clock_now_ns() + timeout_ns;
+	enum error e;
+
+	if (cell_id_required() == NULL || (o->known[i].has_required_id && !tells_id))
+		return exchange(o, i, r, timeout_ns, arena, ret_reply);
+	e = exchange(o, i, tells_id ? r : &find, timeout_ns, arena, ret_reply);
+	if (e != ERROR_OK)
+		return e;
+	id_check(o, i, arena, ret_reply);
+	if (tells_id || ret_reply->error == ERROR_WRONG_CELL)
+		return ERROR_OK;
+	if (o->known[i].has_required_id) {
+		const int64_t left_ns = until_ns - clock_now_ns();
+
+		*ret_reply = (struct reply){0};
+		return exchange(o, i, r, left_ns > NS_PER_MS ? left_ns : NS_PER_MS, arena,
+				ret_reply);
+	}
+	if (ret_reply->error == ERROR_UNAVAILABLE) /* it belongs to no cell yet */
+		ret_reply->error = ERROR_NOT_MASTER;
+	return ERROR_OK;
 }
 
 static enum error refusal(const struct reply *r, struct chubby_error *ret_error)

@@ -17,6 +17,7 @@
 #include "driver/forks.h"
 #include "api/tool.h"
 #include "support/cancellation.h"
+#include "support/cell_route.h"
 #include "support/tls_choice.h"
 
 #define GRACE_DEFAULT_MS 45000
@@ -111,6 +112,7 @@ static void cell_free(struct chubby *cell)
 	pthread_mutex_destroy(&cell->users_mutex);
 	pthread_mutex_destroy(&cell->calls_mutex);
 	pthread_cond_destroy(&cell->users_changed);
+	free(cell->service);
 	free(cell->cell);
 	free(cell->host);
 	free(cell->command);
@@ -119,7 +121,8 @@ static void cell_free(struct chubby *cell)
 	free(cell);
 }
 
-static struct session *session_begin(const struct chubby *cell, const struct chubby_config *c)
+static struct session *session_begin(const struct chubby *cell, const struct chubby_config *c,
+				     const struct cell_entry *e)
 {
 	struct session_config config = {
 		/* "local" means the cell of these servers, whatever its name is. */
@@ -135,6 +138,7 @@ static struct session *session_begin(const struct chubby *cell, const struct chu
 		.certified = cell->tls != NULL,
 		.server_count = cell->servers.count,
 		.servers = (const char *const *)cell->servers.addresses,
+		.cell_id = e->has_id ? e->id : cell_id_required(),
 	};
 
 	clock_random_bytes(&config.seed, sizeof(config.seed));
@@ -146,6 +150,46 @@ static const char *cell_name(const struct chubby_config *c)
 	const char *name = c->cell != NULL ? c->cell : secure_getenv("CHUBBY_CELL");
 
 	return name != NULL && name[0] != '\0' ? name : "local";
+}
+
+static bool has_servers(const struct chubby_config *c)
+{
+	return c->servers != NULL && c->servers[0] != '\0';
+}
+
+static enum chubby_code route_find(const struct chubby_config *c, const char *name,
+				   struct cell_route *ret_route, struct chubby_error *ret_error)
+{
+	if (!has_servers(c))
+		return cell_route_find(name, default_cell_of_environment(), ret_route, ret_error);
+	*ret_route = (struct cell_route){0};
+	return CHUBBY_OK;
+}
+
+enum chubby_code chubby_config_covers(const struct chubby_config *config, const char *cell,
+				      bool *ret_covers, struct chubby_error *ret_error)
+{
+	const struct chubby_config defaults = {0}, *c = config != NULL ? config : &defaults;
+	struct cell_route named = {0}, own = {0};
+	enum chubby_code code = CHUBBY_OK;
+
+	if (cell == NULL || ret_covers == NULL)
+		return error_report(ret_error, CHUBBY_INVALID_ARGUMENT, "%s is NULL",
+				    cell == NULL ? "the name of the cell" : "ret_covers");
+	cancellation_disable();
+	/* What is no name is left to the calls, which say what is wrong with the path. */
+	if (path_cell_name_valid(bytes_of_text(cell)) && strcmp(cell, "local") != 0 &&
+	    strcmp(cell, cell_name(c)) != 0) {
+		code = route_find(c, cell, &named, ret_error);
+		if (code == CHUBBY_OK && !named.is_listed)
+			code = route_find(c, cell_name(c), &own, ret_error);
+	}
+	if (code == CHUBBY_OK)
+		*ret_covers = !named.is_listed && !own.is_listed;
+	cell_route_release(&named);
+	cell_route_release(&own);
+	cancellation_restore();
+	return code;
 }
 
 static struct chubby *cell_new(const struct chubby_config *c, struct server_list *servers,
@@ -183,6 +227,34 @@ struct listener {
 	void *context;
 };
 
+/* Makes the connection and its session core. */
+static enum chubby_code cell_make(const struct chubby_config *config, const struct cell_route *r,
+				  struct chubby **ret_cell, struct chubby_error *ret_error)
+{
+	const char *list = r->is_listed ? r->entry.servers : config->servers;
+	struct server_list servers = {0};
+	enum chubby_code code;
+	struct chubby *cell;
+	char *tls;
+
+	if (r->service == NULL && server_list_parse(list, &servers, ret_error) != ERROR_OK)
+		return CHUBBY_INVALID_ARGUMENT;
+	forks_watch(); /* this comes before any lock that a child would need */
+	tls = tls_choice(config->tls != NULL ? config->tls : r->entry.tls);
+	code = (enum chubby_code)tls_choice_check(tls, &servers, ret_error);
+	if (code != CHUBBY_OK) {
+		server_list_release(&servers);
+		free(tls);
+		return code;
+	}
+	cache_exit_watch(); /* after OpenSSL is loaded, so that it runs before OpenSSL ends */
+	cell = cell_new(config, &servers, tls);
+	cell->service = r->service != NULL ? mem_strdup(r->service) : NULL;
+	cell->session = session_begin(cell, config, &r->entry);
+	*ret_cell = cell;
+	return CHUBBY_OK;
+}
+
 /* Makes the connection; its session opens in the background. `is_news`: callbacks report whether
  * it opens. */
 static enum chubby_code connect_begin(const struct chubby_config *config, struct listener listener,
@@ -190,10 +262,9 @@ static enum chubby_code connect_begin(const struct chubby_config *config, struct
 				      struct chubby_error *ret_error)
 {
 	enum chubby_code code = config_check_times(config, ret_error);
-	struct server_list servers;
-	struct chubby *cell, *former;
+	struct chubby *cell = NULL, *former;
+	struct cell_route route = {0};
 	size_t cache_bytes = 0;
-	char *tls;
 
 	if (code != CHUBBY_OK)
 		return code;
@@ -204,25 +275,17 @@ static enum chubby_code connect_begin(const struct chubby_config *config, struct
 	code = config_check_cell(cell_name(config), ret_error);
 	if (code == CHUBBY_OK)
 		code = config_cache_bytes(config, &cache_bytes, ret_error);
+	if (code == CHUBBY_OK)
+		code = route_find(config, cell_name(config), &route, ret_error);
+	if (code == CHUBBY_OK)
+		code = cell_make(config, &route, &cell, ret_error);
+	cell_route_release(&route);
 	if (code != CHUBBY_OK)
 		return code;
-	if (server_list_parse(config->servers, &servers, ret_error) != ERROR_OK)
-		return CHUBBY_INVALID_ARGUMENT;
-	forks_watch(); /* this comes before any lock that a child would need */
-	tls = tls_choice(config->tls);
-	code = (enum chubby_code)tls_choice_check(tls, &servers, ret_error);
-	if (code != CHUBBY_OK) {
-		server_list_release(&servers);
-		free(tls);
-		return code;
-	}
-	cache_exit_watch(); /* after OpenSSL is loaded, so that it runs before OpenSSL ends */
-	cell = cell_new(config, &servers, tls);
 	cell->connect_is_news = is_news;
 	cell->cache.limit_bytes = cache_bytes;
 	memcpy(&former, ret_cell, sizeof(former));
 	*ret_cell = cell; /* a callback may read it there */
-	cell->session = session_begin(cell, config);
 	callbacks_init(&cell->callbacks, listener.function, listener.context, cell_callbacks_over);
 	if (library_thread_add(cell) == ERROR_OK)
 		return CHUBBY_OK;

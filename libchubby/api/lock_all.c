@@ -31,6 +31,8 @@ static int compare(const void *a, const void *b)
 static enum chubby_code wanted_of(const char *const paths[], size_t count, struct wanted *wanted,
 				  struct chubby_error *ret_error)
 {
+	struct bytes named = BYTES_NONE;
+
 	if (paths == NULL || count == 0 || count > LOCK_ALL_MAX)
 		return error_report(ret_error, CHUBBY_INVALID_ARGUMENT,
 				    "lock all: want 1 to %d paths, not %zu", LOCK_ALL_MAX,
@@ -44,6 +46,15 @@ static enum chubby_code wanted_of(const char *const paths[], size_t count, struc
 		    path_parse(bytes_of_text(paths[i]), &cell, &wanted[i].inner, &why) != ERROR_OK)
 			return error_report(ret_error, CHUBBY_INVALID_PATH,
 					    "lock all: path %zu, counted from 0: %s", i, why);
+		if (bytes_equal(cell, bytes_of_text("local")))
+			continue;
+		if (named.size > 0 && !bytes_equal(named, cell))
+			return error_report(ret_error, CHUBBY_WRONG_CELL,
+					    "lock all: the paths are of two cells, %.*s and %.*s: "
+					    "make one connection and one call for each cell",
+					    (int)named.size, (const char *)named.data,
+					    (int)cell.size, (const char *)cell.data);
+		named = cell;
 	}
 	qsort(wanted, count, sizeof(*wanted), compare);
 	for (size_t i = 1; i < count; i++) {

@@ -12,7 +12,7 @@ base_lib = static_library('base',
   files('address.c', 'arena.c', 'bytes.c', 'check.c', 'clock.c', 'error.c', 'rng.c', 'sha256.c',
     'table.c', 'time.c', 'timers.c', 'units.c', 'utf8.c', 'formats/ini.c', 'formats/json.c', 'formats/pem.c',
     'formats/saved_text.c', 'os/complain.c',
-    'os/directory.c', 'os/names.c', 'os/ordinary.c', 'os/place.c', 'os/thread.c'),
+    'os/directory.c', 'os/names.c', 'os/ordinary.c', 'os/place.c', 'os/service.c', 'os/thread.c'),
   include_directories: lib_inc, implicit_include_directories: false,
   dependencies: [xxhash_dep.partial_dependency(compile_args: true, includes: true)], pic: true)
 base_dep = declare_dependency(link_with: base_lib, include_directories: lib_inc)

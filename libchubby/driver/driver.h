@@ -8,6 +8,7 @@
  *   enter.c             lets threads of the application enter the library, and leave it
  *   library_thread.c    the thread that serves all sessions of the process
  *   session_driver.c    one session on it: feeds the core (session/), carries out its actions
+ *   discovery.c         gives a session the servers that DNS names
  *   call.h              the one path of all calls, those that block and those that do not
  *   results.c           the results of chubby.h, made from answers
  *   cache.h             the cache, and its files
@@ -77,8 +78,10 @@ struct callbacks {
 };
 
 struct chubby {
-	pid_t pid; /* of the process that connected */
-	struct server_list servers;
+	pid_t pid;                   /* of the process that connected */
+	struct server_list servers;  /* empty while the next two are set */
+	char *service;               /* owned; the name of the SRV records */
+	struct lookup *lookup;       /* owned; the library thread's */
 	char *cell, *host, *command; /* owned */
 	char *tls;                   /* owned; see tls_choice() */
 	char *within;                /* owned; WITHIN_VARIABLE, or empty */
@@ -158,6 +161,11 @@ void callbacks_await_replaced(struct callbacks *c, uint64_t handle_number);
 /* Removes the callback of a call, which does not run any more after this. Waits while another
  * thread runs it. */
 void callbacks_remove_call(struct callbacks *c, struct chubby_call *call);
+
+/* ---- discovery.c: on the library thread ----------------------------------------------------- */
+/* Begins the lookup that the session needs, or takes its result. True: it has its servers now. */
+bool discovery_step(struct chubby *cell, int64_t now_ns);
+void discovery_end(struct chubby *cell);
 
 /* ---- session_driver.c: on the library thread ------------------------------------------------- */
 /* Handles the inbox; the first call begins the session. */

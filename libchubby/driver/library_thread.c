@@ -333,6 +333,15 @@ static bool is_quiet(struct library_thread *t)
 	       atomic_load(&t->calls_answered) < VISIT_BELOW;
 }
 
+static void visitor_leave(struct library_thread *t)
+{
+	pthread_mutex_lock(&t->mutex);
+	t->visitors--;
+	if (t->visitors == 0)
+		pthread_cond_signal(&t->visitors_gone);
+	pthread_mutex_unlock(&t->mutex);
+}
+
 void library_thread_serve(struct library_thread *t)
 {
 	while (!serving && is_quiet(t) && transport_visit(t->transport)) {
@@ -345,9 +354,13 @@ void library_thread_serve(struct library_thread *t)
 	/* The library thread serves all that is posted by now. */
 	if (!serving)
 		transport_wake(t->transport);
-	pthread_mutex_lock(&t->mutex);
-	t->visitors--;
-	if (t->visitors == 0)
-		pthread_cond_signal(&t->visitors_gone);
-	pthread_mutex_unlock(&t->mutex);
+	visitor_leave(t);
+}
+
+void library_thread_notify(struct chubby *cell)
+{
+	struct library_thread *t = library_thread_ready(cell);
+
+	transport_wake(t->transport);
+	visitor_leave(t);
 }

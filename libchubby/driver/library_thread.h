@@ -50,6 +50,9 @@ struct library_thread *library_thread_ready(struct chubby *cell);
 /* Serves the sessions that are ready, unless another thread does. The caller holds no mutex of
  * the library. */
 void library_thread_serve(struct library_thread *t);
+/* Has the library thread look at the session, and waits for nothing. The caller must have
+ * returned before session_driver_end() does. */
+void library_thread_notify(struct chubby *cell);
 /* Wakes the library thread without waiting for anything. False: try again. */
 bool library_thread_try_wake(void);
 

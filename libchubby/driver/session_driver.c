@@ -383,16 +383,26 @@ static void link_activity_report(struct chubby *cell, int64_t now_ns)
 		session_link_moved(cell->session, link, transport_moved(cell->member.user, link));
 }
 
-void session_driver_posted(struct chubby *cell)
+static void agreement_recall(struct chubby *cell)
 {
 	uint8_t cell_id[WIRE_CELL_ID_BYTES];
 
+	if (library_thread_recall(cell, cell_id))
+		session_agree(cell->session, cell_id);
+}
+
+void session_driver_posted(struct chubby *cell)
+{
 	if (cell->member.user == NULL) {
 		cell->member.user = transport_user_new(library_thread_transport(cell), cell,
 						       cell->own_connection);
 		transport_user_secure(cell->member.user, cell->tls);
-		if (library_thread_recall(cell, cell_id))
-			session_agree(cell->session, cell_id);
+		agreement_recall(cell);
+		actions_carry_out(cell, NULL);
+	}
+	if (cell->service != NULL) {
+		if (discovery_step(cell, input_time(cell)))
+			agreement_recall(cell);
 		actions_carry_out(cell, NULL);
 	}
 	link_activity_report(cell, clock_now_ns());
@@ -462,6 +472,7 @@ void session_driver_end(struct chubby *cell)
 {
 	struct post *p;
 
+	discovery_end(cell);
 	pthread_mutex_lock(&cell->inbox_mutex);
 	cell->stopped = true;
 	pthread_mutex_unlock(&cell->inbox_mutex);

@@ -20,7 +20,7 @@ man3 = {
     'chubby_check_sequencer_start', 'chubby_check_sequencer_finish', 'chubby_multi_start',
     'chubby_multi_finish', 'chubby_multi_numbered_finish'],
   'chubby_config_new': ['chubby_config_set', 'chubby_config_free', 'chubby_config_connect',
-    'chubby_config_connect_start'],
+    'chubby_config_connect_start', 'chubby_config_covers'],
   'chubby_connect': ['chubby_connect_start', 'chubby_options_default', 'chubby_disconnect', 'chubby_share_connections', 'chubby_use_tls',
     'chubby_session_id', 'chubby_session_is_safe', 'chubby_session_is_expired',
     'chubby_session_lease_left_ms'],
@@ -53,6 +53,7 @@ man3 = {
   'chubby_shard_of': ['chubby_assignment_new', 'chubby_assignment_compute', 'chubby_assignment_free'],
   'chubby_data_watch_new': ['chubby_data_watch_free'],
 }
+install_man('chubby-cells.5')
 foreach page, names : man3
   install_man(page + '.3')
   foreach name : names

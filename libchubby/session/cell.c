@@ -14,6 +14,9 @@
  *   settle that, since a cell names its own servers. If the application has other addresses for
  *   them, a survey asks the remaining servers, once, all at the same time.
  *
+ *   If the application names the id, no survey is needed. The session passes over all servers that
+ *   do not tell this id, and is refused when only such servers are left.
+ *
  * Replicas of 0.2.1 and before do not tell the id. They prove nothing, and neither do servers that
  * are silent.
  */
@@ -57,6 +60,11 @@ static struct cell_id id_of(struct bytes told)
 static bool differ(const struct cell_id *a, const struct cell_id *b)
 {
 	return a->known && b->known && memcmp(a->bytes, b->bytes, sizeof(a->bytes)) != 0;
+}
+
+void cell_want(struct session *s, const uint8_t *id)
+{
+	s->cell_id = s->wanted = id_of((struct bytes){id, id != NULL ? WIRE_CELL_ID_BYTES : 0});
 }
 
 struct bytes cell_known(const struct session *s)
@@ -125,13 +133,32 @@ bool cell_is_other(struct session *s, struct server *v, const struct reply *r)
 	v->cell_id = id_of(r->cell_id);
 	v->foreign = s->id.n != 0 && s->cell_id.known &&
 		     (r->error == ERROR_WRONG_CELL || differ(&v->cell_id, &s->cell_id));
+	if (s->id.n == 0 && s->wanted.known)
+		v->foreign = trial_is_other_cell(v->address, r, s->wanted.bytes, s->cells_trouble);
 	if (s->id.n != 0 && !v->foreign && r->error == ERROR_OK && r->kind == MESSAGE_FIND_MASTER)
 		members_told(s, v, r);
 	return v->foreign;
 }
 
+/* Whether no server of the application belongs to the wanted cell. */
+static bool are_all_foreign(const struct session *s)
+{
+	for (uint32_t i = 0; i < s->given_count; i++) {
+		if (!s->servers[i].foreign)
+			return false;
+	}
+	return true;
+}
+
 bool cell_ends(struct session *s)
 {
+	if (s->id.n == 0 && s->wanted.known) {
+		if (!are_all_foreign(s))
+			return false;
+		session_refuse(s, &(struct reply){.error = ERROR_WRONG_CELL,
+						  .message = bytes_of_text(s->cells_trouble)});
+		return true;
+	}
 	if (!cell_is_gone(s))
 		return false;
 	if (s->closing) {
@@ -158,7 +185,7 @@ void cell_joined(struct session *s, const struct reply *r)
 
 void cell_forget(struct session *s)
 {
-	s->cell_id.known = false;
+	s->cell_id = s->wanted;
 	for (uint32_t i = 0; i < s->server_count; i++)
 		s->servers[i].own = s->servers[i].member = s->servers[i].foreign = false;
 }
@@ -293,7 +320,7 @@ bool survey_passed(struct session *s, struct server *teller, uint32_t master, co
 	cell_forget(s);
 	s->cell_id = id_of(r->cell_id);
 	members_told(s, teller, r);
-	if (!s->cell_id.known || claims_all(s, r))
+	if (!s->cell_id.known || s->wanted.known || claims_all(s, r))
 		return true;
 	if (s->agreed.known && !differ(&s->agreed, &s->cell_id)) {
 		for (uint32_t i = 0; i < s->given_count; i++)

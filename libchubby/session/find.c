@@ -196,7 +196,7 @@ void find_tick(struct session *s)
 		a->question = v->question;
 		a->request.kind = MESSAGE_FIND_MASTER;
 		a->request.cell = s->config.cell;
-		a->request.cell_id = s->id.n != 0 ? cell_known(s) : BYTES_NONE;
+		a->request.cell_id = s->id.n != 0 || s->wanted.known ? cell_known(s) : BYTES_NONE;
 		a->request.find_master.lost = s->epoch;
 		/* When connecting is given up, the client must know which servers answered. */
 		a->request.find_master.wait_ns = SESSION_QUESTION_HOLD_NS;
@@ -216,7 +216,7 @@ bool find_is_stuck(const struct session *s)
 		if (s->servers[i].question != 0 || s->servers[i].ask_at_ns != TIME_NEVER)
 			return false;
 	}
-	return s->link_state == LINK_NONE && s->survey == NULL &&
+	return s->given_count > 0 && s->link_state == LINK_NONE && s->survey == NULL &&
 	       (s->state == SESSION_CONNECTING || s->state == SESSION_SAFE ||
 		s->state == SESSION_JEOPARDY);
 }
@@ -389,9 +389,15 @@ enum shortage session_shortage(const struct session *s)
 void session_trouble(const struct session *s, char *text, size_t size_bytes)
 {
 	char mixed[TRIALS_TROUBLE_BYTES];
-	const char *cause = cell_trouble(s, mixed, sizeof(mixed)) ? mixed : s->cells_trouble;
+	const bool is_mixed = !s->wanted.known && cell_trouble(s, mixed, sizeof(mixed));
+	const char *cause = is_mixed ? mixed : s->cells_trouble;
 
-	if (session_shortage(s) != SHORTAGE_NONE)
+	if (s->given_count == 0)
+		snprintf(text, size_bytes,
+			 "DNS gave no answer for cell %.*s in time: try again, or add its servers "
+			 "to the table of cells",
+			 (int)s->config.cell.size, (const char *)s->config.cell.data);
+	else if (session_shortage(s) != SHORTAGE_NONE)
 		snprintf(text, size_bytes, "%s", shortage_message(session_shortage(s)));
 	else
 		trials_explain(&s->trials, s->given_count, s->servers[0].address, cause, text,

@@ -34,12 +34,14 @@ bool crowd_is_left(const struct session *s);
 void crowd_leave(struct session *s);
 
 /* ---- cell.c ---- */
+/* Notes the id that the application names; NULL: none. */
+void cell_want(struct session *s, const uint8_t *id);
 /* The id of the cell, for requests; empty: not known. */
 struct bytes cell_known(const struct session *s);
 /* Notes the cell of a server that has answered. True: it is another cell than the session's. */
 bool cell_is_other(struct session *s, struct server *v, const struct reply *r);
 /* Call this after that, or when a server did not answer. Ends the session if its cell cannot
- * have a majority any more. False: it may. */
+ * have a majority any more, or if all servers lack the wanted id. False: it goes on. */
 bool cell_ends(struct session *s);
 /* The master has made the session. */
 void cell_joined(struct session *s, const struct reply *r);

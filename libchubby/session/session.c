@@ -75,13 +75,26 @@ void session_actions_done(struct session *s)
 
 /* ---- life ----------------------------------------------------------------------------------- */
 
+static void servers_take(struct session *s, const char *const *servers, uint32_t count)
+{
+	for (uint32_t i = 0; i < count; i++) {
+		uint32_t index;
+
+		(void)server_learn(s, bytes_of_text(servers[i]), &index);
+	}
+	CHECK(s->server_count >= 1);
+	s->given_count = s->server_count;
+	find_begin(s);
+}
+
 struct session *session_new(const struct session_config *config, int64_t now_ns)
 {
 	struct session *s = mem_zalloc(sizeof(*s));
 
-	CHECK(config->server_count >= 1 && config->server_count <= SESSION_SERVERS_MAX);
+	CHECK(config->server_count <= SESSION_SERVERS_MAX);
 	s->config = *config;
 	s->config.servers = NULL;
+	s->config.cell_id = NULL;
 	s->state = SESSION_CONNECTING;
 	s->now_ns = now_ns;
 	s->connect_until_ns = now_ns + config->connect_ns;
@@ -89,15 +102,26 @@ struct session *session_new(const struct session_config *config, int64_t now_ns)
 	s->close_at_ns = TIME_NEVER;
 	s->next_number = s->lowest_number = 1;
 	rng_init(&s->rng, config->seed);
-	for (uint32_t i = 0; i < config->server_count; i++) {
-		uint32_t index;
-
-		(void)server_learn(s, bytes_of_text(config->servers[i]), &index);
-	}
-	CHECK(s->server_count >= 1);
-	s->given_count = s->server_count;
-	find_begin(s);
+	cell_want(s, config->cell_id);
+	if (config->server_count > 0)
+		servers_take(s, config->servers, config->server_count);
 	return s;
+}
+
+void session_servers_found(struct session *s, int64_t now_ns, const char *const *servers,
+			   uint32_t count)
+{
+	CHECK(s->given_count == 0 && count <= SESSION_SERVERS_MAX);
+	session_tick(s, now_ns);
+	if (s->state == SESSION_CONNECTING)
+		servers_take(s, servers, count);
+}
+
+void session_servers_missing(struct session *s, int64_t now_ns, enum error e, struct bytes why)
+{
+	session_tick(s, now_ns);
+	if (s->state == SESSION_CONNECTING)
+		session_refuse(s, &(struct reply){.error = e, .message = why});
 }
 
 void session_free(struct session *s)

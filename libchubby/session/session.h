@@ -98,11 +98,12 @@ struct session_config {
 	int64_t connect_ns; /* longest time in CONNECTING at first; later grace_ns */
 	int32_t drift_ppm;
 	uint64_t seed;              /* of the jitter */
-	uint32_t server_count;      /* 1..SESSION_SERVERS_MAX */
+	uint32_t server_count;      /* to SESSION_SERVERS_MAX; 0: see session_servers_found() */
 	const char *const *servers; /* host:port or unix:/path; copied */
 	/* The client has a certificate. A server that it reaches by a UNIX socket knows it by
 	 * another name, to which other masters do not give its session. */
 	bool certified;
+	const uint8_t *cell_id; /* copied; no cell with another id gets a session; NULL: any */
 };
 
 enum session_action_kind {
@@ -149,6 +150,10 @@ struct session;
 struct session *session_new(const struct session_config *config, int64_t now_ns);
 /* Frees the session, and forgets calls that are not completed: close it first. NULL is allowed. */
 void session_free(struct session *s);
+/* A session that began without servers gets them, at least one, or learns why there are none. */
+void session_servers_found(struct session *s, int64_t now_ns, const char *const *servers,
+			   uint32_t count);
+void session_servers_missing(struct session *s, int64_t now_ns, enum error e, struct bytes why);
 
 struct session_request {
 	/* A call. OPEN gives a handle to the application, which gives it back with one CLOSE.

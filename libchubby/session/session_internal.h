@@ -173,6 +173,7 @@ struct session {
 
 	struct cell_id cell_id; /* of the cell whose session it is, or is about to be */
 	struct cell_id agreed;  /* to which all servers of the application belong */
+	struct cell_id wanted;  /* which the application has named */
 	struct survey *survey;  /* owned; NULL: none is under way */
 	char cells_trouble[TRIALS_TROUBLE_BYTES]; /* on servers of different cells; or empty */
 	struct server servers[SESSION_SERVERS_MAX];

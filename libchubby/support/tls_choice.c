@@ -29,7 +29,7 @@ char *tls_choice(const char *wanted)
 	char *copy = NULL;
 
 	if (wanted != NULL)
-		return mem_strdup(wanted);
+		return wanted[0] != '\0' ? mem_strdup(wanted) : NULL;
 	pthread_mutex_lock(&mutex);
 	directory = chosen != NULL ? chosen : secure_getenv("CHUBBY_TLS");
 	if (directory != NULL && directory[0] != '\0')
@@ -48,7 +48,7 @@ enum error tls_choice_check(const char *tls, const struct server_list *servers,
 {
 	char trouble[CREDENTIALS_TROUBLE_BYTES];
 	enum shortage shortage;
-	bool needed = false;
+	bool needed = servers->count == 0; /* DNS will name them */
 
 	for (uint32_t i = 0; i < servers->count; i++)
 		needed = needed || address_unix_path(bytes_of_text(servers->addresses[i])) == NULL;

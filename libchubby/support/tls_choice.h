@@ -8,7 +8,7 @@
 #include "support/server_list.h"
 
 /* Returns the directory for connections that begin now; the caller frees it. NULL: no TLS.
- * `wanted` is the directory that was set for this connection; NULL: none. */
+ * `wanted` is the directory that was set for this connection; NULL: none; empty: no TLS. */
 char *tls_choice(const char *wanted);
 /* Call this in the child of a fork(). */
 void tls_choice_forked(void);

@@ -66,6 +66,30 @@ void trial_describe(const char *address, const struct reply *why, char text[TRIA
 			 (int)why->message.size, (const char *)why->message.data);
 }
 
+bool trial_is_other_cell(const char *address, const struct reply *r,
+			 const uint8_t id[WIRE_CELL_ID_BYTES], char text[TRIALS_TROUBLE_BYTES])
+{
+	const bool is_told = r->cell_id.size == WIRE_CELL_ID_BYTES;
+	char digits[2 * WIRE_CELL_ID_BYTES + 1];
+
+	if (is_told ? memcmp(r->cell_id.data, id, WIRE_CELL_ID_BYTES) == 0 : r->error != ERROR_OK)
+		return false;
+	if (!is_told) {
+		snprintf(text, TRIALS_TROUBLE_BYTES,
+			 "%.100s is too old to tell the id of its cell: upgrade it, or remove "
+			 "the id from the table of cells",
+			 address);
+		return true;
+	}
+	for (size_t i = 0; i < WIRE_CELL_ID_BYTES; i++)
+		snprintf(digits + 2 * i, 3, "%02x", r->cell_id.data[i]);
+	snprintf(text, TRIALS_TROUBLE_BYTES,
+		 "%.100s belongs to a cell with the id %s, and the table of cells names another: "
+		 "correct the servers there, or the id if the cell was restored or made anew",
+		 address, digits);
+	return true;
+}
+
 bool trials_trust_nobody(const struct trials *t, uint32_t count)
 {
 	for (uint32_t i = 0; i < count; i++) {

@@ -51,6 +51,10 @@ bool trial_allows(struct bytes address, bool is_given);
 void trial_note(struct trial *t, int64_t now_ns, bool answered, enum error error);
 /* Writes "host:port: why", unless the reply has no message. */
 void trial_describe(const char *address, const struct reply *why, char text[TRIALS_TROUBLE_BYTES]);
+/* Whether the answer of a server rules out that it belongs to the cell with this id; then `text`
+ * gets a sentence about it. A server that serves without telling its id is ruled out too. */
+bool trial_is_other_cell(const char *address, const struct reply *r,
+			 const uint8_t id[WIRE_CELL_ID_BYTES], char text[TRIALS_TROUBLE_BYTES]);
 /* Whether no server accepts or shows a valid certificate. Then waiting does not help. */
 bool trials_trust_nobody(const struct trials *t, uint32_t count);
 /* Returns why one of the servers could not be asked, if that is so. */

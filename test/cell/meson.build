@@ -101,6 +101,7 @@ cell_tests = [
   ['bare',             'cell',    180, 'told'],
   ['beliefs',          'cell',    240, 'beliefs'],
   ['bounded',          'cell',    180, 'come_and_go'],
+  ['by_name',          'cell',    120, 'examples'],
   ['cache',            'cell',    300, 'release cacher cache_storm'],
   ['cache_library',    'cell',    300, 'cache_library'],
   ['catchup',          'cell',    600, 'worker'],

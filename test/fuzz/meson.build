@@ -4,6 +4,7 @@ fuzz_targets = {
   'access': [[master_dep], 20000],
   'apply': [[codec_dep], 6000],
   'backup': [[store_dep], 300],
+  'cells': [[chubby_client_dep], 10000],
   'certificate': [[tls_dep], 3000],
   'config': [[clock_watch_dep], 4000],
   'entry': [[codec_dep, fixtures['wire']], 20000],

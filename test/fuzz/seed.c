@@ -170,6 +170,9 @@ static void write_limits(void)
 
 static void write_texts(void)
 {
+	static const uint8_t dns[] = "\0\1\x81\x80\0\1\0\1\0\0\0\0\1x\0\0!\0\1"
+				     "\xc0\x0c\0!\0\1\0\0\0\0\0\x0a\0\0\0\0\0\7\1h\xc0\x0c";
+
 	write_limits();
 	text("path", "root", "/ls/local");
 	text("path", "deep", "/ls/cell-1.a_b/a/b.c/\xc3\xa9\xe2\x82\xac\xf0\x9f\x94\x92");
@@ -190,6 +193,10 @@ static void write_texts(void)
 	text("settings", "all",
 	     "# mine\n[chubby]\nservers = a:1,b:2\ncell = local\ntimeout = 2.5s\n[other]\nx=1\n");
 	text("settings", "time", "250ms");
+	text("cells", "table",
+	     "domain = a.b.\n[c]\nservers = a:1,\n b:2\ntls = /d\n[e]\ntls = none\n"
+	     "id = 000102030405060708090a0b0c0d0eff\n");
+	seed_write("cells", "dns", (struct bytes){dns, sizeof(dns) - 1});
 	text("servers", "three", "127.0.0.1:7401,[::1]:7402 host.example:65535");
 	text("servers", "wrong", "host:0,:1,host");
 	text("servers", "socket", "unix:/run/chubby/socket, a:1");

@@ -93,6 +93,7 @@ unit_tests = {
       compile_args: '-DSHARD_VECTORS="@0@/library/shard_vectors.txt"'.format(meson.current_source_dir()))],
     'cache_copies': [chubby_client_dep],
     'callback_threads': [chubby_client_dep],
+    'cell_table': [chubby_client_dep],
     'causes': [chubby_client_dep],
     'client_arguments': [chubby_dep],
   },

@@ -12,6 +12,7 @@ struct reader {
 	ini_taker *take;
 	void *context;
 	const char *section;
+	unsigned section_line;
 	const char *only; /* NULL: all sections are the caller's */
 	/* The last setting waits here for lines that continue its value. */
 	struct ini_setting setting; /* name NULL: none */
@@ -60,15 +61,20 @@ static bool is_comment(const char *text)
 	return *text == '\0' || *text == '#' || *text == ';';
 }
 
+static void lower(char *text)
+{
+	for (; *text != '\0'; text++) {
+		if (*text >= 'A' && *text <= 'Z')
+			*text = (char)(*text - 'A' + 'a');
+	}
+}
+
 /* Brings a name into one form: letter case does not count, and "lease_ms" is "lease-ms". */
 static void fold(char *name)
 {
-	for (; *name != '\0'; name++) {
-		if (*name >= 'A' && *name <= 'Z')
-			*name = (char)(*name - 'A' + 'a');
-		else if (*name == '_')
-			*name = '-';
-	}
+	lower(name);
+	while ((name = strchr(name, '_')) != NULL)
+		*name = '-';
 }
 
 char *ini_value(char *text)
@@ -182,8 +188,9 @@ static char *section_begin(struct reader *r, char *text)
 		return mem_format("a section is a line of the form [name]");
 	text = skip_blanks(text + 1);
 	cut_blanks(text, end > text ? end : text);
-	fold(text);
+	lower(text);
 	r->section = text;
+	r->section_line = r->setting_line;
 	return NULL;
 }
 
@@ -218,6 +225,7 @@ static char *line_take(struct reader *r, char *line, unsigned number)
 	cut_blanks(text, separator);
 	fold(text);
 	r->setting.section = r->section;
+	r->setting.section_line = r->section_line;
 	r->setting.name = text;
 	return NULL;
 }
@@ -292,4 +300,13 @@ char *ini_read_file(const char *path, const char *section, ini_taker *take, void
 	free(data);
 	fclose(f);
 	return trouble;
+}
+
+char *ini_user_file(const char *name)
+{
+	const char *config = secure_getenv("XDG_CONFIG_HOME"), *home = secure_getenv("HOME");
+
+	if (config != NULL && config[0] == '/')
+		return mem_format("%s/%s", config, name);
+	return home != NULL && home[0] == '/' ? mem_format("%s/.config/%s", home, name) : NULL;
 }

@@ -32,6 +32,7 @@ struct ini_setting {
 	const char *section; /* in small letters; empty above the first one */
 	const char *name;    /* in small letters */
 	const char *value;
+	unsigned section_line; /* where the section begins; 0 above the first one */
 };
 
 /* Takes one setting. NULL, or a message that says what is wrong, which the reader frees. */
@@ -44,6 +45,10 @@ char *ini_read_file(const char *path, const char *section, ini_taker *take, void
 /* Does the same with a text that was read before; `name` is for the message. */
 char *ini_read_text(const char *name, struct bytes text, const char *section, ini_taker *take,
 		    void *context);
+
+/* Returns the path of the user's own file with this name, in $XDG_CONFIG_HOME or ~/.config. The
+ * caller frees it. NULL: the user has no such directory. */
+char *ini_user_file(const char *name);
 
 /* A name or a value as a line of such a file has it: without the blanks around it, and a name in
  * small letters with "-" for "_". The text is changed where it stands; the result lies in it. */

@@ -13,15 +13,20 @@
 #include <time.h>
 
 #include "base/check.h"
+#include "base/os/service.h"
 #include "base/os/thread.h"
 #include "base/time.h"
+
+#define SERVICE_FIRST_S 1
+#define SERVICE_AGAIN_S 3
 
 /* A lookup. Its caller and its thread both own it, and the last one frees it. */
 struct lookup {
 	struct address address;
 	int timeout_s;
 	struct names_found found;
-	pthread_mutex_t mutex; /* guards what follows */
+	struct service_found *service; /* owned; NULL unless address.host names SRV records */
+	pthread_mutex_t mutex;         /* guards what follows */
 	void (*done)(void *context);
 	void *context;
 	bool over; /* `found` does not change any more */
@@ -168,6 +173,7 @@ static void lookup_leave(struct lookup *l)
 	if (!last)
 		return;
 	pthread_mutex_destroy(&l->mutex);
+	free(l->service);
 	free(l);
 }
 
@@ -184,7 +190,10 @@ static void resolve(const struct lookup *l, struct names_found *f)
 		_res.retrans = l->timeout_s;
 		_res.retry = 1;
 	}
-	find(&l->address, f);
+	if (l->service != NULL)
+		service_ask(l->address.host, l->service);
+	else
+		find(&l->address, f);
 	/* If the process had no free descriptor, res_ninit() failed, and the socket in `_res` is
 	 * number 0. */
 	if (ready)
@@ -201,6 +210,10 @@ static void *lookup_main(void *argument)
 	struct names_found f = {.count = 0};
 
 	resolve(l, &f);
+	if (l->service != NULL && l->service->result == SERVICE_UNANSWERED) {
+		l->timeout_s = SERVICE_AGAIN_S;
+		resolve(l, &f);
+	}
 	if (f.count > 0) {
 		remember(&l->address, &f);
 	} else {
@@ -223,21 +236,19 @@ static void *lookup_main(void *argument)
 	return NULL;
 }
 
-struct lookup *lookup_begin(const struct address *a, int timeout_s, void (*done)(void *context),
-			    void *context)
+static struct lookup *lookup_new(int timeout_s)
 {
 	struct lookup *l = mem_zalloc(sizeof(*l));
 
 	CHECK(timeout_s >= 1);
-	l->address = *a;
 	l->timeout_s = timeout_s;
 	l->owners = 1;
 	pthread_mutex_init(&l->mutex, NULL);
-	if (address_is_number(a)) {
-		find_number(a, &l->found);
-		l->over = true;
-		return l;
-	}
+	return l;
+}
+
+static struct lookup *lookup_start(struct lookup *l, void (*done)(void *context), void *context)
+{
 	l->done = done;
 	l->context = context;
 	l->owners = 2;
@@ -252,6 +263,34 @@ struct lookup *lookup_begin(const struct address *a, int timeout_s, void (*done)
 	snprintf(l->found.trouble, sizeof(l->found.trouble),
 		 "its name cannot be resolved: the system gives no thread for it");
 	return l;
+}
+
+struct lookup *lookup_begin(const struct address *a, int timeout_s, void (*done)(void *context),
+			    void *context)
+{
+	struct lookup *l = lookup_new(timeout_s);
+
+	l->address = *a;
+	if (!address_is_number(a))
+		return lookup_start(l, done, context);
+	find_number(a, &l->found);
+	l->over = true;
+	return l;
+}
+
+struct lookup *lookup_service_begin(const char *name, void (*done)(void *context), void *context)
+{
+	struct lookup *l = lookup_new(SERVICE_FIRST_S);
+
+	snprintf(l->address.host, sizeof(l->address.host), "%s", name);
+	l->service = mem_zalloc(sizeof(*l->service));
+	l->service->result = SERVICE_NO_THREAD; /* until one has run */
+	return lookup_start(l, done, context);
+}
+
+const struct service_found *lookup_service_look(struct lookup *l)
+{
+	return lookup_look(l) != NULL ? l->service : NULL;
 }
 
 const struct names_found *lookup_look(struct lookup *l)

@@ -49,6 +49,11 @@ struct lookup *lookup_begin(const struct address *a, int timeout_s, void (*done)
 			    void *context);
 /* Returns the result, valid until lookup_end(); NULL: there is none yet. */
 const struct names_found *lookup_look(struct lookup *l);
+/* Do the same for the SRV records of a name (service.h). A DNS server that is silent for a second
+ * is asked again, and then has three. These answers are not remembered. */
+struct service_found;
+struct lookup *lookup_service_begin(const char *name, void (*done)(void *context), void *context);
+const struct service_found *lookup_service_look(struct lookup *l);
 /* Ends the lookup. After this, `done` is not called any more. NULL is allowed. */
 void lookup_end(struct lookup *l);
 

@@ -469,6 +469,85 @@ static void closing_ends_with_the_cell(void **state)
 	end(&c);
 }
 
+static void begin_wanting(struct client *c, const char *const *servers, uint32_t count)
+{
+	const struct session_config config = {.grace_ns = 45 * NS_PER_S,
+					      .connect_ns = 10 * NS_PER_S,
+					      .server_count = count,
+					      .servers = servers,
+					      .cell_id = ids[OURS]};
+
+	*c = (struct client){.s = session_new(&config, START), .now = START};
+	look(c);
+}
+
+static void other_ids_than_the_wanted_one_are_passed_over(void **state)
+{
+	for (int second = UNTOLD; second <= OTHERS; second++) {
+		struct client c;
+		uint64_t a, b;
+
+		begin_wanting(&c, five, 2);
+		a = question_to(&c, "a:1", 0);
+		b = question_to(&c, "b:2", 0);
+		names_master(&c, a, OTHERS, "a:1", five, 2);
+		assert_null(find(&c, SESSION_CONNECT));
+		assert_int_equal(session_state(c.s), SESSION_CONNECTING);
+		names_master(&c, b, second, "b:2", &five[1], 1);
+		if (second == OURS) {
+			expect_id(&c, MESSAGE_CREATE_SESSION, OURS);
+		} else {
+			assert_int_equal(session_state(c.s), SESSION_CLOSED);
+			assert_int_equal(c.s->reason, ERROR_WRONG_CELL);
+		}
+		end(&c);
+	}
+}
+
+/* The session that follows an idle one is bound to the id as well. */
+static void wanted_id_outlasts_the_session(void **state)
+{
+	struct reply created = {.kind = MESSAGE_CREATE_SESSION, .epoch = {3}};
+	const struct reply ended = {.kind = MESSAGE_SESSION_ENDED};
+	struct client c;
+	uint64_t link;
+
+	begin_wanting(&c, five, 1);
+	names_master(&c, question_to(&c, "a:1", 0), OURS, "a:1", five, 1);
+	link = sent(&c, MESSAGE_CREATE_SESSION)->link;
+	created.create_session.session.n = 7;
+	created.create_session.lease_ns = LEASE;
+	message(&c, link, sent(&c, MESSAGE_CREATE_SESSION)->call_id, &created);
+	message(&c, link, 0, &ended);
+	assert_int_equal(session_state(c.s), SESSION_RESTING);
+	(void)call_open(&c, WIRE_CREATE_NEVER, TIME_NEVER, &c);
+	names_master(&c, question_to(&c, "a:1", 0), OTHERS, "a:1", five, 1);
+	assert_null(find(&c, SESSION_CONNECT));
+	assert_int_equal(done(&c, &c)->reply.error, ERROR_WRONG_CELL);
+	end(&c);
+}
+
+static void calls_wait_for_the_servers_from_dns(void **state)
+{
+	struct client c;
+
+	begin_wanting(&c, NULL, 0);
+	(void)call_open(&c, WIRE_CREATE_NEVER, TIME_NEVER, &c);
+	assert_int_equal(c.count, 0);
+	session_servers_found(c.s, c.now, five, 1);
+	look(&c);
+	assert_int_not_equal(question_to(&c, "a:1", 0), 0);
+	end(&c);
+
+	begin_wanting(&c, NULL, 0);
+	(void)call_open(&c, WIRE_CREATE_NEVER, TIME_NEVER, &c);
+	session_servers_found(c.s, START + 10 * NS_PER_S, five, 1);
+	look(&c);
+	assert_null(find(&c, SESSION_ASK));
+	assert_int_equal(done(&c, &c)->reply.error, ERROR_UNAVAILABLE);
+	end(&c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -488,6 +567,9 @@ int main(void)
 		cmocka_unit_test(session_ends_where_fewer_machines_are_left),
 		cmocka_unit_test(link_to_another_cell_is_given_up),
 		cmocka_unit_test(closing_ends_with_the_cell),
+		cmocka_unit_test(other_ids_than_the_wanted_one_are_passed_over),
+		cmocka_unit_test(wanted_id_outlasts_the_session),
+		cmocka_unit_test(calls_wait_for_the_servers_from_dns),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
