@@ -1,4 +1,8 @@
-"""What both kinds of client share: the settings, and the present session."""
+"""What both kinds of client share: the settings, and the present session in each cell.
+
+A client has the session in its own cell. For each other cell it has a part: a client with that
+cell's name, which shares its listeners. Each has its own mutex, so no cell waits for another.
+"""
 from __future__ import annotations
 
 import contextlib
@@ -6,16 +10,23 @@ import functools
 import os
 import sys
 import weakref
-from typing import Any, Callable, Iterable, Iterator
+from typing import Any, Callable, Iterable, Iterator, TypeVar, cast
 
 from . import _arguments as arguments
+from . import _cells as cells
 from . import _forks as forks
 from . import _system
 from ._arguments import Path, Seconds
 from ._attempt import Attempt
 from ._errors import Code
-from ._listeners import Listeners
-from ._session import Session, State
+from ._listeners import Course, Listeners, worst
+from ._session import Session, State, close_together
+
+Self = TypeVar("Self", bound="BaseClient")
+
+# Names of cells may come from outside, as in sequencers. Beyond this many, a client forgets those
+# that led nowhere.
+_NAMES_KEPT = 256
 
 _clients: weakref.WeakSet[BaseClient] = weakref.WeakSet()
 _unpickled: dict[bytes, BaseClient] = {}
@@ -37,7 +48,8 @@ class BaseClient:
         """Asks nobody: the first call opens the session. Times are seconds or timedeltas.
 
         `servers` is "host:port,host:port" or a list, and `tls` the directory with the certificates.
-        The defaults are $CHUBBY_SERVERS, $CHUBBY_CELL and $CHUBBY_TLS.
+        The defaults are $CHUBBY_SERVERS, $CHUBBY_CELL and $CHUBBY_TLS. Without `servers`, a path
+        chooses its cell in the table of cells: see chubby-cells(5).
         """
         texts = {"servers": None if servers is None else arguments.servers(servers),
                  "cell": cell, "tls": tls, "command": _script_name()}
@@ -54,25 +66,79 @@ class BaseClient:
         self._mutex = _system.RLock()
         self._session: Session | None = None
         self._session_count = 0
-        self._listeners = Listeners({})
+        self._listeners, self._course = Listeners({}), Course()
+        self._part_of: BaseClient | None = None  # A part belongs to this client.
+        # A part lives as long as its session, or an object such as a lock, refers to it.
+        self._parts: weakref.WeakValueDictionary[str, BaseClient] = weakref.WeakValueDictionary()
+        self._own_names: set[str] = set()
         self._lasting: set[Attempt] = set()
         _clients.add(self)
 
     def __reduce__(self) -> tuple[Any, ...]:
         """Another process gets the settings, and what a subclass has added."""
+        if self._part_of is not None:
+            return BaseClient._for_path, (self._part_of, f"/ls/{self._settings['cell']}")
         ours = ("_identity", "_settings", "_mutex", "_session", "_session_count", "_listeners",
-                "_lasting", "_hub")
+                "_course", "_part_of", "_parts", "_own_names", "_lasting", "_hub")
         added = {name: value for name, value in vars(self).items() if name not in ours}
         return _unpickle, (type(self), self._identity, self._settings), added
 
     @property
     def state(self) -> State:
+        """Is the worst state of the cells that this client has reached since its last close()."""
         forks.check()
-        session = self._session
-        return State.LOST if session is None else session.state
+        sessions = [(each._session, each._course) for each in self._with_parts()]
+        return worst(session.state for session, course in sessions if session is not None and (
+            session.state is not State.LOST or course in self._listeners.in_use))
 
     def remove_listener(self, listener: Callable[[State], object]) -> None:
         self._listeners.functions.pop(listener, None)
+
+    def _new_part(self) -> BaseClient:
+        """Returns an object for a part. A subclass of the application would want its __init__()."""
+        raise NotImplementedError
+
+    @property
+    def _whole_client(self: Self) -> Self:
+        return self if self._part_of is None else cast(Self, self._part_of)
+
+    def _with_parts(self) -> list[BaseClient]:
+        parts = (reference() for reference in self._parts.valuerefs())
+        return [self, *(part for part in parts if part is not None)]
+
+    def _for_path(self: Self, path: str) -> Self:
+        """Returns the client, or its part, that has the session for this path. Asks nobody."""
+        root = self._whole_client
+        if path.startswith("/ls/local/"):
+            return root
+        name = cells.of_path(path)
+        if name in root._own_names:
+            return root
+        part = root._parts.get(name)
+        return cast(Self, root._find_cell(name) if part is None else part)
+
+    def _find_cell(self, name: str) -> BaseClient:
+        forks.check()
+        if len(self._own_names) + len(self._parts) >= _NAMES_KEPT:
+            self._forget_names()
+        if cells.is_covered(self._settings, name):
+            self._own_names.add(name)
+            return self
+        part = self._new_part()
+        part._begin(self._identity, {**self._settings, "cell": name})
+        part._part_of = self
+        with self._mutex:
+            return self._parts.setdefault(name, part)
+
+    def _forget_names(self) -> None:
+        self._own_names.clear()
+        for part in self._with_parts()[1:]:
+            session = part._session
+            if session and session.is_over and part._course not in self._listeners.in_use:
+                _retire(session)
+
+    def _report_state(self, session: int, state: State, is_closed: bool = False) -> None:
+        self._whole_client._listeners.report(self._course, session, state, is_closed)
 
     def _connected(self) -> Session:
         """Returns the session. It opens one at first, after an expiry, and in a forked child."""
@@ -84,11 +150,10 @@ class BaseClient:
             if old is not None and not old.is_over:
                 return old
             self._session_count += 1
-            report = functools.partial(self._listeners.report, self._session_count)
+            report = functools.partial(self._report_state, self._session_count)
             session = self._session = Session(self._settings, report)
-        if old is not None and not old.is_inherited:
-            old.refuse(Code.SESSION_EXPIRED, "The session has expired. Try again in the new one.")
-            old.close_in_background()
+        if old is not None:
+            _retire(old)
         return session
 
     @contextlib.contextmanager
@@ -102,13 +167,24 @@ class BaseClient:
 
     def _close(self) -> None:
         forks.check()
-        for a in self._lasting.copy():
-            a.cancel()
-        with self._mutex:
-            session, self._session, number = self._session, None, self._session_count
-        if session is not None:
-            session.close()
-            self._listeners.report(number, State.LOST)
+        ended = []
+        for each in self._with_parts():
+            for a in each._lasting.copy():
+                a.cancel()
+            with each._mutex:
+                session, each._session, number = each._session, None, each._session_count
+            if session is not None:
+                ended.append((each, session, number))
+        self._own_names.clear()
+        close_together([session for _, session, _ in ended])
+        for each, _, number in ended:
+            each._report_state(number, State.LOST, is_closed=True)
+
+
+def _retire(session: Session) -> None:
+    if not session.is_inherited:
+        session.refuse(Code.SESSION_EXPIRED, "The session has expired. Try again in the new one.")
+        session.close_in_background()
 
 
 def _unpickle(kind: type[BaseClient], identity: bytes, settings: dict[str, str]) -> BaseClient:
@@ -123,7 +199,7 @@ def _unpickle(kind: type[BaseClient], identity: bytes, settings: dict[str, str])
 def _in_child() -> None:
     for client in _clients:
         client._mutex = _system.RLock()
-        client._listeners = Listeners(client._listeners.functions)
+        client._listeners, client._course = Listeners(client._listeners.functions), Course()
         client._lasting.clear()
 
 

@@ -92,6 +92,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "config_new": (pointer,),
     "config_set": (enum, pointer, text, text, ERROR),
     "config_free": (None, pointer),
+    "config_covers": (enum, pointer, text, to(flag), ERROR),
     "config_connect_start": (enum, pointer, SessionCallback, pointer, NEW, ERROR),
     "disconnect": (None, pointer),
     "call_is_done": (flag, pointer),

@@ -46,6 +46,17 @@ def checked(function: Callable[..., int], *arguments: object) -> None:
         raise error_of(code, n.decode(error.message))
 
 
+@contextlib.contextmanager
+def configuration(settings: dict[str, str]) -> Iterator[object]:
+    config = lib.chubby_config_new()
+    try:
+        for name, value in settings.items():
+            checked(lib.chubby_config_set, config, n.encode(name), n.encode(value))
+        yield config
+    finally:
+        lib.chubby_config_free(config)
+
+
 def _wait_while(condition: Callable[[], object]) -> None:
     end = time.monotonic() + _FINISH_SECONDS
     while condition() and time.monotonic() < end:
@@ -75,21 +86,17 @@ class Session:
         self._doubted_since: float | None = None
         self._closing = _system.RLock()
         self._number = callbacks.register(self._changed)
-        config = lib.chubby_config_new()
         try:
-            for name, value in settings.items():
-                checked(lib.chubby_config_set, config, n.encode(name), n.encode(value))
-            # In this order, either _at_exit() finds the session, or the session finds the flag.
-            _sessions.add(self)
-            if _is_exiting:
-                raise Cancelled("The program is exiting, so no session is opened any more.")
-            self.use(checked, lib.chubby_config_connect_start, config, callbacks.on_session,
-                     self._number, self.cell)
+            with configuration(settings) as config:
+                # In this order, either _at_exit() finds the session, or the session finds the flag.
+                _sessions.add(self)
+                if _is_exiting:
+                    raise Cancelled("The program is exiting, so no session is opened any more.")
+                self.use(checked, lib.chubby_config_connect_start, config, callbacks.on_session,
+                         self._number, self.cell)
         except BaseException:
             self.close()
             raise
-        finally:
-            lib.chubby_config_free(config)
         _close_with_worker()
 
     @property
@@ -246,6 +253,15 @@ class Session:
         self._lose(float("inf"), "its session has ended")
         if not self.is_closed:
             self._on_state(State.LOST)  # The next session may have come before the callback.
+
+
+def close_together(sessions: list[Session]) -> None:
+    """A cell that is down must not delay the release of locks in the others."""
+    with contextlib.suppress(RuntimeError):  # The interpreter is ending, and starts no thread.
+        for session in sessions[1:]:
+            _system.start("chubby-close", session.close, daemon=False)
+    for session in sessions:
+        session.close()
 
 
 def is_any_open() -> bool:

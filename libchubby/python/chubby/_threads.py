@@ -9,6 +9,7 @@ from typing import Any, Callable, Iterator, TypeVar, cast, overload
 from . import _arguments as arguments
 from . import _barriers, _counter, _election, _green, _nodes, _queue, _semaphore, _watches
 from . import _callbacks as callbacks
+from . import _cells as cells
 from . import _watch_threads
 from ._arguments import Path, Seconds
 from ._attempt import Attempt
@@ -32,7 +33,7 @@ class _Held(Holder):
                  on_lost: Callable[[Any], object] | None, timeout: Seconds | None = None) -> None:
         arguments.require_plain("on_lost", on_lost)
         super().__init__(source, on_lost, timeout, current_thread)
-        self._client = client
+        self._client = client._for_path(self.path)
 
     def _key_of(self, caller: object) -> object:
         return super()._key_of(caller), current_job()
@@ -108,7 +109,7 @@ class Semaphore(_Held):
 class _Recipe(Waiter):
     def __init__(self, client: Client, path: Path) -> None:
         super().__init__(path)
-        self._client = client
+        self._client = client._for_path(self.path)
 
     def _attempt(self, timeout: Seconds | None = None) -> Attempt:
         return self._client._attempt(timeout)
@@ -178,7 +179,8 @@ class Counter:
     """A whole number in a file, from Client.counter()."""
 
     def __init__(self, client: Client, path: Path, default: int) -> None:
-        self._client, self.path, self.default = client, arguments.path(path), default
+        self.path, self.default = arguments.path(path), default
+        self._client = client._for_path(self.path)
 
     @property
     def value(self) -> int:
@@ -287,7 +289,7 @@ class Watch(_Recipe):
 
 
 class Client(BaseClient):
-    """A client of a cell. Threads may share it, and a forked child gets a session of its own."""
+    """A client of cells. Threads may share it, and a forked child gets sessions of its own."""
 
     _hub: _green.Hub | None = None  # Under gevent and eventlet, listeners run in this hub.
 
@@ -295,8 +297,15 @@ class Client(BaseClient):
         hub = _green.hub()
         if hub is None:
             return BlockingAttempt(self._connected, arguments.timeout(timeout))
-        self._hub = hub
+        self._whole_client._hub = hub
         return _green.GreenAttempt(self._connected, arguments.timeout(timeout), hub)
+
+    def _attempt_at(self, path: Path) -> tuple[Attempt, str]:
+        text = arguments.path(path)
+        return self._for_path(text)._attempt(), text
+
+    def _new_part(self) -> Client:
+        return object.__new__(Client)
 
     def add_listener(self, listener: Callable[[State], object]) -> None:
         """Has a thread of the library call listener(state) with each change of `state`."""
@@ -328,10 +337,12 @@ class Client(BaseClient):
              on_lost: Callable[[Term], object] | None = None,
              lock_delay: Seconds = LOCK_DELAY) -> Iterator[Term]:
         """Yields a term each time this candidate is elected, and resigns after the loop's body."""
-        a, candidate = self._attempt(), _election.Candidate(path, identifier, lock_delay)
+        candidate = _election.Candidate(path, identifier, lock_delay)
+        client = self._for_path(candidate.path)
+        a = client._attempt()
         while True:
             term = Term(self, candidate, on_lost)
-            with self._until_closed(a):
+            with client._until_closed(a):
                 try:
                     run(term._win(a))
                     yield term
@@ -375,38 +386,39 @@ class Client(BaseClient):
         return Watch(self, path, _watches.look_at_children, after_fork)
 
     def get(self, path: Path) -> tuple[bytes, Stat]:
-        return run(_nodes.get(self._attempt(), arguments.path(path)))
+        return run(_nodes.get(*self._attempt_at(path)))
 
     def set(self, path: Path, value: bytes, version: int = -1) -> int:
         """Writes a file that exists, if it has this version or that is -1. Returns the new one."""
-        return run(_nodes.write(self._attempt(), arguments.path(path), value, version))
+        return run(_nodes.write(*self._attempt_at(path), value, version))
 
     def create(self, path: Path, value: bytes = b"", *, ephemeral: bool = False,
                makepath: bool = False) -> str:
         """Makes a file. An ephemeral file ends with the session. Raises Exists if it is there."""
-        return run(_nodes.create(self._attempt(), arguments.path(path), value, ephemeral, makepath))
+        return run(_nodes.create(*self._attempt_at(path), value, ephemeral, makepath))
 
     def ensure_path(self, path: Path) -> None:
         """Makes the directory, and those above it, if they are missing."""
-        run(_nodes.ensure_path(self._attempt(), arguments.path(path)))
+        run(_nodes.ensure_path(*self._attempt_at(path)))
 
     def delete(self, path: Path, version: int = -1, recursive: bool = False) -> None:
-        run(_nodes.delete(self._attempt(), arguments.path(path), version, recursive))
+        run(_nodes.delete(*self._attempt_at(path), version, recursive))
 
     def exists(self, path: Path) -> Stat | None:
-        return run(_nodes.exists(self._attempt(), arguments.path(path)))
+        return run(_nodes.exists(*self._attempt_at(path)))
 
     def get_children(self, path: Path) -> list[str]:
-        return run(_nodes.get_children(self._attempt(), arguments.path(path)))
+        return run(_nodes.get_children(*self._attempt_at(path)))
 
     def check_sequencer(self, sequencer: str) -> bool:
         """Asks the master whether the grant of a lock's sequencer is still valid."""
-        return run(_nodes.check_sequencer(self._attempt(), sequencer))
+        a = self._for_path(cells.path_of_sequencer(sequencer))._attempt()
+        return run(_nodes.check_sequencer(a, sequencer))
 
     def close(self) -> None:
         """Ends the session, with its locks, waits and watches. A later call opens a new one."""
-        session = self._session
-        if _green.hub() is None or session is None or session.is_used_here:
+        sessions = [each._session for each in self._with_parts() if each._session is not None]
+        if _green.hub() is None or not sessions or any(each.is_used_here for each in sessions):
             self._close()
         else:
             run(self._attempt().in_thread(self._close))  # Other greenlets go on meanwhile.

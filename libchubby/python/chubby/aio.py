@@ -17,6 +17,7 @@ from typing import (TYPE_CHECKING, Any, AsyncIterator, Awaitable, Callable, Coro
 
 from . import _arguments as arguments
 from . import _barriers, _counter, _election, _looping, _nodes, _queue, _semaphore, _watches
+from . import _cells as cells
 from ._arguments import Path, Seconds
 from ._client import BaseClient
 from ._grant import LOCK_DELAY, Grant
@@ -96,7 +97,7 @@ class _Held(Holder, _NeedsAsyncWith):
                  on_lost: Callable[[Any], object] | None, timeout: Seconds | None = None) -> None:
         super().__init__(source, None if on_lost is None else _spawning(on_lost), timeout,
                          _looping.current_task)
-        self._client = client
+        self._client = client._for_path(self.path)
 
     # These two note the calling task at once, because wait_for(), shield() and gather() run the
     # coroutine in another task.
@@ -182,7 +183,7 @@ class Semaphore(_Held):
 class _Recipe(Waiter):
     def __init__(self, client: Client, path: Path) -> None:
         super().__init__(path)
-        self._client = client
+        self._client = client._for_path(self.path)
 
     def _attempt(self, timeout: Seconds | None = None) -> LoopAttempt:
         return self._client._attempt(timeout)
@@ -251,7 +252,8 @@ class Counter:
     """A whole number in a file, from Client.counter()."""
 
     def __init__(self, client: Client, path: Path, default: int) -> None:
-        self._client, self.path, self.default = client, arguments.path(path), default
+        self.path, self.default = arguments.path(path), default
+        self._client = client._for_path(self.path)
 
     async def get(self) -> int:
         return (await _counter.read(self._client._attempt(), self.path, self.default))[0]
@@ -358,6 +360,13 @@ class Client(BaseClient, _NeedsAsyncWith):
     def _attempt(self, timeout: Seconds | None = None) -> LoopAttempt:
         return LoopAttempt(self._connected, arguments.timeout(timeout))
 
+    def _attempt_at(self, path: Path) -> tuple[LoopAttempt, str]:
+        text = arguments.path(path)
+        return self._for_path(text)._attempt(), text
+
+    def _new_part(self) -> Client:
+        return object.__new__(Client)
+
     def add_listener(self, listener: Callable[[State], object]) -> None:
         """Has the running loop call listener(state) with each change of `state`."""
         loop, call = asyncio.get_running_loop(), _spawning(listener)
@@ -373,10 +382,12 @@ class Client(BaseClient, _NeedsAsyncWith):
     async def lead(self, path: Path, identifier: str = "", *,
                    on_lost: Callable[[Term], object] | None = None,
                    lock_delay: Seconds = LOCK_DELAY) -> AsyncIterator[Term]:
-        a, candidate = self._attempt(), _election.Candidate(path, identifier, lock_delay)
+        candidate = _election.Candidate(path, identifier, lock_delay)
+        client = self._for_path(candidate.path)
+        a = client._attempt()
         while True:
             term = Term(self, candidate, on_lost)
-            with self._until_closed(a):
+            with client._until_closed(a):
                 await term._win(a)
                 try:
                     yield term
@@ -414,30 +425,30 @@ class Client(BaseClient, _NeedsAsyncWith):
         return Watch(self, path, _watches.look_at_children)
 
     async def get(self, path: Path) -> tuple[bytes, Stat]:
-        return await _nodes.get(self._attempt(), arguments.path(path))
+        return await _nodes.get(*self._attempt_at(path))
 
     async def set(self, path: Path, value: bytes, version: int = -1) -> int:
-        return await _nodes.write(self._attempt(), arguments.path(path), value, version)
+        return await _nodes.write(*self._attempt_at(path), value, version)
 
     async def create(self, path: Path, value: bytes = b"", *, ephemeral: bool = False,
                      makepath: bool = False) -> str:
-        return await _nodes.create(self._attempt(), arguments.path(path), value, ephemeral,
-                                   makepath)
+        return await _nodes.create(*self._attempt_at(path), value, ephemeral, makepath)
 
     async def ensure_path(self, path: Path) -> None:
-        await _nodes.ensure_path(self._attempt(), arguments.path(path))
+        await _nodes.ensure_path(*self._attempt_at(path))
 
     async def delete(self, path: Path, version: int = -1, recursive: bool = False) -> None:
-        await _nodes.delete(self._attempt(), arguments.path(path), version, recursive)
+        await _nodes.delete(*self._attempt_at(path), version, recursive)
 
     async def exists(self, path: Path) -> Stat | None:
-        return await _nodes.exists(self._attempt(), arguments.path(path))
+        return await _nodes.exists(*self._attempt_at(path))
 
     async def get_children(self, path: Path) -> list[str]:
-        return await _nodes.get_children(self._attempt(), arguments.path(path))
+        return await _nodes.get_children(*self._attempt_at(path))
 
     async def check_sequencer(self, sequencer: str) -> bool:
-        return await _nodes.check_sequencer(self._attempt(), sequencer)
+        a = self._for_path(cells.path_of_sequencer(sequencer))._attempt()
+        return await _nodes.check_sequencer(a, sequencer)
 
     async def close(self) -> None:
         await self._attempt().in_thread(self._close)

@@ -18,6 +18,7 @@ from lib import cases
 
 INSIDE = "CHUBBY_NAMES_WORLD"
 TTL_S = 0
+A, SRV = 1, 33
 
 
 @contextlib.contextmanager
@@ -45,13 +46,14 @@ def run(*command):
 
 
 class Names:
-    """`dns` maps names to IPv4 addresses; the server answers them while it is not `silent`, after
-    `delay_s`."""
+    """`dns` maps names to IPv4 addresses, and `services` to lists of hosts with their ports. The
+    server answers them while it is not `silent`, after `delay_s`."""
 
     def __init__(self):
         self.at = tempfile.mkdtemp(prefix="chubby-names-")
         atexit.register(shutil.rmtree, self.at, ignore_errors=True)
         self.dns, self.silent, self.asked, self.delay_s = {}, False, 0, 0.0
+        self.services = {}
         self.hosts({})
         self.write("resolv.conf", "nameserver 127.0.0.1\n")
         self.write("nsswitch.conf", "hosts: files dns\n")
@@ -86,13 +88,19 @@ class Names:
             labels.append(question[at + 1:at + 1 + question[at]].decode("ascii"))
             at += 1 + question[at]
         address = self.dns.get(".".join(labels))
-        wants_v4 = question[at + 1:at + 3] == b"\0\1"
-        records = b""
-        if address and wants_v4:
-            records = b"\xc0\x0c" + struct.pack(">HHIH", 1, 1, TTL_S, 4) + socket.inet_aton(address)
-        flags = 0x8180 if address else 0x8183  # there is no such name
-        return (question[:2] + struct.pack(">HHHHH", flags, 1, bool(records), 0, 0)
-                + question[12:end] + records)
+        service = self.services.get(".".join(labels), [])
+        kind, records = question[at + 2], []
+        if address and kind == A:
+            records = [socket.inet_aton(address)]
+        if kind == SRV:
+            records = [struct.pack(">HHH", 0, 0, port) + b"".join(
+                bytes([len(label)]) + label.encode() for label in [*host.split("."), ""])
+                for host, port in service]
+        flags = 0x8180 if address or service else 0x8183  # there is no such name
+        return (question[:2] + struct.pack(">HHHHH", flags, 1, len(records), 0, 0)
+                + question[12:end] + b"".join(
+                    b"\xc0\x0c" + struct.pack(">HHIH", kind, 1, TTL_S, len(r)) + r
+                    for r in records))
 
 
 @functools.cache

@@ -5,11 +5,12 @@ import os
 import signal
 import socket
 import subprocess
+import sys
 import threading
 import time
 
 from lib import cell as cells
-from lib import cases, names_world
+from lib import cases, names_world, several_cells
 from lib.cases import case
 from lib.relay import Relay
 from named import BEYOND_LOOPBACK, CLIENTS, PEERS, by_name, three
@@ -123,6 +124,48 @@ def forks_meanwhile():
         r = subprocess.run([FORKS, "busy", "800"], env=env, capture_output=True, text=True,
                            timeout=280)
         assert r.returncode == 0, r.stderr[-2000:]
+
+
+IN_A_LOOP = """
+import asyncio, chubby, chubby.aio
+async def main():
+    async with chubby.aio.Client() as client:
+        far = asyncio.ensure_future(client.exists("/ls/tokyo"))
+        await asyncio.sleep(0)
+        assert not far.done() and await client.exists("/ls/berlin")
+        print(*await asyncio.gather(far, return_exceptions=True) if {waits} else [far.cancel()])
+asyncio.run(main())
+"""
+
+
+@case
+def cells_in_dns():
+    """SRV records name the servers of a cell, and no other cell waits for a silent DNS server"""
+    names = names_world.names()
+    names.silent = False
+    names.hosts({})
+    with several_cells.pair(tokyo_tls=False) as p:
+        python = {"program": sys.executable,
+                  "PYTHONPATH": os.path.join(cells.TOP, "libchubby", "python"),
+                  "CHUBBY_LIBRARY": os.path.join(cells.BUILD, "libchubby", "libchubby.so")}
+        names.dns["t.test"] = "127.0.0.1"
+        port = int(p.tokyo.servers.split(":")[1])
+        names.services["_chubby._tcp.tokyo.cells.test"] = [("gone.test", port), ("t.test", port)]
+        asked = names.asked
+        p.run("ls", "/ls/paris", status=64)
+        assert names.asked == asked, "DNS was asked without a domain"
+        p.list("domain = cells.test\n" + p.entry(p.berlin) + p.entry(p.tokyo, servers=""))
+        p.run("lock", "/ls/tokyo/job", "--", "true")
+        assert "Stat(" in p.run("-c", IN_A_LOOP.format(waits=True), **python)
+        p.run("ls", "/ls/paris", status=64, says="no SRV record _chubby._tcp.paris.cells.test")
+        p.run("-c", "import chubby; chubby.Client().get('/ls/paris/a')", status=1,
+              says="no SRV record", **python)
+        names.silent = True
+        p.run("ls", "/ls/tokyo", "--timeout", "100ms", status=69, says="DNS gave no answer",
+              CHUBBY_SERVERS=p.tokyo.servers)
+        p.run("-c", "import chubby; chubby.Client(connect_timeout=0.1).get('/ls/tokyo/a')",
+              status=1, says="Unavailable: read /ls/tokyo/a: DNS gave no answer", **python)
+        p.run("-c", IN_A_LOOP.format(waits=False), **python)
 
 
 def hang_up(listener):
