@@ -34,7 +34,7 @@ def read(path):
 
 def pages():
     return sorted(glob.glob(os.path.join(ROOT, "*", "*.[18]"))
-                  + glob.glob(os.path.join(ROOT, "libchubby", "man", "*.3")))
+                  + glob.glob(os.path.join(ROOT, "libchubby", "man", "*.[35]")))
 
 
 def words(text):
@@ -75,7 +75,9 @@ def references():
 def sections():
     for page in pages():
         found = re.findall(r"(?m)^\.Sh (.*)$", read(page))
-        wanted = SECTIONS if page.endswith(".3") else ["EXAMPLES", "EXIT STATUS", "SEE ALSO"]
+        wanted = SECTIONS if page.endswith(".3") else ["EXAMPLES", "SEE ALSO"]
+        if page.endswith((".1", ".8")):
+            wanted.append("EXIT STATUS")
         for section in wanted:
             if section not in found:
                 yield f"{page}: has no section {section}"
