@@ -20,7 +20,7 @@ SECTIONS = ["NAME", "SYNOPSIS", "DESCRIPTION", "RETURN VALUES", "EXAMPLES", "ERR
 # Pages of the system, which need not be installed where this runs.
 ELSEWHERE = {("psql", "1"), ("mariadb", "1"), ("redis-cli", "1"), ("sqlite3", "1"),
              ("fork", "2"), ("execve", "2"), ("flock", "1"), ("nohup", "1"),
-             ("systemd", "1"), ("systemd.service", "5"), ("exit", "3")}
+             ("systemd", "1"), ("systemd.service", "5"), ("exit", "3"), ("date", "1")}
 # What only holds once all pages are installed (the references are looked at here), and what is a
 # matter of taste: how long a line of the source is, and the two dashes of an option.
 NOT_HERE = re.compile(r"referenced manual not found|outdated mandoc\.db"
