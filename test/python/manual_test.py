@@ -31,6 +31,7 @@ def examples():
     """the examples of the manual run, one after the other, in one program"""
     out, errors = world.ended(world.python(program()))
     assert not errors, errors
-    for words in ("fencing token:", "importing 2", "working under", "slot 1", "sending b'to anna'",
+    for words in ("fencing token:", "importing 2", "working under", "\nshard ",
+                  "slot 1", "sending b'to anna'",
                   "configuration: b'debug=0'", "files: ['config']", "leading under"):
         assert words in out, f"{words!r} is not in {out}"

@@ -14,13 +14,15 @@ from ._errors import (AlreadyHeld, AmbiguousHold, Cancelled, ChubbyError, Code, 
 from ._fenced_file import FencedFile, StaleToken
 from ._nodes import Stat
 from ._session import State
+from ._shards import shard_of
 from ._threads import (Barrier, Client, Counter, DoubleBarrier, Election, Job, Lock, Queue,
-                       Semaphore, Term, Watch)
+                       Semaphore, Shard, Shards, Term, Watch)
 
 __all__ = [
     "AlreadyHeld", "AmbiguousHold", "Barrier", "Cancelled", "ChubbyError", "Client", "Code",
     "Counter", "Deadlock", "DoubleBarrier", "Election", "Exists", "FencedFile",
     "GenerationMismatch", "InvalidArgument", "Job", "Lock", "LockLost", "LockTimeout", "NotEmpty",
     "NotFound", "NotHeld", "OutcomeUnknown", "PermissionDenied", "Queue", "Semaphore",
-    "SessionExpired", "StaleToken", "Stat", "State", "Term", "Unavailable", "Watch",
+    "SessionExpired", "Shard", "Shards", "StaleToken", "Stat", "State", "Term", "Unavailable",
+    "Watch", "shard_of",
 ]

@@ -27,6 +27,10 @@ def register(function: Callable[..., object]) -> int:
     return number
 
 
+def find(number: int) -> Callable[..., object]:
+    return _table[number]
+
+
 def forget(number: int) -> None:
     _table.pop(number, None)
 
@@ -75,6 +79,7 @@ def _event(number: int, _handle: int, event: Any) -> None:
 on_session = n.SessionCallback(_dispatch)
 on_done = n.DoneCallback(lambda number, _call: _dispatch(number))
 on_lock_lost = n.EventCallback(_event)
+on_shard_stop = n.ShardCallback(lambda number, _state: _dispatch(number))
 NO_DONE = n.DoneCallback(0)
 
 forks.resets.append(_running.clear)

@@ -19,6 +19,7 @@ EVENT_LOCK_LOST, WATCH_LOST = 10, 1024
 GUARD_HOLDER, OP_DELETE = 4, 8
 REFUSE_DEADLOCK, PROBE = 1, 2
 SEMAPHORE_MAX_SLOTS, BARRIER_MAX_COUNT = 256, 1000
+SHARDS_MAX_COUNT, SHARD_HELD, SHARD_LOST = 1024, 0, 2
 OWNER_MAX_BYTES, ADDRESS_MAX_BYTES, RECIPE_PATH_MAX_BYTES = 256, 1024, 900
 
 pointer = c.c_void_p
@@ -79,10 +80,18 @@ class Contenders(c.Structure):
     _fields_ = [("count", size), ("items", to(to(Contender)))]
 
 
+class Shard(c.Structure):
+    _fields_ = [("number", u32), ("token", u64), ("sequencer", text), ("fence_name", text),
+                ("cell", pointer), ("handle", pointer)]
+
+
 SessionCallback = c.CFUNCTYPE(None, pointer, enum, enum)
 DoneCallback = c.CFUNCTYPE(None, pointer, pointer)
 EventCallback = c.CFUNCTYPE(None, pointer, pointer, to(Event))
 JobCallback = c.CFUNCTYPE(None, pointer, u64, text, to(Stat))
+ShardWork = c.CFUNCTYPE(None, pointer, to(Shard))
+ShardCallback = c.CFUNCTYPE(None, pointer, enum)
+ShardsLog = c.CFUNCTYPE(None, pointer, text)
 
 ERROR, NEW = to(Error), to(pointer)
 START = (DoneCallback, pointer, NEW, ERROR)
@@ -149,6 +158,17 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "barrier_wait": (enum, pointer, i64, ERROR),
     "barrier_cancel": (None, pointer),
     "barrier_free": (None, pointer),
+    "shards_new": (enum, text, u32, NEW, ERROR),
+    "shards_set_name": (enum, pointer, text, ERROR),
+    "shards_set_address": (enum, pointer, text, ERROR),
+    "shards_set_lock_delay": (enum, pointer, i64, ERROR),
+    "shards_set_log": (None, pointer, ShardsLog, pointer),
+    "shards_run": (enum, pointer, pointer, ShardWork, pointer, ERROR),
+    "shards_leave": (None, pointer),
+    "shards_free": (None, pointer),
+    "shard_wait": (enum, to(Shard), i64),
+    "shard_on_stop": (None, to(Shard), ShardCallback, pointer),
+    "shard_of": (enum, pointer, size, u32, to(u32), ERROR),
 }
 
 

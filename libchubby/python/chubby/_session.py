@@ -57,7 +57,7 @@ def configuration(settings: dict[str, str]) -> Iterator[object]:
         lib.chubby_config_free(config)
 
 
-def _wait_while(condition: Callable[[], object]) -> None:
+def wait_while(condition: Callable[[], object]) -> None:
     end = time.monotonic() + _FINISH_SECONDS
     while condition() and time.monotonic() < end:
         _system.sleep(0.001)
@@ -160,7 +160,7 @@ class Session:
             self._unfinished.discard(key)
 
     def await_first_callback(self) -> None:
-        _wait_while(lambda: self.state is State.LOST and not self.is_over or callbacks.any_runs())
+        wait_while(lambda: self.state is State.LOST and not self.is_over or callbacks.any_runs())
 
     def _changed(self, event: int, _reason: int) -> None:
         self.state = _STATES[event]
@@ -216,7 +216,7 @@ class Session:
         if self.is_inherited:
             return
         self._is_closing = True
-        _wait_while(lambda: self._unfinished)
+        wait_while(lambda: self._unfinished)
         self.refuse(Code.CANCELLED, _CLOSED)
         if self.is_used_here:
             self.close_in_background()

@@ -10,7 +10,7 @@ from . import _arguments as arguments
 from . import _barriers, _counter, _election, _green, _nodes, _queue, _semaphore, _watches
 from . import _callbacks as callbacks
 from . import _cells as cells
-from . import _watch_threads
+from . import _shards, _watch_threads
 from ._arguments import Path, Seconds
 from ._attempt import Attempt
 from ._blocking import BlockingAttempt, current_job, current_thread, run
@@ -269,6 +269,41 @@ class Queue(_Recipe):
         return True
 
 
+class Shard(_shards.BaseShard):
+    """A shard that this worker holds, for the function of Shards.run()."""
+
+    def wait(self, seconds: Seconds | None = None) -> bool:
+        """Sleeps, but only until the work must stop. Returns `held`."""
+        return run(self._wait(self._client._attempt(), seconds))
+
+
+class Shards(_shards.BaseShards):
+    """A group of workers that divide shards, from Client.shards()."""
+
+    def run(self, func: Callable[[Shard], object]) -> None:
+        """Joins, and calls func(shard) on a thread for each shard that this worker gets.
+
+        A shard is released when its function has ended. This returns after leave(), and no
+        function runs any more then, nor after an exception.
+        """
+        def begin(shard: Shard) -> None:
+            try:
+                callbacks.call_plain(func, shard)
+            except BaseException as error:
+                shard._end(error)
+                if not isinstance(error, Exception) and _green.hub() is not None:
+                    raise  # A signal has hit this greenlet, and the hub passes that on.
+            else:
+                shard._end(None)
+
+        arguments.require_plain("The function for a shard", func)
+        run(self._run(self._client._attempt(), Shard, begin))
+
+    def holder(self, key: str | bytes) -> str | None:
+        """Returns the address of the worker that has the key's shard, or None if nobody has."""
+        return run(self._holder(self._client._attempt(), key))
+
+
 class Watch(_Recipe):
     """A decorator, from Client.data_watch() or Client.children_watch().
 
@@ -372,6 +407,15 @@ class Client(BaseClient):
 
     def queue(self, path: Path, *, lock_delay: Seconds = LOCK_DELAY) -> Queue:
         return Queue(self, path, lock_delay)
+
+    def shards(self, path: Path, count: int, *, name: str = "", address: str = "",
+               lock_delay: Seconds = LOCK_DELAY) -> Shards:
+        """Returns a group that is not joined yet. All its users must name the same `count`.
+
+        The names of the workers decide which shards each gets; the default is HOST-PID-RANDOM.
+        Others see `address` in holder(); the default is the name.
+        """
+        return Shards(self, path, count, name, address, lock_delay)
 
     def data_watch(self, path: Path, *, after_fork: bool | None = None) -> Watch:
         """Decorates func(data, stat). Both are None while there is no such file.

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import contextvars
 import functools
 import inspect
 import sys
@@ -18,6 +19,7 @@ from typing import (TYPE_CHECKING, Any, AsyncIterator, Awaitable, Callable, Coro
 from . import _arguments as arguments
 from . import _barriers, _counter, _election, _looping, _nodes, _queue, _semaphore, _watches
 from . import _cells as cells
+from . import _shards
 from ._arguments import Path, Seconds
 from ._client import BaseClient
 from ._grant import LOCK_DELAY, Grant
@@ -28,7 +30,7 @@ from ._nodes import Stat
 from ._session import State
 
 __all__ = ["Barrier", "Client", "Counter", "DoubleBarrier", "Election", "Job", "Lock", "Queue",
-           "Semaphore", "Term", "Watch"]
+           "Semaphore", "Shard", "Shards", "Term", "Watch"]
 
 T = TypeVar("T")
 Self = TypeVar("Self", bound="_Held")
@@ -330,6 +332,46 @@ class Queue(_Recipe):
         return await _queue.size(self._attempt(), self.path)
 
 
+class Shard(_shards.BaseShard):
+    """A shard that this worker holds, for the function of Shards.run()."""
+
+    async def wait(self, seconds: Seconds | None = None) -> bool:
+        """Sleeps, but only until the work must stop. Returns `held`."""
+        return await self._wait(self._client._attempt(), seconds)
+
+    def _begin(self, func: Callable[[Shard], Awaitable[object]]) -> None:
+        async def work() -> None:
+            await func(self)
+
+        def cancel_if_lost() -> None:
+            if not self.is_held and post in self._on_stop:
+                self._on_stop.discard(post)
+                task.cancel()
+
+        task = _spawn(work())
+        task.add_done_callback(lambda _: self._end(None if task.cancelled() else task.exception()))
+        post = functools.partial(_looping.post, task.get_loop(), cancel_if_lost)
+        self._on_stop.add(post)
+        cancel_if_lost()
+
+
+class Shards(_shards.BaseShards):
+    """A group of workers that divide shards, from Client.shards()."""
+
+    async def run(self, func: Callable[[Shard], Awaitable[object]]) -> None:
+        """Joins, and has a task await func(shard) for each shard. A loss cancels that task.
+
+        If run() is cancelled, it leaves the group, and waits until those tasks have ended.
+        """
+        context = contextvars.copy_context()
+        await self._run(self._client._attempt(), Shard,
+                        lambda shard: context.copy().run(shard._begin, func))
+
+    async def holder(self, key: str | bytes) -> str | None:
+        """Returns the address of the worker that has the key's shard, or None if nobody has."""
+        return await self._holder(self._client._attempt(), key)
+
+
 class Watch(_Recipe):
     """A decorator for a function or a coroutine function, to be used in a running loop.
 
@@ -417,6 +459,10 @@ class Client(BaseClient, _NeedsAsyncWith):
 
     def queue(self, path: Path, *, lock_delay: Seconds = LOCK_DELAY) -> Queue:
         return Queue(self, path, lock_delay)
+
+    def shards(self, path: Path, count: int, *, name: str = "", address: str = "",
+               lock_delay: Seconds = LOCK_DELAY) -> Shards:
+        return Shards(self, path, count, name, address, lock_delay)
 
     def data_watch(self, path: Path) -> Watch:
         return Watch(self, path, _watches.look_at_data)

@@ -27,12 +27,16 @@ import json
 import os
 import signal
 import subprocess
+import sys
 
 from lib import cell as cells
 from lib.cases import HANG_S
 
 PROGRAMS = os.path.join(cells.BUILD, "test", "cell")
 HERE = os.path.dirname(os.path.abspath(__file__))
+PYTHON_WORKER = ["env", f"PYTHONPATH={cells.TOP}/libchubby/python",
+                 f"CHUBBY_LIBRARY={cells.BUILD}/libchubby/libchubby.so", sys.executable,
+                 os.path.join(HERE, "shard_worker.py")]
 
 KINDS = {
     "c": lambda *five: [os.path.join(PROGRAMS, "shard_worker"), *five],
@@ -40,6 +44,8 @@ KINDS = {
         cells.CHUBBY, "shards", "--name", name, "--lease", lease, "--lock-delay", lock_delay,
         "--kill-after", "100", path, count, "--", "sh", os.path.join(HERE, "shard_work.sh"),
         cells.CHUBBY, name],
+    "threads": lambda *five: [*PYTHON_WORKER, "threads", *five],
+    "asyncio": lambda *five: [*PYTHON_WORKER, "asyncio", *five],
 }
 
 Line = collections.namedtuple("Line", "what shard token name more")
