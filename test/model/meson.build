@@ -34,6 +34,13 @@ foreach without : ['gate=0', 'shut=0', 'chain=0', 'drain=0']
     args: ['-c', '"$0" "$@"; test $? -eq 1', order_model, without], suite: 'sim', timeout: 120)
 endforeach
 
+slots_model = executable('slots', 'slots.c', 'search.c')
+test('model-slots', slots_model, suite: 'sim', timeout: 120)
+foreach without : ['closes=0', 'counts=0', 'rereads=0', 'waits=0', 'guards=0']
+  test('model-slots-' + without, find_program('sh'),
+    args: ['-c', '"$0" "$@"; test $? -eq 1', slots_model, without], suite: 'sim', timeout: 120)
+endforeach
+
 # The models of the cache and of membership; cache.md and membership.md have their rules. They are
 # the only C++ of the project. GCC cannot see that their bounds keep each index within its array.
 add_languages('cpp', native: false)
