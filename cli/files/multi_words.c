@@ -250,15 +250,39 @@ static bool is_blank(char c)
 	return c == ' ' || c == '\t';
 }
 
-static void read_word(struct reading *r)
+/* A quoted part within a word is joined with the rest, as in a shell. In contents such as {"a":1}
+ * that is not meant: there the quotes protect nothing, or the word begins like JSON. */
+static bool quotes_are_contents(const char *word, const char *part, const char *end)
 {
-	while (r->at < r->end && !is_blank(*r->at) && r->trouble == NULL) {
-		char c = *r->at++;
+	if (word[0] == '{' || word[0] == '[')
+		return true;
+	for (; part < end; part++) {
+		if (is_blank(*part) || (unsigned char)*part < ' ' || *part == '\'' ||
+		    *part == '"' || *part == '\\')
+			return false;
+	}
+	return true;
+}
 
-		if (c == '\'' || c == '"')
+static void read_word(struct reading *r, bool is_contents)
+{
+	const char *word = r->out;
+	bool follows_plain = false;
+
+	while (r->at < r->end && !is_blank(*r->at) && r->trouble == NULL) {
+		const char c = *r->at++, *part = r->out;
+		const bool is_quote = c == '\'' || c == '"';
+
+		if (is_quote)
 			read_quoted(r, c);
 		else
 			*r->out++ = c;
+		if (is_quote && is_contents && follows_plain && r->trouble == NULL &&
+		    quotes_are_contents(word, part, r->out))
+			r->trouble =
+				"the contents would lose their quotation marks: quote them as a "
+				"whole, as in '{\"a\":1}'";
+		follows_plain = !is_quote;
 	}
 }
 
@@ -280,7 +304,7 @@ static int line_read(struct multi_plan *p, char *line, char *end, unsigned numbe
 		if (count == MULTI_LINE_WORDS_MAX)
 			return complain(number, "too many words: quote what has blanks");
 		begin = r.out;
-		read_word(&r);
+		read_word(&r, count == 2);
 		if (r.trouble != NULL)
 			return complain(number, "%s", r.trouble);
 		words[count++] = (struct bytes){(const uint8_t *)begin, (size_t)(r.out - begin)};

@@ -319,6 +319,10 @@ static void multi_lines(void **state)
 	assert_int_equal(p.ops[3].size_bytes, 0);
 	assert_int_equal(p.ops[4].node_kind, CHUBBY_DIR);
 	free(copy);
+	assert_int_equal(plan_text(&p, "write /\"a\" x=\"b c\"\nwrite /a '{it'\"'\"'s'", &copy), 0);
+	assert_memory_equal(p.ops[0].data, "x=b c", 6);
+	assert_memory_equal(p.ops[1].data, "{it's", 6);
+	free(copy);
 }
 
 /* Writes UTF-16 of a text in which each byte is a character, and 0xff the byte-order mark. */
@@ -387,6 +391,10 @@ static void multi_lines_refused(void **state)
 		"write /a \"\\",
 		"write /a \"\\x0",
 		"write /a \"\\q\"",
+		"write /a {\"debug\":\"no\"}",
+		"write /a [\"a b\"]",
+		"write /a name='x'",
+		"write /a \"a\",\"b\"",
 		"exists /a /b",
 		"exists a",
 		"exists",
