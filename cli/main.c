@@ -3,9 +3,11 @@
  */
 #include "commands.h"
 
+#include <fcntl.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "child/child.h"
 
@@ -59,6 +61,18 @@ static int command_run(struct cli *c, int argc, char **argv)
 	return lost && status == 0 ? output_failed() : status;
 }
 
+/* Keeps the numbers of closed standard streams from descriptors that this program opens: output
+ * would go there, and count as written. Reads and writes still fail, and a command finds the
+ * streams closed. */
+static bool standard_streams_reserve(void)
+{
+	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++) {
+		if (fcntl(fd, F_GETFD) < 0 && open("/", O_PATH | O_CLOEXEC) != fd)
+			return false;
+	}
+	return true;
+}
+
 int main(int argc, char **argv)
 {
 	struct cli c = {0};
@@ -66,6 +80,8 @@ int main(int argc, char **argv)
 
 	if (argc > 1 && strcmp(argv[1], WITNESS_NAME) == 0)
 		return signal_witness_run();
+	if (!standard_streams_reserve())
+		return 1;
 	c.pipe_ignored = signal(SIGPIPE, SIG_IGN) == SIG_IGN;
 	if (argc > 1 && strcmp(argv[1], SUPERVISOR_NAME) == 0)
 		return supervisor_run(argv + 2, c.pipe_ignored);

@@ -108,7 +108,10 @@ struct json_list {
 void json_list_begin(struct json_list *l, json_t *head);
 void json_list_add(struct json_list *l, json_t *element);
 int json_list_end(const struct json_list *l); /* returns what print_json() does */
+/* Bytes that are no UTF-8 become the code points of the same numbers, so this is not exact. */
 json_t *json_of_bytes(struct bytes b);
+/* Sets the member `name` to that text, and "NAME_base64" to the exact bytes. */
+void json_set_exact(json_t *object, const char *name, struct bytes b);
 /* Prints a name that comes from other people's processes:
  * what could move the cursor is shown as "?". */
 void print_bytes(struct bytes b);

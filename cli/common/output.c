@@ -212,6 +212,37 @@ json_t *json_of_bytes(struct bytes b)
 	return j != NULL ? j : json_null();
 }
 
+static json_t *json_of_base64(struct bytes b)
+{
+	static const char digits[] =
+		"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+	char *text = mem_alloc((b.size + 2) / 3 * 4 + 1);
+	size_t used = 0;
+	json_t *j;
+
+	for (size_t at = 0; at < b.size; at += 3) {
+		const size_t left = b.size - at;
+		uint32_t group = 0;
+
+		for (size_t i = 0; i < 3; i++)
+			group = group << 8 | (i < left ? b.data[at + i] : 0u);
+		for (size_t i = 0; i < 4; i++)
+			text[used++] = i <= left ? digits[group >> (18 - 6 * i) & 63] : '=';
+	}
+	j = json_stringn(text, used);
+	free(text);
+	return j;
+}
+
+void json_set_exact(json_t *object, const char *name, struct bytes b)
+{
+	char *exact = mem_format("%s_base64", name);
+
+	json_object_set_new(object, name, json_of_bytes(b));
+	json_object_set_new(object, exact, json_of_base64(b));
+	free(exact);
+}
+
 int input_read(size_t max_bytes, uint8_t **ret_data, size_t *ret_size)
 {
 	/* One byte more than is allowed is enough to notice, and leaves room for a NUL. */

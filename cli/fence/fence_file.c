@@ -243,8 +243,7 @@ static int contents_print_json(const char *path, FILE *f, uint64_t token)
 	} else {
 		json_t *result = result_of(path, token);
 
-		json_object_set_new(result, "contents",
-				    json_of_bytes((struct bytes){.data = data, .size = size}));
+		json_set_exact(result, "contents", (struct bytes){data, size});
 		status = print_json(result);
 	}
 	free(data);
@@ -323,9 +322,6 @@ static int file_write(const struct cli *c, const struct fence_locks *locks)
 
 	if (status != 0)
 		return status;
-	/* Otherwise the new file would get the number of standard input, and be read as empty. */
-	if (fcntl(STDIN_FILENO, F_GETFD) < 0)
-		return failed("standard input", "read");
 	status = atomic_file_begin(&f, path, true) ? contents_take(&f) : 1;
 	if (status == 0)
 		status = fence_pass(c, locks, &token, &fence);

@@ -14,9 +14,7 @@ static int show_contents(const struct cli *c, struct chubby_handle *h, const voi
 		json_t *j = json_of_stat(&st);
 
 		json_object_set_new(j, "path", json_string(chubby_path(h)));
-		json_object_set_new(j, "contents",
-				    json_of_bytes(
-					    (struct bytes){contents.data, contents.size_bytes}));
+		json_set_exact(j, "contents", (struct bytes){contents.data, contents.size_bytes});
 		status = print_json(j);
 	} else if (fwrite(contents.data, 1, contents.size_bytes, stdout) != contents.size_bytes) {
 		status = output_failed();

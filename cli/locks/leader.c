@@ -1,4 +1,5 @@
 /* chubby leader: prints the address of an election's leader. */
+#include "wire/path.h"
 #include "locks.h"
 
 static struct {
@@ -20,9 +21,14 @@ static int leader_print(const struct cli *c, struct chubby_contents *address, ui
 	if (c->json) {
 		json_t *j = json_pack("{s:o, s:o, s:o}", "path",
 				      json_of_bytes(bytes_of_text(c->arguments[0])), "address",
-				      token != 0 ? json_of_bytes(text) : json_null(), "token",
+				      json_null(), "token",
 				      token != 0 ? json_integer((json_int_t)token) : json_null());
 
+		/* An address is meant to be text, and then needs no second form. */
+		if (token != 0 && text_valid(text))
+			json_object_set_new(j, "address", json_of_bytes(text));
+		else if (token != 0)
+			json_set_exact(j, "address", text);
 		status = options.follow ? print_json_line(j) : print_json(j);
 	} else if (token != 0 || options.follow) {
 		/* An empty line means that nobody leads. */

@@ -106,7 +106,7 @@ static int result_show(const struct waiting *w)
 		j = json_pack("{s:o, s:b, s:b}", "path", json_of_bytes(bytes_of_text(h->path)),
 			      "timed_out", !is_over(w), "exists", w->is_there);
 		if (w->file.data != NULL)
-			json_object_set_new(j, "contents", json_of_bytes(contents));
+			json_set_exact(j, "contents", contents);
 		return print_json(j);
 	}
 	if (options.holder.quiet || options.value != NULL || !is_over(w) || contents.size == 0)

@@ -56,8 +56,7 @@ static int print_object(const struct change *c, const struct chubby_contents *fi
 
 	if (file != NULL) {
 		json_object_set_new(j, "generation", json_integer((json_int_t)generation));
-		json_object_set_new(j, "contents",
-				    json_of_bytes((struct bytes){file->data, file->size_bytes}));
+		json_set_exact(j, "contents", (struct bytes){file->data, file->size_bytes});
 	}
 	return print_json_line(j);
 }
