@@ -17,6 +17,7 @@ fence_scripts = custom_target('fence_scripts', output: 'fence_scripts.c',
 
 chubby_exe = executable('chubby',
   files('commands.c', 'complete.c', 'main.c'),
+  files('locks/queue_manage.c', 'locks/semaphore.c'),
   files('locks/barrier.c', 'locks/elect.c', 'locks/leader.c', 'locks/lock.c', 'locks/queue.c',
     'locks/shards.c', 'locks/watch.c', 'locks/watch_show.c'),
   files('locks/once.c', 'locks/wait.c', 'locks/watch_burst.c'),

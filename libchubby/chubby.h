@@ -873,6 +873,8 @@ CHUBBY_START chubby_multi_numbered_finish(struct chubby_call *call, uint64_t ret
 #define CHUBBY_ADDRESS_MAX_BYTES 1024
 #define CHUBBY_SEMAPHORE_MAX_SLOTS 256
 #define CHUBBY_JOB_MAX_BYTES 262144
+#define CHUBBY_QUEUE_MAX_PAUSE_MS 604800000
+#define CHUBBY_QUEUE_PAUSE_DEFAULT (-1)
 #define CHUBBY_BARRIER_MAX_COUNT 1000
 
 /* An election: one candidate leads, and everybody can learn its address. */
@@ -917,7 +919,7 @@ CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_semaphore_set_owner(
 	struct chubby_semaphore *semaphore, const char *owner, struct chubby_error *ret_error);
 /* Waits for a slot, in the order of arrival. Do not call it in a callback of the connection. BUSY,
  * DEADLINE_EXCEEDED: all are taken. INVALID_ARGUMENT: the semaphore was made with another number of
- * slots. ALREADY_HELD: this object has not released its slot. */
+ * slots, and was never resized. ALREADY_HELD: this object has not released its slot. */
 CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_semaphore_acquire(
 	struct chubby_semaphore *semaphore, const struct chubby_acquire_options *options,
 	struct chubby_error *ret_error);
@@ -927,6 +929,15 @@ CHUBBY_API uint32_t chubby_semaphore_slot(const struct chubby_semaphore *semapho
 CHUBBY_API struct chubby_handle *chubby_semaphore_handle(const struct chubby_semaphore *semaphore);
 /* Gives the slot back, also one that was lost. Afterwards the object may acquire again. */
 CHUBBY_API void chubby_semaphore_release(struct chubby_semaphore *semaphore);
+/* Changes the number of slots, also while they are in use. Nobody is stopped, and nobody enters
+ * until fewer are inside. From then on the number that users name does not count. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_semaphore_resize(
+	struct chubby_semaphore *semaphore, uint32_t slots, struct chubby_error *ret_error);
+/* Reads the number of slots, and how many are taken; after a reduction these may be more.
+ * NOT_FOUND: the semaphore was never used. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_semaphore_get_usage(
+	struct chubby_semaphore *semaphore, uint32_t *ret_slots, uint32_t *ret_taken,
+	struct chubby_error *ret_error);
 CHUBBY_API void chubby_semaphore_cancel(struct chubby_semaphore *semaphore);
 CHUBBY_API void chubby_semaphore_free(struct chubby_semaphore *semaphore);
 
@@ -959,10 +970,46 @@ CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_queue_list(struct chubby_queu
 							      chubby_job_callback *on_job,
 							      void *context,
 							      struct chubby_error *ret_error);
+/* Each take of a job is a try. A job that is not consumed pauses for `pause_ms`, and after
+ * `max_tries` (0: no limit, the default) it is moved to the dead jobs. CHUBBY_QUEUE_PAUSE_DEFAULT:
+ * no pause after the first two tries, then one second, which doubles up to a minute. The cell keeps
+ * these settings for all workers. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_queue_set_retries(
+	struct chubby_queue *queue, uint32_t max_tries, int64_t pause_ms,
+	struct chubby_error *ret_error);
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_queue_get_retries(
+	struct chubby_queue *queue, uint32_t *ret_max_tries, int64_t *ret_pause_ms,
+	struct chubby_error *ret_error);
+/* Reads how often the job at `path`, as chubby_queue_list() gives it, has been taken. `on_job` may
+ * call this. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_queue_get_tries(struct chubby_queue *queue,
+								   const char *path,
+								   uint64_t *ret_tries,
+								   struct chubby_error *ret_error);
+/* Calls `on_job` for each dead job, in the order of their numbers. Its file was created when the
+ * job died, and has its contents. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_queue_list_dead(struct chubby_queue *queue,
+								   chubby_job_callback *on_job,
+								   void *context,
+								   struct chubby_error *ret_error);
+/* Moves a dead job to the end of the queue, with a new number and no tries. `ret_number` may be
+ * NULL. NOT_FOUND: there is no such dead job. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_queue_retry(struct chubby_queue *queue,
+							       uint64_t number,
+							       uint64_t *ret_number,
+							       struct chubby_error *ret_error);
+/* Removes a job, dead or not. If a worker has it, this waits for the end of that try, for `wait_ms`
+ * at most (-1: no limit), and comes before all other workers. DEADLINE_EXCEEDED: the try goes on.
+ * NOT_FOUND: there is no such job, or that worker has finished it. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_queue_remove(struct chubby_queue *queue,
+								uint64_t number, int64_t wait_ms,
+								struct chubby_error *ret_error);
 CHUBBY_API void chubby_queue_cancel(struct chubby_queue *queue);
 CHUBBY_API void chubby_queue_free(struct chubby_queue *queue);
 
 CHUBBY_API uint64_t chubby_job_number(const struct chubby_job *job);
+/* Returns how often the job has been taken, this time included. */
+CHUBBY_API uint64_t chubby_job_tries(const struct chubby_job *job);
 /* The contents belong to the job. */
 CHUBBY_API const struct chubby_contents *chubby_job_contents(const struct chubby_job *job);
 /* Returns the handle of the job's lock; NULL after chubby_job_release(). */
@@ -973,7 +1020,14 @@ CHUBBY_API struct chubby_handle *chubby_job_handle(const struct chubby_job *job)
  * been removed. */
 CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_job_consume(struct chubby_job *job,
 							       struct chubby_error *ret_error);
-/* Gives the job back. It keeps its place in the queue. */
+/* Ends the try as failed: the job's pause begins, or it is moved to the dead jobs. `ret_is_dead`
+ * may be NULL. The lock stays until the job is released or freed. After an error, and without this
+ * call, the next worker that finds the job does the same. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_job_fail(struct chubby_job *job,
+							    bool *ret_is_dead,
+							    struct chubby_error *ret_error);
+/* Does the same, unless the try is over, and gives the job back. It keeps its place in the
+ * queue. */
 CHUBBY_API void chubby_job_release(struct chubby_job *job);
 CHUBBY_API void chubby_job_cancel(struct chubby_job *job);
 CHUBBY_API void chubby_job_free(struct chubby_job *job);
@@ -985,6 +1039,11 @@ CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_barrier_new(struct chubby *ce
 							       const char *path, uint32_t count,
 							       struct chubby_barrier **ret_barrier,
 							       struct chubby_error *ret_error);
+/* Names this participant, by at most CHUBBY_OWNER_MAX_BYTES; NULL: it has no name. Those that wait
+ * under one name count once, and go on together. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_barrier_set_name(struct chubby_barrier *barrier,
+								    const char *name,
+								    struct chubby_error *ret_error);
 /* Arrives, and waits for `wait_ms` at most (-1: no limit). The barrier lets `count` participants go
  * on, and is closed for the next ones. A participant whose session has ended does not count, nor
  * does one that has given up. DEADLINE_EXCEEDED: too few came. INVALID_ARGUMENT: others wait there
@@ -992,6 +1051,25 @@ CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_barrier_new(struct chubby *ce
 CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_barrier_wait(struct chubby_barrier *barrier,
 								int64_t wait_ms,
 								struct chubby_error *ret_error);
+
+/* A participant between chubby_barrier_enter() and chubby_barrier_leave(). */
+struct chubby_party {
+	/* Shows the others that it is inside; may be NULL. Close it if you do not leave. */
+	struct chubby_handle *handle;
+	uint64_t after, until; /* the instances of its group's files; 0: they are not known */
+};
+/* Does the same as chubby_barrier_wait(), as the first half of a double barrier. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_barrier_enter(struct chubby_barrier *barrier,
+								 int64_t wait_ms,
+								 struct chubby_party *ret_party,
+								 struct chubby_error *ret_error);
+/* Closes the party's handle, and waits until all that have entered with it have done so, or have
+ * lost their sessions. After DEADLINE_EXCEEDED it may be called again. If one of them came by
+ * chubby_barrier_wait(), all meet at the barrier "leave" below the path instead. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_barrier_leave(struct chubby_barrier *barrier,
+								 struct chubby_party *party,
+								 int64_t wait_ms,
+								 struct chubby_error *ret_error);
 CHUBBY_API void chubby_barrier_cancel(struct chubby_barrier *barrier);
 CHUBBY_API void chubby_barrier_free(struct chubby_barrier *barrier);
 

@@ -224,7 +224,9 @@ int holder_failure(struct holding *h, struct chubby_error *e);
 /* Says so if this process runs under the lock of its own path. Returns the exit status if that lock
  * would never be free, or 0. */
 int outer_locks_check(struct holding *h, bool shared);
-/* Does the same if this process runs under all slots of its semaphore. */
+/* Tells whether this process would wait for a slot, and was started under one. */
+bool outer_slots_exist(const struct holding *h);
+/* Does the same as outer_locks_check() if it runs under as many slots as its semaphore has. */
 int outer_slots_check(struct holding *h, uint32_t slots);
 
 /* ---- stdin_owner.c -------------------------------------------------------------------------- */

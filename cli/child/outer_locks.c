@@ -85,15 +85,33 @@ static bool is_under_slot(struct holding *h, uint32_t slot, size_t *depth)
 	return is_held;
 }
 
+bool outer_slots_exist(const struct holding *h)
+{
+	bool found = false;
+
+	for (uint32_t slot = 1; slot <= CHUBBY_SEMAPHORE_MAX_SLOTS && !found; slot++) {
+		char *path = mem_format("%s/slot-%" PRIu32, h->path, slot);
+		struct nested n;
+		size_t from = 0;
+
+		found = nested_next(path, false, &from, &n);
+		if (found)
+			nested_release(&n);
+		free(path);
+	}
+	return found && !holder_only_tries(h);
+}
+
 int outer_slots_check(struct holding *h, uint32_t slots)
 {
 	struct nested outermost = {0};
-	bool has_all = !holder_only_tries(h);
+	uint32_t held = 0;
 	int status = 0;
 
-	for (uint32_t slot = 1; slot <= slots && has_all; slot++)
-		has_all = is_under_slot(h, slot, &outermost.depth);
-	if (has_all)
+	/* After a reduction the outer slots may be beyond the count. */
+	for (uint32_t slot = 1; slot <= CHUBBY_SEMAPHORE_MAX_SLOTS; slot++)
+		held += is_under_slot(h, slot, &outermost.depth) ? 1 : 0;
+	if (held >= slots)
 		status = report(h, &outermost, "the last slot");
 	return h->ended_by == 0 ? status : 128 + h->ended_by;
 }

@@ -201,11 +201,38 @@ static int remove_tree(const struct cli *c, const char *path)
 	return status;
 }
 
+static bool is_job(const char *path)
+{
+	const char *batch = strrchr(path, '/');
+	int end = 0;
+
+	while (batch > path && *--batch != '/')
+		;
+	(void)sscanf(batch, "/batch-%*20[0-9]/job-%*20[0-9]%n", &end);
+	return end > 0 && batch[end] == '\0';
+}
+
+/* Workers take a failed job again at once, so its lock is hardly ever free. But they only try that
+ * lock, and who waits for it comes before them. */
+static enum chubby_code job_delete(const struct cli *c, struct chubby_handle *h,
+				   struct chubby_error *ret_error)
+{
+	const struct chubby_acquire_options o = {.wait_ms = timeout_ms(c)};
+	enum chubby_code code = chubby_acquire(h, &o, ret_error);
+
+	/* After the timeout the cell says that the lock is held. */
+	return code == CHUBBY_OK || code == CHUBBY_DEADLINE_EXCEEDED ? chubby_delete(h, ret_error)
+								     : code;
+}
+
 static int removed(const struct cli *c, struct chubby_handle *h, const void *context)
 {
 	struct chubby_error e;
+	enum chubby_code code = chubby_delete(h, &e);
 
-	if (chubby_delete(h, &e) != CHUBBY_OK)
+	if (code == CHUBBY_LOCK_HELD && is_job(chubby_path(h)) && timeout_ms(c) > 0)
+		code = job_delete(c, h, &e);
+	if (code != CHUBBY_OK)
 		return node_refused(&e);
 	return c->json ? print_json(json_pack("{s:s}", "path", chubby_path(h))) : 0;
 }
@@ -223,7 +250,9 @@ const struct command command_rm = {
 	.synopsis = "PATH",
 	.summary = "remove a file, or an empty directory",
 	.details = "With -r nodes are removed in batches, children first. A node whose lock\n"
-		   "is held stays, with the directories above it: then the status is 1.\n",
+		   "is held stays, with the directories above it: then the status is 1.\n"
+		   "Without -r, a job that a worker has is removed when that try ends, if\n"
+		   "that is within --timeout.\n",
 	.options = option_rows,
 	.least = 1,
 	.most = 1,

@@ -3,15 +3,18 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/check.h"
 #include "base/clock.h"
 
 static struct {
 	struct holder_options holder;
+	const char *name; /* NULL: not given */
 } options = {.holder = HOLDER_DEFAULTS};
 
 static const struct option_row option_rows[] = {
+	OPTION_TEXT(options.name, "name", "TEXT", "participants with the same name count once"),
 	HOLDER_LEASE_OPTION(options.holder),
 	{0},
 };
@@ -101,7 +104,9 @@ static int take_part(struct holding *h, void *participant)
 
 	if (code != CHUBBY_OK)
 		return failure(&e);
-	code = arrive(h, p, &e);
+	code = chubby_barrier_set_name(p->barrier, options.name, &e);
+	if (code == CHUBBY_OK)
+		code = arrive(h, p, &e);
 	chubby_barrier_free(p->barrier);
 	if (h->ended_by != 0)
 		return 128 + h->ended_by;
@@ -130,6 +135,12 @@ static int barrier_main(const struct cli *c)
 		    c->arguments[1], CHUBBY_BARRIER_MAX_COUNT);
 		return EXIT_USAGE;
 	}
+	/* An empty name is most likely an empty variable, and would not count once. */
+	if (options.name != NULL &&
+	    (options.name[0] == '\0' || strlen(options.name) > CHUBBY_OWNER_MAX_BYTES)) {
+		say("--name wants a text of 1 to %d bytes", CHUBBY_OWNER_MAX_BYTES);
+		return EXIT_USAGE;
+	}
 	/* The cell counts a participant as long as its session lives there. So the session must not
 	 * be given up here, and followed by a second one. */
 	options.holder.grace_ms = DURATION_MAX_MS;
@@ -148,7 +159,8 @@ const struct command command_barrier = {
 	.details = "Then these N exit with status 0, and the barrier is closed for the next\n"
 		   "ones. N is 1 to 1000, and the same for all who wait together. A\n"
 		   "participant that was interrupted does not count, nor does a dead one\n"
-		   "after its lease. Exit status 75 if too few came within --timeout.\n",
+		   "after its lease. Exit status 75 if too few came within --timeout.\n"
+		   "Give --name to a participant that may be restarted while it waits.\n",
 	.options = option_rows,
 	.timeout_help = "longest wait for the others (no limit), and for the cell (10s)",
 	.least = 2,

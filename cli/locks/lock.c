@@ -142,6 +142,7 @@ static int obtain(struct holding *h, void *once)
 
 struct entering {
 	struct chubby_semaphore *semaphore; /* owned */
+	uint32_t slots;
 	struct chubby_acquire_options options;
 };
 
@@ -157,21 +158,33 @@ static void slot_cancel(void *entering)
 	chubby_semaphore_cancel(((struct entering *)entering)->semaphore);
 }
 
+static enum chubby_code slots_read(void *entering, struct chubby_error *ret_error)
+{
+	struct entering *e = entering;
+	uint32_t taken;
+
+	return chubby_semaphore_get_usage(e->semaphore, &e->slots, &taken, ret_error);
+}
+
 static int slot_obtain(struct holding *h, void *entering)
 {
 	const struct blocking wait = {slot_await, slot_cancel, entering};
+	const struct blocking count = {slots_read, slot_cancel, entering};
 	struct entering *e = entering;
 	struct chubby_error error;
 	int status = outer_locks_check(h, false);
 
-	if (status == 0)
-		status = outer_slots_check(h, (uint32_t)options.slots);
 	if (status != 0)
 		return status;
 	if (chubby_semaphore_new(h->cell, h->path, (uint32_t)options.slots, &e->semaphore,
 				 &error) != CHUBBY_OK ||
 	    chubby_semaphore_set_owner(e->semaphore, options.owner, &error) != CHUBBY_OK)
 		return failure(&error);
+	/* The semaphore may have been resized. If it cannot be read, the wait says why. */
+	if (outer_slots_exist(h) && holder_call(h, &count, &error) == CHUBBY_OK)
+		status = outer_slots_check(h, e->slots);
+	if (status != 0)
+		return status;
 	e->options = holder_acquire_options(h);
 	status = holder_wait_for(h, &wait);
 	h->handle = chubby_semaphore_handle(e->semaphore);
@@ -255,7 +268,8 @@ const struct command command_lock = {
 		   "Without a command the lock is released when the process that started\n"
 		   "this one exits, unless nohup, setsid or --outlive-parent keeps it.\n"
 		   "With --slots PATH is a directory with N locks, and the command gets one\n"
-		   "of them: CHUBBY_SLOT is its number. All users must name the same N.\n",
+		   "of them: CHUBBY_SLOT is its number. All users must name the same N,\n"
+		   "until `chubby semaphore` changes it.\n",
 	.options = option_rows,
 	.timeout_help = HOLDER_TIMEOUT_HELP,
 	.holds_lock = true,

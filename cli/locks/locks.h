@@ -6,7 +6,7 @@
 #include "child/child.h"
 
 extern const struct command command_lock, command_watch, command_wait, command_elect,
-	command_leader, command_queue, command_barrier, command_shards;
+	command_leader, command_queue, command_semaphore, command_barrier, command_shards;
 
 /* ---- once.c: one run for all machines ------------------------------------------------------- */
 
@@ -25,6 +25,21 @@ int once_begin(const struct cli *c, struct once *o);
 bool once_is_due(struct holding *h, struct once *o, int64_t until_ns, int *ret_status);
 /* Runs the command under the lock, and notes a success. Returns the exit status. */
 int once_run(struct holding *h, const struct once *o, char *const command[]);
+
+/* ---- queue.c has the command, and queue_manage.c what operators do -------------------------- */
+
+struct queue_options {
+	uint64_t max_tries; /* UINT64_MAX: not given */
+	bool has_pause, all_dead;
+	int64_t pause_ms;
+};
+
+/* They return the exit status. The arguments are those of the command, with the verb first. */
+typedef int queue_work(const struct cli *c, const struct queue_options *o,
+		       struct chubby_queue *queue);
+queue_work queue_list, queue_list_dead, queue_retry, queue_remove, queue_configure;
+/* Reads a job's number, name or path. Returns false after a message. */
+bool job_number_parse(const char *text, uint64_t *ret_number);
 
 /* ---- watch.c finds the changes, and watch_show.c shows them --------------------------------- */
 

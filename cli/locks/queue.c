@@ -1,4 +1,4 @@
-/* chubby queue: adds jobs, lists them, and runs a command for one. */
+/* chubby queue: adds jobs, and runs a command for one. queue_manage.c has the other verbs. */
 #include <inttypes.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -8,12 +8,31 @@
 
 static struct {
 	struct holder_options holder;
-} options = {.holder = HOLDER_DEFAULTS};
+	struct queue_options queue;
+} options = {.holder = HOLDER_DEFAULTS, .queue = {.max_tries = UINT64_MAX}};
+
+static int pause_take(const char *text)
+{
+	struct queue_options *o = &options.queue;
+
+	o->has_pause = true;
+	o->pause_ms = CHUBBY_QUEUE_PAUSE_DEFAULT;
+	if (strcmp(text, "default") == 0 ||
+	    (duration_parse(text, &o->pause_ms) && o->pause_ms <= CHUBBY_QUEUE_MAX_PAUSE_MS))
+		return 0;
+	say("--pause %.40s: want a time up to 7d, such as 30s, or \"default\"", text);
+	return EXIT_USAGE;
+}
 
 static const struct option_row option_rows[] = {
 	OPTION_FLAG(options.holder.try_only, "try", "do not wait: status 75 if no job is free"),
 	HOLDER_TIME_OPTIONS(options.holder),
 	HOLDER_COMMAND_OPTIONS(options.holder),
+	OPTION_NUMBER(options.queue.max_tries, "max-tries", 0, UINT32_MAX,
+		      "configure: a job is dead after N tries; 0: never"),
+	OPTION(TYPE_OTHER, "pause", "TIME", .take = pause_take,
+	       .help = "configure: the pause after a failed try, or \"default\""),
+	OPTION_FLAG(options.queue.all_dead, "all-dead", "retry, remove: all dead jobs"),
 	{0},
 };
 
@@ -73,19 +92,34 @@ static int job_print(struct holding *h, const struct chubby_job *job, struct byt
 	/* A reader that does not read must not keep a signal from ending this process. */
 	holding_let_signals_act(h, &taken);
 	signal(SIGPIPE, SIG_IGN);
-	if (h->cli->json)
-		status = print_json(json_pack("{s:o, s:I, s:I, s:o}", "path",
-					      json_of_bytes(bytes_of_text(h->path)), "job",
-					      (json_int_t)chubby_job_number(job), "token",
-					      (json_int_t)chubby_token(h->handle), "contents",
-					      json_of_bytes(contents)));
-	else if (fwrite(contents.data, 1, contents.size, stdout) != contents.size ||
-		 fflush(stdout) != 0)
+	if (h->cli->json) {
+		json_t *j = json_pack("{s:o, s:I, s:I, s:I}", "path",
+				      json_of_bytes(bytes_of_text(h->path)), "job",
+				      (json_int_t)chubby_job_number(job), "token",
+				      (json_int_t)chubby_token(h->handle), "tries",
+				      (json_int_t)chubby_job_tries(job));
+
+		json_set_exact(j, "contents", contents);
+		status = print_json(j);
+	} else if (fwrite(contents.data, 1, contents.size, stdout) != contents.size ||
+		   fflush(stdout) != 0) {
 		status = output_failed();
-	else
+	} else {
 		status = 0;
+	}
 	pthread_sigmask(SIG_SETMASK, &taken, NULL);
 	return status;
+}
+
+/* If the cell cannot be told, the next worker ends the try. */
+static void job_fail(const struct holding *h, struct chubby_job *job)
+{
+	bool is_dead = false;
+
+	if (!h->lost && chubby_job_fail(job, &is_dead, NULL) == CHUBBY_OK && is_dead)
+		say("%s: try %" PRIu64 " was the last one, so the job is now among the dead ones "
+		    "(`chubby queue dead` lists them)",
+		    h->path, chubby_job_tries(job));
 }
 
 static int job_use(struct holding *h, void *worker, char *const command[])
@@ -98,6 +132,7 @@ static int job_use(struct holding *h, void *worker, char *const command[])
 	int status;
 
 	run_set_number("CHUBBY_JOB", chubby_job_number(job));
+	run_set_number("CHUBBY_TRY", chubby_job_tries(job));
 	status = command[0] != NULL ? hold_for_command_fed(h, command, contents)
 				    : job_print(h, job, contents);
 	/* Many programs end with status 0 when they are told to stop, with their work half done. */
@@ -105,8 +140,10 @@ static int job_use(struct holding *h, void *worker, char *const command[])
 		say("%s: this worker was asked to stop, so the job goes back to the queue",
 		    h->path);
 		h->ended_by = h->asked_to_end;
-		return 128 + h->ended_by;
+		status = 128 + h->ended_by;
 	}
+	if (status != 0)
+		job_fail(h, job);
 	if (status != 0 || h->lost || holder_call(h, &consume, &e) == CHUBBY_OK)
 		return status;
 	say("the job was done, but it may still be in the queue: %s", e.message);
@@ -128,21 +165,19 @@ static int take(const struct cli *c)
 	static const struct holder job = {job_obtain, job_use, job_release};
 	struct worker w = {0};
 
-	if (c->argument_count > 2 && (!c->separated || c->before_separator != 2)) {
-		say("usage: chubby queue take [OPTION…] PATH [-- COMMAND…] (chubby help queue)");
-		return EXIT_USAGE;
-	}
 	return holder_run(c, &options.holder, c->arguments[1], &c->arguments[2], &job, &w);
 }
 
-/* ---- putting and listing -------------------------------------------------------------------- */
+/* ---- putting -------------------------------------------------------------------------------- */
 
-static int put(const struct cli *c, struct chubby_queue *queue, struct bytes job)
+static struct bytes job_to_put;
+
+static int put(const struct cli *c, const struct queue_options *o, struct chubby_queue *queue)
 {
 	struct chubby_error e;
 	uint64_t number;
 
-	if (chubby_queue_put(queue, job.data, job.size, &number, &e) != CHUBBY_OK)
+	if (chubby_queue_put(queue, job_to_put.data, job_to_put.size, &number, &e) != CHUBBY_OK)
 		return failure_at(&e, c->arguments[1], CHUBBY_CREATE);
 	if (!c->json)
 		return 0;
@@ -151,45 +186,7 @@ static int put(const struct cli *c, struct chubby_queue *queue, struct bytes job
 				    (json_int_t)number));
 }
 
-/* Prints a job, or adds it to the JSON array if there is one. */
-static void job_show(void *array, uint64_t number, const char *path, const struct chubby_stat *s)
-{
-	const bool is_taken = s->lock_mode != CHUBBY_FREE;
-	char added[32];
-
-	if (array != NULL) {
-		json_array_append_new(array,
-				      json_pack("{s:I, s:o, s:b, s:I, s:I}", "job",
-						(json_int_t)number, "path",
-						json_of_bytes(bytes_of_text(path)), "taken",
-						is_taken, "size_bytes", (json_int_t)s->size_bytes,
-						"created_unix_ms", (json_int_t)s->created_unix_ms));
-		return;
-	}
-	time_format(s->created_unix_ms, added, sizeof(added));
-	printf("%-7s %s %6" PRIu32 " ", is_taken ? "taken" : "waiting", added, s->size_bytes);
-	print_bytes(bytes_of_text(path));
-	putchar('\n');
-}
-
-static int list(const struct cli *c, struct chubby_queue *queue)
-{
-	json_t *jobs = c->json ? json_array() : NULL;
-	struct chubby_error e;
-
-	if (chubby_queue_list(queue, job_show, jobs, &e) != CHUBBY_OK) {
-		json_decref(jobs);
-		return failure(&e);
-	}
-	if (c->json)
-		return print_json(json_pack("{s:o, s:o}", "path",
-					    json_of_bytes(bytes_of_text(c->arguments[1])), "jobs",
-					    jobs));
-	return fflush(stdout) != 0 || ferror(stdout) != 0 ? output_failed() : 0;
-}
-
-/* Puts the job, or lists the queue if that is NULL. */
-static int put_or_list(const struct cli *c, const struct bytes *job)
+static int with_queue(const struct cli *c, queue_work *work)
 {
 	struct chubby_queue *queue = NULL;
 	struct chubby_options o = cell_options(c);
@@ -204,7 +201,7 @@ static int put_or_list(const struct cli *c, const struct bytes *job)
 	if (chubby_queue_new(cell, c->arguments[1], &queue, &e) != CHUBBY_OK)
 		status = failure(&e);
 	else
-		status = job != NULL ? put(c, queue, *job) : list(c, queue);
+		status = work(c, &options.queue, queue);
 	chubby_queue_free(queue);
 	chubby_disconnect(cell);
 	return status;
@@ -212,19 +209,35 @@ static int put_or_list(const struct cli *c, const struct bytes *job)
 
 static int put_value(const struct cli *c)
 {
-	struct bytes job = bytes_of_text(c->arguments[2]);
 	uint8_t *input = NULL;
 	int status = 0;
 
+	job_to_put = bytes_of_text(c->arguments[2]);
 	if (strcmp(c->arguments[2], "-") == 0) {
-		status = input_read(CHUBBY_JOB_MAX_BYTES, &input, &job.size);
-		job.data = input;
+		status = input_read(CHUBBY_JOB_MAX_BYTES, &input, &job_to_put.size);
+		job_to_put.data = input;
 	}
 	if (status == 0)
-		status = put_or_list(c, &job);
+		status = with_queue(c, put);
 	free(input);
 	return status;
 }
+
+/* ---- the command ---------------------------------------------------------------------------- */
+
+static const struct verb {
+	const char *name, *synopsis;
+	queue_work *work; /* NULL: it is `take` */
+	enum { NOTHING, VALUE, JOBS, SETTINGS } behind_path;
+} verbs[] = {
+	{"put", "PATH VALUE|-", put, VALUE},
+	{"take", "[OPTION…] PATH [-- COMMAND…]", NULL, NOTHING},
+	{"list", "PATH", queue_list, NOTHING},
+	{"remove", "PATH JOB…|--all-dead", queue_remove, JOBS},
+	{"configure", "PATH [--max-tries N] [--pause TIME]", queue_configure, SETTINGS},
+	{"dead", "PATH", queue_list_dead, NOTHING},
+	{"retry", "PATH JOB…|--all-dead", queue_retry, JOBS},
+};
 
 static bool has_lock_options(const struct holder_options *o)
 {
@@ -233,48 +246,88 @@ static bool has_lock_options(const struct holder_options *o)
 	       o->wait_for_all || o->full_command || o->quiet;
 }
 
+static bool fits(const struct cli *c, const struct verb *v)
+{
+	const struct queue_options *o = &options.queue;
+
+	if ((v->behind_path != SETTINGS && (o->has_pause || o->max_tries != UINT64_MAX)) ||
+	    (v->behind_path != JOBS && o->all_dead))
+		return false;
+	if (v->work == NULL)
+		return c->argument_count == 2 || (c->separated && c->before_separator == 2);
+	if (has_lock_options(&options.holder))
+		return false;
+	if (v->behind_path == JOBS)
+		return o->all_dead == (c->argument_count == 2);
+	return c->argument_count == (v->behind_path == VALUE ? 3 : 2);
+}
+
+static int verb_run(const struct cli *c, const struct verb *v)
+{
+	uint64_t number;
+
+	if (!fits(c, v)) {
+		say("usage: chubby queue %s %s, without the options of other verbs (chubby help "
+		    "queue)",
+		    v->name, v->synopsis);
+		return EXIT_USAGE;
+	}
+	for (int i = 2; v->behind_path == JOBS && i < c->argument_count; i++) {
+		if (!job_number_parse(c->arguments[i], &number))
+			return EXIT_USAGE;
+	}
+	if (v->work == NULL)
+		return take(c);
+	return v->behind_path == VALUE ? put_value(c) : with_queue(c, v->work);
+}
+
 static int queue_main(const struct cli *c)
 {
-	const char *verb = c->arguments[0];
-	const bool is_put = strcmp(verb, "put") == 0;
-
-	if (strcmp(verb, "take") == 0)
-		return take(c);
-	if (!is_put && strcmp(verb, "list") != 0) {
-		say("queue: \"%.40s\": want put, take or list (chubby help queue)", verb);
-		return EXIT_USAGE;
+	for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
+		if (strcmp(c->arguments[0], verbs[i].name) == 0)
+			return verb_run(c, &verbs[i]);
 	}
-	if (c->argument_count != (is_put ? 3 : 2) || has_lock_options(&options.holder)) {
-		say("usage: chubby queue %s, without options about locks (chubby help queue)",
-		    is_put ? "put PATH VALUE|-" : "list PATH");
-		return EXIT_USAGE;
-	}
-	return is_put ? put_value(c) : put_or_list(c, NULL);
+	say("queue: \"%.40s\": want put, take or list; remove, configure, dead or retry "
+	    "(chubby help queue)",
+	    c->arguments[0]);
+	return EXIT_USAGE;
 }
 
 static const struct word verb_words[] = {
 	{.name = "put", .help = "add a job"},
 	{.name = "take", .help = "wait for a job, and run a command for it"},
 	{.name = "list", .help = "show the jobs"},
+	{.name = "remove", .help = "remove jobs, also while workers run"},
+	{.name = "configure", .help = "show or set the limit of tries, and the pause"},
+	{.name = "dead", .help = "show the jobs that have used up their tries"},
+	{.name = "retry", .help = "put dead jobs back"},
 	{0},
 };
 
 const struct command command_queue = {
 	.name = "queue",
 	.group = "Recipes",
-	.synopsis = "put|take|list PATH …",
+	.synopsis = "put|take|list|… PATH …",
 	.summary = "jobs that stay until a worker has finished them",
 	.details = "  put PATH VALUE|-      add a job, up to 256 KiB; \"-\": standard input\n"
 		   "  take PATH -- COMMAND  wait for the oldest free job; run the command\n"
 		   "  take PATH             the same, but print the job and remove it\n"
 		   "  list PATH             the jobs, oldest first\n"
+		   "  remove PATH JOB…      remove jobs; waits for the end of a running try\n"
+		   "  configure PATH        show or set --max-tries and --pause for all\n"
+		   "  dead PATH             the jobs that have used up their tries\n"
+		   "  retry PATH JOB…       put dead jobs back, at the end of the queue\n"
 		   "\n"
 		   "The command gets the job on its standard input, and runs under the\n"
 		   "job's lock, as with `chubby lock`. If it exits with status 0, the job is\n"
 		   "removed. If it fails, or the worker dies or gets a stop signal, the job\n"
 		   "goes back to the queue. Status 75: no job came in time. Status 76: the\n"
 		   "lock was lost, and another worker may do the job again. Only `take` has\n"
-		   "lock options.\n",
+		   "lock options.\n"
+		   "\n"
+		   "Each take is a try; CHUBBY_TRY counts them. By default there is no limit,\n"
+		   "and from its third failure on a job pauses for 1s, which doubles up to\n"
+		   "a minute. JOB is the number of a job, or its path.\n",
 	.options = option_rows,
 	.timeout_help = HOLDER_TIMEOUT_HELP,
 	.holds_lock = true,

@@ -8,6 +8,13 @@
  *
  * A participant that gives up writes the file "left" when it removes its own. An opening that has
  * counted it fails by a guard on that file. So it is either counted and goes on, or neither.
+ *
+ * The contents of a participant's file are its name, if it has one. Equal names count once.
+ *
+ * A party of a double barrier keeps its file until it leaves, and then waits until the files of its
+ * group are gone. That needs a group in which all do so, and the name of their files shows it. The
+ * second number in "opened-N" says since which instance that was true of all groups. Other groups
+ * meet again at the barrier "leave", as earlier versions do.
  */
 #include "recipes/recipe.h"
 
@@ -20,32 +27,41 @@
 #include "support/error_report.h"
 
 #define WAITER_PREFIX "waiter-"
+#define STAYS_SUFFIX "-stays"
 /* Pause between two looks for a cancellation, while the own file is being made. */
 #define CANCEL_LOOK_MS 100
 
 struct chubby_barrier {
 	struct recipe recipe;
 	uint32_t count;
-	char *opened_path, *left_path; /* owned */
+	char name[CHUBBY_OWNER_MAX_BYTES + 1]; /* empty: it has none */
 };
 
 /* A file that holds a number. */
 struct mark {
 	uint64_t number, instance, generation;
+	uint64_t all_stay_after; /* the second number, or else the first */
 };
 
 struct waiter {
 	uint64_t instance, count;
+	uint64_t name; /* the checksum of its name; 0: it has none */
+	bool stays;
 };
 
 /* One stay at the barrier. */
 struct stay {
 	struct chubby_barrier *barrier;
 	struct attempt *attempt;
+	const char *path;                      /* of the directory */
+	char *opened_path, *left_path;         /* owned */
+	bool stays;                            /* the own file outlasts the wait */
 	struct chubby_handle *directory, *own; /* owned */
 	char name[64];                         /* of the own file */
 	uint64_t instance;                     /* of that file; 0: not known yet */
 	struct mark opened;                    /* as it was read last */
+	uint64_t after;                        /* the latest known opening before the own one */
+	uint64_t newest;                       /* the largest instance that was listed */
 };
 
 enum chubby_code chubby_barrier_new(struct chubby *cell, const char *path, uint32_t count,
@@ -64,9 +80,18 @@ enum chubby_code chubby_barrier_new(struct chubby *cell, const char *path, uint3
 	b = mem_zalloc(sizeof(*b));
 	recipe_init(&b->recipe, cell, "barrier", path);
 	b->count = count;
-	b->opened_path = mem_format("%s/opened-%" PRIu32, path, count);
-	b->left_path = mem_format("%s/left", path);
 	*ret_barrier = b;
+	return CHUBBY_OK;
+}
+
+enum chubby_code chubby_barrier_set_name(struct chubby_barrier *b, const char *name,
+					 struct chubby_error *ret_error)
+{
+	if (name != NULL && strlen(name) > CHUBBY_OWNER_MAX_BYTES)
+		return error_report(ret_error, CHUBBY_TOO_LARGE,
+				    "barrier %.100s: a name may have at most %d bytes",
+				    b->recipe.path, CHUBBY_OWNER_MAX_BYTES);
+	snprintf(b->name, sizeof(b->name), "%s", name != NULL ? name : "");
 	return CHUBBY_OK;
 }
 
@@ -80,8 +105,6 @@ void chubby_barrier_free(struct chubby_barrier *b)
 	if (b == NULL)
 		return;
 	recipe_release(&b->recipe);
-	free(b->opened_path);
-	free(b->left_path);
 	free(b);
 }
 
@@ -96,12 +119,15 @@ static enum chubby_code mark_read(struct attempt *a, const char *path, struct ma
 {
 	struct chubby_contents file;
 	struct chubby_stat s;
+	const char *rest;
 	enum chubby_code code = step_read(a, path, &file, &s);
 
 	if (code != CHUBBY_OK)
 		return code == CHUBBY_NOT_FOUND ? removed(a) : code;
 	*ret_mark = (struct mark){.instance = s.instance, .generation = s.contents_generation};
-	(void)number_behind(file.data, "", &ret_mark->number); /* an empty file stands for 0 */
+	rest = number_behind(file.data, "", &ret_mark->number); /* an empty file stands for 0 */
+	if (rest == NULL || number_behind(rest, " ", &ret_mark->all_stay_after) == NULL)
+		ret_mark->all_stay_after = ret_mark->number;
 	chubby_contents_free(&file);
 	return CHUBBY_OK;
 }
@@ -109,7 +135,7 @@ static enum chubby_code mark_read(struct attempt *a, const char *path, struct ma
 static enum chubby_code opened_read(struct stay *s)
 {
 	const uint64_t instance = s->opened.instance;
-	enum chubby_code code = mark_read(s->attempt, s->barrier->opened_path, &s->opened);
+	enum chubby_code code = mark_read(s->attempt, s->opened_path, &s->opened);
 
 	if (code == CHUBBY_OK && instance != 0 && instance != s->opened.instance)
 		return removed(s->attempt);
@@ -130,11 +156,12 @@ static enum chubby_code file_ensure(struct attempt *a, const char *path)
 static enum chubby_code own_make(struct stay *s, const char *path)
 {
 	const int flags = CHUBBY_WRITE | CHUBBY_CREATE | CHUBBY_EXCLUSIVE | CHUBBY_EPHEMERAL;
+	const char *name = s->barrier->name;
 	struct attempt *a = s->attempt, last;
 	bool is_cancelled = false;
 	struct chubby_call *call;
-	enum chubby_code code = chubby_open_start(a->recipe->cell, path, flags, NULL, 0, NULL, NULL,
-						  &call, &a->error);
+	enum chubby_code code = chubby_open_start(a->recipe->cell, path, flags, name, strlen(name),
+						  NULL, NULL, &call, &a->error);
 
 	if (code != CHUBBY_OK)
 		return code;
@@ -156,16 +183,26 @@ static enum chubby_code arrive(struct stay *s)
 	uint64_t unique;
 	char *path;
 
+	if (code == CHUBBY_OK && s->path != b->recipe.path) {
+		chubby_close_start(s->directory);
+		s->directory = NULL;
+		code = step_open(s->attempt, s->path,
+				 CHUBBY_READ | CHUBBY_CREATE | CHUBBY_DIRECTORY, NULL,
+				 &s->directory);
+	}
 	if (code == CHUBBY_OK)
-		code = file_ensure(s->attempt, b->opened_path);
+		code = file_ensure(s->attempt, s->opened_path);
 	if (code == CHUBBY_OK)
-		code = file_ensure(s->attempt, b->left_path);
+		code = file_ensure(s->attempt, s->left_path);
+	if (code == CHUBBY_OK && s->stays)
+		code = opened_read(s);
 	if (code != CHUBBY_OK)
 		return code;
+	s->after = s->opened.number;
 	clock_random_bytes(&unique, sizeof(unique));
-	snprintf(s->name, sizeof(s->name), WAITER_PREFIX "%" PRIu32 "-%016" PRIx64, b->count,
-		 unique);
-	path = mem_format("%s/%s", b->recipe.path, s->name);
+	snprintf(s->name, sizeof(s->name), WAITER_PREFIX "%" PRIu32 "-%016" PRIx64 "%s", b->count,
+		 unique, s->stays ? STAYS_SUFFIX : "");
+	path = mem_format("%s/%s", s->path, s->name);
 	code = own_make(s, path);
 	free(path);
 	return code;
@@ -185,6 +222,19 @@ static int by_arrival(const void *a, const void *b)
 	return x->instance < y->instance ? -1 : x->instance > y->instance;
 }
 
+/* Returns false if the entry is something else. */
+static bool waiter_of(const struct chubby_dir_entry *e, struct waiter *ret_waiter)
+{
+	struct waiter w = {.instance = e->stat.instance,
+			   .name = e->stat.size_bytes > 0 ? e->stat.checksum : 0};
+
+	if (number_behind(e->name, WAITER_PREFIX, &w.count) == NULL)
+		return false;
+	w.stays = strcmp(strrchr(e->name, '-'), STAYS_SUFFIX) == 0;
+	*ret_waiter = w;
+	return true;
+}
+
 /* Lists the participants in the order of their arrival, and finds the own one among them. */
 static enum chubby_code waiters_list(struct stay *s, struct waiter **ret_waiters, size_t *ret_count)
 {
@@ -200,9 +250,9 @@ static enum chubby_code waiters_list(struct stay *s, struct waiter **ret_waiters
 	for (size_t i = 0; i < dir.count; i++) {
 		const struct chubby_dir_entry *e = &dir.entries[i];
 
-		if (number_behind(e->name, WAITER_PREFIX, &all[count].count) == NULL)
+		if (!waiter_of(e, &all[count]))
 			continue;
-		all[count++].instance = e->stat.instance;
+		count++;
 		if (strcmp(e->name, s->name) == 0) {
 			s->instance = e->stat.instance;
 			is_there = true;
@@ -228,7 +278,7 @@ static enum chubby_code agree(struct stay *s, const struct waiter *all, size_t c
 
 	for (size_t i = 0; i < count && all[i].instance < s->instance; i++) {
 		if (all[i].count != opened_of) {
-			char *path = mem_format("%s/opened-%" PRIu64, b->recipe.path, all[i].count);
+			char *path = mem_format("%s/opened-%" PRIu64, s->path, all[i].count);
 			enum chubby_code code = mark_read(s->attempt, path, &opened);
 
 			free(path);
@@ -248,29 +298,61 @@ static enum chubby_code agree(struct stay *s, const struct waiter *all, size_t c
 	return CHUBBY_OK;
 }
 
-/* Opens the barrier for the first N, if there are so many. GUARD_FAILED: the list is out of
- * date. */
+static bool is_waiting(const struct stay *s, const struct waiter *w)
+{
+	return w->count == s->barrier->count && w->instance > s->opened.number;
+}
+
+/* Tells whether an earlier participant waits under the name of all[i]. */
+static bool has_come_again(const struct stay *s, const struct waiter *all, size_t i)
+{
+	for (size_t k = 0; all[i].name != 0 && k < i; k++) {
+		if (all[k].name == all[i].name && is_waiting(s, &all[k]))
+			return true;
+	}
+	return false;
+}
+
+static enum chubby_code open_until(struct stay *s, uint64_t instance, bool all_stay,
+				   const struct mark *left)
+{
+	char text[48];
+	struct chubby_op ops[] = {
+		{.kind = CHUBBY_GUARD_GENERATION, .path = s->left_path, .number = left->generation},
+		{.kind = CHUBBY_GUARD_GENERATION,
+		 .path = s->opened_path,
+		 .number = s->opened.generation},
+		{.kind = CHUBBY_OP_WRITE, .path = s->opened_path, .data = text},
+	};
+
+	if (all_stay)
+		snprintf(text, sizeof(text), "%" PRIu64 " %" PRIu64 "\n", instance,
+			 s->opened.all_stay_after);
+	else
+		snprintf(text, sizeof(text), "%" PRIu64 "\n", instance);
+	ops[2].size_bytes = strlen(text);
+	return step_multi(s->attempt, ops, 3);
+}
+
+/* Opens the barrier for the first N, if there are so many. GUARD_FAILED: the list is out of date,
+ * or may be incomplete. */
 static enum chubby_code open_if_full(struct stay *s, const struct waiter *all, size_t count,
 				     const struct mark *left)
 {
-	const struct chubby_barrier *b = s->barrier;
+	/* Up to here all files are older than the listing, so its pages have missed none. */
+	const uint64_t complete = s->newest > s->instance ? s->newest : s->instance;
+	bool all_stay = true;
 	uint32_t arrived = 0;
-	char text[24];
-	struct chubby_op ops[] = {
-		{.kind = CHUBBY_GUARD_GENERATION, .path = b->left_path, .number = left->generation},
-		{.kind = CHUBBY_GUARD_GENERATION,
-		 .path = b->opened_path,
-		 .number = s->opened.generation},
-		{.kind = CHUBBY_OP_WRITE, .path = b->opened_path, .data = text},
-	};
 
+	s->newest = all[count - 1].instance;
 	for (size_t i = 0; i < count; i++) {
-		if (all[i].count != b->count || all[i].instance <= s->opened.number ||
-		    ++arrived < b->count)
+		if (!is_waiting(s, &all[i]))
 			continue;
-		ops[2].size_bytes = (size_t)snprintf(text, sizeof(text), "%" PRIu64 "\n",
-						     all[i].instance);
-		return step_multi(s->attempt, ops, 3);
+		all_stay = all_stay && all[i].stays;
+		if (has_come_again(s, all, i) || ++arrived < s->barrier->count)
+			continue;
+		return all[i].instance <= complete ? open_until(s, all[i].instance, all_stay, left)
+						   : CHUBBY_GUARD_FAILED;
 	}
 	return CHUBBY_OK;
 }
@@ -281,7 +363,7 @@ static enum chubby_code look(struct stay *s)
 	struct waiter *all = NULL;
 	struct mark left;
 	size_t count = 0;
-	enum chubby_code code = mark_read(s->attempt, s->barrier->left_path, &left);
+	enum chubby_code code = mark_read(s->attempt, s->left_path, &left);
 
 	if (code == CHUBBY_OK)
 		code = waiters_list(s, &all, &count);
@@ -301,13 +383,15 @@ static enum chubby_code await_opening(struct stay *s)
 	enum chubby_code code;
 
 	while ((code = opened_read(s)) == CHUBBY_OK && !has_passed(s)) {
+		if (s->instance != 0)
+			s->after = s->opened.number;
 		/* Each later arrival counts for itself, so one look for each opening is enough. */
 		if (looked_at != s->opened.generation) {
 			code = look(s);
 			looked_at = code == CHUBBY_OK ? s->opened.generation : 0;
 		} else {
 			after = after > looked_at ? after : looked_at;
-			code = wait_change(s->attempt, s->barrier->opened_path, &after);
+			code = wait_change(s->attempt, s->opened_path, &after);
 		}
 		if (code != CHUBBY_OK && code != CHUBBY_GUARD_FAILED)
 			break;
@@ -316,9 +400,8 @@ static enum chubby_code await_opening(struct stay *s)
 }
 
 /* Gives up. Returns true if that is too late, because the barrier has opened for this one. */
-static bool leave(struct stay *s)
+static bool give_up(struct stay *s)
 {
-	const struct chubby_barrier *b = s->barrier;
 	struct attempt *outer = s->attempt, a;
 	enum chubby_code code = CHUBBY_OK;
 	struct waiter *all = NULL;
@@ -333,10 +416,10 @@ static bool leave(struct stay *s)
 	while (code == CHUBBY_OK && opened_read(s) == CHUBBY_OK && !has_passed(s)) {
 		const struct chubby_op ops[] = {
 			{.kind = CHUBBY_GUARD_GENERATION,
-			 .path = b->opened_path,
+			 .path = s->opened_path,
 			 .number = s->opened.generation},
 			{.kind = CHUBBY_OP_DELETE, .handle = s->own},
-			{.kind = CHUBBY_OP_WRITE, .path = b->left_path},
+			{.kind = CHUBBY_OP_WRITE, .path = s->left_path},
 		};
 
 		if (step_multi(&a, ops, 3) != CHUBBY_GUARD_FAILED)
@@ -347,25 +430,126 @@ static bool leave(struct stay *s)
 	return has_passed(s);
 }
 
+/* Waits at the barrier in the directory `path`. Stays inside if `ret_party` is not NULL. */
+static enum chubby_code meet(struct chubby_barrier *b, struct attempt *a, const char *path,
+			     struct chubby_party *ret_party)
+{
+	struct stay s = {.barrier = b,
+			 .attempt = a,
+			 .path = path,
+			 .opened_path = mem_format("%s/opened-%" PRIu32, path, b->count),
+			 .left_path = mem_format("%s/left", path),
+			 .stays = ret_party != NULL};
+	enum chubby_code code = arrive(&s);
+
+	if (code == CHUBBY_OK)
+		code = await_opening(&s);
+	/* Others may count the own file, whatever has gone wrong here. */
+	if (s.own != NULL && code != CHUBBY_OK && code != CHUBBY_HANDLE_STALE && give_up(&s))
+		code = CHUBBY_OK;
+	if (code == CHUBBY_DEADLINE_EXCEEDED)
+		(void)attempt_fail(a, code,
+				   "fewer than %" PRIu32 " participants have arrived in time",
+				   b->count);
+	if (code == CHUBBY_OK && ret_party != NULL) {
+		*ret_party = (struct chubby_party){0};
+		if (s.instance > s.opened.all_stay_after) {
+			*ret_party = (struct chubby_party){s.own, s.after, s.opened.number};
+			s.own = NULL;
+		}
+	}
+	chubby_close_start(s.own);
+	chubby_close_start(s.directory);
+	free(s.opened_path);
+	free(s.left_path);
+	return code;
+}
+
 enum chubby_code chubby_barrier_wait(struct chubby_barrier *b, int64_t wait_ms,
 				     struct chubby_error *ret_error)
 {
 	struct attempt a;
-	struct stay s = {.barrier = b, .attempt = &a};
-	enum chubby_code code;
 
 	attempt_begin(&a, &b->recipe, wait_ms);
-	code = arrive(&s);
-	if (code == CHUBBY_OK)
-		code = await_opening(&s);
-	/* Others may count the own file, whatever has gone wrong here. */
-	if (s.own != NULL && code != CHUBBY_OK && code != CHUBBY_HANDLE_STALE && leave(&s))
-		code = CHUBBY_OK;
+	return attempt_end(&a, meet(b, &a, b->recipe.path, NULL), ret_error);
+}
+
+/* ---- a double barrier ----------------------------------------------------------------------- */
+
+enum chubby_code chubby_barrier_enter(struct chubby_barrier *b, int64_t wait_ms,
+				      struct chubby_party *ret_party,
+				      struct chubby_error *ret_error)
+{
+	struct attempt a;
+
+	attempt_begin(&a, &b->recipe, wait_ms);
+	return attempt_end(&a, meet(b, &a, b->recipe.path, ret_party), ret_error);
+}
+
+/* Finds the file of the group's latest party that is still inside; NULL if there is none. No file
+ * is added to a group, so the pages of the listing hide none. */
+static enum chubby_code inside_find(struct chubby_barrier *b, struct attempt *a,
+				    const struct chubby_party *party, char **ret_path)
+{
+	struct chubby_dir dir = {0};
+	enum chubby_code code = step_list_path(a, b->recipe.path, &dir);
+	uint64_t latest = party->after;
+	const char *name = NULL;
+
+	/* The first one that has left may remove the barrier. */
+	if (code != CHUBBY_OK && code != CHUBBY_NOT_FOUND)
+		return code;
+	for (size_t i = 0; i < dir.count; i++) {
+		struct waiter w;
+
+		if (waiter_of(&dir.entries[i], &w) && w.stays && w.count == b->count &&
+		    w.instance > latest && w.instance <= party->until) {
+			latest = w.instance;
+			name = dir.entries[i].name;
+		}
+	}
+	*ret_path = name != NULL ? mem_format("%s/%s", b->recipe.path, name) : NULL;
+	chubby_dir_free(&dir);
+	return CHUBBY_OK;
+}
+
+/* Deletes the own file, and waits for that: a leave that does not wait must not find it. */
+static enum chubby_code own_delete(struct attempt *a, struct chubby_party *party)
+{
+	const struct chubby_op op = {.kind = CHUBBY_OP_DELETE, .handle = party->handle};
+	enum chubby_code code = party->handle != NULL ? step_multi(a, &op, 1) : CHUBBY_OK;
+
+	chubby_close_start(party->handle);
+	party->handle = NULL;
+	return code == CHUBBY_HANDLE_STALE || code == CHUBBY_NOT_FOUND ? CHUBBY_OK : code;
+}
+
+static enum chubby_code await_group(struct chubby_barrier *b, struct attempt *a,
+				    struct chubby_party *party)
+{
+	enum chubby_code code = own_delete(a, party);
+	uint64_t after = party->until;
+	char *path = NULL;
+
+	while (code == CHUBBY_OK && (code = inside_find(b, a, party, &path)) == CHUBBY_OK &&
+	       path != NULL) {
+		code = wait_change(a, path, &after);
+		free(path);
+	}
 	if (code == CHUBBY_DEADLINE_EXCEEDED)
-		(void)attempt_fail(&a, code,
-				   "fewer than %" PRIu32 " participants have arrived in time",
-				   b->count);
-	chubby_close_start(s.own);
-	chubby_close_start(s.directory);
+		return attempt_fail(a, code, "not all parties have left in time");
+	return code;
+}
+
+enum chubby_code chubby_barrier_leave(struct chubby_barrier *b, struct chubby_party *party,
+				      int64_t wait_ms, struct chubby_error *ret_error)
+{
+	char *second = mem_format("%s/leave", b->recipe.path);
+	enum chubby_code code;
+	struct attempt a;
+
+	attempt_begin(&a, &b->recipe, wait_ms);
+	code = party->until != 0 ? await_group(b, &a, party) : meet(b, &a, second, NULL);
+	free(second);
 	return attempt_end(&a, code, ret_error);
 }

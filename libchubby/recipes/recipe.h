@@ -92,6 +92,8 @@ STEP step_open(struct attempt *a, const char *path, int flags, const char *initi
 STEP step_directory(struct attempt *a, struct chubby_handle **ret_handle);
 STEP step_read(struct attempt *a, const char *path, struct chubby_contents *ret_contents,
 	       struct chubby_stat *ret_stat);
+/* A large directory is read in pages, so a listing is no snapshot. It has every node that was there
+ * all the time, and perhaps some that came or went meanwhile. */
 STEP step_list(struct attempt *a, struct chubby_handle *directory, struct chubby_dir *ret_dir);
 STEP step_list_path(struct attempt *a, const char *path, struct chubby_dir *ret_dir);
 STEP step_multi(struct attempt *a, const struct chubby_op *ops, size_t count);
@@ -117,6 +119,7 @@ STEP wait_change(struct attempt *a, const char *path, uint64_t *after);
 struct busy {
 	char *paths[BUSY_MAX]; /* owned */
 	size_t count;
+	int64_t again_ns; /* when to look again in any case; 0: never */
 };
 /* Notes a node, if there is room. */
 void busy_add(struct busy *b, const char *path);
@@ -128,6 +131,7 @@ struct search {
 				 struct busy *busy);
 	void *context;
 	bool watches;        /* a change below the directory is a reason to look again */
+	const char *file;    /* otherwise a change of this file is one; may be NULL */
 	const char *nothing; /* the sentence if the search finds nothing */
 };
 /* Waits for this client's turn, and then looks until it has a node. */

@@ -5,6 +5,11 @@
  *
  * An operator can revoke that lock, and then remove the file. So the file is not made anew while a
  * slot is taken, and a user that has got a slot reads the number once more.
+ *
+ * A file that was written after its creation has been resized. Then its number counts, whatever a
+ * user names. Slots beyond it may still be taken, so a user that has got a slot also counts the
+ * taken ones. Earlier versions do not count. They are refused while such slots are taken, since the
+ * file is then closed: it reads "0 then N". test/model/slots.c checks these rules.
  */
 #include "recipes/recipe.h"
 
@@ -17,15 +22,41 @@
 #include "api/owner.h"
 
 #define SLOT_PREFIX "slot-"
+#define CLOSED_PREFIX "0 then "
+
+/* What the file "slots" says. */
+struct number {
+	uint64_t slots, generation;
+	bool is_resized, is_closed;
+};
+
+/* What a listing says. A slot in its lock-delay is taken too. */
+struct usage {
+	bool is_taken[CHUBBY_SEMAPHORE_MAX_SLOTS + 1];
+	uint32_t taken;
+	uint64_t last;       /* the largest slot that is taken; 0: none */
+	uint64_t generation; /* of the file "slots"; 0: there is none */
+};
 
 struct chubby_semaphore {
 	struct recipe recipe;
-	char *slots_path; /* owned */
-	uint32_t slots;
+	char *slots_path;                /* owned */
+	uint32_t slots;                  /* as this user names them */
+	struct number number;            /* as it was read last */
 	uint32_t slot;                   /* from 1; 0: none is held */
 	struct chubby_handle *lock;      /* owned; of that slot */
 	struct chubby_handle *agreement; /* owned; of the file with the number */
 };
+
+static enum chubby_code slots_check(const char *path, uint32_t slots,
+				    struct chubby_error *ret_error)
+{
+	if (slots >= 1 && slots <= CHUBBY_SEMAPHORE_MAX_SLOTS)
+		return CHUBBY_OK;
+	return error_report(ret_error, CHUBBY_INVALID_ARGUMENT,
+			    "semaphore %.100s: want 1 to %d slots, not %" PRIu32, path,
+			    CHUBBY_SEMAPHORE_MAX_SLOTS, slots);
+}
 
 enum chubby_code chubby_semaphore_new(struct chubby *cell, const char *path, uint32_t slots,
 				      struct chubby_semaphore **ret_semaphore,
@@ -34,12 +65,10 @@ enum chubby_code chubby_semaphore_new(struct chubby *cell, const char *path, uin
 	enum chubby_code code = recipe_check(cell, "semaphore", path, ret_error);
 	struct chubby_semaphore *s;
 
+	if (code == CHUBBY_OK)
+		code = slots_check(path, slots, ret_error);
 	if (code != CHUBBY_OK)
 		return code;
-	if (slots < 1 || slots > CHUBBY_SEMAPHORE_MAX_SLOTS)
-		return error_report(ret_error, CHUBBY_INVALID_ARGUMENT,
-				    "semaphore %.100s: want 1 to %d slots, not %" PRIu32, path,
-				    CHUBBY_SEMAPHORE_MAX_SLOTS, slots);
 	s = mem_zalloc(sizeof(*s));
 	recipe_init(&s->recipe, cell, "semaphore", path);
 	s->slots_path = mem_format("%s/slots", path);
@@ -59,6 +88,8 @@ enum chubby_code chubby_semaphore_set_owner(struct chubby_semaphore *s, const ch
 	return code;
 }
 
+/* ---- the files ------------------------------------------------------------------------------ */
+
 /* Returns the number of a slot's file; 0 if the entry is something else. */
 static uint64_t slot_of(const struct chubby_dir_entry *e)
 {
@@ -68,99 +99,176 @@ static uint64_t slot_of(const struct chubby_dir_entry *e)
 	return rest != NULL && rest[0] == '\0' ? slot : 0;
 }
 
-/* Refuses if the file with the number is missing while a slot is taken. Nobody knows then which
- * number the user of that slot relies on. */
-static enum chubby_code unused_check(struct attempt *a, struct chubby_handle *directory)
+static enum chubby_code usage_read(struct attempt *a, struct chubby_handle *directory,
+				   struct usage *ret_usage)
 {
-	bool has_number = false;
+	struct usage u = {0};
 	struct chubby_dir dir;
-	uint64_t taken = 0;
 	enum chubby_code code = step_list(a, directory, &dir);
 
 	if (code != CHUBBY_OK)
 		return code;
 	for (size_t i = 0; i < dir.count; i++) {
-		has_number |= strcmp(dir.entries[i].name, "slots") == 0;
-		if (taken == 0 && dir.entries[i].stat.lock_mode != CHUBBY_FREE)
-			taken = slot_of(&dir.entries[i]);
+		const struct chubby_dir_entry *e = &dir.entries[i];
+		const uint64_t slot = slot_of(e);
+
+		if (strcmp(e->name, "slots") == 0)
+			u.generation = e->stat.contents_generation;
+		if (slot < 1 || slot > CHUBBY_SEMAPHORE_MAX_SLOTS ||
+		    e->stat.lock_mode == CHUBBY_FREE || u.is_taken[slot])
+			continue;
+		u.is_taken[slot] = true;
+		u.taken++;
+		u.last = slot > u.last ? slot : u.last;
 	}
 	chubby_dir_free(&dir);
-	if (has_number || taken == 0)
-		return CHUBBY_OK;
-	return attempt_fail(a, CHUBBY_LOCK_HELD,
-			    "its file \"slots\" was removed, and " SLOT_PREFIX "%" PRIu64
-			    " is in use: try again when all slots are free",
-			    taken);
+	*ret_usage = u;
+	return CHUBBY_OK;
 }
 
-/* Makes sure that the semaphore has as many slots as this user believes. */
+static enum chubby_code number_read(struct chubby_semaphore *s, struct attempt *a)
+{
+	struct chubby_contents file;
+	struct chubby_stat stat;
+	struct number n = {0};
+	enum chubby_code code = step_read(a, s->slots_path, &file, &stat);
+
+	if (code != CHUBBY_OK)
+		return code;
+	n.generation = stat.contents_generation;
+	n.is_resized = stat.contents_generation != stat.instance;
+	n.is_closed = number_behind(file.data, CLOSED_PREFIX, &n.slots) != NULL;
+	if (!n.is_closed)
+		(void)number_behind(file.data, "", &n.slots);
+	chubby_contents_free(&file);
+	if (n.slots < 1 || n.slots > CHUBBY_SEMAPHORE_MAX_SLOTS)
+		return attempt_fail(a, CHUBBY_INVALID_ARGUMENT,
+				    "its file \"slots\" holds no number from 1 to %d: take another "
+				    "path",
+				    CHUBBY_SEMAPHORE_MAX_SLOTS);
+	s->number = n;
+	return CHUBBY_OK;
+}
+
+/* GENERATION_MISMATCH: the file has changed since it was read. */
+static enum chubby_code number_write(struct chubby_semaphore *s, struct attempt *a, uint64_t slots,
+				     bool is_closed)
+{
+	char text[40];
+	struct chubby_op op = {.kind = CHUBBY_OP_WRITE,
+			       .path = s->slots_path,
+			       .number = s->number.generation,
+			       .data = text};
+
+	op.size_bytes = (size_t)snprintf(text, sizeof(text), "%s%" PRIu64 "\n",
+					 is_closed ? CLOSED_PREFIX : "", slots);
+	return step_multi(a, &op, 1);
+}
+
+/* Admits earlier versions again, if they can do no harm. The listing must have begun after the
+ * number was read. */
+static enum chubby_code number_reopen(struct chubby_semaphore *s, struct attempt *a,
+				      const struct usage *u)
+{
+	enum chubby_code code = CHUBBY_OK;
+
+	if (s->number.is_closed && u->last <= s->number.slots)
+		code = number_write(s, a, s->number.slots, false);
+	return code == CHUBBY_GENERATION_MISMATCH ? CHUBBY_OK : code;
+}
+
+/* Reads the number, and refuses this user if it should have named it. */
 static enum chubby_code number_check(struct chubby_semaphore *s, struct attempt *a)
 {
-	struct chubby_contents file = {0};
-	enum chubby_code code = step_read(a, s->slots_path, &file, NULL);
-	uint64_t slots = 0;
+	enum chubby_code code = number_read(s, a);
 
 	if (code == CHUBBY_NOT_FOUND)
 		return attempt_fail(a, CHUBBY_LOCK_LOST,
 				    "its file \"slots\" was removed meanwhile: try again");
-	if (code == CHUBBY_OK && number_behind(file.data, "", &slots) == NULL)
-		code = attempt_fail(a, CHUBBY_INVALID_ARGUMENT,
-				    "its file \"slots\" holds no number: take another path");
-	else if (code == CHUBBY_OK && slots != s->slots)
-		code = attempt_fail(a, CHUBBY_INVALID_ARGUMENT,
+	if (code == CHUBBY_OK && !s->number.is_resized && s->number.slots != s->slots)
+		return attempt_fail(a, CHUBBY_INVALID_ARGUMENT,
 				    "its number of slots is %" PRIu64 ", not %" PRIu32
-				    ". All users must name the same number; to change it, remove "
-				    "the directory while nobody uses it",
-				    slots, s->slots);
-	chubby_contents_free(&file);
+				    ". All users must name the same number; `chubby semaphore PATH "
+				    "N` changes it",
+				    s->number.slots, s->slots);
 	return code;
 }
 
-/* Locks the file with the number, so that it stays, and checks the number. */
-static enum chubby_code agree(struct chubby_semaphore *s, struct attempt *a,
-			      struct chubby_handle *directory)
+/* Locks the file with the number, so that it stays. It is not made anew while a slot is taken:
+ * nobody knows then which number the user of that slot relies on. */
+static enum chubby_code number_lock(struct chubby_semaphore *s, struct attempt *a,
+				    struct chubby_handle *directory, uint32_t initial,
+				    struct chubby_handle **ret_handle)
 {
-	enum chubby_code code = step_lock(a, s->slots_path, 0, NULL, CHUBBY_SHARED, &s->agreement);
-	char own[16];
+	enum chubby_code code = step_lock(a, s->slots_path, 0, NULL, CHUBBY_SHARED, ret_handle);
+	struct usage u;
+	char text[16];
 
-	if (code == CHUBBY_NOT_FOUND) {
-		snprintf(own, sizeof(own), "%" PRIu32 "\n", s->slots);
-		code = unused_check(a, directory);
-		if (code == CHUBBY_OK)
-			code = step_lock(a, s->slots_path, CHUBBY_CREATE, own, CHUBBY_SHARED,
-					 &s->agreement);
-	}
-	return code == CHUBBY_OK ? number_check(s, a) : code;
+	if (code != CHUBBY_NOT_FOUND)
+		return code;
+	code = usage_read(a, directory, &u);
+	if (code != CHUBBY_OK)
+		return code;
+	if (u.generation == 0 && u.taken > 0)
+		return attempt_fail(a, CHUBBY_LOCK_HELD,
+				    "its file \"slots\" was removed, and " SLOT_PREFIX "%" PRIu64
+				    " is in use: try again when all slots are free",
+				    u.last);
+	snprintf(text, sizeof(text), "%" PRIu32 "\n", initial);
+	return step_lock(a, s->slots_path, CHUBBY_CREATE, text, CHUBBY_SHARED, ret_handle);
+}
+
+/* ---- entering ------------------------------------------------------------------------------- */
+
+/* Decides whether the user that has locked this slot may enter. Of all who are inside, the one that
+ * has read the number last has seen the slots of all others. BUSY: it may not. */
+static enum chubby_code admit(struct chubby_semaphore *s, struct attempt *a,
+			      struct chubby_handle *directory, uint32_t slot)
+{
+	enum chubby_code code = number_check(s, a);
+	struct usage u;
+
+	if (code != CHUBBY_OK || !s->number.is_resized)
+		return code;
+	code = usage_read(a, directory, &u);
+	if (code != CHUBBY_OK)
+		return code;
+	if (slot > s->number.slots || u.taken > s->number.slots)
+		return CHUBBY_BUSY;
+	return number_reopen(s, a, &u);
 }
 
 static enum chubby_code look(void *semaphore, struct attempt *a, struct chubby_handle *directory,
 			     struct busy *busy)
 {
-	bool is_taken[CHUBBY_SEMAPHORE_MAX_SLOTS + 1] = {false};
 	struct chubby_semaphore *s = semaphore;
-	struct chubby_dir dir;
-	enum chubby_code code = step_list(a, directory, &dir);
+	struct usage u;
+	enum chubby_code code = usage_read(a, directory, &u);
 
+	if (code == CHUBBY_OK && u.generation != s->number.generation)
+		code = number_check(s, a);
 	if (code != CHUBBY_OK)
 		return code;
-	for (size_t i = 0; i < dir.count; i++) {
-		const uint64_t slot = slot_of(&dir.entries[i]);
-
-		if (slot <= s->slots)
-			is_taken[slot] = dir.entries[i].stat.lock_mode != CHUBBY_FREE;
-	}
-	chubby_dir_free(&dir);
 	code = CHUBBY_BUSY;
-	for (uint32_t slot = 1; slot <= s->slots && code == CHUBBY_BUSY; slot++) {
-		char *path = mem_format("%s/" SLOT_PREFIX "%" PRIu32, s->recipe.path, slot);
+	for (uint32_t slot = 1; slot <= CHUBBY_SEMAPHORE_MAX_SLOTS && code == CHUBBY_BUSY; slot++) {
+		char *path;
 
-		if (!is_taken[slot])
+		if (!u.is_taken[slot] && (slot > s->number.slots || u.taken >= s->number.slots))
+			continue;
+		path = mem_format("%s/" SLOT_PREFIX "%" PRIu32, s->recipe.path, slot);
+		if (!u.is_taken[slot])
 			code = step_lock(a, path, CHUBBY_CREATE, NULL, CHUBBY_EXCLUSIVE_MODE,
 					 &s->lock);
 		if (code == CHUBBY_OK)
+			code = admit(s, a, directory, slot);
+		if (code == CHUBBY_OK) {
 			s->slot = slot;
-		else
+		} else {
+			/* If this user has had the slot, its probe is granted at once. */
 			busy_add(busy, path);
+			chubby_close_start(s->lock);
+			s->lock = NULL;
+		}
 		free(path);
 	}
 	return code;
@@ -168,7 +276,10 @@ static enum chubby_code look(void *semaphore, struct attempt *a, struct chubby_h
 
 static enum chubby_code enter(struct chubby_semaphore *s, struct attempt *a)
 {
-	const struct search search = {.look = look, .context = s, .nothing = "all slots are taken"};
+	const struct search search = {.look = look,
+				      .context = s,
+				      .file = s->slots_path,
+				      .nothing = "all slots are taken"};
 	struct chubby_handle *directory = NULL;
 	enum chubby_code code;
 
@@ -178,17 +289,15 @@ static enum chubby_code enter(struct chubby_semaphore *s, struct attempt *a)
 				    "another object for a second slot");
 	code = step_directory(a, &directory);
 	if (code == CHUBBY_OK)
-		code = agree(s, a, directory);
+		code = number_lock(s, a, directory, s->slots, &s->agreement);
+	if (code == CHUBBY_OK)
+		code = number_check(s, a);
 	if (code == CHUBBY_OK)
 		code = turn_search(a, directory, &search);
 	chubby_close_start(directory);
-	if (code == CHUBBY_OK)
-		code = number_check(s, a);
 	if (code != CHUBBY_OK) {
-		chubby_close_start(s->lock);
 		chubby_close_start(s->agreement);
-		s->agreement = s->lock = NULL;
-		s->slot = 0;
+		s->agreement = NULL;
 	}
 	return code;
 }
@@ -237,4 +346,67 @@ void chubby_semaphore_free(struct chubby_semaphore *s)
 	recipe_release(&s->recipe);
 	free(s->slots_path);
 	free(s);
+}
+
+/* ---- the number of slots -------------------------------------------------------------------- */
+
+static enum chubby_code resize(struct chubby_semaphore *s, struct attempt *a,
+			       struct chubby_handle *directory, uint32_t slots)
+{
+	enum chubby_code code;
+	struct usage u;
+
+	do {
+		code = number_read(s, a);
+		if (code == CHUBBY_OK)
+			code = number_write(s, a, slots,
+					    s->number.is_closed || slots < s->number.slots);
+	} while (code == CHUBBY_GENERATION_MISMATCH);
+	if (code == CHUBBY_OK)
+		code = number_read(s, a);
+	if (code == CHUBBY_OK)
+		code = usage_read(a, directory, &u);
+	return code == CHUBBY_OK ? number_reopen(s, a, &u) : code;
+}
+
+enum chubby_code chubby_semaphore_resize(struct chubby_semaphore *s, uint32_t slots,
+					 struct chubby_error *ret_error)
+{
+	struct chubby_handle *directory = NULL, *agreement = NULL;
+	enum chubby_code code = slots_check(s->recipe.path, slots, ret_error);
+	struct attempt a;
+
+	if (code != CHUBBY_OK)
+		return code;
+	attempt_begin(&a, &s->recipe, -1);
+	code = step_directory(&a, &directory);
+	if (code == CHUBBY_OK)
+		code = number_lock(s, &a, directory, slots, &agreement);
+	if (code == CHUBBY_OK)
+		code = resize(s, &a, directory, slots);
+	chubby_close_start(agreement);
+	chubby_close_start(directory);
+	return attempt_end(&a, code, ret_error);
+}
+
+enum chubby_code chubby_semaphore_get_usage(struct chubby_semaphore *s, uint32_t *ret_slots,
+					    uint32_t *ret_taken, struct chubby_error *ret_error)
+{
+	struct chubby_handle *directory = NULL;
+	enum chubby_code code;
+	struct attempt a;
+	struct usage u;
+
+	attempt_begin(&a, &s->recipe, -1);
+	code = number_read(s, &a);
+	if (code == CHUBBY_OK)
+		code = step_open(&a, s->recipe.path, CHUBBY_READ, NULL, &directory);
+	if (code == CHUBBY_OK)
+		code = usage_read(&a, directory, &u);
+	if (code == CHUBBY_OK) {
+		*ret_slots = (uint32_t)s->number.slots;
+		*ret_taken = u.taken;
+	}
+	chubby_close_start(directory);
+	return attempt_end(&a, code, ret_error);
 }

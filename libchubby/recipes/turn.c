@@ -18,6 +18,7 @@ struct probes {
 	struct chubby_handle *handles[BUSY_MAX]; /* owned */
 	struct chubby_call *calls[BUSY_MAX + 1]; /* owned; NULL: finished */
 	size_t handle_count, call_count;
+	bool has_news; /* a probe was granted, or something has changed */
 };
 
 void busy_add(struct busy *b, const char *path)
@@ -30,6 +31,7 @@ static void busy_clear(struct busy *b)
 {
 	while (b->count > 0)
 		free(b->paths[--b->count]);
+	b->again_ns = 0;
 }
 
 static enum chubby_code probe_add(struct attempt *a, struct probes *p, const char *path)
@@ -64,22 +66,46 @@ static enum chubby_code probe_finish(struct attempt *a, struct chubby_handle *h,
 	return code == CHUBBY_HANDLE_STALE || code == CHUBBY_LOCK_LOST ? CHUBBY_OK : code;
 }
 
-static enum chubby_code changes_finish(struct attempt *a, struct chubby_call *call, uint64_t *after)
+static enum chubby_code changes_start(struct attempt *a, const struct search *s, struct probes *p,
+				      uint64_t after)
 {
-	struct chubby_changes changes;
-	enum chubby_code code = chubby_changes_finish(call, &changes, &a->error);
+	struct recipe *r = a->recipe;
+	enum chubby_code code = chubby_changes_start(r->cell, s->watches ? r->path : s->file,
+						     s->watches ? CHUBBY_WATCH_BELOW : 0, after,
+						     recipe_on_done, r, &p->calls[p->call_count],
+						     &a->error);
 
-	if (code != CHUBBY_OK)
-		return code;
-	*after = changes.revision;
-	chubby_changes_free(&changes);
-	return CHUBBY_OK;
+	p->call_count += code == CHUBBY_OK ? 1 : 0;
+	return code;
 }
 
-static enum chubby_code probes_await(struct attempt *a, struct probes *p, uint64_t *after)
+/* The cell also answers after a minute without changes. Who watches one file then keeps its probes,
+ * since new ones would cost log entries. So it does in a cell that has no watches yet. */
+static enum chubby_code changes_finish(struct attempt *a, const struct search *s, struct probes *p,
+				       uint64_t *after)
 {
-	enum chubby_code code = recipe_sleep(a->recipe, p->calls, p->call_count, a->until_ns);
+	struct chubby_changes changes;
+	enum chubby_code code = chubby_changes_finish(p->calls[--p->call_count], &changes,
+						      &a->error);
 
+	if (code != CHUBBY_OK)
+		return code == CHUBBY_UNIMPLEMENTED && !s->watches ? CHUBBY_OK : code;
+	*after = changes.revision;
+	p->has_news |= s->watches || changes.count > 0;
+	chubby_changes_free(&changes);
+	return p->has_news ? CHUBBY_OK : changes_start(a, s, p, *after);
+}
+
+static enum chubby_code probes_await(struct attempt *a, const struct search *s, struct probes *p,
+				     int64_t again_ns, uint64_t *after)
+{
+	const int64_t until_ns = again_ns != 0 ? time_earlier(again_ns, a->until_ns) : a->until_ns;
+	enum chubby_code code = recipe_sleep(a->recipe, p->calls, p->call_count, until_ns);
+
+	if (code == CHUBBY_DEADLINE_EXCEEDED && until_ns < a->until_ns) {
+		p->has_news = true;
+		return CHUBBY_OK;
+	}
 	if (code != CHUBBY_OK)
 		return attempt_fail(a, code, "the wait was cancelled, or timed out");
 	for (size_t i = 0; i < p->call_count && code == CHUBBY_OK; i++) {
@@ -87,9 +113,11 @@ static enum chubby_code probes_await(struct attempt *a, struct probes *p, uint64
 
 		if (!chubby_call_is_done(call))
 			continue;
+		if (i == p->handle_count)
+			return changes_finish(a, s, p, after);
 		p->calls[i] = NULL;
-		code = i < p->handle_count ? probe_finish(a, p->handles[i], call)
-					   : changes_finish(a, call, after);
+		p->has_news = true;
+		code = probe_finish(a, p->handles[i], call);
 	}
 	return code;
 }
@@ -98,19 +126,15 @@ static enum chubby_code probes_await(struct attempt *a, struct probes *p, uint64
 static enum chubby_code busy_await(struct attempt *a, const struct search *s,
 				   const struct busy *busy, uint64_t *after)
 {
-	struct recipe *r = a->recipe;
 	enum chubby_code code = CHUBBY_OK;
 	struct probes p = {0};
 
 	for (size_t i = 0; i < busy->count && code == CHUBBY_OK; i++)
 		code = probe_add(a, &p, busy->paths[i]);
-	if (code == CHUBBY_OK && s->watches) {
-		code = chubby_changes_start(r->cell, r->path, CHUBBY_WATCH_BELOW, *after,
-					    recipe_on_done, r, &p.calls[p.call_count], &a->error);
-		p.call_count += code == CHUBBY_OK ? 1 : 0;
-	}
-	if (code == CHUBBY_OK)
-		code = probes_await(a, &p, after);
+	if (code == CHUBBY_OK && (s->watches || s->file != NULL))
+		code = changes_start(a, s, &p, *after);
+	while (code == CHUBBY_OK && !p.has_news)
+		code = probes_await(a, s, &p, busy->again_ns, after);
 	for (size_t i = 0; i < p.call_count; i++)
 		chubby_call_discard(p.calls[i]);
 	for (size_t i = 0; i < p.handle_count; i++)

@@ -1,14 +1,16 @@
-"""Runs one set of cases against the semaphores and elections of C and of the package."""
+"""Runs one set of cases against the recipes of C and of the package."""
+import asyncio
 import contextlib
 import ctypes
 import socket
 
 import world
 import chubby
+import chubby.aio
 from chubby import Code
 from chubby import _native as n
 from chubby._session import checked
-from world import path
+from world import Behind, path, wait_for
 
 from lib import cases
 from lib.cases import case
@@ -47,7 +49,37 @@ class InC:
         thing = self.new("semaphore", where, count)
         self.call("semaphore_set_owner", thing, n.encode(owner))
         self.wait("semaphore_acquire", thing, wait_ms=wait_ms)
+        self.release = lambda: lib.chubby_semaphore_release(thing)
         return lib.chubby_semaphore_slot(thing)
+
+    def resize(self, where, count):
+        self.call("semaphore_resize", self.new("semaphore", where, 1), count)
+
+    def fail(self, where):
+        """Takes a job and gives it back. Returns the number of its try."""
+        job = n.pointer()
+        self.call("queue_take", self.new("queue", where), ctypes.byref(n.AcquireOptions(0, -1, 0)),
+                  ctypes.byref(job))
+        tries = lib.chubby_job_tries(job)
+        lib.chubby_job_release(job)
+        lib.chubby_job_free(job)
+        return tries
+
+    def party(self, where, count, name=""):
+        """Returns enter(ms), leave(ms), and a function that ends the party's session."""
+        other, thing, party = self.stack.enter_context(chubby.Client()), n.pointer(), n.Party()
+        self.call("barrier_new", other._connected().cell, n.encode(where), count,
+                  ctypes.byref(thing))
+        self.stack.callback(lib.chubby_barrier_free, thing)
+        self.call("barrier_set_name", thing, n.encode(name))
+
+        def is_in_time(half, *arguments):
+            code = outcome(self.call, half, thing, *arguments)
+            assert code in (None, Code.DEADLINE_EXCEEDED), code
+            return code is None
+
+        return (lambda ms: is_in_time("barrier_enter", n.i64(ms), ctypes.byref(party)),
+                lambda ms: is_in_time("barrier_leave", ctypes.byref(party), n.i64(ms)), other.close)
 
     def lead(self, where, address, wait_ms=0):
         return self.wait("election_await", self.new("election", where), n.encode(address),
@@ -66,7 +98,26 @@ class InPython:
 
     def slot(self, where, count, owner="", wait_ms=0):
         semaphore = self.client().semaphore(where, count, identifier=owner, lock_delay=0)
-        return semaphore.slot if semaphore.acquire(timeout=wait_ms / 1000) else 0
+        if not semaphore.acquire(timeout=wait_ms / 1000):
+            return 0
+        self.release = semaphore.hold.release
+        return semaphore.slot
+
+    def resize(self, where, count):
+        client.semaphore(where).resize(count)
+
+    def fail(self, where):
+        job = client.queue(where).take(0)
+        if job is None:
+            return Code.BUSY
+        with contextlib.suppress(KeyError), job:
+            raise KeyError
+        return job.tries
+
+    def party(self, where, count, name=""):
+        other = self.client()
+        return (lambda ms: other.double_barrier(where, count, name).enter(ms / 1000),
+                lambda ms: other.double_barrier(where, count, name).leave(ms / 1000), other.close)
 
     def lead(self, where, address, wait_ms=0):
         other = self.client()
@@ -139,6 +190,117 @@ def number_of_slots(one, other):
         where = file_in(name, b"")
         with client.lock(f"{where}/{name}"):
             assert outcome(other.slot, where, 2) is wanted
+
+
+def contents(where):
+    return client.get(where)[0]
+
+
+@both
+def resizing(one, other):
+    """nobody is stopped or enters when the count shrinks, and waiters enter when it grows"""
+    where, releases = path(), []
+    for slot in 1, 2, 3:
+        assert one.slot(where, 3) == slot
+        releases.append(one.release)
+    other.resize(where, 2)
+    releases[0]()
+    assert other.slot(where, 3) == 0 and contents(f"{where}/slots") == b"0 then 2\n"
+    waiter = Behind(other.slot, where, 3, "", 30000)
+    wait_for("the probes", lambda: len(client.lock(f"{where}/slot-3").contenders()) == 2)
+    releases[2]()
+    assert waiter.result() == 1 and contents(f"{where}/slots") == b"2\n"
+    waiter = Behind(other.slot, where, 7, "", 30000)
+    wait_for("the probes", lambda: len(client.lock(f"{where}/slot-2").contenders()) == 2)
+    one.resize(where, 3)
+    assert waiter.result() == 3 == client.semaphore(where).size()
+    assert outcome(one.resize, where, 257) is Code.INVALID_ARGUMENT
+
+
+@both
+def tries(one, other):
+    """a job that fails pauses, is dead after its last try, and can be put back or removed"""
+    queue = client.queue(path())
+    queue.set_retries(max_tries=2, pause=3600)
+    number = queue.put(b"\xff\0")
+    assert one.fail(queue.path) == 1 and outcome(other.fail, queue.path) is Code.BUSY
+    queue.set_retries(max_tries=2, pause=0)
+    assert other.fail(queue.path) == 2 and queue.dead() == {number: b"\xff\0"}
+    number = queue.retry(number)
+    assert one.fail(queue.path) == 1 and queue.remove(number) and not queue.dead()
+    assert outcome(queue.remove, number) is outcome(queue.retry, number) is Code.NOT_FOUND
+    assert len(queue) == 0 and queue.retries() == (2, 0)
+
+
+def await_files(where, count):
+    wait_for(f"{count} participants", lambda: client.exists(where) and sum(
+        name.startswith("waiter-") for name in client.get_children(where)) == count)
+
+
+@both
+def double_barriers(one, other):
+    """leave() waits for a party that is inside, and not for one whose session has ended"""
+    where = path()
+    (enter, leave, _), (other_enter, other_leave, die) = one.party(where, 2), other.party(where, 2)
+    for end in lambda: other_leave(30000), die:
+        first = Behind(enter, 30000)
+        assert other_enter(30000) and first.result() and not leave(0)
+        first = Behind(leave, 30000)
+        assert end() is not False and first.result()
+
+
+@both
+def named_parties(one, other):
+    """parties with one name count once, and leave() meets a party that only knows wait()"""
+    where = path()
+    enter, leave, _ = one.party(where, 2, "a")
+    first = Behind(enter, 30000)
+    await_files(where, 1)
+    assert not other.party(where, 2, "a")[0](0)
+    world.cell.chubby("barrier", where, "2")
+    assert first.result() and not leave(0)
+    first = Behind(leave, 30000)
+    world.cell.chubby("barrier", f"{where}/leave", "2")
+    assert first.result() and outcome(one.party(where, 2)[0], 0) is False
+
+
+@case
+def only_entering():
+    """a program that never leaves keeps one file, and a grown semaphore admits its holder again"""
+    where = path()
+    assert all(client.double_barrier(where, 1).enter() for _ in range(3))
+    await_files(where, 1)
+    where = path()
+    with client.semaphore(where) as first:
+        first.resize(2)
+        with client.semaphore(where) as second:
+            assert second.slot == 2
+
+
+@case
+def in_a_loop():
+    """asyncio has the same calls"""
+    async def main():
+        async with chubby.aio.Client() as one, chubby.aio.Client() as other:
+            queue, semaphore, where = one.queue(path()), one.semaphore(path()), path()
+            await queue.set_retries(max_tries=1)
+            number = await queue.put(b"bad")
+            with contextlib.suppress(KeyError):
+                async with await queue.take():
+                    raise KeyError
+            assert await queue.dead() == {number: b"bad"} and await queue.retries() == (1, None)
+            assert await queue.remove(await queue.retry(number)) and await queue.size() == 0
+            async with semaphore:
+                waiter = asyncio.ensure_future(other.semaphore(semaphore.path).acquire(timeout=30))
+                await semaphore.resize(2)
+                assert await waiter and await semaphore.size() == 2
+            barriers = [party.double_barrier(where, 2) for party in (one, other)]
+            assert await asyncio.gather(*(barrier.enter() for barrier in barriers)) == [True] * 2
+            assert not await barriers[0].leave(0)
+            await other.close()
+            assert await barriers[0].leave(30)
+
+    asyncio.run(main())
 
 
 @both

@@ -54,7 +54,7 @@ def number(name):
     """Returns a constant of chubby.h, which is a number or `1 << NAME`."""
     if name not in NUMBERS:
         return None
-    first, _, shift = NUMBERS[name].partition(" << ")
+    first, _, shift = NUMBERS[name].strip("()").partition(" << ")
     return int(first) << (number(shift) if shift else 0)
 
 

@@ -48,9 +48,16 @@ class _Recipe:
                 getattr(lib, f"chubby_{self._kind}_cancel")(self._pointer)
 
 
+def wait_ms(a: Attempt) -> int:
+    """Returns the time that is left, for functions to which -1 is no limit and 0 is no wait."""
+    left_ms = a.wait_ms()
+    return {0: -1, -1: 0}.get(left_ms, left_ms)
+
+
 async def call(a: Attempt, kind: str, path: str, arguments: tuple[object, ...],
-               work: Callable[[n.pointer], T], undo: Callable[[T], object] | None = None) -> T:
-    """Calls work() with a new chubby_KIND. Makes the directories above the path if necessary."""
+               work: Callable[[n.pointer], T], undo: Callable[[T], object] | None = None, *,
+               makes: bool = True) -> T:
+    """Calls work() with a new chubby_KIND. With `makes`, missing directories are made."""
     session = a.session
 
     async def once() -> T:
@@ -68,5 +75,7 @@ async def call(a: Attempt, kind: str, path: str, arguments: tuple[object, ...],
     try:
         return await once()
     except NotFound:
+        if not makes:
+            raise
         await nodes.ensure_path(a, path)
         return await once()

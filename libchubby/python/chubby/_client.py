@@ -18,6 +18,7 @@ from . import _forks as forks
 from . import _system
 from ._arguments import Path, Seconds
 from ._attempt import Attempt
+from ._barriers import Party
 from ._errors import Code
 from ._listeners import Course, Listeners, worst
 from ._session import Session, State, close_together
@@ -72,6 +73,7 @@ class BaseClient:
         self._parts: weakref.WeakValueDictionary[str, BaseClient] = weakref.WeakValueDictionary()
         self._own_names: set[str] = set()
         self._lasting: set[Attempt] = set()
+        self._parties: list[Party] = []
         _clients.add(self)
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -79,7 +81,7 @@ class BaseClient:
         if self._part_of is not None:
             return BaseClient._for_path, (self._part_of, f"/ls/{self._settings['cell']}")
         ours = ("_identity", "_settings", "_mutex", "_session", "_session_count", "_listeners",
-                "_course", "_part_of", "_parts", "_own_names", "_lasting", "_hub")
+                "_course", "_part_of", "_parts", "_own_names", "_lasting", "_parties", "_hub")
         added = {name: value for name, value in vars(self).items() if name not in ours}
         return _unpickle, (type(self), self._identity, self._settings), added
 

@@ -104,6 +104,9 @@ class Source:
         """Tells whether a wait would last until one of these grants of the same key has ended."""
         return any(self._mode != n.SHARED or not grant.is_shared for grant in grants)
 
+    async def refresh(self, a: Attempt) -> None:
+        """Reads from the cell what is_kept_out_by() needs."""
+
     def take_back(self, handle: Handle) -> None:
         """Keeps a released handle, so that the next acquire need not open one."""
         if self._idle or _handle.open_count() > MANY_HANDLES:
@@ -187,6 +190,8 @@ class Holder(Waiter):
         if any(hold.grant.is_live for hold in self._ledger.root.own(caller)):
             raise AlreadyHeld(f"You hold {self.path} already: release it first.")
         held = a.session.held.get(key, [])
+        if held and a.wait_ms() >= 0:
+            await self._source.refresh(a)
         for _ in range(_CLOSING_TURNS):
             if a.wait_ms() < 0 or not self._source.is_kept_out_by([g for g in held if g.is_live]):
                 return

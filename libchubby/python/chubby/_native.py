@@ -16,7 +16,8 @@ DIR = 2
 FREE, SHARED, EXCLUSIVE_MODE = 0, 1, 2
 SESSION_JEOPARDY, SESSION_SAFE, SESSION_EXPIRED_EVENT = 1, 2, 3
 EVENT_LOCK_LOST, WATCH_LOST = 10, 1024
-GUARD_HOLDER, OP_DELETE = 4, 8
+GUARD_HOLDER, OP_CREATE, OP_DELETE = 4, 6, 8
+QUEUE_MAX_PAUSE_MS, QUEUE_PAUSE_DEFAULT = 604800000, -1
 REFUSE_DEADLOCK, PROBE = 1, 2
 SEMAPHORE_MAX_SLOTS, BARRIER_MAX_COUNT = 256, 1000
 SHARDS_MAX_COUNT, SHARD_HELD, SHARD_LOST = 1024, 0, 2
@@ -85,6 +86,10 @@ class Shard(c.Structure):
                 ("cell", pointer), ("handle", pointer)]
 
 
+class Party(c.Structure):
+    _fields_ = [("handle", pointer), ("after", u64), ("until", u64)]
+
+
 SessionCallback = c.CFUNCTYPE(None, pointer, enum, enum)
 DoneCallback = c.CFUNCTYPE(None, pointer, pointer)
 EventCallback = c.CFUNCTYPE(None, pointer, pointer, to(Event))
@@ -118,6 +123,8 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "stat_finish": (enum, pointer, to(Stat), ERROR),
     "set_start": (enum, pointer, pointer, size, u64, *START),
     "set_finish": (enum, pointer, to(u64), ERROR),
+    "delete_start": (enum, pointer, *START),
+    "delete_finish": (enum, pointer, ERROR),
     "read_dir_start": (enum, pointer, *START),
     "read_dir_finish": (enum, pointer, to(Dir), ERROR),
     "dir_free": (None, to(Dir)),
@@ -144,18 +151,30 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "contenders_start": (enum, pointer, *START),
     "contenders_finish": (enum, pointer, to(Contenders), ERROR),
     "contenders_free": (None, to(Contenders)),
+    "semaphore_new": (enum, pointer, text, u32, NEW, ERROR),
+    "semaphore_resize": (enum, pointer, u32, ERROR),
+    "semaphore_cancel": (None, pointer),
+    "semaphore_free": (None, pointer),
     "queue_new": (enum, pointer, text, NEW, ERROR),
     "queue_put": (enum, pointer, pointer, size, to(u64), ERROR),
     "queue_take": (enum, pointer, to(AcquireOptions), NEW, ERROR),
     "queue_list": (enum, pointer, JobCallback, pointer, ERROR),
+    "queue_set_retries": (enum, pointer, u32, i64, ERROR),
+    "queue_get_retries": (enum, pointer, to(u32), to(i64), ERROR),
+    "queue_list_dead": (enum, pointer, JobCallback, pointer, ERROR),
+    "queue_retry": (enum, pointer, u64, to(u64), ERROR),
+    "queue_remove": (enum, pointer, u64, i64, ERROR),
     "queue_cancel": (None, pointer),
     "queue_free": (None, pointer),
     "job_number": (u64, pointer),
+    "job_tries": (u64, pointer),
     "job_contents": (to(Contents), pointer),
     "job_handle": (pointer, pointer),
     "job_free": (None, pointer),
     "barrier_new": (enum, pointer, text, u32, NEW, ERROR),
-    "barrier_wait": (enum, pointer, i64, ERROR),
+    "barrier_set_name": (enum, pointer, text, ERROR),
+    "barrier_enter": (enum, pointer, i64, to(Party), ERROR),
+    "barrier_leave": (enum, pointer, to(Party), i64, ERROR),
     "barrier_cancel": (None, pointer),
     "barrier_free": (None, pointer),
     "shards_new": (enum, text, u32, NEW, ERROR),

@@ -4,32 +4,44 @@ from __future__ import annotations
 import contextlib
 import ctypes
 import time
-from typing import Callable, Tuple
+from typing import Callable, NamedTuple, Tuple
 
+from . import _arguments as arguments
 from . import _c_recipes as c_recipes
 from . import _native as n
 from . import _nodes as nodes
 from . import _system
+from ._arguments import Seconds
 from ._attempt import ANSWER_SECONDS, Attempt
 from ._blocking import BlockingAttempt, run
 from ._callbacks import log
-from ._errors import Cancelled, ChubbyError, Code, LockLost, NotHeld, OutcomeUnknown
+from ._errors import Cancelled, ChubbyError, Code, LockLost, NotFound, NotHeld, OutcomeUnknown
 from ._grant import Grant
 from ._handle import Handle
 from ._holder import closed_on_failure
 from ._native import lib
 from ._session import Session, checked
 
-Taken = Tuple[Grant, int, bytes]  # The lock, the number and the data of a job.
+Taken = Tuple[Grant, int, bytes, int]  # The lock, the number, the data and the tries of a job.
+_Adopted = Tuple[Handle, int, bytes, int]
+
+
+class Retries(NamedTuple):
+    """What happens to a job that fails."""
+
+    max_tries: int | None  # None: there is no limit.
+    pause: float | None  # In seconds. None: it grows with the tries.
 
 
 class BaseJob:
     """A job that this worker has locked. It stays in the queue until it is consumed."""
 
     def __init__(self, taken: Taken) -> None:
-        self._grant, self.number, self.data = taken
+        self._grant, self.number, self.data, self.tries = taken
         self.token, self.sequencer = self._grant.token, self._grant.sequencer
         self.fence_name = self._grant.fence_name
+        self._data = self.data  # The application may replace `data`.
+        self._path = n.encode(self._grant.handle.path)
         self._unfinished = [True]  # Of several threads, only one can pop this.
 
     @property
@@ -45,15 +57,61 @@ class BaseJob:
             self._unfinished.pop()
         except IndexError:
             raise NotHeld(f"Job {self.number} was consumed or released before.") from None
-        with self._grant.handle as handle:
-            if not consume:
-                await self._grant.release(a)
+        with self._grant.handle:
+            if consume:
+                await self._grant.end(a, self._delete)
                 return
-            await self._grant.end(a, nodes.multi, n.Op(kind=n.GUARD_HOLDER, handle=handle.pointer),
-                                  n.Op(kind=n.OP_DELETE, handle=handle.pointer))
+            # If the cell cannot be told, the next worker ends the try.
+            with contextlib.suppress(ChubbyError):
+                if self._grant.is_held:
+                    a.join(self._grant.handle.session)
+                    if await self._fail(a):
+                        self._grant.close()
+                        return
+            await self._grant.release(a)
+
+    async def _end_block(self, attempt: Callable[[float | None], Attempt],
+                         kind: type[BaseException] | None) -> None:
+        """Ends a block of `with`. Ctrl-C and a cancellation do not wait for the cell."""
+        if self._is_finished:
+            return
+        if kind is None:
+            await self._finish(attempt(None), consume=True)
+        elif issubclass(kind, Exception):
+            with contextlib.suppress(ChubbyError):  # The body's exception is the one to see.
+                await self._finish(attempt(0), consume=False)
+
+    async def _change(self, a: Attempt, *ops: n.Op) -> None:
+        """Keeps the handle open while the call begins: a loss of the lock would close it."""
+        handle = self._grant.handle
+        all_ops = (n.Op * (len(ops) + 1))(n.Op(kind=n.GUARD_HOLDER, handle=handle.pointer), *ops)
+        await a.call(lambda call, *rest: handle.use(lambda _: call.start(*rest)), "multi",
+                     (handle.session.cell, all_ops, len(all_ops)), None, None, writes=True)
+
+    async def _delete(self, a: Attempt, *more: n.Op) -> None:
+        handle = self._grant.handle
+        job = n.Op(kind=n.OP_DELETE, handle=handle.pointer)
+        try:
+            await self._change(a, job, n.Op(kind=n.OP_DELETE, path=self._path + b".tries"), *more)
+        except NotFound:  # `chubby rm -r` removes the records of a job that it cannot remove.
+            await self._change(a, job, *more)
+
+    async def _fail(self, a: Attempt) -> bool:
+        """Does what chubby_job_fail() does. Returns True if the job is dead now."""
+        queue, _batch, name = self._grant.handle.path.rsplit("/", 2)
+        max_tries = (await retries(a, queue)).max_tries
+        if max_tries is None or self.tries < max_tries:
+            await self._change(a, n.Op(kind=n.OP_CREATE,
+                                       path=self._path + b".failed-%d" % self.tries))
+            return False
+        await nodes.ensure_path(a, f"{queue}/dead")
+        data = ctypes.create_string_buffer(self._data)
+        await self._delete(a, n.Op(kind=n.OP_CREATE, path=n.encode(f"{queue}/dead/{name}"),
+                                   data=ctypes.addressof(data), size_bytes=len(self._data)))
+        return True
 
 
-def _adopt(session: Session, job: n.pointer) -> tuple[Handle, int, bytes]:
+def _adopt(session: Session, job: n.pointer) -> _Adopted:
     """Gives the job to a Handle, which frees it."""
     def free() -> None:
         session.to_free.discard(free)
@@ -63,7 +121,8 @@ def _adopt(session: Session, job: n.pointer) -> tuple[Handle, int, bytes]:
     pointer, contents = lib.chubby_job_handle(job), lib.chubby_job_contents(job)[0]
     handle = Handle(session, n.decode(lib.chubby_path(pointer)), free)
     handle.pointer.value = pointer
-    return handle, lib.chubby_job_number(job), ctypes.string_at(contents.data, contents.size_bytes)
+    return (handle, lib.chubby_job_number(job),
+            ctypes.string_at(contents.data, contents.size_bytes), lib.chubby_job_tries(job))
 
 
 async def put(a: Attempt, path: str, value: bytes) -> int:
@@ -76,17 +135,17 @@ async def put(a: Attempt, path: str, value: bytes) -> int:
 async def take(a: Attempt, path: str, lock_delay: float) -> Taken | None:
     session = a.session
 
-    def work(queue: n.pointer) -> tuple[Handle, int, bytes]:
+    def work(queue: n.pointer) -> _Adopted:
         job = n.pointer()
         options = n.AcquireOptions(n.EXCLUSIVE_MODE, a.wait_ms(), round(lock_delay * 1000))
         checked(lib.chubby_queue_take, queue, options, job)
         return _adopt(session, job)
 
-    def undo(late: tuple[Handle, int, bytes]) -> None:
+    def undo(late: _Adopted) -> None:
         late[0].close()
 
     try:
-        handle, number, data = await c_recipes.call(a, "queue", path, (), work, undo)
+        handle, number, data, tries = await c_recipes.call(a, "queue", path, (), work, undo)
     except ChubbyError as error:
         if error.code in (Code.BUSY, Code.DEADLINE_EXCEEDED):
             return None
@@ -95,7 +154,7 @@ async def take(a: Attempt, path: str, lock_delay: float) -> Taken | None:
         await handle.watch_for_loss(a)
         grant = Grant(handle, lock_delay)
         grant.begin()
-    return grant, number, data
+    return grant, number, data, tries
 
 
 class Removal:
@@ -161,11 +220,69 @@ class Removal:
             run(put(BlockingAttempt(lambda: session, None), self._path, data))
 
 
-async def size(a: Attempt, path: str) -> int:
-    def work(queue: n.pointer) -> int:
-        numbers: list[int] = []
-        on_job = n.JobCallback(lambda _context, number, _path, _stat: numbers.append(number))
-        checked(lib.chubby_queue_list, queue, on_job, None)
-        return len(numbers)
+async def _list(a: Attempt, path: str, function: Callable[..., int]) -> list[tuple[int, str]]:
+    def work(queue: n.pointer) -> list[tuple[int, str]]:
+        jobs: list[tuple[int, str]] = []
+        on_job = n.JobCallback(lambda _, number, file, _stat: jobs.append((number, n.decode(file))))
+        checked(function, queue, on_job, None)
+        return jobs
 
     return await c_recipes.call(a, "queue", path, (), work)
+
+
+async def size(a: Attempt, path: str) -> int:
+    return len(await _list(a, path, lib.chubby_queue_list))
+
+
+async def dead(a: Attempt, path: str) -> dict[int, bytes]:
+    jobs = {}
+    for number, file in await _list(a, path, lib.chubby_queue_list_dead):
+        with contextlib.suppress(NotFound):
+            jobs[number] = (await nodes.get(a, file))[0]
+    return jobs
+
+
+def _checked_number(name: str, value: int, least: int, bits: int) -> int:
+    """Refuses a number that ctypes would silently cut."""
+    if not least <= value < 2**bits:
+        raise ValueError(f"{name} must be {least} to {2**bits - 1}, not {value}.")
+    return value
+
+
+async def retry(a: Attempt, path: str, number: int) -> int:
+    old, new = _checked_number("number", number, 1, 64), n.u64()
+    await c_recipes.call(a, "queue", path, (), lambda queue: checked(
+        lib.chubby_queue_retry, queue, old, new), makes=False)
+    return new.value
+
+
+async def remove(a: Attempt, path: str, number: int) -> bool:
+    _checked_number("number", number, 1, 64)
+    try:
+        await c_recipes.call(a, "queue", path, (), lambda queue: checked(
+            lib.chubby_queue_remove, queue, number, c_recipes.wait_ms(a)), makes=False)
+    except ChubbyError as error:
+        if error.code is Code.DEADLINE_EXCEEDED:
+            return False
+        raise
+    return True
+
+
+async def retries(a: Attempt, path: str) -> Retries:
+    max_tries, pause_ms = n.u32(), n.i64()
+    await c_recipes.call(a, "queue", path, (), lambda queue: checked(
+        lib.chubby_queue_get_retries, queue, max_tries, pause_ms))
+    return Retries(max_tries.value or None,
+                   None if pause_ms.value == n.QUEUE_PAUSE_DEFAULT else pause_ms.value / 1000)
+
+
+async def set_retries(a: Attempt, path: str, max_tries: int | None, pause: Seconds | None) -> None:
+    limit = 0 if max_tries is None else _checked_number("max_tries", max_tries, 1, 32)
+    pause_ms = n.QUEUE_PAUSE_DEFAULT
+    if pause is not None:
+        seconds = arguments.seconds("pause", pause)
+        if not 0 <= seconds * 1000 <= n.QUEUE_MAX_PAUSE_MS:
+            raise ValueError(f"pause must be 0 seconds to 7 days, not {pause}.")
+        pause_ms = round(seconds * 1000)
+    await c_recipes.call(a, "queue", path, (), lambda queue: checked(
+        lib.chubby_queue_set_retries, queue, limit, pause_ms))

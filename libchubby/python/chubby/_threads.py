@@ -105,6 +105,14 @@ class Semaphore(_Held):
         """Returns the identifiers of those who have a slot."""
         return run(_semaphore.lease_holders(self._client._attempt(), self.path))
 
+    def resize(self, max_leases: int) -> None:
+        """Changes the number of slots for all users, whatever they name. Nobody is stopped."""
+        run(_semaphore.resize(self._client._attempt(), self.path, max_leases))
+
+    def size(self) -> int:
+        """Reads the number of slots. Raises NotFound if the semaphore was never used."""
+        return run(_semaphore.size(self._client._attempt(), self.path))
+
 
 class _Recipe(Waiter):
     def __init__(self, client: Client, path: Path) -> None:
@@ -160,19 +168,21 @@ class Barrier(_Recipe):
 class DoubleBarrier(_Recipe):
     """Lets `num_clients` participants go on together, from Client.double_barrier()."""
 
-    def __init__(self, client: Client, path: Path, num_clients: int) -> None:
+    def __init__(self, client: Client, path: Path, num_clients: int, identifier: str = "") -> None:
         super().__init__(client, path)
-        self.num_clients = _barriers.checked_count(num_clients)
+        self.num_clients, self.identifier = _barriers.checked_count(num_clients), identifier
 
     def enter(self, timeout: Seconds | None = None) -> bool:
         """Waits for the others. Returns False if too few came in time."""
-        return run(self._waiting(self._attempt(timeout), _barriers.meet, self.path,
-                                 self.num_clients))
+        return run(self._waiting(self._attempt(timeout), _barriers.enter, *self._arguments()))
 
     def leave(self, timeout: Seconds | None = None) -> bool:
-        """Waits for the others again, at the barrier PATH/leave."""
-        return run(self._waiting(self._attempt(timeout), _barriers.meet, f"{self.path}/leave",
-                                 self.num_clients))
+        """Waits until each of them has left too, or has died. Returns False after the timeout."""
+        return run(self._waiting(self._attempt(timeout), _barriers.leave, *self._arguments()))
+
+    def _arguments(self) -> tuple[object, ...]:
+        parties = (self._client._part_of or self._client)._parties
+        return parties, (self.path, self.num_clients), self.identifier, current_thread()
 
 
 class Counter:
@@ -211,16 +221,15 @@ class Job(_queue.BaseJob):
         run(self._finish(self._client._attempt(), consume=True))
 
     def release(self) -> None:
-        """Gives the job back. It keeps its place in the queue."""
+        """Ends the try as failed. The job keeps its place in the queue, unless it is dead now."""
         run(self._finish(self._client._attempt(), consume=False))
 
     def __enter__(self) -> Job:
         return self
 
-    def __exit__(self, kind: object, *_: object) -> None:
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         try:
-            if kind is None and not self._is_finished:
-                self.consume()
+            run(self._end_block(self._client._attempt, kind))
         finally:
             self._grant.close()
 
@@ -261,6 +270,26 @@ class Queue(_Recipe):
     def size(self) -> int:
         """Counts the jobs, including those that workers have taken."""
         return run(_queue.size(self._attempt(), self.path))
+
+    def set_retries(self, max_tries: int | None = None, pause: Seconds | None = None) -> None:
+        """Sets for all workers after how many tries a job is dead, and the pause between them."""
+        run(_queue.set_retries(self._attempt(), self.path, max_tries, pause))
+
+    def retries(self) -> _queue.Retries:
+        """Returns what set_retries() has set."""
+        return run(_queue.retries(self._attempt(), self.path))
+
+    def dead(self) -> dict[int, bytes]:
+        """Returns the data of each dead job by its number."""
+        return run(_queue.dead(self._attempt(), self.path))
+
+    def retry(self, number: int) -> int:
+        """Moves a dead job to the end of the queue, and returns its new number."""
+        return run(_queue.retry(self._attempt(), self.path, number))
+
+    def remove(self, number: int, timeout: Seconds | None = None) -> bool:
+        """Removes a job, dead or not. Returns False if a worker still has it after the timeout."""
+        return run(self._waiting(self._attempt(timeout), _queue.remove, self.path, number))
 
     def __len__(self) -> int:
         return self.size()
@@ -399,8 +428,9 @@ class Client(BaseClient):
     def barrier(self, path: Path) -> Barrier:
         return Barrier(self, path)
 
-    def double_barrier(self, path: Path, num_clients: int) -> DoubleBarrier:
-        return DoubleBarrier(self, path, num_clients)
+    def double_barrier(self, path: Path, num_clients: int, identifier: str = "") -> DoubleBarrier:
+        """Participants that wait with the same `identifier` count once."""
+        return DoubleBarrier(self, path, num_clients, identifier)
 
     def counter(self, path: Path, default: int = 0) -> Counter:
         return Counter(self, path, default)

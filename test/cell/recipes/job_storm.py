@@ -161,6 +161,7 @@ class Storm:
                 self.turn(JOBS)
 
     def run(self, seconds):
+        self.c.chubby("queue", "configure", "--pause", "0", QUEUE)
         for job in range(JOBS):
             self.c.chubby("queue", "put", QUEUE, str(job))
         try:

@@ -58,6 +58,7 @@ static void test_ask(const char *what)
 static atomic_size_t listed, acquires;
 /* Only cases with one thread set these. */
 static void (*after_next_list)(void), (*after_next_ephemeral)(void);
+static bool next_list_misses_last;
 
 __typeof__(chubby_read_dir_finish) __real_chubby_read_dir_finish, __wrap_chubby_read_dir_finish;
 __typeof__(chubby_acquire_start) __real_chubby_acquire_start, __wrap_chubby_acquire_start;
@@ -87,6 +88,10 @@ enum chubby_code __wrap_chubby_read_dir_finish(struct chubby_call *call, struct 
 {
 	enum chubby_code code = __real_chubby_read_dir_finish(call, ret_dir, ret_error);
 
+	if (code == CHUBBY_OK && next_list_misses_last) {
+		next_list_misses_last = false;
+		free((void *)(uintptr_t)ret_dir->entries[--ret_dir->count].name);
+	}
 	listed += code == CHUBBY_OK ? ret_dir->count : 0;
 	if (after_next_list != NULL) {
 		void (*function)(void) = after_next_list;
@@ -167,6 +172,30 @@ static void all_slots(void)
 	CHECK(chubby_semaphore_slot(s[last]) == 100);
 	for (size_t i = 0; i <= last; i++)
 		chubby_semaphore_free(s[i]);
+}
+
+static struct chubby_semaphore *shrinking;
+
+static void shrink(void)
+{
+	OK(chubby_semaphore_resize(shrinking, 1, &error));
+}
+
+/* The count shrinks after a user has seen a free slot within it, and before it has locked that. */
+static void shrunk_meanwhile(void)
+{
+	struct chubby_semaphore *first;
+
+	OK(chubby_semaphore_new(cell, "/ls/local/shrunk", 2, &first, &error));
+	OK(chubby_semaphore_new(cell, "/ls/local/shrunk", 2, &shrinking, &error));
+	OK(chubby_semaphore_acquire(first, NULL, &error));
+	OK(chubby_semaphore_acquire(shrinking, NULL, &error));
+	chubby_semaphore_release(first);
+	after_next_list = shrink;
+	FAILS(chubby_semaphore_acquire(first, &at_once, &error), CHUBBY_BUSY);
+	chubby_semaphore_free(shrinking);
+	OK(chubby_semaphore_acquire(first, NULL, &error));
+	chubby_semaphore_free(first);
 }
 
 /* ---- queues --------------------------------------------------------------------------------- */
@@ -411,6 +440,35 @@ static void cancelled_arrival(void)
 	chubby_barrier_free(arriving);
 }
 
+static void two_arrive_between_pages(void)
+{
+	const struct chubby_op files[] = {
+		{.kind = CHUBBY_OP_CREATE, .path = "/ls/local/p/waiter-2-z"},
+		{.kind = CHUBBY_OP_CREATE, .path = "/ls/local/p/waiter-2-y"},
+	};
+
+	OK(chubby_multi(cell, files, COUNT(files), NULL, NULL, &error));
+	next_list_misses_last = true;
+}
+
+/* A listing shows the third participant, but not the second. The barrier must not open for all. */
+static void pages(void)
+{
+	struct chubby_contents opened, second;
+	struct chubby_barrier *b;
+	struct chubby_stat stat;
+
+	OK(chubby_barrier_new(cell, "/ls/local/p", 2, &b, &error));
+	after_next_ephemeral = two_arrive_between_pages;
+	OK(chubby_barrier_wait(b, -1, &error));
+	OK(chubby_read(cell, "/ls/local/p/opened-2", &opened, NULL, &error));
+	OK(chubby_read(cell, "/ls/local/p/waiter-2-z", &second, &stat, &error));
+	CHECK(strtoull(opened.data, NULL, 10) == stat.instance);
+	chubby_contents_free(&opened);
+	chubby_contents_free(&second);
+	chubby_barrier_free(b);
+}
+
 /* ---- cancelling ----------------------------------------------------------------------------- */
 
 static struct chubby_election *candidate, *follower;
@@ -558,6 +616,8 @@ int main(int argc, char **argv)
 		{"data", data},
 		{"refusals", refusals},
 		{"most-jobs", most_jobs},
+		{"pages", pages},
+		{"shrunk-meanwhile", shrunk_meanwhile},
 		{"counted", counted},
 		{"cancelled-arrival", cancelled_arrival},
 	};

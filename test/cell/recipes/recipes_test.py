@@ -486,6 +486,45 @@ def counted_arrival():
 
 
 @case
+def outdated_listings():
+    """from C: a barrier and a semaphore admit no more than they may, whatever a listing missed"""
+    with one_replica() as c:
+        for name in "pages", "shrunk-meanwhile":
+            from_c(c, name).end()
+
+
+@case
+def resizing():
+    """chubby semaphore shows and changes the count, and nested commands go by the new one"""
+    path = "/ls/local/s"
+    with one_replica() as c:
+        one, two = (["lock", "--slots", count, path, "--", cells.CHUBBY] for count in "12")
+        c.refuses(2, "not found", "semaphore", path)
+        c.refuses(64, "1 to 256", "semaphore", path, "0")
+        assert c.chubby(*one, "semaphore", path, "2").stdout == "2 slots, 1 taken\n"
+        said = c.chubby(*one, *one, "semaphore", "--json", path, "1").stdout
+        assert json.loads(said) == {"path": path, "slots": 1, "taken": 2}
+        c.refuses(64, "neither would ever go on", *two, *two, "version")
+
+
+@case
+def named_participant():
+    """a participant that has stopped and comes again under its name counts once"""
+    path = "/ls/local/b"
+    with one_replica() as c:
+        c.refuses(64, "1 to 256 bytes", "barrier", "--name", "", path, "2")
+        killed = begin(c, "barrier", "--lease", "60", "--name", "a", path, "2")
+        await_arrivals(c, path, 1)
+        killed.signal(signal.SIGSTOP)
+        c.refuses(75, "fewer than 2", "barrier", "--name", "a", "--timeout", "0", path, "2")
+        again = begin(c, "barrier", "--name", "a", path, "2")
+        await_arrivals(c, path, 2)
+        c.chubby("barrier", "--name", "b", path, "2")
+        again.end()
+        killed.signal(signal.SIGKILL)
+
+
+@case
 def threads():
     """from C: slots and barriers under contention, lost locks, bad arguments"""
     with one_replica() as c:

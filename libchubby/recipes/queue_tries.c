@@ -1,0 +1,281 @@
+/* The tries of a queue's jobs: their records, and the settings for pauses and for the limit. */
+#include "recipes/queue.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+
+/* By default a job that fails now and then is not delayed, and one that always fails lets the
+ * others pass. */
+#define TRIES_WITHOUT_PAUSE 3
+#define PAUSE_FIRST_MS 1000
+#define PAUSE_LAST_MS 60000
+
+/* ---- the settings --------------------------------------------------------------------------- */
+
+static bool retries_parse(const char *text, struct retries *ret_retries)
+{
+	uint64_t max_tries = 0, pause_ms = 0;
+	const char *rest = number_behind(text, "", &max_tries);
+	const bool has_pause = rest != NULL && rest[0] == ' ';
+
+	if (has_pause)
+		rest = number_behind(rest, " ", &pause_ms);
+	if (rest == NULL || (rest[0] != '\0' && rest[0] != '\n') || max_tries > UINT32_MAX ||
+	    pause_ms > CHUBBY_QUEUE_MAX_PAUSE_MS)
+		return false;
+	ret_retries->max_tries = (uint32_t)max_tries;
+	ret_retries->pause_ms = has_pause ? (int64_t)pause_ms : CHUBBY_QUEUE_PAUSE_DEFAULT;
+	return true;
+}
+
+enum chubby_code retries_read(struct attempt *a, const char *queue, struct retries *ret_retries)
+{
+	char *path = mem_format("%s/retries", queue);
+	struct chubby_contents file = {0};
+	enum chubby_code code = step_read(a, path, &file, NULL);
+
+	if (code == CHUBBY_NOT_FOUND) {
+		*ret_retries = (struct retries){.pause_ms = CHUBBY_QUEUE_PAUSE_DEFAULT};
+		code = CHUBBY_OK;
+	} else if (code == CHUBBY_OK && !retries_parse(file.data, ret_retries)) {
+		code = attempt_fail(
+			a, CHUBBY_INVALID_ARGUMENT,
+			"the file \"retries\" of the queue has no valid settings: remove it");
+	}
+	chubby_contents_free(&file);
+	free(path);
+	return code;
+}
+
+bool retries_are_used_up(const struct retries *r, uint64_t count)
+{
+	return r->max_tries != 0 && count >= r->max_tries;
+}
+
+int64_t retries_pause_ms(const struct retries *r, uint64_t count)
+{
+	int64_t pause_ms = PAUSE_FIRST_MS;
+
+	if (r->pause_ms != CHUBBY_QUEUE_PAUSE_DEFAULT)
+		return r->pause_ms;
+	if (count < TRIES_WITHOUT_PAUSE)
+		return 0;
+	for (; count > TRIES_WITHOUT_PAUSE && pause_ms < PAUSE_LAST_MS; count--)
+		pause_ms *= 2;
+	return pause_ms < PAUSE_LAST_MS ? pause_ms : PAUSE_LAST_MS;
+}
+
+static enum chubby_code retries_write(struct attempt *a, const struct retries *r)
+{
+	char *path = mem_format("%s/retries", a->recipe->path), text[40];
+	struct chubby_op op = {.kind = CHUBBY_OP_WRITE, .path = path, .data = text};
+	struct chubby_handle *directory = NULL, *file = NULL;
+	struct chubby_dir root = {0};
+	enum chubby_code code = step_directory(a, &directory);
+
+	if (r->pause_ms == CHUBBY_QUEUE_PAUSE_DEFAULT)
+		snprintf(text, sizeof(text), "%" PRIu32 "\n", r->max_tries);
+	else
+		snprintf(text, sizeof(text), "%" PRIu32 " %" PRId64 "\n", r->max_tries,
+			 r->pause_ms);
+	op.size_bytes = strlen(text);
+	if (code == CHUBBY_OK)
+		code = step_list(a, directory, &root);
+	if (code == CHUBBY_OK)
+		code = queue_directory_check(a, &root);
+	if (code == CHUBBY_OK)
+		code = step_open(a, path, CHUBBY_WRITE | CHUBBY_CREATE, text, &file);
+	if (code == CHUBBY_OK)
+		code = step_multi(a, &op, 1);
+	chubby_dir_free(&root);
+	chubby_close_start(file);
+	chubby_close_start(directory);
+	free(path);
+	return code;
+}
+
+enum chubby_code chubby_queue_set_retries(struct chubby_queue *q, uint32_t max_tries,
+					  int64_t pause_ms, struct chubby_error *ret_error)
+{
+	enum chubby_code code;
+	struct attempt a;
+
+	attempt_begin(&a, &q->recipe, -1);
+	if (pause_ms < CHUBBY_QUEUE_PAUSE_DEFAULT || pause_ms > CHUBBY_QUEUE_MAX_PAUSE_MS)
+		code = attempt_fail(&a, CHUBBY_INVALID_ARGUMENT,
+				    "pause_ms: want 0 to 7 days, or -1 for the default");
+	else
+		code = retries_write(&a, &(struct retries){max_tries, pause_ms});
+	return attempt_end(&a, code, ret_error);
+}
+
+enum chubby_code chubby_queue_get_retries(struct chubby_queue *q, uint32_t *ret_max_tries,
+					  int64_t *ret_pause_ms, struct chubby_error *ret_error)
+{
+	struct retries r = {0};
+	enum chubby_code code;
+	struct attempt a;
+
+	attempt_begin(&a, &q->recipe, -1);
+	code = retries_read(&a, q->recipe.path, &r);
+	if (code == CHUBBY_OK) {
+		*ret_max_tries = r.max_tries;
+		*ret_pause_ms = r.pause_ms;
+	}
+	return attempt_end(&a, code, ret_error);
+}
+
+/* ---- the records of a job ------------------------------------------------------------------- */
+
+enum chubby_code tries_read(struct attempt *a, const char *job, uint64_t *ret_count)
+{
+	char *path = mem_format("%s" TRIES_SUFFIX, job);
+	struct chubby_contents file = {0};
+	enum chubby_code code = step_read(a, path, &file, NULL);
+	uint64_t count = 0;
+
+	if (code == CHUBBY_OK)
+		(void)number_behind(file.data, "", &count);
+	chubby_contents_free(&file);
+	free(path);
+	if (code != CHUBBY_OK && code != CHUBBY_NOT_FOUND)
+		return code;
+	*ret_count = count;
+	return CHUBBY_OK;
+}
+
+enum chubby_code chubby_queue_get_tries(struct chubby_queue *q, const char *path,
+					uint64_t *ret_tries, struct chubby_error *ret_error)
+{
+	struct attempt a;
+
+	attempt_begin(&a, &q->recipe, -1);
+	return attempt_end(&a, tries_read(&a, path, ret_tries), ret_error);
+}
+
+/* One multi that changes a job. */
+struct change {
+	struct chubby_op ops[8];
+	size_t count;
+	char *tries, *failed; /* owned; the paths of the records */
+};
+
+static void change_add(struct change *c, enum chubby_op_kind kind, const char *path,
+		       const void *data, size_t size_bytes)
+{
+	CHECK(c->count < sizeof(c->ops) / sizeof(c->ops[0]));
+	c->ops[c->count++] = (struct chubby_op){.kind = kind,
+						.path = path,
+						.data = data,
+						.size_bytes = size_bytes};
+}
+
+/* Begins with the guards: the job was listed before it was locked. */
+static void change_begin(struct change *c, const struct chubby_job *job)
+{
+	const struct tries *t = &job->tries;
+
+	*c = (struct change){
+		.ops = {{.kind = CHUBBY_GUARD_HOLDER, .handle = job->lock}},
+		.count = 1,
+		.tries = mem_format("%s" TRIES_SUFFIX, job->recipe.path),
+		.failed = mem_format("%s" FAILED_SUFFIX "%" PRIu64, job->recipe.path, t->count),
+	};
+	change_add(c, t->has_file ? CHUBBY_GUARD_EXISTS : CHUBBY_GUARD_ABSENT, c->tries, NULL, 0);
+	change_add(c, t->has_failed ? CHUBBY_GUARD_EXISTS : CHUBBY_GUARD_ABSENT, c->failed, NULL,
+		   0);
+}
+
+static void change_delete_job(struct change *c, const struct chubby_job *job)
+{
+	c->ops[c->count++] = (struct chubby_op){.kind = CHUBBY_OP_DELETE, .handle = job->lock};
+	if (job->tries.has_file)
+		change_add(c, CHUBBY_OP_DELETE, c->tries, NULL, 0);
+	if (job->tries.has_failed)
+		change_add(c, CHUBBY_OP_DELETE, c->failed, NULL, 0);
+}
+
+static enum chubby_code change_end(struct attempt *a, struct change *c)
+{
+	enum chubby_code code = step_multi(a, c->ops, c->count);
+
+	free(c->tries);
+	free(c->failed);
+	return code == CHUBBY_HANDLE_STALE ? CHUBBY_GUARD_FAILED : code;
+}
+
+enum chubby_code try_begin(struct attempt *a, struct chubby_job *job)
+{
+	const struct tries next = {.count = job->tries.count + 1, .has_file = true};
+	enum chubby_code code;
+	struct change c;
+	char text[24];
+
+	snprintf(text, sizeof(text), "%" PRIu64 "\n", next.count);
+	change_begin(&c, job);
+	change_add(&c, job->tries.has_file ? CHUBBY_OP_WRITE : CHUBBY_OP_CREATE, c.tries, text,
+		   strlen(text));
+	if (job->tries.has_failed)
+		change_add(&c, CHUBBY_OP_DELETE, c.failed, NULL, 0);
+	code = change_end(a, &c);
+	if (code == CHUBBY_OK)
+		job->tries = next;
+	return code;
+}
+
+static enum chubby_code move_to_dead(struct attempt *a, struct chubby_job *job)
+{
+	char *directory = mem_format("%s/dead", job->queue_path);
+	char *path = dead_path(job->queue_path, job->number);
+	struct chubby_handle *h = NULL;
+	struct change c;
+	enum chubby_code code = step_open(a, directory,
+					  CHUBBY_READ | CHUBBY_CREATE | CHUBBY_DIRECTORY, NULL, &h);
+
+	if (code == CHUBBY_OK) {
+		change_begin(&c, job);
+		change_delete_job(&c, job);
+		change_add(&c, CHUBBY_OP_CREATE, path, job->contents.data,
+			   job->contents.size_bytes);
+		code = change_end(a, &c);
+	}
+	chubby_close_start(h);
+	free(path);
+	free(directory);
+	return code;
+}
+
+enum chubby_code try_fail(struct attempt *a, struct chubby_job *job, const struct retries *r)
+{
+	enum chubby_code code;
+	struct change c;
+
+	if (retries_are_used_up(r, job->tries.count))
+		return move_to_dead(a, job);
+	change_begin(&c, job);
+	change_add(&c, CHUBBY_OP_CREATE, c.failed, NULL, 0);
+	code = change_end(a, &c);
+	job->tries.has_failed = code == CHUBBY_OK;
+	return code;
+}
+
+enum chubby_code try_finish(struct attempt *a, struct chubby_job *job)
+{
+	const struct chubby_op alone[] = {
+		{.kind = CHUBBY_GUARD_HOLDER, .handle = job->lock},
+		{.kind = CHUBBY_OP_DELETE, .handle = job->lock},
+	};
+	enum chubby_code code;
+	struct change c;
+
+	change_begin(&c, job);
+	change_delete_job(&c, job);
+	code = change_end(a, &c);
+	/* `chubby rm -r` removes the records of a job that it cannot remove. */
+	if (code == CHUBBY_GUARD_FAILED || code == CHUBBY_LOCK_HELD)
+		code = step_multi(a, alone, 2);
+	return code == CHUBBY_HANDLE_STALE ? CHUBBY_GUARD_FAILED : code;
+}
