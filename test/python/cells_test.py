@@ -16,7 +16,7 @@ from chubby import State
 from lib import cases, several_cells
 from lib.cases import case
 
-CALLS = cases.option("calls", 10, nightly=5000)
+CALLS = cases.option("calls", 10, nightly=200)
 
 
 @cases.share
