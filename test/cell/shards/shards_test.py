@@ -186,6 +186,28 @@ def paused(c):
 
 
 @case
+def outage(_):
+    """without a cell the work stops, and a worker can leave; with the cell the work comes back"""
+    with cells.Cell(replicas=1, lease_ms=cells.SHORT_LEASE_MS) as c:
+        g = Group(c, 8, lease=2)
+        for kind in kinds():
+            g.start(kind, kind)
+            g.start(kind, f"leaving-{kind}")
+        before, since = g.settle(), len(g.lines)
+        c.stop(1, how=signal.SIGKILL)
+        cells.wait_for("all work to stop", lambda: g.read() and not g.working)
+        assert {line.more for line in g.reported("told", since)} <= {"lost", "-"}
+        g.leave(*(f"leaving-{kind}" for kind in kinds()))
+        # The grace period ends after 45 s, and then an attempt to connect fails.
+        for kind in kinds() if cases.NIGHTLY else []:
+            cells.wait_for("two failures", lambda: g.said(kind).count("joining again") >= 2, 120)
+        c.allow_restarts()
+        assert all(new.token > old.token for old, new in zip(before, g.settle()))
+        print(g.said(kinds()[0]), end="")
+        g.leave()
+
+
+@case
 def name_is_taken(c):
     """a worker waits while its name is taken, and does not keep the file of a dead one alive"""
     for kind in kinds():
