@@ -15,10 +15,10 @@
 
 /* The members are listed when no event has come for a moment, so that workers which start together
  * do not pass the shards from one to the next. The moment grows with the group, since each of its
- * workers lists all others. A burst that goes on is cut after some of these moments. */
-#define QUIET_NS (50 * NS_PER_MS)
+ * workers lists all others. A burst that goes on is cut when it has lasted for long. */
+#define QUIET_NS (100 * NS_PER_MS)
 #define QUIET_PER_MEMBER_NS NS_PER_MS
-#define BURST_QUIETS_MAX 8
+#define BURST_MAX_NS (2 * NS_PER_S)
 
 /* ---- the object ----------------------------------------------------------------------------- */
 
@@ -281,8 +281,7 @@ static enum chubby_code members_follow(struct membership *m, int64_t now_ns, int
 	if (atomic_exchange(&f->has_changed, false)) {
 		if (f->due_ns == TIME_NEVER)
 			m->burst_began_ns = now_ns;
-		f->due_ns = time_earlier(now_ns + quiet_ns,
-					 m->burst_began_ns + BURST_QUIETS_MAX * quiet_ns);
+		f->due_ns = time_earlier(now_ns, m->burst_began_ns + BURST_MAX_NS) + quiet_ns;
 	}
 	if (code == CHUBBY_OK && read_is_due(f, now_ns))
 		code = chubby_read_dir_start(f->handle, shards_on_done, m->worker, &f->call, error);

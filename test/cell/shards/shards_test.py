@@ -203,7 +203,6 @@ def outage(_):
             cells.wait_for("two failures", lambda: g.said(kind).count("joining again") >= 2, 120)
         c.allow_restarts()
         assert all(new.token > old.token for old, new in zip(before, g.settle()))
-        print(g.said(kinds()[0]), end="")
         g.leave()
 
 
