@@ -25,9 +25,11 @@ report begin "$CHUBBY_SEQUENCER"
 while [ -e "count-$shard" ]; do
 	n=$("$chubby" fence read "count-$shard") || n=
 	sleep 0.5
-	if [ -n "$n" ] && echo $((n + 1)) | "$chubby" fence write "count-$shard"; then
-		report wrote $((n + 1))
-	fi
+	[ -n "$n" ] || continue
+	# A signal could kill an `echo` in a pipe, and then the file would be written empty.
+	"$chubby" fence write "count-$shard" <<-END && report wrote $((n + 1))
+		$((n + 1))
+	END
 done
 sleeper=yes
 while :; do

@@ -31,8 +31,7 @@ static void report(const char *what, const struct chubby_shard *shard, const cha
 	const int size = snprintf(line, sizeof(line), "%s %" PRIu32 " %" PRIu64 " %s %s\n", what,
 				  shard->number, shard->token, name, more);
 
-	if (write(log_fd, line, (size_t)size) != size)
-		abort();
+	WANT(write(log_fd, line, (size_t)size) == size);
 }
 
 /* ---- a file with a fence, as docs/fencing.md describes it ---- */
@@ -45,15 +44,13 @@ static int fence_enter(const struct chubby_shard *shard)
 
 	snprintf(path, sizeof(path), "count-%" PRIu32 ".fence", shard->number);
 	fd = open(path, O_RDWR | O_CREAT, 0666);
-	if (fd < 0 || flock(fd, LOCK_EX) != 0 || read(fd, text, 21) < 0)
-		abort();
+	WANT(fd >= 0 && flock(fd, LOCK_EX) == 0 && read(fd, text, 21) >= 0);
 	if (strtoull(text, NULL, 10) > shard->token) {
 		close(fd);
 		return -1;
 	}
 	snprintf(text, sizeof(text), "%020" PRIu64 "\n", shard->token);
-	if (pwrite(fd, text, 21, 0) != 21)
-		abort();
+	WANT(pwrite(fd, text, 21, 0) == 21);
 	return fd;
 }
 
@@ -67,8 +64,7 @@ static void count_once(struct chubby_shard *shard)
 		return;
 	snprintf(path, sizeof(path), "count-%" PRIu32, shard->number);
 	fd = open(path, O_RDONLY);
-	if (fd < 0 || read(fd, text, sizeof(text) - 1) <= 0)
-		abort();
+	WANT(fd >= 0 && read(fd, text, sizeof(text) - 1) > 0);
 	close(fd);
 	close(fence);
 	(void)chubby_shard_wait(shard, THINK_MS);
@@ -78,8 +74,8 @@ static void count_once(struct chubby_shard *shard)
 		return;
 	snprintf(part, sizeof(part), "%s.part-c", path);
 	fd = open(part, O_WRONLY | O_CREAT | O_TRUNC, 0666);
-	if (fd < 0 || dprintf(fd, "%s\n", text) < 0 || close(fd) != 0 || rename(part, path) != 0)
-		abort();
+	WANT(fd >= 0 && dprintf(fd, "%s\n", text) >= 0 && close(fd) == 0 &&
+	     rename(part, path) == 0);
 	close(fence);
 	report("wrote", shard, text);
 }
