@@ -33,7 +33,7 @@ HANG_S = 30.0  # What has not happened by then will not happen.
 OPTIONS: dict[str, str] = {}
 KNOWN_OPTIONS = {"seed"}
 REPORT_FD = 1
-shared = types.SimpleNamespace(context=None, is_story=False)
+shared = types.SimpleNamespace(context=None, is_story=False, at_once=1)
 
 
 def case(function: Callable[..., Any], is_long: bool = False) -> Callable[..., Any]:
@@ -58,6 +58,12 @@ def story(context: Callable[[], ContextManager[Any]]) -> Callable[[], ContextMan
     """Is like share(), for cases that need what the earlier ones did: these always run too."""
     shared.is_story = True
     return share(context)
+
+
+def side_by_side(at_once: int) -> None:
+    """So many cases of the file run at once, each in a forked process. This is for cases that
+    mostly sleep. What they share must have no threads."""
+    shared.at_once = at_once
 
 
 def option(name: str, default: Any, nightly: Any = None) -> Any:

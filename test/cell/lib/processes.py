@@ -90,6 +90,7 @@ def supervise(report_time=False):
     exits, or a signal comes, the parent ends what is left, and exits too."""
     global supervisor
     assert ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, ctypes.c_ulong(1), 0, 0, 0) == 0
+    supervisor = None  # One that was inherited has other processes below it too.
     parent, child = os.getpid(), os.fork()
     if child == 0:
         supervisor = parent

@@ -1,8 +1,10 @@
 """A relay in front of a server, for what stands between clients and cells: a load balancer that
 forgets connections without closing them, and a distance."""
+import contextlib
 import socket
 import threading
 import time
+import weakref
 
 
 class Relay:
@@ -10,12 +12,16 @@ class Relay:
     late. The kernel has greeted the client before we hear of it: with `greets` that costs the time
     that it would cost with the server itself. With `rate` so many bytes a second pass each way, of
     all connections together. With `cut` a connection ends, once, after so many bytes that came from
-    the server."""
+    the server.
+
+    While `deaf` is set, what the server sends is lost. `cut_read` is like `cut`, and counts the
+    reads from the server: the one that brings it to 0 is lost."""
 
     def __init__(self, to, port=0, delay_s=0.0, greets=False, rate=None, host="127.0.0.1",
                  cut=None):
         self.to, self.delay_s, self.greets, self.rate = to, delay_s, greets, rate
-        self.cut = cut
+        self.cut, self.cut_read, self.deaf = cut, 0, False
+        self.sockets = weakref.WeakSet()
         self.free = {True: 0.0, False: 0.0}  # when the line is, to the server and back
         self.line = threading.Lock()
         self.open = threading.Event()  # while it is clear, bytes wait, and connections hang
@@ -38,6 +44,16 @@ class Relay:
         """Connections that are open now carry nothing any more; nobody is told."""
         self.generation += 1
 
+    def mend(self):
+        """Breaks the connections that are open now, with what waits in them. New ones work."""
+        self.deaf = False
+        with self.line:
+            sockets = list(self.sockets)
+        for s in sockets:
+            with contextlib.suppress(OSError):
+                s.shutdown(socket.SHUT_RDWR)
+        self.open.set()
+
     def accept(self):
         while True:
             try:
@@ -56,6 +72,8 @@ class Relay:
         except OSError:
             client.close()
             return
+        with self.line:
+            self.sockets.update((client, server))
         for a, b in ((client, server), (server, client)):
             if self.rate:
                 a.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16384)
@@ -92,6 +110,7 @@ class Relay:
                     return
 
         threading.Thread(target=send, daemon=True).start()
+        has_gap = False
         while True:
             try:
                 data = a.recv(4096 if self.rate else 65536)
@@ -99,6 +118,15 @@ class Relay:
                 data = b""
             if self.rate:
                 self.pass_slowly(len(data), there)
+            if data and not there and self.cut_read:
+                self.cut_read -= 1
+                if self.cut_read == 0:
+                    data = b""
+                    with contextlib.suppress(OSError):
+                        b.shutdown(socket.SHUT_RDWR)
+            if data and not there and (self.deaf or has_gap):
+                has_gap = True
+                continue
             if self.cut and not there:
                 self.cut = max(0, self.cut - len(data))
                 if self.cut == 0:

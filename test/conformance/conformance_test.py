@@ -1,0 +1,427 @@
+"""What every client must do, judged through its driver: see driver.md.
+
+  --client NAME   a row of clients.py
+  --tls 1         all cases use TLS
+  --at-once N     so many cases run side by side, each with a cell of its own
+  --source DIR    the client is taken from this copy of the source tree
+
+A case in which a lock must last has the usual lease. One that waits for the end of a lease has a
+short one. One in which the end of the lease must not do the client's work has the longest.
+"""
+import contextlib
+import os
+import shutil
+import struct
+import subprocess
+import time
+
+from clients import CLIENTS
+from lib import cases
+from lib import cell as cells
+from lib.cases import bound, case, long_case, option
+from scene import ANSWER_S, PATH, Scene
+
+CLIENT = CLIENTS[option("client", "python")]
+TLS = bool(option("tls", 0))
+SOURCE = option("source", cells.TOP)
+SHORT_S, USUAL_S, LONGEST_S = 5, 12, 60
+HERE = os.path.dirname(os.path.abspath(__file__))
+
+cases.side_by_side(option("at-once", 6))
+
+
+@cases.share
+@contextlib.contextmanager
+def built():
+    yield CLIENT.command(SOURCE)
+
+
+@contextlib.contextmanager
+def playing(command, lease_s, replicas=1, tls=TLS, variables=lambda cell: {}):
+    """Gives the scene and its driver. In the end the driver must exit well, which it does not if a
+    race detector has found something."""
+    with Scene(replicas, tls, lease_s).playing() as s:
+        d = s.start_driver(command, **variables(s.cell))
+        d.expect("-", "ready")
+        yield s, d
+        d.end()
+        cells.wait_for("the driver to exit", lambda: d.process.poll() is not None, ANSWER_S)
+        assert d.process.returncode == 0, f"the driver has exited with {d.process.returncode}"
+
+
+def assert_keeps(s, d, token):
+    """The lease that the driver had before the fault is over after this sleep."""
+    time.sleep(s.lease_s + 1)
+    assert not d.said("a", "lost"), "the driver reports a loss"
+    assert d.holds("a") and s.tokens() == [token]
+
+
+def grant_unheard(s, d):
+    """The cell grants the lock to the driver, which does not hear of it."""
+    rival = s.rival()
+    d.send("lock", "a", PATH)
+    s.wait_waiters(1)
+    s.lose_answers()
+    rival.end()
+    s.wait_waiters(0)
+
+
+# ---- a lock lasts; these cases sleep longest, so they come first ---------------------------------
+
+@long_case
+def idle_minute(command):
+    """a client can lock after the cell has ended its idle session, and a holder is not idle"""
+    with playing(command, USUAL_S) as (s, d):
+        holder = s.start_driver(command)
+        token = holder.lock("a")
+        d.lock("a", PATH + "-other")
+        d.unlock("a")
+        time.sleep(60)
+        assert_keeps(s, holder, token)
+        assert [d.lock("b", PATH + "-other")] == s.tokens(PATH + "-other")
+
+
+@case
+def killed_master(command):
+    """a holder keeps its lock when the master is killed"""
+    with playing(command, USUAL_S, replicas=3) as (s, d):
+        token, master = d.lock("a"), s.cell.wait_master()
+        with s.without_master():
+            s.cell.kill(master)
+        assert_keeps(s, d, token)
+
+
+@case
+def silent_master(command):
+    """a holder keeps its lock when the master falls silent, as after a power cut"""
+    with playing(command, USUAL_S, replicas=3) as (s, d):
+        token, master = d.lock("a"), s.cell.wait_master()
+        with s.without_master():
+            s.cell.pause(master)
+        assert_keeps(s, d, token)
+        s.cell.kill(master)
+
+
+@case
+def forgotten_connection(command):
+    """a holder keeps its lock when a firewall forgets its connections, and new ones work"""
+    with playing(command, USUAL_S) as (s, d):
+        token = d.lock("a")
+        s.relays[1].forget()
+        assert_keeps(s, d, token)
+
+
+@case
+def short_outage(command):
+    """a holder keeps its lock when all replicas are killed, and start again at once"""
+    with playing(command, USUAL_S, replicas=3) as (s, d):
+        token = d.lock("a")
+        with s.without_master():
+            s.cell.kill(1, 2, 3)
+            s.cell.start(1, 2, 3)
+        assert_keeps(s, d, token)
+
+
+# ---- a lock is lost ------------------------------------------------------------------------------
+
+@case
+def long_outage(command):
+    """when the cell is down for longer than a lease, a holder is told, and a waiter waits on"""
+    with playing(command, SHORT_S) as (s, d):
+        rival = s.rival()
+        token = d.lock("a", PATH + "-other")
+        d.send("lock", "b", PATH)
+        s.wait_waiters(1)
+        s.cell.kill(1)
+        d.expect("a", "lost", bound(SHORT_S + 1))
+        assert not d.holds("a")
+        s.cell.start()
+        d.unlock("a")
+        rival.end()
+        assert [d.granted("b")] == s.tokens()
+        assert d.lock("c", PATH + "-other") > token
+
+
+@case
+def cut_off(command):
+    """a holder that is cut off knows it before the next one begins, and can lock again later"""
+    with playing(command, SHORT_S) as (s, d):
+        d.lock("a")
+        rival = s.rival(place=1)
+        s.cut_off()
+        token = rival.granted("r")
+        assert not d.holds("a"), "two hold the lock"
+        d.expect("a", "lost")
+        cases.within(0, d.came_at["a", "lost"] - rival.came_at["r", "granted"],
+                     "the news of the loss, after the next holder began,")
+        s.mend()
+        d.unlock("a")
+        assert s.tokens() == [token]
+        rival.end()
+        assert d.lock("b") > token
+
+
+@case
+def paused(command):
+    """the first look after a pause beyond the lease says that the lock is not held"""
+    with playing(command, SHORT_S) as (s, d):
+        d.lock("a")
+        rival = s.rival(place=1)
+        d.pause()
+        rival.granted("r")
+        s.cut_off()
+        d.send("held", "a")
+        d.resume()
+        assert d.expect("a", "held") == "false", "two hold the lock"
+        d.expect("a", "lost")
+        s.mend()
+
+
+@case
+def paused_waiter(command):
+    """a waiter whose session has expired during a pause joins the queue again"""
+    with playing(command, SHORT_S) as (s, d):
+        rival = s.rival()
+        d.send("lock", "a", PATH)
+        s.wait_waiters(1)
+        d.pause()
+        s.wait_waiters(0)
+        d.resume()
+        s.wait_waiters(1)
+        rival.end()
+        assert [d.granted("a")] == s.tokens()
+
+
+@case
+def stale_grant(command):
+    """a grant that is read after the end of its lease does not count as held"""
+    with playing(command, SHORT_S) as (s, d):
+        first = s.rival()
+        d.send("lock", "a", PATH)
+        s.wait_waiters(1)
+        second = s.rival(place=2)
+        d.pause()
+        first.end()
+        second.granted("r")
+        d.resume()
+        cells.wait_for("a grant, or a new wait", lambda: d.said("a", "granted", "failed") or
+                       s.who()["waiter_count"], ANSWER_S)
+        if d.said("a", "granted", "failed"):
+            d.granted("a")
+            assert not d.holds("a"), "two hold the lock"
+            d.expect("a", "lost")
+
+
+@case
+def sleeping_machine(command):
+    """the first look after the machine has slept beyond the lease says that the lock is not held"""
+    def preloaded(cell):
+        with open(cell.path("slept"), "wb") as f:
+            f.write(struct.pack("q", 0))
+        subprocess.run(["cc", "-shared", "-fPIC", "-o", cell.path("shim.so"),
+                        f"{HERE}/sleep_shim.c"], check=True)
+        return {"LD_PRELOAD": cell.path("shim.so"), "SLEEP_SHIM_FILE": cell.path("slept")}
+
+    with playing(command, LONGEST_S,
+                 variables=lambda cell: {} if CLIENT.sleeps_itself else preloaded(cell)) as (s, d):
+        d.lock("a")
+        assert d.holds("a")
+        s.cut_off()
+        if CLIENT.sleeps_itself:
+            d.send("sleep", "z", 2 * LONGEST_S * 1000)
+            d.expect("z", "slept")
+        else:
+            with open(s.cell.path("slept"), "r+b") as f:
+                f.write(struct.pack("q", 2 * LONGEST_S))
+        assert not d.holds("a"), "the lease is counted by a clock that stands still in a sleep"
+        s.mend()
+
+
+@case
+def revoked(command):
+    """a holder hears at once that its lock was revoked, and keeps its other lock"""
+    with playing(command, LONGEST_S) as (s, d):
+        d.lock("a")
+        d.lock("b", PATH + "-other")
+        s.tool("revoke", "--yes", PATH)
+        d.expect("a", "lost", bound(2))
+        assert not d.holds("a") and d.holds("b") and not d.said("b", "lost")
+
+
+@case
+def revoked_unheard(command):
+    """a holder hears of a revocation even if the first news of it is lost"""
+    with playing(command, USUAL_S) as (s, d):
+        d.lock("a")
+        s.lose_answers()
+        s.tool("revoke", "--yes", PATH)
+        s.wait_free()
+        s.mend()
+        d.expect("a", "lost", bound(USUAL_S / 2))
+        assert not d.holds("a")
+
+
+@case
+def made_again(command):
+    """a lock is lost when the cell was made again, and the next attempt gets an answer"""
+    with playing(command, LONGEST_S) as (s, d):
+        d.lock("a")
+        s.cell.kill(1)
+        s.cell.make(1)
+        s.cell.start(1)
+        d.expect("a", "lost", bound(USUAL_S))
+        assert not d.holds("a")
+        d.send("lock", "b", PATH + "-other")
+        _, what, token = d.take("b", "granted", "failed")
+        assert what == "failed" or [int(token)] == s.tokens(PATH + "-other")
+
+
+# ---- answers are lost ----------------------------------------------------------------------------
+
+@case
+def place_in_queue(command):
+    """a waiter keeps its place when the master is killed"""
+    with playing(command, LONGEST_S, replicas=3) as (s, d):
+        first = s.rival()
+        d.send("lock", "a", PATH)
+        s.wait_waiters(1)
+        s.rival(place=2)
+        with s.without_master():
+            s.cell.kill(s.cell.wait_master())
+        d.lock("b", PATH + "-other")  # The client has found the new master.
+        first.end()
+        assert [d.granted("a")] == s.tokens()
+
+
+@case
+def lost_grant(command):
+    """a grant whose answer is lost is asked for again"""
+    with playing(command, LONGEST_S) as (s, d):
+        grant_unheard(s, d)
+        tokens = s.tokens()
+        s.mend()
+        assert [d.granted("a")] == tokens == s.tokens()
+
+
+@case
+def each_answer_lost(command):
+    """whichever answer of a lock and an unlock is lost, both take effect once"""
+    with playing(command, LONGEST_S) as (s, d):
+        d.lock("a")
+        for n in range(1, 13):
+            name, path = f"n{n}", f"{PATH}-{n}"
+            s.relays[1].cut_read = n
+            assert [d.lock(name, path)] == s.tokens(path)
+            d.unlock(name)
+            s.wait_free(path)
+            assert s.who(path)["waiter_count"] == 0
+            if s.relays[1].cut_read:  # There were fewer answers.
+                break
+        s.relays[1].cut_read = 0
+        assert n > 3 and d.holds("a")
+
+
+@case
+def cancel_after_lost_grant(command):
+    """a lock that was granted to a caller who has given up is given back"""
+    with playing(command, LONGEST_S) as (s, d):
+        grant_unheard(s, d)
+        s.cut_off()
+        d.send("cancel", "a")
+        d.expect("a", "failed", bound(4))
+        s.mend()
+        s.wait_free(seconds=bound(USUAL_S))
+
+
+@case
+def many_locks(command):
+    """150 locks at once, more than the window of numbers, are granted though the master dies"""
+    with playing(command, LONGEST_S, replicas=3) as (s, d):
+        d.lock("a")
+        master = s.cell.wait_master()
+        s.relays[master].deaf = True
+        for i in range(150):
+            d.send("lock", f"m{i}", f"{PATH}-{i}")
+        assert d.holds("a")  # The driver has read all commands.
+        with s.without_master():
+            s.cell.kill(master)
+        tokens = {f"{PATH}-{i}": [d.granted(f"m{i}")] for i in range(150)}
+        assert tokens == {lock["path"]: [int(holder["token"]) for holder in lock["holders"]]
+                          for lock in s.cell.locks() if lock["path"] != PATH}
+
+
+# ---- nothing goes wrong --------------------------------------------------------------------------
+
+@case
+def many_waiters(command):
+    """300 waiters of one process, more than a master holds calls for, get the lock in turn"""
+    with playing(command, LONGEST_S) as (s, d):
+        rival = s.rival()
+        for i in range(300):
+            d.send("lock", f"m{i}", PATH)
+        s.wait_waiters(300)
+        rival.end()
+        last = 0
+        for _ in range(300):
+            name, what, token = d.take(None, "granted", "failed")
+            assert what == "granted" and int(token) > last, (name, what, token)
+            assert not d.said(None, "granted"), "two hold the lock"
+            last = int(token)
+            d.send("unlock", name)
+        s.wait_free()
+
+
+@case
+def plain(command):
+    """the token is the cell's, it grows, and an unlock frees the lock and is no loss"""
+    with playing(command, LONGEST_S) as (s, d):
+        token = d.lock("a")
+        assert s.tokens() == [token] and d.holds("a")
+        d.unlock("a")
+        assert s.tokens() == []
+        assert d.lock("b") > token and not d.said("a", "lost")
+
+
+@case
+def close(command):
+    """closing the client frees its locks at once"""
+    with playing(command, LONGEST_S) as (s, d):
+        d.lock("a")
+        d.end()
+        s.wait_free(seconds=bound(3))
+
+
+@case
+def cancel(command):
+    """a wait that is given up leaves the queue"""
+    with playing(command, LONGEST_S) as (s, d):
+        s.rival()
+        d.send("lock", "a", PATH)
+        s.wait_waiters(1)
+        d.send("cancel", "a")
+        d.expect("a", "failed", bound(2))
+        s.wait_waiters(0, bound(2))
+
+
+@case
+def certificate(command):
+    """a client with a certificate of the cell's authority gets a lock"""
+    with playing(command, LONGEST_S, tls=True,
+                 variables=lambda cell: {"CHUBBY_TLS": cell.certificate("app")}) as (s, d):
+        assert [d.lock("a")] == s.tokens()
+
+
+@case
+def refused_certificate(command):
+    """a certificate of another authority makes a lock fail, with that reason"""
+    def stranger(cell):
+        cell.pki("init", cell.tls_of("other"), "--cell", "local")
+        cell.pki("issue", "client", "app", "--pki", cell.tls_of("other"), "--out",
+                 cell.tls_of("app"))
+        shutil.copy(f"{cell.tls_of('administrator')}/ca.crt", cell.tls_of("app"))
+        return {"CHUBBY_TLS": cell.tls_of("app")}
+
+    with playing(command, LONGEST_S, tls=True, variables=stranger) as (s, d):
+        d.send("lock", "a", PATH)
+        why = d.expect("a", "failed")
+        assert "certificate" in why and s.tokens() == [], why

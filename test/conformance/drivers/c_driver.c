@@ -1,0 +1,231 @@
+/* The driver of libchubby: see ../driver.md. Each attempt has a thread. */
+#include <chubby.h>
+
+#include <inttypes.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct connection {
+	struct connection *older;
+	struct chubby *cell;
+};
+
+struct attempt {
+	struct attempt *older;
+	char name[64], path[1100];
+	pthread_t thread;
+	pthread_cond_t changed;
+	struct connection *connection;
+	struct chubby_handle *handle;
+	struct chubby_call *call; /* for which the thread waits */
+	bool is_cancelled, is_held, is_unlocked;
+};
+
+static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER; /* guards all of this */
+static struct connection *connections;
+static struct attempt *attempts;
+static bool is_ending;
+
+static void *zeroed(size_t size_bytes)
+{
+	void *memory = calloc(1, size_bytes);
+
+	if (memory == NULL)
+		abort();
+	return memory;
+}
+
+static void lose(struct attempt *a)
+{
+	if (a->is_held)
+		printf("%s lost\n", a->name);
+	a->is_held = false;
+}
+
+static void on_session(void *context, enum chubby_session_event event, enum chubby_code reason)
+{
+	(void)reason;
+	pthread_mutex_lock(&mutex);
+	for (struct attempt *a = attempts; a != NULL; a = a->older) {
+		if (a->connection == context && event != CHUBBY_SESSION_SAFE)
+			lose(a);
+	}
+	pthread_mutex_unlock(&mutex);
+}
+
+static void on_lost(void *context, struct chubby_handle *handle, const struct chubby_event *event)
+{
+	struct attempt *a = context;
+
+	pthread_mutex_lock(&mutex);
+	if (event->kind == CHUBBY_EVENT_LOCK_LOST && a->handle == handle)
+		lose(a);
+	pthread_mutex_unlock(&mutex);
+}
+
+/* Connects again after an expiry. The old connection stays, since attempts have its handles. */
+static struct connection *connection_now(void)
+{
+	struct chubby_options options = chubby_options_default();
+	const char *lease_ms = getenv("LEASE_MS");
+	struct connection *c;
+
+	if (connections != NULL && !chubby_session_is_expired(connections->cell))
+		return connections;
+	c = zeroed(sizeof(*c));
+	options.lease_ms = lease_ms != NULL ? strtoll(lease_ms, NULL, 10) : 0;
+	options.connect_ms = 45000;
+	options.on_session = on_session;
+	options.context = c;
+	if (chubby_connect_start(&options, &c->cell, NULL) != CHUBBY_OK)
+		abort();
+	c->older = connections;
+	connections = c;
+	return c;
+}
+
+static struct chubby_call *awaited(struct attempt *a, struct chubby_call *call)
+{
+	a->call = call;
+	if (a->is_cancelled)
+		chubby_call_cancel(call);
+	pthread_mutex_unlock(&mutex);
+	(void)chubby_call_wait(call, -1);
+	pthread_mutex_lock(&mutex);
+	a->call = NULL;
+	return call;
+}
+
+static enum chubby_code take(struct attempt *a, struct chubby_error *ret_error)
+{
+	struct chubby_acquire_options options = chubby_acquire_options_default();
+	struct chubby_call *call;
+	enum chubby_code code;
+
+	options.lock_delay_ms = 0;
+	a->connection = connection_now();
+	code = chubby_open_start(a->connection->cell, a->path, CHUBBY_WRITE | CHUBBY_CREATE, NULL,
+				 0, NULL, NULL, &call, ret_error);
+	if (code == CHUBBY_OK)
+		code = chubby_open_finish(awaited(a, call), &a->handle, NULL, ret_error);
+	if (code == CHUBBY_OK)
+		code = chubby_watch_start(a->handle, CHUBBY_WATCH_LOST, on_lost, a, NULL, NULL,
+					  &call, ret_error);
+	if (code == CHUBBY_OK)
+		code = chubby_watch_finish(awaited(a, call), ret_error);
+	if (code == CHUBBY_OK)
+		code = chubby_acquire_start(a->handle, &options, NULL, NULL, &call, ret_error);
+	if (code == CHUBBY_OK)
+		code = chubby_acquire_finish(awaited(a, call), ret_error);
+	return code;
+}
+
+/* Closing waits for a callback of the handle, which may wait for the mutex. */
+static void close_handle(struct attempt *a, void (*close)(struct chubby_handle *))
+{
+	struct chubby_handle *handle = a->handle;
+
+	a->handle = NULL;
+	pthread_mutex_unlock(&mutex);
+	close(handle);
+	pthread_mutex_lock(&mutex);
+}
+
+static void hold(struct attempt *a)
+{
+	printf("%s granted %" PRIu64 "\n", a->name, chubby_token(a->handle));
+	a->is_held = true;
+	if (!chubby_is_held(a->handle))
+		lose(a);
+	while (!a->is_unlocked && !is_ending)
+		pthread_cond_wait(&a->changed, &mutex);
+	a->is_held = false;
+	if (a->is_unlocked) {
+		close_handle(a, chubby_close);
+		printf("%s released\n", a->name);
+	}
+}
+
+static void *attempt_run(void *context)
+{
+	struct attempt *a = context;
+	struct chubby_error error;
+	enum chubby_code code;
+
+	pthread_mutex_lock(&mutex);
+	while ((code = take(a, &error)) != CHUBBY_OK) {
+		struct chubby *cell = a->connection->cell;
+
+		close_handle(a, chubby_close_start);
+		if (a->is_cancelled || !chubby_session_is_expired(cell) ||
+		    chubby_session_id(cell) == 0)
+			break;
+	}
+	if (code == CHUBBY_OK)
+		hold(a);
+	else
+		printf("%s failed %s\n", a->name, error.message);
+	pthread_mutex_unlock(&mutex);
+	return NULL;
+}
+
+static void cancel(struct attempt *a)
+{
+	a->is_cancelled = true;
+	if (a->call != NULL)
+		chubby_call_cancel(a->call);
+	pthread_cond_signal(&a->changed);
+}
+
+static void obey(const char *line)
+{
+	struct attempt *a = zeroed(sizeof(*a));
+	char command[16], name[sizeof(a->name)];
+
+	if (sscanf(line, "lock %63s %1099s", a->name, a->path) == 2) {
+		a->older = attempts;
+		attempts = a;
+		if (pthread_cond_init(&a->changed, NULL) != 0 ||
+		    pthread_create(&a->thread, NULL, attempt_run, a) != 0)
+			abort();
+		return;
+	}
+	free(a);
+	if (sscanf(line, "%15s %63s", command, name) != 2)
+		abort();
+	for (a = attempts; a != NULL && strcmp(a->name, name) != 0;)
+		a = a->older;
+	if (a == NULL)
+		abort();
+	if (strcmp(command, "held") == 0) {
+		printf("%s held %s\n", name, chubby_is_held(a->handle) ? "true" : "false");
+		return;
+	}
+	a->is_unlocked = strcmp(command, "unlock") == 0;
+	cancel(a);
+}
+
+int main(void)
+{
+	char line[1200];
+
+	setvbuf(stdout, NULL, _IOLBF, 0);
+	puts("- ready");
+	while (fgets(line, sizeof(line), stdin) != NULL) {
+		pthread_mutex_lock(&mutex);
+		obey(line);
+		pthread_mutex_unlock(&mutex);
+	}
+	pthread_mutex_lock(&mutex);
+	is_ending = true;
+	for (struct attempt *a = attempts; a != NULL; a = a->older)
+		cancel(a);
+	pthread_mutex_unlock(&mutex);
+	for (struct attempt *a = attempts; a != NULL; a = a->older)
+		pthread_join(a->thread, NULL);
+	for (struct connection *c = connections; c != NULL; c = c->older)
+		chubby_disconnect(c->cell);
+	return 0;
+}
