@@ -167,7 +167,9 @@ static const char *path_in(const struct cli *c, int i)
 
 int cell_choose_by_arguments(struct cli *c)
 {
-	const int own = c->separated ? c->before_separator : c->argument_count;
+	/* A "--" before the arguments that a command needs only ends the options. */
+	const bool has_command = c->separated && c->before_separator >= c->command->least;
+	const int own = has_command ? c->before_separator : c->argument_count;
 	const char **paths = mem_zalloc((size_t)(own + 1) * sizeof(*paths));
 	struct chubby_error e;
 	size_t count = 0;

@@ -40,6 +40,8 @@ def side_by_side(p):
         p.run("sessions", "--cell", c.name)
         p.run("acl", "get", path)
         p.run(f"cell={c.name}", program=CONFIG)
+    p.run("queue", "put", "--", "/ls/tokyo/queue", "-job", CHUBBY_SERVERS=p.berlin.servers)
+    assert p.run("queue", "take", "/ls/tokyo/queue", CHUBBY_SERVERS=p.berlin.servers) == "-job"
     assert p.run(".complete", "cat", "/ls/t").split("\t")[0] == "/ls/tokyo/"
     p.run("cat", "/ls/toyko/city", status=USAGE, says=f"no cell toyko in {p.file}")
     p.run("pki", "init", p.berlin.path("pki"), "--cell", "paris")
