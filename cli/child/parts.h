@@ -254,6 +254,9 @@ struct supervised {
 /* Any thread may call this, and must collect the process. Returns false after a message. */
 bool supervisor_start(const struct supervised *what, pid_t *ret_pid);
 void supervisor_stop(pid_t pid);
+/* Collects a supervisor that has ended, and returns its exit status. If it was killed, this kills
+ * what it has left behind, waits until that is gone, and returns 0. */
+int supervisor_collect(pid_t pid, const char *path);
 
 /* Runs as the supervisor itself: `chubby .supervisor COMMAND…`. */
 int supervisor_run(char *const command[], bool pipe_ignored);

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <poll.h>
+#include <pthread.h>
 #include <spawn.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,8 +21,17 @@
 /* People and service managers do not send these. */
 #define SIGNAL_STOP SIGRTMIN
 #define SIGNAL_PARENT_DIED (SIGRTMIN + 1)
+#define ORPHANS_PAUSE_MS 50
 
 /* ---- the parent's side ---------------------------------------------------------------------- */
+
+/* The supervisors that were not collected yet. Children are started and collected only under the
+ * mutex, so every other child is known to be none. */
+static struct {
+	pthread_mutex_t mutex;
+	pid_t pids[CHUBBY_SHARDS_MAX_COUNT];
+	size_t count;
+} started = {.mutex = PTHREAD_MUTEX_INITIALIZER};
 
 /* Returns this process's environment behind `own`, without the variables that those replace. */
 static char **environment_new(char *const own[])
@@ -91,7 +101,14 @@ bool supervisor_start(const struct supervised *what, pid_t *ret_pid)
 	environment[0] = mem_format(ORDER_VARIABLE "=%ld\n%" PRId64 "\n%" PRIu64 "\n%s\n%s\n%s\n%s",
 				    (long)getpid(), what->kill_after_ms, e->fencing_token, e->path,
 				    e->sequencer, e->fence_name, e->within);
+	/* This process inherits what is below a supervisor that is killed. */
+	(void)prctl(PR_SET_CHILD_SUBREAPER, 1);
+	pthread_mutex_lock(&started.mutex);
+	CHECK(started.count < CHUBBY_SHARDS_MAX_COUNT);
 	error = spawn(argv, environment, what->pipe_ignored, ret_pid);
+	if (error == 0)
+		started.pids[started.count++] = *ret_pid;
+	pthread_mutex_unlock(&started.mutex);
 	if (error != 0)
 		say("cannot start %s: %s", what->command[0], strerror(error));
 	free(environment[0]);
@@ -103,6 +120,61 @@ bool supervisor_start(const struct supervised *what, pid_t *ret_pid)
 void supervisor_stop(pid_t pid)
 {
 	(void)kill(pid, SIGNAL_STOP);
+}
+
+/* Returns `started.count` if the process is no supervisor. */
+static size_t started_find(pid_t pid)
+{
+	size_t i = 0;
+
+	while (i < started.count && started.pids[i] != pid)
+		i++;
+	return i;
+}
+
+/* Kills the children that this process has inherited since then, and so inherits theirs. Returns
+ * false if there was none. */
+static bool orphans_kill(uint64_t since)
+{
+	struct processes all;
+	bool was_one = false;
+
+	pthread_mutex_lock(&started.mutex);
+	processes_read_below(&all);
+	for (const struct process *p = all.list; p < all.list + all.count; p++) {
+		if (p->parent != getpid() || p->started_at < since ||
+		    started_find(p->pid) < started.count)
+			continue;
+		was_one = true;
+		(void)kill(p->pid, SIGKILL);
+		(void)waitpid(p->pid, NULL, WNOHANG);
+	}
+	pthread_mutex_unlock(&started.mutex);
+	processes_release(&all);
+	return was_one;
+}
+
+int supervisor_collect(pid_t pid, const char *path)
+{
+	struct process p;
+	const bool is_found = process_read(pid, &p);
+	int status = 0;
+	size_t at;
+
+	pthread_mutex_lock(&started.mutex);
+	at = started_find(pid);
+	CHECK(at < started.count);
+	started.pids[at] = started.pids[--started.count];
+	(void)waitpid(pid, &status, 0);
+	pthread_mutex_unlock(&started.mutex);
+	if (WIFEXITED(status))
+		return WEXITSTATUS(status);
+	say("%s: the command's supervisor was killed; the shard is kept until all that the command "
+	    "has started is killed too",
+	    path);
+	while (is_found && orphans_kill(p.started_at))
+		(void)poll(NULL, 0, ORPHANS_PAUSE_MS);
+	return 0;
 }
 
 /* ---- the supervisor ------------------------------------------------------------------------- */

@@ -55,14 +55,13 @@ static void on_stop(void *pid, enum chubby_shard_state state)
 static int supervisor_await(struct chubby_shard *shard, pid_t pid)
 {
 	siginfo_t ended;
-	int status = 0;
 
 	/* The number of the process stays its own until it is collected. */
 	chubby_shard_on_stop(shard, on_stop, &pid);
 	while (waitid(P_PID, (id_t)pid, &ended, WEXITED | WNOWAIT) != 0 && errno == EINTR)
 		continue;
 	chubby_shard_on_stop(shard, NULL, NULL);
-	return waitpid(pid, &status, 0) == pid && WIFEXITED(status) ? WEXITSTATUS(status) : 0;
+	return supervisor_collect(pid, chubby_path(shard->handle));
 }
 
 static void work(void *worker, struct chubby_shard *shard)

@@ -89,6 +89,23 @@ def nothing_survives(c):
 
 
 @case
+def killed_supervisor(c):
+    """a shard is not released while anything runs that was below its killed supervisor"""
+    g = Group(c, 2)
+    # The last process of each line is the supervisor. The tool has a child from the start.
+    script = STUBBORN.replace("$$,$!", "$$,$!,$PPID")
+    g.workers["a"] = g.spawn("a", ["sh", "-c", 'sleep 100000 & echo $! >older; exec "$@"', "sh",
+                                   cells.CHUBBY, "shards", "--kill-after", "0", g.path, "2", "--",
+                                   "sh", "-c", script])
+    killed, other = begun(g, 2)
+    os.kill(int(killed.more.split(",")[-1]), signal.SIGKILL)
+    assert begun(g, 3)[2].shard == killed.shard and not living(killed), living(killed)
+    assert len(living(other)) == 3 and not processes.has_ended(int(g.get("older")))
+    g.leave()
+    os.kill(int(g.get("older")), signal.SIGKILL)
+
+
+@case
 def leftovers(c):
     """what a command leaves behind is stopped before the command runs again"""
     g = Group(c, 1)
