@@ -120,10 +120,10 @@ void chubby_shards_set_log(struct chubby_shards *w, chubby_shards_log *log, void
 	w->log_context = context;
 }
 
+/* This is one step, since the run may end right after it, and the worker be freed. */
 void chubby_shards_leave(struct chubby_shards *w)
 {
 	recipe_cancel(&w->recipe);
-	shards_on_done(w, NULL);
 }
 
 void chubby_shards_free(struct chubby_shards *w)
@@ -150,15 +150,13 @@ void shards_on_done(void *worker, struct chubby_call *call)
 
 bool shards_await(struct chubby_shards *w, int64_t until_ns)
 {
-	bool stays;
-
 	pthread_mutex_lock(&w->recipe.mutex);
-	while (!w->has_news && clock_now_ns() < until_ns)
+	while (!w->has_news && w->recipe.cancelled == w->is_leaving && clock_now_ns() < until_ns)
 		condition_await(&w->recipe.changed, &w->recipe.mutex, until_ns);
 	w->has_news = false;
-	stays = !w->recipe.cancelled;
+	w->is_leaving = w->recipe.cancelled;
 	pthread_mutex_unlock(&w->recipe.mutex);
-	return stays;
+	return !w->is_leaving;
 }
 
 void shards_log(const struct chubby_shards *w, const char *format, ...)

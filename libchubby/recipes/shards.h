@@ -35,7 +35,8 @@ struct chubby_shards {
 	struct chubby_assignment *assignment; /* owned */
 	chubby_shard_work *work;
 	void *work_context;
-	bool has_news; /* guarded by the recipe's mutex */
+	bool has_news;   /* guarded by the recipe's mutex */
+	bool is_leaving; /* shards_await() has reported that */
 };
 
 /* A node that is read again after its events. */
