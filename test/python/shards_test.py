@@ -13,6 +13,7 @@ from chubby import Cancelled, InvalidArgument, aio
 from world import PATIENCE_S, Behind, path, raises, revoke
 
 from lib import cases
+from lib import cell as cells
 from lib.cases import case
 
 cases.share(world.running)
@@ -125,6 +126,28 @@ def tasks():
     assert states(group) == (set(), [False])
 
 
+@case
+def closed_loop():
+    """a worker whose event loop is closed under it leaves, since its tasks can never go on"""
+    async def main():
+        async def work(shard):
+            began.put_nowait(shard)
+            await asyncio.sleep(3600)
+
+        began = asyncio.Queue()
+        running = asyncio.ensure_future(aio.Client().shards(group.path, 2).run(work))
+        shards.extend([await began.get(), await began.get()])
+        return running
+
+    group, shards = client.shards(path(), 2), []
+    loop = asyncio.new_event_loop()
+    loop.set_exception_handler(lambda *_: None)  # It would report the pending tasks.
+    loop.run_until_complete(asyncio.wait_for(main(), PATIENCE_S))
+    loop.close()
+    cells.wait_for("the worker to leave", lambda: states(group) == (set(), [False, False]))
+    assert not any(shard.is_held for shard in shards)
+
+
 WORKER = """
 import os, signal, sys
 signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -147,6 +170,13 @@ group = chubby.Client().shards(sys.argv[1], 1)
 if sys.argv[2] == "daemon":
     threading.Thread(target=group.run, args=(work,), daemon=True).start()
     sys.stdin.read()
+elif sys.argv[2] == "process":
+    def main():
+        threading.Thread(target=group.run, args=(work,), daemon=True).start()
+        os.read(stdin, 1)
+    import multiprocessing
+    stdin = os.dup(0)
+    multiprocessing.get_context("fork").Process(target=main).start()
 else:
     try:
         group.run(work)
@@ -160,7 +190,7 @@ def ends():
     """Ctrl-C and an exit hand the shards over; under gevent, and after a fork, too"""
     if not importlib.util.find_spec("gevent"):
         raise cases.Missing("gevent is not installed")
-    for kind in "plain", "gevent", "fork", "daemon":
+    for kind in "plain", "gevent", "fork", "daemon", "process":
         group = client.shards(path(), 1)
         worker = world.python(WORKER, group.path, kind)
         assert worker.stdout.readline() == "works\n", world.ended(worker)
@@ -169,5 +199,5 @@ def ends():
         worker.stdin.close()
         assert worker.wait(PATIENCE_S) == 0, (kind, worker.stderr.read())
         out = worker.stdout.read()
-        assert out == "saved\n" + "interrupted\n" * (kind != "daemon"), (kind, out)
+        assert out == "saved\n" + "interrupted\n" * (kind not in ("daemon", "process")), (kind, out)
         assert states(group) == (set(), [False]), kind

@@ -12,7 +12,7 @@ import functools
 import math
 import time
 import warnings
-from typing import Any, Callable, TypeVar
+from typing import Any, Callable, ContextManager, TypeVar
 
 from . import _callbacks as callbacks
 from . import _forks as forks
@@ -104,6 +104,10 @@ class Attempt(abc.ABC):
     @abc.abstractmethod
     async def doze(self, seconds: float, call: Call | None = None) -> None:
         """Waits for wake() or for the end of the call. It may return earlier."""
+
+    def if_abandoned(self, function: Callable[[], object]) -> ContextManager[None]:
+        """Has the function called if the block can never go on, since its event loop is closed."""
+        return contextlib.nullcontext()
 
     @property
     def session(self) -> Session:

@@ -30,6 +30,7 @@ class Bell:
             weakref.finalize(self, os.close, descriptor).atexit = False
         self.context = ctypes.byref(ctypes.c_int(self._write_end))
         self.calls: dict[int | None, RingingCall] = {}  # The key is the address in the library.
+        self.on_closed: set[Callable[[], object]] = set()  # These run when the loop is closed.
 
     def ring(self) -> None:
         """Makes the pipe readable, with an address that no call has."""

@@ -2,10 +2,11 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import contextvars
 import math
 import weakref
-from typing import Callable
+from typing import Callable, Iterator
 
 from ._attempt import Attempt, Call
 from ._bell import Bell, RingingCall
@@ -33,6 +34,8 @@ def _loop_is_closed(key: int, bell: Bell) -> None:
         del _bells[key]
     for call in list(bell.calls.values()):
         call.discard()
+    for function in bell.on_closed.copy():
+        function()
 
 
 def post(loop: asyncio.AbstractEventLoop, function: Callable[[], object]) -> bool:
@@ -65,6 +68,15 @@ class LoopAttempt(Attempt):
     def wake(self) -> bool:
         # The loop runs this only while the task is suspended, so it cannot come too early.
         return post(self._loop, self._end_doze)
+
+    @contextlib.contextmanager
+    def if_abandoned(self, function: Callable[[], object]) -> Iterator[None]:
+        on_closed = bell_of(self._loop).on_closed
+        on_closed.add(function)
+        try:
+            yield
+        finally:
+            on_closed.discard(function)
 
     def _end_doze(self) -> None:
         if self._asleep is not None and not self._asleep.done():

@@ -37,6 +37,8 @@ _is_exiting = False
 _CLOSED = "The client was closed. A new call opens a new session."
 _FINISH_SECONDS = 3.0
 
+before_exit: list[Callable[[], object]] = []  # These run while sessions can still be used.
+
 
 def checked(function: Callable[..., int], *arguments: object) -> None:
     """Calls a function of the library whose last parameter is the error, and raises that."""
@@ -97,7 +99,7 @@ class Session:
         except BaseException:
             self.close()
             raise
-        _close_with_worker()
+        close_with_worker()
 
     @property
     def is_inherited(self) -> bool:
@@ -271,13 +273,15 @@ def is_any_open() -> bool:
 def _at_exit() -> None:
     global _is_exiting
     forks.check()
+    for function in before_exit:
+        function()
     _is_exiting = True
     for session in _sessions.copy():
         session.grants.clear()  # The end of the program is no loss that anybody must be told.
         session.close()
 
 
-def _close_with_worker() -> None:
+def close_with_worker() -> None:
     """A worker of multiprocessing does not run the functions of atexit, but its finalizers."""
     global _finalized_pid
     process = sys.modules.get("multiprocessing.process")

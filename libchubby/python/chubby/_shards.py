@@ -4,7 +4,6 @@ That thread calls the function of chubby.Client itself. For a task or a greenlet
 """
 from __future__ import annotations
 
-import atexit
 import contextlib
 import functools
 import math
@@ -24,7 +23,7 @@ from ._callbacks import log
 from ._client import BaseClient
 from ._errors import InvalidArgument, LockLost, NotFound
 from ._native import lib
-from ._session import checked, configuration, wait_while
+from ._session import before_exit, checked, close_with_worker, configuration, wait_while
 
 _workers: set[_Worker] = set()
 
@@ -129,8 +128,8 @@ class BaseShard:
 class _Worker:
     """An object of the library for one run, because the library leaves a group for good."""
 
-    def __init__(self, work: Callable[[Any], None]) -> None:
-        self.work = work
+    def __init__(self, work: Callable[[Any], None], shards: set[BaseShard]) -> None:
+        self.work, self._shards = work, shards
         self.is_done = False
         self.error: BaseException | None = None
         self._mutex = _system.RLock()
@@ -169,6 +168,15 @@ class _Worker:
             self._is_leaving = True
             if self._pointer:
                 lib.chubby_shards_leave(self._pointer)
+
+    def abandon(self) -> None:
+        """Leaves, and does not wait for the tasks, which a closed loop will never end."""
+        forks.check()
+        if self in _workers:
+            self.leave()
+            for shard in self._shards.copy():
+                with contextlib.suppress(RuntimeError):  # Its task has ended already.
+                    shard._running.release()
 
 
 class BaseShards:
@@ -212,17 +220,23 @@ class BaseShards:
         """begin(shard) runs where callbacks do, and sees to it that shard._end() is called."""
         def work(pointer: Any) -> None:
             shard = kind(self._client, pointer)
-            shard._serve(functools.partial(a.post, functools.partial(begin, shard)))
+            shards.add(shard)
+            try:
+                shard._serve(functools.partial(a.post, functools.partial(begin, shard)))
+            finally:
+                shards.discard(shard)
 
+        shards: set[BaseShard] = set()
+        close_with_worker()
         with self._client._until_closed(a):
             try:
-                await self._take_part(a, _Worker(work))
+                await self._take_part(a, _Worker(work, shards))
             except NotFound:
                 await nodes.ensure_path(a, self.path)
-                await self._take_part(a, _Worker(work))
+                await self._take_part(a, _Worker(work, shards))
 
     async def _take_part(self, a: Attempt, worker: _Worker) -> None:
-        with self._registered(worker):
+        with self._registered(worker), a.if_abandoned(worker.abandon):
             _system.start("chubby-shards", functools.partial(worker.run, self, a))
             try:
                 await a.until(lambda: worker.is_done, math.inf)
@@ -252,7 +266,6 @@ class BaseShards:
 
 def _at_exit() -> None:
     """Frees the shards of a daemon thread at once, if their functions stop in time."""
-    forks.check()
     for worker in _workers.copy():
         worker.leave()
     wait_while(lambda: _workers)
@@ -262,5 +275,5 @@ def _at_exit() -> None:
 _on_work = n.ShardWork(lambda number, pointer: callbacks.find(number)(pointer))
 _on_log = n.ShardsLog(lambda _, message: log.warning("%s", n.decode(message)))
 
-atexit.register(_at_exit)
+before_exit.append(_at_exit)
 forks.resets.append(_workers.clear)
