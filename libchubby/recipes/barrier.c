@@ -344,7 +344,8 @@ static enum chubby_code open_if_full(struct stay *s, const struct waiter *all, s
 	bool all_stay = true;
 	uint32_t arrived = 0;
 
-	s->newest = all[count - 1].instance;
+	if (count > 0)
+		s->newest = all[count - 1].instance;
 	for (size_t i = 0; i < count; i++) {
 		if (!is_waiting(s, &all[i]))
 			continue;

@@ -289,6 +289,10 @@ def in_a_loop():
                 async with await queue.take():
                     raise KeyError
             assert await queue.dead() == {number: b"bad"} and await queue.retries() == (1, None)
+            number = await queue.retry(number)
+            async with await queue.take() as job:
+                await job.release()  # That this deletes the job is no loss of its lock.
+                assert list(await queue.dead()) == [number]
             assert await queue.remove(await queue.retry(number)) and await queue.size() == 0
             async with semaphore:
                 waiter = asyncio.ensure_future(other.semaphore(semaphore.path).acquire(timeout=30))

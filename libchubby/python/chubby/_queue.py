@@ -57,7 +57,7 @@ class BaseJob:
             self._unfinished.pop()
         except IndexError:
             raise NotHeld(f"Job {self.number} was consumed or released before.") from None
-        with self._grant.handle:
+        with contextlib.closing(self._grant):
             if consume:
                 await self._grant.end(a, self._delete)
                 return
@@ -66,7 +66,6 @@ class BaseJob:
                 if self._grant.is_held:
                     a.join(self._grant.handle.session)
                     if await self._fail(a):
-                        self._grant.close()
                         return
             await self._grant.release(a)
 

@@ -482,6 +482,7 @@ class Client(BaseClient):
         return run(_nodes.exists(*self._attempt_at(path)))
 
     def get_children(self, path: Path) -> list[str]:
+        """More than 512 names are read in pages, between which the directory may change."""
         return run(_nodes.get_children(*self._attempt_at(path)))
 
     def check_sequencer(self, sequencer: str) -> bool:
