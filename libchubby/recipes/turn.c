@@ -80,7 +80,7 @@ static enum chubby_code changes_start(struct attempt *a, const struct search *s,
 }
 
 /* The cell also answers after a minute without changes. Who watches one file then keeps its probes,
- * since new ones would cost log entries. So it does in a cell that has no watches yet. */
+ * since new ones would cost log entries. */
 static enum chubby_code changes_finish(struct attempt *a, const struct search *s, struct probes *p,
 				       uint64_t *after)
 {
@@ -89,7 +89,7 @@ static enum chubby_code changes_finish(struct attempt *a, const struct search *s
 						      &a->error);
 
 	if (code != CHUBBY_OK)
-		return code == CHUBBY_UNIMPLEMENTED && !s->watches ? CHUBBY_OK : code;
+		return code;
 	*after = changes.revision;
 	p->has_news |= s->watches || changes.count > 0;
 	chubby_changes_free(&changes);

@@ -175,26 +175,18 @@ class Slots(Source):
             try:
                 watch.start(lib.chubby_changes_start, a.session.cell,
                             n.encode(f"{self.path}/slots"), 0, after)
-                await _wait_for_one(a, [*probes, watch])
+                calls = [*probes, watch]
+                if not await a.until(lambda: any(call.is_done() for call in calls), a.deadline):
+                    raise TimeIsOver
                 if not watch.is_done():
                     return after
                 watch.finish(lib.chubby_changes_finish, changes)
-            except ChubbyError as error:
-                if error.code is not Code.UNIMPLEMENTED:  # The cell has no watches yet.
-                    raise
-                await _wait_for_one(a, probes)
-                return after
             finally:
                 watch.discard()
             count, after = changes.count, int(changes.revision)
             lib.chubby_changes_free(changes)
             if count:
                 return after
-
-
-async def _wait_for_one(a: Attempt, calls: list[Call]) -> None:
-    if not await a.until(lambda: any(call.is_done() for call in calls), a.deadline):
-        raise TimeIsOver
 
 
 async def _give_back(a: Attempt, call: Call, handle: Handle) -> None:
