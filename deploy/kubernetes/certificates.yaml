@@ -48,7 +48,7 @@ spec:
   uris: ["spiffe://berlin/replica/1"]
   dnsNames: ["chubby-0.replicas.chubby.svc"]
   usages: ["digital signature", "server auth", "client auth"]
-  privateKey: {algorithm: ECDSA, rotationPolicy: Always}
+  privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
   issuerRef: {name: chubby-clients}
 ---
 apiVersion: cert-manager.io/v1
@@ -59,7 +59,7 @@ spec:
   uris: ["spiffe://berlin/replica/1"]
   dnsNames: ["chubby-0.replicas.chubby.svc"]
   usages: ["digital signature", "server auth", "client auth"]
-  privateKey: {algorithm: ECDSA, rotationPolicy: Always}
+  privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
   issuerRef: {name: chubby-peers}
 ---
 apiVersion: cert-manager.io/v1
@@ -70,7 +70,7 @@ spec:
   uris: ["spiffe://berlin/replica/2"]
   dnsNames: ["chubby-1.replicas.chubby.svc"]
   usages: ["digital signature", "server auth", "client auth"]
-  privateKey: {algorithm: ECDSA, rotationPolicy: Always}
+  privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
   issuerRef: {name: chubby-clients}
 ---
 apiVersion: cert-manager.io/v1
@@ -81,7 +81,7 @@ spec:
   uris: ["spiffe://berlin/replica/2"]
   dnsNames: ["chubby-1.replicas.chubby.svc"]
   usages: ["digital signature", "server auth", "client auth"]
-  privateKey: {algorithm: ECDSA, rotationPolicy: Always}
+  privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
   issuerRef: {name: chubby-peers}
 ---
 apiVersion: cert-manager.io/v1
@@ -92,7 +92,7 @@ spec:
   uris: ["spiffe://berlin/replica/3"]
   dnsNames: ["chubby-2.replicas.chubby.svc"]
   usages: ["digital signature", "server auth", "client auth"]
-  privateKey: {algorithm: ECDSA, rotationPolicy: Always}
+  privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
   issuerRef: {name: chubby-clients}
 ---
 apiVersion: cert-manager.io/v1
@@ -103,7 +103,7 @@ spec:
   uris: ["spiffe://berlin/replica/3"]
   dnsNames: ["chubby-2.replicas.chubby.svc"]
   usages: ["digital signature", "server auth", "client auth"]
-  privateKey: {algorithm: ECDSA, rotationPolicy: Always}
+  privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
   issuerRef: {name: chubby-peers}
 ---
 # For whoever looks after the cell. Programs get "spiffe://berlin/client/NAME", and each its own.
@@ -114,5 +114,5 @@ spec:
   secretName: chubby-administrator
   uris: ["spiffe://berlin/administrator/kubernetes"]
   usages: ["digital signature", "client auth"]
-  privateKey: {algorithm: ECDSA, rotationPolicy: Always}
+  privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
   issuerRef: {name: chubby-clients}

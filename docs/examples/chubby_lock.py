@@ -22,13 +22,15 @@ names the directory with tls.crt, tls.key and ca.crt. CHUBBY_PROTO names the dir
 It needs the .proto files, grpcio, protoc and protoc's plugin for Python (Debian: python3-grpcio,
 protobuf-compiler, protobuf-compiler-grpc), and nothing else of Chubby. Without protoc it uses
 grpcio-tools from PyPI.
-docs/any-language.md explains the same without Python.
+docs/any-language.md explains the same without Python. This example ignores `return_within_ms`.
 """
 import argparse
 import ctypes
 import importlib.util
+import itertools
 import math
 import os
+import pathlib
 import re
 import shutil
 import signal
@@ -78,8 +80,13 @@ def generate(proto, *names):
              f"--grpc_python_out={out}", *(f"{name}.proto" for name in names)], check=False)
         if made.returncode != 0:
             sys.exit(f"chubby_lock.py: protoc refused the .proto files in {proto}: see above")
+        # protoc puts them into a package `chubby`, which is also the name of our Python package.
+        for module in list(pathlib.Path(out, "chubby").glob("v1/*.py")):
+            pathlib.Path(out, module.name).write_bytes(
+                module.read_bytes().replace(b"from chubby.v1 import", b"import"))
+        shutil.rmtree(os.path.join(out, "chubby"), ignore_errors=True)
         sys.path.insert(0, out)
-        return [importlib.import_module(name.replace("/", ".") + part)
+        return [importlib.import_module(os.path.basename(name) + part)
                 for name in names for part in ("_pb2", "_pb2_grpc")]
     finally:
         shutil.rmtree(out)
@@ -158,11 +165,12 @@ class Session:
         self.epoch = 0
         self.id = 0
         self.number = 0
-        self.handles = 0
+        self.handles = itertools.count(1)
         self.nodes: dict[bytes, tuple[int, int]] = {}  # by handle: its instance and its number
         self.held: dict[bytes, pb.HeldLock] = {}       # by handle
         self.taken: dict[int, pb.Event] = {}           # by handle number: its latest lost lock
         self.one_change = threading.Lock()
+        self.one_search = threading.Lock()
         self.one_channel = threading.Lock()
         self.closing = threading.Event()
         self.lost = threading.Event()
@@ -170,7 +178,8 @@ class Session:
             cell=cell, lease_ms=lease_ms, host=socket.gethostname(), pid=os.getpid(),
             command=os.path.basename(sys.argv[0])), CALL_S, GRACE_S)
         self.id, self.epoch, self.cell_id = reply.session_id, reply.epoch, reply.cell_id
-        self.lease_end = sent + self.shortened(reply.lease_ms / 1000)
+        self.lease_s = reply.lease_ms / 1000
+        self.lease_end = sent + self.shortened(self.lease_s)
         self.keeper = threading.Thread(target=self.keep_alive, daemon=True)
         self.keeper.start()
 
@@ -187,30 +196,42 @@ class Session:
                 files.append(f.read())
         return grpc.secure_channel(address, grpc.ssl_channel_credentials(*files), options=options)
 
-    def stub(self, address):
+    def channel_to(self, address):
         with self.one_channel:
             if self.lost.is_set():
                 raise SessionLost("the session is over")
             if address not in self.channels:
                 self.channels[address] = self.channel(address, [
-                    ("grpc.initial_reconnect_backoff_ms", 100),
-                    ("grpc.min_reconnect_backoff_ms", 300),
-                    ("grpc.max_reconnect_backoff_ms", 300),
-                    # A stopped master sends nothing, and does not close the connection.
-                    ("grpc.keepalive_time_ms", 1000), ("grpc.keepalive_timeout_ms", 1000),
-                    ("grpc.http2.max_pings_without_data", 0),
+                    # Without this, a new channel may get the connection that was just dropped.
+                    ("grpc.use_local_subchannel_pool", 1),
                     # http_proxy in the environment is meant for the web, not for a cell nearby.
                     ("grpc.enable_http_proxy", 0)])
-            return rpc.ChubbyStub(self.channels[address])
+            return self.channels[address]
+
+    def ask(self, address, method, request, patience_s):
+        """Calls one replica once. A machine without power does not close its connections, and a
+        firewall may forget one. So a channel on which a KeepAlive or a FindMaster gets no answer is
+        dropped, which ends its other calls too. A new one connects without gRPC's own pauses. The
+        replica is asked last from now on."""
+        channel = self.channel_to(address)
+        try:
+            return getattr(rpc.ChubbyStub(channel), method)(request, timeout=patience_s)
+        except grpc.RpcError as failure:
+            if method in ("KeepAlive", "FindMaster") and refusal_of(failure) is None:
+                with self.one_channel:
+                    if self.channels.get(address) is channel:
+                        del self.channels[address]
+                    self.servers = sorted(self.servers, key=address.__eq__)
+                channel.close()
+            raise
 
     def find_master(self):
         """Asks any replica, and skips those that do not answer. If the master answers itself, this
         address is used: the one that the cell knows may not work from here."""
         for address in self.servers:
             try:
-                found = self.stub(address).FindMaster(
-                    pb.FindMasterRequest(cell=self.cell, wait_ms=500, cell_id=self.cell_id),
-                    timeout=1.0)
+                found = self.ask(address, "FindMaster", pb.FindMasterRequest(
+                    cell=self.cell, wait_ms=500, cell_id=self.cell_id), CALL_S)
             except (grpc.RpcError, ValueError) as failure:  # as in call()
                 error = refusal_of(failure) if isinstance(failure, grpc.RpcError) else None
                 if error is not None and error.code in (pb.WRONG_CELL, pb.UNAUTHENTICATED):
@@ -227,8 +248,8 @@ class Session:
         own servers, and this asks all others whether they belong to it."""
         for address in set(self.servers) - {teller, *found.servers}:
             try:
-                self.stub(address).FindMaster(
-                    pb.FindMasterRequest(cell=self.cell, cell_id=found.cell_id), timeout=1.0)
+                self.ask(address, "FindMaster",
+                         pb.FindMasterRequest(cell=self.cell, cell_id=found.cell_id), CALL_S)
             except grpc.RpcError as failure:  # a silent server proves nothing
                 error = refusal_of(failure)
                 if error is not None and error.code == pb.WRONG_CELL:
@@ -244,33 +265,32 @@ class Session:
         end = now() + grace_s
         while not self.lost.is_set():
             # The thread that renews the lease may drop the connection at any moment.
-            master = self.master = self.master or self.find_master()
+            with self.one_search:
+                master = self.master = self.master or self.find_master()
+            pause_s = RETRY_S
             if master is not None:
                 if self.epoch != 0:
                     request.header.epoch = self.epoch
                 sent = now()
                 try:
-                    answer = getattr(self.stub(master), method)(request, timeout=patience_s)
-                    return answer, sent
+                    return self.ask(master, method, request, patience_s), sent
                 except grpc.RpcError as failure:
                     error = refusal_of(failure)
                     if not may_repeat(failure, error):
                         if error is None:
                             raise
                         raise Refused(error) from None
-                    if method == "KeepAlive":  # the master may have answered, and hold the next
-                        request.immediate = True
                     if error is not None and error.code == pb.EPOCH_CHANGED:
                         self.epoch = error.epoch
                     elif error is None or error.code != pb.RESOURCE_EXHAUSTED:
                         self.master = None
-                except ValueError:  # what gRPC says of a channel that close() has closed
-                    if not self.closing.is_set():
-                        raise
-                    break
+                    else:
+                        pause_s = max(pause_s, error.retry_after_ms / 1000)
+                except ValueError:  # what gRPC says of a channel that another thread has closed
+                    pass
             if now() > end:
                 raise SessionLost(f"no master for {grace_s:.0f} s")
-            time.sleep(RETRY_S)
+            time.sleep(pause_s)
         raise SessionLost("the session is over")
 
     # -- the lease -----------------------------------------------------------------------------
@@ -294,21 +314,34 @@ class Session:
         event = self.taken.get(held.handle_number)
         return event is not None and event.grant == held.revision
 
+    def renewal(self, immediate):
+        """Returns the answer to a KeepAlive, and when that was sent. The master holds the call, so
+        that it can tell of a lost lock at once. A silent master looks the same. So after a quarter
+        of the lease an immediate call follows, which a master answers in time if it lives."""
+        def request(**more):
+            # The cell cannot tell of a lock that is lost between two KeepAlives, unless the second
+            # one names it.
+            held = [lock for lock in list(self.held.values()) if not self.is_taken(lock)]
+            return pb.KeepAliveRequest(header=pb.Header(session_id=self.id, epoch=self.epoch),
+                                       cell_id=self.cell_id, held=held, **more)
+
+        master, sent = self.master, now()
+        if master is not None and not immediate:
+            try:
+                stub = rpc.ChubbyStub(self.channel_to(master))
+                return stub.KeepAlive(request(), timeout=self.lease_s / 4), sent
+            except (grpc.RpcError, ValueError):  # the next call finds out what is wrong
+                pass
+        return self.timed_call("KeepAlive", request(immediate=True), CALL_S, self.lease_end - now())
+
     def keep_alive(self):
-        """Renews the lease. The master holds each KeepAlive until the lease nears its end, and its
-        answer renews the lease. When the lease ends by the local clock, all locks count as lost."""
+        """Renews the lease. When it ends by the local clock, all locks count as lost."""
         immediate = True
         while not self.closing.is_set():
-            left = self.lease_end - now()
             try:
-                if left <= 0:
+                if not self.alive():
                     raise SessionLost
-                # The cell cannot tell of a lock that is lost between two KeepAlives, unless the
-                # second one names it.
-                held = [lock for lock in list(self.held.values()) if not self.is_taken(lock)]
-                reply, sent = self.timed_call("KeepAlive", pb.KeepAliveRequest(
-                    header=pb.Header(session_id=self.id), immediate=immediate, held=held),
-                    left, left)
+                reply, sent = self.renewal(immediate)
             except (Refused, SessionLost, grpc.RpcError):
                 if not self.closing.is_set():
                     self.lost.set()
@@ -332,16 +365,15 @@ class Session:
             return self.call(method, request)
 
     def open(self, path, **how):
-        self.handles += 1
-        request = pb.OpenRequest(path=path, handle_number=self.handles, **how)
+        request = pb.OpenRequest(path=path, handle_number=next(self.handles), **how)
         reply = self.change("Open", request)
         self.nodes[reply.handle] = reply.stat.instance, request.handle_number
         return reply.handle
 
-    def acquire(self, handle, mode=pb.LOCK_EXCLUSIVE):
+    def acquire(self, handle, mode=pb.LOCK_EXCLUSIVE, **how):
         """Waits until the lock is held. The cell answers at once, with a grant or with a ticket for
         the queue. The place in the queue survives broken connections and changes of the master."""
-        reply = self.change("Acquire", pb.AcquireRequest(handle=handle, mode=mode))
+        reply = self.change("Acquire", pb.AcquireRequest(handle=handle, mode=mode, **how))
         waiting = pb.WaitRequest(header=pb.Header(session_id=self.id), handle=handle,
                                  ticket=reply.ticket, wait_ms=WAIT_MS)
         while not reply.HasField("grant"):
@@ -358,6 +390,16 @@ class Session:
     def release(self, handle):
         self.held.pop(handle, None)
         self.change("Release", pb.ReleaseRequest(handle=handle))
+
+    def close_handle(self, handle):
+        """Gives back the handle's lock, or its place in the queue, whichever it has by now."""
+        self.held.pop(handle, None)
+        try:
+            self.call("CloseHandle",
+                      pb.CloseRequest(header=pb.Header(session_id=self.id), handle=handle))
+        except Refused as e:
+            if e.code != pb.HANDLE_CLOSED:  # the answer to the first attempt was lost
+                raise
 
     def close(self):
         """Ends the session: its locks are free at once, or when its lease ends if there is no

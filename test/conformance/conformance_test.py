@@ -354,12 +354,12 @@ def many_locks(command):
 
 @case
 def many_waiters(command):
-    """300 waiters of one process, more than a master holds calls for, get the lock in turn"""
+    """300 waiters of one process get the lock in turn"""
     with playing(command, LONGEST_S) as (s, d):
         rival = s.rival()
         for i in range(300):
             d.send("lock", f"m{i}", PATH)
-        s.wait_waiters(300)
+        s.wait_waiters(300, 3 * ANSWER_S)
         rival.end()
         last = 0
         for _ in range(300):

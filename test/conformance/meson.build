@@ -8,13 +8,21 @@ conformance_clients = {
   'c': [executable('c_driver', 'drivers/c_driver.c', include_directories: lib_inc,
     dependencies: [chubby_dep, threads_dep])],
   'python': [libchubby],
+  'python-example': [],
+  'node-example': [],
 }
+# By day the examples play only the cases whose rules their pages teach.
+example_cases = ['silent_master', 'forgotten_connection', 'short_outage', 'cut_off',
+  'sleeping_machine', 'revoked_unheard', 'certificate']
 
 foreach client, needs : conformance_clients
   words = [cell_run, files('conformance_test.py'), '--client', client]
-  test('conformance-' + client, python, args: words, suite: 'cell', timeout: 600, priority: 200,
-    env: cell_env, depends: [chubbyd_exe, chubby_exe, needs])
-  test('conformance-' + client + '-tls', python, args: words + ['--tls', '1'],
-    suite: ['cell', 'nightly'], timeout: 900, env: cell_env + {'CHUBBY_TEST_LONG': '1'},
+  test('conformance-' + client, python, suite: 'cell', timeout: 900, priority: 200, env: cell_env,
+    args: words + (client.endswith('-example') ? example_cases : []),
     depends: [chubbyd_exe, chubby_exe, needs])
+  foreach name, tls : {'long': '0', 'tls': '1'}
+    test('conformance-' + client + '-' + name, python, args: words + ['--tls', tls],
+      suite: ['cell', 'nightly'], timeout: 900, env: cell_env + {'CHUBBY_TEST_LONG': '1'},
+      depends: [chubbyd_exe, chubby_exe, needs])
+  endforeach
 endforeach

@@ -11,6 +11,9 @@ for (const file of process.argv.slice(2)) {
       ? `@kubernetes-models/cert-manager/${place}` : `kubernetes-models/${place}`;
     try {
       new (require(module)[data.kind])(data).validate();
+      if (data.kind === "Certificate" && !data.spec.isCA &&
+          data.spec.privateKey.encoding !== "PKCS8")
+        throw new Error("Java reads a key only with the encoding PKCS8");
     } catch (e) {
       console.error(`${file}: ${data.kind} ${data.metadata.name}: ${e.message}`);
       wrong++;

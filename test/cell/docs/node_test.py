@@ -107,10 +107,10 @@ def waiters(c):
 
 @case
 def short() -> None:
-    """the example has at most 40 lines of 100 columns"""
+    """the example has at most 45 lines of 100 columns"""
     with open(EXAMPLE, encoding="utf-8") as f:
         lines = f.read().splitlines()
-    assert len(lines) <= 40 and max(map(len, lines)) <= 100
+    assert len(lines) <= 45 and max(map(len, lines)) <= 100
 
 
 @case

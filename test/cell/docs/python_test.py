@@ -354,6 +354,15 @@ def installed() -> None:
             os.path.realpath(share), "chubby", "proto"), said
 
 
+@case
+def beside_package() -> None:
+    """it works where our Python package is installed, and leaves the name `chubby` to that"""
+    env = dict(os.environ, CHUBBY_LIBRARY=os.path.join(cells.BUILD, "libchubby", "libchubby.so"),
+               PYTHONPATH=os.path.join(TOP, "libchubby", "python"))
+    subprocess.run([sys.executable, "-c", "import chubby_lock, chubby; chubby.Client"], env=env,
+                   cwd=os.path.dirname(EXAMPLE), timeout=60, check=True)
+
+
 # ---- programs that know nothing of the cell ------------------------------------------------------
 
 def page() -> list[str]:
