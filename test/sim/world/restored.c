@@ -77,6 +77,11 @@ static void restored_begin(struct world *over, struct cell *c)
 			      (struct epoch){m->epoch.n + ((uint64_t)1 << 10)});
 	if (has_history && m->history.last_number != holds)
 		sim_fail(over, "a restore ends other holds than those of the backup");
+	/* The first election would hide this, but it raises nothing in a cell of one replica. */
+	for (uint32_t i = 0; i < SIM_LOCKS; i++) {
+		if (sim_checker_last_token(over->checker, i) > m->revision.n)
+			sim_fail(over, "a restored cell begins below a token of the former one");
+	}
 }
 
 bool sim_origin_make(struct world *over, struct sim_origin *ret_origin)
