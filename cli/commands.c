@@ -122,7 +122,7 @@ void print_command(FILE *f, const struct command *m)
 			 rows[i].value != NULL ? rows[i].value : "");
 		fprintf(f, "  %-20s %s\n", left, rows[i].help);
 	}
-	fputs("A TIME is 5, 5s, 250ms or 2m.\n", f);
+	fputs("A TIME is 5, 5s, 250ms, 2m or 1h30m.\n", f);
 }
 
 static int help_main(const struct cli *c)

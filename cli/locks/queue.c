@@ -246,30 +246,37 @@ static bool has_lock_options(const struct holder_options *o)
 	       o->wait_for_all || o->full_command || o->quiet;
 }
 
-static bool fits(const struct cli *c, const struct verb *v)
+/* Returns a sentence about an option that belongs to another verb, or NULL. */
+static const char *misplaced_option(const struct verb *v)
 {
 	const struct queue_options *o = &options.queue;
 
-	if ((v->behind_path != SETTINGS && (o->has_pause || o->max_tries != UINT64_MAX)) ||
-	    (v->behind_path != JOBS && o->all_dead))
-		return false;
+	if (v->behind_path != SETTINGS && (o->has_pause || o->max_tries != UINT64_MAX))
+		return "set --max-tries and --pause with `chubby queue configure`, for all workers";
+	if (v->behind_path != JOBS && o->all_dead)
+		return "only retry and remove have --all-dead";
+	if (v->work != NULL && has_lock_options(&options.holder))
+		return "only take has the options of a lock";
+	return NULL;
+}
+
+static bool arguments_fit(const struct cli *c, const struct verb *v)
+{
 	if (v->work == NULL)
 		return c->argument_count == 2 || (c->separated && c->before_separator == 2);
-	if (has_lock_options(&options.holder))
-		return false;
 	if (v->behind_path == JOBS)
-		return o->all_dead == (c->argument_count == 2);
+		return options.queue.all_dead == (c->argument_count == 2);
 	return c->argument_count == (v->behind_path == VALUE ? 3 : 2);
 }
 
 static int verb_run(const struct cli *c, const struct verb *v)
 {
+	const char *misplaced = misplaced_option(v);
 	uint64_t number;
 
-	if (!fits(c, v)) {
-		say("usage: chubby queue %s %s, without the options of other verbs (chubby help "
-		    "queue)",
-		    v->name, v->synopsis);
+	if (misplaced != NULL || !arguments_fit(c, v)) {
+		say("usage: chubby queue %s %s%s%s (chubby help queue)", v->name, v->synopsis,
+		    misplaced != NULL ? "; " : "", misplaced != NULL ? misplaced : "");
 		return EXIT_USAGE;
 	}
 	for (int i = 2; v->behind_path == JOBS && i < c->argument_count; i++) {
@@ -327,7 +334,8 @@ const struct command command_queue = {
 		   "\n"
 		   "Each take is a try; CHUBBY_TRY counts them. By default there is no limit,\n"
 		   "and from its third failure on a job pauses for 1s, which doubles up to\n"
-		   "a minute. JOB is the number of a job, or its path.\n",
+		   "a minute. A job that pauses is listed as waiting, but is not free.\n"
+		   "JOB is the number of a job, or its path.\n",
 	.options = option_rows,
 	.timeout_help = HOLDER_TIMEOUT_HELP,
 	.holds_lock = true,

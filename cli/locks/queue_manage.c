@@ -67,6 +67,10 @@ static int list(const struct cli *c, struct chubby_queue *queue, bool is_dead)
 
 	if (code != CHUBBY_OK || l.code != CHUBBY_OK) {
 		json_decref(l.jobs);
+		if (code == CHUBBY_NOT_FOUND) {
+			say("%s (`chubby queue put` makes a queue)", e.message);
+			return error_exit_code(ERROR_NOT_FOUND);
+		}
 		return failure(code != CHUBBY_OK ? &e : &l.error);
 	}
 	if (c->json)

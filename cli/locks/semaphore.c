@@ -8,8 +8,13 @@ static int usage_show(const struct cli *c, struct chubby_semaphore *s)
 	const char *path = c->arguments[0];
 	struct chubby_error e;
 	uint32_t slots, taken;
+	enum chubby_code code = chubby_semaphore_get_usage(s, &slots, &taken, &e);
 
-	if (chubby_semaphore_get_usage(s, &slots, &taken, &e) != CHUBBY_OK)
+	if (code == CHUBBY_NOT_FOUND) {
+		say("%s (`chubby lock --slots N PATH` makes a semaphore)", e.message);
+		return error_exit_code(ERROR_NOT_FOUND);
+	}
+	if (code != CHUBBY_OK)
 		return failure(&e);
 	if (c->json)
 		return print_json(json_pack("{s:o, s:I, s:I}", "path",

@@ -201,6 +201,7 @@ const struct command command_shards = {
 		   "gets SIGTERM. A command that exits by itself is started again after a\n"
 		   "pause, with a new token. On SIGTERM or SIGINT the worker stops its\n"
 		   "commands, leaves, and exits with 0.\n"
+		   "To change N, stop all workers, and run `chubby rm PATH/shards`.\n"
 		   "With PATH alone it lists the shards; status 1 if one of them has nobody.\n",
 	.options = option_rows,
 	.grammar = COMMAND_AFTER_DASHES,

@@ -211,7 +211,8 @@ class BaseShards:
         except NotFound:
             return None
         if not text.isdigit() or int(text[:20]) != self.count:
-            raise InvalidArgument(f"The group {self.path} has {n.decode(text[:20])!r} shards, not "
+            count = int(text[:20]) if text.isdigit() else repr(n.decode(text[:20]))
+            raise InvalidArgument(f"The group {self.path} has {count} shards, not "
                                   f"{self.count}: name the same number as its workers.")
         found = await nodes.contenders(a, f"{self.path}/shard-{self.shard_of(key)}")
         return next((owner for owner, holds in found if holds), None)

@@ -179,7 +179,9 @@ def queue():
         def worker(*more):
             return begin(c, "queue", "take", *more, path, "--", "sh", "-c",
                            'echo "$(cat) $CHUBBY_FENCING_TOKEN"; exec sleep 600')
-        c.refuses(2, "not found", "queue", "list", path)
+        c.refuses(2, "not found (`chubby queue put` makes", "queue", "list", path)
+        c.refuses(64, "with `chubby queue configure`", "queue", "take", "--max-tries", "3", path)
+        c.refuses(64, "PATH VALUE|- (chubby help", "queue", "put", path)
         c.refuses(75, "no job is free", "queue", "take", "--try", path)
         idle = begin(c, "queue", "take", path, "--", "sh", "-c", 'cat; echo " $CHUBBY_JOB"')
         await_lock(c, path, 1, 0)
@@ -499,7 +501,7 @@ def resizing():
     path = "/ls/local/s"
     with one_replica() as c:
         one, two = (["lock", "--slots", count, path, "--", cells.CHUBBY] for count in "12")
-        c.refuses(2, "not found", "semaphore", path)
+        c.refuses(2, "not found (`chubby lock --slots N", "semaphore", path)
         c.refuses(64, "1 to 256", "semaphore", path, "0")
         assert c.chubby(*one, "semaphore", path, "2").stdout == "2 slots, 1 taken\n"
         said = c.chubby(*one, *one, "semaphore", "--json", path, "1").stdout
