@@ -10,7 +10,7 @@ import re
 import subprocess
 import sys
 
-from lib import cases
+from lib import cases, go
 from lib.cell import BUILD
 
 DRIVERS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "drivers")
@@ -48,4 +48,5 @@ CLIENTS = {
     "python": Client(python),
     "python-example": Client(python_example),
     "node-example": Client(node_example),
+    "go": Client(go.driver, sleeps_itself=True),
 }

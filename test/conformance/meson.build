@@ -10,6 +10,7 @@ conformance_clients = {
   'python': [libchubby],
   'python-example': [],
   'node-example': [],
+  'go': [],
 }
 # By day the examples play only the cases whose rules their pages teach.
 example_cases = ['silent_master', 'forgotten_connection', 'short_outage', 'cut_off',

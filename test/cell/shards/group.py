@@ -30,6 +30,7 @@ import subprocess
 import sys
 
 from lib import cell as cells
+from lib import go
 from lib.cases import HANG_S
 
 PROGRAMS = os.path.join(cells.BUILD, "test", "cell")
@@ -47,6 +48,11 @@ KINDS = {
     "threads": lambda *five: [*PYTHON_WORKER, "threads", *five],
     "asyncio": lambda *five: [*PYTHON_WORKER, "asyncio", *five],
 }
+# These need a compiler, and take part only if CHUBBY_TEST_KINDS names them, with blanks between.
+COMPILED = {
+    "go": lambda *five: [*go.driver(), *five],
+}
+KINDS.update({kind: COMPILED[kind] for kind in os.environ.get("CHUBBY_TEST_KINDS", "").split()})
 
 Line = collections.namedtuple("Line", "what shard token name more")
 numbers = itertools.count()

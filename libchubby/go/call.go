@@ -1,0 +1,229 @@
+package chubby
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"chubby.invalid/chubby.git/libchubby/go/internal/pb"
+)
+
+const (
+	window      = 64  // numbers of changes from the lowest unanswered one on
+	maxInFlight = 256 // calls; the master reads no more from a stream that has too many
+)
+
+// A manner says how a call is sent, repeated and given up.
+type manner int
+
+const (
+	// numbered: a change, which takes effect once however often it is sent.
+	numbered manner = 1 << iota
+	// finished: once it is sent, only an answer or the end of the session ends it.
+	finished
+	// insistent: it is repeated while a limit of the cell refuses it.
+	insistent
+	// calm: it is no reason to hurry to the next master.
+	calm
+	// held: the master keeps it until something happens.
+	held
+
+	look   manner = 0
+	change        = numbered | finished
+)
+
+// An answer is the master's last word on a call.
+type answer struct {
+	*pb.ServerEnvelope
+	link   *link
+	unsure bool // an earlier attempt got no answer, and may have taken effect
+}
+
+// header is for the next request. The caller holds mu.
+func (s *session) header() *pb.Header {
+	return &pb.Header{SessionId: s.id, Epoch: s.epoch, Cell: s.route.name}
+}
+
+// call sends the request that build makes until a master has answered it.
+func (s *session) call(ctx context.Context, how manner,
+	build func(*pb.Header) *pb.ClientEnvelope) (a answer, err error) {
+	if ctx.Err() != nil && ctx != s.ctx {
+		return a, ended(ctx)
+	}
+	if how&calm == 0 {
+		s.urgent.Add(1)
+		defer s.urgent.Add(-1)
+		signal(s.called)
+	}
+	if how&held == 0 {
+		select {
+		case s.inFlight <- struct{}{}: // All others return when the session ends.
+			defer func() { <-s.inFlight }()
+		case <-ctx.Done():
+			return a, ended(ctx)
+		}
+	}
+	var number uint64
+	defer func() {
+		if number != 0 {
+			s.retire(number)
+		}
+		if how&numbered != 0 && a.unsure && err != nil && a.ServerEnvelope == nil {
+			err = fail(ErrOutcomeUnknown, "%w, so %v", err, ErrOutcomeUnknown)
+		}
+	}()
+	for {
+		var header *pb.Header
+		if a.link, header, err = s.turn(ctx, how, &number); err != nil {
+			return a, err
+		}
+		if how&finished != 0 {
+			ctx = s.ctx
+		}
+		reply := a.link.exchange(ctx, build(header))
+		if reply == nil {
+			a.unsure = true
+			if ctx.Err() != nil && ctx != s.ctx {
+				return a, ended(ctx)
+			}
+			continue
+		}
+		if reply.Error == nil {
+			a.ServerEnvelope = reply
+			return a, nil
+		}
+		err = refusal(reply.Error)
+		switch code := reply.Error.Code; {
+		case code == pb.Code_SESSION_EXPIRED:
+			s.end(err)
+			return a, err
+		case code == pb.Code_NOT_MASTER || code == pb.Code_EPOCH_CHANGED:
+			// A master that steps down also says so of changes that it has proposed.
+			a.unsure = true
+			a.link.drop(err)
+		case code == pb.Code_UNAVAILABLE || code == pb.Code_REQUEST_OUT_OF_WINDOW,
+			code == pb.Code_RESOURCE_EXHAUSTED && (how&insistent != 0 || a.unsure && number != 0):
+			a.unsure = a.unsure || code == pb.Code_UNAVAILABLE
+			pause := max(millis(reply.Error.RetryAfterMs), 20*time.Millisecond)
+			select {
+			case <-time.After(pause):
+			case <-a.link.ctx.Done():
+			case <-ctx.Done():
+				if ctx != s.ctx {
+					return a, ended(ctx)
+				}
+			}
+		default:
+			a.ServerEnvelope = reply
+			return a, err
+		}
+	}
+}
+
+// turn waits until the call can be sent. A change gets its number at its first turn.
+func (s *session) turn(ctx context.Context, how manner, number *uint64) (*link, *pb.Header, error) {
+	wantsNumber := how&numbered != 0 && *number == 0
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	err := s.await(ctx, func() bool {
+		return s.isLinked() &&
+			(!wantsNumber || len(s.unanswered) == 0 || s.number+1 < s.unanswered[0]+window)
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	if wantsNumber {
+		s.number++
+		*number, s.unanswered = s.number, append(s.unanswered, s.number)
+	}
+	header := s.header()
+	if *number != 0 {
+		header.Number, header.LowestUnanswered = *number, s.unanswered[0]
+	}
+	return s.link, header, nil
+}
+
+func (s *session) retire(number uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	i, _ := slices.BinarySearch(s.unanswered, number)
+	if s.unanswered = slices.Delete(s.unanswered, i, i+1); i == 0 {
+		s.notify()
+	}
+}
+
+// exchange returns nil if ctx or the link ends before the answer comes.
+func (k *link) exchange(ctx context.Context, request *pb.ClientEnvelope) *pb.ServerEnvelope {
+	answer := k.send(request)
+	select {
+	case reply := <-answer:
+		return reply
+	case <-k.ctx.Done():
+	case <-ctx.Done():
+	}
+	if k.forget(request.CallId) == nil {
+		return <-answer // The reader has it already.
+	}
+	return nil
+}
+
+// ---- the calls that several parts of the package make ----
+
+// open gives the request a new number. The caller closes the handle.
+func (s *session) open(ctx context.Context, request *pb.OpenRequest) (*pb.OpenReply, error) {
+	how := finished
+	if request.Create != pb.OpenRequest_CREATE_NEVER {
+		how = change
+	}
+	request.HandleNumber = s.handles.Add(1)
+	a, err := s.call(ctx, how, func(h *pb.Header) *pb.ClientEnvelope {
+		// The writer of an older link may still be reading the request of the attempt before.
+		return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_Open{Open: &pb.OpenRequest{
+			Header: h, Path: request.Path, HandleNumber: request.HandleNumber, Read: request.Read,
+			Write: request.Write, Create: request.Create, Kind: request.Kind,
+			Ephemeral: request.Ephemeral, Contents: request.Contents}}}
+	})
+	return a.GetOpen(), err
+}
+
+// openOrMake opens the node, and makes it and its parents if they are missing. Opening what is
+// there needs no entry in the cell's log, and no right to the parent.
+func (s *session) openOrMake(ctx context.Context, request *pb.OpenRequest) (*pb.OpenReply, error) {
+	kind := request.Kind
+	request.Kind = pb.NodeKind_NODE_UNSPECIFIED
+	opened, err := s.open(ctx, request)
+	if errors.Is(err, ErrNotFound) {
+		request.Create, request.Kind = pb.OpenRequest_CREATE_MAY, kind
+		if opened, err = s.open(ctx, request); errors.Is(err, ErrNotFound) {
+			if err = s.makeParents(ctx, request.Path); err == nil {
+				opened, err = s.open(ctx, request)
+			}
+		}
+	}
+	if err == nil && kind == pb.NodeKind_NODE_DIRECTORY && opened.GetStat().GetKind() != kind {
+		s.closeHandle(opened.GetHandle())
+		return nil, fail(ErrNotDirectory, "%s is a file, and a directory is needed", request.Path)
+	}
+	return opened, err
+}
+
+// closeHandle is the only way back from a wait, a grant or an ephemeral file. It returns when that
+// is given up, at the latest with the session.
+func (s *session) closeHandle(handle []byte) {
+	if handle != nil {
+		_, _ = s.call(s.ctx, insistent, func(h *pb.Header) *pb.ClientEnvelope {
+			return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_Close{
+				Close: &pb.CloseRequest{Header: h, Handle: handle}}}
+		})
+	}
+}
+
+// multi returns the revision of the change, which is the generation of each file that it writes.
+func (s *session) multi(ctx context.Context, ops ...*pb.MultiOp) (int64, error) {
+	a, err := s.call(ctx, change, func(h *pb.Header) *pb.ClientEnvelope {
+		return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_Multi{
+			Multi: &pb.MultiRequest{Header: h, Ops: ops}}}
+	})
+	return int64(a.GetMulti().GetRevision()), err
+}

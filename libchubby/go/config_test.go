@@ -1,0 +1,83 @@
+package chubby
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+const table = `# Two cells.
+[Berlin] ; the first
+servers = b1:1, b2:1,   # goes on
+          b3:1
+servers: unix:/b4
+tls = "/tls #1"
+id = 000102030405060708090a0b0c0d0e0f
+[tokyo]
+servers = t:1
+tls = NONE
+[oslo]
+tls = /oslo
+[empty]
+`
+
+func TestRoutes(t *testing.T) {
+	const berlin = "berlin [b1:1 b2:1 b3:1 unix:/b4]  /tls #1 16"
+	for _, c := range []struct {
+		name, table, conf, env string
+		config                 Config
+		want                   string // the route, or words of the error
+		kind                   error
+	}{
+		{name: "berlin", table: table, env: "TLS=/env", want: berlin},
+		{name: "berlin", table: table, env: "CELL=berlin", want: berlin},
+		{name: "tokyo", table: table, env: "TLS=/env", want: "tokyo [t:1]   0"},
+		{name: "tokyo", table: table, config: Config{TLS: "/own"}, want: "tokyo [t:1]  /own 0"},
+		{name: "tokyo", table: table, config: Config{Servers: []string{"x:1"}}, want: " [x:1]   0"},
+		{name: "tokyo", table: table, env: "SERVERS=e:1 CELL=tokyo", want: "tokyo [e:1]   0"},
+		{name: "tokyo", table: table, env: "CELL=tokyo", conf: "servers=c:1\ncell=rome",
+			want: "tokyo [t:1]   0"},
+		{name: "rome", table: table, env: "SERVERS=e:1", want: " [e:1]   0"},
+		{name: "local", table: "nonsense", conf: "[other]\n?\n[chubby]\nservers=c:1\ntls=/c",
+			want: " [c:1]  /c 0"},
+		{name: "oslo", table: "domain = d.test\n" + table, want: "oslo [] _chubby._tcp.oslo.d.test /oslo 0"},
+		{name: "oslo", table: table, want: "no servers for [oslo]", kind: ErrConfig},
+		{name: "empty", table: table, want: "no cell empty", kind: ErrWrongCell},
+		{name: "a", table: "[a]\nservers=x:1\n[a]\ntls=/x", want: ":3: this is the second", kind: ErrConfig},
+		{name: "a", table: "[a]\ntls=/x\ntls=/y", want: ":3: tls is given twice", kind: ErrConfig},
+		{name: "a", table: "[a]\nsevers=x:1", want: "no setting severs", kind: ErrConfig},
+		{name: "a", table: "[a]\nid=12", want: "32 hexadecimal", kind: ErrConfig},
+		{name: "a", table: "[local]\nservers=x:1", want: `not "local"`, kind: ErrConfig},
+		{name: "local", env: "SERVERS=nowhere", want: "want host:port", kind: ErrConfig},
+		{name: "local", config: Config{Lease: time.Hour}, want: "1s to 60s", kind: ErrConfig},
+	} {
+		t.Run(c.want, func(t *testing.T) {
+			directory := t.TempDir()
+			for file, text := range map[string]string{"cells": c.table, "chubby.conf": c.conf} {
+				if err := os.WriteFile(filepath.Join(directory, file), []byte(text), 0o600); err != nil {
+					t.Fatal(err)
+				}
+			}
+			t.Setenv("XDG_CONFIG_HOME", directory)
+			t.Setenv("CHUBBY_CELLS", filepath.Join(directory, "cells"))
+			for _, setting := range strings.Fields("SERVERS= CELL= TLS= " + c.env) {
+				name, value, _ := strings.Cut(setting, "=")
+				t.Setenv("CHUBBY_"+name, value)
+			}
+			var r route
+			s, err := settle(c.config)
+			if err == nil {
+				r, err = s.route(c.name)
+			}
+			got := fmt.Sprintf("%s %v %s %s %d", r.name, r.servers, r.service, r.tls, len(r.id))
+			if !errors.Is(err, c.kind) || err == nil && got != c.want ||
+				err != nil && !strings.Contains(err.Error(), c.want) {
+				t.Fatalf("got %q, %v", got, err)
+			}
+		})
+	}
+}

@@ -1,0 +1,131 @@
+package chubby
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"chubby.invalid/chubby.git/libchubby/go/internal/pb"
+)
+
+// A conn leads to one replica. It is given up at its first failure, so gRPC's own reconnection and
+// its pauses play no part.
+type conn struct {
+	address string
+	channel *grpc.ClientConn
+	trouble atomic.Pointer[error] // why the dial failed; gRPC keeps only the text
+}
+
+// dial connects to an address. If ip is not empty, it stands for the address's host.
+func dial(address, ip, tlsDirectory string) (*conn, error) {
+	// A fixed window saves the ping by which gRPC would measure the connection after each message.
+	const window = 2 << 20
+	c := &conn{address: address}
+	var err error
+	c.channel, err = grpc.NewClient("passthrough:///chubby",
+		// The dialer speaks TLS by itself, to tell a refused certificate from other failures.
+		grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
+			socket, err := openSocket(ctx, address, ip, tlsDirectory)
+			if err != nil {
+				c.trouble.Store(&err)
+			}
+			return socket, err
+		}),
+		grpc.WithInitialWindowSize(window), grpc.WithInitialConnWindowSize(window),
+		grpc.WithNoProxy(), grpc.WithDisableRetry(), grpc.WithIdleTimeout(0))
+	return c, err
+}
+
+func (c *conn) close() { _ = c.channel.Close() }
+
+func openSocket(ctx context.Context, address, ip, tlsDirectory string) (net.Conn, error) {
+	var dialer net.Dialer
+	if path, ok := strings.CutPrefix(address, "unix:"); ok {
+		return dialer.DialContext(ctx, "unix", path)
+	}
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return nil, err
+	}
+	address = net.JoinHostPort(cmp.Or(ip, host), port)
+	if tlsDirectory == "" {
+		return dialer.DialContext(ctx, "tcp", address)
+	}
+	config, err := loadTLS(tlsDirectory, host)
+	if err != nil {
+		return nil, err
+	}
+	socket, err := (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", address)
+	if errors.As(err, new(*tls.CertificateVerificationError)) {
+		err = fail(ErrCertificate, "the server's certificate is refused; compare %s and the "+
+			"address with it: %w", filepath.Join(tlsDirectory, "ca.crt"), err)
+	}
+	return socket, err
+}
+
+func loadTLS(directory, host string) (*tls.Config, error) {
+	file := func(name string) string { return filepath.Join(directory, name) }
+	own, err := tls.LoadX509KeyPair(file("tls.crt"), file("tls.key"))
+	if err != nil {
+		return nil, fail(ErrConfig, "the certificate and the key in %s: %w", directory, err)
+	}
+	text, err := os.ReadFile(file("ca.crt"))
+	if err != nil {
+		return nil, fail(ErrConfig, "the authorities' certificates: %w", err)
+	}
+	authorities := x509.NewCertPool()
+	if !authorities.AppendCertsFromPEM(text) {
+		return nil, fail(ErrConfig, "%s has no certificate in PEM", file("ca.crt"))
+	}
+	return &tls.Config{
+		ServerName: host, RootCAs: authorities, NextProtos: []string{"h2"},
+		// Go would keep back a certificate of the wrong authority, and the cell could not say so.
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			return &own, nil
+		},
+	}, nil
+}
+
+// findMaster asks the replica, and gives it patience more than the question's own wait.
+func (c *conn) findMaster(ctx context.Context, question *pb.FindMasterRequest,
+	patience time.Duration) (*pb.FindMasterReply, error) {
+	ctx, cancel := context.WithTimeout(ctx, millis(question.WaitMs)+patience)
+	defer cancel()
+	reply := new(pb.FindMasterReply)
+	if err := c.channel.Invoke(ctx, "/chubby.v1.Chubby/FindMaster", question, reply); err != nil {
+		return nil, c.explain(err)
+	}
+	return reply, nil
+}
+
+// explain turns an error of gRPC into the replica's refusal, or into the reason why there is none.
+func (c *conn) explain(err error) error {
+	told := status.Convert(err)
+	for _, detail := range told.Proto().GetDetails() {
+		refused := new(pb.Error)
+		if strings.HasSuffix(detail.TypeUrl, "/chubby.v1.Error") &&
+			proto.Unmarshal(detail.Value, refused) == nil {
+			return refusal(refused)
+		}
+	}
+	if trouble := c.trouble.Load(); trouble != nil {
+		return *trouble
+	}
+	return fail(errNoAnswer, "no answer: %s", told.Message())
+}
+
+func millis(ms uint32) time.Duration { return time.Duration(ms) * time.Millisecond }

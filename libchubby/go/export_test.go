@@ -1,0 +1,22 @@
+package chubby
+
+import "chubby.invalid/chubby.git/libchubby/go/internal/pb"
+
+// Master returns the address of the master of the default cell, to which the client is linked.
+func (c *Client) Master() string {
+	s, _ := c.sessionFor("/ls/local")
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_ = s.await(s.ctx, s.isLinked)
+	return s.link.conn.address
+}
+
+// Expire has the cell end the session, and returns when the client knows.
+func (c *Client) Expire() {
+	s, _ := c.sessionFor("/ls/local")
+	_, _ = s.call(s.ctx, look, func(h *pb.Header) *pb.ClientEnvelope {
+		return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_EndSession{
+			EndSession: &pb.EndSessionRequest{Header: h}}}
+	})
+	<-s.ctx.Done()
+}

@@ -1,0 +1,266 @@
+package chubby
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"chubby.invalid/chubby.git/libchubby/go/internal/pb"
+)
+
+// A finding is what came of asking one server.
+type finding struct {
+	server string
+	master *conn               // it has itself said that it is the master
+	reply  *pb.FindMasterReply // nil: the server named no master
+	err    error
+}
+
+// A search looks for the master, over new connections, since old ones may be silent. It asks two
+// servers at once and the others a little later; in a crowd of clients, one after the other.
+type search struct {
+	*session
+	question *pb.FindMasterRequest
+	visiting sync.Map // masters that are being asked, by address
+}
+
+// find returns a connection to the master. It fails only if ctx ends, or the session must.
+func (s *session) find(ctx context.Context) (*conn, error) {
+	for {
+		given, err := s.route.addresses(ctx)
+		if err == nil {
+			s.given = given
+		} else if s.given == nil && !errors.Is(err, ErrUnavailable) {
+			return nil, err
+		}
+		if s.given != nil {
+			break
+		}
+		s.noteTrouble(err.Error())
+		if !sleep(ctx, time.Second) {
+			return nil, ctx.Err()
+		}
+	}
+	h := &search{session: s, question: &pb.FindMasterRequest{
+		WaitMs: 2000, Cell: s.route.name, LostEpoch: s.epoch, CellId: s.cellID}}
+	found, err := h.run(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s.members = found.reply.Servers
+	if s.id == 0 {
+		if err = s.survey(ctx, found); err != nil {
+			found.master.close()
+			return nil, err
+		}
+	}
+	return found.master, nil
+}
+
+// servers returns all that are known in a random order, with the lost master last.
+func (h *search) servers() []string {
+	servers := slices.Compact(slices.Sorted(slices.Values(slices.Concat(h.given, h.members))))
+	rand.Shuffle(len(servers), func(i, j int) { servers[i], servers[j] = servers[j], servers[i] })
+	if i := slices.Index(servers, h.master); i >= 0 {
+		servers = append(slices.Delete(servers, i, i+1), h.master)
+	}
+	return servers
+}
+
+func (h *search) run(ctx context.Context) (finding, error) {
+	var askers sync.WaitGroup
+	defer askers.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	servers, atOnce, step := h.servers(), 2, 200*time.Millisecond
+	if h.returnWithin > 0 {
+		atOnce, step = 1, 500*time.Millisecond
+	}
+	if left := h.leaseLeft(); left > 0 { // Several servers may be silent.
+		step = min(step, left/6)
+	}
+	findings, latest, asked := make(chan finding), map[string]finding{}, 0
+	askNext := func() {
+		if asked < len(servers) {
+			server := servers[asked]
+			asked++
+			askers.Go(func() { h.keepAsking(ctx, server, findings) })
+		}
+	}
+	for range atOnce {
+		askNext()
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return finding{}, ctx.Err()
+		case <-time.After(step):
+			askNext()
+		case f := <-findings:
+			if f.master != nil {
+				return f, nil
+			}
+			if _, again := latest[f.server]; !again {
+				askNext()
+			}
+			latest[f.server] = f
+			if err := h.judge(latest, len(servers)); err != nil {
+				return finding{}, err
+			}
+		}
+	}
+}
+
+// judge returns an error if the answers so far show that no further search can help.
+func (h *search) judge(latest map[string]finding, servers int) error {
+	var troubles []string
+	var foreign, refused error
+	hope := len(latest) < servers
+	for server, f := range latest {
+		troubles = append(troubles, server+": "+f.err.Error())
+		switch {
+		case errors.Is(f.err, ErrWrongCell):
+			foreign = f.err
+		case isAny(f.err, ErrCertificate, ErrConfig):
+			refused = f.err
+		case f.reply != nil || toldIn(f.err) != nil:
+			hope = true
+		case h.id == 0 && h.cellID != nil && refused == nil:
+			hope = true // A silent server may be of the cell with the id that the table names.
+		}
+	}
+	slices.Sort(troubles)
+	h.noteTrouble(strings.Join(troubles, "; "))
+	switch {
+	case foreign != nil && h.id == 0 && (h.cellID == nil || !hope):
+		return foreign
+	case foreign != nil && !hope:
+		return fail(errExpired, "the cell is gone: its servers belong to another cell now")
+	case refused != nil && !hope && h.leaseLeft() <= 0:
+		return refused // While the lease runs, a renewed certificate can still save the locks.
+	}
+	return nil
+}
+
+func (h *search) keepAsking(ctx context.Context, server string, findings chan<- finding) {
+	for round := 0; ; round++ {
+		f := h.ask(ctx, server, time.Second<<min(round/2, 2))
+		select {
+		case findings <- f:
+		case <-ctx.Done():
+			if f.master != nil {
+				f.master.close()
+			}
+			return
+		}
+		// A cell comes back within moments. If it does not, its clients must not keep it busy.
+		pause := 100 * time.Millisecond << min(round/8, 4)
+		if h.returnWithin > 0 && !h.isAwaited() {
+			pause = max(pause, time.Second)
+		}
+		if !sleep(ctx, pause/2+rand.N(pause)) {
+			return
+		}
+	}
+}
+
+// ask asks a server, and then the master that it names.
+func (h *search) ask(ctx context.Context, server string, patience time.Duration) finding {
+	f := h.visit(ctx, server, h.question, patience)
+	if f.master != nil || f.err != nil {
+		return f
+	}
+	named := f.reply.Address
+	f.err = fail(ErrUnavailable, "it names the master %s, which has not answered yet", named)
+	if _, taken := h.visiting.LoadOrStore(named, true); taken {
+		return f
+	}
+	defer h.visiting.Delete(named)
+	there := h.visit(ctx, named, &pb.FindMasterRequest{Cell: h.route.name, CellId: f.reply.CellId},
+		patience)
+	if there.master != nil {
+		return there
+	} else if there.err != nil {
+		f.err = fail(ErrUnavailable, "it names the master %s: %v", named, there.err)
+	}
+	return f
+}
+
+func (h *search) visit(ctx context.Context, server string, question *pb.FindMasterRequest,
+	patience time.Duration) finding {
+	c, err := dial(server, "", h.route.tls)
+	if err != nil {
+		return finding{server: server, err: err}
+	}
+	reply, err := c.findMaster(ctx, question, patience)
+	if err == nil && h.route.id != nil && !bytes.Equal(reply.CellId, h.route.id) {
+		err = fail(ErrWrongCell, "%s does not tell the id that the table of cells names", server)
+	}
+	if err == nil && reply.Self && reply.Epoch >= h.question.LostEpoch {
+		return finding{server: server, master: c, reply: reply}
+	}
+	c.close()
+	return finding{server: server, reply: reply, err: err}
+}
+
+// survey refuses to begin a session if the application's servers belong to several cells of one
+// name, since each of them would grant the lock. Servers that are silent prove nothing.
+func (s *session) survey(ctx context.Context, found finding) error {
+	id := found.reply.CellId
+	if len(id) == 0 || s.route.id != nil || bytes.Equal(id, s.cell.surveyed()) {
+		return nil
+	}
+	var askers sync.WaitGroup
+	ctx, object := context.WithCancelCause(ctx)
+	defer object(nil)
+	askAt := func(server, ip string) {
+		c, err := dial(server, ip, s.route.tls)
+		if err != nil {
+			return
+		}
+		defer c.close()
+		_, err = c.findMaster(ctx, &pb.FindMasterRequest{Cell: s.route.name, CellId: id}, 2*time.Second)
+		if errors.Is(err, ErrWrongCell) {
+			object(fail(ErrWrongCell, "%s and %s are servers of different cells: correct the list, "+
+				"or run `chubbyd init` once for all machines", found.server, server))
+		}
+	}
+	for _, server := range s.given {
+		if slices.Contains(found.reply.Servers, server) {
+			continue
+		}
+		askers.Go(func() {
+			ips := []string{""}
+			if host, _, _ := net.SplitHostPort(server); host != "unix" {
+				lookup, cancel := context.WithTimeout(ctx, 2*time.Second)
+				defer cancel()
+				ips, _ = net.DefaultResolver.LookupHost(lookup, host) // Each may be another machine.
+			}
+			for _, ip := range ips[:min(len(ips), maxServers)] {
+				askers.Go(func() { askAt(server, ip) })
+			}
+		})
+	}
+	askers.Wait()
+	if ctx.Err() == nil {
+		s.cell.agreed.Store(&id)
+	}
+	return context.Cause(ctx)
+}
+
+// sleep returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

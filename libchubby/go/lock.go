@@ -1,0 +1,383 @@
+package chubby
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"time"
+
+	"chubby.invalid/chubby.git/libchubby/go/internal/pb"
+)
+
+// An Option changes how a lock is taken.
+type Option func(*options)
+
+type options struct {
+	shared, try, refuseDeadlock bool
+	owner, name                 string
+	lockDelay                   *time.Duration
+
+	probe     bool   // the wait is no part of a cycle
+	guard     string // a sequencer on which the acquire depends
+	directory bool   // the node is one
+	mustExist bool
+	contents  string // of a file that is made
+}
+
+// Shared takes the lock together with other shared holders. They all have the same token, so a
+// fence does not keep them apart: let them only read.
+func Shared() Option { return func(o *options) { o.shared = true } }
+
+// Owner gives the lock a text of at most 256 bytes, which "chubby who" shows. For a worker of
+// shards it is the address.
+func Owner(text string) Option { return func(o *options) { o.owner = text } }
+
+// LockDelay says how long the lock stays taken after its holder's session has expired. The default
+// is 15 seconds, and the limit 60. With a fenced storage it may be 0.
+func LockDelay(d time.Duration) Option { return func(o *options) { o.lockDelay = &d } }
+
+// RefuseDeadlock fails with [ErrDeadlock] if the wait would close a cycle of clients that wait for
+// each other. The cell cannot tell the goroutines of one client apart.
+func RefuseDeadlock() Option { return func(o *options) { o.refuseDeadlock = true } }
+
+func gather(list []Option) (o options, err error) {
+	for _, option := range list {
+		option(&o)
+	}
+	if len(o.owner) > maxOwner || !isText(o.owner) {
+		err = fail(ErrInvalid, "an owner has at most %d bytes of UTF-8 without NUL", maxOwner)
+	} else if d := o.lockDelay; d != nil && (*d < 0 || *d > time.Minute) {
+		err = fail(ErrInvalid, "the lock-delay must be 0 to 60s, not %v", *d)
+	}
+	return o, err
+}
+
+const maxOwner = 256
+
+// A Lock is one grant of a lock. It belongs to no goroutine, and is not reentrant: a second
+// [Client.Lock] of the path waits, also in the same client. A lock that was lost stays lost.
+type Lock struct {
+	session   *session
+	ctx       context.Context
+	cancel    context.CancelCauseFunc
+	path      string
+	number    uint64
+	handle    []byte
+	announced []byte // the handle of a leader's file
+	instance  uint64
+	revision  uint64
+	token     int64
+	sequencer string
+
+	// The session's mutex guards these.
+	given    bool           // the grant counts
+	news     chan waitEnded // nil once it does
+	released chan struct{}  // nil until Unlock
+}
+
+type waitEnded struct {
+	link *link
+	*pb.WaitEnded
+}
+
+// Lock waits until it has the lock of the node at path, which it makes with its parents if they
+// are missing. It keeps its position in the queue through failovers, and queues again if the
+// session expires. The context limits the wait, and not the hold.
+func (c *Client) Lock(ctx context.Context, path string, opts ...Option) (*Lock, error) {
+	return c.lock(ctx, path, false, opts)
+}
+
+// TryLock is like [Client.Lock], but returns [ErrBusy] if the lock is taken.
+func (c *Client) TryLock(ctx context.Context, path string, opts ...Option) (*Lock, error) {
+	return c.lock(ctx, path, true, opts)
+}
+
+func (c *Client) lock(ctx context.Context, path string, try bool, opts []Option) (l *Lock, err error) {
+	o, err := gather(opts)
+	if o.try = try; err == nil {
+		l, err = perform(ctx, c, path, false,
+			func(s *session) (*Lock, error) { return s.lock(ctx, path, o) }, (*Lock).abandon)
+	}
+	return l, about("lock", path, err)
+}
+
+// Path returns the path under which the lock was taken.
+func (l *Lock) Path() string { return l.path }
+
+// Token returns the fencing token, which is larger for each new exclusive holder. It never changes.
+func (l *Lock) Token() int64 { return l.token }
+
+// Sequencer returns a text that names this grant, for [Client.CheckSequencer].
+func (l *Lock) Sequencer() string { return l.sequencer }
+
+// FenceName returns the path with the real name of the cell. Give it to a fence with the token.
+func (l *Lock) FenceName() string {
+	name, _ := cellOf(l.path)
+	return "/ls/" + cellOfSequencer(l.sequencer) + l.path[len("/ls/"+name):]
+}
+
+func cellOfSequencer(sequencer string) string {
+	_, rest, _ := strings.Cut(sequencer, "/ls/")
+	return rest[:len(rest)-len(strings.TrimLeft(rest, "abcdefghijklmnopqrstuvwxyz0123456789._-"))]
+}
+
+// Context returns a context that ends when the lock may be lost, before the end of its lease lets
+// the cell give it to another. Then [context.Cause] is [ErrLockLost], with the reason. After Unlock
+// it is [ErrUnlocked]. An operator who revokes a lock does not wait for its holder.
+func (l *Lock) Context() context.Context { return lockContext{l.ctx, l.session} }
+
+// Held tells whether the lock is still held. It looks at the clock, so it is right even directly
+// after a pause of the process.
+func (l *Lock) Held() bool { return l.Context().Err() == nil }
+
+// A lockContext looks at the clock in Err, since its timer may not be the first to run.
+type lockContext struct {
+	context.Context
+	session *session
+}
+
+func (c lockContext) Err() error {
+	if c.Context.Err() == nil {
+		c.session.mu.Lock()
+		c.session.checkLease()
+		c.session.mu.Unlock()
+	}
+	return c.Context.Err()
+}
+
+// Unlock ends the lock's context, and releases the lock. Call it also after a loss: the cell may
+// still keep the lock for this client. It returns [ErrLockLost] if the lock was lost before.
+//
+// Unlock waits for the cell until ctx ends, but not for a lock that is lost, and no longer than the
+// lease runs. The release goes on in the background then. Further calls do no harm.
+func (l *Lock) Unlock(ctx context.Context) error {
+	released := l.release()
+	if cause := context.Cause(l.ctx); cause != ErrUnlocked {
+		return about("unlock", l.path, cause)
+	}
+	for {
+		left := l.session.leaseLeft()
+		select {
+		case <-released:
+			return nil
+		case <-ctx.Done():
+			return about("unlock", l.path, ended(ctx))
+		case <-time.After(left):
+			if left <= 0 {
+				return about("unlock", l.path, fail(ErrUnavailable,
+					"the cell does not answer, and is told when it does"))
+			}
+		}
+	}
+}
+
+func (l *Lock) abandon() { l.release() }
+
+// release returns a channel that is closed when the cell has the lock back.
+func (l *Lock) release() <-chan struct{} {
+	s := l.session
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if l.released != nil {
+		return l.released
+	}
+	s.checkLease()
+	l.finish(ErrUnlocked)
+	delete(s.locks, l.number)
+	l.released = make(chan struct{})
+	if !s.client.spawn(func() {
+		s.closeHandle(l.announced)
+		s.closeHandle(l.handle)
+		close(l.released)
+	}) {
+		close(l.released) // Close ends the session.
+	}
+	return l.released
+}
+
+// finish ends the context, unless it has ended. The caller holds the session's mutex.
+func (l *Lock) finish(cause error) {
+	if l.ctx.Err() == nil && l.given {
+		l.session.held--
+	}
+	l.cancel(cause)
+}
+
+// lose is finish for a loss.
+func (l *Lock) lose(why error) {
+	if l.ctx.Err() != nil {
+		return
+	}
+	l.finish(fail(ErrLockLost, "%v: %w", ErrLockLost, why))
+	if l.given {
+		l.session.client.logLater(slog.LevelWarn, "chubby: a lock is lost", "path", l.path, "why", why)
+	}
+}
+
+// lock takes a lock in this session. Each attempt has a handle of its own, so closing that is the
+// way back from every state.
+func (s *session) lock(ctx context.Context, path string, o options) (*Lock, error) {
+	for {
+		request := &pb.OpenRequest{Path: path, Write: true, Contents: []byte(o.contents)}
+		open := s.openOrMake
+		if o.directory {
+			request.Kind = pb.NodeKind_NODE_DIRECTORY
+		} else if o.mustExist {
+			open = s.open
+		}
+		opened, err := open(ctx, request)
+		if err != nil {
+			return nil, err
+		}
+		l := &Lock{session: s, path: path, number: request.HandleNumber, handle: opened.GetHandle(),
+			instance: opened.GetStat().GetInstance(), news: make(chan waitEnded, 1)}
+		l.ctx, l.cancel = context.WithCancelCause(context.Background())
+		s.mu.Lock()
+		s.locks[l.number] = l
+		s.mu.Unlock()
+		if err = l.acquire(ctx, o); err == nil {
+			return l, nil
+		}
+		l.abandon()
+		if !isAny(err, errStale, ErrLockLost) { // The node was deleted, or the grant revoked unseen.
+			return nil, err
+		}
+	}
+}
+
+func (l *Lock) acquire(ctx context.Context, o options) error {
+	s := l.session
+	a, err := s.call(ctx, change, func(h *pb.Header) *pb.ClientEnvelope {
+		h.GuardSequencer = []byte(o.guard)
+		request := &pb.AcquireRequest{Header: h, Handle: l.handle, Mode: pb.LockMode_LOCK_EXCLUSIVE,
+			TryOnly: o.try, Owner: o.owner, RefuseDeadlock: o.refuseDeadlock, Probe: o.probe}
+		if o.shared {
+			request.Mode = pb.LockMode_LOCK_SHARED
+		}
+		if o.lockDelay != nil {
+			ms := uint32(o.lockDelay.Milliseconds())
+			request.LockDelayMs = &ms
+		}
+		return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_Acquire{Acquire: request}}
+	})
+	// The answer to a repetition may be older than what has become of the wait or the grant.
+	grant, k, stale := a.GetAcquire().GetGrant(), a.link, a.unsure
+	wasGranted := grant != nil
+	for err == nil {
+		switch {
+		case stale:
+			a, err = s.call(ctx, insistent|calm, func(h *pb.Header) *pb.ClientEnvelope {
+				// A grant that comes later is pushed on this link.
+				return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_Wait{
+					Wait: &pb.WaitRequest{Header: h, Handle: l.handle, WaitMs: 1}}}
+			})
+			grant, k, stale = a.GetWait().GetGrant(), a.link, false
+			if code := a.GetError().GetCode(); code == pb.Code_DEADLINE_EXCEEDED {
+				err = nil
+			} else if code == pb.Code_CANCELLED {
+				err, stale = nil, true // If that was an operator, the next answer is NOT_HELD.
+			} else if code == pb.Code_NOT_HELD && (wasGranted || l.ctx.Err() != nil) {
+				err = ErrLockLost
+			}
+		case grant != nil:
+			wasGranted = true
+			if stale, err = l.adopt(ctx, grant, k); !stale {
+				return err
+			}
+		default:
+			select {
+			case news := <-l.news:
+				if grant, stale = news.Grant, news.link != k; news.Error != nil {
+					err = refusal(news.Error)
+				}
+			case <-k.ctx.Done():
+				stale = true
+			case <-ctx.Done():
+				err = ended(ctx)
+			}
+		}
+	}
+	return err
+}
+
+// adopt makes a grant count. The lease must run, and the link that brought the grant must stand:
+// the next link names only the locks that count, and so would not hear of this one's loss.
+func (l *Lock) adopt(ctx context.Context, grant *pb.Grant, k *link) (stale bool, err error) {
+	s := l.session
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.await(ctx, func() bool { return k.ctx.Err() != nil || s.checkLease() }); err != nil {
+		return false, err
+	}
+	switch {
+	case s.client.ctx.Err() != nil:
+		return false, ErrClosed
+	case l.ctx.Err() != nil:
+		return false, context.Cause(l.ctx)
+	case k.ctx.Err() != nil:
+		return true, nil
+	}
+	l.token, l.sequencer = int64(grant.FencingToken), string(grant.Sequencer)
+	l.revision, l.given, l.news = grant.Revision, true, nil
+	if s.held++; s.held == 1 {
+		signal(s.holding)
+	}
+	return false, nil
+}
+
+// A Grant is what a valid sequencer stands for.
+type Grant struct {
+	Path   string // with the real name of the cell
+	Token  int64
+	Shared bool
+}
+
+// CheckSequencer asks the cell whether a grant is valid at this moment. If it is over, the error
+// is [ErrStaleToken].
+func (c *Client) CheckSequencer(ctx context.Context, sequencer string) (Grant, error) {
+	name := cellOfSequencer(sequencer)
+	if name == "" || len(sequencer) > 1536 {
+		return Grant{}, about("check", "sequencer", fail(ErrInvalid, "this text is no sequencer"))
+	}
+	grant, err := inspect(ctx, c, "/ls/"+name,
+		func(s *session) (Grant, error) { return s.check(ctx, sequencer) })
+	return grant, about("check", "sequencer", err)
+}
+
+func (s *session) check(ctx context.Context, sequencer string) (Grant, error) {
+	a, err := s.call(ctx, look, func(h *pb.Header) *pb.ClientEnvelope {
+		return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_CheckSequencer{
+			CheckSequencer: &pb.CheckSequencerRequest{Sequencer: []byte(sequencer), Cell: h.Cell}}}
+	})
+	told := a.GetCheckSequencer()
+	if err != nil {
+		return Grant{}, err
+	} else if !told.GetValid() {
+		return Grant{}, ErrStaleToken
+	}
+	return Grant{told.Path, int64(told.FencingToken), told.Mode == pb.LockMode_LOCK_SHARED}, nil
+}
+
+// within returns a context that ends with ctx, and with the lock.
+func (l *Lock) within(ctx context.Context) (context.Context, context.CancelCauseFunc) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	forget := context.AfterFunc(l.ctx, func() { cancel(context.Cause(l.ctx)) })
+	return &heldContext{ctx, cancel, l}, func(cause error) { forget(); cancel(cause) }
+}
+
+// A heldContext looks at its lock in Err, and so never lags behind it.
+type heldContext struct {
+	context.Context
+	cancel context.CancelCauseFunc
+	lock   *Lock
+}
+
+func (c *heldContext) Err() error {
+	if !c.lock.Held() {
+		c.cancel(context.Cause(c.lock.ctx))
+	}
+	return c.Context.Err()
+}
+
+func (l *Lock) isLost() bool { return !l.Held() && errors.Is(context.Cause(l.ctx), ErrLockLost) }

@@ -1,0 +1,435 @@
+package chubby
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"chubby.invalid/chubby.git/libchubby/go/internal/clock"
+	"chubby.invalid/chubby.git/libchubby/go/internal/pb"
+)
+
+// A session lasts until the cell ends it, or the client is closed. One goroutine, run, finds the
+// master and renews the lease. Calls use the link that it has published.
+type session struct {
+	client *Client
+	cell   *cell
+	route  route
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+
+	handles  atomic.Uint64 // the last number of a handle
+	urgent   atomic.Int64  // calls for whose answer somebody waits
+	called   chan struct{} // such a call has begun
+	inFlight chan struct{} // has an item for each call that the master answers at once
+	holding  chan struct{} // a lock is held now
+
+	// Only run and its search use these.
+	given, members []string // the servers as the application and as the cell name them
+	master         string
+	cellID         []byte
+	returnWithin   time.Duration
+	roundTrip      time.Duration
+
+	mu         sync.Mutex
+	changed    chan struct{} // is closed when link, leaseEnd or the window has changed
+	link       *link
+	id, epoch  uint64 // Only run writes these two.
+	leaseEnd   time.Duration
+	number     uint64   // of the last change
+	unanswered []uint64 // numbers of changes, in ascending order
+	locks      map[uint64]*Lock
+	held       int    // locks that the application has, and that are not lost
+	trouble    string // why there is no link
+}
+
+func newSession(client *Client, c *cell, r route) *session {
+	s := &session{client: client, cell: c, route: r, cellID: r.id, locks: map[uint64]*Lock{},
+		called: make(chan struct{}, 1), holding: make(chan struct{}, 1),
+		inFlight: make(chan struct{}, maxInFlight)}
+	s.ctx, s.cancel = context.WithCancelCause(context.Background())
+	client.tasks.Go(s.run)
+	client.tasks.Go(s.guardLease)
+	return s
+}
+
+// end ends the session on this side. Its locks are lost first.
+func (s *session) end(why error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.loseAll(why)
+	s.cancel(why)
+}
+
+func (s *session) loseAll(why error) {
+	for _, l := range s.locks {
+		if l.given {
+			l.lose(why)
+		}
+	}
+}
+
+func (s *session) notify() {
+	if s.changed != nil {
+		close(s.changed)
+		s.changed = nil
+	}
+}
+
+// await waits until ready is true, or ctx or the session ends. The caller holds mu.
+func (s *session) await(ctx context.Context, ready func() bool) error {
+	for {
+		if s.ctx.Err() != nil {
+			return context.Cause(s.ctx)
+		} else if ready() {
+			return nil
+		}
+		if s.changed == nil {
+			s.changed = make(chan struct{})
+		}
+		changed := s.changed
+		s.mu.Unlock()
+		select {
+		case <-changed:
+		case <-s.ctx.Done():
+		case <-ctx.Done():
+		}
+		// The context may be that of a lock, whose Err takes mu.
+		var err error
+		if ctx.Err() != nil && ctx != s.ctx {
+			err = ended(ctx)
+		}
+		s.mu.Lock()
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func (s *session) isLinked() bool  { return s.link != nil && s.link.ctx.Err() == nil }
+func (s *session) isAwaited() bool { return s.urgent.Load() > 0 }
+
+func (s *session) noteTrouble(text string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.trouble = text
+}
+
+// unavailable says why there is no master, or returns nil if there is one.
+func (s *session) unavailable() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.isLinked() {
+		return nil
+	}
+	trouble := s.trouble
+	if trouble == "" {
+		trouble = "silence from " + strings.Join(s.route.servers, ", ") + s.route.service
+	}
+	return fail(ErrUnavailable, "no master answers; check the addresses and the TLS setting, and "+
+		"that most replicas run (%s)", trouble)
+}
+
+// ---- the lease ----
+
+var errLeaseOver = errors.New("the lease ended before the cell renewed it")
+
+// checkLease tells whether the lease runs. If not, all held locks are lost. The caller holds mu.
+func (s *session) checkLease() bool {
+	if clock.Now() < s.leaseEnd {
+		return true
+	}
+	if s.held > 0 {
+		s.loseAll(errLeaseOver)
+	}
+	return false
+}
+
+func (s *session) leaseLeft() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.leaseEnd - clock.Now()
+}
+
+// guardLease ends the contexts of locks in time. Timers stand still while the machine sleeps, so
+// it does not trust one for long.
+func (s *session) guardLease() {
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		select {
+		case <-timer.C:
+		case <-s.holding:
+		case <-s.ctx.Done():
+			return
+		}
+		s.mu.Lock()
+		if s.checkLease() {
+			timer.Reset(min(s.leaseEnd-clock.Now(), 200*time.Millisecond))
+		}
+		if s.held == 0 {
+			timer.Stop()
+		}
+		s.mu.Unlock()
+	}
+}
+
+// renew counts from the sending of the request, and allows both clocks to be wrong by 1 %.
+func (s *session) renew(sent, granted time.Duration) {
+	s.checkLease() // A gap counts, even if nobody has noticed it yet.
+	s.leaseEnd = max(s.leaseEnd, sent+granted/100*98)
+	s.notify()
+}
+
+// ---- the master ----
+
+func (s *session) run() {
+	if !s.cell.answered.Load() {
+		s.client.tasks.Go(func() {
+			if sleep(s.ctx, s.client.settings.ConnectTimeout) && !s.cell.answered.Load() {
+				if err := s.unavailable(); err != nil {
+					s.end(err)
+				}
+			}
+		})
+	}
+	var next *conn
+	for vain := 0; s.ctx.Err() == nil; vain++ {
+		var err error
+		if next == nil {
+			if next, err = s.find(s.ctx); err != nil {
+				s.end(err)
+				break
+			}
+		}
+		k := newLink(s, next)
+		s.master = next.address
+		next, err = s.serve(k, vain)
+		k.drop(err)
+		s.mu.Lock()
+		wasLive := s.link == k
+		s.link, s.trouble = nil, s.master+": "+err.Error()
+		s.notify()
+		s.mu.Unlock()
+		if errors.Is(err, errExpired) ||
+			s.id == 0 && isAny(err, ErrCertificate, ErrPermission, ErrInvalid, ErrWrongCell) {
+			s.end(err)
+		}
+		if wasLive && s.ctx.Err() == nil {
+			vain = -1
+			s.client.settings.Logger.Debug("chubby: looking for the master", "lost", s.master, "why", err)
+		}
+		if next == nil {
+			s.pause(vain, err)
+		}
+	}
+	if next != nil {
+		next.close()
+	}
+}
+
+// pause spreads the return of a crowd of clients over the time that the master has asked for. A
+// client for which somebody waits returns at once.
+func (s *session) pause(vain int, why error) {
+	if vain >= 0 {
+		pause := max(20*time.Millisecond<<min(vain, 6), millis(toldIn(why).GetRetryAfterMs()))
+		sleep(s.ctx, pause+rand.N(pause))
+		return
+	}
+	most := min(s.returnWithin, s.leaseLeft()/2) // The rest of the lease is for the search.
+	if most <= 0 {
+		return
+	}
+	least := min(500*time.Millisecond, most/4) // The replicas need this time for the election.
+	over := time.After(least + rand.N(most-least))
+	for !s.isAwaited() {
+		select {
+		case <-s.called:
+		case <-over:
+			return
+		case <-s.ctx.Done():
+			return
+		}
+	}
+}
+
+// serve renews the lease over one link, until that fails. It may have found the next master then.
+func (s *session) serve(k *link, vain int) (*conn, error) {
+	lease := s.client.settings.Lease
+	patience := min(lease/8, time.Second)<<min(vain, 3) + min(s.returnWithin/4, lease/8)
+	if s.id == 0 {
+		if next, err := s.create(k); err != nil {
+			return next, err
+		}
+	}
+	for attached, immediate := false, true; ; {
+		request, sent := s.keepAlive(immediate, !attached), clock.Now()
+		answer := k.send(request)
+		var reply *pb.ServerEnvelope
+		if immediate {
+			var next *conn
+			var err error
+			if reply, next, err = s.expect(k, answer, patience+s.roundTrip); err != nil {
+				return next, err
+			}
+			s.roundTrip = min(clock.Now()-sent, lease/8)
+		} else {
+			// A master without power is as silent as one that holds the call.
+			select {
+			case reply = <-answer:
+			case <-k.ctx.Done():
+				return nil, context.Cause(k.ctx)
+			case <-time.After(lease / 4):
+				k.forget(request.CallId)
+				immediate = true
+				continue
+			}
+		}
+		if told := reply.Error; told.GetCode() == pb.Code_EPOCH_CHANGED && !attached &&
+			told.Epoch > s.epoch {
+			s.mu.Lock()
+			s.epoch = told.Epoch
+			s.mu.Unlock()
+			continue
+		} else if told != nil {
+			return nil, refusal(told)
+		}
+		alive := reply.GetKeepAlive()
+		if attached && (alive.GetEpoch() != s.epoch || alive.GetFailedOver()) {
+			// Pushes may have been lost. On a new link, holders and waiters ask again.
+			return nil, fail(errNoAnswer, "the replica has become master again")
+		}
+		s.returnWithin = millis(alive.GetReturnWithinMs())
+		s.cell.answered.Store(true)
+		s.mu.Lock()
+		s.link, s.epoch, s.trouble = k, alive.GetEpoch(), ""
+		s.renew(sent, millis(alive.GetHeldMs())+millis(alive.GetLeftMs()))
+		s.mu.Unlock()
+		attached, immediate = true, false
+	}
+}
+
+func (s *session) create(k *link) (*conn, error) {
+	host, _ := os.Hostname()
+	program, _ := os.Executable()
+	request := &pb.CreateSessionRequest{
+		Cell: s.route.name, CellId: s.cellID, Pid: uint32(os.Getpid()),
+		LeaseMs: uint32(s.client.settings.Lease.Milliseconds()),
+		Host:    strings.ToValidUTF8(host, "?"),
+		Command: strings.ToValidUTF8(filepath.Base(program), "?"),
+	}
+	reply, next, err := s.expect(k, k.send(&pb.ClientEnvelope{
+		Request: &pb.ClientEnvelope_CreateSession{CreateSession: request}}), 3*time.Second)
+	if err != nil {
+		return next, err
+	} else if reply.Error != nil {
+		return nil, refusal(reply.Error)
+	}
+	made := reply.GetCreateSession()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.id, s.epoch, s.cellID = made.GetSessionId(), made.GetEpoch(), made.GetCellId()
+	s.client.logLater(slog.LevelDebug, "chubby: new session", "session", s.id, "master", s.master)
+	return nil, nil
+}
+
+// keepAlive names the held locks on a new link, since the news of a loss may have been lost.
+func (s *session) keepAlive(immediate, newLink bool) *pb.ClientEnvelope {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	request := &pb.KeepAliveRequest{Header: s.header(), Immediate: immediate}
+	if newLink {
+		request.CellId = s.cellID
+		for number, l := range s.locks {
+			if l.given && l.ctx.Err() == nil {
+				request.Held = append(request.Held,
+					&pb.HeldLock{Instance: l.instance, HandleNumber: number, Revision: l.revision})
+			}
+		}
+	}
+	return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_KeepAlive{KeepAlive: request}}
+}
+
+// expect waits for an answer that a master gives at once. If the link is silent for too long, it
+// searches beside it: the master may only be slow, and then its answer comes first.
+func (s *session) expect(k *link, answer <-chan *pb.ServerEnvelope,
+	patience time.Duration) (*pb.ServerEnvelope, *conn, error) {
+	for heard := k.answers.Load(); ; {
+		select {
+		case reply := <-answer:
+			return reply, nil, nil
+		case <-k.ctx.Done():
+			return nil, nil, context.Cause(k.ctx)
+		case <-time.After(patience):
+		}
+		before := heard
+		if heard = k.answers.Load(); heard == before {
+			break
+		}
+	}
+	ctx, stop := context.WithCancel(s.ctx)
+	defer stop()
+	var reply *pb.ServerEnvelope
+	var listener sync.WaitGroup
+	listener.Go(func() {
+		select {
+		case reply = <-answer:
+			stop()
+		case <-ctx.Done():
+		}
+	})
+	next, err := s.find(ctx)
+	stop()
+	listener.Wait()
+	switch {
+	case reply != nil && next != nil:
+		next.close()
+		fallthrough
+	case reply != nil:
+		return reply, nil, nil
+	case err != nil:
+		s.end(err)
+		return nil, nil, err
+	}
+	return nil, next, fail(errNoAnswer, "the connection is silent")
+}
+
+// ---- pushes ----
+
+func (s *session) pushed(k *link, push *pb.ServerEnvelope) {
+	s.noteLosses(push.GetWatch().GetEvents())
+	if over := push.GetWaitEnded(); over != nil {
+		s.mu.Lock()
+		if l := s.locks[over.HandleNumber]; l != nil && l.news != nil {
+			select {
+			case l.news <- waitEnded{k, over}:
+			default: // The waiter has news of an older link, and so will ask.
+			}
+		}
+		s.mu.Unlock()
+	} else if over := push.GetSessionEnded(); over != nil {
+		s.end(fail(errExpired, "the cell has ended the session: %s", over.GetError().GetMessage()))
+	} else if push.Error != nil {
+		k.drop(refusal(push.Error))
+	}
+}
+
+// noteLosses also marks locks whose grant is still on its way. A handle has only one grant.
+func (s *session) noteLosses(events []*pb.Event) {
+	for _, event := range events {
+		if event.Kind == pb.EventKind_EVENT_LOCK_LOST {
+			s.mu.Lock()
+			if l := s.locks[event.HandleNumber]; l != nil {
+				l.lose(errors.New(event.Message))
+			}
+			s.mu.Unlock()
+		}
+	}
+}

@@ -1,0 +1,399 @@
+package chubby
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"chubby.invalid/chubby.git/libchubby/go/internal/pb"
+)
+
+// WorkerName gives a worker of shards its name in the group: that of a file, with at most 100
+// bytes. A worker that comes back under its name gets the same shards. While the name is taken, it
+// waits. The default is HOST-PID-RANDOM.
+func WorkerName(name string) Option { return func(o *options) { o.name = name } }
+
+// A worker follows the rules in the section Shards of docs/recipes.md.
+type worker struct {
+	client     *Client
+	path       string
+	options    options
+	assignment assignment
+	work       func(context.Context, int, *Lock) error
+	log        *slog.Logger
+}
+
+// errRejoin marks what ends a membership, but not the worker.
+var errRejoin = errors.New("the worker must join again")
+
+// Shards makes this client a worker in the group at path, which divides 1 to 1024 shards evenly
+// among its workers, in whatever languages they are written. It calls work in a goroutine for each
+// shard whose lock it holds. Each shard has its own tokens.
+//
+// The context of work ends when the work must stop. [context.Cause] is [ErrHandOver] if the lock
+// is kept until work returns, and [ErrLockLost] if it is gone. Work that returns unasked is logged,
+// and begun again after a pause of 1 to 32 seconds. It must not call Unlock.
+//
+// Shards leaves the group and returns nil when ctx ends. It returns an error if the group refuses
+// the worker, for example with another number of shards. In both cases all work has returned.
+func (c *Client) Shards(ctx context.Context, path string, shards int,
+	work func(ctx context.Context, shard int, lock *Lock) error, opts ...Option) error {
+	o, err := gather(opts)
+	o.name = cmp.Or(o.name, inventName())
+	o.owner = cmp.Or(o.owner, o.name)
+	if err = cmp.Or(err, checkRecipePath(path), checkWorker(o, shards)); err != nil {
+		return about("shards", path, err)
+	}
+	w := &worker{c, path, o, assignment{shards: shards}, work,
+		c.settings.Logger.With("group", path, "worker", o.name)}
+	for wasMember := false; ; {
+		m, err := perform(ctx, c, path, false,
+			func(s *session) (*membership, error) { return w.join(ctx, s) }, (*membership).abandon)
+		if err == nil {
+			wasMember, err = true, m.run(ctx)
+		}
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case c.ctx.Err() != nil:
+			return about("shards", path, ErrClosed)
+		case wasMember && errors.Is(err, ErrBusy): // Other workers may still be stopping.
+		case wasMember && toldIn(err).GetCode() == pb.Code_RESOURCE_EXHAUSTED:
+		case !isAny(err, errRejoin, errExpired, errStale, ErrLockLost, ErrStaleToken):
+			return about("shards", path, err)
+		}
+		w.log.Warn("chubby: joining again", "why", err)
+		sleep(ctx, time.Second)
+	}
+}
+
+func isNoPartOfName(r rune) bool { return r == '/' || unicode.IsControl(r) }
+
+// Containers share host names and numbers of processes, so a random part follows them.
+func inventName() string {
+	host, _ := os.Hostname()
+	host = strings.Join(strings.FieldsFunc(host[:min(len(host), 64)], isNoPartOfName), "_")
+	return fmt.Sprintf("%s-%d-%08x", strings.ToValidUTF8(host, "_"), os.Getpid(), rand.Uint32())
+}
+
+func checkWorker(o options, shards int) error {
+	switch {
+	case shards < 1 || shards > maxShards:
+		return fail(ErrInvalid, "want 1 to %d shards, not %d", maxShards, shards)
+	case o.shared || o.refuseDeadlock:
+		return fail(ErrInvalid, "Shared and RefuseDeadlock are no options for shards")
+	case len(o.name) > 100 || o.name == "." || o.name == ".." || !utf8.ValidString(o.name) ||
+		strings.ContainsFunc(o.name, isNoPartOfName):
+		return fail(ErrInvalid, "a worker's name must be that of a file: 1 to 100 bytes of UTF-8, "+
+			`without "/" and control characters`)
+	}
+	return nil
+}
+
+// A membership is a worker's time in the group. It ends with its session at the latest.
+type membership struct {
+	*worker
+	session  *session
+	number   *Lock  // the shared lock of the file with the number of shards
+	file     []byte // the handle of the worker's own file
+	instance int64  // of that file
+}
+
+func (w *worker) join(ctx context.Context, s *session) (*membership, error) {
+	m := &membership{worker: w, session: s}
+	err := m.agree(ctx)
+	if err == nil {
+		err = m.enter(ctx)
+	}
+	if err != nil {
+		m.abandon()
+		return nil, err
+	}
+	return m, nil
+}
+
+// agree locks the number, so that nobody can remove it and make it anew while this worker works.
+func (m *membership) agree(ctx context.Context) (err error) {
+	path := m.path + "/shards"
+	o := options{shared: true, try: true, mustExist: true, owner: m.options.owner,
+		lockDelay: m.options.lockDelay}
+	if m.number, err = m.session.lock(ctx, path, o); errors.Is(err, ErrNotFound) {
+		if err = m.checkUnused(ctx); err == nil {
+			o.mustExist, o.contents = false, fmt.Sprintln(m.assignment.shards)
+			m.number, err = m.session.lock(ctx, path, o)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return m.checkNumber(ctx)
+}
+
+// checkUnused refuses to make the number anew while a shard is held. The listing has that file
+// behind the shards, so it is not missed if it was made before one of them was taken.
+func (m *membership) checkUnused(ctx context.Context) error {
+	list, err := m.session.list(ctx, m.path)
+	if errors.Is(err, ErrNotFound) {
+		return nil
+	}
+	used := slices.IndexFunc(list, func(node Stat) bool {
+		return strings.HasPrefix(node.Name, "shard-") && (node.Locked || node.contended)
+	})
+	if used >= 0 && !slices.ContainsFunc(list, func(node Stat) bool { return node.Name == "shards" }) {
+		return fail(ErrBusy, `its file "shards" was removed, and %s is in use: try again when all `+
+			"shards are free", list[used].Name)
+	}
+	return err
+}
+
+func (m *membership) checkNumber(ctx context.Context) error {
+	file, err := m.session.read(ctx, m.path+"/shards")
+	if errors.Is(err, ErrNotFound) {
+		return fail(errRejoin, `its file "shards" was removed`)
+	} else if err != nil {
+		return err
+	}
+	switch n, err := strconv.ParseUint(strings.TrimRight(string(file.Data), " \r\n"), 10, 16); {
+	case err != nil || n < 1 || n > maxShards:
+		return fail(ErrInvalid, `its file "shards" holds no number from 1 to %d: remove it, or take `+
+			"another path", maxShards)
+	case int(n) != m.assignment.shards:
+		return fail(ErrInvalid, "the group has %d shards, not %d. All workers must name the same "+
+			`number; to change it, stop them all, and remove the file "shards" in this directory`,
+			n, m.assignment.shards)
+	}
+	return nil
+}
+
+// enter makes the worker's file. One of that name is another session's, and opening it would keep
+// it alive.
+func (m *membership) enter(ctx context.Context) error {
+	path := m.path + "/members/" + m.options.name
+	for after, logged := uint64(0), false; ; {
+		opened, err := m.session.open(ctx, &pb.OpenRequest{
+			Path: path, Write: true, Ephemeral: true, Create: pb.OpenRequest_CREATE_MUST})
+		if errors.Is(err, ErrNotFound) {
+			err = m.session.makeParents(ctx, path)
+		} else if errors.Is(err, ErrExists) {
+			if !logged {
+				m.log.Warn("chubby: the name " + m.options.name + " is taken; waiting until that " +
+					"worker has left, or its session has expired")
+			}
+			logged = true
+			after, err = m.session.awaitChange(ctx, path, after)
+		} else {
+			m.file, m.instance = opened.GetHandle(), int64(opened.GetStat().GetInstance())
+			return err
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// leave removes the worker's file, even if somebody else has it open.
+func (m *membership) leave() {
+	if file := m.file; file != nil {
+		m.client.spawn(func() {
+			_, _ = m.session.multi(m.session.ctx, &pb.MultiOp{Kind: pb.MultiOp_DELETE, Handle: file})
+			m.session.closeHandle(file)
+		})
+	}
+	m.file = nil
+}
+
+func (m *membership) abandon() {
+	if m.leave(); m.number != nil {
+		m.number.abandon()
+	}
+}
+
+// run works until the membership ends, and returns why.
+func (m *membership) run(ctx context.Context) error {
+	defer m.abandon()
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	ctx, end := m.number.within(ctx)
+	defer end(nil)
+
+	listings := make(chan []string)
+	watch := func(path string, read func() error) {
+		tasks.Go(func() {
+			for after := uint64(0); ctx.Err() == nil; {
+				next, err := m.session.awaitChange(ctx, path, after)
+				if err == nil {
+					err = read()
+				}
+				if after = cmp.Or(next, after); toldIn(err).GetCode() == pb.Code_RESOURCE_EXHAUSTED {
+					after = 0 // The work goes on while a limit of the cell refuses a read.
+					sleep(ctx, time.Second)
+				} else if err != nil {
+					end(err)
+				}
+			}
+		})
+	}
+	watch(m.path+"/shards", func() error { return m.checkNumber(ctx) })
+	count := 0
+	watch(m.path+"/members", func() error {
+		// Workers that start together should not pass the shards from one to the next.
+		sleep(ctx, time.Duration(100+2*count)*time.Millisecond)
+		names, err := m.members(ctx)
+		if count = len(names); err == nil {
+			select {
+			case listings <- names:
+			case <-ctx.Done():
+			}
+		}
+		return err
+	})
+
+	shards := make([]shard, m.assignment.shards)
+	for {
+		select {
+		case names := <-listings:
+			for k, name := range m.assignment.compute(names) {
+				if name == m.options.name {
+					shards[k].want(ctx, &tasks, func(ctx context.Context) {
+						if err := m.serve(ctx, k); err != nil {
+							end(err)
+						}
+					})
+				} else {
+					shards[k].handOver()
+				}
+			}
+		case <-ctx.Done():
+			m.leave() // The others ask for the shards while the work here stops.
+			for k := range shards {
+				shards[k].handOver()
+			}
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// members returns the names that count: those of the oldest ephemeral files.
+func (m *membership) members(ctx context.Context) ([]string, error) {
+	list, err := inspect(ctx, m.client, m.path, func(*session) ([]Stat, error) {
+		list, err := m.session.list(ctx, m.path+"/members")
+		if isAny(err, errExpired, ErrNotFound) {
+			err = fail(errRejoin, "%v", err)
+		}
+		return list, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	list = slices.DeleteFunc(list, func(node Stat) bool { return !node.Ephemeral })
+	slices.SortFunc(list, func(a, b Stat) int { return cmp.Compare(a.Instance, b.Instance) })
+	own := slices.IndexFunc(list, func(node Stat) bool {
+		return node.Instance == m.instance && node.Name == m.options.name
+	})
+	if own < 0 {
+		return nil, fail(errRejoin, `this worker's file in "members" was removed`)
+	} else if own >= maxWorkers {
+		return nil, fail(ErrLimit, "the group has %d workers, which is the limit: stop one of them, "+
+			"or make a second group", maxWorkers)
+	}
+	var names []string
+	for _, node := range list[:min(len(list), maxWorkers)] {
+		names = append(names, node.Name)
+	}
+	return names, nil
+}
+
+// A shard is the goroutine that waits for one lock and works under it, while that is wanted.
+type shard struct {
+	stop context.CancelCauseFunc // nil: it is not wanted
+	done chan struct{}           // of the latest goroutine
+}
+
+// want starts serve, after the goroutine of an earlier time has returned.
+func (s *shard) want(ctx context.Context, tasks *sync.WaitGroup, serve func(context.Context)) {
+	if s.stop != nil {
+		return
+	}
+	before, done := s.done, make(chan struct{})
+	ctx, s.stop = context.WithCancelCause(context.WithoutCancel(ctx))
+	s.done = done
+	tasks.Go(func() {
+		defer close(done)
+		if before != nil {
+			<-before
+		}
+		serve(ctx)
+	})
+}
+
+func (s *shard) handOver() {
+	if s.stop != nil {
+		s.stop(ErrHandOver)
+		s.stop = nil
+	}
+}
+
+// serve works on a shard until ctx ends. An error ends the membership.
+func (m *membership) serve(ctx context.Context, k int) error {
+	path := m.path + "/shard-" + strconv.Itoa(k)
+	// Two workers may wait for each other's shards, which keeps neither from releasing. If the
+	// lock of the number was revoked, the group may have another number by now.
+	o := options{owner: m.options.owner, lockDelay: m.options.lockDelay, probe: true,
+		guard: m.number.sequencer}
+	for pause := time.Duration(0); ctx.Err() == nil && m.number.Held(); {
+		l, err := perform(ctx, m.client, path, false, func(*session) (*Lock, error) {
+			l, err := m.session.lock(ctx, path, o)
+			if errors.Is(err, errExpired) {
+				err = fail(errRejoin, "%v", err)
+			}
+			return l, err
+		}, (*Lock).abandon)
+		if ctx.Err() != nil && err != nil {
+			break
+		} else if isAny(err, ErrLimit, ErrRevoked) {
+			m.log.Warn("chubby: asking again for a shard", "shard", k, "why", err)
+			sleep(ctx, time.Second)
+			continue
+		} else if err != nil {
+			return err
+		}
+		began := time.Now()
+		if unasked, err := m.workOn(ctx, k, l); unasked {
+			if pause = min(2*pause, 32*time.Second); pause == 0 || time.Since(began) > 32*time.Second {
+				pause = time.Second
+			}
+			m.log.Warn(fmt.Sprintf("chubby: the work has ended by itself; beginning again in %.0f s",
+				pause.Seconds()), "shard", k, "error", err)
+			sleep(ctx, pause)
+		}
+	}
+	return nil
+}
+
+func (m *membership) workOn(ctx context.Context, k int, l *Lock) (unasked bool, err error) {
+	defer l.abandon()
+	// A session that ends takes all its locks at once. Its work must not hear of a hand-over.
+	held, stop := l.within(context.WithoutCancel(ctx))
+	defer stop(nil)
+	defer context.AfterFunc(ctx, func() {
+		if held.Err() == nil {
+			stop(ErrHandOver)
+		}
+	})()
+	if held.Err() != nil || ctx.Err() != nil {
+		return false, nil
+	}
+	err = m.work(held, k, l)
+	return held.Err() == nil, err
+}

@@ -1,0 +1,35 @@
+"""Runs the tools of Go on libchubby/go. All use the race detector, and so share what is compiled."""
+import fcntl
+import functools
+import hashlib
+import os
+import subprocess
+
+from lib import cases
+from lib.cell import BUILD, CHUBBY, CHUBBYD, TOP
+
+MODULE = os.path.join(TOP, "libchubby", "go")
+OUTPUT = os.path.join(BUILD, "test", "go")
+
+
+def run(*words, cwd=MODULE, **variables):
+    """Returns the output of a command that must succeed."""
+    cases.needs("go")
+    env = {**os.environ, "CHUBBY": CHUBBY, "CHUBBYD": CHUBBYD, "GOWORK": "off",
+           "GOFLAGS": "-race -buildvcs=false", **variables}
+    r = subprocess.run(words, cwd=cwd, env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                       text=True, check=False)
+    assert r.returncode == 0, f"{' '.join(words)}:\n{r.stdout}"
+    return r.stdout
+
+
+@functools.lru_cache(maxsize=None)
+def driver(top=TOP):
+    """Builds the driver of the conformance suite, which is also the worker of shards."""
+    os.makedirs(OUTPUT, exist_ok=True)
+    program = os.path.join(OUTPUT, "driver-" + hashlib.sha256(top.encode()).hexdigest()[:8])
+    with open(os.path.join(OUTPUT, "building"), "w", encoding="utf-8") as turn:
+        fcntl.flock(turn, fcntl.LOCK_EX)  # Tests that start together would each compile gRPC.
+        run("go", "build", "-o", program, "./internal/cmd/driver",
+            cwd=os.path.join(top, "libchubby", "go"))
+    return ["env", "GORACE=halt_on_error=1 atexit_sleep_ms=0", program]

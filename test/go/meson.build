@@ -1,0 +1,18 @@
+# The client for Go. Its tests build it themselves, so that nothing else needs Go.
+if sanitized
+  subdir_done()
+endif
+go_needs = [chubbyd_exe, chubby_exe]
+go_kinds = cell_env + {'CHUBBY_TEST_KINDS': 'go'}
+test('go', python, args: [cell_run, files('go_test.py')], suite: ['cell', 'builds'], timeout: 1200,
+  env: cell_env, depends: go_needs)
+test('go-shards', python, suite: 'cell', timeout: 900, env: go_kinds, depends: go_needs,
+  args: [cell_run, 'shards', 'hand_over', 'losses', 'name_is_taken', '--kind', 'go'])
+test('go-long', python, args: [cell_run, files('go_test.py')], suite: ['cell', 'nightly'],
+  timeout: 3600, env: cell_env + {'CHUBBY_TEST_LONG': '1'}, depends: go_needs)
+# Without the nightly mode, which expects the grace period of libchubby.
+test('go-shards-long', python, suite: ['cell', 'nightly'], timeout: 1800,
+  env: go_kinds + {'CHUBBY_TEST_NIGHTLY': '0'}, args: [cell_run, 'shards', '--kind', 'go'],
+  depends: [go_needs, cell_programs['shard_worker'], cell_programs['idle_members']])
+test('go-shards-storm', python, suite: ['cell', 'nightly'], timeout: 1800, env: go_kinds,
+  args: [cell_run, 'shards_storm'], depends: [go_needs, libchubby, cell_programs['shard_worker']])
