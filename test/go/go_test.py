@@ -1,4 +1,4 @@
-"""The client for Go, apart from the conformance suite and the shards, which have their own tests."""
+"""The client for Go, apart from the conformance suite and the tests of shards."""
 import contextlib
 import os
 import re
@@ -43,7 +43,7 @@ def assert_leads(program, database):
         return database.run("SELECT value FROM number")[0][0]
 
     with cells.Cell(replicas=1) as c:
-        leader = subprocess.Popen([program], env={**c.env, "DATABASE_URL": postgresql_url(database)})
+        leader = subprocess.Popen([program], env=dict(c.env, DATABASE_URL=postgresql_url(database)))
         first = cells.wait_for("a token", token)
         assert c.chubby("leader", "/ls/local/counter").stdout == "my-address\n"
         c.chubby("revoke", "--yes", "/ls/local/counter")
@@ -114,8 +114,8 @@ def newest_grpc():
         go.run("go", "mod", "tidy", cwd=module)
         go.run("go", "test", "-count=1", "-vet=off", "-parallel=4", ".", cwd=module)
         for tls in "01":
-            go.run(f"{cells.TOP}/test/cell/run", f"{cells.TOP}/test/conformance/conformance_test.py",
-                   "--client", "go", "--source", top, "--tls", tls, CHUBBY_TEST_LONG="")
+            go.run("test/cell/run", "test/conformance/conformance_test.py", "--client", "go",
+                   "--source", top, "--tls", tls, cwd=cells.TOP, CHUBBY_TEST_LONG="")
 
 
 @long_case

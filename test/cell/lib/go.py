@@ -1,4 +1,4 @@
-"""Runs the tools of Go on libchubby/go. All use the race detector, and so share what is compiled."""
+"""Runs the tools of Go on libchubby/go. All use the race detector, to share what is built."""
 import fcntl
 import functools
 import hashlib
