@@ -14,6 +14,7 @@ package chubby
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"strings"
 	"sync"
@@ -216,7 +217,7 @@ func perform[T any](ctx context.Context, c *Client, path string, mayChange bool,
 			return o.result, nil
 		case ctx.Err() != nil && errors.Is(o.err, ctx.Err()):
 			if why := s.unavailable(); why != nil {
-				return none, fail(ErrUnavailable, "%w: %v", o.err, why)
+				return none, fmt.Errorf("%w: %w", o.err, why)
 			}
 			return none, o.err
 		case mayChange && errors.Is(o.err, ErrOutcomeUnknown):

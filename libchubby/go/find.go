@@ -203,11 +203,18 @@ func (h *search) visit(ctx context.Context, server string, question *pb.FindMast
 	if err == nil && h.route.id != nil && !bytes.Equal(reply.CellId, h.route.id) {
 		err = fail(ErrWrongCell, "%s does not tell the id that the table of cells names", server)
 	}
-	if err == nil && reply.Self && reply.Epoch >= h.question.LostEpoch {
+	if err == nil && reply.Self && reply.Epoch >= h.question.LostEpoch && h.keepsName(server) {
 		return finding{server: server, master: c, reply: reply}
 	}
 	c.close()
 	return finding{server: server, reply: reply, err: err}
+}
+
+// keepsName tells whether the cell knows the client at this server as it does at the others. At a
+// UNIX socket it goes by the user ID, and the session would not be the client's at the next master.
+func (h *search) keepsName(server string) bool {
+	needsTLS := func(server string) bool { return !strings.HasPrefix(server, "unix:") }
+	return h.route.tls == "" || needsTLS(server) || !slices.ContainsFunc(h.given, needsTLS)
 }
 
 // survey refuses to begin a session if the application's servers belong to several cells of one

@@ -48,6 +48,7 @@ type session struct {
 	locks      map[uint64]*Lock
 	held       int    // locks that the application has, and that are not lost
 	trouble    string // why there is no link
+	refused    error  // why the last link has ended
 }
 
 func newSession(client *Client, c *cell, r route) *session {
@@ -128,6 +129,8 @@ func (s *session) unavailable() error {
 	defer s.mu.Unlock()
 	if s.isLinked() {
 		return nil
+	} else if s.id == 0 && errors.Is(s.refused, ErrLimit) {
+		return s.refused
 	}
 	trouble := s.trouble
 	if trouble == "" {
@@ -215,7 +218,7 @@ func (s *session) run() {
 		k.drop(err)
 		s.mu.Lock()
 		wasLive := s.link == k
-		s.link, s.trouble = nil, s.master+": "+err.Error()
+		s.link, s.refused, s.trouble = nil, err, s.master+": "+err.Error()
 		s.notify()
 		s.mu.Unlock()
 		if errors.Is(err, errExpired) ||

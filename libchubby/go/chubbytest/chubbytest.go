@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
@@ -60,19 +61,20 @@ func Start(t testing.TB, options Options) *Cell {
 	daemon.Stdout, daemon.Stderr, daemon.WaitDelay = log, log, time.Minute
 	daemon.Cancel = func() error { return daemon.Process.Signal(syscall.SIGTERM) }
 	endWithParent(daemon)
-	if err := daemon.Start(); err != nil {
-		stop()
-		t.Fatalf("chubbytest: %v; install chubbyd, or name it in $CHUBBYD", err)
-	}
 	ctx, cancel := context.WithTimeout(life, 2*time.Minute)
 	defer cancel()
-	exited := make(chan struct{})
+	started, exited := make(chan error), make(chan struct{})
 	go func() {
+		runtime.LockOSThread() // The daemon's parent is this thread, which must not end before it.
+		started <- daemon.Start()
 		_ = daemon.Wait()
 		cancel()
 		close(exited)
 	}()
 	t.Cleanup(func() { stop(); <-exited })
+	if err := <-started; err != nil {
+		t.Fatalf("chubbytest: %v; install chubbyd, or name it in $CHUBBYD", err)
+	}
 	if err := cell.await(ctx); err != nil {
 		said, _ := os.ReadFile(log.Name())
 		t.Fatalf("chubbytest: the cell did not start: %v\n%s", err, said)
