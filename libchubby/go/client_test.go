@@ -325,6 +325,23 @@ func TestFailover(t *testing.T) {
 	is(t, lock.Unlock(ctx), nil)
 }
 
+func TestSilentCell(t *testing.T) {
+	ctx, cell, a, _ := start(t)
+	must(a.Write(ctx, path, nil))
+	pid := strings.TrimSpace(string(must(os.ReadFile(filepath.Join(cell.Dir, "1", "pid")))))
+	is(t, exec.Command("sh", "-c", "kill -STOP "+pid).Run(), nil)
+	defer exec.Command("sh", "-c", "kill -CONT "+pid).Run()
+	eventually(t, "a read to time out", func() bool {
+		short, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
+		defer cancel()
+		return errors.Is(failure(a.Read(short, path)), context.DeadlineExceeded)
+	})
+	short, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	is(t, failure(a.Write(short, path, nil)), chubby.ErrOutcomeUnknown)
+	is(t, a.Close(), chubby.ErrUnavailable)
+}
+
 func TestElection(t *testing.T) {
 	ctx, cell, a, b := start(t)
 	is(t, failure(b.Leader(ctx, path)), chubby.ErrNoLeader)

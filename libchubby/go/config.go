@@ -193,7 +193,7 @@ func (r route) addresses(ctx context.Context) ([]string, error) {
 	if r.service == "" {
 		return r.servers, nil
 	}
-	_, records, err := net.DefaultResolver.LookupSRV(ctx, "", "", r.service)
+	_, records, err := net.DefaultResolver.LookupSRV(ctx, "", "", strings.TrimSuffix(r.service, ".")+".")
 	if dns := new(net.DNSError); errors.As(err, &dns) && dns.IsNotFound {
 		return nil, fail(ErrWrongCell, "DNS has no SRV record %s: correct the name of the cell, "+
 			"or add its servers to DNS or to the table of cells", r.service)

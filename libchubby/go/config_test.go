@@ -1,13 +1,18 @@
 package chubby
 
 import (
+	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/net/dns/dnsmessage"
 )
 
 const table = `# Two cells.
@@ -79,5 +84,41 @@ func TestRoutes(t *testing.T) {
 				t.Fatalf("got %q, %v", got, err)
 			}
 		})
+	}
+}
+
+// answerDNS is a name server over a pipe, which knows the cell oslo.
+func answerDNS(pipe net.Conn) {
+	defer pipe.Close()
+	var m dnsmessage.Message
+	data := make([]byte, 2048)
+	if n, _ := pipe.Read(data); n < 2 || m.Unpack(data[2:n]) != nil {
+		return
+	}
+	m.Response, m.Authoritative, m.RCode = true, true, dnsmessage.RCodeNameError
+	if name := m.Questions[0].Name; name.String() == "_chubby._tcp.oslo.d.test." {
+		m.RCode, m.Answers = dnsmessage.RCodeSuccess, []dnsmessage.Resource{{
+			Header: dnsmessage.ResourceHeader{Name: name, Class: dnsmessage.ClassINET},
+			Body:   &dnsmessage.SRVResource{Target: dnsmessage.MustNewName("o1.d.test."), Port: 7401}}}
+	}
+	data, _ = m.Pack()
+	_, _ = pipe.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(data))), data...))
+}
+
+func TestDNS(t *testing.T) {
+	defer func(usual *net.Resolver) { net.DefaultResolver = usual }(net.DefaultResolver)
+	net.DefaultResolver = &net.Resolver{PreferGo: true,
+		Dial: func(context.Context, string, string) (net.Conn, error) {
+			near, far := net.Pipe()
+			go answerDNS(far)
+			return near, nil
+		}}
+	servers, err := route{service: "_chubby._tcp.oslo.d.test"}.addresses(t.Context())
+	if fmt.Sprint(servers) != "[o1.d.test:7401]" {
+		t.Fatal(servers, err)
+	}
+	_, err = route{service: "_chubby._tcp.rome.d.test"}.addresses(t.Context())
+	if !errors.Is(err, ErrWrongCell) {
+		t.Fatal(err)
 	}
 }

@@ -84,6 +84,24 @@ def own_tests():
 
 
 @case
+def sockets():
+    """a client goes by its user only if it names sockets alone, and else by its certificate"""
+    with cells.Cell(replicas=1, tls=True, by_hand=True, started=False) as c:
+        c.start(1, options=("--listen-unix", c.path("socket")))
+        c.settle()
+        names, socket = [], "unix:" + c.path("socket")
+        for servers in socket, f"{socket},{c.servers}", c.servers:
+            with subprocess.Popen(go.driver(), stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                                  env=dict(c.env, CHUBBY_SERVERS=servers, LEASE_MS="60000"),
+                                  text=True) as driver:
+                print("lock a /ls/local/job", file=driver.stdin, flush=True)
+                assert "granted" in driver.stdout.readline() + driver.stdout.readline()
+                said = c.chubby("who", "--json", "/ls/local/job").stdout
+                names += re.findall(r'"principal": *"(.*?)"', said)
+        assert len(names) == 3 and names[0] != names[1] == names[2], names
+
+
+@case
 def databases():
     """each database refuses a stale token, and the leader of the manual counts behind the fence"""
     go.driver()
