@@ -5,17 +5,49 @@ run, and may build the driver, below the build directory. Its argument is the to
 tree, or of a copy of it in which a bug was planted.
 """
 import collections
+import filecmp
+import json
 import os
 import re
+import shlex
 import subprocess
 import sys
 
 from lib import cases, go
-from lib.cell import BUILD
+from lib.cell import BUILD, TOP
 
 DRIVERS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "drivers")
 
 Client = collections.namedtuple("Client", "command sleeps_itself", defaults=[False])
+
+
+def library_of(top):
+    """Links libchubby again, with the C files that differ in the copy ahead of the built ones."""
+    build = os.path.dirname(os.path.realpath(f"{BUILD}/libchubby"))
+    objects = []
+    with open(f"{build}/compile_commands.json", encoding="utf-8") as f:
+        for unit in json.load(f):
+            file = os.path.relpath(os.path.join(build, unit["file"]), TOP)
+            if unit["output"].startswith("libchubby/") and file.startswith("libchubby/") and \
+                    not filecmp.cmp(f"{TOP}/{file}", f"{top}/{file}", shallow=False):
+                words = shlex.split(unit["command"])
+                objects.append(f"{top}/{len(objects)}.o")
+                subprocess.run([*words[:words.index("-MD")], "-w", "-o", objects[-1], "-c",
+                                f"{top}/{file}"], cwd=build, check=True)
+    target = os.path.relpath(os.path.realpath(f"{build}/libchubby/libchubby.so"), build)
+    link = shlex.split(subprocess.run(["ninja", "-t", "commands", "-s", target], cwd=build,
+                                      check=True, capture_output=True, text=True).stdout)
+    at = link.index("-o") + 1
+    link[at:at + 1] = [f"{top}/libchubby.so.0", *objects, "-Wl,--allow-multiple-definition"]
+    subprocess.run(link, cwd=build, check=True)
+    return f"{top}/libchubby.so.0"
+
+
+def c(top):
+    driver = f"{BUILD}/test/conformance/c_driver"
+    if top == TOP:
+        return [driver]
+    return ["env", f"LD_LIBRARY_PATH={os.path.dirname(library_of(top))}", driver]
 
 
 def python(top):
@@ -44,7 +76,7 @@ def node_example(top):
 
 
 CLIENTS = {
-    "c": Client(lambda top: [f"{BUILD}/test/conformance/c_driver"]),
+    "c": Client(c),
     "python": Client(python),
     "python-example": Client(python_example),
     "node-example": Client(node_example),

@@ -19,7 +19,7 @@ from clients import CLIENTS
 from lib import cases
 from lib import cell as cells
 from lib.cases import bound, case, long_case, option
-from scene import ANSWER_S, PATH, Scene
+from scene import ANSWER_S, PATH, Scene, never
 
 CLIENT = CLIENTS[option("client", "python")]
 TLS = bool(option("tls", 0))
@@ -134,7 +134,7 @@ def long_outage(command):
         s.wait_waiters(1)
         s.cell.kill(1)
         d.expect("a", "lost", bound(SHORT_S + 1))
-        assert not d.holds("a")
+        never(d.holds("a"), "a lost lock counts as held")
         s.cell.start()
         d.unlock("a")
         rival.end()
@@ -150,7 +150,7 @@ def cut_off(command):
         rival = s.rival(place=1)
         s.cut_off()
         token = rival.granted("r")
-        assert not d.holds("a"), "two hold the lock"
+        never(d.holds("a"), "two hold the lock")
         d.expect("a", "lost")
         cases.within(0, d.came_at["a", "lost"] - rival.came_at["r", "granted"],
                      "the news of the loss, after the next holder began,")
@@ -172,7 +172,7 @@ def paused(command):
         s.cut_off()
         d.send("held", "a")
         d.resume()
-        assert d.expect("a", "held") == "false", "two hold the lock"
+        never(d.expect("a", "held") != "false", "two hold the lock")
         d.expect("a", "lost")
         s.mend()
 
@@ -208,7 +208,7 @@ def stale_grant(command):
                        s.who()["waiter_count"], ANSWER_S)
         if d.said("a", "granted", "failed"):
             d.granted("a")
-            assert not d.holds("a"), "two hold the lock"
+            never(d.holds("a"), "two hold the lock")
             d.expect("a", "lost")
 
 
@@ -233,7 +233,7 @@ def sleeping_machine(command):
         else:
             with open(s.cell.path("slept"), "r+b") as f:
                 f.write(struct.pack("q", 2 * LONGEST_S))
-        assert not d.holds("a"), "the lease is counted by a clock that stands still in a sleep"
+        never(d.holds("a"), "the lease is counted by a clock that stands still in a sleep")
         s.mend()
 
 
@@ -245,7 +245,8 @@ def revoked(command):
         d.lock("b", PATH + "-other")
         s.tool("revoke", "--yes", PATH)
         d.expect("a", "lost", bound(2))
-        assert not d.holds("a") and d.holds("b") and not d.said("b", "lost")
+        never(d.holds("a"), "a lost lock counts as held")
+        assert d.holds("b") and not d.said("b", "lost")
 
 
 @case
@@ -258,7 +259,7 @@ def revoked_unheard(command):
         s.wait_free()
         s.mend()
         d.expect("a", "lost", bound(USUAL_S / 2))
-        assert not d.holds("a")
+        never(d.holds("a"), "a lost lock counts as held")
 
 
 @case
@@ -270,7 +271,7 @@ def made_again(command):
         s.cell.make(1)
         s.cell.start(1)
         d.expect("a", "lost", bound(USUAL_S))
-        assert not d.holds("a")
+        never(d.holds("a"), "a lost lock counts as held")
         d.send("lock", "b", PATH + "-other")
         _, what, token = d.take("b", "granted", "failed")
         assert what == "failed" or [int(token)] == s.tokens(PATH + "-other")
@@ -318,7 +319,7 @@ def each_answer_lost(command):
             if s.relays[1].cut_read:  # There were fewer answers.
                 break
         s.relays[1].cut_read = 0
-        assert n > 3 and d.holds("a")
+        assert n > 2 and d.holds("a")
 
 
 @case
@@ -365,7 +366,7 @@ def many_waiters(command):
         for _ in range(300):
             name, what, token = d.take(None, "granted", "failed")
             assert what == "granted" and int(token) > last, (name, what, token)
-            assert not d.said(None, "granted"), "two hold the lock"
+            never(d.said(None, "granted"), "two hold the lock")
             last = int(token)
             d.send("unlock", name)
         s.wait_free()

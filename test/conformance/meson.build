@@ -27,3 +27,13 @@ foreach client, needs : conformance_clients
       depends: [chubbyd_exe, chubby_exe, needs])
   endforeach
 endforeach
+
+all_needs = [chubbyd_exe, chubby_exe]
+foreach client, needs : conformance_clients
+  all_needs += needs
+  test('conformance-' + client + '-planted', python, suite: ['cell', 'nightly'], timeout: 1800,
+    args: [cell_run, files('planted_test.py'), '--client', client], env: cell_env,
+    depends: [chubbyd_exe, chubby_exe, needs])
+endforeach
+test('contention', python, args: cell_run + files('contention_test.py'), suite: 'cell',
+  timeout: 1200, priority: 150, env: cell_env, depends: all_needs)

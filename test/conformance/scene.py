@@ -21,6 +21,15 @@ MASTER_LEASE_MS = 1000
 STALL_S = 1.0
 
 
+class Unsafe(AssertionError):
+    """A wrong answer, which no busy machine excuses."""
+
+
+def never(is_so, what):
+    if is_so:
+        raise Unsafe(what)
+
+
 class Program:
     """A driver or a rival, and its answers that nobody has taken yet."""
 
@@ -122,7 +131,7 @@ class Scene:
             except (AssertionError, BrokenPipeError) as failure:
                 for driver in self.drivers:
                     driver.show()
-                if self.excuse:
+                if self.excuse and not isinstance(failure, Unsafe):
                     raise cases.Late(f"{failure}; {self.excuse}") from failure
                 raise
 
