@@ -74,6 +74,8 @@ struct run {
 
 /* Gives later commands a variable with a number. */
 void run_set_number(const char *name, uint64_t number);
+/* Returns 0, or says that there is no such program, and returns the exit status for that. */
+int run_find(const char *name);
 /* Makes the command's process, which waits for run_begin(): signals that come meanwhile are kept
  * for the command. Returns 0, or an exit code after a message. */
 int run_start(char *const argv[], const struct run_environment *e, const struct signals *s,

@@ -105,6 +105,28 @@ static void become(char *const argv[], char *const digits[NUMBER_COUNT], const s
 	_exit(error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_EXECUTABLE);
 }
 
+int run_find(const char *name)
+{
+	const char *path = getenv("PATH");
+	bool is_there = path == NULL; /* execvp() has a list of its own then */
+
+	if (strchr(name, '/') != NULL) {
+		is_there = access(name, F_OK) == 0 || errno != ENOENT;
+		path = NULL;
+	}
+	while (path != NULL && !is_there) {
+		const int length = (int)strcspn(path, ":");
+		char *file = mem_format("%.*s%s%s", length, path, length > 0 ? "/" : "", name);
+
+		is_there = access(file, F_OK) == 0;
+		free(file);
+		path = path[length] == ':' ? &path[length + 1] : NULL;
+	}
+	if (!is_there)
+		say("%s: %s", name, strerror(ENOENT));
+	return is_there ? 0 : EXIT_NOT_FOUND;
+}
+
 int run_start(char *const argv[], const struct run_environment *environment,
 	      const struct signals *s, struct run *ret_run)
 {

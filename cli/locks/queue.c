@@ -164,7 +164,11 @@ static int take(const struct cli *c)
 {
 	static const struct holder job = {job_obtain, job_use, job_release};
 	struct worker w = {0};
+	/* Each take counts as a try, so a mistyped command in a loop would kill every job. */
+	const int status = c->argument_count > 2 ? run_find(c->arguments[2]) : 0;
 
+	if (status != 0)
+		return status;
 	return holder_run(c, &options.holder, c->arguments[1], &c->arguments[2], &job, &w);
 }
 

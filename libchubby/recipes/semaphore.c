@@ -32,6 +32,7 @@ struct number {
 
 /* What a listing says. A slot in its lock-delay is taken too. */
 struct usage {
+	bool has_shards, has_members; /* both: the directory is a group of shards */
 	bool is_taken[CHUBBY_SEMAPHORE_MAX_SLOTS + 1];
 	uint32_t taken;
 	uint64_t last;       /* the largest slot that is taken; 0: none */
@@ -112,6 +113,8 @@ static enum chubby_code usage_read(struct attempt *a, struct chubby_handle *dire
 		const struct chubby_dir_entry *e = &dir.entries[i];
 		const uint64_t slot = slot_of(e);
 
+		u.has_shards |= strcmp(e->name, "shards") == 0;
+		u.has_members |= strcmp(e->name, "members") == 0;
 		if (strcmp(e->name, "slots") == 0)
 			u.generation = e->stat.contents_generation;
 		if (slot < 1 || slot > CHUBBY_SEMAPHORE_MAX_SLOTS ||
@@ -209,6 +212,10 @@ static enum chubby_code number_lock(struct chubby_semaphore *s, struct attempt *
 	code = usage_read(a, directory, &u);
 	if (code != CHUBBY_OK)
 		return code;
+	if (u.has_shards && u.has_members)
+		return attempt_fail(a, CHUBBY_INVALID_ARGUMENT,
+				    "this is a group of shards; to change their number, stop all "
+				    "workers, and remove the file \"shards\" in this directory");
 	if (u.generation == 0 && u.taken > 0)
 		return attempt_fail(a, CHUBBY_LOCK_HELD,
 				    "its file \"slots\" was removed, and " SLOT_PREFIX "%" PRIu64

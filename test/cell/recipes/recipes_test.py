@@ -503,6 +503,9 @@ def resizing():
         one, two = (["lock", "--slots", count, path, "--", cells.CHUBBY] for count in "12")
         c.refuses(2, "not found (`chubby lock --slots N", "semaphore", path)
         c.refuses(64, "1 to 256", "semaphore", path, "0")
+        c.chubby("mkdir", "-p", "/ls/local/group/members")
+        c.chubby("put", "/ls/local/group/shards", "4")
+        c.refuses(64, "a group of shards", "semaphore", "/ls/local/group", "8")
         assert c.chubby(*one, "semaphore", path, "2").stdout == "2 slots, 1 taken\n"
         said = c.chubby(*one, *one, "semaphore", "--json", path, "1").stdout
         assert json.loads(said) == {"path": path, "slots": 1, "taken": 2}

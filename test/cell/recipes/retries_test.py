@@ -264,3 +264,13 @@ def bad_jobs(c):
     print(f"     {JOBS} jobs, {sum(tries.values())} tries, {len(bad)} dead")
     assert {job for job, _ in tries} == set(range(JOBS)) and set(tries.values()) == {1}
     assert {number for _, number in tries} == {1, 2}
+
+
+@case
+def mistyped_command(c):
+    """a command that does not exist costs no job a try"""
+    path = "/ls/local/mistyped"
+    put(c, path, "job")
+    for command in "no-such-program", "./no-such-program":
+        c.refuses(127, command, "queue", "take", path, "--", command)
+    assert take(c, path, 0) == "job 1"
