@@ -10,8 +10,12 @@ import (
 )
 
 const (
-	window      = 64  // numbers of changes from the lowest unanswered one on
-	maxInFlight = 256 // calls; the master reads no more from a stream that has too many
+	window = 64 // numbers of changes from the lowest unanswered one on
+
+	// A master refuses more than 1024 open calls on a stream, even a KeepAlive.
+	maxInFlight = 256
+	maxWatches  = 512
+	maxOpen     = 1000
 )
 
 // A manner says how a call is sent, repeated and given up.
@@ -162,10 +166,12 @@ func (k *link) exchange(ctx context.Context, request *pb.ClientEnvelope) *pb.Ser
 	case <-k.ctx.Done():
 	case <-ctx.Done():
 	}
-	if k.forget(request.CallId) == nil {
-		return <-answer // The reader has it already.
+	select {
+	case reply := <-answer: // It came just before the end.
+		return reply
+	default:
+		return nil
 	}
-	return nil
 }
 
 // ---- the calls that several parts of the package make ----

@@ -291,6 +291,30 @@ func TestWatch(t *testing.T) {
 	file(func(f *chubby.File) bool { equal(t, f, nil); return true })
 }
 
+func TestManyWatches(t *testing.T) {
+	ctx, _, a, _ := start(t)
+	lock := must(a.Lock(ctx, path))
+	for range 3 { // Together they leave more calls behind than a stream may have.
+		round, cancel := context.WithCancelCause(ctx)
+		var watchers sync.WaitGroup
+		for range 513 {
+			watchers.Go(func() {
+				for _, err := range a.Watch(round, path) {
+					if err != nil {
+						cancel(err)
+					}
+				}
+			})
+		}
+		watchers.Wait()
+		is(t, context.Cause(round), chubby.ErrLimit)
+		cancel(nil)
+		must(a.Read(ctx, path))
+		eventually(t, "the watches to end", func() bool { return a.Watches() == 0 })
+	}
+	is(t, lock.Unlock(ctx), nil)
+}
+
 func TestFailover(t *testing.T) {
 	t.Parallel()
 	ctx, cell := t.Context(), chubbytest.Start(t, chubbytest.Options{Replicas: 3})

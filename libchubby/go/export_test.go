@@ -20,3 +20,9 @@ func (c *Client) Expire() {
 	})
 	<-s.ctx.Done()
 }
+
+// Watches returns the number of calls that wait for a change.
+func (c *Client) Watches() int64 {
+	s, _ := c.sessionFor("/ls/local")
+	return s.watches.Load()
+}

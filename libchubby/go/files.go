@@ -233,6 +233,11 @@ func follow[T any](ctx context.Context, c *Client, path string, read func(*sessi
 // awaitChange returns the next revision to wait after: when path may have changed, or after half a
 // minute. With after 0 it returns at once; read only then, so that no change is missed.
 func (s *session) awaitChange(ctx context.Context, path string, after uint64) (uint64, error) {
+	defer s.watches.Add(-1)
+	if s.watches.Add(1) > maxWatches {
+		return 0, fail(ErrLimit, "a client may have %d watches in a cell: watch a directory, or "+
+			"use another client", maxWatches)
+	}
 	how, waitMs := insistent|calm|held, uint32(30000)
 	if after == 0 {
 		how, waitMs = look, 1

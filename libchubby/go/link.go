@@ -6,12 +6,13 @@ import (
 	"sync/atomic"
 
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 
 	"chubby.invalid/chubby.git/libchubby/go/internal/pb"
 )
 
-// A link is a Session stream to a master. Whatever goes wrong with it, it is dropped, and the
-// session sends its unanswered calls again on the next one.
+// A link is a Sessions stream to a master, with one lane. Whatever goes wrong with it, it is
+// dropped, and the session sends its unanswered calls again on the next one.
 type link struct {
 	conn    *conn
 	ctx     context.Context
@@ -33,12 +34,13 @@ func newLink(s *session, c *conn) *link {
 	s.client.tasks.Go(func() {
 		defer c.close()
 		stream, err := c.channel.NewStream(k.ctx,
-			&grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, "/chubby.v1.Chubby/Session")
-		if err == nil {
-			s.client.tasks.Go(func() { k.write(stream) })
-			err = k.read(stream, s)
+			&grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, "/chubby.v1.Chubby/Sessions")
+		if err != nil {
+			k.drop(c.explain(err))
+			return
 		}
-		k.drop(c.explain(err))
+		s.client.tasks.Go(func() { k.write(stream) })
+		k.drop(k.read(stream, s))
 	})
 	return k
 }
@@ -50,21 +52,19 @@ func (k *link) send(request *pb.ClientEnvelope) <-chan *pb.ServerEnvelope {
 	k.lastID++
 	request.CallId, k.pending[k.lastID] = k.lastID, answer
 	k.queue = append(k.queue, request)
+	open := len(k.pending)
 	k.mu.Unlock()
+	if open > maxOpen {
+		// Calls that were given up stay open at the master. Only a new stream ends them early.
+		k.drop(fail(errNoAnswer, "too many calls were given up"))
+	}
 	signal(k.queued)
 	return answer
 }
 
-// forget is for a call whose answer nobody awaits any more.
-func (k *link) forget(id uint64) chan *pb.ServerEnvelope {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	answer := k.pending[id]
-	delete(k.pending, id)
-	return answer
-}
-
+// write sends all that is queued in one message, which costs the master much less than many.
 func (k *link) write(stream grpc.ClientStream) {
+	const enough = 512 << 10 // With one more request, it is still below the limit of a message.
 	for {
 		select {
 		case <-k.queued:
@@ -75,8 +75,18 @@ func (k *link) write(stream grpc.ClientStream) {
 		batch := k.queue
 		k.queue = nil
 		k.mu.Unlock()
-		for _, request := range batch {
-			if stream.SendMsg(request) != nil {
+		for len(batch) > 0 {
+			message := new(pb.Lanes)
+			for size := 0; len(batch) > 0 && size < enough; batch = batch[1:] {
+				envelope, err := proto.Marshal(batch[0])
+				if err != nil {
+					k.drop(err)
+					return
+				}
+				size += len(envelope)
+				message.Lanes = append(message.Lanes, &pb.Lane{Lane: 1, Envelope: envelope})
+			}
+			if stream.SendMsg(message) != nil {
 				return // The reader gets the reason.
 			}
 		}
@@ -85,19 +95,35 @@ func (k *link) write(stream grpc.ClientStream) {
 
 func (k *link) read(stream grpc.ClientStream, s *session) error {
 	for {
-		message := new(pb.ServerEnvelope)
+		message := new(pb.Lanes)
 		if err := stream.RecvMsg(message); err != nil {
-			return err
+			return k.conn.explain(err)
 		}
-		if message.CallId == 0 {
-			s.pushed(k, message)
-			continue
+		for _, part := range message.Lanes {
+			envelope := new(pb.ServerEnvelope)
+			if err := proto.Unmarshal(part.Envelope, envelope); err != nil {
+				return err
+			}
+			if k.deliver(envelope, s); part.End {
+				return fail(errNoAnswer, "the master has ended the stream")
+			}
 		}
-		k.answers.Add(1)
-		s.noteLosses(message.GetKeepAlive().GetEvents())
-		if answer := k.forget(message.CallId); answer != nil {
-			answer <- message
-		}
+	}
+}
+
+func (k *link) deliver(envelope *pb.ServerEnvelope, s *session) {
+	if envelope.CallId == 0 {
+		s.pushed(k, envelope)
+		return
+	}
+	k.answers.Add(1)
+	s.noteLosses(envelope.GetKeepAlive().GetEvents())
+	k.mu.Lock()
+	answer := k.pending[envelope.CallId]
+	delete(k.pending, envelope.CallId)
+	k.mu.Unlock()
+	if answer != nil {
+		answer <- envelope
 	}
 }
 

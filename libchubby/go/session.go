@@ -27,6 +27,7 @@ type session struct {
 
 	handles  atomic.Uint64 // the last number of a handle
 	urgent   atomic.Int64  // calls for whose answer somebody waits
+	watches  atomic.Int64  // calls that wait for a change
 	called   chan struct{} // such a call has begun
 	inFlight chan struct{} // has an item for each call that the master answers at once
 	holding  chan struct{} // a lock is held now
@@ -290,7 +291,6 @@ func (s *session) serve(k *link, vain int) (*conn, error) {
 			case <-k.ctx.Done():
 				return nil, context.Cause(k.ctx)
 			case <-time.After(lease / 4):
-				k.forget(request.CallId)
 				immediate = true
 				continue
 			}

@@ -37,6 +37,11 @@ type worker struct {
 // errRejoin marks what ends a membership, but not the worker.
 var errRejoin = errors.New("the worker must join again")
 
+var errGroupIsFull = fail(ErrLimit, "the group has %d workers, which is the limit: stop one of "+
+	"them, or make a second group", maxWorkers)
+
+func isPassing(err error) bool { return errors.Is(err, ErrLimit) && !errors.Is(err, errGroupIsFull) }
+
 // Shards makes this client a worker in the group at path, which divides 1 to 1024 shards evenly
 // among its workers, in whatever languages they are written. It calls work in a goroutine for each
 // shard whose lock it holds. Each shard has its own tokens.
@@ -69,7 +74,7 @@ func (c *Client) Shards(ctx context.Context, path string, shards int,
 		case c.ctx.Err() != nil:
 			return about("shards", path, ErrClosed)
 		case wasMember && errors.Is(err, ErrBusy): // Other workers may still be stopping.
-		case wasMember && toldIn(err).GetCode() == pb.Code_RESOURCE_EXHAUSTED:
+		case wasMember && isPassing(err):
 		case !isAny(err, errRejoin, errExpired, errStale, ErrLockLost, ErrStaleToken):
 			return about("shards", path, err)
 		}
@@ -235,8 +240,8 @@ func (m *membership) run(ctx context.Context) error {
 				if err == nil {
 					err = read()
 				}
-				if after = cmp.Or(next, after); toldIn(err).GetCode() == pb.Code_RESOURCE_EXHAUSTED {
-					after = 0 // The work goes on while a limit of the cell refuses a read.
+				if after = cmp.Or(next, after); isPassing(err) {
+					after = 0 // The work goes on while a limit refuses a read.
 					sleep(ctx, time.Second)
 				} else if err != nil {
 					end(err)
@@ -304,8 +309,7 @@ func (m *membership) members(ctx context.Context) ([]string, error) {
 	if own < 0 {
 		return nil, fail(errRejoin, `this worker's file in "members" was removed`)
 	} else if own >= maxWorkers {
-		return nil, fail(ErrLimit, "the group has %d workers, which is the limit: stop one of them, "+
-			"or make a second group", maxWorkers)
+		return nil, errGroupIsFull
 	}
 	var names []string
 	for _, node := range list[:min(len(list), maxWorkers)] {
