@@ -11,6 +11,10 @@ import {createInterface} from "node:readline";
 const [top, room] = process.argv.slice(2), require = createRequire(`${room}/`);
 const grpc = require("@grpc/grpc-js"), loader = require("@grpc/proto-loader");
 const definition = loader.loadSync(`${top}/proto/chubby/v1/chubby.proto`, {defaults: true});
+// With the same credentials the runs share their connections, as they do without TLS.
+const {createSsl} = grpc.credentials;
+let credentials;
+grpc.credentials.createSsl = (...files) => credentials ??= createSsl(...files);
 
 let text = readFileSync(`${top}/docs/examples/chubby_lock.mjs`, "utf8");
 for (const [old, now] of [
