@@ -24,9 +24,11 @@ PACKAGES_TEST=(
 	iproute2 iptables strace systemd systemd-container zsh fish sudo graphviz
 	libinih-dev debootstrap python3-venv nodejs
 	python3-gevent python3-eventlet python3-celery uwsgi-core uwsgi-plugin-python3
+	maven
 )
 # Other builds of Node.js than Debian's have npm inside, and conflict with Debian's package of it.
 command -v npm >/dev/null || PACKAGES_TEST+=(npm)
+command -v javac >/dev/null || PACKAGES_TEST+=(default-jdk-headless)
 # Looks at the status page, and tests alert rules. To be installed unstarted: one is a server.
 # shellcheck disable=SC2034
 PACKAGES_MONITORING=(chromium prometheus)

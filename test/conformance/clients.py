@@ -13,7 +13,7 @@ import shlex
 import subprocess
 import sys
 
-from lib import cases, go
+from lib import cases, go, java
 from lib.cell import BUILD, TOP
 
 DRIVERS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "drivers")
@@ -78,6 +78,7 @@ def node_example(top):
 CLIENTS = {
     "c": Client(c),
     "python": Client(python),
+    "java": Client(lambda top: java.command("chubby.programs.Driver", top=top)),
     "python-example": Client(python_example),
     "node-example": Client(node_example),
     "go": Client(go.driver, sleeps_itself=True),

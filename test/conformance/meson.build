@@ -8,6 +8,7 @@ conformance_clients = {
   'c': [executable('c_driver', 'drivers/c_driver.c', include_directories: lib_inc,
     dependencies: [chubby_dep, threads_dep])],
   'python': [libchubby],
+  'java': [],
   'python-example': [],
   'node-example': [],
   'go': [],

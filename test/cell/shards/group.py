@@ -30,7 +30,7 @@ import subprocess
 import sys
 
 from lib import cell as cells
-from lib import go
+from lib import go, java
 from lib.cases import HANG_S
 
 PROGRAMS = os.path.join(cells.BUILD, "test", "cell")
@@ -51,6 +51,7 @@ KINDS = {
 # These need a compiler, and take part only if CHUBBY_TEST_KINDS names them, with blanks between.
 COMPILED = {
     "go": lambda *five: [*go.driver(), *five],
+    "java": lambda *five: [*java.command("chubby.programs.ShardWorker"), cells.CHUBBY, *five],
 }
 KINDS.update({kind: COMPILED[kind] for kind in os.environ.get("CHUBBY_TEST_KINDS", "").split()})
 

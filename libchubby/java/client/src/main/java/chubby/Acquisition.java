@@ -1,0 +1,143 @@
+package chubby;
+
+import chubby.internal.Wire;
+import chubby.internal.Wire.ServerEnvelope;
+import com.google.protobuf.ByteString;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeoutException;
+
+/**
+ * The way to one grant: Open, Acquire, and the wait. It begins again if its session expires, its
+ * node is deleted, or the grant is lost before the caller has it. It needs no thread, because each
+ * answer starts the next step, with the monitor of the cell.
+ */
+final class Acquisition {
+    final CompletableFuture<FencedLock> result = new CompletableFuture<>();
+    final Wire.OpenRequest.Builder open;
+    final Wire.AcquireRequest.Builder acquire;
+    /** The sequencer of another lock, which must be held when this one is asked for. */
+    ByteString guard = ByteString.EMPTY;
+    /** If set, the acquisition fails where it would begin again. */
+    Session onlySession;
+
+    private final Cell cell;
+    private Handle handle;
+    private boolean isQueued;
+
+    Acquisition(Cell cell, String path, LockOptions options) {
+        this.cell = cell;
+        open = Wire.OpenRequest.newBuilder().setPath(path).setWrite(true)
+                .setCreate(Wire.OpenRequest.Create.CREATE_MAY);
+        acquire = options.request();
+    }
+
+    Acquisition start() {
+        synchronized (cell) {
+            try {
+                handle = new Handle(onlySession != null ? onlySession : cell.session());
+                handle.open(open, this::opened);
+            } catch (ChubbyException e) {
+                result.completeExceptionally(e);
+            }
+            return this;
+        }
+    }
+
+    /** Leaves the queue, or gives a grant back that the caller has not taken. */
+    void cancel() {
+        synchronized (cell) {
+            result.cancel(false);
+            if (handle != null) {
+                handle.close();
+            }
+        }
+    }
+
+    /** Returns null if the lock was not free in time. */
+    FencedLock await(Deadline deadline) throws InterruptedException {
+        try {
+            return deadline.await(result);
+        } catch (InterruptedException e) {
+            cancel();
+            throw e;
+        } catch (TimeoutException e) {
+            synchronized (cell) {
+                cancel();
+                if (acquire.getTryOnly() || !isQueued && handle.session.readyLink() == null) {
+                    throw handle.session.unavailable();
+                }
+                return null;
+            }
+        } catch (ChubbyException e) {
+            e.unless(ErrorCode.BUSY);
+            return null;
+        }
+    }
+
+    private void opened(ServerEnvelope answer, ChubbyException failure) {
+        if (failure == null) {
+            handle.call(Request.acquire(acquire.setHandle(handle.id), guard), this::answered);
+        } else if (failure.code() == ErrorCode.NOT_FOUND && onlySession == null
+                && Names.parentOf(open.getPath()) != null) {
+            makeDirectory(Names.parentOf(open.getPath()));
+        } else {
+            failed(failure);
+        }
+    }
+
+    /** Makes the first missing directory, and begins again. */
+    private void makeDirectory(String path) {
+        handle.call(Nodes.directory(path), (answer, failure) -> {
+            if (failure == null || failure.code() == ErrorCode.EXISTS) {
+                handle.close();
+                start();
+            } else if (failure.code() == ErrorCode.NOT_FOUND && Names.parentOf(path) != null) {
+                makeDirectory(Names.parentOf(path));
+            } else {
+                failed(failure);
+            }
+        });
+    }
+
+    private void answered(ServerEnvelope answer, ChubbyException failure) {
+        if (failure != null) {
+            failed(failure);
+        } else if (answer.getAcquire().hasGrant()) {
+            handle.granted(answer.getAcquire().getGrant(), this::deliver);
+        } else if (handle.loss != null) {
+            deliver();
+        } else {
+            isQueued = true;
+            handle.queued(answer.getAcquire().getTicket(), this::waited);
+        }
+    }
+
+    private void waited(ServerEnvelope answer, ChubbyException failure) {
+        if (failure != null) {
+            failed(failure);
+        } else {
+            handle.granted(answer.hasWait() ? answer.getWait().getGrant()
+                    : answer.getWaitEnded().getGrant(), this::deliver);
+        }
+    }
+
+    private void deliver() {
+        if (handle.loss != null) {
+            failed(new ChubbyException(ErrorCode.LOCK_LOST, handle.loss));
+        } else {
+            result.complete(new FencedLock(handle, open.getPath()));
+        }
+    }
+
+    private void failed(ChubbyException why) {
+        handle.close();
+        if (cell.isClosed) {
+            result.completeExceptionally(Cell.closed());
+        } else if (onlySession == null && (why.code() == ErrorCode.SESSION_EXPIRED
+                || why.code() == ErrorCode.NODE_DELETED || why.code() == ErrorCode.LOCK_LOST)) {
+            start();
+        } else {
+            result.completeExceptionally(why);
+        }
+    }
+}

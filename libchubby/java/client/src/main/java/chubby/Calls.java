@@ -1,0 +1,186 @@
+package chubby;
+
+import chubby.internal.Wire;
+import chubby.internal.Wire.ClientEnvelope;
+import chubby.internal.Wire.Header;
+import chubby.internal.Wire.ServerEnvelope;
+import java.util.ArrayList;
+import java.util.LinkedHashSet;
+import java.util.Set;
+import java.util.TreeSet;
+
+/**
+ * The calls of a session. Each is sent until a master has answered it, and a change keeps its
+ * number meanwhile. Everything here runs with the monitor of the cell.
+ */
+final class Calls {
+    /** The cell remembers the answers to so many numbers. */
+    private static final int WINDOW = 64;
+    /** A master refuses more than some hundred calls of a session at once. */
+    private static final int IN_FLIGHT_MAX = 128;
+    private static final int AGAIN_MS = 20;
+
+    /** Takes either an answer or a failure. The other one is null. */
+    interface Outcome {
+        void accept(ServerEnvelope answer, ChubbyException failure);
+    }
+
+    static final class Call {
+        final Request request;
+        private final Outcome outcome;
+        private long number;
+        /** Number of times that it was sent and may have arrived. */
+        private int sendings;
+        private Link sentOn;
+
+        private Call(Request request, Outcome outcome) {
+            this.request = request;
+            this.outcome = outcome;
+        }
+
+        boolean wasSent() {
+            return sendings > 0;
+        }
+
+        boolean wasRepeated() {
+            return sendings > 1;
+        }
+    }
+
+    private final Session session;
+    private final Set<Call> open = new LinkedHashSet<>();
+    private final Set<Call> beyondWindow = new LinkedHashSet<>();
+    private final Set<Call> beyondFlight = new LinkedHashSet<>();
+    private final TreeSet<Long> unanswered = new TreeSet<>();
+    private long lastNumber;
+    private int inFlight;
+
+    Calls(Session session) {
+        this.session = session;
+    }
+
+    /** If the session has ended, the outcome comes before this method returns. */
+    Call start(Request request, Outcome outcome) {
+        Call call = new Call(request, outcome);
+        open.add(call);
+        if (session.ended != null) {
+            finish(call, null, session.ended);
+        } else if (session.readyLink() == null) {
+            session.cell.notifyAll();
+        } else {
+            send(call);
+        }
+        return call;
+    }
+
+    /** Forgets a call, unless it is a change that was sent: numbers must have no gaps. */
+    void withdraw(Call call) {
+        if (call.number == 0) {
+            open.remove(call);
+        }
+    }
+
+    boolean isOpen(Call call) {
+        return open.contains(call);
+    }
+
+    boolean areAllHeld() {
+        return open.stream().allMatch(call -> call.request.kind() == Request.Kind.HELD
+                || call.request.kind() == Request.Kind.GLANCE);
+    }
+
+    /** Sends all calls on a new link. */
+    void sendAll() {
+        inFlight = 0;
+        beyondWindow.clear();
+        beyondFlight.clear();
+        open.forEach(this::send);
+    }
+
+    void failAll(ChubbyException why) {
+        new ArrayList<>(open).forEach(call -> finish(call, null, why));
+    }
+
+    private boolean hasRoom() {
+        return unanswered.isEmpty() || lastNumber + 1 < unanswered.first() + WINDOW;
+    }
+
+    private void send(Call call) {
+        Link link = session.readyLink();
+        if (link == null || call.sentOn == link || !open.contains(call)) {
+            return;
+        }
+        boolean counts = call.request.kind() != Request.Kind.HELD;
+        if (counts && inFlight >= IN_FLIGHT_MAX) {
+            beyondFlight.add(call);
+            return;
+        }
+        Header.Builder header = session.header();
+        if (call.request.kind() == Request.Kind.CHANGE) {
+            if (call.number == 0 && !hasRoom()) {
+                beyondWindow.add(call);
+                return;
+            }
+            if (call.number == 0) {
+                call.number = ++lastNumber;
+                unanswered.add(call.number);
+            }
+            header.setNumber(call.number).setLowestUnanswered(unanswered.first());
+        }
+        ClientEnvelope.Builder envelope = ClientEnvelope.newBuilder();
+        call.request.writer().accept(envelope, header);
+        call.sendings++;
+        call.sentOn = link;
+        inFlight += counts ? 1 : 0;
+        link.send(envelope, answer -> {
+            inFlight -= counts ? 1 : 0;
+            answered(call, answer);
+            sendQueued();
+        });
+    }
+
+    private void sendQueued() {
+        while (session.readyLink() != null && inFlight < IN_FLIGHT_MAX) {
+            Set<Call> queue = !beyondWindow.isEmpty() && hasRoom() ? beyondWindow : beyondFlight;
+            if (queue.isEmpty()) {
+                return;
+            }
+            Call first = queue.iterator().next();
+            queue.remove(first);
+            send(first);
+        }
+    }
+
+    private void answered(Call call, ServerEnvelope answer) {
+        call.sentOn = null;
+        if (!answer.hasError()) {
+            finish(call, answer, null);
+            return;
+        }
+        Wire.Error error = answer.getError();
+        ErrorCode code = ChubbyException.codeOf(error);
+        Request.Kind kind = call.request.kind();
+        if (error.getCode() == Wire.Code.NOT_MASTER || error.getCode() == Wire.Code.EPOCH_CHANGED) {
+            session.dropLink(error);
+        } else if (code == ErrorCode.SESSION_EXPIRED) {
+            call.sendings--;
+            session.end(ChubbyException.of(error));
+        } else if (code == ErrorCode.UNAVAILABLE || code == ErrorCode.RESOURCE_EXHAUSTED
+                && (kind == Request.Kind.GLANCE || kind == Request.Kind.RELEASE
+                        || kind == Request.Kind.CHANGE && call.wasRepeated())) {
+            // A limit says nothing about an earlier sending, which may have taken effect.
+            session.cell.later(Math.max(AGAIN_MS, error.getRetryAfterMs()), () -> send(call));
+        } else {
+            finish(call, null, ChubbyException.of(error));
+        }
+    }
+
+    private void finish(Call call, ServerEnvelope answer, ChubbyException failure) {
+        if (!open.remove(call)) {
+            return;
+        }
+        unanswered.remove(call.number);
+        sendQueued();
+        call.outcome.accept(answer, failure);
+    }
+}

@@ -1,0 +1,106 @@
+package chubby;
+
+import chubby.internal.Wire.ServerEnvelope;
+import com.google.protobuf.ByteString;
+import java.util.ArrayList;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
+
+/** A client's use of one cell: one session after the other. Its monitor guards them. */
+final class Cell {
+    final Settings settings;
+    final Threads threads;
+    final String name;
+    volatile Route route;
+    boolean hasLoadedGrpc;
+    boolean wasReached;
+    boolean isClosed;
+    /** The cell to which all given servers were found to belong. */
+    ByteString surveyedId;
+
+    private Session session;
+
+    /** Steps that use one session, and may be repeated in the next one. */
+    interface Steps<T> {
+        T run(Session session) throws InterruptedException;
+    }
+
+    Cell(Settings settings, Threads threads, String name) {
+        this.settings = settings;
+        this.threads = threads;
+        this.name = name;
+    }
+
+    static ChubbyException closed() {
+        return new ChubbyException(ErrorCode.CLOSED, "the client is closed");
+    }
+
+    static Calls.Outcome completing(CompletableFuture<ServerEnvelope> result) {
+        return (answer, failure) -> {
+            if (failure != null) {
+                result.completeExceptionally(failure);
+            } else {
+                result.complete(answer);
+            }
+        };
+    }
+
+    /** Returns the name that servers check. With none, they accept whatever they are called. */
+    String wantedName() {
+        return name.equals("local") ? "" : name;
+    }
+
+    Future<?> later(long delayMs, Runnable step) {
+        return threads.later(delayMs, this, step);
+    }
+
+    Deadline callDeadline() {
+        return Deadline.after(settings.callTimeout);
+    }
+
+    synchronized Session session() {
+        if (isClosed) {
+            throw closed();
+        }
+        if (session == null || session.ended != null) {
+            session = new Session(this);
+            threads.run(session::keep);
+        }
+        return session;
+    }
+
+    /** Runs the steps, and again whenever their session expires. */
+    <T> T inSession(Steps<T> steps) throws InterruptedException {
+        while (true) {
+            try {
+                return steps.run(session());
+            } catch (ChubbyException e) {
+                e.unless(ErrorCode.SESSION_EXPIRED);
+            }
+        }
+    }
+
+    ServerEnvelope ask(Request request, Deadline deadline) throws InterruptedException {
+        return inSession(current -> current.ask(request, deadline));
+    }
+
+    /** All locks count as lost before the cell hears that they are free. */
+    synchronized Future<?> beginClose() {
+        CompletableFuture<ServerEnvelope> result = new CompletableFuture<>();
+        isClosed = true;
+        if (session == null || !session.exists()) {
+            result.complete(null);
+        } else {
+            new ArrayList<>(session.handles.values())
+                    .forEach(handle -> handle.lose(closed().getMessage()));
+            session.calls.start(Request.endSession(), completing(result));
+        }
+        return result;
+    }
+
+    synchronized void finishClose() {
+        if (session != null) {
+            session.end(closed());
+        }
+    }
+}

@@ -1,0 +1,469 @@
+package chubby;
+
+import chubby.internal.Wire;
+import chubby.internal.Wire.MultiOp;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.OptionalLong;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+
+/**
+ * A client of one or several cells. Make one for a process; its threads may share it.
+ *
+ * <pre>{@code
+ * try (ChubbyClient client = ChubbyClient.create();
+ *      FencedLock lock = client.lock("/ls/local/job")) {
+ *     lock.whenLost().thenRun(worker::interrupt);
+ *     while (lock.isHeld()) {
+ *         write(lock.token());
+ *     }
+ * }
+ * }</pre>
+ *
+ * <p>The client connects at its first call, follows the master, and replaces an expired session.
+ * Failures are {@link ChubbyException}s. A change whose thread is interrupted may still take
+ * effect, at most once. Calls that make a node also make its missing parents.
+ */
+public final class ChubbyClient implements AutoCloseable {
+    private static final Duration CLOSE_TIME = Duration.ofSeconds(5);
+
+    private final Settings settings;
+    private final Threads threads = new Threads();
+    /** By the name in a path. Several names may share a cell. */
+    private final Map<String, Cell> cells = new ConcurrentHashMap<>();
+    private boolean isClosed;
+
+    /**
+     * The settings of a client. Those that are left open come from {@code $CHUBBY_SERVERS},
+     * {@code $CHUBBY_CELL}, {@code $CHUBBY_TLS}, {@code chubby.conf} and the table of cells.
+     */
+    public static final class Builder {
+        final Map<String, String> texts = new HashMap<>();
+        Duration lease = Duration.ofSeconds(12);
+        Duration connectTimeout;
+        Duration callTimeout;
+        String command = Host.command();
+        Map<String, String> environment = System.getenv();
+
+        private Builder() {
+        }
+
+        /**
+         * Names the servers. Then all paths go there, and the table of cells is not read.
+         *
+         * @param addresses {@code host:port} or {@code unix:/path}, with commas between them
+         * @return this builder
+         */
+        public Builder servers(String addresses) {
+            Route.parseServers(addresses);
+            texts.put("servers", addresses);
+            return this;
+        }
+
+        /**
+         * Names the cell that {@code /ls/local} means. Servers of another cell are refused.
+         *
+         * @param name the cell's name
+         * @return this builder
+         */
+        public Builder cell(String name) {
+            texts.put("cell", name);
+            return this;
+        }
+
+        /**
+         * Uses mutual TLS. The files are read for each connection, so they may be replaced.
+         *
+         * @param directory has {@code tls.crt}, {@code tls.key} and {@code ca.crt} in PEM
+         * @return this builder
+         */
+        public Builder tls(Path directory) {
+            texts.put("tls", directory.toAbsolutePath().toString());
+            return this;
+        }
+
+        /**
+         * Uses no TLS, whatever the other sources of settings say.
+         *
+         * @return this builder
+         */
+        public Builder plainText() {
+            texts.put("tls", Settings.NO_TLS);
+            return this;
+        }
+
+        /**
+         * Sets how long locks are kept while client and cell hear nothing of each other.
+         *
+         * @param time 1 to 60 seconds; the default is 12
+         * @return this builder
+         */
+        public Builder lease(Duration time) {
+            if (time.compareTo(Duration.ofSeconds(1)) < 0
+                    || time.compareTo(Duration.ofMinutes(1)) > 0) {
+                throw new ChubbyException(ErrorCode.INVALID_ARGUMENT,
+                        "a lease must be 1 to 60 seconds");
+            }
+            lease = time;
+            return this;
+        }
+
+        /**
+         * Limits the wait for a cell that has never answered. This ends a wait for a lock too.
+         *
+         * @param time the default is 10 seconds
+         * @return this builder
+         */
+        public Builder connectTimeout(Duration time) {
+            connectTimeout = positive(time);
+            return this;
+        }
+
+        /**
+         * Limits the calls that wait neither for a lock nor for a change.
+         *
+         * @param time the default is 45 seconds
+         * @return this builder
+         */
+        public Builder callTimeout(Duration time) {
+            callTimeout = positive(time);
+            return this;
+        }
+
+        /**
+         * Sets what {@code chubby locks} shows of this program.
+         *
+         * @param text at most 256 bytes; the default is the main class or jar
+         * @return this builder
+         */
+        public Builder command(String text) {
+            command = Names.text("a command", text, Names.OWNER_MAX_BYTES);
+            return this;
+        }
+
+        private static Duration positive(Duration time) {
+            if (time.isNegative() || time.isZero()) {
+                throw new ChubbyException(ErrorCode.INVALID_ARGUMENT, "a timeout must be above 0");
+            }
+            return time;
+        }
+
+        /**
+         * Makes the client. It does not connect yet.
+         *
+         * @return the client
+         */
+        public ChubbyClient build() {
+            return new ChubbyClient(new Settings(this, environment));
+        }
+    }
+
+    private ChubbyClient(Settings settings) {
+        this.settings = settings;
+        Cell usual = new Cell(settings, threads, settings.cell);
+        cells.put("local", usual);
+        cells.put(settings.cell, usual);
+    }
+
+    /**
+     * Makes a client with the settings that the tool {@code chubby} would use.
+     *
+     * @return the client
+     */
+    public static ChubbyClient create() {
+        return builder().build();
+    }
+
+    /**
+     * Begins a client with other settings.
+     *
+     * @return a builder with the defaults
+     */
+    public static Builder builder() {
+        return new Builder();
+    }
+
+    private Cell cellOf(String path) {
+        return cellNamed(Names.cellOf(path));
+    }
+
+    private Cell cellNamed(String name) {
+        Cell known = cells.get(name);
+        if (known != null) {
+            return known;
+        }
+        // The default servers refuse a path unless it has their name.
+        boolean isUsual = !Route.find(settings, name).isListed()
+                && !Route.find(settings, settings.cell).isListed();
+        synchronized (cells) {
+            if (isClosed) {
+                throw Cell.closed();
+            }
+            Cell cell = isUsual ? cells.get("local") : new Cell(settings, threads, name);
+            return cells.computeIfAbsent(name, key -> cell);
+        }
+    }
+
+    /**
+     * Waits for an exclusive lock.
+     *
+     * @param path such as {@code /ls/local/job}
+     * @return the lock
+     * @throws InterruptedException if the thread is interrupted, which ends the wait
+     */
+    public FencedLock lock(String path) throws InterruptedException {
+        return lock(path, LockOptions.exclusive());
+    }
+
+    /**
+     * Waits for a lock in its queue, also through failovers, outages and new sessions.
+     *
+     * @param path such as {@code /ls/local/job}
+     * @param options how to take it
+     * @return the lock
+     * @throws InterruptedException if the thread is interrupted, which ends the wait
+     */
+    public FencedLock lock(String path, LockOptions options) throws InterruptedException {
+        return new Acquisition(cellOf(path), path, options).start().await(Deadline.NEVER);
+    }
+
+    /**
+     * Takes an exclusive lock if it is free.
+     *
+     * @param path such as {@code /ls/local/job}
+     * @return the lock, or nothing if it is taken
+     * @throws InterruptedException if the thread is interrupted
+     */
+    public Optional<FencedLock> tryLock(String path) throws InterruptedException {
+        return tryLock(path, Duration.ZERO);
+    }
+
+    /**
+     * Waits for an exclusive lock for a limited time.
+     *
+     * @param path such as {@code /ls/local/job}
+     * @param timeout as in {@link #tryLock(String, Duration, LockOptions)}
+     * @return the lock, or nothing after the timeout
+     * @throws InterruptedException if the thread is interrupted, which ends the wait
+     */
+    public Optional<FencedLock> tryLock(String path, Duration timeout) throws InterruptedException {
+        return tryLock(path, timeout, LockOptions.exclusive());
+    }
+
+    /**
+     * Waits for a lock for a limited time. If no master was found in that time, it fails with
+     * {@link ErrorCode#UNAVAILABLE}.
+     *
+     * @param path such as {@code /ls/local/job}
+     * @param timeout the longest wait, which includes connecting. With zero it does not join the
+     *     queue, and waits for the cell's answer as other calls do
+     * @param options how to take it
+     * @return the lock, or nothing after the timeout
+     * @throws InterruptedException if the thread is interrupted, which ends the wait
+     */
+    public Optional<FencedLock> tryLock(String path, Duration timeout, LockOptions options)
+            throws InterruptedException {
+        Cell cell = cellOf(path);
+        boolean isTry = timeout.isZero() || timeout.isNegative();
+        Deadline deadline = isTry ? cell.callDeadline() : Deadline.after(timeout);
+        Acquisition acquisition = new Acquisition(cell, path, options);
+        acquisition.acquire.setTryOnly(isTry);
+        return Optional.ofNullable(acquisition.start().await(deadline));
+    }
+
+    /**
+     * Waits for a lock without a thread.
+     *
+     * @param path such as {@code /ls/local/job}
+     * @param options how to take it
+     * @return the lock to come. Cancelling this future, or its {@code orTimeout}, ends the wait
+     */
+    public CompletableFuture<FencedLock> lockAsync(String path, LockOptions options) {
+        Acquisition acquisition;
+        try {
+            acquisition = new Acquisition(cellOf(path), path, options);
+        } catch (ChubbyException e) {
+            return CompletableFuture.failedFuture(e);
+        }
+        CompletableFuture<FencedLock> shown = new CompletableFuture<>();
+        acquisition.start().result.whenComplete((lock, failure) -> threads.run(() -> {
+            if (failure != null) {
+                shown.completeExceptionally(failure);
+            } else if (!shown.complete(lock)) {
+                lock.release();
+            }
+        }));
+        shown.whenComplete((lock, failure) -> {
+            if (failure != null) {
+                acquisition.cancel();
+            }
+        });
+        return shown;
+    }
+
+    /**
+     * Asks whether the grant of a sequencer stands at this moment.
+     *
+     * @param sequencer what {@link FencedLock#sequencer()} returned, in any process
+     * @return the grant's fencing token, or nothing if the grant is over
+     * @throws InterruptedException if the thread is interrupted
+     */
+    public OptionalLong checkSequencer(String sequencer) throws InterruptedException {
+        String name = Names.cellOfSequencer(sequencer);
+        if (name == null) {
+            throw new ChubbyException(ErrorCode.INVALID_ARGUMENT,
+                    "\"" + Names.cut(sequencer, 100) + "\" is no sequencer");
+        }
+        Cell cell = cellNamed(name);
+        Wire.CheckSequencerReply check =
+                cell.ask(Request.check(sequencer), cell.callDeadline()).getCheckSequencer();
+        return check.getValid() ? OptionalLong.of(check.getFencingToken()) : OptionalLong.empty();
+    }
+
+    /**
+     * Names an election. This asks nothing of the cell.
+     *
+     * @param path its directory
+     * @return the election
+     */
+    public Election election(String path) {
+        return new Election(cellOf(path), Names.recipe(path));
+    }
+
+    /**
+     * Names a group of shards. This asks nothing of the cell.
+     *
+     * @param path its directory
+     * @param count the number of shards, 1 to 1,024, on which all workers must agree
+     * @return the group
+     */
+    public Shards shards(String path, int count) {
+        return new Shards(cellOf(path), Names.recipe(path), count, LockOptions.exclusive(), null,
+                null);
+    }
+
+    /**
+     * Reads a file.
+     *
+     * @param path the file
+     * @return its newest contents, or nothing if there is no such file
+     * @throws InterruptedException if the thread is interrupted
+     */
+    public Optional<Contents> read(String path) throws InterruptedException {
+        Cell cell = cellOf(path);
+        return Nodes.read(cell, path, cell.callDeadline());
+    }
+
+    /**
+     * Makes a file, or fails with {@link ErrorCode#EXISTS}.
+     *
+     * @param path the file
+     * @param contents at most 256 KiB
+     * @return its generation
+     * @throws InterruptedException if the thread is interrupted
+     */
+    public long create(String path, byte[] contents) throws InterruptedException {
+        Cell cell = cellOf(path);
+        return Nodes.create(cell, path, Nodes.contents(contents), cell.callDeadline());
+    }
+
+    /**
+     * Replaces the contents of a file, or makes it.
+     *
+     * @param path the file
+     * @param contents at most 256 KiB
+     * @return its new generation
+     * @throws InterruptedException if the thread is interrupted
+     */
+    public long write(String path, byte[] contents) throws InterruptedException {
+        Cell cell = cellOf(path);
+        return Nodes.write(cell, path, Nodes.contents(contents), cell.callDeadline());
+    }
+
+    /**
+     * Replaces the contents of a file, or fails with {@link ErrorCode#GENERATION_MISMATCH} if
+     * somebody has written it meanwhile.
+     *
+     * @param path the file
+     * @param contents at most 256 KiB
+     * @param generation that of the last read or write
+     * @return its new generation
+     * @throws InterruptedException if the thread is interrupted
+     */
+    public long write(String path, byte[] contents, long generation) throws InterruptedException {
+        Cell cell = cellOf(path);
+        if (generation <= 0) {
+            throw new ChubbyException(ErrorCode.INVALID_ARGUMENT,
+                    "no file has the generation " + generation + ": use create() for a new one");
+        }
+        return Nodes.change(cell, Request.op(MultiOp.Kind.WRITE, path).setNumber(generation)
+                .setContents(Nodes.contents(contents)), cell.callDeadline());
+    }
+
+    /**
+     * Lists a directory. A listing of more than 512 nodes is no snapshot.
+     *
+     * @param path the directory
+     * @return the names of its children, in the order of their bytes
+     * @throws InterruptedException if the thread is interrupted
+     */
+    public List<String> list(String path) throws InterruptedException {
+        Cell cell = cellOf(path);
+        Deadline deadline = cell.callDeadline();
+        return cell.inSession(session -> Nodes.list(session, path, deadline)).stream()
+                .map(Wire.DirEntry::getName).toList();
+    }
+
+    /**
+     * Deletes a file or an empty directory.
+     *
+     * @param path the node
+     * @return false if there was none
+     * @throws InterruptedException if the thread is interrupted
+     */
+    public boolean delete(String path) throws InterruptedException {
+        Cell cell = cellOf(path);
+        try {
+            Nodes.change(cell, Request.op(MultiOp.Kind.DELETE, path), cell.callDeadline());
+            return true;
+        } catch (ChubbyException e) {
+            e.unless(ErrorCode.NOT_FOUND);
+            return false;
+        }
+    }
+
+    /**
+     * Watches a node and its children from now on. Read it afterwards, so that nothing is missed.
+     *
+     * @param path the node, which need not exist yet
+     * @return the watch
+     * @throws InterruptedException if the thread is interrupted
+     */
+    public Watch watch(String path) throws InterruptedException {
+        return new Watch(cellOf(path), path);
+    }
+
+    /**
+     * Releases all locks, which count as lost, and ends all calls with {@link ErrorCode#CLOSED}.
+     * It waits five seconds at most for the cell, and as long for the client's threads.
+     */
+    @Override
+    public void close() {
+        synchronized (cells) {
+            if (isClosed) {
+                return;
+            }
+            isClosed = true;
+        }
+        Deadline deadline = Deadline.after(CLOSE_TIME);
+        List<Cell> all = cells.values().stream().distinct().toList();
+        all.stream().map(Cell::beginClose).toList().forEach(deadline::awaitQuietly);
+        all.forEach(Cell::finishClose);
+        threads.close(Deadline.after(CLOSE_TIME));
+    }
+}

@@ -1,0 +1,134 @@
+package chubby;
+
+import chubby.internal.Wire;
+import chubby.internal.Wire.MultiOp;
+import com.google.protobuf.ByteString;
+import java.time.Duration;
+import java.util.Optional;
+
+/**
+ * An election, in the nodes that {@code chubby elect} and the other clients use. The leader holds
+ * the lock of a directory, and names its address in an ephemeral file there. Threads may share it.
+ */
+public final class Election {
+    private static final int ADDRESS_MAX_BYTES = 1024;
+
+    private final Cell cell;
+    private final String path;
+    private final String file;
+
+    Election(Cell cell, String path) {
+        this.cell = cell;
+        this.path = path;
+        file = path + "/leader";
+    }
+
+    /**
+     * Waits until this process leads.
+     *
+     * @param address what followers are told, at most 1,024 bytes
+     * @return the term; close it to resign
+     * @throws InterruptedException if the thread is interrupted, which ends the candidacy
+     */
+    public FencedLock campaign(String address) throws InterruptedException {
+        return campaign(address, LockOptions.exclusive());
+    }
+
+    /**
+     * Waits until this process leads, with options for the lock.
+     *
+     * @param address what followers are told, at most 1,024 bytes
+     * @param options the lock is exclusive and its owner is the address, whatever these say
+     * @return the term; close it to resign
+     * @throws InterruptedException if the thread is interrupted, which ends the candidacy
+     */
+    public FencedLock campaign(String address, LockOptions options) throws InterruptedException {
+        Names.text("an address", address, ADDRESS_MAX_BYTES);
+        while (true) {
+            Acquisition acquisition = new Acquisition(cell, path,
+                    options.withOwner(Names.cut(address, Names.OWNER_MAX_BYTES)));
+            acquisition.open.setKind(Wire.NodeKind.NODE_DIRECTORY);
+            acquisition.acquire.setMode(Wire.LockMode.LOCK_EXCLUSIVE);
+            FencedLock term = acquisition.start().await(Deadline.NEVER);
+            boolean leads = false;
+            try {
+                announce(term, address);
+                leads = term.isHeld();
+            } catch (ChubbyException e) {
+                if (term.isHeld() && e.code() != ErrorCode.LOCK_LOST) {
+                    throw e;
+                }
+            } finally {
+                if (!leads) {
+                    term.release();
+                }
+            }
+            if (leads) {
+                return term;
+            }
+        }
+    }
+
+    /** Only the holder can remove the file, so a deposed leader cannot replace its successor's. */
+    private void announce(FencedLock term, String address) throws InterruptedException {
+        Session session = term.handle.session;
+        while (term.isHeld()) {
+            try {
+                term.announcement = Handle.open(session, Wire.OpenRequest.newBuilder().setPath(file)
+                        .setRead(true).setCreate(Wire.OpenRequest.Create.CREATE_MUST)
+                        .setEphemeral(true)
+                        .setContents(ByteString.copyFromUtf8(term.sequencer() + "\n" + address)),
+                        Deadline.NEVER);
+                return;
+            } catch (ChubbyException e) {
+                e.unless(ErrorCode.EXISTS);
+            }
+            try {
+                session.ask(Request.multi(
+                        Request.op(MultiOp.Kind.GUARD_HOLDER, "").setHandle(term.handle.id),
+                        Request.op(MultiOp.Kind.DELETE, file)), Deadline.NEVER);
+            } catch (ChubbyException e) {
+                e.unless(ErrorCode.NOT_FOUND);
+            }
+        }
+    }
+
+    /**
+     * Asks who leads now.
+     *
+     * @return the leader, or nothing if nobody leads
+     * @throws InterruptedException if the thread is interrupted
+     */
+    public Optional<Leader> leader() throws InterruptedException {
+        Deadline deadline = cell.callDeadline();
+        String[] lines =
+                Nodes.read(cell, file, deadline).map(Contents::text).orElse("").split("\n", 2);
+        if (lines.length < 2 || Names.cellOfSequencer(lines[0]) == null) {
+            return Optional.empty();
+        }
+        // The file may outlive the lock.
+        Wire.CheckSequencerReply check =
+                cell.ask(Request.check(lines[0]), deadline).getCheckSequencer();
+        return check.getValid() ? Optional.of(new Leader(lines[1], check.getFencingToken()))
+                : Optional.empty();
+    }
+
+    /**
+     * Waits until another term has begun, or the known one has ended. If an operator revokes the
+     * lock and nobody follows, that is noticed after a minute at the latest.
+     *
+     * @param knownToken the token of the known leader, or 0 if none is known
+     * @return the leader, or nothing if nobody leads
+     * @throws InterruptedException if the thread is interrupted
+     */
+    public Optional<Leader> nextLeader(long knownToken) throws InterruptedException {
+        Watch watch = new Watch(cell, file);
+        while (true) {
+            Optional<Leader> leader = leader();
+            if (leader.map(Leader::token).orElse(0L) != knownToken) {
+                return leader;
+            }
+            watch.poll(Duration.ofMinutes(1));
+        }
+    }
+}

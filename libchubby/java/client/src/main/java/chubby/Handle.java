@@ -1,0 +1,190 @@
+package chubby;
+
+import chubby.internal.Wire;
+import chubby.internal.Wire.ServerEnvelope;
+import com.google.protobuf.ByteString;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeoutException;
+
+/**
+ * An open node. Each attempt to take a lock has a handle of its own, so closing it is the only way
+ * back: from a grant, from the queue, and from a call whose answer has not come yet. The monitor
+ * of the cell guards it.
+ */
+final class Handle {
+    final Session session;
+    final long number;
+    ByteString id;
+    long instance;
+    Wire.Grant grant;
+    /** Why the lock is not held any more, or null. */
+    String loss;
+    /** Runs once, when the lock is lost or the handle is closed. */
+    Runnable onLoss;
+
+    private Calls.Call call;
+    private boolean wasRepeated;
+    private long ticket;
+    /** Takes the end of the wait, while the handle is in the lock's queue. */
+    private Calls.Outcome waiter;
+    private Runnable delivery;
+    private CompletableFuture<Void> closed;
+
+    Handle(Session session) {
+        this.session = session;
+        number = ++session.lastHandleNumber;
+        session.handles.put(number, this);
+    }
+
+    /** Opens a node, and waits for that. Called without the monitor. */
+    static Handle open(Session session, Wire.OpenRequest.Builder request, Deadline deadline)
+            throws InterruptedException {
+        CompletableFuture<ServerEnvelope> result = new CompletableFuture<>();
+        Handle handle;
+        synchronized (session.cell) {
+            handle = new Handle(session);
+            handle.open(request, Cell.completing(result));
+        }
+        try {
+            deadline.await(result);
+            return handle;
+        } catch (TimeoutException e) {
+            handle.close();
+            throw session.unavailable();
+        } catch (InterruptedException | ChubbyException e) {
+            handle.close();
+            throw e;
+        }
+    }
+
+    void open(Wire.OpenRequest.Builder request, Calls.Outcome outcome) {
+        call(Request.open(request.setHandleNumber(number)), outcome);
+    }
+
+    /** Makes the handle's next call. Once the handle is being closed, no outcome comes. */
+    void call(Request request, Calls.Outcome outcome) {
+        Calls.Call started = session.calls.start(request, (answer, failure) -> {
+            wasRepeated = call != null && call.wasRepeated();
+            call = null;
+            if (answer != null && answer.hasOpen()) {
+                id = answer.getOpen().getHandle();
+                instance = answer.getOpen().getStat().getInstance();
+            }
+            if (closed != null) {
+                sendClose();
+            } else {
+                outcome.accept(answer, failure);
+            }
+        });
+        if (session.calls.isOpen(started)) {
+            call = started;
+        }
+    }
+
+    /** Waits in the lock's queue. The master pushes the end of the wait. */
+    void queued(long given, Calls.Outcome outcome) {
+        ticket = given;
+        waiter = outcome;
+        // The answer to a repetition may be older than the grant, whose push was lost.
+        if (wasRepeated) {
+            glance();
+        }
+    }
+
+    /** Asks whether the wait has ended, because a push may have been lost. */
+    void glance() {
+        if (waiter != null && call == null) {
+            call(Request.glance(id, ticket), (answer, failure) -> {
+                if (failure == null || failure.code() != ErrorCode.DEADLINE_EXCEEDED) {
+                    endWait(answer, failure);
+                }
+            });
+        }
+    }
+
+    void endWait(ServerEnvelope answer, ChubbyException failure) {
+        Calls.Outcome outcome = waiter;
+        waiter = null;
+        if (outcome != null) {
+            outcome.accept(answer, failure);
+        }
+    }
+
+    /** Runs {@code next} when it is known whether the grant still stands: while the lease runs. */
+    void granted(Wire.Grant given, Runnable next) {
+        grant = given;
+        delivery = next;
+        deliver();
+    }
+
+    void deliver() {
+        if (delivery != null && (loss != null || session.checkLease())) {
+            Runnable next = delivery;
+            delivery = null;
+            next.run();
+        }
+    }
+
+    void leaseExpired() {
+        if (grant != null && delivery == null) {
+            lose("the session's lease expired before the cell answered");
+        }
+    }
+
+    void lose(String why) {
+        if (loss == null) {
+            loss = why;
+            if (onLoss != null) {
+                onLoss.run();
+            }
+            deliver();
+            // The wait ends with the session, or with a grant that was revoked unheard.
+            if (waiter != null) {
+                endWait(null, session.ended != null ? session.ended
+                        : new ChubbyException(ErrorCode.LOCK_LOST, why));
+            }
+        }
+    }
+
+    void nameIfHeld(Wire.KeepAliveRequest.Builder request) {
+        if (grant != null && loss == null) {
+            request.addHeld(Wire.HeldLock.newBuilder().setInstance(instance)
+                    .setHandleNumber(number).setRevision(grant.getRevision()));
+        }
+    }
+
+    /** Begins to close the handle, which goes on through failovers. It may be repeated. */
+    CompletableFuture<Void> close() {
+        synchronized (session.cell) {
+            if (closed != null) {
+                return closed;
+            }
+            closed = new CompletableFuture<>();
+            delivery = null;
+            waiter = null;
+            lose("the lock was released");
+            // An Open or an Acquire that was sent must be answered first. Otherwise its
+            // repetition could take the lock after the Close.
+            if (call != null && (!call.wasSent() || call.request.kind() == Request.Kind.GLANCE)) {
+                session.calls.withdraw(call);
+                call = null;
+            }
+            if (call == null) {
+                sendClose();
+            }
+            return closed;
+        }
+    }
+
+    private void sendClose() {
+        Calls.Outcome forget = (answer, failure) -> {
+            session.handles.remove(number);
+            closed.complete(null);
+        };
+        if (id == null) {
+            forget.accept(null, null);
+        } else {
+            session.calls.start(Request.close(id), forget);
+        }
+    }
+}

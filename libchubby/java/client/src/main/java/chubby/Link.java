@@ -1,0 +1,174 @@
+package chubby;
+
+import chubby.internal.Wire;
+import chubby.internal.Wire.ClientEnvelope;
+import chubby.internal.Wire.ServerEnvelope;
+import com.google.protobuf.Any;
+import com.google.protobuf.ByteString;
+import com.google.protobuf.InvalidProtocolBufferException;
+import com.google.protobuf.UnknownFieldSet;
+import io.grpc.CallOptions;
+import io.grpc.ChannelCredentials;
+import io.grpc.ClientCall;
+import io.grpc.Grpc;
+import io.grpc.InsecureChannelCredentials;
+import io.grpc.KnownLength;
+import io.grpc.ManagedChannel;
+import io.grpc.Metadata;
+import io.grpc.MethodDescriptor;
+import io.grpc.Status;
+import java.io.ByteArrayInputStream;
+import java.io.IOException;
+import java.io.InputStream;
+import java.net.URI;
+import java.net.URISyntaxException;
+import java.nio.file.Path;
+import java.security.cert.CertificateException;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.function.Consumer;
+
+/**
+ * A connection of its own to one replica, with one Session stream. Apart from the constructor, all
+ * methods and all callbacks run with the monitor of the cell.
+ */
+final class Link {
+    private static final Metadata.Key<byte[]> DETAILS =
+            Metadata.Key.of("grpc-status-details-bin", Metadata.BINARY_BYTE_MARSHALLER);
+    private static final int STATUS_DETAILS_FIELD = 3;
+    private static final MethodDescriptor<byte[], byte[]> SESSION =
+            MethodDescriptor.newBuilder(new Bytes(), new Bytes())
+                    .setType(MethodDescriptor.MethodType.BIDI_STREAMING)
+                    .setFullMethodName("chubby.v1.Chubby/Session").build();
+
+    final String address;
+    Consumer<ServerEnvelope> onPush = push -> { };
+    /** Hears why the stream has ended, unless {@link #close} ended it. */
+    Consumer<Wire.Error> onEnd;
+
+    private final Cell cell;
+    private final ManagedChannel channel;
+    private final ClientCall<byte[], byte[]> stream;
+    private final Map<Long, Consumer<ServerEnvelope>> unanswered = new HashMap<>();
+    private long lastId;
+    private boolean isClosed;
+
+    /** This reads files and may load much code, so it must not run with the monitor. */
+    Link(Cell cell, String address, Path tls, Consumer<Wire.Error> onEnd) {
+        this.cell = cell;
+        this.address = address;
+        this.onEnd = onEnd;
+        boolean isUnix = address.startsWith("unix:");
+        ChannelCredentials credentials =
+                tls == null || isUnix ? InsecureChannelCredentials.create() : Tls.credentials(tls);
+        try {
+            URI target = isUnix ? new URI("unix", "", address.substring("unix:".length()), null)
+                    : new URI("dns", "", "/" + address, null);
+            channel = Grpc.newChannelBuilder(target.toString(), credentials).directExecutor()
+                    .disableRetry().disableServiceConfigLookUp().proxyDetector(server -> null)
+                    .build();
+        } catch (URISyntaxException | RuntimeException e) {
+            throw new ChubbyException(ErrorCode.INVALID_ARGUMENT,
+                    "gRPC cannot connect to " + address + ": " + e, e);
+        }
+        stream = channel.newCall(SESSION, CallOptions.DEFAULT);
+        stream.start(new Listener(), new Metadata());
+        stream.request(Integer.MAX_VALUE);
+    }
+
+    void send(ClientEnvelope.Builder request, Consumer<ServerEnvelope> onAnswer) {
+        if (!isClosed) {
+            unanswered.put(++lastId, onAnswer);
+            stream.sendMessage(request.setCallId(lastId).build().toByteArray());
+        }
+    }
+
+    /** No callback runs afterwards. */
+    void close() {
+        isClosed = true;
+        unanswered.clear();
+        channel.shutdownNow();
+    }
+
+    static Wire.Error error(Wire.Code code, String message) {
+        return Wire.Error.newBuilder().setCode(code).setMessage(message).build();
+    }
+
+    private void end(Wire.Error why) {
+        if (!isClosed) {
+            close();
+            onEnd.accept(why);
+        }
+    }
+
+    private static Wire.Error errorOf(Status status, Metadata trailers) {
+        try {
+            byte[] details = trailers.get(DETAILS);
+            for (ByteString bytes : UnknownFieldSet.parseFrom(details != null ? details
+                    : new byte[0]).getField(STATUS_DETAILS_FIELD).getLengthDelimitedList()) {
+                Any detail = Any.parseFrom(bytes);
+                if (detail.getTypeUrl().endsWith("/chubby.v1.Error")) {
+                    return Wire.Error.parseFrom(detail.getValue());
+                }
+            }
+        } catch (InvalidProtocolBufferException e) {
+            // The status has to do.
+        }
+        String why = status.getDescription() != null ? status.getDescription()
+                : "the connection has ended";
+        for (Throwable cause = status.getCause(); cause != null; cause = cause.getCause()) {
+            if (cause instanceof CertificateException) {
+                return error(Wire.Code.UNAUTHENTICATED, "the server's certificate is refused; "
+                        + "check ca.crt and the name of the host: " + cause.getMessage());
+            }
+            why = cause.getMessage() != null ? cause.getMessage() : why;
+        }
+        return error(Wire.Code.UNAVAILABLE, Names.cut(why, 200));
+    }
+
+    private final class Listener extends ClientCall.Listener<byte[]> {
+        @Override
+        public void onMessage(byte[] message) {
+            ServerEnvelope envelope;
+            try {
+                envelope = ServerEnvelope.parseFrom(message);
+            } catch (InvalidProtocolBufferException e) {
+                onClose(Status.INTERNAL.withCause(e), new Metadata());
+                return;
+            }
+            synchronized (cell) {
+                Consumer<ServerEnvelope> onAnswer = unanswered.remove(envelope.getCallId());
+                if (onAnswer != null) {
+                    onAnswer.accept(envelope);
+                } else if (envelope.getCallId() == 0 && envelope.hasError()) {
+                    end(envelope.getError());
+                } else if (envelope.getCallId() == 0 && !isClosed) {
+                    onPush.accept(envelope);
+                }
+            }
+        }
+
+        @Override
+        public void onClose(Status status, Metadata trailers) {
+            // gRPC may call this from within send(), whose caller is not ready for it.
+            cell.later(0, () -> end(errorOf(status, trailers)));
+        }
+    }
+
+    private static final class Bytes implements MethodDescriptor.Marshaller<byte[]> {
+        @Override
+        public InputStream stream(byte[] message) {
+            return new ByteArrayInputStream(message);
+        }
+
+        @Override
+        public byte[] parse(InputStream in) {
+            try {
+                return in instanceof KnownLength ? in.readNBytes(in.available())
+                        : in.readAllBytes();
+            } catch (IOException e) {
+                throw Status.INTERNAL.withCause(e).asRuntimeException();
+            }
+        }
+    }
+}

@@ -1,0 +1,110 @@
+package chubby;
+
+import chubby.internal.Wire;
+import chubby.internal.Wire.MultiOp;
+import com.google.protobuf.ByteString;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+
+/** Files and directories. The generation of a file is the revision of its last write. */
+final class Nodes {
+    private static final int CONTENTS_MAX_BYTES = 256 * 1024;
+
+    private Nodes() {
+    }
+
+    static Request directory(String path) {
+        return Request.multi(
+                Request.op(MultiOp.Kind.CREATE, path).setNodeKind(Wire.NodeKind.NODE_DIRECTORY));
+    }
+
+    static ByteString contents(byte[] bytes) {
+        if (bytes.length > CONTENTS_MAX_BYTES) {
+            throw new ChubbyException(ErrorCode.TOO_LARGE, "a file may have at most 256 KiB, not "
+                    + bytes.length + " bytes: keep larger data elsewhere, and its name here");
+        }
+        return ByteString.copyFrom(bytes);
+    }
+
+    static Optional<Contents> read(Cell cell, String path, Deadline deadline)
+            throws InterruptedException {
+        try {
+            Wire.ReadReply file = cell.ask(Request.read(path), deadline).getRead();
+            return Optional.of(
+                    new Contents(file.getContents(), file.getStat().getContentsGeneration()));
+        } catch (ChubbyException e) {
+            e.unless(ErrorCode.NOT_FOUND);
+            return Optional.empty();
+        }
+    }
+
+    static long change(Cell cell, MultiOp.Builder op, Deadline deadline)
+            throws InterruptedException {
+        return cell.ask(Request.multi(op), deadline).getMulti().getRevision();
+    }
+
+    static long create(Cell cell, String path, ByteString contents, Deadline deadline)
+            throws InterruptedException {
+        MultiOp.Builder op = Request.op(MultiOp.Kind.CREATE, path).setContents(contents);
+        try {
+            return change(cell, op, deadline);
+        } catch (ChubbyException e) {
+            e.unless(ErrorCode.NOT_FOUND);
+        }
+        makeDirectories(cell, Names.parentOf(path), deadline);
+        return change(cell, op, deadline);
+    }
+
+    static long write(Cell cell, String path, ByteString contents, Deadline deadline)
+            throws InterruptedException {
+        while (true) {
+            try {
+                return change(cell, Request.op(MultiOp.Kind.WRITE, path).setContents(contents),
+                        deadline);
+            } catch (ChubbyException e) {
+                e.unless(ErrorCode.NOT_FOUND);
+            }
+            try {
+                return create(cell, path, contents, deadline);
+            } catch (ChubbyException e) {
+                e.unless(ErrorCode.EXISTS);
+            }
+        }
+    }
+
+    /** Makes a directory with its parents. Null stands for the root. */
+    static void makeDirectories(Cell cell, String path, Deadline deadline)
+            throws InterruptedException {
+        while (path != null) {
+            try {
+                cell.ask(directory(path), deadline);
+                return;
+            } catch (ChubbyException e) {
+                if (e.code() == ErrorCode.EXISTS) {
+                    return;
+                }
+                e.unless(ErrorCode.NOT_FOUND);
+                makeDirectories(cell, Names.parentOf(path), deadline);
+            }
+        }
+    }
+
+    static List<Wire.DirEntry> list(Session session, String path, Deadline deadline)
+            throws InterruptedException {
+        Handle directory = Handle.open(session,
+                Wire.OpenRequest.newBuilder().setPath(path).setRead(true), deadline);
+        try {
+            List<Wire.DirEntry> entries = new ArrayList<>();
+            Wire.ReadDirReply page;
+            do {
+                String after = entries.isEmpty() ? "" : entries.get(entries.size() - 1).getName();
+                page = session.ask(Request.readDir(directory.id, after), deadline).getReadDir();
+                entries.addAll(page.getEntriesList());
+            } while (page.getMore());
+            return entries;
+        } finally {
+            directory.close();
+        }
+    }
+}

@@ -1,0 +1,90 @@
+package chubby;
+
+import chubby.internal.Wire;
+import chubby.internal.Wire.ClientEnvelope;
+import chubby.internal.Wire.Header;
+import chubby.internal.Wire.MultiOp;
+import com.google.protobuf.ByteString;
+import java.util.List;
+import java.util.function.BiConsumer;
+
+/**
+ * A request without its header, which is made each time that it is sent.
+ *
+ * @param kind decides how the session treats it
+ * @param writer puts the request with the given header into an envelope
+ */
+record Request(Kind kind, BiConsumer<ClientEnvelope.Builder, Header.Builder> writer) {
+    enum Kind {
+        /** It changes nothing that a repetition could change again. */
+        PLAIN,
+        /** It has a number, and so takes effect once. */
+        CHANGE,
+        /** The master holds it, so nobody expects an answer soon. */
+        HELD,
+        /** It asks whether a lock was granted while the session had no link. */
+        GLANCE,
+        /** It gives something back, so a limit only delays it. */
+        RELEASE
+    }
+
+    static Request open(Wire.OpenRequest.Builder open) {
+        boolean creates = open.getCreate() != Wire.OpenRequest.Create.CREATE_NEVER;
+        return new Request(creates ? Kind.CHANGE : Kind.PLAIN,
+                (envelope, header) -> envelope.setOpen(open.setHeader(header)));
+    }
+
+    static Request close(ByteString handle) {
+        return new Request(Kind.RELEASE, (envelope, header) -> envelope.setClose(
+                Wire.CloseRequest.newBuilder().setHeader(header).setHandle(handle)));
+    }
+
+    static Request acquire(Wire.AcquireRequest.Builder acquire, ByteString guard) {
+        return new Request(Kind.CHANGE, (envelope, header) ->
+                envelope.setAcquire(acquire.setHeader(header.setGuardSequencer(guard))));
+    }
+
+    static Request glance(ByteString handle, long ticket) {
+        return new Request(Kind.GLANCE, (envelope, header) -> envelope.setWait(Wire.WaitRequest
+                .newBuilder().setHeader(header).setHandle(handle).setTicket(ticket).setWaitMs(1)));
+    }
+
+    static Request read(String path) {
+        return new Request(Kind.PLAIN, (envelope, header) ->
+                envelope.setRead(Wire.ReadRequest.newBuilder().setHeader(header).setPath(path)));
+    }
+
+    static Request readDir(ByteString handle, String after) {
+        return new Request(Kind.PLAIN, (envelope, header) -> envelope.setReadDir(Wire.ReadDirRequest
+                .newBuilder().setHeader(header).setHandle(handle).setAfter(after)));
+    }
+
+    /** Without a revision to begin after, it asks only for the present one. */
+    static Request watch(String path, long after) {
+        return new Request(after == 0 ? Kind.PLAIN : Kind.HELD, (envelope, header) ->
+                envelope.setWatch(Wire.WatchRequest.newBuilder().setHeader(header).setPath(path)
+                        .setAfter(after).setWaitMs(after == 0 ? 1 : 30_000)));
+    }
+
+    static Request check(String sequencer) {
+        return new Request(Kind.PLAIN, (envelope, header) -> envelope.setCheckSequencer(Wire
+                .CheckSequencerRequest.newBuilder()
+                .setSequencer(ByteString.copyFromUtf8(sequencer))));
+    }
+
+    static MultiOp.Builder op(MultiOp.Kind kind, String path) {
+        return MultiOp.newBuilder().setKind(kind).setPath(path);
+    }
+
+    static Request multi(MultiOp.Builder... ops) {
+        Wire.MultiRequest.Builder multi = Wire.MultiRequest.newBuilder();
+        List.of(ops).forEach(multi::addOps);
+        return new Request(Kind.CHANGE,
+                (envelope, header) -> envelope.setMulti(multi.setHeader(header)));
+    }
+
+    static Request endSession() {
+        return new Request(Kind.RELEASE, (envelope, header) ->
+                envelope.setEndSession(Wire.EndSessionRequest.newBuilder().setHeader(header)));
+    }
+}

@@ -1,0 +1,309 @@
+package chubby;
+
+import chubby.internal.Wire;
+import chubby.internal.Wire.ClientEnvelope;
+import chubby.internal.Wire.FindMasterReply;
+import chubby.internal.Wire.FindMasterRequest;
+import chubby.internal.Wire.ServerEnvelope;
+import com.google.protobuf.ByteString;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ThreadLocalRandom;
+
+/**
+ * One search for the master, over new connections, since old ones may be silent. It ends only when
+ * a replica says of itself that it is the master, so a replica that names a dead one costs no time.
+ *
+ * <p>A master with many clients tells them over how much time to spread their return. A session
+ * for which no caller waits then rests for a random part of it, and asks one replica at a time.
+ */
+final class Search {
+    private static final int QUESTION_MS = 2000;
+    private static final int ANSWER_MS = QUESTION_MS + 3000;
+    private static final int SURVEY_MS = 3000;
+    /** Time for an election, in which a crowd should not ask. */
+    private static final int ELECTION_MS = 500;
+    /** The longest wait without a look at the deadlines. */
+    private static final int LOOK_MS = 250;
+    private static final int AGAIN_MS = 100;
+    /** Number of replicas that a crowd asks before its leases expire. */
+    private static final int ASKED_IN_TIME = 6;
+    private static final int MAX_SERVERS = 64;
+
+    private static final class Server {
+        final String address;
+        Link link;
+        boolean isChosen;
+        boolean isAsked;
+        /** When it is asked next, or when its answer is overdue. */
+        long dueMs;
+        int attempts;
+        /** Whether its last answer came from a replica that would serve this client. */
+        boolean isOwn;
+        Wire.Error refusal;
+        ByteString cellId = ByteString.EMPTY;
+
+        Server(String address) {
+            this.address = address;
+        }
+
+        boolean refusesWith(Wire.Code code) {
+            return refusal != null && refusal.getCode() == code;
+        }
+    }
+
+    private final Session session;
+    private final Cell cell;
+    private final Route route;
+    private final ByteString cellId;
+    private final Map<String, Server> servers = new LinkedHashMap<>();
+    private final List<Server> given = new ArrayList<>();
+    private long restUntilMs;
+    private long choseMs;
+    private int chosen;
+    private Server master;
+    private FindMasterReply reply;
+    private long surveyUntilMs;
+
+    /** Called with the monitor. */
+    Search(Session session, Route route, String lostAddress) {
+        this.session = session;
+        this.cell = session.cell;
+        this.route = route;
+        cellId = session.exists() ? session.cellId : route.id();
+        List<String> order = new ArrayList<>(route.servers());
+        Collections.shuffle(order);
+        order.addAll(session.members);
+        if (order.removeIf(address -> address.equals(lostAddress))) {
+            order.add(lostAddress);
+        }
+        order.forEach(address -> servers.computeIfAbsent(address, Server::new));
+        route.servers().forEach(address -> given.add(servers.get(address)));
+        long mostMs = Math.min(session.returnWithinMs, session.leaseLeftMs() / 2);
+        if (mostMs > 0) {
+            restUntilMs = Deadline.nowMs() + ThreadLocalRandom.current()
+                    .nextLong(Math.min(ELECTION_MS, mostMs / 4), mostMs);
+        }
+    }
+
+    /**
+     * Gives the session a link to the master. It returns without one at the deadline, or if the
+     * session needs none any more. It throws if the cell refuses this client.
+     */
+    void run(Deadline deadline) throws InterruptedException {
+        try {
+            for (Server server = awaitNext(deadline); server != null;
+                    server = awaitNext(deadline)) {
+                connect(server);
+            }
+        } finally {
+            synchronized (cell) {
+                servers.values().forEach(Search::hangUp);
+            }
+        }
+    }
+
+    /** Returns the next server that needs a connection, or null at the end of the search. */
+    private Server awaitNext(Deadline deadline) throws InterruptedException {
+        synchronized (cell) {
+            while (session.needsMaster() && !deadline.hasPassed()) {
+                long now = Deadline.nowMs();
+                if (master != null && isSurveyed(now)) {
+                    Link link = master.link;
+                    master.link = null;
+                    session.adopt(link, reply);
+                    return null;
+                }
+                judge();
+                long wakeMs = Math.min(now + LOOK_MS, master != null ? surveyUntilMs : choose(now));
+                for (Server server : servers.values()) {
+                    if (!server.isChosen || server == master) {
+                        continue;
+                    }
+                    if (server.dueMs <= now && server.isAsked) {
+                        ended(server, Link.error(Wire.Code.UNAVAILABLE, "no answer"));
+                        wakeMs = now;
+                    } else if (server.dueMs <= now && server.link == null) {
+                        return server;
+                    } else if (server.dueMs <= now) {
+                        ask(server);
+                    }
+                    wakeMs = Math.min(wakeMs, server.dueMs);
+                }
+                cell.wait(Math.max(1, wakeMs - now));
+            }
+            return null;
+        }
+    }
+
+    private boolean isCalmCrowd() {
+        return session.returnWithinMs > 0 && session.isCalm();
+    }
+
+    /** Adds a server to those that are asked, if it is time. Returns when to call it again. */
+    private long choose(long now) {
+        if (now < restUntilMs && session.isCalm()) {
+            return restUntilMs;
+        }
+        long gapMs = chosen < 2 ? 0 : 200;
+        if (session.returnWithinMs > 0 && chosen > 0) {
+            long leftMs = session.leaseLeftMs();
+            gapMs = Math.min((isCalmCrowd() ? 1000L : 500L) << Math.min(chosen - 1, 4),
+                    leftMs > 0 ? leftMs / ASKED_IN_TIME : Long.MAX_VALUE);
+        }
+        boolean allFailed = servers.values().stream().filter(server -> server.isChosen)
+                .allMatch(server -> server.attempts > 0 && !server.isOwn);
+        if (now < choseMs + gapMs && !allFailed) {
+            return choseMs + gapMs;
+        }
+        for (Server server : servers.values()) {
+            if (!server.isChosen) {
+                server.isChosen = true;
+                choseMs = now;
+                chosen++;
+                return now;
+            }
+        }
+        return Long.MAX_VALUE;
+    }
+
+    private void connect(Server server) {
+        synchronized (cell) {
+            server.isAsked = true;
+        }
+        try {
+            Link link = new Link(cell, server.address, route.tls(), why -> ended(server, why));
+            synchronized (cell) {
+                if (!cell.hasLoadedGrpc) {
+                    // A JVM with little processor time needs seconds for that.
+                    cell.hasLoadedGrpc = true;
+                    session.connectBy = Deadline.after(cell.settings.connectTimeout);
+                }
+                // If it is not asked any more, the connection has failed already.
+                if (server.isAsked) {
+                    server.link = link;
+                    ask(server);
+                }
+            }
+        } catch (ChubbyException e) {
+            synchronized (cell) {
+                ended(server, Link.error(Wire.Code.INVALID_ARGUMENT, e.getMessage()));
+            }
+        }
+    }
+
+    private void ask(Server server) {
+        server.isAsked = true;
+        server.dueMs = Deadline.nowMs() + ANSWER_MS;
+        server.link.send(ClientEnvelope.newBuilder().setFindMaster(FindMasterRequest.newBuilder()
+                .setCell(cell.wantedName()).setCellId(cellId).setLostEpoch(session.epoch)
+                .setWaitMs(master == null ? QUESTION_MS : 0)), answer -> answered(server, answer));
+    }
+
+    private static void hangUp(Server server) {
+        if (server.link != null) {
+            server.link.close();
+            server.link = null;
+        }
+    }
+
+    private void ended(Server server, Wire.Error why) {
+        hangUp(server);
+        master = server == master ? null : master;
+        note(server, why, false);
+    }
+
+    private void note(Server server, Wire.Error trouble, boolean isOwn) {
+        long pauseMs = Math.max(AGAIN_MS << Math.min(server.attempts++ / 4, 4),
+                isCalmCrowd() ? 1000 : 0);
+        server.isAsked = false;
+        server.isOwn = isOwn;
+        server.dueMs = Deadline.nowMs()
+                + ThreadLocalRandom.current().nextLong(pauseMs / 2, pauseMs * 3 / 2);
+        server.refusal = switch (ChubbyException.codeOf(trouble)) {
+            case UNAUTHENTICATED, PERMISSION_DENIED, WRONG_CELL, INVALID_ARGUMENT -> trouble;
+            default -> null;
+        };
+        session.troubles.put(server.address, trouble.getMessage());
+        cell.notifyAll();
+    }
+
+    private void answered(Server server, ServerEnvelope answer) {
+        FindMasterReply found = answer.getFindMaster();
+        server.cellId = answer.hasError() ? answer.getError().getCellId() : found.getCellId();
+        if (answer.hasError()) {
+            note(server, answer.getError(),
+                    ChubbyException.codeOf(answer.getError()) == ErrorCode.UNAVAILABLE);
+        } else if (!route.id().isEmpty() && !route.id().equals(found.getCellId())) {
+            note(server, Link.error(Wire.Code.WRONG_CELL,
+                    "its cell has not the id that the table of cells names"), false);
+        } else {
+            note(server, Link.error(Wire.Code.UNAVAILABLE,
+                    "it names the master " + found.getAddress()), true);
+            if (master == null && found.getSelf()) {
+                master = server;
+                reply = found;
+                surveyUntilMs = Deadline.nowMs() + SURVEY_MS;
+            } else if (master == null && servers.size() < MAX_SERVERS) {
+                Server named = servers.computeIfAbsent(found.getAddress(), Server::new);
+                named.isChosen = true;
+                if (!named.isAsked) {
+                    named.dueMs = Math.min(named.dueMs, Deadline.nowMs() + AGAIN_MS);
+                }
+            }
+        }
+    }
+
+    /**
+     * A session begins only in a cell to which all given servers belong. Otherwise two programs
+     * with one list of servers could hold one lock, each in another cell.
+     */
+    private boolean isSurveyed(long now) {
+        ByteString id = reply.getCellId();
+        if (!cellId.isEmpty() || id.isEmpty() || id.equals(cell.surveyedId)
+                || reply.getServersList().containsAll(route.servers())) {
+            return true;
+        }
+        boolean isComplete = true;
+        for (Server server : given) {
+            if (server.refusesWith(Wire.Code.WRONG_CELL)
+                    || !server.cellId.isEmpty() && !server.cellId.equals(id)) {
+                throw new ChubbyException(ErrorCode.WRONG_CELL, master.address + " and "
+                        + server.address + " are servers of different cells: run `chubbyd init` "
+                        + "once, and give each machine one of the directories that it makes");
+            }
+            if (server.attempts == 0 && !reply.getServersList().contains(server.address)) {
+                server.isChosen = true;
+                isComplete = false;
+            }
+        }
+        if (isComplete || now >= surveyUntilMs) {
+            cell.surveyedId = id;
+        }
+        return id.equals(cell.surveyedId);
+    }
+
+    /** Throws if further questions are of no use. One server alone ends no session. */
+    private void judge() {
+        List<Server> refusing = given.stream().filter(server -> server.refusal != null).toList();
+        boolean isNobodyLeft = servers.values().stream()
+                .allMatch(server -> server.attempts > 0 && !server.isOwn);
+        boolean mostRefuse = refusing.size() * 2 > given.size();
+        if (session.exists()) {
+            boolean isReplaced = servers.values().stream().anyMatch(server ->
+                    server.refusesWith(Wire.Code.WRONG_CELL)
+                            && (mostRefuse || session.members.contains(server.address)));
+            if (isNobodyLeft && (isReplaced || mostRefuse && session.leaseLeftMs() <= 0)) {
+                throw new ChubbyException(ErrorCode.SESSION_EXPIRED,
+                        "the servers do not take this session any more: " + session.troubles);
+            }
+        } else if (isNobodyLeft && (mostRefuse || !refusing.isEmpty() && !cell.wasReached)) {
+            Server first = refusing.get(0);
+            throw new ChubbyException(ChubbyException.codeOf(first.refusal),
+                    first.address + ": " + first.refusal.getMessage());
+        }
+    }
+}

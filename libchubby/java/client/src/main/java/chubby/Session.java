@@ -1,0 +1,393 @@
+package chubby;
+
+import static java.lang.System.Logger.Level.DEBUG;
+import static java.lang.System.Logger.Level.INFO;
+
+import chubby.internal.Wire;
+import chubby.internal.Wire.ClientEnvelope;
+import chubby.internal.Wire.ServerEnvelope;
+import com.google.protobuf.ByteString;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
+import java.util.concurrent.TimeoutException;
+
+/**
+ * A session: its link to the master, and its lease. The monitor of the cell guards all of it, and
+ * is never held while a thread waits for the network or runs the application's code.
+ *
+ * <p>The lease is renewed four times in its length, by a KeepAlive that is answered at once. So a
+ * silent master is noticed while most of the lease is left. The session then looks for the master
+ * beside its link, which it keeps in case the master is only slow.
+ */
+final class Session {
+    private static final int SILENCE_MS = 2000;
+    private static final int CREATION_MS = 5000;
+    /** The table of cells and DNS are read again after this time. */
+    private static final Duration SEARCH_TIME = Duration.ofSeconds(15);
+
+    final Cell cell;
+    final Calls calls = new Calls(this);
+    final Map<Long, Handle> handles = new HashMap<>();
+    /** What each server said last, for the message of a timeout. */
+    final Map<String, String> troubles = new TreeMap<>();
+    List<String> members = List.of();
+    ByteString cellId = ByteString.EMPTY;
+    long epoch;
+    long returnWithinMs;
+    long lastHandleNumber;
+    ChubbyException ended;
+    /** Until the cell has answered once, the settings may be wrong, and so the wait is limited. */
+    Deadline connectBy;
+
+    private final long leaseMs;
+    private long id;
+    private Link link;
+    private String lastAddress;
+    /** The limit of the cell that keeps the session from beginning, or null. */
+    private ChubbyException limit;
+    private boolean isReady;
+    private boolean needsMaster = true;
+    /** Number of links since the last one on which the master has answered. */
+    private int vainLinks;
+    private long leaseEndMs;
+    private long leaseEndUnixMs;
+    private boolean isSafe;
+    private Future<?> nextStep = CompletableFuture.completedFuture(null);
+    private Future<?> leaseTimer = nextStep;
+
+    Session(Cell cell) {
+        this.cell = cell;
+        leaseMs = cell.settings.lease.toMillis();
+        connectBy = Deadline.after(cell.settings.connectTimeout);
+    }
+
+    boolean exists() {
+        return id != 0;
+    }
+
+    boolean needsMaster() {
+        return needsMaster && ended == null && (cell.wasReached || !connectBy.hasPassed());
+    }
+
+    /** Tells whether no caller expects an answer soon. */
+    boolean isCalm() {
+        return exists() && calls.areAllHeld();
+    }
+
+    Link readyLink() {
+        return isReady ? link : null;
+    }
+
+    Wire.Header.Builder header() {
+        return Wire.Header.newBuilder().setSessionId(id).setEpoch(epoch);
+    }
+
+    /** Sends a request, and waits for its answer. Called without the monitor. */
+    ServerEnvelope ask(Request request, Deadline deadline) throws InterruptedException {
+        CompletableFuture<ServerEnvelope> result = new CompletableFuture<>();
+        Calls.Call call;
+        synchronized (cell) {
+            call = calls.start(request, Cell.completing(result));
+        }
+        try {
+            return deadline.await(result);
+        } catch (TimeoutException e) {
+            throw givenUp(call, unavailable());
+        } catch (ChubbyException e) {
+            throw e.code() == ErrorCode.SESSION_EXPIRED || e.code() == ErrorCode.CLOSED
+                    ? givenUp(call, e) : e;
+        } catch (InterruptedException e) {
+            givenUp(call, null);
+            throw e;
+        }
+    }
+
+    private ChubbyException givenUp(Calls.Call call, ChubbyException why) {
+        synchronized (cell) {
+            calls.withdraw(call);
+            return call.request.kind() != Request.Kind.CHANGE || !call.wasSent() ? why
+                    : new ChubbyException(ErrorCode.OUTCOME_UNKNOWN, "the change was sent, and no "
+                            + "answer came: read the node to learn whether it took effect", why);
+        }
+    }
+
+    ChubbyException unavailable() {
+        synchronized (cell) {
+            if (limit != null && !exists()) {
+                return limit.here();
+            }
+            return new ChubbyException(ErrorCode.UNAVAILABLE, "no master of the cell " + cell.name
+                    + " answered in time: check the addresses, that most replicas run, and whether"
+                    + " they need TLS" + (troubles.isEmpty() ? "" : " " + troubles));
+        }
+    }
+
+    // ---- the lease ----
+
+    /** The monotonic clock stands still while the machine sleeps, so the wall clock counts too. */
+    long leaseLeftMs() {
+        return Math.min(leaseEndMs - Deadline.nowMs(), leaseEndUnixMs - System.currentTimeMillis());
+    }
+
+    /** Tells whether the lease runs. If it has just expired, all held locks are lost. */
+    boolean checkLease() {
+        if (isSafe && leaseLeftMs() <= 0) {
+            isSafe = false;
+            new ArrayList<>(handles.values()).forEach(Handle::leaseExpired);
+        }
+        return isSafe;
+    }
+
+    /** The factor allows both clocks to be wrong by 1 %. */
+    private void renew(long sentMs, long sentUnixMs, long lastsMs) {
+        checkLease();
+        leaseEndMs = sentMs + lastsMs * 98 / 100;
+        leaseEndUnixMs = sentUnixMs + lastsMs * 98 / 100;
+        boolean wasSafe = isSafe;
+        isSafe = isSafe || leaseLeftMs() > 0;
+        watchLease();
+        vainLinks = 0;
+        needsMaster = false;
+        troubles.clear();
+        schedule(sentMs + Math.min(leaseMs, lastsMs) / 4 - Deadline.nowMs(), this::keepAlive);
+        if (!isReady) {
+            isReady = true;
+            calls.sendAll();
+            new ArrayList<>(handles.values()).forEach(Handle::glance);
+        }
+        if (isSafe && !wasSafe) {
+            new ArrayList<>(handles.values()).forEach(Handle::deliver);
+        }
+        cell.notifyAll();
+    }
+
+    /** A timer does not notice that the machine has slept, so it looks once a second. */
+    private void watchLease() {
+        leaseTimer.cancel(false);
+        if (checkLease()) {
+            leaseTimer = cell.later(Math.min(leaseLeftMs(), 1000), this::watchLease);
+        }
+    }
+
+    /** Replaces the step that comes next on this link. */
+    private void schedule(long delayMs, Runnable step) {
+        Future<?>[] own = new Future<?>[1];
+        nextStep.cancel(false);
+        own[0] = cell.later(delayMs, () -> {
+            if (!own[0].isCancelled()) {
+                step.run();
+            }
+        });
+        nextStep = own[0];
+    }
+
+    private void expectAnswer(long withinMs) {
+        schedule(withinMs << Math.min(Math.max(vainLinks - 1, 0), 3), () -> {
+            troubles.put(link.address, "no answer");
+            needsMaster = true;
+            cell.notifyAll();
+        });
+    }
+
+    private void create() {
+        long sentMs = Deadline.nowMs();
+        long sentUnixMs = System.currentTimeMillis();
+        expectAnswer(CREATION_MS);
+        link.send(ClientEnvelope.newBuilder().setCreateSession(Wire.CreateSessionRequest
+                .newBuilder().setCell(cell.wantedName()).setCellId(cellId).setLeaseMs((int) leaseMs)
+                .setHost(Host.NAME).setPid((int) Host.PID).setCommand(cell.settings.command)),
+                answer -> {
+                    Wire.CreateSessionReply reply = answer.getCreateSession();
+                    if (answer.hasError()) {
+                        refused(answer.getError(), this::create);
+                        return;
+                    }
+                    id = reply.getSessionId();
+                    epoch = reply.getEpoch();
+                    returnWithinMs = reply.getReturnWithinMs();
+                    cell.wasReached = true;
+                    renew(sentMs, sentUnixMs, reply.getLeaseMs());
+                });
+    }
+
+    private void keepAlive() {
+        long sentMs = Deadline.nowMs();
+        long sentUnixMs = System.currentTimeMillis();
+        Wire.KeepAliveRequest.Builder request = Wire.KeepAliveRequest.newBuilder()
+                .setHeader(header()).setImmediate(true).setCellId(cellId);
+        if (!isReady) {
+            // The news of a lost lock may have been lost with the old link.
+            handles.values().forEach(handle -> handle.nameIfHeld(request));
+        }
+        expectAnswer(Math.min(SILENCE_MS, leaseMs / 4));
+        link.send(ClientEnvelope.newBuilder().setKeepAlive(request), answer -> {
+            Wire.KeepAliveReply reply = answer.getKeepAlive();
+            if (answer.hasError()) {
+                refused(answer.getError(), this::keepAlive);
+                return;
+            }
+            if (isReady && reply.getFailedOver()) {
+                dropLink(Link.error(Wire.Code.UNAVAILABLE, "pushes may have been lost"));
+                return;
+            }
+            epoch = reply.getEpoch();
+            returnWithinMs = reply.getReturnWithinMs();
+            reply.getEventsList().forEach(this::heard);
+            renew(sentMs, sentUnixMs, (long) reply.getHeldMs() + reply.getLeftMs());
+        });
+    }
+
+    private void refused(Wire.Error error, Runnable again) {
+        ErrorCode code = ChubbyException.codeOf(error);
+        troubles.put(link.address, error.getMessage());
+        if (code == ErrorCode.RESOURCE_EXHAUSTED) {
+            limit = ChubbyException.of(error);
+            schedule(Math.max(50, error.getRetryAfterMs()), again);
+        } else if (code == ErrorCode.SESSION_EXPIRED
+                || !exists() && code != ErrorCode.UNAVAILABLE) {
+            end(ChubbyException.of(error));
+        } else if (code != ErrorCode.UNAVAILABLE && !checkLease()) {
+            end(new ChubbyException(ErrorCode.SESSION_EXPIRED, error.getMessage()));
+        } else {
+            dropLink(error);
+        }
+    }
+
+    private void pushed(ServerEnvelope push) {
+        push.getWatch().getEventsList().forEach(this::heard);
+        Wire.WaitEnded wait = push.getWaitEnded();
+        Handle waiter = handles.get(wait.getHandleNumber());
+        if (wait.getError().getCode() == Wire.Code.SESSION_EXPIRED) {
+            end(ChubbyException.of(wait.getError()));
+        } else if (waiter != null && wait.hasGrant()) {
+            waiter.endWait(push, null);
+        } else if (waiter != null) {
+            waiter.endWait(null, wait.hasError() ? ChubbyException.of(wait.getError())
+                    : new ChubbyException(ErrorCode.LOCK_LOST, "the wait was cancelled"));
+        }
+        if (push.hasSessionEnded()) {
+            end(new ChubbyException(ErrorCode.SESSION_EXPIRED,
+                    push.getSessionEnded().getError().getMessage()));
+        }
+    }
+
+    private void heard(Wire.Event event) {
+        Handle handle = handles.get(event.getHandleNumber());
+        if (handle != null && event.getKind() == Wire.EventKind.EVENT_LOCK_LOST) {
+            handle.lose(event.getMessage());
+        }
+    }
+
+    // ---- the link ----
+
+    void adopt(Link found, Wire.FindMasterReply reply) {
+        closeLink();
+        link = found;
+        link.onPush = this::pushed;
+        link.onEnd = this::dropLink;
+        lastAddress = link.address;
+        members = reply.getServersList();
+        epoch = reply.getEpoch();
+        needsMaster = false;
+        vainLinks++;
+        if (exists()) {
+            keepAlive();
+        } else {
+            cellId = reply.getCellId();
+            create();
+        }
+    }
+
+    void dropLink(Wire.Error why) {
+        troubles.put(link.address, why.getMessage());
+        closeLink();
+        // A master that takes no session must not be asked without a pause.
+        schedule(Math.min(50L * vainLinks, 1000), () -> {
+            needsMaster = true;
+            cell.notifyAll();
+        });
+    }
+
+    private void closeLink() {
+        nextStep.cancel(false);
+        isReady = false;
+        if (link != null) {
+            link.close();
+            link = null;
+        }
+    }
+
+    void end(ChubbyException why) {
+        if (ended != null) {
+            return;
+        }
+        ended = why;
+        isSafe = false;
+        leaseTimer.cancel(false);
+        closeLink();
+        new ArrayList<>(handles.values()).forEach(handle -> handle.lose(why.getMessage()));
+        calls.failAll(why);
+        cell.notifyAll();
+    }
+
+    /** The thread of the session. It looks for the master whenever the session needs one. */
+    void keep() {
+        ChubbyException why = new ChubbyException(ErrorCode.OTHER, "the session's thread failed");
+        try {
+            Route route = null;
+            while (awaitNeed()) {
+                route = findRoute(route);
+                Threads.LOG.log(DEBUG, "looking for the master of {0}", route.servers());
+                Search search;
+                synchronized (cell) {
+                    search = new Search(this, route, lastAddress);
+                }
+                search.run(Deadline.after(SEARCH_TIME));
+            }
+        } catch (ChubbyException e) {
+            why = e;
+        } catch (InterruptedException | RuntimeException | LinkageError e) {
+            why = new ChubbyException(ErrorCode.OTHER, "the session's thread failed: " + e, e);
+        } finally {
+            synchronized (cell) {
+                end(why);
+                why = ended;
+            }
+        }
+        Threads.LOG.log(why.code() == ErrorCode.OTHER ? INFO : DEBUG,
+                "the session in the cell {0} has ended: {1}", cell.name, why.getMessage());
+    }
+
+    private boolean awaitNeed() throws InterruptedException {
+        synchronized (cell) {
+            while (ended == null) {
+                if (!cell.wasReached && connectBy.hasPassed()) {
+                    throw unavailable();
+                }
+                if (needsMaster) {
+                    return true;
+                }
+                cell.wait(cell.wasReached ? 0 : Math.max(1, connectBy.leftNs() / 1_000_000));
+            }
+            return false;
+        }
+    }
+
+    /** A table or DNS that fails now is no reason to leave servers that are known. */
+    private Route findRoute(Route known) {
+        try {
+            cell.route = Route.find(cell.settings, cell.name).resolved();
+        } catch (ChubbyException e) {
+            if (known == null && (cell.route == null || e.code() != ErrorCode.UNAVAILABLE)) {
+                throw e;
+            }
+        }
+        return cell.route;
+    }
+}

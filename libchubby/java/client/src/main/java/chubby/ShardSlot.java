@@ -1,0 +1,114 @@
+package chubby;
+
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.function.Supplier;
+
+/** One shard of a member: the wait for its lock, and the work under it. One thread advances it. */
+final class ShardSlot {
+    private static final int PAUSE_FIRST_MS = 1000;
+    private static final int PAUSE_MAX_MS = 32_000;
+
+    boolean isWanted;
+
+    private final Shards group;
+    private final int number;
+    private final Supplier<Acquisition> starter;
+    private final Runnable bell;
+    private Acquisition acquisition;
+    private Shard shard;
+    private CompletableFuture<Void> returned;
+    private long notBeforeMs;
+    private long pauseMs;
+
+    ShardSlot(Shards group, int number, Supplier<Acquisition> starter, Runnable bell) {
+        this.group = group;
+        this.number = number;
+        this.starter = starter;
+        this.bell = bell;
+    }
+
+    /** Does what is due, and returns the time at which something is due without news. */
+    long advance(Shards.Work work) {
+        if (shard != null && returned.isDone()) {
+            shard = null;
+        }
+        if (!isWanted) {
+            stop();
+        } else if (acquisition != null && acquisition.result.isDone()) {
+            begin(work);
+        }
+        if (!isWanted || shard != null || acquisition != null) {
+            return Long.MAX_VALUE;
+        }
+        if (Deadline.nowMs() < notBeforeMs) {
+            return notBeforeMs;
+        }
+        acquisition = starter.get();
+        acquisition.result.whenComplete((lock, failure) -> bell.run());
+        return Long.MAX_VALUE;
+    }
+
+    /** Leaves the queue, or tells the work to stop. */
+    void stop() {
+        if (acquisition != null) {
+            acquisition.cancel();
+            acquisition = null;
+        }
+        if (shard != null) {
+            shard.stop();
+        }
+    }
+
+    void awaitReturn() {
+        if (shard != null) {
+            returned.join();
+        }
+    }
+
+    private void begin(Shards.Work work) {
+        CompletableFuture<FencedLock> result = acquisition.result;
+        acquisition = null;
+        try {
+            shard = new Shard(number, result.join());
+        } catch (CompletionException e) {
+            if (e.getCause() instanceof ChubbyException failure && !Shards.mayRetry(failure)) {
+                throw failure.here();
+            }
+            notBeforeMs = Deadline.nowMs() + Shards.RETRY_MS;
+            return;
+        }
+        Shard begun = shard;
+        returned = new CompletableFuture<>();
+        begun.lock().whenLost().thenAccept(why -> {
+            begun.stop();
+            group.warn("shard " + number + " was lost: " + why, null);
+        });
+        group.cell.threads.run(() -> work(work, begun));
+    }
+
+    /** The other thread looks at what this one changes only after {@code returned} is done. */
+    private void work(Shards.Work work, Shard begun) {
+        long beganMs = Deadline.nowMs();
+        Exception failure = null;
+        try {
+            begun.run(work);
+        } catch (Exception e) {
+            failure = e;
+        } finally {
+            boolean wasAsked = !begun.isActive() && !begun.lock().wasReleased();
+            begun.lock().release();
+            if (!wasAsked) {
+                pauseMs = pauseMs == 0 || Deadline.nowMs() - beganMs > PAUSE_MAX_MS
+                        ? PAUSE_FIRST_MS : Math.min(2 * pauseMs, PAUSE_MAX_MS);
+                notBeforeMs = Deadline.nowMs() + pauseMs;
+                group.warn("shard " + number + ": the work has ended by itself; beginning again in "
+                        + pauseMs / 1000 + " s", failure);
+            } else if (failure != null && !(failure instanceof InterruptedException)) {
+                group.warn("shard " + number + ": the work failed while it stopped", failure);
+            }
+            returned.complete(null);
+            bell.run();
+        }
+    }
+}

@@ -1,0 +1,2 @@
+/** A real cell for the tests of programs that use chubby. */
+package chubby.testing;

@@ -1,0 +1,37 @@
+<?xml version="1.0" encoding="UTF-8"?>
+<project xmlns="http://maven.apache.org/POM/4.0.0">
+  <modelVersion>4.0.0</modelVersion>
+  <parent>
+    <groupId>chubby</groupId>
+    <artifactId>chubby-parent</artifactId>
+    <version>0.3.0</version>
+  </parent>
+
+  <artifactId>chubby-shedlock</artifactId>
+  <description>A lock provider for ShedLock that keeps its locks in a chubby cell</description>
+
+  <properties>
+    <module.name>chubby.shedlock</module.name>
+    <shedlock.version>6.10.0</shedlock.version>
+  </properties>
+
+  <dependencies>
+    <dependency>
+      <groupId>${project.groupId}</groupId>
+      <artifactId>chubby-client</artifactId>
+      <version>${project.version}</version>
+    </dependency>
+    <dependency>
+      <groupId>net.javacrumbs.shedlock</groupId>
+      <artifactId>shedlock-core</artifactId>
+      <version>${shedlock.version}</version>
+    </dependency>
+
+    <dependency>
+      <groupId>net.javacrumbs.shedlock</groupId>
+      <artifactId>shedlock-spring</artifactId>
+      <version>${shedlock.version}</version>
+      <scope>test</scope>
+    </dependency>
+  </dependencies>
+</project>

@@ -1,0 +1,178 @@
+"""The Java library: its own tests, its fence, and the programs of its manual.
+
+The conformance suite and the tests of shards have a row for it too.
+"""
+import contextlib
+import os
+import re
+import signal
+import subprocess
+import sys
+import tempfile
+
+from lib import cases, java, ports
+from lib import cell as cells
+from lib.cases import case, long_case
+
+sys.path.insert(0, f"{cells.TOP}/deploy/fencing")
+import storages  # noqa: E402
+
+SOURCES = f"{cells.TOP}/libchubby/java"
+START_S = 3 * cases.HANG_S  # A JVM needs long to start on a busy machine.
+
+
+class Postgresql(storages.Postgresql):
+    """The drivers for Java need a port."""
+
+    port = 0
+
+    def url(self):
+        return f"postgresql://postgres@127.0.0.1:{self.port}/postgres"
+
+    def jdbc(self):
+        return f"jdbc:postgresql://127.0.0.1:{self.port}/postgres?user=postgres"
+
+    def commands(self):
+        prepare, server = super().commands()
+        return [prepare, server + ["-p", str(self.port), "-c", "listen_addresses=127.0.0.1"]]
+
+
+class Mariadb(storages.Mariadb):
+    port = 0
+
+    def jdbc(self):
+        return f"jdbc:mariadb://127.0.0.1:{self.port}/demo?user=root"
+
+    def commands(self):
+        prepare, server = super().commands()
+        server.remove("--skip-networking")
+        return [prepare, server + [f"--port={self.port}", "--bind-address=127.0.0.1"]]
+
+
+class Sqlite(storages.Sqlite):
+    def jdbc(self):
+        return f"jdbc:{self.url()}"
+
+
+@contextlib.contextmanager
+def database(kind):
+    with tempfile.TemporaryDirectory(prefix="chubby-java-") as room:
+        db, base = kind(room, cells.CHUBBY), ports.free_base(ports.PER_BASE)
+        db.port = base + 1
+        try:
+            with storages.server(db):
+                db.install()
+                yield db
+        except storages.Missing as e:
+            raise cases.Missing(str(e)) from None
+        finally:
+            ports.release_base(base)
+
+
+def run(words, **how):
+    r = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                       errors="replace", timeout=600, check=False, **how)
+    assert r.returncode == 0, r.stdout[-12000:]
+    return r.stdout
+
+
+def junit(module):
+    env = {name: value for name, value in os.environ.items() if not name.startswith("CHUBBY_")}
+    said = run([*java.command("org.junit.platform.console.ConsoleLauncher", module), "execute",
+                "--fail-if-no-tests", "--disable-banner", "--disable-ansi-colors",
+                "--details-theme=ascii", "--scan-class-path", java.class_path(module)[0]],
+               cwd=f"{SOURCES}/{module}", env=dict(env, CHUBBYD=cells.CHUBBYD, CHUBBY=cells.CHUBBY,
+                                                   CHUBBY_CELLS="", LC_ALL="C.UTF-8"))
+    print(*re.findall(r"bytes for .*|\d+ tests successful", said), sep="\n")
+
+
+@case
+def client():
+    """the tests of the client pass; the compiler and doclint have found nothing"""
+    cases.needs("openssl")
+    junit("client")
+
+
+@case
+def shedlock():
+    """the tests of the provider for ShedLock pass"""
+    junit("shedlock")
+
+
+@case
+def style():
+    """Checkstyle finds nothing"""
+    with java.alone():
+        java.maven(cells.TOP, f"{java.ROOM}/style", "-N", "checkstyle:check")
+
+
+@case
+def fences():
+    """each database refuses an old token with StaleTokenException, and nothing else with it"""
+    with database(Postgresql) as a, database(Mariadb) as b, database(Sqlite) as c:
+        run([*java.command("chubby.programs.FenceCheck"), f"jdbc:sqlite:{c.room}/no-fence.db",
+             a.jdbc(), b.jdbc(), c.jdbc()])
+
+
+@case
+def leader():
+    """the manual's leader has at most 20 lines; when it is deposed, another one numbers on"""
+    with open(f"{SOURCES}/README.md", encoding="utf-8") as f:
+        program = re.search(r"(?s)```java\n(import .*?)```", f.read()).group(1)
+    assert program.count("\n") <= 20
+    jars = ":".join(java.class_path()[1:])
+    with database(Postgresql) as db, cells.Cell(1) as c:
+        db.run("CREATE TABLE invoices (number bigint PRIMARY KEY, token bigint NOT NULL);"
+               "CREATE TRIGGER fenced BEFORE INSERT ON invoices FOR EACH STATEMENT "
+               "EXECUTE FUNCTION chubby.fenced('/ls/local/invoices')")
+        with open(c.path("Invoices.java"), "w", encoding="utf-8") as f:
+            f.write(program)
+        run(["javac", *(f"-J{flag}" for flag in java.FLAGS), "-cp", jars, "Invoices.java"],
+            cwd=c.data)
+
+        def start_and_wait(terms):
+            process = subprocess.Popen(["java", *java.FLAGS, "-cp", f"{jars}:.", "Invoices",
+                                        db.jdbc()], cwd=c.data,
+                                       env=dict(c.env, CHUBBY_TIMEOUT=str(START_S)))
+            cells.wait_for("an invoice of a new leader", lambda: db.run(
+                "SELECT count(DISTINCT token) FROM invoices")[0][0] >= terms, START_S)
+            return process
+
+        first = start_and_wait(1)
+        assert c.chubby("leader", "/ls/local/invoices").stdout == "my-host:8080\n"
+        first.send_signal(signal.SIGSTOP)
+        c.chubby("revoke", "--yes", "/ls/local/invoices")
+        start_and_wait(2)
+        first.send_signal(signal.SIGCONT)
+        cells.wait_for("the old leader to be a candidate again", lambda: c.chubby(
+            "who", "--json", "/ls/local/invoices").stdout.count("my-host:8080") == 2, START_S)
+        numbers, tokens = zip(*db.run("SELECT number, token FROM invoices ORDER BY number"))
+        assert numbers == tuple(range(1, len(numbers) + 1)) and list(tokens) == sorted(tokens)
+
+
+@long_case
+def spring():
+    """two Spring programs with @SchedulerLock run a job once in each period, through a killed
+    master"""
+    command = java.command("chubby.shedlock.SpringJob", "shedlock")
+    with cells.Cell(3, lease_ms=1000) as c:
+        def lines():
+            with open(c.path("runs"), encoding="utf-8") as f:
+                return f.read().split()
+
+        def periods():
+            return [int(line) for line in lines() if line != "ready"]
+
+        def wait_for_runs():
+            count = len(periods()) + 3
+            cells.wait_for("three runs", lambda: len(periods()) >= count, START_S)
+
+        with open(c.path("runs"), "ab") as runs:
+            programs = [subprocess.Popen(command, env=c.env, stdout=runs) for _ in range(2)]
+        cells.wait_for("both programs", lambda: lines().count("ready") == 2, START_S)
+        wait_for_runs()
+        c.fail_over()
+        wait_for_runs()
+        seen = periods()
+        assert seen == list(range(seen[0], seen[0] + len(seen))), seen
+        assert [program.poll() for program in programs] == [None, None]

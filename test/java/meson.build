@@ -1,0 +1,22 @@
+# The Java library. Its tests build it with Maven, so `ninja` and `test/run` need no Java.
+if sanitized
+  subdir_done()
+endif
+java_needs = [chubbyd_exe, chubby_exe]
+java_shards = ['shards', 'ninth_worker', 'killed_master', 'hand_over', 'losses', 'paused',
+  'name_is_taken', 'ends_by_itself', 'another_number', '--kind', 'java']
+java_kind = cell_env + {'CHUBBY_TEST_KINDS': 'java'}
+java_long = cell_env + {'CHUBBY_TEST_LONG': '1'}
+
+test('java', python, args: cell_run + files('java_test.py'), suite: ['cell', 'builds'],
+  timeout: 1200, env: cell_env, depends: java_needs)
+test('java-shards', python, suite: 'cell', timeout: 900, env: java_kind,
+  args: cell_run + ['shards', 'hand_over', 'losses', '--kind', 'java'], depends: java_needs)
+
+test('java-shards-long', python, args: cell_run + java_shards, suite: ['cell', 'nightly'],
+  timeout: 1800, env: java_kind, depends: java_needs + cell_programs['shard_worker'])
+test('java-newest', python, args: cell_run + files('java_test.py'), suite: ['cell', 'nightly'],
+  timeout: 1800, env: java_long + {'CHUBBY_TEST_NEWEST': '1'}, depends: java_needs)
+test('conformance-java-newest', python, suite: ['cell', 'nightly'], timeout: 1800,
+  args: [cell_run, files('../conformance/conformance_test.py'), '--client', 'java', '--tls', '1'],
+  env: java_long + {'CHUBBY_TEST_NEWEST': '1'}, depends: java_needs)
