@@ -3,6 +3,7 @@ if sanitized
   subdir_done()
 endif
 java_needs = [chubbyd_exe, chubby_exe]
+# The large groups would need too many JVMs.
 java_shards = ['shards', 'ninth_worker', 'killed_master', 'hand_over', 'losses', 'paused',
   'name_is_taken', 'ends_by_itself', 'another_number', '--kind', 'java']
 java_kind = cell_env + {'CHUBBY_TEST_KINDS': 'java'}
@@ -14,7 +15,10 @@ test('java-shards', python, suite: 'cell', timeout: 900, env: java_kind,
   args: cell_run + ['shards', 'hand_over', 'losses', '--kind', 'java'], depends: java_needs)
 
 test('java-shards-long', python, args: cell_run + java_shards, suite: ['cell', 'nightly'],
-  timeout: 1800, env: java_kind, depends: java_needs + cell_programs['shard_worker'])
+  timeout: 1800, env: java_kind + {'CHUBBY_TEST_NIGHTLY': '0'},
+  depends: [java_needs, cell_programs['shard_worker']])
+test('java-shards-storm', python, suite: ['cell', 'nightly'], timeout: 1800, env: java_kind,
+  args: [cell_run, 'shards_storm'], depends: [java_needs, libchubby, cell_programs['shard_worker']])
 test('java-newest', python, args: cell_run + files('java_test.py'), suite: ['cell', 'nightly'],
   timeout: 1800, env: java_long + {'CHUBBY_TEST_NEWEST': '1'}, depends: java_needs)
 test('conformance-java-newest', python, suite: ['cell', 'nightly'], timeout: 1800,

@@ -50,7 +50,8 @@ def digest(top: str) -> str:
 def built(top: str = TOP) -> str:
     """Returns the directory of the build. CHUBBY_TEST_NEWEST=1 takes the newest gRPC."""
     versions = NEWEST if os.environ.get("CHUBBY_TEST_NEWEST") == "1" else ()
-    output = os.path.join(ROOM, ("newest" if versions else "oldest") + ("" if top == TOP else "-2"))
+    # A copy of the sources with a planted bug is built inside that copy.
+    output = os.path.join(ROOM if top == TOP else top, "newest" if versions else "oldest")
     stamp = os.path.join(output, "sources")
     with alone():
         wanted = digest(top)
