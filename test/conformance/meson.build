@@ -16,11 +16,16 @@ conformance_clients = {
 # By day the examples play only the cases whose rules their pages teach.
 example_cases = ['silent_master', 'forgotten_connection', 'short_outage', 'cut_off',
   'sleeping_machine', 'revoked_unheard', 'certificate']
+# Each case starts a JVM, which is expensive. So by day Java plays half of them.
+java_cases = ['silent_master', 'long_outage', 'cut_off', 'paused_waiter', 'stale_grant',
+  'sleeping_machine', 'revoked_unheard', 'lost_grant', 'each_answer_lost',
+  'cancel_after_lost_grant', 'many_locks', 'many_waiters']
 
 foreach client, needs : conformance_clients
   words = [cell_run, files('conformance_test.py'), '--client', client]
   test('conformance-' + client, python, suite: 'cell', timeout: 900, priority: 200, env: cell_env,
-    args: words + (client.endswith('-example') ? example_cases : []),
+    args: words + (client.endswith('-example') ? example_cases : [])
+      + (client == 'java' ? java_cases : []),
     depends: [chubbyd_exe, chubby_exe, needs])
   foreach name, tls : {'long': '0', 'tls': '1'}
     test('conformance-' + client + '-' + name, python, args: words + ['--tls', tls],
