@@ -31,9 +31,10 @@ def alone() -> Iterator[None]:
 
 
 def maven(top: str, output: str, *words: str) -> None:
+    options = " ".join([*FLAGS, os.environ.get("MAVEN_OPTS", "")])
     r = subprocess.run(["mvn", "-B", "-q", f"-Dchubby.build={output}", *words],
                        cwd=f"{top}/libchubby/java", capture_output=True, text=True, check=False,
-                       env=dict(os.environ, MAVEN_OPTS=" ".join(FLAGS)), timeout=900)
+                       env=dict(os.environ, MAVEN_OPTS=options), timeout=900)
     assert r.returncode == 0, r.stdout[-8000:] + r.stderr[-2000:]
 
 
