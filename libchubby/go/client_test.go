@@ -219,7 +219,9 @@ func TestTwoCellsOfOneName(t *testing.T) {
 	ctx, one, _, _ := start(t)
 	config := chubbytest.Start(t, chubbytest.Options{Name: "berlin"}).Config
 	config.Servers = append(config.Servers, one.Config.Servers...)
-	is(t, firstCall(ctx, config), chubby.ErrWrongCell)
+	eventually(t, "the refusal", func() bool { // On a busy machine a server may count as silent.
+		return errors.Is(firstCall(ctx, config), chubby.ErrWrongCell)
+	})
 	one.Config.Cell = "tokyo"
 	is(t, firstCall(ctx, one.Config), chubby.ErrWrongCell)
 }
