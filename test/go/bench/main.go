@@ -83,10 +83,17 @@ func times(pair func(int)) func(int) {
 }
 
 func crowd(servers []string, clients int) func(int) {
-	var locks []*chubby.Lock
-	for i := range clients {
-		locks = append(locks, must(newClient(servers).Lock(ctx, path(i))))
+	const atOnce = 20
+	var all sync.WaitGroup
+	locks := make([]*chubby.Lock, clients)
+	for first := range atOnce {
+		all.Go(func() {
+			for i := first; i < clients; i += atOnce {
+				locks[i] = must(newClient(servers).Lock(ctx, path(i)))
+			}
+		})
 	}
+	all.Wait()
 	writer := newClient(servers)
 	return func(seconds int) {
 		longest, lost := time.Duration(0), 0
