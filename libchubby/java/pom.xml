@@ -20,8 +20,9 @@
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
     <!-- The project's tests build outside the source tree. -->
     <chubby.output>${project.basedir}/target</chubby.output>
-    <!-- The oldest versions that work. A program may choose newer ones. -->
-    <grpc.version>1.75.0</grpc.version>
+    <!-- The oldest versions that are tested. gRPC 1.75 garbles what it receives under load if an
+         older Netty, such as ZooKeeper's, is on the class path. -->
+    <grpc.version>1.85.1</grpc.version>
     <protobuf.version>3.25.8</protobuf.version>
   </properties>
 
