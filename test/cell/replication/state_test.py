@@ -138,6 +138,7 @@ def nobody_knows():
         client.change()
         c.allow_restarts()
         cells.wait_for("the wrong state to be set aside", lambda: asides(c, master), 30, 0.1)
+        c.wait_master(other_than=master)
         client.change()
         c.settle()
         assert not asides(c, other) and not asides(c, away)
