@@ -8,6 +8,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
 	"iter"
 	"net"
 	"os"
@@ -18,6 +19,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -224,6 +226,46 @@ func TestTwoCellsOfOneName(t *testing.T) {
 	})
 	one.Config.Cell = "tokyo"
 	is(t, firstCall(ctx, one.Config), chubby.ErrWrongCell)
+}
+
+// lateServer returns an address that hangs up until isUp is set, and then leads to target.
+func lateServer(t *testing.T, target string, isUp *atomic.Bool) string {
+	listener := must(net.Listen("tcp", "127.0.0.1:0"))
+	t.Cleanup(func() { listener.Close() })
+	forward := func(near net.Conn) {
+		defer near.Close()
+		if !isUp.Load() {
+			return
+		}
+		if far, err := net.Dial("tcp", target); err == nil {
+			go func() { io.Copy(far, near); far.Close() }()
+			io.Copy(near, far)
+		}
+	}
+	go func() {
+		for near, err := listener.Accept(); err == nil; near, err = listener.Accept() {
+			go forward(near)
+		}
+	}()
+	return listener.Addr().String()
+}
+
+func TestOtherCellEndsNoSession(t *testing.T) {
+	ctx, own, _, _ := start(t)
+	other := chubbytest.Start(t, chubbytest.Options{Name: "berlin"})
+	must(other.Client(t).Write(ctx, path, []byte("other")))
+	var isUp atomic.Bool
+	own.Config.Servers = append(own.Config.Servers, lateServer(t, other.Config.Servers[0], &isUp))
+	own.Config.Lease = time.Minute
+	client := own.Client(t)
+	must(client.Write(ctx, path, []byte("own")))
+	lock := must(client.Lock(ctx, path))
+
+	isUp.Store(true)
+	pid := strings.TrimSpace(string(must(os.ReadFile(filepath.Join(own.Dir, "1", "pid")))))
+	is(t, must(os.FindProcess(must(strconv.Atoi(pid)))).Kill(), nil) // It is started again.
+	equal(t, string(must(client.Read(ctx, path)).Data), "own")
+	is(t, lock.Unlock(ctx), nil)
 }
 
 func TestTableOfCells(t *testing.T) {

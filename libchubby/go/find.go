@@ -127,7 +127,10 @@ func (h *search) judge(latest map[string]finding, servers int) error {
 		troubles = append(troubles, server+": "+f.err.Error())
 		switch {
 		case errors.Is(f.err, ErrWrongCell):
-			foreign = f.err
+			// A stranger in the application's list says nothing about the session's cell.
+			if h.id == 0 || server == h.master || slices.Contains(h.members, server) {
+				foreign = f.err
+			}
 		case isAny(f.err, ErrCertificate, ErrConfig):
 			refused = f.err
 		case f.reply != nil || toldIn(f.err) != nil:
