@@ -79,12 +79,9 @@ func (h *search) run(ctx context.Context) (finding, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
-	servers, atOnce, step := h.servers(), 2, 200*time.Millisecond
+	servers, atOnce := h.servers(), 2
 	if h.returnWithin > 0 {
-		atOnce, step = 1, 500*time.Millisecond
-	}
-	if left := h.leaseLeft(); left > 0 { // Several servers may be silent.
-		step = min(step, left/6)
+		atOnce = 1
 	}
 	findings, latest, asked := make(chan finding), map[string]finding{}, 0
 	askNext := func() {
@@ -101,13 +98,15 @@ func (h *search) run(ctx context.Context) (finding, error) {
 		select {
 		case <-ctx.Done():
 			return finding{}, ctx.Err()
-		case <-time.After(step):
+		case <-time.After(h.gap(asked)):
 			askNext()
 		case f := <-findings:
 			if f.master != nil {
 				return f, nil
 			}
-			if _, again := latest[f.server]; !again {
+			// In a crowd only a server that cannot help passes its turn to the next.
+			helps := f.reply != nil || toldIn(f.err).GetCode() == pb.Code_UNAVAILABLE
+			if _, again := latest[f.server]; !again && (h.returnWithin == 0 || !helps) {
 				askNext()
 			}
 			latest[f.server] = f
@@ -116,6 +115,20 @@ func (h *search) run(ctx context.Context) (finding, error) {
 			}
 		}
 	}
+}
+
+// gap returns the time after which one more server is asked.
+func (h *search) gap(asked int) time.Duration {
+	gap := 200 * time.Millisecond
+	if h.returnWithin > 0 {
+		if gap = 500 * time.Millisecond << min(asked-1, 2); !h.isAwaited() {
+			gap *= 2
+		}
+	}
+	if left := h.leaseLeft(); left > 0 { // Several servers may be silent.
+		gap = min(gap, max(left/6, 20*time.Millisecond))
+	}
+	return gap
 }
 
 // judge returns an error if the answers so far show that no further search can help.
@@ -186,6 +199,9 @@ func (h *search) ask(ctx context.Context, server string, patience time.Duration)
 		return f
 	}
 	defer h.visiting.Delete(named)
+	if h.returnWithin > 0 { // The master serves others first, and a new connection queues anew.
+		patience += time.Second + min(h.returnWithin/4, max(h.leaseLeft()/4, 0))
+	}
 	there := h.visit(ctx, named, &pb.FindMasterRequest{Cell: h.route.name, CellId: f.reply.CellId},
 		patience)
 	if there.master != nil {
