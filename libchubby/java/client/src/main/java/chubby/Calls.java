@@ -18,6 +18,8 @@ final class Calls {
     private static final int WINDOW = 64;
     /** A master refuses more than some hundred calls of a session at once. */
     private static final int IN_FLIGHT_MAX = 128;
+    /** A master refuses more than 1,024 open calls on a stream, even a KeepAlive. */
+    private static final int HELD_MAX = 512;
     private static final int AGAIN_MS = 20;
 
     /** Takes either an answer or a failure. The other one is null. */
@@ -54,6 +56,8 @@ final class Calls {
     private final TreeSet<Long> unanswered = new TreeSet<>();
     private long lastNumber;
     private int inFlight;
+    /** Number of calls that the master holds on this link, with those that were withdrawn. */
+    private int held;
 
     Calls(Session session) {
         this.session = session;
@@ -92,9 +96,10 @@ final class Calls {
     /** Sends all calls on a new link. */
     void sendAll() {
         inFlight = 0;
+        held = 0;
         beyondWindow.clear();
         beyondFlight.clear();
-        open.forEach(this::send);
+        new ArrayList<>(open).forEach(this::send);
     }
 
     void failAll(ChubbyException why) {
@@ -115,6 +120,12 @@ final class Calls {
             beyondFlight.add(call);
             return;
         }
+        if (!counts && held >= HELD_MAX) {
+            finish(call, null, new ChubbyException(ErrorCode.RESOURCE_EXHAUSTED, HELD_MAX
+                    + " watches of a client may wait in a cell: watch a directory, or use another"
+                    + " client"));
+            return;
+        }
         Header.Builder header = session.header();
         if (call.request.kind() == Request.Kind.CHANGE) {
             if (call.number == 0 && !hasRoom()) {
@@ -132,8 +143,10 @@ final class Calls {
         call.sendings++;
         call.sentOn = link;
         inFlight += counts ? 1 : 0;
+        held += counts ? 0 : 1;
         link.send(envelope, answer -> {
             inFlight -= counts ? 1 : 0;
+            held -= counts ? 0 : 1;
             answered(call, answer);
             sendQueued();
         });

@@ -168,6 +168,30 @@ class ClientTest {
     }
 
     @Test
+    void tooManyWatchesAreRefusedAndHarmNoLock() throws Exception {
+        FencedLock lock = client.lock("/ls/local/beside-watches");
+        List<Watch> watches = new ArrayList<>();
+        while (watches.size() < 1100) { // They are more than a stream may have calls.
+            watches.add(client.watch("/ls/local/quiet"));
+        }
+        int refusals = 0;
+        for (Watch watch : watches) {
+            try {
+                watch.poll(Duration.ZERO);
+            } catch (ChubbyException e) {
+                e.unless(ErrorCode.RESOURCE_EXHAUSTED);
+                refusals++;
+            }
+        }
+        // A master that refuses this call refuses a KeepAlive too.
+        assertTrue(client.checkSequencer(lock.sequencer()).isPresent());
+        assertTrue(refusals > 0);
+        client.write("/ls/local/quiet", utf8(""));
+        assertEquals(Change.Kind.CREATED, watches.get(0).take().get(0).kind());
+        assertEquals(Change.Kind.CREATED, watches.get(1099).take().get(0).kind());
+    }
+
+    @Test
     void theToolAndJavaSeeTheSameLeader() throws Exception {
         String path = "/ls/local/election";
         Election election = client.election(path);
