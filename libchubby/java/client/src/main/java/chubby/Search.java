@@ -243,7 +243,7 @@ final class Search {
         } else {
             note(server, Link.error(Wire.Code.UNAVAILABLE,
                     "it names the master " + found.getAddress()), true);
-            if (master == null && found.getSelf()) {
+            if (master == null && found.getSelf() && keepsName(server)) {
                 master = server;
                 reply = found;
                 surveyUntilMs = Deadline.nowMs() + SURVEY_MS;
@@ -255,6 +255,15 @@ final class Search {
                 }
             }
         }
+    }
+
+    /**
+     * At a UNIX socket the cell knows the client by its user, and elsewhere by its certificate. A
+     * session that began under one name would not be the client's at the next master.
+     */
+    private boolean keepsName(Server server) {
+        return route.tls() == null || !server.address.startsWith("unix:")
+                || given.stream().allMatch(other -> other.address.startsWith("unix:"));
     }
 
     /**

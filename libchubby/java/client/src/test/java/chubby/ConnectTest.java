@@ -6,6 +6,7 @@ import static chubby.Checks.run;
 import static chubby.Checks.utf8;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import chubby.testing.DevCell;
@@ -19,6 +20,7 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.FutureTask;
@@ -84,6 +86,25 @@ class ConnectTest {
             refused(ErrorCode.WRONG_CELL, "different cells", () ->
                     list(builder().servers(BERLIN.servers() + "," + twin.servers()), "/ls/local"));
             list(builder().servers("unix:" + sockets + "/twin"), "/ls/berlin");
+        }
+    }
+
+    @Test
+    void aSocketBesideOtherServersDoesNotChangeThePrincipal() throws Exception {
+        try (DevCell cell = DevCell.start("--tls", "--", "--listen-unix", sockets + "/mixed")) {
+            String socket = "unix:" + sockets + "/mixed";
+            List<String> names = new ArrayList<>();
+            for (String servers : List.of(socket, socket + "," + cell.servers(), cell.servers())) {
+                ChubbyClient.Builder builder = cell.client().servers(servers).lease(HANG);
+                try (ChubbyClient client = builder.connectTimeout(HANG).build()) {
+                    client.lock("/ls/local/job");
+                    names.add(run(Checks.TOOL, "who", "--json", "--servers", cell.servers(),
+                            "--tls", builder.texts.get("tls"), "/ls/local/job")
+                            .replaceFirst("(?s).*\"principal\": *\"(.*?)\".*", "$1"));
+                }
+            }
+            assertNotEquals(names.get(2), names.get(0));
+            assertEquals(names.get(2), names.get(1));
         }
     }
 
