@@ -59,6 +59,7 @@ final class Search {
     private final Cell cell;
     private final Route route;
     private final ByteString cellId;
+    private final String lostAddress;
     private final Map<String, Server> servers = new LinkedHashMap<>();
     private final List<Server> given = new ArrayList<>();
     private long restUntilMs;
@@ -73,6 +74,7 @@ final class Search {
         this.session = session;
         this.cell = session.cell;
         this.route = route;
+        this.lostAddress = lostAddress;
         cellId = session.exists() ? session.cellId : route.id();
         List<String> order = new ArrayList<>(route.servers());
         Collections.shuffle(order);
@@ -297,14 +299,16 @@ final class Search {
 
     /** Throws if further questions are of no use. One server alone ends no session. */
     private void judge() {
-        List<Server> refusing = given.stream().filter(server -> server.refusal != null).toList();
+        // A stranger in the application's list says nothing about the session's cell.
+        List<Server> refusing = given.stream().filter(server -> server.refusal != null
+                && !(session.exists() && server.refusesWith(Wire.Code.WRONG_CELL))).toList();
         boolean isNobodyLeft = servers.values().stream()
                 .allMatch(server -> server.attempts > 0 && !server.isOwn);
         boolean mostRefuse = refusing.size() * 2 > given.size();
         if (session.exists()) {
             boolean isReplaced = servers.values().stream().anyMatch(server ->
-                    server.refusesWith(Wire.Code.WRONG_CELL)
-                            && (mostRefuse || session.members.contains(server.address)));
+                    server.refusesWith(Wire.Code.WRONG_CELL) && (server.address.equals(lostAddress)
+                            || session.members.contains(server.address)));
             if (isNobodyLeft && (isReplaced || mostRefuse && session.leaseLeftMs() <= 0)) {
                 throw new ChubbyException(ErrorCode.SESSION_EXPIRED,
                         "the servers do not take this session any more: " + session.troubles);

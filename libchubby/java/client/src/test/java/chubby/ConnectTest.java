@@ -136,6 +136,25 @@ class ConnectTest {
     }
 
     @Test
+    void serversOfAnotherCellEndNoSession() throws Exception {
+        Path table = home.resolve("chubby-cells.conf");
+        try (DevCell own = DevCell.start("--cell", "berlin");
+                DevCell twin = DevCell.start("--cell", "berlin", "--", "--listen-unix",
+                        sockets + "/stranger");
+                ChubbyClient client = builder().lease(HANG).build()) {
+            String entry = "[berlin]\nservers = " + own.servers();
+            Files.writeString(table, entry);
+            FencedLock lock = client.lock("/ls/berlin/job");
+            Files.writeString(table, entry + "," + twin.servers() + ",unix:" + sockets
+                    + "/stranger");
+            long pid = Long.parseLong(Files.readString(own.data().resolve("1/pid")).strip());
+            ProcessHandle.of(pid).orElseThrow().destroyForcibly(); // It is started again.
+            assertTrue(client.read("/ls/berlin/job").isPresent());
+            assertTrue(lock.isHeld());
+        }
+    }
+
+    @Test
     void dnsNamesTheServers() throws Exception {
         Files.writeString(home.resolve("chubby-cells.conf"), "domain = example.test\n");
         try (DatagramSocket dns = new DatagramSocket(0, InetAddress.getByName("127.0.0.1"))) {
