@@ -64,7 +64,7 @@ static int spawn(char *const argv[], char *const environment[], bool pipe_ignore
 	char path[64];
 	int error;
 
-	/* So the request to stop waits until the supervisor reads it. */
+	/* Signals stay blocked, so a request to stop waits until the supervisor reads it. */
 	sigfillset(&all);
 	sigemptyset(&by_default);
 	sigaddset(&by_default, SIGNAL_STOP);

@@ -73,7 +73,7 @@ enum grammar {
 	COMMAND_AFTER_DASHES, /* at "--", behind which another program's words may follow */
 };
 
-/* What completion offers for an argument. Paths and sequencers also choose the cell. */
+/* The kind of an argument, for completion. Paths and sequencers also choose the cell. */
 enum argument_kind {
 	ARGUMENT_FREE, /* nothing */
 	ARGUMENT_PATH,

@@ -229,7 +229,7 @@ static bool ago_read(char *text, int64_t *ret_ms, const char **ret_remark)
 	}
 	if (span_parse(text, ret_ms))
 		return true;
-	/* What has a colon or a separator was meant to be a clock or a date. */
+	/* A text with a colon or a separator was meant to be a clock or a date. */
 	if (strpbrk(text, ":/-") == NULL && span_cause(text) != NULL)
 		*ret_remark = span_cause(text);
 	return false;

@@ -1,4 +1,4 @@
-/* What operators do with `chubby queue`: list, retry and remove jobs, and set the retries. */
+/* The verbs of `chubby queue` that list, retry and remove jobs, and set the retries. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>

@@ -177,7 +177,7 @@ enum chubby_code chubby_config_covers(const struct chubby_config *config, const 
 		return error_report(ret_error, CHUBBY_INVALID_ARGUMENT, "%s is NULL",
 				    cell == NULL ? "the name of the cell" : "ret_covers");
 	cancellation_disable();
-	/* What is no name is left to the calls, which say what is wrong with the path. */
+	/* A malformed name is left to the calls, which say what is wrong with the path. */
 	if (path_cell_name_valid(bytes_of_text(cell)) && strcmp(cell, "local") != 0 &&
 	    strcmp(cell, cell_name(c)) != 0) {
 		code = route_find(c, cell, &named, ret_error);

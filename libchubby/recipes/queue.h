@@ -81,7 +81,7 @@ struct chubby_job {
 	bool is_over;                    /* the application has ended its try */
 };
 
-/* What the file "retries" says. */
+/* The contents of the file "retries". */
 struct retries {
 	uint32_t max_tries; /* 0: no limit */
 	int64_t pause_ms;   /* or CHUBBY_QUEUE_PAUSE_DEFAULT */

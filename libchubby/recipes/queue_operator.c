@@ -1,4 +1,4 @@
-/* What an operator does with a queue: lists the dead jobs, puts them back, and removes jobs. */
+/* Lists the dead jobs of a queue, puts them back, and removes jobs, for operators. */
 #include "recipes/queue.h"
 
 #include <inttypes.h>

@@ -24,13 +24,13 @@
 #define SLOT_PREFIX "slot-"
 #define CLOSED_PREFIX "0 then "
 
-/* What the file "slots" says. */
+/* The contents of the file "slots". */
 struct number {
 	uint64_t slots, generation;
 	bool is_resized, is_closed;
 };
 
-/* What a listing says. A slot in its lock-delay is taken too. */
+/* The taken slots in a listing. A slot in its lock-delay is taken too. */
 struct usage {
 	bool has_shards, has_members; /* both: the directory is a group of shards */
 	bool is_taken[CHUBBY_SEMAPHORE_MAX_SLOTS + 1];

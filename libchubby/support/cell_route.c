@@ -54,7 +54,7 @@ enum chubby_code cell_route_find(const char *name, struct default_cell usual,
 	enum chubby_code code;
 	struct cell_table t;
 
-	/* What is no name is refused by those who check names and paths. */
+	/* The checks of names and paths refuse a malformed name. */
 	if (strcmp(name, "local") == 0 || !path_cell_name_valid(bytes_of_text(name)) ||
 	    (usual.has_servers && usual.name != NULL && strcmp(usual.name, name) == 0)) {
 		*ret_route = (struct cell_route){0};

@@ -9,7 +9,7 @@
 #include "base/os/service.h"
 #include "support/cell_table.h"
 
-/* What the environment and the settings files say. */
+/* The settings from the environment and the files. */
 struct default_cell {
 	bool has_servers;
 	const char *name; /* of the cell of these servers; NULL: not said */
