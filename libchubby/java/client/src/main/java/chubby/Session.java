@@ -113,7 +113,7 @@ final class Session {
             calls.withdraw(call);
             return call.request.kind() != Request.Kind.CHANGE || !call.wasSent() ? why
                     : new ChubbyException(ErrorCode.OUTCOME_UNKNOWN, "the change was sent, and no "
-                            + "answer came: read the node to learn whether it took effect", why);
+                            + "answer came: it may still take effect, so use a generation", why);
         }
     }
 
