@@ -7,7 +7,8 @@ void look(struct client *c)
 	const struct session_action *a = session_actions(c->s, &count);
 
 	assert_true(count <= ACTIONS);
-	memcpy(c->got, a, count * sizeof(*a));
+	if (count > 0)
+		memcpy(c->got, a, count * sizeof(*a));
 	c->count = count;
 	session_actions_done(c->s);
 	assert_null(session_invariants(c->s));
