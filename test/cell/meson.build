@@ -223,7 +223,9 @@ if get_option('b_sanitize') != 'none'
     ['checked-failover',        'checked', 400, 'worker', 'failover kill_masters kill_two --kills 4'],
     ['checked-lock',            'checked', 400, '', 'lock --locks 32'],
     ['checked-multi',           'checked', 400, 'several', 'multi'],
-    ['checked-shards',          'checked', 400, 'shard_worker', 'shards hand_over losses'],
+    # Python cannot load a library that has a sanitizer.
+    ['checked-shards',          'checked', 400, 'shard_worker',
+      'shards hand_over losses --kind c,shell'],
     ['checked-snapshot',        'checked', 400, 'worker', 'snapshot under_load --files 20'],
     ['checked-storm',           'checked', 400, 'storm', 'storm --kills 3'],
     ['checked-tour',            'checked', 400, 'examples', 'tour'],

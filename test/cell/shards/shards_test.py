@@ -23,7 +23,7 @@ def cell():
 
 
 def kinds():
-    return [ONLY] if ONLY else list(KINDS)
+    return ONLY.split(",") if ONLY else list(KINDS)
 
 
 def revision(c):
