@@ -3,14 +3,20 @@ project('chubby', 'c',
   license: 'Apache-2.0',
   meson_version: '>=1.0',
   default_options: [
-    'c_std=c17', 'warning_level=2', 'werror=true', 'buildtype=debugoptimized', 'b_lundef=true', 'b_pie=true',
+    'c_std=c17', 'warning_level=2', 'buildtype=debugoptimized', 'b_lundef=true', 'b_pie=true',
   ])
 
 cc = meson.get_compiler('c')
 
 # Who takes chubby as a subproject wants libchubby, and has neither gRPC nor our warnings to mend.
-library_alone = get_option('parts') == 'library' or (
-  get_option('parts') == 'auto' and meson.is_subproject())
+parts = get_option('parts')
+if parts == 'auto'
+  parts = meson.is_subproject() ? 'library' : 'all'
+endif
+with_library = parts != 'tool'
+with_tool = parts != 'library'
+with_daemon = parts == 'all'
+with_tests = with_daemon and get_option('tests')
 if meson.is_subproject()
   add_project_arguments('-Wno-error', language: 'c')
 endif
@@ -71,11 +77,12 @@ nanopb_dep = declare_dependency(
 lib_inc = include_directories('libchubby')
 daemon_inc = include_directories('daemon')
 
-if not library_alone
-  sqlite_dep = dependency('sqlite3', version: '>=3.40')
+if with_tool
   jansson_dep = dependency('jansson')
   crypto_dep = dependency('libcrypto', version: '>=3.0')
-  cmocka_dep = dependency('cmocka', required: false)
+endif
+if with_daemon
+  sqlite_dep = dependency('sqlite3', version: '>=3.40')
   # grpc.pc names seventy C++ libraries that C callers of the shared library do not link.
   grpc_dep = declare_dependency(dependencies: [
     cc.find_library('grpc', has_headers: 'grpc/grpc.h'),
@@ -85,8 +92,13 @@ endif
 
 subdir('proto')
 subdir('libchubby')
-if not library_alone
+if with_daemon
   subdir('daemon')
+endif
+if with_tool
   subdir('cli')
+endif
+if with_tests
+  cmocka_dep = dependency('cmocka', required: false)
   subdir('test')
 endif

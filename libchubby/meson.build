@@ -1,7 +1,7 @@
 subdir('base')
 subdir('wire')
 subdir('session')
-if not library_alone
+if with_tool
   subdir('pki')
 endif
 
@@ -38,6 +38,10 @@ chubby_admin_dep = declare_dependency(link_with: [chubby_admin, chubby_support, 
 chubby_client_dep = declare_dependency(link_with: [chubby_client, session_lib],
   dependencies: chubby_admin_dep)
 
+if not with_library
+  subdir_done()
+endif
+
 # Only what chubby.h declares is visible: the symbols of the static parts stay inside.
 libchubby_map = meson.current_source_dir() / 'libchubby.map'
 libchubby = shared_library('chubby', soversion: '0', version: meson.project_version(),
@@ -58,7 +62,7 @@ import('pkgconfig').generate(name: 'libchubby', filebase: 'libchubby', version: 
   description: 'Locks, small files and sessions of a Chubby cell (TLS needs libssl.so.3 when it runs)',
   libraries: ['-L${libdir}', '-lchubby'])
 
-if not library_alone
+if with_tests
   subdir('examples')
 endif
 subdir('man')

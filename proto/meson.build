@@ -11,7 +11,7 @@ pb_command = [protoc, '-I' + meson.current_source_dir(),
 
 subdir('chubby/v1')
 subdir('chubby/internal')
-if not library_alone
+if with_daemon
   subdir('grpc')
 endif
 
