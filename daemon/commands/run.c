@@ -67,7 +67,9 @@ static const char run_text[] =
 	"                         authentication: whoever reaches the port may do anything\n"
 	"  --plaintext-web-beyond-loopback yes\n"
 	"                         the same for the web pages alone, which can change nothing:\n"
-	"                         for a monitoring system on another machine\n";
+	"                         for a monitoring system on another machine\n"
+	"  --web-pages WHICH      all, or metrics: only /metrics, /healthz and /livez, and no\n"
+	"                         status page, which shows all locks to everybody (all)\n";
 
 /* The same nice value as in deploy/chubbyd.service. */
 #define PRIORITY (-10)

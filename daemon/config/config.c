@@ -119,6 +119,7 @@ static const char *const kind_names[] = {
 
 static const char *const level_words[] = {"error", "warning", "info", "debug", NULL};
 static const char *const format_words[] = {"auto", "text", "json", NULL};
+static const char *const pages_words[] = {"all", "metrics", NULL};
 
 struct setting {
 	const char *name;
@@ -179,6 +180,7 @@ static const struct setting settings[] = {
 	NUMBER("slow-ms", slow_ms, .live = true),
 	FLAG("insecure-plaintext-beyond-loopback", insecure_plaintext_beyond_loopback),
 	FLAG("plaintext-web-beyond-loopback", plaintext_web_beyond_loopback),
+	WORD("web-pages", web_pages, .words = pages_words),
 	FLAG("core-files", core_files),
 	FLAG("die-with-parent", die_with_parent),
 };

@@ -36,6 +36,9 @@
 /* AUTO: as the journal wants it if standard error leads there, otherwise text. */
 enum config_log_format { CONFIG_LOG_AUTO, CONFIG_LOG_TEXT, CONFIG_LOG_JSON };
 
+/* METRICS: the web port serves only the metrics and the health checks. */
+enum config_web_pages { CONFIG_WEB_ALL, CONFIG_WEB_METRICS };
+
 struct config {
 	char *file;        /* owned; the file of the settings; NULL: there were only flags */
 	char *data;        /* owned; the data directory */
@@ -68,6 +71,7 @@ struct config {
 	int64_t state_anew_ns; /* when the replica gave up its state last; 0: never */
 	uint32_t log_level;    /* enum log_level */
 	uint32_t log_format;   /* enum config_log_format */
+	uint32_t web_pages;    /* enum config_web_pages */
 	uint64_t given;  /* settings that were set since this was 0, by their rows in config.c */
 	int argc;        /* the command line, to be read again on SIGHUP */
 	char **argv;     /* borrowed */

@@ -36,6 +36,7 @@ static const struct option options[] = {
 	{"core-files", required_argument, NULL, 0},
 	{"insecure-plaintext-beyond-loopback", required_argument, NULL, 0},
 	{"plaintext-web-beyond-loopback", required_argument, NULL, 0},
+	{"web-pages", required_argument, NULL, 0},
 	{"die-with-parent", required_argument, NULL, 0},
 	{"check", no_argument, NULL, 'c'},
 	{"help", no_argument, NULL, 'h'},

@@ -233,7 +233,12 @@ static bool start_net(struct replica *r)
 {
 	const struct store_identity *id = r->identity;
 	const struct store_member *own = replica_own_member(r);
-	const char *web_address = either(r->config->listen_web, own->web_address);
+	const struct web_config web = {
+		.address = either(r->config->listen_web, own->web_address),
+		.beyond_loopback = r->config->insecure_plaintext_beyond_loopback ||
+				   r->config->plaintext_web_beyond_loopback,
+		.metrics_only = r->config->web_pages == CONFIG_WEB_METRICS,
+	};
 	struct net_config c = {
 		.self =
 			{
@@ -276,12 +281,9 @@ static bool start_net(struct replica *r)
 				either(r->config->advertise, own->address),
 				either(r->config->advertise_peer, own->peer_address));
 	replica_update_peers(r);
-	if (web_address[0] == '\0')
+	if (web.address[0] == '\0')
 		return true;
-	e = web_open(web_address,
-		     r->config->insecure_plaintext_beyond_loopback ||
-			     r->config->plaintext_web_beyond_loopback,
-		     &r->web, &trouble);
+	e = web_open(&web, &r->web, &trouble);
 	if (e != ERROR_OK)
 		refuse("cannot start", trouble, e);
 	return e == ERROR_OK;

@@ -38,7 +38,7 @@ struct board_text {
 };
 
 struct web {
-	bool loopback_only;
+	bool loopback_only, metrics_only;
 	uint32_t daemon_count;
 	struct MHD_Daemon *daemons[NAMES_PLACES_MAX]; /* one for each address of the host */
 	pthread_mutex_t mutex;
@@ -233,6 +233,11 @@ static enum MHD_Result answer(struct web *w, struct MHD_Connection *connection, 
 		return healthz(connection, &s, true);
 	if (strcmp(url, "/metrics") == 0)
 		return metrics(connection, &s);
+	if (w->metrics_only)
+		return respond(
+			connection, MHD_HTTP_NOT_FOUND, "text/plain",
+			"there are only /healthz, /livez and /metrics, because this replica has "
+			"the setting web-pages = metrics\n");
 	if (strcmp(url, "/status.json") == 0)
 		return status(w, connection, &s);
 	for (size_t i = 0; i < page_file_count; i++) {
@@ -344,21 +349,21 @@ static enum error find(const char *address, bool beyond_loopback, struct names_f
 	return ERROR_OK;
 }
 
-enum error web_open(const char *address, bool beyond_loopback, struct web **ret_web,
-		    char **ret_trouble)
+enum error web_open(const struct web_config *config, struct web **ret_web, char **ret_trouble)
 {
 	struct names_found found;
-	enum error e = find(address, beyond_loopback, &found, ret_trouble);
+	enum error e = find(config->address, config->beyond_loopback, &found, ret_trouble);
 	struct web *w;
 
 	if (e != ERROR_OK)
 		return e;
 	w = mem_zalloc(sizeof(*w));
 	CHECK(pthread_mutex_init(&w->mutex, NULL) == 0);
+	w->metrics_only = config->metrics_only;
 	w->loopback_only = true;
 	for (uint32_t i = 0; i < found.count; i++)
 		w->loopback_only &= place_is_loopback(&found.places[i]);
-	e = serve_all(w, address, &found, ret_trouble);
+	e = serve_all(w, config->address, &found, ret_trouble);
 	if (e != ERROR_OK) {
 		web_close(w);
 		return e;

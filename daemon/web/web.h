@@ -95,9 +95,14 @@ struct web_snapshot {
 
 struct web;
 
-/* Listens on every address of the host in host:port. *ret_trouble: a sentence that the caller
- * frees. */
-MUST_USE enum error web_open(const char *address, bool beyond_loopback, struct web **ret_web,
+struct web_config {
+	const char *address;  /* host:port */
+	bool beyond_loopback; /* is allowed */
+	bool metrics_only;    /* no status page: only the metrics and the health checks */
+};
+
+/* Listens on every address of the host. *ret_trouble: a sentence that the caller frees. */
+MUST_USE enum error web_open(const struct web_config *config, struct web **ret_web,
 			     char **ret_trouble);
 /* Copies the snapshot for the next pages. Any thread. */
 void web_publish(struct web *w, const struct web_snapshot *snapshot);

@@ -118,6 +118,23 @@ def nothing_else_is_served():
 
 
 @case
+def metrics_alone():
+    """`web-pages metrics` leaves the metrics and the health checks, which name no lock"""
+    with cells.Cell(1, tls=False, options=["--web-pages", "metrics"]) as c:
+        assert web_scene.Client(raw.Raw(raw.master_of(c.servers)), "host", "job", 1).lock("secret")
+        cells.wait_for("the lock to be counted", lambda: metrics(c, 1)["chubby_locks_held"] == 1)
+        for path in ("/metrics", "/healthz", "/livez"):
+            with ask(c, 1, path) as answer:
+                assert b"secret" not in answer.read(), path
+        for path in ("/", "/status.json", "/page.js", "/page.css", "/history.json?path=/secret"):
+            try:
+                with ask(c, 1, path):
+                    raise AssertionError(f"{path} was answered")
+            except urllib.error.HTTPError as refusal:
+                assert refusal.code == 404 and b"web-pages = metrics" in refusal.read(), path
+
+
+@case
 def truth_in_trouble():
     """locks, a failover and a lost majority are seen as they are"""
     with cells.Cell(3, tls=False) as c:

@@ -51,7 +51,8 @@ static int setup(void **state)
 
 		to = free_place();
 		snprintf(address, sizeof(address), "127.0.0.1:%u", ntohs(to.sin_port));
-		if (web_open(address, false, &w->web, &trouble) != ERROR_OK)
+		if (web_open(&(struct web_config){.address = address}, &w->web, &trouble) !=
+		    ERROR_OK)
 			free(trouble);
 	}
 	assert_non_null(w->web);
