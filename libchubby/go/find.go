@@ -33,7 +33,7 @@ type search struct {
 // find returns a connection to the master. It fails only if ctx ends, or the session must.
 func (s *session) find(ctx context.Context) (*conn, error) {
 	for {
-		given, err := s.route.addresses(ctx)
+		given, err := s.lookUp(ctx)
 		if err == nil {
 			s.given = given
 		} else if s.given == nil && !errors.Is(err, ErrUnavailable) {
@@ -61,6 +61,16 @@ func (s *session) find(ctx context.Context) (*conn, error) {
 		}
 	}
 	return found.master, nil
+}
+
+// lookUp leaves most of the lease for the servers that are known already, if DNS is silent.
+func (s *session) lookUp(ctx context.Context) ([]string, error) {
+	if left := s.leaseLeft(); left > 0 && s.given != nil {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, left/8)
+		defer cancel()
+	}
+	return s.route.addresses(ctx)
 }
 
 // servers returns all that are known in a random order, with the lost master last.

@@ -273,6 +273,7 @@ func (s *session) serve(k *link, vain int) (*conn, error) {
 			return next, err
 		}
 	}
+	var replaced <-chan *pb.ServerEnvelope // of the KeepAlive that a probe has followed
 	for attached, immediate := false, true; ; {
 		request, sent := s.keepAlive(immediate, !attached), clock.Now()
 		answer := k.send(request)
@@ -291,7 +292,7 @@ func (s *session) serve(k *link, vain int) (*conn, error) {
 			case <-k.ctx.Done():
 				return nil, context.Cause(k.ctx)
 			case <-time.After(lease / 4):
-				immediate = true
+				immediate, replaced = true, answer
 				continue
 			}
 		}
@@ -305,7 +306,13 @@ func (s *session) serve(k *link, vain int) (*conn, error) {
 			return nil, refusal(told)
 		}
 		alive := reply.GetKeepAlive()
-		if attached && (alive.GetEpoch() != s.epoch || alive.GetFailedOver()) {
+		failedOver := alive.GetFailedOver()
+		select {
+		case earlier := <-replaced: // It may have crossed the probe, and the master says it only once.
+			failedOver = failedOver || earlier.GetKeepAlive().GetFailedOver()
+		default:
+		}
+		if attached && (alive.GetEpoch() != s.epoch || failedOver) {
 			// Pushes may have been lost. On a new link, holders and waiters ask again.
 			return nil, fail(errNoAnswer, "the replica has become master again")
 		}

@@ -1,0 +1,70 @@
+package chubby
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"chubby.invalid/chubby.git/libchubby/go/internal/clock"
+	"chubby.invalid/chubby.git/libchubby/go/internal/pb"
+)
+
+// The master says only once that pushes were lost, and that answer may cross the probe.
+func TestReplacedKeepAliveCounts(t *testing.T) {
+	t.Parallel()
+	s := &session{id: 1, ctx: t.Context(), cell: new(cell), client: &Client{settings: new(settings)}}
+	s.client.settings.Lease = 400 * time.Millisecond
+	s.route.servers = []string{replica(t, "", new(atomic.Int64))}
+	k := &link{queued: make(chan struct{}, 1), pending: map[uint64]chan *pb.ServerEnvelope{}}
+	k.ctx, k.drop = context.WithCancelCause(t.Context())
+	answer := func(call uint64, failedOver bool) {
+		k.deliver(&pb.ServerEnvelope{CallId: call, Reply: &pb.ServerEnvelope_KeepAlive{
+			KeepAlive: &pb.KeepAliveReply{FailedOver: failedOver}}}, s)
+	}
+	go func() {
+		for k.ctx.Err() == nil {
+			select {
+			case <-k.queued:
+			case <-k.ctx.Done():
+			}
+			k.mu.Lock()
+			sent := k.lastID
+			k.mu.Unlock()
+			switch {
+			case sent == 1:
+				answer(1, true)
+			case sent == 3:
+				answer(2, true)
+				answer(3, false)
+			case sent > 3:
+				k.drop(errors.New("the client has kept its link"))
+			}
+		}
+	}()
+	if _, err := s.serve(k, 0); !errors.Is(err, errNoAnswer) {
+		t.Fatal(err)
+	}
+}
+
+func TestSilentDNSSparesLease(t *testing.T) {
+	const lease = 16 * time.Second
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	defer func(usual *net.Resolver) { net.DefaultResolver = usual }(net.DefaultResolver)
+	net.DefaultResolver = &net.Resolver{PreferGo: true,
+		Dial: func(lookup context.Context, _, _ string) (net.Conn, error) {
+			if end, ok := lookup.Deadline(); !ok || time.Until(end) > lease/8 {
+				t.Errorf("DNS may take %v of a lease of %v", time.Until(end), lease)
+			}
+			cancel()
+			return nil, errors.New("no answer")
+		}}
+	s := &session{route: route{service: "_chubby._tcp.cell.invalid"},
+		given: []string{replica(t, "", new(atomic.Int64))}, leaseEnd: clock.Now() + lease}
+	if _, err := s.find(ctx); err != context.Canceled {
+		t.Fatal(err)
+	}
+}
