@@ -2,8 +2,8 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
 
-  <!-- The group names no host. Maven makes each module repeat it, to name this parent. -->
-  <groupId>chubby</groupId>
+  <!-- The group names no host. It stands in the property chubby.group alone. -->
+  <groupId>${chubby.group}</groupId>
   <artifactId>chubby-parent</artifactId>
   <version>0.3.0</version>
   <packaging>pom</packaging>
@@ -15,13 +15,13 @@
   </modules>
 
   <properties>
+    <chubby.group>chubby</chubby.group>
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
     <!-- The project's tests build outside the source tree. -->
     <chubby.output>${project.basedir}/target</chubby.output>
-    <!-- The oldest versions that are tested. gRPC 1.75 garbles what it receives under load if an
-         older Netty, such as ZooKeeper's, is on the class path. -->
+    <!-- A program may choose an older gRPC: README.md names the oldest that is tested. -->
     <grpc.version>1.85.1</grpc.version>
     <protobuf.version>3.25.8</protobuf.version>
   </properties>
@@ -83,6 +83,22 @@
       <plugin>
         <artifactId>maven-install-plugin</artifactId>
         <version>3.1.4</version>
+      </plugin>
+      <!-- Writes the group's name into the installed poms, whose readers lack the property. -->
+      <plugin>
+        <groupId>org.codehaus.mojo</groupId>
+        <artifactId>flatten-maven-plugin</artifactId>
+        <version>1.6.0</version>
+        <executions>
+          <execution>
+            <phase>verify</phase>
+            <goals><goal>flatten</goal></goals>
+            <configuration>
+              <outputDirectory>${project.build.directory}</outputDirectory>
+              <updatePomFile>true</updatePomFile>
+            </configuration>
+          </execution>
+        </executions>
       </plugin>
     </plugins>
     <pluginManagement>

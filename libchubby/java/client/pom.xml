@@ -2,7 +2,7 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <parent>
-    <groupId>chubby</groupId>
+    <groupId>${chubby.group}</groupId>
     <artifactId>chubby-parent</artifactId>
     <version>0.3.0</version>
   </parent>
@@ -15,16 +15,11 @@
   </properties>
 
   <dependencies>
-    <dependency>
-      <groupId>io.grpc</groupId>
-      <artifactId>grpc-api</artifactId>
-      <version>${grpc.version}</version>
-    </dependency>
+    <!-- It brings the other parts of gRPC, so a program's own version replaces them all. -->
     <dependency>
       <groupId>io.grpc</groupId>
       <artifactId>grpc-netty-shaded</artifactId>
       <version>${grpc.version}</version>
-      <scope>runtime</scope>
     </dependency>
     <dependency>
       <groupId>com.google.protobuf</groupId>

@@ -2,7 +2,7 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <parent>
-    <groupId>chubby</groupId>
+    <groupId>${chubby.group}</groupId>
     <artifactId>chubby-parent</artifactId>
     <version>0.3.0</version>
   </parent>

@@ -17,7 +17,9 @@ from .cell import BUILD, TOP
 FLAGS = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]
 # Tests have a build directory of their own; this is for one that must not be written.
 ROOM = os.environ.get("CHUBBY_JAVA_BUILD", os.path.join(BUILD, "test", "java"))
-NEWEST = ("-Dgrpc.version=1.85.1", "-Dprotobuf.version=4.36.2")
+# The pom asks for the newest gRPC, and for the oldest protobuf.
+OLDEST = "-Dgrpc.version=1.63.2"
+NEWEST = "-Dprotobuf.version=4.36.2"
 
 
 @contextlib.contextmanager
@@ -50,9 +52,9 @@ def digest(top: str) -> str:
 @functools.lru_cache(maxsize=None)
 def built(top: str = TOP) -> str:
     """Returns the directory of the build. CHUBBY_TEST_NEWEST=1 takes the newest gRPC."""
-    versions = NEWEST if os.environ.get("CHUBBY_TEST_NEWEST") == "1" else ()
+    is_newest = os.environ.get("CHUBBY_TEST_NEWEST") == "1"
     # A copy of the sources with a planted bug is built inside that copy.
-    output = os.path.join(ROOM if top == TOP else top, "newest" if versions else "oldest")
+    output = os.path.join(ROOM if top == TOP else top, "newest" if is_newest else "oldest")
     stamp = os.path.join(output, "sources")
     with alone():
         wanted = digest(top)
@@ -61,8 +63,8 @@ def built(top: str = TOP) -> str:
                 return output
         with contextlib.suppress(FileNotFoundError):
             os.remove(stamp)
-        maven(top, output, *versions, "-DskipTests", "package", "dependency:build-classpath",
-              "-Dmdep.outputFile=${project.build.directory}/classpath")
+        maven(top, output, NEWEST if is_newest else OLDEST, "-DskipTests", "package",
+              "dependency:build-classpath", "-Dmdep.outputFile=${project.build.directory}/classpath")
         with open(stamp, "w", encoding="utf-8") as f:
             f.write(wanted)
     return output

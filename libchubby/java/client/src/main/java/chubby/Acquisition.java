@@ -63,7 +63,7 @@ final class Acquisition {
         } catch (TimeoutException e) {
             synchronized (cell) {
                 cancel();
-                if (acquire.getTryOnly() || !isQueued && handle.session.readyLink() == null) {
+                if (acquire.getTryOnly() || !isQueued && handle.session.isHindered()) {
                     throw handle.session.unavailable();
                 }
                 return null;

@@ -4,6 +4,7 @@ import chubby.internal.Wire;
 import chubby.internal.Wire.ClientEnvelope;
 import chubby.internal.Wire.Header;
 import chubby.internal.Wire.ServerEnvelope;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.LinkedHashSet;
 import java.util.Set;
@@ -21,6 +22,8 @@ final class Calls {
     /** A master refuses more than 1,024 open calls on a stream, even a KeepAlive. */
     private static final int HELD_MAX = 512;
     private static final int AGAIN_MS = 20;
+    /** Time in which an earlier sending of a change has taken effect, if it ever does. */
+    private static final Duration PATIENCE = Duration.ofSeconds(3);
 
     /** Takes either an answer or a failure. The other one is null. */
     interface Outcome {
@@ -34,6 +37,9 @@ final class Calls {
         /** Number of times that it was sent and may have arrived. */
         private int sendings;
         private Link sentOn;
+        /** The limit of the cell that refused its last sending, or null. */
+        private ChubbyException limit;
+        private Deadline patience;
 
         private Call(Request request, Outcome outcome) {
             this.request = request;
@@ -77,11 +83,20 @@ final class Calls {
         return call;
     }
 
-    /** Forgets a call, unless it is a change that was sent: numbers must have no gaps. */
+    /**
+     * Forgets a call. A change that was sent is not sent again, since it could then replace what
+     * its caller has written meanwhile.
+     */
     void withdraw(Call call) {
-        if (call.number == 0) {
-            open.remove(call);
-        }
+        open.remove(call);
+        unanswered.remove(call.number);
+        sendQueued();
+    }
+
+    /** Returns a limit of the cell that delays a change, or null. */
+    ChubbyException limit() {
+        return open.stream().map(call -> call.limit).filter(limit -> limit != null).findAny()
+                .orElse(null);
     }
 
     boolean isOpen(Call call) {
@@ -173,6 +188,12 @@ final class Calls {
         Wire.Error error = answer.getError();
         ErrorCode code = ChubbyException.codeOf(error);
         Request.Kind kind = call.request.kind();
+        if (code != ErrorCode.RESOURCE_EXHAUSTED || kind != Request.Kind.CHANGE) {
+            call.limit = null;
+        } else if (call.limit == null) {
+            call.limit = ChubbyException.of(error);
+            call.patience = Deadline.after(PATIENCE);
+        }
         if (error.getCode() == Wire.Code.NOT_MASTER || error.getCode() == Wire.Code.EPOCH_CHANGED) {
             session.dropLink(error);
         } else if (code == ErrorCode.SESSION_EXPIRED) {
@@ -180,7 +201,8 @@ final class Calls {
             session.end(ChubbyException.of(error));
         } else if (code == ErrorCode.UNAVAILABLE || code == ErrorCode.RESOURCE_EXHAUSTED
                 && (kind == Request.Kind.GLANCE || kind == Request.Kind.RELEASE
-                        || kind == Request.Kind.CHANGE && call.wasRepeated())) {
+                        || call.limit != null && call.wasRepeated()
+                                && !call.patience.hasPassed())) {
             // A limit says nothing about an earlier sending, which may have taken effect.
             session.cell.later(Math.max(AGAIN_MS, error.getRetryAfterMs()), () -> send(call));
         } else {
@@ -189,11 +211,9 @@ final class Calls {
     }
 
     private void finish(Call call, ServerEnvelope answer, ChubbyException failure) {
-        if (!open.remove(call)) {
-            return;
+        if (open.contains(call)) {
+            withdraw(call);
+            call.outcome.accept(answer, failure);
         }
-        unanswered.remove(call.number);
-        sendQueued();
-        call.outcome.accept(answer, failure);
     }
 }

@@ -2,7 +2,6 @@ package chubby;
 
 import chubby.internal.Wire.ServerEnvelope;
 import com.google.protobuf.ByteString;
-import java.util.ArrayList;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 
@@ -88,12 +87,10 @@ final class Cell {
     synchronized Future<?> beginClose() {
         CompletableFuture<ServerEnvelope> result = new CompletableFuture<>();
         isClosed = true;
-        if (session == null || !session.exists()) {
+        if (session == null) {
             result.complete(null);
         } else {
-            new ArrayList<>(session.handles.values())
-                    .forEach(handle -> handle.lose(closed().getMessage()));
-            session.calls.start(Request.endSession(), completing(result));
+            session.beginClose(completing(result));
         }
         return result;
     }

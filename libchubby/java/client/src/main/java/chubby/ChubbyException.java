@@ -37,7 +37,8 @@ public final class ChubbyException extends RuntimeException {
         return switch (error.getCode()) {
             case NOT_MASTER, EPOCH_CHANGED -> ErrorCode.UNAVAILABLE;
             case HANDLE_STALE -> ErrorCode.NODE_DELETED;
-            case NOT_HELD, CANCELLED, GUARD_FAILED, SEQUENCER_INVALID -> ErrorCode.LOCK_LOST;
+            case NOT_HELD -> ErrorCode.CANCELLED;
+            case GUARD_FAILED, SEQUENCER_INVALID -> ErrorCode.LOCK_LOST;
             case UNRECOGNIZED -> error.getGrpcStatus() == Status.Code.UNAVAILABLE.value()
                     ? ErrorCode.UNAVAILABLE : ErrorCode.OTHER;
             default -> Arrays.stream(ErrorCode.values())

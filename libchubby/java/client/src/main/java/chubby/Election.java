@@ -55,7 +55,8 @@ public final class Election {
                 announce(term, address);
                 leads = term.isHeld();
             } catch (ChubbyException e) {
-                if (term.isHeld() && e.code() != ErrorCode.LOCK_LOST) {
+                if (term.isHeld() && e.code() != ErrorCode.LOCK_LOST
+                        && e.code() != ErrorCode.CANCELLED) {
                     throw e;
                 }
             } finally {

@@ -30,6 +30,8 @@ public enum ErrorCode {
     BUSY,
     /** A lock on which the call depends is not held any more. */
     LOCK_LOST,
+    /** The cell has ended the wait, as after an operator has revoked a grant that was unheard. */
+    CANCELLED,
     /** The wait would close a cycle of sessions that wait for each other. */
     DEADLOCK,
     /** The session has ended. The client makes a new one for the next call. */

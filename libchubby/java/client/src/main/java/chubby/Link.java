@@ -36,7 +36,7 @@ final class Link {
     private static final Metadata.Key<byte[]> DETAILS =
             Metadata.Key.of("grpc-status-details-bin", Metadata.BINARY_BYTE_MARSHALLER);
     private static final int STATUS_DETAILS_FIELD = 3;
-    private static final MethodDescriptor<byte[], byte[]> SESSION =
+    static final MethodDescriptor<byte[], byte[]> SESSION =
             MethodDescriptor.newBuilder(new Bytes(), new Bytes())
                     .setType(MethodDescriptor.MethodType.BIDI_STREAMING)
                     .setFullMethodName("chubby.v1.Chubby/Session").build();

@@ -108,6 +108,14 @@ final class Search {
         }
     }
 
+    /** Adds servers that DNS has named meanwhile. */
+    void learn(List<String> addresses) {
+        synchronized (cell) {
+            addresses.forEach(address -> servers.computeIfAbsent(address, Server::new));
+            cell.notifyAll();
+        }
+    }
+
     /** Returns the next server that needs a connection, or null at the end of the search. */
     private Server awaitNext(Deadline deadline) throws InterruptedException {
         synchronized (cell) {

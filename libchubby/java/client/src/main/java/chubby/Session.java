@@ -117,10 +117,16 @@ final class Session {
         }
     }
 
+    /** Tells whether {@link #unavailable} can say why a call has no answer. */
+    boolean isHindered() {
+        return !isReady || calls.limit() != null;
+    }
+
     ChubbyException unavailable() {
         synchronized (cell) {
-            if (limit != null && !exists()) {
-                return limit.here();
+            ChubbyException reached = exists() ? calls.limit() : limit;
+            if (reached != null) {
+                return reached.here();
             }
             return new ChubbyException(ErrorCode.UNAVAILABLE, "no master of the cell " + cell.name
                     + " answered in time: check the addresses, that most replicas run, and whether"
@@ -269,7 +275,7 @@ final class Session {
             waiter.endWait(push, null);
         } else if (waiter != null) {
             waiter.endWait(null, wait.hasError() ? ChubbyException.of(wait.getError())
-                    : new ChubbyException(ErrorCode.LOCK_LOST, "the wait was cancelled"));
+                    : new ChubbyException(ErrorCode.CANCELLED, "the wait was cancelled"));
         }
         if (push.hasSessionEnded()) {
             end(new ChubbyException(ErrorCode.SESSION_EXPIRED,
@@ -323,6 +329,18 @@ final class Session {
         }
     }
 
+    /** A session that the master is creating is ended too, and carries out no other call. */
+    void beginClose(Calls.Outcome outcome) {
+        if (!exists() && (link == null || limit != null)) {
+            end(Cell.closed());
+        } else if (!exists()) {
+            calls.failAll(Cell.closed());
+        }
+        new ArrayList<>(handles.values())
+                .forEach(handle -> handle.lose(Cell.closed().getMessage()));
+        calls.start(Request.endSession(), outcome);
+    }
+
     void end(ChubbyException why) {
         if (ended != null) {
             return;
@@ -342,11 +360,15 @@ final class Session {
         try {
             Route route = null;
             while (awaitNeed()) {
-                route = findRoute(route);
+                Route listed = findRoute(route);
+                route = cell.route;
                 Threads.LOG.log(DEBUG, "looking for the master of {0}", route.servers());
                 Search search;
                 synchronized (cell) {
                     search = new Search(this, route, lastAddress);
+                }
+                if (listed != null) {
+                    cell.threads.run(() -> resolve(listed, search));
                 }
                 search.run(Deadline.after(SEARCH_TIME));
             }
@@ -379,15 +401,32 @@ final class Session {
         }
     }
 
-    /** A table or DNS that fails now is no reason to leave servers that are known. */
+    /**
+     * Sets the cell's route. A table or DNS that fails now is no reason to leave servers that are
+     * known. A silent DNS must not use up the lease, so this returns a route that is to be resolved
+     * beside the search, or null.
+     */
     private Route findRoute(Route known) {
         try {
-            cell.route = Route.find(cell.settings, cell.name).resolved();
+            Route listed = Route.find(cell.settings, cell.name);
+            if (known != null && listed.service() != null) {
+                return listed;
+            }
+            cell.route = listed.resolved();
         } catch (ChubbyException e) {
             if (known == null && (cell.route == null || e.code() != ErrorCode.UNAVAILABLE)) {
                 throw e;
             }
         }
-        return cell.route;
+        return null;
+    }
+
+    private void resolve(Route listed, Search search) {
+        try {
+            cell.route = listed.resolved();
+            search.learn(cell.route.servers());
+        } catch (ChubbyException e) {
+            Threads.LOG.log(DEBUG, e.getMessage());
+        }
     }
 }

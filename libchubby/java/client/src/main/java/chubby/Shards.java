@@ -137,7 +137,7 @@ public final class Shards {
 
     static boolean mayRetry(ChubbyException failure) {
         return switch (failure.code()) {
-            case BUSY, NODE_DELETED, LOCK_LOST, OUTCOME_UNKNOWN, RESOURCE_EXHAUSTED,
+            case BUSY, CANCELLED, NODE_DELETED, LOCK_LOST, OUTCOME_UNKNOWN, RESOURCE_EXHAUSTED,
                     SESSION_EXPIRED, UNAVAILABLE -> true;
             default -> false;
         };

@@ -9,6 +9,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import chubby.internal.Wire;
 import chubby.testing.DevCell;
 import java.io.IOException;
 import java.net.DatagramPacket;
@@ -21,6 +22,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.FutureTask;
@@ -161,8 +163,20 @@ class ConnectTest {
             FutureTask<String> question = new FutureTask<>(() -> answerOnce(dns));
             new Thread(question).start();
             System.setProperty("java.naming.provider.url", "dns://127.0.0.1:" + dns.getLocalPort());
-            list(builder(), "/ls/berlin");
-            assertTrue(question.get().contains("\7_chubby\4_tcp\6berlin\7example\4test"));
+            try (ChubbyClient client = builder().lease(HANG).build()) {
+                FencedLock lock = client.lock("/ls/berlin/dns");
+                assertTrue(question.get().contains("\7_chubby\4_tcp\6berlin\7example\4test"));
+                // DNS is silent now. The client finds the master while its question is open.
+                synchronized (lock.handle.session.cell) {
+                    lock.handle.session.dropLink(Wire.Error.getDefaultInstance());
+                }
+                dns.receive(new DatagramPacket(new byte[512], 512));
+                assertTrue(Thread.getAllStackTraces().values().stream().map(Arrays::toString)
+                        .noneMatch(stack -> stack.matches(".*Route.resolved.*Session.keep.*")));
+                assertTrue(client.checkSequencer(lock.sequencer()).isPresent());
+                // An answer ends the question, for which close() would wait.
+                answerOnce(dns);
+            }
         } finally {
             System.clearProperty("java.naming.provider.url");
         }

@@ -1,0 +1,115 @@
+package chubby;
+
+import chubby.internal.Wire;
+import chubby.internal.Wire.ClientEnvelope;
+import chubby.internal.Wire.ServerEnvelope;
+import io.grpc.Metadata;
+import io.grpc.Server;
+import io.grpc.ServerCall;
+import io.grpc.ServerServiceDefinition;
+import io.grpc.Status;
+import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.net.InetSocketAddress;
+import java.util.function.Predicate;
+
+/** Stands before a cell of one replica, and lets a test lose or refuse single messages. */
+final class Relay implements AutoCloseable {
+    /** Decides whether a request is passed on. */
+    volatile Predicate<ClientEnvelope> passes = request -> true;
+    volatile boolean losesPushes;
+
+    private final Threads threads = new Threads();
+    private final Cell cell = new Cell(null, threads, "local");
+    private final String replica;
+    private final Server server;
+    private ServerCall<byte[], byte[]> newest;
+
+    Relay(String replica) throws IOException {
+        this.replica = replica;
+        server = NettyServerBuilder.forAddress(new InetSocketAddress("127.0.0.1", 0))
+                .addService(ServerServiceDefinition.builder("chubby.v1.Chubby")
+                        .addMethod(Link.SESSION, this::serve).build()).build().start();
+    }
+
+    String address() {
+        return "127.0.0.1:" + server.getPort();
+    }
+
+    /** Refuses a request that is not passed on. */
+    void refuse(ClientEnvelope request, Wire.Code code) {
+        synchronized (cell) {
+            newest.sendMessage(ServerEnvelope.newBuilder().setCallId(request.getCallId())
+                    .setError(Link.error(code, "the relay refuses")).build().toByteArray());
+        }
+    }
+
+    void cut() {
+        synchronized (cell) {
+            newest.close(Status.UNAVAILABLE, new Metadata());
+            newest = null;
+        }
+    }
+
+    private ServerCall.Listener<byte[]> serve(ServerCall<byte[], byte[]> call, Metadata headers) {
+        Link link = new Link(cell, replica, null, why -> { });
+        synchronized (cell) {
+            newest = call;
+            link.onPush = push -> {
+                if (!losesPushes) {
+                    answer(call, push.toBuilder());
+                }
+            };
+        }
+        call.sendHeaders(new Metadata());
+        call.request(Integer.MAX_VALUE);
+        return new ServerCall.Listener<>() {
+            @Override
+            public void onMessage(byte[] bytes) {
+                ClientEnvelope request = parse(bytes);
+                if (passes.test(request)) {
+                    synchronized (cell) {
+                        link.send(request.toBuilder(), reply ->
+                                answer(call, reply.toBuilder().setCallId(request.getCallId())));
+                    }
+                }
+            }
+
+            @Override
+            public void onComplete() {
+                onCancel();
+            }
+
+            @Override
+            public void onCancel() {
+                synchronized (cell) {
+                    link.close();
+                }
+            }
+        };
+    }
+
+    private static ClientEnvelope parse(byte[] bytes) {
+        try {
+            return ClientEnvelope.parseFrom(bytes);
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+    }
+
+    private void answer(ServerCall<byte[], byte[]> call, ServerEnvelope.Builder reply) {
+        if (reply.hasFindMaster()) {
+            reply.getFindMasterBuilder().setAddress(address()).clearServers().addServers(address());
+        }
+        if (call == newest) {
+            call.sendMessage(reply.build().toByteArray());
+        }
+    }
+
+    @Override
+    public void close() {
+        server.shutdownNow();
+        threads.close(Deadline.after(Checks.HANG));
+    }
+}
