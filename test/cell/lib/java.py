@@ -64,7 +64,8 @@ def built(top: str = TOP) -> str:
         with contextlib.suppress(FileNotFoundError):
             os.remove(stamp)
         maven(top, output, NEWEST if is_newest else OLDEST, "-DskipTests", "package",
-              "dependency:build-classpath", "-Dmdep.outputFile=${project.build.directory}/classpath")
+              "dependency:build-classpath",
+              "-Dmdep.outputFile=${project.build.directory}/classpath")
         with open(stamp, "w", encoding="utf-8") as f:
             f.write(wanted)
     return output
