@@ -41,6 +41,20 @@ foreach without : ['closes=0', 'counts=0', 'rereads=0', 'waits=0', 'guards=0']
     args: ['-c', '"$0" "$@"; test $? -eq 1', slots_model, without], suite: 'sim', timeout: 120)
 endforeach
 
+init_model = executable('init', 'init.c', 'search.c')
+foreach name, bounds : {'equal': [], 'loss': ['replicas=2', 'size=2', 'losses=1'], 'overlap': ['size=2']}
+  test('model-init-' + name, init_model, args: bounds, suite: 'sim', timeout: 120)
+endforeach
+foreach name, bounds : {'loss': ['losses=1'], 'overlap': ['replicas=4'], 'both': ['size=2', 'losses=1']}
+  test('model-init-more-' + name, init_model, args: bounds, suite: ['sim', 'nightly'], timeout: 1200)
+endforeach
+foreach without : ['ordered=0', 'adopts=0', 'all=0', 'member=0', 'again=0', 'named=0 losses=1',
+    'forever=0', 'durable=0', 'matches=0 losses=1', 'same=0 size=2', 'creates=0',
+    'deletes=0 losses=1', 'cleans=0 losses=1']
+  test('model-init-' + without.split()[0], find_program('sh'),
+    args: ['-c', '"$0" "$@"; test $? -eq 1', init_model, without.split()], suite: 'sim', timeout: 120)
+endforeach
+
 # The models of the cache and of membership; cache.md and membership.md have their rules. They are
 # the only C++ of the project. GCC cannot see that their bounds keep each index within its array.
 add_languages('cpp', native: false)
