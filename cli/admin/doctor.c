@@ -77,10 +77,10 @@ __attribute__((format(printf, 5, 6))) static void find(struct findings *f, enum 
 	free(text);
 }
 
-/* Ends a part. If nothing was found in it, this says that all is well. */
+/* Ends a part. If nothing was found in it, this says that all is well, unless `sentence` is NULL. */
 static void end_part(struct findings *f, const char *what, const char *sentence)
 {
-	if (!f->told)
+	if (!f->told && sentence != NULL)
 		find(f, VERDICT_OK, what, NULL, "%s", sentence);
 	f->told = false;
 }
@@ -309,6 +309,18 @@ static void look_at_certificate(const struct diagnosis *p, const struct asked *a
 	     left_s < 0 ? "expired" : "expires", text);
 }
 
+/* This is only a note: a firewall may guard the port, and programs may read the page. */
+static void look_at_web(const struct diagnosis *p, const struct asked *a, struct findings *f)
+{
+	if (a->reply.status.status_page_open && a->reply.status.certificate_until_unix_s != 0)
+		find(f, VERDICT_NOTE, "status page",
+		     "unless a firewall guards that port, set web-pages = metrics, and restart it",
+		     "replica %" PRIu32
+		     " shows all locks and their holders at its web port, also to other machines "
+		     "without a certificate",
+		     a->reply.status.replica.n);
+}
+
 static void look_at_links(const struct diagnosis *p, const struct asked *a, struct findings *f)
 {
 	for (uint32_t i = 0; i < a->reply.status.replica_count; i++) {
@@ -472,6 +484,8 @@ static void look_at_each(const struct diagnosis *p, struct findings *f)
 		{look_at_loop, "load", "the replicas hear each other in time"},
 		{look_at_files, "open files", "enough are allowed"},
 		{look_at_certificate, "certificates", "none expires soon"},
+		/* Older replicas do not report an open page, so silence proves nothing. */
+		{look_at_web, "status page", NULL},
 		{look_at_backups, "backups", "no scheduled one failed"},
 		{look_at_version, "versions", "all the same"},
 	};
@@ -605,8 +619,8 @@ const struct command command_doctor = {
 	.synopsis = "",
 	.summary = "what is wrong, or soon will be, and what to do",
 	.details = "Looks at redundancy, versions, clocks, disks, open files, certificates,\n"
-		   "names and damaged files of all replicas, and at this machine's clock.\n"
-		   "Exit status 0 if nothing is wrong, 1 if something is, 69 if no replica\n"
-		   "answers.\n",
+		   "web ports, names and damaged files of all replicas, and at this machine's\n"
+		   "clock. Exit status 0 if nothing is wrong, 1 if something is, 69 if no\n"
+		   "replica answers.\n",
 	.run = doctor_main,
 };

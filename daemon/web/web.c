@@ -372,6 +372,11 @@ enum error web_open(const struct web_config *config, struct web **ret_web, char 
 	return ERROR_OK;
 }
 
+bool web_page_is_open(const struct web *w)
+{
+	return w != NULL && !w->loopback_only && !w->metrics_only;
+}
+
 void web_publish(struct web *w, const struct web_snapshot *snapshot)
 {
 	if (w == NULL)

@@ -605,6 +605,7 @@ struct reply {
 			int64_t certificate_until_unix_s;
 			uint32_t damage_set_aside;
 			uint32_t backup_failures;
+			bool status_page_open;   /* to other machines */
 			struct bytes listens_at; /* for other replicas; empty: not told */
 		} status;                        /* with epoch */
 		struct {

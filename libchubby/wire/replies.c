@@ -169,6 +169,7 @@ static const struct field status_rows[] = {
 	CELL_ID(StatusReply),
 	TEXT(StatusReply, listens_at, reply, status.listens_at, WIRE_ADDRESS_MAX_BYTES),
 	MS_DOWN(StatusReply, lease_needed_ms, reply, status.lease_needed_ns),
+	BOOL(StatusReply, status_page_open, reply, status.status_page_open),
 };
 
 static const struct field list_locks_rows[] = {

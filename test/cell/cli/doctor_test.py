@@ -53,6 +53,27 @@ def machine():
 
 
 @case
+def open_status_page():
+    """A page that needs no certificate, in a cell that needs one, is a note and nothing wrong"""
+    with cells.Cell(1, tls=True, by_hand=True, started=False) as cell:
+        everywhere = ["--listen-web", f"0.0.0.0:{cell.base + 201}",
+                      "--plaintext-web-beyond-loopback", "yes"]
+        for options, notes in (([], 0), (everywhere, 1),
+                               ([*everywhere, "--web-pages", "metrics"], 0)):
+            cell.start(options=options)
+            cell.wait_master()
+            about = [x for x in doctor(cell)[2] if x["about"] == "status page"]
+            assert [x["verdict"] for x in about] == ["note"] * notes, (options, about)
+            assert all("web-pages = metrics" in x["advice"] for x in about), about
+            cell.stop()
+    with cells.Cell(1, tls=False, by_hand=True, started=False) as cell:
+        cell.start(options=["--listen-web", f"0.0.0.0:{cell.base + 201}",
+                            "--plaintext-web-beyond-loopback", "yes"])
+        cell.wait_master()
+        assert not found(doctor(cell)[2], "status page", "note")
+
+
+@case
 def load():
     """A replica that stood still is named for a minute; one that has just begun is not"""
     # Half of the lease counts as wrong, and a busy machine is late by less.
