@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/os/place.h"
 #include "base/time.h"
+#include "web/lookups.h"
 #include "web/page.h"
 
 #define PAGE_MAX_BYTES ((size_t)8 << 20)
@@ -43,6 +44,8 @@ struct web {
 	struct MHD_Daemon *daemons[NAMES_PLACES_MAX]; /* one for each address of the host */
 	pthread_mutex_t mutex;
 	struct web_snapshot snapshot;
+	struct lookups lookups;
+	atomic_bool has_lookups;  /* so that the loop takes no mutex in vain */
 	struct board_text *board; /* NULL: none yet */
 	_Atomic int64_t asked_ns; /* when a page last asked for a board; 0: never */
 };
@@ -218,6 +221,56 @@ static enum MHD_Result status(struct web *w, struct MHD_Connection *connection,
 	return result;
 }
 
+/* ---- histories ------------------------------------------------------------------------------ */
+
+static enum MHD_Result history(struct web *w, struct MHD_Connection *connection)
+{
+	const struct lookup *row;
+	enum MHD_Result result;
+	const char *path = NULL;
+	size_t size = 0;
+
+	if (!host_header_is_local(w, connection))
+		return refuse_host_header(connection);
+	MHD_lookup_connection_value_n(connection, MHD_GET_ARGUMENT_KIND, "path", 4, &path, &size);
+	if (path == NULL || size == 0 || size > LOOKUP_PATH_MAX_BYTES)
+		return respond(connection, MHD_HTTP_BAD_REQUEST, "application/json",
+			       "{\"error\":\"the argument path is missing or too long\"}\n");
+	pthread_mutex_lock(&w->mutex);
+	row = lookups_ask(&w->lookups, (struct bytes){(const uint8_t *)path, size}, clock_now_ns());
+	if (row == NULL) {
+		result = respond(connection, MHD_HTTP_TOO_MANY_REQUESTS, "application/json",
+				 "{}\n");
+	} else if (row->state == LOOKUP_ASKED) {
+		atomic_store(&w->has_lookups, true);
+		result = respond(connection, MHD_HTTP_ACCEPTED, "application/json", "{}\n");
+	} else {
+		result = respond_bytes(connection, row->good ? MHD_HTTP_OK : MHD_HTTP_BAD_REQUEST,
+				       "application/json", buffer_view(&row->text),
+				       MHD_RESPMEM_MUST_COPY);
+	}
+	pthread_mutex_unlock(&w->mutex);
+	return result;
+}
+
+void web_answer_lookup(struct web *w, web_history_maker *make, void *context)
+{
+	struct lookup *row;
+	struct buffer text;
+	bool good;
+
+	/* The loop never waits for a page: it comes back in its next turn. */
+	if (w == NULL || !atomic_load(&w->has_lookups) || pthread_mutex_trylock(&w->mutex) != 0)
+		return;
+	row = lookups_next(&w->lookups);
+	if (row != NULL) {
+		good = make(context, (struct bytes){row->path, row->path_size}, &text);
+		lookup_answer(row, good, text, clock_now_ns());
+	}
+	atomic_store(&w->has_lookups, lookups_next(&w->lookups) != NULL);
+	pthread_mutex_unlock(&w->mutex);
+}
+
 /* ---- requests ------------------------------------------------------------------------------- */
 
 static enum MHD_Result answer(struct web *w, struct MHD_Connection *connection, const char *url)
@@ -240,6 +293,8 @@ static enum MHD_Result answer(struct web *w, struct MHD_Connection *connection, 
 			"the setting web-pages = metrics\n");
 	if (strcmp(url, "/status.json") == 0)
 		return status(w, connection, &s);
+	if (strcmp(url, "/history.json") == 0)
+		return history(w, connection);
 	for (size_t i = 0; i < page_file_count; i++) {
 		const struct page_file *f = &page_files[i];
 
@@ -252,7 +307,7 @@ static enum MHD_Result answer(struct web *w, struct MHD_Connection *connection, 
 				     (struct bytes){f->data, f->size}, MHD_RESPMEM_PERSISTENT);
 	}
 	return respond(connection, MHD_HTTP_NOT_FOUND, "text/plain",
-		       "there are /, /healthz, /livez, /metrics and /status.json\n");
+		       "there are /, /healthz, /livez, /metrics, /status.json and /history.json\n");
 }
 
 /* Called when the headers are complete, then for each part of a body, and at its end. A client that
@@ -393,6 +448,7 @@ void web_close(struct web *w)
 	while (w->daemon_count > 0)
 		MHD_stop_daemon(w->daemons[--w->daemon_count]);
 	board_leave(w, w->board);
+	lookups_release(&w->lookups);
 	pthread_mutex_destroy(&w->mutex);
 	free(w);
 }

@@ -6,7 +6,8 @@
  *   /livez        200 "ok" while the replica's loop turns
  *   /metrics      counters, gauges and histograms in the Prometheus text format
  *   /             the status page for people; it asks for
- *   /status.json  what it shows
+ *   /status.json  what it shows, and for
+ *   /history.json the holds of one lock; 202 until the loop has answered (lookups.h)
  *
  * It never touches the replica's state. The loop publishes snapshots, and while the status page is
  * open also a board: a list of locks and sessions. Pages are made of the newest ones. This is plain
@@ -113,6 +114,10 @@ void web_publish(struct web *w, const struct web_snapshot *snapshot);
 bool web_watched(struct web *w, int64_t now_ns);
 /* Takes a board: locks and sessions as a JSON object. The buffer passes to the web. */
 void web_board(struct web *w, struct buffer *text);
+/* Makes the JSON of /history.json for a path. False: the text is a refusal. */
+typedef bool web_history_maker(void *context, struct bytes path, struct buffer *ret_text);
+/* Answers one request for a history, if one waits. `w` may be NULL. */
+void web_answer_lookup(struct web *w, web_history_maker *make, void *context);
 /* Closes it; NULL is allowed. */
 void web_close(struct web *w);
 

@@ -4,8 +4,10 @@
  * It is made on the replica's thread, which alone may look at the cell. So it is made a little at a
  * time, BOARD_STEP_NS in each turn, and only while somebody looks at the page:
  *
- *   pick      takes BOARD_LOCKS_MAX locks from the index of those in use, the awaited ones first
+ *   pick      takes BOARD_LOCKS_MAX locks from the index of those in use, the awaited ones first,
+ *             and as many that belong to recipes
  *   cycles   searches the awaited locks (board_cycles.h), and writes BOARD_CYCLES_MAX cycles
+ *   recipes   writes a summary of each recipe that was seen (board_recipes.h)
  *   locks     writes each lock that was picked, as it is by then
  *   sessions  writes the first BOARD_SESSIONS_MAX
  *

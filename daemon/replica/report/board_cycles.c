@@ -2,6 +2,7 @@
 
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/check.h"
 #include "base/os/thread.h"
@@ -172,6 +173,25 @@ static int64_t link_since_unix_ms(const struct cycle_search *s, const struct cel
 	return w != NULL ? w->since_unix_ms : -1;
 }
 
+/* Copies the owner text of a holder or waiter, unless the link has one. */
+static void note_owner(const struct cycle_search *s, const struct cell *cell, uint32_t party,
+		       struct board_link *link)
+{
+	const struct party *p = party != GRAPH_NONE ? &s->parties[party] : NULL;
+	const struct lock_waiter *w = p != NULL && !p->holds ? waiter_now(cell, p) : NULL;
+	struct bytes owner = w != NULL ? w->owner : BYTES_NONE;
+
+	if (p != NULL && p->holds && cell_grant_session(cell, p->instance, p->since).n != 0) {
+		const struct lock *l = cell_node(cell, p->instance)->lock;
+
+		owner = l->holders[lock_holders_until(l, p->since) - 1].owner;
+	}
+	if (link->owner_size > 0 || owner.size == 0 || owner.size > sizeof(link->owner))
+		return;
+	memcpy(link->owner, owner.data, owner.size);
+	link->owner_size = (uint32_t)owner.size;
+}
+
 /* Compares the next link. Returns true at the end of a cycle that still stands. */
 static bool check_link(struct cycle_search *s, const struct cell *cell,
 		       struct board_cycle *ret_cycle)
@@ -187,8 +207,13 @@ static bool check_link(struct cycle_search *s, const struct cell *cell,
 		shown.instance = s->parties[link->blocker].instance;
 		shown.queued = !s->parties[link->blocker].holds;
 	}
-	if (c->length < BOARD_LINKS_MAX)
+	if (c->length < BOARD_LINKS_MAX) {
+		note_owner(s, cell, link->waiter, &shown);
+		note_owner(s, cell,
+			   found->links[(c->length + found->length - 1) % found->length].blocker,
+			   &shown);
 		c->links[c->length] = shown;
+	}
 	if (since_unix_ms > c->since_unix_ms)
 		c->since_unix_ms = since_unix_ms;
 	if (++c->length < found->length && since_unix_ms >= 0)

@@ -26,6 +26,9 @@ struct board_cycle {
 		struct session_id session;
 		uint64_t instance; /* of the awaited lock; 0: the next session is within this one */
 		bool queued;       /* the next session does not hold that lock, but is ahead */
+		uint32_t owner_size;
+		uint8_t owner
+			[CELL_TEXT_MAX_BYTES]; /* of its wait, or else of what it blocks with */
 	} links[BOARD_LINKS_MAX];
 };
 

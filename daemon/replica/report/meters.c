@@ -79,14 +79,17 @@ static struct bytes lost_path(const struct cell *cell, uint64_t instance)
 }
 
 /* Notes one event for all that an entry took away. */
-static void event_of_loss(struct meters *m, const struct entry *entry, uint64_t lost,
-			  struct bytes path)
+static void event_of_loss(struct meters *m, struct bytes cell, const struct entry *entry,
+			  uint64_t lost, struct bytes path)
 {
 	unsigned long long session = entry->session.n, more = lost - (lost > 0);
+	char root[80] = "";
 
+	if (path.size > 0 && path.data[0] == '/')
+		snprintf(root, sizeof(root), "/ls/%.*s", (int)cell.size, (const char *)cell.data);
 	if (entry->kind == ENTRY_REVOKE)
-		meters_event(m, "lock", entry->wall_unix_ms, "an operator revoked the lock %.*s",
-			     (int)path.size, (const char *)path.data);
+		meters_event(m, "lock", entry->wall_unix_ms, "an operator revoked the lock %s%.*s",
+			     root, (int)path.size, (const char *)path.data);
 	else if (lost == 0)
 		meters_event(m, "session", entry->wall_unix_ms, "session %llu ended: %s", session,
 			     entry->session_end.reason == SESSION_END_EXPIRED
@@ -94,11 +97,11 @@ static void event_of_loss(struct meters *m, const struct entry *entry, uint64_t 
 				     : "an operator ended it");
 	else
 		meters_event(m, "lock", entry->wall_unix_ms,
-			     "session %llu ended, since %s, and lost the lock %.*s%s", session,
+			     "session %llu ended, since %s, and lost the lock %s%.*s%s", session,
 			     entry->session_end.reason == SESSION_END_EXPIRED
 				     ? "its client was silent"
 				     : "an operator wanted it",
-			     (int)path.size, (const char *)path.data,
+			     root, (int)path.size, (const char *)path.data,
 			     more > 0 ? " and others" : "");
 }
 
@@ -124,7 +127,7 @@ static void look_for_loss(struct meters *m, const struct cell *cell, const struc
 	}
 	m->locks_lost += lost;
 	m->sessions_expired += entry->kind == ENTRY_SESSION_END && reason == SESSION_END_EXPIRED;
-	event_of_loss(m, entry, lost, path);
+	event_of_loss(m, cell_meta(cell)->name, entry, lost, path);
 }
 
 /* Counts grants on the master alone, so that a sum over all replicas is right. */

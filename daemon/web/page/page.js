@@ -47,6 +47,41 @@ function span(ms) {
 
 const clock = (ms) => new Date(ms).toLocaleString("sv");
 
+const nameOf = (p) => p.owner || p.command || p.host || "unknown client";
+const whereOf = (p) => [p.host, p.pid ? `pid ${p.pid}` : "", p.owner ? p.command : ""].filter(Boolean).join(" ");
+const pathOf = (p) => p.path === undefined ? undefined : p.full_path ?? "a deleted lock";
+
+/* Returns a text as one word of a shell. Invisible characters are written as their bytes. */
+function quoted(text) {
+	if (/^[\w./-]+$/.test(text))
+		return text;
+	if (plain(text) === text)
+		return `'${text.replaceAll("'", "'\\''")}'`;
+	return `$'${[...new TextEncoder().encode(text)].map((b) => /[\w./-]/.test(String.fromCharCode(b))
+		? String.fromCharCode(b) : `\\x${b.toString(16).padStart(2, "0")}`).join("")}'`;
+}
+
+function button(text, action, attributes = {}) {
+	const element = make("button", text, {type: "button", ...attributes});
+	element.addEventListener("click", (event) => {
+		event.stopPropagation();
+		action(element);
+	});
+	return element;
+}
+
+/* Returns a text with a button that copies it. Plain HTTP has no navigator.clipboard. */
+function copyable(text) {
+	return [make("code", text), " ", button("copy", (element) => {
+		document.addEventListener("copy", (event) => {
+			event.clipboardData.setData("text/plain", text);
+			event.preventDefault();
+		}, {once: true});
+		element.textContent = document.execCommand("copy") ? "copied" : "not copied";
+		setTimeout(() => element.textContent = "copy", 1500);
+	}, {class: "copy"})];
+}
+
 /* ---- the cell at a glance ------------------------------------------------------------------ */
 
 function verdict(s) {
@@ -123,8 +158,8 @@ function line(text, x, y, width, kind = "") {
 
 function box(p, x, y, right, dead) {
 	return svg("g", {class: dead ? "dead" : ""}, svg("rect", {x, y, width: right - x, height: BOX, rx: 6}),
-		line(client(p), x + 8, y + 17, right - x - 16),
-		line(`session ${p.session}`, x + 8, y + 33, right - x - 16, "lock"));
+		line(nameOf(p), x + 8, y + 17, right - x - 16),
+		line(whereOf(p) || `session ${p.session}`, x + 8, y + 33, right - x - 16, "lock"));
 }
 
 /* Returns an arrow along the path `d`, with its tip at x, y. */
@@ -133,7 +168,7 @@ function arrow(d, x, y, direction, kind) {
 	return svg("g", {class: kind}, svg("path", {d}), svg("path", {class: "head", d: `M${x} ${y}l${head}z`}));
 }
 
-const who = (p) => `${client(p)} (session ${p.session})`;
+const who = (p) => `${nameOf(p)} (${whereOf(p) || `session ${p.session}`})`;
 
 /* Returns a picture with its caption, and with the same in sentences. */
 function figure(kind, caption, height, parts, sentences) {
@@ -152,7 +187,7 @@ function waitSentence(from, {path, queued}, to) {
 /* Draws a circle from the top down. The last arrow leads back to the first session. */
 function drawCircle({length, links}) {
 	const STEP = BOX + 32, RIGHT = WIDTH - 24, X = 20, parts = [], sentences = [], more = length - links.length;
-	links.forEach((p, i) => {
+	links.map((p) => ({...p, path: pathOf(p)})).forEach((p, i) => {
 		const y = 2 + i * STEP, last = i === length - 1, next = links[last ? 0 : i + 1];
 		const label = p.path === undefined ? "waits for its command" : `${p.queued ? "is queued for" : "waits for"} ${p.path}`;
 		parts.push(box(p, 2, y, RIGHT, true), line(label, X + 12, y + BOX + 19, RIGHT - X - 12));
@@ -167,8 +202,11 @@ function drawCircle({length, links}) {
 	}
 	parts.push(arrow(`M${X} ${more > 0 ? end + 20 : end - 32}V${bottom}H${WIDTH - 4}V${2 + BOX / 2}H${RIGHT + 7}`,
 		RIGHT + 1, 2 + BOX / 2, "left", "dead"));
-	return figure("circle", make("figcaption", `Deadlock of ${number(length)} sessions, `, {}, make("span", "", {class: "age"})),
+	const drawn = figure("circle", make("figcaption", `Deadlock of ${number(length)} sessions, `, {}, make("span", "", {class: "age"})),
 		bottom + 4, parts, sentences);
+	drawn.append(make("p", `To end it, stop one of these programs, or end the session of ${who(links[0])}:`),
+		make("p", null, {}, ...copyable(`chubby session end ${links[0].session}`)));
+	return drawn;
 }
 
 /* Returns the parties for which a waiter waits first of all: the holders, or else the first waiter
@@ -198,11 +236,12 @@ function waitGraph({locks, circles, sessions}) {
 		node(p).dead = true;
 		drawn.add(`${p.session} ${p.path}`);
 	}
-	for (const l of locks)
+	/* The standbys and waiters of recipes are in their rows. */
+	for (const l of locks.filter((lock) => !lock.in_recipe))
 		l.waiters.forEach((w, i) => {
 			for (const p of drawn.has(`${w.session} ${l.path}`) ? [] : blockers(l, i)) {
 				const queued = !l.holders.includes(p);
-				join(w, p, `${queued} ${l.path}`, {path: l.path, queued, more: queued ? 0 : l.waiter_count - l.waiters.length});
+				join(w, p, `${queued} ${l.path}`, {path: l.full_path, queued, more: queued ? 0 : l.waiter_count - l.waiters.length});
 			}
 		});
 	/* A session around a waiter matters only if somebody waits for it, or for one further out. */
@@ -278,13 +317,16 @@ function drawTree({rows, arrows, sentences, dead}) {
 	return figure("tree", make("figcaption", dead ? "Waiting behind a deadlock" : "Waiting"), y, parts, sentences);
 }
 
-function waitsVerdict({circles, circle_count: count, searched_all: whole}) {
+function waitsVerdict({circles, circle_count: count}) {
 	if (count === 0)
-		return whole ? "There is no deadlock." : "";
-	if (count > 1 || circles[0].length > 5)
-		return `${plural(count, "deadlock", "deadlocks")}: the sessions in a cycle wait for each other until one gives up.`;
-	const ids = circles[0].links.map((p) => p.session).sort((a, b) => a - b);
-	return `Sessions ${ids.join(", ")} wait for each other: none of them will get its lock until one gives up.`;
+		return "";
+	if (count > 1 || circles.length === 0 || circles[0].length > 6)
+		return `${plural(count, "deadlock", "deadlocks")}: the programs in a cycle wait for each other until one gives up.`;
+	/* A program is named by its outermost session: that is the one that another waits for. */
+	const links = circles[0].links, programs = links.filter((p, i) => links.at(i - 1).path !== undefined);
+	const names = programs.map(nameOf), list = new Intl.ListFormat("en");
+	return plain(`${list.format(new Set(names).size === names.length ? names : programs.map(who))} wait for each other, at `
+		+ `${list.format(new Set(links.map(pathOf).filter(Boolean)))}. None gets its lock until one gives up.`);
 }
 
 /* Returns sentences about all that the pictures leave out. */
@@ -301,13 +343,14 @@ function waitsLeftOut(b, trees) {
 }
 
 function showWaits({board, now}) {
-	at("knot").hidden = !board || board.awaited_count === 0;
+	at("knot").hidden = !board || (board.circle_count === 0 && board.searched_all);
 	at("deadlocks").hidden = !board || board.circle_count === 0;
 	if (!board)
 		return;
 	const trees = waitTrees(board);
+	at("waits").hidden = trees.length === 0 && board.circle_count <= board.circles.length && board.searched_all;
 	at("deadlocks").firstChild.textContent = `${plural(board.circle_count, "deadlock", "deadlocks")} among the clients`;
-	at("knot-verdict").textContent = waitsVerdict(board);
+	show("knot-verdict", waitsVerdict(board) || "Too many clients wait to search them all for deadlocks.", (text) => [text]);
 	at("knot-verdict").className = board.circle_count > 0 ? "bad-text" : "";
 	at("knot-part").textContent = waitsLeftOut(board, trees);
 	show("circles", board.circles, (circles) => circles.map(drawCircle));
@@ -321,51 +364,156 @@ function showWaits({board, now}) {
 
 const client = (p) => [p.host, p.pid ? `pid ${p.pid}` : "", p.command].filter(Boolean).join(" ") || "unknown client";
 
-function party(p, now) {
-	const item = make("li", null, {}, make("bdi", client(p)),
-		make("span", ` session ${p.session}, for ${span(now - p.since)}`, {class: "faint"}));
-	if (p.owner)
-		item.prepend(make("bdi", p.owner), ": ");
+const ROWS_AT_FIRST = 25;
+const expanded = new Set();
+const full = (path) => `/ls/${latest.cell}${path === "/" ? "" : path}`;
+
+function party(p, now, note = "") {
+	const item = make("li", null, {title: `session ${p.session}`}, make("bdi", nameOf(p)), " ",
+		make("span", null, {class: "faint"}, make("bdi", whereOf(p)), `, for ${span(now - p.since)}${note}`));
 	if (p.probe)
 		item.append(make("span", ", or for another lock", {class: "faint"}));
 	if (p.holds && p.holds.length > 0)
-		item.append(make("span", `, holds ${p.holds.join(", ")}`, {class: "warn-text"}));
+		item.append(make("span", `, holds ${p.holds.map(full).join(", ")}`, {class: "warn-text"}));
 	return item;
 }
 
-function parties(label, list, count, now) {
+function parties(label, items, count, rest = "") {
 	const cell = make("td", null, {});
 	if (count === 0)
 		return cell;
 	cell.dataset.label = label;
-	cell.append(make("ul", null, {}, ...list.map((p) => party(p, now))));
-	if (count > list.length)
-		cell.append(make("span", `and ${number(count - list.length)} more`, {class: "faint"}));
+	cell.append(make("ul", null, {}, ...items));
+	if (count > items.length || rest)
+		cell.append(make("span", rest || `and ${number(count - items.length)} more`, {class: "faint"}));
 	return cell;
 }
 
-function lockRow(l, now) {
-	const about = l.holder_count > 0 ? `${l.mode}, token ${l.token}` : l.delayed ? "in lock-delay" : "free";
-	return make("tr", null, {}, make("td", null, {}, make("bdi", l.path), make("div", about, {class: "faint"})),
-		parties("held by", l.holders, l.holder_count, now), parties("awaited by", l.waiters, l.waiter_count, now));
+/* Returns a row that opens a history. A click that ends a selection of text opens nothing. */
+function pathRow(path, about, open, ...cells) {
+	const row = make("tr", null, {class: "opens"}, make("td", null, {}, ...copyable(path), " ",
+		button("history", open, {class: "history"}), about), ...cells);
+	row.addEventListener("click", () => getSelection().isCollapsed && open());
+	return row;
 }
 
-function showLocks() {
-	const s = latest, locks = s.board ? s.board.locks : [];
-	const wanted = at("filter").value.trim().toLowerCase();
-	const found = wanted === "" ? locks : locks.filter((l) => JSON.stringify(l).toLowerCase().includes(wanted));
-	const all = Math.max(s.locks_held, locks.length);
-	at("locks-count").textContent = !s.board ? "The replica gathers them…"
-		: all > locks.length ? `${number(found.length)} of the first ${number(locks.length)}; ${number(all)} are held. Those that somebody waits for come first.`
-		: wanted !== "" ? `${number(found.length)} of ${number(locks.length)}` : locks.length === 0 ? "Nobody holds a lock." : plural(locks.length, "lock", "locks");
+const stateOf = (l) => l.holder_count > 0 ? `${l.mode}, token ${l.token}` : l.delayed ? "in lock-delay" : "free";
+
+function lockRow(l, now) {
+	return pathRow(l.full_path, make("div", stateOf(l), {class: "faint"}), () => openHistory(l.full_path),
+		parties("held by", l.holders.map((p) => party(p, now)), l.holder_count),
+		parties("awaited by", l.waiters.map((p) => party(p, now)), l.waiter_count));
+}
+
+function recipeRow(r, now) {
+	const l = r.lock ?? {holders: [], waiters: [], holder_count: 0, waiter_count: 0};
+	const calm = (list) => list.slice(0, 3).map((p) => party({...p, holds: []}, now));
+	if (r.kind === "election")
+		return pathRow(r.full_path, make("div", `election, token ${l.token}`, {class: "faint"}), () => openHistory(r.full_path),
+			parties("leader", calm(l.holders), l.holder_count), parties("standbys", calm(l.waiters), l.waiter_count));
+	const shards = r.kind === "shards", word = shards ? "shard" : "slot", first = shards ? 0 : 1;
+	const about = [shards ? `${number(r.taken)} of ${number(r.size)} shards held, ${plural(r.user_count, "worker", "workers")}`
+		: `semaphore, ${r.taken} of ${r.size} slots taken`, r.delayed ? `${number(r.delayed)} in lock-delay` : "",
+	shards && r.awaited ? `${number(r.awaited)} awaited` : ""].filter(Boolean).join(", ");
+	const others = r.holders.reduce((n, p) => n - p.part_count, r.taken);
+	const paths = () => Array.from({length: r.size}, (_, i) => `${r.full_path}/${word}-${first + i}`);
+	return pathRow(r.full_path, make("div", about, {class: r.delayed || (shards && r.taken < r.size) ? "warn-text" : "faint"}),
+		() => openHistory(paths()[0], paths()),
+		parties("held by", r.holders.map((p) => party(p, now, p.part_count > 1 ? `, ${p.part_count} ${word}s` : `, ${word} ${p.first_part}`)),
+			r.holders.length, others > 0 ? `and ${plural(others, word, `${word}s`)} at others` : ""),
+		/* The first waiter of a semaphore holds the lock of its directory. */
+		parties("awaited by", calm([...l.holders, ...l.waiters]), l.holder_count + l.waiter_count));
+}
+
+/* Shows the first rows of a table, and a button for the others. */
+function showRows(id, rows, build) {
+	const shown = expanded.has(id) ? rows : rows.slice(0, ROWS_AT_FIRST), all = at(`${id}-all`);
+	all.hidden = shown.length === rows.length;
+	all.textContent = `Show all ${number(rows.length)}`;
+	all.onclick = () => expanded.add(id) && render(latest);
 	/* Updates the times every 15 seconds only, so that rows stay as they are meanwhile. */
-	show("lock-rows", [found, Math.floor(s.now / 15000)], () => found.map((l) => lockRow(l, s.now)));
+	show(id, [shown, Math.floor(latest.now / 15000)], () => shown.map((row) => build(row, latest.now)));
+}
+
+const matches = (value, wanted) => value !== null && typeof value === "object"
+	? Object.values(value).some((part) => matches(part, wanted)) : String(value).toLowerCase().includes(wanted);
+
+function showLocks() {
+	const {board, locks_held: held} = latest, typed = at("filter").value.trim(), wanted = typed.toLowerCase();
+	const locks = board ? board.locks.filter((l) => !l.in_recipe) : [];
+	const found = locks.filter((l) => matches(l, wanted)), recipes = (board?.recipes ?? []).filter((r) => matches(r, wanted));
+	at("locks-count").textContent = !board ? "The replica gathers them…"
+		: !board.listed_all ? `${number(found.length)} of the first ${number(locks.length)}; ${number(held)} are held. Those that somebody waits for come first. Enter a whole path to look up any other.`
+		: wanted !== "" ? `${number(found.length)} of ${number(locks.length)}` : held + locks.length === 0 ? "Nobody holds a lock." : plural(locks.length, "lock", "locks");
+	at("look-up").hidden = !typed.startsWith("/ls/");
+	at("recipes").hidden = recipes.length === 0;
+	showRows("lock-rows", found, lockRow);
+	showRows("recipe-rows", recipes, recipeRow);
 }
 
 function sessionRow(p) {
 	const cells = [["", p.session], ["", client(p)], ["principal", p.principal], ["locks", p.lock_count], ["since", clock(p.since)]];
 	return make("tr", null, {}, ...cells.map(([label, text]) => make("td", null, label && text !== "" ? {"data-label": label} : {},
 		...(text === "" ? [] : [make("bdi", text)]))));
+}
+
+/* ---- the history of one lock --------------------------------------------------------------- */
+
+const ENDS = {released: "released", session_closed: "released", session_expired: "its session expired",
+	session_ended: "an operator ended its session", revoked: "revoked", node_deleted: "the node was deleted",
+	restored: "the cell was restored"};
+let opened = null;
+
+function holdRow(h, token, end, mood) {
+	return make("tr", null, {}, make("td", null, {}, make("bdi", nameOf(h)), " ", make("bdi", whereOf(h), {class: "faint"})),
+		make("td", `${clock(h.since)}, for ${span((h.until ?? latest.now) - h.since)}`), make("td", token, {"data-label": "token"}),
+		make("td", end, {class: mood}));
+}
+
+function showHistory({lock, holds, more}) {
+	const now = lock ? `${stateOf(lock)}; ${number(lock.waiter_count)} waiting` : "free";
+	at("history-note").textContent = `Now: ${now}. ${!holds ? "This port does not check who asks, so it withholds the earlier holds. Use the command."
+		: more ? "These are the latest holds. The command shows all." : holds.length === 0 ? "The cell remembers no earlier hold." : ""}`;
+	show("holds", [opened.path, lock, holds, Math.floor(latest.now / 15000)], () => [
+		...(lock?.holders ?? []).map((h) => holdRow(h, lock.token, "holds it now", "good-text")),
+		...(holds ?? []).map((h) => holdRow(h, h.token, h.reason || ENDS[h.end] || h.end, ENDS[h.end] === "released" ? "" : "warn-text"))]);
+}
+
+/* The replica answers 202 or 429 until its loop has made the history. */
+async function followHistory(view) {
+	while (opened === view && at("history").open) {
+		let wait = EVERY_MS;
+		try {
+			const answer = await fetch(`history.json?path=${encodeURIComponent(view.path)}`, {signal: AbortSignal.timeout(5000)});
+			const body = await answer.json();
+			if (answer.status === 202 || answer.status === 429)
+				wait = answer.status === 202 ? 150 : 500;
+			else if (!answer.ok)
+				throw new Error(body.error);
+			else if (opened === view)
+				showHistory(body);
+		} catch (error) {
+			if (opened === view)
+				at("history-note").textContent = `There is no history: ${plain(error.message)}`;
+		}
+		await new Promise((resolve) => setTimeout(resolve, wait));
+	}
+}
+
+/* `choices` are the paths of the slots or shards of a recipe. */
+function openHistory(path, choices = []) {
+	opened = {path};
+	show("history-path", choices, () => choices.map((choice) => make("option", choice)));
+	at("history-path").hidden = choices.length === 0;
+	at("history-path").onchange = (event) => openHistory(choices[event.target.selectedIndex], choices);
+	at("history-path").selectedIndex = choices.indexOf(path);
+	at("history-title").textContent = `History of ${plain(path)}`;
+	at("history-note").textContent = "Asking the replica…";
+	at("history-command").replaceChildren(...copyable(`chubby history ${quoted(path)}`));
+	show("holds", null, () => []);
+	if (!at("history").open)
+		at("history").showModal();
+	followHistory(opened);
 }
 
 /* ---- all of it ----------------------------------------------------------------------------- */
@@ -390,7 +538,7 @@ function render(s) {
 	const sessions = s.board ? s.board.sessions : [];
 	at("sessions-count").textContent = s.session_count > sessions.length && s.board
 		? `The first ${number(sessions.length)} of ${number(s.session_count)}.` : "";
-	show("session-rows", sessions, (rows) => rows.map(sessionRow));
+	showRows("session-rows", sessions, sessionRow);
 	at("freshness").textContent = `As of ${clock(s.now)}, revision ${number(s.revision)}, version ${plain(s.version)}.`;
 }
 
@@ -412,4 +560,12 @@ async function ask() {
 }
 
 at("filter").addEventListener("input", () => latest && showLocks());
+at("filter").addEventListener("keydown", (event) => {
+	if (event.key !== "Enter" || at("look-up").hidden)
+		return;
+	event.preventDefault(); /* or the key would also press the button that closes the history */
+	at("look-up").click();
+});
+at("look-up").addEventListener("click", () => openHistory(at("filter").value.trim()));
+at("history-close").addEventListener("click", () => at("history").close());
 ask();

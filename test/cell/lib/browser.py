@@ -1,7 +1,9 @@
 """The status page of a replica: its numbers, and what a browser makes of it."""
+import base64
 import json
 import os
 import re
+import select
 import subprocess
 import tempfile
 import urllib.request
@@ -10,6 +12,9 @@ from lib.cell import DIRECT
 
 SHOTS = os.environ.get("CHUBBY_SHOTS")
 WIDE, PHONE = "1100,1900", "390,2600"
+CHROMIUM = ["chromium", "--headless=new", "--no-sandbox", "--disable-gpu", "--no-first-run",
+            "--disable-background-networking", "--disable-component-update", "--disable-sync",
+            "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"]
 
 
 def ask(c, replica, path="/status.json", **headers):
@@ -33,10 +38,7 @@ def browse(c, replica, *options):
     """The page as Chromium has it after a while."""
     with tempfile.TemporaryDirectory(prefix="chubby-browser-") as home:
         r = subprocess.run(
-            ["chromium", "--headless=new", "--no-sandbox", "--disable-gpu", "--no-first-run",
-             "--disable-background-networking", "--disable-component-update", "--disable-sync",
-             "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
-             f"--user-data-dir={home}", "--virtual-time-budget=5000", *options,
+            [*CHROMIUM, f"--user-data-dir={home}", "--virtual-time-budget=5000", *options,
              f"http://127.0.0.1:{c.base + 200 + replica}/"],
             capture_output=True, text=True, timeout=120, check=True)
     return r.stdout
@@ -46,3 +48,79 @@ def shoot(c, replica, name, size, *options):
     if SHOTS:
         browse(c, replica, f"--screenshot={SHOTS}/{name}.png", f"--window-size={size}",
                "--hide-scrollbars", *options)
+
+
+class Browser:
+    """A Chromium that stays open at the page, and is driven by its DevTools protocol."""
+
+    def __init__(self, c, replica):
+        self.url = f"http://127.0.0.1:{c.base + 200 + replica}/"
+        self.number, self.rest, self.session = 0, b"", {}
+
+    def __enter__(self):
+        self.home = tempfile.TemporaryDirectory(prefix="chubby-browser-",
+                                                ignore_cleanup_errors=True)
+        self.process = subprocess.Popen(
+            ["sh", "-c", 'exec "$@" 3<&0 4>&1 </dev/null >/dev/null 2>&1', "sh", *CHROMIUM,
+             f"--user-data-dir={self.home.name}", "--remote-debugging-pipe"],
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
+        target = self.call("Target.createTarget", url=self.url)
+        self.session = self.call("Target.attachToTarget", **target, flatten=True)
+        self.call("Emulation.setFocusEmulationEnabled", enabled=True)
+        return self
+
+    def __exit__(self, *_):
+        self.process.terminate()
+        self.process.communicate(timeout=60)
+        self.home.cleanup()
+
+    def call(self, method, **params):
+        self.number += 1
+        request = {"id": self.number, "method": method, "params": params, **self.session}
+        self.process.stdin.write(json.dumps(request).encode() + b"\0")
+        while True:
+            while b"\0" not in self.rest:
+                assert select.select([self.process.stdout], [], [], 120)[0], f"{method} hangs"
+                more = self.process.stdout.read(1 << 16)
+                assert more, "Chromium has exited"
+                self.rest += more
+            text, self.rest = self.rest.split(b"\0", 1)
+            answer = json.loads(text)
+            if answer.get("id") == self.number:
+                assert "error" not in answer, answer
+                return answer["result"]
+
+    def value(self, script):
+        result = self.call("Runtime.evaluate", expression=script, returnByValue=True,
+                           userGesture=True)
+        assert "exceptionDetails" not in result, result
+        return result["result"].get("value")
+
+    def texts(self, selector):
+        """Returns the texts of the visible elements."""
+        return self.value(f"[...document.querySelectorAll({json.dumps(selector)})]"
+                          ".filter((e) => e.checkVisibility())"
+                          ".map((e) => e.innerText ?? e.textContent)")
+
+    def click(self, selector):
+        """Clicks in one step, since the page may replace a row between two."""
+        self.value(f"document.querySelector({json.dumps(selector)}).click()")
+
+    def enter(self, selector, text=None):
+        """Replaces what is in a field by the text, or else by the clipboard. Returns the result."""
+        field = f"document.querySelector({json.dumps(selector)})"
+        self.value(f"{field}.focus(); {field}.select()")
+        if text is None:
+            self.call("Input.dispatchKeyEvent", type="keyDown", commands=["paste"])
+        else:
+            self.call("Input.insertText", text=text)
+        return self.value(f"{field}.value")
+
+    def resize(self, width, height):
+        self.call("Emulation.setDeviceMetricsOverride", width=width, height=height,
+                  deviceScaleFactor=1, mobile=False)
+
+    def shoot(self, name):
+        if SHOTS:
+            with open(f"{SHOTS}/{name}.png", "wb") as file:
+                file.write(base64.b64decode(self.call("Page.captureScreenshot")["data"]))

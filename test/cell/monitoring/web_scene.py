@@ -1,6 +1,8 @@
 """A cell with something to see on its status page: holders, queues, two clients that wait for each
 other, and names with markup in them.
 """
+import time
+
 from lib import raw
 
 pb = raw.pb
@@ -12,8 +14,8 @@ EVIL_SCRIPT = "</script><script>document.title='taken'</script>"
 class Client(raw.User):
     """A session that says who it is."""
 
-    def __init__(self, master, host, command, pid, within=0):
-        self.raw = master
+    def __init__(self, master, host, command, pid, within=0, owner=""):
+        self.raw, self.owner, self.renewed = master, owner, time.monotonic()
         reply = master.good("CreateSession", pb.CreateSessionRequest(
             lease_ms=60000, host=host, command=command, pid=pid, within_session_id=within))
         self.id, self.epoch = reply.session_id, reply.epoch
@@ -23,7 +25,14 @@ class Client(raw.User):
         """True: it has the lock; else it waits for it."""
         handle = self.open("/ls/local/" + name)
         return self.raw.good("Acquire", pb.AcquireRequest(
-            header=self.header(True), handle=handle, mode=mode, probe=probe)).ticket == 0
+            header=self.header(True), handle=handle, mode=mode, probe=probe,
+            owner=self.owner)).ticket == 0
+
+    def renew(self):
+        """Keeps the session on a machine so slow that a case lasts for a whole lease."""
+        if time.monotonic() - self.renewed > 20:
+            self.renewed = time.monotonic()
+            self.raw.good("KeepAlive", pb.KeepAliveRequest(header=self.header(), immediate=True))
 
 
 def set_up(master):

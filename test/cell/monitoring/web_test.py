@@ -2,16 +2,19 @@
 
 Chromium looks at the page. With CHUBBY_SHOTS=DIR it leaves pictures there.
 """
+import concurrent.futures
 import html
 import json
 import re
+import subprocess
 import urllib.error
+import urllib.parse
 import urllib.request
 
 import web_scene
 from lib import cell as cells
 from lib import cases, raw
-from lib.browser import PHONE, WIDE, ask, browse, metrics, seen, shoot
+from lib.browser import PHONE, WIDE, Browser, ask, browse, metrics, seen, shoot
 from lib.cases import case
 
 
@@ -37,7 +40,9 @@ def names_stay_text():
         assert web_scene.EVIL in text and web_scene.EVIL_SCRIPT in text, text
         assert "\u202e" not in page and "/\\u202egnp.exe" in text, text
         assert "The cell works. 1 more may fail." in text, text
-        assert f"Sessions {clients[0].id}, {clients[1].id} wait for each other" in text, text
+        assert ("nightly-billing and report --all wait for each other, at /ls/local/ledger and "
+                "/ls/local/accounts.") in text, text
+        assert f"chubby session end {clients[0].id}" in text, text
         shoot(c, 1, "light", WIDE)
         shoot(c, 1, "phone-dark", PHONE, "--force-dark-mode")
         shoot(c, 1, "dark", WIDE, "--force-dark-mode")
@@ -86,12 +91,122 @@ def deadlocks_are_drawn() -> None:
                       for text in circles) == ["2", "3", "5"], circles
         assert any("waits for its command" in text for text in circles), circles
         assert any(web_scene.EVIL in text for text in circles), circles
-        assert "37 more wait for /queue" in trees, trees
+        assert "37 more wait for /ls/local/queue" in trees, trees
         assert "in the queue behind writer" in trees, trees
-        assert not re.search(r"(prober|threads) pid[^)]*\) waits", trees), trees
+        assert not re.search(r"(prober|threads) \([^)]*\) waits", trees), trees
         assert "Only a part of the waits for 13 locks is drawn" in page, page
         shoot(c, 1, "circles-light", WIDE)
         shoot(c, 1, "circles-phone-dark", PHONE, "--force-dark-mode")
+
+
+def start_recipes(c):
+    """Starts an election, a semaphore and shards. The end of the case stops them."""
+    for words in (*(["elect", "--address", f"db{i}:5432", "/ls/local/db"] for i in (1, 2)),
+                  *[["lock", "--slots", "2", "/ls/local/downloads"]] * 3,
+                  ["shards", "/ls/local/orders", "4"]):
+        subprocess.Popen([cells.CHUBBY, *words, "--", "sleep", "1000"], env=c.env,
+                         stderr=subprocess.DEVNULL)
+
+
+def take_many(master, count):
+    def take(i):
+        client = web_scene.Client(master, f"batch-{i}", "import", i + 1)
+        assert all(client.lock(f"row-{k:04}") for k in range(i, count, 20))
+        return client
+    with concurrent.futures.ThreadPoolExecutor(20) as pool:
+        return list(pool.map(take, range(20)))
+
+
+@case
+def a_busy_cell_is_usable():
+    """among 5,000 locks, also on a phone: recipes, copied paths, histories, and a deadlock's end"""
+    cases.needs("chromium")
+    odd = "/ls/local/it's  a+b&c"
+    with cells.Cell(1, tls=False) as c, Browser(c, 1) as page:
+        master = raw.Raw(raw.master_of(c.servers))
+        start_recipes(c)
+        c.chubby("lock", "--owner", web_scene.EVIL, odd, "--", "true")
+        clients = take_many(master, 5000)
+        ship = web_scene.Client(master, "app1", "worker", 1, owner="order 4711")
+        restock = web_scene.Client(master, "app2", "worker", 2, owner="restock")
+        clients += [ship, restock]
+        assert ship.lock(odd[10:]) and restock.lock("stock")
+        assert not ship.lock("stock") and not restock.lock(odd[10:])
+
+        def wait_text(selector, words):
+            def shown():
+                for client in clients:
+                    client.renew()
+                return any(words in text for text in page.texts(selector))
+            cells.wait_for(f"{words} in {selector}", shown)
+        page.resize(1100, 2400)
+        wait_text("#knot-verdict", "order 4711 and restock wait for each other, at /ls/local/stock")
+        wait_text("#circles svg text", "order 4711")
+        for selector, words in (("td", "2 of 2 slots taken"), ("td", "4 of 4 shards held, 1 worker"),
+                                ("td[data-label=standbys]", ":5432"),
+                                ("td[data-label='awaited by']", "sleep")):
+            wait_text(f"#recipe-rows {selector}", words)
+        assert sorted(page.texts("#recipe-rows code")) == [
+            "/ls/local/db", "/ls/local/downloads", "/ls/local/orders"]
+        assert not page.texts("#recipe-rows .warn-text") and not page.texts("#trees figure")
+        page.shoot("busy")
+        page.click("#lock-rows-all")
+        paths = page.texts("#lock-rows code")
+        assert paths == [odd, "/ls/local/stock", *(f"/ls/local/row-{i:04}" for i in range(298))]
+
+        page.resize(390, 1500)
+        page.shoot("busy-phone")
+        assert page.value("[document.documentElement, ...document.querySelectorAll('.scroll')]"
+                          ".every((e) => e.scrollWidth <= e.clientWidth)")
+        page.click("#lock-rows .copy")
+        assert "order 4711" in c.chubby("who", page.enter("#filter")).stdout
+        page.click("#lock-rows td[data-label]")
+        wait_text("#holds tr", web_scene.EVIL)
+        assert len(page.texts("#holds tr")) == 2 and not page.texts("img")
+        assert page.value("(e => e.scrollWidth <= e.clientWidth)(document.querySelector('dialog'))")
+        page.shoot("history-phone")
+        (command,) = page.texts("#history-command code")
+        assert "order 4711" in subprocess.check_output(
+            ["sh", "-c", '"$0"' + command.removeprefix("chubby"), cells.CHUBBY],
+            env=c.env, text=True)
+        page.click("#history-close")
+        page.enter("#filter", "/ls/local/row-4999")
+        page.click("#look-up")
+        wait_text("#holds tr", "batch-19")
+        page.click("#history-close")
+        page.enter("#filter", "downloads")
+        page.click("#recipe-rows .history")
+        wait_text("#holds tr", "holds it now")
+        assert page.texts("#history-title") == ["History of /ls/local/downloads/slot-1"]
+
+        (command,) = page.texts("#circles code")
+        c.chubby(*command.split()[1:])
+        clients.remove(ship)
+        assert c.chubby("deadlocks").stdout == "no deadlock\n"
+        wait_text("#events li", f"lost the lock {odd}"[:26])
+
+
+def history(c, path):
+    def answered():
+        with ask(c, 1, "/history.json?path=" + urllib.parse.quote(path)) as answer:
+            return answer.status == 200 and json.load(answer)
+    return cells.wait_for("the history", answered)["holds"]
+
+
+@case
+def histories_respect_certificates():
+    """with certificates, the page tells no past that an ACL protects, and other machines none"""
+    with cells.Cell(1, tls=True, by_hand=True) as c:
+        for path in ("/ls/local/public", "/ls/local/secret", "/ls/local/gone"):
+            c.chubby("lock", "--owner", "anna", path, "--", "true")
+        c.chubby("acl", "set", "/ls/local/secret", "--read", "administer")
+        c.chubby("rm", "/ls/local/gone")
+        assert [hold["owner"] for hold in history(c, "/ls/local/public")] == ["anna"]
+        assert history(c, "/ls/local/secret") is None and history(c, "/ls/local/gone") is None
+        c.stop()
+        c.start(options=["--listen-web", f"0.0.0.0:{c.base + 201}",
+                         "--plaintext-web-beyond-loopback", "yes"])
+        assert history(c, "/ls/local/public") is None
 
 
 @case
@@ -105,6 +220,9 @@ def nothing_else_is_served():
                 ("/status.json", {"Host": "rebound.example"}, None, 403),
                 ("/status.json", {"Host": "127.0.0.1.rebound.example"}, None, 403),
                 ("/status.json", {}, b"x", 405), ("/", {}, b"x", 405),
+                ("/history.json?path=/ls/local/a", {"Host": "rebound.example"}, None, 403),
+                ("/history.json", {}, None, 400),
+                ("/history.json?path=" + "a" * 2000, {}, None, 400),
                 ("/page.jsx", {}, None, 404)):
             request = urllib.request.Request(f"http://127.0.0.1:{c.base + 201}{path}", data=data,
                                              headers=headers)

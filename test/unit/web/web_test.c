@@ -17,6 +17,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/time.h"
+#include "web/lookups.h"
 #include "web/web.h"
 
 #define PORT_TRIES 100
@@ -171,11 +172,39 @@ static void test_strange_host(void **state)
 	assert_int_equal(ask(w, "/metrics", "locks.example.org"), 200);
 }
 
+/* A request each millisecond for ten seconds, for one path or for ever new ones. */
+static void test_lookups_are_bounded(void **state)
+{
+	for (int paths = 1; paths <= 10000; paths *= 10000) {
+		struct lookups l = {0};
+		int made = 0;
+
+		for (int i = 0; i < 10000; i++) {
+			struct lookup *row;
+			struct buffer text;
+			char path[16];
+
+			snprintf(path, sizeof(path), "/%d", i % paths);
+			lookups_ask(&l, bytes_of_text(path), i * NS_PER_MS);
+			row = lookups_next(&l);
+			if (row == NULL)
+				continue;
+			buffer_init(&text, 16);
+			assert_true(buffer_append(&text, bytes_of_text(path)));
+			lookup_answer(row, true, text, i * NS_PER_MS);
+			made++;
+		}
+		assert_int_equal(made, paths == 1 ? 5 : 5 * LOOKUPS_MAX);
+		lookups_release(&l);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(test_one_connection, setup, teardown),
 		cmocka_unit_test_setup_teardown(test_hangs, setup, teardown),
+		cmocka_unit_test(test_lookups_are_bounded),
 		cmocka_unit_test_setup_teardown(test_strange_host, setup, teardown),
 	};
 

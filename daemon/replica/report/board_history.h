@@ -1,0 +1,21 @@
+/* The answer to /history.json: the state of one lock, and its latest holds. */
+#ifndef CHUBBY_REPLICA_BOARD_HISTORY_H
+#define CHUBBY_REPLICA_BOARD_HISTORY_H
+
+#include "cell/cell.h"
+
+#define BOARD_HOLDS_MAX 50
+
+/* The web port knows no principals, so it must not reveal a past that the cell would refuse to its
+ * readers. Present holders are shown in any case, as on the board. */
+enum board_reveal {
+	BOARD_REVEAL_NONE,
+	BOARD_REVEAL_PUBLIC, /* existing nodes without a read ACL, back to their creation */
+	BOARD_REVEAL_ALL,
+};
+
+/* Makes `ret_text`, which the caller releases. False: the path is wrong, and the text says why. */
+bool board_history(const struct cell *cell, struct bytes full_path, enum board_reveal reveal,
+		   struct buffer *ret_text);
+
+#endif

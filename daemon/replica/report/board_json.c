@@ -1,0 +1,134 @@
+#include "replica/report/board_json.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/formats/json.h"
+
+#define HOLDS_SHOWN 4
+
+static const char *mode_name(enum lock_mode mode)
+{
+	return mode == LOCK_EXCLUSIVE ? "exclusive" : mode == LOCK_SHARED ? "shared" : "free";
+}
+
+bool board_add_session(struct buffer *b, const struct cell *cell, struct session_id id)
+{
+	const struct session *s = cell_session(cell, id);
+
+	if (!json_add(b, "{\"session\":%" PRIu64, id.n))
+		return false;
+	if (s == NULL)
+		return true;
+	return json_add(b, ",\"pid\":%u,\"host\":", s->pid) && json_text(b, s->host) &&
+	       json_add(b, ",\"command\":") && json_text(b, command_for_display(s->command)) &&
+	       json_add(b, ",\"principal\":") && json_text(b, s->principal);
+}
+
+bool board_add_owner(struct buffer *b, struct bytes owner)
+{
+	return owner.size == 0 || (json_add(b, ",\"owner\":") && json_text(b, owner));
+}
+
+bool board_add_full_path(struct buffer *b, const struct cell *cell, struct bytes path)
+{
+	const struct bytes name = cell_meta(cell)->name;
+	char *full = mem_format("/ls/%.*s%.*s", (int)name.size, (const char *)name.data,
+				path.size > 1 ? (int)path.size : 0, (const char *)path.data);
+	const bool fits = json_add(b, ",\"full_path\":") && json_text(b, bytes_of_text(full));
+
+	free(full);
+	return fits;
+}
+
+static bool holds(const struct lock *l, struct session_id session)
+{
+	for (uint32_t i = 0; i < l->holder_count && i < BOARD_HOLDERS_SHOWN; i++) {
+		if (l->holders[i].session.n == session.n)
+			return true;
+	}
+	return false;
+}
+
+/* Adds some of the locks that a waiter already has. */
+static bool add_holds(struct buffer *b, const struct cell *cell, struct session_id id)
+{
+	const struct session *s = cell_session(cell, id);
+	uint32_t shown = 0;
+	bool fits = json_add(b, ",\"holds\":[");
+
+	for (uint32_t i = 0; s != NULL && fits && i < s->lock_count && i < 4 * HOLDS_SHOWN; i++) {
+		const struct node *n = cell_node(cell, s->locks[i]);
+
+		if (n == NULL || n->lock == NULL || !holds(n->lock, id) || shown == HOLDS_SHOWN)
+			continue;
+		fits = json_add(b, shown++ > 0 ? "," : "") && json_text(b, n->path);
+	}
+	return fits && json_add(b, "]");
+}
+
+/* Returns whether the session of a waiter holds the lock, or is further ahead in its queue. */
+static bool is_second(const struct cell *cell, const struct lock *l, uint32_t position)
+{
+	const struct session *s = cell_session(cell, l->waiters[position].session);
+
+	if (s == NULL || s->lock_count < 2)
+		return false;
+	for (uint32_t i = 0; i < position; i++) {
+		if (l->waiters[i].session.n == s->id.n && !l->waiters[i].probe)
+			return true;
+	}
+	for (uint32_t i = 0; i < l->holder_count; i++) {
+		if (l->holders[i].session.n == s->id.n)
+			return true;
+	}
+	return false;
+}
+
+/* Adds what the page needs to know for whom a waiter waits, and who waits for it. */
+static bool add_wait(struct buffer *b, const struct cell *cell, const struct lock *l,
+		     uint32_t position)
+{
+	const struct lock_waiter *w = &l->waiters[position];
+	uint64_t around[CELL_WITHIN_MAX];
+	const uint32_t count = cell_sessions_around(cell, w->session, around);
+	bool fits = json_add(b, ",\"probe\":%s,\"second\":%s,\"within\":[",
+			     w->probe ? "true" : "false",
+			     is_second(cell, l, position) ? "true" : "false");
+
+	for (uint32_t i = 0; fits && i < count; i++)
+		fits = json_add(b, "%s%" PRIu64, i > 0 ? "," : "", around[i]);
+	return fits && json_add(b, "]");
+}
+
+bool board_add_lock(struct buffer *b, const struct cell *cell, const struct node *n, bool in_recipe)
+{
+	const struct lock *l = n->lock;
+	bool fits = json_add(b, "{\"path\":") && json_text(b, n->path) &&
+		    board_add_full_path(b, cell, n->path) &&
+		    json_add(b, ",\"in_recipe\":%s", in_recipe ? "true" : "false") &&
+		    json_add(b,
+			     ",\"mode\":\"%s\",\"token\":%" PRIu64 ",\"delayed\":%s,"
+			     "\"holder_count\":%u,\"waiter_count\":%u,\"holders\":[",
+			     mode_name(l->mode), l->holder_count > 0 ? l->period.n : 0,
+			     l->delay_ns > 0 ? "true" : "false", l->holder_count, l->waiter_count);
+
+	for (uint32_t i = 0; fits && i < l->holder_count && i < BOARD_HOLDERS_SHOWN; i++) {
+		fits = json_add(b, i > 0 ? "," : "") &&
+		       board_add_session(b, cell, l->holders[i].session) &&
+		       board_add_owner(b, l->holders[i].owner) &&
+		       json_add(b, ",\"since\":%" PRId64 "}", l->holders[i].since_unix_ms);
+	}
+	fits = fits && json_add(b, "],\"waiters\":[");
+	for (uint32_t i = 0; fits && i < l->waiter_count && i < BOARD_WAITERS_SHOWN; i++) {
+		const struct lock_waiter *w = &l->waiters[i];
+
+		fits = json_add(b, i > 0 ? "," : "") && board_add_session(b, cell, w->session) &&
+		       board_add_owner(b, w->owner) && add_holds(b, cell, w->session) &&
+		       add_wait(b, cell, l, i) &&
+		       json_add(b, ",\"mode\":\"%s\",\"since\":%" PRId64 "}", mode_name(w->mode),
+				w->since_unix_ms);
+	}
+	return fits && json_add(b, "]}");
+}

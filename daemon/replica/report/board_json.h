@@ -1,0 +1,19 @@
+/* Writes sessions and locks as JSON for the status page. False: the buffer is full. */
+#ifndef CHUBBY_REPLICA_BOARD_JSON_H
+#define CHUBBY_REPLICA_BOARD_JSON_H
+
+#include "cell/cell.h"
+
+#define BOARD_HOLDERS_SHOWN 8
+#define BOARD_WAITERS_SHOWN 16
+
+/* Opens an object, which the caller closes. */
+bool board_add_session(struct buffer *b, const struct cell *cell, struct session_id id);
+/* These two add a field to an object that has some. The full path begins with /ls/CELL. */
+bool board_add_owner(struct buffer *b, struct bytes owner);
+bool board_add_full_path(struct buffer *b, const struct cell *cell, struct bytes path);
+/* Adds an object. `in_recipe`: the page shows the lock as a part of a recipe. */
+bool board_add_lock(struct buffer *b, const struct cell *cell, const struct node *n,
+		    bool in_recipe);
+
+#endif

@@ -1,0 +1,171 @@
+#include "replica/report/board_recipes.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/formats/json.h"
+#include "base/units.h"
+#include "replica/report/board_json.h"
+
+#define CLOSED_PREFIX "0 then " /* before the number of a semaphore that has shrunk */
+
+/* The recipes that have numbered parts, and a file with their number that all users lock. */
+static const struct kind {
+	const char *name, *file, *prefix;
+	uint32_t first, most;
+} kinds[] = {
+	{"semaphore", "slots", "slot-", 1, 256},
+	{"shards", "shards", "shard-", 0, 1024},
+};
+
+struct recipe {
+	const struct kind *kind; /* NULL: an election */
+	uint32_t size, users;
+};
+
+static const struct node *child(const struct cell *cell, const struct node *directory,
+				const char *name)
+{
+	char path[CELL_NUMBERED_PATH_BYTES + 32];
+
+	snprintf(path, sizeof(path), "%.*s/%s", (int)directory->path.size,
+		 (const char *)directory->path.data, name);
+	return cell_node_at(cell, bytes_of_text(path));
+}
+
+/* Reads a text that is the prefix and a number without leading zeros. */
+static bool number_after(struct bytes text, const char *prefix, uint64_t *ret_number)
+{
+	const size_t skip = strlen(prefix);
+	char digits[8] = "";
+
+	if (text.size <= skip || text.size - skip >= sizeof(digits) ||
+	    memcmp(text.data, prefix, skip) != 0)
+		return false;
+	memcpy(digits, text.data + skip, text.size - skip);
+	digits[strcspn(digits, "\n")] = '\0';
+	return (digits[0] != '0' || digits[1] == '\0') && number_parse(digits, ret_number);
+}
+
+static bool recognize(const struct cell *cell, const struct node *directory, struct recipe *ret)
+{
+	const struct node *n;
+
+	if (directory == NULL || directory->kind != NODE_DIRECTORY || directory->parent == 0)
+		return false;
+	for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
+		uint64_t size;
+
+		n = child(cell, directory, kinds[i].file);
+		if (n == NULL || n->lock == NULL || n->lock->holder_count == 0 ||
+		    n->lock->mode != LOCK_SHARED ||
+		    !(number_after(n->contents, "", &size) ||
+		      number_after(n->contents, CLOSED_PREFIX, &size)) ||
+		    size == 0 || size > kinds[i].most)
+			continue;
+		*ret = (struct recipe){&kinds[i], (uint32_t)size, n->lock->holder_count};
+		return true;
+	}
+	n = child(cell, directory, "leader");
+	if (n == NULL || !n->ephemeral || directory->lock == NULL ||
+	    directory->lock->mode != LOCK_EXCLUSIVE || directory->lock->holder_count == 0)
+		return false;
+	*ret = (struct recipe){0};
+	return true;
+}
+
+const struct node *board_recipe_of(const struct cell *cell, const struct node *n)
+{
+	const struct node *directory = n->kind == NODE_DIRECTORY ? n : cell_node(cell, n->parent);
+	struct recipe r;
+	uint64_t part;
+
+	if (!recognize(cell, directory, &r))
+		return NULL;
+	if (n == directory)
+		return directory;
+	if (r.kind == NULL)
+		return NULL;
+	if (bytes_equal(node_name(n), bytes_of_text(r.kind->file)))
+		return directory;
+	return number_after(node_name(n), r.kind->prefix, &part) && part >= r.kind->first &&
+			       part < r.kind->first + r.kind->most
+		       ? directory
+		       : NULL;
+}
+
+/* Who holds the parts of a recipe. The first sessions are named. */
+struct usage {
+	uint32_t taken, delayed, awaited, named;
+	struct user {
+		const struct lock_holder *holder; /* of its first part */
+		uint32_t first, count;
+	} users[BOARD_HOLDERS_SHOWN];
+};
+
+static void count_part(struct usage *u, const struct lock *l, uint32_t part)
+{
+	uint32_t i = 0;
+
+	u->awaited += l->waiter_count > 0;
+	if (l->holder_count == 0) {
+		u->delayed += l->delay_ns > 0;
+		return;
+	}
+	u->taken++;
+	while (i < u->named && u->users[i].holder->session.n != l->holders[0].session.n)
+		i++;
+	if (i == BOARD_HOLDERS_SHOWN)
+		return;
+	if (i == u->named)
+		u->users[u->named++] = (struct user){&l->holders[0], part, 0};
+	u->users[i].count++;
+}
+
+static bool add_parts(struct buffer *b, const struct cell *cell, const struct node *directory,
+		      const struct recipe *r)
+{
+	struct usage u = {0};
+	bool fits;
+
+	/* After a semaphore has shrunk, slots beyond its size may still be taken. */
+	for (uint32_t i = r->kind->first; i < r->kind->first + r->kind->most; i++) {
+		const struct node *n;
+		char name[24];
+
+		snprintf(name, sizeof(name), "%s%" PRIu32, r->kind->prefix, i);
+		n = child(cell, directory, name);
+		if (n != NULL && n->lock != NULL)
+			count_part(&u, n->lock, i);
+	}
+	fits = json_add(b,
+			",\"size\":%u,\"user_count\":%u,\"taken\":%u,\"delayed\":%u,\"awaited\":%u,"
+			"\"holders\":[",
+			r->size, r->users, u.taken, u.delayed, u.awaited);
+	for (uint32_t i = 0; fits && i < u.named; i++) {
+		const struct user *user = &u.users[i];
+
+		fits = json_add(b, i > 0 ? "," : "") &&
+		       board_add_session(b, cell, user->holder->session) &&
+		       board_add_owner(b, user->holder->owner) &&
+		       json_add(b, ",\"first_part\":%u,\"part_count\":%u,\"since\":%" PRId64 "}",
+				user->first, user->count, user->holder->since_unix_ms);
+	}
+	return fits && json_add(b, "]");
+}
+
+bool board_add_recipe(struct buffer *b, const struct cell *cell, const struct node *directory)
+{
+	struct recipe r;
+
+	if (!recognize(cell, directory, &r) ||
+	    !json_add(b, "{\"kind\":\"%s\"", r.kind != NULL ? r.kind->name : "election") ||
+	    !board_add_full_path(b, cell, directory->path) ||
+	    (r.kind != NULL && !add_parts(b, cell, directory, &r)))
+		return false;
+	if (directory->lock == NULL)
+		return json_add(b, ",\"lock\":null}");
+	return json_add(b, ",\"lock\":") && board_add_lock(b, cell, directory, true) &&
+	       json_add(b, "}");
+}

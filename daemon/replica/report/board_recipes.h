@@ -1,0 +1,15 @@
+/*
+ * Recognizes elections, semaphores and groups of shards by their nodes (docs/recipes.md), so that
+ * the status page shows each as one row. This is only for display: the cell knows no recipes.
+ */
+#ifndef CHUBBY_REPLICA_BOARD_RECIPES_H
+#define CHUBBY_REPLICA_BOARD_RECIPES_H
+
+#include "cell/cell.h"
+
+/* Returns the directory of the recipe that uses the lock of this node; NULL: none does. */
+const struct node *board_recipe_of(const struct cell *cell, const struct node *n);
+/* Adds an object for a directory that board_recipe_of() returns. False: the buffer is full. */
+bool board_add_recipe(struct buffer *b, const struct cell *cell, const struct node *directory);
+
+#endif
