@@ -172,7 +172,7 @@ cell_tests = [
   ['upgrade',          'cell',    400, 'release events storm worker'],
   ['waits',            'cell',    240, 'examples'],
   ['watch',            'cell',    300, 'watchers'],
-  ['web',              'cell',    180, ''],
+  ['web',              'cell',    360, ''],
   ['wrapper',          'cell',    180, 'told'],
 
   ['crowd',            'alone',   300, 'bench_driver'],

@@ -111,7 +111,9 @@ def start_recipes(c):
 def take_many(master, count):
     def take(i):
         client = web_scene.Client(master, f"batch-{i}", "import", i + 1)
-        assert all(client.lock(f"row-{k:04}") for k in range(i, count, 20))
+        for k in range(i, count, 20):
+            assert client.lock(f"row-{k:04}")
+            client.renew()
         return client
     with concurrent.futures.ThreadPoolExecutor(20) as pool:
         return list(pool.map(take, range(20)))
