@@ -77,7 +77,7 @@ __attribute__((format(printf, 5, 6))) static void find(struct findings *f, enum 
 	free(text);
 }
 
-/* Ends a part. If nothing was found in it, this says that all is well, unless `sentence` is NULL. */
+/* Ends a part. If nothing was found in it, `sentence` says that all is well; it may be NULL. */
 static void end_part(struct findings *f, const char *what, const char *sentence)
 {
 	if (!f->told && sentence != NULL)

@@ -144,7 +144,8 @@ def a_busy_cell_is_usable():
         page.resize(1100, 2400)
         wait_text("#knot-verdict", "order 4711 and restock wait for each other, at /ls/local/stock")
         wait_text("#circles svg text", "order 4711")
-        for selector, words in (("td", "2 of 2 slots taken"), ("td", "4 of 4 shards held, 1 worker"),
+        for selector, words in (("td", "2 of 2 slots taken"),
+                                ("td", "4 of 4 shards held, 1 worker"),
                                 ("td[data-label=standbys]", ":5432"),
                                 ("td[data-label='awaited by']", "sleep")):
             wait_text(f"#recipe-rows {selector}", words)
