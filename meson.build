@@ -29,6 +29,17 @@ add_project_arguments(cc.get_supported_arguments(
   '-Wformat=2', '-fno-common', '-fvisibility=hidden',
 ), language: 'c')
 
+# Unlike gcc, clang takes no comment for a wanted fall-through, as uthash has them, and it warns of
+# fields that a row of a table leaves zero, and of the parentheses of generated conditions.
+if cc.get_id() == 'clang'
+  add_project_arguments('-Wno-implicit-fallthrough', '-Wno-missing-field-initializers',
+    '-Wno-parentheses-equality', language: 'c')
+endif
+# Times after 2038, such as the end of a certificate. No time_t is passed to or from a library.
+if cc.sizeof('long') == 4
+  add_project_arguments('-D_TIME_BITS=64', language: 'c')
+endif
+
 # What the OpenSSF recommends against mistakes that are there all the same; test/hardened looks for
 # it in the programs. https://best.openssf.org/Compiler-Hardening-Guides
 hardening = ['-fstack-protector-strong', '-fstack-clash-protection', '-fcf-protection=full',
@@ -51,11 +62,18 @@ if get_option('b_sanitize') == 'none' and get_option('optimization') not in ['0'
   add_project_arguments(fortified, language: 'c')
 endif
 
+linking = {}
+if get_option('static')
+  assert(parts == 'tool', '-Dstatic=true needs -Dparts=tool')
+  linking = {'static': true}
+  add_project_arguments('-DCHUBBY_STATIC', language: 'c')
+endif
+
 threads_dep = dependency('threads')
 xxhash_dep = dependency('libxxhash')
-sodium_dep = dependency('libsodium')
-nghttp2_dep = dependency('libnghttp2', version: '>=1.40')
-openssl_dep = dependency('openssl', version: '>=3.0')
+sodium_dep = dependency('libsodium', kwargs: linking)
+nghttp2_dep = dependency('libnghttp2', version: '>=1.40', kwargs: linking)
+openssl_dep = dependency('openssl', version: '>=3.0', kwargs: linking)
 # The client library loads it when it is first needed (libchubby/transport/openssl.h).
 openssl_headers_dep = openssl_dep.partial_dependency(compile_args: true, includes: true)
 # Generated files include <pb.h>, which newer packages of nanopb keep in a directory of its own.
@@ -78,8 +96,8 @@ lib_inc = include_directories('libchubby')
 daemon_inc = include_directories('daemon')
 
 if with_tool
-  jansson_dep = dependency('jansson')
-  crypto_dep = dependency('libcrypto', version: '>=3.0')
+  jansson_dep = dependency('jansson', kwargs: linking)
+  crypto_dep = dependency('libcrypto', version: '>=3.0', kwargs: linking)
 endif
 if with_daemon
   sqlite_dep = dependency('sqlite3', version: '>=3.40')

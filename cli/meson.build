@@ -15,6 +15,12 @@ fence_scripts = custom_target('fence_scripts', output: 'fence_scripts.c',
   command: [find_program('/usr/bin/python3'), files('fence/fence_scripts.py'), '@OUTPUT@',
     '@INPUT@'])
 
+static_dep = []
+if get_option('static')
+  static_dep = declare_dependency(dependencies: openssl_dep,
+    link_args: get_option('b_pie') ? '-static-pie' : '-static')
+endif
+
 chubby_exe = executable('chubby',
   files('commands.c', 'complete.c', 'main.c'),
   files('locks/queue_manage.c', 'locks/semaphore.c'),
@@ -37,6 +43,6 @@ chubby_exe = executable('chubby',
     'child/processes.c', 'child/run.c', 'child/signal_witness.c', 'child/signals.c',
     'child/stdin_owner.c', 'child/stop.c', 'child/supervisor.c'),
   files('common/atomic_file.c', 'common/cell_choice.c', 'common/connect.c'),
-  dependencies: [cli_parse_dep, chubby_client_dep, pki_dep], install: true)
+  dependencies: [cli_parse_dep, chubby_client_dep, pki_dep, static_dep], install: true)
 install_man('chubby.1')
 subdir('completion')

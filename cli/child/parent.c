@@ -1,6 +1,6 @@
 #include "parts.h"
 
-#include <sys/pidfd.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 /* Tells whether the parent is gone. An orphan belongs to process 1, or to a process that collects
@@ -23,7 +23,7 @@ void parent_watch(struct parent *p)
 {
 	/* If the parent is gone already, no process has this number. */
 	p->pid = getsid(0) != getpid() && getsid(getppid()) != getsid(0) ? -1 : getppid();
-	p->fd = p->pid > 0 ? pidfd_open(p->pid, 0) : -1;
+	p->fd = p->pid > 0 ? (int)syscall(SYS_pidfd_open, p->pid, 0) : -1;
 }
 
 bool parent_is_gone(const struct parent *p)

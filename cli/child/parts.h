@@ -145,7 +145,8 @@ void leftovers_report(const char *path, const struct run *command);
  *
  * It runs through the dynamic linker, under a name of its own. So `pkill chubby` and
  * `start-stop-daemon --exec`, which look for this program, do not find it:
- * they do not mean the command.
+ * they do not mean the command. The static tool has no linker, and can hide the witness's file only
+ * from processes that may not trace it.
  */
 
 #define WITNESS_SIGNALS 65
@@ -161,7 +162,7 @@ struct signal_witness {
 	bool late; /* it has not answered the last question */
 };
 
-/* Starts the witness. There may be none, as in a program without a dynamic linker. It shows
+/* Starts the witness. There may be none, as when the linker was started by hand. It shows
  * `command`, the words of the command, as its own:
  * so `pkill -f`, which looks for these, signals it as well. */
 void signal_witness_start(struct signal_witness *w, char *const command[]);

@@ -11,6 +11,7 @@
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -19,6 +20,12 @@
 
 /* Longest wait for an answer: a witness that takes longer was stopped, or has no processor. */
 #define ANSWER_WITHIN_MS 1000
+
+#ifdef CHUBBY_STATIC
+#define IS_STATIC true
+#else
+#define IS_STATIC false
+#endif
 
 /* ---- the wrapper's side --------------------------------------------------------------------- */
 
@@ -39,11 +46,13 @@ const char *program_path(char *text, size_t size_bytes)
 	return access(text, X_OK) == 0 || started_as == NULL ? text : started_as;
 }
 
+/* Without a linker this program is started itself. */
 static int spawn(const char *linker, int line, char *const command[], pid_t *ret_pid)
 {
 	static char name[] = WITNESS_SHOWN, verb[] = WITNESS_NAME;
 	size_t words = 0;
-	char path[64], **argv;
+	char path[64], **argv, **next;
+	const char *program = program_path(path, sizeof(path));
 	posix_spawn_file_actions_t files;
 	posix_spawnattr_t attributes;
 	sigset_t all;
@@ -51,11 +60,12 @@ static int spawn(const char *linker, int line, char *const command[], pid_t *ret
 
 	while (command[words] != NULL)
 		words++;
-	argv = mem_zalloc((words + 4) * sizeof(*argv));
-	argv[0] = name;
-	argv[1] = (char *)(uintptr_t)program_path(path, sizeof(path));
-	argv[2] = verb;
-	memcpy(&argv[3], command, words * sizeof(*argv));
+	next = argv = mem_zalloc((words + 4) * sizeof(*argv));
+	*next++ = name;
+	if (linker != NULL)
+		*next++ = (char *)(uintptr_t)program;
+	*next++ = verb;
+	memcpy(next, command, words * sizeof(*argv));
 	sigfillset(&all);
 	posix_spawnattr_init(&attributes);
 	posix_spawnattr_setsigmask(&attributes, &all);
@@ -64,8 +74,11 @@ static int spawn(const char *linker, int line, char *const command[], pid_t *ret
 	/* Close everything else: a reader of the wrapper's output must
 	 * see its end when the command ends. */
 	posix_spawn_file_actions_adddup2(&files, line, STDIN_FILENO);
+#ifdef __GLIBC__
 	posix_spawn_file_actions_addclosefrom_np(&files, STDIN_FILENO + 1);
-	e = posix_spawn(ret_pid, linker, &files, &attributes, argv, environ);
+#endif
+	e = posix_spawn(ret_pid, linker != NULL ? linker : program, &files, &attributes, argv,
+			environ);
 	posix_spawn_file_actions_destroy(&files);
 	posix_spawnattr_destroy(&attributes);
 	free(argv);
@@ -74,11 +87,12 @@ static int spawn(const char *linker, int line, char *const command[], pid_t *ret
 
 void signal_witness_start(struct signal_witness *w, char *const command[])
 {
-	const char *linker = linker_path();
+	const char *linker = IS_STATIC ? NULL : linker_path();
 	int lines[2];
 
 	*w = (struct signal_witness){.pid = 0};
-	if (linker == NULL || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, lines) != 0)
+	if ((linker == NULL && !IS_STATIC) ||
+	    socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, lines) != 0)
 		return;
 	if (spawn(linker, lines[1], command, &w->pid) == 0) {
 		w->line = lines[0];
@@ -142,6 +156,15 @@ int signal_witness_run(void)
 	/* Needed if this process is stopped, and cannot see that the wrapper hung up. */
 	(void)prctl(PR_SET_PDEATHSIG, SIGKILL);
 	(void)prctl(PR_SET_NAME, WITNESS_SHOWN);
+	/* This hides /proc/PID/exe, by which the killall of BusyBox would find the witness. */
+	if (IS_STATIC)
+		(void)prctl(PR_SET_DUMPABLE, 0);
+#ifndef __GLIBC__
+	/* The posix_spawn() of musl could not do this. Linux before 5.9 lacks the last call. */
+	close(STDOUT_FILENO);
+	close(STDERR_FILENO);
+	(void)syscall(SYS_close_range, STDIN_FILENO + 1, ~0U, 0);
+#endif
 	sigfillset(&all);
 	fds[1].fd = signalfd(-1, &all, SFD_CLOEXEC | SFD_NONBLOCK);
 	CHECK(fds[1].fd >= 0);

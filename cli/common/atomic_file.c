@@ -103,7 +103,7 @@ static int take_place(const struct atomic_file *f)
 {
 	if (f->replaces)
 		return rename(f->part, f->path);
-	if (renameat2(AT_FDCWD, f->part, AT_FDCWD, f->path, RENAME_NOREPLACE) == 0)
+	if (rename_without_replacing(f->part, f->path) == 0)
 		return 0;
 	/* This file system cannot do it in one call. */
 	if (errno != EINVAL || access(f->path, F_OK) == 0)

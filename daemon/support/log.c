@@ -99,7 +99,9 @@ static size_t add_json(char *line, const char *message, size_t size)
 	return used;
 }
 
-static size_t format_message(char message[LOG_MESSAGE_BYTES], const char *format, va_list arguments)
+__attribute__((format(printf, 2, 0))) static size_t format_message(char message[LOG_MESSAGE_BYTES],
+								   const char *format,
+								   va_list arguments)
 {
 	int n = snprintf(message, LOG_MESSAGE_BYTES, "%s%s", line_prefix != NULL ? line_prefix : "",
 			 line_prefix != NULL ? ": " : "");

@@ -96,7 +96,7 @@ SSL_CTX *tls_context_new(const struct credentials *own)
 	}
 	/* OpenSSL 3.0 gets ready for all that it knows, which takes longer than the rest. Where it
 	 * may not use one of these, as on a machine for FIPS, the default stays. */
-	(void)SSL_CTX_set1_groups_list(c, "X25519:P-256:P-384");
+	(void)SSL_CTX_set1_groups_list(c, (char[]){"X25519:P-256:P-384"});
 	name_authorities(c, credentials_authorities(own));
 	SSL_CTX_set_verify(c, SSL_VERIFY_PEER, NULL);
 	SSL_CTX_set_cert_verify_callback(c, accept_any, NULL);

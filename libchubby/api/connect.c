@@ -211,7 +211,7 @@ static struct chubby *cell_new(const struct chubby_config *c, struct server_list
 	pthread_mutex_init(&cell->inbox_mutex, NULL);
 	pthread_mutex_init(&cell->users_mutex, NULL);
 	pthread_mutex_init(&cell->calls_mutex, NULL);
-	pthread_cond_init(&cell->users_changed, NULL);
+	clock_condition_init(&cell->users_changed);
 	return cell;
 }
 
@@ -411,8 +411,8 @@ static bool users_wait(struct chubby *cell, int64_t wait_ns)
 	pthread_mutex_lock(&cell->users_mutex);
 	while (cell->users > 0 && wait_ns == TIME_NEVER)
 		pthread_cond_wait(&cell->users_changed, &cell->users_mutex);
-	while (cell->users > 0 && pthread_cond_clockwait(&cell->users_changed, &cell->users_mutex,
-							 CLOCK_MONOTONIC, &until) == 0)
+	while (cell->users > 0 &&
+	       pthread_cond_timedwait(&cell->users_changed, &cell->users_mutex, &until) == 0)
 		continue;
 	left = cell->users == 0;
 	pthread_mutex_unlock(&cell->users_mutex);

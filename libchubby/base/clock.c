@@ -15,6 +15,8 @@
 /* The kernel allows a clock to be slewed by a tenth, and its timers use that clock. */
 #define STEERED_SHARE 8
 #define STEP_LEAST_NS (500 * NS_PER_MS)
+/* A year. A time_t of 32 bits cannot hold every wait. */
+#define STEP_MOST_NS (NS_PER_S * 3600 * 24 * 365)
 
 /* The time that this machine was suspended since it started. It only grows. */
 static atomic_int_least64_t suspended_ns;
@@ -71,6 +73,8 @@ int64_t clock_step_ns(int64_t until_ns, int64_t now_ns)
 
 	if (left_ns <= 0)
 		return 0;
+	if (left_ns > STEP_MOST_NS)
+		left_ns = STEP_MOST_NS;
 	return left_ns > STEP_LEAST_NS ? left_ns - left_ns / STEERED_SHARE : left_ns;
 }
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "wire/path.h"
 
 static void handle_link(struct chubby_handle *h)
@@ -78,7 +79,7 @@ struct chubby_handle *handle_new(struct chubby *cell, const struct request *aske
 	if (token.size > 0)
 		memcpy(h->token, token.data, token.size);
 	pthread_mutex_init(&h->mutex, NULL);
-	pthread_cond_init(&h->queue.changed, NULL);
+	clock_condition_init(&h->queue.changed);
 	handle_link(h);
 	return h;
 }

@@ -279,7 +279,7 @@ static bool exchange(const struct atomic_directory *w)
 	       ((own.st_uid == old.st_uid && own.st_gid == old.st_gid) ||
 		chown(w->part, old.st_uid, old.st_gid) == 0) &&
 	       chmod(w->part, old.st_mode & 07777) == 0 && directory_sync(w->part) &&
-	       renameat2(AT_FDCWD, w->part, AT_FDCWD, w->path, RENAME_EXCHANGE) == 0;
+	       rename_exchanging(w->part, w->path) == 0;
 }
 
 enum error atomic_directory_finish_anew(struct atomic_directory *w, const char *const names[],

@@ -25,7 +25,8 @@
 /* Containers share host names and numbers of processes, so a random part follows them. */
 static void name_invent(struct chubby_shards *w)
 {
-	char host[HOST_NAME_MAX + 1] = "";
+	/* What Linux allows. HOST_NAME_MAX of musl is more. */
+	char host[64 + 1] = "";
 	uint32_t random;
 
 	(void)gethostname(host, sizeof(host) - 1);

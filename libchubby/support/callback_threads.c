@@ -20,8 +20,7 @@ struct worker {
 };
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
-static pthread_cond_t called = PTHREAD_COND_INITIALIZER;
-static pthread_cond_t delivered = PTHREAD_COND_INITIALIZER;
+static pthread_cond_t called, delivered;
 
 /* Guarded by the mutex. */
 static struct {
@@ -49,6 +48,12 @@ static _Thread_local struct worker *own;
 /* Number of callbacks that this thread is in, one within the other. */
 static _Thread_local uint32_t within;
 
+__attribute__((constructor)) static void conditions_init(void)
+{
+	clock_condition_init(&called);
+	clock_condition_init(&delivered);
+}
+
 void callback_threads_lock(void)
 {
 	pthread_mutex_lock(&mutex);
@@ -68,7 +73,7 @@ bool callback_threads_wait_on(pthread_cond_t *condition, const struct timespec *
 {
 	if (until == NULL)
 		return pthread_cond_wait(condition, &mutex) == 0;
-	return pthread_cond_clockwait(condition, &mutex, CLOCK_MONOTONIC, until) == 0;
+	return pthread_cond_timedwait(condition, &mutex, until) == 0;
 }
 
 void callback_threads_delivered(void)
@@ -148,7 +153,7 @@ static void wait_until(pthread_cond_t *condition, int64_t due_ns)
 	until.tv_nsec += left_ns > 0 ? (long)left_ns : 0; /* less than a second */
 	until.tv_sec += until.tv_nsec / NS_PER_S;
 	until.tv_nsec %= NS_PER_S;
-	(void)pthread_cond_clockwait(condition, &mutex, CLOCK_MONOTONIC, &until);
+	(void)pthread_cond_timedwait(condition, &mutex, &until);
 }
 
 /* Waits until the worker is needed. False: it was not needed for a while. */
@@ -402,8 +407,7 @@ bool callback_threads_is_within(void)
 void callback_threads_forked(void)
 {
 	pthread_mutex_init(&mutex, NULL);
-	pthread_cond_init(&called, NULL);
-	pthread_cond_init(&delivered, NULL);
+	conditions_init();
 	LL_CONCAT(inherited, threads.workers);
 	memset(&threads, 0, sizeof(threads));
 	forks++;

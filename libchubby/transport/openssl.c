@@ -25,7 +25,12 @@ static const char *trouble;
 static atomic_bool was_tried, ended;
 /* A thread inside OpenSSL holds this lock for reading, and never twice. A thread that forks
  * takes it for writing, and must get its turn. */
+#ifdef PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP
 #define NOBODY_INSIDE PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP
+#else
+/* With musl, that turn comes only when the others leave a gap. */
+#define NOBODY_INSIDE PTHREAD_RWLOCK_INITIALIZER
+#endif
 static pthread_rwlock_t inside = NOBODY_INSIDE;
 
 /* Frees what OpenSSL keeps for the thread that ends. Otherwise OpenSSL would do it later, and a
@@ -52,6 +57,21 @@ static void openssl_ends(void)
 		pthread_rwlock_unlock(&inside);
 }
 
+#ifdef CHUBBY_STATIC
+/* The host's openssl.cnf is for another OpenSSL, and may name modules to load. */
+__attribute__((constructor)) static void configuration_ignore(void)
+{
+	(void)OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG | OPENSSL_INIT_NO_ATEXIT, NULL);
+}
+
+static bool functions_find(void)
+{
+#define TAKE(name) .name = name,
+	openssl = (struct openssl){OPENSSL_FUNCTIONS(TAKE)};
+#undef TAKE
+	return true;
+}
+#else
 static bool take(void *library, const char *name, void *ret_function)
 {
 	void *function = dlsym(library, name);
@@ -81,11 +101,20 @@ static int preference(void)
 	return 0;
 }
 
+static bool functions_find(void)
+{
+	void *library = dlopen(LIBRARY(OPENSSL_SHLIB_VERSION),
+			       RTLD_NOW | RTLD_LOCAL | RTLD_NODELETE | preference());
+
+#define TAKE(name) &&take(library, #name, &openssl.name)
+	return library != NULL OPENSSL_FUNCTIONS(TAKE);
+#undef TAKE
+}
+#endif
+
 /* Loads OpenSSL, for the life of the process: each thread remembers what to free when it ends. */
 static void load(void)
 {
-	void *library;
-
 	trouble = "TLS needs " NAME(OPENSSL_VERSION_MAJOR) ", which is not installed here "
 							   "(" LIBRARY(OPENSSL_SHLIB_VERSION) ")";
 	/* This key must be older than those of OpenSSL, since the destructors are called in this
@@ -94,12 +123,8 @@ static void load(void)
 		trouble = "TLS needs a key for the data of threads, and this process has none left";
 		return;
 	}
-	library = dlopen(LIBRARY(OPENSSL_SHLIB_VERSION),
-			 RTLD_NOW | RTLD_LOCAL | RTLD_NODELETE | preference());
-#define TAKE(name) &&take(library, #name, &openssl.name)
-	if (library == NULL || !(true OPENSSL_FUNCTIONS(TAKE)))
+	if (!functions_find())
 		return;
-#undef TAKE
 	/* OpenSSL's cleanup at exit would come while the library thread still uses it. The
 	 * application may have asked for that cleanup before. */
 	if (openssl.OPENSSL_init_ssl(OPENSSL_INIT_NO_ATEXIT, NULL) == 1 &&

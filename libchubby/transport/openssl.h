@@ -2,7 +2,8 @@
  * openssl: the functions of OpenSSL that TLS needs, loaded when TLS is first wanted.
  *
  * OpenSSL is not linked, since that would more than double the time that a program takes to start,
- * also without TLS. `openssl` holds the functions under their own names.
+ * also without TLS. `openssl` holds the functions under their own names. Only the static tool has
+ * it linked.
  *
  * When this process forks, other threads may be inside OpenSSL and hold its locks, so that the
  * child could not use it. So a thread tells when it is inside, and a fork waits until no thread is.

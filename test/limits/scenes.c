@@ -281,9 +281,10 @@ void add_costly_acls(struct host *h)
 void protect(struct host *h, uint64_t instance, bool admits_client)
 {
 	static uint32_t count = GROUPS;
-	const struct bytes names[] = {acl_name(count++), acl_name(count++), acl_name(count++)};
+	const struct bytes names[] = {acl_name(count), acl_name(count + 1), acl_name(count + 2)};
 	struct buffer b = with_groups();
 
+	count += 3;
 	add_line(&b, "@", bytes_of_text(admits_client ? "clients" : "operators"), "\r");
 	for (int i = 0; i < CELL_ACL_NAMES; i++)
 		write_acl(h, names[i], buffer_view(&b));

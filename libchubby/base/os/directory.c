@@ -2,8 +2,10 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "base/check.h"
@@ -34,4 +36,21 @@ bool directory_sync_of(const char *file)
 	free(directory);
 	errno = code;
 	return synced;
+}
+
+#ifndef RENAME_NOREPLACE
+/* Older versions of musl have neither this function nor its flags. */
+#define RENAME_NOREPLACE (1 << 0)
+#define RENAME_EXCHANGE (1 << 1)
+#define renameat2(...) ((int)syscall(SYS_renameat2, __VA_ARGS__))
+#endif
+
+int rename_without_replacing(const char *from, const char *to)
+{
+	return renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE);
+}
+
+int rename_exchanging(const char *from, const char *to)
+{
+	return renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_EXCHANGE);
 }

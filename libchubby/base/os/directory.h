@@ -13,4 +13,9 @@ bool directory_sync(const char *path);
 /* Does the same for the directory that contains this file. */
 bool directory_sync_of(const char *file);
 
+/* Do the same as rename(), in one step: the first fails if `to` exists, and the second exchanges
+ * both names. They fail with EINVAL if the file system cannot do that. */
+int rename_without_replacing(const char *from, const char *to);
+int rename_exchanging(const char *from, const char *to);
+
 #endif

@@ -177,6 +177,44 @@ static void lookup_leave(struct lookup *l)
 	free(l);
 }
 
+#ifdef __GLIBC__
+/* For this thread alone, a silent DNS server costs `timeout_s`, not ten seconds. */
+static bool resolver_open(int timeout_s)
+{
+	if (res_ninit(&_res) != 0)
+		return false;
+	_res.retrans = timeout_s;
+	_res.retry = 1;
+	return true;
+}
+
+static void resolver_close(void)
+{
+	res_nclose(&_res);
+}
+#else
+/* The resolver of musl keeps no state, and takes its timeout only from /etc/resolv.conf. */
+static bool resolver_open(int timeout_s)
+{
+	return true;
+}
+
+static void resolver_close(void)
+{
+}
+#endif
+
+#if defined(CHUBBY_STATIC) && defined(__GLIBC__)
+#include <nss.h>
+
+/* These two sources are part of glibc. For any other one in /etc/nsswitch.conf it would load a
+ * library of the host, which was made for another glibc. */
+__attribute__((constructor)) static void sources_choose(void)
+{
+	(void)__nss_configure_lookup("hosts", "files dns");
+}
+#endif
+
 static void resolve(const struct lookup *l, struct names_found *f)
 {
 	bool ready;
@@ -184,12 +222,7 @@ static void resolve(const struct lookup *l, struct names_found *f)
 	pthread_mutex_lock(&resolver_mutex);
 	resolving++;
 	pthread_mutex_unlock(&resolver_mutex);
-	/* For this thread alone, a silent DNS server costs `timeout_s`, not ten seconds. */
-	ready = res_ninit(&_res) == 0;
-	if (ready) {
-		_res.retrans = l->timeout_s;
-		_res.retry = 1;
-	}
+	ready = resolver_open(l->timeout_s);
 	if (l->service != NULL)
 		service_ask(l->address.host, l->service);
 	else
@@ -197,7 +230,7 @@ static void resolve(const struct lookup *l, struct names_found *f)
 	/* If the process had no free descriptor, res_ninit() failed, and the socket in `_res` is
 	 * number 0. */
 	if (ready)
-		res_nclose(&_res);
+		resolver_close();
 	pthread_mutex_lock(&resolver_mutex);
 	resolving--;
 	pthread_cond_signal(&resolver_left);

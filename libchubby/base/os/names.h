@@ -1,6 +1,7 @@
 /*
  * names: looks up hosts with the system's resolver, so that /etc/hosts, DNS and every other source
- * in /etc/nsswitch.conf count as they do for every other program.
+ * in /etc/nsswitch.conf count as they do for every other program. The static tool has only those
+ * two.
  *
  * A lookup may take seconds when a DNS server is silent. So each runs on a thread of its own, which
  * ends with it. An address in digits needs no thread: lookup_begin() returns with the result.

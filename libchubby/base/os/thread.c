@@ -6,6 +6,8 @@
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include "base/check.h"
 
@@ -49,23 +51,64 @@ static void *thread_main(void *argument)
 	return result;
 }
 
-/* Sets the attributes of an ordinary thread. Otherwise the new thread would inherit priority and
- * processors from the thread that begins it. */
+/* Whether the calling thread has bound itself to other processors than the program began with. */
+static bool is_bound(cpu_set_t *own)
+{
+	return CPU_COUNT(&processors) > 0 && sched_getaffinity(0, sizeof(*own), own) == 0 &&
+	       !CPU_EQUAL(own, &processors);
+}
+
+/* Sets the priority of an ordinary thread. Otherwise the new thread would inherit that of the
+ * thread that begins it. */
 static void make_ordinary(pthread_attr_t *a)
 {
 	const struct sched_param none = {.sched_priority = 0};
-	cpu_set_t own;
-	int policy = sched_getscheduler(0) & ~SCHED_RESET_ON_FORK;
+	/* The function of musl for this always fails. */
+	int policy = (int)syscall(SYS_sched_getscheduler, 0) & ~SCHED_RESET_ON_FORK;
 
 	if (policy == SCHED_FIFO || policy == SCHED_RR) {
 		(void)pthread_attr_setinheritsched(a, PTHREAD_EXPLICIT_SCHED);
 		(void)pthread_attr_setschedpolicy(a, SCHED_OTHER);
 		(void)pthread_attr_setschedparam(a, &none);
 	}
-	if (CPU_COUNT(&processors) > 0 && sched_getaffinity(0, sizeof(own), &own) == 0 &&
-	    !CPU_EQUAL(&own, &processors))
-		(void)pthread_attr_setaffinity_np(a, sizeof(processors), &processors);
 }
+
+/* Creates a thread in which all signals are blocked; on the program's processors if `unbinds`. */
+#ifdef __GLIBC__
+static int create(pthread_attr_t *a, bool unbinds, struct beginning *b, pthread_t *ret_thread)
+{
+	cpu_set_t own;
+	sigset_t all;
+
+	sigfillset(&all);
+	(void)pthread_attr_setsigmask_np(a, &all);
+	if (unbinds && is_bound(&own))
+		(void)pthread_attr_setaffinity_np(a, sizeof(processors), &processors);
+	return pthread_create(ret_thread, a, thread_main, b);
+}
+#else
+/* That of glibc. The 128 KiB of musl may be too few for OpenSSL, or for a callback. */
+#define STACK_BYTES ((size_t)8 << 20)
+
+/* musl has attributes for neither, so the new thread inherits both from the calling one. */
+static int create(pthread_attr_t *a, bool unbinds, struct beginning *b, pthread_t *ret_thread)
+{
+	cpu_set_t own;
+	const bool moved = unbinds && is_bound(&own) &&
+			   sched_setaffinity(0, sizeof(processors), &processors) == 0;
+	sigset_t all, before;
+	int error;
+
+	(void)pthread_attr_setstacksize(a, STACK_BYTES);
+	sigfillset(&all);
+	pthread_sigmask(SIG_SETMASK, &all, &before);
+	error = pthread_create(ret_thread, a, thread_main, b);
+	pthread_sigmask(SIG_SETMASK, &before, NULL);
+	if (moved)
+		(void)sched_setaffinity(0, sizeof(own), &own);
+	return error;
+}
+#endif
 
 bool thread_begin(void *(*function)(void *argument), void *argument, pthread_t *ret_thread)
 {
@@ -73,7 +116,6 @@ bool thread_begin(void *(*function)(void *argument), void *argument, pthread_t *
 	struct beginning *b = mem_alloc(sizeof(*b));
 	pthread_attr_t wanted, plain;
 	pthread_t thread;
-	sigset_t all;
 	int error;
 
 	*b = (struct beginning){function, argument};
@@ -81,15 +123,12 @@ bool thread_begin(void *(*function)(void *argument), void *argument, pthread_t *
 	pthread_attr_init(&plain);
 	(void)pthread_attr_setdetachstate(&wanted, kind);
 	(void)pthread_attr_setdetachstate(&plain, kind);
-	sigfillset(&all);
-	(void)pthread_attr_setsigmask_np(&wanted, &all);
-	(void)pthread_attr_setsigmask_np(&plain, &all);
 	make_ordinary(&wanted);
 	atomic_fetch_add(&running, 1);
-	error = pthread_create(&thread, &wanted, thread_main, b);
+	error = create(&wanted, true, b, &thread);
 	/* These processors may not exist any more, or may be forbidden by now. */
 	if (error == EINVAL || error == EPERM)
-		error = pthread_create(&thread, &plain, thread_main, b);
+		error = create(&plain, false, b, &thread);
 	pthread_attr_destroy(&wanted);
 	pthread_attr_destroy(&plain);
 	if (error != 0) {

@@ -110,8 +110,8 @@ static void damaged_states_are_refused(void **state)
 	static const char *const damages[] = {
 		"UPDATE rows SET data = zeroblob(length(data)) WHERE kind = 2",
 		"DELETE FROM rows WHERE kind = 4",
-		"DELETE FROM rows WHERE kind = 2 AND key = (SELECT max(key) FROM rows WHERE "
-		"kind = 2)",
+		("DELETE FROM rows WHERE kind = 2 AND key = (SELECT max(key) FROM rows WHERE "
+		 "kind = 2)"),
 		"UPDATE rows SET key = key + 1 WHERE kind = 4",
 		"DROP TABLE rows",
 		"PRAGMA user_version = 0",
