@@ -2,12 +2,16 @@
 # shellcheck shell=bash
 
 # shellcheck disable=SC2034 # the lists are for those who source this
-PACKAGES_BUILD=(
+PACKAGES_TOOL=(
 	build-essential meson ninja-build pkgconf
-	libgrpc-dev libnghttp2-dev libssl-dev nanopb libnanopb-dev protobuf-compiler
-	libsqlite3-dev libxxhash-dev libsodium-dev uthash-dev libjansson-dev
-	libbsd-dev libmicrohttpd-dev libssl-dev
+	libnghttp2-dev libssl-dev nanopb libnanopb-dev protobuf-compiler
+	libxxhash-dev libsodium-dev uthash-dev libjansson-dev
 )
+# shellcheck disable=SC2034
+PACKAGES_BUILD=("${PACKAGES_TOOL[@]}" libgrpc-dev libsqlite3-dev libbsd-dev libmicrohttpd-dev)
+# What deploy/image needs besides. The package busybox would replace busybox-static.
+PACKAGES_IMAGE=()
+command -v busybox >/dev/null || PACKAGES_IMAGE+=(busybox)
 # What `test/run --quick` needs besides.
 # shellcheck disable=SC2034
 PACKAGES_QUICK=(libcmocka-dev sqlite3 clang-format mandoc)
@@ -23,12 +27,16 @@ PACKAGES_TEST=(
 	"${PACKAGES_BASIC[@]}" clang-tidy shellcheck pyflakes3 mypy pycodestyle gunicorn
 	iproute2 iptables strace systemd systemd-container zsh fish sudo graphviz
 	libinih-dev debootstrap python3-venv nodejs
+	clang musl-tools umoci skopeo "${PACKAGES_IMAGE[@]}"
 	python3-gevent python3-eventlet python3-celery uwsgi-core uwsgi-plugin-python3
 	maven
 )
 # Other builds of Node.js than Debian's have npm inside, and conflict with Debian's package of it.
 command -v npm >/dev/null || PACKAGES_TEST+=(npm)
 command -v javac >/dev/null || PACKAGES_TEST+=(default-jdk-headless)
+# What `test/run --nightly` needs besides, for other processors.
+# shellcheck disable=SC2034
+PACKAGES_CROSS=(gcc-arm-linux-gnueabihf libc6-dev-armhf-cross qemu-user-static)
 # Looks at the status page, and tests alert rules. To be installed unstarted: one is a server.
 # shellcheck disable=SC2034
 PACKAGES_MONITORING=(chromium prometheus)

@@ -180,7 +180,9 @@ cell_tests = [
   ['quickstart',       'alone',   180, 'examples'],
   ['realtime',         'alone',   120, 'guest'],
 
+  ['image',            'builds',  900, 'told'],
   ['pip',              'builds',  300, ''],
+  ['ports',            'builds',  900, ''],
   ['subproject',       'builds',  300, ''],
 
   ['storm_check',      'unit',    120, ''],
@@ -188,10 +190,12 @@ cell_tests = [
   ['bounded-long',     'nightly', 2000, 'come_and_go', 'bounded --seconds 1800'],
   ['cache-long',       'nightly',  900, 'release cacher cache_storm', 'cache'],
   ['container',        'nightly', 3600, 'bench_driver'],
+  ['image-arm64',      'nightly', 1800, '', 'image one_file alone_in_root --arch arm64'],
   ['machines',         'nightly', 3600, 'bench_driver'],
   ['members-networks', 'nightly',  300, 'storm', 'members replaced replaced_and_killed --networks 1'],
   ['names-long',       'nightly',  600, 'holder forks', 'names --outage 300'],
   ['packages',         'nightly', 3600, 'bench_driver'],
+  ['ports-more',       'nightly', 3600, '', 'ports clang_all arm_32'],
   ['old_tool',         'nightly', 1200, '', 'old_tool --release 44dc892'],
   ['recipes-long',     'nightly', 1200, 'recipes', 'recipes many_jobs storm patience --seconds 120'],
   ['updates-long',     'nightly',  600, '', 'updates --stories 1000'],

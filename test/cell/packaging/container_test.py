@@ -53,18 +53,22 @@ class Image:
         return dict(passed, PATH=PATH, HOME="/")
 
     def inside(self, *words):
-        """As in a container: with a /proc, which is gone with the command."""
+        """As in a container: with /proc and /dev, which are gone with the command."""
         user = [f"--userspec={self.user}"] if self.user else []
-        return ["unshare", "--mount", "sh", "-ec", 'mount -t proc proc "$0/proc"; exec chroot "$@"',
+        return ["unshare", "--mount", "sh", "-ec", 'mount -t proc proc "$0/proc"; '
+                'mount --rbind /dev "$0/dev"; exec chroot "$@"',
                 self.root, *user, self.root, *words]
 
     def do_from(self, arguments):
         image, *name = arguments.split(" AS ")
-        assert image == "docker.io/library/debian:bookworm-slim", image
+        assert image in ("docker.io/library/debian:bookworm-slim", "scratch"), image
         self.root = f"{self.at}/{len(self.roots)}"
         self.roots[name[0] if name else self.root] = self.root
         self.user = None
-        run("cp", "-a", self.base, self.root)
+        if image == "scratch":
+            os.mkdir(self.root)
+        else:
+            run("cp", "-a", self.base, self.root)
 
     def do_copy(self, arguments):
         *options, source, target = arguments.split()
@@ -73,6 +77,9 @@ class Image:
 
     def do_run(self, arguments):
         run(*self.inside("sh", "-c", arguments), env=self.env())
+
+    def do_env(self, arguments):
+        assert arguments == f"PATH={PATH}", arguments
 
     def do_user(self, arguments):
         self.user = arguments

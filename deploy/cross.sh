@@ -1,0 +1,81 @@
+# Builds of the tool for other processors; for deploy/static-tool and the tests, which source it.
+# shellcheck shell=bash
+
+# The libraries that the tool is linked with, and those that it needs only for their headers.
+CROSS_LINKED=(libc6-dev libssl-dev libnghttp2-dev libsodium-dev libjansson-dev libnanopb-dev)
+CROSS_HEADERS=(libxxhash-dev uthash-dev)
+
+# Prints the compilers' name of an architecture of Debian.
+cross_triplet() # ARCH
+{
+	case $1 in
+	amd64) echo x86_64-linux-gnu ;;
+	arm64) echo aarch64-linux-gnu ;;
+	armhf) echo arm-linux-gnueabihf ;;
+	*) return 1 ;;
+	esac
+}
+
+# Prints the packages of this machine that such a build needs.
+cross_packages() # ARCH
+{
+	local triplet
+
+	triplet=$(cross_triplet "$1") && printf '%s\n' "gcc-${triplet//_/-}" "libc6-dev-$1-cross"
+}
+
+# Downloads these packages and what they depend on into DIR/packages, and unpacks them into
+# DIR/root. apt takes this machine's sources, but keeps its state in DIR: dpkg learns nothing of the
+# architecture, and no root is needed.
+cross_unpack() # ARCH DIR PACKAGE...
+{
+	local arch=$1 at=$2 package
+	local apt=(apt-get -qq -o "APT::Architecture=$arch" -o "APT::Architectures=$arch"
+		-o "Dir::State=$at/apt" -o "Dir::State::status=$at/apt/status"
+		-o "Dir::Cache=$at/apt" -o "Dir::Cache::archives=$at/packages"
+		-o Acquire::Languages=none -o Acquire::Retries=3
+		-o "APT::Sandbox::User=$(id -un)")
+
+	shift 2
+	mkdir -p "$at/apt/lists/partial" "$at/packages/partial" "$at/root" || return 1
+	: >"$at/apt/status"
+	"${apt[@]}" update </dev/null || return 1
+	"${apt[@]}" install -y --download-only --no-install-recommends "$@" </dev/null || return 1
+	for package in "$at"/packages/*.deb; do
+		dpkg-deb --extract "$package" "$at/root" || return 1
+	done
+}
+
+# Makes DIR/cross.ini for `meson setup --cross-file`, and the libraries that it names.
+cross_prepare() # ARCH DIR
+{
+	local arch=$1 at=$2 triplet family
+
+	triplet=$(cross_triplet "$arch") || return 1
+	family=${triplet%%-*}
+	cross_unpack "$arch" "$at" "${CROSS_LINKED[@]}" "${CROSS_HEADERS[@]}" || return 1
+	# The compiler has a C library of its own, which this one must not be mixed with.
+	dpkg-deb --contents "$at"/packages/libc6-dev_*.deb | awk '!/^d/ { print $6 }' |
+		(cd "$at/root" && xargs rm -f) || return 1
+	cat >"$at/cross.ini" <<END
+[binaries]
+c = '$triplet-gcc'
+ar = '$triplet-ar'
+strip = '$triplet-strip'
+pkgconfig = 'pkg-config'
+
+[properties]
+sys_root = '$at/root'
+pkg_config_libdir = '$at/root/usr/lib/$triplet/pkgconfig'
+
+[built-in options]
+c_args = ['-isystem', '$at/root/usr/include', '-isystem', '$at/root/usr/include/$triplet']
+c_link_args = ['-L$at/root/usr/lib/$triplet']
+
+[host_machine]
+system = 'linux'
+cpu_family = '$family'
+cpu = '$family'
+endian = 'little'
+END
+}
