@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 
 struct step {
 	uint32_t from;
@@ -103,6 +104,19 @@ static bool read_option(const struct search_option *o, const char *text)
 	return false;
 }
 
+/* Returns zeros that cost nothing until they are used. Under MALLOC_PERTURB_, which `meson test`
+ * sets, calloc() would write gigabytes for the smallest search. */
+static void *zeros(size_t elements, size_t size_bytes)
+{
+	void *memory = MAP_FAILED;
+	size_t total;
+
+	if (!__builtin_mul_overflow(elements, size_bytes, &total))
+		memory = mmap(NULL, total, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1,
+			      0);
+	return memory != MAP_FAILED ? memory : NULL;
+}
+
 int search_main(const struct search_model *m, int argc, char **argv)
 {
 	const struct search_option own[] = {{"millions", &millions, 400}, {0}};
@@ -117,9 +131,9 @@ int search_main(const struct search_model *m, int argc, char **argv)
 	}
 	for (seen_size = 1024; seen_size < (uint64_t)millions * 1500000;)
 		seen_size *= 2;
-	steps = calloc((size_t)millions * 1000000 + 1, sizeof(*steps));
-	states = calloc((size_t)millions * 1000000 + 1, m->state_bytes);
-	seen = calloc(seen_size, sizeof(*seen));
+	steps = zeros((size_t)millions * 1000000 + 1, sizeof(*steps));
+	states = zeros((size_t)millions * 1000000 + 1, m->state_bytes);
+	seen = zeros(seen_size, sizeof(*seen));
 	if (steps == NULL || states == NULL || seen == NULL) {
 		(void)fprintf(stderr, "not enough memory: lower millions\n");
 		return 2;
