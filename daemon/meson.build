@@ -9,6 +9,7 @@ subdir('standard')
 subdir('tls')
 subdir('net')
 subdir('web')
+subdir('blank')
 
 # A library of its own, so that a test can judge clocks that this host does not have.
 clock_watch = static_library('clock_watch', files('replica/common/clock_watch.c', 'config/config.c'),
@@ -28,7 +29,7 @@ audit_dep = declare_dependency(link_with: audit_lib, include_directories: [lib_i
   dependencies: [cell_dep, support_dep])
 
 # A library of its own, so that a test can say what fstab holds.
-volume_lib = static_library('volume', files('commands/volume.c'),
+volume_lib = static_library('volume', files('blank/volume.c'),
   include_directories: [lib_inc, daemon_inc])
 volume_dep = declare_dependency(link_with: volume_lib,
   include_directories: [lib_inc, daemon_inc], dependencies: [base_dep])
@@ -43,13 +44,14 @@ chubbyd_exe = executable('chubbyd',
         'commands/join.c', 'commands/access_timeout.c', 'commands/reload.c', 'commands/rescue.c',
         'commands/restore.c', 'commands/run.c', 'commands/run_check.c', 'config/run_settings.c',
         'commands/sandbox.c', 'commands/service_user.c', 'commands/verify.c'),
+  blank_host_sources,
   files('replica/common/state.c', 'replica/common/threads.c'),
   files('replica/admission.c', 'replica/report/meters.c', 'replica/backup/backup_copy.c', 'replica/backup/backup_directory.c', 'replica/backup/backup_thread.c',
         'replica/backup/backups.c', 'replica/engine_output.c', 'replica/disk.c', 'replica/disk_wait.c', 'replica/posted_events.c',
         'replica/report/publish.c', 'replica/reader.c', 'replica/readmission.c', 'replica/reload.c',
         'replica/replica.c', 'replica/discovery.c', 'replica/report/service.c', 'replica/report/slow.c', 'replica/snapshots.c', 'replica/start.c', 'replica/report/master_changes.c'),
   include_directories: [lib_inc, daemon_inc],
-  dependencies: [audit_dep, board_dep, clock_watch_dep, half_closed_dep, volume_dep, paxos_dep, cell_dep, engine_dep, store_dep, net_dep, web_dep, wire_dep,
+  dependencies: [audit_dep, blank_dep, board_dep, clock_watch_dep, half_closed_dep, volume_dep, paxos_dep, cell_dep, engine_dep, store_dep, net_dep, web_dep, wire_dep,
                  threads_dep, chubby_admin_dep, pki_dep],
   install: true)
 install_man('chubbyd.8')

@@ -18,7 +18,8 @@ chubby_support = static_library('chubby_support',
     'support/cell_table.c', 'support/config.c', 'support/error_report.c',
     'support/server_list.c', 'support/signal_mask.c', 'support/tls_choice.c'),
   kwargs: part_options)
-chubby_admin = static_library('chubby_admin', 'admin/operator.c', kwargs: part_options)
+chubby_admin = static_library('chubby_admin', 'admin/cell_init.c', 'admin/operator.c',
+  kwargs: part_options)
 chubby_client = static_library('chubby_client',
   files('recipes/assignment.c', 'recipes/shard.c', 'recipes/shards.c', 'recipes/shards_join.c'),
   files('recipes/queue_operator.c', 'recipes/queue_tries.c'),

@@ -6,8 +6,8 @@
 
 #include "common/cli.h"
 
-extern const struct command command_status, command_doctor, command_member, command_handover,
-	command_upgrade, command_backup, command_pki, command_bench;
+extern const struct command command_status, command_doctor, command_cell, command_member,
+	command_handover, command_upgrade, command_backup, command_pki, command_bench;
 
 /* ---- status_ask.c: asks all servers about themselves at once -------------------------------- */
 

@@ -9,11 +9,13 @@
 #include "base/address.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/os/place.h"
 
 #define REPLY_MAX_BYTES ((size_t)1 << 20)
 /* Pause before asking again. The master answers when a change is complete, but another one may be
  * under way before. */
 #define AGAIN_NS (200 * NS_PER_MS)
+#define LOOKUP_TIMEOUT_S 1
 
 static struct {
 	bool learner;
@@ -255,6 +257,85 @@ static int list(const struct cli *c, struct chubby_operator *o)
 	return status;
 }
 
+/* ---- one replica under two names ------------------------------------------------------------ */
+
+/* Looks an address up. One that is not found now has no places. */
+static void places_of(struct bytes address, struct names_found *ret_found)
+{
+	struct address a;
+
+	ret_found->count = 0;
+	if (address_parse(address, &a) == NULL)
+		places_find(&a, LOOKUP_TIMEOUT_S, ret_found);
+	for (uint32_t i = 0; i < ret_found->count; i++)
+		place_unmap(&ret_found->places[i]);
+}
+
+static bool share_a_place(const struct names_found *a, const struct names_found *b)
+{
+	char one[PLACE_TEXT_BYTES], other[PLACE_TEXT_BYTES];
+
+	for (uint32_t i = 0; i < a->count; i++) {
+		place_format(&a->places[i], one);
+		for (uint32_t k = 0; k < b->count; k++) {
+			place_format(&b->places[k], other);
+			if (strcmp(one, other) == 0)
+				return true;
+		}
+	}
+	return false;
+}
+
+/* Refuses a new address that is another name for one of this member. The master refuses the same
+ * spelling, but looks up no names. */
+static int refuse_alias_of(const struct wire_replica_status *s, const struct bytes wanted[2],
+			   const struct names_found found[2])
+{
+	const struct bytes known[] = {s->address, s->peer_address};
+
+	for (int k = 0; k < 2; k++) {
+		struct names_found member;
+
+		places_of(known[k], &member);
+		for (int i = 0; i < 2; i++) {
+			if (bytes_equal(wanted[i], known[k]) || !share_a_place(&found[i], &member))
+				continue;
+			say("%.*s is another name for %.*s, which replica %u has",
+			    (int)wanted[i].size, (const char *)wanted[i].data, (int)known[k].size,
+			    (const char *)known[k].data, s->id.n);
+			return EXIT_USAGE;
+		}
+	}
+	return 0;
+}
+
+static int refuse_aliases(const struct cli *c, struct chubby_operator *o, const struct request *r)
+{
+	const struct bytes wanted[] = {r->change_member.address, r->change_member.peer_address};
+	struct names_found found[2];
+	struct reply members = {0};
+	struct arena arena;
+	int status;
+
+	places_of(wanted[0], &found[0]);
+	places_of(wanted[1], &found[1]);
+	if (found[0].count + found[1].count == 0)
+		return 0;
+	if (share_a_place(&found[0], &found[1])) {
+		say("clients and the other replicas need a port each, and both addresses are one");
+		return EXIT_USAGE;
+	}
+	status = ask_members(c, o, &arena, &members);
+	for (uint32_t i = 0; status == 0 && i < members.status.replica_count; i++) {
+		const struct wire_replica_status *s = &members.status.replicas[i];
+
+		if (!replica_equal(s->id, r->change_member.replica))
+			status = refuse_alias_of(s, wanted, found);
+	}
+	arena_release(&arena);
+	return status;
+}
+
 /* ---- add, replace --------------------------------------------------------------------------- */
 
 static void token_format(const uint8_t token[WIRE_INCARNATION_BYTES], char ret_text[33])
@@ -327,8 +408,10 @@ static int admit(const struct cli *c, struct chubby_operator *o, struct request 
 	uint8_t token[WIRE_INCARNATION_BYTES];
 	char text[2 * WIRE_INCARNATION_BYTES + 1];
 	struct replica_id replica;
-	int status;
+	int status = refuse_aliases(c, o, r);
 
+	if (status != 0)
+		return status;
 	clock_random_bytes(token, sizeof(token));
 	token_format(token, text);
 	r->kind = MESSAGE_CHANGE_MEMBER;
@@ -382,6 +465,8 @@ static int simple(const struct cli *c, struct chubby_operator *o, enum wire_memb
 	r.change_member.change = which;
 	if (status == 0 && which == WIRE_MEMBER_ADDRESS)
 		status = parse_addresses(c->arguments + 2, &r);
+	if (status == 0)
+		status = refuse_aliases(c, o, &r);
 	if (status == 0)
 		status = change(c, o, &r, &replica);
 	return status != 0 ? status : done(c, replica, what);

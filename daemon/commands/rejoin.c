@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
-#include "commands/volume.h"
+#include "blank/volume.h"
 #include "replica/admission.h"
 #include "replica/disk_wait.h"
 #include "replica/report/service.h"

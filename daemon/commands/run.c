@@ -10,12 +10,13 @@
 
 #include "base/clock.h"
 #include "base/os/complain.h"
+#include "blank/host.h"
 #include "support/log.h"
 #include "chubby.h"
 #include "commands/commands.h"
 #include "config/config.h"
 #include "commands/rejoin.h"
-#include "commands/volume.h"
+#include "blank/volume.h"
 #include "commands/run_check.h"
 #include "config/run_settings.h"
 #include "commands/sandbox.h"
@@ -25,8 +26,8 @@
 static const char run_text[] =
 	"usage: chubbyd run --data DIR [options]\n"
 	"\n"
-	"Runs one replica on the data directory DIR, which chubbyd init made. Stops gracefully on\n"
-	"SIGTERM and SIGINT: a master hands over first. On SIGHUP it reads the settings again.\n"
+	"Runs one replica on the data directory DIR. Stops gracefully on SIGTERM and SIGINT: a\n"
+	"master hands over first. On SIGHUP it reads the settings again.\n"
 	"\n"
 	"  --check                say whether it would start, and change nothing\n"
 	"  --config FILE          settings, key = value under [chubbyd]; flags win over it\n"
@@ -36,6 +37,8 @@ static const char run_text[] =
 	"  --listen-unix PATH     a UNIX socket for clients of this machine, who are known by\n"
 	"                         their user and need no certificate\n"
 	"  --advertise HOST:PORT  where clients reach it, if elsewhere: by a forwarded port\n"
+	"  --new-cell NAME        if DIR holds no store, wait until `chubby cell init` makes this\n"
+	"                         replica a member of the new cell NAME\n"
 	"  --join HOST:PORT,...   where clients reach some of the other replicas: if DIR holds no\n"
 	"                         store, this member lost its disk, and asks them to admit it\n"
 	"  --advertise-peer HOST:PORT   which member it is then: where the others reach it\n"
@@ -187,6 +190,20 @@ static bool is_restart_useless(const char *data)
 	return !late;
 }
 
+/* Lets an empty directory become that of a member, if the settings say how. False: the process ends
+ * with *ret_code. */
+static bool await_store(const struct config *config, int *ret_code)
+{
+	enum blank_end end = BLANK_END_GO_ON;
+
+	if (config->new_cell != NULL && !store_is_there(config->data)) {
+		prepare_signals();
+		end = blank_run(config);
+	}
+	*ret_code = end == BLANK_END_STOPPED ? 0 : 1;
+	return end == BLANK_END_GO_ON && rejoin_cell(config);
+}
+
 int command_run(int argc, char **argv)
 {
 	struct run_flags flags = {0};
@@ -218,9 +235,9 @@ int command_run(int argc, char **argv)
 	/* This replica may have to ask the others, as their client, to admit it again. */
 	chubby_use_tls(config.tls != NULL ? config.tls : "");
 	log_sandbox(&config);
-	if (!rejoin_cell(&config)) {
+	if (!await_store(&config, &code)) {
 		config_release(&config);
-		return 1;
+		return code;
 	}
 	prepare_signals();
 	result = replica_run(&config);

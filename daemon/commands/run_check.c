@@ -17,7 +17,7 @@
 #include "base/os/place.h"
 #include "base/utf8.h"
 #include "replica/common/clock_watch.h"
-#include "commands/volume.h"
+#include "blank/volume.h"
 #include "commands/access_timeout.h"
 #include "commands/sandbox.h"
 #include "commands/service_user.h"
@@ -39,6 +39,7 @@ struct check {
 	const struct store_member *own; /* NULL: it cannot be read */
 	int user;                       /* the process that runs on the directory; 0: none */
 	char *service_user; /* owned; the check is for this user; NULL: for the caller */
+	bool is_blank;
 	bool wrong;
 };
 
@@ -149,12 +150,29 @@ static void look_at_volume(struct check *k)
 	free(place);
 }
 
+/* Says what a blank replica would do, and takes the addresses at which it would listen. */
+static void look_at_blank(struct check *k)
+{
+	struct store_member *own = &k->identity.members[0];
+	const char *clients, *peers, *web;
+
+	config_blank_addresses(k->config, &clients, &peers, &web);
+	snprintf(own->address, sizeof(own->address), "%s", clients);
+	snprintf(own->peer_address, sizeof(own->peer_address), "%s", peers);
+	snprintf(own->web_address, sizeof(own->web_address), "%s", web);
+	k->own = own;
+	k->is_blank = true;
+	tell(k, FINDING_NOTE, "data", "%s holds no replica: it would wait for `chubby cell init`",
+	     k->config->data);
+}
+
 static void look_at_data(struct check *k)
 {
 	const char *data = k->config->data;
 	struct stat s;
 
-	if (stat(data, &s) != 0 && !(errno == ENOENT && k->config->join != NULL)) {
+	if (stat(data, &s) != 0 &&
+	    !(errno == ENOENT && (k->config->join != NULL || k->config->new_cell != NULL))) {
 		tell(k, FINDING_WRONG, "data", "%s: %s", data, strerror(errno));
 		return;
 	}
@@ -169,11 +187,14 @@ static void look_at_data(struct check *k)
 	k->user = k->config->follows != 0 ? k->config->follows : store_using_process(data);
 	if (store_is_there(data))
 		look_at_store(k);
+	else if (k->config->new_cell != NULL)
+		look_at_blank(k);
 	else if (k->config->join != NULL)
 		look_at_volume(k);
 	else
 		tell(k, FINDING_WRONG, "data",
-		     "%s holds no replica: `chubbyd init` makes the directories of a new cell, "
+		     "%s holds no replica: set new-cell to wait for `chubby cell init`. "
+		     "Or `chubbyd init` makes the directories of a new cell, "
 		     "`chubby member add` prints the command for one that runs",
 		     data);
 }
@@ -294,6 +315,10 @@ static void look_at_certificates(struct check *k)
 		clients_at = k->own->address;
 	if (k->own != NULL && peers_at == NULL)
 		peers_at = k->own->peer_address;
+	if (k->is_blank) { /* the administrator names its host */
+		clients_at = c->advertise;
+		peers_at = c->advertise_peer;
+	}
 	if (net_certificates_check(&net, clients_at, peers_at, &notice, &trouble) != ERROR_OK)
 		tell(k, FINDING_WRONG, "certificates", "%s", trouble);
 	else if (notice != NULL)

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/formats/ini.h"
 #include "wire/message.h"
+#include "wire/path.h"
 
 #define CONFIG_TIME_MAX_MS (INT64_C(86400000) * 366)
 
@@ -38,11 +39,24 @@ void config_release(struct config *c)
 	free(c->backup_directory);
 	free(c->advertise_peer);
 	free(c->join);
+	free(c->new_cell);
 	free(c->listen_unix);
 	free(c->tls);
 	free(c->tls_peer);
 	free(c->audit_log);
 	*c = (struct config){0};
+}
+
+void config_blank_addresses(const struct config *c, const char **ret_clients,
+			    const char **ret_peers, const char **ret_web)
+{
+	const bool anywhere = c->tls != NULL || c->insecure_plaintext_beyond_loopback;
+	const char *clients = anywhere ? "0.0.0.0:7401" : "127.0.0.1:7401";
+	const char *peers = anywhere ? "0.0.0.0:7501" : "127.0.0.1:7501";
+
+	*ret_clients = c->listen != NULL ? c->listen : clients;
+	*ret_peers = c->listen_peer != NULL ? c->listen_peer : peers;
+	*ret_web = c->listen_web != NULL ? c->listen_web : "127.0.0.1:7601";
 }
 
 /* Reads a time of whole seconds, at least one. */
@@ -93,6 +107,13 @@ static const char *listen_trouble(const char *text)
 		return "this is to be one address; a replica that listens at 0.0.0.0 or [::] is "
 		       "reached at all addresses of its machine";
 	return address_parse(bytes_of_text(text), &a);
+}
+
+static const char *cell_name_trouble(const char *text)
+{
+	return path_cell_name_valid(bytes_of_text(text))
+		       ? NULL
+		       : "the name of a cell has 1 to 63 of a-z, 0-9, '-', '.' and '_'";
 }
 
 static const char *unix_trouble(const char *text)
@@ -162,6 +183,7 @@ static const struct setting settings[] = {
 	TEXT("advertise", advertise, .check = reachable_trouble),
 	TEXT("advertise-peer", advertise_peer, .check = reachable_trouble),
 	TEXT("join", join, .list = true),
+	TEXT("new-cell", new_cell, .check = cell_name_trouble),
 	TEXT("tls", tls),
 	TEXT("tls-peer", tls_peer),
 	NUMBER("lease-ms", lease_ms),

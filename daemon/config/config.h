@@ -49,8 +49,9 @@ struct config {
 	char *advertise;   /* owned; where clients reach it; NULL: at the address in the identity */
 	char *advertise_peer; /* owned; where the others reach it; NULL: at listen_peer */
 	char *join;           /* owned; "host:port,…": what a replica without a store asks */
-	char *tls;            /* owned; a directory of certificates, for clients; NULL: plaintext */
-	char *tls_peer;       /* owned; likewise, for the other replicas */
+	char *new_cell; /* owned; without a store it waits to join this cell; NULL: it does not */
+	char *tls;      /* owned; a directory of certificates, for clients; NULL: plaintext */
+	char *tls_peer; /* owned; likewise, for the other replicas */
 	int64_t lease_ms;
 	int64_t heartbeat_ms;
 	int64_t drift_ppm;
@@ -89,6 +90,9 @@ MUST_USE enum error config_set(struct config *c, const char *name, const char *v
 /* Reads the settings under [chubbyd]; base/formats/ini.h has their form. INVALID_ARGUMENT
  * with a sentence that names the file and the line. */
 MUST_USE enum error config_read_file(struct config *c, const char *path, char **ret_trouble);
+/* Returns where a blank replica listens, which has no addresses in its directory yet. */
+void config_blank_addresses(const struct config *c, const char **ret_clients,
+			    const char **ret_peers, const char **ret_web);
 /* Checks all settings together. */
 MUST_USE enum error config_check(const struct config *c, char **ret_trouble);
 

@@ -17,6 +17,7 @@ static const struct option options[] = {
 	{"advertise", required_argument, NULL, 0},
 	{"advertise-peer", required_argument, NULL, 0},
 	{"join", required_argument, NULL, 0},
+	{"new-cell", required_argument, NULL, 0},
 	{"tls", required_argument, NULL, 0},
 	{"tls-peer", required_argument, NULL, 0},
 	{"lease-ms", required_argument, NULL, 0},

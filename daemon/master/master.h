@@ -377,6 +377,9 @@ const struct master_output *master_output(struct master *m);
 /* Drops the output that was taken. */
 void master_output_done(struct master *m);
 
+/* Returns whether the principal is spiffe://CELL/administrator/NAME. */
+bool master_is_named_administrator(struct bytes cell, struct bytes principal);
+
 /* Writes the id of a cell as the protocol has it: its two numbers, the high one first. */
 void master_cell_id(const struct cell_meta *meta, uint8_t ret_id[WIRE_CELL_ID_BYTES]);
 

@@ -126,6 +126,8 @@ static const struct method methods[MESSAGE_KIND_END] = {
 	/* Lower limits erase who did what. */
 	[MESSAGE_SET_HISTORY_LIMITS] = {set_history_limits_request, .role = ROLE_ADMINISTER,
 		.reply = set_history_limits_applied, .is_audited = true},
+	/* A member only says that it is one. daemon/blank has the rest. */
+	[MESSAGE_INIT_CELL] = {.layer = REQUEST_OF_HOST, .role = ROLE_ADMINISTER},
 };
 /* clang-format on */
 

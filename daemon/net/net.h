@@ -205,6 +205,9 @@ MUST_USE enum error net_certificates_check(const struct net_config *config, cons
  * elsewhere. */
 void net_certificates_review(const struct net *n, struct bytes cell, const char *clients_at,
 			     const char *peers_at);
+/* Returns why the others would refuse this replica under that number and address; NULL: they would
+ * not. The caller frees it. */
+char *net_certificate_misfit(const struct net *n, struct replica_id self, const char *peers_at);
 /* Returns the seconds until the certificates of a port end, below 0 afterwards; false: it speaks
  * plaintext. */
 bool net_certificate_ends(const struct net *n, bool peers, int64_t *ret_left_s);

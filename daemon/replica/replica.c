@@ -11,6 +11,21 @@
 
 /* ---- the loop ------------------------------------------------------------------------------- */
 
+/* Tells `chubby cell init` to which cell this replica belongs. */
+static void answer_init(struct replica *r, struct net_call call)
+{
+	const struct cell_meta meta = {.cell_id_high = r->identity->cell_id_high,
+				       .cell_id_low = r->identity->cell_id_low};
+	uint8_t id[WIRE_CELL_ID_BYTES];
+	struct reply out = {.kind = MESSAGE_INIT_CELL, .cell_id = {id, sizeof(id)}};
+
+	master_cell_id(&meta, id);
+	out.init_cell.state = WIRE_INIT_MEMBER;
+	out.init_cell.cell = bytes_of_text(r->identity->cell_name);
+	out.init_cell.replica = r->identity->self;
+	net_reply(r->net, call, &out);
+}
+
 static void handle_request(struct replica *r, const struct net_event *ev)
 {
 	char why[WIRE_TEXT_MAX_BYTES];
@@ -24,6 +39,8 @@ static void handle_request(struct replica *r, const struct net_event *ev)
 		net_reply(r->net, ev->call, &refusal);
 	} else if (ev->request->kind == MESSAGE_STATUS) {
 		replica_status(r, ev->call, ev->request);
+	} else if (ev->request->kind == MESSAGE_INIT_CELL) {
+		answer_init(r, ev->call);
 	} else {
 		CHECK(ev->request->kind == MESSAGE_BACKUP);
 		backups_request(r, ev->call, ev->request);

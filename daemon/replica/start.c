@@ -385,8 +385,9 @@ bool replica_start(struct replica *r)
 
 	if (e == ERROR_NOT_FOUND) {
 		log_error(
-			"%s holds no replica. For a new cell `chubbyd init` makes the "
-			"directories, once. To a cell that runs, `chubby member add` admits a new "
+			"%s holds no replica. With the setting new-cell it waits for `chubby cell "
+			"init`; or `chubbyd init` makes the directories of a new cell, once. To a "
+			"cell that runs, `chubby member add` admits a new "
 			"replica, `chubby member replace` a new disk of an old one; both print "
 			"the `chubbyd join` command that makes the directory. A member that lost "
 			"its disk comes back by itself with --join",
@@ -394,6 +395,12 @@ bool replica_start(struct replica *r)
 		free(trouble);
 		return false;
 	}
+	if (e != ERROR_OK) {
+		refuse_store(r, r->config->data, trouble, e);
+		return false;
+	}
+	/* With its record, a replica that lost its store would be given an empty one again. */
+	e = store_blank_remove(r->config->data, &trouble);
 	if (e != ERROR_OK) {
 		refuse_store(r, r->config->data, trouble, e);
 		return false;

@@ -248,6 +248,27 @@ static enum error make_directory(const char *directory, char **ret_trouble)
 	return e;
 }
 
+enum error genesis_locked(const char *directory, const struct store_identity *identity,
+			  struct slot first, struct bytes members, char **ret_trouble)
+{
+	enum error e;
+
+	if (directory_taken(directory)) {
+		/* An earlier genesis may have failed at the very last step. Sync, so that the store
+		 * that we report stays there. */
+		e = store_sync(directory, NULL, ret_trouble);
+		if (e != ERROR_OK)
+			return e;
+		*ret_trouble = mem_format("%s holds a store already; nothing was changed",
+					  directory);
+		return ERROR_EXISTS;
+	}
+	e = remove_leftovers(directory, ret_trouble);
+	if (e == ERROR_OK)
+		e = create_all(directory, identity, first, members, ret_trouble);
+	return e == ERROR_OK ? rename_all(directory, ret_trouble) : e;
+}
+
 static enum error create_directory(const char *directory, const struct store_identity *identity,
 				   struct slot first, struct bytes members, char **ret_trouble)
 {
@@ -256,23 +277,8 @@ static enum error create_directory(const char *directory, const struct store_ide
 
 	if (e == ERROR_OK)
 		e = store_lock(directory, &lock_fd, ret_trouble);
-	if (e == ERROR_OK && directory_taken(directory)) {
-		/* An earlier genesis may have failed at the very last step. Sync, so that the store
-		 * that we report stays there. */
-		e = store_sync(directory, NULL, ret_trouble);
-		if (e == ERROR_OK) {
-			*ret_trouble = mem_format("%s holds a store already; nothing was "
-						  "changed",
-						  directory);
-			e = ERROR_EXISTS;
-		}
-	} else if (e == ERROR_OK) {
-		e = remove_leftovers(directory, ret_trouble);
-		if (e == ERROR_OK)
-			e = create_all(directory, identity, first, members, ret_trouble);
-		if (e == ERROR_OK)
-			e = rename_all(directory, ret_trouble);
-	}
+	if (e == ERROR_OK)
+		e = genesis_locked(directory, identity, first, members, ret_trouble);
 	if (lock_fd >= 0)
 		close(lock_fd);
 	return e;

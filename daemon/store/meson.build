@@ -1,4 +1,5 @@
-store_sources = files('backup.c', 'backup_file.c', 'damaged_files.c', 'explain_errno.c', 'genesis.c', 'identity.c',
+store_sources = files('backup.c', 'backup_file.c', 'blank_file.c',
+    'damaged_files.c', 'explain_errno.c', 'genesis.c', 'identity.c',
     'image.c', 'install.c', 'last_run.c', 'load.c', 'log.c', 'log_writer.c', 'open.c', 'page_check.c', 'probe.c',
     'promise.c', 'rebuild.c', 'record.c', 'restore.c', 'schema.c', 'scrub.c', 'seal.c', 'snapshot_receiver.c',
     'state.c', 'state_replace.c', 'state_writer.c', 'store.c', 'trim.c', 'using_process.c', 'vfs.c',

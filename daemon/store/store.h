@@ -87,6 +87,25 @@ MUST_USE enum error store_genesis_by_clock(const char *directory,
 MUST_USE enum error store_join(const char *directory, const struct store_identity *identity,
 			       struct bytes members, char **ret_trouble);
 
+/* The record of a blank replica (daemon/blank), in a directory that holds no store yet. */
+struct store_blank;
+#define STORE_BLANK_MAX_BYTES 8192
+
+bool store_blank_is_there(const char *directory);
+/* Makes the directory if need be, locks it, and appends its record, if it has one. */
+MUST_USE enum error store_blank_open(const char *directory, struct store_blank **ret_blank,
+				     struct buffer *ret_record, char **ret_trouble);
+/* Replaces the record, durably and as a whole. */
+MUST_USE enum error store_blank_write(struct store_blank *b, struct bytes record,
+				      char **ret_trouble);
+/* Does what store_genesis_by_clock() does. It closes *b in any case, and sets it to NULL. */
+MUST_USE enum error store_blank_genesis(struct store_blank **b,
+					const struct store_identity *identity, char **ret_trouble);
+/* Unlocks the directory. NULL is allowed. */
+void store_blank_close(struct store_blank *b);
+/* Deletes the record durably, if there is one. No replica may run beside a record. */
+MUST_USE enum error store_blank_remove(const char *directory, char **ret_trouble);
+
 /* Makes the directory if need be, and finds out whether it takes writes, as store_probe() does.
  * Call it before you ask the cell for what only store_join() can use, since the cell gives that
  * once. A directory that this function made is not empty afterwards. */

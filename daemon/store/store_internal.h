@@ -553,6 +553,9 @@ void store_note_damage(struct store *s, const char *file, const char *found);
 bool holds_store(const char *directory);
 /* Locks the directory for this process. BUSY: another daemon uses it. */
 MUST_USE enum error store_lock(const char *directory, int *ret_fd, char **ret_trouble);
+/* Makes a store in a directory that the caller has locked. EXISTS: it holds one already. */
+MUST_USE enum error genesis_locked(const char *directory, const struct store_identity *identity,
+				   struct slot first, struct bytes members, char **ret_trouble);
 
 /* Reports the first failure to the host and stops all threads of the store.
  * Takes over `trouble`. */

@@ -197,6 +197,15 @@ char *tls_ports_age_notice(struct tls_ports *p)
 	return notice;
 }
 
+char *tls_ports_peer_notice(struct tls_ports *p, struct replica_id self, const char *peers_at)
+{
+	struct credentials *peers = tls_port_credentials(p, TLS_PEERS);
+	char *notice = peers_notice(peers, self, peers_at);
+
+	credentials_unref(peers);
+	return notice;
+}
+
 char *tls_ports_notice(struct tls_ports *p, struct replica_id self, const char *clients_at,
 		       const char *peers_at)
 {

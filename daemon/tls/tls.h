@@ -76,6 +76,8 @@ char *tls_ports_age_notice(struct tls_ports *p);
  * be NULL. */
 char *tls_ports_notice(struct tls_ports *p, struct replica_id self, const char *clients_at,
 		       const char *peers_at);
+/* Does the same, but only says why the other replicas would refuse this one. */
+char *tls_ports_peer_notice(struct tls_ports *p, struct replica_id self, const char *peers_at);
 /* Writes all such things to the log: others would refuse this replica, and their logs are
  * elsewhere. */
 void tls_ports_review(struct tls_ports *p, struct replica_id self, struct bytes cell,

@@ -1,5 +1,5 @@
 wire_lib = static_library('wire',
-  files('codec.c', 'fields_decode.c', 'fields_encode.c', 'handle.c', 'lanes.c', 'message.c', 'parts.c',
+  files('cell_plan.c', 'codec.c', 'fields_decode.c', 'fields_encode.c', 'handle.c', 'lanes.c', 'message.c', 'parts.c',
     'path.c', 'replies.c', 'requests.c', 'sequencer.c', 'status.c', 'wait_cycles.c', 'wait_graph.c', 'trials.c'),
   public_pb, status_pb[0],
   include_directories: [lib_inc, proto_inc], implicit_include_directories: false,

@@ -57,6 +57,7 @@ static const struct kind_row kinds[MESSAGE_KIND_END] = {
 	[MESSAGE_CHECK_ACCESS] = ADMIN_METHOD("CheckAccess"),
 	[MESSAGE_HISTORY] = ADMIN_METHOD("History"),
 	[MESSAGE_SET_HISTORY_LIMITS] = ADMIN_METHOD("SetHistoryLimits"),
+	[MESSAGE_INIT_CELL] = ADMIN_METHOD("InitCell"),
 	[MESSAGE_WAIT_ENDED] = {"WaitEnded", NULL, false},
 	[MESSAGE_SESSION_ENDED] = {"SessionEnded", NULL, false},
 };

@@ -80,6 +80,7 @@ enum message_kind {
 	MESSAGE_CHECK_ACCESS,
 	MESSAGE_HISTORY,
 	MESSAGE_SET_HISTORY_LIMITS,
+	MESSAGE_INIT_CELL,
 	/* Pushed on a stream */
 	MESSAGE_WAIT_ENDED,
 	MESSAGE_SESSION_ENDED, /* reply.error says why; no body */
@@ -196,6 +197,31 @@ struct wire_history_limits {
 	uint32_t holds;
 	int64_t age_ms;
 	uint64_t size_bytes;
+};
+
+#define WIRE_HANDLE_KEY_BYTES 32
+
+enum wire_init_step { WIRE_INIT_ASK, WIRE_INIT_RESERVE, WIRE_INIT_MAKE };
+enum wire_init_state {
+	WIRE_INIT_UNSPECIFIED,
+	WIRE_INIT_BLANK,
+	WIRE_INIT_RESERVED,
+	WIRE_INIT_MEMBER,
+};
+
+struct wire_planned_member {
+	struct replica_id replica;
+	struct bytes incarnation;
+	struct bytes address, peer_address;
+};
+
+/* A cell that is to be made. wire/cell_plan.h checks it. */
+struct wire_plan {
+	struct bytes cell_id, handle_key;
+	int64_t created_unix_ms;
+	uint32_t format;
+	uint32_t member_count;
+	const struct wire_planned_member *members;
 };
 
 struct request {
@@ -366,6 +392,12 @@ struct request {
 			struct bytes path;
 			struct bytes principal; /* empty: the client that asks */
 		} check_access;
+		struct {
+			enum wire_init_step step;
+			struct replica_id replica; /* the number that it would have */
+			struct bytes address;      /* at which the caller reaches it */
+			struct wire_plan plan;
+		} init_cell;
 	};
 };
 
@@ -667,6 +699,17 @@ struct reply {
 			struct bytes acl[3];
 			struct wire_verdict verdicts[3]; /* to read, write, change the ACL */
 		} check_access;                          /* with revision */
+		struct {
+			enum wire_init_state state;
+			struct replica_id replica;
+			struct bytes cell;
+			struct bytes incarnation;
+			struct wire_plan plan;
+			struct bytes address, peer_address;
+			int64_t now_unix_ms;
+			uint32_t format;
+			struct bytes misfit;
+		} init_cell; /* with cell_id */
 		struct {
 			uint64_t ticket;
 			struct handle_id handle_number;

@@ -218,3 +218,22 @@ static const struct field verdict_rows[] = {
 	SHOWN(AccessVerdict, why, wire_verdict, why, WIRE_TEXT_MAX_BYTES),
 };
 const struct fields wire_verdict = FIELDS(verdict_rows);
+
+static const struct field planned_member_rows[] = {
+	U32(PlannedMember, replica_id, wire_planned_member, replica),
+	BYTES(PlannedMember, incarnation, wire_planned_member, incarnation, WIRE_INCARNATION_BYTES),
+	TEXT(PlannedMember, address, wire_planned_member, address, WIRE_ADDRESS_MAX_BYTES),
+	TEXT(PlannedMember, peer_address, wire_planned_member, peer_address,
+	     WIRE_ADDRESS_MAX_BYTES),
+};
+const struct fields wire_planned_member = FIELDS(planned_member_rows);
+
+static const struct field plan_rows[] = {
+	BYTES(CellPlan, cell_id, wire_plan, cell_id, WIRE_CELL_ID_BYTES),
+	BYTES(CellPlan, handle_key, wire_plan, handle_key, WIRE_HANDLE_KEY_BYTES),
+	I64(CellPlan, created_unix_ms, wire_plan, created_unix_ms),
+	U32(CellPlan, format, wire_plan, format),
+	MESSAGES(CellPlan, members, wire_plan, members, member_count, &wire_planned_member,
+		 MEMBERS_MAX),
+};
+const struct fields wire_plan = FIELDS(plan_rows);

@@ -251,6 +251,20 @@ static const struct field check_access_rows[] = {
 	REVISION(CheckAccessReply),
 };
 
+static const struct field init_cell_rows[] = {
+	ENUM(InitCellReply, state, reply, init_cell.state, WIRE_INIT_MEMBER),
+	TEXT(InitCellReply, cell, reply, init_cell.cell, WIRE_NAME_MAX_BYTES),
+	BYTES(InitCellReply, cell_id, reply, cell_id, WIRE_CELL_ID_BYTES),
+	U32(InitCellReply, replica_id, reply, init_cell.replica),
+	BYTES(InitCellReply, incarnation, reply, init_cell.incarnation, WIRE_INCARNATION_BYTES),
+	MESSAGE(InitCellReply, plan, reply, init_cell.plan, &wire_plan),
+	TEXT(InitCellReply, address, reply, init_cell.address, WIRE_ADDRESS_MAX_BYTES),
+	TEXT(InitCellReply, peer_address, reply, init_cell.peer_address, WIRE_ADDRESS_MAX_BYTES),
+	I64(InitCellReply, now_unix_ms, reply, init_cell.now_unix_ms),
+	U32(InitCellReply, format, reply, init_cell.format),
+	SHOWN(InitCellReply, misfit, reply, init_cell.misfit, WIRE_TEXT_MAX_BYTES),
+};
+
 /* ---- pushes ---- */
 
 static const struct field wait_ended_rows[] = {
@@ -296,6 +310,7 @@ const struct fields wire_replies[MESSAGE_KIND_END] = {
 	[MESSAGE_CHECK_ACCESS] = FIELDS(check_access_rows),
 	[MESSAGE_HISTORY] = FIELDS(history_rows),
 	[MESSAGE_SET_HISTORY_LIMITS] = FIELDS(set_history_limits_rows),
+	[MESSAGE_INIT_CELL] = FIELDS(init_cell_rows),
 	[MESSAGE_WAIT_ENDED] = FIELDS(wait_ended_rows),
 	[MESSAGE_SESSION_ENDED] = FIELDS(session_ended_rows),
 };

@@ -290,6 +290,14 @@ static const struct field check_access_rows[] = {
 	TEXT(CheckAccessRequest, principal, request, check_access.principal, WIRE_TEXT_MAX_BYTES),
 };
 
+static const struct field init_cell_rows[] = {
+	CELL(InitCellRequest),
+	ENUM(InitCellRequest, step, request, init_cell.step, WIRE_INIT_MAKE),
+	U32(InitCellRequest, replica_id, request, init_cell.replica),
+	TEXT(InitCellRequest, address, request, init_cell.address, WIRE_ADDRESS_MAX_BYTES),
+	MESSAGE(InitCellRequest, plan, request, init_cell.plan, &wire_plan),
+};
+
 const struct fields wire_requests[MESSAGE_KIND_END] = {
 	[MESSAGE_FIND_MASTER] = FIELDS(find_master_rows),
 	[MESSAGE_CREATE_SESSION] = FIELDS(create_session_rows),
@@ -324,6 +332,7 @@ const struct fields wire_requests[MESSAGE_KIND_END] = {
 	[MESSAGE_CHECK_ACCESS] = FIELDS(check_access_rows),
 	[MESSAGE_HISTORY] = FIELDS(history_rows),
 	[MESSAGE_SET_HISTORY_LIMITS] = FIELDS(set_history_limits_rows),
+	[MESSAGE_INIT_CELL] = FIELDS(init_cell_rows),
 };
 
 #define BODY(f, number)                                                                            \

@@ -70,6 +70,7 @@ static const struct question {
 	{MESSAGE_HISTORY, "of a node", 0, false},
 	{MESSAGE_HISTORY, "of a node that is gone", 0, true},
 	{MESSAGE_SET_HISTORY_LIMITS, NULL, 0, false},
+	{MESSAGE_INIT_CELL, NULL, 0, false},
 };
 #define QUESTIONS (sizeof(questions) / sizeof(questions[0]))
 
@@ -185,7 +186,7 @@ static void fill(struct world *w, const struct question *q, const char *who, str
 static bool is_elsewhere(enum message_kind kind)
 {
 	return kind == MESSAGE_STATUS || kind == MESSAGE_BACKUP || kind == MESSAGE_CHANGE_MEMBER ||
-	       kind == MESSAGE_JOIN || kind == MESSAGE_TRANSFER_MASTER;
+	       kind == MESSAGE_JOIN || kind == MESSAGE_TRANSFER_MASTER || kind == MESSAGE_INIT_CELL;
 }
 
 static bool is_served(const struct question *q, const char *who)

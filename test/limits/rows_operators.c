@@ -207,15 +207,16 @@ static void replica_asked(struct host *h)
 	begin(h);
 	operate(h, (struct request){.kind = MESSAGE_STATUS});
 	operate(h, (struct request){.kind = MESSAGE_BACKUP});
+	operate(h, (struct request){.kind = MESSAGE_INIT_CELL});
 	operate(h, (struct request){.kind = MESSAGE_TRANSFER_MASTER});
-	CHECK(h->tally.answers[ERROR_OK] == 2 && h->reply.error == ERROR_GUARD_FAILED);
+	CHECK(h->tally.answers[ERROR_OK] == 3 && h->reply.error == ERROR_GUARD_FAILED);
 	operate(h, add);
 	host_pass(h, NS_PER_S);
 	operate(h, (struct request){.kind = MESSAGE_JOIN,
 				    .join = {add.change_member.token,
 					     {client_name().data, WIRE_INCARNATION_BYTES}}});
 	host_pass(h, NS_PER_S);
-	CHECK(h->tally.answers[ERROR_OK] == 4);
+	CHECK(h->tally.answers[ERROR_OK] == 5);
 }
 
 const struct limit_row operator_rows[] = {
@@ -232,6 +233,6 @@ const struct limit_row operator_rows[] = {
 	    .entries = {ENTRY_HISTORY_LIMITS}),
 	ROW(access_checked, .methods = {MESSAGE_CHECK_ACCESS}),
 	ROW(replica_asked, .methods = {MESSAGE_STATUS, MESSAGE_BACKUP, MESSAGE_TRANSFER_MASTER,
-				       MESSAGE_CHANGE_MEMBER, MESSAGE_JOIN}),
+				       MESSAGE_CHANGE_MEMBER, MESSAGE_JOIN, MESSAGE_INIT_CELL}),
 	{0},
 };

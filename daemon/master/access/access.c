@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "master/master.h"
 #include "wire/path.h"
 
 static const char list_directory[] = "/acl";
@@ -259,12 +260,10 @@ static void say_missed(const struct search *s, struct access_why *why)
 
 /* ---- roles ---------------------------------------------------------------------------------- */
 
-/* Matches spiffe://CELL/administrator/NAME. */
-static bool is_named_administrator(const struct access *a, struct bytes principal)
+bool master_is_named_administrator(struct bytes cell, struct bytes principal)
 {
 	static const char scheme[] = "spiffe://", branch[] = "/administrator/";
 	const size_t scheme_size = sizeof(scheme) - 1, branch_size = sizeof(branch) - 1;
-	struct bytes cell = cell_meta(a->cell)->name;
 	const uint8_t *p = principal.data;
 
 	return principal.size > scheme_size + cell.size + branch_size &&
@@ -295,7 +294,7 @@ static bool is_always_administrator(const struct access *a, struct bytes princip
 	}
 	if (principal.size == 0)
 		return false;
-	if (is_named_administrator(a, principal)) {
+	if (master_is_named_administrator(cell_meta(a->cell)->name, principal)) {
 		access_say(why, "%.*s is an administrator by its certificate", SHOWN(principal));
 		return true;
 	}

@@ -20,6 +20,11 @@ void net_certificates_review(const struct net *n, struct bytes cell, const char 
 	tls_ports_review(n->tls, n->peers->self.replica, cell, clients_at, peers_at);
 }
 
+char *net_certificate_misfit(const struct net *n, struct replica_id self, const char *peers_at)
+{
+	return tls_ports_peer_notice(n->tls, self, peers_at);
+}
+
 bool net_certificate_ends(const struct net *n, bool peers, int64_t *ret_left_s)
 {
 	return tls_port_ends(n->tls, peers ? TLS_PEERS : TLS_CLIENTS, ret_left_s);

@@ -263,7 +263,9 @@ def page():
     WORLD.on(DESK, make)
     WORLD.on(DESK, bring)
     said = WORLD.on(DESK, lock)
-    assert "alone\n" in said and "tolerates 1 more failure" in said, said
+    assert "alone\n" in said, said
+    cells.wait_for("all replicas to take part",
+                   lambda: "tolerates 1 more failure" in WORLD.on(DESK, "chubby status"))
     cells.wait_for("every replica to tell whom it follows", lambda: sorted(
         WORLD.status(m).split(" ", 5)[5].split()[0] for m in MACHINES) == ["follows"] * 2 + ["is"])
 

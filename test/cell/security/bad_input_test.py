@@ -102,6 +102,7 @@ GOOD = {
     "TransferMaster": lambda u: admin_pb.TransferMasterRequest(cell="other"),
     "ChangeMember": lambda u: admin_pb.ChangeMemberRequest(cell="other"),
     "Join": lambda u: admin_pb.JoinRequest(cell="other"),
+    "InitCell": lambda u: admin_pb.InitCellRequest(cell="local"),
 }
 NEVER_GOOD = {"TransferMaster", "ChangeMember", "Join"}
 

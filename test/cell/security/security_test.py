@@ -104,9 +104,9 @@ def page():
     _, make, _, first = blocks("install.md")["Three machines that serve"]
     start, client = commands["An encrypted cell"]
     with Desk() as d:
+        d.run(make)
         # These machines share a loopback address, so only one could serve its web pages there.
-        d.run(make.replace(",127.0.0.1:7601", ""))
-        d.run(start)
+        d.run(start.replace("chubbyd run", "chubbyd run --listen-web="))
         assert "alone\n" in d.run(first)
         # Two replicas serve. The third one may still be starting.
         cells.wait_for("all replicas to take part",

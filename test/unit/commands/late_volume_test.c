@@ -1,7 +1,7 @@
 /*
  * Whether an empty data directory is that of a lost disk, or of a volume that comes late.
  */
-#include "commands/volume.h"
+#include "blank/volume.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -80,6 +80,10 @@ static void assert_same(const struct fields *t, const void *a, const void *b)
 	X(wire_requests[MESSAGE_CHECK_ACCESS], CheckAccessRequest)                                 \
 	X(wire_requests[MESSAGE_HISTORY], HistoryRequest)                                          \
 	X(wire_requests[MESSAGE_SET_HISTORY_LIMITS], SetHistoryLimitsRequest)                      \
+	X(wire_requests[MESSAGE_INIT_CELL], InitCellRequest)                                       \
+	X(wire_replies[MESSAGE_INIT_CELL], InitCellReply)                                          \
+	X(wire_plan, CellPlan)                                                                     \
+	X(wire_planned_member, PlannedMember)                                                      \
 	X(wire_hold, HistoryEntry)                                                                 \
 	X(wire_history_limits, HistoryLimits)                                                      \
 	X(wire_replies[MESSAGE_HISTORY], HistoryReply)                                             \

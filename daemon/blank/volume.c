@@ -1,4 +1,4 @@
-#include "commands/volume.h"
+#include "blank/volume.h"
 
 #include <dirent.h>
 #include <errno.h>
