@@ -17,6 +17,15 @@
 /* Time without an answer after which the user is told what the command waits for. */
 #define TELL_AFTER_NS (2 * NS_PER_S)
 
+static struct {
+	bool single;
+} options;
+
+static const struct option_row option_rows[] = {
+	OPTION_FLAG(options.single, "single", "allow a cell of one replica"),
+	{0},
+};
+
 struct making {
 	const struct cli *cli;
 	int64_t until_ns;
@@ -56,6 +65,12 @@ static int names_read(struct making *m)
 				return EXIT_USAGE;
 			at += size > 0 ? size : 1;
 		}
+	}
+	/* Typed on each machine, that would make several cells with one name. */
+	if (m->count == 1 && !options.single) {
+		say("name all replicas in one command; for a cell of one, which survives no "
+		    "failure, add --single");
+		return EXIT_USAGE;
 	}
 	if (m->count % 2 == 1)
 		return 0;
@@ -226,6 +241,7 @@ const struct command command_cell = {
 		   "addresses for clients: the first becomes replica 1. The cell is made only\n"
 		   "if all are blank and agree. The command may be interrupted, repeated, or\n"
 		   "run twice at once. Beside a cell that exists it changes nothing.\n",
+	.options = option_rows,
 	.timeout_help = "how long to wait for the replicas (1m)",
 	.least = 1,
 	.most = -1,

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "admin/cell_init.h"
 #include "base/address.h"
 #include "base/check.h"
 #include "base/clock.h"
@@ -27,11 +28,13 @@
 struct host {
 	const struct config *config;
 	const char *listen, *listen_peer, *listen_web;
+	/* It is open only during a step, so that `chubbyd join` can use the directory. */
 	struct blank_disk disk;
 	struct net *net;               /* owned */
 	struct web *web;               /* owned; NULL: there are no pages */
 	struct web_snapshot *snapshot; /* owned */
 	struct cell_search *search;    /* owned; NULL: the settings have no `join` */
+	bool is_beside_cell;           /* one runs, and the disk is reserved for another one */
 	bool has_ended;
 	enum blank_end end;
 };
@@ -123,6 +126,7 @@ static void serve_init(struct host *h, const struct net_event *ev)
 		log_info("this replica is reserved for a new cell of %u", next.plan.member_count);
 	if (action == BLANK_MAKE)
 		e = make(h, &trouble);
+	blank_disk_close(&h->disk);
 	if (e == ERROR_OK) {
 		answer_state(h, ev);
 		return;
@@ -178,15 +182,25 @@ static void follow_cell(struct host *h, const uint8_t cell_id[WIRE_CELL_ID_BYTES
 	char *trouble = NULL;
 
 	if (store_blank_is_there(h->config->data)) {
+		/* A reservation never changes, so the disk is read once for it. */
+		if (h->is_beside_cell && blank_sees_cell(&h->disk.state, cell_id) == BLANK_STAY)
+			return;
 		e = blank_disk_open(&h->disk, &trouble);
 		action = e == ERROR_OK ? blank_sees_cell(&h->disk.state, cell_id) : BLANK_STAY;
 	}
+	h->is_beside_cell = e == ERROR_OK && action == BLANK_STAY;
+	if (h->is_beside_cell)
+		log_warning(
+			"a cell %s runs, but this replica is reserved for another one: to let it "
+			"join, delete %s/" CELL_INIT_FILE,
+			h->config->new_cell, h->config->data);
 	if (action == BLANK_REJOIN) {
 		log_info("the cell %s runs already", h->config->new_cell);
 		end_with(h, BLANK_END_GO_ON);
 	}
 	if (action == BLANK_MAKE)
 		e = make(h, &trouble);
+	blank_disk_close(&h->disk);
 	if (e != ERROR_OK) {
 		log_error("%s", trouble);
 		end_with(h, BLANK_END_FAILED);
@@ -276,6 +290,7 @@ static enum error open_all(struct host *h, char **ret_trouble)
 	/* An empty directory stays empty until an administrator asks: it may be a mount point. */
 	if (store_blank_is_there(c->data))
 		e = blank_disk_open(&h->disk, ret_trouble);
+	blank_disk_close(&h->disk);
 	if (e == ERROR_OK)
 		e = net_open(&net, &h->net, ret_trouble);
 	return e == ERROR_OK ? open_web(h, ret_trouble) : e;
@@ -300,7 +315,6 @@ enum blank_end blank_run(const struct config *c)
 	web_close(h.web);
 	net_close(h.net);
 	cell_search_end(h.search);
-	blank_disk_close(&h.disk);
 	free(h.snapshot);
 	return h.end;
 }

@@ -60,8 +60,7 @@ enum error blank_disk_open(struct blank_disk *d, char **ret_trouble)
 	char *place = NULL;
 	enum error e;
 
-	if (d->file != NULL)
-		return ERROR_OK;
+	CHECK(d->file == NULL);
 	if (volume_check(d->directory, VOLUME_FSTAB, &place) == VOLUME_MISSING) {
 		*ret_trouble = mem_format("no volume is mounted at %s, as " VOLUME_FSTAB
 					  " wants it",

@@ -12,7 +12,7 @@ struct blank_disk {
 	struct blank state;       /* as it is stored, once the disk was opened */
 };
 
-/* Locks the directory and reads the record, or stores a new one. It may be open already. */
+/* Locks the directory and reads the record, or stores a new one. */
 MUST_USE enum error blank_disk_open(struct blank_disk *d, char **ret_trouble);
 /* Stores the next state. After a failure either one may be stored, and the disk is closed. */
 MUST_USE enum error blank_disk_save(struct blank_disk *d, const struct blank *next,

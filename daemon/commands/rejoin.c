@@ -102,6 +102,7 @@ bool rejoin_cell(const struct config *config)
 {
 	struct admission_options want = {
 		.from = config->join,
+		.cell = config->new_cell,
 		.address = config->advertise,
 		.peer_address = config->advertise_peer != NULL ? config->advertise_peer
 							       : config->listen_peer,

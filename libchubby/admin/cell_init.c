@@ -85,6 +85,13 @@ static bool is_same_address(const char *one, const char *other)
 	       address_parse(bytes_of_text(other), &b) == NULL && address_equal(&a, &b);
 }
 
+static bool is_loopback(const char *address)
+{
+	struct address a;
+
+	return address_parse(bytes_of_text(address), &a) == NULL && address_is_loopback(&a);
+}
+
 /* Returns the position of the first replica in that state; `count`: there is none. */
 static uint32_t first_in(const struct cell_init *c, enum wire_init_state state)
 {
@@ -131,6 +138,13 @@ static bool refuses_pair(struct cell_init *c, uint32_t k, uint32_t i)
 			c, CELL_INIT_DISAGREE, i,
 			"the clocks of %s and %s differ by more than a minute: set them right",
 			a->name, b->name);
+	if (is_loopback(a->as.address) != is_loopback(b->as.address) ||
+	    is_loopback(a->as.peer_address) != is_loopback(b->as.peer_address))
+		return refuse(c, CELL_INIT_DISAGREE, i,
+			      "one of %s and %s has a loopback address, at which no other machine "
+			      "reaches it: name it as the others do, or set advertise and "
+			      "advertise-peer",
+			      a->name, b->name);
 	if (is_same_address(a->as.peer_address, b->as.peer_address))
 		return refuse(c, CELL_INIT_DISAGREE, i,
 			      "%s and %s both say that the other replicas reach them at %s: give "
@@ -229,8 +243,9 @@ static void reserve_begin(struct cell_init *c)
 static const char *const outsiders[] = {
 	[WIRE_INIT_BLANK] = "is not. For a new cell name only blank replicas. `chubby member add` "
 			    "admits a replica to that cell, and `chubby member replace` a new disk "
-			    "of a member. If that cell never served, empty the data directories of "
-			    "its members, and begin anew",
+			    "of a member. If most of its disks are lost, see `chubbyd restore`. "
+			    "Only if it never served, empty the data directories of its members, "
+			    "and begin anew",
 	[WIRE_INIT_RESERVED] = "is reserved for another one. To make it blank, stop it, delete the "
 			       "file " CELL_INIT_FILE " in its data directory, and start it",
 	[WIRE_INIT_MEMBER] = "belongs to another one of that name: check the addresses",

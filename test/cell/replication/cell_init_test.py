@@ -98,6 +98,7 @@ def refused():
         alias = c.clients_at(1).replace("127.0.0.1", "localhost")
         c.refuses(64, "are one replica", *c.command(1, 2), alias)
         c.refuses(64, "even number", *c.command(1, 2))
+        c.refuses(64, "name all replicas", *c.command(1))
         c.refuses(1, "for the cell other", *c.command(1, 2, 4))
         c.refuses(69, "repeat the command", *c.command(), "--timeout", "1s")
         assert not any(map(c.has_store, (1, 2, 4)))
@@ -133,6 +134,13 @@ def interrupted():
         step(c, 3, "MAKE", plan)
         c.refuses(1, "member replace", *c.command())
         assert not c.has_store(3)
+
+        # The advice works while the blank replica runs.
+        token = json.loads(c.chubby("member", "replace", "3", "--json", "--timeout", "30s",
+                                    servers=c.servers).stdout)["token"]
+        subprocess.run([cells.CHUBBYD, "join", "--data", c.directory(3), "--from", c.servers,
+                        "--token", token], check=True, capture_output=True, timeout=90)
+        assert c.has_store(3)
 
 
 @case
