@@ -231,7 +231,7 @@ def explained():
     assert sorted(explained_ones) == sorted(settings), set(explained_ones) ^ settings
     with tempfile.TemporaryDirectory(prefix="chubby-service-") as directory:
         with open(f"{directory}/conf", "w", encoding="utf-8") as f:
-            f.write(re.sub(r"(?m)^#([a-z-]+ = )", r"\1", text).replace("\njoin =", "\n#join ="))
+            f.write(re.sub(r"(?m)^#(?!join |new-cell )([a-z-]+ = )", r"\1", text))
         r = subprocess.run([cells.CHUBBYD, "run", "--config", f"{directory}/conf", "--data",
                             f"{directory}/none"], capture_output=True, text=True, timeout=30,
                            check=False)
