@@ -4,7 +4,7 @@
  *
  * Two administrators run the command, which may be interrupted and repeated at any time. Each
  * request that was sent may arrive at any later time, and more than once. A late answer equals a
- * slow command. Replicas crash between their durable steps, and lose their disk or only their store.
+ * slow command. Replicas crash between their durable steps, and lose their disk or their store.
  *
  * Safety: an incarnation is reserved for at most one plan; a store is created only for a plan whose
  * incarnations were all reserved, and never for a member that has run before; a command that finds

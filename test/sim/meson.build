@@ -78,3 +78,5 @@ test('sim-replay', find_program(meson.current_source_dir() / 'replay'), args: [s
 # Checks that planted bugs are caught.
 test('sim-mutants', find_program('mutants'), args: [sim_mutants_exe, '--quick'],
   suite: ['sim', 'nightly'], timeout: 1200)
+
+subdir('init')
