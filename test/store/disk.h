@@ -56,6 +56,13 @@ void disk_cut_at(uint64_t n);
 bool disk_is_cut(void);
 /* What the cut left becomes the files. No file may be open. */
 void disk_power_on(void);
+/* The same, but the caller says what survives of the changes that were not synced. */
+enum disk_survivors {
+	DISK_KEEP_NOTHING,
+	DISK_KEEP_LAST_NAME, /* only the newest change of a name */
+	DISK_KEEP_TORN,      /* only the writes, each without its last sector */
+};
+void disk_power_on_with(enum disk_survivors survivors);
 /* The power was not cut after all: the process was killed. The files stay as they are. */
 void disk_stay_on(void);
 

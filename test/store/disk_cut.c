@@ -243,19 +243,44 @@ static void drop_nameless(void)
 	disk.file_count = last;
 }
 
-void disk_power_on(void)
+static void power_on(const struct policy *p)
 {
-	struct policy p = draw_policy();
-
 	expect_closed();
 	for (size_t i = 0; i < disk.file_count; i++)
-		settle_file(&p, &disk.files[i]);
-	settle_names(&p);
+		settle_file(p, &disk.files[i]);
+	settle_names(p);
 	remove_within(disk.root, 2);
 	write_names();
 	drop_nameless();
 	disk.cut = false;
 	disk.cut_in = 0;
+}
+
+void disk_power_on(void)
+{
+	struct policy p = draw_policy();
+
+	power_on(&p);
+}
+
+static void keep_torn(struct disk_file *file)
+{
+	for (const struct disk_change *c = file->changes; c != NULL; c = c->next) {
+		size_t last_sector = (size_t)((c->offset + c->size - 1) % 512) + 1;
+
+		if (c->size > last_sector)
+			disk_apply(file, c, 0, c->size - last_sector);
+	}
+}
+
+void disk_power_on_with(enum disk_survivors survivors)
+{
+	for (size_t i = 0; i < disk.file_count && survivors == DISK_KEEP_TORN; i++)
+		keep_torn(&disk.files[i]);
+	for (const struct disk_name_change *c = disk.name_changes; c != NULL; c = c->next)
+		if (survivors == DISK_KEEP_LAST_NAME && c->next == NULL)
+			disk_apply_name(&disk.synced, c);
+	power_on(&(struct policy){.taste = KEEP_NOTHING});
 }
 
 void disk_begin(const char *root)

@@ -281,7 +281,7 @@ static const char *look(struct life *l, bool failed_before)
 	l->submitted = l->persisted = l->truth.number;
 	l->session = (struct session_id){0};
 	l->tally->doubtful += memory == PAXOS_MEMORY_DOUBTFUL;
-	if (memory == PAXOS_MEMORY_DOUBTFUL && rng_below(&l->rng, 2) == 0) {
+	if (memory == PAXOS_MEMORY_DOUBTFUL && !l->never_vets && rng_below(&l->rng, 2) == 0) {
 		l->truth.doubt = false;
 		store_vetted(l->store);
 	}

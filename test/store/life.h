@@ -39,6 +39,7 @@ struct life {
 	struct life_tally *tally;        /* borrowed */
 	uint64_t submitted;              /* number of a write */
 	uint64_t saving;                 /* slot; 0: none under way */
+	bool never_vets;                 /* otherwise a start in doubt is vetted by chance */
 
 	pthread_mutex_t mutex; /* over what follows */
 	pthread_cond_t news;
@@ -75,5 +76,15 @@ struct store_identity life_identity(uint32_t self);
 struct digest life_genesis_digest(const struct store_identity *identity);
 /* A write and a state at this slot. */
 const char *life_save_at(struct life *l, uint64_t slot);
+
+/* Single steps, for the scenarios. */
+/* Queues a write that accepts `slot` (0: none) in round 1, and may promise the next round. */
+void life_submit(struct life *l, uint64_t slot, bool promises);
+/* Waits until all that is queued is reported, or the store has failed. */
+const char *life_wait(struct life *l);
+/* While `hold` is set, the log thread stalls after it has reported a write. */
+void life_hold(struct life *l, bool hold);
+/* Receives a whole snapshot, which the next start must install. */
+const char *life_receive(struct life *l, const struct life_snapshot *snapshot);
 
 #endif

@@ -8,6 +8,7 @@
 #include "failures.h"
 #include "life.h"
 #include "place.h"
+#include "scenarios/scenarios.h"
 
 #include "base/clock.h"
 
@@ -27,15 +28,21 @@
 static const char usage[] =
 	"usage: cuts [--cuts N] [--seed S] [--life L]\n"
 	"       cuts --failures STRIDE [--seed S] [--seeds N]\n"
+	"       cuts --scenarios\n"
 	"\n"
 	"Cuts the power of a store N times (default 2000) and checks what it finds afterwards.\n"
 	"Lives are numbered from L (default 1): a run that was ended goes on with the one that it\n"
 	"names. With --failures each STRIDEth call of each kind fails once instead, for each of N\n"
-	"seeds from S (default 1). Works in /dev/shm, or in $TMPDIR.\n";
+	"seeds from S (default 1). --scenarios plays the directed scenarios instead.\n"
+#ifdef CUTS_MUTANTS
+	"--mutant M plants a bug. With --planted each scenario must find the bugs that it names.\n"
+#endif
+	"Works in /dev/shm, or in $TMPDIR.\n";
 
 struct options {
 	uint64_t cuts, seed, life, stride, seeds; /* stride 0: cuts */
 	int mutant;
+	bool scenarios, planted;
 };
 
 static bool parse(int count, char **arguments, struct options *ret)
@@ -46,7 +53,9 @@ static bool parse(int count, char **arguments, struct options *ret)
 		{"life", required_argument, NULL, 'l'},
 		{"failures", required_argument, NULL, 'f'},
 		{"seeds", required_argument, NULL, 'n'},
+		{"scenarios", no_argument, NULL, 'd'},
 #ifdef CUTS_MUTANTS
+		{"planted", no_argument, NULL, 'p'},
 		{"mutant", required_argument, NULL, 'm'},
 #endif
 		{NULL, 0, NULL, 0},
@@ -55,7 +64,7 @@ static bool parse(int count, char **arguments, struct options *ret)
 	int found;
 
 	while ((found = getopt_long(count, arguments, "", known, NULL)) != -1) {
-		uint64_t number = found != '?' ? strtoull(optarg, NULL, 10) : 0;
+		uint64_t number = found != '?' && optarg != NULL ? strtoull(optarg, NULL, 10) : 0;
 
 		if (found == 'c')
 			o.cuts = number;
@@ -69,6 +78,10 @@ static bool parse(int count, char **arguments, struct options *ret)
 			o.seeds = number;
 		else if (found == 'm')
 			o.mutant = (int)number;
+		else if (found == 'd')
+			o.scenarios = true;
+		else if (found == 'p')
+			o.planted = true;
 		else
 			return false;
 	}
@@ -130,6 +143,46 @@ static const char *fail(const struct options *o, const char *root, struct life_s
 	return text;
 }
 
+static const char *play(const char *root, struct life_snapshot *snapshots)
+{
+	const char *text = NULL;
+
+	for (const struct scenario *s = scenarios; s->name != NULL && text == NULL; s++)
+		text = scenario_run(s, root, snapshots);
+	return text;
+}
+
+#ifdef CUTS_MUTANTS
+static const char *play_planted(const char *root, struct life_snapshot *snapshots)
+{
+	const char *text = NULL;
+
+	for (const struct scenario *s = scenarios; s->name != NULL; s++) {
+		for (int i = 0; i < SCENARIO_MUTANTS_MAX && s->mutants[i] != 0; i++) {
+			mutant_planted = s->mutants[i];
+			printf("mutant %d: ", mutant_planted);
+			if (scenario_run(s, root, snapshots) == NULL) {
+				text = "SURVIVED";
+				printf("mutant %d %s\n", mutant_planted, text);
+			}
+		}
+	}
+	return text;
+}
+#endif
+
+static const char *run(struct options *o, const char *root, struct life_snapshot *snapshots)
+{
+#ifdef CUTS_MUTANTS
+	if (o->planted)
+		return play_planted(root, snapshots);
+	mutant_planted = o->mutant;
+#endif
+	if (o->scenarios)
+		return play(root, snapshots);
+	return o->stride > 0 ? fail(o, root, snapshots) : cut(o, root, snapshots);
+}
+
 int main(int count, char **arguments)
 {
 	struct life_snapshot snapshots[LIFE_SNAPSHOTS];
@@ -149,10 +202,7 @@ int main(int count, char **arguments)
 	disk_take_memory();
 	disk_begin(root);
 	life_make_snapshots(root, snapshots);
-#ifdef CUTS_MUTANTS
-	mutant_planted = o.mutant;
-#endif
-	text = o.stride > 0 ? fail(&o, root, snapshots) : cut(&o, root, snapshots);
+	text = run(&o, root, snapshots);
 	for (int i = 0; i < LIFE_SNAPSHOTS; i++)
 		buffer_release(&snapshots[i].image);
 	disk_clear(0);

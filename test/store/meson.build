@@ -4,7 +4,7 @@
 cuts_main = files('main.c', 'place.c')
 cuts_shared = files('disk.c', 'disk_calls.c', 'disk_cut.c', 'life.c', 'snapshots.c', 'truth.c',
   'work.c')
-cuts_sources = cuts_shared + files('failures.c', 'memory.c')
+cuts_sources = cuts_shared + files('failures.c', 'memory.c', 'scenarios/scenarios.c')
 cuts_args = ['-DSTORE_CHECKPOINT_FRAMES=24', '-DSTORE_STATE_CHECKPOINT_FRAMES=24']
 cuts_deps = [codec_dep, cell_dep, base_dep, sqlite_dep, threads_dep]
 cuts_exe = executable('cuts', cuts_main, cuts_sources, store_sources,
@@ -13,6 +13,7 @@ cuts_exe = executable('cuts', cuts_main, cuts_sources, store_sources,
 
 test('store-cuts', cuts_exe, args: ['--cuts', sanitized ? '600' : '2000'], suite: 'unit',
   timeout: 120)
+test('store-scenarios', cuts_exe, args: ['--scenarios'], suite: 'unit', timeout: 120)
 test('store-failures', cuts_exe, args: ['--failures', '97', '--seeds', sanitized ? '1' : '2'],
   suite: 'unit', timeout: 300, priority: 1)
 test('store-failures-all', cuts_exe, args: ['--failures', '97', '--seeds', '300'], suite: 'nightly',
@@ -50,6 +51,7 @@ flips_mutants_exe = executable('flips-mutants', flips_main,
     cuts_mutants_exe.extract_objects(store_mutated)],
   include_directories: [lib_inc, daemon_inc, include_directories('../sim')],
   c_args: '-DCUTS_MUTANTS', dependencies: [engine_dep, sqlite_dep, threads_dep])
+test('store-scenarios-planted', cuts_mutants_exe, args: ['--planted'], suite: 'unit', timeout: 120)
 test('store-mutants', find_program('mutants'), args: [cuts_mutants_exe, flips_mutants_exe], suite: 'nightly',
   timeout: 1800)
 

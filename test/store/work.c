@@ -39,6 +39,19 @@ static const char *wait_for(struct life *l, uint64_t number)
 	return error == 0 ? NULL : "a write was neither reported nor did the store fail";
 }
 
+const char *life_wait(struct life *l)
+{
+	return wait_for(l, l->submitted);
+}
+
+void life_hold(struct life *l, bool hold)
+{
+	pthread_mutex_lock(&l->mutex);
+	l->hold = hold;
+	pthread_cond_broadcast(&l->news);
+	pthread_mutex_unlock(&l->mutex);
+}
+
 /* ---- writes --------------------------------------------------------------------------------- */
 
 static struct truth_row draw_row(struct life *l, uint64_t newest, uint64_t lowest, uint64_t round)
@@ -122,17 +135,12 @@ static const char *step_writes(struct life *l)
 	unsigned others = (unsigned)rng_below(&l->rng, 6);
 	const char *text;
 
-	pthread_mutex_lock(&l->mutex);
-	l->hold = others > 0;
-	pthread_mutex_unlock(&l->mutex);
+	life_hold(l, others > 0);
 	submit(l);
 	text = wait_for(l, l->submitted);
 	for (unsigned i = 0; i < others && text == NULL; i++)
 		submit(l);
-	pthread_mutex_lock(&l->mutex);
-	l->hold = false;
-	pthread_cond_broadcast(&l->news);
-	pthread_mutex_unlock(&l->mutex);
+	life_hold(l, false);
 	return text == NULL ? wait_for(l, l->submitted) : text;
 }
 
@@ -207,20 +215,30 @@ static const char *step_save(struct life *l)
 	return wait_for(l, l->submitted);
 }
 
-const char *life_save_at(struct life *l, uint64_t slot)
+void life_submit(struct life *l, uint64_t slot, bool promises)
 {
 	struct truth_write t = {.number = ++l->submitted,
 				.durable = *truth_durable(&l->truth),
-				.row_count = 1};
+				.row_count = slot != 0};
 	struct paxos_accepted accepted = {{slot}, truth_ballot(1), truth_value(slot, 1)};
-	struct paxos_write w = {.number = t.number, .accepted_count = 1, .accepted = &accepted};
+	struct paxos_write w = {.number = t.number,
+				.promise_changed = promises,
+				.accepted_count = t.row_count,
+				.accepted = &accepted};
 
+	if (promises)
+		t.durable.promised = truth_ballot(t.durable.promised.round + 1);
 	put_number(&t);
 	w.durable = t.durable;
 	t.rows[0] = (struct truth_row){slot, 1};
 	truth_wrote(&l->truth, &t);
 	store_write(l->store, &w);
 	value_unref(accepted.value);
+}
+
+const char *life_save_at(struct life *l, uint64_t slot)
+{
+	life_submit(l, slot, false);
 	return step_save(l);
 }
 
@@ -263,6 +281,15 @@ static enum error receive(struct life *l, const struct life_snapshot *snapshot, 
 		store_receiver_free(r);
 	free(trouble);
 	return e;
+}
+
+const char *life_receive(struct life *l, const struct life_snapshot *snapshot)
+{
+	truth_saves(&l->truth, snapshot->about.slot.n, snapshot->digest);
+	if (receive(l, snapshot, snapshot->about.total_bytes) != ERROR_OK)
+		return "a snapshot was refused";
+	l->truth.snapshot = snapshot->about.slot.n;
+	return NULL;
 }
 
 /* The receiver's: one that is complete is installed at the next start. *ret_over then. */
