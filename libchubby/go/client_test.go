@@ -122,6 +122,33 @@ func TestLock(t *testing.T) {
 	equal(t, second.Token() > first.Token(), true)
 }
 
+func TestHandleServesAgain(t *testing.T) {
+	ctx, _, a, b := start(t)
+	var last *chubby.Lock
+	eventually(t, "a lock without a new handle", func() bool { // A handle is kept for a second.
+		last = must(a.Lock(ctx, path))
+		is(t, last.Unlock(ctx), nil)
+		before, _ := a.Handles()
+		next := must(a.Lock(ctx, path))
+		is(t, last.Unlock(ctx), nil) // This must not release the next grant.
+		is(t, failure(b.TryLock(ctx, path)), chubby.ErrBusy)
+		equal(t, !last.Held() && next.Held() && next.Token() > last.Token(), true)
+		is(t, next.Unlock(ctx), nil)
+		after, _ := a.Handles()
+		return after == before
+	})
+	is(t, b.Delete(ctx, path), nil)
+	anew := must(a.Lock(ctx, path))
+	is(t, failure(b.TryLock(ctx, path)), chubby.ErrBusy)
+	is(t, anew.Unlock(ctx), nil)
+	eventually(t, "no idle handle", func() bool { _, idle := a.Handles(); return idle == 0 })
+
+	b.MakeEphemeral("/ls/local/e")
+	is(t, must(a.TryLock(ctx, "/ls/local/e")).Unlock(ctx), nil)
+	_, idle := a.Handles()
+	equal(t, idle, 0)
+}
+
 func TestLoss(t *testing.T) {
 	ctx, cell, a, _ := start(t)
 	revoked := must(a.Lock(ctx, path, chubby.LockDelay(0)))

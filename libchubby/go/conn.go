@@ -47,10 +47,18 @@ func dial(address, ip, tlsDirectory string) (*conn, error) {
 		}),
 		grpc.WithInitialWindowSize(window), grpc.WithInitialConnWindowSize(window),
 		grpc.WithNoProxy(), grpc.WithDisableRetry(), grpc.WithIdleTimeout(0))
-	return c, err
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
 }
 
-func (c *conn) close() { _ = c.channel.Close() }
+// close does nothing for nil.
+func (c *conn) close() {
+	if c != nil {
+		_ = c.channel.Close()
+	}
+}
 
 func openSocket(ctx context.Context, address, ip, tlsDirectory string) (net.Conn, error) {
 	var dialer net.Dialer

@@ -69,7 +69,7 @@ func (l *Lock) announce(ctx context.Context, address string) error {
 			l.announced = opened.GetHandle()
 			return err
 		}
-		_, err = l.session.multi(ctx, &pb.MultiOp{Kind: pb.MultiOp_GUARD_HOLDER, Handle: l.handle},
+		_, err = l.session.multi(ctx, &pb.MultiOp{Kind: pb.MultiOp_GUARD_HOLDER, Handle: l.handle.bytes},
 			&pb.MultiOp{Kind: pb.MultiOp_DELETE, Path: file})
 		if err != nil && !errors.Is(err, ErrNotFound) {
 			return err

@@ -26,3 +26,18 @@ func (c *Client) Watches() int64 {
 	s, _ := c.sessionFor("/ls/local")
 	return s.watches.Load()
 }
+
+// Handles returns how many handles the session has opened, and how many of them are idle.
+func (c *Client) Handles() (opened uint64, idle int) {
+	s, _ := c.sessionFor("/ls/local")
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.handles.Load(), len(s.idle)
+}
+
+// MakeEphemeral makes a file that ends with the session.
+func (c *Client) MakeEphemeral(path string) {
+	s, _ := c.sessionFor(path)
+	_, _ = s.open(s.ctx, &pb.OpenRequest{
+		Path: path, Read: true, Ephemeral: true, Create: pb.OpenRequest_CREATE_MUST})
+}

@@ -2,6 +2,7 @@ package chubby
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -22,16 +23,27 @@ type finding struct {
 	err    error
 }
 
+// helps tells whether the server names the master, or will when there is one.
+func (f finding) helps() bool {
+	return f.reply != nil || f.err == errAsked || toldIn(f.err).GetCode() == pb.Code_UNAVAILABLE
+}
+
+var errAsked = fail(ErrUnavailable, "it has not answered yet")
+
 // A search looks for the master, over new connections, since old ones may be silent. It asks two
 // servers at once and the others a little later; in a crowd of clients, one after the other.
+//
+// A connection costs both sides far more than a question. If a crowd answered each delay with new
+// connections, the delays would grow until all leases had ended.
 type search struct {
 	*session
 	question *pb.FindMasterRequest
-	visiting sync.Map // masters that are being asked, by address
+	visiting sync.Map  // addresses of the servers that get no second connection now
+	spared   time.Time // Until then the master has the session's link, and gets no other connection.
 }
 
 // find returns a connection to the master. It fails only if ctx ends, or the session must.
-func (s *session) find(ctx context.Context) (*conn, error) {
+func (s *session) find(ctx context.Context, besideLink bool) (*conn, error) {
 	for {
 		given, err := s.lookUp(ctx)
 		if err == nil {
@@ -49,6 +61,9 @@ func (s *session) find(ctx context.Context) (*conn, error) {
 	}
 	h := &search{session: s, question: &pb.FindMasterRequest{
 		WaitMs: 2000, Cell: s.route.name, LostEpoch: s.epoch, CellId: s.cellID}}
+	if besideLink {
+		h.spared = time.Now().Add(s.queueTime())
+	}
 	found, err := h.run(ctx)
 	if err != nil {
 		return nil, err
@@ -73,6 +88,16 @@ func (s *session) lookUp(ctx context.Context) ([]string, error) {
 	return s.route.addresses(ctx)
 }
 
+// queueTime returns how long a server may need for the others of a crowd.
+func (s *session) queueTime() time.Duration {
+	if s.returnWithin == 0 {
+		return 0
+	} else if left := s.leaseLeft(); left > 0 {
+		return left / 2 // The rest is for another connection.
+	}
+	return 4 * time.Second
+}
+
 // servers returns all that are known in a random order, with the lost master last.
 func (h *search) servers() []string {
 	servers := slices.Compact(slices.Sorted(slices.Values(slices.Concat(h.given, h.members))))
@@ -94,8 +119,9 @@ func (h *search) run(ctx context.Context) (finding, error) {
 		atOnce = 1
 	}
 	findings, latest, asked := make(chan finding), map[string]finding{}, 0
+	var askedAt time.Time
 	askNext := func() {
-		if asked < len(servers) {
+		if askedAt = time.Now(); asked < len(servers) {
 			server := servers[asked]
 			asked++
 			askers.Go(func() { h.keepAsking(ctx, server, findings) })
@@ -108,15 +134,15 @@ func (h *search) run(ctx context.Context) (finding, error) {
 		select {
 		case <-ctx.Done():
 			return finding{}, ctx.Err()
-		case <-time.After(h.gap(asked)):
+		case <-h.called: // The gap may be shorter now.
+		case <-time.After(h.gap(asked) - time.Since(askedAt)):
 			askNext()
 		case f := <-findings:
 			if f.master != nil {
 				return f, nil
 			}
 			// In a crowd only a server that cannot help passes its turn to the next.
-			helps := f.reply != nil || toldIn(f.err).GetCode() == pb.Code_UNAVAILABLE
-			if _, again := latest[f.server]; !again && (h.returnWithin == 0 || !helps) {
+			if _, again := latest[f.server]; !again && (h.returnWithin == 0 || !f.helps()) {
 				askNext()
 			}
 			latest[f.server] = f
@@ -130,10 +156,10 @@ func (h *search) run(ctx context.Context) (finding, error) {
 // gap returns the time after which one more server is asked.
 func (h *search) gap(asked int) time.Duration {
 	gap := 200 * time.Millisecond
-	if h.returnWithin > 0 {
-		if gap = 500 * time.Millisecond << min(asked-1, 2); !h.isAwaited() {
-			gap *= 2
-		}
+	if h.returnWithin > 0 && !h.isAwaited() { // It only has to be back before its lease ends.
+		return min(max(h.queueTime(), 20*time.Millisecond), 8*time.Second)
+	} else if h.returnWithin > 0 {
+		gap = 500 * time.Millisecond << min(asked-1, 2)
 	}
 	if left := h.leaseLeft(); left > 0 { // Several servers may be silent.
 		gap = min(gap, max(left/6, 20*time.Millisecond))
@@ -156,7 +182,7 @@ func (h *search) judge(latest map[string]finding, servers int) error {
 			}
 		case isAny(f.err, ErrCertificate, ErrConfig):
 			refused = f.err
-		case f.reply != nil || toldIn(f.err) != nil:
+		case f.helps() || toldIn(f.err) != nil:
 			hope = true
 		case h.id == 0 && h.cellID != nil && refused == nil:
 			hope = true // A silent server may be of the cell with the id that the table names.
@@ -176,14 +202,14 @@ func (h *search) judge(latest map[string]finding, servers int) error {
 }
 
 func (h *search) keepAsking(ctx context.Context, server string, findings chan<- finding) {
+	var kept *conn
+	defer func() { kept.close() }()
 	for round := 0; ; round++ {
-		f := h.ask(ctx, server, time.Second<<min(round/2, 2))
+		f := h.ask(ctx, server, &kept, time.Second<<min(round/2, 2))
 		select {
 		case findings <- f:
 		case <-ctx.Done():
-			if f.master != nil {
-				f.master.close()
-			}
+			f.master.close()
 			return
 		}
 		// A cell comes back within moments. If it does not, its clients must not keep it busy.
@@ -198,45 +224,52 @@ func (h *search) keepAsking(ctx context.Context, server string, findings chan<- 
 }
 
 // ask asks a server, and then the master that it names.
-func (h *search) ask(ctx context.Context, server string, patience time.Duration) finding {
-	f := h.visit(ctx, server, h.question, patience)
+func (h *search) ask(ctx context.Context, server string, kept **conn,
+	patience time.Duration) finding {
+	f := h.visit(ctx, server, kept, h.question, patience)
 	if f.master != nil || f.err != nil {
 		return f
 	}
+	var direct *conn
 	named := f.reply.Address
-	f.err = fail(ErrUnavailable, "it names the master %s, which has not answered yet", named)
-	if _, taken := h.visiting.LoadOrStore(named, true); taken {
-		return f
-	}
-	defer h.visiting.Delete(named)
-	if h.returnWithin > 0 { // The master serves others first, and a new connection queues anew.
-		patience += time.Second + min(h.returnWithin/4, max(h.leaseLeft()/4, 0))
-	}
-	there := h.visit(ctx, named, &pb.FindMasterRequest{Cell: h.route.name, CellId: f.reply.CellId},
-		patience)
-	if there.master != nil {
+	there := h.visit(ctx, named, &direct,
+		&pb.FindMasterRequest{Cell: h.route.name, CellId: f.reply.CellId}, patience)
+	if direct.close(); there.master != nil {
 		return there
-	} else if there.err != nil {
-		f.err = fail(ErrUnavailable, "it names the master %s: %v", named, there.err)
 	}
+	f.err = fail(ErrUnavailable, "it names the master %s: %v", named, cmp.Or(there.err, errAsked))
 	return f
 }
 
-func (h *search) visit(ctx context.Context, server string, question *pb.FindMasterRequest,
-	patience time.Duration) finding {
-	c, err := dial(server, "", h.route.tls)
-	if err != nil {
-		return finding{server: server, err: err}
+// visit asks one question. It leaves the connection in kept if it is worth another one.
+func (h *search) visit(ctx context.Context, server string, kept **conn,
+	question *pb.FindMasterRequest, patience time.Duration) finding {
+	f := finding{server: server, err: errAsked}
+	if h.returnWithin > 0 || question != h.question {
+		if _, taken := h.visiting.LoadOrStore(server, true); taken {
+			return f
+		}
+		defer h.visiting.Delete(server)
 	}
-	reply, err := c.findMaster(ctx, question, patience)
-	if err == nil && h.route.id != nil && !bytes.Equal(reply.CellId, h.route.id) {
-		err = fail(ErrWrongCell, "%s does not tell the id that the table of cells names", server)
+	if server == h.master && !sleep(ctx, time.Until(h.spared)) {
+		return f
 	}
-	if err == nil && reply.Self && reply.Epoch >= h.question.LostEpoch && h.keepsName(server) {
-		return finding{server: server, master: c, reply: reply}
+	if *kept == nil {
+		if *kept, f.err = dial(server, "", h.route.tls); f.err != nil {
+			return f
+		}
 	}
-	c.close()
-	return finding{server: server, reply: reply, err: err}
+	f.reply, f.err = (*kept).findMaster(ctx, question, patience+h.queueTime())
+	if f.err == nil && h.route.id != nil && !bytes.Equal(f.reply.CellId, h.route.id) {
+		f.err = fail(ErrWrongCell, "%s does not tell the id that the table of cells names", server)
+	}
+	if f.err == nil && f.reply.Self && f.reply.Epoch >= h.question.LostEpoch && h.keepsName(server) {
+		f.master, *kept = *kept, nil
+	} else if !f.helps() {
+		(*kept).close()
+		*kept = nil
+	}
+	return f
 }
 
 // keepsName tells whether the cell knows the client at this server as it does at the others. At a

@@ -2,6 +2,7 @@ package chubby
 
 import (
 	"context"
+	"runtime"
 	"sync"
 	"sync/atomic"
 
@@ -71,6 +72,7 @@ func (k *link) write(stream grpc.ClientStream) {
 		case <-k.ctx.Done():
 			return
 		}
+		runtime.Gosched() // The callers that one message has woken get into one message again.
 		k.mu.Lock()
 		batch := k.queue
 		k.queue = nil

@@ -18,6 +18,7 @@ type options struct {
 	owner, name                 string
 	lockDelay                   *time.Duration
 
+	reuse     bool   // the handle may serve several grants
 	probe     bool   // the wait is no part of a cycle
 	guard     string // a sequencer on which the acquire depends
 	directory bool   // the node is one
@@ -62,10 +63,8 @@ type Lock struct {
 	ctx       context.Context
 	cancel    context.CancelCauseFunc
 	path      string
-	number    uint64
-	handle    []byte
+	handle    *handle
 	announced []byte // the handle of a leader's file
-	instance  uint64
 	revision  uint64
 	token     int64
 	sequencer string
@@ -95,7 +94,7 @@ func (c *Client) TryLock(ctx context.Context, path string, opts ...Option) (*Loc
 
 func (c *Client) lock(ctx context.Context, path string, try bool, opts []Option) (l *Lock, err error) {
 	o, err := gather(opts)
-	if o.try = try; err == nil {
+	if o.try, o.reuse = try, true; err == nil {
 		l, err = perform(ctx, c, path, false,
 			func(s *session) (*Lock, error) { return s.lock(ctx, path, o) }, (*Lock).abandon)
 	}
@@ -184,11 +183,14 @@ func (l *Lock) release() <-chan struct{} {
 	}
 	s.checkLease()
 	l.finish(ErrUnlocked)
-	delete(s.locks, l.number)
+	delete(s.locks, l.handle.number)
 	l.released = make(chan struct{})
+	wasHeld := l.given && context.Cause(l.ctx) == ErrUnlocked
 	if !s.client.spawn(func() {
 		s.closeHandle(l.announced)
-		s.closeHandle(l.handle)
+		if !wasHeld || !s.releaseAndKeep(l.path, l.handle) {
+			s.closeHandle(l.handle.bytes)
+		}
 		close(l.released)
 	}) {
 		close(l.released) // Close ends the session.
@@ -215,26 +217,18 @@ func (l *Lock) lose(why error) {
 	}
 }
 
-// lock takes a lock in this session. Each attempt has a handle of its own, so closing that is the
-// way back from every state.
+// lock takes a lock in this session. No two attempts share a handle at a time, so closing that is
+// the way back from every state.
 func (s *session) lock(ctx context.Context, path string, o options) (*Lock, error) {
 	for {
-		request := &pb.OpenRequest{Path: path, Write: true, Contents: []byte(o.contents)}
-		open := s.openOrMake
-		if o.directory {
-			request.Kind = pb.NodeKind_NODE_DIRECTORY
-		} else if o.mustExist {
-			open = s.open
-		}
-		opened, err := open(ctx, request)
+		h, err := s.handleFor(ctx, path, o)
 		if err != nil {
 			return nil, err
 		}
-		l := &Lock{session: s, path: path, number: request.HandleNumber, handle: opened.GetHandle(),
-			instance: opened.GetStat().GetInstance(), news: make(chan waitEnded, 1)}
+		l := &Lock{session: s, path: path, handle: h, news: make(chan waitEnded, 1)}
 		l.ctx, l.cancel = context.WithCancelCause(context.Background())
 		s.mu.Lock()
-		s.locks[l.number] = l
+		s.locks[l.handle.number] = l
 		s.mu.Unlock()
 		if err = l.acquire(ctx, o); err == nil {
 			return l, nil
@@ -250,7 +244,7 @@ func (l *Lock) acquire(ctx context.Context, o options) error {
 	s := l.session
 	a, err := s.call(ctx, change, func(h *pb.Header) *pb.ClientEnvelope {
 		h.GuardSequencer = []byte(o.guard)
-		request := &pb.AcquireRequest{Header: h, Handle: l.handle, Mode: pb.LockMode_LOCK_EXCLUSIVE,
+		request := &pb.AcquireRequest{Header: h, Handle: l.handle.bytes, Mode: pb.LockMode_LOCK_EXCLUSIVE,
 			TryOnly: o.try, Owner: o.owner, RefuseDeadlock: o.refuseDeadlock, Probe: o.probe}
 		if o.shared {
 			request.Mode = pb.LockMode_LOCK_SHARED
@@ -264,13 +258,16 @@ func (l *Lock) acquire(ctx context.Context, o options) error {
 	// The answer to a repetition may be older than what has become of the wait or the grant.
 	grant, k, stale := a.GetAcquire().GetGrant(), a.link, a.unsure
 	wasGranted := grant != nil
+	if !wasGranted || stale {
+		l.handle.reusableUntil = time.Time{} // The push of this wait could come during the next one.
+	}
 	for err == nil {
 		switch {
 		case stale:
 			a, err = s.call(ctx, insistent|calm, func(h *pb.Header) *pb.ClientEnvelope {
 				// A grant that comes later is pushed on this link.
 				return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_Wait{
-					Wait: &pb.WaitRequest{Header: h, Handle: l.handle, WaitMs: 1}}}
+					Wait: &pb.WaitRequest{Header: h, Handle: l.handle.bytes, WaitMs: 1}}}
 			})
 			grant, k, stale = a.GetWait().GetGrant(), a.link, false
 			if code := a.GetError().GetCode(); code == pb.Code_DEADLINE_EXCEEDED {

@@ -47,15 +47,16 @@ type session struct {
 	number     uint64   // of the last change
 	unanswered []uint64 // numbers of changes, in ascending order
 	locks      map[uint64]*Lock
-	held       int    // locks that the application has, and that are not lost
-	trouble    string // why there is no link
-	refused    error  // why the last link has ended
+	idle       map[string]*handle // by path
+	held       int                // locks that the application has, and that are not lost
+	trouble    string             // why there is no link
+	refused    error              // why the last link has ended
 }
 
 func newSession(client *Client, c *cell, r route) *session {
 	s := &session{client: client, cell: c, route: r, cellID: r.id, locks: map[uint64]*Lock{},
 		called: make(chan struct{}, 1), holding: make(chan struct{}, 1),
-		inFlight: make(chan struct{}, maxInFlight)}
+		inFlight: make(chan struct{}, maxInFlight), idle: map[string]*handle{}}
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
 	client.tasks.Go(s.run)
 	client.tasks.Go(s.guardLease)
@@ -163,8 +164,10 @@ func (s *session) leaseLeft() time.Duration {
 }
 
 // guardLease ends the contexts of locks in time. Timers stand still while the machine sleeps, so
-// it does not trust one for long.
+// it does not trust one for long. All sessions of a machine look at the same moments, which saves
+// most of the cost of waking up.
 func (s *session) guardLease() {
+	const period = 200 * time.Millisecond
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -176,7 +179,8 @@ func (s *session) guardLease() {
 		}
 		s.mu.Lock()
 		if s.checkLease() {
-			timer.Reset(min(s.leaseEnd-clock.Now(), 200*time.Millisecond))
+			now := clock.Now()
+			timer.Reset(min(s.leaseEnd-now, period-now%period))
 		}
 		if s.held == 0 {
 			timer.Stop()
@@ -208,7 +212,7 @@ func (s *session) run() {
 	for vain := 0; s.ctx.Err() == nil; vain++ {
 		var err error
 		if next == nil {
-			if next, err = s.find(s.ctx); err != nil {
+			if next, err = s.find(s.ctx, false); err != nil {
 				s.end(err)
 				break
 			}
@@ -234,12 +238,10 @@ func (s *session) run() {
 			s.pause(vain, err)
 		}
 	}
-	if next != nil {
-		next.close()
-	}
+	next.close()
 }
 
-// pause spreads the return of a crowd of clients over the time that the master has asked for. A
+// pause spreads the return of a crowd of clients if the master has asked for that. A
 // client for which somebody waits returns at once.
 func (s *session) pause(vain int, why error) {
 	if vain >= 0 {
@@ -247,7 +249,9 @@ func (s *session) pause(vain int, why error) {
 		sleep(s.ctx, pause+rand.N(pause))
 		return
 	}
-	most := min(s.returnWithin, s.leaseLeft()/2) // The rest of the lease is for the search.
+	// A queue at the master costs libchubby only time, but here it costs the locks, since there is
+	// no grace period. So the crowd spreads wider than it must. The rest of the lease is for the search.
+	most := min(4*s.returnWithin, s.leaseLeft()/5*3)
 	if most <= 0 {
 		return
 	}
@@ -360,7 +364,7 @@ func (s *session) keepAlive(immediate, newLink bool) *pb.ClientEnvelope {
 		for number, l := range s.locks {
 			if l.given && l.ctx.Err() == nil {
 				request.Held = append(request.Held,
-					&pb.HeldLock{Instance: l.instance, HandleNumber: number, Revision: l.revision})
+					&pb.HeldLock{Instance: l.handle.instance, HandleNumber: number, Revision: l.revision})
 			}
 		}
 	}
@@ -395,14 +399,12 @@ func (s *session) expect(k *link, answer <-chan *pb.ServerEnvelope,
 		case <-ctx.Done():
 		}
 	})
-	next, err := s.find(ctx)
+	next, err := s.find(ctx, true)
 	stop()
 	listener.Wait()
 	switch {
-	case reply != nil && next != nil:
-		next.close()
-		fallthrough
 	case reply != nil:
+		next.close()
 		return reply, nil, nil
 	case err != nil:
 		s.end(err)
@@ -431,7 +433,8 @@ func (s *session) pushed(k *link, push *pb.ServerEnvelope) {
 	}
 }
 
-// noteLosses also marks locks whose grant is still on its way. A handle has only one grant.
+// noteLosses also marks locks whose grant is still on its way. A handle that has lost one gets no
+// other.
 func (s *session) noteLosses(events []*pb.Event) {
 	for _, event := range events {
 		if event.Kind == pb.EventKind_EVENT_LOCK_LOST {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,7 +16,7 @@ func TestReplacedKeepAliveCounts(t *testing.T) {
 	t.Parallel()
 	s := &session{id: 1, ctx: t.Context(), cell: new(cell), client: &Client{settings: new(settings)}}
 	s.client.settings.Lease = 400 * time.Millisecond
-	s.route.servers = []string{replica(t, "", new(atomic.Int64))}
+	s.route.servers = []string{newReplica(t, "").address}
 	k := &link{queued: make(chan struct{}, 1), pending: map[uint64]chan *pb.ServerEnvelope{}}
 	k.ctx, k.drop = context.WithCancelCause(t.Context())
 	answer := func(call uint64, failedOver bool) {
@@ -63,8 +62,8 @@ func TestSilentDNSSparesLease(t *testing.T) {
 			return nil, errors.New("no answer")
 		}}
 	s := &session{route: route{service: "_chubby._tcp.cell.invalid"},
-		given: []string{replica(t, "", new(atomic.Int64))}, leaseEnd: clock.Now() + lease}
-	if _, err := s.find(ctx); err != context.Canceled {
+		given: []string{newReplica(t, "").address}, leaseEnd: clock.Now() + lease}
+	if _, err := s.find(ctx, false); err != context.Canceled {
 		t.Fatal(err)
 	}
 }

@@ -3,8 +3,8 @@
 //
 //	bench chubby|etcd SERVERS N   N goroutines take and release a lock each, for so many seconds: pairs/s
 //	bench pairs SERVERS 1         one goroutine does it so many times: the nanoseconds of each pair
-//	bench crowd SERVERS N         N clients hold a lock each, and another one writes for so many
-//	                              seconds: the longest write in seconds, and the locks that are lost
+//	bench crowd SERVERS N         N clients hold a lock each: the locks that are lost
+//	bench writer SERVERS 1        one client writes for so many seconds: the longest write in seconds
 package main
 
 import (
@@ -94,21 +94,27 @@ func crowd(servers []string, clients int) func(int) {
 		})
 	}
 	all.Wait()
-	writer := newClient(servers)
-	return func(seconds int) {
-		longest, lost := time.Duration(0), 0
-		for began := time.Now(); time.Since(began).Seconds() < float64(seconds); {
-			sent := time.Now()
-			must(writer.Write(ctx, "/ls/local/written", nil))
-			longest = max(longest, time.Since(sent))
-			time.Sleep(10 * time.Millisecond)
-		}
+	return func(int) {
+		lost := 0
 		for _, lock := range locks {
 			if !lock.Held() {
 				lost++
 			}
 		}
-		fmt.Print(longest.Seconds(), lost)
+		fmt.Print(lost)
+	}
+}
+
+func writer(client *chubby.Client) func(int) {
+	return func(seconds int) {
+		var longest time.Duration
+		for began := time.Now(); time.Since(began).Seconds() < float64(seconds); {
+			sent := time.Now()
+			must(client.Write(ctx, "/ls/local/written", nil))
+			longest = max(longest, time.Since(sent))
+			time.Sleep(10 * time.Millisecond)
+		}
+		fmt.Print(longest.Seconds())
 	}
 }
 
@@ -122,6 +128,8 @@ func main() {
 		measure = rate(etcdPair(servers), n)
 	case "pairs":
 		measure = times(chubbyPair(servers))
+	case "writer":
+		measure = writer(newClient(servers))
 	case "crowd":
 		measure = crowd(servers, n)
 	}
