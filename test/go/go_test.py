@@ -116,7 +116,7 @@ def databases():
         assert_leads(f"{directory}/main", pg)
 
 
-@long_case
+@case
 def staticcheck():
     """staticcheck finds nothing"""
     go.run("go", "install", STATICCHECK, GOFLAGS="", GOBIN=go.OUTPUT)
