@@ -47,6 +47,9 @@ PACKAGES_FENCES=(
 	postgresql postgresql-client mariadb-server mariadb-client redis-server redis-tools
 	python3-psycopg2 python3-pymysql python3-redis pgbouncer
 )
+# What test/kubernetes needs beside test/kubernetes/tools. To be installed unstarted.
+# shellcheck disable=SC2034
+PACKAGES_KUBERNETES=(etcd-server busybox python3-yaml python3-cryptography)
 # What deploy/package needs beside.
 # shellcheck disable=SC2034
 PACKAGES_PACKAGE=(debhelper dh-python fakeroot git lintian)

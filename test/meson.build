@@ -34,6 +34,12 @@ subdir('man')
 
 test('results', python, args: cell_run + files('results_test.py'), suite: 'unit', env: cell_env)
 
+# test/kubernetes/tools installs what they need.
+foreach name : ['chart', 'adoption']
+  test('kubernetes-' + name, python, args: cell_run + files('kubernetes' / name + '_test.py'),
+    suite: 'cell', timeout: 900, priority: 900, env: cell_env, depends: [chubbyd_exe, chubby_exe])
+endforeach
+
 # It takes the schemas from npm.
 test('kubernetes', find_program(meson.current_source_dir() / 'kubernetes/check'),
   suite: ['unit', 'nightly'], timeout: 300)

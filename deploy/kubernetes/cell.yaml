@@ -1,7 +1,34 @@
-# A cell of three replicas, each on a node of its own. docs/install.md has the steps.
+# deploy/helm/render makes this file from deploy/helm/chubby.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: chubby, namespace: "chubby"}
+spec:
+  podSelector:
+    matchLabels: {app: chubby}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 7501}]
+      from:
+        - podSelector:
+            matchLabels: {app: chubby}
+    - ports: [{port: 7401}]
+      from:
+        - podSelector: {}
+        - {"namespaceSelector":{}}
+    - ports: [{port: 7601}]
+      from: [{"namespaceSelector":{}}]
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: chubby, namespace: "chubby"}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: chubby}
+---
 apiVersion: v1
 kind: Service
-metadata: {name: replicas, namespace: chubby}
+metadata: {name: replicas, namespace: "chubby"}
 spec:
   # A name for each replica: clients find the master by themselves, and need no balancer.
   clusterIP: None
@@ -13,18 +40,9 @@ spec:
     - {name: peers, port: 7501}
     - {name: web, port: 7601}
 ---
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata: {name: chubby, namespace: chubby}
-spec:
-  # With two of three gone nothing is granted.
-  maxUnavailable: 1
-  selector:
-    matchLabels: {app: chubby}
----
 apiVersion: apps/v1
 kind: StatefulSet
-metadata: {name: chubby, namespace: chubby}
+metadata: {name: chubby, namespace: "chubby"}
 spec:
   serviceName: replicas
   replicas: 3
@@ -37,6 +55,7 @@ spec:
       labels: {app: chubby}
     spec:
       automountServiceAccountToken: false
+      enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
         runAsUser: 7401
@@ -49,35 +68,21 @@ spec:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels: {app: chubby}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app: chubby}
       terminationGracePeriodSeconds: 30
-      initContainers:
-        # A new cell: each replica takes its directory, once. Delete the secret then, so that no
-        # replica ever begins from the same directory again.
-        - name: new-cell
-          image: chubby
-          command: ["sh", "-ec"]
-          args:
-            - |
-              [ ! -e /var/lib/chubby/data ] || exit 0
-              [ -e /new-cell/$POD_NAME.tar ] || exit 0
-              rm -rf /var/lib/chubby/new  # of an attempt that was cut short
-              mkdir -m 700 /var/lib/chubby/new
-              tar -C /var/lib/chubby/new -xf /new-cell/$POD_NAME.tar
-              mv /var/lib/chubby/new /var/lib/chubby/data
-          env: &name
-            - name: POD_NAME
-              valueFrom:
-                fieldRef: {fieldPath: metadata.name}
-          securityContext: &closed
+      containers:
+        - name: chubbyd
+          image: "chubby:0.3.0"
+          imagePullPolicy: IfNotPresent
+          securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
-          volumeMounts:
-            - {name: data, mountPath: /var/lib/chubby}
-            - {name: new-cell, mountPath: /new-cell}
-      containers:
-        - name: chubbyd
-          image: chubby
           args:
             - run
             - --data=/var/lib/chubby/data
@@ -85,13 +90,21 @@ spec:
             - --listen-peer=0.0.0.0:7501
             - --listen-web=0.0.0.0:7601
             - --plaintext-web-beyond-loopback=yes
+            - --web-pages=metrics
             - --tls=/tls/$(POD_NAME)/client-port
             - --tls-peer=/tls/$(POD_NAME)/peer-port
-            # A replica whose volume is lost comes back by itself.
-            - --join=chubby-0.replicas.chubby.svc:7401,chubby-1.replicas.chubby.svc:7401,chubby-2.replicas.chubby.svc:7401
+            - --advertise=$(POD_NAME).replicas.chubby.svc:7401
             - --advertise-peer=$(POD_NAME).replicas.chubby.svc:7501
-          env: *name
-          securityContext: *closed
+            # With an empty volume it waits for `chubby cell init`, or returns to a cell that runs.
+            - --new-cell=berlin
+            - --join=chubby-0.replicas.chubby.svc:7401,chubby-1.replicas.chubby.svc:7401,chubby-2.replicas.chubby.svc:7401
+            - --backup-directory=/var/backups/chubby
+            - --backup-every=1d
+            - --backup-keep=7
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
           ports:
             - {name: clients, containerPort: 7401}
             - {name: peers, containerPort: 7501}
@@ -109,17 +122,15 @@ spec:
             httpGet: {path: /livez, port: web}
             periodSeconds: 10
             failureThreshold: 3
-          resources:
-            requests: {cpu: 250m, memory: 256Mi}
+          resources: {"requests":{"cpu":"250m","memory":"256Mi"}}
           volumeMounts:
             - {name: data, mountPath: /var/lib/chubby}
+            - {name: data, mountPath: /var/backups/chubby, subPath: backups}
             - {name: tls, mountPath: /tls, readOnly: true}
             - {name: tmp, mountPath: /tmp}
       volumes:
         - name: tmp
           emptyDir: {}
-        - name: new-cell
-          secret: {secretName: new-cell, optional: true}
         - name: tls
           projected:
             defaultMode: 0440
@@ -166,3 +177,46 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: {storage: 10Gi}
+---
+# This is no hook of Helm: `--wait` runs hooks when the replicas are ready, and they wait for this.
+# A Job cannot be changed, so another pod gets another name.
+apiVersion: batch/v1
+kind: Job
+metadata: {name: chubby-setup-fa8a2eea, namespace: "chubby"}
+spec:
+  backoffLimit: 100
+  template:
+    spec:
+      restartPolicy: OnFailure
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 7401
+        runAsGroup: 7401
+        fsGroup: 7401
+        seccompProfile: {type: RuntimeDefault}
+      volumes:
+        - name: tls
+          secret: {secretName: chubby-administrator, defaultMode: 0440}
+      containers:
+        - name: chubby
+          image: "chubby:0.3.0"
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          env:
+            - {name: CHUBBY_CELL, value: "berlin"}
+            - name: CHUBBY_SERVERS
+              value: chubby-0.replicas.chubby.svc:7401,chubby-1.replicas.chubby.svc:7401,chubby-2.replicas.chubby.svc:7401
+            - {name: CHUBBY_TLS, value: /tls}
+          resources:
+            requests: {cpu: 10m, memory: 32Mi}
+          volumeMounts:
+            - {name: tls, mountPath: /tls, readOnly: true}
+          command: [sh, -ec]
+          args:
+            - |
+              chubby cell init --timeout 10m chubby-0.replicas.chubby.svc:7401 chubby-1.replicas.chubby.svc:7401 chubby-2.replicas.chubby.svc:7401

@@ -1,48 +1,35 @@
-# Certificates for the cell and its clients, by cert-manager. Two authorities: whoever has a client's
-# certificate must not pass for a replica. docs/install.md has the steps.
-apiVersion: cert-manager.io/v1
-kind: Issuer
-metadata: {name: chubby-root, namespace: chubby}
-spec:
-  selfSigned: {}
----
+# deploy/helm/render makes this file from deploy/helm/chubby.
 apiVersion: cert-manager.io/v1
 kind: Certificate
-metadata: {name: chubby-clients, namespace: chubby}
+metadata:
+  name: chubby-clients
+  namespace: "chubby"
+  annotations: {helm.sh/resource-policy: keep}
 spec:
   secretName: chubby-clients-authority
   isCA: true
   commonName: berlin clients
   duration: 87600h
-  privateKey: {algorithm: ECDSA}
+  privateKey: {algorithm: ECDSA, rotationPolicy: Never}
   issuerRef: {name: chubby-root}
 ---
 apiVersion: cert-manager.io/v1
-kind: Issuer
-metadata: {name: chubby-clients, namespace: chubby}
-spec:
-  ca: {secretName: chubby-clients-authority}
----
-apiVersion: cert-manager.io/v1
 kind: Certificate
-metadata: {name: chubby-peers, namespace: chubby}
+metadata:
+  name: chubby-peers
+  namespace: "chubby"
+  annotations: {helm.sh/resource-policy: keep}
 spec:
   secretName: chubby-peers-authority
   isCA: true
   commonName: berlin peers
   duration: 87600h
-  privateKey: {algorithm: ECDSA}
+  privateKey: {algorithm: ECDSA, rotationPolicy: Never}
   issuerRef: {name: chubby-root}
 ---
 apiVersion: cert-manager.io/v1
-kind: Issuer
-metadata: {name: chubby-peers, namespace: chubby}
-spec:
-  ca: {secretName: chubby-peers-authority}
----
-apiVersion: cert-manager.io/v1
 kind: Certificate
-metadata: {name: chubby-0-client-port, namespace: chubby}
+metadata: {name: chubby-0-client-port, namespace: "chubby"}
 spec:
   secretName: chubby-0-client-port
   uris: ["spiffe://berlin/replica/1"]
@@ -53,7 +40,7 @@ spec:
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
-metadata: {name: chubby-0-peer-port, namespace: chubby}
+metadata: {name: chubby-0-peer-port, namespace: "chubby"}
 spec:
   secretName: chubby-0-peer-port
   uris: ["spiffe://berlin/replica/1"]
@@ -64,7 +51,7 @@ spec:
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
-metadata: {name: chubby-1-client-port, namespace: chubby}
+metadata: {name: chubby-1-client-port, namespace: "chubby"}
 spec:
   secretName: chubby-1-client-port
   uris: ["spiffe://berlin/replica/2"]
@@ -75,7 +62,7 @@ spec:
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
-metadata: {name: chubby-1-peer-port, namespace: chubby}
+metadata: {name: chubby-1-peer-port, namespace: "chubby"}
 spec:
   secretName: chubby-1-peer-port
   uris: ["spiffe://berlin/replica/2"]
@@ -86,7 +73,7 @@ spec:
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
-metadata: {name: chubby-2-client-port, namespace: chubby}
+metadata: {name: chubby-2-client-port, namespace: "chubby"}
 spec:
   secretName: chubby-2-client-port
   uris: ["spiffe://berlin/replica/3"]
@@ -97,7 +84,7 @@ spec:
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
-metadata: {name: chubby-2-peer-port, namespace: chubby}
+metadata: {name: chubby-2-peer-port, namespace: "chubby"}
 spec:
   secretName: chubby-2-peer-port
   uris: ["spiffe://berlin/replica/3"]
@@ -106,13 +93,31 @@ spec:
   privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
   issuerRef: {name: chubby-peers}
 ---
-# For whoever looks after the cell. Programs get "spiffe://berlin/client/NAME", and each its own.
 apiVersion: cert-manager.io/v1
 kind: Certificate
-metadata: {name: chubby-administrator, namespace: chubby}
+metadata: {name: chubby-administrator, namespace: "chubby"}
 spec:
   secretName: chubby-administrator
   uris: ["spiffe://berlin/administrator/kubernetes"]
   usages: ["digital signature", "client auth"]
   privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
   issuerRef: {name: chubby-clients}
+---
+# There are two authorities, because a client must not pass for a replica.
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata: {name: chubby-root, namespace: "chubby"}
+spec:
+  selfSigned: {}
+---
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata: {name: chubby-clients, namespace: "chubby"}
+spec:
+  ca: {secretName: chubby-clients-authority}
+---
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata: {name: chubby-peers, namespace: "chubby"}
+spec:
+  ca: {secretName: chubby-peers-authority}

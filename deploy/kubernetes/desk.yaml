@@ -1,30 +1,42 @@
-# The command line tool, as an administrator: kubectl -n chubby exec -it desk -- chubby status
-apiVersion: v1
-kind: Pod
-metadata: {name: desk, namespace: chubby}
+# deploy/helm/render makes this file from deploy/helm/chubby.
+# The tool, as an administrator: kubectl -n chubby exec deploy/desk -- chubby status
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: desk, namespace: "chubby"}
 spec:
-  automountServiceAccountToken: false
-  securityContext:
-    runAsNonRoot: true
-    runAsUser: 7401
-    runAsGroup: 7401
-    fsGroup: 7401
-    seccompProfile: {type: RuntimeDefault}
-  containers:
-    - name: desk
-      image: chubby
-      command: [sleep, infinity]
-      env:
-        - {name: CHUBBY_CELL, value: berlin}
-        - name: CHUBBY_SERVERS
-          value: chubby-0.replicas.chubby.svc:7401,chubby-1.replicas.chubby.svc:7401,chubby-2.replicas.chubby.svc:7401
-        - {name: CHUBBY_TLS, value: /tls}
+  selector:
+    matchLabels: {app: chubby-desk}
+  template:
+    metadata:
+      labels: {app: chubby-desk}
+    spec:
+      terminationGracePeriodSeconds: 1
+      automountServiceAccountToken: false
+      enableServiceLinks: false
       securityContext:
-        allowPrivilegeEscalation: false
-        readOnlyRootFilesystem: true
-        capabilities: {drop: [ALL]}
-      volumeMounts:
-        - {name: tls, mountPath: /tls, readOnly: true}
-  volumes:
-    - name: tls
-      secret: {secretName: chubby-administrator, defaultMode: 0440}
+        runAsNonRoot: true
+        runAsUser: 7401
+        runAsGroup: 7401
+        fsGroup: 7401
+        seccompProfile: {type: RuntimeDefault}
+      volumes:
+        - name: tls
+          secret: {secretName: chubby-administrator, defaultMode: 0440}
+      containers:
+        - name: chubby
+          image: "chubby:0.3.0"
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          env:
+            - {name: CHUBBY_CELL, value: "berlin"}
+            - name: CHUBBY_SERVERS
+              value: chubby-0.replicas.chubby.svc:7401,chubby-1.replicas.chubby.svc:7401,chubby-2.replicas.chubby.svc:7401
+            - {name: CHUBBY_TLS, value: /tls}
+          resources:
+            requests: {cpu: 10m, memory: 32Mi}
+          volumeMounts:
+            - {name: tls, mountPath: /tls, readOnly: true}
+          command: [sleep, infinity]

@@ -49,18 +49,18 @@ class Names:
     """`dns` maps names to IPv4 addresses, and `services` to lists of hosts with their ports. The
     server answers them while it is not `silent`, after `delay_s`."""
 
-    def __init__(self):
+    def __init__(self, address="127.0.0.1"):
         self.at = tempfile.mkdtemp(prefix="chubby-names-")
         atexit.register(shutil.rmtree, self.at, ignore_errors=True)
         self.dns, self.silent, self.asked, self.delay_s = {}, False, 0, 0.0
         self.services = {}
         self.hosts({})
-        self.write("resolv.conf", "nameserver 127.0.0.1\n")
+        self.write("resolv.conf", f"nameserver {address}\n")
         self.write("nsswitch.conf", "hosts: files dns\n")
         for name in ("hosts", "resolv.conf", "nsswitch.conf"):
             run("mount", "--bind", f"{self.at}/{name}", f"/etc/{name}")
         self.socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-        self.socket.bind(("127.0.0.1", 53))
+        self.socket.bind((address, 53))
         threading.Thread(target=self.serve, daemon=True).start()
 
     def write(self, name, text):

@@ -1,6 +1,5 @@
 """deploy/chubbyd.service: how well its sandbox closes, that a replica has room in it, and what it
-tells systemd. deploy/chubbyd.conf: that it explains every setting. deploy/kubernetes/cell.yaml:
-that its first step can be repeated.
+tells systemd. deploy/chubbyd.conf: that it explains every setting.
 """
 import os
 import re
@@ -9,7 +8,6 @@ import signal
 import socket
 import subprocess
 import tempfile
-import textwrap
 
 from lib import cases, ports
 from lib import cell as cells
@@ -18,7 +16,6 @@ from lib.cases import case
 DEPLOY = os.path.join(cells.TOP, "deploy")
 UNIT = os.path.join(DEPLOY, "chubbyd.service")
 CONF = os.path.join(DEPLOY, "chubbyd.conf")
-MANIFEST = os.path.join(DEPLOY, "kubernetes", "cell.yaml")
 
 
 def analyze(*arguments):
@@ -193,30 +190,6 @@ def not_yet():
                                env=dict(os.environ, NOTIFY_SOCKET=f"{directory}/notify"))
     ports.release_base(base)
     assert "in use" in r.stderr and r.returncode > 0 and str(r.returncode) not in final, r
-
-
-@case
-def new_cell():
-    """the step that brings a pod its part of a new cell does so after it was cut short, and once"""
-    with open(MANIFEST, encoding="utf-8") as f:
-        script = re.search(r"(?s) args:\n +- \|\n(.*?)\n +env:", f.read()).group(1)
-    with tempfile.TemporaryDirectory(prefix="chubby-service-") as directory:
-        for name in "made", "secret", "volume/new":
-            os.makedirs(f"{directory}/{name}")
-        for path in "made/whole", "volume/new/half":
-            with open(f"{directory}/{path}", "w", encoding="utf-8"):
-                pass
-        subprocess.run(["tar", "-C", f"{directory}/made", "-cf", f"{directory}/secret/pod.tar",
-                        "."], check=True)
-        script = textwrap.dedent(script).replace("/new-cell/", f"{directory}/secret/")
-        for _ in range(2):
-            r = subprocess.run(["sh", "-ec", script.replace("/var/lib/chubby",
-                                                            f"{directory}/volume")],
-                               env=dict(os.environ, POD_NAME="pod"), capture_output=True, text=True,
-                               timeout=30, check=False)
-            assert r.returncode == 0, r
-            assert os.listdir(f"{directory}/volume") == ["data"], os.listdir(f"{directory}/volume")
-            assert os.listdir(f"{directory}/volume/data") == ["whole"]
 
 
 @case

@@ -1,0 +1,174 @@
+# deploy/helm/render makes this file from deploy/monitoring/alerts.yml.
+# Alerts for a cell, for Prometheus. Each says in a sentence what to do, and `runbook` names its part
+# of the manual. They expect the job `chubby` as deploy/monitoring/prometheus.yml has it: all replicas
+# of a cell have its name in the label `cell`.
+# severity: page = wake somebody; ticket = somebody looks on the next day.
+groups:
+  - name: chubby
+    rules:
+      - alert: ChubbyNoMaster
+        # The master's web port may be silent: the other replicas know whether there is one.
+        expr: >-
+          (max by (cell) (chubby_is_master) == 0 unless max by (cell) (chubby_known_master) > 0)
+          or sum by (cell) (up{job="chubby"}) == 0
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: "Cell {{ $labels.cell }} has no master: nobody gets a lock, and sessions cannot be renewed."
+          action: "Start the replicas that are down. The cell works again when a majority runs."
+          runbook: docs/operations.md#chubbynomaster
+
+      - alert: ChubbyNoRedundancy
+        expr: >-
+          (max by (cell) (chubby_failures_tolerated and on (instance) chubby_is_master == 1) == 0)
+          and on (cell) (count by (cell) (up{job="chubby"}) > 2)
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "Cell {{ $labels.cell }} works, but stops if one more replica fails."
+          action: "Bring back the replicas that `chubby status` shows as missing, before you restart anything else."
+          runbook: docs/operations.md#chubbynoredundancy
+
+      - alert: ChubbyReplicaDown
+        expr: up{job="chubby"} == 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Replica {{ $labels.instance }} of cell {{ $labels.cell }} does not answer."
+          action: "Start its machine and `chubbyd`. If the machine is lost, replace it."
+          runbook: docs/operations.md#chubbyreplicadown
+
+      - alert: ChubbyReplicaAiling
+        expr: chubby_healthy == 0
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Replica {{ $labels.instance }} of cell {{ $labels.cell }} runs, but takes no part."
+          action: "Read the reason in `chubby status`, and do what it says."
+          runbook: docs/operations.md#chubbyreplicaailing
+
+      - alert: ChubbyReplicaBehind
+        expr: >-
+          max by (cell, peer) (chubby_peer_lag_slots and on (instance) chubby_is_master == 1) > 5000
+          and max by (cell, peer) (chubby_peer_up and on (instance) chubby_is_master == 1) == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Replica {{ $labels.peer }} of cell {{ $labels.cell }} does not catch up with the others."
+          action: "Compare its disk and its network with those of the others. Until it catches up, another failure can make the cell slow."
+          runbook: docs/operations.md#chubbyreplicabehind
+
+      - alert: ChubbyMasterChanges
+        expr: max by (cell) (increase(chubby_elections_total[15m])) > 3
+        labels: {severity: ticket}
+        annotations:
+          summary: "Cell {{ $labels.cell }} has had several new masters within 15 minutes."
+          action: "Look for a slow disk, a full processor or a bad network at the replicas that lose the mastership."
+          runbook: docs/operations.md#chubbymasterchanges
+
+      - alert: ChubbyBusyMachine
+        expr: max_over_time(chubby_loop_longest_seconds[5m]) > chubby_lease_seconds / 4
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Replica {{ $labels.instance }} hears the others up to {{ $value | humanizeDuration }} late. A master that is later than its lease is replaced."
+          action: "Move other programs away from that machine, or set a longer `lease-ms` on all replicas."
+          runbook: docs/operations.md#chubbybusymachine
+
+      - alert: ChubbySlowDisk
+        expr: histogram_quantile(0.9, rate(chubby_log_sync_seconds_bucket[5m])) > 0.1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Writes of replica {{ $labels.instance }} take {{ $value | humanizeDuration }} until they are durable."
+          action: "Find out what else uses this disk, and move it elsewhere, or give the replica a faster one."
+          runbook: docs/operations.md#chubbyslowdisk
+
+      - alert: ChubbyDiskFull
+        expr: chubby_disk_free_bytes < 1e9 or chubby_disk_free_bytes / chubby_disk_size_bytes < 0.05
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "Replica {{ $labels.instance }} has {{ $value | humanize }} left on its disk (bytes, or the share)."
+          action: "Free some room on the file system of its data directory, but delete nothing in that directory."
+          runbook: docs/operations.md#chubbydiskfull
+
+      - alert: ChubbyDamagedFiles
+        expr: chubby_damage_set_aside > 0 or chubby_log_damaged > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "Replica {{ $labels.instance }} found damaged files on its disk."
+          action: "Test the disk, and replace the machine while the other replicas are well."
+          runbook: docs/operations.md#chubbydamagedfiles
+
+      - alert: ChubbyStatesDiffer
+        expr: chubby_states_differ > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "The state of replica {{ $labels.instance }} differs from that of another one, and no majority has the same state."
+          action: "Start the replicas that are down. When a majority has the same state, the others correct theirs."
+          runbook: docs/operations.md#chubbystatesdiffer
+
+      - alert: ChubbyClockWrong
+        expr: abs(chubby_wall_clock_seconds - timestamp(chubby_wall_clock_seconds)) > 10
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The time of day on {{ $labels.instance }} is wrong by {{ $value | humanizeDuration }}."
+          action: "Set up NTP on that machine: locks are safe, but times in lists, logs and certificates are not."
+          runbook: docs/operations.md#chubbyclockwrong
+
+      - alert: ChubbyClockRunsAway
+        expr: abs(chubby_clock_rate_ppm) > 10000
+        for: 15m
+        labels: {severity: page}
+        annotations:
+          summary: "Two clocks of {{ $labels.instance }} differ in speed by {{ $value }} parts in a million."
+          action: "Stop this replica, because leases may not be safe; unless NTP is correcting the clock after a long pause."
+          runbook: docs/operations.md#chubbyclockrunsaway
+
+      - alert: ChubbyCertificateEnds
+        expr: chubby_certificate_expires_seconds < 7 * 86400
+        labels: {severity: page}
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} for {{ $labels.port }} expires in {{ $value | humanizeDuration }}."
+          action: "Replace it by a new one. No restart is needed."
+          runbook: docs/operations.md#chubbycertificateends
+
+      - alert: ChubbyBackupFails
+        # With `backup-every` above a day, make the two days two of those intervals.
+        expr: >-
+          increase(chubby_backup_failures_total[1d]) > 0
+          or (time() - chubby_backup_last_success_timestamp_seconds > 2 * 86400
+              and chubby_backup_last_success_timestamp_seconds > 0)
+        labels: {severity: ticket}
+        annotations:
+          summary: "Replica {{ $labels.instance }} makes no backups."
+          action: "Read the reason in its log, and remove it. Make a backup by hand with `chubby backup`."
+          runbook: docs/operations.md#chubbybackupfails
+
+      - alert: ChubbyLocksLost
+        expr: max by (cell) (increase(chubby_locks_lost_total[10m])) > 5
+        labels: {severity: ticket}
+        annotations:
+          summary: "Clients of cell {{ $labels.cell }} lost about {{ $value | humanize }} locks within 10 minutes."
+          action: "See on a status page whose sessions expired, and find out why these clients were silent."
+          runbook: docs/operations.md#chubbylockslost
+
+      - alert: ChubbyClientsLimited
+        expr: sum by (cell) (increase(chubby_refusals_total{reason="RESOURCE_EXHAUSTED"}[10m])) > 10
+        labels: {severity: ticket}
+        annotations:
+          summary: "Cell {{ $labels.cell }} refuses clients that want more than they may have."
+          action: "Find the client with the most sessions in `chubby sessions`, and correct or stop it."
+          runbook: docs/operations.md#chubbyclientslimited
+
+      - alert: ChubbyFewDescriptors
+        expr: chubby_open_files / chubby_open_files_limit > 0.8
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "Replica {{ $labels.instance }} has used {{ $value | humanizePercentage }} of its file descriptors."
+          action: "Raise LimitNOFILE in the service, and restart this replica."
+          runbook: docs/operations.md#chubbyfewdescriptors

@@ -1,0 +1,82 @@
+{{/* The client addresses of the replicas, in the order of their numbers. */}}
+{{- define "chubby.servers" -}}
+{{- range $i := until (int .Values.replicas) -}}
+{{ if $i }},{{ end }}chubby-{{ $i }}.replicas.{{ $.Release.Namespace }}.svc:7401
+{{- end -}}
+{{- end }}
+
+{{/* The name of the cell's objects outside its namespace. */}}
+{{- define "chubby.name" -}}
+chubby-{{ .Values.cell }}
+{{- end }}
+
+{{- define "chubby.clientsIssuer" -}}
+{{- if .Values.certManager.namespace -}}
+{kind: ClusterIssuer, name: {{ include "chubby.name" . }}}
+{{- else -}}
+{name: chubby-clients}
+{{- end -}}
+{{- end }}
+
+{{/* What all pods have. */}}
+{{- define "chubby.pod" -}}
+automountServiceAccountToken: false
+enableServiceLinks: false
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 7401
+  runAsGroup: 7401
+  fsGroup: 7401
+  seccompProfile: {type: RuntimeDefault}
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ quote . }}
+  {{- end }}
+{{- end }}
+{{- with .Values.nodeSelector }}
+nodeSelector: {{ toJson . }}
+{{- end }}
+{{- with .Values.tolerations }}
+tolerations: {{ toJson . }}
+{{- end }}
+{{- end }}
+
+{{/* What all containers have. */}}
+{{- define "chubby.container" -}}
+image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+{{- end }}
+
+{{/* A pod that runs the tool as an administrator. Its container comes last, and lacks a command. */}}
+{{- define "chubby.administrator" -}}
+{{ include "chubby.pod" . }}
+volumes:
+  - name: tls
+    secret: {secretName: chubby-administrator, defaultMode: 0440}
+containers:
+  - name: chubby
+    {{- include "chubby.container" . | nindent 4 }}
+    env:
+      - {name: CHUBBY_CELL, value: {{ quote .Values.cell }}}
+      - name: CHUBBY_SERVERS
+        value: {{ include "chubby.servers" . }}
+      - {name: CHUBBY_TLS, value: /tls}
+    resources:
+      requests: {cpu: 10m, memory: 32Mi}
+    volumeMounts:
+      - {name: tls, mountPath: /tls, readOnly: true}
+{{- end }}
+
+{{- define "chubby.claim" -}}
+accessModes: [ReadWriteOnce]
+{{- with .class }}
+storageClassName: {{ quote . }}
+{{- end }}
+resources:
+  requests: {storage: {{ .size }}}
+{{- end }}

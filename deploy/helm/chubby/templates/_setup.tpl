@@ -1,0 +1,28 @@
+{{/* The pod that makes the cell, and a directory for each application. It may run any number of
+times, and may be interrupted anywhere. */}}
+{{- define "chubby.setup" -}}
+restartPolicy: OnFailure
+{{ include "chubby.administrator" . }}
+    command: [sh, -ec]
+    args:
+      - |
+        chubby cell init --timeout 10m {{ include "chubby.servers" . | replace "," " " }}
+        {{- if .Values.certManager.namespace }}
+        root=/ls/$CHUBBY_CELL
+        # This comes first, or it would inherit the root's ACLs.
+        chubby mkdir -p $root/acl
+        # Applications must stay out of the root. What an administrator has chosen for it stays.
+        acls=$(chubby acl get --json $root)
+        case $acls in *'"write": ""'*)
+            chubby put $root/acl/clients-of-the-cell "spiffe://$CHUBBY_CELL/client/*"
+            chubby acl set $root --read clients-of-the-cell --write clients-of-the-cell --change administer
+        esac
+        chubby mkdir -p $root/ns
+        chubby acl set $root/ns --read administer --write administer --change administer
+        for name in {{ join " " .Values.applications }}; do
+            chubby put $root/acl/ns-$name "spiffe://$CHUBBY_CELL/ns/$name/*"
+            chubby mkdir -p $root/ns/$name
+            chubby acl set $root/ns/$name --read ns-$name --write ns-$name --change administer
+        done
+        {{- end }}
+{{- end }}

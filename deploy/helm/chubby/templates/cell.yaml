@@ -1,0 +1,190 @@
+{{- $ns := .Release.Namespace -}}
+apiVersion: v1
+kind: Service
+metadata: {name: replicas, namespace: {{ quote $ns }}}
+spec:
+  # A name for each replica: clients find the master by themselves, and need no balancer.
+  clusterIP: None
+  # The replicas look for each other before any of them is ready.
+  publishNotReadyAddresses: true
+  selector: {app: chubby}
+  ports:
+    - {name: clients, port: 7401}
+    - {name: peers, port: 7501}
+    - {name: web, port: 7601}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: chubby, namespace: {{ quote $ns }}}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: chubby}
+{{- if .Values.networkPolicy.enabled }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: chubby, namespace: {{ quote $ns }}}
+spec:
+  podSelector:
+    matchLabels: {app: chubby}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 7501}]
+      from:
+        - podSelector:
+            matchLabels: {app: chubby}
+    - ports: [{port: 7401}]
+      from:
+        - podSelector: {}
+        {{- range .Values.applications }}
+        - namespaceSelector:
+            matchLabels: {kubernetes.io/metadata.name: {{ quote . }}}
+        {{- end }}
+        {{- range .Values.networkPolicy.clientsFrom }}
+        - {{ toJson . }}
+        {{- end }}
+    {{- with .Values.networkPolicy.metricsFrom }}
+    - ports: [{port: 7601}]
+      from: {{ toJson . }}
+    {{- end }}
+{{- end }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: chubby, namespace: {{ quote $ns }}}
+spec:
+  serviceName: replicas
+  replicas: {{ .Values.replicas }}
+  # No replica can begin without another one. Upgrades still go one by one.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: {app: chubby}
+  template:
+    metadata:
+      labels: {app: chubby}
+      {{- with .Values.podAnnotations }}
+      annotations: {{ toJson . }}
+      {{- end }}
+    spec:
+      {{- include "chubby.pod" . | nindent 6 }}
+      {{- with .Values.priorityClassName }}
+      priorityClassName: {{ quote . }}
+      {{- end }}
+      affinity:
+        podAntiAffinity:
+          {{- if eq .Values.spread.nodes "required" }}
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {app: chubby}
+          {{- else }}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {app: chubby}
+          {{- end }}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: {{ eq .Values.spread.zones "required" | ternary "DoNotSchedule" "ScheduleAnyway" }}
+          labelSelector:
+            matchLabels: {app: chubby}
+      terminationGracePeriodSeconds: 30
+      containers:
+        - name: chubbyd
+          {{- include "chubby.container" . | nindent 10 }}
+          args:
+            - run
+            - --data=/var/lib/chubby/data
+            - --listen=0.0.0.0:7401
+            - --listen-peer=0.0.0.0:7501
+            - --listen-web=0.0.0.0:7601
+            - --plaintext-web-beyond-loopback=yes
+            - --web-pages=metrics
+            - --tls=/tls/$(POD_NAME)/client-port
+            - --tls-peer=/tls/$(POD_NAME)/peer-port
+            - --advertise=$(POD_NAME).replicas.{{ $ns }}.svc:7401
+            - --advertise-peer=$(POD_NAME).replicas.{{ $ns }}.svc:7501
+            # With an empty volume it waits for `chubby cell init`, or returns to a cell that runs.
+            - --new-cell={{ .Values.cell }}
+            - --join={{ include "chubby.servers" . }}
+            {{- if .Values.backups.enabled }}
+            - --backup-directory=/var/backups/chubby
+            - --backup-every={{ .Values.backups.every }}
+            - --backup-keep={{ int .Values.backups.keep }}
+            {{- end }}
+            {{- range $key, $value := .Values.settings }}
+            - {{ printf "--%s=%v" $key (kindIs "string" $value | ternary $value (int64 $value)) | quote }}
+            {{- end }}
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
+          ports:
+            - {name: clients, containerPort: 7401}
+            - {name: peers, containerPort: 7501}
+            - {name: web, containerPort: 7601}
+          # Ready when it takes part. A new start helps only where the loop hangs; a replica that
+          # reads its disk, or waits to be admitted, has time.
+          startupProbe:
+            httpGet: {path: /livez, port: web}
+            periodSeconds: 2
+            failureThreshold: 1800
+          readinessProbe:
+            httpGet: {path: /healthz, port: web}
+            periodSeconds: 2
+          livenessProbe:
+            httpGet: {path: /livez, port: web}
+            periodSeconds: 10
+            failureThreshold: 3
+          resources: {{ toJson .Values.resources }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/chubby}
+            {{- if .Values.backups.storage.size }}
+            - {name: backups, mountPath: /var/backups/chubby}
+            {{- else }}
+            - {name: data, mountPath: /var/backups/chubby, subPath: backups}
+            {{- end }}
+            - {name: tls, mountPath: /tls, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - name: tmp
+          emptyDir: {}
+        - name: tls
+          projected:
+            defaultMode: 0440
+            sources:
+              {{- range $i := until (int .Values.replicas) }}
+              {{- range $port := list "client-port" "peer-port" }}
+              - secret:
+                  name: chubby-{{ $i }}-{{ $port }}
+                  items:
+                    {{- range list "tls.crt" "tls.key" "ca.crt" }}
+                    - {key: {{ . }}, path: chubby-{{ $i }}/{{ $port }}/{{ . }}}
+                    {{- end }}
+              {{- end }}
+              {{- end }}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        {{- include "chubby.claim" .Values.storage | nindent 8 }}
+    {{- if .Values.backups.storage.size }}
+    - metadata: {name: backups}
+      spec:
+        {{- include "chubby.claim" .Values.backups.storage | nindent 8 }}
+    {{- end }}
+{{- $setup := include "chubby.setup" . }}
+---
+# This is no hook of Helm: `--wait` runs hooks when the replicas are ready, and they wait for this.
+# A Job cannot be changed, so another pod gets another name.
+apiVersion: batch/v1
+kind: Job
+metadata: {name: chubby-setup-{{ sha256sum $setup | trunc 8 }}, namespace: {{ quote $ns }}}
+spec:
+  backoffLimit: 100
+  template:
+    spec:
+      {{- $setup | nindent 6 }}

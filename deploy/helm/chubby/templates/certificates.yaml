@@ -1,0 +1,67 @@
+{{- $ns := .Release.Namespace }}
+{{- $home := .Values.certManager.namespace }}
+{{- $name := include "chubby.name" . -}}
+# There are two authorities, because a client must not pass for a replica.
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata: {name: chubby-root, namespace: {{ quote $ns }}}
+spec:
+  selfSigned: {}
+{{- if $home }}
+---
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata: {name: {{ $name }}-root, namespace: {{ quote $home }}}
+spec:
+  selfSigned: {}
+{{- end }}
+{{- range $whose := list "clients" "peers" }}
+{{- $wide := and $home (eq $whose "clients") | empty | not }}
+{{- $issuer := ternary $name (print "chubby-" $whose) $wide }}
+{{- $secret := ternary $name (print $issuer "-authority") $wide }}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: {{ $issuer }}
+  namespace: {{ ternary $home $ns $wide | quote }}
+  annotations: {helm.sh/resource-policy: keep}
+spec:
+  secretName: {{ $secret }}
+  isCA: true
+  commonName: {{ $.Values.cell }} {{ $whose }}
+  duration: 87600h
+  privateKey: {algorithm: ECDSA, rotationPolicy: Never}
+  issuerRef: {name: {{ ternary $name "chubby" $wide }}-root}
+---
+apiVersion: cert-manager.io/v1
+kind: {{ ternary "ClusterIssuer" "Issuer" $wide }}
+metadata: {name: {{ $issuer }}{{ if not $wide }}, namespace: {{ quote $ns }}{{ end }}}
+spec:
+  ca: {secretName: {{ $secret }}}
+{{- end }}
+{{- range $i := until (int .Values.replicas) }}
+{{- range $port := list "client" "peer" }}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata: {name: chubby-{{ $i }}-{{ $port }}-port, namespace: {{ quote $ns }}}
+spec:
+  secretName: chubby-{{ $i }}-{{ $port }}-port
+  uris: ["spiffe://{{ $.Values.cell }}/replica/{{ add1 $i }}"]
+  dnsNames: ["chubby-{{ $i }}.replicas.{{ $ns }}.svc"]
+  usages: ["digital signature", "server auth", "client auth"]
+  privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
+  issuerRef: {{ eq $port "peer" | ternary "{name: chubby-peers}" (include "chubby.clientsIssuer" $) }}
+{{- end }}
+{{- end }}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata: {name: chubby-administrator, namespace: {{ quote $ns }}}
+spec:
+  secretName: chubby-administrator
+  uris: ["spiffe://{{ .Values.cell }}/administrator/kubernetes"]
+  usages: ["digital signature", "client auth"]
+  privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
+  issuerRef: {{ include "chubby.clientsIssuer" . }}

@@ -1,0 +1,31 @@
+{{- if and .Values.monitoring.enabled (.Capabilities.APIVersions.Has "monitoring.coreos.com/v1") -}}
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: chubby
+  namespace: {{ quote .Release.Namespace }}
+  labels: {{ toJson .Values.monitoring.labels }}
+spec:
+  selector:
+    matchLabels: {app: chubby}
+  podMetricsEndpoints:
+    - port: web
+      interval: 10s
+      # The alerts and the dashboard expect these labels. A pod's name outlasts its address.
+      relabelings:
+        - {action: replace, targetLabel: job, replacement: chubby}
+        - {action: replace, targetLabel: cell, replacement: {{ quote .Values.cell }}}
+        - action: replace
+          targetLabel: instance
+          sourceLabels: [__meta_kubernetes_pod_name, __meta_kubernetes_namespace]
+          separator: .
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: chubby
+  namespace: {{ quote .Release.Namespace }}
+  labels: {{ toJson .Values.monitoring.labels }}
+spec:
+  {{- .Files.Get "files/alerts.yml" | nindent 2 }}
+{{- end }}

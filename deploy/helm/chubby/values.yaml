@@ -1,0 +1,68 @@
+# Paths are /ls/CELL/…. Each cell of a cluster needs a name and a namespace of its own.
+cell: berlin
+# 3, 5 or 7. It cannot be changed later.
+replicas: 3
+
+image:
+  repository: chubby
+  # By default the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# The namespaces whose programs may use the cell. They must exist.
+applications: []
+
+certManager:
+  # Where cert-manager runs, and keeps the secrets of ClusterIssuers. With "" the clients' authority
+  # is an Issuer of the cell's namespace: nothing is cluster-wide, and there are no `applications`.
+  namespace: cert-manager
+  serviceAccount: cert-manager
+
+# Of each replica. These cannot be changed later.
+storage:
+  size: 10Gi
+  class: ""
+
+# Each replica makes, verifies and rotates backups in /var/backups/chubby.
+backups:
+  enabled: true
+  every: 1d
+  keep: 7
+  # These cannot be changed later. With the size "" backups are kept on the volume of the data.
+  storage:
+    size: 10Gi
+    class: ""
+
+# Whether replicas must be on different nodes, and evenly in zones: required or preferred.
+spread:
+  nodes: required
+  zones: preferred
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podAnnotations: {}
+resources:
+  requests: {cpu: 250m, memory: 256Mi}
+
+# Further settings of chubbyd, such as lease-ms: 1000. `man chubbyd` lists them.
+settings: {}
+
+networkPolicy:
+  enabled: true
+  # Who may reach the client port, beside the cell's namespace and the applications.
+  clientsFrom: []
+  # Who may read the metrics.
+  metricsFrom:
+    - namespaceSelector:
+        matchLabels: {kubernetes.io/metadata.name: monitoring}
+
+# A PodMonitor and the alert rules, if the cluster has the Prometheus operator.
+monitoring:
+  enabled: true
+  # The labels by which your Prometheus selects them.
+  labels: {}
+
+# A pod in which an administrator runs the command line tool.
+desk:
+  enabled: true

@@ -1,0 +1,90 @@
+"""In the cluster of cluster.py: a cell of five replicas, and the way from the manifests of version
+0.3.0 to today's, and on to the chart. All pods run today's programs."""
+import re
+import subprocess
+
+from lib import cases
+from lib.cases import case
+from lib.cell import CHUBBYD, TOP
+
+from charts import CHART, Cell
+from cluster import NODES, cluster
+
+cases.story(cluster)
+OLD = "44dc892"
+ADOPT = ["--take-ownership", "--server-side=false", "--set", "backups.storage.size=",
+         "--set", "applications={shop}"]
+tokens = []
+
+
+def apply_old(c, name):
+    r = subprocess.run(["git", "-c", f"safe.directory={TOP}", "-C", TOP, "show",
+                        f"{OLD}:deploy/kubernetes/{name}"], capture_output=True, text=True,
+                       check=False)
+    if r.returncode != 0:
+        raise cases.Skipped(f"the history lacks commit {OLD}")
+    c.tool("kubectl", "apply", "-f", "-", text=r.stdout)
+
+
+@case
+def five(c):
+    """`helm install` makes a cell of five replicas, with at most two in a zone"""
+    c.namespaces("five")
+    cell = Cell(c, "five", "tokyo", 5)
+    cell.helm("install", "--set", "cell=tokyo,replicas=5,spread.zones=required")
+    cell.settle()
+    assert cell.token() > 0
+    assert sorted(NODES[pod.spec["nodeName"]] for pod in cell.replicas()) == list("aabbc")
+    c.tool("helm", "-n", "five", "uninstall", "chubby")
+
+
+@case
+def plain(c):
+    """today's manifests are applied over the old ones, and a holder keeps its lock"""
+    c.namespaces("chubby", "shop")
+    cell, made = Cell(c, "chubby"), f"{c.directory}/made"
+    apply_old(c, "certificates.yaml")
+    hosts = [f"chubby-{i}.replicas.chubby.svc" for i in range(3)]
+    c.tool(CHUBBYD, "init", "--cell", "berlin", "--out", made,
+           *(f"--replica={i + 1}={h}:7401,{h}:7501,0.0.0.0:7601" for i, h in enumerate(hosts)))
+    for i in range(3):
+        c.tool("tar", "-C", f"{made}/{i + 1}", "-cf", f"{made}/chubby-{i}.tar", ".")
+    c.tool("kubectl", "-n", "chubby", "create", "secret", "generic", "new-cell",
+           *(f"--from-file={made}/chubby-{i}.tar" for i in range(3)))
+    apply_old(c, "cell.yaml")
+    c.create({"apiVersion": "cert-manager.io/v1", "kind": "Certificate",
+              "metadata": {"name": "old", "namespace": "chubby"},
+              "spec": {"secretName": "old", "uris": ["spiffe://berlin/client/old"],
+                       "usages": ["client auth"], "issuerRef": {"name": "chubby-clients"}}})
+    c.wait_for("the old cell", cell.has_rolled)
+    c.call("DELETE", "/api/v1/namespaces/chubby/secrets/new-cell")
+    cell.hold("old")
+
+    c.tool("kubectl", "apply", "-f", f"{TOP}/deploy/kubernetes")
+    cell.settle()
+    assert [len(pod.containers) for pod in cell.replicas()] == [1, 1, 1]
+    cell.check_holder()
+    cell.check_backup(*(f"{pod.volumes['data']}/backups" for pod in cell.replicas()))
+    tokens.append(cell.token())
+
+
+@case
+def chart(c):
+    """the chart takes that cell over, but only with its authority; old clients keep their locks and
+    rights, and an application gets a lock"""
+    cell = Cell(c, "chubby")
+    r = cell.helm("install", *ADOPT, check=False)
+    assert r.returncode != 0 and "copy the secret" in r.stderr, r
+    with open(f"{CHART}/README.md", encoding="utf-8") as f:
+        c.tool("sh", "-ec", re.search(r"(?s)kubectl -n chubby get secret.*?-f -", f.read())[0])
+    cell.helm("install", *ADOPT)
+    cell.settle()
+    cell.check_holder()
+    assert cell.token() > tokens[0]
+    r = c.kubelet.find("chubby", "run=holder")[0].containers[0].run(
+        "chubby", "lock", "/ls/berlin/new", "--", "true")
+    assert r.returncode == 0, r
+    c.tool("kubectl", "apply", "-f", f"{TOP}/deploy/kubernetes/examples/cronjob.yaml")
+    c.tool("kubectl", "-n", "shop", "create", "job", "now", "--from=cronjob/report")
+    c.finish("shop", "now")
+    cell.helm("upgrade", *ADOPT[2:], "--set", "image.tag=next", "--dry-run=server")

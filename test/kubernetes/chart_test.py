@@ -1,0 +1,289 @@
+"""deploy/helm/chubby and the examples of deploy/kubernetes, in the cluster of cluster.py: the life
+of one cell, from empty volumes to a second installation."""
+import glob
+import json
+import os
+import re
+import time
+
+import yaml
+
+from lib import cases
+from lib.cases import case
+from lib.cell import TOP
+
+import charts
+from charts import CHART, EXAMPLES, Cell
+from cluster import NODES, Refused, cluster
+from issuer import ACCOUNT, API
+from kubelet import fetch
+
+cases.story(cluster)
+APPLICATIONS = ["--set", "applications={shop,shop-2}"]
+ISSUER = {"kind": "ClusterIssuer", "name": "chubby-berlin"}
+tokens = []
+
+
+def read(path):
+    with open(path, encoding="utf-8") as f:
+        return f.read()
+
+
+def certificate(namespace, name="client", **changes):
+    return {"apiVersion": API, "kind": "Certificate",
+            "metadata": {"name": name, "namespace": namespace},
+            "spec": {"secretName": name, "uris": [f"spiffe://berlin/ns/{namespace}/{name}"],
+                     "usages": ["digital signature", "client auth"], "issuerRef": ISSUER,
+                     **changes}}
+
+
+def refusal(c, thing, user=None):
+    """Returns why the policy refuses the object, or None if the API server admits it."""
+    try:
+        c.create(thing, "?dryRun=All", user)
+    except Refused as refused:
+        assert "ValidatingAdmissionPolicy" in str(refused), refused
+        return str(refused)
+    return None
+
+
+def tokens_grow(cell):
+    tokens.append(cell.token())
+    assert tokens == sorted(set(tokens)), tokens
+
+
+@case
+def sources(c):
+    """the chart passes `helm lint`, has the tree's version, and what is made of it is current"""
+    c.tool("helm", "lint", "--strict", CHART, *APPLICATIONS)
+    c.tool(f"{TOP}/deploy/helm/render", "--check")
+    version = re.search(r"version: '(.*)'", read(f"{TOP}/meson.build"))[1]
+    chart = yaml.safe_load(read(f"{CHART}/Chart.yaml"))
+    assert chart["version"] == chart["appVersion"] == version, chart
+    for path in glob.glob(f"{EXAMPLES}/*.yaml"):
+        assert set(re.findall(r"image: (.*)", read(path))) == {f"chubby:{version}"}, path
+    for wrong in "replicas=4", "replica=3", "cell=a'b", "applications={a;b}", "backups.every=often":
+        r = c.tool("helm", "template", CHART, "--set", wrong, check=False)
+        assert r.returncode != 0 and "schema" in r.stderr, (wrong, r)
+
+
+@case
+def options(c):
+    """the API server accepts what the chart makes of the values that the other cases leave alone"""
+    c.namespaces("options")
+    c.wait_for("its account", lambda: c.get("v1", "ServiceAccount", "options", "default"))
+    values = c.write("values.json", json.dumps({
+        "replicas": 7, "image": {"pullSecrets": ["registry"]}, "storage": {"class": "fast"},
+        "backups": {"enabled": False}, "spread": {"nodes": "preferred"}, "desk": {"enabled": False},
+        "nodeSelector": {"disk": "fast"}, "tolerations": [{"operator": "Exists"}],
+        "priorityClassName": "high", "podAnnotations": {"a": "b"},
+        "settings": {"log-level": "debug"},
+        "networkPolicy": {"metricsFrom": [], "clientsFrom": [{"podSelector": {}}]}}))
+    text = c.tool("helm", "-n", "options", "template", CHART, "--values", values).stdout
+    c.tool("kubectl", "create", "--dry-run=server", "--validate=strict", "-f", "-", text=text)
+
+
+@case
+def asked_before(c):
+    """the chart is not installed while an unchecked certificate waits for its issuer"""
+    c.namespaces("locks", "shop", "shop-2", "stranger")
+    c.create(certificate("stranger", uris=["spiffe://berlin/administrator/early"]))
+    r = Cell(c, "locks").helm("install", *APPLICATIONS, check=False)
+    assert r.returncode != 0 and "stranger/client" in r.stderr, r
+    c.call("DELETE", f"/apis/{API}/namespaces/stranger/certificates/client")
+
+
+@case
+def install(c):
+    """`helm install --wait` leads from empty volumes to a lock, with a replica in each zone"""
+    cell, began = Cell(c, "locks"), time.monotonic()
+    cell.helm("install", *APPLICATIONS, *charts.WAIT)
+    tokens_grow(cell)
+    print(f"a lock after {time.monotonic() - began:.1f} s")
+    cases.within(30, time.monotonic() - began, "the way to a lock")
+    assert sorted(NODES[pod.spec["nodeName"]] for pod in cell.replicas()) == ["a", "b", "c"]
+    c.tool("helm", "-n", "locks", "test", "chubby")
+
+
+@case
+def monitoring(c):
+    """the PodMonitor's port has metrics but no status page; the rules are those of alerts.yml"""
+    monitor = c.get("monitoring.coreos.com/v1", "PodMonitor", "locks", "chubby")["spec"]
+    pods = c.kubelet.find("locks", "app=" + monitor["selector"]["matchLabels"]["app"])
+    assert len(pods) == 3, pods
+    for pod in pods:
+        port, = (p["containerPort"] for p in pod.containers[0].spec["ports"]
+                 if p["name"] == monitor["podMetricsEndpoints"][0]["port"])
+        assert "chubby_is_master" in c.wait_for("metrics",
+                                                lambda: fetch(pod.address, port, "/metrics"))
+        assert fetch(pod.address, port, "/status.json") is None
+    assert c.get("monitoring.coreos.com/v1", "PrometheusRule", "locks", "chubby")["spec"] == \
+        yaml.safe_load(read(f"{TOP}/deploy/monitoring/alerts.yml"))
+
+
+@case
+def names(c):
+    """a namespace gets a certificate only if it is listed, and only for a client of its own"""
+    c.wait_for("the policy", lambda: refusal(c, certificate("stranger")))
+    assert not refusal(c, certificate("shop"))
+    assert not refusal(c, certificate("stranger", issuerRef={"name": "chubby-berlin"}))
+    own = "spiffe://berlin/ns/shop/a"
+    for uris in (["spiffe://berlin/administrator/a"], ["spiffe://berlin/replica/1"], [],
+                 ["spiffe://berlin/client/a"], ["spiffe://berlin/ns/shop-2/a"],
+                 ["spiffe://tokyo/ns/shop/a"], [own + "/../../shop-2/a"], [own + "\n"],
+                 [own, "spiffe://berlin/administrator/a"]):
+        assert "uris must be" in refusal(c, certificate("shop", uris=uris)), uris
+    for change in ({"isCA": True}, {"dnsNames": ["chubby-0.replicas.locks.svc"]},
+                   {"commonName": "a"}, {"usages": ["client auth", "server auth"]}, {"usages": []}):
+        assert refusal(c, certificate("shop", **change)), change
+    request = dict(certificate("shop"), kind="CertificateRequest", spec={"issuerRef": ISSUER})
+    assert "only cert-manager" in refusal(c, request) and not refusal(c, request, ACCOUNT)
+    text = c.tool("openssl", "req", "-new", "-key", f"{c.directory}/key", "-subj", "/CN=a").stdout
+    assert "only cert-manager" in refusal(c, {
+        "apiVersion": "certificates.k8s.io/v1", "kind": "CertificateSigningRequest",
+        "metadata": {"name": "a"},
+        "spec": {"signerName": "clusterissuers.cert-manager.io/chubby-berlin",
+                 "usages": ["client auth"], "request": charts.encoded(text.encode())}})
+    c.create(certificate("shop"))
+    r = c.tool("kubectl", "-n", "shop", "patch", "certificate", "client", "--type=merge", "-p",
+               json.dumps({"spec": {"uris": ["spiffe://berlin/administrator/a"]}}), check=False)
+    assert r.returncode != 0 and "uris must be" in r.stderr, r
+
+
+@case
+def rights(c):
+    """a namespace's certificate opens its own directory, but no other node, and no method of an
+    administrator"""
+    cell, root = Cell(c, "locks"), "/ls/berlin"
+    c.create(certificate("shop-2"))
+    pods = [cell.client(namespace, "client", "client", "sleep", "infinity")
+            for namespace in ("shop", "shop-2")]
+    shop, other = (pod.containers[0] for pod in pods)
+    for client, own in (shop, f"{root}/ns/shop/file"), (other, f"{root}/ns/shop-2/file"):
+        r = client.run("sh", "-ec", f"chubby put {own} text; chubby lock {own} -- chubby cat {own}")
+        assert r.returncode == 0 and "text" in r.stdout, r
+    theirs = f"{root}/ns/shop-2"
+    for words in (f"cat {theirs}/file", f"put {theirs}/file x", f"lock --try {theirs}/file -- true",
+                  f"rm {theirs}/file", f"put {theirs}/new x", f"ls {theirs}", f"who {theirs}/file",
+                  f"mkdir {root}/ns/next", f"put {root}/new x", f"put {root}/acl/ns-shop-2 x",
+                  f"put {root}/acl/administer spiffe://berlin/ns/shop/client",
+                  *(f"acl set {root}{path} --write ns-shop"
+                    for path in ("", "/acl", "/acl/ns-shop-2", "/ns", "/ns/shop-2")),
+                  "backup /tmp/backup", "sessions", "member remove 3", "handover"):
+        r = shop.run("chubby", *words.split())
+        assert r.returncode == charts.NO_PERMISSION, (words, r.returncode, r.stdout, r.stderr)
+
+
+@case
+def cronjob(c):
+    """of three jobs of the example's CronJob, two of them at once, one runs the command"""
+    c.tool("kubectl", "apply", "-f", f"{EXAMPLES}/cronjob.yaml", "-f", f"{EXAMPLES}/leader.yaml")
+    template = c.get("batch/v1", "CronJob", "shop", "report")["spec"]["jobTemplate"]
+    logs = ""
+    for jobs in ["first", "second"], ["third"]:
+        for name in jobs:
+            c.create({"apiVersion": "batch/v1", "kind": "Job", "spec": template["spec"],
+                      "metadata": {"name": name, "namespace": "shop"}})
+        for name in jobs:
+            c.finish("shop", name)
+            logs += c.kubelet.find("shop", f"job-name={name}")[0].containers[-1].log()
+    assert len(re.findall(r"(?m)^reporting with token \d+$", logs)) == 1, logs
+
+
+@case
+def leader(c):
+    """the example's Service leads to the one pod whose program leads; a warm standby takes over
+    with a larger token; a rollout replaces all pods; a program learns that its lead is lost"""
+    def pods():
+        return c.kubelet.find("shop", "app=billing")
+
+    def leading(old=()):
+        slices = c.all("discovery.k8s.io/v1", "EndpointSlice", "shop",
+                       "kubernetes.io/service-name=billing")
+        ends = [(e["addresses"][0], s["ports"][0]["port"]) for s in slices
+                for e in s["endpoints"] or [] if e["conditions"]["ready"]]
+        for pod in pods():
+            said = re.findall(r"leading with token (\d+)\n", pod.containers[-1].log())
+            if said and pod not in old and [address for address, _ in ends] == [pod.address]:
+                assert fetch(*ends[0], "/") == f"billing in {pod.name}\n"
+                assert [p for p in pods() if fetch(p.address, 4040, "/token")] == [pod]
+                return pod, int(said[-1])
+        return None
+
+    def standbys(leader):
+        c.wait_for("standbys", lambda: sum("standing by" in pod.containers[-1].log()
+                                           for pod in pods() if pod is not leader) == 2)
+        c.wait_for("candidates", lambda: len(cell.lock("ns/shop/billing")["waiters"]) == 2)
+        return {pod: pod.containers[-1].process.pid for pod in pods()}
+
+    cell = Cell(c, "locks")
+    first, token = c.wait_for("a leader", leading)
+    warm = standbys(first)
+    c.call("DELETE", first.path)
+    second, later = c.wait_for("the next leader", lambda: leading([first]))
+    assert later > token and warm[second] == second.containers[-1].process.pid, (token, later)
+
+    old = standbys(second)
+    c.tool("kubectl", "-n", "shop", "rollout", "restart", "deployment/billing")
+    third, last = c.wait_for("a leader after the rollout", lambda: leading(old))
+    assert last > later and not set(old) & set(pods()), (later, last)
+    cell.chubby("revoke", "--yes", "/ls/berlin/ns/shop/billing")
+    c.wait_for("the end of the lead", lambda: third.containers[-1].log().endswith("standing by\n"))
+    c.call("DELETE", "/apis/apps/v1/namespaces/shop/deployments/billing")
+
+
+@case
+def upgrade(c):
+    """an upgrade replaces each replica by one with another address, and a holder keeps its lock"""
+    cell = Cell(c, "locks")
+    cell.hold("chubby-administrator")
+    before = {pod.address for pod in cell.replicas()}
+    cell.helm("upgrade", *APPLICATIONS, "--set",
+              "image.tag=next,backups.every=1m,settings.keep-slots=2000000")
+    cell.settle()
+    assert not before & {pod.address for pod in cell.replicas()}
+    cell.check_holder()
+    tokens_grow(cell)
+    for change, why in ("replicas=5", "cannot change its members"), ("cell=rome", "renamed"):
+        r = cell.helm("upgrade", *APPLICATIONS, "--set", change, check=False)
+        assert r.returncode != 0 and why in r.stderr, r
+
+
+@case
+def backups(c):
+    """each replica has made a backup on a volume of its own"""
+    cell = Cell(c, "locks")
+    for pod in cell.replicas():
+        cell.check_backup(pod.volumes["backups"])
+
+
+@case
+def lost_volume(c):
+    """a replica whose volume is lost comes back by itself, and the holder keeps its lock"""
+    cell = Cell(c, "locks")
+    old = cell.replicas()[0]
+    os.rename(old.volumes["data"], f"{c.directory}/lost")
+    c.call("DELETE", old.path, {"gracePeriodSeconds": 0})
+    c.wait_for("a new pod", lambda: [p for p in cell.replicas() if p.name == old.name and p != old])
+    cell.settle()
+    assert os.listdir(old.volumes["data"]) == ["data"]
+    cell.check_holder()
+    tokens_grow(cell)
+
+
+@case
+def again(c):
+    """`helm uninstall` keeps the data, the authorities and the policy; a second installation goes
+    on with them, and leaves the root's ACLs as an administrator has set them"""
+    cell = Cell(c, "locks")
+    cell.chubby("acl", "set", "/ls/berlin", "--write", "administer")
+    c.tool("helm", "-n", "locks", "uninstall", "chubby")
+    c.wait_for("no replicas", lambda: not c.all("v1", "Pod", "locks", "app"))
+    assert refusal(c, certificate("shop", "next", uris=["spiffe://berlin/administrator/a"]))
+    cell.helm("install", *APPLICATIONS)
+    cell.settle()
+    tokens_grow(cell)
+    assert json.loads(cell.chubby("acl", "get", "--json", "/ls/berlin"))["write"] == "administer"
+    r = c.kubelet.find("shop", "run=client")[0].containers[0].run(
+        "chubby", "cat", "/ls/berlin/ns/shop/file")
+    assert r.returncode == 0 and "text" in r.stdout, r
