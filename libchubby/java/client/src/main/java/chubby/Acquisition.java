@@ -23,6 +23,7 @@ final class Acquisition {
     private final Cell cell;
     private Handle handle;
     private boolean isQueued;
+    private boolean usesSpares;
 
     Acquisition(Cell cell, String path, LockOptions options) {
         this.cell = cell;
@@ -31,11 +32,23 @@ final class Acquisition {
         acquire = options.request();
     }
 
+    /** For a lock of the application, whose {@link #open} stays as it is. */
+    static Acquisition ofLock(Cell cell, String path, LockOptions options) {
+        Acquisition acquisition = new Acquisition(cell, path, options);
+        acquisition.usesSpares = true;
+        return acquisition;
+    }
+
     Acquisition start() {
         synchronized (cell) {
             try {
-                handle = new Handle(onlySession != null ? onlySession : cell.session());
-                handle.open(open, this::opened);
+                Session session = onlySession != null ? onlySession : cell.session();
+                handle = usesSpares ? session.spares.take(open.getPath()) : new Handle(session);
+                if (handle.id == null) {
+                    handle.open(open, this::opened);
+                } else {
+                    opened(null, null);
+                }
             } catch (ChubbyException e) {
                 result.completeExceptionally(e);
             }

@@ -229,7 +229,7 @@ public final class ChubbyClient implements AutoCloseable {
      * @throws InterruptedException if the thread is interrupted, which ends the wait
      */
     public FencedLock lock(String path, LockOptions options) throws InterruptedException {
-        return new Acquisition(cellOf(path), path, options).start().await(Deadline.NEVER);
+        return Acquisition.ofLock(cellOf(path), path, options).start().await(Deadline.NEVER);
     }
 
     /**
@@ -271,7 +271,7 @@ public final class ChubbyClient implements AutoCloseable {
         Cell cell = cellOf(path);
         boolean isTry = timeout.isZero() || timeout.isNegative();
         Deadline deadline = isTry ? cell.callDeadline() : Deadline.after(timeout);
-        Acquisition acquisition = new Acquisition(cell, path, options);
+        Acquisition acquisition = Acquisition.ofLock(cell, path, options);
         acquisition.acquire.setTryOnly(isTry);
         return Optional.ofNullable(acquisition.start().await(deadline));
     }
@@ -286,7 +286,7 @@ public final class ChubbyClient implements AutoCloseable {
     public CompletableFuture<FencedLock> lockAsync(String path, LockOptions options) {
         Acquisition acquisition;
         try {
-            acquisition = new Acquisition(cellOf(path), path, options);
+            acquisition = Acquisition.ofLock(cellOf(path), path, options);
         } catch (ChubbyException e) {
             return CompletableFuture.failedFuture(e);
         }

@@ -7,11 +7,16 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeoutException;
 
 /**
- * An open node. Each attempt to take a lock has a handle of its own, so closing it is the only way
- * back: from a grant, from the queue, and from a call whose answer has not come yet. The monitor
- * of the cell guards it.
+ * An open node. Each attempt to take a lock has a Handle of its own, so closing it is the only way
+ * back: from a grant, from the queue, and from a call whose answer has not come yet. The cell's
+ * handle may then pass to another Handle: see {@link SpareHandles}. The monitor of the cell guards
+ * it.
  */
 final class Handle {
+    /** For which lock the cell's handle may serve again, and how long. */
+    record Reuse(String path, Deadline until) {
+    }
+
     final Session session;
     final long number;
     ByteString id;
@@ -21,6 +26,8 @@ final class Handle {
     String loss;
     /** Runs once, when the lock is lost or the handle is closed. */
     Runnable onLoss;
+    /** Null if the cell's handle serves only this attempt. */
+    Reuse reuse;
 
     private Calls.Call call;
     private boolean wasRepeated;
@@ -31,8 +38,12 @@ final class Handle {
     private CompletableFuture<Void> closed;
 
     Handle(Session session) {
+        this(session, ++session.lastHandleNumber);
+    }
+
+    private Handle(Session session, long number) {
         this.session = session;
-        number = ++session.lastHandleNumber;
+        this.number = number;
         session.handles.put(number, this);
     }
 
@@ -69,6 +80,12 @@ final class Handle {
             if (answer != null && answer.hasOpen()) {
                 id = answer.getOpen().getHandle();
                 instance = answer.getOpen().getStat().getInstance();
+            }
+            // A spare handle would keep an ephemeral node alive. The push that ends a wait could
+            // come during the next attempt, and a repeated Acquire may have waited unnoticed.
+            if (answer == null || wasRepeated || answer.getOpen().getStat().getEphemeral()
+                    || answer.getAcquire().getTicket() != 0) {
+                reuse = null;
             }
             if (closed != null) {
                 sendClose();
@@ -160,6 +177,7 @@ final class Handle {
                 return closed;
             }
             closed = new CompletableFuture<>();
+            boolean isHeld = grant != null && loss == null;
             delivery = null;
             waiter = null;
             lose("the lock was released");
@@ -169,11 +187,30 @@ final class Handle {
                 session.calls.withdraw(call);
                 call = null;
             }
-            if (call == null) {
+            if (call == null && isHeld && session.spares.mayServeAgain(this)) {
+                session.calls.start(Request.release(id), this::released);
+            } else if (call == null) {
                 sendClose();
             }
             return closed;
         }
+    }
+
+    /**
+     * A release that succeeds proves that the grant was not lost. So no news of a loss can come
+     * that the next grant would take for its own.
+     */
+    private void released(ServerEnvelope answer, ChubbyException failure) {
+        if (failure != null) {
+            sendClose();
+            return;
+        }
+        Handle next = new Handle(session, number);
+        next.id = id;
+        next.instance = instance;
+        next.reuse = reuse;
+        session.spares.keep(next);
+        closed.complete(null);
     }
 
     private void sendClose() {

@@ -24,22 +24,33 @@ import java.net.URI;
 import java.net.URISyntaxException;
 import java.nio.file.Path;
 import java.security.cert.CertificateException;
+import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.function.Consumer;
 
 /**
- * A connection of its own to one replica, with one Session stream. Apart from the constructor, all
- * methods and all callbacks run with the monitor of the cell.
+ * A connection of its own to one replica, with one lane of a Sessions stream. Apart from the
+ * constructor, all methods and all callbacks run with the monitor of the cell.
+ *
+ * <p>A message costs both sides more than a request in it. So a request leaves at once only if the
+ * link is idle. Otherwise it joins a batch, which leaves when the next message arrives, or after a
+ * millisecond.
  */
 final class Link {
     private static final Metadata.Key<byte[]> DETAILS =
             Metadata.Key.of("grpc-status-details-bin", Metadata.BINARY_BYTE_MARSHALLER);
     private static final int STATUS_DETAILS_FIELD = 3;
-    static final MethodDescriptor<byte[], byte[]> SESSION =
+    private static final int BATCH_MS = 1;
+    /** With one more request, a batch is still within the cell's limits for a message. */
+    private static final int BATCH_BYTES = 256 * 1024;
+    private static final int BATCH_REQUESTS = 1024;
+    static final int LANE = 1;
+    static final MethodDescriptor<byte[], byte[]> SESSIONS =
             MethodDescriptor.newBuilder(new Bytes(), new Bytes())
                     .setType(MethodDescriptor.MethodType.BIDI_STREAMING)
-                    .setFullMethodName("chubby.v1.Chubby/Session").build();
+                    .setFullMethodName("chubby.v1.Chubby/Sessions").build();
 
     final String address;
     Consumer<ServerEnvelope> onPush = push -> { };
@@ -50,6 +61,10 @@ final class Link {
     private final ManagedChannel channel;
     private final ClientCall<byte[], byte[]> stream;
     private final Map<Long, Consumer<ServerEnvelope>> unanswered = new HashMap<>();
+    private final Wire.Lanes.Builder batch = Wire.Lanes.newBuilder();
+    private int batchBytes;
+    private boolean isIdle = true;
+    private boolean hasTimer;
     private long lastId;
     private boolean isClosed;
 
@@ -71,15 +86,48 @@ final class Link {
             throw new ChubbyException(ErrorCode.INVALID_ARGUMENT,
                     "gRPC cannot connect to " + address + ": " + e, e);
         }
-        stream = channel.newCall(SESSION, CallOptions.DEFAULT);
+        stream = channel.newCall(SESSIONS, CallOptions.DEFAULT);
         stream.start(new Listener(), new Metadata());
         stream.request(Integer.MAX_VALUE);
     }
 
     void send(ClientEnvelope.Builder request, Consumer<ServerEnvelope> onAnswer) {
-        if (!isClosed) {
-            unanswered.put(++lastId, onAnswer);
-            stream.sendMessage(request.setCallId(lastId).build().toByteArray());
+        if (isClosed) {
+            return;
+        }
+        unanswered.put(++lastId, onAnswer);
+        ByteString envelope = request.setCallId(lastId).build().toByteString();
+        batch.addLanes(Wire.Lane.newBuilder().setLane(LANE).setEnvelope(envelope));
+        batchBytes += envelope.size();
+        if (isIdle || batchBytes >= BATCH_BYTES || batch.getLanesCount() >= BATCH_REQUESTS) {
+            flush();
+        } else if (!hasTimer) {
+            hasTimer = true;
+            cell.later(BATCH_MS, () -> {
+                hasTimer = false;
+                flush();
+            });
+        }
+    }
+
+    private void flush() {
+        if (!isClosed && batch.getLanesCount() > 0) {
+            byte[] message = batch.build().toByteArray();
+            batch.clear();
+            batchBytes = 0;
+            isIdle = false;
+            stream.sendMessage(message);
+        }
+    }
+
+    private void received(ServerEnvelope envelope) {
+        Consumer<ServerEnvelope> onAnswer = unanswered.remove(envelope.getCallId());
+        if (onAnswer != null) {
+            onAnswer.accept(envelope);
+        } else if (envelope.getCallId() == 0 && envelope.hasError()) {
+            end(envelope.getError());
+        } else if (envelope.getCallId() == 0 && !isClosed) {
+            onPush.accept(envelope);
         }
     }
 
@@ -129,22 +177,26 @@ final class Link {
     private final class Listener extends ClientCall.Listener<byte[]> {
         @Override
         public void onMessage(byte[] message) {
-            ServerEnvelope envelope;
+            List<ServerEnvelope> envelopes = new ArrayList<>();
             try {
-                envelope = ServerEnvelope.parseFrom(message);
+                for (Wire.Lane part : Wire.Lanes.parseFrom(message).getLanesList()) {
+                    if (!part.getEnvelope().isEmpty()) {
+                        envelopes.add(ServerEnvelope.parseFrom(part.getEnvelope()));
+                    }
+                    if (part.getEnd()) {
+                        envelopes.add(ServerEnvelope.newBuilder().setError(error(
+                                Wire.Code.UNAVAILABLE, "the server has ended the stream")).build());
+                    }
+                }
             } catch (InvalidProtocolBufferException e) {
                 onClose(Status.INTERNAL.withCause(e), new Metadata());
                 return;
             }
             synchronized (cell) {
-                Consumer<ServerEnvelope> onAnswer = unanswered.remove(envelope.getCallId());
-                if (onAnswer != null) {
-                    onAnswer.accept(envelope);
-                } else if (envelope.getCallId() == 0 && envelope.hasError()) {
-                    end(envelope.getError());
-                } else if (envelope.getCallId() == 0 && !isClosed) {
-                    onPush.accept(envelope);
-                }
+                // After several answers, several requests will follow.
+                isIdle = envelopes.size() == 1;
+                envelopes.forEach(Link.this::received);
+                flush();
             }
         }
 

@@ -44,6 +44,11 @@ record Request(Kind kind, BiConsumer<ClientEnvelope.Builder, Header.Builder> wri
                 envelope.setAcquire(acquire.setHeader(header.setGuardSequencer(guard))));
     }
 
+    static Request release(ByteString handle) {
+        return new Request(Kind.CHANGE, (envelope, header) -> envelope.setRelease(
+                Wire.ReleaseRequest.newBuilder().setHeader(header).setHandle(handle)));
+    }
+
     static Request glance(ByteString handle, long ticket) {
         return new Request(Kind.GLANCE, (envelope, header) -> envelope.setWait(Wire.WaitRequest
                 .newBuilder().setHeader(header).setHandle(handle).setTicket(ticket).setWaitMs(1)));

@@ -19,10 +19,14 @@ import java.util.concurrent.ThreadLocalRandom;
  *
  * <p>A master with many clients tells them over how much time to spread their return. A session
  * for which no caller waits then rests for a random part of it, and asks one replica at a time.
+ * A connection costs both sides far more than a question. If a crowd answered each delay with new
+ * connections, the delays would grow until all leases had expired.
  */
 final class Search {
     private static final int QUESTION_MS = 2000;
-    private static final int ANSWER_MS = QUESTION_MS + 3000;
+    private static final int ANSWER_MS = 3000;
+    /** Stands for half of the lease, once that has expired. */
+    private static final int QUEUE_MS = 4000;
     private static final int SURVEY_MS = 3000;
     /** Time for an election, in which a crowd should not ask. */
     private static final int ELECTION_MS = 500;
@@ -62,6 +66,8 @@ final class Search {
     private final String lostAddress;
     private final Map<String, Server> servers = new LinkedHashMap<>();
     private final List<Server> given = new ArrayList<>();
+    /** Until then a master that has the session's link gets no second connection. */
+    private final long sparedUntilMs;
     private long restUntilMs;
     private long choseMs;
     private int chosen;
@@ -84,6 +90,7 @@ final class Search {
         }
         order.forEach(address -> servers.computeIfAbsent(address, Server::new));
         route.servers().forEach(address -> given.add(servers.get(address)));
+        sparedUntilMs = Deadline.nowMs() + queueMs();
         long mostMs = Math.min(session.returnWithinMs, session.leaseLeftMs() / 2);
         if (mostMs > 0) {
             restUntilMs = Deadline.nowMs() + ThreadLocalRandom.current()
@@ -133,6 +140,10 @@ final class Search {
                     if (!server.isChosen || server == master) {
                         continue;
                     }
+                    if (now < sparedUntilMs && session.isLinkedTo(server.address)) {
+                        wakeMs = Math.min(wakeMs, sparedUntilMs);
+                        continue;
+                    }
                     if (server.dueMs <= now && server.isAsked) {
                         ended(server, Link.error(Wire.Code.UNAVAILABLE, "no answer"));
                         wakeMs = now;
@@ -149,6 +160,15 @@ final class Search {
         }
     }
 
+    /**
+     * Returns how long a server may be busy with the others of a crowd. The rest of the lease is
+     * for another connection.
+     */
+    private long queueMs() {
+        long leftMs = session.leaseLeftMs();
+        return session.returnWithinMs == 0 ? 0 : leftMs > 0 ? leftMs / 2 : QUEUE_MS;
+    }
+
     private boolean isCalmCrowd() {
         return session.returnWithinMs > 0 && session.isCalm();
     }
@@ -159,9 +179,12 @@ final class Search {
             return restUntilMs;
         }
         long gapMs = chosen < 2 ? 0 : 200;
-        if (session.returnWithinMs > 0 && chosen > 0) {
+        if (isCalmCrowd() && chosen > 0) {
+            // It only has to be back before its lease expires.
+            gapMs = Math.min(queueMs() / 2, QUEUE_MS);
+        } else if (session.returnWithinMs > 0 && chosen > 0) {
             long leftMs = session.leaseLeftMs();
-            gapMs = Math.min((isCalmCrowd() ? 1000L : 500L) << Math.min(chosen - 1, 4),
+            gapMs = Math.min(500L << Math.min(chosen - 1, 4),
                     leftMs > 0 ? leftMs / ASKED_IN_TIME : Long.MAX_VALUE);
         }
         boolean allFailed = servers.values().stream().filter(server -> server.isChosen)
@@ -207,7 +230,7 @@ final class Search {
 
     private void ask(Server server) {
         server.isAsked = true;
-        server.dueMs = Deadline.nowMs() + ANSWER_MS;
+        server.dueMs = Deadline.nowMs() + QUESTION_MS + Math.max(ANSWER_MS, queueMs());
         server.link.send(ClientEnvelope.newBuilder().setFindMaster(FindMasterRequest.newBuilder()
                 .setCell(cell.wantedName()).setCellId(cellId).setLostEpoch(session.epoch)
                 .setWaitMs(master == null ? QUESTION_MS : 0)), answer -> answered(server, answer));

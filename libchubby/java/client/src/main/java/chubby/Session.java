@@ -34,6 +34,7 @@ final class Session {
     final Cell cell;
     final Calls calls = new Calls(this);
     final Map<Long, Handle> handles = new HashMap<>();
+    final SpareHandles spares = new SpareHandles(this);
     /** What each server said last, for the message of a timeout. */
     final Map<String, String> troubles = new TreeMap<>();
     List<String> members = List.of();
@@ -49,6 +50,8 @@ final class Session {
     private long id;
     private Link link;
     private String lastAddress;
+    /** The address that the last master gave as its own. */
+    private String masterAddress;
     /** The limit of the cell that keeps the session from beginning, or null. */
     private ChubbyException limit;
     private boolean isReady;
@@ -78,6 +81,11 @@ final class Session {
     /** Tells whether no caller expects an answer soon. */
     boolean isCalm() {
         return exists() && calls.areAllHeld();
+    }
+
+    /** Tells whether the session has a link to this server, though perhaps a silent one. */
+    boolean isLinkedTo(String address) {
+        return link != null && (address.equals(link.address) || address.equals(masterAddress));
     }
 
     Link readyLink() {
@@ -298,6 +306,7 @@ final class Session {
         link.onPush = this::pushed;
         link.onEnd = this::dropLink;
         lastAddress = link.address;
+        masterAddress = reply.getAddress();
         members = reply.getServersList();
         epoch = reply.getEpoch();
         needsMaster = false;

@@ -6,12 +6,14 @@ import static chubby.Checks.run;
 import static chubby.Checks.utf8;
 import static chubby.Checks.waitFor;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import chubby.internal.Wire;
 import chubby.testing.DevCell;
 import java.io.IOException;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -35,6 +37,105 @@ class FaultTest {
 
     private ChubbyClient connect() {
         return builder.servers(relay.address()).build();
+    }
+
+    /** Takes a lock until its handle is one that has served a grant before. */
+    private static FencedLock lockWithSpare(ChubbyClient client, String path) throws Exception {
+        FencedLock[] last = {client.lock(path)};
+        waitFor("a handle that serves again", () -> {
+            FencedLock former = last[0];
+            long token = former.token();
+            former.close();
+            last[0] = client.lock(path);
+            former.close();
+            assertFalse(former.isHeld());
+            assertEquals(token, former.token());
+            assertTrue(last[0].token() > token);
+            return last[0].handle.number == former.handle.number;
+        });
+        return last[0];
+    }
+
+    @Test
+    void aSpareHandleServesAgainAndIsClosedInTheEnd() throws Exception {
+        String path = "/ls/local/again";
+        AtomicInteger open = new AtomicInteger();
+        relay.passes = request -> {
+            open.addAndGet(request.hasOpen() ? 1 : request.hasClose() ? -1 : 0);
+            return true;
+        };
+        try (ChubbyClient client = connect()) {
+            FencedLock lock = lockWithSpare(client, path);
+            assertTrue(client.checkSequencer(lock.sequencer()).isPresent());
+            assertTrue(client.tryLock(path).isEmpty());
+            lock.close();
+            lockWithSpare(client, path).close();
+            assertTrue(client.delete(path));
+            lock = client.lock(path);
+            assertTrue(client.read(path).isPresent());
+            lock.close();
+            lockWithSpare(client, path).close();
+            waitFor("a Close for each Open", () -> open.get() <= 0);
+        }
+    }
+
+    @Test
+    void aRefusedReleaseIsReplacedByAClose() throws Exception {
+        String path = "/ls/local/refused-release";
+        AtomicInteger refusals = new AtomicInteger();
+        relay.passes = request -> {
+            if (request.hasRelease()) {
+                refusals.incrementAndGet();
+                relay.refuse(request, Wire.Code.RESOURCE_EXHAUSTED);
+            }
+            return !request.hasRelease();
+        };
+        try (ChubbyClient client = connect()) {
+            waitFor("a Release", () -> {
+                FencedLock lock = client.lock(path);
+                lock.release().get();
+                assertTrue(client.checkSequencer(lock.sequencer()).isEmpty());
+                return refusals.get() > 0;
+            });
+        }
+    }
+
+    @Test
+    void requestsShareMessages() throws Exception {
+        try (ChubbyClient client = connect()) {
+            Session session = client.lock("/ls/local/batch").handle.session;
+            CompletableFuture<Wire.ServerEnvelope> last = new CompletableFuture<>();
+            synchronized (session.cell) {
+                for (int i = 0; i < 100; i++) {
+                    session.calls.start(Request.read("/ls/local/batch"), (answer, failure) -> { });
+                }
+                session.calls.start(Request.read("/ls/local/batch"), Cell.completing(last));
+            }
+            last.get();
+            assertTrue(relay.largestBatch >= 100, relay.largestBatch + " requests");
+        }
+    }
+
+    @Test
+    void aCrowdGivesASlowMasterHalfOfTheRemainingLease() throws Exception {
+        builder.lease(Duration.ofSeconds(4));
+        relay.returnWithinMs = 1;
+        try (ChubbyClient client = connect()) {
+            Session session = client.lock("/ls/local/crowd").handle.session;
+            AtomicInteger lost = new AtomicInteger();
+            CompletableFuture<Long> leftMs = new CompletableFuture<>();
+            relay.passes = request -> {
+                if (request.hasFindMaster() && lost.get() > 0) {
+                    synchronized (session.cell) {
+                        leftMs.complete(session.leaseLeftMs());
+                    }
+                }
+                return !request.hasKeepAlive() || lost.getAndIncrement() > 0;
+            };
+            // The silence is noticed after half of the lease. A busy machine only asks later.
+            assertTrue(leftMs.get() <= 1100, leftMs.get() + " ms of the lease were left");
+            assertTrue(client.read("/ls/local/crowd").isPresent());
+        }
     }
 
     @Test

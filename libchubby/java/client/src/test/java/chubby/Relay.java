@@ -12,6 +12,8 @@ import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.net.InetSocketAddress;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.function.Predicate;
 
 /** Stands before a cell of one replica, and lets a test lose or refuse single messages. */
@@ -19,6 +21,10 @@ final class Relay implements AutoCloseable {
     /** Decides whether a request is passed on. */
     volatile Predicate<ClientEnvelope> passes = request -> true;
     volatile boolean losesPushes;
+    /** If it is not 0, the cell seems to have a crowd of clients. */
+    volatile int returnWithinMs;
+    /** The most requests that one message has had. */
+    volatile int largestBatch;
 
     private final Threads threads = new Threads();
     private final Cell cell = new Cell(null, threads, "local");
@@ -30,7 +36,7 @@ final class Relay implements AutoCloseable {
         this.replica = replica;
         server = NettyServerBuilder.forAddress(new InetSocketAddress("127.0.0.1", 0))
                 .addService(ServerServiceDefinition.builder("chubby.v1.Chubby")
-                        .addMethod(Link.SESSION, this::serve).build()).build().start();
+                        .addMethod(Link.SESSIONS, this::serve).build()).build().start();
     }
 
     String address() {
@@ -40,8 +46,8 @@ final class Relay implements AutoCloseable {
     /** Refuses a request that is not passed on. */
     void refuse(ClientEnvelope request, Wire.Code code) {
         synchronized (cell) {
-            newest.sendMessage(ServerEnvelope.newBuilder().setCallId(request.getCallId())
-                    .setError(Link.error(code, "the relay refuses")).build().toByteArray());
+            answer(newest, ServerEnvelope.newBuilder().setCallId(request.getCallId())
+                    .setError(Link.error(code, "the relay refuses")));
         }
     }
 
@@ -67,7 +73,12 @@ final class Relay implements AutoCloseable {
         return new ServerCall.Listener<>() {
             @Override
             public void onMessage(byte[] bytes) {
-                ClientEnvelope request = parse(bytes);
+                List<ClientEnvelope> requests = parse(bytes);
+                largestBatch = Math.max(largestBatch, requests.size());
+                requests.forEach(this::pass);
+            }
+
+            private void pass(ClientEnvelope request) {
                 if (passes.test(request)) {
                     synchronized (cell) {
                         link.send(request.toBuilder(), reply ->
@@ -90,9 +101,13 @@ final class Relay implements AutoCloseable {
         };
     }
 
-    private static ClientEnvelope parse(byte[] bytes) {
+    private static List<ClientEnvelope> parse(byte[] bytes) {
         try {
-            return ClientEnvelope.parseFrom(bytes);
+            List<ClientEnvelope> requests = new ArrayList<>();
+            for (Wire.Lane part : Wire.Lanes.parseFrom(bytes).getLanesList()) {
+                requests.add(ClientEnvelope.parseFrom(part.getEnvelope()));
+            }
+            return requests;
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
@@ -101,9 +116,15 @@ final class Relay implements AutoCloseable {
     private void answer(ServerCall<byte[], byte[]> call, ServerEnvelope.Builder reply) {
         if (reply.hasFindMaster()) {
             reply.getFindMasterBuilder().setAddress(address()).clearServers().addServers(address());
+        } else if (reply.hasCreateSession()) {
+            reply.getCreateSessionBuilder().setReturnWithinMs(returnWithinMs);
+        } else if (reply.hasKeepAlive()) {
+            reply.getKeepAliveBuilder().setReturnWithinMs(returnWithinMs);
         }
         if (call == newest) {
-            call.sendMessage(reply.build().toByteArray());
+            call.sendMessage(Wire.Lanes.newBuilder().addLanes(Wire.Lane.newBuilder()
+                    .setLane(Link.LANE).setEnvelope(reply.build().toByteString())).build()
+                    .toByteArray());
         }
     }
 
