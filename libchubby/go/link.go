@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
@@ -19,6 +20,7 @@ type link struct {
 	ctx     context.Context
 	drop    context.CancelCauseFunc
 	answers atomic.Uint64 // counts them, to tell a busy master from a silent one
+	woken   atomic.Int64  // the number of answers in the last message
 	queued  chan struct{} // wakes the writer
 
 	mu      sync.Mutex
@@ -72,7 +74,7 @@ func (k *link) write(stream grpc.ClientStream) {
 		case <-k.ctx.Done():
 			return
 		}
-		runtime.Gosched() // The callers that one message has woken get into one message again.
+		k.gather()
 		k.mu.Lock()
 		batch := k.queue
 		k.queue = nil
@@ -95,12 +97,37 @@ func (k *link) write(stream grpc.ClientStream) {
 	}
 }
 
+// gather lets the callers that one message has woken get into one message again, and so into one
+// write of the log. Only after many answers is that worth waiting for.
+func (k *link) gather() {
+	const many = 8
+	defer runtime.Gosched()
+	woken := int(k.woken.Swap(0))
+	if woken < many {
+		return
+	}
+	for over := time.After(time.Millisecond); ; {
+		k.mu.Lock()
+		queued := len(k.queue)
+		k.mu.Unlock()
+		if queued >= woken {
+			return
+		}
+		select {
+		case <-k.queued:
+		case <-over:
+			return
+		}
+	}
+}
+
 func (k *link) read(stream grpc.ClientStream, s *session) error {
 	for {
 		message := new(pb.Lanes)
 		if err := stream.RecvMsg(message); err != nil {
 			return k.conn.explain(err)
 		}
+		k.woken.Store(int64(len(message.Lanes)))
 		for _, part := range message.Lanes {
 			envelope := new(pb.ServerEnvelope)
 			if err := proto.Unmarshal(part.Envelope, envelope); err != nil {

@@ -250,8 +250,8 @@ func (s *session) pause(vain int, why error) {
 		return
 	}
 	// A queue at the master costs libchubby only time, but here it costs the locks, since there is
-	// no grace period. So the crowd spreads wider than it must. The rest of the lease is for the search.
-	most := min(4*s.returnWithin, s.leaseLeft()/5*3)
+	// no grace period. So the crowd spreads wider than the master asks.
+	most := min(4*s.returnWithin, s.leaseLeft()/5*3) // The rest of the lease is for the search.
 	if most <= 0 {
 		return
 	}
