@@ -269,8 +269,10 @@ static void answer_as_host(struct host *h, const struct request *r)
 	static const uint8_t piece[WIRE_BACKUP_PIECE_BYTES];
 	static struct engine_status status;
 	char why[WIRE_TEXT_MAX_BYTES];
-	struct reply reply = {.kind = r->kind, .backup.data = {piece, sizeof(piece)}};
+	struct reply reply = {.kind = r->kind};
 
+	if (r->kind == MESSAGE_BACKUP)
+		reply.backup.data = (struct bytes){piece, sizeof(piece)};
 	if (!engine_refuses(h->engine, r, &reply, why) && r->kind == MESSAGE_STATUS) {
 		engine_status(h->engine, h->at, r, &status);
 		reply = status.reply;
