@@ -149,6 +149,18 @@ func TestHandleServesAgain(t *testing.T) {
 	equal(t, idle, 0)
 }
 
+func TestUnlockPassesStalledChange(t *testing.T) {
+	ctx, _, a, b := start(t)
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	must(a.Write(ctx, path, nil))
+	for range a.Stall() - 1 {
+		must(a.Write(ctx, path, nil))
+	}
+	is(t, must(a.Lock(ctx, path)).Unlock(ctx), nil)
+	must(b.TryLock(ctx, path))
+}
+
 func TestLoss(t *testing.T) {
 	ctx, cell, a, _ := start(t)
 	revoked := must(a.Lock(ctx, path, chubby.LockDelay(0)))

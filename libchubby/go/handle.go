@@ -55,7 +55,10 @@ func (s *session) releaseAndKeep(path string, h *handle) bool {
 	if !time.Now().Before(h.reusableUntil) {
 		return false
 	}
-	_, err := s.call(s.ctx, change, func(header *pb.Header) *pb.ClientEnvelope {
+	// Unlike a Close, a Release needs a number, for which it may wait behind an unanswered change.
+	ctx, cancel := context.WithDeadline(s.ctx, h.reusableUntil)
+	defer cancel()
+	_, err := s.call(ctx, change, func(header *pb.Header) *pb.ClientEnvelope {
 		return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_Release{
 			Release: &pb.ReleaseRequest{Header: header, Handle: h.bytes}}}
 	})
