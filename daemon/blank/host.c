@@ -137,6 +137,15 @@ static void serve_init(struct host *h, const struct net_event *ev)
 	free(trouble);
 }
 
+/* Returns the error for a request that only a member answers. Where the master is wanted, it is
+ * the one that makes clients go on to the next server. */
+static enum error refusal_of(enum message_kind kind)
+{
+	return kind == MESSAGE_FIND_MASTER || kind == MESSAGE_STATUS || kind == MESSAGE_INIT_CELL
+		       ? ERROR_UNAVAILABLE
+		       : ERROR_NOT_MASTER;
+}
+
 static void serve(struct host *h, const struct net_event *ev)
 {
 	const struct bytes cell = bytes_of_text(h->config->new_cell);
@@ -144,7 +153,7 @@ static void serve(struct host *h, const struct net_event *ev)
 	char why[WIRE_TEXT_MAX_BYTES];
 
 	if (r->kind != MESSAGE_INIT_CELL || h->has_ended) {
-		refuse(h, ev, ERROR_UNAVAILABLE, h->has_ended ? "this replica starts" : WAITS);
+		refuse(h, ev, refusal_of(r->kind), h->has_ended ? "this replica starts" : WAITS);
 	} else if (h->config->tls != NULL && !master_is_named_administrator(cell, r->principal)) {
 		snprintf(why, sizeof(why),
 			 "only spiffe://%s/administrator/NAME may make this cell: see `chubby pki "

@@ -135,10 +135,12 @@ def interrupted():
         c.refuses(1, "member replace", *c.command())
         assert not c.has_store(3)
 
-        # The advice works while the blank replica runs.
+        # Clients go on past the blank replica, and the advice works while it runs.
+        servers = ",".join(map(c.clients_at, (3, 1, 2)))
+        c.chubby("lock", "--timeout", "30s", "/ls/local/job", "--", "true", servers=servers)
         token = json.loads(c.chubby("member", "replace", "3", "--json", "--timeout", "30s",
-                                    servers=c.servers).stdout)["token"]
-        subprocess.run([cells.CHUBBYD, "join", "--data", c.directory(3), "--from", c.servers,
+                                    servers=servers).stdout)["token"]
+        subprocess.run([cells.CHUBBYD, "join", "--data", c.directory(3), "--from", servers,
                         "--token", token], check=True, capture_output=True, timeout=90)
         assert c.has_store(3)
 
