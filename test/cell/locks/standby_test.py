@@ -114,7 +114,8 @@ def clock_stood_still(c):
     cells.wait_for("the waiter", lambda: is_queued(c, p))
     pause(p)
     resume_when_expired(c, p)
-    assert "still waiting" in p.stderr.readline()
+    said = p.stderr.readline()
+    assert "still waiting" in said, said
     for process in p, holder:
         process.terminate()
         process.communicate(timeout=cases.HANG_S)

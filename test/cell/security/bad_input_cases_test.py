@@ -284,7 +284,7 @@ def elsewhere(b):
                 if method.client_streaming or method.server_streaming:
                     continue
                 outcome = raw.bytes(f"/chubby.v1.{service}/{method.name}", b"")
-                answers = method.name in ("FindMaster", "Status", "Backup")
+                answers = method.name in ("FindMaster", "Status", "Backup", "InitCell")
                 b.judge(f"{method.name} of {server}", outcome,
                         "OK" if answers else "NOT_MASTER UNIMPLEMENTED")
                 if outcome.code == "NOT_MASTER" and outcome.error.master_address != b.raw.address:
