@@ -28,7 +28,7 @@
 struct host {
 	const struct config *config;
 	const char *listen, *listen_peer, *listen_web;
-	/* It is open only during a step, so that `chubbyd join` can use the directory. */
+	/* The disk is open only during a step, so that `chubbyd join` can use the directory. */
 	struct blank_disk disk;
 	struct net *net;               /* owned */
 	struct web *web;               /* owned; NULL: there are no pages */
@@ -281,7 +281,7 @@ static enum error open_web(struct host *h, char **ret_trouble)
 static enum error open_all(struct host *h, char **ret_trouble)
 {
 	const struct config *c = h->config;
-	/* It has no peers, but a port that is taken should be noticed before the cell is made. */
+	/* Open the peers' port too, so that a conflict is noticed before the cell is made. */
 	const struct net_config net = {
 		.self = {.protocol = CODEC_PROTOCOL},
 		.listen_client = h->listen,

@@ -239,7 +239,7 @@ static void reserve_begin(struct cell_init *c)
 	}
 }
 
-/* What a replica is that does not belong to an existing cell, and what to do. */
+/* The advice for a replica that does not belong to the existing cell, by its state. */
 static const char *const outsiders[] = {
 	[WIRE_INIT_BLANK] = "is not. For a new cell name only blank replicas. `chubby member add` "
 			    "admits a replica to that cell, and `chubby member replace` a new disk "

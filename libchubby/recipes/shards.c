@@ -25,7 +25,7 @@
 /* Containers share host names and numbers of processes, so a random part follows them. */
 static void name_invent(struct chubby_shards *w)
 {
-	/* What Linux allows. HOST_NAME_MAX of musl is more. */
+	/* This is the limit of Linux. HOST_NAME_MAX of musl is higher. */
 	char host[64 + 1] = "";
 	uint32_t random;
 

@@ -95,7 +95,7 @@ const struct node *board_recipe_of(const struct cell *cell, const struct node *n
 		       : NULL;
 }
 
-/* Who holds the parts of a recipe. The first sessions are named. */
+/* The holders of a recipe's parts. Only the first sessions are named. */
 struct usage {
 	uint32_t taken, delayed, awaited, named;
 	struct user {
