@@ -41,6 +41,22 @@ foreach without : ['closes=0', 'counts=0', 'rereads=0', 'waits=0', 'guards=0']
     args: ['-c', '"$0" "$@"; test $? -eq 1', slots_model, without], suite: 'sim', timeout: 120)
 endforeach
 
+guests_model = executable('guests', 'guests.c', 'search.c')
+test('model-guests-leases', guests_model, args: ['writes=0'], suite: 'sim', timeout: 120)
+test('model-guests-order', guests_model, args: ['timed=0', 'connections=3', 'writes=3', 'visits=4'],
+  suite: 'sim', timeout: 120)
+test('model-guests-both', guests_model, suite: ['sim', 'nightly'], timeout: 1200)
+foreach bound, rules : {
+    'timed=0': ['ordinal', 'next', 'uses', 'latest', 'fresh', 'visit', 'waits'],
+    'writes=0': ['slack', 'ending', 'bound', 'whole', 'leased', 'renews', 'greets', 'sent', 'keeps',
+      'holds', 'margin']}
+  foreach rule : rules
+    test('model-guests-' + rule + '=0', find_program('sh'),
+      args: ['-c', '"$0" "$@"; test $? -eq 1', guests_model, 'millions=1', bound, rule + '=0'],
+      suite: 'sim', timeout: 120)
+  endforeach
+endforeach
+
 init_model = executable('init', 'init.c', 'search.c')
 foreach name, bounds : {'equal': [], 'loss': ['replicas=2', 'size=2', 'losses=1'], 'overlap': ['size=2']}
   test('model-init-' + name, init_model, args: bounds, suite: 'sim', timeout: 120)
