@@ -15,6 +15,7 @@
 #include "base/error.h"
 #include "base/ids.h"
 #include "base/time.h"
+#include "base/znode.h"
 
 #define WIRE_HANDLE_MAX_BYTES 96
 #define WIRE_SEQUENCER_MAX_BYTES 1536
@@ -66,6 +67,10 @@ enum message_kind {
 	MESSAGE_READ,
 	MESSAGE_WATCH, /* the reply without a call is a push */
 	MESSAGE_CONTENDERS,
+	MESSAGE_VISIT,
+	MESSAGE_RENEW,
+	MESSAGE_CHANGE, /* reply: znodes */
+	MESSAGE_LOOK,   /* reply: znodes */
 	MESSAGE_MULTI,
 	/* Admin */
 	MESSAGE_STATUS, /* request: no body */
@@ -104,7 +109,7 @@ const char *message_kind_name(enum message_kind kind);
 /* True for those that change state and are numbered (OPEN: only when it may create). */
 bool message_is_numbered(enum message_kind kind);
 
-enum wire_node_kind { WIRE_NODE_UNSPECIFIED, WIRE_NODE_FILE, WIRE_NODE_DIRECTORY };
+enum wire_node_kind { WIRE_NODE_UNSPECIFIED, WIRE_NODE_FILE, WIRE_NODE_DIRECTORY, WIRE_NODE_ZNODE };
 enum wire_lock_mode {
 	WIRE_LOCK_FREE,
 	WIRE_LOCK_SHARED,
@@ -167,6 +172,7 @@ struct wire_event {
 	uint32_t merged;
 	struct bytes message;
 	uint64_t grant;
+	struct bytes rights;
 };
 
 /* A lock that a client believes to hold. */
@@ -191,6 +197,16 @@ struct wire_multi_op {
 	enum wire_node_kind node_kind;
 	enum wire_lock_mode mode;
 	struct bytes handle;
+};
+
+struct wire_guest {
+	uint64_t guest;
+	uint64_t visit;
+};
+
+struct wire_look_item {
+	struct bytes path;
+	bool contents, names, ephemerals;
 };
 
 struct wire_history_limits {
@@ -329,6 +345,29 @@ struct request {
 			uint32_t count;
 			const struct wire_multi_op *ops;
 		} multi;
+		struct {
+			uint64_t guest; /* 0: a new one */
+			struct bytes password;
+			int64_t lease_ns;
+			struct bytes host, command;
+		} visit;
+		struct {
+			uint32_t count;
+			const struct wire_guest *guests;
+		} renew;
+		struct {
+			struct wire_guest guest;
+			uint64_t ordinal;
+			struct bytes identities;
+			uint32_t count;
+			const struct znode_op *ops;
+		} change;
+		struct {
+			uint32_t count;
+			const struct wire_look_item *items;
+			uint32_t room_bytes;
+			uint64_t guest;
+		} look;
 		struct {
 			struct bytes path;
 			bool all;
@@ -529,6 +568,7 @@ struct wire_session_status {
 	uint32_t cached_count;
 	int64_t cache_left_ns;
 	uint64_t cache_hits, cache_misses;
+	bool guest;
 };
 
 struct reply {
@@ -617,6 +657,20 @@ struct reply {
 			uint64_t first_number;
 		} multi;
 		struct {
+			uint64_t guest; /* 0: there is none with this password */
+			int64_t lease_ns;
+		} visit; /* with revision */
+		struct {
+			uint32_t count;
+			const struct wire_guest *refused;
+		} renew;
+		struct {
+			enum error refusal; /* CHANGE: of the operation `failed_op` */
+			uint32_t failed_op;
+			uint32_t count;
+			const struct znode_view *nodes;
+		} znodes; /* with revision */
+		struct {
 			struct bytes cell;
 			struct replica_id replica;
 			struct replica_id master;
@@ -639,7 +693,9 @@ struct reply {
 			uint32_t backup_failures;
 			bool status_page_open;   /* to other machines */
 			struct bytes listens_at; /* for other replicas; empty: not told */
-		} status;                        /* with epoch */
+			uint64_t znode_count, guest_count;
+			uint32_t gateway_count;
+		} status; /* with epoch */
 		struct {
 			uint32_t count;
 			const struct wire_lock_status *locks;

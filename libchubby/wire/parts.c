@@ -6,7 +6,9 @@
 
 #define FIELD_PACKAGE chubby_v1
 
-_Static_assert(WIRE_NODE_DIRECTORY == (int)chubby_v1_NodeKind_NODE_DIRECTORY, "node kinds differ");
+_Static_assert(WIRE_NODE_ZNODE == (int)chubby_v1_NodeKind_NODE_ZNODE, "node kinds differ");
+_Static_assert(ZNODE_SET_COUNTERS == (int)chubby_v1_ZnodeOp_Kind_ZNODE_SET_COUNTERS,
+	       "operations differ");
 _Static_assert(WIRE_LOCK_SHARED == (int)chubby_v1_LockMode_LOCK_SHARED &&
 		       WIRE_LOCK_EXCLUSIVE == (int)chubby_v1_LockMode_LOCK_EXCLUSIVE,
 	       "lock modes differ");
@@ -36,7 +38,7 @@ static const struct field error_rows[] = {
 const struct fields wire_error = FIELDS(error_rows);
 
 static const struct field stat_rows[] = {
-	ENUM(Stat, kind, wire_stat, kind, WIRE_NODE_DIRECTORY),
+	ENUM(Stat, kind, wire_stat, kind, WIRE_NODE_ZNODE),
 	BOOL(Stat, ephemeral, wire_stat, ephemeral),
 	U64(Stat, instance, wire_stat, instance),
 	U64(Stat, contents_generation, wire_stat, contents_generation),
@@ -73,6 +75,7 @@ static const struct field event_rows[] = {
 	U32(Event, merged, wire_event, merged),
 	SHOWN(Event, message, wire_event, message, WIRE_TEXT_MAX_BYTES),
 	U64(Event, grant, wire_event, grant),
+	BYTES(Event, rights, wire_event, rights, ZNODE_RIGHTS_MAX_BYTES),
 };
 const struct fields wire_event = FIELDS(event_rows);
 
@@ -107,6 +110,63 @@ static const struct field multi_op_rows[] = {
 	BYTES(MultiOp, handle, wire_multi_op, handle, WIRE_HANDLE_MAX_BYTES),
 };
 const struct fields wire_multi_op = FIELDS_BULK(multi_op_rows, wire_multi_op, contents);
+
+/* ---- znodes ---- */
+
+static const struct field guest_rows[] = {
+	U64(Guest, guest, wire_guest, guest),
+	U64(Guest, visit, wire_guest, visit),
+};
+const struct fields wire_guest = FIELDS(guest_rows);
+
+static const struct field znode_counters_rows[] = {
+	I64(ZnodeCounters, created_unix_ms, znode_counters, created_unix_ms),
+	I64(ZnodeCounters, modified_unix_ms, znode_counters, modified_unix_ms),
+	U32(ZnodeCounters, writes, znode_counters, writes),
+	U32(ZnodeCounters, children_made, znode_counters, children_made),
+	U32(ZnodeCounters, rights_writes, znode_counters, rights_writes),
+};
+const struct fields wire_znode_counters = FIELDS(znode_counters_rows);
+
+static const struct field znode_rows[] = {
+	U64(Znode, instance, znode_view, instance),
+	U64(Znode, contents_generation, znode_view, contents_generation),
+	U64(Znode, children_generation, znode_view, children_generation),
+	U64(Znode, owner, znode_view, owner),
+	MESSAGE(Znode, counters, znode_view, counters, &wire_znode_counters),
+	U32(Znode, size_bytes, znode_view, size_bytes),
+	U32(Znode, child_count, znode_view, child_count),
+	BOOL(Znode, is_null, znode_view, is_null),
+	BOOL(Znode, container, znode_view, container),
+	U32(Znode, number, znode_view, number),
+	BYTES(Znode, rights, znode_view, rights, ZNODE_RIGHTS_MAX_BYTES),
+	BYTES(Znode, contents, znode_view, contents, ZNODE_CONTENTS_MAX_BYTES),
+	BYTES(Znode, names, znode_view, names, ZNODE_ROOM_MAX_BYTES),
+};
+const struct fields wire_znode = FIELDS_BULK(znode_rows, znode_view, contents);
+
+static const struct field znode_op_rows[] = {
+	ENUM_REQUIRED(ZnodeOp, kind, znode_op, kind, ZNODE_SET_COUNTERS),
+	TEXT(ZnodeOp, path, znode_op, path, WIRE_PATH_MAX_BYTES),
+	U32(ZnodeOp, version, znode_op, version),
+	BYTES(ZnodeOp, contents, znode_op, contents, ZNODE_CONTENTS_MAX_BYTES),
+	BOOL(ZnodeOp, is_null, znode_op, is_null),
+	BYTES(ZnodeOp, rights, znode_op, rights, ZNODE_RIGHTS_MAX_BYTES),
+	BOOL(ZnodeOp, numbered, znode_op, numbered),
+	BOOL(ZnodeOp, ephemeral, znode_op, ephemeral),
+	BOOL(ZnodeOp, container, znode_op, container),
+	ENUM(ZnodeOp, mode, znode_op, mode, WIRE_LOCK_EXCLUSIVE),
+	MESSAGE(ZnodeOp, counters, znode_op, counters, &wire_znode_counters),
+};
+const struct fields wire_znode_op = FIELDS_BULK(znode_op_rows, znode_op, contents);
+
+static const struct field look_item_rows[] = {
+	TEXT(LookItem, path, wire_look_item, path, WIRE_PATH_MAX_BYTES),
+	BOOL(LookItem, contents, wire_look_item, contents),
+	BOOL(LookItem, names, wire_look_item, names),
+	BOOL(LookItem, ephemerals, wire_look_item, ephemerals),
+};
+const struct fields wire_look_item = FIELDS(look_item_rows);
 
 /* ---- Admin ---- */
 
@@ -210,6 +270,7 @@ static const struct field session_status_rows[] = {
 	MS_UP(SessionStatus, cache_left_ms, wire_session_status, cache_left_ns),
 	U64(SessionStatus, cache_hits, wire_session_status, cache_hits),
 	U64(SessionStatus, cache_misses, wire_session_status, cache_misses),
+	BOOL(SessionStatus, guest, wire_session_status, guest),
 };
 const struct fields wire_session_status = FIELDS(session_status_rows);
 

@@ -140,6 +140,29 @@ static const struct field multi_rows[] = {
 	U64(MultiReply, first_number, reply, multi.first_number),
 };
 
+static const struct field visit_rows[] = {
+	U64(VisitReply, guest, reply, visit.guest),
+	REVISION(VisitReply),
+	MS_DOWN(VisitReply, lease_ms, reply, visit.lease_ns),
+};
+
+static const struct field renew_rows[] = {
+	MESSAGES(RenewReply, refused, reply, renew.refused, renew.count, &wire_guest,
+		 GUESTS_RENEWED_MAX),
+};
+
+static const struct field change_rows[] = {
+	REVISION(ChangeReply),
+	ERROR_NUMBER(ChangeReply, refusal, reply, znodes.refusal),
+	U32(ChangeReply, failed_op, reply, znodes.failed_op),
+	MESSAGES(ChangeReply, nodes, reply, znodes.nodes, znodes.count, &wire_znode, ZNODE_OPS_MAX),
+};
+
+static const struct field look_rows[] = {
+	REVISION(LookReply),
+	MESSAGES(LookReply, nodes, reply, znodes.nodes, znodes.count, &wire_znode, ZNODE_OPS_MAX),
+};
+
 /* ---- Admin ---- */
 
 static const struct field status_rows[] = {
@@ -170,6 +193,9 @@ static const struct field status_rows[] = {
 	TEXT(StatusReply, listens_at, reply, status.listens_at, WIRE_ADDRESS_MAX_BYTES),
 	MS_DOWN(StatusReply, lease_needed_ms, reply, status.lease_needed_ns),
 	BOOL(StatusReply, status_page_open, reply, status.status_page_open),
+	U64(StatusReply, znode_count, reply, status.znode_count),
+	U64(StatusReply, guest_count, reply, status.guest_count),
+	U32(StatusReply, gateway_count, reply, status.gateway_count),
 };
 
 static const struct field list_locks_rows[] = {
@@ -298,6 +324,10 @@ const struct fields wire_replies[MESSAGE_KIND_END] = {
 	[MESSAGE_READ] = FIELDS_BULK(read_rows, reply, get_contents_and_stat.contents),
 	[MESSAGE_WATCH] = FIELDS(watch_rows),
 	[MESSAGE_CONTENDERS] = FIELDS(contenders_rows),
+	[MESSAGE_VISIT] = FIELDS(visit_rows),
+	[MESSAGE_RENEW] = FIELDS(renew_rows),
+	[MESSAGE_CHANGE] = FIELDS(change_rows),
+	[MESSAGE_LOOK] = FIELDS(look_rows),
 	[MESSAGE_MULTI] = FIELDS(multi_rows),
 	[MESSAGE_STATUS] = FIELDS(status_rows),
 	[MESSAGE_LIST_LOCKS] = FIELDS(list_locks_rows),
@@ -346,5 +376,9 @@ static const struct field server_envelope_rows[] = {
 	BODY(read, MESSAGE_READ),
 	BODY(watch, MESSAGE_WATCH),
 	BODY(contenders, MESSAGE_CONTENDERS),
+	BODY(visit, MESSAGE_VISIT),
+	BODY(renew, MESSAGE_RENEW),
+	BODY(change, MESSAGE_CHANGE),
+	BODY(look, MESSAGE_LOOK),
 };
 const struct fields wire_server_envelope = FIELDS(server_envelope_rows);

@@ -74,7 +74,7 @@ static const struct field open_rows[] = {
 	BOOL(OpenRequest, write, request, open.write),
 	BOOL(OpenRequest, change_acl, request, open.change_acl),
 	ENUM(OpenRequest, create, request, open.create, WIRE_CREATE_MUST),
-	ENUM(OpenRequest, kind, request, open.kind, WIRE_NODE_DIRECTORY),
+	ENUM(OpenRequest, kind, request, open.kind, WIRE_NODE_ZNODE),
 	BOOL(OpenRequest, ephemeral, request, open.ephemeral),
 	BYTES(OpenRequest, contents, request, open.contents, WIRE_CONTENTS_MAX_BYTES),
 	NAMES(OpenRequest, acl, request, open.acl, WIRE_NAME_MAX_BYTES, FIELD_UTF8),
@@ -190,6 +190,42 @@ static const struct field multi_rows[] = {
 	HEADER(MultiRequest),
 	MESSAGES(MultiRequest, ops, request, multi.ops, multi.count, &wire_multi_op,
 		 WIRE_MULTI_MAX),
+};
+
+static const struct field visit_rows[] = {
+	HEADER(VisitRequest),
+	HANDLE(VisitRequest),
+	U64(VisitRequest, guest, request, visit.guest),
+	BYTES(VisitRequest, password, request, visit.password, GUEST_PASSWORD_BYTES),
+	MS_UP(VisitRequest, lease_ms, request, visit.lease_ns),
+	SHOWN(VisitRequest, host, request, visit.host, WIRE_TEXT_MAX_BYTES),
+	SHOWN(VisitRequest, command, request, visit.command, WIRE_TEXT_MAX_BYTES),
+};
+
+static const struct field renew_rows[] = {
+	HEADER(RenewRequest),
+	HANDLE(RenewRequest),
+	MESSAGES(RenewRequest, guests, request, renew.guests, renew.count, &wire_guest,
+		 GUESTS_RENEWED_MAX),
+};
+
+static const struct field change_rows[] = {
+	HEADER(ChangeRequest),
+	HANDLE(ChangeRequest),
+	MESSAGE(ChangeRequest, guest, request, change.guest, &wire_guest),
+	U64(ChangeRequest, ordinal, request, change.ordinal),
+	BYTES(ChangeRequest, identities, request, change.identities, ZNODE_RIGHTS_MAX_BYTES),
+	MESSAGES(ChangeRequest, ops, request, change.ops, change.count, &wire_znode_op,
+		 ZNODE_OPS_MAX),
+};
+
+static const struct field look_rows[] = {
+	HEADER(LookRequest),
+	HANDLE(LookRequest),
+	MESSAGES(LookRequest, items, request, look.items, look.count, &wire_look_item,
+		 ZNODE_OPS_MAX),
+	U32(LookRequest, room_bytes, request, look.room_bytes),
+	U64(LookRequest, guest, request, look.guest),
 };
 
 /* ---- Admin ---- */
@@ -319,6 +355,10 @@ const struct fields wire_requests[MESSAGE_KIND_END] = {
 	[MESSAGE_READ] = FIELDS(read_rows),
 	[MESSAGE_WATCH] = FIELDS(watch_rows),
 	[MESSAGE_CONTENDERS] = FIELDS(contenders_rows),
+	[MESSAGE_VISIT] = FIELDS(visit_rows),
+	[MESSAGE_RENEW] = FIELDS(renew_rows),
+	[MESSAGE_CHANGE] = FIELDS(change_rows),
+	[MESSAGE_LOOK] = FIELDS(look_rows),
 	[MESSAGE_MULTI] = FIELDS(multi_rows),
 	[MESSAGE_STATUS] = FIELDS(status_rows),
 	[MESSAGE_LIST_LOCKS] = FIELDS(list_locks_rows),
@@ -361,5 +401,9 @@ static const struct field client_envelope_rows[] = {
 	BODY(read, MESSAGE_READ),
 	BODY(watch, MESSAGE_WATCH),
 	BODY(contenders, MESSAGE_CONTENDERS),
+	BODY(visit, MESSAGE_VISIT),
+	BODY(renew, MESSAGE_RENEW),
+	BODY(change, MESSAGE_CHANGE),
+	BODY(look, MESSAGE_LOOK),
 };
 const struct fields wire_client_envelope = FIELDS(client_envelope_rows);

@@ -1,0 +1,160 @@
+/*
+ * ZooKeeper's protocol over one session of a cell (docs/zookeeper.md): a pure state machine.
+ *
+ * The host (daemon/gateway, or the simulator) owns the sockets, the clock and a session core. It
+ * gives this layer the bytes of its clients, and gives the core what the transport reports. After
+ * each input to the core, and after a batch of bytes, it calls zookeeper_run(). Then it takes the
+ * clients that zookeeper_next_ready() returns, and sends their bytes. The layer stores nothing:
+ * each client has a guest in the cell, with which it can go on at any gateway.
+ *
+ *            root open, feed begun                  own session over
+ *   STARTING ─────────────────────► SERVING ─────────────────────────► ENDED
+ *      │  ▲                            │        (also from STARTING)
+ *      │  └────────────────────────────┘
+ *      │     events lost, or an import
+ *      └──► REFUSED
+ *
+ * T is a client's timeout, and its guest's lease is T + 1 s. A client trusts its session for 2/3 T
+ * after the last bytes that it got. "Renewed at" is the time at which the latest answered Renew of
+ * that guest was sent. test/model/guests.c checks the rules about time and order.
+ *
+ * Invariants
+ *   G1  a request begins only if the guest was renewed at most 1 s before the request arrived; so
+ *       do pings, and the answer to the first frame
+ *   G2  only the client's close ends a guest; a silent client is not renewed
+ *   G3  every connection begins with a Visit
+ *   G4  a client's requests begin and are answered in their order; reads and writes of one client
+ *       are never under way together
+ *   G5  events and answers go to clients in the order in which the session core gave them
+ *   G6  a watch is set when the answer to its read is handled, and ends with the connection
+ *   G7  the zxid of an answer is the highest revision seen so far; a client that has seen more
+ *       than its Visit gives is disconnected
+ *   G8  no bytes go to a client later than 1 s + T/3 after it was renewed: they wait for the next
+ *       Renew. At 1 s + 2/3 T its connection is closed, and also when a call for it fails. Only a
+ *       Visit says that a session has expired
+ *   G9  when events are lost, or the layer's own session ends, all connections are closed
+ *   G10 the answers that are under way need at most 24 MiB
+ *   G11 at most 448 calls of clients are under way, and clients take turns
+ */
+#ifndef CHUBBY_ZOOKEEPER_H
+#define CHUBBY_ZOOKEEPER_H
+
+#include "session/session.h"
+
+#define ZOOKEEPER_FRAME_MAX_BYTES 1048575
+#define ZOOKEEPER_UNSENT_MAX_BYTES ((size_t)32 << 20) /* for one client */
+#define ZOOKEEPER_WATCHES_MAX 100000                  /* of one client, by default */
+#define ZOOKEEPER_TIMEOUT_MIN_NS (4 * NS_PER_S)       /* this and the next one: by default */
+#define ZOOKEEPER_TIMEOUT_MAX_NS (40 * NS_PER_S)
+#define ZOOKEEPER_TIMEOUT_LIMIT_NS (120 * NS_PER_S)    /* the highest that may be configured */
+#define ZOOKEEPER_FIRST_FRAME_NS (10 * NS_PER_S)       /* from the connection to its first answer */
+#define ZOOKEEPER_BUFFERED_MAX_BYTES ((size_t)1 << 30) /* for all clients together, by default */
+#define ZOOKEEPER_DIGEST_BYTES 28
+/* While this znode exists, an import runs or was interrupted, and no client is served. */
+#define ZOOKEEPER_IMPORT_PATH "/zookeeper/import"
+
+/* Why a connection ended. */
+enum zookeeper_end {
+	ZOOKEEPER_END_NONE,      /* it goes on */
+	ZOOKEEPER_END_CLOSED,    /* the client closed its session, or asked a four-letter word */
+	ZOOKEEPER_END_GONE,      /* the host lost the connection */
+	ZOOKEEPER_END_EXPIRED,   /* the client was told that its session has expired */
+	ZOOKEEPER_END_SILENT,    /* the client was silent, or no master renewed its guest in time */
+	ZOOKEEPER_END_MOVED,     /* its visit is over: it uses another connection, or has ended */
+	ZOOKEEPER_END_AHEAD,     /* it has seen a later zxid than the cell has */
+	ZOOKEEPER_END_MALFORMED, /* a frame is malformed or too large */
+	ZOOKEEPER_END_UNREAD,    /* it does not read its answers, or holds too much memory */
+	ZOOKEEPER_END_WATCHES,   /* it has too many watches */
+	ZOOKEEPER_END_AUTH,      /* it used an unknown scheme, or has too many identities */
+	ZOOKEEPER_END_FAILED,    /* the cell refused a call, or its outcome is unknown */
+	ZOOKEEPER_END_NOT_READY, /* the layer is not SERVING, or no longer */
+	ZOOKEEPER_END_COUNT,
+};
+
+/* Figures for metrics and for the four-letter words. They outlive the layer. */
+struct zookeeper_figures {
+	uint64_t connections, watches, open_requests, buffered_bytes; /* now */
+	uint64_t frames_received, frames_sent;                        /* since the start */
+	uint64_t reads, writes, pings, events, renewals, feed_losses;
+	uint64_t answered, latency_sum_ns, latency_max_ns; /* of requests */
+	uint64_t ends[ZOOKEEPER_END_COUNT];
+};
+
+/* Everything here is borrowed until zookeeper_free(). */
+struct zookeeper_config {
+	struct bytes root;         /* such as /ls/local/zookeeper; it is made if it is missing */
+	struct bytes super_digest; /* "USER:BASE64", which gets all rights; empty: nobody does */
+	int64_t timeout_min_ns, timeout_max_ns; /* these four: 0 means the default */
+	uint32_t watches_max;
+	size_t buffered_max_bytes;  /* beyond it, the client that has most is disconnected */
+	struct bytes version, host; /* these three are only shown by four-letter words */
+	uint16_t port;
+	struct zookeeper_figures *figures;
+
+	void *context; /* of the next three functions, none of which may call this layer */
+	/* Carries out an action of the session core: ASK, CONNECT, DISCONNECT or SEND. */
+	void (*carry_out)(void *context, const struct session_action *a);
+	/* Makes a password that nobody can guess. */
+	void (*password)(void *context, uint8_t ret_password[GUEST_PASSWORD_BYTES]);
+	/* Writes the Base64 of the SHA-1 of the secret, without a NUL. */
+	void (*digest)(void *context, struct bytes secret, char ret_text[ZOOKEEPER_DIGEST_BYTES]);
+};
+
+enum zookeeper_state {
+	ZOOKEEPER_STARTING, /* it answers four-letter words, and disconnects other clients */
+	ZOOKEEPER_SERVING,
+	ZOOKEEPER_ENDED,   /* the session is over: the host makes a new one, and a new layer */
+	ZOOKEEPER_REFUSED, /* the cell refuses the root, and an operator must act */
+};
+
+struct zookeeper;
+struct zookeeper_client;
+
+/* Makes the layer for a session that is new. The host frees both, the session first. */
+struct zookeeper *zookeeper_new(const struct zookeeper_config *config, struct session *s);
+/* Frees the layer with all its clients. NULL is allowed. */
+void zookeeper_free(struct zookeeper *z);
+
+/* Takes the actions of the session core, begins requests, and does what is due, also for the core.
+ * Afterwards nothing points into the message that the core was given. */
+void zookeeper_run(struct zookeeper *z, int64_t now_ns);
+/* The time at which zookeeper_run() must be called, also for the core; TIME_NEVER: not at all. */
+int64_t zookeeper_next_tick(const struct zookeeper *z);
+
+enum zookeeper_state zookeeper_state(const struct zookeeper *z);
+/* Returns why the layer is not SERVING, and a sentence that is valid until the next call. REFUSED
+ * has WRONG_KIND for a root that is a user's own node. STARTING has BUSY during an import, and OK
+ * if it only waits for the cell. */
+enum error zookeeper_trouble(const struct zookeeper *z, const char **ret_text);
+
+/* Takes a connection. `address` has no port and no brackets; `subject` is that of the client's
+ * certificate, or empty. Both are copied. The host ends each client by zookeeper_client_free(). */
+struct zookeeper_client *zookeeper_client_new(struct zookeeper *z, int64_t now_ns,
+					      struct bytes address, uint16_t port,
+					      struct bytes subject, void *context);
+/* Forgets the client, whose connection is closed. Its guest lives on. */
+void zookeeper_client_free(struct zookeeper_client *c);
+/* Takes bytes from the connection, and copies what it needs. Pass at most 64 KiB at a time. */
+void zookeeper_client_received(struct zookeeper_client *c, int64_t now_ns, struct bytes b);
+
+/* Returns the context of a client for which the answer of one of the next three functions may have
+ * changed, or NULL. */
+void *zookeeper_next_ready(struct zookeeper *z);
+/* Whether the host should read from the connection. If not, enough requests are waiting. */
+bool zookeeper_client_wants_bytes(const struct zookeeper_client *c);
+/* Returns the bytes that may be sent now, which are valid until the next call of this layer. They
+ * can also become none without having been sent (G8), so take the time just before sending. */
+struct bytes zookeeper_client_unsent(struct zookeeper_client *c, int64_t now_ns);
+/* Not NONE: the host tries once to send what is unsent, closes the connection, and frees the
+ * client. */
+enum zookeeper_end zookeeper_client_end(const struct zookeeper_client *c);
+/* Notes that the first `size` unsent bytes are sent. */
+void zookeeper_client_sent(struct zookeeper_client *c, size_t size);
+
+/* Returns the client's session, or 0, and a sentence about its end for the log, or NULL. */
+uint64_t zookeeper_client_guest(const struct zookeeper_client *c);
+const char *zookeeper_client_why(const struct zookeeper_client *c);
+/* Returns one word in lower case, for a label of a metric. */
+const char *zookeeper_end_name(enum zookeeper_end end);
+
+#endif

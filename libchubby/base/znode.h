@@ -1,0 +1,88 @@
+/*
+ * Znodes and guests as plain structs and limits, which the protocol, the cell and gateways share
+ * (docs/zookeeper.md). chubby.proto explains each field, in Znode and ZnodeOp.
+ */
+#ifndef CHUBBY_BASE_ZNODE_H
+#define CHUBBY_BASE_ZNODE_H
+
+#include "bytes.h"
+
+#define ZNODE_PATH_MAX_BYTES 1024 /* with the path of its root inside the cell */
+#define ZNODE_NAME_MAX_BYTES 255
+#define ZNODE_CONTENTS_MAX_BYTES 1024000
+#define ZNODE_RIGHTS_MAX_BYTES 1024 /* of a node's rights, and of a client's identities */
+#define ZNODE_OPS_MAX 1024          /* in a Change; also the items of a Look */
+/* Most bytes of a Change, as znode_op_bytes() counts them, and of the answer to a Look. */
+#define ZNODE_ROOM_MAX_BYTES 1040000
+/* Room that each item of a Look takes, beside its rights, its contents and its names. */
+#define ZNODE_VIEW_BYTES 128
+#define ZNODE_ANY_VERSION UINT32_MAX
+
+#define GUEST_PASSWORD_BYTES 16
+#define GUEST_EPHEMERALS_MAX 10000
+#define GUESTS_RENEWED_MAX 4096 /* in one Renew */
+
+enum znode_op_kind {
+	ZNODE_CREATE = 1,
+	ZNODE_WRITE,
+	ZNODE_DELETE,
+	ZNODE_CHECK,
+	ZNODE_SET_RIGHTS,
+	ZNODE_END_GUEST,
+	ZNODE_SET_COUNTERS,
+};
+
+struct znode_counters {
+	int64_t created_unix_ms, modified_unix_ms;
+	uint32_t writes, children_made, rights_writes;
+};
+
+struct znode_op {
+	enum znode_op_kind kind;
+	uint32_t version;
+	uint32_t mode; /* chubby.v1.LockMode */
+	bool is_null, numbered, ephemeral, container;
+	struct bytes path, contents, rights;
+	struct znode_counters counters; /* SET_COUNTERS */
+};
+
+struct znode_view {
+	uint64_t instance; /* 0: there is no such node */
+	uint64_t contents_generation, children_generation;
+	uint64_t owner;
+	struct znode_counters counters;
+	uint32_t size_bytes, child_count;
+	uint32_t number;
+	bool is_null, container;
+	struct bytes rights, contents, names;
+};
+
+/* Returns an upper bound of the operation's size in a request and in the log. */
+size_t znode_op_bytes(const struct znode_op *op);
+
+/* ---- rights: a list of entries, each a byte of bits, a byte of length, and "scheme:id" ------ */
+
+enum znode_right {
+	ZNODE_MAY_READ = 1,
+	ZNODE_MAY_WRITE = 2,
+	ZNODE_MAY_CREATE = 4,
+	ZNODE_MAY_DELETE = 8,
+	ZNODE_MAY_ADMINISTER = 16,
+	ZNODE_MAY_ALL = 31,
+};
+
+#define ZNODE_ANYONE "world:anyone"
+#define ZNODE_SUPER "super:" /* the identity that has all rights */
+
+/* Takes the first entry off the list. False at its end, and where it is cut short. */
+bool znode_rights_next(struct bytes *list, uint8_t *ret_bits, struct bytes *ret_who);
+/* Whether the bytes are whole entries. */
+bool znode_rights_are_whole(struct bytes list);
+/* Whether an entry of the list names `who`. */
+bool znode_rights_name(struct bytes list, struct bytes who);
+/* Whether a client with these identities has one of the `wanted` bits. An empty list of rights
+ * gives everything to everybody. Identities have the form of rights, and their bits do not
+ * count. */
+bool znode_rights_allow(struct bytes rights, struct bytes identities, unsigned wanted);
+
+#endif
