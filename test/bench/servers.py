@@ -318,8 +318,8 @@ class EtcdTls(Etcd):
 class ZooKeeper(System):
     name, label, peer = "zookeeper", "ZooKeeper", "zookeeper"
 
-    def prepare(self):
-        ports = free_ports(3 * self.replicas)
+    def prepare(self, ports=None):
+        ports = ports or free_ports(3 * self.replicas)
         self.places = [ports[3 * i:3 * i + 3] for i in range(self.replicas)]
         self.servers = ",".join(f"127.0.0.1:{p[0]}" for p in self.places)
         members = "".join(f"server.{i + 1}=127.0.0.1:{p[1]}:{p[2]}\n"

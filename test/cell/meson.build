@@ -204,6 +204,11 @@ cell_tests = [
     'upgrade replaced numbered_nodes snapshots watches made_anew --release df6f298'],
   ['watch-long',       'nightly', 1800, 'watchers', 'watch'],
 ]
+
+# The gateway and ZooKeeper's programs, in zookeeper/. What needs a JVM or a registry is not `basic`.
+cell_tests += [
+]
+
 foreach storage : ['postgresql', 'mariadb', 'redis', 'sqlite', 'file']
   cell_tests += [
     ['fence-storm-' + storage,           'cell',    180, '', 'fence_storm --storage ' + storage],
