@@ -264,7 +264,8 @@ enum chubby_open_flags {
 			       /* EXCLUSIVE or EPHEMERAL without CREATE is INVALID_ARGUMENT. */
 };
 
-enum chubby_kind { CHUBBY_FILE = 1, CHUBBY_DIR = 2 };
+/* A znode has contents and children. Only ZooKeeper's clients change it, through a gateway. */
+enum chubby_kind { CHUBBY_FILE = 1, CHUBBY_DIR = 2, CHUBBY_ZNODE = 3 };
 enum chubby_mode { CHUBBY_FREE = 0, CHUBBY_SHARED = 1, CHUBBY_EXCLUSIVE_MODE = 2 };
 
 struct chubby_stat {

@@ -15,7 +15,9 @@
 void stat_from_wire(const struct wire_stat *w, struct chubby_stat *ret_stat)
 {
 	*ret_stat = (struct chubby_stat){
-		.kind = w->kind == WIRE_NODE_DIRECTORY ? CHUBBY_DIR : CHUBBY_FILE,
+		.kind = w->znode                         ? CHUBBY_ZNODE
+			: w->kind == WIRE_NODE_DIRECTORY ? CHUBBY_DIR
+							 : CHUBBY_FILE,
 		.ephemeral = w->ephemeral,
 		.instance = w->instance,
 		.contents_generation = w->contents_generation,

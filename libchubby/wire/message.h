@@ -122,6 +122,7 @@ enum wire_create { WIRE_CREATE_NEVER, WIRE_CREATE_MAY, WIRE_CREATE_MUST };
 struct wire_stat {
 	enum wire_node_kind kind;
 	bool ephemeral;
+	bool znode; /* its kind is DIRECTORY */
 	uint64_t instance;
 	uint64_t contents_generation;
 	uint64_t lock_generation;

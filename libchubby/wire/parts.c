@@ -53,6 +53,7 @@ static const struct field stat_rows[] = {
 	I64(Stat, created_unix_ms, wire_stat, created_unix_ms),
 	I64(Stat, modified_unix_ms, wire_stat, modified_unix_ms),
 	NAMES(Stat, acl, wire_stat, acl, WIRE_NAME_MAX_BYTES, FIELD_UTF8),
+	BOOL(Stat, znode, wire_stat, znode),
 };
 const struct fields wire_stat = FIELDS(stat_rows);
 
