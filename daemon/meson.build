@@ -10,6 +10,7 @@ subdir('tls')
 subdir('net')
 subdir('web')
 subdir('blank')
+subdir('gateway')
 
 # A library of its own, so that a test can judge clocks that this host does not have.
 clock_watch = static_library('clock_watch', files('replica/common/clock_watch.c', 'config/config.c'),
@@ -52,6 +53,6 @@ chubbyd_exe = executable('chubbyd',
         'replica/replica.c', 'replica/discovery.c', 'replica/report/service.c', 'replica/report/slow.c', 'replica/snapshots.c', 'replica/start.c', 'replica/report/master_changes.c'),
   include_directories: [lib_inc, daemon_inc],
   dependencies: [audit_dep, blank_dep, board_dep, clock_watch_dep, half_closed_dep, volume_dep, paxos_dep, cell_dep, engine_dep, store_dep, net_dep, web_dep, wire_dep,
-                 threads_dep, chubby_admin_dep, pki_dep],
+                 threads_dep, cell_link_dep, chubby_admin_dep, pki_dep],
   install: true)
 install_man('chubbyd.8')

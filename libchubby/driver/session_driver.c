@@ -433,6 +433,7 @@ void session_driver_event(struct chubby *cell, struct transport_event *ev)
 		break;
 	case TRANSPORT_TIMEOUT:
 	case TRANSPORT_POSTED:
+	case TRANSPORT_READABLE:
 		break;
 	}
 	if (ev->shortage != SHORTAGE_NONE || cell->shortage != SHORTAGE_NONE)

@@ -114,6 +114,13 @@ void transport_free(struct transport *t)
 	free(t);
 }
 
+void transport_watch(struct transport *t, int fd)
+{
+	CHECK(t->foreign.kind != SOURCE_FOREIGN);
+	t->foreign.kind = SOURCE_FOREIGN;
+	source_add(t, &t->foreign, fd, EPOLLIN);
+}
+
 void transport_settle(void)
 {
 	(void)prctl(PR_SET_TIMERSLACK, TIMER_SLACK_NS, 0, 0, 0);
@@ -238,6 +245,7 @@ static void source_event(struct transport *t, struct source *s, uint32_t events)
 {
 	switch (s->kind) {
 	case SOURCE_POST: /* it has done its work: transport_next() is awake */
+	case SOURCE_FOREIGN:
 		return;
 	case SOURCE_ALARM:
 		t->alarm_ns = TIME_NEVER;
@@ -339,6 +347,10 @@ void transport_next(struct transport *t, int64_t deadline_ns, struct transport_e
 		if (t->event_next < t->event_count) {
 			const struct epoll_event *e = &t->events[t->event_next++];
 
+			if (e->data.ptr == &t->foreign) {
+				ret_event->kind = TRANSPORT_READABLE;
+				return;
+			}
 			if (e->data.ptr != NULL)
 				source_event(t, e->data.ptr, e->events);
 			continue;

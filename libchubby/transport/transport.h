@@ -38,11 +38,12 @@ enum transport_event_kind {
 	TRANSPORT_ANSWER,      /* question, answered, reply */
 	TRANSPORT_MESSAGE,     /* link, call_id, reply */
 	TRANSPORT_LINK_LOST,   /* link, reply: why */
+	TRANSPORT_READABLE,    /* the descriptor of transport_watch() can be read */
 };
 
 struct transport_event {
 	enum transport_event_kind kind;
-	void *owner; /* the owner of the user, for the last three */
+	void *owner; /* the owner of the user, for an answer, a message or a lost link */
 	uint64_t question;
 	/* False: the server was not reached, or did not answer in time. Then the reply's message
 	 * is a sentence that says why. Its error is UNAVAILABLE; UNAUTHENTICATED if the server
@@ -75,6 +76,9 @@ bool transport_has_heard(const struct transport *t);
 /* Returns the next event, and waits for it until `deadline_ns` on the clock of clock_now_ns().
  * TIMEOUT may come early, since another thread may have changed the deadlines. */
 void transport_next(struct transport *t, int64_t deadline_ns, struct transport_event *ret_event);
+/* Makes transport_next() return READABLE for as long as the descriptor can be read, for a program
+ * that has no other loop. There may be one, and it must stay open as long as the transport. */
+void transport_watch(struct transport *t, int fd);
 /* Notes that something is posted. Any thread may call this. The thread that has the turn will
  * see it, but no thread is woken. So a thread without the turn must then call one of the next
  * two. */

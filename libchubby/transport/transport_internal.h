@@ -44,7 +44,13 @@
 
 /* ---- transport.c ---- */
 
-enum source_kind { SOURCE_POST = 1, SOURCE_ALARM, SOURCE_ATTEMPT, SOURCE_CONNECTION };
+enum source_kind {
+	SOURCE_POST = 1,
+	SOURCE_ALARM,
+	SOURCE_FOREIGN,
+	SOURCE_ATTEMPT,
+	SOURCE_CONNECTION
+};
 
 /* A descriptor that epoll watches. */
 struct source {
@@ -58,7 +64,7 @@ enum timer_kind { TIMER_DIAL = 1, TIMER_CONNECTION, TIMER_QUESTION };
 struct transport {
 	pthread_mutex_t turn; /* guards all but the atomics */
 	int epoll;
-	struct source post, alarm;
+	struct source post, alarm, foreign;
 	int64_t alarm_ns;          /* the time of the alarm; TIME_NEVER: it is not set */
 	atomic_bool posted, named; /* events since the last look */
 	atomic_bool stirred;       /* since the last return of transport_next() for this reason */

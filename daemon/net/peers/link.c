@@ -441,7 +441,7 @@ int64_t link_tick(struct net *n, int64_t now_ns)
 	return n->peers->links_due_ns;
 }
 
-void link_open(struct net *n, struct peer *p, bool bulk)
+void peer_link_open(struct net *n, struct peer *p, bool bulk)
 {
 	struct link *l = &p->links[bulk];
 

@@ -126,8 +126,8 @@ static void peer_begin(struct net *n, struct peer *p, const struct net_peer_conf
 			   .address = mem_strdup(about->address),
 			   .incarnation = about->incarnation};
 	resolver_init(&p->resolver, p->address);
-	link_open(n, p, false);
-	link_open(n, p, true);
+	peer_link_open(n, p, false);
+	peer_link_open(n, p, true);
 }
 
 enum error peers_check(const struct net_config *config, char **ret_trouble)

@@ -134,7 +134,7 @@ void peer_hint(struct net *n, struct peer *p, struct bytes address);
 
 /* ---- link.c --------------------------------------------------------------------------------- */
 
-void link_open(struct net *n, struct peer *p, bool bulk);
+void peer_link_open(struct net *n, struct peer *p, bool bulk);
 /* Dials links whose time has come. Returns when the next one is due. */
 int64_t link_tick(struct net *n, int64_t now_ns);
 /* Dials the links of a peer that rest, since it is to be reached again. */

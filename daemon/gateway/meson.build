@@ -1,0 +1,6 @@
+# A library of its own, because the import of ZooKeeper's nodes finds the cell in the same way.
+cell_link_lib = static_library('cell_link', files('cell_link.c'),
+  include_directories: [lib_inc, daemon_inc], implicit_include_directories: false,
+  dependencies: [wire_dep])
+cell_link_dep = declare_dependency(link_with: cell_link_lib, include_directories: daemon_inc,
+  dependencies: [session_dep, chubby_admin_dep])
