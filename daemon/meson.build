@@ -10,6 +10,7 @@ subdir('tls')
 subdir('net')
 subdir('web')
 subdir('blank')
+subdir('zookeeper')
 subdir('gateway')
 
 # A library of its own, so that a test can judge clocks that this host does not have.

@@ -74,6 +74,9 @@ uint32_t zk_read_count(struct zk_reader *r, size_t least_bytes);
 /* Reads a Stat. Its `cversion` and its children give `children_made`. */
 struct znode_view zk_read_stat(struct zk_reader *r);
 
+/* Reads the header of a part of a multi. False at the end of the list, and after a failure. */
+bool zk_read_part(struct zk_reader *r, int32_t *ret_opcode);
+
 struct zk_writer {
 	struct buffer *to;
 	bool failed; /* the buffer is full */
@@ -85,6 +88,10 @@ void zk_write_bool(struct zk_writer *w, bool b);
 void zk_write_bytes(struct zk_writer *w, struct bytes b); /* without a length */
 void zk_write_text(struct zk_writer *w, struct bytes text);
 void zk_write_stat(struct zk_writer *w, const struct znode_view *v);
+/* Writes the header of a part of a multi. With an error, or as ZK_REFUSED, that is the whole
+ * part. */
+void zk_write_part(struct zk_writer *w, int32_t opcode, enum zk_error error);
+void zk_write_parts_end(struct zk_writer *w);
 /* Leaves room for a number that is known later, and returns its place for zk_write_at(). */
 size_t zk_write_later(struct zk_writer *w);
 void zk_write_at(struct zk_writer *w, size_t place, int32_t n);
@@ -94,8 +101,13 @@ void zk_write_length(struct zk_writer *w, size_t place);
 /* Whether ZooKeeper allows the path. A numbered one may end with "/", since digits follow. */
 bool zk_path_is_valid(struct bytes path, bool numbered);
 
+/* Splits a text at its first colon. Without one, all of it comes before. */
+void zk_split(struct bytes text, struct bytes *ret_before, struct bytes *ret_after);
+/* Adds an entry to rights or identities, unless it is there. False beyond their limits. */
+bool zk_rights_add(struct buffer *list, uint8_t bits, struct bytes scheme, struct bytes id);
+
 /*
- * Reads an ACL, and appends it to `ret_rights` in the form of base/znode.h: nothing for one that
+ * Reads an ACL, and puts it into `ret_rights` in the form of base/znode.h: nothing for one that
  * gives everything to everybody. The scheme "auth" stands for those of `identities` that are
  * proved. INVALID_ACL for an empty list and for an entry that a gateway cannot judge, BAD_ARGUMENTS
  * beyond ZNODE_RIGHTS_MAX_BYTES. The whole list is read in any case.

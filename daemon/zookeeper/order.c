@@ -1,0 +1,366 @@
+/*
+ * Decides when a request begins, and keeps the answers of each client in order (G4, G10, G11).
+ *
+ * Only the oldest request of a client is ever answered. An answer that comes out of turn is
+ * dropped, and its call is made again behind the earlier ones: a read must not be older than the
+ * one before it, and the cell repeats the answer to a change.
+ */
+#include "zookeeper/zookeeper_internal.h"
+
+#include <string.h>
+
+#define CALLS_MAX 448 /* of the session core's 512, so that a Renew never waits */
+#define CALLS_OF_CLIENT_MAX 64
+#define ROOM_MAX_BYTES ((size_t)24 << 20) /* the master cuts a stream off at 32 MiB */
+
+/* ---- requests ------------------------------------------------------------------------------- */
+
+/* Brings the request's share of its client's memory up to date. */
+static void request_count(struct zk_request *q)
+{
+	const size_t bytes = sizeof(*q) + q->frame_bytes + q->arena.used_bytes + q->paths.capacity;
+
+	q->client->request_bytes += bytes - q->held_bytes;
+	q->held_bytes = bytes;
+}
+
+void zk_request_arrived(struct zookeeper_client *c, struct bytes frame)
+{
+	struct zookeeper *z = c->z;
+	struct zk_request *q;
+
+	c->frames_received++;
+	z->figures->frames_received++;
+	if (z->state != ZOOKEEPER_SERVING) {
+		zk_client_end(c, ZOOKEEPER_END_NOT_READY, bytes_of_text(z->root.trouble_text));
+		return;
+	}
+	q = mem_alloc(sizeof(*q) + frame.size);
+	*q = (struct zk_request){.client = c, .arrived_ns = z->now_ns, .frame_bytes = frame.size};
+	memcpy(q->frame, frame.data, frame.size);
+	arena_init(&q->arena, SIZE_MAX); /* each use is bounded by the frame or by a limit */
+	q->is_greeting = !c->has_begun;
+	c->has_begun = true;
+	DL_APPEND(c->requests, q);
+	c->request_count++;
+	request_count(q);
+	z->figures->open_requests++;
+	if (c->unbegun == NULL)
+		c->unbegun = q;
+	zk_list_add(c, ZK_AWAKE);
+}
+
+void *zk_request_alloc(struct zk_request *q, size_t count, size_t size_bytes)
+{
+	void *memory = arena_alloc(&q->arena, count * size_bytes);
+
+	CHECK(memory != NULL);
+	return memory;
+}
+
+struct bytes zk_request_copy(struct zk_request *q, struct bytes b)
+{
+	if (b.size == 0)
+		return BYTES_NONE;
+	return (struct bytes){memcpy(zk_request_alloc(q, b.size, 1), b.data, b.size), b.size};
+}
+
+static void request_free(struct zk_request *q)
+{
+	arena_release(&q->arena);
+	buffer_release(&q->paths);
+	free(q);
+}
+
+static void request_remove(struct zookeeper_client *c, struct zk_request *q)
+{
+	const bool wanted_bytes = zookeeper_client_wants_bytes(c);
+
+	if (c->unbegun == q)
+		c->unbegun = q->next;
+	DL_DELETE(c->requests, q);
+	c->request_count--;
+	c->request_bytes -= q->held_bytes;
+	c->z->figures->open_requests--;
+	zk_client_count(c);
+	if (!wanted_bytes)
+		zk_list_add(c, ZK_READY);
+}
+
+static void request_done(struct zookeeper_client *c, struct zk_request *q)
+{
+	struct zookeeper_figures *figures = c->z->figures;
+	const uint64_t took_ns = (uint64_t)(c->z->now_ns - q->arrived_ns);
+
+	figures->answered++;
+	figures->latency_sum_ns += took_ns;
+	if (took_ns > figures->latency_max_ns)
+		figures->latency_max_ns = took_ns;
+	figures->reads += q->way == ZK_LOOK;
+	figures->writes += q->way == ZK_CHANGE;
+	request_remove(c, q);
+	request_free(q);
+}
+
+void zk_requests_drop(struct zookeeper_client *c)
+{
+	while (c->requests != NULL) {
+		struct zk_request *q = c->requests;
+
+		request_remove(c, q);
+		if (q->call == 0) {
+			request_free(q);
+			continue;
+		}
+		q->client = NULL;
+		DL_APPEND(c->z->orphans, q);
+		c->z->has_new_orphans = true;
+	}
+}
+
+void zk_orphans_free(struct zookeeper *z)
+{
+	struct zk_request *q, *next;
+
+	DL_FOREACH_SAFE(z->orphans, q, next)
+		request_free(q);
+	z->orphans = NULL;
+}
+
+/* A late Visit would end the client's next connection, and a Change behind a failed one would be
+ * sent again and again. A Look runs to its end, since its answer still needs its room. */
+static void orphans_cancel(struct zookeeper *z)
+{
+	for (struct zk_request *q = z->orphans; z->has_new_orphans && q != NULL; q = q->next) {
+		if (q->way != ZK_LOOK)
+			session_cancel(z->session, z->now_ns, q->call);
+	}
+	z->has_new_orphans = false;
+}
+
+/* ---- plans ---------------------------------------------------------------------------------- */
+
+static zk_plan *plan_of(int32_t opcode)
+{
+	switch (opcode) {
+	case ZK_CREATE:
+	case ZK_CREATE_2:
+	case ZK_CREATE_CONTAINER:
+	case ZK_DELETE:
+	case ZK_CHECK:
+	case ZK_SET_DATA:
+	case ZK_SET_ACL:
+		return zk_plan_write;
+	case ZK_MULTI:
+		return zk_plan_multi;
+	case ZK_CLOSE:
+		return zk_plan_close;
+	case ZK_EXISTS:
+	case ZK_GET_DATA:
+	case ZK_GET_ACL:
+	case ZK_GET_CHILDREN:
+	case ZK_GET_CHILDREN_2:
+		return zk_plan_read;
+	case ZK_MULTI_READ:
+		return zk_plan_multi_read;
+	case ZK_SYNC:
+		return zk_plan_sync;
+	case ZK_GET_EPHEMERALS:
+		return zk_plan_ephemerals;
+	case ZK_COUNT_ALL:
+		return zk_plan_count_all;
+	case ZK_SET_WATCHES:
+	case ZK_SET_WATCHES_2:
+		return zk_plan_set_watches;
+	case ZK_ADD_WATCH:
+		return zk_plan_add_watch;
+	case ZK_CHECK_WATCHES:
+	case ZK_REMOVE_WATCHES:
+		return zk_plan_find_watches;
+	case ZK_PING:
+		return zk_plan_ping;
+	case ZK_AUTH:
+		return zk_plan_auth;
+	case ZK_WHO_AM_I:
+		return zk_plan_who_am_i;
+	default:
+		return NULL;
+	}
+}
+
+enum zk_error zk_plan_local(struct zk_request *q, zk_finish *finish)
+{
+	q->way = ZK_LOCAL;
+	q->finish = finish;
+	return ZK_OK;
+}
+
+static bool refuse(struct zookeeper_client *c, struct zk_request *q, const struct reply *r)
+{
+	(void)r;
+	return zk_answer(c, q, q->error);
+}
+
+static void request_plan(struct zookeeper_client *c, struct zk_request *q)
+{
+	struct zk_reader record = {{q->frame, q->frame_bytes}, false};
+	zk_plan *plan = zk_plan_greeting;
+	enum zk_error error;
+
+	if (!q->is_greeting) {
+		q->xid = zk_read_int(&record);
+		q->opcode = zk_read_int(&record);
+		plan = plan_of(q->opcode);
+	}
+	error = plan != NULL ? plan(c, q, &record) : ZK_UNIMPLEMENTED;
+	if (record.failed && q->is_greeting)
+		zk_client_end(c, ZOOKEEPER_END_MALFORMED,
+			      bytes_of_text("its first frame is malformed"));
+	if (record.failed || error != ZK_OK) {
+		q->error = record.failed ? ZK_MARSHALLING : error;
+		(void)zk_plan_local(q, refuse);
+	}
+	request_count(q);
+}
+
+/* ---- beginning ------------------------------------------------------------------------------ */
+
+static void call_begin(struct zookeeper_client *c, struct zk_request *q)
+{
+	struct request r = {.kind = q->way == ZK_LOOK ? MESSAGE_LOOK : MESSAGE_CHANGE};
+
+	if (q->way == ZK_VISIT) {
+		zk_visit_call(c, q, &r);
+	} else if (q->way == ZK_LOOK) {
+		r.look.count = q->count;
+		r.look.items = q->items;
+		r.look.room_bytes = (uint32_t)q->room_bytes;
+		r.look.guest = c->guest.guest;
+	} else {
+		if (q->ordinal == 0)
+			q->ordinal = ++c->ordinal;
+		c->closes |= q->opcode == ZK_CLOSE;
+		r.change.guest = c->guest;
+		r.change.ordinal = q->ordinal;
+		r.change.identities = q->identities;
+		r.change.count = q->count;
+		r.change.ops = q->ops;
+	}
+	c->unbegun = q->next;
+	c->call_count++;
+	c->z->call_count++;
+	c->z->room_bytes += q->room_bytes;
+	q->call = zk_call(c->z, &r, q);
+}
+
+/* Returns the request that may begin now, as far as its own client decides that. */
+static struct zk_request *request_next(struct zookeeper_client *c)
+{
+	struct zk_request *q = c->unbegun;
+	const struct zk_request *last = q != NULL && q != c->requests ? q->prev : NULL;
+
+	if (q == NULL || c->repeats || zk_client_is_behind(c) || (last != NULL && last->has_steps))
+		return NULL;
+	if (q->way == ZK_UNREAD)
+		request_plan(c, q);
+	if (c->end != ZOOKEEPER_END_NONE)
+		return NULL;
+	if (q->way != ZK_VISIT && q->arrived_ns > c->renewed_ns + ZK_SLACK_NS)
+		return NULL; /* G1 */
+	if (last != NULL && (last->way != q->way || c->call_count >= CALLS_OF_CLIENT_MAX))
+		return NULL; /* G4 */
+	return q;
+}
+
+/* Answers what needs no call, so that a ping does not wait for other clients' turns. */
+static void client_advance(struct zookeeper_client *c)
+{
+	struct zk_request *q;
+
+	while ((q = request_next(c)) != NULL && q->way == ZK_LOCAL) {
+		CHECK(q->finish(c, q, NULL));
+		request_done(c, q);
+	}
+	if (q != NULL)
+		zk_list_add(c, ZK_IN_LINE);
+}
+
+void zk_requests_run(struct zookeeper *z)
+{
+	struct zookeeper_client *c;
+
+	orphans_cancel(z);
+	while ((c = zk_list_first(z, ZK_AWAKE)) != NULL) {
+		zk_list_remove(c, ZK_AWAKE);
+		client_advance(c);
+	}
+	while (z->call_count < CALLS_MAX && (c = zk_list_first(z, ZK_IN_LINE)) != NULL) {
+		struct zk_request *q = request_next(c);
+
+		if (q != NULL && z->room_bytes + q->room_bytes > ROOM_MAX_BYTES)
+			return;
+		zk_list_remove(c, ZK_IN_LINE);
+		if (q != NULL && q->way != ZK_LOCAL)
+			call_begin(c, q);
+		client_advance(c);
+	}
+}
+
+/* ---- answers -------------------------------------------------------------------------------- */
+
+static bool has_all_nodes(const struct zk_request *q, const struct reply *r)
+{
+	if (q->way == ZK_CHANGE && r->znodes.refusal != ERROR_OK)
+		return r->znodes.failed_op < q->count;
+	return q->way == ZK_VISIT || q->opcode == ZK_CLOSE || r->znodes.count == q->count;
+}
+
+static void answer_take(struct zookeeper_client *c, struct zk_request *q, const struct reply *r)
+{
+	const bool lacks_room = q->way == ZK_LOOK && r->error == ERROR_TOO_LARGE;
+	/* A close that is sent again finds no guest. */
+	const bool is_closed = q->opcode == ZK_CLOSE && r->error == ERROR_OUTCOME_UNKNOWN;
+
+	if (lacks_room && q->room_bytes < ZNODE_ROOM_MAX_BYTES) {
+		q->room_bytes = ZNODE_ROOM_MAX_BYTES;
+		c->repeats = true;
+	} else if (r->error != ERROR_OK && !lacks_room && !is_closed) {
+		zk_client_end(c, ZOOKEEPER_END_FAILED,
+			      r->message.size > 0 ? r->message
+						  : bytes_of_text(error_text(r->error)));
+	} else if (r->error == ERROR_OK && !has_all_nodes(q, r)) {
+		zk_client_end(c, ZOOKEEPER_END_FAILED,
+			      bytes_of_text("the cell's answer is malformed"));
+	} else if (q != c->requests) {
+		c->repeats = true;
+	} else if (lacks_room && !q->has_steps ? zk_answer(c, q, ZK_MARSHALLING)
+					       : q->finish(c, q, r)) {
+		request_done(c, q);
+	} else {
+		c->unbegun = q;
+		request_count(q);
+	}
+}
+
+void zk_request_answered(struct zookeeper *z, struct zk_request *q, const struct reply *r)
+{
+	struct zookeeper_client *c = q->client;
+
+	z->call_count--;
+	z->room_bytes -= q->room_bytes;
+	q->call = 0;
+	if (c == NULL) {
+		DL_DELETE(z->orphans, q);
+		request_free(q);
+		return;
+	}
+	c->call_count--;
+	if (c->end == ZOOKEEPER_END_NONE)
+		answer_take(c, q, r);
+	if (c->repeats && c->call_count == 0) {
+		c->repeats = false;
+		c->unbegun = c->requests;
+	}
+	if (c->unbegun != NULL)
+		zk_list_add(c, ZK_AWAKE);
+}

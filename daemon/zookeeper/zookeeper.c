@@ -1,0 +1,151 @@
+#include "zookeeper/zookeeper_internal.h"
+
+struct zookeeper *zookeeper_new(const struct zookeeper_config *config, struct session *s)
+{
+	struct zookeeper *z = mem_zalloc(sizeof(*z));
+
+	z->config = *config;
+	if (config->timeout_min_ns == 0)
+		z->config.timeout_min_ns = ZOOKEEPER_TIMEOUT_MIN_NS;
+	if (config->timeout_max_ns == 0)
+		z->config.timeout_max_ns = ZOOKEEPER_TIMEOUT_MAX_NS;
+	if (config->watches_max == 0)
+		z->config.watches_max = ZOOKEEPER_WATCHES_MAX;
+	if (config->buffered_max_bytes == 0)
+		z->config.buffered_max_bytes = ZOOKEEPER_BUFFERED_MAX_BYTES;
+	z->figures = config->figures;
+	z->session = s;
+	z->root.step_ns = z->renewal.at_ns = ZK_LONG_AGO_NS;
+	buffer_init(&z->rights, ZNODE_RIGHTS_MAX_BYTES);
+	zk_root_stop(z, ZOOKEEPER_STARTING, ERROR_OK, "the gateway waits for the cell");
+	return z;
+}
+
+void zookeeper_free(struct zookeeper *z)
+{
+	if (z == NULL)
+		return;
+	while (z->lists[ZK_ALL] != NULL)
+		zookeeper_client_free(zk_list_first(z, ZK_ALL));
+	zk_orphans_free(z);
+	timers_release(&z->timers);
+	buffer_release(&z->rights);
+	free(z);
+}
+
+uint64_t zk_call(struct zookeeper *z, struct request *r, void *context)
+{
+	const struct session_request call = {r, TIME_NEVER, .handle_number = 1, .context = context};
+
+	r->handle = (struct bytes){z->root.handle, z->root.handle_bytes};
+	return session_call(z->session, z->now_ns, &call);
+}
+
+static void call_done(struct zookeeper *z, void *context, const struct reply *r)
+{
+	/* No answer overtakes the events up to its revision, so clients have been told of all. */
+	if (r->error == ERROR_OK && r->revision > z->zxid && r->kind != MESSAGE_OPEN &&
+	    r->kind != MESSAGE_WATCH)
+		z->zxid = r->revision;
+	if (context == &z->root)
+		zk_root_answered(z, r);
+	else if (context == &z->renewal)
+		zk_renewal_answered(z, r);
+	else
+		zk_request_answered(z, context, r);
+}
+
+static void action_take(struct zookeeper *z, const struct session_action *a)
+{
+	switch (a->kind) {
+	case SESSION_ASK:
+	case SESSION_CONNECT:
+	case SESSION_DISCONNECT:
+	case SESSION_SEND:
+		z->config.carry_out(z->config.context, a);
+		break;
+	case SESSION_DONE:
+		call_done(z, a->context, &a->reply);
+		break;
+	case SESSION_EVENTS:
+		if (a->reply.watch.event_count == 0)
+			zk_root_told(z, &a->event, a->reason);
+		for (uint32_t i = 0; i < a->reply.watch.event_count; i++)
+			zk_root_told(z, &a->reply.watch.events[i], ERROR_OK);
+		break;
+	case SESSION_NEWS:
+	case SESSION_CACHE_DROP:
+	case SESSION_CACHE_LEASE:
+		break;
+	}
+}
+
+/* Returns whether there were any. Nothing here calls the session core, which would move them. */
+static bool actions_take(struct zookeeper *z)
+{
+	const enum session_state state = session_state(z->session);
+	uint32_t count;
+	const struct session_action *actions = session_actions(z->session, &count);
+
+	if (state == SESSION_EXPIRED || state == SESSION_CLOSED)
+		zk_root_stop(z, ZOOKEEPER_ENDED, ERROR_SESSION_EXPIRED,
+			     "the gateway has no session in the cell");
+	for (uint32_t i = 0; i < count; i++)
+		action_take(z, &actions[i]);
+	session_actions_done(z->session);
+	return count > 0;
+}
+
+void zookeeper_run(struct zookeeper *z, int64_t now_ns)
+{
+	struct timer *timer;
+
+	z->now_ns = now_ns;
+	(void)actions_take(z);
+	if (now_ns >= session_next_tick(z->session))
+		session_tick(z->session, now_ns);
+	while ((timer = timers_expire(&z->timers, now_ns)) != NULL)
+		zk_client_due(timer->owner);
+	do {
+		zk_root_run(z);
+		zk_renewal_run(z);
+		zk_requests_run(z);
+	} while (actions_take(z));
+	zk_clients_fit(z);
+}
+
+int64_t zookeeper_next_tick(const struct zookeeper *z)
+{
+	int64_t at_ns = time_earlier(timers_next(&z->timers), zk_renewal_next_tick(z));
+
+	if (z->lists[ZK_AWAKE] != NULL || z->has_new_orphans)
+		return z->now_ns;
+	at_ns = time_earlier(at_ns, time_earlier(z->root.step_ns, session_next_tick(z->session)));
+	return at_ns > z->now_ns ? at_ns : z->now_ns;
+}
+
+enum zookeeper_state zookeeper_state(const struct zookeeper *z)
+{
+	return z->state;
+}
+
+enum error zookeeper_trouble(const struct zookeeper *z, const char **ret_text)
+{
+	*ret_text = z->root.trouble_text;
+	return z->root.trouble;
+}
+
+const char *zookeeper_end_name(enum zookeeper_end end)
+{
+	static const char *const names[ZOOKEEPER_END_COUNT] = {
+		[ZOOKEEPER_END_NONE] = "none",           [ZOOKEEPER_END_CLOSED] = "closed",
+		[ZOOKEEPER_END_GONE] = "gone",           [ZOOKEEPER_END_EXPIRED] = "expired",
+		[ZOOKEEPER_END_SILENT] = "silent",       [ZOOKEEPER_END_MOVED] = "moved",
+		[ZOOKEEPER_END_AHEAD] = "ahead",         [ZOOKEEPER_END_MALFORMED] = "malformed",
+		[ZOOKEEPER_END_UNREAD] = "unread",       [ZOOKEEPER_END_WATCHES] = "watches",
+		[ZOOKEEPER_END_AUTH] = "auth",           [ZOOKEEPER_END_FAILED] = "failed",
+		[ZOOKEEPER_END_NOT_READY] = "not_ready",
+	};
+
+	return names[end];
+}

@@ -1,0 +1,295 @@
+/*
+ * What the files of this layer share.
+ *
+ *   zookeeper.c  the loop over the session core's actions and over what is due
+ *   root.c       opens the root, follows its feed, and says whether clients are served
+ *   client.c     a connection: frames in, bytes out, its memory and its end
+ *   renewals.c   the guests' leases (G1, G2)
+ *   order.c      when a request begins, and what becomes of its answer (G4, G10, G11)
+ *   greeting.c   the first frame, and who the client is
+ *   reads.c, writes.c, watch_requests.c, count_all.c   what each opcode asks and answers
+ *   watches.c    who watches which path, and the events
+ *   words.c      the four-letter words
+ */
+#ifndef CHUBBY_ZOOKEEPER_INTERNAL_H
+#define CHUBBY_ZOOKEEPER_INTERNAL_H
+
+#include "zookeeper/records.h"
+#include "zookeeper/zookeeper.h"
+
+#include "base/table.h"
+#include "base/timers.h"
+
+#include <utlist.h>
+
+#define ZK_SLACK_NS NS_PER_S /* by which a guest's lease exceeds its client's timeout */
+#define ZK_LONG_AGO_NS (INT64_MIN / 2)
+
+/* A client is in each of these lists at most once. */
+enum zk_list {
+	ZK_ALL,
+	ZK_AWAKE,   /* a request of it may be able to begin */
+	ZK_IN_LINE, /* its next request waits for room */
+	ZK_DUE,     /* it was heard, and waits for the next Renew */
+	ZK_READY,   /* the host has to look at it */
+	ZK_LIST_COUNT,
+};
+
+struct zk_link {
+	struct zk_link *prev, *next; /* prev is NULL outside the list */
+	struct zookeeper_client *client;
+};
+
+enum zk_way {
+	ZK_UNREAD, /* its record is read when all earlier requests have begun */
+	ZK_LOCAL,  /* the gateway answers it, after all earlier ones */
+	ZK_VISIT,
+	ZK_LOOK,
+	ZK_CHANGE,
+};
+
+struct zk_request;
+
+/*
+ * Answers a request; `r` is NULL for a local one. Returns false if it has prepared a further step
+ * instead. The request is the oldest one of its client.
+ */
+typedef bool zk_finish(struct zookeeper_client *c, struct zk_request *q, const struct reply *r);
+/* Reads the record, and sets `way`, `finish` and what the call needs. An error is the answer. */
+typedef enum zk_error zk_plan(struct zookeeper_client *c, struct zk_request *q,
+			      struct zk_reader *record);
+
+struct zk_request {
+	struct zk_request *prev, *next;
+	struct zookeeper_client *client; /* NULL: it is gone, and the call is not done yet */
+	int64_t arrived_ns;
+	int32_t xid, opcode;
+	enum zk_way way;
+	zk_finish *finish;
+	enum zk_error error; /* found by the gateway; in a multi, of the part `failed_part` */
+	uint32_t failed_part;
+	bool has_steps; /* no later request begins before this one is answered */
+	bool is_greeting;
+	bool watches;
+
+	uint64_t call; /* 0: none is under way */
+	uint64_t ordinal;
+	size_t room_bytes; /* that its call and the answer may need */
+	uint32_t count;    /* of `ops` or `items` */
+	struct znode_op *ops;
+	struct wire_look_item *items;
+	uint32_t part_count;
+	int8_t *parts; /* the opcode of each part of a multi */
+	struct bytes identities;
+	struct arena arena; /* has those four */
+
+	/* The progress of a request with steps. */
+	struct zk_reader rest;
+	int64_t since_zxid;
+	uint32_t list, left, step_most;
+	uint64_t total;
+	struct buffer paths;
+
+	size_t held_bytes; /* as its client counts it */
+	size_t frame_bytes;
+	uint8_t frame[];
+};
+
+struct zookeeper_client {
+	struct zookeeper *z;
+	void *context;
+	struct zk_link links[ZK_LIST_COUNT];
+	enum zookeeper_end end;
+	char *why;     /* owned */
+	char *address; /* owned */
+	uint16_t port;
+	bool has_begun; /* its first frame has come */
+	bool closes;    /* it has asked to end its guest */
+	struct buffer identities;
+
+	struct wire_guest guest;
+	uint8_t password[GUEST_PASSWORD_BYTES];
+	uint64_t ordinal;
+	int64_t timeout_ns;
+	int64_t asked_ns,
+		renewed_ns;     /* when its latest Renew was sent, and its latest answered one */
+	uint32_t renewal_place; /* in the Renew that is under way, from 1; 0: none */
+	struct timer timer;
+
+	struct buffer in; /* the beginning of a frame */
+	struct buffer out;
+	size_t sent_bytes; /* of `out` */
+	int64_t moved_ns;  /* when `out` was empty last, or became shorter */
+
+	struct zk_request *requests; /* owned, oldest first */
+	struct zk_request *unbegun;  /* the first one that has not begun */
+	uint32_t request_count, call_count;
+	bool repeats; /* an answer was of no use: when all calls are done, they begin again */
+	size_t request_bytes;
+
+	struct zk_watch *watches; /* owned */
+	uint32_t watch_count;
+	size_t watch_bytes;
+	uint64_t told_event; /* number of the last event that it got */
+	uint64_t frames_received, frames_sent;
+	size_t counted_bytes; /* its share of the figure `buffered_bytes` */
+};
+
+enum zk_watch_kind {
+	ZK_WATCH_DATA,
+	ZK_WATCH_CHILDREN,
+	ZK_WATCH_PERSISTENT,
+	ZK_WATCH_RECURSIVE,
+	ZK_WATCH_KIND_COUNT,
+};
+
+enum zk_event { ZK_CREATED = 1, ZK_DELETED, ZK_WRITTEN, ZK_CHILDREN_CHANGED };
+
+struct zk_root {
+	enum zk_step {
+		ZK_STEP_OPEN,
+		ZK_STEP_WATCH,
+		ZK_STEP_LOOK,
+		ZK_STEP_VISIT,
+		ZK_STEP_MAKE,
+		ZK_STEP_LEAVE,
+	} step;
+	int64_t step_ns;  /* when the step is taken; TIME_NEVER: none is due */
+	bool is_asking;   /* the step is under way */
+	bool was_refused; /* the last attempt to make nodes */
+	uint8_t handle[WIRE_HANDLE_MAX_BYTES];
+	size_t handle_bytes;
+	struct wire_look_item items[4];
+	struct znode_op ops[3];
+	uint32_t missing_count; /* of `ops` */
+	struct wire_guest guest;
+	uint8_t password[GUEST_PASSWORD_BYTES];
+	enum error trouble;
+	char trouble_text[1024];
+};
+
+struct zk_renewal {
+	bool is_under_way;
+	bool is_owed;  /* to a new master, which counts gateways, even without guests */
+	int64_t at_ns; /* when it was sent; if none is under way, the earliest time of the next */
+	uint32_t count;
+	struct wire_guest guests[GUESTS_RENEWED_MAX];
+	struct zookeeper_client *clients[GUESTS_RENEWED_MAX]; /* NULL: it is gone */
+};
+
+struct zookeeper {
+	struct zookeeper_config config;
+	struct zookeeper_figures *figures;
+	struct session *session;
+	enum zookeeper_state state;
+	int64_t now_ns;
+	uint64_t zxid;
+	uint64_t znode_count; /* of the cell, as the last Renew said */
+	struct zk_link *lists[ZK_LIST_COUNT];
+	struct timers timers;
+	struct zk_root root;
+	struct zk_renewal renewal;
+
+	uint32_t call_count; /* of clients */
+	size_t room_bytes;
+	struct zk_request *orphans; /* owned: calls of clients that are gone */
+	bool has_new_orphans;
+	struct buffer rights; /* of the ACL that is being read */
+
+	struct zk_path *paths;    /* owned: those that are watched */
+	struct zk_watch *watches; /* all of them, by client, path and kind */
+	uint64_t recursive_count;
+	uint64_t event_number;
+};
+
+/* ---- zookeeper.c ---- */
+/* Begins a call with the root's handle. Its answer comes with `context`. */
+uint64_t zk_call(struct zookeeper *z, struct request *r, void *context);
+
+/* ---- root.c ---- */
+void zk_root_run(struct zookeeper *z);
+void zk_root_answered(struct zookeeper *z, const struct reply *r);
+void zk_root_told(struct zookeeper *z, const struct wire_event *e, enum error reason);
+/* Takes the layer out of SERVING, and ends its clients. */
+__attribute__((format(printf, 4, 5))) void zk_root_stop(struct zookeeper *z,
+							enum zookeeper_state state, enum error why,
+							const char *format, ...);
+/* Whether clients may neither make nor delete the node. */
+bool zk_root_reserves(struct bytes path, enum znode_op_kind kind);
+
+/* ---- client.c ---- */
+void zk_list_add(struct zookeeper_client *c, enum zk_list list);
+void zk_list_remove(struct zookeeper_client *c, enum zk_list list);
+struct zookeeper_client *zk_list_first(const struct zookeeper *z, enum zk_list list);
+/* Marks the client for its host to close; the first reason stays. Nothing is freed. */
+void zk_client_end(struct zookeeper_client *c, enum zookeeper_end end, struct bytes why);
+/* Whether so much is unsent that no further request of the client begins. */
+bool zk_client_is_behind(const struct zookeeper_client *c);
+void zk_client_due(struct zookeeper_client *c);
+/* Brings the client's share of the memory up to date. */
+void zk_client_count(struct zookeeper_client *c);
+void zk_clients_fit(struct zookeeper *z);
+
+/* A frame for a client. Between the two calls nothing else may be written to that client. */
+struct zk_frame {
+	struct zk_writer w;
+	size_t place;
+};
+struct zk_frame zk_frame_begin(struct zookeeper_client *c);
+struct zk_frame zk_answer_begin(struct zookeeper_client *c, const struct zk_request *q,
+				enum zk_error error);
+/* Both return true, as a zk_finish does that is done. */
+bool zk_frame_end(struct zookeeper_client *c, struct zk_frame *f);
+bool zk_answer(struct zookeeper_client *c, const struct zk_request *q, enum zk_error error);
+
+/* ---- renewals.c ---- */
+void zk_renewal_heard(struct zookeeper_client *c);
+void zk_renewal_run(struct zookeeper *z);
+int64_t zk_renewal_next_tick(const struct zookeeper *z);
+void zk_renewal_answered(struct zookeeper *z, const struct reply *r);
+
+/* ---- order.c ---- */
+void zk_request_arrived(struct zookeeper_client *c, struct bytes frame);
+/* Returns zeroed memory that lives as long as the request. */
+void *zk_request_alloc(struct zk_request *q, size_t count, size_t size_bytes);
+struct bytes zk_request_copy(struct zk_request *q, struct bytes b);
+void zk_requests_run(struct zookeeper *z);
+void zk_request_answered(struct zookeeper *z, struct zk_request *q, const struct reply *r);
+void zk_requests_drop(struct zookeeper_client *c);
+void zk_orphans_free(struct zookeeper *z);
+/* Plans a request that needs no call. */
+enum zk_error zk_plan_local(struct zk_request *q, zk_finish *finish);
+
+/* ---- greeting.c ---- */
+void zk_visit_call(struct zookeeper_client *c, struct zk_request *q, struct request *ret_call);
+zk_plan zk_plan_greeting, zk_plan_auth, zk_plan_who_am_i, zk_plan_ping;
+
+/* ---- reads.c, writes.c, watch_requests.c, count_all.c ---- */
+/* Whether a znode can have the path. */
+bool zk_path_fits(struct bytes path, bool numbered);
+/* Plans a Look with `count` empty items. */
+void zk_plan_look(struct zk_request *q, uint32_t count, zk_finish *finish);
+bool zk_may(const struct zookeeper_client *c, struct bytes rights, unsigned wanted);
+/* Takes the first name off the `names` of a view. */
+bool zk_name_next(struct bytes *names, struct bytes *ret_name);
+zk_plan zk_plan_read, zk_plan_multi_read, zk_plan_sync, zk_plan_ephemerals;
+zk_plan zk_plan_write, zk_plan_multi, zk_plan_close;
+zk_plan zk_plan_set_watches, zk_plan_add_watch, zk_plan_find_watches;
+zk_plan zk_plan_count_all;
+
+/* ---- watches.c ---- */
+void zk_watch_set(struct zookeeper_client *c, struct bytes path, enum zk_watch_kind kind);
+/* Returns whether the client had that watch. */
+bool zk_watch_find(struct zookeeper_client *c, struct bytes path, enum zk_watch_kind kind,
+		   bool removes);
+void zk_watches_drop(struct zookeeper_client *c);
+void zk_event_send(struct zookeeper_client *c, enum zk_event kind, struct bytes path, int64_t zxid);
+/* Tells the watchers that the node was made, deleted or written. */
+void zk_watches_fire(struct zookeeper *z, enum zk_event kind, struct bytes path,
+		     const struct wire_event *e);
+
+/* ---- words.c ---- */
+/* Answers the four bytes and ends the client, if they are a word. */
+bool zk_word_answer(struct zookeeper_client *c, const uint8_t word[4]);
+
+#endif
