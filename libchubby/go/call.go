@@ -16,6 +16,10 @@ const (
 	maxInFlight = 256
 	maxWatches  = 512
 	maxOpen     = 1000
+
+	// A limit says nothing about an earlier attempt of a change. If that takes effect, the master
+	// gives its answer instead of the refusal, so the change is repeated for this long.
+	limitTimeout = 3 * time.Second
 )
 
 // A manner says how a call is sent, repeated and given up.
@@ -77,6 +81,7 @@ func (s *session) call(ctx context.Context, how manner,
 			err = fail(ErrOutcomeUnknown, "%w, so %v", err, ErrOutcomeUnknown)
 		}
 	}()
+	var limitedSince time.Time // zero: no limit has refused the last attempt
 	for {
 		var header *pb.Header
 		if a.link, header, err = s.turn(ctx, how, &number); err != nil {
@@ -86,6 +91,11 @@ func (s *session) call(ctx context.Context, how manner,
 			ctx = s.ctx
 		}
 		reply := a.link.exchange(ctx, build(header))
+		if reply.GetError().GetCode() != pb.Code_RESOURCE_EXHAUSTED {
+			limitedSince = time.Time{}
+		} else if limitedSince.IsZero() {
+			limitedSince = time.Now()
+		}
 		if reply == nil {
 			a.unsure = true
 			if ctx.Err() != nil && ctx != s.ctx {
@@ -107,7 +117,8 @@ func (s *session) call(ctx context.Context, how manner,
 			a.unsure = true
 			a.link.drop(err)
 		case code == pb.Code_UNAVAILABLE || code == pb.Code_REQUEST_OUT_OF_WINDOW,
-			code == pb.Code_RESOURCE_EXHAUSTED && (how&insistent != 0 || a.unsure && number != 0):
+			code == pb.Code_RESOURCE_EXHAUSTED && (how&insistent != 0 ||
+				a.unsure && number != 0 && time.Since(limitedSince) < limitTimeout):
 			a.unsure = a.unsure || code == pb.Code_UNAVAILABLE
 			pause := max(millis(reply.Error.RetryAfterMs), 20*time.Millisecond)
 			select {
@@ -231,5 +242,9 @@ func (s *session) multi(ctx context.Context, ops ...*pb.MultiOp) (int64, error) 
 		return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_Multi{
 			Multi: &pb.MultiRequest{Header: h, Ops: ops}}}
 	})
+	if a.unsure && a.GetError().GetCode() == pb.Code_RESOURCE_EXHAUSTED {
+		err = fail(ErrOutcomeUnknown, "%w; an earlier attempt got no answer, so %v", err,
+			ErrOutcomeUnknown)
+	}
 	return int64(a.GetMulti().GetRevision()), err
 }

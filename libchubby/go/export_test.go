@@ -42,8 +42,8 @@ func (c *Client) MakeEphemeral(path string) {
 		Path: path, Read: true, Ephemeral: true, Create: pb.OpenRequest_CREATE_MUST})
 }
 
-// Stall leaves a change without an answer, like one that a limit refuses again and again after a
-// failover. It returns how many further changes can be sent.
+// Stall leaves a change without an answer, like one that waits for the caches of other clients. It
+// returns how many further changes can be sent.
 func (c *Client) Stall() int {
 	s, _ := c.sessionFor("/ls/local")
 	_, _, _ = s.turn(s.ctx, change, new(uint64))
