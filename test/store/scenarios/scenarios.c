@@ -209,6 +209,41 @@ static const char *cut_after_doubt(struct life *l, uint64_t n, bool *ret_more)
 	return text == NULL ? start_without_alarm(l) : text;
 }
 
+/* ---- a failed sync -------------------------------------------------------------------------- */
+
+/*
+ * The write-ahead log has a commit on the disk, and behind it one whose sync failed, which changes
+ * the same page and others. The next start reads both from memory, copies them into log.db and
+ * empties the log. The power goes at each change of that start. If the disk then still has the
+ * first commit alone, SQLite puts that one page back among the newer ones. The seed decides whether
+ * the failed sync has written the second commit.
+ */
+static const char *cut_after_failed_sync(struct life *l, uint64_t n, bool *ret_more)
+{
+	const char *text = begin(l);
+
+	/* A start empties the write-ahead log, so that the promise is its only commit. */
+	life_close(l);
+	if (text == NULL)
+		text = life_start(l);
+	if (text == NULL)
+		text = write_and_wait(l, 0, true);
+	if (text != NULL)
+		return text;
+	disk_fail_at(1, DISK_SYNC, EIO);
+	text = write_and_wait(l, slot_with_long_value(), false);
+	if (text != NULL)
+		return text;
+	CHECK(disk_has_failed());
+	life_close(l);
+	l->truth.whole = false;
+	disk_cut_at(n);
+	text = life_start(l);
+	*ret_more = disk_is_cut();
+	power_cycle(l, DISK_KEEP_NOTHING);
+	return text == NULL ? life_start(l) : text;
+}
+
 /* ---- the promise file ----------------------------------------------------------------------- */
 
 static int open_log(const struct life *l)
@@ -335,6 +370,7 @@ const struct scenario scenarios[] = {
 	{"a cut during a genesis", cut_genesis, 1, {13}},
 	{"a restart in doubt", restart_in_doubt, 1, {15}},
 	{"a cut after a doubt has ended", cut_after_doubt, 1, {17}},
+	{"a cut during the start after a failed sync", cut_after_failed_sync, 4, {26}},
 	{"a cut during a promise", cut_promise, 1, {18}},
 	{"a failed sync during a promise", unsynced_promise, 6, {19}},
 	{"a short write during a promise", short_promise, 1, {22}},
