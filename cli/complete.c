@@ -142,7 +142,7 @@ static void offer_entries(const struct line *l, struct chubby_handle *h, const c
 		if (operator_read_dir_page(h, &at, &d, NULL) != CHUBBY_OK)
 			return;
 		for (size_t i = 0; i < d.count; i++) {
-			const bool inner = d.entries[i].stat.kind == CHUBBY_DIR;
+			const bool inner = looks_like_directory(&d.entries[i].stat);
 			char *candidate = mem_format("%s/%s%s", chubby_path(h), d.entries[i].name,
 						     inner ? "/" : "");
 

@@ -327,6 +327,11 @@ static int show_json(const struct cli *c, const struct view *v)
 		      json_of_removed(v), "nodes",
 		      (json_int_t)(r != NULL ? r->status.node_count : 0), "sessions",
 		      (json_int_t)(r != NULL ? r->status.session_count : 0));
+	json_object_set_new(j, "znodes",
+			    json_integer(r != NULL ? (json_int_t)r->status.znode_count : 0));
+	json_object_set_new(j, "guests",
+			    json_integer(r != NULL ? (json_int_t)r->status.guest_count : 0));
+	json_object_set_new(j, "gateways", json_integer(r != NULL ? r->status.gateway_count : 0));
 	hex_format(cell_id(v), id, sizeof(id));
 	if (id[0] != '\0')
 		json_object_set_new(j, "cell_id", json_string(id));
@@ -390,6 +395,15 @@ static void print_cause(const struct view *v)
 	}
 }
 
+static void print_counts(const struct reply *r)
+{
+	printf("master %" PRIu32 ", epoch %" PRIu64 "; %" PRIu64 " nodes, %" PRIu64 " sessions",
+	       r->status.replica.n, r->epoch.n, r->status.node_count, r->status.session_count);
+	if (r->status.znode_count > 0)
+		printf(", of which %" PRIu64 " znodes and %" PRIu64 " guests",
+		       r->status.znode_count, r->status.guest_count);
+}
+
 static void show_text(const struct cli *c, const struct view *v)
 {
 	struct table table;
@@ -402,23 +416,17 @@ static void show_text(const struct cli *c, const struct view *v)
 		       "; it wants a certificate, and reports nothing without one\n",
 		       cell_name(c, v, name, sizeof(name)), r->status.master.n, r->epoch.n);
 	} else if (v->master != NULL && v->answering + v->shut < v->voting / 2 + 1) {
-		const struct reply *r = &v->master->reply;
-
 		/* This master's lease ends in a moment, unless it reaches others that we do not. */
 		printf("cell %s: in danger: %" PRIu32 " of %" PRIu32 " replicas answer, %" PRIu32
-		       " needed; master %" PRIu32 ", epoch %" PRIu64 "; %" PRIu64 " nodes, %" PRIu64
-		       " sessions",
+		       " needed; ",
 		       cell_name(c, v, name, sizeof(name)), v->answering, v->voting,
-		       v->voting / 2 + 1, r->status.replica.n, r->epoch.n, r->status.node_count,
-		       r->status.session_count);
+		       v->voting / 2 + 1);
+		print_counts(&v->master->reply);
 	} else if (v->master != NULL) {
-		const struct reply *r = &v->master->reply;
-
-		printf("cell %s: available, tolerates %" PRIu32 " more failure%s; master %" PRIu32
-		       ", epoch %" PRIu64 "; %" PRIu64 " nodes, %" PRIu64 " sessions",
+		printf("cell %s: available, tolerates %" PRIu32 " more failure%s; ",
 		       cell_name(c, v, name, sizeof(name)), v->tolerates,
-		       v->tolerates == 1 ? "" : "s", r->status.replica.n, r->epoch.n,
-		       r->status.node_count, r->status.session_count);
+		       v->tolerates == 1 ? "" : "s");
+		print_counts(&v->master->reply);
 	} else if (v->row_count == 0) {
 		printf("cell %s: no answer from any of %" PRIu32 " servers",
 		       cell_name(c, v, name, sizeof(name)), v->asked_count);

@@ -99,6 +99,8 @@ int print_json(json_t *value); /* takes the reference; returns 0, or 1 if it can
 int print_json_line(json_t *value); /* does the same on one line, for a stream of values */
 /* Returns 0, or the result of output_failed() if a write has failed. A long list ends then. */
 int output_status(void);
+/* Tells whether listings show the node with a "/": a directory, or a znode that has children. */
+bool looks_like_directory(const struct chubby_stat *s);
 /* An object whose last member is an array of any length, which is printed as its elements come. */
 struct json_list {
 	const char *name; /* of the array */

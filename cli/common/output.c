@@ -84,6 +84,11 @@ int failure_at(const struct chubby_error *e, const char *path, int flags)
 	return error_exit_code((enum error)e->code);
 }
 
+bool looks_like_directory(const struct chubby_stat *s)
+{
+	return s->kind == CHUBBY_DIR || s->child_count > 0;
+}
+
 int output_failed(void)
 {
 	struct pollfd p = {.fd = STDOUT_FILENO, .events = POLLOUT};

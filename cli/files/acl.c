@@ -236,7 +236,7 @@ static int set_node(struct setting *s, struct chubby_handle *h, bool reads)
 		return failure(&e);
 	if (options.recursive && stat.kind == CHUBBY_DIR)
 		set_below(s, h);
-	else if (reads)
+	else if (reads && stat.kind != CHUBBY_ZNODE) /* all znodes have the ACLs of their root */
 		s->left = stat.child_count;
 	is_open = acl.change[0] == '\0' && (acl.read[0] != '\0' || acl.write[0] != '\0') &&
 		  !is_of_lists(chubby_path(h));

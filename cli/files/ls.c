@@ -30,7 +30,7 @@ static void print_entry_long(const struct chubby_dir_entry *e)
 
 	time_format(e->stat.modified_unix_ms, modified, sizeof(modified));
 	printf("%-9s %8" PRIu32 "  gen %-6" PRIu64 " %-9s %s  ", kind_name(&e->stat),
-	       e->stat.kind == CHUBBY_DIR ? e->stat.child_count : e->stat.size_bytes,
+	       looks_like_directory(&e->stat) ? e->stat.child_count : e->stat.size_bytes,
 	       e->stat.contents_generation, mode_name((enum wire_lock_mode)e->stat.lock_mode),
 	       modified);
 }
@@ -50,7 +50,7 @@ static void entries_show(const struct cli *c, const struct chubby_dir *page, str
 		if (options.long_format)
 			print_entry_long(e);
 		print_name(e->name);
-		puts(e->stat.kind == CHUBBY_DIR ? "/" : "");
+		puts(looks_like_directory(&e->stat) ? "/" : "");
 	}
 }
 
@@ -99,7 +99,8 @@ const struct command command_ls = {
 	.group = "Nodes",
 	.synopsis = "[PATH]",
 	.summary = "list a directory",
-	.details = "Without PATH: the cell's root. Directories end with \"/\".\n",
+	.details = "Without PATH: the cell's root. Directories end with \"/\", and so do\n"
+		   "znodes that have children.\n",
 	.options = option_rows,
 	.most = 1,
 	.completes = {ARGUMENT_PATH},

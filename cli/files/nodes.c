@@ -39,7 +39,7 @@ int node_refused(const struct chubby_error *e)
 
 const char *kind_name(const struct chubby_stat *s)
 {
-	return s->kind == CHUBBY_DIR ? "directory" : "file";
+	return s->kind == CHUBBY_DIR ? "directory" : s->kind == CHUBBY_ZNODE ? "znode" : "file";
 }
 
 json_t *json_of_stat(const struct chubby_stat *s)

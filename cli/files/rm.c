@@ -52,6 +52,8 @@ static bool node_stays(struct removal *r, const char *path, const struct chubby_
 		r->held++;
 		say("%s stays: its lock is held or in lock-delay (`chubby who` shows by whom)",
 		    path);
+	} else if (e->code == CHUBBY_WRONG_KIND) {
+		say("%s stays: it is a znode, which only ZooKeeper's clients change", path);
 	} else {
 		say("%s stays: %s", path, chubby_code_text(e->code));
 	}

@@ -38,7 +38,9 @@ void print_process(const struct wire_lock_party *p)
 	print_bytes(p->principal);
 	printf(" at ");
 	print_bytes(p->host);
-	printf(", pid %" PRIu32 " (", p->pid);
+	if (p->pid != 0) /* ZooKeeper's clients name none */
+		printf(", pid %" PRIu32, p->pid);
+	printf(" (");
 	print_bytes(p->command);
 	printf(")");
 }

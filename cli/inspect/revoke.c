@@ -20,10 +20,13 @@ static const struct option_row option_rows[] = {
 
 static void print_holder(const char *path, const struct wire_lock_party *p)
 {
-	say("%s is held by pid %" PRIu32 " on %.*s: %.*s (session %" PRIu64 ")", path, p->pid,
-	    (int)p->host.size, p->host.size > 0 ? (const char *)p->host.data : "",
-	    (int)p->command.size, p->command.size > 0 ? (const char *)p->command.data : "",
-	    p->session.n);
+	char who[32] = "a client";
+
+	if (p->pid != 0)
+		snprintf(who, sizeof(who), "pid %" PRIu32, p->pid);
+	say("%s is held by %s on %.*s: %.*s (session %" PRIu64 ")", path, who, (int)p->host.size,
+	    p->host.size > 0 ? (const char *)p->host.data : "", (int)p->command.size,
+	    p->command.size > 0 ? (const char *)p->command.data : "", p->session.n);
 }
 
 /* One command. The lock may change hands while a person thinks, and between two attempts of a
@@ -35,6 +38,20 @@ struct revocation {
 	uint32_t revoked;
 	bool was_repeated; /* an attempt whose answer was lost may have revoked more */
 };
+
+/* The lock of a znode only shows whose ephemeral node is the first, so it goes with that node. */
+static int explain_znode(const struct revocation *v)
+{
+	const char *path = v->cli->arguments[0];
+
+	say("%s: this is a lock of ZooKeeper's clients, and cannot be revoked", path);
+	for (uint32_t i = 0; i < v->seen.status.holder_count; i++)
+		say("`chubby session end %" PRIu64
+		    "` takes it from that holder, with all its other "
+		    "locks and ephemeral nodes",
+		    v->seen.status.holders[i].session.n);
+	return error_exit_code(ERROR_WRONG_KIND);
+}
 
 /* Revokes the grants of a session, or with 0 of all sessions. Returns 0, or an exit code. */
 static int revoke_of(struct revocation *v, struct session_id session)
@@ -58,6 +75,8 @@ static int revoke_of(struct revocation *v, struct session_id session)
 		v->revoked += r.revoke_lock.revoked;
 		return 0;
 	}
+	if (error == ERROR_WRONG_KIND)
+		return explain_znode(v);
 	if (error != ERROR_NOT_FOUND && error != ERROR_HANDLE_STALE)
 		return failure(&e);
 	/* The node was deleted since it was seen, and its holders are gone with it. */

@@ -116,6 +116,7 @@ static void print_text_of(const json_t *j, const char *key)
 
 static void print_ended(const json_t *session, const json_t *held)
 {
+	const json_int_t pid = json_integer_value(json_object_get(session, "pid"));
 	json_int_t left_ms;
 	size_t i;
 	json_t *lock;
@@ -125,8 +126,9 @@ static void print_ended(const json_t *session, const json_t *held)
 	print_text_of(session, "principal");
 	printf(" at ");
 	print_text_of(session, "host");
-	printf(", pid %" JSON_INTEGER_FORMAT " (",
-	       json_integer_value(json_object_get(session, "pid")));
+	if (pid != 0)
+		printf(", pid %" JSON_INTEGER_FORMAT, pid);
+	printf(" (");
 	print_text_of(session, "command");
 	printf(")\n");
 	json_array_foreach(held, i, lock)

@@ -22,10 +22,10 @@ static json_t *json_of_cache(const struct wire_session_status *s)
 
 json_t *json_of_session(const struct wire_session_status *s, int64_t now_unix_ms)
 {
-	return json_pack("{s:I, s:o, s:o, s:I, s:o, s:I, s:I, s:I, s:I, s:I, s:I, s:o}", "session",
-			 (json_int_t)s->session.n, "principal", json_of_bytes(s->principal), "host",
-			 json_of_bytes(s->host), "pid", (json_int_t)s->pid, "command",
-			 json_of_bytes(s->command), "lease_ms",
+	return json_pack("{s:I, s:o, s:o, s:I, s:o, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:b}",
+			 "session", (json_int_t)s->session.n, "principal",
+			 json_of_bytes(s->principal), "host", json_of_bytes(s->host), "pid",
+			 (json_int_t)s->pid, "command", json_of_bytes(s->command), "lease_ms",
 			 (json_int_t)(s->lease_ns / NS_PER_MS), "left_ms",
 			 (json_int_t)(s->left_ns / NS_PER_MS), "created_unix_ms",
 			 (json_int_t)s->created_unix_ms, "age_ms",
@@ -33,7 +33,7 @@ json_t *json_of_session(const struct wire_session_status *s, int64_t now_unix_ms
 					      ? now_unix_ms - s->created_unix_ms
 					      : 0),
 			 "locks", (json_int_t)s->lock_count, "handles", (json_int_t)s->handle_count,
-			 "cache", json_of_cache(s));
+			 "cache", json_of_cache(s), "guest", s->guest);
 }
 
 static const struct column columns[] = {
@@ -47,9 +47,13 @@ static void print_session(FILE *f, const struct wire_session_status *s, int64_t 
 	char age[32];
 
 	age_format(now_unix_ms - s->created_unix_ms, age, sizeof(age));
-	fprintf(f, "%" PRIu64 "\t%" PRIu32 "\t%" PRIu32 "\t%.1fs\t%.1fs\t%s\t%" PRIu32 "\t",
-		s->session.n, s->lock_count, s->handle_count, (double)s->lease_ns / NS_PER_S,
-		(double)s->left_ns / NS_PER_S, age, s->pid);
+	fprintf(f, "%" PRIu64 "\t%" PRIu32 "\t%" PRIu32 "\t%.1fs\t%.1fs\t%s\t", s->session.n,
+		s->lock_count, s->handle_count, (double)s->lease_ns / NS_PER_S,
+		(double)s->left_ns / NS_PER_S, age);
+	if (s->guest)
+		fprintf(f, "guest\t");
+	else
+		fprintf(f, "%" PRIu32 "\t", s->pid);
 	fprint_bytes(f, s->principal);
 	fprintf(f, " at ");
 	fprint_bytes(f, s->host);
@@ -117,6 +121,7 @@ const struct command command_sessions = {
 	.group = "Cell",
 	.synopsis = "",
 	.summary = "list the sessions of the cell",
-	.details = "LEFT is the rest of the lease, if the client is not heard again.\n",
+	.details = "LEFT is the rest of the lease, if the client is not heard again. A\n"
+		   "guest is a client of ZooKeeper, which speaks to a gateway.\n",
 	.run = sessions_main,
 };

@@ -32,7 +32,9 @@ static void print_session(const struct wait_graph *g, const struct graph_session
 	if (s->first_party != GRAPH_NONE) {
 		const struct wire_lock_party *p = g->parties[s->first_party].who;
 
-		printf("\\npid %" PRIu32 " at ", p->pid);
+		printf("\\n");
+		if (p->pid != 0)
+			printf("pid %" PRIu32 " at ", p->pid);
 		print_label(p->host);
 		printf("\\n");
 		print_label(p->command);

@@ -44,12 +44,12 @@ static int who_show(const struct cli *c, const struct wire_lock_status *l, int64
 
 static void hint_if_parent(const struct cli *c, const struct chubby_stat *s, bool also_free)
 {
-	if (s->kind != CHUBBY_DIR || s->child_count == 0)
+	if (s->child_count == 0)
 		return;
 	(void)fflush(stdout); /* the hint is to stand behind the answer */
-	say("%s is a directory: `chubby locks %s%s` shows the locks below it, such as slots and "
-	    "jobs",
-	    c->arguments[0], also_free ? "--all " : "", c->arguments[0]);
+	say("%s %s: `chubby locks %s%s` shows the locks below it%s", c->arguments[0],
+	    s->kind == CHUBBY_DIR ? "is a directory" : "has children", also_free ? "--all " : "",
+	    c->arguments[0], s->kind == CHUBBY_DIR ? ", such as slots and jobs" : "");
 }
 
 /* Shows a node that was never locked, and so is in no list. */

@@ -340,13 +340,23 @@ static int show_gone(struct watching *w, struct change *c)
 	return show(w, c, NULL, 0);
 }
 
+static bool goes_below(const struct watching *w, const struct change *c)
+{
+	return c->kind == CHANGE_PRESENT && (options.recursive || strcmp(c->path, w->path) == 0);
+}
+
 static int show_directory(struct watching *w, const struct change *c)
 {
-	const bool goes_below = options.recursive || strcmp(c->path, w->path) == 0;
 	int status = show(w, c, NULL, 0);
 
-	return status == 0 && c->kind == CHANGE_PRESENT && goes_below ? children_note(w, c)
-								      : status;
+	return status == 0 && goes_below(w, c) ? children_note(w, c) : status;
+}
+
+/* Shows a node without the contents that it has. A command would take its empty input for them. */
+static int show_unread(struct watching *w, const struct change *c, const struct chubby_error *e)
+{
+	say("%s", e->message);
+	return w->command[0] != NULL ? 0 : show(w, c, NULL, 0);
 }
 
 static int show_node(struct watching *w, struct change *c)
@@ -361,14 +371,18 @@ static int show_node(struct watching *w, struct change *c)
 		return show_directory(w, c);
 	if (code == CHUBBY_NOT_FOUND || code == CHUBBY_NOT_DIRECTORY || code == CHUBBY_IS_DIRECTORY)
 		return show_gone(w, c);
-	if (code == CHUBBY_PERMISSION_DENIED && strcmp(c->path, w->path) != 0) {
-		/* A command would take its empty input for the contents. */
-		say("%s", e.message);
-		return w->command[0] != NULL ? 0 : show(w, c, NULL, 0);
+	if (code == CHUBBY_PERMISSION_DENIED && strcmp(c->path, w->path) != 0)
+		return show_unread(w, c, &e);
+	/* Only a znode is too large, or has both contents and children. */
+	if (code == CHUBBY_TOO_LARGE) {
+		status = show_unread(w, c, &e);
+		return status == 0 && goes_below(w, c) ? children_note(w, c) : status;
 	}
 	if (code != CHUBBY_OK)
 		return status_of(w, code, &e);
-	status = catch_up(w, c, s.contents_generation);
+	status = s.child_count > 0 && goes_below(w, c) ? children_note(w, c) : 0;
+	if (status == 0)
+		status = catch_up(w, c, s.contents_generation);
 	if (status == 0)
 		status = show(w, c, &file, s.contents_generation);
 	chubby_contents_free(&file);

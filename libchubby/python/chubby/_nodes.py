@@ -24,9 +24,21 @@ class Stat(NamedTuple):
     created: float  # Times are seconds since 1970.
     last_modified: float
 
+    @property
+    def is_znode(self) -> bool:
+        """A znode is a directory that has contents too. Only ZooKeeper's clients change it."""
+        return isinstance(self, ZnodeStat)
+
+
+class ZnodeStat(Stat):
+    """A further field would break the programs that unpack a Stat."""
+
+    __slots__ = ()
+
 
 def _stat_of(s: n.Stat) -> Stat:
-    return Stat(s.contents_generation, s.instance, s.size_bytes, s.child_count, s.kind == n.DIR,
+    kind = ZnodeStat if s.kind == n.ZNODE else Stat
+    return kind(s.contents_generation, s.instance, s.size_bytes, s.child_count, s.kind != n.FILE,
                 s.ephemeral, s.lock_mode != n.FREE, s.created_unix_ms / 1000,
                 s.modified_unix_ms / 1000)
 
@@ -42,10 +54,14 @@ async def open_with_parents(a: Attempt, path: str, flags: int, data: bytes = b""
 
 async def open_directory(a: Attempt, path: str, flags: int) -> Handle:
     handle = await open_with_parents(a, path, flags | n.READ | n.DIRECTORY)
-    if not (await stat(a, handle)).is_directory:
-        handle.close()
-        raise not_a_directory(path)
-    return handle
+    found = await stat(a, handle)
+    if found.is_directory and not (found.is_znode and flags & n.WRITE):
+        return handle
+    handle.close()
+    if found.is_znode:
+        raise error_of(Code.WRONG_KIND, f"{path} is a znode, which only ZooKeeper's clients "
+                       "change: take another path.")
+    raise not_a_directory(path)
 
 
 def not_a_directory(path: str) -> ChubbyError:
@@ -155,7 +171,7 @@ async def multi(a: Attempt, *ops: n.Op) -> None:
 
 async def delete(a: Attempt, path: str, version: int = -1, recursive: bool = False) -> None:
     found = await exists(a, path) if recursive else None
-    if found is not None and found.is_directory and version < 0:
+    if found is not None and found.is_directory and not found.is_znode and version < 0:
         for name in await get_children(a, path):
             try:
                 await delete(a, f"{path}/{name}", recursive=True)
