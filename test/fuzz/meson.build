@@ -33,6 +33,7 @@ fuzz_targets = {
   'value': [[paxos_dep], 20000],
   'verdict': [[chubby_client_dep, openssl_dep], 5000],
   'wal': [[store_dep], 1000],
+  'zookeeper': [[fixtures['zookeeper']], 20000],
 }
 # Beside the target itself.
 fuzz_sources = {
@@ -58,6 +59,6 @@ endforeach
 alias_target('fuzz', fuzz_exes)
 
 # Makes the corpora anew: build/test/fuzz/seed test/fuzz/corpus
-executable('seed', 'seed.c', 'seed_http2.c', 'seed_machines.c', 'seed_messages.c',
+executable('seed', 'seed.c', 'seed_http2.c', 'seed_machines.c', 'seed_messages.c', 'seed_zookeeper.c',
   include_directories: fuzz_inc, implicit_include_directories: false,
-  dependencies: [fixtures['transport'], codec_dep, store_dep, fixtures['wire']])
+  dependencies: [fixtures['transport'], codec_dep, store_dep, fixtures['wire'], zookeeper_dep])

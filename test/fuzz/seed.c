@@ -253,5 +253,6 @@ int main(int argc, char **argv)
 	seed_messages();
 	seed_http2();
 	seed_machines();
+	seed_zookeeper();
 	return 0;
 }

@@ -15,8 +15,9 @@ void seed_number(struct buffer *b, uint64_t n, unsigned width);
 void seed_run(struct buffer *b, struct bytes run);
 void seed_append(struct buffer *b, struct bytes more);
 
-void seed_messages(void); /* seed_messages.c: requests, replies, frames, entries */
-void seed_http2(void);    /* seed_http2.c: what servers send to clients */
-void seed_machines(void); /* seed_machines.c: what is fed to state machines and the store */
+void seed_messages(void);  /* seed_messages.c: requests, replies, frames, entries */
+void seed_http2(void);     /* seed_http2.c: what servers send to clients */
+void seed_machines(void);  /* seed_machines.c: what is fed to state machines and the store */
+void seed_zookeeper(void); /* seed_zookeeper.c: what ZooKeeper's clients send */
 
 #endif

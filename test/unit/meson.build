@@ -20,6 +20,7 @@ foreach layer, parts : {
   'store': [['store_fixture', 'store_snapshot_fixture'], [store_dep]],
   'transport': [['http2_peer', 'tls_server'], [chubby_client_dep, openssl_dep]],
   'wire': [['fields_proto', 'fields_random'], [wire_dep]],
+  'zookeeper': [['zookeeper_fixture'], [zookeeper_dep]],
 }
   sources = []
   foreach source : parts[0]
@@ -62,6 +63,9 @@ unit_tests = {
     'wire_hostile': [wire_dep],
     'wire_lanes': [wire_dep],
     'wire_newer': [wire_dep],
+  },
+  'zookeeper': {
+    'zookeeper': [zookeeper_dep],
   },
   'session': {
     'hold': [session_dep],
