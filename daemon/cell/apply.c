@@ -13,7 +13,7 @@
  * After EPOCH_CHANGED, UNAVAILABLE and MALFORMED no result is stored: the request may come again
  * and be applied.
  */
-#include "cell/cell_internal.h"
+#include "cell/znodes/znodes.h"
 
 #include "base/check.h"
 
@@ -107,6 +107,8 @@ static const struct entry_rule entry_rules[ENTRY_KIND_END] = {
 	[ENTRY_HISTORY_LIMITS] = {.apply = apply_history_limits},
 	[ENTRY_CONTINUE] = {.apply = apply_continue},
 	[ENTRY_SESSION_CACHE_END] = {.apply = apply_session_caches, .needs_session = true},
+	[ENTRY_VISIT] = {.apply = apply_visit, .epoch_bound = true},
+	[ENTRY_CHANGE] = {.apply = apply_change, .needs_session = true, .epoch_bound = true},
 };
 
 static bool is_well_formed(const struct entry *e)
@@ -183,12 +185,16 @@ static void apply_numbered(struct cell *c, const struct entry *e, struct outcome
 	result_store(c, s, e->lowest_unanswered, &stored);
 }
 
-/* A session that has ended takes only a repetition of its end. */
+/* A session that has ended takes only a repetition of its end. For the entries of other clients a
+ * guest is no session. */
 static bool is_of_ended_session(const struct cell *c, const struct entry *e)
 {
 	const struct session_entry *s = session_find(c, e->session);
 
-	return s == NULL || (s->session.ended && e->kind != ENTRY_SESSION_END);
+	if (s == NULL || e->kind == ENTRY_SESSION_END)
+		return s == NULL;
+	return s->session.ended ||
+	       (s->session.guest != NULL && e->kind != ENTRY_VISIT && e->kind != ENTRY_CHANGE);
 }
 
 static void apply_checked(struct cell *c, const struct entry *e, struct outcome *outcome)
@@ -250,5 +256,6 @@ void cell_apply(struct cell *c, const struct entry *e, struct outcome *ret_outco
 
 	outcome.effect_count = c->effect_count;
 	outcome.effects = c->effects;
+	outcome.views = c->views;
 	*ret_outcome = outcome;
 }

@@ -95,8 +95,7 @@ struct cell *cell_new(const struct cell_genesis *genesis)
 	if (genesis->format >= CELL_FORMAT_CLOCK)
 		c->meta.first_revision = c->meta.revision;
 
-	root = node_entry_new(GENESIS_REVISION, bytes_of_text("/"));
-	root->node.kind = NODE_DIRECTORY;
+	root = node_entry_new(GENESIS_REVISION, bytes_of_text("/"), NODE_DIRECTORY);
 	root->node.acl_generation = GENESIS_REVISION;
 	root->node.created_unix_ms = genesis->wall_unix_ms;
 	root->node.modified_unix_ms = genesis->wall_unix_ms;
@@ -148,6 +147,10 @@ static void free_lists(struct cell_index *index)
 		RB_REMOVE(reapable_tree, &index->reapables, r);
 		free(r);
 	}
+	while ((r = RB_ROOT(&index->empty_containers)) != NULL) {
+		RB_REMOVE(reapable_tree, &index->empty_containers, r);
+		free(r);
+	}
 }
 
 void cell_free(struct cell *c)
@@ -167,6 +170,8 @@ void cell_free(struct cell *c)
 	free(c->ring);
 	free(c->dirty.keys);
 	free(c->effects);
+	free(c->views);
+	free(c->change_steps);
 	deleted_paths_free(c);
 	free(c->deleted_paths);
 	free(c);

@@ -14,6 +14,8 @@
  *   grant      (revision, index): one acquisition; valid until released or taken away
  *   token      the fencing token: the revision at which the hold period began
  *   session    a client; locks and ephemeral nodes live at most as long
+ *   znode      a node of ZooKeeper's clients, with contents and children (znodes/znodes.h)
+ *   guest      the session of such a client; it belongs to one root of znodes
  *   handle     a number that the client chose within its session; (session, handle) holds locks
  *   keepers    the open handles of an ephemeral node; it is deleted without them
  *   page       some ended holds of one path, as a part of the history
@@ -28,7 +30,7 @@
  *   C1  a lock has holders of one mode; exclusive means exactly one
  *   C2  every holder, waiter and keeper belongs to a session of the cell
  *   C3  waiters stand in order of their tickets; one that could have the lock is unfinished work
- *   C4  every node but the root has a parent directory; an ephemeral directory is one too
+ *   C4  every node but the root has a parent: a directory, an ephemeral one too, or a znode
  *   C5  every grant's token is at least the node's instance, and at most the revision
  *   C6  the digest equals a digest that is computed over all rows
  *   C7  a session keeps at most CELL_RESULTS_MAX results, none below its lowest unanswered
@@ -41,6 +43,7 @@
 #include "base/error.h"
 #include "base/ids.h"
 #include "base/time.h"
+#include "base/znode.h"
 
 #define CELL_CONTENTS_MAX_BYTES ((size_t)256 << 10)
 #define CELL_PATH_MAX_BYTES 1024
@@ -50,6 +53,7 @@
 #define CELL_LOCK_DELAY_DEFAULT_NS (15 * NS_PER_S)
 #define CELL_SESSION_LEASE_MIN_NS (1 * NS_PER_S)
 #define CELL_SESSION_LEASE_MAX_NS (60 * NS_PER_S)
+#define CELL_GUEST_LEASE_MAX_NS (121 * NS_PER_S)
 #define CELL_WAITERS_MAX 100000 /* waiters of one lock */
 #define CELL_HOLDERS_MAX 100000 /* holders of one lock; keepers of one node as well */
 /* Longest principal, host or command; longer ones are cut, since they are only displayed. */
@@ -58,8 +62,9 @@
 #define CELL_MEMBERS_MAX_BYTES ((size_t)160 << 10) /* as WIRE_MEMBERS_MAX_BYTES */
 /* The newest format of entries and rows: 3 has numbered and ephemeral nodes in a multi, 4 has cache
  * leases and the owners of locks, and 5 has the history and the search for circles. CONTRIBUTING.md
- * lists what 6 has. */
-#define CELL_FORMAT 6
+ * lists what 6 has. 7 has znodes and guests. */
+#define CELL_FORMAT 7
+#define CELL_FORMAT_ZNODES 7
 #define CELL_FORMAT_CACHE 4
 #define CELL_FORMAT_CACHE_END 6
 #define CELL_FORMAT_OWNERS 4
@@ -83,7 +88,7 @@
 #define CELL_BATCH_MAX 1024u      /* steps that take a few milliseconds */
 #define CELL_WITHIN_MAX 16        /* sessions around a session */
 
-enum node_kind { NODE_FILE = 1, NODE_DIRECTORY = 2 };
+enum node_kind { NODE_FILE = 1, NODE_DIRECTORY = 2, NODE_ZNODE = 3 };
 enum lock_mode { LOCK_FREE = 0, LOCK_SHARED = 1, LOCK_EXCLUSIVE = 2 };
 enum acl_use { ACL_READ, ACL_WRITE, ACL_CHANGE };
 
@@ -133,6 +138,14 @@ enum entry_kind {
 	ENTRY_HISTORY_LIMITS,
 	ENTRY_CONTINUE,          /* does a batch of the work that earlier entries left unfinished */
 	ENTRY_SESSION_CACHE_END, /* the session caches no more */
+	/* Makes a guest if entry.session is 0, and begins a visit, which the entry's revision names
+	 * (epoch-bound). result.session is the guest. SESSION_EXPIRED: the root has no such one. */
+	ENTRY_VISIT,
+	/* The operations of the guest entry.session, all or none (epoch-bound). If the ordinal is
+	 * used, result.session is the guest, an error is the refusal of an operation, and
+	 * result.generation is the index of that one. Otherwise the error is UNAVAILABLE for a
+	 * later ordinal, and OUTCOME_UNKNOWN for an earlier one or another visit. */
+	ENTRY_CHANGE,
 	ENTRY_KIND_END,
 };
 
@@ -294,6 +307,19 @@ struct entry {
 			bool has_holds;
 			struct history_limits limits; /* an age or a size of 0 stays */
 		} history_limits;
+		struct {
+			uint64_t root; /* instance */
+			/* The rest is for a new guest. The master checks a known one's password. */
+			struct bytes password;
+			int64_t lease_ns;
+			struct bytes principal, host, command;
+		} visit;
+		struct {
+			uint64_t root, visit, ordinal;
+			struct bytes identities;
+			uint32_t count;
+			const struct znode_op *ops;
+		} change;
 	};
 };
 
@@ -340,6 +366,16 @@ struct keeper {
 	struct handle_id handle;
 };
 
+/* The further fields of a znode. chubby.proto explains them, in Znode. */
+struct znode {
+	const struct node *root; /* derived; it may be this node */
+	uint64_t children_generation;
+	struct bytes rights; /* owned, as the names of ACLs are */
+	uint32_t writes, children_made, rights_writes;
+	uint32_t guest_count; /* of a root; derived */
+	bool is_null, container;
+};
+
 struct node {
 	uint64_t instance;
 	uint64_t parent;   /* instance of the parent; 0 for the root */
@@ -353,14 +389,26 @@ struct node {
 	uint64_t contents_generation; /* revision of the last write; files only */
 	uint64_t acl_generation;
 	uint64_t checksum;                /* XXH3-64 of the contents */
-	struct bytes acl[CELL_ACL_NAMES]; /* names of ACL files; owned */
+	struct bytes acl[CELL_ACL_NAMES]; /* names of ACL files; owned; see node_acl() */
 	uint32_t child_count;             /* derived */
 	uint32_t keeper_count;
 	struct keeper *keepers; /* owned, ascending */
 	int64_t created_unix_ms;
 	int64_t modified_unix_ms;
-	struct lock *lock; /* owned; NULL until the first acquire */
+	struct lock *lock;   /* owned; NULL until the first acquire */
+	struct znode *znode; /* NULL unless it is a znode */
 };
+
+static inline bool node_is_znode_root(const struct node *n)
+{
+	return n->znode != NULL && n->znode->root == n;
+}
+
+/* Returns the names of the ACLs that count for the node. A znode has those of its root. */
+static inline const struct bytes *node_acl(const struct node *n)
+{
+	return n->znode != NULL ? n->znode->root->acl : n->acl;
+}
 
 struct lock_holder {
 	struct session_id session;
@@ -431,6 +479,15 @@ struct stored_result {
 	struct result result;
 };
 
+/* The further fields of a guest. */
+struct guest {
+	uint64_t root;    /* instance */
+	uint64_t visit;   /* revision at which its latest visit began */
+	uint64_t ordinal; /* of the last Change of that visit */
+	uint8_t password[GUEST_PASSWORD_BYTES];
+	uint32_t ephemeral_count; /* derived */
+};
+
 struct session {
 	struct session_id id;
 	struct bytes principal; /* owned, as the other texts */
@@ -456,6 +513,7 @@ struct session {
 	 * Derived. */
 	uint32_t lock_count;
 	uint64_t *locks;
+	struct guest *guest; /* NULL unless it is a guest */
 };
 
 struct history_page {
@@ -530,9 +588,11 @@ struct effect {
 	struct session_id session;
 	struct handle_id handle;
 	uint64_t instance;
-	uint64_t parent;   /* NODE_…: instance of the parent */
-	struct bytes path; /* NODE_…: path of the node, also of one that is deleted; borrowed */
-	bool written;      /* NODE_CHANGED: its contents, not its ACL */
+	uint64_t parent;     /* NODE_…: instance of the parent */
+	struct bytes path;   /* NODE_…: path of the node, also of one that is deleted; borrowed */
+	bool written;        /* NODE_CHANGED: its contents, not its ACL */
+	uint64_t root;       /* NODE_… of a znode: instance of its root; otherwise 0 */
+	struct bytes rights; /* of that znode; borrowed */
 	struct revision ticket;
 	struct grant grant;
 	struct revision token;
@@ -551,6 +611,8 @@ struct outcome {
 	bool repeated; /* the result was stored before; nothing changed */
 	uint32_t effect_count;
 	const struct effect *effects; /* borrowed until the next cell_apply() */
+	/* CHANGE that succeeded: the node of each operation as that left it; borrowed likewise. */
+	const struct znode_view *views;
 };
 
 /* ---- the cell ------------------------------------------------------------------------------ */
@@ -593,8 +655,7 @@ struct cell *cell_new_by_clock(const struct cell_genesis *genesis);
  */
 struct revision cell_revision_at(const struct cell *c, int64_t unix_ms);
 
-/* Applies the entry at the next revision (a MULTI or an EPOCH may take several; genesis is 1). It
- * never fails: a refused request is a result. An entry that makes no sense, which a decoder let
+/* Applies the entry at the next revision (a MULTI, a CHANGE or an EPOCH may take several; genesis is 1). It never fails: a refused request is a result. An entry that makes no sense, which a decoder let
  * pass, is MALFORMED and changes nothing but the revision. `ret_outcome` is borrowed until the next
  * call. */
 void cell_apply(struct cell *c, const struct entry *e, struct outcome *ret_outcome);
@@ -702,6 +763,50 @@ MUST_USE enum error cell_check_grant(const struct cell *c, uint64_t instance, en
 				     struct grant grant, struct revision token);
 /* Returns the session that holds the lock under this grant; 0: it is held no more. */
 struct session_id cell_grant_session(const struct cell *c, uint64_t instance, struct grant grant);
+
+/* ---- znodes and guests ---------------------------------------------------------------------- */
+
+/* Returns the znode at a path as ZooKeeper's clients say it, where "/" is the root; or NULL. */
+const struct node *znode_at(const struct node *root, struct bytes path);
+/* Returns the child after `last` (NULL: the first one), in byte order of the names. */
+const struct node *znode_child_after(const struct node *parent, const struct node *last);
+/* Describes a znode, without its rights, contents and names. */
+struct znode_view znode_view_of(const struct node *n);
+/* Writes the path inside the cell for such a path of at most CELL_PATH_MAX_BYTES, and returns it.
+ * `number` is that of a numbered node, or NULL. */
+#define ZNODE_INNER_PATH_BYTES (2 * CELL_PATH_MAX_BYTES + 11)
+struct bytes znode_inner_path(const struct node *root, struct bytes path, const uint32_t *number,
+			      uint8_t ret_text[ZNODE_INNER_PATH_BYTES]);
+/* Returns the first container with an instance above `after` that ENTRY_NODE_REAP would delete
+ * now: it had children, and has none. */
+const struct node *cell_empty_container_after(const struct cell *c, uint64_t after);
+/* Returns the session if it is a guest of that root, also one that has ended; or NULL. */
+const struct session *cell_guest(const struct cell *c, uint64_t root, struct session_id id);
+/* Returns the guest's first ephemeral node with an instance above `after`. */
+const struct node *cell_guest_node_after(const struct cell *c, struct session_id guest,
+					 uint64_t after);
+/* These are among cell_node_count() and cell_session_count(). */
+uint64_t cell_znode_count(const struct cell *c);
+uint64_t cell_guest_count(const struct cell *c);
+
+/* Returns NULL, or why a CHANGE is MALFORMED. */
+const char *change_trouble(const struct entry *e);
+
+static inline bool change_ends_guest(const struct entry *e)
+{
+	return e->kind == ENTRY_CHANGE && e->change.count == 1 &&
+	       e->change.ops[0].kind == ZNODE_END_GUEST;
+}
+
+/* Returns whether the entry makes a znode that holds or awaits the lock of its parent. */
+static inline bool change_joins_lock(const struct entry *e)
+{
+	const struct znode_op *op = e->kind == ENTRY_CHANGE && e->change.count == 1 ? e->change.ops
+										    : NULL;
+
+	return op != NULL && op->kind == ZNODE_CREATE && op->ephemeral && op->numbered &&
+	       op->mode != LOCK_FREE;
+}
 
 /* ---- circles: circles.c says who waits for whom --------------------------------------------- */
 

@@ -17,6 +17,7 @@
  *   history.c     notes ended holds, and removes the old ones; history.h has its other files
  *   results.c     exactly-once: the stored results of a session
  *   multi.c       several operations, all or none
+ *   znodes/       the nodes and sessions of ZooKeeper's clients
  *   acl.c         names of ACLs, each kept once
  *   digest.c      canonical images and the running digest
  *   dirty.c       which rows changed since they were last taken
@@ -140,13 +141,13 @@ struct keep {
 	struct handle_id handle;
 };
 
-/* An ephemeral node that can be deleted: see node_update_reapable(). */
+/* An ephemeral node or a container that can be deleted: see node_update_reapable(). */
 struct reapable {
 	RB_ENTRY(reapable) link;
 	uint64_t instance;
 };
 
-/* The name of an ACL, stored once for all nodes that have it. */
+/* The name of an ACL, or the rights of a znode, stored once for all nodes that have it. */
 struct acl_name {
 	RB_ENTRY(acl_name) link;
 	struct bytes name; /* follows in the same memory */
@@ -162,6 +163,7 @@ struct cell_index {
 	struct lock_user_tree lock_users;
 	struct keep_tree keeps;
 	struct reapable_tree reapables;
+	struct reapable_tree empty_containers;
 	struct acl_tree acl_names;
 	struct used_tree used_locks;
 	size_t used_lock_count;
@@ -199,10 +201,12 @@ struct cell {
 	struct dirty_set dirty;
 	uint64_t node_count;
 	uint64_t session_count;
+	uint64_t znode_count, guest_count;
 	struct cell_lock_totals lock_totals;
 	struct history *history; /* owned */
 
-	/* Owned; paths of the nodes that the latest apply deleted, to which effects point. */
+	/* Owned; paths of the nodes that the latest apply deleted, and rights, to which effects
+	 * point. */
 	struct bytes *deleted_paths;
 	uint32_t deleted_count, deleted_capacity;
 
@@ -212,6 +216,10 @@ struct cell {
 	struct effect *effects; /* owned */
 	uint32_t effect_count;
 	uint32_t effect_capacity;
+	/* Owned; one of each for each operation of a Change. */
+	struct znode_view *views;
+	struct change_step *change_steps;
+	uint32_t view_capacity;
 };
 
 /* ---- cell.c -------------------------------------------------------------------------------- */
@@ -306,7 +314,7 @@ struct node_entry *node_child(const struct node_entry *parent, struct bytes name
 struct bytes node_entry_name(const struct node_entry *n);
 
 /* Makes a node that is in no tree yet; the path is copied. */
-struct node_entry *node_entry_new(uint64_t instance, struct bytes path);
+struct node_entry *node_entry_new(uint64_t instance, struct bytes path, enum node_kind kind);
 /* Put a node into its parent's children, or take it out (counts included). */
 void node_link(struct node_entry *parent, struct node_entry *n);
 void node_unlink(struct node_entry *parent, struct node_entry *n);
@@ -332,7 +340,7 @@ struct keep *keep_find(const struct cell *c, uint64_t instance, struct keeper ke
 
 /* Checks whether an ephemeral node can be deleted: it has no keeper, no child, no holder of its
  * lock and no lock-delay (which would be lost with the node). Updates the list of reapable nodes,
- * and adds an effect when the node becomes one. */
+ * and adds an effect when the node becomes one. Containers have a list of their own, and no effect. */
 void node_update_reapable(struct cell *c, struct node_entry *n);
 
 /* ---- node_ops.c ---------------------------------------------------------------------------- */
@@ -493,6 +501,12 @@ enum error apply_revoke(struct cell *c, const struct entry *e, struct result *r)
 /* Points to the session around this one, if the cell has it. */
 void session_link_outer(struct cell *c, struct session_entry *s);
 void session_entry_free(struct session_entry *s);
+struct session_entry *session_entry_new(bool is_guest);
+/* Puts a new session into the cell, with the revision as its id. The caller touches it. */
+void session_begin(struct cell *c, struct session_entry *s, struct bytes principal,
+		   struct bytes host, struct bytes command);
+/* Ends a live session. It is freed, unless work is left for later. */
+void session_end(struct cell *c, struct session_entry *s, enum session_end_reason reason);
 /* Removes what a session that has ended still has, until the batch is over; then the session. */
 void session_end_continue(struct cell *c, struct session_entry *s);
 int64_t session_clamp_lease(int64_t lease_ns);

@@ -30,7 +30,7 @@ enum element_kind {
 	ELEMENT_PROBE, /* a waiter that is one */
 };
 
-/* Largest element: a node, with its path, its ACL names, and less than 128 bytes of numbers. */
+/* Largest element: a node, with its path, its ACL names, and less than 256 bytes of numbers. */
 #define IMAGE_MAX_BYTES (CELL_PATH_MAX_BYTES + CELL_ACL_NAMES * CELL_NAME_MAX_BYTES + 256)
 
 struct image {
@@ -125,6 +125,14 @@ struct digest digest_of_meta(const struct cell_meta *m)
 	return image_hash(&i);
 }
 
+static void put_znode(struct image *i, const struct znode *z)
+{
+	put_u64(i, z->children_generation);
+	put_u64(i, (uint64_t)z->children_made << 32 | z->writes);
+	put_u64(i, (uint64_t)z->rights_writes << 32 | (uint64_t)z->container << 1 | z->is_null);
+	put_u64(i, z->rights.size > 0 ? bytes_hash(z->rights) : 0);
+}
+
 struct digest digest_of_node(const struct node *n)
 {
 	struct image i;
@@ -145,6 +153,8 @@ struct digest digest_of_node(const struct node *n)
 	put_u64(&i, (uint64_t)n->modified_unix_ms);
 	if (n->deleted)
 		put_u64(&i, n->deleted);
+	if (n->znode != NULL)
+		put_znode(&i, n->znode);
 	return image_hash(&i);
 }
 
@@ -182,6 +192,12 @@ struct digest digest_of_session(const struct session *s)
 	put_u64(&i, s->lowest_unanswered);
 	if (s->within.n != 0)
 		put_u64(&i, s->within.n);
+	if (s->guest != NULL) {
+		put_u64(&i, s->guest->root);
+		put_u64(&i, s->guest->visit);
+		put_u64(&i, s->guest->ordinal);
+		put_bytes(&i, (struct bytes){s->guest->password, GUEST_PASSWORD_BYTES});
+	}
 	return image_hash(&i);
 }
 
@@ -307,7 +323,8 @@ void meta_touch(struct cell *c)
 void node_touch(struct cell *c, struct node_entry *n)
 {
 	const struct node *node = &n->node;
-	size_t row_bytes = 128 + node->path.size + node->contents.size;
+	size_t row_bytes = 128 + node->path.size + node->contents.size +
+			   (node->znode != NULL ? node->znode->rights.size : 0);
 
 	replace(c, &n->row, digest_of_node(node));
 	dirty_mark(c, ROW_NODE, node->instance, &n->row, row_bytes,

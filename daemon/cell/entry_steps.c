@@ -4,7 +4,7 @@
  * The estimate reads the state before the entries that are still under way. So it may be too low,
  * and only the `batch` of the entry bounds the steps that can be divided.
  */
-#include "cell/cell_internal.h"
+#include "cell/znodes/znodes.h"
 
 /* A path of this size has up to 16 components, each of which is looked up. */
 #define PATH_BYTES_OF_A_STEP 32
@@ -87,8 +87,10 @@ static void add_session_end(const struct cell *c, struct session_id id, struct e
 	for (;
 	     k != NULL && k->session.n == id.n && steps->divisible + steps->fixed < CELL_BATCH_MAX;
 	     k = RB_NEXT(keep_tree, &c->index->keeps, k)) {
-		steps->divisible++;
-		add_keepers_move(cell_node(c, k->instance), steps);
+		const struct node *n = cell_node(c, k->instance);
+
+		steps->divisible += n != NULL && n->znode != NULL ? znode_steps(n->path.size) : 1;
+		add_keepers_move(n, steps);
 	}
 	steps->divisible += steps->fixed;
 }
@@ -112,6 +114,16 @@ static void add_multi(const struct cell *c, const struct entry *e, struct entry_
 		}
 		steps->fixed += 1 + (uint32_t)op->path.size / PATH_BYTES_OF_A_STEP;
 	}
+}
+
+static void add_change(const struct cell *c, const struct entry *e, struct entry_steps *steps)
+{
+	const struct node *root = cell_node(c, e->change.root);
+
+	if (change_ends_guest(e))
+		add_session_end(c, e->session, steps);
+	for (uint32_t i = 0; root != NULL && i < e->change.count; i++)
+		steps->fixed += znode_steps(root->path.size + e->change.ops[i].path.size);
 }
 
 static void add_revocation(const struct node *n, struct grant grant, struct entry_steps *steps)
@@ -188,6 +200,9 @@ struct entry_steps cell_entry_steps(const struct cell *c, const struct entry *e)
 		break;
 	case ENTRY_MULTI:
 		add_multi(c, e, &steps);
+		break;
+	case ENTRY_CHANGE:
+		add_change(c, e, &steps);
 		break;
 	case ENTRY_SESSION_MARK:
 		steps.fixed = e->session_mark.count / MARKS_OF_A_STEP;

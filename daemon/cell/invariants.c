@@ -1,5 +1,6 @@
 /* Checks C1 to C7 of cell.h, and that every index agrees with the objects. */
 #include "cell/history.h"
+#include "cell/znodes/znodes.h"
 
 #include <string.h>
 
@@ -105,13 +106,15 @@ static const char *check_children(struct node_entry *n)
 	}
 	if (count != n->node.child_count)
 		return "a directory miscounts its children";
-	if (count > 0 && n->node.kind != NODE_DIRECTORY)
+	if (count > 0 && n->node.kind == NODE_FILE)
 		return "C4: a file has children";
 	return NULL;
 }
 
 static bool looks_reapable(const struct node *n)
 {
+	if (n->znode != NULL)
+		return n->znode->container && n->znode->children_made != 0 && n->child_count == 0;
 	return n->ephemeral && !n->deleted && n->keeper_count == 0 && n->child_count == 0 &&
 	       (n->lock == NULL || !lock_is_in_use(n->lock));
 }
@@ -152,7 +155,7 @@ static const char *check_session(const struct cell *c, const struct session *s)
 	}
 	if (s->id.n > c->meta.revision.n || s->ended != (s->end_reason != 0))
 		return "a session is of the future, or ended without a reason";
-	if (s->lease_ns > c->meta.longest_lease_ns)
+	if (s->guest == NULL && s->lease_ns > c->meta.longest_lease_ns)
 		return "a session's lease is longer than the cell's longest";
 	return NULL;
 }
@@ -215,6 +218,8 @@ static const char *check_counts(const struct cell *c, const struct totals *t)
 		keeps++;
 	RB_FOREACH(r, reapable_tree, &c->index->reapables)
 		reapables++;
+	RB_FOREACH(r, reapable_tree, &c->index->empty_containers)
+		reapables++;
 	if (t->nodes != c->node_count || t->sessions != c->session_count)
 		return "the cell miscounts its nodes or sessions";
 	if (t->held != c->lock_totals.held || t->waiters != c->lock_totals.waiters)
@@ -241,6 +246,7 @@ const char *cell_invariants(const struct cell *c)
 	broken = broken != NULL ? broken : used_locks_check(c);
 	broken = broken != NULL ? broken : unfinished_check(c);
 	broken = broken != NULL ? broken : pages_check(c);
+	broken = broken != NULL ? broken : znodes_check(c);
 	if (broken != NULL)
 		return broken;
 	if (!digest_equal(digest_recompute(c), c->digest))

@@ -6,6 +6,7 @@
  * What is derived (children, lock users, keepers, reapable nodes, hashes) is computed again.
  */
 #include "cell/history.h"
+#include "cell/znodes/znodes.h"
 
 #include "base/check.h"
 
@@ -39,12 +40,14 @@ static bool node_is_sound(const struct node *n)
 {
 	if (n->instance == 0 || path_check(n->path) != ERROR_OK || acl_check(n->acl) != ERROR_OK)
 		return false;
-	if (n->kind != NODE_FILE && n->kind != NODE_DIRECTORY)
+	if (n->kind < NODE_FILE || n->kind > NODE_ZNODE ||
+	    (n->kind == NODE_ZNODE) != (n->znode != NULL))
 		return false;
-	if (n->kind == NODE_DIRECTORY ? n->contents.size > 0
-				      : n->contents.size > CELL_CONTENTS_MAX_BYTES)
+	if (n->znode != NULL
+		    ? !znode_is_sound(n)
+		    : n->contents.size > (n->kind == NODE_FILE ? CELL_CONTENTS_MAX_BYTES : 0))
 		return false;
-	if (n->kind == NODE_FILE && n->checksum != bytes_hash(n->contents))
+	if (n->kind != NODE_DIRECTORY && n->checksum != bytes_hash(n->contents))
 		return false;
 	if ((n->deleted && n->parent == 0) || (n->path.size == 1) != (n->parent == 0) ||
 	    (n->keeper_count > 0 && !n->ephemeral))
@@ -62,9 +65,8 @@ static enum error load_node(struct cell *c, const struct node *stored)
 	if (stored == NULL || !node_is_sound(stored) ||
 	    node_find_also_deleted(c, stored->instance) != NULL)
 		return ERROR_STORAGE_CORRUPT;
-	n = node_entry_new(stored->instance, stored->path);
+	n = node_entry_new(stored->instance, stored->path, stored->kind);
 	n->node.parent = stored->parent;
-	n->node.kind = stored->kind;
 	n->node.ephemeral = stored->ephemeral;
 	n->node.deleted = stored->deleted;
 	n->node.contents = owned_copy(stored->contents);
@@ -78,6 +80,12 @@ static enum error load_node(struct cell *c, const struct node *stored)
 					  stored->keeper_count * sizeof(stored->keepers[0]));
 	n->node.created_unix_ms = stored->created_unix_ms;
 	n->node.modified_unix_ms = stored->modified_unix_ms;
+	if (stored->znode != NULL) {
+		*n->node.znode = *stored->znode;
+		n->node.znode->root = NULL;
+		n->node.znode->guest_count = 0;
+		n->node.znode->rights = acl_name_ref(c, stored->znode->rights);
+	}
 	CHECK(RB_INSERT(node_tree, &c->index->nodes, n) == NULL);
 	c->node_count += !stored->deleted;
 	unfinished_set(c, UNFINISHED_NODE, stored->instance, stored->deleted);
@@ -140,7 +148,7 @@ static bool session_is_sound(const struct session *s)
 	if (s->within.n >= s->id.n || s->ended != (s->end_reason != 0) ||
 	    (unsigned)s->end_reason > SESSION_END_IDLE || s->result_count > CELL_RESULTS_MAX ||
 	    s->principal.size > CELL_TEXT_MAX_BYTES || s->host.size > CELL_TEXT_MAX_BYTES ||
-	    s->command.size > CELL_TEXT_MAX_BYTES)
+	    s->command.size > CELL_TEXT_MAX_BYTES || (s->guest != NULL && !guest_is_sound(s)))
 		return false;
 	for (uint32_t i = 0; i < s->result_count; i++)
 		if (s->results[i].number < s->lowest_unanswered ||
@@ -156,7 +164,11 @@ static enum error load_session(struct cell *c, const struct session *stored)
 
 	if (stored == NULL || !session_is_sound(stored) || session_find(c, stored->id) != NULL)
 		return ERROR_STORAGE_CORRUPT;
-	s = mem_zalloc(sizeof(*s));
+	s = session_entry_new(stored->guest != NULL);
+	if (stored->guest != NULL) {
+		*s->session.guest = *stored->guest;
+		s->session.guest->ephemeral_count = 0;
+	}
 	s->session.id = stored->id;
 	s->session.principal = owned_copy(stored->principal);
 	s->session.host = owned_copy(stored->host);
@@ -215,8 +227,11 @@ static const char *link_node(struct cell *c, struct node_entry *n)
 		return NULL;
 	}
 	parent = node_find(c, n->node.parent);
-	if (parent == NULL || parent->node.kind != NODE_DIRECTORY)
+	if (parent == NULL || parent->node.kind == NODE_FILE)
 		return "has no parent directory";
+	if (parent->node.znode != NULL &&
+	    (n->node.znode == NULL || parent->node.znode->root == NULL))
+		return "is below a znode, but is none, or is older";
 	parent_size = parent->node.path.size > 1 ? parent->node.path.size : 0;
 	if (n->name_offset != parent_size + 1 ||
 	    memcmp(n->node.path.data, parent->node.path.data, parent_size) != 0)
@@ -224,6 +239,8 @@ static const char *link_node(struct cell *c, struct node_entry *n)
 	if (node_child(parent, name) != NULL)
 		return "has the name of another node";
 	node_link(parent, n);
+	if (n->node.znode != NULL)
+		znode_attach(c, n, parent);
 	return NULL;
 }
 
@@ -312,7 +329,8 @@ static char *link_all(struct cell *c)
 		return mem_strdup("the row of the cell itself is missing");
 	if (c->index->root == NULL)
 		return mem_strdup("the root directory is missing");
-	return NULL;
+	trouble = znodes_link(c);
+	return trouble != NULL ? mem_strdup(trouble) : NULL;
 }
 
 static void hash_all(struct cell *c)

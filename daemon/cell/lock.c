@@ -320,10 +320,11 @@ static const struct lock_holder *hold(struct cell *c, struct node_entry *n, stru
 	CHECK(lock_admits(lock, mode));
 	if (lock->mode == LOCK_FREE) {
 		/* Two hold periods of a lock never share a token, not even within one multi. */
-		if (lock->period.n == c->meta.revision.n)
+		if (lock->period.n == c->meta.revision.n && n->node.znode == NULL)
 			revision_advance(c);
 		lock->generation++;
-		lock->period = c->meta.revision;
+		/* ZooKeeper's clients know the instance of their node, but no grant. */
+		lock->period.n = n->node.znode != NULL ? user->handle.n : c->meta.revision.n;
 		lock->mode = mode;
 	}
 	h.grant = (struct grant){.revision = c->meta.revision, .index = c->grants_made++};

@@ -74,6 +74,8 @@ enum error apply_acquire(struct cell *c, const struct entry *e, struct result *r
 	if (n == NULL)
 		return ERROR_HANDLE_STALE;
 	r->instance = n->node.instance;
+	if (n->node.znode != NULL)
+		return ERROR_WRONG_KIND;
 	user = lock_user_find(c, e->session, n->node.instance, request.handle);
 	if (user != NULL) {
 		result_set_lock_user(r, n->node.lock, user);
@@ -187,6 +189,8 @@ enum error apply_revoke(struct cell *c, const struct entry *e, struct result *r)
 	if (n == NULL)
 		return ERROR_HANDLE_STALE;
 	r->instance = n->node.instance;
+	if (n->node.znode != NULL)
+		return ERROR_WRONG_KIND;
 	l = n->node.lock;
 	at = l == NULL ? UINT32_MAX : lock_holder_position(l, e->revoke.grant);
 	if (at == UINT32_MAX)

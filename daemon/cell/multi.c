@@ -114,7 +114,7 @@ static enum error do_create(struct multi *m, const struct multi_op *op, struct s
 		.ephemeral = op->ephemeral,
 	};
 	uint8_t text[CELL_NUMBERED_PATH_BYTES];
-	enum error error = node_plan_check(&plan);
+	enum error error = plan.kind == NODE_ZNODE ? ERROR_MALFORMED : node_plan_check(&plan);
 
 	if (error == ERROR_OK && op->numbered) {
 		plan.path = numbered_path(op->path, m->number++, text);
@@ -127,6 +127,8 @@ static enum error do_create(struct multi *m, const struct multi_op *op, struct s
 	error = node_parent_of(m->c, plan.path, &step->parent);
 	if (error != ERROR_OK)
 		return error;
+	if (step->parent->node.znode != NULL)
+		return ERROR_WRONG_KIND;
 	step->node = node_make(m->c, step->parent, &plan);
 	if (op->ephemeral)
 		node_add_keeper(m->c, step->node, (struct keeper){.session = m->e->session});
@@ -143,6 +145,8 @@ static enum error find_node(const struct multi *m, const struct multi_op *op,
 		return ERROR_NOT_FOUND;
 	if (op->instance != 0 && op->instance != n->node.instance)
 		return ERROR_HANDLE_STALE;
+	if (n->node.znode != NULL)
+		return ERROR_WRONG_KIND;
 	*ret_node = n;
 	return ERROR_OK;
 }

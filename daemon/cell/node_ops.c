@@ -2,7 +2,7 @@
  * Applies the entries about nodes. All checks come before the first change, so that a refusal
  * changes nothing. multi.c uses the same checks and the same steps.
  */
-#include "cell/cell_internal.h"
+#include "cell/znodes/znodes.h"
 
 #include "base/check.h"
 
@@ -15,6 +15,8 @@ void node_effect(struct cell *c, enum effect_kind kind, const struct node_entry 
 	f->instance = n->node.instance;
 	f->parent = n->node.parent;
 	f->path = n->node.path;
+	if (n->node.znode != NULL)
+		znode_describe(c, &n->node, f);
 }
 
 void node_written_effect(struct cell *c, const struct node_entry *n)
@@ -27,7 +29,7 @@ void node_written_effect(struct cell *c, const struct node_entry *n)
 
 enum error node_plan_check(const struct node_plan *plan)
 {
-	if (plan->kind != NODE_FILE && plan->kind != NODE_DIRECTORY)
+	if (plan->kind < NODE_FILE || plan->kind > NODE_ZNODE)
 		return ERROR_MALFORMED;
 	if (plan->contents.size > CELL_CONTENTS_MAX_BYTES)
 		return ERROR_TOO_LARGE;
@@ -48,9 +50,8 @@ struct node_entry *node_make(struct cell *c, struct node_entry *parent,
 	 * its own. */
 	if (node_find(c, c->meta.revision.n) != NULL)
 		revision_advance(c);
-	n = node_entry_new(c->meta.revision.n, plan->path);
+	n = node_entry_new(c->meta.revision.n, plan->path, plan->kind);
 	n->node.parent = parent->node.instance;
-	n->node.kind = plan->kind;
 	n->node.ephemeral = plan->ephemeral;
 	n->node.acl_generation = c->meta.revision.n;
 	n->node.created_unix_ms = c->meta.wall_unix_ms;
@@ -58,9 +59,14 @@ struct node_entry *node_make(struct cell *c, struct node_entry *parent,
 	for (int i = 0; i < CELL_ACL_NAMES; i++)
 		acl[i] = plan->acl != NULL && plan->acl[i].size > 0 ? plan->acl[i]
 								    : parent->node.acl[i];
-	acl_set(c, &n->node, acl);
-	if (plan->kind == NODE_FILE)
+	if (parent->node.znode == NULL)
+		acl_set(c, &n->node, acl);
+	if (plan->kind != NODE_DIRECTORY)
 		node_set_contents(c, n, plan->contents);
+	if (plan->kind == NODE_ZNODE) {
+		n->node.znode->children_generation = n->node.instance;
+		znode_attach(c, n, parent);
+	}
 
 	node_link(parent, n);
 	CHECK(RB_INSERT(node_tree, &c->index->nodes, n) == NULL);
@@ -82,7 +88,8 @@ static void result_set_node(struct result *r, const struct node_entry *n)
  * open. */
 static enum error add_opened_handle(struct cell *c, struct node_entry *n, struct keeper keeper)
 {
-	if (!n->node.ephemeral || keeper.session.n == 0 || node_has_keeper(n, keeper))
+	if (!n->node.ephemeral || n->node.znode != NULL || keeper.session.n == 0 ||
+	    node_has_keeper(n, keeper))
 		return ERROR_OK;
 	if (n->node.keeper_count >= CELL_HOLDERS_MAX)
 		return ERROR_RESOURCE_EXHAUSTED;
@@ -107,7 +114,8 @@ enum error apply_node_create(struct cell *c, const struct entry *e, struct resul
 
 	if (error != ERROR_OK)
 		return error;
-	if (plan.ephemeral && e->session.n == 0)
+	if ((plan.ephemeral && e->session.n == 0) ||
+	    (plan.kind == NODE_ZNODE && c->meta.format < CELL_FORMAT_ZNODES))
 		return ERROR_MALFORMED;
 	n = node_at(c, plan.path);
 	if (n != NULL) {
@@ -119,6 +127,10 @@ enum error apply_node_create(struct cell *c, const struct entry *e, struct resul
 	error = node_parent_of(c, plan.path, &parent);
 	if (error != ERROR_OK)
 		return error;
+	/* Only a Change makes nodes below a znode, and a root of znodes lasts. */
+	if (parent->node.znode != NULL ||
+	    (plan.kind == NODE_ZNODE && (plan.ephemeral || parent->node.ephemeral)))
+		return ERROR_WRONG_KIND;
 
 	n = node_make(c, parent, &plan);
 	CHECK(add_opened_handle(c, n, keeper) == ERROR_OK); /* cannot fail for the first keeper */
@@ -145,11 +157,13 @@ enum error node_deletable(const struct cell *c, const struct node_entry *n,
 
 	if (n == c->index->root)
 		return ERROR_INVALID_ARGUMENT;
+	if (n->node.znode != NULL && !node_is_znode_root(&n->node))
+		return ERROR_WRONG_KIND;
 	if (expected_generation != 0 && expected_generation != n->node.contents_generation) {
 		r->generation = n->node.contents_generation;
 		return ERROR_GENERATION_MISMATCH;
 	}
-	if (n->node.child_count > 0)
+	if (n->node.child_count > 0 || (n->node.znode != NULL && n->node.znode->guest_count > 0))
 		return ERROR_NOT_EMPTY;
 	if (l != NULL && (lock_delayed(l) || held_by_another(l, session)))
 		return ERROR_LOCK_HELD;
@@ -236,7 +250,7 @@ enum error node_writable(const struct node_entry *n, uint64_t expected_generatio
 			 struct bytes contents, struct result *r)
 {
 	if (n->node.kind != NODE_FILE)
-		return ERROR_IS_DIRECTORY;
+		return n->node.kind == NODE_ZNODE ? ERROR_WRONG_KIND : ERROR_IS_DIRECTORY;
 	if (contents.size > CELL_CONTENTS_MAX_BYTES)
 		return ERROR_TOO_LARGE;
 	if (expected_generation != 0 && expected_generation != n->node.contents_generation) {
@@ -273,6 +287,8 @@ enum error apply_node_set_acl(struct cell *c, const struct entry *e, struct resu
 	if (n == NULL)
 		return ERROR_HANDLE_STALE;
 	r->instance = n->node.instance;
+	if (n->node.znode != NULL && !node_is_znode_root(&n->node))
+		return ERROR_WRONG_KIND;
 	if (acl_check(e->node_set_acl.acl) != ERROR_OK)
 		return ERROR_TOO_LARGE;
 	if (expected != 0 && expected != n->node.acl_generation) {
@@ -296,7 +312,7 @@ enum error apply_keep(struct cell *c, const struct entry *e, struct result *r)
 	if (n == NULL)
 		return ERROR_HANDLE_STALE;
 	r->instance = n->node.instance;
-	if (!n->node.ephemeral)
+	if (!n->node.ephemeral || n->node.znode != NULL)
 		return ERROR_WRONG_KIND;
 	return add_opened_handle(c, n, (struct keeper){e->session, e->keep.handle});
 }
@@ -327,6 +343,12 @@ enum error apply_node_reap(struct cell *c, const struct entry *e, struct result 
 	if (n == NULL)
 		return ERROR_HANDLE_STALE;
 	r->instance = n->node.instance;
+	if (n->node.znode != NULL && n->node.znode->container) {
+		if (!n->reapable)
+			return ERROR_NOT_EMPTY;
+		znode_delete(c, n, HOLD_NODE_DELETED);
+		return ERROR_OK;
+	}
 	if (!n->node.ephemeral)
 		return ERROR_WRONG_KIND;
 	if (n->node.keeper_count > 0)

@@ -6,7 +6,7 @@
  * stored results are dropped. If that takes more than one batch, the session stays recorded as
  * ended until it is done. So no holder, waiter or keeper outlives the row of its session.
  */
-#include "cell/cell_internal.h"
+#include "cell/znodes/znodes.h"
 
 #include "base/check.h"
 
@@ -20,6 +20,15 @@ void session_link_outer(struct cell *c, struct session_entry *s)
 		return;
 	s->outer->inner_count++;
 	c->index->inner_sessions++;
+}
+
+struct session_entry *session_entry_new(bool is_guest)
+{
+	struct session_entry *s = mem_zalloc(sizeof(*s) + (is_guest ? sizeof(struct guest) : 0));
+
+	if (is_guest)
+		s->session.guest = (struct guest *)(s + 1);
+	return s;
 }
 
 void session_entry_free(struct session_entry *s)
@@ -141,35 +150,45 @@ static bool may_be_within(const struct cell *c, const struct session *inner, str
 	const struct session *outer = id.n != 0 ? cell_session(c, id) : NULL;
 	uint64_t around[CELL_WITHIN_MAX];
 
-	return outer != NULL && bytes_equal(outer->principal, inner->principal) &&
+	return outer != NULL && outer->guest == NULL &&
+	       bytes_equal(outer->principal, inner->principal) &&
 	       cell_sessions_around(c, id, around) < CELL_WITHIN_MAX;
+}
+
+void session_begin(struct cell *c, struct session_entry *s, struct bytes principal,
+		   struct bytes host, struct bytes command)
+{
+	struct session *session = &s->session;
+
+	session->id = (struct session_id){c->meta.revision.n};
+	session->principal = cut_text(principal);
+	session->host = cut_text(host);
+	session->command = cut_text(command);
+	session->created_unix_ms = c->meta.wall_unix_ms;
+	session->mark_left_ns = -1;
+	session->lowest_unanswered = 1;
+	CHECK(RB_INSERT(session_tree, &c->index->sessions, s) == NULL);
+	c->session_count++;
+	effect_add(c, EFFECT_SESSION_CREATED)->session = session->id;
 }
 
 enum error apply_session_create(struct cell *c, const struct entry *e, struct result *r)
 {
-	struct session_entry *s = mem_zalloc(sizeof(*s));
+	struct session_entry *s = session_entry_new(false);
 	struct session *session = &s->session;
 
-	session->id = (struct session_id){c->meta.revision.n};
-	session->principal = cut_text(e->session_create.principal);
-	session->host = cut_text(e->session_create.host);
-	session->command = cut_text(e->session_create.command);
+	session_begin(c, s, e->session_create.principal, e->session_create.host,
+		      e->session_create.command);
 	session->pid = e->session_create.pid;
 	session->lease_ns = session_clamp_lease(e->session_create.lease_ns);
 	session->caches = e->session_create.caches;
-	session->created_unix_ms = c->meta.wall_unix_ms;
-	if (may_be_within(c, session, e->session_create.within))
+	if (e->session_create.within.n < session->id.n &&
+	    may_be_within(c, session, e->session_create.within))
 		session->within = e->session_create.within;
 	session_link_outer(c, s);
-	session->mark_left_ns = -1;
-	session->lowest_unanswered = 1;
 	if (session->lease_ns > c->meta.longest_lease_ns)
 		c->meta.longest_lease_ns = session->lease_ns;
-
-	CHECK(RB_INSERT(session_tree, &c->index->sessions, s) == NULL);
-	c->session_count++;
 	session_touch(c, s);
-	effect_add(c, EFFECT_SESSION_CREATED)->session = session->id;
 	r->session = session->id;
 	return ERROR_OK;
 }
@@ -264,11 +283,13 @@ static void session_destroy(struct cell *c, struct session_entry *s)
 	row_forget(c, ROW_SESSION, id.n, &s->row);
 	RB_REMOVE(session_tree, &c->index->sessions, s);
 	c->session_count--;
+	if (s->session.guest != NULL)
+		guest_detach(c, s->session.guest);
 	c->index->inner_sessions -= s->outer != NULL;
 	session_entry_free(s);
 }
 
-void session_end_continue(struct cell *c, struct session_entry *s)
+static void drop_locks_and_keepers(struct cell *c, struct session_entry *s)
 {
 	const struct session_id id = s->session.id;
 	struct node_entry **nodes = mem_alloc((s->session.lock_count + 1) *
@@ -282,12 +303,34 @@ void session_end_continue(struct cell *c, struct session_entry *s)
 		lock_settle(c, nodes[i]);
 	free(nodes);
 	drop_keepers(c, id);
+}
+
+void session_end_continue(struct cell *c, struct session_entry *s)
+{
+	const struct session_id id = s->session.id;
+
+	if (s->session.guest != NULL)
+		guest_delete_nodes(c, s, hold_end_of(s->session.end_reason));
+	else
+		drop_locks_and_keepers(c, s);
 	if (s->session.lock_count == 0 && keep_first(c, id) == NULL) {
 		session_destroy(c, s);
 		return;
 	}
 	unfinished_set(c, UNFINISHED_SESSION, id.n, true);
 	session_touch(c, s);
+}
+
+void session_end(struct cell *c, struct session_entry *s, enum session_end_reason reason)
+{
+	const struct session_id id = s->session.id;
+
+	s->session.ended = true;
+	s->session.end_reason = reason;
+	session_end_continue(c, s);
+	s = session_find(c, id);
+	if (s != NULL)
+		end_effect(c, EFFECT_SESSION_ENDING, &s->session);
 }
 
 enum error apply_session_end(struct cell *c, const struct entry *e, struct result *r)
@@ -300,12 +343,7 @@ enum error apply_session_end(struct cell *c, const struct entry *e, struct resul
 	r->session = e->session;
 	if (s->session.ended)
 		return s->session.end_reason == reason ? ERROR_OK : ERROR_SESSION_EXPIRED;
-	s->session.ended = true;
-	s->session.end_reason = reason;
-	session_end_continue(c, s);
-	s = session_find(c, e->session);
-	if (s != NULL)
-		end_effect(c, EFFECT_SESSION_ENDING, &s->session);
+	session_end(c, s, reason);
 	return ERROR_OK;
 }
 
@@ -325,8 +363,8 @@ static void mark(struct cell *c, struct session_id id, int64_t left_ns, struct e
 {
 	struct session_entry *s = session_find(c, id);
 
-	/* The session may have ended since the master looked. */
-	if (s == NULL)
+	/* The session may have ended since the master looked. A guest is never marked. */
+	if (s == NULL || s->session.guest != NULL)
 		return;
 	s->session.mark_left_ns = left_ns;
 	s->session.mark_epoch = epoch;

@@ -72,11 +72,11 @@ enum error node_parent_of(const struct cell *c, struct bytes path, struct node_e
 		at = node_child(at, (struct bytes){path.data + start, i - start});
 		if (at == NULL)
 			return ERROR_NOT_FOUND;
-		if (at->node.kind != NODE_DIRECTORY)
+		if (at->node.kind == NODE_FILE)
 			return ERROR_NOT_DIRECTORY;
 		start = i + 1;
 	}
-	CHECK(at->node.kind == NODE_DIRECTORY);
+	CHECK(at->node.kind != NODE_FILE);
 	*ret_parent = at;
 	return ERROR_OK;
 }
@@ -101,10 +101,14 @@ struct node_entry *node_parent(const struct cell *c, const struct node_entry *n)
 	return n->node.parent == 0 ? NULL : node_find(c, n->node.parent);
 }
 
-struct node_entry *node_entry_new(uint64_t instance, struct bytes path)
+struct node_entry *node_entry_new(uint64_t instance, struct bytes path, enum node_kind kind)
 {
-	struct node_entry *n = mem_zalloc(sizeof(*n));
+	struct node_entry *n = mem_zalloc(sizeof(*n) +
+					  (kind == NODE_ZNODE ? sizeof(struct znode) : 0));
 
+	if (kind == NODE_ZNODE)
+		n->node.znode = (struct znode *)(n + 1);
+	n->node.kind = kind;
 	n->node.instance = instance;
 	n->node.path = owned_copy(path);
 	n->name_offset = (uint16_t)last_component(path);
@@ -117,7 +121,7 @@ void node_link(struct node_entry *parent, struct node_entry *n)
 	struct node_entry *other = RB_INSERT(name_tree, &parent->children, n);
 
 	CHECK(other == NULL);
-	CHECK(parent->node.kind == NODE_DIRECTORY);
+	CHECK(parent->node.kind != NODE_FILE);
 	parent->node.child_count++;
 }
 
@@ -131,10 +135,17 @@ void node_unlink(struct node_entry *parent, struct node_entry *n)
 void node_entry_free(struct cell *c, struct node_entry *n)
 {
 	acl_clear(c, &n->node);
+	if (n->node.znode != NULL)
+		acl_name_unref(c, &n->node.znode->rights);
 	owned_free(&n->node.path);
 	owned_free(&n->node.contents);
 	free(n->node.keepers);
 	free(n);
+}
+
+static struct reapable_tree *reapables_of(const struct cell *c, const struct node_entry *n)
+{
+	return n->node.znode != NULL ? &c->index->empty_containers : &c->index->reapables;
 }
 
 void node_destroy(struct cell *c, struct node_entry *n)
@@ -146,14 +157,15 @@ void node_destroy(struct cell *c, struct node_entry *n)
 	while (n->node.keeper_count > 0)
 		node_remove_keeper(c, n, n->node.keepers[n->node.keeper_count - 1]);
 	if (n->reapable) {
-		listed = RB_FIND(reapable_tree, &c->index->reapables, &key);
+		listed = RB_FIND(reapable_tree, reapables_of(c, n), &key);
 		CHECK(listed != NULL);
-		RB_REMOVE(reapable_tree, &c->index->reapables, listed);
+		RB_REMOVE(reapable_tree, reapables_of(c, n), listed);
 		free(listed);
 	}
 	row_forget(c, ROW_NODE, n->node.instance, &n->row);
 	RB_REMOVE(node_tree, &c->index->nodes, n);
 	c->node_count -= !n->node.deleted;
+	c->znode_count -= n->node.znode != NULL;
 	node_entry_free(c, n);
 }
 
@@ -295,12 +307,17 @@ struct keep *keep_first(const struct cell *c, struct session_id session)
 	return k != NULL && k->session.n == session.n ? k : NULL;
 }
 
+static bool is_reapable(const struct node *n)
+{
+	if (n->znode != NULL)
+		return n->znode->container && n->znode->children_made != 0 && n->child_count == 0;
+	return n->ephemeral && !n->deleted && n->keeper_count == 0 && n->child_count == 0 &&
+	       (n->lock == NULL || !lock_is_in_use(n->lock));
+}
+
 void node_update_reapable(struct cell *c, struct node_entry *n)
 {
-	const struct lock *l = n->node.lock;
-	bool free_of_locks = l == NULL || !lock_is_in_use(l);
-	bool reapable = n->node.ephemeral && !n->node.deleted && n->node.keeper_count == 0 &&
-			n->node.child_count == 0 && free_of_locks;
+	const bool reapable = is_reapable(&n->node);
 	struct reapable *listed;
 
 	if (reapable == n->reapable)
@@ -309,14 +326,15 @@ void node_update_reapable(struct cell *c, struct node_entry *n)
 	if (reapable) {
 		listed = mem_zalloc(sizeof(*listed));
 		listed->instance = n->node.instance;
-		CHECK(RB_INSERT(reapable_tree, &c->index->reapables, listed) == NULL);
-		node_effect(c, EFFECT_NODE_REAPABLE, n);
+		CHECK(RB_INSERT(reapable_tree, reapables_of(c, n), listed) == NULL);
+		if (n->node.znode == NULL)
+			node_effect(c, EFFECT_NODE_REAPABLE, n);
 	} else {
 		struct reapable key = {.instance = n->node.instance};
 
-		listed = RB_FIND(reapable_tree, &c->index->reapables, &key);
+		listed = RB_FIND(reapable_tree, reapables_of(c, n), &key);
 		CHECK(listed != NULL);
-		RB_REMOVE(reapable_tree, &c->index->reapables, listed);
+		RB_REMOVE(reapable_tree, reapables_of(c, n), listed);
 		free(listed);
 	}
 }

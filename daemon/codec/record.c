@@ -35,6 +35,15 @@ static enum error encode_meta(const struct cell_meta *meta, struct buffer *ret_b
 	return fields_encode(&codec_rows[ROW_META], &wire, ret_bytes);
 }
 
+static enum error encode_node(const struct node *node, struct buffer *ret_bytes)
+{
+	struct node_wire wire = {.node = *node, .is_znode = node->znode != NULL};
+
+	if (wire.is_znode)
+		wire.znode = *node->znode;
+	return fields_encode(&codec_rows[ROW_NODE], &wire, ret_bytes);
+}
+
 /* Encodes a session. `marked` is a field of its own, since a mark of zero is a mark too. */
 static enum error encode_session(const struct session *session, struct buffer *ret_bytes)
 {
@@ -42,6 +51,10 @@ static enum error encode_session(const struct session *session, struct buffer *r
 
 	if (!wire.marked)
 		wire.session.mark_left_ns = 0;
+	wire.is_guest = session->guest != NULL;
+	if (wire.is_guest)
+		wire.guest = (struct guest_wire){*session->guest,
+						 {session->guest->password, GUEST_PASSWORD_BYTES}};
 	return fields_encode(&codec_rows[ROW_SESSION], &wire, ret_bytes);
 }
 
@@ -52,7 +65,7 @@ enum error codec_encode_row(const struct row *row, struct buffer *ret_bytes)
 	case ROW_META:
 		return encode_meta(row->meta, ret_bytes);
 	case ROW_NODE:
-		return fields_encode(&codec_rows[ROW_NODE], row->node, ret_bytes);
+		return encode_node(row->node, ret_bytes);
 	case ROW_LOCK:
 		return fields_encode(&codec_rows[ROW_LOCK], row->lock, ret_bytes);
 	case ROW_SESSION:
@@ -85,11 +98,17 @@ static bool decode_meta(struct bytes b, struct arena *arena, uint64_t key, struc
 
 static bool decode_node(struct bytes b, struct arena *arena, uint64_t key, struct row *row)
 {
-	struct node *node = arena_alloc(arena, sizeof(*node));
+	struct node_wire *wire = arena_alloc(arena, sizeof(*wire));
+	struct node *node;
 
-	if (node == NULL || !decode(ROW_NODE, b, arena, node) || node->instance != key)
+	if (wire == NULL || !decode(ROW_NODE, b, arena, wire))
 		return false;
-	node->checksum = node->kind == NODE_FILE ? bytes_hash(node->contents) : 0;
+	node = &wire->node;
+	if (node->instance != key || wire->is_znode != (node->kind == NODE_ZNODE) ||
+	    (!wire->is_znode && node->contents.size > CELL_CONTENTS_MAX_BYTES))
+		return false;
+	node->znode = wire->is_znode ? &wire->znode : NULL;
+	node->checksum = node->kind != NODE_DIRECTORY ? bytes_hash(node->contents) : 0;
 	row->node = node;
 	return true;
 }
@@ -114,6 +133,12 @@ static bool decode_session(struct bytes b, struct arena *arena, uint64_t key, st
 		return false;
 	if (!wire->marked)
 		wire->session.mark_left_ns = -1;
+	if (wire->is_guest) {
+		if (wire->guest.password.size != GUEST_PASSWORD_BYTES)
+			return false;
+		memcpy(wire->guest.guest.password, wire->guest.password.data, GUEST_PASSWORD_BYTES);
+		wire->session.guest = &wire->guest.guest;
+	}
 	row->session = &wire->session;
 	return true;
 }

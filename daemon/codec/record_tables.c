@@ -2,6 +2,7 @@
 #include "codec/tables.h"
 
 #include "chubby/internal/record.pb.h"
+#include "wire/message.h"
 
 #define FIELD_PACKAGE chubby_internal
 
@@ -52,7 +53,7 @@ static const struct fields session_end_fields = FIELDS(session_end_rows);
 
 static const struct field node_create_rows[] = {
 	BYTES(NodeCreateBody, path, entry, node_create.path, CELL_PATH_MAX_BYTES),
-	ENUM_REQUIRED(NodeCreateBody, kind, entry, node_create.kind, NODE_DIRECTORY),
+	ENUM_REQUIRED(NodeCreateBody, kind, entry, node_create.kind, NODE_ZNODE),
 	BYTES(NodeCreateBody, contents, entry, node_create.contents, CELL_CONTENTS_MAX_BYTES),
 	BOOL(NodeCreateBody, ephemeral, entry, node_create.ephemeral),
 	BOOL(NodeCreateBody, exclusive, entry, node_create.exclusive),
@@ -185,6 +186,45 @@ static const struct field history_limits_rows[] = {
 };
 static const struct fields history_limits_fields = FIELDS(history_limits_rows);
 
+static const struct field visit_rows[] = {
+	U64(VisitBody, root, entry, visit.root),
+	BYTES(VisitBody, password, entry, visit.password, GUEST_PASSWORD_BYTES),
+	I64(VisitBody, lease_ns, entry, visit.lease_ns),
+	BYTES(VisitBody, principal, entry, visit.principal, CELL_TEXT_MAX_BYTES),
+	BYTES(VisitBody, host, entry, visit.host, CELL_TEXT_MAX_BYTES),
+	BYTES(VisitBody, command, entry, visit.command, CELL_TEXT_MAX_BYTES),
+};
+static const struct fields visit_fields = FIELDS(visit_rows);
+
+/* A path that is too long goes into the log, since its refusal uses an ordinal up. */
+static const struct field znode_op_rows[] = {
+	ENUM_REQUIRED(ZnodeOpBody, kind, znode_op, kind, ZNODE_SET_COUNTERS),
+	BYTES(ZnodeOpBody, path, znode_op, path, WIRE_PATH_MAX_BYTES),
+	U32(ZnodeOpBody, version, znode_op, version),
+	BYTES(ZnodeOpBody, contents, znode_op, contents, ZNODE_CONTENTS_MAX_BYTES),
+	BOOL(ZnodeOpBody, is_null, znode_op, is_null),
+	BYTES(ZnodeOpBody, rights, znode_op, rights, ZNODE_RIGHTS_MAX_BYTES),
+	BOOL(ZnodeOpBody, numbered, znode_op, numbered),
+	BOOL(ZnodeOpBody, ephemeral, znode_op, ephemeral),
+	BOOL(ZnodeOpBody, container, znode_op, container),
+	ENUM(ZnodeOpBody, mode, znode_op, mode, LOCK_EXCLUSIVE),
+	I64(ZnodeOpBody, created_unix_ms, znode_op, counters.created_unix_ms),
+	I64(ZnodeOpBody, modified_unix_ms, znode_op, counters.modified_unix_ms),
+	U32(ZnodeOpBody, writes, znode_op, counters.writes),
+	U32(ZnodeOpBody, children_made, znode_op, counters.children_made),
+	U32(ZnodeOpBody, rights_writes, znode_op, counters.rights_writes),
+};
+static const struct fields znode_op_fields = FIELDS_BULK(znode_op_rows, znode_op, contents);
+
+static const struct field change_rows[] = {
+	U64(ChangeBody, root, entry, change.root),
+	U64(ChangeBody, visit, entry, change.visit),
+	U64(ChangeBody, ordinal, entry, change.ordinal),
+	BYTES(ChangeBody, identities, entry, change.identities, ZNODE_RIGHTS_MAX_BYTES),
+	MESSAGES(ChangeBody, ops, entry, change.ops, change.count, &znode_op_fields, ZNODE_OPS_MAX),
+};
+static const struct fields change_fields = FIELDS(change_rows);
+
 #define BODY(f, number, table) CASE(Entry, f, entry, kind, number, &table##_fields)
 
 static const struct field entry_rows[] = {
@@ -222,6 +262,8 @@ static const struct field entry_rows[] = {
 	BODY(history_limits, ENTRY_HISTORY_LIMITS, history_limits),
 	BODY(continuation, ENTRY_CONTINUE, empty),
 	BODY(session_cache_end, ENTRY_SESSION_CACHE_END, empty),
+	BODY(visit, ENTRY_VISIT, visit),
+	BODY(change, ENTRY_CHANGE, change),
 	U32(Entry, batch, entry, batch),
 };
 const struct fields codec_entry = FIELDS(entry_rows);

@@ -43,20 +43,33 @@ static const struct field keeper_rows[] = {
 };
 static const struct fields keeper_fields = FIELDS(keeper_rows);
 
+static const struct field znode_rows[] = {
+	U64(ZnodeRow, children_generation, znode, children_generation),
+	BYTES(ZnodeRow, rights, znode, rights, ZNODE_RIGHTS_MAX_BYTES),
+	U32(ZnodeRow, writes, znode, writes),
+	U32(ZnodeRow, children_made, znode, children_made),
+	U32(ZnodeRow, rights_writes, znode, rights_writes),
+	BOOL(ZnodeRow, is_null, znode, is_null),
+	BOOL(ZnodeRow, container, znode, container),
+};
+static const struct fields znode_fields = FIELDS(znode_rows);
+
 static const struct field node_rows[] = {
-	U64(NodeRow, instance, node, instance),
-	U64(NodeRow, parent, node, parent),
-	BYTES(NodeRow, path, node, path, CELL_PATH_MAX_BYTES),
-	ENUM_REQUIRED(NodeRow, kind, node, kind, NODE_DIRECTORY),
-	BOOL(NodeRow, ephemeral, node, ephemeral),
-	BYTES(NodeRow, contents, node, contents, CELL_CONTENTS_MAX_BYTES),
-	U64(NodeRow, contents_generation, node, contents_generation),
-	U64(NodeRow, acl_generation, node, acl_generation),
-	NAMES(NodeRow, acl, node, acl, CELL_NAME_MAX_BYTES, 0),
-	I64(NodeRow, created_unix_ms, node, created_unix_ms),
-	I64(NodeRow, modified_unix_ms, node, modified_unix_ms),
-	MESSAGES(NodeRow, keepers, node, keepers, keeper_count, &keeper_fields, CODEC_ROW_LIST_MAX),
-	BOOL(NodeRow, deleted, node, deleted),
+	U64(NodeRow, instance, node_wire, node.instance),
+	U64(NodeRow, parent, node_wire, node.parent),
+	BYTES(NodeRow, path, node_wire, node.path, CELL_PATH_MAX_BYTES),
+	ENUM_REQUIRED(NodeRow, kind, node_wire, node.kind, NODE_ZNODE),
+	BOOL(NodeRow, ephemeral, node_wire, node.ephemeral),
+	BYTES(NodeRow, contents, node_wire, node.contents, ZNODE_CONTENTS_MAX_BYTES),
+	U64(NodeRow, contents_generation, node_wire, node.contents_generation),
+	U64(NodeRow, acl_generation, node_wire, node.acl_generation),
+	NAMES(NodeRow, acl, node_wire, node.acl, CELL_NAME_MAX_BYTES, 0),
+	I64(NodeRow, created_unix_ms, node_wire, node.created_unix_ms),
+	I64(NodeRow, modified_unix_ms, node_wire, node.modified_unix_ms),
+	MESSAGES(NodeRow, keepers, node_wire, node.keepers, node.keeper_count, &keeper_fields,
+		 CODEC_ROW_LIST_MAX),
+	BOOL(NodeRow, deleted, node_wire, node.deleted),
+	MESSAGE_IF(NodeRow, znode, node_wire, znode, &znode_fields, is_znode),
 };
 
 static const struct field holder_rows[] = {
@@ -107,9 +120,17 @@ static const struct field result_rows[] = {
 	U64(ResultRow, lock_generation, stored_result, result.lock_generation),
 	U64(ResultRow, ticket, stored_result, result.ticket),
 	BOOL(ResultRow, created, stored_result, result.created),
-	ENUM(ResultRow, node_kind, stored_result, result.kind, NODE_DIRECTORY),
+	ENUM(ResultRow, node_kind, stored_result, result.kind, NODE_ZNODE),
 };
 static const struct fields result_fields = FIELDS(result_rows);
+
+static const struct field guest_rows[] = {
+	U64(GuestRow, root, guest_wire, guest.root),
+	U64(GuestRow, visit, guest_wire, guest.visit),
+	U64(GuestRow, ordinal, guest_wire, guest.ordinal),
+	BYTES(GuestRow, password, guest_wire, password, GUEST_PASSWORD_BYTES),
+};
+static const struct fields guest_fields = FIELDS(guest_rows);
 
 static const struct field session_rows[] = {
 	U64(SessionRow, id, session_wire, session.id),
@@ -129,6 +150,7 @@ static const struct field session_rows[] = {
 		 &result_fields, CELL_RESULTS_MAX),
 	U64(SessionRow, within, session_wire, session.within),
 	ENUM(SessionRow, end_reason, session_wire, session.end_reason, SESSION_END_IDLE),
+	MESSAGE_IF(SessionRow, guest, session_wire, guest, &guest_fields, is_guest),
 };
 
 static const struct field page_rows[] = {

@@ -72,9 +72,22 @@ struct meta_wire {
 	struct bytes handle_key;
 };
 
+struct node_wire {
+	struct node node;
+	bool is_znode;
+	struct znode znode;
+};
+
+struct guest_wire {
+	struct guest guest;
+	struct bytes password;
+};
+
 struct session_wire {
 	struct session session;
 	bool marked;
+	bool is_guest;
+	struct guest_wire guest;
 };
 
 #endif

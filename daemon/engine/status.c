@@ -147,6 +147,10 @@ void engine_status(const struct engine *e, struct engine_time at, const struct r
 	out->status.replicas = ret_status->replicas;
 	out->status.node_count = cell_node_count(e->cell);
 	out->status.session_count = cell_session_count(e->cell);
+	out->status.znode_count = cell_znode_count(e->cell);
+	out->status.guest_count = cell_guest_count(e->cell);
+	if (e->master != NULL)
+		out->status.gateway_count = master_gateway_count(e->master);
 	if (engine_notice(e) == e->too_far)
 		out->status.lease_needed_ns = e->lease_needed_ns;
 	out->status.uptime_ns = at.now_ns - e->started_ns;

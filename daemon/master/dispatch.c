@@ -14,6 +14,11 @@ static bool session_resolve(struct master *m, struct inbound *in)
 		reply_error(m, in->call, r->kind, ERROR_SESSION_EXPIRED, NULL);
 		return false;
 	}
+	if (in->lease->is_guest) {
+		reply_error(m, in->call, r->kind, ERROR_SESSION_EXPIRED,
+			    "the session is the guest of a gateway: make one of your own");
+		return false;
+	}
 	if (!session_is_callers(m, r->session, r->principal)) {
 		reply_error(m, in->call, r->kind, ERROR_SESSION_EXPIRED,
 			    "the session belongs to another principal: make one of your own");
@@ -70,7 +75,8 @@ static void serve_in_session(struct master *m, struct inbound *in)
 	if (!sequencer_guards(m, in))
 		return;
 	/* These two show no state, and must not undo the limits of pushes. */
-	if (in->r->kind != MESSAGE_KEEP_ALIVE && in->r->kind != MESSAGE_WATCH)
+	if (in->r->kind != MESSAGE_KEEP_ALIVE && in->r->kind != MESSAGE_WATCH &&
+	    !in->method->is_of_gateways)
 		watches_before_answer(m, in->lease);
 	in->method->serve(m, in);
 	for (uint32_t i = earlier_replies; i < m->out.reply_count; i++) {

@@ -123,6 +123,7 @@ void master_end(struct master *m, const struct moment *at)
 	HASH_ITER(hh, m->sessions.leases, l, next)
 		lease_retire(m, l);
 	timers_cancel(&m->timers, &m->sessions.mark);
+	timers_cancel(&m->timers, &m->guests.sweep);
 	m->sessions.marks_left = 0;
 	watches_stop(m);
 	cache_end(m, at);
@@ -199,7 +200,7 @@ static bool ending_call_waits(struct master *m, const struct moment *at, struct 
 {
 	struct lease *l;
 
-	if (e->kind != ENTRY_SESSION_END || r->error != ERROR_OK ||
+	if ((e->kind != ENTRY_SESSION_END && !change_ends_guest(e)) || r->error != ERROR_OK ||
 	    cell_session(m->cell, e->session) == NULL)
 		return false;
 	l = lease_find(m, e->session);
@@ -281,6 +282,8 @@ void master_applied(struct master *m, const struct moment *at, const struct entr
 
 	rights_applied(m, outcome);
 	watches_applied(m, e, outcome);
+	if (e->kind == ENTRY_CHANGE)
+		outcomes_add(&m->guests.outcomes, e, outcome);
 	if (!m->serving) {
 		lock_waits_applied(m, at, e, outcome);
 		return;
@@ -295,11 +298,14 @@ void master_applied(struct master *m, const struct moment *at, const struct entr
 	/* A session must be known before its creation is answered. All other calls are answered
 	 * before the effects, so that an answer to the caller comes before pushes about it. */
 	c = e->origin_epoch.n == m->epoch.n ? call_pending(&m->calls, e->origin_number) : NULL;
+	if (c != NULL && e->kind == ENTRY_CHANGE)
+		change_audit(m, c, e, outcome);
 	if (c != NULL && (ending_call_waits(m, at, c, e, &outcome->result) ||
 			  revoke_goes_on(m, at, c, &outcome->result)))
 		c = NULL;
-	if (c != NULL && e->kind != ENTRY_SESSION_CREATE) {
-		watches_before_push(m, c->session);
+	if (c != NULL && e->kind != ENTRY_SESSION_CREATE && e->kind != ENTRY_VISIT) {
+		if (!c->method->is_of_gateways)
+			watches_before_push(m, c->session);
 		answer(m, at, c, e, &outcome->result);
 		c = NULL;
 	}

@@ -13,7 +13,7 @@ static const char *lease_invariants(const struct master *m, const struct lease *
 		return "M2: a session without a deadline";
 	if (s->mark_left_ns >= 0 && !l->marked)
 		return "M5: a mark in the log that the lease does not know of";
-	if (l->silent != (l->keepalive == NULL))
+	if (l->silent != (l->keepalive == NULL && !l->is_guest))
 		return "M5: a session without a KeepAlive that is not in the list of those";
 	if (l->keepalive != NULL && l->answer.position == 0 && !l->expiry_proposed &&
 	    !l->unmark_proposed)

@@ -25,12 +25,19 @@ struct master *master_new(const struct master_config *config, const struct cell 
 		m->config.limits.pending = MASTER_PENDING_MAX;
 	if (m->config.limits.held == 0)
 		m->config.limits.held = MASTER_HELD_MAX;
+	if (m->config.limits.guests == 0)
+		m->config.limits.guests = MASTER_GUESTS_MAX;
+	if (m->config.limits.outcomes_bytes == 0)
+		m->config.limits.outcomes_bytes = MASTER_OUTCOMES_BYTES;
 	if (m->config.batch_max == 0)
 		m->config.batch_max = CELL_BATCH_MAX;
 	m->retry.kind = TIMER_RETRY;
 	m->retry.owner = m;
 	m->sessions.mark.kind = TIMER_MARK;
 	m->sessions.mark.owner = m;
+	m->guests.sweep.kind = TIMER_CONTAINERS;
+	m->guests.sweep.owner = m;
+	outcomes_init(&m->guests.outcomes, m->config.limits.outcomes_bytes);
 	arena_init(&m->out.arena, OUTPUT_ARENA_MAX_BYTES);
 	rights_init(m);
 	lock_waits_load(m);
@@ -53,6 +60,7 @@ void master_free(struct master *m)
 	lock_waits_free(&m->waits);
 	acl_index_free(m->acls);
 	changes_release(&m->changes);
+	outcomes_release(&m->guests.outcomes);
 	free(m->watches.batch);
 	free(m->cache.name_notes);
 	while (m->finding != NULL)
@@ -90,6 +98,10 @@ static void timer_fired(struct master *m, const struct moment *at, const struct 
 	case TIMER_MARK:
 		if (marks_write(m, at))
 			history_expire(m, at);
+		containers_check(m);
+		break;
+	case TIMER_CONTAINERS:
+		containers_sweep(m, at);
 		break;
 	default:
 		CHECK_UNREACHABLE("a timer of no kind");
@@ -183,6 +195,11 @@ int64_t master_next_tick(const struct master *m, const struct moment *at)
 	return time_earlier(next_ns, lock_waits_next(&m->waits, at));
 }
 
+uint32_t master_gateway_count(const struct master *m)
+{
+	return m->sessions.gateway_count;
+}
+
 void master_counters(const struct master *m, struct master_counters *ret_counters)
 {
 	struct master_counters c = {.sessions = m->serving ? cell_session_count(m->cell) : 0};
@@ -190,7 +207,7 @@ void master_counters(const struct master *m, struct master_counters *ret_counter
 	c.pending = HASH_CNT(by_origin, m->calls.pending);
 	c.held = m->calls.count - c.pending;
 	c.audit_records_lost = m->audit_records_lost;
-	c.limited_sessions = m->limited[QUOTA_SESSIONS];
+	c.limited_sessions = m->limited[QUOTA_SESSIONS] + m->limited[QUOTA_GUESTS];
 	c.limited_handles = m->limited[QUOTA_HANDLES];
 	c.limited_calls = m->limited[QUOTA_HELD] + m->limited[QUOTA_PENDING];
 	c.limited_new_sessions = m->limited[QUOTA_KINDS];

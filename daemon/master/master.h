@@ -11,10 +11,10 @@
  * from its cache. When its entry is applied, failover.c answers the call.
  *
  * Each folder has a header of its name, and calls only the folders after it:
- *   requests/  the handlers                   cache/   copies that clients keep; proposals
+ *   guests/    the methods of gateways        watch/   events for clients
+ *   requests/  the other handlers             cache/   copies that clients keep; proposals
  *   locks/     lock-delays, limited waits     access/  ACLs and roles
  *   sessions/  leases, handles, lost locks    calls/   open calls, quotas, audit, the output
- *   watch/     events for clients
  *
  * Vocabulary
  *   call          one request, answered exactly once
@@ -91,6 +91,7 @@
  * These limits never refuse peers, KeepAlive, Release, Cancel or session ends; release_has_room()
  * has the one limit that does. */
 #define MASTER_SESSIONS_MAX 200000
+#define MASTER_GUESTS_MAX 100000 /* beside those sessions */
 #define MASTER_HANDLES_PER_SESSION_MAX 10000
 /* Handles of former masterships that each session keeps in memory. Others are rebuilt on use. */
 #define MASTER_REBUILT_REMEMBERED_MAX (2 * MASTER_HANDLES_PER_SESSION_MAX)
@@ -104,6 +105,7 @@
 #define MASTER_EARLY_LOCKS_MAX 2000000
 /* Limits of each principal, or of each address of clients without one: see quota.c. */
 #define MASTER_SESSIONS_OF_ONE_MAX 50000
+#define MASTER_GUESTS_OF_ONE_MAX 50000
 #define MASTER_HANDLES_OF_ONE_MAX 1000000
 #define MASTER_HELD_OF_ONE_MAX 100000
 #define MASTER_LOST_OF_ONE_MAX 50000
@@ -127,6 +129,9 @@
 #define MASTER_MARK_EVERY_NS (3 * NS_PER_S)
 #define MASTER_SILENT_NS (2 * NS_PER_S)
 #define MASTER_IDLE_NS (60 * NS_PER_S)
+#define MASTER_CONTAINERS_EVERY_NS (60 * NS_PER_S)
+/* Memory for the answers to the latest Changes: 120,000 of those with one operation. */
+#define MASTER_OUTCOMES_BYTES (16u << 20)
 /* Part of a session's lease that is left when its KeepAlive is answered: 5 of 12. */
 #define MASTER_KEEPALIVE_LEFT_PER_MILLE 417
 /* KeepAlives that are due within this time are answered together. */
@@ -148,6 +153,9 @@
 #define MASTER_WAIT_HOLD_MAX_NS (60 * NS_PER_S)
 /* The usual values of struct master_watch_limits. */
 #define MASTER_CHANGES_MAX 65536u
+/* A cell with znodes keeps more: a gateway must find all that the slots under way at a failover
+ * have changed, and what other gateways change until it is back. */
+#define MASTER_CHANGES_OF_ZNODES_MAX (2 * MASTER_CHANGES_MAX)
 #define MASTER_EVENTS_AT_ONCE 512u
 #define MASTER_EVENTS_SENT_MAX 1024u
 #define MASTER_URGENT_WORK_MAX 200000u
@@ -250,9 +258,11 @@ enum role { ROLE_NONE, ROLE_LOOK, ROLE_OPERATE, ROLE_ADMINISTER };
 
 /* Limits of the whole cell. 0 stands for the usual value; tests make them smaller. */
 struct master_limits {
-	uint32_t sessions; /* MASTER_SESSIONS_MAX */
-	uint32_t pending;  /* MASTER_PENDING_MAX */
-	uint32_t held;     /* MASTER_HELD_MAX */
+	uint32_t sessions;       /* MASTER_SESSIONS_MAX */
+	uint32_t pending;        /* MASTER_PENDING_MAX */
+	uint32_t held;           /* MASTER_HELD_MAX */
+	uint32_t guests;         /* MASTER_GUESTS_MAX */
+	uint32_t outcomes_bytes; /* MASTER_OUTCOMES_BYTES; whole KiB, and 128 of them at least */
 };
 
 /* Limits of watches. 0 stands for the usual value; tests make them smaller. */
@@ -392,6 +402,9 @@ struct master_counters {
 	uint64_t cache_leases, invalidations, changes_waited; /* since the replica started */
 };
 void master_counters(const struct master *m, struct master_counters *ret_counters);
+
+/* Returns the number of the sessions that have sent this master a Renew. */
+uint32_t master_gateway_count(const struct master *m);
 
 /* Slow changes. All fields but the count are of the slowest one. */
 struct master_slow {

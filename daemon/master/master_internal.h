@@ -9,6 +9,7 @@
 #include "master/cache/cache.h"
 #include "master/calls/calls.h"
 #include "master/calls/order.h"
+#include "master/guests/guests.h"
 #include "master/locks/locks.h"
 #include "master/requests/requests.h"
 #include "master/sessions/sessions.h"
@@ -25,6 +26,7 @@ enum timer_kind {
 	TIMER_WATCH,            /* owner: struct open_call: Watch, likewise */
 	TIMER_RETRY,            /* owner: struct master: refused proposals that come again */
 	TIMER_MARK,             /* owner: struct master */
+	TIMER_CONTAINERS,       /* owner: struct master */
 };
 
 /* The part of a session that is not in the log. */
@@ -51,9 +53,11 @@ struct lease {
 	bool keeps_nodes;  /* it may have made ephemeral nodes without a handle, by a multi */
 	bool marked;       /* a mark may be in the log: see sessions/marks.c */
 	bool unmark_proposed;
+	bool is_guest;
+	bool is_gateway; /* it has sent this master a Renew */
 	/* Quota of its client; NULL: the client has not come to this master yet. */
 	struct quota *quota;
-	bool silent; /* no KeepAlive is held: it is in the list of silent sessions */
+	bool silent; /* no KeepAlive is held: it is in the list of silent sessions; never a guest */
 	struct lease *prev, *next;
 	struct stream_id stream;
 	struct lease *prev_bound, *next_bound; /* links in the list of the stream's sessions */
@@ -153,6 +157,7 @@ struct master {
 	struct streams streams;
 	struct changes changes; /* every replica notes them */
 	struct watches watches;
+	struct guests guests;
 	struct master_cache cache;
 	struct calls calls;
 	struct batches batches;

@@ -33,6 +33,14 @@ static void acquire_detail(const struct request *r, char text[AUDIT_DETAIL_BYTES
 	snprintf(text, AUDIT_DETAIL_BYTES, lock_mode_of(r) == LOCK_SHARED ? "shared" : "exclusive");
 }
 
+static void visit_detail(const struct request *r, char text[AUDIT_DETAIL_BYTES])
+{
+	if (r->visit.guest == 0)
+		snprintf(text, AUDIT_DETAIL_BYTES, "new guest");
+	else
+		snprintf(text, AUDIT_DETAIL_BYTES, "guest %" PRIu64, r->visit.guest);
+}
+
 static void end_session_of_detail(const struct request *r, char text[AUDIT_DETAIL_BYTES])
 {
 	snprintf(text, AUDIT_DETAIL_BYTES, "session %" PRIu64, r->end_session_of.session.n);
@@ -96,6 +104,16 @@ static const struct method methods[MESSAGE_KIND_END] = {
 		.also = "read on the node; for what is below it, on each directory"},
 	[MESSAGE_CONTENDERS] = {contenders_request, .in_session = true,
 		.also = "a handle for reading or for writing"},
+	/* Visit and Change make the records of their successes themselves. */
+	[MESSAGE_VISIT] = {visit_request, .in_session = true, .uses = HANDLE_READ | HANDLE_WRITE,
+		.is_of_gateways = true, .also = "for a guest that exists, its password",
+		.reply = visit_applied, .detail = visit_detail},
+	[MESSAGE_RENEW] = {renew_request, .in_session = true, .uses = HANDLE_READ | HANDLE_WRITE,
+		.is_of_gateways = true},
+	[MESSAGE_CHANGE] = {change_request, .in_session = true, .uses = HANDLE_READ | HANDLE_WRITE,
+		.is_of_gateways = true, .reply = change_applied},
+	[MESSAGE_LOOK] = {look_request, .in_session = true, .uses = HANDLE_READ | HANDLE_WRITE,
+		.is_of_gateways = true},
 	/* Each of its operations gets an audit record: see audit_multi(). */
 	[MESSAGE_MULTI] = {multi_request, .in_session = true,
 		.also = "read each node that a guard names, but for a lock of your own session; "

@@ -26,6 +26,8 @@ struct method {
 	uint32_t uses;
 	/* Releases something: allowed even if the handle's right was taken away since. */
 	bool gives_back;
+	/* Its handler delivers the events that must come before its answer: see guests/. */
+	bool is_of_gateways;
 	const char *also; /* further checks, for the README */
 
 	enum entry_kind entry; /* of a numbered request, under which the cell stores its result */

@@ -229,11 +229,11 @@ uint32_t rights_denied(struct master *m, struct bytes principal, struct bytes pa
 
 bool read_check_allows(struct master *m, struct read_check *o, const struct node *n)
 {
-	const uint8_t *acl = n->acl[ACL_READ].size > 0 ? n->acl[ACL_READ].data : NULL;
+	const uint8_t *acl = node_acl(n)[ACL_READ].size > 0 ? node_acl(n)[ACL_READ].data : NULL;
 
 	if (!o->checked || o->acl != acl)
-		o->may_read = rights_denied(m, o->principal, n->path, n->acl, HANDLE_READ, NULL) ==
-			      0;
+		o->may_read = rights_denied(m, o->principal, n->path, node_acl(n), HANDLE_READ,
+					    NULL) == 0;
 	o->checked = true;
 	o->acl = acl;
 	return o->may_read;
@@ -242,7 +242,7 @@ bool read_check_allows(struct master *m, struct read_check *o, const struct node
 bool may_see_lock(struct master *m, struct read_check *o, const struct node *n)
 {
 	return read_check_allows(m, o, n) ||
-	       rights_denied(m, o->principal, n->path, n->acl, HANDLE_WRITE, NULL) == 0;
+	       rights_denied(m, o->principal, n->path, node_acl(n), HANDLE_WRITE, NULL) == 0;
 }
 
 bool may_look(const struct master *m, struct bytes principal)
@@ -271,7 +271,7 @@ bool path_allowed(struct master *m, struct bytes principal, struct bytes path, u
 	if (m->config.access.open)
 		return true;
 	n = cell_node_nearest(m->cell, path);
-	return rights_denied(m, principal, path, n->acl, uses, ret_why) == 0;
+	return rights_denied(m, principal, path, node_acl(n), uses, ret_why) == 0;
 }
 
 bool creation_allowed(struct master *m, struct bytes principal, struct bytes path,
@@ -285,7 +285,8 @@ bool creation_allowed(struct master *m, struct bytes principal, struct bytes pat
 	if (bytes_equal(path, bytes_of_text("/acl"))) /* for principals that may write beside it */
 		return rights_denied(m, principal, path, none, HANDLE_WRITE, ret_why) == 0;
 	parent = nearest_directory(m, path);
-	return rights_denied(m, principal, parent->path, parent->acl, HANDLE_WRITE, ret_why) == 0;
+	return rights_denied(m, principal, parent->path, node_acl(parent), HANDLE_WRITE, ret_why) ==
+	       0;
 }
 
 bool may_create_acl_directory(const struct master *m, struct bytes path)
@@ -307,7 +308,7 @@ uint32_t rights_denied_new_node(struct master *m, struct bytes principal, struct
 		return 0;
 	parent = nearest_directory(m, path);
 	for (int i = 0; i < CELL_ACL_NAMES; i++)
-		names[i] = acl[i].size > 0 ? acl[i] : parent->acl[i];
+		names[i] = acl[i].size > 0 ? acl[i] : node_acl(parent)[i];
 	return rights_denied(m, principal, path, names, uses, ret_why);
 }
 

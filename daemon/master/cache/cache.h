@@ -22,7 +22,7 @@ struct cache_note;
 struct cache_change;
 
 /* A path that has readers, or changes under way, or had both a moment ago. The empty path stands
- * for the rights of clients, on which every copy depends. */
+ * for the rights of clients, on which every copy depends, and for new roots of znodes. */
 struct cached_path {
 	struct cache_note *readers; /* a list; their copies are valid */
 	uint32_t users;             /* notes and changes that point here, and its rest */

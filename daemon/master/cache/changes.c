@@ -112,14 +112,15 @@ static bool is_operators_end(const struct entry *e)
 /* Finds the paths whose copies the entry makes invalid, the empty one for rights among them. */
 static void paths_of(const struct master *m, const struct entry *e, struct changed_paths *ret_paths)
 {
-	bool changes_rights = false;
+	/* Znodes appear without invalidations, so no absence below their root may stay cached. */
+	bool changes_all = e->kind == ENTRY_NODE_CREATE && e->node_create.kind == NODE_ZNODE;
 
 	/* Also in an earlier format: the format may rise before the entry is applied. */
 	cell_changed_paths(m->cell, e, ret_paths);
 	for (uint32_t i = 0; !m->config.access.open && i < ret_paths->count; i++)
-		changes_rights = changes_rights || e->kind == ENTRY_NODE_SET_ACL ||
-				 access_depends_on(ret_paths->paths[i].path);
-	if (changes_rights)
+		changes_all = changes_all || e->kind == ENTRY_NODE_SET_ACL ||
+			      access_depends_on(ret_paths->paths[i].path);
+	if (changes_all)
 		ret_paths->paths[ret_paths->count++] = (struct changed_path){BYTES_NONE,
 									     PATH_CHANGED};
 }

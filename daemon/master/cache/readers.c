@@ -278,8 +278,12 @@ static void notes_limit(struct master *m, const struct moment *at, struct lease 
 
 	if (HASH_COUNT(l->cache.copies) <= most)
 		return;
-	while (HASH_COUNT(l->cache.copies) > most - most / FORGOTTEN_PART)
-		reads = invalidate(m, at, l->cache.copies);
+	while (HASH_COUNT(l->cache.copies) > most - most / FORGOTTEN_PART) {
+		struct cache_note *oldest = l->cache.copies;
+
+		/* The note of the empty path would take all copies with it. */
+		reads = invalidate(m, at, oldest->path->size > 0 ? oldest : oldest->hh.next);
+	}
 	if (reads)
 		cache_wake(m, l);
 }
@@ -298,14 +302,16 @@ static bool asks_for_copy(const struct master *m, const struct inbound *in)
 	       cell_meta(m->cell)->format >= CELL_FORMAT_CACHE;
 }
 
-/* `names`: the directory about whose names the answer tells; empty: none. */
-static bool offer(struct master *m, const struct inbound *in, struct bytes path, struct bytes names)
+/* `names`: the directory about whose names the answer tells; empty: none. An absence depends on the
+ * empty path, since a new root of znodes may stand above it. */
+static bool offer(struct master *m, const struct inbound *in, struct bytes path, struct bytes names,
+		  bool is_absence)
 {
 	const struct master_cache_limits *limits = &m->config.cache_limits;
 	uint16_t bit = names.size > 0 ? (uint16_t)cached_names_bit(names) : NO_BIT;
-	bool has_rights = !m->config.access.open;
+	bool depends_on_all = !m->config.access.open || is_absence;
 
-	if (is_barred(m, in->at, path) || (has_rights && is_barred(m, in->at, BYTES_NONE)) ||
+	if (is_barred(m, in->at, path) || (depends_on_all && is_barred(m, in->at, BYTES_NONE)) ||
 	    m->cache.note_count + 2 > limits->copies || m->cache.path_bytes > PATHS_MAX_BYTES ||
 	    in->lease->cache.invalid_count >= limits->copies_of_session)
 		return false;
@@ -314,7 +320,7 @@ static bool offer(struct master *m, const struct inbound *in, struct bytes path,
 		return false;
 	}
 	note_make(m, in->lease, path, bit);
-	if (has_rights)
+	if (depends_on_all)
 		note_make(m, in->lease, BYTES_NONE, NO_BIT);
 	notes_limit(m, in->at, in->lease);
 	return true;
@@ -323,13 +329,15 @@ static bool offer(struct master *m, const struct inbound *in, struct bytes path,
 bool cache_offer_node(struct master *m, const struct inbound *in, const struct node *n)
 {
 	/* Even the metadata of a directory tell how many names it has. */
-	return asks_for_copy(m, in) &&
-	       offer(m, in, n->path, n->kind == NODE_DIRECTORY ? n->path : BYTES_NONE);
+	return asks_for_copy(m, in) && n->znode == NULL &&
+	       offer(m, in, n->path, n->kind == NODE_DIRECTORY ? n->path : BYTES_NONE, false);
 }
 
 bool cache_offer_absence(struct master *m, const struct inbound *in, struct bytes path)
 {
 	/* The name of a numbered node is not known while its creation waits. */
 	return asks_for_copy(m, in) && !path_may_be_numbered(path) &&
-	       offer(m, in, path, path_directory(path));
+	       (cell_znode_count(m->cell) == 0 ||
+		cell_node_nearest(m->cell, path)->znode == NULL) &&
+	       offer(m, in, path, path_directory(path), true);
 }

@@ -180,6 +180,15 @@ void audit_multi(struct master *m, const struct subject *s, const struct entry *
 	}
 }
 
+void audit_part(struct master *m, const struct subject *s, struct bytes path, const char *detail,
+		const struct reply *r)
+{
+	struct subject part = *s;
+
+	part.detail = text_shown(bytes_of_text(detail), AUDIT_DETAIL_BYTES);
+	record_subject(m, &part, action_of(r), path.size > 0 ? path : s->path, r);
+}
+
 /* Records that a waiter got the lock. */
 void audit_granted(struct master *m, const struct effect *e)
 {

@@ -26,6 +26,7 @@ static bool takes_a_batch(enum entry_kind kind)
 	case ENTRY_REVOKE:
 	case ENTRY_MULTI:
 	case ENTRY_CONTINUE:
+	case ENTRY_CHANGE:
 		return true;
 	default:
 		return false;
@@ -38,10 +39,22 @@ static bool has_large_batch(const struct entry *e)
 	return e->batch > BATCH_LEAST && e->kind != ENTRY_CONTINUE;
 }
 
+static bool ends_guest(const struct master *m, const struct entry *e)
+{
+	const struct session *s = e->kind == ENTRY_SESSION_END && cell_guest_count(m->cell) > 0
+					  ? cell_session(m->cell, e->session)
+					  : NULL;
+
+	return (s != NULL && s->guest != NULL) || change_ends_guest(e);
+}
+
 static uint32_t batch_for(const struct master *m, const struct entry *e, uint32_t steps)
 {
-	if (steps < BATCH_LEAST ||
-	    (e->kind != ENTRY_CONTINUE && m->batches.steps_under_way >= CELL_BATCH_MAX))
+	/* The nodes of a guest go at one revision if they can, with some that are under way. */
+	if (ends_guest(m, e))
+		steps += BATCH_LEAST;
+	else if (steps < BATCH_LEAST ||
+		 (e->kind != ENTRY_CONTINUE && m->batches.steps_under_way >= CELL_BATCH_MAX))
 		steps = BATCH_LEAST;
 	return steps < m->config.batch_max ? steps : m->config.batch_max;
 }

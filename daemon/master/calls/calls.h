@@ -10,6 +10,7 @@ struct lease;
 
 enum quota_kind {
 	QUOTA_SESSIONS,
+	QUOTA_GUESTS,
 	QUOTA_HANDLES,
 	QUOTA_HELD,
 	QUOTA_PENDING,
@@ -67,7 +68,7 @@ struct open_call {
 	enum error outcome;     /* DUE: NOT_MASTER, or how its wait has ended */
 	uint64_t origin_number; /* PENDING: number of its proposal */
 	bool is_numbered;       /* PENDING: it counts in the order of its session */
-	bool may_repeat;        /* PENDING: see order_may_repeat() */
+	bool may_repeat;        /* PENDING: see order_may_repeat(); also all calls of gateways */
 	int64_t received_ns;
 	int64_t waited_ns; /* PENDING: for readers, before its entry was proposed */
 	union {            /* by its kind */
@@ -90,6 +91,11 @@ struct open_call {
 			struct multi_acquire *acquired; /* owned */
 			uint32_t acquire_count;
 		} multi;
+		struct {
+			struct wire_guest guest;
+			uint64_t ordinal;
+			bool ends_guest;
+		} change;
 		enum lock_mode mode;       /* ACQUIRE */
 		uint64_t ticket;           /* WAIT */
 		struct watch *watch;       /* WATCH; owned until watch_free() */
@@ -244,6 +250,9 @@ struct subject *audit_subject(struct master *m, const struct inbound *in);
 /* Makes audit records of the operations of a multi, if the entry is one and was carried out. */
 void audit_multi(struct master *m, const struct subject *s, const struct entry *e,
 		 const struct result *result);
+/* Makes a record of one part of a call. An empty path stands for that of the call. */
+void audit_part(struct master *m, const struct subject *s, struct bytes path, const char *detail,
+		const struct reply *r);
 void audit_granted(struct master *m, const struct effect *e);
 
 /* ---- slow.c: changes that took long */

@@ -113,7 +113,8 @@ enum wire_lock_mode wire_mode(enum lock_mode mode)
 struct wire_stat stat_of(const struct node *n)
 {
 	struct wire_stat s = {
-		.kind = n->kind == NODE_DIRECTORY ? WIRE_NODE_DIRECTORY : WIRE_NODE_FILE,
+		.kind = n->kind == NODE_FILE ? WIRE_NODE_FILE : WIRE_NODE_DIRECTORY,
+		.znode = n->kind == NODE_ZNODE,
 		.ephemeral = n->ephemeral,
 		.instance = n->instance,
 		.contents_generation = n->contents_generation,
@@ -126,7 +127,7 @@ struct wire_stat stat_of(const struct node *n)
 	};
 
 	for (int i = 0; i < CELL_ACL_NAMES; i++)
-		s.acl[i] = n->acl[i];
+		s.acl[i] = node_acl(n)[i];
 	if (n->lock != NULL) {
 		s.lock_generation = n->lock->generation;
 		s.lock_mode = wire_mode(n->lock->mode);

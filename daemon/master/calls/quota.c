@@ -1,6 +1,7 @@
 /*
  * Limits for one client, so that a mistake in one program does not take the cell from the others:
- * sessions, handles, calls that wait, and new sessions in a second.
+ * sessions, guests, handles, calls that wait, and new sessions in a second. Guests have a limit of
+ * their own, so that they never keep their gateway from making its session.
  *
  * A client is a principal, or, without one, an address. Clients without a name that come from this
  * machine may use as much as the cell can bear: there, many clients are many programs of one user.
@@ -24,6 +25,7 @@ static const struct limits {
 	uint32_t of_one, of_all;
 } limits[QUOTA_KINDS] = {
 	[QUOTA_SESSIONS] = {"sessions", MASTER_SESSIONS_OF_ONE_MAX, MASTER_SESSIONS_MAX},
+	[QUOTA_GUESTS] = {"guests", MASTER_GUESTS_OF_ONE_MAX, MASTER_GUESTS_MAX},
 	[QUOTA_HANDLES] = {"open handles", MASTER_HANDLES_OF_ONE_MAX, UINT32_MAX},
 	[QUOTA_HELD] = {"calls that wait for a lock", MASTER_HELD_OF_ONE_MAX, MASTER_HELD_MAX},
 	[QUOTA_PENDING] = {"changes under way", MASTER_PENDING_OF_ONE_MAX, MASTER_PENDING_MAX},
@@ -108,12 +110,17 @@ void quotas_clear(struct master *m)
 
 /* ---- counting ------------------------------------------------------------------------------- */
 
+static enum quota_kind kind_of(const struct lease *l)
+{
+	return l->is_guest ? QUOTA_GUESTS : QUOTA_SESSIONS;
+}
+
 void quota_attach(struct lease *l, struct quota *q)
 {
 	if (l->quota != NULL || q == NULL)
 		return;
 	l->quota = q;
-	q->used[QUOTA_SESSIONS]++;
+	q->used[kind_of(l)]++;
 	q->used[QUOTA_HANDLES] += l->open_handles;
 	q->used[QUOTA_LOST] += HASH_COUNT(l->lost);
 }
@@ -128,9 +135,8 @@ void quota_leave(struct lease *l)
 {
 	if (l->quota == NULL)
 		return;
-	CHECK(l->quota->used[QUOTA_SESSIONS] > 0 &&
-	      l->quota->used[QUOTA_HANDLES] >= l->open_handles);
-	l->quota->used[QUOTA_SESSIONS]--;
+	CHECK(l->quota->used[kind_of(l)] > 0 && l->quota->used[QUOTA_HANDLES] >= l->open_handles);
+	l->quota->used[kind_of(l)]--;
 	l->quota->used[QUOTA_HANDLES] -= l->open_handles;
 	l->quota = NULL;
 }
@@ -263,7 +269,7 @@ const char *quota_invariants(const struct master *m)
 		handles += l->quota != NULL ? l->open_handles : 0;
 	}
 	HASH_ITER(hh, m->quotas, q, next) {
-		counted_sessions += q->used[QUOTA_SESSIONS];
+		counted_sessions += q->used[QUOTA_SESSIONS] + q->used[QUOTA_GUESTS];
 		counted_handles += q->used[QUOTA_HANDLES];
 	}
 	return sessions == counted_sessions && handles == counted_handles

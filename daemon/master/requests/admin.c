@@ -267,6 +267,7 @@ void list_sessions_request(struct master *m, struct inbound *in)
 			.cache_left_ns = cache_left > 0 ? cache_left : 0,
 			.cache_hits = l->cache.hits,
 			.cache_misses = l->cache.misses,
+			.guest = l->is_guest,
 		};
 		s = cell_session_after(m->cell, s->id);
 	}
@@ -346,8 +347,8 @@ void check_access_request(struct master *m, struct inbound *in)
 	out.check_access.role = (uint32_t)access_role(&a, who, &why);
 	out.check_access.role_why = bytes_of_text(output_text(m, why.text));
 	for (int i = 0; i < CELL_ACL_NAMES; i++) {
-		out.check_access.acl[i] = n->acl[i];
-		out.check_access.verdicts[i].allowed = access_may(&a, who, n->path, n->acl,
+		out.check_access.acl[i] = node_acl(n)[i];
+		out.check_access.verdicts[i].allowed = access_may(&a, who, n->path, node_acl(n),
 								  (enum acl_use)i, &why);
 		out.check_access.verdicts[i].why = bytes_of_text(output_text(m, why.text));
 	}

@@ -310,6 +310,8 @@ void lock_granted(struct master *m, const struct effect *e)
 		return;
 	}
 	audit_granted(m, e);
+	if (lease_find(m, e->session)->is_guest) /* it has no call and no stream */
+		return;
 	if (output_is_full(m)) {
 		waits_answer(m, e, NULL, ERROR_RESOURCE_EXHAUSTED);
 		lease_find(m, e->session)->got_all_pushes = false;

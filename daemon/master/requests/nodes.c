@@ -29,7 +29,9 @@ static uint32_t rights_needed(uint32_t uses)
 /* Returns OK, or why an open for that kind does not get this node. */
 static enum error kind_refused(enum wire_node_kind wanted, enum node_kind kind)
 {
-	if (wanted == WIRE_NODE_DIRECTORY && kind != NODE_DIRECTORY)
+	if (wanted == WIRE_NODE_ZNODE && kind != NODE_ZNODE)
+		return ERROR_WRONG_KIND;
+	if (wanted == WIRE_NODE_DIRECTORY && kind == NODE_FILE)
 		return ERROR_NOT_DIRECTORY;
 	if (wanted == WIRE_NODE_FILE && kind == NODE_DIRECTORY)
 		return ERROR_IS_DIRECTORY;
@@ -125,7 +127,7 @@ static bool open_path(struct master *m, struct inbound *in, struct bytes *ret_in
 	sub.r = &base;
 	if (!handle_resolve(m, &sub, 0))
 		return false;
-	if (sub.node->kind != NODE_DIRECTORY) {
+	if (sub.node->kind == NODE_FILE) {
 		reply_error(m, in->call, MESSAGE_OPEN, ERROR_NOT_DIRECTORY, NULL);
 		return false;
 	}
@@ -144,6 +146,13 @@ static bool open_path(struct master *m, struct inbound *in, struct bytes *ret_in
 	return true;
 }
 
+static enum node_kind kind_wanted(const struct request *r)
+{
+	if (r->open.kind == WIRE_NODE_ZNODE)
+		return NODE_ZNODE;
+	return r->open.kind == WIRE_NODE_DIRECTORY ? NODE_DIRECTORY : NODE_FILE;
+}
+
 static void open_create(struct master *m, struct inbound *in, struct bytes inner)
 {
 	const struct request *r = in->r;
@@ -157,8 +166,7 @@ static void open_create(struct master *m, struct inbound *in, struct bytes inner
 		.node_create =
 			{
 				.path = inner,
-				.kind = r->open.kind == WIRE_NODE_DIRECTORY ? NODE_DIRECTORY
-									    : NODE_FILE,
+				.kind = kind_wanted(r),
 				.contents = r->open.contents,
 				.ephemeral = r->open.ephemeral,
 				.exclusive = r->open.create == WIRE_CREATE_MUST,
@@ -229,6 +237,26 @@ static void open_found(struct master *m, struct inbound *in, const struct node *
 		    &out);
 }
 
+/* Returns whether the open has a form that the cell accepts; otherwise answers the call. */
+static bool open_is_sound(struct master *m, struct inbound *in)
+{
+	const struct request *r = in->r;
+
+	if (r->open.handle_number.n == 0)
+		reply_error(m, in->call, MESSAGE_OPEN, ERROR_INVALID_ARGUMENT,
+			    "handle_number must not be 0");
+	else if (r->open.contents.size > CELL_CONTENTS_MAX_BYTES)
+		reply_error(m, in->call, MESSAGE_OPEN, ERROR_TOO_LARGE,
+			    "contents are limited to 256 KiB");
+	else if (r->open.kind == WIRE_NODE_ZNODE && cell_meta(m->cell)->format < CELL_FORMAT_ZNODES)
+		reply_error(m, in->call, MESSAGE_OPEN, ERROR_UNIMPLEMENTED,
+			    "older replicas know no znodes: upgrade all replicas, then say "
+			    "`chubby upgrade finish`");
+	else
+		return true;
+	return false;
+}
+
 void open_request(struct master *m, struct inbound *in)
 {
 	const struct request *r = in->r;
@@ -238,17 +266,7 @@ void open_request(struct master *m, struct inbound *in)
 	struct bytes inner;
 	enum error error;
 
-	if (r->open.handle_number.n == 0) {
-		reply_error(m, in->call, MESSAGE_OPEN, ERROR_INVALID_ARGUMENT,
-			    "handle_number must not be 0");
-		return;
-	}
-	if (r->open.contents.size > CELL_CONTENTS_MAX_BYTES) {
-		reply_error(m, in->call, MESSAGE_OPEN, ERROR_TOO_LARGE,
-			    "contents are limited to 256 KiB");
-		return;
-	}
-	if (!open_path(m, in, &inner))
+	if (!open_is_sound(m, in) || !open_path(m, in, &inner))
 		return;
 	if (r->open.create != WIRE_CREATE_NEVER && request_repeated(m, in))
 		return;
@@ -279,11 +297,13 @@ void open_request(struct master *m, struct inbound *in)
 		reply_error(m, in->call, MESSAGE_OPEN, error, NULL);
 		return;
 	}
-	if (rights_denied(m, r->principal, n->path, n->acl, rights_needed(uses_of(r)), &why) != 0) {
+	if (rights_denied(m, r->principal, n->path, node_acl(n), rights_needed(uses_of(r)), &why) !=
+	    0) {
 		reply_error(m, in->call, MESSAGE_OPEN, ERROR_PERMISSION_DENIED, why);
 		return;
 	}
-	if (n->ephemeral && !cell_keeps(m->cell, n->instance, r->session, r->open.handle_number)) {
+	if (n->ephemeral && n->znode == NULL &&
+	    !cell_keeps(m->cell, n->instance, r->session, r->open.handle_number)) {
 		/* If the node is gone when the log comes to the entry, a new one is made, but only
 		 * for a principal that may create it. Such an entry has to wait for readers. */
 		if (r->open.create == WIRE_CREATE_MAY &&
@@ -322,7 +342,7 @@ static void stat_as_made(const struct open_call *c, const struct result *r, stru
 {
 	stat->contents_generation = r->generation;
 	stat->size_bytes = c->open.size_bytes;
-	stat->checksum = r->kind == NODE_FILE ? c->open.checksum : 0;
+	stat->checksum = r->kind != NODE_DIRECTORY ? c->open.checksum : 0;
 	stat->acl_generation = r->instance;
 	stat->modified_unix_ms = stat->created_unix_ms;
 	stat->child_count = 0;
@@ -336,7 +356,9 @@ static void stat_as_made(const struct open_call *c, const struct result *r, stru
 static struct wire_stat stat_of_deleted(const struct open_call *c, const struct result *r)
 {
 	return (struct wire_stat){
-		.kind = r->kind == NODE_DIRECTORY ? WIRE_NODE_DIRECTORY : WIRE_NODE_FILE,
+		.kind = r->kind == NODE_DIRECTORY || r->kind == NODE_ZNODE ? WIRE_NODE_DIRECTORY
+									   : WIRE_NODE_FILE,
+		.znode = r->kind == NODE_ZNODE,
 		.ephemeral = c->open.ephemeral,
 		.instance = r->instance,
 		.contents_generation = r->generation,
@@ -356,6 +378,15 @@ static void open_succeeded(struct master *m, const struct open_call *c, const st
 	open_answer(m, c->call, l, c->handle, c->open.uses, c->open.event_mask, &out);
 }
 
+static const char *open_refusal_text(const struct open_call *c, enum error error)
+{
+	if (error == ERROR_WRONG_KIND && c->open.kind == WIRE_NODE_ZNODE)
+		return "a root of znodes is not ephemeral, and is made in a lasting directory";
+	if (error == ERROR_WRONG_KIND)
+		return only_gateways;
+	return error == ERROR_NOT_FOUND ? no_directory : NULL;
+}
+
 void open_applied(struct master *m, const struct moment *at, const struct open_call *c,
 		  const struct result *r)
 {
@@ -370,7 +401,7 @@ void open_applied(struct master *m, const struct moment *at, const struct open_c
 		 * there. */
 		reply_error(m, c->call, MESSAGE_OPEN,
 			    r->error == ERROR_HANDLE_STALE ? ERROR_NOT_FOUND : r->error,
-			    r->error == ERROR_NOT_FOUND ? no_directory : NULL);
+			    open_refusal_text(c, r->error));
 		return;
 	}
 	CHECK(l != NULL);
@@ -378,8 +409,8 @@ void open_applied(struct master *m, const struct moment *at, const struct open_c
 		/* Another client made the node before this call did. */
 		reply_error(m, c->call, MESSAGE_OPEN, refused, NULL);
 	} else if (n != NULL &&
-		   rights_denied(m, cell_session(m->cell, c->session)->principal, n->path, n->acl,
-				 rights_needed(c->open.uses), &why) != 0) {
+		   rights_denied(m, cell_session(m->cell, c->session)->principal, n->path,
+				 node_acl(n), rights_needed(c->open.uses), &why) != 0) {
 		/* Likewise, or the ACLs changed since. */
 		reply_error(m, c->call, MESSAGE_OPEN, ERROR_PERMISSION_DENIED, why);
 	} else {
@@ -469,6 +500,16 @@ void close_applied(struct master *m, const struct moment *at, const struct open_
 	reply_with(m, c->call, false, &out);
 }
 
+/* Returns whether the answer has room for the contents; otherwise answers the call. */
+static bool contents_fit(struct master *m, const struct inbound *in, const struct node *n)
+{
+	if (n->contents.size <= CELL_CONTENTS_MAX_BYTES)
+		return true;
+	reply_error(m, in->call, in->r->kind, ERROR_TOO_LARGE,
+		    "this znode has more than 256 KiB: read it through a gateway");
+	return false;
+}
+
 void read_request(struct master *m, struct inbound *in)
 {
 	const struct request *r = in->r;
@@ -486,7 +527,7 @@ void read_request(struct master *m, struct inbound *in)
 		reply_absent(m, in, inner);
 	} else if (n->kind == NODE_DIRECTORY) {
 		reply_error(m, in->call, r->kind, ERROR_IS_DIRECTORY, NULL);
-	} else {
+	} else if (contents_fit(m, in, n)) {
 		out.cachable = cache_offer_node(m, in, n);
 		out.get_contents_and_stat.contents = n->contents;
 		out.get_contents_and_stat.stat = stat_of(n);
@@ -515,6 +556,8 @@ void get_request(struct master *m, struct inbound *in)
 			reply_error(m, in->call, in->r->kind, ERROR_IS_DIRECTORY, NULL);
 			return;
 		}
+		if (!contents_fit(m, in, in->node))
+			return;
 		r.get_contents_and_stat.contents = in->node->contents;
 	}
 	r.get_contents_and_stat.stat = stat_of(in->node);
@@ -535,7 +578,7 @@ void read_dir_request(struct master *m, struct inbound *in)
 
 	if (!handle_of_method(m, in))
 		return;
-	if (in->node->kind != NODE_DIRECTORY) {
+	if (in->node->kind == NODE_FILE) {
 		reply_error(m, in->call, MESSAGE_READ_DIR, ERROR_NOT_DIRECTORY, NULL);
 		return;
 	}

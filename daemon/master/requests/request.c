@@ -9,6 +9,8 @@
 /* Longest asked name that is shown in an error: no cell has a longer one. */
 #define WRONG_CELL_SHOWN_BYTES 64u
 
+const char only_gateways[] = "only ZooKeeper's clients change and lock znodes, through a gateway";
+
 /* ---- names ---------------------------------------------------------------------------------- */
 
 /* Returns "this is cell a, not b", or NULL if the name cannot be shown. For one reply. */
@@ -128,17 +130,22 @@ bool request_repeated(struct master *m, struct inbound *in)
 struct open_call *propose_for(struct master *m, struct inbound *in, struct entry *e)
 {
 	bool always = e->kind == ENTRY_RELEASE || e->kind == ENTRY_CANCEL ||
-		      e->kind == ENTRY_CLOSE || e->kind == ENTRY_SESSION_END;
-	/* The end of a session need not wait for its changes: the cell refuses them after it. */
-	struct lease *session = e->kind != ENTRY_SESSION_END && e->session.n != 0 ? in->lease
-										  : NULL;
+		      e->kind == ENTRY_CLOSE || e->kind == ENTRY_SESSION_END ||
+		      change_ends_guest(e);
+	/* The end of a session need not wait for its changes: the cell refuses them after it. The
+	 * entries of a guest have an order of their own. */
+	struct lease *session = e->kind != ENTRY_SESSION_END && e->session.n != 0 &&
+						!in->method->is_of_gateways
+					? in->lease
+					: NULL;
 
 	if (!always && HASH_CNT(by_origin, m->calls.pending) >= m->config.limits.pending) {
 		reply_error(m, in->call, in->r->kind, ERROR_RESOURCE_EXHAUSTED,
 			    "too many operations are under way; try again");
 		return NULL;
 	}
-	if (!always && (!quota_allows(m, in, QUOTA_PENDING) || !change_has_room(m, in, e)))
+	if (!always && (!quota_allows(m, in, QUOTA_PENDING) ||
+			(!in->method->is_of_gateways && !change_has_room(m, in, e))))
 		return NULL;
 	/* A close has asked before it closed its handle. */
 	if (always && e->kind != ENTRY_CLOSE && !quota_allows_giving_back(m, in))
@@ -165,6 +172,8 @@ struct reply plain_reply(struct master *m, const struct open_call *c, const stru
 		snprintf(text, sizeof(text), "it is %" PRIu64 " now", r->generation);
 		out.message = output_copy(m, bytes_of_text(text));
 	}
+	if (r->error == ERROR_WRONG_KIND)
+		out.message = bytes_of_text(only_gateways);
 	return out;
 }
 

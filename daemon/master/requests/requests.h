@@ -5,6 +5,7 @@
 #include "master/sessions/sessions.h"
 
 /* ---- request.c: what the handlers share */
+extern const char only_gateways[]; /* tells the client why a znode is the WRONG_KIND */
 /* Returns true if the request names no cell, or ours, by name and by id. Otherwise answers the
  * call. */
 bool cell_matches(struct master *m, struct inbound *in);

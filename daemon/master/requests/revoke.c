@@ -82,6 +82,11 @@ void revoke_lock_request(struct master *m, struct inbound *in)
 		reply_error(m, in->call, in->r->kind, ERROR_NOT_FOUND, NULL);
 		return;
 	}
+	if (n->znode != NULL) {
+		reply_error(m, in->call, in->r->kind, ERROR_WRONG_KIND,
+			    "the lock of a znode only shows who leads: end that session instead");
+		return;
+	}
 	v = revoking_new(m, in->r, n->instance);
 	if (batch_propose(m, in->at, v, &last))
 		c = propose_for(m, in, &last);

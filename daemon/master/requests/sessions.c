@@ -40,7 +40,7 @@ void create_session_request(struct master *m, struct inbound *in)
 			    "a session lease is 1 s to 60 s");
 		return;
 	}
-	if (cell_session_count(m->cell) >= m->config.limits.sessions) {
+	if (own_session_count(m) >= m->config.limits.sessions) {
 		reply_error(m, in->call, r->kind, ERROR_RESOURCE_EXHAUSTED,
 			    "the cell has as many sessions as it allows");
 		return;

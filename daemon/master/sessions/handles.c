@@ -114,7 +114,7 @@ static void check_rebuilt(struct master *m, struct lease *l, struct open_handle 
 	if (m->config.access.open || n == NULL)
 		return;
 	principal = cell_session(m->cell, (struct session_id){l->session})->principal;
-	h->denied = rights_denied(m, principal, n->path, n->acl, h->uses, NULL);
+	h->denied = rights_denied(m, principal, n->path, node_acl(n), h->uses, NULL);
 }
 
 bool handle_allows(const struct open_handle *h, uint32_t uses, const char **ret_why)

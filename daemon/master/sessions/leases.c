@@ -35,11 +35,16 @@ void session_clock_advance(struct master *m, const struct moment *at)
 
 /* ---- how long ------------------------------------------------------------------------------ */
 
+uint64_t own_session_count(const struct master *m)
+{
+	return cell_session_count(m->cell) - cell_guest_count(m->cell);
+}
+
 /* Returns the longest lease that a former master may have given. The cell's longest lease is the
  * longest of all only if leases were once stretched (master.h). */
 static int64_t lease_given(const struct master *m, const struct session *s)
 {
-	if (s->lease_ns < MASTER_LEASE_DEFAULT_NS ||
+	if (s->lease_ns < MASTER_LEASE_DEFAULT_NS || s->guest != NULL ||
 	    cell_meta(m->cell)->longest_lease_ns < CELL_SESSION_LEASE_MAX_NS)
 		return s->lease_ns;
 	return CELL_SESSION_LEASE_MAX_NS;
@@ -48,7 +53,7 @@ static int64_t lease_given(const struct master *m, const struct session *s)
 /* Makes a lease longer in a cell of many sessions. */
 static int64_t lease_stretched(const struct master *m, int64_t lease_ns)
 {
-	int64_t count = (int64_t)cell_session_count(m->cell), enough = m->config.stretch_sessions;
+	int64_t count = (int64_t)own_session_count(m), enough = m->config.stretch_sessions;
 
 	if (lease_ns < MASTER_LEASE_DEFAULT_NS || count <= enough)
 		return lease_ns;
@@ -104,8 +109,10 @@ static struct lease *lease_new(struct sessions *sessions, const struct session *
 	l->answer.owner = l;
 	l->answer.kind = TIMER_KEEPALIVE_ANSWER;
 	l->marked = s->mark_left_ns >= 0;
+	l->is_guest = s->guest != NULL;
 	HASH_ADD(hh, sessions->leases, session, sizeof(l->session), l);
-	silent_add(sessions, l);
+	if (!l->is_guest)
+		silent_add(sessions, l);
 	return l;
 }
 
@@ -125,7 +132,7 @@ struct lease *lease_inherit(struct master *m, const struct session *s)
 	l->deadline_ns = began_ns + time_earlier(left_ns, given_ns);
 	l->granted_ns = l->deadline_ns - began_ns;
 	l->return_until_ns = began_ns + left_ns;
-	if (!l->marked && l->lease_ns >= MASTER_LEASE_DEFAULT_NS)
+	if (!l->marked && !l->is_guest && l->lease_ns >= MASTER_LEASE_DEFAULT_NS)
 		l->return_until_ns += m->takeover.return_extra_ns;
 	/* Clients spread their return: before that time is over none of them is silent. */
 	l->heard_ns += return_within_ns(m);
@@ -147,7 +154,7 @@ struct lease *lease_add(struct master *m, const struct moment *at, const struct 
 
 int64_t lease_return_extra_ns(const struct master *m)
 {
-	uint64_t count = cell_session_count(m->cell);
+	uint64_t count = own_session_count(m);
 
 	if (count <= MASTER_RETURN_AT_ONCE)
 		return 0;
@@ -157,7 +164,7 @@ int64_t lease_return_extra_ns(const struct master *m)
 
 int64_t return_within_ns(const struct master *m)
 {
-	uint64_t count = cell_session_count(m->cell);
+	uint64_t count = own_session_count(m);
 
 	if (count <= MASTER_RETURN_CROWD)
 		return 0;
@@ -268,6 +275,7 @@ void lease_retire(struct master *m, struct lease *l)
 	timers_cancel(&m->sessions.expiries, &l->expiry);
 	timers_cancel(&m->timers, &l->answer);
 	quota_leave(l);
+	m->sessions.gateway_count -= l->is_gateway;
 	if (l->end_cost > 0)
 		ending_decided(m, l->end_cost);
 	HASH_DELETE(hh, m->sessions.leases, l);
@@ -304,7 +312,7 @@ void lease_remove(struct master *m, struct lease *l)
 void lease_extend(struct master *m, const struct moment *at, struct lease *l)
 {
 	CHECK(!l->expiry_proposed && !l->marked);
-	lease_set(m, l, lease_grantable(m, at, l));
+	lease_set(m, l, l->is_guest ? l->lease_ns : lease_grantable(m, at, l));
 }
 
 /*
@@ -348,13 +356,14 @@ void lease_expire(struct master *m, const struct moment *at, struct lease *l)
 		.guard_epoch = m->epoch,
 		.session_end = {.reason = SESSION_END_EXPIRED},
 	};
+	const struct session *s = cell_session(m->cell, e.session);
 
 	CHECK(!l->expiry_proposed && lease_ends_at(l) <= m->session_now_ns);
 	/* The client came in time: the session is extended as soon as its mark is removed. */
 	if (l->unmark_proposed)
 		return;
 	l->expiry_proposed = true;
-	l->end_cost = 1 + cell_session(m->cell, e.session)->lock_count;
+	l->end_cost = 1 + (s->guest != NULL ? s->guest->ephemeral_count : s->lock_count);
 	if (m->sessions.ending == 0)
 		m->sessions.ending_ns = m->session_now_ns;
 	m->sessions.ending += l->end_cost;

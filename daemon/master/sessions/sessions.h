@@ -57,6 +57,7 @@ struct sessions {
 	struct timer mark;
 	struct revocation *revocations; /* owned; the latest ones */
 	uint32_t lost_count;            /* lost locks that are still to be reported */
+	uint32_t gateway_count;
 };
 
 /* ---- leases.c: the session clock, leases and their expiry */
@@ -65,6 +66,8 @@ bool call_is_due(struct master *m, const struct open_call *c);
 /* Return what the session clock shows at that moment, and set it to that. */
 int64_t session_clock_at(const struct master *m, const struct moment *at);
 void session_clock_advance(struct master *m, const struct moment *at);
+/* Returns the number of the sessions that are no guests. Only these send KeepAlives. */
+uint64_t own_session_count(const struct master *m);
 /* Makes the lease of a session that is older than this mastership. Only for lease_find(). */
 struct lease *lease_inherit(struct master *m, const struct session *s);
 /* Makes the lease of a session that was created just now. */

@@ -3,6 +3,7 @@
 #include "base/check.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #define CAPACITY_LEAST 64u
 
@@ -10,6 +11,7 @@ void changes_init(struct changes *c, uint64_t own_since, uint64_t revision, uint
 {
 	CHECK(most > 0);
 	*c = (struct changes){.most = most,
+			      .path_bytes_most = CHANGES_PATHS_MAX_BYTES,
 			      .first = 1,
 			      .end = 1,
 			      .since = revision,
@@ -41,7 +43,7 @@ static void drop_oldest(struct changes *c)
 
 	/* Another change of the same entry may still be there, but not all of them. */
 	c->since = oldest->revision;
-	c->path_bytes -= oldest->path.size;
+	c->path_bytes -= oldest->path.size + oldest->rights_bytes;
 	free((void *)(uintptr_t)oldest->path.data);
 	oldest->path = BYTES_NONE;
 	c->first++;
@@ -67,19 +69,31 @@ static void grow(struct changes *c)
 	*c = larger;
 }
 
-void changes_add(struct changes *c, const struct change *change)
+void changes_widen(struct changes *c, uint32_t most)
 {
+	CHECK(most >= c->most);
+	c->most = most;
+	c->path_bytes_most = CHANGES_PATHS_OF_ZNODES_MAX_BYTES;
+}
+
+void changes_add(struct changes *c, const struct change *change, struct bytes rights)
+{
+	const size_t size = change->path.size + rights.size;
+	uint8_t *text = mem_alloc(size);
 	struct change *added;
 
 	if (c->end - c->first == c->capacity && c->capacity < c->most)
 		grow(c);
 	while (c->end - c->first == c->most ||
-	       (c->first < c->end && c->path_bytes + change->path.size > CHANGES_PATHS_MAX_BYTES))
+	       (c->first < c->end && c->path_bytes + size > c->path_bytes_most))
 		drop_oldest(c);
 	added = slot_of(c, c->end++);
 	*added = *change;
-	added->path.data = mem_dup(change->path.data, change->path.size);
-	c->path_bytes += change->path.size;
+	added->path.data = memcpy(text, change->path.data, change->path.size);
+	added->rights_bytes = (uint16_t)rights.size;
+	if (rights.size > 0)
+		memcpy(text + change->path.size, rights.data, rights.size);
+	c->path_bytes += size;
 }
 
 void changes_skip(struct changes *c, uint64_t first, uint64_t end)

@@ -14,6 +14,8 @@
 
 #define CHANGES_GAPS_MAX 32u
 #define CHANGES_PATHS_MAX_BYTES ((size_t)8 << 20)
+/* With znodes: the slots that may be under way at a failover have up to 32 MiB of paths. */
+#define CHANGES_PATHS_OF_ZNODES_MAX_BYTES ((size_t)40 << 20)
 
 enum change_kind {
 	CHANGE_CREATED = 1,
@@ -25,9 +27,11 @@ enum change_kind {
 
 struct change {
 	enum change_kind kind;
-	uint64_t revision;  /* revision of the cell after the entry that made it */
-	uint64_t instance;  /* node that changed, */
-	uint64_t parent;    /* and the directory that it is in */
+	bool is_znode, is_below_root;
+	uint16_t rights_bytes; /* of a znode; they follow the path */
+	uint64_t revision;     /* revision of the cell after the entry that made it */
+	uint64_t instance;     /* node that changed, */
+	uint64_t parent;    /* and the directory whose ACL counts: its own, or its root of znodes */
 	uint64_t hash;      /* path_hash() of its path, */
 	uint64_t directory; /* and of the directory that it is in; 0: the root is in none */
 	/* Numbers of the previous changes at these two paths, while they are watched; 0: none. */
@@ -35,13 +39,18 @@ struct change {
 	struct bytes path; /* inside the cell; owned by the ring */
 };
 
+static inline struct bytes change_rights(const struct change *c)
+{
+	return (struct bytes){c->path.data + c->path.size, c->rights_bytes};
+}
+
 /* The changes have numbers from 1 on: `first` is the oldest one that is kept, `end` the next. */
 struct changes {
 	struct change *ring; /* owned */
 	uint32_t capacity, most;
 	uint64_t first, end;
-	size_t path_bytes;
-	uint64_t since;       /* revision; all changes of nodes above it are there */
+	size_t path_bytes, path_bytes_most; /* rights count too */
+	uint64_t since;                     /* revision; all changes of nodes above it are there */
 	uint64_t locks_since; /* likewise for changes of locks; UINT64_MAX: none are noted */
 	uint64_t own_since;   /* revision; see changes_had_revision() */
 	/* The latest ranges of revisions that an epoch has skipped; a ring. */
@@ -55,8 +64,10 @@ struct changes {
  * `most` changes. */
 void changes_init(struct changes *c, uint64_t own_since, uint64_t revision, uint32_t most);
 void changes_release(struct changes *c);
-/* Adds a change, whose path is copied. The oldest ones make room. */
-void changes_add(struct changes *c, const struct change *change);
+/* Adds a change, whose path and rights are copied. The oldest ones make room. */
+void changes_add(struct changes *c, const struct change *change, struct bytes rights);
+/* Keeps `most` changes from now on, and more bytes of paths. */
+void changes_widen(struct changes *c, uint32_t most);
 /* Notes that the cell never had the revisions from `first` up to `end`, which it has now. */
 void changes_skip(struct changes *c, uint64_t first, uint64_t end);
 const struct change *change_at(const struct changes *c, uint64_t number);

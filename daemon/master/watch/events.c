@@ -30,7 +30,7 @@ bool watch_lost_its_directory(const struct master *m, const struct watch *w, uin
 	for (uint64_t i = changes_after(&m->changes, after); i < m->changes.end; i++) {
 		const struct change *c = change_at(&m->changes, i);
 
-		if (c->kind == CHANGE_DELETED && is_below(w->path, c->path))
+		if (c->kind == CHANGE_DELETED && !c->is_below_root && is_below(w->path, c->path))
 			return true;
 	}
 	return false;
@@ -73,7 +73,7 @@ static uint32_t own_event(const struct master *m, struct watch *w, const struct 
 static bool may_read(struct master *m, const struct watch *w, const struct node *directory)
 {
 	const uint64_t work = rights_work(m);
-	const bool denied = rights_denied(m, w->principal, directory->path, directory->acl,
+	const bool denied = rights_denied(m, w->principal, directory->path, node_acl(directory),
 					  HANDLE_READ, NULL) != 0;
 
 	m->watches.batch->unseen += denied +
@@ -152,22 +152,22 @@ static uint32_t merge(struct watch_batch *b, const struct wire_event *added)
 	return 0;
 }
 
-static void add(struct watch_batch *b, const struct watch *w, struct wire_event e)
+static void add(struct watch_batch *b, const struct watch *w, struct wire_event e, bool may_merge)
 {
 	if (e.kind == 0 || (e.kind != WIRE_EVENT_LOST && (w->events & EVENT_BIT(e.kind)) == 0))
 		return;
 	if (w->handle != NULL)
 		e.handle_number = w->handle->number;
-	if (stands_for_earlier(w, e.kind))
+	if ((may_merge || e.kind == WIRE_EVENT_LOST) && stands_for_earlier(w, e.kind))
 		e.merged = merge(b, &e);
 	CHECK(b->count < WATCH_BATCH_MAX);
 	b->events[b->count++] = e;
-	b->bytes += e.name.size + 32;
+	b->bytes += e.name.size + e.rights.size + 32;
 }
 
 void batch_add(struct watch_batch *b, const struct watch *w, uint32_t kind, uint64_t revision)
 {
-	add(b, w, (struct wire_event){.kind = kind, .revision = revision});
+	add(b, w, (struct wire_event){.kind = kind, .revision = revision}, true);
 }
 
 void batch_add_change(struct master *m, struct watch_batch *b, struct watch *w,
@@ -180,7 +180,9 @@ void batch_add_change(struct master *m, struct watch_batch *b, struct watch *w,
 	e.kind = own_event(m, w, c);
 	if (e.kind == 0)
 		e.kind = child_event(m, w, c, &e.name);
-	add(b, w, e);
+	if (c->rights_bytes > 0 && e.kind != WIRE_EVENT_LOST)
+		e.rights = change_rights(c);
+	add(b, w, e, !c->is_znode);
 }
 
 const struct wire_event *batch_take(struct master *m, struct watch_batch *b)
@@ -194,15 +196,19 @@ const struct wire_event *batch_take(struct master *m, struct watch_batch *b)
 
 /* ---- the changes of an entry ---------------------------------------------------------------- */
 
-static void note(struct master *m, enum change_kind kind, uint64_t instance, uint64_t parent,
-		 struct bytes path)
+/* Notes a change of the node that the effect names. */
+static void note(struct master *m, enum change_kind kind, const struct effect *f)
 {
+	const bool is_below_root = f->root != 0 && f->root != f->instance;
+	const struct bytes path = f->path;
 	struct bytes directory = path_directory(path);
 	struct change c = {
 		.kind = kind,
 		.revision = cell_meta(m->cell)->revision.n,
-		.instance = instance,
-		.parent = parent,
+		.is_znode = f->root != 0,
+		.is_below_root = is_below_root,
+		.instance = f->instance,
+		.parent = is_below_root ? f->root : f->parent,
 		.hash = path_hash(path),
 		.directory = path.size > 1 ? path_hash(directory) : 0,
 		.path = path,
@@ -212,7 +218,9 @@ static void note(struct master *m, enum change_kind kind, uint64_t instance, uin
 	c.previous_at_path = watched_path_link(m, c.hash, number);
 	if (kind <= CHANGE_DELETED)
 		c.previous_at_directory = watched_path_link(m, c.directory, number);
-	changes_add(&m->changes, &c);
+	if (c.is_znode && m->changes.most == MASTER_CHANGES_MAX)
+		changes_widen(&m->changes, MASTER_CHANGES_OF_ZNODES_MAX);
+	changes_add(&m->changes, &c, f->rights);
 	if (m->watches.paths == NULL)
 		return;
 	watched_path_changed(m, c.hash, number);
@@ -228,7 +236,10 @@ static void note(struct master *m, enum change_kind kind, uint64_t instance, uin
 static void note_lock(struct master *m, enum change_kind kind, const struct node *n)
 {
 	if (n != NULL)
-		note(m, kind, n->instance, n->parent, n->path);
+		note(m, kind,
+		     &(struct effect){.instance = n->instance,
+				      .parent = n->parent,
+				      .path = n->path});
 }
 
 /* Notes locks that were free and are held now, and requests that met a holder. */
@@ -240,6 +251,13 @@ static void note_acquire(struct master *m, const struct entry *e, const struct r
 		note_lock(m, CHANGE_CONTENDED, n);
 	else if (r->error == ERROR_OK && r->grant.revision.n == r->token.n)
 		note_lock(m, CHANGE_LOCKED, n);
+}
+
+/* The token of a znode's lock is the handle of its first holder. */
+static bool begins_period(const struct effect *granted)
+{
+	return granted->token.n == granted->grant.revision.n ||
+	       granted->token.n == granted->handle.n;
 }
 
 /* Notes a lock that went to clients who waited, and that others still wait for. Thousands may share
@@ -276,6 +294,15 @@ static void note_multi(struct master *m, const struct entry *e, const struct res
 	}
 }
 
+/* Notes a free lock that a new child of its znode holds now. */
+static void note_joined(struct master *m, const struct znode_view *made)
+{
+	const struct node *n = cell_node(m->cell, cell_node(m->cell, made->instance)->parent);
+
+	if (n->lock->period.n == made->instance)
+		note_lock(m, CHANGE_LOCKED, n);
+}
+
 void watches_applied(struct master *m, const struct entry *e, const struct outcome *o)
 {
 	bool locks;
@@ -289,12 +316,12 @@ void watches_applied(struct master *m, const struct entry *e, const struct outco
 		const struct effect *f = &o->effects[i];
 
 		if (f->kind == EFFECT_NODE_CREATED)
-			note(m, CHANGE_CREATED, f->instance, f->parent, f->path);
+			note(m, CHANGE_CREATED, f);
 		else if (f->kind == EFFECT_NODE_CHANGED && f->written)
-			note(m, CHANGE_WRITTEN, f->instance, f->parent, f->path);
+			note(m, CHANGE_WRITTEN, f);
 		else if (f->kind == EFFECT_NODE_DELETED)
-			note(m, CHANGE_DELETED, f->instance, f->parent, f->path);
-		else if (f->kind == EFFECT_GRANTED && locks && f->grant.revision.n == f->token.n)
+			note(m, CHANGE_DELETED, f);
+		else if (f->kind == EFFECT_GRANTED && locks && begins_period(f))
 			note_granted(m, f);
 		else if (f->kind == EFFECT_EPOCH && f->skipped > 0)
 			changes_skip(&m->changes, f->revision.n - f->skipped, f->revision.n);
@@ -305,4 +332,6 @@ void watches_applied(struct master *m, const struct entry *e, const struct outco
 		note_acquire(m, e, &o->result);
 	else if (e->kind == ENTRY_MULTI)
 		note_multi(m, e, &o->result);
+	else if (o->result.error == ERROR_OK && change_joins_lock(e))
+		note_joined(m, &o->views[0]);
 }

@@ -7,7 +7,7 @@
 
 /* Room for the events of one message. A message ends between two entries if it can: then it has up
  * to MASTER_EVENTS_AT_ONCE events, and those of one more entry, which are at most three for each of
- * its operations and each watch. */
+ * its operations and each watch. An entry about znodes may need several messages. */
 #define WATCH_BATCH_MAX WIRE_EVENTS_MAX
 #define WATCH_BATCH_MAX_BYTES ((size_t)512 << 10)
 _Static_assert(MASTER_EVENTS_AT_ONCE + 3 * MULTI_OPS_MAX < WATCH_BATCH_MAX,
@@ -99,7 +99,10 @@ const struct wire_event *batch_take(struct master *m, struct watch_batch *b);
 void watches_init(struct master *m);
 /* Delivers to the session all that it watches, so that no answer overtakes an event. */
 void watches_before_answer(struct master *m, struct lease *l);
-/* Does the same for a session that may not exist, before a message that the log has caused. */
+/* Delivers what is not much work, and returns whether that was all. So the session loses no events
+ * for the sake of an answer. */
+bool watches_catch_up(struct master *m, struct lease *l);
+/* Delivers all to a session that may not exist, before a message that the log has caused. */
 void watches_before_push(struct master *m, struct session_id session);
 /* Returns up to which revision the session is notified; 0: not known, or it watches nothing. */
 uint64_t watches_delivered_until(const struct master *m, const struct lease *l);
@@ -125,7 +128,8 @@ uint64_t watched_path_link(struct master *m, uint64_t hash, uint64_t number);
 /* Queues those who watch the path; `number` is the change. */
 void watched_path_changed(struct master *m, uint64_t hash, uint64_t number);
 /* Gathers the events that one watch has not got, and returns up to which revision all are in the
- * batch. Stops between two entries when there are enough. */
+ * batch. Stops between two entries when there are enough. Only the watch of a handle can stop within
+ * an entry that is too long for a message; a call gets EVENT_LOST then. */
 uint64_t watch_gather(struct master *m, struct watch *w, bool *ret_more);
 /* The watch of a handle has begun with changes that are still to be delivered. */
 void watch_is_behind(struct master *m, const struct watch *w);

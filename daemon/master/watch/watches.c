@@ -34,6 +34,11 @@
 #define WORK_BATCH 16384u
 /* Most work for one session whose answer cannot wait. Beyond it the session gets EVENT_LOST. */
 #define WORK_MAX 200000u
+/* After so much work, watches_catch_up() takes no further entry. With the longest one, a session
+ * that has one watch stays below WORK_MAX. */
+#define WORK_OF_CATCHING_UP (2 * WORK_BATCH)
+/* An entry with more changes of znodes than these begins a new answer. */
+#define CHANGES_OF_A_SHORT_ENTRY 64u
 /* Watchers that are notified together with the writer's answer, which would wait for more. */
 #define NOTIFIED_FIRST_MAX 8u
 /* With more batches of watchers than these, the notifying begins after a pause. Notifying them
@@ -402,9 +407,20 @@ static uint64_t picked_from(struct picked *picked, uint64_t number)
 	return picked->count > 0 ? picked->numbers[picked->count - 1] : UINT64_MAX;
 }
 
-/* Delivers to a session the changes that it watches, and returns the work. If there are many, the
- * others wait until it says that the pushes arrive, unless `everything` is to be delivered. */
-static uint32_t notify(struct master *m, struct lease *l, bool everything)
+enum amount { DELIVER_SOME, DELIVER_MANY, DELIVER_ALL };
+
+static bool is_enough(const struct master *m, const struct lease *l, enum amount amount,
+		      uint32_t work)
+{
+	if (amount != DELIVER_SOME)
+		return amount == DELIVER_MANY && work >= WORK_OF_CATCHING_UP;
+	return work >= WORK_BATCH ||
+	       l->events_sent + m->watches.batch->count >= m->config.watch_limits.events_sent;
+}
+
+/* Delivers to a session the changes that it watches, and returns the work. Those beyond the amount
+ * wait until it says that the pushes arrive. */
+static uint32_t notify(struct master *m, struct lease *l, enum amount amount)
 {
 	uint64_t number = lease_first_unsent(m, l), last = 0;
 	struct picked picked;
@@ -415,8 +431,6 @@ static uint32_t notify(struct master *m, struct lease *l, bool everything)
 	l->is_behind = false;
 	l->cursor = m->changes.end;
 	for (; (number = picked_from(&picked, number)) < m->changes.end; number++) {
-		bool is_much = work >= WORK_BATCH || l->events_sent + m->watches.batch->count >=
-							     m->config.watch_limits.events_sent;
 		uint64_t revision;
 
 		if (number < m->changes.first || work >= WORK_MAX) {
@@ -424,7 +438,7 @@ static uint32_t notify(struct master *m, struct lease *l, bool everything)
 			return work + HASH_COUNT(l->handles) * WORK_OF_EVENT;
 		}
 		revision = change_at(&m->changes, number)->revision;
-		if (revision != last && is_much && !everything) {
+		if (revision != last && is_enough(m, l, amount, work)) {
 			l->is_behind = true;
 			l->cursor = number;
 			push_batch(m, l, changes_revision_before(&m->changes, number), true);
@@ -442,7 +456,24 @@ static uint32_t notify(struct master *m, struct lease *l, bool everything)
 void watches_before_answer(struct master *m, struct lease *l)
 {
 	if (l->watches != NULL && lease_first_unsent(m, l) < m->changes.end)
-		(void)notify(m, l, true);
+		(void)notify(m, l, DELIVER_ALL);
+}
+
+bool watches_catch_up(struct master *m, struct lease *l)
+{
+	/* The entries have paid for the events of one watch that keeps up with them. */
+	const bool is_urgent_work = l->is_behind || l->watch_count > 1;
+	uint32_t work;
+
+	if (l->watches == NULL || lease_first_unsent(m, l) == m->changes.end)
+		return true;
+	if (output_is_full(m) || (is_urgent_work && m->current_request == NULL &&
+				  m->watches.urgent_work >= m->config.watch_limits.urgent_work))
+		return false;
+	work = notify(m, l, DELIVER_MANY);
+	if (is_urgent_work && m->current_request == NULL)
+		m->watches.urgent_work += work;
+	return !l->is_behind;
 }
 
 /* Makes the client connect again, and ask for its events from where it is. It ignores what else
@@ -477,7 +508,7 @@ void watches_before_push(struct master *m, struct session_id session)
 	    (m->watches.urgent_work >= most && unsent * l->watch_count > most / URGENT_PART_ALWAYS))
 		stream_give_up(m, l);
 	else
-		m->watches.urgent_work += notify(m, l, true);
+		m->watches.urgent_work += notify(m, l, DELIVER_ALL);
 }
 
 void watch_is_behind(struct master *m, const struct watch *w)
@@ -500,7 +531,7 @@ void watches_go_on(struct master *m, struct lease *l)
 {
 	l->events_sent = 0;
 	if (l->is_behind)
-		(void)notify(m, l, false);
+		(void)notify(m, l, DELIVER_SOME);
 }
 
 uint64_t watches_delivered_until(const struct master *m, const struct lease *l)
@@ -515,6 +546,30 @@ uint64_t watches_delivered_until(const struct master *m, const struct lease *l)
 
 /* ---- calls ---------------------------------------------------------------------------------- */
 
+static bool begins_long_entry(const struct changes *all, uint64_t number)
+{
+	const uint64_t later = number + CHANGES_OF_A_SHORT_ENTRY;
+
+	return later < all->end && change_at(all, later)->is_znode &&
+	       change_at(all, later)->revision == change_at(all, number)->revision;
+}
+
+/* Ends the gathering within the entry of that revision, since the message is full. */
+static uint64_t gather_overflow(struct master *m, struct watch *w, uint64_t revision,
+				bool *ret_more)
+{
+	const uint64_t now = cell_meta(m->cell)->revision.n;
+
+	/* The other events are pushed. A call can only go on at a revision. */
+	*ret_more = w->lease != NULL;
+	if (*ret_more)
+		return revision - 1;
+	m->watches.batch->count = 0;
+	batch_add(m->watches.batch, w, WIRE_EVENT_LOST, now);
+	w->cursor = m->changes.end;
+	return now;
+}
+
 uint64_t watch_gather(struct master *m, struct watch *w, bool *ret_more)
 {
 	uint64_t last = 0;
@@ -526,13 +581,17 @@ uint64_t watch_gather(struct master *m, struct watch *w, bool *ret_more)
 
 		if (c->revision != last &&
 		    (batch_is_enough(m) ||
+		     (m->watches.batch->count > 0 && begins_long_entry(&m->changes, w->cursor)) ||
 		     m->watches.batch->unseen >= WORK_BATCH / WORK_OF_EVENT)) {
 			*ret_more = true;
 			return last;
 		}
 		last = c->revision;
-		if (w->below || c->hash == w->hash || c->directory == w->hash)
-			batch_add_change(m, m->watches.batch, w, c);
+		if (!w->below && c->hash != w->hash && c->directory != w->hash)
+			continue;
+		if (batch_is_full(m->watches.batch))
+			return gather_overflow(m, w, c->revision, ret_more);
+		batch_add_change(m, m->watches.batch, w, c);
 	}
 	return cell_meta(m->cell)->revision.n;
 }
@@ -618,7 +677,7 @@ static void notify_next(struct master *m, struct watched_path *p)
 	if (w->lease == NULL)
 		work = answer_held(m, w, false);
 	else if (!w->lease->is_behind)
-		work = notify(m, w->lease, false);
+		work = notify(m, w->lease, DELIVER_SOME);
 	m->watches.notified_now += 1 + work / (WORK_BATCH / MASTER_BATCH);
 }
 

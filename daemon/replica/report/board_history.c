@@ -76,7 +76,7 @@ bool board_history(const struct cell *cell, struct bytes full_path, enum board_r
 		      : json_add(b, "null"));
 	if (reveal == BOARD_REVEAL_ALL)
 		CHECK(add_holds(b, cell, path, 0));
-	else if (reveal == BOARD_REVEAL_PUBLIC && n != NULL && n->acl[ACL_READ].size == 0)
+	else if (reveal == BOARD_REVEAL_PUBLIC && n != NULL && node_acl(n)[ACL_READ].size == 0)
 		CHECK(add_holds(b, cell, path, n->instance));
 	else
 		CHECK(json_add(b, ",\"holds\":null"));

@@ -254,7 +254,7 @@ static void counts(void **state)
 	struct lock_user user = {.session = {FUTURE}};
 	struct keep keep = {.session = {FUTURE}};
 	struct reapable reapable = {.instance = FUTURE};
-	struct node_entry *child = node_entry_new(FUTURE, bytes_of_text("/d/z"));
+	struct node_entry *child = node_entry_new(FUTURE, bytes_of_text("/d/z"), NODE_FILE);
 
 	BREAKS(x.c->node_count, 1, counts);
 	BREAKS(x.c->session_count, 1, counts);

@@ -11,8 +11,8 @@
 #define KEYS (ENTRIES * 8)
 #define HANDLES 3
 
-static const char *const paths[] = {"/",    "/a",     "/b",   "/c",      "/a/x",
-				    "/a/y", "/a/x/p", "/b/x", "/a/x/p/q"};
+static const char *const paths[] = {"/",      "/a",   "/b",       "/c", "/a/x", "/a/y",
+				    "/a/x/p", "/b/x", "/a/x/p/q", "/z", "/z/a"};
 #define PATHS (sizeof(paths) / sizeof(paths[0]))
 
 struct run {
@@ -22,6 +22,8 @@ struct run {
 	uint64_t stored[ROW_PAGE + 1]
 		       [KEYS]; /* [row kind][key]: fingerprint of the row as stored; 0: none */
 	struct multi_op ops[6];
+	struct znode_op znode_ops[6];
+	uint64_t znode_tokens; /* of the locks of znodes that were granted */
 	struct session_mark marks[3];
 	uint64_t next_number;
 	enum error seen[64]; /* which errors came at all */
@@ -192,6 +194,7 @@ static void fill_node_entry(struct run *r, struct entry *e)
 	case ENTRY_NODE_REAP:
 		/* Few nodes are ripe for it: found by chance alone, it would hardly be tried. */
 		n = cell_reapable_after(r->cells[0], 0);
+		n = n != NULL ? n : cell_empty_container_after(r->cells[0], 0);
 		e->keep.instance = n != NULL && sometimes(r, 80) ? n->instance : any_instance(r);
 		break;
 	default:
@@ -244,6 +247,85 @@ static void fill_session_entry(struct run *r, struct entry *e)
 	}
 }
 
+/* ---- the entries of gateways --------------------------------------------------------------- */
+
+static struct bytes any_rights(struct run *r)
+{
+	static const char *const rights[] = {"\x1f\x04"
+					     "ip:1",
+					     "\x0d\x0cworld:anyone", "\x1f\x06super:"};
+
+	return sometimes(r, 70) ? BYTES_NONE : bytes_of_text(rights[below(r, 3)]);
+}
+
+static struct znode_op any_znode_op(struct run *r, bool is_alone)
+{
+	static const char *const znodes[] = {"/", "/a", "/a", "/b", "/a/x", "/a/", "/a/x/p", "//"};
+	struct znode_op op = {
+		.kind = sometimes(r, 40) ? ZNODE_CREATE : (enum znode_op_kind)(1 + below(r, 7)),
+		.path = bytes_of_text(znodes[below(r, 8)]),
+		.version = sometimes(r, 90) ? ZNODE_ANY_VERSION : (uint32_t)below(r, 2),
+		.contents = any_contents(r),
+		.rights = any_rights(r),
+		.mode = (uint32_t)below(r, 3),
+		.is_null = sometimes(r, 20),
+		.counters.children_made = (uint32_t)below(r, 3) * 0x7fffffffu,
+	};
+
+	if (!is_alone && (op.kind == ZNODE_SET_RIGHTS || op.kind == ZNODE_END_GUEST))
+		op.kind = ZNODE_WRITE;
+	op.numbered = op.path.data[op.path.size - 1] == '/' && sometimes(r, 90);
+	op.ephemeral = sometimes(r, op.numbered ? 95 : 20);
+	op.container = !op.ephemeral && sometimes(r, 50);
+	return op;
+}
+
+/* Mostly a guest, if there is one. */
+static const struct session *any_guest(struct run *r)
+{
+	const struct session *s = NULL, *found = NULL;
+
+	while ((s = cell_session_after(r->cells[0], s != NULL ? s->id : (struct session_id){0})) !=
+	       NULL) {
+		if (s->guest != NULL && (found == NULL || sometimes(r, 40)))
+			found = s;
+	}
+	return found;
+}
+
+static void fill_gateway_entry(struct run *r, struct entry *e)
+{
+	const struct node *root = cell_node_at(r->cells[0], bytes_of_text("/z"));
+	const struct session *s = any_guest(r);
+
+	if (root == NULL) {
+		*e = (struct entry){.kind = ENTRY_NODE_CREATE,
+				    .node_create = {.path = bytes_of_text("/z"),
+						    .kind = NODE_ZNODE}};
+		return;
+	}
+	if (sometimes(r, 97)) {
+		e->number = 0;
+		e->session = s != NULL ? s->id : (struct session_id){0};
+	}
+	if (e->kind == ENTRY_VISIT) {
+		e->session.n = sometimes(r, 70) ? 0 : e->session.n;
+		e->visit.root = sometimes(r, 97) ? root->instance : any_instance(r);
+		e->visit.password = bytes_of_text("sixteen bytes...");
+		e->visit.lease_ns = (int64_t)below(r, 130) * NS_PER_S;
+		return;
+	}
+	e->change.root = root->instance;
+	e->change.visit = s != NULL ? s->guest->visit : 0;
+	e->change.ordinal = s != NULL ? s->guest->ordinal + (sometimes(r, 95) ? 1 : below(r, 3))
+				      : 1;
+	e->change.identities = any_rights(r);
+	e->change.count = sometimes(r, 70) ? 1 : (uint32_t)below(r, 7);
+	e->change.ops = r->znode_ops;
+	for (uint32_t i = 0; i < e->change.count; i++)
+		r->znode_ops[i] = any_znode_op(r, e->change.count == 1);
+}
+
 /* How often each kind comes, in parts of their sum. */
 static const uint32_t weights[ENTRY_KIND_END] = {
 	[ENTRY_EPOCH] = 1,
@@ -271,6 +353,8 @@ static const uint32_t weights[ENTRY_KIND_END] = {
 	[ENTRY_HISTORY_LIMITS] = 1,
 	[ENTRY_CONTINUE] = 2,
 	[ENTRY_SESSION_CACHE_END] = 1,
+	[ENTRY_VISIT] = 2,
+	[ENTRY_CHANGE] = 25,
 };
 
 static enum entry_kind any_kind(struct run *r)
@@ -303,6 +387,10 @@ static struct entry any_entry(struct run *r)
 		e.number = s->lowest_unanswered + below(r, 48);
 		e.lowest_unanswered = s->lowest_unanswered + below(r, 12);
 	}
+	if (e.kind == ENTRY_VISIT || e.kind == ENTRY_CHANGE) {
+		fill_gateway_entry(r, &e);
+		return e;
+	}
 	fill_node_entry(r, &e);
 	if (e.kind == ENTRY_MULTI)
 		fill_multi(r, &e);
@@ -319,6 +407,7 @@ static void saw_grant(struct run *r, uint64_t instance, uint64_t token, enum loc
 {
 	const struct node *n = cell_node(r->cells[0], instance);
 
+	r->znode_tokens += n != NULL && n->znode != NULL;
 	for (size_t i = 0; n != NULL && i < PATHS; i++) {
 		if (!bytes_equal(n->path, bytes_of_text(paths[i])))
 			continue;
@@ -365,7 +454,8 @@ static void check_same(const struct outcome *a, const struct outcome *b)
 		struct effect x = a->effects[i], y = b->effects[i];
 
 		assert_true(bytes_equal(x.path, y.path));
-		x.path = y.path = BYTES_NONE;
+		assert_true(bytes_equal(x.rights, y.rights));
+		x.path = y.path = x.rights = y.rights = BYTES_NONE;
 		/* Effects are zeroed as a whole, so that their padding is equal too. */
 		assert_memory_equal(&x, &y, sizeof(x));
 	}
@@ -389,6 +479,10 @@ static uint64_t fingerprint(const struct row *row)
 	} else if (row->kind == ROW_NODE) {
 		h = mix(mix(h, row->node->contents_generation), row->node->acl_generation);
 		h = mix(h, row->node->deleted);
+		if (row->node->znode != NULL)
+			h = mix(mix(h, row->node->znode->children_generation),
+				(uint64_t)row->node->znode->children_made << 32 |
+					row->node->znode->rights_writes);
 		for (uint32_t i = 0; i < row->node->keeper_count; i++)
 			h = mix(mix(h, row->node->keepers[i].session.n),
 				row->node->keepers[i].handle.n);
@@ -404,6 +498,8 @@ static uint64_t fingerprint(const struct row *row)
 		h = mix(mix(h, row->session->lowest_unanswered),
 			(uint64_t)row->session->mark_left_ns + row->session->caches);
 		h = mix(h, row->session->end_reason);
+		if (row->session->guest != NULL)
+			h = mix(mix(h, row->session->guest->visit), row->session->guest->ordinal);
 		for (uint32_t i = 0; i < row->session->result_count; i++)
 			h = mix(h, row->session->results[i].number);
 	}
@@ -463,7 +559,7 @@ static void random_entries_keep_two_cells_alike(void **state)
 {
 	struct run *r = mem_zalloc(sizeof(*r));
 	enum error seen[64] = {0};
-	uint64_t counts[ENTRY_KIND_END] = {0};
+	uint64_t counts[ENTRY_KIND_END] = {0}, znode_tokens = 0;
 
 	(void)state;
 	for (uint64_t seed = 1; seed <= SEEDS; seed++) {
@@ -487,22 +583,37 @@ static void random_entries_keep_two_cells_alike(void **state)
 			seen[i] = r->seen[i] != ERROR_OK ? r->seen[i] : seen[i];
 		for (int i = 0; i < ENTRY_KIND_END; i++)
 			counts[i] += r->counts[i];
+		znode_tokens += r->znode_tokens;
 	}
 	/* The generator reaches what it should: each kind succeeds, these refusals come. */
 	for (int i = ENTRY_EPOCH; i < ENTRY_KIND_END; i++)
 		if (counts[i] < 100)
 			fail_msg("kind %d succeeded only %llu times", i,
 				 (unsigned long long)counts[i]);
+	assert_true(znode_tokens >= 20);
 	static const enum error wanted[] = {
-		ERROR_NOT_FOUND,     ERROR_EXISTS,
-		ERROR_NOT_EMPTY,     ERROR_NOT_DIRECTORY,
-		ERROR_IS_DIRECTORY,  ERROR_GENERATION_MISMATCH,
-		ERROR_HANDLE_STALE,  ERROR_LOCK_HELD,
-		ERROR_BUSY,          ERROR_ALREADY_HELD,
-		ERROR_NOT_HELD,      ERROR_SESSION_EXPIRED,
-		ERROR_EPOCH_CHANGED, ERROR_MALFORMED,
-		ERROR_GUARD_FAILED,  ERROR_REQUEST_OUT_OF_WINDOW,
-		ERROR_WRONG_KIND,    ERROR_DEADLOCK,
+		ERROR_NOT_FOUND,
+		ERROR_EXISTS,
+		ERROR_NOT_EMPTY,
+		ERROR_NOT_DIRECTORY,
+		ERROR_IS_DIRECTORY,
+		ERROR_GENERATION_MISMATCH,
+		ERROR_HANDLE_STALE,
+		ERROR_LOCK_HELD,
+		ERROR_BUSY,
+		ERROR_ALREADY_HELD,
+		ERROR_NOT_HELD,
+		ERROR_SESSION_EXPIRED,
+		ERROR_EPOCH_CHANGED,
+		ERROR_MALFORMED,
+		ERROR_GUARD_FAILED,
+		ERROR_REQUEST_OUT_OF_WINDOW,
+		ERROR_WRONG_KIND,
+		ERROR_DEADLOCK,
+		ERROR_OUTCOME_UNKNOWN,
+		ERROR_UNAVAILABLE,
+		ERROR_PERMISSION_DENIED,
+		ERROR_INVALID_PATH,
 	};
 	for (size_t i = 0; i < sizeof(wanted) / sizeof(wanted[0]); i++)
 		if (seen[wanted[i]] != wanted[i])

@@ -71,6 +71,11 @@ static const struct fields *inner(const struct fields *t, uint32_t number)
 	X(BODY_OF(digest), DigestBody)                                                             \
 	X(inner(BODY_OF(digest), chubby_internal_DigestBody_digest_tag), Digest)                   \
 	X(BODY_OF(history_limits), HistoryLimitsBody)                                              \
+	X(BODY_OF(visit), VisitBody)                                                               \
+	X(BODY_OF(change), ChangeBody)                                                             \
+	X(inner(BODY_OF(change), chubby_internal_ChangeBody_ops_tag), ZnodeOpBody)                 \
+	X(ROW_PART(ROW_NODE, NodeRow, znode), ZnodeRow)                                            \
+	X(ROW_PART(ROW_SESSION, SessionRow, guest), GuestRow)                                      \
 	X(&codec_rows[ROW_PAGE], PageRow)                                                          \
 	X(&codec_rows[ROW_META], MetaRow)                                                          \
 	X(&codec_rows[ROW_NODE], NodeRow)                                                          \
@@ -159,7 +164,7 @@ static void strange_entries_are_refused(void **state)
 		{"an acquire without mode", LITERAL("\xa2\x01\x02\x08\x05"), ERROR_MALFORMED},
 		{"an acquire of mode 3", LITERAL("\xa2\x01\x02\x18\x03"), ERROR_MALFORMED},
 		{"an acquire of mode 2", LITERAL("\xa2\x01\x02\x18\x02"), ERROR_OK},
-		{"a node of kind 3", LITERAL("\x6a\x02\x10\x03"), ERROR_MALFORMED},
+		{"a node of kind 4", LITERAL("\x6a\x02\x10\x04"), ERROR_MALFORMED},
 		{"an end for reason 5", LITERAL("\x62\x02\x08\x05"), ERROR_MALFORMED},
 		{"a multi-operation of kind 11", LITERAL("\xca\x01\x04\x0a\x02\x08\x0b"),
 		 ERROR_MALFORMED},
@@ -273,7 +278,7 @@ static void damaged_entries_do_no_harm(void **state)
 
 struct objects {
 	struct meta_wire meta;
-	struct node node;
+	struct node_wire node;
 	struct lock lock;
 	struct session_wire session;
 	struct history_page page;
@@ -293,8 +298,12 @@ static struct row random_row(struct setting *s, enum row_kind kind, struct objec
 		break;
 	case ROW_NODE:
 		fill(&s->rng, &s->arena, &codec_rows[kind], (uint8_t *)&o->node);
-		row.node = &o->node;
-		row.key = o->node.instance;
+		o->node.node.znode = o->node.node.kind == NODE_ZNODE ? &o->node.znode : NULL;
+		if (o->node.node.znode == NULL &&
+		    o->node.node.contents.size > CELL_CONTENTS_MAX_BYTES)
+			o->node.node.contents.size = CELL_CONTENTS_MAX_BYTES;
+		row.node = &o->node.node;
+		row.key = o->node.node.instance;
 		break;
 	case ROW_LOCK:
 		fill(&s->rng, &s->arena, &codec_rows[kind], (uint8_t *)&o->lock);
@@ -305,6 +314,8 @@ static struct row random_row(struct setting *s, enum row_kind kind, struct objec
 		fill(&s->rng, &s->arena, &codec_rows[kind], (uint8_t *)&o->session);
 		if (o->session.session.mark_left_ns < 0)
 			o->session.session.mark_left_ns = -1;
+		o->session.guest.guest.password[0] = (uint8_t)rng_next(&s->rng);
+		o->session.session.guest = o->session.is_guest ? &o->session.guest.guest : NULL;
 		row.session = &o->session.session;
 		row.key = o->session.session.id.n;
 		break;
@@ -327,9 +338,16 @@ static void assert_same_row(const struct row *a, const struct row *b)
 		assert_same(&codec_rows[ROW_META], &x, &y);
 		assert_memory_equal(a->meta->handle_key, b->meta->handle_key, 32);
 	} else if (a->kind == ROW_NODE) {
-		assert_same(&codec_rows[ROW_NODE], a->node, b->node);
-		assert_int_equal(b->node->checksum,
-				 a->node->kind == NODE_FILE ? bytes_hash(a->node->contents) : 0);
+		struct node_wire x = {.node = *a->node}, y = {.node = *b->node};
+
+		assert_same(&codec_rows[ROW_NODE], &x, &y);
+		assert_int_equal(a->node->znode != NULL, b->node->znode != NULL);
+		if (a->node->znode != NULL)
+			assert_same(ROW_PART(ROW_NODE, NodeRow, znode), a->node->znode,
+				    b->node->znode);
+		assert_int_equal(b->node->checksum, a->node->kind != NODE_DIRECTORY
+							    ? bytes_hash(a->node->contents)
+							    : 0);
 	} else if (a->kind == ROW_LOCK) {
 		assert_same(&codec_rows[ROW_LOCK], a->lock, b->lock);
 	} else if (a->kind == ROW_PAGE) {
@@ -338,6 +356,10 @@ static void assert_same_row(const struct row *a, const struct row *b)
 		struct session_wire x = {.session = *a->session}, y = {.session = *b->session};
 
 		assert_same(&codec_rows[ROW_SESSION], &x, &y);
+		assert_int_equal(a->session->guest != NULL, b->session->guest != NULL);
+		if (a->session->guest != NULL)
+			assert_memory_equal(a->session->guest, b->session->guest,
+					    offsetof(struct guest, ephemeral_count));
 	}
 }
 
@@ -441,7 +463,12 @@ static void strange_rows_are_refused(void **state)
 		{"no handle key", ROW_META, 0, LITERAL("\x20\x01")},
 		{"a short handle key", ROW_META, 0, LITERAL("\x42\x02zz")},
 		{"a node of no kind", ROW_NODE, 5, LITERAL("\x08\x05")},
-		{"a node of kind 3", ROW_NODE, 5, LITERAL("\x08\x05\x20\x03")},
+		{"a node of kind 4", ROW_NODE, 5, LITERAL("\x08\x05\x20\x04")},
+		{"a znode without its fields", ROW_NODE, 5, LITERAL("\x08\x05\x20\x03")},
+		{"a file with those of a znode", ROW_NODE, 5,
+		 LITERAL("\x08\x05\x20\x01\x7a\x02\x08\x05")},
+		{"a guest without a password", ROW_SESSION, 5,
+		 LITERAL("\x08\x05\x8a\x01\x02\x08\x02")},
 		{"an unknown field", ROW_NODE, 5, LITERAL("\x08\x05\x20\x01\x68\x01")},
 		{"a waiter for nothing", ROW_LOCK, 5, LITERAL("\x08\x05\x32\x02\x08\x01")},
 		{"time left without a mark", ROW_SESSION, 5, LITERAL("\x08\x05\x58\x01")},

@@ -1,0 +1,400 @@
+/*
+ * Applies a Change: the operations of a guest, all or none.
+ *
+ * As in multi.c, each operation runs on what the former ones left, and records how to undo it. What
+ * cannot be undone waits until all have succeeded. The checks have ZooKeeper's order, since its
+ * clients see which one fails first.
+ *
+ * Each new node takes a revision of its own. All else happens at the first revision of the entry.
+ */
+#include "cell/znodes/znodes.h"
+
+#include "base/check.h"
+
+#include <string.h>
+
+#define PATH_DEPTH_MAX 128 /* as for other nodes: see wire/path.h */
+
+struct change_step {
+	struct node_entry *node;
+	struct node_entry *parent; /* CREATE, DELETE */
+	/* The former fields of the parent, if there is one; otherwise of the node. */
+	struct znode znode;
+	int64_t created_unix_ms, modified_unix_ms;
+	/* WRITE: the former contents. */
+	struct bytes contents; /* owned */
+	uint64_t contents_generation, checksum;
+};
+
+struct change_run {
+	struct cell *c;
+	const struct entry *e;
+	struct guest *guest;
+	struct node_entry *root;
+	uint64_t revision; /* the first one of the entry */
+};
+
+/* ---- the form ------------------------------------------------------------------------------ */
+
+static const char *op_trouble(const struct znode_op *op, uint32_t count)
+{
+	if (op->kind < ZNODE_CREATE || op->kind > ZNODE_SET_COUNTERS || op->mode > LOCK_EXCLUSIVE)
+		return "there is no such kind of operation, or no such mode";
+	if (count > 1 && (op->kind == ZNODE_SET_RIGHTS || op->kind == ZNODE_END_GUEST))
+		return "SET_RIGHTS and END_GUEST stand alone in their Change";
+	if (op->ephemeral && op->container)
+		return "a container cannot be ephemeral";
+	if (op->contents.size > ZNODE_CONTENTS_MAX_BYTES)
+		return "contents are limited to 1,024,000 bytes";
+	if (op->rights.size > ZNODE_RIGHTS_MAX_BYTES || !znode_rights_are_whole(op->rights))
+		return "the rights are no list of whole entries";
+	return NULL;
+}
+
+const char *change_trouble(const struct entry *e)
+{
+	const char *trouble = NULL;
+
+	if (e->change.count == 0 || e->change.count > ZNODE_OPS_MAX || e->change.ops == NULL)
+		return "a Change has 1 to 1024 operations";
+	if (!znode_rights_are_whole(e->change.identities))
+		return "the identities are no list of whole entries";
+	for (uint32_t i = 0; i < e->change.count && trouble == NULL; i++)
+		trouble = op_trouble(&e->change.ops[i], e->change.count);
+	return trouble;
+}
+
+/* Checks what native clients need of a path, so that they can name the node. */
+static bool may_be_made(struct bytes path, struct bytes name)
+{
+	uint32_t depth = 0;
+
+	if (path.size > CELL_PATH_MAX_BYTES || name.size == 0 || name.size > CELL_NAME_MAX_BYTES ||
+	    (name.size <= 2 && name.data[0] == '.' && name.data[name.size - 1] == '.'))
+		return false;
+	for (size_t i = 0; path.size > 2 * (size_t)PATH_DEPTH_MAX && i < path.size; i++)
+		depth += path.data[i] == '/';
+	return depth <= PATH_DEPTH_MAX && znode_text_is_plain(name);
+}
+
+/* ---- operations ---------------------------------------------------------------------------- */
+
+static bool allows(const struct change_run *run, const struct node_entry *n, unsigned right)
+{
+	return znode_rights_allow(n->node.znode->rights, run->e->change.identities, right);
+}
+
+static bool has_version(const struct znode_op *op, uint32_t version)
+{
+	return op->version == ZNODE_ANY_VERSION || op->version == version;
+}
+
+static uint32_t next_version(uint32_t version)
+{
+	return version + 1 == ZNODE_ANY_VERSION ? 0 : version + 1;
+}
+
+static void step_save(struct change_step *step, const struct node *n)
+{
+	step->znode = *n->znode;
+	step->created_unix_ms = n->created_unix_ms;
+	step->modified_unix_ms = n->modified_unix_ms;
+}
+
+/* Finds the parent, checks its right, and returns the last component of the path. */
+static enum error find_parent(const struct change_run *run, struct bytes path, unsigned right,
+			      struct change_step *step, struct bytes *ret_name)
+{
+	size_t start = path.size;
+
+	while (path.data[start - 1] != '/')
+		start--;
+	if (start == 2) /* "//" would pass for the root */
+		return ERROR_INVALID_PATH;
+	step->parent = znode_find(run->root, (struct bytes){path.data, start > 1 ? start - 1 : 1});
+	if (step->parent == NULL)
+		return ERROR_NOT_FOUND;
+	step_save(step, &step->parent->node);
+	*ret_name = (struct bytes){path.data + start, path.size - start};
+	return allows(run, step->parent, right) ? ERROR_OK : ERROR_PERMISSION_DENIED;
+}
+
+static void make(struct change_run *run, const struct znode_op *op, struct bytes path,
+		 struct change_step *step)
+{
+	const struct node_plan plan = {.path = path,
+				       .kind = NODE_ZNODE,
+				       .contents = op->contents,
+				       .ephemeral = op->ephemeral};
+	struct znode *z;
+
+	step->node = node_make(run->c, step->parent, &plan);
+	z = step->node->node.znode;
+	z->is_null = op->is_null && op->contents.size == 0;
+	z->container = op->container;
+	z->rights = acl_name_ref(run->c, op->rights);
+	step->parent->node.znode->children_made++;
+	step->parent->node.znode->children_generation = step->node->node.instance;
+	if (op->ephemeral) {
+		node_add_keeper(run->c, step->node, (struct keeper){.session = run->e->session});
+		run->guest->ephemeral_count++;
+	}
+}
+
+static enum error do_create(struct change_run *run, const struct znode_op *op,
+			    struct change_step *step)
+{
+	uint8_t text[ZNODE_INNER_PATH_BYTES];
+	struct bytes path, name;
+	enum error error;
+
+	if (op->path.size == 1 && !op->numbered)
+		return ERROR_EXISTS;
+	error = find_parent(run, op->path, ZNODE_MAY_CREATE, step, &name);
+	if (error != ERROR_OK)
+		return error;
+	if (op->path.size > CELL_PATH_MAX_BYTES)
+		return ERROR_INVALID_PATH;
+	path = znode_inner_path(&run->root->node, op->path,
+				op->numbered ? &step->znode.children_made : NULL, text);
+	name.size = path.size - step->parent->node.path.size - 1;
+	name.data = path.data + path.size - name.size;
+	if (!may_be_made(path, name))
+		return ERROR_INVALID_PATH;
+	if (node_child(step->parent, name) != NULL)
+		return ERROR_EXISTS;
+	if (step->parent->node.ephemeral)
+		return ERROR_NOT_DIRECTORY;
+	if (op->ephemeral && run->guest->ephemeral_count >= GUEST_EPHEMERALS_MAX)
+		return ERROR_RESOURCE_EXHAUSTED;
+	make(run, op, path, step);
+	return ERROR_OK;
+}
+
+/* Takes the node out of the tree, so that its name is free. It is destroyed at the end. */
+static enum error do_delete(struct change_run *run, const struct znode_op *op,
+			    struct change_step *step)
+{
+	struct bytes name;
+	const enum error error = op->path.size == 1 ? ERROR_INVALID_PATH
+						    : find_parent(run, op->path, ZNODE_MAY_DELETE,
+								  step, &name);
+
+	if (error != ERROR_OK)
+		return error;
+	step->node = node_child(step->parent, name);
+	if (step->node == NULL)
+		return ERROR_NOT_FOUND;
+	if (!has_version(op, step->node->node.znode->writes))
+		return ERROR_GENERATION_MISMATCH;
+	if (step->node->node.child_count > 0)
+		return ERROR_NOT_EMPTY;
+	znode_unlink(step->parent, step->node, run->revision);
+	return ERROR_OK;
+}
+
+static void write_contents(struct change_run *run, const struct znode_op *op,
+			   struct change_step *step)
+{
+	struct node *n = &step->node->node;
+
+	step->contents = n->contents;
+	step->contents_generation = n->contents_generation;
+	step->checksum = n->checksum;
+	n->contents = BYTES_NONE;
+	node_set_contents(run->c, step->node, op->contents);
+	n->contents_generation = n->instance > run->revision ? n->instance : run->revision;
+	n->modified_unix_ms = run->c->meta.wall_unix_ms;
+	n->znode->writes = next_version(n->znode->writes);
+	n->znode->is_null = op->is_null && op->contents.size == 0;
+}
+
+static void set_rights(struct cell *c, struct znode *z, struct bytes rights)
+{
+	acl_name_unref(c, &z->rights);
+	z->rights = acl_name_ref(c, rights);
+	z->rights_writes = next_version(z->rights_writes);
+}
+
+static void set_counters(struct node *n, const struct znode_counters *counters)
+{
+	n->created_unix_ms = counters->created_unix_ms;
+	n->modified_unix_ms = counters->modified_unix_ms;
+	n->znode->writes = counters->writes;
+	n->znode->children_made = counters->children_made;
+	n->znode->rights_writes = counters->rights_writes;
+}
+
+static bool may_update(const struct change_run *run, enum znode_op_kind kind,
+		       const struct node_entry *n)
+{
+	if (kind == ZNODE_SET_COUNTERS)
+		return znode_rights_name(run->e->change.identities, bytes_of_text(ZNODE_SUPER));
+	if (kind == ZNODE_SET_RIGHTS)
+		return allows(run, n, ZNODE_MAY_ADMINISTER);
+	return allows(run, n, kind == ZNODE_WRITE ? ZNODE_MAY_WRITE : ZNODE_MAY_READ);
+}
+
+/* Does one of the operations that leave the tree as it is. */
+static enum error do_update(struct change_run *run, const struct znode_op *op,
+			    struct change_step *step)
+{
+	struct node *n;
+
+	step->parent = NULL;
+	step->node = znode_find(run->root, op->path);
+	if (step->node == NULL)
+		return ERROR_NOT_FOUND;
+	n = &step->node->node;
+	if (!may_update(run, op->kind, step->node))
+		return ERROR_PERMISSION_DENIED;
+	if (!has_version(op,
+			 op->kind == ZNODE_SET_RIGHTS ? n->znode->rights_writes : n->znode->writes))
+		return ERROR_GENERATION_MISMATCH;
+	step_save(step, n);
+	if (op->kind == ZNODE_WRITE)
+		write_contents(run, op, step);
+	else if (op->kind == ZNODE_SET_RIGHTS) /* it stands alone, so it is never undone */
+		set_rights(run->c, n->znode, op->rights);
+	else if (op->kind == ZNODE_SET_COUNTERS)
+		set_counters(n, &op->counters);
+	return ERROR_OK;
+}
+
+static enum error do_step(struct change_run *run, const struct znode_op *op,
+			  struct change_step *step, struct znode_view *ret_view)
+{
+	enum error error;
+
+	if (op->path.size == 0 || op->path.data[0] != '/')
+		return ERROR_INVALID_PATH;
+	if (op->kind == ZNODE_CREATE)
+		error = do_create(run, op, step);
+	else if (op->kind == ZNODE_DELETE)
+		error = do_delete(run, op, step);
+	else
+		error = do_update(run, op, step);
+	if (error != ERROR_OK)
+		return error;
+	*ret_view = znode_view_of(&step->node->node);
+	if (op->kind == ZNODE_CREATE && op->numbered)
+		ret_view->number = step->znode.children_made;
+	return ERROR_OK;
+}
+
+/* ---- undoing, and the end that is seen outside --------------------------------------------- */
+
+static void undo_step(struct change_run *run, enum znode_op_kind kind,
+		      const struct change_step *step)
+{
+	struct node_entry *saved = step->parent != NULL ? step->parent : step->node;
+	struct node *n = &step->node->node;
+
+	if (kind == ZNODE_CREATE) {
+		run->guest->ephemeral_count -= n->ephemeral;
+		node_unlink(saved, step->node);
+		node_destroy(run->c, step->node);
+	} else if (kind == ZNODE_DELETE) {
+		node_link(saved, step->node);
+	} else if (kind == ZNODE_WRITE) {
+		owned_free(&n->contents);
+		n->contents = step->contents;
+		n->contents_generation = step->contents_generation;
+		n->checksum = step->checksum;
+	}
+	*saved->node.znode = step->znode;
+	saved->node.created_unix_ms = step->created_unix_ms;
+	saved->node.modified_unix_ms = step->modified_unix_ms;
+	node_update_reapable(run->c, saved);
+}
+
+/* After a node's DELETE no step names it. */
+static void finish_step(struct change_run *run, const struct znode_op *op, struct change_step *step)
+{
+	struct cell *c = run->c;
+
+	if (op->kind == ZNODE_DELETE) {
+		znode_finish_delete(c, step->parent, step->node, HOLD_RELEASED);
+		return;
+	}
+	if (op->kind != ZNODE_CHECK)
+		node_touch(c, step->node);
+	if (op->kind == ZNODE_WRITE) {
+		owned_free(&step->contents);
+		node_written_effect(c, step->node);
+	} else if (op->kind == ZNODE_SET_COUNTERS) {
+		node_update_reapable(c, step->node);
+	} else if (op->kind == ZNODE_CREATE) {
+		node_touch(c, step->parent);
+		node_effect(c, EFFECT_NODE_CREATED, step->node);
+		if (change_joins_lock(run->e))
+			znode_lock_join(c, step->parent, &step->node->node,
+					(enum lock_mode)op->mode);
+	}
+}
+
+static enum error run_all(struct change_run *run, struct result *r)
+{
+	struct cell *c = run->c;
+	const struct znode_op *ops = run->e->change.ops;
+	const struct dirty_savepoint dirty = dirty_savepoint_now(c);
+	const struct digest digest = c->digest;
+	enum error error = ERROR_OK;
+	uint32_t done = 0;
+
+	while (done < run->e->change.count && error == ERROR_OK) {
+		error = do_step(run, &ops[done], &c->change_steps[done], &c->views[done]);
+		done += error == ERROR_OK;
+	}
+	if (error == ERROR_OK) {
+		for (uint32_t i = 0; i < done; i++)
+			finish_step(run, &ops[i], &c->change_steps[i]);
+		return ERROR_OK;
+	}
+	r->generation = done;
+	while (done-- > 0)
+		undo_step(run, ops[done].kind, &c->change_steps[done]);
+	/* The revisions that it took are given again, so no row may be left that names them. */
+	dirty_rollback(c, dirty);
+	c->meta.revision.n = run->revision;
+	CHECK(digest_equal(c->digest, digest));
+	return error;
+}
+
+static void make_room(struct cell *c, uint32_t count)
+{
+	if (count <= c->view_capacity)
+		return;
+	c->view_capacity = grown_capacity(c->view_capacity, count);
+	c->views = mem_realloc_array(c->views, c->view_capacity, sizeof(*c->views));
+	c->change_steps = mem_realloc_array(c->change_steps, c->view_capacity,
+					    sizeof(*c->change_steps));
+}
+
+enum error apply_change(struct cell *c, const struct entry *e, struct result *r)
+{
+	struct session_entry *s = session_find(c, e->session);
+	struct change_run run = {.c = c,
+				 .e = e,
+				 .guest = s->session.guest,
+				 .revision = c->meta.revision.n};
+
+	if (c->meta.format < CELL_FORMAT_ZNODES || e->number != 0 || change_trouble(e) != NULL)
+		return ERROR_MALFORMED;
+	if (run.guest == NULL || run.guest->root != e->change.root ||
+	    run.guest->visit != e->change.visit || e->change.ordinal <= run.guest->ordinal)
+		return ERROR_OUTCOME_UNKNOWN;
+	if (e->change.ordinal != run.guest->ordinal + 1)
+		return ERROR_UNAVAILABLE;
+	run.guest->ordinal++;
+	session_touch(c, s);
+	r->session = e->session;
+	make_room(c, e->change.count);
+	if (change_ends_guest(e)) {
+		c->views[0] = (struct znode_view){0};
+		session_end(c, s, SESSION_END_CLOSED);
+		return ERROR_OK;
+	}
+	run.root = node_find(c, e->change.root);
+	return run_all(&run, r);
+}

@@ -1,0 +1,108 @@
+/*
+ * Guests: their visits, and their ephemeral nodes when they end. test/model/guests.c has the rules.
+ *
+ * ZooKeeper deletes all nodes of a session at one revision. So does the cell, unless they are more
+ * than a batch. Then the newest go first: a reader sees only sets of nodes that the guest could
+ * have had, and what it made while it led is gone before the node by which it led.
+ */
+#include "cell/znodes/znodes.h"
+
+#include "base/check.h"
+
+#include <string.h>
+
+void guest_attach(struct cell *c, const struct guest *g)
+{
+	node_find(c, g->root)->node.znode->guest_count++;
+	c->guest_count++;
+}
+
+void guest_detach(struct cell *c, const struct guest *g)
+{
+	node_find(c, g->root)->node.znode->guest_count--;
+	c->guest_count--;
+}
+
+static enum error guest_create(struct cell *c, const struct entry *e, struct result *r)
+{
+	struct session_entry *s;
+
+	if (e->visit.password.size != GUEST_PASSWORD_BYTES ||
+	    e->visit.lease_ns < CELL_SESSION_LEASE_MIN_NS ||
+	    e->visit.lease_ns > CELL_GUEST_LEASE_MAX_NS)
+		return ERROR_MALFORMED;
+	if (znode_root_find(c, e->visit.root) == NULL)
+		return ERROR_HANDLE_STALE;
+	s = session_entry_new(true);
+	s->session.lease_ns = e->visit.lease_ns;
+	s->session.guest->root = e->visit.root;
+	s->session.guest->visit = c->meta.revision.n;
+	memcpy(s->session.guest->password, e->visit.password.data, GUEST_PASSWORD_BYTES);
+	guest_attach(c, s->session.guest);
+	session_begin(c, s, e->visit.principal, e->visit.host, e->visit.command);
+	session_touch(c, s);
+	r->session = s->session.id;
+	return ERROR_OK;
+}
+
+enum error apply_visit(struct cell *c, const struct entry *e, struct result *r)
+{
+	struct session_entry *s;
+
+	if (c->meta.format < CELL_FORMAT_ZNODES || e->number != 0)
+		return ERROR_MALFORMED;
+	if (e->session.n == 0)
+		return guest_create(c, e, r);
+	s = session_find(c, e->session);
+	if (s->session.guest == NULL || s->session.guest->root != e->visit.root)
+		return ERROR_SESSION_EXPIRED;
+	s->session.guest->visit = c->meta.revision.n;
+	s->session.guest->ordinal = 0;
+	session_touch(c, s);
+	r->session = e->session;
+	return ERROR_OK;
+}
+
+static struct node_entry *newest_node(const struct cell *c, struct session_id guest)
+{
+	struct keep key = {.session = guest, .instance = UINT64_MAX};
+	struct keep *behind = RB_NFIND(keep_tree, &c->index->keeps, &key);
+	const struct keep *k = behind != NULL ? RB_PREV(keep_tree, &c->index->keeps, behind)
+					      : RB_MAX(keep_tree, &c->index->keeps);
+
+	CHECK(k != NULL && k->session.n == guest.n);
+	return node_find(c, k->instance);
+}
+
+void guest_delete_nodes(struct cell *c, const struct session_entry *s, enum hold_end end)
+{
+	while (s->session.guest->ephemeral_count > 0 && c->steps_left > 0) {
+		struct node_entry *n = newest_node(c, s->session.id);
+
+		c->steps_left -= znode_steps(n->node.path.size);
+		znode_delete(c, n, end);
+	}
+}
+
+/* ---- lookups from outside ------------------------------------------------------------------ */
+
+const struct session *cell_guest(const struct cell *c, uint64_t root, struct session_id id)
+{
+	const struct session *s = cell_session(c, id);
+
+	return s != NULL && s->guest != NULL && s->guest->root == root ? s : NULL;
+}
+
+const struct node *cell_guest_node_after(const struct cell *c, struct session_id guest,
+					 uint64_t after)
+{
+	struct keep key = {.session = guest, .instance = after + 1};
+	const struct keep *k = RB_NFIND(keep_tree, &c->index->keeps, &key);
+
+	return k != NULL && k->session.n == guest.n ? cell_node(c, k->instance) : NULL;
+}
+
+uint64_t cell_guest_count(const struct cell *c)
+{
+	return c->guest_count;
+}

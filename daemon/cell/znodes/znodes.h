@@ -1,0 +1,78 @@
+/*
+ * znodes: the nodes and sessions of ZooKeeper's clients (docs/design.md, 4).
+ *
+ * A znode is a node with a `struct znode`, and a guest is a session with a `struct guest`. Each
+ * follows its owner in the same allocation. The rest of the cell calls this folder where a node is
+ * made, deleted or loaded, where a session ends, and for the two entries of gateways.
+ *
+ *   nodes.c    finds, makes and deletes znodes
+ *   change.c   applies a Change: all operations or none
+ *   guests.c   visits, and the end of a guest
+ *   locks.c    the lock that shows operators who leads
+ *   checks.c   what loaded rows must fulfil
+ *
+ * Invariants (checked by znodes_check)
+ *   Z1  all nodes below a znode are znodes of its root; a root stands in a lasting directory
+ *   Z2  an ephemeral znode has no children, and one keeper: a guest of its root
+ *   Z3  each holder and waiter of a znode's lock stands for an ephemeral child of that znode
+ *   Z4  a guest has nothing but such nodes and locks, and its root exists
+ */
+#ifndef CHUBBY_CELL_ZNODES_H
+#define CHUBBY_CELL_ZNODES_H
+
+#include "cell/cell_internal.h"
+
+/* ---- nodes.c ------------------------------------------------------------------------------- */
+
+/* Returns the znode at a path as ZooKeeper's clients say it, or NULL. */
+struct node_entry *znode_find(struct node_entry *root, struct bytes path);
+/* Returns the root with this instance, or NULL. */
+struct node_entry *znode_root_find(const struct cell *c, uint64_t instance);
+/* Returns whether the text is UTF-8 without control characters. */
+bool znode_text_is_plain(struct bytes text);
+/* Sets the root of a new or loaded znode, and counts it. */
+void znode_attach(struct cell *c, struct node_entry *n, const struct node_entry *parent);
+/* Adds the root and the rights to an effect about a znode. */
+void znode_describe(struct cell *c, const struct node *n, struct effect *f);
+/* Returns the steps that an operation on a path of this size takes. */
+uint32_t znode_steps(size_t path_bytes);
+/* Takes the znode out of its parent's children, as a change of these at `revision`. */
+void znode_unlink(struct node_entry *parent, struct node_entry *n, uint64_t revision);
+/* Destroys a znode that is unlinked. `end` is for the history, if the node held a lock. */
+void znode_finish_delete(struct cell *c, struct node_entry *parent, struct node_entry *n,
+			 enum hold_end end);
+/* Does both now. */
+void znode_delete(struct cell *c, struct node_entry *n, enum hold_end end);
+
+/* ---- change.c ------------------------------------------------------------------------------ */
+
+enum error apply_change(struct cell *c, const struct entry *e, struct result *r);
+
+/* ---- guests.c ------------------------------------------------------------------------------ */
+
+enum error apply_visit(struct cell *c, const struct entry *e, struct result *r);
+/* Deletes the ephemeral nodes of a guest that has ended, until the batch is over. */
+void guest_delete_nodes(struct cell *c, const struct session_entry *s, enum hold_end end);
+/* Counts a new or loaded guest for its root and the cell, and takes that back. */
+void guest_attach(struct cell *c, const struct guest *g);
+void guest_detach(struct cell *c, const struct guest *g);
+
+/* ---- locks.c ------------------------------------------------------------------------------- */
+
+/* Lets a new ephemeral znode hold its parent's lock, or wait for it, if there is room. */
+void znode_lock_join(struct cell *c, struct node_entry *parent, const struct node *n,
+		     enum lock_mode mode);
+/* Ends that hold or wait, if there is one. */
+void znode_lock_leave(struct cell *c, struct node_entry *parent, const struct node *n,
+		      enum hold_end end);
+
+/* ---- checks.c ------------------------------------------------------------------------------ */
+
+bool znode_is_sound(const struct node *n);
+bool guest_is_sound(const struct session *s);
+/* Computes what is derived, when all loaded rows are linked. Returns NULL, or what is wrong. */
+const char *znodes_link(struct cell *c);
+/* Returns NULL, or the invariant that does not hold. */
+const char *znodes_check(const struct cell *c);
+
+#endif

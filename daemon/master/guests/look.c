@@ -1,0 +1,91 @@
+/* Look: reads znodes at one revision. Rights and contents are borrowed from the cell. */
+#include "master/master_internal.h"
+
+/* The nodes whose names an item asks for: the children of a znode, or the nodes of a guest. */
+struct name_list {
+	const struct cell *cell;
+	const struct node *root, *parent; /* no parent: those of `guest` */
+	struct session_id guest;
+};
+
+static const struct node *listed_after(const struct name_list *list, const struct node *last)
+{
+	if (list->parent != NULL)
+		return znode_child_after(list->parent, last);
+	return cell_guest_node_after(list->cell, list->guest, last != NULL ? last->instance : 0);
+}
+
+static struct bytes listed_name(const struct name_list *list, const struct node *n)
+{
+	const size_t skipped = list->root->path.size;
+
+	return list->parent != NULL
+		       ? node_name(n)
+		       : (struct bytes){n->path.data + skipped, n->path.size - skipped};
+}
+
+/* Returns the names in the output's memory. If they need more than `room`, only the size is set,
+ * to some number above it. */
+static struct bytes names_of(struct master *m, const struct name_list *list, size_t room)
+{
+	const struct node *n = NULL;
+	uint8_t *names;
+	size_t size = 0;
+
+	while (size <= room && (n = listed_after(list, n)) != NULL)
+		size += listed_name(list, n).size + 1;
+	if (size == 0 || size > room)
+		return (struct bytes){NULL, size};
+	names = output_alloc(m, size);
+	for (size = 0; (n = listed_after(list, n)) != NULL;) {
+		const struct bytes name = listed_name(list, n);
+
+		memcpy(names + size, name.data, name.size);
+		size += name.size + 1;
+	}
+	return (struct bytes){names, size};
+}
+
+static void view_fill(struct master *m, const struct inbound *in, const struct wire_look_item *item,
+		      size_t room, struct znode_view *view)
+{
+	const struct node *n = znode_at(in->node, item->path);
+	struct name_list list = {.cell = m->cell, .root = in->node, .guest = {in->r->look.guest}};
+
+	if (n != NULL) {
+		*view = znode_view_of(n);
+		view->rights = n->znode->rights;
+		view->contents = item->contents ? n->contents : BYTES_NONE;
+	}
+	if (!item->ephemerals && item->names)
+		list.parent = n;
+	if (item->ephemerals ? cell_guest(m->cell, in->node->instance, list.guest) != NULL
+			     : list.parent != NULL)
+		view->names = names_of(m, &list, room);
+}
+
+void look_request(struct master *m, struct inbound *in)
+{
+	const struct request *r = in->r;
+	const size_t room = r->look.room_bytes < ZNODE_ROOM_MAX_BYTES ? r->look.room_bytes
+								      : ZNODE_ROOM_MAX_BYTES;
+	struct reply out = {.kind = MESSAGE_LOOK, .revision = cell_meta(m->cell)->revision.n};
+	struct znode_view *views;
+	size_t used = 0;
+
+	if (!gateway_root_resolve(m, in) || !gateway_is_informed(m, in->lease, in->call, r->kind))
+		return;
+	views = output_alloc(m, r->look.count * sizeof(*views));
+	for (uint32_t i = 0; i < r->look.count && used <= room; i++) {
+		view_fill(m, in, &r->look.items[i], room - used, &views[i]);
+		used += ZNODE_VIEW_BYTES + views[i].rights.size + views[i].contents.size +
+			views[i].names.size;
+	}
+	if (used > room) {
+		reply_error(m, in->call, r->kind, ERROR_TOO_LARGE, "the answer needs more room");
+		return;
+	}
+	out.znodes.count = r->look.count;
+	out.znodes.nodes = views;
+	reply_with(m, in->call, true, &out);
+}
