@@ -18,6 +18,8 @@ static const char usage_text[] =
 	"                                            make the directory of a new member\n"
 	"       chubbyd dev --data DIR [--replicas N] [--port BASE] [--cell NAME]\n"
 	"                                            a whole cell on loopback, for trying out\n"
+	"       chubbyd gateway [--zookeeper HOST:PORT] [options]\n"
+	"                                            serve ZooKeeper's clients from a cell\n"
 	"       chubbyd verify FILE                  is a backup whole, and what is in it?\n"
 	"       chubbyd restore FILE --replica ID=CLIENT,PEER[,WEB] ... --out DIR\n"
 	"                                            a new cell with the contents of a backup\n"
@@ -43,6 +45,8 @@ int main(int argc, char **argv)
 		return command_join(argc - 1, argv + 1);
 	if (strcmp(command, "reload") == 0)
 		return command_reload(argc - 1, argv + 1);
+	if (strcmp(command, "gateway") == 0)
+		return command_gateway(argc - 1, argv + 1);
 	if (strcmp(command, "dev") == 0) {
 		argv[1] = dev;
 		return command_dev(argc - 1, argv + 1);

@@ -14,7 +14,8 @@ subdir('zookeeper')
 subdir('gateway')
 
 # A library of its own, so that a test can judge clocks that this host does not have.
-clock_watch = static_library('clock_watch', files('replica/common/clock_watch.c', 'config/config.c'),
+clock_watch = static_library('clock_watch', files('replica/common/clock_watch.c', 'config/config.c',
+    'config/setting_table.c'),
   include_directories: [lib_inc, daemon_inc], dependencies: [wire_dep])
 clock_watch_dep = declare_dependency(link_with: clock_watch,
   include_directories: [lib_inc, daemon_inc], dependencies: [support_dep, wire_dep])
@@ -47,6 +48,7 @@ chubbyd_exe = executable('chubbyd',
         'commands/restore.c', 'commands/run.c', 'commands/run_check.c', 'config/run_settings.c',
         'commands/sandbox.c', 'commands/service_user.c', 'commands/verify.c'),
   blank_host_sources,
+  gateway_sources, files('commands/gateway.c', 'commands/process.c'),
   files('replica/common/state.c', 'replica/common/threads.c'),
   files('replica/admission.c', 'replica/report/meters.c', 'replica/backup/backup_copy.c', 'replica/backup/backup_directory.c', 'replica/backup/backup_thread.c',
         'replica/backup/backups.c', 'replica/engine_output.c', 'replica/disk.c', 'replica/disk_wait.c', 'replica/posted_events.c',
@@ -54,6 +56,6 @@ chubbyd_exe = executable('chubbyd',
         'replica/replica.c', 'replica/discovery.c', 'replica/report/service.c', 'replica/report/slow.c', 'replica/snapshots.c', 'replica/start.c', 'replica/report/master_changes.c'),
   include_directories: [lib_inc, daemon_inc],
   dependencies: [audit_dep, blank_dep, board_dep, clock_watch_dep, half_closed_dep, volume_dep, paxos_dep, cell_dep, engine_dep, store_dep, net_dep, web_dep, wire_dep,
-                 threads_dep, cell_link_dep, chubby_admin_dep, pki_dep],
+                 threads_dep, cell_link_dep, zookeeper_dep, chubby_admin_dep, pki_dep],
   install: true)
-install_man('chubbyd.8')
+install_man('chubbyd.8', 'chubbyd-gateway.8')

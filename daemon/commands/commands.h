@@ -11,6 +11,7 @@
 int command_run(int argc, char **argv);
 int command_reload(int argc, char **argv);
 int command_init(int argc, char **argv);
+int command_gateway(int argc, char **argv);
 int command_dev(int argc, char **argv);
 int command_restore(int argc, char **argv);
 int command_verify(int argc, char **argv);

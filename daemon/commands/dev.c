@@ -38,7 +38,7 @@
 
 static const char dev_text[] =
 	"usage: chubbyd dev --data DIR [--replicas N] [--port BASE|auto] [--cell NAME]\n"
-	"                   [--tls] [-- OPTIONS]\n"
+	"                   [--tls] [--zookeeper[=PORT]] [-- OPTIONS]\n"
 	"\n"
 	"Runs a cell of N replicas (five) on loopback in the foreground, made in DIR at the first\n"
 	"time. N is 1 to 9, better odd: an even number survives no more failures than the odd\n"
@@ -47,45 +47,58 @@ static const char dev_text[] =
 	"Source DIR/env to find it: . DIR/env. Later starts need --data alone.\n"
 	"--tls encrypts all ports but those of web pages, with certificates that it makes in\n"
 	"DIR/tls. DIR/env names an administrator's.\n"
+	"--zookeeper also runs a gateway for ZooKeeper's clients, at port 2181; with --port auto\n"
+	"at the next free one. DIR/env has its address, as CHUBBY_ZOOKEEPER.\n"
 	"SIGTERM or Ctrl-C stops all. A replica that dies starts again after half a second; one\n"
 	"that fails three times before it ever ran makes dev exit with status 1.\n"
 	"OPTIONS go to each chubbyd run.\n";
 
-static void write_pid(const struct dev *d, const struct child *c)
-{
-	char *directory = mem_format("%s/%u", d->data, c->id);
-	char *text = mem_format("%d\n", (int)c->pid);
-
-	dev_write_file(directory, "pid", text);
-	free(directory);
-	free(text);
-}
-
 /* ---- the processes --------------------------------------------------------------------------- */
+
+#define ARGUMENTS_MAX 64
+
+/* Fills in the command line of a child, which ends with NULL. The caller frees each word. */
+static void child_arguments(const struct dev *d, const struct child *c, char *ret[ARGUMENTS_MAX])
+{
+	int n = 0;
+
+	ret[n++] = mem_strdup(dev_program());
+	ret[n++] = mem_strdup(c->id != 0 ? "run" : "gateway");
+	if (c->id != 0) {
+		ret[n++] = mem_strdup("--data");
+		ret[n++] = mem_strdup(c->directory);
+	} else {
+		char *servers = dev_servers(d);
+
+		ret[n++] = mem_format("--zookeeper=127.0.0.1:%d", d->zookeeper_port);
+		ret[n++] = mem_format("--servers=%s", servers);
+		ret[n++] = mem_format("--cell=%s", d->cell);
+		free(servers);
+	}
+	ret[n++] = mem_strdup("--die-with-parent");
+	ret[n++] = mem_strdup("yes");
+	if (d->tls && c->id != 0) {
+		ret[n++] = dev_tls_option(d, c->id, "tls", "client-port");
+		ret[n++] = dev_tls_option(d, c->id, "tls-peer", "peer-port");
+	} else if (d->tls) {
+		ret[n++] = dev_tls_option(d, 0, "tls", "administrator");
+		ret[n++] = dev_tls_option(d, 1, "zookeeper-tls", "client-port");
+	}
+	for (int i = 0; c->id != 0 && i < d->extra_count && n < ARGUMENTS_MAX - 2; i++)
+		ret[n++] = mem_strdup(d->extra[i]);
+	ret[n] = NULL;
+}
 
 static void child_start(struct dev *d, struct child *c)
 {
-	char *directory = mem_format("%s/%u", d->data, c->id);
-	char *output = mem_format("%s/log", directory);
-	char *tls = dev_tls_option(d, c->id, "tls", "client-port");
-	char *tls_peer = dev_tls_option(d, c->id, "tls-peer", "peer-port");
-	char *arguments[64] = {dev_program(),
-			       (char *)(uintptr_t) "run",
-			       (char *)(uintptr_t) "--data",
-			       directory,
-			       (char *)(uintptr_t) "--die-with-parent",
-			       (char *)(uintptr_t) "yes"};
+	char *output = mem_format("%s/log", c->directory);
+	char *arguments[ARGUMENTS_MAX];
 	posix_spawn_file_actions_t files;
 	posix_spawnattr_t attributes;
 	sigset_t none;
-	int n = 6, error;
+	int error;
 
-	if (d->tls) {
-		arguments[n++] = tls;
-		arguments[n++] = tls_peer;
-	}
-	for (int i = 0; i < d->extra_count && n < 62; i++)
-		arguments[n++] = d->extra[i];
+	child_arguments(d, c, arguments);
 	sigemptyset(&none);
 	CHECK(posix_spawnattr_init(&attributes) == 0);
 	posix_spawnattr_setsigmask(&attributes, &none);
@@ -99,17 +112,19 @@ static void child_start(struct dev *d, struct child *c)
 	posix_spawn_file_actions_destroy(&files);
 	posix_spawnattr_destroy(&attributes);
 	if (error != 0) {
-		log_error("cannot start replica %u: %s", c->id, strerror(error));
+		log_error("cannot start %s: %s", c->name, strerror(error));
 		c->pid = 0;
 		c->start_at_ns = clock_now_ns() + RESTART_AFTER_NS;
 	} else {
+		char *pid = mem_format("%d\n", (int)c->pid);
+
 		c->started_ns = clock_now_ns();
-		write_pid(d, c);
+		dev_write_file(c->directory, "pid", pid);
+		free(pid);
 	}
-	free(directory);
 	free(output);
-	free(tls);
-	free(tls_peer);
+	for (int i = 0; arguments[i] != NULL; i++)
+		free(arguments[i]);
 }
 
 /* Returns the last line of a log that is not blank; the caller frees it. */
@@ -138,9 +153,9 @@ static void judge_end(struct dev *d, struct child *c, int status)
 		c->ran = true;
 	if (c->ran || ++c->early_ends < EARLY_ENDS_MAX)
 		return;
-	log = mem_format("%s/%u/log", d->data, c->id);
+	log = mem_format("%s/log", c->directory);
 	words = last_line(log);
-	log_error("replica %u failed %d times at its start; its last message was: %s", c->id,
+	log_error("%s failed %d times at its start; its last message was: %s", c->name,
 		  c->early_ends, words);
 	free(words);
 	free(log);
@@ -149,7 +164,7 @@ static void judge_end(struct dev *d, struct child *c, int status)
 
 static void child_ended(struct dev *d, pid_t pid, int status)
 {
-	for (uint32_t i = 0; i < d->count; i++) {
+	for (uint32_t i = 0; i < d->child_count; i++) {
 		struct child *c = &d->children[i];
 
 		if (c->pid != pid)
@@ -160,12 +175,12 @@ static void child_ended(struct dev *d, pid_t pid, int status)
 			return;
 		judge_end(d, c, status);
 		if (WIFSIGNALED(status))
-			log_warning("replica %u was killed by signal %d; it starts again in 0.5 s",
-				    c->id, WTERMSIG(status));
+			log_warning("%s was killed by signal %d; it starts again in 0.5 s", c->name,
+				    WTERMSIG(status));
 		else if (!d->hopeless)
-			log_warning("replica %u exited with status %d (see %s/%u/log); it starts "
-				    "again in 0.5 s",
-				    c->id, WEXITSTATUS(status), d->data, c->id);
+			log_warning(
+				"%s exited with status %d (see %s/log); it starts again in 0.5 s",
+				c->name, WEXITSTATUS(status), c->directory);
 		return;
 	}
 }
@@ -174,14 +189,14 @@ static uint32_t running(const struct dev *d)
 {
 	uint32_t n = 0;
 
-	for (uint32_t i = 0; i < d->count; i++)
+	for (uint32_t i = 0; i < d->child_count; i++)
 		n += d->children[i].pid != 0;
 	return n;
 }
 
 static void signal_all(const struct dev *d, int number)
 {
-	for (uint32_t i = 0; i < d->count; i++) {
+	for (uint32_t i = 0; i < d->child_count; i++) {
 		if (d->children[i].pid != 0)
 			kill(d->children[i].pid, number);
 	}
@@ -193,7 +208,7 @@ static int start_due(struct dev *d)
 {
 	int64_t now = clock_now_ns(), next = TIME_NEVER;
 
-	for (uint32_t i = 0; i < d->count; i++) {
+	for (uint32_t i = 0; i < d->child_count; i++) {
 		struct child *c = &d->children[i];
 
 		if (c->pid == 0 && c->start_at_ns <= now)
@@ -276,6 +291,10 @@ static int supervise(struct dev *d)
 
 	log_info("cell %s, %u replicas, clients on 127.0.0.1:%d and up%s; . %s/env", d->cell,
 		 d->count, d->base_port + 1, d->tls ? " with TLS" : "", d->data);
+	if (d->zookeeper_port != 0)
+		log_info("a gateway for ZooKeeper's clients on 127.0.0.1:%d", d->zookeeper_port);
+	/* The gateway of a cell in plaintext must not take the user's certificate. */
+	unsetenv("CHUBBY_TLS");
 	while (!d->hopeless && !take_signals(d, signals, start_due(d)))
 		reap(d);
 	stop_all(d, signals);
@@ -340,6 +359,7 @@ static int read_options(struct dev *d, int argc, char **argv)
 		{"replicas", required_argument, NULL, 'n'},
 		{"port", required_argument, NULL, 'p'},
 		{"tls", no_argument, NULL, 't'},
+		{"zookeeper", optional_argument, NULL, 'z'},
 		{"help", no_argument, NULL, 'h'},
 		{NULL, 0, NULL, 0},
 	};
@@ -367,6 +387,13 @@ static int read_options(struct dev *d, int argc, char **argv)
 		case 't':
 			d->tls = true;
 			break;
+		case 'z':
+			n = 0;
+			if (optarg != NULL && !integer_parse(optarg, 1, 65535, &n))
+				return dev_usage("--zookeeper=PORT is 1..65535");
+			d->zookeeper = true;
+			d->zookeeper_port = (int)n;
+			break;
 		case 'p':
 			if (!parse_port(d, optarg))
 				return dev_usage("--port is no port that leaves room for all");
@@ -384,6 +411,19 @@ static int read_options(struct dev *d, int argc, char **argv)
 	return 0;
 }
 
+/* Adds a replica, or with 0 the gateway. */
+static void child_add(struct dev *d, uint32_t id)
+{
+	struct child *c = &d->children[d->child_count++];
+
+	c->id = id;
+	c->name = id != 0 ? mem_format("replica %u", id) : mem_strdup("the gateway");
+	c->directory = id != 0 ? mem_format("%s/%u", d->data, id)
+			       : mem_format("%s/gateway", d->data);
+	if (id == 0)
+		(void)mkdir(c->directory, 0700); /* its start fails without it, and says so */
+}
+
 int command_dev(int argc, char **argv)
 {
 	struct dev d = {.data = NULL};
@@ -399,12 +439,18 @@ int command_dev(int argc, char **argv)
 			log_warning("%u replicas survive no more failures than %u", d.count,
 				    d.count - 1);
 		for (uint32_t i = 0; i < d.count; i++)
-			d.children[i].id = i + 1;
+			child_add(&d, i + 1);
+		if (d.zookeeper_port != 0)
+			child_add(&d, 0);
 		pid = mem_format("%d\n", (int)getpid());
 		dev_write_file(d.data, "dev.pid", pid);
 		free(pid);
 		status = supervise(&d);
 		dev_cell_gone(&d);
+	}
+	for (uint32_t i = 0; i < d.child_count; i++) {
+		free(d.children[i].name);
+		free(d.children[i].directory);
 	}
 	free(d.cell);
 	return status;

@@ -67,25 +67,36 @@ static char *tools_path(void)
 	return path;
 }
 
-static bool write_env(const struct dev *d)
+char *dev_servers(const struct dev *d)
 {
 	char servers[MEMBERS_MAX * 32] = "";
 	size_t used = 0;
-	char *tools = tools_path(), *tls = dev_tls_env(d);
-	char *text;
-	bool good;
 
 	for (uint32_t i = 0; i < d->count; i++)
 		used += (size_t)snprintf(servers + used, sizeof(servers) - used, "%s127.0.0.1:%d",
 					 i == 0 ? "" : ",", d->base_port + (int)(i + 1));
+	return mem_strdup(servers);
+}
+
+static bool write_env(const struct dev *d)
+{
+	char *servers = dev_servers(d), *tools = tools_path(), *tls = dev_tls_env(d);
+	char zookeeper[64] = "";
+	char *text;
+	bool good;
+
+	if (d->zookeeper_port != 0)
+		snprintf(zookeeper, sizeof(zookeeper), "export CHUBBY_ZOOKEEPER='127.0.0.1:%d'\n",
+			 d->zookeeper_port);
 	text = mem_format(
 		"export CHUBBY_SERVERS='%s'\n"
 		"export CHUBBY_CELL='%s'\n"
-		"%s"
+		"%s%s"
 		"case \":$PATH:\" in *':%s:'*) ;; *) export PATH='%s':\"$PATH\" ;; esac\n",
-		servers, d->cell, tls, tools, tools);
+		servers, d->cell, tls, zookeeper, tools, tools);
 	good = dev_write_file(d->data, "env", text);
 	free(text);
+	free(servers);
 	free(tools);
 	free(tls);
 	return good;
@@ -121,11 +132,12 @@ static bool recall(struct dev *d, bool made)
 	FILE *f = fopen(path, "re");
 	char cell[64] = "";
 	unsigned count = 0;
-	int base = 0;
+	int base = 0, zookeeper_port = 0;
 	bool good = false;
 
 	if (f != NULL) {
-		good = fscanf(f, "cell %63s replicas %u port %d", cell, &count, &base) == 3 &&
+		good = fscanf(f, "cell %63s replicas %u port %d zookeeper %d", cell, &count, &base,
+			      &zookeeper_port) >= 3 &&
 		       count >= 1 && count <= MEMBERS_MAX;
 		fclose(f);
 	}
@@ -141,12 +153,18 @@ static bool recall(struct dev *d, bool made)
 	d->cell = mem_strdup(cell);
 	d->count = count;
 	d->base_port = base;
+	if (d->zookeeper_port == 0)
+		d->zookeeper_port = zookeeper_port;
 	return true;
 }
 
 static bool remember(const struct dev *d)
 {
-	char *text = mem_format("cell %s replicas %u port %d\n", d->cell, d->count, d->base_port);
+	char *text = d->zookeeper_port != 0
+			     ? mem_format("cell %s replicas %u port %d zookeeper %d\n", d->cell,
+					  d->count, d->base_port, d->zookeeper_port)
+			     : mem_format("cell %s replicas %u port %d\n", d->cell, d->count,
+					  d->base_port);
 	bool good = dev_write_file(d->data, "dev.conf", text);
 
 	free(text);
@@ -210,10 +228,28 @@ static bool take_ports(struct dev *d, bool made)
 	return false;
 }
 
+/* Takes the gateway's port, if there is to be one. Nothing but dev.conf has it, so it may change. */
+static bool take_zookeeper_port(struct dev *d, bool may_move)
+{
+	const int wanted = d->zookeeper_port != 0 ? d->zookeeper_port : DEV_ZOOKEEPER_PORT_DEFAULT;
+
+	if (!d->zookeeper && d->zookeeper_port == 0)
+		return true;
+	d->zookeeper_port = dev_port_take(wanted, may_move, PORTS_FREE_WITHIN_NS);
+	if (d->zookeeper_port == 0)
+		complain(
+			"chubbyd dev",
+			"port %d is taken: choose another for the gateway with --zookeeper=PORT, or "
+			"have a free one chosen with --port auto",
+			wanted);
+	return d->zookeeper_port != 0;
+}
+
 bool dev_cell_open(struct dev *d)
 {
 	char *first = mem_format("%s/1", d->data);
 	bool made = access(first, F_OK) == 0;
+	const bool gateway_may_move = d->any_ports && d->zookeeper_port == 0;
 
 	free(first);
 	if (!recall(d, made))
@@ -222,9 +258,11 @@ bool dev_cell_open(struct dev *d)
 		d->cell = mem_strdup(CELL_DEFAULT);
 	if (d->count == 0)
 		d->count = COUNT_DEFAULT;
-	if (!take_ports(d, made)) {
+	if (!take_ports(d, made) || !take_zookeeper_port(d, gateway_may_move)) {
 		dev_cell_gone(d);
 		return false;
 	}
+	if (made && d->zookeeper_port != 0 && !remember(d))
+		return false;
 	return (made || genesis(d)) && dev_tls_open(d) && write_env(d);
 }

@@ -20,6 +20,7 @@
  * that the kernel gives to connections. */
 #define BASE_STEP 300
 #define BASE_MAX 32000
+#define MOVES_MAX 100
 
 /* The names that this process holds for the ports of a cell. */
 struct claim {
@@ -105,4 +106,28 @@ int dev_ports_choose(uint32_t count)
 			return base;
 	}
 	return 0;
+}
+
+static bool take_one(int port)
+{
+	struct claim c = {.count = 0};
+
+	if (claim_add(&c, port) && port_free(port))
+		return true;
+	claim_release(&c);
+	return false;
+}
+
+int dev_port_take(int port, bool may_move, int64_t patience_ns)
+{
+	const int64_t until_ns = clock_now_ns() + patience_ns;
+	const int last = port + MOVES_MAX < UINT16_MAX ? port + MOVES_MAX : UINT16_MAX;
+
+	while (!take_one(port)) {
+		if (may_move ? port++ == last : clock_now_ns() >= until_ns)
+			return 0;
+		if (!may_move)
+			poll(NULL, 0, LOOK_AGAIN_MS);
+	}
+	return port;
 }

@@ -10,6 +10,7 @@
 #ifndef CHUBBY_DEV_PORTS_H
 #define CHUBBY_DEV_PORTS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #define PEER_PORT_OFFSET 100
@@ -21,5 +22,8 @@
 int dev_ports_take(int base_port, uint32_t count, int64_t patience_ns);
 /* Takes free ports, and returns their base; 0: there are none. */
 int dev_ports_choose(uint32_t count);
+/* Takes one port, and waits for it like dev_ports_take(); or with `may_move` takes the first free
+ * one from there on. Returns it, or 0. */
+int dev_port_take(int port, bool may_move, int64_t patience_ns);
 
 #endif

@@ -37,7 +37,8 @@ char *dev_tls_env(const struct dev *d)
 
 char *dev_tls_option(const struct dev *d, uint32_t replica, const char *name, const char *port)
 {
-	char *inner = mem_format("%u/%s", replica, port), *path = path_of(d, inner);
+	char *inner = replica != 0 ? mem_format("%u/%s", replica, port) : mem_strdup(port);
+	char *path = path_of(d, inner);
 	char *option = mem_format("--%s=%s", name, path);
 
 	free(inner);

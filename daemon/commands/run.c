@@ -4,8 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -15,6 +13,7 @@
 #include "chubby.h"
 #include "commands/commands.h"
 #include "config/config.h"
+#include "commands/process.h"
 #include "commands/rejoin.h"
 #include "blank/volume.h"
 #include "commands/run_check.h"
@@ -73,46 +72,6 @@ static const char run_text[] =
 	"                         for a monitoring system on another machine\n"
 	"  --web-pages WHICH      all, or metrics: only /metrics, /healthz and /livez, and no\n"
 	"                         status page, which shows all locks to everybody (all)\n";
-
-/* The same nice value as in deploy/chubbyd.service. */
-#define PRIORITY (-10)
-
-/* Takes as many descriptors as the system allows: each client needs one. */
-static void raise_descriptor_limit(void)
-{
-	struct rlimit limit;
-
-	if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < limit.rlim_max) {
-		limit.rlim_cur = limit.rlim_max;
-		if (setrlimit(RLIMIT_NOFILE, &limit) != 0)
-			log_warning("cannot raise the limit of open files: %s", strerror(errno));
-	}
-}
-
-/* Raises the priority: replicas must hear each other several times in each lease, whatever else
- * wants a processor here. A priority that somebody chose stays, and the system refuses this to
- * ordinary users. */
-static void raise_priority(void)
-{
-	errno = 0;
-	if (getpriority(PRIO_PROCESS, 0) == 0 && errno == 0)
-		(void)setpriority(PRIO_PROCESS, 0, PRIORITY);
-}
-
-/* Forbids core files: they would hold keys, and outlive them. Besides, a debugger of the same user
- * cannot read a process that is not dumpable. LeakSanitizer works as such a debugger. */
-static void forbid_core_files(const struct config *config)
-{
-	const struct rlimit none = {0, 0};
-
-	if (config->tls == NULL || config->core_files)
-		return;
-	if (setrlimit(RLIMIT_CORE, &none) != 0)
-		log_warning("cannot forbid core files: %s", strerror(errno));
-#ifndef __SANITIZE_ADDRESS__
-	prctl(PR_SET_DUMPABLE, 0);
-#endif
-}
 
 /* Blocks SIGHUP, so that one that comes during the start also has the settings read again. It never
  * ends the replica, so a terminal may close. nohup leaves the signal ignored, but Linux keeps one
@@ -227,11 +186,7 @@ int command_run(int argc, char **argv)
 	state_anew = getenv(CONFIG_STATE_ANEW_VARIABLE);
 	if (state_anew != NULL)
 		config.state_anew_ns = strtoll(state_anew, NULL, 10);
-	if (config.die_with_parent)
-		prctl(PR_SET_PDEATHSIG, SIGTERM);
-	raise_descriptor_limit();
-	raise_priority();
-	forbid_core_files(&config);
+	process_prepare(config.die_with_parent, config.tls != NULL && !config.core_files);
 	/* This replica may have to ask the others, as their client, to admit it again. */
 	chubby_use_tls(config.tls != NULL ? config.tls : "");
 	log_sandbox(&config);

@@ -3,16 +3,12 @@
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
-#include "base/units.h"
 #include "base/address.h"
 #include "base/check.h"
-#include "base/formats/ini.h"
+#include "config/setting_table.h"
 #include "wire/message.h"
 #include "wire/path.h"
-
-#define CONFIG_TIME_MAX_MS (INT64_C(86400000) * 366)
 
 void config_init(struct config *c)
 {
@@ -57,30 +53,6 @@ void config_blank_addresses(const struct config *c, const char **ret_clients,
 	*ret_clients = c->listen != NULL ? c->listen : clients;
 	*ret_peers = c->listen_peer != NULL ? c->listen_peer : peers;
 	*ret_web = c->listen_web != NULL ? c->listen_web : "127.0.0.1:7601";
-}
-
-/* Reads a time of whole seconds, at least one. */
-static bool parse_time(const char *text, int64_t *ret_s)
-{
-	int64_t ms;
-
-	if (!duration_parse_within(text, CONFIG_TIME_MAX_MS, &ms) || ms == 0 || ms % 1000 != 0)
-		return false;
-	*ret_s = ms / 1000;
-	return true;
-}
-
-static bool parse_flag(const char *text, bool *ret_flag)
-{
-	static const char *const words[] = {"no", "yes", "false", "true", "off", "on", "0", "1"};
-
-	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
-		if (strcasecmp(text, words[i]) == 0) {
-			*ret_flag = i % 2 == 1;
-			return true;
-		}
-	}
-	return false;
 }
 
 /* Returns NULL, or why clients cannot be told this address. */
@@ -129,49 +101,9 @@ static const char *web_trouble(const char *text)
 
 /* ---- the table ------------------------------------------------------------------------------ */
 
-enum kind { KIND_TEXT, KIND_NUMBER, KIND_TIME, KIND_FLAG, KIND_WORD };
-
-static const char *const kind_names[] = {
-	[KIND_TEXT] = "text",
-	[KIND_NUMBER] = "number",
-	[KIND_TIME] = "time such as 30m, 6h or 1d",
-	[KIND_FLAG] = "yes or no",
-};
-
-static const char *const level_words[] = {"error", "warning", "info", "debug", NULL};
-static const char *const format_words[] = {"auto", "text", "json", NULL};
 static const char *const pages_words[] = {"all", "metrics", NULL};
 
-struct setting {
-	const char *name;
-	enum kind kind;
-	bool live; /* a running replica applies it */
-	bool list; /* a list that may stand in several lines, with a part of it in each */
-	size_t offset;
-	const char *(*check)(const char *text); /* of a text; NULL: none */
-	const char *const *words;               /* of an enum, from 0 on */
-};
-
-#define TEXT(name, member, ...)                                                                    \
-	{                                                                                          \
-		name, KIND_TEXT, .offset = offsetof(struct config, member), __VA_ARGS__            \
-	}
-#define NUMBER(name, member, ...)                                                                  \
-	{                                                                                          \
-		name, KIND_NUMBER, .offset = offsetof(struct config, member), __VA_ARGS__          \
-	}
-#define TIME(name, member, ...)                                                                    \
-	{                                                                                          \
-		name, KIND_TIME, .offset = offsetof(struct config, member), __VA_ARGS__            \
-	}
-#define FLAG(name, member)                                                                         \
-	{                                                                                          \
-		name, KIND_FLAG, .offset = offsetof(struct config, member)                         \
-	}
-#define WORD(name, member, ...)                                                                    \
-	{                                                                                          \
-		name, KIND_WORD, .offset = offsetof(struct config, member), __VA_ARGS__            \
-	}
+#define SETTINGS_OF struct config
 
 /* clang-format off */
 static const struct setting settings[] = {
@@ -197,8 +129,8 @@ static const struct setting settings[] = {
 	NUMBER("backup-keep", backup_keep, .live = true),
 	TEXT("audit-log", audit_log, .live = true),
 	NUMBER("audit-keep", audit_keep, .live = true),
-	WORD("log-level", log_level, .live = true, .words = level_words),
-	WORD("log-format", log_format, .live = true, .words = format_words),
+	WORD("log-level", log_level, .live = true, .words = setting_log_levels),
+	WORD("log-format", log_format, .live = true, .words = setting_log_formats),
 	NUMBER("slow-ms", slow_ms, .live = true),
 	FLAG("insecure-plaintext-beyond-loopback", insecure_plaintext_beyond_loopback),
 	FLAG("plaintext-web-beyond-loopback", plaintext_web_beyond_loopback),
@@ -207,189 +139,21 @@ static const struct setting settings[] = {
 	FLAG("die-with-parent", die_with_parent),
 };
 /* clang-format on */
-#define SETTINGS (sizeof(settings) / sizeof(settings[0]))
-_Static_assert(SETTINGS <= 64, "each has a bit in `given`");
-
-static void *member_of(const struct config *c, const struct setting *s)
-{
-	return (char *)(uintptr_t)c + s->offset;
-}
-
-static bool parse_word(const char *text, const char *const *words, uint32_t *ret_word)
-{
-	for (uint32_t i = 0; words[i] != NULL; i++) {
-		if (strcasecmp(text, words[i]) == 0) {
-			*ret_word = i;
-			return true;
-		}
-	}
-	return false;
-}
-
-static bool parse(const struct setting *s, const char *value, void *member)
-{
-	switch (s->kind) {
-	case KIND_TEXT:
-		free(*(char **)member);
-		*(char **)member = mem_strdup(value);
-		return true;
-	case KIND_NUMBER:
-		return integer_parse(value, 0, INT64_MAX, member);
-	case KIND_TIME:
-		return parse_time(value, member);
-	case KIND_FLAG:
-		return parse_flag(value, member);
-	case KIND_WORD:
-		return parse_word(value, s->words, member);
-	}
-	return false;
-}
-
-static char *words_trouble(const struct setting *s, const char *value)
-{
-	char *text = mem_strdup(s->words[0]);
-
-	for (int i = 1; s->words[i] != NULL; i++) {
-		char *longer = mem_format("%s%s%s", text, s->words[i + 1] != NULL ? ", " : " or ",
-					  s->words[i]);
-
-		free(text);
-		text = longer;
-	}
-	char *sentence = mem_format("%s is %s, not \"%s\"", s->name, text, value);
-
-	free(text);
-	return sentence;
-}
-
-/* Returns NULL, or why this setting cannot have this value. */
-static char *value_trouble(const struct setting *s, const char *value, void *member)
-{
-	const char *wrong;
-
-	if (s->check != NULL)
-		wrong = s->check(value);
-	else /* comes from a script whose variable is not set; files would go to "/" */
-		wrong = s->kind == KIND_TEXT && value[0] == '\0'
-				? "it names nothing; leave it out to do without"
-				: NULL;
-	if (wrong != NULL)
-		return mem_format("%s: \"%s\": %s", s->name, value, wrong);
-	if (parse(s, value, member))
-		return NULL;
-	if (s->kind == KIND_WORD)
-		return words_trouble(s, value);
-	if (s->kind == KIND_TIME && duration_cause(value) != NULL)
-		return mem_format("%s: \"%s\": %s", s->name, value, duration_cause(value));
-	return mem_format("%s: \"%s\" is no %s", s->name, value, kind_names[s->kind]);
-}
-
-/* Adds to a list: other programs want a line for each server, so here all such lines count. */
-static char *list_trouble(const struct setting *s, const char *more, char **member)
-{
-	char *list = mem_format("%s,%s", *member, more);
-	char *trouble = value_trouble(s, more[0] != '\0' ? list : more, member);
-
-	free(list);
-	return trouble;
-}
+SETTING_TABLE(table, "chubbyd", settings);
 
 enum error config_set(struct config *c, const char *name, const char *value, char **ret_trouble)
 {
-	for (size_t i = 0; i < SETTINGS; i++) {
-		const struct setting *s = &settings[i];
-		bool again = (c->given & UINT64_C(1) << i) != 0;
-		char *trouble;
+	char *trouble = setting_table_set(&table, c, &c->given, name, value);
 
-		if (strcmp(name, s->name) != 0)
-			continue;
-		trouble = again && s->list ? list_trouble(s, value, member_of(c, s))
-					   : value_trouble(s, value, member_of(c, s));
-		c->given |= UINT64_C(1) << i;
-		if (trouble == NULL)
-			return ERROR_OK;
-		*ret_trouble = trouble;
-		return ERROR_INVALID_ARGUMENT;
-	}
-	*ret_trouble = mem_format("there is no setting \"%s\"", name);
+	if (trouble == NULL)
+		return ERROR_OK;
+	*ret_trouble = trouble;
 	return ERROR_INVALID_ARGUMENT;
-}
-
-static bool is_same(const struct setting *s, const void *a, const void *b)
-{
-	const char *x, *y;
-
-	switch (s->kind) {
-	case KIND_TEXT:
-		x = *(char *const *)a, y = *(char *const *)b;
-		return x == y || (x != NULL && y != NULL && strcmp(x, y) == 0);
-	case KIND_FLAG:
-		return *(const bool *)a == *(const bool *)b;
-	case KIND_WORD:
-		return *(const uint32_t *)a == *(const uint32_t *)b;
-	case KIND_NUMBER:
-	case KIND_TIME:
-		break;
-	}
-	return *(const int64_t *)a == *(const int64_t *)b;
-}
-
-/* Exchanges the two members, so that each text is still owned once. */
-static void swap(const struct setting *s, void *a, void *b)
-{
-	static const size_t sizes[] = {sizeof(char *), sizeof(int64_t), sizeof(int64_t),
-				       sizeof(bool), sizeof(uint32_t)};
-	char kept[sizeof(int64_t)];
-
-	memcpy(kept, a, sizes[s->kind]);
-	memcpy(a, b, sizes[s->kind]);
-	memcpy(b, kept, sizes[s->kind]);
 }
 
 char *config_take(struct config *c, struct config *fresh, bool live)
 {
-	char *names = NULL;
-
-	for (size_t i = 0; i < SETTINGS; i++) {
-		const struct setting *s = &settings[i];
-		char *longer;
-
-		if (s->live != live || is_same(s, member_of(c, s), member_of(fresh, s)))
-			continue;
-		if (live)
-			swap(s, member_of(c, s), member_of(fresh, s));
-		longer = mem_format("%s%s%s", names != NULL ? names : "", names != NULL ? ", " : "",
-				    s->name);
-		free(names);
-		names = longer;
-	}
-	return names;
-}
-
-/* ---- the file ------------------------------------------------------------------------------- */
-
-/* Warns of a setting that stands in several lines, since only the last one counts. */
-static void tell_repeated(const struct config *c, const char *name)
-{
-	for (size_t i = 0; i < SETTINGS; i++) {
-		if (strcmp(name, settings[i].name) == 0 && !settings[i].list &&
-		    (c->given & UINT64_C(1) << i) != 0)
-			log_warning("%s appears more than once in the settings: its last line "
-				    "counts",
-				    name);
-	}
-}
-
-static char *setting_taken(void *context, const struct ini_setting *s)
-{
-	char *trouble = NULL;
-
-	if (s->section[0] == '\0')
-		return mem_format("settings belong under a line [chubbyd]");
-	if (strcmp(s->section, "chubbyd") != 0)
-		return mem_format("settings belong under [chubbyd], not [%.60s]", s->section);
-	tell_repeated(context, s->name);
-	return config_set(context, s->name, s->value, &trouble) == ERROR_OK ? NULL : trouble;
+	return setting_table_take(&table, c, fresh, live);
 }
 
 enum error config_read_file(struct config *c, const char *path, char **ret_trouble)
@@ -399,7 +163,7 @@ enum error config_read_file(struct config *c, const char *path, char **ret_troub
 	free(c->file);
 	c->file = mem_strdup(path);
 	c->given = 0;
-	trouble = ini_read_file(path, NULL, setting_taken, c);
+	trouble = setting_table_read(&table, c, &c->given, path);
 	if (trouble == NULL)
 		return ERROR_OK;
 	*ret_trouble = trouble;
@@ -478,10 +242,15 @@ enum error config_check(const struct config *c, char **ret_trouble)
 
 void config_apply_log(const struct config *c)
 {
-	log_level_set((enum log_level)c->log_level);
-	if (c->log_format == CONFIG_LOG_JSON)
+	config_log_set(c->log_level, c->log_format);
+}
+
+void config_log_set(uint32_t level, uint32_t format)
+{
+	log_level_set((enum log_level)level);
+	if (format == CONFIG_LOG_JSON)
 		log_form_set(LOG_FORM_JSON);
-	else if (c->log_format == CONFIG_LOG_AUTO && log_goes_to_journal())
+	else if (format == CONFIG_LOG_AUTO && log_goes_to_journal())
 		log_form_set(LOG_FORM_JOURNAL);
 	else
 		log_form_set(LOG_FORM_TEXT);

@@ -102,5 +102,7 @@ MUST_USE enum error config_check(const struct config *c, char **ret_trouble);
 char *config_take(struct config *c, struct config *fresh, bool live);
 /* Makes the log use the level and format that are set. */
 void config_apply_log(const struct config *c);
+/* Does the same for an enum log_level and an enum config_log_format. */
+void config_log_set(uint32_t level, uint32_t format);
 
 #endif

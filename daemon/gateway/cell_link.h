@@ -42,8 +42,8 @@ struct session *cell_link_begin(struct cell_link *l, int64_t pause_ns);
  * one write, when cell_link_next() has nothing more to report. */
 void cell_link_carry_out(struct cell_link *l, const struct session_action *a);
 
-/* Makes cell_link_next() report when the descriptor can be read. There may be one, and it must stay
- * open as long as the link. */
+/* Makes cell_link_next() report when the descriptor can be read. There may be one. Closing it ends
+ * the reports. */
 void cell_link_watch(struct cell_link *l, int fd);
 
 enum cell_link_news {

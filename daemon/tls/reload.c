@@ -33,6 +33,7 @@ struct reload {
 	struct tls_ports *target; /* NULL: the thread ends, and frees this */
 	void (*changed)(void *context);
 	void *context;
+	int port_count; /* a gateway has no peers */
 	struct reload_port ports[2];
 };
 
@@ -68,7 +69,7 @@ static struct credentials *read_again(struct reload_port *p, const struct creden
 		return NULL;
 	}
 	trouble = credentials_own_trouble(c, p->purpose[0] == 'p');
-	common = credentials_common_authority(c, other_port);
+	common = other_port != NULL ? credentials_common_authority(c, other_port) : NULL;
 	if (trouble != NULL)
 		*ret_trouble = mem_format("%s: %s", p->directory, trouble);
 	else if (common != NULL)
@@ -99,14 +100,14 @@ static void log_trouble(struct reload_port *p, char *trouble)
 	p->trouble = trouble;
 }
 
-static void log_change(const struct reload_port *p)
+static void log_change(const struct reload_port *p, bool is_replica)
 {
 	char when[TIME_TEXT_BYTES], *notice;
 
 	text_of_time(p->now->expires_unix_s, when);
 	log_info("net: the certificates for %s in %s were replaced; the new one is valid until %s",
 		 p->purpose, p->directory, when);
-	notice = credentials_client_notice(p->now);
+	notice = is_replica ? credentials_client_notice(p->now) : NULL;
 	if (notice != NULL)
 		log_warning("net: %s", notice);
 	free(notice);
@@ -147,10 +148,11 @@ static void use(struct reload *r, enum tls_port port, struct credentials *c)
 	pthread_mutex_lock(&r->lock);
 	if (r->target != NULL) {
 		tls_port_replace(r->target, port, credentials_ref(c));
-		r->changed(r->context);
+		if (r->changed != NULL)
+			r->changed(r->context);
 	}
 	pthread_mutex_unlock(&r->lock);
-	log_change(&r->ports[port]);
+	log_change(&r->ports[port], r->port_count == 2);
 }
 
 static void *reload_main(void *argument)
@@ -158,7 +160,7 @@ static void *reload_main(void *argument)
 	struct reload *r = argument;
 
 	do {
-		for (int port = 0; port < 2; port++) {
+		for (int port = 0; port < r->port_count; port++) {
 			struct reload_port *p = &r->ports[port];
 			char *trouble = NULL;
 			struct credentials *c = read_again(p, r->ports[1 - port].now, &trouble);
@@ -182,10 +184,11 @@ void tls_ports_watch(struct tls_ports *p, void (*changed)(void *context), void *
 	pthread_t thread;
 	struct reload *r;
 
-	if (p->ports[TLS_CLIENTS].directory == NULL || p->ports[TLS_PEERS].directory == NULL)
+	if (p->ports[TLS_CLIENTS].directory == NULL)
 		return;
 	r = mem_zalloc(sizeof(*r));
-	for (int port = 0; port < 2; port++) {
+	r->port_count = p->ports[TLS_PEERS].directory != NULL ? 2 : 1;
+	for (int port = 0; port < r->port_count; port++) {
 		r->ports[port].purpose = purposes[port];
 		r->ports[port].directory = mem_strdup(p->ports[port].directory);
 		r->ports[port].now = tls_port_credentials(p, port);

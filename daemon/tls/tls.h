@@ -53,8 +53,8 @@ enum tls_port { TLS_CLIENTS, TLS_PEERS };
  * and peers share an authority. */
 MUST_USE enum error tls_ports_open(const char *clients, const char *peers,
 				   struct tls_ports **ret_ports, char **ret_trouble);
-/* Reads the directories again every two seconds, on a thread of its own. Calls `changed` there when
- * a port has new credentials. Does nothing unless both ports have some. */
+/* Reads the directories again every two seconds, on a thread of its own. Calls `changed`, which may
+ * be NULL, there when a port has new credentials. Does nothing if clients speak plaintext. */
 void tls_ports_watch(struct tls_ports *p, void (*changed)(void *context), void *context);
 /* `changed` is not called any more once this returns. */
 void tls_ports_unwatch(struct tls_ports *p);
@@ -191,5 +191,52 @@ struct tls_counters {
 };
 /* Returns the counters. Any thread. */
 void tls_acceptor_counters(struct tls_acceptor *a, struct tls_counters *ret_counters);
+
+/* ---- clients of a gateway ------------------------------------------------------------------- */
+
+/* A gateway serves its sockets itself, on one thread. These functions only turn bytes into bytes. */
+struct tls_server;
+struct tls_stream;
+
+/* Reads the directory, and again every two seconds. INVALID_ARGUMENT with a sentence that the
+ * caller frees. */
+MUST_USE enum error tls_server_open(const char *directory, bool needs_certificate,
+				    struct tls_server **ret_server, char **ret_trouble);
+/* Takes the newest credentials and the time. Call it each second or more often. Returns the seconds
+ * until the server's certificate expires. */
+int64_t tls_server_renew(struct tls_server *s);
+/* Its streams must be freed before. NULL is allowed. */
+void tls_server_free(struct tls_server *s);
+
+/* NULL: OpenSSL refuses. */
+struct tls_stream *tls_stream_new(struct tls_server *s);
+void tls_stream_free(struct tls_stream *t); /* NULL is allowed */
+
+enum tls_progress {
+	TLS_STREAM_GOES_ON,
+	TLS_STREAM_CLOSED, /* by the client, after the plain text */
+	TLS_STREAM_FAILED, /* also when the client's certificate is no longer accepted */
+};
+
+/* The most plain text that a stream keeps back, as part of a record. */
+#define TLS_STREAM_KEPT_BYTES ((size_t)17 << 10)
+
+/* Takes bytes from the socket. Appends their plain text to `plain`, which has room for as many and
+ * TLS_STREAM_KEPT_BYTES more, and what is to be sent to `out`. */
+enum tls_progress tls_stream_receive(struct tls_stream *t, struct bytes received,
+				     struct buffer *plain, struct buffer *out);
+/* Appends the encrypted bytes to `out`. False: the stream has failed. */
+MUST_USE bool tls_stream_send(struct tls_stream *t, struct bytes plain, struct buffer *out);
+/* Appends the record that ends the stream, if the stream is sound. */
+void tls_stream_close(struct tls_stream *t, struct buffer *out);
+/* Returns the subject of the client's certificate as Java writes it (RFC 2253); empty: it showed
+ * none. NULL: the handshake is not over, or has failed. */
+const char *tls_stream_subject(const struct tls_stream *t);
+/* Returns why the stream has failed. */
+const char *tls_stream_trouble(const struct tls_stream *t);
+
+#define TLS_SHA1_TEXT_BYTES 28
+/* Writes the Base64 of the SHA-1, without a NUL: ZooKeeper's ACLs name passwords in that way. */
+void tls_sha1_text(struct bytes secret, char ret_text[TLS_SHA1_TEXT_BYTES]);
 
 #endif

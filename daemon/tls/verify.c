@@ -136,6 +136,23 @@ void verify_client(const struct credentials *c, const struct certificate_chain *
 	*ret_verdict = v;
 }
 
+void verify_subject(const struct credentials *c, const struct certificate_chain *shown,
+		    int64_t now_unix_s, struct client_verdict *ret_verdict)
+{
+	struct client_verdict v = {0};
+	X509 *certificate = verify_chain(c, shown, now_unix_s, false, &v.until_unix_s, &v.refusal);
+
+	if (certificate != NULL)
+		v.principal = text_of_subject(certificate);
+	if (certificate != NULL && v.principal == NULL)
+		v.refusal =
+			mem_format("the subject of its certificate cannot be read, or is longer "
+				   "than %d bytes",
+				   SUBJECT_MAX_BYTES);
+	X509_free(certificate);
+	*ret_verdict = v;
+}
+
 void client_verdict_release(struct client_verdict *v)
 {
 	free(v->principal);

@@ -19,6 +19,10 @@ struct client_verdict {
 
 void verify_client(const struct credentials *c, const struct certificate_chain *shown,
 		   int64_t now_unix_s, struct client_verdict *ret_verdict);
+/* Does the same for a client of a gateway, which has shown a certificate. Its principal is the
+ * subject, by text_of_subject(). */
+void verify_subject(const struct credentials *c, const struct certificate_chain *shown,
+		    int64_t now_unix_s, struct client_verdict *ret_verdict);
 void client_verdict_release(struct client_verdict *v);
 
 /* Whether the own certificate is for servers at that host. */

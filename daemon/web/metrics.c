@@ -235,12 +235,23 @@ static unsigned count_open_files(void)
 	return count > 3 ? count - 3 : 0; /* ".", "..", and the one for this directory */
 }
 
+static void add_files(struct buffer *b, const char *name, const char *limit_name)
+{
+	struct rlimit files;
+
+	if (getrlimit(RLIMIT_NOFILE, &files) != 0)
+		return;
+	add_head(b, name, "gauge", "file descriptors in use");
+	add(b, "chubby_%s %u\n", name, count_open_files());
+	add_head(b, limit_name, "gauge", "so many there may be");
+	add(b, "chubby_%s %llu\n", limit_name, (unsigned long long)files.rlim_cur);
+}
+
 /* Adds metrics of the machine. They are read here, on the web's thread, so that a file system that
  * hangs does not block the replica. */
 static void add_machine(const struct web_snapshot *s, struct buffer *b)
 {
 	struct statvfs disk;
-	struct rlimit files;
 
 	add_head(b, "wall_clock_seconds", "gauge", "the time on this machine, since 1970");
 	add(b, "chubby_wall_clock_seconds %.3f\n", (double)clock_wall_unix_ms() / 1000);
@@ -261,12 +272,7 @@ static void add_machine(const struct web_snapshot *s, struct buffer *b)
 		add(b, "chubby_disk_size_bytes %llu\n",
 		    (unsigned long long)disk.f_blocks * disk.f_frsize);
 	}
-	if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
-		add_head(b, "open_files", "gauge", "file descriptors in use");
-		add(b, "chubby_open_files %u\n", count_open_files());
-		add_head(b, "open_files_limit", "gauge", "so many there may be");
-		add(b, "chubby_open_files_limit %llu\n", (unsigned long long)files.rlim_cur);
-	}
+	add_files(b, "open_files", "open_files_limit");
 }
 
 void page_metrics(const struct web_snapshot *s, struct buffer *b)
@@ -287,4 +293,26 @@ void page_metrics(const struct web_snapshot *s, struct buffer *b)
 	add_peers(s, b);
 	add_refusals(s, b);
 	add_machine(s, b);
+}
+
+void page_gateway_metrics(const struct web_gateway *g, struct buffer *b)
+{
+	add_head(b, "gateway_ready", "gauge", "1 while the gateway serves, and reaches a master");
+	add(b, "chubby_gateway_ready %d\n", g->trouble[0] == '\0');
+	for (uint32_t i = 0; i < g->metric_count; i++) {
+		const struct web_metric *m = &g->metrics[i];
+		const bool has_labels = m->labels[0] != '\0';
+		char name[64];
+
+		snprintf(name, sizeof(name), "gateway_%s", m->name);
+		if (i == 0 || strcmp(m->name, g->metrics[i - 1].name) != 0)
+			add_head(b, name, m->type, m->help);
+		add(b, "chubby_%s%s%s%s %.15g\n", name, has_labels ? "{" : "", m->labels,
+		    has_labels ? "}" : "", m->value);
+	}
+	add_head(b, "gateway_request_seconds", "summary", "from a request until its answer");
+	add(b,
+	    "chubby_gateway_request_seconds_sum %.6f\nchubby_gateway_request_seconds_count %llu\n",
+	    seconds((int64_t)g->requests_ns), (unsigned long long)g->requests);
+	add_files(b, "gateway_open_files", "gateway_open_files_limit");
 }

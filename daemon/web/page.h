@@ -6,6 +6,7 @@
 #include "web/web.h"
 
 void page_metrics(const struct web_snapshot *s, struct buffer *b);
+void page_gateway_metrics(const struct web_gateway *g, struct buffer *b);
 /* `board`: what web_board() took last; empty: nothing yet. */
 void page_status(const struct web_snapshot *s, struct bytes board, struct buffer *b);
 

@@ -4,6 +4,7 @@
 #include <microhttpd.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -39,11 +40,12 @@ struct board_text {
 };
 
 struct web {
-	bool loopback_only, metrics_only;
+	bool loopback_only, metrics_only, of_gateway;
 	uint32_t daemon_count;
 	struct MHD_Daemon *daemons[NAMES_PLACES_MAX]; /* one for each address of the host */
 	pthread_mutex_t mutex;
 	struct web_snapshot snapshot;
+	struct web_gateway gateway;
 	struct lookups lookups;
 	atomic_bool has_lookups;  /* so that the loop takes no mutex in vain */
 	struct board_text *board; /* NULL: none yet */
@@ -112,6 +114,35 @@ static enum MHD_Result metrics(struct MHD_Connection *connection, struct web_sna
 	}
 	buffer_init(&b, PAGE_MAX_BYTES);
 	page_metrics(s, &b);
+	result = respond_bytes(connection, MHD_HTTP_OK, "text/plain; version=0.0.4",
+			       buffer_view(&b), MHD_RESPMEM_MUST_COPY);
+	buffer_release(&b);
+	return result;
+}
+
+static enum MHD_Result gateway_answer(struct web *w, struct MHD_Connection *connection,
+				      const char *url)
+{
+	struct web_gateway g;
+	enum MHD_Result result;
+	struct buffer b;
+
+	pthread_mutex_lock(&w->mutex);
+	g = w->gateway;
+	pthread_mutex_unlock(&w->mutex);
+	if (clock_now_ns() - g.published_ns > STALE_AFTER_NS)
+		snprintf(g.trouble, sizeof(g.trouble), "the gateway's event loop hangs\n");
+	else if (strcmp(url, "/livez") == 0)
+		g.trouble[0] = '\0';
+	if (strcmp(url, "/healthz") == 0 || strcmp(url, "/livez") == 0)
+		return g.trouble[0] == '\0' ? respond(connection, MHD_HTTP_OK, "text/plain", "ok\n")
+					    : respond(connection, MHD_HTTP_SERVICE_UNAVAILABLE,
+						      "text/plain", g.trouble);
+	if (strcmp(url, "/metrics") != 0)
+		return respond(connection, MHD_HTTP_NOT_FOUND, "text/plain",
+			       "a gateway has only /healthz, /livez and /metrics\n");
+	buffer_init(&b, PAGE_MAX_BYTES);
+	page_gateway_metrics(&g, &b);
 	result = respond_bytes(connection, MHD_HTTP_OK, "text/plain; version=0.0.4",
 			       buffer_view(&b), MHD_RESPMEM_MUST_COPY);
 	buffer_release(&b);
@@ -277,6 +308,8 @@ static enum MHD_Result answer(struct web *w, struct MHD_Connection *connection, 
 {
 	struct web_snapshot s;
 
+	if (w->of_gateway)
+		return gateway_answer(w, connection, url);
 	pthread_mutex_lock(&w->mutex);
 	s = w->snapshot;
 	pthread_mutex_unlock(&w->mutex);
@@ -415,6 +448,7 @@ enum error web_open(const struct web_config *config, struct web **ret_web, char 
 	w = mem_zalloc(sizeof(*w));
 	CHECK(pthread_mutex_init(&w->mutex, NULL) == 0);
 	w->metrics_only = config->metrics_only;
+	w->of_gateway = config->of_gateway;
 	w->loopback_only = true;
 	for (uint32_t i = 0; i < found.count; i++)
 		w->loopback_only &= place_is_loopback(&found.places[i]);
@@ -438,6 +472,13 @@ void web_publish(struct web *w, const struct web_snapshot *snapshot)
 		return;
 	pthread_mutex_lock(&w->mutex);
 	w->snapshot = *snapshot;
+	pthread_mutex_unlock(&w->mutex);
+}
+
+void web_publish_gateway(struct web *w, const struct web_gateway *gateway)
+{
+	pthread_mutex_lock(&w->mutex);
+	w->gateway = *gateway;
 	pthread_mutex_unlock(&w->mutex);
 }
 

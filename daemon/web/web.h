@@ -9,6 +9,8 @@
  *   /status.json  what it shows, and for
  *   /history.json the holds of one lock; 202 until the loop has answered (lookups.h)
  *
+ * A gateway has the first three.
+ *
  * It never touches the replica's state. The loop publishes snapshots, and while the status page is
  * open also a board: a list of locks and sessions. Pages are made of the newest ones. This is plain
  * HTTP without identities, so it listens on loopback, unless a flag allows plain text elsewhere;
@@ -94,12 +96,32 @@ struct web_snapshot {
 	struct web_event events[WEB_EVENTS_MAX];
 };
 
+#define WEB_METRICS_MAX 48
+
+/* One line of /metrics. Lines of one name follow each other. */
+struct web_metric {
+	const char *name, *type, *help; /* constants; the name is without "chubby_gateway_" */
+	char labels[112];               /* such as reason="limit"; may be empty */
+	double value;
+};
+
+/* What a gateway publishes in place of a replica's snapshot. */
+struct web_gateway {
+	char trouble[512]; /* why it is not ready; empty: it is */
+	uint64_t requests; /* answered ones, and the time that they took together */
+	uint64_t requests_ns;
+	uint32_t metric_count;
+	struct web_metric metrics[WEB_METRICS_MAX];
+	int64_t published_ns;
+};
+
 struct web;
 
 struct web_config {
 	const char *address;  /* host:port */
 	bool beyond_loopback; /* is allowed */
 	bool metrics_only;    /* no status page: only the metrics and the health checks */
+	bool of_gateway;      /* the same, and they show what web_publish_gateway() takes */
 };
 
 /* Listens on every address of the host. *ret_trouble: a sentence that the caller frees. */
@@ -109,6 +131,7 @@ MUST_USE enum error web_open(const struct web_config *config, struct web **ret_w
 bool web_page_is_open(const struct web *w);
 /* Copies the snapshot for the next pages. Any thread. */
 void web_publish(struct web *w, const struct web_snapshot *snapshot);
+void web_publish_gateway(struct web *w, const struct web_gateway *gateway);
 /* Returns whether a status page asked lately for what web_board() takes. `w` may be NULL: then
  * no. */
 bool web_watched(struct web *w, int64_t now_ns);

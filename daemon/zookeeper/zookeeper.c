@@ -80,6 +80,20 @@ static void action_take(struct zookeeper *z, const struct session_action *a)
 	}
 }
 
+/* The news among the actions says why, such as that no server answers. */
+static void session_over(struct zookeeper *z, const struct session_action *actions, uint32_t count)
+{
+	struct bytes why = bytes_of_text(error_text(ERROR_SESSION_EXPIRED));
+
+	for (uint32_t i = 0; i < count; i++) {
+		if (actions[i].kind == SESSION_NEWS && actions[i].reply.message.size > 0)
+			why = actions[i].reply.message;
+	}
+	zk_root_stop(z, ZOOKEEPER_ENDED, ERROR_SESSION_EXPIRED,
+		     "the gateway has no session in the cell: %.*s", (int)why.size,
+		     (const char *)why.data);
+}
+
 /* Returns whether there were any. Nothing here calls the session core, which would move them. */
 static bool actions_take(struct zookeeper *z)
 {
@@ -88,8 +102,7 @@ static bool actions_take(struct zookeeper *z)
 	const struct session_action *actions = session_actions(z->session, &count);
 
 	if (state == SESSION_EXPIRED || state == SESSION_CLOSED)
-		zk_root_stop(z, ZOOKEEPER_ENDED, ERROR_SESSION_EXPIRED,
-			     "the gateway has no session in the cell");
+		session_over(z, actions, count);
 	for (uint32_t i = 0; i < count; i++)
 		action_take(z, &actions[i]);
 	session_actions_done(z->session);

@@ -77,7 +77,7 @@ bool transport_has_heard(const struct transport *t);
  * TIMEOUT may come early, since another thread may have changed the deadlines. */
 void transport_next(struct transport *t, int64_t deadline_ns, struct transport_event *ret_event);
 /* Makes transport_next() return READABLE for as long as the descriptor can be read, for a program
- * that has no other loop. There may be one, and it must stay open as long as the transport. */
+ * that has no other loop. There may be one. Closing it ends the reports. */
 void transport_watch(struct transport *t, int fd);
 /* Notes that something is posted. Any thread may call this. The thread that has the turn will
  * see it, but no thread is woken. So a thread without the turn must then call one of the next

@@ -152,11 +152,24 @@ def settings():
     source = "".join(read(f"daemon/{name}.c") for name in
                      ("config/run_settings", "commands/run", "commands/init", "commands/join",
                       "commands/dev", "commands/restore", "commands/verify"))
-    there = set(re.findall(r'\{"([a-z-]+)", (?:required_argument|&|NULL)', source))
+    there = set(re.findall(r'\{"([a-z-]+)", (?:(?:required|optional)_argument|&|NULL)', source))
     there |= {"log-level", "version"} | set(re.findall(r'\{"([a-z-]+)", no_argument', source))
     told = set(re.findall(r"\bFl -([a-z-]+)", read("daemon/chubbyd.8")))
     if len(there) < 12 or there != told:
         yield f"chubbyd.8: without {sorted(there - told)}; there is no {sorted(told - there)}"
+
+
+def gateway_settings():
+    """The same holds for the gateway, and its --help has all that people give."""
+    source = read("daemon/gateway/settings.c")
+    there = set(re.findall(r'(?:[A-Z]\(|\{)"([a-z-]+)", \w', source))
+    told = set(re.findall(r"(?:\bFl -|\bCm (?=super))([a-z-]+)", read("daemon/chubbyd-gateway.8")))
+    if len(there) < 12 or there != told:
+        yield f"chubbyd-gateway.8: lacks {sorted(there - told)}; has {sorted(told - there)}"
+    text = read("daemon/commands/gateway.c") + read("daemon/gateway/cell_link.h")
+    for name in sorted(there - {"help", "die-with-parent", "super-digest"}):
+        if f"--{name} " not in text:
+            yield f"chubbyd gateway --help: lacks --{name}"
 
 
 def quotations():
@@ -216,7 +229,7 @@ def guarantees() -> Iterator[str]:
 
 def main():
     tests = [references, sections, names_match, exports, prototypes, codes, settings,
-             quotations, links, guarantees]
+             gateway_settings, quotations, links, guarantees]
     if shutil.which("mandoc"):
         tests.append(lint)
     wanted = sys.argv[1:] or [test.__name__ for test in tests]

@@ -1,0 +1,90 @@
+#include "gateway/figures.h"
+
+#include <stdio.h>
+
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/version.h"
+
+static struct web_metric *add(struct web_gateway *w, const char *name, const char *type,
+			      const char *help, double value)
+{
+	CHECK(w->metric_count < WEB_METRICS_MAX);
+	w->metrics[w->metric_count] = (struct web_metric){name, type, help, "", value};
+	return &w->metrics[w->metric_count++];
+}
+
+static void label(struct web_metric *m, const char *name, const char *word)
+{
+	snprintf(m->labels, sizeof(m->labels), "%s=\"%s\"", name, word);
+}
+
+static void add_single(struct web_gateway *w, const struct gateway_figures *g,
+		       const struct sockets_figures *s)
+{
+	const struct zookeeper_figures *z = &g->layer;
+	const struct {
+		const char *name, *type, *help;
+		uint64_t value;
+	} rows[] = {
+		{"connections", "gauge", "connections of clients", s->connections},
+		{"connections_limit", "gauge", "so many there may be", s->connections_limit},
+		{"watches", "gauge", "watches of all clients", z->watches},
+		{"open_requests", "gauge", "requests without an answer", z->open_requests},
+		{"buffered_bytes", "gauge", "requests and unsent answers", z->buffered_bytes},
+		{"frames_received_total", "counter", "frames from clients", z->frames_received},
+		{"frames_sent_total", "counter", "frames to clients", z->frames_sent},
+		{"reads_total", "counter", "requests that read", z->reads},
+		{"writes_total", "counter", "requests that change something", z->writes},
+		{"pings_total", "counter", "pings of clients", z->pings},
+		{"events_total", "counter", "events sent to clients", z->events},
+		{"renewals_total", "counter", "calls that renew clients' sessions", z->renewals},
+		{"feed_losses_total", "counter", "times that the gateway missed events",
+		 z->feed_losses},
+		{"sessions_lost_total", "counter", "times that the gateway lost its own session",
+		 g->sessions_lost},
+	};
+
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+		add(w, rows[i].name, rows[i].type, rows[i].help, (double)rows[i].value);
+}
+
+static void add_reasons(struct web_gateway *w, const struct zookeeper_figures *z,
+			const struct sockets_figures *s)
+{
+	static const char *const refusals[REFUSED_COUNT] = {
+		[REFUSED_LIMIT] = "limit",
+		[REFUSED_ADDRESS_LIMIT] = "address_limit",
+		[REFUSED_FILES] = "files",
+		[REFUSED_TLS] = "tls",
+	};
+
+	for (int end = ZOOKEEPER_END_NONE + 1; end < ZOOKEEPER_END_COUNT; end++)
+		label(add(w, "disconnects_total", "counter", "connections that ended",
+			  (double)z->ends[end]),
+		      "reason", zookeeper_end_name((enum zookeeper_end)end));
+	for (int i = 0; i < REFUSED_COUNT; i++)
+		label(add(w, "refused_connections_total", "counter",
+			  "connections that were refused", (double)s->refused[i]),
+		      "reason", refusals[i]);
+}
+
+void gateway_figures_publish(struct web *web, const struct gateway_figures *g,
+			     const struct sockets_figures *sockets, const char *trouble)
+{
+	struct web_gateway w = {
+		.requests = g->layer.answered,
+		.requests_ns = g->layer.latency_sum_ns,
+		.published_ns = clock_now_ns(),
+	};
+
+	if (trouble != NULL)
+		snprintf(w.trouble, sizeof(w.trouble), "%.500s\n", trouble);
+	label(add(&w, "info", "gauge", "what this is", 1), "version", PROJECT_VERSION);
+	add_single(&w, g, sockets);
+	add_reasons(&w, &g->layer, sockets);
+	if (g->is_encrypted)
+		add(&w, "certificate_expires_seconds", "gauge",
+		    "time until the certificate expires", (double)g->certificate_left_s);
+	web_publish_gateway(web, &w);
+}

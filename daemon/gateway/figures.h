@@ -1,0 +1,19 @@
+/* figures: the metrics of a gateway. docs/metrics.md explains them. */
+#ifndef CHUBBY_GATEWAY_FIGURES_H
+#define CHUBBY_GATEWAY_FIGURES_H
+
+#include "gateway/sockets.h"
+#include "web/web.h"
+
+struct gateway_figures {
+	struct zookeeper_figures layer;
+	uint64_t sessions_lost;
+	bool is_encrypted;
+	int64_t certificate_left_s;
+};
+
+/* `trouble` says why the gateway is not ready; NULL: it is. */
+void gateway_figures_publish(struct web *w, const struct gateway_figures *g,
+			     const struct sockets_figures *sockets, const char *trouble);
+
+#endif

@@ -1,0 +1,36 @@
+/* settings: those of `chubbyd gateway`, from its flags and the file that they name. */
+#ifndef CHUBBY_GATEWAY_SETTINGS_H
+#define CHUBBY_GATEWAY_SETTINGS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum client_certificates { CERTIFICATES_REQUIRED, CERTIFICATES_OPTIONAL };
+
+/* All texts are owned. Those without a default may be NULL. */
+struct gateway_settings {
+	char *address, *root;
+	char *zookeeper_tls; /* a directory of certificates, for clients */
+	uint32_t client_certificates;
+	char *super_digest;
+	char *servers, *cell, *tls;
+	int64_t timeout_min_s, timeout_max_s;
+	int64_t connections_max, address_connections_max, watches_max, buffered_max_mib;
+	char *listen_web;
+	bool insecure_plaintext_beyond_loopback, plaintext_web_beyond_loopback;
+	bool core_files, die_with_parent;
+	uint32_t log_level, log_format;
+
+	bool help, check; /* flags that ask for something else than a running gateway */
+	int argc;         /* the command line, to be read again on SIGHUP */
+	char **argv;      /* borrowed */
+};
+
+/* Reads the file, then the flags, and checks all of them. Returns NULL, or a sentence that the
+ * caller frees. Release the settings in either case. */
+char *gateway_settings_read(int argc, char **argv, struct gateway_settings *ret_settings);
+void gateway_settings_release(struct gateway_settings *s);
+/* Reads them again, takes those that a running gateway can change, and logs what it found. */
+void gateway_settings_reload(struct gateway_settings *s);
+
+#endif
