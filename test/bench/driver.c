@@ -5,7 +5,7 @@
  *                pair, handoff, shared, read, read-cached, read-local, write, fill
  *   driver idle  --peer P --servers S            sessions that do nothing but stay; with --cache
  *                                                each has cached one file before
- *   driver gaps  --peer P --servers S            one writer; a line for each pause between two
+ *   driver gaps  --peer P --servers S            writers; a line for each pause between two
  *                                                acknowledged writes, until standard input ends
  *   driver hold  --peer P --servers S            one client that gets a lock, and keeps it
  *   driver mixed --peer P --servers S            sessions, and few calls beside their KeepAlives

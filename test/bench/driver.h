@@ -73,6 +73,9 @@ struct peer {
 	 * answered. */
 	bool (*read_cached)(struct peer_client *client);
 	bool (*cache_fill)(struct peer_client *client);
+	/* How often the library has told the application of a lost connection; NULL if it never
+	 * does. */
+	uint32_t (*disconnections)(struct peer_client *client);
 };
 
 extern const struct peer peer_chubby, peer_etcd, peer_zookeeper, peer_redis;

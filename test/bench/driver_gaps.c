@@ -1,10 +1,12 @@
 /*
- * One writer, whose writes are tried again until they are acknowledged. Each pause of more than
- * 5 ms between two acknowledgements is a line: when it began and ended on CLOCK_MONOTONIC, which
- * who kills a server reads as well. Another line tells now and then when the last one came.
+ * Writers, whose writes are tried again until they are acknowledged. Each pause of more than 5 ms
+ * in which none of them gets an acknowledgement is a line: when it began and ended on
+ * CLOCK_MONOTONIC, which who kills a server reads as well. Another line tells now and then when the
+ * last one came, and a third one names each writer that has lost its connection.
  */
 #include <inttypes.h>
 #include <poll.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -14,6 +16,20 @@
 #define TELL_EVERY_NS (100 * (int64_t)1000000)
 #define AGAIN_NS ((int64_t)1000000)
 
+struct tally {
+	pthread_mutex_t lock;
+	int64_t last_ns, told_ns;
+	uint64_t writes, failures;
+};
+
+struct writer {
+	const struct run *run;
+	struct tally *tally;
+	struct peer_client *client;
+	uint32_t number, disconnections;
+	pthread_t thread;
+};
+
 static bool input_ended(void)
 {
 	struct pollfd p = {.fd = 0, .events = POLLIN};
@@ -21,51 +37,72 @@ static bool input_ended(void)
 	return poll(&p, 1, 0) > 0;
 }
 
-static void acknowledged(int64_t at_ns, int64_t last_ns, int64_t *told_ns)
+static void acknowledged(struct tally *t)
 {
+	const int64_t at_ns = now_ns(), last_ns = t->last_ns;
+
+	t->writes++;
+	t->last_ns = at_ns;
 	if (at_ns - last_ns > GAP_NS)
 		printf("gap %" PRId64 " %" PRId64 "\n", last_ns, at_ns);
-	else if (at_ns - *told_ns < TELL_EVERY_NS)
+	else if (at_ns - t->told_ns < TELL_EVERY_NS)
 		return;
 	printf("acknowledged %" PRId64 "\n", at_ns);
 	fflush(stdout);
-	*told_ns = at_ns;
+	t->told_ns = at_ns;
 }
 
-static void write_on(const struct run *r, struct peer_client *client)
+static void *write_on(void *context)
 {
-	int64_t last_ns = now_ns(), told_ns = 0;
-	uint64_t writes = 0, failures = 0;
+	struct writer *w = context;
+	const struct peer *peer = w->run->peer;
 
 	while (!input_ended()) {
-		int64_t at_ns;
+		const bool ok = call_and_wait(peer, w->client, VERB_WRITE, w->run->size);
+		const uint32_t lost = peer->disconnections ? peer->disconnections(w->client) : 0;
 
-		if (!call_and_wait(r->peer, client, VERB_WRITE, r->size)) {
-			failures++;
+		pthread_mutex_lock(&w->tally->lock);
+		if (lost != w->disconnections)
+			printf("disconnected %" PRIu32 "\n", w->number);
+		w->disconnections = lost;
+		if (ok)
+			acknowledged(w->tally);
+		else
+			w->tally->failures++;
+		pthread_mutex_unlock(&w->tally->lock);
+		if (!ok)
 			pass_ns(AGAIN_NS);
-			continue;
-		}
-		at_ns = now_ns();
-		writes++;
-		acknowledged(at_ns, last_ns, &told_ns);
-		last_ns = at_ns;
 	}
-	printf("writes %" PRIu64 " failures %" PRIu64 "\n", writes, failures);
+	return NULL;
 }
 
 int gaps_run(const struct run *r)
 {
 	struct peer_world *world = r->peer->open(&r->setup);
+	struct tally tally = {.lock = PTHREAD_MUTEX_INITIALIZER};
 	struct peer_client **clients = NULL;
+	struct writer *writers;
 
 	if (world != NULL)
 		clients = clients_connect(r, world, false);
-	if (clients == NULL)
+	if (clients == NULL || (writers = calloc(r->clients, sizeof(*writers))) == NULL)
 		return 1;
 	printf("writing\n");
 	fflush(stdout);
-	write_on(r, clients[0]);
+	tally.last_ns = now_ns();
+	for (uint32_t i = 0; i < r->clients; i++) {
+		writers[i] = (struct writer){.run = r,
+					     .tally = &tally,
+					     .client = clients[i],
+					     .number = i};
+		if (pthread_create(&writers[i].thread, NULL, write_on, &writers[i]) != 0)
+			_Exit(1);
+	}
+	for (uint32_t i = 0; i < r->clients; i++)
+		pthread_join(writers[i].thread, NULL);
+	printf("writes %" PRIu64 " failures %" PRIu64 "\n", tally.writes, tally.failures);
 	fflush(stdout);
+	free(writers);
 	clients_disconnect(r, clients);
 	r->peer->close(world);
 	return 0;

@@ -32,9 +32,10 @@ struct peer_client {
 	size_t fill_left;
 	peer_done *done;
 	void *context;
-	pthread_mutex_t lock; /* of the two below */
+	pthread_mutex_t lock; /* of the three below */
 	pthread_cond_t told;
 	bool connected;
+	uint32_t disconnections;
 };
 
 static struct peer_world *world_open(const struct setup *setup)
@@ -64,9 +65,20 @@ static void on_session(zhandle_t *handle, int type, int state, const char *path,
 	if (type != ZOO_SESSION_EVENT)
 		return;
 	pthread_mutex_lock(&c->lock);
+	c->disconnections += c->connected && state != ZOO_CONNECTED_STATE;
 	c->connected = state == ZOO_CONNECTED_STATE;
 	pthread_cond_signal(&c->told);
 	pthread_mutex_unlock(&c->lock);
+}
+
+static uint32_t client_disconnections(struct peer_client *c)
+{
+	uint32_t count;
+
+	pthread_mutex_lock(&c->lock);
+	count = c->disconnections;
+	pthread_mutex_unlock(&c->lock);
+	return count;
 }
 
 static bool wait_connected(struct peer_client *c)
@@ -105,7 +117,10 @@ static bool session_open(struct peer_client *c, const struct setup *setup)
 	c->own_handle = true;
 	c->connected = false;
 	c->handle = zookeeper_init(setup->servers, on_session, (int)ms, NULL, c, 0);
-	if (c->handle != NULL && wait_connected(c))
+	/* By default the library calls getaddrinfo() for every server in each iteration of its
+	 * loop, which takes more processor time than the request. */
+	if (c->handle != NULL && zoo_set_servers_resolution_delay(c->handle, -1) == ZOK &&
+	    wait_connected(c))
 		return true;
 	complain("zookeeper", "connect", "no session within 30 s");
 	return false;
@@ -299,8 +314,9 @@ static int queue(struct peer_client *c)
 {
 	char path[PATH_BYTES];
 
+	/* A gateway knows a lock by the name `lock-`, and then does the work to show it. */
 	snprintf(path, sizeof(path), "%s/%s-", c->path,
-		 c->verb == VERB_ACQUIRE_SHARED ? "read" : "write");
+		 c->verb == VERB_ACQUIRE_SHARED ? "read" : "lock");
 	return zoo_acreate(c->handle, path, "", 0, &ZOO_OPEN_ACL_UNSAFE, ZOO_EPHEMERAL_SEQUENTIAL,
 			   on_queued, c);
 }
@@ -403,4 +419,5 @@ const struct peer peer_zookeeper = {
 	.connect = client_connect,
 	.disconnect = client_disconnect,
 	.start = client_start,
+	.disconnections = client_disconnections,
 };

@@ -65,6 +65,21 @@ def ask(url, body=None, timeout=2, context=None):
         return None
 
 
+def srvr(port):
+    """The answer to the one four-letter word that ZooKeeper allows by default."""
+    try:
+        with socket.create_connection(("127.0.0.1", port), 1) as s:
+            s.settimeout(1)
+            s.sendall(b"srvr")
+            text = b""
+            while part := s.recv(4096):
+                text += part
+    except OSError:
+        return {}
+    lines = (line.split(": ", 1) for line in text.decode(errors="replace").splitlines())
+    return {line[0]: line[1] for line in lines if len(line) == 2}
+
+
 class System:
     """What all have in common: processes, one for each member."""
     name = label = peer = None
@@ -178,7 +193,7 @@ class Chubby(System):
     def prepare(self):
         ports = free_ports(3 * self.replicas)
         self.places = [ports[3 * i:3 * i + 3] for i in range(self.replicas)]
-        self.servers = ",".join(f"127.0.0.1:{p[0]}" for p in self.places)
+        self.servers = self.cell = ",".join(f"127.0.0.1:{p[0]}" for p in self.places)
         arguments = [os.path.join(self.build, "daemon", "chubbyd"), "init", "--cell", "local",
                      "--out", os.path.join(self.directory, "cell")]
         for i, place in enumerate(self.places):
@@ -201,7 +216,7 @@ class Chubby(System):
     def tool(self, *arguments):
         result = subprocess.run(
             [os.path.join(self.build, "cli", "chubby"), "--json", *arguments], check=False,
-            env={**os.environ, "CHUBBY_SERVERS": self.servers, "CHUBBY_CELL": "local",
+            env={**os.environ, "CHUBBY_SERVERS": self.cell, "CHUBBY_CELL": "local",
                  **self.environment},
             stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
         try:
@@ -248,6 +263,29 @@ class Chubby(System):
                     sums[key.removesuffix("_total")] = sums.get(key.removesuffix("_total"),
                                                                 0) + value
         return sums
+
+
+class Gateway(Chubby):
+    """A cell as ZooKeeper's clients see it. Its one gateway is the process after the members."""
+    name, label, peer = "gateway", "chubby", "zookeeper"
+
+    def start(self, *arguments, **options):
+        super().start(*arguments, **options)
+        self.port = free_ports(1)[0]
+        self.servers = f"127.0.0.1:{self.port}"
+        self.start_member(self.replicas)
+        try:
+            wait_for("the gateway", lambda: "Mode" in srvr(self.port), READY_WITHIN_S)
+        except BaseException:
+            self.tell_logs()
+            self.stop()
+            raise
+
+    def command(self, i):
+        if i < self.replicas:
+            return super().command(i)
+        return [os.path.join(self.build, "daemon", "chubbyd"), "gateway", "--zookeeper",
+                self.servers], {"CHUBBY_SERVERS": self.cell, "CHUBBY_CELL": "local"}
 
 
 class Etcd(System):
@@ -345,18 +383,7 @@ class ZooKeeper(System):
                 os.path.join(self.directory, f"zoo-{i}.cfg")], {}
 
     def answer(self, i):
-        """Of the four-letter word srvr, the one that is allowed by default."""
-        try:
-            with socket.create_connection(("127.0.0.1", self.places[i][0]), 1) as s:
-                s.settimeout(1)
-                s.sendall(b"srvr")
-                text = b""
-                while part := s.recv(4096):
-                    text += part
-        except OSError:
-            return {}
-        lines = (line.split(": ", 1) for line in text.decode(errors="replace").splitlines())
-        return {line[0]: line[1] for line in lines if len(line) == 2}
+        return srvr(self.places[i][0])
 
     def leader(self):
         for i in range(self.replicas):

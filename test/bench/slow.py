@@ -143,11 +143,12 @@ def mixed(system, directory, driver, sessions, seconds):
 # ---- servers that fail -------------------------------------------------------------------------
 
 class Writer:
-    """The driver's one writer, and the pauses that it saw."""
+    """The driver's writers, the pauses that they saw, and those that lost their connections."""
 
-    def __init__(self, driver, system):
-        self.process = driver.process("gaps", system, "gaps", call_ms=1000, all_servers=True)
-        self.gaps, self.last = [], 0
+    def __init__(self, driver, system, **options):
+        self.process = driver.process("gaps", system, "gaps", call_ms=1000, all_servers=True,
+                                      **options)
+        self.gaps, self.last, self.disconnected = [], 0, []
         self.writing = threading.Event()
         self.thread = threading.Thread(target=self.read, daemon=True)
         self.thread.start()
@@ -164,6 +165,8 @@ class Writer:
                 self.gaps.append((int(words[1]) / 1e9, int(words[2]) / 1e9))
             elif words[0] == "acknowledged":
                 self.last = int(words[1]) / 1e9
+            elif words[0] == "disconnected":
+                self.disconnected.append(int(words[1]))
 
     def pause_at(self, at):
         """The longest pause that begins at `at` or soon after; what lies before is not counted.
