@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/sha256.h"
+#include "recipes/sha256.h"
 #include "chubby.h"
 #include "support/error_report.h"
 

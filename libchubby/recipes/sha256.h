@@ -2,8 +2,8 @@
  * SHA-256 (FIPS 180-4), for numbers that programs in every language must compute alike. The library
  * loads OpenSSL only for TLS, so it cannot take the function from there. Nothing secret is hashed.
  */
-#ifndef CHUBBY_BASE_SHA256_H
-#define CHUBBY_BASE_SHA256_H
+#ifndef CHUBBY_RECIPES_SHA256_H
+#define CHUBBY_RECIPES_SHA256_H
 
 #include "base/bytes.h"
 
