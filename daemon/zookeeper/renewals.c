@@ -70,10 +70,8 @@ static void refused_end(struct zk_renewal *renewal, const struct reply *r)
 			renewal->clients[at] = NULL;
 			/* The answer to its close is still to come. */
 			if (!c->closes)
-				zk_client_end(
-					c, ZOOKEEPER_END_MOVED,
-					bytes_of_text(
-						"its session has another connection, or has ended"));
+				zk_client_end(c, ZOOKEEPER_END_MOVED,
+					      bytes_of_text("its session has moved or ended"));
 			break;
 		}
 	}
@@ -97,8 +95,10 @@ void zk_renewal_answered(struct zookeeper *z, const struct reply *r)
 	struct zk_renewal *renewal = &z->renewal;
 
 	renewal->is_under_way = false;
-	if (r->error == ERROR_OK)
+	if (r->error == ERROR_OK) {
+		z->znode_count = r->renew.znode_count;
 		refused_end(renewal, r);
+	}
 	for (uint32_t i = 0; i < renewal->count; i++) {
 		struct zookeeper_client *c = renewal->clients[i];
 

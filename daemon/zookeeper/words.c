@@ -122,6 +122,8 @@ bool zk_word_answer(struct zookeeper_client *c, const uint8_t letters[4])
 			return false;
 		word[i] = (char)letters[i];
 	}
+	/* Only a Renew tells the number of nodes, so the next word finds a newer one. */
+	c->z->renewal.is_owed |= c->z->now_ns > c->z->renewal.at_ns + ZK_SLACK_NS;
 	word_say(&(struct zk_writer){&c->out, false}, c->z, word);
 	zk_client_end(c, ZOOKEEPER_END_CLOSED, BYTES_NONE);
 	return true;

@@ -664,6 +664,7 @@ struct reply {
 		struct {
 			uint32_t count;
 			const struct wire_guest *refused;
+			uint64_t znode_count;
 		} renew;
 		struct {
 			enum error refusal; /* CHANGE: of the operation `failed_op` */

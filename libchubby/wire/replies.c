@@ -149,6 +149,7 @@ static const struct field visit_rows[] = {
 static const struct field renew_rows[] = {
 	MESSAGES(RenewReply, refused, reply, renew.refused, renew.count, &wire_guest,
 		 GUESTS_RENEWED_MAX),
+	U64(RenewReply, znode_count, reply, renew.znode_count),
 };
 
 static const struct field change_rows[] = {

@@ -1,5 +1,5 @@
 /*
- * sim: whole cells in one process and one thread, made from one seed (docs/design.md, 8).
+ * sim: whole cells in one process and one thread, made from one seed (docs/design.md, 9).
  *
  * It is the second host of the pure libraries paxos and cell. The same seed and profile give the
  * same run, byte for byte, on every machine and in every build: all decisions use integers from

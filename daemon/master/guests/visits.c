@@ -154,5 +154,6 @@ void renew_request(struct master *m, struct inbound *in)
 		refused[out.renew.count++] = *g;
 	}
 	out.renew.refused = refused;
+	out.renew.znode_count = cell_znode_count(m->cell);
 	reply_with(m, in->call, true, &out);
 }
