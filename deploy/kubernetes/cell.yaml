@@ -77,7 +77,7 @@ spec:
       terminationGracePeriodSeconds: 30
       containers:
         - name: chubbyd
-          image: "chubby:0.3.0"
+          image: "chubby:0.4.0"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -201,7 +201,7 @@ spec:
           secret: {secretName: chubby-administrator, defaultMode: 0440}
       containers:
         - name: chubby
-          image: "chubby:0.3.0"
+          image: "chubby:0.4.0"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false

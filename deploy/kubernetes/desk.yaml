@@ -24,7 +24,7 @@ spec:
           secret: {secretName: chubby-administrator, defaultMode: 0440}
       containers:
         - name: chubby
-          image: "chubby:0.3.0"
+          image: "chubby:0.4.0"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false

@@ -2,6 +2,6 @@
 #ifndef CHUBBY_BASE_VERSION_H
 #define CHUBBY_BASE_VERSION_H
 
-#define PROJECT_VERSION "0.3.0"
+#define PROJECT_VERSION "0.4.0"
 
 #endif

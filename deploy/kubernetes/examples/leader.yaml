@@ -49,7 +49,7 @@ spec:
         # A sidecar is stopped after the program, so the pod leads until the program has exited.
         - name: elect
           restartPolicy: Always
-          image: chubby:0.3.0
+          image: chubby:0.4.0
           command: [sh, -ec]
           args:
             - |
@@ -87,7 +87,7 @@ spec:
       containers:
         # Put your image and your program here. It needs no certificate and no library.
         - name: billing
-          image: chubby:0.3.0
+          image: chubby:0.4.0
           command: [sh, -ec]
           args:
             - |
