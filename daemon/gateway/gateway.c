@@ -247,12 +247,23 @@ static int signals_open(void)
 	return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
-/* Reads the files and looks up the address, which is all that --check does. */
+static struct web_config web_config_of(const struct gateway_settings *s)
+{
+	return (struct web_config){
+		.address = s->listen_web != NULL && s->listen_web[0] != '\0' ? s->listen_web : NULL,
+		.beyond_loopback = s->plaintext_web_beyond_loopback ||
+				   s->insecure_plaintext_beyond_loopback,
+		.of_gateway = true,
+	};
+}
+
+/* Reads the files and looks up the addresses, which is all that --check does. */
 static enum error prepare(struct gateway *g, char **ret_trouble)
 {
 	const struct gateway_settings *s = g->settings;
 	const struct cell_link_settings cell = {s->servers, s->cell, s->tls, "chubbyd gateway",
 						CONNECT_NS};
+	const struct web_config web = web_config_of(s);
 	enum error e = cell_link_open(&cell, &g->link, ret_trouble);
 
 	if (e == ERROR_OK && s->zookeeper_tls != NULL)
@@ -262,22 +273,18 @@ static enum error prepare(struct gateway *g, char **ret_trouble)
 	g->figures.is_encrypted = g->tls != NULL;
 	if (e != ERROR_OK)
 		return e;
-	return listener_find(&g->listener, s->address,
-			     g->tls != NULL || s->insecure_plaintext_beyond_loopback, ret_trouble);
+	e = listener_find(&g->listener, s->address,
+			  g->tls != NULL || s->insecure_plaintext_beyond_loopback, ret_trouble);
+	return e == ERROR_OK && web.address != NULL ? web_check(&web, ret_trouble) : e;
 }
 
 static enum error ports_open(struct gateway *g, char **ret_trouble)
 {
 	const struct gateway_settings *s = g->settings;
-	const struct web_config web = {
-		.address = s->listen_web,
-		.beyond_loopback = s->plaintext_web_beyond_loopback ||
-				   s->insecure_plaintext_beyond_loopback,
-		.of_gateway = true,
-	};
+	const struct web_config web = web_config_of(s);
 	enum error e = listener_listen(&g->listener, ret_trouble);
 
-	if (e == ERROR_OK && web.address != NULL && web.address[0] != '\0')
+	if (e == ERROR_OK && web.address != NULL)
 		e = web_open(&web, &g->web, ret_trouble);
 	if (e != ERROR_OK)
 		return e;

@@ -159,18 +159,6 @@ static void socket_close(struct sockets *s, struct client_socket *c)
 	free(c);
 }
 
-/* Notes that nothing more comes from the client. */
-static void socket_ended(struct sockets *s, struct client_socket *c)
-{
-	if (c->client == NULL || clock_now_ns() >= c->received_ns + LINGER_NS) {
-		socket_close(s, c);
-		return;
-	}
-	CHECK(control(s->epoll, EPOLL_CTL_DEL, c->fd, 0, c));
-	c->has_ended = true;
-	timers_set(&s->timers, &c->timer, c->received_ns + LINGER_NS);
-}
-
 /* ---- writing -------------------------------------------------------------------------------- */
 
 /* Returns how many bytes the socket took; -1: it has failed. */
@@ -274,6 +262,22 @@ bool sockets_write(struct sockets *s)
 }
 
 /* ---- reading -------------------------------------------------------------------------------- */
+
+/* Notes that nothing more comes from the client. */
+static void socket_ended(struct sockets *s, struct client_socket *c)
+{
+	/* A first frame is not served any more: its Visit could end the client's next connection. */
+	if (c->client == NULL || zookeeper_client_guest(c->client) == 0 ||
+	    clock_now_ns() >= c->received_ns + LINGER_NS) {
+		if (c->client != NULL)
+			(void)unsent_send(c);
+		socket_close(s, c);
+		return;
+	}
+	CHECK(control(s->epoll, EPOLL_CTL_DEL, c->fd, 0, c));
+	c->has_ended = true;
+	timers_set(&s->timers, &c->timer, c->received_ns + LINGER_NS);
+}
 
 /* Gives the connection to the layer. False: epoll has no room for it. */
 static bool client_begin(struct sockets *s, struct client_socket *c, const char *subject)

@@ -433,8 +433,14 @@ static enum error find(const char *address, bool beyond_loopback, struct names_f
 			address);
 		return ERROR_INVALID_ARGUMENT;
 	}
-	places_choose_port(ret_found);
 	return ERROR_OK;
+}
+
+enum error web_check(const struct web_config *config, char **ret_trouble)
+{
+	struct names_found found;
+
+	return find(config->address, config->beyond_loopback, &found, ret_trouble);
 }
 
 enum error web_open(const struct web_config *config, struct web **ret_web, char **ret_trouble)
@@ -445,6 +451,7 @@ enum error web_open(const struct web_config *config, struct web **ret_web, char 
 
 	if (e != ERROR_OK)
 		return e;
+	places_choose_port(&found);
 	w = mem_zalloc(sizeof(*w));
 	CHECK(pthread_mutex_init(&w->mutex, NULL) == 0);
 	w->metrics_only = config->metrics_only;

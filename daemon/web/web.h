@@ -127,6 +127,8 @@ struct web_config {
 /* Listens on every address of the host. *ret_trouble: a sentence that the caller frees. */
 MUST_USE enum error web_open(const struct web_config *config, struct web **ret_web,
 			     char **ret_trouble);
+/* Says whether the address is allowed, and does not listen. */
+MUST_USE enum error web_check(const struct web_config *config, char **ret_trouble);
 /* Returns whether other machines may read the status page. `w` may be NULL: then no. */
 bool web_page_is_open(const struct web *w);
 /* Copies the snapshot for the next pages. Any thread. */

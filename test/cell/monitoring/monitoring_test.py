@@ -8,6 +8,7 @@ from lib import cases
 from lib import cell as cells
 from lib.cases import case
 from lib.cell import TOP
+from lib.gateway import Gateway
 
 MONITORING = os.path.join(TOP, "deploy", "monitoring")
 
@@ -49,9 +50,11 @@ def manual():
 
 @case
 def names():
-    """rules, dashboard and docs/metrics.md name what a replica exports, and docs/metrics.md all"""
-    with cells.Cell(3, tls=True) as c:
-        text = c.page(1, "/metrics")
+    """rules, dashboard and docs/metrics.md name what a replica or a gateway exports, and
+    docs/metrics.md all"""
+    with cells.Cell(3, tls=True) as c, \
+            Gateway(c, "--zookeeper-tls", c.tls_of("1/client-port")) as g:
+        text = c.page(1, "/metrics") + g.page("/metrics")[1]
     families = set(re.findall(r"(?m)^# TYPE (chubby_\w+) ", text))
     series = {name: set(re.findall(r'(\w+)="', labels or ""))
               for name, labels in re.findall(r"(?m)^(chubby_\w+)(\{.*\})? ", text)}
