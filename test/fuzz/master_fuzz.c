@@ -36,6 +36,8 @@ struct world {
 	struct text handles[KNOWN], sequencers[KNOWN];
 	uint32_t session_count, handle_count, sequencer_count;
 	uint64_t ticket, number;
+	struct wire_guest guest; /* the latest visit, */
+	uint64_t ordinal;        /* and its last Change */
 	struct buffer out;
 };
 
@@ -61,6 +63,10 @@ static void learn(struct world *w, const struct reply *r)
 		remember(&w->sequencers[w->sequencer_count++ % KNOWN], r->acquire.grant.sequencer);
 	if (r->kind == MESSAGE_ACQUIRE && r->acquire.ticket != 0)
 		w->ticket = r->acquire.ticket;
+	if (r->kind == MESSAGE_VISIT && r->visit.guest != 0) {
+		w->guest = (struct wire_guest){r->visit.guest, r->revision};
+		w->ordinal = 0;
+	}
 }
 
 /* As the stream carries it, and alone as well, as a unary call's answer or status. */
@@ -197,6 +203,24 @@ static struct bytes known(const struct text *texts, struct feed *f)
 	return (struct bytes){t->bytes, t->size};
 }
 
+/* What a gateway would fill in. */
+static void fill_in_guest(struct world *w, struct request *r)
+{
+	if (r->kind == MESSAGE_VISIT) {
+		r->visit.guest = r->visit.guest != 0 ? w->guest.guest : 0;
+		r->visit.password = bytes_of_text("sixteen bytes...");
+		r->visit.lease_ns = 5 * NS_PER_S;
+	} else if (r->kind == MESSAGE_RENEW) {
+		r->renew.count = 1;
+		r->renew.guests = &w->guest;
+	} else if (r->kind == MESSAGE_CHANGE) {
+		r->change.guest = w->guest;
+		r->change.ordinal = r->change.ordinal != 0 ? r->change.ordinal : ++w->ordinal;
+	} else if (r->kind == MESSAGE_LOOK) {
+		r->look.guest = w->guest.guest;
+	}
+}
+
 /* What a client that is in its right mind would fill in, where the choice says so. */
 static void fill_in(struct world *w, struct feed *f, uint8_t choice, struct request *r)
 {
@@ -216,6 +240,8 @@ static void fill_in(struct world *w, struct feed *f, uint8_t choice, struct requ
 		r->check_sequencer.sequencer = known(w->sequencers, f);
 	if (choice & 64)
 		r->epoch = cell_meta(w->cell)->epoch;
+	if (choice & 128)
+		fill_in_guest(w, r);
 	if (choice & 128 && r->kind == MESSAGE_OPEN) {
 		static const char *const paths[] = {"/ls/local/a", "/ls/local/b", "/ls/local/a/c",
 						    "/ls/local"};

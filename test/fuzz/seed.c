@@ -90,6 +90,46 @@ static void write_rows(const struct cell *c, const char *name)
 	buffer_release(&one);
 }
 
+/* A root at revision 2, and a guest at revision 3 that holds a lock and waits for it. */
+static void write_znodes(void)
+{
+	const struct znode_op ops[] = {
+		{.kind = ZNODE_CREATE, .path = bytes_of_text("/l"), .container = true},
+		{.kind = ZNODE_WRITE, .path = bytes_of_text("/l")},
+		{.kind = ZNODE_CREATE,
+		 .path = bytes_of_text("/l/n"),
+		 .mode = LOCK_EXCLUSIVE,
+		 .numbered = true,
+		 .ephemeral = true},
+	};
+	const struct entry entries[] = {
+		{.kind = ENTRY_NODE_CREATE, .node_create = {bytes_of_text("/z"), NODE_ZNODE}},
+		{.kind = ENTRY_VISIT, .visit = {2, bytes_of_text("sixteen bytes..."), NS_PER_S}},
+		{.kind = ENTRY_CHANGE, .session = {3}, .change = {2, 3, 1, BYTES_NONE, 2, ops}},
+		{.kind = ENTRY_CHANGE, .session = {3}, .change = {2, 3, 2, BYTES_NONE, 1, &ops[2]}},
+		{.kind = ENTRY_CHANGE, .session = {3}, .change = {2, 3, 3, BYTES_NONE, 1, &ops[2]}},
+	};
+	struct cell *c = cell_of_genesis();
+	struct buffer all, one;
+
+	buffer_init(&all, 1 << 16);
+	buffer_init(&one, 1 << 16);
+	for (size_t i = 0; i < sizeof(entries) / sizeof(entries[0]); i++) {
+		struct outcome o;
+
+		buffer_clear(&one);
+		encode(&entries[i], &one);
+		seed_run(&all, buffer_view(&one));
+		cell_apply(c, &entries[i], &o);
+		CHECK(o.result.error == ERROR_OK);
+	}
+	write_rows(c, "znodes");
+	seed_write("apply", "znodes", buffer_view(&all));
+	buffer_release(&all);
+	buffer_release(&one);
+	cell_free(c);
+}
+
 static void write_story(void)
 {
 	struct cell *c = cell_of_genesis();
@@ -250,6 +290,7 @@ int main(int argc, char **argv)
 	write_access();
 	write_handle();
 	write_story();
+	write_znodes();
 	seed_messages();
 	seed_http2();
 	seed_machines();

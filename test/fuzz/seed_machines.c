@@ -2,7 +2,7 @@
 #include "seed.h"
 
 #include "store_help.h"
-#include "wire/message.h"
+#include "wire/codec.h"
 
 static void write_buffer(const char *target, const char *name, struct buffer *b)
 {
@@ -191,6 +191,58 @@ static void put_request(struct buffer *b, enum message_kind kind, unsigned choic
 	seed_run(b, body);
 }
 
+/* Writes a request of the first session, with its first handle, and applies the log. */
+static void put_gateway_request(struct buffer *b, const struct request *r)
+{
+	const bool is_open = r->kind == MESSAGE_OPEN; /* its second byte chooses the path */
+	struct buffer body;
+	enum error error;
+
+	buffer_init(&body, 1024);
+	error = wire_encode_request(r, &body);
+	CHECK(error == ERROR_OK);
+	put_request(b, r->kind, is_open ? 129 : 131, 1, buffer_view(&body));
+	PUT(b, 0, 0, 0, 9);
+	buffer_release(&body);
+}
+
+/* A guest makes a container, takes its lock twice, looks, and closes. */
+static void write_gateway(void)
+{
+	const struct znode_op ops[] = {
+		{.kind = ZNODE_CREATE, .path = bytes_of_text("/l"), .container = true},
+		{.kind = ZNODE_WRITE, .path = bytes_of_text("/l")},
+		{.kind = ZNODE_CREATE,
+		 .path = bytes_of_text("/l/n"),
+		 .mode = WIRE_LOCK_EXCLUSIVE,
+		 .numbered = true,
+		 .ephemeral = true},
+		{.kind = ZNODE_END_GUEST},
+	};
+	const struct wire_look_item item = {.path = bytes_of_text("/l"), .names = true};
+	const struct request requests[] = {
+		{.kind = MESSAGE_OPEN, .open.kind = WIRE_NODE_ZNODE},
+		{.kind = MESSAGE_WATCH, .watch.below = true},
+		{.kind = MESSAGE_VISIT},
+		{.kind = MESSAGE_CHANGE, .change = {.count = 2, .ops = ops}},
+		{.kind = MESSAGE_CHANGE, .change = {.count = 1, .ops = &ops[2]}},
+		{.kind = MESSAGE_CHANGE, .change = {.count = 1, .ops = &ops[2]}},
+		{.kind = MESSAGE_RENEW},
+		{.kind = MESSAGE_LOOK, .look = {.count = 1, .items = &item, .room_bytes = 200}},
+		{.kind = MESSAGE_CHANGE, .change = {.count = 1, .ops = &ops[3]}},
+	};
+	struct buffer b;
+
+	buffer_init(&b, 1024);
+	PUT(&b, 0);
+	put_request(&b, MESSAGE_CREATE_SESSION, 0, 1, BYTES_NONE);
+	PUT(&b, 0, 9);
+	for (size_t i = 0; i < sizeof(requests) / sizeof(requests[0]); i++)
+		put_gateway_request(&b, &requests[i]);
+	write_buffer("master", "gateway", &b);
+	buffer_release(&b);
+}
+
 /* Two sessions, one lock; a holder, a waiter, a failover, and a client that goes. */
 static void write_master(void)
 {
@@ -275,6 +327,7 @@ void seed_machines(void)
 	write_paxos();
 	write_session();
 	write_master();
+	write_gateway();
 	write_records();
 	write_promises();
 	write_patches();

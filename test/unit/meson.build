@@ -138,6 +138,7 @@ unit_tests = {
     'cell_random': [cell_dep],
     'cell_rows': [cell_dep],
     'cell_session': [cell_dep],
+    'cell_znodes': [cell_dep],
   },
   'master': {
     'access': [master_dep],
@@ -148,6 +149,7 @@ unit_tests = {
     'master_batches': [master_dep],
     'master_calls': [master_dep],
     'master_contenders': [master_dep],
+    'master_guests': [master_dep],
     'master_history': [master_dep],
     'master_crowd': [master_dep],
     'master_ephemeral': [master_dep],

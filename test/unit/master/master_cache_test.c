@@ -567,9 +567,38 @@ static void a_reader_that_gives_its_cache_up_lets_changes_go_on(void **state)
 	world_free(&s.w);
 }
 
+/* Znodes appear without invalidations, also below the name that a root has taken. */
+static void a_new_root_of_znodes_ends_all_cached_absences(void **state)
+{
+	struct request r = {.kind = MESSAGE_OPEN};
+	struct call_id call;
+	struct scene s;
+
+	(void)state;
+	scene_begin(&s);
+	(void)read_path(&s.w, &s.reader, "/ls/local/z/x/y"); /* the log allows its names now */
+	assert_true(read_path(&s.w, &s.reader, "/ls/local/z/x/y"));
+	r.session = s.writer;
+	r.open.path = bytes_of_text("/ls/local/z");
+	r.open.handle_number.n = 9;
+	r.open.create = WIRE_CREATE_MUST;
+	r.open.kind = WIRE_NODE_ZNODE;
+	call = world_send(&s.w, 0, &r);
+	assert_false(is_done(&s, call));
+	assert_false(read_path(&s.w, &s.reader, "/ls/local/z/x/w"));
+	assert_true(go_on(&s.w, &s.reader)->invalidation.everything);
+	assert_true(is_done(&s, call));
+	world_pass(&s.w, MASTER_CACHE_REST_NS);
+	assert_false(read_path(&s.w, &s.reader, "/ls/local/z/x/y"));
+	assert_false(read_path(&s.w, &s.reader, "/ls/local/z"));
+	assert_true(read_path(&s.w, &s.reader, "/ls/local/a"));
+	world_free(&s.w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_new_root_of_znodes_ends_all_cached_absences),
 		cmocka_unit_test(a_write_waits_for_the_acknowledgement),
 		cmocka_unit_test(a_stopped_reader_delays_one_write),
 		cmocka_unit_test(later_entries_of_the_session_wait_and_others_do_not),

@@ -64,6 +64,8 @@ void world_collect(struct world *w)
 {
 	const struct master_output *out = master_output(w->master);
 
+	if (w->on_output != NULL)
+		w->on_output(w->context, out);
 	for (uint32_t i = 0; i < out->reply_count; i++)
 		keep_answer(w, out->replies[i].call, (struct stream_id){0}, &out->replies[i].reply);
 	for (uint32_t i = 0; i < out->push_count; i++)

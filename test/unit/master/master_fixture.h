@@ -53,6 +53,7 @@ struct world {
 	uint64_t next_call;
 	uint64_t epoch_round;
 	void (*on_deed)(void *context, const struct master_audit_record *d); /* may be NULL */
+	void (*on_output)(void *context, const struct master_output *out);   /* may be NULL */
 	void *context;
 };
 

@@ -54,8 +54,9 @@ static struct bytes random_text(struct rng *r, struct arena *arena, size_t max, 
 	uint8_t *text;
 	size_t used = 0;
 
+	/* A text of a znode may fill a message alone, and must leave room for the other fields. */
 	if (rng_below(r, 50) == 0)
-		size = max;
+		size = max <= (size_t)256 << 10 ? max : 5000;
 	text = arena_alloc(arena, size + 1);
 	CHECK(text != NULL);
 	/* Of a long one the end is enough. */
