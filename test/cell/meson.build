@@ -207,6 +207,8 @@ cell_tests = [
 
 # The gateway and ZooKeeper's programs, in zookeeper/. What needs a JVM or a registry is not `basic`.
 cell_tests += [
+  ['zookeeper-curator', 'builds', 1200, '', 'curator'],
+  ['zookeeper-faults',  'cell',   1200, '', 'faults'],
 ]
 
 foreach storage : ['postgresql', 'mariadb', 'redis', 'sqlite', 'file']
