@@ -215,6 +215,20 @@ func TestFiles(t *testing.T) {
 	equal(t, fmt.Sprint(len(list), " ", list[599].Name), "600 599")
 }
 
+func TestZnode(t *testing.T) {
+	const root = "/ls/local/zookeeper"
+	ctx, _, a, b := start(t)
+	is(t, a.MakeZnode(root), nil)
+	stat := must(b.Read(ctx, root)).Stat
+	equal(t, stat.IsZnode && stat.IsDir, true)
+	equal(t, slices.Contains(must(b.List(ctx, "/ls/local")), stat), true)
+	equal(t, len(must(b.List(ctx, root))), 0)
+	is(t, failure(b.Write(ctx, root, nil)), chubby.ErrWrongKind)
+	is(t, failure(b.Write(ctx, root+"/a/b", nil)), chubby.ErrWrongKind)
+	is(t, failure(b.Lock(ctx, root)), chubby.ErrWrongKind)
+	is(t, failure(b.Lock(ctx, root+"/a/b")), chubby.ErrWrongKind)
+}
+
 func TestBadInput(t *testing.T) {
 	ctx, _, a, _ := start(t)
 	for _, bad := range []string{"", "job", "/ls//x", "/ls/local/../x", "/ls/local/\xff", "/ls/local/a\x00",

@@ -26,6 +26,7 @@ var (
 	ErrNotEmpty       = errors.New("the directory is not empty")
 	ErrNotDirectory   = errors.New("the node is a file")
 	ErrIsDirectory    = errors.New("the node is a directory")
+	ErrWrongKind      = errors.New("not possible on this kind of node")
 	ErrGeneration     = errors.New("the file has another generation")
 	ErrOutcomeUnknown = errors.New("the change may or may not have taken effect")
 	ErrBusy           = errors.New("the lock is taken")
@@ -57,6 +58,7 @@ var kinds = map[pb.Code]error{
 	pb.Code_NOT_EMPTY:           ErrNotEmpty,
 	pb.Code_NOT_DIRECTORY:       ErrNotDirectory,
 	pb.Code_IS_DIRECTORY:        ErrIsDirectory,
+	pb.Code_WRONG_KIND:          ErrWrongKind,
 	pb.Code_GENERATION_MISMATCH: ErrGeneration,
 	pb.Code_HANDLE_STALE:        errStale,
 	pb.Code_LOCK_HELD:           ErrBusy,

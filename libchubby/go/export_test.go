@@ -42,6 +42,14 @@ func (c *Client) MakeEphemeral(path string) {
 		Path: path, Read: true, Ephemeral: true, Create: pb.OpenRequest_CREATE_MUST})
 }
 
+// MakeZnode makes a root of znodes, as a gateway does.
+func (c *Client) MakeZnode(path string) error {
+	s, _ := c.sessionFor(path)
+	_, err := s.open(s.ctx, &pb.OpenRequest{Path: path, Read: true, Write: true,
+		Kind: pb.NodeKind_NODE_ZNODE, Create: pb.OpenRequest_CREATE_MUST})
+	return err
+}
+
 // Stall leaves a change without an answer, like one that waits for the caches of other clients. It
 // returns how many further changes can be sent.
 func (c *Client) Stall() int {

@@ -16,6 +16,7 @@ import (
 type Stat struct {
 	Name       string // the last component of the path
 	IsDir      bool
+	IsZnode    bool  // ZooKeeper's clients alone change it; it is a directory that has contents too
 	Ephemeral  bool  // the node ends with the sessions that have it open
 	Locked     bool  // somebody holds its lock
 	Instance   int64 // is larger than that of every earlier node
@@ -38,6 +39,7 @@ func statOf(name string, s *pb.Stat) Stat {
 		Locked: s.GetLockMode() != pb.LockMode_LOCK_FREE, contended: s.GetWaiterCount() > 0,
 		Instance: int64(s.GetInstance()), Generation: int64(s.GetContentsGeneration()),
 		Size: int(s.GetSizeBytes()), Modified: time.UnixMilli(s.GetModifiedUnixMs()),
+		IsZnode: s.GetZnode(),
 	}
 }
 

@@ -20,6 +20,8 @@ public enum ErrorCode {
     NOT_DIRECTORY,
     /** A file is needed, and the node is a directory. */
     IS_DIRECTORY,
+    /** The node does not allow this. A znode can only be read, listed and watched. */
+    WRONG_KIND,
     /** The file has been written since the given generation. */
     GENERATION_MISMATCH,
     /** The node was deleted while the call used it. */

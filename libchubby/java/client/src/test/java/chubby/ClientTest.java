@@ -10,6 +10,7 @@ import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import chubby.internal.Wire;
 import chubby.testing.DevCell;
 import java.io.IOException;
 import java.time.Duration;
@@ -128,6 +129,21 @@ class ClientTest {
         refused(ErrorCode.NOT_EMPTY, "", () -> client.delete("/ls/local/files"));
         assertTrue(client.delete(path));
         assertFalse(client.delete(path));
+    }
+
+    @Test
+    void aZnodeIsReadAndListedButNotChanged() throws Exception {
+        String root = "/ls/local/zookeeper";
+        Handle.open(client.lock("/ls/local/gateway").handle.session, Wire.OpenRequest.newBuilder()
+                .setPath(root).setRead(true).setWrite(true).setKind(Wire.NodeKind.NODE_ZNODE)
+                .setCreate(Wire.OpenRequest.Create.CREATE_MUST), Deadline.after(HANG));
+        assertEquals("", client.read(root).orElseThrow().text());
+        assertTrue(client.list("/ls/local").contains("zookeeper"));
+        assertEquals(List.of(), client.list(root));
+        for (String path : List.of(root, root + "/a/b")) {
+            refused(ErrorCode.WRONG_KIND, "", () -> client.write(path, utf8("")));
+            refused(ErrorCode.WRONG_KIND, "", () -> client.lock(path));
+        }
     }
 
     @Test
