@@ -440,6 +440,36 @@ static void look_at_version(const struct diagnosis *p, const struct asked *a, st
 		     (int)s->version.size, (const char *)s->version.data, PROJECT_VERSION);
 }
 
+/* ---- gateways ------------------------------------------------------------------------------- */
+
+/* Only a master knows the gateways. A cell without znodes has no use for them. */
+static void look_at_gateways(const struct diagnosis *p, struct findings *f)
+{
+	const struct reply *known = &p->known->reply;
+	const uint64_t clients = known->status.guest_count;
+	const uint32_t gateways = known->status.gateway_count;
+	const char *plural = clients == 1 ? "" : "s";
+
+	if (!status_leads(p->known) || known->status.znode_count == 0)
+		return;
+	if (clients == 0)
+		find(f, VERDICT_OK, "gateways", NULL, "%" PRIu32 " %s no client", gateways,
+		     gateways == 1 ? "gateway serves" : "gateways serve");
+	else if (gateways == 0)
+		find(f, VERDICT_WRONG, "gateways",
+		     "start them, before the sessions expire; if the master is new, ask again",
+		     "no gateway serves the %" PRIu64 " client%s of ZooKeeper", clients, plural);
+	else if (gateways == 1)
+		find(f, VERDICT_NOTE, "gateways",
+		     "start a second one on another machine, and give the clients both addresses",
+		     "1 gateway serves %" PRIu64 " client%s: if it fails, their sessions expire",
+		     clients, plural);
+	else
+		find(f, VERDICT_OK, "gateways", NULL,
+		     "%" PRIu32 " gateways serve %" PRIu64 " client%s", gateways, clients, plural);
+	f->told = false;
+}
+
 /* ---- names and this machine ----------------------------------------------------------------- */
 
 static void look_at_names(const struct diagnosis *p, struct findings *f)
@@ -578,6 +608,7 @@ static void examine(struct diagnosis *p, struct findings *f)
 		look_at_moves(p, f);
 		look_at_distance(p, f);
 		look_at_each(p, f);
+		look_at_gateways(p, f);
 	} else {
 		tell_silence(p, f);
 	}
@@ -619,8 +650,8 @@ const struct command command_doctor = {
 	.synopsis = "",
 	.summary = "what is wrong, or soon will be, and what to do",
 	.details = "Looks at redundancy, versions, clocks, disks, open files, certificates,\n"
-		   "web ports, names and damaged files of all replicas, and at this machine's\n"
-		   "clock. Exit status 0 if nothing is wrong, 1 if something is, 69 if no\n"
-		   "replica answers.\n",
+		   "web ports, names and damaged files of all replicas, at the gateways, and\n"
+		   "at this machine's clock. Exit status 0 if nothing is wrong, 1 if something\n"
+		   "is, 69 if no replica answers.\n",
 	.run = doctor_main,
 };

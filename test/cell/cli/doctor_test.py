@@ -8,6 +8,8 @@ import time
 from lib import cell as cells
 from lib.cases import case
 from lib.doctor import doctor, found, has_advice
+from lib.gateway import Gateway
+from lib.zookeeper_wire import Client
 from lib import clock_shim
 from lib import replica_files
 
@@ -203,6 +205,28 @@ def backups():
         assert "chubby backup FILE" in failed["advice"], failed
         os.mkdir(shelf)
         cells.wait_for("a good one", lambda: found(doctor(cell)[2], "backups", "ok"))
+
+
+@case
+def gateways():
+    """ZooKeeper's clients need two gateways; a cell without znodes hears nothing of them"""
+    def said():
+        findings = [x for x in doctor(cell)[2] if x["about"] == "gateways"]
+        has_advice(findings)
+        return [(x["verdict"], x["finding"].partition(":")[0]) for x in findings]
+
+    def wait_said(*finding):
+        cells.wait_for(finding[1], lambda: said() == [finding])
+
+    with cells.Cell(1) as cell:
+        assert said() == []
+        with Gateway(cell, "--max-session-timeout", "2m") as first:
+            wait_said("ok", "1 gateway serves no client")
+            with Client(first.address, 120000), Client(first.address, 120000):
+                wait_said("note", "1 gateway serves 2 clients")
+                with Gateway(cell):
+                    wait_said("ok", "2 gateways serve 2 clients")
+        wait_said("wrong", "no gateway serves the 2 clients of ZooKeeper")
 
 
 @case
