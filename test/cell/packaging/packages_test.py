@@ -81,6 +81,7 @@ start() {
     await begun
 }
 case $words in
+*" chubby-gateway.service "*) exit 3 ;;
 *" is-active "*) running ;;
 *" try-restart "*) running && { stop; start; } ;;
 *" stop "*) stop ;;
@@ -427,7 +428,8 @@ def contents():
                        "/usr/share/fish/vendor_completions.d/chubby.fish"],
             "chubbyd": ["/usr/bin/chubbyd", "/usr/share/man/man8/chubbyd.8.gz",
                         "/lib/systemd/system/chubbyd.service", "/usr/lib/sysusers.d/chubbyd.conf",
-                        "/etc/chubby/chubbyd.conf"],
+                        "/etc/chubby/chubbyd.conf", "/etc/chubby/chubby-gateway.conf",
+                        "/lib/systemd/system/chubby-gateway.service"],
             "python3-chubby": ["/usr/lib/python3/dist-packages/chubby/py.typed"],
             "libchubby-dev": ["/usr/include/chubby.h", "/usr/share/man/man3/chubby_lock.3.gz",
                               "/usr/share/chubby/proto/chubby/v1/chubby.proto",

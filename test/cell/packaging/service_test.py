@@ -1,5 +1,5 @@
 """deploy/chubbyd.service: how well its sandbox closes, that a replica has room in it, and what it
-tells systemd. deploy/chubbyd.conf: that it explains every setting.
+tells systemd. deploy/chubbyd.conf: that it explains every setting. The gateway's two files too.
 """
 import os
 import re
@@ -16,6 +16,7 @@ from lib.cases import case
 DEPLOY = os.path.join(cells.TOP, "deploy")
 UNIT = os.path.join(DEPLOY, "chubbyd.service")
 CONF = os.path.join(DEPLOY, "chubbyd.conf")
+GATEWAY = os.path.join(DEPLOY, "chubby-gateway")
 
 
 def analyze(*arguments):
@@ -26,10 +27,13 @@ def analyze(*arguments):
 
 @case
 def rating():
-    """systemd rates the sandbox OK or better"""
-    said = analyze("security", "--offline=true", UNIT)
-    exposure, word = re.search(r"Overall exposure level for \S+: ([\d.]+) (\w+)", said).groups()
-    assert float(exposure) < 2.0 and word in ("OK", "SAFE", "PERFECT"), said
+    """systemd rates the sandbox OK or better, and the gateway's no worse"""
+    def exposure_of(unit):
+        said = analyze("security", "--offline=true", unit)
+        exposure, word = re.search(r"Overall exposure level for \S+: ([\d.]+) (\w+)", said).groups()
+        assert word in ("OK", "SAFE", "PERFECT"), said
+        return float(exposure)
+    assert exposure_of(f"{GATEWAY}.service") <= exposure_of(UNIT) < 2.0
 
 
 def filtered():
@@ -209,3 +213,22 @@ def explained():
                             f"{directory}/none"], capture_output=True, text=True, timeout=30,
                            check=False)
         assert r.returncode == 1 and "holds no replica" in r.stderr, r
+
+
+@case
+def gateway_explained():
+    """deploy/chubby-gateway.conf has each setting, and the gateway takes its defaults"""
+    said = subprocess.run([cells.CHUBBYD, "gateway", "--help"], capture_output=True, text=True,
+                          check=True).stdout
+    settings = set(re.findall(r"--([a-z-]+) [A-Zy]", said)) - {"config"} | {"super-digest"}
+    with open(f"{GATEWAY}.conf", encoding="utf-8") as f:
+        text = f.read()
+    explained_ones = re.findall(r"(?m)^#?([a-z-]+) = ", text)
+    assert sorted(explained_ones) == sorted(settings), set(explained_ones) ^ settings
+    with tempfile.NamedTemporaryFile("w", encoding="utf-8") as f:
+        f.write(re.sub(r"(?m)^#(?!tls |zookeeper-tls |super-digest )([a-z-]+ = )", r"\1", text))
+        f.flush()
+        # The check asks no cell, and takes no port.
+        r = subprocess.run([cells.CHUBBYD, "gateway", "--check", "--config", f.name], env={},
+                           capture_output=True, text=True, timeout=30, check=False)
+    assert r.returncode == 0, r

@@ -1,5 +1,5 @@
-"""deploy/chubbyd.service under a real systemd, in a container of its own: this machine's files
-behind an overlay, and no network. What happens there leaves nothing behind.
+"""The services of a replica and a gateway under a real systemd, in a container of its own: this
+machine's files behind an overlay, and no network. What happens there leaves nothing behind.
 """
 import os
 import shutil
@@ -29,10 +29,10 @@ StandardError=file:/test/err
 
 SCRIPT = """
 cp /test/chubbyd /test/chubby /usr/bin
-getent passwd chubby >/dev/null || useradd --system --no-create-home chubby
+systemd-sysusers /test/chubbyd.sysusers
 mkdir -p /etc/chubby /etc/systemd/system/chubbyd.service.d
-cp /test/chubbyd.conf /etc/chubby
-cp /test/chubbyd.service /etc/systemd/system
+cp /test/chubbyd.conf /test/chubby-gateway.conf /etc/chubby
+cp /test/chubbyd.service /test/chubby-gateway.service /etc/systemd/system
 ip link set lo up
 rm -rf /var/lib/chubby
 chubbyd init --cell s --out /made --replica 1=127.0.0.1:7401,127.0.0.1:7501,127.0.0.1:7601
@@ -40,12 +40,12 @@ export CHUBBY_SERVERS=127.0.0.1:7401 CHUBBY_CELL=s
 
 # Its name, and the exit status of the command.
 tell() { name=$1; shift; timeout 25 "$@"; echo "$name $?" >>/test/told; }
-set_to() { sed -i "s|^#\\?$1 = .*|$1 = $2|" /etc/chubby/chubbyd.conf; }
+set_to() { sed -i "s|^#\\?$1 = .*|$1 = $2|" "/etc/chubby/${3:-chubbyd}.conf"; }
 # Waits for the file; tell() gives up after 25 seconds.
 backup_made() { until ls /mnt/nas/chubby/*.backup; do sleep 0.1; done; }
 # Waits for a line, since audit log and journal are written a moment later.
 audited() { until grep -q "$1" /var/log/chubby.log; do sleep 0.1; done; }
-logged() { until journalctl -u chubbyd | grep -q "$1"; do sleep 0.1; done; }
+logged() { until journalctl -u "${2:-chubbyd}" | grep -q "$1"; do sleep 0.1; done; }
 export -f backup_made audited logged
 
 cp -r /made/1 /var/lib/chubby
@@ -78,6 +78,27 @@ tell serves-after-slip chubby cat /ls/s/a
 set_to lease-ms 500
 tell reload systemctl reload chubbyd
 
+# A gateway, with TLS for its clients.
+chubby pki init /ca --cell s
+chubby pki issue replica 1 127.0.0.1 --pki /ca --out /etc/chubby/gateway
+chubby pki issue client a --pki /ca --out /a
+chown -R chubby-gateway: /etc/chubby/gateway
+set_to servers $CHUBBY_SERVERS chubby-gateway
+set_to zookeeper-tls /etc/chubby/gateway/client-port chubby-gateway
+tell gateway systemctl start chubby-gateway
+tell gateway-has-root chubby stat /ls/s/zookeeper/zookeeper/config
+tell gateway-answers sh -c 'printf ruok | openssl s_client -quiet -connect 127.0.0.1:2181 \\
+    -cert /a/tls.crt -key /a/tls.key | grep imok'
+gateway=$(systemctl show --property MainPID --value chubby-gateway)
+tell gateway-writes nsenter --mount --target $gateway touch /srv/file
+tell gateway-reads-data setpriv --reuid "$(stat -c %u /proc/$gateway)" ls /var/lib/chubby
+set_to max-connections many chubby-gateway
+tell gateway-slip systemctl reload chubby-gateway
+set_to max-connections 7 chubby-gateway
+tell gateway-reload systemctl reload chubby-gateway
+tell gateway-has-reloaded bash -c 'logged "changed max-connections" chubby-gateway'
+systemctl stop chubby-gateway
+
 # To a larger disk: by a link, and by the settings.
 systemctl stop chubbyd
 mkdir /data
@@ -105,15 +126,17 @@ set_to data /home/chubby
 tell hidden systemctl start chubbyd
 journalctl --sync
 tell hidden-and-why bash -c 'logged "sandbox .*ProtectHome=no"'
-journalctl -u chubbyd --no-pager -o cat >/test/log
+journalctl -u chubbyd -u chubby-gateway --no-pager -o cat >/test/log
 """
 
-NOT_ZERO = {"etc-is-closed", "usr-is-closed", "slip", "hidden"}
+NOT_ZERO = {"etc-is-closed", "usr-is-closed", "slip", "hidden", "gateway-writes",
+            "gateway-reads-data", "gateway-slip"}
 
 
 def boot(at):
     for name in ("build/daemon/chubbyd", "build/cli/chubby", "deploy/chubbyd.conf",
-                 "deploy/chubbyd.service"):
+                 "deploy/chubbyd.service", "deploy/chubby-gateway.conf",
+                 "deploy/chubby-gateway.service", "deploy/debian/chubbyd.sysusers"):
         path = os.path.join(TOP, name) if name.startswith("deploy") else \
             os.path.join(cells.BUILD, name.removeprefix("build/"))
         shutil.copy(path, at)
@@ -133,7 +156,8 @@ def boot(at):
 
 @case
 def service():
-    """the service starts where its disks are away, elsewhere, links or root's; a slip is told"""
+    """the service starts where its disks are away, elsewhere, links or root's; a slip is told;
+    a gateway serves in its sandbox, and is reloaded"""
     cases.needs_root("start a container")
     cases.needs("systemd-nspawn")
     with tempfile.TemporaryDirectory(prefix="chubby-systemd-") as at:
