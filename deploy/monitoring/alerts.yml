@@ -1,6 +1,6 @@
 # Alerts for a cell, for Prometheus. Each says in a sentence what to do, and `runbook` names its part
 # of the manual. They expect the job `chubby` as deploy/monitoring/prometheus.yml has it: all replicas
-# of a cell have its name in the label `cell`.
+# of a cell have its name in the label `cell`. So have its gateways, in the job `chubby-gateway`.
 # severity: page = wake somebody; ticket = somebody looks on the next day.
 groups:
   - name: chubby
@@ -128,7 +128,10 @@ groups:
           runbook: docs/operations.md#chubbyclockrunsaway
 
       - alert: ChubbyCertificateEnds
-        expr: chubby_certificate_expires_seconds < 7 * 86400
+        expr: >-
+          (chubby_certificate_expires_seconds
+           or label_replace(chubby_gateway_certificate_expires_seconds, "port", "zookeeper", "", ""))
+          < 7 * 86400
         labels: {severity: page}
         annotations:
           summary: "The certificate of {{ $labels.instance }} for {{ $labels.port }} expires in {{ $value | humanizeDuration }}."
@@ -171,3 +174,33 @@ groups:
           summary: "Replica {{ $labels.instance }} has used {{ $value | humanizePercentage }} of its file descriptors."
           action: "Raise LimitNOFILE in the service, and restart this replica."
           runbook: docs/operations.md#chubbyfewdescriptors
+
+      - alert: ChubbyNoGateway
+        # Without a master no gateway is ready, and ChubbyNoMaster says why.
+        expr: >-
+          count by (cell) (up{job="chubby-gateway"})
+          unless on (cell) chubby_gateway_ready == 1
+          unless on (cell) max by (cell) (chubby_known_master) == 0
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: "No gateway of cell {{ $labels.cell }} serves: ZooKeeper's clients lose their sessions."
+          action: "Start the gateways. One that runs says in its log why it is not ready."
+          runbook: docs/operations.md#chubbynogateway
+
+      - alert: ChubbyGatewayDown
+        expr: up{job="chubby-gateway"} == 0 or chubby_gateway_ready == 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Gateway {{ $labels.instance }} of cell {{ $labels.cell }} does not serve."
+          action: "Start it. If it runs, its log says why it is not ready."
+          runbook: docs/operations.md#chubbygatewaydown
+
+      - alert: ChubbyGatewayFull
+        expr: increase(chubby_gateway_refused_connections_total{reason!="tls"}[10m]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "Gateway {{ $labels.instance }} refuses connections, for the reason {{ $labels.reason }}."
+          action: "Find a program that leaks connections, raise the limit, or add a gateway."
+          runbook: docs/operations.md#chubbygatewayfull

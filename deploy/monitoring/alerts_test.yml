@@ -35,6 +35,11 @@ tests:
       - {series: 'chubby_refusals_total{job="chubby",cell="c",instance="1",reason="RESOURCE_EXHAUSTED"}', values: '1x200'}
       - {series: 'chubby_open_files{job="chubby",cell="c",instance="1"}', values: '100x200'}
       - {series: 'chubby_open_files_limit{job="chubby",cell="c",instance="1"}', values: '1000x200'}
+      - {series: 'up{job="chubby-gateway",cell="c",instance="g"}', values: '1x200'}
+      - {series: 'chubby_gateway_ready{job="chubby-gateway",cell="c",instance="g"}', values: '1x200'}
+      - {series: 'chubby_gateway_certificate_expires_seconds{job="chubby-gateway",cell="c",instance="g"}', values: '5e6x200'}
+      - {series: 'chubby_gateway_refused_connections_total{job="chubby-gateway",cell="c",instance="g",reason="limit"}', values: '3x200'}
+      - {series: 'chubby_gateway_refused_connections_total{job="chubby-gateway",cell="c",instance="g",reason="tls"}', values: '0+1x200'}
     promql_expr_test:
       - {expr: 'count(ALERTS) or vector(0)', eval_time: 60m, exp_samples: [{labels: '{}', value: 0}]}
 
@@ -251,3 +256,45 @@ tests:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 30m
         exp_samples: [{labels: '{alertname="ChubbyFewDescriptors"}', value: 1}]
+  - name: of three gateways one is down, and one is not ready
+    interval: 30s
+    input_series:
+      - {series: 'up{job="chubby-gateway",cell="c",instance="g"}', values: '0x200'}
+      - {series: 'up{job="chubby-gateway",cell="c",instance="h"}', values: '1x200'}
+      - {series: 'up{job="chubby-gateway",cell="c",instance="i"}', values: '1x200'}
+      - {series: 'chubby_gateway_ready{job="chubby-gateway",cell="c",instance="h"}', values: '0x200'}
+      - {series: 'chubby_gateway_ready{job="chubby-gateway",cell="c",instance="i"}', values: '1x200'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="ChubbyGatewayDown"}', value: 2}]
+  - name: no gateway serves, in a cell with a master and in one without
+    interval: 30s
+    input_series:
+      - {series: 'up{job="chubby-gateway",cell="c",instance="g"}', values: '0x200'}
+      - {series: 'up{job="chubby-gateway",cell="c",instance="h"}', values: '1x200'}
+      - {series: 'chubby_gateway_ready{job="chubby-gateway",cell="c",instance="h"}', values: '0x200'}
+      - {series: 'chubby_known_master{job="chubby",cell="c",instance="1"}', values: '1x200'}
+      - {series: 'up{job="chubby-gateway",cell="d",instance="i"}', values: '1x200'}
+      - {series: 'chubby_gateway_ready{job="chubby-gateway",cell="d",instance="i"}', values: '0x200'}
+      - {series: 'chubby_known_master{job="chubby",cell="d",instance="2"}', values: '0x200'}
+    promql_expr_test:
+      - expr: 'count by (alertname, cell) (ALERTS{alertstate="firing"})'
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="ChubbyNoGateway",cell="c"}', value: 1}]
+  - name: a gateway refuses connections
+    interval: 30s
+    input_series:
+      - {series: 'chubby_gateway_refused_connections_total{job="chubby-gateway",cell="c",instance="g",reason="files"}', values: '0x20 4x200'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 15m
+        exp_samples: [{labels: '{alertname="ChubbyGatewayFull"}', value: 1}]
+  - name: the certificate of a gateway expires
+    interval: 30s
+    input_series:
+      - {series: 'chubby_gateway_certificate_expires_seconds{job="chubby-gateway",cell="c",instance="g"}', values: '86400x200'}
+    promql_expr_test:
+      - expr: 'count by (alertname, port) (ALERTS{alertstate="firing"})'
+        eval_time: 5m
+        exp_samples: [{labels: '{alertname="ChubbyCertificateEnds",port="zookeeper"}', value: 1}]

@@ -8,3 +8,9 @@ scrape_configs:
     static_configs:
       - targets: ["127.0.0.1:7601", "127.0.0.1:7602", "127.0.0.1:7603", "127.0.0.1:7604", "127.0.0.1:7605"]
         labels: {cell: local}
+  # Gateways for ZooKeeper's clients, at their `listen-web`.
+  #- job_name: chubby-gateway
+  #  scrape_interval: 10s
+  #  static_configs:
+  #    - targets: ["127.0.0.1:7600"]
+  #      labels: {cell: local}
