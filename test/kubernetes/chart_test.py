@@ -1,9 +1,11 @@
 """deploy/helm/chubby and the examples of deploy/kubernetes, in the cluster of cluster.py: the life
 of one cell, from empty volumes to a second installation."""
+import contextlib
 import glob
 import json
 import os
 import re
+import ssl
 import time
 
 import yaml
@@ -11,6 +13,7 @@ import yaml
 from lib import cases
 from lib.cases import case
 from lib.cell import TOP
+from lib.zookeeper_wire import Client, Closed
 
 import charts
 from charts import CHART, EXAMPLES, Cell
@@ -47,6 +50,27 @@ def refusal(c, thing, user=None):
     return None
 
 
+def endpoints(c, namespace, service):
+    """Returns the addresses and ports to which a Service leads."""
+    slices = c.all("discovery.k8s.io/v1", "EndpointSlice", namespace,
+                   f"kubernetes.io/service-name={service}")
+    return [(e["addresses"][0], s["ports"][0]["port"]) for s in slices
+            for e in s["endpoints"] or [] if e["conditions"]["ready"]]
+
+
+def scraped(c, name):
+    """Returns the address, the port and the metrics of each pod of a PodMonitor."""
+    def scrape(pod):
+        port, = (p["containerPort"] for p in pod.containers[0].spec["ports"]
+                 if p["name"] == monitor["podMetricsEndpoints"][0]["port"])
+        metrics = c.wait_for("metrics", lambda: fetch(pod.address, port, "/metrics"))
+        return pod.address, port, metrics
+
+    monitor = c.get("monitoring.coreos.com/v1", "PodMonitor", "locks", name)["spec"]
+    return [scrape(pod)
+            for pod in c.kubelet.find("locks", "app=" + monitor["selector"]["matchLabels"]["app"])]
+
+
 def tokens_grow(cell):
     tokens.append(cell.token())
     assert tokens == sorted(set(tokens)), tokens
@@ -62,7 +86,8 @@ def sources(c):
     assert chart["version"] == chart["appVersion"] == version, chart
     for path in glob.glob(f"{EXAMPLES}/*.yaml"):
         assert set(re.findall(r"image: (.*)", read(path))) == {f"chubby:{version}"}, path
-    for wrong in "replicas=4", "replica=3", "cell=a'b", "applications={a;b}", "backups.every=often":
+    for wrong in ("replicas=4", "replica=3", "cell=a'b", "applications={a;b}",
+                  "backups.every=often", "gateway.replicas=0"):
         r = c.tool("helm", "template", CHART, "--set", wrong, check=False)
         assert r.returncode != 0 and "schema" in r.stderr, (wrong, r)
 
@@ -77,7 +102,7 @@ def options(c):
         "backups": {"enabled": False}, "spread": {"nodes": "preferred"}, "desk": {"enabled": False},
         "nodeSelector": {"disk": "fast"}, "tolerations": [{"operator": "Exists"}],
         "priorityClassName": "high", "podAnnotations": {"a": "b"},
-        "settings": {"log-level": "debug"},
+        "settings": {"log-level": "debug"}, "gateway": {"enabled": True},
         "networkPolicy": {"metricsFrom": [], "clientsFrom": [{"podSelector": {}}]}}))
     text = c.tool("helm", "-n", "options", "template", CHART, "--values", values).stdout
     c.tool("kubectl", "create", "--dry-run=server", "--validate=strict", "-f", "-", text=text)
@@ -108,15 +133,10 @@ def install(c):
 @case
 def monitoring(c):
     """the PodMonitor's port has metrics but no status page; the rules are those of alerts.yml"""
-    monitor = c.get("monitoring.coreos.com/v1", "PodMonitor", "locks", "chubby")["spec"]
-    pods = c.kubelet.find("locks", "app=" + monitor["selector"]["matchLabels"]["app"])
+    pods = scraped(c, "chubby")
     assert len(pods) == 3, pods
-    for pod in pods:
-        port, = (p["containerPort"] for p in pod.containers[0].spec["ports"]
-                 if p["name"] == monitor["podMetricsEndpoints"][0]["port"])
-        assert "chubby_is_master" in c.wait_for("metrics",
-                                                lambda: fetch(pod.address, port, "/metrics"))
-        assert fetch(pod.address, port, "/status.json") is None
+    for address, port, metrics in pods:
+        assert "chubby_is_master" in metrics and fetch(address, port, "/status.json") is None
     assert c.get("monitoring.coreos.com/v1", "PrometheusRule", "locks", "chubby")["spec"] == \
         yaml.safe_load(read(f"{TOP}/deploy/monitoring/alerts.yml"))
 
@@ -175,6 +195,44 @@ def rights(c):
 
 
 @case
+def gateways(c):
+    """the Service `zookeeper` leads to two gateways, which need a certificate; an application
+    reaches the znodes only through them; a session outlasts a rollout to plaintext"""
+    def deploy(values):
+        cell.helm("upgrade", *APPLICATIONS, "--set", f"gateway.enabled=true,{values}", *charts.WAIT)
+        return c.wait_for("two gateways behind the Service", serving)
+
+    def serving():
+        pods = c.kubelet.find("locks", "app=chubby-gateway")
+        ends = endpoints(c, "locks", "zookeeper")
+        return len(ends) == 2 and {a for a, _ in ends} == {pod.address for pod in pods} and \
+            [f"{address}:{port}" for address, port in ends]
+
+    cell, files = Cell(c, "locks"), c.kubelet.find("shop", "run=client")[0].volumes["tls"]
+    assert not c.all("v1", "Pod", "locks", "app=chubby-gateway")
+    first, second = deploy("gateway.settings.max-session-timeout=2m")
+    tls = ssl.create_default_context(cafile=f"{files}/ca.crt")
+    tls.check_hostname = False  # The Service's own address is not played.
+    with contextlib.suppress(Closed, ssl.SSLError), Client(first, tls=tls):
+        raise AssertionError("a client without a certificate was served")
+    tls.load_cert_chain(f"{files}/tls.crt", f"{files}/tls.key")
+    with Client(first, 120000, tls=tls) as owner, Client(second, tls=tls) as reader:
+        assert ("DNS", "zookeeper.locks.svc") in owner.socket.getpeercert()["subjectAltName"]
+        assert owner.timeout_ms == 120000
+        owner.create("/owner", b"shop", flags=1)
+        assert reader.get("/owner")[0] == b"shop"
+    path = "/ls/berlin/gateway/zookeeper/owner"
+    assert cell.chubby("cat", path) == "shop"
+    r = c.kubelet.find("shop", "run=client")[0].containers[0].run("chubby", "cat", path)
+    assert r.returncode == charts.NO_PERMISSION, r
+    assert "chubby_gateway_ready 1" in scraped(c, "chubby-gateway")[0][2]
+
+    first, _ = deploy("gateway.tls=false")
+    with Client(first, resumes=owner) as again:
+        assert again.get("/owner")[1].owner == owner.session
+
+
+@case
 def cronjob(c):
     """of three jobs of the example's CronJob, two of them at once, one runs the command"""
     c.tool("kubectl", "apply", "-f", f"{EXAMPLES}/cronjob.yaml", "-f", f"{EXAMPLES}/leader.yaml")
@@ -198,10 +256,7 @@ def leader(c):
         return c.kubelet.find("shop", "app=billing")
 
     def leading(old=()):
-        slices = c.all("discovery.k8s.io/v1", "EndpointSlice", "shop",
-                       "kubernetes.io/service-name=billing")
-        ends = [(e["addresses"][0], s["ports"][0]["port"]) for s in slices
-                for e in s["endpoints"] or [] if e["conditions"]["ready"]]
+        ends = endpoints(c, "shop", "billing")
         for pod in pods():
             said = re.findall(r"leading with token (\d+)\n", pod.containers[-1].log())
             if said and pod not in old and [address for address, _ in ends] == [pod.address]:

@@ -48,9 +48,21 @@ resources:
 # Further settings of chubbyd, such as lease-ms: 1000. `man chubbyd` lists them.
 settings: {}
 
+# Gateways for ZooKeeper's clients, behind the Service zookeeper.NAMESPACE.svc:2181.
+gateway:
+  enabled: false
+  replicas: 2
+  # Clients show a certificate of the cell's authority. Without TLS only the NetworkPolicy keeps
+  # strangers out.
+  tls: true
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+  # Further settings, such as max-connections: 20000. `man chubbyd-gateway` lists them.
+  settings: {}
+
 networkPolicy:
   enabled: true
-  # Who may reach the client port, beside the cell's namespace and the applications.
+  # Who may reach the replicas and gateways, beside the cell's namespace and the applications.
   clientsFrom: []
   # Who may read the metrics.
   metricsFrom:

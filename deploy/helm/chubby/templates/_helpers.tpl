@@ -18,6 +18,23 @@ chubby-{{ .Values.cell }}
 {{- end -}}
 {{- end }}
 
+{{/* Whom a NetworkPolicy admits as clients. */}}
+{{- define "chubby.clientsFrom" -}}
+- podSelector: {}
+{{- range .Values.applications }}
+- namespaceSelector:
+    matchLabels: {kubernetes.io/metadata.name: {{ quote . }}}
+{{- end }}
+{{- range .Values.networkPolicy.clientsFrom }}
+- {{ toJson . }}
+{{- end }}
+{{- end }}
+
+{{/* The option for a list of a setting's name and value. Helm would print a large number as 2e+06. */}}
+{{- define "chubby.setting" -}}
+{{ printf "--%s=%v" (first .) (kindIs "string" (last .) | ternary (last .) (int64 (last .))) | quote }}
+{{- end }}
+
 {{/* What all pods have. */}}
 {{- define "chubby.pod" -}}
 automountServiceAccountToken: false

@@ -25,4 +25,13 @@ restartPolicy: OnFailure
             chubby acl set $root/ns/$name --read ns-$name --write ns-$name --change administer
         done
         {{- end }}
+        {{- if .Values.gateway.enabled }}
+        # The gateways cannot start before this. In the cell's root they could make their znodes
+        # before it has ACLs.
+        chubby mkdir -p /ls/$CHUBBY_CELL/gateway
+        {{- if .Values.certManager.namespace }}
+        chubby put $root/acl/gateway "spiffe://$CHUBBY_CELL/gateway/kubernetes"
+        chubby acl set $root/gateway --read gateway --write gateway --change administer
+        {{- end }}
+        {{- end }}
 {{- end }}

@@ -36,14 +36,7 @@ spec:
             matchLabels: {app: chubby}
     - ports: [{port: 7401}]
       from:
-        - podSelector: {}
-        {{- range .Values.applications }}
-        - namespaceSelector:
-            matchLabels: {kubernetes.io/metadata.name: {{ quote . }}}
-        {{- end }}
-        {{- range .Values.networkPolicy.clientsFrom }}
-        - {{ toJson . }}
-        {{- end }}
+        {{- include "chubby.clientsFrom" . | nindent 8 }}
     {{- with .Values.networkPolicy.metricsFrom }}
     - ports: [{port: 7601}]
       from: {{ toJson . }}
@@ -117,7 +110,7 @@ spec:
             - --backup-keep={{ int .Values.backups.keep }}
             {{- end }}
             {{- range $key, $value := .Values.settings }}
-            - {{ printf "--%s=%v" $key (kindIs "string" $value | ternary $value (int64 $value)) | quote }}
+            - {{ include "chubby.setting" (list $key $value) }}
             {{- end }}
           env:
             - name: POD_NAME

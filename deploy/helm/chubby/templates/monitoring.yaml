@@ -1,25 +1,27 @@
-{{- if and .Values.monitoring.enabled (.Capabilities.APIVersions.Has "monitoring.coreos.com/v1") -}}
+{{- if and .Values.monitoring.enabled (.Capabilities.APIVersions.Has "monitoring.coreos.com/v1") }}
+{{- range $job := .Values.gateway.enabled | ternary (list "chubby" "chubby-gateway") (list "chubby") }}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: chubby
-  namespace: {{ quote .Release.Namespace }}
-  labels: {{ toJson .Values.monitoring.labels }}
+  name: {{ $job }}
+  namespace: {{ quote $.Release.Namespace }}
+  labels: {{ toJson $.Values.monitoring.labels }}
 spec:
   selector:
-    matchLabels: {app: chubby}
+    matchLabels: {app: {{ $job }}}
   podMetricsEndpoints:
     - port: web
       interval: 10s
       # The alerts and the dashboard expect these labels. A pod's name outlasts its address.
       relabelings:
-        - {action: replace, targetLabel: job, replacement: chubby}
-        - {action: replace, targetLabel: cell, replacement: {{ quote .Values.cell }}}
+        - {action: replace, targetLabel: job, replacement: {{ $job }}}
+        - {action: replace, targetLabel: cell, replacement: {{ quote $.Values.cell }}}
         - action: replace
           targetLabel: instance
           sourceLabels: [__meta_kubernetes_pod_name, __meta_kubernetes_namespace]
           separator: .
 ---
+{{- end }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:

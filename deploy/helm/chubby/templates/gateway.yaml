@@ -1,0 +1,115 @@
+{{- if .Values.gateway.enabled }}
+{{- $ns := .Release.Namespace -}}
+# The gateways show this to the cell, and to their clients.
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata: {name: chubby-gateway, namespace: {{ quote $ns }}}
+spec:
+  secretName: chubby-gateway
+  uris: ["spiffe://{{ .Values.cell }}/gateway/kubernetes"]
+  dnsNames: ["zookeeper.{{ $ns }}.svc"]
+  usages: ["digital signature", "server auth", "client auth"]
+  privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
+  issuerRef: {{ include "chubby.clientsIssuer" . }}
+---
+# A session goes on at any gateway, so one address serves for all.
+apiVersion: v1
+kind: Service
+metadata: {name: zookeeper, namespace: {{ quote $ns }}}
+spec:
+  selector: {app: chubby-gateway}
+  ports:
+    - {name: zookeeper, port: 2181}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: chubby-gateway, namespace: {{ quote $ns }}}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: chubby-gateway}
+{{- if .Values.networkPolicy.enabled }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: chubby-gateway, namespace: {{ quote $ns }}}
+spec:
+  podSelector:
+    matchLabels: {app: chubby-gateway}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 2181}]
+      from:
+        {{- include "chubby.clientsFrom" . | nindent 8 }}
+    {{- with .Values.networkPolicy.metricsFrom }}
+    - ports: [{port: 7601}]
+      from: {{ toJson . }}
+    {{- end }}
+{{- end }}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: gateway, namespace: {{ quote $ns }}}
+spec:
+  replicas: {{ int .Values.gateway.replicas }}
+  strategy:
+    rollingUpdate: {maxUnavailable: 0}
+  selector:
+    matchLabels: {app: chubby-gateway}
+  template:
+    metadata:
+      labels: {app: chubby-gateway}
+      {{- with .Values.podAnnotations }}
+      annotations: {{ toJson . }}
+      {{- end }}
+    spec:
+      {{- include "chubby.pod" . | nindent 6 }}
+      {{- with .Values.priorityClassName }}
+      priorityClassName: {{ quote . }}
+      {{- end }}
+      topologySpreadConstraints:
+        {{- range list "kubernetes.io/hostname" "topology.kubernetes.io/zone" }}
+        - topologyKey: {{ . }}
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app: chubby-gateway}
+        {{- end }}
+      containers:
+        - name: gateway
+          {{- include "chubby.container" . | nindent 10 }}
+          args:
+            - gateway
+            - --zookeeper=0.0.0.0:2181
+            - --zookeeper-root=/ls/{{ .Values.cell }}/gateway/zookeeper
+            {{- if .Values.gateway.tls }}
+            - --zookeeper-tls=/tls
+            {{- else }}
+            - --insecure-plaintext-beyond-loopback=yes
+            {{- end }}
+            - --cell={{ .Values.cell }}
+            - --servers={{ include "chubby.servers" . }}
+            - --tls=/tls
+            - --listen-web=0.0.0.0:7601
+            - --plaintext-web-beyond-loopback=yes
+            {{- range $key, $value := .Values.gateway.settings }}
+            - {{ include "chubby.setting" (list $key $value) }}
+            {{- end }}
+          ports:
+            - {name: zookeeper, containerPort: 2181}
+            - {name: web, containerPort: 7601}
+          # Ready while it reaches the cell. A new start helps only where its loop hangs.
+          readinessProbe:
+            httpGet: {path: /healthz, port: web}
+            periodSeconds: 2
+          livenessProbe:
+            httpGet: {path: /livez, port: web}
+            periodSeconds: 10
+            failureThreshold: 3
+          resources: {{ toJson .Values.gateway.resources }}
+          volumeMounts:
+            - {name: tls, mountPath: /tls, readOnly: true}
+      volumes:
+        - name: tls
+          secret: {secretName: chubby-gateway, defaultMode: 0440}
+{{- end }}
