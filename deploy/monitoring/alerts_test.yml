@@ -221,14 +221,6 @@ tests:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 30m
         exp_samples: [{labels: '{alertname="ChubbyBackupFails"}', value: 1}]
-  - name: there is no newer backup
-    interval: 30s
-    input_series:
-      - {series: 'chubby_backup_last_success_timestamp_seconds{job="chubby",cell="c",instance="1"}', values: '100x6000'}
-    promql_expr_test:
-      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
-        eval_time: 49h
-        exp_samples: [{labels: '{alertname="ChubbyBackupFails"}', value: 1}]
   - name: locks were lost
     interval: 30s
     input_series:

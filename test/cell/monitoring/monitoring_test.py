@@ -30,7 +30,8 @@ def alerts():
 def rules():
     """promtool finds that each trouble raises its own alarm, and a healthy cell none"""
     cases.needs("promtool")
-    for words in (["check", "config", "prometheus.yml"], ["test", "rules", "alerts_test.yml"]):
+    for words in (["check", "config", "prometheus.yml"],
+                  ["test", "rules", "alerts_test.yml", "alerts_days_test.yml"]):
         r = subprocess.run(["promtool", *words], cwd=MONITORING, capture_output=True, text=True,
                            timeout=60)
         assert r.returncode == 0, r.stdout + r.stderr
