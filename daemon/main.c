@@ -23,6 +23,8 @@ static const char usage_text[] =
 	"       chubbyd verify FILE                  is a backup whole, and what is in it?\n"
 	"       chubbyd restore FILE --replica ID=CLIENT,PEER[,WEB] ... --out DIR\n"
 	"                                            a new cell with the contents of a backup\n"
+	"       chubbyd import-zookeeper HOST:PORT,...\n"
+	"                                            copy the nodes of a ZooKeeper into a cell\n"
 	"       chubbyd version\n"
 	"\n"
 	"chubbyd COMMAND --help says more.\n";
@@ -41,6 +43,8 @@ int main(int argc, char **argv)
 		return command_verify(argc - 1, argv + 1);
 	if (strcmp(command, "restore") == 0)
 		return command_restore(argc - 1, argv + 1);
+	if (strcmp(command, "import-zookeeper") == 0)
+		return command_import_zookeeper(argc - 1, argv + 1);
 	if (strcmp(command, "join") == 0)
 		return command_join(argc - 1, argv + 1);
 	if (strcmp(command, "reload") == 0)

@@ -12,6 +12,7 @@ subdir('web')
 subdir('blank')
 subdir('zookeeper')
 subdir('gateway')
+subdir('import')
 
 # A library of its own, so that a test can judge clocks that this host does not have.
 clock_watch = static_library('clock_watch', files('replica/common/clock_watch.c', 'config/config.c',
@@ -55,7 +56,7 @@ chubbyd_exe = executable('chubbyd',
         'replica/report/publish.c', 'replica/reader.c', 'replica/readmission.c', 'replica/reload.c',
         'replica/replica.c', 'replica/discovery.c', 'replica/report/service.c', 'replica/report/slow.c', 'replica/snapshots.c', 'replica/start.c', 'replica/report/master_changes.c'),
   include_directories: [lib_inc, daemon_inc],
-  dependencies: [audit_dep, blank_dep, board_dep, clock_watch_dep, half_closed_dep, volume_dep, paxos_dep, cell_dep, engine_dep, store_dep, net_dep, web_dep, wire_dep,
+  dependencies: [audit_dep, blank_dep, board_dep, clock_watch_dep, half_closed_dep, import_dep, volume_dep, paxos_dep, cell_dep, engine_dep, store_dep, net_dep, web_dep, wire_dep,
                  threads_dep, cell_link_dep, zookeeper_dep, chubby_admin_dep, pki_dep],
   install: true)
-install_man('chubbyd.8', 'chubbyd-gateway.8')
+install_man('chubbyd.8', 'chubbyd-gateway.8', 'chubbyd-import-zookeeper.8')

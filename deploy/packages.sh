@@ -47,11 +47,12 @@ PACKAGES_FENCES=(
 	postgresql postgresql-client mariadb-server mariadb-client redis-server redis-tools
 	python3-psycopg2 python3-pymysql python3-redis pgbouncer
 )
-# ZooKeeper, with which the gateway is compared, its clients, and what kazoo's own tests need.
+# ZooKeeper, with which the gateway is compared, its clients, what kazoo's own tests need, and
+# Patroni.
 # shellcheck disable=SC2034
 PACKAGES_ZOOKEEPER=(
 	zookeeper zookeeper-bin libzookeeper-mt-dev
-	python3-kazoo python3-pytest python3-objgraph python3-mock
+	python3-kazoo python3-pytest python3-objgraph python3-mock patroni
 )
 # What test/kubernetes needs beside test/kubernetes/tools. To be installed unstarted.
 # shellcheck disable=SC2034

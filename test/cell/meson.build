@@ -209,6 +209,8 @@ cell_tests = [
 cell_tests += [
   ['zookeeper-curator', 'builds', 1200, '', 'curator'],
   ['zookeeper-faults',  'cell',   1200, '', 'faults'],
+  ['zookeeper-import',  'cell',    900, '', 'import'],
+  ['zookeeper-patroni', 'cell',    900, '', 'patroni'],
 ]
 
 foreach storage : ['postgresql', 'mariadb', 'redis', 'sqlite', 'file']

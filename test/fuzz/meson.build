@@ -12,6 +12,7 @@ fuzz_targets = {
   'frame': [[codec_dep], 20000],
   'handle': [[wire_dep], 20000],
   'http2': [[chubby_client_dep], 20000],
+  'import': [[import_tree_dep], 20000],
   'ini': [[base_dep], 20000],
   'lanes': [[wire_dep], 20000],
   'log': [[store_dep], 300],
@@ -59,6 +60,6 @@ endforeach
 alias_target('fuzz', fuzz_exes)
 
 # Makes the corpora anew: build/test/fuzz/seed test/fuzz/corpus
-executable('seed', 'seed.c', 'seed_http2.c', 'seed_machines.c', 'seed_messages.c', 'seed_zookeeper.c',
+executable('seed', 'seed.c', 'seed_http2.c', 'seed_import.c', 'seed_machines.c', 'seed_messages.c', 'seed_zookeeper.c',
   include_directories: fuzz_inc, implicit_include_directories: false,
   dependencies: [fixtures['transport'], codec_dep, store_dep, fixtures['wire'], zookeeper_dep])

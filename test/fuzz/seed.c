@@ -295,5 +295,6 @@ int main(int argc, char **argv)
 	seed_http2();
 	seed_machines();
 	seed_zookeeper();
+	seed_import();
 	return 0;
 }

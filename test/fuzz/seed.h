@@ -19,5 +19,6 @@ void seed_messages(void);  /* seed_messages.c: requests, replies, frames, entrie
 void seed_http2(void);     /* seed_http2.c: what servers send to clients */
 void seed_machines(void);  /* seed_machines.c: what is fed to state machines and the store */
 void seed_zookeeper(void); /* seed_zookeeper.c: what ZooKeeper's clients send */
+void seed_import(void);    /* seed_import.c: what the source of an import answers */
 
 #endif

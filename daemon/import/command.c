@@ -1,0 +1,189 @@
+/* `chubbyd import-zookeeper`: its options. */
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/os/complain.h"
+#include "base/units.h"
+#include "commands/commands.h"
+#include "import/import.h"
+#include "import/progress.h"
+#include "wire/path.h"
+
+#define TIMEOUT_DEFAULT_NS (30 * NS_PER_S)
+#define TIMEOUT_MAX_MS (INT64_C(3600) * 1000)
+
+static const char help_text[] =
+	"usage: chubbyd import-zookeeper [options] HOST:PORT[,HOST:PORT...]\n"
+	"       chubbyd import-zookeeper [options] --remove-remains\n"
+	"\n"
+	"Copies the lasting nodes of a running ZooKeeper into a cell, with their ACLs, versions,\n"
+	"times and counters. Stop ZooKeeper's clients first. The root must be empty, and gateways\n"
+	"serve nobody meanwhile. After a failure or Ctrl-C the import removes what it has made.\n"
+	"Containers and nodes with a time to live become ordinary nodes.\n"
+	"\n"
+	"  --zookeeper-root PATH  where ZooKeeper's / is (/ls/local/zookeeper)\n"
+	"  --digest-file FILE     lines of USER:PASSWORD, for nodes that not everybody may read\n"
+	"  --dry-run              only read the source, and say whether it fits\n"
+	"  --remove-remains       only remove what a killed import has left\n"
+	"  --timeout TIME         give up when the source or the cell is silent so long (30s)\n"
+	"  --json                 print the result as JSON\n"
+	"  --quiet                show no progress\n" CELL_LINK_HELP "\n"
+	"exit status: 0 done; 1 the source does not fit, or the root is not empty; 64 usage;\n"
+	"69 no answer; 75 the source has changed, or another import runs; 77 not permitted.\n"
+	"chubbyd-import-zookeeper(8) says more.\n";
+
+enum { ROOT = 256, DIGESTS, DRY_RUN, REMOVE, TIMEOUT, JSON, QUIET, SERVERS, CELL, TLS };
+
+static const struct option options[] = {
+	{"zookeeper-root", required_argument, NULL, ROOT},
+	{"digest-file", required_argument, NULL, DIGESTS},
+	{"dry-run", no_argument, NULL, DRY_RUN},
+	{"remove-remains", no_argument, NULL, REMOVE},
+	{"timeout", required_argument, NULL, TIMEOUT},
+	{"json", no_argument, NULL, JSON},
+	{"quiet", no_argument, NULL, QUIET},
+	{"servers", required_argument, NULL, SERVERS},
+	{"cell", required_argument, NULL, CELL},
+	{"tls", required_argument, NULL, TLS},
+	{"help", no_argument, NULL, 'h'},
+	{NULL, 0, NULL, 0},
+};
+
+struct arguments {
+	struct import_settings settings;
+	const char *digest_file;
+	bool json, help;
+	uint8_t secrets[SOURCE_SECRETS_MAX_BYTES + 1];
+};
+
+/* These functions return NULL, or a sentence that the caller frees. */
+
+static char *option_take(struct arguments *a, int option, char **argv)
+{
+	struct import_settings *s = &a->settings;
+	int64_t ms;
+
+	a->help |= option == 'h';
+	a->json |= option == JSON;
+	s->is_dry_run |= option == DRY_RUN;
+	s->only_removes |= option == REMOVE;
+	s->is_quiet |= option == QUIET;
+	switch (option) {
+	case ROOT:
+		s->root = optarg;
+		return NULL;
+	case DIGESTS:
+		a->digest_file = optarg;
+		return NULL;
+	case SERVERS:
+		s->cell.servers = optarg;
+		return NULL;
+	case CELL:
+		s->cell.cell = optarg;
+		return NULL;
+	case TLS:
+		s->cell.tls = optarg;
+		return NULL;
+	case TIMEOUT:
+		if (!duration_parse(optarg, &ms) || ms < 1000 || ms > TIMEOUT_MAX_MS)
+			return mem_strdup("--timeout is a time from 1s to 1h");
+		s->source.timeout_ns = ms * NS_PER_MS;
+		return NULL;
+	default:
+		return option == '?' ? option_trouble(argv, options) : NULL;
+	}
+}
+
+static char *secrets_read(struct arguments *a)
+{
+	FILE *f = fopen(a->digest_file, "re");
+	struct bytes all = {a->secrets, 0}, secret;
+	int error = f == NULL ? errno : 0;
+	bool has_one = false;
+
+	if (f != NULL) {
+		all.size = fread(a->secrets, 1, sizeof(a->secrets), f);
+		error = ferror(f) ? errno : 0;
+		fclose(f);
+	}
+	if (error != 0)
+		return mem_format("cannot read %s: %s", a->digest_file, strerror(error));
+	if (all.size > SOURCE_SECRETS_MAX_BYTES)
+		return mem_format("%s has more than 64 KiB", a->digest_file);
+	a->settings.source.secrets = all;
+	while (source_secret_next(&all, &secret)) {
+		has_one = memchr(secret.data, ':', secret.size) != NULL;
+		if (!has_one)
+			break;
+	}
+	return has_one ? NULL : mem_format("%s must have lines of USER:PASSWORD", a->digest_file);
+}
+
+static char *arguments_check(struct arguments *a, int count, char **words)
+{
+	struct import_settings *s = &a->settings;
+	const char *trouble;
+	struct bytes cell;
+
+	if (path_parse(bytes_of_text(s->root), &cell, &s->inner_root, &trouble) != ERROR_OK)
+		return mem_format("--zookeeper-root %s: %s", s->root, trouble);
+	if (s->inner_root.size == 1)
+		return mem_strdup("--zookeeper-root is a path below the cell's root");
+	if (s->only_removes)
+		return count == 0 && !s->is_dry_run
+			       ? NULL
+			       : mem_strdup("--remove-remains takes no source, and no --dry-run");
+	if (count != 1)
+		return mem_strdup("name the servers of one ZooKeeper, with commas between them");
+	trouble = source_servers_parse(&s->source, words[0]);
+	if (trouble != NULL)
+		return mem_format("\"%s\": %s", words[0], trouble);
+	return a->digest_file != NULL ? secrets_read(a) : NULL;
+}
+
+static int run(struct arguments *a)
+{
+	struct import_result result;
+	int code;
+
+	/* A reader of the progress that has gone must not leave the import half done. */
+	signal(SIGPIPE, SIG_IGN);
+	a->settings.cell.command = IMPORT_PROGRAM;
+	a->settings.cell.connect_ns = a->settings.source.timeout_ns;
+	import_run(&a->settings, &result);
+	code = import_report(&a->settings, &result, a->json);
+	tree_free(result.tree);
+	free(result.trouble);
+	free(result.undo_trouble);
+	/* A shell stops its script only if the signal has ended the command. */
+	if (result.outcome == IMPORT_INTERRUPTED && progress_signal() != 0)
+		raise(progress_signal());
+	return code;
+}
+
+int command_import_zookeeper(int argc, char **argv)
+{
+	struct arguments *a = mem_zalloc(sizeof(*a));
+	int option, code = EXIT_USAGE;
+	char *trouble = NULL;
+
+	a->settings.root = "/ls/local/zookeeper";
+	a->settings.source.timeout_ns = TIMEOUT_DEFAULT_NS;
+	opterr = 0;
+	while (trouble == NULL && (option = getopt_long(argc, argv, "h", options, NULL)) != -1)
+		trouble = option_take(a, option, argv);
+	if (trouble == NULL && !a->help)
+		trouble = arguments_check(a, argc - optind, argv + optind);
+	if (a->help)
+		code = fputs(help_text, stdout) < 0;
+	else if (trouble != NULL)
+		complain(IMPORT_PROGRAM, "%s; see --help", trouble);
+	else
+		code = run(a);
+	free(trouble);
+	free(a);
+	return code;
+}

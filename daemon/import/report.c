@@ -1,0 +1,129 @@
+/* The result of an import. Failures go to standard error, also beside JSON. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/check.h"
+#include "base/formats/json.h"
+#include "base/os/complain.h"
+#include "base/units.h"
+#include "import/import.h"
+#include "import/progress.h"
+
+#define SHOWN_PATH_MAX_BYTES 2048
+#define JSON_MAX_BYTES ((size_t)16 << 20) /* is more than the refusals that are kept can need */
+
+static const char *const outcome_names[] = {
+	[IMPORT_DONE] = "imported",           [IMPORT_FITS] = "fits",
+	[IMPORT_REMOVED] = "removed",         [IMPORT_NO_REMAINS] = "no_remains",
+	[IMPORT_MISFIT] = "does_not_fit",     [IMPORT_CHANGED] = "changed",
+	[IMPORT_NOT_EMPTY] = "not_empty",     [IMPORT_BUSY] = "busy",
+	[IMPORT_INTERRUPTED] = "interrupted", [IMPORT_FAILED] = "failed",
+};
+
+static struct bytes shown(struct bytes path)
+{
+	path.size = path.size < SHOWN_PATH_MAX_BYTES ? path.size : SHOWN_PATH_MAX_BYTES;
+	return path;
+}
+
+static void complain_of_tree(const struct tree *t)
+{
+	const struct tree_figures *f = tree_figures(t);
+	size_t count;
+	const struct tree_refusal *r = tree_refusals(t, &count);
+
+	for (size_t i = 0; i < count; i++)
+		complain(IMPORT_PROGRAM, "%.*s: %s", (int)shown(r[i].path).size,
+			 (const char *)r[i].path.data, r[i].message);
+	if (f->refused > count)
+		complain(IMPORT_PROGRAM, "and %zu more nodes", f->refused - count);
+	if (f->ephemerals > 0)
+		complain(IMPORT_PROGRAM,
+			 "%zu ephemeral %s left out: clients of the source still run, or their "
+			 "sessions have not expired yet",
+			 f->ephemerals, f->ephemerals == 1 ? "node is" : "nodes are");
+}
+
+static void complain_of(const struct import_settings *s, const struct import_result *r)
+{
+	if (r->tree != NULL)
+		complain_of_tree(r->tree);
+	if (r->trouble != NULL)
+		complain(IMPORT_PROGRAM, "%s", r->trouble);
+	if (r->undo_trouble != NULL)
+		complain(IMPORT_PROGRAM, "could not undo the import: %s", r->undo_trouble);
+	if (r->has_remains && r->outcome != IMPORT_BUSY)
+		complain(IMPORT_PROGRAM,
+			 "gateways serve nobody while %s has an unfinished import; the next import "
+			 "removes it, and so does --remove-remains",
+			 s->root);
+}
+
+static void show(const struct import_settings *s, const struct import_result *r)
+{
+	const struct tree_figures *f;
+	char size[32];
+
+	if (r->outcome == IMPORT_REMOVED)
+		printf("removed an unfinished import from %s\n", s->root);
+	if (r->outcome == IMPORT_NO_REMAINS)
+		printf("%s has no unfinished import\n", s->root);
+	if (r->outcome != IMPORT_DONE && r->outcome != IMPORT_FITS)
+		return;
+	f = tree_figures(r->tree);
+	size_format(f->contents_bytes, size, sizeof(size));
+	printf("%s %zu %s with %s of contents into %s, at zxid 0x%" PRIx64 "\n",
+	       r->outcome == IMPORT_DONE ? "imported" : "would import", f->nodes,
+	       f->nodes == 1 ? "node" : "nodes", size, s->root, f->zxid);
+}
+
+static bool json_tree(struct buffer *b, const struct tree *t)
+{
+	const struct tree_figures *f = tree_figures(t);
+	size_t count;
+	const struct tree_refusal *r = tree_refusals(t, &count);
+	bool ok = json_add(b,
+			   ", \"nodes\": %zu, \"contents_bytes\": %" PRIu64
+			   ", \"ephemeral_nodes\": %zu, \"zxid\": %" PRIu64
+			   ", \"refused_nodes\": %zu, \"refusals\": [",
+			   f->nodes, f->contents_bytes, f->ephemerals, f->zxid, f->refused);
+
+	for (size_t i = 0; i < count; i++)
+		ok = ok && json_add(b, "%s{\"path\": ", i > 0 ? ", " : "") &&
+		     json_text(b, shown(r[i].path)) &&
+		     json_add(b, ", \"reason\": \"%s\", \"message\": ",
+			      tree_reason_name(r[i].reason)) &&
+		     json_text(b, bytes_of_text(r[i].message)) && json_add(b, "}");
+	return ok && json_add(b, "]");
+}
+
+static void show_json(const struct import_settings *s, const struct import_result *r)
+{
+	struct buffer b;
+	bool ok;
+
+	buffer_init(&b, JSON_MAX_BYTES);
+	ok = json_add(&b, "{\"outcome\": \"%s\", \"root\": ", outcome_names[r->outcome]) &&
+	     json_text(&b, bytes_of_text(s->root)) &&
+	     json_add(&b, ", \"remains\": %s", r->has_remains ? "true" : "false");
+	if (r->trouble != NULL)
+		ok = ok && json_add(&b, ", \"message\": ") &&
+		     json_text(&b, bytes_of_text(r->trouble));
+	ok = ok && (r->tree == NULL || json_tree(&b, r->tree)) && json_add(&b, "}\n");
+	CHECK(ok);
+	fwrite(b.data, 1, b.size, stdout);
+	buffer_release(&b);
+}
+
+int import_report(const struct import_settings *s, const struct import_result *r, bool json)
+{
+	complain_of(s, r);
+	if (json)
+		show_json(s, r);
+	else
+		show(s, r);
+	if (fflush(stdout) != 0 && r->error == ERROR_OK)
+		return 1;
+	/* The code of a lost lock would mean nothing here. */
+	return error_exit_code(r->error == ERROR_SESSION_EXPIRED ? ERROR_UNAVAILABLE : r->error);
+}
