@@ -351,6 +351,18 @@ static bool parse_port(struct dev *d, const char *text)
 	return true;
 }
 
+/* `text` is NULL if the option names no port. */
+static bool parse_zookeeper_port(struct dev *d, const char *text)
+{
+	int64_t n = 0;
+
+	if (text != NULL && !integer_parse(text, 1, 65535, &n))
+		return false;
+	d->zookeeper = true;
+	d->zookeeper_port = (int)n;
+	return true;
+}
+
 static int read_options(struct dev *d, int argc, char **argv)
 {
 	static const struct option options[] = {
@@ -388,11 +400,8 @@ static int read_options(struct dev *d, int argc, char **argv)
 			d->tls = true;
 			break;
 		case 'z':
-			n = 0;
-			if (optarg != NULL && !integer_parse(optarg, 1, 65535, &n))
+			if (!parse_zookeeper_port(d, optarg))
 				return dev_usage("--zookeeper=PORT is 1..65535");
-			d->zookeeper = true;
-			d->zookeeper_port = (int)n;
 			break;
 		case 'p':
 			if (!parse_port(d, optarg))

@@ -228,7 +228,7 @@ static bool take_ports(struct dev *d, bool made)
 	return false;
 }
 
-/* Takes the gateway's port, if there is to be one. Nothing but dev.conf has it, so it may change. */
+/* Takes the port of the gateway, if there is one. Only dev.conf has it, so it may change. */
 static bool take_zookeeper_port(struct dev *d, bool may_move)
 {
 	const int wanted = d->zookeeper_port != 0 ? d->zookeeper_port : DEV_ZOOKEEPER_PORT_DEFAULT;
@@ -237,11 +237,10 @@ static bool take_zookeeper_port(struct dev *d, bool may_move)
 		return true;
 	d->zookeeper_port = dev_port_take(wanted, may_move, PORTS_FREE_WITHIN_NS);
 	if (d->zookeeper_port == 0)
-		complain(
-			"chubbyd dev",
-			"port %d is taken: choose another for the gateway with --zookeeper=PORT, or "
-			"have a free one chosen with --port auto",
-			wanted);
+		complain("chubbyd dev",
+			 "port %d is taken: choose another for the gateway with --zookeeper=PORT, "
+			 "or have a free one chosen with --port auto",
+			 wanted);
 	return d->zookeeper_port != 0;
 }
 

@@ -23,8 +23,8 @@ static void raise_descriptor_limit(void)
 	}
 }
 
-/* Raises the priority: leases must be renewed in time, whatever else wants a processor here. A priority that somebody chose stays, and the system refuses this to
- * ordinary users. */
+/* Raises the priority: leases must be renewed in time, whatever else wants a processor here. A
+ * priority that somebody chose stays, and the system refuses this to ordinary users. */
 static void raise_priority(void)
 {
 	errno = 0;

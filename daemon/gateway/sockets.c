@@ -266,7 +266,7 @@ bool sockets_write(struct sockets *s)
 /* Notes that nothing more comes from the client. */
 static void socket_ended(struct sockets *s, struct client_socket *c)
 {
-	/* A first frame is not served any more: its Visit could end the client's next connection. */
+	/* A first frame is not served now: its Visit could end the client's next connection. */
 	if (c->client == NULL || zookeeper_client_guest(c->client) == 0 ||
 	    clock_now_ns() >= c->received_ns + LINGER_NS) {
 		if (c->client != NULL)

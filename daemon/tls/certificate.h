@@ -24,8 +24,8 @@ void text_of_name(const X509_NAME *name, char ret_text[NAME_TEXT_BYTES]);
 /* The principal, or else the name. */
 void text_of_certificate(const X509 *certificate, char ret_text[NAME_TEXT_BYTES]);
 #define SUBJECT_MAX_BYTES 250
-/* Returns the subject as Java's X500Principal.getName() does, and so ZooKeeper. The caller frees it.
- * NULL: it cannot be read, or is too long. */
+/* Returns the subject as Java's X500Principal.getName() does, and so ZooKeeper. The caller frees
+ * it. NULL: it cannot be read, or is too long. */
 char *text_of_subject(const X509 *certificate);
 GENERAL_NAMES *names_of(const X509 *certificate);
 /* The n-th name of that kind; false: there are fewer. Valid as long as `names`. */

@@ -194,7 +194,7 @@ void tls_acceptor_counters(struct tls_acceptor *a, struct tls_counters *ret_coun
 
 /* ---- clients of a gateway ------------------------------------------------------------------- */
 
-/* A gateway serves its sockets itself, on one thread. These functions only turn bytes into bytes. */
+/* A gateway serves its sockets itself, on one thread. These functions turn bytes into bytes. */
 struct tls_server;
 struct tls_stream;
 

@@ -211,6 +211,12 @@ cell_tests += [
   ['zookeeper-faults',  'cell',   1200, '', 'faults'],
   ['zookeeper-import',  'cell',    900, '', 'import'],
   ['zookeeper-patroni', 'cell',    900, '', 'patroni'],
+  ['basic-gateway',    'basic',   120, '', 'gateway sessions_move'],
+  ['bad_clients',      'cell',    240, ''],
+  ['bad_clients-long', 'nightly', 600, '', 'bad_clients idle_clients --clients 10000'],
+  ['gateway',          'cell',    300, 'release'],
+  ['gateway_tls',      'cell',    180, ''],
+  ['gateway_tls-long', 'nightly', 180, '', 'gateway_tls slow_handshake'],
 ]
 
 foreach storage : ['postgresql', 'mariadb', 'redis', 'sqlite', 'file']
@@ -236,6 +242,8 @@ if get_option('b_sanitize') != 'none'
     ['checked-ephemeral',       'checked', 400, 'several', 'ephemeral two_handles crash'],
     ['checked-events',          'checked', 400, 'events', 'events'],
     ['checked-failover',        'checked', 400, 'worker', 'failover kill_masters kill_two --kills 4'],
+    ['checked-gateway',         'checked', 400, '', 'gateway own_session_ends'],
+    ['checked-gateway_tls',     'checked', 400, '', 'gateway_tls refusals new_files'],
     ['checked-lock',            'checked', 400, '', 'lock --locks 32'],
     ['checked-multi',           'checked', 400, 'several', 'multi'],
     # Python cannot load a library that has a sanitizer.

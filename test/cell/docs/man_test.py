@@ -140,6 +140,14 @@ def chubbyd_dev():
 
 
 @case
+def chubbyd_gateway():
+    """chubbyd-gateway(8): the file that its example makes can be used"""
+    text, = examples("daemon/chubbyd-gateway.8")
+    with tempfile.TemporaryDirectory() as directory:
+        assert script(text, {}, directory) == "the settings can be used\n"
+
+
+@case
 def chubbyd_three():
     """chubbyd(8): a cell of three, made, started with the page's settings, saved, restored, and in
     good health"""

@@ -9,6 +9,7 @@ import tempfile
 
 from lib import cases, ports
 from lib import cell as cells
+from lib import zookeeper_wire as zk
 from lib.cases import case
 from lib.cell import TOP
 
@@ -38,19 +39,24 @@ def within(data, script):
 
 @case
 def at_once():
-    """four started at one moment are four cells with ports of their own; each env leads home"""
+    """four started at one moment have ports of their own, also for gateways; each env leads home"""
     top = tempfile.mkdtemp(prefix="chubby-quickstart-")
     places = [os.path.join(top, str(i)) for i in range(4)]
     try:
-        for p in [start(place) for place in places]:
+        for p in [start(place, "--zookeeper") for place in places]:
             said, _ = p.communicate(timeout=120)
-            assert p.returncode == 0, said
+            assert p.returncode == 0 and "Programs for ZooKeeper connect to" in said, said
         servers = [s for place in places for s in within(place, "echo $CHUBBY_SERVERS").split(",")]
         assert len(set(servers)) == 20, servers
         for place in places:
             within(place, f"chubby put /ls/local/home {place}")
         for place in places:
             assert within(place, "chubby cat /ls/local/home") == place
+            address = within(place, "echo $CHUBBY_ZOOKEEPER")
+            cells.wait_for("the gateway", lambda: zk.word(address, "isro") == "rw")
+            with zk.Client(address) as client:
+                client.create("/home", place.encode())
+            assert within(place, "chubby cat /ls/local/zookeeper/home") == place
     finally:
         for place in places:
             subprocess.run([QUICKSTART, "--stop", "--data", place], check=True,
