@@ -23,7 +23,8 @@
 #define ENCRYPTED_MAX_BYTES ((size_t)256 << 10)
 /* Descriptors that clients leave for the connections to the cell, the web pages, and files. */
 #define FILES_SPARE 320
-/* A client may close its side right behind its last requests. These have so long to be served. */
+/* A client may close its socket right behind its last requests, or its session before it has read
+ * the last answers. The connection is served for so much longer. */
 #define LINGER_NS NS_PER_S
 
 /* What an event of epoll points to. It is the first member of a connection. */
@@ -241,10 +242,16 @@ static void events_set(struct sockets *s, struct client_socket *c)
 /* Does what the layer wants for the client. False: the connection is closed. */
 static bool socket_write(struct sockets *s, struct client_socket *c)
 {
-	if (!unsent_send(c) || zookeeper_client_end(c->client) != ZOOKEEPER_END_NONE) {
+	const enum zookeeper_end end = zookeeper_client_end(c->client);
+	const bool has_failed = !unsent_send(c);
+	const bool lingers = end == ZOOKEEPER_END_CLOSED && c->is_blocked;
+
+	if (has_failed || (end != ZOOKEEPER_END_NONE && !lingers)) {
 		socket_close(s, c);
 		return false;
 	}
+	if (lingers && c->timer.position == 0)
+		timers_set(&s->timers, &c->timer, clock_now_ns() + LINGER_NS);
 	events_set(s, c);
 	return true;
 }

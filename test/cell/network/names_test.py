@@ -13,6 +13,7 @@ from lib import cell as cells
 from lib import cases, names_world, several_cells
 from lib.cases import case
 from lib.relay import Relay
+from lib.gateway import SERVES, Gateway
 from named import BEYOND_LOOPBACK, CLIENTS, PEERS, by_name, three
 
 HOLDER = os.path.join(cells.BUILD, "test", "cell", "holder")
@@ -166,6 +167,26 @@ def cells_in_dns():
         p.run("-c", "import chubby; chubby.Client(connect_timeout=0.1).get('/ls/tokyo/a')",
               status=1, says="Unavailable: read /ls/tokyo/a: DNS gave no answer", **python)
         p.run("-c", IN_A_LOOP.format(waits=False), **python)
+
+
+@case
+def gateway_by_dns():
+    """a gateway finds the cell that its root names, and waits until DNS knows that cell"""
+    names = names_world.names()
+    names.silent = False
+    names.hosts({"o.test": "127.0.0.1"})
+    with cells.Cell(1, name="oslo", tls=False) as c, \
+            Gateway(c, "--zookeeper-root", "/ls/oslo/zk", started=False) as g:
+        with open(c.path("cells"), "w", encoding="ascii") as f:
+            f.write("domain = cells.test\n")
+        g.start(wait=False, env={"CHUBBY_CELLS": c.path("cells")})
+        g.wait_logged("DNS has no SRV record _chubby._tcp.oslo.cells.test")
+        g.stop()
+        g.start(wait=False, env={"CHUBBY_CELLS": c.path("cells")})
+        g.wait_logged("DNS has no SRV record", 2)
+        names.services["_chubby._tcp.oslo.cells.test"] = [("o.test", c.base + 1)]
+        g.wait_logged(SERVES)
+        assert "zookeeper" in c.chubby("ls", "/ls/local/zk").stdout
 
 
 def hang_up(listener):

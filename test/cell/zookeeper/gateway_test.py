@@ -291,6 +291,23 @@ def hasty_close():
 
 
 @case
+def answers_before_a_close():
+    """a client gets the answers before its close, although they do not fit into the socket"""
+    with Cell(1) as c, Gateway(c) as g, zk.Client(g.address) as other, \
+            zk.Client(g.address) as slow:
+        slow.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
+        slow.create("/mine", bytes(1020000), zk.EPHEMERAL)
+        other.exists("/mine", watch=True)
+        began = time.monotonic()
+        slow.send(b"".join(slow.request(zk.GET_DATA, zk.text("/mine") + b"\0") for _ in range(4)) +
+                  slow.request(zk.CLOSE))
+        assert other.event() == (zk.DELETED, "/mine")
+        other.ping()
+        size = len(zk.rest_of(slow.socket))
+        cases.assert_if_in_time(size == 4 * 1020092 + 20, time.monotonic() - began, 1, size)
+
+
+@case
 def dev():
     """`chubbyd dev --zookeeper` runs a gateway, restarts it, and has it at later starts too"""
     base = ports.free_base(2)
