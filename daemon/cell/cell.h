@@ -655,9 +655,10 @@ struct cell *cell_new_by_clock(const struct cell_genesis *genesis);
  */
 struct revision cell_revision_at(const struct cell *c, int64_t unix_ms);
 
-/* Applies the entry at the next revision (a MULTI, a CHANGE or an EPOCH may take several; genesis is 1). It never fails: a refused request is a result. An entry that makes no sense, which a decoder let
- * pass, is MALFORMED and changes nothing but the revision. `ret_outcome` is borrowed until the next
- * call. */
+/* Applies the entry at the next revision (a MULTI, a CHANGE or an EPOCH may take several; genesis
+ * is 1). It never fails: a refused request is a result. An entry that makes no sense, which a
+ * decoder let pass, is MALFORMED and changes nothing but the revision. `ret_outcome` is borrowed
+ * until the next call. */
 void cell_apply(struct cell *c, const struct entry *e, struct outcome *ret_outcome);
 
 /* The steps that an entry would take now. A batch can stop the divisible ones. */

@@ -340,7 +340,8 @@ struct keep *keep_find(const struct cell *c, uint64_t instance, struct keeper ke
 
 /* Checks whether an ephemeral node can be deleted: it has no keeper, no child, no holder of its
  * lock and no lock-delay (which would be lost with the node). Updates the list of reapable nodes,
- * and adds an effect when the node becomes one. Containers have a list of their own, and no effect. */
+ * and adds an effect when the node becomes one. Containers have a list of their own, and no
+ * effect. */
 void node_update_reapable(struct cell *c, struct node_entry *n);
 
 /* ---- node_ops.c ---------------------------------------------------------------------------- */

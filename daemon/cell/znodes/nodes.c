@@ -150,7 +150,8 @@ struct bytes znode_inner_path(const struct node *root, struct bytes path, const 
 		size += path.size;
 	}
 	if (number != NULL) {
-		/* As "%010d" of a signed number: ten places, the minus sign among them if it fits. */
+		/* As "%010d" of a signed number: ten places, the minus sign among them if it
+		 * fits. */
 		const bool is_negative = *number > INT32_MAX;
 		uint32_t rest = is_negative ? 0 - *number : *number;
 		const size_t places = is_negative && rest >= 1000000000 ? 11 : 10;

@@ -128,8 +128,8 @@ uint64_t watched_path_link(struct master *m, uint64_t hash, uint64_t number);
 /* Queues those who watch the path; `number` is the change. */
 void watched_path_changed(struct master *m, uint64_t hash, uint64_t number);
 /* Gathers the events that one watch has not got, and returns up to which revision all are in the
- * batch. Stops between two entries when there are enough. Only the watch of a handle can stop within
- * an entry that is too long for a message; a call gets EVENT_LOST then. */
+ * batch. Stops between two entries when there are enough. Only the watch of a handle can stop
+ * within an entry that is too long for a message; a call gets EVENT_LOST then. */
 uint64_t watch_gather(struct master *m, struct watch *w, bool *ret_more);
 /* The watch of a handle has begun with changes that are still to be delivered. */
 void watch_is_behind(struct master *m, const struct watch *w);
