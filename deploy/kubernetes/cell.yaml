@@ -182,7 +182,7 @@ spec:
 # A Job cannot be changed, so another pod gets another name.
 apiVersion: batch/v1
 kind: Job
-metadata: {name: chubby-setup-fa8a2eea, namespace: "chubby"}
+metadata: {name: chubby-setup-5f26f5b0, namespace: "chubby"}
 spec:
   backoffLimit: 100
   template:
