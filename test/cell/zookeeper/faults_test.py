@@ -1,10 +1,11 @@
 """Workers on Curator and kazoo under real faults. faults_judge.py judges their record.
 
 Each worker keeps a lock of its own, for which its neighbour waits, and all take turns at one more.
-Two workers know only the first gateway, so their sessions end while it stands still.
+Two workers know only the first gateway, so their sessions end while it stands still. Their
+neighbours know the two others, so they get the locks at the earliest moment. A fourth gateway is
+for the test, and has no faults.
 
-  --seconds N   after one fault of each kind, random ones follow until then, also two at once
-  --gateways N  so many for the workers; one more is for the test, and has no faults
+  --seconds N   after a fixed series of faults, random ones follow until then, also two at once
 """
 import contextlib
 import os
@@ -24,7 +25,6 @@ import curator
 from faults_judge import SECOND, TIMEOUT_NS, Judge, Line, parse
 
 SECONDS = cases.option("seconds", 0, nightly=600)
-GATEWAYS = cases.option("gateways", 2, nightly=3)
 REPLICAS = cases.option("replicas", 3, nightly=5)
 HERE = os.path.dirname(os.path.abspath(__file__))
 WORKERS = [("curator", True), ("kazoo", False), ("kazoo", True), ("curator", False)]
@@ -82,7 +82,8 @@ class Run:
         self.ask(self.client.ensure_path, f"/log/{name}")
         program = curator.command("Worker") if library == "curator" else \
             [sys.executable, f"{HERE}/kazoo_worker.py"]
-        servers = ",".join(g.address for g in self.gateways[:1 if is_pinned else None])
+        known = self.gateways[:1] if is_pinned else self.gateways[1:]
+        servers = ",".join(gateway.address for gateway in known)
         with open(self.cell.path(name), "w", encoding="utf-8") as log:
             self.workers[i] = subprocess.Popen(
                 [*program, name, self.cell.path("record"), servers, str(TIMEOUT_NS // 1000000),
@@ -183,6 +184,16 @@ class Run:
         gateway.start()
 
     @contextlib.contextmanager
+    def killed_gateways(self):
+        """Each worker misses a change of the node that it watches."""
+        for gateway in self.gateways:
+            gateway.kill()
+        self.wait_for_any_write()
+        yield
+        for gateway in self.gateways:
+            gateway.start()
+
+    @contextlib.contextmanager
     def stopped_gateway(self):
         with self.silence(*PINNED) as begin:
             os.kill(self.gateways[0].pid, signal.SIGSTOP)
@@ -239,10 +250,11 @@ class Run:
         end = time.monotonic() + SECONDS
         inside = [self.killed_master, self.stopped_master, self.killed_replica,
                   self.stopped_replica]
-        outside = [self.killed_gateway, self.stopped_gateway, self.lost_clients]
+        outside = [self.killed_gateways, self.stopped_gateway, self.lost_clients]
         for fault in inside + outside:
             self.suffer(fault)
-        inside, outside = inside + [self.stopped_cell], outside + [self.slow_gateway]
+        inside += [self.stopped_cell]
+        outside += [self.killed_gateway, self.slow_gateway]
         while time.monotonic() < end:
             if self.random.randrange(3):
                 self.suffer(self.random.choice(inside + outside))
@@ -279,7 +291,7 @@ def faults():
     """locks, writes, watches and sessions keep their promises while everything fails in turn"""
     curator.class_path()
     with Cell(REPLICAS, by_hand=True, lease_ms=1000) as c, contextlib.ExitStack() as stack:
-        own, *gateways = (stack.enter_context(Gateway(c)) for _ in range(1 + GATEWAYS))
+        own, *gateways = (stack.enter_context(Gateway(c)) for _ in range(4))
         judge = Judge(Run(c, gateways, stack.enter_context(connected(own))).go())
         complaints = judge.complaints()
         print(f"{len(list(judge.all('fault')))} faults, {len(judge.beliefs)} holds,",

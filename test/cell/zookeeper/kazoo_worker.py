@@ -87,7 +87,7 @@ def watch():
         announced = current
     sent = time.monotonic_ns()
     first = client.get_async("/flag", on_flag)
-    second = client.exists_async("/flag") if random.randrange(4) else client.set_async("/flag", b"")
+    second = client.exists_async("/flag") if random.randrange(9) else client.set_async("/flag", b"")
     for kind, answer in ("watched", first), ("saw", second):
         stat = answer.get()[1] if answer is first else answer.get()
         note(kind, answer.session, stat.version, sent, at_ns=answer.came_ns)

@@ -162,7 +162,7 @@ class Recipes {
         }
     }
 
-    /** Moves money, and replaces this client's ticket, in one transaction. The cache must follow. */
+    /** Moves money, and replaces this client's ticket in one transaction. The cache follows. */
     void transfer() throws Exception {
         Stat a = new Stat();
         Stat b = new Stat();
@@ -182,7 +182,7 @@ class Recipes {
         try {
             client.transaction().forOperations(ops);
         } catch (KeeperException.BadVersionException e) {
-            check(client.checkExists().forPath(ticket) == null, "a refused transaction was applied");
+            check(client.checkExists().forPath(ticket) == null, "it was refused, and applied");
             return;
         } catch (KeeperException.NodeExistsException e) {
             // Curator has sent it again, because the answer was lost.
@@ -246,7 +246,8 @@ class Recipes {
         CuratorFramework first = all.get(0).client;
         check(number(first.getData().forPath("/counter")) == additions.get(), "additions are lost");
         check(number(first.getData().forPath("/bank/b")) == transfers.get(), "transfers are lost");
-        check(number(first.getData().forPath("/bank/a")) == MONEY - transfers.get(), "money is lost");
+        check(number(first.getData().forPath("/bank/a")) + transfers.get() == MONEY,
+            "money is lost");
         Map<String, Long> tree = new TreeMap<>();
         for (String node : first.getChildren().forPath("/bank")) {
             tree.put("/bank/" + node, first.checkExists().forPath("/bank/" + node).getMzxid());

@@ -165,12 +165,14 @@ class Worker {
         session.getData("/flag", watcher,
             (code, path, context, data, stat) -> answered(code, "watched", id, stat, sent, answers),
             null);
-        if (ThreadLocalRandom.current().nextInt(4) == 0) {
+        if (ThreadLocalRandom.current().nextInt(9) == 0) {
             session.setData("/flag", new byte[0], -1,
-                (code, path, context, stat) -> answered(code, "saw", id, stat, sent, answers), null);
+                (code, path, context, stat) -> answered(code, "saw", id, stat, sent, answers),
+                null);
         } else {
             session.exists("/flag", false,
-                (code, path, context, stat) -> answered(code, "saw", id, stat, sent, answers), null);
+                (code, path, context, stat) -> answered(code, "saw", id, stat, sent, answers),
+                null);
         }
         answers.await();
     }

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Only names the jars of Curator, for __init__.py. ZooKeeper's client is the one that Curator asks for. -->
+<!-- Only names the jars of Curator, with the client of ZooKeeper that it asks for. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>test</groupId>
