@@ -523,11 +523,12 @@ static struct znode_op long_write(struct scene *s, struct client *c)
 {
 	static char path[4 * 240 + 1];
 	static uint8_t rights[4 * 250 + 14];
+	const struct bytes anyone = bytes_of_text("\x1f\x0cworld:anyone");
 
 	memset(path, 0, sizeof(path));
 	for (size_t i = 0; i < 4; i++)
 		rights[i * 250 + 1] = 248;
-	memcpy(rights + 1000, bytes_of_text("\x1f\x0cworld:anyone").data, 14);
+	memcpy(rights + 1000, anyone.data, anyone.size);
 	for (size_t i = 0; i < 4; i++) {
 		memset(path + i * 240, 'p', 240);
 		path[i * 240] = '/';
