@@ -9,6 +9,7 @@
 #include "wire/codec.h"
 
 #define FILE_PATH "/ls/local/data/file"
+#define ROOT_PATH "/ls/local/data/zookeeper"
 
 static const struct {
 	const char *name, *principal;
@@ -54,6 +55,10 @@ static const struct question {
 	{MESSAGE_CONTENDERS, NULL, 0, false},
 	{MESSAGE_MULTI, "with a guard", 0, false},
 	{MESSAGE_MULTI, "with a change", 0, true},
+	{MESSAGE_VISIT, NULL, 0, false},
+	{MESSAGE_RENEW, NULL, 0, false},
+	{MESSAGE_CHANGE, NULL, 0, false},
+	{MESSAGE_LOOK, NULL, 0, false},
 	{MESSAGE_STATUS, NULL, 0, false},
 	{MESSAGE_LIST_LOCKS, "of the cell", 0, false},
 	{MESSAGE_LIST_LOCKS, "of a node", 0, true},
@@ -74,6 +79,18 @@ static const struct question {
 };
 #define QUESTIONS (sizeof(questions) / sizeof(questions[0]))
 
+static void make_root(struct world *w)
+{
+	struct request r = {.kind = MESSAGE_OPEN,
+			    .session = session_of(w, ADMINISTRATOR),
+			    .open = {.path = bytes_of_text(ROOT_PATH),
+				     .handle_number = {1},
+				     .create = WIRE_CREATE_MUST,
+				     .kind = WIRE_NODE_ZNODE}};
+
+	CHECK(ask(w, ADMINISTRATOR, &r)->error == ERROR_OK);
+}
+
 static void prepare(struct world *w)
 {
 	access_world(w);
@@ -85,6 +102,7 @@ static void prepare(struct world *w)
 	make_node(w, "/ls/local/data", NULL);
 	set_acl(w, "/ls/local/data", "readers", "writers", "owners");
 	make_node(w, FILE_PATH, "text");
+	make_root(w);
 }
 
 /* A lock that another session holds; its sequencer. */
@@ -110,6 +128,8 @@ static bool open_for(struct world *w, const struct question *q, const char *who,
 
 	if (q->kind == MESSAGE_CONTENDERS)
 		uses = HANDLE_READ;
+	if (q->kind >= MESSAGE_VISIT && q->kind <= MESSAGE_LOOK)
+		path = ROOT_PATH;
 	if (uses == 0 && q->kind != MESSAGE_CLOSE)
 		return true;
 	/* Everybody has something that he may close. */
@@ -226,7 +246,7 @@ static void print_name(enum message_kind kind)
 
 static void print_needs(const struct method *m)
 {
-	static const char *const uses[] = {"read", "write", NULL, "change the ACL"};
+	static const char *const uses[] = {"read", "write", "read and write", "change the ACL"};
 	const char *separator = "";
 
 	printf(" | ");

@@ -37,6 +37,7 @@ for status, names in {
         Code.DEADLINE_EXCEEDED: "DEADLINE_EXCEEDED",
         Code.CANCELLED: "CANCELLED",
         Code.UNIMPLEMENTED: "UNIMPLEMENTED",
+        Code.UNKNOWN: "OUTCOME_UNKNOWN",
         Code.UNAVAILABLE: "NOT_MASTER UNAVAILABLE"}.items():
     for name in names.split():
         STATUS_OF[pb.Code.Value(name)] = status
@@ -60,7 +61,9 @@ class Outcome:
         """What is wrong with a refusal, or None: it must say what, in both languages."""
         if self.status == Code.OK:
             return None
-        if self.status in (Code.INTERNAL, Code.UNKNOWN, Code.DATA_LOSS):
+        # A Change of a visit that is over gets OUTCOME_UNKNOWN.
+        if self.status in (Code.INTERNAL, Code.UNKNOWN, Code.DATA_LOSS) and \
+                self.code != "OUTCOME_UNKNOWN":
             return "an internal error"
         if not self.text:
             return "no sentence"
@@ -152,6 +155,17 @@ class User:
         """A handle of a new file."""
         self.names += 1
         return self.open(f"/ls/local/s{self.id}-{self.names}")
+
+    def root(self, path="/ls/local/zookeeper"):
+        """A handle of a root of znodes, as a gateway has it."""
+        return self.open(path, kind=pb.NODE_ZNODE)
+
+    def visit(self):
+        """A handle of the root, and a new guest there."""
+        root = self.root()
+        reply = self.raw.good("Visit", pb.VisitRequest(header=self.header(), handle=root,
+                                                       password=bytes(16), lease_ms=60000))
+        return root, pb.Guest(guest=reply.guest, visit=reply.revision)
 
     def acquire(self, handle, mode=pb.LOCK_EXCLUSIVE):
         return self.raw.good("Acquire", pb.AcquireRequest(

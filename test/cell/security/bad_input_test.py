@@ -54,6 +54,18 @@ def in_session_of_its_own(u):
     return pb.Header(session_id=User(u.raw, 1000).id)
 
 
+def change_request(u):
+    root, guest = u.visit()
+    return pb.ChangeRequest(
+        header=u.header(), handle=root, guest=guest, ordinal=1, identities=b"\0\3a:b",
+        ops=[pb.ZnodeOp(kind=pb.ZnodeOp.ZNODE_CREATE, path="/n-", numbered=True, contents=b"x")])
+
+
+def renew_request(u):
+    root, guest = u.visit()
+    return pb.RenewRequest(header=u.header(), handle=root, guests=[guest])
+
+
 GOOD = {
     "FindMaster": lambda u: pb.FindMasterRequest(wait_ms=100, cell="local"),
     "CreateSession": lambda u: pb.CreateSessionRequest(
@@ -81,6 +93,12 @@ GOOD = {
     "Contenders": lambda u: pb.ContendersRequest(header=u.header(), handle=held(u)),
     "Multi": lambda u: pb.MultiRequest(header=u.header(True), ops=[
         pb.MultiOp(kind=pb.MultiOp.GUARD_EXISTS, path="/ls/local")]),
+    "Visit": lambda u: pb.VisitRequest(header=u.header(), handle=u.root(), password=bytes(16),
+                                       lease_ms=5000, host="h", command="c"),
+    "Renew": renew_request,
+    "Change": change_request,
+    "Look": lambda u: pb.LookRequest(header=u.header(), handle=u.root(), room_bytes=100000,
+                                     items=[pb.LookItem(path="/", contents=True)]),
     "Read": lambda u: (u.fresh(), pb.ReadRequest(
         header=u.header(), path=f"/ls/local/s{u.id}-{u.names}"))[1],
     # Without a path it is answered at once; one that lost its `wait_ms` would be held for a minute.
@@ -112,6 +130,9 @@ NEEDED = {
     "Open.create": "NOT_FOUND",  # a question then
     "Open.handle_number": "INVALID_ARGUMENT", "CheckSequencer.sequencer": "INVALID_ARGUMENT",
     "Multi.ops": "INVALID_ARGUMENT",
+    "Visit.password": "INVALID_ARGUMENT", "Visit.lease_ms": "INVALID_ARGUMENT",
+    "Change.guest": "OUTCOME_UNKNOWN", "Change.ordinal": "OUTCOME_UNKNOWN",
+    "Change.ops": "INVALID_ARGUMENT", "Look.room_bytes": "TOO_LARGE",
     "Read.header": "OK", "Read.path": "INVALID_PATH",  # it needs no session
     "Watch.handle": "OK",
     "Acquire.mode": "INVALID_ARGUMENT", "RevokeLock.path": "INVALID_PATH",

@@ -14,6 +14,7 @@ VARINTS = {F.TYPE_UINT32, F.TYPE_UINT64, F.TYPE_INT64, F.TYPE_BOOL, F.TYPE_ENUM}
 TEXTS = {F.TYPE_STRING, F.TYPE_BYTES}
 # Texts that people see and nothing else uses: they are cut, whatever is in them.
 SHOWN = {"chubby.v1.CreateSessionRequest.host", "chubby.v1.CreateSessionRequest.command",
+         "chubby.v1.VisitRequest.host", "chubby.v1.VisitRequest.command",
          "chubby.v1.RevokeLockRequest.reason"}
 
 
