@@ -22,9 +22,23 @@ static size_t character_at(struct bytes b, size_t offset, uint32_t *ret_point)
 	return size;
 }
 
+/* Returns how many of the first bytes are ASCII without NUL, in whole words of eight. */
+static size_t ascii_words(const uint8_t *text, size_t size)
+{
+	const uint64_t ones = UINT64_C(0x0101010101010101);
+	size_t done = 0;
+
+	for (uint64_t word; size - done >= sizeof(word); done += sizeof(word)) {
+		memcpy(&word, text + done, sizeof(word));
+		if (((word | (word - ones)) & ones << 7) != 0)
+			break;
+	}
+	return done;
+}
+
 struct bytes text_shown(struct bytes b, size_t max_bytes)
 {
-	struct bytes shown = {b.data, 0};
+	struct bytes shown = {b.data, ascii_words(b.data, b.size < max_bytes ? b.size : max_bytes)};
 	uint32_t point;
 
 	while (shown.size < b.size) {

@@ -137,6 +137,15 @@ static void text_is_utf8_without_nul(void **state)
 	assert_false(text_valid(LITERAL("\x80")));
 	assert_false(text_valid(LITERAL("\xf8\x88\x80\x80\x80")));
 	assert_true(text_valid(BYTES_NONE));
+	/* Long texts are read in words: each byte is tried at each place of these. */
+	for (size_t i = 0; i < (size_t)20 * 256; i++) {
+		uint8_t text[20];
+
+		memset(text, 1, sizeof(text));
+		text[i / 256] = (uint8_t)i;
+		assert_int_equal(text_shown((struct bytes){text, sizeof(text)}, 19).size,
+				 i % 256 != 0 && i % 256 < 0x80 ? 19 : i / 256);
+	}
 }
 
 /* ---- sequencers ---- */
