@@ -229,7 +229,9 @@ static void note(struct master *m, enum change_kind kind, const struct effect *f
 	watched_path_changed(m, c.directory, number);
 	while (m->watches.below_count > 0 && directory.size > 1) {
 		directory = path_directory(directory);
-		watched_path_changed(m, path_hash(directory), number);
+		/* To hash every directory above a deep node would cost more than its change. */
+		if (m->watches.below_of_size[directory.size % CELL_PATH_MAX_BYTES] > 0)
+			watched_path_changed(m, path_hash(directory), number);
 	}
 }
 

@@ -65,8 +65,10 @@ struct watches {
 	/* Work for events that had to leave before other messages, in the last few entries. */
 	uint32_t urgent_work, urgent_entries;
 	uint32_t below_count, lock_watches; /* of all watches */
-	struct watch_batch *batch;          /* owned; empty between two messages */
-	int64_t locks_wanted_until_ns;      /* so long changes of locks are noted; session clock */
+	/* The watches with `below`, by the size of their path modulo the length of this array. */
+	uint32_t below_of_size[CELL_PATH_MAX_BYTES];
+	struct watch_batch *batch;     /* owned; empty between two messages */
+	int64_t locks_wanted_until_ns; /* so long changes of locks are noted; session clock */
 };
 
 /* The events that gather for one message. */

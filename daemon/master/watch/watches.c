@@ -211,6 +211,7 @@ void watch_begin(struct master *m, struct watch *w)
 		p->next = w;
 	w->is_active = true;
 	m->watches.below_count += w->below;
+	m->watches.below_of_size[w->path.size % CELL_PATH_MAX_BYTES] += w->below;
 	m->watches.lock_watches += (w->events & WATCH_LOCK_EVENTS) != 0;
 	if (w->lease != NULL)
 		lease_watch_add(m, w->lease, w);
@@ -231,6 +232,7 @@ static void leave_tables(struct master *m, struct watch *w)
 	p->watch_count--;
 	watched_drop_unused(m, p);
 	m->watches.below_count -= w->below;
+	m->watches.below_of_size[w->path.size % CELL_PATH_MAX_BYTES] -= w->below;
 	if ((w->events & WATCH_LOCK_EVENTS) != 0 && --m->watches.lock_watches == 0)
 		watch_locks_wanted(m);
 	if (w->lease != NULL)
