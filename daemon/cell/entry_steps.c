@@ -122,8 +122,16 @@ static void add_change(const struct cell *c, const struct entry *e, struct entry
 
 	if (change_ends_guest(e))
 		add_session_end(c, e->session, steps);
-	for (uint32_t i = 0; root != NULL && i < e->change.count; i++)
-		steps->fixed += znode_steps(root->path.size + e->change.ops[i].path.size);
+	for (uint32_t i = 0; root != NULL && i < e->change.count; i++) {
+		const struct znode_op *op = &e->change.ops[i];
+		const struct node *n = op->kind == ZNODE_DELETE ? znode_at(root, op->path) : NULL;
+
+		steps->fixed += znode_steps(root->path.size + op->path.size);
+		if (n != NULL && n->znode != NULL && n->keeper_count > 0)
+			add_user_leaves(lock_user_find(c, n->keepers[0].session, n->parent,
+						       (struct handle_id){n->instance}),
+					steps);
+	}
 }
 
 static void add_revocation(const struct node *n, struct grant grant, struct entry_steps *steps)

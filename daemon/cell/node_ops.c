@@ -346,7 +346,7 @@ enum error apply_node_reap(struct cell *c, const struct entry *e, struct result 
 	if (n->node.znode != NULL && n->node.znode->container) {
 		if (!n->reapable)
 			return ERROR_NOT_EMPTY;
-		znode_delete(c, n, HOLD_NODE_DELETED);
+		znode_delete(c, n);
 		return ERROR_OK;
 	}
 	if (!n->node.ephemeral)

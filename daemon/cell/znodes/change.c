@@ -31,6 +31,7 @@ struct change_run {
 	const struct entry *e;
 	struct guest *guest;
 	struct node_entry *root;
+	const struct identities *identities;
 	uint64_t revision; /* the first one of the entry */
 };
 
@@ -57,7 +58,8 @@ const char *change_trouble(const struct entry *e)
 
 	if (e->change.count == 0 || e->change.count > ZNODE_OPS_MAX || e->change.ops == NULL)
 		return "a Change has 1 to 1024 operations";
-	if (!znode_rights_are_whole(e->change.identities))
+	if (e->change.identities.size > ZNODE_RIGHTS_MAX_BYTES ||
+	    !znode_rights_are_whole(e->change.identities))
 		return "the identities are no list of whole entries";
 	for (uint32_t i = 0; i < e->change.count && trouble == NULL; i++)
 		trouble = op_trouble(&e->change.ops[i], e->change.count);
@@ -81,7 +83,7 @@ static bool may_be_made(struct bytes path, struct bytes name)
 
 static bool allows(const struct change_run *run, const struct node_entry *n, unsigned right)
 {
-	return znode_rights_allow(n->node.znode->rights, run->e->change.identities, right);
+	return identities_allow(run->identities, n->node.znode->rights, right);
 }
 
 static bool has_version(const struct znode_op *op, uint32_t version)
@@ -229,7 +231,7 @@ static bool may_update(const struct change_run *run, enum znode_op_kind kind,
 		       const struct node_entry *n)
 {
 	if (kind == ZNODE_SET_COUNTERS)
-		return znode_rights_name(run->e->change.identities, bytes_of_text(ZNODE_SUPER));
+		return run->identities->is_super;
 	if (kind == ZNODE_SET_RIGHTS)
 		return allows(run, n, ZNODE_MAY_ADMINISTER);
 	return allows(run, n, kind == ZNODE_WRITE ? ZNODE_MAY_WRITE : ZNODE_MAY_READ);
@@ -308,13 +310,33 @@ static void undo_step(struct change_run *run, enum znode_op_kind kind,
 	node_update_reapable(run->c, saved);
 }
 
+/* If a step deletes a party of a lock, all that the later steps delete from that lock leave with it.
+ * So a long queue moves once. */
+static void leave_lock(struct change_run *run, const struct change_step *first)
+{
+	struct cell *c = run->c;
+	struct pending_drops gaps = {0};
+
+	if (!znode_lock_leave(c, first->parent, &first->node->node, HOLD_RELEASED, &gaps))
+		return;
+	for (size_t i = (size_t)(first - c->change_steps) + 1; i < run->e->change.count; i++) {
+		const struct change_step *step = &c->change_steps[i];
+
+		if (step->parent == first->parent && run->e->change.ops[i].kind == ZNODE_DELETE)
+			(void)znode_lock_leave(c, step->parent, &step->node->node, HOLD_RELEASED,
+					       &gaps);
+	}
+	znode_lock_close_gaps(c, first->parent, &gaps);
+}
+
 /* After a node's DELETE no step names it. */
 static void finish_step(struct change_run *run, const struct znode_op *op, struct change_step *step)
 {
 	struct cell *c = run->c;
 
 	if (op->kind == ZNODE_DELETE) {
-		znode_finish_delete(c, step->parent, step->node, HOLD_RELEASED);
+		leave_lock(run, step);
+		znode_finish_delete(c, step->parent, step->node);
 		return;
 	}
 	if (op->kind != ZNODE_CHECK)
@@ -374,8 +396,10 @@ static void make_room(struct cell *c, uint32_t count)
 enum error apply_change(struct cell *c, const struct entry *e, struct result *r)
 {
 	struct session_entry *s = session_find(c, e->session);
+	struct identities identities;
 	struct change_run run = {.c = c,
 				 .e = e,
+				 .identities = &identities,
 				 .guest = s->session.guest,
 				 .revision = c->meta.revision.n};
 
@@ -396,5 +420,6 @@ enum error apply_change(struct cell *c, const struct entry *e, struct result *r)
 		return ERROR_OK;
 	}
 	run.root = node_find(c, e->change.root);
+	identities_init(&identities, e->change.identities);
 	return run_all(&run, r);
 }

@@ -63,25 +63,40 @@ enum error apply_visit(struct cell *c, const struct entry *e, struct result *r)
 	return ERROR_OK;
 }
 
-static struct node_entry *newest_node(const struct cell *c, struct session_id guest)
+/* Returns the guest's newest node with an instance below `before`, or NULL. */
+static struct node_entry *node_before(const struct cell *c, struct session_id guest,
+				      uint64_t before)
 {
-	struct keep key = {.session = guest, .instance = UINT64_MAX};
+	struct keep key = {.session = guest, .instance = before};
 	struct keep *behind = RB_NFIND(keep_tree, &c->index->keeps, &key);
 	const struct keep *k = behind != NULL ? RB_PREV(keep_tree, &c->index->keeps, behind)
 					      : RB_MAX(keep_tree, &c->index->keeps);
 
-	CHECK(k != NULL && k->session.n == guest.n);
-	return node_find(c, k->instance);
+	return k != NULL && k->session.n == guest.n ? node_find(c, k->instance) : NULL;
+}
+
+/* Deletes the newest node, and the next ones of the same parent. These leave the parent's lock
+ * together, so that a long queue moves once. */
+static void delete_siblings(struct cell *c, struct session_id guest, enum hold_end end)
+{
+	struct node_entry *n = node_before(c, guest, UINT64_MAX), *parent = node_parent(c, n);
+	struct pending_drops gaps = {0};
+	uint32_t count = 0;
+
+	for (; n != NULL && n->node.parent == parent->node.instance && c->steps_left > 0; count++) {
+		c->steps_left -= znode_steps(n->node.path.size);
+		(void)znode_lock_leave(c, parent, &n->node, end, &gaps);
+		n = node_before(c, guest, n->node.instance);
+	}
+	znode_lock_close_gaps(c, parent, &gaps);
+	while (count-- > 0)
+		znode_delete(c, node_before(c, guest, UINT64_MAX));
 }
 
 void guest_delete_nodes(struct cell *c, const struct session_entry *s, enum hold_end end)
 {
-	while (s->session.guest->ephemeral_count > 0 && c->steps_left > 0) {
-		struct node_entry *n = newest_node(c, s->session.id);
-
-		c->steps_left -= znode_steps(n->node.path.size);
-		znode_delete(c, n, end);
-	}
+	while (s->session.guest->ephemeral_count > 0 && c->steps_left > 0)
+		delete_siblings(c, s->session.id, end);
 }
 
 /* ---- lookups from outside ------------------------------------------------------------------ */

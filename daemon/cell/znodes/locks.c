@@ -27,28 +27,35 @@ void znode_lock_join(struct cell *c, struct node_entry *parent, const struct nod
 	lock_settle(c, parent);
 }
 
-void znode_lock_leave(struct cell *c, struct node_entry *parent, const struct node *n,
-		      enum hold_end end)
+bool znode_lock_leave(struct cell *c, struct node_entry *parent, const struct node *n,
+		      enum hold_end end, struct pending_drops *gaps)
 {
 	const struct lock *l = parent->node.lock;
-	const struct lock_user *user = l == NULL ? NULL
-						 : lock_user_find(c, n->keepers[0].session,
-								  l->instance,
-								  (struct handle_id){n->instance});
+	const struct lock_user *user;
 
+	if (l == NULL || !n->ephemeral)
+		return false;
+	user = lock_user_find(c, n->keepers[0].session, l->instance,
+			      (struct handle_id){n->instance});
 	if (user == NULL)
-		return;
+		return false;
 	if (user->holds) {
 		const uint32_t at = lock_holder_position(l, user->grant);
+		struct past_hold hold = hold_describe(c, l, &l->holders[at], gaps);
 
-		c->steps_left -= removal_steps(at, l->holder_count);
-		history_note(c, parent, at, end);
-		lock_drop_holder(c, parent, at, false, ERROR_OK);
+		history_add(c, parent->node.path, &hold, end);
+		lock_drop_holder_later(c, parent, at, false, ERROR_OK, gaps);
 	} else {
-		const uint32_t at = lock_waiter_position(l, user->ticket);
-
-		c->steps_left -= removal_steps(at, l->waiter_count);
-		lock_drop_waiter(c, parent, at, ERROR_CANCELLED);
+		lock_drop_waiter_later(c, parent, lock_waiter_position(l, user->ticket),
+				       ERROR_CANCELLED, gaps);
 	}
+	return true;
+}
+
+void znode_lock_close_gaps(struct cell *c, struct node_entry *parent, struct pending_drops *gaps)
+{
+	if (gaps->count + gaps->holds == 0)
+		return;
+	lock_finish_drops(c, lock_of(parent), gaps);
 	lock_settle(c, parent);
 }

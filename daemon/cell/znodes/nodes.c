@@ -76,12 +76,10 @@ void znode_unlink(struct node_entry *parent, struct node_entry *n, uint64_t revi
 		parent->node.znode->children_generation = revision;
 }
 
-void znode_finish_delete(struct cell *c, struct node_entry *parent, struct node_entry *n,
-			 enum hold_end end)
+void znode_finish_delete(struct cell *c, struct node_entry *parent, struct node_entry *n)
 {
 	/* Without a keeper, and without parties in its lock (Z3), the node goes in this entry. */
 	if (n->node.ephemeral) {
-		znode_lock_leave(c, parent, &n->node, end);
 		session_find(c, n->node.keepers[0].session)->session.guest->ephemeral_count--;
 		node_remove_keeper(c, n, n->node.keepers[0]);
 	}
@@ -89,12 +87,12 @@ void znode_finish_delete(struct cell *c, struct node_entry *parent, struct node_
 	node_finish_delete(c, n);
 }
 
-void znode_delete(struct cell *c, struct node_entry *n, enum hold_end end)
+void znode_delete(struct cell *c, struct node_entry *n)
 {
 	struct node_entry *parent = node_parent(c, n);
 
 	znode_unlink(parent, n, c->meta.revision.n);
-	znode_finish_delete(c, parent, n, end);
+	znode_finish_delete(c, parent, n);
 }
 
 /* ---- lookups from outside ------------------------------------------------------------------ */

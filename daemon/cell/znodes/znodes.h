@@ -5,11 +5,12 @@
  * follows its owner in the same allocation. The rest of the cell calls this folder where a node is
  * made, deleted or loaded, where a session ends, and for the two entries of gateways.
  *
- *   nodes.c    finds, makes and deletes znodes
- *   change.c   applies a Change: all operations or none
- *   guests.c   visits, and the end of a guest
- *   locks.c    the lock that shows operators who leads
- *   checks.c   what loaded rows must fulfil
+ *   nodes.c       finds, makes and deletes znodes
+ *   change.c      applies a Change: all operations or none
+ *   identities.c  whether its client has a right
+ *   guests.c      visits, and the end of a guest
+ *   locks.c       the lock that shows operators who leads
+ *   checks.c      what loaded rows must fulfil
  *
  * Invariants (checked by znodes_check)
  *   Z1  all nodes below a znode are znodes of its root; a root stands in a lasting directory
@@ -38,15 +39,29 @@ void znode_describe(struct cell *c, const struct node *n, struct effect *f);
 uint32_t znode_steps(size_t path_bytes);
 /* Takes the znode out of its parent's children, as a change of these at `revision`. */
 void znode_unlink(struct node_entry *parent, struct node_entry *n, uint64_t revision);
-/* Destroys a znode that is unlinked. `end` is for the history, if the node held a lock. */
-void znode_finish_delete(struct cell *c, struct node_entry *parent, struct node_entry *n,
-			 enum hold_end end);
+/* Destroys a znode that is unlinked, and has left the lock of its parent. */
+void znode_finish_delete(struct cell *c, struct node_entry *parent, struct node_entry *n);
 /* Does both now. */
-void znode_delete(struct cell *c, struct node_entry *n, enum hold_end end);
+void znode_delete(struct cell *c, struct node_entry *n);
 
 /* ---- change.c ------------------------------------------------------------------------------ */
 
 enum error apply_change(struct cell *c, const struct entry *e, struct result *r);
+
+/* ---- identities.c -------------------------------------------------------------------------- */
+
+struct identities {
+	bool is_super;
+	uint32_t count;
+	struct identity {
+		uint64_t key;                     /* decides most comparisons */
+		struct bytes who;                 /* borrowed */
+	} sorted[1 + ZNODE_RIGHTS_MAX_BYTES / 2]; /* with ZNODE_ANYONE */
+};
+
+/* The list has at most ZNODE_RIGHTS_MAX_BYTES. */
+void identities_init(struct identities *set, struct bytes list);
+bool identities_allow(const struct identities *set, struct bytes rights, unsigned wanted);
 
 /* ---- guests.c ------------------------------------------------------------------------------ */
 
@@ -62,9 +77,11 @@ void guest_detach(struct cell *c, const struct guest *g);
 /* Lets a new ephemeral znode hold its parent's lock, or wait for it, if there is room. */
 void znode_lock_join(struct cell *c, struct node_entry *parent, const struct node *n,
 		     enum lock_mode mode);
-/* Ends that hold or wait, if there is one. */
-void znode_lock_leave(struct cell *c, struct node_entry *parent, const struct node *n,
-		      enum hold_end end);
+/* Ends the hold or wait of a znode, and returns whether it had one. That leaves a gap in the lock. */
+bool znode_lock_leave(struct cell *c, struct node_entry *parent, const struct node *n,
+		      enum hold_end end, struct pending_drops *gaps);
+/* Closes the gaps, if there are any, and grants the lock to the next waiters. */
+void znode_lock_close_gaps(struct cell *c, struct node_entry *parent, struct pending_drops *gaps);
 
 /* ---- checks.c ------------------------------------------------------------------------------ */
 

@@ -1,6 +1,9 @@
 /* Znodes and guests in the cell: ZooKeeper's rules, visits and ordinals, and the lock they show. */
 #include "cell_fixture.h"
 
+#include <stdio.h>
+#include <string.h>
+
 #define ANY ZNODE_ANY_VERSION
 #define OP(k, p, ...)                                                                              \
 	{                                                                                          \
@@ -450,6 +453,58 @@ static void rows_that_contradict_each_other_are_refused(void **state)
 				 damage == 0 ? ERROR_OK : ERROR_STORAGE_CORRUPT);
 }
 
+static void parties_that_one_change_deletes_leave_together(void **state)
+{
+	struct fixture *f = *state;
+	struct client g = client_new(f);
+	const struct lock *l;
+	uint64_t nodes[6];
+
+	EXPECT(OK, CHANGE(f, &g, OP(CREATE, "/l")));
+	for (int i = 0; i < 6; i++)
+		nodes[i] = join(f, &g, i < 2 ? LOCK_SHARED : LOCK_EXCLUSIVE, "");
+	EXPECT(OK, CHANGE(f, &g, OP(DELETE, "/l/lock-0000000001"), OP(DELETE, "/l/lock-0000000000"),
+			  OP(CREATE, "/l/other"), OP(DELETE, "/l/lock-0000000004"),
+			  OP(DELETE, "/l/other"), OP(DELETE, "/l/lock-0000000002")));
+	l = node(f, "/z/l")->lock;
+	assert_true(l->holder_count == 1 && l->period.n == nodes[3]);
+	assert_true(l->waiter_count == 1 && l->waiters[0].handle.n == nodes[5]);
+	/* The third node never led. */
+	assert_int_equal(l->generation, 2);
+}
+
+/* Some names have the same size and the same end. */
+static void a_right_is_found_among_any_identities(void **state)
+{
+	static const char *const names[] = {"b:same-end", "a:same-end", "c:same-end",
+					    "a:b",        "a:a",        "a:same-enD"};
+	const size_t count = sizeof(names) / sizeof(names[0]);
+	struct fixture *f = *state;
+	struct client g = client_new(f);
+	char path[] = "/0", list[128];
+
+	for (size_t i = 0; i < count; i++, path[1]++) {
+		snprintf(list, sizeof(list), "%c%c%s", ZNODE_MAY_READ, (int)strlen(names[i]),
+			 names[i]);
+		EXPECT(OK, CHANGE(f, &g, OP(CREATE, path, .rights = bytes_of_text(list))));
+	}
+	for (unsigned chosen = 0; chosen < 1u << count; chosen++) {
+		int size = 0;
+
+		for (size_t i = 0; i < count; i++) {
+			if (chosen >> i & 1)
+				size += snprintf(list + size, sizeof(list) - (size_t)size, "\1%c%s",
+						 (int)strlen(names[i]), names[i]);
+		}
+		g.identities = (struct bytes){(const uint8_t *)list, (size_t)size};
+		for (size_t i = 0; i < count; i++) {
+			path[1] = (char)('0' + i);
+			assert_int_equal(CHANGE(f, &g, OP(CHECK, path)).error,
+					 chosen >> i & 1 ? ERROR_OK : ERROR_PERMISSION_DENIED);
+		}
+	}
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, fixture_teardown)
@@ -457,6 +512,8 @@ int main(void)
 		TEST(a_root_needs_the_format_and_a_lasting_directory),
 		TEST(other_clients_change_no_znode_but_may_delete_an_unused_root),
 		TEST(only_the_next_ordinal_of_the_latest_visit_is_applied),
+		TEST(parties_that_one_change_deletes_leave_together),
+		TEST(a_right_is_found_among_any_identities),
 		TEST(refusals_come_in_the_order_of_zookeeper),
 		TEST(names_are_those_that_both_protocols_allow),
 		TEST(counters_wrap_as_in_zookeeper),

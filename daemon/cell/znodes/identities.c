@@ -1,0 +1,64 @@
+/*
+ * Judges rights as znode_rights_allow() does, for the many operations of one Change.
+ *
+ * Rights and identities may each have hundreds of entries, which is too many to compare all pairs.
+ * So the identities are sorted once.
+ */
+#include "cell/znodes/znodes.h"
+
+#include <stdlib.h>
+
+/* Real identities have a common beginning, and differ at their end. */
+static struct identity identity_of(struct bytes who)
+{
+	uint64_t key = who.size;
+
+	for (size_t i = who.size > 7 ? who.size - 7 : 0; i < who.size; i++)
+		key = key << 8 | who.data[i];
+	return (struct identity){key, who};
+}
+
+static int identity_compare(const void *a, const void *b)
+{
+	const struct identity *x = a, *y = b;
+
+	return x->key != y->key ? (x->key > y->key ? 1 : -1) : bytes_compare(x->who, y->who);
+}
+
+void identities_init(struct identities *set, struct bytes list)
+{
+	struct bytes who;
+	uint8_t bits;
+
+	set->is_super = znode_rights_name(list, bytes_of_text(ZNODE_SUPER));
+	set->sorted[0] = identity_of(bytes_of_text(ZNODE_ANYONE));
+	for (set->count = 1; znode_rights_next(&list, &bits, &who); set->count++)
+		set->sorted[set->count] = identity_of(who);
+	qsort(set->sorted, set->count, sizeof(set->sorted[0]), identity_compare);
+}
+
+static bool identities_have(const struct identities *set, struct bytes who)
+{
+	const struct identity wanted = identity_of(who);
+	const struct identity *at = set->sorted;
+
+	/* Most names are not there, which the keys alone show in half the time. */
+	for (size_t count = set->count; count > 1; count -= count / 2)
+		at = at[count / 2].key <= wanted.key ? at + count / 2 : at;
+	return at->key == wanted.key &&
+	       bsearch(&wanted, set->sorted, set->count, sizeof(wanted), identity_compare) != NULL;
+}
+
+bool identities_allow(const struct identities *set, struct bytes rights, unsigned wanted)
+{
+	struct bytes who;
+	uint8_t bits;
+
+	if (rights.size == 0 || set->is_super)
+		return true;
+	while (znode_rights_next(&rights, &bits, &who)) {
+		if ((bits & wanted) != 0 && identities_have(set, who))
+			return true;
+	}
+	return false;
+}
