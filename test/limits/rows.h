@@ -25,6 +25,7 @@ struct limit_row {
 		.name = #function, .run = (function), __VA_ARGS__                                  \
 	}
 
-extern const struct limit_row session_rows[], node_rows[], lock_rows[], operator_rows[];
+extern const struct limit_row session_rows[], node_rows[], lock_rows[], operator_rows[],
+	znode_rows[];
 
 #endif

@@ -22,7 +22,7 @@ uint32_t sized(const struct host *h, uint32_t limit)
 
 struct bytes filler(size_t size)
 {
-	static uint8_t text[CELL_CONTENTS_MAX_BYTES];
+	static uint8_t text[ZNODE_CONTENTS_MAX_BYTES];
 
 	if (text[0] == 0)
 		memset(text, 'x', sizeof(text));
