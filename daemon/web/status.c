@@ -71,6 +71,8 @@ void page_status(const struct web_snapshot *s, struct bytes board, struct buffer
 			     "\"nodes\":%" PRIu64 ",\"session_count\":%" PRIu64
 			     ",\"locks_held\":%" PRIu64 ",\"lock_waiters\":%" PRIu64 ",",
 			     s->nodes, s->sessions, s->locks_held, s->lock_waiters) &&
+		    json_add(b, "\"znodes\":%" PRIu64 ",\"guests\":%" PRIu64 ",", s->znodes,
+			     s->guests) &&
 		    add_members(s, b) && add_events(s, b) && json_add(b, "\"board\":") &&
 		    buffer_append(b, board.size > 0 ? board : bytes_of_text("null")) &&
 		    json_add(b, "}\n");

@@ -268,6 +268,8 @@ void replica_publish(struct replica *r)
 		.applied_slot = engine_applied(r->engine).n,
 		.nodes = cell_node_count(cell),
 		.sessions = cell_session_count(cell),
+		.znodes = cell_znode_count(cell),
+		.guests = cell_guest_count(cell),
 		.published_ns = clock_now_ns(),
 		.version = PROJECT_VERSION,
 		.directory = r->config->data,
@@ -278,6 +280,7 @@ void replica_publish(struct replica *r)
 		return;
 	notice = engine_notice(r->engine);
 	master_counters(engine_master(r->engine), &calls);
+	s.gateways = master_gateway_count(engine_master(r->engine));
 	store_counters(r->store, &disk);
 	net_counters(r->net, &traffic);
 	snprintf(s.cell, sizeof(s.cell), "%s", r->identity->cell_name);

@@ -106,7 +106,8 @@ function verdict(s) {
 function figures(s) {
 	return [["Master", s.master === 0 ? "none" : `replica ${s.master}`], ["May still fail", s.tolerates],
 		["Locks held", number(s.locks_held)], ["Waiting", number(s.lock_waiters)],
-		["Sessions", number(s.session_count)], ["Files", number(s.nodes)]];
+		["Sessions", number(s.session_count)], ["Files", number(s.nodes - s.znodes)],
+		...(s.znodes > 0 ? [["Znodes", number(s.znodes)], ["ZooKeeper clients", number(s.guests)]] : [])];
 }
 
 /* How many entries may be under way at a time: a replica that lacks no more is not behind. */
