@@ -67,6 +67,8 @@ static const char *reason_of(const struct chubby_op *op, enum chubby_code code)
 	if (code == CHUBBY_INVALID_PATH && op->kind == CHUBBY_OP_CREATE_NUMBERED &&
 	    op->path[strlen(op->path) - 1] == '/')
 		return "invalid path: a name must begin after the slash, such as \"job-\"";
+	if (code == CHUBBY_WRONG_KIND)
+		return "only ZooKeeper's clients change znodes";
 	return code == CHUBBY_GUARD_FAILED ? "does not hold" : chubby_code_text(code);
 }
 

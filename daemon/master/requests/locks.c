@@ -149,7 +149,8 @@ void acquire_applied(struct master *m, const struct moment *at, const struct ope
 		reply_error(m, c->call, MESSAGE_ACQUIRE, r->error,
 			    r->error == ERROR_BUSY
 				    ? explain_busy(m, cell_node(m->cell, c->instance))
-				    : NULL);
+			    : r->error == ERROR_WRONG_KIND ? only_gateways
+							   : NULL);
 		return;
 	}
 	if (r->ticket.n != 0) {

@@ -39,6 +39,8 @@ static void refuse(struct master *m, struct call_id call, uint32_t at, enum erro
 	};
 	char text[WIRE_TEXT_MAX_BYTES];
 
+	if (error == ERROR_WRONG_KIND)
+		why = only_gateways;
 	snprintf(text, sizeof(text), "operation %u, counted from 0: %s", at,
 		 why != NULL ? why : error_text(error));
 	r.message = output_copy(m, text_shown(bytes_of_text(text), sizeof(text)));
