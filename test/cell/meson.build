@@ -200,7 +200,9 @@ cell_tests = [
   ['old_tool',         'nightly', 1200, '', 'old_tool --release 44dc892'],
   ['recipes-long',     'nightly', 1200, 'recipes', 'recipes many_jobs storm patience --seconds 120'],
   ['updates-long',     'nightly',  600, '', 'updates --stories 1000'],
-  ['upgrade-last',     'nightly', 1200, 'events storm worker',
+  ['upgrade-last',     'nightly', 1200, 'storm worker',
+    'upgrade replaced zookeeper snapshots made_anew --release d1fbc6e'],
+  ['upgrade-0.2.1',    'nightly', 1200, 'events storm worker',
     'upgrade replaced numbered_nodes snapshots watches made_anew --release df6f298'],
   ['watch-long',       'nightly', 1800, 'watchers', 'watch'],
 ]
@@ -217,6 +219,9 @@ cell_tests += [
   ['gateway',          'cell',    300, 'release'],
   ['gateway_tls',      'cell',    180, ''],
   ['gateway_tls-long', 'nightly', 180, '', 'gateway_tls slow_handshake'],
+  ['zookeeper-locks',   'cell',    180, '', 'locks'],
+  ['zookeeper-znodes',  'cell',    180, 'release', 'znodes'],
+  ['zookeeper-million', 'cell',   1800, '', 'million'],
 ]
 
 foreach storage : ['postgresql', 'mariadb', 'redis', 'sqlite', 'file']

@@ -28,6 +28,7 @@ class Gateway:
         self.web = f"127.0.0.1:{self.base + 201}"
         self.log_path = cell.path(f"gateway-{self.port}.log")
         self.process: subprocess.Popen[bytes] | None = None
+        self.clients: list[Any] = []
 
     def __enter__(self) -> Gateway:
         try:
@@ -41,6 +42,9 @@ class Gateway:
 
     def __exit__(self, kind: Any, value: Any, trace: Any) -> None:
         try:
+            for client in self.clients:
+                client.stop()
+                client.close()
             self.stop() if kind is None else self.kill()
         finally:
             ports.release_base(self.base)
@@ -65,6 +69,23 @@ class Gateway:
                 "env": self.cell.env, "stdin": subprocess.DEVNULL, "stderr": log, **how})
         if wait:
             self.wait_logged(SERVES, before + 1)
+
+    def refusal(self) -> str:
+        """Starts it, and returns its last words: it must exit with a failure."""
+        self.start(wait=False)
+        assert self.process and self.process.wait(cases.HANG_S) != 0
+        self.process = None
+        return self.log().splitlines()[-1]
+
+    def kazoo(self, **options: Any) -> Any:
+        """Returns a KazooClient that is connected, until the end of the block."""
+        try:
+            from kazoo.client import KazooClient
+        except ImportError:
+            raise cases.Missing("python3-kazoo is not installed") from None
+        self.clients.append(KazooClient(self.address, **{"timeout": 40, **options}))
+        self.clients[-1].start(cases.HANG_S)
+        return self.clients[-1]
 
     def kill(self) -> None:
         if self.process:

@@ -18,6 +18,7 @@ from lib import cases, events, lost_cell
 from lib import cell as cells
 from lib import release
 from lib.cases import case
+from lib.gateway import Gateway
 from lib.members import Busy, members, replace, settle_without_errors, wait_voters
 
 CLIENTS = cases.option("clients", 4, nightly=8)
@@ -249,6 +250,41 @@ def numbered_nodes():
         c.wait_master()
         made.append(c.chubby(*numbered).stdout)
         assert made[0] < made[1], made
+
+
+@case
+def zookeeper():
+    """a gateway refuses to start until the upgrade is finished, and never takes a user's node"""
+    rng, own = random.Random(cases.seed()), "/ls/local/zookeeper"
+    with old_cell(3) as c, Gateway(c, started=False) as usual, \
+            Gateway(c, "--zookeeper-root", "/ls/local/znodes", started=False) as beside:
+        c.chubby("mkdir", own)
+        c.chubby("put", own + "/file", "mine")
+        holder, busy = Holder(c, OLD, own + "/lock"), Busy(c, CLIENTS, cases.seed())
+        try:
+            assert "chubby upgrade finish" in beside.refusal()
+            replace_all(c, busy, rng, NEW)
+            assert "chubby upgrade finish" in beside.refusal()
+            finish(c)
+            assert "zookeeper-root" in usual.refusal()
+            beside.start()
+            zk = beside.kazoo()
+            zk.create("/app", b"served")
+            busy.goes_on()
+            zk.stop()
+            beside.stop()
+            busy.end("upgraded for a gateway")
+        finally:
+            busy.abandon()
+        holder.end()
+        c.chubby("put", own + "/more", "mine too")
+        assert json.loads(c.chubby("stat", "--json", own).stdout)["kind"] == "directory"
+        assert c.chubby("cat", own + "/file").stdout == "mine"
+        settle_without_errors(c)
+        c.stop()
+        refuses_to_start(c, 1)
+        c.start()
+        assert c.chubby("cat", "/ls/local/znodes/app").stdout == "served"
 
 
 @case
