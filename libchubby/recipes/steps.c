@@ -44,9 +44,9 @@ enum chubby_code step_directory(struct attempt *a, struct chubby_handle **ret_ha
 	if (code == CHUBBY_OK)
 		code = step_stat(a, h, &s);
 	if (code == CHUBBY_OK && s.kind == CHUBBY_ZNODE)
-		code = attempt_fail(
-			a, CHUBBY_WRONG_KIND,
-			"this is a znode, which only ZooKeeper's clients change: take another path");
+		code = attempt_fail(a, CHUBBY_WRONG_KIND,
+				    "this is a znode, which only ZooKeeper's clients change: "
+				    "take another path");
 	if (code == CHUBBY_OK && s.kind != CHUBBY_DIR)
 		code = attempt_fail(a, CHUBBY_NOT_DIRECTORY,
 				    "this is a file, and a directory is needed: take another path");

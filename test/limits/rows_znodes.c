@@ -173,7 +173,7 @@ static void change(const struct gateway *g, struct session_id guest, uint32_t co
 
 /* ---- guests ---------------------------------------------------------------------------------- */
 
-/* A burst of guests with the longest texts comes to a full cell, and the last one moves as often. */
+/* A burst of guests with the longest texts fills a quota, and the last one moves as often. */
 static void guests_visit(struct host *h)
 {
 	const struct gateway g = new_gateway(h);

@@ -310,7 +310,7 @@ static void undo_step(struct change_run *run, enum znode_op_kind kind,
 	node_update_reapable(run->c, saved);
 }
 
-/* If a step deletes a party of a lock, all that the later steps delete from that lock leave with it.
+/* If a step deletes a party of a lock, those that later steps delete from it leave with it.
  * So a long queue moves once. */
 static void leave_lock(struct change_run *run, const struct change_step *first)
 {

@@ -77,7 +77,7 @@ void guest_detach(struct cell *c, const struct guest *g);
 /* Lets a new ephemeral znode hold its parent's lock, or wait for it, if there is room. */
 void znode_lock_join(struct cell *c, struct node_entry *parent, const struct node *n,
 		     enum lock_mode mode);
-/* Ends the hold or wait of a znode, and returns whether it had one. That leaves a gap in the lock. */
+/* Ends the hold or wait of a znode, and returns whether it had one. It leaves a gap there. */
 bool znode_lock_leave(struct cell *c, struct node_entry *parent, const struct node *n,
 		      enum hold_end end, struct pending_drops *gaps);
 /* Closes the gaps, if there are any, and grants the lock to the next waiters. */

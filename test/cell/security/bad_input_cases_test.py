@@ -64,6 +64,8 @@ WITH_HANDLE = {
     "Acquire": lambda **more: pb.AcquireRequest(mode=pb.LOCK_EXCLUSIVE, **more),
     "Wait": pb.WaitRequest, "Cancel": pb.CancelRequest, "Release": pb.ReleaseRequest,
     "Watch": lambda **more: pb.WatchRequest(wait_ms=1, **more),
+    "Visit": pb.VisitRequest, "Renew": pb.RenewRequest, "Change": pb.ChangeRequest,
+    "Look": pb.LookRequest,
 }
 
 
@@ -270,6 +272,65 @@ def sequencers(b, good):
         flipped[bit // 8] ^= 1 << bit % 8
         if check(f"bit {bit}", bytes(flipped)):
             b.fault(f"CheckSequencer: {bytes(flipped)!r} is said to stand")
+
+
+@bench_case
+def gateways(b):
+    """what no gateway asks: other handles than a root's, foreign guests, senseless operations"""
+    u, Op = b.user, pb.ZnodeOp
+    root, guest = u.visit()
+    ordinal = 1
+
+    def change(*ops, **more):
+        return pb.ChangeRequest(**{"header": u.header(), "handle": root, "guest": guest,
+                                   "ordinal": ordinal, "ops": ops, **more})
+
+    def create(path, **more):
+        return Op(kind=Op.ZNODE_CREATE, path=path, **more)
+
+    def visit(**more):
+        return pb.VisitRequest(**{"header": u.header(), "handle": root, "password": bytes(16),
+                                  "lease_ms": 5000, **more})
+    for method in "Visit", "Renew", "Change", "Look":
+        b.expect("a file as the root", method,
+                 WITH_HANDLE[method](header=u.header(), handle=u.fresh()), "WRONG_KIND")
+    for what, method, request, expected in (
+            ("a short password", "Visit", visit(password=b"x"), "INVALID_ARGUMENT"),
+            ("a lease of a millisecond", "Visit", visit(lease_ms=1), "INVALID_ARGUMENT"),
+            ("a lease of 49 days", "Visit", visit(lease_ms=2**32 - 1), "INVALID_ARGUMENT"),
+            ("a guest as the session", "KeepAlive", pb.KeepAliveRequest(
+                header=pb.Header(session_id=guest.guest), immediate=True), "SESSION_EXPIRED"),
+            ("a guest of another root", "Change", change(
+                create("/a"), handle=u.root("/ls/local/other")), "OUTCOME_UNKNOWN"),
+            ("a session as the guest", "Change", change(
+                create("/a"), guest=pb.Guest(guest=u.id, visit=u.id)), "OUTCOME_UNKNOWN"),
+            ("a later ordinal", "Change", change(create("/a"), ordinal=2), "UNAVAILABLE"),
+            ("an operation of no kind", "Change", change(Op(path="/a")), "refused"),
+            ("an ephemeral container", "Change", change(
+                create("/a", ephemeral=True, container=True)), "INVALID_ARGUMENT"),
+            ("half an entry of rights", "Change", change(create("/a", rights=b"\1\5a")),
+             "INVALID_ARGUMENT"),
+            ("half an identity", "Change", change(create("/a"), identities=b"\1"),
+             "INVALID_ARGUMENT"),
+            ("an end beside a create", "Change", change(
+                create("/a"), Op(kind=Op.ZNODE_END_GUEST)), "INVALID_ARGUMENT"),
+            ("1025 operations", "Change", change(*[create("/a")] * 1025), "TOO_LARGE"),
+            ("too much in one", "Change", change(create("/a", contents=bytes(1024001))),
+             "TOO_LARGE"),
+            ("too much in all", "Change", change(*[create("/a", contents=bytes(520000))] * 2),
+             "TOO_LARGE")):
+        b.expect(what, method, request, expected)
+    assert b.raw.good("Visit", visit(guest=guest.guest, password=b"x" * 16)).guest == 0
+    assert b.raw.good("Visit", visit(guest=u.id)).guest == 0
+    # None of that has used an ordinal, or ended the visit.
+    for path in ("", "a", "//a", "/a/", "/.", "/..", "/../a", "/a\nb", "/\u0085", "/" + 256 * "n"):
+        refusal = b.raw.good("Change", change(create(path))).refusal
+        assert refusal in (pb.INVALID_PATH, pb.NOT_FOUND), (path, refusal)
+        ordinal += 1
+        found, top = b.raw.good("Look", pb.LookRequest(
+            header=u.header(), handle=root, room_bytes=1000,
+            items=[pb.LookItem(path=path, names=True), pb.LookItem(path="/")])).nodes
+        assert found.instance == 0 and top.instance != 0 and top.child_count == 0, (path, found)
 
 
 @bench_case
