@@ -124,7 +124,7 @@ void zk_client_due(struct zookeeper_client *c)
 		zk_client_end(c, ZOOKEEPER_END_SILENT,
 			      bytes_of_text(c->has_begun ? "no master gave it a session in time"
 							 : "it did not begin a session"));
-	else if (now_ns >= unread_ns || (now_ns >= silent_ns && zk_client_is_behind(c)))
+	else if (now_ns >= silent_ns ? zk_client_is_behind(c) : now_ns >= unread_ns)
 		zk_client_end(c, ZOOKEEPER_END_UNREAD,
 			      bytes_of_text("it does not read its answers"));
 	else if (now_ns >= silent_ns)

@@ -318,13 +318,11 @@ static bool has_all_nodes(const struct zk_request *q, const struct reply *r)
 static void answer_take(struct zookeeper_client *c, struct zk_request *q, const struct reply *r)
 {
 	const bool lacks_room = q->way == ZK_LOOK && r->error == ERROR_TOO_LARGE;
-	/* A close that is sent again finds no guest. */
-	const bool is_closed = q->opcode == ZK_CLOSE && r->error == ERROR_OUTCOME_UNKNOWN;
 
 	if (lacks_room && q->room_bytes < ZNODE_ROOM_MAX_BYTES) {
 		q->room_bytes = ZNODE_ROOM_MAX_BYTES;
 		c->repeats = true;
-	} else if (r->error != ERROR_OK && !lacks_room && !is_closed) {
+	} else if (r->error != ERROR_OK && !lacks_room) {
 		zk_client_end(c, ZOOKEEPER_END_FAILED,
 			      r->message.size > 0 ? r->message
 						  : bytes_of_text(error_text(r->error)));

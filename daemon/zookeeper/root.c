@@ -89,7 +89,7 @@ void zk_root_run(struct zookeeper *z)
 	case ZK_STEP_OPEN:
 		r.kind = MESSAGE_OPEN;
 		r.open.path = z->config.root;
-		r.open.handle_number.n = 1;
+		r.open.handle_number.n = ++root->handle_number;
 		r.open.read = r.open.write = true;
 		r.open.create = WIRE_CREATE_MAY;
 		r.open.kind = WIRE_NODE_ZNODE;

@@ -35,7 +35,8 @@ void zookeeper_free(struct zookeeper *z)
 
 uint64_t zk_call(struct zookeeper *z, struct request *r, void *context)
 {
-	const struct session_request call = {r, TIME_NEVER, .handle_number = 1, .context = context};
+	const struct session_request call = {r, TIME_NEVER, .handle_number = z->root.handle_number,
+					     .context = context};
 
 	r->handle = (struct bytes){z->root.handle, z->root.handle_bytes};
 	return session_call(z->session, z->now_ns, &call);

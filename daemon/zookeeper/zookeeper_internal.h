@@ -154,9 +154,10 @@ struct zk_root {
 		ZK_STEP_MAKE,
 		ZK_STEP_LEAVE,
 	} step;
-	int64_t step_ns;  /* when the step is taken; TIME_NEVER: none is due */
-	bool is_asking;   /* the step is under way */
-	bool was_refused; /* the last attempt to make nodes */
+	int64_t step_ns;        /* when the step is taken; TIME_NEVER: none is due */
+	bool is_asking;         /* the step is under way */
+	bool was_refused;       /* the last attempt to make nodes */
+	uint64_t handle_number; /* each attempt to open has another */
 	uint8_t handle[WIRE_HANDLE_MAX_BYTES];
 	size_t handle_bytes;
 	struct wire_look_item items[4];

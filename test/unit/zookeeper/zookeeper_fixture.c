@@ -80,7 +80,7 @@ void gateway_wait(struct gateway *g, int64_t duration_ns)
 	}
 }
 
-struct gateway *gateway_start(const struct zookeeper_config *limits)
+struct gateway *gateway_new(const struct zookeeper_config *limits)
 {
 	static const char *const servers[] = {"a:1"};
 	const struct session_config config = {.grace_ns = 45 * NS_PER_S,
@@ -91,7 +91,6 @@ struct gateway *gateway_start(const struct zookeeper_config *limits)
 				     .epoch = {1},
 				     .find_master = {.address = bytes_of_text(servers[0]),
 						     .self = true}};
-	const struct znode_view first[4] = {{.instance = 1}, {.instance = 2}, {.instance = 3}};
 	struct gateway *g = mem_zalloc(sizeof(*g));
 
 	if (limits != NULL)
@@ -113,6 +112,14 @@ struct gateway *gateway_start(const struct zookeeper_config *limits)
 	gateway_run(g);
 	call_answer(g, MESSAGE_CREATE_SESSION, 0,
 		    (struct reply){.epoch = {1}, .create_session = {{5}, 3000 * NS_PER_S}});
+	return g;
+}
+
+struct gateway *gateway_start(const struct zookeeper_config *limits)
+{
+	const struct znode_view first[4] = {{.instance = 1}, {.instance = 2}, {.instance = 3}};
+	struct gateway *g = gateway_new(limits);
+
 	call_answer(g, MESSAGE_OPEN, 0, (struct reply){.open.handle = bytes_of_text("handle")});
 	call_ok(g, MESSAGE_WATCH);
 	call_answer(g, MESSAGE_LOOK, 0, (struct reply){.znodes = {.count = 4, .nodes = first}});

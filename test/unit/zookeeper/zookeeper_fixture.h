@@ -39,7 +39,9 @@ struct got {
 	struct zk_reader body;
 };
 
-/* Returns a gateway that serves. `limits` may be NULL. */
+/* Return a gateway that waits for the answer to its Open, or one that serves. `limits` may be
+ * NULL. */
+struct gateway *gateway_new(const struct zookeeper_config *limits);
 struct gateway *gateway_start(const struct zookeeper_config *limits);
 void gateway_end(struct gateway *g);
 void gateway_run(struct gateway *g);

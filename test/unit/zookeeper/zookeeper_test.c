@@ -92,6 +92,19 @@ static void greeting_waits_for_visit_and_renewal(void **state)
 	gateway_end(g);
 }
 
+/* The session core closes the handle of an Open that it has given up, so that number is used. */
+static void root_is_opened_again_under_another_number(void **state)
+{
+	struct gateway *g = gateway_new(NULL);
+	const uint64_t first = call_of(g, MESSAGE_OPEN, 0)->open.handle_number.n;
+
+	(void)state;
+	call_answer(g, MESSAGE_OPEN, 0, (struct reply){.error = ERROR_OUTCOME_UNKNOWN});
+	gateway_wait(g, NS_PER_S);
+	assert_int_not_equal(call_of(g, MESSAGE_OPEN, 0)->open.handle_number.n, first);
+	gateway_end(g);
+}
+
 static void only_a_visit_says_expired(void **state)
 {
 	struct gateway *g = gateway_start(NULL);
@@ -185,6 +198,22 @@ static void late_event_waits_for_the_next_renewal(void **state)
 	gateway_end(g);
 }
 
+static void client_is_not_blamed_for_bytes_that_were_held(void **state)
+{
+	struct gateway *g = gateway_start(NULL);
+	struct zookeeper_client *c = client_connected(g);
+
+	(void)state;
+	watch_add(g, c, "/a", false);
+	gateway_wait(g, TIMEOUT_NS / 2 + NS_PER_S);
+	event_push(g, WIRE_EVENT_CHILD_MODIFIED, "a", BYTES_NONE);
+	/* The gateway stands still. */
+	g->now_ns += TIMEOUT_NS;
+	gateway_run(g);
+	assert_end(c, SILENT);
+	gateway_end(g);
+}
+
 /* ---- order ---------------------------------------------------------------------------------- */
 
 static void reads_and_writes_take_turns(void **state)
@@ -248,6 +277,21 @@ static void write_out_of_turn_comes_again_with_its_ordinal(void **state)
 	call_ok(g, MESSAGE_CHANGE);
 	gets_answer(g, c, 1, ZK_OK);
 	gets_answer(g, c, 2, ZK_OK);
+	gateway_end(g);
+}
+
+/* A late Visit may have taken the guest away, and then its ephemeral nodes are still there. */
+static void close_with_an_unknown_outcome_is_not_acknowledged(void **state)
+{
+	struct gateway *g = gateway_start(NULL);
+	struct zookeeper_client *c = client_connected(g);
+
+	(void)state;
+	(void)request_begin(g, 1, ZK_CLOSE);
+	request_send(g, c);
+	call_answer(g, MESSAGE_CHANGE, 0, (struct reply){.error = ERROR_OUTCOME_UNKNOWN});
+	assert_end(c, FAILED);
+	gets_nothing(g, c);
 	gateway_end(g);
 }
 
@@ -465,14 +509,17 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(greeting_waits_for_visit_and_renewal),
+		cmocka_unit_test(root_is_opened_again_under_another_number),
 		cmocka_unit_test(only_a_visit_says_expired),
 		cmocka_unit_test(client_from_the_future_is_disconnected),
 		cmocka_unit_test(request_waits_for_a_renewal_of_its_time),
 		cmocka_unit_test(silent_client_is_neither_renewed_nor_ended),
 		cmocka_unit_test(late_event_waits_for_the_next_renewal),
+		cmocka_unit_test(client_is_not_blamed_for_bytes_that_were_held),
 		cmocka_unit_test(reads_and_writes_take_turns),
 		cmocka_unit_test(large_read_is_repeated_with_those_behind_it),
 		cmocka_unit_test(write_out_of_turn_comes_again_with_its_ordinal),
+		cmocka_unit_test(close_with_an_unknown_outcome_is_not_acknowledged),
 		cmocka_unit_test(unknown_outcome_is_no_answer),
 		cmocka_unit_test(watch_begins_with_its_answer_and_fires_once),
 		cmocka_unit_test(event_comes_once_and_only_to_readers),
