@@ -138,8 +138,18 @@ struct open_call *propose_for(struct master *m, struct inbound *in, struct entry
 						!in->method->is_of_gateways
 					? in->lease
 					: NULL;
+	const bool is_full = HASH_CNT(by_origin, m->calls.pending) >= m->config.limits.pending;
 
-	if (!always && HASH_CNT(by_origin, m->calls.pending) >= m->config.limits.pending) {
+	/* A gateway disconnects the client of a call that fails, and its return would cost another
+	 * entry. Its session core sends this call again instead. */
+	if (!always && in->method->is_of_gateways &&
+	    (is_full || quota_is_reached(in->lease->quota, QUOTA_PENDING))) {
+		m->limited[QUOTA_PENDING] += !is_full;
+		reply_error(m, in->call, in->r->kind, ERROR_UNAVAILABLE,
+			    "too many operations are under way; send the request again");
+		return NULL;
+	}
+	if (!always && is_full) {
 		reply_error(m, in->call, in->r->kind, ERROR_RESOURCE_EXHAUSTED,
 			    "too many operations are under way; try again");
 		return NULL;
