@@ -34,7 +34,7 @@
 #define APP_COUNTERS SIM_COUNTERS
 #define APP_EPHEMERALS 8
 #define APP_NODES (APP_LOCKS + APP_COUNTERS + APP_EPHEMERALS)
-#define APP_PATH_BYTES 32
+#define APP_PATH_BYTES 48
 
 /* ---- pipe.c --------------------------------------------------------------------------------- */
 
@@ -211,6 +211,7 @@ struct sim_app {
 	struct sim_visitor *visitor; /* owned; NULL: an ordinary app */
 	struct sim_watcher *watcher; /* owned; NULL: this life watches nothing (watcher.h) */
 	struct sim_cacher *cacher;   /* owned; NULL: this life keeps no copies (cacher.h) */
+	struct sim_gateway *gateway; /* NULL: it is none (gateways.h) */
 	struct session_id evicted;   /* a session of it that the operator was asked to end */
 	struct sim_event *backlog;   /* owned; events that came while it was paused */
 	uint32_t backlog_count, backlog_capacity;
@@ -242,8 +243,8 @@ struct sim_late {
 struct sim_apps {
 	struct sim_late late[LATE_MAX];
 	uint32_t late_count;
-	struct sim_app *apps; /* owned; first the ordinary ones, then the visitors */
-	uint32_t count;
+	struct sim_app *apps; /* owned; first the ordinary ones, the visitors, the gateways */
+	uint32_t count;       /* without the gateways */
 	struct sim_pipes pipes;
 	uint64_t floor; /* newest revision that any app was told */
 	struct sim_storage storage[APP_LOCKS];
@@ -273,6 +274,8 @@ void sim_app_event(struct world *w, struct sim_event *e);
 int64_t sim_app_now(const struct world *w, const struct sim_app *a);
 /* Does what the session decided; called after each call into it. */
 void sim_app_carry_out(struct world *w, struct sim_app *a);
+/* Carries out an action of the kind ASK, CONNECT, DISCONNECT or SEND. */
+void sim_app_transport(struct world *w, struct sim_app *a, const struct session_action *action);
 void sim_app_backlog_drop(struct sim_app *a);
 /* app_life.c */
 void sim_app_begin(struct world *w, struct sim_app *a);
@@ -281,6 +284,12 @@ void sim_app_act(struct world *w, struct sim_app *a);
 void sim_app_end(struct world *w, struct sim_app *a, bool silently);
 /* Ends the process silently; another life begins soon. */
 void sim_app_vanish(struct world *w, struct sim_app *a);
+/* Stops the process for a while, and returns when it goes on. */
+int64_t sim_app_pause(struct world *w, struct sim_app *a);
+/* Cuts the app off from the cell for a while. */
+void sim_app_cut_off(struct world *w, struct sim_app *a);
+/* Returns whether the run lasts long enough for the session of an app that fails now to end. */
+bool sim_apps_may_fail(const struct world *w);
 /* Returns true near the end: apps then close what they have, so that all waiting calls are
  * served. */
 bool sim_winding_down(const struct world *w);

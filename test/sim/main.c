@@ -5,6 +5,7 @@
  * code is 1 when an invariant was violated, 2 for wrong arguments. With --mutant, a violation is
  * what is wanted: the exit code is 0 as soon as one is found.
  */
+#include "gateways/gateways.h"
 #include "members/members.h"
 #include "scenario/scenario.h"
 #include "world/restored.h"
@@ -28,6 +29,7 @@
 #define UNTIL_MAX_S 3000
 #define CLIENTS_DEFAULT 8 /* clients that speak to the cell itself */
 #define APPS_DEFAULT 20
+#define APPS_BESIDE_GATEWAYS 8
 #define SPARES_DEFAULT 2
 
 struct arguments {
@@ -45,6 +47,7 @@ struct tally {
 	uint64_t answered, granted, expired, lives, refused, judged, searched; /* of apps */
 	uint64_t cache_hits, cache_misses, cache_drops, cache_waits;
 	uint64_t events, events_lost, events_waited, locks_lost; /* of watchers */
+	struct sim_gateway_tally gateways;
 	uint64_t undetectable, restored;
 	int64_t simulated_ns, changed_ns; /* the latter: in worlds whose members changed */
 };
@@ -140,6 +143,17 @@ static void apps_print(const struct tally *t)
 		       t->cache_hits, t->cache_misses, t->cache_drops, t->cache_waits);
 }
 
+static void gateways_print(const struct sim_gateway_tally *t)
+{
+	if (t->gateways > 0)
+		printf("%" PRIu64 " lives of gateways, %" PRIu64 " connections, %" PRIu64
+		       " guests, %" PRIu64 " expired, %" PRIu64
+		       " of them under one master; %" PRIu64 " writes, %" PRIu64 " reads, %" PRIu64
+		       " events, %" PRIu64 " locks held\n",
+		       t->gateways, t->connections, t->sessions, t->expired, t->timed, t->writes,
+		       t->reads, t->events, t->locks);
+}
+
 static int compare_ns(const void *a, const void *b)
 {
 	int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
@@ -170,6 +184,7 @@ static void gather(struct tally *t, const struct world *w)
 	t->acked += sim_checker_acked_count(w->checker);
 	if (w->apps != NULL)
 		apps_gather(t, w->apps);
+	sim_gateways_gather(w, &t->gateways);
 	t->simulated_ns += w->now_ns;
 	t->changed_ns += w->members->changes > 0 ? w->now_ns : 0;
 	t->hash ^= w->trace_hash;
@@ -242,7 +257,7 @@ static int usage(void)
 		"           [--mutant N]\n"
 		"       sim --scenario FILE [--trace] [--mutant N]\n"
 		"profiles, of the whole stack: chaos sessions crash lossy failover partial rot\n"
-		"          replace spoilt unreached transfer\n"
+		"          replace spoilt unreached transfer gateways guests\n"
 		"          of the cell alone: bare calm liar busy wild\n");
 	for (int i = 1; i < MUTANT_COUNT; i++) {
 		if (sim_mutant_name((enum sim_mutant)i) != NULL)
@@ -431,6 +446,8 @@ int main(int argc, char **argv)
 	mallopt(M_TRIM_THRESHOLD, 512 << 20);
 	if (!arguments_parse(argc, argv, &a))
 		return usage();
+	if (a.options.clients == 0 && a.options.profile->gateways > 0)
+		a.options.clients = APPS_BESIDE_GATEWAYS;
 	if (a.options.clients == 0)
 		a.options.clients = a.options.profile->full ? APPS_DEFAULT : CLIENTS_DEFAULT;
 	a.options.draws_limits = a.scenario == NULL;
@@ -453,6 +470,7 @@ int main(int argc, char **argv)
 	if (t.undetectable > 0)
 		printf("%" PRIu64 " losses that nobody could tell\n", t.undetectable);
 	apps_print(&t);
+	gateways_print(&t.gateways);
 	rate_print(&t);
 	if (mutant)
 		printf("mutant %d (%s): %s after %" PRIu64 " seeds\n", a.mutant, a.mutant_name,

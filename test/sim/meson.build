@@ -9,6 +9,7 @@ foreach folder, names : {
   'members': ['member_calls', 'members', 'operator', 'replace', 'transfers'],
   'apps': ['app', 'app_calls', 'app_life', 'app_multi', 'app_multi_done', 'cacher', 'client',
     'client_calls', 'visitors', 'watcher'],
+  'gateways': ['answers', 'client', 'connection', 'gateway', 'guests', 'jute', 'past', 'requests'],
   'checks': ['app_check', 'app_history', 'app_judge', 'app_order', 'cache_check', 'cache_waits',
     'checker', 'checker_circles', 'checker_clock', 'checker_memory', 'checker_model',
     'checker_multi', 'checker_past', 'watcher_check', 'watcher_numbers'],
@@ -21,7 +22,7 @@ foreach folder, names : {
 endforeach
 # The applications' own part of the cache has planted bugs, like the code of the libraries.
 sim_driver = files('apps/cache_copies.c')
-sim_deps = [base_dep, engine_dep, session_dep, lin_dep]
+sim_deps = [base_dep, engine_dep, session_dep, zookeeper_dep, lin_dep]
 sim_exe = executable('sim', sim_main, sim_sources, sim_driver,
   include_directories: [lib_inc, daemon_inc], dependencies: sim_deps)
 
@@ -49,7 +50,7 @@ test('sim-chaos', sim_exe, args: ['--seeds', sanitized ? '1..10' : '1..40', '--p
 test('sim-crowd', sim_exe, args: ['--seeds', sanitized ? '1..1' : '1..4', '--profile', 'crowd'],
   suite: 'sim', timeout: 600, priority: 1)
 foreach profile : ['bare', 'replace', 'calm', 'crash', 'lossy', 'liar', 'power', 'rot', 'busy', 'wild', 'failover',
-    'partial', 'spoilt', 'unreached', 'sessions', 'transfer']
+    'partial', 'spoilt', 'unreached', 'sessions', 'transfer', 'gateways', 'guests']
   test('sim-' + profile, sim_exe, args: ['--seeds', sanitized ? '1..4' : '1..8', '--profile', profile],
     suite: 'sim', timeout: 120)
 endforeach

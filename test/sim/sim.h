@@ -9,6 +9,7 @@
  *   world/     hosts, their disks and clocks, the network, and the faults
  *   members/   the operator who changes the members
  *   apps/      the clients, and what they ask
+ *   gateways/  gateways, ZooKeeper's clients, and what must hold of these
  *   checks/    what must hold of the replicas, and of what clients are told
  *   scenario/  the interpreter of the scripts in scenarios/
  *
@@ -77,6 +78,7 @@ struct sim_profile {
 	uint32_t works_ppm;     /* share of the seeds in which the work of replicas takes time */
 	uint32_t visitors;      /* at most so many; visitors.c */
 	uint32_t visitor_locks; /* that each visitor takes */
+	uint32_t gateways;      /* gateways.h */
 	bool masters_only;      /* each crash hits the master, and no other host */
 	bool replaces;          /* all members are replaced, one after the other: replace.c */
 	bool trims;
@@ -176,6 +178,10 @@ enum sim_event_kind {
 	EVENT_APP_RESUME,  /* its pause ends */
 	EVENT_EXODUS,      /* many apps vanish at once */
 	EVENT_STORAGE,     /* payload: app_write */
+	/* gateways.h. The payload of bytes is a sim_packet, whose `pipe` names the connection. */
+	EVENT_BYTES_TO_GATEWAY, /* app `target` */
+	EVENT_BYTES_TO_ZK_CLIENT,
+	EVENT_ZK_CLIENT, /* the client `target` may act */
 };
 
 struct sim_event {
@@ -470,6 +476,7 @@ struct world {
 	uint64_t attempts;
 	struct checker *checker;       /* owned */
 	struct sim_apps *apps;         /* owned; full profiles only, in place of clients */
+	struct sim_gateways *gateways; /* owned; NULL: the profile has none */
 	struct sim_scenario *scenario; /* borrowed; NULL: the seed alone decides */
 	uint64_t trace_hash, steps, elections, snapshots;
 	int64_t wall_earliest_ms; /* the earliest time that any wall clock showed */

@@ -1,6 +1,7 @@
 /* Apps: do what libchubby's thread does around the session core, with simulated time and pipes. */
 #include "apps/cacher.h"
 #include "apps/watcher.h"
+#include "gateways/gateways.h"
 #include "scenario/scenario.h"
 
 #include <string.h>
@@ -86,9 +87,9 @@ static void session_changed(struct world *w, struct sim_app *a, const struct ses
 			 error_name(action->reason));
 }
 
-static void tick_schedule(struct world *w, struct sim_app *a)
+static void tick_schedule(struct world *w, struct sim_app *a, int64_t local_ns)
 {
-	int64_t at_ns = sim_clock_true(&a->clock, session_next_tick(a->session));
+	int64_t at_ns = sim_clock_true(&a->clock, local_ns);
 
 	if (at_ns < w->now_ns)
 		at_ns = w->now_ns;
@@ -101,9 +102,21 @@ static void tick_schedule(struct world *w, struct sim_app *a)
 					.process = a->life});
 }
 
-void sim_app_carry_out(struct world *w, struct sim_app *a)
+void sim_app_transport(struct world *w, struct sim_app *a, const struct session_action *action)
 {
-	const char *trouble;
+	if (action->kind == SESSION_ASK)
+		ask(w, a, action);
+	else if (action->kind == SESSION_CONNECT)
+		sim_pipe_open(w, a->index, a->life, action->link, server_index(a, action->server));
+	else if (action->kind == SESSION_DISCONNECT)
+		sim_pipe_close(w, a->index, a->life, action->link, false);
+	else
+		send(w, a, action);
+}
+
+/* Carries out the session's actions, and returns its next tick. */
+static int64_t actions_carry_out(struct world *w, struct sim_app *a)
+{
 	uint32_t count;
 	const struct session_action *actions = session_actions(a->session, &count);
 
@@ -112,17 +125,10 @@ void sim_app_carry_out(struct world *w, struct sim_app *a)
 
 		switch (action->kind) {
 		case SESSION_ASK:
-			ask(w, a, action);
-			break;
 		case SESSION_CONNECT:
-			sim_pipe_open(w, a->index, a->life, action->link,
-				      server_index(a, action->server));
-			break;
 		case SESSION_DISCONNECT:
-			sim_pipe_close(w, a->index, a->life, action->link, false);
-			break;
 		case SESSION_SEND:
-			send(w, a, action);
+			sim_app_transport(w, a, action);
 			break;
 		case SESSION_DONE:
 			a->answered_ns = w->now_ns;
@@ -145,10 +151,18 @@ void sim_app_carry_out(struct world *w, struct sim_app *a)
 		}
 	}
 	session_actions_done(a->session);
-	trouble = session_invariants(a->session);
+	return session_next_tick(a->session);
+}
+
+void sim_app_carry_out(struct world *w, struct sim_app *a)
+{
+	const int64_t tick_ns = a->gateway != NULL ? sim_gateway_run(w, a)
+						   : actions_carry_out(w, a);
+	const char *trouble = session_invariants(a->session);
+
 	if (trouble != NULL)
 		sim_fail(w, "a%u session: %s", a->index, trouble);
-	tick_schedule(w, a);
+	tick_schedule(w, a, tick_ns);
 }
 
 /* ---- events --------------------------------------------------------------------------------- */
@@ -207,7 +221,8 @@ static void app_event(struct world *w, struct sim_app *a, struct sim_event *e)
 		if (e->at_ns != a->tick_at_ns)
 			break;
 		a->tick_at_ns = TIME_NEVER;
-		session_tick(a->session, sim_app_now(w, a));
+		if (a->gateway == NULL)
+			session_tick(a->session, sim_app_now(w, a));
 		sim_app_carry_out(w, a);
 		break;
 	case EVENT_APP_ACT:
@@ -218,6 +233,10 @@ static void app_event(struct world *w, struct sim_app *a, struct sim_event *e)
 		break;
 	case EVENT_CACHER_ACT:
 		sim_cacher_event(w, a, e);
+		break;
+	case EVENT_BYTES_TO_GATEWAY:
+		sim_gateway_received(w, a, p);
+		sim_app_carry_out(w, a);
 		break;
 	default:
 		CHECK_UNREACHABLE("an event that is not an app's");
@@ -282,6 +301,11 @@ void sim_app_event(struct world *w, struct sim_event *e)
 
 /* ---- all of them ---------------------------------------------------------------------------- */
 
+static uint32_t count_with_gateways(const struct world *w)
+{
+	return w->apps->count + w->options->profile->gateways;
+}
+
 void sim_apps_start(struct world *w)
 {
 	w->apps = mem_zalloc(sizeof(*w->apps));
@@ -290,8 +314,8 @@ void sim_apps_start(struct world *w)
 	w->apps->versions = sim_versions_new();
 	w->apps->numbers = sim_numbers_new();
 	w->apps->count = w->options->clients + sim_visitors_draw(w);
-	w->apps->apps = mem_zalloc(w->apps->count * sizeof(w->apps->apps[0]));
-	for (uint32_t i = 0; i < w->apps->count; i++) {
+	w->apps->apps = mem_zalloc(count_with_gateways(w) * sizeof(w->apps->apps[0]));
+	for (uint32_t i = 0; i < count_with_gateways(w); i++) {
 		struct sim_app *a = &w->apps->apps[i];
 		int32_t bound = w->options->profile->drift_ppm;
 
@@ -312,6 +336,7 @@ void sim_apps_start(struct world *w)
 						.target = i});
 	}
 	sim_visitors_start(w);
+	sim_gateways_start(w);
 }
 
 void sim_apps_calm(struct world *w)
@@ -336,7 +361,7 @@ void sim_apps_release(struct world *w)
 {
 	if (w->apps == NULL)
 		return;
-	for (uint32_t i = 0; i < w->apps->count; i++) {
+	for (uint32_t i = 0; i < count_with_gateways(w); i++) {
 		struct sim_app *a = &w->apps->apps[i];
 
 		free(a->visitor);
@@ -346,6 +371,7 @@ void sim_apps_release(struct world *w)
 		sim_app_backlog_drop(a);
 		free(a->backlog);
 	}
+	sim_gateways_release(w);
 	sim_pipes_release(w);
 	sim_history_free(w->apps->history);
 	sim_changes_free(w->apps->changes);

@@ -4,6 +4,7 @@
  */
 #include "apps/cacher.h"
 #include "apps/watcher.h"
+#include "gateways/gateways.h"
 #include "scenario/scenario.h"
 #include "world/restored.h"
 
@@ -30,6 +31,11 @@
 bool sim_winding_down(const struct world *w)
 {
 	return w->now_ns > w->options->until_ns - sim_stretched(w, WIND_DOWN_NS);
+}
+
+bool sim_apps_may_fail(const struct world *w)
+{
+	return !w->calm && w->now_ns < w->options->until_ns - sim_stretched(w, CALM_NS);
 }
 
 /* ---- life ----------------------------------------------------------------------------------- */
@@ -88,14 +94,18 @@ void sim_app_begin(struct world *w, struct sim_app *a)
 	config.lease_ns = sim_stretched(w, config.lease_ns);
 	if (a->visitor != NULL)
 		sim_visitor_begin(w, a, &config);
-	sim_watcher_begin(w, a);
-	sim_cacher_begin(w, a);
+	if (a->gateway == NULL) {
+		sim_watcher_begin(w, a);
+		sim_cacher_begin(w, a);
+	}
 	config.seed = rng_next(&w->client_rng);
 	sim_scenario_config(w, a, &config);
 	a->answered_ns = w->now_ns;
 	a->session = session_new(&config, sim_app_now(w, a));
 	if (a->visitor != NULL || w->scenario != NULL)
 		agree(w, a);
+	if (a->gateway != NULL)
+		sim_gateway_begin(w, a);
 	sim_app_carry_out(w, a);
 	act_later(w, a, NS_PER_S);
 }
@@ -127,6 +137,8 @@ void sim_app_end(struct world *w, struct sim_app *a, bool silently)
 	session_free(a->session);
 	a->session = NULL;
 	a->alive = false;
+	if (a->gateway != NULL)
+		sim_gateway_end(w, a, silently);
 	sim_app_backlog_drop(a);
 }
 
@@ -136,17 +148,18 @@ void sim_app_vanish(struct world *w, struct sim_app *a)
 	start_later(w, a);
 }
 
-static void pause_app(struct world *w, struct sim_app *a)
+int64_t sim_app_pause(struct world *w, struct sim_app *a)
 {
 	int64_t most_ns = rng_chance(&w->client_rng, 500000) ? 500 * NS_PER_MS : 8 * NS_PER_S;
+	int64_t until_ns = w->now_ns + rng_between(&w->client_rng, NS_PER_MS, most_ns);
 
 	sim_trace(w, "a%u is paused", a->index);
 	a->paused = true;
-	sim_push(w, &(struct sim_event){.at_ns = w->now_ns +
-						 rng_between(&w->client_rng, NS_PER_MS, most_ns),
+	sim_push(w, &(struct sim_event){.at_ns = until_ns,
 					.kind = EVENT_APP_RESUME,
 					.target = a->index,
 					.process = a->life});
+	return until_ns;
 }
 
 /* ---- acting --------------------------------------------------------------------------------- */
@@ -234,7 +247,7 @@ static void call(struct world *w, struct sim_app *a)
 	sim_app_carry_out(w, a);
 }
 
-static void cut_off(struct world *w, struct sim_app *a)
+void sim_app_cut_off(struct world *w, struct sim_app *a)
 {
 	sim_trace(w, "a%u is cut off", a->index);
 	a->cut_off_until_ns = w->now_ns +
@@ -245,11 +258,16 @@ static void cut_off(struct world *w, struct sim_app *a)
 void sim_app_act(struct world *w, struct sim_app *a)
 {
 	struct rng *rng = &w->client_rng;
-	bool faults = !w->calm && w->now_ns < w->options->until_ns - sim_stretched(w, CALM_NS) &&
-		      w->options->profile->loss_ppm > 0;
+	bool faults = sim_apps_may_fail(w) && w->options->profile->loss_ppm > 0;
 
 	if (a->visitor != NULL) {
 		sim_visitor_act(w, a);
+		return;
+	}
+	if (a->gateway != NULL) {
+		sim_gateway_act(w, a);
+		if (a->alive)
+			act_later(w, a, NS_PER_S);
 		return;
 	}
 	if (w->scenario != NULL && !sim_winding_down(w))
@@ -262,9 +280,9 @@ void sim_app_act(struct world *w, struct sim_app *a)
 		return;
 	}
 	if (faults && rng_chance(rng, 2 * FAULT_PPM)) {
-		pause_app(w, a);
+		(void)sim_app_pause(w, a);
 	} else if (faults && rng_chance(rng, 2 * FAULT_PPM)) {
-		cut_off(w, a);
+		sim_app_cut_off(w, a);
 	} else if (faults && rng_chance(rng, FAULT_PPM)) {
 		close_session(w, a);
 	} else if (!a->closing) {

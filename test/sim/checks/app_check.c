@@ -1,6 +1,7 @@
 /* Checks what apps believe and are told, against the canon. */
 #include "apps/cacher.h"
 #include "apps/watcher.h"
+#include "gateways/gateways.h"
 
 #include <string.h>
 
@@ -255,7 +256,7 @@ static bool is_of_an_app(const struct world *w, struct session_id id)
 		if (a->alive && session_identity(a->session).n == id.n)
 			return true;
 	}
-	return false;
+	return sim_gateways_own(w, id);
 }
 
 static bool has_visitors(const struct world *w)
@@ -333,6 +334,7 @@ void sim_check_apps_end(struct world *w, const struct host *master)
 	check_sessions_end(w, master->cell);
 	sim_check_watchers_end(w);
 	sim_check_cachers_end(w);
+	sim_gateways_check_end(w);
 	sim_server_counters(master, &counters);
 	for (uint32_t lock = 0; lock < APP_LOCKS; lock++)
 		late = late || was_barred_late(w, lock);

@@ -51,7 +51,7 @@ void sim_waits_request(struct host *h, struct sim_waits *k, uint32_t app, const 
 	int64_t due_ns;
 
 	/* Among thousands of visitors a request also waits for its session to be taken over. */
-	if (r->number == 0 || w->apps->count > w->options->clients)
+	if (r->number == 0 || w->apps->count > w->options->clients || app >= w->options->clients)
 		return;
 	due_ns = later(sim_host_now(h), k->apps[app].due_ns);
 	if (may_wait(h->cell, r))

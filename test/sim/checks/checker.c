@@ -4,6 +4,7 @@
  */
 #include "apps/cacher.h"
 #include "apps/watcher.h"
+#include "gateways/gateways.h"
 #include "members/members.h"
 #include "scenario/scenario.h"
 
@@ -273,6 +274,7 @@ static void canon_append(struct host *h, const struct entry *e, const struct out
 	sim_history_applied(h->world, h->cell, e, o);
 	sim_changes_applied(h->world, h->cell, e, o);
 	sim_cache_applied(h->world, h->cell, e, o);
+	sim_gateways_applied(h->world, h->cell, e, o);
 	sim_scenario_applied(h, e, o);
 	sim_check_beliefs(h->world, h->cell);
 }

@@ -182,7 +182,8 @@ void model_node_created(struct world *w, struct model *m, const struct cell *c,
 {
 	uint32_t index;
 
-	if (sim_is_visitors_node(c, n->instance) || is_of_a_cacher(n->path))
+	if (sim_is_visitors_node(c, n->instance) || is_of_a_cacher(n->path) ||
+	    n->kind == NODE_ZNODE)
 		return;
 	CHECK(n != NULL && n->path.size == 3);
 	index = n->path.data[2] - (uint32_t)'0';

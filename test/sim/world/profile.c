@@ -149,6 +149,26 @@ static const struct sim_profile profiles[] = {
 		.trims = true, .replaces = true, .full = true, SEVERAL,
 	},
 	{
+		/* ZooKeeper's clients at gateways that fail, among all other faults. */
+		.name = "gateways",
+		.loss_ppm = 30000, .duplicate_ppm = 30000, .slow_ppm = 5000,
+		.delay_max_ns = 5 * NS_PER_MS, .slow_max_ns = 3 * NS_PER_S,
+		.sync_max_ns = 8 * NS_PER_MS,
+		.crash_mean_ns = 8 * NS_PER_S, .pause_mean_ns = 12 * NS_PER_S,
+		.cut_mean_ns = 10 * NS_PER_S, .slow_disk_mean_ns = 20 * NS_PER_S,
+		.disk_error_mean_ns = 40 * NS_PER_S, .resign_mean_ns = 20 * NS_PER_S,
+		.restart_others_mean_ns = 60 * NS_PER_S, .drift_ppm = 1000, .trims = true,
+		.works_ppm = 300000, .gateways = 3, .full = true, SEVERAL,
+	},
+	{
+		/* The same gateways and clients at a cell whose master mostly stays, so that the
+		 * sessions of silent clients must end in time. */
+		.name = "guests",
+		.delay_max_ns = 2 * NS_PER_MS, .sync_max_ns = 3 * NS_PER_MS,
+		.crash_mean_ns = 30 * NS_PER_S, .masterless_max_ns = 2 * NS_PER_S,
+		.drift_ppm = 1000, .masters_only = true, .gateways = 3, .full = true, SEVERAL,
+	},
+	{
 		/* Many commands, large values and long absences, which test batches, windows and
 		 * catch-up. */
 		.name = "busy",

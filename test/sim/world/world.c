@@ -1,5 +1,6 @@
 #include "apps/cacher.h"
 #include "apps/watcher.h"
+#include "gateways/gateways.h"
 #include "members/members.h"
 #include "scenario/scenario.h"
 #include "world/restored.h"
@@ -15,7 +16,8 @@
 #define SETTLE_NS (5 * NS_PER_S)
 #define SMALL_LIMIT_PPM 150000 /* share of the seeds in which one limit of the master is small */
 #define SHORT_LOGS_PPM 250000  /* share of the seeds with a small keep-slots */
-#define CHANGES_PPM 700000     /* share of the seeds in which members change */
+#define OUTCOMES_BYTES (128u << 10) /* the least, so that the ring of a long run is full */
+#define CHANGES_PPM 700000          /* share of the seeds in which members change */
 
 void sim_hash(struct world *w, uint64_t a, uint64_t b, uint64_t c)
 {
@@ -100,6 +102,7 @@ static void probe(struct world *w)
 	}
 	sim_wrong_state_check(w);
 	sim_unreached_check(w);
+	sim_gateways_probe(w);
 	if (w->now_ns - w->served_ns > NS_PER_S)
 		w->masterless_ns = w->now_ns;
 	if (bound_ns > 0 && w->now_ns - w->served_ns > bound_ns &&
@@ -187,7 +190,12 @@ static void handle(struct world *w, struct sim_event *e)
 	case EVENT_CACHER_ACT:
 	case EVENT_APP_START:
 	case EVENT_APP_RESUME:
+	case EVENT_BYTES_TO_GATEWAY:
 		sim_app_event(w, e);
+		break;
+	case EVENT_BYTES_TO_ZK_CLIENT:
+	case EVENT_ZK_CLIENT:
+		sim_zk_client_event(w, e);
 		break;
 	case EVENT_EXODUS:
 		sim_visitors_leave(w);
@@ -240,10 +248,12 @@ static uint32_t batch_max_draw(struct rng *rng)
 /* Draws limits that the apps reach, so that the master refuses some of their calls for now. */
 static void limits_draw(struct world *w, uint64_t seed)
 {
-	const uint32_t apps = w->options->clients;
+	const uint32_t gateways = w->options->profile->gateways;
+	const uint32_t apps = w->options->clients + (gateways > 0 ? gateways + SIM_ZK_CLIENTS : 0);
 	struct rng rng;
 
 	rng_init(&rng, seed);
+	w->limits.outcomes_bytes = OUTCOMES_BYTES;
 	if (w->options->profile->visitors > 0)
 		return;
 	if (rng_chance(&rng, SMALL_LIMIT_PPM))
