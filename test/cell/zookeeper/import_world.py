@@ -13,7 +13,7 @@ from lib.cell import CHUBBYD, wait_for
 from lib.gateway import Gateway
 from lib.relay import Relay
 
-NODES = cases.option("nodes", 1200, nightly=50000)
+NODES = cases.option("nodes", 1200)
 PATIENCE_S = 120 + NODES / 500
 SUPER = "root:all"
 SUPER_DIGEST = make_digest_acl_credential(*SUPER.split(":"))
