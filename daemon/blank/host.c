@@ -15,7 +15,7 @@
 #include "master/master.h"
 #include "net/net.h"
 #include "replica/common/clock_watch.h"
-#include "replica/report/service.h"
+#include "support/service.h"
 #include "web/web.h"
 
 /* How often the loop looks for signals, for a store, and for a running cell. */

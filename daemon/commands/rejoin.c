@@ -7,7 +7,7 @@
 #include "blank/volume.h"
 #include "replica/admission.h"
 #include "replica/disk_wait.h"
-#include "replica/report/service.h"
+#include "support/service.h"
 
 /* Time to wait for a volume. Those of a cloud or a file server are mounted up to half a minute
  * after the machine started. */

@@ -20,7 +20,7 @@
 #include "config/run_settings.h"
 #include "commands/sandbox.h"
 #include "replica/replica.h"
-#include "replica/report/service.h"
+#include "support/service.h"
 
 static const char run_text[] =
 	"usage: chubbyd run --data DIR [options]\n"

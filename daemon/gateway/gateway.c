@@ -11,7 +11,7 @@
 #include "base/version.h"
 #include "gateway/cell_link.h"
 #include "gateway/figures.h"
-#include "replica/report/service.h"
+#include "support/service.h"
 #include "support/log.h"
 #include "support/log_limit.h"
 

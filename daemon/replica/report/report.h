@@ -16,7 +16,7 @@
 #include "replica/report/audit.h"
 #include "replica/report/board.h"
 #include "replica/report/meters.h"
-#include "replica/report/service.h"
+#include "support/service.h"
 
 struct replica;
 

@@ -1,4 +1,4 @@
-#include "replica/report/service.h"
+#include "support/service.h"
 
 #include <inttypes.h>
 #include <stddef.h>

@@ -1,6 +1,6 @@
 /*
  * service: reports to systemd, or another supervisor that set NOTIFY_SOCKET, when
- * the replica takes part, what it does, that its loop still turns, and that it stops.
+ * a replica or a gateway serves, what it does, that its loop still turns, and that it stops.
  *
  * The form is that of sd_notify(3): lines of NAME=VALUE in a datagram.
  * If nobody asked, nothing is sent.
