@@ -18,7 +18,9 @@ void znode_lock_join(struct cell *c, struct node_entry *parent, const struct nod
 		.mode = mode,
 	};
 
-	if (n->contents.size <= CELL_TEXT_MAX_BYTES && znode_text_is_plain(n->contents))
+	/* The status page shows owners to everybody, and the history keeps them. */
+	if (n->contents.size <= CELL_TEXT_MAX_BYTES && znode_text_is_plain(n->contents) &&
+	    znode_rights_allow(n->znode->rights, BYTES_NONE, ZNODE_MAY_READ))
 		request.owner = n->contents;
 	if (l->waiter_count == 0 && lock_admits(l, mode))
 		(void)lock_grant(c, parent, &request);

@@ -329,6 +329,25 @@ static void the_lock_of_the_parent_shows_who_leads(void **state)
 	assert_true(past[2].end == HOLD_SESSION_EXPIRED && past[2].token.n == first);
 }
 
+/* The status page and the history show owners, whatever the rights of their nodes are. */
+static void protected_contents_are_no_owner(void **state)
+{
+	struct fixture *f = *state;
+	struct client g = client_new(f);
+	struct znode_op op = OP(CREATE, "/l/lock-", .numbered = true, .ephemeral = true,
+				.mode = LOCK_SHARED, .contents = bytes_of_text("secret"));
+	const struct lock *l;
+
+	EXPECT(OK, CHANGE(f, &g, AT(CREATE, "/l", ANY)));
+	op.rights = bytes_of_text("\x1f\x0bip:10.0.0.1");
+	EXPECT(OK, change(f, &g, &op, 1));
+	op.rights = bytes_of_text("\x01\x0c" ZNODE_ANYONE);
+	EXPECT(OK, change(f, &g, &op, 1));
+	l = node(f, "/z/l")->lock;
+	assert_int_equal(l->holders[0].owner.size, 0);
+	assert_true(bytes_equal(l->holders[1].owner, op.contents));
+}
+
 static void a_container_is_reaped_only_after_its_last_child(void **state)
 {
 	struct fixture *f = *state;
@@ -520,6 +539,7 @@ int main(void)
 		TEST(a_multi_writes_at_one_revision_and_shows_each_step),
 		TEST(a_refused_multi_leaves_nothing),
 		TEST(the_lock_of_the_parent_shows_who_leads),
+		TEST(protected_contents_are_no_owner),
 		TEST(a_container_is_reaped_only_after_its_last_child),
 		TEST(a_long_end_deletes_the_newest_nodes_first),
 		TEST(a_restore_ends_guests_with_their_nodes),
