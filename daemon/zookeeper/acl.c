@@ -109,6 +109,8 @@ enum zk_error zk_read_acl(struct zk_reader *r, struct bytes identities, struct b
 {
 	const uint32_t count = zk_read_count(r, ENTRY_LEAST_BYTES);
 	enum zk_error error = count > 0 ? ZK_OK : ZK_INVALID_ACL;
+	/* The permissions that `auth` has had. A frame has room for 65,000 repetitions. */
+	uint32_t proved = 0;
 
 	buffer_clear(ret_rights);
 	for (uint32_t i = 0; i < count && !r->failed; i++) {
@@ -118,12 +120,15 @@ enum zk_error zk_read_acl(struct zk_reader *r, struct bytes identities, struct b
 
 		if (error != ZK_OK)
 			continue;
-		if (is(scheme, "auth"))
-			error = add_proved(ret_rights, bits, identities);
-		else if (!can_be_judged(scheme, id))
+		if (is(scheme, "auth")) {
+			if ((proved >> bits & 1) == 0)
+				error = add_proved(ret_rights, bits, identities);
+			proved |= UINT32_C(1) << bits;
+		} else if (!can_be_judged(scheme, id)) {
 			error = ZK_INVALID_ACL;
-		else if (!zk_rights_add(ret_rights, bits, scheme, id))
+		} else if (!zk_rights_add(ret_rights, bits, scheme, id)) {
 			error = ZK_BAD_ARGUMENTS;
+		}
 	}
 	if (error != ZK_OK || is_open(buffer_view(ret_rights)))
 		buffer_clear(ret_rights);

@@ -5,6 +5,8 @@
 #include "zookeeper/zookeeper_internal.h"
 
 #define STACK_MAX_BYTES ((size_t)64 << 20)
+/* So many of the longest paths fit into one request. */
+#define STEP_MAX (ZNODE_ROOM_MAX_BYTES / (ZNODE_PATH_MAX_BYTES + 16))
 
 static bool children_push(struct zk_request *q, struct bytes parent, struct bytes names)
 {
@@ -62,8 +64,8 @@ static bool counted(struct zookeeper_client *c, struct zk_request *q, const stru
 	}
 	/* The step is halved when its answer does not fit, and grows again afterwards. */
 	q->step_most = r->error != ERROR_OK ? q->count / 2 : 2 * q->step_most;
-	if (q->step_most > ZNODE_OPS_MAX)
-		q->step_most = ZNODE_OPS_MAX;
+	if (q->step_most > STEP_MAX)
+		q->step_most = STEP_MAX;
 	arena_release(&q->arena);
 	zk_plan_look(q, q->step_most, counted);
 	q->room_bytes = ZNODE_ROOM_MAX_BYTES;
@@ -83,7 +85,7 @@ enum zk_error zk_plan_count_all(struct zookeeper_client *c, struct zk_request *q
 	zk_plan_look(q, 1, counted);
 	q->items[0] = (struct wire_look_item){.path = path, .names = true};
 	q->has_steps = true;
-	q->step_most = ZNODE_OPS_MAX;
+	q->step_most = STEP_MAX;
 	buffer_init(&q->paths, STACK_MAX_BYTES);
 	return ZK_OK;
 }

@@ -113,6 +113,8 @@ void zk_requests_drop(struct zookeeper_client *c)
 			continue;
 		}
 		q->client = NULL;
+		q->is_harmful = q->way == ZK_VISIT ||
+				(q->way == ZK_CHANGE && c->end == ZOOKEEPER_END_FAILED);
 		DL_APPEND(c->z->orphans, q);
 		c->z->has_new_orphans = true;
 	}
@@ -128,11 +130,12 @@ void zk_orphans_free(struct zookeeper *z)
 }
 
 /* A late Visit would end the client's next connection, and a Change behind a failed one would be
- * sent again and again. A Look runs to its end, since its answer still needs its room. */
+ * sent again and again. Other calls run to their end, since they still take room at the
+ * master. */
 static void orphans_cancel(struct zookeeper *z)
 {
 	for (struct zk_request *q = z->orphans; z->has_new_orphans && q != NULL; q = q->next) {
-		if (q->way != ZK_LOOK)
+		if (q->is_harmful)
 			session_cancel(z->session, z->now_ns, q->call);
 	}
 	z->has_new_orphans = false;
@@ -353,6 +356,9 @@ void zk_request_answered(struct zookeeper *z, struct zk_request *q, const struct
 		return;
 	}
 	c->call_count--;
+	/* Its pings are not read now, so the progress of its backlog stands for them. */
+	if (!zookeeper_client_wants_bytes(c))
+		zk_renewal_heard(c);
 	if (c->end == ZOOKEEPER_END_NONE)
 		answer_take(c, q, r);
 	if (c->repeats && c->call_count == 0) {

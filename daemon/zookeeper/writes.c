@@ -242,7 +242,8 @@ static bool parts_check(struct zookeeper_client *c, struct zk_request *q, struct
 		error = op_read(c, opcode, record, &op);
 		if (q->error != ZK_OK)
 			continue;
-		size_bytes += znode_op_bytes(&op);
+		/* The operation that stands for a refused part has a path of one byte. */
+		size_bytes += znode_op_bytes(&op) + (error != ZK_OK && op.path.size == 0);
 		is_too_large = size_bytes > ZNODE_ROOM_MAX_BYTES || q->part_count == ZNODE_OPS_MAX;
 		q->error = is_too_large ? ZK_BAD_ARGUMENTS : error;
 		q->failed_part = q->part_count;

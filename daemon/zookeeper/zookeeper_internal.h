@@ -71,6 +71,7 @@ struct zk_request {
 	bool has_steps; /* no later request begins before this one is answered */
 	bool is_greeting;
 	bool watches;
+	bool is_harmful; /* its client is gone, and its call must not be sent again */
 
 	uint64_t call; /* 0: none is under way */
 	uint64_t ordinal;

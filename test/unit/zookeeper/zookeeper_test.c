@@ -435,6 +435,58 @@ static void large_answers_are_asked_for_as_the_client_reads(void **state)
 	gateway_end(g);
 }
 
+/* One read of 64 KiB brings that many requests, and the pings behind them are not read. */
+static void client_with_a_long_backlog_is_not_silent(void **state)
+{
+	struct gateway *g = gateway_start(NULL);
+	struct zookeeper_client *c = client_connected(g);
+
+	(void)state;
+	for (int32_t xid = 1; xid <= 2000; xid += 2) {
+		set(g, c, xid);
+		get(g, c, xid + 1, "/a", false);
+	}
+	for (int32_t xid = 1; xid <= 900; xid++) {
+		gateway_wait(g, 10 * NS_PER_MS);
+		call_ok(g, xid % 2 == 1 ? MESSAGE_CHANGE : MESSAGE_LOOK);
+		if (calls_of(g, MESSAGE_RENEW) > 0)
+			call_ok(g, MESSAGE_RENEW);
+		gets_answer(g, c, xid, ZK_OK);
+	}
+	assert_false(zookeeper_client_wants_bytes(c));
+	assert_end(c, NONE);
+	gateway_end(g);
+}
+
+/* Below the root /ls/CELL/z a path has up to 1,022 bytes. The fixture encodes each call. */
+static void count_of_the_longest_paths_fits_into_requests(void **state)
+{
+	enum { NAME_BYTES = 255, CHILDREN = 1024 };
+	struct gateway *g = gateway_start(NULL);
+	struct zookeeper_client *c = client_connected(g);
+	char *names = mem_zalloc((size_t)CHILDREN * (NAME_BYTES + 1));
+	const struct znode_view parent = {.instance = 1,
+					  .names = {(const uint8_t *)names,
+						    (size_t)CHILDREN * (NAME_BYTES + 1)}};
+	char path[1022 - NAME_BYTES];
+	struct got got;
+
+	(void)state;
+	for (size_t i = 0; i < CHILDREN; i++)
+		snprintf(names + i * (NAME_BYTES + 1), NAME_BYTES + 1, "%0*zu", NAME_BYTES, i);
+	snprintf(path, sizeof(path), "/%0255d/%0255d/%0253d", 1, 2, 3);
+	zk_write_text(request_begin(g, 1, ZK_COUNT_ALL), bytes_of_text(path));
+	request_send(g, c);
+	call_answer(g, MESSAGE_LOOK, 0, (struct reply){.error = ERROR_TOO_LARGE});
+	call_answer(g, MESSAGE_LOOK, 0, (struct reply){.znodes = {.count = 1, .nodes = &parent}});
+	while (calls_of(g, MESSAGE_LOOK) > 0)
+		call_ok(g, MESSAGE_LOOK);
+	got = client_get(g, c);
+	assert_int_equal(zk_read_int(&got.body), CHILDREN);
+	free(names);
+	gateway_end(g);
+}
+
 static void client_that_pings_but_never_reads_is_disconnected(void **state)
 {
 	struct gateway *g = gateway_start(NULL);
@@ -450,6 +502,75 @@ static void client_that_pings_but_never_reads_is_disconnected(void **state)
 	gateway_wait(g, TIMEOUT_NS / 3);
 	assert_end(c, UNREAD);
 	gateway_end(g);
+}
+
+/* The master refuses the calls of all clients when 1,024 are open on the gateway's stream. */
+static void writes_of_departed_clients_keep_their_room(void **state)
+{
+	struct gateway *g = gateway_start(NULL);
+	struct zookeeper_client *clients[8];
+
+	(void)state;
+	for (int i = 0; i < 8; i++)
+		clients[i] = client_connected(g);
+	for (int i = 0; i < 8; i++) {
+		for (int32_t xid = 1; xid <= 64; xid++)
+			set(g, clients[i], xid);
+		zookeeper_client_free(clients[i]);
+		gateway_run(g);
+	}
+	assert_calls(g, CHANGE, 448);
+	call_ok(g, MESSAGE_CHANGE);
+	(void)client_connected(g);
+	gateway_end(g);
+}
+
+/* The cell gets an operation of the gateway's own in place of a part with a bad path. */
+static void refused_multi_at_the_limit_makes_no_larger_change(void **state)
+{
+	struct gateway *g = gateway_start(NULL);
+	struct zookeeper_client *c = client_connected(g);
+	const size_t empty_bytes = znode_op_bytes(&(struct znode_op){.kind = ZNODE_WRITE});
+	const size_t half_bytes = (ZNODE_ROOM_MAX_BYTES - 3 * empty_bytes) / 2 - strlen("/a");
+	uint8_t *contents = mem_zalloc(half_bytes);
+	struct zk_writer *w = request_begin(g, 1, ZK_MULTI);
+
+	(void)state;
+	for (int i = 0; i < 3; i++) {
+		zk_write_part(w, ZK_SET_DATA, ZK_OK);
+		zk_write_text(w, bytes_of_text(i < 2 ? "/a" : ""));
+		zk_write_text(w, (struct bytes){contents, i < 2 ? half_bytes : 0});
+		zk_write_int(w, -1);
+	}
+	zk_write_parts_end(w);
+	free(contents);
+	request_send(g, c);
+	assert_calls(g, CHANGE, 0);
+	gets_answer(g, c, 1, ZK_OK); /* its parts have the error */
+	gateway_end(g);
+}
+
+static void repeated_auth_counts_once_for_each_permission(void **state)
+{
+	struct buffer acl, rights;
+	struct zk_writer w = {&acl, false};
+
+	(void)state;
+	buffer_init(&acl, 1024);
+	buffer_init(&rights, ZNODE_RIGHTS_MAX_BYTES);
+	zk_write_int(&w, 4);
+	for (int i = 0; i < 4; i++) {
+		zk_write_int(&w, i % 2 == 0 ? ZNODE_MAY_ALL : ZNODE_MAY_READ);
+		zk_write_text(&w, bytes_of_text("auth"));
+		zk_write_text(&w, BYTES_NONE);
+	}
+	assert_int_equal(zk_read_acl(&(struct zk_reader){buffer_view(&acl), false},
+				     bytes_of_text("\x01\x06x509:u"), &rights),
+			 ZK_OK);
+	assert_true(
+		bytes_equal(buffer_view(&rights), bytes_of_text("\x1f\x06x509:u\x01\x06x509:u")));
+	buffer_release(&acl);
+	buffer_release(&rights);
 }
 
 static void limits_end_only_the_greedy_client(void **state)
@@ -526,7 +647,12 @@ int main(void)
 		cmocka_unit_test(lost_events_and_imports_end_all_connections),
 		cmocka_unit_test(busy_clients_leave_room_for_renewals_and_for_others),
 		cmocka_unit_test(large_answers_are_asked_for_as_the_client_reads),
+		cmocka_unit_test(client_with_a_long_backlog_is_not_silent),
+		cmocka_unit_test(count_of_the_longest_paths_fits_into_requests),
 		cmocka_unit_test(client_that_pings_but_never_reads_is_disconnected),
+		cmocka_unit_test(writes_of_departed_clients_keep_their_room),
+		cmocka_unit_test(refused_multi_at_the_limit_makes_no_larger_change),
+		cmocka_unit_test(repeated_auth_counts_once_for_each_permission),
 		cmocka_unit_test(limits_end_only_the_greedy_client),
 		cmocka_unit_test(frame_is_the_same_in_any_pieces),
 	};
