@@ -104,7 +104,7 @@ struct gateway *gateway_new(const struct zookeeper_config *limits)
 	g->now_ns = 100 * NS_PER_S;
 	g->revision = 1000;
 	arena_init(&g->arena, SIZE_MAX);
-	buffer_init(&g->record, 2 * ZOOKEEPER_FRAME_MAX_BYTES);
+	buffer_init(&g->record, (size_t)2 * ZOOKEEPER_FRAME_MAX_BYTES);
 	g->session = session_new(&config, g->now_ns);
 	g->z = zookeeper_new(&g->config, g->session);
 	gateway_run(g);
