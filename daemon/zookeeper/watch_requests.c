@@ -37,15 +37,21 @@ static void watch_resume(struct zookeeper_client *c, const struct zk_request *q,
 	const struct bytes path = q->items[i].path;
 	const enum list list = (enum list)q->parts[i];
 	const uint64_t changed = list == DATA ? v->contents_generation : v->children_generation;
+	enum zk_event missed;
 
-	if (list == MISSING && v->instance != 0)
-		zk_event_send(c, ZK_CREATED, path, -1);
-	else if (list != MISSING && v->instance == 0)
-		zk_event_send(c, ZK_DELETED, path, -1);
-	else if (list != MISSING && (int64_t)changed > q->since_zxid)
-		zk_event_send(c, list == DATA ? ZK_WRITTEN : ZK_CHILDREN_CHANGED, path, -1);
-	else
+	if (list == MISSING && v->instance != 0) {
+		missed = ZK_CREATED;
+	} else if (list != MISSING && v->instance == 0) {
+		missed = ZK_DELETED;
+	} else if (list != MISSING && (int64_t)changed > q->since_zxid) {
+		missed = list == DATA ? ZK_WRITTEN : ZK_CHILDREN_CHANGED;
+	} else {
 		zk_watch_set(c, path, list == CHILDREN ? ZK_WATCH_CHILDREN : ZK_WATCH_DATA);
+		return;
+	}
+	/* Clients authenticate before they send this request. */
+	if (zk_may(c, v->rights, ZNODE_MAY_READ))
+		zk_event_send(c, missed, path, -1);
 }
 
 static zk_finish watches_resume;

@@ -169,6 +169,9 @@ enum zk_error zk_plan_write(struct zookeeper_client *c, struct zk_request *q,
 
 	if (error != ZK_OK)
 		return error;
+	/* Outside a multi ZooKeeper knows a container by the opcode, whatever the flags say. */
+	op.container = q->opcode == ZK_CREATE_CONTAINER;
+	op.ephemeral = op.ephemeral && !op.container;
 	if (op.ephemeral && op.numbered)
 		op.mode = mode_of(op.path);
 	op.rights = zk_request_copy(q, op.rights);
