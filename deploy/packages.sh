@@ -54,6 +54,10 @@ PACKAGES_ZOOKEEPER=(
 	zookeeper zookeeper-bin libzookeeper-mt-dev
 	python3-kazoo python3-pytest python3-objgraph python3-mock patroni
 )
+# A real server with a client of its own, for `test/run --nightly`. Debian 13 does not have it.
+# shellcheck disable=SC2034
+PACKAGES_CLICKHOUSE=()
+! grep -qs '^12\.' /etc/debian_version || PACKAGES_CLICKHOUSE+=(clickhouse-server)
 # What test/kubernetes needs beside test/kubernetes/tools. To be installed unstarted.
 # shellcheck disable=SC2034
 PACKAGES_KUBERNETES=(etcd-server busybox python3-yaml python3-cryptography)

@@ -39,6 +39,8 @@ foreach name, sources : {
     include_directories: [lib_inc, 'programs'], dependencies: [chubby_dep, base_dep, threads_dep])}
 endforeach
 cell_programs += {'told': executable('told', 'child/told.c')}
+cell_programs += {'zookeeper_client': zookeeper_lib.found() ? executable('zookeeper_client',
+  'zookeeper/clients/client.c', dependencies: [zookeeper_lib, threads_dep]) : []}
 
 # These are linked with the library's parts, so that they can count its messages and hold its threads.
 cell_programs += {
@@ -222,6 +224,11 @@ cell_tests += [
   ['zookeeper-locks',   'cell',    180, '', 'locks'],
   ['zookeeper-znodes',  'cell',    180, 'release', 'znodes'],
   ['zookeeper-million', 'cell',   1800, '', 'million'],
+  ['zookeeper-clients', 'builds',  600, 'zookeeper_client', 'clients'],
+  ['zookeeper-kazoo',   'cell',    900, '', 'kazoo'],
+  ['zookeeper-shells',  'cell',    400, '', 'shells'],
+  ['zookeeper-twin',    'cell',   1800, '', 'twin'],
+  ['zookeeper-clickhouse', 'nightly', 900, '', 'clickhouse'],
 ]
 
 foreach storage : ['postgresql', 'mariadb', 'redis', 'sqlite', 'file']

@@ -23,9 +23,9 @@ def needs_zookeeper() -> None:
 
 
 class Server(Measured):
-    def __init__(self, directory: str, properties: Iterable[str]) -> None:
+    def __init__(self, directory: str, properties: Iterable[str], jars: str) -> None:
         super().__init__(None)
-        self.directory, self.replicas = directory, 1
+        self.directory, self.replicas, self.jars = directory, 1, jars
         # No test cuts the power, so none needs to wait for the disk.
         self.properties = ["forceSync=no", "preAllocSize=1024", "4lw.commands.whitelist=*",
                            *properties]
@@ -33,20 +33,22 @@ class Server(Measured):
     def command(self, i: int) -> tuple[list[str], dict[str, str]]:
         (program, *words), environment = super().command(i)
         return [program, *java.FLAGS, *(f"-Dzookeeper.{p}" for p in self.properties),
-                *words], environment
+                *(word.replace(JAR, self.jars) for word in words)], environment
 
 
 class ZooKeeper:
     """`with ZooKeeper() as z:` runs one server at `z.address`, on loopback. Each of `properties` is
-    a system property without its "zookeeper.", such as "extendedTypesEnabled=true"."""
+    a system property without its "zookeeper.", such as "extendedTypesEnabled=true". `jars` is the
+    class path of another version."""
 
-    def __init__(self, properties: Iterable[str] = ()) -> None:
-        self.properties = list(properties)
+    def __init__(self, properties: Iterable[str] = (), jars: str = JAR) -> None:
+        self.properties, self.jars = list(properties), jars
 
     def __enter__(self) -> ZooKeeper:
         needs_zookeeper()
         self.base = ports.free_base(3)
-        self.server = Server(tempfile.mkdtemp(prefix="chubby-zookeeper-"), self.properties)
+        self.server = Server(tempfile.mkdtemp(prefix="chubby-zookeeper-"), self.properties,
+                             self.jars)
         try:
             self.server.prepare([self.base + i for i in (1, 2, 3)])
             self.address: str = self.server.servers
