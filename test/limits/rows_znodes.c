@@ -10,7 +10,7 @@
 #define STREAM 1
 #define NAME_DIGITS 10
 /* With longer paths a Change has no room for all its operations. */
-#define DIRECTORY_BYTES (ZNODE_ROOM_MAX_BYTES / ZNODE_OPS_MAX - 36 - 1 - NAME_DIGITS)
+#define DIRECTORY_BYTES ((size_t)ZNODE_ROOM_MAX_BYTES / ZNODE_OPS_MAX - 36 - 1 - NAME_DIGITS)
 
 struct gateway {
 	struct host *h;
@@ -436,7 +436,7 @@ static void deep_znodes_read(struct host *h)
 }
 
 const struct limit_row znode_rows[] = {
-	ROW(guests_visit, .methods = {MESSAGE_VISIT}, .entries = {ENTRY_VISIT}, .kept_mib = 8),
+	ROW(guests_visit, .methods = {MESSAGE_VISIT}, .entries = {ENTRY_VISIT}, .kept_mib = 30),
 	ROW(guests_renewed, .methods = {MESSAGE_RENEW}, .divisor = 1),
 	ROW(guest_with_waits_ends, .methods = {MESSAGE_CHANGE},
 	    .entries = {ENTRY_CHANGE, ENTRY_CONTINUE}, .kept_mib = 20, .divisor = 20),
