@@ -132,8 +132,9 @@ static enum error put_single_message(const struct field *f, const uint8_t *sourc
 		return put_message(f, source + f->offset, true, b);
 	}
 	if (f->flags & (FIELD_IF_CASE | FIELD_IF_ERROR)) {
+		/* encode_rows() has skipped the other cases. */
 		memcpy(&number, source + f->aux, sizeof(number));
-		if (f->flags & FIELD_IF_CASE ? number != f->max : number == 0)
+		if ((f->flags & FIELD_IF_ERROR) && number == 0)
 			return ERROR_OK;
 		return put_message(f, source + f->offset, true, b);
 	}
@@ -319,6 +320,9 @@ static enum error encode_rows(const struct fields *table, const uint8_t *source,
 		const struct field *f = &table->rows[i];
 		enum error e;
 
+		/* Nearly all rows of an envelope or an entry are other cases of its oneof. */
+		if ((f->flags & FIELD_IF_CASE) && load_u32(source + f->aux) != f->max)
+			continue;
 		switch (f->type) {
 		case FIELD_BYTES:
 		case FIELD_TEXT: {
