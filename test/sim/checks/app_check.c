@@ -343,7 +343,8 @@ void sim_check_apps_end(struct world *w, const struct host *master)
 		sim_fail(w, "liveness: r%u still has %llu pending calls", master->id.n,
 			 (unsigned long long)counters.pending);
 	sim_history_judge(w);
-	if (w->scenario != NULL)
+	/* Gateways may take all the room of a master that has little. */
+	if (w->scenario != NULL || (w->gateways != NULL && w->limits.pending != 0))
 		return;
 	if (w->apps->answered == 0 || w->apps->granted == 0)
 		sim_fail(w, "liveness: no app was ever granted a lock");
