@@ -1,4 +1,4 @@
-"""ZooKeeper's clients for Go, Node.js and C at two gateways, while these and the master are killed.
+"""ZooKeeper's clients for Go, Node.js and C at gateways, while these and the master are killed.
 
 Each program in clients/ gets the addresses, and opens two sessions. It goes through the features of
 its library, makes an ephemeral node, sets a watch, and prints "ready". A line on its input says
@@ -28,11 +28,13 @@ def wait_ready(program):
 
 
 def survives_faults(*command):
-    with Cell(3) as c, Gateway(c) as first, Gateway(c) as second:
-        program = subprocess.Popen([*command, f"{first.address},{second.address}"], cwd=ROOM,
+    # The library for C skips every second address, so of two it may try the dead one for ever.
+    with Cell(3) as c, Gateway(c) as first, Gateway(c) as second, Gateway(c) as third:
+        gateways = first, second, third
+        program = subprocess.Popen([*command, ",".join(g.address for g in gateways)], cwd=ROOM,
                                    stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
         wait_ready(program)
-        for gateway in first, second:
+        for gateway in gateways:
             gateway.kill()
             program.stdin.write(b"\n")
             wait_ready(program)
