@@ -8,8 +8,6 @@
 #define WAITING_MAX_BYTES ((size_t)4 << 20)
 /* A larger buffer is freed when it is empty, since most clients are idle. */
 #define KEPT_BYTES 2048
-/* Of the lease's slack, this half is left for the network and for the drift of clocks (G8). */
-#define MARGIN_NS (ZK_SLACK_NS / 2)
 
 /* ---- lists ---------------------------------------------------------------------------------- */
 
@@ -301,11 +299,20 @@ bool zk_client_is_behind(const struct zookeeper_client *c)
 	return c->out.size - c->sent_bytes >= WAITING_MAX_BYTES;
 }
 
+/* Returns the time that is left for the network, and for two clocks that drift apart by 1 %
+ * each. */
+static int64_t margin_ns(int64_t timeout_ns)
+{
+	const int64_t needed_ns = ZK_SLACK_NS / 5 + timeout_ns / 50;
+
+	return needed_ns > ZK_SLACK_NS / 2 ? needed_ns : ZK_SLACK_NS / 2;
+}
+
 struct bytes zookeeper_client_unsent(struct zookeeper_client *c, int64_t now_ns)
 {
 	/* Any bytes make the client trust its session for another 2/3 of its timeout (G8). */
-	const bool is_covered = now_ns <=
-				c->renewed_ns + c->timeout_ns / 3 + ZK_SLACK_NS - MARGIN_NS;
+	const bool is_covered = now_ns <= c->renewed_ns + c->timeout_ns / 3 + ZK_SLACK_NS -
+						  margin_ns(c->timeout_ns);
 
 	c->z->now_ns = now_ns;
 	if (c->out.size == 0 ||

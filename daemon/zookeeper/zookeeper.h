@@ -29,9 +29,9 @@
  *   G6  a watch is set when the answer to its read is handled, and ends with the connection
  *   G7  the zxid of an answer is the highest revision seen so far; a client that has seen more
  *       than its Visit gives is disconnected
- *   G8  no bytes go to a client later than 0.5 s + T/3 after it was renewed: they wait for the next
- *       Renew. At 1 s + 2/3 T its connection is closed, and also when a call for it fails. Only a
- *       Visit says that a session has expired
+ *   G8  no bytes go to a client later than 0.5 s + T/3 after it was renewed, or less if T is
+ *       long: they wait for the next Renew. At 1 s + 2/3 T its connection is closed, and also when
+ *       a call for it fails. Only a Visit says that a session has expired
  *   G9  when events are lost, or the layer's own session ends, all connections are closed
  *   G10 the answers that are under way need at most 24 MiB
  *   G11 at most 448 calls of clients are under way, and clients take turns

@@ -214,6 +214,24 @@ static void client_is_not_blamed_for_bytes_that_were_held(void **state)
 	gateway_end(g);
 }
 
+static void long_timeout_leaves_room_for_drift(void **state)
+{
+	const int64_t timeout_ns = 90 * NS_PER_S;
+	struct gateway *g = gateway_start(&(struct zookeeper_config){.timeout_min_ns = timeout_ns,
+								     .timeout_max_ns = timeout_ns});
+	struct zookeeper_client *c = client_connected(g);
+
+	(void)state;
+	watch_add(g, c, "/a", false);
+	gateway_wait(g, timeout_ns / 3 + NS_PER_S - timeout_ns / 50);
+	event_push(g, WIRE_EVENT_CHILD_MODIFIED, "a", BYTES_NONE);
+	gets_nothing(g, c);
+	ping(g, c);
+	call_ok(g, MESSAGE_RENEW);
+	gets_event(g, c, 3, "/a");
+	gateway_end(g);
+}
+
 /* ---- order ---------------------------------------------------------------------------------- */
 
 static void reads_and_writes_take_turns(void **state)
@@ -637,6 +655,7 @@ int main(void)
 		cmocka_unit_test(silent_client_is_neither_renewed_nor_ended),
 		cmocka_unit_test(late_event_waits_for_the_next_renewal),
 		cmocka_unit_test(client_is_not_blamed_for_bytes_that_were_held),
+		cmocka_unit_test(long_timeout_leaves_room_for_drift),
 		cmocka_unit_test(reads_and_writes_take_turns),
 		cmocka_unit_test(large_read_is_repeated_with_those_behind_it),
 		cmocka_unit_test(write_out_of_turn_comes_again_with_its_ordinal),
