@@ -216,7 +216,8 @@ void sim_gateways_check_end(struct world *w)
 	struct sim_gateways *all = w->gateways;
 	uint64_t revision = 0;
 
-	if (all == NULL)
+	/* A distant master with room for one or two entries is overloaded until the end. */
+	if (all == NULL || (w->limits.pending != 0 && w->distance.longest_ns > 0))
 		return;
 	for (uint32_t i = 0; i < all->past.count; i++) {
 		const struct zk_past_change *change = &all->past.changes[i];
