@@ -461,7 +461,7 @@ static void look_at_gateways(const struct diagnosis *p, struct findings *f)
 		     "no gateway serves the %" PRIu64 " client%s of ZooKeeper", clients, plural);
 	else if (gateways == 1)
 		find(f, VERDICT_NOTE, "gateways",
-		     "start a second one on another machine, and give the clients both addresses",
+		     "run three on different machines, and give the clients all addresses",
 		     "1 gateway serves %" PRIu64 " client%s: if it fails, their sessions expire",
 		     clients, plural);
 	else

@@ -151,8 +151,8 @@ static enum gateway_exit refusal_of(const struct gateway *g, char **ret_trouble)
 	const enum error e = zookeeper_trouble(g->layer, &text);
 
 	if (e == ERROR_WRONG_KIND)
-		*ret_trouble = mem_format("%s is a node of the cell's own kind, and no root of "
-					  "znodes: choose another path with --zookeeper-root",
+		*ret_trouble = mem_format("%s is an ordinary node, or lies below another root: "
+					  "choose another path with --zookeeper-root",
 					  root);
 	else if (e == ERROR_UNIMPLEMENTED)
 		*ret_trouble = mem_format("the cell has no znodes yet: upgrade every replica, and "
