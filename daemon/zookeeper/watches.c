@@ -39,6 +39,7 @@ static struct zk_watch *watch_find(const struct zookeeper *z, const struct zk_wa
 {
 	struct zk_watch *w;
 
+	/* NOLINTNEXTLINE(clang-analyzer-core.UndefinedBinaryOperatorResult): all bytes are set */
 	HASH_FIND(hh, z->watches, key, sizeof(*key), w);
 	return w;
 }

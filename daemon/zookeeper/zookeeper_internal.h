@@ -280,15 +280,15 @@ zk_plan zk_plan_set_watches, zk_plan_add_watch, zk_plan_find_watches;
 zk_plan zk_plan_count_all;
 
 /* ---- watches.c ---- */
-void zk_watch_set(struct zookeeper_client *c, struct bytes path, enum zk_watch_kind kind);
+void zk_watch_set(struct zookeeper_client *c, struct bytes text, enum zk_watch_kind kind);
 /* Returns whether the client had that watch. */
-bool zk_watch_find(struct zookeeper_client *c, struct bytes path, enum zk_watch_kind kind,
+bool zk_watch_find(struct zookeeper_client *c, struct bytes text, enum zk_watch_kind kind,
 		   bool removes);
 void zk_watches_drop(struct zookeeper_client *c);
 void zk_event_send(struct zookeeper_client *c, enum zk_event kind, struct bytes path, int64_t zxid);
 /* Tells the watchers that the node was made, deleted or written. */
 void zk_watches_fire(struct zookeeper *z, enum zk_event kind, struct bytes path,
-		     const struct wire_event *e);
+		     const struct wire_event *from);
 
 /* ---- words.c ---- */
 /* Answers the four bytes and ends the client, if they are a word. */

@@ -93,7 +93,7 @@ static void step(struct gateway *g, struct peer *p, struct feed *f)
 		p->is_framed = false;
 		zookeeper_client_received(p->c, g->now_ns, feed_run(f));
 	} else if (choice == 10) {
-		gateway_wait(g, feed_byte(f) * 10 * NS_PER_MS);
+		gateway_wait(g, feed_byte(f) * NS_PER_MS * 10);
 	} else if (choice == 11) {
 		peer_renew(g, p);
 	}
