@@ -195,7 +195,7 @@ void cell_link_carry_out(struct cell_link *l, const struct session_action *a)
 		transport_disconnect(l->user, a->link, a->silent);
 		break;
 	case SESSION_SEND:
-		/* Whoever makes a call has checked its size. */
+		/* The caller has checked the size of its call. */
 		CHECK(transport_send(l->user, a->link, a->call_id, &a->request));
 		break;
 	default:

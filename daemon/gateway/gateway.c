@@ -25,7 +25,7 @@
 
 _Static_assert(TLS_SHA1_TEXT_BYTES == ZOOKEEPER_DIGEST_BYTES, "both are the Base64 of a SHA-1");
 
-/* It owns all that it points to, except the settings. */
+/* The gateway owns all that it points to, except the settings. */
 struct gateway {
 	struct gateway_settings *settings;
 	struct listener listener;

@@ -58,7 +58,7 @@ enum error listener_listen(struct listener *l, char **ret_trouble)
 		const int code = listen_at(l, &l->found.places[i]);
 		char where[PLACE_TEXT_BYTES];
 
-		/* Of several addresses the machine needs to have only one. */
+		/* The machine needs to have only one of several addresses. */
 		if (code == 0 ||
 		    (place_is_elsewhere(code) && (l->count > 0 || i + 1 < l->found.count)))
 			continue;

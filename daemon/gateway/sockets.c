@@ -27,7 +27,7 @@
  * the last answers. The connection is served for so much longer. */
 #define LINGER_NS NS_PER_S
 
-/* What an event of epoll points to. It is the first member of a connection. */
+/* An event of epoll points to this first member of a connection. */
 enum source_of_event { EVENT_OF_CLIENT, EVENT_OF_LISTENER, EVENT_OF_HANDSHAKES, EVENT_OF_SIGNALS };
 
 /* An address from which clients are connected. */

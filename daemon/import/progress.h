@@ -1,4 +1,4 @@
-/* What the operator sees of an import while it runs, and the signals that stop it. */
+/* Shows the progress of an import, and takes the signals that stop it. */
 #ifndef CHUBBY_IMPORT_PROGRESS_H
 #define CHUBBY_IMPORT_PROGRESS_H
 

@@ -202,7 +202,7 @@ static enum error lock_try(struct target *t, const struct survey *s)
 		ops[count++] = op_of(ZNODE_CREATE, bytes_of_text(ZOOKEEPER_IMPORT_PATH));
 	ops[count] = op_of(ZNODE_CREATE, bytes_of_text(LOCK_PATH));
 	ops[count++].ephemeral = true;
-	/* So the versions of two imports' locks differ. */
+	/* This makes the versions of two imports' locks differ. */
 	clock_random_bytes(&counters.writes, sizeof(counters.writes));
 	counters.writes /= 2;
 	ops[count++] = op_set_counters(bytes_of_text(LOCK_PATH), counters);

@@ -140,7 +140,7 @@ void tree_ask(struct tree *t, struct buffer *to)
 		zk_write_int(&w, s.opcode);
 		zk_write_text(&w, s.node->path);
 		if (s.opcode != ZK_GET_ACL)
-			zk_write_bool(&w, false); /* It sets no watch. */
+			zk_write_bool(&w, false); /* The read sets no watch. */
 		zk_write_length(&w, length);
 		CHECK(!w.failed);
 		t->waiting_count--;
@@ -408,7 +408,7 @@ static void take_error(struct tree *t, struct step s, int32_t error)
 	if (error == ZK_NO_NODE)
 		refuse(t, s.node, TREE_CHANGED, "it was deleted during the import");
 	else if (error == ZK_NO_AUTH && s.opcode == ZK_GET_ACL)
-		step_add(t, s.node, ZK_EXISTS, 0); /* It may be ephemeral. */
+		step_add(t, s.node, ZK_EXISTS, 0); /* The node may be ephemeral. */
 	else if (error == ZK_NO_AUTH)
 		refuse(t, s.node, TREE_UNREADABLE, CANNOT_READ);
 	else

@@ -1,4 +1,4 @@
-/* What the four methods share: the root of a request, and events before answers. */
+/* The four methods share these steps: finding the root, and telling events before answers. */
 #include "master/master_internal.h"
 
 bool gateway_root_resolve(struct master *m, struct inbound *in)
