@@ -49,7 +49,7 @@ struct client_socket {
 	struct zookeeper_client *client; /* owned; NULL during the handshake */
 	struct tls_stream *tls;          /* owned; NULL: plaintext */
 	struct buffer encrypted;         /* what the socket has not taken yet */
-	/* So many of the layer's unsent bytes are in `encrypted`. They count as sent only when all
+	/* Counts the layer's unsent bytes that are in `encrypted`. They are sent only when all
 	 * of it has left, so that the layer can still hold them back (G8). */
 	size_t encrypted_plain_bytes;
 	struct timer timer; /* the end of its handshake, or of its lingering */

@@ -404,7 +404,7 @@ static void take_error(struct tree *t, struct step s, int32_t error)
 	bool is_first = !t->is_checking && (s.opcode == ZK_GET_ACL || s.opcode == ZK_EXISTS);
 
 	if (error == ZK_NO_NODE && is_first && s.node->parent != NULL)
-		return; /* If it comes back, the counter of its parent shows that. */
+		return; /* The parent's counter shows if the node comes back. */
 	if (error == ZK_NO_NODE)
 		refuse(t, s.node, TREE_CHANGED, "it was deleted during the import");
 	else if (error == ZK_NO_AUTH && s.opcode == ZK_GET_ACL)

@@ -11,7 +11,7 @@ void tls_sha1_text(struct bytes secret, char ret_text[TLS_SHA1_TEXT_BYTES])
 {
 	unsigned char hash[SHA_DIGEST_LENGTH], text[TLS_SHA1_TEXT_BYTES + 1];
 
-	/* Where OpenSSL may not use SHA-1, no password matches. */
+	/* No password matches if OpenSSL may not use SHA-1. */
 	if (EVP_Digest(secret.data, secret.size, hash, NULL, EVP_sha1(), NULL) != 1)
 		clock_random_bytes(hash, sizeof(hash));
 	(void)EVP_EncodeBlock(text, hash, sizeof(hash));

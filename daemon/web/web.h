@@ -106,7 +106,7 @@ struct web_metric {
 	double value;
 };
 
-/* What a gateway publishes in place of a replica's snapshot. */
+/* A gateway publishes this in place of a replica's snapshot. */
 struct web_gateway {
 	char trouble[512]; /* why it is not ready; empty: it is */
 	uint64_t requests; /* answered ones, and the time that they took together */

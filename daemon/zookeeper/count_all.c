@@ -5,7 +5,7 @@
 #include "zookeeper/zookeeper_internal.h"
 
 #define STACK_MAX_BYTES ((size_t)64 << 20)
-/* So many of the longest paths fit into one request. */
+/* A step fits into one request, even with the longest paths. */
 #define STEP_MAX (ZNODE_ROOM_MAX_BYTES / (ZNODE_PATH_MAX_BYTES + 16))
 
 static bool children_push(struct zk_request *q, struct bytes parent, struct bytes names)
