@@ -283,11 +283,10 @@ void call_answered(struct session *s, struct call *c, const struct reply *r)
 	case ERROR_SESSION_EXPIRED:
 		if (c->request.kind == MESSAGE_CHECK_SEQUENCER)
 			break;
-		/* A call that was refused at its first attempt took no effect. */
-		if (c->sent_count == 1 && session_has_nothing(s))
+		/* A call that was refused at its first attempt took no effect. It ends with the
+		 * others, so that its caller finds the session expired. */
+		if (c->sent_count == 1)
 			c->sent_count = 0;
-		else if (c->sent_count == 1)
-			call_complete(s, c, r);
 		session_expire(s, ERROR_SESSION_EXPIRED, r->message);
 		return;
 	default:

@@ -199,6 +199,10 @@ void wait_ended(struct session *s, const struct reply *push)
 	HASH_FIND(hh_ticket, s->tickets, &push->wait_ended.ticket, sizeof(c->ticket), c);
 	if (c == NULL || c->handle_number != push->wait_ended.handle_number.n)
 		return;
+	/* The end of the session is announced next, with its cause, and ends the call. So the
+	 * caller finds the session expired. */
+	if (push->error == ERROR_SESSION_EXPIRED)
+		return;
 	/* On a new link a grant may overtake the events of changes before it. Then the client asks
 	 * for the grant, behind its watches; a link that is not live yet does so for all waits. A
 	 * wait that is being cancelled gets the grant with the answer to its Cancel. */

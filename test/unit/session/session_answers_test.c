@@ -61,6 +61,7 @@ static void told_by_a_call(void **state)
 		assert_int_equal(done(&c, &a)->reply.error,
 				 attempt == 1 ? ERROR_SESSION_EXPIRED : ERROR_OUTCOME_UNKNOWN);
 		assert_int_equal(session_state(c.s), SESSION_EXPIRED);
+		assert_true(find(&c, SESSION_NEWS) < done(&c, &a));
 		end(&c);
 	}
 	begin(&c);

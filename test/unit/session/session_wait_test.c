@@ -157,6 +157,22 @@ static void ended(void **state)
 	}
 }
 
+/* A caller whose wait ends with the session finds the session expired. */
+static void ended_with_the_session(void **state)
+{
+	struct client c;
+	int a;
+	struct asked q = asked(&c, TIME_NEVER, &a);
+
+	(void)state;
+	push(&c, q.l.link, 500, 9, ERROR_SESSION_EXPIRED, false);
+	assert_null(done(&c, &a));
+	refuse(&c, q.l.link, 0, MESSAGE_SESSION_ENDED, ERROR_SESSION_EXPIRED);
+	assert_int_equal(done(&c, &a)->reply.error, ERROR_SESSION_EXPIRED);
+	assert_true(find(&c, SESSION_NEWS) < done(&c, &a));
+	end(&c);
+}
+
 /* After its deadline a place that is gone is a wait that was not granted in time. */
 static void ended_late(void **state)
 {
@@ -345,6 +361,7 @@ int main(void)
 		cmocka_unit_test(asked_elsewhere),
 		cmocka_unit_test(not_held_but_waiting),
 		cmocka_unit_test(ended),
+		cmocka_unit_test(ended_with_the_session),
 		cmocka_unit_test(ended_late),
 		cmocka_unit_test(grant_before_the_lease),
 		cmocka_unit_test(made_too_late),
