@@ -138,6 +138,14 @@ static void events_note(struct watching *w, struct chubby_changes *changes)
 	chubby_changes_free(changes);
 }
 
+static bool changes_were_lost(const struct watching *w)
+{
+	const struct change *lost;
+
+	DL_SEARCH_SCALAR(w->changes, lost, kind, CHANGE_LOST);
+	return lost != NULL;
+}
+
 /* Returns the next change of a node; NULL if there is none before changes were lost. */
 static struct change *change_of(struct change *from, const char *path)
 {
@@ -299,8 +307,7 @@ static int pass_on(struct watching *w, const struct change *c)
 	while (status == 0 && (next = change_of(w->changes, c->path)) == NULL) {
 		const uint32_t count = w->count;
 
-		DL_SEARCH_SCALAR(w->changes, next, kind, CHANGE_LOST);
-		if (next != NULL || idle == IDLE_ANSWERS_MAX)
+		if (changes_were_lost(w) || idle == IDLE_ANSWERS_MAX)
 			return 0;
 		status = changes_fetch(w);
 		idle = w->count == count ? idle + 1 : 0;
@@ -359,6 +366,13 @@ static int show_unread(struct watching *w, const struct change *c, const struct 
 	return w->command[0] != NULL ? 0 : show(w, c, NULL, 0);
 }
 
+/* Tells whether a lost change wrote these contents. They are shown after the loss, as present. What
+ * is present is always shown, or else a watcher that keeps falling behind would show only losses. */
+static bool is_behind_loss(const struct watching *w, const struct change *c, uint64_t generation)
+{
+	return c->kind != CHANGE_PRESENT && c->revision < generation && changes_were_lost(w);
+}
+
 static int show_node(struct watching *w, struct change *c)
 {
 	struct chubby_contents file;
@@ -383,7 +397,7 @@ static int show_node(struct watching *w, struct change *c)
 	status = s.child_count > 0 && goes_below(w, c) ? children_note(w, c) : 0;
 	if (status == 0)
 		status = catch_up(w, c, s.contents_generation);
-	if (status == 0)
+	if (status == 0 && !is_behind_loss(w, c, s.contents_generation))
 		status = show(w, c, &file, s.contents_generation);
 	chubby_contents_free(&file);
 	return status;

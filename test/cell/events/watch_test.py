@@ -60,7 +60,7 @@ def account(lines):
     missed = sum(int(re.search(r"  (\d+) earlier", line).group(1)) for line in lines
                  if line.startswith("missed"))
     assert values == sorted(set(values)), "values came twice, or late"
-    assert lines[-1].split()[1:] == [PATH, str(COUNT)], lines[-3:]
+    assert values[-1] == COUNT, lines[-3:]
     lost = sum(line.startswith("lost") for line in lines)
     assert lost > 0 or len(values) + missed == COUNT, (len(values), missed)
     return f"{len(values)} values shown, {missed} counted as missed, {lost} times changes lost"
@@ -205,6 +205,28 @@ changes are lost"""
         finally:
             watching.kill()
             watching.wait()
+
+
+@case
+def loss_before_value():
+    """contents that a lost change wrote are shown after the line that reports the loss"""
+    with cells.Cell(1) as c:
+        c.chubby("put", PATH, "0")
+        w = Watching(c)
+        try:
+            cells.wait_for("the present contents", lambda: w.lines)
+            stop(w.process)
+            c.chubby("put", PATH, "1")  # this answers the watcher's question
+            c.chubby("put", PATH, "2")
+            old = c.pid(1)
+            os.kill(old, signal.SIGTERM)  # it saves its state, and so replays nothing
+            cells.wait_for("the replica's return", lambda: c.pid(1) != old)
+            c.wait_master()
+        finally:
+            w.process.send_signal(signal.SIGCONT)
+        cells.wait_for("the last value", lambda: w.last() == 2)
+        assert [line.split() for line in w.end()[-2:]] == \
+            [["lost", PATH], ["present", PATH, "2"]], w.lines
 
 
 PYTHON_WATCH = """
