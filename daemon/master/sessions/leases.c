@@ -16,6 +16,8 @@
 /* The master proposes session ends for this long. Then it waits until the log has decided all of
  * them, and gives the replicas a rest. */
 #define ENDING_MAX_NS (50 * NS_PER_MS)
+/* Longest rest. Ends that took longer to decide were under way between distant replicas. */
+#define REST_MAX_NS (250 * NS_PER_MS)
 
 int64_t session_clock_at(const struct master *m, const struct moment *at)
 {
@@ -258,10 +260,12 @@ int64_t sessions_end_next(const struct master *m)
  * were busy, so that clients get most of their time. */
 static void ending_decided(struct master *m, uint32_t cost)
 {
+	const int64_t busy_ns = m->session_now_ns - m->sessions.ending_ns;
+
 	m->sessions.ending -= cost;
 	if (m->sessions.ending == 0)
 		m->sessions.rest_until_ns = m->session_now_ns +
-					    2 * (m->session_now_ns - m->sessions.ending_ns);
+					    time_earlier(2 * busy_ns, REST_MAX_NS);
 }
 
 void lease_retire(struct master *m, struct lease *l)
