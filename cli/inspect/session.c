@@ -2,7 +2,9 @@
 #include "inspect.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "base/clock.h"
 
@@ -178,6 +180,20 @@ static int end_and_show(const struct cli *c, struct chubby_operator *o, uint64_t
 	return status;
 }
 
+/* ZooKeeper's clients and the gateway's log show the numbers of sessions in hexadecimal. */
+static bool session_number_parse(const char *text, uint64_t *ret_number)
+{
+	size_t digits;
+
+	if (strncasecmp(text, "0x", 2) != 0)
+		return number_parse(text, ret_number);
+	digits = strspn(text + 2, "0123456789abcdefABCDEF");
+	if (digits == 0 || digits > 16 || text[2 + digits] != '\0')
+		return false;
+	*ret_number = strtoull(text + 2, NULL, 16);
+	return true;
+}
+
 static int session_main(const struct cli *c)
 {
 	struct chubby_operator *o;
@@ -189,7 +205,7 @@ static int session_main(const struct cli *c)
 		    c->arguments[0]);
 		return EXIT_USAGE;
 	}
-	if (!number_parse(c->arguments[1], &id) || id == 0) {
+	if (!session_number_parse(c->arguments[1], &id) || id == 0) {
 		say("\"%s\" is no session's number; `chubby sessions` lists them", c->arguments[1]);
 		return EXIT_USAGE;
 	}

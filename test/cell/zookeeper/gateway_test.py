@@ -213,6 +213,21 @@ def own_session_ends():
 
 
 @case
+def guest_ended_by_its_logged_number():
+    """an operator ends a client's session by the hexadecimal number that logs show"""
+    with Cell(1) as c, Gateway(c) as g, zk.Client(g.address) as other:
+        client = zk.Client(g.address)
+        client.create("/mine", flags=zk.EPHEMERAL)
+        for wrong in "0x", "0x0", f"0x{client.session:x}g", f"0x1{client.session:016x}":
+            assert c.chubby("session", "end", wrong, check=False).returncode == 64, wrong
+        said = c.chubby("session", "end", f"0x{client.session:x}").stdout
+        assert f"session {client.session} is ended" in said, said
+        assert "mine" not in c.chubby("ls", "/ls/local/zookeeper").stdout
+        other.create("/mine")
+        client.socket.close()
+
+
+@case
 def settings():
     """the file gives the super user and the timeouts, and SIGHUP changes what may change"""
     with Cell(1) as c:
