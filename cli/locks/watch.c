@@ -367,7 +367,7 @@ static int show_unread(struct watching *w, const struct change *c, const struct 
 }
 
 /* Tells whether a lost change wrote these contents. They are shown after the loss, as present. What
- * is present is always shown, or else a watcher that keeps falling behind would show only losses. */
+ * is present is always shown, or a watcher that keeps falling behind would show only losses. */
 static bool is_behind_loss(const struct watching *w, const struct change *c, uint64_t generation)
 {
 	return c->kind != CHANGE_PRESENT && c->revision < generation && changes_were_lost(w);
