@@ -139,6 +139,9 @@ def nobody_knows():
         c.allow_restarts()
         cells.wait_for("the wrong state to be set aside", lambda: asides(c, master), 30, 0.1)
         c.wait_master(other_than=master)
+        # The old master's log is spoilt too, and the restarted replica follows no new master for
+        # one lease. So the cell may have no majority for longer than a try waits.
+        c.settle()
         client.change()
         c.settle()
         assert not asides(c, other) and not asides(c, away)
