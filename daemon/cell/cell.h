@@ -809,6 +809,9 @@ static inline bool change_joins_lock(const struct entry *e)
 	       op->mode != LOCK_FREE;
 }
 
+/* Returns that parent, if the entry does so and the parent exists now; otherwise NULL. */
+const struct node *cell_lock_joined(const struct cell *c, const struct entry *e);
+
 /* ---- circles: circles.c says who waits for whom --------------------------------------------- */
 
 /* Holds and waits that one search looks at; and as many outer sessions. */

@@ -8,6 +8,20 @@
  */
 #include "cell/znodes/znodes.h"
 
+const struct node *cell_lock_joined(const struct cell *c, const struct entry *e)
+{
+	const struct node_entry *root = change_joins_lock(e) ? znode_root_find(c, e->change.root)
+							     : NULL;
+	struct bytes path;
+
+	if (root == NULL)
+		return NULL;
+	path = e->change.ops[0].path;
+	while (path.size > 1 && path.data[--path.size] != '/')
+		continue;
+	return znode_at(&root->node, path);
+}
+
 void znode_lock_join(struct cell *c, struct node_entry *parent, const struct node *n,
 		     enum lock_mode mode)
 {

@@ -100,11 +100,10 @@ bool lock_repeated(struct master *m, struct inbound *in, struct open_call *c)
 
 bool master_can_wait(const struct master *m, const struct entry *e)
 {
-	const struct node *n;
+	const struct node *n = e->kind == ENTRY_ACQUIRE && !e->acquire.try_only
+				       ? cell_node(m->cell, e->acquire.instance)
+				       : cell_lock_joined(m->cell, e);
 
-	if (e->kind != ENTRY_ACQUIRE || e->acquire.try_only)
-		return false;
-	n = cell_node(m->cell, e->acquire.instance);
 	return n != NULL && n->lock != NULL && n->lock->waiter_count > 0;
 }
 

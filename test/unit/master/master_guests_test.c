@@ -36,6 +36,7 @@ struct scene {
 	char names[64];
 	char audit[512];
 	uint32_t proposal_count;
+	bool can_wait; /* of the last proposal */
 };
 
 static void take_events(struct scene *s, const struct reply *r)
@@ -88,6 +89,8 @@ static void take_output(void *context, const struct master_output *out)
 			 error_name(d->error));
 	}
 	s->proposal_count += out->proposal_count;
+	for (uint32_t i = 0; i < out->proposal_count; i++)
+		s->can_wait = master_can_wait(s->w.master, &out->proposals[i]);
 }
 
 static struct call_id send_request(struct scene *s, struct request r)
@@ -358,6 +361,29 @@ static void a_change_that_comes_again_gets_its_first_answer(void **state)
 	assert_int_equal(cell_znode_count(s->w.cell), 2);
 }
 
+static void only_a_znode_that_queues_behind_others_can_wait(void **state)
+{
+	static const char *const paths[] = {"/lock-", "/a/lock-"};
+	struct scene *s = *state;
+	struct client c = client_new(s);
+	struct znode_op op = OP(CREATE, "", .numbered = true, .ephemeral = true,
+				.mode = WIRE_LOCK_EXCLUSIVE);
+
+	change(s, &c, OP(CREATE, "/a"));
+	for (uint32_t i = 0; i < 6; i++) {
+		op.path = bytes_of_text(paths[i / 3]);
+		change(s, &c, op);
+		assert_int_equal(s->can_wait, i % 3 == 2);
+	}
+	change(s, &c, OP(CREATE, "/a/job-", .numbered = true, .ephemeral = true));
+	assert_false(s->can_wait);
+	change(s, &c, OP(DELETE, "/a/lock-0000000000"));
+	assert_false(s->can_wait);
+	op.path = bytes_of_text("/missing/lock-");
+	assert_int_equal(call(s, change_of(&c, &op, 1))->znodes.refusal, ERROR_NOT_FOUND);
+	assert_false(s->can_wait);
+}
+
 static void a_full_log_makes_a_change_come_again(void **state)
 {
 	struct scene *s = *state;
@@ -621,6 +647,7 @@ int main(void)
 		TEST(many_guests_fit_the_quota_and_change_no_other_lease),
 		TEST(an_operator_ends_a_guest_but_revokes_nothing),
 		TEST(a_change_that_comes_again_gets_its_first_answer),
+		TEST(only_a_znode_that_queues_behind_others_can_wait),
 		TEST(a_full_log_makes_a_change_come_again),
 		TEST(a_guest_can_close_when_too_many_changes_are_under_way),
 		cmocka_unit_test(the_ring_of_outcomes_forgets_the_oldest),
