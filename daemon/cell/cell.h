@@ -809,7 +809,7 @@ static inline bool change_joins_lock(const struct entry *e)
 	       op->mode != LOCK_FREE;
 }
 
-/* Returns that parent, if the entry does so and the parent exists now; otherwise NULL. */
+/* Returns the znode whose lock the entry joins; NULL: it joins none, or the znode is missing. */
 const struct node *cell_lock_joined(const struct cell *c, const struct entry *e);
 
 /* ---- circles: circles.c says who waits for whom --------------------------------------------- */
