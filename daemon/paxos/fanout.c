@@ -7,7 +7,7 @@
  * them. The others get theirs together, PAXOS_DEFER_NS later at most. By then most of the values
  * are chosen, so these members accept and learn them in one message and one write.
  *
- *   put off --5 ms, 64 slots, 256 KiB, a heartbeat, a hand-over------> all members have everything
+ *   put off --25 ms, 64 slots, 256 KiB, a heartbeat, a hand-over-----> all members have everything
  *           --a first one is late, while the value is not chosen yet-> the same, and that one stays
  *                                                      behind the others until it answers
  *

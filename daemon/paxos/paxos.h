@@ -68,9 +68,10 @@
 /*
  * Longest delay before members outside the first majority are sent an accept (fanout.c). It bounds
  * how far such a member is behind when the master dies: little beside an election. It is about ten
- * times as long as a commit, so accepts that are sent together gain most of what there is to gain.
+ * times as long as a commit on a busy machine, so accepts that are sent together gain most of what
+ * there is to gain.
  */
-#define PAXOS_DEFER_NS (5 * NS_PER_MS)
+#define PAXOS_DEFER_NS (25 * NS_PER_MS)
 
 /* Most values under way before commands wait for one of them to be chosen, unless a batch is full.
  * Behind the first value commands may wait for a while as well: see PAXOS_BATCH_DELAY_NS. Among
