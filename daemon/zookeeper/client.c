@@ -19,6 +19,7 @@ void zk_list_add(struct zookeeper_client *c, enum zk_list list)
 		return;
 	link->client = c;
 	DL_APPEND(c->z->lists[list], link);
+	c->z->list_counts[list]++;
 }
 
 void zk_list_remove(struct zookeeper_client *c, enum zk_list list)
@@ -29,6 +30,7 @@ void zk_list_remove(struct zookeeper_client *c, enum zk_list list)
 		return;
 	DL_DELETE(c->z->lists[list], link);
 	link->prev = NULL;
+	c->z->list_counts[list]--;
 }
 
 struct zookeeper_client *zk_list_first(const struct zookeeper *z, enum zk_list list)
@@ -85,6 +87,7 @@ void zk_client_end(struct zookeeper_client *c, enum zookeeper_end end, struct by
 	timers_cancel(&c->z->timers, &c->timer);
 	zk_list_remove(c, ZK_AWAKE);
 	zk_list_remove(c, ZK_IN_LINE);
+	zk_batch_leave(c);
 	zk_list_remove(c, ZK_DUE);
 	zk_list_add(c, ZK_READY);
 	zk_client_count(c);

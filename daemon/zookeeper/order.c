@@ -248,6 +248,7 @@ static void call_begin(struct zookeeper_client *c, struct zk_request *q)
 		r.change.identities = q->identities;
 		r.change.count = q->count;
 		r.change.ops = q->ops;
+		zk_batch_writes(c);
 	}
 	c->unbegun = q->next;
 	c->call_count++;
@@ -284,7 +285,11 @@ static void client_advance(struct zookeeper_client *c)
 		CHECK(q->finish(c, q, NULL));
 		request_done(c, q);
 	}
-	if (q != NULL)
+	if (q == NULL || c->links[ZK_IN_LINE].prev != NULL)
+		return;
+	if (q->way == ZK_CHANGE && c->call_count == 0)
+		zk_batch_join(c);
+	else
 		zk_list_add(c, ZK_IN_LINE);
 }
 
@@ -297,6 +302,7 @@ void zk_requests_run(struct zookeeper *z)
 		zk_list_remove(c, ZK_AWAKE);
 		client_advance(c);
 	}
+	zk_batch_run(z);
 	while (z->call_count < CALLS_MAX && (c = zk_list_first(z, ZK_IN_LINE)) != NULL) {
 		struct zk_request *q = request_next(c);
 
@@ -356,6 +362,8 @@ void zk_request_answered(struct zookeeper *z, struct zk_request *q, const struct
 		return;
 	}
 	c->call_count--;
+	if (q->way == ZK_CHANGE && c->call_count == 0)
+		zk_batch_answered(c);
 	/* Its pings are not read now, so the progress of its backlog stands for them. */
 	if (!zookeeper_client_wants_bytes(c))
 		zk_renewal_heard(c);

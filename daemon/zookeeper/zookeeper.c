@@ -11,6 +11,8 @@ struct zookeeper *zookeeper_new(const struct zookeeper_config *config, struct se
 		z->config.timeout_max_ns = ZOOKEEPER_TIMEOUT_MAX_NS;
 	if (config->watches_max == 0)
 		z->config.watches_max = ZOOKEEPER_WATCHES_MAX;
+	if (config->batch_writers == 0)
+		z->config.batch_writers = ZOOKEEPER_BATCH_WRITERS;
 	if (config->buffered_max_bytes == 0)
 		z->config.buffered_max_bytes = ZOOKEEPER_BUFFERED_MAX_BYTES;
 	z->figures = config->figures;
@@ -132,6 +134,7 @@ int64_t zookeeper_next_tick(const struct zookeeper *z)
 {
 	int64_t at_ns = time_earlier(timers_next(&z->timers), zk_renewal_next_tick(z));
 
+	at_ns = time_earlier(at_ns, zk_batch_next_tick(z));
 	if (z->lists[ZK_AWAKE] != NULL || z->has_new_orphans)
 		return z->now_ns;
 	at_ns = time_earlier(at_ns, time_earlier(z->root.step_ns, session_next_tick(z->session)));

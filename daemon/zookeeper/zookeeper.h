@@ -35,6 +35,7 @@
  *   G9  when events are lost, or the layer's own session ends, all connections are closed
  *   G10 the answers that are under way need at most 24 MiB
  *   G11 at most 448 calls of clients are under way, and clients take turns
+ *   G12 a change waits for those of other clients only while many write, and for at most 5 ms
  */
 #ifndef CHUBBY_ZOOKEEPER_H
 #define CHUBBY_ZOOKEEPER_H
@@ -49,6 +50,8 @@
 #define ZOOKEEPER_TIMEOUT_LIMIT_NS (120 * NS_PER_S)    /* the highest that may be configured */
 #define ZOOKEEPER_FIRST_FRAME_NS (10 * NS_PER_S)       /* from the connection to its first answer */
 #define ZOOKEEPER_BUFFERED_MAX_BYTES ((size_t)1 << 30) /* for all clients together, by default */
+#define ZOOKEEPER_BATCH_WRITERS 8                      /* by default */
+#define ZOOKEEPER_BATCH_DELAY_NS (5 * NS_PER_MS)
 #define ZOOKEEPER_DIGEST_BYTES 28
 /* While this znode exists, an import runs or was interrupted, and no client is served. */
 #define ZOOKEEPER_IMPORT_PATH "/zookeeper/import"
@@ -84,8 +87,9 @@ struct zookeeper_figures {
 struct zookeeper_config {
 	struct bytes root;         /* such as /ls/local/zookeeper; it is made if it is missing */
 	struct bytes super_digest; /* "USER:BASE64", which gets all rights; empty: nobody does */
-	int64_t timeout_min_ns, timeout_max_ns; /* these four: 0 means the default */
+	int64_t timeout_min_ns, timeout_max_ns; /* these five: 0 means the default */
 	uint32_t watches_max;
+	uint32_t batch_writers;     /* from so many clients that write, changes leave in batches */
 	size_t buffered_max_bytes;  /* beyond it, the client that has most is disconnected */
 	struct bytes version, host; /* these three are only shown by four-letter words */
 	uint16_t port;

@@ -6,6 +6,7 @@
  *   client.c     a connection: frames in, bytes out, its memory and its end
  *   renewals.c   the guests' leases (G1, G2)
  *   order.c      when a request begins, and what becomes of its answer (G4, G10, G11)
+ *   batches.c    lets the changes of many clients leave together (G12)
  *   greeting.c   the first frame, and who the client is
  *   reads.c, writes.c, watch_requests.c, count_all.c   what each opcode asks and answers
  *   watches.c    who watches which path, and the events
@@ -28,10 +29,13 @@
 /* A client is in each of these lists at most once. */
 enum zk_list {
 	ZK_ALL,
-	ZK_AWAKE,   /* a request of it may be able to begin */
-	ZK_IN_LINE, /* its next request waits for room */
-	ZK_DUE,     /* it was heard, and waits for the next Renew */
-	ZK_READY,   /* the host has to look at it */
+	ZK_AWAKE,    /* a request of it may be able to begin */
+	ZK_IN_LINE,  /* its next request waits for room */
+	ZK_BATCHED,  /* its next request is a change that waits for those of others */
+	ZK_WRITING,  /* changes of it are under way */
+	ZK_EXPECTED, /* they were answered a moment ago */
+	ZK_DUE,      /* it was heard, and waits for the next Renew */
+	ZK_READY,    /* the host has to look at it */
 	ZK_LIST_COUNT,
 };
 
@@ -127,6 +131,7 @@ struct zookeeper_client {
 	uint32_t request_count, call_count;
 	bool repeats; /* an answer was of no use: when all calls are done, they begin again */
 	size_t request_bytes;
+	int64_t batch_ns; /* since when it is in its list of batches.c */
 
 	struct zk_watch *watches; /* owned */
 	uint32_t watch_count;
@@ -188,6 +193,7 @@ struct zookeeper {
 	uint64_t zxid;
 	uint64_t znode_count; /* of the cell, as the last Renew said */
 	struct zk_link *lists[ZK_LIST_COUNT];
+	uint32_t list_counts[ZK_LIST_COUNT];
 	struct timers timers;
 	struct zk_root root;
 	struct zk_renewal renewal;
@@ -261,6 +267,17 @@ void zk_requests_drop(struct zookeeper_client *c);
 void zk_orphans_free(struct zookeeper *z);
 /* Plans a request that needs no call. */
 enum zk_error zk_plan_local(struct zk_request *q, zk_finish *finish);
+
+/* ---- batches.c ---- */
+/* The client has no call under way, and its next request is a change. */
+void zk_batch_join(struct zookeeper_client *c);
+void zk_batch_writes(struct zookeeper_client *c);
+/* The last of the client's changes is done. */
+void zk_batch_answered(struct zookeeper_client *c);
+void zk_batch_leave(struct zookeeper_client *c);
+/* Puts the clients of the batch in line, if it is due. */
+void zk_batch_run(struct zookeeper *z);
+int64_t zk_batch_next_tick(const struct zookeeper *z);
 
 /* ---- greeting.c ---- */
 void zk_visit_call(struct zookeeper_client *c, struct zk_request *q, struct request *ret_call);

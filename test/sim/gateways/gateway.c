@@ -62,6 +62,7 @@ void sim_gateway_begin(struct world *w, struct sim_app *a)
 	/* No client authenticates, so the layer needs no digests. */
 	const struct zookeeper_config config = {
 		.root = bytes_of_text("/ls/sim" SIM_ZK_ROOT),
+		.batch_writers = 2, /* a simulated gateway has few clients */
 		.figures = &a->gateway->figures,
 		.context = a,
 		.carry_out = carry_out,

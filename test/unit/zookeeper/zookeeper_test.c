@@ -399,6 +399,96 @@ static void lost_events_and_imports_end_all_connections(void **state)
 	gateway_end(g);
 }
 
+/* ---- batches -------------------------------------------------------------------------------- */
+
+/* Connects the clients, and lets each make one change, which is answered. */
+static void writers_connect(struct gateway *g, struct zookeeper_client **clients, int count)
+{
+	for (int i = 0; i < count; i++)
+		clients[i] = client_connected(g);
+	for (int i = 0; i < count; i++)
+		set(g, clients[i], 1);
+	gateway_wait(g, ZOOKEEPER_BATCH_DELAY_NS);
+	for (int i = 0; i < count; i++)
+		call_ok(g, MESSAGE_CHANGE);
+}
+
+static void few_writers_wait_for_nobody(void **state)
+{
+	struct gateway *g = gateway_start(NULL);
+	struct zookeeper_client *clients[ZOOKEEPER_BATCH_WRITERS - 1];
+
+	(void)state;
+	writers_connect(g, clients, ZOOKEEPER_BATCH_WRITERS - 1);
+	for (int i = 0; i < ZOOKEEPER_BATCH_WRITERS - 1; i++) {
+		set(g, clients[i], 2);
+		assert_calls(g, CHANGE, i + 1);
+	}
+	gateway_end(g);
+}
+
+static void many_writers_leave_in_halves(void **state)
+{
+	struct gateway *g = gateway_start(NULL);
+	struct zookeeper_client *clients[12], *reader = client_connected(g);
+
+	(void)state;
+	writers_connect(g, clients, 12);
+	for (int i = 0; i < 12; i++) {
+		set(g, clients[i], 2);
+		assert_calls(g, CHANGE, (i + 1) / 6 * 6);
+		get(g, reader, i + 1, "/a", false);
+		assert_calls(g, LOOK, i + 1);
+	}
+	set(g, clients[0], 3);
+	assert_calls(g, CHANGE, 13);
+	gateway_end(g);
+}
+
+static void batch_waits_no_longer_than_its_delay(void **state)
+{
+	struct gateway *g = gateway_start(NULL);
+	struct zookeeper_client *clients[12];
+
+	(void)state;
+	writers_connect(g, clients, 12);
+	for (int i = 2; i < 12; i++)
+		set(g, clients[i], 2);
+	gateway_wait(g, ZOOKEEPER_BATCH_DELAY_NS);
+	assert_calls(g, CHANGE, 10);
+	set(g, clients[0], 2);
+	assert_int_equal(zookeeper_next_tick(g->z), g->now_ns + ZOOKEEPER_BATCH_DELAY_NS);
+	gateway_wait(g, ZOOKEEPER_BATCH_DELAY_NS - 1);
+	set(g, clients[1], 2);
+	assert_calls(g, CHANGE, 10);
+	gateway_wait(g, 1);
+	assert_calls(g, CHANGE, 12);
+	gateway_end(g);
+}
+
+static void writers_that_rest_or_left_are_not_waited_for(void **state)
+{
+	struct gateway *g = gateway_start(NULL);
+	struct zookeeper_client *clients[12];
+
+	(void)state;
+	writers_connect(g, clients, 12);
+	gateway_wait(g, ZOOKEEPER_BATCH_DELAY_NS);
+	set(g, clients[0], 2);
+	assert_calls(g, CHANGE, 1);
+	call_ok(g, MESSAGE_CHANGE);
+
+	writers_connect(g, clients, 12);
+	set(g, clients[0], 2);
+	set(g, clients[1], 2);
+	assert_calls(g, CHANGE, 0);
+	for (int i = 1; i < 12; i++)
+		zookeeper_client_free(clients[i]);
+	gateway_run(g);
+	assert_calls(g, CHANGE, 1);
+	gateway_end(g);
+}
+
 /* ---- limits --------------------------------------------------------------------------------- */
 
 static void busy_clients_leave_room_for_renewals_and_for_others(void **state)
@@ -664,6 +754,10 @@ int main(void)
 		cmocka_unit_test(watch_begins_with_its_answer_and_fires_once),
 		cmocka_unit_test(event_comes_once_and_only_to_readers),
 		cmocka_unit_test(lost_events_and_imports_end_all_connections),
+		cmocka_unit_test(few_writers_wait_for_nobody),
+		cmocka_unit_test(many_writers_leave_in_halves),
+		cmocka_unit_test(batch_waits_no_longer_than_its_delay),
+		cmocka_unit_test(writers_that_rest_or_left_are_not_waited_for),
 		cmocka_unit_test(busy_clients_leave_room_for_renewals_and_for_others),
 		cmocka_unit_test(large_answers_are_asked_for_as_the_client_reads),
 		cmocka_unit_test(client_with_a_long_backlog_is_not_silent),
