@@ -28,6 +28,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.Future;
 import java.util.function.Consumer;
 
 /**
@@ -35,14 +36,16 @@ import java.util.function.Consumer;
  * constructor, all methods and all callbacks run with the monitor of the cell.
  *
  * <p>A message costs both sides more than a request in it. So a request leaves at once only if the
- * link is idle. Otherwise it joins a batch, which leaves when the next message arrives, or after a
- * millisecond.
+ * link is idle. Otherwise it joins a batch. A thread that gets an answer often sends its next
+ * request at once, so the batch leaves when each answer was followed by one, or after some
+ * milliseconds: one, and one more for each eight requests that are expected.
  */
 final class Link {
     private static final Metadata.Key<byte[]> DETAILS =
             Metadata.Key.of("grpc-status-details-bin", Metadata.BINARY_BYTE_MARSHALLER);
     private static final int STATUS_DETAILS_FIELD = 3;
-    private static final int BATCH_MS = 1;
+    private static final int BATCH_MAX_MS = 4;
+    private static final int REQUESTS_IN_MS = 8;
     /** With one more request, a batch is still within the cell's limits for a message. */
     private static final int BATCH_BYTES = 256 * 1024;
     private static final int BATCH_REQUESTS = 1024;
@@ -64,7 +67,9 @@ final class Link {
     private final Wire.Lanes.Builder batch = Wire.Lanes.newBuilder();
     private int batchBytes;
     private boolean isIdle = true;
-    private boolean hasTimer;
+    /** Number of recent answers that no request has followed yet. */
+    private int expected;
+    private Future<?> timer;
     private long lastId;
     private boolean isClosed;
 
@@ -99,18 +104,25 @@ final class Link {
         ByteString envelope = request.setCallId(lastId).build().toByteString();
         batch.addLanes(Wire.Lane.newBuilder().setLane(LANE).setEnvelope(envelope));
         batchBytes += envelope.size();
-        if (isIdle || batchBytes >= BATCH_BYTES || batch.getLanesCount() >= BATCH_REQUESTS) {
+        boolean isLastExpected = expected == 1;
+        expected = Math.max(0, expected - 1);
+        if (isIdle || isLastExpected || batchBytes >= BATCH_BYTES
+                || batch.getLanesCount() >= BATCH_REQUESTS) {
             flush();
-        } else if (!hasTimer) {
-            hasTimer = true;
-            cell.later(BATCH_MS, () -> {
-                hasTimer = false;
+        } else if (timer == null) {
+            int delayMs = Math.min(BATCH_MAX_MS, 1 + expected / REQUESTS_IN_MS);
+            timer = cell.later(delayMs, () -> {
+                expected = 0;
                 flush();
             });
         }
     }
 
     private void flush() {
+        if (timer != null) {
+            timer.cancel(false);
+            timer = null;
+        }
         if (!isClosed && batch.getLanesCount() > 0) {
             byte[] message = batch.build().toByteArray();
             batch.clear();
@@ -195,8 +207,11 @@ final class Link {
             synchronized (cell) {
                 // After several answers, several requests will follow.
                 isIdle = envelopes.size() == 1;
+                expected = isIdle ? 0 : expected + envelopes.size();
                 envelopes.forEach(Link.this::received);
-                flush();
+                if (isIdle) {
+                    flush();
+                }
             }
         }
 
