@@ -33,8 +33,9 @@ void distance_heard(struct distance *d, int64_t started_ns, int64_t now_ns,
 {
 	d->their_sent_ns = g->sent_ns > 0 && g->sent_ns < INT64_MAX / 2 ? g->sent_ns : 0;
 	d->heard_ns = now_ns;
-	/* An earlier time is that of a former process. A later one comes of a peer's fast clock. */
-	if (g->echo_ns != 0 && g->echo_ns >= started_ns)
+	/* A time before the start is that of a former process. So is one far in the future, since
+	 * the clock begins anew with the machine. One that is just ahead comes of a fast peer. */
+	if (g->echo_ns != 0 && g->echo_ns >= started_ns && g->echo_ns <= now_ns + PERIOD_NS)
 		measured(d, now_ns, g->echo_ns < now_ns ? now_ns - g->echo_ns : 1);
 }
 

@@ -1,6 +1,8 @@
 /* engine: replicas that are far apart, and the clocks of their machines. */
 #include "simulated_cell.h"
 
+#include "engine/distance.h"
+
 #define YEAR_MS (INT64_C(365) * 86400 * 1000)
 
 static const struct request create = {.kind = MESSAGE_CREATE_SESSION};
@@ -157,10 +159,28 @@ static void one_wrong_clock_decides_nothing(void **state)
 	}
 }
 
+/* The peers still return the times of the clock that ran before the machine's restart. */
+static void echo_of_a_former_clock_is_no_round_trip(void **state)
+{
+	const int64_t started_ns = 20 * NS_PER_S, now_ns = 21 * NS_PER_S;
+	struct distance d = {0};
+
+	(void)state;
+	distance_heard(&d, started_ns, now_ns, &(struct codec_gossip){.echo_ns = 900 * NS_PER_S});
+	assert_int_equal(distance_round_trip_ns(&d), 0);
+	distance_heard(&d, started_ns, now_ns,
+		       &(struct codec_gossip){.echo_ns = now_ns - 300 * NS_PER_MS});
+	assert_int_equal(distance_round_trip_ns(&d), 300 * NS_PER_MS);
+	distance_heard(&d, started_ns, now_ns,
+		       &(struct codec_gossip){.echo_ns = now_ns + NS_PER_MS});
+	assert_int_equal(distance_round_trip_ns(&d), 1);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(round_trips_are_measured),
+		cmocka_unit_test(echo_of_a_former_clock_is_no_round_trip),
 		cmocka_unit_test(a_short_lease_is_named),
 		cmocka_unit_test(a_pause_is_no_distance),
 		cmocka_unit_test(commands_do_not_queue_behind_a_round_trip),
