@@ -11,7 +11,7 @@
  *                        ▲                                             │    after the delay
  *                        └─────────────────────────────────────────────┘
  *
- * A client that has changes under way sends further ones without a delay, and reads never wait.
+ * Only a change that is its client's sole request waits, so no read or ping is delayed.
  */
 #include "zookeeper/zookeeper_internal.h"
 
@@ -49,6 +49,7 @@ void zk_batch_answered(struct zookeeper_client *c)
 int64_t zk_batch_next_tick(const struct zookeeper *z)
 {
 	const struct zookeeper_client *first = zk_list_first(z, ZK_BATCHED);
+	const struct zookeeper_client *expected = zk_list_first(z, ZK_EXPECTED);
 	const uint32_t batched = z->list_counts[ZK_BATCHED];
 	const uint32_t others = z->list_counts[ZK_WRITING] + z->list_counts[ZK_EXPECTED];
 
@@ -56,6 +57,8 @@ int64_t zk_batch_next_tick(const struct zookeeper *z)
 		return TIME_NEVER;
 	if (batched >= others || batched + others < z->config.batch_writers)
 		return z->now_ns;
+	if (expected != NULL && expected->batch_ns < first->batch_ns)
+		first = expected;
 	return first->batch_ns + ZOOKEEPER_BATCH_DELAY_NS;
 }
 

@@ -287,7 +287,8 @@ static void client_advance(struct zookeeper_client *c)
 	}
 	if (q == NULL || c->links[ZK_IN_LINE].prev != NULL)
 		return;
-	if (q->way == ZK_CHANGE && c->call_count == 0)
+	/* The socket may fail right behind a close, which must be under way by then. */
+	if (q->way == ZK_CHANGE && c->request_count == 1 && q->opcode != ZK_CLOSE)
 		zk_batch_join(c);
 	else
 		zk_list_add(c, ZK_IN_LINE);

@@ -269,7 +269,7 @@ void zk_orphans_free(struct zookeeper *z);
 enum zk_error zk_plan_local(struct zk_request *q, zk_finish *finish);
 
 /* ---- batches.c ---- */
-/* The client has no call under way, and its next request is a change. */
+/* The client's only request is a change that may begin. */
 void zk_batch_join(struct zookeeper_client *c);
 void zk_batch_writes(struct zookeeper_client *c);
 /* The last of the client's changes is done. */

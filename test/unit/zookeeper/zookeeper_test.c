@@ -466,6 +466,27 @@ static void batch_waits_no_longer_than_its_delay(void **state)
 	gateway_end(g);
 }
 
+/* A client that closes its socket behind its close must not leave its ephemeral nodes. */
+static void close_and_pipelined_change_wait_for_no_batch(void **state)
+{
+	struct gateway *g = gateway_start(NULL);
+	struct zookeeper_client *clients[12];
+
+	(void)state;
+	writers_connect(g, clients, 12);
+	get(g, clients[0], 2, "/a", false);
+	(void)request_begin(g, 3, ZK_CLOSE);
+	request_send(g, clients[0]);
+	call_ok(g, MESSAGE_LOOK);
+	zookeeper_client_free(clients[0]);
+	assert_calls(g, CHANGE, 1);
+	set(g, clients[1], 2);
+	assert_calls(g, CHANGE, 1);
+	get(g, clients[1], 3, "/a", false);
+	assert_calls(g, CHANGE, 2);
+	gateway_end(g);
+}
+
 static void writers_that_rest_or_left_are_not_waited_for(void **state)
 {
 	struct gateway *g = gateway_start(NULL);
@@ -473,8 +494,11 @@ static void writers_that_rest_or_left_are_not_waited_for(void **state)
 
 	(void)state;
 	writers_connect(g, clients, 12);
-	gateway_wait(g, ZOOKEEPER_BATCH_DELAY_NS);
+	gateway_wait(g, ZOOKEEPER_BATCH_DELAY_NS - 1);
 	set(g, clients[0], 2);
+	assert_calls(g, CHANGE, 0);
+	assert_int_equal(zookeeper_next_tick(g->z), g->now_ns + 1);
+	gateway_wait(g, 1);
 	assert_calls(g, CHANGE, 1);
 	call_ok(g, MESSAGE_CHANGE);
 
@@ -757,6 +781,7 @@ int main(void)
 		cmocka_unit_test(few_writers_wait_for_nobody),
 		cmocka_unit_test(many_writers_leave_in_halves),
 		cmocka_unit_test(batch_waits_no_longer_than_its_delay),
+		cmocka_unit_test(close_and_pipelined_change_wait_for_no_batch),
 		cmocka_unit_test(writers_that_rest_or_left_are_not_waited_for),
 		cmocka_unit_test(busy_clients_leave_room_for_renewals_and_for_others),
 		cmocka_unit_test(large_answers_are_asked_for_as_the_client_reads),
