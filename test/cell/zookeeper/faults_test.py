@@ -40,6 +40,7 @@ class Run:
         self.lines, self.read_bytes = [], 0
         self.workers, self.names, self.all_names = {}, {}, []
         self.alive = {}  # for each session, when it was last known to live
+        self.standstills = 0  # of the whole cell
         self.is_over = False
         for path in "/alive", "/flag", "/log", "/locks":
             self.ask(client.ensure_path, path)
@@ -117,15 +118,16 @@ class Run:
     @contextlib.contextmanager
     def silence(self, *victims):
         """The block makes them silent, and then calls what this yields. Afterwards their sessions
-        end, and their neighbours get their locks."""
+        end, and their neighbours get their locks. A cell that stands still has no master, even if
+        the same one goes on in its epoch, and it adds that time to the leases."""
         names = [self.names[i] for i in victims]
-        epoch = self.epoch()
+        epoch, standstills = self.epoch(), self.standstills
         began = []
         yield lambda: began.append(time.monotonic_ns())
         self.wait_for((self.names[(i - 1) % len(WORKERS)], "used", f"of{i}") for i in victims)
         wait_for(f"the sessions of {names} to end",
                  lambda: not any(node.split("_")[0] in names for node in self.alive), HANG_S)
-        if epoch is not None and epoch == self.epoch():
+        if epoch is not None and (epoch, standstills) == (self.epoch(), self.standstills):
             for name in names:
                 self.note(name, "silenced", time.monotonic_ns(), at=began[0])
 
@@ -169,6 +171,7 @@ class Run:
     @contextlib.contextmanager
     def stopped_cell(self):
         """It stands still for about as long as a session lasts."""
+        self.standstills += 1
         for i in self.cell.first_machines():
             self.cell.pause(i)
         yield
