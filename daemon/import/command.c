@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/formats/saved_text.h"
 #include "base/os/complain.h"
 #include "base/units.h"
 #include "commands/commands.h"
@@ -14,6 +15,7 @@
 
 #define TIMEOUT_DEFAULT_NS (30 * NS_PER_S)
 #define TIMEOUT_MAX_MS (INT64_C(3600) * 1000)
+#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
 static const char help_text[] =
 	"usage: chubbyd import-zookeeper [options] HOST:PORT[,HOST:PORT...]\n"
@@ -56,7 +58,8 @@ struct arguments {
 	struct import_settings settings;
 	const char *digest_file;
 	bool json, help;
-	uint8_t secrets[SOURCE_SECRETS_MAX_BYTES + 1];
+	uint8_t saved[SOURCE_SECRETS_MAX_BYTES + 1];
+	char *secrets; /* that file in UTF-8 */
 };
 
 /* These functions return NULL, or a sentence that the caller frees. */
@@ -100,12 +103,12 @@ static char *option_take(struct arguments *a, int option, char **argv)
 static char *secrets_read(struct arguments *a)
 {
 	FILE *f = fopen(a->digest_file, "re");
-	struct bytes all = {a->secrets, 0}, secret;
+	struct bytes all = {a->saved, 0}, secret;
 	int error = f == NULL ? errno : 0;
 	bool has_one = false;
 
 	if (f != NULL) {
-		all.size = fread(a->secrets, 1, sizeof(a->secrets), f);
+		all.size = fread(a->saved, 1, sizeof(a->saved), f);
 		error = ferror(f) ? errno : 0;
 		fclose(f);
 	}
@@ -113,6 +116,12 @@ static char *secrets_read(struct arguments *a)
 		return mem_format("cannot read %s: %s", a->digest_file, strerror(error));
 	if (all.size > SOURCE_SECRETS_MAX_BYTES)
 		return mem_format("%s has more than 64 KiB", a->digest_file);
+	a->secrets = saved_text_decode(all, &all.size, NULL);
+	all.data = (const uint8_t *)a->secrets;
+	if (strncmp(a->secrets, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0) {
+		all.data += strlen(BYTE_ORDER_MARK);
+		all.size -= strlen(BYTE_ORDER_MARK);
+	}
 	a->settings.source.secrets = all;
 	while (source_secret_next(&all, &secret)) {
 		has_one = memchr(secret.data, ':', secret.size) != NULL;
@@ -184,6 +193,7 @@ int command_import_zookeeper(int argc, char **argv)
 	else
 		code = run(a);
 	free(trouble);
+	free(a->secrets);
 	free(a);
 	return code;
 }

@@ -63,7 +63,7 @@ bool source_secret_next(struct bytes *secrets, struct bytes *ret_secret)
 		secrets->data += line.size + (end != NULL);
 		secrets->size -= line.size + (end != NULL);
 		line.size -= line.size > 0 && line.data[line.size - 1] == '\r';
-		if (line.size > 0) {
+		if (line.size > 0 && line.data[0] != '#') {
 			*ret_secret = line;
 			return true;
 		}

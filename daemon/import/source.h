@@ -24,7 +24,7 @@ struct source {
 
 /* Reads "HOST:PORT,...". Returns NULL, or what is wrong with the text. */
 const char *source_servers_parse(struct source *s, const char *text);
-/* Takes the next line that is not empty off the secrets. False at their end. */
+/* Takes the next line off the secrets that is neither empty nor a comment. False at their end. */
 bool source_secret_next(struct bytes *secrets, struct bytes *ret_secret);
 
 /* Runs until the tree is done. The errors are UNAVAILABLE, MALFORMED, UNAUTHENTICATED and

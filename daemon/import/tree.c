@@ -17,7 +17,7 @@
 #define REQUEST_BYTES 17 /* without its path */
 #define ACL_ENTRY_LEAST_BYTES 12
 #define SHOWN_MAX_BYTES 200
-#define CANNOT_READ "the import may not read it; --digest-file gives it passwords"
+#define CANNOT_READ "the import may not read it; --digest-file must have the password of a reader"
 
 struct step {
 	struct tree_node *node;

@@ -128,8 +128,10 @@ def does_not_fit(w):
     result = w.run(1, "does_not_fit", w.source.address)
     assert reasons(result) == expected and result["ephemeral_nodes"] == 2, result
     assert "sasl:kafka" in result["said"] and "ip:10.0.0.0/8" in result["said"]
-    result = w.run(1, "does_not_fit", "--digest-file", w.file("digests", SUPER), w.source.address)
-    assert reasons(result) == {p: r for p, r in expected.items() if r != "unreadable"}
+    for saved in (SUPER, "utf-8-sig"), (f"# the administrator\r\n{SUPER}\r\n", "utf-16"):
+        digests = w.file("digests", *saved)
+        result = w.run(1, "does_not_fit", "--digest-file", digests, w.source.address)
+        assert reasons(result) == {p: r for p, r in expected.items() if r != "unreadable"}
     in_batches(zk, "delete", wide)
     in_batches(zk, "create", [f"/fine/{i:0256}" for i in range(200)])
     result = w.run(1, "does_not_fit", "--dry-run", w.source.address)

@@ -74,8 +74,8 @@ class World:
             self.zk.create(path, path.encode())
         self.root = next(roots)
 
-    def file(self, name, text):
-        with open(self.cell.path(name), "w", encoding="utf-8") as f:
+    def file(self, name, text, encoding="utf-8"):
+        with open(self.cell.path(name), "w", encoding=encoding) as f:
             f.write(text)
         return f.name
 
