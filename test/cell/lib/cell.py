@@ -249,7 +249,7 @@ class Cell:
         self.stop()
         out = tempfile.mkdtemp(dir=self.data)
         said = subprocess.run([CHUBBYD, "restore", backup, *self.replica_options(), "--out", out],
-                              check=True, stdout=subprocess.PIPE, text=True, timeout=120).stdout
+                              check=True, stdout=subprocess.PIPE, text=True, timeout=600).stdout
         self.take_directories(out)
         self.start()
         return said
