@@ -44,7 +44,8 @@ static int who_show(const struct cli *c, const struct wire_lock_status *l, int64
 
 static void hint_if_parent(const struct cli *c, const struct chubby_stat *s, bool also_free)
 {
-	if (s->child_count == 0)
+	/* A znode's past holds are those of its children, which have no locks of their own. */
+	if (s->child_count == 0 || (also_free && s->kind == CHUBBY_ZNODE && s->lock_generation > 0))
 		return;
 	(void)fflush(stdout); /* the hint is to stand behind the answer */
 	say("%s %s: `chubby locks %s%s` shows the locks below it%s", c->arguments[0],

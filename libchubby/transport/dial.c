@@ -36,7 +36,7 @@
 #define PATIENCE_MORE_S 3
 
 const char dial_wants_tls[] = "it closed the connection without a word: it may want TLS: say "
-			      "--tls, or set CHUBBY_TLS";
+			      "--tls, or set CHUBBY_TLS; or else it is no replica";
 
 void socket_trouble(int error, char text[TROUBLE_BYTES])
 {

@@ -84,6 +84,8 @@ def exclusive(s):
     shown, = wait_for("the next holder on the status page", lambda: [
         x for x in seen(s.cell, 1)["board"]["locks"] if not x["waiters"]])
     assert shown["token"] == tokens[1], shown
+    assert s.cell.chubby("history", path).stderr == ""
+    assert "has children" in s.cell.chubby("history", ROOT, check=False).stderr
     second.release()
     assert s.cell.chubby("who", path, check=False).returncode == 1
     assert [(h["owner"], h["token"], h["end"]) for h in asked(s, "history", path)["holds"]] == [
