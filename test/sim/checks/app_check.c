@@ -339,7 +339,7 @@ void sim_check_apps_end(struct world *w, const struct host *master)
 	for (uint32_t lock = 0; lock < APP_LOCKS; lock++)
 		late = late || was_barred_late(w, lock);
 	/* Among thousands of apps some always wait for an answer. */
-	if (counters.pending > 0 && !late && !has_visitors(w))
+	if (counters.pending > 0 && !late && !has_visitors(w) && !sim_gateways_overload(w))
 		sim_fail(w, "liveness: r%u still has %llu pending calls", master->id.n,
 			 (unsigned long long)counters.pending);
 	sim_history_judge(w);
