@@ -88,6 +88,7 @@ static void layer_begin(struct gateway *g, int64_t pause_ns)
 	g->session = cell_link_begin(g->link, pause_ns);
 	zookeeper_free(g->layer);
 	g->layer = zookeeper_new(&config, g->session);
+	zookeeper_limit_sessions(g->layer, (uint32_t)s->address_connections_max);
 	g->has_served = false;
 	sockets_serve(g->sockets, g->layer);
 	zookeeper_run(g->layer, cell_link_now(g->link));
@@ -177,6 +178,7 @@ static void signals_take(struct gateway *g)
 			g->is_stopping = true;
 		g->tick_ns = 0;
 	}
+	zookeeper_limit_sessions(g->layer, (uint32_t)g->settings->address_connections_max);
 }
 
 static void tick(struct gateway *g, int64_t now_ns)

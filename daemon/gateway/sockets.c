@@ -136,6 +136,8 @@ static void socket_close(struct sockets *s, struct client_socket *c)
 {
 	if (c->client != NULL) {
 		end_log(s, c);
+		if (zookeeper_client_end(c->client) == ZOOKEEPER_END_SESSIONS)
+			s->figures.refused[REFUSED_ADDRESS_LIMIT]++;
 		zookeeper_client_free(c->client);
 		s->has_closed = true;
 	}

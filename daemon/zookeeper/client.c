@@ -100,6 +100,7 @@ void zookeeper_client_free(struct zookeeper_client *c)
 	zk_client_end(c, ZOOKEEPER_END_GONE, BYTES_NONE);
 	zk_requests_drop(c);
 	zk_watches_drop(c);
+	zk_admission_leave(c);
 	if (c->renewal_place != 0)
 		z->renewal.clients[c->renewal_place - 1] = NULL;
 	zk_list_remove(c, ZK_READY);

@@ -34,6 +34,14 @@ static struct greeting greeting_of(const struct zk_request *q)
 	return greeting_read(&(struct zk_reader){{q->frame, q->frame_bytes}, false});
 }
 
+static int64_t lease_of(const struct zookeeper_config *config, const struct greeting *g)
+{
+	const int64_t timeout_ns = g->timeout_ns < config->timeout_min_ns ? config->timeout_min_ns
+									  : g->timeout_ns;
+
+	return time_earlier(timeout_ns, config->timeout_max_ns) + ZK_SLACK_NS;
+}
+
 /* Without a guest this says that the session has expired. */
 static bool greet(struct zookeeper_client *c, struct zk_request *q, const struct reply *r)
 {
@@ -81,6 +89,8 @@ enum zk_error zk_plan_greeting(struct zookeeper_client *c, struct zk_request *q,
 {
 	const struct greeting g = greeting_read(record);
 
+	if (g.guest == 0 && !record->failed)
+		zk_admission_ask(c, lease_of(&c->z->config, &g));
 	/* A password of another size stays zeros, which is a wrong one. */
 	if (g.guest == 0)
 		c->z->config.password(c->z->config.context, c->password);
@@ -94,16 +104,13 @@ enum zk_error zk_plan_greeting(struct zookeeper_client *c, struct zk_request *q,
 
 void zk_visit_call(struct zookeeper_client *c, struct zk_request *q, struct request *ret_call)
 {
-	const struct zookeeper_config *config = &c->z->config;
 	const struct greeting g = greeting_of(q);
-	const int64_t timeout_ns = g.timeout_ns < config->timeout_min_ns ? config->timeout_min_ns
-									 : g.timeout_ns;
 	char command[TEXT_BYTES];
 
 	snprintf(command, sizeof(command), "ZooKeeper client at port %u", c->port);
 	ret_call->kind = MESSAGE_VISIT;
 	ret_call->visit.guest = g.guest;
-	ret_call->visit.lease_ns = time_earlier(timeout_ns, config->timeout_max_ns) + ZK_SLACK_NS;
+	ret_call->visit.lease_ns = lease_of(&c->z->config, &g);
 	ret_call->visit.password = zk_request_copy(q, (struct bytes){c->password,
 								     sizeof(c->password)});
 	ret_call->visit.host = zk_request_copy(q, bytes_of_text(c->address));

@@ -30,6 +30,8 @@ void zookeeper_free(struct zookeeper *z)
 	while (z->lists[ZK_ALL] != NULL)
 		zookeeper_client_free(zk_list_first(z, ZK_ALL));
 	zk_orphans_free(z);
+	zk_admissions_expire(z, TIME_NEVER);
+	timers_release(&z->abandoned);
 	timers_release(&z->timers);
 	buffer_release(&z->rights);
 	free(z);
@@ -122,6 +124,7 @@ void zookeeper_run(struct zookeeper *z, int64_t now_ns)
 		session_tick(z->session, now_ns);
 	while ((timer = timers_expire(&z->timers, now_ns)) != NULL)
 		zk_client_due(timer->owner);
+	zk_admissions_expire(z, now_ns);
 	do {
 		zk_root_run(z);
 		zk_renewal_run(z);
@@ -161,7 +164,7 @@ const char *zookeeper_end_name(enum zookeeper_end end)
 		[ZOOKEEPER_END_AHEAD] = "ahead",         [ZOOKEEPER_END_MALFORMED] = "malformed",
 		[ZOOKEEPER_END_UNREAD] = "unread",       [ZOOKEEPER_END_WATCHES] = "watches",
 		[ZOOKEEPER_END_AUTH] = "auth",           [ZOOKEEPER_END_FAILED] = "failed",
-		[ZOOKEEPER_END_NOT_READY] = "not_ready",
+		[ZOOKEEPER_END_NOT_READY] = "not_ready", [ZOOKEEPER_END_SESSIONS] = "sessions",
 	};
 
 	return names[end];

@@ -36,6 +36,8 @@
  *   G10 the answers that are under way need at most 24 MiB
  *   G11 at most 448 calls of clients are under way, and clients take turns
  *   G12 a change waits for those of other clients only while many write, and for at most 5 ms
+ *   G13 an address begins only a limited number of sessions. Each counts until it is closed, or
+ *       until a lease after the end of its first connection
  */
 #ifndef CHUBBY_ZOOKEEPER_H
 #define CHUBBY_ZOOKEEPER_H
@@ -68,6 +70,7 @@ enum zookeeper_end {
 	ZOOKEEPER_END_MALFORMED, /* a frame is malformed or too large */
 	ZOOKEEPER_END_UNREAD,    /* it does not read its answers, or holds too much memory */
 	ZOOKEEPER_END_WATCHES,   /* it has too many watches */
+	ZOOKEEPER_END_SESSIONS,  /* it wants a new session, and its address has too many */
 	ZOOKEEPER_END_AUTH,      /* it used an unknown scheme, or has too many identities */
 	ZOOKEEPER_END_FAILED,    /* the cell refused a call, or its outcome is unknown */
 	ZOOKEEPER_END_NOT_READY, /* the layer is not SERVING, or no longer */
@@ -118,6 +121,8 @@ struct zookeeper_client;
 struct zookeeper *zookeeper_new(const struct zookeeper_config *config, struct session *s);
 /* Frees the layer with all its clients. NULL is allowed. */
 void zookeeper_free(struct zookeeper *z);
+/* Sets the limit of G13 at any time; sessions beyond it stay. A new layer has 0, which is none. */
+void zookeeper_limit_sessions(struct zookeeper *z, uint32_t of_one_address);
 
 /* Takes the actions of the session core, begins requests, and does what is due, also for the core.
  * Afterwards nothing points into the message that the core was given. */

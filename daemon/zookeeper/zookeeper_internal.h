@@ -8,6 +8,7 @@
  *   order.c      when a request begins, and what becomes of its answer (G4, G10, G11)
  *   batches.c    lets the changes of many clients leave together (G12)
  *   greeting.c   the first frame, and who the client is
+ *   admission.c  whether its address may begin another session (G13)
  *   reads.c, writes.c, watch_requests.c, count_all.c   what each opcode asks and answers
  *   watches.c    who watches which path, and the events
  *   words.c      the four-letter words
@@ -112,6 +113,7 @@ struct zookeeper_client {
 	bool closes;    /* it has asked to end its guest */
 	struct buffer identities;
 
+	struct zk_admission *admission; /* owned; NULL: its session does not count */
 	struct wire_guest guest;
 	uint8_t password[GUEST_PASSWORD_BYTES];
 	uint64_t ordinal;
@@ -198,6 +200,10 @@ struct zookeeper {
 	struct zk_root root;
 	struct zk_renewal renewal;
 
+	struct zk_origin *origins; /* owned: the addresses whose sessions count */
+	struct timers abandoned;   /* owns the admissions of sessions that were not closed */
+	uint32_t address_sessions_max;
+
 	uint32_t call_count; /* of clients */
 	size_t room_bytes;
 	struct zk_request *orphans; /* owned: calls of clients that are gone */
@@ -282,6 +288,13 @@ int64_t zk_batch_next_tick(const struct zookeeper *z);
 /* ---- greeting.c ---- */
 void zk_visit_call(struct zookeeper_client *c, struct zk_request *q, struct request *ret_call);
 zk_plan zk_plan_greeting, zk_plan_auth, zk_plan_who_am_i, zk_plan_ping;
+
+/* ---- admission.c ---- */
+/* Counts a new session for the client's address, or ends the client. */
+void zk_admission_ask(struct zookeeper_client *c, int64_t lease_ns);
+/* The client is being freed. */
+void zk_admission_leave(struct zookeeper_client *c);
+void zk_admissions_expire(struct zookeeper *z, int64_t now_ns);
 
 /* ---- reads.c, writes.c, watch_requests.c, count_all.c ---- */
 /* Whether a znode can have the path. */

@@ -140,6 +140,22 @@ def connections(c):
 
 
 @case
+def sessions(c):
+    """an address that leaves its sessions open gets no new one, but may resume them"""
+    with beside_a_bystander(c, "--max-connections-per-address", "3") as (g, _):
+        for _ in range(3):
+            with zk.Client(g.address) as left:
+                pass
+        g.wait_metric("disconnects_total:gone", 3)
+        assert not client_or_none(g)
+        g.wait_logged("(sessions): its address has as many open sessions as --max-connections-per")
+        g.wait_metric("refused_connections_total:address_limit", 1)
+        zk.Client(g.address, resumes=left).close()
+        for _ in range(5):
+            zk.Client(g.address, source="127.0.0.3").close()
+
+
+@case
 def open_files(c):
     """the gateway raises its limit of open files, keeps some for itself, and outlives their lack"""
     hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]

@@ -250,10 +250,15 @@ def settings():
                 assert e.error == zk.NO_AUTH
             root.auth("root:secret")
             assert root.get("/private")[0] == b"text"
-            write("max-connections = 7\nmax-watches = 9\n")
+            write("max-connections = 7\nmax-connections-per-address = 2\nmax-watches = 9\n")
             os.kill(g.pid, signal.SIGHUP)
             g.wait_logged("only with a restart: max-watches")
             g.wait_metric("connections_limit", 7)
+            owner.socket.close()
+            g.wait_metric("disconnects_total:gone", 1)
+            with zk.Client(g.address, greets=False) as third:
+                third.greet()
+                g.wait_logged("(sessions): ")
             write("max-connections = many\n")
             os.kill(g.pid, signal.SIGHUP)
             g.wait_logged("the settings stay as they were")

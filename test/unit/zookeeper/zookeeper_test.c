@@ -731,6 +731,58 @@ static void limits_end_only_the_greedy_client(void **state)
 	gateway_end(g);
 }
 
+/* Returns whether the address gets a new session, whose connection is then lost. */
+static bool session_abandon(struct gateway *g, const char *address)
+{
+	struct zookeeper_client *c = zookeeper_client_new(g->z, g->now_ns, bytes_of_text(address),
+							  4000, BYTES_NONE, g);
+	bool is_admitted;
+
+	client_greet(g, c, 0, 0);
+	is_admitted = zookeeper_client_end(c) != ZOOKEEPER_END_SESSIONS;
+	assert_calls(g, VISIT, is_admitted);
+	if (is_admitted) {
+		call_ok(g, MESSAGE_VISIT);
+		call_ok(g, MESSAGE_RENEW);
+	}
+	zookeeper_client_free(c);
+	return is_admitted;
+}
+
+static void sessions_of_an_address_count_until_their_close_or_lease(void **state)
+{
+	struct gateway *g = gateway_start(NULL);
+	struct zookeeper_client *c;
+
+	(void)state;
+	zookeeper_limit_sessions(g->z, 2);
+	c = client_connected(g);
+	assert_true(session_abandon(g, "10.0.0.1"));
+	assert_false(session_abandon(g, "10.0.0.1"));
+	assert_true(session_abandon(g, "10.0.0.10"));
+
+	(void)request_begin(g, 1, ZK_CLOSE);
+	request_send(g, c);
+	call_ok(g, MESSAGE_CHANGE);
+	zookeeper_client_free(c);
+	assert_true(session_abandon(g, "10.0.0.1"));
+
+	c = client_new(g);
+	client_greet(g, c, 77, 0);
+	call_ok(g, MESSAGE_VISIT);
+	call_ok(g, MESSAGE_RENEW);
+	assert_end(c, NONE);
+	zookeeper_client_free(c);
+
+	gateway_wait(g, TIMEOUT_NS + NS_PER_S - 1);
+	assert_false(session_abandon(g, "10.0.0.1"));
+	gateway_wait(g, 1);
+	assert_true(session_abandon(g, "10.0.0.1"));
+	assert_true(session_abandon(g, "10.0.0.1"));
+	assert_false(session_abandon(g, "10.0.0.1"));
+	gateway_end(g);
+}
+
 static void frame_is_the_same_in_any_pieces(void **state)
 {
 	const uint8_t pings[] = {0, 0, 0, 8, 0, 0, 0, 1, 0, 0,  0, 11, 0, 0,
@@ -792,6 +844,7 @@ int main(void)
 		cmocka_unit_test(refused_multi_at_the_limit_makes_no_larger_change),
 		cmocka_unit_test(repeated_auth_counts_once_for_each_permission),
 		cmocka_unit_test(limits_end_only_the_greedy_client),
+		cmocka_unit_test(sessions_of_an_address_count_until_their_close_or_lease),
 		cmocka_unit_test(frame_is_the_same_in_any_pieces),
 	};
 
