@@ -251,9 +251,8 @@ static void fill_session_entry(struct run *r, struct entry *e)
 
 static struct bytes any_rights(struct run *r)
 {
-	static const char *const rights[] = {"\x1f\x04"
-					     "ip:1",
-					     "\x0d\x0cworld:anyone", "\x1f\x06super:"};
+	static const char *const rights[] = {"\x1f\x04ip:1", "\x0d\x0cworld:anyone",
+					     "\x1f\x06super:"};
 
 	return sometimes(r, 70) ? BYTES_NONE : bytes_of_text(rights[below(r, 3)]);
 }
