@@ -54,7 +54,7 @@ cell_programs += {
 }
 
 # Shims have no sanitizers: they are loaded into programs that have none, or their own, first.
-# No test loads stall_shim: docs/testing.md says how to find races with it.
+# stall_shim slows the disks of lib/gray.py; docs/testing.md says how to find races with it.
 foreach name, folder : {'clock_shim': 'programs', 'shelf_shim': 'storage', 'stall_shim': 'programs'}
   cell_programs += {name: shared_library(name, folder / name + '.c',
     override_options: ['b_sanitize=none'])}

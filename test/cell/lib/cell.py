@@ -33,6 +33,9 @@ TLS = os.environ.get("CHUBBY_TEST_TLS") == "1"
 LEASE_MS = 3000
 # The daemon's default. It is for tests that need quick failovers, and tolerate unplanned ones.
 SHORT_LEASE_MS = 400
+# As `lease_ms`, this leaves all timing settings at their shipped defaults. Tests of elections use
+# it, because a longer lease or heartbeat also lengthens the deadlines of an election.
+DEFAULTS = None
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 reports.collect()
@@ -96,7 +99,7 @@ class Cell:
     the test, which starts and stops each of them, and may add machines up to number 10.
 
       options     go to every replica
-      lease_ms    is the master's lease
+      lease_ms    is the master's lease, or DEFAULTS
       started     False: the test calls start()
 
     These imply `by_hand`:
@@ -112,7 +115,7 @@ class Cell:
     open_cells: list[Cell] = []
 
     def __init__(self, replicas: int = 5, options: Iterable[str] = (), *, tls: bool | None = None,
-                 name: str = "local", lease_ms: int = LEASE_MS, started: bool = True,
+                 name: str = "local", lease_ms: int | None = LEASE_MS, started: bool = True,
                  by_hand: bool = False,
                  addresses: Callable[[int], Sequence[str | None]] | None = None,
                  forwarded: bool = False, joining: bool = False, maker: str | None = None,
@@ -269,6 +272,8 @@ class Cell:
     # -- replicas ----------------------------------------------------------------------------
 
     def common_options(self) -> list[str]:
+        if self.lease_ms is DEFAULTS:
+            return list(self.options)
         # The master counts a follower as silent after three heartbeats.
         return ["--lease-ms", str(self.lease_ms), "--heartbeat-ms",
                 str(max(100, self.lease_ms // 10)), *self.options]

@@ -11,10 +11,11 @@ LOCK = "held"
 class Client:
     """A process that takes the lock and holds it (holder.c)."""
 
-    def __init__(self, c, name, lease_s=None, lock_delay_s=None, path=PATH, ending=None):
+    def __init__(self, c, name, lease_s=None, lock_delay_s=None, path=PATH, ending=None,
+                 options=()):
         self.file = os.path.join(c.data, name)
         command = [os.path.join(cells.BUILD, "test", "cell", "holder"), "--servers", c.servers,
-                   "--history", self.file, "--path", path]
+                   "--history", self.file, "--path", path, *options]
         if ending is not None:
             command += ["--ending", ending]
         if lease_s is not None:

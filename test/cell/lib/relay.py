@@ -7,6 +7,47 @@ import time
 import weakref
 
 
+class Link:
+    """One direction of a network path, shared by all its connections. A test may change the
+    attributes at any time.
+
+      delay_s   the one-way delay
+      rate      the bandwidth in bytes a second; None: unlimited
+      mtu       a wrong MTU: a burst of more bytes is lost at each retransmission, so it blocks its
+                connection in this direction until the MTU is corrected. None: any size passes;
+                0: nothing passes
+      carried   counts the bytes that were transmitted
+    """
+
+    # So much may wait for transmission, so that a late thread does not leave the link idle.
+    QUEUE_S = 0.02
+
+    def __init__(self, delay_s=0.0, rate=None):
+        self.delay_s, self.rate, self.mtu, self.carried = delay_s, rate, None, 0
+        self.free_at = 0.0
+        self.mutex = threading.Lock()
+
+    def read_size(self):
+        """Small reads let the connections of a thin link take turns."""
+        rate, mtu = self.rate, self.mtu
+        return max(min(int(rate / 200), 65536) if rate else 65536, 4096, (mtu or 0) + 1)
+
+    def blocks(self, size):
+        mtu = self.mtu
+        return mtu is not None and (size > mtu or mtu == 0)
+
+    def transmit(self, size):
+        """Waits for room in the link's queue. Returns the time at which the bytes arrive."""
+        rate = self.rate
+        with self.mutex:
+            self.carried += size
+            sent_at = max(self.free_at, time.monotonic()) + (size / rate if rate else 0)
+            self.free_at = sent_at
+        if (wait_s := sent_at - self.QUEUE_S - time.monotonic()) > 0:
+            time.sleep(wait_s)
+        return sent_at + self.delay_s
+
+
 class Relay:
     """Listens on 127.0.0.1:port and carries bytes to and from 127.0.0.1:to, each way `delay_s`
     late. The kernel has greeted the client before we hear of it: with `greets` that costs the time
@@ -15,20 +56,28 @@ class Relay:
     the server.
 
     While `deaf` is set, what the server sends is lost. `cut_read` is like `cut`, and counts the
-    reads from the server: the one that brings it to 0 is lost."""
+    reads from the server: the one that brings it to 0 is lost.
+
+    `links` replaces `delay_s` and `rate`. It takes the IP address of a client, and returns the
+    Link to the server and the Link back."""
 
     def __init__(self, to, port=0, delay_s=0.0, greets=False, rate=None, host="127.0.0.1",
-                 cut=None):
-        self.to, self.delay_s, self.greets, self.rate = to, delay_s, greets, rate
+                 cut=None, links=None):
+        self.to, self.delay_s, self.greets = to, delay_s, greets
         self.cut, self.cut_read, self.deaf = cut, 0, False
         self.sockets = weakref.WeakSet()
-        self.free = {True: 0.0, False: 0.0}  # when the line is, to the server and back
+        both_ways = Link(delay_s, rate), Link(delay_s, rate)
+        self.links = links or (lambda _: both_ways)
+        self.receive_buffer = 65536 if links else 16384 if rate else None
+        self.closed = threading.Event()
         self.line = threading.Lock()
         self.open = threading.Event()  # while it is clear, bytes wait, and connections hang
         self.open.set()
         self.generation = 0
         self.accepted = 0
         self.listener = socket.create_server((host, port))
+        if links:  # With the huge segments of loopback, a small receive buffer stalls TCP.
+            self.listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1460)
         self.port = self.listener.getsockname()[1]
         threading.Thread(target=self.accept, daemon=True).start()
 
@@ -36,6 +85,7 @@ class Relay:
         return self
 
     def __exit__(self, *_):
+        self.closed.set()
         self.open.set()
         self.listener.shutdown(socket.SHUT_RDWR)  # who waits in accept() keeps the port else
         self.listener.close()
@@ -68,26 +118,21 @@ class Relay:
 
     def connect(self, client):
         try:
+            there, back = self.links(client.getpeername()[0])
             server = socket.create_connection(("127.0.0.1", self.to))
         except OSError:
             client.close()
             return
         with self.line:
             self.sockets.update((client, server))
-        for a, b in ((client, server), (server, client)):
-            if self.rate:
-                a.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16384)
+        for a, b, link in ((client, server, there), (server, client, back)):
+            if self.receive_buffer:
+                a.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, self.receive_buffer)
             b.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            threading.Thread(target=self.carry, args=(a, b, self.generation, a is client),
+            threading.Thread(target=self.carry, args=(a, b, self.generation, a is client, link),
                              daemon=True).start()
 
-    def pass_slowly(self, size, there):
-        with self.line:
-            self.free[there] = max(self.free[there], time.monotonic()) + size / self.rate
-            until = self.free[there]
-        time.sleep(max(0.0, until - time.monotonic()))
-
-    def carry(self, a, b, generation, there):
+    def carry(self, a, b, generation, there, link):
         """Bytes wait in a queue of their own, so that a distance costs time and no throughput."""
         queue, more = [], threading.Condition()
 
@@ -113,11 +158,13 @@ class Relay:
         has_gap = False
         while True:
             try:
-                data = a.recv(4096 if self.rate else 65536)
+                data = a.recv(link.read_size())
             except OSError:
                 data = b""
-            if self.rate:
-                self.pass_slowly(len(data), there)
+            while link.blocks(len(data)):
+                if self.closed.wait(0.05):
+                    break
+            arrives_at = link.transmit(len(data))
             if data and not there and self.cut_read:
                 self.cut_read -= 1
                 if self.cut_read == 0:
@@ -136,7 +183,7 @@ class Relay:
             if data == b"" and generation != self.generation:
                 return  # who forgot it passes its end on to nobody either
             with more:
-                queue.append((time.monotonic() + self.delay_s, data))
+                queue.append((arrives_at, data))
                 more.notify()
             if data == b"":
                 return

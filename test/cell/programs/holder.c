@@ -2,6 +2,7 @@
  * holder: takes a lock, and holds it until it is told to stop, or is killed. Its history
  * (history.h) says how long its lease runs by its own reckoning: "lease left_ms=…", at each
  * renewal. With --ending it does not release the lock, but deletes the node, or just disconnects.
+ * With --other it also takes and releases that lock every second (lib/bystander.py).
  */
 #include <getopt.h>
 #include <inttypes.h>
@@ -13,6 +14,7 @@
 #include "history.h"
 
 #define LOOK_EVERY_MS 20
+#define OTHER_EVERY_MS 1000
 
 static volatile sig_atomic_t stop_asked;
 
@@ -37,8 +39,35 @@ static void hold(struct chubby *cell, struct history *h)
 	}
 }
 
+/* Says "lost" and stops if the held lock can no longer be trusted. */
+static void stand_by(struct chubby *cell, struct history *h, const struct chubby_lock *held,
+		     const char *other)
+{
+	while (!stop_asked) {
+		struct chubby_lock *lock = NULL;
+		struct chubby_error e;
+		enum chubby_code code;
+
+		history_say(h, "ask lock=%s mode=x how=convenient", other);
+		code = chubby_lock(cell, other, NULL, &lock, &e);
+		if (!chubby_lock_is_held(held)) {
+			history_say(h, "lost seq=%s", chubby_lock_sequencer(held));
+			stop_asked = 1;
+		}
+		if (code == CHUBBY_OK) {
+			history_say(h, "got lock=%s seq=%s", other, chubby_lock_sequencer(lock));
+			history_say(h, "free lock=%s how=unlock", other);
+			chubby_unlock(lock);
+			history_say(h, "freed lock=%s", other);
+		} else {
+			history_fail(h, "lock", code, &e);
+		}
+		poll(NULL, 0, OTHER_EVERY_MS);
+	}
+}
+
 static int run(struct chubby *cell, struct history *h, const char *path, int64_t lock_delay_ms,
-	       const char *ending)
+	       const char *ending, const char *other)
 {
 	struct chubby_acquire_options o = chubby_acquire_options_default();
 	struct chubby_lock *lock;
@@ -54,7 +83,10 @@ static int run(struct chubby *cell, struct history *h, const char *path, int64_t
 		return 1;
 	}
 	history_say(h, "got lock=%s seq=%s", path, chubby_lock_sequencer(lock));
-	hold(cell, h);
+	if (other != NULL)
+		stand_by(cell, h, lock, other);
+	else
+		hold(cell, h);
 	if (strcmp(ending, "disconnect") == 0)
 		return 0;
 	if (strcmp(ending, "delete") == 0) {
@@ -69,7 +101,7 @@ static int run(struct chubby *cell, struct history *h, const char *path, int64_t
 
 static int usage(void)
 {
-	fprintf(stderr, "usage: holder --servers LIST --history FILE --path PATH "
+	fprintf(stderr, "usage: holder --servers LIST --history FILE --path PATH [--other PATH] "
 			"[--lease-ms N] [--lock-delay-ms N] [--ending delete|disconnect]\n");
 	return 64;
 }
@@ -83,10 +115,11 @@ int main(int argc, char **argv)
 		{"lease-ms", required_argument, NULL, 'l'},
 		{"lock-delay-ms", required_argument, NULL, 'd'},
 		{"ending", required_argument, NULL, 'e'},
+		{"other", required_argument, NULL, 'o'},
 		{NULL, 0, NULL, 0},
 	};
 	struct chubby_options o = chubby_options_default();
-	const char *file = NULL, *path = NULL, *ending = "";
+	const char *file = NULL, *path = NULL, *ending = "", *other = NULL;
 	int64_t lock_delay_ms = CHUBBY_LOCK_DELAY_DEFAULT;
 	struct chubby *cell;
 	struct chubby_error e;
@@ -106,6 +139,8 @@ int main(int argc, char **argv)
 			lock_delay_ms = strtoll(optarg, NULL, 10);
 		else if (c == 'e')
 			ending = optarg;
+		else if (c == 'o')
+			other = optarg;
 		else
 			return usage();
 	}
@@ -120,7 +155,7 @@ int main(int argc, char **argv)
 		history_fail(&h, "connect", e.code, &e);
 		return 1;
 	}
-	status = run(cell, &h, path, lock_delay_ms, ending);
+	status = run(cell, &h, path, lock_delay_ms, ending, other);
 	chubby_disconnect(cell);
 	history_close(&h);
 	return status;

@@ -157,8 +157,8 @@ class Trap(Relay):
         self.traps, self.baits = traps, baits
         super().__init__(to)
 
-    def carry(self, a, b, generation, there):
-        super().carry(Tapped(a, self.look) if there else a, b, generation, there)
+    def carry(self, a, b, generation, there, link):
+        super().carry(Tapped(a, self.look) if there else a, b, generation, there, link)
 
     def look(self, data):
         if self.baits and self.baits[0] in data:
