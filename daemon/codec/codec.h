@@ -54,6 +54,9 @@ struct codec_gossip {
 	uint64_t digest_slot, digest_high, digest_low;
 	/* Clients that do not reach the master search it at this replica. */
 	bool master_sought;
+	bool referred; /* this and the next two: see master/referrals.h */
+	uint32_t moves;
+	int64_t moves_left_ns;
 	uint64_t contradiction;         /* slot for which it found two chosen values; 0: none */
 	struct incarnation incarnation; /* incarnation of its disk, if it found such a slot */
 	int64_t sent_ns, echo_ns;       /* see engine/distance.h; 0: not told */

@@ -105,6 +105,9 @@ static const struct field gossip_rows[] = {
 	I64(Gossip, echo_ns, codec_gossip, echo_ns),
 	I64(Gossip, wall_unix_ms, codec_gossip, wall_unix_ms),
 	MESSAGE(Gossip, position, codec_gossip, position, &position_fields),
+	BOOL(Gossip, referred, codec_gossip, referred),
+	U32(Gossip, moves, codec_gossip, moves),
+	I64(Gossip, moves_left_ns, codec_gossip, moves_left_ns),
 };
 const struct fields codec_gossip_fields = FIELDS(gossip_rows);
 

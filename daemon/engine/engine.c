@@ -196,6 +196,8 @@ void engine_request(struct engine *e, struct engine_time at, struct call_id call
 	struct moment moment = engine_moment(e, at);
 
 	CHECK(master_request_layer(r->kind) != REQUEST_OF_HOST);
+	if (e->master != NULL && master_request_layer(r->kind) != REQUEST_OF_MASTER)
+		master_client_arrived(e->master, at.now_ns);
 	if (master_request_layer(r->kind) == REQUEST_OF_MASTER)
 		master_request(e->master, &moment, call, stream, r);
 	else if (r->kind == MESSAGE_TRANSFER_MASTER)

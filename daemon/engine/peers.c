@@ -142,15 +142,25 @@ uint32_t engine_peers(const struct engine *e, struct engine_member ret_peers[MEM
 	return count;
 }
 
-/* Handles the news that clients search the master at that replica. If this master hears no client
- * any more, it yields to it. */
-static void clients_search_master_at(struct engine *e, struct engine_time at,
-				     struct replica_id replica)
+/* Handles a replica's news about clients that ask it for the master. If this master hears no client
+ * any more, it yields to that replica. */
+static void clients_news_heard(struct engine *e, struct engine_time at, struct replica_id replica,
+			       const struct codec_gossip *g)
 {
+	const struct referral_news news = {g->referred, g->moves, g->moves_left_ns};
+	const struct engine_member *m = member_list_find(&e->member_list, replica);
+	const bool may_lead = m != NULL && m->voting && g->state == WIRE_REPLICA_FOLLOWER;
 	struct moment moment = engine_moment(e, at);
+	bool yields = false;
 
-	if (e->master == NULL || e->epoch.n == 0 ||
-	    !master_is_unreachable(e->master, &moment, e->round_trip_ns))
+	master_referral_news_heard(e->master, at.now_ns, &news);
+	if (e->epoch.n == 0)
+		return;
+	if (g->master_sought)
+		yields = master_is_unreachable(e->master, &moment, e->round_trip_ns);
+	else if (news.referred && may_lead)
+		yields = master_misses_referred(e->master, &moment, e->round_trip_ns);
+	if (!yields)
 		return;
 	engine_note(e, ENGINE_WARNING,
 		    "no client reaches this replica any more, and clients look for the master at "
@@ -218,8 +228,8 @@ static void gossip_heard(struct engine *e, struct engine_time at, struct engine_
 	if (m != NULL && g->contradiction != 0)
 		paxos_contradicted(e->paxos, at.now_ns, p->replica, g->incarnation,
 				   (struct slot){g->contradiction});
-	if (g->master_sought)
-		clients_search_master_at(e, at, p->replica);
+	if (e->master != NULL)
+		clients_news_heard(e, at, p->replica, g);
 }
 
 void engine_peer_frame(struct engine *e, struct engine_time at, struct replica_id from,
@@ -280,6 +290,16 @@ void engine_peer_lost(struct engine *e, struct replica_id peer)
 	snapshot_peer_lost(e, peer);
 }
 
+static void clients_news_tell(const struct master *m, int64_t now_ns, struct codec_gossip *g)
+{
+	const struct referral_news news = master_referral_news(m, now_ns);
+
+	g->master_sought = master_clients_search_it(m, now_ns);
+	g->referred = news.referred;
+	g->moves = news.moves;
+	g->moves_left_ns = news.moves_left_ns;
+}
+
 void engine_gossip(struct engine *e, struct engine_time at)
 {
 	const char *notice = engine_notice(e);
@@ -297,7 +317,8 @@ void engine_gossip(struct engine *e, struct engine_time at)
 		g.contradiction = paxos_contradiction(e->paxos).n;
 		g.incarnation = engine_incarnation(e);
 	}
-	g.master_sought = e->master != NULL && master_clients_search_it(e->master, at.now_ns);
+	if (e->master != NULL)
+		clients_news_tell(e->master, at.now_ns, &g);
 	if (notice != NULL)
 		g.trouble = bytes_of_text(notice);
 	if (e->config.advertise != NULL)

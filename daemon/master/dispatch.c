@@ -119,6 +119,7 @@ void master_request(struct master *m, const struct moment *at, struct call_id ca
 
 	CHECK(call.n != 0 && in.method->layer == REQUEST_OF_MASTER);
 	session_clock_advance(m, at);
+	m->referrals.arrived_ns = at->now_ns;
 	m->current_request = &in;
 	if (r->kind == MESSAGE_FIND_MASTER)
 		in.method->serve(m, &in);

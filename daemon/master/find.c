@@ -209,6 +209,13 @@ static void wait_for_master(struct master *m, struct inbound *in, int64_t wait_n
 	timers_set(&m->find_timers, &c->timer, in->at->now_ns + wait_ns);
 }
 
+/* Records that this replica sends the caller to another one. */
+static void referral_note(struct master *m, const struct inbound *in)
+{
+	if (!m->serving && answer_known(m))
+		m->referrals.made_ns = in->at->now_ns;
+}
+
 void find_master_request(struct master *m, struct inbound *in)
 {
 	int64_t wait_ns = in->r->find_master.wait_ns;
@@ -217,8 +224,9 @@ void find_master_request(struct master *m, struct inbound *in)
 	if (!cell_matches(m, in) || !caller_admitted(m, in))
 		return;
 	if (in->r->find_master.lost.n != 0 && answer_known(m) &&
-	    is_epoch_of_leader(m, in->r->find_master.lost))
+	    in->r->find_master.lost.n == master_epoch(cell_meta(m->cell), m->leader).n)
 		m->reachability.searched_ns = in->at->now_ns;
+	referral_note(m, in);
 	if (wait_ns <= 0 ? answer_known(m)
 			 : leader_can_be_named(m, in->r->find_master.lost, in->at->now_ns,
 					       in->at->now_ns)) {
@@ -235,6 +243,7 @@ void find_master_early(struct master *m, struct inbound *in)
 {
 	if (!caller_named(m, in))
 		return;
+	referral_note(m, in);
 	if (in->r->kind != MESSAGE_KEEP_ALIVE || !replica_equal(m->leader, m->config.self))
 		not_master(m, in->call, in->r->kind);
 	else if (cell_matches(m, in))

@@ -85,6 +85,7 @@
 #define CHUBBY_MASTER_MASTER_H
 
 #include "cell/cell.h"
+#include "master/referrals.h"
 #include "wire/message.h"
 
 /* Limits of the whole cell, and of one session. Beyond them: RESOURCE_EXHAUSTED with a retry hint.
@@ -342,6 +343,15 @@ bool master_clients_search_it(const struct master *m, int64_t now_ns);
 /* Handles that news from another replica, which comes twice a second. Returns true if this master
  * hears no client any more, and that replica must lead. The round trip is the longest to a peer. */
 bool master_is_unreachable(struct master *m, const struct moment *at, int64_t round_trip_ns);
+/* Likewise for the news that another replica has referred clients to this master. */
+bool master_misses_referred(struct master *m, const struct moment *at, int64_t round_trip_ns);
+/* Returns the time before which such news does not end this mastership. */
+int64_t master_stays_until(const struct master *m, int64_t now_ns);
+/* Return and take what replicas gossip about referrals. */
+struct referral_news master_referral_news(const struct master *m, int64_t now_ns);
+void master_referral_news_heard(struct master *m, int64_t now_ns, const struct referral_news *news);
+/* Tells that a client's request has arrived which another layer answers. */
+void master_client_arrived(struct master *m, int64_t now_ns);
 
 enum request_layer master_request_layer(enum message_kind kind);
 

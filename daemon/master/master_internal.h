@@ -131,6 +131,7 @@ struct master {
 	bool waiting_left;    /* more of them can be answered in the next tick */
 	struct takeover takeover;
 	struct reachability reachability;
+	struct referrals referrals;
 	bool reap_left; /* ephemeral nodes above `reap_after` must be checked, and deleted */
 	uint64_t reap_after;
 	uint32_t reaped;  /* deletions since the last tick */

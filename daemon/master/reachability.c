@@ -12,6 +12,8 @@
  * Both signs are needed, so clients that are away change nothing. A new master stays for a while in
  * any case, because its clients are on their way to it. A master without sessions hands over too:
  * they may have expired because nobody reaches it, and no session loses anything by the change.
+ *
+ * Clients that never had a session with this master are weaker evidence: see referrals.h.
  */
 #include "master/master_internal.h"
 
@@ -20,8 +22,6 @@
 #define ANSWER_WITHIN_NS (1 * NS_PER_S)
 /* Time from one test of the clients to the next. */
 #define TEST_EVERY_NS (3 * NS_PER_S)
-/* Time for which a new master stays in any case. */
-#define NEW_MASTER_STAYS_NS (10 * NS_PER_S)
 #define CLIENTS_ASKED 256
 #define REELECTED_WITHIN_NS (1 * NS_PER_S)
 
@@ -55,7 +55,8 @@ static void ask_clients(struct master *m, const struct moment *at)
 	}
 }
 
-bool master_is_unreachable(struct master *m, const struct moment *at, int64_t round_trip_ns)
+/* Tests the sessions, and returns true once none of them has answered in time. */
+static bool sessions_are_silent(struct master *m, const struct moment *at, int64_t round_trip_ns)
 {
 	const int64_t within_ns = ANSWER_WITHIN_NS + round_trip_ns;
 	struct reachability *r = &m->reachability;
@@ -74,4 +75,54 @@ bool master_is_unreachable(struct master *m, const struct moment *at, int64_t ro
 	session_clock_advance(m, at);
 	ask_clients(m, at);
 	return false;
+}
+
+static bool had_sessions(const struct reachability *r)
+{
+	return r->heard_ns != 0 && r->heard_ns >= r->began_ns;
+}
+
+int64_t master_stays_until(const struct master *m, int64_t now_ns)
+{
+	return m->reachability.began_ns +
+	       referrals_stay_ns(&m->referrals, now_ns, had_sessions(&m->reachability));
+}
+
+bool master_misses_referred(struct master *m, const struct moment *at, int64_t round_trip_ns)
+{
+	/* A client whose call waits for a slow disk asks the other replicas too. */
+	if (m->calls.pending != NULL)
+		m->referrals.arrived_ns = at->now_ns;
+	if (!referrals_fail(&m->referrals, at->now_ns, round_trip_ns) ||
+	    at->now_ns < master_stays_until(m, at->now_ns))
+		return false;
+	/* A test from before these referrals says nothing about them. */
+	if (m->reachability.asked_ns < m->referrals.first_ns)
+		m->reachability.asked_ns = 0;
+	if (!sessions_are_silent(m, at, round_trip_ns))
+		return false;
+	referrals_moved(&m->referrals, at->now_ns);
+	return true;
+}
+
+bool master_is_unreachable(struct master *m, const struct moment *at, int64_t round_trip_ns)
+{
+	/* No client can have lost a master that never heard a session, whatever it claims. */
+	return had_sessions(&m->reachability) ? sessions_are_silent(m, at, round_trip_ns)
+					      : master_misses_referred(m, at, round_trip_ns);
+}
+
+struct referral_news master_referral_news(const struct master *m, int64_t now_ns)
+{
+	return referrals_tell(&m->referrals, now_ns);
+}
+
+void master_referral_news_heard(struct master *m, int64_t now_ns, const struct referral_news *news)
+{
+	referrals_merge(&m->referrals, now_ns, news);
+}
+
+void master_client_arrived(struct master *m, int64_t now_ns)
+{
+	m->referrals.arrived_ns = now_ns;
 }

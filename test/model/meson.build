@@ -34,6 +34,13 @@ foreach without : ['gate=0', 'shut=0', 'chain=0', 'drain=0']
     args: ['-c', '"$0" "$@"; test $? -eq 1', order_model, without], suite: 'sim', timeout: 120)
 endforeach
 
+moves_model = executable('moves', 'moves.c', 'search.c')
+test('model-moves', moves_model, suite: 'sim', timeout: 120)
+foreach without : ['highest=0', 'deducts=0']
+  test('model-moves-' + without, find_program('sh'),
+    args: ['-c', '"$0" "$@"; test $? -eq 1', moves_model, without], suite: 'sim', timeout: 120)
+endforeach
+
 slots_model = executable('slots', 'slots.c', 'search.c')
 test('model-slots', slots_model, suite: 'sim', timeout: 120)
 foreach without : ['closes=0', 'counts=0', 'rereads=0', 'waits=0', 'guards=0']

@@ -278,6 +278,8 @@ struct host {
 	int64_t unreached_until_ns; /* no client reaches it until then */
 	int64_t serves_since_ns;    /* since when it serves as the master */
 	int64_t searched_ns;        /* since when, besides, clients search for a master elsewhere */
+	int64_t wanted_ns;          /* likewise for clients without a session */
+	int64_t asked_ns, asked_until_ns; /* by a misconfigured client */
 	/* wrong_state.c */
 	bool wrong;             /* its state may be wrong, in memory or on its disk, */
 	struct slot wrong_slot; /* since that slot */

@@ -1,10 +1,12 @@
 """A master that none of its clients reaches, though the other replicas do: one of those leads."""
 import contextlib
 import threading
+import time
 
 from lib import cases, ports
 from lib import cell as cells
 from lib.cases import case
+from lib.raw import Raw, pb
 from lib.relay import Relay
 
 REPLICAS = 3
@@ -12,6 +14,7 @@ REPLICAS = 3
 SETTLED_S = 11
 # This is long enough for a master to test its clients twice, and well below a session's lease.
 CUT_S = 8
+DISPLACED = "no client reaches this replica"
 
 
 @contextlib.contextmanager
@@ -68,3 +71,35 @@ def one_is_cut_off():
         for p in (far, near):
             p.terminate()
         cells.finish([far, near])
+
+
+@case
+def new_clients_are_cut_off():
+    """short jobs, none of which has a session yet, displace a master that they cannot reach"""
+    with with_relays() as (c, relays):
+        master = c.wait_whole()
+        through_relays = ",".join(f"127.0.0.1:{r.port}" for r in relays.values())
+        relays[master].open.clear()
+        cells.wait_for("a job to get a lock", lambda: c.chubby(
+            "lock", "--timeout", "5", "/ls/local/job", "--", "true", servers=through_relays,
+            check=False).returncode == 0)
+        assert DISPLACED in c.log(master)
+
+
+@case
+def misconfigured_client():
+    """in an idle cell, a client that asks the followers and never reaches a master moves it once"""
+    with cells.Cell(REPLICAS) as c, contextlib.ExitStack() as stack:
+        replicas = {i: stack.enter_context(contextlib.closing(Raw(c.clients_at(i))))
+                    for i in c.first_machines()}
+
+        def ask_and_count_moves():
+            follower = c.wait_master() % REPLICAS + 1
+            replicas[follower].call("FindMaster", pb.FindMasterRequest())
+            return sum(c.log(i).count(DISPLACED) for i in replicas)
+
+        cells.wait_for("the first handover", ask_and_count_moves)
+        until = time.monotonic() + SETTLED_S + 3
+        while time.monotonic() < until:
+            assert ask_and_count_moves() == 1
+            threading.Event().wait(0.3)

@@ -1,5 +1,6 @@
 /* Commands of a scenario about replicas, their disks, their clocks and the network between them. */
 #include "scenario/scenario.h"
+#include "world/unreached.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -285,6 +286,27 @@ static bool term(struct sim_scenario *s, struct words *t)
 	return true;
 }
 
+static bool unreached(struct sim_scenario *s, struct words *t)
+{
+	int64_t span_ns;
+	struct host *h;
+
+	if (!words_host(s, t, &h) || !words_time(t, &span_ns))
+		return false;
+	h->unreached_until_ns = s->world->now_ns + span_ns;
+	return true;
+}
+
+static bool misconfigured(struct sim_scenario *s, struct words *t)
+{
+	int64_t span_ns;
+
+	if (!words_time(t, &span_ns))
+		return false;
+	sim_misconfigured_client(s->world, span_ns);
+	return true;
+}
+
 static bool call(struct sim_scenario *s, struct words *t)
 {
 	const char *name;
@@ -307,6 +329,10 @@ bool sim_scenario_host_command(struct sim_scenario *s, struct words *t)
 		return call(s, t);
 	if (words_next_is(t, "cut"))
 		return cut(s, t);
+	if (words_next_is(t, "unreached"))
+		return unreached(s, t);
+	if (words_next_is(t, "misconfigured"))
+		return misconfigured(s, t);
 	if (words_next_is(t, "heal")) {
 		sim_net_calm(s->world);
 		return true;

@@ -106,6 +106,49 @@ static void who_asks_here(void **state)
 	world_free(&w);
 }
 
+/* Property: one referral never counts as a failure, nor do referrals whose clients arrive. */
+static void only_repeated_referrals_fail(void **state)
+{
+	struct referrals r = {0};
+	int64_t now_ns = 100 * NS_PER_S;
+
+	(void)state;
+	for (int i = 0; i < 10; i++, now_ns += 60 * NS_PER_S) {
+		assert_false(referrals_fail(&r, now_ns, 0));
+		assert_false(referrals_fail(&r, now_ns + NS_PER_S, 0));
+	}
+	for (int i = 0; i < 100; i++, now_ns += GOSSIP_NS) {
+		if (i % 6 == 0)
+			r.arrived_ns = now_ns;
+		assert_false(referrals_fail(&r, now_ns, 0));
+	}
+	assert_true(referrals_fail(&r, now_ns + 5 * NS_PER_S, 0));
+}
+
+/* Property: the backoff lasts while referrals fail, and ends two hours later although replicas
+ * echo it. Absurd gossip does not prolong it. */
+static void backoff_ends_after_the_failures(void **state)
+{
+	struct referral_news news = {.moves = UINT32_MAX, .moves_left_ns = INT64_MAX};
+	struct referrals r[2] = {0};
+	int64_t s = 100;
+
+	(void)state;
+	referrals_merge(&r[0], s * NS_PER_S, &news);
+	for (; s < 30000 + 7200; s++) {
+		if (s < 30000)
+			(void)referrals_fail(&r[0], s * NS_PER_S, 0);
+		news = referrals_tell(&r[s % 2], s * NS_PER_S);
+		referrals_merge(&r[1 - s % 2], (s + 1) * NS_PER_S, &news);
+		if (s < 37000)
+			assert_true(referrals_stay_ns(&r[1], s * NS_PER_S, false) >
+				    86400 * NS_PER_S);
+	}
+	for (int i = 0; i < 2; i++)
+		assert_int_equal(referrals_stay_ns(&r[i], s * NS_PER_S, false),
+				 NEW_MASTER_STAYS_NS);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -113,6 +156,8 @@ int main(void)
 		cmocka_unit_test(young_or_without_clients),
 		cmocka_unit_test(late_news_of_a_client_that_left),
 		cmocka_unit_test(who_asks_here),
+		cmocka_unit_test(only_repeated_referrals_fail),
+		cmocka_unit_test(backoff_ends_after_the_failures),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
