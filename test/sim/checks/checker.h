@@ -21,6 +21,9 @@ struct sim_memory {
 	 * forgotten. */
 	struct ballot sent_promised;
 	struct slot sent_newest;
+	/* The part of it that another replica can have relied on. */
+	struct ballot heard_promised;
+	struct slot heard_newest;
 	struct ballot ended_promised;
 	struct slot ended_from, ended_newest; /* the newest slots that it had without a gap */
 	struct paxos_recovered found;         /* rows owned, without values */
@@ -40,6 +43,9 @@ void sim_check_step(struct host *h);
 void sim_memory_ended(struct host *h);
 /* Notes a message that it sends. */
 void sim_memory_sent(struct host *h, const struct paxos_message *m);
+/* Notes that a message of `h` is about to be handled by `receiver`. */
+void sim_memory_delivered(struct host *h, const struct host *receiver,
+			  const struct paxos_message *m);
 /* Notes what the disk holds when the next process begins; takes the rows, whose values are gone. */
 void sim_memory_found(struct host *h, const struct paxos_recovered *found);
 /* Checks that the replica may take part with that memory. */

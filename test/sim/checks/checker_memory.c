@@ -8,6 +8,24 @@
  */
 #include "sim.h"
 
+static void heard_note(struct sim_memory *memory, const struct paxos_message *m)
+{
+	if (ballot_less(memory->heard_promised, m->ballot))
+		memory->heard_promised = m->ballot;
+	if ((m->kind == PAXOS_ACCEPTED || m->kind == PAXOS_ACCEPT) &&
+	    memory->heard_newest.n < m->slot.n)
+		memory->heard_newest = m->slot;
+}
+
+/* An acceptance counts only if it arrives, and a promise only if the election is still open. */
+void sim_memory_delivered(struct host *h, const struct host *receiver,
+			  const struct paxos_message *m)
+{
+	if (m->kind == PAXOS_ACCEPTED ||
+	    (m->kind == PAXOS_PROMISE && paxos_role(receiver->paxos) == PAXOS_CANDIDATE))
+		heard_note(&h->memory, m);
+}
+
 void sim_memory_sent(struct host *h, const struct paxos_message *m)
 {
 	bool accepts = m->kind == PAXOS_ACCEPTED || m->kind == PAXOS_ACCEPT;
@@ -15,6 +33,8 @@ void sim_memory_sent(struct host *h, const struct paxos_message *m)
 	if (!accepts && m->kind != PAXOS_PROMISE && m->kind != PAXOS_HEARTBEAT &&
 	    m->kind != PAXOS_HEARTBEAT_ACK)
 		return;
+	if (m->kind != PAXOS_ACCEPTED && m->kind != PAXOS_PROMISE)
+		heard_note(&h->memory, m);
 	/* Nobody hears an answer to a master that has crashed, so nobody relies on it. */
 	if (m->kind == PAXOS_ACCEPTED && sim_host(h->world, m->ballot.replica)->state == HOST_DOWN)
 		return;
@@ -68,15 +88,23 @@ static bool found_holds(const struct paxos_recovered *found, const struct paxos_
 }
 
 /* Returns whether this life began with all that the former one can have acknowledged: its promise,
- * and its newest slots either as chosen or as accepted in the ballot of that promise. */
+ * and its newest slots either as chosen or as accepted in the ballot of that promise. Answers
+ * may arrive after the crash, so only now is it known which of them were heard. */
 static bool nothing_is_lost(const struct host *h)
 {
 	const struct paxos_seen all = {.promised = h->memory.ended_promised,
 				       .accepted = h->memory.ended_promised,
 				       .from = h->memory.ended_from,
 				       .through = h->memory.ended_newest};
+	struct paxos_seen heard = all;
 
-	return found_holds(&h->memory.found, &all);
+	if (ballot_less(h->memory.heard_promised, heard.promised))
+		heard.promised = heard.accepted = h->memory.heard_promised;
+	if (h->memory.heard_newest.n < heard.through.n)
+		heard.through = h->memory.heard_newest;
+	if (heard.through.n < heard.from.n)
+		heard.from = heard.through;
+	return found_holds(&h->memory.found, &all) || found_holds(&h->memory.found, &heard);
 }
 
 static bool could_tell(const struct host *other, const struct host *h)
