@@ -99,6 +99,8 @@
 /* Closed handle numbers of this epoch that each session remembers, to tell them from new ones. */
 #define MASTER_CLOSED_REMEMBERED_MAX 256
 #define MASTER_PENDING_MAX 20000
+/* Further pending calls, for callers that have no other: see calls/admission.c. */
+#define MASTER_PENDING_RESERVE 10000
 #define MASTER_HELD_MAX 400000
 /* Lost locks of which sessions without a stream are still to hear: see sessions/lost_locks.c. */
 #define MASTER_LOST_MAX 200000

@@ -78,6 +78,7 @@ struct lease {
 		*lost; /* owned; locks that it lost, and has not got of: sessions/lost_locks.c */
 	struct cache_reader cache;
 	struct order order;
+	struct admission admission;
 	/* Handles that are dropped when there are too many, the oldest first: closed ones of this
 	 * epoch, and rebuilt ones. */
 	struct handle_queue {

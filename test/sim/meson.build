@@ -73,6 +73,12 @@ test('sim-torn-majority', sim_exe, suite: 'sim', timeout: 120,
 # A disk goes back in time, and loses nothing that its replica has acknowledged.
 test('sim-harmless-rollback', sim_exe, suite: 'sim', timeout: 120,
   args: ['--seed', '452200966', '--profile', 'liar'])
+# A disk goes back in time, and loses only answers that arrived too late to count.
+test('sim-unheard-rollback', sim_exe, suite: 'sim', timeout: 120,
+  args: ['--seed', '471101007', '--profile', 'liar'])
+# A distant master cannot keep up with its gateways, and must starve nobody.
+test('sim-overload', sim_exe, suite: 'sim', timeout: 240,
+  args: ['--seeds', sanitized ? '1..2' : '1..8', '--profile', 'overload', '--distance', '200'])
 # Checks that the same seed gives the same run.
 test('sim-replay', find_program(meson.current_source_dir() / 'replay'), args: [sim_exe],
   suite: 'sim', timeout: 240)

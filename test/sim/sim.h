@@ -79,6 +79,7 @@ struct sim_profile {
 	uint32_t visitors;      /* at most so many; visitors.c */
 	uint32_t visitor_locks; /* that each visitor takes */
 	uint32_t gateways;      /* gateways.h */
+	uint32_t pending_max;   /* the master's limit of pending calls; 0: drawn from the seed */
 	bool masters_only;      /* each crash hits the master, and no other host */
 	bool replaces;          /* all members are replaced, one after the other: replace.c */
 	bool trims;

@@ -18,6 +18,11 @@ enum quota_kind {
 	QUOTA_KINDS
 };
 
+/* What fair admission remembers of one caller. */
+struct admission {
+	uint64_t latest_origin; /* number of its latest proposal; 0: none */
+};
+
 /* Counts the sessions, handles and calls of one client. */
 struct quota {
 	uint32_t used[QUOTA_KINDS];
@@ -25,6 +30,7 @@ struct quota {
 	/* Time up to which its new sessions are paid for, as in a token bucket; on the host's
 	 * clock. */
 	int64_t paid_ns;
+	struct admission admission; /* of its calls without a session */
 	UT_hash_handle hh;
 	uint32_t name_size;
 	uint8_t name[]; /* key */
@@ -214,6 +220,15 @@ void output_release(struct master *m);
 void batch_assign(struct master *m, struct entry *e, uint32_t access_steps);
 /* Takes an entry of this mastership that was applied, or refused by the log. */
 void batch_decided(struct batches *b, const struct entry *e);
+
+/* ---- admission.c: which changes a busy master takes */
+/* Returns the state of the caller that asks for this entry. */
+struct admission *admission_of(struct master *m, const struct inbound *in, const struct entry *e);
+/* Returns whether the caller's latest change has been decided. */
+bool admission_is_idle(const struct admission *a, struct calls *calls);
+/* Returns whether that caller may have one more pending call. */
+bool admission_has_room(const struct admission *a, struct calls *calls, uint32_t limit,
+			bool is_of_gateway);
 
 /* ---- quota.c: limits for each client */
 /* Counts the session for that client from now on. Does nothing if it counts for one already. */

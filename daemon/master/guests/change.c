@@ -9,6 +9,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+static const char out_of_order[] = "an earlier Change of this guest is missing: send that first";
+
 static void answer_from_outcome(struct master *m, struct lease *gateway, struct call_id call,
 				const struct change_name *name)
 {
@@ -84,6 +86,13 @@ void change_request(struct master *m, struct inbound *in)
 		answer_from_outcome(m, in->lease, in->call, &name);
 		return;
 	}
+	/* The cell would refuse this entry. At a busy master it would also take the guest's turn
+	 * from the missing Change, possibly at every attempt. */
+	if (name.ordinal > s->guest->ordinal + 1 &&
+	    admission_is_idle(admission_of(m, in, &e), &m->calls)) {
+		reply_error(m, in->call, MESSAGE_CHANGE, ERROR_UNAVAILABLE, out_of_order);
+		return;
+	}
 	c = propose_for(m, in, &e);
 	if (c == NULL)
 		return;
@@ -118,9 +127,7 @@ void change_applied(struct master *m, const struct moment *at, const struct open
 		answer_from_outcome(m, gateway, c->call, &name);
 	else
 		reply_error(m, c->call, MESSAGE_CHANGE, r->error,
-			    r->error == ERROR_UNAVAILABLE
-				    ? "an earlier Change of this guest is missing: send that first"
-				    : NULL);
+			    r->error == ERROR_UNAVAILABLE ? out_of_order : NULL);
 }
 
 /* ---- the audit ------------------------------------------------------------------------------ */

@@ -138,7 +138,9 @@ struct open_call *propose_for(struct master *m, struct inbound *in, struct entry
 						!in->method->is_of_gateways
 					? in->lease
 					: NULL;
-	const bool is_full = HASH_CNT(by_origin, m->calls.pending) >= m->config.limits.pending;
+	struct admission *caller = admission_of(m, in, e);
+	const bool is_full = !admission_has_room(caller, &m->calls, m->config.limits.pending,
+						 in->method->is_of_gateways);
 
 	/* A gateway disconnects the client of a call that fails, and its return would cost another
 	 * entry. Its session core sends this call again instead. */
@@ -165,7 +167,8 @@ struct open_call *propose_for(struct master *m, struct inbound *in, struct entry
 	e->guard_grant = in->guard;
 	if (session != NULL && cell_meta(m->cell)->format >= CELL_FORMAT_ORDER)
 		order_chain(&session->order, in->r, e);
-	return call_pend(m, in, propose_in_order(m, in->at, e, session));
+	caller->latest_origin = propose_in_order(m, in->at, e, session);
+	return call_pend(m, in, caller->latest_origin);
 }
 
 struct reply plain_reply(struct master *m, const struct open_call *c, const struct result *r)

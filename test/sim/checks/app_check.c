@@ -339,12 +339,11 @@ void sim_check_apps_end(struct world *w, const struct host *master)
 	for (uint32_t lock = 0; lock < APP_LOCKS; lock++)
 		late = late || was_barred_late(w, lock);
 	/* Among thousands of apps some always wait for an answer. */
-	if (counters.pending > 0 && !late && !has_visitors(w) && !sim_gateways_overload(w))
+	if (counters.pending > 0 && !late && !has_visitors(w))
 		sim_fail(w, "liveness: r%u still has %llu pending calls", master->id.n,
 			 (unsigned long long)counters.pending);
 	sim_history_judge(w);
-	/* Gateways may take all the room of a master that has little. */
-	if (w->scenario != NULL || (w->gateways != NULL && w->limits.pending != 0))
+	if (w->scenario != NULL)
 		return;
 	if (w->apps->answered == 0 || w->apps->granted == 0)
 		sim_fail(w, "liveness: no app was ever granted a lock");

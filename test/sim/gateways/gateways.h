@@ -51,9 +51,6 @@ void sim_gateways_applied(struct world *w, const struct cell *c, const struct en
 void sim_gateways_request(struct world *w, const struct request *r);
 /* Checks that the guests of silent clients end in time. */
 void sim_gateways_probe(struct world *w);
-/* Returns whether the master is distant and has room for one or two entries. The clients of
- * gateways then time out and connect again until the end. */
-bool sim_gateways_overload(const struct world *w);
 void sim_gateways_check_end(struct world *w);
 /* Returns whether the session is a guest, or that of a gateway that runs. */
 bool sim_gateways_own(const struct world *w, struct session_id id);

@@ -210,18 +210,13 @@ void sim_gateways_probe(struct world *w)
 	}
 }
 
-bool sim_gateways_overload(const struct world *w)
-{
-	return w->gateways != NULL && w->limits.pending != 0 && w->distance.longest_ns > 0;
-}
-
 void sim_gateways_check_end(struct world *w)
 {
 	const int64_t before_ns = w->now_ns - sim_stretched(w, SERVED_WITHIN_NS);
 	struct sim_gateways *all = w->gateways;
 	uint64_t revision = 0;
 
-	if (all == NULL || sim_gateways_overload(w))
+	if (all == NULL)
 		return;
 	for (uint32_t i = 0; i < all->past.count; i++) {
 		const struct zk_past_change *change = &all->past.changes[i];

@@ -169,6 +169,14 @@ static const struct sim_profile profiles[] = {
 		.drift_ppm = 1000, .masters_only = true, .gateways = 3, .full = true, SEVERAL,
 	},
 	{
+		/* The gateways keep the master at its limit of pending calls. All clients must
+		 * still be served. */
+		.name = "overload",
+		.delay_max_ns = 2 * NS_PER_MS, .sync_max_ns = 3 * NS_PER_MS,
+		.crash_mean_ns = 30 * NS_PER_S, .drift_ppm = 1000, .masters_only = true,
+		.gateways = 3, .pending_max = 1, .full = true, SEVERAL,
+	},
+	{
 		/* Many commands, large values and long absences, which test batches, windows and
 		 * catch-up. */
 		.name = "busy",

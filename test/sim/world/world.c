@@ -258,6 +258,8 @@ static void limits_draw(struct world *w, uint64_t seed)
 		return;
 	if (rng_chance(&rng, SMALL_LIMIT_PPM))
 		w->limits.pending = (uint32_t)rng_between(&rng, 1, 6);
+	if (w->options->profile->pending_max != 0)
+		w->limits.pending = w->options->profile->pending_max;
 	if (rng_chance(&rng, SMALL_LIMIT_PPM))
 		w->limits.held = (uint32_t)rng_between(&rng, apps, 2 * (int64_t)apps);
 	if (rng_chance(&rng, SMALL_LIMIT_PPM))

@@ -338,8 +338,10 @@ static void a_change_that_comes_again_gets_its_first_answer(void **state)
 	const struct reply *r;
 	uint64_t revision;
 
-	EXPECT(UNAVAILABLE, call(s, refused));
 	s->w.hold = true;
+	/* A Change that is out of order costs no entry, and so not the guest's turn either. */
+	EXPECT(UNAVAILABLE, call(s, refused));
+	assert_int_equal(s->w.log_count, 0);
 	first = send_request(s, made);
 	second = send_request(s, made);
 	revision = world_apply_next(&s->w).revision.n;

@@ -6,6 +6,7 @@
 
 #include "cases.h"
 
+#include <stdio.h>
 #include <time.h>
 
 #include "cell/cell_internal.h"
@@ -63,8 +64,8 @@ static void sessions(void **state)
 	world_free(&w);
 }
 
-/* Property: with as many operations under way as there may be, new ones are turned away, whatever
- * their kind; a release, a close, and the end of a session are not. */
+/* Property: with as many operations under way as there may be, a caller's further ones are turned
+ * away, whatever their kind; a release, a close, and the end of a session are not. */
 static void operations_under_way(void **state)
 {
 	struct request release = {.kind = MESSAGE_RELEASE}, r;
@@ -104,11 +105,65 @@ static void operations_under_way(void **state)
 	assert_int_equal(call_alone(&w, &r), ERROR_RESOURCE_EXHAUSTED);
 	r = (struct request){.kind = MESSAGE_REVOKE_LOCK};
 	r.revoke_lock.path = bytes_of_text("/ls/local/x");
+	assert_int_equal(call_alone(&w, &r), ERROR_OK); /* the operator's first one */
 	assert_int_equal(call_alone(&w, &r), ERROR_RESOURCE_EXHAUSTED);
 	r = (struct request){.kind = MESSAGE_CLOSE, .session = s, .handle = release.handle};
 	assert_int_equal(call_alone(&w, &r), ERROR_OK);
 	r = (struct request){.kind = MESSAGE_END_SESSION, .session = s};
 	assert_int_equal(call_alone(&w, &r), ERROR_OK);
+	world_free(&w);
+}
+
+/* Property: while one session fills the master, each other caller gets one change at a time. */
+static void admission_is_fair(void **state)
+{
+	struct request flood = {.kind = MESSAGE_SET_CONTENTS}, modest = flood;
+	struct request create = {.kind = MESSAGE_CREATE_SESSION};
+	struct world w;
+
+	(void)state;
+	world_new(&w);
+	world_begin(&w);
+	flood.session = world_session(&w, 1);
+	flood.handle = world_open(&w, flood.session, "/ls/local/x", 1);
+	modest.session = world_session(&w, 2);
+	modest.handle = world_open(&w, modest.session, "/ls/local/y", 1);
+	for (uint32_t i = 0; i < MASTER_PENDING_MAX; i++)
+		assert_int_equal(call_alone(&w, &flood), ERROR_OK);
+	for (uint32_t i = 0; i < 3; i++) {
+		assert_int_equal(call_alone(&w, &flood), ERROR_RESOURCE_EXHAUSTED);
+		assert_int_equal(world_call(&w, 2, &modest)->error, ERROR_OK);
+		assert_int_equal(world_call(&w, 0, &create)->error, ERROR_OK);
+	}
+	assert_int_equal(call_alone(&w, &modest), ERROR_OK);
+	assert_int_equal(call_alone(&w, &modest), ERROR_RESOURCE_EXHAUSTED);
+	assert_int_equal(call_alone(&w, &create), ERROR_OK);
+	assert_int_equal(call_alone(&w, &create), ERROR_RESOURCE_EXHAUSTED);
+	world_free(&w);
+}
+
+/* Property: the reserve is bounded however many callers come, and gateways get only half of it. */
+static void reserve_is_bounded(void **state)
+{
+	struct request create = {.kind = MESSAGE_CREATE_SESSION};
+	const struct admission guest = {0};
+	struct world w;
+	char from[32];
+
+	(void)state;
+	world_new(&w);
+	world_begin(&w);
+	for (uint32_t i = 0; i < MASTER_PENDING_MAX; i++)
+		assert_int_equal(call_alone(&w, &create), ERROR_OK);
+	for (uint32_t i = 0; i <= MASTER_PENDING_RESERVE; i++) {
+		snprintf(from, sizeof(from), "10.0.%u.%u:1", i / 256, i % 256);
+		create.from = bytes_of_text(from);
+		assert_int_equal(admission_has_room(&guest, &w.master->calls, MASTER_PENDING_MAX,
+						    true),
+				 i < MASTER_PENDING_RESERVE / 2);
+		assert_int_equal(call_alone(&w, &create),
+				 i < MASTER_PENDING_RESERVE ? ERROR_OK : ERROR_RESOURCE_EXHAUSTED);
+	}
 	world_free(&w);
 }
 
@@ -614,6 +669,8 @@ int main(void)
 		cmocka_unit_test(who_can_wait),
 		cmocka_unit_test(sessions),
 		cmocka_unit_test(operations_under_way),
+		cmocka_unit_test(admission_is_fair),
+		cmocka_unit_test(reserve_is_bounded),
 		cmocka_unit_test(handles),
 		cmocka_unit_test(old_handles_give_back),
 		cmocka_unit_test(held_calls),
