@@ -48,6 +48,17 @@ foreach without : ['closes=0', 'counts=0', 'rereads=0', 'waits=0', 'guards=0']
     args: ['-c', '"$0" "$@"; test $? -eq 1', slots_model, without], suite: 'sim', timeout: 120)
 endforeach
 
+foreach name, rules : {'rollback': ['marks', 'ends', 'every', 'leased', 'checked'],
+    'clocks': ['distrusts', 'waits', 'copies', 'inherits']}
+  model = executable(name, name + '.c', 'search.c')
+  test('model-' + name, model, args: ['millions=1'], suite: 'sim', timeout: 120)
+  foreach rule : rules
+    test('model-' + name + '-' + rule + '=0', find_program('sh'),
+      args: ['-c', '"$0" "$@"; test $? -eq 1', model, 'millions=1', rule + '=0'],
+      suite: 'sim', timeout: 120)
+  endforeach
+endforeach
+
 guests_model = executable('guests', 'guests.c', 'search.c')
 test('model-guests-leases', guests_model, args: ['writes=0'], suite: 'sim', timeout: 120)
 test('model-guests-order', guests_model, args: ['timed=0', 'connections=3', 'writes=3', 'visits=4'],
