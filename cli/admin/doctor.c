@@ -243,6 +243,20 @@ static void look_at_clock(const struct diagnosis *p, const struct asked *a, stru
 		     apart_ms > 0 ? "ahead of" : "behind");
 }
 
+static void look_at_tokens(const struct diagnosis *p, struct findings *f)
+{
+	uint64_t revision;
+	const int64_t ahead_s = doctor_tokens_ahead_s(&p->known->reply, p->known->ended_unix_ms,
+						      &revision);
+
+	if (ahead_s > 0)
+		find(f, VERDICT_NOTE, "tokens", doctor_tokens_advice,
+		     "fencing tokens have reached %" PRIu64 ", which is %" PRId64
+		     " s ahead of the time on this machine",
+		     revision, ahead_s);
+	end_part(f, "tokens", NULL);
+}
+
 static void look_at_disk(const struct diagnosis *p, const struct asked *a, struct findings *f)
 {
 	const uint32_t id = a->reply.status.replica.n, write_us = a->reply.status.write_us;
@@ -608,6 +622,7 @@ static void examine(struct diagnosis *p, struct findings *f)
 		look_at_moves(p, f);
 		look_at_distance(p, f);
 		look_at_each(p, f);
+		look_at_tokens(p, f);
 		look_at_gateways(p, f);
 	} else {
 		tell_silence(p, f);

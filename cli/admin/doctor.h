@@ -10,4 +10,10 @@
  * replicas take part for a master. */
 const char *doctor_advice(const struct wire_replica_status *s, bool majority);
 
+/* Returns for how many seconds a restored cell could still begin below the fencing tokens of this
+ * one, which have reached `ret_revision`; 0: they are not ahead of the time. */
+int64_t doctor_tokens_ahead_s(const struct reply *status, int64_t now_unix_ms,
+			      uint64_t *ret_revision);
+extern const char doctor_tokens_advice[];
+
 #endif

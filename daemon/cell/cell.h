@@ -675,6 +675,25 @@ const struct cell_meta *cell_meta(const struct cell *c);
 void cell_set_members(struct cell *c, struct bytes members);
 /* Sets the lineage in the same way; at most CELL_LINEAGE_MAX_BYTES. */
 void cell_set_lineage(struct cell *c, struct bytes lineage);
+
+/*
+ * The marks in cell_meta.lineage: one for each of the newest slots that began an epoch. They
+ * identify a history. The engine compares them with those of other replicas (engine/lineage.h), and
+ * the master with the bookmarks of clients (master/sessions/rollback.c).
+ */
+struct lineage_mark {
+	struct slot slot;
+	uint64_t checksum; /* of the slot's value */
+};
+
+/* A replica or client that has missed more elections than these cannot be compared. */
+#define LINEAGE_MARKS_MAX 256
+
+/* Appends `lineage` with a further mark to the buffer, which must take CELL_LINEAGE_MAX_BYTES. */
+void lineage_add(struct bytes lineage, struct slot slot, uint64_t checksum,
+		 struct buffer *ret_lineage);
+/* Returns the newest mark up to that slot; all zero if there is none. */
+struct lineage_mark lineage_mark_at(struct bytes lineage, struct slot applied);
 /* Raises the format, if it is lower. Every replica does so after the same entry. */
 void cell_raise_format(struct cell *c, uint32_t format);
 struct digest cell_digest(const struct cell *c);

@@ -62,6 +62,8 @@ struct codec_gossip {
 	int64_t sent_ns, echo_ns;       /* see engine/distance.h; 0: not told */
 	struct codec_position position;
 	int64_t wall_unix_ms; /* its wall clock; 0: not told */
+	/* See engine/clock_trust.h; 0: its wall clock is trusted. */
+	int64_t wall_jump_ms, wall_distrust_ms;
 };
 
 /* The chosen log for a peer that is behind. The owner of the struct holds a reference to each

@@ -105,6 +105,8 @@ static const struct field gossip_rows[] = {
 	I64(Gossip, echo_ns, codec_gossip, echo_ns),
 	I64(Gossip, wall_unix_ms, codec_gossip, wall_unix_ms),
 	MESSAGE(Gossip, position, codec_gossip, position, &position_fields),
+	I64(Gossip, wall_jump_ms, codec_gossip, wall_jump_ms),
+	I64(Gossip, wall_distrust_ms, codec_gossip, wall_distrust_ms),
 	BOOL(Gossip, referred, codec_gossip, referred),
 	U32(Gossip, moves, codec_gossip, moves),
 	I64(Gossip, moves_left_ns, codec_gossip, moves_left_ns),

@@ -64,23 +64,25 @@ static const struct checkpoint *checkpoint_before(const struct checkpoints *c, u
 
 /* ---- what this replica tells ---------------------------------------------------------------- */
 
-static void lineage_mark(struct engine *e, const struct value *value)
+void consistency_mark(struct engine *e, struct slot slot, const struct value *value)
 {
 	struct buffer lineage;
 
+	if (cell_meta(e->cell)->format < CELL_FORMAT_LINEAGE)
+		return;
+	e->bookmark = (struct wire_bookmark){slot, value_checksum(value)};
 	buffer_init(&lineage, CELL_LINEAGE_MAX_BYTES);
-	lineage_add(cell_meta(e->cell)->lineage, e->applied, value_checksum(value), &lineage);
+	lineage_add(cell_meta(e->cell)->lineage, slot, e->bookmark.mark, &lineage);
 	cell_set_lineage(e->cell, buffer_view(&lineage));
 	buffer_release(&lineage);
 }
 
-void consistency_applied(struct engine *e, const struct value *value, bool began_epoch)
+void consistency_applied(struct engine *e, const struct value *value)
 {
 	if (e->stateless)
 		return;
-	if (cell_meta(e->cell)->format >= CELL_FORMAT_LINEAGE &&
-	    (began_epoch || codec_change_format(value) != 0))
-		lineage_mark(e, value);
+	if (codec_change_format(value) != 0)
+		consistency_mark(e, e->applied, value);
 	checkpoint_keep(&e->checkpoints, e->applied, cell_digest(e->cell));
 }
 

@@ -145,7 +145,7 @@ static struct paxos_config paxos_configuration(const struct engine *e)
 	return ret;
 }
 
-static struct master *master_start(const struct engine *e, int64_t now_ns)
+static struct master *master_start(const struct engine *e, int64_t now_ns, bool may_be_rolled_back)
 {
 	struct master_config config = {
 		.self = e->config.self,
@@ -156,6 +156,7 @@ static struct master *master_start(const struct engine *e, int64_t now_ns)
 		.batch_max = e->config.batch_max,
 		.audit = e->config.audit,
 		.started_ns = now_ns,
+		.may_be_rolled_back = may_be_rolled_back,
 		.heartbeat_ns = e->config.heartbeat_ns,
 	};
 
@@ -166,6 +167,7 @@ static struct master *master_start(const struct engine *e, int64_t now_ns)
 void engine_start(struct engine *e, struct engine_time at, struct paxos_recovered *recovered,
 		  const char *trouble, uint64_t seed)
 {
+	const bool may_be_rolled_back = recovered->memory == PAXOS_MEMORY_UNSURE;
 	struct paxos_config config;
 
 	if (e->members_unknown) {
@@ -181,11 +183,13 @@ void engine_start(struct engine *e, struct engine_time at, struct paxos_recovere
 	config = paxos_configuration(e);
 	recovered->applied = e->applied;
 	e->started_ns = at.now_ns;
+	e->nonce = seed;
+	epoch_clock_start(e, at, may_be_rolled_back);
 	e->paxos = paxos_new(&config, recovered, seed, at.now_ns);
 	if (e->stateless)
 		paxos_resign(e->paxos, at.now_ns);
 	if (!e->config.bare)
-		e->master = master_start(e, at.now_ns);
+		e->master = master_start(e, at.now_ns, may_be_rolled_back);
 }
 
 /* ---- events --------------------------------------------------------------------------------- */

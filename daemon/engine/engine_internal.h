@@ -7,6 +7,7 @@
  *   snapshot.c       the state for peers whose missing log is trimmed
  *   status.c         the answer to `chubby status`
  *   lineage.c        compares their histories
+ *   clock_trust.c    distrusts a wall clock that has jumped
  *   epoch_clock.c    the time by which a new epoch raises the revision
  *   distance.c       the round trip to a peer
  *   notice.c         problems that a person should look at
@@ -24,6 +25,7 @@
 
 #include "base/arena.h"
 #include "base/check.h"
+#include "engine/clock_trust.h"
 #include "engine/distance.h"
 #include "engine/engine.h"
 #include "engine/member_list.h"
@@ -57,7 +59,7 @@ struct engine_peer {
 	bool told;             /* `gossip` came on this connection */
 	bool gone;             /* gone for ever, as an operator said who finishes an upgrade */
 	int64_t heard_ns;      /* last frame; 0: never */
-	int64_t wall_unix_ms;  /* what its wall clock showed last; 0: not told */
+	int64_t wall_unix_ms;  /* the last trusted time of its wall clock; 0: not told */
 	/* When it was last admitted again by itself, with a new disk; 0: never. */
 	int64_t readmitted_ns;
 	struct codec_gossip gossip; /* its texts are empty: they are below */
@@ -96,7 +98,6 @@ struct refusal {
 struct chosen_queue {
 	uint32_t count, next, capacity;
 	struct paxos_accepted *slots; /* owned; from `next` on with one reference each */
-	bool began_epoch;             /* a command of `next` that is applied began an epoch */
 	size_t cursor;                /* position in the value of `next`; 0: not begun */
 	struct value *done;           /* owned; applied, and part of the current output */
 };
@@ -208,6 +209,10 @@ struct engine {
 	uint32_t peer_count;
 	struct engine_peer peers[MEMBERS_MAX];
 	struct wall_clock wall_clock;
+	struct clock_trust clock_trust;
+	/* Of the last command; none until this process has marked a slot, as every master has. */
+	struct wire_bookmark bookmark;
+	uint64_t nonce; /* random for each start */
 	struct snapshot_fetch fetch;
 	int64_t state_due_ns;      /* without state: when to ask the next peer for a snapshot */
 	uint32_t state_from;       /* ... index of that peer */
@@ -332,7 +337,9 @@ void engine_serve_log(struct engine *e, const struct paxos_serve *serve);
 
 /* ---- consistency.c */
 /* Tells that a whole slot is applied. */
-void consistency_applied(struct engine *e, const struct value *value, bool began_epoch);
+void consistency_applied(struct engine *e, const struct value *value);
+/* Adds the slot to the lineage of the state. */
+void consistency_mark(struct engine *e, struct slot slot, const struct value *value);
 struct codec_position consistency_position(const struct engine *e);
 /* Stops this replica, and with it the cell, if that peer's state comes from another history. */
 void consistency_compare_history(struct engine *e, int64_t now_ns, const struct engine_peer *p,
@@ -347,6 +354,12 @@ bool consistency_is_known(const struct engine *e);
 /* ---- epoch_clock.c */
 /* Returns the time for the entry that begins an epoch; 0: the entry gets none. */
 int64_t epoch_clock_unix_ms(const struct engine *e, int64_t own_unix_ms);
+void epoch_clock_start(struct engine *e, struct engine_time at, bool may_be_rolled_back);
+/* Checks the own wall clock for a jump, and returns its time as far as that is trusted. */
+int64_t epoch_clock_read(struct engine *e, struct engine_time at);
+void epoch_clock_tell(struct engine *e, struct engine_time at, struct codec_gossip *g);
+/* Takes the peer's time from its latest gossip. */
+void epoch_clock_heard(struct engine *e, struct engine_time at, struct engine_peer *p);
 
 /* ---- notice.c */
 /* Updates the notice from what the others say of themselves. */

@@ -16,14 +16,9 @@
 #ifndef CHUBBY_ENGINE_LINEAGE_H
 #define CHUBBY_ENGINE_LINEAGE_H
 
+#include "cell/cell.h"
 #include "codec/codec.h"
 
-/* A replica that has missed more elections than these cannot be compared. */
-#define LINEAGE_MARKS_MAX 256
-
-/* Appends `lineage` with a further mark to the buffer, which must take CELL_LINEAGE_MAX_BYTES. */
-void lineage_add(struct bytes lineage, struct slot slot, uint64_t checksum,
-		 struct buffer *ret_lineage);
 /* Returns the position of a state; all zero if it has no mark. */
 struct codec_position lineage_position(struct bytes lineage, struct slot applied);
 /* Returns a slot in which the two histories differ; 0: there is none, or that cannot be told. */

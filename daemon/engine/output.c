@@ -142,6 +142,7 @@ static void epoch_applied(struct engine *e, struct engine_time at, const struct 
 {
 	struct moment moment = engine_moment(e, at);
 
+	(void)epoch_clock_read(e, at);
 	if (!replica_equal(entry->epoch.master, e->config.self))
 		members_other_master(e, at.now_ns);
 	if (paxos_role(e->paxos) != PAXOS_MASTER || e->resigned ||
@@ -171,6 +172,20 @@ static void digest_check(struct engine *e, const struct outcome *outcome)
 	}
 }
 
+/* Moves the bookmark to the slot that is being applied, before the master answers from it. */
+static void bookmark_advance(struct engine *e, const struct entry *entry)
+{
+	const struct paxos_accepted *a = &e->chosen.slots[e->chosen.next];
+
+	if (entry->kind == ENTRY_EPOCH &&
+	    lineage_mark_at(cell_meta(e->cell)->lineage, a->slot).slot.n != a->slot.n)
+		consistency_mark(e, a->slot, a->value);
+	if (e->bookmark.slot.n != 0)
+		e->bookmark.slot = a->slot;
+	if (e->master != NULL)
+		master_set_bookmark(e->master, e->bookmark);
+}
+
 static void command_apply(struct engine *e, struct engine_time at, struct bytes command)
 {
 	struct entry *entry = &e->entry;
@@ -186,7 +201,7 @@ static void command_apply(struct engine *e, struct engine_time at, struct bytes 
 			    "a command of the log cannot be decoded; it has no effect");
 	}
 	cell_apply(e->cell, entry, outcome);
-	e->chosen.began_epoch = e->chosen.began_epoch || entry->kind == ENTRY_EPOCH;
+	bookmark_advance(e, entry);
 	e->out.applied.entry = entry;
 	e->out.applied.outcome = outcome;
 	if (e->paxos == NULL)
@@ -217,8 +232,7 @@ static bool chosen_apply(struct engine *e, struct engine_time at)
 	e->applied = a->slot;
 	e->moved = true;
 	members_applied(e, a->slot, a->value);
-	consistency_applied(e, a->value, q->began_epoch);
-	q->began_epoch = false;
+	consistency_applied(e, a->value);
 	q->cursor = 0;
 	q->done = a->value;
 	q->next++;
@@ -300,7 +314,9 @@ static void mastership_won(struct engine *e, struct engine_time at)
 		.epoch = {.master = e->config.self, .ballot = paxos_ballot(e->paxos)},
 	};
 
-	entry.epoch.clock_unix_ms = epoch_clock_unix_ms(e, at.wall_unix_ms);
+	entry.epoch.clock_unix_ms = epoch_clock_unix_ms(e, epoch_clock_read(e, at));
+	/* After a rollback the ballot repeats, and the time may. The slot's mark must differ. */
+	entry.origin_number = e->nonce;
 	e->elected = false;
 	if (e->resigned || paxos_role(e->paxos) != PAXOS_MASTER)
 		return;

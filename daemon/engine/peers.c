@@ -212,10 +212,10 @@ static void gossip_heard(struct engine *e, struct engine_time at, struct engine_
 	paxos_peer_knows(e->paxos, at.now_ns, p->replica, (struct slot){g->chosen});
 	p->gossip = *g;
 	p->told = true;
-	p->wall_unix_ms = g->wall_unix_ms;
 	distance_heard(&p->distance, e->started_ns, at.now_ns, g);
 	round_trip_update(e);
 	wall_clock_heard(e, at.now_ns, p);
+	epoch_clock_heard(e, at, p);
 	consistency_heard(p, g);
 	consistency_check(e, at.now_ns);
 	p->gossip.trouble = p->gossip.version = p->gossip.address = BYTES_NONE;
@@ -244,7 +244,7 @@ void engine_peer_frame(struct engine *e, struct engine_time at, struct replica_i
 		const struct paxos_message *m = &frame->messages[i];
 
 		if (m->kind == PAXOS_PREPARE)
-			paxos_set_wall_clock(e->paxos, at.wall_unix_ms);
+			paxos_set_wall_clock(e->paxos, epoch_clock_read(e, at));
 		if (m->kind == PAXOS_HEARTBEAT)
 			paxos_set_declines(e->paxos, transfer_is_declined(e, at.now_ns));
 		if (m->kind == PAXOS_PROMISE)
@@ -313,6 +313,7 @@ void engine_gossip(struct engine *e, struct engine_time at)
 	};
 
 	consistency_tell(e, &g);
+	epoch_clock_tell(e, at, &g);
 	if (paxos_found_contradiction(e->paxos)) {
 		g.contradiction = paxos_contradiction(e->paxos).n;
 		g.incarnation = engine_incarnation(e);

@@ -10,6 +10,8 @@ static bool session_resolve(struct master *m, struct inbound *in)
 	const struct request *r = in->r;
 
 	in->lease = lease_find(m, r->session);
+	if (r->kind == MESSAGE_KEEP_ALIVE && !rollback_admits(m, in))
+		return false;
 	if (in->lease == NULL) {
 		reply_error(m, in->call, r->kind, ERROR_SESSION_EXPIRED, NULL);
 		return false;
@@ -46,6 +48,7 @@ static bool session_resolve(struct master *m, struct inbound *in)
 		return false;
 	}
 	quota_bind(m, in->lease, r->principal, r->from);
+	in->lease->has_returned = true;
 	in->lease->heard_ns = m->session_now_ns;
 	m->reachability.heard_ns = in->at->now_ns;
 	if (r->kind != MESSAGE_KEEP_ALIVE)

@@ -125,6 +125,14 @@ static struct reply known_master(struct master *m)
 	return r;
 }
 
+static void name_master(struct master *m, const struct moment *at, struct call_id call,
+			struct epoch lost, const struct reply *known)
+{
+	const struct reply r = rollback_invite(m, at, lost, known);
+
+	reply_with(m, call, false, &r);
+}
+
 /* Answers that there is no master. Even so the client learns to which cell this replica belongs. */
 static void no_master(struct master *m, struct call_id call)
 {
@@ -197,6 +205,8 @@ static void wait_for_master(struct master *m, struct inbound *in, int64_t wait_n
 	c = call_hold(m, in, CALL_SEEKING);
 	c->seeker.lost = in->r->kind == MESSAGE_FIND_MASTER ? in->r->find_master.lost
 							    : (struct epoch){0};
+	if (in->r->kind == MESSAGE_KEEP_ALIVE)
+		c->seeker.past = client_past_of(in->r);
 	copy_caller(c, in->r);
 	if (locks > 0) {
 		c->seeker.held_count = locks;
@@ -231,7 +241,7 @@ void find_master_request(struct master *m, struct inbound *in)
 			 : leader_can_be_named(m, in->r->find_master.lost, in->at->now_ns,
 					       in->at->now_ns)) {
 		known = known_master(m);
-		reply_with(m, in->call, false, &known);
+		name_master(m, in->at, in->call, in->r->find_master.lost, &known);
 	} else if (wait_ns <= 0) {
 		no_master(m, in->call);
 	} else {
@@ -271,6 +281,7 @@ static void handle_early(struct master *m, const struct moment *at, const struct
 			     .r = &r,
 			     .method = c->method,
 			     .at = at,
+			     .past = &c->seeker.past,
 			     .received_ns = c->received_ns};
 
 	r.keep_alive.immediate = true;
@@ -307,7 +318,7 @@ void find_master_answer_waiting(struct master *m, const struct moment *at)
 		seeker_remove(m, c);
 		call_done(m, c);
 		if (was.kind == MESSAGE_FIND_MASTER)
-			reply_with(m, was.call, false, &known);
+			name_master(m, at, was.call, was.seeker.lost, &known);
 		else
 			handle_early(m, at, &was);
 		seeker_release(&was);
@@ -333,7 +344,7 @@ void find_master_timeout(struct master *m, const struct moment *at)
 			/* Perhaps only this client does not reach a good master. */
 			if (known.kind == 0)
 				known = known_master(m);
-			reply_with(m, was.call, false, &known);
+			name_master(m, at, was.call, was.seeker.lost, &known);
 		} else {
 			no_master(m, was.call);
 		}

@@ -297,6 +297,8 @@ struct master_config {
 	/* The host's clock at the start of the replica: the waits of those that were in a queue
 	 * then count from it. */
 	int64_t started_ns;
+	/* The log may lack cache leases that were granted before `started_ns`. */
+	bool may_be_rolled_back;
 	int64_t heartbeat_ns; /* least frequency at which a leader is heard; 0: does not matter */
 	/* Above this number leases get longer; 0: MASTER_STRETCH_SESSIONS. */
 	uint32_t stretch_sessions;
@@ -314,6 +316,8 @@ struct master;
 struct master *master_new(const struct master_config *config, const struct cell *cell);
 void master_free(struct master *m);
 
+/* Sets the bookmark that answers carry, before the master is told of the slot's entries. */
+void master_set_bookmark(struct master *m, struct wire_bookmark bookmark);
 /* Begins to serve: the epoch entry of this replica's own mastership was applied (Chubby 2.9). */
 void master_begin(struct master *m, const struct moment *at);
 /* Ends the mastership: every pending and held call is answered NOT_MASTER. Does nothing if there is

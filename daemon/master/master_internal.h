@@ -53,6 +53,7 @@ struct lease {
 	bool keeps_nodes;  /* it may have made ephemeral nodes without a handle, by a multi */
 	bool marked;       /* a mark may be in the log: see sessions/marks.c */
 	bool unmark_proposed;
+	bool has_returned; /* this master has accepted a request of it */
 	bool is_guest;
 	bool is_gateway; /* it has sent this master a Renew */
 	/* Quota of its client; NULL: the client has not come to this master yet. */
@@ -115,6 +116,7 @@ struct master {
 	const struct cell *cell;
 	bool serving;
 	struct epoch epoch;
+	struct wire_bookmark bookmark; /* of the state: see sessions/rollback.c */
 	struct replica_id leader;
 	int64_t leader_heard_ns; /* when this replica last heard from it; on the host's clock */
 
@@ -179,6 +181,8 @@ struct inbound {
 	struct open_handle *handle; /* handle of its token */
 	const struct node *node;    /* node of that handle */
 	struct bytes path;          /* path in the cell that it is about; for the audit */
+	/* Of a KeepAlive that has waited for the mastership; NULL: see the request. */
+	const struct client_past *past;
 };
 
 /* ---- dispatch.c: the checks that all requests share */

@@ -110,6 +110,7 @@ void zk_visit_call(struct zookeeper_client *c, struct zk_request *q, struct requ
 	snprintf(command, sizeof(command), "ZooKeeper client at port %u", c->port);
 	ret_call->kind = MESSAGE_VISIT;
 	ret_call->visit.guest = g.guest;
+	ret_call->visit.seen_revision = g.seen_zxid > 0 ? (uint64_t)g.seen_zxid : 0;
 	ret_call->visit.lease_ns = lease_of(&c->z->config, &g);
 	ret_call->visit.password = zk_request_copy(q, (struct bytes){c->password,
 								     sizeof(c->password)});

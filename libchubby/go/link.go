@@ -22,6 +22,7 @@ type link struct {
 	answers atomic.Uint64 // counts them, to tell a busy master from a silent one
 	woken   atomic.Int64  // the number of answers in the last message
 	queued  chan struct{} // wakes the writer
+	slot    uint64        // of the latest bookmark; only the reader uses it
 
 	mu      sync.Mutex
 	lastID  uint64
@@ -141,6 +142,10 @@ func (k *link) read(stream grpc.ClientStream, s *session) error {
 }
 
 func (k *link) deliver(envelope *pb.ServerEnvelope, s *session) {
+	if envelope.BookmarkSlot > k.slot {
+		k.slot = envelope.BookmarkSlot
+		s.noteBookmark(bookmark{k.slot, envelope.BookmarkMark})
+	}
 	if envelope.CallId == 0 {
 		s.pushed(k, envelope)
 		return

@@ -44,6 +44,7 @@ type session struct {
 	link       *link
 	id, epoch  uint64 // Only run writes these two.
 	leaseEnd   time.Duration
+	bookmark   bookmark
 	number     uint64   // of the last change
 	unanswered []uint64 // numbers of changes, in ascending order
 	locks      map[uint64]*Lock
@@ -361,6 +362,7 @@ func (s *session) keepAlive(immediate, newLink bool) *pb.ClientEnvelope {
 	request := &pb.KeepAliveRequest{Header: s.header(), Immediate: immediate}
 	if newLink {
 		request.CellId = s.cellID
+		request.BookmarkSlot, request.BookmarkMark = s.bookmark.slot, s.bookmark.mark
 		for number, l := range s.locks {
 			if l.given && l.ctx.Err() == nil {
 				request.Held = append(request.Held,
@@ -369,6 +371,18 @@ func (s *session) keepAlive(immediate, newLink bool) *pb.ClientEnvelope {
 		}
 	}
 	return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_KeepAlive{KeepAlive: request}}
+}
+
+// A bookmark identifies the latest state that an answer has shown. The next master refuses the
+// session if a rollback of the cell has lost that state.
+type bookmark struct{ slot, mark uint64 }
+
+func (s *session) noteBookmark(b bookmark) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if b.slot > s.bookmark.slot {
+		s.bookmark = b
+	}
 }
 
 // expect waits for an answer that a master gives at once. If the link is silent for too long, it

@@ -33,8 +33,10 @@ void keepalive_send(struct session *s, bool immediate)
 	session_header(s, &r);
 	r.keep_alive.immediate = immediate;
 	cache_ask(s, &r);
-	if (s->link_state == LINK_ATTACHING)
+	if (s->link_state == LINK_ATTACHING) {
 		r.cell_id = cell_known(s);
+		r.keep_alive.bookmark = s->bookmark;
+	}
 	s->keepalive_id = ++s->last_id;
 	s->keepalive_sent_ns = s->now_ns;
 	s->keepalive_immediate = immediate;

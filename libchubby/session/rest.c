@@ -39,6 +39,7 @@ void session_forget(struct session *s)
 {
 	s->id.n = 0;
 	s->epoch.n = 0;
+	s->bookmark = (struct wire_bookmark){0};
 	s->lease_end_ns = 0;
 	s->lease_told_ns = 0;
 	s->grace_until_ns = TIME_NEVER;

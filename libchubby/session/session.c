@@ -252,6 +252,8 @@ void session_message(struct session *s, int64_t now_ns, uint64_t link, uint64_t 
 	session_tick(s, now_ns);
 	if (s->link_state == LINK_NONE || s->link != link)
 		return;
+	if (r->bookmark.slot.n > s->bookmark.slot.n)
+		s->bookmark = r->bookmark;
 	if (call_id == 0) {
 		link_pushed(s, r);
 	} else if (s->closing && s->end_call_id != 0) {

@@ -158,6 +158,8 @@ struct session {
 	char reason_text[512];
 	struct session_id id;
 	struct epoch epoch;
+	/* The latest state that an answer has shown. The next master checks that it has it. */
+	struct wire_bookmark bookmark;
 	int64_t now_ns; /* of the last input */
 	int64_t lease_end_ns;
 	int64_t lease_told_ns; /* the rest of the lease when the master last told it */

@@ -170,6 +170,7 @@ enum error wire_encode_server_envelope(uint64_t call_id, const struct reply *r,
 		envelope.reply.grpc_status = refusal.grpc_status;
 		envelope.reply.cell_id = refusal.cell_id;
 		envelope.reply.cachable = refusal.cachable;
+		envelope.reply.bookmark = r->bookmark;
 		envelope.refusal = is_push(r->kind) ? ERROR_OK : r->error;
 	}
 	if (envelope.refusal == ERROR_OK && !has_envelope(r->kind) && !is_push(r->kind))

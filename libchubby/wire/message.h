@@ -241,6 +241,13 @@ struct wire_plan {
 	const struct wire_planned_member *members;
 };
 
+/* A point in the history of a cell, by which a master detects that a client has seen changes that
+ * a rollback has lost. All zero: none. */
+struct wire_bookmark {
+	struct slot slot;
+	uint64_t mark; /* checksum of the value that began the epoch of that slot */
+};
+
 struct request {
 	enum message_kind kind;
 	/* Never sent: the server fills in which client asks, and its address. Empty: not known. */
@@ -281,6 +288,7 @@ struct request {
 			const struct wire_held *held;
 			bool reads_cache, cache_ended;
 			uint64_t cache_hits, cache_misses;
+			struct wire_bookmark bookmark;
 		} keep_alive;
 		struct {
 			struct bytes path;
@@ -351,6 +359,7 @@ struct request {
 			struct bytes password;
 			int64_t lease_ns;
 			struct bytes host, command;
+			uint64_t seen_revision;
 		} visit;
 		struct {
 			uint32_t count;
@@ -590,6 +599,7 @@ struct reply {
 	bool cachable; /* OK or NOT_FOUND: the client may keep a copy of this answer */
 	/* OK: the revision, if the reply has one. */
 	uint64_t revision;
+	struct wire_bookmark bookmark; /* also of refusals; sent only in envelopes */
 
 	union {
 		struct {

@@ -381,5 +381,7 @@ static const struct field server_envelope_rows[] = {
 	BODY(renew, MESSAGE_RENEW),
 	BODY(change, MESSAGE_CHANGE),
 	BODY(look, MESSAGE_LOOK),
+	U64(ServerEnvelope, bookmark_slot, server_envelope, reply.bookmark.slot),
+	FIXED64(ServerEnvelope, bookmark_mark, server_envelope, reply.bookmark.mark),
 };
 const struct fields wire_server_envelope = FIELDS(server_envelope_rows);

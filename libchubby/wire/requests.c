@@ -60,6 +60,8 @@ static const struct field keep_alive_rows[] = {
 	U64(KeepAliveRequest, cache_hits, request, keep_alive.cache_hits),
 	U64(KeepAliveRequest, cache_misses, request, keep_alive.cache_misses),
 	BOOL(KeepAliveRequest, cache_ended, request, keep_alive.cache_ended),
+	U64(KeepAliveRequest, bookmark_slot, request, keep_alive.bookmark.slot),
+	FIXED64(KeepAliveRequest, bookmark_mark, request, keep_alive.bookmark.mark),
 };
 
 static const struct field end_session_rows[] = {
@@ -200,6 +202,7 @@ static const struct field visit_rows[] = {
 	MS_UP(VisitRequest, lease_ms, request, visit.lease_ns),
 	SHOWN(VisitRequest, host, request, visit.host, WIRE_TEXT_MAX_BYTES),
 	SHOWN(VisitRequest, command, request, visit.command, WIRE_TEXT_MAX_BYTES),
+	U64(VisitRequest, seen_revision, request, visit.seen_revision),
 };
 
 static const struct field renew_rows[] = {

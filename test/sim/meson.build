@@ -5,7 +5,7 @@ sim_sources = []
 foreach folder, names : {
   'world': ['clock', 'disk', 'disk_damage', 'distance', 'faults', 'host', 'host_life', 'host_serve',
     'mutant', 'net', 'pipe', 'profile', 'queue', 'restored', 'server', 'snapshot', 'unreached',
-    'work', 'world', 'wrong_state'],
+    'rollback', 'work', 'world', 'wrong_state'],
   'members': ['member_calls', 'members', 'operator', 'replace', 'transfers'],
   'apps': ['app', 'app_calls', 'app_life', 'app_multi', 'app_multi_done', 'cacher', 'client',
     'client_calls', 'visitors', 'watcher'],
@@ -79,6 +79,8 @@ test('sim-unheard-rollback', sim_exe, suite: 'sim', timeout: 120,
 # A distant master cannot keep up with its gateways, and must starve nobody.
 test('sim-overload', sim_exe, suite: 'sim', timeout: 240,
   args: ['--seeds', sanitized ? '1..2' : '1..8', '--profile', 'overload', '--distance', '200'])
+test('sim-rollback', sim_exe, suite: 'sim', timeout: 240,
+  args: ['--seeds', sanitized ? '1..4' : '1..16', '--profile', 'rollback'])
 # Checks that the same seed gives the same run.
 test('sim-replay', find_program(meson.current_source_dir() / 'replay'), args: [sim_exe],
   suite: 'sim', timeout: 240)

@@ -83,7 +83,8 @@ struct sim_profile {
 	bool masters_only;      /* each crash hits the master, and no other host */
 	bool replaces;          /* all members are replaced, one after the other: replace.c */
 	bool trims;
-	bool full; /* daemon/master and libchubby's session core as well: full.h */
+	bool rolls_all_back; /* rollback.h */
+	bool full;           /* daemon/master and libchubby's session core as well: full.h */
 	/* Clocks run beyond the bound: only what depends on no clock is checked. */
 	bool leases_void;
 };
@@ -483,6 +484,9 @@ struct world {
 	struct sim_scenario *scenario; /* borrowed; NULL: the seed alone decides */
 	uint64_t trace_hash, steps, elections, snapshots;
 	int64_t wall_earliest_ms; /* the earliest time that any wall clock showed */
+	/* rollback.h; borrowed while its faults last */
+	struct sim_rollback *rollback;
+	int64_t wall_error_ms;
 	uint64_t acked_at_calm;
 	int64_t settled_ns;
 	uint64_t applied_near_end; /* slots, at any replica: all must reach it before the end */
@@ -508,6 +512,8 @@ void sim_world_run(struct world *w, const struct sim_options *options, uint64_t 
  * if it is later than `limit_ns`. */
 void sim_world_begin(struct world *w, const struct sim_options *options, uint64_t seed);
 bool sim_world_step(struct world *w, int64_t limit_ns);
+/* Makes a world as sim_world_run() does, with its faults scheduled. */
+void sim_world_prepare(struct world *w, const struct sim_options *options, uint64_t seed);
 /* Stops the faults now; the run then ends at `options->until_ns`. */
 void sim_world_calm_schedule(struct world *w);
 void sim_world_release(struct world *w);

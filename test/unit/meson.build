@@ -180,6 +180,7 @@ unit_tests = {
     'record': [codec_dep, proto_dep, fixtures['wire']],
   },
   'engine': {
+    'clock_trust': [engine_dep],
     'engine': [simulated_cell],
     'engine_damage': [simulated_cell],
     'engine_distance': [simulated_cell],

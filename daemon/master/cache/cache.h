@@ -56,6 +56,9 @@ struct cache_reader {
 	bool is_ending;        /* an operator ends it: its lease is not extended */
 	bool has_ended;        /* its client has given the cache up */
 	uint64_t hits, misses;
+	/* Until it acknowledges this invalidation it may have copies from before a rollback;
+	 * 0: it has none. */
+	uint64_t doubted_number;
 };
 
 struct master_cache {
@@ -74,6 +77,7 @@ struct master_cache {
 	int64_t pass_ns; /* when some of them may go on */
 	uint64_t pass;
 
+	bool former_unknown;     /* a rollback may have removed cache leases from the log */
 	int64_t former_until_ns; /* leases of former masters may run until then; 0: they are over */
 	uint32_t unconfirmed;    /* sessions that may have such leases */
 	int64_t leases_until_ns; /* end of the last lease of this master */

@@ -169,9 +169,13 @@ void cache_begin(struct master *m, const struct moment *at)
 {
 	const struct cache_terms *terms = &cell_meta(m->cell)->cache;
 	struct master_cache *c = &m->cache;
+	const int64_t unknown_until_ns = m->config.started_ns + m->config.cache_limits.lease_ns;
 
 	/* The log says how long, not this replica's own settings (rule 13). */
 	c->former_until_ns = terms->lease_ns > 0 ? at->now_ns + terms->lease_ns : 0;
+	c->former_unknown = m->config.may_be_rolled_back && at->now_ns < unknown_until_ns;
+	if (c->former_unknown && c->former_until_ns < unknown_until_ns)
+		c->former_until_ns = unknown_until_ns;
 	c->review_ns = terms->lease_ns > 0 || terms->names.size > 0
 			       ? at->now_ns + m->config.cache_limits.review_ns
 			       : TIME_NEVER;

@@ -174,6 +174,8 @@ static void note_free(struct master *m, struct cache_note *note)
 
 void cache_acknowledged(struct master *m, struct lease *l, uint64_t number)
 {
+	if (number >= l->cache.doubted_number)
+		l->cache.doubted_number = 0;
 	while (l->cache.invalid != NULL && l->cache.invalid->number <= number) {
 		struct cache_note *note = l->cache.invalid;
 
@@ -203,12 +205,13 @@ void cache_invalidations_add(struct master *m, const struct lease *l, struct rep
 	struct wire_invalidation *all;
 	uint32_t count = 0;
 
-	if (note == NULL)
+	if (note == NULL && (l->cache.doubted_number == 0 || !l->cache.wants_lease))
 		return;
-	if (needs_everything_dropped(m, l)) {
+	if (note == NULL || l->cache.doubted_number != 0 || needs_everything_dropped(m, l)) {
 		all = output_alloc(m, sizeof(*all));
-		all[count++] = (struct wire_invalidation){.number = note->prev->number,
-							  .everything = true};
+		all[count++] = (struct wire_invalidation){
+			.number = note != NULL ? note->prev->number : l->cache.doubted_number,
+			.everything = true};
 	} else {
 		all = output_alloc(m, l->cache.invalid_count * sizeof(*all));
 		for (; note != NULL; note = note->next) {

@@ -164,6 +164,8 @@ bool former_leases_run(const struct master_cache *cache)
 
 bool former_leases_cover_names(const struct master *m, struct bytes directory)
 {
+	if (m->cache.former_unknown)
+		return true;
 	return has_bit(cell_meta(m->cell)->cache.names, cached_names_bit(directory));
 }
 
@@ -187,6 +189,7 @@ void former_leases_check(struct master *m, int64_t now_ns)
 {
 	bool all_are_back = m->takeover.phase != TAKEOVER_SESSIONS && m->cache.unconfirmed == 0;
 
+	all_are_back = all_are_back && !m->cache.former_unknown;
 	if (!former_leases_run(&m->cache) || (now_ns < m->cache.former_until_ns && !all_are_back))
 		return;
 	m->cache.former_until_ns = 0;

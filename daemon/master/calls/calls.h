@@ -61,6 +61,14 @@ enum call_state {
 	CALL_STATE_END,
 };
 
+/* What a KeepAlive says about the history that its client has seen: see sessions/rollback.c. */
+struct client_past {
+	struct wire_bookmark bookmark;
+	struct epoch epoch;
+	bool is_attaching; /* it names the cell's id, as libraries do on a new stream */
+	bool has_used_cache;
+};
+
 /* A call that is not answered yet. Owned by the table in struct master. */
 struct open_call {
 	enum call_state state; /* set by call_move() only */
@@ -92,6 +100,7 @@ struct open_call {
 			struct bytes principal, from; /* owned, in one block */
 			struct wire_held *held;       /* the locks that it names; owned */
 			uint32_t held_count;
+			struct client_past past;
 		} seeker;
 		struct {
 			struct multi_acquire *acquired; /* owned */

@@ -6,6 +6,15 @@
 #include "wire/path.h"
 #include "wire/sequencer.h"
 
+/* A client must keep its bookmark until a master has checked it. So answers that come before a
+ * session is attached carry none. */
+static bool takes_bookmark(const struct reply *r)
+{
+	if (r->kind == MESSAGE_KEEP_ALIVE || r->kind == MESSAGE_CREATE_SESSION)
+		return r->error == ERROR_OK;
+	return r->kind != MESSAGE_FIND_MASTER;
+}
+
 void reply_with(struct master *m, struct call_id call, bool needs_lease, const struct reply *r)
 {
 	audit_reply(m, r);
@@ -13,6 +22,8 @@ void reply_with(struct master *m, struct call_id call, bool needs_lease, const s
 		return;
 	GROW(m->out.replies, m->out.reply_count, m->out.reply_capacity);
 	m->out.replies[m->out.reply_count++] = (struct master_reply){call, needs_lease, *r};
+	if (m->serving && takes_bookmark(r))
+		m->out.replies[m->out.reply_count - 1].reply.bookmark = m->bookmark;
 }
 
 void reply_error(struct master *m, struct call_id call, enum message_kind kind, enum error error,
@@ -36,6 +47,7 @@ void push_to(struct master *m, struct stream_id stream, const struct reply *r)
 	GROW(m->out.pushes, m->out.push_count, m->out.push_capacity);
 	m->out.pushes[m->out.push_count++] = (struct master_push){
 		.stream = stream, .is_early = r->kind == MESSAGE_WATCH, .reply = *r};
+	m->out.pushes[m->out.push_count - 1].reply.bookmark = m->bookmark;
 }
 
 void output_proposal(struct master *m, const struct entry *e, uint32_t access_steps)

@@ -27,6 +27,14 @@ static void answer_no_guest(struct master *m, struct lease *gateway, struct call
 		reply_with(m, call, true, &none);
 }
 
+/* Returns whether the guest's client has seen changes that a rollback has lost. A revision from
+ * before the guest began is left over from an earlier session. */
+static bool has_seen_lost_revision(const struct master *m, const struct request *r)
+{
+	return r->visit.seen_revision > r->visit.guest &&
+	       changes_skipped(&m->changes, r->visit.seen_revision);
+}
+
 static bool may_take_over(struct master *m, struct inbound *in)
 {
 	const struct session *s = cell_guest(m->cell, in->node->instance,
@@ -37,7 +45,7 @@ static bool may_take_over(struct master *m, struct inbound *in)
 
 	if (s != NULL && !is_password(s->guest, in->r->visit.password))
 		audit_request(m, in, &denied);
-	else if (s != NULL && !s->ended)
+	else if (s != NULL && !s->ended && !has_seen_lost_revision(m, in->r))
 		return true;
 	answer_no_guest(m, in->lease, in->call);
 	return false;

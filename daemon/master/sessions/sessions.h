@@ -150,6 +150,14 @@ void streams_session_ended(struct master *m, struct session_id session);
  * pushes are lost, as they were before the master heard of the close. Returns the work. */
 uint32_t closed_stream_clear_some(struct master *m, struct stream *s);
 
+/* ---- rollback.c: detects clients that have seen a history that the cell has lost */
+struct client_past client_past_of(const struct request *keepalive);
+/* Returns false, and answers the KeepAlive, if its session must not continue. */
+bool rollback_admits(struct master *m, const struct inbound *in);
+/* Returns the answer to a FindMaster whose client has lost a master of that epoch. */
+struct reply rollback_invite(const struct master *m, const struct moment *at, struct epoch lost,
+			     const struct reply *answer);
+
 /* ---- lost_locks.c: notifies holders that they lost their lock */
 /* Returns why the request takes grants away; the caller frees it. */
 char *revocation_text(const struct request *r);

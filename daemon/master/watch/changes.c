@@ -105,13 +105,18 @@ void changes_skip(struct changes *c, uint64_t first, uint64_t end)
 	*oldest = (struct changes_gap){first, end};
 }
 
-bool changes_had_revision(const struct changes *c, uint64_t revision)
+bool changes_skipped(const struct changes *c, uint64_t revision)
 {
 	for (uint32_t i = 0; i < c->gap_count && i < CHANGES_GAPS_MAX; i++) {
 		if (revision >= c->gaps[i].first && revision < c->gaps[i].end)
-			return false;
+			return true;
 	}
-	return revision >= c->own_since;
+	return false;
+}
+
+bool changes_had_revision(const struct changes *c, uint64_t revision)
+{
+	return !changes_skipped(c, revision) && revision >= c->own_since;
 }
 
 uint64_t changes_after(const struct changes *c, uint64_t revision)

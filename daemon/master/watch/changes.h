@@ -75,6 +75,8 @@ const struct change *change_at(const struct changes *c, uint64_t number);
  * client that names another one may have seen a past that this cell never had: that of the cell
  * from whose backup it was restored, or its own before all its disks went back. */
 bool changes_had_revision(const struct changes *c, uint64_t revision);
+/* Returns whether an election is known to have skipped the revision. */
+bool changes_skipped(const struct changes *c, uint64_t revision);
 /* Returns the number of the first change above that revision. */
 uint64_t changes_after(const struct changes *c, uint64_t revision);
 /* Returns a revision all of whose changes stand before that number; 0: none is known. It is the

@@ -3,6 +3,7 @@
 #include "apps/watcher.h"
 #include "gateways/gateways.h"
 #include "scenario/scenario.h"
+#include "world/rollback.h"
 
 #include <string.h>
 
@@ -123,6 +124,8 @@ static int64_t actions_carry_out(struct world *w, struct sim_app *a)
 	for (uint32_t i = 0; i < count && !w->failed; i++) {
 		const struct session_action *action = &actions[i];
 
+		if (w->rollback != NULL && sim_rollback_intercepts(w, a, action))
+			continue;
 		switch (action->kind) {
 		case SESSION_ASK:
 		case SESSION_CONNECT:

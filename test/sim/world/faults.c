@@ -67,8 +67,9 @@ static int64_t mean_of(const struct world *w, enum sim_fault fault)
 	case FAULT_TRANSFER:
 		return p->transfer_mean_ns;
 	case FAULT_CLOCK:
-	case FAULT_WALL:
 		return CLOCK_MEAN_NS;
+	case FAULT_WALL:
+		return p->rolls_all_back ? 0 : CLOCK_MEAN_NS;
 	case FAULT_COUNT:
 		break;
 	}

@@ -3,6 +3,7 @@
 #include "members/members.h"
 #include "world/disk_damage.h"
 #include "world/restored.h"
+#include "world/rollback.h"
 #include "world/wrong_state.h"
 
 #include <stdio.h>
@@ -134,6 +135,8 @@ void sim_host_start(struct host *h)
 	h->storage_failed = false;
 	h->epoch.n = 0;
 	h->wall_offset_ms = INT64_C(1700000000000) + rng_between(&w->host_rng, -3600000, 3600000);
+	if (w->options->profile->rolls_all_back)
+		sim_rollback_set_clock(h);
 	sim_hash(w, h->index, h->process, h->disk.newest.n);
 	sim_trace(w,
 		  "r%u starts, life %u: promised %llu.%u, state %llu, chosen %llu, newest %llu%s",

@@ -70,6 +70,14 @@ static const struct sim_profile profiles[] = {
 		.drift_ppm = DRIFT_PPM_DEFAULT,
 	},
 	{
+		/* All disks are rolled back under live clients, and later all wall clocks jump. */
+		.name = "rollback",
+		.delay_max_ns = 3 * NS_PER_MS, .sync_max_ns = 5 * NS_PER_MS,
+		.crash_mean_ns = 10 * NS_PER_S, .resign_mean_ns = 15 * NS_PER_S,
+		.drift_ppm = 100, .masters_only = true, .rolls_all_back = true, .trims = true,
+		.full = true, SEVERAL,
+	},
+	{
 		/* Damaged disks, a minority of them: flipped bits, unreadable sectors, no space. */
 		.name = "rot",
 		.loss_ppm = 20000, .duplicate_ppm = 10000, .slow_ppm = 5000,

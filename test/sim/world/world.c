@@ -4,6 +4,7 @@
 #include "members/members.h"
 #include "scenario/scenario.h"
 #include "world/restored.h"
+#include "world/rollback.h"
 #include "world/unreached.h"
 #include "world/wrong_state.h"
 
@@ -301,7 +302,7 @@ void sim_world_begin(struct world *w, const struct sim_options *options, uint64_
 	/* A cell that has lost power waits for all its members: none may be gone for good. And a
 	 * replica that gives up its state rebuilds it from its log, which begins later where
 	 * members change. */
-	w->changes = options->profile->power_cut_ppm == 0 &&
+	w->changes = options->profile->power_cut_ppm == 0 && !options->profile->rolls_all_back &&
 		     options->profile->wrong_state_mean_ns == 0 && options->spares > 0 &&
 		     (scenario != NULL || rng_chance(&w->member_rng, CHANGES_PPM) ||
 		      options->profile->replaces);
@@ -355,13 +356,13 @@ void sim_world_calm_schedule(struct world *w)
 					.kind = EVENT_NEAR_END});
 }
 
-void sim_world_run(struct world *w, const struct sim_options *options, uint64_t seed)
+void sim_world_prepare(struct world *w, const struct sim_options *options, uint64_t seed)
 {
 	sim_world_begin(w, options, seed);
 	keep_slots_draw(w, seed);
 	w->stretched = *options;
 	w->stretched.until_ns = sim_stretched(w, options->until_ns);
-	w->options = options = &w->stretched;
+	w->options = &w->stretched;
 	sim_trace(w, "%u sites, up to %lld ms apart; lease %lld ms; keep-slots %lld",
 		  w->distance.sites, (long long)(w->distance.longest_ns / NS_PER_MS),
 		  (long long)(w->distance.lease_ns / NS_PER_MS), (long long)w->keep_slots);
@@ -371,6 +372,14 @@ void sim_world_run(struct world *w, const struct sim_options *options, uint64_t 
 		sim_operator_begin(w);
 	sim_backup_schedule(w);
 	sim_push(w, &(struct sim_event){.at_ns = 0, .kind = EVENT_PROBE});
+}
+
+void sim_world_run(struct world *w, const struct sim_options *options, uint64_t seed)
+{
+	sim_world_prepare(w, options, seed);
+	if (options->profile->rolls_all_back)
+		sim_rollback_play(w, options);
+	options = w->options;
 	while (!w->failed && w->undetectable == 0 && sim_world_step(w, options->until_ns))
 		;
 	/* A change of members may come into force at the last moment: its master must then be

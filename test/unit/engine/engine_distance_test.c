@@ -1,6 +1,7 @@
 /* engine: replicas that are far apart, and the clocks of their machines. */
 #include "simulated_cell.h"
 
+#include "engine/clock_trust.h"
 #include "engine/distance.h"
 
 #define YEAR_MS (INT64_C(365) * 86400 * 1000)
@@ -151,10 +152,13 @@ static void one_wrong_clock_decides_nothing(void **state)
 		for (uint32_t i = 0; i < 3; i++)
 			c->replicas[i].host->wall_offset_ms += right_ms -
 							       now(&c->replicas[i]).wall_unix_ms;
+		run(c, CLOCK_DISTRUST_NS);
 		(void)seconds_of_an_election(c);
 		c->replicas[trial % 3].host->wall_offset_ms += trial < 3 ? 200 * YEAR_MS
 									 : -50 * YEAR_MS;
-		assert_in_range(seconds_of_an_election(c), 2, 5);
+		/* By then the replica trusts its wrong clock. */
+		run(c, CLOCK_DISTRUST_NS);
+		assert_in_range(seconds_of_an_election(c) - CLOCK_DISTRUST_NS / NS_PER_S, 2, 5);
 		release(c);
 	}
 }

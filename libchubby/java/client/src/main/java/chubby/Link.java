@@ -57,6 +57,8 @@ final class Link {
 
     final String address;
     Consumer<ServerEnvelope> onPush = push -> { };
+    /** Sees each answer and push before it is handled. */
+    Consumer<ServerEnvelope> onEnvelope = envelope -> { };
     /** Hears why the stream has ended, unless {@link #close} ended it. */
     Consumer<Wire.Error> onEnd;
 
@@ -133,6 +135,9 @@ final class Link {
     }
 
     private void received(ServerEnvelope envelope) {
+        if (!isClosed) {
+            onEnvelope.accept(envelope);
+        }
         Consumer<ServerEnvelope> onAnswer = unanswered.remove(envelope.getCallId());
         if (onAnswer != null) {
             onAnswer.accept(envelope);

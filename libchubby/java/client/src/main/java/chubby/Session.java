@@ -48,6 +48,9 @@ final class Session {
 
     private final long leaseMs;
     private long id;
+    /** The latest state that an answer has shown. The next master checks that it has it. */
+    private long bookmarkSlot;
+    private long bookmarkMark;
     private Link link;
     private String lastAddress;
     /** The address that the last master gave as its own. */
@@ -238,6 +241,7 @@ final class Session {
         if (!isReady) {
             // The news of a lost lock may have been lost with the old link.
             handles.values().forEach(handle -> handle.nameIfHeld(request));
+            request.setBookmarkSlot(bookmarkSlot).setBookmarkMark(bookmarkMark);
         }
         expectAnswer(Math.min(SILENCE_MS, leaseMs / 4));
         link.send(ClientEnvelope.newBuilder().setKeepAlive(request), answer -> {
@@ -273,6 +277,13 @@ final class Session {
         }
     }
 
+    private void noteBookmark(ServerEnvelope envelope) {
+        if (envelope.getBookmarkSlot() > bookmarkSlot) {
+            bookmarkSlot = envelope.getBookmarkSlot();
+            bookmarkMark = envelope.getBookmarkMark();
+        }
+    }
+
     private void pushed(ServerEnvelope push) {
         push.getWatch().getEventsList().forEach(this::heard);
         Wire.WaitEnded wait = push.getWaitEnded();
@@ -304,6 +315,7 @@ final class Session {
         closeLink();
         link = found;
         link.onPush = this::pushed;
+        link.onEnvelope = this::noteBookmark;
         link.onEnd = this::dropLink;
         lastAddress = link.address;
         masterAddress = reply.getAddress();
