@@ -150,6 +150,7 @@ cell_tests = [
   ['reload',           'cell',    120, ''],
   ['retries',          'cell',   1200, ''],
   ['refusal',          'cell',    240, 'clock_shim worker'],
+  ['rollback',         'cell',    400, 'cacher clock_shim'],
   ['scale',            'cell',    300, 'bench_fill'],
   ['scripts',          'cell',    120, 'told'],
   ['security',         'cell',    180, ''],

@@ -16,7 +16,7 @@ import subprocess
 import time
 
 from clients import CLIENTS
-from lib import cases
+from lib import cases, rollback
 from lib import cell as cells
 from lib.cases import bound, case, long_case, option
 from scene import ANSWER_S, PATH, Scene, never
@@ -260,6 +260,24 @@ def revoked_unheard(command):
         s.mend()
         d.expect("a", "lost", bound(USUAL_S / 2))
         never(d.holds("a"), "a lost lock counts as held")
+
+
+@case
+def rolled_back(command):
+    """a client that saw changes that a rollback has lost loses its locks, and can lock again"""
+    if option("client", "python").endswith("-example"):
+        raise cases.Skipped("the examples make unary calls, which carry no bookmarks")
+    with playing(command, LONGEST_S) as (s, d):
+        d.lock("a")
+        rollback.take_snapshot(s.cell)
+        d.lock("b", PATH + "-other")
+        d.unlock("b")
+        rollback.roll_back(s.cell)
+        s.cell.start(1)
+        d.expect("a", "lost", bound(USUAL_S))
+        never(d.holds("a"), "a lost lock counts as held")
+        d.unlock("a")
+        assert [d.lock("c", PATH + "-other")] == s.tokens(PATH + "-other")
 
 
 @case

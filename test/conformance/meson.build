@@ -19,7 +19,7 @@ example_cases = ['silent_master', 'forgotten_connection', 'short_outage', 'cut_o
 # Each case starts a JVM, which is expensive. So by day Java plays half of them.
 java_cases = ['silent_master', 'long_outage', 'cut_off', 'paused_waiter', 'stale_grant',
   'sleeping_machine', 'revoked_unheard', 'lost_grant', 'each_answer_lost',
-  'cancel_after_lost_grant', 'many_locks', 'many_waiters']
+  'cancel_after_lost_grant', 'many_locks', 'many_waiters', 'rolled_back']
 
 foreach client, needs : conformance_clients
   words = [cell_run, files('conformance_test.py'), '--client', client]

@@ -2,6 +2,8 @@
  * Wrong clocks for a test: loaded before the C library (LD_PRELOAD) into a program.
  *
  *   CLOCK_SHIM_WALL_S         the wall clock, in seconds since 1970
+ *   CLOCK_SHIM_AHEAD_FILE     a file with the seconds by which the wall clock is ahead, as an
+ *                             int32_t. A test overwrites it to make the clock jump
  *   CLOCK_SHIM_STILL          if set, all clocks but the wall's stand still
  *   CLOCK_SHIM_STEER_PPM      how much faster than the hardware's counter the system's clock runs,
  *                             its timers too, as when NTP steers it
@@ -10,10 +12,12 @@
  *                             timers that go on meanwhile ring
  */
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
+#include <sys/mman.h>
 #include <sys/syscall.h>
 #include <sys/timerfd.h>
 #include <time.h>
@@ -29,6 +33,7 @@
 
 static int64_t started_ns, wall_s = -1, steer_ppm, steer_from_ns, suspend_at_ns = INT64_MAX;
 static int still;
+static const volatile int32_t *wall_ahead_s;
 static char goes_on[DESCRIPTORS_MAX]; /* a timer on a clock that goes on in a suspension */
 
 static int64_t real_ns(clockid_t which)
@@ -46,10 +51,23 @@ static int64_t number(const char *name, int64_t otherwise)
 	return text != NULL ? strtoll(text, NULL, 10) : otherwise;
 }
 
+static void ahead_file_map(const char *path)
+{
+	const int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+	wall_ahead_s = mmap(NULL, sizeof(*wall_ahead_s), PROT_READ, MAP_SHARED, fd, 0);
+	if (wall_ahead_s == MAP_FAILED)
+		abort();
+	close(fd);
+}
+
 __attribute__((constructor)) static void begin(void)
 {
 	int64_t after_s = number("CLOCK_SHIM_SUSPEND_AFTER_S", -1);
+	const char *ahead_file = getenv("CLOCK_SHIM_AHEAD_FILE");
 
+	if (ahead_file != NULL)
+		ahead_file_map(ahead_file);
 	started_ns = real_ns(CLOCK_MONOTONIC_RAW);
 	wall_s = number("CLOCK_SHIM_WALL_S", -1);
 	still = getenv("CLOCK_SHIM_STILL") != NULL;
@@ -75,6 +93,8 @@ SHIM int clock_gettime(clockid_t which, struct timespec *ret_time)
 		*ret_time = (struct timespec){.tv_sec = wall_s}; /* too far for nanoseconds */
 		return 0;
 	}
+	if (which == CLOCK_REALTIME && wall_ahead_s != NULL)
+		ns += *wall_ahead_s * NS_PER_S;
 	if (which == CLOCK_BOOTTIME || which == CLOCK_MONOTONIC)
 		ns += ahead_ns();
 	if (which == CLOCK_BOOTTIME && real_ns(CLOCK_MONOTONIC_RAW) >= suspend_at_ns)
