@@ -41,6 +41,13 @@ foreach without : ['highest=0', 'deducts=0']
     args: ['-c', '"$0" "$@"; test $? -eq 1', moves_model, without], suite: 'sim', timeout: 120)
 endforeach
 
+stall_model = executable('stall', 'stall.c', 'search.c')
+test('model-stall', stall_model, suite: 'sim', timeout: 120)
+foreach without : ['leaves=0', 'backs=0', 'oldest=0', 'doubles=0', 'disks=0', 'quorum=0']
+  test('model-stall-' + without, find_program('sh'),
+    args: ['-c', '"$0" "$@"; test $? -eq 1', stall_model, without], suite: 'sim', timeout: 120)
+endforeach
+
 slots_model = executable('slots', 'slots.c', 'search.c')
 test('model-slots', slots_model, suite: 'sim', timeout: 120)
 foreach without : ['closes=0', 'counts=0', 'rereads=0', 'waits=0', 'guards=0']
