@@ -60,6 +60,8 @@ struct codec_gossip {
 	uint64_t contradiction;         /* slot for which it found two chosen values; 0: none */
 	struct incarnation incarnation; /* incarnation of its disk, if it found such a slot */
 	int64_t sent_ns, echo_ns;       /* see engine/distance.h; 0: not told */
+	int64_t write_ns;               /* its paxos_write_ns(); 0: not told */
+	int64_t quorum_round_trip_ns;   /* to its nearest quorum; 0: not known */
 	struct codec_position position;
 	int64_t wall_unix_ms; /* its wall clock; 0: not told */
 	/* See engine/clock_trust.h; 0: its wall clock is trusted. */

@@ -60,6 +60,8 @@ static const struct field message_rows[] = {
 	FIXED64(PaxosMessage, checksum, message_wire, message.checksum),
 	I64(PaxosMessage, wall_unix_ms, message_wire, message.wall_unix_ms),
 	BOOL(PaxosMessage, declines, message_wire, message.declines),
+	U64(PaxosMessage, bound, message_wire, message.bound),
+	I64(PaxosMessage, write_ns, message_wire, message.write_ns),
 };
 const struct fields codec_message = FIELDS(message_rows);
 
@@ -105,6 +107,8 @@ static const struct field gossip_rows[] = {
 	I64(Gossip, echo_ns, codec_gossip, echo_ns),
 	I64(Gossip, wall_unix_ms, codec_gossip, wall_unix_ms),
 	MESSAGE(Gossip, position, codec_gossip, position, &position_fields),
+	I64(Gossip, write_ns, codec_gossip, write_ns),
+	I64(Gossip, quorum_round_trip_ns, codec_gossip, quorum_round_trip_ns),
 	I64(Gossip, wall_jump_ms, codec_gossip, wall_jump_ms),
 	I64(Gossip, wall_distrust_ms, codec_gossip, wall_distrust_ms),
 	BOOL(Gossip, referred, codec_gossip, referred),

@@ -53,22 +53,6 @@ bool distance_is_steady(const struct distance *d)
 	return d->period_count == DISTANCE_PERIODS;
 }
 
-bool distance_holds_up(struct distance *d, int64_t now_ns, size_t size_bytes)
-{
-	const int64_t round_trip_ns = distance_round_trip_ns(d);
-
-	if (round_trip_ns < PAXOS_DISTANT_NS)
-		return false;
-	if (now_ns - d->sent_since_ns >= round_trip_ns) {
-		d->sent_since_ns = now_ns;
-		d->sent_bytes = 0;
-	}
-	if (d->sent_bytes + size_bytes > PAXOS_BULK_BYTES)
-		return true;
-	d->sent_bytes += size_bytes;
-	return false;
-}
-
 int64_t distance_limit_ns(int64_t lease_ns, int64_t heartbeat_ns)
 {
 	return lease_ns - 2 * heartbeat_ns;

@@ -19,9 +19,6 @@ struct distance {
 	int64_t period_ns;     /* when the newest period began */
 	uint32_t period_count;
 	int64_t shortest_ns[DISTANCE_PERIODS]; /* of each period, the newest first */
-	/* Values that were sent beside the heartbeats since that time. */
-	size_t sent_bytes;
-	int64_t sent_since_ns;
 };
 
 /* Fills in the times of a gossip to this peer. */
@@ -33,10 +30,6 @@ void distance_heard(struct distance *d, int64_t started_ns, int64_t now_ns,
 int64_t distance_round_trip_ns(const struct distance *d);
 /* Returns whether the round trip was measured for long enough to report it as a problem. */
 bool distance_is_steady(const struct distance *d);
-
-/* Returns whether so many bytes of values would hold up the heartbeats behind them, since TCP
- * cannot send them to this peer in one round trip. Otherwise they count as sent. */
-bool distance_holds_up(struct distance *d, int64_t now_ns, size_t size_bytes);
 
 /* Returns the longest round trip over which a master keeps its lease although one heartbeat is
  * late. */

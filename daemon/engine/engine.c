@@ -7,7 +7,7 @@
 
 #include "wire/path.h"
 
-/* Age of its oldest unfinished write at which a master steps down. */
+/* Age of its oldest unfinished write at which a master steps down, if other disks are faster. */
 #define STALL_NS (1 * NS_PER_S)
 /* Time for which a replica whose disk failed leaves mastership to others. */
 #define STAND_BACK_NS (30 * NS_PER_S)
@@ -407,6 +407,7 @@ void engine_tick(struct engine *e, struct engine_time at)
 		e->gossip_at_ns = at.now_ns + GOSSIP_EVERY_NS;
 		e->gossip_state = engine_state(e);
 		notice_update(e, at.now_ns);
+		placement_check(e, at);
 		engine_gossip(e, at);
 		consistency_check(e, at.now_ns);
 		e->status_changed = true;

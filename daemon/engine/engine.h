@@ -229,7 +229,7 @@ struct engine_job {
 	struct replica_id peer;
 	struct slot from, through;
 	struct slot above, trimmed;
-	size_t size_bytes;              /* READ_SNAPSHOT: of the piece, at most */
+	size_t size_bytes;              /* READ_LOG, READ_SNAPSHOT: how much to read */
 	struct codec_snapshot snapshot; /* TAKE: the piece with its data */
 };
 
@@ -276,9 +276,6 @@ struct engine_output {
 	} applied;
 };
 
-/* Returns whether a message of the output is to go over the connection for long messages, since it
- * would hold up the heartbeats to a distant peer. The host asks once for each message. */
-bool engine_message_is_long(struct engine *e, const struct paxos_envelope *m);
 /* Takes the output after each event: answers, and what else follows at once. NULL: nothing is
  * left. */
 const struct engine_output *engine_answers(struct engine *e, struct engine_time at);

@@ -10,6 +10,7 @@
  *   clock_trust.c    distrusts a wall clock that has jumped
  *   epoch_clock.c    the time by which a new epoch raises the revision
  *   distance.c       the round trip to a peer
+ *   placement.c      a master that is too distant for its lease hands over
  *   notice.c         problems that a person should look at
  *   consistency.c    compares the states of the replicas
  *   member_list.c    the members of the cell, and their addresses
@@ -81,6 +82,7 @@ struct snapshot_fetch {
 	uint64_t size_bytes;         /* taken so far */
 	bool taking;                 /* the host stores a piece, perhaps of an earlier fetch */
 	uint32_t piece_bytes;        /* size of the pieces that it asks for */
+	int64_t began_ns;
 	int64_t asked_ns;
 	int64_t ask_at_ns;
 	int64_t give_up_ns;
@@ -189,12 +191,14 @@ struct engine {
 	bool restart;
 	char trouble[TROUBLE_BYTES]; /* why it takes no part; empty: paxos knows */
 	enum wire_trouble trouble_kind, notice_kind;
-	char notice[TROUBLE_BYTES];  /* set by the host; empty: nothing */
-	char hidden[TROUBLE_BYTES];  /* why the others do not find it; empty: they may */
-	bool majority_lost;          /* a majority of the replicas lost its memory, as they say */
-	char too_far[TROUBLE_BYTES]; /* why its lease is too short for the distance; or empty */
-	int64_t lease_needed_ns;     /* ... the lease that would do */
-	int64_t round_trip_ns;       /* the longest one to a peer; at most the lease */
+	char notice[TROUBLE_BYTES];   /* set by the host; empty: nothing */
+	char hidden[TROUBLE_BYTES];   /* why the others do not find it; empty: they may */
+	bool majority_lost;           /* a majority of the replicas lost its memory, as they say */
+	char too_far[TROUBLE_BYTES];  /* why its lease is too short for the distance; or empty */
+	int64_t lease_needed_ns;      /* ... the lease that would do */
+	int64_t round_trip_ns;        /* the longest one to a peer; at most the lease */
+	int64_t quorum_round_trip_ns; /* to its nearest quorum; 0: not known */
+	int64_t misplaced_ns; /* since when another replica is better placed to lead; 0: none is */
 	int64_t started_ns;
 	int64_t stop_at_ns;
 	struct save_schedule save_schedule;
@@ -221,7 +225,6 @@ struct engine {
 	/* The output. What gathers in the arrays is given out with the next output, and dropped at
 	 * the call after it. */
 	struct engine_output out;
-	int64_t messages_ns; /* when its messages were made */
 	bool given;
 	bool master_given; /* the master's output was given as well */
 	uint32_t note_count, note_capacity;
@@ -332,8 +335,13 @@ struct bytes engine_address(const struct engine *e, const struct engine_member *
 uint32_t engine_servers(const struct engine *e, struct master_server ret_servers[MEMBERS_MAX]);
 /* Updates the peers after the member list changed. */
 void engine_peers_update(struct engine *e);
+/* Returns whether nothing should wait for the peer: it is disconnected, or has missed a gossip. */
+bool engine_peer_is_absent(const struct engine *e, const struct engine_peer *p, int64_t now_ns);
 void engine_gossip(struct engine *e, struct engine_time at);
 void engine_serve_log(struct engine *e, const struct paxos_serve *serve);
+
+/* ---- placement.c */
+void placement_check(struct engine *e, struct engine_time at);
 
 /* ---- consistency.c */
 /* Tells that a whole slot is applied. */

@@ -74,6 +74,7 @@ static void distance_check(struct engine *e, int64_t now_ns)
 	int64_t limit_ns = distance_limit_ns(e->config.lease_ns, e->config.heartbeat_ns);
 	bool was_too_far = e->too_far[0] != '\0';
 
+	e->quorum_round_trip_ns = round_trip_ns;
 	/* A round trip near the limit must not fill the log. */
 	if (p == NULL || round_trip_ns <= limit_ns - (was_too_far ? limit_ns / 10 : 0)) {
 		e->too_far[0] = '\0';

@@ -282,7 +282,6 @@ static bool paxos_take(struct engine *e, struct engine_time at)
 		chosen_add(e, out->chosen[i].slot, out->chosen[i].value);
 	e->out.message_count = out->message_count;
 	e->out.messages = out->messages;
-	e->messages_ns = at.now_ns;
 	e->out.write_count = out->write_count;
 	e->out.writes = out->writes;
 	e->out.elected = out->elected;

@@ -23,6 +23,23 @@ bool engine_peer_is_alive(const struct engine_peer *p, int64_t now_ns)
 	return p->connected && p->heard_ns != 0 && now_ns - p->heard_ns < ALIVE_WITHIN_NS;
 }
 
+bool engine_peer_is_absent(const struct engine *e, const struct engine_peer *p, int64_t now_ns)
+{
+	return !p->connected || now_ns - p->heard_ns > 2 * GOSSIP_EVERY_NS + e->round_trip_ns;
+}
+
+static void presence_update(struct engine *e, const struct engine_peer *p, int64_t now_ns)
+{
+	const uint32_t state = p->gossip.state;
+	const bool votes = state == WIRE_REPLICA_FOLLOWER || state == WIRE_REPLICA_CANDIDATE ||
+			   state == WIRE_REPLICA_MASTER;
+
+	if (engine_peer_is_absent(e, p, now_ns))
+		paxos_set_presence(e->paxos, p->replica, PAXOS_ABSENT);
+	else
+		paxos_set_presence(e->paxos, p->replica, votes ? PAXOS_ACTIVE : PAXOS_PASSIVE);
+}
+
 struct bytes engine_address(const struct engine *e, const struct engine_member *m)
 {
 	const char *told = NULL;
@@ -212,6 +229,8 @@ static void gossip_heard(struct engine *e, struct engine_time at, struct engine_
 	paxos_peer_knows(e->paxos, at.now_ns, p->replica, (struct slot){g->chosen});
 	p->gossip = *g;
 	p->told = true;
+	presence_update(e, p, at.now_ns);
+	paxos_set_peer_write(e->paxos, p->replica, g->write_ns);
 	distance_heard(&p->distance, e->started_ns, at.now_ns, g);
 	round_trip_update(e);
 	wall_clock_heard(e, at.now_ns, p);
@@ -287,6 +306,7 @@ void engine_peer_lost(struct engine *e, struct replica_id peer)
 	if (p == NULL)
 		return;
 	p->connected = false;
+	paxos_set_presence(e->paxos, peer, PAXOS_ABSENT);
 	snapshot_peer_lost(e, peer);
 }
 
@@ -309,6 +329,8 @@ void engine_gossip(struct engine *e, struct engine_time at)
 		.state = engine_state(e),
 		.version = bytes_of_text(e->config.version),
 		.format = ENGINE_FORMAT,
+		.write_ns = paxos_write_ns(e->paxos, at.now_ns),
+		.quorum_round_trip_ns = e->quorum_round_trip_ns,
 		.wall_unix_ms = at.wall_unix_ms,
 	};
 
@@ -325,19 +347,12 @@ void engine_gossip(struct engine *e, struct engine_time at)
 	if (e->config.advertise != NULL)
 		g.address = bytes_of_text(e->config.advertise);
 	for (uint32_t i = 0; i < e->peer_count; i++) {
+		presence_update(e, &e->peers[i], at.now_ns);
 		if (!e->peers[i].connected)
 			continue;
 		distance_tell(&e->peers[i].distance, at.now_ns, &g);
 		engine_peer_message(e, e->peers[i].replica, PEER_GOSSIP)->gossip = g;
 	}
-}
-
-bool engine_message_is_long(struct engine *e, const struct paxos_envelope *m)
-{
-	struct engine_peer *p = e->round_trip_ns >= PAXOS_DISTANT_NS ? engine_peer(e, m->to) : NULL;
-
-	return p != NULL && distance_holds_up(&p->distance, e->messages_ns,
-					      paxos_message_value_bytes(&m->message));
 }
 
 /* ---- serving the log ------------------------------------------------------------------------ */
@@ -364,6 +379,7 @@ void engine_serve_log(struct engine *e, const struct paxos_serve *serve)
 			      .peer = p->replica,
 			      .from = serve->from,
 			      .through = serve_through(serve),
+			      .size_bytes = serve->size_bytes,
 		      });
 }
 

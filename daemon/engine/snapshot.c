@@ -23,9 +23,10 @@
 /* Time after which a sender without a new enough snapshot is asked again: it saves its state about
  * this often. */
 #define SAVED_AGAIN_NS (1 * NS_PER_S)
-/* Longest wait for a piece: then another sender may do better. It is shorter than the five seconds
- * after which paxos names another sender. So that one is taken, not the silent one once more. */
+/* Longest wait for a piece: then another sender may do better. A sender may have to save its state
+ * first, which takes some writes. */
 #define GIVE_UP_NS (4 * NS_PER_S)
+#define GIVE_UP_WRITES 4
 /* Without a state: time until the next peer is asked for one, and time until peers are checked
  * again. */
 #define FETCH_STATE_NS (5 * NS_PER_S)
@@ -118,7 +119,8 @@ static void ask(struct engine *e, int64_t now_ns)
 
 static int64_t give_up_at(const struct engine *e, int64_t now_ns)
 {
-	return now_ns + GIVE_UP_NS + PAXOS_BULK_ROUND_TRIPS * e->round_trip_ns;
+	return now_ns + GIVE_UP_NS + PAXOS_BULK_ROUND_TRIPS * e->round_trip_ns +
+	       GIVE_UP_WRITES * paxos_quorum_write_ns(e->paxos);
 }
 
 /* Doubles the pieces while the distance decides how long one takes, and halves them when the speed
@@ -138,6 +140,7 @@ static void begin(struct engine *e, int64_t now_ns, struct replica_id from)
 {
 	e->fetch = (struct snapshot_fetch){
 		.from = from,
+		.began_ns = now_ns,
 		.taking = e->fetch.taking,
 		.piece_bytes = CODEC_SNAPSHOT_CHUNK_BYTES,
 		.give_up_ns = give_up_at(e, now_ns),
@@ -152,6 +155,26 @@ static void abandon(struct engine *e, const char *why)
 	engine_note(e, ENGINE_WARNING, "the snapshot from replica %u is abandoned: %s",
 		    e->fetch.from.n, why);
 	e->fetch = (struct snapshot_fetch){.taking = e->fetch.taking};
+}
+
+/* Gives up a snapshot whose sender has failed. Another sender is tried at once. */
+static void abandon_sender(struct engine *e, const char *why)
+{
+	if (e->paxos != NULL)
+		paxos_snapshot_failed(e->paxos, e->fetch.from);
+	e->state_due_ns = 0;
+	abandon(e, why);
+}
+
+/* Returns whether the sender is silent, while the cell needs this replica for an election. With a
+ * master it is better to wait a little than to start a large snapshot again. */
+static bool sender_is_gone(struct engine *e, int64_t now_ns)
+{
+	const struct engine_peer *p = engine_peer(e, e->fetch.from);
+
+	return p != NULL && engine_peer_is_absent(e, p, now_ns) &&
+	       now_ns - e->fetch.began_ns > 2 * GOSSIP_EVERY_NS &&
+	       paxos_leader(e->paxos, now_ns).n == 0;
 }
 
 void snapshot_wanted(struct engine *e, int64_t now_ns, struct replica_id from)
@@ -282,7 +305,7 @@ void snapshot_peer_connected(struct engine *e, int64_t now_ns, struct replica_id
 void snapshot_peer_lost(struct engine *e, struct replica_id peer)
 {
 	if (peer.n != 0 && replica_equal(e->fetch.from, peer))
-		abandon(e, "the connection broke");
+		abandon_sender(e, "the connection broke");
 }
 
 static int64_t state_due_ns(const struct engine *e)
@@ -298,8 +321,11 @@ void snapshot_tick(struct engine *e, int64_t now_ns)
 		fetch_state(e, now_ns);
 	if (f->from.n == 0 || f->taking)
 		return;
-	if (now_ns >= f->give_up_ns)
-		abandon(e, f->about.id == 0 ? "it has none to give" : "nothing came for a while");
+	if (sender_is_gone(e, now_ns))
+		abandon_sender(e, "the replica is silent");
+	else if (now_ns >= f->give_up_ns)
+		abandon_sender(e, f->about.id == 0 ? "it has none to give"
+						   : "nothing came for a while");
 	else if (now_ns >= f->ask_at_ns)
 		ask(e, now_ns);
 }

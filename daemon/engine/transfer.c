@@ -19,9 +19,10 @@
 #include <string.h>
 
 #define CHECK_EVERY_NS (5 * NS_PER_MS)
-/* Longest wait for the next master, beside some leases. */
+/* Longest wait for the next master, beside some leases and log writes. */
 #define ELECTION_WAIT_NS (5 * NS_PER_S)
 #define ELECTION_WAIT_LEASES 6
+#define ELECTION_WAIT_WRITES 6
 
 bool transfer_is_declined(struct engine *e, int64_t now_ns)
 {
@@ -237,7 +238,8 @@ static void yielded_tick(struct engine *e, int64_t now_ns)
 	struct replica_id to = t->request.transfer_master.to;
 
 	if (meta->epoch.n == t->epoch.n) {
-		if (now_ns >= t->give_up_ns)
+		if (now_ns >=
+		    t->give_up_ns + ELECTION_WAIT_WRITES * paxos_quorum_write_ns(e->paxos))
 			finish(e, member_refuse(e, ERROR_OUTCOME_UNKNOWN,
 						"replica %u has handed over, and knows of no new "
 						"master: see `chubby status`",

@@ -21,7 +21,7 @@ static void acceptor_refuse(struct paxos *p, uint32_t from, const struct paxos_m
 void acceptor_hold(struct paxos *p, struct ballot ballot)
 {
 	p->hold_ballot = ballot;
-	p->hold_until_ns = paxos_after(p, p->config.heartbeat_ns, 2);
+	p->hold_until_ns = paxos_after(p, p->config.heartbeat_ns + STAGGER_NS, 2);
 	if (!replica_equal(ballot.replica, p->config.self) && p->election_due_ns < p->hold_until_ns)
 		election_schedule(p, p->hold_until_ns);
 }
@@ -67,10 +67,13 @@ void acceptor_on_probe(struct paxos *p, uint32_t from, const struct paxos_messag
 }
 
 static struct paxos_message *tail_part(struct paxos *p, uint32_t to, uint64_t after,
-				       struct slot first, const struct paxos_message *like)
+				       struct slot first, const struct paxos_message *like,
+				       bool is_bulk)
 {
 	struct paxos_message *part = send_after(p, after, to, like->kind);
 
+	if (is_bulk)
+		send_as_bulk(part);
 	part->ballot = like->ballot;
 	part->promised = p->durable.promised;
 	part->granted = like->granted;
@@ -83,26 +86,33 @@ static struct paxos_message *tail_part(struct paxos *p, uint32_t to, uint64_t af
 
 /* Returns whether a long answer to the same request may still be under way. Further copies would
  * fill the connection. Otherwise notes that such an answer leaves now. */
-static bool tail_is_under_way(struct paxos *p, uint32_t to, const struct paxos_message *like)
+static bool tail_is_under_way(struct paxos *p, uint32_t to, uint64_t after, size_t size_bytes,
+			      const struct paxos_message *like)
 {
 	struct peer *peer = &p->peers[to];
+	const bool is_repeat = ballot_equal(peer->tail_ballot, like->ballot) &&
+			       peer->tail_sequence == like->sequence;
+	const bool is_held = is_repeat && p->persisted < peer->tail_write;
 
-	if (p->now_ns < peer->tail_until_ns && ballot_equal(peer->tail_ballot, like->ballot) &&
-	    peer->tail_sequence == like->sequence)
+	if (is_repeat && !is_held && p->now_ns < peer->tail_until_ns)
 		return true;
 	peer->tail_ballot = like->ballot;
 	peer->tail_sequence = like->sequence;
-	peer->tail_until_ns = p->now_ns + tail_transfer_ns(p);
-	return false;
+	peer->tail_write = after;
+	peer->tail_until_ns = p->now_ns + tail_transfer_ns(p, size_bytes);
+	return is_held;
 }
 
 void acceptor_send_tail(struct paxos *p, uint32_t to, uint64_t after, struct slot first,
 			const struct paxos_message *like)
 {
-	if (tail_is_under_way(p, to, like))
+	const size_t total_bytes = tail_bytes_from(p, first);
+	const bool is_bulk = total_bytes > PAXOS_BULK_BYTES;
+
+	if (is_bulk && tail_is_under_way(p, to, after, total_bytes, like))
 		return;
 
-	struct paxos_message *part = tail_part(p, to, after, first, like);
+	struct paxos_message *part = tail_part(p, to, after, first, like, is_bulk);
 	uint32_t capacity = 0;
 	uint32_t number = 0, found = 0;
 	uint64_t end = p->durable.chosen.n + TAIL_WINDOW;
@@ -118,7 +128,7 @@ void acceptor_send_tail(struct paxos *p, uint32_t to, uint64_t after, struct slo
 		size_t more_bytes = value_bytes(e->value).size;
 		if (part->accepted_count > 0 && size_bytes + more_bytes > PROMISE_PART_BYTES) {
 			struct slot last = part->accepted[part->accepted_count - 1].slot;
-			part = tail_part(p, to, after, slot_next(last), like);
+			part = tail_part(p, to, after, slot_next(last), like, is_bulk);
 			part->part = ++number;
 			capacity = 0;
 			size_bytes = 0;
@@ -212,6 +222,7 @@ static void acceptor_answer(struct paxos *p, uint64_t number, uint32_t from,
 	reply->sequence = m->sequence;
 	reply->slot = kind == PAXOS_ACCEPTED ? m->slot : p->persisted_chosen;
 	reply->declines = kind == PAXOS_HEARTBEAT_ACK && (p->declines || !election_is_willing(p));
+	reply->write_ns = kind == PAXOS_HEARTBEAT_ACK ? paxos_write_ns(p, p->now_ns) : 0;
 }
 
 void acceptor_on_heartbeat(struct paxos *p, uint32_t from, const struct paxos_message *m)
@@ -219,6 +230,7 @@ void acceptor_on_heartbeat(struct paxos *p, uint32_t from, const struct paxos_me
 	if (contradiction_in_watermark(p, from, m) || !acceptor_follow(p, from, m))
 		return;
 	acceptor_answer(p, 0, from, m, PAXOS_HEARTBEAT_ACK);
+	disk_test_if_suspect(p, m->write_ns);
 }
 
 void acceptor_on_accept(struct paxos *p, uint32_t from, const struct paxos_message *m)
@@ -274,6 +286,7 @@ void acceptor_on_release(struct paxos *p, uint32_t from, const struct paxos_mess
 	if (p->role == PAXOS_MASTER || !ballot_equal(p->durable.promised, m->ballot))
 		return;
 
+	stall_released(&p->stall, p->now_ns, m->part);
 	output_note_minor(p, "replica %u leaves mastership", (unsigned)member_id(p, from).n);
 	if (!replica_equal(m->successor, p->config.self)) {
 		if (p->role == PAXOS_FOLLOWER)

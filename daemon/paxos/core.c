@@ -142,8 +142,8 @@ static void paxos_init_timers(struct paxos *p)
 	p->master.lease_until_ns = LEASE_NONE;
 	p->master.queue_end = &p->master.queue_head;
 	p->master.queue_due_ns = TIME_NEVER;
-	p->learner.check_due_ns = TIME_NEVER;
-	p->learner.avoid_member = MEMBERS_MAX;
+	p->stall.since_ns = TIME_NEVER;
+	fetch_init(&p->fetch);
 	p->restart_until_ns = p->now_ns + p->durable.longest_lease_ns;
 	/* A disk that went back may have forgotten even the first lease that it granted. */
 	if (p->memory == PAXOS_MEMORY_UNSURE &&
@@ -224,7 +224,7 @@ void paxos_tick(struct paxos *p, int64_t now_ns)
 	if (!paxos_late(p) && storage_stalled(p))
 		election_stand_back(p, STAND_BACK_NS);
 
-	learner_tick(p);
+	fetch_tick(p);
 	if (p->role == PAXOS_UNVETTED)
 		vetting_tick(p);
 	else if (p->role == PAXOS_MASTER)
@@ -247,7 +247,7 @@ int64_t paxos_next_tick(const struct paxos *p)
 		due_ns = election_next_tick(p);
 	if ((p->role == PAXOS_FOLLOWER || p->role == PAXOS_CANDIDATE) && due_ns < p->late_until_ns)
 		due_ns = p->late_until_ns;
-	return time_earlier(due_ns, learner_next_tick(p));
+	return time_earlier(due_ns, fetch_next_tick(p));
 }
 
 void paxos_persisted(struct paxos *p, int64_t now_ns, uint64_t number)
@@ -259,6 +259,7 @@ void paxos_persisted(struct paxos *p, int64_t now_ns, uint64_t number)
 	/* A disk that took so long is not one to lead with, though it has finished now. */
 	if (!paxos_late(p) && storage_stalled(p))
 		election_stand_back(p, STAND_BACK_NS);
+	disk_measure(p);
 	p->persisted = number;
 	struct slot chosen = p->issued[number % WRITES_MAX].chosen;
 	if (p->persisted_chosen.n < chosen.n)
@@ -343,6 +344,7 @@ void paxos_peer_connected(struct paxos *p, int64_t now_ns, struct replica_id pee
 	/* The peer may have come back with another log. */
 	p->peers[member].compared = false;
 	p->peers[member].tail_until_ns = 0;
+	p->peers[member].flow = (struct flow){0};
 	vetting_ask(p, member);
 	if (p->role == PAXOS_CANDIDATE)
 		election_resend(p, member);

@@ -9,8 +9,19 @@
  * get a yes while a lease runs, and without a majority of yes no ballot is raised. A candidate
  * probes about once a heartbeat, which is sooner than a distant replica can answer. So a yes counts
  * for the time of a lease from the sending of its probe, unless a later answer takes it back.
+ *
+ * A candidate keeps the others from standing, so it gives up at a deadline. The deadline includes
+ * the time that a quorum of disks needs (disks.c), and doubles after each failed attempt.
  */
 #include "paxos_internal.h"
+
+#define PHASE_HEARTBEATS 10
+/* The candidate writes its promise, and then the acceptors write theirs. Each write may wait behind
+ * another one. */
+#define PHASE_WRITES 4
+#define DOUBLINGS_MAX 3u
+/* A replica that has stood back for this many seconds waits one second less for the others. */
+#define STAND_BACK_FADES 16
 
 struct ballot election_next_ballot(const struct paxos *p)
 {
@@ -36,19 +47,31 @@ void election_stand_back(struct paxos *p, int64_t duration_ns)
 	p->stands_back_once = false;
 }
 
-/* Returns whether this replica still leaves mastership to others, after trouble with its disk. If
- * none of them leads for a while, they have trouble as well; and an only voter has no other to wait
- * for. */
+/* Returns whether this replica still leaves mastership to others, after trouble with its disk or
+ * network. If none of them leads for a while, they have trouble as well, and the replica whose
+ * trouble is the oldest stands first. An only voter has no other to wait for. */
 static bool election_stands_back(const struct paxos *p)
 {
-	int64_t since_ns = p->stand_back_since_ns;
+	const int64_t since_ns = time_later(p->stand_back_since_ns, p->others_led_ns);
+	const int64_t waits_ns = STAND_BACK_LEASES * p->config.lease_ns -
+				 (since_ns - p->stand_back_since_ns) / STAND_BACK_FADES;
 
-	if (p->stands_back_once && since_ns < p->others_led_ns)
+	if (p->stands_back_once && p->stand_back_since_ns < p->others_led_ns)
 		return false;
-	if (since_ns < p->others_led_ns)
-		since_ns = p->others_led_ns;
 	return p->stand_back_until_ns > p->now_ns && membership_voters(&p->history.now) > 1 &&
-	       p->now_ns - since_ns < STAND_BACK_LEASES * p->config.lease_ns;
+	       p->now_ns - since_ns <
+		       time_later(waits_ns, 2 * p->config.lease_ns) + 2 * paxos_quorum_write_ns(p);
+}
+
+/* Returns whether this replica gives the others a head start, because it lacks slots that the last
+ * master had committed. It would have to fetch them before it could serve. */
+static bool election_lags(const struct paxos *p)
+{
+	return p->durable.chosen.n < p->told.chosen.n &&
+	       p->now_ns >= p->candidate.handover_until_ns &&
+	       p->now_ns - p->others_led_ns <
+		       p->config.lease_ns + 2 * (p->config.heartbeat_ns + p->round_trip_ns +
+						 paxos_quorum_write_ns(p));
 }
 
 bool election_is_willing(const struct paxos *p)
@@ -69,16 +92,36 @@ void election_step_back(struct paxos *p, int64_t due_ns)
 	election_schedule(p, due_ns);
 }
 
+static uint32_t election_doublings(const struct candidate *c)
+{
+	return c->failures < DOUBLINGS_MAX ? c->failures : DOUBLINGS_MAX;
+}
+
+/* Starts the timeout of a phase in which so many bytes are expected from each peer. */
+static void election_start_timeout(struct paxos *p, size_t size_bytes)
+{
+	const int64_t timeout_ns = PHASE_HEARTBEATS * p->config.heartbeat_ns;
+
+	p->candidate.deadline_ns = paxos_after(p,
+					       (timeout_ns << election_doublings(&p->candidate)) +
+						       tail_transfer_ns(p, size_bytes),
+					       PAXOS_BULK_ROUND_TRIPS);
+}
+
+static int64_t election_deadline_ns(const struct paxos *p)
+{
+	return p->candidate.deadline_ns + PHASE_WRITES * paxos_quorum_write_ns(p);
+}
+
 /* Ends a candidacy whose phase 1 failed, and probes again after a random pause that grows with each
- * failure. */
-static void election_give_up(struct paxos *p, const char *why)
+ * failure. `least_ns` is the shortest pause. */
+static void election_give_up(struct paxos *p, int64_t least_ns, const char *why)
 {
 	CHECK(p->role == PAXOS_CANDIDATE);
-	uint32_t shift = p->candidate.failures < 3 ? p->candidate.failures : 3;
-	int64_t pause_ns = p->config.heartbeat_ns << shift;
+	int64_t pause_ns = p->config.heartbeat_ns << election_doublings(&p->candidate);
 
 	p->candidate.failures++;
-	election_step_back(p, p->now_ns + paxos_jitter(p, pause_ns));
+	election_step_back(p, p->now_ns + least_ns + paxos_jitter(p, pause_ns));
 	output_note(p, "candidacy in round %llu given up: %s",
 		    (unsigned long long)p->candidate.ballot.round, why);
 }
@@ -155,8 +198,7 @@ void election_prepare(struct paxos *p)
 	c->refused = 0;
 	c->reported_chosen = p->durable.chosen;
 	c->due_ns = paxos_after(p, p->config.heartbeat_ns, 1);
-	c->deadline_ns = paxos_after(p, 10 * p->config.heartbeat_ns + tail_transfer_ns(p),
-				     PAXOS_BULK_ROUND_TRIPS);
+	election_start_timeout(p, p->tail_bytes < OPEN_MAX_BYTES ? p->tail_bytes : OPEN_MAX_BYTES);
 	reports_reset(&p->reports, c->from);
 	for (uint32_t i = 0; i < p->places.count; i++) {
 		p->peers[i].covered = p->durable.chosen;
@@ -170,7 +212,7 @@ void election_tick(struct paxos *p)
 	struct candidate *c = &p->candidate;
 
 	if (p->role == PAXOS_FOLLOWER && p->now_ns >= p->election_due_ns) {
-		if (!election_may_stand(p)) {
+		if (!election_may_stand(p) || election_lags(p)) {
 			int64_t bar_ns = lease_bar_ns(p, election_next_ballot(p));
 			if (bar_ns < p->config.heartbeat_ns)
 				bar_ns = p->config.heartbeat_ns;
@@ -186,8 +228,12 @@ void election_tick(struct paxos *p)
 		return;
 	if (!election_may_stand(p)) {
 		election_step_back(p, p->now_ns + p->config.heartbeat_ns);
-	} else if (c->phase != CANDIDATE_PROBING && p->now_ns >= c->deadline_ns) {
-		election_give_up(p, "no majority answered in time");
+	} else if (c->phase != CANDIDATE_PROBING && p->now_ns >= election_deadline_ns(p)) {
+		/* The fault may be here, so another replica gets the time to send its PREPARE. */
+		election_give_up(p,
+				 p->config.lease_ns + 4 * p->round_trip_ns +
+					 2 * paxos_quorum_write_ns(p),
+				 "no majority answered in time");
 	} else if (p->now_ns >= c->due_ns) {
 		if (c->phase == CANDIDATE_PROBING) {
 			election_probe(p);
@@ -209,7 +255,7 @@ int64_t election_next_tick(const struct paxos *p)
 	CHECK(p->role == PAXOS_CANDIDATE);
 	if (p->candidate.phase == CANDIDATE_PROBING)
 		return p->candidate.due_ns;
-	return time_earlier(p->candidate.due_ns, p->candidate.deadline_ns);
+	return time_earlier(p->candidate.due_ns, election_deadline_ns(p));
 }
 
 void election_on_probe_reply(struct paxos *p, uint32_t from, const struct paxos_message *m)
@@ -253,7 +299,7 @@ void election_on_refusal(struct paxos *p, uint32_t from, const struct paxos_mess
 	c->refused |= member_bit(from);
 	uint32_t everybody = member_bit(p->places.count) - 1;
 	if (!membership_quorum(p, everybody & ~c->refused))
-		election_give_up(p, "a majority promised higher ballots");
+		election_give_up(p, 0, "a majority promised higher ballots");
 }
 
 static bool promise_is_sound(const struct paxos *p, const struct paxos_message *m)
@@ -314,8 +360,8 @@ void election_on_promise(struct paxos *p, uint32_t from, const struct paxos_mess
 	}
 	if (!promise_collect(p, from, m) ||
 	    c->reported_chosen.n > p->durable.chosen.n + REPORTS_MAX / 2) {
-		election_give_up(p, "too far behind; catching up first");
-		learner_want(p, true);
+		election_give_up(p, 0, "too far behind; catching up first");
+		fetch_want(p, true);
 		return;
 	}
 	election_check(p);
@@ -366,7 +412,7 @@ void election_check(struct paxos *p)
 	}
 	if (c->phase == CANDIDATE_PREPARING) {
 		c->phase = CANDIDATE_CATCHING_UP;
-		c->deadline_ns = paxos_after(p, CATCH_UP_NS, 10);
+		election_start_timeout(p, 0);
 	}
-	learner_want(p, true);
+	fetch_want(p, true);
 }

@@ -7,7 +7,7 @@
  * them. The others get theirs together, PAXOS_DEFER_NS later at most. By then most of the values
  * are chosen, so these members accept and learn them in one message and one write.
  *
- *   put off --25 ms, 64 slots, 256 KiB, a heartbeat, a hand-over-----> all members have everything
+ *   put off --25 ms, 64 slots, 128 KiB, a heartbeat, a hand-over-----> all members have everything
  *           --a first one is late, while the value is not chosen yet-> the same, and that one stays
  *                                                      behind the others until it answers
  *
@@ -17,8 +17,8 @@
  */
 #include "paxos_internal.h"
 
-/* Size from which accepts are worth a message of their own. */
-#define DEFER_MAX_BYTES ((size_t)256 << 10)
+/* Size from which accepts are worth a message of their own: half of the initial window. */
+#define DEFER_MAX_BYTES ((size_t)128 << 10)
 
 /* A member is late when an answer takes this many times its usual time, and at least LATE_LEAST_NS:
  * below that, pauses of a loaded machine would look like failures. */
@@ -131,11 +131,16 @@ static void fanout_send_rest(struct paxos *p, uint32_t member)
 	if (from.n == 0)
 		return;
 	CHECK(from.n >= m->deferred_from.n && from.n <= m->deferred_through.n);
-	for (uint64_t n = from.n; n <= m->deferred_through.n; n++)
-		last = proposer_send_accept(p, (struct slot){n}, m->deferred[n % DEFER_MAX_SLOTS],
-					    member);
+	for (uint64_t n = from.n; n <= m->deferred_through.n; n++) {
+		struct paxos_message *sent = proposer_send_accept(p, (struct slot){n},
+								  m->deferred[n % DEFER_MAX_SLOTS],
+								  member);
+
+		last = sent != NULL ? sent : last;
+	}
 	/* Tells once, for all accepts that go together, what others acknowledged. */
-	seen_attach(p, last);
+	if (last != NULL)
+		seen_attach(p, last);
 	p->peers[member].unsent = (struct slot){0};
 }
 
@@ -266,6 +271,7 @@ void fanout_start(struct paxos *p)
 		struct peer *peer = &p->peers[i];
 
 		peer->durable_ns = 0;
+		peer->flow = (struct flow){0};
 		peer->unanswered_ns = TIME_NEVER;
 		peer->sample_ns = LEASE_NONE;
 		peer->newest_sent = (struct slot){0};

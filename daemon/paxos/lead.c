@@ -25,6 +25,7 @@ void lead_start(struct paxos *p, struct ballot ballot, struct slot reported_chos
 		p->peers[i].refused_since_ns = TIME_NEVER;
 	}
 	p->following = ballot;
+	p->stall.since_ns = TIME_NEVER;
 	output_note(p, "elected in round %llu; slots from %llu on are proposed",
 		    (unsigned long long)ballot.round, (unsigned long long)p->master.next.n);
 	lead_heartbeat(p);
@@ -45,6 +46,8 @@ void lead_heartbeat_one(struct paxos *p, uint32_t member)
 	m->ballot = p->master.ballot;
 	m->lease_ns = p->config.lease_ns;
 	m->sequence = (uint64_t)p->master.sent_ns;
+	m->bound = flow_expected(&p->peers[member].flow);
+	m->write_ns = paxos_write_ns(p, p->now_ns);
 	m->checksum = p->newest.value != NULL ? value_checksum(p->newest.value) : 0;
 	seen_attach(p, m);
 }
@@ -63,34 +66,37 @@ void lead_heartbeat(struct paxos *p)
 	lease_refresh(p);
 }
 
-/* Returns the age at which an accept without an answer counts as lost. */
+/* Returns the age at which an accept without an answer counts as lost, unless it is in transit on
+ * the bulk connection. */
 static int64_t lead_lost_ns(const struct paxos *p)
 {
-	return 2 * p->config.heartbeat_ns + p->round_trip_ns + tail_transfer_ns(p);
+	return 2 * p->config.heartbeat_ns + p->round_trip_ns + 2 * paxos_quorum_write_ns(p);
 }
 
 /* Sends again what a peer has not acknowledged; `all`: whatever its age. A peer that has been
  * silent gets nothing: it would only pile up in its connection. */
 void lead_retransmit(struct paxos *p, uint32_t member, bool all)
 {
-	size_t size_bytes = 0;
+	struct flow *flow = &p->peers[member].flow;
+	const struct flow_path path = proposer_path(p, member);
 	int64_t old_ns = lead_lost_ns(p);
 
 	CHECK(p->role == PAXOS_MASTER && member != p->self);
 	CHECK(p->peers[member].unsent.n == 0);
+	flow_expire(flow, &path, p->now_ns);
 	if (!all && p->peers[member].heard_ns < p->now_ns - 4 * p->config.heartbeat_ns)
 		return;
 	for (uint64_t n = p->durable.chosen.n + 1; n < p->master.next.n; n++) {
 		const struct tail_entry *e = tail_peek(p, (struct slot){n});
 
 		CHECK(e != NULL);
-		if ((e->acks & member_bit(member)) != 0 ||
-		    (!all && p->now_ns - e->sent_ns < old_ns))
+		bool is_due = all || (e->withheld & member_bit(member)) != 0 ||
+			      (p->now_ns - e->sent_ns >= old_ns && !flow_carries(flow, e->slot));
+		if ((e->acks & member_bit(member)) != 0 || !is_due)
 			continue;
-		size_bytes += value_bytes(e->value).size;
-		seen_attach(p, proposer_send_accept(p, e->slot, e->value, member));
-		if (size_bytes > 2 * VALUE_MAX_BYTES)
-			break;
+		struct paxos_message *m = proposer_send_accept(p, e->slot, e->value, member);
+		if (m != NULL)
+			seen_attach(p, m);
 	}
 }
 
@@ -116,8 +122,8 @@ void lead_step_down(struct paxos *p, const char *why)
 	output_note(p, "mastership ended: %s", why);
 }
 
-/* Returns the replica that this master yields to, or else the most up-to-date voter that answers;
- * MEMBER_NONE if all are silent. */
+/* Returns the replica that this master yields to, or else the most up-to-date voter that answers,
+ * a willing one if possible; MEMBER_NONE if all are silent. */
 static uint32_t lead_successor(const struct paxos *p)
 {
 	uint32_t best = MEMBER_NONE;
@@ -133,8 +139,12 @@ static uint32_t lead_successor(const struct paxos *p)
 			continue;
 		if (replica_equal(member_id(p, i), p->master.yield_to))
 			return i;
-		if (ballot_equal(seen.accepted, p->master.ballot) && through.n < seen.through.n)
+		/* Slots behind a gap do not count: the member would have to fetch the gap. */
+		if (ballot_equal(seen.accepted, p->master.ballot) && through.n < seen.through.n &&
+		    seen.from.n <= through.n + 1)
 			through = seen.through;
+		if (peer->declines)
+			through.n = 0;
 		if (best == MEMBER_NONE || best_through.n < through.n) {
 			best = i;
 			best_through = through;
@@ -151,6 +161,7 @@ static void lead_send_release(struct paxos *p, uint32_t member, struct ballot ba
 	CHECK(p->role != PAXOS_MASTER);
 	m->ballot = ballot;
 	m->successor = successor;
+	m->part = p->master.stalls;
 }
 
 void lead_release(struct paxos *p, const char *why)
@@ -193,17 +204,13 @@ void lead_progress(struct paxos *p)
 		lead_release(p, "handed over");
 }
 
-bool storage_stalled(const struct paxos *p)
-{
-	int64_t oldest_ns = write_oldest_ns(p);
-
-	return oldest_ns != TIME_NEVER && p->now_ns - oldest_ns > p->config.stall_ns;
-}
-
 static int64_t lead_lapse_ns(const struct paxos *p)
 {
 	int64_t until_ns = p->master.elected_ns + p->config.lease_ns;
 
+	/* A follower may have to write the length of the lease before its first answer. */
+	if (p->master.lease_until_ns == LEASE_NONE)
+		until_ns += 2 * paxos_quorum_write_ns(p);
 	if (until_ns < p->master.lease_until_ns)
 		until_ns = p->master.lease_until_ns;
 	return until_ns + p->config.heartbeat_ns;
@@ -268,6 +275,7 @@ static bool lead_timeouts(struct paxos *p)
 		return true;
 	}
 	if (p->now_ns >= lead_lapse_ns(p)) {
+		stall_lease_lapsed(p);
 		lead_step_down(p, "no majority answers; the lease has lapsed");
 		return true;
 	}
@@ -275,7 +283,7 @@ static bool lead_timeouts(struct paxos *p)
 		lead_stand_again(p);
 		return true;
 	}
-	return false;
+	return stall_step_down(p);
 }
 
 void lead_tick(struct paxos *p)
@@ -297,7 +305,7 @@ void lead_tick(struct paxos *p)
 		p->master.heartbeat_due_ns = due_ns + p->config.heartbeat_ns;
 	lead_retransmit_all(p);
 	/* Heartbeats would hide a hung disk, so an idle master writes now and then. */
-	if (p->now_ns - p->written_ns >= PROBE_WRITE_NS && write_room(p))
+	if (p->now_ns - p->written_ns >= PROBE_WRITE_NS && p->sealed == p->persisted)
 		(void)write_touch(p);
 }
 

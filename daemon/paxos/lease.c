@@ -111,6 +111,7 @@ bool lease_acknowledged(struct paxos *p, uint32_t from, uint64_t sequence)
 	}
 	if (p->peers[from].acked_sent_ns < sent_ns) {
 		p->peers[from].acked_sent_ns = sent_ns;
+		flow_answered(&p->peers[from].flow, sent_ns);
 		lease_refresh(p);
 	}
 	return true;

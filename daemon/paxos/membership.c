@@ -36,6 +36,35 @@ bool membership_quorum(const struct paxos *p, uint32_t mask)
 	return votes >= membership_majority(&p->history.now);
 }
 
+uint32_t membership_active(const struct paxos *p)
+{
+	uint32_t mask = 0;
+
+	for (uint32_t i = 0; i < p->places.count; i++) {
+		if (i != p->self && membership_votes(p, i) && p->peers[i].presence == PAXOS_ACTIVE)
+			mask |= member_bit(i);
+	}
+	return mask;
+}
+
+int64_t membership_quorum_within(const struct paxos *p, uint32_t mask,
+				 const int64_t values[MEMBERS_MAX])
+{
+	int64_t least = INT64_MAX;
+
+	for (uint32_t i = 0; i < p->places.count; i++) {
+		uint32_t within = 0;
+
+		if (values[i] >= least)
+			continue;
+		for (uint32_t k = 0; k < p->places.count; k++)
+			within |= values[k] <= values[i] ? member_bit(k) : 0;
+		if (membership_quorum(p, within & mask))
+			least = values[i];
+	}
+	return least;
+}
+
 struct replica_id member_id(const struct paxos *p, uint32_t member)
 {
 	CHECK(member < p->places.count);
@@ -61,10 +90,10 @@ static void place_clear(struct paxos *p, uint32_t place)
 	p->candidate.promised &= others;
 	p->candidate.refused &= others;
 	p->master.first = 0;
-	if (p->learner.asked && p->learner.asked_member == place)
-		p->learner.asked = false;
-	if (p->learner.avoid_member == place)
-		p->learner.avoid_member = MEMBERS_MAX;
+	if (p->fetch.asked && p->fetch.asked_member == place)
+		p->fetch.asked = false;
+	if (p->fetch.avoid_member == place)
+		p->fetch.avoid_member = MEMBERS_MAX;
 }
 
 static bool is_wanted(const struct paxos *p, const struct paxos_member *m)

@@ -76,6 +76,7 @@ struct paxos_message *send_now(struct paxos *p, uint32_t member, enum paxos_kind
 
 	struct paxos_envelope *envelope = output_add_message(output_current(p));
 	envelope->to = member_id(p, member);
+	envelope->is_bulk = false;
 	envelope->message = message_begin(p, kind);
 	return &envelope->message;
 }
@@ -100,8 +101,17 @@ struct paxos_message *send_after(struct paxos *p, uint64_t number, uint32_t memb
 	struct held *held = &p->held[p->held_count++];
 	held->number = number;
 	held->envelope.to = member_id(p, member);
+	held->envelope.is_bulk = false;
 	held->envelope.message = message_begin(p, kind);
 	return &held->envelope.message;
+}
+
+void send_as_bulk(struct paxos_message *m)
+{
+	struct paxos_envelope *envelope = (void *)((char *)m -
+						   offsetof(struct paxos_envelope, message));
+
+	envelope->is_bulk = true;
 }
 
 /* Moves messages whose write is durable to the output, in their order. */
@@ -207,20 +217,22 @@ void output_choose(struct paxos *p, struct slot slot, struct ballot ballot, stru
 	p->durable.chosen = slot;
 	value_unref(p->newest.value);
 	p->newest = (struct paxos_accepted){slot, ballot, value_ref(value)};
+	stall_chosen(p, value);
 	membership_chosen(p, slot, value);
 }
 
-void output_serve(struct paxos *p, uint32_t member, struct slot from)
+void output_serve(struct paxos *p, struct paxos_serve serve)
 {
 	struct paxos_output *view = &output_current(p)->view;
-	struct replica_id to = member_id(p, member);
 	uint32_t i = 0;
 
-	while (i < view->serve_count && !replica_equal(view->serve_log[i].to, to))
+	while (i < view->serve_count && !replica_equal(view->serve_log[i].to, serve.to))
 		i++;
 	CHECK(i < MEMBERS_MAX);
-	CHECK(from.n <= p->persisted_chosen.n);
-	view->serve_log[i] = (struct paxos_serve){to, from, p->persisted_chosen};
+	CHECK(serve.from.n <= p->persisted_chosen.n);
+	if (serve.through.n > p->persisted_chosen.n)
+		serve.through = p->persisted_chosen;
+	view->serve_log[i] = serve;
 	if (i == view->serve_count)
 		view->serve_count++;
 }

@@ -52,7 +52,8 @@
  *       watermark + alpha, and only one value for a slot in its ballot
  *   I5  leased implies: a majority granted a lease for this ballot, counted from *sending*
  *   I6  before it is vetted a replica neither promises, accepts nor stands for election
- *   I7  every member was sent every accept within PAXOS_DEFER_NS, as paxos_output() leaves it
+ *   I7  every member whose window has room (flow.h) was sent every accept within PAXOS_DEFER_NS,
+ *       as paxos_output() leaves it
  *   I8  a master was elected by the voters that govern all slots that it may propose
  */
 #ifndef CHUBBY_PAXOS_PAXOS_H
@@ -103,7 +104,8 @@ struct paxos_config {
 	int64_t lease_ns;     /* L; default 400 ms */
 	int64_t heartbeat_ns; /* default 100 ms; at most lease_ns / 3 */
 	int32_t drift_ppm;    /* bound of each clock's rate error */
-	int64_t stall_ns;     /* a master steps down when its oldest write is older; 1 s */
+	/* A master steps down when its oldest write is older, and other disks are faster; 1 s. */
+	int64_t stall_ns;
 	/* Time after the start in which this replica leaves mastership to others, if they can lead:
 	 * 0, or some seconds after a storage error. */
 	int64_t stand_back_ns;
@@ -204,13 +206,19 @@ struct paxos_message {
 	/* The sender's trim point: PROMISE, PROBE_REPLY, GREET_STATE; VERDICT: the newest change of
 	 * members that it knows. */
 	struct slot trimmed;
+	/* ACCEPT, HEARTBEAT: the lowest slot that is in transit to the receiver, which need not
+	 * fetch it; LEARN: the first slot that is not wanted. 0: none. */
+	struct slot bound;
+	int64_t write_ns;  /* HEARTBEAT, HEARTBEAT_ACK: the sender's paxos_write_ns() */
 	int64_t lease_ns;  /* ACCEPT, HEARTBEAT: L; REFUSAL, PROBE_REPLY: what remains */
 	uint64_t checksum; /* HEARTBEAT: of the value in the slot `chosen`; 0: not told */
 	/* HEARTBEAT, ACCEPT, PROBE: the time of sending, which the answer repeats;
 	 * CHALLENGE…VERDICT: nonce. */
 	uint64_t sequence;
 	int64_t wall_unix_ms; /* PROMISE: see paxos_set_wall_clock() */
-	uint32_t part;        /* PROMISE: number of this part, from 0 */
+	/* PROMISE: number of this part, from 0; LEARN: bytes wanted, or 0 for a whole chunk;
+	 * RELEASE: how many masters in a row have stepped down because of a stall. */
+	uint32_t part;
 	/* PROMISE, RECALL: no further part; covers all slots that follow; GREET_STATE: my last
 	 * write may be torn; VERDICT: RECALL follows. */
 	bool last;
@@ -234,6 +242,7 @@ const char *paxos_kind_name(enum paxos_kind kind);
 
 struct paxos_envelope {
 	struct replica_id to;
+	bool is_bulk; /* for the bulk connection, since it would delay heartbeats */
 	struct paxos_message message;
 };
 
@@ -288,6 +297,7 @@ struct paxos_output {
 		struct replica_id to;
 		struct slot from;
 		struct slot through; /* not beyond this slot */
+		size_t size_bytes;   /* of the chunk, which has at least one slot */
 	} serve_log[MEMBERS_MAX];
 	uint32_t serve_count;
 
@@ -377,6 +387,34 @@ void paxos_peer_knows(struct paxos *p, int64_t now_ns, struct replica_id peer, s
 /* Sets the longest round trip to a peer, as the host has measured it. Each timeout that waits for
  * peers grows by as many round trips as their answers need. */
 void paxos_set_round_trip(struct paxos *p, int64_t round_trip_ns);
+
+/* Returns how long a log write has taken here lately, or the age of the unfinished one if that is
+ * longer. */
+int64_t paxos_write_ns(const struct paxos *p, int64_t now_ns);
+/* Sets the same time of a peer. Until the first call its disk counts as fast. */
+void paxos_set_peer_write(struct paxos *p, struct replica_id peer, int64_t write_ns);
+/* Returns the write time of the fastest quorum of active voters; 0 if they are too few. */
+int64_t paxos_quorum_write_ns(const struct paxos *p);
+
+enum paxos_presence {
+	PAXOS_ACTIVE, /* the peer answers and participates; assumed until the host says otherwise */
+	PAXOS_PASSIVE, /* it answers, but cannot vote at the moment */
+	PAXOS_ABSENT,  /* it is silent, or its connection broke */
+};
+/* Sets what the host knows about a peer. Only timeouts, and whom to ask, depend on it. */
+void paxos_set_presence(struct paxos *p, struct replica_id peer, enum paxos_presence presence);
+/* Tells that the snapshot from that peer has failed, so that another source is tried soon. */
+void paxos_snapshot_failed(struct paxos *p, struct replica_id peer);
+
+/* The oldest open slot that this replica proposed. It outlives the mastership, until the slot is
+ * chosen or another master proposes it. */
+struct paxos_stall {
+	int64_t since_ns; /* since when it is the oldest; TIME_NEVER: there is no such slot */
+	size_t size_bytes;
+	uint32_t count;
+	struct replica_id awaited[MEMBERS_MAX]; /* voters that have not acknowledged it */
+};
+struct paxos_stall paxos_stall(const struct paxos *p);
 
 /* Sets the time that promises carry from now on. Only the candidate's host reads it. */
 void paxos_set_wall_clock(struct paxos *p, int64_t wall_unix_ms);

@@ -12,11 +12,15 @@
  *   lease.c          both sides of the lease: grants to a master, and the master's own belief
  *   proposer.c       commands into values, values into slots, acknowledgements into choices
  *   fanout.c         which members an accept goes to first, and which get it later
+ *   flow.c           flow control for the accepts to one member
+ *   disks.c          how long writes take, here and at the other voters
+ *   stall.c          a master that cannot commit steps down
  *   lead.c           heartbeats, retransmission, stepping down, handing over
  *   election.c       probing and phase 1
  *   reports.c        the values that phase 1 reported
  *   contradiction.c  two values known as chosen in one slot: the replicas stop
- *   learner.c        the watermark, and fetching what was missed
+ *   learner.c        the watermark, and chosen values from and for peers
+ *   fetch.c          which peer is asked for what was missed, and when
  *   seen.c           what acceptors were seen to acknowledge
  *   vetting.c        after a start: others confirm this replica's memory, or say "you forgot"
  *   recall.c         after a torn write, or with a disk that went back: others tell what this
@@ -38,23 +42,23 @@
 
 #include "base/check.h"
 #include "base/rng.h"
+#include "flow.h"
 #include "paxos.h"
 
 /* How far above its own watermark an acceptor accepts. This bounds the tail in memory and on disk.
  * A replica that is further behind catches up from a peer's log first. */
 #define TAIL_WINDOW 1024u
 
-/* Bytes of commands that make a batch full; a single larger command still fits a value. */
-#define BATCH_BYTES ((size_t)512 << 10)
 /* Commands that make a slot full. A replica applies a slot in one go, and reads no messages
  * meanwhile. */
 #define BATCH_COMMANDS 128u
 
-/* Among distant replicas: bytes of values under way from which on no further one leaves. HTTP/2
- * carries no more in a round trip, and the next master gets them all in each promise. */
-#define DISTANT_TAIL_BYTES ((size_t)1 << 20)
-/* Time that a slow line may need for them, beside the round trips. */
-#define DISTANT_TAIL_NS (2 * NS_PER_S)
+/* Most bytes of open slots, however fast the links are. HTTP/2 carries no more in a round trip, and
+ * the next master gets them all in each promise. */
+#define OPEN_MAX_BYTES ((size_t)1 << 20)
+
+/* Most bytes of values in one answer to LEARN. */
+#define CHUNK_MAX_BYTES (UINT32_C(1) << 20)
 
 /* Bytes of values in one part of a promise. */
 #define PROMISE_PART_BYTES ((size_t)1 << 20)
@@ -83,7 +87,6 @@
 /* Elections. */
 #define STAGGER_NS (50 * NS_PER_MS)       /* spread of candidacies after a lease ended */
 #define HANDOVER_RETRY_NS (3 * NS_PER_MS) /* pause of the named successor after a refusal */
-#define CATCH_UP_NS (5 * NS_PER_S)        /* longest time that a candidate may need to catch up */
 #define STAND_BACK_NS (5 * NS_PER_S)      /* no candidacy after a storage stall */
 /* After this many leases without another master, a replica stands in spite of that stall. */
 #define STAND_BACK_LEASES 4
@@ -93,13 +96,6 @@
 #define PROBE_WRITE_NS NS_PER_S            /* an idle master tests its disk this often */
 #define REFUSER_PATIENCE_NS (2 * NS_PER_S) /* time before a new ballot wins back a refusing peer */
 #define REFUSER_PAUSE_NS (30 * NS_PER_S)   /* least time between two such ballots */
-
-/* Learning what was missed. */
-#define LEARN_TIMEOUT_NS (500 * NS_PER_MS) /* then another peer is asked */
-#define LEARN_PAUSE_NS (20 * NS_PER_MS)    /* least time between two requests without progress */
-#define SNAPSHOT_TIMEOUT_NS (5 * NS_PER_S)
-/* Time in which a peer that did not answer is asked last: longer than a snapshot takes. */
-#define LEARN_AVOID_NS (10 * NS_PER_S)
 
 /* Vetting. */
 #define GREET_RETRY_NS (100 * NS_PER_MS)
@@ -120,6 +116,7 @@ struct tail_entry {
 	struct value *value; /* one reference, owned */
 	uint64_t own_write;  /* the write that makes it durable here */
 	uint32_t acks;       /* as its master: member bits that acknowledged it durably */
+	uint32_t withheld;   /* as its master: member bits whose window had no room for it */
 	int64_t sent_ns;     /* as its master: when it was last sent */
 };
 
@@ -138,6 +135,8 @@ struct recalled {
 /* The newest news of a member. The place in the array is that of the member. */
 struct peer {
 	int64_t heard_ns; /* 0: never in this life */
+	enum paxos_presence presence;
+	int64_t write_ns; /* how long its disk takes, as it last said */
 	struct slot chosen;
 	/* The peer's log begins after this slot, as it last said; 0: not known. */
 	struct slot trimmed;
@@ -162,16 +161,18 @@ struct peer {
 	int64_t unanswered_ns;
 	int64_t durable_ns; /* smoothed time from an accept to its durable answer; 0: unknown */
 	int64_t sample_ns;  /* sending time of the accept that was measured last */
+	struct flow flow;
 
 	/* The tail that was sent to it last: for which request, and until when it may be under
 	 * way. */
 	struct ballot tail_ballot;
 	uint64_t tail_sequence;
 	int64_t tail_until_ns;
+	uint64_t tail_write; /* it leaves when this write is durable */
 
 	bool compared;        /* its log was compared with the newest slot that was known here */
 	enum verdict verdict; /* about us */
-	struct slot wants; /* it wants chosen slots from here on, once they are durable; 0: none */
+	struct paxos_serve wants; /* chosen slots to send it once they are durable; from 0: none */
 
 	/* Our open question to a peer that greeted: its state will be compared with
 	 * `question_seen`. */
@@ -205,7 +206,7 @@ struct candidate {
 	uint32_t refused;            /* member bits: promised a higher ballot */
 	struct slot reported_chosen; /* highest watermark in the promises */
 	int64_t due_ns;              /* time to ask again */
-	int64_t deadline_ns;         /* time to give up preparing */
+	int64_t deadline_ns;         /* time to give up, without the time that disks need */
 	uint32_t failures;           /* in a row, for the back-off */
 	int64_t handover_until_ns; /* as the named successor: retries refusals at once until then */
 };
@@ -240,6 +241,7 @@ struct master {
 	bool leaving;               /* resigned, or yields; waits for values under way */
 	struct replica_id yield_to; /* the replica that it yields to; 0: the most up-to-date one */
 	int64_t leave_by_ns;
+	uint32_t stalls; /* it steps down as the last of so many stalled masters in a row */
 	struct command *queue_head; /* owned */
 	struct command **queue_end;
 	uint32_t queue_count;
@@ -262,15 +264,43 @@ struct master {
 	struct value *deferred[DEFER_MAX_SLOTS]; /* by slot; one reference each, owned */
 };
 
-struct learner {
+/* The newest ACCEPT or HEARTBEAT, as far as the learner needs it. */
+struct told {
+	struct ballot ballot;
+	uint64_t sequence;
+	struct slot chosen, bound;
+};
+
+/* The one request for missed slots that may be under way. */
+struct fetch {
 	bool asked;
 	uint32_t asked_member;
+	struct slot asked_slot;
 	int64_t asked_ns;
 	int64_t deadline_ns;
 	bool asked_log;           /* for its log, not for a snapshot */
+	uint32_t chunk_bytes;     /* size of the answers that it asks for */
+	int64_t timeout_ns;       /* for an answer, without round trips and disks */
+	bool timed_out;           /* a request timed out since the last answer */
 	uint32_t avoid_member;    /* it did not answer last time; MEMBERS_MAX: none */
 	int64_t check_due_ns;     /* time to look again, since a peer is ahead */
 	struct slot check_chosen; /* our watermark when that was noticed */
+};
+
+/* The time that this replica's disk needs for a write. */
+struct disk {
+	int64_t done_ns;  /* when it last finished one */
+	int64_t last_ns;  /* what that one took */
+	int64_t usual_ns; /* a maximum that decays */
+};
+
+struct stall {
+	int64_t since_ns; /* see struct paxos_stall */
+	/* What large slots have taken to commit, as a maximum that decays, and when the last did. */
+	int64_t large_ns, large_at_ns;
+	/* How many masters in a row stepped down because of a stall, and when the last one did. */
+	uint32_t inherited;
+	int64_t inherited_ns;
 };
 
 /* A message that waits for the disk. */
@@ -361,7 +391,10 @@ struct paxos {
 	struct candidate candidate;
 	struct reports reports;
 	struct master master;
-	struct learner learner;
+	struct told told;
+	struct fetch fetch;
+	struct disk disk;
+	struct stall stall;
 	int64_t greet_due_ns;
 	int64_t asked_again_ns;
 	int64_t unsure_ns; /* when this replica began to wait for all voters */
@@ -402,6 +435,8 @@ struct output_buffer *output_current(struct paxos *p);
 struct paxos_message *send_now(struct paxos *p, uint32_t member, enum paxos_kind kind);
 struct paxos_message *send_after(struct paxos *p, uint64_t number, uint32_t member,
 				 enum paxos_kind kind);
+/* Sends a message that send_now() or send_after() returned over the bulk connection. */
+void send_as_bulk(struct paxos_message *m);
 uint64_t write_touch(struct paxos *p);
 uint64_t write_row(struct paxos *p, struct slot slot, struct ballot ballot, struct value *value);
 uint64_t write_promise(struct paxos *p);
@@ -411,7 +446,7 @@ bool write_room(const struct paxos *p);
 /* Returns when the oldest write that is not durable was issued; TIME_NEVER if all are durable. */
 int64_t write_oldest_ns(const struct paxos *p);
 void output_choose(struct paxos *p, struct slot slot, struct ballot ballot, struct value *value);
-void output_serve(struct paxos *p, uint32_t member, struct slot from);
+void output_serve(struct paxos *p, struct paxos_serve serve);
 void output_release_held(struct paxos *p);
 void output_drop_unwritten(struct paxos *p);
 void output_buffer_release(struct output_buffer *g);
@@ -430,8 +465,10 @@ struct tail_entry *tail_put(struct paxos *p, struct slot slot, struct ballot bal
 			    struct value *value);
 void tail_clear(struct paxos *p, struct tail_entry *e);
 void tail_release(struct paxos *p);
-/* Returns how much longer than a round trip the values of the tail may need to reach a peer. */
-int64_t tail_transfer_ns(const struct paxos *p);
+/* Returns the size of the values from that slot on. */
+size_t tail_bytes_from(const struct paxos *p, struct slot first);
+/* Returns how much longer than a round trip so many bytes may need to reach a peer. */
+int64_t tail_transfer_ns(const struct paxos *p, size_t size_bytes);
 /* Returns NULL, or why what the disk returned contradicts itself. */
 const char *tail_load(struct paxos *p, struct paxos_recovered *recovered);
 
@@ -452,6 +489,12 @@ uint32_t place_of_sender(struct paxos *p, struct replica_id from, const struct p
 bool membership_votes(const struct paxos *p, uint32_t member);
 /* Returns whether the members of `mask` make a majority for the slots that may be open. */
 bool membership_quorum(const struct paxos *p, uint32_t mask);
+/* Returns the bits of the other voters that are PAXOS_ACTIVE. */
+uint32_t membership_active(const struct paxos *p);
+/* Returns the least of the values, which are by place, that a quorum of the members of `mask` does
+ * not exceed; INT64_MAX if these members are no quorum. */
+int64_t membership_quorum_within(const struct paxos *p, uint32_t mask,
+				 const int64_t values[MEMBERS_MAX]);
 struct replica_id member_id(const struct paxos *p, uint32_t member);
 /* Returns NULL, or why a replica that is well is no member. */
 const char *membership_trouble(const struct paxos *p);
@@ -491,7 +534,9 @@ void proposer_pump(struct paxos *p);
 /* Returns when commands stop waiting for others to share their value; TIME_NEVER: there are
  * none. */
 int64_t proposer_due_ns(const struct paxos *p);
-/* Sends an accept. The caller attaches `seen` to the last one of those that go together. */
+struct flow_path proposer_path(const struct paxos *p, uint32_t member);
+/* Sends an accept, or returns NULL if the member's window is full. The caller attaches `seen` to
+ * the last one of those that go together. */
 struct paxos_message *proposer_send_accept(struct paxos *p, struct slot slot, struct value *value,
 					   uint32_t member);
 /* Hands over what a majority acknowledged, in the order of the slots. */
@@ -530,13 +575,30 @@ void lead_leave(struct paxos *p);
 void lead_on_heartbeat_ack(struct paxos *p, uint32_t from, const struct paxos_message *m);
 void lead_on_refusal(struct paxos *p, uint32_t from, const struct paxos_message *m);
 void lead_retransmit(struct paxos *p, uint32_t member, bool all);
-bool storage_stalled(const struct paxos *p);
 void lead_step_down(struct paxos *p, const char *why);
 /* Steps down and releases the followers from their lease promise. */
 void lead_release(struct paxos *p, const char *why);
 void lead_progress(struct paxos *p);
 /* Stands for election again, since other voters govern the next slot. */
 void lead_cross_border(struct paxos *p);
+
+/* disks.c */
+/* Measures the write that has just become durable, before `persisted` moves. */
+void disk_measure(struct paxos *p);
+void disk_reported(struct peer *peer, int64_t write_ns);
+void disk_test_if_suspect(struct paxos *p, int64_t master_write_ns);
+/* Returns whether a write is overdue here, while a quorum of other disks is much faster. */
+bool storage_stalled(const struct paxos *p);
+
+/* stall.c */
+void stall_proposed(struct paxos *p, struct slot slot);
+/* Tells that the watermark has moved over this value. */
+void stall_chosen(struct paxos *p, const struct value *value);
+/* Notes that a master stepped down as the last of so many stalled ones in a row. */
+void stall_released(struct stall *s, int64_t now_ns, uint32_t stalls);
+/* Steps down if the oldest open slot has timed out, and returns whether it did. */
+bool stall_step_down(struct paxos *p);
+void stall_lease_lapsed(struct paxos *p);
 
 /* election.c */
 void election_schedule(struct paxos *p, int64_t due_ns);
@@ -550,7 +612,7 @@ void election_on_refusal(struct paxos *p, uint32_t from, const struct paxos_mess
 void election_check(struct paxos *p);
 void election_resend(struct paxos *p, uint32_t member);
 void election_step_back(struct paxos *p, int64_t due_ns);
-/* Leaves mastership to others for so long, since this replica's disk is in trouble. */
+/* Leaves mastership to others for so long, since this replica's disk or network is in trouble. */
 void election_stand_back(struct paxos *p, int64_t duration_ns);
 /* Returns whether this replica would become a candidate, if no lease barred it. */
 bool election_is_willing(const struct paxos *p);
@@ -575,18 +637,23 @@ bool contradiction_in_watermark(struct paxos *p, uint32_t from, const struct pax
 bool contradiction_disputes(struct paxos *p, const struct paxos_message *m);
 
 /* learner.c */
-/* Makes chosen what a watermark covers that was told under `ballot`, and fetches what is
- * missing. */
-void learner_on_watermark(struct paxos *p, uint32_t from, struct ballot ballot,
-			  struct slot watermark);
+/* Makes chosen what the watermark of an ACCEPT or HEARTBEAT covers, and fetches what is missing. */
+void learner_on_watermark(struct paxos *p, const struct paxos_message *m);
 void learner_choose_next(struct paxos *p);
-void learner_want(struct paxos *p, bool urgent);
-void learner_notice_lag(struct paxos *p);
-void learner_tick(struct paxos *p);
-int64_t learner_next_tick(const struct paxos *p);
 /* Sends slots to the peers that asked for them before they were durable as chosen. */
 void learner_serve_durable(struct paxos *p);
 void learner_on_learn(struct paxos *p, uint32_t from, const struct paxos_message *m);
+
+/* fetch.c */
+void fetch_init(struct fetch *f);
+/* Asks a peer that is ahead, unless a request is under way or the slots are in transit. */
+void fetch_want(struct paxos *p, bool urgent);
+void fetch_notice_lag(struct paxos *p);
+/* Takes a peer's answer. `helped`: it had something new. */
+void fetch_answered(struct paxos *p, uint32_t member, const struct paxos_accepted *entries,
+		    uint32_t count, bool helped);
+void fetch_tick(struct paxos *p);
+int64_t fetch_next_tick(const struct paxos *p);
 
 /* seen.c */
 void seen_note(struct paxos *p, const struct paxos_seen *news);

@@ -67,13 +67,50 @@ enum error paxos_propose(struct paxos *p, int64_t now_ns, struct bytes command)
 	return paxos_propose_hinted(p, now_ns, command, (struct paxos_hints){0});
 }
 
+struct flow_path proposer_path(const struct paxos *p, uint32_t member)
+{
+	return (struct flow_path){
+		.round_trip_ns = p->round_trip_ns,
+		.write_ns = p->peers[member].write_ns,
+		.queue_ns = p->config.lease_ns / 4,
+	};
+}
+
+/* Selects the connection for an accept, and counts its bytes. An accept without room is sent later
+ * if its slot is still open; otherwise the member fetches the slot. */
+static enum flow_route proposer_route(struct paxos *p, struct slot slot, size_t size_bytes,
+				      uint32_t member)
+{
+	struct peer *peer = &p->peers[member];
+	struct tail_entry *e = tail_get(p, slot);
+	enum flow_route route = flow_route(&peer->flow, p->round_trip_ns, size_bytes);
+
+	/* A member that is this far behind would discard the value. */
+	if (route == FLOW_BULK && slot.n > peer->chosen.n + TAIL_WINDOW)
+		route = FLOW_FULL;
+	if (route != FLOW_FULL)
+		flow_sent(&peer->flow, p->now_ns, route, slot, size_bytes);
+	if (e != NULL && route == FLOW_FULL)
+		e->withheld |= member_bit(member);
+	else if (e != NULL)
+		e->withheld &= ~member_bit(member);
+	return route;
+}
+
 struct paxos_message *proposer_send_accept(struct paxos *p, struct slot slot, struct value *value,
 					   uint32_t member)
 {
 	CHECK(slot.n > 0 && value != NULL);
 	CHECK(p->master.sent_ns == p->now_ns);
 
+	const enum flow_route route = proposer_route(p, slot, value_bytes(value).size, member);
+	if (route == FLOW_FULL)
+		return NULL;
+
 	struct paxos_message *m = send_now(p, member, PAXOS_ACCEPT);
+	if (route == FLOW_BULK)
+		send_as_bulk(m);
+	m->bound = flow_expected(&p->peers[member].flow);
 	m->ballot = p->master.ballot;
 	m->slot = slot;
 	/* A late accept is followed by those of the next slots, so the member need not fetch
@@ -101,13 +138,32 @@ static void proposer_propose(struct paxos *p, struct slot slot, struct value *va
 	e->own_write = write_row(p, slot, e->ballot, e->value);
 	e->sent_ns = p->now_ns;
 	p->master.next = slot_next(slot);
+	stall_proposed(p, slot);
 	lead_mark_sent(p);
 	fanout_propose(p, slot, value);
+}
+
+/* Returns how many bytes may be in open slots: what the windows of a quorum hold. */
+static size_t open_limit_bytes(const struct paxos *p)
+{
+	int64_t negated[MEMBERS_MAX];
+
+	if (p->tail_bytes + p->master.queue_bytes <= FLOW_WINDOW_MIN_BYTES)
+		return FLOW_WINDOW_MIN_BYTES;
+	for (uint32_t i = 0; i < p->places.count; i++)
+		negated[i] = -(int64_t)(i == p->self ? OPEN_MAX_BYTES
+						     : flow_window_bytes(&p->peers[i].flow));
+
+	const size_t limit_bytes =
+		(size_t)-membership_quorum_within(p, member_bit(p->places.count) - 1, negated);
+	return limit_bytes < OPEN_MAX_BYTES ? limit_bytes : OPEN_MAX_BYTES;
 }
 
 /* Makes a value of as many waiting commands as fit a batch; the first one always fits. */
 static struct value *proposer_next_value(struct paxos *p)
 {
+	/* Two batches fit the window, so that one is in transit while the other is written. */
+	const size_t batch_bytes = open_limit_bytes(p) / 2;
 	struct value_builder builder;
 	size_t taken_bytes = 0;
 	uint64_t weight = 0;
@@ -121,7 +177,7 @@ static struct value *proposer_next_value(struct paxos *p)
 
 		weight += c->weight;
 		if (taken_bytes > 0 &&
-		    (taken_bytes + more_bytes > BATCH_BYTES || weight > PAXOS_SLOT_WEIGHT))
+		    (taken_bytes + more_bytes > batch_bytes || weight > PAXOS_SLOT_WEIGHT))
 			break;
 		bool fits = value_builder_add(&builder, (struct bytes){c->data, c->size_bytes});
 		CHECK(fits);
@@ -185,14 +241,15 @@ static int64_t window_opens_ns(const struct paxos *p)
 	return last->sent_ns + p->round_trip_ns / PAXOS_DISTANT_WINDOW;
 }
 
-/* Returns whether commands wait for others to share their value. A full batch waits only
- * behind long values to distant replicas. */
+/* Returns whether commands wait for others to share their value. A full batch waits only for
+ * room in the window. */
 static bool queue_waits_for_more(const struct paxos *p, uint64_t in_flight)
 {
-	if (p->round_trip_ns >= PAXOS_DISTANT_NS && in_flight > 0 &&
-	    p->tail_bytes >= DISTANT_TAIL_BYTES)
+	const size_t limit_bytes = open_limit_bytes(p);
+
+	if (in_flight > 0 && p->tail_bytes + p->master.queue_head->size_bytes > limit_bytes)
 		return true;
-	if (p->master.queue_bytes >= BATCH_BYTES || p->master.queue_count >= BATCH_COMMANDS ||
+	if (p->master.queue_bytes >= limit_bytes / 2 || p->master.queue_count >= BATCH_COMMANDS ||
 	    p->master.queue_weight >= PAXOS_SLOT_WEIGHT)
 		return false;
 	return p->now_ns < (in_flight >= PAXOS_WINDOW ? window_opens_ns(p) : queue_ready_ns(p));
@@ -286,6 +343,24 @@ static void proposer_acknowledge(struct paxos *p, struct slot slot, uint32_t mem
 	e->acks |= member_bit(member);
 }
 
+/* Frees the room of an accept in the member's window, and sends the open slots that lacked it. */
+static void proposer_refill(struct paxos *p, uint32_t member, const struct paxos_message *m)
+{
+	const struct flow_path path = proposer_path(p, member);
+
+	flow_accepted(&p->peers[member].flow, &path, p->now_ns, m->slot, (int64_t)m->sequence);
+	for (uint64_t n = p->durable.chosen.n + 1; n < p->master.next.n && !p->master.leaving;
+	     n++) {
+		const struct tail_entry *e = tail_peek(p, (struct slot){n});
+
+		if (e == NULL || (e->withheld & ~e->acks & member_bit(member)) == 0)
+			continue;
+		lead_mark_sent(p);
+		if (proposer_send_accept(p, e->slot, e->value, member) == NULL)
+			break;
+	}
+}
+
 void proposer_on_accepted(struct paxos *p, uint32_t from, const struct paxos_message *m)
 {
 	if (p->role != PAXOS_MASTER || !ballot_equal(m->ballot, p->master.ballot))
@@ -301,6 +376,8 @@ void proposer_on_accepted(struct paxos *p, uint32_t from, const struct paxos_mes
 		fanout_accepted(p, from, m->slot, (int64_t)m->sequence);
 	seen_accepted(p, from, m->ballot, m->slot);
 	proposer_acknowledge(p, m->slot, from);
+	if (p->peers[from].flow.count > 0)
+		proposer_refill(p, from, m);
 	proposer_advance(p);
 }
 

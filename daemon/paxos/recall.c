@@ -273,7 +273,7 @@ bool recall_done(struct paxos *p)
 			chosen = r->chosen;
 	}
 	if (p->durable.chosen.n < chosen.n) {
-		learner_want(p, true);
+		fetch_want(p, true);
 		return false;
 	}
 	recall_accept(p);

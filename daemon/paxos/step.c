@@ -107,14 +107,14 @@ static bool step_any(struct paxos *p, uint32_t from, const struct paxos_message 
 	}
 }
 
-static void step_from_leader(struct paxos *p, uint32_t from, const struct paxos_message *m)
+static void step_from_leader(struct paxos *p, const struct paxos_message *m)
 {
 	if (!ballot_less(m->ballot, p->following)) {
 		p->following = m->ballot;
 		p->contact_ns = p->others_led_ns = p->now_ns;
 	}
 	seen_merge(p, m);
-	learner_on_watermark(p, from, m->ballot, m->chosen);
+	learner_on_watermark(p, m);
 }
 
 void paxos_step(struct paxos *p, int64_t now_ns, struct replica_id from,
@@ -135,13 +135,15 @@ void paxos_step(struct paxos *p, int64_t now_ns, struct replica_id from,
 		return;
 	p->peers[member].heard_ns = now_ns;
 	p->peers[member].chosen = m->chosen;
+	if (m->write_ns != 0)
+		disk_reported(&p->peers[member], m->write_ns);
 	paxos_note_round(p, m->ballot);
 	paxos_note_round(p, m->promised);
 
 	if (!step_any(p, member, m) && paxos_takes_part(p))
 		step_vetted(p, member, m);
 	if (p->role != PAXOS_LOST && (m->kind == PAXOS_ACCEPT || m->kind == PAXOS_HEARTBEAT))
-		step_from_leader(p, member, m);
+		step_from_leader(p, m);
 	if (p->role != PAXOS_LOST)
-		learner_notice_lag(p);
+		fetch_notice_lag(p);
 }

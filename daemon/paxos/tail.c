@@ -65,11 +65,24 @@ void tail_release(struct paxos *p)
 		tail_clear(p, &p->tail[i]);
 }
 
-int64_t tail_transfer_ns(const struct paxos *p)
+size_t tail_bytes_from(const struct paxos *p, struct slot first)
 {
-	if (p->round_trip_ns < PAXOS_DISTANT_NS || p->tail_bytes <= PAXOS_BULK_BYTES)
+	size_t size_bytes = p->tail_bytes;
+
+	for (struct slot s = slot_next(p->durable.chosen); s.n < first.n && tail_in_window(p, s);
+	     s = slot_next(s)) {
+		const struct tail_entry *e = tail_peek(p, s);
+
+		size_bytes -= e != NULL ? value_bytes(e->value).size : 0;
+	}
+	return size_bytes;
+}
+
+int64_t tail_transfer_ns(const struct paxos *p, size_t size_bytes)
+{
+	if (size_bytes <= PAXOS_BULK_BYTES)
 		return 0;
-	return DISTANT_TAIL_NS + PAXOS_BULK_ROUND_TRIPS * p->round_trip_ns;
+	return flow_transfer_ns(size_bytes) + PAXOS_BULK_ROUND_TRIPS * p->round_trip_ns;
 }
 
 const char *tail_load(struct paxos *p, struct paxos_recovered *recovered)

@@ -79,7 +79,7 @@ void vetting_check(struct paxos *p)
 		older = older || !p->peers[i].recalled.offered;
 	}
 	if (vetting_voters_outdated(p)) {
-		learner_want(p, true);
+		fetch_want(p, true);
 		return;
 	}
 	if (!vetting_complete(p, whole, older))
@@ -153,15 +153,28 @@ void vetting_start(struct paxos *p)
  * lease that this replica may have granted must end. */
 static int64_t vetting_all_voters_wait_ns(const struct paxos *p)
 {
-	return ALL_VOTERS_WAIT_NS + p->config.lease_ns + 4 * p->round_trip_ns;
+	return ALL_VOTERS_WAIT_NS + p->config.lease_ns +
+	       4 * (p->round_trip_ns + paxos_write_ns(p, p->now_ns));
+}
+
+/* Returns how long this replica tries to learn a newer change of members. The replica that knew it
+ * may be gone for ever, and an election may need this one. */
+static int64_t vetting_newer_change_wait_ns(const struct paxos *p)
+{
+	for (uint32_t i = 0; i < p->places.count; i++) {
+		if (p->peers[i].changed.n > newest_change(p).n &&
+		    p->peers[i].presence != PAXOS_ABSENT)
+			return NEWER_CHANGE_WAIT_NS;
+	}
+	return time_earlier(2 * p->config.lease_ns, NEWER_CHANGE_WAIT_NS);
 }
 
 void vetting_tick(struct paxos *p)
 {
 	if (p->now_ns < p->greet_due_ns)
 		return;
-	/* The replica that knew the newest change may be gone for ever. */
-	if (vetting_voters_outdated(p) && p->now_ns - p->asked_again_ns > NEWER_CHANGE_WAIT_NS)
+	if (vetting_voters_outdated(p) &&
+	    p->now_ns - p->asked_again_ns > vetting_newer_change_wait_ns(p))
 		vetting_ask_again(p, MEMBER_NONE);
 	for (uint32_t i = 0; i < p->places.count; i++)
 		vetting_ask(p, i);

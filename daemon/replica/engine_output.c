@@ -73,7 +73,7 @@ static void message_add(struct replica *r, const struct paxos_envelope *m)
 {
 	struct frame *f = frame_for(r, m->to);
 
-	if (f == NULL || (engine_message_is_long(r->engine, m) && message_send_long(r, m)))
+	if (f == NULL || (m->is_bulk && message_send_long(r, m)))
 		return;
 	if (f->messages < CODEC_FRAME_MESSAGES_MAX &&
 	    codec_frame_message(&f->bytes, &m->message) == ERROR_OK) {

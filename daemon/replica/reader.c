@@ -18,7 +18,7 @@ void *replica_reader_main(void *replica)
 		}
 		pthread_mutex_unlock(&w->mutex);
 		p.peer = j.job.peer;
-		p.error = store_read_log(r->store, j.job.from, j.job.through, SERVE_CHUNK_BYTES,
+		p.error = store_read_log(r->store, j.job.from, j.job.through, j.job.size_bytes,
 					 &p.slots);
 		buffer_release(&j.data);
 		replica_post(r, p);

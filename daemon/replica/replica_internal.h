@@ -36,7 +36,7 @@
 #include "store/store.h"
 #include "web/web.h"
 
-#define SERVE_CHUNK_BYTES ((size_t)1 << 20)
+#define REPLAY_CHUNK_BYTES ((size_t)1 << 20)
 #define FRAME_ARENA_MAX_BYTES ((size_t)8 << 20)
 
 enum post_kind {

@@ -74,7 +74,7 @@ static enum error replay(struct replica *r, struct slot chosen, char **ret_troub
 	while (engine_applied(r->engine).n < chosen.n) {
 		struct slot next = slot_next(engine_applied(r->engine));
 		struct store_slots slots = {0};
-		enum error e = store_read_log(r->store, next, chosen, SERVE_CHUNK_BYTES, &slots);
+		enum error e = store_read_log(r->store, next, chosen, REPLAY_CHUNK_BYTES, &slots);
 
 		if (e == ERROR_OK && (slots.count == 0 || slots.entries[0].slot.n != next.n))
 			e = ERROR_STORAGE_CORRUPT;
@@ -106,7 +106,7 @@ static enum error read_members(struct replica *r, const struct paxos_durable *du
 	while (e == ERROR_OK && next.n <= durable->chosen.n) {
 		struct store_slots slots = {0};
 
-		e = store_read_log(r->store, next, durable->chosen, SERVE_CHUNK_BYTES, &slots);
+		e = store_read_log(r->store, next, durable->chosen, REPLAY_CHUNK_BYTES, &slots);
 		if (e == ERROR_OK && slots.count == 0)
 			e = ERROR_STORAGE_CORRUPT;
 		for (uint32_t i = 0; e == ERROR_OK && i < slots.count; i++) {

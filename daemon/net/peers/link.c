@@ -20,6 +20,8 @@
  * may be is told by the lease. Pings find a peer that stopped without closing its connections.
  */
 #define PING_EVERY_MS 1000
+/* On the Bulk link a ping waits behind large messages. That link also ends with the other one. */
+#define BULK_PING_EXTRA_MS 15000
 /* The time for an attempt doubles up to this, after several that ran out of time; with a long
  * lease it doubles once. */
 #define CONNECT_TIMEOUT_MAX_NS (2 * NS_PER_S)
@@ -40,7 +42,8 @@ static grpc_channel *link_channel(const struct net *n, const struct link *l)
 		net_arg(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, (int)(l->timeout_ns / NS_PER_MS)),
 		net_arg(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 100),
 		net_arg(GRPC_ARG_KEEPALIVE_TIME_MS, PING_EVERY_MS),
-		net_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, peers_ping_timeout_ms(n)),
+		net_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS,
+			peers_ping_timeout_ms(n) + (l->bulk ? BULK_PING_EXTRA_MS : 0)),
 		net_arg(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1),
 		net_arg(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0),
 		net_arg(GRPC_ARG_HTTP2_BDP_PROBE, 0),
@@ -320,6 +323,8 @@ static void link_ended(struct net *n, struct op *op, bool ok)
 		if (!n->closing)
 			log_info("net: lost replica %u at %s: %s", l->peer->replica.n,
 				 l->peer->address, text);
+		if (l->peer->links[1].state == LINK_UP)
+			link_cancel(&l->peer->links[1]);
 		peer_lost(n, l->peer);
 		net_emit(n, NET_PEER_LOST)->replica = l->peer->replica;
 	}

@@ -101,8 +101,7 @@ static void messages_send(struct host *h, const struct engine_output *out)
 		}
 		sim_memory_sent(h, m);
 		sim_work_sent(h, m);
-		sim_net_send(h, out->messages[i].to, m,
-			     engine_message_is_long(h->engine, &out->messages[i]));
+		sim_net_send(h, out->messages[i].to, m, out->messages[i].is_bulk);
 	}
 	for (uint32_t i = 0; i < out->peer_message_count; i++)
 		sim_net_send_peer_message(h, &out->peer_messages[i]);
@@ -256,11 +255,15 @@ static void log_read(struct host *h, const struct engine_job *job)
 	struct sim_disk *d = &h->disk;
 	enum error error = ERROR_OK;
 	uint32_t count = 0;
+	size_t size_bytes = 0;
 
 	if (sim_damage_read_fails(h, job->from, job->through))
 		error = ERROR_STORAGE_CORRUPT;
 	for (uint64_t n = job->from.n; n <= job->through.n && n <= d->newest.n; n++) {
 		if (error != ERROR_OK || d->log[n].value == NULL || count == SERVE_MAX)
+			break;
+		size_bytes += value_bytes(d->log[n].value).size;
+		if (count > 0 && size_bytes > job->size_bytes)
 			break;
 		entries[count++] = (struct paxos_accepted){
 			.slot = {n},

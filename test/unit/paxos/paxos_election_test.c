@@ -245,22 +245,25 @@ static void test_slow_disk_master(void **state)
 	net_free(n);
 }
 
-/* Where all disks hung there is nobody else to lead: the cell is back soon after them, and that of
- * one replica at once. */
+/* When all disks hang, no other replica would lead better. The master stays, and commits as soon
+ * as the disks are back. */
 static void test_slow_disks_everywhere(void **state)
 {
 	for (uint32_t count = 1; count <= 3; count++) {
 		struct net *n = started(count, 9);
 
-		assert_int_not_equal(net_wait_master(n, 2 * NS_PER_S), 0);
+		uint32_t master = net_wait_master(n, 2 * NS_PER_S);
+		assert_int_not_equal(master, 0);
 		for (uint32_t id = 1; id <= count; id++)
 			n->nodes[id].disk_hangs = true;
 		net_run(n, 3 * NS_PER_S);
-		assert_int_equal(net_master(n), 0);
+		assert_int_equal(net_propose(n, master), ERROR_OK);
+		net_run(n, 10 * NS_PER_S);
 		for (uint32_t id = 1; id <= count; id++)
 			n->nodes[id].disk_hangs = false;
-		net_run(n, count == 1 ? NS_PER_S : 2500 * NS_PER_MS);
-		assert_int_not_equal(net_master(n), 0);
+		assert_true(net_wait_equal(n, n->history_newest + 1, NS_PER_S));
+		assert_int_equal(net_master(n), master);
+		assert_int_equal(n->nodes[master].depositions, 0);
 		net_free(n);
 	}
 }

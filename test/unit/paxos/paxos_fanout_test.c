@@ -268,7 +268,7 @@ static void test_heartbeats_bring_the_rest(void **state)
 /* Much to send is not put off, however little time has passed: bytes, or slots. */
 static void test_much_is_not_put_off(void **state)
 {
-	static char big[100 * 1024];
+	static char big[50 * 1024];
 	struct led l;
 
 	memset(big, 'x', sizeof(big) - 1);
