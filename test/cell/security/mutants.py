@@ -129,6 +129,10 @@ def of_fields(message):
             yield from of_message(message, field)
         elif field.type in TEXTS:
             yield from of_texts(message, field)
+        elif field.type == F.TYPE_FIXED64:
+            begun = without(message, field) + tag(field.number, FIXED64)
+            yield f"{field.name} is the largest number", begun + b"\xff" * 8, "clear"
+            yield f"{field.name} is cut off", begun + b"\xff" * 3, "refused"
         else:
             assert field.type in VARINTS, field.full_name
             yield from of_numbers(message, field)
