@@ -84,8 +84,11 @@ bool rollback_admits(struct master *m, const struct inbound *in)
 {
 	const struct client_past past = in->past != NULL ? *in->past : client_past_of(in->r);
 	const bool is_early = knows_epoch_early(m, in->lease, &past);
+	/* Programs without a library may take the epoch from a follower's answer to FindMaster,
+	 * which can be too high by one: see master_epoch(). */
+	const uint64_t latest_epoch = m->epoch.n + (in->stream.n == 0 || !past.is_attaching);
 
-	if (past.epoch.n <= m->epoch.n && !bookmark_is_lost(m, &past) &&
+	if (past.epoch.n <= latest_epoch && !bookmark_is_lost(m, &past) &&
 	    !(is_early && past.has_used_cache) &&
 	    !(past.is_attaching && holds_lost_grant(m, in->r))) {
 		if (is_early)

@@ -117,6 +117,7 @@ def without_bookmarks():
         assert drop.everything
         assert not attach(master.epoch, reads_cache=True, cache_hits=1,
                           acked_invalidations=[drop.number]).reply.invalidations
+        assert attach(master.epoch + 1).code == "OK", "a follower may have guessed this epoch"
 
 
 @case
