@@ -475,6 +475,10 @@ class Cell:
         m = self.status().get("master")
         return m["id"] if m else None
 
+    def epoch(self) -> int:
+        """Waits for a master, and returns its epoch. Each successful election raises it."""
+        return self.wait_status("a master", lambda s: s["master"], 60)["master"]["epoch"]
+
     def members(self) -> list[dict[str, Any]]:
         return json.loads(self.chubby("member", "--json").stdout)
 

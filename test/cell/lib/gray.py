@@ -96,7 +96,3 @@ class GrayCell(cells.Cell):
     def received(self, i: int) -> int:
         """Returns the bytes that the other replicas have sent to this one so far."""
         return sum(self.link[source, i].carried for source in SOURCES)
-
-    def epoch(self) -> int:
-        """Waits for a master, and returns its epoch. Each successful election raises it."""
-        return self.wait_status("a master", lambda s: s["master"], 60)["master"]["epoch"]

@@ -24,19 +24,19 @@ def distant(one_way_s, lease_ms):
 @case
 def serves():
     """replicas with round trips of 160 ms elect a master, and another one when it is killed"""
-    with distant(0.08, cells.LEASE_MS) as c:
+    with distant(0.08, cells.DEFAULTS) as c:
         c.wait_whole()
         c.chubby("put", "/ls/local/a", "before")
         (fine,) = cells.wait_for("the round trip", lambda: found(doctor(c)[2], "distance", "ok"))
         assert int(fine["finding"].split()[-2]) >= 160, fine
-        c.kill(c.master())
+        c.kill(c.wait_master())
         assert c.chubby("cat", "--timeout", "60", "/ls/local/a").stdout.strip() == "before"
 
 
 @case
 def too_far():
     """at 500 ms with the usual lease, status, doctor and the log name the round trip and lease"""
-    with distant(0.25, cells.SHORT_LEASE_MS) as c:
+    with distant(0.25, cells.DEFAULTS) as c:
         for i in 1, 2, 3:
             cells.wait_for("the warning", lambda at=i: "too long for lease-ms = 400" in c.log(at))
         status = c.chubby("status", check=False)

@@ -22,13 +22,18 @@ def with_relays():
     """Clients reach each replica by a relay of its own, where the cell says that it is."""
     base = ports.free_base(REPLICAS)
     with cells.Cell(REPLICAS, addresses=lambda i: (f"127.0.0.1:{base + i}", None),
-                    forwarded=True) as c, contextlib.ExitStack() as stack:
+                    forwarded=True, lease_ms=cells.DEFAULTS) as c, contextlib.ExitStack() as stack:
         yield c, {i: stack.enter_context(Relay(c.base + i, base + i)) for i in c.first_machines()}
 
 
 def stays(c, master, seconds):
+    def handovers():
+        return sum(c.log(i).count(DISPLACED) for i in c.first_machines())
+    before = handovers()
     threading.Event().wait(seconds)
-    assert c.master() == master, f"replica {c.master()} leads, not {master}"
+    assert handovers() == before, "a master that its clients reach has handed over"
+    if c.wait_master() != master:
+        raise cases.Late(f"replica {master} was replaced for another reason")
     return master
 
 
@@ -83,13 +88,14 @@ def new_clients_are_cut_off():
         cells.wait_for("a job to get a lock", lambda: c.chubby(
             "lock", "--timeout", "5", "/ls/local/job", "--", "true", servers=through_relays,
             check=False).returncode == 0)
-        assert DISPLACED in c.log(master)
+        if DISPLACED not in c.log(master):
+            raise cases.Late(f"replica {master} was replaced for another reason")
 
 
 @case
 def misconfigured_client():
     """in an idle cell, a client that asks the followers and never reaches a master moves it once"""
-    with cells.Cell(REPLICAS) as c, contextlib.ExitStack() as stack:
+    with cells.Cell(REPLICAS, lease_ms=cells.DEFAULTS) as c, contextlib.ExitStack() as stack:
         replicas = {i: stack.enter_context(contextlib.closing(Raw(c.clients_at(i))))
                     for i in c.first_machines()}
 

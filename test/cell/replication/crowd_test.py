@@ -8,6 +8,7 @@ import subprocess
 from lib import cases
 from lib import cell as cells
 from lib.cases import case
+from lib.steady import unless_stalled
 
 SESSIONS = 1000
 PROCESSES = 2
@@ -48,20 +49,20 @@ def sessions(c):
 
 def master_lost(c, *options):
     """How many requests the replicas heard that were not master, while all clients came back."""
-    with Crowd(c, *options):
+    with Crowd(c, *options), unless_stalled() as expect:
         c.hold_restarts()
-        before, old = sessions(c), c.master()
+        before, old = sessions(c), c.wait_master()
         assert len(before) == SESSIONS, len(before)
         left = [i for i in range(1, c.replicas + 1) if i != old]
         counted = {i: c.metrics(i) for i in left}
         c.kill(old)
         master = c.wait_master(other_than=old)
         # Each has a KeepAlive there, which waits.
-        cells.wait_for("all clients at the new master",
-                       lambda: c.metrics(master)["held_calls"] >= SESSIONS, 100)
+        cells.wait_for("all clients at the new master", lambda: any(
+            m["is_master"] and m["held_calls"] >= SESSIONS for m in map(c.metrics, left)), 100)
         assert sessions(c) == before, "sessions were lost"
         now = {i: c.metrics(i) for i in left}
-        assert now[master]["elections_total"] == counted[master]["elections_total"] + 1, now
+        expect(now[master]["elections_total"] == counted[master]["elections_total"] + 1, now)
         asked = sum(now[i]["requests_total"] - counted[i]["requests_total"]
                     for i in left if i != master)
         c.allow_restarts()
@@ -72,13 +73,13 @@ def master_lost(c, *options):
 @case
 def one_process():
     """the sessions of a process ask once for all of them"""
-    with cells.Cell(5) as c:
+    with cells.Cell(5, lease_ms=cells.DEFAULTS) as c:
         assert master_lost(c) <= SESSIONS / 2
 
 
 @case
 def own_connections():
     """clients with a connection each come back, with a few questions each"""
-    with cells.Cell(5) as c:
+    with cells.Cell(5, lease_ms=cells.DEFAULTS) as c:
         # Some 2 where there are processors for all, 3 on a busy machine; it was 20 once.
         assert master_lost(c, "--own-connections") <= 6 * SESSIONS

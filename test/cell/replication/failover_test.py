@@ -44,7 +44,7 @@ def check_totals(c, results):
 @case
 def kill_masters():
     """kill -9 of the master again and again under 8 clients that write and lock"""
-    with cells.Cell(lease_ms=cells.SHORT_LEASE_MS) as c:
+    with cells.Cell(lease_ms=cells.DEFAULTS) as c:
         workers = busy_workers(c)
         for k in range(KILLS):
             victim = c.wait_master()
@@ -66,7 +66,7 @@ def kill_masters():
 @case
 def kill_two():
     """two replicas at once, the master among them"""
-    with cells.Cell(lease_ms=cells.SHORT_LEASE_MS) as c:
+    with cells.Cell(lease_ms=cells.DEFAULTS) as c:
         workers = busy_workers(c)
         for k in range(3):
             victim = c.wait_master()
@@ -85,9 +85,9 @@ def kill_two():
 @case
 def three_down():
     """three of five down: no write is acknowledged, the error says why; back up: service resumes"""
-    with cells.Cell() as c:
+    with cells.Cell(lease_ms=cells.DEFAULTS) as c:
         c.chubby("put", "/ls/local/a", "before")
-        master = c.master()
+        master = c.wait_master()
         down = [master] + [i for i in range(1, 6) if i != master][:2]
         c.hold_restarts()
         c.kill(*down)
@@ -117,9 +117,9 @@ def reader(c, server):
 @case
 def stopped_master():
     """kill -STOP of the master for 20 s: another takes over, the stopped one tells nothing stale"""
-    with cells.Cell() as c:
+    with cells.Cell(lease_ms=cells.DEFAULTS) as c:
         c.chubby("put", "/ls/local/a", "0")
-        old = c.master()
+        old = c.wait_master()
         address = f"127.0.0.1:{c.base + old}"
         c.pause(old)
         began = time.monotonic()
@@ -143,7 +143,7 @@ def stopped_master():
 @case
 def kill_all():
     """kill -9 of all five: every acknowledged write and held lock is there; sessions go on"""
-    with cells.Cell(lease_ms=cells.SHORT_LEASE_MS) as c:
+    with cells.Cell(lease_ms=cells.DEFAULTS) as c:
         workers = busy_workers(c)
         holder = c.hold_lock("/ls/local/held")
         before = c.locks("/ls/local/held")
@@ -177,9 +177,9 @@ def run_and_stop(c, replica):
 @case
 def stop_under_load():
     """a replica that is told to stop while it writes ends with status 0, again and again"""
-    with cells.Cell(replicas=3, lease_ms=cells.SHORT_LEASE_MS) as c:
+    with cells.Cell(replicas=3, lease_ms=cells.DEFAULTS) as c:
         c.chubby("put", "/ls/local/a", "1")
-        victim = c.master() % 3 + 1
+        victim = c.wait_master() % 3 + 1
         c.stop(victim, how=signal.SIGKILL)
         flood = c.worker(1, 600, "flood", "--count", "100000000", "--threads", "48")
         try:

@@ -51,7 +51,7 @@ def machines(count, **more):
 
 def replace_all(kills):
     rng = random.Random(cases.seed())
-    with machines(5, lease_ms=cells.SHORT_LEASE_MS) as m:
+    with machines(5, lease_ms=cells.DEFAULTS) as m:
         busy = Busy(m, CLIENTS, cases.seed())
         try:
             where = {i: i for i in range(1, 6)}
@@ -94,7 +94,7 @@ def fill(m, megabytes):
 @case
 def blank():
     """replicas whose disk is gone come back by themselves, one, another one, two at once"""
-    with machines(5, lease_ms=cells.SHORT_LEASE_MS) as m:
+    with machines(5, lease_ms=cells.DEFAULTS) as m:
         fill(m, MEGABYTES)
         busy = Busy(m, CLIENTS, cases.seed())
         try:

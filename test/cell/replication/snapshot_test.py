@@ -153,7 +153,7 @@ def kill_receiver():
 @case
 def kill_sender():
     """the sender is killed during the transfer and stays away: another one serves"""
-    with cells.Cell(options=OPTIONS, lease_ms=cells.SHORT_LEASE_MS) as c:
+    with cells.Cell(options=OPTIONS, lease_ms=cells.DEFAULTS) as c:
         c.chubby("put", "/ls/local/a", "1")
         victim = c.master() % 5 + 1
         leave_behind(c, victim)

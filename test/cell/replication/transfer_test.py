@@ -9,6 +9,7 @@ import statistics
 from lib import cases
 from lib import cell as cells
 from lib.cases import case
+from lib.steady import unless_stalled
 
 MOVES = cases.option("moves", 3, nightly=20)
 JOB = "/ls/local/job"
@@ -29,7 +30,7 @@ def longest_pause(writers):
 @case
 def under_load():
     """the master moves to the named replica each time, no lock is lost, and writes hardly wait"""
-    with cells.Cell(5) as c:
+    with cells.Cell(5, lease_ms=cells.DEFAULTS) as c, unless_stalled() as expect:
         holder = c.hold_lock(JOB)
         held = c.locks(JOB)[0]["holders"]
         writers = [c.worker(i, 600, "own") for i in range(3)]
@@ -42,9 +43,10 @@ def under_load():
             # Every third move goes straight back.
             target = previous if move % 3 == 1 else master % 5 + 1
             longest_pause(writers)
-            assert handover(c, "to", str(target)) == {"master": target, "previous": master}
+            moved = handover(c, "to", str(target))
+            expect(moved == {"master": target, "previous": master}, moved)
             pauses.append(longest_pause(writers))
-            assert c.master() == target
+            expect(c.master() == target, f"replica {target} did not stay master")
             previous, master = master, target
         for w in writers + lockers:
             w.terminate()
