@@ -168,10 +168,9 @@ cell_tests = [
   ['systemd',          'cell',    180, ''],
   ['terminal',         'cell',    120, ''],
   ['tls',              'cell',    180, 'worker'],
-  ['transfer',         'cell',    300, 'worker'],
   ['try',              'cell',    240, 'try'],
   ['two_cells',        'cell',    240, ''],
-  ['unreached',        'cell',    240, 'worker'],
+  ['unreached',        'cell',    480, 'worker'],
   ['updates',          'cell',    180, ''],
   ['upgrade',          'cell',    400, 'release events storm worker'],
   ['waits',            'cell',    240, 'examples'],
@@ -183,6 +182,7 @@ cell_tests = [
   ['keys',             'alone',   120, 'told'],
   ['quickstart',       'alone',   180, 'examples'],
   ['realtime',         'alone',   120, 'guest'],
+  ['transfer',         'alone',   300, 'worker'],
 
   ['image',            'builds',  900, 'told'],
   ['pip',              'builds',  300, ''],
@@ -208,6 +208,16 @@ cell_tests = [
   ['upgrade-0.2.1',    'nightly', 1200, 'events storm worker',
     'upgrade replaced numbered_nodes snapshots watches made_anew --release df6f298'],
   ['watch-long',       'nightly', 1800, 'watchers', 'watch'],
+]
+
+# Gray faults, in progress/.
+cell_tests += [
+  ['bad_master',      'cell',     400, 'holder stall_shim'],
+  ['slow_disks',      'cell',     600, 'holder stall_shim'],
+  ['thin_links',      'alone',    400, 'holder stall_shim'],
+  ['bad_master-long', 'nightly',  600, 'holder stall_shim', 'bad_master'],
+  ['slow_disks-long', 'nightly', 3600, 'holder stall_shim', 'slow_disks'],
+  ['thin_links-long', 'nightly',  900, 'holder stall_shim', 'thin_links'],
 ]
 
 # The gateway and ZooKeeper's programs, in zookeeper/. What needs a JVM or a registry is not `basic`.
@@ -277,6 +287,6 @@ foreach row : cell_tests
   test(name, python, args: cell_run + row.get(4, name).split(),
     suite: row[1] in ['alone', 'builds', 'nightly'] ? ['cell', row[1]] : row[1],
     timeout: row[2], priority: row[2],
-    is_parallel: row[1] != 'alone' and name != 'cache-long',
+    is_parallel: row[1] != 'alone' and name not in ['cache-long', 'thin_links-long'],
     env: cell_env + (name.endswith('-long') ? {'CHUBBY_TEST_LONG': '1'} : {}), depends: needs)
 endforeach

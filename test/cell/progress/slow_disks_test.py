@@ -1,0 +1,135 @@
+"""A cell with default settings and slow disks elects a master when it must, and only then.
+
+  --rounds N    how often each case replaces the master
+  --seconds S   how long the uniformly slow cells are observed
+  --replicas N  the size of the cells
+"""
+import time
+
+from lib import cases
+from lib.bystander import Bystander
+from lib.cases import case, long_case
+from lib.gray import GrayCell
+from lib.steady import no_election
+
+ROUNDS = cases.option("rounds", 10 if cases.LONG else 1)
+SECONDS = cases.option("seconds", 600 if cases.LONG else 8)
+REPLICAS = cases.option("replicas", 3)
+PATIENCE_S = 90
+
+cases.side_by_side(5)
+
+
+def bystander_of(c, sync_s):
+    return Bystander(c, lease_s=None if sync_s <= 0.3 else 40)
+
+
+def kill(c, master):
+    c.kill(master)
+
+
+def hand_over(c, master):
+    c.chubby("handover", "--timeout", "50s", "from", str(master))
+
+
+def replace_masters(remove, sync_s, everywhere):
+    """A single slow disk is a follower's in even rounds, and the master's in odd ones."""
+    with GrayCell(REPLICAS, peer_links=False) as c:
+        bystander, times = bystander_of(c, sync_s), []
+        for number in range(ROUNDS):
+            master = c.wait_whole()
+            slow = master if number % 2 else c.others(master)[0]
+            c.set_sync_time(sync_s, *(() if everywhere else (slow,)))
+            bystander.wait_progress(PATIENCE_S)
+            master, began = c.wait_master(), time.monotonic()
+            remove(c, master)
+            c.wait_master(other_than=master)
+            times.append(time.monotonic() - began)
+            bystander.check(PATIENCE_S)
+            c.heal()
+            if master not in c.running:
+                c.start(master)
+        limit_s = 2 + 12 * sync_s
+        print(f"{remove.__name__}, syncs of {sync_s} s at {'all' if everywhere else 'one'}: "
+              f"a master after {' '.join(f'{t:.2f}' for t in times)} s (limit {limit_s:g} s); "
+              f"the bystander waited up to {bystander.longest_wait():.2f} s")
+        cases.within(limit_s, max(times), "replacing the master")
+
+
+def stays(sync_s):
+    with GrayCell(REPLICAS, peer_links=False) as c:
+        bystander = bystander_of(c, sync_s)
+        with no_election(c):
+            c.set_sync_time(sync_s)
+            until = time.monotonic() + SECONDS
+            while time.monotonic() < until:
+                bystander.check(PATIENCE_S)
+        assert bystander.longest_wait() >= sync_s, "the disks were not slow"
+        print(f"syncs of {sync_s} s for {SECONDS} s: {len(bystander.waits())} calls, of up to "
+              f"{bystander.longest_wait():.2f} s")
+
+
+@long_case
+def uniform_300ms():
+    """with syncs of 300 ms at all replicas, the cell serves and holds no election"""
+    stays(0.3)
+
+
+@long_case
+def uniform_1s():
+    """with syncs of 1 s at all replicas, the cell serves and holds no election"""
+    stays(1)
+
+
+@case
+def uniform_2s():
+    """with syncs of 2 s at all replicas, the cell serves and holds no election"""
+    stays(2)
+
+
+@case
+def killed_300ms_all():
+    """with syncs of 300 ms at all replicas, a killed master is replaced, and no lock is lost"""
+    replace_masters(kill, 0.3, everywhere=True)
+
+
+@long_case
+def killed_300ms_one():
+    """with syncs of 300 ms at one replica, a killed master is replaced, and no lock is lost"""
+    replace_masters(kill, 0.3, everywhere=False)
+
+
+@case
+def killed_1s_all():
+    """with syncs of 1 s at all replicas, a killed master is replaced, and no lock is lost"""
+    replace_masters(kill, 1, everywhere=True)
+
+
+@case
+def killed_1s_one():
+    """with syncs of 1 s at one replica, a killed master is replaced, and no lock is lost"""
+    replace_masters(kill, 1, everywhere=False)
+
+
+@case
+def handover_300ms_all():
+    """with syncs of 300 ms at all replicas, the master hands over, and no lock is lost"""
+    replace_masters(hand_over, 0.3, everywhere=True)
+
+
+@long_case
+def handover_300ms_one():
+    """with syncs of 300 ms at one replica, the master hands over, and no lock is lost"""
+    replace_masters(hand_over, 0.3, everywhere=False)
+
+
+@long_case
+def handover_1s_all():
+    """with syncs of 1 s at all replicas, the master hands over, and no lock is lost"""
+    replace_masters(hand_over, 1, everywhere=True)
+
+
+@long_case
+def handover_1s_one():
+    """with syncs of 1 s at one replica, the master hands over, and no lock is lost"""
+    replace_masters(hand_over, 1, everywhere=False)
