@@ -70,6 +70,14 @@ extern const char status_foreign[], status_make_once[];
  * it may have been asked at two addresses. */
 bool status_tells_removed(const struct asked asked[], uint32_t i);
 
+/* ---- status_stall.c ------------------------------------------------------------------------- */
+
+/* Returns why the cell is not committing: the master's report, or else the most specific one.
+ * NULL: there is no such report. `known` is the result of status_members(). */
+const struct wire_stall *status_stall(const struct asked asked[], uint32_t count,
+				      const struct asked *known);
+const char *status_stall_advice(enum wire_stall_cause cause);
+
 /* ---- bench_show.c --------------------------------------------------------------------------- */
 
 /* Durations of many calls, all of them. At the maximum a client stops measuring. */

@@ -181,6 +181,8 @@ static const char *advice_for_majority(const struct diagnosis *p)
 {
 	if (status_too_far(p->asked, p->count) != NULL)
 		return "set a longer lease, as the line `distance` says";
+	if (p->there >= majority_of(p) && status_stall(p->asked, p->count, p->known) != NULL)
+		return "see the line `progress`";
 	if (p->there >= majority_of(p))
 		return "an election takes half a second: ask again; if there is still none, see to "
 		       "the network between the replicas";
@@ -223,6 +225,20 @@ static void look_at_replicas(const struct diagnosis *p, struct findings *f)
 	end_part(f, "redundancy", "all replicas answer, and there is a master");
 }
 
+/* Older replicas do not report a stall, so silence proves nothing. */
+static void look_at_progress(const struct diagnosis *p, struct findings *f)
+{
+	const struct wire_stall *s = status_stall(p->asked, p->count, p->known);
+
+	/* Replicas that are down have been reported, with better advice. */
+	if (s != NULL && (s->cause != WIRE_STALL_NO_QUORUM || p->there >= majority_of(p)))
+		find(f, VERDICT_WRONG, "progress", status_stall_advice(s->cause),
+		     "the cell is not committing (for %.0f s): %.*s",
+		     (double)s->lasted_ns / NS_PER_S, (int)s->message.size,
+		     (const char *)s->message.data);
+	end_part(f, "progress", NULL);
+}
+
 /* ---- what each tells ------------------------------------------------------------------------ */
 
 static void look_at_clock(const struct diagnosis *p, const struct asked *a, struct findings *f)
@@ -262,11 +278,21 @@ static void look_at_disk(const struct diagnosis *p, const struct asked *a, struc
 	const uint32_t id = a->reply.status.replica.n, write_us = a->reply.status.write_us;
 	const uint64_t left = a->reply.status.disk_free_bytes;
 	const bool full = a->reply.status.disk_bytes > 0 && left < DISK_NONE_BYTES;
+	const struct wire_replica_status *s = status_own_word(a);
+	const char *advice = "give the data a disk that others do not use, best an SSD";
 
 	/* A disk that waits for room is not slow. */
-	if (write_us >= WRITE_SLOW_US && !full)
-		find(f, write_us >= WRITE_BAD_US ? VERDICT_WRONG : VERDICT_NOTE, "disks",
-		     "give the data a disk that others do not use, best an SSD",
+	if (s != NULL && s->disk_hung)
+		find(f, VERDICT_WRONG, "disks", status_stall_advice(WIRE_STALL_DISK_HUNG),
+		     "the disk of replica %" PRIu32 " hangs: a write has waited for %" PRId64 " s",
+		     id, s->disk_write_ns / NS_PER_S);
+	else if (s != NULL && s->disk_write_ns >= WIRE_DISK_SLOW_NS && write_us < WRITE_BAD_US &&
+		 !full)
+		find(f, VERDICT_NOTE, "disks", advice,
+		     "the disk of replica %" PRIu32 " is slow: a test write took %" PRId64 " ms",
+		     id, s->disk_write_ns / NS_PER_MS);
+	else if (write_us >= WRITE_SLOW_US && !full)
+		find(f, write_us >= WRITE_BAD_US ? VERDICT_WRONG : VERDICT_NOTE, "disks", advice,
 		     "a write to the log of replica %" PRIu32 " took %" PRIu32
 		     " ms in the last minute",
 		     id, write_us / 1000);
@@ -618,6 +644,7 @@ static void examine(struct diagnosis *p, struct findings *f)
 	if (p->known != NULL) {
 		count_voters(p);
 		look_at_replicas(p, f);
+		look_at_progress(p, f);
 		look_at_removed(p, f);
 		look_at_moves(p, f);
 		look_at_distance(p, f);
@@ -667,6 +694,7 @@ const struct command command_doctor = {
 	.details = "Looks at redundancy, versions, clocks, disks, open files, certificates,\n"
 		   "web ports, names and damaged files of all replicas, at the gateways, and\n"
 		   "at this machine's clock. Exit status 0 if nothing is wrong, 1 if something\n"
-		   "is, 69 if no replica answers.\n",
+		   "is, 69 if no replica answers. If the cell is not committing, it names the\n"
+		   "likely replica and cause.\n",
 	.run = doctor_main,
 };

@@ -37,6 +37,7 @@ struct view {
 	const struct asked *known;  /* the answer that tells the members; NULL: none */
 	const struct asked *master; /* NULL: no replica says that it is the master */
 	const struct row *master_row;
+	const struct wire_stall *stall; /* NULL: none is reported */
 	uint32_t voting, answering;
 	uint32_t shut;      /* further voting replicas, which are there and want a certificate */
 	uint32_t tolerates; /* how many more may fail; counts if there is a master */
@@ -132,7 +133,8 @@ static void count_redundancy(struct view *v)
 		if (!status_counts(heard))
 			continue;
 		voting++;
-		if (row != NULL && row->answered && !status_takes_part(row->status))
+		if (heard->disk_hung ||
+		    (row != NULL && row->answered && !status_takes_part(row->status)))
 			continue;
 		if (!follows && status_takes_part(heard) && somebody_is_silent(v))
 			v->doubtful = true;
@@ -152,6 +154,7 @@ static void merge(struct view *v)
 	const struct asked *known = status_members(v->asked, v->asked_count);
 
 	v->known = known;
+	v->stall = status_stall(v->asked, v->asked_count, known);
 	for (uint32_t i = 0; i < v->asked_count; i++) {
 		if (v->asked[i].answered && !v->asked[i].removed)
 			add_words_of(v, &v->asked[i], true);
@@ -253,6 +256,19 @@ static const struct reply *heard_of_shut(const struct view *v)
 	return NULL;
 }
 
+/* Returns "hung" or "slow"; NULL: the disk needs no warning. */
+static const char *disk_warning(const struct wire_replica_status *s)
+{
+	return s->disk_hung ? "hung" : s->disk_write_ns >= WIRE_DISK_SLOW_NS ? "slow" : NULL;
+}
+
+/* Tells whether the stall says more than that too few replicas answer. */
+static bool stall_is_shown(const struct view *v)
+{
+	return v->stall != NULL && (v->master != NULL || v->stall->cause != WIRE_STALL_NO_QUORUM ||
+				    v->answering >= v->voting / 2 + 1);
+}
+
 /* ---- JSON ----------------------------------------------------------------------------------- */
 
 static json_t *json_of_row(const struct row *row)
@@ -275,7 +291,21 @@ static json_t *json_of_row(const struct row *row)
 		json_object_set_new(j, "trouble", json_of_bytes(s->trouble));
 	if (s->version.size > 0)
 		json_object_set_new(j, "version", json_of_bytes(s->version));
+	if (disk_warning(s) != NULL) {
+		json_object_set_new(j, "disk", json_string(disk_warning(s)));
+		json_object_set_new(j, "disk_write_ms", json_integer(s->disk_write_ns / NS_PER_MS));
+	}
 	return j;
+}
+
+static json_t *json_of_stall(const struct wire_stall *s)
+{
+	if (s == NULL)
+		return json_null();
+	return json_pack("{s:s, s:o, s:I, s:o}", "cause", wire_stall_name(s->cause), "replica",
+			 s->suspect.n != 0 ? json_integer(s->suspect.n) : json_null(), "lasted_ms",
+			 (json_int_t)(s->lasted_ns / NS_PER_MS), "message",
+			 json_of_bytes(s->message));
 }
 
 /* Shows a server when none answered, so that it is not known which replica it is. */
@@ -332,6 +362,8 @@ static int show_json(const struct cli *c, const struct view *v)
 	json_object_set_new(j, "guests",
 			    json_integer(r != NULL ? (json_int_t)r->status.guest_count : 0));
 	json_object_set_new(j, "gateways", json_integer(r != NULL ? r->status.gateway_count : 0));
+	json_object_set_new(j, "committing", json_boolean(r != NULL && v->stall == NULL));
+	json_object_set_new(j, "stall", json_of_stall(v->stall));
 	hex_format(cell_id(v), id, sizeof(id));
 	if (id[0] != '\0')
 		json_object_set_new(j, "cell_id", json_string(id));
@@ -395,6 +427,26 @@ static void print_cause(const struct view *v)
 	}
 }
 
+static void print_stall(const struct wire_stall *s)
+{
+	printf("not committing for %" PRId64 " s: ", (s->lasted_ns + NS_PER_S / 2) / NS_PER_S);
+	print_bytes(s->message);
+}
+
+static void print_disk_warnings(const struct view *v)
+{
+	uint32_t count = 0;
+
+	for (uint32_t i = 0; i < v->row_count; i++) {
+		const struct wire_replica_status *s = v->rows[i].status;
+
+		if (disk_warning(s) != NULL)
+			printf("%s%s disk at replica %" PRIu32 " (%" PRId64 " ms)",
+			       count++ == 0 ? "; warning: " : ", ", disk_warning(s), s->id.n,
+			       s->disk_write_ns / NS_PER_MS);
+	}
+}
+
 static void print_counts(const struct reply *r)
 {
 	printf("master %" PRIu32 ", epoch %" PRIu64 "; %" PRIu64 " nodes, %" PRIu64 " sessions",
@@ -415,6 +467,11 @@ static void show_text(const struct cli *c, const struct view *v)
 		printf("cell %s: master %" PRIu32 ", epoch %" PRIu64
 		       "; it wants a certificate, and reports nothing without one\n",
 		       cell_name(c, v, name, sizeof(name)), r->status.master.n, r->epoch.n);
+	} else if (v->master != NULL && v->stall != NULL) {
+		printf("cell %s: ", cell_name(c, v, name, sizeof(name)));
+		print_stall(v->stall);
+		printf("; ");
+		print_counts(&v->master->reply);
 	} else if (v->master != NULL && v->answering + v->shut < v->voting / 2 + 1) {
 		/* This master's lease ends in a moment, unless it reaches others that we do not. */
 		printf("cell %s: in danger: %" PRIu32 " of %" PRIu32 " replicas answer, %" PRIu32
@@ -437,6 +494,12 @@ static void show_text(const struct cli *c, const struct view *v)
 		       v->voting / 2 + 1);
 	}
 	print_cause(v);
+	if (!stall_is_shown(v)) {
+		print_disk_warnings(v);
+	} else if (v->master == NULL) {
+		printf("; ");
+		print_stall(v->stall);
+	}
 	printf("\n");
 	table_begin(&table, columns, sizeof(columns) / sizeof(columns[0]));
 	for (uint32_t i = 0; i < v->row_count; i++)
@@ -546,7 +609,7 @@ static bool is_mixed(const struct view *v)
 static int no_master(const struct cli *c, const struct view *v)
 {
 	const struct asked *too_far = status_too_far(v->asked, v->asked_count);
-	const struct reply *heard = too_far == NULL ? heard_of(v) : NULL;
+	const struct reply *heard = too_far == NULL && v->stall == NULL ? heard_of(v) : NULL;
 	uint32_t needed = v->voting / 2 + 1, lost = 0;
 
 	for (uint32_t i = 0; i < v->asked_count; i++) {
@@ -575,6 +638,9 @@ static int no_master(const struct cli *c, const struct view *v)
 		say("no master: the round trips between the replicas are too long for their lease: "
 		    "set lease-ms = %" PRId64 " on all replicas",
 		    too_far->reply.status.lease_needed_ns / NS_PER_MS);
+	else if (stall_is_shown(v))
+		say("no master, and the cell is not committing: %s",
+		    status_stall_advice(v->stall->cause));
 	else if (v->answering >= needed)
 		say("no master: %" PRIu32 " of %" PRIu32 " replicas answer, %" PRIu32
 		    " needed; an election is under way",
@@ -615,6 +681,10 @@ static int status_main(const struct cli *c)
 		show_text(c, &v);
 	if (status == 0 && v.master == NULL)
 		status = no_master(c, &v);
+	if (status == 0 && v.stall != NULL) {
+		say("the cell is not committing: %s", status_stall_advice(v.stall->cause));
+		status = error_exit_code(ERROR_UNAVAILABLE);
+	}
 	view_release(&v);
 	operator_close(o);
 	return status;
@@ -627,6 +697,6 @@ const struct command command_status = {
 	.summary = "replicas, master, and how many more may fail",
 	.details = "Asks every server of the list, then the replicas that the answers name;\n"
 		   "each has 1.5 seconds to answer, or --timeout. Exit status 69 if there\n"
-		   "is no master.\n",
+		   "is no master, or the cell is not committing.\n",
 	.run = status_main,
 };

@@ -42,6 +42,14 @@ struct codec_position {
 	struct incarnation incarnation; /* of its disk */
 };
 
+/* Facts for engine/diagnosis.h; peer.proto explains them. All are zero from older versions. */
+struct codec_health {
+	int64_t disk_ns, waited_ns, failed_ago_ns, failed_before_ago_ns;
+	uint64_t waiting_bytes;
+	struct replica_id awaited;
+	bool disk_hung, hears_master, too_far, congested;
+};
+
 struct codec_gossip {
 	uint64_t revision;
 	uint64_t chosen;
@@ -57,6 +65,7 @@ struct codec_gossip {
 	bool referred; /* this and the next two: see master/referrals.h */
 	uint32_t moves;
 	int64_t moves_left_ns;
+	struct codec_health health;
 	uint64_t contradiction;         /* slot for which it found two chosen values; 0: none */
 	struct incarnation incarnation; /* incarnation of its disk, if it found such a slot */
 	int64_t sent_ns, echo_ns;       /* see engine/distance.h; 0: not told */

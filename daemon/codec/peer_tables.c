@@ -88,6 +88,20 @@ static const struct field position_rows[] = {
 };
 static const struct fields position_fields = FIELDS(position_rows);
 
+static const struct field health_rows[] = {
+	I64(Health, disk_ns, codec_health, disk_ns),
+	BOOL(Health, disk_hung, codec_health, disk_hung),
+	BOOL(Health, hears_master, codec_health, hears_master),
+	BOOL(Health, too_far, codec_health, too_far),
+	I64(Health, waited_ns, codec_health, waited_ns),
+	U64(Health, waiting_bytes, codec_health, waiting_bytes),
+	U32(Health, awaited, codec_health, awaited),
+	BOOL(Health, congested, codec_health, congested),
+	I64(Health, failed_ago_ns, codec_health, failed_ago_ns),
+	I64(Health, failed_before_ago_ns, codec_health, failed_before_ago_ns),
+};
+static const struct fields health_fields = FIELDS(health_rows);
+
 static const struct field gossip_rows[] = {
 	U64(Gossip, revision, codec_gossip, revision),
 	U64(Gossip, chosen, codec_gossip, chosen),
@@ -114,6 +128,7 @@ static const struct field gossip_rows[] = {
 	BOOL(Gossip, referred, codec_gossip, referred),
 	U32(Gossip, moves, codec_gossip, moves),
 	I64(Gossip, moves_left_ns, codec_gossip, moves_left_ns),
+	MESSAGE(Gossip, health, codec_gossip, health, &health_fields),
 };
 const struct fields codec_gossip_fields = FIELDS(gossip_rows);
 

@@ -32,7 +32,7 @@ static const char gateway_text[] =
 	"  --max-connections-per-address N   (15000)\n"
 	"  --max-watches N        of one client (100000)\n"
 	"  --max-buffered-mib N   for the requests and answers of all clients (1024)\n"
-	"  --listen-web HOST:PORT   serve /metrics, /healthz and /livez there (default: nowhere)\n"
+	"  --listen-web HOST:PORT   serve /metrics and the health checks there (default: nowhere)\n"
 	"  --log-level LEVEL      error, warning, info or debug (info)\n"
 	"  --log-format FORMAT    text, json, or auto (auto)\n"
 	"  --core-files yes       leave core files although they may hold keys\n"

@@ -70,7 +70,7 @@ static const char run_text[] =
 	"  --plaintext-web-beyond-loopback yes\n"
 	"                         the same for the web pages alone, which can change nothing:\n"
 	"                         for a monitoring system on another machine\n"
-	"  --web-pages WHICH      all, or metrics: only /metrics, /healthz and /livez, and no\n"
+	"  --web-pages WHICH      all, or metrics: only /metrics and the health checks, and no\n"
 	"                         status page, which shows all locks to everybody (all)\n";
 
 /* Blocks SIGHUP, so that one that comes during the start also has the settings read again. It never

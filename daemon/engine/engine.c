@@ -408,6 +408,7 @@ void engine_tick(struct engine *e, struct engine_time at)
 		e->gossip_state = engine_state(e);
 		notice_update(e, at.now_ns);
 		placement_check(e, at);
+		health_update(e, at.now_ns);
 		engine_gossip(e, at);
 		consistency_check(e, at.now_ns);
 		e->status_changed = true;

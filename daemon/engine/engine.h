@@ -28,6 +28,7 @@
 #include "cell/cell.h"
 #include "codec/codec.h"
 #include "engine/turn.h"
+#include "engine/diagnosis.h"
 #include "master/master.h"
 #include "paxos/paxos.h"
 
@@ -310,6 +311,13 @@ const char *engine_trouble(const struct engine *e);
  * nothing. */
 const char *engine_notice(const struct engine *e);
 bool engine_takes_part(const struct engine *e);
+/* Returns a constant message if this replica is partitioned, or its disk hangs; otherwise NULL. */
+const char *engine_why_unhealthy(const struct engine *e);
+/* Returns NULL if this replica votes, is caught up, and hears from the master of a cell that is
+ * committing; otherwise a constant message. */
+const char *engine_why_unready(const struct engine *e, int64_t now_ns);
+/* Tells how long a durable write takes on this replica's disk. It is only reported. */
+void engine_disk_set(struct engine *e, int64_t write_ns, bool hung);
 /* Returns the members of the cell by now; this replica may be one of them. */
 const struct engine_member *engine_members(const struct engine *e, uint32_t *ret_count);
 /* Reads the members that the master names to a replica that joins. `each` is called for every
@@ -345,6 +353,7 @@ struct engine_status {
 	uint8_t digest[16];
 	uint8_t cell_id[WIRE_CELL_ID_BYTES];
 	char why[384];
+	struct diagnosis diagnosis;
 };
 /* Answers a request of the kind STATUS, except `resident_bytes`. */
 void engine_status(const struct engine *e, struct engine_time at, const struct request *r,

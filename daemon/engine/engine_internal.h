@@ -12,6 +12,8 @@
  *   distance.c       the round trip to a peer
  *   placement.c      a master that is too distant for its lease hands over
  *   notice.c         problems that a person should look at
+ *   health.c         whether this replica is healthy and ready
+ *   diagnosis.c      whether the cell is committing, and why not
  *   consistency.c    compares the states of the replicas
  *   member_list.c    the members of the cell, and their addresses
  *   members.c        calls about members, and changes that the master makes by itself
@@ -67,6 +69,7 @@ struct engine_peer {
 	int64_t wall_offset_ms;     /* see wall_clock.h; known if `gossip` has a time */
 	struct checkpoints checkpoints;
 	struct distance distance;
+	int64_t nearest_ns; /* the shortest round trip so far; 0: not measured */
 	char trouble[TROUBLE_BYTES];
 	char version[64];
 	/* Address for clients; empty: as the configuration says. */
@@ -151,6 +154,22 @@ struct transfer {
 	char why[WIRE_TEXT_MAX_BYTES];
 };
 
+/* See health.c. Times are on the host's clock; 0: never. */
+struct health {
+	struct diagnosis_memory memory;
+	int64_t disk_ns; /* this and the next: engine_disk_set() */
+	bool disk_hung;
+	bool partitioned;
+	bool was_master;
+	/* When it lost the mastership with a large open slot, the latest first, and that slot. */
+	int64_t failed_ns[2];
+	struct codec_health failed_slot;
+	int64_t connected_ns; /* when it last heard a master, or could help to elect one */
+	struct slot goal;     /* the cell's watermark at `goal_ns` */
+	int64_t goal_ns;
+	int64_t caught_up_ns; /* it has applied all that was known to be chosen at that time */
+};
+
 struct engine {
 	struct engine_config config;
 	struct cell *cell;     /* owned */
@@ -209,6 +228,7 @@ struct engine {
 	bool members_unknown; /* the members in the stored state make no sense */
 	struct member_call member_call;
 	struct transfer transfer;
+	struct health health;
 	bool peers_changed;
 	uint32_t peer_count;
 	struct engine_peer peers[MEMBERS_MAX];
@@ -368,6 +388,17 @@ int64_t epoch_clock_read(struct engine *e, struct engine_time at);
 void epoch_clock_tell(struct engine *e, struct engine_time at, struct codec_gossip *g);
 /* Takes the peer's time from its latest gossip. */
 void epoch_clock_heard(struct engine *e, struct engine_time at, struct engine_peer *p);
+
+/* ---- status.c */
+bool state_takes_part(enum wire_replica_state state);
+
+/* ---- health.c */
+/* Called with each round of gossip. */
+void health_update(struct engine *e, int64_t now_ns);
+struct codec_health health_own(const struct engine *e, int64_t now_ns);
+/* Called after a peer's gossip is stored. */
+void health_heard(struct engine_peer *p);
+void engine_diagnose(const struct engine *e, int64_t now_ns, struct diagnosis *ret_diagnosis);
 
 /* ---- notice.c */
 /* Updates the notice from what the others say of themselves. */

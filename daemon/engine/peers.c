@@ -235,6 +235,7 @@ static void gossip_heard(struct engine *e, struct engine_time at, struct engine_
 	round_trip_update(e);
 	wall_clock_heard(e, at.now_ns, p);
 	epoch_clock_heard(e, at, p);
+	health_heard(p);
 	consistency_heard(p, g);
 	consistency_check(e, at.now_ns);
 	p->gossip.trouble = p->gossip.version = p->gossip.address = BYTES_NONE;
@@ -331,6 +332,7 @@ void engine_gossip(struct engine *e, struct engine_time at)
 		.format = ENGINE_FORMAT,
 		.write_ns = paxos_write_ns(e->paxos, at.now_ns),
 		.quorum_round_trip_ns = e->quorum_round_trip_ns,
+		.health = health_own(e, at.now_ns),
 		.wall_unix_ms = at.wall_unix_ms,
 	};
 

@@ -27,7 +27,7 @@ enum wire_replica_state engine_state(const struct engine *e)
 	return WIRE_REPLICA_FOLLOWER;
 }
 
-static bool takes_part(enum wire_replica_state state)
+bool state_takes_part(enum wire_replica_state state)
 {
 	return state == WIRE_REPLICA_FOLLOWER || state == WIRE_REPLICA_CANDIDATE ||
 	       state == WIRE_REPLICA_MASTER;
@@ -35,7 +35,7 @@ static bool takes_part(enum wire_replica_state state)
 
 bool engine_takes_part(const struct engine *e)
 {
-	return takes_part(engine_state(e)) && !e->diverged;
+	return state_takes_part(engine_state(e)) && !e->diverged;
 }
 
 static void own_status(const struct engine *e, struct wire_replica_status *s, uint8_t digest[16])
@@ -52,6 +52,8 @@ static void own_status(const struct engine *e, struct wire_replica_status *s, ui
 	s->chosen_slot = paxos_chosen(e->paxos).n;
 	s->digest = (struct bytes){digest, 16};
 	s->version = bytes_of_text(e->config.version);
+	s->disk_write_ns = e->health.disk_ns;
+	s->disk_hung = e->health.disk_hung;
 	if (notice.text != NULL) {
 		s->trouble = bytes_of_text(notice.text);
 		s->trouble_kind = notice.kind;
@@ -69,6 +71,8 @@ static void peer_status(const struct engine_peer *p, int64_t now_ns, struct wire
 	if (!engine_peer_is_alive(p, now_ns))
 		return;
 	s->state = (enum wire_replica_state)p->gossip.state;
+	s->disk_write_ns = p->gossip.health.disk_ns;
+	s->disk_hung = p->gossip.health.disk_hung;
 	s->round_trip_us = (uint64_t)(distance_round_trip_ns(&p->distance) + NS_PER_US - 1) /
 			   NS_PER_US;
 }
@@ -103,7 +107,7 @@ static uint32_t list_replicas(const struct engine *e, int64_t now_ns, struct eng
 				peer_status(&e->peers[k], now_ns, s);
 		}
 		s->voting = m->voting && s->state != WIRE_REPLICA_LOST;
-		if (m->voting && takes_part(s->state))
+		if (m->voting && state_takes_part(s->state) && !s->disk_hung)
 			alive++;
 	}
 	return alive;
@@ -125,6 +129,7 @@ void engine_status(const struct engine *e, struct engine_time at, const struct r
 {
 	struct replica_id leader = paxos_leader(e->paxos, at.now_ns);
 	struct reply *out = &ret_status->reply;
+	struct diagnosis *d = &ret_status->diagnosis;
 
 	*out = (struct reply){.kind = MESSAGE_STATUS, .epoch = cell_meta(e->cell)->epoch};
 	if (r->cell.size > 0 && !bytes_equal(r->cell, e->config.cell.name)) {
@@ -154,4 +159,7 @@ void engine_status(const struct engine *e, struct engine_time at, const struct r
 	if (engine_notice(e) == e->too_far)
 		out->status.lease_needed_ns = e->lease_needed_ns;
 	out->status.uptime_ns = at.now_ns - e->started_ns;
+	engine_diagnose(e, at.now_ns, d);
+	out->status.stall = (struct wire_stall){d->cause, d->suspect, d->lasted_ns,
+						bytes_of_text(d->message)};
 }

@@ -210,6 +210,7 @@ static void release(struct replica *r)
 	if (r->snapshots.thread != 0)
 		worker_stop(&r->snapshots);
 	backups_stop(r->backups);
+	disk_watch_release(&r->slow.disk_watch);
 	audit_close(r->audit);
 	store_close(r->store);
 	/* Events that the store's threads posted last still own memory. */

@@ -280,6 +280,22 @@ static void add_machine(const struct web_snapshot *s, struct buffer *b)
 	add_files(b, "open_files", "open_files_limit");
 }
 
+static void add_progress(const struct web_snapshot *s, struct buffer *b)
+{
+	add_head(b, "ready", "gauge",
+		 "1 while the replica votes, is caught up and hears from a master");
+	add(b, "chubby_ready %d\n", s->healthy && s->why_unready == NULL);
+	add_head(b, "commit_stalled", "gauge",
+		 "1 while the cell is not committing, with the likely cause and replica");
+	add(b, "chubby_commit_stalled{cause=\"%s\",suspect=\"%u\"} %d\n",
+	    s->stall.cause != NULL ? s->stall.cause : "none", s->stall.suspect,
+	    s->stall.cause != NULL);
+	add_head(b, "commit_stall_seconds", "gauge", "how long the cell has not been committing");
+	add(b, "chubby_commit_stall_seconds %.3f\n", seconds(s->stall.lasted_ns));
+	add_head(b, "disk_write_seconds", "gauge", "how long a durable write currently takes");
+	add(b, "chubby_disk_write_seconds %.6f\n", seconds(s->disk_write_ns));
+}
+
 void page_metrics(const struct web_snapshot *s, struct buffer *b)
 {
 	add_single(s, b);
@@ -296,6 +312,7 @@ void page_metrics(const struct web_snapshot *s, struct buffer *b)
 	    s->version);
 	add_histograms(&s->times, b);
 	add_peers(s, b);
+	add_progress(s, b);
 	add_refusals(s, b);
 	add_machine(s, b);
 }

@@ -28,6 +28,12 @@ static bool add_members(const struct web_snapshot *s, struct buffer *b)
 		fits = json_add(b, i > 0 ? ",{" : "{") && add_field(b, "address", m->address) &&
 		       add_field(b, "state", m->state) && add_field(b, "version", m->version) &&
 		       add_field(b, "trouble", m->trouble) &&
+		       add_field(b, "disk",
+				 m->disk_hung   ? "hung"
+				 : m->disk_slow ? "slow"
+						: "ok") &&
+		       json_add(b, "\"disk_write_ms\":%" PRId64 ",",
+				m->disk_write_ns / NS_PER_MS) &&
 		       json_add(b,
 				"\"id\":%u,\"voting\":%s,\"takes_part\":%s,\"revision\":%" PRIu64
 				",\"lag\":%" PRIu64 ",\"silent_ms\":%" PRId64 "}",
@@ -36,6 +42,16 @@ static bool add_members(const struct web_snapshot *s, struct buffer *b)
 				m->silent_ns < 0 ? -1 : m->silent_ns / NS_PER_MS);
 	}
 	return fits && json_add(b, "],");
+}
+
+static bool add_stall(const struct web_stall *s, struct buffer *b)
+{
+	if (s->cause == NULL)
+		return json_add(b, "\"stall\":null,");
+	return json_add(b, "\"stall\":{") && add_field(b, "cause", s->cause) &&
+	       add_field(b, "message", s->message) &&
+	       json_add(b, "\"replica\":%u,\"lasted_ms\":%" PRId64 "},", s->suspect,
+			s->lasted_ns / NS_PER_MS);
 }
 
 /* Adds the events, the newest first. */
@@ -73,7 +89,8 @@ void page_status(const struct web_snapshot *s, struct bytes board, struct buffer
 			     s->nodes, s->sessions, s->locks_held, s->lock_waiters) &&
 		    json_add(b, "\"znodes\":%" PRIu64 ",\"guests\":%" PRIu64 ",", s->znodes,
 			     s->guests) &&
-		    add_members(s, b) && add_events(s, b) && json_add(b, "\"board\":") &&
+		    add_stall(&s->stall, b) && add_members(s, b) && add_events(s, b) &&
+		    json_add(b, "\"board\":") &&
 		    buffer_append(b, board.size > 0 ? board : bytes_of_text("null")) &&
 		    json_add(b, "}\n");
 

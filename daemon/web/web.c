@@ -89,18 +89,26 @@ static bool loop_hangs(const struct web_snapshot *s)
 	return clock_now_ns() - s->published_ns > STALE_AFTER_NS;
 }
 
-/* Answers a health check. `alive`: only the loop must turn, since a restart does not repair the
- * rest. */
-static enum MHD_Result healthz(struct MHD_Connection *connection, const struct web_snapshot *s,
-			       bool alive)
+/* Answers a health check. `objection` is the reason against it; NULL: only the loop must turn. */
+static enum MHD_Result health_check(struct MHD_Connection *connection, const struct web_snapshot *s,
+				    const char *objection)
 {
+	char line[sizeof(s->trouble) + 1];
+
 	if (loop_hangs(s))
-		return respond(connection, MHD_HTTP_SERVICE_UNAVAILABLE, "text/plain",
-			       "the replica's event loop hangs\n");
-	if (s->healthy || alive)
+		objection = "the replica's event loop hangs";
+	if (objection == NULL)
 		return respond(connection, MHD_HTTP_OK, "text/plain", "ok\n");
-	return respond(connection, MHD_HTTP_SERVICE_UNAVAILABLE, "text/plain",
-		       s->trouble[0] != '\0' ? s->trouble : "takes no part\n");
+	snprintf(line, sizeof(line), "%s\n", objection);
+	return respond(connection, MHD_HTTP_SERVICE_UNAVAILABLE, "text/plain", line);
+}
+
+/* Returns why the replica takes no part, or `otherwise` if it does. */
+static const char *objection_of(const struct web_snapshot *s, const char *otherwise)
+{
+	if (s->healthy)
+		return otherwise;
+	return s->trouble[0] != '\0' ? s->trouble : "takes no part";
 }
 
 static enum MHD_Result metrics(struct MHD_Connection *connection, struct web_snapshot *s)
@@ -134,13 +142,14 @@ static enum MHD_Result gateway_answer(struct web *w, struct MHD_Connection *conn
 		snprintf(g.trouble, sizeof(g.trouble), "the gateway's event loop hangs\n");
 	else if (strcmp(url, "/livez") == 0)
 		g.trouble[0] = '\0';
-	if (strcmp(url, "/healthz") == 0 || strcmp(url, "/livez") == 0)
+	if (strcmp(url, "/healthz") == 0 || strcmp(url, "/readyz") == 0 ||
+	    strcmp(url, "/livez") == 0)
 		return g.trouble[0] == '\0' ? respond(connection, MHD_HTTP_OK, "text/plain", "ok\n")
 					    : respond(connection, MHD_HTTP_SERVICE_UNAVAILABLE,
 						      "text/plain", g.trouble);
 	if (strcmp(url, "/metrics") != 0)
 		return respond(connection, MHD_HTTP_NOT_FOUND, "text/plain",
-			       "a gateway has only /healthz, /livez and /metrics\n");
+			       "a gateway has only /readyz, /healthz, /livez and /metrics\n");
 	buffer_init(&b, PAGE_MAX_BYTES);
 	page_gateway_metrics(&g, &b);
 	result = respond_bytes(connection, MHD_HTTP_OK, "text/plain; version=0.0.4",
@@ -314,16 +323,19 @@ static enum MHD_Result answer(struct web *w, struct MHD_Connection *connection, 
 	s = w->snapshot;
 	pthread_mutex_unlock(&w->mutex);
 	if (strcmp(url, "/healthz") == 0)
-		return healthz(connection, &s, false);
+		return health_check(connection, &s, objection_of(&s, s.why_unhealthy));
+	if (strcmp(url, "/readyz") == 0)
+		return health_check(connection, &s, objection_of(&s, s.why_unready));
+	/* A restart repairs a loop that hangs, and nothing else. */
 	if (strcmp(url, "/livez") == 0)
-		return healthz(connection, &s, true);
+		return health_check(connection, &s, NULL);
 	if (strcmp(url, "/metrics") == 0)
 		return metrics(connection, &s);
 	if (w->metrics_only)
 		return respond(
 			connection, MHD_HTTP_NOT_FOUND, "text/plain",
-			"there are only /healthz, /livez and /metrics, because this replica has "
-			"the setting web-pages = metrics\n");
+			"there are only /readyz, /healthz, /livez and /metrics, because this "
+			"replica has the setting web-pages = metrics\n");
 	if (strcmp(url, "/status.json") == 0)
 		return status(w, connection, &s);
 	if (strcmp(url, "/history.json") == 0)
@@ -340,7 +352,8 @@ static enum MHD_Result answer(struct web *w, struct MHD_Connection *connection, 
 				     (struct bytes){f->data, f->size}, MHD_RESPMEM_PERSISTENT);
 	}
 	return respond(connection, MHD_HTTP_NOT_FOUND, "text/plain",
-		       "there are /, /healthz, /livez, /metrics, /status.json and /history.json\n");
+		       "there are /, /readyz, /healthz, /livez, /metrics, /status.json and "
+		       "/history.json\n");
 }
 
 /* Called when the headers are complete, then for each part of a body, and at its end. A client that

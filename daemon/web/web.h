@@ -2,14 +2,16 @@
  * web: pages for browsers and monitoring systems, which one replica serves over HTTP on a thread of
  * its own.
  *
- *   /healthz      200 "ok" while the replica takes part; 503 and the reason otherwise
+ *   /healthz      200 "ok" while the replica takes part, is not partitioned, and its disk does not
+ *                 hang; 503 and the reason otherwise
+ *   /readyz       likewise, while it also votes, is caught up and hears from a master
  *   /livez        200 "ok" while the replica's loop turns
  *   /metrics      counters, gauges and histograms in the Prometheus text format
  *   /             the status page for people; it asks for
  *   /status.json  what it shows, and for
  *   /history.json the holds of one lock; 202 until the loop has answered (lookups.h)
  *
- * A gateway has the first three.
+ * A gateway has the first four.
  *
  * It never touches the replica's state. The loop publishes snapshots, and while the status page is
  * open also a board: a list of locks and sessions. Pages are made of the newest ones. This is plain
@@ -50,6 +52,16 @@ struct web_member {
 	uint64_t lag_slots;    /* slots of the log by which it is behind this replica */
 	int64_t silent_ns;     /* time since it was last heard; -1: never. 0 for this replica */
 	int64_t round_trip_ns; /* 0: not known */
+	int64_t disk_write_ns;
+	bool disk_slow, disk_hung;
+};
+
+/* Why the cell is not committing. */
+struct web_stall {
+	const char *cause; /* one word; a constant. NULL: the cell is committing */
+	uint32_t suspect;  /* a replica; 0: none */
+	int64_t lasted_ns;
+	char message[256];
 };
 
 struct web_times {
@@ -62,7 +74,11 @@ struct web_snapshot {
 	uint32_t master; /* 0: none known */
 	char state[16];
 	const char *version, *directory; /* valid as long as the web */
-	bool healthy;
+	bool healthy;                    /* it takes part */
+	/* Further reasons against /healthz and /readyz; constants. NULL: there is none. */
+	const char *why_unhealthy, *why_unready;
+	struct web_stall stall;
+	int64_t disk_write_ns;
 	char trouble[512];
 	uint64_t epoch, revision, chosen_slot, applied_slot, trimmed_slot;
 	uint64_t nodes, sessions, handles, pending_calls, held_calls;

@@ -54,6 +54,56 @@ tests:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 30m
         exp_samples: [{labels: '{alertname="ChubbyNoMaster"}', value: 1}]
+  - name: a master that cannot commit, and the alert names the cause
+    interval: 30s
+    input_series:
+      - {series: 'chubby_is_master{job="chubby",cell="c",instance="1"}', values: '1x200'}
+      - {series: 'chubby_commit_stalled{job="chubby",cell="c",instance="1",cause="disk_hung",suspect="2"}', values: '1x200'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="ChubbyNotCommitting"}', value: 1}]
+    alert_rule_test:
+      - alertname: ChubbyNotCommitting
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {cell: c, severity: page}
+            exp_annotations:
+              summary: "Cell c is not committing. Likely cause: disk_hung at replica 2."
+              action: "Run `chubby doctor`, and check the disk or the link that it names."
+              runbook: docs/operations.md#chubbynotcommitting
+  - name: one master after the other stalls
+    interval: 30s
+    input_series:
+      - {series: 'chubby_commit_stalled{job="chubby",cell="c",instance="1",cause="large_messages",suspect="1"}', values: '1 stale _ _ 1 stale'}
+      - {series: 'chubby_commit_stalled{job="chubby",cell="c",instance="2",cause="large_messages",suspect="2"}', values: '_ _ 1 stale _ _ 1'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 3m
+        exp_samples: [{labels: '{alertname="ChubbyNotCommitting"}', value: 1}]
+  - name: one short stall wakes nobody
+    interval: 30s
+    input_series:
+      - {series: 'chubby_commit_stalled{job="chubby",cell="c",instance="1",cause="large_messages",suspect="1"}', values: '_ 1 stale'}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS{alertstate="firing"}[10m])', eval_time: 10m, exp_samples: []}
+  - name: voter 2 is partitioned from a cell that commits, and replica 3 does not vote
+    interval: 30s
+    input_series:
+      - {series: 'chubby_ready{job="chubby",cell="c",instance="1"}', values: '1x200'}
+      - {series: 'chubby_commit_stalled{job="chubby",cell="c",instance="2",cause="no_quorum",suspect="1"}', values: '1x200'}
+      - {series: 'chubby_ready{job="chubby",cell="c",instance="2"}', values: '0x200'}
+      - {series: 'chubby_healthy{job="chubby",cell="c",instance="2"}', values: '1x200'}
+      - {series: 'chubby_info{job="chubby",cell="c",instance="2",replica="2"}', values: '1x200'}
+      - {series: 'chubby_peer_voting{job="chubby",cell="c",instance="1",peer="2"}', values: '1x200'}
+      - {series: 'chubby_ready{job="chubby",cell="c",instance="3"}', values: '0x200'}
+      - {series: 'chubby_healthy{job="chubby",cell="c",instance="3"}', values: '1x200'}
+      - {series: 'chubby_info{job="chubby",cell="c",instance="3",replica="3"}', values: '1x200'}
+      - {series: 'chubby_peer_voting{job="chubby",cell="c",instance="1",peer="3"}', values: '0x200'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="ChubbyReplicaNotReady"}', value: 1}]
   - name: the master's web port is silent, and the others know that it is master
     interval: 30s
     input_series:

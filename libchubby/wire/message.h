@@ -16,6 +16,7 @@
 #include "base/ids.h"
 #include "base/time.h"
 #include "base/znode.h"
+#include "wire/stall.h"
 
 #define WIRE_HANDLE_MAX_BYTES 96
 #define WIRE_SEQUENCER_MAX_BYTES 1536
@@ -508,6 +509,8 @@ struct wire_replica_status {
 	struct bytes link_trouble; /* empty: it can be reached */
 	struct bytes reached_at;   /* empty: at `peer_address`, or not at all */
 	uint64_t round_trip_us;    /* 0: not known */
+	int64_t disk_write_ns;
+	bool disk_hung;
 };
 
 struct wire_lock_party {
@@ -707,6 +710,7 @@ struct reply {
 			struct bytes listens_at; /* for other replicas; empty: not told */
 			uint64_t znode_count, guest_count;
 			uint32_t gateway_count;
+			struct wire_stall stall;
 		} status; /* with epoch */
 		struct {
 			uint32_t count;

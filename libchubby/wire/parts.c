@@ -189,6 +189,8 @@ static const struct field replica_status_rows[] = {
 	U64(ReplicaStatus, round_trip_us, wire_replica_status, round_trip_us),
 	ENUM_OR(ReplicaStatus, trouble_kind, wire_replica_status, trouble_kind,
 		WIRE_TROUBLE_STATE_DIFFERS, WIRE_TROUBLE_NEWER),
+	MS64(ReplicaStatus, disk_write_ms, wire_replica_status, disk_write_ns),
+	BOOL(ReplicaStatus, disk_hung, wire_replica_status, disk_hung),
 };
 const struct fields wire_replica_status = FIELDS(replica_status_rows);
 

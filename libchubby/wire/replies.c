@@ -197,6 +197,11 @@ static const struct field status_rows[] = {
 	U64(StatusReply, znode_count, reply, status.znode_count),
 	U64(StatusReply, guest_count, reply, status.guest_count),
 	U32(StatusReply, gateway_count, reply, status.gateway_count),
+	ENUM_OR(StatusReply, stall_cause, reply, status.stall.cause, WIRE_STALL_DISTANCE,
+		WIRE_STALL_NEWER),
+	U32(StatusReply, stall_replica_id, reply, status.stall.suspect),
+	MS64(StatusReply, stall_ms, reply, status.stall.lasted_ns),
+	SHOWN(StatusReply, stall_message, reply, status.stall.message, WIRE_TEXT_MAX_BYTES),
 };
 
 static const struct field list_locks_rows[] = {

@@ -129,6 +129,7 @@ cell_tests = [
   ['fencing',          'cell',    120, 'examples'],
   ['forks',            'cell',    300, 'forks'],
   ['guest',            'cell',    300, 'guest'],
+  ['health',           'cell',    300, 'stall_shim'],
   ['leftovers',        'cell',    120, 'told'],
   ['lock',             'cell',    300, ''],
   ['log',              'cell',    180, ''],

@@ -181,6 +181,7 @@ unit_tests = {
   },
   'engine': {
     'clock_trust': [engine_dep],
+    'diagnosis': [engine_dep],
     'engine': [simulated_cell],
     'engine_damage': [simulated_cell],
     'engine_distance': [simulated_cell],

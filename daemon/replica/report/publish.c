@@ -122,6 +122,7 @@ void replica_damage_notice(struct replica *r, const char *notice)
 
 static void look_at_machine(struct replica *r)
 {
+	slow_disk_report(r);
 	free(r->machine_notice);
 	r->machine_notice = net_certificate_notice(r->net);
 	r->machine_trouble = r->machine_notice != NULL ? WIRE_TROUBLE_CERTIFICATE
@@ -154,6 +155,20 @@ static void publish_certificates(const struct replica *r, struct web_snapshot *s
 		       net_certificate_ends(r->net, true, &s->peer_certificate_left_s);
 }
 
+static void publish_health(const struct replica *r, const struct wire_stall *stall,
+			   struct web_snapshot *s)
+{
+	s->why_unhealthy = engine_why_unhealthy(r->engine);
+	s->why_unready = engine_why_unready(r->engine, clock_now_ns());
+	s->disk_write_ns = r->slow.disk_watch.write_ns;
+	if (stall->cause == WIRE_STALL_NONE)
+		return;
+	s->stall.cause = wire_stall_name(stall->cause);
+	s->stall.suspect = stall->suspect.n;
+	s->stall.lasted_ns = stall->lasted_ns;
+	text_keep(s->stall.message, sizeof(s->stall.message), stall->message);
+}
+
 /* Shows the members as `chubby status` does. */
 static void publish_members(const struct replica *r, struct web_snapshot *s)
 {
@@ -161,6 +176,7 @@ static void publish_members(const struct replica *r, struct web_snapshot *s)
 	struct engine_status status;
 
 	engine_status(r->engine, replica_time(), &question, &status);
+	publish_health(r, &status.reply.status.stall, s);
 	s->master = status.reply.status.master.n;
 	s->tolerates = status.reply.status.tolerates;
 	s->member_count = status.reply.status.replica_count;
@@ -182,6 +198,9 @@ static void publish_members(const struct replica *r, struct web_snapshot *s)
 					? s->chosen_slot - from->chosen_slot
 					: 0;
 		to->silent_ns = from->heard_ns_ago;
+		to->disk_write_ns = from->disk_write_ns;
+		to->disk_slow = from->disk_write_ns >= WIRE_DISK_SLOW_NS;
+		to->disk_hung = from->disk_hung;
 		to->round_trip_ns = (int64_t)from->round_trip_us * NS_PER_US;
 	}
 }

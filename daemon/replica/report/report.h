@@ -17,6 +17,7 @@
 #include "replica/report/board.h"
 #include "replica/report/meters.h"
 #include "support/service.h"
+#include "replica/report/disk_watch.h"
 
 struct replica;
 
@@ -47,6 +48,7 @@ struct slow {
 	uint64_t write; /* that is under way; 0: none */
 	int64_t write_ns;
 	struct longest longest_write, longest_turn;
+	struct disk_watch disk_watch;
 	int64_t turn_ended_ns;      /* the last one; 0: there was none */
 	struct master_slow slowest; /* since the last log line */
 	char cause[128];
@@ -66,6 +68,8 @@ void replica_notify_service(struct replica *r);
 /* ---- master_changes.c, slow.c: in each turn of the loop */
 void replica_log_master_changes(struct replica *r, int64_t now_ns);
 void slow_turn(struct replica *r, int64_t now_ns);
+/* Tells the engine how fast the disk is. Called twice a second. */
+void slow_disk_report(struct replica *r);
 /* Notes a turn of the loop, which should have begun at `due_ns` at the latest. */
 void slow_loop(struct replica *r, int64_t due_ns, int64_t began_ns, int64_t ended_ns);
 void slow_write_begins(struct replica *r, uint64_t number);

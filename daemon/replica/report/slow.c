@@ -75,6 +75,7 @@ static void write_ended(struct slow *s, struct stall write)
 {
 	stall_note(&s->disk, write.from_ns, write.to_ns);
 	longest_note(&s->longest_write, write);
+	disk_watch_note(&s->disk_watch, write.from_ns, write.to_ns);
 }
 
 void slow_write_done(struct replica *r, uint64_t number)
@@ -83,6 +84,16 @@ void slow_write_done(struct replica *r, uint64_t number)
 		return;
 	write_ended(&r->slow, (struct stall){r->slow.write_ns, clock_now_ns()});
 	r->slow.write = 0;
+}
+
+void slow_disk_report(struct replica *r)
+{
+	struct disk_watch *w = &r->slow.disk_watch;
+	/* A write that has failed never finishes. */
+	const bool writes = r->slow.write != 0 && engine_state(r->engine) != WIRE_REPLICA_FAILED;
+
+	disk_watch_turn(w, r->config->data, clock_now_ns(), writes ? r->slow.write_ns : 0);
+	engine_disk_set(r->engine, w->write_ns, w->hung);
 }
 
 int64_t slow_longest_write_ns(const struct replica *r)

@@ -91,12 +91,18 @@ function verdict(s) {
 		: ` Replica${down.length > 1 ? "s" : ""} ${down.join(", ")} ${down.length > 1 ? "take" : "takes"} no part.`;
 	if (s.age_ms > 5000)
 		return ["bad", `This replica hangs: its loop has not turned for ${span(s.age_ms)}.`];
+	/* A replica without a quorum may only be partitioned from a cell that works. */
+	if (s.stall && (s.stall.cause !== "no_quorum" || s.master !== 0))
+		return ["bad", `The cell is not committing (for ${span(s.stall.lasted_ms)}): ${s.stall.message}.`];
 	if (s.master === 0)
 		return ["bad", `No master is known to this replica: it can grant nothing.${missing}`];
 	if (!s.healthy)
 		return ["bad", `This replica takes no part. Replica ${s.master} is master.`];
 	if (s.tolerates === 0 && voters.length > 2)
 		return ["bad", `The cell works, but if one more replica fails it stops.${missing}`];
+	const disks = s.replicas.filter((r) => r.disk !== "ok").map((r) => `a ${r.disk} disk at replica ${r.id}`);
+	if (disks.length > 0)
+		return ["warn", `The cell works, but has ${disks.join(", ")}.${missing}`];
 	if (s.tolerates === 0)
 		return ["warn", "The cell works, and no replica may fail."];
 	return [down.length > 0 ? "warn" : "good",
@@ -121,6 +127,9 @@ function replicaRow([r, own, master]) {
 	const cell = make("td", null, {}, make("span", `${r.takes_part ? "●" : "✕"} ${state}`, {class: mark}));
 	if (!r.voting)
 		cell.append(make("span", " without a vote", {class: "faint"}));
+	if (r.disk !== "ok")
+		cell.append(make("div", r.disk === "hung" ? "hung disk" : `slow disk: ${number(r.disk_write_ms)} ms per write`,
+			{class: "warn-text"}));
 	if (r.trouble)
 		cell.append(make("div", r.trouble, {class: "warn-text"}));
 	return make("tr", null, {}, make("td", `${r.id}${own ? " (this one)" : ""}`, {"data-label": "replica"}), cell,

@@ -18,6 +18,21 @@ groups:
           action: "Start the replicas that are down. The cell works again when a majority runs."
           runbook: docs/operations.md#chubbynomaster
 
+      - alert: ChubbyNotCommitting
+        # The window bridges the moments in which a new master commits before it stalls too. A replica
+        # without a quorum may only be partitioned: see ChubbyNoMaster and ChubbyReplicaNotReady.
+        expr: max by (cell) (max_over_time(chubby_commit_stalled{cause!="no_quorum"}[1m])) > 0
+        for: 90s
+        labels: {severity: page}
+        annotations:
+          summary: >-
+            Cell {{ $labels.cell }} is not committing.
+            {{- with printf "topk(1, sum by (cause, suspect) (sum_over_time(chubby_commit_stalled{cell=%q,cause!='no_quorum'}[1m])))" $labels.cell | query }}
+            Likely cause: {{ . | first | label "cause" }}
+            {{- if ne (. | first | label "suspect") "0" }} at replica {{ . | first | label "suspect" }}{{ end }}.{{ end }}
+          action: "Run `chubby doctor`, and check the disk or the link that it names."
+          runbook: docs/operations.md#chubbynotcommitting
+
       - alert: ChubbyNoRedundancy
         expr: >-
           (max by (cell) (chubby_failures_tolerated and on (instance) chubby_is_master == 1) == 0)
@@ -46,6 +61,19 @@ groups:
           summary: "Replica {{ $labels.instance }} of cell {{ $labels.cell }} runs, but takes no part."
           action: "Read the reason in `chubby status`, and do what it says."
           runbook: docs/operations.md#chubbyreplicaailing
+
+      - alert: ChubbyReplicaNotReady
+        # Only for a voter of a cell in which another replica is ready.
+        expr: >-
+          (chubby_ready == 0 and chubby_healthy == 1) * on (cell, instance) group_left (replica) chubby_info
+          and on (cell, replica) label_replace(chubby_peer_voting == 1, "replica", "$1", "peer", "(.*)")
+          and on (cell) chubby_ready == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Replica {{ $labels.instance }} of cell {{ $labels.cell }} is partitioned or behind, or its disk hangs."
+          action: "Read the reason at /readyz of that replica, and run `chubby doctor`."
+          runbook: docs/operations.md#chubbyreplicanotready
 
       - alert: ChubbyReplicaBehind
         expr: >-

@@ -1,0 +1,133 @@
+"""What operators see of a cell that is slow, partitioned or not committing."""
+import json
+import subprocess
+import urllib.error
+
+from lib import browser, cases, doctor
+from lib import cell as cells
+from lib.cases import case
+from lib.gray import GrayCell
+
+UNAVAILABLE = 69
+
+
+def check(c, replica, path):
+    """Returns the status code and the text of a health check."""
+    try:
+        return 200, c.page(replica, path)
+    except urllib.error.HTTPError as e:
+        return e.code, e.read().decode()
+
+
+def wait_ready(c):
+    cells.wait_for("all replicas to be ready", lambda: all(
+        check(c, i, "/readyz")[0] == 200 for i in c.first_machines()))
+
+
+def wait_stall(c, cause):
+    return c.wait_status(cause, lambda s: (s.get("stall") or {}).get("cause") == cause,
+                         cases.HANG_S)
+
+
+@case
+def hung_disks_in_an_idle_cell():
+    """the disks of two followers hang, and nobody writes: every report names them"""
+    cases.needs("chromium")
+    with GrayCell(3, peer_links=False, lease_ms=cells.LEASE_MS) as c:
+        wait_ready(c)
+        master = c.wait_master()
+        hung = c.others(master)
+        c.set_sync_time(600, *hung)
+        cause = f"hung disk at replica {hung[0]}, replica {hung[1]}"
+        for i in c.first_machines():
+            cells.wait_for(cause, lambda: cause in json.dumps(browser.seen(c, i)["stall"]))
+        status = wait_stall(c, "disk_hung")
+        assert not status["committing"] and status["stall"]["replica"] == hung[0], status
+        r = c.chubby("status", check=False)
+        assert r.returncode == UNAVAILABLE and "not committing" in r.stdout and cause in r.stdout, r
+        code, _, findings = doctor.doctor(c)
+        assert code == 1 and cause in doctor.found(findings, "progress", "wrong")[0]["finding"]
+        doctor.has_advice(findings)
+        metrics = browser.metrics(c, master)
+        assert metrics[f'chubby_commit_stalled{{cause="disk_hung",suspect="{hung[0]}"}}'] == 1
+        assert metrics["chubby_commit_stall_seconds"] >= 5 and metrics["chubby_ready"] == 0
+        assert metrics["chubby_failures_tolerated"] == status["tolerates"] == 0
+        assert [check(c, hung[0], p)[0] for p in ("/livez", "/healthz", "/readyz")] == \
+            [200, 503, 503]
+        assert cause in browser.browse(c, master, "--dump-dom")
+        browser.shoot(c, master, "not-committing", "1100,700")
+        c.kill(*hung)
+
+
+@case
+def slow_disks():
+    """a slow cell that commits is available and ready, with a warning until the disks recover"""
+    with GrayCell(3, peer_links=False, lease_ms=cells.LEASE_MS) as c:
+        wait_ready(c)
+        c.set_sync_time(0.3)
+        c.chubby("put", "/ls/local/file", "x")
+        c.wait_status("three slow disks", lambda s: s["committing"] and
+                      [r.get("disk") for r in s["replicas"]] == ["slow"] * 3, cases.HANG_S)
+        line = c.chubby("status").stdout.splitlines()[0]
+        assert ": available" in line and "warning: slow disk at replica 1" in line, line
+        assert not doctor.found(doctor.doctor(c)[2], "progress", "wrong")
+        wait_ready(c)
+        c.heal()
+        c.wait_status("no warning", lambda s: all("disk" not in r for r in s["replicas"]),
+                      cases.HANG_S)
+
+
+@case
+def all_links_drop_large_packets():
+    """no master can commit a large write: that is reported until the links are repaired"""
+    with GrayCell(3) as c:
+        wait_ready(c)
+        c.chubby("put", "/ls/local/file", "x")
+        c.set_links(mtu=8000)
+        writer = subprocess.Popen([cells.CHUBBY, "put", "--timeout", "120", "/ls/local/file",
+                                   "x" * 20000], env=c.env)
+        status = wait_stall(c, "large_messages")
+        assert not status["committing"] and status["stall"]["replica"] in (1, 2, 3), status
+        c.wait_status("a master that is reported as not committing",
+                      lambda s: s["master"] and not s["committing"], cases.HANG_S)
+        cells.wait_for("doctor to name the cause", lambda: any(
+            "MTU" in x["advice"] for x in doctor.found(doctor.doctor(c)[2], "progress", "wrong")))
+        c.heal()
+        writer.wait(cases.HANG_S)
+        c.wait_status("commits", lambda s: s["committing"] and not s["stall"], cases.HANG_S)
+        wait_ready(c)
+
+
+@case
+def partitioned_replica():
+    """a partitioned replica is alive, but neither healthy nor ready; the cell is available"""
+    with GrayCell(3, lease_ms=1000) as c:
+        wait_ready(c)
+        alone, other = c.others(c.wait_master())
+        c.set_links(of=alone, mtu=0)
+        cells.wait_for("/healthz to fail", lambda: check(c, alone, "/healthz")[0] == 503)
+        assert "partitioned" in check(c, alone, "/healthz")[1]
+        assert check(c, alone, "/readyz")[0] == 503 and check(c, alone, "/livez")[0] == 200
+        assert browser.seen(c, alone)["stall"]["cause"] == "no_quorum"
+        assert check(c, other, "/healthz")[0] == 200
+        c.wait_status("commits", lambda s: s["committing"], cases.HANG_S)
+        c.heal()
+        wait_ready(c)
+        assert check(c, alone, "/healthz")[0] == 200
+
+
+@case
+def replica_that_is_behind():
+    """a replica that hears the master, but lacks a part of the log, is not ready"""
+    with GrayCell(3, lease_ms=cells.LEASE_MS) as c:
+        wait_ready(c)
+        late = c.others(c.wait_master())[0]
+        c.stop(late)
+        for _ in range(5):
+            c.chubby("put", "/ls/local/file", "x" * 100000)
+        c.set_links(of=late, mtu=8000)
+        c.start(late)
+        c.wait_logged(late, "Paxos state confirmed", times=2)
+        cells.wait_for("/readyz to say why", lambda: "catching up" in check(c, late, "/readyz")[1])
+        c.heal()
+        wait_ready(c)
