@@ -88,11 +88,17 @@ int64_t master_stays_until(const struct master *m, int64_t now_ns)
 	       referrals_stay_ns(&m->referrals, now_ns, had_sessions(&m->reachability));
 }
 
+/* A client whose call waits for a slow disk asks the other replicas too, and sends no KeepAlive
+ * while its session begins or ends. It has reached this master nevertheless. */
+static void pending_calls_note(struct master *m, int64_t now_ns)
+{
+	if (m->calls.pending != NULL)
+		m->referrals.arrived_ns = m->reachability.heard_ns = now_ns;
+}
+
 bool master_misses_referred(struct master *m, const struct moment *at, int64_t round_trip_ns)
 {
-	/* A client whose call waits for a slow disk asks the other replicas too. */
-	if (m->calls.pending != NULL)
-		m->referrals.arrived_ns = at->now_ns;
+	pending_calls_note(m, at->now_ns);
 	if (!referrals_fail(&m->referrals, at->now_ns, round_trip_ns) ||
 	    at->now_ns < master_stays_until(m, at->now_ns))
 		return false;
@@ -107,6 +113,7 @@ bool master_misses_referred(struct master *m, const struct moment *at, int64_t r
 
 bool master_is_unreachable(struct master *m, const struct moment *at, int64_t round_trip_ns)
 {
+	pending_calls_note(m, at->now_ns);
 	/* No client can have lost a master that never heard a session, whatever it claims. */
 	return had_sessions(&m->reachability) ? sessions_are_silent(m, at, round_trip_ns)
 					      : master_misses_referred(m, at, round_trip_ns);

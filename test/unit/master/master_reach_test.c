@@ -106,6 +106,27 @@ static void who_asks_here(void **state)
 	world_free(&w);
 }
 
+/* Property: the master stays while its only client waits for a slow log to end its session. */
+static void client_waits_for_the_log(void **state)
+{
+	struct request r = {.kind = MESSAGE_END_SESSION};
+	struct call_id call;
+	struct world w;
+
+	(void)state;
+	world_new(&w);
+	world_begin(&w);
+	world_pass(&w, 11 * NS_PER_S);
+	r.session = world_session(&w, 1);
+	w.hold = true;
+	call = world_send(&w, 1, &r);
+	assert_false(sought_for(&w, NULL, 8 * NS_PER_S));
+	assert_null(world_answer(&w, call));
+	w.hold = false;
+	assert_true(sought_for(&w, NULL, 4 * NS_PER_S));
+	world_free(&w);
+}
+
 /* Property: one referral never counts as a failure, nor do referrals whose clients arrive. */
 static void only_repeated_referrals_fail(void **state)
 {
@@ -156,6 +177,7 @@ int main(void)
 		cmocka_unit_test(young_or_without_clients),
 		cmocka_unit_test(late_news_of_a_client_that_left),
 		cmocka_unit_test(who_asks_here),
+		cmocka_unit_test(client_waits_for_the_log),
 		cmocka_unit_test(only_repeated_referrals_fail),
 		cmocka_unit_test(backoff_ends_after_the_failures),
 	};
