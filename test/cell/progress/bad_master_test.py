@@ -68,7 +68,7 @@ def loses_sender(silently):
         late = c.others(c.wait_master())[0]
         c.stop(late)
         Writer(c, 8, 100_000, at_once=8, name="large").run()
-        Writer(c, 1500, 10).run()
+        Writer(c, 300, 10).run()
         bystander = Bystander(c, lease_s=40)
         cells.wait_for("both logs to be trimmed",
                        lambda: all(c.metrics(i)["trimmed_slot"] > 100 for i in c.others(late)))

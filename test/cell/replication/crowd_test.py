@@ -80,6 +80,6 @@ def one_process():
 @case
 def own_connections():
     """clients with a connection each come back, with a few questions each"""
-    with cells.Cell(5, lease_ms=cells.DEFAULTS) as c:
+    with cells.Cell(5) as c:
         # Some 2 where there are processors for all, 3 on a busy machine; it was 20 once.
         assert master_lost(c, "--own-connections") <= 6 * SESSIONS
