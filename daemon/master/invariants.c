@@ -69,7 +69,8 @@ const char *master_invariants(const struct master *m)
 		if (broken != NULL)
 			return broken;
 	}
-	if (m->cache.waiting != NULL && m->cache.pass_ns == TIME_NEVER)
+	if (m->cache.waiting != NULL && m->cache.pass_ns == TIME_NEVER &&
+	    !pacing_is_full(&m->cache.pacing))
 		return "M1: entries that wait, and that nothing will propose";
 	if (m->takeover.phase != TAKEOVER_SESSIONS &&
 	    HASH_COUNT(m->sessions.leases) != cell_session_count(m->cell))

@@ -12,6 +12,7 @@
 #define CHUBBY_MASTER_CACHE_H
 
 #include "base/table.h"
+#include "master/cache/pacing.h"
 #include "master/master.h"
 
 #define CACHE_NAME_BITS (8u * CELL_CACHED_NAMES_BYTES)
@@ -72,8 +73,9 @@ struct master_cache {
 
 	struct cache_change *changes; /* owned; by the number of the proposal */
 	struct cache_change *waiting; /* a list of those that are not proposed, oldest first */
-	uint32_t waiting_count;
+	uint32_t waiting_count;       /* without those that `pacing` counts, as the next one */
 	size_t waiting_bytes;
+	struct pacing pacing;
 	int64_t pass_ns; /* when some of them may go on */
 	uint64_t pass;
 

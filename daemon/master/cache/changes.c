@@ -4,7 +4,7 @@
  * A change waits until each reader of its paths has acknowledged the invalidation, or has no cache
  * lease any more. What its session sends later waits behind it: a release must not overtake the
  * write that the lock protects. An operator's end of a session waits in the same list, for that
- * session's own cache lease (rule 12).
+ * session's own cache lease (rule 12), and a large change for room in the log (pacing.h).
  */
 #include "master/master_internal.h"
 
@@ -21,8 +21,10 @@ struct cache_change {
 	uint64_t origin_number; /* key */
 	struct entry *entry;    /* owned, in one block with its bytes; NULL: it is proposed */
 	size_t entry_bytes;
-	bool is_in_order;  /* it counts among the waiting entries of its session */
-	bool after_former; /* it waits for the leases of former masters */
+	size_t large_bytes; /* its size, if it is large; otherwise 0 */
+	bool is_paced;      /* it arrived during a burst of large changes */
+	bool is_in_order;   /* it counts among the waiting entries of its session */
+	bool after_former;  /* it waits for the leases of former masters */
 	int64_t not_before_ns;
 	struct cache_change *prev, *next;
 	UT_hash_handle hh;
@@ -109,6 +111,18 @@ static bool is_operators_end(const struct entry *e)
 	return e->kind == ENTRY_SESSION_END && e->session_end.reason == SESSION_END_REVOKED;
 }
 
+/* Returns the size of a session's entry if it is large, and otherwise 0. */
+static size_t large_bytes_of(const struct entry *e, const struct lease *session)
+{
+	size_t size_bytes;
+
+	if (session == NULL ||
+	    (e->kind != ENTRY_NODE_WRITE && e->kind != ENTRY_NODE_CREATE && e->kind != ENTRY_MULTI))
+		return 0;
+	size_bytes = entry_copy(e, NULL);
+	return pacing_is_large(size_bytes, session->order.undecided == 0) ? size_bytes : 0;
+}
+
 /* Finds the paths whose copies the entry makes invalid, the empty one for rights among them. */
 static void paths_of(const struct master *m, const struct entry *e, struct changed_paths *ret_paths)
 {
@@ -190,6 +204,13 @@ bool change_has_room(struct master *m, struct inbound *in, const struct entry *e
 		.retry_after_ns = RETRY_AFTER_NS,
 	};
 
+	if (pacing_is_busy(&c->pacing) && large_bytes_of(e, in->lease) > 0) {
+		if (c->pacing.waiting_bytes < PACING_WAITING_MAX_BYTES)
+			return true;
+		full.message = bytes_of_text("too many large writes wait for the log; try again");
+		reply_with(m, in->call, true, &full);
+		return false;
+	}
 	if ((c->waiting_count < m->config.cache_limits.waiting &&
 	     c->waiting_bytes < WAITING_MAX_BYTES) ||
 	    !may_have_to_wait(m, in, e))
@@ -217,6 +238,10 @@ static void wait_begin(struct master_cache *cache, struct cache_change *c, const
 	if (session != NULL)
 		session->cache.waiting++;
 	DL_APPEND(cache->waiting, c);
+	if (c->is_paced) {
+		cache->pacing.waiting_bytes += c->entry_bytes;
+		return;
+	}
 	cache->waiting_count++;
 	cache->waiting_bytes += c->entry_bytes;
 	cache->changes_waited += c->path_count > 0;
@@ -225,8 +250,13 @@ static void wait_begin(struct master_cache *cache, struct cache_change *c, const
 static void wait_end(struct master_cache *cache, struct cache_change *c)
 {
 	DL_DELETE(cache->waiting, c);
-	cache->waiting_count--;
-	cache->waiting_bytes -= c->entry_bytes;
+	if (c->is_paced) {
+		cache->pacing.waiting_bytes -= c->entry_bytes;
+	} else {
+		cache->waiting_count--;
+		cache->waiting_bytes -= c->entry_bytes;
+	}
+	cache->pacing.undecided_bytes += c->large_bytes;
 	free(c->entry);
 	c->entry = NULL;
 }
@@ -235,6 +265,9 @@ static void change_free(struct master *m, const struct moment *at, struct cache_
 {
 	if (c->entry != NULL)
 		wait_end(&m->cache, c);
+	m->cache.pacing.undecided_bytes -= c->large_bytes;
+	if (c->large_bytes > 0)
+		changes_may_go_on(m);
 	for (uint32_t i = 0; i < c->path_count; i++) {
 		c->paths[i].path->deletions -= c->paths[i].is_deleted;
 		cached_path_changed(m, at, c->paths[i].path);
@@ -251,6 +284,7 @@ static bool change_waits(struct master *m, const struct moment *at, struct entry
 {
 	struct lease *ended = is_operators_end(e) ? lease_find(m, e->session) : NULL;
 	bool is_behind = session != NULL && session->cache.waiting > 0;
+	const size_t large_bytes = large_bytes_of(e, session);
 	struct changed_paths paths;
 	struct cache_change *c;
 
@@ -260,10 +294,12 @@ static bool change_waits(struct master *m, const struct moment *at, struct entry
 	if (cell_meta(m->cell)->format >= CELL_FORMAT_CACHE &&
 	    (paths.count > 0 || session != NULL || ended != NULL))
 		e->guard_epoch = m->epoch;
-	if (paths.count == 0 && !is_behind && ended == NULL)
+	if (paths.count == 0 && !is_behind && ended == NULL && large_bytes == 0)
 		return false;
 	c = mem_zalloc(sizeof(*c) + paths.count * sizeof(c->paths[0]));
 	c->origin_number = e->origin_number;
+	c->large_bytes = large_bytes;
+	c->is_paced = large_bytes > 0 && pacing_is_busy(&m->cache.pacing);
 	c->after_former = concerns_former_leases(m, &paths);
 	for (; c->path_count < paths.count; c->path_count++) {
 		struct touched_path *t = &c->paths[c->path_count];
@@ -278,8 +314,11 @@ static bool change_waits(struct master *m, const struct moment *at, struct entry
 		c->after_former = ended->cache.is_unconfirmed;
 	}
 	HASH_ADD(hh, m->cache.changes, origin_number, sizeof(c->origin_number), c);
-	if (invalidate_some(m, at, c) && !is_behind && free_at(&m->cache, c) <= at->now_ns)
+	if (invalidate_some(m, at, c) && !is_behind && free_at(&m->cache, c) <= at->now_ns &&
+	    !c->is_paced) {
+		m->cache.pacing.undecided_bytes += large_bytes;
 		return false;
+	}
 	wait_begin(&m->cache, c, e, session);
 	if (!is_behind)
 		m->cache.pass_ns = time_earlier(m->cache.pass_ns, free_at(&m->cache, c));
@@ -389,6 +428,8 @@ void changes_go_on(struct master *m, const struct moment *at)
 		/* See release_is_delayed(). */
 		if (gets_lock && m->delayed_releases > 0 && at_ns <= at->now_ns)
 			at_ns = at->now_ns + RETRY_AFTER_NS;
+		if (c->large_bytes > 0 && pacing_is_full(&m->cache.pacing))
+			at_ns = TIME_NEVER;
 		if (at_ns > at->now_ns) {
 			m->cache.pass_ns = time_earlier(m->cache.pass_ns, at_ns);
 			if (l != NULL)
