@@ -334,6 +334,17 @@ void paxos_set_declines(struct paxos *p, bool declines)
 	p->declines = declines;
 }
 
+void paxos_set_presence(struct paxos *p, struct replica_id peer, enum paxos_presence presence)
+{
+	const uint32_t member = place_find(p, peer);
+
+	if (member == MEMBER_NONE)
+		return;
+	if (presence == PAXOS_ACTIVE && p->peers[member].presence != PAXOS_ACTIVE)
+		p->peer_returned_ns = p->now_ns;
+	p->peers[member].presence = presence;
+}
+
 void paxos_peer_connected(struct paxos *p, int64_t now_ns, struct replica_id peer)
 {
 	uint32_t member = place_find(p, peer);
@@ -343,6 +354,7 @@ void paxos_peer_connected(struct paxos *p, int64_t now_ns, struct replica_id pee
 		return;
 	/* The peer may have come back with another log. */
 	p->peers[member].compared = false;
+	p->peer_returned_ns = now_ns;
 	p->peers[member].tail_until_ns = 0;
 	p->peers[member].flow = (struct flow){0};
 	vetting_ask(p, member);

@@ -14,6 +14,8 @@
 /* Test writes keep a disk busy for a quarter of the time, but are at most this far apart. */
 #define TEST_PAUSE_FACTOR 4
 #define TEST_PAUSE_MAX_NS (8 * NS_PER_S)
+/* A disk that takes longer is waited for only if no quorum can do without it. */
+#define HUNG_NS (12 * NS_PER_S)
 /* Upper bound of a write time, so that its multiples do not overflow. */
 #define WRITE_MAX_NS (3600 * NS_PER_S)
 
@@ -53,13 +55,18 @@ void paxos_set_peer_write(struct paxos *p, struct replica_id peer, int64_t write
 		disk_reported(&p->peers[member], write_ns);
 }
 
+static int64_t disk_write_ns(const struct paxos *p, uint32_t member)
+{
+	return member == p->self ? paxos_write_ns(p, p->now_ns) : p->peers[member].write_ns;
+}
+
 /* Returns the write time of the fastest quorum among these members; TIME_NEVER: they are none. */
 static int64_t disks_fastest_ns(const struct paxos *p, uint32_t members)
 {
 	int64_t times_ns[MEMBERS_MAX];
 
 	for (uint32_t i = 0; i < p->places.count; i++)
-		times_ns[i] = i == p->self ? paxos_write_ns(p, p->now_ns) : p->peers[i].write_ns;
+		times_ns[i] = disk_write_ns(p, i);
 	return membership_quorum_within(p, members, times_ns);
 }
 
@@ -70,6 +77,18 @@ int64_t paxos_quorum_write_ns(const struct paxos *p)
 	return write_ns != TIME_NEVER ? write_ns : 0;
 }
 
+int64_t disks_slowest_ns(const struct paxos *p, uint32_t answered)
+{
+	const uint32_t awaited = (membership_active(p) | member_bit(p->self)) & ~answered;
+	int64_t slowest_ns = paxos_quorum_write_ns(p);
+
+	for (uint32_t i = 0; i < p->places.count; i++) {
+		if ((awaited & member_bit(i)) != 0 && disk_write_ns(p, i) < HUNG_NS)
+			slowest_ns = time_later(slowest_ns, disk_write_ns(p, i));
+	}
+	return slowest_ns;
+}
+
 bool storage_stalled(const struct paxos *p)
 {
 	const int64_t oldest_ns = write_oldest_ns(p);
@@ -78,10 +97,11 @@ bool storage_stalled(const struct paxos *p)
 		return false;
 
 	const int64_t others_ns = disks_fastest_ns(p, membership_active(p));
-	/* The others begin their test writes, and report them, a round trip later. */
-	return others_ns != TIME_NEVER &&
-	       p->now_ns - oldest_ns > SLOWER_FACTOR * others_ns + 2 * p->round_trip_ns +
-					       4 * p->config.heartbeat_ns;
+	/* The others begin their test writes, and report them, a round trip later. A peer that has
+	 * just returned has not measured its disk yet. */
+	return others_ns != TIME_NEVER && p->now_ns - time_later(oldest_ns, p->peer_returned_ns) >
+						  SLOWER_FACTOR * others_ns + 2 * p->round_trip_ns +
+							  4 * p->config.heartbeat_ns;
 }
 
 /* An idle follower does not write, so its write time may be out of date. That matters when the

@@ -11,7 +11,7 @@
  * for the time of a lease from the sending of its probe, unless a later answer takes it back.
  *
  * A candidate keeps the others from standing, so it gives up at a deadline. The deadline includes
- * the time that a quorum of disks needs (disks.c), and doubles after each failed attempt.
+ * the time that the disks need (disks.c), and doubles after each failed attempt.
  */
 #include "paxos_internal.h"
 
@@ -20,6 +20,8 @@
  * another one. */
 #define PHASE_WRITES 4
 #define DOUBLINGS_MAX 3u
+/* A healthy disk has written the ballot by then. */
+#define ANNOUNCE_AFTER_NS (10 * NS_PER_MS)
 /* A replica that has stood back for this many seconds waits one second less for the others. */
 #define STAND_BACK_FADES 16
 
@@ -59,8 +61,7 @@ static bool election_stands_back(const struct paxos *p)
 	if (p->stands_back_once && p->stand_back_since_ns < p->others_led_ns)
 		return false;
 	return p->stand_back_until_ns > p->now_ns && membership_voters(&p->history.now) > 1 &&
-	       p->now_ns - since_ns <
-		       time_later(waits_ns, 2 * p->config.lease_ns) + 2 * paxos_quorum_write_ns(p);
+	       p->now_ns - since_ns < time_later(waits_ns, 2 * p->config.lease_ns);
 }
 
 /* Returns whether this replica gives the others a head start, because it lacks slots that the last
@@ -70,8 +71,7 @@ static bool election_lags(const struct paxos *p)
 	return p->durable.chosen.n < p->told.chosen.n &&
 	       p->now_ns >= p->candidate.handover_until_ns &&
 	       p->now_ns - p->others_led_ns <
-		       p->config.lease_ns + 2 * (p->config.heartbeat_ns + p->round_trip_ns +
-						 paxos_quorum_write_ns(p));
+		       p->config.lease_ns + 2 * (p->config.heartbeat_ns + p->round_trip_ns);
 }
 
 bool election_is_willing(const struct paxos *p)
@@ -110,7 +110,10 @@ static void election_start_timeout(struct paxos *p, size_t size_bytes)
 
 static int64_t election_deadline_ns(const struct paxos *p)
 {
-	return p->candidate.deadline_ns + PHASE_WRITES * paxos_quorum_write_ns(p);
+	/* A peer that sends chosen slots writes once at most. */
+	if (p->candidate.phase == CANDIDATE_CATCHING_UP)
+		return p->candidate.deadline_ns + 2 * paxos_quorum_write_ns(p);
+	return p->candidate.deadline_ns + PHASE_WRITES * disks_slowest_ns(p, 0);
 }
 
 /* Ends a candidacy whose phase 1 failed, and probes again after a random pause that grows with each
@@ -174,6 +177,33 @@ void election_resend(struct paxos *p, uint32_t member)
 	m->slot = c->from;
 }
 
+/* Tells the voters that a PREPARE will follow when this replica's disk has written its ballot. They
+ * would otherwise become candidates meanwhile, and each further ballot costs more writes. */
+static void election_announce(struct paxos *p)
+{
+	for (uint32_t i = 0; i < p->places.count; i++) {
+		if (i == p->self || !membership_votes(p, i))
+			continue;
+
+		struct paxos_message *m = send_now(p, i, PAXOS_PROBE);
+		m->ballot = p->candidate.ballot;
+		m->write_ns = paxos_write_ns(p, p->now_ns);
+	}
+}
+
+void election_on_announcement(struct paxos *p, const struct paxos_message *m)
+{
+	if (p->role == PAXOS_MASTER || !ballot_less(p->durable.promised, m->ballot) ||
+	    lease_bar_ns(p, m->ballot) > 0)
+		return;
+	if (p->role == PAXOS_CANDIDATE)
+		election_step_back(p, p->now_ns);
+	acceptor_hold(p, m->ballot);
+	/* The candidate gives up if its disk turns out to be much slower than the others. */
+	if (p->disk.usual_ns < m->write_ns / 4)
+		disk_test_if_suspect(p, m->write_ns);
+}
+
 void election_prepare(struct paxos *p)
 {
 	struct candidate *c = &p->candidate;
@@ -197,7 +227,8 @@ void election_prepare(struct paxos *p)
 	c->promised = 0;
 	c->refused = 0;
 	c->reported_chosen = p->durable.chosen;
-	c->due_ns = paxos_after(p, p->config.heartbeat_ns, 1);
+	c->due_ns = p->now_ns + ANNOUNCE_AFTER_NS;
+	c->asks_again_ns = paxos_after(p, p->config.heartbeat_ns, 1);
 	election_start_timeout(p, p->tail_bytes < OPEN_MAX_BYTES ? p->tail_bytes : OPEN_MAX_BYTES);
 	reports_reset(&p->reports, c->from);
 	for (uint32_t i = 0; i < p->places.count; i++) {
@@ -205,6 +236,22 @@ void election_prepare(struct paxos *p)
 		election_resend(p, i);
 	}
 	CHECK(ballot_equal(p->durable.promised, ballot));
+}
+
+static void election_repeat(struct paxos *p)
+{
+	struct candidate *c = &p->candidate;
+	const bool is_first = p->now_ns < c->asks_again_ns;
+
+	c->due_ns = is_first ? c->asks_again_ns : paxos_after(p, p->config.heartbeat_ns, 1);
+	c->asks_again_ns = 0;
+	acceptor_hold(p, c->ballot);
+	if (p->persisted < c->own_write) {
+		election_announce(p);
+		return;
+	}
+	for (uint32_t i = 0; i < p->places.count && !is_first; i++)
+		election_resend(p, i);
 }
 
 void election_tick(struct paxos *p)
@@ -229,22 +276,15 @@ void election_tick(struct paxos *p)
 	if (!election_may_stand(p)) {
 		election_step_back(p, p->now_ns + p->config.heartbeat_ns);
 	} else if (c->phase != CANDIDATE_PROBING && p->now_ns >= election_deadline_ns(p)) {
-		/* The fault may be here, so another replica gets the time to send its PREPARE. */
-		election_give_up(p,
-				 p->config.lease_ns + 4 * p->round_trip_ns +
-					 2 * paxos_quorum_write_ns(p),
+		/* The fault may be here, so another replica gets the time to stand. */
+		election_give_up(p, p->config.lease_ns + 4 * p->round_trip_ns,
 				 "no majority answered in time");
 	} else if (p->now_ns >= c->due_ns) {
 		if (c->phase == CANDIDATE_PROBING) {
 			election_probe(p);
 			return;
 		}
-		c->due_ns = paxos_after(p, p->config.heartbeat_ns, 1);
-		if (p->persisted < c->own_write)
-			return;
-		acceptor_hold(p, c->ballot);
-		for (uint32_t i = 0; i < p->places.count; i++)
-			election_resend(p, i);
+		election_repeat(p);
 	}
 }
 
@@ -292,6 +332,7 @@ void election_on_refusal(struct paxos *p, uint32_t from, const struct paxos_mess
 		return;
 	if (!ballot_less(c->ballot, m->promised)) {
 		/* A lease bars the peer: ask again when it runs out. */
+		c->asks_again_ns = 0;
 		if (m->lease_ns > 0 && m->lease_ns <= LEASE_MAX_NS)
 			c->due_ns = time_earlier(c->due_ns, p->now_ns + m->lease_ns + NS_PER_MS);
 		return;

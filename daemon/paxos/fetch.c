@@ -124,6 +124,9 @@ static void fetch_ask_log(struct paxos *p, uint32_t member, struct slot bound)
 	/* The peer may have to write its watermark first. A slow minority is not waited for. */
 	f->deadline_ns = paxos_after(p, f->timeout_ns + 2 * paxos_quorum_write_ns(p),
 				     PAXOS_BULK_ROUND_TRIPS / 2);
+	/* During a burst the answer is large, and may wait behind a window of accepts. */
+	if (p->told.bound.n != 0 || p->tail_bytes > FLOW_WINDOW_MIN_BYTES)
+		f->deadline_ns += flow_transfer_ns(OPEN_MAX_BYTES);
 }
 
 /* Returns whether the request waits for a peer that is gone, while a live one could answer. */
@@ -226,14 +229,6 @@ void paxos_snapshot_failed(struct paxos *p, struct replica_id peer)
 	if (member != MEMBER_NONE)
 		f->asked_member = member;
 	f->deadline_ns = time_earlier(f->deadline_ns, p->now_ns + p->config.heartbeat_ns);
-}
-
-void paxos_set_presence(struct paxos *p, struct replica_id peer, enum paxos_presence presence)
-{
-	const uint32_t member = place_find(p, peer);
-
-	if (member != MEMBER_NONE)
-		p->peers[member].presence = presence;
 }
 
 void fetch_notice_lag(struct paxos *p)

@@ -18,7 +18,8 @@
  *
  * Messages (struct paxos_message)
  *   kind           from        to          durable before it leaves / effect
- *   PROBE          candidate   all         would you promise? (raises nothing)
+ *   PROBE          candidate   all         would you promise? (raises nothing); with a ballot: wait
+ *                                          for my PREPARE, which my disk delays
  *   PROBE_REPLY    acceptor    candidate   yes, or no and the lease that remains
  *   PREPARE        candidate   all         its own promise is durable in both copies first
  *   PROMISE        acceptor    candidate   its promise is durable first; accepted values in parts
@@ -209,7 +210,7 @@ struct paxos_message {
 	/* ACCEPT, HEARTBEAT: the lowest slot that is in transit to the receiver, which need not
 	 * fetch it; LEARN: the first slot that is not wanted. 0: none. */
 	struct slot bound;
-	int64_t write_ns;  /* HEARTBEAT, HEARTBEAT_ACK: the sender's paxos_write_ns() */
+	int64_t write_ns;  /* HEARTBEAT, HEARTBEAT_ACK, PROBE: the sender's paxos_write_ns() */
 	int64_t lease_ns;  /* ACCEPT, HEARTBEAT: L; REFUSAL, PROBE_REPLY: what remains */
 	uint64_t checksum; /* HEARTBEAT: of the value in the slot `chosen`; 0: not told */
 	/* HEARTBEAT, ACCEPT, PROBE: the time of sending, which the answer repeats;

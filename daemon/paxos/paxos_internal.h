@@ -206,6 +206,7 @@ struct candidate {
 	uint32_t refused;            /* member bits: promised a higher ballot */
 	struct slot reported_chosen; /* highest watermark in the promises */
 	int64_t due_ns;              /* time to ask again */
+	int64_t asks_again_ns;       /* earliest time of the second PREPARE */
 	int64_t deadline_ns;         /* time to give up, without the time that disks need */
 	uint32_t failures;           /* in a row, for the back-off */
 	int64_t handover_until_ns; /* as the named successor: retries refusals at once until then */
@@ -296,7 +297,7 @@ struct disk {
 
 struct stall {
 	int64_t since_ns; /* see struct paxos_stall */
-	/* What large slots have taken to commit, as a maximum that decays, and when the last did. */
+	/* A decaying maximum of the commit times of large slots, and when the last one ended. */
 	int64_t large_ns, large_at_ns;
 	/* How many masters in a row stepped down because of a stall, and when the last one did. */
 	uint32_t inherited;
@@ -395,6 +396,7 @@ struct paxos {
 	struct fetch fetch;
 	struct disk disk;
 	struct stall stall;
+	int64_t peer_returned_ns; /* when a peer last connected or became active */
 	int64_t greet_due_ns;
 	int64_t asked_again_ns;
 	int64_t unsure_ns; /* when this replica began to wait for all voters */
@@ -587,6 +589,9 @@ void lead_cross_border(struct paxos *p);
 void disk_measure(struct paxos *p);
 void disk_reported(struct peer *peer, int64_t write_ns);
 void disk_test_if_suspect(struct paxos *p, int64_t master_write_ns);
+/* Returns the longest write time of the voters that have not `answered`. A quorum may need any of
+ * them, because a replica with a fast disk may have a faulty network. */
+int64_t disks_slowest_ns(const struct paxos *p, uint32_t answered);
 /* Returns whether a write is overdue here, while a quorum of other disks is much faster. */
 bool storage_stalled(const struct paxos *p);
 
@@ -605,6 +610,7 @@ void election_schedule(struct paxos *p, int64_t due_ns);
 void election_prepare(struct paxos *p);
 void election_tick(struct paxos *p);
 int64_t election_next_tick(const struct paxos *p);
+void election_on_announcement(struct paxos *p, const struct paxos_message *m);
 void election_on_probe_reply(struct paxos *p, uint32_t from, const struct paxos_message *m);
 void election_on_promise(struct paxos *p, uint32_t from, const struct paxos_message *m);
 void election_on_refusal(struct paxos *p, uint32_t from, const struct paxos_message *m);

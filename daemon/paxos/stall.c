@@ -5,7 +5,7 @@
  * quorum, for example behind a wrong MTU. An election interrupts all clients, and helps only if
  * the fault is at this replica. Three rules keep a slow cell from holding a series of them:
  *
- *   - The timeout includes the write time of the quorum, and what large values have taken lately.
+ *   - The timeout includes the write time of the voters, and what large values have taken lately.
  *   - A successor that stalls right after its election doubles its predecessor's timeout.
  *   - A master stays if no successor could be elected. It still renews the sessions of holders.
  */
@@ -13,7 +13,7 @@
 
 #define STALL_TIMEOUT_NS (2 * NS_PER_S)
 #define STALL_ROUND_TRIPS 8
-#define STALL_WRITES 3
+#define STALL_WRITES 2
 #define STALL_DOUBLINGS_MAX 4u
 /* Clients resend their requests to a new master within this time after it begins to serve. */
 #define INHERITED_WITHIN_NS (2 * NS_PER_S)
@@ -40,7 +40,7 @@ void stall_chosen(struct paxos *p, const struct value *value)
 
 	if (leads && s->since_ns != TIME_NEVER && value_bytes(value).size > PAXOS_BULK_BYTES) {
 		s->large_ns = time_later(p->now_ns - s->since_ns -
-						 STALL_WRITES * paxos_quorum_write_ns(p),
+						 STALL_WRITES * disks_slowest_ns(p, 0),
 					 s->large_ns - s->large_ns / 4);
 		s->large_at_ns = p->now_ns;
 	}
@@ -73,7 +73,7 @@ void stall_released(struct stall *s, int64_t now_ns, uint32_t stalls)
 static uint32_t stall_predecessors(const struct paxos *p)
 {
 	const int64_t within_ns = INHERITED_WITHIN_NS + STALL_ROUND_TRIPS * p->round_trip_ns +
-				  STALL_WRITES * paxos_quorum_write_ns(p);
+				  2 * STALL_WRITES * disks_slowest_ns(p, 0);
 
 	return p->master.elected_ns - p->stall.inherited_ns < STALL_STAND_BACK_NS &&
 			       p->stall.since_ns - p->master.elected_ns < within_ns
@@ -91,7 +91,7 @@ static int64_t stall_timeout_ns(const struct paxos *p, const struct tail_entry *
 	if (p->stall.since_ns - p->stall.large_at_ns < 10 * STALL_STAND_BACK_NS)
 		timeout_ns = time_later(timeout_ns, 2 * p->stall.large_ns);
 	return timeout_ns + STALL_ROUND_TRIPS * p->round_trip_ns +
-	       STALL_WRITES * paxos_quorum_write_ns(p);
+	       STALL_WRITES * disks_slowest_ns(p, e->acks);
 }
 
 /* A successor needs a quorum without this replica, or else this replica's promise. The promise

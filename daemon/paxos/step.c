@@ -26,7 +26,7 @@ static bool message_is_sound(struct paxos *p, uint32_t from, const struct paxos_
 		return false;
 	}
 	if (m->kind != PAXOS_PREPARE && m->kind != PAXOS_ACCEPT && m->kind != PAXOS_HEARTBEAT &&
-	    m->kind != PAXOS_RELEASE)
+	    m->kind != PAXOS_RELEASE && (m->kind != PAXOS_PROBE || ballot_is_none(m->ballot)))
 		return true;
 	struct ballot sender = {1, member_id(p, from), m->incarnation};
 	if (ballot_is_none(m->ballot) || !ballot_same_owner(m->ballot, sender)) {
@@ -43,7 +43,10 @@ static void step_vetted(struct paxos *p, uint32_t from, const struct paxos_messa
 {
 	switch (m->kind) {
 	case PAXOS_PROBE:
-		acceptor_on_probe(p, from, m);
+		if (ballot_is_none(m->ballot))
+			acceptor_on_probe(p, from, m);
+		else
+			election_on_announcement(p, m);
 		break;
 	case PAXOS_PROBE_REPLY:
 		election_on_probe_reply(p, from, m);

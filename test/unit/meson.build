@@ -119,6 +119,7 @@ unit_tests = {
     'paxos_learner': [paxos_dep],
     'paxos_lease': [paxos_dep],
     'paxos_member': [paxos_dep],
+    'paxos_progress': [paxos_dep],
     'paxos_proposer': [paxos_dep],
     'paxos_verdict': [paxos_dep],
     'paxos_vetting': [paxos_dep],
