@@ -29,7 +29,7 @@
 #define UNTIL_MAX_S 3000
 #define CLIENTS_DEFAULT 8 /* clients that speak to the cell itself */
 #define APPS_DEFAULT 20
-#define APPS_BESIDE_GATEWAYS 8
+#define APPS_FEW 8 /* beside gateways, or with the bystander */
 #define SPARES_DEFAULT 2
 
 struct arguments {
@@ -257,7 +257,7 @@ static int usage(void)
 		"           [--mutant N]\n"
 		"       sim --scenario FILE [--trace] [--mutant N]\n"
 		"profiles, of the whole stack: chaos sessions crash lossy failover partial rot\n"
-		"          replace rollback spoilt unreached transfer gateways guests overload\n"
+		"          replace rollback spoilt unreached transfer gateways guests gray gray-chaos overload\n"
 		"          of the cell alone: bare calm liar busy wild\n");
 	for (int i = 1; i < MUTANT_COUNT; i++) {
 		if (sim_mutant_name((enum sim_mutant)i) != NULL)
@@ -446,8 +446,9 @@ int main(int argc, char **argv)
 	mallopt(M_TRIM_THRESHOLD, 512 << 20);
 	if (!arguments_parse(argc, argv, &a))
 		return usage();
-	if (a.options.clients == 0 && a.options.profile->gateways > 0)
-		a.options.clients = APPS_BESIDE_GATEWAYS;
+	if (a.options.clients == 0 &&
+	    (a.options.profile->gateways > 0 || a.options.profile->bystander))
+		a.options.clients = APPS_FEW;
 	if (a.options.clients == 0)
 		a.options.clients = a.options.profile->full ? APPS_DEFAULT : CLIENTS_DEFAULT;
 	a.options.draws_limits = a.scenario == NULL;

@@ -6,6 +6,7 @@ foreach folder, names : {
   'world': ['clock', 'disk', 'disk_damage', 'distance', 'faults', 'host', 'host_life', 'host_serve',
     'mutant', 'net', 'pipe', 'profile', 'queue', 'restored', 'server', 'snapshot', 'unreached',
     'rollback', 'work', 'world', 'wrong_state'],
+  'gray': ['bounds', 'bystander', 'faults', 'neighbour'],
   'members': ['member_calls', 'members', 'operator', 'replace', 'transfers'],
   'apps': ['app', 'app_calls', 'app_life', 'app_multi', 'app_multi_done', 'cacher', 'client',
     'client_calls', 'visitors', 'watcher'],
@@ -53,6 +54,21 @@ foreach profile : ['bare', 'replace', 'calm', 'crash', 'lossy', 'liar', 'power',
     'partial', 'spoilt', 'unreached', 'sessions', 'transfer', 'gateways', 'guests']
   test('sim-' + profile, sim_exe, args: ['--seeds', sanitized ? '1..4' : '1..8', '--profile', profile],
     suite: 'sim', timeout: 120)
+endforeach
+
+# Gray faults last long, so these runs do too. At night they add up to more than 500 hours.
+gray = ['--profile', 'gray', '--until', '300s']
+test('sim-gray', sim_exe, args: gray + ['--seeds', sanitized ? '1..2' : '1..8'], suite: 'sim',
+  timeout: 300)
+test('sim-gray-chaos', sim_exe, args: ['--seeds', sanitized ? '1..2' : '1..8', '--profile', 'gray-chaos'],
+  suite: 'sim', timeout: 120)
+foreach replicas, seeds : {'3': '1..2800', '5': '1..1500'}
+  test('sim-gray-long-' + replicas, sim_exe, suite: ['sim', 'nightly'], timeout: 3000,
+    args: gray + ['--seeds', seeds, '--replicas', replicas, '--clients', '2'])
+endforeach
+foreach mutant : sanitized ? [] : ['430', '431', '432', '433', '434', '435', '436', '437']
+  test('sim-gray-bites-' + mutant, sim_mutants_exe, suite: 'sim', timeout: 300,
+    args: gray + ['--seeds', '1..400', '--replicas', '3', '--clients', '2', '--mutant', mutant])
 endforeach
 
 # Checks that scripts give the recorded story, and that the bugs that they are about are noticed.

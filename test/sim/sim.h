@@ -7,6 +7,7 @@
  *
  * Folders
  *   world/     hosts, their disks and clocks, the network, and the faults
+ *   gray/      lasting gray faults, and the bystander whose progress is checked during them
  *   members/   the operator who changes the members
  *   apps/      the clients, and what they ask
  *   gateways/  gateways, ZooKeeper's clients, and what must hold of these
@@ -82,6 +83,8 @@ struct sim_profile {
 	uint32_t pending_max;   /* the master's limit of pending calls; 0: drawn from the seed */
 	bool masters_only;      /* each crash hits the master, and no other host */
 	bool replaces;          /* all members are replaced, one after the other: replace.c */
+	bool gray;              /* lasting gray faults: gray.h */
+	bool bystander;         /* they are the only faults, and progress is checked during them */
 	bool trims;
 	bool rolls_all_back; /* rollback.h */
 	bool full;           /* daemon/master and libchubby's session core as well: full.h */
@@ -481,6 +484,7 @@ struct world {
 	struct checker *checker;       /* owned */
 	struct sim_apps *apps;         /* owned; full profiles only, in place of clients */
 	struct sim_gateways *gateways; /* owned; NULL: the profile has none */
+	struct sim_gray *gray;         /* owned; likewise */
 	struct sim_scenario *scenario; /* borrowed; NULL: the seed alone decides */
 	uint64_t trace_hash, steps, elections, snapshots;
 	int64_t wall_earliest_ms; /* the earliest time that any wall clock showed */

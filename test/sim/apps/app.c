@@ -2,6 +2,7 @@
 #include "apps/cacher.h"
 #include "apps/watcher.h"
 #include "gateways/gateways.h"
+#include "gray/gray.h"
 #include "scenario/scenario.h"
 #include "world/rollback.h"
 
@@ -137,6 +138,8 @@ static int64_t actions_carry_out(struct world *w, struct sim_app *a)
 			a->answered_ns = w->now_ns;
 			if (a->visitor != NULL)
 				sim_visitor_done(w, a, &action->reply);
+			else if (sim_is_gray_app(w, a->index))
+				sim_gray_app_done(w, a, &action->reply);
 			else if (!sim_watcher_done(w, a, action->context, &action->reply) &&
 				 !sim_cacher_done(w, a, action->context, &action->reply))
 				done(w, a, action->context, &action->reply);

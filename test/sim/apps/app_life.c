@@ -5,6 +5,7 @@
 #include "apps/cacher.h"
 #include "apps/watcher.h"
 #include "gateways/gateways.h"
+#include "gray/gray.h"
 #include "scenario/scenario.h"
 #include "world/restored.h"
 
@@ -94,7 +95,9 @@ void sim_app_begin(struct world *w, struct sim_app *a)
 	config.lease_ns = sim_stretched(w, config.lease_ns);
 	if (a->visitor != NULL)
 		sim_visitor_begin(w, a, &config);
-	if (a->gateway == NULL) {
+	if (sim_is_gray_app(w, a->index)) {
+		sim_gray_app_begin(w, a, &config);
+	} else if (a->gateway == NULL) {
 		sim_watcher_begin(w, a);
 		sim_cacher_begin(w, a);
 	}
@@ -262,6 +265,10 @@ void sim_app_act(struct world *w, struct sim_app *a)
 
 	if (a->visitor != NULL) {
 		sim_visitor_act(w, a);
+		return;
+	}
+	if (sim_is_gray_app(w, a->index)) {
+		sim_gray_app_act(w, a);
 		return;
 	}
 	if (a->gateway != NULL) {

@@ -61,7 +61,7 @@ void sim_cache_limits_draw(struct world *w)
 	limits->copies_of_session = (uint32_t)small_or_usual(w, 2, 5);
 	limits->invalidations = (uint32_t)small_or_usual(w, 1, 2);
 	limits->woken = (uint32_t)small_or_usual(w, 1, 2);
-	limits->waiting = (uint32_t)small_or_usual(w, 1, 6);
+	limits->waiting = w->options->profile->bystander ? 0 : (uint32_t)small_or_usual(w, 1, 6);
 }
 
 void sim_cacher_later(struct world *w, struct sim_app *a, uint64_t act, int64_t wait_ns)

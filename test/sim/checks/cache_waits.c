@@ -3,6 +3,7 @@
  * master has told clients and from the log, not from the master's own notes.
  */
 #include "apps/cacher.h"
+#include "gray/gray.h"
 
 #include <string.h>
 
@@ -52,6 +53,9 @@ void sim_waits_request(struct host *h, struct sim_waits *k, uint32_t app, const 
 
 	/* Among thousands of visitors a request also waits for its session to be taken over. */
 	if (r->number == 0 || w->apps->count > w->options->clients || app >= w->options->clients)
+		return;
+	/* The large writes of a burst also wait for room in the log. */
+	if (sim_is_gray_app(w, app) && app == GRAY_NEIGHBOUR)
 		return;
 	due_ns = later(sim_host_now(h), k->apps[app].due_ns);
 	if (may_wait(h->cell, r))

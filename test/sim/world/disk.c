@@ -3,6 +3,7 @@
  * daemon/store. A crash loses what no sync had covered; the running sync is a transaction, so that
  * it completed as a whole or not at all.
  */
+#include "gray/gray.h"
 #include "world/disk_damage.h"
 
 #include <string.h>
@@ -81,6 +82,8 @@ static void sync_begin(struct host *h)
 
 	if (rng_chance(&w->disk_rng, 5000))
 		end_ns += rng_between(&w->disk_rng, 0, 100 * NS_PER_MS);
+	end_ns += sim_gray_write_ns(h, !ballot_equal(d->durable.promised,
+						     d->queue[d->queued - 1].durable.promised));
 	if (end_ns < d->slow_until_ns)
 		end_ns = d->slow_until_ns;
 	d->under_way = d->queued;
@@ -90,7 +93,7 @@ static void sync_begin(struct host *h)
 void sim_disk_calm(struct host *h)
 {
 	struct sim_disk *d = &h->disk;
-	bool hangs = d->slow_until_ns > h->world->now_ns;
+	bool hangs = d->slow_until_ns > h->world->now_ns || h->world->gray != NULL;
 
 	d->slow_until_ns = 0;
 	d->unreadable_until_ns = 0;

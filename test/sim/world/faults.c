@@ -1,5 +1,6 @@
 /* Decides what goes wrong, and when. */
 #include "full.h"
+#include "gray/gray.h"
 #include "members/members.h"
 #include "world/disk_damage.h"
 #include "world/unreached.h"
@@ -402,6 +403,7 @@ void sim_faults_calm(struct world *w)
 	w->calm = true;
 	w->acked_at_calm = sim_checker_acked_count(w->checker);
 	sim_net_calm(w);
+	sim_gray_calm(w);
 	if (w->apps != NULL)
 		sim_apps_calm(w);
 	for (uint32_t i = 0; i < w->host_count; i++) {

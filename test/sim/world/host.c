@@ -3,6 +3,7 @@
  * network.
  */
 #include "full.h"
+#include "gray/gray.h"
 #include "members/members.h"
 #include "world/disk_damage.h"
 #include "world/wrong_state.h"
@@ -146,8 +147,10 @@ void sim_host_carry_out(struct host *h, const struct engine_output *out)
 		save(h);
 	if (out->elected)
 		elected_note(h);
-	if (out->deposed)
+	if (out->deposed) {
 		sim_serve_deposed(h);
+		sim_gray_deposed(h);
+	}
 	if (out->applied.slot.n != 0)
 		applied_check(h, &out->applied);
 	h->applied = engine_applied(h->engine);

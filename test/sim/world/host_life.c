@@ -1,5 +1,6 @@
 /* Starts a host's process from what its disk holds, and ends it. */
 #include "full.h"
+#include "gray/gray.h"
 #include "members/members.h"
 #include "world/disk_damage.h"
 #include "world/restored.h"
@@ -200,6 +201,7 @@ void sim_host_crash(struct host *h)
 		sim_pipes_host_gone(h);
 	process_release(h);
 	h->state = HOST_DOWN;
+	sim_gray_disrupted(w);
 	sim_memory_ended(h);
 	sim_disk_crash(h);
 	if (w->options->mutant == MUTANT_ACCEPTS_LOST) {
@@ -354,6 +356,7 @@ void sim_host_resign(struct host *h)
 	CHECK(h->state == HOST_UP);
 	sim_trace(h->world, "r%u resigns", h->id.n);
 	h->resigned = true;
+	sim_gray_disrupted(h->world);
 	sim_serve_deposed(h);
 	engine_resign(h->engine, sim_host_time(h));
 	sim_host_drain(h);

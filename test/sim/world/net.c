@@ -3,6 +3,7 @@
  * messages, and that can be cut in one direction. Messages in flight outlive the process that sent
  * them.
  */
+#include "gray/gray.h"
 #include "scenario/scenario.h"
 
 #include <string.h>
@@ -101,8 +102,11 @@ void sim_net_send(struct host *from, struct replica_id to_id, const struct paxos
 		return;
 	if (!w->calm && rng_chance(&w->net_rng, w->net.loss_ppm))
 		return;
-	queued_ns = sim_line_takes_ns(w, from->index, to->index, is_long,
-				      paxos_message_value_bytes(m));
+	queued_ns = sim_gray_transmit(from, to, is_long, paxos_message_value_bytes(m));
+	if (queued_ns < 0)
+		return;
+	queued_ns += sim_line_takes_ns(w, from->index, to->index, is_long,
+				       paxos_message_value_bytes(m));
 	deliver(from, to, m, queued_ns);
 	if (!w->calm && rng_chance(&w->net_rng, w->net.duplicate_ppm))
 		deliver(from, to, m, queued_ns);
@@ -161,19 +165,33 @@ static struct sim_peer_frame *peer_frame_new(struct world *w, const struct engin
 	return copy;
 }
 
+static size_t peer_message_bytes(const struct engine_peer_message *l)
+{
+	size_t size_bytes = l->kind == PEER_SNAPSHOT ? l->snapshot.data.size : 0;
+
+	for (uint32_t i = 0; l->kind == PEER_LEARN && i < l->learn.entry_count; i++)
+		size_bytes += value_bytes(l->learn.entries[i].value).size;
+	return size_bytes;
+}
+
 /* Sends a message. Long ones have a connection of their own, which loses nothing until it
  * breaks. */
 void sim_net_send_peer_message(struct host *from, const struct engine_peer_message *l)
 {
 	struct world *w = from->world;
 	struct host *to = sim_host(w, l->to);
+	int64_t queued_ns;
 
 	if (w->net.cut[from->index][to->index] > 0)
 		return;
 	if (l->kind == PEER_GOSSIP && !w->calm && rng_chance(&w->net_rng, w->net.loss_ppm))
 		return;
+	queued_ns = sim_gray_transmit(from, to, l->kind != PEER_GOSSIP, peer_message_bytes(l));
+	if (queued_ns < 0)
+		return;
 	sim_hash(w, from->index << 8 | to->index, l->kind, 0);
-	sim_push(w, &(struct sim_event){.at_ns = sim_net_arrival(w, from->index, to->index),
+	sim_push(w, &(struct sim_event){.at_ns = sim_net_arrival(w, from->index, to->index) +
+						 queued_ns,
 					.kind = EVENT_PEER_FRAME,
 					.target = to->index,
 					.source = from->index,

@@ -37,6 +37,17 @@ static const struct sim_profile profiles[] = {
 		CHAOS, .restart_others_mean_ns = 20 * NS_PER_S, .expire_mean_ns = 5 * NS_PER_S,
 	},
 	{
+		/* Lasting slow disks, thin links and wrong MTUs, with bursts and failovers. */
+		.name = "gray",
+		.delay_max_ns = NS_PER_MS, .sync_max_ns = 3 * NS_PER_MS, .drift_ppm = 1000,
+		.gray = true, .bystander = true, .full = true, SEVERAL,
+	},
+	{
+		/* The same faults among all others, so only safety and recovery are checked. */
+		.name = "gray-chaos",
+		CHAOS, .gray = true, .full = true, SEVERAL,
+	},
+	{
 		.name = "crash",
 		.delay_max_ns = 3 * NS_PER_MS, .sync_max_ns = 20 * NS_PER_MS,
 		.crash_mean_ns = NS_PER_S, .disk_error_mean_ns = 10 * NS_PER_S,

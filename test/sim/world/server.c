@@ -108,7 +108,9 @@ static void keep_for_later(struct host *h, const struct entry *e)
 	    !rng_chance(&h->world->host_rng, LATE_PPM) || apps->late_count == LATE_MAX)
 		return;
 	buffer_init(&bytes, VALUE_MAX_BYTES);
-	if (codec_encode_entry(e, &bytes) == ERROR_OK) {
+	/* A large entry would count as the traffic of the next burst (gray/bounds.c). */
+	if (codec_encode_entry(e, &bytes) == ERROR_OK &&
+	    (h->world->gray == NULL || bytes.size <= 1024)) {
 		late = &apps->late[apps->late_count++];
 		late->epoch = h->epoch.n;
 		late->size = bytes.size;

@@ -1,6 +1,7 @@
 #include "apps/cacher.h"
 #include "apps/watcher.h"
 #include "gateways/gateways.h"
+#include "gray/gray.h"
 #include "members/members.h"
 #include "scenario/scenario.h"
 #include "world/restored.h"
@@ -104,6 +105,7 @@ static void probe(struct world *w)
 	sim_wrong_state_check(w);
 	sim_unreached_check(w);
 	sim_gateways_probe(w);
+	sim_gray_probe(w);
 	if (w->now_ns - w->served_ns > NS_PER_S)
 		w->masterless_ns = w->now_ns;
 	if (bound_ns > 0 && w->now_ns - w->served_ns > bound_ns &&
@@ -255,7 +257,7 @@ static void limits_draw(struct world *w, uint64_t seed)
 
 	rng_init(&rng, seed);
 	w->limits.outcomes_bytes = OUTCOMES_BYTES;
-	if (w->options->profile->visitors > 0)
+	if (w->options->profile->visitors > 0 || w->options->profile->bystander)
 		return;
 	if (rng_chance(&rng, SMALL_LIMIT_PPM))
 		w->limits.pending = (uint32_t)rng_between(&rng, 1, 6);
@@ -304,6 +306,7 @@ void sim_world_begin(struct world *w, const struct sim_options *options, uint64_
 	 * members change. */
 	w->changes = options->profile->power_cut_ppm == 0 && !options->profile->rolls_all_back &&
 		     options->profile->wrong_state_mean_ns == 0 && options->spares > 0 &&
+		     !options->profile->bystander &&
 		     (scenario != NULL || rng_chance(&w->member_rng, CHANGES_PPM) ||
 		      options->profile->replaces);
 	w->host_count = options->replicas + (w->changes ? options->spares : 0);
@@ -320,6 +323,7 @@ void sim_world_begin(struct world *w, const struct sim_options *options, uint64_
 		sim_fault_clock(w, &w->hosts[i]);
 	}
 	sim_members_begin(w);
+	sim_gray_begin(w);
 	if (options->profile->full)
 		sim_apps_start(w);
 	for (uint32_t i = 0; i < options->replicas; i++)
@@ -402,6 +406,7 @@ void sim_world_release(struct world *w)
 	while (sim_pop(w, &e))
 		sim_event_release(&e);
 	free(w->queue.heap);
+	free(w->gray);
 	sim_checker_free(w->checker);
 	sim_members_release(w);
 	sim_state_release(&w->backup);
