@@ -4,11 +4,13 @@
   --seconds S   how long the uniformly slow cells are observed
   --replicas N  the size of the cells
 """
+import os
 import time
 
 from lib import cases
 from lib.bystander import Bystander
 from lib.cases import case, long_case
+from lib.cell import wait_for
 from lib.gray import GrayCell
 from lib.steady import no_election
 
@@ -29,7 +31,13 @@ def kill(c, master):
 
 
 def hand_over(c, master):
-    c.chubby("handover", "--timeout", "50s", "from", str(master))
+    """The replica whose disk was slow in the previous round may still decline to lead. The tool
+    then advises another attempt, whose time counts toward the bound."""
+    def is_accepted():
+        r = c.chubby("handover", "--timeout", "50s", "from", str(master), check=False)
+        assert r.returncode in (0, os.EX_TEMPFAIL), r
+        return r.returncode == 0
+    wait_for("a successor", is_accepted)
 
 
 def replace_masters(remove, sync_s, everywhere):
