@@ -172,6 +172,7 @@ unit_tests = {
     'master_streams': [master_dep],
     'master_cache': [master_dep],
     'master_order': [master_dep],
+    'master_pacing': [master_dep],
     'master_watch': [master_dep],
     'master_watch_edges': [master_dep],
     'master_wait': [master_dep],
