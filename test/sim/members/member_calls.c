@@ -238,6 +238,8 @@ void sim_member_call_arrives(struct host *h, const struct sim_member_packet *p)
 		sim_fail(h->world, "r%u: a call about members does not survive its encoding: %s",
 			 h->id.n, trouble == NULL ? "" : trouble);
 	} else {
+		/* These calls pass the fault of unreached.c, so a client does reach this host. */
+		h->wanted_ns = h->world->now_ns;
 		r.principal = bytes_of_text("spiffe://sim/administrator/sim");
 		engine_request(h->engine, sim_host_time(h),
 			       (struct call_id){call_of(p->caller, p->attempt)},
