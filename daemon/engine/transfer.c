@@ -91,7 +91,14 @@ static enum paxos_fitness fitness_of(const struct engine *e, struct replica_id i
 	return paxos_fitness(e->paxos, id, e->transfer.since_ns, e->transfer.chosen);
 }
 
-/* Returns the nearest of the wanted replicas that are fit by now; NULL: none is. */
+/* Returns the time that a replica's distance and disk would add to its election. */
+static int64_t successor_cost_ns(const struct engine_peer *p)
+{
+	return distance_round_trip_ns(&p->distance) +
+	       time_earlier(time_later(p->gossip.write_ns, 0), ELECTION_WAIT_NS);
+}
+
+/* Returns the fastest of the wanted replicas that are fit by now; NULL: none is. */
 static const struct engine_peer *successor_find(struct engine *e, int64_t now_ns)
 {
 	struct replica_id to = e->transfer.request.transfer_master.to;
@@ -104,8 +111,7 @@ static const struct engine_peer *successor_find(struct engine *e, int64_t now_ns
 		    fitness_of(e, p->replica) != PAXOS_FIT ||
 		    successor_check(e, now_ns, p->replica) != ERROR_OK)
 			continue;
-		if (best == NULL ||
-		    distance_round_trip_ns(&p->distance) < distance_round_trip_ns(&best->distance))
+		if (best == NULL || successor_cost_ns(p) < successor_cost_ns(best))
 			best = p;
 	}
 	return best;

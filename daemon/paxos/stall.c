@@ -73,7 +73,7 @@ void stall_released(struct stall *s, int64_t now_ns, uint32_t stalls)
 static uint32_t stall_predecessors(const struct paxos *p)
 {
 	const int64_t within_ns = INHERITED_WITHIN_NS + STALL_ROUND_TRIPS * p->round_trip_ns +
-				  2 * STALL_WRITES * disks_slowest_ns(p, 0);
+				  STALL_WRITES * disks_slowest_ns(p, 0) * 2;
 
 	return p->master.elected_ns - p->stall.inherited_ns < STALL_STAND_BACK_NS &&
 			       p->stall.since_ns - p->master.elected_ns < within_ns
