@@ -166,15 +166,13 @@ static void abandon_sender(struct engine *e, const char *why)
 	abandon(e, why);
 }
 
-/* Returns whether the sender is silent, while the cell needs this replica for an election. With a
- * master it is better to wait a little than to start a large snapshot again. */
+/* Returns whether the sender is silent. The cell may need this replica for its quorum then. */
 static bool sender_is_gone(struct engine *e, int64_t now_ns)
 {
 	const struct engine_peer *p = engine_peer(e, e->fetch.from);
 
 	return p != NULL && engine_peer_is_absent(e, p, now_ns) &&
-	       now_ns - e->fetch.began_ns > 2 * GOSSIP_EVERY_NS &&
-	       paxos_leader(e->paxos, now_ns).n == 0;
+	       now_ns - e->fetch.began_ns > 2 * GOSSIP_EVERY_NS;
 }
 
 void snapshot_wanted(struct engine *e, int64_t now_ns, struct replica_id from)

@@ -99,9 +99,10 @@ bool storage_stalled(const struct paxos *p)
 	const int64_t others_ns = disks_fastest_ns(p, membership_active(p));
 	/* The others begin their test writes, and report them, a round trip later. A peer that has
 	 * just returned has not measured its disk yet. */
-	return others_ns != TIME_NEVER && p->now_ns - time_later(oldest_ns, p->peer_returned_ns) >
-						  SLOWER_FACTOR * others_ns + 2 * p->round_trip_ns +
-							  4 * p->config.heartbeat_ns;
+	return others_ns != TIME_NEVER &&
+	       time_earlier(disk_busy_ns(p, p->now_ns), p->now_ns - p->peer_returned_ns) >
+		       SLOWER_FACTOR * others_ns + 2 * p->round_trip_ns +
+			       4 * p->config.heartbeat_ns;
 }
 
 /* An idle follower does not write, so its write time may be out of date. That matters when the

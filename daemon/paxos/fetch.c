@@ -125,7 +125,8 @@ static void fetch_ask_log(struct paxos *p, uint32_t member, struct slot bound)
 	f->deadline_ns = paxos_after(p, f->timeout_ns + 2 * paxos_quorum_write_ns(p),
 				     PAXOS_BULK_ROUND_TRIPS / 2);
 	/* During a burst the answer is large, and may wait behind a window of accepts. */
-	if (p->told.bound.n != 0 || p->tail_bytes > FLOW_WINDOW_MIN_BYTES)
+	if (p->told.bound.n != 0 || p->tail_bytes > FLOW_WINDOW_MIN_BYTES ||
+	    (p->newest.value != NULL && value_bytes(p->newest.value).size > FLOW_WINDOW_MIN_BYTES))
 		f->deadline_ns += flow_transfer_ns(OPEN_MAX_BYTES);
 }
 

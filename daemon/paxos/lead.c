@@ -122,8 +122,17 @@ void lead_step_down(struct paxos *p, const char *why)
 	output_note(p, "mastership ended: %s", why);
 }
 
+/* A successor should be willing, receive large values, and have a fast disk, in this order. */
+static int successor_rank(const struct paxos *p, uint32_t member)
+{
+	const struct peer *peer = &p->peers[member];
+
+	return 4 * !peer->declines + 2 * !peer->flow.is_suspect +
+	       (peer->write_ns <= p->config.stall_ns / 8);
+}
+
 /* Returns the replica that this master yields to, or else the most up-to-date voter that answers,
- * a willing one if possible; MEMBER_NONE if all are silent. */
+ * of the highest rank; MEMBER_NONE if all are silent. */
 static uint32_t lead_successor(const struct paxos *p)
 {
 	uint32_t best = MEMBER_NONE;
@@ -143,9 +152,8 @@ static uint32_t lead_successor(const struct paxos *p)
 		if (ballot_equal(seen.accepted, p->master.ballot) && through.n < seen.through.n &&
 		    seen.from.n <= through.n + 1)
 			through = seen.through;
-		if (peer->declines)
-			through.n = 0;
-		if (best == MEMBER_NONE || best_through.n < through.n) {
+		int lead = best == MEMBER_NONE ? 1 : successor_rank(p, i) - successor_rank(p, best);
+		if (lead > 0 || (lead == 0 && best_through.n < through.n)) {
 			best = i;
 			best_through = through;
 		}
