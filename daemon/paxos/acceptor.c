@@ -107,7 +107,7 @@ void acceptor_send_tail(struct paxos *p, uint32_t to, uint64_t after, struct slo
 			const struct paxos_message *like)
 {
 	const size_t total_bytes = tail_bytes_from(p, first);
-	const bool is_bulk = total_bytes > PAXOS_BULK_BYTES;
+	const bool is_bulk = total_bytes > 2 * FLOW_PACKET_BYTES;
 
 	if (is_bulk && tail_is_under_way(p, to, after, total_bytes, like))
 		return;

@@ -36,10 +36,12 @@ static size_t control_limit_bytes(const struct flow *f, int64_t round_trip_ns)
 	return share_bytes < CONTROL_MAX_BYTES ? share_bytes : CONTROL_MAX_BYTES;
 }
 
-enum flow_route flow_route(const struct flow *f, int64_t round_trip_ns, size_t size_bytes)
+enum flow_route flow_route(const struct flow *f, int64_t round_trip_ns, size_t size_bytes,
+			   uint32_t commands)
 {
-	if (f->control_bytes[0] + f->control_bytes[1] + size_bytes <=
-	    control_limit_bytes(f, round_trip_ns))
+	if (size_bytes <= FLOW_PACKET_BYTES * (commands > 0 ? commands : 1) &&
+	    f->control_bytes[0] + f->control_bytes[1] + size_bytes <=
+		    control_limit_bytes(f, round_trip_ns))
 		return FLOW_CONTROL;
 	if (f->count == 0 || f->bulk_bytes + size_bytes <= flow_window_bytes(f))
 		return FLOW_BULK;

@@ -2,8 +2,8 @@
  * flow: flow control for the values that a master sends to one peer.
  *
  * A replica has two connections to each peer. The control connection carries heartbeats, so only a
- * few kilobytes of values may be in flight on it. All other values use the bulk connection, within
- * a window. The window shrinks when values queue up in the network, and grows when they do not.
+ * few kilobytes of small commands may be in flight on it. All other values use the bulk connection,
+ * within a window. The window shrinks when values queue up in the network, and grows when they do not.
  *
  * Both connections deliver in order and lose nothing until they break. A bulk transfer therefore
  * counts as lost only when a later one is acknowledged, or when a slow link would have finished it.
@@ -20,6 +20,9 @@
 
 #define FLOW_WINDOW_MIN_BYTES ((size_t)64 << 10)
 #define FLOW_WINDOW_MAX_BYTES ((size_t)2 << 20)
+/* A larger command may not fit into one packet with its accept. Behind a wrong MTU it would block
+ * the control connection, and cost the master its lease. */
+#define FLOW_PACKET_BYTES ((size_t)512)
 #define FLOW_TRANSFERS_MAX 32u
 
 /* What is known about the way to the peer. */
@@ -58,8 +61,9 @@ enum flow_route { FLOW_CONTROL, FLOW_BULK, FLOW_FULL };
 int64_t flow_transfer_ns(size_t size_bytes);
 size_t flow_window_bytes(const struct flow *f);
 
-/* Selects the connection for a value. */
-enum flow_route flow_route(const struct flow *f, int64_t round_trip_ns, size_t size_bytes);
+/* Selects the connection for a value of so many commands. */
+enum flow_route flow_route(const struct flow *f, int64_t round_trip_ns, size_t size_bytes,
+			   uint32_t commands);
 void flow_sent(struct flow *f, int64_t now_ns, enum flow_route route, struct slot slot,
 	       size_t size_bytes);
 /* Notes that the peer answered a message that was sent at that time. */

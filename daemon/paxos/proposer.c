@@ -78,12 +78,14 @@ struct flow_path proposer_path(const struct paxos *p, uint32_t member)
 
 /* Selects the connection for an accept, and counts its bytes. An accept without room is sent later
  * if its slot is still open; otherwise the member fetches the slot. */
-static enum flow_route proposer_route(struct paxos *p, struct slot slot, size_t size_bytes,
+static enum flow_route proposer_route(struct paxos *p, struct slot slot, const struct value *value,
 				      uint32_t member)
 {
 	struct peer *peer = &p->peers[member];
 	struct tail_entry *e = tail_get(p, slot);
-	enum flow_route route = flow_route(&peer->flow, p->round_trip_ns, size_bytes);
+	const size_t size_bytes = value_bytes(value).size;
+	enum flow_route route = flow_route(&peer->flow, p->round_trip_ns, size_bytes,
+					   value_command_count(value));
 
 	/* A member that is this far behind would discard the value. */
 	if (route == FLOW_BULK && slot.n > peer->chosen.n + TAIL_WINDOW)
@@ -103,7 +105,7 @@ struct paxos_message *proposer_send_accept(struct paxos *p, struct slot slot, st
 	CHECK(slot.n > 0 && value != NULL);
 	CHECK(p->master.sent_ns == p->now_ns);
 
-	const enum flow_route route = proposer_route(p, slot, value_bytes(value).size, member);
+	const enum flow_route route = proposer_route(p, slot, value, member);
 	if (route == FLOW_FULL)
 		return NULL;
 

@@ -19,8 +19,6 @@
 #define INHERITED_WITHIN_NS (2 * NS_PER_S)
 /* Long enough for all other replicas to get their turn. */
 #define STALL_STAND_BACK_NS (30 * NS_PER_S)
-/* Every network carries a packet of this size. */
-#define PACKET_BYTES 1024u
 
 static const struct tail_entry *stall_oldest(const struct paxos *p)
 {
@@ -118,11 +116,11 @@ bool stall_step_down(struct paxos *p)
 	return true;
 }
 
-/* A packet that is too large blocks its connection, and with it the heartbeats behind it. */
+/* Behind a wrong MTU, a batch of small commands blocks the heartbeats that follow it. */
 void stall_lease_lapsed(struct paxos *p)
 {
 	const struct tail_entry *e = stall_oldest(p);
 
-	if (e != NULL && value_bytes(e->value).size > PACKET_BYTES)
+	if (e != NULL && value_bytes(e->value).size > 2 * FLOW_PACKET_BYTES)
 		election_stand_back(p, STAND_BACK_NS);
 }

@@ -146,7 +146,7 @@ static int64_t queue_on_link(struct flow *f, int64_t *now_ns, int64_t byte_ns)
 	int64_t queued_ns = 0;
 
 	for (uint64_t n = 1; n < 1000;) {
-		enum flow_route route = flow_route(f, PAXOS_DISTANT_NS, size_bytes);
+		enum flow_route route = flow_route(f, 0, size_bytes, 1);
 
 		if (route != FLOW_FULL) {
 			flow_sent(f, *now_ns, route, (struct slot){n++}, size_bytes);
@@ -173,6 +173,14 @@ static void test_window_follows_the_bandwidth(void **state)
 	assert_int_equal(flow_window_bytes(&f), FLOW_WINDOW_MAX_BYTES);
 }
 
+static void test_only_small_commands_travel_with_heartbeats(void **state)
+{
+	const struct flow f = {0};
+
+	assert_int_equal(flow_route(&f, 0, 2000, 20), FLOW_CONTROL);
+	assert_int_equal(flow_route(&f, 0, 2000, 1), FLOW_BULK);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -182,6 +190,7 @@ int main(void)
 		cmocka_unit_test(test_slow_disks_elect_once),
 		cmocka_unit_test(test_absent_snapshot_sender_is_not_waited_for),
 		cmocka_unit_test(test_candidate_fetches_from_a_peer_that_promised),
+		cmocka_unit_test(test_only_small_commands_travel_with_heartbeats),
 		cmocka_unit_test(test_window_follows_the_bandwidth),
 	};
 
