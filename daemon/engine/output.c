@@ -231,6 +231,8 @@ static bool chosen_apply(struct engine *e, struct engine_time at)
 	}
 	e->applied = a->slot;
 	e->moved = true;
+	if (e->master != NULL && e->epoch.n != 0 && value_bytes(a->value).size > PAXOS_BULK_BYTES)
+		master_set_log_window(e->master, paxos_window_bytes(e->paxos));
 	members_applied(e, a->slot, a->value);
 	consistency_applied(e, a->value);
 	q->cursor = 0;

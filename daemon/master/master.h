@@ -383,6 +383,9 @@ void master_stream_closed(struct master *m, struct stream_id stream);
  * often shares one write with it. */
 bool master_can_wait(const struct master *m, const struct entry *e);
 
+/* Sets how many bytes the log commits at a time. Large changes beyond that wait in the master. */
+void master_set_log_window(struct master *m, size_t size_bytes);
+
 /* Takes every applied entry, in order, on every replica. */
 void master_applied(struct master *m, const struct moment *at, const struct entry *e,
 		    const struct outcome *outcome);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #define WINDOW_FIRST_BYTES ((size_t)256 << 10)
+#define WINDOW_KEPT_NS (2 * NS_PER_S)
 #define CONTROL_MAX_BYTES ((size_t)64 << 10)
 /* 10 Mbit/s, shared by four followers. */
 #define SLOWEST_NS_PER_BYTE 3200
@@ -73,6 +74,11 @@ void flow_sent(struct flow *f, int64_t now_ns, enum flow_route route, struct slo
 		f->control_ns[is_newer] = now_ns;
 		return;
 	}
+
+	/* After a pause the bandwidth is unknown again. */
+	if (f->count == 0 && now_ns - f->moved_ns > WINDOW_KEPT_NS &&
+	    f->window_bytes > WINDOW_FIRST_BYTES)
+		f->window_bytes = WINDOW_FIRST_BYTES;
 
 	struct flow_transfer *t = transfer_open(f, now_ns, slot);
 	if (slot.n < t->lowest.n)

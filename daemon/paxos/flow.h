@@ -19,7 +19,7 @@
 #include <stddef.h>
 
 #define FLOW_WINDOW_MIN_BYTES ((size_t)64 << 10)
-#define FLOW_WINDOW_MAX_BYTES ((size_t)2 << 20)
+#define FLOW_WINDOW_MAX_BYTES ((size_t)6 << 20)
 /* A larger command may not fit into one packet with its accept. Behind a wrong MTU it would block
  * the control connection, and cost the master its lease. */
 #define FLOW_PACKET_BYTES ((size_t)512)

@@ -407,6 +407,9 @@ void paxos_set_presence(struct paxos *p, struct replica_id peer, enum paxos_pres
 /* Tells that the snapshot from that peer has failed, so that another source is tried soon. */
 void paxos_snapshot_failed(struct paxos *p, struct replica_id peer);
 
+/* Returns how many bytes a master may have in open slots: what the windows of a quorum hold. */
+size_t paxos_window_bytes(const struct paxos *p);
+
 /* The oldest open slot that this replica proposed. It outlives the mastership, until the slot is
  * chosen or another master proposes it. */
 struct paxos_stall {

@@ -56,6 +56,10 @@
 /* Most bytes of open slots, however fast the links are. HTTP/2 carries no more in a round trip, and
  * the next master gets them all in each promise. */
 #define OPEN_MAX_BYTES ((size_t)1 << 20)
+/* Slower disks need more bytes in each write for the same throughput: once more for each such time
+ * that a write takes, up to that factor. */
+#define OPEN_WRITE_NS (10 * NS_PER_MS)
+#define OPEN_FACTOR_MAX 4
 
 /* Most bytes of values in one answer to LEARN. */
 #define CHUNK_MAX_BYTES (UINT32_C(1) << 20)

@@ -145,27 +145,39 @@ static void proposer_propose(struct paxos *p, struct slot slot, struct value *va
 	fanout_propose(p, slot, value);
 }
 
-/* Returns how many bytes may be in open slots: what the windows of a quorum hold. */
-static size_t open_limit_bytes(const struct paxos *p)
+size_t paxos_window_bytes(const struct paxos *p)
 {
+	const int64_t factor = 1 + paxos_quorum_write_ns(p) / OPEN_WRITE_NS;
+	const size_t most_bytes = OPEN_MAX_BYTES * (size_t)time_earlier(factor, OPEN_FACTOR_MAX);
 	int64_t negated[MEMBERS_MAX];
 
-	if (p->tail_bytes + p->master.queue_bytes <= FLOW_WINDOW_MIN_BYTES)
-		return FLOW_WINDOW_MIN_BYTES;
 	for (uint32_t i = 0; i < p->places.count; i++)
-		negated[i] = -(int64_t)(i == p->self ? OPEN_MAX_BYTES
+		negated[i] = -(int64_t)(i == p->self ? most_bytes
 						     : flow_window_bytes(&p->peers[i].flow));
 
-	const size_t limit_bytes =
+	const size_t quorum_bytes =
 		(size_t)-membership_quorum_within(p, member_bit(p->places.count) - 1, negated);
-	return limit_bytes < OPEN_MAX_BYTES ? limit_bytes : OPEN_MAX_BYTES;
+	return quorum_bytes < most_bytes ? quorum_bytes : most_bytes;
+}
+
+/* Returns the same, without the computation if the smallest window has room for everything. */
+static size_t open_limit_bytes(const struct paxos *p)
+{
+	return p->tail_bytes + p->master.queue_bytes <= FLOW_WINDOW_MIN_BYTES
+		       ? FLOW_WINDOW_MIN_BYTES
+		       : paxos_window_bytes(p);
+}
+
+/* Two batches fit the window, so that one is in transit while the other is written. */
+static size_t batch_limit_bytes(size_t open_bytes)
+{
+	return (open_bytes < OPEN_MAX_BYTES ? open_bytes : OPEN_MAX_BYTES) / 2;
 }
 
 /* Makes a value of as many waiting commands as fit a batch; the first one always fits. */
 static struct value *proposer_next_value(struct paxos *p)
 {
-	/* Two batches fit the window, so that one is in transit while the other is written. */
-	const size_t batch_bytes = open_limit_bytes(p) / 2;
+	const size_t batch_bytes = batch_limit_bytes(open_limit_bytes(p));
 	struct value_builder builder;
 	size_t taken_bytes = 0;
 	uint64_t weight = 0;
@@ -251,8 +263,8 @@ static bool queue_waits_for_more(const struct paxos *p, uint64_t in_flight)
 
 	if (in_flight > 0 && p->tail_bytes + p->master.queue_head->size_bytes > limit_bytes)
 		return true;
-	if (p->master.queue_bytes >= limit_bytes / 2 || p->master.queue_count >= BATCH_COMMANDS ||
-	    p->master.queue_weight >= PAXOS_SLOT_WEIGHT)
+	if (p->master.queue_bytes >= batch_limit_bytes(limit_bytes) ||
+	    p->master.queue_count >= BATCH_COMMANDS || p->master.queue_weight >= PAXOS_SLOT_WEIGHT)
 		return false;
 	return p->now_ns < (in_flight >= PAXOS_WINDOW ? window_opens_ns(p) : queue_ready_ns(p));
 }

@@ -385,7 +385,7 @@ const struct limit_row node_rows[] = {
 	ROW(absences_cached, .methods = {MESSAGE_READ}, .kept_mib = 100, .divisor = 50),
 	ROW(directory_listed, .methods = {MESSAGE_READ_DIR}, .divisor = 1),
 	ROW(largest_writes, .methods = {MESSAGE_SET_CONTENTS}, .entries = {ENTRY_NODE_WRITE},
-	    .kept_mib = 40),
+	    .kept_mib = 40, .divisor = 1),
 	ROW(digests_compared, .entries = {ENTRY_DIGEST}),
 	ROW(cached_file_changed, .methods = {MESSAGE_SET_CONTENTS, MESSAGE_SET_ACL},
 	    .entries = {ENTRY_NODE_SET_ACL}),

@@ -21,10 +21,11 @@ struct cache_change {
 	uint64_t origin_number; /* key */
 	struct entry *entry;    /* owned, in one block with its bytes; NULL: it is proposed */
 	size_t entry_bytes;
-	size_t large_bytes; /* its size, if it is large; otherwise 0 */
-	bool is_paced;      /* it arrived during a burst of large changes */
-	bool is_in_order;   /* it counts among the waiting entries of its session */
-	bool after_former;  /* it waits for the leases of former masters */
+	size_t large_bytes;   /* its size, if it is large; otherwise 0 */
+	size_t passing_bytes; /* its part of pacing.passing_bytes */
+	bool is_paced;        /* it arrived during a burst of large changes */
+	bool is_in_order;     /* it counts among the waiting entries of its session */
+	bool after_former;    /* it waits for the leases of former masters */
 	int64_t not_before_ns;
 	struct cache_change *prev, *next;
 	UT_hash_handle hh;
@@ -111,8 +112,8 @@ static bool is_operators_end(const struct entry *e)
 	return e->kind == ENTRY_SESSION_END && e->session_end.reason == SESSION_END_REVOKED;
 }
 
-/* Returns the size of a session's entry if it is large, and otherwise 0. */
-static size_t large_bytes_of(const struct entry *e, const struct lease *session)
+/* Returns the size of a session's entry if pacing is concerned with it, and otherwise 0. */
+static size_t paced_bytes_of(const struct entry *e, const struct lease *session)
 {
 	size_t size_bytes;
 
@@ -120,7 +121,12 @@ static size_t large_bytes_of(const struct entry *e, const struct lease *session)
 	    (e->kind != ENTRY_NODE_WRITE && e->kind != ENTRY_NODE_CREATE && e->kind != ENTRY_MULTI))
 		return 0;
 	size_bytes = entry_copy(e, NULL);
-	return pacing_is_large(size_bytes, session->order.undecided == 0) ? size_bytes : 0;
+	return size_bytes >= PACING_LARGE_BYTES ? size_bytes : 0;
+}
+
+static bool is_large(const struct pacing *p, size_t paced_bytes, const struct lease *session)
+{
+	return session != NULL && pacing_is_large(p, paced_bytes, session->order.undecided == 0);
 }
 
 /* Finds the paths whose copies the entry makes invalid, the empty one for rights among them. */
@@ -204,7 +210,8 @@ bool change_has_room(struct master *m, struct inbound *in, const struct entry *e
 		.retry_after_ns = RETRY_AFTER_NS,
 	};
 
-	if (pacing_is_busy(&c->pacing) && large_bytes_of(e, in->lease) > 0) {
+	if (pacing_is_busy(&c->pacing) &&
+	    is_large(&c->pacing, paced_bytes_of(e, in->lease), in->lease)) {
 		if (c->pacing.waiting_bytes < PACING_WAITING_MAX_BYTES)
 			return true;
 		full.message = bytes_of_text("too many large writes wait for the log; try again");
@@ -232,7 +239,7 @@ static void wait_begin(struct master_cache *cache, struct cache_change *c, const
 		       struct lease *session)
 {
 	c->entry_bytes = entry_copy(e, NULL);
-	c->entry = mem_zalloc(c->entry_bytes);
+	c->entry = mem_alloc(c->entry_bytes);
 	(void)entry_copy(e, c->entry);
 	c->is_in_order = session != NULL;
 	if (session != NULL)
@@ -266,6 +273,7 @@ static void change_free(struct master *m, const struct moment *at, struct cache_
 	if (c->entry != NULL)
 		wait_end(&m->cache, c);
 	m->cache.pacing.undecided_bytes -= c->large_bytes;
+	m->cache.pacing.passing_bytes -= c->passing_bytes;
 	if (c->large_bytes > 0)
 		changes_may_go_on(m);
 	for (uint32_t i = 0; i < c->path_count; i++) {
@@ -284,7 +292,9 @@ static bool change_waits(struct master *m, const struct moment *at, struct entry
 {
 	struct lease *ended = is_operators_end(e) ? lease_find(m, e->session) : NULL;
 	bool is_behind = session != NULL && session->cache.waiting > 0;
-	const size_t large_bytes = large_bytes_of(e, session);
+	const size_t paced_bytes = paced_bytes_of(e, session);
+	const size_t large_bytes = is_large(&m->cache.pacing, paced_bytes, session) ? paced_bytes
+										    : 0;
 	struct changed_paths paths;
 	struct cache_change *c;
 
@@ -299,6 +309,9 @@ static bool change_waits(struct master *m, const struct moment *at, struct entry
 	c = mem_zalloc(sizeof(*c) + paths.count * sizeof(c->paths[0]));
 	c->origin_number = e->origin_number;
 	c->large_bytes = large_bytes;
+	c->passing_bytes = paced_bytes - large_bytes;
+	m->cache.pacing.passing_bytes += c->passing_bytes;
+	pacing_expire(&m->cache.pacing, at->now_ns);
 	c->is_paced = large_bytes > 0 && pacing_is_busy(&m->cache.pacing);
 	c->after_former = concerns_former_leases(m, &paths);
 	for (; c->path_count < paths.count; c->path_count++) {
@@ -364,6 +377,13 @@ void changes_may_go_on(struct master *m)
 {
 	if (m->cache.waiting != NULL)
 		m->cache.pass_ns = m->last_now_ns;
+}
+
+void master_set_log_window(struct master *m, size_t size_bytes)
+{
+	m->cache.pacing.window_bytes = size_bytes;
+	m->cache.pacing.window_ns = m->last_now_ns;
+	changes_may_go_on(m);
 }
 
 /* A handle keeps its rights, but the right to make a node may have ended while the entry waited. */

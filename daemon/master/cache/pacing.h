@@ -8,35 +8,53 @@
 #ifndef CHUBBY_MASTER_PACING_H
 #define CHUBBY_MASTER_PACING_H
 
+#include "base/time.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 
+/* The limit, unless the window of the log is larger. */
 #define PACING_UNDECIDED_MAX_BYTES ((size_t)768 << 10)
 /* Beyond this, large changes are refused until there is room. */
 #define PACING_WAITING_MAX_BYTES ((size_t)32 << 20)
 #define PACING_LARGE_BYTES ((size_t)2 << 10)
-/* A session that sends one change at a time causes no burst, unless the change is this large. */
+/* A session that sends one change at a time causes no burst, unless the change is this large, or
+ * such changes of many sessions add up to the second size. */
 #define PACING_LARGE_ALONE_BYTES ((size_t)16 << 10)
+#define PACING_PASSING_MAX_BYTES ((size_t)256 << 10)
 
 struct pacing {
+	size_t window_bytes; /* master_set_log_window() */
+	int64_t window_ns;   /* when it was set */
+	size_t passing_bytes; /* of undecided changes that are not large only since they came alone */
 	size_t undecided_bytes; /* of large changes that are proposed */
 	size_t waiting_bytes;   /* of large changes that arrived during a burst */
 };
 
-static inline bool pacing_is_large(size_t size_bytes, bool is_alone)
+static inline bool pacing_is_large(const struct pacing *p, size_t size_bytes, bool is_alone)
 {
-	return size_bytes >= (is_alone ? PACING_LARGE_ALONE_BYTES : PACING_LARGE_BYTES);
+	const bool may_pass = is_alone && p->passing_bytes < PACING_PASSING_MAX_BYTES;
+
+	return size_bytes >= (may_pass ? PACING_LARGE_ALONE_BYTES : PACING_LARGE_BYTES);
 }
 
 static inline bool pacing_is_full(const struct pacing *p)
 {
-	return p->undecided_bytes >= PACING_UNDECIDED_MAX_BYTES;
+	return p->undecided_bytes >= PACING_UNDECIDED_MAX_BYTES &&
+	       p->undecided_bytes >= p->window_bytes;
 }
 
 /* Returns whether a large change that arrives now must queue behind earlier ones. */
 static inline bool pacing_is_busy(const struct pacing *p)
 {
 	return pacing_is_full(p) || p->waiting_bytes > 0;
+}
+
+/* Forgets the window of an earlier burst, since the bandwidth may have changed. */
+static inline void pacing_expire(struct pacing *p, int64_t now_ns)
+{
+	if (p->undecided_bytes == 0 && now_ns - p->window_ns > NS_PER_S)
+		p->window_bytes = 0;
 }
 
 #endif

@@ -1,12 +1,10 @@
 /*
  * A replica that is behind asks for the log from the newest slot on that it knows, and gets one
- * piece of SERVE_CHUNK_BYTES. Where that slot and the next one are larger together, the piece holds
+ * piece of a limited size. Where that slot and the next one are larger together, the piece holds
  * the known slot alone: it asks the same for ever.
  */
 #include "paxos_one.h"
 #include "store_fixture.h"
-
-#define SERVE_CHUNK_BYTES ((size_t)1 << 20) /* daemon/replica/replica_internal.h */
 
 /* As of one request that writes three files of 256 KiB. */
 static struct value *large(char c)
@@ -60,14 +58,15 @@ static void test_two_large_slots(void **state)
 		if (learn != NULL) {
 			asked++;
 			assert_int_equal(store_read_log(f.store, learn->slot, (struct slot){2},
-							SERVE_CHUNK_BYTES, &slots),
+							learn->part, &slots),
 					 ERROR_OK);
 			paxos_learned(o->p, o->now_ns, (struct replica_id){2}, slots.entries,
 				      slots.count, (struct slot){2}, (struct slot){0});
 			store_slots_release(&slots);
 		}
 		one_persist(o);
-		one_tick(o, 25 * NS_PER_MS);
+		if (one_sent(o, PAXOS_LEARN, 2) == NULL)
+			one_tick(o, 25 * NS_PER_MS);
 	}
 	print_message("asked %llu times\n", (unsigned long long)asked);
 	assert_int_equal(paxos_chosen(o->p).n, 2);
