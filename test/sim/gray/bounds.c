@@ -41,6 +41,12 @@ static struct gray_host faults_of(const struct world *w, uint32_t index)
 	return f;
 }
 
+/* Returns whether the host has promised a higher ballot, as a rival in the last election. */
+static bool refuses_master(const struct host *h)
+{
+	return ballot_less(paxos_ballot(h->paxos), paxos_durable(h->paxos)->promised);
+}
+
 static struct gray_worst worst_faults(const struct world *w)
 {
 	struct gray_worst worst = {0};
@@ -55,7 +61,7 @@ static struct gray_worst worst_faults(const struct world *w)
 		worst.delay_ns = time_later(worst.delay_ns, f.delay_ns);
 		worst.lossy += f.loss_ppm > 0;
 		fast += f.sync_ns == 0 && f.loss_ppm == 0 && h->state == HOST_UP &&
-			engine_takes_part(h->engine);
+			engine_takes_part(h->engine) && !refuses_master(h);
 	}
 	/* A slow minority must not slow commits down. */
 	worst.quorum_sync_ns = fast > w->host_count / 2 ? 0 : worst.sync_ns;
@@ -78,9 +84,11 @@ int64_t gray_commit_bound_ns(const struct world *w)
 	const int64_t commit_ns = COMMIT_NS + COMMIT_SYNCS * worst.quorum_sync_ns +
 				  12 * worst.delay_ns + burst_bound_ns(w, &worst);
 
-	/* Each further master that stalls waits twice as long. */
+	/* Each further master that stalls waits twice as long. What a host lost in the previous
+	 * episode is sent again only after a timeout. */
 	for (uint32_t i = 0; i < w->host_count; i++) {
-		if (faults_of(w, i).loss_ppm > 0 && sim_host_leased(&w->hosts[i]))
+		if ((faults_of(w, i).loss_ppm > 0 && sim_host_leased(&w->hosts[i])) ||
+		    (is_aftermath(w) && w->gray->before[i].loss_ppm > 0))
 			return commit_ns + worst.lossy * sim_stretched(w, STALLED_NS) +
 			       COMMIT_SYNCS * worst.sync_ns;
 	}
@@ -132,10 +140,10 @@ void sim_gray_deposed(struct host *h)
 	/* A new master stands once more if a rival of its election has promised a higher ballot. */
 	const bool had_rival = paxos_role(h->paxos) == PAXOS_CANDIDATE &&
 			       w->now_ns - w->elected_ns < RIVAL_NS;
+	const uint32_t bit = 1u << (had_rival ? MEMBERS_MAX + h->index : h->index);
 
-	if ((is_worse_than_others(w, h->index) || had_rival) &&
-	    (g->stepped_down >> h->index & 1) == 0) {
-		g->stepped_down |= 1u << h->index;
+	if ((is_worse_than_others(w, h->index) || had_rival) && (g->stepped_down & bit) == 0) {
+		g->stepped_down |= bit;
 		outage_extend(w);
 	} else if (w->now_ns > g->outage_until_ns) {
 		sim_fail(w, "gray: r%u steps down although no fault explains it", h->id.n);

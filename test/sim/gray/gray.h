@@ -72,7 +72,9 @@ struct sim_gray {
 	struct gray_host before[MEMBERS_MAX]; /* the previous episode, whose effects last a while */
 	int64_t disrupted_ns, outage_until_ns;
 	int64_t well_placed_ns; /* when the master last had no reason to hand over */
-	uint32_t stepped_down;  /* bits of faulty hosts, since the last injected disruption */
+	/* Bits of the hosts that have stepped down since the last injected disruption: because of a
+	 * fault, and above those because of a rival. */
+	uint32_t stepped_down;
 	/* Large values since the beginning of a burst; 0: a disruption spoils the comparison. */
 	uint64_t payload_bytes, received_bytes[MEMBERS_MAX];
 
