@@ -77,6 +77,9 @@ bool status_tells_removed(const struct asked asked[], uint32_t i);
 const struct wire_stall *status_stall(const struct asked asked[], uint32_t count,
 				      const struct asked *known);
 const char *status_stall_advice(enum wire_stall_cause cause);
+/* These tell whether a participating voter needs that warning, in a cell that has a master. */
+bool status_is_partitioned(const struct wire_replica_status *s);
+bool status_is_behind(const struct wire_replica_status *s);
 
 /* ---- bench_show.c --------------------------------------------------------------------------- */
 

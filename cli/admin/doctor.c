@@ -139,6 +139,39 @@ static bool is_foreign(const struct diagnosis *p, struct bytes address)
 	return false;
 }
 
+/* Tells whether a replica is silent here, although another one follows it as the master. */
+static bool is_unreachable_master(const struct diagnosis *p, struct replica_id id)
+{
+	if (id.n == 0 || status_leads(p->known) || answer_of(p, id) != NULL)
+		return false;
+	for (uint32_t i = 0; i < p->count; i++) {
+		if (p->asked[i].answered && !p->asked[i].removed &&
+		    replica_equal(p->asked[i].reply.status.master, id))
+			return true;
+	}
+	return false;
+}
+
+/* Reports a master that only the replicas reach, and returns whether there is one. */
+static bool look_at_unreachable_master(const struct diagnosis *p, struct findings *f)
+{
+	const struct reply *known = &p->known->reply;
+
+	for (uint32_t i = 0; i < known->status.replica_count; i++) {
+		const struct wire_replica_status *s = &known->status.replicas[i];
+
+		if (!is_unreachable_master(p, s->id))
+			continue;
+		find(f, VERDICT_WRONG, "master",
+		     "check firewalls and routes from this machine to that address; if the master "
+		     "has just failed, ask again",
+		     "replica %" PRIu32 " is the master, but cannot be reached from here at %.*s",
+		     s->id.n, (int)s->address.size, (const char *)s->address.data);
+		return true;
+	}
+	return false;
+}
+
 static void look_at_members(const struct diagnosis *p, struct findings *f)
 {
 	const struct reply *known = &p->known->reply;
@@ -203,6 +236,11 @@ static void look_at_replicas(const struct diagnosis *p, struct findings *f)
 						     : "chubby member add";
 
 	look_at_members(p, f);
+	/* If most voters are missing, the master has more likely just failed with them. */
+	if (p->there >= majority_of(p) && look_at_unreachable_master(p, f)) {
+		end_part(f, "master", NULL);
+		return;
+	}
 	if (!status_leads(p->known) || p->there < majority_of(p))
 		find(f, VERDICT_WRONG, "master", advice_for_majority(p),
 		     "%s: %" PRIu32 " of %" PRIu32 " voting replicas take part, %" PRIu32 " needed",
@@ -301,6 +339,26 @@ static void look_at_disk(const struct diagnosis *p, const struct asked *a, struc
 		     "make room: without any, the replica takes no part",
 		     "replica %" PRIu32 " has %" PRIu64 " MiB left beside its data", id,
 		     left >> 20);
+}
+
+static void look_at_replication(const struct diagnosis *p, const struct asked *a,
+				struct findings *f)
+{
+	const struct wire_replica_status *s = status_own_word(a);
+
+	if (s == NULL || !status_leads(p->known))
+		return;
+	if (status_is_partitioned(s))
+		find(f, VERDICT_WRONG, "replication",
+		     "repair the network between the peer ports of the two",
+		     "replica %" PRIu32 " is partitioned from the master, replica %" PRIu32,
+		     s->id.n, p->known->reply.status.replica.n);
+	else if (status_is_behind(s))
+		find(f, VERDICT_WRONG, "replication",
+		     "check the path MTU to it with `tracepath`, the bandwidth of its link, "
+		     "and its disk with `iostat -x 1`",
+		     "replica %" PRIu32 " has been behind for %" PRId64 " s", s->id.n,
+		     s->behind_ns / NS_PER_S);
 }
 
 static void look_at_loop(const struct diagnosis *p, const struct asked *a, struct findings *f)
@@ -549,6 +607,7 @@ static void look_at_each(const struct diagnosis *p, struct findings *f)
 	} parts[] = {
 		{look_at_trouble, "trouble", "no replica complains"},
 		{look_at_links, "network", "the replicas reach each other"},
+		{look_at_replication, "replication", NULL},
 		{look_at_clock, "clocks", "those of the replicas agree with this one"},
 		{look_at_disk, "disks", "fast enough, with room"},
 		{look_at_loop, "load", "the replicas hear each other in time"},

@@ -134,6 +134,7 @@ static void count_redundancy(struct view *v)
 			continue;
 		voting++;
 		if (heard->disk_hung ||
+		    (row != NULL && (row->status->behind_ns > 0 || row->status->partitioned)) ||
 		    (row != NULL && row->answered && !status_takes_part(row->status)))
 			continue;
 		if (!follows && status_takes_part(heard) && somebody_is_silent(v))
@@ -295,6 +296,10 @@ static json_t *json_of_row(const struct row *row)
 		json_object_set_new(j, "disk", json_string(disk_warning(s)));
 		json_object_set_new(j, "disk_write_ms", json_integer(s->disk_write_ns / NS_PER_MS));
 	}
+	if (s->behind_ns > 0)
+		json_object_set_new(j, "behind_ms", json_integer(s->behind_ns / NS_PER_MS));
+	if (status_is_partitioned(s))
+		json_object_set_new(j, "partitioned", json_true());
 	return j;
 }
 
@@ -433,7 +438,7 @@ static void print_stall(const struct wire_stall *s)
 	print_bytes(s->message);
 }
 
-static void print_disk_warnings(const struct view *v)
+static void print_warnings(const struct view *v)
 {
 	uint32_t count = 0;
 
@@ -444,6 +449,14 @@ static void print_disk_warnings(const struct view *v)
 			printf("%s%s disk at replica %" PRIu32 " (%" PRId64 " ms)",
 			       count++ == 0 ? "; warning: " : ", ", disk_warning(s), s->id.n,
 			       s->disk_write_ns / NS_PER_MS);
+		if (v->master != NULL && status_is_partitioned(s))
+			printf("%sreplica %" PRIu32 " is partitioned",
+			       count++ == 0 ? "; warning: " : ", ", s->id.n);
+		if (v->master != NULL && status_is_behind(s))
+			printf("%sreplica %" PRIu32 " has been behind for %" PRId64
+			       " s (check its MTU, bandwidth and disk)",
+			       count++ == 0 ? "; warning: " : ", ", s->id.n,
+			       s->behind_ns / NS_PER_S);
 	}
 }
 
@@ -495,7 +508,7 @@ static void show_text(const struct cli *c, const struct view *v)
 	}
 	print_cause(v);
 	if (!stall_is_shown(v)) {
-		print_disk_warnings(v);
+		print_warnings(v);
 	} else if (v->master == NULL) {
 		printf("; ");
 		print_stall(v->stall);

@@ -49,3 +49,15 @@ const char *status_stall_advice(enum wire_stall_cause cause)
 		       "docs/operations.md";
 	}
 }
+
+bool status_is_partitioned(const struct wire_replica_status *s)
+{
+	return s->voting && status_takes_part(s) && s->partitioned;
+}
+
+/* A partition or a hung disk is reported instead, as the cause. */
+bool status_is_behind(const struct wire_replica_status *s)
+{
+	return s->voting && status_takes_part(s) && s->behind_ns > 0 && !s->partitioned &&
+	       !s->disk_hung;
+}

@@ -44,7 +44,7 @@ struct codec_position {
 
 /* Facts for engine/diagnosis.h; peer.proto explains them. All are zero from older versions. */
 struct codec_health {
-	int64_t disk_ns, waited_ns, failed_ago_ns, failed_before_ago_ns;
+	int64_t disk_ns, waited_ns, failed_ago_ns, failed_before_ago_ns, behind_ns;
 	uint64_t waiting_bytes;
 	struct replica_id awaited;
 	bool disk_hung, hears_master, too_far, congested;

@@ -99,6 +99,7 @@ static const struct field health_rows[] = {
 	BOOL(Health, congested, codec_health, congested),
 	I64(Health, failed_ago_ns, codec_health, failed_ago_ns),
 	I64(Health, failed_before_ago_ns, codec_health, failed_before_ago_ns),
+	I64(Health, behind_ns, codec_health, behind_ns),
 };
 static const struct fields health_fields = FIELDS(health_rows);
 

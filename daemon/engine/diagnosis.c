@@ -205,8 +205,9 @@ static void find_cause(const struct diagnosis_memory *memory, const struct diagn
 		blame_proposer(d, proposer);
 		return;
 	}
+	/* Without a quorum there is no suspect: this replica may be the partitioned one. */
 	if (disk == NULL)
-		blame(d, WIRE_STALL_NO_QUORUM, missing.first,
+		blame(d, WIRE_STALL_NO_QUORUM, (struct replica_id){0},
 		      "no quorum: %u of %u voters are reachable and participate; missing: %s",
 		      participant_count(f), f->voter_count, missing.text);
 	else if (far.first.n != 0 && !f->has_master)
@@ -215,7 +216,7 @@ static void find_cause(const struct diagnosis_memory *memory, const struct diagn
 		      far.text);
 	else if (memory->no_quorum_ns >= memory->waiting_since_ns &&
 		 f->now_ns - memory->no_quorum_ns < diagnosis_election_ns(f))
-		blame(d, WIRE_STALL_NO_QUORUM, missing.first,
+		blame(d, WIRE_STALL_NO_QUORUM, (struct replica_id){0},
 		      "there was no quorum until a moment ago");
 	else if (disk_ns >= WIRE_DISK_SLOW_NS)
 		blame(d, WIRE_STALL_DISK_SLOW, disk->replica,

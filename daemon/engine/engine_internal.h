@@ -167,7 +167,9 @@ struct health {
 	int64_t connected_ns; /* when it last heard a master, or could help to elect one */
 	struct slot goal;     /* the cell's watermark at `goal_ns` */
 	int64_t goal_ns;
-	int64_t caught_up_ns; /* it has applied all that was known to be chosen at that time */
+	int64_t caught_up_ns;    /* it has applied all that was known to be chosen at that time */
+	struct slot known;       /* the highest watermark that it has heard of */
+	int64_t behind_since_ns; /* 0: it is not behind */
 };
 
 struct engine {

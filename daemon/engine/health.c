@@ -3,6 +3,8 @@
 
 /* A replica is caught up if it has applied all that was known to be chosen this long ago. */
 #define CAUGHT_UP_WITHIN_NS (2 * NS_PER_S)
+/* A replica is reported once it has been behind for longer than an ordinary restart takes. */
+#define BEHIND_REPORTED_NS (10 * NS_PER_S)
 /* Time beyond the longest election after which a replica without a master counts as partitioned. */
 #define PARTITION_MARGIN_NS (2 * NS_PER_S)
 /* A link is congested if its round trip is twice the shortest one so far, plus this time. */
@@ -27,6 +29,7 @@ void health_heard(struct engine_peer *p)
 
 	p->gossip.health.disk_ns = bounded_ns(p->gossip.health.disk_ns);
 	p->gossip.health.waited_ns = bounded_ns(p->gossip.health.waited_ns);
+	p->gossip.health.behind_ns = bounded_ns(p->gossip.health.behind_ns);
 	if (round_trip_ns > 0 && (p->nearest_ns == 0 || round_trip_ns < p->nearest_ns))
 		p->nearest_ns = round_trip_ns;
 }
@@ -92,6 +95,11 @@ static int64_t age_ns(int64_t at_ns, int64_t now_ns)
 	return at_ns != 0 ? now_ns - at_ns + 1 : 0;
 }
 
+static bool is_caught_up(const struct health *h, int64_t now_ns)
+{
+	return h->caught_up_ns != 0 && now_ns - h->caught_up_ns <= CAUGHT_UP_WITHIN_NS + h->disk_ns;
+}
+
 struct codec_health health_own(const struct engine *e, int64_t now_ns)
 {
 	struct codec_health h = open_slot(e, now_ns);
@@ -104,6 +112,9 @@ struct codec_health health_own(const struct engine *e, int64_t now_ns)
 	h.disk_hung = e->health.disk_hung;
 	h.hears_master = hears_master(e, now_ns);
 	h.too_far = e->too_far[0] != '\0';
+	if (e->applied.n < e->health.known.n &&
+	    age_ns(e->health.behind_since_ns, now_ns) > BEHIND_REPORTED_NS)
+		h.behind_ns = now_ns - e->health.behind_since_ns;
 	return h;
 }
 
@@ -171,6 +182,19 @@ static void catch_up_update(struct engine *e, const struct diagnosis_facts *f)
 	h->goal_ns = f->now_ns;
 }
 
+/* The watermark is remembered, because a bad link also interrupts the gossip that reports it. */
+static void behind_update(struct engine *e, const struct diagnosis_facts *f)
+{
+	struct health *h = &e->health;
+
+	if (f->chosen > h->known.n)
+		h->known.n = f->chosen;
+	if (e->applied.n >= h->known.n || is_caught_up(h, f->now_ns))
+		h->behind_since_ns = 0;
+	else if (h->behind_since_ns == 0)
+		h->behind_since_ns = f->now_ns;
+}
+
 void health_update(struct engine *e, int64_t now_ns)
 {
 	struct health *h = &e->health;
@@ -181,6 +205,7 @@ void health_update(struct engine *e, int64_t now_ns)
 	facts_gather(e, now_ns, &f);
 	diagnose(&h->memory, &f, &d);
 	catch_up_update(e, &f);
+	behind_update(e, &f);
 	/* A quorum that cannot elect a master is not partitioned. It stays healthy, so that
 	 * an orchestrator can roll out the setting or version that repairs the cell. */
 	if (hears_master(e, now_ns) || (!f.has_master && diagnosis_has_quorum(&f)) ||
@@ -224,7 +249,7 @@ const char *engine_why_unready(const struct engine *e, int64_t now_ns)
 		return "this replica does not vote";
 	if (!hears_master(e, now_ns))
 		return "this replica does not hear from a master";
-	if (h->caught_up_ns == 0 || now_ns - h->caught_up_ns > CAUGHT_UP_WITHIN_NS + h->disk_ns)
+	if (!is_caught_up(h, now_ns))
 		return "this replica is catching up";
 	engine_diagnose(e, now_ns, &d);
 	return d.cause != WIRE_STALL_NONE ? "the cell is not committing" : NULL;

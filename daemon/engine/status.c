@@ -38,10 +38,12 @@ bool engine_takes_part(const struct engine *e)
 	return state_takes_part(engine_state(e)) && !e->diverged;
 }
 
-static void own_status(const struct engine *e, struct wire_replica_status *s, uint8_t digest[16])
+static void own_status(const struct engine *e, int64_t now_ns, struct wire_replica_status *s,
+		       uint8_t digest[16])
 {
 	struct digest d = cell_digest(e->cell);
 	const struct notice notice = notice_of(e);
+	const struct codec_health health = health_own(e, now_ns);
 
 	for (int i = 0; i < 8; i++) {
 		digest[i] = (uint8_t)(d.high >> (56 - 8 * i));
@@ -52,8 +54,10 @@ static void own_status(const struct engine *e, struct wire_replica_status *s, ui
 	s->chosen_slot = paxos_chosen(e->paxos).n;
 	s->digest = (struct bytes){digest, 16};
 	s->version = bytes_of_text(e->config.version);
-	s->disk_write_ns = e->health.disk_ns;
-	s->disk_hung = e->health.disk_hung;
+	s->disk_write_ns = health.disk_ns;
+	s->disk_hung = health.disk_hung;
+	s->behind_ns = health.behind_ns;
+	s->partitioned = e->health.partitioned && !health.hears_master;
 	if (notice.text != NULL) {
 		s->trouble = bytes_of_text(notice.text);
 		s->trouble_kind = notice.kind;
@@ -73,6 +77,7 @@ static void peer_status(const struct engine_peer *p, int64_t now_ns, struct wire
 	s->state = (enum wire_replica_state)p->gossip.state;
 	s->disk_write_ns = p->gossip.health.disk_ns;
 	s->disk_hung = p->gossip.health.disk_hung;
+	s->behind_ns = p->gossip.health.behind_ns;
 	s->round_trip_us = (uint64_t)(distance_round_trip_ns(&p->distance) + NS_PER_US - 1) /
 			   NS_PER_US;
 }
@@ -101,13 +106,13 @@ static uint32_t list_replicas(const struct engine *e, int64_t now_ns, struct eng
 			.peer_address = bytes_of_text(m->peer_address),
 		};
 		if (replica_equal(m->replica, e->config.self))
-			own_status(e, s, ret->digest);
+			own_status(e, now_ns, s, ret->digest);
 		for (uint32_t k = 0; k < e->peer_count; k++) {
 			if (replica_equal(m->replica, e->peers[k].replica))
 				peer_status(&e->peers[k], now_ns, s);
 		}
 		s->voting = m->voting && s->state != WIRE_REPLICA_LOST;
-		if (m->voting && state_takes_part(s->state) && !s->disk_hung)
+		if (m->voting && state_takes_part(s->state) && !s->disk_hung && s->behind_ns == 0)
 			alive++;
 	}
 	return alive;

@@ -510,7 +510,8 @@ struct wire_replica_status {
 	struct bytes reached_at;   /* empty: at `peer_address`, or not at all */
 	uint64_t round_trip_us;    /* 0: not known */
 	int64_t disk_write_ns;
-	bool disk_hung;
+	int64_t behind_ns; /* 0: it is not behind, or only briefly */
+	bool disk_hung, partitioned;
 };
 
 struct wire_lock_party {

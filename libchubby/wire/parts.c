@@ -191,6 +191,8 @@ static const struct field replica_status_rows[] = {
 		WIRE_TROUBLE_STATE_DIFFERS, WIRE_TROUBLE_NEWER),
 	MS64(ReplicaStatus, disk_write_ms, wire_replica_status, disk_write_ns),
 	BOOL(ReplicaStatus, disk_hung, wire_replica_status, disk_hung),
+	MS64(ReplicaStatus, behind_ms, wire_replica_status, behind_ns),
+	BOOL(ReplicaStatus, partitioned, wire_replica_status, partitioned),
 };
 const struct fields wire_replica_status = FIELDS(replica_status_rows);
 

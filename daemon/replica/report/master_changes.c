@@ -7,6 +7,14 @@
 /* Time without a master after which the log says so. Elections take half a second. */
 #define NO_MASTER_NS (5 * NS_PER_S)
 #define NO_MASTER_AGAIN_NS (60 * NS_PER_S)
+/* A peer gossips twice a second. Its connection stays open long after a partition begins. */
+#define SILENT_NS (2 * NS_PER_S)
+
+static bool is_reached(const struct replica *r, struct replica_id peer)
+{
+	return net_peer_connected(r->net, peer) &&
+	       clock_now_ns() - net_peer_heard_ns(r->net, peer) < SILENT_NS;
+}
 
 /* Lists the members that are not reached: "2, 4", or "none". */
 static void list_missing(const struct replica *r, char *text, size_t size, uint32_t *ret_there,
@@ -20,7 +28,7 @@ static void list_missing(const struct replica *r, char *text, size_t size, uint3
 	*ret_there = *ret_voters = 0;
 	for (uint32_t i = 0; i < count; i++) {
 		bool there = replica_equal(members[i].replica, r->identity->self) ||
-			     net_peer_connected(r->net, members[i].replica);
+			     is_reached(r, members[i].replica);
 
 		*ret_voters += members[i].voting;
 		*ret_there += members[i].voting && there;

@@ -123,6 +123,7 @@ void replica_damage_notice(struct replica *r, const char *notice)
 static void look_at_machine(struct replica *r)
 {
 	slow_disk_report(r);
+	replica_log_health(r);
 	free(r->machine_notice);
 	r->machine_notice = net_certificate_notice(r->net);
 	r->machine_trouble = r->machine_notice != NULL ? WIRE_TROUBLE_CERTIFICATE

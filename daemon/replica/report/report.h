@@ -6,6 +6,7 @@
  *   meters.c          counts of its own work, and the latest events
  *   audit.c           who did what, in a file
  *   master_changes.c  logs who is master
+ *   health_log.c      logs a hung disk, and a cell that is not committing
  *   slow.c            logs changes that took long
  *   service.c         messages to systemd
  */
@@ -42,6 +43,11 @@ struct longest {
 	} parts[LONGEST_PARTS];
 };
 
+/* The faults whose beginning is in the log, but not yet their end. */
+struct health_log {
+	bool disk_hung, not_committing;
+};
+
 /* See slow.c. */
 struct slow {
 	struct stall loop, disk;
@@ -49,6 +55,7 @@ struct slow {
 	int64_t write_ns;
 	struct longest longest_write, longest_turn;
 	struct disk_watch disk_watch;
+	struct health_log health_log;
 	int64_t turn_ended_ns;      /* the last one; 0: there was none */
 	struct master_slow slowest; /* since the last log line */
 	char cause[128];
@@ -64,6 +71,9 @@ void replica_publish(struct replica *r);
 void replica_board_turn(struct replica *r, int64_t now_ns);
 /* Reports to systemd how this replica is. Called after each turn. */
 void replica_notify_service(struct replica *r);
+
+/* ---- health_log.c: twice a second */
+void replica_log_health(struct replica *r);
 
 /* ---- master_changes.c, slow.c: in each turn of the loop */
 void replica_log_master_changes(struct replica *r, int64_t now_ns);

@@ -6,7 +6,7 @@ import urllib.error
 from lib import browser, cases, doctor
 from lib import cell as cells
 from lib.cases import case
-from lib.gray import GrayCell
+from lib.gray import CLIENTS, GrayCell
 
 UNAVAILABLE = 69
 
@@ -27,6 +27,17 @@ def wait_ready(c):
 def wait_stall(c, cause):
     return c.wait_status(cause, lambda s: (s.get("stall") or {}).get("cause") == cause,
                          cases.HANG_S)
+
+
+def wait_warning(c, words, advice):
+    """Waits until both `status` and `doctor` report a voter on which the cell cannot count."""
+    def status_warns():
+        r = c.chubby("status", check=False)
+        return r.returncode == 0 and words in r.stdout and "tolerates 0" in r.stdout
+    cells.wait_for(f"status to say: {words}", status_warns)
+    cells.wait_for(f"doctor to say: {words}", lambda: any(
+        words in x["finding"] and advice in x["advice"]
+        for x in doctor.found(doctor.doctor(c)[2], "replication", "wrong")))
 
 
 @case
@@ -56,6 +67,9 @@ def hung_disks_in_an_idle_cell():
             [200, 503, 503]
         assert cause in browser.browse(c, master, "--dump-dom")
         browser.shoot(c, master, "not-committing", "1100,700")
+        for i, line in (hung[0], "disk of this replica hangs"), (master, "cell is not committing"):
+            c.wait_logged(i, line)
+            assert c.log(i).count(line) == 1, c.log(i)
         c.kill(*hung)
 
 
@@ -96,6 +110,8 @@ def all_links_drop_large_packets():
         writer.wait(cases.HANG_S)
         c.wait_status("commits", lambda s: s["committing"] and not s["stall"], cases.HANG_S)
         wait_ready(c)
+        cells.wait_for("the end to be logged", lambda: any(
+            "the cell is committing again" in c.log(i) for i in c.first_machines()))
 
 
 @case
@@ -109,6 +125,9 @@ def partitioned_replica():
         assert "partitioned" in check(c, alone, "/healthz")[1]
         assert check(c, alone, "/readyz")[0] == 503 and check(c, alone, "/livez")[0] == 200
         assert browser.seen(c, alone)["stall"]["cause"] == "no_quorum"
+        assert browser.metrics(c, alone)['chubby_commit_stalled{cause="no_quorum",suspect="0"}']
+        c.wait_logged(alone, "not reached: {}, {}".format(*c.others(alone)))
+        wait_warning(c, f"replica {alone} is partitioned", "network")
         assert check(c, other, "/healthz")[0] == 200
         c.wait_status("commits", lambda s: s["committing"], cases.HANG_S)
         c.heal()
@@ -118,7 +137,7 @@ def partitioned_replica():
 
 @case
 def replica_that_is_behind():
-    """a replica that hears the master, but lacks a part of the log, is not ready"""
+    """a replica that hears the master, but lacks a part of the log, is not ready, and is named"""
     with GrayCell(3, lease_ms=cells.LEASE_MS) as c:
         wait_ready(c)
         late = c.others(c.wait_master())[0]
@@ -129,5 +148,21 @@ def replica_that_is_behind():
         c.start(late)
         c.wait_logged(late, "Paxos state confirmed", times=2)
         cells.wait_for("/readyz to say why", lambda: "catching up" in check(c, late, "/readyz")[1])
+        wait_warning(c, f"replica {late} has been behind", "MTU")
+        assert c.status()["replicas"][late - 1]["behind_ms"] >= 10000
         c.heal()
         wait_ready(c)
+        c.wait_status("no warning", lambda s: s["tolerates"] == 1 and
+                      all("behind_ms" not in r for r in s["replicas"]), cases.HANG_S)
+
+
+@case
+def master_behind_a_firewall():
+    """doctor tells a master that it cannot reach from a cell without a master"""
+    with GrayCell(3, peer_links=False, client_links=True, lease_ms=cells.LEASE_MS) as c:
+        wait_ready(c)
+        master = c.wait_master()
+        c.link[CLIENTS, master].mtu = 0
+        r = c.chubby("doctor", servers=c.servers, check=False)
+        assert f"replica {master} is the master, but cannot be reached from here" in r.stdout, r
+        assert r.returncode == 1 and "there is no master" not in r.stdout, r

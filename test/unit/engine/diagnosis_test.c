@@ -126,7 +126,7 @@ static void causes_without_a_master(void **state)
 	propose(&s, 1, 20000);
 	s.f.has_master = s.f.voters[1].participates = s.f.voters[2].participates = false;
 	assert_int_equal(after(&s, 5), WIRE_STALL_NO_QUORUM);
-	assert_int_equal(s.d.suspect.n, 2);
+	assert_int_equal(s.d.suspect.n, 0);
 	s.f.chosen++;
 	assert_int_equal(after(&s, 5), WIRE_STALL_NO_QUORUM);
 	s.f.voters[2].participates = true;
