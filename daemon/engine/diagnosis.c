@@ -264,9 +264,11 @@ static const struct diagnosis_voter *series_update(struct diagnosis_memory *memo
 	const struct diagnosis_voter *last = NULL;
 	uint32_t failures = 0;
 
-	if (waits || f->epoch.n != memory->epoch.n)
+	/* A master can fail before this replica has learned its epoch. */
+	if (waits || f->epoch.n != memory->epoch.n || !replica_equal(f->leader, memory->leader))
 		memory->disturbed_ns = f->now_ns;
 	memory->epoch = f->epoch;
+	memory->leader = f->leader;
 	if (memory->steady_ns == 0 ||
 	    f->now_ns - memory->disturbed_ns >= STEADY_NS + 2 * f->lease_ns)
 		memory->steady_ns = f->now_ns;
@@ -284,12 +286,28 @@ static const struct diagnosis_voter *series_update(struct diagnosis_memory *memo
 	return failures >= SERIES_FAILURES ? last : NULL;
 }
 
+/* Returns whether a slot was stuck a moment ago. A master may step down over a large slot before
+ * the others count that slot as stuck. The proposer may be NULL. */
+static bool is_relapse(const struct diagnosis_memory *memory, const struct diagnosis_facts *f,
+		       const struct diagnosis_voter *proposer)
+{
+	const bool is_large = proposer != NULL &&
+			      proposer->health.waiting_bytes >= DIAGNOSIS_LARGE_BYTES;
+
+	for (uint32_t i = 0; is_large && i < f->voter_count; i++) {
+		if (is_within(f->voters[i].health.failed_ago_ns,
+			      RELAPSE_NS - f->voters[i].silent_ns))
+			return true;
+	}
+	return memory->stuck_ns != 0 && f->now_ns - memory->stuck_ns < RELAPSE_NS;
+}
+
 void diagnose(struct diagnosis_memory *memory, const struct diagnosis_facts *f,
 	      struct diagnosis *ret_diagnosis)
 {
 	const struct diagnosis_voter *disk = deciding_disk(f),
 				     *proposer = waiting_proposer(memory, f);
-	const bool relapses = memory->stuck_ns != 0 && f->now_ns - memory->stuck_ns < RELAPSE_NS;
+	const bool relapses = is_relapse(memory, f, proposer);
 	const int64_t waited_ns = wait_update(memory, f, proposer);
 	const int64_t commit_ns = COMMIT_STEPS * step_ns(f, disk);
 	const int64_t slot_ns = commit_ns + (relapses ? DIAGNOSIS_WAIT_TOLD_NS : COMMIT_NS);

@@ -33,7 +33,8 @@ struct diagnosis_voter {
 struct diagnosis_facts {
 	int64_t now_ns, lease_ns, round_trip_ns;
 	struct epoch epoch;
-	bool has_master; /* as this replica or a peer knows */
+	struct replica_id leader; /* the master that this replica hears; 0: none */
+	bool has_master;          /* as this replica or a peer knows */
 	uint64_t chosen; /* the highest watermark of this replica and the peers that it hears */
 	uint32_t voter_count;
 	struct diagnosis_voter voters[MEMBERS_MAX];
@@ -49,7 +50,8 @@ struct diagnosis_memory {
 	/* Its proposer, until the next commit, since elections pass slots on. Replica 0: none. */
 	struct diagnosis_voter stuck;
 	struct epoch epoch;
-	int64_t disturbed_ns; /* the last new epoch, or long wait */
+	struct replica_id leader;
+	int64_t disturbed_ns; /* the last change of these two, or long wait */
 	int64_t steady_ns;    /* when one master had last worked for a while */
 };
 

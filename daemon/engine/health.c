@@ -147,6 +147,7 @@ static void facts_gather(const struct engine *e, int64_t now_ns, struct diagnosi
 		.epoch = cell_meta(e->cell)->epoch,
 		.lease_ns = e->config.lease_ns,
 		.round_trip_ns = e->round_trip_ns,
+		.leader = paxos_leader(e->paxos, now_ns),
 		.has_master = hears_master(e, now_ns),
 		.chosen = paxos_chosen(e->paxos).n,
 	};

@@ -87,6 +87,24 @@ static void series_of_failed_masters(void **state)
 	assert_int_equal(after(&s, 2), WIRE_STALL_NONE);
 }
 
+/* Property: the report covers the second stalled master, and masters whose epoch never arrives. */
+static void no_gap_between_stalled_masters(void **state)
+{
+	const struct codec_health failed = {.failed_ago_ns = 1, .waiting_bytes = 20000};
+	struct scene s = healthy();
+
+	(void)state;
+	s.f.voters[0].health = failed;
+	propose(&s, 2, 20000);
+	assert_int_equal(after(&s, 1), WIRE_STALL_LARGE_MESSAGES);
+	s.f.voters[1].health = failed;
+	for (uint32_t i = 0; i < 10; i++) {
+		s.f.leader.n = i % 3 + 1;
+		assert_int_equal(after(&s, 1), WIRE_STALL_LARGE_MESSAGES);
+	}
+	assert_int_equal(after(&s, 2), WIRE_STALL_NONE);
+}
+
 /* Property: slow disks get their time for each commit and for an election, but not for ever. */
 static void slow_is_not_stalled(void **state)
 {
@@ -142,6 +160,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(elections_do_not_hide_a_stall),
 		cmocka_unit_test(series_of_failed_masters),
+		cmocka_unit_test(no_gap_between_stalled_masters),
 		cmocka_unit_test(slow_is_not_stalled),
 		cmocka_unit_test(hung_disk_of_the_quorum),
 		cmocka_unit_test(causes_without_a_master),
