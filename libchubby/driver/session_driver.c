@@ -8,7 +8,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 
-/* Longest wait for the answer to EndSession: longer than an election takes. */
+/* Wait for the answer to EndSession if no master responds: longer than an election takes. */
 #define CLOSE_TIMEOUT_NS (2 * NS_PER_S)
 
 /* ---- the inbox ------------------------------------------------------------------------------ */

@@ -66,7 +66,8 @@ func New(config Config) (*Client, error) {
 
 // Close ends the contexts of all locks, releases them, and ends all calls with [ErrClosed]. It does
 // not wait for work under a lock, so stop that first. If a cell does not answer within 3 seconds,
-// Close returns [ErrUnavailable], and the locks there stay taken until their lease has ended.
+// or its master is responsive but does not commit within 10 seconds, Close returns [ErrUnavailable],
+// and the locks there stay taken until their lease has ended.
 func (c *Client) Close() (err error) {
 	c.closing.Do(func() {
 		c.mu.Lock()
@@ -97,8 +98,15 @@ func (s *session) close() error {
 	if !exists {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
-	defer cancel()
+	var prober sync.WaitGroup
+	defer prober.Wait()
+	limited, stop := context.WithTimeout(context.Background(), 10*time.Second)
+	defer stop()
+	ctx, cancel := context.WithCancelCause(limited)
+	prober.Go(func() {
+		s.awaitSilence(ctx)
+		cancel(context.DeadlineExceeded)
+	})
 	_, err := s.call(ctx, insistent|held, func(h *pb.Header) *pb.ClientEnvelope {
 		return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_EndSession{
 			EndSession: &pb.EndSessionRequest{Header: h}}}

@@ -340,8 +340,8 @@ func (s *session) create(k *link) (*conn, error) {
 		Host:    strings.ToValidUTF8(host, "?"),
 		Command: strings.ToValidUTF8(filepath.Base(program), "?"),
 	}
-	reply, next, err := s.expect(k, k.send(&pb.ClientEnvelope{
-		Request: &pb.ClientEnvelope_CreateSession{CreateSession: request}}), 3*time.Second)
+	reply, next, err := s.expectCommit(k, k.send(&pb.ClientEnvelope{
+		Request: &pb.ClientEnvelope_CreateSession{CreateSession: request}}))
 	if err != nil {
 		return next, err
 	} else if reply.Error != nil {
@@ -353,6 +353,66 @@ func (s *session) create(k *link) (*conn, error) {
 	s.id, s.epoch, s.cellID = made.GetSessionId(), made.GetEpoch(), made.GetCellId()
 	s.client.logLater(slog.LevelDebug, "chubby: new session", "session", s.id, "master", s.master)
 	return nil, nil
+}
+
+// expectCommit waits for an answer that needs the disks of a quorum, for as long as the server
+// confirms that it is the master. Repeating the request would only add to the work of a slow cell.
+func (s *session) expectCommit(k *link,
+	answer <-chan *pb.ServerEnvelope) (*pb.ServerEnvelope, *conn, error) {
+	for {
+		select {
+		case reply := <-answer:
+			return reply, nil, nil
+		case <-k.ctx.Done():
+			return nil, nil, context.Cause(k.ctx)
+		case <-time.After(probeInterval):
+		}
+		reply, next, err := s.expect(k, s.probe(k), probeTimeout)
+		switch {
+		case err != nil:
+			return nil, next, err
+		case reply.GetFindMaster().GetSelf():
+			s.noteTrouble(s.master + " is the master, but did not complete the request in time: " +
+				"run `chubby status`")
+		case len(answer) == 0:
+			return nil, nil, fail(errNoAnswer, "the replica is no longer the master")
+		}
+	}
+}
+
+const (
+	probeInterval = 500 * time.Millisecond
+	probeTimeout  = 2500 * time.Millisecond
+)
+
+// probe asks whether the server of the link is the master. The answer needs no session and no disk.
+func (s *session) probe(k *link) <-chan *pb.ServerEnvelope {
+	return k.send(&pb.ClientEnvelope{Request: &pb.ClientEnvelope_FindMaster{
+		FindMaster: &pb.FindMasterRequest{Cell: s.route.name}}})
+}
+
+// awaitSilence returns when ctx ends, or when no master has answered a probe in time.
+func (s *session) awaitSilence(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	timer := time.AfterFunc(probeInterval+probeTimeout, cancel)
+	defer timer.Stop()
+	for sleep(ctx, probeInterval) {
+		s.mu.Lock()
+		k := s.link
+		s.mu.Unlock()
+		if k == nil {
+			continue
+		}
+		select {
+		case reply := <-s.probe(k):
+			if reply.GetFindMaster().GetSelf() {
+				timer.Reset(probeInterval + probeTimeout)
+			}
+		case <-k.ctx.Done():
+		case <-ctx.Done():
+		}
+	}
 }
 
 // keepAlive names the held locks on a new link, since the news of a loss may have been lost.

@@ -397,6 +397,11 @@ void session_trouble(const struct session *s, char *text, size_t size_bytes)
 			 "DNS gave no answer for cell %.*s in time: try again, or add its servers "
 			 "to the table of cells",
 			 (int)s->config.cell.size, (const char *)s->config.cell.data);
+	else if (s->probe.confirmed && s->id.n == 0)
+		snprintf(text, size_bytes,
+			 "the master at %.100s did not complete the request in time: run `chubby "
+			 "status` to see whether the cell is committing",
+			 s->servers[s->link_server].address);
 	else if (session_shortage(s) != SHORTAGE_NONE)
 		snprintf(text, size_bytes, "%s", shortage_message(session_shortage(s)));
 	else

@@ -62,4 +62,10 @@ void survey_tick(struct session *s);
 int64_t survey_next_tick(const struct session *s);
 void survey_drop(struct session *s);
 
+/* ---- probe.c -------------------------------------------------------------------------------- */
+
+int64_t probe_next_tick(const struct session *s);
+void probe_tick(struct session *s);
+void probe_answered(struct session *s, const struct reply *r);
+
 #endif

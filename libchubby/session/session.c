@@ -221,7 +221,9 @@ void session_close(struct session *s, int64_t now_ns, int64_t deadline_ns)
 	if (s->state == SESSION_CLOSED)
 		return;
 	calls_fail_all(s, true);
-	s->close_at_ns = deadline_ns;
+	s->close_at_ns = s->close_limit_ns = deadline_ns;
+	if (had_something && deadline_ns != TIME_NEVER)
+		s->close_limit_ns += SESSION_CLOSE_EXTENSION_NS;
 	if (s->link_state == LINK_LIVE && s->state != SESSION_EXPIRED)
 		session_end_send(s);
 	else if (!had_something || (s->state != SESSION_SAFE && s->state != SESSION_JEOPARDY))
@@ -256,6 +258,8 @@ void session_message(struct session *s, int64_t now_ns, uint64_t link, uint64_t 
 		s->bookmark = r->bookmark;
 	if (call_id == 0) {
 		link_pushed(s, r);
+	} else if (call_id == s->probe.id) {
+		probe_answered(s, r);
 	} else if (s->closing && s->end_call_id != 0) {
 		if (call_id == s->end_call_id)
 			session_end_told(s, r);
@@ -338,6 +342,8 @@ static int64_t suspect_at_ns(const struct session *s)
 /* The time at which silence_tick() has something to do. */
 static int64_t silence_at_ns(const struct session *s)
 {
+	if (s->end_call_id != 0 && s->probe.confirmed && s->probe.sent_ns > s->end_sent_ns)
+		return TIME_NEVER; /* the probes test the link */
 	if (s->keepalive_immediate)
 		return link_silent_at(s);
 	return time_earlier(keepalive_overdue_ns(s), doubt_at_ns(s));
@@ -373,6 +379,8 @@ static int64_t attach_late_at(const struct session *s)
 	int64_t since_ns = s->link_began_ns > s->link_moved_ns ? s->link_began_ns
 							       : s->link_moved_ns;
 
+	if (s->probe.wait_until_ns != 0)
+		return crowd_queue_ns(s, since_ns) + s->probe.wait_until_ns;
 	return crowd_queue_ns(s, since_ns) +
 	       time_earlier(since_ns + (SESSION_ATTACH_PATIENCE_NS << s->slow_attaches),
 			    s->link_began_ns + (SESSION_ATTACH_MOST_NS << s->slow_attaches));
@@ -423,6 +431,7 @@ void session_tick(struct session *s, int64_t now_ns)
 	if (s->closing && s->close_at_ns == TIME_NEVER)
 		return; /* the cell is told first, on whatever link there is */
 	suspect_tick(s);
+	probe_tick(s);
 	find_tick(s);
 	calls_pump(s);
 }
@@ -443,6 +452,7 @@ int64_t session_next_tick(const struct session *s)
 		at_ns = time_earlier(at_ns, attach_late_at(s));
 	if (s->link_state == LINK_LIVE)
 		at_ns = time_earlier(at_ns, silence_at_ns(s));
+	at_ns = time_earlier(at_ns, probe_next_tick(s));
 	return time_earlier(at_ns, time_earlier(suspect_at_ns(s), find_next_tick(s)));
 }
 

@@ -68,7 +68,11 @@
  * all. */
 #define SESSION_ATTACH_PATIENCE_NS (2 * NS_PER_S)
 #define SESSION_ATTACH_MOST_NS (10 * NS_PER_S)
-/* How often both are doubled for a slow server. */
+/* Interval between the probes of a master that has yet to commit CreateSession or EndSession. */
+#define SESSION_PROBE_NS (500 * NS_PER_MS)
+/* Longest extension of the wait for EndSession, at a master that answers the probes. */
+#define SESSION_CLOSE_EXTENSION_NS (8 * NS_PER_S)
+/* How often both limits of an attach are doubled for a slow server. */
 #define SESSION_SLOW_ATTACHES_MAX 2
 /* Longest time for which a replica may hold the question for the master. */
 #define SESSION_QUESTION_HOLD_NS (2 * NS_PER_S)
@@ -181,7 +185,8 @@ void session_cancel(struct session *s, int64_t now_ns, uint64_t call);
  * is possible. */
 void session_poison(struct session *s, int64_t now_ns, uint64_t handle_number);
 /* Ends all calls with CANCELLED, and tells the cell that the session ends. The session is CLOSED
- * when the cell has answered, or at `deadline_ns`. */
+ * when the cell has answered, or at `deadline_ns`. If the session holds anything, a responsive
+ * master gets up to SESSION_CLOSE_EXTENSION_NS more. */
 void session_close(struct session *s, int64_t now_ns, int64_t deadline_ns);
 
 /* Tells that the application has read from the cache since the last such call. The driver does so

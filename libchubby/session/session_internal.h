@@ -151,6 +151,14 @@ struct session_cache {
 
 enum link_state { LINK_NONE, LINK_ATTACHING, LINK_LIVE };
 
+/* The probes of the present link: see probe.c. */
+struct link_probe {
+	uint64_t id; /* 0: none under way */
+	int64_t sent_ns;
+	int64_t wait_until_ns; /* the pending request is not abandoned before this time */
+	bool confirmed;        /* the latest answer came from a master */
+};
+
 struct session {
 	struct session_config config;
 	enum session_state state;
@@ -166,6 +174,7 @@ struct session {
 	int64_t connect_until_ns;
 	int64_t grace_until_ns; /* TIME_NEVER in JEOPARDY: over, and no call came since */
 	int64_t close_at_ns;
+	int64_t close_limit_ns; /* the latest time to which probes may move close_at_ns */
 	bool closing;
 	bool connected; /* once, at least */
 	bool end_answered;
@@ -201,6 +210,7 @@ struct session {
 	int64_t link_moved_ns;  /* the time at which bytes last moved on the link */
 	uint32_t slow_attaches; /* in a row: the server sent something, but late */
 	int64_t quickest_ns;    /* the fastest answer on this link; TIME_NEVER: there was none */
+	struct link_probe probe;
 	uint64_t attach_id;
 	uint64_t keepalive_id; /* 0: none under way */
 	int64_t keepalive_sent_ns;

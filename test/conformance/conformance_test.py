@@ -10,6 +10,7 @@ short one. One in which the end of the lease must not do the client's work has t
 """
 import contextlib
 import os
+import re
 import shutil
 import struct
 import subprocess
@@ -19,7 +20,8 @@ from clients import CLIENTS
 from lib import cases, rollback
 from lib import cell as cells
 from lib.cases import bound, case, long_case, option
-from scene import ANSWER_S, PATH, Scene, never
+from lib.gray import GrayCell
+from scene import ANSWER_S, PATH, Program, Scene, never
 
 CLIENT = CLIENTS[option("client", "python")]
 TLS = bool(option("tls", 0))
@@ -67,6 +69,27 @@ def grant_unheard(s, d):
 
 
 # ---- a lock lasts; these cases sleep longest, so they come first ---------------------------------
+
+@case
+def slow_commit(command):
+    """a new client creates only one session, although its commit takes six seconds"""
+    if option("client", "python").endswith("-example"):
+        raise cases.Skipped("the examples use fixed timeouts")
+    with GrayCell(1, peer_links=False) as c:
+        def sessions():
+            return {line.split()[0] for line in c.chubby("sessions").stdout.splitlines()[1:]
+                    if str(d.process.pid) in re.findall(r"\d+", line.split(None, 1)[1])}
+        c.wait_master()
+        c.set_sync_time(6)
+        d = Program(command, dict(c.env, LEASE_MS=str(LONGEST_S * 1000)))
+        d.send("lock", "a", PATH)
+        time.sleep(5)  # the duration of the fault; a sync that has begun takes its full time
+        c.heal()
+        d.granted("a")
+        assert len(sessions()) == 1, c.chubby("sessions").stdout
+        d.end()
+        assert d.process.wait(ANSWER_S) == 0
+
 
 @long_case
 def idle_minute(command):

@@ -5,12 +5,13 @@
   --replicas N  the size of the cells
 """
 import os
+import subprocess
 import time
 
 from lib import cases
 from lib.bystander import Bystander
 from lib.cases import case, long_case
-from lib.cell import wait_for
+from lib.cell import CHUBBY, wait_for
 from lib.gray import GrayCell
 from lib.steady import no_election
 
@@ -93,6 +94,31 @@ def uniform_1s():
 def uniform_2s():
     """with syncs of 2 s at all replicas, the cell serves and holds no election"""
     stays(2)
+
+
+@case
+def slow_release():
+    """`chubby lock` waits for a release whose commit takes three seconds"""
+    with GrayCell(REPLICAS, peer_links=False) as c:
+        c.wait_whole()
+        with subprocess.Popen([CHUBBY, "lock", "/ls/local/a", "--", "sh", "-c", "echo; cat"],
+                              env=c.env, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                              stderr=subprocess.PIPE, text=True) as holder:
+            assert holder.stdout.readline()
+            c.set_sync_time(3)
+            errors = holder.communicate(timeout=PATIENCE_S)[1]
+        assert (holder.returncode, errors) == (0, ""), errors
+
+
+@case
+def late_session():
+    """a client whose session is not committed in time names the master and `chubby status`"""
+    with GrayCell(REPLICAS, peer_links=False) as c:
+        c.wait_whole()
+        c.set_sync_time(6)
+        r = c.chubby("lock", "--timeout", "3", "/ls/local/a", "--", "true", check=False)
+        assert r.returncode == os.EX_UNAVAILABLE, r
+        assert "did not complete the request in time: run `chubby status`" in r.stderr, r
 
 
 @case

@@ -328,6 +328,82 @@ static void a_late_answer_costs_no_lease(void **state)
 	end(&c);
 }
 
+/* ---- slow commits --------------------------------------------------------------------------- */
+
+/* Answers probes for `most_ns`, or until the link is dropped. Returns the time that has passed. */
+static int64_t probes_answer(struct client *c, int64_t most_ns, bool is_master)
+{
+	const struct reply r = {.kind = MESSAGE_FIND_MASTER, .find_master.self = is_master};
+	const int64_t began_ns = c->now;
+
+	while (c->now - began_ns < most_ns && find(c, SESSION_DISCONNECT) == NULL) {
+		const struct session_action *probe;
+
+		at(c, 10 * MS);
+		probe = sent(c, MESSAGE_FIND_MASTER);
+		if (probe != NULL)
+			message(c, probe->link, probe->call_id, &r);
+	}
+	return c->now - began_ns;
+}
+
+static void creation_begin(struct client *c)
+{
+	begin(c);
+	answer_question(c, find(c, SESSION_ASK)->question, "c:3", 3);
+	assert_non_null(sent(c, MESSAGE_CREATE_SESSION));
+}
+
+static void a_slow_creation_is_not_repeated(void **state)
+{
+	struct client c;
+
+	creation_begin(&c);
+	assert_int_equal(probes_answer(&c, 6 * NS_PER_S, true), 6 * NS_PER_S);
+	assert_int_equal(probes_answer(&c, LEASE, false), SESSION_ATTACH_PATIENCE_NS);
+	end(&c);
+}
+
+static void a_creation_leaves_a_master_that_falls_silent(void **state)
+{
+	struct client c;
+
+	creation_begin(&c);
+	assert_int_equal(probes_answer(&c, 3 * NS_PER_S, true), 3 * NS_PER_S);
+	at(&c, SESSION_ATTACH_PATIENCE_NS);
+	assert_non_null(find(&c, SESSION_DISCONNECT));
+	end(&c);
+}
+
+static void a_late_creation_names_the_master(void **state)
+{
+	struct client c;
+
+	creation_begin(&c);
+	(void)probes_answer(&c, 10 * LEASE, true);
+	assert_int_equal(find(&c, SESSION_NEWS)->reason, ERROR_UNAVAILABLE);
+	assert_non_null(strstr(c.s->reason_text, "the master at c:3 did not complete"));
+	end(&c);
+}
+
+static void closing_waits_for_a_responsive_master(void **state)
+{
+	for (int is_master = 0; is_master <= 1; is_master++) {
+		struct client c;
+		struct connected l;
+
+		begin(&c);
+		l = client_connect(&c);
+		opened(&c, l.link);
+		session_close(c.s, c.now, c.now + NS_PER_S);
+		look(&c);
+		assert_int_equal(probes_answer(&c, LEASE, is_master),
+				 NS_PER_S + (is_master ? SESSION_CLOSE_EXTENSION_NS : 0));
+		assert_int_equal(session_state(c.s), SESSION_CLOSED);
+		end(&c);
+	}
+}
+
 /* ---- many calls ----------------------------------------------------------------------------- */
 
 static void open_calls_have_a_limit(void **state)
@@ -362,6 +438,10 @@ int main(void)
 		cmocka_unit_test(an_address_that_leads_nowhere_is_named),
 		cmocka_unit_test(the_last_word_of_a_server_is_passed_on),
 		cmocka_unit_test(a_late_answer_costs_no_lease),
+		cmocka_unit_test(a_slow_creation_is_not_repeated),
+		cmocka_unit_test(a_creation_leaves_a_master_that_falls_silent),
+		cmocka_unit_test(a_late_creation_names_the_master),
+		cmocka_unit_test(closing_waits_for_a_responsive_master),
 		cmocka_unit_test(open_calls_have_a_limit),
 	};
 

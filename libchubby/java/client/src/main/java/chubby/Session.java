@@ -27,7 +27,8 @@ import java.util.concurrent.TimeoutException;
  */
 final class Session {
     private static final int SILENCE_MS = 2000;
-    private static final int CREATION_MS = 5000;
+    private static final int PROBE_INTERVAL_MS = 500;
+    private static final int PROBE_TIMEOUT_MS = 4500;
     /** The table of cells and DNS are read again after this time. */
     private static final Duration SEARCH_TIME = Duration.ofSeconds(15);
 
@@ -215,11 +216,13 @@ final class Session {
     private void create() {
         long sentMs = Deadline.nowMs();
         long sentUnixMs = System.currentTimeMillis();
-        expectAnswer(CREATION_MS);
+        CompletableFuture<Void> answered = new CompletableFuture<>();
+        schedule(PROBE_INTERVAL_MS, () -> probeUntil(answered));
         link.send(ClientEnvelope.newBuilder().setCreateSession(Wire.CreateSessionRequest
                 .newBuilder().setCell(cell.wantedName()).setCellId(cellId).setLeaseMs((int) leaseMs)
                 .setHost(Host.NAME).setPid((int) Host.PID).setCommand(cell.settings.command)),
                 answer -> {
+                    answered.complete(null);
                     Wire.CreateSessionReply reply = answer.getCreateSession();
                     if (answer.hasError()) {
                         refused(answer.getError(), this::create);
@@ -230,6 +233,23 @@ final class Session {
                     returnWithinMs = reply.getReturnWithinMs();
                     cell.wasReached = true;
                     renew(sentMs, sentUnixMs, reply.getLeaseMs());
+                });
+    }
+
+    /**
+     * CreateSession needs the disks of a quorum, and repeating it would only add to the work of a
+     * slow cell. The session keeps waiting while the server confirms that it is the master.
+     */
+    private void probeUntil(Future<?> answered) {
+        expectAnswer(PROBE_TIMEOUT_MS);
+        link.send(ClientEnvelope.newBuilder().setFindMaster(
+                Wire.FindMasterRequest.newBuilder().setCell(cell.wantedName())), answer -> {
+                    if (!answered.isDone() && answer.getFindMaster().getSelf()) {
+                        troubles.put(link.address, "it is the master, but did not complete the "
+                                + "request in time: run `chubby status`");
+                        needsMaster = false;
+                        schedule(PROBE_INTERVAL_MS, () -> probeUntil(answered));
+                    }
                 });
     }
 
