@@ -61,8 +61,9 @@ func TestSilentDNSSparesLease(t *testing.T) {
 			cancel()
 			return nil, errors.New("no answer")
 		}}
+	// No server is given: a dial could outlive the test, and read the resolver while it is restored.
 	s := &session{route: route{service: "_chubby._tcp.cell.invalid"},
-		given: []string{newReplica(t, "").address}, leaseEnd: clock.Now() + lease}
+		given: []string{}, leaseEnd: clock.Now() + lease}
 	if _, err := s.find(ctx, false); err != context.Canceled {
 		t.Fatal(err)
 	}
