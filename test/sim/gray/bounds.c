@@ -137,6 +137,10 @@ void sim_gray_deposed(struct host *h)
 
 	if (g == NULL || !w->options->profile->bystander)
 		return;
+	/* The lease lapses because of the disruption that has just happened. */
+	if (w->now_ns <
+	    time_earlier(g->outage_until_ns, g->disrupted_ns + 2 * w->distance.lease_ns))
+		return;
 	/* A new master stands once more if a rival of its election has promised a higher ballot. */
 	const bool had_rival = paxos_role(h->paxos) == PAXOS_CANDIDATE &&
 			       w->now_ns - w->elected_ns < RIVAL_NS;
