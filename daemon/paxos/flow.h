@@ -3,7 +3,8 @@
  *
  * A replica has two connections to each peer. The control connection carries heartbeats, so only a
  * few kilobytes of small commands may be in flight on it. All other values use the bulk connection,
- * within a window. The window shrinks when values queue up in the network, and grows when they do not.
+ * within a window. The window shrinks when values queue up in the network, and grows when they do
+ * not.
  *
  * Both connections deliver in order and lose nothing until they break. A bulk transfer therefore
  * counts as lost only when a later one is acknowledged, or when a slow link would have finished it.

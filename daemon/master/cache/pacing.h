@@ -24,9 +24,9 @@
 #define PACING_PASSING_MAX_BYTES ((size_t)256 << 10)
 
 struct pacing {
-	size_t window_bytes; /* master_set_log_window() */
-	int64_t window_ns;   /* when it was set */
-	size_t passing_bytes; /* of undecided changes that are not large only since they came alone */
+	size_t window_bytes;    /* master_set_log_window() */
+	int64_t window_ns;      /* when it was set */
+	size_t passing_bytes;   /* of undecided medium changes that came alone */
 	size_t undecided_bytes; /* of large changes that are proposed */
 	size_t waiting_bytes;   /* of large changes that arrived during a burst */
 };
