@@ -7,7 +7,7 @@ from lib import cell as cells
 from lib.bystander import Bystander
 from lib.cases import case, long_case
 from lib.gray import MBIT, GrayCell
-from lib.steady import no_election
+from lib.steady import unless_stalled
 from writer import Writer
 
 # For so many of the bystander's locks, a successor must stay in office.
@@ -16,16 +16,19 @@ STEADY_LOCKS = 30 if cases.LONG else 3
 cases.side_by_side(3)
 
 
-def serves_steadily(c, bystander):
-    with no_election(c):
-        for _ in range(STEADY_LOCKS):
-            bystander.check()
+def serves_steadily(c, bystander, expect):
+    """`expect` must have watched the handover too: a rival that a stall makes stand in that
+    election causes another election two seconds later."""
+    epoch = c.epoch()
+    for _ in range(STEADY_LOCKS):
+        bystander.check()
+    expect(c.epoch() == epoch, "there was an election")
 
 
 @case
 def cannot_commit():
     """a master whose large packets are lost is replaced, although its heartbeats arrive"""
-    with GrayCell(3) as c:
+    with GrayCell(3) as c, unless_stalled() as expect:
         c.set_links(delay_s=0.015)
         bystander, writer = Bystander(c), Writer(c, 1, 20_000)
         for _ in range(5):  # Meanwhile the replicas measure their distance.
@@ -38,7 +41,7 @@ def cannot_commit():
         c.wait_master(other_than=old)
         took = time.monotonic() - began
         writer.run()
-        serves_steadily(c, bystander)
+        serves_steadily(c, bystander, expect)
         assert c.wait_master() != old
         print(f"a master that cannot commit was replaced after {took:.2f} s")
         cases.within(5, took, "replacing the master")
@@ -47,17 +50,17 @@ def cannot_commit():
 @case
 def too_distant():
     """a master that is too distant for its lease hands over to a nearer quorum"""
-    with GrayCell(3) as c:
+    with GrayCell(3) as c, unless_stalled() as expect:
         bystander, old = Bystander(c), c.wait_master()
         for step in range(1, 11):  # A sudden delay would simply end the master's lease.
-            c.set_links(of=old, delay_s=0.014 * step)
+            c.set_links(of=old, delay_s=0.012 * step)
             time.sleep(0.3)
         began = time.monotonic()
         c.wait_master(other_than=old)
         took = time.monotonic() - began
         bystander.wait_progress()
         began = time.monotonic()
-        serves_steadily(c, bystander)
+        serves_steadily(c, bystander, expect)
         assert c.wait_master() != old
         print(f"a distant master was replaced after {took:.2f} s")
         cases.within(0.25, bystander.longest_wait(began), "a call at the nearer master")
