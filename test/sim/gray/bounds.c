@@ -41,10 +41,12 @@ static struct gray_host faults_of(const struct world *w, uint32_t index)
 	return f;
 }
 
-/* Returns whether the host has promised a higher ballot, as a rival in the last election. */
+/* Returns whether the host has promised a higher ballot, as a rival in the last election, or
+ * waits after a restart for the end of a lease that it may have granted. */
 static bool refuses_master(const struct host *h)
 {
-	return ballot_less(paxos_ballot(h->paxos), paxos_durable(h->paxos)->promised);
+	return ballot_less(paxos_ballot(h->paxos), paxos_durable(h->paxos)->promised) ||
+	       h->world->now_ns - h->started_ns < h->world->distance.lease_ns;
 }
 
 static struct gray_worst worst_faults(const struct world *w)
