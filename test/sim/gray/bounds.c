@@ -125,10 +125,14 @@ void sim_gray_disrupted(struct world *w)
 static bool is_worse_than_others(const struct world *w, uint32_t index)
 {
 	const struct gray_host own = faults_of(w, index);
+	/* At the start of an episode the replicas still compare the writes of the previous one. */
+	const bool is_new = w->now_ns - w->gray->episode_ns < sim_stretched(w, NS_PER_S);
 	uint32_t faster = 0;
 
 	for (uint32_t i = 0; i < w->host_count; i++)
-		faster += i != index && w->gray->hosts[i].sync_ns < own.sync_ns;
+		faster += i != index &&
+			  (w->gray->hosts[i].sync_ns < own.sync_ns ||
+			   (is_new && w->gray->before[i].sync_ns < w->gray->before[index].sync_ns));
 	return own.loss_ppm > 0 || own.delay_ns > 0 || faster > w->host_count / 2;
 }
 
