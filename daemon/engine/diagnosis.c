@@ -18,7 +18,7 @@
 /* Time for which the report of a silent peer counts. A lost large message blocks its connection,
  * and the gossip behind it, until the connection is replaced. */
 #define REPORT_COUNTS_NS (15 * NS_PER_S)
-/* So many failed masterships are a series. It ends when one master has worked for this time and
+/* This many failed masters are a series. It ends when one master has worked for this time and
  * two leases, in which its followers would have missed it. */
 #define SERIES_FAILURES 2u
 #define STEADY_NS (1 * NS_PER_S)

@@ -21,7 +21,7 @@
 /* A smaller value fits into one packet on any usual path. */
 #define DIAGNOSIS_LARGE_BYTES 1024u
 
-/* What is known about one voter, which may be this replica. */
+/* The known state of one voter, which may be this replica. */
 struct diagnosis_voter {
 	struct replica_id replica;
 	bool participates; /* and is heard now */
@@ -40,7 +40,7 @@ struct diagnosis_facts {
 	struct diagnosis_voter voters[MEMBERS_MAX];
 };
 
-/* What is remembered from one diagnosis to the next. Times are on the host's clock; 0: never. */
+/* State that is kept from one diagnosis to the next. Times are on the host's clock; 0: never. */
 struct diagnosis_memory {
 	uint64_t chosen;
 	int64_t chosen_ns;        /* when that watermark was first seen */

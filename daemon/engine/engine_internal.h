@@ -236,7 +236,7 @@ struct engine {
 	struct engine_peer peers[MEMBERS_MAX];
 	struct wall_clock wall_clock;
 	struct clock_trust clock_trust;
-	/* Of the last command; none until this process has marked a slot, as every master has. */
+	/* The last command's bookmark; empty until this process has marked a slot. */
 	struct wire_bookmark bookmark;
 	uint64_t nonce; /* random for each start */
 	struct snapshot_fetch fetch;

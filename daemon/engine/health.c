@@ -222,7 +222,7 @@ void engine_diagnose(const struct engine *e, int64_t now_ns, struct diagnosis *r
 
 	facts_gather(e, now_ns, &f);
 	diagnose(&memory, &f, ret_diagnosis);
-	/* It may not hear the master, and reports its own problem instead. */
+	/* A replica that may not hear the master reports its own problem instead. */
 	if (!engine_takes_part(e) && ret_diagnosis->cause != WIRE_STALL_NO_QUORUM)
 		*ret_diagnosis = (struct diagnosis){0};
 }

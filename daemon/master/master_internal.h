@@ -181,7 +181,7 @@ struct inbound {
 	struct open_handle *handle; /* handle of its token */
 	const struct node *node;    /* node of that handle */
 	struct bytes path;          /* path in the cell that it is about; for the audit */
-	/* Of a KeepAlive that has waited for the mastership; NULL: see the request. */
+	/* Set for a KeepAlive that has waited for the mastership; NULL: see the request. */
 	const struct client_past *past;
 };
 

@@ -31,7 +31,7 @@ struct referrals {
 	int64_t moves_until_ns;      /* and when they are forgotten */
 };
 
-/* What a replica gossips. */
+/* The part that a replica gossips. */
 struct referral_news {
 	bool referred; /* it has referred a client within the last second */
 	uint32_t moves;

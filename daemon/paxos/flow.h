@@ -26,7 +26,7 @@
 #define FLOW_PACKET_BYTES ((size_t)512)
 #define FLOW_TRANSFERS_MAX 32u
 
-/* What is known about the way to the peer. */
+/* The delays on the path to the peer. */
 struct flow_path {
 	int64_t round_trip_ns;
 	int64_t write_ns; /* the peer writes a value before it acknowledges it */

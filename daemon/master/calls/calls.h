@@ -18,7 +18,7 @@ enum quota_kind {
 	QUOTA_KINDS
 };
 
-/* What fair admission remembers of one caller. */
+/* The state of one caller in fair admission. */
 struct admission {
 	uint64_t latest_origin; /* number of its latest proposal; 0: none */
 };
@@ -61,7 +61,7 @@ enum call_state {
 	CALL_STATE_END,
 };
 
-/* What a KeepAlive says about the history that its client has seen: see sessions/rollback.c. */
+/* The history that a client has seen, according to its KeepAlive: see sessions/rollback.c. */
 struct client_past {
 	struct wire_bookmark bookmark;
 	struct epoch epoch;
