@@ -1,5 +1,5 @@
 # Real daemons on loopback, driven by the tools and by libchubby. Each NAME_test.py is a test, and
-# `run` runs its cases. Its clients in C stand beside it; programs/ and lib/ are shared.
+# `run` runs its cases. Its clients in C stand beside it; programs/ and ../lib/ are shared.
 python = find_program('/usr/bin/python3')
 cell_run = files('run')
 cell_env = {'CHUBBY_BUILD': meson.project_build_root(), 'PYTHONDONTWRITEBYTECODE': '1'}

@@ -1,13 +1,13 @@
 """Clients of a cell under chaos, and what is demanded of what they saw.
 
   storm    clients that use every feature of locks and files (../cell/locks/storm.c), judged by
-           ../cell/lib/storm_check.py
+           ../lib/storm_check.py
   jobs     processes under `chubby lock` that write into a fenced table, some of them stopped beyond
-           their lease, judged by ../cell/lib/nightly.py
+           their lease, judged by ../lib/nightly.py
   deaths   holders of a lock that are killed, one after the other: the next is not granted it before
            lease and lock-delay are over
   caches   clients that read counters through their caches, and are stopped beyond their cache lease
-           and beyond their session's lease; ../cell/lib/cache_storm.py has them and their judge
+           and beyond their session's lease; ../lib/cache_storm.py has them and their judge
 """
 import bisect
 import collections

@@ -10,7 +10,7 @@ import grpc
 
 from lib import cases
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..",
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..",
                                 "docs", "examples"))
 import chubby_lock  # noqa: E402 (the path comes first)
 

@@ -21,7 +21,7 @@ from typing import Any, Callable, Iterable, Sequence
 
 from lib import cases, ports, processes, reports
 
-TOP = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", "..", ".."))
+TOP = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
 BUILD = os.path.abspath(os.environ.get("CHUBBY_BUILD", os.path.join(TOP, "build")))
 CHUBBYD = os.path.join(BUILD, "daemon", "chubbyd")
 CHUBBY = os.path.join(BUILD, "cli", "chubby")
