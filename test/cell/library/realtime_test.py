@@ -1,5 +1,5 @@
 """The library in a real-time thread. That thread takes a processor from all other programs."""
-from guest_test import guest
+from embedding_test import guest
 from lib import cell as cells
 from lib.cases import case
 

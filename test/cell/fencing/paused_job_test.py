@@ -1,6 +1,6 @@
 """A nightly job under a lock, while masters are killed and jobs are stopped beyond their lease.
 
-usage: test/cell/run nightly [--seconds N] [--seed N]
+usage: test/cell/run paused_job [--seconds N] [--seed N]
 """
 import collections
 import os
