@@ -10,9 +10,9 @@ subdir('tls')
 subdir('net')
 subdir('web')
 subdir('blank')
-subdir('zookeeper')
+subdir('zookeeper/protocol')
 subdir('gateway')
-subdir('import')
+subdir('zookeeper/import')
 
 # A library of its own, so that a test can judge clocks that this host does not have.
 clock_watch = static_library('clock_watch', files('replica/common/clock_watch.c', 'config/config.c',

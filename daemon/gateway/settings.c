@@ -10,7 +10,7 @@
 #include "config/config.h"
 #include "config/setting_table.h"
 #include "wire/path.h"
-#include "zookeeper/zookeeper.h"
+#include "zookeeper/protocol/zookeeper.h"
 
 #define CONNECTIONS_LIMIT 1000000
 #define WATCHES_LIMIT 100000000

@@ -8,7 +8,7 @@
 #include "gateway/listener.h"
 #include "gateway/settings.h"
 #include "tls/tls.h"
-#include "zookeeper/zookeeper.h"
+#include "zookeeper/protocol/zookeeper.h"
 
 /* Why a connection did not reach the layer. */
 enum sockets_refusal {

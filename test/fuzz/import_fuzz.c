@@ -4,8 +4,8 @@
  */
 #include "fuzz.h"
 
-#include "import/tree.h"
-#include "zookeeper/records.h"
+#include "zookeeper/import/tree.h"
+#include "zookeeper/protocol/records.h"
 
 enum { ANSWER, WRONG_XID, CONNECTION_LOST, TOO_LARGE, KIND_COUNT };
 

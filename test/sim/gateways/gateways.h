@@ -17,7 +17,7 @@
 #define CHUBBY_TEST_SIM_GATEWAYS_H
 
 #include "full.h"
-#include "zookeeper/zookeeper.h"
+#include "zookeeper/protocol/zookeeper.h"
 
 #define SIM_ZK_CLIENTS 10
 #define SIM_ZK_ROOT "/z" /* inside the cell */

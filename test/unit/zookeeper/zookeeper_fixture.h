@@ -5,8 +5,8 @@
 #ifndef CHUBBY_TEST_ZOOKEEPER_FIXTURE_H
 #define CHUBBY_TEST_ZOOKEEPER_FIXTURE_H
 
-#include "zookeeper/records.h"
-#include "zookeeper/zookeeper.h"
+#include "zookeeper/protocol/records.h"
+#include "zookeeper/protocol/zookeeper.h"
 
 #include "base/check.h"
 

@@ -1,5 +1,5 @@
 /* The requests that one Look answers. The gateway checks the right to read itself. */
-#include "zookeeper/zookeeper_internal.h"
+#include "zookeeper/protocol/zookeeper_internal.h"
 
 #include <string.h>
 

@@ -2,14 +2,14 @@
  * A node is read by getACL, which also says whether it lasts and how large it is; then by getData,
  * and by getChildren if it has children. The second pass asks for its Stat alone.
  */
-#include "import/tree.h"
+#include "zookeeper/import/tree.h"
 
 #include <string.h>
 
 #include "base/arena.h"
 #include "base/check.h"
 #include "wire/path.h"
-#include "zookeeper/records.h"
+#include "zookeeper/protocol/records.h"
 
 /* The source keeps the answers that are under way in its heap, which may be small. */
 #define AWAITED_MAX_BYTES ((size_t)4 << 20)

@@ -1,4 +1,4 @@
-#include "import/source.h"
+#include "zookeeper/import/source.h"
 
 #include <errno.h>
 #include <netinet/in.h>
@@ -11,7 +11,7 @@
 #include "base/clock.h"
 #include "base/os/names.h"
 #include "base/time.h"
-#include "zookeeper/records.h"
+#include "zookeeper/protocol/records.h"
 
 #define STEP_MS 100
 #define LOOKUP_STEP_MS 10

@@ -9,8 +9,8 @@
 #include "base/os/complain.h"
 #include "base/units.h"
 #include "commands/commands.h"
-#include "import/import.h"
-#include "import/progress.h"
+#include "zookeeper/import/import.h"
+#include "zookeeper/import/progress.h"
 #include "wire/path.h"
 
 #define TIMEOUT_DEFAULT_NS (30 * NS_PER_S)

@@ -13,7 +13,7 @@
  *
  * Only a change that is its client's sole request waits, so no read or ping is delayed.
  */
-#include "zookeeper/zookeeper_internal.h"
+#include "zookeeper/protocol/zookeeper_internal.h"
 
 static void move(struct zookeeper_client *c, enum zk_list list)
 {

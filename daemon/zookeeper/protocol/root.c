@@ -7,7 +7,7 @@
  *                      │  ▼
  *                  LEAVE  VISIT ──► MAKE ──► LEAVE
  */
-#include "zookeeper/zookeeper_internal.h"
+#include "zookeeper/protocol/zookeeper_internal.h"
 
 #include <stdio.h>
 #include <string.h>

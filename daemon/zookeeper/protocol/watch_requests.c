@@ -1,5 +1,5 @@
 /* The requests that set, find and remove watches. */
-#include "zookeeper/zookeeper_internal.h"
+#include "zookeeper/protocol/zookeeper_internal.h"
 
 /* ---- setWatches: a client that reconnects learns what it has missed ------------------------- */
 

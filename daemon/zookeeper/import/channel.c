@@ -1,4 +1,4 @@
-#include "import/channel.h"
+#include "zookeeper/import/channel.h"
 
 #include <string.h>
 #include <unistd.h>
@@ -6,7 +6,7 @@
 #include "base/address.h"
 #include "base/check.h"
 #include "base/clock.h"
-#include "import/progress.h"
+#include "zookeeper/import/progress.h"
 
 #define RENEW_EVERY_NS (1 * NS_PER_S)
 #define FAREWELL_NS (3 * NS_PER_S)

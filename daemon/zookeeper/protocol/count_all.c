@@ -2,7 +2,7 @@
  * Counts all nodes below one, in many Looks, so that a large tree holds up no master. `paths` is a
  * stack of the nodes whose children are not counted yet, each followed by a NUL.
  */
-#include "zookeeper/zookeeper_internal.h"
+#include "zookeeper/protocol/zookeeper_internal.h"
 
 #define STACK_MAX_BYTES ((size_t)64 << 20)
 /* A step fits into one request, even with the longest paths. */

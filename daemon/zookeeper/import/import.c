@@ -1,9 +1,9 @@
-#include "import/import.h"
+#include "zookeeper/import/import.h"
 
 #include <inttypes.h>
 
 #include "base/check.h"
-#include "import/target.h"
+#include "zookeeper/import/target.h"
 
 struct import {
 	struct source source;

@@ -5,7 +5,7 @@
  * dropped, and its call is made again behind the earlier ones: a read must not be older than the
  * one before it, and the cell repeats the answer to a change.
  */
-#include "zookeeper/zookeeper_internal.h"
+#include "zookeeper/protocol/zookeeper_internal.h"
 
 #include <string.h>
 

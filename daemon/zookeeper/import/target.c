@@ -1,12 +1,12 @@
-#include "import/target.h"
+#include "zookeeper/import/target.h"
 
 #include <string.h>
 
 #include "base/arena.h"
 #include "base/check.h"
 #include "base/clock.h"
-#include "zookeeper/records.h"
-#include "zookeeper/zookeeper.h"
+#include "zookeeper/protocol/records.h"
+#include "zookeeper/protocol/zookeeper.h"
 
 #define LOCK_PATH ZOOKEEPER_IMPORT_PATH "/lock"
 #define SAVED_MAGIC 0x696d7031 /* begins the contents of the marker */

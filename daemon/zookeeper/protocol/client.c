@@ -1,5 +1,5 @@
 /* A client's connection: the frames that come, the bytes that go, its memory, and its end. */
-#include "zookeeper/zookeeper_internal.h"
+#include "zookeeper/protocol/zookeeper_internal.h"
 
 #include <string.h>
 

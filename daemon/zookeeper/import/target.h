@@ -12,9 +12,9 @@
 #ifndef CHUBBY_IMPORT_TARGET_H
 #define CHUBBY_IMPORT_TARGET_H
 
-#include "import/channel.h"
-#include "import/progress.h"
-#include "import/tree.h"
+#include "zookeeper/import/channel.h"
+#include "zookeeper/import/progress.h"
+#include "zookeeper/import/tree.h"
 
 struct target {
 	struct channel *channel; /* these three are borrowed */

@@ -6,8 +6,8 @@
 #include "base/formats/json.h"
 #include "base/os/complain.h"
 #include "base/units.h"
-#include "import/import.h"
-#include "import/progress.h"
+#include "zookeeper/import/import.h"
+#include "zookeeper/import/progress.h"
 
 #define SHOWN_PATH_MAX_BYTES 2048
 #define JSON_MAX_BYTES ((size_t)16 << 20) /* is more than the refusals that are kept can need */

@@ -16,8 +16,8 @@
 #ifndef CHUBBY_ZOOKEEPER_INTERNAL_H
 #define CHUBBY_ZOOKEEPER_INTERNAL_H
 
-#include "zookeeper/records.h"
-#include "zookeeper/zookeeper.h"
+#include "zookeeper/protocol/records.h"
+#include "zookeeper/protocol/zookeeper.h"
 
 #include "base/table.h"
 #include "base/timers.h"

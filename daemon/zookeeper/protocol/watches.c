@@ -1,5 +1,5 @@
 /* Knows which client watches which path, and turns the cell's events into ZooKeeper's (G5, G6). */
-#include "zookeeper/zookeeper_internal.h"
+#include "zookeeper/protocol/zookeeper_internal.h"
 
 #include <string.h>
 

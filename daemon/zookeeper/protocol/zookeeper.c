@@ -1,4 +1,4 @@
-#include "zookeeper/zookeeper_internal.h"
+#include "zookeeper/protocol/zookeeper_internal.h"
 
 struct zookeeper *zookeeper_new(const struct zookeeper_config *config, struct session *s)
 {

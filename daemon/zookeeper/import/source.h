@@ -7,7 +7,7 @@
 
 #include "base/address.h"
 #include "base/error.h"
-#include "import/tree.h"
+#include "zookeeper/import/tree.h"
 
 #define SOURCE_SERVERS_MAX 16
 #define SOURCE_SECRETS_MAX_BYTES 65536

@@ -5,7 +5,7 @@
  * session, stays below every limit of connections, and would still use up the guests of the cell.
  * A session that a client resumes is neither counted nor refused, because it exists already.
  */
-#include "zookeeper/zookeeper_internal.h"
+#include "zookeeper/protocol/zookeeper_internal.h"
 
 #include <string.h>
 

@@ -1,4 +1,4 @@
-#include "import/progress.h"
+#include "zookeeper/import/progress.h"
 
 #include <signal.h>
 

@@ -1,6 +1,6 @@
 /* The requests that one Change answers. The cell judges them; the gateway only checks their
  * form. */
-#include "zookeeper/zookeeper_internal.h"
+#include "zookeeper/protocol/zookeeper_internal.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* Turns ZooKeeper's ACLs into the rights of base/znode.h, and back. */
-#include "zookeeper/records.h"
+#include "zookeeper/protocol/records.h"
 
 #include <string.h>
 

@@ -11,7 +11,7 @@
 #define CHUBBY_IMPORT_IMPORT_H
 
 #include "gateway/cell_link.h"
-#include "import/source.h"
+#include "zookeeper/import/source.h"
 
 struct import_settings {
 	struct cell_link_settings cell;

@@ -1,5 +1,5 @@
 /* The first frame of a connection (G3, G7), pings, and who the client is. */
-#include "zookeeper/zookeeper_internal.h"
+#include "zookeeper/protocol/zookeeper_internal.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* The four-letter words, in the forms that ZooKeeper's tools and health checks parse. */
-#include "zookeeper/zookeeper_internal.h"
+#include "zookeeper/protocol/zookeeper_internal.h"
 
 #include <inttypes.h>
 #include <string.h>

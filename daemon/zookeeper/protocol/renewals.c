@@ -2,7 +2,7 @@
  * Renews the guests of clients that were heard (G1, G2). One Renew is under way at a time, for all
  * that need one. Its time is that at which the session core got it: the lease began no earlier.
  */
-#include "zookeeper/zookeeper_internal.h"
+#include "zookeeper/protocol/zookeeper_internal.h"
 
 /* A client that is heard this long after its last Renew gets another. That is well within the
  * slack, so the requests of a busy client never wait, and no event waits for a punctual ping
