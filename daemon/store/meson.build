@@ -1,9 +1,13 @@
-store_sources = files('backup.c', 'backup_file.c', 'blank_file.c',
-    'damaged_files.c', 'explain_errno.c', 'genesis.c', 'identity.c',
-    'image.c', 'install.c', 'last_run.c', 'load.c', 'log.c', 'log_writer.c', 'open.c', 'page_check.c', 'probe.c',
-    'promise.c', 'rebuild.c', 'record.c', 'restore.c', 'schema.c', 'scrub.c', 'seal.c', 'snapshot_receiver.c',
-    'state.c', 'state_replace.c', 'state_writer.c', 'store.c', 'trim.c', 'using_process.c', 'vfs.c',
-    'wal_rewrite.c', 'wal_walk.c', 'wipe.c')
+store_paths = [
+  'backup/backup.c', 'backup/backup_file.c', 'backup/restore.c', 'backup/seal.c',
+  'blank_file.c', 'damaged_files.c', 'genesis.c', 'identity.c', 'image.c', 'install.c', 'load.c',
+  'log.c', 'log_writer.c', 'open.c', 'probe.c', 'rebuild.c', 'scrub.c', 'snapshot_receiver.c',
+  'state.c', 'state_replace.c', 'state_writer.c', 'store.c', 'trim.c', 'wipe.c',
+  'files/explain_errno.c', 'files/last_run.c', 'files/page_check.c', 'files/promise.c',
+  'files/record.c', 'files/schema.c', 'files/using_process.c', 'files/vfs.c', 'files/wal_rewrite.c',
+  'files/wal_walk.c',
+]
+store_sources = files(store_paths)
 store_lib = static_library('store', store_sources,
   include_directories: [lib_inc, daemon_inc],
   dependencies: [sqlite_dep, threads_dep])

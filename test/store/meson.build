@@ -31,13 +31,12 @@ test('store-flips-start', flips_exe, args: ['--file', 'log.db', '--story', '1', 
 test('store-flips-all', flips_exe, args: ['--flips', '10000'], suite: 'nightly', timeout: 3600)
 
 # Both with bugs to plant in the store (mutants.txt); see test/sim/mutate.
-fs = import('fs')
 store_mutant_table = files('mutants.txt')
 store_mutant_files = []
 store_mutant_copies = []
-foreach source : store_sources
-  store_mutant_files += 'daemon/store/' + fs.name(source)
-  store_mutant_copies += 'daemon__store__' + fs.name(source)
+foreach path : store_paths
+  store_mutant_files += 'daemon/store' / path
+  store_mutant_copies += 'daemon__store__' + path.replace('/', '__')
 endforeach
 store_mutated = custom_target('store-mutated', output: store_mutant_copies + ['mutants_planted.c'],
   input: store_mutant_table, depend_files: store_sources,

@@ -1,6 +1,6 @@
 /* Makes a backup of a store that runs:
  * a copy of its state, with a seal, in a file without a name. */
-#include "store_internal.h"
+#include "store/backup/backup.h"
 
 #include <errno.h>
 #include <fcntl.h>

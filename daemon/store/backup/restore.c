@@ -6,7 +6,7 @@
  * trimmed up to that slot, and a replica that joins later fetches the
  * state instead of beginning with none.
  */
-#include "store_internal.h"
+#include "store/backup/backup.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -4,7 +4,7 @@
  * Two slots of 4 KiB are written in turn, so that a torn write leaves the previous one. A slot
  * holds a record padded with zeros, and in its last eight bytes the checksum over all before.
  */
-#include "store_internal.h"
+#include "store/store_internal.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,5 +1,5 @@
 /* Verifies a backup file byte by byte, and loads it. The file is only read. */
-#include "store_internal.h"
+#include "store/backup/backup.h"
 
 #include <errno.h>
 #include <fcntl.h>

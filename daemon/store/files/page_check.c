@@ -7,7 +7,7 @@
  * "suspect", and the next open also has SQLite check all pages, which takes about as long as
  * reading the rows. The file stays until a store is started that was found whole.
  */
-#include "store_internal.h"
+#include "store/store_internal.h"
 
 #include <fcntl.h>
 #include <string.h>

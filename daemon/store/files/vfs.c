@@ -6,7 +6,7 @@
  * have, SQLite syncs before it tells the others of a commit: nobody misses what is not written yet.
  * All other calls go to SQLite's own VFS.
  */
-#include "store_internal.h"
+#include "store/store_internal.h"
 
 #include <string.h>
 

@@ -1,6 +1,6 @@
 /* The stored form of the small records:
  * little-endian numbers, and texts with their length before them. */
-#include "store_internal.h"
+#include "store/store_internal.h"
 
 #include <string.h>
 

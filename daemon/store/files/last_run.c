@@ -13,7 +13,7 @@
  *
  * A copy that was made below the file system, as of a whole virtual disk, is not noticed.
  */
-#include "store_internal.h"
+#include "store/store_internal.h"
 
 #include <fcntl.h>
 #include <inttypes.h>

@@ -4,7 +4,7 @@
  * Both start with page size, application id and schema version in the main file's header; genesis
  * leaves no write-ahead log behind, so the identity stands in the main file from the start.
  */
-#include "store_internal.h"
+#include "store/store_internal.h"
 
 #include <errno.h>
 #include <fcntl.h>

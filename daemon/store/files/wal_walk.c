@@ -19,7 +19,7 @@
  * checksums, and the page. All numbers are big-endian; the lowest bit of the magic tells in which
  * byte order the checksums read words.
  */
-#include "store_internal.h"
+#include "store/store_internal.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -7,7 +7,7 @@
  * disk, the disk would still have the frames before the lost ones, and SQLite would copy these over
  * the newer pages. Writing the bytes again makes the next sync a real one.
  */
-#include "store_internal.h"
+#include "store/store_internal.h"
 
 #include <errno.h>
 #include <fcntl.h>

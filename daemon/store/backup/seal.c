@@ -17,7 +17,7 @@
  * the file's digest. A seal is accepted only if it is, byte for byte, what we would write: so no
  * byte of it can change unnoticed.
  */
-#include "store_internal.h"
+#include "store/backup/backup.h"
 
 #include "wire/path.h"
 
