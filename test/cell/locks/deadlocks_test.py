@@ -4,7 +4,6 @@ from __future__ import annotations
 import ctypes
 import signal
 import subprocess
-import sys
 from xml.etree import ElementTree
 
 from lib import cell as cells
