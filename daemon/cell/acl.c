@@ -6,6 +6,7 @@
  * allows, before it proposes.
  */
 #include "cell/cell_internal.h"
+#include "cell/nodes.h"
 
 #include "base/check.h"
 

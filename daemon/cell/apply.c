@@ -14,6 +14,8 @@
  * and be applied.
  */
 #include "cell/znodes/znodes.h"
+#include "cell/nodes.h"
+#include "cell/locks.h"
 
 #include "base/check.h"
 

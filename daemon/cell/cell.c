@@ -1,5 +1,7 @@
 /* Makes and frees a cell; small functions that all files use. */
 #include "cell/history.h"
+#include "cell/locks.h"
+#include "cell/nodes.h"
 
 #include "base/check.h"
 

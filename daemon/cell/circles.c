@@ -17,6 +17,7 @@
  * sessions have a limit of their own, so that they do not shorten the queues that can be searched.
  */
 #include "cell/cell_internal.h"
+#include "cell/locks.h"
 
 #include "base/check.h"
 

@@ -5,6 +5,8 @@
  * and only the `batch` of the entry bounds the steps that can be divided.
  */
 #include "cell/znodes/znodes.h"
+#include "cell/nodes.h"
+#include "cell/locks.h"
 
 /* A path of this size has up to 16 components, each of which is looked up. */
 #define PATH_BYTES_OF_A_STEP 32

@@ -1,5 +1,6 @@
 /* Notes the holds that end, and keeps the history within its limits. history.h has the design. */
 #include "cell/history.h"
+#include "cell/locks.h"
 
 #include "base/check.h"
 

@@ -1,5 +1,6 @@
 /* The pages of the history: their indexes, how they grow and go, and how they are loaded. */
 #include "cell/history.h"
+#include "cell/nodes.h"
 
 #include "base/check.h"
 

@@ -1,5 +1,6 @@
 /* The ordered trees, generated once for all files, and the simple lookups. */
 #include "cell/cell_internal.h"
+#include "cell/nodes.h"
 
 static int compare_u64(uint64_t a, uint64_t b)
 {

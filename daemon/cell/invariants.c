@@ -1,5 +1,7 @@
 /* Checks C1 to C7 of cell.h, and that every index agrees with the objects. */
 #include "cell/history.h"
+#include "cell/locks.h"
+#include "cell/nodes.h"
 #include "cell/znodes/znodes.h"
 
 #include <string.h>

@@ -6,6 +6,8 @@
  * What is derived (children, lock users, keepers, reapable nodes, hashes) is computed again.
  */
 #include "cell/history.h"
+#include "cell/locks.h"
+#include "cell/nodes.h"
 #include "cell/znodes/znodes.h"
 
 #include "base/check.h"

@@ -15,6 +15,8 @@
  * work (C3).
  */
 #include "cell/cell_internal.h"
+#include "cell/locks.h"
+#include "cell/nodes.h"
 
 #include "base/check.h"
 

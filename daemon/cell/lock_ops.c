@@ -3,6 +3,7 @@
  * what it changes, and which waiters it grants the lock happen at one revision.
  */
 #include "cell/cell_internal.h"
+#include "cell/locks.h"
 
 #include "base/check.h"
 

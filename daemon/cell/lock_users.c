@@ -6,6 +6,7 @@
  * behind when it ends? `session.locks` shows the same to other layers.
  */
 #include "cell/cell_internal.h"
+#include "cell/locks.h"
 
 #include "base/check.h"
 

@@ -11,6 +11,8 @@
  * that one number of the stored result tells them all.
  */
 #include "cell/cell_internal.h"
+#include "cell/locks.h"
+#include "cell/nodes.h"
 
 #include "base/check.h"
 

@@ -3,6 +3,8 @@
  * changes nothing. multi.c uses the same checks and the same steps.
  */
 #include "cell/znodes/znodes.h"
+#include "cell/nodes.h"
+#include "cell/locks.h"
 
 #include "base/check.h"
 

@@ -7,6 +7,8 @@
  * ended until it is done. So no holder, waiter or keeper outlives the row of its session.
  */
 #include "cell/znodes/znodes.h"
+#include "cell/nodes.h"
+#include "cell/locks.h"
 
 #include "base/check.h"
 

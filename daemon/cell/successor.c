@@ -9,6 +9,7 @@
  * the new cell's master.
  */
 #include "cell/cell_internal.h"
+#include "cell/locks.h"
 
 #include "base/check.h"
 

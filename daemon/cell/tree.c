@@ -5,6 +5,7 @@
  * listing needs anyway, and a walk costs a logarithm for each component.
  */
 #include "cell/cell_internal.h"
+#include "cell/nodes.h"
 
 #include "base/check.h"
 

@@ -11,6 +11,8 @@
  * derived from the rows, so every replica continues alike, also after a restart.
  */
 #include "cell/cell_internal.h"
+#include "cell/locks.h"
+#include "cell/nodes.h"
 
 #include "base/check.h"
 

@@ -3,6 +3,7 @@
  * the lists of operators come from here. A second tree has only the locks with waiters.
  */
 #include "cell/cell_internal.h"
+#include "cell/locks.h"
 
 #include "base/check.h"
 

@@ -8,6 +8,8 @@
  * Each new node takes a revision of its own. All else happens at the first revision of the entry.
  */
 #include "cell/znodes/znodes.h"
+#include "cell/nodes.h"
+#include "cell/locks.h"
 
 #include "base/check.h"
 

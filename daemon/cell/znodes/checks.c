@@ -1,5 +1,7 @@
 /* Checks loaded znodes and guests, computes what is derived of them, and checks Z1 to Z4. */
 #include "cell/znodes/znodes.h"
+#include "cell/nodes.h"
+#include "cell/locks.h"
 
 bool znode_is_sound(const struct node *n)
 {

@@ -6,6 +6,8 @@
  * have had, and what it made while it led is gone before the node by which it led.
  */
 #include "cell/znodes/znodes.h"
+#include "cell/nodes.h"
+#include "cell/locks.h"
 
 #include "base/check.h"
 

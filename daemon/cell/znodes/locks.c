@@ -7,6 +7,7 @@
  * no operation depends on this lock.
  */
 #include "cell/znodes/znodes.h"
+#include "cell/locks.h"
 
 const struct node *cell_lock_joined(const struct cell *c, const struct entry *e)
 {

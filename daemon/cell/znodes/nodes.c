@@ -1,5 +1,6 @@
 /* Finds, describes and deletes znodes. node_make() makes them, as it makes other nodes. */
 #include "cell/znodes/znodes.h"
+#include "cell/nodes.h"
 
 #include "base/check.h"
 #include "base/utf8.h"

@@ -5,6 +5,8 @@
 #include "cell_fixture.h"
 
 #include "cell/cell_internal.h"
+#include "cell/locks.h"
+#include "cell/nodes.h"
 
 #define FUTURE (UINT64_C(1) << 40)
 

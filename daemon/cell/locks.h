@@ -1,0 +1,122 @@
+/* Internal header of cell/: locks, their indexes, and what entries do to locks. */
+#ifndef CHUBBY_CELL_LOCKS_H
+#define CHUBBY_CELL_LOCKS_H
+
+#include "cell/cell_internal.h"
+
+/* ---- lock_users.c -------------------------------------------------------------------------- */
+
+struct lock_user *lock_user_find(const struct cell *c, struct session_id session, uint64_t instance,
+				 struct handle_id handle);
+/* Returns the session's next lock user at or after (instance, handle). */
+struct lock_user *lock_user_from(const struct cell *c, struct session_id session, uint64_t instance,
+				 struct handle_id handle);
+/* Returns the next lock user of the same session, or NULL. */
+struct lock_user *lock_user_next(struct lock_user *user);
+/* Adds a lock user of a live session. The caller says whether it holds or waits. */
+struct lock_user *lock_user_add(struct cell *c, struct session_entry *s, struct node_entry *n,
+				struct handle_id handle);
+void lock_user_remove(struct cell *c, struct lock_user *user);
+
+/* ---- used_locks.c -------------------------------------------------------------------------- */
+
+/* Brings the index up to date with the node's lock. */
+void used_lock_update(struct cell *c, struct node_entry *n);
+/* Takes the lock out of the index, if it is there. */
+void used_lock_remove(struct cell *c, struct lock_entry *l);
+/* Returns NULL, or what is wrong with the index. */
+const char *used_locks_check(const struct cell *c);
+
+/* ---- lock.c -------------------------------------------------------------------------------- */
+
+static inline struct lock_entry *lock_of(const struct node_entry *n)
+{
+	return (struct lock_entry *)n->node.lock;
+}
+
+/* Returns the node's lock, which is made if there is none. */
+struct lock_entry *lock_ensure(struct cell *c, struct node_entry *n);
+/* Removes the lock from the index and the digest, and frees it. It has no holders and no
+ * waiters. */
+void lock_destroy(struct cell *c, struct node_entry *n);
+void lock_entry_free(struct lock_entry *l);
+
+/* Returns whether a request for that mode could be granted now, if the queue were empty. */
+bool lock_admits(const struct lock *l, enum lock_mode mode);
+static inline bool lock_delayed(const struct lock *l)
+{
+	return l->delay_ns > 0;
+}
+
+/* Returns how long the waiter has waited, by the display clock. That clock may have gone back. */
+static inline int64_t waited_ms(const struct cell *c, const struct lock_waiter *w)
+{
+	return w->since_unix_ms >= 0 && w->since_unix_ms < c->meta.wall_unix_ms
+		       ? c->meta.wall_unix_ms - w->since_unix_ms
+		       : 0;
+}
+
+/* The parameters of an acquire. */
+struct lock_request {
+	struct session_entry *session;
+	struct handle_id handle;
+	enum lock_mode mode;
+	int64_t lock_delay_ns;
+	int64_t wait_ns;
+	struct bytes owner; /* borrowed */
+	bool probe;
+};
+
+/* Grants the lock. The caller checked that it is free for that mode, and must call lock_settle()
+ * after. */
+const struct lock_holder *lock_grant(struct cell *c, struct node_entry *n,
+				     const struct lock_request *request);
+void lock_enqueue(struct cell *c, struct node_entry *n, const struct lock_request *request);
+
+/* Ends a hold. `failed` says whether the lock-delay follows. */
+void lock_drop_holder(struct cell *c, struct node_entry *n, uint32_t position, bool failed,
+		      enum error why);
+void lock_drop_waiter(struct cell *c, struct node_entry *n, uint32_t position, enum error why);
+/* Do the same for many waiters and holders of one lock: each leaves a gap, and the others move
+ * once, when the gaps are closed. Until then every ticket and every grant keeps its position. */
+struct pending_drops {
+	uint32_t count, first, last; /* waiters; all zero: none */
+	uint32_t holds, first_hold;  /* holders; likewise */
+};
+void lock_drop_holder_later(struct cell *c, struct node_entry *n, uint32_t position, bool failed,
+			    enum error why, struct pending_drops *gaps);
+void lock_drop_waiter_later(struct cell *c, struct node_entry *n, uint32_t position, enum error why,
+			    struct pending_drops *gaps);
+void lock_finish_drops(struct cell *c, struct lock_entry *l, struct pending_drops *gaps);
+void lock_end_delay(struct cell *c, struct node_entry *n);
+/* Returns whether the first waiter could have the lock of the node now. */
+bool lock_has_grants_left(const struct node_entry *n);
+/* Grants the lock to waiters that can have it, until the batch is over, and to one in any case.
+ * Updates digest, dirty row and indexes. Must end every change of a lock. */
+void lock_settle(struct cell *c, struct node_entry *n);
+
+/* Returns UINT32_MAX if there is no holder with that grant. */
+uint32_t lock_holder_position(const struct lock *l, struct grant grant);
+/* Returns the position of a ticket that must be there: a lock user has it. */
+uint32_t lock_waiter_position(const struct lock *l, struct revision ticket);
+
+/* Change the arrays alone; load.c and multi.c use them too. */
+/* These two copy the text of the owner. */
+void lock_put_holder(struct lock_entry *l, uint32_t position, const struct lock_holder *h);
+void lock_append_waiter(struct lock_entry *l, const struct lock_waiter *w);
+
+/* ---- lock_ops.c ---------------------------------------------------------------------------- */
+
+/* Copies the grant into the result. */
+void result_set_grant(struct result *r, const struct lock *l, const struct lock_holder *h);
+
+enum error apply_acquire(struct cell *c, const struct entry *e, struct result *r);
+enum error apply_release(struct cell *c, const struct entry *e, struct result *r);
+enum error apply_cancel(struct cell *c, const struct entry *e, struct result *r);
+/* Releases the handle's hold, or ends its wait. */
+void lock_release_or_cancel(struct cell *c, struct node_entry *n, struct session_id session,
+			    struct handle_id handle);
+enum error apply_lock_delay_end(struct cell *c, const struct entry *e, struct result *r);
+enum error apply_revoke(struct cell *c, const struct entry *e, struct result *r);
+
+#endif
