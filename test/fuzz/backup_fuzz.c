@@ -7,6 +7,8 @@
  */
 #include "store_help.h"
 
+#include "store/backup/backup.h"
+
 static struct buffer template_file; /* owned */
 static struct state_mark mark;
 
