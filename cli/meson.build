@@ -6,7 +6,7 @@ cli_parse = static_library('cli_parse',
   files('common/options.c', 'common/output.c', 'common/settings.c',
     'common/suggest.c', 'common/table.c'),
   include_directories: lib_inc, dependencies: [wire_dep, jansson_dep])
-cli_parse_dep = declare_dependency(link_with: cli_parse,
+cli_parse_dep = declare_dependency(link_with: [cli_parse, chubby_support],
   include_directories: [lib_inc, include_directories('.')],
   dependencies: [wire_dep, jansson_dep])
 

@@ -146,7 +146,9 @@ struct chubby_options {
 	/* "host:port,host:port", and "unix:/path" on the same machine; NULL: $CHUBBY_SERVERS, or
 	 * 127.0.0.1:7401 and the next four ports. All must belong to one cell. A set-user-ID
 	 * program ignores the environment of the user who started it, here and below.
-	 * With NULL, a cell that the table of cells lists is found there: see chubby-cells(5). */
+	 * With NULL, a cell that the table of cells lists is found there: see chubby-cells(5).
+	 * The default port is 7401. If options and environment name neither servers nor a cell,
+	 * chubby.conf supplies servers, cell and tls. */
 	const char *servers;
 	const char *cell;    /* NULL: $CHUBBY_CELL, or "local" */
 	int64_t lease_ms;    /* 1000..60000; 0: 12000 */

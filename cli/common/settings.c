@@ -6,21 +6,7 @@
 
 #include "base/check.h"
 #include "base/formats/ini.h"
-
-#define SYSTEM_FILE "/etc/chubby/chubby.conf"
-
-struct file {
-	struct settings *settings;
-	char *servers; /* of this file so far; NULL if others came first */
-	char cell[64];
-};
-
-static const char *timeout_trouble(const char *text)
-{
-	const char *cause = duration_cause(text);
-
-	return cause != NULL ? cause : "want a time such as 5s or 250ms";
-}
+#include "support/settings_file.h"
 
 /* Notes the cell that a source has named, once its servers are read. A name from an earlier source
  * than the servers is meant to choose among several cells, and says nothing about them. */
@@ -30,73 +16,33 @@ static void servers_named(struct settings *s, const char *cell)
 		snprintf(s->servers_cell, sizeof(s->servers_cell), "%s", cell);
 }
 
-/* Adds servers: each line may name one more, as other programs want it.
- * The texts live as long as the program. */
-static void servers_taken(struct file *f, const char *more)
+/* Moves a text into an open setting, where it lives as long as the program. */
+static void text_take(const char **setting, char **text)
 {
-	struct settings *s = f->settings;
-	char *list;
-
-	if (more[0] == '\0' || s->servers != f->servers)
-		return;
-	list = f->servers != NULL ? mem_format("%s,%s", f->servers, more) : mem_strdup(more);
-	free(f->servers);
-	s->servers = f->servers = list;
-}
-
-static char *setting_taken(void *context, const struct ini_setting *given)
-{
-	struct file *f = context;
-	struct settings *s = f->settings;
-
-	/* An empty value counts as not given, as in the environment. */
-	if (strcmp(given->name, "servers") == 0) {
-		servers_taken(f, given->value);
-	} else if (strcmp(given->name, "cell") == 0) {
-		if (s->cell == NULL && given->value[0] != '\0')
-			s->cell = mem_strdup(given->value);
-		if (f->cell[0] == '\0')
-			snprintf(f->cell, sizeof(f->cell), "%s", given->value);
-	} else if (strcmp(given->name, "tls") == 0) {
-		if (s->tls == NULL && given->value[0] != '\0')
-			s->tls = mem_strdup(given->value);
-	} else if (strcmp(given->name, "timeout") == 0) {
-		int64_t ms = -1;
-
-		if (given->value[0] != '\0' && !duration_parse(given->value, &ms))
-			return mem_format("timeout = %.60s: %s", given->value,
-					  timeout_trouble(given->value));
-		if (s->timeout_ms < 0)
-			s->timeout_ms = ms;
-	} else {
-		return mem_format("there is no setting \"%.60s\"; known are servers, cell, tls "
-				  "and timeout",
-				  given->name);
+	if (*setting == NULL) {
+		*setting = *text;
+		*text = NULL;
 	}
-	return NULL;
-}
-
-static bool reading_over(char *trouble)
-{
-	if (trouble == NULL)
-		return true;
-	say("%s", trouble);
-	free(trouble);
-	return false;
 }
 
 bool settings_read_file(struct settings *s, const char *path)
 {
-	struct file f = {.settings = s};
-	char *trouble;
+	struct settings_file f;
+	char *error = settings_file_read(path, &f);
 
-	/* A file also counts as missing if this user may not look into its directory,
-	 * as after `sudo -u`. */
-	if (access(path, F_OK) != 0)
-		return true;
-	trouble = ini_read_file(path, "chubby", setting_taken, &f);
+	if (error != NULL) {
+		say("%s", error);
+		free(error);
+		return false;
+	}
+	text_take(&s->servers, &f.servers);
 	servers_named(s, f.cell);
-	return reading_over(trouble);
+	text_take(&s->cell, &f.cell);
+	text_take(&s->tls, &f.tls);
+	if (s->timeout_ms < 0)
+		s->timeout_ms = f.timeout_ms;
+	settings_file_release(&f);
+	return true;
 }
 
 int settings_complete(struct settings *s)
@@ -118,11 +64,12 @@ int settings_complete(struct settings *s)
 		s->tls = tls;
 	if (s->timeout_ms < 0 && timeout != NULL && timeout[0] != '\0' &&
 	    !duration_parse(timeout, &s->timeout_ms)) {
-		say("CHUBBY_TIMEOUT=%s: %s", timeout, timeout_trouble(timeout));
+		say("CHUBBY_TIMEOUT=%s: %s", timeout, settings_timeout_error(timeout));
 		return EXIT_USAGE;
 	}
-	own = ini_user_file("chubby.conf");
-	is_read = (own == NULL || settings_read_file(s, own)) && settings_read_file(s, SYSTEM_FILE);
+	own = ini_user_file(SETTINGS_USER_FILE);
+	is_read = (own == NULL || settings_read_file(s, own)) &&
+		  settings_read_file(s, SETTINGS_SYSTEM_FILE);
 	free(own);
 	return is_read ? 0 : EXIT_USAGE;
 }

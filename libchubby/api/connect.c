@@ -17,7 +17,7 @@
 #include "driver/forks.h"
 #include "api/tool.h"
 #include "support/cancellation.h"
-#include "support/cell_route.h"
+#include "support/destination.h"
 #include "support/tls_choice.h"
 
 #define GRACE_DEFAULT_MS 45000
@@ -145,63 +145,45 @@ static struct session *session_begin(const struct chubby *cell, const struct chu
 	return session_new(&config, clock_now_ns());
 }
 
-static const char *cell_name(const struct chubby_config *c)
-{
-	const char *name = c->cell != NULL ? c->cell : secure_getenv("CHUBBY_CELL");
-
-	return name != NULL && name[0] != '\0' ? name : "local";
-}
-
-static bool has_servers(const struct chubby_config *c)
-{
-	return c->servers != NULL && c->servers[0] != '\0';
-}
-
-static enum chubby_code route_find(const struct chubby_config *c, const char *name,
-				   struct cell_route *ret_route, struct chubby_error *ret_error)
-{
-	if (!has_servers(c))
-		return cell_route_find(name, default_cell_of_environment(), ret_route, ret_error);
-	*ret_route = (struct cell_route){0};
-	return CHUBBY_OK;
-}
-
 enum chubby_code chubby_config_covers(const struct chubby_config *config, const char *cell,
 				      bool *ret_covers, struct chubby_error *ret_error)
 {
 	const struct chubby_config defaults = {0}, *c = config != NULL ? config : &defaults;
 	struct cell_route named = {0}, own = {0};
+	struct destination d;
 	enum chubby_code code = CHUBBY_OK;
 
 	if (cell == NULL || ret_covers == NULL)
 		return error_report(ret_error, CHUBBY_INVALID_ARGUMENT, "%s is NULL",
 				    cell == NULL ? "the name of the cell" : "ret_covers");
 	cancellation_disable();
+	destination_init(&d, c);
 	/* A malformed name is left to the calls, which say what is wrong with the path. */
 	if (path_cell_name_valid(bytes_of_text(cell)) && strcmp(cell, "local") != 0 &&
-	    strcmp(cell, cell_name(c)) != 0) {
-		code = route_find(c, cell, &named, ret_error);
+	    strcmp(cell, d.cell) != 0) {
+		code = destination_route(&d, cell, &named, ret_error);
 		if (code == CHUBBY_OK && !named.is_listed)
-			code = route_find(c, cell_name(c), &own, ret_error);
+			code = destination_route(&d, d.cell, &own, ret_error);
 	}
 	if (code == CHUBBY_OK)
 		*ret_covers = !named.is_listed && !own.is_listed;
 	cell_route_release(&named);
 	cell_route_release(&own);
+	destination_release(&d);
 	cancellation_restore();
 	return code;
 }
 
-static struct chubby *cell_new(const struct chubby_config *c, struct server_list *servers,
-			       char *tls)
+static struct chubby *cell_new(const struct destination *d, struct server_list *servers, char *tls)
 {
+	const struct chubby_config *c = d->config;
 	struct chubby *cell = mem_zalloc(sizeof(*cell));
 
 	cell->pid = getpid();
 	cell->own_connection = atomic_load(&own_connections);
 	cell->servers = *servers;
 	cell->tls = tls;
-	cell->cell = mem_strdup(cell_name(c));
+	cell->cell = mem_strdup(d->cell);
 	cell->host = own_host();
 	cell->command = own_command(c->command);
 	cell->within = own_within();
@@ -228,10 +210,10 @@ struct listener {
 };
 
 /* Makes the connection and its session core. */
-static enum chubby_code cell_make(const struct chubby_config *config, const struct cell_route *r,
+static enum chubby_code cell_make(const struct destination *d, const struct cell_route *r,
 				  struct chubby **ret_cell, struct chubby_error *ret_error)
 {
-	const char *list = r->is_listed ? r->entry.servers : config->servers;
+	const char *list = r->is_listed ? r->entry.servers : d->servers;
 	struct server_list servers = {0};
 	enum chubby_code code;
 	struct chubby *cell;
@@ -240,7 +222,7 @@ static enum chubby_code cell_make(const struct chubby_config *config, const stru
 	if (r->service == NULL && server_list_parse(list, &servers, ret_error) != ERROR_OK)
 		return CHUBBY_INVALID_ARGUMENT;
 	forks_watch(); /* this comes before any lock that a child would need */
-	tls = tls_choice(config->tls != NULL ? config->tls : r->entry.tls);
+	tls = destination_tls(d, r);
 	code = (enum chubby_code)tls_choice_check(tls, &servers, ret_error);
 	if (code != CHUBBY_OK) {
 		server_list_release(&servers);
@@ -248,9 +230,9 @@ static enum chubby_code cell_make(const struct chubby_config *config, const stru
 		return code;
 	}
 	cache_exit_watch(); /* after OpenSSL is loaded, so that it runs before OpenSSL ends */
-	cell = cell_new(config, &servers, tls);
+	cell = cell_new(d, &servers, tls);
 	cell->service = r->service != NULL ? mem_strdup(r->service) : NULL;
-	cell->session = session_begin(cell, config, &r->entry);
+	cell->session = session_begin(cell, d->config, &r->entry);
 	*ret_cell = cell;
 	return CHUBBY_OK;
 }
@@ -264,6 +246,7 @@ static enum chubby_code connect_begin(const struct chubby_config *config, struct
 	enum chubby_code code = config_check_times(config, ret_error);
 	struct chubby *cell = NULL, *former;
 	struct cell_route route = {0};
+	struct destination d;
 	size_t cache_bytes = 0;
 
 	if (code != CHUBBY_OK)
@@ -272,14 +255,16 @@ static enum chubby_code connect_begin(const struct chubby_config *config, struct
 		return error_report(ret_error, CHUBBY_INTERNAL,
 				    "this process was made by a bare clone() of one that was "
 				    "connected: use fork(), which the library notices");
-	code = config_check_cell(cell_name(config), ret_error);
+	destination_init(&d, config);
+	code = config_check_cell(d.cell, ret_error);
 	if (code == CHUBBY_OK)
 		code = config_cache_bytes(config, &cache_bytes, ret_error);
 	if (code == CHUBBY_OK)
-		code = route_find(config, cell_name(config), &route, ret_error);
+		code = destination_route(&d, d.cell, &route, ret_error);
 	if (code == CHUBBY_OK)
-		code = cell_make(config, &route, &cell, ret_error);
+		code = cell_make(&d, &route, &cell, ret_error);
 	cell_route_release(&route);
+	destination_release(&d);
 	if (code != CHUBBY_OK)
 		return code;
 	cell->connect_is_news = is_news;

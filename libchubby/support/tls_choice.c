@@ -38,6 +38,17 @@ char *tls_choice(const char *wanted)
 	return copy;
 }
 
+bool tls_is_chosen(void)
+{
+	const char *directory = secure_getenv("CHUBBY_TLS");
+	bool is_chosen;
+
+	pthread_mutex_lock(&mutex);
+	is_chosen = chosen != NULL;
+	pthread_mutex_unlock(&mutex);
+	return is_chosen || (directory != NULL && directory[0] != '\0');
+}
+
 void tls_choice_forked(void)
 {
 	pthread_mutex_init(&mutex, NULL);

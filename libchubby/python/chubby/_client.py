@@ -50,7 +50,8 @@ class BaseClient:
 
         `servers` is "host:port,host:port" or a list, and `tls` the directory with the certificates.
         The defaults are $CHUBBY_SERVERS, $CHUBBY_CELL and $CHUBBY_TLS. Without `servers`, a path
-        chooses its cell in the table of cells: see chubby-cells(5).
+        chooses its cell in the table of cells: see chubby-cells(5). The default port is 7401. If
+        arguments and environment name neither servers nor a cell, chubby.conf supplies all three.
         """
         texts = {"servers": None if servers is None else arguments.servers(servers),
                  "cell": cell, "tls": tls, "command": _script_name()}

@@ -1,8 +1,10 @@
 """Settings as text, chubby_config_set(): the session is opened with them, in every form in which
 people write them; what cannot be meant is refused with a sentence."""
 import os
+import pathlib
 import re
 import subprocess
+import tempfile
 
 from lib import cell as cells
 from lib.cases import case
@@ -45,6 +47,35 @@ def places():
         assert "127.0.0.1:1" in connect(c, "connect=300ms", "servers=127.0.0.1:1")
         assert "cell" in connect(c, "cell=elsewhere")
         assert isinstance(connect(c, "cell=local", environment={"CHUBBY_CELL": "elsewhere"}), int)
+
+
+@case
+def settings_file():
+    """chubby.conf counts only where neither servers nor a cell are named, and if it is valid"""
+    with cells.Cell(replicas=1) as c, tempfile.TemporaryDirectory() as home:
+        conf = pathlib.Path(home, "chubby.conf")
+
+        def attempt(*settings, **environment):
+            unset = {"XDG_CONFIG_HOME": home, "CHUBBY_SERVERS": "", "CHUBBY_CELL": ""}
+            return connect(c, *settings, environment=unset | environment)
+
+        for encoding in "utf-8", "utf-8-sig", "utf-16":
+            conf.write_text(f'[Chubby]\r\nServers = "{c.servers}"\r\n', encoding)
+            assert isinstance(attempt(), int), encoding
+        conf.write_text(f"servers = {c.servers}\ncell = elsewhere\n")
+        assert "elsewhere" in attempt()
+        conf.write_text(f"servers = {c.servers}\ntls = /of-the-file\n")
+        assert "/of-the-file" in attempt()
+        assert "/of-the-shell" in attempt(CHUBBY_TLS="/of-the-shell")
+        assert isinstance(attempt(f"servers={c.servers}"), int)
+        assert isinstance(attempt(CHUBBY_SERVERS=c.servers), int)
+        # Missing certificates stop these attempts before they reach the default ports.
+        conf.write_text("servers = a:b\n")
+        assert "a:b" in attempt("tls=/absent")
+        assert "/absent" in attempt("tls=/absent", "cell=local")
+        assert "/absent" in attempt("tls=/absent", CHUBBY_CELL="local")
+        conf.write_text("servers = a:b\nnonsense\n")
+        assert "/absent" in attempt("tls=/absent")
 
 
 @case

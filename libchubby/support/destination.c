@@ -1,0 +1,72 @@
+#include "support/destination.h"
+
+#include <stdlib.h>
+#include <strings.h>
+
+#include "base/formats/ini.h"
+#include "support/tls_choice.h"
+
+static bool is_given(const char *text)
+{
+	return text != NULL && text[0] != '\0';
+}
+
+/* Fills in what earlier sources have left open. A file that cannot be read is skipped. */
+static void file_add(struct destination *d, const char *path, struct settings_file *f)
+{
+	free(settings_file_read(path, f));
+	if (!is_given(d->servers))
+		d->servers = f->servers;
+	if (!is_given(d->cell))
+		d->cell = f->cell;
+	if (d->tls_of_file == NULL)
+		d->tls_of_file = f->tls;
+	/* A name from an earlier file than the servers chooses among several cells, and says
+	 * nothing about these servers. */
+	if (d->servers != NULL && !is_given(d->usual.name))
+		d->usual = (struct default_cell){true, f->cell};
+}
+
+void destination_init(struct destination *d, const struct chubby_config *config)
+{
+	*d = (struct destination){.config = config,
+				  .servers = config->servers,
+				  .usual = default_cell_of_environment()};
+	d->cell = config->cell != NULL ? config->cell : d->usual.name;
+	if (!is_given(d->servers) && !d->usual.has_servers && !is_given(d->cell) &&
+	    !is_given(d->usual.name)) {
+		char *own = ini_user_file(SETTINGS_USER_FILE);
+
+		if (own != NULL)
+			file_add(d, own, &d->files[0]);
+		free(own);
+		file_add(d, SETTINGS_SYSTEM_FILE, &d->files[1]);
+	}
+	if (!is_given(d->cell))
+		d->cell = "local";
+}
+
+void destination_release(struct destination *d)
+{
+	settings_file_release(&d->files[0]);
+	settings_file_release(&d->files[1]);
+}
+
+enum chubby_code destination_route(const struct destination *d, const char *name,
+				   struct cell_route *ret_route, struct chubby_error *ret_error)
+{
+	if (!is_given(d->config->servers))
+		return cell_route_find(name, d->usual, ret_route, ret_error);
+	*ret_route = (struct cell_route){0};
+	return CHUBBY_OK;
+}
+
+char *destination_tls(const struct destination *d, const struct cell_route *route)
+{
+	const char *wanted = d->config->tls != NULL ? d->config->tls : route->entry.tls;
+
+	if (wanted == NULL && d->tls_of_file != NULL && !tls_is_chosen() &&
+	    strcasecmp(d->tls_of_file, "none") != 0)
+		wanted = d->tls_of_file;
+	return tls_choice(wanted);
+}
