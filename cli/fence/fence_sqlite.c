@@ -1,13 +1,16 @@
 /*
  * Finds the database that an SQLite URL means. Frameworks disagree: sqlite:///a/b is relative for
  * SQLAlchemy and Django, and absolute for Rails and JDBC. SQLite makes a missing file without a
- * word, so a URL with several readings is accepted only if exactly one of them exists.
+ * word, so a URL with several readings is accepted only if exactly one of them exists, or
+ * if only the absolute reading has a directory in which the file can be created.
  */
 #include "fence.h"
 
+#include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/check.h"
 
@@ -47,6 +50,29 @@ static bool same_path(const char *a, const char *b)
 	       strcmp(a + strspn(a, "/"), b + strspn(b, "/")) == 0;
 }
 
+/* Tells whether the path names a file in an existing directory other than the root. */
+static bool has_directory(const char *path)
+{
+	char *copy = mem_strdup(path);
+	struct stat found, root;
+	const bool exists = stat(dirname(copy), &found) == 0 && S_ISDIR(found.st_mode);
+
+	free(copy);
+	return exists && stat("/", &root) == 0 &&
+	       (found.st_dev != root.st_dev || found.st_ino != root.st_ino);
+}
+
+/* Returns the absolute reading of sqlite:///a/b if no other file can be meant, or else NULL. In
+ * the root directory, both readings are the same file. */
+static const char *new_choose(const char *absolute, const char *relative)
+{
+	char here[sizeof("/")];
+	const bool is_in_root = getcwd(here, sizeof(here)) != NULL;
+
+	return has_directory(absolute) && (is_in_root || !has_directory(relative)) ? absolute
+										   : NULL;
+}
+
 static const char *existing_choose(const char *const paths[], size_t count, char **ret_path)
 {
 	const char *found = NULL;
@@ -61,6 +87,8 @@ static const char *existing_choose(const char *const paths[], size_t count, char
 		found = paths[i];
 		first = other;
 	}
+	if (found == NULL && count == READINGS_MAX)
+		found = new_choose(paths[1], paths[2]);
 	if (found == NULL)
 		return "no file of that name exists: change to the application's directory, or "
 		       "write sqlite:./RELATIVE or sqlite:/ABSOLUTE, which makes a new database";

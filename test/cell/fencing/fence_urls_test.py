@@ -94,6 +94,18 @@ def fenced(path):
 
 
 @case
+def sqlite_new():
+    """sqlite:///DIR/FILE creates a database if only the absolute reading has a directory"""
+    with tempfile.TemporaryDirectory() as room:
+        new = pathlib.Path(room, "new.db")
+        for here in room, "/":
+            assert "new database" in install(f"sqlite://{new}", cwd=here) and fenced(new)
+            new.unlink(missing_ok=True)
+        for url in f"sqlite:///{new.parent.name}.db", f"sqlite://{room}/absent/new.db":
+            assert "no file" in install(url, 64, cwd=room)
+
+
+@case
 def sqlite():
     """a URL with several readings goes to the one database that exists, and makes none"""
     with tempfile.TemporaryDirectory() as room:
