@@ -7,6 +7,7 @@
 
 #include "admin/cell_init.h"
 #include "base/address.h"
+#include "support/server_list.h"
 #include "base/check.h"
 #include "base/clock.h"
 
@@ -34,7 +35,7 @@ struct making {
 	struct cell_init init;
 };
 
-static int name_add(struct making *m, struct bytes name)
+static int address_add(struct making *m, struct bytes name)
 {
 	struct address a;
 	const char *trouble = name.size < WIRE_ADDRESS_MAX_BYTES ? address_parse(name, &a)
@@ -52,6 +53,15 @@ static int name_add(struct making *m, struct bytes name)
 	}
 	memcpy(m->names[m->count++], name.data, name.size);
 	return 0;
+}
+
+static int name_add(struct making *m, struct bytes name)
+{
+	char *address = server_with_port(name);
+	const int status = address_add(m, bytes_of_text(address));
+
+	free(address);
+	return status;
 }
 
 /* Reads the addresses. An argument may have several, as $CHUBBY_SERVERS does. */

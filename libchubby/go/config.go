@@ -47,11 +47,15 @@ type Config struct {
 }
 
 const (
-	maxServers = 16
-	devServers = "127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403,127.0.0.1:7404,127.0.0.1:7405"
+	maxServers  = 16
+	defaultPort = "7401"
+	devServers  = "127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403,127.0.0.1:7404,127.0.0.1:7405"
 )
 
 var cellName = regexp.MustCompile(`^[a-z0-9._-]{1,63}$`)
+
+// bareHost matches a server without a port. A bare number is a port that has lost its host.
+var bareHost = regexp.MustCompile(`^(\d*[A-Za-z._-][\w.-]*|\[.+\])$`)
 
 // A route says where one cell is.
 type route struct {
@@ -136,7 +140,11 @@ func parseServers(text string) ([]string, error) {
 	if len(servers) < 1 || len(servers) > maxServers {
 		return nil, fail(ErrConfig, "want 1 to %d servers, not %d", maxServers, len(servers))
 	}
-	for _, server := range servers {
+	for i, server := range servers {
+		if bareHost.MatchString(server) {
+			server += ":" + defaultPort
+			servers[i] = server
+		}
 		host, port, _ := net.SplitHostPort(server)
 		number, err := strconv.ParseUint(port, 10, 16)
 		if !strings.HasPrefix(server, "unix:/") && (host == "" || err != nil || number == 0) {

@@ -57,7 +57,8 @@ func TestRoutes(t *testing.T) {
 		{name: "a", table: "[a]\nsevers=x:1", want: "no setting severs", kind: ErrConfig},
 		{name: "a", table: "[a]\nid=12", want: "32 hexadecimal", kind: ErrConfig},
 		{name: "a", table: "[local]\nservers=x:1", want: `not "local"`, kind: ErrConfig},
-		{name: "local", env: "SERVERS=nowhere", want: "want host:port", kind: ErrConfig},
+		{name: "local", env: "SERVERS=a,[::1],10.0.0.1", want: " [a:7401 [::1]:7401 10.0.0.1:7401]   0"},
+		{name: "local", env: "SERVERS=a:7401,7402", want: "want host:port", kind: ErrConfig},
 		{name: "local", config: Config{Lease: time.Hour}, want: "1s to 60s", kind: ErrConfig},
 	} {
 		t.Run(c.want, func(t *testing.T) {

@@ -7,6 +7,7 @@
 #include "base/utf8.h"
 #include "support/error_report.h"
 
+#define DEFAULT_PORT "7401"
 /* The addresses at which `chubbyd dev` listens by default. */
 #define DEFAULT_SERVERS "127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403,127.0.0.1:7404,127.0.0.1:7405"
 
@@ -39,6 +40,32 @@ static struct bytes until_separator(const char *text)
 	return (struct bytes){(const uint8_t *)text, size};
 }
 
+/* A bare number is not a host, but a port that has lost its host, as in "lock1:7401,7402". */
+static bool is_bare_host(struct bytes text)
+{
+	bool is_number = true;
+
+	if (text.size > 2 && text.data[0] == '[')
+		return text.data[text.size - 1] == ']';
+	for (size_t i = 0; i < text.size; i++) {
+		const int c = text.data[i], letter = c | 0x20;
+
+		if (c >= '0' && c <= '9')
+			continue;
+		if ((letter < 'a' || letter > 'z') && c != '.' && c != '-' && c != '_')
+			return false;
+		is_number = false;
+	}
+	return !is_number;
+}
+
+char *server_with_port(struct bytes text)
+{
+	if (!is_bare_host(text))
+		return bytes_to_text(text);
+	return mem_format("%.*s:" DEFAULT_PORT, (int)text.size, (const char *)text.data);
+}
+
 /* NULL, or what is wrong with it. */
 static const char *address_trouble(struct bytes text)
 {
@@ -49,6 +76,8 @@ static const char *address_trouble(struct bytes text)
 		return NULL;
 	if (text.size >= 5 && memcmp(text.data, "unix:", 5) == 0)
 		return "want unix:/path, with at most 107 bytes in the path";
+	if (memchr(text.data, ':', text.size) == NULL)
+		return "this is not a host name";
 	trouble = address_parse(text, &a);
 
 	if (trouble == NULL && text.size >= WIRE_ADDRESS_MAX_BYTES)
@@ -80,13 +109,16 @@ enum error server_list_parse(const char *text, struct server_list *ret_list,
 		text = DEFAULT_SERVERS;
 	for (const char *at = skip_separators(text); *at != '\0'; at = skip_separators(at)) {
 		struct bytes address = until_separator(at);
-		const char *trouble = address_trouble(address);
+		char *server = server_with_port(address);
+		const char *trouble = address_trouble(bytes_of_text(server));
 
 		if (trouble == NULL && list.count == SERVER_LIST_MAX)
 			trouble = "there are too many";
-		if (trouble != NULL)
+		if (trouble != NULL) {
+			free(server);
 			return list_refuse(&list, ret_error, address, trouble);
-		list.addresses[list.count++] = bytes_to_text(address);
+		}
+		list.addresses[list.count++] = server;
 		at += address.size;
 	}
 	if (list.count == 0) {

@@ -21,5 +21,7 @@ struct server_list {
 MUST_USE enum error server_list_parse(const char *text, struct server_list *ret_list,
 				      struct chubby_error *ret_error);
 void server_list_release(struct server_list *list);
+/* Returns a copy of one address, with the port 7401 if it is only a host. The caller frees it. */
+char *server_with_port(struct bytes text);
 
 #endif

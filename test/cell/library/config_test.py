@@ -86,7 +86,7 @@ def refusals():
                                "lease=soon": ["lease = soon", "from 1s to 60s"],
                                "lease=61s": ["from 1s to 60s"],
                                "timeout=0": ["timeout = 0", "250ms"],
-                               "servers=lock1": ["lock1", "host:port"],
+                               "servers=lock1:": ["lock1", "host:port"],
                                "cell=a b": ["a b", "a-z"]}.items():
             said = connect(c, setting)
             for word in ["config: ", *words]:

@@ -106,6 +106,6 @@ def lists_of_servers():
         for text in (f"{one}\n{two}\n{three}\n", f"{one}\r\n{two}\r\n", f"\t{one}\t{two};{three};",
                      f"{one} , {two}", f" {one} "):
             c.chubby("ls", servers=text)
-        for text, says in (("::1:7401", "in brackets"), (f"{one} lock1", "the port is missing"),
+        for text, says in (("::1:7401", "in brackets"), (f"{one} 7402", "not a host name"),
                            ("\n", "is empty"), ("http://lock1:7401", "without blanks and slashes")):
             c.refuses(64, says, "ls", servers=text)

@@ -77,7 +77,7 @@ static void doubtful_tables_are_refused(void **state)
 		{"[a]\nid=" ID "\nid=" ID, "line 3: [a] has id twice"},
 		{"[a]\ntls=/a\ntls=none", "[a] has tls twice"},
 		{"[a]\ntls=~/a", "begins with /"},
-		{"[a]\nservers=a", "want host:port"},
+		{"[a]\nservers=a:", "want host:port"},
 		{"[a]\nservers=a:1\n[A]\nservers=b:1", "line 4: [a] is listed twice"},
 		{"[local]\nservers=a:1", "[local] cannot be listed"},
 		{"[/ls/a]\nservers=a:1", "no name of a cell"},

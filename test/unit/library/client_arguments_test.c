@@ -114,8 +114,8 @@ static void nowhere_to_go(void **state)
 	(void)state;
 	o.servers = "lock1:7401, unix:here";
 	REFUSES(chubby_connect(&o, &cell, &e), "want unix:/path");
-	o.servers = "unix:/nowhere,lock1";
-	REFUSES(chubby_connect_start(&o, &cell, &e), "the port is missing");
+	o.servers = "unix:/nowhere,7402";
+	REFUSES(chubby_connect_start(&o, &cell, &e), "not a host name");
 	o.servers = "127.0.0.1:1";
 	chubby_use_tls("/nowhere");
 	REFUSES(chubby_connect(&o, &cell, &e), "tls: /nowhere/tls.crt: No such file");
@@ -155,7 +155,8 @@ static void settings(void **state)
 		{"call", "-1", "want a time"},
 		{"grace", "8761h", "want a time"},
 		{"servers", "lock1:7401, [::1]:7402;unix:/run/x", NULL},
-		{"servers", "lock1", "the port is missing"},
+		{"servers", "lock1:7401,7402", "not a host name"},
+		{"servers", "lock1, 10.0.0.1, [::1]", NULL},
 		{"servers", ",", "empty"},
 		{"cell", "berlin", NULL},
 		{"cell", "Berlin", "no name of a cell"},
@@ -194,7 +195,7 @@ static void settings_count(void **state)
 	REFUSES(chubby_config_connect(config, NULL, NULL, NULL, &e), "ret_cell");
 	REFUSES(chubby_config_connect_start(NULL, NULL, NULL, NULL, &e), "ret_cell");
 	assert_int_equal(chubby_config_set(config, "servers", "127.0.0.1:1", &e), CHUBBY_OK);
-	REFUSES(chubby_config_set(config, "servers", "127.0.0.1", &e), "port");
+	REFUSES(chubby_config_set(config, "servers", "127.0.0.1:", &e), "port");
 	assert_int_equal(chubby_config_set(config, "tls", "/nowhere", &e), CHUBBY_OK);
 	REFUSES(chubby_config_connect(config, NULL, NULL, &cell, &e),
 		"tls: /nowhere/tls.crt: No such file");

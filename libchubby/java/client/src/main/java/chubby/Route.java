@@ -26,8 +26,11 @@ import javax.naming.directory.InitialDirContext;
  */
 record Route(boolean isListed, List<String> servers, String service, Path tls, ByteString id) {
     private static final int MAX_SERVERS = 16;
+    private static final int DEFAULT_PORT = 7401;
     private static final Pattern ADDRESS = Pattern.compile(
             "unix:/.{1,106}|(?:[\\w.-]{1,253}|\\[[\\p{XDigit}:.]+(?:%[\\w.-]+)?]):(\\d{1,5})");
+    /** A server without a port. A bare number is a port that has lost its host. */
+    private static final Pattern BARE_HOST = Pattern.compile("\\d*[A-Za-z._-][\\w.-]*|\\[.+]");
 
     static Route find(Settings settings, String name) {
         Route usual = new Route(false, settings.servers, null, tlsOf(settings.usualTls),
@@ -65,7 +68,7 @@ record Route(boolean isListed, List<String> servers, String service, Path tls, B
 
     static List<String> parseServers(String text) {
         List<String> servers = Arrays.stream(text.split("[,;\\s\\h]+"))
-                .filter(address -> !address.isEmpty()).distinct().toList();
+                .filter(address -> !address.isEmpty()).map(Route::withPort).distinct().toList();
         if (servers.isEmpty() || servers.size() > MAX_SERVERS
                 || !servers.stream().allMatch(Route::isAddress)) {
             throw new ChubbyException(ErrorCode.INVALID_ARGUMENT, "servers: \""
@@ -73,6 +76,10 @@ record Route(boolean isListed, List<String> servers, String service, Path tls, B
                     + "commas between them");
         }
         return servers;
+    }
+
+    private static String withPort(String server) {
+        return BARE_HOST.matcher(server).matches() ? server + ":" + DEFAULT_PORT : server;
     }
 
     private static boolean isAddress(String text) {

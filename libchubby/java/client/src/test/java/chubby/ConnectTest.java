@@ -74,7 +74,9 @@ class ConnectTest {
                 refused(ErrorCode.UNAVAILABLE, "check", () -> client.lock("/ls/local/job"));
             }
         }
-        for (String bad : List.of("", "host", "host:0", "host:65536", "http://a:1", "unix:x")) {
+        assertEquals(List.of("a:7401", "[::1]:7401", "10.0.0.1:7401", "b:1"),
+                Route.parseServers("a,[::1],10.0.0.1,b:1"));
+        for (String bad : List.of("", "7402", "host:0", "host:65536", "http://a:1", "unix:x")) {
             refused(ErrorCode.INVALID_ARGUMENT, "host:port", () -> builder().servers(bad));
         }
     }
