@@ -56,3 +56,5 @@ endif
 # Takes some minutes on all processors, so only `test/run --all` runs it.
 test('lint', find_program(meson.current_source_dir() / 'lint'),
   args: meson.project_build_root(), suite: 'lint', timeout: 2400)
+test('site', python, args: cell_run + files('site_test.py'), suite: 'lint', env: cell_env,
+  timeout: 600)

@@ -1,0 +1,105 @@
+# Run docs/site/build, not mkdocs: it stages the pages first.
+site_name: chubby
+site_description: Manual of chubby, a distributed lock service
+use_directory_urls: false
+theme:
+  name: material
+  custom_dir: theme
+  font: false
+  icon: {logo: material/lock}
+  features: [navigation.tabs, navigation.sections]
+  palette:
+    - media: "(prefers-color-scheme: light)"
+      scheme: default
+      primary: indigo
+      toggle: {icon: material/weather-night, name: Switch to dark mode}
+    - media: "(prefers-color-scheme: dark)"
+      scheme: slate
+      primary: indigo
+      toggle: {icon: material/weather-sunny, name: Switch to light mode}
+extra: {homepage: index.html}
+extra_css: [assets/chubby-site.css]
+hooks: [hooks.py]
+plugins:
+  - search: {separator: '[\s\-.,:/()=]+'}
+markdown_extensions:
+  - attr_list
+  - sane_lists
+  - pymdownx.highlight
+  - pymdownx.superfences: {preserve_tabs: true}
+  - toc: {permalink: true, toc_depth: 3}
+
+# Paths start at the repository root, and may be patterns. Pages below api/ are generated.
+nav:
+  - Start:
+      - Contents: docs/README.md
+      - Overview: README.md
+      - Tour: docs/tour.md
+      - Tutorial: docs/tutorial.md
+      - Installation: docs/install.md
+      - Consistency and guarantees: docs/semantics.md
+      - Glossary: docs/glossary.md
+      - Changelog: CHANGELOG.md
+  - Guides:
+      - docs/fencing.md
+      - docs/events.md
+      - docs/cache.md
+      - docs/history.md
+      - docs/deadlocks.md
+      - Recipes:
+          - Overview: docs/recipes.md
+          - docs/recipes/*.md
+      - Clients:
+          - Features by language: docs/clients.md
+          - Python: docs/python.md
+          - Go: libchubby/go/README.md
+          - Java: libchubby/java/README.md
+          - Node.js: docs/node.md
+          - Other languages: docs/any-language.md
+      - Migration:
+          - docs/migrating.md
+          - docs/zookeeper.md
+  - Operate:
+      - Overview: docs/operations.md
+      - docs/sizing.md
+      - docs/membership.md
+      - docs/backup.md
+      - docs/upgrades.md
+      - docs/metrics.md
+      - Kubernetes: deploy/helm/chubby/README.md
+      - Security:
+          - docs/security.md
+          - docs/access.md
+      - Failures:
+          - docs/damage.md
+          - docs/gray-failures.md
+          - docs/rollback.md
+  - Reference:
+      - Commands and settings:
+          - cli/*.1
+          - daemon/chubbyd.8
+          - daemon/*.8
+          - libchubby/man/*.5
+      - Client APIs:
+          - C API:
+              - libchubby/man/*.3
+          - Python API: api/python.md
+          - Python asyncio API: api/python-aio.md
+          - Go API: api/go.md
+          - Go test helpers: api/go-test.md
+          - Java API: api/java.md
+      - Protocol:
+          - Overview: proto/chubby/v1/README.md
+          - gRPC methods and messages: api/protocol.md
+  - Internals:
+      - docs/design.md
+      - docs/decisions.md
+      - docs/benchmarks.md
+      - Development:
+          - CONTRIBUTING.md
+          - docs/debugging.md
+          - docs/releasing.md
+          - .github/SECURITY.md
+      - Tests:
+          - docs/testing.md
+          - test/**/*.md
