@@ -20,6 +20,11 @@ PACKAGES_BASIC=(
 	"${PACKAGES_QUICK[@]}" python3-grpcio python3-protobuf protobuf-compiler-grpc
 	abigail-tools valgrind jq openssl git
 )
+# What docs/site/build needs. It also uses go and javadoc if they are installed.
+PACKAGES_SITE=(
+	mkdocs mkdocs-material mandoc protobuf-compiler
+	python3-astroid python3-lxml python3-protobuf python3-pymdownx
+)
 # What `test/run --all` needs besides. libinih-dev is for an earlier release, which the test of
 # upgrades builds.
 # shellcheck disable=SC2034
@@ -29,7 +34,7 @@ PACKAGES_TEST=(
 	libinih-dev debootstrap python3-venv nodejs
 	clang musl-tools umoci skopeo "${PACKAGES_IMAGE[@]}"
 	python3-gevent python3-eventlet python3-celery uwsgi-core uwsgi-plugin-python3
-	maven
+	"${PACKAGES_SITE[@]}" maven
 )
 # Other builds of Node.js than Debian's have npm inside, and conflict with Debian's package of it.
 command -v npm >/dev/null || PACKAGES_TEST+=(npm)
@@ -63,7 +68,7 @@ PACKAGES_CLICKHOUSE=()
 PACKAGES_KUBERNETES=(etcd-server busybox python3-yaml python3-cryptography)
 # What deploy/package needs beside.
 # shellcheck disable=SC2034
-PACKAGES_PACKAGE=(debhelper dh-python fakeroot git lintian)
+PACKAGES_PACKAGE=(debhelper dh-python fakeroot git lintian "${PACKAGES_SITE[@]}")
 # What test/fuzz/run needs beside: clang with libFuzzer and the sanitizers.
 # shellcheck disable=SC2034
 PACKAGES_FUZZ=(clang libclang-rt-dev)

@@ -126,7 +126,7 @@ def prepare(at):
     run(*chroot, "apt-get update && apt-get install -y --no-install-recommends "
         "/root/packages/*.deb", env=env)
     # The libraries of others stay, as on a machine that has them for other programs.
-    names = "chubbyd chubby libchubby0 libchubby-dev python3-chubby"
+    names = "chubbyd chubby libchubby0 libchubby-dev python3-chubby chubby-doc"
     run(*chroot, f"apt-get purge -y {names} && apt-get clean && rm -rf /var/lib/chubby", env=env)
     for machine in MACHINES:
         run("cp", "-al", f"{at}/{DESK}", f"{at}/{machine}")
@@ -430,6 +430,8 @@ def contents():
                         "/lib/systemd/system/chubbyd.service", "/usr/lib/sysusers.d/chubbyd.conf",
                         "/etc/chubby/chubbyd.conf", "/etc/chubby/chubby-gateway.conf",
                         "/lib/systemd/system/chubby-gateway.service"],
+            "chubby-doc": ["/usr/share/doc/chubby-doc/html/index.html",
+                           "/usr/share/doc/chubby-doc/html/search/search_index.json"],
             "python3-chubby": ["/usr/lib/python3/dist-packages/chubby/py.typed"],
             "libchubby-dev": ["/usr/include/chubby.h", "/usr/share/man/man3/chubby_lock.3.gz",
                               "/usr/share/chubby/proto/chubby/v1/chubby.proto",
