@@ -24,7 +24,7 @@ import (
 // waits. The default is HOST-PID-RANDOM.
 func WorkerName(name string) Option { return func(o *options) { o.name = name } }
 
-// A worker follows the rules in the section Shards of docs/recipes.md.
+// A worker follows the rules in the section Shards of docs/recipes/node-layouts.md.
 type worker struct {
 	client     *Client
 	path       string

@@ -1,6 +1,6 @@
 /*
  * The two computations on which all users of a group of shards agree: the shard of a key, and the
- * member that should work on each shard. docs/recipes.md defines them, and
+ * member that should work on each shard. chubby_shard_of(3) defines them, and
  * test/unit/library/shard_vectors.txt has results for every language.
  *
  * The hashes of a member are kept while it stays, so a join costs one hash for each shard.

@@ -1,5 +1,5 @@
 /*
- * shards: a worker in a group that divides N locks. docs/recipes.md has the nodes and the rules.
+ * shards: a worker in a group that divides N locks. docs/recipes/node-layouts.md has the rules.
  *
  *   shards.c       the application's object, and the loop that follows the members
  *   shards_join.c  the steps into the group

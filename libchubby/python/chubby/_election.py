@@ -1,4 +1,4 @@
-"""Elections, with the nodes that docs/recipes.md describes."""
+"""Elections, with the nodes that docs/recipes/node-layouts.md describes."""
 from __future__ import annotations
 
 import contextlib

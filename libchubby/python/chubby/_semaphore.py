@@ -1,4 +1,4 @@
-"""Semaphores, with the nodes and the steps that docs/recipes.md describes."""
+"""Semaphores, with the nodes and the steps that docs/recipes/node-layouts.md describes."""
 from __future__ import annotations
 
 import contextlib

@@ -1,4 +1,4 @@
-"""Computes shard_vectors.txt with hashlib, from the rules of docs/recipes.md and without libchubby.
+"""Computes shard_vectors.txt with hashlib, from chubby_shard_of(3) and without libchubby.
 
 usage: shard_vectors.py >shard_vectors.txt
 """
