@@ -147,6 +147,7 @@ cell_tests = [
   ['paused_job',       'cell',    200, 'holder examples'],
   ['peers',            'cell',    180, 'holder'],
   ['pki',              'cell',    120, ''],
+  ['recipe_pages',     'cell',    240, ''],
   ['recipes',          'cell',    600, 'recipes'],
   ['recreated_cell',   'cell',    240, ''],
   ['refusal',          'cell',    240, 'clock_shim worker'],
