@@ -192,6 +192,7 @@ cell_tests = [
   ['ports',            'builds',  900, ''],
   ['subproject',       'builds',  300, ''],
 
+  ['descriptions',     'unit',    120, '', '--list'],
   ['storm_check',      'unit',    120, ''],
 
   ['bounded-long',     'nightly', 2000, 'come_and_go', 'bounded --seconds 1800'],
