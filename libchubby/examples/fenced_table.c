@@ -4,18 +4,17 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "sqlite_fence.h"
+
+/* Earlier versions of this example kept their tokens in a table `fences`. This copies the tokens,
+ * and sends programs that still use that table through the installed fence. */
+static const char migration[] =
+	"INSERT INTO chubby_fences SELECT lock, token FROM fences WHERE true"
+	"  ON CONFLICT DO UPDATE SET token = max(token, excluded.token);"
+	"CREATE TRIGGER IF NOT EXISTS fences_forward BEFORE INSERT ON fences"
+	"  BEGIN INSERT INTO chubby_fence VALUES(NEW.lock, NEW.token); END;";
+
 static const char schema[] =
-	/* One row for each lock. If the token were in a column of the data, deleting a row would
-	 * delete the largest token as well. */
-	"CREATE TABLE IF NOT EXISTS fences("
-	"  lock TEXT PRIMARY KEY, token INTEGER NOT NULL) STRICT, WITHOUT ROWID;"
-	"CREATE VIEW IF NOT EXISTS fence(lock, token) AS SELECT lock, token FROM fences;"
-	"CREATE TRIGGER IF NOT EXISTS fence_insert INSTEAD OF INSERT ON fence BEGIN"
-	"  SELECT RAISE(ABORT, 'stale fencing token')"
-	"    WHERE NEW.token < (SELECT token FROM fences WHERE lock = NEW.lock);"
-	"  INSERT INTO fences VALUES(NEW.lock, NEW.token)"
-	"    ON CONFLICT DO UPDATE SET token = excluded.token WHERE token < excluded.token;"
-	"END;"
 	"CREATE TABLE IF NOT EXISTS result("
 	"  name TEXT PRIMARY KEY, value TEXT NOT NULL, token INTEGER NOT NULL) STRICT;"
 	/* All accepted writes, in order, so that a test can look for stale ones. */
@@ -27,17 +26,49 @@ static const char schema[] =
 	"BEGIN INSERT INTO history(name, value, token) "
 	"VALUES(NEW.name, NEW.value, NEW.token); END;";
 
-static const char fence_sql[] = "INSERT INTO fence VALUES(?1, ?2)";
+static const char fence_sql[] = "INSERT INTO chubby_fence VALUES(?1, ?2)";
 static const char write_sql[] =
 	"INSERT INTO result(name, token, value) VALUES(?1, ?2, ?3) "
 	"ON CONFLICT(name) DO UPDATE SET value = ?3, token = iif(?2 = 0, token, ?2)";
+
+static bool execute(sqlite3 *db, const char *sql)
+{
+	return sqlite3_exec(db, sql, NULL, NULL, NULL) == SQLITE_OK;
+}
+
+/* Installs the fence if it is missing. After a failure, closing the database rolls back. */
+static bool install_fence(sqlite3 *db)
+{
+	static const char query[] =
+		"SELECT sum(name = 'chubby_fence'),"
+		"  sum(name = 'fences') > sum(name = 'fences_forward') FROM sqlite_schema";
+	bool is_installed = false, must_migrate = false;
+	sqlite3_stmt *s;
+
+	if (sqlite3_prepare_v2(db, query, -1, &s, NULL) != SQLITE_OK)
+		return false;
+	if (sqlite3_step(s) == SQLITE_ROW) {
+		is_installed = sqlite3_column_int(s, 0) != 0;
+		must_migrate = sqlite3_column_int(s, 1) != 0;
+	}
+	if (sqlite3_finalize(s) != SQLITE_OK)
+		return false;
+	if (is_installed && !must_migrate)
+		return true;
+	if (!execute(db, "BEGIN IMMEDIATE") || !execute(db, sqlite_fence))
+		return false;
+	/* Running the script again gives the copied tokens to the aliases of their locks. */
+	if (must_migrate && (!execute(db, migration) || !execute(db, sqlite_fence)))
+		return false;
+	return execute(db, "COMMIT");
+}
 
 struct sqlite3 *fenced_open(const char *file)
 {
 	sqlite3 *db = NULL;
 
 	if (sqlite3_open(file, &db) != SQLITE_OK || sqlite3_busy_timeout(db, 5000) != SQLITE_OK ||
-	    sqlite3_exec(db, schema, NULL, NULL, NULL) != SQLITE_OK) {
+	    !install_fence(db) || !execute(db, schema)) {
 		fprintf(stderr, "%s: %s\n", file, sqlite3_errmsg(db));
 		sqlite3_close(db);
 		return NULL;

@@ -26,8 +26,8 @@ struct fence {
 	uint64_t token;
 };
 
-/* Opens the file, and makes the tables if they are missing; NULL on failure. The caller closes
- * it with sqlite3_close(). */
+/* Opens the file, and creates the tables and the fence of `chubby fence install` if they are
+ * missing; NULL on failure. The caller closes it with sqlite3_close(). */
 struct sqlite3 *fenced_open(const char *file);
 
 /* Gives the storage the token. Do this first under the lock, before you read anything. */

@@ -1,0 +1,52 @@
+/* The script that `chubby fence install` runs in SQLite. deploy/fencing/sqlite.sql explains it.
+ * This copy lets the examples compile outside the repository; a test keeps the two identical. */
+#ifndef SQLITE_FENCE_H
+#define SQLITE_FENCE_H
+
+static const char sqlite_fence[] =
+	"CREATE TABLE IF NOT EXISTS chubby_fences (lock TEXT PRIMARY KEY, token INTEGER NOT\n"
+	"        NULL)\n"
+	"    STRICT, WITHOUT ROWID;\n"
+	"CREATE TABLE IF NOT EXISTS chubby_aliases (alias TEXT PRIMARY KEY, lock TEXT NOT NULL\n"
+	"        UNIQUE)\n"
+	"    STRICT, WITHOUT ROWID;\n"
+	"CREATE TRIGGER IF NOT EXISTS chubby_fences_delete AFTER DELETE ON chubby_fences BEGIN\n"
+	"    DELETE FROM chubby_aliases WHERE alias = OLD.lock;\n"
+	"END;\n"
+	"INSERT INTO chubby_aliases\n"
+	"    SELECT '/ls/local' || substr(lock, 4 + instr(substr(lock, 5) || '/', '/')),\n"
+	"        min(lock)\n"
+	"    FROM chubby_fences WHERE lock GLOB '/ls/[^/]*' AND lock || '/' NOT GLOB\n"
+	"        '/ls/local/*'\n"
+	"    GROUP BY 1 HAVING count(*) = 1\n"
+	"    ON CONFLICT DO NOTHING;\n"
+	"INSERT INTO chubby_fences\n"
+	"    SELECT a.lock, token FROM chubby_aliases a JOIN chubby_fences f ON f.lock =\n"
+	"        a.alias UNION ALL\n"
+	"    SELECT a.alias, token FROM chubby_aliases a JOIN chubby_fences f ON f.lock =\n"
+	"        a.lock WHERE true\n"
+	"    ON CONFLICT DO UPDATE SET token = excluded.token WHERE token < excluded.token;\n"
+	"DROP VIEW IF EXISTS chubby_fence;\n"
+	"CREATE VIEW chubby_fence (lock, token) AS SELECT lock, token FROM chubby_fences;\n"
+	"CREATE TRIGGER chubby_fence_insert INSTEAD OF INSERT ON chubby_fence\n"
+	"WHEN NOT EXISTS (SELECT 1 FROM chubby_fences WHERE lock = NEW.lock AND token =\n"
+	"        NEW.token) BEGIN\n"
+	"    SELECT RAISE(ABORT, 'the fence needs a lock and a token')\n"
+	"    WHERE NEW.lock IS NULL OR NEW.token IS NULL;\n"
+	"    INSERT INTO chubby_aliases\n"
+	"    SELECT '/ls/local' || substr(NEW.lock, 4 + instr(substr(NEW.lock, 5) || '/',\n"
+	"        '/')), NEW.lock\n"
+	"    WHERE NEW.lock GLOB '/ls/[^/]*' AND NEW.lock || '/' NOT GLOB '/ls/local/*'\n"
+	"    ON CONFLICT DO NOTHING;\n"
+	"    SELECT RAISE(ABORT, 'the fencing token is too old') FROM chubby_fences\n"
+	"    WHERE token > NEW.token\n"
+	"        AND lock IN (NEW.lock, (SELECT alias FROM chubby_aliases WHERE lock =\n"
+	"        NEW.lock));\n"
+	"    INSERT INTO chubby_fences\n"
+	"    SELECT NEW.lock, NEW.token UNION ALL\n"
+	"    SELECT lock, NEW.token FROM chubby_aliases WHERE alias = NEW.lock UNION ALL\n"
+	"    SELECT alias, NEW.token FROM chubby_aliases WHERE lock = NEW.lock\n"
+	"    ON CONFLICT DO UPDATE SET token = excluded.token WHERE token < excluded.token;\n"
+	"END;\n";
+
+#endif
