@@ -8,7 +8,7 @@ import sys
 import tempfile
 
 from lib import cell as cells
-from lib import go
+from lib import go, tutorial
 from lib.cases import case, long_case
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -114,6 +114,13 @@ def databases():
         write_leader(directory)
         go.run("go", "build", "-o", directory, f"{directory}/main.go", cwd=f"{HERE}/user")
         assert_leads(f"{directory}/main", pg)
+
+
+@case
+def paused_leader():
+    """the fence rejects the write of the paused leader in docs/tutorial.md"""
+    go.driver()
+    tutorial.follow("Go", GOWORK="off", GOFLAGS="-race -buildvcs=false")
 
 
 @case

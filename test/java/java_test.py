@@ -10,7 +10,7 @@ import subprocess
 import sys
 import tempfile
 
-from lib import cases, java, ports
+from lib import cases, java, ports, tutorial
 from lib import cell as cells
 from lib.cases import case, long_case
 
@@ -148,6 +148,15 @@ def leader():
             "who", "--json", "/ls/local/invoices").stdout.count("my-host:8080") == 2, START_S)
         numbers, tokens = zip(*db.run("SELECT number, token FROM invoices ORDER BY number"))
         assert numbers == tuple(range(1, len(numbers) + 1)) and list(tokens) == sorted(tokens)
+
+
+@case
+def paused_leader():
+    """the fence rejects the write of the paused leader in docs/tutorial.md"""
+    jars = java.class_path()[1:]
+    with java.alone() if cases.LONG else contextlib.nullcontext():
+        tutorial.follow("Java", None if cases.LONG else jars, CHUBBY_TIMEOUT=str(START_S),
+                        JAVA_TOOL_OPTIONS=" ".join(java.FLAGS))
 
 
 @long_case
