@@ -137,6 +137,7 @@ cell_tests = [
   ['lock',             'cell',    300, ''],
   ['log',              'cell',    180, ''],
   ['man',              'cell',    180, ''],
+  ['server_commands',  'cell',    120, ''],
   ['members',          'cell',    600, 'storm holder examples'],
   ['mixed',            'cell',    300, 'storm'],
   ['monitoring',       'cell',    120, ''],

@@ -97,3 +97,20 @@ def readme():
 def tour():
     """the commands of the tour succeed, and print what it shows"""
     follow("docs/tour.md", 30)
+
+
+@case
+def guarantees():
+    """the example of the consistency model prints what the page shows"""
+    follow("docs/semantics.md", 3)
+
+
+@case
+def killed_command():
+    """as the tour says, there is no lock-delay if only the command is killed"""
+    with cells.Cell(1) as c:
+        killed = subprocess.run([cells.CHUBBY, "lock", "--lock-delay", "60", "/ls/local/job", "--",
+                                 "sh", "-c", "kill -9 $$"], env=c.env, timeout=cases.HANG_S,
+                                check=False)
+        assert killed.returncode == -9, killed
+        assert c.chubby("lock", "--try", "/ls/local/job", "--", "echo", "free").stdout == "free\n"

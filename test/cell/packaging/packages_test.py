@@ -220,9 +220,9 @@ def steps():
     """The commands of the page, from the packages to the first lock."""
     with open(f"{TOP}/docs/install.md", encoding="utf-8") as f:
         text = f.read()
-    section = re.search(r"(?ms)^## Three machines that serve\n(.*?)^##", text).group(1)
-    return [re.sub(r"(?m)^   ", "", block)
-            for block in re.findall(r"(?ms)^   ```sh\n(.*?)^   ```", section)]
+    section = re.search(r"(?ms)^## Set up a three-replica cell\n(.*?)^##", text).group(1)
+    return [re.sub(r"(?m)^    ", "", block)
+            for block in re.findall(r"(?ms)^    ```sh\n(.*?)^    ```", section)]
 
 
 def newer(world):

@@ -101,7 +101,7 @@ class Desk:
 def page():
     """the page's commands make an encrypted cell; a lock is held while all secrets change"""
     commands = blocks("security.md")
-    _, make, _, first = blocks("install.md")["Three machines that serve"]
+    _, make, _, first = blocks("install.md")["Set up a three-replica cell"]
     start, client = commands["An encrypted cell"]
     with Desk() as d:
         d.run(make)
