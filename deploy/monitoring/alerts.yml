@@ -15,7 +15,7 @@ groups:
         annotations:
           summary: "Cell {{ $labels.cell }} has no master: nobody gets a lock, and sessions cannot be renewed."
           action: "Start the replicas that are down. The cell works again when a majority runs."
-          runbook: docs/operations.md#chubbynomaster
+          runbook: docs/alerts.md#chubbynomaster
 
       - alert: ChubbyNotCommitting
         # The window bridges the moments in which a new master commits before it stalls too. A replica
@@ -30,7 +30,7 @@ groups:
             Likely cause: {{ . | first | label "cause" }}
             {{- if ne (. | first | label "suspect") "0" }} at replica {{ . | first | label "suspect" }}{{ end }}.{{ end }}
           action: "Run `chubby doctor`, and check the disk or the link that it names."
-          runbook: docs/operations.md#chubbynotcommitting
+          runbook: docs/alerts.md#chubbynotcommitting
 
       - alert: ChubbyNoRedundancy
         expr: >-
@@ -41,7 +41,7 @@ groups:
         annotations:
           summary: "Cell {{ $labels.cell }} works, but stops if one more replica fails."
           action: "Bring back the replicas that `chubby status` shows as missing, before you restart anything else."
-          runbook: docs/operations.md#chubbynoredundancy
+          runbook: docs/alerts.md#chubbynoredundancy
 
       - alert: ChubbyReplicaDown
         expr: up{job="chubby"} == 0
@@ -50,7 +50,7 @@ groups:
         annotations:
           summary: "Replica {{ $labels.instance }} of cell {{ $labels.cell }} does not answer."
           action: "Start its machine and `chubbyd`. If the machine is lost, replace it."
-          runbook: docs/operations.md#chubbyreplicadown
+          runbook: docs/alerts.md#chubbyreplicadown
 
       - alert: ChubbyReplicaAiling
         expr: chubby_healthy == 0
@@ -59,7 +59,7 @@ groups:
         annotations:
           summary: "Replica {{ $labels.instance }} of cell {{ $labels.cell }} runs, but takes no part."
           action: "Read the reason in `chubby status`, and do what it says."
-          runbook: docs/operations.md#chubbyreplicaailing
+          runbook: docs/alerts.md#chubbyreplicaailing
 
       - alert: ChubbyReplicaNotReady
         # Only for a voter of a cell in which another replica is ready.
@@ -72,7 +72,7 @@ groups:
         annotations:
           summary: "Replica {{ $labels.instance }} of cell {{ $labels.cell }} is partitioned or behind, or its disk hangs."
           action: "Read the reason at /readyz of that replica, and run `chubby doctor`."
-          runbook: docs/operations.md#chubbyreplicanotready
+          runbook: docs/alerts.md#chubbyreplicanotready
 
       - alert: ChubbyReplicaBehind
         expr: >-
@@ -83,7 +83,7 @@ groups:
         annotations:
           summary: "Replica {{ $labels.peer }} of cell {{ $labels.cell }} does not catch up with the others."
           action: "Compare its disk and its network with those of the others. Until it catches up, another failure can make the cell slow."
-          runbook: docs/operations.md#chubbyreplicabehind
+          runbook: docs/alerts.md#chubbyreplicabehind
 
       - alert: ChubbyMasterChanges
         expr: max by (cell) (increase(chubby_elections_total[15m])) > 3
@@ -91,7 +91,7 @@ groups:
         annotations:
           summary: "Cell {{ $labels.cell }} has had several new masters within 15 minutes."
           action: "Look for a slow disk, a full processor or a bad network at the replicas that lose the mastership."
-          runbook: docs/operations.md#chubbymasterchanges
+          runbook: docs/alerts.md#chubbymasterchanges
 
       - alert: ChubbyBusyMachine
         expr: max_over_time(chubby_loop_longest_seconds[5m]) > chubby_lease_seconds / 4
@@ -100,7 +100,7 @@ groups:
         annotations:
           summary: "Replica {{ $labels.instance }} hears the others up to {{ $value | humanizeDuration }} late. A master that is later than its lease is replaced."
           action: "Move other programs away from that machine, or set a longer `lease-ms` on all replicas."
-          runbook: docs/operations.md#chubbybusymachine
+          runbook: docs/alerts.md#chubbybusymachine
 
       - alert: ChubbySlowDisk
         expr: histogram_quantile(0.9, rate(chubby_log_sync_seconds_bucket[5m])) > 0.1
@@ -109,7 +109,7 @@ groups:
         annotations:
           summary: "Writes of replica {{ $labels.instance }} take {{ $value | humanizeDuration }} until they are durable."
           action: "Find out what else uses this disk, and move it elsewhere, or give the replica a faster one."
-          runbook: docs/operations.md#chubbyslowdisk
+          runbook: docs/alerts.md#chubbyslowdisk
 
       - alert: ChubbyDiskFull
         expr: chubby_disk_free_bytes < 1e9 or chubby_disk_free_bytes / chubby_disk_size_bytes < 0.05
@@ -118,7 +118,7 @@ groups:
         annotations:
           summary: "Replica {{ $labels.instance }} has {{ $value | humanize }} left on its disk (bytes, or the share)."
           action: "Free some room on the file system of its data directory, but delete nothing in that directory."
-          runbook: docs/operations.md#chubbydiskfull
+          runbook: docs/alerts.md#chubbydiskfull
 
       - alert: ChubbyDamagedFiles
         expr: chubby_damage_set_aside > 0 or chubby_log_damaged > 0
@@ -126,7 +126,7 @@ groups:
         annotations:
           summary: "Replica {{ $labels.instance }} found damaged files on its disk."
           action: "Test the disk, and replace the machine while the other replicas are well."
-          runbook: docs/operations.md#chubbydamagedfiles
+          runbook: docs/alerts.md#chubbydamagedfiles
 
       - alert: ChubbyStatesDiffer
         expr: chubby_states_differ > 0
@@ -135,7 +135,7 @@ groups:
         annotations:
           summary: "The state of replica {{ $labels.instance }} differs from that of another one, and no majority has the same state."
           action: "Start the replicas that are down. When a majority has the same state, the others correct theirs."
-          runbook: docs/operations.md#chubbystatesdiffer
+          runbook: docs/alerts.md#chubbystatesdiffer
 
       - alert: ChubbyClockWrong
         expr: abs(chubby_wall_clock_seconds - timestamp(chubby_wall_clock_seconds)) > 10
@@ -144,7 +144,7 @@ groups:
         annotations:
           summary: "The time of day on {{ $labels.instance }} is wrong by {{ $value | humanizeDuration }}."
           action: "Set up NTP on that machine: locks are safe, but times in lists, logs and certificates are not."
-          runbook: docs/operations.md#chubbyclockwrong
+          runbook: docs/alerts.md#chubbyclockwrong
 
       - alert: ChubbyClockRunsAway
         expr: abs(chubby_clock_rate_ppm) > 10000
@@ -153,7 +153,7 @@ groups:
         annotations:
           summary: "Two clocks of {{ $labels.instance }} differ in speed by {{ $value }} parts in a million."
           action: "Stop this replica, because leases may not be safe; unless NTP is correcting the clock after a long pause."
-          runbook: docs/operations.md#chubbyclockrunsaway
+          runbook: docs/alerts.md#chubbyclockrunsaway
 
       - alert: ChubbyCertificateEnds
         expr: >-
@@ -164,7 +164,7 @@ groups:
         annotations:
           summary: "The certificate of {{ $labels.instance }} for {{ $labels.port }} expires in {{ $value | humanizeDuration }}."
           action: "Replace it by a new one. No restart is needed."
-          runbook: docs/operations.md#chubbycertificateends
+          runbook: docs/alerts.md#chubbycertificateends
 
       - alert: ChubbyBackupFails
         # With `backup-every` above a day, make the two days two of those intervals.
@@ -176,7 +176,7 @@ groups:
         annotations:
           summary: "Replica {{ $labels.instance }} makes no backups."
           action: "Read the reason in its log, and remove it. Make a backup by hand with `chubby backup`."
-          runbook: docs/operations.md#chubbybackupfails
+          runbook: docs/alerts.md#chubbybackupfails
 
       - alert: ChubbyLocksLost
         expr: max by (cell) (increase(chubby_locks_lost_total[10m])) > 5
@@ -184,7 +184,7 @@ groups:
         annotations:
           summary: "Clients of cell {{ $labels.cell }} lost about {{ $value | humanize }} locks within 10 minutes."
           action: "See on a status page whose sessions expired, and find out why these clients were silent."
-          runbook: docs/operations.md#chubbylockslost
+          runbook: docs/alerts.md#chubbylockslost
 
       - alert: ChubbyClientsLimited
         expr: sum by (cell) (increase(chubby_refusals_total{reason="RESOURCE_EXHAUSTED"}[10m])) > 10
@@ -192,7 +192,7 @@ groups:
         annotations:
           summary: "Cell {{ $labels.cell }} refuses clients that want more than they may have."
           action: "Find the client with the most sessions in `chubby sessions`, and correct or stop it."
-          runbook: docs/operations.md#chubbyclientslimited
+          runbook: docs/alerts.md#chubbyclientslimited
 
       - alert: ChubbyFewDescriptors
         expr: chubby_open_files / chubby_open_files_limit > 0.8
@@ -201,7 +201,7 @@ groups:
         annotations:
           summary: "Replica {{ $labels.instance }} has used {{ $value | humanizePercentage }} of its file descriptors."
           action: "Raise LimitNOFILE in the service, and restart this replica."
-          runbook: docs/operations.md#chubbyfewdescriptors
+          runbook: docs/alerts.md#chubbyfewdescriptors
 
       - alert: ChubbyNoGateway
         # Without a master no gateway is ready, and ChubbyNoMaster says why.
@@ -214,7 +214,7 @@ groups:
         annotations:
           summary: "No gateway of cell {{ $labels.cell }} serves: ZooKeeper's clients lose their sessions."
           action: "Start the gateways. One that runs says in its log why it is not ready."
-          runbook: docs/operations.md#chubbynogateway
+          runbook: docs/alerts.md#chubbynogateway
 
       - alert: ChubbyGatewayDown
         expr: up{job="chubby-gateway"} == 0 or chubby_gateway_ready == 0
@@ -223,7 +223,7 @@ groups:
         annotations:
           summary: "Gateway {{ $labels.instance }} of cell {{ $labels.cell }} does not serve."
           action: "Start it. If it runs, its log says why it is not ready."
-          runbook: docs/operations.md#chubbygatewaydown
+          runbook: docs/alerts.md#chubbygatewaydown
 
       - alert: ChubbyGatewayFull
         expr: increase(chubby_gateway_refused_connections_total{reason!="tls"}[10m]) > 0
@@ -231,4 +231,4 @@ groups:
         annotations:
           summary: "Gateway {{ $labels.instance }} refuses connections, for the reason {{ $labels.reason }}."
           action: "Find a program that leaks connections, raise the limit, or add a gateway."
-          runbook: docs/operations.md#chubbygatewayfull
+          runbook: docs/alerts.md#chubbygatewayfull

@@ -71,7 +71,7 @@ tests:
             exp_annotations:
               summary: "Cell c is not committing. Likely cause: disk_hung at replica 2."
               action: "Run `chubby doctor`, and check the disk or the link that it names."
-              runbook: docs/operations.md#chubbynotcommitting
+              runbook: docs/alerts.md#chubbynotcommitting
   - name: one master after the other stalls
     interval: 30s
     input_series:

@@ -22,7 +22,7 @@ def alerts():
     """The rules' name, the manual's part about each, and what it says to do."""
     text = read("deploy", "monitoring", "alerts.yml")
     return [(re.search(r"alert: (\w+)", part).group(1),
-             re.findall(r"runbook: docs/operations\.md#(\S+)", part),
+             re.findall(r"runbook: docs/alerts\.md#(\S+)", part),
              re.findall(r'action: "(.+)"', part)) for part in text.split("\n      - ")[1:]]
 
 
@@ -42,11 +42,23 @@ def rules():
 @case
 def manual():
     """each alert says what to do, and has a part of the manual"""
-    titles = {t.lower() for t in re.findall(r"(?m)^#+ (Chubby\w+)$", read("docs", "operations.md"))}
+    titles = {t.lower() for t in re.findall(r"(?m)^#+ (Chubby\w+)$", read("docs", "alerts.md"))}
     for name, runbook, action in alerts():
         assert runbook == [name.lower()] and action, name
-        assert name.lower() in titles, f"docs/operations.md has nothing about {name}"
+        assert name.lower() in titles, f"docs/alerts.md has nothing about {name}"
     assert len(titles) == len(alerts()), titles
+
+
+@case
+def cited_sections():
+    """docs/operations.md leads on from what messages and the alerts of older releases cite"""
+    page = read("docs", "operations.md")
+    for name, _, _ in alerts():
+        assert f'<a id="{name.lower()}"></a>[{name}](alerts.md#{name.lower()})' in page, name
+    for title in ("When the majority is gone for ever", "Too many disks are lost", "Diverged logs",
+                  "Replicas far apart", "An old disk is back"):
+        assert f'("{title}") | [' in page, title
+    assert "\n### The status page\n" in page
 
 
 @case

@@ -1,5 +1,5 @@
 """The Debian packages, in clean roots: docs/install.md as it stands, from `apt-get install` to a
-cell of three machines that serves; three bad nights, mended by the commands of docs/operations.md;
+cell of three machines that serves; three bad nights, mended by the commands of docs/alerts.md;
 an upgrade of all three under busy clients; and the removal.
 
 The roots are Debian's minimal system, made by debootstrap. Each is a machine in a network that this
@@ -273,9 +273,9 @@ def page():
 
 def runbook(alert):
     """What the manual says to type."""
-    with open(f"{TOP}/docs/operations.md", encoding="utf-8") as f:
+    with open(f"{TOP}/docs/alerts.md", encoding="utf-8") as f:
         section = re.search(rf"(?ms)^### {alert}\n(.*?)^##", f.read()).group(1)
-    return re.search(r"(?ms)^\*\*Type\*\* (.*?)\n\n", section).group(1)
+    return re.search(r"(?ms)^\*\*Run\*\* (.*?)\n\n", section).group(1)
 
 
 def replicas():

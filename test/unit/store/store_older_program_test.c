@@ -1,6 +1,6 @@
 /*
  * A replica gets the new program, goes back to the one before, and gets the new one again, which
- * docs/operations.md allows. The older program saves a state before the log says that its last slot
+ * docs/upgrades.md allows. The older program saves a state before the log says that its last slot
  * is chosen: that is no proof that log.db lost a write.
  */
 #include "store_fixture.h"
