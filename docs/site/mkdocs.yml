@@ -65,6 +65,7 @@ nav:
       - docs/membership.md
       - docs/backup.md
       - docs/upgrades.md
+      - docs/alerts.md
       - docs/metrics.md
       - Kubernetes: deploy/helm/chubby/README.md
       - Security:
