@@ -87,5 +87,6 @@ def build(root: Path, work: Path, out: Path, require_all: bool) -> list[str]:
     config["theme"].static_templates.clear()  # 404.html and the sitemap need a public address
     mkdocs.commands.build.build(config)
     shutil.rmtree(out / "assets/javascripts/lunr", ignore_errors=True)  # other languages
+    (out / "sitemap.xml").unlink(missing_ok=True)  # the unused template
     complete_search(site, out)
     return [*site.errors, *checks.navigation(site, listed), *checks.links(site, out)]

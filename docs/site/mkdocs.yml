@@ -48,7 +48,13 @@ nav:
       - docs/deadlocks.md
       - Recipes:
           - Overview: docs/recipes.md
-          - docs/recipes/*.md
+          - docs/recipes/leader-election.md
+          - docs/recipes/semaphore.md
+          - docs/recipes/queue.md
+          - docs/recipes/barrier.md
+          - docs/recipes/shards.md
+          - docs/recipes/configuration.md
+          - docs/recipes/node-layouts.md
       - Clients:
           - Features by language: docs/clients.md
           - Python: docs/python.md
