@@ -93,8 +93,11 @@ void print_overview(FILE *f)
 			columns < SYNOPSIS_COLUMNS ? (int)(SYNOPSIS_COLUMNS - columns) : 0, "",
 			commands[i]->summary);
 	}
-	fputs("\nEvery command takes --servers, --cell, --timeout, --json and --help.\n"
-	      "Paths are /ls/CELL/NAME/…; `chubby help COMMAND` says more, chubby(1) all.\n",
+	fputs("\n"
+	      "Every command accepts --servers, --cell, --timeout, --json and --help. A\n"
+	      "cell is a cluster of replicas. Paths have the form /ls/CELL/NAME/…,\n"
+	      "where /ls/local is the default cell.\n"
+	      "See `chubby help COMMAND` or chubby(1) for details.\n",
 	      f);
 }
 
@@ -119,7 +122,7 @@ void print_command(FILE *f, const struct command *m)
 			 rows[i].value != NULL ? rows[i].value : "");
 		fprintf(f, "  %-20s %s\n", left, rows[i].help);
 	}
-	fputs("A TIME is 5, 5s, 250ms, 2m or 1h30m.\n", f);
+	fputs("TIME is a duration, such as 5 (seconds), 5s, 250ms, 2m or 1h30m.\n", f);
 }
 
 static int help_main(const struct cli *c)
@@ -158,7 +161,7 @@ const struct command command_help = {
 	.name = "help",
 	.group = "Cell",
 	.synopsis = "[COMMAND]",
-	.summary = "explain a command",
+	.summary = "show help for a command",
 	.most = 1,
 	.completes = {ARGUMENT_COMMAND_NAME},
 	.no_cell_choice = true,

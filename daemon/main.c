@@ -11,23 +11,23 @@
 
 static const char usage_text[] =
 	"usage: chubbyd run --data DIR [options]     run one replica in the foreground\n"
-	"       chubbyd reload PID                   have it read its settings again\n"
+	"       chubbyd reload PID                   reload a replica's settings\n"
 	"       chubbyd init --cell NAME --replica ID=CLIENT,PEER[,WEB] ... --out DIR\n"
-	"                                            make the directories of a new cell, once\n"
+	"                                            create a new cell's data directories\n"
 	"       chubbyd join --data DIR --from HOST:PORT,... --token TOKEN\n"
-	"                                            make the directory of a new member\n"
+	"                                            create a new member's data directory\n"
 	"       chubbyd dev --data DIR [--replicas N] [--port BASE] [--cell NAME]\n"
-	"                                            a whole cell on loopback, for trying out\n"
+	"                                            run a development cell on loopback\n"
 	"       chubbyd gateway [--zookeeper HOST:PORT] [options]\n"
-	"                                            serve ZooKeeper's clients from a cell\n"
-	"       chubbyd verify FILE                  is a backup whole, and what is in it?\n"
+	"                                            serve ZooKeeper clients from a cell\n"
+	"       chubbyd verify FILE                  check a backup's integrity\n"
 	"       chubbyd restore FILE --replica ID=CLIENT,PEER[,WEB] ... --out DIR\n"
-	"                                            a new cell with the contents of a backup\n"
+	"                                            create a new cell from a backup\n"
 	"       chubbyd import-zookeeper HOST:PORT,...\n"
-	"                                            copy the nodes of a ZooKeeper into a cell\n"
+	"                                            copy ZooKeeper data into a cell\n"
 	"       chubbyd version\n"
 	"\n"
-	"chubbyd COMMAND --help says more.\n";
+	"See `chubbyd COMMAND --help` or chubbyd(8) for details.\n";
 
 int main(int argc, char **argv)
 {

@@ -34,7 +34,7 @@ static struct {
 } options;
 
 static const struct option_row option_rows[] = {
-	OPTION_FLAG(options.force, "force", "replace FILE if it is there"),
+	OPTION_FLAG(options.force, "force", "overwrite FILE if it exists"),
 	{0},
 };
 
@@ -356,13 +356,14 @@ const struct command command_backup = {
 	.name = "backup",
 	.group = "Cell",
 	.synopsis = "FILE",
-	.summary = "save all nodes, locks and sessions in a file",
-	.details = "Any replica can give it, also while there is no master. The file appears\n"
-		   "when complete. Only its owner may read it: it has the contents of all\n"
-		   "files, also of those that few may read in the cell. `chubbyd verify\n"
-		   "FILE` reads it again, and prints the same digest if no byte has changed.\n"
-		   "`chubbyd restore` makes a new cell of it. --timeout is how long a\n"
-		   "replica may be silent (60s).\n",
+	.summary = "back up all nodes, locks and sessions to a file",
+	.details = "Any replica can supply the backup, even if there is no master. FILE\n"
+		   "appears only when complete. It is readable only by its owner, because it\n"
+		   "contains every file regardless of ACLs. --timeout limits how long a\n"
+		   "replica may be unresponsive (default: 60s).\n"
+		   "\n"
+		   "Use `chubbyd verify FILE` to check the backup and print its digest, and\n"
+		   "`chubbyd restore` to create a new cell from it.\n",
 	.options = option_rows,
 	.least = 1,
 	.most = 1,

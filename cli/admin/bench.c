@@ -26,9 +26,10 @@ static struct {
 } options = {.seconds = 3, .clients = 16};
 
 static const struct option_row option_rows[] = {
-	OPTION_NUMBER(options.seconds, "seconds", 1, 60, "how long each part takes, 1 to 60 (3)"),
+	OPTION_NUMBER(options.seconds, "seconds", 1, 60,
+		      "duration of each phase, 1 to 60 (default: 3)"),
 	OPTION_NUMBER(options.clients, "clients", 2, 256,
-		      "clients in the parts that have several, 2 to 256 (16)"),
+		      "number of concurrent clients, 2 to 256 (default: 16)"),
 	{0},
 };
 
@@ -340,12 +341,12 @@ const struct command command_bench = {
 	.name = "bench",
 	.group = "Cell",
 	.synopsis = "",
-	.summary = "measure this cell, for a few seconds",
-	.details = "Loads the cell while it runs, and does not ask before. Shows the latency\n"
-		   "of one client, then the rates of several: each with its own lock, all\n"
-		   "with one lock, writes of 100 bytes, and reads. The clients are threads\n"
-		   "of this process. Its nodes are ephemeral, below /ls/CELL/bench-SESSION,\n"
-		   "and are gone when it exits.\n",
+	.summary = "measure the cell's latency and throughput",
+	.details = "Puts load on the cell without asking for confirmation. Measures the\n"
+		   "latency of one client, then the throughput of concurrent clients for\n"
+		   "separate locks, one contended lock, 100-byte writes, and reads. The\n"
+		   "clients are threads of this process. They use ephemeral nodes under\n"
+		   "/ls/CELL/bench-SESSION, which are deleted on exit.\n",
 	.options = option_rows,
 	.run = bench_main,
 };

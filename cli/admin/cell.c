@@ -23,7 +23,7 @@ static struct {
 } options;
 
 static const struct option_row option_rows[] = {
-	OPTION_FLAG(options.single, "single", "allow a cell of one replica"),
+	OPTION_FLAG(options.single, "single", "allow a single-replica cell"),
 	{0},
 };
 
@@ -246,13 +246,14 @@ const struct command command_cell = {
 	.name = "cell",
 	.group = "Cell",
 	.synopsis = "init HOST:PORT…",
-	.summary = "make a new cell of blank replicas",
-	.details = "Start each replica with the setting new-cell = NAME, and name all by their\n"
-		   "addresses for clients: the first becomes replica 1. The cell is made only\n"
-		   "if all are blank and agree. The command may be interrupted, repeated, or\n"
-		   "run twice at once. Beside a cell that exists it changes nothing.\n",
+	.summary = "create a cell from uninitialized replicas",
+	.details = "Start each replica with the setting new-cell = NAME, then list all their\n"
+		   "client addresses here. The first becomes replica 1. All replicas must be\n"
+		   "uninitialized and agree on the cell name, data format and time. It is\n"
+		   "safe to interrupt, repeat or run the command concurrently. If the cell\n"
+		   "already exists, the command does nothing.\n",
 	.options = option_rows,
-	.timeout_help = "how long to wait for the replicas (1m)",
+	.timeout_help = "maximum wait for the replicas (default: 1m)",
 	.least = 1,
 	.most = -1,
 	.verbs = verb_words,

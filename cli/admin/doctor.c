@@ -749,11 +749,13 @@ const struct command command_doctor = {
 	.name = "doctor",
 	.group = "Cell",
 	.synopsis = "",
-	.summary = "what is wrong, or soon will be, and what to do",
-	.details = "Looks at redundancy, versions, clocks, disks, open files, certificates,\n"
-		   "web ports, names and damaged files of all replicas, at the gateways, and\n"
-		   "at this machine's clock. Exit status 0 if nothing is wrong, 1 if something\n"
-		   "is, 69 if no replica answers. If the cell is not committing, it names the\n"
-		   "likely replica and cause.\n",
+	.summary = "diagnose problems and suggest fixes",
+	.details = "Checks redundancy, versions, clocks, disks, open-file limits,\n"
+		   "certificates, web ports, name resolution and file corruption on all\n"
+		   "replicas. Also checks the gateways and this machine's clock. If the cell\n"
+		   "is not committing writes, reports the likely replica and cause.\n"
+		   "\n"
+		   "Exit status: 0 if healthy, 1 if there is a problem, 69 if no replica\n"
+		   "responds.\n",
 	.run = doctor_main,
 };

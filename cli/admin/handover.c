@@ -129,15 +129,17 @@ const struct command command_handover = {
 	.name = "handover",
 	.group = "Cell",
 	.synopsis = "[to|from REPLICA]",
-	.summary = "move the master to another replica",
-	.details = "  to REPLICA    let this replica lead, for example near its clients\n"
-		   "  from REPLICA  let another one lead, before you work on its machine\n"
+	.summary = "transfer the master role to another replica",
+	.details = "  to REPLICA    make REPLICA the master\n"
+		   "  from REPLICA  move the master role off REPLICA, as for maintenance\n"
 		   "\n"
-		   "Without `to` the nearest voter that is up to date takes over. Locks and\n"
-		   "sessions stay. Nothing happens if the master is already where you want\n"
-		   "it. A replica that cannot take over is refused, and the master serves\n"
-		   "on: exit status 75 if it may help to ask again, 2 if there is no such\n"
-		   "replica, otherwise 1.\n",
+		   "Without `to`, the nearest up-to-date voter takes over. Locks and\n"
+		   "sessions are preserved. If the master already satisfies the request,\n"
+		   "nothing changes. If the target cannot take over, the current master\n"
+		   "continues.\n"
+		   "\n"
+		   "Exit status on failure: 75 if a retry may succeed, 2 if the replica does\n"
+		   "not exist, otherwise 1.\n",
 	.most = 2,
 	.verbs = verb_words,
 	.run = handover_main,

@@ -22,7 +22,8 @@ static struct {
 } options;
 
 static const struct option_row option_rows[] = {
-	OPTION_FLAG(options.learner, "learner", "the new replica gets no vote by itself"),
+	OPTION_FLAG(options.learner, "learner",
+		    "add the replica as a non-voter until it is promoted"),
 	{0},
 };
 
@@ -586,8 +587,8 @@ static int upgrade_main(const struct cli *c)
 }
 
 static const struct word verb_words[] = {
-	{.name = "list", .help = "who belongs to the cell"},
-	{.name = "add", .help = "admit a new replica"},
+	{.name = "list", .help = "list the cell's replicas"},
+	{.name = "add", .help = "add a replica"},
 	{.name = "promote", .help = "give a replica its vote"},
 	{.name = "remove", .help = "take a replica out of the cell"},
 	{.name = "replace", .help = "replace a replica's machine or disk"},
@@ -599,18 +600,18 @@ const struct command command_member = {
 	.name = "member",
 	.group = "Cell",
 	.synopsis = "[VERB …]",
-	.summary = "who belongs to the cell; replicas come, move and leave",
-	.details = "  list                          the same as without a verb\n"
-		   "  add CLIENTS PEERS             admit a new replica; prints how it joins\n"
-		   "  promote REPLICA               give it a vote\n"
-		   "  remove REPLICA                take it out\n"
-		   "  replace REPLICA CLIENTS PEERS a new machine replaces it\n"
-		   "  replace REPLICA               the same machine with a new disk\n"
-		   "  address REPLICA CLIENTS PEERS where it is from now on\n"
+	.summary = "list, add, replace or remove replicas",
+	.details = "  list                          list the replicas (default)\n"
+		   "  add CLIENTS PEERS             add a replica; print its join command\n"
+		   "  promote REPLICA               make a learner a voting member\n"
+		   "  remove REPLICA                remove a replica from the cell\n"
+		   "  replace REPLICA CLIENTS PEERS replace a replica with a new machine\n"
+		   "  replace REPLICA               readmit a machine that has a new disk\n"
+		   "  address REPLICA CLIENTS PEERS change a replica's addresses\n"
 		   "\n"
-		   "CLIENTS and PEERS are HOST:PORT: where clients and where the other\n"
-		   "replicas reach it; with `address`, \"-\" keeps one. A change that would\n"
-		   "leave the cell without a working majority is refused.\n",
+		   "CLIENTS and PEERS are the HOST:PORT addresses that clients and other\n"
+		   "replicas connect to. With `address`, \"-\" leaves an address unchanged. A\n"
+		   "change that would leave the cell without a quorum is rejected.\n",
 	.options = option_rows,
 	.most = 4,
 	.verbs = verb_words,
@@ -626,11 +627,11 @@ const struct command command_upgrade = {
 	.name = "upgrade",
 	.group = "Cell",
 	.synopsis = "finish [REPLICA]",
-	.summary = "use new formats, once every replica runs the new version",
-	.details = "Until then each replica may go back to the version before. Afterwards\n"
-		   "older versions refuse its directory. The command is refused while a\n"
-		   "replica runs an older version, or does not answer. REPLICA is one that\n"
-		   "is gone for ever.\n",
+	.summary = "finalize a rolling upgrade and enable new features",
+	.details = "Until you run this command, any replica can be downgraded. Afterwards,\n"
+		   "older versions cannot open the data directories. The command fails if a\n"
+		   "replica runs an older version or is unreachable. To skip a replica that\n"
+		   "is permanently lost, specify it as REPLICA.\n",
 	.least = 1,
 	.most = 2,
 	.verbs = upgrade_words,

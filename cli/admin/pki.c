@@ -14,10 +14,11 @@ static struct {
 } options;
 
 static const struct option_row option_rows[] = {
-	OPTION_TEXT(options.authority, "pki", "DIR", "where the authorities are"),
-	OPTION_TEXT(options.out, "out", "OUT", "the new directory for the certificates"),
+	OPTION_TEXT(options.authority, "pki", "DIR",
+		    "directory of the certificate authorities (CAs)"),
+	OPTION_TEXT(options.out, "out", "OUT", "directory to create for the certificates"),
 	OPTION_NUMBER(options.days, "days", 1, 36500,
-		      "how long they are valid (90; for init 3650)"),
+		      "validity in days (default: 90, or 3650 for init)"),
 	{0},
 };
 
@@ -238,17 +239,17 @@ const struct command command_pki = {
 	.name = "pki",
 	.group = "Cell",
 	.synopsis = "init | issue | renew …",
-	.summary = "certificates, for cells without an authority of their own",
-	.details = "  init DIR --cell NAME          make the cell's two authorities in DIR\n"
-		   "  issue replica N HOST[,HOST…]  for both ports of replica N, which is\n"
-		   "                                reached by these names and addresses\n"
-		   "  issue client NAME             for a user of the cell\n"
-		   "  issue administrator NAME      for one who may do everything in it\n"
-		   "  renew OUT                     new key and certificate, same names\n"
+	.summary = "create and renew TLS certificates",
+	.details = "  init DIR --cell NAME          create the client and peer CAs in DIR\n"
+		   "  issue replica N HOST[,HOST…]  issue certificates for both ports of\n"
+		   "                                replica N, valid for these hosts\n"
+		   "  issue client NAME             issue a client certificate\n"
+		   "  issue administrator NAME      issue a certificate with full access\n"
+		   "  renew OUT                     replace the key and certificate in OUT\n"
 		   "\n"
-		   "`issue` and `renew` want --pki DIR, and `issue` --out OUT, which is new.\n"
-		   "Each says what to do next. No cell needs to run. Keep DIR away from the\n"
-		   "machines of the cell: whoever has it can pretend to be anybody.\n",
+		   "`issue` and `renew` require --pki DIR. `issue` also requires --out OUT,\n"
+		   "a new directory. No running cell is needed. Do not store DIR on the\n"
+		   "cell's machines: anyone who can read it can impersonate any user.\n",
 	.options = option_rows,
 	.least = 2,
 	.most = 4,

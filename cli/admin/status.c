@@ -707,9 +707,9 @@ const struct command command_status = {
 	.name = "status",
 	.group = "Cell",
 	.synopsis = "",
-	.summary = "replicas, master, and how many more may fail",
-	.details = "Asks every server of the list, then the replicas that the answers name;\n"
-		   "each has 1.5 seconds to answer, or --timeout. Exit status 69 if there\n"
-		   "is no master, or the cell is not committing.\n",
+	.summary = "show the replicas, master and fault tolerance",
+	.details = "Queries each configured server, then any other replicas they report.\n"
+		   "Each has 1.5 seconds to respond, unless --timeout is set. The exit\n"
+		   "status is 69 if there is no master or the cell is not committing writes.\n",
 	.run = status_main,
 };

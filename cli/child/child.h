@@ -66,36 +66,36 @@ struct holder_options {
 
 #define KILL_AFTER_DEFAULT_MS 5000
 #define EXIT_BUSY 75
-#define HOLDER_TIMEOUT_HELP "longest wait for the lock (no limit), and for the cell (10s)"
+#define HOLDER_TIMEOUT_HELP "maximum wait for the lock (default: no limit) and the cell (10s)"
 
 /* clang-format off */
 #define HOLDER_DEFAULTS \
 	{.lock_delay_ms = -1, .kill_after_ms = KILL_AFTER_DEFAULT_MS, .conflict_status = EXIT_BUSY}
 #define HOLDER_LEASE_OPTION(o) \
 	OPTION_TIME((o).lease_ms, "lease", 1000, 60000, \
-		    "how long this process may be silent, 1s to 60s (12s)", \
+		    "session timeout, 1s to 60s (default: 12s)", \
 		    .want = "a time from 1s to 60s")
 #define HOLDER_TIME_OPTIONS(o) \
 	OPTION_TIME((o).lock_delay_ms, "lock-delay", 0, 60000, \
-		    "how long the lock of a failed holder stays taken (15s)", \
+		    "how long a failed holder's lock stays blocked (default: 15s)", \
 		    .want = "a time up to 60s, such as 5s or 250ms"), \
 	HOLDER_LEASE_OPTION(o), \
 	OPTION_TIME((o).kill_after_ms, "kill-after", 0, INT64_MAX, \
-		    "from SIGTERM to SIGKILL when the lock is lost (5s)")
+		    "delay from SIGTERM to SIGKILL on lock loss (default: 5s)")
 #define HOLDER_COMMAND_OPTIONS(o) \
 	OPTION_NUMBER((o).conflict_status, "conflict-exit-code", 0, 255, \
-		      "status if the lock is busy or not free in time, 0 to 255 (75)", \
+		      "exit status if busy or timed out, 0 to 255 (default: 75)", \
 		      .letter = 'E'), \
 	OPTION_FLAG((o).quiet, "quiet", \
-		    "say nothing if the lock is busy or not free in time; for cron"), \
+		    "print no message if the lock is busy or the wait times out"), \
 	OPTION_CHOICE((o).parent, "die-with-parent", PARENT_DIE_WITH, \
-		      "exit when the process that started this one has exited"), \
+		      "exit when the parent process exits"), \
 	OPTION_CHOICE((o).parent, "outlive-parent", PARENT_OUTLIVE, \
-		      "go on when that process has exited, also without a command"), \
+		      "keep running after the parent process exits"), \
 	OPTION_FLAG((o).wait_for_all, "wait-for-all", \
-		    "keep the lock until all that the command started has exited"), \
+		    "hold the lock until all descendant processes have exited"), \
 	OPTION_FLAG((o).full_command, "full-command", \
-		    "show the command's arguments to all who use the cell")
+		    "make the command's arguments visible to other users")
 /* clang-format on */
 
 struct holding {

@@ -21,19 +21,19 @@ size_t options_list(struct cli *c, struct option_row ret_rows[OPTIONS_MAX])
 	const struct command *m = c->command != NULL ? c->command : &none;
 	struct settings *s = &c->settings;
 	const struct option_row common[] = {
-		OPTION_TIME(s->timeout_ms, "timeout", 0, INT64_MAX,
-			    m->timeout_help != NULL
-				    ? m->timeout_help
-				    : "longest wait for the cell (10s, or as said above)"),
+		OPTION_TIME(
+			s->timeout_ms, "timeout", 0, INT64_MAX,
+			m->timeout_help != NULL
+				? m->timeout_help
+				: "maximum wait for the cell (default: 10s, unless stated above)"),
 		OPTION_TEXT(s->servers, "servers", "LIST",
-			    "host:port,unix:/path ($CHUBBY_SERVERS)"),
+			    "HOST[:PORT] or unix:/PATH, comma-separated ($CHUBBY_SERVERS)"),
 		OPTION_TEXT(s->cell, "cell", "NAME",
-			    "the cell, unless a path names it ($CHUBBY_CELL, or local)"),
+			    "cell to use if the path names none ($CHUBBY_CELL, or local)"),
 		OPTION_TEXT(s->tls, "tls", "DIR",
-			    "speak TLS with DIR/tls.crt, tls.key and ca.crt ($CHUBBY_TLS)"),
+			    "use TLS with DIR/tls.crt, tls.key and ca.crt ($CHUBBY_TLS)"),
 		OPTION_FLAG(c->json, "json",
-			    m->json_help != NULL ? m->json_help
-						 : "one JSON value on standard output"),
+			    m->json_help != NULL ? m->json_help : "print the result as JSON"),
 		OPTION_FLAG(c->help, "help", "this text", .letter = 'h'),
 	};
 	const size_t common_count = sizeof(common) / sizeof(common[0]);

@@ -8,7 +8,8 @@ static struct {
 } options;
 
 static const struct option_row option_rows[] = {
-	OPTION_TEXT(options.token, "token", "N", "read, write: the token ($CHUBBY_FENCING_TOKEN)"),
+	OPTION_TEXT(options.token, "token", "N",
+		    "read, write: fencing token (default: $CHUBBY_FENCING_TOKEN)"),
 	OPTION_TEXT(options.lock, "lock", "PATH", "read, write: the lock that guards the file"),
 	{0},
 };
@@ -43,7 +44,7 @@ static const struct word kind_words[] = {
 };
 
 static const struct word verb_words[] = {
-	{.name = "install", .help = "put the fence into a database", .next = no_words},
+	{.name = "install", .help = "install the fence in a database", .next = no_words},
 	{.name = "show", .help = "print the script that does so", .next = kind_words},
 	{.name = "read", .help = "pass a file's fence, then print the file"},
 	{.name = "write", .help = "pass a file's fence, then replace the file"},
@@ -54,20 +55,24 @@ const struct command command_fence = {
 	.name = "fence",
 	.group = "Locks",
 	.synopsis = "install|show|read|write …",
-	.summary = "make storage refuse a holder that lost its lock",
-	.details = "  install URL  put the fence into a database; safe to repeat\n"
-		   "  show KIND    print its script: postgresql, mariadb, sqlite or redis\n"
-		   "  read FILE    show the token to the file's fence, then print the file\n"
-		   "  write FILE   the same, then replace the file with standard input\n"
+	.summary = "make storage reject stale lock holders",
+	.details = "  install URL  install the fence in a database (idempotent)\n"
+		   "  show KIND    print the script for postgresql, mariadb, sqlite or redis\n"
+		   "  read FILE    check the token, then print FILE\n"
+		   "  write FILE   check the token, then replace FILE with standard input\n"
+		   "\n"
+		   "A fence records a lock's highest fencing token and rejects lower ones.\n"
+		   "Always pass the fence before you read or write. No running cell is\n"
+		   "needed.\n"
 		   "\n"
 		   "URL is postgresql://USER@HOST:PORT/DATABASE, mariadb://…, redis://… or\n"
-		   "sqlite:PATH. The database's own client does the work, and finds the\n"
-		   "password as always: PGPASSWORD, MYSQL_PWD, REDISCLI_AUTH. FILE.fence\n"
-		   "keeps the largest token; exit status 3 if yours is smaller. A file\n"
-		   "remembers its lock, and takes only the token of that one. The rule:\n"
-		   "first the fence, then read, then write. No cell needs to run.\n",
+		   "sqlite:PATH. `install` runs the database's own client, which reads the\n"
+		   "password from PGPASSWORD, MYSQL_PWD or REDISCLI_AUTH.\n"
+		   "\n"
+		   "FILE.fence stores a file's highest token; the exit status is 3 if yours\n"
+		   "is lower. A file accepts tokens only from the first lock used with it.\n",
 	.options = option_rows,
-	.timeout_help = "longest wait for the storage (10s)",
+	.timeout_help = "maximum wait for the storage (default: 10s)",
 	.least = 2,
 	.most = 2,
 	.verbs = verb_words,

@@ -16,10 +16,10 @@ static struct {
 } options;
 
 static const struct option_row option_rows[] = {
-	OPTION_TEXT(options.acl[0], "read", "ACL", "set: who may read it; '' for everybody"),
-	OPTION_TEXT(options.acl[1], "write", "ACL", "set: who may write and lock it"),
-	OPTION_TEXT(options.acl[2], "change", "ACL", "set: who may change these names"),
-	OPTION_FLAG(options.recursive, "recursive", "set: also for all that is below it",
+	OPTION_TEXT(options.acl[0], "read", "ACL", "set: ACL for reading; '' allows everyone"),
+	OPTION_TEXT(options.acl[1], "write", "ACL", "set: ACL for writing and locking"),
+	OPTION_TEXT(options.acl[2], "change", "ACL", "set: ACL for changing the node's ACLs"),
+	OPTION_FLAG(options.recursive, "recursive", "set: also apply to all descendants",
 		    .letter = 'r'),
 	{0},
 };
@@ -382,12 +382,13 @@ const struct command command_acl = {
 	.name = "acl",
 	.group = "Nodes",
 	.synopsis = "get|set|check PATH",
-	.summary = "who may read and write a node, and why",
-	.details = "  get PATH                the names of its ACLs\n"
-		   "  set PATH --write ACL    change some of them; the others stay\n"
-		   "  check PATH [PRINCIPAL]  what you may do with it, or somebody else\n"
+	.summary = "show, set or check a node's access control lists",
+	.details = "  get PATH                show the names of the node's ACLs\n"
+		   "  set PATH --write ACL    change only the specified ACLs\n"
+		   "  check PATH [PRINCIPAL]  explain your permissions, or PRINCIPAL's\n"
 		   "\n"
-		   "An ACL is a file in /ls/CELL/acl, with a principal on each line.\n",
+		   "An ACL is a file in /ls/CELL/acl that lists one principal (client\n"
+		   "identity) per line.\n",
 	.options = option_rows,
 	.least = 2,
 	.most = 3,

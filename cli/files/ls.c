@@ -9,8 +9,8 @@ static struct {
 } options;
 
 static const struct option_row option_rows[] = {
-	OPTION_FLAG(options.long_format, "long", "kind, size, generation, lock and time as well",
-		    .letter = 'l'),
+	OPTION_FLAG(options.long_format, "long",
+		    "also show kind, size, generation, lock state and time", .letter = 'l'),
 	{0},
 };
 
@@ -99,8 +99,8 @@ const struct command command_ls = {
 	.group = "Nodes",
 	.synopsis = "[PATH]",
 	.summary = "list a directory",
-	.details = "Without PATH: the cell's root. Directories end with \"/\", and so do\n"
-		   "znodes that have children.\n",
+	.details = "PATH defaults to the cell's root. A trailing \"/\" marks directories, and\n"
+		   "ZooKeeper nodes that have children.\n",
 	.options = option_rows,
 	.most = 1,
 	.completes = {ARGUMENT_PATH},

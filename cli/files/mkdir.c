@@ -11,8 +11,8 @@ static struct {
 } options;
 
 static const struct option_row option_rows[] = {
-	OPTION_FLAG(options.parents, "parents", "make its parents too; no error if it exists",
-		    .letter = 'p'),
+	OPTION_FLAG(options.parents, "parents",
+		    "create missing parents; succeed if the directory exists", .letter = 'p'),
 	{0},
 };
 
@@ -69,7 +69,7 @@ const struct command command_mkdir = {
 	.name = "mkdir",
 	.group = "Nodes",
 	.synopsis = "PATH",
-	.summary = "make a directory",
+	.summary = "create a directory",
 	.options = option_rows,
 	.least = 1,
 	.most = 1,

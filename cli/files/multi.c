@@ -174,28 +174,30 @@ const struct command command_multi = {
 	.name = "multi",
 	.group = "Nodes",
 	.synopsis = "GUARD… [--] OPERATION… | -",
-	.summary = "conditions and changes in one instant: all or nothing",
-	.details = "Guards\n"
-		   "  exists PATH            there is such a node\n"
-		   "  absent PATH            there is none\n"
-		   "  generation PATH N      of its contents, as `chubby stat` shows it\n"
-		   "  holder PATH SESSION    that session holds the lock\n"
-		   "  token PATH N           the lock is held with this fencing token\n"
+	.summary = "run an atomic transaction",
+	.details = "Guards (conditions that must all be true)\n"
+		   "  exists PATH            the node exists\n"
+		   "  absent PATH            the node does not exist\n"
+		   "  generation PATH N      its contents generation is N (`chubby stat`)\n"
+		   "  holder PATH SESSION    SESSION holds the lock\n"
+		   "  token PATH N           the lock is held with fencing token N\n"
 		   "Operations\n"
-		   "  create PATH CONTENTS   a new file\n"
+		   "  create PATH CONTENTS   create a file\n"
 		   "  create-numbered PREFIX CONTENTS\n"
-		   "                         the same, with a number behind PREFIX that\n"
-		   "                         is larger than all before; prints the path\n"
-		   "  mkdir PATH             a new directory\n"
-		   "  write PATH CONTENTS    of a file that is there\n"
-		   "  delete PATH            a file, or an empty directory\n"
+		   "                         create a file named PREFIX plus an increasing\n"
+		   "                         sequence number, and print its path\n"
+		   "  mkdir PATH             create a directory\n"
+		   "  write PATH CONTENTS    overwrite an existing file\n"
+		   "  delete PATH            delete a file or an empty directory\n"
 		   "\n"
-		   "At most 64, guards first. With \"-\" they come from standard input,\n"
-		   "one in each line, words quoted if need be: 'literally', or with\n"
-		   "escapes, \"\\n \\t \\\" \\\\ \\xHH\". Lines that begin with # are\n"
-		   "ignored. CONTENTS of \"-\" on the command line is standard input.\n"
-		   "If one fails, nothing is done, and a message names it; the status is\n"
-		   "1 for a guard or a conflict, 2 if a node is not found.\n",
+		   "Specify up to 64 items, guards first. On the command line, CONTENTS of\n"
+		   "\"-\" is read from standard input. `chubby multi -` reads the items\n"
+		   "themselves from standard input, one per line, ignoring lines that start\n"
+		   "with #. There, single quotes are literal, and double quotes allow the\n"
+		   "escapes \\n \\t \\\" \\\\ \\xHH.\n"
+		   "\n"
+		   "If an item fails, it is reported and nothing changes. The exit status is\n"
+		   "1 for a failed guard or a conflict, and 2 for a missing node.\n",
 	.grammar = OPTIONS_FIRST,
 	.least = 1,
 	.most = -1,

@@ -12,7 +12,7 @@ static struct {
 
 static const struct option_row option_rows[] = {
 	OPTION_NUMBER(options.generation, "generation", 1, UINT64_MAX,
-		      "only if the contents are still of this generation"),
+		      "write only if the contents generation is N (compare-and-swap)"),
 	{0},
 };
 
@@ -148,11 +148,11 @@ const struct command command_put = {
 	.name = "put",
 	.group = "Nodes",
 	.synopsis = "PATH [VALUE|-]",
-	.summary = "write a file, making it if there is none",
-	.details = "With \"-\", or without a value, the contents come from standard input\n"
-		   "(at most 256 KiB). Put a variable between quotation marks: without a\n"
-		   "value, and with nothing to read, the contents stay. Write -- before a\n"
-		   "value that begins with \"-\" and is no number: chubby put PATH -- -x\n",
+	.summary = "create or overwrite a file",
+	.details = "If VALUE is \"-\" or omitted, reads standard input (at most 256 KiB).\n"
+		   "Quote shell variables: if VALUE is omitted and the input is empty, the\n"
+		   "command fails and leaves the file unchanged. Put -- before a non-numeric\n"
+		   "value that starts with \"-\": chubby put PATH -- -x\n",
 	.options = option_rows,
 	.least = 1,
 	.most = 2,

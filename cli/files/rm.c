@@ -18,7 +18,7 @@ static struct {
 
 static const struct option_row option_rows[] = {
 	OPTION_FLAG(options.recursive, "recursive",
-		    "remove all that is below it too, except where a lock is held", .letter = 'r'),
+		    "also remove all descendants, except locked nodes", .letter = 'r'),
 	{0},
 };
 
@@ -250,11 +250,11 @@ const struct command command_rm = {
 	.name = "rm",
 	.group = "Nodes",
 	.synopsis = "PATH",
-	.summary = "remove a file, or an empty directory",
-	.details = "With -r nodes are removed in batches, children first. A node whose lock\n"
-		   "is held stays, with the directories above it: then the status is 1.\n"
-		   "Without -r, a job that a worker has is removed when that try ends, if\n"
-		   "that is within --timeout.\n",
+	.summary = "remove a file or an empty directory",
+	.details = "With -r, nodes are removed in batches, children first. Locked nodes and\n"
+		   "their parent directories are kept, and the exit status is then 1.\n"
+		   "Without -r, removing a queue job that a worker is processing waits up to\n"
+		   "--timeout for that attempt to end.\n",
 	.options = option_rows,
 	.least = 1,
 	.most = 1,

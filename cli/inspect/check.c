@@ -62,8 +62,9 @@ const struct command command_check = {
 	.name = "check",
 	.group = "Locks",
 	.synopsis = "SEQUENCER",
-	.summary = "is the sequencer's lock still held?",
-	.details = "Exit status 0 if it is, 3 if it is not.\n",
+	.summary = "check whether a sequencer is still valid",
+	.details = "A sequencer identifies one acquisition of a lock ($CHUBBY_SEQUENCER).\n"
+		   "The exit status is 0 if that lock is still held, and 3 otherwise.\n",
 	.least = 1,
 	.most = 1,
 	.completes = {ARGUMENT_SEQUENCER},

@@ -143,9 +143,9 @@ const struct command command_deadlocks = {
 	.name = "deadlocks",
 	.group = "Locks",
 	.synopsis = "",
-	.summary = "which sessions wait for each other in a cycle",
-	.details = "Names their hosts, processes and locks, and says what to do. Exit status\n"
-		   "0 if there is no deadlock, 1 if there is one. `chubby locks --graph`\n"
-		   "shows all waits.\n",
+	.summary = "find sessions that are deadlocked",
+	.details = "Shows the hosts, processes and locks in each cycle, and how to break it.\n"
+		   "The exit status is 1 if there is a deadlock, and 0 if there is none. Use\n"
+		   "`chubby locks --graph` to see all waiting sessions.\n",
 	.run = deadlocks_main,
 };

@@ -13,7 +13,7 @@ static struct {
 } options;
 
 static const struct option_row option_rows[] = {
-	OPTION_MOMENT(options.since, "since", "only holds that lasted until then, or longer"),
+	OPTION_MOMENT(options.since, "since", "omit holders that finished before WHEN"),
 	{0},
 };
 
@@ -325,10 +325,12 @@ const struct command command_history = {
 	.name = "history",
 	.group = "Locks",
 	.synopsis = "PATH",
-	.summary = "who has held this lock, and how each hold ended",
-	.details = "The latest hold comes first. The node may be gone. A message says how\n"
-		   "far the history reaches back. Exit status 2 if neither the cell nor its\n"
-		   "history knows the path, 4 before `chubby upgrade finish`.\n" WHEN_DETAILS,
+	.summary = "show a lock's current and past holders",
+	.details = "Lists acquisitions, newest first, and how each ended, even if the node\n"
+		   "has been deleted. A message reports how far back the history goes.\n"
+		   "\n"
+		   "Exit status: 2 if the path is in neither the cell nor its history, 4 if\n"
+		   "the cell needs `chubby upgrade finish`.\n" WHEN_DETAILS,
 	.options = option_rows,
 	.least = 1,
 	.most = 1,

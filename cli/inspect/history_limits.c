@@ -14,14 +14,14 @@ static struct {
 
 static const struct option_row option_rows[] = {
 	OPTION_NUMBER(options.holds, "holds", 0, 100000,
-		      "how many to keep of each lock, up to 100000; 0: none"),
+		      "records to keep per lock, up to 100000; 0 disables history"),
 	OPTION_AGE(options.age_ms, "age", 1000, 10 * DURATION_MAX_MS,
-		   "how long to keep a hold, 1s to 3650d",
+		   "how long to keep each record, 1s to 3650d",
 		   .want = "a time from 1s to 3650d, such as 12h or 30d"),
 	OPTION_SIZE(options.size_bytes, "size", 64 << 10, 1 << 30,
-		    "how much to keep of all locks, 64K to 1G",
+		    "total size for all locks, 64K to 1G",
 		    .want = "a size from 64K to 1G, such as 32M"),
-	OPTION_FLAG(options.yes, "yes", "do not ask before"),
+	OPTION_FLAG(options.yes, "yes", "do not ask for confirmation"),
 	{0},
 };
 
@@ -123,9 +123,10 @@ const struct command command_history_limits = {
 	.name = "history-limits",
 	.group = "Cell",
 	.synopsis = "",
-	.summary = "show or set how much history of locks the cell keeps",
-	.details = "Limits that are not named stay as they are. A lower limit erases holds\n"
-		   "for ever, so the command asks before. Exit status 1 if you said no.\n",
+	.summary = "show or set lock history retention",
+	.details = "Limits that you omit are unchanged. Lowering a limit permanently deletes\n"
+		   "records, so the command asks for confirmation. The exit status is 1 if\n"
+		   "you decline.\n",
 	.options = option_rows,
 	.run = history_limits_main,
 };

@@ -13,9 +13,9 @@ extern const struct command command_locks, command_who, command_history, command
 #define ONCE_PER_SHOWN "lock --once-per"
 
 #define WHEN_DETAILS                                                                               \
-	"WHEN is 03:12 (the last such local time), 'yesterday 03:12', '2 hours ago',\n"            \
-	"2h, 2026-11-21T04:05 with or without a zone, @UNIXSECONDS, or a time as\n"                \
-	"`date` and logs print it.\n"
+	"WHEN is a time such as 03:12 (most recent, local), 'yesterday 03:12', '2\n"               \
+	"hours ago', 2h, 2026-11-21T04:05 (zone optional), @UNIXSECONDS, or a\n"                   \
+	"timestamp from `date` or a log.\n"
 
 /* ---- lock_list.c: results are 0, or an exit code after a message ---------------------------- */
 

@@ -6,9 +6,9 @@ static struct {
 } options;
 
 static const struct option_row option_rows[] = {
-	OPTION_FLAG(options.all, "all", "also free locks that were held before"),
-	OPTION_FLAG(options.graph, "graph", "who waits for whom, session by session"),
-	OPTION_FLAG(options.dot, "dot", "that graph for Graphviz: … | dot -Tsvg >waits.svg"),
+	OPTION_FLAG(options.all, "all", "include previously held locks that are now free"),
+	OPTION_FLAG(options.graph, "graph", "show which sessions are waiting for which"),
+	OPTION_FLAG(options.dot, "dot", "print the graph for Graphviz: … | dot -Tsvg >waits.svg"),
 	{0},
 };
 
@@ -71,9 +71,9 @@ const struct command command_locks = {
 	.name = "locks",
 	.group = "Locks",
 	.synopsis = "[PATH]",
-	.summary = "who holds which lock, and who waits",
-	.details = "With PATH only that node and what is below it; exit status 2 if there\n"
-		   "is no such node.\n",
+	.summary = "list locks with their holders and waiters",
+	.details = "PATH limits the list to that node and its descendants. The exit status\n"
+		   "is 2 if the node does not exist.\n",
 	.options = option_rows,
 	.most = 1,
 	.completes = {ARGUMENT_PATH},

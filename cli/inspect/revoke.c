@@ -13,8 +13,8 @@ static struct {
 } options = {.reason = ""};
 
 static const struct option_row option_rows[] = {
-	OPTION_FLAG(options.yes, "yes", "do not ask before"),
-	OPTION_TEXT(options.reason, "reason", "TEXT", "what the holder reads"),
+	OPTION_FLAG(options.yes, "yes", "do not ask for confirmation"),
+	OPTION_TEXT(options.reason, "reason", "TEXT", "explanation to send to the holder"),
 	{0},
 };
 
@@ -163,11 +163,12 @@ const struct command command_revoke = {
 	.name = "revoke",
 	.group = "Locks",
 	.synopsis = "PATH",
-	.summary = "take this lock away from who holds it",
-	.details = "Shows the holders and asks before. The holder is notified at once, with\n"
-		   "the reason; `chubby lock` stops its command. Others get the lock after\n"
-		   "the lock-delay, so that what the holder still sends can arrive. Exit\n"
-		   "status 1 if nobody holds it, or you said no.\n",
+	.summary = "forcibly take a lock from its holders",
+	.details = "Shows the holders and asks for confirmation. Each holder is notified\n"
+		   "immediately, and `chubby lock` stops its command. The lock becomes\n"
+		   "available after the lock-delay, which lets the holder's in-flight\n"
+		   "requests finish. The exit status is 1 if the lock is not held or you\n"
+		   "decline.\n",
 	.options = option_rows,
 	.least = 1,
 	.most = 1,

@@ -226,9 +226,10 @@ const struct command command_session = {
 	.name = "session",
 	.group = "Cell",
 	.synopsis = "end ID",
-	.summary = "end a session; its locks are free after their lock-delay",
-	.details = "Its waiting calls end, and its ephemeral nodes are removed. Exit status\n"
-		   "2 if there is no such session.\n",
+	.summary = "terminate a session",
+	.details = "Ends the session's pending calls and deletes its ephemeral nodes. Its\n"
+		   "locks become available after their lock-delay. The exit status is 2 if\n"
+		   "the session does not exist.\n",
 	.least = 2,
 	.most = 2,
 	.verbs = verb_words,

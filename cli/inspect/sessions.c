@@ -121,7 +121,7 @@ const struct command command_sessions = {
 	.group = "Cell",
 	.synopsis = "",
 	.summary = "list the sessions of the cell",
-	.details = "LEFT is the rest of the lease, if the client is not heard again. A\n"
-		   "guest is a client of ZooKeeper, which speaks to a gateway.\n",
+	.details = "LEFT is the time until the session expires unless the client renews it.\n"
+		   "\"guest\" marks a ZooKeeper client connected through a gateway.\n",
 	.run = sessions_main,
 };

@@ -8,7 +8,7 @@ static struct {
 } options;
 
 static const struct option_row option_rows[] = {
-	OPTION_MOMENT(options.at, "at", "who held it then, and how that ended"),
+	OPTION_MOMENT(options.at, "at", "show who held the lock at this time"),
 	{0},
 };
 
@@ -120,11 +120,13 @@ const struct command command_who = {
 	.name = "who",
 	.group = "Locks",
 	.synopsis = "PATH",
-	.summary = "who holds this one lock, and who waits for it",
-	.details = "Exit status 0 if somebody holds it, 1 if nobody does, 2 if there is no\n"
-		   "such node, 69 if the cell does not answer. With --at: all who held it\n"
-		   "at that time, or else the holder before; 03:12 is a whole minute. Then\n"
-		   "the status is 4 if the history does not reach back so far.\n" WHEN_DETAILS,
+	.summary = "show the holders and waiters of one lock",
+	.details = "With --at, shows everyone who held the lock at that time, or the\n"
+		   "previous holder if it was free. 03:12 covers the whole minute.\n"
+		   "\n"
+		   "Exit status: 0 if the lock is held, 1 if it is not, 2 if the node does\n"
+		   "not exist, 4 if --at predates the history, 69 if the cell is\n"
+		   "unreachable.\n" WHEN_DETAILS,
 	.options = option_rows,
 	.least = 1,
 	.most = 1,

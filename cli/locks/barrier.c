@@ -156,13 +156,13 @@ const struct command command_barrier = {
 	.group = "Recipes",
 	.synopsis = "PATH N",
 	.summary = "wait until N participants have arrived",
-	.details = "Then these N exit with status 0, and the barrier is closed for the next\n"
-		   "ones. N is 1 to 1000, and the same for all who wait together. A\n"
-		   "participant that was interrupted does not count, nor does a dead one\n"
-		   "after its lease. Exit status 75 if too few came within --timeout.\n"
-		   "Give --name to a participant that may be restarted while it waits.\n",
+	.details = "When N participants have arrived, they all exit with status 0 and the\n"
+		   "barrier resets. All must specify the same N, from 1 to 1000. A\n"
+		   "participant stops counting when it is interrupted or its lease expires.\n"
+		   "Use --name so that a restarted participant is not counted twice. The\n"
+		   "exit status is 75 if --timeout expires.\n",
 	.options = option_rows,
-	.timeout_help = "longest wait for the others (no limit), and for the cell (10s)",
+	.timeout_help = "maximum wait for others (default: no limit) and the cell (10s)",
 	.least = 2,
 	.most = 2,
 	.completes = {ARGUMENT_PATH},

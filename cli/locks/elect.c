@@ -11,9 +11,10 @@ static struct {
 } options = {.holder = HOLDER_DEFAULTS};
 
 static const struct option_row option_rows[] = {
-	OPTION_FLAG(options.holder.try_only, "try", "do not wait: status 75 if the lock is busy"),
+	OPTION_FLAG(options.holder.try_only, "try",
+		    "do not wait; exit with status 75 if the lock is busy"),
 	OPTION_TEXT(options.address, "address", "TEXT",
-		    "what `chubby leader` shows (this machine's name)"),
+		    "address that `chubby leader` reports (default: host name)"),
 	HOLDER_TIME_OPTIONS(options.holder),
 	HOLDER_COMMAND_OPTIONS(options.holder),
 	{0},
@@ -84,12 +85,12 @@ const struct command command_elect = {
 	.name = "elect",
 	.group = "Recipes",
 	.synopsis = "PATH [-- COMMAND…]",
-	.summary = "wait to be the leader, then run a command",
-	.details = "Candidates lead one after the other, in the order in which they came.\n"
-		   "While this one leads, `chubby leader PATH` shows its address. The leader\n"
-		   "holds the lock of the directory PATH, and all else is as with `chubby\n"
-		   "lock`: signals, the command's environment, and status 76 if the lead is\n"
-		   "lost. Without a command it leads until it is interrupted.\n",
+	.summary = "join a leader election; run a command as leader",
+	.details = "Candidates become leader in FIFO order. `chubby leader PATH` prints the\n"
+		   "current leader's address. The leader holds the lock on the directory\n"
+		   "PATH. Signals and environment variables work as for `chubby lock`, and\n"
+		   "the exit status is 76 if leadership is lost. Without COMMAND, the\n"
+		   "process remains leader until interrupted.\n",
 	.options = option_rows,
 	.timeout_help = HOLDER_TIMEOUT_HELP,
 	.holds_lock = true,

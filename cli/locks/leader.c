@@ -8,7 +8,7 @@ static struct {
 
 static const struct option_row option_rows[] = {
 	OPTION_FLAG(options.follow, "follow",
-		    "print a line for each change of the leader, until interrupted"),
+		    "print a line for each leader change, until interrupted"),
 	{0},
 };
 
@@ -139,9 +139,10 @@ const struct command command_leader = {
 	.group = "Recipes",
 	.synopsis = "PATH",
 	.summary = "print the address of an election's leader",
-	.details = "Exit status 1 if nobody leads. With --follow an empty line says that.\n",
+	.details = "The exit status is 1 if there is no leader. With --follow, an empty line\n"
+		   "means that there is no leader.\n",
 	.options = option_rows,
-	.json_help = "a JSON object; with --follow one on each line",
+	.json_help = "print JSON; with --follow, one object on each line",
 	.least = 1,
 	.most = 1,
 	.completes = {ARGUMENT_PATH},

@@ -27,20 +27,22 @@ static int owner_take(const char *text)
 }
 
 static const struct option_row option_rows[] = {
-	OPTION_FLAG(options.holder.try_only, "try", "do not wait: status 75 if the lock is busy"),
-	OPTION_FLAG(options.shared, "shared", "take a shared lock, which others may hold too"),
+	OPTION_FLAG(options.holder.try_only, "try",
+		    "do not wait; exit with status 75 if the lock is busy"),
+	OPTION_FLAG(options.shared, "shared",
+		    "acquire a shared (read) lock instead of an exclusive lock"),
 	OPTION_NUMBER(options.slots, "slots", 1, CHUBBY_SEMAPHORE_MAX_SLOTS,
-		      "a semaphore: let N hold it at once, 1 to 256"),
+		      "act as a semaphore with up to N holders, 1 to 256"),
 	OPTION(TYPE_OTHER, "owner", "TEXT", .take = owner_take,
-	       .help = "what `chubby who` shows for this holder, such as an order number"),
+	       .help = "label that `chubby who` shows, such as an order number"),
 	OPTION_FLAG(options.no_deadlock, "no-deadlock",
-		    "status 75 instead of a wait that would be a deadlock"),
+		    "exit with status 75 if waiting would cause a deadlock"),
 	HOLDER_TIME_OPTIONS(options.holder),
 	OPTION_TIME(options.once_per_ms, "once-per", 1, INT64_MAX,
-		    "do not run it if it succeeded anywhere within this time; for cron",
+		    "skip COMMAND if a successful run began anywhere within TIME",
 		    .want = "a time above 0, such as 12h or 1h30m"),
 	OPTION_FLAG(options.ephemeral, "ephemeral",
-		    "remove a new node when nobody holds its lock or waits for it"),
+		    "delete a newly created node once it has no holders or waiters"),
 	HOLDER_COMMAND_OPTIONS(options.holder),
 	{0},
 };
@@ -257,20 +259,23 @@ const struct command command_lock = {
 	.name = "lock",
 	.group = "Locks",
 	.synopsis = "PATH [-- COMMAND…]",
-	.summary = "run a command under a lock, or hold it until interrupted",
-	.details = "Creates the node if there is none. The command finds CHUBBY_LOCK_PATH,\n"
-		   "CHUBBY_SEQUENCER, CHUBBY_FENCE_NAME and CHUBBY_FENCING_TOKEN; it gets\n"
-		   "every signal that this process gets, and its exit status is passed on\n"
-		   "(if a signal killed it, this process dies by the same one). If the lock\n"
-		   "may be lost, the command and what it started get SIGTERM, later\n"
-		   "SIGKILL, and the status is 76. If the command was stopped, the lock is\n"
-		   "kept until all that it started has exited. There is no limit to the wait\n"
-		   "for the lock, and one of ten seconds for the cell; --timeout sets both.\n"
-		   "Without a command the lock is released when the process that started\n"
-		   "this one exits, unless nohup, setsid or --outlive-parent keeps it.\n"
-		   "With --slots PATH is a directory with N locks, and the command gets one\n"
-		   "of them: CHUBBY_SLOT is its number. All users must name the same N,\n"
-		   "until `chubby semaphore` changes it.\n",
+	.summary = "run a command while holding a lock",
+	.details = "Creates the node if necessary. COMMAND gets CHUBBY_LOCK_PATH,\n"
+		   "CHUBBY_SEQUENCER, CHUBBY_FENCE_NAME and CHUBBY_FENCING_TOKEN in its\n"
+		   "environment. chubby forwards signals to COMMAND, and exits with the same\n"
+		   "status or signal. If COMMAND is terminated, the lock is held until all\n"
+		   "its descendant processes have exited.\n"
+		   "\n"
+		   "If the lock may have been lost, COMMAND and its descendants receive\n"
+		   "SIGTERM, then SIGKILL, and the exit status is 76.\n"
+		   "\n"
+		   "Without COMMAND, chubby holds the lock until it is interrupted or its\n"
+		   "parent exits. To outlast the parent, use nohup, setsid or\n"
+		   "--outlive-parent.\n"
+		   "\n"
+		   "With --slots, PATH is a directory of N locks, and CHUBBY_SLOT is the\n"
+		   "number of the one acquired. All clients must specify the same N, unless\n"
+		   "`chubby semaphore` has changed it.\n",
 	.options = option_rows,
 	.timeout_help = HOLDER_TIMEOUT_HELP,
 	.holds_lock = true,

@@ -25,14 +25,16 @@ static int pause_take(const char *text)
 }
 
 static const struct option_row option_rows[] = {
-	OPTION_FLAG(options.holder.try_only, "try", "do not wait: status 75 if no job is free"),
+	OPTION_FLAG(options.holder.try_only, "try",
+		    "do not wait; exit with status 75 if no job is available"),
 	HOLDER_TIME_OPTIONS(options.holder),
 	HOLDER_COMMAND_OPTIONS(options.holder),
 	OPTION_NUMBER(options.queue.max_tries, "max-tries", 0, UINT32_MAX,
-		      "configure: a job is dead after N tries; 0: never"),
+		      "configure: dead-letter a job after N attempts; 0: never"),
 	OPTION(TYPE_OTHER, "pause", "TIME", .take = pause_take,
-	       .help = "configure: the pause after a failed try, or \"default\""),
-	OPTION_FLAG(options.queue.all_dead, "all-dead", "retry, remove: all dead jobs"),
+	       .help = "configure: delay before a failed job is retried, or \"default\""),
+	OPTION_FLAG(options.queue.all_dead, "all-dead",
+		    "retry, remove: select all dead-letter jobs"),
 	{0},
 };
 
@@ -311,7 +313,7 @@ static const struct word verb_words[] = {
 	{.name = "remove", .help = "remove jobs, also while workers run"},
 	{.name = "configure", .help = "show or set the limit of tries, and the pause"},
 	{.name = "dead", .help = "show the jobs that have used up their tries"},
-	{.name = "retry", .help = "put dead jobs back"},
+	{.name = "retry", .help = "requeue dead-letter jobs"},
 	{0},
 };
 
@@ -319,27 +321,27 @@ const struct command command_queue = {
 	.name = "queue",
 	.group = "Recipes",
 	.synopsis = "put|take|list|… PATH …",
-	.summary = "jobs that stay until a worker has finished them",
+	.summary = "use a job queue with at-least-once delivery",
 	.details = "  put PATH VALUE|-      add a job, up to 256 KiB; \"-\": standard input\n"
-		   "  take PATH -- COMMAND  wait for the oldest free job; run the command\n"
-		   "  take PATH             the same, but print the job and remove it\n"
-		   "  list PATH             the jobs, oldest first\n"
-		   "  remove PATH JOB…      remove jobs; waits for the end of a running try\n"
-		   "  configure PATH        show or set --max-tries and --pause for all\n"
-		   "  dead PATH             the jobs that have used up their tries\n"
-		   "  retry PATH JOB…       put dead jobs back, at the end of the queue\n"
+		   "  take PATH -- COMMAND  run COMMAND on the oldest available job\n"
+		   "  take PATH             print and remove the oldest available job\n"
+		   "  list PATH             list jobs, oldest first\n"
+		   "  remove PATH JOB…      remove jobs, waiting for running attempts to end\n"
+		   "  configure PATH        show or set the queue's --max-tries and --pause\n"
+		   "  dead PATH             list dead-letter jobs, which reached --max-tries\n"
+		   "  retry PATH JOB…       move dead-letter jobs to the end of the queue\n"
 		   "\n"
-		   "The command gets the job on its standard input, and runs under the\n"
-		   "job's lock, as with `chubby lock`. If it exits with status 0, the job is\n"
-		   "removed. If it fails, or the worker dies or gets a stop signal, the job\n"
-		   "goes back to the queue. Status 75: no job came in time. Status 76: the\n"
-		   "lock was lost, and another worker may do the job again. Only `take` has\n"
-		   "lock options.\n"
+		   "JOB is a job's number or path. Lock options apply only to `take`.\n"
 		   "\n"
-		   "Each take is a try; CHUBBY_TRY counts them. By default there is no limit,\n"
-		   "and from its third failure on a job pauses for 1s, which doubles up to\n"
-		   "a minute. A job that pauses is listed as waiting, but is not free.\n"
-		   "JOB is the number of a job, or its path.\n",
+		   "`take` waits for a job, locks it as `chubby lock` does, and passes it to\n"
+		   "COMMAND on standard input. The job is removed if COMMAND exits with 0.\n"
+		   "It returns to the queue if COMMAND fails, or the worker crashes or is\n"
+		   "terminated. The exit status is 75 if no job arrives in time, and 76 if\n"
+		   "the lock is lost, in which case another worker may run the job again.\n"
+		   "\n"
+		   "Every delivery counts as an attempt, numbered in CHUBBY_TRY. By default\n"
+		   "attempts are unlimited, and from the third failure retries back off from\n"
+		   "1 second to 1 minute. A job in backoff is listed as waiting.\n",
 	.options = option_rows,
 	.timeout_help = HOLDER_TIMEOUT_HELP,
 	.holds_lock = true,

@@ -56,11 +56,11 @@ const struct command command_semaphore = {
 	.name = "semaphore",
 	.group = "Recipes",
 	.synopsis = "PATH [N]",
-	.summary = "show or change the slots of `lock --slots`",
-	.details = "N is 1 to 256, and may change while the semaphore is in use. Nobody is\n"
-		   "stopped when it shrinks, and nobody enters until fewer than N are\n"
-		   "inside. From then on this N counts, whatever --slots says. Programs of\n"
-		   "version 0.3 and before are refused unless they name it.\n",
+	.summary = "show or change a semaphore's slot count",
+	.details = "Applies to semaphores used with `chubby lock --slots`. N is 1 to 256,\n"
+		   "can be changed at any time, and overrides --slots from then on. Reducing\n"
+		   "N does not interrupt current holders; new clients wait until fewer than\n"
+		   "N remain. Clients of version 0.3 or earlier must specify the current N.\n",
 	.least = 1,
 	.most = 2,
 	.completes = {ARGUMENT_PATH},

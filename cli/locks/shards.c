@@ -20,17 +20,17 @@ static struct {
 
 static const struct option_row option_rows[] = {
 	OPTION_TEXT(options.name, "name", "NAME",
-		    "this worker's name, which decides its shards (HOST-PID-RANDOM)"),
+		    "worker name, used to assign shards (default: HOST-PID-RANDOM)"),
 	OPTION_TEXT(options.address, "address", "TEXT",
-		    "what `chubby shard-of` shows (the worker's name)"),
+		    "address that `chubby shard-of` reports (default: worker name)"),
 	OPTION_TIME(options.holder.lock_delay_ms, "lock-delay", 0, 60000,
-		    "how long the shards of a failed worker stay taken (15s)",
+		    "how long a failed worker's shards stay blocked (default: 15s)",
 		    .want = "a time up to 60s, such as 5s or 250ms"),
 	HOLDER_LEASE_OPTION(options.holder),
 	OPTION_TIME(options.holder.kill_after_ms, "kill-after", 0, INT64_MAX,
-		    "from SIGTERM to SIGKILL when a command must stop (5s)"),
+		    "delay from SIGTERM to SIGKILL for a command (default: 5s)"),
 	OPTION_FLAG(options.holder.full_command, "full-command",
-		    "show the command's arguments to all who use the cell"),
+		    "make the command's arguments visible to other users"),
 	{0},
 };
 
@@ -194,15 +194,16 @@ const struct command command_shards = {
 	.name = "shards",
 	.group = "Recipes",
 	.synopsis = "PATH [N -- COMMAND…]",
-	.summary = "divide N shards among workers; or show who has which",
-	.details = "All workers of PATH name the same N, at most 1024. Each runs COMMAND once\n"
-		   "for every shard that it holds, with $CHUBBY_SHARD (0 to N-1) and the\n"
-		   "variables of `chubby lock`. When a shard moves or is lost, its command\n"
-		   "gets SIGTERM. A command that exits by itself is started again after a\n"
-		   "pause, with a new token. On SIGTERM or SIGINT the worker stops its\n"
-		   "commands, leaves, and exits with 0.\n"
-		   "To change N, stop all workers, and run `chubby rm PATH/shards`.\n"
-		   "With PATH alone it lists the shards; status 1 if one of them has nobody.\n",
+	.summary = "distribute shards among workers, or list them",
+	.details = "All workers must specify the same N, at most 1024. A worker runs one\n"
+		   "instance of COMMAND per shard it holds, with CHUBBY_SHARD (0 to N-1) and\n"
+		   "the environment variables of `chubby lock`. When a shard moves or is\n"
+		   "lost, its command receives SIGTERM. A command that exits is restarted\n"
+		   "after a delay, with a new fencing token. On SIGTERM or SIGINT, the\n"
+		   "worker stops its commands, leaves the group and exits with 0.\n"
+		   "\n"
+		   "To change N, stop all workers and run `chubby rm PATH/shards`.\n"
+		   "With only PATH, lists the shards, and exits with 1 if any has no holder.\n",
 	.options = option_rows,
 	.grammar = COMMAND_AFTER_DASHES,
 	.least = 1,

@@ -13,8 +13,8 @@ static struct {
 
 static const struct option_row option_rows[] = {
 	OPTION_TEXT(options.value, "value", "TEXT", "wait until the file has these contents"),
-	OPTION_FLAG(options.absent, "absent", "wait until there is no such node"),
-	OPTION_FLAG(options.holder.quiet, "quiet", "print nothing, also if the wait times out"),
+	OPTION_FLAG(options.absent, "absent", "wait until the node does not exist"),
+	OPTION_FLAG(options.holder.quiet, "quiet", "print nothing, even if the wait times out"),
 	{0},
 };
 
@@ -176,14 +176,13 @@ const struct command command_wait = {
 	.name = "wait",
 	.group = "Nodes",
 	.synopsis = "PATH",
-	.summary = "wait until a node is there, has a value, or is gone",
-	.details = "Waits until there is a node at PATH, prints its contents, and exits. If\n"
-		   "it is there already, it exits at once. With --value and --absent it\n"
-		   "prints nothing. Newlines at the end of a value do not count, and a value\n"
-		   "that is overwritten at once may be missed. Exit status 75 if --timeout\n"
-		   "expires; with --timeout 0 it looks once.\n",
+	.summary = "wait for a node to exist, match a value or be deleted",
+	.details = "Waits until PATH exists, then prints its contents. Prints nothing with\n"
+		   "--value or --absent. --value ignores trailing newlines, and may miss a\n"
+		   "value that is overwritten immediately. The exit status is 75 if\n"
+		   "--timeout expires; --timeout 0 checks once without waiting.\n",
 	.options = option_rows,
-	.timeout_help = "longest wait for the node (no limit), and for the cell (10s)",
+	.timeout_help = "maximum wait for the node (default: no limit) and the cell (10s)",
 	.least = 1,
 	.most = 1,
 	.completes = {ARGUMENT_PATH},

@@ -29,11 +29,10 @@ static struct {
 } options = {.holder = HOLDER_DEFAULTS};
 
 static const struct option_row option_rows[] = {
-	OPTION_FLAG(options.recursive, "recursive", "also what is below its directories",
-		    .letter = 'r'),
-	OPTION_FLAG(options.now, "now", "begin with what is there now"),
+	OPTION_FLAG(options.recursive, "recursive", "watch all descendants", .letter = 'r'),
+	OPTION_FLAG(options.now, "now", "report existing nodes first"),
 	OPTION_TIME(options.debounce_ms, "debounce", 1, 86400000,
-		    "run the command once, when changes have paused for this time",
+		    "run COMMAND once after changes have stopped for TIME",
 		    .want = "a time from 1ms to 1d, such as 500ms"),
 	{0},
 };
@@ -540,16 +539,17 @@ const struct command command_watch = {
 	.group = "Nodes",
 	.synopsis = "PATH… [-- COMMAND…]",
 	.summary = "show each change, or run a command for it",
-	.details = "Prints a line for each file or directory that is created, written or\n"
-		   "deleted at PATH, or directly in it, with the new contents if they fit on\n"
-		   "a line. PATH need not exist yet. With COMMAND it runs that instead, with\n"
-		   "the new contents on its standard input, and CHUBBY_EVENT, CHUBBY_PATH,\n"
-		   "CHUBBY_REVISION and CHUBBY_MISSED in its environment. Changes that were\n"
-		   "overwritten before they could be read are counted as missed. Goes on\n"
-		   "when the master changes, until it is interrupted. With --now and a\n"
-		   "command it is configuration that reloads by itself. With --debounce\n"
-		   "the command gets only the last change of a burst, and their number in\n"
-		   "CHUBBY_CHANGES. `chubby wait` waits only once.\n",
+	.details = "Prints a line when PATH or one of its children is created, written or\n"
+		   "deleted, including the new contents if they fit. PATH need not exist\n"
+		   "yet. Changes that are overwritten before they can be read are reported\n"
+		   "as missed. The watch survives master failover and runs until\n"
+		   "interrupted; to wait for a single change, use `chubby wait`.\n"
+		   "\n"
+		   "With COMMAND, runs it for each change, with the new contents on standard\n"
+		   "input and CHUBBY_EVENT, CHUBBY_PATH, CHUBBY_REVISION and CHUBBY_MISSED\n"
+		   "in the environment. Add --now to load a configuration at startup as\n"
+		   "well. With --debounce, COMMAND receives only the last change of a burst,\n"
+		   "and CHUBBY_CHANGES is the number of changes.\n",
 	.options = option_rows,
 	.json_help = "a JSON object on each line of standard output",
 	.grammar = COMMAND_AFTER_DASHES,

@@ -21,17 +21,16 @@
 static const char init_text[] =
 	"usage: chubbyd init --cell NAME --replica ID=CLIENT,PEER[,WEB] ... --out DIR\n"
 	"\n"
-	"Makes DIR/<id> for each replica of a new cell. Move each to the machine of its\n"
-	"replica and run chubbyd there. Do this once: making a cell again is another cell,\n"
-	"and a directory that was used must never be replaced by a fresh one.\n"
+	"Creates a data directory DIR/<id> for each replica of a new cell. Move each directory\n"
+	"to its machine and start `chubbyd run` there. Run init only once: each run creates a\n"
+	"different cell. Never replace a used data directory with a new one.\n"
 	"\n"
-	"  --cell NAME            1..63 of a-z, 0-9, '-', '.', '_'\n"
+	"  --cell NAME            cell name: 1 to 63 characters from a-z, 0-9, '-', '.', '_'\n"
 	"  --replica 1=host:port,host:port[,host:port]\n"
-	"                         where replica 1 serves clients, peers and web pages;\n"
-	"                         three or five replicas (one to try out, at most nine, never\n"
-	"                         an even number: it survives no more failures than the odd\n"
-	"                         one below it), ids 1..255\n"
-	"  --out DIR              made if need be\n";
+	"                         a replica's ID (1 to 255) and its client, peer and web\n"
+	"                         addresses. Repeat for each replica. The count must be odd:\n"
+	"                         usually three or five, one for testing, at most nine\n"
+	"  --out DIR              output directory, created if necessary\n";
 
 void init_identity(const char *cell_name, uint32_t member_count, const struct store_member *members,
 		   struct store_identity *ret_identity)

@@ -21,21 +21,19 @@
 static const char join_text[] =
 	"usage: chubbyd join --data DIR --from HOST:PORT,... --token TOKEN [options]\n"
 	"\n"
-	"Makes the directory of a replica that `chubby member add` has admitted to a cell that\n"
-	"runs; that command prints this one. Then start it with chubbyd run: it catches up while\n"
-	"the cell serves, and gets a vote by itself.\n"
+	"Creates the data directory of a replica added with `chubby member add`, which prints\n"
+	"the full join command. Then start the replica with `chubbyd run`. It catches up while\n"
+	"the cell stays online, and becomes a voter automatically.\n"
 	"\n"
-	"  --data DIR             the new data directory; it holds no store yet\n"
-	"  --from HOST:PORT,...   where clients reach some of the replicas\n"
-	"  --token TOKEN          works once\n"
-	"  --tls DIR              the new replica's certificate for the port for clients, where\n"
-	"                         the cell has certificates\n"
-	"  --cell NAME            refuse any other cell\n"
-	"  --address HOST:PORT    where clients reach the new replica, if not where the operator\n"
-	"                         said\n"
-	"  --peer-address HOST:PORT   where the other replicas reach it, likewise\n"
-	"  --web-address HOST:PORT    where its web pages are (default: nowhere)\n"
-	"  --timeout SECONDS      give up then (60)\n";
+	"  --data DIR             new data directory; must not contain replica data\n"
+	"  --from HOST:PORT,...   client addresses of one or more existing replicas\n"
+	"  --token TOKEN          single-use token from `chubby member add`\n"
+	"  --tls DIR              the new replica's client-port certificate, if the cell uses TLS\n"
+	"  --cell NAME            fail unless the cell has this name\n"
+	"  --address HOST:PORT    client address (default: as given to `chubby member add`)\n"
+	"  --peer-address HOST:PORT   peer address (default: as given to `chubby member add`)\n"
+	"  --web-address HOST:PORT    web address (default: disabled)\n"
+	"  --timeout SECONDS      maximum wait for the cell (default: 60)\n";
 
 /* ---- the command ---------------------------------------------------------------------------- */
 

@@ -24,8 +24,8 @@
 static const char reload_text[] =
 	"usage: chubbyd reload PID\n"
 	"\n"
-	"Has the replica that runs as the process PID read its settings again, and says whether\n"
-	"it would start with them. The exit status is that of `chubbyd run --check`.\n";
+	"Tells the replica with process ID PID to reload its settings, and reports whether it\n"
+	"could start with them. The exit status is the same as for `chubbyd run --check`.\n";
 
 /* Reads the command line of a process, each word with a NUL behind it. */
 static bool read_command(int pid, struct buffer *ret_words)

@@ -12,8 +12,8 @@
 static const char verify_text[] =
 	"usage: chubbyd verify [--json] FILE\n"
 	"\n"
-	"Reads a backup, finds out whether any byte of it has changed, and prints what it holds.\n"
-	"It loads the state as a replica does: that takes as much memory, and no cell.\n";
+	"Checks a backup's integrity and prints a summary of its contents. Does not need a\n"
+	"running cell, but uses as much memory as a replica.\n";
 
 struct contents {
 	uint64_t nodes, sessions, locks; /* locks: those that are held */

@@ -15,9 +15,9 @@
 
 /* The lines of --help for the first three settings. */
 #define CELL_LINK_HELP                                                                             \
-	"  --servers LIST         the cell: HOST:PORT,... (default: $CHUBBY_SERVERS)\n"            \
-	"  --cell NAME            its name, which the table of cells may know ($CHUBBY_CELL)\n"    \
-	"  --tls DIR              the certificate that is shown to the cell ($CHUBBY_TLS)\n"
+	"  --servers LIST         replica addresses: HOST[:PORT],... ($CHUBBY_SERVERS)\n"          \
+	"  --cell NAME            cell name; see chubby-cells(5) ($CHUBBY_CELL)\n"                 \
+	"  --tls DIR              client certificate for the cell ($CHUBBY_TLS)\n"
 
 /* All texts are copied. */
 struct cell_link_settings {
