@@ -31,7 +31,7 @@ PACKAGES_SITE=(
 PACKAGES_TEST=(
 	"${PACKAGES_BASIC[@]}" clang-tidy shellcheck pyflakes3 mypy pycodestyle gunicorn
 	iproute2 iptables strace systemd systemd-container zsh fish sudo graphviz
-	libinih-dev debootstrap python3-venv nodejs
+	libinih-dev debootstrap python3-venv nodejs lua5.1
 	clang musl-tools umoci skopeo "${PACKAGES_IMAGE[@]}"
 	python3-gevent python3-eventlet python3-celery uwsgi-core uwsgi-plugin-python3
 	"${PACKAGES_SITE[@]}" maven
@@ -68,7 +68,7 @@ PACKAGES_CLICKHOUSE=()
 PACKAGES_KUBERNETES=(etcd-server busybox python3-yaml python3-cryptography)
 # What deploy/package needs beside.
 # shellcheck disable=SC2034
-PACKAGES_PACKAGE=(debhelper dh-python fakeroot git lintian "${PACKAGES_SITE[@]}")
+PACKAGES_PACKAGE=(debhelper dh-python fakeroot lintian "${PACKAGES_SITE[@]}")
 # What test/fuzz/run needs beside: clang with libFuzzer and the sanitizers.
 # shellcheck disable=SC2034
 PACKAGES_FUZZ=(clang libclang-rt-dev)
