@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "admin/admin.h"
+#include "base/version.h"
 #include "fence/fence.h"
 #include "files/files.h"
 #include "inspect/inspect.h"
@@ -142,9 +143,15 @@ static int help_main(const struct cli *c)
 
 static int version_main(const struct cli *c)
 {
+	const char *commit = project_commit[0] != '\0' ? project_commit : NULL;
+
 	if (c->json)
-		return print_json(json_pack("{s:s}", "version", chubby_version()));
+		return print_json(
+			json_pack("{s:s,s:s*}", "version", chubby_version(), "commit", commit));
 	printf("chubby %s\n", chubby_version());
+	/* Scripts parse standard output, and all the output of --version, which sets no command. */
+	if (commit != NULL && c->command != NULL && fflush(stdout) == 0)
+		fprintf(stderr, "commit %s\n", commit);
 	return 0;
 }
 

@@ -45,6 +45,7 @@ chubby_exe = executable('chubby',
     'child/processes.c', 'child/run.c', 'child/signal_witness.c', 'child/signals.c',
     'child/stdin_owner.c', 'child/stop.c', 'child/supervisor.c'),
   files('common/atomic_file.c', 'common/cell_choice.c', 'common/connect.c'),
+  link_with: commit_lib,
   dependencies: [cli_parse_dep, chubby_client_dep, pki_dep, static_dep], install: true)
 install_man('chubby.1')
 subdir('completion')

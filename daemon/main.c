@@ -57,6 +57,9 @@ int main(int argc, char **argv)
 	}
 	if (strcmp(command, "version") == 0 || strcmp(command, "--version") == 0) {
 		puts("chubbyd " PROJECT_VERSION);
+		/* Scripts parse standard output, and all the output of --version. */
+		if (project_commit[0] != '\0' && command[0] != '-' && fflush(stdout) == 0)
+			fprintf(stderr, "commit %s\n", project_commit);
 		return 0;
 	}
 	if (strcmp(command, "help") == 0 || strcmp(command, "--help") == 0) {

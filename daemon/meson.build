@@ -57,6 +57,7 @@ chubbyd_exe = executable('chubbyd',
         'replica/report/publish.c', 'replica/reader.c', 'replica/readmission.c', 'replica/reload.c',
         'replica/replica.c', 'replica/discovery.c', 'replica/report/slow.c', 'replica/snapshots.c', 'replica/start.c', 'replica/report/master_changes.c'),
   include_directories: [lib_inc, daemon_inc],
+  link_with: commit_lib,
   dependencies: [audit_dep, blank_dep, board_dep, clock_watch_dep, half_closed_dep, import_dep, volume_dep, paxos_dep, cell_dep, engine_dep, store_dep, net_dep, web_dep, wire_dep,
                  threads_dep, cell_link_dep, zookeeper_dep, chubby_admin_dep, pki_dep],
   install: true)

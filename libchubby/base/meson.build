@@ -16,3 +16,10 @@ base_lib = static_library('base',
   include_directories: lib_inc, implicit_include_directories: false,
   dependencies: [xxhash_dep.partial_dependency(compile_args: true, includes: true)], pic: true)
 base_dep = declare_dependency(link_with: base_lib, include_directories: lib_inc)
+
+if with_tool
+  commit_source = vcs_tag(input: 'commit.c.in', output: 'commit.c', fallback: '',
+    command: ['sh', meson.project_source_root() / 'deploy/version', '--commit'])
+  commit_lib = static_library('commit', commit_source, include_directories: lib_inc,
+    implicit_include_directories: false)
+endif

@@ -4,4 +4,10 @@
 
 #define PROJECT_VERSION "0.4.0"
 
+/*
+ * The abbreviated commit hash; empty in a release, and if the commit is unknown. Only chubby and
+ * chubbyd link it, so a new commit rebuilds neither the library nor the tests.
+ */
+extern const char project_commit[];
+
 #endif
