@@ -62,12 +62,19 @@ endforeach
 
 # The first release, built from the history, runs in cells that are being upgraded. It needs a
 # library that this version does not; without that, its cases are skipped.
-release_build = meson.current_build_dir() / 'release-a9507f1.build'
+release_commits = []
+foreach line : fs.read('../../deploy/releases').split('\n')
+  if line != '' and not line.startswith('#')
+    release_commits += line.split()[1]
+  endif
+endforeach
+release_stamp = 'release-' + release_commits[0].substring(0, 7)
+release_build = meson.current_build_dir() / release_stamp + '.build'
 release = []
 if dependency('inih', required: false).found()
-  release = custom_target('release-a9507f1', output: 'release-a9507f1', console: true,
+  release = custom_target(release_stamp, output: release_stamp, console: true,
     command: [find_program(meson.current_source_dir() / 'release'), meson.project_source_root(),
-      'a9507f1', '@OUTPUT@', 'daemon/chubbyd', 'cli/chubby'])
+      release_commits[0], '@OUTPUT@', 'daemon/chubbyd', 'cli/chubby'])
 endif
 cell_programs += {'release': release}
 
@@ -180,6 +187,7 @@ cell_tests = [
   ['unreached',        'cell',    480, 'worker'],
   ['updates',          'cell',    180, ''],
   ['upgrade',          'cell',    400, 'release events storm worker'],
+  ['upgrade-previous', 'cell',    900, 'storm worker', 'upgrade replaced snapshots --release previous'],
   ['watch',            'cell',    300, 'watchers'],
   ['web',              'cell',    360, ''],
   ['wrapper',          'cell',    180, 'told'],
@@ -193,6 +201,7 @@ cell_tests = [
   ['image',            'builds',  900, 'told'],
   ['pip',              'builds',  300, ''],
   ['ports',            'builds',  900, ''],
+  ['releases',         'builds',  900, '', 'releases --release previous'],
   ['subproject',       'builds',  300, ''],
 
   ['descriptions',     'unit',    120, '', '--list'],
@@ -207,13 +216,14 @@ cell_tests = [
   ['names-long',       'nightly',  600, 'holder forks', 'names --outage 300'],
   ['packages',         'nightly', 3600, 'bench_driver'],
   ['ports-more',       'nightly', 3600, '', 'ports clang_all arm_32'],
-  ['old_tool',         'nightly', 1200, '', 'old_tool --release 44dc892'],
+  ['old_tool',         'nightly', 1200, '', 'old_tool --release 0.2.1+44dc892'],
   ['recipes-long',     'nightly', 1200, 'recipes', 'recipes many_jobs storm patience --seconds 120'],
   ['updates-long',     'nightly',  600, '', 'updates --stories 1000'],
-  ['upgrade-last',     'nightly', 1200, 'storm worker',
-    'upgrade replaced zookeeper snapshots made_anew --release d1fbc6e'],
+  ['upgrade-0.3.0',    'nightly', 1200, 'storm worker',
+    'upgrade replaced zookeeper snapshots made_anew --release 0.3.0'],
+  ['upgrade-0.4.0',    'nightly', 1200, 'storm worker', 'upgrade replaced snapshots --release 0.4.0'],
   ['upgrade-0.2.1',    'nightly', 1200, 'events storm worker',
-    'upgrade replaced numbered_nodes snapshots watches made_anew --release df6f298'],
+    'upgrade replaced numbered_nodes snapshots watches made_anew --release 0.2.1'],
   ['watch-long',       'nightly', 1800, 'watchers', 'watch'],
 ]
 

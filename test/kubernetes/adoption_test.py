@@ -3,7 +3,7 @@
 import re
 import subprocess
 
-from lib import cases
+from lib import cases, release
 from lib.cases import case
 from lib.cell import CHUBBYD, TOP
 
@@ -11,18 +11,16 @@ from charts import CHART, Cell
 from cluster import NODES, cluster
 
 cases.story(cluster)
-OLD = "44dc892"
+OLD = release.find("0.2.1+44dc892").commit
 ADOPT = ["--take-ownership", "--server-side=false", "--set", "backups.storage.size=",
          "--set", "applications={shop}"]
 tokens = []
 
 
 def apply_old(c, name):
-    r = subprocess.run(["git", "-c", f"safe.directory={TOP}", "-C", TOP, "show",
-                        f"{OLD}:deploy/kubernetes/{name}"], capture_output=True, text=True,
-                       check=False)
-    if r.returncode != 0:
-        raise cases.Skipped(f"the history lacks commit {OLD}")
+    release.needs_history(OLD)
+    r = subprocess.run([*release.GIT, "show", f"{OLD}:deploy/kubernetes/{name}"],
+                       capture_output=True, text=True, check=True)
     c.tool("kubectl", "apply", "-f", "-", text=r.stdout)
 
 

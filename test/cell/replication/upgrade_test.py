@@ -1,6 +1,6 @@
 """Replicas of an earlier release and of this version in one cell, in both directions, under load.
 
-usage: test/cell/run upgrade [--clients N] [--seed N] [CASE...]
+usage: test/cell/run upgrade [--release VERSION] [--clients N] [--seed N] [CASE...]
 
 `test/chaos/run --earlier` is the long run, with more faults than kills.
 """
@@ -105,11 +105,12 @@ def ask_log(c, i, query):
 
 def finish(c):
     before = {i: ask_log(c, i, "PRAGMA user_version") for i in c.running}
+    assert not release.LISTED or set(before.values()) == {release.LISTED.format}, before
     c.chubby("upgrade", "finish")
     c.chubby("upgrade", "finish")    # asking again is harmless
     # The master answers when a majority has written it.
     cells.wait_for("all replicas to write the new format", lambda: all(
-        ask_log(c, i, "PRAGMA user_version") > before[i] for i in before))
+        ask_log(c, i, "PRAGMA user_version") == release.current_format() for i in before))
 
 
 def refuses_to_start(c, i):
