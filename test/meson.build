@@ -33,6 +33,8 @@ subdir('abi')
 subdir('man')
 
 test('results', python, args: cell_run + files('results_test.py'), suite: 'unit', env: cell_env)
+test('selection', python, args: cell_run + files('selection_test.py'), suite: 'lint', env: cell_env,
+  timeout: 120)
 
 # test/kubernetes/tools installs what they need.
 foreach name : ['chart', 'adoption']
