@@ -72,11 +72,6 @@ PACKAGES_PACKAGE=(debhelper dh-python fakeroot lintian "${PACKAGES_SITE[@]}")
 # What test/fuzz/run needs beside: clang with libFuzzer and the sanitizers.
 # shellcheck disable=SC2034
 PACKAGES_FUZZ=(clang libclang-rt-dev)
-# What test/bench/run measures besides, and the libraries of their clients.
-# shellcheck disable=SC2034
-PACKAGES_BENCH=(
-	etcd-server zookeeper default-jre-headless redis-server libzookeeper-mt-dev libhiredis-dev
-)
 
 packages_is_debian()
 {

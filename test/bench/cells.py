@@ -1,6 +1,5 @@
 """What is measured: a cell of the result is one workload on one system in one round. Each function
-here runs one and returns its values, numbers by name (of which table.py knows the titles), or None
-where the system has nothing like it.
+here runs one and returns its values, numbers by name (of which table.py knows the titles).
 """
 import json
 import os
@@ -19,13 +18,10 @@ STEADY = {
     "read64": {"work": "read", "clients": 64},
     "readcached1": {"work": "read-cached", "clients": 1},
     "readcached64": {"work": "read-cached", "clients": 64},
-    "readlocal1": {"work": "read-local", "clients": 1},
-    "readlocal64": {"work": "read-local", "clients": 64},
     "write1": {"work": "write", "clients": 1},
     "write100": {"work": "write", "clients": 64},
     "write100k": {"work": "write", "clients": 8, "size": 100 << 10},
 }
-NOTHING_LIKE_IT = 64  # the driver's status
 # gRPC's own words would hide the driver's.
 QUIET = {**os.environ, "GRPC_VERBOSITY": "NONE"}
 
@@ -37,12 +33,11 @@ class DriverFailed(Exception):
 class Driver:
     """Calls of test/bench/driver."""
 
-    def __init__(self, path, shared_connection=False):
+    def __init__(self, path):
         self.path = path
-        self.extra = ["--shared-connection"] if shared_connection else []
 
     def arguments(self, kind, system, prefix, **options):
-        arguments = [getattr(system, "driver", self.path), kind, "--peer", system.peer,
+        arguments = [getattr(system, "driver", self.path), kind, "--peer", "chubby",
                      "--servers", system.servers, "--pids", ",".join(map(str, system.pids())),
                      "--prefix", prefix]
         for name, value in options.items():
@@ -52,13 +47,11 @@ class Driver:
         return arguments
 
     def load(self, system, prefix, **options):
-        """What the driver printed, or None where the system has nothing like it."""
+        """What the driver printed."""
         result = subprocess.run(
-            self.arguments("load", system, prefix, **options) + self.extra, check=False,
+            self.arguments("load", system, prefix, **options), check=False,
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
             env={**QUIET, **system.environment})
-        if result.returncode == NOTHING_LIKE_IT and "nothing like it" in result.stderr:
-            return None
         if result.returncode != 0:
             last = result.stderr.strip().splitlines()[-1:] or ["no word"]
             raise DriverFailed(f"{options.get('work')}: {last[0]}")
@@ -116,8 +109,6 @@ def steady(system, driver, workload, seconds, prefix):
     options = {"work": what["work"], "clients": what["clients"], "warm": min(1, seconds / 3),
                "seconds": seconds * what.get("factor", 1), "size": what.get("size", 100)}
     found = driver.load(system, f"{workload}-{prefix}", **options)
-    if found is None:
-        return None
     after = system.counters()
     return values_of(found, {name: after[name] - before.get(name, 0) for name in after},
                      system.replicas)

@@ -1,15 +1,14 @@
 /*
- * driver: puts one system under one load and prints what it found as one line of JSON.
+ * driver: puts a cell under one load and prints what it found as one line of JSON.
  *
- *   driver load  --peer P --servers S --work W   clients that repeat something; W is
- *                pair, handoff, shared, read, read-cached, read-local, write, fill
- *   driver idle  --peer P --servers S            sessions that do nothing but stay; with --cache
- *                                                each has cached one file before
- *   driver gaps  --peer P --servers S            writers; a line for each pause between two
- *                                                acknowledged writes, until standard input ends
- *   driver hold  --peer P --servers S            one client that gets a lock, and keeps it
- *   driver mixed --peer P --servers S            sessions, and few calls beside their KeepAlives
- *   driver peers                                 the systems that this build can talk to
+ *   driver load  --servers S --work W   clients that repeat something; W is
+ *                pair, handoff, shared, read, read-cached, write, fill
+ *   driver idle  --servers S            sessions that do nothing but stay; with --cache
+ *                                       each has cached one file before
+ *   driver gaps  --servers S            writers; a line for each pause between two
+ *                                       acknowledged writes, until standard input ends
+ *   driver hold  --servers S            one client that gets a lock, and keeps it
+ *   driver mixed --servers S            sessions, and few calls beside their KeepAlives
  *
  * test/bench/run calls it; README.md says what is measured how.
  */
@@ -24,25 +23,11 @@
 
 #include "driver.h"
 
-static const struct peer *const peers[] = {
-	&peer_chubby,
-	&peer_etcd,
-#ifdef BENCH_ZOOKEEPER
-	&peer_zookeeper,
-#endif
-#ifdef BENCH_REDIS
-	&peer_redis,
-#endif
-};
-#define PEER_COUNT (sizeof(peers) / sizeof(peers[0]))
-
 static const char usage[] =
-	"usage: driver load|idle|gaps|hold|mixed|waiters --peer NAME --servers HOST:PORT,…\n"
+	"usage: driver load|idle|gaps|hold|mixed|waiters [--peer chubby] --servers HOST:PORT,…\n"
 	"       [--work W] [--clients N] [--seconds S] [--warm S] [--size BYTES] [--pids PID,…]\n"
-	"       [--prefix TEXT] [--first N] [--lease-ms N] [--call-ms N] [--poll-ms N]\n"
-	"       [--repeats N] [--all-servers] [--shared-connection | --sharing N]\n"
-	"       [--own-connections] [--cache]\n"
-	"       driver peers\n";
+	"       [--prefix TEXT] [--first N] [--lease-ms N]\n"
+	"       [--repeats N] [--sharing N] [--own-connections] [--cache]\n";
 
 int64_t now_ns(void)
 {
@@ -152,16 +137,6 @@ void clients_disconnect(const struct run *r, struct peer_client **clients)
 
 /* ---- arguments ------------------------------------------------------------------------------ */
 
-static const struct peer *peer_named(const char *name)
-{
-	for (size_t i = 0; i < PEER_COUNT; i++) {
-		if (strcmp(peers[i]->name, name) == 0)
-			return peers[i];
-	}
-	fprintf(stderr, "driver: this build knows no peer %s; see driver peers\n", name);
-	return NULL;
-}
-
 static bool pids_parse(const char *text, struct run *r)
 {
 	while (*text != '\0' && r->pid_count < PIDS_MAX) {
@@ -179,7 +154,7 @@ static bool option_take(struct run *r, int letter, const char *value)
 {
 	switch (letter) {
 	case 'p':
-		return (r->peer = peer_named(value)) != NULL;
+		return strcmp(value, r->peer->name) == 0;
 	case 's':
 		r->setup.servers = value;
 		return true;
@@ -206,17 +181,8 @@ static bool option_take(struct run *r, int letter, const char *value)
 		return strlen(value) + 24 < KEY_MAX_BYTES;
 	case 'l':
 		return (r->setup.lease_ms = strtol(value, NULL, 10)) > 0;
-	case 'm':
-		return (r->setup.call_ms = strtol(value, NULL, 10)) > 0;
-	case 'o':
-		return (r->setup.poll_ms = strtol(value, NULL, 10)) > 0;
 	case 'n':
 		return (r->repeats = strtoll(value, NULL, 10)) > 0;
-	case 'a':
-		return r->setup.all_servers = true;
-	case 'S':
-		r->sharing = CLIENTS_MAX;
-		return true;
 	case 'g':
 		r->sharing = (uint32_t)strtoul(value, NULL, 10);
 		return r->sharing > 0;
@@ -243,13 +209,9 @@ static bool arguments_parse(struct run *r, int argc, char **argv)
 		{"prefix", required_argument, NULL, 'x'},
 		{"first", required_argument, NULL, 'f'},
 		{"lease-ms", required_argument, NULL, 'l'},
-		{"call-ms", required_argument, NULL, 'm'},
-		{"poll-ms", required_argument, NULL, 'o'},
-		{"shared-connection", no_argument, NULL, 'S'},
 		{"sharing", required_argument, NULL, 'g'},
 		{"own-connections", no_argument, NULL, 'O'},
 		{"repeats", required_argument, NULL, 'n'},
-		{"all-servers", no_argument, NULL, 'a'},
 		{"cache", no_argument, NULL, 'C'},
 		{NULL, 0, NULL, 0},
 	};
@@ -259,7 +221,7 @@ static bool arguments_parse(struct run *r, int argc, char **argv)
 		if (!option_take(r, letter, optarg))
 			return false;
 	}
-	return r->peer != NULL && r->setup.servers != NULL && optind + 1 == argc;
+	return r->setup.servers != NULL && optind + 1 == argc;
 }
 
 /* Thousands of connections are thousands of descriptors. */
@@ -275,7 +237,7 @@ static void descriptors_raise(void)
 
 int main(int argc, char **argv)
 {
-	struct run r = {.setup = {.call_ms = 5000, .poll_ms = 10},
+	struct run r = {.peer = &peer_chubby,
 			.work = "pair",
 			.prefix = "bench",
 			.clients = 1,
@@ -284,11 +246,6 @@ int main(int argc, char **argv)
 			.size = 100,
 			.sharing = 1};
 
-	if (argc == 2 && strcmp(argv[1], "peers") == 0) {
-		for (size_t i = 0; i < PEER_COUNT; i++)
-			printf("%s\n", peers[i]->name);
-		return 0;
-	}
 	if (!arguments_parse(&r, argc, argv)) {
 		fputs(usage, stderr);
 		return 64;

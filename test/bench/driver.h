@@ -1,17 +1,10 @@
 /*
- * driver: the load of test/bench/run, the same for ours and for each of its peers.
+ * driver: the load generator of test/bench/run, on libchubby.
  *
- * A *peer* is a system that is measured: ours, etcd, ZooKeeper, Redis. A *client* is a session of
- * it with a connection of its own (or a share of one: with --shared-connection all have one
- * together, with --sharing N so many), bound to one key: the name of a lock, and of what is read
- * and written. Every client has at most one call under way; its completion, on a thread of the
- * peer's library, begins the next one. So each system is driven through its own client's
- * asynchronous calls, and the main thread sleeps:
- *
- *   ours       libchubby's chubby_X_start(): two threads of the library for each connection
- *   etcd       gRPC core, one completion queue and one thread for all
- *   zookeeper  libzookeeper_mt's zoo_aX(): two threads of the library for each connection
- *   redis      hiredis' asynchronous calls, one thread with epoll for all
+ * The *peer* is the system under load, as peer_chubby.c presents it. A *client* has its own session
+ * (with --sharing N, so many clients share one) and one key: the name of a lock, and of what is
+ * read and written. Every client has at most one call in flight. Its completion, on a thread of the
+ * library, starts the next call, and the main thread sleeps.
  */
 #ifndef CHUBBY_BENCH_DRIVER_H
 #define CHUBBY_BENCH_DRIVER_H
@@ -30,8 +23,7 @@ enum verb {
 	VERB_ACQUIRE,
 	VERB_ACQUIRE_SHARED,
 	VERB_RELEASE,
-	VERB_READ,       /* linearizable */
-	VERB_READ_LOCAL, /* what a server has at hand */
+	VERB_READ, /* linearizable */
 	VERB_WRITE,
 	VERB_FILL, /* makes `size` new keys beside the client's own */
 	VERB_COUNT,
@@ -41,10 +33,7 @@ enum verb {
 struct setup {
 	const char *servers;  /* "host:port,host:port" */
 	int64_t lease_ms;     /* of a session; 0: what the peer's clients have by default */
-	int64_t call_ms;      /* longest wait of reads and writes before they are tried again */
-	int64_t poll_ms;      /* where waiters of a lock poll: the mean time between two tries */
-	bool own_connections; /* ours: sessions of a process do not share one */
-	bool all_servers;     /* etcd: in turn over connections to all, as etcd's own client does */
+	bool own_connections; /* sessions of a process do not share one */
 };
 
 struct peer_world;  /* of a peer: what its clients share */
@@ -55,7 +44,6 @@ typedef void peer_done(void *context, bool ok);
 
 struct peer {
 	const char *name;
-	bool can[VERB_COUNT];
 	/* NULL, and a line on standard error, on failure; so does connect. */
 	struct peer_world *(*open)(const struct setup *setup);
 	void (*close)(struct peer_world *world);
@@ -68,17 +56,14 @@ struct peer {
 	/* `size`: bytes of contents, or how many keys. One call of a client at a time. */
 	void (*start)(struct peer_client *client, enum verb verb, size_t size, peer_done *done,
 		      void *context);
-	/* These block, and are NULL if the peer's clients have no coherent cache. The first one
+	/* These block. The first one
 	 * reads the key by way of the cache. The second one does so until the cache has
 	 * answered. */
 	bool (*read_cached)(struct peer_client *client);
 	bool (*cache_fill)(struct peer_client *client);
-	/* How often the library has told the application of a lost connection; NULL if it never
-	 * does. */
-	uint32_t (*disconnections)(struct peer_client *client);
 };
 
-extern const struct peer peer_chubby, peer_etcd, peer_zookeeper, peer_redis;
+extern const struct peer peer_chubby;
 
 /* Contents for writes; at least CONTENTS_MAX_BYTES. */
 const char *contents(void);

@@ -2,7 +2,7 @@
  * Writers, whose writes are tried again until they are acknowledged. Each pause of more than 5 ms
  * in which none of them gets an acknowledgement is a line: when it began and ended on
  * CLOCK_MONOTONIC, which who kills a server reads as well. Another line tells now and then when the
- * last one came, and a third one names each writer that has lost its connection.
+ * last one came.
  */
 #include <inttypes.h>
 #include <poll.h>
@@ -26,7 +26,6 @@ struct writer {
 	const struct run *run;
 	struct tally *tally;
 	struct peer_client *client;
-	uint32_t number, disconnections;
 	pthread_t thread;
 };
 
@@ -59,12 +58,8 @@ static void *write_on(void *context)
 
 	while (!input_ended()) {
 		const bool ok = call_and_wait(peer, w->client, VERB_WRITE, w->run->size);
-		const uint32_t lost = peer->disconnections ? peer->disconnections(w->client) : 0;
 
 		pthread_mutex_lock(&w->tally->lock);
-		if (lost != w->disconnections)
-			printf("disconnected %" PRIu32 "\n", w->number);
-		w->disconnections = lost;
 		if (ok)
 			acknowledged(w->tally);
 		else
@@ -91,10 +86,7 @@ int gaps_run(const struct run *r)
 	fflush(stdout);
 	tally.last_ns = now_ns();
 	for (uint32_t i = 0; i < r->clients; i++) {
-		writers[i] = (struct writer){.run = r,
-					     .tally = &tally,
-					     .client = clients[i],
-					     .number = i};
+		writers[i] = (struct writer){.run = r, .tally = &tally, .client = clients[i]};
 		if (pthread_create(&writers[i].thread, NULL, write_on, &writers[i]) != 0)
 			_Exit(1);
 	}

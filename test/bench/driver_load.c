@@ -32,7 +32,6 @@ static const struct work works[] = {
 	{"shared", VERB_ACQUIRE_SHARED, VERB_RELEASE, true, false, false},
 	{"read", VERB_READ, VERB_COUNT, false, false, false},
 	{"read-cached", VERB_READ, VERB_COUNT, false, false, true},
-	{"read-local", VERB_READ_LOCAL, VERB_COUNT, false, false, false},
 	{"write", VERB_WRITE, VERB_COUNT, false, false, false},
 	{"fill", VERB_FILL, VERB_COUNT, false, false, false},
 };
@@ -195,24 +194,6 @@ static json_t *difference(struct usage before, struct usage after)
 			 "resident_bytes", (json_int_t)after.resident_bytes);
 }
 
-static void usage_of_each(const struct run *r, struct usage ret_each[PIDS_MAX])
-{
-	for (size_t i = 0; i < r->pid_count; i++)
-		ret_each[i] = usage_of(&r->pids[i], 1);
-}
-
-static json_t *cpu_of_each(const struct run *r, const struct usage before[PIDS_MAX])
-{
-	struct usage after[PIDS_MAX];
-	json_t *each = json_array();
-
-	usage_of_each(r, after);
-	for (size_t i = 0; i < r->pid_count; i++)
-		json_array_append_new(each, json_real((double)(after[i].cpu_ns - before[i].cpu_ns) /
-						      1e9));
-	return each;
-}
-
 static bool report(struct load *l, int64_t took_ns, json_t *servers, json_t *driver)
 {
 	struct samples first = {0}, second = {0};
@@ -279,7 +260,7 @@ static void measure_pass(struct load *l)
 static bool measure(struct load *l)
 {
 	const struct run *r = l->run;
-	struct usage servers, driver, each[PIDS_MAX];
+	struct usage servers, driver;
 	json_t *servers_used, *driver_used;
 	int64_t began_ns, took_ns;
 
@@ -288,7 +269,6 @@ static bool measure(struct load *l)
 	if (r->repeats > 0)
 		atomic_store(&l->phase, PHASE_COUNT);
 	servers = usage_of(r->pids, r->pid_count);
-	usage_of_each(r, each);
 	driver = usage_self();
 	began_ns = now_ns();
 	for (uint32_t i = 0; i < r->clients; i++)
@@ -296,14 +276,12 @@ static bool measure(struct load *l)
 	if (r->repeats == 0) {
 		pass_ns((int64_t)(r->warm_seconds * 1e9));
 		servers = usage_of(r->pids, r->pid_count);
-		usage_of_each(r, each);
 		driver = usage_self();
 		began_ns = now_ns();
 	}
 	measure_pass(l);
 	took_ns = now_ns() - began_ns;
 	servers_used = difference(servers, usage_of(r->pids, r->pid_count));
-	json_object_set_new(servers_used, "each_cpu_s", cpu_of_each(r, each));
 	driver_used = difference(driver, usage_self());
 	if (!wait_ended(l, ENDED_WITHIN_S)) {
 		complain(r->peer->name, r->work, "calls were not answered within 10 s of the end");
@@ -317,11 +295,10 @@ static bool measure(struct load *l)
 static const struct work *work_named(const struct run *r)
 {
 	for (size_t i = 0; i < sizeof(works) / sizeof(works[0]); i++) {
-		if (strcmp(works[i].name, r->work) == 0 && r->peer->can[works[i].first] &&
-		    (!works[i].cached || r->peer->read_cached != NULL))
+		if (strcmp(works[i].name, r->work) == 0)
 			return &works[i];
 	}
-	complain(r->peer->name, r->work, "no such work, or this system has nothing like it");
+	complain(r->peer->name, r->work, "no such work");
 	return NULL;
 }
 

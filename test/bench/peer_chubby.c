@@ -99,7 +99,6 @@ static enum chubby_code finish(struct peer_client *c, struct chubby_call *call,
 		return chubby_set_finish(call, NULL, e);
 	case VERB_FILL:
 		return chubby_multi_finish(call, NULL, NULL, e);
-	case VERB_READ_LOCAL:
 	case VERB_COUNT:
 		break;
 	}
@@ -157,7 +156,6 @@ static enum chubby_code begin(struct peer_client *c, enum verb verb, size_t size
 		return chubby_set_start(c->handle, contents(), size, 0, on_done, c, &call, e);
 	case VERB_FILL:
 		return fill_start(c, size, &call, e);
-	case VERB_READ_LOCAL:
 	case VERB_COUNT:
 		break;
 	}
@@ -211,12 +209,6 @@ static bool cache_fill(struct peer_client *c)
 
 const struct peer peer_chubby = {
 	.name = "chubby",
-	.can = {[VERB_ACQUIRE] = true,
-		[VERB_ACQUIRE_SHARED] = true,
-		[VERB_RELEASE] = true,
-		[VERB_READ] = true,
-		[VERB_WRITE] = true,
-		[VERB_FILL] = true},
 	.open = world_open,
 	.close = world_close,
 	.connect = client_connect,

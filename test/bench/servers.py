@@ -1,15 +1,14 @@
 """The systems that the benchmark measures, each started as its users start it, on loopback, with
-durable defaults, in a directory of its own. One runs at a time.
+durable defaults, in a directory of its own.
 
 A system offers: start(directory, replicas), stop(), pids(), servers (for the driver), members as
-numbers from 0, leader() (None while there is none), term() (grows with each election), pid(i),
+numbers from 0, leader() (None while there is none), pid(i),
 start_member(i), is_member_well(i).
 """
 import json
 import os
 import signal
 import socket
-import ssl
 import subprocess
 import sys
 import time
@@ -20,6 +19,8 @@ READY_WITHIN_S = 180
 STOP_WITHIN_S = 20
 # Below those that the kernel gives to connections.
 PORTS = range(24000, 32000, 40)
+# The priority that chubbyd gives itself. Without the privilege, `nice` only warns.
+CHUBBYD_PRIORITY = ["nice", "-n", "-10"]
 
 
 def wait_for(what, condition, seconds, interval=0.05):
@@ -52,13 +53,12 @@ def free_ports(count):
     raise RuntimeError("no free ports on loopback")
 
 
-def ask(url, body=None, timeout=2, context=None):
+def ask(url, body=None, timeout=2):
     """What an HTTP server answers; None when it does not."""
     request = urllib.request.Request(url, data=body)
     try:
         # No proxy: it is on this machine.
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}),
-                                             urllib.request.HTTPSHandler(context=context))
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         with opener.open(request, timeout=timeout) as answer:
             return answer.read().decode()
     except (OSError, ValueError):
@@ -82,8 +82,8 @@ def srvr(port):
 
 class System:
     """What all have in common: processes, one for each member."""
-    name = label = peer = None
-    consensus = True
+    name = label = None
+    launcher = []  # precedes the command of each member
     replicas_default = 5
     environment = {}  # of the driver
 
@@ -107,7 +107,7 @@ class System:
         life but the first gigabyte."""
         self.log_is_full = log_is_full
         self.directory = directory
-        self.replicas = replicas if self.consensus and replicas else self.replicas_default
+        self.replicas = replicas or self.replicas_default
         os.makedirs(directory)
         os.sync()  # what the system before has left to write is not for this one to wait for
         self.prepare()
@@ -124,7 +124,7 @@ class System:
         arguments, environment = self.command(i)
         with open(os.path.join(self.directory, f"log-{i}"), "ab") as log:
             self.processes[i] = subprocess.Popen(
-                arguments, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                [*self.launcher, *arguments], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                 cwd=self.directory, env={**os.environ, **environment})
 
     def is_ready(self):
@@ -137,11 +137,11 @@ class System:
                 print(f"-- {self.label}, member {i}\n" + "".join(log.readlines()[-8:]),
                       file=sys.stderr)
 
-    def stop(self):
+    def stop(self, number=signal.SIGTERM):
         for p in self.processes.values():
             if p.poll() is None:
                 p.send_signal(signal.SIGCONT)
-                p.terminate()
+                p.send_signal(number)
         for p in self.processes.values():
             try:
                 p.wait(STOP_WITHIN_S)
@@ -163,28 +163,15 @@ class System:
         self.processes[i].wait(STOP_WITHIN_S)
 
     def leader(self):
-        return 0
-
-    def term(self):
-        return 0
+        raise NotImplementedError
 
     def is_member_well(self, i):
         raise NotImplementedError
 
-    def counters(self):
-        """Sums over all members of what they count themselves."""
-        return {}
-
-    def changes(self):
-        """How many commands it has carried out that change something, by its own count. A lock
-        taken and given back are PAIR_CHANGES of them."""
-        raise NotImplementedError
-
-    PAIR_CHANGES = 2
-
 
 class Chubby(System):
-    name, label, peer = "chubby", "chubby", "chubby"
+    name, label = "chubby", "chubby"
+    PAIR_CHANGES = 2  # what an acquire and a release add to changes()
 
     def __init__(self, build):
         super().__init__(build)
@@ -267,7 +254,7 @@ class Chubby(System):
 
 class Gateway(Chubby):
     """A cell as ZooKeeper's clients see it. Its one gateway is the process after the members."""
-    name, label, peer = "gateway", "chubby", "zookeeper"
+    name, label = "gateway", "chubby"
 
     def start(self, *arguments, **options):
         super().start(*arguments, **options)
@@ -289,8 +276,11 @@ class Gateway(Chubby):
 
 
 class Etcd(System):
-    name, label, peer = "etcd", "etcd", "etcd"
-    scheme, context = "http", None
+    name, label = "etcd", "etcd"
+
+    def __init__(self, build: str, program: str) -> None:
+        super().__init__(build)
+        self.program = program
 
     def prepare(self):
         ports = free_ports(2 * self.replicas)
@@ -298,17 +288,17 @@ class Etcd(System):
         self.servers = ",".join(f"127.0.0.1:{p}" for p in self.clients)
 
     def command(self, i):
-        place = f"{self.scheme}://127.0.0.1:"
+        place = "http://127.0.0.1:"
         cluster = ",".join(f"m{j}={place}{p}" for j, p in enumerate(self.peers))
         client, peer = f"{place}{self.clients[i]}", f"{place}{self.peers[i]}"
-        return ["etcd", "--name", f"m{i}", "--data-dir", os.path.join(self.directory, f"m{i}"),
+        return [self.program, "--name", f"m{i}",
+                "--data-dir", os.path.join(self.directory, f"m{i}"),
                 "--listen-client-urls", client, "--advertise-client-urls", client,
                 "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
                 "--initial-cluster", cluster, "--initial-cluster-state", "new"], {}
 
     def status(self, i):
-        text = ask(f"{self.scheme}://127.0.0.1:{self.clients[i]}/v3/maintenance/status", b"{}", 1,
-                   self.context)
+        text = ask(f"http://127.0.0.1:{self.clients[i]}/v3/maintenance/status", b"{}", 1)
         return json.loads(text) if text else {}
 
     def leader(self):
@@ -319,42 +309,19 @@ class Etcd(System):
                 return i
         return None
 
-    def term(self):
-        return max(int(self.status(i).get("raftTerm", 0)) for i in range(self.replicas))
-
     def is_member_well(self, i):
         own = self.status(i)
         newest = max(int(self.status(j).get("raftIndex", 0)) for j in range(self.replicas))
         return own.get("leader", "0") not in ("0", "") and \
             int(own.get("raftAppliedIndex", 0)) >= newest - 100
 
-    def changes(self):
-        return max(int(self.status(i).get("raftIndex", 0)) for i in range(self.replicas))
-
-
-class EtcdTls(Etcd):
-    """The same as ChubbyTls, with certificates of the same kind."""
-    name, label = "etcd-tls", "etcd, TLS"
-    scheme = "https"
-
-    def prepare(self):
-        super().prepare()
-        self.certificates = Certificates(self.build, self.directory, self.replicas)
-        self.environment = {"BENCH_ETCD_TLS": self.certificates.path("client")}
-        self.context = self.certificates.context()
-
-    def command(self, i):
-        arguments, environment = super().command(i)
-        for prefix, port in ("", "client-port"), ("peer-", "peer-port"):
-            where = self.certificates.path(f"replica-{i}", port)
-            arguments += [f"--{prefix}cert-file", f"{where}/tls.crt", f"--{prefix}key-file",
-                          f"{where}/tls.key", f"--{prefix}trusted-ca-file", f"{where}/ca.crt",
-                          f"--{prefix}client-cert-auth"]
-        return arguments, environment
-
 
 class ZooKeeper(System):
-    name, label, peer = "zookeeper", "ZooKeeper", "zookeeper"
+    name, label = "zookeeper", "ZooKeeper"
+
+    def __init__(self, build: str, jars: str) -> None:
+        super().__init__(build)
+        self.jars = jars
 
     def prepare(self, ports=None):
         ports = ports or free_ports(3 * self.replicas)
@@ -368,7 +335,7 @@ class ZooKeeper(System):
             with open(os.path.join(data, "myid"), "w") as f:
                 f.write(f"{i + 1}\n")
             # As in Debian's example, but for the limit of connections from one address, which
-            # ten thousand sessions from one machine would hit, and an HTTP server that nobody
+            # the clients of a benchmark would hit, and an HTTP server that nobody
             # asks and that wants a port.
             with open(os.path.join(self.directory, f"zoo-{i}.cfg"), "w") as f:
                 f.write(f"tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir={data}\n"
@@ -376,7 +343,7 @@ class ZooKeeper(System):
                         f"maxClientCnxns=0\nadmin.enableServer=false\n{members}")
 
     def command(self, i):
-        return ["java", "-cp", "/etc/zookeeper/conf_example:/usr/share/java/zookeeper.jar",
+        return ["java", "-cp", self.jars,
                 f"-Dzookeeper.log.dir={self.directory}", f"-Dzookeeper.log.file=zoo-{i}.log",
                 "-Dzookeeper.root.logger=INFO,CONSOLE",
                 "org.apache.zookeeper.server.quorum.QuorumPeerMain",
@@ -391,56 +358,8 @@ class ZooKeeper(System):
                 return i
         return None
 
-    def term(self):
-        return max(int(self.answer(i).get("Zxid", "0"), 16) >> 32 for i in range(self.replicas))
-
-    def changes(self):
-        return max(int(self.answer(i).get("Zxid", "0"), 16) & 0xffffffff
-                   for i in range(self.replicas))
-
     def is_member_well(self, i):
         return self.answer(i).get("Mode") in ("leader", "follower", "standalone")
-
-
-class Redis(System):
-    """One, without replication: no consensus. It loses its data with its disk, and with
-    everysec a second of it with its power."""
-    consensus = False
-    replicas_default = 1
-    peer = "redis"
-
-    def __init__(self, build, fsync):
-        super().__init__(build)
-        self.fsync = fsync
-        self.name = f"redis-{fsync}"
-        self.label = f"Redis {fsync}"
-
-    def prepare(self):
-        self.port = free_ports(1)[0]
-        self.servers = f"127.0.0.1:{self.port}"
-
-    def command(self, i):
-        return ["redis-server", "--port", str(self.port), "--bind", "127.0.0.1", "--dir",
-                self.directory, "--appendonly", "yes", "--appendfsync", self.fsync], {}
-
-    # SET; EVALSHA, and in it GET and DEL.
-    PAIR_CHANGES = 4
-
-    def answer(self, words):
-        try:
-            with socket.create_connection(("127.0.0.1", self.port), 1) as s:
-                s.settimeout(1)
-                s.sendall(words + b"\r\n")
-                return s.recv(16384).decode()
-        except OSError:
-            return ""
-
-    def is_member_well(self, i):
-        return self.answer(b"PING").startswith("+PONG")
-
-    def changes(self):
-        lines = (line.split(":") for line in self.answer(b"INFO stats").splitlines())
-        return next(int(line[1]) for line in lines if line[0] == "total_commands_processed")
 
 
 class Certificates:
@@ -462,11 +381,6 @@ class Certificates:
 
     def run(self, *arguments):
         subprocess.run([self.tool, "pki", *arguments], check=True, stdout=subprocess.DEVNULL)
-
-    def context(self):
-        found = ssl.create_default_context(cafile=self.path("client", "ca.crt"))
-        found.load_cert_chain(self.path("client", "tls.crt"), self.path("client", "tls.key"))
-        return found
 
 
 class ChubbyTls(Chubby):
@@ -491,19 +405,3 @@ class Before(Chubby):
     def __init__(self, build):
         super().__init__(build)
         self.driver = os.path.join(build, "test", "bench", "driver")
-
-
-def systems(build, peers, before=None, tls=False):
-    """Ours first."""
-    found = [Chubby(build)] + ([ChubbyTls(build)] if tls else []) + \
-        ([Before(before)] if before else [])
-    for name in peers:
-        if name == "etcd":
-            found += [Etcd(build)] + ([EtcdTls(build)] if tls else [])
-        elif name == "zookeeper":
-            found.append(ZooKeeper(build))
-        elif name == "redis":
-            found += [Redis(build, "always"), Redis(build, "everysec")]
-        else:
-            raise ValueError(f"no such peer: {name}; there are etcd, zookeeper, redis")
-    return found

@@ -80,7 +80,7 @@ def ended(processes):
 
 def sessions_begin(system, driver, count, shared=False):
     """Processes that connect `count` sessions, and keep them. Each says one line when it has."""
-    more = {"own_connections": True} if system.peer == "chubby" and not shared else {}
+    more = {"own_connections": True} if not shared else {}
     return [driver.process("idle", system, f"idle-{first}", first=first,
                            clients=min(SESSIONS_A_PROCESS, count - first), **more)
             for first in range(0, count, SESSIONS_A_PROCESS)]
@@ -88,8 +88,6 @@ def sessions_begin(system, driver, count, shared=False):
 
 def idle(system, directory, driver, count, seconds, shared=False):
     """A connection for each session; `shared`: as libchubby has it, one for those of a process."""
-    if not system.consensus or (shared and system.peer != "chubby"):
-        return None
     with started(system, directory):
         time.sleep(SETTLE_S)
         leader, before = system.leader(), resident_bytes(system.pids())
@@ -120,8 +118,6 @@ def idle(system, directory, driver, count, seconds, shared=False):
 
 
 def mixed(system, directory, driver, sessions, seconds):
-    if not system.consensus:
-        return None
     with started(system, directory):
         process = driver.process("mixed", system, "mixed", clients=sessions, seconds=seconds,
                                  warm=SETTLE_S)
@@ -143,12 +139,11 @@ def mixed(system, directory, driver, sessions, seconds):
 # ---- servers that fail -------------------------------------------------------------------------
 
 class Writer:
-    """The driver's writers, the pauses that they saw, and those that lost their connections."""
+    """The driver's writer, and the pauses that it saw."""
 
-    def __init__(self, driver, system, **options):
-        self.process = driver.process("gaps", system, "gaps", call_ms=1000, all_servers=True,
-                                      **options)
-        self.gaps, self.last, self.disconnected = [], 0, []
+    def __init__(self, driver, system):
+        self.process = driver.process("gaps", system, "gaps")
+        self.gaps, self.last = [], 0
         self.writing = threading.Event()
         self.thread = threading.Thread(target=self.read, daemon=True)
         self.thread.start()
@@ -165,8 +160,6 @@ class Writer:
                 self.gaps.append((int(words[1]) / 1e9, int(words[2]) / 1e9))
             elif words[0] == "acknowledged":
                 self.last = int(words[1]) / 1e9
-            elif words[0] == "disconnected":
-                self.disconnected.append(int(words[1]))
 
     def pause_at(self, at):
         """The longest pause that begins at `at` or soon after; what lies before is not counted.
@@ -186,9 +179,6 @@ class Writer:
 def disturbed(system, directory, driver, times, number, clients=0):
     """`number`: the signal that the leader gets. `clients`: so many are connected beside the one
     that writes, each by a connection of its own."""
-    # ZooKeeper's C library has two threads for each client, which would take the servers' time.
-    if not system.consensus or (clients and system.peer == "zookeeper"):
-        return None
     pauses = []
     with started(system, directory):
         crowd = sessions_begin(system, driver, clients)
@@ -228,15 +218,13 @@ def pause_after(writer, at):
 
 # ---- holders that crash ------------------------------------------------------------------------
 
-# The kills are spread over the longest time between two renewals, which is etcd's.
+# The kills are spread over more than the time between two renewals.
 KILLS_WITHIN_S = 20
 NEXT_HOLDER_WITHIN_S = 120
 
 
 def crash(system, directory, driver, count):
-    """Each of `count` locks has a holder and a waiter. Redis has no default for a lock's life."""
-    if not system.consensus:
-        return None
+    """Each of `count` locks has a holder and a waiter."""
     with started(system, directory):
         holders, waiters, killed = [], [], []
         try:
@@ -302,8 +290,6 @@ class Queue:
 def waiters(system, directory, driver, counts, seconds):
     """All queues stand at once, and each moves in its turn, so that the machine is the same for
     all."""
-    if system.name != "chubby":
-        return None
     queues, rates = [], {count: [] for count in counts}
     with started(system, directory):
         try:
@@ -348,8 +334,6 @@ def levels_of(system, driver, levels, seconds):
 
 def nodes(system, directory, driver, levels, seconds):
     """Growth, and at its end the restart of one follower."""
-    if not system.consensus:
-        return None
     with started(system, directory):
         values = levels_of(system, driver, levels, seconds)
         leader = wait_for("a leader", system.leader, WELL_WITHIN_S)
@@ -364,8 +348,6 @@ def nodes(system, directory, driver, levels, seconds):
 
 
 def replicas(system, directory, driver, counts, seconds):
-    if not system.consensus:
-        return None
     values = {}
     for count in counts:
         with started(system, os.path.join(directory, str(count)), count):
@@ -379,7 +361,7 @@ def replicas(system, directory, driver, counts, seconds):
 # ---- which there are ---------------------------------------------------------------------------
 
 # By name: what to do, how much of it with --quick and without, and about how many seconds each of
-# the two takes a system with consensus (the others have nothing like most of it).
+# the two takes.
 SLOW = {
     "memory": (lambda s, d, driver, _: memory(s, d), None, None, 8, 8),
     "replicas": (lambda s, d, driver, a: replicas(s, d, driver, *a), ([1, 3], 2), ([1, 3], 5),
@@ -401,9 +383,8 @@ SLOW = {
     "crash": (crash, 7, 15, 60, 60),
     "waiters": (lambda s, d, driver, a: waiters(s, d, driver, *a), ([1000, 50000], 2),
                 ([1000, 50000], 5), 65, 95),
-    "nodes": (lambda s, d, driver, a: nodes(s, d, driver, a[s.name == "chubby"], a[2]),
-              ([1000, 10000], [1000, 10000], 2),
-              ([1000, 10000, 100000], [1000, 10000, 100000, 1000000], 5), 38, 200),
+    "nodes": (lambda s, d, driver, a: nodes(s, d, driver, *a), ([1000, 10000], 2),
+              ([1000, 10000, 100000, 1000000], 5), 38, 200),
 }
 
 
@@ -412,7 +393,5 @@ def slow(system, directory, driver, workload, quick):
     return work(system, directory, driver, little if quick else much)
 
 
-def about_seconds(system, workload, quick):
-    if not system.consensus and workload != "memory":
-        return 0
+def about_seconds(workload, quick):
     return SLOW[workload][3 if quick else 4]

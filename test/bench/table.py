@@ -1,8 +1,5 @@
-"""The result as tables: for the terminal, and for docs/benchmarks.md."""
+"""The result of test/bench/run as a table."""
 import statistics
-
-# put_results() writes what is between these marks in a page.
-MARKS = "<!-- main figures: test/bench/run writes them -->\n", "<!-- /main figures -->\n"
 
 
 def idle_rows(workload, title):
@@ -52,8 +49,6 @@ ROWS = [
     ("read64", "cpu_ms_per_1000", "64 clients: CPU of all servers, 1,000 reads", "ms"),
     ("readcached1", "rate", "linearizable reads from the cache, 1 client", "reads/s"),
     ("readcached64", "rate", "linearizable reads from the cache, 64 clients", "reads/s"),
-    ("readlocal1", "rate", "reads that may be old, 1 client", "reads/s"),
-    ("readlocal64", "rate", "reads that may be old, 64 clients", "reads/s"),
     ("write1", "rate", "writes of 100 B, 1 client", "writes/s"),
     ("write100", "rate", "writes of 100 B, 64 clients", "writes/s"),
     ("write100", "written_bytes_per_op", "100 B, 64 clients: bytes written, one write", "B"),
@@ -96,22 +91,6 @@ ROWS = [
     ("elections", "count", "elections under load", ""),
 ]
 
-# The same for somebody who chooses a lock service.
-MAIN_ROWS = [
-    ("latency", "first_p50_us", "One client takes a free lock: median", "µs"),
-    ("latency", "first_p99_us", "One client takes a free lock: 99th percentile", "µs"),
-    ("own", "rate", "64 clients each take and release their own lock", "pairs/s"),
-    ("contend32", "rate", "32 clients want one lock: it goes to another one", "times/s"),
-    ("write100", "rate", "64 clients write 100 B", "writes/s"),
-    ("read64", "rate", "64 clients read 100 B from the servers", "reads/s"),
-    ("readcached1", "rate", "One client reads 100 B from a cache that is never stale", "reads/s"),
-    ("crash", "median_s", "Holder killed: time to the next holder, with the defaults", "s"),
-    ("failover", "median_ms", "Leader killed: time without writes", "ms"),
-    ("handover", "median_ms", "Leader shut down: time without writes", "ms"),
-    ("memory", "resident_mb", "Memory of all servers, without clients", "MB"),
-]
-MAIN_WORKLOADS = {row[0] for row in MAIN_ROWS}
-
 
 def medians(cells):
     """By (system, workload): by value, the median over rounds, and how many rounds there were."""
@@ -147,7 +126,7 @@ def two_digits(value):
 
 
 def ratio(value, ours):
-    """How many times ours a peer's value is."""
+    """How many times the first column's value another is."""
     return "" if not ours or value is None else f"{number(value / ours)} ×"
 
 
@@ -160,45 +139,20 @@ def rows(cells, systems, wanted):
             yield f"{title}, {unit}" if unit else title, values
 
 
-def lines_of(cells, systems, wanted, ratios):
-    """The heading, then a line for each row; `ratios`: all digits, and the peers' ratios."""
-    shown = number if ratios else two_digits
-    yield ["", *(s.label + ("" if s.consensus else " (no consensus)") for s in systems)]
+def lines_of(cells, systems, wanted):
+    """The heading, then a line for each row."""
+    yield ["", *(s.label for s in systems)]
     for title, values in rows(cells, systems, wanted):
         ours = values.get("chubby")
-        yield [title, *(shown(values[s.name]) +
-                        (f" ({ratio(values[s.name], ours)})" if ratios and ours and
+        yield [title, *(number(values[s.name]) +
+                        (f" ({ratio(values[s.name], ours)})" if ours and
                          s.name != "chubby" and values[s.name] is not None else "")
                         for s in systems)]
 
 
-def markdown(lines):
-    head, *rest = [f"| {' | '.join(line)} |".replace("|  |", "| |") for line in lines]
-    columns = head.count("|") - 2
-    return "\n".join([head, "| --- |" + " ---: |" * columns, *rest]) + "\n"
-
-
-def measured(about):
-    """When, where, and what."""
-    versions = ", ".join(about["versions"])
-    return (f"Measured on {about['began'].split()[0]} with {about['cores']} processors "
-            f"({about['machine']}); medians of {about['rounds']} rounds; {versions}.\n")
-
-
-def has_marks(page):
-    return 0 <= page.find(MARKS[0]) < page.find(MARKS[1])
-
-
-def put_results(page, cells, systems, about):
-    """`page` with the main rows between its marks, instead of what was there."""
-    before, _, rest = page.partition(MARKS[0])
-    rows_ = markdown(lines_of(cells, systems, MAIN_ROWS, False))
-    return f"{before}{MARKS[0]}\n{rows_}\n{measured(about)}\n{rest[rest.index(MARKS[1]):]}"
-
-
 def plain(cells, systems):
     """All rows, with columns that line up."""
-    lines = list(lines_of(cells, systems, ROWS, True))
+    lines = list(lines_of(cells, systems, ROWS))
     widths = [max(map(len, column)) for column in zip(*lines)]
     return "\n".join("  ".join(
         cell.rjust(width) if i else cell.ljust(width)

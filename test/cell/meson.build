@@ -39,8 +39,9 @@ foreach name, sources : {
     include_directories: [lib_inc, 'programs'], dependencies: [chubby_dep, base_dep, threads_dep])}
 endforeach
 cell_programs += {'told': executable('told', 'child/told.c')}
-cell_programs += {'zookeeper_client': zookeeper_lib.found() ? executable('zookeeper_client',
-  'zookeeper/clients/client.c', dependencies: [zookeeper_lib, threads_dep]) : []}
+zookeeper_mt = cc.find_library('zookeeper_mt', has_headers: 'zookeeper/zookeeper.h', required: false)
+cell_programs += {'zookeeper_client': zookeeper_mt.found() ? executable('zookeeper_client',
+  'zookeeper/clients/client.c', dependencies: [zookeeper_mt, threads_dep]) : []}
 
 # These are linked with the library's parts, so that they can count its messages and hold its threads.
 cell_programs += {

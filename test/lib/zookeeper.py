@@ -24,8 +24,8 @@ def needs_zookeeper() -> None:
 
 class Server(Measured):
     def __init__(self, directory: str, properties: Iterable[str], jars: str) -> None:
-        super().__init__(None)
-        self.directory, self.replicas, self.jars = directory, 1, jars
+        super().__init__(None, f"/etc/zookeeper/conf_example:{jars}")
+        self.directory, self.replicas = directory, 1
         # No test cuts the power, so none needs to wait for the disk.
         self.properties = ["forceSync=no", "preAllocSize=1024", "4lw.commands.whitelist=*",
                            *properties]
@@ -33,7 +33,7 @@ class Server(Measured):
     def command(self, i: int) -> tuple[list[str], dict[str, str]]:
         (program, *words), environment = super().command(i)
         return [program, *java.FLAGS, *(f"-Dzookeeper.{p}" for p in self.properties),
-                *(word.replace(JAR, self.jars) for word in words)], environment
+                *words], environment
 
 
 class ZooKeeper:

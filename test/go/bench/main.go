@@ -1,8 +1,7 @@
 // Bench is the load of the script run beside it. For each number on its input, it measures once
 // and prints one line.
 //
-//	bench chubby|etcd SERVERS N   N goroutines take and release a lock each, for so many seconds: pairs/s
-//	bench pairs SERVERS 1         one goroutine does it so many times: the nanoseconds of each pair
+//	bench pairs SERVERS 1         one goroutine takes and releases a lock so many times: the nanoseconds of each pair
 //	bench crowd SERVERS N         N clients hold a lock each: the locks that are lost
 //	bench writer SERVERS 1        one client writes for so many seconds: the longest write in seconds
 package main
@@ -16,11 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
-
-	etcd "go.etcd.io/etcd/client/v3"
-	"go.etcd.io/etcd/client/v3/concurrency"
 
 	chubby "chubby.invalid/chubby.git/libchubby/go"
 )
@@ -43,33 +38,6 @@ func path(i int) string { return fmt.Sprint("/ls/local/go-", i) }
 func chubbyPair(servers []string) func(int) {
 	client := newClient(servers)
 	return func(i int) { must(0, must(client.Lock(ctx, path(i))).Unlock(ctx)) }
-}
-
-func etcdPair(servers []string) func(int) {
-	session := must(concurrency.NewSession(must(etcd.New(etcd.Config{Endpoints: servers}))))
-	return func(i int) {
-		mutex := concurrency.NewMutex(session, path(i))
-		must(0, mutex.Lock(ctx))
-		must(0, mutex.Unlock(ctx))
-	}
-}
-
-func rate(pair func(int), goroutines int) func(int) {
-	return func(seconds int) {
-		var all sync.WaitGroup
-		var pairs atomic.Int64
-		began := time.Now()
-		for i := range goroutines {
-			all.Go(func() {
-				for time.Since(began).Seconds() < float64(seconds) {
-					pair(i)
-					pairs.Add(1)
-				}
-			})
-		}
-		all.Wait()
-		fmt.Print(float64(pairs.Load()) / time.Since(began).Seconds())
-	}
 }
 
 func times(pair func(int)) func(int) {
@@ -122,10 +90,6 @@ func main() {
 	servers, n := strings.Split(os.Args[2], ","), must(strconv.Atoi(os.Args[3]))
 	var measure func(int)
 	switch os.Args[1] {
-	case "chubby":
-		measure = rate(chubbyPair(servers), n)
-	case "etcd":
-		measure = rate(etcdPair(servers), n)
 	case "pairs":
 		measure = times(chubbyPair(servers))
 	case "writer":

@@ -1,0 +1,197 @@
+// Load generates the load of test/bench/compare with the Go client of chubby or of etcd.
+//
+//	load chubby|etcd SERVERS
+//
+// It reads commands from standard input; generators.py describes them.
+package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	etcd "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/client/v3/concurrency"
+	"go.uber.org/zap"
+
+	chubby "chubby.invalid/chubby.git/libchubby/go"
+)
+
+const writeInterval = 10 * time.Millisecond
+
+var (
+	ctx   = context.Background()
+	value = strings.Repeat("x", 100)
+	names atomic.Int64
+)
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func must[T any](result T, err error) T {
+	check(err)
+	return result
+}
+
+// A client has one session.
+type client interface {
+	lockAndUnlock(name string)
+	write(name string) error
+	read(name string, mayBeStale bool)
+	Close() error
+}
+
+type chubbyClient struct{ *chubby.Client }
+
+func (c chubbyClient) lockAndUnlock(name string) {
+	check(must(c.Lock(ctx, "/ls/local/"+name)).Unlock(ctx))
+}
+
+func (c chubbyClient) write(name string) error {
+	_, err := c.Write(ctx, "/ls/local/"+name, []byte(value))
+	return err
+}
+
+func (c chubbyClient) read(name string, _ bool) { must(c.Read(ctx, "/ls/local/"+name)) }
+
+type etcdClient struct {
+	*etcd.Client
+	session *concurrency.Session
+}
+
+func (c etcdClient) lockAndUnlock(name string) {
+	mutex := concurrency.NewMutex(c.session, name)
+	check(mutex.Lock(ctx))
+	check(mutex.Unlock(ctx))
+}
+
+func (c etcdClient) write(name string) error {
+	_, err := c.Put(ctx, name, value)
+	return err
+}
+
+func (c etcdClient) read(name string, mayBeStale bool) {
+	if mayBeStale {
+		must(c.Get(ctx, name, etcd.WithSerializable()))
+	} else {
+		must(c.Get(ctx, name))
+	}
+}
+
+func connect(servers string) client {
+	list := strings.Split(servers, ",")
+	if os.Args[1] == "chubby" {
+		return chubbyClient{must(chubby.New(chubby.Config{Servers: list, Cell: "local", TLS: "none"}))}
+	}
+	c := must(etcd.New(etcd.Config{Endpoints: list, Logger: zap.NewNop()}))
+	return etcdClient{c, must(concurrency.NewSession(c))}
+}
+
+func operation(c client, work string, worker int) func() {
+	lock, key := fmt.Sprint("lock-", worker), fmt.Sprint("key-", worker)
+	return map[string]func(){
+		"lock":       func() { c.lockAndUnlock(lock) },
+		"new-name":   func() { c.lockAndUnlock(fmt.Sprint("order-", names.Add(1))) },
+		"contend":    func() { c.lockAndUnlock("contended") },
+		"write":      func() { check(c.write(key)) },
+		"read":       func() { c.read(key, false) },
+		"stale-read": func() { c.read(key, true) },
+	}[work]
+}
+
+func measure(clients []client, work string, workers int, ramp, window time.Duration) {
+	var all sync.WaitGroup
+	from := time.Now().Add(ramp)
+	until := from.Add(window)
+	times := make([][]time.Duration, workers)
+	for i := range workers {
+		step := operation(clients[i%len(clients)], work, i)
+		all.Go(func() {
+			for began := time.Now(); began.Before(until); {
+				step()
+				ended := time.Now()
+				if ended.After(from) && ended.Before(until) {
+					times[i] = append(times[i], ended.Sub(began))
+				}
+				began = ended
+			}
+		})
+	}
+	all.Wait()
+	sorted := slices.Concat(times...)
+	slices.Sort(sorted)
+	if n := len(sorted); n > 0 {
+		fmt.Println(n, sorted[n/2].Nanoseconds(), sorted[n*99/100].Nanoseconds())
+	} else {
+		fmt.Println(0, window.Nanoseconds(), window.Nanoseconds())
+	}
+}
+
+func outage() {
+	c := connect(os.Args[2])
+	defer c.Close()
+	check(c.write("key-0"))
+	var signalled, recovered atomic.Bool
+	var mutex sync.Mutex
+	var longest time.Duration
+	last := time.Now()
+	fmt.Println(0)
+	go func() {
+		must(fmt.Scan(new(string)))
+		signalled.Store(true)
+	}()
+	for ; !recovered.Load(); time.Sleep(writeInterval) {
+		isLate := signalled.Load()
+		go func() {
+			if c.write("key-0") != nil {
+				return
+			}
+			mutex.Lock()
+			defer mutex.Unlock()
+			longest, last = max(longest, time.Since(last)), time.Now()
+			recovered.CompareAndSwap(false, isLate)
+		}()
+	}
+	mutex.Lock()
+	defer mutex.Unlock()
+	fmt.Println(longest.Nanoseconds())
+}
+
+func main() {
+	var clients []client
+	for {
+		var command, server string
+		var workers, connections int
+		var ramp, window time.Duration
+		if _, err := fmt.Scan(&command); err != nil {
+			return
+		}
+		switch command {
+		case "connect":
+			must(fmt.Scan(&server, &connections))
+			for _, c := range clients {
+				c.Close()
+			}
+			clients = make([]client, connections)
+			for i := range clients {
+				clients[i] = connect(server)
+				check(clients[i].write(fmt.Sprint("key-", i)))
+			}
+			fmt.Println(connections)
+		case "outage":
+			outage()
+		default:
+			must(fmt.Scan(&workers, &connections, &ramp, &window))
+			measure(clients[:connections], command, workers, ramp, window)
+		}
+	}
+}

@@ -1,0 +1,139 @@
+"""The systems and rows of test/bench/compare, and its results as Markdown tables and a bar chart."""
+from __future__ import annotations
+
+import math
+import re
+from pathlib import Path
+from statistics import median
+from typing import Iterator, NamedTuple
+from xml.sax.saxutils import escape
+
+from table import two_digits
+
+
+class System(NamedTuple):
+    label: str
+    language: str  # of the client
+    warm_s: float
+    colour: str
+    is_baseline: bool = False
+
+
+class Row(NamedTuple):
+    name: str  # for --rows
+    titles: tuple[str, ...]  # one for each value of a sample
+    unit: str
+    work: str = ""  # the generator's command
+    workers: int = 0
+    connections: int = 0
+
+
+# Only ZooKeeper has JVMs as servers, so it needs the longest warm-up.
+SYSTEMS = {
+    "chubby": System("chubby", "Go", 3, "#1b6ca8"),
+    "etcd": System("etcd", "Go", 3, "#d9822b", True),
+    "chubby-java": System("chubby", "Java", 20, "#1b6ca8"),
+    "gateway": System("gateway", "Java", 10, "#7fb2d9"),
+    "zookeeper": System("ZooKeeper", "Java", 80, "#7a9a3a", True),
+}
+ROWS = [
+    Row("latency", ("Lock cycle, one worker, median", "Lock cycle, one worker, 99th percentile"),
+        "ms", "lock", 1, 1),
+    *(Row(name, (title,), unit, work, 64, connections) for name, title, unit, work in (
+        ("locks", "One lock per worker", "cycles/s", "lock"),
+        ("new-names", "New lock name every time", "cycles/s", "new-name"),
+        ("writes", "Writes", "ops/s", "write"),
+        ("reads", "Up-to-date reads", "ops/s", "read")) for connections in (1, 64)),
+    Row("stale-reads", ("Reads, stale data allowed",), "ops/s", "stale-read", 64, 64),
+    Row("contended", ("One lock for 8 workers",), "cycles/s", "contend", 8, 8),
+    Row("failover", ("Write outage, leader killed",), "ms"),
+    Row("shutdown", ("Write outage, leader shut down",), "ms"),
+    Row("memory", ("Memory of all servers at startup",), "MB"),
+]
+# By row and system: the values of each round.
+Samples = dict[Row, dict[str, list[list[float]]]]
+PLOTTED = "locks", "new-names", "contended"
+COLUMN_WIDTH, LABEL_WIDTH, BAR_WIDTH, LINE_HEIGHT = 380, 76, 220, 18
+
+
+class Comparison(NamedTuple):
+    language: str
+    systems: list[str]
+    samples: Samples
+    caption: str
+
+
+def ratio(row: Row, ours: list[float], theirs: list[float]) -> str:
+    """The ratio of the medians, and the range of the rounds' own ratios. Above 1, ours is better."""
+    above, below = (ours, theirs) if row.unit.endswith("/s") else (theirs, ours)
+    overall, *each = (a / b if b else math.inf
+                      for a, b in [(median(above), median(below)), *zip(above, below)])
+    spread = f" ({two_digits(min(each))}–{two_digits(max(each))})" if len(each) > 1 else ""
+    return two_digits(overall) + spread
+
+
+def markdown(result: Comparison) -> str:
+    pairs = [(ours, theirs) for theirs in result.systems if SYSTEMS[theirs].is_baseline
+             for ours in result.systems if ours != theirs]
+    head = ["Workload", "Connections", *(SYSTEMS[name].label for name in result.systems),
+            *(f"Ratio, {SYSTEMS[ours].label}" if len(pairs) > 1 else "Ratio" for ours, _ in pairs)]
+    lines = [head, ["---", *["---:"] * (len(head) - 1)]]
+    for row in (row for row in ROWS if row in result.samples):
+        for i, title in enumerate(row.titles):
+            values = {name: [r[i] for r in rounds] for name, rounds in result.samples[row].items()}
+            lines.append([f"{title} ({row.unit})", str(row.connections or "–"),
+                          *(two_digits(median(values[name])) for name in result.systems),
+                          *(ratio(row, values[ours], values[theirs]) for ours, theirs in pairs)])
+    return "".join(f"| {' | '.join(line)} |\n" for line in lines) + f"\n{result.caption}\n"
+
+
+def text(x: float, y: float, words: str, attributes: str = "") -> str:
+    return f'<text x="{x:.0f}" y="{y:.0f}"{attributes}>{escape(words)}</text>'
+
+
+def bars(x: int, y: int, row: Row, result: Comparison) -> Iterator[str]:
+    values = {name: median(r[0] for r in result.samples[row][name]) for name in result.systems}
+    yield text(x, y, f"{row.titles[0]}, {row.connections} connection{'s' * (row.connections > 1)}",
+               ' font-size="13"')
+    for name, value in values.items():
+        y += LINE_HEIGHT
+        width = BAR_WIDTH * value / (max(values.values()) or 1)
+        yield text(x + LABEL_WIDTH - 6, y, SYSTEMS[name].label, ' text-anchor="end"')
+        yield (f'<rect x="{x + LABEL_WIDTH}" y="{y - 11}" width="{width:.1f}" height="14" '
+               f'fill="{SYSTEMS[name].colour}"/>')
+        yield text(x + LABEL_WIDTH + width + 5, y, two_digits(value))
+
+
+def chart(results: list[Comparison]) -> str:
+    rows = [row for row in ROWS if row.name in PLOTTED]
+    panel = (max(len(result.systems) for result in results) + 2) * LINE_HEIGHT
+    width, height = len(results) * COLUMN_WIDTH, len(rows) * panel + 68
+    parts = [f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" '
+             f'viewBox="0 0 {width} {height}" font-family="sans-serif" font-size="11" fill="#222">',
+             f'<rect width="{width}" height="{height}" fill="#fff"/>']
+    for column, result in enumerate(results):
+        x = 16 + column * COLUMN_WIDTH
+        parts.append(text(x, 26, f"{result.language} clients", ' font-size="15" font-weight="bold"'))
+        for i, row in enumerate(rows):
+            parts += bars(x, 54 + i * panel, row, result)
+    parts.append(text(16, height - 14, "Lock cycles (acquire and release) per second; longer is "
+                      "better. Each group of bars has its own scale."))
+    return "\n".join([*parts, "</svg>\n"])
+
+
+def between_marks(language: str) -> re.Pattern[str]:
+    return re.compile(f"(?<=<!-- {language}: written by test/bench/compare -->\n).*?"
+                      f"(?=<!-- /{language} -->)", re.DOTALL)
+
+
+def has_marks(page: Path) -> bool:
+    return page.is_file() and all(between_marks(system.language).search(page.read_text("utf-8"))
+                                  for system in SYSTEMS.values())
+
+
+def publish(page: Path, results: list[Comparison]) -> None:
+    contents = page.read_text("utf-8")
+    for result in results:
+        contents = between_marks(result.language).sub(f"\n{markdown(result)}\n", contents)
+    page.write_text(contents, "utf-8")
+    page.with_suffix(".svg").write_text(chart(results), "utf-8")
