@@ -4,9 +4,9 @@ Both read the same commands from standard input, and answer each line with a lin
 Times are in nanoseconds.
 
   connect SERVER N    Closes all clients, opens N new ones, and writes one key with each.
-  WORK WORKERS CONNECTIONS RAMP WINDOW
+  WORK WORKERS CONNECTIONS DURATION
                       The workers repeat an operation on the first CONNECTIONS clients. Answers with
-                      the number of operations that ended in the window after the ramp-up, their
+                      the number of operations and the time until the last one ended, then their
                       median latency, and the 99th percentile. A failed operation ends the program.
   outage              Opens a client that knows all servers, answers, and starts a write every 10 ms.
   signalled           Ends `outage` as soon as a write that started after this line has succeeded.

@@ -1,7 +1,6 @@
 """The systems and rows of test/bench/compare, and its results as Markdown tables and a bar chart."""
 from __future__ import annotations
 
-import math
 import re
 from pathlib import Path
 from statistics import median
@@ -32,9 +31,9 @@ class Row(NamedTuple):
 SYSTEMS = {
     "chubby": System("chubby", "Go", 3, "#1b6ca8"),
     "etcd": System("etcd", "Go", 3, "#d9822b", True),
-    "chubby-java": System("chubby", "Java", 20, "#1b6ca8"),
-    "gateway": System("gateway", "Java", 10, "#7fb2d9"),
-    "zookeeper": System("ZooKeeper", "Java", 80, "#7a9a3a", True),
+    "chubby-java": System("chubby", "Java", 30, "#1b6ca8"),
+    "gateway": System("gateway", "Java", 20, "#7fb2d9"),
+    "zookeeper": System("ZooKeeper", "Java", 110, "#7a9a3a", True),
 }
 ROWS = [
     Row("latency", ("Lock cycle, one worker, median", "Lock cycle, one worker, 99th percentile"),
@@ -66,8 +65,7 @@ class Comparison(NamedTuple):
 def ratio(row: Row, ours: list[float], theirs: list[float]) -> str:
     """The ratio of the medians, and the range of the rounds' own ratios. Above 1, ours is better."""
     above, below = (ours, theirs) if row.unit.endswith("/s") else (theirs, ours)
-    overall, *each = (a / b if b else math.inf
-                      for a, b in [(median(above), median(below)), *zip(above, below)])
+    overall, *each = (a / b for a, b in [(median(above), median(below)), *zip(above, below)])
     spread = f" ({two_digits(min(each))}–{two_digits(max(each))})" if len(each) > 1 else ""
     return two_digits(overall) + spread
 
@@ -97,7 +95,7 @@ def bars(x: int, y: int, row: Row, result: Comparison) -> Iterator[str]:
                ' font-size="13"')
     for name, value in values.items():
         y += LINE_HEIGHT
-        width = BAR_WIDTH * value / (max(values.values()) or 1)
+        width = BAR_WIDTH * value / max(values.values())
         yield text(x + LABEL_WIDTH - 6, y, SYSTEMS[name].label, ' text-anchor="end"')
         yield (f'<rect x="{x + LABEL_WIDTH}" y="{y - 11}" width="{width:.1f}" height="14" '
                f'fill="{SYSTEMS[name].colour}"/>')

@@ -319,9 +319,9 @@ class Etcd(System):
 class ZooKeeper(System):
     name, label = "zookeeper", "ZooKeeper"
 
-    def __init__(self, build: str, jars: str) -> None:
+    def __init__(self, build: str, jars: str, *java_options: str) -> None:
         super().__init__(build)
-        self.jars = jars
+        self.jars, self.java_options = jars, java_options
 
     def prepare(self, ports=None):
         ports = ports or free_ports(3 * self.replicas)
@@ -343,7 +343,7 @@ class ZooKeeper(System):
                         f"maxClientCnxns=0\nadmin.enableServer=false\n{members}")
 
     def command(self, i):
-        return ["java", "-cp", self.jars,
+        return ["java", *self.java_options, "-cp", self.jars,
                 f"-Dzookeeper.log.dir={self.directory}", f"-Dzookeeper.log.file=zoo-{i}.log",
                 "-Dzookeeper.root.logger=INFO,CONSOLE",
                 "org.apache.zookeeper.server.quorum.QuorumPeerMain",

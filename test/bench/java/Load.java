@@ -111,35 +111,31 @@ class Load {
         };
     }
 
-    static List<Long> repeat(Operation step, long fromNs, long untilNs) throws Exception {
+    static List<Long> repeat(Operation step, long untilNs) throws Exception {
         List<Long> times = new ArrayList<>();
-        for (long beganNs = System.nanoTime(); beganNs < untilNs; ) {
+        do {
+            long beganNs = System.nanoTime();
             step.run();
-            long endedNs = System.nanoTime();
-            if (endedNs > fromNs && endedNs < untilNs) {
-                times.add(endedNs - beganNs);
-            }
-            beganNs = endedNs;
-        }
+            times.add(System.nanoTime() - beganNs);
+        } while (System.nanoTime() < untilNs);
         return times;
     }
 
-    static void measure(String work, int workers, List<Client> clients, long rampNs, long windowNs)
-            throws Exception {
-        long fromNs = System.nanoTime() + rampNs;
+    static void measure(String work, int workers, List<Client> clients, long windowNs) throws Exception {
+        long fromNs = System.nanoTime();
         List<Future<List<Long>>> running = new ArrayList<>();
         for (int i = 0; i < workers; i++) {
             Operation step = operation(clients.get(i % clients.size()), work, i);
-            running.add(THREADS.submit(() -> repeat(step, fromNs, fromNs + windowNs)));
+            running.add(THREADS.submit(() -> repeat(step, fromNs + windowNs)));
         }
         List<Long> times = new ArrayList<>();
         for (Future<List<Long>> worker : running) {
             times.addAll(worker.get());
         }
+        long elapsedNs = System.nanoTime() - fromNs;
         times.sort(null);
         int n = times.size();
-        System.out.println(n > 0 ? n + " " + times.get(n / 2) + " " + times.get((int) (n * 99L / 100))
-                : "0 " + windowNs + " " + windowNs);
+        System.out.println(n + " " + elapsedNs + " " + times.get(n / 2) + " " + times.get((int) (n * 99L / 100)));
     }
 
     static void outage(Client client) throws Exception {
@@ -191,7 +187,7 @@ class Load {
                     case "connect" -> reconnect(clients, words[0], INPUT.next(), INPUT.nextInt());
                     case "outage" -> outage(connect(words[0], words[1]));
                     default -> measure(command, INPUT.nextInt(), clients.subList(0, INPUT.nextInt()),
-                            INPUT.nextLong(), INPUT.nextLong());
+                            INPUT.nextLong());
                 }
             }
         } catch (Exception e) {

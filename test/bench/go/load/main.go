@@ -108,32 +108,26 @@ func operation(c client, work string, worker int) func() {
 	}[work]
 }
 
-func measure(clients []client, work string, workers int, ramp, window time.Duration) {
+func measure(clients []client, work string, workers int, window time.Duration) {
 	var all sync.WaitGroup
-	from := time.Now().Add(ramp)
-	until := from.Add(window)
+	from := time.Now()
 	times := make([][]time.Duration, workers)
 	for i := range workers {
 		step := operation(clients[i%len(clients)], work, i)
 		all.Go(func() {
-			for began := time.Now(); began.Before(until); {
+			for len(times[i]) == 0 || time.Since(from) < window {
+				began := time.Now()
 				step()
-				ended := time.Now()
-				if ended.After(from) && ended.Before(until) {
-					times[i] = append(times[i], ended.Sub(began))
-				}
-				began = ended
+				times[i] = append(times[i], time.Since(began))
 			}
 		})
 	}
 	all.Wait()
+	elapsed := time.Since(from)
 	sorted := slices.Concat(times...)
 	slices.Sort(sorted)
-	if n := len(sorted); n > 0 {
-		fmt.Println(n, sorted[n/2].Nanoseconds(), sorted[n*99/100].Nanoseconds())
-	} else {
-		fmt.Println(0, window.Nanoseconds(), window.Nanoseconds())
-	}
+	n := len(sorted)
+	fmt.Println(n, elapsed.Nanoseconds(), sorted[n/2].Nanoseconds(), sorted[n*99/100].Nanoseconds())
 }
 
 func outage() {
@@ -171,7 +165,7 @@ func main() {
 	for {
 		var command, server string
 		var workers, connections int
-		var ramp, window time.Duration
+		var window time.Duration
 		if _, err := fmt.Scan(&command); err != nil {
 			return
 		}
@@ -190,8 +184,8 @@ func main() {
 		case "outage":
 			outage()
 		default:
-			must(fmt.Scan(&workers, &connections, &ramp, &window))
-			measure(clients[:connections], command, workers, ramp, window)
+			must(fmt.Scan(&workers, &connections, &window))
+			measure(clients[:connections], command, workers, window)
 		}
 	}
 }
