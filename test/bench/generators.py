@@ -8,7 +8,7 @@ Times are in nanoseconds.
                       The workers repeat an operation on the first CONNECTIONS clients. Answers with
                       the number of operations and the time until the last one ended, then their
                       median latency, and the 99th percentile. A failed operation ends the program.
-  outage              Opens a client that knows all servers, answers, and starts a write every 10 ms.
+  outage              Opens a client for all servers, answers, and starts a write every 10 ms.
   signalled           Ends `outage` as soon as a write that started after this line has succeeded.
                       Answers with the longest interval between two successful writes.
 """
@@ -43,7 +43,8 @@ def build_java(build: str) -> tuple[str, str]:
     os.environ.update(CHUBBY_BUILD=build, CHUBBY_TEST_NEWEST="1")
     sys.path.append(str(HERE.parent))
     java = importlib.import_module("lib.java")
-    output, pom, source = Path(build, "test/bench/java"), HERE / "java/pom.xml", HERE / "java/Load.java"
+    output = Path(build, "test/bench/java")
+    pom, source = HERE / "java/pom.xml", HERE / "java/Load.java"
     ours = java.class_path()[1:]
     if is_outdated(output / "jars", pom):
         java.maven(str(HERE.parent.parent), str(output), "-f", str(pom),

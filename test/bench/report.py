@@ -1,4 +1,4 @@
-"""The systems and rows of test/bench/compare, and its results as Markdown tables and a bar chart."""
+"""The systems and rows of test/bench/compare, and its results as tables and a bar chart."""
 from __future__ import annotations
 
 import re
@@ -63,7 +63,7 @@ class Comparison(NamedTuple):
 
 
 def ratio(row: Row, ours: list[float], theirs: list[float]) -> str:
-    """The ratio of the medians, and the range of the rounds' own ratios. Above 1, ours is better."""
+    """The ratio of the medians, and the range of per-round ratios. Above 1, ours is better."""
     above, below = (ours, theirs) if row.unit.endswith("/s") else (theirs, ours)
     overall, *each = (a / b for a, b in [(median(above), median(below)), *zip(above, below)])
     spread = f" ({two_digits(min(each))}–{two_digits(max(each))})" if len(each) > 1 else ""
@@ -111,7 +111,8 @@ def chart(results: list[Comparison]) -> str:
              f'<rect width="{width}" height="{height}" fill="#fff"/>']
     for column, result in enumerate(results):
         x = 16 + column * COLUMN_WIDTH
-        parts.append(text(x, 26, f"{result.language} clients", ' font-size="15" font-weight="bold"'))
+        parts.append(text(x, 26, f"{result.language} clients",
+                          ' font-size="15" font-weight="bold"'))
         for i, row in enumerate(rows):
             parts += bars(x, 54 + i * panel, row, result)
     parts.append(text(16, height - 14, "Lock cycles (acquire and release) per second; longer is "

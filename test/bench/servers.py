@@ -171,7 +171,6 @@ class System:
 
 class Chubby(System):
     name, label = "chubby", "chubby"
-    PAIR_CHANGES = 2  # what an acquire and a release add to changes()
 
     def __init__(self, build):
         super().__init__(build)
@@ -238,9 +237,6 @@ class Chubby(System):
                                  for j in range(self.replicas))
         own = self.metrics(i)
         return own.get("healthy") == 1 and own.get("applied_slot", 0) >= self.behind[i]
-
-    def changes(self):
-        return max(int(self.metrics(i).get("revision", 0)) for i in range(self.replicas))
 
     def counters(self):
         sums = {}
