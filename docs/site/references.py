@@ -45,17 +45,28 @@ def python_function(name: str, node: Any) -> str:
     return code_block(f"{prefix}{name}({arguments}){suffix}", "python")
 
 
+def python_members(node: Any) -> dict[str, Any]:
+    """Reads the class body, because astroid replaces the `locals` of enums and named tuples."""
+    members: dict[str, Any] = {}
+    for statement in node.body:
+        if isinstance(statement, astroid.nodes.FunctionDef):
+            members.setdefault(statement.name, statement)  # a property precedes its setter
+        elif isinstance(statement, (astroid.nodes.Assign, astroid.nodes.AnnAssign)):
+            members |= {target.name: target
+                        for target in statement.nodes_of_class(astroid.nodes.AssignName)}
+    return members
+
+
 def python_class(node: Any) -> Iterator[str]:
     """Includes inherited members, because most methods are defined in private base classes."""
-    bases = [base.name for base in node.ancestors(recurs=False)
-             if not base.name.startswith(("_", "Base", "object"))]
+    bases = [name for name in node.basenames if not name.startswith(("_", "Base"))]
     if bases:
         yield "Subclass of " + ", ".join(f"`{base}`" for base in bases) + "."
     members: dict[str, Any] = {}
     attributes: set[str] = set()
     for base in reversed(node.mro()):
         if base.root().name.startswith("chubby"):
-            members |= {name: found[0] for name, found in base.locals.items()}
+            members |= python_members(base)
             attributes.update(name for name in base.instance_attrs if name[0] != "_")
     if node.name in ("Client", "FencedFile"):  # other objects are created by a Client
         yield python_function(node.name, members["__init__"])
@@ -65,7 +76,7 @@ def python_class(node: Any) -> Iterator[str]:
         if method in members and f"__a{method[2:]}" not in members:
             yield f"Supports `{use}`."
     public = {name: member for name, member in members.items() if name[0] != "_"}
-    fields = [member.parent.as_string() for member in public.values()
+    fields = [member.statement().as_string() for member in public.values()
               if isinstance(member, astroid.nodes.AssignName)]
     if fields:
         yield code_block("\n".join(dict.fromkeys(fields)), "python")
@@ -84,9 +95,9 @@ def python(site: Site, name: str) -> Iterator[str]:
     yield "For an introduction, see the [Python guide](../python.md)."
     yield docstring(module)
     for export in sorted(module.wildcard_import_names()):
-        node = next(module.igetattr(export))
-        if "__all__" not in module.locals and node.root() is not module:
-            continue
+        node = module[export]
+        if "__all__" in module.locals and isinstance(node, astroid.nodes.ImportFrom):
+            node = node.do_import_module()[node.real_name(export)]
         if isinstance(node, astroid.nodes.ClassDef):
             yield from (heading(2, export), docstring(node), *python_class(node))
         elif isinstance(node, astroid.nodes.FunctionDef):
