@@ -55,7 +55,7 @@ def manual():
         index = json.loads(Path(out, "search/search_index.json").read_text())
     texts = {entry["location"]: entry["text"] for entry in index["docs"]}
     assert "500" in texts["man/chubbyd.8.html#slow-ms"]
-    assert "generation" in texts["api/python.html#Stat"]
+    assert "children_count" in texts["api/python.html#Stat"]
     assert "NOT_FOUND" in texts["api/python.html#Code"]
     for location in ("man/chubby_lock.3.html#chubby_unlock", "api/python.html#Lock.acquire",
                      "api/python-aio.html#Client.lock", "api/go.html#Client.Lock",
