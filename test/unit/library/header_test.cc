@@ -105,7 +105,7 @@ int main()
 		return failed("what is not set is zero");
 	if (std::strcmp(chubby_code_name(CHUBBY_LOCK_LOST), "LOCK_LOST") != 0)
 		return failed("a code has its name");
-	options.servers = "no address";
+	options.servers = "no:address";
 	if (chubby_connect(&options, &cell, &error) != CHUBBY_INVALID_ARGUMENT ||
 	    error.code != CHUBBY_INVALID_ARGUMENT || cell != nullptr)
 		return failed("bad servers are refused");
