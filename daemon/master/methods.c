@@ -122,7 +122,7 @@ static const struct method methods[MESSAGE_KIND_END] = {
 	[MESSAGE_STATUS] = {.layer = REQUEST_OF_HOST, .role = ROLE_LOOK,
 		.also = "replicas need no role"},
 	[MESSAGE_LIST_LOCKS] = {list_locks_request, .role = ROLE_LOOK,
-		.also = "without the role, it lists only locks that the caller may read or acquire"},
+		.also = "without the role, only locks that the caller may read or acquire"},
 	[MESSAGE_LIST_SESSIONS] = {list_sessions_request, .role = ROLE_LOOK},
 	[MESSAGE_END_SESSION_OF] = {end_session_of_request, .role = ROLE_OPERATE,
 		.reply = end_session_of_applied,
