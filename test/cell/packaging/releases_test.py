@@ -131,6 +131,8 @@ def archives():
             assert run(tree / "deploy/version", "--commit") == ("" if is_release else commit[:12])
             p.write(tree / "objects/build.ninja", "")
             p.write(tree / "packages/chubby.deb", "")
+            for stray in "pki/ca.key", "deploy/tls.key", "deploy/my notes", ".env":
+                p.write(tree / stray, "secret")
             (p.room / "git").symlink_to(shutil.which("false"))
             for source in [], [first]:
                 again = run(tree / "deploy/tarball", *source, PATH=f"{p.room}:{os.environ['PATH']}")
@@ -138,6 +140,9 @@ def archives():
                 files = [sorted(run("tar", "-tf", x).split()) for x in (first, again)]
                 assert files[0] == files[1], files
             assert "source archive" in p.script("tarball", tree / "meson.build", status=1)
+            (tree / ".manifest").unlink()
+            packed = run("tar", "-tf", run(tree / "deploy/tarball"))
+            assert "cell.h" in packed and ".key" not in packed and ".env" not in packed, packed
 
 
 @case
