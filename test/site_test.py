@@ -123,3 +123,17 @@ def foreign_directory():
     with project(GOOD) as root:
         result = build(root, "--out", root / "cli")
         assert result.returncode == 2 and (root / "cli/a.c").exists(), result
+
+
+@case
+def interrupted():
+    """a run that dies with half of its output written does not block the next one"""
+    with project(GOOD) as root:
+        (root / "sitecustomize.py").write_text(
+            "import os, sys\n"
+            "sys.addaudithook(lambda event, args: event == 'open' and\n"
+            "    str(args[0]).endswith('build-site/assets/chubby-site.css') and os._exit(9))\n")
+        assert build(root, PYTHONPATH=str(root)).returncode == 9
+        result = build(root)
+        assert result.returncode == 0, result.stderr
+        assert not list(root.glob("build-site/.*"))
