@@ -6,9 +6,9 @@ const AGAIN = ["UNAVAILABLE", "DEADLINE_EXCEEDED", "RESOURCE_EXHAUSTED", "CANCEL
 const {v1} = grpc.loadPackageDefinition(loadSync("chubby.proto", {defaults: true})).chubby;
 const credentials = !CHUBBY_TLS ? grpc.credentials.createInsecure() : grpc.credentials.createSsl(
   ...["ca.crt", "tls.key", "tls.crt"].map(name => readFileSync(`${CHUBBY_TLS}/${name}`)));
-const replicas = (CHUBBY_SERVERS ?? "127.0.0.1:7401").split(",").map(address => new v1.Chubby(
-  address, credentials, {"grpc.enable_http_proxy": 0, "grpc.max_reconnect_backoff_ms": 1000,
-    "grpc.keepalive_time_ms": 1000, "grpc.keepalive_timeout_ms": 2000})); // Drops a silent one.
+const replicas = (CHUBBY_SERVERS ?? "127.0.0.1").split(",").map(address => new v1.Chubby(
+  address.replace(/^[^:]+$|]$/, "$&:7401"), credentials, {"grpc.max_reconnect_backoff_ms": 1000,
+  "grpc.enable_http_proxy": 0, "grpc.keepalive_time_ms": 1000, "grpc.keepalive_timeout_ms": 2000}));
 const clocks = () => [performance.now(), Date.now()]; // The first stops while the machine sleeps.
 let master = 0, sessionId, held = [], leaseEnds, leaseTimer, ending;
 async function call(method, request, number) { // Asks the replicas in turn for the master's answer.

@@ -187,8 +187,10 @@ class Session:
 
     @staticmethod
     def channel(address, options):
-        tls = os.environ.get("CHUBBY_TLS")
-        if not tls or address.startswith("unix:"):
+        if re.fullmatch(r"[^:]+|\[.+]", address):
+            address += ":7401"  # gRPC would default to port 443
+        tls = os.environ.get("CHUBBY_TLS", "")
+        if tls in ("", "none") or address.startswith("unix:"):
             return grpc.insecure_channel(address, options=options)
         files = []
         for name in ("ca.crt", "tls.key", "tls.crt"):
