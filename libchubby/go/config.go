@@ -96,7 +96,14 @@ func settle(config Config) (*settings, error) {
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil, err
 		}
-		sources = append(sources, sections["chubby"], sections[""])
+		for _, source := range []section{sections["chubby"], sections[""]} {
+			for key := range source {
+				if key != "servers" && key != "cell" && key != "tls" && key != "timeout" {
+					s.Logger.Warn("chubby: ignoring an unknown setting", "file", file, "name", key)
+				}
+			}
+			sources = append(sources, source)
+		}
 	}
 	var servers string
 	for _, source := range sources {

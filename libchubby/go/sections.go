@@ -1,7 +1,6 @@
 package chubby
 
 import (
-	"bytes"
 	"encoding/binary"
 	"io"
 	"os"
@@ -14,8 +13,10 @@ import (
 type section map[string]string
 
 var (
+	lineEnd     = regexp.MustCompile(`\r\n?|\n`)
 	headingLine = regexp.MustCompile(`^\[([^\]]+)\]\s*([#;].*)?$`)
-	settingLine = regexp.MustCompile(`^([A-Za-z_-]+)\s*[=:]\s*(.*)$`)
+	settingLine = regexp.MustCompile(`^([A-Za-z_-]+)[\s\pZ]*[=:][\s\pZ]*(.*)$`)
+	newSetting  = regexp.MustCompile(`^[^#;]*(=|:\s)`)
 	quotedValue = regexp.MustCompile(`^(?:"([^"]*)"|'([^']*)')\s*(?:[#;].*)?$`)
 	comment     = regexp.MustCompile(`(^|\s+)[#;].*`)
 )
@@ -30,7 +31,7 @@ func readSections(file, own string) (map[string]section, error) {
 	}
 	sections := map[string]section{}
 	name, goesOn := "", false
-	for i, raw := range strings.Split(text, "\n") {
+	for i, raw := range lineEnd.Split(text, -1) {
 		line := strings.TrimSpace(raw)
 		if line == "" || line[0] == '#' || line[0] == ';' {
 			continue
@@ -46,7 +47,7 @@ func readSections(file, own string) (map[string]section, error) {
 			continue
 		}
 		key, value := "servers", line
-		if !goesOn || strings.HasPrefix(raw, line) || strings.Contains(line, "=") {
+		if !goesOn || strings.HasPrefix(raw, line) || newSetting.MatchString(line) {
 			match := settingLine.FindStringSubmatch(line)
 			if match == nil {
 				return nil, fail(ErrConfig, "%s:%d: want name = value", file, i+1)
@@ -61,7 +62,7 @@ func readSections(file, own string) (map[string]section, error) {
 		if sections[name] == nil {
 			sections[name] = section{}
 		}
-		goesOn = key == "servers" && strings.HasSuffix(value, ",")
+		goesOn = key == "servers" && (value == "" || strings.HasSuffix(value, ","))
 		if before, ok := sections[name][key]; ok && key == "servers" {
 			value = before + "," + value
 		} else if ok && own == "" {
@@ -87,12 +88,26 @@ func readText(file string) (string, error) {
 		return "", fail(ErrConfig, "%s has more than 1 MiB", file)
 	}
 	text := string(data)
-	if bytes.HasPrefix(data, []byte{0xff, 0xfe}) {
+	if order := utf16Order(data); order != nil {
 		units := make([]uint16, len(data)/2)
 		for i := range units {
-			units[i] = binary.LittleEndian.Uint16(data[2*i:])
+			units[i] = order.Uint16(data[2*i:])
 		}
 		text = string(utf16.Decode(units))
 	}
-	return strings.TrimPrefix(text, "\ufeff"), nil
+	return strings.TrimSuffix(strings.TrimPrefix(text, "\ufeff"), "\x1a"), nil
+}
+
+// utf16Order recognizes UTF-16 by its byte-order mark or a first ASCII character. It returns nil
+// for other text.
+func utf16Order(data []byte) binary.ByteOrder {
+	switch {
+	case len(data) < 2:
+		return nil
+	case data[0] == 0xff || data[1] == 0:
+		return binary.LittleEndian
+	case data[0] == 0xfe || data[0] == 0:
+		return binary.BigEndian
+	}
+	return nil
 }
