@@ -118,6 +118,7 @@ static void cell_free(struct chubby *cell)
 	free(cell->command);
 	free(cell->tls);
 	free(cell->within);
+	free(cell->file_error);
 	free(cell);
 }
 
@@ -184,6 +185,7 @@ static struct chubby *cell_new(const struct destination *d, struct server_list *
 	cell->servers = *servers;
 	cell->tls = tls;
 	cell->cell = mem_strdup(d->cell);
+	cell->file_error = d->file_error != NULL ? mem_strdup(d->file_error) : NULL;
 	cell->host = own_host();
 	cell->command = own_command(c->command);
 	cell->within = own_within();

@@ -106,6 +106,7 @@ struct chubby {
 	/* Why connecting failed. Later calls fail with the same reason. */
 	enum error connect_error;
 	char connect_message[CALL_MESSAGE_BYTES];
+	char *file_error; /* owned; why chubby.conf was ignored; NULL once connected */
 
 	atomic_int_fast64_t safe_until_ns; /* end of the lease while SAFE; else 0 */
 	atomic_uint_fast64_t session_number;

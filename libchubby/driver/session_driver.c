@@ -4,12 +4,14 @@
 #include "driver/call.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/check.h"
 #include "base/clock.h"
 
 /* Wait for the answer to EndSession if no master responds: longer than an election takes. */
 #define CLOSE_TIMEOUT_NS (2 * NS_PER_S)
+#define IGNORED_FILE "ignored invalid settings"
 
 /* ---- the inbox ------------------------------------------------------------------------------ */
 
@@ -105,6 +107,21 @@ static void message_keep(char to[CALL_MESSAGE_BYTES], struct bytes message)
 		 message.size > 0 ? (const char *)message.data : "");
 }
 
+/* Keeps the message of a failure. If no session was ever opened, an ignored chubby.conf is the
+ * likely cause, so it comes first. */
+static void failure_keep(const struct chubby *cell, char to[CALL_MESSAGE_BYTES],
+			 struct bytes message)
+{
+	char *text;
+
+	message_keep(to, message);
+	if (cell->file_error == NULL || strncmp(to, IGNORED_FILE, strlen(IGNORED_FILE)) == 0)
+		return;
+	text = mem_format(IGNORED_FILE " (%.300s); %s", cell->file_error, to);
+	message_keep(to, bytes_of_text(text));
+	free(text);
+}
+
 /* Ends a call. `was_sent` is false if the session core has never seen it. */
 static void call_done(struct chubby *cell, struct chubby_call *c, const struct reply *r,
 		      bool was_sent)
@@ -113,7 +130,7 @@ static void call_done(struct chubby *cell, struct chubby_call *c, const struct r
 	if (r->error == ERROR_OK) {
 		c->reply = *r;
 	} else {
-		message_keep(c->message, cause_of(cell, r->error, r->message));
+		failure_keep(cell, c->message, cause_of(cell, r->error, r->message));
 		c->failed_op = r->has_failed_op ? (int64_t)r->failed_op : -1;
 	}
 	if (r->error == ERROR_UNIMPLEMENTED)
@@ -129,7 +146,11 @@ static void connect_report(struct chubby *cell, enum error e, struct bytes messa
 		return;
 	cell->connect_reported = true;
 	cell->connect_error = e;
-	message_keep(cell->connect_message, message);
+	if (e == ERROR_OK) {
+		free(cell->file_error);
+		cell->file_error = NULL;
+	}
+	failure_keep(cell, cell->connect_message, message);
 	sem_post(&cell->connected);
 }
 
@@ -149,7 +170,7 @@ static void end_publish(struct chubby *cell, const struct session_action *a)
 	const struct bytes why = cause_of(cell, a->reason, a->reply.message);
 
 	if (!atomic_load(&cell->expired))
-		message_keep(cell->end_message,
+		failure_keep(cell, cell->end_message,
 			     why.size > 0 ? why : bytes_of_text(error_text(a->reason)));
 	atomic_store(&cell->expired, true);
 }

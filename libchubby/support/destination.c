@@ -1,7 +1,8 @@
 #include "support/destination.h"
 
 #include <stdlib.h>
-#include <strings.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/formats/ini.h"
 #include "support/tls_choice.h"
@@ -11,10 +12,21 @@ static bool is_given(const char *text)
 	return text != NULL && text[0] != '\0';
 }
 
-/* Fills in what earlier sources have left open. A file that cannot be read is skipped. */
+/* Opening a FIFO or a device could block forever. */
+static bool is_readable_file(const char *path)
+{
+	struct stat status;
+
+	return stat(path, &status) == 0 && S_ISREG(status.st_mode) && eaccess(path, R_OK) == 0;
+}
+
+/* Fills in what earlier sources have left open. A file that cannot be read is skipped. An invalid
+ * file ends the search, because the next file may name a different cell than the user meant. */
 static void file_add(struct destination *d, const char *path, struct settings_file *f)
 {
-	free(settings_file_read(path, f));
+	if (d->file_error != NULL || !is_readable_file(path))
+		return;
+	d->file_error = settings_file_read(path, f);
 	if (!is_given(d->servers))
 		d->servers = f->servers;
 	if (!is_given(d->cell))
@@ -48,6 +60,7 @@ void destination_init(struct destination *d, const struct chubby_config *config)
 
 void destination_release(struct destination *d)
 {
+	free(d->file_error);
 	settings_file_release(&d->files[0]);
 	settings_file_release(&d->files[1]);
 }
@@ -65,8 +78,7 @@ char *destination_tls(const struct destination *d, const struct cell_route *rout
 {
 	const char *wanted = d->config->tls != NULL ? d->config->tls : route->entry.tls;
 
-	if (wanted == NULL && d->tls_of_file != NULL && !tls_is_chosen() &&
-	    strcasecmp(d->tls_of_file, "none") != 0)
+	if (wanted == NULL && !tls_is_chosen())
 		wanted = d->tls_of_file;
 	return tls_choice(wanted);
 }

@@ -10,12 +10,13 @@
 #include "support/config.h"
 #include "support/settings_file.h"
 
-/* All pointers are borrowed from the configuration, the environment or `files`. */
+/* Constant pointers are borrowed from the configuration, the environment or `files`. */
 struct destination {
 	const struct chubby_config *config;
 	const char *cell;    /* never NULL */
 	const char *servers; /* NULL: the default of server_list_parse() */
 	const char *tls_of_file;
+	char *file_error; /* owned; why a file was ignored, or NULL */
 	struct default_cell usual;
 	struct settings_file files[2]; /* the user's and the system's */
 };

@@ -1,6 +1,8 @@
 #include "support/tls_choice.h"
 
 #include <pthread.h>
+#include <strings.h>
+#include <unistd.h>
 
 #include "base/address.h"
 #include "base/check.h"
@@ -23,16 +25,24 @@ void chubby_use_tls(const char *directory)
 	free(former);
 }
 
+/* "none" disables TLS, unless it exists as a path: whoever keeps certificates in a directory of
+ * that name must not lose encryption. */
+static bool names_directory(const char *setting)
+{
+	return setting[0] != '\0' &&
+	       (strcasecmp(setting, "none") != 0 || access(setting, X_OK) == 0);
+}
+
 char *tls_choice(const char *wanted)
 {
 	const char *directory;
 	char *copy = NULL;
 
 	if (wanted != NULL)
-		return wanted[0] != '\0' ? mem_strdup(wanted) : NULL;
+		return names_directory(wanted) ? mem_strdup(wanted) : NULL;
 	pthread_mutex_lock(&mutex);
 	directory = chosen != NULL ? chosen : secure_getenv("CHUBBY_TLS");
-	if (directory != NULL && directory[0] != '\0')
+	if (directory != NULL && names_directory(directory))
 		copy = mem_strdup(directory);
 	pthread_mutex_unlock(&mutex);
 	return copy;

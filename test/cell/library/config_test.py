@@ -6,6 +6,7 @@ import re
 import subprocess
 import tempfile
 
+from lib import cases
 from lib import cell as cells
 from lib.cases import case
 
@@ -76,6 +77,39 @@ def settings_file():
         assert "/absent" in attempt("tls=/absent", CHUBBY_CELL="local")
         conf.write_text("servers = a:b\nnonsense\n")
         assert "/absent" in attempt("tls=/absent")
+        conf.unlink()
+        os.mkfifo(conf)
+        assert "/absent" in attempt("tls=/absent")
+
+
+@case
+def invalid_file():
+    """a typo in the user's file does not lead to the system's cell, and the error names it"""
+    isolated = ["unshare", "--mount", "--net", "sh", "-ec", "mount -t tmpfs none /etc; "
+                'mkdir /etc/chubby; echo servers=127.0.0.1:9 >/etc/chubby/chubby.conf; "$@"', "sh"]
+    cases.needs_permission(*isolated)
+    with tempfile.TemporaryDirectory() as home:
+        for text, is_valid in ("timeout = 1s", True), ("severs = 127.0.0.1:8", False):
+            pathlib.Path(home, "chubby.conf").write_text(text, "utf-8")
+            said = subprocess.run([*isolated, EXAMPLE, "connect=300ms"], capture_output=True,
+                                  env={"XDG_CONFIG_HOME": home, "PATH": os.environ["PATH"]},
+                                  text=True, timeout=60, check=False).stderr
+            assert ("127.0.0.1:9" in said) == is_valid, said
+            assert (f"{home}/chubby.conf, line 1" in said) != is_valid, said
+
+
+@case
+def no_tls():
+    """`none` disables TLS in the library and the tool, unless it is a directory"""
+    with cells.Cell(replicas=1, tls=False) as c, tempfile.TemporaryDirectory() as home:
+        assert isinstance(connect(c, "tls=none", environment={"CHUBBY_TLS": "/absent"}), int)
+        assert isinstance(connect(c, environment={"CHUBBY_TLS": "None"}), int)
+        pathlib.Path(home, "chubby.conf").write_text("tls = none", "utf-8")
+        for status in 0, 64:
+            r = subprocess.run([os.path.abspath(cells.CHUBBY), "ls"], cwd=home, capture_output=True,
+                               env=c.env | {"XDG_CONFIG_HOME": home}, timeout=60, check=False)
+            assert r.returncode == status, r
+            pathlib.Path(home, "none").mkdir(exist_ok=True)
 
 
 @case
