@@ -62,8 +62,9 @@
 #define CELL_MEMBERS_MAX_BYTES ((size_t)160 << 10) /* as WIRE_MEMBERS_MAX_BYTES */
 /* The newest format of entries and rows: 3 has numbered and ephemeral nodes in a multi, 4 has cache
  * leases and the owners of locks, and 5 has the history and the search for circles. CONTRIBUTING.md
- * lists what 6 has. 7 has znodes and guests. */
-#define CELL_FORMAT 7
+ * lists what 6 and 8 have. 7 has znodes and guests. */
+#define CELL_FORMAT 8
+#define CELL_FORMAT_OPEN_LOCK 8 /* NODE_CREATE may acquire, and CLOSE may delete */
 #define CELL_FORMAT_ZNODES 7
 #define CELL_FORMAT_CACHE 4
 #define CELL_FORMAT_CACHE_END 6
@@ -172,6 +173,20 @@ struct cache_terms {
 	struct bytes names;
 };
 
+/* A request for a lock. */
+struct acquisition {
+	uint64_t instance;
+	struct handle_id handle;
+	enum lock_mode mode;
+	bool try_only; /* gives BUSY instead of joining the FIFO */
+	/* Lock-delay that follows if the holder of this grant fails. */
+	int64_t lock_delay_ns;
+	int64_t wait_ns;      /* longest wait in the queue; 0: no limit */
+	struct bytes owner;   /* for display */
+	bool refuse_deadlock; /* gives what cell_circle_find() says */
+	bool probe;           /* see struct lock_waiter */
+};
+
 struct history_limits {
 	uint32_t holds; /* of each path; 0: the cell keeps no history */
 	int64_t age_ms;
@@ -237,6 +252,11 @@ struct entry {
 			bool exclusive; /* an existing node is an error; otherwise it is opened */
 			struct bytes acl[CELL_ACL_NAMES]; /* empty: inherited */
 			struct handle_id handle;          /* the handle that is opened */
+			bool must_exist; /* a missing node is HANDLE_STALE; it is not created */
+			/* The handle also acquires the lock, all or nothing, if the node is new, is
+			 * `acquire.instance`, or has the kind and the ACL of a new one. */
+			bool acquires;
+			struct acquisition acquire;
 		} node_create;
 		struct {
 			uint64_t instance;
@@ -255,19 +275,9 @@ struct entry {
 		struct {
 			uint64_t instance;
 			struct handle_id handle;
-		} keep; /* KEEP, CLOSE, REAP */
-		struct {
-			uint64_t instance;
-			struct handle_id handle;
-			enum lock_mode mode;
-			bool try_only; /* gives BUSY instead of joining the FIFO */
-			/* Lock-delay that follows if the holder of this grant fails. */
-			int64_t lock_delay_ns;
-			int64_t wait_ns;      /* longest wait in the queue; 0: no limit */
-			struct bytes owner;   /* for display */
-			bool refuse_deadlock; /* gives what cell_circle_find() says */
-			bool probe;           /* see struct lock_waiter */
-		} acquire;
+			bool reaps; /* CLOSE: an ephemeral node that is now unused is deleted */
+		} keep;             /* KEEP, CLOSE, REAP */
+		struct acquisition acquire;
 		struct {
 			uint64_t instance;
 			struct handle_id handle;
@@ -322,6 +332,15 @@ struct entry {
 		} change;
 	};
 };
+
+/* Returns the request for a lock that an ACQUIRE or a NODE_CREATE contains, or NULL. The result
+ * of the entry names the node. */
+static inline const struct acquisition *entry_acquisition(const struct entry *e)
+{
+	if (e->kind == ENTRY_NODE_CREATE && e->node_create.acquires)
+		return &e->node_create.acquire;
+	return e->kind == ENTRY_ACQUIRE ? &e->acquire : NULL;
+}
 
 enum multi_kind {
 	MULTI_GUARD_EXISTS = 1,
@@ -472,6 +491,12 @@ struct result {
 	bool created;           /* NODE_CREATE: the node was made, not found */
 	enum node_kind kind;    /* NODE_CREATE: kind of the node at the path */
 };
+
+/* Returns whether an acquisition has got the lock, or a position in its queue. */
+static inline bool result_joins_lock(const struct result *r)
+{
+	return r->error == ERROR_OK && (r->grant.revision.n != 0 || r->ticket.n != 0);
+}
 
 struct stored_result {
 	uint64_t number;

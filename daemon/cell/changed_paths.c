@@ -64,10 +64,11 @@ static void add_multi(const struct cell *c, const struct entry *e, struct change
 void cell_changed_paths(const struct cell *c, const struct entry *e,
 			struct changed_paths *ret_paths)
 {
+	const bool reaps = e->kind == ENTRY_NODE_REAP || (e->kind == ENTRY_CLOSE && e->keep.reaps);
 	const struct node *n = NULL;
 
 	ret_paths->count = 0;
-	if (e->kind == ENTRY_NODE_CREATE)
+	if (e->kind == ENTRY_NODE_CREATE && !e->node_create.must_exist)
 		add_created(ret_paths, e->node_create.path, false);
 	else if (e->kind == ENTRY_MULTI)
 		add_multi(c, e, ret_paths);
@@ -77,9 +78,9 @@ void cell_changed_paths(const struct cell *c, const struct entry *e,
 		n = target(c, e->node_set_acl.instance, e->node_set_acl.expected_generation, true);
 	else if (e->kind == ENTRY_NODE_DELETE)
 		n = target(c, e->node_delete.instance, e->node_delete.expected_generation, false);
-	else if (e->kind == ENTRY_NODE_REAP)
+	else if (reaps)
 		n = cell_node(c, e->keep.instance);
-	if (n != NULL && (e->kind == ENTRY_NODE_DELETE || e->kind == ENTRY_NODE_REAP))
+	if (n != NULL && (e->kind == ENTRY_NODE_DELETE || reaps))
 		add_deleted(ret_paths, n->path);
 	else if (n != NULL)
 		add(ret_paths, n->path, PATH_CHANGED);

@@ -169,6 +169,8 @@ struct entry_steps cell_entry_steps(const struct cell *c, const struct entry *e)
 		steps.fixed = (uint32_t)e->node_create.path.size / PATH_BYTES_OF_A_STEP;
 		if (e->node_create.ephemeral || !e->node_create.exclusive)
 			add_keepers_move(cell_node_at(c, e->node_create.path), &steps);
+		if (e->node_create.acquire.refuse_deadlock)
+			steps.fixed += search_steps(c);
 		break;
 	case ENTRY_NODE_DELETE:
 	case ENTRY_NODE_REAP:
@@ -181,6 +183,8 @@ struct entry_steps cell_entry_steps(const struct cell *c, const struct entry *e)
 		add_path(cell_node(c, e->node_write.instance), &steps);
 		break;
 	case ENTRY_CLOSE:
+		if (e->keep.reaps)
+			add_path(cell_node(c, e->keep.instance), &steps);
 		add_user_leaves(lock_user_find(c, e->session, e->keep.instance, e->keep.handle),
 				&steps);
 		/* fall through */

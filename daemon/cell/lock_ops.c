@@ -53,6 +53,12 @@ static void release(struct cell *c, struct node_entry *n, const struct lock_user
 	lock_drop_holder(c, n, at, false, ERROR_OK);
 }
 
+bool acquisition_is_sound(const struct acquisition *a)
+{
+	return (a->mode == LOCK_SHARED || a->mode == LOCK_EXCLUSIVE) && a->lock_delay_ns >= 0 &&
+	       a->wait_ns >= 0 && a->owner.size <= CELL_TEXT_MAX_BYTES;
+}
+
 enum error apply_acquire(struct cell *c, const struct entry *e, struct result *r)
 {
 	struct node_entry *n = node_find(c, e->acquire.instance);
@@ -69,8 +75,7 @@ enum error apply_acquire(struct cell *c, const struct entry *e, struct result *r
 	const struct lock_user *user;
 	struct lock_entry *l;
 
-	if ((mode != LOCK_SHARED && mode != LOCK_EXCLUSIVE) || e->acquire.lock_delay_ns < 0 ||
-	    e->acquire.wait_ns < 0 || e->acquire.owner.size > CELL_TEXT_MAX_BYTES)
+	if (!acquisition_is_sound(&e->acquire))
 		return ERROR_MALFORMED;
 	if (n == NULL)
 		return ERROR_HANDLE_STALE;

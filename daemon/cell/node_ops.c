@@ -101,6 +101,43 @@ static enum error add_opened_handle(struct cell *c, struct node_entry *n, struct
 	return ERROR_OK;
 }
 
+/* Returns whether the rights that the master has checked cover this existing node. */
+static bool was_checked(const struct cell *c, const struct entry *e, const struct node_entry *n)
+{
+	const struct node_entry *parent = node_parent(c, n);
+
+	if (n->node.instance == e->node_create.acquire.instance)
+		return true;
+	if (e->node_create.must_exist || parent == NULL || n->node.kind != e->node_create.kind)
+		return false;
+	for (int i = 0; i < CELL_ACL_NAMES; i++) {
+		if (!bytes_equal(n->node.acl[i], parent->node.acl[i]))
+			return false;
+	}
+	return true;
+}
+
+static enum error acquire_on_open(struct cell *c, const struct entry *e, struct node_entry *n,
+				  struct result *r)
+{
+	struct entry acquire = {.kind = ENTRY_ACQUIRE,
+				.session = e->session,
+				.acquire = e->node_create.acquire};
+
+	acquire.acquire.instance = n->node.instance;
+	/* The handle must not get the lock, and then fail to become a keeper. */
+	if (n->node.keeper_count >= CELL_HOLDERS_MAX)
+		return ERROR_RESOURCE_EXHAUSTED;
+	return apply_acquire(c, &acquire, r);
+}
+
+static bool acquire_on_open_is_sound(const struct entry *e)
+{
+	return e->session.n != 0 && e->node_create.kind != NODE_ZNODE &&
+	       e->node_create.acquire.handle.n == e->node_create.handle.n &&
+	       acquisition_is_sound(&e->node_create.acquire);
+}
+
 enum error apply_node_create(struct cell *c, const struct entry *e, struct result *r)
 {
 	struct node_plan plan = {
@@ -117,6 +154,7 @@ enum error apply_node_create(struct cell *c, const struct entry *e, struct resul
 	if (error != ERROR_OK)
 		return error;
 	if ((plan.ephemeral && e->session.n == 0) ||
+	    (e->node_create.acquires && !acquire_on_open_is_sound(e)) ||
 	    (plan.kind == NODE_ZNODE && c->meta.format < CELL_FORMAT_ZNODES))
 		return ERROR_MALFORMED;
 	n = node_at(c, plan.path);
@@ -124,8 +162,12 @@ enum error apply_node_create(struct cell *c, const struct entry *e, struct resul
 		result_set_node(r, n);
 		if (e->node_create.exclusive)
 			return ERROR_EXISTS;
-		return add_opened_handle(c, n, keeper);
+		if (e->node_create.acquires && was_checked(c, e, n))
+			error = acquire_on_open(c, e, n, r);
+		return error == ERROR_OK ? add_opened_handle(c, n, keeper) : error;
 	}
+	if (e->node_create.must_exist)
+		return ERROR_HANDLE_STALE;
 	error = node_parent_of(c, plan.path, &parent);
 	if (error != ERROR_OK)
 		return error;
@@ -139,6 +181,8 @@ enum error apply_node_create(struct cell *c, const struct entry *e, struct resul
 	node_effect(c, EFFECT_NODE_CREATED, n);
 	result_set_node(r, n);
 	r->created = true;
+	if (e->node_create.acquires)
+		CHECK(acquire_on_open(c, e, n, r) == ERROR_OK); /* a new lock is free */
 	return ERROR_OK;
 }
 
@@ -333,6 +377,11 @@ enum error apply_close(struct cell *c, const struct entry *e, struct result *r)
 	if (!node_has_keeper(n, keeper))
 		return ERROR_OK;
 	node_remove_keeper(c, n, keeper);
+	if (e->keep.reaps && node_is_reapable(&n->node)) {
+		node_unlink(node_parent(c, n), n);
+		node_finish_delete(c, n);
+		return ERROR_OK;
+	}
 	node_touch(c, n);
 	node_update_reapable(c, n);
 	return ERROR_OK;

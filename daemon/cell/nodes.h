@@ -54,10 +54,11 @@ bool keeper_before(struct keeper a, struct keeper b);
 struct keep *keep_first(const struct cell *c, struct session_id session);
 struct keep *keep_find(const struct cell *c, uint64_t instance, struct keeper keeper);
 
-/* Checks whether an ephemeral node can be deleted: it has no keeper, no child, no holder of its
- * lock and no lock-delay (which would be lost with the node). Updates the list of reapable nodes,
- * and adds an effect when the node becomes one. Containers have a list of their own, and no
- * effect. */
+/* Returns whether an ephemeral node can be deleted: it has no keeper, no child, no holder of its
+ * lock and no lock-delay (which would be lost with the node). */
+bool node_is_reapable(const struct node *n);
+/* Updates the list of reapable nodes, and adds an effect when the node becomes one. Containers have
+ * a list of their own, and no effect. */
 void node_update_reapable(struct cell *c, struct node_entry *n);
 
 /* ---- node_ops.c ---------------------------------------------------------------------------- */

@@ -308,7 +308,7 @@ struct keep *keep_first(const struct cell *c, struct session_id session)
 	return k != NULL && k->session.n == session.n ? k : NULL;
 }
 
-static bool is_reapable(const struct node *n)
+bool node_is_reapable(const struct node *n)
 {
 	if (n->znode != NULL)
 		return n->znode->container && n->znode->children_made != 0 && n->child_count == 0;
@@ -318,7 +318,7 @@ static bool is_reapable(const struct node *n)
 
 void node_update_reapable(struct cell *c, struct node_entry *n)
 {
-	const bool reapable = is_reapable(&n->node);
+	const bool reapable = node_is_reapable(&n->node);
 	struct reapable *listed;
 
 	if (reapable == n->reapable)

@@ -51,6 +51,19 @@ static const struct field session_end_rows[] = {
 };
 static const struct fields session_end_fields = FIELDS(session_end_rows);
 
+static const struct field acquisition_rows[] = {
+	U64(AcquireBody, instance, acquisition, instance),
+	U64(AcquireBody, handle, acquisition, handle),
+	ENUM_REQUIRED(AcquireBody, mode, acquisition, mode, LOCK_EXCLUSIVE),
+	BOOL(AcquireBody, try_only, acquisition, try_only),
+	I64(AcquireBody, lock_delay_ns, acquisition, lock_delay_ns),
+	I64(AcquireBody, wait_ns, acquisition, wait_ns),
+	BYTES(AcquireBody, owner, acquisition, owner, CELL_TEXT_MAX_BYTES),
+	BOOL(AcquireBody, refuse_deadlock, acquisition, refuse_deadlock),
+	BOOL(AcquireBody, probe, acquisition, probe),
+};
+static const struct fields acquisition_fields = FIELDS(acquisition_rows);
+
 static const struct field node_create_rows[] = {
 	BYTES(NodeCreateBody, path, entry, node_create.path, CELL_PATH_MAX_BYTES),
 	ENUM_REQUIRED(NodeCreateBody, kind, entry, node_create.kind, NODE_ZNODE),
@@ -59,6 +72,9 @@ static const struct field node_create_rows[] = {
 	BOOL(NodeCreateBody, exclusive, entry, node_create.exclusive),
 	NAMES(NodeCreateBody, acl, entry, node_create.acl, CELL_NAME_MAX_BYTES, 0),
 	U64(NodeCreateBody, handle, entry, node_create.handle),
+	MESSAGE_IF(NodeCreateBody, acquire, entry, node_create.acquire, &acquisition_fields,
+		   node_create.acquires),
+	BOOL(NodeCreateBody, must_exist, entry, node_create.must_exist),
 };
 static const struct fields node_create_fields = FIELDS_BULK(node_create_rows, entry,
 							    node_create.contents);
@@ -87,6 +103,7 @@ static const struct fields node_set_acl_fields = FIELDS(node_set_acl_rows);
 static const struct field keep_rows[] = {
 	U64(HandleBody, instance, entry, keep.instance),
 	U64(HandleBody, handle, entry, keep.handle),
+	BOOL(HandleBody, reaps, entry, keep.reaps),
 };
 static const struct fields keep_fields = FIELDS(keep_rows);
 

@@ -1,5 +1,6 @@
 /* The way of a request to its handler: the checks that all methods share. */
 #include "master/master_internal.h"
+#include "master/requests/open_lock.h"
 
 #include "wire/path.h"
 
@@ -89,6 +90,8 @@ static void serve_in_session(struct master *m, struct inbound *in)
 			continue;
 		if (r->error == ERROR_RESOURCE_EXHAUSTED &&
 		    order_may_repeat(&in->lease->order, in->r->number))
+			r->error = ERROR_UNAVAILABLE;
+		if (r->error != ERROR_OK && open_lock_is_undecided(m, in))
 			r->error = ERROR_UNAVAILABLE;
 		order_answered(&in->lease->order, in->r, r->error);
 	}

@@ -314,8 +314,8 @@ void master_applied(struct master *m, const struct moment *at, const struct entr
 			    i + 1 < outcome->effect_count ? &outcome->effects[i + 1] : NULL);
 	if (c != NULL)
 		answer(m, at, c, e, &outcome->result);
-	if (e->kind == ENTRY_ACQUIRE && outcome->result.ticket.n != 0)
-		lock_delay_has_waiter(m, cell_node(m->cell, e->acquire.instance));
+	if (entry_acquisition(e) != NULL && outcome->result.ticket.n != 0)
+		lock_delay_has_waiter(m, cell_node(m->cell, outcome->result.instance));
 	if (e->kind == ENTRY_SESSION_UNMARK)
 		unmark_applied(m, at, e, &outcome->result);
 	if (e->kind == ENTRY_LOCK_DELAY_END && e->origin_epoch.n == m->epoch.n)

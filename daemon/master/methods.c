@@ -1,4 +1,5 @@
 #include "master/master_internal.h"
+#include "master/requests/acquisition.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -18,8 +19,11 @@ static void create_session_detail(const struct request *r, char text[AUDIT_DETAI
 
 static void open_detail(const struct request *r, char text[AUDIT_DETAIL_BYTES])
 {
-	snprintf(text, AUDIT_DETAIL_BYTES, "to%s%s%s", r->open.read ? " read" : "",
-		 r->open.write ? " write" : "", r->open.change_acl ? " change-acl" : "");
+	const char *lock = r->open.acquire.mode == WIRE_LOCK_SHARED ? "shared, " : "exclusive, ";
+
+	snprintf(text, AUDIT_DETAIL_BYTES, "%sto%s%s%s", r->open.acquires ? lock : "",
+		 r->open.read ? " read" : "", r->open.write ? " write" : "",
+		 r->open.change_acl ? " change-acl" : "");
 }
 
 static void set_acl_detail(const struct request *r, char text[AUDIT_DETAIL_BYTES])
@@ -30,7 +34,8 @@ static void set_acl_detail(const struct request *r, char text[AUDIT_DETAIL_BYTES
 
 static void acquire_detail(const struct request *r, char text[AUDIT_DETAIL_BYTES])
 {
-	snprintf(text, AUDIT_DETAIL_BYTES, lock_mode_of(r) == LOCK_SHARED ? "shared" : "exclusive");
+	snprintf(text, AUDIT_DETAIL_BYTES,
+		 lock_mode_of(&r->acquire) == LOCK_SHARED ? "shared" : "exclusive");
 }
 
 static void visit_detail(const struct request *r, char text[AUDIT_DETAIL_BYTES])

@@ -49,6 +49,8 @@ static void retry_later(struct master *m, const struct entry *e)
 					       sizeof(*m->retries));
 	m->retries[m->retry_count++] = *e;
 	m->retries[count].batch = 0;
+	if (e->kind == ENTRY_CLOSE) /* the node may have readers by then */
+		m->retries[count].keep.reaps = false;
 	if (has_reason(e))
 		m->retries[count].revoke.reason.data = mem_dup(e->revoke.reason.data,
 							       e->revoke.reason.size);

@@ -139,6 +139,17 @@ struct wire_stat {
 	struct bytes acl[3];
 };
 
+/* How a lock is to be acquired. */
+struct wire_acquire {
+	enum wire_lock_mode mode;
+	bool try_only;
+	int64_t wait_ns;       /* 0: no limit */
+	int64_t lock_delay_ns; /* -1: the default */
+	struct bytes owner;
+	bool refuse_deadlock;
+	bool probe;
+};
+
 struct wire_grant {
 	bool present;
 	struct bytes sequencer;
@@ -302,6 +313,8 @@ struct request {
 			struct bytes acl[3];
 			uint32_t event_mask; /* bit n: EventKind n */
 			struct bytes relative_to;
+			bool acquires;
+			struct wire_acquire acquire;
 		} open;
 		struct {
 			struct bytes after;
@@ -318,15 +331,7 @@ struct request {
 		struct {
 			uint64_t expected_generation;
 		} delete_node;
-		struct {
-			enum wire_lock_mode mode;
-			bool try_only;
-			int64_t wait_ns;       /* 0: no limit */
-			int64_t lock_delay_ns; /* -1: the default */
-			struct bytes owner;
-			bool refuse_deadlock;
-			bool probe;
-		} acquire;
+		struct wire_acquire acquire;
 		struct {
 			struct bytes after;
 		} contenders;
@@ -633,6 +638,8 @@ struct reply {
 			struct bytes handle;
 			bool created;
 			struct wire_stat stat;
+			struct wire_grant grant;
+			uint64_t ticket;
 		} open;
 		struct {
 			struct wire_stat stat;

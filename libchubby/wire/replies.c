@@ -48,6 +48,8 @@ static const struct field open_rows[] = {
 	BOOL(OpenReply, created, reply, open.created),
 	MESSAGE(OpenReply, stat, reply, open.stat, &wire_stat),
 	CACHABLE(OpenReply),
+	GRANT(OpenReply, open.grant),
+	U64(OpenReply, ticket, reply, open.ticket),
 };
 
 static const struct field get_contents_and_stat_rows[] = {

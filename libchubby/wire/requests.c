@@ -68,6 +68,17 @@ static const struct field end_session_rows[] = {
 	HEADER(EndSessionRequest),
 };
 
+static const struct field open_acquire_rows[] = {
+	ENUM(OpenAcquire, mode, wire_acquire, mode, WIRE_LOCK_EXCLUSIVE),
+	BOOL(OpenAcquire, try_only, wire_acquire, try_only),
+	MS_UP(OpenAcquire, wait_ms, wire_acquire, wait_ns),
+	MS_OPTIONAL(OpenAcquire, lock_delay_ms, wire_acquire, lock_delay_ns, FIELD_ROUND_UP),
+	TEXT(OpenAcquire, owner, wire_acquire, owner, WIRE_OWNER_MAX_BYTES),
+	BOOL(OpenAcquire, refuse_deadlock, wire_acquire, refuse_deadlock),
+	BOOL(OpenAcquire, probe, wire_acquire, probe),
+};
+static const struct fields open_acquire_fields = FIELDS(open_acquire_rows);
+
 static const struct field open_rows[] = {
 	HEADER(OpenRequest),
 	TEXT(OpenRequest, path, request, open.path, WIRE_PATH_MAX_BYTES),
@@ -82,6 +93,8 @@ static const struct field open_rows[] = {
 	NAMES(OpenRequest, acl, request, open.acl, WIRE_NAME_MAX_BYTES, FIELD_UTF8),
 	MASK(OpenRequest, events, request, open.event_mask, WIRE_EVENT_KIND_END - 1),
 	BYTES(OpenRequest, relative_to, request, open.relative_to, WIRE_HANDLE_MAX_BYTES),
+	MESSAGE_IF(OpenRequest, acquire, request, open.acquire, &open_acquire_fields,
+		   open.acquires),
 };
 
 static const struct field close_rows[] = {

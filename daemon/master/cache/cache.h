@@ -108,6 +108,8 @@ uint64_t propose_in_order(struct master *m, const struct moment *at, struct entr
 bool change_has_room(struct master *m, struct inbound *in, const struct entry *e);
 /* Does the same for an entry that gives something back, and that no other limit refuses. */
 bool release_has_room(struct master *m, struct inbound *in, const struct entry *e);
+/* Returns whether the entry might wait for readers, or behind an entry of its session. */
+bool change_may_wait(const struct master *m, const struct inbound *in, const struct entry *e);
 void change_decided(struct master *m, const struct moment *at, const struct entry *e);
 /* Returns whether the node may be gone before the log comes to the session's next entry. */
 bool deletion_may_come_first(const struct master *m, const struct lease *l, struct bytes path);

@@ -96,6 +96,7 @@ static size_t entry_copy(const struct entry *e, struct entry *to)
 	} else if (e->kind == ENTRY_NODE_CREATE) {
 		copy.node_create.path = block_bytes(&b, e->node_create.path);
 		copy.node_create.contents = block_bytes(&b, e->node_create.contents);
+		copy.node_create.acquire.owner = block_bytes(&b, e->node_create.acquire.owner);
 		acl = copy.node_create.acl;
 	}
 	for (int i = 0; acl != NULL && i < CELL_ACL_NAMES; i++)
@@ -183,8 +184,7 @@ static bool invalidate_some(struct master *m, const struct moment *at, const str
 	return true;
 }
 
-static bool may_have_to_wait(const struct master *m, const struct inbound *in,
-			     const struct entry *e)
+bool change_may_wait(const struct master *m, const struct inbound *in, const struct entry *e)
 {
 	struct changed_paths paths;
 
@@ -220,7 +220,7 @@ bool change_has_room(struct master *m, struct inbound *in, const struct entry *e
 	}
 	if ((c->waiting_count < m->config.cache_limits.waiting &&
 	     c->waiting_bytes < WAITING_MAX_BYTES) ||
-	    !may_have_to_wait(m, in, e))
+	    !change_may_wait(m, in, e))
 		return true;
 	if (free_at(&m->cache, c->waiting) - in->at->now_ns > full.retry_after_ns)
 		full.retry_after_ns = free_at(&m->cache, c->waiting) - in->at->now_ns;

@@ -65,6 +65,10 @@ static struct bytes recorded_path(struct master *m, struct bytes inner)
 
 static const char *action_of(const struct reply *r)
 {
+	if (r->kind == MESSAGE_OPEN && r->error == ERROR_OK && r->open.grant.present)
+		return "Acquire";
+	if (r->kind == MESSAGE_OPEN && r->error == ERROR_OK && r->open.ticket != 0)
+		return "Queue";
 	if (r->kind == MESSAGE_OPEN && r->error == ERROR_OK && r->open.created)
 		return "Create";
 	if (r->kind == MESSAGE_ACQUIRE && r->error == ERROR_OK && !r->acquire.grant.present)

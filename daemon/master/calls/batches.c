@@ -107,7 +107,8 @@ void batch_assign(struct master *m, struct entry *e, uint32_t access_steps)
 {
 	const struct entry_steps steps = cell_entry_steps(m->cell, e);
 
-	if (takes_a_batch(e->kind) && cell_meta(m->cell)->format >= CELL_FORMAT_BATCHES)
+	if ((takes_a_batch(e->kind) || entry_acquisition(e) != NULL) &&
+	    cell_meta(m->cell)->format >= CELL_FORMAT_BATCHES)
 		e->batch = batch_for(m, e, steps.divisible);
 	if (has_large_batch(e))
 		m->batches.steps_under_way += e->batch;

@@ -94,6 +94,7 @@ struct open_call {
 			bool ephemeral;
 			uint32_t size_bytes;
 			uint64_t checksum;
+			enum lock_mode mode; /* if it acquires */
 		} open;
 		struct {                   /* FIND_MASTER or KEEP_ALIVE, in the state SEEKING */
 			struct epoch lost; /* of the master that its client lost; 0: none */

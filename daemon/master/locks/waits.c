@@ -61,6 +61,7 @@ void lock_waits_load(struct master *m)
 void lock_waits_applied(struct master *m, const struct moment *at, const struct entry *e,
 			const struct outcome *o)
 {
+	const struct acquisition *a = entry_acquisition(e);
 	const struct lock_waiter *waiter;
 
 	for (uint32_t i = 0; i < o->effect_count; i++) {
@@ -72,12 +73,11 @@ void lock_waits_applied(struct master *m, const struct moment *at, const struct 
 		if (w != NULL)
 			wait_drop(&m->waits, w);
 	}
-	if (e->kind != ENTRY_ACQUIRE || o->repeated || o->result.error != ERROR_OK ||
-	    o->result.ticket.n == 0)
+	if (a == NULL || o->repeated || o->result.error != ERROR_OK || o->result.ticket.n == 0)
 		return;
-	waiter = cell_waiter(m->cell, e->acquire.instance, e->session, e->acquire.handle);
+	waiter = cell_waiter(m->cell, o->result.instance, e->session, a->handle);
 	if (waiter != NULL)
-		wait_count(m, e->acquire.instance, waiter, at->now_ns);
+		wait_count(m, o->result.instance, waiter, at->now_ns);
 }
 
 /*

@@ -3,6 +3,7 @@
  * calls that wait for them.
  */
 #include "master/master_internal.h"
+#include "master/requests/acquisition.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -11,9 +12,9 @@
 
 /* ---- acquire and wait ---------------------------------------------------------------------- */
 
-enum lock_mode lock_mode_of(const struct request *r)
+enum lock_mode lock_mode_of(const struct wire_acquire *asked)
 {
-	return r->acquire.mode == WIRE_LOCK_SHARED ? LOCK_SHARED : LOCK_EXCLUSIVE;
+	return asked->mode == WIRE_LOCK_SHARED ? LOCK_SHARED : LOCK_EXCLUSIVE;
 }
 
 const char release_first[] = "an earlier release by this handle waits for room; try again";
@@ -31,50 +32,52 @@ bool release_is_delayed(const struct master *m, uint64_t session, uint64_t insta
 	return false;
 }
 
+bool acquisition_of(struct master *m, const struct inbound *in, const struct wire_acquire *asked,
+		    struct acquisition *ret_acquisition)
+{
+	const uint32_t format = cell_meta(m->cell)->format;
+	const int64_t delay_ns = asked->lock_delay_ns;
+
+	*ret_acquisition = (struct acquisition){
+		.mode = lock_mode_of(asked),
+		.try_only = asked->try_only,
+		.lock_delay_ns = delay_ns < 0 ? CELL_LOCK_DELAY_DEFAULT_NS : delay_ns,
+		.wait_ns = asked->wait_ns,
+		/* A lock must not fail for its label while older replicas belong to the cell. */
+		.owner = format >= CELL_FORMAT_OWNERS ? asked->owner : BYTES_NONE,
+		.refuse_deadlock = asked->refuse_deadlock,
+		.probe = asked->probe && format >= CELL_FORMAT_CIRCLES,
+	};
+	if (asked->mode == WIRE_LOCK_FREE)
+		reply_error(m, in->call, in->r->kind, ERROR_INVALID_ARGUMENT,
+			    "say whether the lock is to be shared or exclusive");
+	else if (delay_ns > CELL_LOCK_DELAY_MAX_NS)
+		reply_error(m, in->call, in->r->kind, ERROR_INVALID_ARGUMENT,
+			    "the lock-delay is at most 60 s");
+	else if (asked->refuse_deadlock && format < CELL_FORMAT_CIRCLES)
+		reply_error(m, in->call, in->r->kind, ERROR_UNIMPLEMENTED,
+			    "this cell refuses deadlocks only after `chubby upgrade finish`");
+	else
+		return true;
+	return false;
+}
+
 void acquire_request(struct master *m, struct inbound *in)
 {
 	const struct request *r = in->r;
-	const bool finds_cycles = cell_meta(m->cell)->format >= CELL_FORMAT_CIRCLES;
-	int64_t delay = r->acquire.lock_delay_ns;
 	struct open_call *c;
 	struct entry e = {
 		.kind = ENTRY_ACQUIRE,
 		.session = r->session,
 		.number = r->number,
 		.lowest_unanswered = r->lowest_unanswered,
-		.acquire =
-			{
-				.mode = lock_mode_of(r),
-				.try_only = r->acquire.try_only,
-				.lock_delay_ns = delay < 0 ? CELL_LOCK_DELAY_DEFAULT_NS : delay,
-				.wait_ns = r->acquire.wait_ns,
-				.refuse_deadlock = r->acquire.refuse_deadlock,
-				.probe = r->acquire.probe && finds_cycles,
-			},
 	};
 
-	if (r->acquire.mode == WIRE_LOCK_FREE) {
-		reply_error(m, in->call, r->kind, ERROR_INVALID_ARGUMENT,
-			    "say whether the lock is to be shared or exclusive");
-		return;
-	}
-	if (delay > CELL_LOCK_DELAY_MAX_NS) {
-		reply_error(m, in->call, r->kind, ERROR_INVALID_ARGUMENT,
-			    "the lock-delay is at most 60 s");
-		return;
-	}
-	if (r->acquire.refuse_deadlock && !finds_cycles) {
-		reply_error(m, in->call, r->kind, ERROR_UNIMPLEMENTED,
-			    "this cell refuses deadlocks only after `chubby upgrade finish`");
-		return;
-	}
-	if (request_repeated(m, in) || !handle_of_method(m, in))
+	if (!acquisition_of(m, in, &r->acquire, &e.acquire) || request_repeated(m, in) ||
+	    !handle_of_method(m, in))
 		return;
 	e.acquire.instance = in->node->instance;
 	e.acquire.handle.n = in->handle->number;
-	/* A lock must not fail for its label while older replicas belong to the cell. */
-	if (cell_meta(m->cell)->format >= CELL_FORMAT_OWNERS)
-		e.acquire.owner = r->acquire.owner;
 	if (release_is_delayed(m, r->session.n, e.acquire.instance, e.acquire.handle)) {
 		reply_error(m, in->call, r->kind, ERROR_UNAVAILABLE, release_first);
 		return;
@@ -94,15 +97,15 @@ bool lock_repeated(struct master *m, struct inbound *in, struct open_call *c)
 	c->handle.n = in->handle->number;
 	c->instance = in->handle->instance;
 	if (c->kind == MESSAGE_ACQUIRE)
-		c->mode = lock_mode_of(in->r);
+		c->mode = lock_mode_of(&in->r->acquire);
 	return true;
 }
 
 bool master_can_wait(const struct master *m, const struct entry *e)
 {
-	const struct node *n = e->kind == ENTRY_ACQUIRE && !e->acquire.try_only
-				       ? cell_node(m->cell, e->acquire.instance)
-				       : cell_lock_joined(m->cell, e);
+	const struct acquisition *a = entry_acquisition(e);
+	const struct node *n = a != NULL && !a->try_only ? cell_node(m->cell, a->instance)
+							 : cell_lock_joined(m->cell, e);
 
 	return n != NULL && n->lock != NULL && n->lock->waiter_count > 0;
 }
@@ -132,36 +135,39 @@ static const char *explain_busy(struct master *m, const struct node *n)
 	return text;
 }
 
+const char *acquire_refusal(struct master *m, const struct open_call *c, enum error error)
+{
+	if (error == ERROR_DEADLOCK || error == ERROR_TOO_LARGE)
+		return explain_deadlock(m, c, error);
+	if (error == ERROR_BUSY)
+		return explain_busy(m, cell_node(m->cell, c->instance));
+	return error == ERROR_WRONG_KIND ? only_gateways : NULL;
+}
+
+struct wire_grant result_grant(struct master *m, const struct open_call *c, const struct result *r)
+{
+	const struct lock_holder *h = cell_holder(m->cell, r->instance, c->session, c->handle);
+
+	if (h != NULL && h->grant.revision.n == r->grant.revision.n)
+		return holder_grant(m, r->instance, h);
+	/* A client may repeat the number with a request that names no mode. */
+	return grant_of(m, r->instance, c->mode != LOCK_FREE ? c->mode : LOCK_EXCLUSIVE, r->grant,
+			r->token, r->lock_generation);
+}
+
 void acquire_applied(struct master *m, const struct moment *at, const struct open_call *c,
 		     const struct result *r)
 {
 	struct reply out = {.kind = MESSAGE_ACQUIRE, .revision = r->revision.n};
-	const struct lock_holder *h;
 
 	repeated_grant_check(m, at, c, r);
-	if (r->error == ERROR_DEADLOCK || r->error == ERROR_TOO_LARGE) {
-		reply_error(m, c->call, MESSAGE_ACQUIRE, r->error,
-			    explain_deadlock(m, c, r->error));
-		return;
-	}
 	if (r->error != ERROR_OK) {
-		reply_error(m, c->call, MESSAGE_ACQUIRE, r->error,
-			    r->error == ERROR_BUSY
-				    ? explain_busy(m, cell_node(m->cell, c->instance))
-			    : r->error == ERROR_WRONG_KIND ? only_gateways
-							   : NULL);
+		reply_error(m, c->call, MESSAGE_ACQUIRE, r->error, acquire_refusal(m, c, r->error));
 		return;
 	}
-	if (r->ticket.n != 0) {
-		out.acquire.ticket = r->ticket.n;
-		reply_with(m, c->call, false, &out);
-		return;
-	}
-	h = cell_holder(m->cell, r->instance, c->session, c->handle);
-	out.acquire.grant = h != NULL && h->grant.revision.n == r->grant.revision.n
-				    ? holder_grant(m, r->instance, h)
-				    : grant_of(m, r->instance, c->mode, r->grant, r->token,
-					       r->lock_generation);
+	out.acquire.ticket = r->ticket.n;
+	if (r->ticket.n == 0)
+		out.acquire.grant = result_grant(m, c, r);
 	reply_with(m, c->call, false, &out);
 }
 

@@ -3,6 +3,7 @@
  * the cell under the master lease; changes are proposed.
  */
 #include "master/master_internal.h"
+#include "master/requests/open_lock.h"
 #include "wire/handle.h"
 #include "wire/path.h"
 
@@ -10,6 +11,7 @@
  * get larger. */
 #define READ_DIR_MAX_BYTES ((size_t)512 << 10)
 
+const char too_many_handles[] = "too many open handles in this session";
 static const char no_directory[] = "there is no such directory to make it in";
 static const char used_before[] = "this handle number was used before in the session";
 
@@ -83,12 +85,14 @@ static void open_answer(struct master *m, struct call_id call, struct lease *l,
 
 	if (e != ERROR_OK) {
 		reply_error(m, call, MESSAGE_OPEN, e,
-			    e == ERROR_INVALID_ARGUMENT ? used_before
-							: "too many open handles in this session");
+			    e == ERROR_INVALID_ARGUMENT ? used_before : too_many_handles);
 		return;
 	}
 	r.revision = cell_meta(m->cell)->revision.n;
 	reply_with(m, call, true, &r);
+	/* A lock's handle is returned even if its rights have ended, so that it can be closed. */
+	if (r.open.grant.present || r.open.ticket != 0)
+		handle_check_rights(m, l, handle_find(l, number));
 	watch_opened(m, l, handle_find(l, number));
 }
 
@@ -102,6 +106,7 @@ static void open_remember(struct open_call *c, const struct request *r)
 	c->open.ephemeral = r->open.ephemeral;
 	c->open.size_bytes = (uint32_t)r->open.contents.size;
 	c->open.checksum = bytes_hash(r->open.contents);
+	c->open.mode = r->open.acquires ? lock_mode_of(&r->open.acquire) : LOCK_FREE;
 }
 
 bool open_repeated(struct master *m, struct inbound *in, struct open_call *c)
@@ -191,7 +196,7 @@ static void open_create(struct master *m, struct inbound *in, struct bytes inner
 		reply_error(m, in->call, MESSAGE_OPEN, ERROR_NOT_FOUND, no_directory);
 		return;
 	}
-	c = propose_for(m, in, &e);
+	c = open_acquires(m, r) ? open_lock_propose(m, in, &e, uses_of(r)) : propose_for(m, in, &e);
 	if (c != NULL)
 		open_remember(c, r);
 }
@@ -302,6 +307,10 @@ void open_request(struct master *m, struct inbound *in)
 		reply_error(m, in->call, MESSAGE_OPEN, ERROR_PERMISSION_DENIED, why);
 		return;
 	}
+	if (open_acquires(m, r)) {
+		open_create(m, in, inner);
+		return;
+	}
 	if (n->ephemeral && n->znode == NULL &&
 	    !cell_keeps(m->cell, n->instance, r->session, r->open.handle_number)) {
 		/* If the node is gone when the log comes to the entry, a new one is made, but only
@@ -317,7 +326,16 @@ void open_request(struct master *m, struct inbound *in)
 	open_found(m, in, n);
 }
 
-/* Closes a handle that the node keeps, though its caller did not get it. */
+/* Returns whether the handle keeps the node, or holds or awaits its lock. */
+static bool handle_is_in_cell(const struct master *m, const struct node *n,
+			      struct session_id session, struct handle_id handle)
+{
+	return cell_keeps(m->cell, n->instance, session, handle) ||
+	       cell_holder(m->cell, n->instance, session, handle) != NULL ||
+	       cell_waiter(m->cell, n->instance, session, handle) != NULL;
+}
+
+/* Closes a handle that the cell knows, though its caller did not get it. */
 static void open_undo(struct master *m, const struct moment *at, const struct open_call *c,
 		      struct lease *l, const struct node *n)
 {
@@ -329,7 +347,7 @@ static void open_undo(struct master *m, const struct moment *at, const struct op
 	};
 
 	if ((h == NULL || h->closed || h->instance != n->instance) &&
-	    cell_keeps(m->cell, n->instance, c->session, c->handle))
+	    handle_is_in_cell(m, n, c->session, c->handle))
 		propose(m, at, &e);
 }
 
@@ -365,8 +383,8 @@ static struct wire_stat stat_of_deleted(const struct open_call *c, const struct 
 	};
 }
 
-static void open_succeeded(struct master *m, const struct open_call *c, const struct result *r,
-			   struct lease *l, const struct node *n)
+static void open_succeeded(struct master *m, const struct moment *at, const struct open_call *c,
+			   const struct result *r, struct lease *l, const struct node *n)
 {
 	struct reply out = {.kind = MESSAGE_OPEN, .open.created = r->created};
 
@@ -375,11 +393,18 @@ static void open_succeeded(struct master *m, const struct open_call *c, const st
 		stat_as_made(c, r, &out.open.stat);
 	if (n != NULL)
 		hide_contents(m, l, n, &out.open.stat);
+	if (result_joins_lock(r))
+		open_lock_describe(m, at, c, r, &out);
 	open_answer(m, c->call, l, c->handle, c->open.uses, c->open.event_mask, &out);
 }
 
-static const char *open_refusal_text(const struct open_call *c, enum error error)
+static const char *open_refusal_text(struct master *m, const struct open_call *c,
+				     const struct result *r)
 {
+	const enum error error = r->error;
+
+	if (c->open.mode != LOCK_FREE && r->instance != 0)
+		return open_lock_refusal(m, c, r);
 	if (error == ERROR_WRONG_KIND && c->open.kind == WIRE_NODE_ZNODE)
 		return "a root of znodes is not ephemeral, and is made in a lasting directory";
 	if (error == ERROR_WRONG_KIND)
@@ -401,20 +426,20 @@ void open_applied(struct master *m, const struct moment *at, const struct open_c
 		 * there. */
 		reply_error(m, c->call, MESSAGE_OPEN,
 			    r->error == ERROR_HANDLE_STALE ? ERROR_NOT_FOUND : r->error,
-			    open_refusal_text(c, r->error));
+			    open_refusal_text(m, c, r));
 		return;
 	}
 	CHECK(l != NULL);
 	if (refused != ERROR_OK) {
 		/* Another client made the node before this call did. */
 		reply_error(m, c->call, MESSAGE_OPEN, refused, NULL);
-	} else if (n != NULL &&
+	} else if (n != NULL && !result_joins_lock(r) &&
 		   rights_denied(m, cell_session(m->cell, c->session)->principal, n->path,
 				 node_acl(n), rights_needed(c->open.uses), &why) != 0) {
 		/* Likewise, or the ACLs changed since. */
 		reply_error(m, c->call, MESSAGE_OPEN, ERROR_PERMISSION_DENIED, why);
 	} else {
-		open_succeeded(m, c, r, l, n);
+		open_succeeded(m, at, c, r, l, n);
 	}
 	if (n != NULL)
 		open_undo(m, at, c, l, n);
@@ -440,12 +465,19 @@ static bool acquire_is_under_way(const struct lease *l, struct handle_id handle)
 static bool leaves_something(const struct master *m, const struct node *n, const struct lease *l,
 			     struct handle_id handle)
 {
-	struct session_id session = {l->session};
-
-	return cell_keeps(m->cell, n->instance, session, handle) ||
-	       cell_holder(m->cell, n->instance, session, handle) != NULL ||
-	       cell_waiter(m->cell, n->instance, session, handle) != NULL ||
+	return handle_is_in_cell(m, n, (struct session_id){l->session}, handle) ||
 	       acquire_is_under_way(l, handle);
+}
+
+/* Lets the close of an ephemeral file also delete it, if that costs no wait for cached readers,
+ * who must not delay a release. Otherwise an entry of its own deletes the file later. */
+static void close_plan_deletion(const struct master *m, const struct inbound *in,
+				const struct node *n, struct entry *e)
+{
+	e->keep.reaps = n->ephemeral && n->kind == NODE_FILE &&
+			cell_meta(m->cell)->format >= CELL_FORMAT_OPEN_LOCK;
+	if (e->keep.reaps && change_may_wait(m, in, e))
+		e->keep.reaps = false;
 }
 
 /*
@@ -479,6 +511,7 @@ void close_request(struct master *m, struct inbound *in)
 	e.keep.handle = t.number;
 	n = cell_node(m->cell, t.instance);
 	if (n != NULL && leaves_something(m, n, in->lease, t.number)) {
+		close_plan_deletion(m, in, n, &e);
 		/* Only a repeated close may be refused now. */
 		if (error == ERROR_OK || release_has_room(m, in, &e))
 			propose_for(m, in, &e);

@@ -33,6 +33,8 @@ void end_session_request(struct master *m, struct inbound *in);
 void keepalive_request(struct master *m, struct inbound *in);
 
 /* ---- nodes.c */
+extern const char too_many_handles[];
+
 void open_request(struct master *m, struct inbound *in);
 bool open_repeated(struct master *m, struct inbound *in, struct open_call *c);
 void open_applied(struct master *m, const struct moment *at, const struct open_call *c,
@@ -53,7 +55,6 @@ extern const char release_first[]; /* tells the client why an acquire is refused
  * the same handle meanwhile, the release would end that too. */
 bool release_is_delayed(const struct master *m, uint64_t session, uint64_t instance,
 			struct handle_id handle);
-enum lock_mode lock_mode_of(const struct request *r); /* mode of an ACQUIRE */
 void acquire_request(struct master *m, struct inbound *in);
 void acquire_applied(struct master *m, const struct moment *at, const struct open_call *c,
 		     const struct result *r);

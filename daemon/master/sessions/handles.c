@@ -104,9 +104,7 @@ static const char *uses_refused(uint32_t wanted)
 	return "the handle was not opened for reading";
 }
 
-/* Checks the rights of a rebuilt handle, since this master did not see its open. Its node may be
- * gone. */
-static void check_rebuilt(struct master *m, struct lease *l, struct open_handle *h)
+void handle_check_rights(struct master *m, struct lease *l, struct open_handle *h)
 {
 	const struct node *n = cell_node(m->cell, h->instance);
 	struct bytes principal;
@@ -146,7 +144,7 @@ enum error handle_lookup(struct master *m, struct lease *l, struct bytes token, 
 		h = handle_insert(l, &t);
 		h->rebuilt = true;
 		queue_add(&l->rebuilt, h);
-		check_rebuilt(m, l, h);
+		handle_check_rights(m, l, h);
 	}
 	if (h == NULL || h->closed || h->instance != t.instance)
 		return ERROR_HANDLE_CLOSED;

@@ -127,6 +127,9 @@ struct open_handle *handle_find(struct lease *l, struct handle_id number);
 MUST_USE enum error handle_add(struct master *m, struct lease *l, struct handle_id number,
 			       uint64_t instance, uint32_t uses, uint32_t event_mask,
 			       struct bytes *ret_token);
+/* Notes which rights a handle has lost, if this master may not have checked its open. Its node may
+ * be gone. */
+void handle_check_rights(struct master *m, struct lease *l, struct open_handle *h);
 void handle_close(struct lease *l, struct open_handle *h);
 void handles_clear(struct lease *l);
 

@@ -245,13 +245,13 @@ static void note_lock(struct master *m, enum change_kind kind, const struct node
 }
 
 /* Notes locks that were free and are held now, and requests that met a holder. */
-static void note_acquire(struct master *m, const struct entry *e, const struct result *r)
+static void note_acquire(struct master *m, const struct result *r)
 {
-	const struct node *n = cell_node(m->cell, e->acquire.instance);
+	const struct node *n = cell_node(m->cell, r->instance);
 
 	if (r->error == ERROR_BUSY || r->ticket.n != 0)
 		note_lock(m, CHANGE_CONTENDED, n);
-	else if (r->error == ERROR_OK && r->grant.revision.n == r->token.n)
+	else if (result_joins_lock(r) && r->grant.revision.n == r->token.n)
 		note_lock(m, CHANGE_LOCKED, n);
 }
 
@@ -330,8 +330,8 @@ void watches_applied(struct master *m, const struct entry *e, const struct outco
 	}
 	if (!locks || o->repeated)
 		return;
-	if (e->kind == ENTRY_ACQUIRE)
-		note_acquire(m, e, &o->result);
+	if (entry_acquisition(e) != NULL)
+		note_acquire(m, &o->result);
 	else if (e->kind == ENTRY_MULTI)
 		note_multi(m, e, &o->result);
 	else if (o->result.error == ERROR_OK && change_joins_lock(e))

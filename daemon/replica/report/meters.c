@@ -133,7 +133,7 @@ static void look_for_loss(struct meters *m, const struct cell *cell, const struc
 /* Counts grants on the master alone, so that a sum over all replicas is right. */
 static void count_grants(struct meters *m, const struct entry *entry, const struct outcome *o)
 {
-	if (entry->kind == ENTRY_ACQUIRE && !o->repeated && o->result.error == ERROR_OK &&
+	if (entry_acquisition(entry) != NULL && !o->repeated && result_joins_lock(&o->result) &&
 	    o->result.ticket.n == 0)
 		m->grants++;
 	for (uint32_t i = 0; i < o->effect_count; i++) {
