@@ -12,6 +12,7 @@
 #include "base/arena.h"
 #include "cell/cell.h"
 #include "paxos/paxos.h"
+#include "wire/message.h"
 
 #define CODEC_FRAME_MAX_BYTES ((size_t)4 << 20) /* one peer frame */
 #define CODEC_PROTOCOL 1
@@ -66,6 +67,7 @@ struct codec_gossip {
 	uint32_t moves;
 	int64_t moves_left_ns;
 	struct codec_health health;
+	struct wire_resources resources;
 	uint64_t contradiction;         /* slot for which it found two chosen values; 0: none */
 	struct incarnation incarnation; /* incarnation of its disk, if it found such a slot */
 	int64_t sent_ns, echo_ns;       /* see engine/distance.h; 0: not told */

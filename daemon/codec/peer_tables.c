@@ -130,6 +130,10 @@ static const struct field gossip_rows[] = {
 	U32(Gossip, moves, codec_gossip, moves),
 	I64(Gossip, moves_left_ns, codec_gossip, moves_left_ns),
 	MESSAGE(Gossip, health, codec_gossip, health, &health_fields),
+	U64(Gossip, memory_limit_bytes, codec_gossip, resources.memory_limit_bytes),
+	U64(Gossip, disk_limit_bytes, codec_gossip, resources.disk_limit_bytes),
+	U64(Gossip, memory_capacity_bytes, codec_gossip, resources.memory_capacity_bytes),
+	U64(Gossip, disk_capacity_bytes, codec_gossip, resources.disk_capacity_bytes),
 };
 const struct fields codec_gossip_fields = FIELDS(gossip_rows);
 

@@ -318,6 +318,8 @@ const char *engine_why_unhealthy(const struct engine *e);
 const char *engine_why_unready(const struct engine *e, int64_t now_ns);
 /* Tells how long a durable write takes on this replica's disk. It is only reported. */
 void engine_disk_set(struct engine *e, int64_t write_ns, bool hung);
+/* Reports this replica's memory and disk space: see capacity.h. */
+void engine_resources_set(struct engine *e, const struct wire_resources *resources);
 /* Returns the members of the cell by now; this replica may be one of them. */
 const struct engine_member *engine_members(const struct engine *e, uint32_t *ret_count);
 /* Reads the members that the master names to a replica that joins. `each` is called for every

@@ -13,6 +13,7 @@
  *   placement.c      a master that is too distant for its lease hands over
  *   notice.c         problems that a person should look at
  *   health.c         whether this replica is healthy and ready
+ *   capacity.c       derives the cell's capacity from the replicas' memory and disks
  *   diagnosis.c      whether the cell is committing, and why not
  *   consistency.c    compares the states of the replicas
  *   member_list.c    the members of the cell, and their addresses
@@ -231,6 +232,7 @@ struct engine {
 	struct member_call member_call;
 	struct transfer transfer;
 	struct health health;
+	struct wire_resources resources; /* engine_resources_set() */
 	bool peers_changed;
 	uint32_t peer_count;
 	struct engine_peer peers[MEMBERS_MAX];
@@ -401,6 +403,10 @@ struct codec_health health_own(const struct engine *e, int64_t now_ns);
 /* Called after a peer's gossip is stored. */
 void health_heard(struct engine_peer *p);
 void engine_diagnose(const struct engine *e, int64_t now_ns, struct diagnosis *ret_diagnosis);
+
+/* ---- capacity.c */
+/* Tells the master the capacity that a quorum supports. Called with each round of gossip. */
+void capacity_update(struct engine *e, int64_t now_ns);
 
 /* ---- notice.c */
 /* Updates the notice from what the others say of themselves. */

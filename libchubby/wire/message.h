@@ -498,6 +498,21 @@ enum wire_trouble {
 	WIRE_TROUBLE_NEWER, /* a later version has it */
 };
 
+/* The share of the capacity from which tools warn. */
+#define WIRE_CAPACITY_WARNING_PERCENT 80
+
+/* What one replica may use, and the capacity that each resource supports. All zero: not known. */
+struct wire_resources {
+	uint64_t memory_limit_bytes, disk_limit_bytes;
+	uint64_t memory_capacity_bytes, disk_capacity_bytes;
+};
+
+static inline uint64_t wire_resources_capacity(const struct wire_resources *r)
+{
+	return r->memory_capacity_bytes < r->disk_capacity_bytes ? r->memory_capacity_bytes
+								 : r->disk_capacity_bytes;
+}
+
 struct wire_replica_status {
 	struct replica_id id;
 	struct bytes address;
@@ -517,6 +532,7 @@ struct wire_replica_status {
 	int64_t disk_write_ns;
 	int64_t behind_ns; /* 0: it is not behind, or only briefly */
 	bool disk_hung, partitioned;
+	struct wire_resources resources;
 };
 
 struct wire_lock_party {
@@ -719,6 +735,8 @@ struct reply {
 			uint64_t znode_count, guest_count;
 			uint32_t gateway_count;
 			struct wire_stall stall;
+			uint64_t usage_bytes, capacity_bytes;
+			bool capacity_overridden;
 		} status; /* with epoch */
 		struct {
 			uint32_t count;

@@ -193,6 +193,11 @@ static const struct field replica_status_rows[] = {
 	BOOL(ReplicaStatus, disk_hung, wire_replica_status, disk_hung),
 	MS64(ReplicaStatus, behind_ms, wire_replica_status, behind_ns),
 	BOOL(ReplicaStatus, partitioned, wire_replica_status, partitioned),
+	U64(ReplicaStatus, memory_limit_bytes, wire_replica_status, resources.memory_limit_bytes),
+	U64(ReplicaStatus, disk_limit_bytes, wire_replica_status, resources.disk_limit_bytes),
+	U64(ReplicaStatus, memory_capacity_bytes, wire_replica_status,
+	    resources.memory_capacity_bytes),
+	U64(ReplicaStatus, disk_capacity_bytes, wire_replica_status, resources.disk_capacity_bytes),
 };
 const struct fields wire_replica_status = FIELDS(replica_status_rows);
 

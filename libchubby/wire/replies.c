@@ -204,6 +204,9 @@ static const struct field status_rows[] = {
 	U32(StatusReply, stall_replica_id, reply, status.stall.suspect),
 	MS64(StatusReply, stall_ms, reply, status.stall.lasted_ns),
 	SHOWN(StatusReply, stall_message, reply, status.stall.message, WIRE_TEXT_MAX_BYTES),
+	U64(StatusReply, usage_bytes, reply, status.usage_bytes),
+	U64(StatusReply, capacity_bytes, reply, status.capacity_bytes),
+	BOOL(StatusReply, capacity_overridden, reply, status.capacity_overridden),
 };
 
 static const struct field list_locks_rows[] = {
