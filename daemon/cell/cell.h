@@ -65,6 +65,7 @@
  * lists what 6 and 8 have. 7 has znodes and guests. */
 #define CELL_FORMAT 8
 #define CELL_FORMAT_OPEN_LOCK 8 /* NODE_CREATE may acquire, and CLOSE may delete */
+#define CELL_FORMAT_CROWDS 8    /* history pages have `crowd` and `acl_hash` */
 #define CELL_FORMAT_ZNODES 7
 #define CELL_FORMAT_CACHE 4
 #define CELL_FORMAT_CACHE_END 6
@@ -547,6 +548,8 @@ struct history_page {
 	/* Each hold of the path that ended after this time is in this page, or in a later one. */
 	int64_t complete_after_unix_ms;
 	struct bytes holds; /* owned; history_holds.c has their form */
+	uint64_t acl_hash;  /* history_acl_hash() of the ephemeral nodes that were held; else 0 */
+	uint32_t crowd;     /* marks a one-off name: see history_crowds.c */
 };
 
 /* All fields are zero before CELL_FORMAT_HISTORY. */
@@ -923,7 +926,19 @@ struct history_query {
 	struct revision ended_before;         /* likewise, by the revision of the end */
 	uint64_t instance;                    /* only holds since this node was made; 0: all */
 	int64_t since_unix_ms, until_unix_ms; /* only holds that reach into this time */
+	uint64_t acl_hash; /* not 0: `instance` does not exclude the pages that have this hash */
 };
+
+/* Identifies the ACLs that decide who may see the node's lock; never 0. */
+uint64_t history_acl_hash(const struct node *n);
+/* What the `acl_hash` of a query adds to the holds that its `instance` admits. */
+struct history_reach {
+	bool adds_holds;
+	/* No excluded hold ended after this time, which is the beginning of an admitted one.
+	 * 0: none is excluded. INT64_MAX: the latest one is. */
+	int64_t complete_after_unix_ms;
+};
+struct history_reach cell_history_reach(const struct cell *c, const struct history_query *q);
 
 /* Writes at most `limit` holds, the latest first, and returns their number. */
 uint32_t cell_history_find(const struct cell *c, const struct history_query *q, uint32_t limit,

@@ -340,7 +340,7 @@ struct pending_drops;
 struct past_hold hold_describe(const struct cell *c, const struct lock *l,
 			       const struct lock_holder *h, const struct pending_drops *gaps);
 /* Adds the hold to the history, if the cell keeps one. Every end of a hold must come here once. */
-void history_add(struct cell *c, struct bytes path, struct past_hold *hold, enum hold_end end);
+void history_add(struct cell *c, const struct node *n, struct past_hold *hold, enum hold_end end);
 /* Does both for the holder at that position. */
 void history_note(struct cell *c, const struct node_entry *n, uint32_t position, enum hold_end end);
 /* Ends every apply that made sense. `former_unix_ms` is the time of the entry before. */

@@ -210,6 +210,10 @@ struct digest digest_of_page(const struct history_page *p)
 	put_bytes(&i, p->path);
 	put_u64(&i, (uint64_t)p->complete_after_unix_ms);
 	put_u64(&i, bytes_hash(p->holds));
+	if (p->acl_hash != 0 || p->crowd != CROWD_NONE) {
+		put_u64(&i, p->acl_hash);
+		put_u64(&i, p->crowd);
+	}
 	return image_hash(&i);
 }
 

@@ -5,12 +5,17 @@
 #include "base/check.h"
 
 #include <string.h>
+#include <xxhash.h>
 
 /* Pages that are removed at most. The first number makes room for the largest new page even if all
  * old ones are small, so the history never grows beyond its size. */
 #define PAGES_FOR_A_HOLD 32
 #define PAGES_FOR_AN_ENTRY 4
 #define PAGES_FOR_THE_LIMITS 1024
+/* One-off names get at most a quarter of the size. In a full history they yield to other paths, but
+ * keep a small part, so that their latest holds can still be looked up. */
+#define CROWDS_MAX_DIVISOR 4
+#define CROWDS_MIN_DIVISOR 32
 
 /* ---- limits -------------------------------------------------------------------------------- */
 
@@ -56,16 +61,23 @@ bool cell_history_has_excess(const struct cell *c, int64_t wall_unix_ms)
 
 	return oldest != NULL &&
 	       (limits.holds == 0 || c->history->totals.size_bytes > limits.size_bytes ||
+		c->history->crowds_size_bytes > limits.size_bytes / CROWDS_MAX_DIVISOR ||
 		(wall_unix_ms > limits.age_ms &&
 		 oldest->last.ended_unix_ms < wall_unix_ms - limits.age_ms));
 }
 
 static struct page_entry *page_to_remove(struct cell *c)
 {
-	if (c->meta.format >= CELL_FORMAT_SHARES &&
-	    c->history->totals.size_bytes > cell_history_limits(c).size_bytes)
-		return largest_share_oldest_page(c->history);
-	return TAILQ_FIRST(&c->history->by_age);
+	struct history *h = c->history;
+	const uint64_t limit_bytes = cell_history_limits(c).size_bytes;
+	const bool is_full = h->totals.size_bytes > limit_bytes;
+
+	if (h->crowds_size_bytes >
+	    limit_bytes / (is_full ? CROWDS_MIN_DIVISOR : CROWDS_MAX_DIVISOR))
+		return largest_share_oldest_page(&h->crowds_by_size);
+	if (c->meta.format >= CELL_FORMAT_SHARES && is_full)
+		return largest_share_oldest_page(&h->shares_by_size);
+	return TAILQ_FIRST(&h->by_age);
 }
 
 static void remove_excess(struct cell *c, uint32_t pages)
@@ -169,15 +181,27 @@ struct past_hold hold_describe(const struct cell *c, const struct lock *l,
 	return hold;
 }
 
-void history_add(struct cell *c, struct bytes path, struct past_hold *hold, enum hold_end end)
+uint64_t history_acl_hash(const struct node *n)
 {
+	const struct bytes *acl = node_acl(n);
+
+	return XXH3_64bits_withSeed(acl[ACL_WRITE].data, acl[ACL_WRITE].size,
+				    bytes_hash(acl[ACL_READ])) |
+	       1;
+}
+
+void history_add(struct cell *c, const struct node *n, struct past_hold *hold, enum hold_end end)
+{
+	const bool outlives_node = n->ephemeral && c->meta.format >= CELL_FORMAT_CROWDS;
+
 	if (!history_is_kept(c))
 		return;
 	hold->number = ++c->meta.history.last_number;
 	hold->end = end;
 	hold->ended = c->meta.revision;
 	hold->ended_unix_ms = c->meta.wall_unix_ms;
-	remove_excess_of(c, pages_append(c, path, hold));
+	remove_excess_of(c,
+			 pages_append(c, n->path, outlives_node ? history_acl_hash(n) : 0, hold));
 	remove_excess(c, PAGES_FOR_A_HOLD);
 }
 
@@ -188,5 +212,5 @@ void history_note(struct cell *c, const struct node_entry *n, uint32_t position,
 
 	CHECK(position < l->holder_count);
 	hold = hold_describe(c, l, &l->holders[position], NULL);
-	history_add(c, n->node.path, &hold, end);
+	history_add(c, &n->node, &hold, end);
 }

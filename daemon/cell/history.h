@@ -4,6 +4,7 @@
  *   history.c        notes a hold, and keeps the limits
  *   history_pages.c  the pages and their indexes; loads and checks them
  *   history_shares.c which page is removed when the history is too large
+ *   history_crowds.c which paths are one-off names
  *   history_holds.c  the bytes of a hold in a page
  *   history_find.c   answers questions
  *
@@ -24,6 +25,12 @@
 /* The beginning of a history that is as old as its cell. */
 #define HISTORY_SINCE_EVER 1
 
+/* Values of history_page.crowd. */
+#define CROWD_NONE 0u  /* an ordinary path */
+#define CROWD_LEFT 1u  /* a path that began in a crowd, and has proved to be long-lived */
+#define CROWD_FIRST 2u /* this and all higher values each identify a crowd of one-off names */
+
+RB_HEAD(group_tree, name_group);
 TAILQ_HEAD(page_list, page_entry);
 RB_HEAD(page_tree, page_entry);
 RB_HEAD(path_tree, path_history);
@@ -61,6 +68,7 @@ struct path_history {
 	uint64_t holds;
 	uint64_t size_bytes; /* of its pages */
 	RB_ENTRY(path_history) in_share;
+	struct name_group *group; /* the narrowest one that counts it; NULL unless it is ordinary */
 	/* What its share knows of it. */
 	struct {
 		struct history_share *share; /* NULL: none yet */
@@ -73,8 +81,10 @@ struct history {
 	struct page_tree pages; /* owned */
 	struct path_tree paths; /* owned */
 	struct page_list by_age;
-	struct share_name_tree shares; /* owned */
-	struct share_size_tree shares_by_size;
+	struct share_name_tree shares;                         /* owned */
+	struct share_size_tree shares_by_size, crowds_by_size; /* each share is in one of them */
+	uint64_t crowds_size_bytes;
+	struct group_tree groups; /* owned; the widest ones */
 	struct history_totals totals;
 };
 
@@ -95,7 +105,8 @@ struct page_entry *page_find(const struct cell *c, uint64_t first);
 /* Returns the first page at or above `first`. */
 struct page_entry *page_from(const struct cell *c, uint64_t first);
 /* Adds the hold to the last page of the path, or begins a page for it. Returns the path's pages. */
-struct path_history *pages_append(struct cell *c, struct bytes path, const struct past_hold *hold);
+struct path_history *pages_append(struct cell *c, struct bytes path, uint64_t acl_hash,
+				  const struct past_hold *hold);
 /* Removes a page that is the first one of its path, and the path with its last page. */
 void page_remove(struct cell *c, struct page_entry *p);
 
@@ -112,8 +123,17 @@ void share_assign(struct history *h, struct path_history *of, const struct past_
 /* Tell the share that the path has lost a page, or that the path is gone. */
 void share_update(struct history *h, struct path_history *of);
 void share_leave(struct history *h, struct path_history *of);
-/* The history must not be empty. */
-struct page_entry *largest_share_oldest_page(struct history *h);
+/* The tree must not be empty. */
+struct page_entry *largest_share_oldest_page(struct share_size_tree *shares);
+
+/* ---- history_crowds.c ---------------------------------------------------------------------- */
+
+/* Returns the crowd that the path has once this hold is added. */
+uint32_t crowd_with_hold(const struct cell *c, const struct path_history *of,
+			 const struct past_hold *hold);
+/* Moves an ordinary path to the groups of `first`, the first hold in its last page. */
+void groups_join(struct history *h, struct path_history *of, const struct past_hold *first);
+void groups_leave(struct history *h, struct path_history *of);
 
 /* ---- history.c ----------------------------------------------------------------------------- */
 

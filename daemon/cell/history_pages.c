@@ -51,6 +51,7 @@ void history_free(struct history *h)
 	while ((of = RB_ROOT(&h->paths)) != NULL) {
 		RB_REMOVE(path_tree, &h->paths, of);
 		share_leave(h, of);
+		groups_leave(h, of);
 		free(of);
 	}
 	free(h);
@@ -173,14 +174,16 @@ static bool page_has_room(const struct page_entry *p, const struct past_hold *ho
 	       (uint64_t)hold->ended_unix_ms - (uint64_t)p->first_ended_unix_ms <= PAGE_SPAN_MS;
 }
 
-struct path_history *pages_append(struct cell *c, struct bytes path, const struct past_hold *hold)
+struct path_history *pages_append(struct cell *c, struct bytes path, uint64_t acl_hash,
+				  const struct past_hold *hold)
 {
 	struct path_history *of = path_history_ensure(c, path);
 	struct page_entry *p = TAILQ_LAST(&of->pages, page_list);
+	const uint32_t crowd = crowd_with_hold(c, of, hold);
 	uint8_t bytes[HISTORY_PAGE_MAX_BYTES];
 	size_t size = p != NULL ? hold_write(hold, &p->last, bytes) : 0;
 
-	if (p != NULL && page_has_room(p, hold, size)) {
+	if (p != NULL && p->page.acl_hash == acl_hash && page_has_room(p, hold, size)) {
 		TAILQ_REMOVE(&c->history->by_age, p, by_age);
 	} else {
 		p = page_new(c, of, hold->number,
@@ -189,6 +192,10 @@ struct path_history *pages_append(struct cell *c, struct bytes path, const struc
 		size = hold_write(hold, &p->last, bytes);
 	}
 	TAILQ_INSERT_TAIL(&c->history->by_age, p, by_age);
+	p->page.acl_hash = acl_hash;
+	p->page.crowd = crowd;
+	if (p->count == 0)
+		groups_join(c->history, of, hold);
 	page_add_bytes(c, p, (struct bytes){bytes, size});
 	page_count_hold(c, p, hold);
 	page_touch(c, &p->page, &p->row);
@@ -216,6 +223,7 @@ void page_remove(struct cell *c, struct page_entry *p)
 			c->meta.history.forgotten_unix_ms = p->last.ended_unix_ms;
 		RB_REMOVE(path_tree, &h->paths, of);
 		share_leave(h, of);
+		groups_leave(h, of);
 		free(of);
 	}
 	owned_free(&p->page.holds);
@@ -238,6 +246,8 @@ enum error page_load(struct cell *c, const struct history_page *stored)
 		return ERROR_STORAGE_CORRUPT;
 	p = page_new(c, path_history_ensure(c, stored->path), stored->first,
 		     stored->complete_after_unix_ms);
+	p->page.acl_hash = stored->acl_hash;
+	p->page.crowd = stored->crowd;
 	page_add_bytes(c, p, stored->holds);
 	for (uint32_t i = 0; i < count; i++)
 		page_count_hold(c, p, &holds[i]);
@@ -263,6 +273,7 @@ static void shares_link(struct cell *c)
 						  holds);
 
 		share_assign(c->history, of, &holds[count - 1]);
+		groups_join(c->history, of, &holds[0]);
 	}
 }
 

@@ -8,6 +8,9 @@
  * A hold with a long path or long texts takes up to ten times the usual room. Such holds are a
  * second share of their principal, since all clients of a cell without certificates are one.
  *
+ * Each crowd of one-off names (history_crowds.c) is a further share, and competes only with other
+ * crowds. The paths that have left a principal's crowds are one more ordinary share.
+ *
  * All of this is derived from the pages, and is not stored.
  */
 #include "cell/history.h"
@@ -24,12 +27,15 @@ struct history_share {
 	RB_ENTRY(history_share) by_size;
 	struct bytes principal; /* follows in the same memory */
 	bool has_long_holds;
+	uint32_t crowd;
 	uint64_t size_bytes;
 	struct share_path_tree paths; /* by the age of their first pages */
 };
 
 static int compare_names(const struct history_share *a, const struct history_share *b)
 {
+	if (a->crowd != b->crowd)
+		return a->crowd < b->crowd ? -1 : 1;
 	if (a->has_long_holds != b->has_long_holds)
 		return a->has_long_holds ? 1 : -1;
 	return bytes_compare(a->principal, b->principal);
@@ -54,6 +60,11 @@ RB_GENERATE(share_name_tree, history_share, by_name, compare_names)
 RB_GENERATE(share_size_tree, history_share, by_size, compare_sizes)
 RB_GENERATE(share_path_tree, path_history, in_share, compare_ages)
 
+static struct share_size_tree *rivals_of(struct history *h, const struct history_share *s)
+{
+	return s->crowd >= CROWD_FIRST ? &h->crowds_by_size : &h->shares_by_size;
+}
+
 static struct history_share *share_ensure(struct history *h, struct history_share *key)
 {
 	struct history_share *s = RB_FIND(share_name_tree, &h->shares, key);
@@ -65,8 +76,9 @@ static struct history_share *share_ensure(struct history *h, struct history_shar
 		memcpy(s + 1, key->principal.data, key->principal.size);
 	s->principal = (struct bytes){(const uint8_t *)(s + 1), key->principal.size};
 	s->has_long_holds = key->has_long_holds;
+	s->crowd = key->crowd;
 	RB_INSERT(share_name_tree, &h->shares, s);
-	RB_INSERT(share_size_tree, &h->shares_by_size, s);
+	RB_INSERT(share_size_tree, rivals_of(h, s), s);
 	return s;
 }
 
@@ -75,11 +87,13 @@ static void count_size(struct history *h, struct path_history *of, uint64_t size
 {
 	struct history_share *s = of->counted.share;
 
-	RB_REMOVE(share_size_tree, &h->shares_by_size, s);
+	RB_REMOVE(share_size_tree, rivals_of(h, s), s);
 	s->size_bytes += size_bytes - of->counted.size_bytes;
+	if (s->crowd >= CROWD_FIRST)
+		h->crowds_size_bytes += size_bytes - of->counted.size_bytes;
 	of->counted.size_bytes = size_bytes;
 	if (s->size_bytes > 0) {
-		RB_INSERT(share_size_tree, &h->shares_by_size, s);
+		RB_INSERT(share_size_tree, rivals_of(h, s), s);
 		return;
 	}
 	RB_REMOVE(share_name_tree, &h->shares, s);
@@ -113,6 +127,7 @@ void share_assign(struct history *h, struct path_history *of, const struct past_
 	const size_t size = of->path.size + last->principal.size + last->host.size +
 			    last->command.size + last->owner.size;
 	struct history_share key = {.principal = last->principal,
+				    .crowd = TAILQ_LAST(&of->pages, page_list)->page.crowd,
 				    .has_long_holds = size > USUAL_HOLD_MAX_BYTES};
 
 	if (of->counted.share == NULL || compare_names(of->counted.share, &key) != 0) {
@@ -124,9 +139,9 @@ void share_assign(struct history *h, struct path_history *of, const struct past_
 	share_update(h, of);
 }
 
-struct page_entry *largest_share_oldest_page(struct history *h)
+struct page_entry *largest_share_oldest_page(struct share_size_tree *shares)
 {
-	struct history_share *largest = RB_MAX(share_size_tree, &h->shares_by_size);
+	struct history_share *largest = RB_MAX(share_size_tree, shares);
 
 	CHECK(largest != NULL);
 	return TAILQ_FIRST(&RB_MIN(share_path_tree, &largest->paths)->pages);

@@ -203,7 +203,7 @@ enum error apply_revoke(struct cell *c, const struct entry *e, struct result *r)
 		return ERROR_NOT_FOUND;
 	hold = hold_describe(c, l, &l->holders[at], NULL);
 	hold.reason = e->revoke.reason;
-	history_add(c, n->node.path, &hold, HOLD_REVOKED);
+	history_add(c, &n->node, &hold, HOLD_REVOKED);
 	lock_drop_holder(c, n, at, true, ERROR_LOCK_LOST);
 	lock_settle(c, n);
 	return ERROR_OK;

@@ -2,7 +2,8 @@
 cc.has_header('bsd/sys/tree.h', required: true)
 cell_lib = static_library('cell',
   files('acl.c', 'apply.c', 'cell.c', 'changed_paths.c', 'circles.c', 'digest.c', 'dirty.c',
-        'entry_steps.c', 'history.c', 'history_find.c', 'history_holds.c', 'history_pages.c',
+        'entry_steps.c', 'history.c', 'history_crowds.c',
+  'history_find.c', 'history_holds.c', 'history_pages.c',
         'history_shares.c', 'index.c', 'invariants.c', 'lineage_marks.c', 'load.c',
         'lock.c', 'lock_ops.c', 'lock_users.c', 'multi.c', 'node_ops.c', 'results.c', 'rows.c',
         'session.c', 'successor.c', 'tree.c', 'unfinished.c', 'used_locks.c',

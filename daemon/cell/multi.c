@@ -375,7 +375,7 @@ static void finish_step(const struct multi *m, struct step *step)
 		node_finish_delete(c, step->node);
 		break;
 	case MULTI_RELEASE:
-		history_add(c, step->node->node.path, &step->past, HOLD_RELEASED);
+		history_add(c, &step->node->node, &step->past, HOLD_RELEASED);
 		/* fall through */
 	case MULTI_ACQUIRE:
 		owned_free(&step->holder.owner);

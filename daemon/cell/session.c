@@ -214,7 +214,7 @@ static void drop_hold(struct cell *c, const struct lock_user *user, enum hold_en
 	const uint32_t at = lock_holder_position(l, user->grant);
 	struct past_hold hold = hold_describe(c, l, &l->holders[at], gaps);
 
-	history_add(c, n->node.path, &hold, end);
+	history_add(c, &n->node, &hold, end);
 	lock_drop_holder_later(c, n, at, end != HOLD_SESSION_CLOSED, ERROR_SESSION_EXPIRED, gaps);
 }
 

@@ -158,6 +158,8 @@ static const struct field page_rows[] = {
 	BYTES(PageRow, path, history_page, path, CELL_PATH_MAX_BYTES),
 	I64(PageRow, complete_after_unix_ms, history_page, complete_after_unix_ms),
 	BYTES(PageRow, holds, history_page, holds, HISTORY_PAGE_MAX_BYTES),
+	U64(PageRow, acl_hash, history_page, acl_hash),
+	U32(PageRow, crowd, history_page, crowd),
 };
 
 const struct fields codec_rows[ROW_PAGE + 1] = {

@@ -60,7 +60,7 @@ bool znode_lock_leave(struct cell *c, struct node_entry *parent, const struct no
 		const uint32_t at = lock_holder_position(l, user->grant);
 		struct past_hold hold = hold_describe(c, l, &l->holders[at], gaps);
 
-		history_add(c, parent->node.path, &hold, end);
+		history_add(c, &parent->node, &hold, end);
 		lock_drop_holder_later(c, parent, at, false, ERROR_OK, gaps);
 	} else {
 		lock_drop_waiter_later(c, parent, lock_waiter_position(l, user->ticket),

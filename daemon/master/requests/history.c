@@ -1,5 +1,6 @@
 /* Answers who has held a lock, and sets the limits of that history. The cell keeps it. */
 #include "master/master_internal.h"
+#include "wire/handle.h"
 
 #define PAGE_MAX 256u
 #define RUNNING_MAX 256u
@@ -88,6 +89,34 @@ static void add_holds(struct master *m, const struct request *r, const struct hi
 	out->history.complete_after_unix_ms = cell_history_complete_after(m->cell, q->path);
 }
 
+/*
+ * Restricts the query to what a caller without the role may see; returns false if that is nothing.
+ * An earlier node of the path may have had a stricter ACL. So its holds are shown only if it was
+ * ephemeral, and had the ACLs that admit the caller now: those of the node `n`, or, if there is
+ * none, those that a new node would inherit.
+ */
+static bool query_restrict(struct master *m, const struct inbound *in, const struct node *n,
+			   struct history_query *q, int64_t *ret_visible_after_unix_ms)
+{
+	const struct bytes principal = in->r->principal;
+	const int64_t created_unix_ms = n != NULL ? n->created_unix_ms : in->at->wall_unix_ms;
+	struct history_reach reach;
+
+	if (q->path.size == 0 || (!path_allowed(m, principal, q->path, HANDLE_READ, NULL) &&
+				  !path_allowed(m, principal, q->path, HANDLE_WRITE, NULL)))
+		return false;
+	q->instance = n != NULL ? n->instance : UINT64_MAX;
+	q->acl_hash = history_acl_hash(cell_node_nearest(m->cell, q->path));
+	reach = cell_history_reach(m->cell, q);
+	if (n == NULL && !reach.adds_holds)
+		return false;
+	*ret_visible_after_unix_ms = reach.adds_holds &&
+						     reach.complete_after_unix_ms < created_unix_ms
+					     ? reach.complete_after_unix_ms
+					     : created_unix_ms;
+	return true;
+}
+
 void history_request(struct master *m, struct inbound *in)
 {
 	const struct request *r = in->r;
@@ -101,7 +130,7 @@ void history_request(struct master *m, struct inbound *in)
 							       : INT64_MAX,
 	};
 	struct reply out = {.kind = MESSAGE_HISTORY, .revision = cell_meta(m->cell)->revision.n};
-	struct read_check check = {.principal = r->principal};
+	int64_t visible_after_unix_ms = 0;
 	const struct node *n;
 
 	if (!has_history(m, in) ||
@@ -111,12 +140,10 @@ void history_request(struct master *m, struct inbound *in)
 	if (may_look(m, r->principal)) {
 		out.history.total_holds = cell_history_totals(m->cell).holds;
 		out.history.total_bytes = cell_history_totals(m->cell).size_bytes;
-	} else if (n != NULL && may_see_lock(m, &check, n)) {
-		/* An earlier node of this path may have had a stricter ACL. */
-		q.instance = n->instance;
-	} else {
+	} else if (!query_restrict(m, in, n, &q, &visible_after_unix_ms)) {
 		reply_error(m, in->call, r->kind, ERROR_PERMISSION_DENIED,
-			    "a history needs the role look, or a node that you may read or lock");
+			    "a history needs the role look, or a node that you may read or lock; "
+			    "without a node, you can see only recorded holds of an ephemeral lock");
 		return;
 	}
 	out.history.now_unix_ms = in->at->wall_unix_ms;
@@ -124,8 +151,8 @@ void history_request(struct master *m, struct inbound *in)
 							  limits.size_bytes};
 	if (q.path.size > 0)
 		add_holds(m, r, &q, n, &out);
-	if (n != NULL && q.instance != 0 && out.history.complete_after_unix_ms < n->created_unix_ms)
-		out.history.complete_after_unix_ms = n->created_unix_ms;
+	if (out.history.complete_after_unix_ms < visible_after_unix_ms)
+		out.history.complete_after_unix_ms = visible_after_unix_ms;
 	if (limits.holds == 0)
 		out.history.complete_after_unix_ms = in->at->wall_unix_ms;
 	reply_with(m, in->call, true, &out);

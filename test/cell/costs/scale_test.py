@@ -81,7 +81,7 @@ def history_keeps_its_size() -> None:
     """holds of many paths with long owners take no more of state.db than the limit"""
     memory, disk, figures = sizes_with("--holds", "0")
     assert figures["chubby_history_holds"] == figures["chubby_history_bytes"] == 0, figures
-    for limit in (LIMIT_BYTES, 32 * LIMIT_BYTES):
+    for limit in (LIMIT_BYTES, 128 * LIMIT_BYTES):
         with_memory, with_disk, figures = sizes_with("--size", str(limit))
         counted, holds = figures["chubby_history_bytes"], figures["chubby_history_holds"]
         print(f"     limit {limit}: {holds:.0f} holds count as {counted:.0f} bytes; memory "
@@ -90,7 +90,8 @@ def history_keeps_its_size() -> None:
         # The memory is only printed: replicas with the same load differ in it by several MiB.
         assert with_disk - disk <= counted
         if limit == LIMIT_BYTES:
-            assert counted > 0.9 * limit and holds < MANY, figures
+            # One-off names get a quarter of the size.
+            assert 0.25 * limit < counted < 0.5 * limit and holds < MANY, figures
         else:  # This load would break the small limit, and the file would show it.
             assert holds == MANY, figures
             assert with_disk - disk > LIMIT_BYTES

@@ -245,8 +245,8 @@ static void the_size_is_never_exceeded(void **state)
 		assert_int_equal(find(f, path), 1);
 		assert_true(cell_history_totals(f->cell).size_bytes <= HISTORY_SIZE_MIN_BYTES);
 	}
-	assert_true(cell_history_totals(f->cell).size_bytes > HISTORY_SIZE_MIN_BYTES * 3 / 4);
-	assert_true(find(f, "/1") == 0 && complete_after(f, "/1") >= 2015);
+	assert_true(cell_history_totals(f->cell).size_bytes > HISTORY_SIZE_MIN_BYTES / 4);
+	assert_true(find(f, "/10") == 0 && complete_after(f, "/10") >= 2105);
 }
 
 /* Ends a hold on each of 200 new paths, which fill a history of the least size twice. */
@@ -290,7 +290,103 @@ static void a_flood_evicts_its_own_holds(void **state)
 	assert_true(digest_equal(cell_digest(copy.cell), cell_digest(f->cell)));
 	cell_free(copy.cell);
 	flood(f, "alice", 150, 0);
-	assert_true(find(f, "/nightly") == 0 && complete_after(f, "/nightly") >= 10 * DAY_MS);
+	if (cell_meta(f->cell)->format >= CELL_FORMAT_CROWDS)
+		assert_true(find(f, "/nightly") == 10 && complete_after(f, "/nightly") == 0);
+	else
+		assert_true(find(f, "/nightly") == 0 &&
+			    complete_after(f, "/nightly") >= 10 * DAY_MS);
+}
+
+static void a_cell_of_format_7_evicts_by_principal_alone(void **state)
+{
+	cell_raise_format(((struct fixture *)*state)->cell, CELL_FORMAT_CROWDS - 1);
+	a_flood_evicts_its_own_holds(state);
+}
+
+static void a_cell_of_format_7_fills_its_size(void **state)
+{
+	struct fixture *f = *state;
+
+	cell_raise_format(f->cell, CELL_FORMAT_CROWDS - 1);
+	the_size_is_never_exceeded(state);
+	assert_true(cell_history_totals(f->cell).size_bytes > HISTORY_SIZE_MIN_BYTES * 3 / 4);
+}
+
+static void hold_ephemeral(struct fixture *f, struct session_id s, const char *path, int times)
+{
+	const struct multi_op ops[] = {
+		{.kind = MULTI_CREATE,
+		 .path = bytes_of_text(path),
+		 .node_kind = NODE_FILE,
+		 .ephemeral = true},
+		{.kind = MULTI_ACQUIRE, .path = bytes_of_text(path), .mode = LOCK_EXCLUSIVE},
+		{.kind = MULTI_DELETE, .path = bytes_of_text(path)},
+	};
+	const struct entry e = {.kind = ENTRY_MULTI, .session = s, .multi = {3, ops}};
+
+	while (times-- > 0)
+		assert_int_equal(apply(f, &e).error, ERROR_OK);
+}
+
+/* Uses 400 names one to three times. Each `?` of the form becomes a character of the alphabet. */
+static void use_names(struct fixture *f, struct session_id s, const char *form,
+		      const char *alphabet)
+{
+	uint64_t random = cell_meta(f->cell)->revision.n;
+
+	for (int i = 0; i < 400; i++) {
+		char path[64];
+
+		snprintf(path, sizeof(path), "%s", form);
+		for (char *at = path; (at = strchr(at, '?')) != NULL;) {
+			random = random * UINT64_C(6364136223846793005) + 1;
+			*at = alphabet[(random >> 33) % strlen(alphabet)];
+		}
+		hold_ephemeral(f, s, path, 1 + i % 3);
+		assert_int_equal(find(f, path), 1 + i % 3);
+	}
+}
+
+/* All locks have the same session and directory, and the jobs have run only once. */
+static void one_off_names_evict_no_job(void **state)
+{
+	struct fixture *f = *state, copy;
+	const struct session_id s = make_session(f);
+
+	set_limits(f, (struct history_limits){.holds = 100, .size_bytes = HISTORY_SIZE_MIN_BYTES});
+	hold_at(f, s, make_file(f, "/before"), 2000);
+	use_names(f, s, "/order?????????", "0123456789");
+	use_names(f, s, "/????????_????_????", "0123456789abcdef");
+	hold_ephemeral(f, s, "/between2", 1);
+	hold_ephemeral(f, s, "/order1", 1);
+	hold_ephemeral(f, s, "/order2", 1);
+	hold_ephemeral(f, s, "/order3", 20);
+	at_time(f, DAY_MS);
+	hold_ephemeral(f, s, "/order2", 1);
+	copy = (struct fixture){.cell = reload(f->cell)};
+	for (int i = 0; i < 2; i++) {
+		use_names(i == 0 ? f : &copy, s, "/order?????????", "0123456789");
+		use_names(i == 0 ? f : &copy, s, "/??????", "abcdefghijklmnopqrstuvwxyz");
+	}
+	assert_true(digest_equal(cell_digest(copy.cell), cell_digest(f->cell)));
+	cell_free(copy.cell);
+	assert_true(find(f, "/before") == 1 && find(f, "/between2") == 1);
+	assert_true(find(f, "/order2") == 2 && find(f, "/order3") == 20);
+	assert_true(find(f, "/order1") == 0 && complete_after(f, "/order1") >= 2005);
+	assert_true(cell_history_totals(f->cell).size_bytes < HISTORY_SIZE_MIN_BYTES / 2);
+}
+
+static void one_off_names_yield_in_a_full_history(void **state)
+{
+	struct fixture *f = *state;
+	const struct session_id s = make_session(f);
+	uint32_t holds = 0;
+
+	set_limits(f, (struct history_limits){HISTORY_HOLDS_MAX, 0, HISTORY_SIZE_MIN_BYTES});
+	for (; cell_history_totals(f->cell).size_bytes < HISTORY_SIZE_MIN_BYTES * 7 / 8; holds++)
+		hold_ephemeral(f, s, "/busy", 1);
+	use_names(f, s, "/order?????????", "0123456789");
+	assert_int_equal(find(f, "/busy"), holds);
 }
 
 /* Replicas of the former version evict by age alone, so all others must do the same. */
@@ -445,6 +541,12 @@ int main(void)
 		CASE(a_flood_evicts_its_own_holds),
 		cmocka_unit_test_setup_teardown(a_cell_of_format_5_evicts_by_age, fixture_setup,
 						fixture_teardown),
+		cmocka_unit_test_setup_teardown(a_cell_of_format_7_evicts_by_principal_alone,
+						fixture_setup, fixture_teardown),
+		cmocka_unit_test_setup_teardown(a_cell_of_format_7_fills_its_size, fixture_setup,
+						fixture_teardown),
+		CASE(one_off_names_evict_no_job),
+		CASE(one_off_names_yield_in_a_full_history),
 		CASE(old_holds_go_in_portions),
 		cmocka_unit_test_setup_teardown(the_history_knows_when_it_was_not_kept,
 						fixture_setup, fixture_teardown),

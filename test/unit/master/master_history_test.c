@@ -60,6 +60,56 @@ static void a_user_sees_no_hold_of_an_earlier_node(void **state)
 	scene_free(w);
 }
 
+/* Holds an ephemeral lock at PATH. An empty name of an ACL is inherited. */
+static void hold_ephemeral(struct world *w, const char *acl)
+{
+	struct entry e = {.kind = ENTRY_NODE_CREATE,
+			  .session = session_of(w, ADMINISTRATOR),
+			  .wall_unix_ms = w->at.wall_unix_ms += 10,
+			  .node_create = {.path = bytes_of_text("/l"),
+					  .kind = NODE_FILE,
+					  .ephemeral = true,
+					  .acl = {bytes_of_text(acl), bytes_of_text(acl)},
+					  .acquires = true,
+					  .acquire.mode = LOCK_EXCLUSIVE}};
+	struct outcome o;
+
+	cell_apply(w->cell, &e, &o);
+	assert_true(o.result.created);
+	e = (struct entry){.kind = ENTRY_CLOSE,
+			   .session = e.session,
+			   .keep = {.instance = o.result.instance, .reaps = true}};
+	cell_apply(w->cell, &e, &o);
+}
+
+static void a_user_sees_earlier_ephemeral_nodes_unless_they_were_private(void **state)
+{
+	struct world *w = scene_new(CELL_FORMAT);
+	const struct wire_multi_op op = {.kind = WIRE_MULTI_DELETE, .path = bytes_of_text(PATH)};
+	struct request r = {.kind = MESSAGE_MULTI, .multi = {1, &op}};
+	int64_t public_unix_ms;
+
+	r.session = session_of(w, ADMINISTRATOR);
+	assert_int_equal(ask(w, ADMINISTRATOR, &r)->error, ERROR_OK);
+	make_node(w, "/ls/local/acl/few", ADMINISTRATOR);
+	hold_ephemeral(w, "few");
+	assert_int_equal(history(w, USER, 0, 0)->error, ERROR_PERMISSION_DENIED);
+	world_collect(w);
+	hold_ephemeral(w, "");
+	hold_ephemeral(w, "few");
+	hold_ephemeral(w, "");
+	public_unix_ms = w->at.wall_unix_ms;
+	hold_ephemeral(w, "");
+	assert_int_equal(history(w, ADMINISTRATOR, 0, 0)->history.count, 5);
+	assert_int_equal(history(w, USER, 0, 0)->history.count, 3);
+	assert_int_equal(history(w, USER, 0, 0)->history.complete_after_unix_ms, public_unix_ms);
+	world_collect(w);
+	set_acl(w, "/ls/local", "few", "few", "few");
+	assert_int_equal(history(w, USER, 0, 0)->error, ERROR_PERMISSION_DENIED);
+	world_collect(w);
+	scene_free(w);
+}
+
 static void a_revocation_keeps_its_reason_when_it_is_proposed_again(void **state)
 {
 	struct world *w = scene_new(CELL_FORMAT);
@@ -244,6 +294,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(pages_have_each_hold_once),
 		cmocka_unit_test(a_user_sees_no_hold_of_an_earlier_node),
+		cmocka_unit_test(a_user_sees_earlier_ephemeral_nodes_unless_they_were_private),
 		cmocka_unit_test(a_revocation_keeps_its_reason_when_it_is_proposed_again),
 		cmocka_unit_test(the_reasons_of_many_revocations_fit_into_the_output),
 		cmocka_unit_test(an_idle_cell_forgets_too),
