@@ -188,37 +188,17 @@ func (c *Client) sessionFor(path string) (*session, error) {
 // that cannot be taken back, or only a read, which mayChange tells.
 func perform[T any](ctx context.Context, c *Client, path string, mayChange bool,
 	work func(*session) (T, error), undo func(T)) (T, error) {
-	type outcome struct {
-		result T
-		err    error
-	}
 	var none T
 	for ctx.Err() == nil {
 		s, err := c.sessionFor(path)
 		if err != nil {
 			return none, err
 		}
-		done, left := make(chan outcome), make(chan struct{})
-		if !c.spawn(func() {
-			result, err := work(s)
-			select {
-			case done <- outcome{result, err}:
-			case <-left:
-				if err == nil && undo != nil {
-					undo(result)
-				}
-			}
-		}) {
-			return none, ErrClosed
-		}
-		var o outcome
-		select {
-		case o = <-done:
-		case <-ctx.Done():
-			close(left)
-			if o.err = ended(ctx); mayChange && s.cell.answered.Load() {
-				o.err = fail(ErrOutcomeUnknown, "%w, so %v", o.err, ErrOutcomeUnknown)
-			}
+		var o outcome[T]
+		if ctx.Done() == nil { // The caller cannot leave, so work needs no goroutine.
+			o.result, o.err = work(s)
+		} else {
+			o = performAside(ctx, s, mayChange, work, undo)
 		}
 		switch {
 		case o.err == nil:
@@ -237,6 +217,38 @@ func perform[T any](ctx context.Context, c *Client, path string, mayChange bool,
 		}
 	}
 	return none, ended(ctx)
+}
+
+type outcome[T any] struct {
+	result T
+	err    error
+}
+
+// performAside runs one attempt of perform in a goroutine, and waits for it until ctx ends.
+func performAside[T any](ctx context.Context, s *session, mayChange bool,
+	work func(*session) (T, error), undo func(T)) (o outcome[T]) {
+	done, left := make(chan outcome[T]), make(chan struct{})
+	if !s.client.spawn(func() {
+		result, err := work(s)
+		select {
+		case done <- outcome[T]{result, err}:
+		case <-left:
+			if err == nil && undo != nil {
+				undo(result)
+			}
+		}
+	}) {
+		return outcome[T]{err: ErrClosed}
+	}
+	select {
+	case o = <-done:
+	case <-ctx.Done():
+		close(left)
+		if o.err = ended(ctx); mayChange && s.cell.answered.Load() {
+			o.err = fail(ErrOutcomeUnknown, "%w, so %v", o.err, ErrOutcomeUnknown)
+		}
+	}
+	return o
 }
 
 // inspect is perform for work that changes nothing.

@@ -129,15 +129,20 @@ func tlsDirectory(setting string) string {
 	return setting
 }
 
+// usualFiles returns the user's and the system's file, if they exist. As in the other clients, a
+// file counts as missing if this user cannot search its directory, as after "sudo -u".
 func usualFiles(name string) []string {
-	system := filepath.Join("/etc/chubby", name)
+	var files []string
 	if directory := os.Getenv("XDG_CONFIG_HOME"); directory != "" {
-		return []string{filepath.Join(directory, name), system}
+		files = []string{filepath.Join(directory, name)}
+	} else if home, err := os.UserHomeDir(); err == nil {
+		files = []string{filepath.Join(home, ".config", name)}
 	}
-	if home, err := os.UserHomeDir(); err == nil {
-		return []string{filepath.Join(home, ".config", name), system}
-	}
-	return []string{system}
+	files = append(files, filepath.Join("/etc/chubby", name))
+	return slices.DeleteFunc(files, func(file string) bool {
+		_, err := os.Stat(file)
+		return err != nil
+	})
 }
 
 func parseServers(text string) ([]string, error) {

@@ -32,6 +32,9 @@ func (c *Client) Campaign(ctx context.Context, path, address string, opts ...Opt
 	if err == nil {
 		err = checkRecipePath(path)
 	}
+	if err == nil && o.ephemeral {
+		err = errNotEphemeral
+	}
 	if err == nil && (o.shared || len(address) > 1024) {
 		err = fail(ErrInvalid, "a leader's lock is not shared, and its address has at most 1024 bytes")
 	}

@@ -39,6 +39,10 @@ var (
 	ErrNoLeader       = errors.New("nobody leads")
 )
 
+// ErrStorageFull means that the cell's capacity or a directory's quota has no room for a change,
+// which had no effect. The client does not retry it. It also matches [ErrLimit].
+var ErrStorageFull = fmt.Errorf("storage is full: %w", ErrLimit)
+
 // The client handles these by itself.
 var (
 	errExpired  = errors.New("the session has ended")
@@ -70,7 +74,7 @@ var kinds = map[pb.Code]error{
 	pb.Code_NOT_MASTER:          ErrUnavailable,
 	pb.Code_UNAVAILABLE:         ErrUnavailable,
 	pb.Code_RESOURCE_EXHAUSTED:  ErrLimit,
-	pb.Code_STORAGE_FULL:        ErrLimit,
+	pb.Code_STORAGE_FULL:        ErrStorageFull,
 	pb.Code_PERMISSION_DENIED:   ErrPermission,
 	pb.Code_UNAUTHENTICATED:     ErrCertificate,
 	pb.Code_DEADLINE_EXCEEDED:   errNotYet,

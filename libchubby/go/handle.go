@@ -23,8 +23,12 @@ type handle struct {
 	expires          bool      // a goroutine will close it if it is idle at that time
 }
 
-// handleFor returns the idle handle of the path, or opens one.
+// handleFor returns the idle handle of the path, or opens one. The handle of an ephemeral lock
+// only gets its number here, and is never reused.
 func (s *session) handleFor(ctx context.Context, path string, o options) (*handle, error) {
+	if o.ephemeral {
+		return &handle{number: s.handles.Add(1)}, nil
+	}
 	s.mu.Lock()
 	h := s.idle[path]
 	if o.reuse && h != nil && time.Now().Before(h.reusableUntil) {

@@ -15,6 +15,7 @@ type Option func(*options)
 
 type options struct {
 	shared, try, refuseDeadlock bool
+	ephemeral                   bool
 	owner, name                 string
 	lockDelay                   *time.Duration
 
@@ -56,6 +57,21 @@ func gather(list []Option) (o options, err error) {
 
 const maxOwner = 256
 
+func (o *options) mode() pb.LockMode {
+	if o.shared {
+		return pb.LockMode_LOCK_SHARED
+	}
+	return pb.LockMode_LOCK_EXCLUSIVE
+}
+
+func (o *options) lockDelayMs() *uint32 {
+	if o.lockDelay == nil {
+		return nil
+	}
+	ms := uint32(o.lockDelay.Milliseconds())
+	return &ms
+}
+
 // A Lock is one grant of a lock. It belongs to no goroutine, and is not reentrant: a second
 // [Client.Lock] of the path waits, also in the same client. A lock that was lost stays lost.
 type Lock struct {
@@ -64,6 +80,7 @@ type Lock struct {
 	cancel    context.CancelCauseFunc
 	path      string
 	handle    *handle
+	ephemeral bool
 	announced []byte // the handle of a leader's file
 	revision  uint64
 	token     int64
@@ -83,6 +100,8 @@ type waitEnded struct {
 // Lock waits until it has the lock of the node at path, which it makes with its parents if they
 // are missing. It keeps its position in the queue through failovers, and queues again if the
 // session expires. The context limits the wait, and not the hold.
+//
+// The node remains after Unlock. For one lock per key, pass [Ephemeral].
 func (c *Client) Lock(ctx context.Context, path string, opts ...Option) (*Lock, error) {
 	return c.lock(ctx, path, false, opts)
 }
@@ -225,12 +244,18 @@ func (s *session) lock(ctx context.Context, path string, o options) (*Lock, erro
 		if err != nil {
 			return nil, err
 		}
-		l := &Lock{session: s, path: path, handle: h, news: make(chan waitEnded, 1)}
+		l := &Lock{session: s, path: path, handle: h, ephemeral: o.ephemeral,
+			news: make(chan waitEnded, 1)}
 		l.ctx, l.cancel = context.WithCancelCause(context.Background())
 		s.mu.Lock()
 		s.locks[l.handle.number] = l
 		s.mu.Unlock()
-		if err = l.acquire(ctx, o); err == nil {
+		if o.ephemeral {
+			err = l.openAndAcquire(ctx, o)
+		} else {
+			err = l.acquire(ctx, o)
+		}
+		if err == nil {
 			return l, nil
 		}
 		l.abandon()
@@ -244,19 +269,21 @@ func (l *Lock) acquire(ctx context.Context, o options) error {
 	s := l.session
 	a, err := s.call(ctx, change, func(h *pb.Header) *pb.ClientEnvelope {
 		h.GuardSequencer = []byte(o.guard)
-		request := &pb.AcquireRequest{Header: h, Handle: l.handle.bytes, Mode: pb.LockMode_LOCK_EXCLUSIVE,
-			TryOnly: o.try, Owner: o.owner, RefuseDeadlock: o.refuseDeadlock, Probe: o.probe}
-		if o.shared {
-			request.Mode = pb.LockMode_LOCK_SHARED
-		}
-		if o.lockDelay != nil {
-			ms := uint32(o.lockDelay.Milliseconds())
-			request.LockDelayMs = &ms
-		}
+		request := &pb.AcquireRequest{Header: h, Handle: l.handle.bytes, Mode: o.mode(), TryOnly: o.try,
+			LockDelayMs: o.lockDelayMs(), Owner: o.owner, RefuseDeadlock: o.refuseDeadlock, Probe: o.probe}
 		return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_Acquire{Acquire: request}}
 	})
+	if err != nil {
+		return err
+	}
+	return l.awaitGrant(ctx, a, a.GetAcquire().GetGrant())
+}
+
+// awaitGrant continues from an answer that has granted the lock, or else has queued the handle.
+func (l *Lock) awaitGrant(ctx context.Context, a answer, grant *pb.Grant) (err error) {
+	s := l.session
 	// The answer to a repetition may be older than what has become of the wait or the grant.
-	grant, k, stale := a.GetAcquire().GetGrant(), a.link, a.unsure
+	k, stale := a.link, a.unsure
 	wasGranted := grant != nil
 	if !wasGranted || stale {
 		l.handle.reusableUntil = time.Time{} // The push of this wait could come during the next one.

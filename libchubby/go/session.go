@@ -228,7 +228,8 @@ func (s *session) run() {
 		s.notify()
 		s.mu.Unlock()
 		if errors.Is(err, errExpired) ||
-			s.id == 0 && isAny(err, ErrCertificate, ErrPermission, ErrInvalid, ErrWrongCell) {
+			s.id == 0 && isAny(err, ErrCertificate, ErrPermission, ErrInvalid, ErrWrongCell,
+				ErrStorageFull) {
 			s.end(err)
 		}
 		if wasLive && s.ctx.Err() == nil {
@@ -513,10 +514,15 @@ func (s *session) noteLosses(events []*pb.Event) {
 	for _, event := range events {
 		if event.Kind == pb.EventKind_EVENT_LOCK_LOST {
 			s.mu.Lock()
-			if l := s.locks[event.HandleNumber]; l != nil {
+			l := s.locks[event.HandleNumber]
+			if l != nil {
 				l.lose(errors.New(event.Message))
 			}
+			keepsNode := l != nil && l.given && l.ephemeral
 			s.mu.Unlock()
+			if keepsNode {
+				l.abandon()
+			}
 		}
 	}
 }

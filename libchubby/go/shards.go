@@ -40,7 +40,9 @@ var errRejoin = errors.New("the worker must join again")
 var errGroupIsFull = fail(ErrLimit, "the group has %d workers, which is the limit: stop one of "+
 	"them, or make a second group", maxWorkers)
 
-func isPassing(err error) bool { return errors.Is(err, ErrLimit) && !errors.Is(err, errGroupIsFull) }
+func isPassing(err error) bool {
+	return errors.Is(err, ErrLimit) && !isAny(err, errGroupIsFull, ErrStorageFull)
+}
 
 // Shards makes this client a worker in the group at path, which divides 1 to 1024 shards evenly
 // among its workers, in whatever languages they are written. It calls work in a goroutine for each
@@ -51,7 +53,8 @@ func isPassing(err error) bool { return errors.Is(err, ErrLimit) && !errors.Is(e
 // and begun again after a pause of 1 to 32 seconds. It must not call Unlock.
 //
 // Shards leaves the group and returns nil when ctx ends. It returns an error if the group refuses
-// the worker, for example with another number of shards. In both cases all work has returned.
+// the worker, for example with another number of shards or with [ErrStorageFull]. In both cases all
+// work has returned.
 func (c *Client) Shards(ctx context.Context, path string, shards int,
 	work func(ctx context.Context, shard int, lock *Lock) error, opts ...Option) error {
 	o, err := gather(opts)
@@ -96,6 +99,8 @@ func checkWorker(o options, shards int) error {
 	switch {
 	case shards < 1 || shards > maxShards:
 		return fail(ErrInvalid, "want 1 to %d shards, not %d", maxShards, shards)
+	case o.ephemeral:
+		return errNotEphemeral
 	case o.shared || o.refuseDeadlock:
 		return fail(ErrInvalid, "Shared and RefuseDeadlock are no options for shards")
 	case len(o.name) > 100 || o.name == "." || o.name == ".." || !utf8.ValidString(o.name) ||
@@ -365,7 +370,7 @@ func (m *membership) serve(ctx context.Context, k int) error {
 		}, (*Lock).abandon)
 		if ctx.Err() != nil && err != nil {
 			break
-		} else if isAny(err, ErrLimit, ErrRevoked) {
+		} else if isPassing(err) || errors.Is(err, ErrRevoked) {
 			m.log.Warn("chubby: asking again for a shard", "shard", k, "why", err)
 			sleep(ctx, time.Second)
 			continue

@@ -38,6 +38,7 @@ SYSTEMS = {
 ROWS = [
     Row("latency", ("Lock cycle, one worker, median", "Lock cycle, one worker, 99th percentile"),
         "ms", "lock", 1, 1),
+    Row("new-names-1", ("New lock name every time, one worker",), "cycles/s", "new-name", 1, 1),
     *(Row(name, (title,), unit, work, 64, connections) for name, title, unit, work in (
         ("locks", "One lock per worker", "cycles/s", "lock"),
         ("new-names", "New lock name every time", "cycles/s", "new-name"),

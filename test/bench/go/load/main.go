@@ -44,7 +44,7 @@ func must[T any](result T, err error) T {
 
 // A client has one session.
 type client interface {
-	lockAndUnlock(name string)
+	lockAndUnlock(name string, options ...chubby.Option)
 	write(name string) error
 	read(name string, mayBeStale bool)
 	Close() error
@@ -52,8 +52,8 @@ type client interface {
 
 type chubbyClient struct{ *chubby.Client }
 
-func (c chubbyClient) lockAndUnlock(name string) {
-	check(must(c.Lock(ctx, "/ls/local/"+name)).Unlock(ctx))
+func (c chubbyClient) lockAndUnlock(name string, options ...chubby.Option) {
+	check(must(c.Lock(ctx, "/ls/local/"+name, options...)).Unlock(ctx))
 }
 
 func (c chubbyClient) write(name string) error {
@@ -68,7 +68,8 @@ type etcdClient struct {
 	session *concurrency.Session
 }
 
-func (c etcdClient) lockAndUnlock(name string) {
+// An etcd lock is always ephemeral.
+func (c etcdClient) lockAndUnlock(name string, _ ...chubby.Option) {
 	mutex := concurrency.NewMutex(c.session, name)
 	check(mutex.Lock(ctx))
 	check(mutex.Unlock(ctx))
@@ -100,7 +101,7 @@ func operation(c client, work string, worker int) func() {
 	lock, key := fmt.Sprint("lock-", worker), fmt.Sprint("key-", worker)
 	return map[string]func(){
 		"lock":       func() { c.lockAndUnlock(lock) },
-		"new-name":   func() { c.lockAndUnlock(fmt.Sprint("order-", names.Add(1))) },
+		"new-name":   func() { c.lockAndUnlock(fmt.Sprint("order-", names.Add(1)), chubby.Ephemeral()) },
 		"contend":    func() { c.lockAndUnlock("contended") },
 		"write":      func() { check(c.write(key)) },
 		"read":       func() { c.read(key, false) },

@@ -49,8 +49,12 @@ func main() {
 		case "lock":
 			ctx, cancel := context.WithCancel(context.Background())
 			cancels[id] = cancel
+			options := []chubby.Option{chubby.LockDelay(0)}
+			if len(words) > 3 && words[3] == "ephemeral" {
+				options = append(options, chubby.Ephemeral())
+			}
 			go func() {
-				lock, err := client.Lock(ctx, words[2], chubby.LockDelay(0))
+				lock, err := client.Lock(ctx, words[2], options...)
 				if err != nil {
 					fmt.Println(id, "failed", strings.ReplaceAll(err.Error(), "\n", " "))
 					return
