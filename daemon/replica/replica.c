@@ -162,7 +162,8 @@ static void turn(struct replica *r)
 	r->readmitted = readmission_turn(r);
 	replica_flush(r);
 	/* A bad memory is not saved: what it holds was perhaps never chosen. */
-	r->gathering = r->gathering && engine_memory_is_good(r->engine);
+	r->gathering = (r->gathering || store_wants_save(r->store, engine_applied(r->engine))) &&
+		       engine_memory_is_good(r->engine);
 	if (r->gathering)
 		replica_save(r);
 	now_ns = clock_now_ns();

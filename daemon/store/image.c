@@ -55,17 +55,14 @@ bool image_checksum(int fd, uint64_t size, uint64_t *ret_checksum)
 /* Checks that the disk has room for the copy, which is about as large as state.db is now. */
 static enum error check_room(const char *directory, char **ret_trouble)
 {
-	char *path = store_path(directory, STORE_FILE_STATE);
-	bool known;
-	struct stat st;
+	const struct disk_usage usage = disk_usage_measure(directory);
 
-	known = stat(path, &st) == 0;
-	free(path);
-	if (!known || store_room_for(directory, (uint64_t)st.st_size))
+	if (store_room_for(directory, usage.state_bytes))
 		return ERROR_OK;
 	*ret_trouble = mem_format("a copy of the state does not fit on the disk of %s, where %llu "
 				  "MiB stay free for the log",
-				  directory, (unsigned long long)(STORE_KEEP_FREE_BYTES >> 20));
+				  directory,
+				  (unsigned long long)(disk_usage_reserve_bytes(&usage) >> 20));
 	return ERROR_STORAGE_FULL;
 }
 

@@ -8,6 +8,8 @@
  * The state thread copies the write-ahead log into the database, on a connection of its own, beside
  * the commits. The log thread copies what was committed meanwhile, after a report. That is little,
  * and lets the next commit restart the WAL, which otherwise would grow for ever under steady load.
+ *
+ * If the log or its WAL outgrows the budget all the same, commits wait until there is room again.
  */
 #include "store_internal.h"
 
@@ -37,12 +39,33 @@ static bool watermark_due(const struct store_shared *sh)
 	       sh->kept.n < sh->save->mark.slot.n;
 }
 
+/* Tells whether writes must wait for a trim, or for the save that allows one. They never wait for
+ * anything that depends on them. Call it under the mutex. */
+static bool writes_wait(const struct store *s)
+{
+	const struct store_shared *sh = &s->shared;
+
+	return log_weight(&s->log.tail) > s->log.budget.most_bytes && !sh->closing &&
+	       (trim_due(s, trim_limit(sh)) || save_ready(sh));
+}
+
+/* Takes over the latest budget. A snapshot can be repeated, so its hold on the log ends before the
+ * disk fills up. Call it under the mutex. */
+static void apply_budget(struct store *s)
+{
+	struct store_shared *sh = &s->shared;
+
+	s->log.budget = sh->budget;
+	if (log_weight(&s->log.tail) > sh->budget.most_bytes && s->log.tail.trimmed.n >= sh->hold.n)
+		sh->held = false;
+}
+
 static bool log_idle(const struct store *s)
 {
 	const struct store_shared *sh = &s->shared;
 
-	return sh->queue == NULL && !sh->closing && !sh->failed && !trim_due(s, trim_limit(sh)) &&
-	       !watermark_due(sh);
+	return (sh->queue == NULL || writes_wait(s)) && !sh->closing && !sh->failed &&
+	       !trim_due(s, trim_limit(sh)) && !watermark_due(sh) && !s->log.vacuums;
 }
 
 static struct log_work take_work(struct store *s)
@@ -51,7 +74,7 @@ static struct log_work take_work(struct store *s)
 	struct log_work work = {0};
 
 	pthread_mutex_lock(&sh->mutex);
-	while (log_idle(s)) {
+	for (apply_budget(s); log_idle(s); apply_budget(s)) {
 		sh->log_sleeps = true;
 		pthread_cond_wait(&sh->log_wake, &sh->mutex);
 		sh->log_sleeps = false;
@@ -60,9 +83,11 @@ static struct log_work take_work(struct store *s)
 	if (!work.leave) {
 		if (watermark_due(sh))
 			work.chosen = sh->save->mark.slot;
-		sh->batch = work.batch = sh->queue;
-		sh->queue = NULL;
-		sh->queue_end = &sh->queue;
+		if (!writes_wait(s)) {
+			sh->batch = work.batch = sh->queue;
+			sh->queue = NULL;
+			sh->queue_end = &sh->queue;
+		}
 		work.trim_limit = trim_limit(sh);
 		work.trim = trim_due(s, work.trim_limit);
 		work.vetted = sh->vetted;
@@ -144,6 +169,18 @@ static int begin_doubt(struct store *s)
 	return rc;
 }
 
+/* A vacuum step shares the sync of a commit. It is smaller if writes wait for that commit, and it
+ * does not move rows that are about to be trimmed. */
+static int vacuum_log(struct store *s, const struct log_work *work)
+{
+	const bool is_small = work->batch != NULL ||
+			      s->log.budget.log_wal_frames < 2 * STORE_VACUUM_PAGES;
+
+	if (!s->log.vacuums || (work->trim && work->batch == NULL))
+		return SQLITE_OK;
+	return vacuum_step(s->log.db, is_small ? (STORE_VACUUM_PAGES + 7) / 8 : STORE_VACUUM_PAGES);
+}
+
 static enum error commit_batch(struct store *s, const struct log_work *work, struct log_batch *b,
 			       char **ret_trouble)
 {
@@ -152,6 +189,8 @@ static enum error commit_batch(struct store *s, const struct log_work *work, str
 
 	if (rc == SQLITE_OK)
 		rc = put_batch(s, work, b);
+	if (rc == SQLITE_OK)
+		rc = vacuum_log(s, work);
 	if (rc == SQLITE_OK)
 		rc = b->unsure ? begin_doubt(s) : end_doubt(s, work->vetted || b->promise_changed);
 	if (rc == SQLITE_OK)
@@ -254,11 +293,39 @@ int store_checkpoint(sqlite3 *db)
 	return rc == SQLITE_BUSY || rc == SQLITE_LOCKED ? SQLITE_OK : rc;
 }
 
+/* Makes sure that the state thread neither copies the WAL nor begins to. False: the store failed. */
+static bool take_over_checkpoint(struct store_shared *sh)
+{
+	bool taken;
+
+	pthread_mutex_lock(&sh->mutex);
+	while (sh->checkpoint == CHECKPOINT_COPYING && !sh->failed)
+		pthread_cond_wait(&sh->log_wake, &sh->mutex);
+	taken = !sh->failed;
+	sh->checkpoint = CHECKPOINT_IDLE;
+	pthread_mutex_unlock(&sh->mutex);
+	return taken;
+}
+
+static int checkpoint_now(struct store *s, bool waits_for_readers)
+{
+	int rc;
+
+	if (!take_over_checkpoint(&s->shared))
+		return SQLITE_OK;
+	s->log.wal_frames = 0;
+	rc = waits_for_readers ? wal_restart(s->log.db) : store_checkpoint(s->log.db);
+	(void)store_update_budget(s);
+	return rc;
+}
+
 static int checkpoint_log(struct store *s)
 {
 	struct store_shared *sh = &s->shared;
 	bool finish = false;
 
+	if (s->log.wal_frames >= s->log.budget.log_wal_frames)
+		return checkpoint_now(s, true);
 	pthread_mutex_lock(&sh->mutex);
 	if (sh->checkpoint == CHECKPOINT_COPIED) {
 		finish = true;
@@ -276,6 +343,28 @@ static int checkpoint_log(struct store *s)
 	return store_checkpoint(s->log.db);
 }
 
+/* Begins or ends the vacuum. The next writes reuse the pages that a save sets free. */
+static int plan_vacuum(struct store *s)
+{
+	const bool was_due = s->log.vacuums;
+	const int rc = vacuum_check(s->log.db, 4 * STORE_VACUUM_MIN_PAGES, &s->log.vacuums);
+
+	return rc == SQLITE_OK && was_due && !s->log.vacuums ? checkpoint_now(s, false) : rc;
+}
+
+/* A WAL keeps its usual length, since overwriting a file is faster than extending it. */
+static int limit_wal(struct log_db *log)
+{
+	int frames = 2 * STORE_CHECKPOINT_FRAMES;
+
+	if (frames > log->budget.log_wal_frames)
+		frames = log->budget.log_wal_frames;
+	if (frames == log->wal_retained)
+		return SQLITE_OK;
+	log->wal_retained = frames;
+	return wal_retain(log->db, frames);
+}
+
 static enum error do_work(struct store *s, const struct log_work *work, char **ret_trouble)
 {
 	struct slot trimmed_before = s->log.tail.trimmed;
@@ -291,8 +380,11 @@ static enum error do_work(struct store *s, const struct log_work *work, char **r
 	rc = checkpoint_log(s);
 	if (rc == SQLITE_OK && work->trim)
 		rc = wipe_end(s);
-	if (rc == SQLITE_OK && work->trim && work->batch == NULL)
-		rc = trim_vacuum(s);
+	/* The first commit also finds the pages that an earlier run or an install left unused. */
+	if (rc == SQLITE_OK && (work->trim || s->log.vacuums || s->log.wal_retained == 0))
+		rc = plan_vacuum(s);
+	if (rc == SQLITE_OK)
+		rc = limit_wal(&s->log);
 	if (rc != SQLITE_OK)
 		return db_error(rc, STORE_FILE_LOG, ret_trouble);
 	return ERROR_OK;

@@ -529,6 +529,7 @@ static struct store *store_new(const char *directory, const struct store_options
 	s->directory = mem_strdup(directory);
 	s->lock_fd = lock_fd;
 	s->options = options != NULL ? *options : (struct store_options){0};
+	s->log_follows_state = s->options.keep_slots == 0 && s->options.keep_bytes == 0;
 	if (s->options.keep_slots == 0)
 		s->options.keep_slots = STORE_KEEP_SLOTS_DEFAULT;
 	if (s->options.keep_bytes == 0)
@@ -540,7 +541,7 @@ static struct store *store_new(const char *directory, const struct store_options
 	pthread_mutex_init(&s->shared.mutex, NULL);
 	buffer_init(&s->shared.members, CELL_MEMBERS_MAX_BYTES);
 	pthread_cond_init(&s->shared.log_wake, NULL);
-	pthread_cond_init(&s->shared.state_wake, NULL);
+	clock_condition_init(&s->shared.state_wake);
 	clock_condition_init(&s->shared.scrub_wake);
 	s->shared.queue_end = &s->shared.queue;
 	return s;

@@ -9,7 +9,6 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 struct store_receiver {
@@ -26,17 +25,6 @@ static enum error part_failed(const char *what, int error, char **ret_trouble)
 								    : ERROR_STORAGE_IO;
 }
 
-bool store_room_for(const char *directory, uint64_t size)
-{
-	struct statvfs fs;
-	uint64_t available;
-
-	if (statvfs(directory, &fs) != 0)
-		return true; /* then writing will tell */
-	available = (uint64_t)fs.f_bavail * fs.f_frsize;
-	return available > STORE_KEEP_FREE_BYTES && available - STORE_KEEP_FREE_BYTES >= size;
-}
-
 enum error store_receiver_begin(struct store *s, const struct store_snapshot *about,
 				struct store_receiver **ret_receiver, char **ret_trouble)
 {
@@ -45,11 +33,13 @@ enum error store_receiver_begin(struct store *s, const struct store_snapshot *ab
 	int fd;
 
 	if (!store_room_for(s->directory, about->total_bytes)) {
+		const struct disk_usage usage = disk_usage_measure(s->directory);
+
 		*ret_trouble =
 			mem_format("a snapshot of %llu bytes does not fit on the disk of %s, "
 				   "where %llu MiB stay free for the log",
 				   (unsigned long long)about->total_bytes, s->directory,
-				   (unsigned long long)(STORE_KEEP_FREE_BYTES >> 20));
+				   (unsigned long long)(disk_usage_reserve_bytes(&usage) >> 20));
 		return ERROR_STORAGE_FULL;
 	}
 	store_unlink(s->directory, STORE_FILE_PART);

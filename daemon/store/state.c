@@ -44,19 +44,20 @@ int state_prepare(struct state_db *state)
  * were copied before, beside a reader, and not synced yet would be lost,
  * and nobody would write them again.
  */
-static int copy_wal(void *unused, sqlite3 *db, const char *name, int frames)
+static int copy_wal(void *context, sqlite3 *db, const char *name, int frames)
 {
+	struct state_db *state = context;
 	int rc = frames >= STORE_STATE_CHECKPOINT_FRAMES ? store_checkpoint(db) : SQLITE_OK;
 
-	(void)unused;
 	(void)name;
+	state->wal_frames = frames;
 	/* A full disk refuses to write, but nothing is lost: the next commit tries again. */
 	return (rc & 0xff) == SQLITE_FULL ? SQLITE_OK : rc;
 }
 
 void state_enable_checkpoints(struct state_db *state)
 {
-	sqlite3_wal_hook(state->db, copy_wal, NULL);
+	sqlite3_wal_hook(state->db, copy_wal, state);
 }
 
 void state_finalize(struct state_db *state)

@@ -127,6 +127,8 @@ void store_write(struct store *s, const struct paxos_write *w)
 		return; /* a lost memory stays as it is, and nothing is ever reported */
 	CHECK(s->started);
 	q = copy_write(w);
+	for (uint32_t i = 0; i < w->accepted_count; i++)
+		s->unsaved_bytes += value_bytes(w->accepted[i].value).size + BUDGET_ROW_BYTES;
 	pthread_mutex_lock(&sh->mutex);
 	CHECK(w->number > sh->submitted);
 	dropped = sh->failed;
@@ -231,6 +233,7 @@ static void gather_end(struct store *s, struct cell *c, struct slot slot)
 	save->mark = (struct state_mark){slot, cell_meta(c)->revision, cell_digest(c)};
 	save->format = format_of_state(c);
 	s->saved_bytes = save->rows.size;
+	s->unsaved_bytes = 0;
 	pthread_mutex_lock(&sh->mutex);
 	/* The host starts the writes of a slot before it applies the slot,
 	 * so all that matter are queued. */
@@ -268,6 +271,17 @@ enum store_gathered store_gather_state(struct store *s, struct cell *c, struct s
 bool store_save_state(struct store *s, struct cell *c, struct slot slot)
 {
 	return gather(s, c, slot, TIME_NEVER) == GATHER_DONE;
+}
+
+bool store_wants_save(struct store *s, struct slot applied)
+{
+	struct store_shared *sh = &s->shared;
+	bool due;
+
+	pthread_mutex_lock(&sh->mutex);
+	due = s->unsaved_bytes >= sh->budget.save_bytes && applied.n > sh->state_slot.n;
+	pthread_mutex_unlock(&sh->mutex);
+	return due && save_possible(s);
 }
 
 size_t store_saved_bytes(const struct store *s)
@@ -350,6 +364,8 @@ enum error store_start(struct store *s, const struct store_callbacks *callbacks,
 		return ERROR_OK;
 	page_check_clear(s->directory);
 	s->scrubs_state = s->state.db != NULL;
+	s->log.budget = store_update_budget(s);
+	s->unsaved_bytes = log_weight(&s->log.tail); /* at most */
 	e = last_run_note_start(s, ret_trouble);
 	if (e == ERROR_STORAGE_CORRUPT)
 		page_check_request(s->directory);

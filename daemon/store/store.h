@@ -40,7 +40,8 @@
 #define STORE_SCHEMA_FIRST 1
 #define STORE_TEXT_MAX_BYTES 256
 
-/* Slots kept in the log below the state, for replicas that are behind. */
+/* Slots kept in the log below the state, for replicas that are behind. A small volume keeps less
+ * (budget.h). So does a small state, unless the options set a limit. */
 #define STORE_KEEP_SLOTS_DEFAULT 500000
 #define STORE_KEEP_BYTES_DEFAULT ((uint64_t)1 << 30)
 
@@ -282,6 +283,9 @@ MUST_USE bool store_save_state(struct store *s, struct cell *c, struct slot slot
  * with the slot that is applied by then. */
 enum store_gathered { GATHER_REFUSED, GATHER_GOES_ON, GATHER_DONE };
 MUST_USE enum store_gathered store_gather_state(struct store *s, struct cell *c, struct slot slot);
+/* Tells whether the log has grown so much that the state should be saved now, even if no row is
+ * dirty: only then can the log be trimmed. For the replica's thread. */
+bool store_wants_save(struct store *s, struct slot applied);
 /* Returns the size of the rows that the last save copied. For the replica's thread. */
 size_t store_saved_bytes(const struct store *s);
 
@@ -312,7 +316,8 @@ struct store_image;
  * Copies what state.db holds now. From then on the log is trimmed no further than to the image's
  * slot, so that snapshot and log meet when the receiver asks for the rest. This lasts until the
  * image is freed, or until the caller finds that it has been held for long enough, and calls
- * store_image_release_log(). One image at a time. STORAGE_FULL: the disk would not keep room for
+ * store_image_release_log(), or until the log outgrows its share of the volume.
+ * One image at a time. STORAGE_FULL: the disk would not keep room for
  * the log beside the copy. STORAGE_IO. STORAGE_CORRUPT: there is no state to copy.
  */
 MUST_USE enum error store_image_make(struct store *s, struct store_image **ret_image,

@@ -28,7 +28,8 @@
  *
  *   log.db    commits: log thread. Copies: the state thread, when the log thread asks for it right
  *             after a commit; then the log thread copies what is left, and only then asks again
- *             (enum checkpoint_step). The reader's and the scrub's connections do neither.
+ *             (enum checkpoint_step). When it cannot wait, the log thread withdraws its request and
+ *             copies all. The reader's and the scrub's connections do neither.
  *   state.db  commits and copies: one connection. Snapshots, backups and the scrub read through
  *             others.
  *   the rest  has one connection at a time: genesis, the open until the threads start, the close
@@ -43,7 +44,9 @@
 #include "store.h"
 
 #include "base/check.h"
+#include "store/budget.h"
 #include "store/files/files.h"
+#include "store/files/shrink.h"
 
 #include <pthread.h>
 #include <sqlite3.h>
@@ -61,6 +64,12 @@
 #ifndef STORE_STATE_CHECKPOINT_FRAMES
 #define STORE_STATE_CHECKPOINT_FRAMES 1000
 #endif
+
+/* Pages that one vacuum step moves at most, and unused pages that are worth a vacuum. */
+#ifndef STORE_VACUUM_PAGES
+#define STORE_VACUUM_PAGES 128
+#endif
+#define STORE_VACUUM_MIN_PAGES (2 * STORE_VACUUM_PAGES)
 
 /* Rows and bytes that one transaction trims at most, so that it delays no commit for long. */
 #define STORE_TRIM_ROWS 512
@@ -93,6 +102,9 @@ struct log_db {
 	bool doubt;  /* stored: memory was not whole at a start, and was not vetted since */
 	bool unsure; /* ... because the disk may have gone back */
 	int wal_frames;
+	int wal_retained;     /* as last given to wal_retain() */
+	struct budget budget; /* the log thread's copy */
+	bool vacuums;
 	struct slot wiped_until; /* rows up to here are overwritten when deleted; 0: none is */
 };
 
@@ -118,10 +130,9 @@ MUST_USE enum error log_read_row(const struct store_identity *identity, sqlite3_
 	" value"
 
 /* Trimming (trim.c). */
+uint64_t log_weight(const struct log_tail *tail);
 bool trim_due(const struct store *s, struct slot state_slot);
 MUST_USE int trim_some(struct store *s, struct slot state_slot, struct log_tail *tail);
-/* Gives pages back to the file system when most of the file is free. */
-MUST_USE int trim_vacuum(struct store *s);
 
 /* Overwrite what earlier programs deleted without overwriting it (wipe.c): at a start, before the
  * write-ahead logs are emptied. */
@@ -135,6 +146,7 @@ MUST_USE int wipe_end(struct store *s);
 struct state_db {
 	sqlite3 *db; /* owned; NULL when state.db cannot be used */
 	sqlite3_stmt *begin, *commit, *put, *delete, *put_meta;
+	int wal_frames; /* length of the WAL at the last commit */
 	struct state_mark mark;
 };
 
@@ -206,9 +218,7 @@ MUST_USE enum error state_load(sqlite3 *db, const char *file, const struct store
 
 /* ---- snapshots ------------------------------------------------------------------------------ */
 
-/* Bytes that copies leave free on the disk, so that the log can go on. */
-#define STORE_KEEP_FREE_BYTES ((uint64_t)64 << 20)
-/* Tells whether that much is left when `size` more bytes are written. */
+/* Tells whether the log can continue after `size` more bytes are written (budget.c). */
 bool store_room_for(const char *directory, uint64_t size);
 /* Copies one consistent state of state.db, beside its writer, into a new file; a file of that name
  * is removed before. Does not sync. STORAGE_FULL also if the disk would not keep room for the log
@@ -284,14 +294,14 @@ struct queued_write {
 	struct paxos_accepted accepted[];
 };
 
-/* Progress of copying log.db's WAL. The log thread copies only in COPIED,
- * the state thread only in WANTED: S5. */
-enum checkpoint_step { CHECKPOINT_IDLE, CHECKPOINT_WANTED, CHECKPOINT_COPIED };
+/* Progress of copying log.db's WAL. The state thread copies only in COPYING,
+ * the log thread only after it has set IDLE: S5. */
+enum checkpoint_step { CHECKPOINT_IDLE, CHECKPOINT_WANTED, CHECKPOINT_COPYING, CHECKPOINT_COPIED };
 
 struct store_shared {
 	pthread_mutex_t mutex;
 	pthread_cond_t log_wake;
-	pthread_cond_t state_wake;
+	pthread_cond_t state_wake; /* on CLOCK_MONOTONIC */
 	pthread_cond_t scrub_wake; /* on CLOCK_MONOTONIC */
 	bool log_sleeps;
 	bool state_sleeps;
@@ -316,6 +326,7 @@ struct store_shared {
 	bool held;             /* an image holds the log: it is not trimmed beyond `hold` */
 	struct slot hold;
 	enum checkpoint_step checkpoint;
+	struct budget budget;
 	struct store_counters counters;
 };
 
@@ -323,6 +334,7 @@ struct store {
 	char *directory;
 	int lock_fd;
 	struct store_options options;
+	bool log_follows_state; /* see budget_for() */
 	struct store_identity identity;
 	bool identified;   /* identity is known */
 	bool checks_pages; /* an earlier store failed over damage: the open checks all pages */
@@ -348,8 +360,9 @@ struct store {
 	struct store_callbacks callbacks;
 	bool started;
 	/* Size of the rows of the last state write.
-	 * It belongs to the replica's thread, as the next one does. */
+	 * It belongs to the replica's thread, as the next ones do. */
 	size_t saved_bytes;
+	uint64_t unsaved_bytes;       /* weight that the log has gained since then */
 	struct state_save *gathering; /* owned; not complete yet */
 	pthread_t log_thread, state_thread, scrub_thread;
 	bool scrubs_state; /* set before the threads start */
@@ -362,6 +375,10 @@ struct store {
 
 /* Keeps the cell's members and its format for log.db, which gets them with its next transaction. */
 void store_keep_members(struct store *s, const struct cell *c);
+/* Measures the volume, and publishes the new budget. Not for the replica's thread. */
+struct budget store_update_budget(struct store *s);
+/* Tells whether the state thread has a save to write. Call it under the mutex. */
+bool save_ready(const struct store_shared *sh);
 /* Notes damage for store_damage(); only the first counts. */
 void store_note_damage(struct store *s, const char *file, const char *found);
 /* Tells whether the directory holds a store, whole or not, but no unfinished genesis. */

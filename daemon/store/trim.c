@@ -3,9 +3,17 @@
  * transaction.
  *
  * For replicas that are behind, `keep_slots` slots or `keep_bytes` of values stay, whichever is
- * less. Nothing above the state is deleted, however large it is.
+ * less, and no more than the budget allows. Nothing above the state is deleted, however large it is.
  */
 #include "store_internal.h"
+
+/* Weight by which the log may exceed its budget before it is trimmed. */
+#define SLACK_BYTES ((uint64_t)32 << 10)
+
+uint64_t log_weight(const struct log_tail *tail)
+{
+	return tail->value_bytes + tail->count * BUDGET_ROW_BYTES;
+}
 
 /* Returns the slot up to which rows may go by their number alone. */
 static struct slot limit_by_slots(const struct store *s, struct slot state_slot)
@@ -33,7 +41,9 @@ bool trim_due(const struct store *s, struct slot state_slot)
 
 	if (limit_by_slots(s, state_slot).n > tail->trimmed.n + handful)
 		return true;
-	return tail->value_bytes > s->options.keep_bytes && state_slot.n > tail->trimmed.n;
+	return (tail->value_bytes > s->options.keep_bytes ||
+		log_weight(tail) > s->log.budget.keep_bytes + SLACK_BYTES) &&
+	       state_slot.n > tail->trimmed.n;
 }
 
 /* Rows that the scan found and that may go. */
@@ -57,7 +67,11 @@ static int scan(struct store *s, struct slot by_slots, struct slot limit, struct
 		return rc;
 	while ((rc = sqlite3_step(rows)) == SQLITE_ROW) {
 		struct slot slot = {(uint64_t)sqlite3_column_int64(rows, 0)};
-		bool heavy = tail->value_bytes - found->value_bytes > s->options.keep_bytes;
+		const struct log_tail rest = {.count = tail->count - found->count,
+					      .value_bytes = tail->value_bytes -
+							     found->value_bytes};
+		bool heavy = rest.value_bytes > s->options.keep_bytes ||
+			     log_weight(&rest) > s->log.budget.keep_bytes;
 
 		if ((slot.n > by_slots.n && !heavy) || found->value_bytes > STORE_TRIM_BYTES)
 			break;
@@ -97,18 +111,4 @@ int trim_some(struct store *s, struct slot state_slot, struct log_tail *tail)
 	if (tail->newest.n < tail->trimmed.n)
 		tail->newest = tail->trimmed;
 	return rc;
-}
-
-#define VACUUM_MIN_PAGES 1024
-
-int trim_vacuum(struct store *s)
-{
-	int64_t pages = 0, free_pages = 0;
-	int rc = db_number(s->log.db, "PRAGMA page_count", &pages);
-
-	if (rc == SQLITE_OK)
-		rc = db_number(s->log.db, "PRAGMA freelist_count", &free_pages);
-	if (rc != SQLITE_OK || free_pages < VACUUM_MIN_PAGES || free_pages < pages / 2)
-		return rc;
-	return db_exec(s->log.db, "PRAGMA incremental_vacuum(256)");
 }

@@ -5,7 +5,8 @@ cuts_main = files('main.c', 'place.c')
 cuts_shared = files('disk.c', 'disk_calls.c', 'disk_cut.c', 'life.c', 'snapshots.c', 'truth.c',
   'work.c')
 cuts_sources = cuts_shared + files('failures.c', 'memory.c', 'scenarios/scenarios.c')
-cuts_args = ['-DSTORE_CHECKPOINT_FRAMES=24', '-DSTORE_STATE_CHECKPOINT_FRAMES=24']
+cuts_args = ['-DSTORE_CHECKPOINT_FRAMES=24', '-DSTORE_STATE_CHECKPOINT_FRAMES=24',
+  '-DSTORE_VACUUM_PAGES=1']
 cuts_deps = [codec_dep, cell_dep, base_dep, sqlite_dep, threads_dep]
 cuts_exe = executable('cuts', cuts_main, cuts_sources, store_sources,
   include_directories: [lib_inc, daemon_inc], c_args: cuts_args, dependencies: cuts_deps,
