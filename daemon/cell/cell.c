@@ -110,17 +110,33 @@ struct cell *cell_new(const struct cell_genesis *genesis)
 	return c;
 }
 
+/* Frees the tree from its leaves upward, which needs no rebalancing. */
+static void free_nodes(struct cell *c)
+{
+	struct node_entry *n = RB_ROOT(&c->index->nodes);
+
+	while (n != NULL) {
+		struct node_entry **down = RB_LEFT(n, by_instance) != NULL
+						   ? &RB_LEFT(n, by_instance)
+						   : &RB_RIGHT(n, by_instance);
+		struct node_entry *next = *down;
+
+		*down = NULL;
+		if (next == NULL) {
+			next = RB_PARENT(n, by_instance);
+			node_entry_free(c, n);
+		}
+		n = next;
+	}
+}
+
 static void free_objects(struct cell *c)
 {
 	struct cell_index *index = c->index;
-	struct node_entry *n;
 	struct lock_entry *l;
 	struct session_entry *s;
 
-	while ((n = RB_ROOT(&index->nodes)) != NULL) {
-		RB_REMOVE(node_tree, &index->nodes, n);
-		node_entry_free(c, n);
-	}
+	free_nodes(c);
 	while ((l = RB_ROOT(&index->locks)) != NULL) {
 		RB_REMOVE(lock_tree, &index->locks, l);
 		lock_entry_free(l);

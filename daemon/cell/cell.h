@@ -408,14 +408,20 @@ struct node {
 	struct bytes contents;        /* owned; empty for directories */
 	uint64_t contents_generation; /* revision of the last write; files only */
 	uint64_t acl_generation;
-	uint64_t checksum;                /* XXH3-64 of the contents */
-	struct bytes acl[CELL_ACL_NAMES]; /* names of ACL files; owned; see node_acl() */
-	uint32_t child_count;             /* derived */
+	uint64_t checksum;       /* XXH3-64 of the contents */
+	const struct bytes *acl; /* CELL_ACL_NAMES names of ACL files; see node_acl() */
+	uint32_t child_count;    /* derived */
 	uint32_t keeper_count;
 	struct keeper *keepers; /* owned, ascending */
 	int64_t created_unix_ms;
 	int64_t modified_unix_ms;
-	struct lock *lock;   /* owned; NULL until the first acquire */
+	/* NULL until the first acquire. Unless the lock is in use, read its instance, generation and
+	 * period through node_lock(): idle locks may share one struct (compact_locks.c). */
+	struct lock *lock;
+	struct {
+		uint64_t generation;
+		struct revision period;
+	} compact_lock;
 	struct znode *znode; /* NULL unless it is a znode */
 };
 
@@ -466,6 +472,9 @@ struct lock {
 	struct revision delay_began;
 	enum lock_mode delay_after;
 };
+
+/* Returns a shallow copy of the node's lock, which must exist. */
+struct lock node_lock(const struct node *n);
 
 static inline bool lock_is_in_use(const struct lock *l)
 {
@@ -968,7 +977,7 @@ struct row {
 	bool deleted;
 	const struct cell_meta *meta;
 	const struct node *node;
-	const struct lock *lock;
+	const struct lock *lock; /* valid until the cell returns another row */
 	const struct session *session;
 	const struct history_page *page;
 };

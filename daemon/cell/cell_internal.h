@@ -12,6 +12,7 @@
  *   lock_ops.c    what entries do to locks
  *   lock_users.c  index: which (session, handle) holds or awaits which lock
  *   used_locks.c  index: the locks that are in use, by their paths
+ *   compact_locks.c  stores an idle lock inside its node
  *   circles.c     finds the circle that a new waiter would close
  *   unfinished.c  index: the work that entries have left for ENTRY_CONTINUE
  *   entry_steps.c estimates the work of an entry
@@ -60,6 +61,7 @@ RB_HEAD(lock_user_tree, lock_user);
 RB_HEAD(keep_tree, keep);
 RB_HEAD(reapable_tree, reapable);
 RB_HEAD(acl_tree, acl_name);
+RB_HEAD(shared_acl_tree, shared_acl);
 RB_HEAD(used_tree, used_lock);
 RB_HEAD(awaited_tree, used_lock);
 RB_HEAD(unfinished_tree, unfinished);
@@ -70,8 +72,9 @@ struct node_entry {
 	RB_ENTRY(node_entry) by_name; /* among its siblings */
 	struct name_tree children;
 	struct tracked row;
-	uint16_t name_offset; /* of the last component in the path */
-	bool reapable;        /* it is in the list of reapable nodes */
+	uint16_t name_offset;  /* of the last component in the path */
+	bool reapable;         /* it is in the list of reapable nodes */
+	bool subtree_has_lock; /* this node, or one below it in `by_instance`, has a lock */
 	uint32_t keeper_capacity;
 };
 
@@ -159,13 +162,15 @@ struct acl_name {
 struct cell_index {
 	struct node_entry *root;
 	struct node_tree nodes;
-	struct lock_tree locks;
+	struct lock_tree locks; /* without the compact ones */
+	struct lock row_lock;   /* see lock_for_row() */
 	struct session_tree sessions;
 	struct lock_user_tree lock_users;
 	struct keep_tree keeps;
 	struct reapable_tree reapables;
 	struct reapable_tree empty_containers;
 	struct acl_tree acl_names;
+	struct shared_acl_tree shared_acls;
 	struct used_tree used_locks;
 	size_t used_lock_count;
 	struct awaited_tree awaited_locks;
@@ -206,7 +211,7 @@ struct cell {
 	struct cell_lock_totals lock_totals;
 	struct history *history; /* owned */
 
-	/* Owned; paths of the nodes that the latest apply deleted, and rights, to which effects
+	/* Owned; the nodes that the latest apply deleted, and rights, to which effects
 	 * point. */
 	struct bytes *deleted_paths;
 	uint32_t deleted_count, deleted_capacity;
@@ -237,7 +242,7 @@ uint32_t grown_capacity(uint32_t capacity, uint32_t needed);
 /* Adds an effect, which is zeroed but for its kind. Fill it before the next call. */
 struct effect *effect_add(struct cell *c, enum effect_kind kind);
 
-/* Takes the path of a node that is deleted, and keeps it until the next entry is applied. */
+/* Takes memory to which effects may point, and keeps it until the next entry is applied. */
 void deleted_path_keep(struct cell *c, struct bytes *path);
 void deleted_paths_free(struct cell *c);
 
@@ -283,9 +288,14 @@ struct node_entry *node_find(const struct cell *c, uint64_t instance);
 struct node_entry *node_find_also_deleted(const struct cell *c, uint64_t instance);
 /* First at or above `instance`, also a deleted one. */
 struct node_entry *node_from(const struct cell *c, uint64_t instance);
+/* The same, among the nodes that have a lock. */
+struct node_entry *locked_node_from(const struct cell *c, uint64_t instance);
+/* Sets or clears the lock of a node that is in the index. */
+void node_set_lock(struct node_entry *n, struct lock *lock);
+/* Computes `subtree_has_lock` from the node and its two subtrees. */
+bool subtree_has_lock(const struct node_entry *n);
+/* Does not find a compact lock. */
 struct lock_entry *lock_find(const struct cell *c, uint64_t instance);
-/* First at or above `instance`. */
-struct lock_entry *lock_from(const struct cell *c, uint64_t instance);
 struct session_entry *session_find(const struct cell *c, struct session_id id);
 struct session_entry *session_from(const struct cell *c, struct session_id id);
 

@@ -10,6 +10,7 @@
  * digest.
  */
 #include "cell/history.h"
+#include "cell/locks.h"
 
 #include "base/check.h"
 
@@ -385,6 +386,11 @@ void row_forget(struct cell *c, enum row_kind kind, uint64_t key, struct tracked
 static void add_node(struct digest *sum, const struct node *n)
 {
 	digest_add(sum, digest_of_node(n));
+	if (lock_is_compact(n)) {
+		const struct lock l = node_lock(n);
+
+		digest_add(sum, digest_of_lock(&l));
+	}
 	for (uint32_t i = 0; i < n->keeper_count; i++)
 		digest_add(sum, digest_of_keeper(n->instance, n->keepers[i]));
 }

@@ -10,6 +10,7 @@
  * instances, session ids and the numbers of holds are never given twice.
  */
 #include "cell/history.h"
+#include "cell/locks.h"
 
 #include "base/check.h"
 
@@ -135,6 +136,12 @@ bool cell_dirty_next(struct cell *c, struct row *ret_row)
 		tracked->dirty_bytes = tracked->added_bytes = 0;
 	CHECK(bytes > 0 && d->bytes >= bytes);
 	d->bytes -= bytes;
+	if (row.lock != NULL && lock_is_idle(row.lock)) {
+		struct node_entry *n = node_find_also_deleted(c, row.key);
+
+		lock_compact(c, n);
+		row.lock = lock_for_row(c, &n->node);
+	}
 	*ret_row = row;
 	return true;
 }

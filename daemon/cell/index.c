@@ -58,13 +58,37 @@ static int acl_compare(const struct acl_name *a, const struct acl_name *b)
 }
 
 RB_GENERATE(name_tree, node_entry, by_name, node_compare_names)
-RB_GENERATE(node_tree, node_entry, by_instance, node_compare_instances)
 RB_GENERATE(lock_tree, lock_entry, by_instance, lock_compare)
 RB_GENERATE(session_tree, session_entry, by_id, session_compare)
 RB_GENERATE(lock_user_tree, lock_user, link, lock_user_compare)
 RB_GENERATE(keep_tree, keep, link, keep_compare)
 RB_GENERATE(reapable_tree, reapable, link, reapable_compare)
 RB_GENERATE(acl_tree, acl_name, link, acl_compare)
+
+static bool leads_to_lock(const struct node_entry *n)
+{
+	return n != NULL && n->subtree_has_lock;
+}
+
+bool subtree_has_lock(const struct node_entry *n)
+{
+	return n->node.lock != NULL || leads_to_lock(RB_LEFT(n, by_instance)) ||
+	       leads_to_lock(RB_RIGHT(n, by_instance));
+}
+
+/* The tree calls this for each node whose subtrees it rearranges. A node has no lock when it is
+ * inserted or removed, so the flags further up stay correct. */
+#undef RB_AUGMENT
+#define RB_AUGMENT(n) ((n)->subtree_has_lock = subtree_has_lock(n))
+RB_GENERATE(node_tree, node_entry, by_instance, node_compare_instances)
+
+void node_set_lock(struct node_entry *n, struct lock *lock)
+{
+	n->node.lock = lock;
+	for (; n != NULL && n->subtree_has_lock != subtree_has_lock(n);
+	     n = RB_PARENT(n, by_instance))
+		n->subtree_has_lock = !n->subtree_has_lock;
+}
 
 struct node_entry *node_find_also_deleted(const struct cell *c, uint64_t instance)
 {
@@ -97,12 +121,28 @@ struct lock_entry *lock_find(const struct cell *c, uint64_t instance)
 	return RB_FIND(lock_tree, &c->index->locks, &key);
 }
 
-struct lock_entry *lock_from(const struct cell *c, uint64_t instance)
+struct node_entry *locked_node_from(const struct cell *c, uint64_t instance)
 {
-	struct lock_entry key;
+	struct node_entry *n = RB_ROOT(&c->index->nodes), *best;
 
-	key.lock.instance = instance;
-	return RB_NFIND(lock_tree, &c->index->locks, &key);
+	/* Each descent finds the node, or the one whose right subtree contains it. */
+	for (;;) {
+		best = NULL;
+		while (leads_to_lock(n)) {
+			struct node_entry *right = RB_RIGHT(n, by_instance);
+
+			if (n->node.instance < instance) {
+				n = right;
+				continue;
+			}
+			if (n->node.lock != NULL || leads_to_lock(right))
+				best = n;
+			n = RB_LEFT(n, by_instance);
+		}
+		if (best == NULL || best->node.lock != NULL)
+			return best;
+		n = RB_RIGHT(best, by_instance);
+	}
 }
 
 struct session_entry *session_find(const struct cell *c, struct session_id id)

@@ -137,7 +137,8 @@ static const char *check_node(const struct cell *c, struct node_entry *n)
 	    n->node.contents_generation > c->meta.revision.n ||
 	    n->node.acl_generation > c->meta.revision.n)
 		return "a node is of the future";
-	if (n->node.lock != (l == NULL ? NULL : &l->lock))
+	if ((lock_is_compact(&n->node) ? NULL : n->node.lock) != (l == NULL ? NULL : &l->lock) ||
+	    n->subtree_has_lock != subtree_has_lock(n))
 		return "a node and its lock disagree";
 	if (n->reapable != looks_reapable(&n->node))
 		return "an ephemeral node is wrongly listed, or not, as to be reaped";

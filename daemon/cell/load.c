@@ -124,10 +124,18 @@ static bool lock_is_sound(const struct lock *l)
 
 static enum error load_lock(struct cell *c, const struct lock *stored)
 {
+	struct node_entry *n;
 	struct lock_entry *l;
 
 	if (stored == NULL || !lock_is_sound(stored) || lock_find(c, stored->instance) != NULL)
 		return ERROR_STORAGE_CORRUPT;
+	n = node_find_also_deleted(c, stored->instance);
+	if (n != NULL && lock_is_compact(&n->node))
+		return ERROR_STORAGE_CORRUPT;
+	if (n != NULL && lock_is_idle(stored)) {
+		lock_set_compact(n, stored);
+		return ERROR_OK;
+	}
 	l = mem_zalloc(sizeof(*l));
 	l->lock.instance = stored->instance;
 	l->lock.mode = stored->mode;
@@ -282,7 +290,7 @@ static const char *link_lock(struct cell *c, struct lock_entry *l)
 
 	if (n == NULL)
 		return "belongs to no node";
-	n->node.lock = lock;
+	node_set_lock(n, lock);
 	used_lock_update(c, n);
 	unfinished_set(c, UNFINISHED_LOCK, lock->instance, lock_has_grants_left(n));
 	for (uint32_t i = 0; i < lock->holder_count; i++) {

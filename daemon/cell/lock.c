@@ -262,14 +262,18 @@ void lock_finish_drops(struct cell *c, struct lock_entry *l, struct pending_drop
 
 struct lock_entry *lock_ensure(struct cell *c, struct node_entry *n)
 {
-	struct lock_entry *l = lock_of(n);
+	struct lock_entry *l;
 
-	if (l != NULL)
-		return l;
+	if (n->node.lock != NULL && !lock_is_compact(&n->node))
+		return lock_of(n);
 	l = mem_zalloc(sizeof(*l));
 	l->lock.instance = n->node.instance;
+	if (n->node.lock != NULL) {
+		l->lock = node_lock(&n->node);
+		l->row.hash = digest_of_lock(&l->lock);
+	}
 	CHECK(RB_INSERT(lock_tree, &c->index->locks, l) == NULL);
-	n->node.lock = &l->lock;
+	node_set_lock(n, &l->lock);
 	return l;
 }
 
@@ -287,7 +291,7 @@ void lock_entry_free(struct lock_entry *l)
 
 void lock_destroy(struct cell *c, struct node_entry *n)
 {
-	struct lock_entry *l = lock_of(n);
+	struct lock_entry *l = lock_ensure(c, n);
 
 	CHECK(l->lock.holder_count == 0 && l->lock.waiter_count == 0);
 	lock_count(c, l);
@@ -295,7 +299,7 @@ void lock_destroy(struct cell *c, struct node_entry *n)
 	unfinished_set(c, UNFINISHED_LOCK, l->lock.instance, false);
 	row_forget(c, ROW_LOCK, l->lock.instance, &l->row);
 	RB_REMOVE(lock_tree, &c->index->locks, l);
-	n->node.lock = NULL;
+	node_set_lock(n, NULL);
 	lock_entry_free(l);
 }
 

@@ -27,8 +27,21 @@ void used_lock_remove(struct cell *c, struct lock_entry *l);
 /* Returns NULL, or what is wrong with the index. */
 const char *used_locks_check(const struct cell *c);
 
+/* ---- compact_locks.c ----------------------------------------------------------------------- */
+
+bool lock_is_compact(const struct node *n);
+/* Returns whether the compact form can represent the lock. */
+bool lock_is_idle(const struct lock *l);
+/* Stores an idle lock in the node. */
+void lock_set_compact(struct node_entry *n, const struct lock *idle);
+/* Replaces an idle lock whose row is clean by its compact form. lock_ensure() reverses this. */
+void lock_compact(struct cell *c, struct node_entry *n);
+/* Returns the node's lock with all its fields, valid until the next call. */
+const struct lock *lock_for_row(const struct cell *c, const struct node *n);
+
 /* ---- lock.c -------------------------------------------------------------------------------- */
 
+/* The lock must not be compact: it is in use, or lock_ensure() was called. */
 static inline struct lock_entry *lock_of(const struct node_entry *n)
 {
 	return (struct lock_entry *)n->node.lock;

@@ -30,7 +30,7 @@ struct step {
 	int64_t modified_unix_ms;
 	/* ACQUIRE, RELEASE: the lock's former fields, and the hold that came or went. */
 	struct lock lock;
-	bool lock_made;
+	bool lock_made, lock_was_compact;
 	uint32_t position;
 	struct lock_holder holder;
 	struct past_hold past; /* RELEASE: for the history, which cannot be undone */
@@ -86,7 +86,7 @@ static bool guard_holds(const struct cell *c, const struct multi_op *op)
 	case MULTI_GUARD_GENERATION:
 		return n->contents_generation == op->number;
 	case MULTI_GUARD_HOLDER:
-		return n->lock != NULL && is_held_by(c, n->lock, op);
+		return n->lock != NULL && n->lock->holder_count > 0 && is_held_by(c, n->lock, op);
 	case MULTI_GUARD_TOKEN:
 		return n->lock != NULL && n->lock->mode != LOCK_FREE &&
 		       n->lock->period.n == op->number;
@@ -204,6 +204,7 @@ static enum error do_acquire(struct multi *m, const struct multi_op *op, struct 
 	if (n->node.lock != NULL &&
 	    (n->node.lock->waiter_count > 0 || !lock_admits(n->node.lock, op->mode)))
 		return ERROR_BUSY;
+	step->lock_was_compact = lock_is_compact(&n->node);
 	step->lock_made = n->node.lock == NULL;
 	l = lock_ensure(m->c, n);
 	step->lock = l->lock;
@@ -275,6 +276,8 @@ static void undo_acquire(struct cell *c, const struct step *step)
 	restore_lock_fields(step->node->node.lock, &step->lock);
 	if (step->lock_made)
 		lock_destroy(c, step->node);
+	else if (step->lock_was_compact)
+		lock_compact(c, step->node);
 }
 
 static void undo_release(struct cell *c, const struct step *step)

@@ -250,7 +250,6 @@ void node_delete_continue(struct cell *c, struct node_entry *n)
 		return;
 	}
 	unfinished_set(c, UNFINISHED_NODE, n->node.instance, false);
-	deleted_path_keep(c, &n->node.path);
 	node_destroy(c, n);
 }
 

@@ -6,6 +6,8 @@
 
 /* ---- acl.c --------------------------------------------------------------------------------- */
 
+extern const struct bytes acl_none[CELL_ACL_NAMES];
+
 /* Returns a reference to the one copy of the name. The empty name needs none. */
 struct bytes acl_name_ref(struct cell *c, struct bytes name);
 void acl_name_unref(struct cell *c, struct bytes *name);

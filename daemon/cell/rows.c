@@ -3,6 +3,7 @@
  * that changed.
  */
 #include "cell/history.h"
+#include "cell/locks.h"
 
 static bool first_node(const struct cell *c, uint64_t from, struct row *ret_row)
 {
@@ -17,13 +18,13 @@ static bool first_node(const struct cell *c, uint64_t from, struct row *ret_row)
 
 static bool first_lock(const struct cell *c, uint64_t from, struct row *ret_row)
 {
-	const struct lock_entry *l = lock_from(c, from);
+	const struct node_entry *n = locked_node_from(c, from);
 
-	if (l != NULL)
+	if (n != NULL)
 		*ret_row = (struct row){.kind = ROW_LOCK,
-					.key = l->lock.instance,
-					.lock = &l->lock};
-	return l != NULL;
+					.key = n->node.instance,
+					.lock = lock_for_row(c, &n->node)};
+	return n != NULL;
 }
 
 static bool first_session(const struct cell *c, uint64_t from, struct row *ret_row)

@@ -104,14 +104,17 @@ struct node_entry *node_parent(const struct cell *c, const struct node_entry *n)
 
 struct node_entry *node_entry_new(uint64_t instance, struct bytes path, enum node_kind kind)
 {
-	struct node_entry *n = mem_zalloc(sizeof(*n) +
-					  (kind == NODE_ZNODE ? sizeof(struct znode) : 0));
+	const size_t path_at = sizeof(struct node_entry) +
+			       (kind == NODE_ZNODE ? sizeof(struct znode) : 0);
+	struct node_entry *n = mem_zalloc(path_at + path.size);
 
 	if (kind == NODE_ZNODE)
 		n->node.znode = (struct znode *)(n + 1);
 	n->node.kind = kind;
 	n->node.instance = instance;
-	n->node.path = owned_copy(path);
+	n->node.path = (struct bytes){memcpy((uint8_t *)n + path_at, path.data, path.size),
+				      path.size};
+	n->node.acl = acl_none;
 	n->name_offset = (uint16_t)last_component(path);
 	RB_INIT(&n->children);
 	return n;
@@ -133,14 +136,18 @@ void node_unlink(struct node_entry *parent, struct node_entry *n)
 	parent->node.child_count--;
 }
 
-void node_entry_free(struct cell *c, struct node_entry *n)
+static void node_entry_release(struct cell *c, struct node_entry *n)
 {
 	acl_clear(c, &n->node);
 	if (n->node.znode != NULL)
 		acl_name_unref(c, &n->node.znode->rights);
-	owned_free(&n->node.path);
 	owned_free(&n->node.contents);
 	free(n->node.keepers);
+}
+
+void node_entry_free(struct cell *c, struct node_entry *n)
+{
+	node_entry_release(c, n);
 	free(n);
 }
 
@@ -167,7 +174,9 @@ void node_destroy(struct cell *c, struct node_entry *n)
 	RB_REMOVE(node_tree, &c->index->nodes, n);
 	c->node_count -= !n->node.deleted;
 	c->znode_count -= n->node.znode != NULL;
-	node_entry_free(c, n);
+	node_entry_release(c, n);
+	/* Effects point to the path, which is in the same allocation. */
+	deleted_path_keep(c, &(struct bytes){(const uint8_t *)n, sizeof(*n)});
 }
 
 void node_set_contents(struct cell *c, struct node_entry *n, struct bytes contents)
@@ -386,13 +395,12 @@ const struct node *cell_child_after(const struct cell *c, uint64_t parent, struc
 
 const struct node *cell_locked_after(const struct cell *c, uint64_t after)
 {
-	struct lock_entry *l = after == UINT64_MAX ? NULL : lock_from(c, after + 1);
+	const struct node_entry *n;
 
-	for (; l != NULL; l = RB_NEXT(lock_tree, &c->index->locks, l)) {
-		const struct node *n = cell_node(c, l->lock.instance);
-
-		if (n != NULL) /* otherwise it is deleted */
-			return n;
+	while (after != UINT64_MAX && (n = locked_node_from(c, after + 1)) != NULL) {
+		if (!n->node.deleted)
+			return &n->node;
+		after = n->node.instance;
 	}
 	return NULL;
 }

@@ -39,6 +39,7 @@ static enum error encode_node(const struct node *node, struct buffer *ret_bytes)
 {
 	struct node_wire wire = {.node = *node, .is_znode = node->znode != NULL};
 
+	memcpy(wire.acl, node->acl, sizeof(wire.acl));
 	if (wire.is_znode)
 		wire.znode = *node->znode;
 	return fields_encode(&codec_rows[ROW_NODE], &wire, ret_bytes);
@@ -104,6 +105,7 @@ static bool decode_node(struct bytes b, struct arena *arena, uint64_t key, struc
 	if (wire == NULL || !decode(ROW_NODE, b, arena, wire))
 		return false;
 	node = &wire->node;
+	node->acl = wire->acl;
 	if (node->instance != key || wire->is_znode != (node->kind == NODE_ZNODE) ||
 	    (!wire->is_znode && node->contents.size > CELL_CONTENTS_MAX_BYTES))
 		return false;

@@ -63,7 +63,7 @@ static const struct field node_rows[] = {
 	BYTES(NodeRow, contents, node_wire, node.contents, ZNODE_CONTENTS_MAX_BYTES),
 	U64(NodeRow, contents_generation, node_wire, node.contents_generation),
 	U64(NodeRow, acl_generation, node_wire, node.acl_generation),
-	NAMES(NodeRow, acl, node_wire, node.acl, CELL_NAME_MAX_BYTES, 0),
+	NAMES(NodeRow, acl, node_wire, acl, CELL_NAME_MAX_BYTES, 0),
 	I64(NodeRow, created_unix_ms, node_wire, node.created_unix_ms),
 	I64(NodeRow, modified_unix_ms, node_wire, node.modified_unix_ms),
 	MESSAGES(NodeRow, keepers, node_wire, node.keepers, node.keeper_count, &keeper_fields,

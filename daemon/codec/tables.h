@@ -74,6 +74,7 @@ struct meta_wire {
 
 struct node_wire {
 	struct node node;
+	struct bytes acl[CELL_ACL_NAMES];
 	bool is_znode;
 	struct znode znode;
 };

@@ -134,6 +134,7 @@ unit_tests = {
     'cell_limits': [cell_dep],
     'cell_load': [cell_dep],
     'cell_lock': [cell_dep],
+    'cell_memory': [cell_dep],
     'cell_multi': [cell_dep],
     'cell_node': [cell_dep],
     'cell_queue': [cell_dep],

@@ -52,7 +52,7 @@ bool znode_lock_leave(struct cell *c, struct node_entry *parent, const struct no
 
 	if (l == NULL || !n->ephemeral)
 		return false;
-	user = lock_user_find(c, n->keepers[0].session, l->instance,
+	user = lock_user_find(c, n->keepers[0].session, parent->node.instance,
 			      (struct handle_id){n->instance});
 	if (user == NULL)
 		return false;

@@ -141,7 +141,7 @@ struct wire_stat stat_of(const struct node *n)
 	for (int i = 0; i < CELL_ACL_NAMES; i++)
 		s.acl[i] = node_acl(n)[i];
 	if (n->lock != NULL) {
-		s.lock_generation = n->lock->generation;
+		s.lock_generation = node_lock(n).generation;
 		s.lock_mode = wire_mode(n->lock->mode);
 		s.holder_count = n->lock->holder_count;
 		s.waiter_count = n->lock->waiter_count;

@@ -18,7 +18,7 @@ static struct wire_lock_status lock_head(struct master *m, const struct node *n)
 		.path = output_path(m, n->path),
 		.mode = wire_mode(n->lock->mode),
 		.instance = n->instance,
-		.lock_generation = n->lock->generation,
+		.lock_generation = node_lock(n).generation,
 		.waiter_count = n->lock->waiter_count,
 		.lock_delay_ns = n->lock->delay_ns,
 		.lock_delay_left_ns = lock_delay_left_ns(m, n),

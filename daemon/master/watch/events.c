@@ -301,7 +301,7 @@ static void note_joined(struct master *m, const struct znode_view *made)
 {
 	const struct node *n = cell_node(m->cell, cell_node(m->cell, made->instance)->parent);
 
-	if (n->lock->period.n == made->instance)
+	if (node_lock(n).period.n == made->instance)
 		note_lock(m, CHANGE_LOCKED, n);
 }
 

@@ -104,8 +104,8 @@ static void locks_compare(struct world *w, const struct cell *c, const struct en
 
 		if (n == NULL || n->lock == NULL)
 			continue;
-		if (n->lock->period.n > k->periods[i]) {
-			k->periods[i] = n->lock->period.n;
+		if (node_lock(n).period.n > k->periods[i]) {
+			k->periods[i] = node_lock(n).period.n;
 			change_add(w, c, LOCKED, n->instance, n->path)->is_optional =
 				n->lock->holder_count == 0;
 		}

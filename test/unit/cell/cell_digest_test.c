@@ -8,6 +8,7 @@
 struct scratch {
 	struct cell_meta meta;
 	struct node node;
+	struct bytes acl[CELL_ACL_NAMES];
 	struct lock lock;
 	struct lock_holder holders[4];
 	struct lock_waiter waiters[4];
@@ -48,9 +49,9 @@ struct mutation {
 	  s->node.checksum = bytes_hash(s->node.contents))                                         \
 	X(contents_generation, FILE_NODE, s->node.contents_generation--)                           \
 	X(acl_generation, ROOT, s->node.acl_generation++)                                          \
-	X(acl_read, ROOT, s->node.acl[ACL_READ] = bytes_of_text("x"))                              \
-	X(acl_write, ROOT, s->node.acl[ACL_WRITE] = bytes_of_text("x"))                            \
-	X(acl_change, ROOT, s->node.acl[ACL_CHANGE] = bytes_of_text("x"))                          \
+	X(acl_read, ROOT, s->acl[ACL_READ] = bytes_of_text("x"))                                   \
+	X(acl_write, ROOT, s->acl[ACL_WRITE] = bytes_of_text("x"))                                 \
+	X(acl_change, ROOT, s->acl[ACL_CHANGE] = bytes_of_text("x"))                               \
 	X(node_path, FILE_NODE, s->node.path = bytes_of_text("/g"))                                \
 	X(node_kind, EPHEMERAL, s->node.kind = NODE_DIRECTORY; s->node.contents = BYTES_NONE)      \
 	X(node_ephemeral, FILE_NODE, s->node.ephemeral = true)                                     \
@@ -153,6 +154,7 @@ static void take_row(struct scratch *s, struct row *row)
 		s->node = *row->node;
 		for (uint32_t i = 0; i < s->node.keeper_count; i++)
 			s->keepers[i] = row->node->keepers[i];
+		s->node.acl = memcpy(s->acl, row->node->acl, sizeof(s->acl));
 		s->node.keepers = s->keepers;
 		row->node = &s->node;
 	} else if (row->kind == ROW_LOCK) {

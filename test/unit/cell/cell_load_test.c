@@ -13,6 +13,7 @@ struct copy {
 	uint64_t file; /* the instance of /d/f */
 	struct cell_meta meta;
 	struct node node;
+	struct bytes acl[CELL_ACL_NAMES];
 	struct lock lock;
 	struct session session;
 	struct history_page page;
@@ -41,6 +42,7 @@ static void copy_row(struct copy *x, const struct row *row)
 	case ROW_NODE:
 		x->node = *row->node;
 		x->row.node = &x->node;
+		COPY_ARRAY(x->acl, x->node.acl, CELL_ACL_NAMES);
 		COPY_ARRAY(x->keepers, x->node.keepers, x->node.keeper_count);
 		break;
 	case ROW_LOCK:
@@ -121,7 +123,7 @@ SPOIL(meta_digest, x->meta.revision.n = 2)
 SPOIL(node_absent, x->row.node = NULL)
 SPOIL(node_no_instance, x->node.instance = 0)
 SPOIL(node_bad_path, x->node.path = bytes_of_text("d"))
-SPOIL(node_long_acl, x->node.acl[1] = long_text(CELL_NAME_MAX_BYTES + 1))
+SPOIL(node_long_acl, x->acl[1] = long_text(CELL_NAME_MAX_BYTES + 1))
 SPOIL(node_no_kind, x->node.kind = (enum node_kind)9)
 SPOIL(node_is_file, x->node.kind = NODE_FILE; x->node.checksum = bytes_hash(BYTES_NONE))
 SPOIL(node_has_contents, x->node.contents = bytes_of_text("x"))

@@ -31,7 +31,7 @@ static void dirty_rows_come_once_and_in_order(void **state)
 		if (i == 2)
 			assert_int_equal(row.key, gone);
 		if (i == 3)
-			assert_ptr_equal(row.lock, cell_node(f->cell, node)->lock);
+			assert_true(row.lock->instance == node && row.lock->generation == 5);
 	}
 	assert_false(cell_dirty_next(f->cell, &row));
 	assert_int_equal(cell_dirty_bytes(f->cell), 0);

@@ -302,6 +302,7 @@ static struct row random_row(struct setting *s, enum row_kind kind, struct objec
 		if (o->node.node.znode == NULL &&
 		    o->node.node.contents.size > CELL_CONTENTS_MAX_BYTES)
 			o->node.node.contents.size = CELL_CONTENTS_MAX_BYTES;
+		o->node.node.acl = o->node.acl;
 		row.node = &o->node.node;
 		row.key = o->node.node.instance;
 		break;
@@ -340,6 +341,8 @@ static void assert_same_row(const struct row *a, const struct row *b)
 	} else if (a->kind == ROW_NODE) {
 		struct node_wire x = {.node = *a->node}, y = {.node = *b->node};
 
+		memcpy(x.acl, a->node->acl, sizeof(x.acl));
+		memcpy(y.acl, b->node->acl, sizeof(y.acl));
 		assert_same(&codec_rows[ROW_NODE], &x, &y);
 		assert_int_equal(a->node->znode != NULL, b->node->znode != NULL);
 		if (a->node->znode != NULL)
