@@ -704,6 +704,19 @@ CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_lock_all(
 	struct chubby *cell, const char *const paths[], size_t count,
 	const struct chubby_acquire_options *options, struct chubby_lock *ret_locks[],
 	struct chubby_error *ret_error);
+/* Acquires an ephemeral lock, for names such as order numbers that are used only briefly. A node
+ * that this creates is deleted once it has no holder, waiter or lock-delay. Acquiring takes one
+ * request, and so does chubby_unlock(). `owner` may be NULL. `wait_flags` are those of
+ * chubby_set_wait_flags(); 0 means the connection's default. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_lock_ephemeral(
+	struct chubby *cell, const char *path, const char *owner, int wait_flags,
+	const struct chubby_acquire_options *options, struct chubby_lock **ret_lock,
+	struct chubby_error *ret_error);
+/* Does the same as chubby_lock_all(), with ephemeral locks. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_lock_all_ephemeral(
+	struct chubby *cell, const char *const paths[], size_t count,
+	const struct chubby_acquire_options *options, struct chubby_lock *ret_locks[],
+	struct chubby_error *ret_error);
 /* Releases the lock and frees it; NULL is allowed. */
 CHUBBY_API void chubby_unlock(struct chubby_lock *lock);
 CHUBBY_API uint64_t chubby_lock_token(const struct chubby_lock *lock);
@@ -830,6 +843,22 @@ CHUBBY_START chubby_release_start(struct chubby_handle *handle, chubby_done_call
 				  void *context, struct chubby_call **ret_call,
 				  struct chubby_error *ret_error);
 CHUBBY_START chubby_release_finish(struct chubby_call *call, struct chubby_error *ret_error);
+CHUBBY_START chubby_lock_ephemeral_start(struct chubby *cell, const char *path, const char *owner,
+					 int wait_flags,
+					 const struct chubby_acquire_options *options,
+					 chubby_done_callback *done, void *context,
+					 struct chubby_call **ret_call,
+					 struct chubby_error *ret_error);
+/* HANDLE_STALE: the holder deleted the node during the wait; start again. */
+CHUBBY_START chubby_lock_ephemeral_finish(struct chubby_call *call, struct chubby_lock **ret_lock,
+					  struct chubby_error *ret_error);
+/* Frees the lock at once, and releases it even if the call is cancelled or times out. If `ret_call`
+ * is NULL, there is no call to finish, and `done` is not called. */
+CHUBBY_START chubby_unlock_start(struct chubby_lock *lock, chubby_done_callback *done,
+				 void *context, struct chubby_call **ret_call,
+				 struct chubby_error *ret_error);
+/* LOCK_LOST, SESSION_EXPIRED, UNAVAILABLE: the lock was lost earlier, or may have been. */
+CHUBBY_START chubby_unlock_finish(struct chubby_call *call, struct chubby_error *ret_error);
 CHUBBY_START chubby_contenders_start(struct chubby_handle *handle, chubby_done_callback *done,
 				     void *context, struct chubby_call **ret_call,
 				     struct chubby_error *ret_error);

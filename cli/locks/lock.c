@@ -60,7 +60,6 @@ static int64_t open_until_ns(const struct holding *h)
 static int open_node(struct holding *h)
 {
 	const int flags = CHUBBY_WRITE | CHUBBY_CREATE |
-			  (options.ephemeral ? CHUBBY_EPHEMERAL : 0) |
 			  (options.once_per_ms > 0 ? CHUBBY_READ : 0);
 	struct chubby_call *call;
 	struct chubby_error e;
@@ -82,6 +81,19 @@ static int open_node(struct holding *h)
 	return holder_failure(h, &e);
 }
 
+static int acquire_failure(struct holding *h, struct chubby_error *e)
+{
+	/* If the cell fell silent, nothing is known about the lock. */
+	const bool is_busy = e->code == CHUBBY_BUSY || (e->code == CHUBBY_DEADLINE_EXCEEDED &&
+							chubby_session_lease_left_ms(h->cell) > 0);
+	int status;
+
+	if (is_busy && options.holder.quiet)
+		return (int)options.holder.conflict_status;
+	status = holder_failure(h, e);
+	return is_busy ? (int)options.holder.conflict_status : status;
+}
+
 /* Takes the lock. If it is not `held` afterwards, the exit status tells why; it may be 0, if that
  * was asked for. *ret_removed: somebody removed the node. */
 static int acquire(struct holding *h, bool *ret_removed)
@@ -89,8 +101,6 @@ static int acquire(struct holding *h, bool *ret_removed)
 	struct chubby_acquire_options o = holder_acquire_options(h);
 	struct chubby_call *call;
 	struct chubby_error e;
-	bool is_busy;
-	int status;
 
 	*ret_removed = false;
 	o.mode = options.shared ? CHUBBY_SHARED : CHUBBY_EXCLUSIVE_MODE;
@@ -108,13 +118,7 @@ static int acquire(struct holding *h, bool *ret_removed)
 	*ret_removed = e.code == CHUBBY_HANDLE_STALE;
 	if (*ret_removed || holder_waits_again(h))
 		return 0;
-	/* If the cell fell silent, nothing is known about the lock. */
-	is_busy = e.code == CHUBBY_BUSY ||
-		  (e.code == CHUBBY_DEADLINE_EXCEEDED && chubby_session_lease_left_ms(h->cell) > 0);
-	if (is_busy && options.holder.quiet)
-		return (int)options.holder.conflict_status;
-	status = failure(&e);
-	return is_busy ? (int)options.holder.conflict_status : status;
+	return acquire_failure(h, &e);
 }
 
 /* Opens the node and takes its lock. Some programs remove the node when they are done with the
@@ -139,6 +143,60 @@ static int obtain(struct holding *h, void *once)
 	if (h->held && once != NULL)
 		(void)once_is_due(h, once, TIME_NEVER, &status);
 	return status;
+}
+
+/* ---- an ephemeral lock ---------------------------------------------------------------------- */
+
+static int ephemeral_obtain(struct holding *h, void *context)
+{
+	const int flags = options.no_deadlock ? CHUBBY_REFUSE_DEADLOCK : 0;
+	struct chubby_lock **lock = context;
+	int status;
+
+	/* Connecting has its own time limit. */
+	while (h->ended_by == 0 && !atomic_load(&h->connected) && !atomic_load(&h->expired)) {
+		holding_wait(h, TIME_NEVER);
+		holding_take_signals(h);
+	}
+	status = outer_locks_check(h, options.shared);
+	while (status == 0 && !h->held) {
+		struct chubby_acquire_options o = holder_acquire_options(h);
+		struct chubby_call *call;
+		struct chubby_error e;
+
+		o.mode = options.shared ? CHUBBY_SHARED : CHUBBY_EXCLUSIVE_MODE;
+		if (chubby_lock_ephemeral_start(h->cell, h->path, options.owner, flags, &o,
+						holder_on_done, h, &call, &e) != CHUBBY_OK)
+			return holder_failure(h, &e);
+		if (!holder_await(h, call))
+			return 128 + h->ended_by;
+		h->held = chubby_lock_ephemeral_finish(call, lock, &e) == CHUBBY_OK;
+		if (h->held)
+			h->handle = chubby_lock_handle(*lock);
+		else if (e.code != CHUBBY_HANDLE_STALE)
+			return acquire_failure(h, &e);
+	}
+	return status;
+}
+
+/* Deletes the node together with the release. The end of the session follows, and confirms both. */
+static void ephemeral_release(void *context)
+{
+	struct chubby_lock **lock = context;
+	struct chubby_call *call;
+
+	if (*lock != NULL)
+		(void)!chubby_unlock_start(*lock, NULL, NULL, &call, NULL);
+	*lock = NULL;
+}
+
+static int lock_ephemeral(const struct cli *c)
+{
+	static const struct holder kind = {.obtain = ephemeral_obtain,
+					   .release = ephemeral_release};
+	struct chubby_lock *lock = NULL;
+
+	return holder_run(c, &options.holder, c->arguments[0], &c->arguments[1], &kind, &lock);
 }
 
 /* ---- a slot of a semaphore ------------------------------------------------------------------ */
@@ -252,6 +310,8 @@ static int lock_main(const struct cli *c)
 		return lock_slot(c);
 	if (options.once_per_ms != 0)
 		return lock_once(c);
+	if (options.ephemeral)
+		return lock_ephemeral(c);
 	return holder_run(c, &options.holder, c->arguments[0], &c->arguments[1], &plain, NULL);
 }
 

@@ -41,6 +41,7 @@ nav:
       - Glossary: docs/glossary.md
       - Changelog: CHANGELOG.md
   - Guides:
+      - docs/per-key-locks.md
       - docs/fencing.md
       - docs/events.md
       - docs/cache.md

@@ -38,25 +38,31 @@ enum wire_lock_mode wire_mode_asked(enum chubby_mode mode)
 
 /* ---- acquire -------------------------------------------------------------------------------- */
 
+enum chubby_code wait_flags_check(int flags, struct chubby_error *ret_error)
+{
+	if (flags != 0 && flags != CHUBBY_REFUSE_DEADLOCK && flags != CHUBBY_PROBE)
+		return error_report(ret_error, CHUBBY_INVALID_ARGUMENT,
+				    "flags is %d: want CHUBBY_REFUSE_DEADLOCK, CHUBBY_PROBE, or 0",
+				    flags);
+	return CHUBBY_OK;
+}
+
 enum chubby_code chubby_set_wait_flags(struct chubby_handle *h, int flags,
 				       struct chubby_error *ret_error)
 {
 	enum chubby_code code = handle_check(h, ret_error);
 
+	if (code == CHUBBY_OK)
+		code = wait_flags_check(flags, ret_error);
 	if (code != CHUBBY_OK)
 		return code;
-	if (flags != 0 && flags != CHUBBY_REFUSE_DEADLOCK && flags != CHUBBY_PROBE)
-		return error_report(ret_error, CHUBBY_INVALID_ARGUMENT,
-				    "flags is %d: want CHUBBY_REFUSE_DEADLOCK, CHUBBY_PROBE, or 0",
-				    flags);
 	atomic_store(&h->is_as_new, false);
 	atomic_store(&h->wait_flags, flags);
 	return CHUBBY_OK;
 }
 
-static enum chubby_code acquire_prepare(const struct chubby_acquire_options *options,
-					struct client_request *ret_request,
-					struct chubby_error *ret_error)
+enum chubby_code acquire_prepare(const struct chubby_acquire_options *options,
+				 struct client_request *ret_request, struct chubby_error *ret_error)
 {
 	struct chubby_acquire_options defaults = chubby_acquire_options_default();
 	const struct chubby_acquire_options *o = options != NULL ? options : &defaults;

@@ -6,6 +6,7 @@
  *   node.c, node_read.c, acl.c, acquire.c, sequencer.c, contenders.c, multi.c
  *                             the calls on nodes and locks
  *   lock_path.c, lock_all.c   locks by their paths, with these calls
+ *   lock_ephemeral.c          locks that leave no node behind
  *   watch.c, changes.c        watches of handles, and changes of paths
  *   tool.h                    what only the command line tool may call
  */
@@ -36,6 +37,11 @@ enum wire_lock_mode wire_mode_asked(enum chubby_mode mode);
 MUST_USE enum chubby_code acquire_options_check(const struct chubby_acquire_options *o,
 						struct chubby_error *ret_error);
 
+MUST_USE enum chubby_code wait_flags_check(int flags, struct chubby_error *ret_error);
+MUST_USE enum chubby_code acquire_prepare(const struct chubby_acquire_options *options,
+					  struct client_request *ret_request,
+					  struct chubby_error *ret_error);
+
 /* Does the same as chubby_acquire(). `try_until_ns` is 0, or, if the call does not wait for the
  * lock, the time at which it stops waiting for a master: UNAVAILABLE. */
 MUST_USE enum chubby_code handle_acquire(struct chubby_handle *h,
@@ -58,6 +64,8 @@ struct wanted_lock {
 	const struct chubby_acquire_options *options;
 	const struct lock_until *until;
 	struct chubby_handle *handle; /* NULL: not opened yet */
+	bool ephemeral;
+	int wait_flags; /* of an ephemeral lock */
 };
 /* Opens the node, and makes it if it does not exist. lock_obtain() does so too. */
 MUST_USE enum chubby_code lock_prepare(struct wanted_lock *w, struct chubby_error *ret_error);
@@ -71,5 +79,11 @@ void lock_abandon(void *wish);
 /* Makes the lock that these functions return. It owns the handle from then on. */
 struct chubby_lock *lock_of_handle(struct chubby_handle *h);
 void locks_free(struct chubby *cell);
+
+/* ---- lock_ephemeral.c ------------------------------------------------------------------------ */
+/* Makes one attempt with these options, and sets w->handle if it succeeds. */
+MUST_USE enum chubby_code ephemeral_lock_obtain(struct wanted_lock *w,
+						const struct chubby_acquire_options *options,
+						struct chubby_error *ret_error);
 
 #endif

@@ -111,8 +111,8 @@ static void abandon_each(void *all)
 		lock_abandon(&a->wanted[i].lock);
 }
 
-enum chubby_code chubby_lock_all(struct chubby *cell, const char *const paths[], size_t count,
-				 const struct chubby_acquire_options *options,
+static enum chubby_code lock_all(struct chubby *cell, bool ephemeral, const char *const paths[],
+				 size_t count, const struct chubby_acquire_options *options,
 				 struct chubby_lock *ret_locks[], struct chubby_error *ret_error)
 {
 	struct chubby_acquire_options o = options != NULL ? *options
@@ -133,6 +133,7 @@ enum chubby_code chubby_lock_all(struct chubby *cell, const char *const paths[],
 	until = lock_until(cell, &o);
 	for (size_t i = 0; i < count; i++) {
 		wanted[i].lock.cell = cell;
+		wanted[i].lock.ephemeral = ephemeral;
 		wanted[i].lock.options = &o;
 		wanted[i].lock.until = &until;
 	}
@@ -149,4 +150,20 @@ enum chubby_code chubby_lock_all(struct chubby *cell, const char *const paths[],
 	}
 	client_leave(cell);
 	return code;
+}
+
+enum chubby_code chubby_lock_all(struct chubby *cell, const char *const paths[], size_t count,
+				 const struct chubby_acquire_options *options,
+				 struct chubby_lock *ret_locks[], struct chubby_error *ret_error)
+{
+	return lock_all(cell, false, paths, count, options, ret_locks, ret_error);
+}
+
+enum chubby_code chubby_lock_all_ephemeral(struct chubby *cell, const char *const paths[],
+					   size_t count,
+					   const struct chubby_acquire_options *options,
+					   struct chubby_lock *ret_locks[],
+					   struct chubby_error *ret_error)
+{
+	return lock_all(cell, true, paths, count, options, ret_locks, ret_error);
 }

@@ -62,7 +62,7 @@ struct lock_until lock_until(const struct chubby *cell, const struct chubby_acqu
 
 enum chubby_code lock_prepare(struct wanted_lock *w, struct chubby_error *ret_error)
 {
-	return lock_open(w, &w->handle, ret_error);
+	return w->ephemeral ? CHUBBY_OK : lock_open(w, &w->handle, ret_error);
 }
 
 /* Tries once, with the time that is left. */
@@ -72,8 +72,8 @@ static enum chubby_code obtain_once(struct wanted_lock *w, struct chubby_error *
 	enum chubby_code code = CHUBBY_OK;
 
 	if (w->handle == NULL)
-		code = lock_open(w, &w->handle, ret_error);
-	if (code == CHUBBY_OK && w->owner != NULL)
+		code = lock_prepare(w, ret_error);
+	if (code == CHUBBY_OK && w->owner != NULL && !w->ephemeral)
 		code = chubby_set_owner(w->handle, w->owner, ret_error);
 	if (code != CHUBBY_OK)
 		return code;
@@ -86,6 +86,8 @@ static enum chubby_code obtain_once(struct wanted_lock *w, struct chubby_error *
 					    (long long)o.wait_ms);
 		o.wait_ms = (left_ns + NS_PER_MS - 1) / NS_PER_MS;
 	}
+	if (w->ephemeral)
+		return ephemeral_lock_obtain(w, &o, ret_error);
 	return handle_acquire(w->handle, &o, w->until->try_ns, ret_error);
 }
 
@@ -113,22 +115,23 @@ void lock_abandon(void *wish)
 	chubby_close_start(w->handle);
 }
 
-static enum chubby_code lock_alone(struct chubby *cell, const char *path, const char *owner,
+static enum chubby_code lock_alone(struct wanted_lock w,
 				   const struct chubby_acquire_options *options,
 				   struct chubby_lock **ret_lock, struct chubby_error *ret_error)
 {
 	struct chubby_acquire_options o = options != NULL ? *options
 							  : chubby_acquire_options_default();
-	struct wanted_lock w = {.cell = cell, .path = path, .owner = owner, .options = &o};
+	const struct chubby *cell = w.cell;
 	enum chubby_code code = acquire_options_check(&o, ret_error);
 	struct lock_until until;
 
 	if (code == CHUBBY_OK)
-		code = owner_check(owner, ret_error);
+		code = owner_check(w.owner, ret_error);
 	if (code != CHUBBY_OK)
 		return code;
 	until = lock_until(cell, &o);
 	w.until = &until;
+	w.options = &o;
 	cancellation_undo_set(lock_abandon, &w);
 	code = lock_prepare(&w, ret_error);
 	/* `wait_ms` is for the lock alone. */
@@ -147,6 +150,7 @@ enum chubby_code chubby_lock_as(struct chubby *cell, const char *path, const cha
 				const struct chubby_acquire_options *options,
 				struct chubby_lock **ret_lock, struct chubby_error *ret_error)
 {
+	const struct wanted_lock w = {.cell = cell, .path = path, .owner = owner};
 	struct chubby_handle *none;
 	enum chubby_code code;
 
@@ -156,7 +160,7 @@ enum chubby_code chubby_lock_as(struct chubby *cell, const char *path, const cha
 	if (client_enter(cell, NULL) != CHUBBY_OK)
 		return handle_open(cell, path, CHUBBY_WRITE | CHUBBY_CREATE, NULL, 0, 0, &none,
 				   NULL, ret_error);
-	code = lock_alone(cell, path, owner, options, ret_lock, ret_error);
+	code = lock_alone(w, options, ret_lock, ret_error);
 	client_leave(cell);
 	return code;
 }
@@ -168,13 +172,33 @@ enum chubby_code chubby_lock(struct chubby *cell, const char *path,
 	return chubby_lock_as(cell, path, NULL, options, ret_lock, ret_error);
 }
 
-void chubby_unlock(struct chubby_lock *l)
+enum chubby_code chubby_lock_ephemeral(struct chubby *cell, const char *path, const char *owner,
+				       int wait_flags, const struct chubby_acquire_options *options,
+				       struct chubby_lock **ret_lock,
+				       struct chubby_error *ret_error)
 {
-	struct chubby *cell;
+	const struct wanted_lock w = {.cell = cell,
+				      .path = path,
+				      .owner = owner,
+				      .ephemeral = true,
+				      .wait_flags = wait_flags};
+	enum chubby_code code = path_argument_check("lock", path, ret_error);
 
-	if (l == NULL || client_enter(l->handle->cell, NULL) != CHUBBY_OK)
-		return;
-	cell = l->handle->cell;
+	if (code == CHUBBY_OK)
+		code = client_enter(cell, ret_error);
+	if (code != CHUBBY_OK)
+		return code;
+	code = lock_alone(w, options, ret_lock, ret_error);
+	client_leave(cell);
+	return code;
+}
+
+/* Frees the lock, and returns its handle. */
+static struct chubby_handle *lock_unwrap(struct chubby_lock *l)
+{
+	struct chubby_handle *h = l->handle;
+	struct chubby *cell = h->cell;
+
 	pthread_mutex_lock(&cell->users_mutex);
 	if (l->previous != NULL)
 		l->previous->next = l->next;
@@ -183,9 +207,52 @@ void chubby_unlock(struct chubby_lock *l)
 	if (l->next != NULL)
 		l->next->previous = l->previous;
 	pthread_mutex_unlock(&cell->users_mutex);
-	chubby_close(l->handle); /* one log entry releases and closes */
 	free(l);
+	return h;
+}
+
+void chubby_unlock(struct chubby_lock *l)
+{
+	struct chubby *cell;
+
+	if (l == NULL || client_enter(l->handle->cell, NULL) != CHUBBY_OK)
+		return;
+	cell = l->handle->cell;
+	chubby_close(lock_unwrap(l)); /* one log entry releases and closes */
 	client_leave(cell);
+}
+
+enum chubby_code chubby_unlock_start(struct chubby_lock *l, chubby_done_callback *done,
+				     void *context, struct chubby_call **ret_call,
+				     struct chubby_error *ret_error)
+{
+	struct client_request ask = {.request.kind = MESSAGE_CLOSE, .verb = "unlock"};
+	struct chubby_handle *h;
+	enum chubby_code code;
+	struct chubby *cell;
+
+	if (l == NULL)
+		return error_report(ret_error, CHUBBY_INVALID_ARGUMENT, "unlock: the lock is NULL");
+	cell = l->handle->cell;
+	code = client_enter(cell, ret_error);
+	if (code != CHUBBY_OK)
+		return code;
+	h = lock_unwrap(l);
+	if (ret_call == NULL) {
+		handle_give_back(h);
+		client_leave(cell);
+		return CHUBBY_OK;
+	}
+	handle_events_end(h);
+	ask.request.handle = (struct bytes){h->token, h->token_size};
+	ask.path = h->path;
+	ask.lock.unlocked = h;
+	return client_call_start(cell, &ask, form_callback(done, context, ret_call), ret_error);
+}
+
+enum chubby_code chubby_unlock_finish(struct chubby_call *call, struct chubby_error *ret_error)
+{
+	return client_call_finish(call, MESSAGE_CLOSE, ret_error);
 }
 
 uint64_t chubby_lock_token(const struct chubby_lock *l)

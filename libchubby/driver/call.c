@@ -115,6 +115,11 @@ static void dispose(const struct chubby_call *call, post_function *post)
 
 	if (call->error != ERROR_OK)
 		return;
+	if (call->lock.ephemeral_path.size > 0) {
+		give_back(call->cell, MESSAGE_CLOSE, call->request.handle, 0, NULL, post);
+		handle_drop(call->handle);
+		return;
+	}
 	if (kind == MESSAGE_OPEN && a->open.handle.size <= WIRE_HANDLE_MAX_BYTES)
 		give_back(call->cell, MESSAGE_CLOSE, a->open.handle, 0, NULL, post);
 	else if (kind == MESSAGE_ACQUIRE && a->acquire.grant.sequencer.size > 0)
@@ -291,7 +296,8 @@ bool client_call_finish_begin(struct chubby_call *call, enum message_kind kind,
 		*ret_code = code;
 		return false;
 	}
-	if (call->request.kind != kind) {
+	if ((call->lock.ephemeral_path.size > 0 ? CALL_EPHEMERAL_LOCK : call->request.kind) !=
+	    kind) {
 		*ret_code = error_report(ret_error, CHUBBY_INVALID_ARGUMENT,
 					 "%s: finish it with the function of its own kind",
 					 call->what);

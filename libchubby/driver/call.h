@@ -25,6 +25,8 @@
 
 #include <time.h>
 
+/* The kind with which an ephemeral lock is finished. No other function accepts its call. */
+#define CALL_EPHEMERAL_LOCK MESSAGE_KIND_END
 #define CALL_WHAT_BYTES 128
 #define CALL_ARGUMENTS_MAX_BYTES ((size_t)4 << 20)
 
@@ -34,6 +36,13 @@ struct held_row {
 	uint8_t token[WIRE_HANDLE_MAX_BYTES];
 	size_t token_size;
 	struct hold_mark mark;
+};
+
+/* What the calls of a struct chubby_lock add to their requests: see lock_calls.c. */
+struct lock_call {
+	struct bytes ephemeral_path; /* see struct session_request, also for the next one */
+	int64_t wait_until_ns;
+	struct chubby_handle *unlocked; /* of a CLOSE; freed when the call is done */
 };
 
 struct chubby_call {
@@ -50,6 +59,7 @@ struct chubby_call {
 	uint64_t handle_number;               /* 0: the call is on no handle */
 	struct watch_wish watch;              /* of the WATCH of a handle; else its flags are 0 */
 	struct cache_wish cache;
+	struct lock_call lock;
 
 	/* See hold.c. */
 	bool notes_held; /* an ACQUIRE or a RELEASE: */
@@ -102,6 +112,7 @@ struct client_request {
 	const char *verb;    /* for errors: "set"; NULL: none */
 	const char *path;    /* likewise */
 	struct watch_wish watch;
+	struct lock_call lock;
 	bool may_keep; /* see struct cache_wish; only for a call that blocks */
 	/* These are for a MULTI, and belong to the call from client_call_start() on. */
 	struct arena arguments;         /* owned */
@@ -203,6 +214,12 @@ void client_call_answered(struct chubby_call *call);
 void client_call_cancel_answered(struct chubby_call *call);
 /* Whether the call is to end before it begins. */
 bool client_call_is_cancelled(const struct chubby_call *call);
+
+/* ---- lock_calls.c, for the library thread ---------------------------------------------------- */
+
+/* Creates the handle of an ephemeral lock that was granted, or frees that of an unlock. */
+void lock_call_answered(struct chubby_call *call);
+void lock_call_close_sent(struct chubby *cell, struct bytes token);
 
 /* ---- call_wait.c ----------------------------------------------------------------------------- */
 

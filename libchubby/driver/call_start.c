@@ -40,6 +40,7 @@ static void call_init(struct chubby_call *call, struct chubby *cell, struct chub
 	call->arguments = ask->arguments;
 	call->handles = ask->handles;
 	call->watch = ask->watch;
+	call->lock = ask->lock;
 	call->guard = h != NULL ? handle_guard(h) : ask->guard;
 	call->handle_number = h != NULL ? h->number : 0;
 	call->cache.may_keep = ask->may_keep && cell->cache.limit_bytes > 0 &&
@@ -56,6 +57,8 @@ static void call_init(struct chubby_call *call, struct chubby *cell, struct chub
 		call->request.guard_sequencer = bytes_of_text(call->guard);
 	if (call->request.kind == MESSAGE_OPEN)
 		call->request.open.handle_number.n = ++cell->last_handle_number;
+	if (call->lock.ephemeral_path.size > 0)
+		call->handle_number = ++cell->last_handle_number;
 	if (call->request.kind == MESSAGE_ACQUIRE && h != NULL) {
 		owner_add(call, h);
 		wait_flags_add(&call->request, h);
@@ -74,6 +77,12 @@ static void arguments_copy(struct chubby_call *call)
 	case MESSAGE_OPEN:
 		lent[0] = &r->open.path;
 		lent[1] = &r->open.contents;
+		break;
+	case MESSAGE_ACQUIRE:
+		if (call->lock.ephemeral_path.size == 0)
+			return;
+		lent[0] = &call->lock.ephemeral_path;
+		lent[1] = &r->acquire.owner;
 		break;
 	case MESSAGE_READ:
 		lent[0] = &r->read.path;

@@ -88,11 +88,13 @@ static bool grant_await(struct chubby_call *call, int64_t wait_ns)
 static void acquire_await(struct chubby_call *call)
 {
 	const int64_t looks_ns[] = {SELF_DEADLOCK_FIRST_NS, SELF_DEADLOCK_SECOND_NS};
+	const int64_t until_ns = call->lock.ephemeral_path.size > 0 ? call->lock.wait_until_ns
+								    : call->deadline_ns;
 
 	for (int i = 0; i < 2; i++) {
 		if (grant_await(call, looks_ns[i]))
 			return;
-		if (call->deadline_ns != TIME_NEVER || !self_deadlock_check(call, i > 0))
+		if (until_ns != TIME_NEVER || !self_deadlock_check(call, i > 0))
 			continue;
 		call_end(call);
 		if (call->error != ERROR_CANCELLED)

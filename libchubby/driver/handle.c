@@ -32,7 +32,7 @@ static void handle_free(struct chubby_handle *h)
 	free(h);
 }
 
-void handle_unlink_free(struct chubby_handle *h)
+static void handle_unlink(struct chubby_handle *h)
 {
 	struct chubby *cell = h->cell;
 
@@ -40,6 +40,18 @@ void handle_unlink_free(struct chubby_handle *h)
 	HASH_DEL(cell->handles, h);
 	HASH_DELETE(by_number, cell->numbered_handles, h);
 	pthread_mutex_unlock(&cell->users_mutex);
+}
+
+void handle_drop(struct chubby_handle *h)
+{
+	handle_unlink(h);
+	client_calls_detach(h);
+	handle_free(h);
+}
+
+void handle_unlink_free(struct chubby_handle *h)
+{
+	handle_unlink(h);
 	handle_events_end(h);
 	client_calls_detach(h);
 	handle_free(h);

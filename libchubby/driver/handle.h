@@ -55,6 +55,8 @@ struct chubby_handle *handle_new(struct chubby *cell, const struct request *aske
 				 const struct reply *answer);
 /* Frees the handle. Calls that are under way do not refer to it any more. */
 void handle_unlink_free(struct chubby_handle *h);
+/* Does the same without waiting, for a handle that was never watched or whose events have ended. */
+void handle_drop(struct chubby_handle *h);
 /* Frees the handles that are left when the connection is freed. */
 void handles_free(struct chubby *cell);
 /* Refuses NULL with INVALID_ARGUMENT and a message. */

@@ -6,7 +6,9 @@
 #include "base/os/thread.h"
 
 struct search {
-	const struct chubby_handle *waiting; /* the handle that waits for its lock */
+	uint64_t number; /* of the handle that waits for its lock */
+	const struct chubby *cell;
+	struct bytes path, inner;
 	char *sequencer; /* owned; of the handle that holds the lock; NULL: none was found */
 	bool by_this_thread;
 	bool has_callbacks; /* callbacks are still to come */
@@ -40,8 +42,8 @@ static void look_for_holder(struct chubby *cell, void *context)
 	pthread_mutex_lock(&cell->users_mutex);
 	for (struct chubby_handle *h = cell->handles; h != NULL && !s->by_this_thread;
 	     h = h->hh.next) {
-		if (!atomic_load(&h->held) || h == s->waiting ||
-		    !bytes_equal(h->inner, s->waiting->inner))
+		if (!atomic_load(&h->held) || (cell == s->cell && h->number == s->number) ||
+		    !bytes_equal(h->inner, s->inner))
 			continue;
 		pthread_mutex_lock(&h->mutex);
 		s->by_this_thread = h->taker == self_deadlock_thread();
@@ -88,16 +90,24 @@ static void warn_once(const struct search *s)
 
 	if (!atomic_exchange(&warned, true))
 		complain("libchubby",
-			 "a thread waits for the lock of %.300s, which it holds itself: the wait "
+			 "a thread waits for the lock of %.*s, which it holds itself: the wait "
 			 "ends only if another thread releases the lock",
-			 s->waiting->path);
+			 (int)(s->path.size < 300 ? s->path.size : 300),
+			 (const char *)s->path.data);
 }
 
 bool self_deadlock_check(const struct chubby_call *call, bool again)
 {
-	struct search s = {.waiting = call->handle};
+	struct search s = {.number = call->handle_number,
+			   .cell = call->cell,
+			   .path = call->lock.ephemeral_path};
 	bool for_ever = false;
+	struct bytes cell_name;
+	const char *why;
 
+	if (s.path.size == 0)
+		s.path = bytes_of_text(call->handle->path);
+	CHECK(path_parse(s.path, &cell_name, &s.inner, &why) == ERROR_OK);
 	library_thread_each(look_for_holder, &s);
 	if (s.sequencer != NULL && is_held(call->cell, s.sequencer)) {
 		for_ever = is_alone(&s);

@@ -136,6 +136,7 @@ static void call_done(struct chubby *cell, struct chubby_call *c, const struct r
 	if (r->error == ERROR_UNIMPLEMENTED)
 		unimplemented_explain(c);
 	cache_call_answered(c, r);
+	lock_call_answered(c);
 	holds_answered(cell, c, was_sent);
 	client_call_answered(c); /* from here on the call may be gone */
 }
@@ -224,6 +225,8 @@ static void request_send(struct chubby *cell, const struct session_action *a)
 		held = holds_list(cell, &r.keep_alive.held_count);
 		r.keep_alive.held = held;
 	}
+	if (r.kind == MESSAGE_CLOSE)
+		lock_call_close_sent(cell, r.handle);
 	/* The functions of chubby.h have checked the size. */
 	CHECK(transport_send(cell->member.user, a->link, a->call_id, &r));
 	free(held);
@@ -327,12 +330,15 @@ static void call_begin(struct chubby *cell, int64_t now_ns, struct chubby_call *
 		.deadline_ns = c->deadline_ns,
 		.handle_number = c->handle_number,
 		.context = c,
+		.ephemeral_path = c->lock.ephemeral_path,
+		.wait_until_ns = c->lock.wait_until_ns,
+		.unlocks = c->lock.unlocked != NULL,
 	};
 
 	cache_call_begins(c, now_ns);
 	/* A call that was posted behind a poison is not ended by that, so this is checked here
 	 * as well. */
-	if (client_call_is_cancelled(c))
+	if (client_call_is_cancelled(c) && !r.unlocks)
 		call_done(cell, c, &cancelled, false);
 	else if (c->watch.flags != 0 && !watch_needs_cell(cell, c))
 		watch_begin_here(cell, c);

@@ -32,6 +32,8 @@ man3 = {
   'chubby_lock': ['chubby_lock_all', 'chubby_unlock', 'chubby_lock_token',
     'chubby_lock_fence_name', 'chubby_lock_sequencer', 'chubby_lock_is_held',
     'chubby_lock_handle'],
+  'chubby_lock_ephemeral': ['chubby_lock_all_ephemeral', 'chubby_lock_ephemeral_start',
+    'chubby_lock_ephemeral_finish', 'chubby_unlock_start', 'chubby_unlock_finish'],
   'chubby_multi': ['chubby_multi_numbered'],
   'chubby_open': ['chubby_close', 'chubby_poison', 'chubby_path'],
   'chubby_watch': ['chubby_next_event', 'chubby_event_free', 'chubby_changes',

@@ -2,6 +2,7 @@
  * Calls: numbered when first sent, sent again on a new link under the same number, completed once.
  */
 #include "session/calls.h"
+#include "session/ephemeral.h"
 #include "session/search.h"
 
 #define COME_BACK_NS (50 * NS_PER_MS)
@@ -67,7 +68,7 @@ bool request_is_numbered(const struct request *r)
 
 enum error call_fate(const struct session *s, const struct call *c)
 {
-	if (c->request.kind == MESSAGE_CLOSE)
+	if (c->request.kind == MESSAGE_CLOSE && !c->unlocks)
 		return ERROR_OK; /* Close never fails; the session's end closes all */
 	if (c->request.kind == MESSAGE_ACQUIRE && s->state == SESSION_EXPIRED)
 		return s->reason; /* what the call got ended with the session */
@@ -101,6 +102,9 @@ uint64_t session_call(struct session *s, int64_t now_ns, const struct session_re
 	id = c->id;
 	c->context = r->context;
 	c->caller_waits = true;
+	c->unlocks = r->unlocks;
+	if (r->ephemeral_path.size > 0)
+		ephemeral_begin(s, c, r);
 	call_deadline_set(s, c, r->deadline_ns);
 	if (r->request->kind == MESSAGE_CLOSE && s->handles > 0)
 		s->handles--;
@@ -113,7 +117,8 @@ uint64_t session_call(struct session *s, int64_t now_ns, const struct session_re
 	if (s->state == SESSION_EXPIRED || s->state == SESSION_CLOSED || s->closing) {
 		enum error e = s->closing ? ERROR_CANCELLED : s->reason;
 
-		call_fail(s, c, c->request.kind == MESSAGE_CLOSE ? ERROR_OK : e, s->reason_text);
+		call_fail(s, c, c->request.kind == MESSAGE_CLOSE && !c->unlocks ? ERROR_OK : e,
+			  s->reason_text);
 		return id;
 	}
 	if (s->state == SESSION_RESTING)
@@ -166,7 +171,10 @@ static void call_send(struct session *s, struct call *c)
 		order_send(s, c);
 	session_header(s, &c->request);
 	c->request.lowest_unanswered = s->lowest_number;
-	link_send(s, c->id, &c->request);
+	if (ephemeral_is_opening(c))
+		ephemeral_send_open(s, c);
+	else
+		link_send(s, c->id, &c->request);
 }
 
 /* Sends calls in the order in which the application made them, but reads pass changes that have
@@ -302,7 +310,11 @@ void call_answered(struct session *s, struct call *c, const struct reply *r)
 	/* A Watch may have been under way when the handle was closed. */
 	if (c->request.kind == MESSAGE_CLOSE)
 		watch_forget(s, c->request.handle);
-	if (c->request.kind == MESSAGE_ACQUIRE)
+	if (r->error == ERROR_OK && ephemeral_is_opening(c))
+		ephemeral_opened(s, c, r);
+	else if (c->unlocks && r->error == ERROR_HANDLE_CLOSED)
+		call_fail(s, c, ERROR_OK, NULL); /* an earlier attempt has closed it */
+	else if (c->request.kind == MESSAGE_ACQUIRE)
 		acquire_answered(s, c, r);
 	else if (c->request.kind == MESSAGE_CANCEL)
 		cancel_answered(s, c, r);
@@ -324,7 +336,7 @@ static void call_deadline(struct session *s, struct call *c, const char *text)
 {
 	if (c->request.kind == MESSAGE_ACQUIRE) {
 		acquire_deadline(s, c);
-	} else if (c->request.kind == MESSAGE_CLOSE) {
+	} else if (c->request.kind == MESSAGE_CLOSE && !c->unlocks) {
 		/* The caller gets its answer now, and the Close goes on without it. */
 		caller_told_ok(s, c);
 		call_deadline_set(s, c, TIME_NEVER);

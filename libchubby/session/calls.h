@@ -21,6 +21,8 @@ void call_wait_set(struct session *s, struct call *c, uint64_t wait_id);
 /* Changes an OPEN whose link is lost, and which is queued again: it opens the node, and does not
  * make one. */
 void call_only_looks(struct session *s, struct call *c);
+/* Queues an answered change again, as a request that was never sent. */
+void call_queue_as_new(struct session *s, struct call *c);
 /* Moves a new call to the list `undos`. */
 void call_undoes_first(struct session *s, struct call *c);
 /* Numbers start again, since this is another session. */

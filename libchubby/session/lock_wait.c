@@ -7,19 +7,25 @@
  * asks again when the session is safe.
  */
 #include "session/calls.h"
+#include "session/ephemeral.h"
 #include "session/search.h"
+
+static bool waits_for_master(const struct call *c)
+{
+	return c->request.acquire.try_only || (c->ephemeral != NULL && c->ticket == 0);
+}
 
 /* The error of an acquire that took too long. An acquire that does not wait for the lock has
  * waited for a master. */
 static enum error late_error(const struct call *c)
 {
-	return c->request.acquire.try_only ? ERROR_UNAVAILABLE : ERROR_DEADLINE_EXCEEDED;
+	return waits_for_master(c) ? ERROR_UNAVAILABLE : ERROR_DEADLINE_EXCEEDED;
 }
 
 static const char *late_text(const struct call *c)
 {
-	return c->request.acquire.try_only ? "no master answered in time"
-					   : "the lock was not granted in time";
+	return waits_for_master(c) ? "no master answered in time"
+				   : "the lock was not granted in time";
 }
 
 static void waiting_begin(struct session *s, struct call *c, uint64_t ticket)
@@ -37,6 +43,10 @@ static void granted(struct session *s, struct call *c, const struct wire_grant *
 	if (s->state != SESSION_SAFE) {
 		waiting_begin(s, c, 0);
 		call_wait_set(s, c, 0);
+		return;
+	}
+	if (c->ephemeral != NULL) {
+		ephemeral_granted(s, c, grant);
 		return;
 	}
 	if (c->abandoned) {
@@ -120,6 +130,8 @@ void acquire_answered(struct session *s, struct call *c, const struct reply *r)
 		cancel_begin(s, c);
 		return;
 	}
+	if (c->ephemeral != NULL)
+		call_deadline_set(s, c, c->ephemeral->wait_until_ns);
 	/* The answer to a repetition may be older than the grant: its push was lost. */
 	if (c->sent_count > 1)
 		wait_ask(s, c);

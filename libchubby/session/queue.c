@@ -3,6 +3,7 @@
  * Every operation takes as long with a hundred thousand calls as with one.
  */
 #include "session/calls.h"
+#include "session/ephemeral.h"
 
 #include <string.h>
 
@@ -134,6 +135,14 @@ void call_only_looks(struct session *s, struct call *c)
 	list_insert_again(list_of(s, c), c);
 }
 
+void call_queue_as_new(struct session *s, struct call *c)
+{
+	number_done(s, c);
+	c->sent_count = 0;
+	c->position = 0;
+	call_place(s, c, CALL_QUEUED);
+}
+
 /* ---- time ----------------------------------------------------------------------------------- */
 
 static void timer_set(struct session *s, struct call *c)
@@ -228,6 +237,8 @@ void call_free(struct session *s, struct call *c)
 	undo_forget(s, c);
 	multi_again_over(s, c);
 	multi_forget(c);
+	if (c->ephemeral != NULL)
+		ephemeral_end(s, c);
 	GROW(s->gone, s->gone_count, s->gone_capacity);
 	s->gone[s->gone_count++] = c;
 }

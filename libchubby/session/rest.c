@@ -13,7 +13,7 @@ bool session_has_nothing(const struct session *s)
 		return false;
 	for (const struct call *c = s->calls; c != NULL; c = c->hh.next) {
 		if (c->caller_waits && c->request.handle.size > 0 &&
-		    c->request.kind != MESSAGE_CLOSE)
+		    (c->request.kind != MESSAGE_CLOSE || c->unlocks))
 			return false;
 	}
 	return true;
@@ -25,7 +25,9 @@ static void calls_carry_over(struct session *s)
 	struct call *c, *next;
 
 	HASH_ITER(hh, s->calls, c, next) {
-		bool certain = c->sent_count == 0 || !request_is_numbered(&c->request);
+		/* Whatever an ephemeral lock got has ended with the session. */
+		bool certain = c->sent_count == 0 || c->ephemeral != NULL ||
+			       !request_is_numbered(&c->request);
 
 		if (!c->caller_waits || c->request.kind == MESSAGE_CLOSE || !certain) {
 			call_fail(s, c, call_fate(s, c), "the session ended meanwhile");

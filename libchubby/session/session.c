@@ -68,6 +68,7 @@ void session_actions_done(struct session *s)
 	s->action_count = 0;
 	for (uint32_t i = 0; i < s->gone_count; i++) {
 		free(s->gone[i]->copy);
+		free(s->gone[i]->ephemeral);
 		free(s->gone[i]);
 	}
 	s->gone_count = 0;
@@ -126,13 +127,11 @@ void session_servers_missing(struct session *s, int64_t now_ns, enum error e, st
 
 void session_free(struct session *s)
 {
-	struct call *c, *next;
-
 	if (s == NULL)
 		return;
 	session_actions_done(s);
-	HASH_ITER(hh, s->calls, c, next)
-		call_free(s, c);
+	while (s->calls != NULL)
+		call_free(s, s->calls);
 	session_actions_done(s);
 	watches_forget(s);
 	timers_release(&s->timers);
@@ -208,7 +207,7 @@ void session_close_finish(struct session *s)
 
 void session_close(struct session *s, int64_t now_ns, int64_t deadline_ns)
 {
-	bool had_something = !session_has_nothing(s);
+	bool had_something = !session_has_nothing(s) || s->ephemerals != NULL;
 
 	if (s->closing || s->state == SESSION_CLOSED)
 		return;

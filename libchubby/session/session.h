@@ -171,6 +171,13 @@ struct session_request {
 	int64_t deadline_ns;
 	uint64_t handle_number; /* for session_poison(); 0: none */
 	void *context;          /* opaque; comes back with SESSION_DONE */
+	/* An ACQUIRE without a handle takes the ephemeral lock of this path, which is copied, under
+	 * a new `handle_number`. Its result is that of an OPEN, with a grant. `deadline_ns` then
+	 * limits the wait for a master (UNAVAILABLE), and `wait_until_ns` the wait in the queue. */
+	struct bytes ephemeral_path;
+	int64_t wait_until_ns;
+	/* A CLOSE that releases a lock. It succeeds only if the cell answers within the session. */
+	bool unlocks;
 };
 
 /* Takes a call. An ACQUIRE is done when the lock is granted or refused: the wait in the queue is

@@ -10,6 +10,7 @@
  *   order.c      which change is sent next
  *   queue.c      the lists, timers and numbers of calls
  *   lock_wait.c  the wait for a lock
+ *   ephemeral.c  an acquire that also opens its node
  *   undo.c       undoes calls that lost their caller
  *   watch.c      tells the application of changes
  *   cache.c      the cache lease, and invalidations
@@ -45,7 +46,9 @@ struct call {
 	enum call_state state;
 	struct request request; /* `handle` points into `handle_copy` */
 	uint8_t handle_copy[WIRE_HANDLE_MAX_BYTES];
-	void *copy; /* owned; without a caller: its guard, or its path */
+	void *copy;                  /* owned; without a caller: its guard, or its path */
+	struct ephemeral *ephemeral; /* owned; NULL: it is no ephemeral lock */
+	bool unlocks;                /* see struct session_request */
 	uint64_t handle_number;
 	int64_t deadline_ns;
 	int64_t sent_ns;
@@ -248,7 +251,8 @@ struct session {
 	uint64_t watched_until;         /* revision up to which those that are TOLD know all */
 	/* The lock that was last told as lost: the answer that grants it may follow. */
 	uint64_t lost_handle_number, lost_grant;
-	struct call **gone; /* owned; freed when the actions are done */
+	struct ephemeral *ephemerals; /* of calls, by handle number */
+	struct call **gone;           /* owned; freed when the actions are done */
 	uint32_t gone_count, gone_capacity;
 
 	struct session_action *actions; /* owned */

@@ -79,7 +79,8 @@ static void each_claim(struct session *s, const struct request *r,
 
 void call_undoes(struct session *s, struct call *c)
 {
-	if (c->undoes)
+	/* No other caller knows the handle of an ephemeral lock. */
+	if (c->undoes || c->ephemeral != NULL)
 		return;
 	c->undoes = true;
 	each_claim(s, &c->request, undone_add);
@@ -401,6 +402,11 @@ void call_abandon(struct session *s, struct call *c, enum error e, const char *t
 	}
 	if (c->request.kind == MESSAGE_RELEASE && c->sent_count > 0) {
 		release_abandon(s, c, &r);
+		return;
+	}
+	if (c->unlocks) { /* the Close goes on without its caller */
+		caller_told(s, c, &r);
+		call_deadline_set(s, c, TIME_NEVER);
 		return;
 	}
 	if (!gets || c->sent_count == 0) {

@@ -17,6 +17,7 @@
  * A watch of a path is an ordinary call, which the master holds until there are events.
  */
 #include "session/calls.h"
+#include "session/ephemeral.h"
 #include "session/search.h"
 
 #include <string.h>
@@ -61,6 +62,7 @@ static void events_tell(struct session *s, const struct reply *r)
 		if (e->kind == WIRE_EVENT_LOCK_LOST) {
 			s->lost_handle_number = e->handle_number;
 			s->lost_grant = e->grant;
+			ephemeral_lost(s, e);
 		}
 	}
 }

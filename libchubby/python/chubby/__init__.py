@@ -10,7 +10,7 @@ chubby.aio has the same for asyncio.
 from ._errors import (AlreadyHeld, AmbiguousHold, Cancelled, ChubbyError, Code, Deadlock, Exists,
                       GenerationMismatch, InvalidArgument, LockLost, LockTimeout, NotEmpty,
                       NotFound, NotHeld, OutcomeUnknown, PermissionDenied, SessionExpired,
-                      Unavailable)
+                      StorageFull, Unavailable)
 from ._fenced_file import FencedFile, StaleToken
 from ._nodes import Stat
 from ._session import State
@@ -23,6 +23,6 @@ __all__ = [
     "Counter", "Deadlock", "DoubleBarrier", "Election", "Exists", "FencedFile",
     "GenerationMismatch", "InvalidArgument", "Job", "Lock", "LockLost", "LockTimeout", "NotEmpty",
     "NotFound", "NotHeld", "OutcomeUnknown", "PermissionDenied", "Queue", "Semaphore",
-    "SessionExpired", "Shard", "Shards", "StaleToken", "Stat", "State", "Term", "Unavailable",
-    "Watch", "shard_of",
+    "SessionExpired", "Shard", "Shards", "StaleToken", "Stat", "State", "StorageFull", "Term",
+    "Unavailable", "Watch", "shard_of",
 ]

@@ -53,6 +53,10 @@ class Call:
         done = callbacks.on_done if self._number else callbacks.NO_DONE
         self._session.use(checked, function, *arguments, done, self._number, self._pointer)
 
+    @property
+    def has_started(self) -> bool:
+        return bool(self._pointer)
+
     def is_done(self) -> bool:
         return self._is_done or bool(self._session.use(lib.chubby_call_is_done, self._pointer))
 

@@ -132,6 +132,12 @@ class PermissionDenied(ChubbyError):
     code = Code.PERMISSION_DENIED
 
 
+class StorageFull(ChubbyError):
+    """The cell or a directory quota is full. Retrying does not help until space is freed."""
+
+    code = Code.STORAGE_FULL
+
+
 class Deadlock(ChubbyError):
     """The wait would have closed a circle of sessions. Release your locks, and try again."""
 

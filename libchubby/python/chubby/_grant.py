@@ -138,7 +138,7 @@ class Grant:
     async def release(self, a: Attempt) -> None:
         """Gives the lock back. If this succeeds, the handle stays open for the next acquire."""
         try:
-            await self.end(a, self.handle.ask, "release", ())
+            await self.end(a, self.handle.release)
         except OutcomeUnknown:
             self.why_lost = "its session has ended before the cell confirmed the release"
             raise self.loss() from None

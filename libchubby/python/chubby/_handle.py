@@ -102,6 +102,9 @@ class Handle:
         self._numbers.append(callbacks.register(lost))
         await self.ask(a, "watch", (n.WATCH_LOST, callbacks.on_lock_lost, self._numbers[-1]))
 
+    def release(self, a: Attempt) -> Awaitable[None]:
+        return self.ask(a, "release", ())
+
     def close(self) -> None:
         """Closes the handle in the background, which releases its lock."""
         if not self.session.is_inherited:

@@ -15,6 +15,7 @@ from ._arguments import Path, Seconds
 from ._attempt import Attempt
 from ._blocking import BlockingAttempt, current_job, current_thread, run
 from ._client import BaseClient
+from ._ephemeral import EphemeralSource
 from ._grant import LOCK_DELAY
 from ._holder import Holder, Source, Waiter
 from ._holds import Nobody, calling_generator
@@ -387,14 +388,16 @@ class Client(BaseClient):
     def lock(self, path: Path, *, shared: bool = False, identifier: str = "",
              on_lost: Callable[[Lock], object] | None = None,
              lock_delay: Seconds = LOCK_DELAY, refuse_deadlock: bool = False,
-             timeout: Seconds | None = None) -> Lock:
+             timeout: Seconds | None = None, ephemeral: bool = False) -> Lock:
         """Returns a lock that is not acquired yet. Others see `identifier` in contenders().
 
         If the session expires, the cell keeps the lock from others for `lock_delay` seconds.
         With `refuse_deadlock`, a wait that would close a circle of sessions raises Deadlock.
         `with` and the decorator raise LockTimeout if they have waited for `timeout` seconds.
+        With `ephemeral`, the node is deleted when it is no longer in use. Use it for per-key locks.
         """
-        return Lock(self, Source(path, identifier, lock_delay, shared, refuse_deadlock), on_lost,
+        source = EphemeralSource if ephemeral else Source
+        return Lock(self, source(path, identifier, lock_delay, shared, refuse_deadlock), on_lost,
                     timeout)
 
     def lead(self, path: Path, identifier: str = "", *,

@@ -22,6 +22,7 @@ from . import _cells as cells
 from . import _shards
 from ._arguments import Path, Seconds
 from ._client import BaseClient
+from ._ephemeral import EphemeralSource
 from ._grant import LOCK_DELAY, Grant
 from ._holder import Holder, Source, Waiter
 from ._holds import Hold, calling_generator
@@ -446,8 +447,9 @@ class Client(BaseClient, _NeedsAsyncWith):
     def lock(self, path: Path, *, shared: bool = False, identifier: str = "",
              on_lost: Callable[[Lock], object] | None = None,
              lock_delay: Seconds = LOCK_DELAY, refuse_deadlock: bool = False,
-             timeout: Seconds | None = None) -> Lock:
-        return Lock(self, Source(path, identifier, lock_delay, shared, refuse_deadlock), on_lost,
+             timeout: Seconds | None = None, ephemeral: bool = False) -> Lock:
+        source = EphemeralSource if ephemeral else Source
+        return Lock(self, source(path, identifier, lock_delay, shared, refuse_deadlock), on_lost,
                     timeout)
 
     async def lead(self, path: Path, identifier: str = "", *,

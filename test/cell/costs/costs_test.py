@@ -89,6 +89,27 @@ def handoffs():
         assert costs["rows"] <= 1.05, costs
 
 
+def per_key(work):
+    with cells.Cell(replicas=1) as c:
+        said = subprocess.run([os.path.join(cells.BUILD, "test", "cell", "per_key"), work],
+                              env=c.env, capture_output=True, text=True, timeout=200, check=True)
+    print("    ", *said.stdout.split())
+    return [float(word) for word in said.stdout.split()]
+
+
+@case
+def ephemeral_locks():
+    """an ephemeral lock and its release are two requests and two entries, contended or not"""
+    costs = per_key("costs")
+    assert len(costs) == 4 and all(2 <= cost <= 2.1 for cost in costs), costs
+
+
+@case
+def ephemeral_names():
+    """the memory of a client does not grow with the number of names that it has locked"""
+    assert per_key("memory")[0] < 32000  # half of the smallest allocation for each name
+
+
 @case
 def large_values():
     """a value of 100 KiB is written twice by each replica: to the write-ahead log, and in its place

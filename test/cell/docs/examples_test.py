@@ -189,6 +189,14 @@ def two_locks():
 
 
 @case
+def per_key():
+    """per_key: tokens rise although the node is deleted after each lock"""
+    with cells.Cell(replicas=1) as c:
+        first, second = re.findall(r"token (\d+)", run(c, "per_key", *["/ls/local/order-1"] * 2))
+        assert int(first) < int(second) and "order-1" not in c.chubby("ls", "/ls/local").stdout
+
+
+@case
 def election():
     """elect: the leader is found; while nobody stands for it, an old address is not believed"""
     with cells.Cell(replicas=3) as c:
