@@ -392,6 +392,99 @@ def many_locks(command):
                           for lock in s.cell.locks() if lock["path"] != PATH}
 
 
+# ---- ephemeral locks -----------------------------------------------------------------------------
+
+def playing_ephemeral(command, **more):
+    if option("client", "python").endswith("-example"):
+        raise cases.Skipped("the examples have no ephemeral locks")
+    return playing(command, LONGEST_S, **more)
+
+
+@case
+def ephemeral(command):
+    """an ephemeral lock queues and is revoked as usual, costs two entries, and leaves no node"""
+    with playing_ephemeral(command) as (s, d):
+        tokens = []
+        for n in range(6):
+            tokens.append(d.lock(f"n{n}", PATH, "ephemeral"))
+            d.unlock(f"n{n}")
+        assert s.is_gone()
+        # A token is a revision, which counts log entries. The master adds a few of its own.
+        assert min(b - a for a, b in zip(tokens, tokens[1:])) == 2, tokens
+        token = d.lock("a", PATH, "ephemeral")
+        for place, name in enumerate("bc", 1):
+            d.send("lock", name, PATH, "ephemeral")
+            s.wait_waiters(place)
+        never(d.said(None, "granted"), "two hold the lock")
+        d.send("cancel", "c")
+        d.expect("c", "failed")
+        s.wait_waiters(1)
+        d.unlock("a")
+        assert [token] < [d.granted("b")] == s.tokens() and not d.said(None, "lost")
+        s.tool("revoke", "--yes", PATH)
+        d.expect("b", "lost")
+        never(d.holds("b"), "a lost lock counts as held")
+        d.unlock("b")
+        s.wait_gone()
+
+
+@case
+def ephemeral_answers_lost(command):
+    """an unheard ephemeral grant is found again, or given back after a cancel, or seen as revoked"""
+    def unheard(name):
+        s.lose_answers()
+        d.send("lock", name, PATH, "ephemeral")
+        cells.wait_for("the grant", s.tokens)
+        return s.tokens()
+
+    with playing_ephemeral(command) as (s, d):
+        d.lock("first", PATH + "-1")
+        tokens = unheard("a")
+        s.mend()
+        assert [d.granted("a")] == tokens == s.tokens()
+        s.lose_answers()
+        d.send("unlock", "a")
+        s.wait_gone()
+        s.mend()
+        d.expect("a", "released")
+        d.lock("second", PATH + "-2")  # The client has connected again.
+        assert not d.said("a", "lost")
+
+        unheard("b")
+        d.send("cancel", "b")
+        d.expect("b", "failed")
+        s.mend()
+        s.wait_gone()
+        d.lock("third", PATH + "-3")
+
+        tokens = unheard("c")
+        s.tool("revoke", "--yes", PATH)
+        s.wait_free()
+        s.mend()
+        _, what, token = d.take("c", "granted", "failed")
+        if what == "granted":
+            if [int(token)] == tokens:
+                d.expect("c", "lost")
+            d.unlock("c")
+        s.wait_gone()
+
+
+@case
+def ephemeral_failover(command):
+    """the holder and the waiter of an ephemeral lock outlast the master, and the node then goes"""
+    with playing_ephemeral(command, replicas=3) as (s, d):
+        token = d.lock("a", PATH, "ephemeral")
+        d.send("lock", "b", PATH, "ephemeral")
+        s.wait_waiters(1)
+        with s.without_master():
+            s.cell.kill(s.cell.wait_master())
+        assert s.tokens() == [token]
+        d.unlock("a")
+        assert [token] < [d.granted("b")] == s.tokens()
+        d.unlock("b")
+        s.wait_gone()
+
+
 # ---- nothing goes wrong --------------------------------------------------------------------------
 
 @case

@@ -19,7 +19,8 @@ example_cases = ['silent_master', 'forgotten_connection', 'short_outage', 'cut_o
 # Each case starts a JVM, which is expensive. So by day Java plays half of them.
 java_cases = ['silent_master', 'long_outage', 'cut_off', 'paused_waiter', 'stale_grant',
   'sleeping_machine', 'revoked_unheard', 'lost_grant', 'each_answer_lost',
-  'cancel_after_lost_grant', 'many_locks', 'many_waiters', 'rolled_back', 'slow_commit']
+  'cancel_after_lost_grant', 'many_locks', 'many_waiters', 'rolled_back', 'slow_commit',
+  'ephemeral', 'ephemeral_answers_lost']
 
 foreach client, needs : conformance_clients
   needs += cell_programs['stall_shim']

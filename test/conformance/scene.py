@@ -80,8 +80,8 @@ class Program:
     def granted(self, name):
         return int(self.expect(name, "granted"))
 
-    def lock(self, name, path=PATH):
-        self.send("lock", name, path)
+    def lock(self, name, path=PATH, *words):
+        self.send("lock", name, path, *words)
         return self.granted(name)
 
     def unlock(self, name):
@@ -165,6 +165,12 @@ class Scene:
 
     def wait_free(self, path=PATH, seconds=cases.HANG_S):
         cells.wait_for(f"{path} to be free", lambda: not self.tokens(path), seconds)
+
+    def is_gone(self, path=PATH):
+        return self.tool("who", path, check=False).returncode == 2
+
+    def wait_gone(self, path=PATH):
+        cells.wait_for(f"the node {path} to disappear", lambda: self.is_gone(path))
 
     def wait_waiters(self, count, seconds=ANSWER_S):
         cells.wait_for(f"{count} waiters", lambda: self.who()["waiter_count"] == count, seconds)

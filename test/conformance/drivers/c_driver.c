@@ -14,11 +14,12 @@ struct connection {
 
 struct attempt {
 	struct attempt *older;
-	char name[64], path[1100];
+	char name[64], path[1100], form[16];
 	pthread_t thread;
 	pthread_cond_t changed;
 	struct connection *connection;
 	struct chubby_handle *handle;
+	struct chubby_lock *lock; /* owns the handle of an ephemeral lock */
 	struct chubby_call *call; /* for which the thread waits */
 	bool is_cancelled, is_held, is_unlocked;
 };
@@ -98,6 +99,24 @@ static struct chubby_call *awaited(struct attempt *a, struct chubby_call *call)
 	return call;
 }
 
+static enum chubby_code take_ephemeral(struct attempt *a,
+				       const struct chubby_acquire_options *options,
+				       struct chubby_error *ret_error)
+{
+	struct chubby_call *call;
+	enum chubby_code code = chubby_lock_ephemeral_start(a->connection->cell, a->path, NULL, 0,
+							    options, NULL, NULL, &call, ret_error);
+
+	if (code == CHUBBY_OK)
+		code = chubby_lock_ephemeral_finish(awaited(a, call), &a->lock, ret_error);
+	if (code != CHUBBY_OK)
+		return code;
+	a->handle = chubby_lock_handle(a->lock);
+	code = chubby_watch_start(a->handle, CHUBBY_WATCH_LOST, on_lost, a, NULL, NULL, &call,
+				  ret_error);
+	return code == CHUBBY_OK ? chubby_watch_finish(awaited(a, call), ret_error) : code;
+}
+
 static enum chubby_code take(struct attempt *a, struct chubby_error *ret_error)
 {
 	struct chubby_acquire_options options = chubby_acquire_options_default();
@@ -106,6 +125,8 @@ static enum chubby_code take(struct attempt *a, struct chubby_error *ret_error)
 
 	options.lock_delay_ms = 0;
 	a->connection = connection_now();
+	if (strcmp(a->form, "ephemeral") == 0)
+		return take_ephemeral(a, &options, ret_error);
 	code = chubby_open_start(a->connection->cell, a->path, CHUBBY_WRITE | CHUBBY_CREATE, NULL,
 				 0, NULL, NULL, &call, ret_error);
 	if (code == CHUBBY_OK)
@@ -129,7 +150,11 @@ static void close_handle(struct attempt *a, void (*close)(struct chubby_handle *
 
 	a->handle = NULL;
 	pthread_mutex_unlock(&mutex);
-	close(handle);
+	if (a->lock != NULL)
+		chubby_unlock(a->lock);
+	else
+		close(handle);
+	a->lock = NULL;
 	pthread_mutex_lock(&mutex);
 }
 
@@ -184,7 +209,7 @@ static void obey(const char *line)
 	struct attempt *a = zeroed(sizeof(*a));
 	char command[16], name[sizeof(a->name)];
 
-	if (sscanf(line, "lock %63s %1099s", a->name, a->path) == 2) {
+	if (sscanf(line, "lock %63s %1099s %15s", a->name, a->path, a->form) >= 2) {
 		a->older = attempts;
 		attempts = a;
 		if (pthread_cond_init(&a->changed, NULL) != 0 ||

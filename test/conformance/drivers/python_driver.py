@@ -38,7 +38,7 @@ with chubby.Client(lease=int(os.environ["LEASE_MS"]) / 1000, connect_timeout=45)
     for line in sys.stdin:
         command, name, *rest = line.split()
         if command == "lock":
-            locks[name] = client.lock(rest[0], lock_delay=0,
+            locks[name] = client.lock(rest[0], lock_delay=0, ephemeral="ephemeral" in rest[1:],
                                       on_lost=lambda _, name=name: say(name, "lost"))
             threading.Thread(target=take, args=[name], daemon=True).start()
         elif command == "cancel":
