@@ -1,5 +1,5 @@
 /*
- * Ephemeral locks (docs/per-key-locks.md): one call opens or creates the node and acquires its lock.
+ * Ephemeral locks (docs/per-key-locks.md): one call opens or creates the node and locks it.
  */
 #include "api/api.h"
 

@@ -6,7 +6,7 @@ paused_writer = executable('paused_writer', 'paused_writer.c', 'fenced_table.c',
   dependencies: [chubby_dep, sqlite_dep])
 fenced_show = executable('fenced_show', 'fenced_show.c', 'fenced_table.c', dependencies: sqlite_dep)
 example_programs = [example_lock]
-foreach name : ['acl', 'acquire', 'cache', 'call', 'changes', 'config', 'connect', 'contenders', 'elect', 'error', 'get', 'lock_all', 'multi', 'open', 'per_key', 'standby', 'watch']
+foreach name : ['acl', 'acquire', 'cache', 'call', 'changes', 'config', 'connect', 'contenders', 'elect', 'error', 'get', 'lock_all', 'multi', 'open', 'standby', 'watch']
   example_programs += executable('example_' + name, name + '.c', dependencies: chubby_dep)
 endforeach
 foreach name : ['barrier', 'election', 'queue', 'reload', 'semaphore']
@@ -15,3 +15,4 @@ endforeach
 foreach name : ['shard_of', 'shards']
   example_programs += executable('example_' + name, 'shards' / name + '.c', dependencies: chubby_dep)
 endforeach
+example_programs += executable('example_per_key', 'per_key/per_key.c', dependencies: chubby_dep)

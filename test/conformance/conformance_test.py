@@ -430,7 +430,7 @@ def ephemeral(command):
 
 @case
 def ephemeral_answers_lost(command):
-    """an unheard ephemeral grant is found again, or given back after a cancel, or seen as revoked"""
+    """an unheard ephemeral grant is found again, released after a cancel, or seen as revoked"""
     def unheard(name):
         s.lose_answers()
         d.send("lock", name, PATH, "ephemeral")

@@ -1,4 +1,4 @@
-"""Ephemeral locks, with threads and asyncio: they act like other locks, and leave nothing behind."""
+"""Ephemeral locks, with threads and asyncio: they act like other locks, and leave no nodes."""
 import asyncio
 import gc
 import signal
@@ -100,7 +100,8 @@ def paused():
     """a release right after a pause beyond the lease raises LockLost"""
     name = path()
     program = python("import chubby, os, signal, sys\n"
-                     "with chubby.Client(lease=2).lock(sys.argv[1], ephemeral=True, lock_delay=1):\n"
+                     "client = chubby.Client(lease=2)\n"
+                     "with client.lock(sys.argv[1], ephemeral=True, lock_delay=1):\n"
                      "    print(); os.kill(os.getpid(), signal.SIGSTOP)", name)
     program.stdout.readline()
     try:

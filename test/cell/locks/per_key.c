@@ -1,7 +1,7 @@
 /*
  * Ephemeral locks of the C library, on paths that begin with /ls/local/key.
  *   per_key costs   prints the requests and log entries of a free lock and of a contended one
- *   per_key ends    ends calls in every way, prints "done", and keeps its session until its input ends
+ *   per_key ends    ends calls in all ways, prints "done", and keeps its session until end of file
  *   per_key memory  prints by how many bytes 2,000 further names grow the heap
  */
 #include <inttypes.h>
