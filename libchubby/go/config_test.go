@@ -128,3 +128,20 @@ func TestDNS(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestUnreachableFilesAreMissing(t *testing.T) {
+	closed, unreadable := filepath.Join(t.TempDir(), "closed"), t.TempDir()
+	if err := errors.Join(os.Mkdir(closed, 0o600),
+		os.Mkdir(filepath.Join(unreadable, "chubby.conf"), 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("CHUBBY_CELLS", "")
+	// Even root cannot search os.DevNull.
+	for directory, want := range map[string]error{closed: nil, os.DevNull: nil, unreadable: ErrConfig} {
+		t.Setenv("XDG_CONFIG_HOME", directory)
+		_, err := settle(Config{})
+		if _, tableErr := readTable(); !errors.Is(err, want) || tableErr != nil {
+			t.Errorf("%s: %v, %v", directory, err, tableErr)
+		}
+	}
+}

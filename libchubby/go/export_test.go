@@ -57,3 +57,11 @@ func (c *Client) Stall() int {
 	_, _, _ = s.turn(s.ctx, change, new(uint64))
 	return window - 1
 }
+
+// Remembered returns the number of locks, handles and unanswered changes that the session keeps.
+func (c *Client) Remembered() int {
+	s, _ := c.sessionFor("/ls/local")
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.locks) + len(s.idle) + len(s.unanswered)
+}
