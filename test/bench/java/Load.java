@@ -1,4 +1,5 @@
 import chubby.ChubbyClient;
+import chubby.LockOptions;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Scanner;
@@ -31,6 +32,10 @@ class Load {
     interface Client extends AutoCloseable {
         void lockAndUnlock(String name) throws Exception;
 
+        default void lockAndUnlockNew(String name) throws Exception {
+            lockAndUnlock(name);
+        }
+
         void write(String name) throws Exception;
 
         void read(String name, boolean mayBeStale) throws Exception;
@@ -43,6 +48,10 @@ class Load {
     record Chubby(ChubbyClient client) implements Client {
         public void lockAndUnlock(String name) throws Exception {
             client.lock("/ls/local/" + name).close();
+        }
+
+        public void lockAndUnlockNew(String name) throws Exception {
+            client.lock("/ls/local/" + name, LockOptions.exclusive().ephemeral()).close();
         }
 
         public void write(String name) throws Exception {
@@ -102,7 +111,7 @@ class Load {
         String key = "key-" + worker;
         return switch (work) {
             case "lock" -> () -> client.lockAndUnlock(lock);
-            case "new-name" -> () -> client.lockAndUnlock("order-" + NAMES.incrementAndGet());
+            case "new-name" -> () -> client.lockAndUnlockNew("order-" + NAMES.incrementAndGet());
             case "contend" -> () -> client.lockAndUnlock("contended");
             case "write" -> () -> client.write(key);
             case "read" -> () -> client.read(key, false);

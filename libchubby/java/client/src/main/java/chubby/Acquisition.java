@@ -9,7 +9,8 @@ import java.util.concurrent.TimeoutException;
 /**
  * The way to one grant: Open, Acquire, and the wait. It begins again if its session expires, its
  * node is deleted, or the grant is lost before the caller has it. It needs no thread, because each
- * answer starts the next step, with the monitor of the cell.
+ * answer starts the next step, with the monitor of the cell. For an ephemeral lock, the Open
+ * contains the Acquire.
  */
 final class Acquisition {
     final CompletableFuture<FencedLock> result = new CompletableFuture<>();
@@ -35,7 +36,8 @@ final class Acquisition {
     /** For a lock of the application, whose {@link #open} stays as it is. */
     static Acquisition ofLock(Cell cell, String path, LockOptions options) {
         Acquisition acquisition = new Acquisition(cell, path, options);
-        acquisition.usesSpares = true;
+        acquisition.usesSpares = !options.isEphemeral;
+        acquisition.open.setEphemeral(options.isEphemeral);
         return acquisition;
     }
 
@@ -44,7 +46,9 @@ final class Acquisition {
             try {
                 Session session = onlySession != null ? onlySession : cell.session();
                 handle = usesSpares ? session.spares.take(open.getPath()) : new Handle(session);
-                if (handle.id == null) {
+                if (open.getEphemeral()) {
+                    handle.open(open.setAcquire(acquireOnOpen()), this::openedEphemeral);
+                } else if (handle.id == null) {
                     handle.open(open, this::opened);
                 } else {
                     opened(null, null);
@@ -87,14 +91,34 @@ final class Acquisition {
         }
     }
 
+    private Wire.OpenAcquire.Builder acquireOnOpen() {
+        Wire.OpenAcquire.Builder result = Wire.OpenAcquire.newBuilder().setMode(acquire.getMode())
+                .setTryOnly(acquire.getTryOnly()).setOwner(acquire.getOwner())
+                .setRefuseDeadlock(acquire.getRefuseDeadlock());
+        return acquire.hasLockDelayMs() ? result.setLockDelayMs(acquire.getLockDelayMs()) : result;
+    }
+
+    private void openedEphemeral(ServerEnvelope answer, ChubbyException failure) {
+        if (failure == null && answer.getOpen().hasGrant()) {
+            handle.granted(answer.getOpen().getGrant(), this::deliver);
+        } else if (failure == null && answer.getOpen().getTicket() != 0) {
+            queued(answer.getOpen().getTicket());
+        } else {
+            // Older cells only open the node.
+            opened(answer, failure);
+        }
+    }
+
     private void opened(ServerEnvelope answer, ChubbyException failure) {
         if (failure == null) {
             handle.call(Request.acquire(acquire.setHandle(handle.id), guard), this::answered);
-        } else if (failure.code() == ErrorCode.NOT_FOUND && onlySession == null
-                && Names.parentOf(open.getPath()) != null) {
+        } else if (failure.code() != ErrorCode.NOT_FOUND || onlySession != null) {
+            failed(failure);
+        } else if (Names.parentOf(open.getPath()) != null) {
             makeDirectory(Names.parentOf(open.getPath()));
         } else {
-            failed(failure);
+            // The root always exists, so an ephemeral node was deleted during the request.
+            failed(new ChubbyException(ErrorCode.NODE_DELETED, failure.getMessage()));
         }
     }
 
@@ -117,11 +141,17 @@ final class Acquisition {
             failed(failure);
         } else if (answer.getAcquire().hasGrant()) {
             handle.granted(answer.getAcquire().getGrant(), this::deliver);
-        } else if (handle.loss != null) {
+        } else {
+            queued(answer.getAcquire().getTicket());
+        }
+    }
+
+    private void queued(long ticket) {
+        if (handle.loss != null) {
             deliver();
         } else {
             isQueued = true;
-            handle.queued(answer.getAcquire().getTicket(), this::waited);
+            handle.queued(ticket, this::waited);
         }
     }
 
@@ -138,6 +168,7 @@ final class Acquisition {
         if (handle.loss != null) {
             failed(new ChubbyException(ErrorCode.LOCK_LOST, handle.loss));
         } else {
+            handle.isEphemeralLock = open.getEphemeral();
             result.complete(new FencedLock(handle, open.getPath()));
         }
     }

@@ -38,12 +38,17 @@ public final class Election {
      * Waits until this process leads, with options for the lock.
      *
      * @param address what followers are told, at most 1,024 bytes
-     * @param options the lock is exclusive and its owner is the address, whatever these say
+     * @param options the lock is exclusive and its owner is the address, whatever these say. They
+     *     must not be ephemeral
      * @return the term; close it to resign
      * @throws InterruptedException if the thread is interrupted, which ends the candidacy
      */
     public FencedLock campaign(String address, LockOptions options) throws InterruptedException {
         Names.text("an address", address, ADDRESS_MAX_BYTES);
+        if (options.isEphemeral) {
+            throw new ChubbyException(ErrorCode.INVALID_ARGUMENT, "an election needs a persistent "
+                    + "directory: remove ephemeral() from its options");
+        }
         while (true) {
             Acquisition acquisition = new Acquisition(cell, path,
                     options.withOwner(Names.cut(address, Names.OWNER_MAX_BYTES)));

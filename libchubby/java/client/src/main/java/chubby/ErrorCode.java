@@ -55,5 +55,10 @@ public enum ErrorCode {
     /** The client is closed. */
     CLOSED,
     /** Another failure, which the message describes. */
-    OTHER
+    OTHER,
+    /**
+     * The cell's capacity or a directory's quota has no room for a change, which had no effect. The
+     * client does not retry it.
+     */
+    STORAGE_FULL
 }

@@ -28,6 +28,8 @@ final class Handle {
     Runnable onLoss;
     /** Null if the cell's handle serves only this attempt. */
     Reuse reuse;
+    /** Set once the application has an ephemeral lock through this handle. */
+    boolean isEphemeralLock;
 
     private Calls.Call call;
     private boolean wasRepeated;

@@ -9,14 +9,17 @@ import java.time.Duration;
  */
 public final class LockOptions {
     private static final LockOptions EXCLUSIVE = new LockOptions(
-            Wire.AcquireRequest.newBuilder().setMode(Wire.LockMode.LOCK_EXCLUSIVE));
+            Wire.AcquireRequest.newBuilder().setMode(Wire.LockMode.LOCK_EXCLUSIVE), false);
     private static final LockOptions SHARED = new LockOptions(
-            Wire.AcquireRequest.newBuilder().setMode(Wire.LockMode.LOCK_SHARED));
+            Wire.AcquireRequest.newBuilder().setMode(Wire.LockMode.LOCK_SHARED), false);
+
+    final boolean isEphemeral;
 
     private final Wire.AcquireRequest request;
 
-    private LockOptions(Wire.AcquireRequest.Builder request) {
+    private LockOptions(Wire.AcquireRequest.Builder request, boolean isEphemeral) {
         this.request = request.build();
+        this.isEphemeral = isEphemeral;
     }
 
     Wire.AcquireRequest.Builder request() {
@@ -42,6 +45,20 @@ public final class LockOptions {
     }
 
     /**
+     * Creates the lock's node as an ephemeral file, which the cell deletes when the lock has no
+     * holder, waiter or lock-delay. Use {@code LockOptions.exclusive().ephemeral()} for one lock
+     * per order, user or other key. Acquiring and releasing take one request each.
+     *
+     * <p>An existing persistent node stays persistent, and so do the parent directories. An
+     * {@link Election} rejects this option.
+     *
+     * @return the changed options
+     */
+    public LockOptions ephemeral() {
+        return new LockOptions(request(), true);
+    }
+
+    /**
      * Sets a text that {@code chubby who} shows.
      *
      * @param owner at most 256 bytes
@@ -49,7 +66,8 @@ public final class LockOptions {
      */
     public LockOptions withOwner(String owner) {
         return new LockOptions(
-                request().setOwner(Names.text("an owner", owner, Names.OWNER_MAX_BYTES)));
+                request().setOwner(Names.text("an owner", owner, Names.OWNER_MAX_BYTES)),
+                isEphemeral);
     }
 
     /**
@@ -63,7 +81,7 @@ public final class LockOptions {
             throw new ChubbyException(ErrorCode.INVALID_ARGUMENT,
                     "a lock-delay must be 0 to 60 seconds");
         }
-        return new LockOptions(request().setLockDelayMs((int) delay.toMillis()));
+        return new LockOptions(request().setLockDelayMs((int) delay.toMillis()), isEphemeral);
     }
 
     /**
@@ -73,6 +91,6 @@ public final class LockOptions {
      * @return the changed options
      */
     public LockOptions refusingDeadlock() {
-        return new LockOptions(request().setRefuseDeadlock(true));
+        return new LockOptions(request().setRefuseDeadlock(true), isEphemeral);
     }
 }

@@ -326,6 +326,10 @@ final class Session {
         Handle handle = handles.get(event.getHandleNumber());
         if (handle != null && event.getKind() == Wire.EventKind.EVENT_LOCK_LOST) {
             handle.lose(event.getMessage());
+            if (handle.isEphemeralLock) {
+                // An open handle would keep the node.
+                handle.close();
+            }
         }
     }
 

@@ -18,9 +18,11 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Predicate;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.function.Executable;
 
 /** Faults that concern single messages, which the conformance suite cannot choose. */
 @Timeout(90)
@@ -97,6 +99,35 @@ class FaultTest {
                 assertTrue(client.checkSequencer(lock.sequencer()).isEmpty());
                 return refusals.get() > 0;
             });
+        }
+    }
+
+    private void failsAtOnceIfFull(Predicate<Wire.ClientEnvelope> grows, Executable call) {
+        AtomicInteger refusals = new AtomicInteger();
+        relay.passes = request -> {
+            if (grows.test(request)) {
+                refusals.incrementAndGet();
+                relay.refuse(request, Wire.Code.STORAGE_FULL);
+            }
+            return !grows.test(request);
+        };
+        refused(ErrorCode.STORAGE_FULL, "the relay refuses", call);
+        assertEquals(1, refusals.get());
+    }
+
+    @Test
+    void fullStorageIsNeverRetried() throws Exception {
+        String path = "/ls/local/full";
+        try (ChubbyClient client = connect()) {
+            failsAtOnceIfFull(Wire.ClientEnvelope::hasCreateSession, () -> client.lock(path));
+            failsAtOnceIfFull(Wire.ClientEnvelope::hasMulti, () -> client.write(path, utf8("x")));
+            failsAtOnceIfFull(Wire.ClientEnvelope::hasOpen,
+                    () -> client.lock(path, LockOptions.exclusive().ephemeral()));
+            failsAtOnceIfFull(request -> request.getOpen().getPath().endsWith("/leader"),
+                    () -> client.election(path).campaign("me"));
+            failsAtOnceIfFull(request -> request.getOpen().getPath().endsWith("/shard-0"),
+                    () -> client.shards(path, 1).run(shard -> { }));
+            assertTrue(client.lock(path).isHeld());
         }
     }
 

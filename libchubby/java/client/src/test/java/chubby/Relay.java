@@ -21,6 +21,8 @@ final class Relay implements AutoCloseable {
     /** Decides whether a request is passed on. */
     volatile Predicate<ClientEnvelope> passes = request -> true;
     volatile boolean losesPushes;
+    /** Ignores the acquire in an Open, as older cells do. */
+    volatile boolean isOlder;
     /** If it is not 0, the cell seems to have a crowd of clients. */
     volatile int returnWithinMs;
     /** The most requests that one message has had. */
@@ -80,8 +82,12 @@ final class Relay implements AutoCloseable {
 
             private void pass(ClientEnvelope request) {
                 if (passes.test(request)) {
+                    ClientEnvelope.Builder passed = request.toBuilder();
+                    if (isOlder && passed.hasOpen()) {
+                        passed.getOpenBuilder().clearAcquire();
+                    }
                     synchronized (cell) {
-                        link.send(request.toBuilder(), reply ->
+                        link.send(passed, reply ->
                                 answer(call, reply.toBuilder().setCallId(request.getCallId())));
                     }
                 }

@@ -40,7 +40,9 @@ final class Driver {
         String id = words[1];
         switch (words[0]) {
             case "lock" -> {
-                locks.put(id, client.lockAsync(words[2], OPTIONS));
+                boolean isEphemeral = words.length > 3 && words[3].equals("ephemeral");
+                LockOptions options = isEphemeral ? OPTIONS.ephemeral() : OPTIONS;
+                locks.put(id, client.lockAsync(words[2], options));
                 locks.get(id).whenComplete((lock, failure) -> {
                     if (failure != null) {
                         System.out.println(id + " failed " + failure.toString().replace('\n', ' '));
