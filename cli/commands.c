@@ -9,22 +9,56 @@
 #include "files/files.h"
 #include "inspect/inspect.h"
 #include "locks/locks.h"
+#include "space/space.h"
 
 /* Columns that a synopsis may take in the overview, beside its summary. */
 #define SYNOPSIS_COLUMNS 26u
 #define NAME_COLUMNS 8
 
 const struct command *const commands[] = {
-	&command_lock,      &command_locks,          &command_who,     &command_history,
-	&command_deadlocks, &command_revoke,         &command_check,   &command_fence,
-	&command_ls,        &command_watch,          &command_wait,    &command_cat,
-	&command_put,       &command_mkdir,          &command_rm,      &command_stat,
-	&command_acl,       &command_multi,          &command_elect,   &command_leader,
-	&command_semaphore, &command_queue,          &command_barrier, &command_shards,
-	&command_shard_of,  &command_status,         &command_doctor,  &command_sessions,
-	&command_session,   &command_history_limits, &command_cell,    &command_member,
-	&command_handover,  &command_upgrade,        &command_backup,  &command_pki,
-	&command_bench,     &command_version,        &command_help,    NULL,
+	&command_lock,
+	&command_locks,
+	&command_who,
+	&command_history,
+	&command_deadlocks,
+	&command_revoke,
+	&command_check,
+	&command_fence,
+	&command_ls,
+	&command_watch,
+	&command_wait,
+	&command_cat,
+	&command_put,
+	&command_mkdir,
+	&command_rm,
+	&command_stat,
+	&command_du,
+	&command_acl,
+	&command_multi,
+	&command_elect,
+	&command_leader,
+	&command_semaphore,
+	&command_queue,
+	&command_barrier,
+	&command_shards,
+	&command_shard_of,
+	&command_status,
+	&command_doctor,
+	&command_sessions,
+	&command_session,
+	&command_history_limits,
+	&command_capacity,
+	&command_quota,
+	&command_cell,
+	&command_member,
+	&command_handover,
+	&command_upgrade,
+	&command_backup,
+	&command_pki,
+	&command_bench,
+	&command_version,
+	&command_help,
+	NULL,
 };
 
 #define COMMAND_COUNT (sizeof(commands) / sizeof(commands[0]) - 1)

@@ -84,7 +84,7 @@ static int put_new(const struct cli *c, struct chubby *cell, const struct value 
 	if (chubby_multi(cell, &create, 1, &revision, NULL, &e) == CHUBBY_OK)
 		return put_report(c, revision);
 	if (e.code == CHUBBY_OUTCOME_UNKNOWN || e.code == CHUBBY_UNAVAILABLE ||
-	    e.code == CHUBBY_DEADLINE_EXCEEDED)
+	    e.code == CHUBBY_DEADLINE_EXCEEDED || e.code == CHUBBY_STORAGE_FULL)
 		return failure(&e);
 	return STATUS_REMOVED;
 }

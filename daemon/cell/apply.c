@@ -16,6 +16,7 @@
 #include "cell/znodes/znodes.h"
 #include "cell/nodes.h"
 #include "cell/locks.h"
+#include "cell/space/space.h"
 
 #include "base/check.h"
 
@@ -111,6 +112,8 @@ static const struct entry_rule entry_rules[ENTRY_KIND_END] = {
 	[ENTRY_SESSION_CACHE_END] = {.apply = apply_session_caches, .needs_session = true},
 	[ENTRY_VISIT] = {.apply = apply_visit, .epoch_bound = true},
 	[ENTRY_CHANGE] = {.apply = apply_change, .needs_session = true, .epoch_bound = true},
+	[ENTRY_CAPACITY] = {.apply = apply_capacity},
+	[ENTRY_QUOTA] = {.apply = apply_quota},
 };
 
 static bool is_well_formed(const struct entry *e)
@@ -153,13 +156,20 @@ static bool is_of_other_epoch(const struct cell *c, const struct entry *e)
 static enum error apply_guarded(struct cell *c, const struct entry *e, struct result *r)
 {
 	const struct grant_guard *g = &e->guard_grant;
+	enum error error;
 
 	if (e->after != 0 && result_is_awaited(c, e))
 		return ERROR_UNAVAILABLE;
 	if (g->mode != LOCK_FREE &&
 	    cell_check_grant(c, g->instance, g->mode, g->grant, g->token) != ERROR_OK)
 		return ERROR_SEQUENCER_INVALID;
-	return entry_rules[e->kind].apply(c, e, r);
+	space_entry_begin(c, e);
+	error = entry_rules[e->kind].apply(c, e, r);
+	if (error == ERROR_STORAGE_FULL)
+		r->instance = c->space->refusing_directory;
+	if (error != ERROR_MALFORMED)
+		space_entry_end(c, e);
+	return error;
 }
 
 static void apply_numbered(struct cell *c, const struct entry *e, struct outcome *outcome)

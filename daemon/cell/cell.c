@@ -2,6 +2,7 @@
 #include "cell/history.h"
 #include "cell/locks.h"
 #include "cell/nodes.h"
+#include "cell/space/space.h"
 
 #include "base/check.h"
 
@@ -78,6 +79,7 @@ struct cell *cell_alloc(void)
 
 	c->index = mem_zalloc(sizeof(*c->index));
 	c->history = history_new();
+	c->space = mem_zalloc(sizeof(*c->space));
 	c->ring = mem_zalloc(DIGEST_RING * sizeof(c->ring[0]));
 	return c;
 }
@@ -104,6 +106,7 @@ struct cell *cell_new(const struct cell_genesis *genesis)
 	RB_INSERT(node_tree, &c->index->nodes, root);
 	c->index->root = root;
 	c->node_count = 1;
+	space_count_all(c);
 	node_touch(c, root);
 	meta_touch(c);
 	digest_remember(c);
@@ -184,6 +187,7 @@ void cell_free(struct cell *c)
 	owned_free(&c->meta.members);
 	owned_free(&c->meta.lineage);
 	history_free(c->history);
+	space_free(c);
 	free(c->index);
 	free(c->ring);
 	free(c->dirty.keys);

@@ -66,6 +66,7 @@
 #define CELL_FORMAT 8
 #define CELL_FORMAT_OPEN_LOCK 8 /* NODE_CREATE may acquire, and CLOSE may delete */
 #define CELL_FORMAT_CROWDS 8    /* history pages have `crowd` and `acl_hash` */
+#define CELL_FORMAT_SPACE 8     /* the capacity, and directory quotas */
 #define CELL_FORMAT_ZNODES 7
 #define CELL_FORMAT_CACHE 4
 #define CELL_FORMAT_CACHE_END 6
@@ -148,6 +149,8 @@ enum entry_kind {
 	 * result.generation is the index of that one. Otherwise the error is UNAVAILABLE for a
 	 * later ordinal, and OUTCOME_UNKNOWN for an earlier one or another visit. */
 	ENTRY_CHANGE,
+	ENTRY_CAPACITY, /* sets the derived capacity, or the override */
+	ENTRY_QUOTA,    /* sets the limits of a directory that it names */
 	ENTRY_KIND_END,
 };
 
@@ -186,6 +189,11 @@ struct acquisition {
 	struct bytes owner;   /* for display */
 	bool refuse_deadlock; /* gives what cell_circle_find() says */
 	bool probe;           /* see struct lock_waiter */
+};
+
+/* Charged bytes and nodes. In a limit, 0 means unlimited. */
+struct space_use {
+	uint64_t bytes, nodes;
 };
 
 struct history_limits {
@@ -331,6 +339,15 @@ struct entry {
 			uint32_t count;
 			const struct znode_op *ops;
 		} change;
+		struct {
+			uint64_t bytes; /* 0: none */
+			bool is_override;
+		} capacity;
+		struct {
+			struct bytes path;
+			bool has_bytes, has_nodes;
+			struct space_use limit;
+		} quota;
 	};
 };
 
@@ -489,7 +506,8 @@ uint32_t lock_holders_until(const struct lock *l, struct grant grant);
 struct result {
 	enum error error;
 	struct revision revision; /* revision at which the request was applied */
-	uint64_t instance;        /* node created, opened, written */
+	/* Node created, opened, written. STORAGE_FULL: the directory at its quota; 0: the cell. */
+	uint64_t instance;
 	/* Generation of the contents after a write or open; the current one after a
 	 * GENERATION_MISMATCH; of the ACL after SET_ACL. */
 	uint64_t generation;
@@ -542,6 +560,7 @@ struct session {
 	int64_t mark_left_ns;
 	struct epoch mark_epoch;
 	uint64_t lowest_unanswered;
+	uint32_t borrowed_bytes; /* its persistent growth beyond the capacity or a quota */
 	uint32_t result_count;
 	struct stored_result *results; /* owned, ascending by number */
 	/* Instances of the locks that it holds or waits for, ascending, with repetitions.
@@ -569,6 +588,22 @@ struct history_meta {
 	int64_t forgotten_unix_ms;    /* latest end of a path that has lost all its pages */
 };
 
+/* Limits everything below a path. */
+struct directory_quota {
+	struct bytes path; /* owned */
+	struct space_use limit;
+	struct space_use initial; /* usage when the quota was set, while it is above the limit */
+};
+
+/* All fields are zero before CELL_FORMAT_SPACE. */
+struct space_meta {
+	uint64_t derived_bytes, override_bytes; /* of the capacity; 0: none */
+	uint64_t excess_bytes;                  /* the reserve begins so far above the capacity */
+	uint32_t quota_count;
+	struct directory_quota *quotas; /* owned, in byte order of their paths */
+	uint64_t quotas_checksum;       /* derived; represents them in the digest */
+};
+
 struct cell_meta {
 	uint64_t cell_id_high;
 	uint64_t cell_id_low;
@@ -588,6 +623,7 @@ struct cell_meta {
 	uint32_t format;
 	struct cache_terms cache; /* owned */
 	struct history_meta history;
+	struct space_meta space;
 	/* Revision at which the epoch began; 0: not known. The cell has had each revision since
 	 * then. Before it, some may have been skipped. */
 	struct revision epoch_began;
@@ -964,6 +1000,37 @@ struct history_totals {
 struct history_totals cell_history_totals(const struct cell *c);
 /* Returns whether an entry with this time would remove pages. */
 bool cell_history_has_excess(const struct cell *c, int64_t wall_unix_ms);
+
+/* ---- space: the capacity and directory quotas; space/space.h has the design ------------------ */
+
+#define CELL_CAPACITY_MIN_BYTES (UINT64_C(1) << 20)
+#define CELL_SPACE_MAX (UINT64_C(1) << 50) /* largest capacity or quota */
+#define CELL_RESERVE_DIVISOR 4             /* the reserve is this fraction of the capacity */
+#define CELL_QUOTAS_MAX 1024
+#define CELL_QUOTA_PATHS_MAX_BYTES ((size_t)64 << 10) /* of all quotas together */
+
+static inline bool capacity_is_sound(uint64_t bytes)
+{
+	return bytes == 0 || (bytes >= CELL_CAPACITY_MIN_BYTES && bytes <= CELL_SPACE_MAX);
+}
+
+struct cell_space {
+	uint64_t usage_bytes; /* the sum of the next three */
+	uint64_t node_bytes, session_bytes;
+	uint64_t history_bytes;  /* with a capacity: all that is set aside for the history */
+	uint64_t capacity_bytes; /* 0: none yet */
+	uint64_t reserve_bytes;  /* on top of the capacity */
+	/* The usage at which the reserve begins. It is the capacity, unless the cell was already
+	 * larger when it got that capacity. */
+	uint64_t reserve_from_bytes;
+	bool is_overridden;
+};
+struct cell_space cell_space(const struct cell *c);
+uint64_t cell_node_charge(const struct node *n);
+/* Returns the usage of everything below the node, without walking it. `n` may be NULL. */
+struct space_use cell_use_below(const struct cell *c, const struct node *n);
+/* Returns the quota of exactly this path, or NULL. */
+const struct directory_quota *cell_quota(const struct cell *c, struct bytes path);
 
 /* ---- rows: how the state gets to disk and back ---------------------------------------------- */
 

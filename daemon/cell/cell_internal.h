@@ -20,6 +20,7 @@
  *   results.c     exactly-once: the stored results of a session
  *   multi.c       several operations, all or none
  *   znodes/       the nodes and sessions of ZooKeeper's clients
+ *   space/        counts the usage, and refuses growth beyond the capacity or a quota
  *   acl.c         names of ACLs, each kept once
  *   digest.c      canonical images and the running digest
  *   dirty.c       which rows changed since they were last taken
@@ -111,7 +112,8 @@ struct session_entry {
 	struct tracked row;
 	uint32_t result_capacity;
 	uint32_t lock_capacity;
-	bool drops_locks; /* session.locks is brought up to date afterwards: drop_locks() */
+	uint32_t keeper_count; /* of its handles on ephemeral nodes */
+	bool drops_locks;      /* session.locks is brought up to date afterwards: drop_locks() */
 	/* The session around it, so that a search needs no lookup for it; may be NULL. */
 	struct session_entry *outer;
 	uint32_t inner_count; /* sessions whose `outer` it is */
@@ -210,6 +212,7 @@ struct cell {
 	uint64_t znode_count, guest_count;
 	struct cell_lock_totals lock_totals;
 	struct history *history; /* owned */
+	struct space *space;     /* owned */
 
 	/* Owned; the nodes that the latest apply deleted, and rights, to which effects
 	 * point. */

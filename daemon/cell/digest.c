@@ -97,6 +97,17 @@ static void put_history(struct image *i, const struct history_meta *h)
 		i->size = before;
 }
 
+/* A state without a capacity and quotas has the digest that it has in earlier formats. */
+static void put_space(struct image *i, const struct space_meta *s)
+{
+	if ((s->derived_bytes | s->override_bytes | s->excess_bytes | s->quota_count) == 0)
+		return;
+	put_u64(i, s->derived_bytes);
+	put_u64(i, s->override_bytes);
+	put_u64(i, s->excess_bytes);
+	put_u64(i, s->quotas_checksum);
+}
+
 struct digest digest_of_meta(const struct cell_meta *m)
 {
 	struct image i;
@@ -123,6 +134,7 @@ struct digest digest_of_meta(const struct cell_meta *m)
 	put_history(&i, &m->history);
 	if (m->epoch_began.n != 0)
 		put_u64(&i, m->epoch_began.n);
+	put_space(&i, &m->space);
 	return image_hash(&i);
 }
 
@@ -183,7 +195,7 @@ struct digest digest_of_session(const struct session *s)
 	put_bytes(&i, s->principal);
 	put_bytes(&i, s->host);
 	put_bytes(&i, s->command);
-	put_u64(&i, s->pid);
+	put_u64(&i, (uint64_t)s->borrowed_bytes << 32 | s->pid);
 	put_u64(&i, (uint64_t)s->lease_ns);
 	put_u64(&i, s->caches);
 	put_u64(&i, s->ended + 2 * (uint64_t)s->end_reason);

@@ -224,6 +224,9 @@ struct entry_steps cell_entry_steps(const struct cell *c, const struct entry *e)
 	case ENTRY_HISTORY_LIMITS:
 		steps.fixed = CELL_BATCH_MAX;
 		break;
+	case ENTRY_QUOTA: /* it moves the table of quotas */
+		steps.fixed = 8;
+		break;
 	case ENTRY_CONTINUE:
 		steps.divisible = CELL_BATCH_MAX;
 		break;

@@ -1,6 +1,7 @@
 /* Notes the holds that end, and keeps the history within its limits. history.h has the design. */
 #include "cell/history.h"
 #include "cell/locks.h"
+#include "cell/space/space.h"
 
 #include "base/check.h"
 
@@ -60,8 +61,8 @@ bool cell_history_has_excess(const struct cell *c, int64_t wall_unix_ms)
 	const struct history_limits limits = cell_history_limits(c);
 
 	return oldest != NULL &&
-	       (limits.holds == 0 || c->history->totals.size_bytes > limits.size_bytes ||
-		c->history->crowds_size_bytes > limits.size_bytes / CROWDS_MAX_DIVISOR ||
+	       (limits.holds == 0 || c->history->totals.size_bytes > space_for_history(c) ||
+		c->history->crowds_size_bytes > space_for_history(c) / CROWDS_MAX_DIVISOR ||
 		(wall_unix_ms > limits.age_ms &&
 		 oldest->last.ended_unix_ms < wall_unix_ms - limits.age_ms));
 }
@@ -69,7 +70,7 @@ bool cell_history_has_excess(const struct cell *c, int64_t wall_unix_ms)
 static struct page_entry *page_to_remove(struct cell *c)
 {
 	struct history *h = c->history;
-	const uint64_t limit_bytes = cell_history_limits(c).size_bytes;
+	const uint64_t limit_bytes = space_for_history(c);
 	const bool is_full = h->totals.size_bytes > limit_bytes;
 
 	if (h->crowds_size_bytes >

@@ -3,6 +3,7 @@
 #include "cell/locks.h"
 #include "cell/nodes.h"
 #include "cell/znodes/znodes.h"
+#include "cell/space/space.h"
 
 #include <string.h>
 
@@ -250,6 +251,7 @@ const char *cell_invariants(const struct cell *c)
 	broken = broken != NULL ? broken : unfinished_check(c);
 	broken = broken != NULL ? broken : pages_check(c);
 	broken = broken != NULL ? broken : znodes_check(c);
+	broken = broken != NULL ? broken : space_check(c);
 	if (broken != NULL)
 		return broken;
 	if (!digest_equal(digest_recompute(c), c->digest))

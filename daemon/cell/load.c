@@ -9,6 +9,7 @@
 #include "cell/locks.h"
 #include "cell/nodes.h"
 #include "cell/znodes/znodes.h"
+#include "cell/space/space.h"
 
 #include "base/check.h"
 
@@ -28,9 +29,10 @@ static enum error load_meta(struct cell *c, const struct cell_meta *m)
 	if (m == NULL || c->meta.revision.n != 0 || m->revision.n == 0 ||
 	    m->revision.n > REVISION_MAX || m->epoch_began.n > m->revision.n ||
 	    m->first_revision.n > m->revision.n || !cache_terms_are_sound(&m->cache) ||
-	    !history_meta_is_sound(m))
+	    !history_meta_is_sound(m) || !space_meta_is_sound(&m->space))
 		return ERROR_STORAGE_CORRUPT;
 	c->meta = *m;
+	space_meta_own(&c->meta.space);
 	c->meta.cache.names = owned_copy(m->cache.names);
 	c->meta.name = owned_copy(m->name);
 	c->meta.members = owned_copy(m->members);
@@ -192,6 +194,7 @@ static enum error load_session(struct cell *c, const struct session *stored)
 	s->session.within = stored->within;
 	s->session.mark_left_ns = stored->mark_left_ns;
 	s->session.mark_epoch = stored->mark_epoch;
+	s->session.borrowed_bytes = stored->borrowed_bytes;
 	s->session.lowest_unanswered = stored->lowest_unanswered;
 	for (uint32_t i = 0; i < stored->result_count; i++)
 		result_append(s, &stored->results[i]);
@@ -248,7 +251,7 @@ static const char *link_node(struct cell *c, struct node_entry *n)
 		return "has a path that is not its parent's";
 	if (node_child(parent, name) != NULL)
 		return "has the name of another node";
-	node_link(parent, n);
+	node_link(c, parent, n);
 	if (n->node.znode != NULL)
 		znode_attach(c, n, parent);
 	return NULL;
@@ -370,6 +373,7 @@ enum error cell_load_end(struct cell *c, char **ret_trouble)
 
 	if (trouble == NULL) {
 		pages_link(c);
+		space_count_all(c);
 		hash_all(c);
 		broken = cell_invariants(c);
 		if (broken != NULL)

@@ -4,6 +4,7 @@
  */
 #include "cell/cell_internal.h"
 #include "cell/locks.h"
+#include "cell/space/space.h"
 
 #include "base/check.h"
 
@@ -59,7 +60,7 @@ bool acquisition_is_sound(const struct acquisition *a)
 	       a->wait_ns >= 0 && a->owner.size <= CELL_TEXT_MAX_BYTES;
 }
 
-enum error apply_acquire(struct cell *c, const struct entry *e, struct result *r)
+enum error lock_acquire(struct cell *c, const struct entry *e, struct result *r)
 {
 	struct node_entry *n = node_find(c, e->acquire.instance);
 	enum lock_mode mode = e->acquire.mode;
@@ -104,6 +105,15 @@ enum error apply_acquire(struct cell *c, const struct entry *e, struct result *r
 	}
 	lock_settle(c, n);
 	return ERROR_OK;
+}
+
+enum error apply_acquire(struct cell *c, const struct entry *e, struct result *r)
+{
+	if (space_admit(c, e, CHARGE_LOCK_USER_BYTES) != ERROR_OK &&
+	    acquisition_is_sound(&e->acquire) && node_find(c, e->acquire.instance) != NULL &&
+	    lock_user_find(c, e->session, e->acquire.instance, e->acquire.handle) == NULL)
+		return ERROR_STORAGE_FULL;
+	return lock_acquire(c, e, r);
 }
 
 enum error apply_release(struct cell *c, const struct entry *e, struct result *r)

@@ -7,6 +7,7 @@
  */
 #include "cell/cell_internal.h"
 #include "cell/locks.h"
+#include "cell/space/space.h"
 
 #include "base/check.h"
 
@@ -46,6 +47,7 @@ struct lock_user *lock_user_add(struct cell *c, struct session_entry *s, struct 
 	user->handle = handle;
 	user->node = n;
 	CHECK(RB_INSERT(lock_user_tree, &c->index->lock_users, user) == NULL);
+	c->space->lock_users++;
 	session_insert_lock(s, n->node.instance);
 	return user;
 }
@@ -55,6 +57,7 @@ void lock_user_remove(struct cell *c, struct lock_user *user)
 	struct session_entry *s = session_find(c, user->session);
 
 	CHECK(s != NULL);
+	c->space->lock_users--;
 	session_remove_lock(s, user->instance);
 	RB_REMOVE(lock_user_tree, &c->index->lock_users, user);
 	free(user);

@@ -124,6 +124,8 @@ void lock_append_waiter(struct lock_entry *l, const struct lock_waiter *w);
 void result_set_grant(struct result *r, const struct lock *l, const struct lock_holder *h);
 
 bool acquisition_is_sound(const struct acquisition *a);
+/* Applies an ACQUIRE whose space has been admitted. */
+enum error lock_acquire(struct cell *c, const struct entry *e, struct result *r);
 enum error apply_acquire(struct cell *c, const struct entry *e, struct result *r);
 enum error apply_release(struct cell *c, const struct entry *e, struct result *r);
 enum error apply_cancel(struct cell *c, const struct entry *e, struct result *r);

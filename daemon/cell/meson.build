@@ -8,6 +8,7 @@ cell_lib = static_library('cell',
         'history_shares.c', 'index.c', 'invariants.c', 'lineage_marks.c', 'load.c',
         'lock.c', 'lock_ops.c', 'lock_users.c', 'multi.c', 'node_ops.c', 'results.c', 'rows.c',
         'session.c', 'successor.c', 'tree.c', 'unfinished.c', 'used_locks.c',
+        'space/admission.c', 'space/capacity.c', 'space/quotas.c', 'space/usage.c',
         'znodes/change.c', 'znodes/checks.c', 'znodes/guests.c', 'znodes/identities.c',
         'znodes/locks.c', 'znodes/nodes.c'),
   include_directories: [lib_inc, daemon_inc], dependencies: [xxhash_dep])

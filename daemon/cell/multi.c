@@ -13,6 +13,7 @@
 #include "cell/cell_internal.h"
 #include "cell/locks.h"
 #include "cell/nodes.h"
+#include "cell/space/space.h"
 
 #include "base/check.h"
 
@@ -157,6 +158,7 @@ static enum error do_write(struct multi *m, const struct multi_op *op, struct st
 			   struct result *r)
 {
 	struct node *node = &step->node->node;
+	const int64_t charge = space_charge(node);
 	enum error error = node_writable(step->node, op->number, op->contents, r);
 
 	if (error != ERROR_OK)
@@ -167,6 +169,7 @@ static enum error do_write(struct multi *m, const struct multi_op *op, struct st
 	step->modified_unix_ms = node->modified_unix_ms;
 	node->contents = BYTES_NONE;
 	node_set_contents(m->c, step->node, op->contents);
+	space_count_resize(m->c, node, charge);
 	node->modified_unix_ms = m->c->meta.wall_unix_ms;
 	return ERROR_OK;
 }
@@ -180,7 +183,7 @@ static enum error do_delete(struct multi *m, const struct multi_op *op, struct s
 	if (error != ERROR_OK)
 		return error;
 	step->parent = node_parent(m->c, step->node);
-	node_unlink(step->parent, step->node);
+	node_unlink(m->c, step->parent, step->node);
 	return ERROR_OK;
 }
 
@@ -295,12 +298,14 @@ static void undo_release(struct cell *c, const struct step *step)
 	owned_free(&owner);
 }
 
-static void undo_write(const struct step *step)
+static void undo_write(struct cell *c, const struct step *step)
 {
 	struct node *node = &step->node->node;
+	const int64_t charge = space_charge(node);
 
 	owned_free(&node->contents);
 	node->contents = step->contents;
+	space_count_resize(c, node, charge);
 	node->contents_generation = step->contents_generation;
 	node->checksum = step->checksum;
 	node->modified_unix_ms = step->modified_unix_ms;
@@ -310,15 +315,15 @@ static void undo_step(struct cell *c, const struct step *step)
 {
 	switch (step->kind) {
 	case MULTI_CREATE:
-		node_unlink(step->parent, step->node);
+		node_unlink(c, step->parent, step->node);
 		node_destroy(c, step->node);
 		node_update_reapable(c, step->parent);
 		break;
 	case MULTI_WRITE:
-		undo_write(step);
+		undo_write(c, step);
 		break;
 	case MULTI_DELETE:
-		node_link(step->parent, step->node);
+		node_link(c, step->parent, step->node);
 		node_update_reapable(c, step->parent);
 		break;
 	case MULTI_ACQUIRE:
@@ -451,6 +456,18 @@ static enum error run(struct multi *m, struct result *r, uint32_t *ret_at)
 	return error;
 }
 
+/* Space is judged by the net growth of all operations. A refusal names the last one that can
+ * cause growth. */
+static uint32_t last_growing_op(const struct entry *e)
+{
+	uint32_t at = e->multi.count - 1;
+
+	while (at > 0 &&
+	       (e->multi.ops[at].kind == MULTI_DELETE || e->multi.ops[at].kind == MULTI_RELEASE))
+		at--;
+	return at;
+}
+
 enum error apply_multi(struct cell *c, const struct entry *e, struct result *r)
 {
 	struct multi m = {
@@ -469,7 +486,12 @@ enum error apply_multi(struct cell *c, const struct entry *e, struct result *r)
 		return ERROR_MALFORMED;
 	m.steps = mem_zalloc(e->multi.count * sizeof(m.steps[0]));
 	r->instance = m.number = numbers_take(&m);
+	space_record(c, e);
 	error = run(&m, r, &at);
+	if (error == ERROR_OK) {
+		error = space_admit(c, e, 0);
+		at = last_growing_op(e);
+	}
 	if (error == ERROR_OK) {
 		for (uint32_t i = 0; i < m.step_count; i++)
 			finish_step(&m, &m.steps[i]);

@@ -5,6 +5,7 @@
 #include "cell/znodes/znodes.h"
 #include "cell/nodes.h"
 #include "cell/locks.h"
+#include "cell/space/space.h"
 
 #include "base/check.h"
 
@@ -70,7 +71,7 @@ struct node_entry *node_make(struct cell *c, struct node_entry *parent,
 		znode_attach(c, n, parent);
 	}
 
-	node_link(parent, n);
+	node_link(c, parent, n);
 	CHECK(RB_INSERT(node_tree, &c->index->nodes, n) == NULL);
 	c->node_count++;
 	node_touch(c, n);
@@ -128,7 +129,7 @@ static enum error acquire_on_open(struct cell *c, const struct entry *e, struct 
 	/* The handle must not get the lock, and then fail to become a keeper. */
 	if (n->node.keeper_count >= CELL_HOLDERS_MAX)
 		return ERROR_RESOURCE_EXHAUSTED;
-	return apply_acquire(c, &acquire, r);
+	return lock_acquire(c, &acquire, r);
 }
 
 static bool acquire_on_open_is_sound(const struct entry *e)
@@ -136,6 +137,39 @@ static bool acquire_on_open_is_sound(const struct entry *e)
 	return e->session.n != 0 && e->node_create.kind != NODE_ZNODE &&
 	       e->node_create.acquire.handle.n == e->node_create.handle.n &&
 	       acquisition_is_sound(&e->node_create.acquire);
+}
+
+/* Checks the space for what the handle does not have yet on an existing node. */
+static enum error admit_handle(struct cell *c, const struct entry *e, const struct node_entry *n,
+			       struct keeper keeper)
+{
+	int64_t bytes = 0;
+
+	if (n->node.ephemeral && n->node.znode == NULL && !node_has_keeper(n, keeper))
+		bytes += CHARGE_KEEPER_BYTES;
+	if (entry_acquisition(e) != NULL &&
+	    lock_user_find(c, keeper.session, n->node.instance, keeper.handle) == NULL)
+		bytes += CHARGE_LOCK_USER_BYTES;
+	return space_admit(c, e, bytes);
+}
+
+static enum error admit_new_node(struct cell *c, const struct entry *e,
+				 const struct node_entry *parent, const struct node_plan *plan)
+{
+	size_t bytes = CHARGE_NODE_BYTES + plan->path.size + plan->contents.size +
+		       (plan->kind == NODE_ZNODE ? CHARGE_ZNODE_BYTES : 0);
+
+	for (int i = 0; i < CELL_ACL_NAMES; i++)
+		bytes += plan->acl[i].size > 0 ? plan->acl[i].size : parent->node.acl[i].size;
+	space_demand(c, &(struct growth){.path = plan->path,
+					 .bytes = (int64_t)bytes,
+					 .nodes = 1,
+					 .contents_bytes = plan->contents.size,
+					 .siblings = parent->node.child_count,
+					 .ephemeral = plan->ephemeral});
+	return space_admit(c, e,
+			   (plan->ephemeral ? CHARGE_KEEPER_BYTES : 0) +
+				   (e->node_create.acquires ? CHARGE_LOCK_USER_BYTES : 0));
 }
 
 enum error apply_node_create(struct cell *c, const struct entry *e, struct result *r)
@@ -162,6 +196,8 @@ enum error apply_node_create(struct cell *c, const struct entry *e, struct resul
 		result_set_node(r, n);
 		if (e->node_create.exclusive)
 			return ERROR_EXISTS;
+		if (admit_handle(c, e, n, keeper) != ERROR_OK)
+			return ERROR_STORAGE_FULL;
 		if (e->node_create.acquires && was_checked(c, e, n))
 			error = acquire_on_open(c, e, n, r);
 		return error == ERROR_OK ? add_opened_handle(c, n, keeper) : error;
@@ -175,6 +211,8 @@ enum error apply_node_create(struct cell *c, const struct entry *e, struct resul
 	if (parent->node.znode != NULL ||
 	    (plan.kind == NODE_ZNODE && (plan.ephemeral || parent->node.ephemeral)))
 		return ERROR_WRONG_KIND;
+	if (admit_new_node(c, e, parent, &plan) != ERROR_OK)
+		return ERROR_STORAGE_FULL;
 
 	n = node_make(c, parent, &plan);
 	CHECK(add_opened_handle(c, n, keeper) == ERROR_OK); /* cannot fail for the first keeper */
@@ -284,7 +322,7 @@ enum error apply_node_delete(struct cell *c, const struct entry *e, struct resul
 	error = node_deletable(c, n, e->session, e->node_delete.expected_generation, r);
 	if (error != ERROR_OK)
 		return error;
-	node_unlink(node_parent(c, n), n);
+	node_unlink(c, node_parent(c, n), n);
 	node_finish_delete(c, n);
 	return ERROR_OK;
 }
@@ -308,6 +346,8 @@ enum error node_writable(const struct node_entry *n, uint64_t expected_generatio
 enum error apply_node_write(struct cell *c, const struct entry *e, struct result *r)
 {
 	struct node_entry *n = node_find(c, e->node_write.instance);
+	const size_t size = e->node_write.contents.size;
+	int64_t charge;
 	enum error error;
 
 	if (n == NULL)
@@ -316,7 +356,12 @@ enum error apply_node_write(struct cell *c, const struct entry *e, struct result
 	error = node_writable(n, e->node_write.expected_generation, e->node_write.contents, r);
 	if (error != ERROR_OK)
 		return error;
+	if (space_admit_resize(c, e, &n->node, (int64_t)size - (int64_t)n->node.contents.size,
+			       size) != ERROR_OK)
+		return ERROR_STORAGE_FULL;
+	charge = space_charge(&n->node);
 	node_set_contents(c, n, e->node_write.contents);
+	space_count_resize(c, &n->node, charge);
 	n->node.modified_unix_ms = c->meta.wall_unix_ms;
 	node_touch(c, n);
 	node_written_effect(c, n);
@@ -328,6 +373,7 @@ enum error apply_node_set_acl(struct cell *c, const struct entry *e, struct resu
 {
 	struct node_entry *n = node_find(c, e->node_set_acl.instance);
 	uint64_t expected = e->node_set_acl.expected_generation;
+	int64_t charge, growth;
 
 	if (n == NULL)
 		return ERROR_HANDLE_STALE;
@@ -340,7 +386,12 @@ enum error apply_node_set_acl(struct cell *c, const struct entry *e, struct resu
 		r->generation = n->node.acl_generation;
 		return ERROR_GENERATION_MISMATCH;
 	}
+	growth = space_acl_charge(e->node_set_acl.acl) - space_acl_charge(n->node.acl);
+	if (space_admit_resize(c, e, &n->node, growth, 0) != ERROR_OK)
+		return ERROR_STORAGE_FULL;
+	charge = space_charge(&n->node);
 	acl_set(c, &n->node, e->node_set_acl.acl);
+	space_count_resize(c, &n->node, charge);
 	n->node.acl_generation = c->meta.revision.n;
 	node_touch(c, n);
 	node_effect(c, EFFECT_NODE_CHANGED, n);
@@ -359,6 +410,8 @@ enum error apply_keep(struct cell *c, const struct entry *e, struct result *r)
 	r->instance = n->node.instance;
 	if (!n->node.ephemeral || n->node.znode != NULL)
 		return ERROR_WRONG_KIND;
+	if (admit_handle(c, e, n, (struct keeper){e->session, e->keep.handle}) != ERROR_OK)
+		return ERROR_STORAGE_FULL;
 	return add_opened_handle(c, n, (struct keeper){e->session, e->keep.handle});
 }
 
@@ -377,7 +430,7 @@ enum error apply_close(struct cell *c, const struct entry *e, struct result *r)
 		return ERROR_OK;
 	node_remove_keeper(c, n, keeper);
 	if (e->keep.reaps && node_is_reapable(&n->node)) {
-		node_unlink(node_parent(c, n), n);
+		node_unlink(c, node_parent(c, n), n);
 		node_finish_delete(c, n);
 		return ERROR_OK;
 	}
@@ -407,7 +460,7 @@ enum error apply_node_reap(struct cell *c, const struct entry *e, struct result 
 		return ERROR_NOT_EMPTY;
 	if (!n->reapable)
 		return ERROR_LOCK_HELD;
-	node_unlink(node_parent(c, n), n);
+	node_unlink(c, node_parent(c, n), n);
 	node_finish_delete(c, n);
 	return ERROR_OK;
 }

@@ -34,8 +34,8 @@ struct bytes node_entry_name(const struct node_entry *n);
 /* Makes a node that is in no tree yet; the path is copied. */
 struct node_entry *node_entry_new(uint64_t instance, struct bytes path, enum node_kind kind);
 /* Put a node into its parent's children, or take it out (counts included). */
-void node_link(struct node_entry *parent, struct node_entry *n);
-void node_unlink(struct node_entry *parent, struct node_entry *n);
+void node_link(struct cell *c, struct node_entry *parent, struct node_entry *n);
+void node_unlink(struct cell *c, struct node_entry *parent, struct node_entry *n);
 /* Removes a node from the index and the digest, and frees it. It is unlinked already, and has no
  * lock. */
 void node_destroy(struct cell *c, struct node_entry *n);

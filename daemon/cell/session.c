@@ -9,6 +9,7 @@
 #include "cell/znodes/znodes.h"
 #include "cell/nodes.h"
 #include "cell/locks.h"
+#include "cell/space/space.h"
 
 #include "base/check.h"
 
@@ -176,9 +177,13 @@ void session_begin(struct cell *c, struct session_entry *s, struct bytes princip
 
 enum error apply_session_create(struct cell *c, const struct entry *e, struct result *r)
 {
-	struct session_entry *s = session_entry_new(false);
-	struct session *session = &s->session;
+	struct session_entry *s;
+	struct session *session;
 
+	if (space_admit_session(c) != ERROR_OK)
+		return ERROR_STORAGE_FULL;
+	s = session_entry_new(false);
+	session = &s->session;
 	session_begin(c, s, e->session_create.principal, e->session_create.host,
 		      e->session_create.command);
 	session->pid = e->session_create.pid;

@@ -10,6 +10,7 @@
  */
 #include "cell/cell_internal.h"
 #include "cell/locks.h"
+#include "cell/space/space.h"
 
 #include "base/check.h"
 
@@ -100,6 +101,9 @@ void cell_become_successor(struct cell *c, const struct cell_genesis *genesis,
 		m->epoch = epoch;
 	if (m->format >= CELL_FORMAT_CLOCK)
 		m->first_revision = m->revision;
+	/* The new cell may run on other machines. Quotas and an override are kept. */
+	m->space.derived_bytes = 0;
+	reserve_rebase(c, &(struct cell_space){0});
 	m->epoch_began.n = 0;
 	m->master.n = 0;
 	m->master_ballot = BALLOT_NONE;

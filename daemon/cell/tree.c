@@ -6,6 +6,7 @@
  */
 #include "cell/cell_internal.h"
 #include "cell/nodes.h"
+#include "cell/space/space.h"
 
 #include "base/check.h"
 
@@ -120,20 +121,22 @@ struct node_entry *node_entry_new(uint64_t instance, struct bytes path, enum nod
 	return n;
 }
 
-void node_link(struct node_entry *parent, struct node_entry *n)
+void node_link(struct cell *c, struct node_entry *parent, struct node_entry *n)
 {
 	struct node_entry *other = RB_INSERT(name_tree, &parent->children, n);
 
 	CHECK(other == NULL);
 	CHECK(parent->node.kind != NODE_FILE);
 	parent->node.child_count++;
+	space_count_node(c, parent, &n->node, 1);
 }
 
-void node_unlink(struct node_entry *parent, struct node_entry *n)
+void node_unlink(struct cell *c, struct node_entry *parent, struct node_entry *n)
 {
 	CHECK(parent->node.child_count > 0);
 	RB_REMOVE(name_tree, &parent->children, n);
 	parent->node.child_count--;
+	space_count_node(c, parent, &n->node, -1);
 }
 
 static void node_entry_release(struct cell *c, struct node_entry *n)
@@ -234,6 +237,7 @@ void node_add_keeper(struct cell *c, struct node_entry *n, struct keeper keeper)
 		(node->keeper_count - at) * sizeof(node->keepers[0]));
 	node->keepers[at] = keeper;
 	node->keeper_count++;
+	space_count_keeper(c, keeper.session, 1);
 	*k = (struct keep){
 		.session = keeper.session,
 		.instance = node->instance,
@@ -253,6 +257,7 @@ static void remove_keepers(struct cell *c, struct node_entry *n, uint32_t at, ui
 		struct keep *k = keep_find(c, node->instance, node->keepers[i]);
 
 		CHECK(k != NULL);
+		space_count_keeper(c, k->session, -1);
 		RB_REMOVE(keep_tree, &c->index->keeps, k);
 		free(k);
 		digest_subtract(&c->digest, digest_of_keeper(node->instance, node->keepers[i]));

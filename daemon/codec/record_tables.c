@@ -203,6 +203,21 @@ static const struct field history_limits_rows[] = {
 };
 static const struct fields history_limits_fields = FIELDS(history_limits_rows);
 
+static const struct field capacity_rows[] = {
+	U64(CapacityBody, size_bytes, entry, capacity.bytes),
+	BOOL(CapacityBody, is_override, entry, capacity.is_override),
+};
+static const struct fields capacity_fields = FIELDS(capacity_rows);
+
+static const struct field quota_rows[] = {
+	BYTES(QuotaBody, path, entry, quota.path, CELL_PATH_MAX_BYTES),
+	BOOL(QuotaBody, sets_bytes, entry, quota.has_bytes),
+	BOOL(QuotaBody, sets_nodes, entry, quota.has_nodes),
+	U64(QuotaBody, limit_bytes, entry, quota.limit.bytes),
+	U64(QuotaBody, limit_nodes, entry, quota.limit.nodes),
+};
+static const struct fields quota_fields = FIELDS(quota_rows);
+
 static const struct field visit_rows[] = {
 	U64(VisitBody, root, entry, visit.root),
 	BYTES(VisitBody, password, entry, visit.password, GUEST_PASSWORD_BYTES),
@@ -281,6 +296,8 @@ static const struct field entry_rows[] = {
 	BODY(session_cache_end, ENTRY_SESSION_CACHE_END, empty),
 	BODY(visit, ENTRY_VISIT, visit),
 	BODY(change, ENTRY_CHANGE, change),
+	BODY(capacity, ENTRY_CAPACITY, capacity),
+	BODY(quota, ENTRY_QUOTA, quota),
 	U32(Entry, batch, entry, batch),
 };
 const struct fields codec_entry = FIELDS(entry_rows);

@@ -11,6 +11,15 @@ static const struct field grant_rows[] = {
 };
 static const struct fields grant_fields = FIELDS(grant_rows);
 
+static const struct field quota_rows[] = {
+	BYTES(QuotaRow, path, directory_quota, path, CELL_PATH_MAX_BYTES),
+	U64(QuotaRow, limit_bytes, directory_quota, limit.bytes),
+	U64(QuotaRow, limit_nodes, directory_quota, limit.nodes),
+	U64(QuotaRow, initial_bytes, directory_quota, initial.bytes),
+	U64(QuotaRow, initial_nodes, directory_quota, initial.nodes),
+};
+static const struct fields quota_fields = FIELDS(quota_rows);
+
 static const struct field meta_rows[] = {
 	FIXED64(MetaRow, cell_id_high, meta_wire, meta.cell_id_high),
 	FIXED64(MetaRow, cell_id_low, meta_wire, meta.cell_id_low),
@@ -35,6 +44,11 @@ static const struct field meta_rows[] = {
 	U64(MetaRow, epoch_began, meta_wire, meta.epoch_began),
 	BYTES(MetaRow, lineage, meta_wire, meta.lineage, CELL_LINEAGE_MAX_BYTES),
 	U64(MetaRow, first_revision, meta_wire, meta.first_revision),
+	U64(MetaRow, derived_capacity_bytes, meta_wire, meta.space.derived_bytes),
+	U64(MetaRow, override_capacity_bytes, meta_wire, meta.space.override_bytes),
+	U64(MetaRow, excess_bytes, meta_wire, meta.space.excess_bytes),
+	MESSAGES(MetaRow, quotas, meta_wire, meta.space.quotas, meta.space.quota_count,
+		 &quota_fields, CELL_QUOTAS_MAX),
 };
 
 static const struct field keeper_rows[] = {
@@ -151,6 +165,7 @@ static const struct field session_rows[] = {
 	U64(SessionRow, within, session_wire, session.within),
 	ENUM(SessionRow, end_reason, session_wire, session.end_reason, SESSION_END_IDLE),
 	MESSAGE_IF(SessionRow, guest, session_wire, guest, &guest_fields, is_guest),
+	U32(SessionRow, borrowed_bytes, session_wire, session.borrowed_bytes),
 };
 
 static const struct field page_rows[] = {

@@ -124,6 +124,7 @@ void master_end(struct master *m, const struct moment *at)
 		lease_retire(m, l);
 	timers_cancel(&m->timers, &m->sessions.mark);
 	timers_cancel(&m->timers, &m->guests.sweep);
+	timers_cancel(&m->timers, &m->capacity.timer);
 	m->sessions.marks_left = 0;
 	watches_stop(m);
 	cache_end(m, at);

@@ -36,6 +36,7 @@ struct master *master_new(const struct master_config *config, const struct cell 
 	m->sessions.mark.kind = TIMER_MARK;
 	m->sessions.mark.owner = m;
 	m->guests.sweep.kind = TIMER_CONTAINERS;
+	m->capacity.timer.kind = TIMER_CAPACITY;
 	m->guests.sweep.owner = m;
 	outcomes_init(&m->guests.outcomes, m->config.limits.outcomes_bytes);
 	arena_init(&m->out.arena, OUTPUT_ARENA_MAX_BYTES);
@@ -99,6 +100,10 @@ static void timer_fired(struct master *m, const struct moment *at, const struct 
 		if (marks_write(m, at))
 			history_expire(m, at);
 		containers_check(m);
+		capacity_propose(m, at);
+		break;
+	case TIMER_CAPACITY:
+		capacity_propose(m, at);
 		break;
 	case TIMER_CONTAINERS:
 		containers_sweep(m, at);

@@ -12,6 +12,7 @@
  *
  * Each folder has a header of its name, and calls only the folders after it:
  *   guests/    the methods of gateways        watch/   events for clients
+ *   space/     the capacity, directory quotas
  *   requests/  the other handlers             cache/   copies that clients keep; proposals
  *   locks/     lock-delays, limited waits     access/  ACLs and roles
  *   sessions/  leases, handles, lost locks    calls/   open calls, quotas, audit, the output
@@ -396,6 +397,11 @@ void master_applied(struct master *m, const struct moment *at, const struct entr
  * ends). */
 void master_proposal_refused(struct master *m, const struct moment *at, const struct entry *e,
 			     enum error error);
+
+/* Sets the capacity that the replicas' memory and disks allow; 0: not known. It may be called at
+ * any time. A serving master proposes it in a tick, if it differs from the replicated one by more
+ * than a sixteenth. The reserve comes on top: see CELL_RESERVE_DIVISOR. */
+void master_set_capacity(struct master *m, uint64_t bytes);
 
 void master_tick(struct master *m, const struct moment *at);
 /* Returns when master_tick() must be called, on the clock of moment.now_ns; TIME_NEVER: not at

@@ -13,6 +13,7 @@
 #include "master/locks/locks.h"
 #include "master/requests/requests.h"
 #include "master/sessions/sessions.h"
+#include "master/space/space.h"
 #include "master/watch/watch.h"
 
 #include <utlist.h>
@@ -26,6 +27,7 @@ enum timer_kind {
 	TIMER_WATCH,            /* owner: struct open_call: Watch, likewise */
 	TIMER_RETRY,            /* owner: struct master: refused proposals that come again */
 	TIMER_MARK,             /* owner: struct master */
+	TIMER_CAPACITY,         /* owner: struct master */
 	TIMER_CONTAINERS,       /* owner: struct master */
 };
 
@@ -161,6 +163,7 @@ struct master {
 	struct streams streams;
 	struct changes changes; /* every replica notes them */
 	struct watches watches;
+	struct derived_capacity capacity;
 	struct guests guests;
 	struct master_cache cache;
 	struct calls calls;

@@ -149,6 +149,12 @@ static const struct method methods[MESSAGE_KIND_END] = {
 	/* Lower limits erase who did what. */
 	[MESSAGE_SET_HISTORY_LIMITS] = {set_history_limits_request, .role = ROLE_ADMINISTER,
 		.reply = set_history_limits_applied, .is_audited = true},
+	[MESSAGE_USAGE] = {usage_request, .role = ROLE_LOOK,
+		.also = "for a path, read on the node instead; operators see all directories"},
+	[MESSAGE_SET_CAPACITY] = {set_capacity_request, .role = ROLE_OPERATE,
+		.is_audited = true, .detail = set_capacity_detail},
+	[MESSAGE_SET_QUOTA] = {set_quota_request, .role = ROLE_OPERATE,
+		.reply = set_quota_applied, .is_audited = true, .detail = set_quota_detail},
 	/* A member only says that it is one. daemon/blank has the rest. */
 	[MESSAGE_INIT_CELL] = {.layer = REQUEST_OF_HOST, .role = ROLE_ADMINISTER},
 };

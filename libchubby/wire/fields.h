@@ -157,6 +157,9 @@ MUST_USE bool fields_end(struct buffer *b, const struct fields_mark *mark);
 	{FIELD_ROW(m, f, FIELD_U32, s, at, 4, FIELD_RANGE), .aux = FIELD_AT(s, flag, 1),           \
 	 .flags = FIELD_IF_FLAG}
 #define U64(m, f, s, at) {FIELD_ROW(m, f, FIELD_U64, s, at, 8, FIELD_RANGE)}
+#define U64_IF(m, f, s, at, flag)                                                                  \
+	{FIELD_ROW(m, f, FIELD_U64, s, at, 8, FIELD_RANGE), .aux = FIELD_AT(s, flag, 1),           \
+	 .flags = FIELD_IF_FLAG}
 #define I64(m, f, s, at) {FIELD_ROW(m, f, FIELD_I64, s, at, 8, FIELD_RANGE)}
 #define FIXED64(m, f, s, at) {FIELD_ROW(m, f, FIELD_FIXED64, s, at, 8, FIELD_RANGE)}
 #define ENUM(m, f, s, at, last)                                                                    \

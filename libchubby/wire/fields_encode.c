@@ -304,9 +304,9 @@ static enum error put_number(const struct field *f, const uint8_t *member, struc
 						    : put_varint(b, f->number, v));
 }
 
-static enum error put_u32(const struct field *f, const uint8_t *source, struct buffer *b)
+static enum error put_unsigned(const struct field *f, const uint8_t *source, uint64_t v,
+			       struct buffer *b)
 {
-	uint32_t v = load_u32(source + f->offset);
 	bool present = v != 0;
 
 	if (f->flags & FIELD_IF_FLAG)
@@ -336,7 +336,10 @@ static enum error encode_rows(const struct fields *table, const uint8_t *source,
 			break;
 		}
 		case FIELD_U32:
-			e = put_u32(f, source, b);
+			e = put_unsigned(f, source, load_u32(source + f->offset), b);
+			break;
+		case FIELD_U64:
+			e = put_unsigned(f, source, load_u64(source + f->offset), b);
 			break;
 		case FIELD_MESSAGE:
 			e = put_single_message(f, source, b);

@@ -62,6 +62,9 @@ static const struct kind_row kinds[MESSAGE_KIND_END] = {
 	[MESSAGE_HISTORY] = ADMIN_METHOD("History"),
 	[MESSAGE_SET_HISTORY_LIMITS] = ADMIN_METHOD("SetHistoryLimits"),
 	[MESSAGE_INIT_CELL] = ADMIN_METHOD("InitCell"),
+	[MESSAGE_USAGE] = ADMIN_METHOD("Usage"),
+	[MESSAGE_SET_CAPACITY] = ADMIN_METHOD("SetCapacity"),
+	[MESSAGE_SET_QUOTA] = ADMIN_METHOD("SetQuota"),
 	[MESSAGE_WAIT_ENDED] = {"WaitEnded", NULL, false},
 	[MESSAGE_SESSION_ENDED] = {"SessionEnded", NULL, false},
 };

@@ -87,6 +87,9 @@ enum message_kind {
 	MESSAGE_HISTORY,
 	MESSAGE_SET_HISTORY_LIMITS,
 	MESSAGE_INIT_CELL,
+	MESSAGE_USAGE,
+	MESSAGE_SET_CAPACITY, /* reply: revision */
+	MESSAGE_SET_QUOTA,    /* reply: revision */
 	/* Pushed on a stream */
 	MESSAGE_WAIT_ENDED,
 	MESSAGE_SESSION_ENDED, /* reply.error says why; no body */
@@ -226,6 +229,13 @@ struct wire_history_limits {
 	uint32_t holds;
 	int64_t age_ms;
 	uint64_t size_bytes;
+};
+
+struct wire_usage {
+	struct bytes path;
+	uint64_t own_bytes;
+	uint64_t bytes, nodes; /* below the node */
+	uint64_t quota_bytes, quota_nodes;
 };
 
 #define WIRE_HANDLE_KEY_BYTES 32
@@ -407,6 +417,18 @@ struct request {
 			bool has_holds;
 			struct wire_history_limits limits; /* an age or a size of 0 stays */
 		} set_history_limits;
+		struct {
+			struct bytes path, after;
+			bool children, files;
+		} usage;
+		struct {
+			uint64_t bytes;
+		} set_capacity;
+		struct {
+			struct bytes path;
+			bool has_bytes, has_nodes;
+			uint64_t bytes, nodes;
+		} set_quota;
 		struct {
 			uint64_t after;
 			uint32_t limit;
@@ -758,6 +780,15 @@ struct reply {
 		struct {
 			bool more;
 		} set_history_limits; /* with revision */
+		struct {
+			struct wire_usage node;
+			uint32_t count, hidden;
+			const struct wire_usage *entries;
+			struct bytes next;
+			uint64_t capacity_bytes, derived_bytes, reserve_bytes;
+			uint64_t node_bytes, session_bytes, history_bytes;
+			bool is_overridden;
+		} usage; /* with revision */
 		struct {
 			uint32_t count;
 			const struct wire_session_status *sessions;

@@ -236,6 +236,40 @@ static const struct field set_history_limits_rows[] = {
 	BOOL(SetHistoryLimitsReply, more, reply, set_history_limits.more),
 };
 
+static const struct field node_usage_rows[] = {
+	TEXT(NodeUsage, path, wire_usage, path, WIRE_PATH_MAX_BYTES),
+	U64(NodeUsage, own_bytes, wire_usage, own_bytes),
+	U64(NodeUsage, below_bytes, wire_usage, bytes),
+	U64(NodeUsage, below_nodes, wire_usage, nodes),
+	U64(NodeUsage, quota_bytes, wire_usage, quota_bytes),
+	U64(NodeUsage, quota_nodes, wire_usage, quota_nodes),
+};
+static const struct fields node_usage_fields = FIELDS(node_usage_rows);
+
+static const struct field usage_rows[] = {
+	REVISION(UsageReply),
+	MESSAGE(UsageReply, node, reply, usage.node, &node_usage_fields),
+	MESSAGES(UsageReply, entries, reply, usage.entries, usage.count, &node_usage_fields,
+		 WIRE_LIST_MAX),
+	TEXT(UsageReply, next, reply, usage.next, WIRE_PATH_MAX_BYTES),
+	U32(UsageReply, hidden, reply, usage.hidden),
+	U64(UsageReply, capacity_bytes, reply, usage.capacity_bytes),
+	U64(UsageReply, derived_bytes, reply, usage.derived_bytes),
+	U64(UsageReply, reserve_bytes, reply, usage.reserve_bytes),
+	BOOL(UsageReply, is_overridden, reply, usage.is_overridden),
+	U64(UsageReply, node_bytes, reply, usage.node_bytes),
+	U64(UsageReply, session_bytes, reply, usage.session_bytes),
+	U64(UsageReply, history_bytes, reply, usage.history_bytes),
+};
+
+static const struct field set_capacity_rows[] = {
+	REVISION(SetCapacityReply),
+};
+
+static const struct field set_quota_rows[] = {
+	REVISION(SetQuotaReply),
+};
+
 static const struct field list_sessions_rows[] = {
 	MESSAGES(ListSessionsReply, sessions, reply, list_sessions.sessions, list_sessions.count,
 		 &wire_session_status, WIRE_LIST_MAX),
@@ -352,6 +386,9 @@ const struct fields wire_replies[MESSAGE_KIND_END] = {
 	[MESSAGE_HISTORY] = FIELDS(history_rows),
 	[MESSAGE_SET_HISTORY_LIMITS] = FIELDS(set_history_limits_rows),
 	[MESSAGE_INIT_CELL] = FIELDS(init_cell_rows),
+	[MESSAGE_USAGE] = FIELDS(usage_rows),
+	[MESSAGE_SET_CAPACITY] = FIELDS(set_capacity_rows),
+	[MESSAGE_SET_QUOTA] = FIELDS(set_quota_rows),
 	[MESSAGE_WAIT_ENDED] = FIELDS(wait_ended_rows),
 	[MESSAGE_SESSION_ENDED] = FIELDS(session_ended_rows),
 };

@@ -282,6 +282,26 @@ static const struct field set_history_limits_rows[] = {
 	U64(SetHistoryLimitsRequest, size_bytes, request, set_history_limits.limits.size_bytes),
 };
 
+static const struct field usage_rows[] = {
+	CELL(UsageRequest),
+	TEXT(UsageRequest, path, request, usage.path, WIRE_PATH_MAX_BYTES),
+	BOOL(UsageRequest, children, request, usage.children),
+	BOOL(UsageRequest, files, request, usage.files),
+	TEXT(UsageRequest, after, request, usage.after, WIRE_PATH_MAX_BYTES),
+};
+
+static const struct field set_capacity_rows[] = {
+	CELL(SetCapacityRequest),
+	U64(SetCapacityRequest, capacity_bytes, request, set_capacity.bytes),
+};
+
+static const struct field set_quota_rows[] = {
+	CELL(SetQuotaRequest),
+	TEXT(SetQuotaRequest, path, request, set_quota.path, WIRE_PATH_MAX_BYTES),
+	U64_IF(SetQuotaRequest, quota_bytes, request, set_quota.bytes, set_quota.has_bytes),
+	U64_IF(SetQuotaRequest, quota_nodes, request, set_quota.nodes, set_quota.has_nodes),
+};
+
 static const struct field list_sessions_rows[] = {
 	CELL(ListSessionsRequest),
 	U64(ListSessionsRequest, after, request, list_sessions.after),
@@ -389,6 +409,9 @@ const struct fields wire_requests[MESSAGE_KIND_END] = {
 	[MESSAGE_HISTORY] = FIELDS(history_rows),
 	[MESSAGE_SET_HISTORY_LIMITS] = FIELDS(set_history_limits_rows),
 	[MESSAGE_INIT_CELL] = FIELDS(init_cell_rows),
+	[MESSAGE_USAGE] = FIELDS(usage_rows),
+	[MESSAGE_SET_CAPACITY] = FIELDS(set_capacity_rows),
+	[MESSAGE_SET_QUOTA] = FIELDS(set_quota_rows),
 };
 
 #define BODY(f, number)                                                                            \

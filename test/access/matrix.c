@@ -75,6 +75,10 @@ static const struct question {
 	{MESSAGE_HISTORY, "of a node", 0, false},
 	{MESSAGE_HISTORY, "of a node that is gone", 0, true},
 	{MESSAGE_SET_HISTORY_LIMITS, NULL, 0, false},
+	{MESSAGE_USAGE, "of the cell", 0, false},
+	{MESSAGE_USAGE, "of a file", 0, true},
+	{MESSAGE_SET_CAPACITY, NULL, 0, false},
+	{MESSAGE_SET_QUOTA, NULL, 0, false},
 	{MESSAGE_INIT_CELL, NULL, 0, false},
 };
 #define QUESTIONS (sizeof(questions) / sizeof(questions[0]))
@@ -182,6 +186,12 @@ static void fill(struct world *w, const struct question *q, const char *who, str
 		break;
 	case MESSAGE_HISTORY:
 		r->history.path = bytes_of_text(q->create ? "/ls/local/data/gone" : FILE_PATH);
+		break;
+	case MESSAGE_USAGE:
+		r->usage.path = bytes_of_text(q->create ? FILE_PATH : "");
+		break;
+	case MESSAGE_SET_QUOTA:
+		r->set_quota.path = bytes_of_text("/ls/local/data");
 		break;
 	case MESSAGE_END_SESSION_OF:
 		r->end_session_of.session = session_of(w, ADMINISTRATOR);

@@ -219,6 +219,53 @@ static void replica_asked(struct host *h)
 	CHECK(h->tally.answers[ERROR_OK] == 5);
 }
 
+/* Each child has an ACL of its own, by which the client may not read it. */
+static void hidden_usage_listed(struct host *h)
+{
+	struct request r = {.kind = MESSAGE_USAGE, .usage = {.children = true, .files = true}};
+	uint64_t file = 0;
+
+	add_costly_acls(h);
+	for (uint32_t i = 0; i < SLOT_ENTRIES; i++) {
+		file = new_file(h, PATH_LONG);
+		protect(h, file, false);
+	}
+	r.usage.path = path_of(h, cell_node(h->cell, file)->parent);
+	host_serve(h);
+	host_measure(h);
+	host_send(h, 0, r);
+	CHECK(h->reply.error == ERROR_OK && h->reply.usage.count == 0 && h->reply.usage.hidden > 0);
+}
+
+/* Every directory of the deepest path gets a quota, as far as the table has room. */
+static void nested_quotas_set(struct host *h)
+{
+	struct request r = {.kind = MESSAGE_SET_QUOTA,
+			    .set_quota = {.has_nodes = true, .nodes = 1}};
+	const struct node *n = cell_node(h->cell, new_file(h, PATH_DEEP));
+
+	begin(h);
+	for (; n->parent != 0; n = cell_node(h->cell, n->parent)) {
+		r.set_quota.path = path_of(h, n->parent);
+		operate(h, r);
+	}
+	host_settle(h);
+	operate(h, (struct request){.kind = MESSAGE_USAGE});
+	CHECK(h->reply.error == ERROR_OK && h->reply.usage.count >= 64);
+}
+
+/* The smallest capacity leaves little of the longest history. */
+static void capacity_lowered(struct host *h)
+{
+	longest_history(h);
+	begin(h);
+	for (uint32_t i = 0; i < SLOT_ENTRIES; i++)
+		operate(h, (struct request){.kind = MESSAGE_SET_CAPACITY,
+					    .set_capacity.bytes = CELL_CAPACITY_MIN_BYTES});
+	host_settle(h);
+	CHECK(cell_space(h->cell).capacity_bytes == CELL_CAPACITY_MIN_BYTES);
+}
+
 const struct limit_row operator_rows[] = {
 	ROW(hidden_locks_listed, .methods = {MESSAGE_LIST_LOCKS}, .divisor = 1),
 	ROW(hidden_locks_with_own_acls_listed, .methods = {MESSAGE_LIST_LOCKS}),
@@ -231,6 +278,9 @@ const struct limit_row operator_rows[] = {
 	ROW(history_searched, .methods = {MESSAGE_HISTORY}),
 	ROW(history_erased, .methods = {MESSAGE_SET_HISTORY_LIMITS},
 	    .entries = {ENTRY_HISTORY_LIMITS}),
+	ROW(hidden_usage_listed, .methods = {MESSAGE_USAGE}),
+	ROW(nested_quotas_set, .methods = {MESSAGE_SET_QUOTA}, .entries = {ENTRY_QUOTA}),
+	ROW(capacity_lowered, .methods = {MESSAGE_SET_CAPACITY}, .entries = {ENTRY_CAPACITY}),
 	ROW(access_checked, .methods = {MESSAGE_CHECK_ACCESS}),
 	ROW(replica_asked, .methods = {MESSAGE_STATUS, MESSAGE_BACKUP, MESSAGE_TRANSFER_MASTER,
 				       MESSAGE_CHANGE_MEMBER, MESSAGE_JOIN, MESSAGE_INIT_CELL}),

@@ -10,6 +10,7 @@
 #include "cell/znodes/znodes.h"
 #include "cell/nodes.h"
 #include "cell/locks.h"
+#include "cell/space/space.h"
 
 #include "base/check.h"
 
@@ -131,12 +132,15 @@ static void make(struct change_run *run, const struct znode_op *op, struct bytes
 				       .contents = op->contents,
 				       .ephemeral = op->ephemeral};
 	struct znode *z;
+	int64_t charge;
 
 	step->node = node_make(run->c, step->parent, &plan);
 	z = step->node->node.znode;
 	z->is_null = op->is_null && op->contents.size == 0;
 	z->container = op->container;
+	charge = space_charge(&step->node->node);
 	z->rights = acl_name_ref(run->c, op->rights);
+	space_count_resize(run->c, &step->node->node, charge);
 	step->parent->node.znode->children_made++;
 	step->parent->node.znode->children_generation = step->node->node.instance;
 	if (op->ephemeral) {
@@ -193,7 +197,7 @@ static enum error do_delete(struct change_run *run, const struct znode_op *op,
 		return ERROR_GENERATION_MISMATCH;
 	if (step->node->node.child_count > 0)
 		return ERROR_NOT_EMPTY;
-	znode_unlink(step->parent, step->node, run->revision);
+	znode_unlink(run->c, step->parent, step->node, run->revision);
 	return ERROR_OK;
 }
 
@@ -244,6 +248,7 @@ static enum error do_update(struct change_run *run, const struct znode_op *op,
 			    struct change_step *step)
 {
 	struct node *n;
+	int64_t charge;
 
 	step->parent = NULL;
 	step->node = znode_find(run->root, op->path);
@@ -255,6 +260,12 @@ static enum error do_update(struct change_run *run, const struct znode_op *op,
 	if (!has_version(op,
 			 op->kind == ZNODE_SET_RIGHTS ? n->znode->rights_writes : n->znode->writes))
 		return ERROR_GENERATION_MISMATCH;
+	if (op->kind == ZNODE_SET_RIGHTS &&
+	    space_admit_resize(run->c, run->e, n,
+			       (int64_t)op->rights.size - (int64_t)n->znode->rights.size,
+			       0) != ERROR_OK)
+		return ERROR_STORAGE_FULL;
+	charge = space_charge(n);
 	step_save(step, n);
 	if (op->kind == ZNODE_WRITE)
 		write_contents(run, op, step);
@@ -262,6 +273,7 @@ static enum error do_update(struct change_run *run, const struct znode_op *op,
 		set_rights(run->c, n->znode, op->rights);
 	else if (op->kind == ZNODE_SET_COUNTERS)
 		set_counters(n, &op->counters);
+	space_count_resize(run->c, n, charge);
 	return ERROR_OK;
 }
 
@@ -296,15 +308,18 @@ static void undo_step(struct change_run *run, enum znode_op_kind kind,
 
 	if (kind == ZNODE_CREATE) {
 		run->guest->ephemeral_count -= n->ephemeral;
-		node_unlink(saved, step->node);
+		node_unlink(run->c, saved, step->node);
 		node_destroy(run->c, step->node);
 	} else if (kind == ZNODE_DELETE) {
-		node_link(saved, step->node);
+		node_link(run->c, saved, step->node);
 	} else if (kind == ZNODE_WRITE) {
+		const int64_t charge = space_charge(n);
+
 		owned_free(&n->contents);
 		n->contents = step->contents;
 		n->contents_generation = step->contents_generation;
 		n->checksum = step->checksum;
+		space_count_resize(run->c, n, charge);
 	}
 	*saved->node.znode = step->znode;
 	saved->node.created_unix_ms = step->created_unix_ms;
@@ -357,25 +372,42 @@ static void finish_step(struct change_run *run, const struct znode_op *op, struc
 	}
 }
 
+/* As in multi.c, a refusal for lack of space names the last operation that can cause growth. */
+static uint32_t last_growing_op(const struct entry *e)
+{
+	uint32_t at = e->change.count - 1;
+
+	while (at > 0 && e->change.ops[at].kind != ZNODE_CREATE &&
+	       e->change.ops[at].kind != ZNODE_WRITE)
+		at--;
+	return at;
+}
+
 static enum error run_all(struct change_run *run, struct result *r)
 {
 	struct cell *c = run->c;
 	const struct znode_op *ops = run->e->change.ops;
 	const struct dirty_savepoint dirty = dirty_savepoint_now(c);
 	const struct digest digest = c->digest;
+	const bool can_undo = ops[0].kind != ZNODE_SET_RIGHTS;
 	enum error error = ERROR_OK;
 	uint32_t done = 0;
 
+	if (can_undo)
+		space_record(c, run->e);
 	while (done < run->e->change.count && error == ERROR_OK) {
 		error = do_step(run, &ops[done], &c->change_steps[done], &c->views[done]);
 		done += error == ERROR_OK;
 	}
+	if (error == ERROR_OK && can_undo)
+		error = space_admit(c, run->e,
+				    change_joins_lock(run->e) ? CHARGE_LOCK_USER_BYTES : 0);
 	if (error == ERROR_OK) {
 		for (uint32_t i = 0; i < done; i++)
 			finish_step(run, &ops[i], &c->change_steps[i]);
 		return ERROR_OK;
 	}
-	r->generation = done;
+	r->generation = error == ERROR_STORAGE_FULL ? last_growing_op(run->e) : done;
 	while (done-- > 0)
 		undo_step(run, ops[done].kind, &c->change_steps[done]);
 	/* The revisions that it took are given again, so no row may be left that names them. */

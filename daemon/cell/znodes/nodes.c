@@ -69,9 +69,10 @@ uint32_t znode_steps(size_t path_bytes)
 
 /* ---- deleting ------------------------------------------------------------------------------ */
 
-void znode_unlink(struct node_entry *parent, struct node_entry *n, uint64_t revision)
+void znode_unlink(struct cell *c, struct node_entry *parent, struct node_entry *n,
+		  uint64_t revision)
 {
-	node_unlink(parent, n);
+	node_unlink(c, parent, n);
 	/* An earlier operation of the entry may have made a child at a revision of its own. */
 	if (parent->node.znode->children_generation < revision)
 		parent->node.znode->children_generation = revision;
@@ -92,7 +93,7 @@ void znode_delete(struct cell *c, struct node_entry *n)
 {
 	struct node_entry *parent = node_parent(c, n);
 
-	znode_unlink(parent, n, c->meta.revision.n);
+	znode_unlink(c, parent, n, c->meta.revision.n);
 	znode_finish_delete(c, parent, n);
 }
 

@@ -38,7 +38,8 @@ void znode_describe(struct cell *c, const struct node *n, struct effect *f);
 /* Returns the steps that an operation on a path of this size takes. */
 uint32_t znode_steps(size_t path_bytes);
 /* Takes the znode out of its parent's children, as a change of these at `revision`. */
-void znode_unlink(struct node_entry *parent, struct node_entry *n, uint64_t revision);
+void znode_unlink(struct cell *c, struct node_entry *parent, struct node_entry *n,
+		  uint64_t revision);
 /* Destroys a znode that is unlinked, and has left the lock of its parent. */
 void znode_finish_delete(struct cell *c, struct node_entry *parent, struct node_entry *n);
 /* Does both now. */

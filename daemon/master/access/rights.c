@@ -111,7 +111,8 @@ static enum role role_needed(const struct master *m, const struct request *r, en
 	/* A caller may see the locks of the nodes that it may read. */
 	if (r->kind == MESSAGE_LIST_LOCKS && r->list_locks.path.size > 0)
 		return ROLE_NONE;
-	if (r->kind == MESSAGE_HISTORY && r->history.path.size > 0)
+	if ((r->kind == MESSAGE_HISTORY && r->history.path.size > 0) ||
+	    (r->kind == MESSAGE_USAGE && r->usage.path.size > 0))
 		return ROLE_NONE;
 	if (r->kind == MESSAGE_CHECK_ACCESS && r->check_access.principal.size > 0 &&
 	    !bytes_equal(r->check_access.principal, r->principal))

@@ -233,6 +233,17 @@ bool quota_has_room(struct master *m, struct inbound *in, const struct quota *q,
  * A token bucket: each new session costs a moment of time, which can be saved up to a burst. After
  * a failure all clients of one principal may come at once.
  */
+/* The last quarter of a full cell's reserve is not for the client that has most of the sessions. */
+static bool crowds_out_others(const struct cell *c, const struct quota *q)
+{
+	const struct cell_space space = cell_space(c);
+	const uint32_t sessions = q->used[QUOTA_SESSIONS];
+
+	return space.capacity_bytes != 0 && sessions >= 64 &&
+	       sessions > cell_session_count(c) / 2 &&
+	       space.usage_bytes > space.reserve_from_bytes + space.reserve_bytes / 4 * 3;
+}
+
 struct quota *quota_for_session(struct master *m, struct inbound *in)
 {
 	const int64_t price_ns = NS_PER_S / MASTER_NEW_SESSIONS_OF_ONE_PER_S;
@@ -245,6 +256,13 @@ struct quota *quota_for_session(struct master *m, struct inbound *in)
 		m->limited[QUOTA_SESSIONS]++;
 		refuse(m, in, q, limits[QUOTA_SESSIONS].of_one, limits[QUOTA_SESSIONS].what,
 		       FULL_RETRY_NS);
+		return NULL;
+	}
+	if (crowds_out_others(m->cell, q)) {
+		m->limited[QUOTA_SESSIONS]++;
+		reply_error(m, in->call, in->r->kind, ERROR_STORAGE_FULL,
+			    "the cell has reached its capacity, and this client has most of its "
+			    "sessions: close some of them, or delete nodes (see `chubby du`)");
 		return NULL;
 	}
 	if (q->paid_ns < in->at->now_ns)

@@ -1,5 +1,6 @@
 /* What the handlers share: names, repeated requests, proposals and their results. */
 #include "master/master_internal.h"
+#include "master/calls/storage_full.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -193,7 +194,9 @@ struct reply plain_reply(struct master *m, const struct open_call *c, const stru
 void reply_to_result(struct master *m, const struct moment *at, const struct open_call *c,
 		     const struct result *r)
 {
-	if (c->method->reply != NULL) {
+	if (r->error == ERROR_STORAGE_FULL && c->kind != MESSAGE_CHANGE) {
+		reply_storage_full(m, c, r);
+	} else if (c->method->reply != NULL) {
 		c->method->reply(m, at, c, r);
 	} else {
 		const struct reply out = plain_reply(m, c, r);

@@ -61,8 +61,6 @@ void create_session_applied(struct master *m, const struct moment *at, const str
 	struct lease *l = lease_find(m, r->session);
 	struct reply out = {.kind = MESSAGE_CREATE_SESSION, .epoch = m->epoch};
 
-	/* The cell refuses no session that has passed the checks here. If it ever did, the client
-	 * would have to know. */
 	if (r->error != ERROR_OK) {
 		reply_error(m, c->call, c->kind, r->error, NULL);
 		return;

@@ -55,6 +55,7 @@ enum zk_error {
 	ZK_INVALID_ACL = -114,
 	ZK_AUTH_FAILED = -115,
 	ZK_NO_WATCHER = -121,
+	ZK_QUOTA_EXCEEDED = -125,
 };
 
 #define ZK_EVENT_XID (-1)

@@ -127,6 +127,8 @@ static enum zk_error error_of(enum error refusal)
 		return ZK_NODE_EXISTS;
 	case ERROR_NOT_EMPTY:
 		return ZK_NOT_EMPTY;
+	case ERROR_STORAGE_FULL:
+		return ZK_QUOTA_EXCEEDED;
 	default:
 		return ZK_BAD_ARGUMENTS;
 	}

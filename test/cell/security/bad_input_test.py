@@ -115,6 +115,9 @@ GOOD = {
     "CheckAccess": lambda u: admin_pb.CheckAccessRequest(cell="local", path="/ls/local"),
     "History": lambda u: admin_pb.HistoryRequest(cell="local", path="/ls/local"),
     "SetHistoryLimits": lambda u: admin_pb.SetHistoryLimitsRequest(cell="local", holds=1000),
+    "Usage": lambda u: admin_pb.UsageRequest(cell="local", path="/ls/local", children=True),
+    "SetCapacity": lambda u: admin_pb.SetCapacityRequest(cell="local"),
+    "SetQuota": lambda u: admin_pb.SetQuotaRequest(cell="local", path="/ls/local/none"),
     "Backup": lambda u: admin_pb.BackupRequest(cell="local"),
     # Of these even the good ones must name another cell: they would move what the test rests on.
     "TransferMaster": lambda u: admin_pb.TransferMasterRequest(cell="other"),

@@ -238,6 +238,17 @@ static void fill_session_entry(struct run *r, struct entry *e)
 								   (int64_t)below(r, 100000),
 								   below(r, 1 << 20)};
 		break;
+	case ENTRY_CAPACITY:
+		e->capacity.bytes = below(r, 5) * CELL_CAPACITY_MIN_BYTES / 2;
+		e->capacity.is_override = sometimes(r, 50);
+		break;
+	case ENTRY_QUOTA:
+		e->quota.path = bytes_of_text(paths[below(r, PATHS)]);
+		e->quota.has_bytes = sometimes(r, 80);
+		e->quota.has_nodes = sometimes(r, 80);
+		if (sometimes(r, 50))
+			e->quota.limit = (struct space_use){below(r, 4000), below(r, 4)};
+		break;
 	case ENTRY_DIGEST:
 		e->digest.revision = cell_meta(r->cells[0])->revision;
 		e->digest.digest = cell_digest(r->cells[0]);
@@ -353,6 +364,8 @@ static const uint32_t weights[ENTRY_KIND_END] = {
 	[ENTRY_CONTINUE] = 2,
 	[ENTRY_SESSION_CACHE_END] = 1,
 	[ENTRY_VISIT] = 2,
+	[ENTRY_CAPACITY] = 2,
+	[ENTRY_QUOTA] = 2,
 	[ENTRY_CHANGE] = 25,
 };
 
@@ -591,27 +604,17 @@ static void random_entries_keep_two_cells_alike(void **state)
 				 (unsigned long long)counts[i]);
 	assert_true(znode_tokens >= 20);
 	static const enum error wanted[] = {
-		ERROR_NOT_FOUND,
-		ERROR_EXISTS,
-		ERROR_NOT_EMPTY,
-		ERROR_NOT_DIRECTORY,
-		ERROR_IS_DIRECTORY,
-		ERROR_GENERATION_MISMATCH,
-		ERROR_HANDLE_STALE,
-		ERROR_LOCK_HELD,
-		ERROR_BUSY,
-		ERROR_ALREADY_HELD,
-		ERROR_NOT_HELD,
-		ERROR_SESSION_EXPIRED,
-		ERROR_EPOCH_CHANGED,
-		ERROR_MALFORMED,
-		ERROR_GUARD_FAILED,
-		ERROR_REQUEST_OUT_OF_WINDOW,
-		ERROR_WRONG_KIND,
-		ERROR_DEADLOCK,
-		ERROR_OUTCOME_UNKNOWN,
-		ERROR_UNAVAILABLE,
-		ERROR_PERMISSION_DENIED,
+		ERROR_NOT_FOUND,     ERROR_EXISTS,
+		ERROR_NOT_EMPTY,     ERROR_NOT_DIRECTORY,
+		ERROR_IS_DIRECTORY,  ERROR_GENERATION_MISMATCH,
+		ERROR_HANDLE_STALE,  ERROR_LOCK_HELD,
+		ERROR_BUSY,          ERROR_ALREADY_HELD,
+		ERROR_NOT_HELD,      ERROR_SESSION_EXPIRED,
+		ERROR_EPOCH_CHANGED, ERROR_MALFORMED,
+		ERROR_GUARD_FAILED,  ERROR_REQUEST_OUT_OF_WINDOW,
+		ERROR_WRONG_KIND,    ERROR_DEADLOCK,
+		ERROR_STORAGE_FULL,  ERROR_OUTCOME_UNKNOWN,
+		ERROR_UNAVAILABLE,   ERROR_PERMISSION_DENIED,
 		ERROR_INVALID_PATH,
 	};
 	for (size_t i = 0; i < sizeof(wanted) / sizeof(wanted[0]); i++)

@@ -70,6 +70,8 @@ static const struct fields *inner(const struct fields *t, uint32_t number)
 	X(BODY_OF(lease_raise), LeaseRaiseBody)                                                    \
 	X(BODY_OF(digest), DigestBody)                                                             \
 	X(inner(BODY_OF(digest), chubby_internal_DigestBody_digest_tag), Digest)                   \
+	X(BODY_OF(capacity), CapacityBody)                                                         \
+	X(BODY_OF(quota), QuotaBody)                                                               \
 	X(BODY_OF(history_limits), HistoryLimitsBody)                                              \
 	X(BODY_OF(visit), VisitBody)                                                               \
 	X(BODY_OF(change), ChangeBody)                                                             \

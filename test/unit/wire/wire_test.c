@@ -80,6 +80,12 @@ static void assert_same(const struct fields *t, const void *a, const void *b)
 	X(wire_requests[MESSAGE_CHECK_ACCESS], CheckAccessRequest)                                 \
 	X(wire_requests[MESSAGE_HISTORY], HistoryRequest)                                          \
 	X(wire_requests[MESSAGE_SET_HISTORY_LIMITS], SetHistoryLimitsRequest)                      \
+	X(wire_requests[MESSAGE_USAGE], UsageRequest)                                              \
+	X(wire_replies[MESSAGE_USAGE], UsageReply)                                                 \
+	X(wire_requests[MESSAGE_SET_CAPACITY], SetCapacityRequest)                                 \
+	X(wire_replies[MESSAGE_SET_CAPACITY], SetCapacityReply)                                    \
+	X(wire_requests[MESSAGE_SET_QUOTA], SetQuotaRequest)                                       \
+	X(wire_replies[MESSAGE_SET_QUOTA], SetQuotaReply)                                          \
 	X(wire_requests[MESSAGE_INIT_CELL], InitCellRequest)                                       \
 	X(wire_replies[MESSAGE_INIT_CELL], InitCellReply)                                          \
 	X(wire_plan, CellPlan)                                                                     \
