@@ -42,3 +42,13 @@ func TestStorageFullIsFinal(t *testing.T) {
 		})
 	}
 }
+
+func TestDirectoryQuota(t *testing.T) {
+	ctx, cell, a, _ := start(t)
+	must(a.Write(ctx, path, nil))
+	is(t, tool(cell, "quota", "--nodes", "1", "/ls/local/a/b").Run(), nil)
+	is(t, failure(a.Write(ctx, path+"2", nil)), chubby.ErrStorageFull)
+	is(t, must(a.Lock(ctx, path, ephemeral)).Unlock(ctx), nil)
+	is(t, a.Delete(ctx, path), nil)
+	must(a.Write(ctx, path+"2", nil))
+}
