@@ -181,6 +181,8 @@ void net_health_set(struct net *n, bool takes_part, bool is_master);
 void net_busy_set(struct net *n, bool busy);
 /* Returns since when some have always waited there; 0: there are none. */
 int64_t net_clients_wait_since(const struct net *n);
+/* Sets the replica's memory limit, a share of which may hold responses that are not read yet. */
+void net_memory_limit_set(struct net *n, uint64_t bytes);
 
 /* Makes net_next() return `item` as NET_POSTED, in order for each thread. Any thread. */
 void net_post(struct net *n, void *item);

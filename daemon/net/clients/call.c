@@ -66,7 +66,7 @@ static void unary_free(struct unary *u)
 static void unary_recycle(struct net *n, struct unary *u)
 {
 	unary_free(u);
-	client_usage_read(u->usage, u->unread);
+	client_usage_read(n, u->usage, u->unread);
 	client_usage_end(n, u->usage);
 	client_identity_unref(u->client);
 	if (n->unary->pooled == NET_POOL_MAX) {
@@ -128,10 +128,10 @@ static void unary_closed(struct net *n, struct op *op, bool ok)
 
 /* Counts an answer. A client that asks on and on, and reads no answer, is cut off: it would fill
  * the memory. */
-static void unary_is_sent(struct unary *u, size_t size)
+static void unary_is_sent(struct net *n, struct unary *u, size_t size)
 {
 	u->unread = size + CALL_BYTES;
-	if (!client_usage_send(u->usage, u->unread))
+	if (!client_usage_send(n, u->usage, u->unread, 0))
 		(void)grpc_call_cancel_with_status(u->call, GRPC_STATUS_RESOURCE_EXHAUSTED,
 						   "the client does not read", NULL);
 }
@@ -155,7 +155,7 @@ static void unary_answer(struct net *n, struct unary *u, const struct reply *r)
 	if (r->error == ERROR_OK) {
 		grpc_slice slice = net_scratch_slice(n);
 
-		unary_is_sent(u, GRPC_SLICE_LENGTH(slice));
+		unary_is_sent(n, u, GRPC_SLICE_LENGTH(slice));
 		message = grpc_raw_byte_buffer_create(&slice, 1);
 		grpc_slice_unref(slice);
 		ops[count].op = GRPC_OP_SEND_MESSAGE;

@@ -9,6 +9,9 @@
 
 /* Longest part of a log line that is compared with earlier ones. */
 #define REFUSAL_LINE_BYTES 512
+/* Sizes of the unread responses of one stream or call: see backlog_fits(). */
+#define BACKLOG_SHORT_BYTES ((size_t)32 << 10)
+#define BACKLOG_LONG_BYTES ((size_t)1 << 20)
 
 struct client_identity *client_of_call(struct net *n, grpc_call *call)
 {
@@ -84,15 +87,33 @@ void client_usage_close_stream(struct client_usage *u)
 		u->streams--;
 }
 
-bool client_usage_send(struct client_usage *u, size_t bytes)
+void net_memory_limit_set(struct net *n, uint64_t bytes)
 {
-	if (u != NULL)
-		u->unread_bytes += (int64_t)bytes;
-	return u == NULL || u->unread_bytes <= client_limits[LIMIT_UNREAD_BYTES];
+	n->memory_limit_bytes = bytes;
 }
 
-void client_usage_read(struct client_usage *u, size_t bytes)
+/* As unread responses fill the memory, the longest backlogs are cut off first. Short ones never
+ * are, so that KeepAlives and locks continue to work. */
+static bool backlog_fits(const struct net *n, size_t backlog_bytes)
 {
+	if (n->memory_limit_bytes == 0 || backlog_bytes <= BACKLOG_SHORT_BYTES)
+		return true;
+	return n->unread_bytes <=
+	       n->memory_limit_bytes / (backlog_bytes > BACKLOG_LONG_BYTES ? 8 : 4);
+}
+
+bool client_usage_send(struct net *n, struct client_usage *u, size_t bytes, size_t earlier_bytes)
+{
+	n->unread_bytes += bytes;
+	if (u != NULL)
+		u->unread_bytes += (int64_t)bytes;
+	return backlog_fits(n, earlier_bytes + bytes) &&
+	       (u == NULL || u->unread_bytes <= client_limits[LIMIT_UNREAD_BYTES]);
+}
+
+void client_usage_read(struct net *n, struct client_usage *u, size_t bytes)
+{
+	n->unread_bytes -= bytes;
 	if (u != NULL)
 		u->unread_bytes -= (int64_t)bytes;
 }

@@ -65,9 +65,10 @@ void client_usage_end(struct net *n, struct client_usage *u);
 /* Counts a stream, or a lane in one; false: the client has too many. */
 bool client_usage_open_stream(struct client_usage *u);
 void client_usage_close_stream(struct client_usage *u);
-/* Counts an answer, until the client has read it; false: the client does not read. */
-bool client_usage_send(struct client_usage *u, size_t bytes);
-void client_usage_read(struct client_usage *u, size_t bytes);
+/* Counts an answer, until the client has read it; false: the client does not read.
+ * `earlier_bytes` are still unread on the same stream. */
+bool client_usage_send(struct net *n, struct client_usage *u, size_t bytes, size_t earlier_bytes);
+void client_usage_read(struct net *n, struct client_usage *u, size_t bytes);
 
 /* The call of an id: the head of a struct unary (call.c) or a struct envelope (lane.c). */
 struct call {

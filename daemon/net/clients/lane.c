@@ -146,7 +146,7 @@ void lanes_gathered(struct net *n, struct stream *s)
 {
 	if (s->gather.size == 0)
 		return;
-	stream_queue(s, net_slice_take(&s->gather));
+	stream_queue(n, s, net_slice_take(&s->gather));
 	if (s->gather.capacity > NET_GATHER_KEPT_BYTES)
 		buffer_release(&s->gather);
 }
@@ -189,7 +189,7 @@ static void single_send(struct net *n, struct stream *s, uint64_t client_call_id
 		CHECK(wire_encode_server_envelope(client_call_id, &too_large, &n->scratch) ==
 		      ERROR_OK);
 	}
-	stream_queue(s, net_scratch_slice(n));
+	stream_queue(n, s, net_scratch_slice(n));
 	stream_advance(n, s);
 }
 

@@ -66,27 +66,28 @@ bool streams_need_turn(const struct net *n)
 /* The most that gRPC still has for the client when it says that all is sent. */
 #define BUFFERED_MAX_BYTES ((size_t)64 << 10)
 
-static void stream_drop_queue(struct stream *s)
+static void stream_drop_queue(struct net *n, struct stream *s)
 {
-	client_usage_read(s->usage, s->queue.bytes);
+	client_usage_read(n, s->usage, s->queue.bytes);
 	slice_queue_release(&s->queue);
 }
 
-static void stream_cut_off(struct stream *s, const char *why)
+static void stream_cut_off(struct net *n, struct stream *s, const char *why)
 {
 	s->state = STREAM_ENDED;
-	stream_drop_queue(s);
+	stream_drop_queue(n, s);
 	(void)grpc_call_cancel_with_status(s->call, GRPC_STATUS_RESOURCE_EXHAUSTED, why, NULL);
 }
 
-void stream_queue(struct stream *s, grpc_slice slice)
+void stream_queue(struct net *n, struct stream *s, grpc_slice slice)
 {
 	size_t most = s->shared ? NET_LANES_QUEUE_MAX_BYTES : NET_STREAM_QUEUE_MAX_BYTES;
-	bool reads = client_usage_send(s->usage, GRPC_SLICE_LENGTH(slice));
+	bool reads = client_usage_send(n, s->usage, GRPC_SLICE_LENGTH(slice),
+				       s->queue.bytes + s->unread);
 
 	slice_queue_push(&s->queue, slice);
 	if (!reads || s->queue.bytes > most)
-		stream_cut_off(s, "the client does not read");
+		stream_cut_off(n, s, "the client does not read");
 }
 
 static void stream_send_next(struct net *n, struct stream *s)
@@ -214,7 +215,7 @@ static void stream_silent_begin(struct net *n, struct stream *s)
 
 	if (n->streams->silent_count == SILENT_MAX) {
 		stream_silent_end(n, oldest);
-		stream_cut_off(oldest, "the stream carried no message for too long");
+		stream_cut_off(n, oldest, "the stream carried no message for too long");
 	}
 	s->silent = true;
 	n->streams->silent_count++;
@@ -265,11 +266,11 @@ void stream_turn(struct net *n)
 }
 
 /* Counts all that was sent as read, but for the last `left` bytes. */
-static void stream_taken(struct stream *s, size_t left)
+static void stream_taken(struct net *n, struct stream *s, size_t left)
 {
 	if (s->unread <= left)
 		return;
-	client_usage_read(s->usage, s->unread - left);
+	client_usage_read(n, s->usage, s->unread - left);
 	s->unread = left;
 }
 
@@ -278,7 +279,7 @@ static void stream_settle(struct net *n, struct stream *s)
 {
 	if (s->state != STREAM_GONE || s->batches > 0)
 		return;
-	stream_taken(s, 0);
+	stream_taken(n, s, 0);
 	n->streams->live--;
 	stream_recycle(n, s);
 }
@@ -313,7 +314,7 @@ static void stream_sent(struct net *n, struct op *op, bool ok)
 
 	s->batches--;
 	s->sending = false;
-	stream_taken(s, s->buffered ? BUFFERED_MAX_BYTES : 0);
+	stream_taken(n, s, s->buffered ? BUFFERED_MAX_BYTES : 0);
 	stream_advance(n, s);
 	stream_settle(n, s);
 }
@@ -327,7 +328,7 @@ static void stream_closed(struct net *n, struct op *op, bool ok)
 	stream_lanes_forget(n, s);
 	stream_forget_read(n, s);
 	stream_silent_end(n, s);
-	stream_drop_queue(s);
+	stream_drop_queue(n, s);
 	if (s->counted)
 		client_usage_close_stream(s->usage);
 	if (s->has_refusal)

@@ -111,7 +111,7 @@ void stream_advance(struct net *n, struct stream *s);
 void stream_refuse(struct net *n, struct stream *s, const struct reply *r);
 /* Queues a message behind the others. A client that does not read is cut off: the close that
  * follows makes the stream gone. */
-void stream_queue(struct stream *s, grpc_slice slice);
+void stream_queue(struct net *n, struct stream *s, grpc_slice slice);
 void stream_read_again(struct net *n, struct stream *s);
 
 /* Whether its client is served, still; else the stream is refused with the reason. */

@@ -58,6 +58,8 @@ struct net {
 	struct id_table calls; /* struct call */
 	struct net_counters counters;
 	struct log_limit refusals;
+	uint64_t unread_bytes;       /* responses that clients have not read */
+	uint64_t memory_limit_bytes; /* net_memory_limit_set(); 0: none */
 
 	/* Each of these belongs to one file, or to those of one header. */
 	struct posts *posts;
