@@ -43,6 +43,11 @@ half_closed_lib = static_library('half_closed', files('replica/half_closed.c'),
 half_closed_dep = declare_dependency(link_with: half_closed_lib,
   include_directories: [lib_inc, daemon_inc], dependencies: [base_dep])
 
+memory_limit_lib = static_library('memory_limit', files('replica/resources/memory_limit.c'),
+  include_directories: [lib_inc, daemon_inc])
+memory_limit_dep = declare_dependency(link_with: memory_limit_lib,
+  include_directories: [lib_inc, daemon_inc], dependencies: [base_dep, threads_dep])
+
 chubbyd_exe = executable('chubbyd',
   files('main.c', 'replica/address_check.c', 'commands/dev.c', 'commands/dev_cell.c', 'commands/dev_ports.c', 'commands/dev_tls.c', 'commands/rejoin.c', 'commands/init.c',
         'commands/join.c', 'commands/access_timeout.c', 'commands/reload.c', 'commands/rescue.c',
@@ -50,7 +55,7 @@ chubbyd_exe = executable('chubbyd',
         'commands/sandbox.c', 'commands/service_user.c', 'commands/verify.c'),
   blank_host_sources,
   gateway_sources, files('commands/gateway.c', 'commands/process.c'),
-  files('replica/common/state.c', 'replica/common/threads.c'),
+  files('replica/common/state.c', 'replica/common/threads.c', 'replica/resources/resources.c'),
   files('replica/admission.c', 'replica/report/meters.c', 'replica/backup/backup_copy.c', 'replica/backup/backup_directory.c', 'replica/backup/backup_thread.c',
         'replica/backup/backups.c', 'replica/engine_output.c', 'replica/disk.c', 'replica/disk_wait.c', 'replica/posted_events.c',
         'replica/report/disk_watch.c', 'replica/report/health_log.c',
@@ -59,6 +64,6 @@ chubbyd_exe = executable('chubbyd',
   include_directories: [lib_inc, daemon_inc],
   link_with: commit_lib,
   dependencies: [audit_dep, blank_dep, board_dep, clock_watch_dep, half_closed_dep, import_dep, volume_dep, paxos_dep, cell_dep, engine_dep, store_dep, net_dep, web_dep, wire_dep,
-                 threads_dep, cell_link_dep, zookeeper_dep, chubby_admin_dep, pki_dep],
+                 threads_dep, cell_link_dep, zookeeper_dep, chubby_admin_dep, pki_dep, memory_limit_dep],
   install: true)
 install_man('chubbyd.8', 'chubbyd-gateway.8', 'chubbyd-import-zookeeper.8')

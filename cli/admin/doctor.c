@@ -13,6 +13,7 @@
 #include "base/version.h"
 #include "doctor.h"
 #include "admin.h"
+#include "status_capacity.h"
 
 #define SERVER_TIMEOUT_MS 1500
 #define LOOKUP_PATIENCE_S 2
@@ -538,6 +539,57 @@ static void look_at_version(const struct diagnosis *p, const struct asked *a, st
 		     (int)s->version.size, (const char *)s->version.data, PROJECT_VERSION);
 }
 
+/* ---- capacity ------------------------------------------------------------------------------- */
+
+static void look_at_usage(const struct diagnosis *p, struct findings *f)
+{
+	const struct reply *r = &p->known->reply;
+	const char *origin = r->status.capacity_overridden ? "; an operator set the capacity" : "";
+	const char *advice =
+		"find what uses the space with `chubby du` and delete it, or raise the capacity: see ChubbyCellNearlyFull in docs/alerts.md";
+	char *usage;
+
+	/* Older replicas do not report their usage. */
+	if (!status_leads(p->known) || r->status.usage_bytes == 0)
+		return;
+	usage = status_usage_text(r);
+	if (r->status.capacity_bytes == 0)
+		find(f, VERDICT_NOTE, "capacity",
+		     "after an upgrade of all replicas: chubby upgrade finish",
+		     "%s, and no capacity limits the cell's growth yet", usage);
+	else if (status_fullness(r) == FULLNESS_FULL)
+		find(f, VERDICT_WRONG, "capacity", advice,
+		     "the cell is full and refuses growth: %s%s", usage, origin);
+	else if (status_fullness(r) == FULLNESS_HIGH)
+		find(f, VERDICT_NOTE, "capacity", advice, "the cell is nearly full: %s%s", usage,
+		     origin);
+	else
+		find(f, VERDICT_OK, "capacity", NULL, "%s%s", usage, origin);
+	free(usage);
+	end_part(f, "capacity", NULL);
+}
+
+/* Reports a replica that the capacity does not protect. The margins of its own estimate cover a
+ * shortfall of up to a fifth. */
+static void look_at_resources(const struct diagnosis *p, const struct asked *a, struct findings *f)
+{
+	const struct wire_replica_status *s = status_own_word(a);
+	const uint64_t own_bytes = s != NULL ? wire_resources_capacity(&s->resources) : 0;
+	const uint64_t cell_bytes = p->known->reply.status.capacity_bytes;
+	const bool is_exceeded = p->known->reply.status.usage_bytes > own_bytes;
+	char *resources;
+
+	if (own_bytes == 0 ||
+	    (cell_bytes != 0 ? own_bytes >= cell_bytes - cell_bytes / 5 : !is_exceeded))
+		return;
+	resources = status_resources_text(&s->resources);
+	find(f, is_exceeded ? VERDICT_WRONG : VERDICT_NOTE, "capacity",
+	     "give it more, or lower the cell's capacity: see docs/sizing.md",
+	     "replica %" PRIu32 " has only %s; %s", s->id.n, resources,
+	     is_exceeded ? "the cell already holds more" : "it may fail before the cell is full");
+	free(resources);
+}
+
 /* ---- gateways ------------------------------------------------------------------------------- */
 
 /* Only a master knows the gateways. A cell without znodes has no use for them. */
@@ -605,6 +657,7 @@ static void look_at_each(const struct diagnosis *p, struct findings *f)
 		void (*look)(const struct diagnosis *p, const struct asked *a, struct findings *f);
 		const char *what, *well;
 	} parts[] = {
+		{look_at_resources, "capacity", NULL},
 		{look_at_trouble, "trouble", "no replica complains"},
 		{look_at_links, "network", "the replicas reach each other"},
 		{look_at_replication, "replication", NULL},
@@ -707,6 +760,7 @@ static void examine(struct diagnosis *p, struct findings *f)
 		look_at_removed(p, f);
 		look_at_moves(p, f);
 		look_at_distance(p, f);
+		look_at_usage(p, f);
 		look_at_each(p, f);
 		look_at_tokens(p, f);
 		look_at_gateways(p, f);
@@ -750,7 +804,7 @@ const struct command command_doctor = {
 	.group = "Cell",
 	.synopsis = "",
 	.summary = "diagnose problems and suggest fixes",
-	.details = "Checks redundancy, versions, clocks, disks, open-file limits,\n"
+	.details = "Checks redundancy, capacity, versions, clocks, disks, open-file limits,\n"
 		   "certificates, web ports, name resolution and file corruption on all\n"
 		   "replicas. Also checks the gateways and this machine's clock. If the cell\n"
 		   "is not committing writes, reports the likely replica and cause.\n"

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "status_capacity.h"
 
 /* Timeout of a server, well below the two seconds in which a person wants to know. */
 #define SERVER_TIMEOUT_MS 1500
@@ -300,6 +301,7 @@ static json_t *json_of_row(const struct row *row)
 		json_object_set_new(j, "behind_ms", json_integer(s->behind_ns / NS_PER_MS));
 	if (status_is_partitioned(s))
 		json_object_set_new(j, "partitioned", json_true());
+	status_resources_json(j, &s->resources);
 	return j;
 }
 
@@ -369,6 +371,7 @@ static int show_json(const struct cli *c, const struct view *v)
 	json_object_set_new(j, "gateways", json_integer(r != NULL ? r->status.gateway_count : 0));
 	json_object_set_new(j, "committing", json_boolean(r != NULL && v->stall == NULL));
 	json_object_set_new(j, "stall", json_of_stall(v->stall));
+	status_usage_json(j, r);
 	hex_format(cell_id(v), id, sizeof(id));
 	if (id[0] != '\0')
 		json_object_set_new(j, "cell_id", json_string(id));
@@ -440,8 +443,15 @@ static void print_stall(const struct wire_stall *s)
 
 static void print_warnings(const struct view *v)
 {
+	const enum fullness fullness = v->master != NULL ? status_fullness(&v->master->reply)
+							 : FULLNESS_LOW;
 	uint32_t count = 0;
 
+	if (fullness != FULLNESS_LOW) {
+		printf("; warning: the cell is %s",
+		       fullness == FULLNESS_FULL ? "full" : "nearly full");
+		count++;
+	}
 	for (uint32_t i = 0; i < v->row_count; i++) {
 		const struct wire_replica_status *s = v->rows[i].status;
 
@@ -467,6 +477,12 @@ static void print_counts(const struct reply *r)
 	if (r->status.znode_count > 0)
 		printf(", of which %" PRIu64 " znodes and %" PRIu64 " guests",
 		       r->status.znode_count, r->status.guest_count);
+	if (r->status.usage_bytes > 0) {
+		char *usage = status_usage_text(r);
+
+		printf("; %s", usage);
+		free(usage);
+	}
 }
 
 static void show_text(const struct cli *c, const struct view *v)

@@ -22,6 +22,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/os/complain.h"
+#include "config/config.h"
 #include "support/log.h"
 #include "base/time.h"
 #include "commands/commands.h"
@@ -438,6 +439,15 @@ static void child_add(struct dev *d, uint32_t id)
 		(void)mkdir(c->directory, 0700); /* its start fails without it, and says so */
 }
 
+/* Tells the replicas that each may count on only its share of the machine. */
+static void share_machine(uint32_t count)
+{
+	char *text = mem_format("%u", count);
+
+	setenv(CONFIG_SHARED_BY_VARIABLE, text, 0);
+	free(text);
+}
+
 int command_dev(int argc, char **argv)
 {
 	struct dev d = {.data = NULL};
@@ -459,6 +469,7 @@ int command_dev(int argc, char **argv)
 		pid = mem_format("%d\n", (int)getpid());
 		dev_write_file(d.data, "dev.pid", pid);
 		free(pid);
+		share_machine(d.count);
 		status = supervise(&d);
 		dev_cell_gone(&d);
 	}

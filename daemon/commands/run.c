@@ -20,6 +20,7 @@
 #include "config/run_settings.h"
 #include "commands/sandbox.h"
 #include "replica/replica.h"
+#include "replica/resources/memory_limit.h"
 #include "support/service.h"
 
 static const char run_text[] =
@@ -180,6 +181,7 @@ int command_run(int argc, char **argv)
 		config_release(&config);
 		return code;
 	}
+	memory_limit_prepare();
 	config_apply_log(&config);
 	config.stand_back = getenv(CONFIG_STAND_BACK_VARIABLE) != NULL;
 	unsetenv(CONFIG_STAND_BACK_VARIABLE);

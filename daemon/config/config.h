@@ -33,6 +33,9 @@
  * the time on the host's clock, in nanoseconds. */
 #define CONFIG_STATE_ANEW_VARIABLE "CHUBBYD_STATE_ANEW"
 
+/* Variable that says how many replicas share this machine's memory and disk. */
+#define CONFIG_SHARED_BY_VARIABLE "CHUBBYD_SHARED_BY"
+
 /* AUTO: as the journal wants it if standard error leads there, otherwise text. */
 enum config_log_format { CONFIG_LOG_AUTO, CONFIG_LOG_TEXT, CONFIG_LOG_JSON };
 

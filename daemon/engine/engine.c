@@ -409,6 +409,7 @@ void engine_tick(struct engine *e, struct engine_time at)
 		notice_update(e, at.now_ns);
 		placement_check(e, at);
 		health_update(e, at.now_ns);
+		capacity_update(e, at.now_ns);
 		engine_gossip(e, at);
 		consistency_check(e, at.now_ns);
 		e->status_changed = true;

@@ -1,5 +1,5 @@
 engine_lib = static_library('engine',
-  files('clock_trust.c', 'diagnosis.c', 'health.c',
+  files('capacity.c', 'clock_trust.c', 'diagnosis.c', 'health.c',
     'consistency.c', 'distance.c', 'engine.c', 'epoch_clock.c', 'lineage.c',
     'member_change.c', 'member_list.c', 'members.c', 'notice.c', 'output.c', 'peers.c', 'placement.c', 'save_schedule.c', 'snapshot.c',
     'status.c', 'transfer.c', 'turn.c', 'wall_clock.c'),

@@ -236,6 +236,7 @@ static void gossip_heard(struct engine *e, struct engine_time at, struct engine_
 	wall_clock_heard(e, at.now_ns, p);
 	epoch_clock_heard(e, at, p);
 	health_heard(p);
+	capacity_update(e, at.now_ns);
 	consistency_heard(p, g);
 	consistency_check(e, at.now_ns);
 	p->gossip.trouble = p->gossip.version = p->gossip.address = BYTES_NONE;
@@ -333,6 +334,7 @@ void engine_gossip(struct engine *e, struct engine_time at)
 		.write_ns = paxos_write_ns(e->paxos, at.now_ns),
 		.quorum_round_trip_ns = e->quorum_round_trip_ns,
 		.health = health_own(e, at.now_ns),
+		.resources = e->resources,
 		.wall_unix_ms = at.wall_unix_ms,
 	};
 

@@ -57,6 +57,7 @@ static void own_status(const struct engine *e, int64_t now_ns, struct wire_repli
 	s->disk_write_ns = health.disk_ns;
 	s->disk_hung = health.disk_hung;
 	s->behind_ns = health.behind_ns;
+	s->resources = e->resources;
 	s->partitioned = e->health.partitioned && !health.hears_master;
 	if (notice.text != NULL) {
 		s->trouble = bytes_of_text(notice.text);
@@ -78,6 +79,7 @@ static void peer_status(const struct engine_peer *p, int64_t now_ns, struct wire
 	s->disk_write_ns = p->gossip.health.disk_ns;
 	s->disk_hung = p->gossip.health.disk_hung;
 	s->behind_ns = p->gossip.health.behind_ns;
+	s->resources = p->gossip.resources;
 	s->round_trip_us = (uint64_t)(distance_round_trip_ns(&p->distance) + NS_PER_US - 1) /
 			   NS_PER_US;
 }
@@ -135,6 +137,7 @@ void engine_status(const struct engine *e, struct engine_time at, const struct r
 	struct replica_id leader = paxos_leader(e->paxos, at.now_ns);
 	struct reply *out = &ret_status->reply;
 	struct diagnosis *d = &ret_status->diagnosis;
+	const struct cell_space space = cell_space(e->cell);
 
 	*out = (struct reply){.kind = MESSAGE_STATUS, .epoch = cell_meta(e->cell)->epoch};
 	if (r->cell.size > 0 && !bytes_equal(r->cell, e->config.cell.name)) {
@@ -159,6 +162,9 @@ void engine_status(const struct engine *e, struct engine_time at, const struct r
 	out->status.session_count = cell_session_count(e->cell);
 	out->status.znode_count = cell_znode_count(e->cell);
 	out->status.guest_count = cell_guest_count(e->cell);
+	out->status.usage_bytes = space.usage_bytes;
+	out->status.capacity_bytes = space.capacity_bytes;
+	out->status.capacity_overridden = space.is_overridden;
 	if (e->master != NULL)
 		out->status.gateway_count = master_gateway_count(e->master);
 	if (engine_notice(e) == e->too_far)

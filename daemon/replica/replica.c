@@ -212,6 +212,7 @@ static void release(struct replica *r)
 		worker_stop(&r->snapshots);
 	backups_stop(r->backups);
 	disk_watch_release(&r->slow.disk_watch);
+	resources_release(&r->resources);
 	audit_close(r->audit);
 	store_close(r->store);
 	/* Events that the store's threads posted last still own memory. */

@@ -33,6 +33,7 @@
 #include "replica/replica.h"
 #include "replica/common/common.h"
 #include "replica/report/report.h"
+#include "replica/resources/resources.h"
 #include "store/store.h"
 #include "web/web.h"
 
@@ -120,6 +121,7 @@ struct replica {
 	struct master_changes master_changes;
 	struct log_limit notes;
 	struct slow slow;
+	struct resources resources;
 	bool storage_failed;
 	bool disk_full; /* the reason why it could not start */
 	bool stop_asked;

@@ -10,6 +10,8 @@
 
 /* Pause between two looks whether clients of a former cell have noticed its end. */
 #define FORMER_LOOK_NS (50 * NS_PER_MS)
+/* The master tracks one copy in a client's cache for each such part of its memory limit. */
+#define MEMORY_PER_COPY_BYTES 4096
 
 static void refuse(const char *what, char *trouble, enum error e)
 {
@@ -37,6 +39,7 @@ static struct engine *make_engine(const struct replica *r)
 	const struct store_identity *id = r->identity;
 	/* The address where it listens, whatever the members were told. */
 	const char *here = r->config->listen == NULL ? replica_own_member(r)->address : NULL;
+	const uint64_t copies = r->resources.latest.memory_limit_bytes / MEMORY_PER_COPY_BYTES;
 	struct engine_config c = {
 		.self = id->self,
 		.cell =
@@ -47,6 +50,8 @@ static struct engine *make_engine(const struct replica *r)
 			},
 		/* Without certificates no client can show who it is. */
 		.access = {.open = r->config->tls == NULL, .own_uid = getuid()},
+		.cache_limits.copies = copies < MASTER_COPIES_MAX ? (uint32_t)copies
+								  : MASTER_COPIES_MAX,
 		.audit = r->audit != NULL,
 		.version = PROJECT_VERSION,
 		.advertise = r->config->advertise != NULL ? r->config->advertise : here,
@@ -174,6 +179,7 @@ static bool start_engine(struct replica *r)
 		return false;
 	}
 	r->engine = make_engine(r);
+	engine_resources_set(r->engine, &r->resources.latest);
 	if (recovered.memory != PAXOS_MEMORY_LOST) {
 		if (trouble != NULL)
 			log_warning("%s", trouble);
@@ -414,6 +420,7 @@ bool replica_start(struct replica *r)
 	if (!await_former_clients(r))
 		return false;
 	clock_watch_init(&r->clock_watch);
+	resources_init(&r->resources, r->config);
 	start_audit(r);
 	if (!start_engine(r))
 		return false;

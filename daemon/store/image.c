@@ -12,6 +12,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "store/volume.h"
+
 #define CHECKSUM_BLOCK_BYTES 65536u
 
 struct store_image {
@@ -198,6 +200,7 @@ enum error store_image_make(struct store *s, struct store_image **ret_image, cha
 	if (e == ERROR_OK)
 		e = take_copy(s, image, ret_trouble);
 	store_unlink(s->directory, STORE_FILE_IMAGE);
+	store_volume_count_unnamed((int64_t)image->about.total_bytes);
 	if (e != ERROR_OK) {
 		store_image_free(image);
 		return e;
@@ -252,5 +255,6 @@ void store_image_free(struct store_image *image)
 	store_image_release_log(image);
 	if (image->fd >= 0)
 		close(image->fd);
+	store_volume_count_unnamed(-(int64_t)image->about.total_bytes);
 	free(image);
 }

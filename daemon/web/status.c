@@ -89,6 +89,8 @@ void page_status(const struct web_snapshot *s, struct bytes board, struct buffer
 			     s->nodes, s->sessions, s->locks_held, s->lock_waiters) &&
 		    json_add(b, "\"znodes\":%" PRIu64 ",\"guests\":%" PRIu64 ",", s->znodes,
 			     s->guests) &&
+		    json_add(b, "\"usage_bytes\":%" PRIu64 ",\"capacity_bytes\":%" PRIu64 ",",
+			     s->usage_bytes, s->capacity_bytes) &&
 		    add_stall(&s->stall, b) && add_members(s, b) && add_events(s, b) &&
 		    json_add(b, "\"board\":") &&
 		    buffer_append(b, board.size > 0 ? board : bytes_of_text("null")) &&

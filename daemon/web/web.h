@@ -83,6 +83,8 @@ struct web_snapshot {
 	uint64_t epoch, revision, chosen_slot, applied_slot, trimmed_slot;
 	uint64_t nodes, sessions, handles, pending_calls, held_calls;
 	uint64_t znodes, guests, gateways;
+	uint64_t usage_bytes, capacity_bytes; /* of the cell */
+	uint64_t memory_limit_bytes, disk_limit_bytes, replica_capacity_bytes;
 	uint64_t requests, replies, pushes, malformed, streams;
 	uint64_t log_commits, log_rows, log_bytes, promise_syncs;
 	uint64_t state_commits, state_rows, state_bytes;

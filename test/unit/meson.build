@@ -187,6 +187,7 @@ unit_tests = {
     'clock_trust': [engine_dep],
     'diagnosis': [engine_dep],
     'engine': [simulated_cell],
+    'engine_capacity': [engine_dep],
     'engine_damage': [simulated_cell],
     'engine_distance': [simulated_cell],
     'lineage': [engine_dep],
@@ -235,6 +236,7 @@ unit_tests = {
     'board': [board_dep, jansson_dep, fixtures['cell']],
     'clock_watch': [clock_watch_dep],
     'former_clients': [half_closed_dep],
+    'memory_limit': [memory_limit_dep],
     'repeats': [support_dep],
   },
   'commands': {

@@ -115,6 +115,29 @@ bool backup_directory_newest(const struct backup_directory *d, int64_t now_unix_
 	return true;
 }
 
+uint64_t backup_directory_bytes(const struct backup_directory *d)
+{
+	DIR *names = opendir(d->path);
+	uint64_t bytes = 0, count = 0;
+	const struct dirent *entry;
+	struct stat st;
+	char *before;
+
+	if (names == NULL)
+		return 0;
+	before = prefix(d);
+	while ((entry = readdir(names)) != NULL) {
+		if (strncmp(entry->d_name, before, strlen(before)) != 0 ||
+		    fstatat(dirfd(names), entry->d_name, &st, AT_SYMLINK_NOFOLLOW) != 0)
+			continue;
+		bytes += (uint64_t)st.st_blocks * 512;
+		count++;
+	}
+	free(before);
+	closedir(names);
+	return count > d->keep ? bytes / count * d->keep : bytes;
+}
+
 static void remove_oldest(const struct backup_directory *d, int64_t now_unix_ms)
 {
 	struct found f;

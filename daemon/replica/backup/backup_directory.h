@@ -21,5 +21,8 @@ MUST_USE enum error backup_directory_add(const struct backup_directory *director
  * False: there is none. */
 bool backup_directory_newest(const struct backup_directory *directory, int64_t now_unix_ms,
 			     int64_t *ret_unix_ms, uint64_t *ret_bytes);
+/* Returns the disk space that the backups take, including an unfinished one. If there are more than
+ * `keep`, it returns the share of that many. */
+uint64_t backup_directory_bytes(const struct backup_directory *directory);
 
 #endif

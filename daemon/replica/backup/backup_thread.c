@@ -32,6 +32,22 @@ static struct backup_made *free_entry(struct backups *b)
 	return found;
 }
 
+/* A backup that was read to its end is kept only in case its last piece is requested again, so it
+ * gives way when the disk is short of space. */
+static void copy_state(struct backups *b, struct posted_event *p, struct store_backup **ret_backup)
+{
+	p->error = store_backup_make(b->replica->store, clock_wall_unix_ms(), ret_backup, &p->text);
+	for (uint32_t i = 0; i < BACKUPS_MADE_MAX && p->error == ERROR_STORAGE_FULL; i++) {
+		if (!b->made[i].read)
+			continue;
+		drop(&b->made[i]);
+		free(p->text);
+		p->text = NULL;
+		p->error = store_backup_make(b->replica->store, clock_wall_unix_ms(), ret_backup,
+					     &p->text);
+	}
+}
+
 static struct backup_made *make(struct backups *b, struct posted_event *p)
 {
 	struct backup_made *m = free_entry(b);
@@ -43,7 +59,7 @@ static struct backup_made *make(struct backups *b, struct posted_event *p)
 		return NULL;
 	}
 	drop(m);
-	p->error = store_backup_make(b->replica->store, clock_wall_unix_ms(), &m->backup, &p->text);
+	copy_state(b, p, &m->backup);
 	if (p->error != ERROR_OK)
 		return NULL;
 	while (m->id == 0)
@@ -82,8 +98,7 @@ static void do_job(struct backups *b, const struct backup_job *job)
 
 	buffer_init(&p.data, WIRE_BACKUP_PIECE_BYTES);
 	if (job->call.n == 0)
-		p.error = store_backup_make(b->replica->store, clock_wall_unix_ms(),
-					    &p.piece.backup, &p.text);
+		copy_state(b, &p, &p.piece.backup);
 	else
 		serve(b, job, &p);
 	replica_post(b->replica, p);

@@ -122,6 +122,9 @@ void replica_damage_notice(struct replica *r, const char *notice)
 
 static void look_at_machine(struct replica *r)
 {
+	resources_turn(&r->resources, r->config, r->identity, clock_now_ns());
+	engine_resources_set(r->engine, &r->resources.latest);
+	net_memory_limit_set(r->net, r->resources.latest.memory_limit_bytes);
 	slow_disk_report(r);
 	replica_log_health(r);
 	free(r->machine_notice);
@@ -168,6 +171,18 @@ static void publish_health(const struct replica *r, const struct wire_stall *sta
 	s->stall.suspect = stall->suspect.n;
 	s->stall.lasted_ns = stall->lasted_ns;
 	text_keep(s->stall.message, sizeof(s->stall.message), stall->message);
+}
+
+static void publish_capacity(const struct replica *r, struct web_snapshot *s)
+{
+	const struct cell_space space = cell_space(engine_cell(r->engine));
+	const struct wire_resources *own = &r->resources.latest;
+
+	s->usage_bytes = space.usage_bytes;
+	s->capacity_bytes = space.capacity_bytes;
+	s->memory_limit_bytes = own->memory_limit_bytes;
+	s->disk_limit_bytes = own->disk_limit_bytes;
+	s->replica_capacity_bytes = wire_resources_capacity(own);
 }
 
 /* Shows the members as `chubby status` does. */
@@ -321,6 +336,7 @@ void replica_publish(struct replica *r)
 		s.backup_failures = backups.failures;
 	}
 	publish_certificates(r, &s);
+	publish_capacity(r, &s);
 	s.damage_set_aside = r->damage_set_aside;
 	s.log_damaged = r->log_damaged;
 	s.states_differ = engine_is_split(r->engine);

@@ -8,6 +8,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "store/volume.h"
+
 struct store_backup {
 	int fd; /* owned */
 	struct backup_about about;
@@ -98,6 +100,7 @@ enum error store_backup_make(struct store *s, int64_t taken_unix_ms,
 		e = take_copy(s, b, ret_trouble);
 	}
 	store_unlink(s->directory, STORE_FILE_BACKUP);
+	store_volume_count_unnamed((int64_t)b->about.state_bytes);
 	if (e != ERROR_OK) {
 		store_backup_free(b);
 		return e;
@@ -128,5 +131,6 @@ void store_backup_free(struct store_backup *b)
 		return;
 	if (b->fd >= 0)
 		close(b->fd);
+	store_volume_count_unnamed(-(int64_t)b->about.state_bytes);
 	free(b);
 }

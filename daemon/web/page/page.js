@@ -36,6 +36,11 @@ function show(id, data, build) {
 const number = (n) => Number(n).toLocaleString("en");
 const plural = (n, one, many) => `${number(n)} ${n === 1 ? one : many}`;
 
+function byteSize(bytes) {
+	const power = bytes >= 2 ** 30 ? 3 : bytes >= 2 ** 20 ? 2 : 1;
+	return `${(bytes / 1024 ** power).toFixed(1)} ${["KiB", "MiB", "GiB"][power - 1]}`;
+}
+
 function span(ms) {
 	const s = Math.max(0, Math.round(ms / 1000));
 	if (s < 120)
@@ -100,6 +105,11 @@ function verdict(s) {
 		return ["bad", `This replica takes no part. Replica ${s.master} is master.`];
 	if (s.tolerates === 0 && voters.length > 2)
 		return ["bad", `The cell works, but if one more replica fails it stops.${missing}`];
+	const percent = s.capacity_bytes > 0 ? 100 * s.usage_bytes / s.capacity_bytes : 0;
+	if (percent >= 99)
+		return ["bad", `The cell is full: locks work, but new data is refused.${missing}`];
+	if (percent >= 80)
+		return ["warn", `The cell works, but ${Math.round(percent)}% of its capacity is used.${missing}`];
 	const disks = s.replicas.filter((r) => r.disk !== "ok").map((r) => `a ${r.disk} disk at replica ${r.id}`);
 	if (disks.length > 0)
 		return ["warn", `The cell works, but has ${disks.join(", ")}.${missing}`];
@@ -113,6 +123,7 @@ function figures(s) {
 	return [["Master", s.master === 0 ? "none" : `replica ${s.master}`], ["May still fail", s.tolerates],
 		["Locks held", number(s.locks_held)], ["Waiting", number(s.lock_waiters)],
 		["Sessions", number(s.session_count)], ["Files", number(s.nodes - s.znodes)],
+		["Space used", byteSize(s.usage_bytes)], ["Capacity", s.capacity_bytes > 0 ? byteSize(s.capacity_bytes) : "no limit"],
 		...(s.znodes > 0 ? [["Znodes", number(s.znodes)], ["ZooKeeper clients", number(s.guests)]] : [])];
 }
 
