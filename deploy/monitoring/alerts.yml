@@ -120,6 +120,15 @@ groups:
           action: "Free some room on the file system of its data directory, but delete nothing in that directory."
           runbook: docs/alerts.md#chubbydiskfull
 
+      - alert: ChubbyCellNearlyFull
+        expr: max by (cell) (chubby_usage_bytes / (chubby_capacity_bytes > 0) and chubby_is_master == 1) >= 0.8
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "Cell {{ $labels.cell }} uses {{ $value | humanizePercentage }} of its capacity."
+          action: "Find what uses the space with `chubby du` and delete it, or give the replicas more memory or disk space."
+          runbook: docs/alerts.md#chubbycellnearlyfull
+
       - alert: ChubbyDamagedFiles
         expr: chubby_damage_set_aside > 0 or chubby_log_damaged > 0
         labels: {severity: ticket}

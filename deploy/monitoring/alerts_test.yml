@@ -217,6 +217,22 @@ tests:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 30m
         exp_samples: [{labels: '{alertname="ChubbyDiskFull"}', value: 1}]
+  - name: one cell is at 80% of its capacity, one is below, and one has no capacity
+    interval: 30s
+    input_series:
+      - {series: 'chubby_usage_bytes{job="chubby",cell="c",instance="1"}', values: '80x200'}
+      - {series: 'chubby_capacity_bytes{job="chubby",cell="c",instance="1"}', values: '100x200'}
+      - {series: 'chubby_is_master{job="chubby",cell="c",instance="1"}', values: '1x200'}
+      - {series: 'chubby_usage_bytes{job="chubby",cell="d",instance="1"}', values: '79x200'}
+      - {series: 'chubby_capacity_bytes{job="chubby",cell="d",instance="1"}', values: '100x200'}
+      - {series: 'chubby_is_master{job="chubby",cell="d",instance="1"}', values: '1x200'}
+      - {series: 'chubby_usage_bytes{job="chubby",cell="e",instance="1"}', values: '80x200'}
+      - {series: 'chubby_capacity_bytes{job="chubby",cell="e",instance="1"}', values: '0x200'}
+      - {series: 'chubby_is_master{job="chubby",cell="e",instance="1"}', values: '1x200'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="ChubbyCellNearlyFull"}', value: 1}]
   - name: files were damaged
     interval: 30s
     input_series:
