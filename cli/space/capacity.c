@@ -31,8 +31,8 @@ static int capacity_show(const struct cli *c, const struct reply *r)
 	char percent[32] = "";
 
 	if (derived != 0 && capacity > derived)
-		say("warning: the override exceeds the derived capacity, so replicas may run out of "
-		    "memory or disk space");
+		say("warning: the override exceeds the derived capacity, so replicas may run "
+		    "out of memory or disk space");
 	if (c->json)
 		return print_json(
 			json_pack("{s:o, s:o, s:b, s:I, s:I, s:I, s:I, s:I}", "capacity_bytes",

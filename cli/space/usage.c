@@ -14,6 +14,11 @@ int space_ask(const struct cli *c, struct chubby_operator *o, const struct reque
 	if (operator_call(o, r, false, timeout_ms(c) * NS_PER_MS, ret_arena, ret_reply, &e) ==
 	    ERROR_OK)
 		return 0;
+	if (c->argument_count > 0 &&
+	    (e.code == CHUBBY_NOT_FOUND || e.code == CHUBBY_NOT_DIRECTORY)) {
+		say("%s: %s", c->arguments[0], e.message);
+		return error_exit_code((enum error)e.code);
+	}
 	if (e.code != CHUBBY_UNIMPLEMENTED)
 		return failure(&e);
 	say("this cell does not support `chubby %s` yet: upgrade all replicas, then run `chubby "

@@ -110,7 +110,7 @@ static void plan_change(struct zookeeper_client *c, struct zk_request *q, uint32
 
 /* ---- answering ------------------------------------------------------------------------------ */
 
-static enum zk_error error_of(enum error refusal)
+static enum zk_error error_of(const struct zookeeper_client *c, enum error refusal)
 {
 	switch (refusal) {
 	case ERROR_OK:
@@ -128,7 +128,7 @@ static enum zk_error error_of(enum error refusal)
 	case ERROR_NOT_EMPTY:
 		return ZK_NOT_EMPTY;
 	case ERROR_STORAGE_FULL:
-		return ZK_QUOTA_EXCEEDED;
+		return c->z->config.legacy_errors ? ZK_BAD_ARGUMENTS : ZK_QUOTA_EXCEEDED;
 	default:
 		return ZK_BAD_ARGUMENTS;
 	}
@@ -156,7 +156,7 @@ static void outcome_write(struct zk_writer *w, int32_t opcode, const struct znod
 
 static bool written(struct zookeeper_client *c, struct zk_request *q, const struct reply *r)
 {
-	struct zk_frame f = zk_answer_begin(c, q, error_of(r->znodes.refusal));
+	struct zk_frame f = zk_answer_begin(c, q, error_of(c, r->znodes.refusal));
 
 	if (r->znodes.refusal == ERROR_OK)
 		outcome_write(&f.w, q->opcode, &q->ops[0], &r->znodes.nodes[0]);
@@ -208,7 +208,7 @@ static bool multi_tell(struct zookeeper_client *c, struct zk_request *q, const s
 
 	if (r != NULL && r->znodes.refusal != ERROR_OK &&
 	    (q->error == ZK_OK || r->znodes.failed_op < q->failed_part)) {
-		q->error = error_of(r->znodes.refusal);
+		q->error = error_of(c, r->znodes.refusal);
 		q->failed_part = r->znodes.failed_op;
 	}
 	for (uint32_t i = 0; i < q->part_count; i++) {
