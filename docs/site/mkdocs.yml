@@ -71,6 +71,7 @@ nav:
       - docs/sizing.md
       - docs/membership.md
       - docs/backup.md
+      - docs/capacity.md
       - docs/upgrades.md
       - docs/alerts.md
       - docs/metrics.md
