@@ -144,6 +144,7 @@ cell_tests = [
   ['forks',            'cell',    300, 'forks'],
   ['full_cell',        'cell',    400, 'holder', 'full_cell writers follows_quorum unread_responses'],
   ['health',           'cell',    300, 'stall_shim'],
+  ['space',            'cell',    240, ''],
   ['history',          'cell',    240, 'examples'],
   ['leftovers',        'cell',    120, 'told'],
   ['lock',             'cell',    300, ''],

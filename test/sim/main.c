@@ -447,8 +447,8 @@ int main(int argc, char **argv)
 	mallopt(M_TRIM_THRESHOLD, 512 << 20);
 	if (!arguments_parse(argc, argv, &a))
 		return usage();
-	if (a.options.clients == 0 &&
-	    (a.options.profile->gateways > 0 || a.options.profile->bystander))
+	if (a.options.clients == 0 && (a.options.profile->gateways > 0 ||
+				       a.options.profile->bystander || a.options.profile->fills))
 		a.options.clients = APPS_FEW;
 	if (a.options.clients == 0)
 		a.options.clients = a.options.profile->full ? APPS_DEFAULT : CLIENTS_DEFAULT;

@@ -7,6 +7,7 @@ foreach folder, names : {
     'mutant', 'net', 'pipe', 'profile', 'queue', 'restored', 'server', 'snapshot', 'unreached',
     'rollback', 'work', 'world', 'wrong_state'],
   'gray': ['bounds', 'bystander', 'faults', 'neighbour'],
+  'capacity': ['apps', 'checks'],
   'members': ['member_calls', 'members', 'operator', 'replace', 'transfers'],
   'apps': ['app', 'app_calls', 'app_life', 'app_multi', 'app_multi_done', 'cacher', 'client',
     'client_calls', 'visitors', 'watcher'],
@@ -70,6 +71,9 @@ foreach mutant : sanitized ? [] : ['430', '431', '432', '433', '434', '435', '43
   test('sim-gray-bites-' + mutant, sim_mutants_exe, suite: 'sim', timeout: 300,
     args: gray + ['--seeds', '1..400', '--replicas', '3', '--clients', '2', '--mutant', mutant])
 endforeach
+
+test('sim-capacity', sim_exe, args: ['--seeds', sanitized ? '1..2' : '1..6', '--profile', 'capacity'],
+  suite: 'sim', timeout: 240)
 
 # Checks that scripts give the recorded story, and that the bugs that they are about are noticed.
 scenarios = find_program('scenarios/run')

@@ -7,6 +7,7 @@
  *
  * Folders
  *   world/     hosts, their disks and clocks, the network, and the faults
+ *   capacity/  a writer that keeps the cell full, and the bystanders that must be served
  *   gray/      lasting gray faults, and the bystander whose progress is checked during them
  *   members/   the operator who changes the members
  *   apps/      the clients, and what they ask
@@ -85,6 +86,7 @@ struct sim_profile {
 	bool replaces;          /* all members are replaced, one after the other: replace.c */
 	bool gray;              /* lasting gray faults: gray.h */
 	bool bystander;         /* they are the only faults, and progress is checked during them */
+	bool fills;             /* a writer keeps the cell full: capacity.h */
 	bool trims;
 	bool rolls_all_back; /* rollback.h */
 	bool full;           /* daemon/master and libchubby's session core as well: full.h */
@@ -484,6 +486,7 @@ struct world {
 	struct checker *checker;       /* owned */
 	struct sim_apps *apps;         /* owned; full profiles only, in place of clients */
 	struct sim_gateways *gateways; /* owned; NULL: the profile has none */
+	struct sim_capacity *capacity; /* owned; likewise */
 	struct sim_gray *gray;         /* owned; likewise */
 	struct sim_scenario *scenario; /* borrowed; NULL: the seed alone decides */
 	uint64_t trace_hash, steps, elections, snapshots;

@@ -130,6 +130,7 @@ unit_tests = {
     'cell_circles': [cell_dep],
     'cell_digest': [cell_dep],
     'cell_history': [cell_dep],
+    'cell_space': [cell_dep],
     'cell_invariants': [cell_dep],
     'cell_limits': [cell_dep],
     'cell_load': [cell_dep],

@@ -1,5 +1,6 @@
 /* Apps: do what libchubby's thread does around the session core, with simulated time and pipes. */
 #include "apps/cacher.h"
+#include "capacity/capacity.h"
 #include "apps/watcher.h"
 #include "gateways/gateways.h"
 #include "gray/gray.h"
@@ -138,6 +139,8 @@ static int64_t actions_carry_out(struct world *w, struct sim_app *a)
 			a->answered_ns = w->now_ns;
 			if (a->visitor != NULL)
 				sim_visitor_done(w, a, &action->reply);
+			else if (w->capacity != NULL)
+				sim_capacity_app_done(w, a, &action->reply);
 			else if (sim_is_gray_app(w, a->index))
 				sim_gray_app_done(w, a, &action->reply);
 			else if (!sim_watcher_done(w, a, action->context, &action->reply) &&

@@ -3,6 +3,7 @@
  * come back as others.
  */
 #include "apps/cacher.h"
+#include "capacity/capacity.h"
 #include "apps/watcher.h"
 #include "gateways/gateways.h"
 #include "gray/gray.h"
@@ -97,6 +98,8 @@ void sim_app_begin(struct world *w, struct sim_app *a)
 		sim_visitor_begin(w, a, &config);
 	if (sim_is_gray_app(w, a->index)) {
 		sim_gray_app_begin(w, a, &config);
+	} else if (w->capacity != NULL) {
+		sim_capacity_app_begin(w, a, &config);
 	} else if (a->gateway == NULL) {
 		sim_watcher_begin(w, a);
 		sim_cacher_begin(w, a);
@@ -269,6 +272,10 @@ void sim_app_act(struct world *w, struct sim_app *a)
 	}
 	if (sim_is_gray_app(w, a->index)) {
 		sim_gray_app_act(w, a);
+		return;
+	}
+	if (w->capacity != NULL) {
+		sim_capacity_app_act(w, a);
 		return;
 	}
 	if (a->gateway != NULL) {

@@ -48,6 +48,14 @@ static const struct sim_profile profiles[] = {
 		CHAOS, .gray = true, .full = true, SEVERAL,
 	},
 	{
+		/* A writer keeps the cell full, among crashes, partitions and snapshots. */
+		.name = "capacity",
+		.delay_max_ns = 2 * NS_PER_MS, .sync_max_ns = 3 * NS_PER_MS,
+		.crash_mean_ns = 6 * NS_PER_S, .cut_mean_ns = 20 * NS_PER_S,
+		.resign_mean_ns = 15 * NS_PER_S, .restart_others_mean_ns = 30 * NS_PER_S,
+		.drift_ppm = 1000, .trims = true, .fills = true, .full = true,
+	},
+	{
 		.name = "crash",
 		.delay_max_ns = 3 * NS_PER_MS, .sync_max_ns = 20 * NS_PER_MS,
 		.crash_mean_ns = NS_PER_S, .disk_error_mean_ns = 10 * NS_PER_S,

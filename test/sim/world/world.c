@@ -1,4 +1,5 @@
 #include "apps/cacher.h"
+#include "capacity/capacity.h"
 #include "apps/watcher.h"
 #include "gateways/gateways.h"
 #include "gray/gray.h"
@@ -106,6 +107,7 @@ static void probe(struct world *w)
 	sim_unreached_check(w);
 	sim_gateways_probe(w);
 	sim_gray_probe(w);
+	sim_capacity_probe(w);
 	if (w->now_ns - w->served_ns > NS_PER_S)
 		w->masterless_ns = w->now_ns;
 	if (bound_ns > 0 && w->now_ns - w->served_ns > bound_ns &&
@@ -257,7 +259,8 @@ static void limits_draw(struct world *w, uint64_t seed)
 
 	rng_init(&rng, seed);
 	w->limits.outcomes_bytes = OUTCOMES_BYTES;
-	if (w->options->profile->visitors > 0 || w->options->profile->bystander)
+	if (w->options->profile->visitors > 0 || w->options->profile->bystander ||
+	    w->options->profile->fills)
 		return;
 	if (rng_chance(&rng, SMALL_LIMIT_PPM))
 		w->limits.pending = (uint32_t)rng_between(&rng, 1, 6);
@@ -324,6 +327,7 @@ void sim_world_begin(struct world *w, const struct sim_options *options, uint64_
 	}
 	sim_members_begin(w);
 	sim_gray_begin(w);
+	sim_capacity_begin(w);
 	if (options->profile->full)
 		sim_apps_start(w);
 	for (uint32_t i = 0; i < options->replicas; i++)
@@ -407,6 +411,7 @@ void sim_world_release(struct world *w)
 		sim_event_release(&e);
 	free(w->queue.heap);
 	free(w->gray);
+	free(w->capacity);
 	sim_checker_free(w->checker);
 	sim_members_release(w);
 	sim_state_release(&w->backup);
