@@ -198,7 +198,9 @@ enum error apply_node_create(struct cell *c, const struct entry *e, struct resul
 			return ERROR_EXISTS;
 		if (admit_handle(c, e, n, keeper) != ERROR_OK)
 			return ERROR_STORAGE_FULL;
-		if (e->node_create.acquires && was_checked(c, e, n))
+		/* An attempt before the cell's upgrade may have opened the handle. A refusal would
+		 * then leave a keeper that its client cannot close. */
+		if (e->node_create.acquires && was_checked(c, e, n) && !node_has_keeper(n, keeper))
 			error = acquire_on_open(c, e, n, r);
 		return error == ERROR_OK ? add_opened_handle(c, n, keeper) : error;
 	}
