@@ -24,15 +24,33 @@ static void connect_all(struct host *h)
 	host_settle(h);
 }
 
+static void send_open_lock(struct host *h, struct session_id s, struct bytes path, uint64_t number,
+			   struct wire_acquire how)
+{
+	host_send(h, 1,
+		  (struct request){.kind = MESSAGE_OPEN,
+				   .session = s,
+				   .number = number,
+				   .lowest_unanswered = number,
+				   .open = {path,
+					    {number},
+					    .write = true,
+					    .create = WIRE_CREATE_MAY,
+					    .ephemeral = true,
+					    .acquires = true,
+					    .acquire = how}});
+}
+
 /* A slot of acquires is refused for a deadlock, which each finds after the longest search: the
  * waiters of the caller's lock run within as many other sessions as the search may follow. */
-static void deadlocks_searched(struct host *h)
+static void search_deadlocks(struct host *h, bool by_open)
 {
 	const struct session_id caller = new_session(h), other = new_session(h);
 	const uint64_t popular = new_file(h, PATH_LONG), busy = new_file(h, PATH_LONG);
 	struct request r = {.kind = MESSAGE_ACQUIRE,
 			    .session = caller,
 			    .acquire = {WIRE_LOCK_EXCLUSIVE, .refuse_deadlock = true}};
+	const struct bytes path = path_of(h, busy);
 	struct session_id last = {0};
 
 	acquire(h, caller, popular, 1, LOCK_EXCLUSIVE);
@@ -48,10 +66,63 @@ static void deadlocks_searched(struct host *h)
 	host_measure(h);
 	for (uint64_t i = 0; i < SLOT_ENTRIES; i++) {
 		r.handle = handle_for(h, caller, busy, 2 + i);
-		host_send(h, 1, r);
+		if (by_open)
+			send_open_lock(h, caller, path, 2 + i, r.acquire);
+		else
+			host_send(h, 1, r);
 	}
 	host_settle(h);
 	CHECK(h->tally.answers[ERROR_DEADLOCK] == SLOT_ENTRIES);
+}
+
+static void deadlocks_searched(struct host *h)
+{
+	search_deadlocks(h, false);
+}
+
+static void deadlocks_searched_by_opens(struct host *h)
+{
+	search_deadlocks(h, true);
+}
+
+/* A slot of Opens creates and locks nodes on deep paths, and a slot of Closes deletes them. */
+static void ephemeral_locks_taken(struct host *h)
+{
+	const struct wire_acquire how = {WIRE_LOCK_EXCLUSIVE,
+					 .owner = filler(WIRE_OWNER_MAX_BYTES)};
+	const struct session_id s = new_session(h);
+	struct bytes paths[SLOT_ENTRIES];
+
+	for (uint32_t i = 0; i < SLOT_ENTRIES; i++)
+		paths[i] = new_path(h, PATH_DEEP);
+	host_serve(h);
+	host_measure(h);
+	for (uint32_t i = 0; i < SLOT_ENTRIES; i++)
+		send_open_lock(h, s, full_path(paths[i]), i + 1, how);
+	host_settle(h);
+	CHECK(cell_session(h->cell, s)->lock_count == SLOT_ENTRIES);
+	for (uint32_t i = 0; i < SLOT_ENTRIES; i++)
+		send_by_handle(h, MESSAGE_CLOSE, s, cell_node_at(h->cell, paths[i])->instance,
+			       i + 1);
+	host_settle(h);
+	CHECK(cell_node_at(h->cell, paths[0]) == NULL && h->tally.entries[ENTRY_NODE_REAP] == 0);
+}
+
+/* A slot of Opens joins the longest queue, each at the front of the most keepers. */
+static void ephemeral_queue_joined(struct host *h)
+{
+	const struct session_id s = new_session(h);
+	const uint64_t lock = new_ephemeral(h, new_session(h));
+	const struct bytes path = path_of(h, lock);
+
+	add_keepers(h, lock, sized(h, CELL_HOLDERS_MAX - 2 * SLOT_ENTRIES));
+	add_parties(h, lock, sized(h, CELL_WAITERS_MAX - SLOT_ENTRIES), LOCK_EXCLUSIVE);
+	host_serve(h);
+	host_measure(h);
+	for (uint32_t i = 1; i <= SLOT_ENTRIES; i++)
+		send_open_lock(h, s, path, i, (struct wire_acquire){.mode = WIRE_LOCK_EXCLUSIVE});
+	host_settle(h);
+	CHECK(cell_session(h->cell, s)->lock_count == SLOT_ENTRIES);
 }
 
 /* All changes that a principal may have under way fill the queue of a lock. */
@@ -290,6 +361,9 @@ static void sequencer_checked(struct host *h)
 
 const struct limit_row lock_rows[] = {
 	ROW(deadlocks_searched, .methods = {MESSAGE_ACQUIRE}, .entries = {ENTRY_ACQUIRE}),
+	ROW(deadlocks_searched_by_opens, .methods = {MESSAGE_OPEN}),
+	ROW(ephemeral_locks_taken, .methods = {MESSAGE_OPEN, MESSAGE_CLOSE}, .kept_mib = 3),
+	ROW(ephemeral_queue_joined, .methods = {MESSAGE_OPEN}, .kept_mib = 3),
 	ROW(queue_filled, .methods = {MESSAGE_ACQUIRE}, .kept_mib = 30),
 	ROW(readers_granted_by_release, .methods = {MESSAGE_RELEASE}, .entries = {ENTRY_RELEASE},
 	    .kept_mib = 10),

@@ -26,6 +26,7 @@ struct run {
 	uint64_t znode_tokens; /* of the locks of znodes that were granted */
 	struct session_mark marks[3];
 	uint64_t next_number;
+	uint64_t open_locks, reaping_closes;
 	enum error seen[64]; /* which errors came at all */
 	uint64_t counts[ENTRY_KIND_END];
 };
@@ -161,6 +162,35 @@ static void fill_lock_entry(struct run *r, struct entry *e)
 	default:
 		break;
 	}
+}
+
+/* Lets the entry acquire too. Mostly the master has seen the node that is at the path. */
+static void fill_open_lock(struct run *r, struct entry *e)
+{
+	const struct node *n = cell_node_at(r->cells[0], e->node_create.path);
+	struct entry lock = {.kind = ENTRY_ACQUIRE};
+
+	fill_lock_entry(r, &lock);
+	if (n != NULL && sometimes(r, 70))
+		lock.acquire.instance = n->instance;
+	if (sometimes(r, 97))
+		lock.acquire.handle = e->node_create.handle;
+	e->node_create.acquires = true;
+	e->node_create.acquire = lock.acquire;
+	e->node_create.must_exist = sometimes(r, 20);
+}
+
+/* Lets the close delete its node. It often is that of a handle which keeps the node. */
+static void fill_reaping_close(struct run *r, struct entry *e)
+{
+	const struct node *n = cell_node(r->cells[0], e->keep.instance);
+
+	e->keep.reaps = true;
+	if (n == NULL || n->keeper_count == 0 || sometimes(r, 30))
+		return;
+	e->session = n->keepers[0].session;
+	e->keep.handle = n->keepers[0].handle;
+	e->number = e->lowest_unanswered = 0;
 }
 
 static void fill_node_entry(struct run *r, struct entry *e)
@@ -404,6 +434,12 @@ static struct entry any_entry(struct run *r)
 		return e;
 	}
 	fill_node_entry(r, &e);
+	if (cell_meta(r->cells[0])->format >= CELL_FORMAT_OPEN_LOCK && sometimes(r, 40)) {
+		if (e.kind == ENTRY_NODE_CREATE)
+			fill_open_lock(r, &e);
+		else if (e.kind == ENTRY_CLOSE)
+			fill_reaping_close(r, &e);
+	}
 	if (e.kind == ENTRY_MULTI)
 		fill_multi(r, &e);
 	if (e.kind >= ENTRY_ACQUIRE && e.kind <= ENTRY_REVOKE)
@@ -455,6 +491,47 @@ static void check_outcome(struct run *r, const struct entry *e, const struct out
 				 ERROR_OK);
 		saw_grant(r, f->instance, f->token.n, f->mode);
 	}
+}
+
+/* Opening and locking is all or nothing, and a close leaves no unused ephemeral node. */
+static void check_open_lock(struct run *r, const struct entry *e, const struct outcome *o,
+			    bool was_keeper)
+{
+	const struct acquisition *a = entry_acquisition(e);
+	const struct result *result = &o->result;
+	const struct cell *c = r->cells[0];
+	const struct node *n = cell_node(c, result->instance);
+
+	if (o->repeated)
+		return;
+	if (e->kind == ENTRY_CLOSE && e->keep.reaps && was_keeper && result->error == ERROR_OK) {
+		assert_true(n == NULL || cell_reapable_after(c, n->instance - 1) != n);
+		r->reaping_closes += n == NULL;
+	}
+	if (e->kind != ENTRY_NODE_CREATE || a == NULL || n == NULL)
+		return;
+	if (result->error != ERROR_OK)
+		assert_int_equal(cell_keeps(c, n->instance, e->session, a->handle), was_keeper);
+	else if (result->created || (a->instance == n->instance && !was_keeper))
+		assert_true(result_joins_lock(result));
+	if (!result_joins_lock(result))
+		return;
+	r->open_locks++;
+	assert_int_equal(cell_keeps(c, n->instance, e->session, a->handle), n->ephemeral);
+	if (result->ticket.n != 0)
+		return;
+	assert_non_null(cell_holder(c, n->instance, e->session, a->handle));
+	saw_grant(r, n->instance, result->token.n, a->mode);
+}
+
+static bool is_of_keeper(const struct cell *c, const struct entry *e)
+{
+	const struct node *n;
+
+	if (e->kind == ENTRY_CLOSE)
+		return cell_keeps(c, e->keep.instance, e->session, e->keep.handle);
+	n = e->kind == ENTRY_NODE_CREATE ? cell_node_at(c, e->node_create.path) : NULL;
+	return n != NULL && cell_keeps(c, n->instance, e->session, e->node_create.handle);
 }
 
 static void check_same(const struct outcome *a, const struct outcome *b)
@@ -557,6 +634,7 @@ static void store_and_load(struct run *r)
 static void step(struct run *r)
 {
 	struct entry e = any_entry(r);
+	const bool was_keeper = is_of_keeper(r->cells[0], &e);
 	struct outcome outcomes[2];
 
 	cell_apply(r->cells[0], &e, &outcomes[0]);
@@ -564,6 +642,7 @@ static void step(struct run *r)
 	assert_true(digests_equal(cell_digest(r->cells[0]), cell_digest(r->cells[1])));
 	check_same(&outcomes[0], &outcomes[1]);
 	check_outcome(r, &e, &outcomes[0]);
+	check_open_lock(r, &e, &outcomes[0], was_keeper);
 	assert_sound(r->cells[0]);
 }
 
@@ -571,7 +650,7 @@ static void random_entries_keep_two_cells_alike(void **state)
 {
 	struct run *r = mem_zalloc(sizeof(*r));
 	enum error seen[64] = {0};
-	uint64_t counts[ENTRY_KIND_END] = {0}, znode_tokens = 0;
+	uint64_t counts[ENTRY_KIND_END] = {0}, znode_tokens = 0, open_locks = 0, reaping_closes = 0;
 
 	(void)state;
 	for (uint64_t seed = 1; seed <= SEEDS; seed++) {
@@ -596,13 +675,15 @@ static void random_entries_keep_two_cells_alike(void **state)
 		for (int i = 0; i < ENTRY_KIND_END; i++)
 			counts[i] += r->counts[i];
 		znode_tokens += r->znode_tokens;
+		open_locks += r->open_locks;
+		reaping_closes += r->reaping_closes;
 	}
 	/* The generator reaches what it should: each kind succeeds, these refusals come. */
 	for (int i = ENTRY_EPOCH; i < ENTRY_KIND_END; i++)
 		if (counts[i] < 100)
 			fail_msg("kind %d succeeded only %llu times", i,
 				 (unsigned long long)counts[i]);
-	assert_true(znode_tokens >= 20);
+	assert_true(znode_tokens >= 20 && open_locks >= 100 && reaping_closes >= 20);
 	static const enum error wanted[] = {
 		ERROR_NOT_FOUND,     ERROR_EXISTS,
 		ERROR_NOT_EMPTY,     ERROR_NOT_DIRECTORY,
