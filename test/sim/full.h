@@ -259,6 +259,7 @@ struct sim_apps {
 	uint64_t events, events_lost, events_waited, locks_lost;
 	/* Reads of cachers; invalidations that they got; requests that waited at a master. */
 	uint64_t cache_hits, cache_misses, cache_drops, cache_waits;
+	struct sim_lockers *lockers;   /* owned; locker.h; NULL: there are none */
 	struct sim_versions *versions; /* owned; cacher.h */
 	struct sim_changes *changes;   /* owned; watcher.h */
 	struct sim_numbers *numbers;   /* owned */

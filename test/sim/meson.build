@@ -10,11 +10,11 @@ foreach folder, names : {
   'capacity': ['apps', 'checks'],
   'members': ['member_calls', 'members', 'operator', 'replace', 'transfers'],
   'apps': ['app', 'app_calls', 'app_life', 'app_multi', 'app_multi_done', 'cacher', 'client',
-    'client_calls', 'visitors', 'watcher'],
+    'client_calls', 'locker', 'visitors', 'watcher'],
   'gateways': ['answers', 'client', 'connection', 'gateway', 'guests', 'jute', 'past', 'requests'],
   'checks': ['app_check', 'app_history', 'app_judge', 'app_order', 'cache_check', 'cache_waits',
     'checker', 'checker_circles', 'checker_clock', 'checker_memory', 'checker_model',
-    'checker_multi', 'checker_past', 'watcher_check', 'watcher_numbers'],
+    'checker_multi', 'checker_past', 'locker_check', 'watcher_check', 'watcher_numbers'],
   'scenario': ['scenario', 'scenario_app', 'scenario_cache', 'scenario_host', 'scenario_members',
     'scenario_watch', 'scenario_words'],
 }
@@ -56,6 +56,9 @@ foreach profile : ['bare', 'replace', 'calm', 'crash', 'lossy', 'liar', 'power',
   test('sim-' + profile, sim_exe, args: ['--seeds', sanitized ? '1..4' : '1..8', '--profile', profile],
     suite: 'sim', timeout: 120)
 endforeach
+
+test('sim-keys', sim_exe, args: ['--seeds', sanitized ? '1..3' : '1..12', '--profile', 'keys'],
+  suite: 'sim', timeout: 240)
 
 # Gray faults last long, so these runs do too. At night they add up to more than 500 hours.
 gray = ['--profile', 'gray', '--until', '300s']

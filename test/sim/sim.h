@@ -86,6 +86,7 @@ struct sim_profile {
 	bool replaces;          /* all members are replaced, one after the other: replace.c */
 	bool gray;              /* lasting gray faults: gray.h */
 	bool bystander;         /* they are the only faults, and progress is checked during them */
+	bool lockers;           /* ephemeral locks: locker.h */
 	bool fills;             /* a writer keeps the cell full: capacity.h */
 	bool trims;
 	bool rolls_all_back; /* rollback.h */
@@ -181,6 +182,7 @@ enum sim_event_kind {
 	EVENT_APP_ACT,     /* the app may act */
 	EVENT_WATCHER_ACT, /* watcher.h */
 	EVENT_CACHER_ACT,  /* cacher.h */
+	EVENT_LOCKER_ACT,  /* locker.h */
 	EVENT_APP_START,   /* the next life of app `target` */
 	EVENT_APP_RESUME,  /* its pause ends */
 	EVENT_EXODUS,      /* many apps vanish at once */

@@ -1,5 +1,6 @@
 /* Apps: do what libchubby's thread does around the session core, with simulated time and pipes. */
 #include "apps/cacher.h"
+#include "apps/locker.h"
 #include "capacity/capacity.h"
 #include "apps/watcher.h"
 #include "gateways/gateways.h"
@@ -52,6 +53,7 @@ static void send(struct world *w, struct sim_app *a, const struct session_action
 	struct buffer bytes;
 
 	sim_watcher_name_held(a, &r);
+	sim_locker_sends(w, a, &r);
 	sim_order_sent(a, &r);
 	buffer_init(&bytes, WIRE_MESSAGE_MAX_BYTES);
 	if (wire_encode_client_envelope(action->call_id, &r, &bytes) != ERROR_OK)
@@ -144,6 +146,7 @@ static int64_t actions_carry_out(struct world *w, struct sim_app *a)
 			else if (sim_is_gray_app(w, a->index))
 				sim_gray_app_done(w, a, &action->reply);
 			else if (!sim_watcher_done(w, a, action->context, &action->reply) &&
+				 !sim_locker_done(w, a, action->context, &action->reply) &&
 				 !sim_cacher_done(w, a, action->context, &action->reply))
 				done(w, a, action->context, &action->reply);
 			break;
@@ -152,6 +155,7 @@ static int64_t actions_carry_out(struct world *w, struct sim_app *a)
 			break;
 		case SESSION_EVENTS:
 			sim_watcher_told(w, a, action);
+			sim_locker_told(w, a, &action->reply);
 			break;
 		case SESSION_CACHE_DROP:
 		case SESSION_CACHE_LEASE:
@@ -243,6 +247,9 @@ static void app_event(struct world *w, struct sim_app *a, struct sim_event *e)
 	case EVENT_CACHER_ACT:
 		sim_cacher_event(w, a, e);
 		break;
+	case EVENT_LOCKER_ACT:
+		sim_locker_event(w, a, e);
+		break;
 	case EVENT_BYTES_TO_GATEWAY:
 		sim_gateway_received(w, a, p);
 		sim_app_carry_out(w, a);
@@ -322,6 +329,8 @@ void sim_apps_start(struct world *w)
 	w->apps->changes = sim_changes_new();
 	w->apps->versions = sim_versions_new();
 	w->apps->numbers = sim_numbers_new();
+	if (w->options->profile->lockers)
+		w->apps->lockers = mem_zalloc(sizeof(*w->apps->lockers));
 	w->apps->count = w->options->clients + sim_visitors_draw(w);
 	w->apps->apps = mem_zalloc(count_with_gateways(w) * sizeof(w->apps->apps[0]));
 	for (uint32_t i = 0; i < count_with_gateways(w); i++) {
@@ -388,6 +397,7 @@ void sim_apps_release(struct world *w)
 	sim_numbers_free(w->apps->numbers);
 	for (uint32_t i = 0; i < w->apps->late_count; i++)
 		free(w->apps->late[i].bytes);
+	free(w->apps->lockers);
 	free(w->apps->apps);
 	free(w->apps);
 }

@@ -3,6 +3,7 @@
  * come back as others.
  */
 #include "apps/cacher.h"
+#include "apps/locker.h"
 #include "capacity/capacity.h"
 #include "apps/watcher.h"
 #include "gateways/gateways.h"
@@ -103,6 +104,7 @@ void sim_app_begin(struct world *w, struct sim_app *a)
 	} else if (a->gateway == NULL) {
 		sim_watcher_begin(w, a);
 		sim_cacher_begin(w, a);
+		sim_locker_begin(w, a);
 	}
 	config.seed = rng_next(&w->client_rng);
 	sim_scenario_config(w, a, &config);
@@ -299,7 +301,7 @@ void sim_app_act(struct world *w, struct sim_app *a)
 		sim_app_cut_off(w, a);
 	} else if (faults && rng_chance(rng, FAULT_PPM)) {
 		close_session(w, a);
-	} else if (!a->closing) {
+	} else if (!a->closing && !sim_is_locker(w, a)) {
 		if (rng_chance(rng, 60000))
 			give_up_a_wait(w, a);
 		if (w->options->profile->multi_ppm > 0 && rng_chance(rng, 20000))

@@ -216,14 +216,19 @@ bool sim_watcher_lock(struct world *w, struct sim_app *a)
 
 void sim_watcher_revoke(struct world *w)
 {
+	sim_operator_revoke(w, "/ls/sim" WATCHER_LOCK);
+}
+
+void sim_operator_revoke(struct world *w, const char *path)
+{
 	const struct host *master = sim_serving(w);
 	struct request r = {.kind = MESSAGE_REVOKE_LOCK};
 	struct buffer bytes;
 
 	if (master == NULL)
 		return;
-	sim_trace(w, "the operator revokes %s", WATCHER_LOCK);
-	r.revoke_lock.path = bytes_of_text("/ls/sim" WATCHER_LOCK);
+	sim_trace(w, "the operator revokes %s", path);
+	r.revoke_lock.path = bytes_of_text(path);
 	r.revoke_lock.reason = bytes_of_text(WATCHER_REASON);
 	buffer_init(&bytes, WIRE_MESSAGE_MAX_BYTES);
 	CHECK(wire_encode_request(&r, &bytes) == ERROR_OK);

@@ -111,6 +111,7 @@ bool sim_watcher_lock(struct world *w, struct sim_app *a);
 /* Changes several nodes below /vw by one entry, which is refused if another app was faster. */
 void sim_watcher_change(struct world *w, struct sim_app *a);
 void sim_watcher_revoke(struct world *w);
+void sim_operator_revoke(struct world *w, const char *path);
 /* Returns the usual events, and those of locks where the canon knows them. */
 uint32_t sim_watcher_events(const char *path, bool locks);
 

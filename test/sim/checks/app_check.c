@@ -1,5 +1,6 @@
 /* Checks what apps believe and are told, against the canon. */
 #include "apps/cacher.h"
+#include "apps/locker.h"
 #include "capacity/capacity.h"
 #include "apps/watcher.h"
 #include "gateways/gateways.h"
@@ -335,6 +336,7 @@ void sim_check_apps_end(struct world *w, const struct host *master)
 	check_sessions_end(w, master->cell);
 	sim_check_watchers_end(w);
 	sim_check_cachers_end(w);
+	sim_check_lockers_end(w, master->cell, late);
 	sim_capacity_check_end(w);
 	sim_gateways_check_end(w);
 	sim_server_counters(master, &counters);

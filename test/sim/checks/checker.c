@@ -3,6 +3,7 @@
  * canon; all other replicas, for ever, must agree with it.
  */
 #include "apps/cacher.h"
+#include "apps/locker.h"
 #include "capacity/capacity.h"
 #include "apps/watcher.h"
 #include "gateways/gateways.h"
@@ -275,6 +276,7 @@ static void canon_append(struct host *h, const struct entry *e, const struct out
 	sim_history_applied(h->world, h->cell, e, o);
 	sim_changes_applied(h->world, h->cell, e, o);
 	sim_cache_applied(h->world, h->cell, e, o);
+	sim_lockers_applied(h->world, h->cell, o);
 	sim_gateways_applied(h->world, h->cell, e, o);
 	sim_capacity_applied(h->world, h->cell, e, o);
 	sim_scenario_applied(h, e, o);

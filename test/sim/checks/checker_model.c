@@ -1,6 +1,6 @@
 #include "checks/checker_model.h"
 
-#include "full.h"
+#include "apps/locker.h"
 #include "world/restored.h"
 
 #include <string.h>
@@ -252,7 +252,8 @@ static void acquired(struct world *w, struct model *m, const struct cell *c, con
 {
 	struct model_lock *l = model_lock_find(m, e->acquire.instance);
 
-	if (l == NULL && sim_is_visitors_node(c, e->acquire.instance))
+	if (l == NULL && (sim_is_visitors_node(c, e->acquire.instance) ||
+			  sim_is_lockers_node(cell_node(c, e->acquire.instance))))
 		return;
 	if (l == NULL) {
 		sim_fail(w, "a lock that does not exist is granted or awaited");

@@ -48,6 +48,11 @@ static const struct sim_profile profiles[] = {
 		CHAOS, .gray = true, .full = true, SEVERAL,
 	},
 	{
+		/* Ephemeral locks among all faults. */
+		.name = "keys",
+		CHAOS, .full = true, .lockers = true,
+	},
+	{
 		/* A writer keeps the cell full, among crashes, partitions and snapshots. */
 		.name = "capacity",
 		.delay_max_ns = 2 * NS_PER_MS, .sync_max_ns = 3 * NS_PER_MS,

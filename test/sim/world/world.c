@@ -193,6 +193,7 @@ static void handle(struct world *w, struct sim_event *e)
 	case EVENT_APP_ACT:
 	case EVENT_WATCHER_ACT:
 	case EVENT_CACHER_ACT:
+	case EVENT_LOCKER_ACT:
 	case EVENT_APP_START:
 	case EVENT_APP_RESUME:
 	case EVENT_BYTES_TO_GATEWAY:
