@@ -386,6 +386,8 @@ bool master_can_wait(const struct master *m, const struct entry *e);
 
 /* Sets how many bytes the log commits at a time. Large changes beyond that wait in the master. */
 void master_set_log_window(struct master *m, size_t size_bytes);
+/* Limits the rate at which large changes enter the log; 0: no limit. */
+void master_set_log_rate(struct master *m, uint64_t bytes_per_s);
 
 /* Takes every applied entry, in order, on every replica. */
 void master_applied(struct master *m, const struct moment *at, const struct entry *e,

@@ -174,6 +174,7 @@ static void turn(struct replica *r)
 	discovery_turn(r, now_ns);
 	slow_turn(r, now_ns);
 	net_turn(r->net);
+	reclaim_turn(&r->reclaim, r->engine, r->store, now_ns);
 	replica_board_turn(r, began_ns);
 	meters_turn(r->meters, clock_now_ns() - began_ns);
 	replica_notify_service(r);

@@ -10,6 +10,7 @@
  *   readmission.c     a new start, after the Paxos state was lost
  *   discovery.c       where the others are, when there is no master
  *   disk.c            waits for a disk that failed
+ *   reclaim.c         returns unused memory and log space
  *   reload.c          settings that are read again
  */
 #ifndef CHUBBY_REPLICA_INTERNAL_H
@@ -30,6 +31,7 @@
 #include "engine/engine.h"
 #include "net/net.h"
 #include "replica/backup/backups.h"
+#include "replica/reclaim.h"
 #include "replica/replica.h"
 #include "replica/common/common.h"
 #include "replica/report/report.h"
@@ -112,6 +114,7 @@ struct replica {
 	struct arena frame_arena; /* for the frame that is handled */
 
 	struct turn turn;
+	struct reclaim reclaim;
 	bool gathering; /* the state is being copied for its save, some of it in each turn */
 	uint32_t damage_set_aside; /* directories of damaged files */
 	bool log_damaged;          /* found while it runs */

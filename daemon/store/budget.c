@@ -7,8 +7,6 @@
 #define MIB ((uint64_t)1 << 20)
 #define UNKNOWN_FREE_BYTES (MIB << 20)
 #define LOG_MIN_BYTES (4 * MIB)
-/* Installing a snapshot restarts a replica, so even a tiny state retains this much log. */
-#define KEEP_MIN_BYTES (64 * MIB)
 #define SAVE_MAX_BYTES (32 * MIB)
 #define WAL_MIN_BYTES (MIB / 4)
 #define WAL_MAX_BYTES (4096 * MIB)
@@ -76,27 +74,34 @@ static int wal_frames(uint64_t share_bytes, uint64_t available_bytes)
 	return (int)(larger(bytes, WAL_MIN_BYTES) / STORE_PAGE_BYTES);
 }
 
-struct budget budget_for(const struct disk_usage *u, bool follows_state)
+struct budget budget_for(const struct disk_usage *u)
 {
 	const uint64_t available = u->free_bytes + u->log_bytes + u->log_wal_bytes;
 	const uint64_t log = larger(smaller(volume_bytes(u) / 4, available / 2), LOG_MIN_BYTES);
-	struct budget b = {
+
+	return (struct budget){
 		.keep_bytes = log / 8 * 3,
 		.most_bytes = log / 8 * 5,
 		.save_bytes = smaller(log / 8, SAVE_MAX_BYTES),
 		.log_wal_frames = wal_frames(log / 5, u->free_bytes + u->log_wal_bytes),
 		.state_wal_frames = wal_frames(log / 3, u->free_bytes + u->state_wal_bytes),
 	};
+}
 
-	if (follows_state)
-		b.keep_bytes = smaller(b.keep_bytes, larger(2 * u->state_bytes, KEEP_MIN_BYTES));
-	return b;
+uint64_t store_log_room_bytes(struct store *s)
+{
+	uint64_t bytes;
+
+	pthread_mutex_lock(&s->shared.mutex);
+	bytes = s->shared.budget.keep_bytes;
+	pthread_mutex_unlock(&s->shared.mutex);
+	return bytes;
 }
 
 struct budget store_update_budget(struct store *s)
 {
 	const struct disk_usage u = disk_usage_measure(s->directory);
-	const struct budget b = budget_for(&u, s->log_follows_state);
+	const struct budget b = budget_for(&u);
 
 	pthread_mutex_lock(&s->shared.mutex);
 	s->shared.budget = b;

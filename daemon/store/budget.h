@@ -34,7 +34,6 @@ struct disk_usage disk_usage_measure(const char *directory);
 /* Returns the free space that a copy of the state must leave. */
 uint64_t disk_usage_reserve_bytes(const struct disk_usage *u);
 
-/* `follows_state`: do not retain much more log than a snapshot would cost. */
-struct budget budget_for(const struct disk_usage *u, bool follows_state);
+struct budget budget_for(const struct disk_usage *u);
 
 #endif

@@ -56,6 +56,7 @@ static void apply_budget(struct store *s)
 	struct store_shared *sh = &s->shared;
 
 	s->log.budget = sh->budget;
+	s->log.replicated = sh->replicated;
 	if (log_weight(&s->log.tail) > sh->budget.most_bytes && s->log.tail.trimmed.n >= sh->hold.n)
 		sh->held = false;
 }
@@ -355,7 +356,7 @@ static int plan_vacuum(struct store *s)
 /* A WAL keeps its usual length, since overwriting a file is faster than extending it. */
 static int limit_wal(struct log_db *log)
 {
-	int frames = 2 * STORE_CHECKPOINT_FRAMES;
+	int frames = STORE_CHECKPOINT_FRAMES / 2 * 3;
 
 	if (frames > log->budget.log_wal_frames)
 		frames = log->budget.log_wal_frames;

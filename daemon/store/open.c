@@ -314,6 +314,24 @@ static enum error empty_wal(const struct store *s, sqlite3 *db, const char *file
 	return e;
 }
 
+/* On a full disk, emptying one WAL may make the room that is needed to copy the other. */
+static enum error empty_wals(const struct store *s, char **ret_trouble)
+{
+	enum error e = empty_wal(s, s->log.db, STORE_FILE_LOG, ret_trouble);
+	const bool was_full = e == ERROR_STORAGE_FULL;
+
+	if (s->state_trouble != NULL || (e != ERROR_OK && !was_full))
+		return e;
+	if (was_full) {
+		free(*ret_trouble);
+		*ret_trouble = NULL;
+	}
+	e = empty_wal(s, s->state.db, STORE_FILE_STATE, ret_trouble);
+	if (e == ERROR_OK && was_full)
+		e = empty_wal(s, s->log.db, STORE_FILE_LOG, ret_trouble);
+	return e;
+}
+
 /* Records a doubt before the WAL that caused it is written again, so that a crash right after
  * cannot make it forgotten. */
 static enum error memory_record_doubt(struct store *s, char **ret_trouble)
@@ -376,9 +394,14 @@ static enum error trim_below_state(struct store *s, char **ret_trouble)
 static enum error finish_open(struct store *s, char **ret_trouble)
 {
 	const struct paxos_durable *durable = &s->log.durable;
-	enum error e = compare_watermark(s, ret_trouble);
 	char *unused = NULL;
+	enum error e;
 
+	/* Remove what interrupted transfers and backups left: the writes may need the room. */
+	store_unlink(s->directory, STORE_FILE_PART);
+	store_unlink(s->directory, STORE_FILE_IMAGE);
+	store_unlink(s->directory, STORE_FILE_BACKUP);
+	e = compare_watermark(s, ret_trouble);
 	if (e == ERROR_OK)
 		e = memory_record_doubt(s, ret_trouble);
 	if (e == ERROR_OK)
@@ -388,19 +411,13 @@ static enum error finish_open(struct store *s, char **ret_trouble)
 	wipe_log(s);
 	if (s->state_trouble == NULL)
 		wipe_state(s);
-	e = empty_wal(s, s->log.db, STORE_FILE_LOG, ret_trouble);
-	if (e == ERROR_OK && s->state_trouble == NULL)
-		e = empty_wal(s, s->state.db, STORE_FILE_STATE, ret_trouble);
+	e = empty_wals(s, ret_trouble);
 	if (e != ERROR_OK)
 		return e;
 	if (promise_compare(&s->promise, &s->identity, durable, &unused) == PROMISE_BEHIND ||
 	    s->promise.readable < 2)
 		e = promise_write(&s->promise, durable->promised, durable->longest_lease_ns,
 				  ret_trouble);
-	/* Remove what transfers and backups left that were cut off. */
-	store_unlink(s->directory, STORE_FILE_PART);
-	store_unlink(s->directory, STORE_FILE_IMAGE);
-	store_unlink(s->directory, STORE_FILE_BACKUP);
 	return e;
 }
 
@@ -529,7 +546,6 @@ static struct store *store_new(const char *directory, const struct store_options
 	s->directory = mem_strdup(directory);
 	s->lock_fd = lock_fd;
 	s->options = options != NULL ? *options : (struct store_options){0};
-	s->log_follows_state = s->options.keep_slots == 0 && s->options.keep_bytes == 0;
 	if (s->options.keep_slots == 0)
 		s->options.keep_slots = STORE_KEEP_SLOTS_DEFAULT;
 	if (s->options.keep_bytes == 0)

@@ -105,10 +105,47 @@ static int put_row(struct state_db *state, const struct store_identity *identity
 	return rc == SQLITE_OK ? db_run(st) : rc;
 }
 
+/* A key above which the table has no row of that kind. */
+struct key_bound {
+	uint64_t kind;
+	bool is_known;
+	int64_t highest;
+};
+
+static int key_bound_read(sqlite3 *db, struct key_bound *bound)
+{
+	/* Without rows the result reads as 0, which is a bound too. */
+	char *sql = mem_format("SELECT max(key) FROM rows WHERE kind = %llu",
+			       (unsigned long long)bound->kind);
+	const int rc = db_number(db, sql, &bound->highest);
+
+	free(sql);
+	bound->is_known = rc == SQLITE_OK;
+	return rc;
+}
+
+/* Keys are assigned in ascending order. A row that was created and deleted since the last save,
+ * such as that of a one-off lock, is therefore above the bound, and needs no statement. */
+static int put_row_if_needed(struct state_db *state, const struct store_identity *identity,
+			     const struct row_head *head, struct bytes data,
+			     struct key_bound *bound)
+{
+	const int rc = head->deleted && !bound->is_known ? key_bound_read(state->db, bound)
+							 : SQLITE_OK;
+	const bool is_above = (int64_t)head->key > bound->highest;
+
+	if (rc != SQLITE_OK || (head->deleted && is_above))
+		return rc;
+	if (is_above)
+		bound->highest = (int64_t)head->key;
+	return put_row(state, identity, head, data);
+}
+
 static int put_rows(struct state_db *state, const struct store_identity *identity,
 		    const struct state_save *save)
 {
 	struct bytes left = buffer_view(&save->rows);
+	struct key_bound bound = {0};
 	int rc = SQLITE_OK;
 
 	while (left.size > 0 && rc == SQLITE_OK) {
@@ -119,7 +156,10 @@ static int put_rows(struct state_db *state, const struct store_identity *identit
 		left.data += sizeof(head);
 		left.size -= sizeof(head);
 		CHECK(head.size <= left.size);
-		rc = put_row(state, identity, &head, (struct bytes){left.data, head.size});
+		if (bound.kind != head.kind)
+			bound = (struct key_bound){.kind = head.kind};
+		rc = put_row_if_needed(state, identity, &head, (struct bytes){left.data, head.size},
+				       &bound);
 		left.data += head.size;
 		left.size -= head.size;
 	}

@@ -41,9 +41,11 @@
 #define STORE_TEXT_MAX_BYTES 256
 
 /* Slots kept in the log below the state, for replicas that are behind. A small volume keeps less
- * (budget.h). So does a small state, unless the options set a limit. */
+ * (budget.h). */
 #define STORE_KEEP_SLOTS_DEFAULT 500000
 #define STORE_KEEP_BYTES_DEFAULT ((uint64_t)1 << 30)
+/* The log that remains although no replica needs it. */
+#define STORE_KEEP_REPLICATED_BYTES ((uint64_t)32 << 20)
 
 struct store_member {
 	struct replica_id replica;
@@ -267,6 +269,11 @@ MUST_USE enum error store_start(struct store *s, const struct store_callbacks *c
 /* Queues a write: copies its rows and its state, and takes one reference to each value. Never
  * blocks. Writes that gather while one sync runs go into the next transaction. */
 void store_write(struct store *s, const struct paxos_write *w);
+
+/* Notes that all members have the log up to `slot`. */
+void store_set_replicated(struct store *s, struct slot slot);
+/* Returns how much log the volume has room to retain. */
+uint64_t store_log_room_bytes(struct store *s);
 
 /* Notes that a majority has vetted this replica's memory. A doubt about the end of the write-ahead
  * log is remembered over restarts; it ends with the next write. Any thread may call it. */

@@ -102,8 +102,9 @@ struct log_db {
 	bool doubt;  /* stored: memory was not whole at a start, and was not vetted since */
 	bool unsure; /* ... because the disk may have gone back */
 	int wal_frames;
-	int wal_retained;     /* as last given to wal_retain() */
-	struct budget budget; /* the log thread's copy */
+	int wal_retained;       /* as last given to wal_retain() */
+	struct budget budget;   /* the log thread's copy */
+	struct slot replicated; /* likewise */
 	bool vacuums;
 	struct slot wiped_until; /* rows up to here are overwritten when deleted; 0: none is */
 };
@@ -327,6 +328,7 @@ struct store_shared {
 	struct slot hold;
 	enum checkpoint_step checkpoint;
 	struct budget budget;
+	struct slot replicated; /* store_set_replicated() */
 	struct store_counters counters;
 };
 
@@ -334,7 +336,6 @@ struct store {
 	char *directory;
 	int lock_fd;
 	struct store_options options;
-	bool log_follows_state; /* see budget_for() */
 	struct store_identity identity;
 	bool identified;   /* identity is known */
 	bool checks_pages; /* an earlier store failed over damage: the open checks all pages */

@@ -3,7 +3,8 @@
  * transaction.
  *
  * For replicas that are behind, `keep_slots` slots or `keep_bytes` of values stay, whichever is
- * less, and no more than the budget allows. Nothing above the state is deleted, however large it is.
+ * less, and no more than the budget allows. Slots that all members have are deleted sooner. Nothing
+ * above the state is deleted, however large it is.
  */
 #include "store_internal.h"
 
@@ -13,6 +14,26 @@
 uint64_t log_weight(const struct log_tail *tail)
 {
 	return tail->value_bytes + tail->count * BUDGET_ROW_BYTES;
+}
+
+void store_set_replicated(struct store *s, struct slot slot)
+{
+	struct store_shared *sh = &s->shared;
+
+	pthread_mutex_lock(&sh->mutex);
+	if (sh->log_sleeps && slot.n > sh->replicated.n &&
+	    sh->replicated.n <= sh->counters.trimmed.n)
+		pthread_cond_signal(&sh->log_wake); /* trimming has waited for this */
+	sh->replicated = slot;
+	pthread_mutex_unlock(&sh->mutex);
+}
+
+/* Returns the weight of the log above which that slot is deleted. */
+static uint64_t weight_limit(const struct log_db *log, struct slot slot)
+{
+	if (slot.n <= log->replicated.n && STORE_KEEP_REPLICATED_BYTES < log->budget.keep_bytes)
+		return STORE_KEEP_REPLICATED_BYTES;
+	return log->budget.keep_bytes;
 }
 
 /* Returns the slot up to which rows may go by their number alone. */
@@ -42,7 +63,7 @@ bool trim_due(const struct store *s, struct slot state_slot)
 	if (limit_by_slots(s, state_slot).n > tail->trimmed.n + handful)
 		return true;
 	return (tail->value_bytes > s->options.keep_bytes ||
-		log_weight(tail) > s->log.budget.keep_bytes + SLACK_BYTES) &&
+		log_weight(tail) > weight_limit(&s->log, slot_next(tail->trimmed)) + SLACK_BYTES) &&
 	       state_slot.n > tail->trimmed.n;
 }
 
@@ -71,7 +92,7 @@ static int scan(struct store *s, struct slot by_slots, struct slot limit, struct
 					      .value_bytes = tail->value_bytes -
 							     found->value_bytes};
 		bool heavy = rest.value_bytes > s->options.keep_bytes ||
-			     log_weight(&rest) > s->log.budget.keep_bytes;
+			     log_weight(&rest) > weight_limit(&s->log, slot_next(found->last));
 
 		if ((slot.n > by_slots.n && !heavy) || found->value_bytes > STORE_TRIM_BYTES)
 			break;

@@ -69,6 +69,7 @@ nav:
   - Operate:
       - Overview: docs/operations.md
       - docs/sizing.md
+      - docs/disk-space.md
       - docs/membership.md
       - docs/backup.md
       - docs/capacity.md

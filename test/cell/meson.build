@@ -125,6 +125,7 @@ cell_tests = [
   ['config',           'cell',    120, 'examples'],
   ['copies',           'cell',    300, 'clock_shim worker'],
   ['costs',            'cell',    300, 'bench_driver bench_costs bench_session_costs per_key'],
+  ['disk_space',       'cell',    300, ''],
   ['damage',           'cell',    300, 'worker'],
   ['dead_client',      'cell',    300, 'holder'],
   ['deadlocks',        'cell',    240, 'examples'],

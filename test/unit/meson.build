@@ -213,6 +213,7 @@ unit_tests = {
     'store_state': [store_dep],
     'store_walk': [store_dep],
     'store_wipe': [store_dep],
+    'store_budget': [store_dep],
   },
   'net': {
     'net': [net_dep],
@@ -259,6 +260,8 @@ unit_wrapped = {
   'store_checkpoint': '-Wl,--wrap=sqlite3_wal_checkpoint_v2',
   'store_scrub': '-Wl,--wrap=pread64',
   'store_snapshot': '-Wl,--wrap=statvfs64',
+  'store_state': '-Wl,--wrap=sqlite3_step',
+  'store_budget': '-Wl,--wrap=statvfs64',
   'net_tls': '-Wl,--wrap=getaddrinfo',
   'tls': '-Wl,--wrap=getaddrinfo',
 }

@@ -210,7 +210,7 @@ bool change_has_room(struct master *m, struct inbound *in, const struct entry *e
 		.retry_after_ns = RETRY_AFTER_NS,
 	};
 
-	if (pacing_is_busy(&c->pacing) &&
+	if (pacing_is_busy(&c->pacing, in->at->now_ns) &&
 	    is_large(&c->pacing, paced_bytes_of(e, in->lease), in->lease)) {
 		if (c->pacing.waiting_bytes < PACING_WAITING_MAX_BYTES)
 			return true;
@@ -312,7 +312,7 @@ static bool change_waits(struct master *m, const struct moment *at, struct entry
 	c->passing_bytes = paced_bytes - large_bytes;
 	m->cache.pacing.passing_bytes += c->passing_bytes;
 	pacing_expire(&m->cache.pacing, at->now_ns);
-	c->is_paced = large_bytes > 0 && pacing_is_busy(&m->cache.pacing);
+	c->is_paced = large_bytes > 0 && pacing_is_busy(&m->cache.pacing, at->now_ns);
 	c->after_former = concerns_former_leases(m, &paths);
 	for (; c->path_count < paths.count; c->path_count++) {
 		struct touched_path *t = &c->paths[c->path_count];
@@ -330,6 +330,7 @@ static bool change_waits(struct master *m, const struct moment *at, struct entry
 	if (invalidate_some(m, at, c) && !is_behind && free_at(&m->cache, c) <= at->now_ns &&
 	    !c->is_paced) {
 		m->cache.pacing.undecided_bytes += large_bytes;
+		pacing_charge(&m->cache.pacing, at->now_ns, large_bytes);
 		return false;
 	}
 	wait_begin(&m->cache, c, e, session);
@@ -384,6 +385,11 @@ void master_set_log_window(struct master *m, size_t size_bytes)
 	m->cache.pacing.window_bytes = size_bytes;
 	m->cache.pacing.window_ns = m->last_now_ns;
 	changes_may_go_on(m);
+}
+
+void master_set_log_rate(struct master *m, uint64_t bytes_per_s)
+{
+	m->cache.pacing.bytes_per_s = bytes_per_s;
 }
 
 /* A handle keeps its rights, but the right to make a node may have ended while the entry waited. */
@@ -448,6 +454,8 @@ void changes_go_on(struct master *m, const struct moment *at)
 		/* See release_is_delayed(). */
 		if (gets_lock && m->delayed_releases > 0 && at_ns <= at->now_ns)
 			at_ns = at->now_ns + RETRY_AFTER_NS;
+		if (c->large_bytes > 0)
+			at_ns = time_later(at_ns, m->cache.pacing.ready_ns);
 		if (c->large_bytes > 0 && pacing_is_full(&m->cache.pacing))
 			at_ns = TIME_NEVER;
 		if (at_ns > at->now_ns) {
@@ -464,6 +472,7 @@ void changes_go_on(struct master *m, const struct moment *at)
 		if (l != NULL)
 			l->cache.waiting--;
 		bytes += c->entry_bytes;
+		pacing_charge(&m->cache.pacing, at->now_ns, c->large_bytes);
 		change_propose(m, at, c);
 	}
 }

@@ -3,7 +3,8 @@
  *
  * The log commits in order, so a lock request waits for all bytes that were proposed before it.
  * Only a limited amount of large changes may therefore be undecided. Further ones wait in the list
- * of changes.c, which keeps the order within each session and lets other sessions pass.
+ * of changes.c, which keeps the order within each session and lets other sessions pass. They also
+ * wait there when they exceed the rate that the log can retain (engine/retention.h).
  */
 #ifndef CHUBBY_MASTER_PACING_H
 #define CHUBBY_MASTER_PACING_H
@@ -22,8 +23,12 @@
  * such changes of many sessions add up to the second size. */
 #define PACING_LARGE_ALONE_BYTES ((size_t)16 << 10)
 #define PACING_PASSING_MAX_BYTES ((size_t)256 << 10)
+/* Changes may be ahead of the rate by this much time. */
+#define PACING_BURST_NS (100 * NS_PER_MS)
 
 struct pacing {
+	uint64_t bytes_per_s;   /* master_set_log_rate() */
+	int64_t ready_ns;       /* when the rate allows the next large change */
 	size_t window_bytes;    /* master_set_log_window() */
 	int64_t window_ns;      /* when it was set */
 	size_t passing_bytes;   /* of undecided medium changes that came alone */
@@ -45,9 +50,17 @@ static inline bool pacing_is_full(const struct pacing *p)
 }
 
 /* Returns whether a large change that arrives now must queue behind earlier ones. */
-static inline bool pacing_is_busy(const struct pacing *p)
+static inline bool pacing_is_busy(const struct pacing *p, int64_t now_ns)
 {
-	return pacing_is_full(p) || p->waiting_bytes > 0;
+	return pacing_is_full(p) || p->waiting_bytes > 0 || p->ready_ns > now_ns;
+}
+
+/* Counts a large change against the rate. */
+static inline void pacing_charge(struct pacing *p, int64_t now_ns, size_t size_bytes)
+{
+	if (p->bytes_per_s != 0 && size_bytes != 0)
+		p->ready_ns = time_later(p->ready_ns, now_ns - PACING_BURST_NS) +
+			      (int64_t)(size_bytes * (uint64_t)NS_PER_S / p->bytes_per_s);
 }
 
 /* Forgets the window of an earlier burst, since the bandwidth may have changed. */

@@ -88,11 +88,40 @@ static void only_large_writes_are_refused_beyond_the_limit(void **state)
 	world_free(&s.w);
 }
 
+static void large_writes_keep_to_the_rate(void **state)
+{
+	struct call_id last = {0};
+	struct scene s;
+	uint32_t committed = 0;
+
+	scene_begin(&s);
+	master_set_log_rate(s.w.master, 10 * CELL_CONTENTS_MAX_BYTES);
+	for (uint32_t i = 0; i < 20; i++)
+		last = set(&s, 0, i + 1, CELL_CONTENTS_MAX_BYTES);
+	for (uint32_t ms = 0; ms < 950; ms++) {
+		for (; s.w.log_count > 0; committed++)
+			(void)world_apply_next(&s.w);
+		world_pass(&s.w, NS_PER_MS);
+	}
+	assert_in_range(committed, 10, 12);
+
+	const struct call_id small = set(&s, 1, 1, 100);
+
+	assert_int_equal(s.w.log_count, 1);
+	for (uint32_t ms = 0; ms < 1100; ms++) {
+		commit_all(&s);
+		world_pass(&s.w, NS_PER_MS);
+	}
+	assert_true(revision_of(&s, small) < revision_of(&s, last));
+	world_free(&s.w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(only_other_sessions_pass_a_burst),
 		cmocka_unit_test(only_large_writes_are_refused_beyond_the_limit),
+		cmocka_unit_test(large_writes_keep_to_the_rate),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

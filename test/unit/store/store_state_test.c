@@ -3,6 +3,9 @@
 
 #include "cell/cell.h"
 
+#include <sqlite3.h>
+#include <stdatomic.h>
+
 static struct cell *load(struct fixture *f, uint64_t applied)
 {
 	struct cell *c = NULL;
@@ -511,11 +514,54 @@ static void state_below_the_trim_point_is_refused(void **state)
 	fixture_release(&f);
 }
 
+static atomic_uint row_deletions;
+int __real_sqlite3_step(sqlite3_stmt *statement);
+int __wrap_sqlite3_step(sqlite3_stmt *statement);
+
+int __wrap_sqlite3_step(sqlite3_stmt *statement)
+{
+	row_deletions += strstr(sqlite3_sql(statement), "DELETE FROM rows") != NULL;
+	return __real_sqlite3_step(statement);
+}
+
+static void short_lived_rows_cost_no_statement(void **state)
+{
+	struct entry deletion = {.kind = ENTRY_NODE_DELETE};
+	struct cell *c, *loaded;
+	struct fixture f;
+
+	fixture_init(&f);
+	fixture_genesis(&f);
+	assert_int_equal(fixture_try_open(&f, NULL), ERROR_OK);
+	c = load(&f, 0);
+	fixture_start(&f);
+	fixture_submit(&f, 1, 2, 1, 0);
+	begin_epoch(c);
+	deletion.session = make_session(c, "one");
+	deletion.node_delete.instance = make_file(c, deletion.session, "/stored", "");
+	save(&f, c, 1);
+	row_deletions = 0;
+	for (int i = 0; i < 100; i++) {
+		assert_int_equal(apply(c, deletion).error, ERROR_OK);
+		deletion.node_delete.instance = make_file(c, deletion.session, "/one-off", "");
+	}
+	save(&f, c, 2);
+	assert_int_equal(row_deletions, 1);
+	fixture_close(&f);
+	assert_int_equal(fixture_try_open(&f, NULL), ERROR_OK);
+	loaded = load(&f, 2);
+	expect_equal(c, loaded);
+	cell_free(c);
+	cell_free(loaded);
+	fixture_release(&f);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(genesis_state_loads),
 		cmocka_unit_test(state_round_trip),
+		cmocka_unit_test(short_lived_rows_cost_no_statement),
 		cmocka_unit_test(state_is_never_ahead),
 		cmocka_unit_test(damaged_state_is_made_anew),
 		cmocka_unit_test(damaged_state_wal_is_found),
