@@ -5,7 +5,7 @@
 #include "common/cli.h"
 
 extern const struct command command_ls, command_cat, command_put, command_mkdir, command_rm,
-	command_stat, command_acl, command_multi;
+	command_stat, command_acl, command_multi, command_prune;
 
 /* ---- nodes.c -------------------------------------------------------------------------------- */
 

@@ -90,6 +90,7 @@ static const struct entry_rule entry_rules[ENTRY_KIND_END] = {
 	[ENTRY_SESSION_END] = {.apply = apply_session_end, .needs_session = true},
 	[ENTRY_NODE_CREATE] = {.apply = apply_node_create, .changes_data = true},
 	[ENTRY_NODE_DELETE] = {.apply = apply_node_delete, .changes_data = true},
+	[ENTRY_PRUNE] = {.apply = apply_prune, .changes_data = true},
 	[ENTRY_NODE_WRITE] = {.apply = apply_node_write, .changes_data = true},
 	[ENTRY_NODE_SET_ACL] = {.apply = apply_node_set_acl, .changes_data = true},
 	[ENTRY_KEEP] = {.apply = apply_keep, .needs_session = true},

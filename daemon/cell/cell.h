@@ -67,6 +67,7 @@
 #define CELL_FORMAT_OPEN_LOCK 8 /* NODE_CREATE may acquire, and CLOSE may delete */
 #define CELL_FORMAT_CROWDS 8    /* history pages have `crowd` and `acl_hash` */
 #define CELL_FORMAT_SPACE 8     /* the capacity, and directory quotas */
+#define CELL_FORMAT_PRUNE 8     /* ENTRY_PRUNE, and node_delete.unused_since */
 #define CELL_FORMAT_ZNODES 7
 #define CELL_FORMAT_CACHE 4
 #define CELL_FORMAT_CACHE_END 6
@@ -151,6 +152,8 @@ enum entry_kind {
 	ENTRY_CHANGE,
 	ENTRY_CAPACITY, /* sets the derived capacity, or the override */
 	ENTRY_QUOTA,    /* sets the limits of a directory that it names */
+	/* Deletes those of its nodes that are unused; result.generation is their number. */
+	ENTRY_PRUNE,
 	ENTRY_KIND_END,
 };
 
@@ -270,7 +273,15 @@ struct entry {
 		struct {
 			uint64_t instance;
 			uint64_t expected_generation; /* generation of the contents; 0: any */
+			/* Not 0: GUARD_FAILED unless the node is unused, and has not been locked
+			 * after this revision. */
+			struct revision unused_since;
 		} node_delete;
+		struct {
+			uint32_t count; /* at most PRUNE_NODES_MAX */
+			const uint64_t *instances;
+			struct revision unused_since; /* as in node_delete */
+		} prune;
 		struct {
 			uint64_t instance;
 			uint64_t expected_generation; /* 0: any */
@@ -374,6 +385,7 @@ enum multi_kind {
 };
 
 #define MULTI_OPS_MAX 64
+#define PRUNE_NODES_MAX MULTI_OPS_MAX /* struct changed_paths has room for these */
 
 struct multi_op {
 	enum multi_kind kind;
@@ -782,6 +794,15 @@ const struct lock_waiter *cell_waiter(const struct cell *c, uint64_t instance,
 				      struct session_id session, struct handle_id handle);
 /* Returns the node at the path, or else the nearest one above it; never NULL. */
 const struct node *cell_node_nearest(const struct cell *c, struct bytes path);
+/* Why a node must not be pruned. */
+enum node_use {
+	USE_NONE,
+	USE_ACTIVE, /* its lock is in use, or it is ephemeral */
+	USE_DATA,   /* it is not an empty file, or it is an ACL */
+	USE_RECIPE,
+	USE_OWN_ACL,
+};
+enum node_use cell_node_use(const struct cell *c, const struct node *n);
 /* Returns whether that handle is a keeper of the ephemeral node. */
 bool cell_keeps(const struct cell *c, uint64_t instance, struct session_id session,
 		struct handle_id handle);

@@ -61,6 +61,16 @@ static void add_multi(const struct cell *c, const struct entry *e, struct change
 	}
 }
 
+static void add_pruned(const struct cell *c, const struct entry *e, struct changed_paths *out)
+{
+	for (uint32_t i = 0; i < e->prune.count && i < PRUNE_NODES_MAX; i++) {
+		const struct node *n = cell_node(c, e->prune.instances[i]);
+
+		if (n != NULL)
+			add_deleted(out, n->path);
+	}
+}
+
 void cell_changed_paths(const struct cell *c, const struct entry *e,
 			struct changed_paths *ret_paths)
 {
@@ -72,6 +82,8 @@ void cell_changed_paths(const struct cell *c, const struct entry *e,
 		add_created(ret_paths, e->node_create.path, false);
 	else if (e->kind == ENTRY_MULTI)
 		add_multi(c, e, ret_paths);
+	else if (e->kind == ENTRY_PRUNE)
+		add_pruned(c, e, ret_paths);
 	else if (e->kind == ENTRY_NODE_WRITE)
 		n = target(c, e->node_write.instance, e->node_write.expected_generation, false);
 	else if (e->kind == ENTRY_NODE_SET_ACL)

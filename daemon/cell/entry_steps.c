@@ -118,6 +118,13 @@ static void add_multi(const struct cell *c, const struct entry *e, struct entry_
 	}
 }
 
+static void add_prune(const struct cell *c, const struct entry *e, struct entry_steps *steps)
+{
+	steps->fixed += 2 * e->prune.count; /* a node and its lock */
+	for (uint32_t i = 0; i < e->prune.count; i++)
+		add_path(cell_node(c, e->prune.instances[i]), steps);
+}
+
 static void add_change(const struct cell *c, const struct entry *e, struct entry_steps *steps)
 {
 	const struct node *root = cell_node(c, e->change.root);
@@ -211,6 +218,9 @@ struct entry_steps cell_entry_steps(const struct cell *c, const struct entry *e)
 		break;
 	case ENTRY_REVOKE:
 		add_revocation(cell_node(c, e->revoke.instance), e->revoke.grant, &steps);
+		break;
+	case ENTRY_PRUNE:
+		add_prune(c, e, &steps);
 		break;
 	case ENTRY_MULTI:
 		add_multi(c, e, &steps);

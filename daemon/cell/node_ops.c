@@ -321,6 +321,9 @@ enum error apply_node_delete(struct cell *c, const struct entry *e, struct resul
 	if (n == NULL)
 		return ERROR_HANDLE_STALE;
 	r->instance = n->node.instance;
+	if (e->node_delete.unused_since.n != 0 &&
+	    !node_is_unused_since(c, &n->node, e->node_delete.unused_since))
+		return ERROR_GUARD_FAILED;
 	error = node_deletable(c, n, e->session, e->node_delete.expected_generation, r);
 	if (error != ERROR_OK)
 		return error;

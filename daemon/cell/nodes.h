@@ -101,4 +101,9 @@ enum error apply_keep(struct cell *c, const struct entry *e, struct result *r);
 enum error apply_close(struct cell *c, const struct entry *e, struct result *r);
 enum error apply_node_reap(struct cell *c, const struct entry *e, struct result *r);
 
+/* ---- unused.c ------------------------------------------------------------------------------ */
+
+bool node_is_unused_since(const struct cell *c, const struct node *n, struct revision since);
+enum error apply_prune(struct cell *c, const struct entry *e, struct result *r);
+
 #endif

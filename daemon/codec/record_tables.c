@@ -82,8 +82,15 @@ static const struct fields node_create_fields = FIELDS_BULK(node_create_rows, en
 static const struct field node_delete_rows[] = {
 	U64(NodeDeleteBody, instance, entry, node_delete.instance),
 	U64(NodeDeleteBody, expected_generation, entry, node_delete.expected_generation),
+	U64(NodeDeleteBody, unused_since, entry, node_delete.unused_since),
 };
 static const struct fields node_delete_fields = FIELDS(node_delete_rows);
+
+static const struct field prune_rows[] = {
+	U64S(PruneBody, instances, entry, prune.instances, prune.count, PRUNE_NODES_MAX),
+	U64(PruneBody, unused_since, entry, prune.unused_since),
+};
+static const struct fields prune_fields = FIELDS(prune_rows);
 
 static const struct field node_write_rows[] = {
 	U64(NodeWriteBody, instance, entry, node_write.instance),
@@ -298,6 +305,7 @@ static const struct field entry_rows[] = {
 	BODY(change, ENTRY_CHANGE, change),
 	BODY(capacity, ENTRY_CAPACITY, capacity),
 	BODY(quota, ENTRY_QUOTA, quota),
+	BODY(prune, ENTRY_PRUNE, prune),
 	U32(Entry, batch, entry, batch),
 };
 const struct fields codec_entry = FIELDS(entry_rows);

@@ -99,6 +99,8 @@ struct takeover {
 	struct revision revision;
 	struct session_id session;
 	uint64_t lock;
+	/* No session up to this one can have a handle of an earlier master on a file. */
+	struct session_id handles_known_until;
 	int64_t return_extra_ns; /* time by which leases last longer, since many clients return */
 };
 

@@ -1,5 +1,6 @@
 #include "master/master_internal.h"
 #include "master/requests/acquisition.h"
+#include "master/requests/prune.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -59,6 +60,12 @@ static void revoke_detail(const struct request *r, char text[AUDIT_DETAIL_BYTES]
 		snprintf(text, AUDIT_DETAIL_BYTES, "of session %" PRIu64, r->revoke_lock.session.n);
 }
 
+static void prune_detail(const struct request *r, char text[AUDIT_DETAIL_BYTES])
+{
+	snprintf(text, AUDIT_DETAIL_BYTES, "%s%s", r->prune.dry_run ? "dry run" : "one batch",
+		 r->prune.ignore_older_sessions ? ", ignoring older sessions" : "");
+}
+
 static void transfer_master_detail(const struct request *r, char text[AUDIT_DETAIL_BYTES])
 {
 	if (r->transfer_master.to.n == 0)
@@ -93,7 +100,7 @@ static const struct method methods[MESSAGE_KIND_END] = {
 	[MESSAGE_SET_ACL] = {set_acl_request, .in_session = true, .uses = HANDLE_CHANGE_ACL,
 		.entry = ENTRY_NODE_SET_ACL, .is_audited = true, .detail = set_acl_detail},
 	[MESSAGE_DELETE] = {delete_request, .in_session = true, .uses = HANDLE_WRITE,
-		.entry = ENTRY_NODE_DELETE, .is_audited = true},
+		.entry = ENTRY_NODE_DELETE, .reply = delete_applied, .is_audited = true},
 	[MESSAGE_ACQUIRE] = {acquire_request, .in_session = true, .uses = HANDLE_WRITE,
 		.entry = ENTRY_ACQUIRE, .repeat = lock_repeated, .reply = acquire_applied,
 		.is_audited = true, .detail = acquire_detail},
@@ -134,6 +141,8 @@ static const struct method methods[MESSAGE_KIND_END] = {
 		.is_audited = true, .detail = end_session_of_detail},
 	[MESSAGE_REVOKE_LOCK] = {revoke_lock_request, .role = ROLE_OPERATE,
 		.reply = revoke_applied, .is_audited = true, .detail = revoke_detail},
+	[MESSAGE_PRUNE] = {prune_request, .role = ROLE_OPERATE,
+		.reply = prune_applied, .is_audited = true, .detail = prune_detail},
 	[MESSAGE_TRANSFER_MASTER] = {.layer = REQUEST_OF_ENGINE, .role = ROLE_OPERATE,
 		.is_audited = true, .detail = transfer_master_detail},
 	/* A backup holds every file, and the secret of all handles. */

@@ -90,6 +90,7 @@ enum message_kind {
 	MESSAGE_USAGE,
 	MESSAGE_SET_CAPACITY, /* reply: revision */
 	MESSAGE_SET_QUOTA,    /* reply: revision */
+	MESSAGE_PRUNE,
 	/* Pushed on a stream */
 	MESSAGE_WAIT_ENDED,
 	MESSAGE_SESSION_ENDED, /* reply.error says why; no body */
@@ -238,6 +239,28 @@ struct wire_usage {
 	uint64_t quota_bytes, quota_nodes;
 };
 
+/* admin.proto explains these, in PruneReply. */
+enum prune_verdict {
+	PRUNE_REMOVED,
+	PRUNE_IN_USE,
+	PRUNE_OPEN,
+	PRUNE_MAYBE_OPEN,
+	PRUNE_DATA,
+	PRUNE_RECIPE,
+	PRUNE_OWN_ACL,
+	PRUNE_VERDICTS,
+};
+
+struct wire_prune_batch {
+	uint64_t next, until;
+	uint32_t counts[PRUNE_VERDICTS];
+	struct session_id older_session;
+};
+
+struct wire_unused_node {
+	struct bytes path;
+};
+
 #define WIRE_HANDLE_KEY_BYTES 32
 
 enum wire_init_step { WIRE_INIT_ASK, WIRE_INIT_RESERVE, WIRE_INIT_MAKE };
@@ -340,7 +363,13 @@ struct request {
 		} set_acl;
 		struct {
 			uint64_t expected_generation;
+			struct bytes handle_if_unused; /* instead of `handle` */
 		} delete_node;
+		struct {
+			struct bytes path;
+			uint64_t after, until;
+			bool dry_run, ignore_older_sessions;
+		} prune;
 		struct wire_acquire acquire;
 		struct {
 			struct bytes after;
@@ -777,6 +806,11 @@ struct reply {
 			uint64_t total_holds, total_bytes;
 			int64_t now_unix_ms;
 		} history; /* with revision */
+		struct {
+			struct wire_prune_batch batch;
+			uint32_t count;
+			const struct wire_unused_node *nodes;
+		} prune;
 		struct {
 			bool more;
 		} set_history_limits; /* with revision */

@@ -277,6 +277,26 @@ static const struct field list_sessions_rows[] = {
 	I64(ListSessionsReply, now_unix_ms, reply, list_sessions.now_unix_ms),
 };
 
+static const struct field unused_node_rows[] = {
+	TEXT(UnusedNode, path, wire_unused_node, path, WIRE_PATH_MAX_BYTES),
+};
+const struct fields wire_unused_node = FIELDS(unused_node_rows);
+
+static const struct field prune_rows[] = {
+	U64(PruneReply, next, reply, prune.batch.next),
+	U64(PruneReply, until, reply, prune.batch.until),
+	U32(PruneReply, removed, reply, prune.batch.counts[PRUNE_REMOVED]),
+	U32(PruneReply, in_use, reply, prune.batch.counts[PRUNE_IN_USE]),
+	U32(PruneReply, open, reply, prune.batch.counts[PRUNE_OPEN]),
+	U32(PruneReply, maybe_open, reply, prune.batch.counts[PRUNE_MAYBE_OPEN]),
+	U32(PruneReply, data, reply, prune.batch.counts[PRUNE_DATA]),
+	U32(PruneReply, recipe, reply, prune.batch.counts[PRUNE_RECIPE]),
+	U32(PruneReply, own_acl, reply, prune.batch.counts[PRUNE_OWN_ACL]),
+	U64(PruneReply, older_session_id, reply, prune.batch.older_session),
+	MESSAGES(PruneReply, nodes, reply, prune.nodes, prune.count, &wire_unused_node,
+		 WIRE_LIST_MAX),
+};
+
 static const struct field revoke_lock_rows[] = {
 	U32(RevokeLockReply, revoked, reply, revoke_lock.revoked),
 };
@@ -378,6 +398,7 @@ const struct fields wire_replies[MESSAGE_KIND_END] = {
 	[MESSAGE_LIST_LOCKS] = FIELDS(list_locks_rows),
 	[MESSAGE_LIST_SESSIONS] = FIELDS(list_sessions_rows),
 	[MESSAGE_REVOKE_LOCK] = FIELDS(revoke_lock_rows),
+	[MESSAGE_PRUNE] = FIELDS(prune_rows),
 	[MESSAGE_TRANSFER_MASTER] = FIELDS(transfer_master_rows),
 	[MESSAGE_BACKUP] = FIELDS_BULK(backup_rows, reply, backup.data),
 	[MESSAGE_CHANGE_MEMBER] = FIELDS(change_member_rows),

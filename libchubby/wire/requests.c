@@ -138,6 +138,17 @@ static const struct field delete_rows[] = {
 	HEADER(DeleteRequest),
 	HANDLE(DeleteRequest),
 	U64(DeleteRequest, expected_generation, request, delete_node.expected_generation),
+	BYTES(DeleteRequest, handle_if_unused, request, delete_node.handle_if_unused,
+	      WIRE_HANDLE_MAX_BYTES),
+};
+
+static const struct field prune_rows[] = {
+	CELL(PruneRequest),
+	TEXT(PruneRequest, path, request, prune.path, WIRE_PATH_MAX_BYTES),
+	U64(PruneRequest, after, request, prune.after),
+	U64(PruneRequest, until, request, prune.until),
+	BOOL(PruneRequest, dry_run, request, prune.dry_run),
+	BOOL(PruneRequest, ignore_older_sessions, request, prune.ignore_older_sessions),
 };
 
 static const struct field acquire_rows[] = {
@@ -401,6 +412,7 @@ const struct fields wire_requests[MESSAGE_KIND_END] = {
 	[MESSAGE_LIST_SESSIONS] = FIELDS(list_sessions_rows),
 	[MESSAGE_END_SESSION_OF] = FIELDS(end_session_of_rows),
 	[MESSAGE_REVOKE_LOCK] = FIELDS(revoke_lock_rows),
+	[MESSAGE_PRUNE] = FIELDS(prune_rows),
 	[MESSAGE_TRANSFER_MASTER] = FIELDS(transfer_master_rows),
 	[MESSAGE_BACKUP] = FIELDS(backup_rows),
 	[MESSAGE_CHANGE_MEMBER] = FIELDS(change_member_rows),

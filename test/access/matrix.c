@@ -65,6 +65,7 @@ static const struct question {
 	{MESSAGE_LIST_SESSIONS, NULL, 0, false},
 	{MESSAGE_END_SESSION_OF, NULL, 0, false},
 	{MESSAGE_REVOKE_LOCK, NULL, 0, false},
+	{MESSAGE_PRUNE, NULL, 0, false},
 	{MESSAGE_TRANSFER_MASTER, NULL, 0, false},
 	{MESSAGE_BACKUP, NULL, 0, false},
 	{MESSAGE_CHANGE_MEMBER, NULL, 0, false},
@@ -195,6 +196,9 @@ static void fill(struct world *w, const struct question *q, const char *who, str
 		break;
 	case MESSAGE_END_SESSION_OF:
 		r->end_session_of.session = session_of(w, ADMINISTRATOR);
+		break;
+	case MESSAGE_PRUNE:
+		r->prune.path = bytes_of_text("/ls/local/data");
 		break;
 	case MESSAGE_REVOKE_LOCK:
 		r->revoke_lock.path = bytes_of_text(FILE_PATH);

@@ -135,6 +135,33 @@ static void most_holders_restored(struct host *h)
 	CHECK(cell_session_count(h->cell) == 0);
 }
 
+/* Many operators prune different locks at once. */
+static void unused_locks_pruned(struct host *h)
+{
+	const struct session_id s = new_session(h);
+	uint64_t first[SLOT_ENTRIES];
+
+	for (uint32_t i = 0; i < SLOT_ENTRIES * PRUNE_NODES_MAX; i++) {
+		const uint64_t lock = new_file(h, PATH_DEEP);
+
+		if (i % PRUNE_NODES_MAX == 0)
+			first[i / PRUNE_NODES_MAX] = lock;
+		acquire(h, s, lock, 1, LOCK_EXCLUSIVE);
+		host_put(h, (struct entry){.kind = ENTRY_RELEASE,
+					   .session = s,
+					   .release = {lock, {1}}});
+	}
+	begin(h);
+	for (uint32_t i = 0; i < SLOT_ENTRIES; i++)
+		operate(h, (struct request){.kind = MESSAGE_PRUNE,
+					    .prune = {.path = bytes_of_text("/ls/local"),
+						      .after = first[i] - 1,
+						      .ignore_older_sessions = true}});
+	host_settle(h);
+	for (uint32_t i = 0; i < SLOT_ENTRIES; i++)
+		CHECK(cell_node(h->cell, first[i]) == NULL);
+}
+
 /* Gives a lock the longest history, with a page for each hold, and the most holders. */
 static uint64_t longest_history(struct host *h)
 {
@@ -274,6 +301,8 @@ const struct limit_row operator_rows[] = {
 	ROW(waiting_session_ended, .methods = {MESSAGE_END_SESSION_OF}),
 	ROW(most_holders_revoked, .methods = {MESSAGE_REVOKE_LOCK}, .entries = {ENTRY_REVOKE},
 	    .kept_mib = 30),
+	ROW(unused_locks_pruned, .methods = {MESSAGE_PRUNE}, .entries = {ENTRY_PRUNE},
+	    .kept_mib = 8),
 	ROW(most_holders_restored, .kept_mib = 50),
 	ROW(history_searched, .methods = {MESSAGE_HISTORY}),
 	ROW(history_erased, .methods = {MESSAGE_SET_HISTORY_LIMITS},

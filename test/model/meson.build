@@ -56,6 +56,7 @@ foreach without : ['closes=0', 'counts=0', 'rereads=0', 'waits=0', 'guards=0']
 endforeach
 
 foreach name, rules : {'rollback': ['marks', 'ends', 'every', 'leased', 'checked'],
+    'prune': ['handles', 'pending', 'defers', 'since', 'older', 'bound'],
     'open_lock': ['logged', 'checked', 'defers', 'resends', 'unused'],
     'clocks': ['distrusts', 'waits', 'copies', 'inherits']}
   model = executable(name, name + '.c', 'search.c')

@@ -10,7 +10,7 @@ foreach folder, names : {
   'capacity': ['apps', 'checks'],
   'members': ['member_calls', 'members', 'operator', 'replace', 'transfers'],
   'apps': ['app', 'app_calls', 'app_life', 'app_multi', 'app_multi_done', 'cacher', 'client',
-    'client_calls', 'locker', 'visitors', 'watcher'],
+    'client_calls', 'locker', 'pruner', 'visitors', 'watcher'],
   'gateways': ['answers', 'client', 'connection', 'gateway', 'guests', 'jute', 'past', 'requests'],
   'checks': ['app_check', 'app_history', 'app_judge', 'app_order', 'cache_check', 'cache_waits',
     'checker', 'checker_circles', 'checker_clock', 'checker_memory', 'checker_model',

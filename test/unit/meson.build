@@ -157,6 +157,7 @@ unit_tests = {
     'master_history': [master_dep],
     'master_crowd': [master_dep],
     'master_ephemeral': [master_dep],
+    'master_prune': [master_dep],
     'master_open_lock': [master_dep],
     'master_find': [master_dep],
     'master_handles': [master_dep],

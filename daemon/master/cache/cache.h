@@ -29,6 +29,7 @@ struct cached_path {
 	uint32_t users;             /* notes and changes that point here, and its rest */
 	uint32_t changes;           /* that have arrived, and are not decided */
 	uint32_t deletions;         /* those of them that delete its node */
+	uint32_t prunes;            /* those deletions that require the node to be unused */
 	/* Invalidations of this round whose readers had a cache lease, and have not answered; and
 	 * when the last of these leases ends. */
 	uint32_t unacked, round;

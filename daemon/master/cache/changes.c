@@ -32,7 +32,7 @@ struct cache_change {
 	uint32_t path_count;
 	struct touched_path {
 		struct cached_path *path;
-		bool is_deleted;
+		bool is_deleted, is_pruned;
 	} paths[];
 };
 
@@ -85,6 +85,9 @@ static size_t entry_copy(const struct entry *e, struct entry *to)
 
 	if (e->kind == ENTRY_MULTI) {
 		copy.multi.ops = block_ops(&b, e);
+	} else if (e->kind == ENTRY_PRUNE) {
+		copy.prune.instances = block_add(&b, e->prune.instances,
+						 e->prune.count * sizeof(uint64_t));
 	} else if (e->kind == ENTRY_NODE_WRITE) {
 		copy.node_write.contents = block_bytes(&b, e->node_write.contents);
 	} else if (e->kind == ENTRY_ACQUIRE) {
@@ -107,6 +110,12 @@ static size_t entry_copy(const struct entry *e, struct entry *to)
 }
 
 /* ---- what an entry waits for ---------------------------------------------------------------- */
+
+static bool requires_unused(const struct entry *e)
+{
+	return e->kind == ENTRY_PRUNE ||
+	       (e->kind == ENTRY_NODE_DELETE && e->node_delete.unused_since.n != 0);
+}
 
 static bool is_operators_end(const struct entry *e)
 {
@@ -278,6 +287,7 @@ static void change_free(struct master *m, const struct moment *at, struct cache_
 		changes_may_go_on(m);
 	for (uint32_t i = 0; i < c->path_count; i++) {
 		c->paths[i].path->deletions -= c->paths[i].is_deleted;
+		c->paths[i].path->prunes -= c->paths[i].is_pruned;
 		cached_path_changed(m, at, c->paths[i].path);
 	}
 	HASH_DEL(m->cache.changes, c);
@@ -320,6 +330,8 @@ static bool change_waits(struct master *m, const struct moment *at, struct entry
 		t->path = cached_path_will_change(m, at, paths.paths[c->path_count].path);
 		t->is_deleted = paths.paths[c->path_count].change == PATH_DELETED;
 		t->path->deletions += t->is_deleted;
+		t->is_pruned = t->is_deleted && requires_unused(e);
+		t->path->prunes += t->is_pruned;
 	}
 	if (ended != NULL) {
 		ended->cache.is_ending = true;

@@ -112,6 +112,7 @@ struct open_call {
 			uint64_t ordinal;
 			bool ends_guest;
 		} change;
+		struct wire_prune_batch prune;
 		enum lock_mode mode;       /* ACQUIRE */
 		uint64_t ticket;           /* WAIT */
 		struct watch *watch;       /* WATCH; owned until watch_free() */

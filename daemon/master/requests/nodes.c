@@ -4,6 +4,7 @@
  */
 #include "master/master_internal.h"
 #include "master/requests/open_lock.h"
+#include "master/requests/prune.h"
 #include "wire/handle.h"
 #include "wire/path.h"
 
@@ -307,6 +308,8 @@ void open_request(struct master *m, struct inbound *in)
 		reply_error(m, in->call, MESSAGE_OPEN, ERROR_PERMISSION_DENIED, why);
 		return;
 	}
+	if (prune_defers(m, in, n))
+		return;
 	if (open_acquires(m, r)) {
 		open_create(m, in, inner);
 		return;
@@ -699,6 +702,10 @@ void delete_request(struct master *m, struct inbound *in)
 		.node_delete = {.expected_generation = r->delete_node.expected_generation},
 	};
 
+	if (r->delete_node.handle_if_unused.size > 0) {
+		delete_unused_request(m, in);
+		return;
+	}
 	if (request_repeated(m, in) || !handle_of_method(m, in))
 		return;
 	if (in->node->path.size == 1) {

@@ -14,6 +14,30 @@
 #include "master/master_internal.h"
 #include "wire/handle.h"
 
+static int compare_by_node(const struct open_handle *a, const struct open_handle *b)
+{
+	if (a->instance != b->instance)
+		return a->instance < b->instance ? -1 : 1;
+	if (a->session != b->session)
+		return a->session < b->session ? -1 : 1;
+	if (a->number != b->number)
+		return a->number < b->number ? -1 : 1;
+	return a->epoch.n < b->epoch.n ? -1 : a->epoch.n > b->epoch.n;
+}
+
+RB_PROTOTYPE(handle_tree, open_handle, by_node, compare_by_node)
+RB_GENERATE(handle_tree, open_handle, by_node, compare_by_node)
+
+bool node_has_handle(struct handle_tree *open, uint64_t instance, const struct open_handle *except)
+{
+	struct open_handle key = {.instance = instance};
+	struct open_handle *h = RB_NFIND(handle_tree, open, &key);
+
+	if (h != NULL && h == except)
+		h = RB_NEXT(handle_tree, open, h);
+	return h != NULL && h->instance == instance;
+}
+
 struct open_handle *handle_find(struct lease *l, struct handle_id number)
 {
 	struct open_handle *h;
@@ -22,7 +46,8 @@ struct open_handle *handle_find(struct lease *l, struct handle_id number)
 	return h;
 }
 
-static struct open_handle *handle_insert(struct lease *l, const struct handle_token *t)
+static struct open_handle *handle_insert(struct master *m, struct lease *l,
+					 const struct handle_token *t)
 {
 	struct open_handle *h = mem_zalloc(sizeof(*h));
 
@@ -30,6 +55,10 @@ static struct open_handle *handle_insert(struct lease *l, const struct handle_to
 	h->instance = t->instance;
 	h->uses = t->uses;
 	h->event_mask = t->event_mask;
+	h->session = l->session;
+	h->epoch = m->epoch;
+	h->index = &m->sessions.open;
+	CHECK(RB_INSERT(handle_tree, h->index, h) == NULL);
 	HASH_ADD(hh, l->handles, number, sizeof(h->number), h);
 	l->open_handles++;
 	quota_count(l, QUOTA_HANDLES, 1);
@@ -58,6 +87,7 @@ static void forget_oldest(struct lease *l, struct handle_queue *q)
 		q->tail = NULL;
 	q->count--;
 	if (!h->closed) {
+		RB_REMOVE(handle_tree, h->index, h);
 		l->open_handles--;
 		quota_count(l, QUOTA_HANDLES, -1);
 	}
@@ -86,6 +116,7 @@ void handle_close(struct lease *l, struct open_handle *h)
 {
 	CHECK(!h->closed && l->open_handles > 0);
 	h->closed = true;
+	RB_REMOVE(handle_tree, h->index, h);
 	l->open_handles--;
 	quota_count(l, QUOTA_HANDLES, -1);
 	if (h->rebuilt)
@@ -141,7 +172,7 @@ enum error handle_lookup(struct master *m, struct lease *l, struct bytes token, 
 			return ERROR_RESOURCE_EXHAUSTED;
 		if (l->rebuilt.count >= MASTER_REBUILT_REMEMBERED_MAX)
 			forget_rebuilt(m, l);
-		h = handle_insert(l, &t);
+		h = handle_insert(m, l, &t);
 		h->rebuilt = true;
 		queue_add(&l->rebuilt, h);
 		handle_check_rights(m, l, h);
@@ -200,10 +231,12 @@ enum error handle_add(struct master *m, struct lease *l, struct handle_id number
 	if (h == NULL) {
 		if (l->open_handles >= MASTER_HANDLES_PER_SESSION_MAX)
 			return ERROR_RESOURCE_EXHAUSTED;
-		handle_insert(l, &t);
+		handle_insert(m, l, &t);
 	} else if (!h->closed && h->uses == uses && cell_node(m->cell, h->instance) == NULL) {
 		/* The open is repeated, and the node that the first answer named was deleted. */
+		RB_REMOVE(handle_tree, h->index, h);
 		h->instance = instance;
+		CHECK(RB_INSERT(handle_tree, h->index, h) == NULL);
 	} else if (h->closed || h->instance != instance || h->uses != uses) {
 		return ERROR_INVALID_ARGUMENT; /* the number was used before */
 	}
@@ -218,6 +251,8 @@ void handles_clear(struct lease *l)
 	struct open_handle *h, *next;
 
 	HASH_ITER(hh, l->handles, h, next) {
+		if (!h->closed)
+			RB_REMOVE(handle_tree, h->index, h);
 		HASH_DEL(l->handles, h);
 		free(h);
 	}

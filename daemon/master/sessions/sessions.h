@@ -4,6 +4,10 @@
 
 #include "master/calls/calls.h"
 
+#include <bsd/sys/tree.h>
+
+RB_HEAD(handle_tree, open_handle);
+
 struct open_handle {
 	uint64_t number; /* key */
 	uint64_t instance;
@@ -14,6 +18,10 @@ struct open_handle {
 	bool rebuilt;        /* from a token of an older epoch */
 	bool closed;
 	struct open_handle *next_oldest; /* next one to be dropped from its queue */
+	uint64_t session;
+	struct epoch epoch; /* the leases of an earlier mastership may still await being freed */
+	struct handle_tree *index; /* sessions.open, which has it while it is open */
+	RB_ENTRY(open_handle) by_node;
 	UT_hash_handle hh;
 };
 
@@ -57,6 +65,7 @@ struct sessions {
 	struct timer mark;
 	struct revocation *revocations; /* owned; the latest ones */
 	uint32_t lost_count;            /* lost locks that are still to be reported */
+	struct handle_tree open;        /* the open handles of all leases, by their nodes */
 	uint32_t gateway_count;
 };
 
@@ -130,6 +139,8 @@ MUST_USE enum error handle_add(struct master *m, struct lease *l, struct handle_
 /* Notes which rights a handle has lost, if this master may not have checked its open. Its node may
  * be gone. */
 void handle_check_rights(struct master *m, struct lease *l, struct open_handle *h);
+/* Returns whether the node has an open handle other than `except`, which may be NULL. */
+bool node_has_handle(struct handle_tree *open, uint64_t instance, const struct open_handle *except);
 void handle_close(struct lease *l, struct open_handle *h);
 void handles_clear(struct lease *l);
 

@@ -7,6 +7,7 @@ import concurrent.futures
 import contextlib
 import itertools
 import random
+import re
 import subprocess
 import threading
 
@@ -336,3 +337,56 @@ def interrupted_upgrade(all_storages):
             assert passes(db, new_names("berlin")[0], 1)
         s.install()
         keeps_all(s, after)
+
+
+def per_key_script(words):
+    with open(f"{cells.TOP}/docs/per-key-locks.md", encoding="utf-8") as page:
+        script, = (block for block in re.findall(r"(?s)```sql\n(.*?)```", page.read())
+                   if words in block)
+    return script
+
+
+def remove_below(s, minimum):
+    words = {storages.Postgresql: "plpgsql", storages.Mariadb: "SIGNAL", storages.Sqlite: "GLOB"}
+    script = per_key_script(words[type(s)]).replace(":minimum", str(minimum))
+    if isinstance(s, storages.Sqlite):
+        s.db.executescript(script)
+        return
+    for step in steps(another(s), script):
+        step()
+
+
+@case
+def one_off_rows(all_storages):
+    """the manual's scripts remove the rows of old tokens, which stay rejected"""
+    for s in all_storages:
+        s.install()
+        db = another(s)
+        table = "chubby_fences" if isinstance(s, storages.Sqlite) else "chubby.fences"
+        old, reused, local = ([f"/ls/{cell}/orders/{key}" for cell in ("prod", "local")]
+                              for key in ("old", "reused", "local"))
+        for name, token in ((old[0], 10), (reused[1], 11), (reused[0], 30), (local[1], 12),
+                            ("/ls/prod/orders-report", 5)):
+            assert passes(db, name, token)
+        remove_below(db, 20)
+        for name in old + local:
+            assert not db.run(f"SELECT 1 FROM {table} f WHERE f.lock = '{name}'"), (s, name)
+        s.install()
+        keeps(db, old + local, 20)
+        keeps(db, reused, 30)
+        keeps(db, ["/ls/prod/orders-report"], 5)
+        remove_below(db, 40)
+        assert not db.run(f"SELECT 1 FROM {table} f WHERE f.lock LIKE '%/orders/%'"), s
+        keeps(db, reused, 40)
+
+
+@case
+def token_in_the_row(all_storages):
+    """the manual's fence without a table rejects an older token, and a missing row"""
+    for db in map(another, all_storages):
+        db.run("CREATE TABLE orders (id INT PRIMARY KEY, token BIGINT NOT NULL DEFAULT 0)")
+        db.run("INSERT INTO orders (id) VALUES (1)")
+        for key, token, expected in (1, 6, True), (1, 6, True), (1, 5, False), (2, 7, False):
+            update, query = per_key_script("UPDATE orders").replace(":id", str(key)).replace(
+                ":token", str(token)).splitlines()
+            assert (db.transaction(None, update, query) == [(True,)]) == expected, (db, key, token)

@@ -112,6 +112,7 @@ GOOD = {
         cell="local", session_id=User(u.raw, 1000).id),
     "RevokeLock": lambda u: (held(u), admin_pb.RevokeLockRequest(
         cell="local", path=f"/ls/local/s{u.id}-{u.names}"))[1],
+    "Prune": lambda u: admin_pb.PruneRequest(cell="local", path="/ls/local", dry_run=True),
     "CheckAccess": lambda u: admin_pb.CheckAccessRequest(cell="local", path="/ls/local"),
     "History": lambda u: admin_pb.HistoryRequest(cell="local", path="/ls/local"),
     "SetHistoryLimits": lambda u: admin_pb.SetHistoryLimitsRequest(cell="local", holds=1000),

@@ -1,6 +1,7 @@
 #include "checks/checker_model.h"
 
 #include "apps/locker.h"
+#include "apps/pruner.h"
 #include "world/restored.h"
 
 #include <string.h>
@@ -394,6 +395,18 @@ static void deletion_check(struct world *w, struct model *m, const struct entry 
 			 barred ? "held" : "nobody else's", barred ? "succeeds" : "is refused");
 }
 
+static void pruned_check(struct world *w, struct model *m, const struct outcome *o)
+{
+	sim_prune_check(w, o);
+	for (uint32_t i = 0; i < o->effect_count; i++) {
+		const struct model_lock *l = model_lock_find(m, o->effects[i].instance);
+
+		if (l != NULL && l->delayed_after != LOCK_FREE)
+			sim_fail(w, "lock %llu is pruned in its lock-delay",
+				 (unsigned long long)l->instance);
+	}
+}
+
 static void served_check(struct world *w, struct model *m, const struct cell *c)
 {
 	for (uint32_t i = 0; i < SIM_LOCKS; i++) {
@@ -446,6 +459,8 @@ void sim_model_apply(struct world *w, struct model *m, const struct cell *c, con
 		model_written(w, m, c, e->node_write.instance);
 	if (e->kind == ENTRY_NODE_DELETE)
 		deletion_check(w, m, e, r);
+	if (e->kind == ENTRY_PRUNE)
+		pruned_check(w, m, o);
 	for (uint32_t i = 0; i < o->effect_count; i++)
 		model_effect(w, m, c, &o->effects[i]);
 	if (e->kind == ENTRY_NODE_DELETE)

@@ -4,6 +4,7 @@
  * the file, something has changed.
  */
 #include "apps/cacher.h"
+#include "apps/pruner.h"
 #include "apps/watcher.h"
 #include "scenario/scenario.h"
 
@@ -136,6 +137,10 @@ static bool command(struct sim_scenario *s, struct words *t)
 		return expect(s, t);
 	if (words_next_is(t, "revoke")) {
 		sim_watcher_revoke(s->world);
+		return true;
+	}
+	if (words_next_is(t, "prune")) {
+		sim_prune(s->world);
 		return true;
 	}
 	if (words_next_is(t, "evict")) {

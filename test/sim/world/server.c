@@ -3,6 +3,7 @@
  * bytes.
  */
 #include "apps/cacher.h"
+#include "apps/pruner.h"
 #include "apps/watcher.h"
 #include "gateways/gateways.h"
 #include "members/members.h"
@@ -38,7 +39,8 @@ struct sim_server {
 
 static bool is_operators(uint64_t question)
 {
-	return question == QUESTION_OF_OPERATOR || question == QUESTION_OF_EVICTION;
+	return question == QUESTION_OF_OPERATOR || question == QUESTION_OF_EVICTION ||
+	       question == QUESTION_OF_PRUNER;
 }
 
 /* ---- out ------------------------------------------------------------------------------------ */
@@ -220,6 +222,8 @@ void sim_server_packet(struct host *h, const struct sim_packet *p)
 		e = wire_decode_request(MESSAGE_REVOKE_LOCK, b, &arena, &r, &trouble);
 	else if (p->question == QUESTION_OF_EVICTION)
 		e = wire_decode_request(MESSAGE_END_SESSION_OF, b, &arena, &r, &trouble);
+	else if (p->question == QUESTION_OF_PRUNER)
+		e = wire_decode_request(MESSAGE_PRUNE, b, &arena, &r, &trouble);
 	else if (p->question != 0)
 		e = wire_decode_request(MESSAGE_FIND_MASTER, b, &arena, &r, &trouble);
 	else

@@ -28,6 +28,7 @@ struct run {
 	uint64_t next_number;
 	uint64_t open_locks, reaping_closes;
 	enum error seen[64]; /* which errors came at all */
+	uint64_t pruned[3];
 	uint64_t counts[ENTRY_KIND_END];
 };
 
@@ -395,6 +396,7 @@ static const uint32_t weights[ENTRY_KIND_END] = {
 	[ENTRY_SESSION_CACHE_END] = 1,
 	[ENTRY_VISIT] = 2,
 	[ENTRY_CAPACITY] = 2,
+	[ENTRY_PRUNE] = 1,
 	[ENTRY_QUOTA] = 2,
 	[ENTRY_CHANGE] = 25,
 };
@@ -428,6 +430,13 @@ static struct entry any_entry(struct run *r)
 		/* Wide: a number that comes again is mostly another kind's, and refused. */
 		e.number = s->lowest_unanswered + below(r, 48);
 		e.lowest_unanswered = s->lowest_unanswered + below(r, 12);
+	}
+	if (e.kind == ENTRY_PRUNE) {
+		e.prune.instances = r->pruned;
+		e.prune.unused_since = cell_meta(r->cells[0])->revision;
+		while (e.prune.count < 3)
+			r->pruned[e.prune.count++] = any_instance(r);
+		return e;
 	}
 	if (e.kind == ENTRY_VISIT || e.kind == ENTRY_CHANGE) {
 		fill_gateway_entry(r, &e);

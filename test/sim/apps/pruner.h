@@ -1,0 +1,14 @@
+/* An operator who prunes the whole cell when a scenario says so, and the check of the result. */
+#ifndef CHUBBY_SIM_PRUNER_H
+#define CHUBBY_SIM_PRUNER_H
+
+#include "full.h"
+
+/* The number of the operator's unary call. */
+#define QUESTION_OF_PRUNER (UINT64_MAX - 2)
+
+void sim_prune(struct world *w);
+/* Checks an ENTRY_PRUNE: it ends no hold or wait, and deletes no node that an app has open. */
+void sim_prune_check(struct world *w, const struct outcome *o);
+
+#endif
