@@ -102,6 +102,7 @@ void master_begin(struct master *m, const struct moment *at)
 	takeover_begin(m);
 	takeover_continue(m, at);
 	batches_continue(m, at, NULL);
+	capacity_propose(m, at);
 	find_master_answer_waiting(m, at);
 }
 
