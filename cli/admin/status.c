@@ -472,17 +472,18 @@ static void print_warnings(const struct view *v)
 
 static void print_counts(const struct reply *r)
 {
-	printf("master %" PRIu32 ", epoch %" PRIu64 "; %" PRIu64 " nodes, %" PRIu64 " sessions",
-	       r->status.replica.n, r->epoch.n, r->status.node_count, r->status.session_count);
-	if (r->status.znode_count > 0)
-		printf(", of which %" PRIu64 " znodes and %" PRIu64 " guests",
-		       r->status.znode_count, r->status.guest_count);
+	printf("master %" PRIu32 ", epoch %" PRIu64, r->status.replica.n, r->epoch.n);
 	if (r->status.usage_bytes > 0) {
 		char *usage = status_usage_text(r);
 
 		printf("; %s", usage);
 		free(usage);
 	}
+	printf("; %" PRIu64 " nodes, %" PRIu64 " sessions", r->status.node_count,
+	       r->status.session_count);
+	if (r->status.znode_count > 0)
+		printf(", of which %" PRIu64 " znodes and %" PRIu64 " guests",
+		       r->status.znode_count, r->status.guest_count);
 }
 
 static void show_text(const struct cli *c, const struct view *v)

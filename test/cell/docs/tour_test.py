@@ -30,6 +30,7 @@ def form(line):
     """Leaves out what differs between runs: numbers, digests, the host and the home directory."""
     line = line.replace(f" at {socket.gethostname()},", " at web3,")
     line = re.sub(r"/\S+/result", "result", line)
+    line = re.sub(r"\b[KMG]iB\b", "MiB", line)  # the capacity depends on the machine
     return " ".join(re.sub(r"\b[0-9a-f]{8,16}\b|\d+", "0", line).split())
 
 
