@@ -147,7 +147,7 @@ static enum error admit_handle(struct cell *c, const struct entry *e, const stru
 
 	if (n->node.ephemeral && n->node.znode == NULL && !node_has_keeper(n, keeper))
 		bytes += CHARGE_KEEPER_BYTES;
-	if (entry_acquisition(e) != NULL &&
+	if (entry_acquisition(e) != NULL && !node_has_keeper(n, keeper) &&
 	    lock_user_find(c, keeper.session, n->node.instance, keeper.handle) == NULL)
 		bytes += CHARGE_LOCK_USER_BYTES;
 	return space_admit(c, e, bytes);
