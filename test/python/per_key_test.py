@@ -133,3 +133,22 @@ def cancelled_tasks():
             wait_gone(name)
 
     asyncio.run(main())
+
+
+@case
+def storage_full():
+    """locks and recipes raise StorageFull at a quota instead of retrying, and the session lives"""
+    top = path()
+    client.create(top + "/file", makepath=True)
+    world.cell.chubby("quota", top, "--nodes", "1")
+    new = top + "/new"
+    for grow in (lambda: client.create(new), client.lock(new).acquire,
+                 client.lock(new + "/key", ephemeral=True).acquire, client.semaphore(new).acquire,
+                 client.counter(new).add, client.double_barrier(new, 1).enter,
+                 lambda: client.queue(new).put(b""), lambda: next(client.lead(new))):
+        with raises(chubby.StorageFull, "chubby quota"):
+            Behind(grow).result()
+    refused = world.cell.chubby("lock", new, "--", "true", check=False)
+    assert refused.returncode == 1 and "exceed its quota" in refused.stderr, refused
+    with client.lock(top + "/file", ephemeral=True):
+        pass
