@@ -26,8 +26,10 @@ void locks_free(struct chubby *cell)
 struct chubby_lock *lock_of_handle(struct chubby_handle *h)
 {
 	struct chubby_lock *l = mem_zalloc(sizeof(*l));
-	struct chubby *cell = h->cell;
+	struct chubby *cell;
 
+	CHECK(h != NULL);
+	cell = h->cell;
 	l->handle = h;
 	pthread_mutex_lock(&cell->users_mutex);
 	l->next = cell->locks;
@@ -80,11 +82,11 @@ static enum chubby_code obtain_once(struct wanted_lock *w, struct chubby_error *
 	if (o.wait_ms > 0) {
 		int64_t left_ns = w->until->deadline_ns - clock_now_ns();
 
-		if (left_ns <= 0)
+		if (left_ns <= 0 && !w->ephemeral)
 			return error_report(ret_error, CHUBBY_DEADLINE_EXCEEDED,
 					    "lock %.100s: it was not free within %lld ms", w->path,
 					    (long long)o.wait_ms);
-		o.wait_ms = (left_ns + NS_PER_MS - 1) / NS_PER_MS;
+		o.wait_ms = left_ns > 0 ? (left_ns + NS_PER_MS - 1) / NS_PER_MS : 1;
 	}
 	if (w->ephemeral)
 		return ephemeral_lock_obtain(w, &o, ret_error);
