@@ -146,6 +146,10 @@ void engine_persisted(struct engine *e, struct engine_time at, uint64_t number);
 void engine_storage_failed(struct engine *e, struct engine_time at, enum error error,
 			   const char *trouble);
 void engine_trimmed(struct engine *e, struct slot slot);
+/* Returns the slot up to which no other member needs this replica's log, as far as it has heard. */
+struct slot engine_replicated_slot(const struct engine *e);
+/* Tells how much log the volume can retain. Call it several times per second. */
+void engine_log_room_set(struct engine *e, int64_t now_ns, uint64_t room_bytes);
 /* Gives the result of the `save` of an output: false while the save before is still under way. May
  * be called while that output is carried out. */
 void engine_saved(struct engine *e, struct engine_time at, bool accepted, size_t written_bytes);

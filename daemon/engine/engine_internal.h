@@ -4,6 +4,7 @@
  *   engine.c         its life, events, timers
  *   output.c         passes the output of the layers on, one step at a time; applies chosen slots
  *   peers.c          frames and gossip of peers; the log for peers that are behind
+ *   retention.c      keeps the log within reach of lagging peers
  *   snapshot.c       the state for peers whose missing log is trimmed
  *   status.c         the answer to `chubby status`
  *   lineage.c        compares their histories
@@ -224,6 +225,7 @@ struct engine {
 	int64_t started_ns;
 	int64_t stop_at_ns;
 	struct save_schedule save_schedule;
+	int64_t throttled_until_ns; /* a peer is probably fetching or installing a snapshot */
 	int64_t gossip_at_ns;
 	enum wire_replica_state gossip_state; /* state that the others were told last */
 

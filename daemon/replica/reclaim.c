@@ -40,6 +40,6 @@ void reclaim_turn(struct reclaim *r, struct engine *engine, struct store *store,
 		return;
 	r->check_at_ns = now_ns + CHECK_EVERY_NS;
 	store_set_replicated(store, engine_replicated_slot(engine));
-	retention_pace(&r->retention, engine, now_ns, store_log_room_bytes(store));
+	engine_log_room_set(engine, now_ns, store_log_room_bytes(store));
 	return_memory(r, cell_space(engine_cell(engine)).usage_bytes, now_ns);
 }

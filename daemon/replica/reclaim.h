@@ -2,13 +2,12 @@
 #ifndef CHUBBY_REPLICA_RECLAIM_H
 #define CHUBBY_REPLICA_RECLAIM_H
 
-#include "engine/retention.h"
+#include "engine/engine.h"
 #include "store/store.h"
 
 /* All zero is the state at the start. */
 struct reclaim {
 	int64_t check_at_ns;
-	struct retention retention;
 	uint64_t peak_bytes; /* the highest usage of the cell since memory was last returned */
 	int64_t return_at_ns, not_before_ns;
 };

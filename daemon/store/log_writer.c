@@ -294,7 +294,7 @@ int store_checkpoint(sqlite3 *db)
 	return rc == SQLITE_BUSY || rc == SQLITE_LOCKED ? SQLITE_OK : rc;
 }
 
-/* Makes sure that the state thread neither copies the WAL nor begins to. False: the store failed. */
+/* Keeps the state thread from copying the WAL. Returns false if the store has failed. */
 static bool take_over_checkpoint(struct store_shared *sh)
 {
 	bool taken;
@@ -344,7 +344,7 @@ static int checkpoint_log(struct store *s)
 	return store_checkpoint(s->log.db);
 }
 
-/* Begins or ends the vacuum. The next writes reuse the pages that a save sets free. */
+/* Begins or ends the vacuum. A few unused pages stay for the next writes. */
 static int plan_vacuum(struct store *s)
 {
 	const bool was_due = s->log.vacuums;

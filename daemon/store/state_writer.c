@@ -5,8 +5,8 @@
 
 #include "base/clock.h"
 
-/* Pause between two vacuum steps, in addition to the duration of a step: the log shares the disk. */
-#define VACUUM_PAUSE_NS (STORE_VACUUM_PAGES * 10 * NS_PER_US)
+/* Pause after a vacuum step, in addition to its duration: the log shares the disk. */
+#define VACUUM_PAUSE_NS (10 * NS_PER_US * STORE_VACUUM_PAGES)
 /* Pause while a snapshot, a backup or the scrub reads the WAL. */
 #define READER_PAUSE_NS (100 * NS_PER_MS)
 

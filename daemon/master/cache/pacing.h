@@ -4,7 +4,7 @@
  * The log commits in order, so a lock request waits for all bytes that were proposed before it.
  * Only a limited amount of large changes may therefore be undecided. Further ones wait in the list
  * of changes.c, which keeps the order within each session and lets other sessions pass. They also
- * wait there when they exceed the rate that the log can retain (engine/retention.h).
+ * wait there when they exceed the rate that the log can retain (engine/retention.c).
  */
 #ifndef CHUBBY_MASTER_PACING_H
 #define CHUBBY_MASTER_PACING_H
