@@ -11,10 +11,11 @@
 #define DISK_LOG_PARTS 4
 /* Disk space for the state's write-ahead log and for small files. */
 #define DISK_FIXED_BYTES (UINT64_C(16) << 20)
-/* state.db, a snapshot, and the temporary copy for a backup. */
-#define DISK_COPIES 3
-/* The size of one copy relative to the capacity: the reserve, and partly filled pages. */
-#define DISK_COPY_PERCENT 150
+/* state.db, and the temporary copy for a snapshot or a backup. */
+#define DISK_COPIES 2
+/* The size of one copy relative to the usage, in the worst case: SQLite gives a row of just over
+ * 1,000 bytes an overflow page of 4 KiB. Most states are a third of this size. */
+#define DISK_COPY_PERCENT 360
 
 /* Subtracts a fixed need, but at most half, so that a very small replica remains usable. */
 static uint64_t without(uint64_t bytes, uint64_t fixed_bytes)

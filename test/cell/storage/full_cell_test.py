@@ -23,6 +23,7 @@ os.environ["CHUBBY_LIBRARY"] = os.path.join(cells.BUILD, "libchubby", "libchubby
 import chubby.aio  # noqa: E402
 
 FULL = cases.option("full", 0)
+WRITER = cases.option("writer", "")  # with --full 1: only this one
 LARGE = os.urandom(250_000)
 APP = "/ls/local/app"
 REFUSALS = 2000 if FULL else 100  # a writer continues after it is refused
@@ -62,8 +63,8 @@ def large_files(c):
 
 
 def small_files(c):
-    """Rows of just over half a database page waste the most disk space."""
-    return until_refused(c, lambda client, n: client.create(f"{APP}/small-{n}", LARGE[:2048]))
+    """Rows of just over a quarter of a database page waste the most disk space."""
+    return until_refused(c, lambda client, n: client.create(f"{APP}/small-{n}", LARGE[:960]))
 
 
 def empty_nodes(c):
@@ -156,7 +157,7 @@ def survives_faults(c):
 
 def withstands(writer, disk_mib=256):
     with SmallCell(512, disk_mib, lease_ms=cells.DEFAULTS if FULL else cells.LEASE_MS) as c:
-        wait_capacity(c, 30, 128)
+        wait_capacity(c, 22, 80)
         c.chubby("mkdir", APP)
         c.chubby("lock", "/ls/local/job", "--", "true")
         assert put_large(c, "one").returncode == 0
@@ -185,7 +186,8 @@ def writers():
         withstands(all_kinds)
         return
     for writer in large_files, small_files, empty_nodes, one_file, queue_jobs, znodes:
-        withstands(writer)
+        if WRITER in ("", writer.__name__):
+            withstands(writer)
 
 
 @case
@@ -202,7 +204,7 @@ def follows_quorum():
         c.limits[3] = f"--as={512 * MIB}"
         c.start()
         assert [r["memory_limit_bytes"] // MIB for r in c.status()["replicas"]] == [512, 512, 448]
-        wait_capacity(c, 35, 40)
+        wait_capacity(c, 22, 25)
         revision, master = c.settle()[0]["revision"], c.wait_master()
         with c.neighbour(master, 200):
             with c.neighbour(master % 3 + 1, 7):
@@ -222,7 +224,7 @@ def backups_beside_data():
         for i in 1, 2, 3:
             os.mkdir(f"{c.volume(i)}/backups")
             c.start(i, options=["--backup-directory", f"{c.volume(i)}/backups", "--backup-every", "1s"])
-        wait_capacity(c, 8, 11)
+        wait_capacity(c, 4, 6)
         c.chubby("mkdir", APP)
         large_files(c)
         filled_s = time.time()
@@ -271,7 +273,7 @@ def above_capacity():
         c.start()
         assert "no capacity" in findings(c, "note")
         c.chubby("upgrade", "finish")
-        wait_capacity(c, 30, 40)
+        wait_capacity(c, 22, 25)
         assert len(c.chubby("ls", APP).stdout.split()) == 280
         assert_full_and_serving(c)
         c.chubby("rm", "-r", APP)

@@ -33,12 +33,12 @@ static void copies_fit_at_every_size(void **state)
 	struct wire_resources before = capacity_of_replica(0, 0, 0);
 
 	assert_int_equal(wire_resources_capacity(&before), MIB);
-	for (uint64_t bytes = 32 * MIB; bytes < UINT64_MAX / 9 * 8; bytes += bytes / 8) {
+	for (uint64_t bytes = 64 * MIB; bytes < UINT64_MAX / 9 * 8; bytes += bytes / 8) {
 		const struct wire_resources r = capacity_of_replica(bytes, bytes, 0);
 
 		assert_in_range(r.memory_capacity_bytes, before.memory_capacity_bytes, bytes / 4);
-		assert_in_range(r.disk_capacity_bytes, before.disk_capacity_bytes, bytes / 6);
-		assert_true(capacity_of_replica(bytes, bytes, 8).disk_capacity_bytes <= bytes / 22);
+		assert_in_range(r.disk_capacity_bytes, before.disk_capacity_bytes, bytes / 9);
+		assert_true(capacity_of_replica(bytes, bytes, 8).disk_capacity_bytes <= bytes / 48);
 		before = r;
 	}
 }
