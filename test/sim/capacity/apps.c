@@ -54,6 +54,8 @@ static enum habit habit_draw(struct world *w)
 		return EMPTY_FILES;
 	if (k->refusals == 0)
 		return OPENS;
+	if (capacity_has_crash_loop(w))
+		return EMPTY_FILES;
 	if (rng_chance(&w->client_rng, 900000))
 		return k->habit;
 	return (enum habit)rng_below(&w->client_rng, HABIT_COUNT);
@@ -111,6 +113,7 @@ static void bystander_choose(struct world *w, struct sim_app *a, struct capacity
 static bool changes_session(struct world *w, struct sim_app *a, const struct capacity_app *p)
 {
 	const enum session_state state = session_state(a->session);
+	const uint32_t ends_ppm = a->index == WRITER && capacity_has_crash_loop(w) ? 150000 : 15000;
 
 	if (state == SESSION_CLOSED || state == SESSION_EXPIRED) {
 		sim_app_end(w, a, false);
@@ -118,7 +121,7 @@ static bool changes_session(struct world *w, struct sim_app *a, const struct cap
 		return true;
 	}
 	if (!a->closing && w->capacity->refusals > 0 && p->step > 0 &&
-	    rng_chance(&w->client_rng, 15000)) {
+	    rng_chance(&w->client_rng, ends_ppm)) {
 		a->closing = true;
 		session_close(a->session, sim_app_now(w, a), sim_app_now(w, a) + 60 * NS_PER_S);
 		sim_app_carry_out(w, a);

@@ -10,7 +10,8 @@
  *   F2  the usage stays within the reserve, and the beginning of the reserve does not creep upward
  *   F3  large contents are stored only within the capacity
  *   F4  a refusal changes nothing, and happens only if the request does not fit
- *   F5  one session adds only a little persistent data beyond the capacity
+ *   F5  one session adds only a little persistent data beyond the capacity, and all of the
+ *       writer's sessions together leave half of the reserve
  *   F6  when the faults stop, every call is answered
  */
 #ifndef CHUBBY_TEST_SIM_CAPACITY_H
@@ -41,6 +42,12 @@ struct sim_capacity {
 	uint32_t habit;                    /* what its present session mostly does */
 	struct capacity_app apps[];
 };
+
+/* In these seeds the capacity is constant, and the writer creates empty files in short sessions. */
+static inline bool capacity_has_crash_loop(const struct world *w)
+{
+	return w->seed % 4 == 0;
+}
 
 /* ---- checks.c. These do nothing in other profiles. */
 void sim_capacity_begin(struct world *w);

@@ -21,11 +21,20 @@ void sim_capacity_probe(struct world *w)
 	if (w->now_ns >= k->next_change_ns && !sim_winding_down(w)) {
 		k->capacity_bytes = (uint64_t)rng_between(&w->client_rng, 12, 20) * STEP_BYTES;
 		k->next_change_ns = w->now_ns + rng_between(&w->client_rng, 1, 8) * NS_PER_S;
+		if (capacity_has_crash_loop(w))
+			k->next_change_ns = TIME_NEVER;
 	}
 	for (uint32_t i = 0; i < w->host_count; i++) {
 		if (sim_host_serves(&w->hosts[i]))
 			master_set_capacity(engine_master(w->hosts[i].engine), k->capacity_bytes);
 	}
+}
+
+static uint64_t reserve_used_percent(const struct cell_space *s)
+{
+	if (s->capacity_bytes == 0 || s->usage_bytes <= s->reserve_from_bytes)
+		return 0;
+	return (s->usage_bytes - s->reserve_from_bytes) * 100 / s->reserve_bytes;
 }
 
 /* Follows the multis of the writer, which change only persistent nodes. */
@@ -42,6 +51,8 @@ static void borrowing_check(struct world *w, const struct entry *e, const struct
 	else
 		k->borrowed_bytes += now->node_bytes - k->last.node_bytes;
 	k->borrower = e->session.n;
+	if (now->node_bytes > k->last.node_bytes && reserve_used_percent(now) > 50)
+		sim_fail(w, "F5: the writer's files take more than half of the reserve");
 	if (k->borrowed_bytes > BORROWED_MAX_BYTES)
 		sim_fail(w, "F5: one session has added %llu bytes to a full cell",
 			 (unsigned long long)k->borrowed_bytes);
@@ -55,6 +66,9 @@ static void growth_check(struct world *w, const struct cell_space *now)
 	    now->usage_bytes > k->highest_bytes + k->highest_bytes / CELL_RESERVE_DIVISOR)
 		sim_fail(w, "F2: a usage of %llu bytes is beyond the reserve",
 			 (unsigned long long)now->usage_bytes);
+	if (now->capacity_bytes < k->last.capacity_bytes &&
+	    reserve_used_percent(now) + 1 < reserve_used_percent(&k->last))
+		sim_fail(w, "F2: a lower capacity renews the reserve");
 	if (now->node_bytes >= k->last.node_bytes + CAPACITY_LARGE_BYTES &&
 	    now->usage_bytes > now->capacity_bytes)
 		sim_fail(w, "F3: large contents are stored beyond the capacity");
