@@ -248,12 +248,13 @@ enum error handle_add(struct master *m, struct lease *l, struct handle_id number
 
 void handles_clear(struct lease *l)
 {
-	struct open_handle *h, *next;
+	struct open_handle *h = l->handles, *next;
 
-	HASH_ITER(hh, l->handles, h, next) {
+	HASH_CLEAR(hh, l->handles);
+	for (; h != NULL; h = next) {
+		next = h->hh.next;
 		if (!h->closed)
 			RB_REMOVE(handle_tree, h->index, h);
-		HASH_DEL(l->handles, h);
 		free(h);
 	}
 	l->open_handles = 0;
