@@ -37,7 +37,7 @@ static const char gateway_text[] =
 	"  --log-level LEVEL      error, warning, info or debug (info)\n"
 	"  --log-format FORMAT    text, json or auto (auto)\n"
 	"  --core-files yes       allow core dumps, which may contain private keys (no)\n"
-	"  --legacy-errors yes    send BadArguments instead of QuotaExceeded\n"
+	"  --quota-errors yes     report a full cell as QuotaExceeded (no)\n"
 	"  --insecure-plaintext-beyond-loopback yes\n"
 	"                         allow non-loopback addresses without TLS (no)\n"
 	"  --plaintext-web-beyond-loopback yes\n"

@@ -72,7 +72,7 @@ static void layer_begin(struct gateway *g, int64_t pause_ns)
 		.super_digest = bytes_of_text(s->super_digest != NULL ? s->super_digest : ""),
 		.timeout_min_ns = s->timeout_min_s * NS_PER_S,
 		.timeout_max_ns = s->timeout_max_s * NS_PER_S,
-		.legacy_errors = s->legacy_errors,
+		.quota_errors = s->quota_errors,
 		.watches_max = (uint32_t)s->watches_max,
 		.buffered_max_bytes = (size_t)s->buffered_max_mib << 20,
 		.version = bytes_of_text(PROJECT_VERSION),

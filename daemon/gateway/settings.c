@@ -64,7 +64,7 @@ static const struct setting settings[] = {
 	NUMBER("max-connections-per-address", address_connections_max, .live = true),
 	NUMBER("max-watches", watches_max),
 	NUMBER("max-buffered-mib", buffered_max_mib),
-	FLAG("legacy-errors", legacy_errors),
+	FLAG("quota-errors", quota_errors),
 	TEXT("listen-web", listen_web, .check = web_trouble),
 	FLAG("insecure-plaintext-beyond-loopback", insecure_plaintext_beyond_loopback),
 	FLAG("plaintext-web-beyond-loopback", plaintext_web_beyond_loopback),

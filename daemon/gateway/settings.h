@@ -17,7 +17,7 @@ struct gateway_settings {
 	int64_t timeout_min_s, timeout_max_s;
 	int64_t connections_max, address_connections_max, watches_max, buffered_max_mib;
 	char *listen_web;
-	bool legacy_errors;
+	bool quota_errors;
 	bool insecure_plaintext_beyond_loopback, plaintext_web_beyond_loopback;
 	bool core_files, die_with_parent;
 	uint32_t log_level, log_format;

@@ -38,7 +38,7 @@ struct held_row {
 	struct hold_mark mark;
 };
 
-/* What the calls of a struct chubby_lock add to their requests: see lock_calls.c. */
+/* The extra request fields for the calls of a struct chubby_lock: see lock_calls.c. */
 struct lock_call {
 	struct bytes ephemeral_path; /* see struct session_request, also for the next one */
 	int64_t wait_until_ns;

@@ -128,7 +128,7 @@ static enum zk_error error_of(const struct zookeeper_client *c, enum error refus
 	case ERROR_NOT_EMPTY:
 		return ZK_NOT_EMPTY;
 	case ERROR_STORAGE_FULL:
-		return c->z->config.legacy_errors ? ZK_BAD_ARGUMENTS : ZK_QUOTA_EXCEEDED;
+		return c->z->config.quota_errors ? ZK_QUOTA_EXCEEDED : ZK_BAD_ARGUMENTS;
 	default:
 		return ZK_BAD_ARGUMENTS;
 	}

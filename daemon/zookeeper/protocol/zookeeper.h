@@ -94,7 +94,7 @@ struct zookeeper_config {
 	uint32_t watches_max;
 	uint32_t batch_writers;     /* from so many clients that write, changes leave in batches */
 	size_t buffered_max_bytes;  /* beyond it, the client that has most is disconnected */
-	bool legacy_errors;         /* BadArguments stands for QuotaExceeded */
+	bool quota_errors;          /* all clients know QuotaExceeded */
 	struct bytes version, host; /* these three are only shown by four-letter words */
 	uint16_t port;
 	struct zookeeper_figures *figures;

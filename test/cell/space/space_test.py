@@ -146,7 +146,7 @@ def code_of(call, *arguments):
 def zookeeper():
     """the gateway answers with ZooKeeper's quota error, stays connected, and elects a leader"""
     EXCEPTIONS.setdefault(QUOTA_EXCEEDED, QuotaExceededError)
-    with Cell(1, tls=False) as c, Gateway(c) as gateway:
+    with Cell(1, tls=False) as c, Gateway(c, "--quota-errors", "yes") as gateway:
         zk, states = gateway.kazoo(), []
         zk.add_listener(states.append)
         zk.create("/data", b"x" * 10000)
@@ -169,9 +169,9 @@ def zookeeper():
 
 
 @case
-def legacy_errors():
-    """a new gateway starts in a full cell, and can answer with a code that every client knows"""
+def older_clients():
+    """a new gateway starts in a full cell, and by default uses a code that every client knows"""
     with Cell(1, tls=False) as c:
         fill(c)
-        with Gateway(c, "--legacy-errors", "yes") as gateway:
+        with Gateway(c) as gateway:
             assert code_of(gateway.kazoo().create, "/more", b"x") == BadArgumentsError.code
