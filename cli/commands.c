@@ -109,6 +109,7 @@ void print_command(FILE *f, const struct command *m)
 	struct option_row rows[OPTIONS_MAX];
 	struct cli c = {.command = m};
 	const size_t count = options_list(&c, rows);
+	bool has_size = false;
 
 	fprintf(f, "usage: chubby %s [OPTION…]%s%s\n\n%c%s%s\n%s\nOptions\n", m->name,
 		m->synopsis[0] != '\0' ? " " : "", m->synopsis,
@@ -124,7 +125,11 @@ void print_command(FILE *f, const struct command *m)
 			 rows[i].value != NULL ? " " : "",
 			 rows[i].value != NULL ? rows[i].value : "");
 		fprintf(f, "  %-20s %s\n", left, rows[i].help);
+		has_size = has_size || rows[i].type == TYPE_SIZE;
 	}
+	if (has_size)
+		fputs("SIZE is a whole number of bytes, or of K, M or G (powers of 1024), such as 64M.\n",
+		      f);
 	fputs("TIME is a duration, such as 5 (seconds), 5s, 250ms, 2m or 1h30m.\n", f);
 }
 

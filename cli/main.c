@@ -24,6 +24,16 @@ static int command_position(int argc, char **argv)
 	return 0;
 }
 
+/* Shell completion appends a slash to a directory. Commands that change something reject it,
+ * because "/ls/local/$name" with an empty variable would select the parent directory. */
+static void trailing_slash_remove(char *path)
+{
+	const size_t size = strlen(path);
+
+	if (size > 1 && path[size - 1] == '/')
+		path[size - 1] = '\0';
+}
+
 static int command_run(struct cli *c, int argc, char **argv)
 {
 	const struct command *m = c->command;
@@ -50,6 +60,8 @@ static int command_run(struct cli *c, int argc, char **argv)
 		    m->name);
 		return EXIT_USAGE;
 	}
+	if (m->allows_slash && c->argument_count > 0)
+		trailing_slash_remove(c->arguments[0]);
 	status = settings_complete(&c->settings);
 	chubby_use_tls(c->settings.tls);
 	if (status == 0 && !m->no_cell_choice)

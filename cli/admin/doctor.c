@@ -31,6 +31,7 @@
 #define DISK_LITTLE_BYTES (UINT64_C(1) << 30)
 #define DISK_NONE_BYTES (UINT64_C(128) << 20)
 #define FILES_FEW 4096
+#define QUOTAS_ARENA_BYTES ((size_t)8 << 20)
 #define DAY_S INT64_C(86400)
 
 enum verdict { VERDICT_OK, VERDICT_NOTE, VERDICT_WRONG };
@@ -87,6 +88,7 @@ static void end_part(struct findings *f, const char *what, const char *sentence)
 }
 
 struct diagnosis {
+	int64_t timeout_ns; /* of each request */
 	uint32_t count;
 	struct asked asked[ASKED_MAX];
 	const struct asked *known; /* the answer that tells the members; NULL: no replica answers */
@@ -569,6 +571,43 @@ static void look_at_usage(const struct diagnosis *p, struct findings *f)
 	end_part(f, "capacity", NULL);
 }
 
+static void look_at_quota(struct findings *f, struct bytes path, const char *kind, uint64_t used,
+			  uint64_t limit)
+{
+	const double percent = limit != 0 ? 100 * (double)used / (double)limit : 0;
+
+	if (percent >= WIRE_CAPACITY_WARNING_PERCENT)
+		find(f, VERDICT_NOTE, "quotas",
+		     "delete nodes, or raise the limit with `chubby quota`",
+		     "%.*s uses %.0f%% of its %s quota", (int)path.size, (const char *)path.data,
+		     percent, kind);
+}
+
+/* A full directory is only a note, because the cell is healthy. If the master does not answer,
+ * this check reports nothing, and the other checks give the cause. */
+static void look_at_quotas(const struct diagnosis *p, struct findings *f)
+{
+	const struct request question = {.kind = MESSAGE_USAGE};
+	struct chubby_error e;
+	struct arena arena;
+	struct reply r;
+
+	if (!status_leads(p->known) || p->known->reply.status.capacity_bytes == 0)
+		return;
+	arena_init(&arena, QUOTAS_ARENA_BYTES);
+	if (operator_call(p->known->o, &question, false, p->timeout_ns, &arena, &r, &e) ==
+	    ERROR_OK) {
+		for (uint32_t i = 0; i < r.usage.count; i++) {
+			const struct wire_usage *u = &r.usage.entries[i];
+
+			look_at_quota(f, u->path, "size", u->bytes, u->quota_bytes);
+			look_at_quota(f, u->path, "node", u->nodes, u->quota_nodes);
+		}
+	}
+	arena_release(&arena);
+	end_part(f, "quotas", NULL);
+}
+
 /* Reports a replica that the capacity does not protect. The margins of its own estimate cover a
  * shortfall of up to a fifth. */
 static void look_at_resources(const struct diagnosis *p, const struct asked *a, struct findings *f)
@@ -761,6 +800,7 @@ static void examine(struct diagnosis *p, struct findings *f)
 		look_at_moves(p, f);
 		look_at_distance(p, f);
 		look_at_usage(p, f);
+		look_at_quotas(p, f);
 		look_at_each(p, f);
 		look_at_tokens(p, f);
 		look_at_gateways(p, f);
@@ -776,7 +816,7 @@ static int doctor_main(const struct cli *c)
 	struct findings f = {.json = c->json, .list = c->json ? json_array() : NULL};
 	int64_t patience_ms = c->settings.timeout_ms > 0 ? c->settings.timeout_ms
 							 : SERVER_TIMEOUT_MS;
-	struct diagnosis p = {0};
+	struct diagnosis p = {.timeout_ns = patience_ms * NS_PER_MS};
 	struct chubby_operator *o;
 	struct chubby_error e;
 	int status = 0;
@@ -785,7 +825,7 @@ static int doctor_main(const struct cli *c)
 		json_decref(f.list);
 		return failure(&e);
 	}
-	p.count = status_ask(c, o, patience_ms * NS_PER_MS, p.asked);
+	p.count = status_ask(c, o, p.timeout_ns, p.asked);
 	examine(&p, &f);
 	if (f.json)
 		status = print_json(json_pack("{s:s, s:o}", "verdict", verdict_names[f.worst],

@@ -66,6 +66,17 @@ static int value_refuse(const struct option_row *o, const char *text, const char
 	return EXIT_USAGE;
 }
 
+/* Returns NULL if the text is a size, even one outside the option's range. */
+static const char *size_cause(const char *text)
+{
+	uint64_t bytes;
+
+	if (size_parse(text, UINT64_MAX, &bytes))
+		return NULL;
+	return "want a whole number of bytes, or one followed by an uppercase K, M or G "
+	       "(powers of 1024), such as 64M";
+}
+
 static int option_take(const struct option_row *o, const char *text)
 {
 	const char *remark = NULL;
@@ -86,6 +97,7 @@ static int option_take(const struct option_row *o, const char *text)
 		break;
 	case TYPE_SIZE:
 		is_valid = size_parse(text, o->most, o->number) && is_within(o, *o->number);
+		remark = size_cause(text);
 		break;
 	case TYPE_TIME:
 		is_valid = duration_parse(text, o->ms) && is_within(o, (uint64_t)*o->ms);

@@ -79,7 +79,7 @@ int failure_at(const struct chubby_error *e, const char *path, int flags)
 	/* If a new node is not found, its directory is missing. The root is always there. */
 	if (e->code != CHUBBY_NOT_FOUND || (flags & CHUBBY_CREATE) == 0 || slash == NULL)
 		return failure(e);
-	say("%s (its directory is missing: `chubby mkdir -p %.*s` makes it)", e->message,
+	say("%s (create the directory with `chubby mkdir -p %.*s`)", e->message,
 	    (int)(slash - path), path);
 	return error_exit_code((enum error)e->code);
 }

@@ -102,6 +102,7 @@ const struct command command_ls = {
 	.details = "PATH defaults to the cell's root. A trailing \"/\" marks directories, and\n"
 		   "ZooKeeper nodes that have children.\n",
 	.options = option_rows,
+	.allows_slash = true,
 	.most = 1,
 	.completes = {ARGUMENT_PATH},
 	.run = ls_main,

@@ -72,6 +72,10 @@ static int refused(const struct cli *c, const struct chubby_error *e, const stru
 	if (!options.dry_run && t->counts[PRUNE_REMOVED] > 0)
 		say("%s: removed %" PRIu64 " nodes so far; run the command again to continue",
 		    c->arguments[0], t->counts[PRUNE_REMOVED]);
+	if (e->code == CHUBBY_NOT_FOUND || e->code == CHUBBY_NOT_DIRECTORY) {
+		say("%s: %s", c->arguments[0], e->message);
+		return error_exit_code((enum error)e->code);
+	}
 	return failure(e);
 }
 

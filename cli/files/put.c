@@ -69,6 +69,17 @@ static int put_value(const struct cli *c, struct chubby_handle *h, const void *c
 	return put_report(c, generation);
 }
 
+/* Names the file in the message, instead of the transaction that the user never asked for. */
+static int creation_failed(const char *path, const struct chubby_error *e)
+{
+	static const char verb[] = "multi: ";
+
+	if (e->code != CHUBBY_STORAGE_FULL || strncmp(e->message, verb, strlen(verb)) != 0)
+		return failure(e);
+	say("%s: %s", path, e->message + strlen(verb));
+	return error_exit_code(ERROR_STORAGE_FULL);
+}
+
 /* Makes a new file together with its contents, so that no watcher sees it empty. Returns
  * STATUS_REMOVED if the cell refuses: an open then finds the file of a faster client, or says what
  * is wrong. */
@@ -85,7 +96,7 @@ static int put_new(const struct cli *c, struct chubby *cell, const struct value 
 		return put_report(c, revision);
 	if (e.code == CHUBBY_OUTCOME_UNKNOWN || e.code == CHUBBY_UNAVAILABLE ||
 	    e.code == CHUBBY_DEADLINE_EXCEEDED || e.code == CHUBBY_STORAGE_FULL)
-		return failure(&e);
+		return creation_failed(c->arguments[0], &e);
 	return STATUS_REMOVED;
 }
 

@@ -75,6 +75,7 @@ const struct command command_locks = {
 	.details = "PATH limits the list to that node and its descendants. The exit status\n"
 		   "is 2 if the node does not exist.\n",
 	.options = option_rows,
+	.allows_slash = true,
 	.most = 1,
 	.completes = {ARGUMENT_PATH},
 	.run = locks_main,

@@ -1,8 +1,6 @@
 /* chubby capacity: shows the usage and the capacity of the cell, and overrides the capacity. */
 #include "space.h"
 
-#include <inttypes.h>
-
 static struct {
 	uint64_t size_bytes; /* 0: not given */
 	bool automatic;
@@ -51,7 +49,7 @@ static int capacity_show(const struct cli *c, const struct reply *r)
 		if (r->usage.is_overridden && derived != 0)
 			size_show("derived", derived, "restored by --auto");
 		size_show("reserve", r->usage.reserve_bytes, "for sessions and locks when full");
-		snprintf(percent, sizeof(percent), "%" PRIu64 "%%", used * 100 / capacity);
+		snprintf(percent, sizeof(percent), "%.0f%%", 100 * (double)used / (double)capacity);
 	}
 	size_show("used", used, percent);
 	size_show("  nodes", r->usage.node_bytes, "");

@@ -160,6 +160,7 @@ const struct command command_du = {
 	.details = "Shows the total for PATH, then its subdirectories, largest first. PATH\n"
 		   "defaults to the cell's root. Sizes include a fixed charge for each node.\n",
 	.options = option_rows,
+	.allows_slash = true,
 	.most = 1,
 	.completes = {ARGUMENT_PATH},
 	.run = du_main,

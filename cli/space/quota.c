@@ -40,6 +40,17 @@ static int quotas_show(const struct cli *c, const struct reply *r)
 	return output_status();
 }
 
+/* Clearing is idempotent, so a mistyped path would otherwise look like a success. */
+static int absence_report(const struct cli *c, const struct reply *r)
+{
+	for (uint32_t i = 0; i < r->usage.count; i++) {
+		if (same_node(r->usage.entries[i].path, bytes_of_text(c->arguments[0])))
+			return 0;
+	}
+	say("%s: there is no quota to clear", c->arguments[0]);
+	return 0;
+}
+
 static int quota_main(const struct cli *c)
 {
 	const struct bytes path = bytes_of_text(c->argument_count > 0 ? c->arguments[0] : "");
@@ -51,6 +62,7 @@ static int quota_main(const struct cli *c)
 			      .has_nodes = options.clear || options.nodes != 0,
 			      .bytes = options.size_bytes,
 			      .nodes = options.nodes}};
+	int status;
 
 	if (path.size == 0 && (sets || options.clear || c->argument_count > 0)) {
 		say("quota: name a directory, as in `chubby quota /ls/local/app --size 64M`");
@@ -58,6 +70,9 @@ static int quota_main(const struct cli *c)
 	}
 	if (!sets && !options.clear)
 		return space_change_and_show(c, NULL, path, quotas_show);
+	status = sets ? 0 : space_change_and_show(c, NULL, BYTES_NONE, absence_report);
+	if (status != 0)
+		return status;
 	/* After a removal it lists the remaining quotas: the directory may not exist any more. */
 	return space_change_and_show(c, &change, sets ? path : BYTES_NONE, quotas_show);
 }

@@ -107,6 +107,45 @@ def quotas():
 
 
 @case
+def mistakes():
+    """errors name the path or the syntax, and only listings accept a trailing slash"""
+    with Cell(1, tls=False) as c:
+        c.chubby("mkdir", APP)
+        c.chubby("lock", f"{APP}/file", "--", "true")
+        for size in ("64m", "64MB", "1.5G", ""):
+            c.refuses(64, "uppercase K, M or G", "quota", APP, "--size", size)
+        assert "SIZE is" in c.chubby("help", "quota").stdout
+        for command in ("du", "ls", "locks"):
+            for path in (ROOT, APP):
+                assert c.chubby(command, path + "/").stdout == c.chubby(command, path).stdout
+        for words in (("prune",), ("rm", "-r"), ("quota", "--nodes", "1")):
+            c.refuses(64, "trailing slash", *words, APP + "/")
+        c.refuses(2, f"{APP}/typo: not found", "prune", f"{APP}/typo")
+        c.refuses(1, f"{APP}/file: not a directory", "prune", f"{APP}/file")
+        c.chubby("quota", APP, "--nodes", "1")
+        c.refuses(1, f"{APP}/new: {APP} would exceed", "put", f"{APP}/new", "x")
+        assert "no quota to clear" in c.chubby("quota", f"{APP}/typo", "--clear").stderr
+        assert "no quota to clear" not in c.chubby("quota", APP, "--clear").stderr
+
+
+@case
+def reports():
+    """doctor notes a nearly exhausted quota, and capacity rounds as status does"""
+    with Cell(1, tls=False) as c:
+        c.chubby("mkdir", APP)
+        c.chubby("put", f"{APP}/file", "x" * 1500)
+        size = ask(c, "quota", APP)["quotas"][0]["bytes"]
+        for option, limit, kinds in (("--nodes", 2, []), ("--nodes", 1, ["node"]),
+                                     ("--size", size, ["size"])):
+            c.chubby("quota", APP, "--clear", option, str(limit))
+            found = [(f["verdict"], f["finding"]) for f in ask(c, "doctor", check=False)["findings"]
+                     if f["about"] == "quotas"]
+            assert found == [("note", f"{APP} uses 100% of its {k} quota") for k in kinds], found
+        assert " 13%" in c.chubby("capacity", "--size", "1M").stdout
+        assert "(13%)" in c.chubby("status").stdout
+
+
+@case
 def du():
     """du ranks entries across pages, and omits those that the caller may not read"""
     with Cell(1, tls=True, by_hand=True) as c:
