@@ -128,7 +128,8 @@ void print_command(FILE *f, const struct command *m)
 		has_size = has_size || rows[i].type == TYPE_SIZE;
 	}
 	if (has_size)
-		fputs("SIZE is a whole number of bytes, or of K, M or G (powers of 1024), such as 64M.\n",
+		fputs("SIZE is a whole number of bytes, or of K, M or G (powers of 1024), "
+		      "such as 64M.\n",
 		      f);
 	fputs("TIME is a duration, such as 5 (seconds), 5s, 250ms, 2m or 1h30m.\n", f);
 }

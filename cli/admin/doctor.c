@@ -548,7 +548,8 @@ static void look_at_usage(const struct diagnosis *p, struct findings *f)
 	const struct reply *r = &p->known->reply;
 	const char *origin = r->status.capacity_overridden ? "; an operator set the capacity" : "";
 	const char *advice =
-		"find what uses the space with `chubby du` and delete it, or raise the capacity: see ChubbyCellNearlyFull in docs/alerts.md";
+		"find what uses the space with `chubby du` and delete it, or raise the capacity: "
+		"see ChubbyCellNearlyFull in docs/alerts.md";
 	char *usage;
 
 	/* Older replicas do not report their usage. */
