@@ -249,8 +249,10 @@ void size_format(uint64_t bytes, char *text, size_t size_bytes)
 		snprintf(text, size_bytes, "%" PRIu64 " bytes", bytes);
 	else if (bytes < 1 << 20)
 		snprintf(text, size_bytes, "%.1f KiB", (double)bytes / 1024);
-	else
+	else if (bytes <= 1 << 30)
 		snprintf(text, size_bytes, "%.1f MiB", (double)bytes / (1 << 20));
+	else
+		snprintf(text, size_bytes, "%.1f GiB", (double)bytes / (1 << 30));
 }
 
 char *utc_format(int64_t unix_ms, enum utc_form form, char *text, size_t size_bytes)

@@ -17,7 +17,7 @@ static void describe_cell(const struct cell *c, char text[TEXT_BYTES])
 
 	size_format(space.usage_bytes, used, sizeof(used));
 	size_format(space.capacity_bytes, capacity, sizeof(capacity));
-	snprintf(text, TEXT_BYTES, "the cell has reached its capacity (%s of %s used): %s, or %s",
+	snprintf(text, TEXT_BYTES, "the cell would exceed its capacity (%s of %s used): %s, or %s",
 		 used, capacity,
 		 space.session_bytes > space.node_bytes ? "close sessions (see `chubby sessions`)"
 							: "delete nodes (see `chubby du`)",

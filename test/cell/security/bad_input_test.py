@@ -139,7 +139,7 @@ NEEDED = {
     "Change.ops": "INVALID_ARGUMENT", "Look.room_bytes": "TOO_LARGE",
     "Read.header": "OK", "Read.path": "INVALID_PATH",  # it needs no session
     "Watch.handle": "OK",
-    "SetQuota.path": "INVALID_PATH",
+    "SetQuota.path": "INVALID_PATH", "Prune.path": "INVALID_PATH",
     "Acquire.mode": "INVALID_ARGUMENT", "RevokeLock.path": "INVALID_PATH",
     "CheckAccess.path": "INVALID_PATH",
     "EndSessionOf.session_id": "NOT_FOUND",

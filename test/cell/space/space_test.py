@@ -9,7 +9,7 @@ from lib.gateway import Gateway
 
 ROOT = "/ls/local"
 APP, QUEUE = f"{ROOT}/app", f"{ROOT}/app/queue"
-FULL = "the cell has reached its capacity"
+FULL = "the cell would exceed its capacity"
 QUOTA_EXCEEDED = -125
 
 
