@@ -25,7 +25,7 @@
  *   digest.c      canonical images and the running digest
  *   dirty.c       which rows changed since they were last taken
  *   rows.c        walks through all rows
- *   load.c        makes a cell from stored rows
+ *   load.c        makes a cell from stored rows, with load_children.c
  *   invariants.c  C1 to C8, and that the indexes agree with the objects
  *
  * Order: everything that is iterated is an ordered tree or an array; there is no hash table, so
@@ -164,8 +164,11 @@ struct acl_name {
 struct cell_index {
 	struct node_entry *root;
 	struct node_tree nodes;
-	struct lock_tree locks; /* without the compact ones */
-	struct lock row_lock;   /* see lock_for_row() */
+	/* While rows are loaded: the node with the highest instance, and that of the latest lock. */
+	struct node_entry *loaded_node, *loaded_lock;
+	struct node_entry *walked; /* the latest result of node_from() */
+	struct lock_tree locks;    /* without the compact ones */
+	struct lock row_lock;      /* see lock_for_row() */
 	struct session_tree sessions;
 	struct lock_user_tree lock_users;
 	struct keep_tree keeps;
@@ -291,7 +294,14 @@ struct node_entry *node_find(const struct cell *c, uint64_t instance);
 struct node_entry *node_find_also_deleted(const struct cell *c, uint64_t instance);
 /* First at or above `instance`, also a deleted one. */
 struct node_entry *node_from(const struct cell *c, uint64_t instance);
-/* The same, among the nodes that have a lock. */
+/* Returns the next node by instance. Use it to walk through all nodes. */
+struct node_entry *node_next(struct node_entry *n);
+/* Walk through the children of a node by name. */
+struct node_entry *child_first(const struct node_entry *parent);
+struct node_entry *child_next(struct node_entry *child);
+/* Starts reading a node into the CPU cache. An invalid address is harmless. */
+void node_prefetch(uintptr_t address);
+/* First at or above `instance` that has a lock. */
 struct node_entry *locked_node_from(const struct cell *c, uint64_t instance);
 /* Sets or clears the lock of a node that is in the index. */
 void node_set_lock(struct node_entry *n, struct lock *lock);
@@ -387,6 +397,8 @@ void digest_add(struct digest *sum, struct digest element);
 void digest_subtract(struct digest *sum, struct digest element);
 /* Computes the digest over all elements. */
 struct digest digest_recompute(const struct cell *c);
+/* Does the same, and sets the cell's digest and the hashes of the nodes. */
+void digest_load(struct cell *c);
 void digest_remember(struct cell *c);
 
 enum error apply_digest(struct cell *c, const struct entry *e, struct result *r);

@@ -395,9 +395,9 @@ void row_forget(struct cell *c, enum row_kind kind, uint64_t key, struct tracked
 
 /* ---- the whole ----------------------------------------------------------------------------- */
 
-static void add_node(struct digest *sum, const struct node *n)
+static void add_node(struct digest *sum, const struct node *n, struct digest hash)
 {
-	digest_add(sum, digest_of_node(n));
+	digest_add(sum, hash);
 	if (lock_is_compact(n)) {
 		const struct lock l = node_lock(n);
 
@@ -423,7 +423,7 @@ static void add_session(struct digest *sum, const struct session *s)
 		digest_add(sum, digest_of_result(s->id, &s->results[i]));
 }
 
-struct digest digest_recompute(const struct cell *c)
+static struct digest sum_elements(const struct cell *c, bool sets_hashes)
 {
 	struct digest sum = digest_of_meta(&c->meta);
 	struct node_entry *n;
@@ -431,8 +431,13 @@ struct digest digest_recompute(const struct cell *c)
 	struct session_entry *s;
 	const struct page_entry *p;
 
-	RB_FOREACH(n, node_tree, &c->index->nodes)
-		add_node(&sum, &n->node);
+	for (n = node_from(c, 0); n != NULL; n = node_next(n)) {
+		const struct digest hash = digest_of_node(&n->node);
+
+		if (sets_hashes)
+			n->row.hash = hash;
+		add_node(&sum, &n->node, hash);
+	}
 	RB_FOREACH(l, lock_tree, &c->index->locks)
 		add_lock(&sum, &l->lock);
 	RB_FOREACH(s, session_tree, &c->index->sessions)
@@ -440,6 +445,16 @@ struct digest digest_recompute(const struct cell *c)
 	TAILQ_FOREACH(p, &c->history->by_age, by_age)
 	digest_add(&sum, digest_of_page(&p->page));
 	return sum;
+}
+
+struct digest digest_recompute(const struct cell *c)
+{
+	return sum_elements(c, false);
+}
+
+void digest_load(struct cell *c)
+{
+	c->digest = sum_elements(c, true);
 }
 
 struct digest cell_digest(const struct cell *c)

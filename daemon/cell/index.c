@@ -2,6 +2,9 @@
 #include "cell/cell_internal.h"
 #include "cell/nodes.h"
 
+#define CACHE_LINE_BYTES 64
+#define PREFETCH_AHEAD_BYTES 8192
+
 static int compare_u64(uint64_t a, uint64_t b)
 {
 	return a < b ? -1 : a > b;
@@ -105,12 +108,58 @@ struct node_entry *node_find(const struct cell *c, uint64_t instance)
 	return n != NULL && !n->node.deleted ? n : NULL;
 }
 
+/* A walk through all rows asks for one node after the other, which needs no search. */
 struct node_entry *node_from(const struct cell *c, uint64_t instance)
 {
+	struct cell_index *index = c->index;
 	struct node_entry key;
 
 	key.node.instance = instance;
-	return RB_NFIND(node_tree, &c->index->nodes, &key);
+	if (index->walked != NULL && instance > 0 && index->walked->node.instance == instance - 1)
+		index->walked = node_next(index->walked);
+	else
+		index->walked = RB_NFIND(node_tree, &index->nodes, &key);
+	return index->walked;
+}
+
+void node_prefetch(uintptr_t address)
+{
+	/* The path follows the entry. */
+	for (size_t at = 0; at <= sizeof(struct node_entry) + CACHE_LINE_BYTES;
+	     at += CACHE_LINE_BYTES)
+		__builtin_prefetch((const void *)(address + at));
+	/* Otherwise GCC finds no side effect here, and removes the calls. */
+	__asm__ volatile("");
+}
+
+/* Loaded nodes lie in memory in the order of their instances, but the tree jumps back and forth
+ * too much for the CPU to notice. */
+struct node_entry *node_next(struct node_entry *n)
+{
+	node_prefetch((uintptr_t)n + PREFETCH_AHEAD_BYTES);
+	return RB_NEXT(node_tree, NULL, n);
+}
+
+static struct node_entry *leftmost_child(struct node_entry *n)
+{
+	for (;; n = RB_LEFT(n, by_name)) {
+		if (RB_LEFT(n, by_name) == NULL)
+			return n;
+		node_prefetch((uintptr_t)RB_LEFT(n, by_name));
+		node_prefetch((uintptr_t)RB_RIGHT(n, by_name));
+	}
+}
+
+struct node_entry *child_first(const struct node_entry *parent)
+{
+	return RB_EMPTY(&parent->children) ? NULL : leftmost_child(RB_ROOT(&parent->children));
+}
+
+struct node_entry *child_next(struct node_entry *child)
+{
+	struct node_entry *right = RB_RIGHT(child, by_name);
+
+	return right != NULL ? leftmost_child(right) : RB_NEXT(name_tree, NULL, child);
 }
 
 struct lock_entry *lock_find(const struct cell *c, uint64_t instance)
@@ -123,8 +172,10 @@ struct lock_entry *lock_find(const struct cell *c, uint64_t instance)
 
 struct node_entry *locked_node_from(const struct cell *c, uint64_t instance)
 {
-	struct node_entry *n = RB_ROOT(&c->index->nodes), *best;
+	struct node_entry *n = RB_ROOT(&c->index->nodes), *best = node_from(c, instance);
 
+	if (best == NULL || best->node.lock != NULL)
+		return best;
 	/* Each descent finds the node, or the one whose right subtree contains it. */
 	for (;;) {
 		best = NULL;

@@ -10,6 +10,9 @@
 struct totals {
 	uint64_t nodes, sessions, children, keepers, lock_users, session_locks, reapables;
 	uint64_t held, waiters;
+	/* Sums of hashes: over the nodes that need a parent, and over the children that were found
+	 * in a directory under the right path. Like equal digests, equal sums show equal sets. */
+	uint64_t indexed, linked;
 };
 
 static const char *check_holders(const struct cell *c, const struct lock *l)
@@ -92,18 +95,27 @@ static const char *check_keepers(const struct cell *c, const struct node_entry *
 	return NULL;
 }
 
-static const char *check_children(struct node_entry *n)
+static uint64_t identity_hash(const struct node_entry *n)
+{
+	const uintptr_t address = (uintptr_t)n;
+
+	return bytes_hash((struct bytes){(const uint8_t *)&address, sizeof(address)});
+}
+
+static const char *check_children(struct node_entry *n, struct totals *t)
 {
 	const struct node_entry *before = NULL;
 	struct node_entry *child;
 	uint32_t count = 0;
 
-	RB_FOREACH(child, name_tree, &n->children) {
+	for (child = child_first(n); child != NULL; child = child_next(child)) {
 		if (child->node.parent != n->node.instance)
 			return "C4: a child has another parent";
 		if (before != NULL &&
 		    bytes_compare(node_entry_name(before), node_entry_name(child)) >= 0)
 			return "children do not stand in order of their names";
+		if (node_path_extends(child, n))
+			t->linked += identity_hash(child);
 		before = child;
 		count++;
 	}
@@ -122,18 +134,41 @@ static bool looks_reapable(const struct node *n)
 	       (n->lock == NULL || !lock_is_in_use(n->lock));
 }
 
-static const char *check_node(const struct cell *c, struct node_entry *n)
+static const char *check_lookup(const struct cell *c, const struct node_entry *n)
 {
-	const struct node_entry *parent = node_parent(c, n);
+	if (!n->node.deleted && (node_parent(c, n) == NULL) != (n == c->index->root))
+		return "C4: a node but the root has no parent";
+	if ((node_at(c, n->node.path) != n) != n->node.deleted)
+		return "C4: a node is not found by its path";
+	return NULL;
+}
+
+/* Looking up every path is slow. It is needed only to tell what is wrong when the sums differ. */
+static const char *check_lookups(const struct cell *c, const struct totals *t)
+{
+	const char *broken = NULL;
+
+	if (t->indexed == t->linked)
+		return NULL;
+	for (struct node_entry *n = node_from(c, 0); n != NULL && broken == NULL; n = node_next(n))
+		broken = check_lookup(c, n);
+	return broken;
+}
+
+static const char *check_node(const struct cell *c, struct node_entry *n, struct totals *t)
+{
 	const struct lock_entry *l = lock_find(c, n->node.instance);
 	const char *broken;
 
 	if (n->node.deleted && (n->node.child_count > 0 || (l != NULL && l->lock.holder_count > 0)))
 		return "a deleted node has children or holders";
-	if (!n->node.deleted && (parent == NULL) != (n == c->index->root))
-		return "C4: a node but the root has no parent";
-	if ((node_at(c, n->node.path) != n) != n->node.deleted)
-		return "C4: a node is not found by its path";
+	if (n->node.deleted || n == c->index->root) {
+		broken = check_lookup(c, n);
+		if (broken != NULL)
+			return broken;
+	} else {
+		t->indexed += identity_hash(n);
+	}
 	if (n->node.instance > c->meta.revision.n ||
 	    n->node.contents_generation > c->meta.revision.n ||
 	    n->node.acl_generation > c->meta.revision.n)
@@ -143,7 +178,7 @@ static const char *check_node(const struct cell *c, struct node_entry *n)
 		return "a node and its lock disagree";
 	if (n->reapable != looks_reapable(&n->node))
 		return "an ephemeral node is wrongly listed, or not, as to be reaped";
-	broken = check_children(n);
+	broken = check_children(n, t);
 	return broken != NULL ? broken : check_keepers(c, n);
 }
 
@@ -183,13 +218,14 @@ static const char *check_objects(const struct cell *c, struct totals *t)
 	struct lock_entry *l;
 	struct session_entry *s;
 
-	RB_FOREACH(n, node_tree, &c->index->nodes) {
+	for (n = node_from(c, 0); n != NULL; n = node_next(n)) {
 		t->nodes += !n->node.deleted;
 		t->children += n->node.child_count;
 		t->keepers += n->node.keeper_count;
 		t->reapables += n->reapable;
-		broken = broken != NULL ? broken : check_node(c, n);
+		broken = broken != NULL ? broken : check_node(c, n, t);
 	}
+	broken = broken != NULL ? broken : check_lookups(c, t);
 	RB_FOREACH(l, lock_tree, &c->index->locks) {
 		t->lock_users += l->lock.holder_count + l->lock.waiter_count;
 		t->held += l->lock.holder_count > 0;

@@ -17,6 +17,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define RECENT_PARENTS 251
+
 struct cell *cell_load_begin(void)
 {
 	return cell_alloc();
@@ -62,12 +64,45 @@ static bool node_is_sound(const struct node *n)
 	return true;
 }
 
+/* Rows usually come in the order of their keys. The next three functions then need no search. */
+static bool is_after_loaded(const struct cell *c, uint64_t instance)
+{
+	return c->index->loaded_node != NULL && instance > c->index->loaded_node->node.instance;
+}
+
+static void insert_node(struct cell *c, struct node_entry *n)
+{
+	struct cell_index *index = c->index;
+
+	if (is_after_loaded(c, n->node.instance)) {
+		RB_SET(n, index->loaded_node, by_instance);
+		RB_RIGHT(index->loaded_node, by_instance) = n;
+		node_tree_RB_INSERT_COLOR(&index->nodes, n);
+		index->loaded_node = n;
+	} else {
+		CHECK(RB_INSERT(node_tree, &index->nodes, n) == NULL);
+		index->loaded_node = RB_MAX(node_tree, &index->nodes);
+	}
+}
+
+static struct node_entry *node_of_lock(struct cell *c, uint64_t instance)
+{
+	struct node_entry *n = c->index->loaded_lock != NULL ? node_next(c->index->loaded_lock)
+							     : NULL;
+
+	if (n == NULL || n->node.instance != instance)
+		n = node_find_also_deleted(c, instance);
+	c->index->loaded_lock = n;
+	return n;
+}
+
 static enum error load_node(struct cell *c, const struct node *stored)
 {
 	struct node_entry *n;
 
 	if (stored == NULL || !node_is_sound(stored) ||
-	    node_find_also_deleted(c, stored->instance) != NULL)
+	    (!is_after_loaded(c, stored->instance) &&
+	     node_find_also_deleted(c, stored->instance) != NULL))
 		return ERROR_STORAGE_CORRUPT;
 	n = node_entry_new(stored->instance, stored->path, stored->kind);
 	n->node.parent = stored->parent;
@@ -90,7 +125,7 @@ static enum error load_node(struct cell *c, const struct node *stored)
 		n->node.znode->guest_count = 0;
 		n->node.znode->rights = acl_name_ref(c, stored->znode->rights);
 	}
-	CHECK(RB_INSERT(node_tree, &c->index->nodes, n) == NULL);
+	insert_node(c, n);
 	c->node_count += !stored->deleted;
 	unfinished_set(c, UNFINISHED_NODE, stored->instance, stored->deleted);
 	return ERROR_OK;
@@ -131,7 +166,7 @@ static enum error load_lock(struct cell *c, const struct lock *stored)
 
 	if (stored == NULL || !lock_is_sound(stored) || lock_find(c, stored->instance) != NULL)
 		return ERROR_STORAGE_CORRUPT;
-	n = node_find_also_deleted(c, stored->instance);
+	n = node_of_lock(c, stored->instance);
 	if (n != NULL && lock_is_compact(&n->node))
 		return ERROR_STORAGE_CORRUPT;
 	if (n != NULL && lock_is_idle(stored)) {
@@ -223,11 +258,20 @@ enum error cell_load_row(struct cell *c, const struct row *row)
 
 /* ---- together ------------------------------------------------------------------------------ */
 
-static const char *link_node(struct cell *c, struct node_entry *n)
+static struct node_entry *find_parent(const struct cell *c, uint64_t instance,
+				      struct node_entry *recent[RECENT_PARENTS])
 {
-	struct bytes name = node_entry_name(n);
+	struct node_entry **parent = &recent[instance % RECENT_PARENTS];
+
+	if (*parent == NULL || (*parent)->node.instance != instance)
+		*parent = node_find(c, instance);
+	return *parent;
+}
+
+static const char *link_node(struct cell *c, struct node_entry *n,
+			     struct node_entry *recent[RECENT_PARENTS])
+{
 	struct node_entry *parent;
-	size_t parent_size;
 
 	if (n->node.deleted)
 		return NULL;
@@ -239,19 +283,14 @@ static const char *link_node(struct cell *c, struct node_entry *n)
 		c->index->root = n;
 		return NULL;
 	}
-	parent = node_find(c, n->node.parent);
+	parent = find_parent(c, n->node.parent, recent);
 	if (parent == NULL || parent->node.kind == NODE_FILE)
 		return "has no parent directory";
 	if (parent->node.znode != NULL &&
 	    (n->node.znode == NULL || parent->node.znode->root == NULL))
 		return "is below a znode, but is none, or is older";
-	parent_size = parent->node.path.size > 1 ? parent->node.path.size : 0;
-	if (n->name_offset != parent_size + 1 ||
-	    memcmp(n->node.path.data, parent->node.path.data, parent_size) != 0)
+	if (!node_path_extends(n, parent))
 		return "has a path that is not its parent's";
-	if (node_child(parent, name) != NULL)
-		return "has the name of another node";
-	node_link(c, parent, n);
 	if (n->node.znode != NULL)
 		znode_attach(c, n, parent);
 	return NULL;
@@ -295,6 +334,7 @@ static const char *link_lock(struct cell *c, struct lock_entry *l)
 		return "belongs to no node";
 	node_set_lock(n, lock);
 	used_lock_update(c, n);
+	node_update_reapable(c, n);
 	unfinished_set(c, UNFINISHED_LOCK, lock->instance, lock_has_grants_left(n));
 	for (uint32_t i = 0; i < lock->holder_count; i++) {
 		struct lock_user *user = link_lock_user(c, lock->holders[i].session, n,
@@ -318,20 +358,28 @@ static const char *link_lock(struct cell *c, struct lock_entry *l)
 
 static char *link_all(struct cell *c)
 {
-	struct node_entry *n;
+	struct node_entry *n, *recent[RECENT_PARENTS] = {0};
 	struct lock_entry *l;
 	struct session_entry *s;
+	const struct node_entry *duplicate;
 	const char *trouble;
 
 	RB_FOREACH(s, session_tree, &c->index->sessions)
 		session_link_outer(c, s);
-	RB_FOREACH(n, node_tree, &c->index->nodes) {
-		trouble = link_node(c, n);
+	for (n = node_from(c, 0); n != NULL; n = node_next(n)) {
+		/* This is updated again if the node gets a child or a lock in use. */
+		node_update_reapable(c, n);
+		c->effect_count = 0;
+		trouble = link_node(c, n, recent);
 		if (trouble == NULL)
 			trouble = link_keepers(c, n);
 		if (trouble != NULL)
 			return mem_format("node %" PRIu64 " %s", n->node.instance, trouble);
 	}
+	duplicate = children_link(c);
+	if (duplicate != NULL)
+		return mem_format("node %" PRIu64 " has the name of another node",
+				  duplicate->node.instance);
 	RB_FOREACH(l, lock_tree, &c->index->locks) {
 		trouble = link_lock(c, l);
 		if (trouble != NULL)
@@ -348,21 +396,16 @@ static char *link_all(struct cell *c)
 
 static void hash_all(struct cell *c)
 {
-	struct node_entry *n;
 	struct lock_entry *l;
 	struct session_entry *s;
 
 	c->meta_row.hash = digest_of_meta(&c->meta);
-	RB_FOREACH(n, node_tree, &c->index->nodes) {
-		n->row.hash = digest_of_node(&n->node);
-		node_update_reapable(c, n);
-	}
 	RB_FOREACH(l, lock_tree, &c->index->locks)
 		l->row.hash = digest_of_lock(&l->lock);
 	RB_FOREACH(s, session_tree, &c->index->sessions)
 		s->row.hash = digest_of_session(&s->session);
 	c->effect_count = 0; /* drops the effects: nothing has changed */
-	c->digest = digest_recompute(c);
+	digest_load(c);
 	digest_remember(c);
 }
 

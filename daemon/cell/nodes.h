@@ -29,7 +29,15 @@ struct node_entry *node_at(const struct cell *c, struct bytes path);
 MUST_USE enum error node_parent_of(const struct cell *c, struct bytes path,
 				   struct node_entry **ret_parent);
 struct node_entry *node_child(const struct node_entry *parent, struct bytes name);
-struct bytes node_entry_name(const struct node_entry *n);
+
+static inline struct bytes node_entry_name(const struct node_entry *n)
+{
+	return (struct bytes){n->node.path.data + n->name_offset,
+			      n->node.path.size - n->name_offset};
+}
+
+/* Returns whether the node's path is that of the parent, followed by the node's name. */
+bool node_path_extends(const struct node_entry *n, const struct node_entry *parent);
 
 /* Makes a node that is in no tree yet; the path is copied. */
 struct node_entry *node_entry_new(uint64_t instance, struct bytes path, enum node_kind kind);
@@ -62,6 +70,12 @@ bool node_is_reapable(const struct node *n);
 /* Updates the list of reapable nodes, and adds an effect when the node becomes one. Containers have
  * a list of their own, and no effect. */
 void node_update_reapable(struct cell *c, struct node_entry *n);
+
+/* ---- load_children.c ----------------------------------------------------------------------- */
+
+/* Puts all loaded nodes into the children of their parents, which must exist. Returns NULL, or a
+ * node that has the name of another one. */
+const struct node_entry *children_link(struct cell *c);
 
 /* ---- node_ops.c ---------------------------------------------------------------------------- */
 

@@ -41,10 +41,12 @@ static size_t last_component(struct bytes path)
 	return offset;
 }
 
-struct bytes node_entry_name(const struct node_entry *n)
+bool node_path_extends(const struct node_entry *n, const struct node_entry *parent)
 {
-	return (struct bytes){n->node.path.data + n->name_offset,
-			      n->node.path.size - n->name_offset};
+	const size_t parent_size = parent->node.path.size > 1 ? parent->node.path.size : 0;
+
+	return n->name_offset == parent_size + 1 &&
+	       memcmp(n->node.path.data, parent->node.path.data, parent_size) == 0;
 }
 
 struct bytes node_name(const struct node *n)
@@ -174,6 +176,7 @@ void node_destroy(struct cell *c, struct node_entry *n)
 		free(listed);
 	}
 	row_forget(c, ROW_NODE, n->node.instance, &n->row);
+	c->index->walked = NULL;
 	RB_REMOVE(node_tree, &c->index->nodes, n);
 	c->node_count -= !n->node.deleted;
 	c->znode_count -= n->node.znode != NULL;

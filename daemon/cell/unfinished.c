@@ -99,7 +99,7 @@ const char *unfinished_check(const struct cell *c)
 			return wrong;
 		unlisted += s->session.ended;
 	}
-	RB_FOREACH(n, node_tree, &c->index->nodes) {
+	for (n = node_from(c, 0); n != NULL; n = node_next(n)) {
 		const bool has_grants_left = lock_has_grants_left(n);
 
 		if (n->node.deleted != (find(c, UNFINISHED_NODE, n->node.instance) != NULL) ||

@@ -175,12 +175,14 @@ static char *make(const char *out, const struct store_identity *identity, uint32
 		  const struct cell *c)
 {
 	char *path = path_of(out, &identity->members[i], false), *trouble = NULL;
+	char *first = path_of(out, &identity->members[0], false);
 	struct store_identity own = *identity;
 
 	own.self = identity->members[i].replica;
 	own.incarnation = identity->members[i].incarnation;
-	if (store_genesis_from(path, &own, c, &trouble) == ERROR_OK)
+	if (store_genesis_from(path, &own, c, i > 0 ? first : NULL, &trouble) == ERROR_OK)
 		trouble = NULL;
+	free(first);
 	free(path);
 	return trouble;
 }

@@ -21,12 +21,8 @@ struct contents {
 
 static struct contents count(const struct cell *c)
 {
-	struct contents found = {cell_node_count(c), cell_session_count(c), 0};
-
-	for (const struct node *n = cell_locked_after(c, 0); n != NULL;
-	     n = cell_locked_after(c, n->instance))
-		found.locks += n->lock->holder_count > 0;
-	return found;
+	return (struct contents){cell_node_count(c), cell_session_count(c),
+				 cell_lock_totals(c).held};
 }
 
 static void show(const struct backup_about *a, const struct contents *found)

@@ -12,6 +12,7 @@
  * If the log or its WAL outgrows the budget all the same, commits wait until there is room again.
  */
 #include "store_internal.h"
+#include "store/wipe.h"
 
 #include "base/clock.h"
 

@@ -13,6 +13,7 @@
  *   a newer schema, no identity anywhere, mixed-up files     the open fails
  */
 #include "store_internal.h"
+#include "store/wipe.h"
 
 #include <errno.h>
 #include <fcntl.h>

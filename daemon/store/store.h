@@ -406,9 +406,11 @@ MUST_USE enum error backup_load(const char *path, struct backup_about *ret_about
  * Does what store_genesis() does, but with a given state. The log begins behind that state, so that
  * nobody takes the cell for one that began empty. A directory that this function could not finish
  * must not be used: build it under another name.
+ * `sibling` is NULL, or a directory just made from the same state, whose rows are then copied.
  */
 MUST_USE enum error store_genesis_from(const char *directory, const struct store_identity *identity,
-				       const struct cell *cell, char **ret_trouble);
+				       const struct cell *cell, const char *sibling,
+				       char **ret_trouble);
 /* Removes a directory that a genesis made, or left unfinished, and that no replica has used. */
 void store_genesis_undo(const char *directory);
 

@@ -135,13 +135,6 @@ uint64_t log_weight(const struct log_tail *tail);
 bool trim_due(const struct store *s, struct slot state_slot);
 MUST_USE int trim_some(struct store *s, struct slot state_slot, struct log_tail *tail);
 
-/* Overwrite what earlier programs deleted without overwriting it (wipe.c): at a start, before the
- * write-ahead logs are emptied. */
-void wipe_state(struct store *s);
-void wipe_log(struct store *s);
-/* Stops overwriting when the last old row is trimmed. Called after each trim of the log. */
-MUST_USE int wipe_end(struct store *s);
-
 /* ---- state.db ------------------------------------------------------------------------------- */
 
 struct state_db {

@@ -9,6 +9,7 @@
  * If it fails, the next start tries again: nothing else waits for it.
  */
 #include "store_internal.h"
+#include "store/wipe.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -34,12 +35,12 @@ static bool find(sqlite3 *db, const char *file, const struct store_identity *ide
 	return found;
 }
 
-static bool note(sqlite3_stmt *put, const struct store_identity *identity, struct slot slot)
+int wipe_note(sqlite3_stmt *put, const struct store_identity *identity, struct slot slot)
 {
 	char text[NUMBER_BYTES];
 
 	(void)snprintf(text, sizeof(text), "%llu", (unsigned long long)slot.n);
-	return meta_put(put, identity, WIPED_KEY, bytes_of_text(text)) == SQLITE_OK;
+	return meta_put(put, identity, WIPED_KEY, bytes_of_text(text));
 }
 
 void wipe_state(struct store *s)
@@ -48,7 +49,7 @@ void wipe_state(struct store *s)
 
 	if (!find(s->state.db, STORE_FILE_STATE, &s->identity, &done) &&
 	    db_exec(s->state.db, "VACUUM") == SQLITE_OK)
-		(void)note(s->state.put_meta, &s->identity, s->state.mark.slot);
+		(void)wipe_note(s->state.put_meta, &s->identity, s->state.mark.slot);
 }
 
 void wipe_log(struct store *s)
@@ -57,7 +58,7 @@ void wipe_log(struct store *s)
 
 	if (!find(s->log.db, STORE_FILE_LOG, &s->identity, &last) &&
 	    (db_exec(s->log.db, "PRAGMA incremental_vacuum") != SQLITE_OK ||
-	     !note(s->log.put_meta, &s->identity, last)))
+	     wipe_note(s->log.put_meta, &s->identity, last) != SQLITE_OK))
 		return;
 	if (s->log.tail.trimmed.n < last.n &&
 	    db_exec(s->log.db, "PRAGMA secure_delete=ON") == SQLITE_OK)

@@ -61,7 +61,11 @@ static inline bool read_short(pb_istream_t *stream, const uint8_t *end, size_t m
 	const uint8_t *at = end - stream->bytes_left;
 	uint64_t number = 0;
 
-	for (size_t i = 0; i < most && i < stream->bytes_left; i++) {
+	/* Revisions take eight bytes, and a row of the state has several. */
+#pragma GCC unroll 9
+	for (size_t i = 0; i < most; i++) {
+		if (i == stream->bytes_left)
+			break;
 		number |= (uint64_t)(at[i] & 0x7f) << (7 * i);
 		if (at[i] < 0x80) {
 			/* The state of a stream from a buffer is its position. */

@@ -162,7 +162,7 @@ static struct space_use census_take(struct census *census, struct node_entry *n)
 	t = census->builds ? subtree_add(census->space, &n->node)
 			   : subtree_find(census->space, n->node.instance);
 	census->subtrees++;
-	RB_FOREACH(child, name_tree, &n->children) {
+	for (child = child_first(n); child != NULL; child = child_next(child)) {
 		const struct space_use use = census_take(census, child);
 
 		below.bytes += use.bytes;

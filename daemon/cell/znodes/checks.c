@@ -117,7 +117,7 @@ const char *znodes_check(const struct cell *c)
 		return NULL;
 	if (c->meta.format < CELL_FORMAT_ZNODES)
 		return "the cell has znodes before its format has them";
-	RB_FOREACH(n, node_tree, &c->index->nodes) {
+	for (n = node_from(c, 0); n != NULL; n = node_next(n)) {
 		if (n->node.znode == NULL || broken != NULL)
 			continue;
 		znodes++;

@@ -2,6 +2,7 @@
  * little-endian numbers, and texts with their length before them. */
 #include "store/store_internal.h"
 
+#include <endian.h>
 #include <string.h>
 
 static void put_u64(struct buffer *b, uint64_t n)
@@ -315,6 +316,14 @@ uint64_t record_meta_checksum(const struct store_identity *identity, const char 
 	return checksum;
 }
 
+/* Converts the numbers to little-endian in place, and hashes them. */
+static uint64_t numbers_hash(uint64_t *numbers, size_t count)
+{
+	for (size_t i = 0; i < count; i++)
+		numbers[i] = htole64(numbers[i]);
+	return bytes_hash((struct bytes){(const uint8_t *)numbers, count * sizeof(numbers[0])});
+}
+
 uint64_t record_log_checksum(const struct store_identity *identity, struct slot slot,
 			     struct ballot ballot, uint64_t value_checksum)
 {
@@ -330,11 +339,8 @@ uint64_t record_log_checksum(const struct store_identity *identity, struct slot 
 		ballot.incarnation.low,
 		value_checksum,
 	};
-	uint8_t packed[sizeof(fields)];
 
-	for (size_t i = 0; i < sizeof(packed); i++)
-		packed[i] = (uint8_t)(fields[i / 8] >> (8 * (i % 8)));
-	return bytes_hash((struct bytes){packed, sizeof(packed)});
+	return numbers_hash(fields, sizeof(fields) / sizeof(fields[0]));
 }
 
 uint64_t record_state_checksum(const struct store_identity *identity, uint32_t kind, uint64_t key,
@@ -343,9 +349,6 @@ uint64_t record_state_checksum(const struct store_identity *identity, uint32_t k
 	uint64_t fields[] = {
 		identity->cell_id_high, identity->cell_id_low, kind, key, bytes_hash(data),
 	};
-	uint8_t packed[sizeof(fields)];
 
-	for (size_t i = 0; i < sizeof(packed); i++)
-		packed[i] = (uint8_t)(fields[i / 8] >> (8 * (i % 8)));
-	return bytes_hash((struct bytes){packed, sizeof(packed)});
+	return numbers_hash(fields, sizeof(fields) / sizeof(fields[0]));
 }

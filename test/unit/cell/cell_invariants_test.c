@@ -275,9 +275,9 @@ static void counts(void **state)
 	RB_REMOVE(reapable_tree, &x.c->index->reapables, &reapable);
 
 	child->node.parent = x.d->node.instance;
-	node_link(x.d, child);
+	node_link(x.c, x.d, child);
 	says(x.c, "C4: a node is nobody's child, or a child is no node");
-	node_unlink(x.d, child);
+	node_unlink(x.c, x.d, child);
 	assert_null(cell_invariants(x.c));
 	node_entry_free(x.c, child);
 }

@@ -143,6 +143,39 @@ static void every_lock_is_listed(void **state)
 	}
 }
 
+/* Loading sorts the names eight bytes at a time, so they differ at every length. */
+static void any_names_are_loaded(void **state)
+{
+	static const uint8_t letters[] = {'a', 'a', 'a', 'a', 'a', 'a', 0, 0xff};
+	struct fixture *f = *state;
+	uint8_t path[32] = "/a/";
+	struct cell *loaded;
+	struct rng rng;
+
+	rng_init(&rng, 1);
+	make_directory(f, "/a");
+	make_directory(f, "/b");
+	for (int i = 0; i < NODES; i++) {
+		const size_t size = 4 + rng_next(&rng) % (sizeof(path) - 4);
+
+		path[1] = i % 2 == 0 ? 'a' : 'b';
+		for (size_t at = 3; at < size; at++)
+			path[at] = letters[rng_next(&rng) % sizeof(letters)];
+		apply_fast(f,
+			   (struct entry){.kind = ENTRY_NODE_CREATE,
+					  .node_create = {.path = {path, size}, .kind = NODE_FILE}},
+			   ERROR_OK);
+	}
+	loaded = reload(f->cell);
+	for (struct row row = {0}; cell_row_after(f->cell, &row, &row);) {
+		if (row.kind == ROW_NODE)
+			assert_ptr_equal(cell_node_at(loaded, row.node->path),
+					 cell_node(loaded, row.key));
+	}
+	assert_int_equal(cell_node_count(loaded), cell_node_count(f->cell));
+	cell_free(loaded);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, fixture_setup, fixture_teardown)
 
 int main(void)
@@ -151,6 +184,7 @@ int main(void)
 		TEST(bytes_per_node),
 		TEST(a_saved_lock_keeps_its_numbers),
 		TEST(every_lock_is_listed),
+		TEST(any_names_are_loaded),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

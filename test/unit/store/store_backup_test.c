@@ -189,10 +189,10 @@ static void new_cell_begins_with_the_state(void **state)
 	for (uint32_t i = 0; i < 3; i++) {
 		identity = new_identity(i);
 		fixture_init(&one);
-		assert_int_equal(store_genesis_from(one.directory, &identity, c, &trouble),
+		assert_int_equal(store_genesis_from(one.directory, &identity, c, NULL, &trouble),
 				 ERROR_OK);
 		check_replica(&one, c);
-		assert_int_equal(store_genesis_from(one.directory, &identity, c, &trouble),
+		assert_int_equal(store_genesis_from(one.directory, &identity, c, NULL, &trouble),
 				 ERROR_EXISTS);
 		free(trouble);
 		trouble = NULL;
