@@ -27,6 +27,7 @@
 
 #include "cell/cell.h"
 #include "codec/codec.h"
+#include "engine/capacity.h"
 #include "engine/turn.h"
 #include "engine/diagnosis.h"
 #include "master/master.h"

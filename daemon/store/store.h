@@ -30,6 +30,7 @@
 #include "support/histogram.h"
 #include "cell/cell.h"
 #include "paxos/paxos.h"
+#include "store/volume.h"
 
 /* The newest format that this program reads. A database leaves the first format when it first holds
  * other members than those that the cell was made with; from then on older versions refuse the

@@ -1,4 +1,4 @@
-/* volume: the disk space that a store has, and that it could still get. Any thread may call this. */
+/* volume: the disk space that a store has, and could still get. Any thread may call this. */
 #ifndef CHUBBY_STORE_VOLUME_H
 #define CHUBBY_STORE_VOLUME_H
 

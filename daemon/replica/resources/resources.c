@@ -7,10 +7,9 @@
 #include "base/check.h"
 #include "base/os/thread.h"
 #include "base/units.h"
-#include "engine/capacity.h"
+#include "engine/engine.h"
 #include "replica/backup/backup_directory.h"
 #include "replica/resources/memory_limit.h"
-#include "store/volume.h"
 
 #define MEASURE_EVERY_NS (1 * NS_PER_S)
 /* For a backup directory that is on another file system. */

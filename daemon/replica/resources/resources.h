@@ -4,7 +4,7 @@
  *   resources.c     repeats the measurements on other threads, for which nothing ever waits
  *   memory_limit.c  reads cgroups, resource limits and the size of physical memory
  *
- * The backup directory is measured by a thread of its own, because it may be on a server that hangs.
+ * The backup directory has a thread of its own, because it may be on a server that hangs.
  */
 #ifndef CHUBBY_REPLICA_RESOURCES_H
 #define CHUBBY_REPLICA_RESOURCES_H
@@ -23,7 +23,7 @@ struct resources {
 	uint32_t sharers; /* replicas on this machine */
 	uint64_t disk_bytes[RESOURCES_DISK_SAMPLES];
 	uint32_t next_sample;
-	/* Scheduled backups on the data volume: how many need room, and the space that they have. */
+	/* Scheduled backups on the data volume: how many need room, and their current size. */
 	uint32_t backup_count;
 	uint64_t backup_bytes;
 };
