@@ -63,7 +63,8 @@ class SmallCell(cells.Cell):
 
     def memory_mib(self, field: str) -> int:
         """Returns the largest value among the replicas of a field in /proc/PID/status."""
-        texts = (pathlib.Path(f"/proc/{self.pid(i)}/status").read_text("ascii") for i in self.running)
+        texts = (pathlib.Path(f"/proc/{self.pid(i)}/status").read_text("ascii")
+                 for i in self.running)
         return max(int(re.findall(rf"{field}:\s*(\d+)", text)[0]) for text in texts) >> 10
 
     def disk_used_mib(self) -> int:

@@ -1,7 +1,8 @@
 """No writer can exhaust replicas with 512 MiB of memory and 256 MiB of disk space.
 
-With --full 1, each kind of writer fills a cell of its own, at the default lease, and the test prints
-the figures of docs/sizing.md. Otherwise the writers share one cell, which large files mostly fill.
+With --full 1, each kind of writer fills a cell of its own, at the default lease, and the test
+prints the figures of docs/sizing.md. Otherwise the writers share one cell, which large files
+mostly fill.
 """
 import asyncio
 import itertools
@@ -88,8 +89,8 @@ def znodes(c):
     accepted = refused = 0
     with Gateway(c) as g, z.Client(g.address) as client:
         while refused < REFUSALS:
-            client.send(b"".join(client.request(z.CREATE, z.text(f"/{accepted + refused + n}") + rest)
-                                 for n in range(100)))
+            paths = (z.text(f"/{accepted + refused + n}") for n in range(100))
+            client.send(b"".join(client.request(z.CREATE, path + rest) for path in paths))
             for _ in range(100):
                 try:
                     client.answer()
@@ -163,9 +164,11 @@ def withstands(writer, disk_mib=256):
         assert put_large(c, "one").returncode == 0
         bystander, epoch = Bystander(c, lease_s=50), c.epoch()
         count = writer(c)
-        print(f"{writer.__name__}: {count} accepted; MiB: usage {c.status()['usage_bytes'] // MIB}, "
+        print(f"{writer.__name__}: {count} accepted; "
+              f"MiB: usage {c.status()['usage_bytes'] // MIB}, "
               f"peak memory {c.memory_mib('VmHWM')}, allocated {c.memory_mib('VmData')}, "
-              f"disk {c.disk_used_mib()}; longest lock wait {bystander.longest_wait():.2f} s", flush=True)
+              f"disk {c.disk_used_mib()}; longest lock wait {bystander.longest_wait():.2f} s",
+              flush=True)
         if writer is one_file:
             large_files(c)
         bystander.check()
@@ -174,7 +177,11 @@ def withstands(writer, disk_mib=256):
         assert c.epoch() == epoch, "there was an election"
         survives_faults(c)
         bystander.check()
-        c.chubby("rm", "-r", "/ls/local/zookeeper" if writer is znodes else APP, timeout=600)
+        c.chubby("rm", "-r", APP, timeout=600)
+        if writer is znodes:
+            with Gateway(c) as g, zookeeper_wire.Client(g.address) as client:
+                for n in range(1000):
+                    client.delete(f"/{n}")
         assert put_large(c, "more").returncode == 0
         c.assert_no_replica_failed()
 
@@ -223,7 +230,8 @@ def backups_beside_data():
     with SmallCell(512, 256, started=False) as c:
         for i in 1, 2, 3:
             os.mkdir(f"{c.volume(i)}/backups")
-            c.start(i, options=["--backup-directory", f"{c.volume(i)}/backups", "--backup-every", "1s"])
+            c.start(i, options=["--backup-directory", f"{c.volume(i)}/backups",
+                                "--backup-every", "1s"])
         wait_capacity(c, 4, 6)
         c.chubby("mkdir", APP)
         large_files(c)
@@ -243,13 +251,14 @@ def unread_responses():
         assert put_large(c, "one").returncode == 0
         connection = raw.Raw(c.clients_at(master), ("grpc.http2.bdp_probe", 0))
         user = raw.User(connection)
-        read = raw.pb.GetContentsAndStatRequest(header=user.header(), handle=user.open("/ls/local/one"))
+        read = raw.pb.GetContentsAndStatRequest(header=user.header(),
+                                                handle=user.open("/ls/local/one"))
         # Each stream stays below its own limit of 4 MiB.
         requests = [raw.pb.ClientEnvelope(call_id=n, get_contents_and_stat=read).SerializeToString()
                     for n in range(1, 15)]
-        streams = []
+        session, streams = connection.channel.stream_stream("/chubby.v1.Chubby/Session"), []
         for _ in range(300):
-            streams.append(connection.channel.stream_stream("/chubby.v1.Chubby/Session")(iter(requests)))
+            streams.append(session(iter(requests)))
             streams[-1].initial_metadata()  # arrives with the first response
         bystander.check()
         c.assert_no_replica_failed()
