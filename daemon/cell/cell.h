@@ -444,8 +444,8 @@ struct node {
 	struct keeper *keepers; /* owned, ascending */
 	int64_t created_unix_ms;
 	int64_t modified_unix_ms;
-	/* NULL until the first acquire. Unless the lock is in use, read its instance, generation and
-	 * period through node_lock(): idle locks may share one struct (compact_locks.c). */
+	/* NULL until the first acquire. Unless the lock is in use, read its instance, generation
+	 * and period through node_lock(): idle locks may share one struct (compact_locks.c). */
 	struct lock *lock;
 	struct {
 		uint64_t generation;
@@ -997,7 +997,7 @@ struct history_query {
 
 /* Identifies the ACLs that decide who may see the node's lock; never 0. */
 uint64_t history_acl_hash(const struct node *n);
-/* What the `acl_hash` of a query adds to the holds that its `instance` admits. */
+/* The holds that a query's `acl_hash` adds to those that its `instance` admits. */
 struct history_reach {
 	bool adds_holds;
 	/* No excluded hold ended after this time, which is the beginning of an admitted one.

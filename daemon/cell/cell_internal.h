@@ -164,7 +164,7 @@ struct acl_name {
 struct cell_index {
 	struct node_entry *root;
 	struct node_tree nodes;
-	/* While rows are loaded: the node with the highest instance, and that of the latest lock. */
+	/* During a load: the node with the highest instance, and that of the latest lock. */
 	struct node_entry *loaded_node, *loaded_lock;
 	struct node_entry *walked; /* the latest result of node_from() */
 	struct lock_tree locks;    /* without the compact ones */

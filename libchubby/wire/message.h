@@ -552,7 +552,7 @@ enum wire_trouble {
 /* The share of the capacity from which tools warn. */
 #define WIRE_CAPACITY_WARNING_PERCENT 80
 
-/* What one replica may use, and the capacity that each resource supports. All zero: not known. */
+/* The resources of one replica, and the capacity that each supports. All zero: not known. */
 struct wire_resources {
 	uint64_t memory_limit_bytes, disk_limit_bytes;
 	uint64_t memory_capacity_bytes, disk_capacity_bytes;
