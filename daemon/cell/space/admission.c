@@ -16,7 +16,8 @@ enum tier {
 	TIER_NONE = 0,
 	TIER_ANY_SESSION = 4,    /* locks and ephemeral nodes, however many a session has */
 	TIER_CROWDED_NAME = 6,   /* as NEW_NAME, in a crowded directory */
-	TIER_CROWDED_HOLDER = 8, /* as HOLDER, in a crowded directory such as a queue's */
+	TIER_CROWDED_HOLDER = 8, /* as HOLDER, in a crowded directory */
+	TIER_WORKER = 9,         /* the records of a queue's attempts; the share of a hoarder */
 	TIER_NEW_NAME = 10,      /* an empty persistent node, such as a new lock */
 	TIER_HOLDER = 11,        /* a small persistent write by a session that has a lock */
 	TIER_ACCESS = 12,        /* an ACL, by which an administrator stops the writer */
@@ -30,7 +31,9 @@ enum tier {
 /* For each lock or ephemeral node that it has, a session must leave room for so many more. */
 #define SHARE_FACTOR 4
 #define SHARE_ITEM_BYTES 1024
-/* Locks and their holders may exceed a quota by an eighth, and by these amounts. */
+/* A leader or a queue worker needs fewer locks and ephemeral nodes than a hoarder has. */
+#define HOARDER_ITEMS 8
+/* Locks and their holders may exceed a quota by an eighth, and by steps of these amounts. */
 #define MARGIN_BYTES 16384
 #define MARGIN_NODES 16
 
@@ -73,6 +76,7 @@ void space_demand(struct cell *c, const struct growth *g)
 		demand_of_quotas(c, g);
 	if (g->bytes <= 0)
 		return;
+	d->queue_part = d->growing_nodes++ == 0 ? queue_part_of(g) : QUEUE_NONE;
 	if (g->contents_bytes > d->largest_contents_bytes)
 		d->largest_contents_bytes = g->contents_bytes;
 	d->has_persistent_contents |= !g->ephemeral && g->contents_bytes > 0;
@@ -115,6 +119,16 @@ static bool opens_empty_file(const struct entry *e)
 	       e->node_create.contents.size == 0;
 }
 
+/* Locks and elections never create numbered files; the producers of a queue do. */
+static bool creates_numbered(const struct entry *e)
+{
+	for (uint32_t i = 0; e->kind == ENTRY_MULTI && i < e->multi.count; i++) {
+		if (e->multi.ops[i].kind == MULTI_CREATE && e->multi.ops[i].numbered)
+			return true;
+	}
+	return false;
+}
+
 static enum tier tier_of(const struct demand *d, const struct entry *e,
 			 const struct session_entry *s)
 {
@@ -124,6 +138,11 @@ static enum tier tier_of(const struct demand *d, const struct entry *e,
 		return TIER_NONE;
 	if (d->persistent_bytes <= 0)
 		return is_small ? TIER_FAIR_SHARE : TIER_NONE;
+	if (creates_numbered(e))
+		return TIER_NONE;
+	/* These need no allowance: the number of jobs bounds them. */
+	if (d->queue_part != QUEUE_NONE && is_of_holder(d, s) && !sets_acl(e))
+		return d->queue_part == QUEUE_SHARED ? TIER_HOLDER : TIER_WORKER;
 	if (s->session.borrowed_bytes + d->persistent_bytes > ALLOWANCE_BYTES ||
 	    d->transient_bytes > ALLOWANCE_BYTES)
 		return TIER_NONE;
@@ -152,6 +171,24 @@ static uint64_t share_bytes_of(const struct demand *d, const struct session_entr
 	return items * SHARE_FACTOR * (SHARE_ITEM_BYTES + d->largest_contents_bytes);
 }
 
+static bool is_hoarder(const struct session_entry *s)
+{
+	return s != NULL && (uint64_t)s->session.lock_count + s->keeper_count >= HOARDER_ITEMS;
+}
+
+/* The shares of many hoarders add up, as do those that a crash loop leaves in lock-delays. */
+static enum tier share_tier_of(const struct cell *c, const struct cell_space *space,
+			       const struct session_entry *s)
+{
+	const int64_t held_bytes = c->space->ephemeral_bytes +
+				   c->space->lock_users * CHARGE_LOCK_USER_BYTES +
+				   c->space->keepers * CHARGE_KEEPER_BYTES;
+
+	return is_hoarder(s) && (uint64_t)held_bytes > space->reserve_bytes / 16 * TIER_ANY_SESSION
+		       ? TIER_WORKER
+		       : TIER_FAIR_SHARE;
+}
+
 /* `pending_bytes` is the part of the demand that the usage does not include yet. */
 static bool capacity_admits(struct cell *c, const struct entry *e, int64_t pending_bytes)
 {
@@ -176,7 +213,7 @@ static bool capacity_admits(struct cell *c, const struct entry *e, int64_t pendi
 	    s->session.lock_count == 0)
 		return true;
 	return is_within(&space, usage_bytes, TIER_ANY_SESSION) ||
-	       is_within(&space, usage_bytes + share_bytes_of(d, s), tier);
+	       is_within(&space, usage_bytes + share_bytes_of(d, s), share_tier_of(c, &space, s));
 }
 
 static bool exceeds(uint64_t use, int64_t growth, uint64_t limit)
@@ -189,13 +226,22 @@ static uint64_t with_margin(uint64_t limit, uint64_t initial, uint64_t margin)
 	return limit == 0 ? 0 : (initial > limit ? initial : limit) + limit / 8 + margin;
 }
 
-/* Without the margin, workers could not drain a queue that has reached its quota. */
-static bool may_use_margin(const struct cell *c, const struct entry *e)
+/* Returns how many steps of a quota's margin the entry may use; 0: it may not exceed the quota. A
+ * runaway holder gets only the first step, so that queues still drain and leaders are elected. */
+static uint64_t margin_steps(const struct cell *c, const struct entry *e,
+			     const struct quota_demand *growth)
 {
+	const struct demand *d = &c->space->demand;
 	const struct session_entry *s = session_find(c, e->session);
-	const enum tier tier = tier_of(&c->space->demand, e, s);
+	const enum tier tier = tier_of(d, e, s);
 
-	return tier >= TIER_ACCESS || (tier != TIER_NONE && is_of_holder(&c->space->demand, s));
+	if (tier == TIER_NONE || (tier < TIER_ACCESS && !is_of_holder(d, s)))
+		return 0;
+	if (tier == TIER_ACCESS || d->queue_part == QUEUE_SHARED || d->queue_part == QUEUE_CLAIM)
+		return 3;
+	if (tier == TIER_FAIR_SHARE)
+		return is_hoarder(s) ? 1 : 3;
+	return tier == TIER_WORKER || growth->nodes == 0 ? 2 : 1;
 }
 
 static bool quota_admits(struct cell *c, const struct entry *e, uint16_t position)
@@ -205,6 +251,7 @@ static bool quota_admits(struct cell *c, const struct entry *e, uint16_t positio
 	const struct node *directory = cell_node_at(c, q->path);
 	const struct demand *d = &c->space->demand;
 	struct space_use use = cell_use_below(c, directory);
+	uint64_t steps;
 
 	if (!d->is_recorded) {
 		use.bytes += (uint64_t)growth->bytes;
@@ -214,11 +261,12 @@ static bool quota_admits(struct cell *c, const struct entry *e, uint16_t positio
 	    !exceeds(use.nodes, growth->nodes, q->limit.nodes))
 		return true;
 	c->space->uses_reserve = true;
-	if (may_use_margin(c, e) &&
+	steps = margin_steps(c, e, growth);
+	if (steps > 0 &&
 	    !exceeds(use.bytes, growth->bytes,
-		     with_margin(q->limit.bytes, q->initial.bytes, MARGIN_BYTES)) &&
+		     with_margin(q->limit.bytes, q->initial.bytes, steps * MARGIN_BYTES)) &&
 	    !exceeds(use.nodes, growth->nodes,
-		     with_margin(q->limit.nodes, q->initial.nodes, MARGIN_NODES)))
+		     with_margin(q->limit.nodes, q->initial.nodes, steps * MARGIN_NODES)))
 		return true;
 	c->space->refusing_directory = directory->instance;
 	return false;
@@ -291,6 +339,8 @@ static void allowance_update(struct cell *c, struct session_entry *s, int64_t gr
 
 	if (borrowed < 0 || (growth_bytes > 0 && !c->space->uses_reserve))
 		borrowed = 0;
+	else if (c->space->demand.queue_part != QUEUE_NONE && growth_bytes > 0)
+		return;
 	if (borrowed == s->session.borrowed_bytes)
 		return;
 	s->session.borrowed_bytes = (uint32_t)borrowed;

@@ -5,6 +5,7 @@
  *   admission.c  decides whether an entry may grow the state
  *   capacity.c   the capacity, the reserve above it, and the share of the history
  *   quotas.c     the table of directory quotas
+ *   queue_names.c  recognizes the nodes that queue workers create
  *
  * Charges are constants of the data format, not sizes of structs: every replica must reach the
  * same decision. Totals are derived from the rows. Before CELL_FORMAT_SPACE a cell has neither a
@@ -28,11 +29,20 @@
 
 RB_HEAD(subtree_tree, subtree);
 
+enum queue_part {
+	QUEUE_NONE,
+	QUEUE_RECORD, /* of a job's attempts */
+	QUEUE_CLAIM,
+	QUEUE_SHARED, /* exists once in a queue, and is created on first use */
+};
+
 /* The net growth that an entry asks for. */
 struct demand {
 	int64_t persistent_bytes;
 	int64_t transient_bytes; /* ephemeral nodes, holders, waiters and keepers */
 	/* These describe the nodes that grow. */
+	uint32_t growing_nodes;
+	enum queue_part queue_part; /* if only one grows */
 	size_t largest_contents_bytes;
 	bool has_persistent_contents, has_crowded_parent, is_beyond_access_control;
 	/* True while a transaction runs. Its changes are added as they happen, and judged last. */
@@ -104,6 +114,10 @@ MUST_USE enum error space_admit(struct cell *c, const struct entry *e, int64_t p
 MUST_USE enum error space_admit_resize(struct cell *c, const struct entry *e, const struct node *n,
 				       int64_t bytes, size_t contents_bytes);
 MUST_USE enum error space_admit_session(const struct cell *c);
+
+/* ---- queue_names.c ------------------------------------------------------------------------- */
+
+enum queue_part queue_part_of(const struct growth *g);
 
 /* ---- capacity.c ---------------------------------------------------------------------------- */
 
