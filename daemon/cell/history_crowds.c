@@ -13,6 +13,7 @@
  * A path's crowd is stored in its last page. The groups are derived from the ordinary paths.
  */
 #include "cell/history.h"
+#include "cell/space/space.h"
 
 #include "base/check.h"
 
@@ -176,7 +177,7 @@ static uint32_t crowd_of_new_path(const struct cell *c, struct bytes path,
 				  const struct past_hold *hold)
 {
 	static const uint64_t factors[GROUP_LEVELS] = {16, 8, 4, 1};
-	const uint64_t by_size = cell_history_limits(c).size_bytes / SIZE_FOR_A_PATH_BYTES;
+	const uint64_t by_size = space_for_history(c) / SIZE_FOR_A_PATH_BYTES;
 	const uint64_t room = by_size > GROUP_PATHS_MIN ? by_size : GROUP_PATHS_MIN;
 	struct name_group *g = NULL;
 	uint64_t keys[GROUP_LEVELS];

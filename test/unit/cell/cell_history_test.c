@@ -376,6 +376,18 @@ static void one_off_names_evict_no_job(void **state)
 	assert_true(cell_history_totals(f->cell).size_bytes < HISTORY_SIZE_MIN_BYTES / 2);
 }
 
+static void one_off_names_evict_no_job_of_a_small_cell(void **state)
+{
+	struct fixture *f = *state;
+	const struct session_id s = make_session(f);
+
+	apply(f,
+	      &(struct entry){.kind = ENTRY_CAPACITY, .capacity.bytes = CELL_CAPACITY_MIN_BYTES});
+	hold_ephemeral(f, s, "/nightly", 1);
+	use_names(f, s, "/order?????????", "0123456789");
+	assert_int_equal(find(f, "/nightly"), 1);
+}
+
 static void one_off_names_yield_in_a_full_history(void **state)
 {
 	struct fixture *f = *state;
@@ -546,6 +558,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_cell_of_format_7_fills_its_size, fixture_setup,
 						fixture_teardown),
 		CASE(one_off_names_evict_no_job),
+		CASE(one_off_names_evict_no_job_of_a_small_cell),
 		CASE(one_off_names_yield_in_a_full_history),
 		CASE(old_holds_go_in_portions),
 		cmocka_unit_test_setup_teardown(the_history_knows_when_it_was_not_kept,
