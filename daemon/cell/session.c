@@ -175,12 +175,31 @@ void session_begin(struct cell *c, struct session_entry *s, struct bytes princip
 	effect_add(c, EFFECT_SESSION_CREATED)->session = session->id;
 }
 
+#define LEAK_SAMPLE_SESSIONS 64
+
+/* Returns whether the process that asks for a session has half of the newest ones. */
+static bool process_leaks_sessions(const struct cell *c, const struct entry *e)
+{
+	struct session_entry *s = RB_MAX(session_tree, &c->index->sessions);
+	uint32_t own = 0;
+
+	for (uint32_t i = 0; i < LEAK_SAMPLE_SESSIONS && s != NULL; i++) {
+		own += s->session.pid == e->session_create.pid &&
+		       bytes_equal(s->session.host, e->session_create.host) &&
+		       bytes_equal(s->session.principal, e->session_create.principal);
+		s = RB_PREV(session_tree, NULL, s);
+	}
+	return e->session_create.pid != 0 && own >= LEAK_SAMPLE_SESSIONS / 2;
+}
+
 enum error apply_session_create(struct cell *c, const struct entry *e, struct result *r)
 {
 	struct session_entry *s;
 	struct session *session;
 
-	if (space_admit_session(c) != ERROR_OK)
+	/* The first check spares a cell with room the search. */
+	if (space_admit_session(c, true) != ERROR_OK &&
+	    space_admit_session(c, process_leaks_sessions(c, e)) != ERROR_OK)
 		return ERROR_STORAGE_FULL;
 	s = session_entry_new(false);
 	session = &s->session;

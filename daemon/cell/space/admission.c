@@ -17,6 +17,7 @@ enum tier {
 	TIER_ANY_SESSION = 4,    /* locks and ephemeral nodes, however many a session has */
 	TIER_CROWDED_NAME = 6,   /* as NEW_NAME, in a crowded directory */
 	TIER_CROWDED_HOLDER = 8, /* as HOLDER, in a crowded directory */
+	TIER_LEAKED_SESSION = 8, /* a session of a process that has many */
 	TIER_WORKER = 9,         /* the records of a queue's attempts; the share of a hoarder */
 	TIER_NEW_NAME = 10,      /* an empty persistent node, such as a new lock */
 	TIER_HOLDER = 11,        /* a small persistent write by a session that has a lock */
@@ -301,12 +302,12 @@ enum error space_admit_resize(struct cell *c, const struct entry *e, const struc
 	return space_admit(c, e, 0);
 }
 
-enum error space_admit_session(const struct cell *c)
+enum error space_admit_session(const struct cell *c, bool is_of_leak)
 {
 	const struct cell_space space = cell_space(c);
 
-	if (space.capacity_bytes == 0 ||
-	    is_within(&space, space.usage_bytes + CHARGE_SESSION_BYTES, TIER_SESSION))
+	if (space.capacity_bytes == 0 || is_within(&space, space.usage_bytes + CHARGE_SESSION_BYTES,
+						   is_of_leak ? TIER_LEAKED_SESSION : TIER_SESSION))
 		return ERROR_OK;
 	return ERROR_STORAGE_FULL;
 }

@@ -113,7 +113,8 @@ MUST_USE enum error space_admit(struct cell *c, const struct entry *e, int64_t p
 /* Does the same for a node whose charge is about to change by `bytes`. */
 MUST_USE enum error space_admit_resize(struct cell *c, const struct entry *e, const struct node *n,
 				       int64_t bytes, size_t contents_bytes);
-MUST_USE enum error space_admit_session(const struct cell *c);
+/* `is_of_leak`: the process that asks for the session has many already. */
+MUST_USE enum error space_admit_session(const struct cell *c, bool is_of_leak);
 
 /* ---- queue_names.c ------------------------------------------------------------------------- */
 

@@ -36,7 +36,7 @@ static enum error guest_create(struct cell *c, const struct entry *e, struct res
 		return ERROR_MALFORMED;
 	if (znode_root_find(c, e->visit.root) == NULL)
 		return ERROR_HANDLE_STALE;
-	if (space_admit_session(c) != ERROR_OK)
+	if (space_admit_session(c, false) != ERROR_OK)
 		return ERROR_STORAGE_FULL;
 	s = session_entry_new(true);
 	s->session.lease_ns = e->visit.lease_ns;

@@ -153,6 +153,22 @@ static void sessions_are_bounded_and_each_gets_one_lock(void **state)
 	assert_int_equal(acquire(f, s, 1, 2, LOCK_SHARED).error, ERROR_STORAGE_FULL);
 }
 
+static void a_process_that_leaks_sessions_leaves_room(void **state)
+{
+	struct fixture *f = *state;
+	struct entry e = {.kind = ENTRY_SESSION_CREATE, .session_create.pid = 4711};
+
+	set_capacity(f, MIB, false);
+	fill(f, make_session(f));
+	for (int i = 0; apply(f, &e).error != ERROR_STORAGE_FULL; i++)
+		assert_true(i < 200);
+	restart(f);
+	assert_int_equal(apply(f, &e).error, ERROR_STORAGE_FULL);
+	assert_bystander_is_served(f);
+	e.session_create.host = bytes_of_text("another");
+	assert_int_equal(apply(f, &e).error, ERROR_OK);
+}
+
 static void a_cell_far_above_its_capacity_serves_locks(void **state)
 {
 	struct fixture *f = *state;
@@ -260,6 +276,7 @@ int main(void)
 		TEST(only_growth_is_refused),
 		TEST(new_sessions_do_not_use_up_the_reserve),
 		TEST(sessions_are_bounded_and_each_gets_one_lock),
+		TEST(a_process_that_leaks_sessions_leaves_room),
 		TEST(a_cell_far_above_its_capacity_serves_locks),
 		TEST(a_changing_capacity_does_not_renew_the_reserve),
 		TEST(history_does_not_add_to_the_usage),
