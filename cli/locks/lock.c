@@ -151,10 +151,14 @@ static int ephemeral_obtain(struct holding *h, void *context)
 {
 	const int flags = options.no_deadlock ? CHUBBY_REFUSE_DEADLOCK : 0;
 	struct chubby_lock **lock = context;
+	struct bytes cell, inner;
+	const char *why;
+	const bool is_path = path_parse(bytes_of_text(h->path), &cell, &inner, &why) == ERROR_OK;
 	int status;
 
-	/* Connecting has its own time limit. */
-	while (h->ended_by == 0 && !atomic_load(&h->connected) && !atomic_load(&h->expired)) {
+	/* Connecting has its own time limit. The library refuses an invalid path without it. */
+	while (is_path && h->ended_by == 0 && !atomic_load(&h->connected) &&
+	       !atomic_load(&h->expired)) {
 		holding_wait(h, TIME_NEVER);
 		holding_take_signals(h);
 	}
