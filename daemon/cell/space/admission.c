@@ -28,6 +28,7 @@ enum tier {
 
 #define SMALL_CONTENTS_BYTES 8192 /* enough for a leader's sequencer and address */
 #define ALLOWANCE_BYTES 16384     /* of persistent growth beyond a limit, for each session */
+#define KEEPERS_ALWAYS 4
 #define CROWDED_SIBLINGS 32
 /* For each lock or ephemeral node that it has, a session must leave room for so many more. */
 #define SHARE_FACTOR 4
@@ -212,6 +213,9 @@ static bool capacity_admits(struct cell *c, const struct entry *e, int64_t pendi
 	/* The charge of a session leaves room for one lock on an existing node. */
 	if (entry_acquisition(e) != NULL && d->transient_bytes == CHARGE_LOCK_USER_BYTES &&
 	    s->session.lock_count == 0)
+		return true;
+	/* Reading or deleting an ephemeral node needs a handle of it. */
+	if (e->kind == ENTRY_KEEP && s->keeper_count < KEEPERS_ALWAYS)
 		return true;
 	return is_within(&space, usage_bytes, TIER_ANY_SESSION) ||
 	       is_within(&space, usage_bytes + share_bytes_of(d, s), share_tier_of(c, &space, s));

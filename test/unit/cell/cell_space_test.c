@@ -270,6 +270,26 @@ static void an_older_format_has_no_limits(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, fixture_teardown)
 
+/* Property: an ephemeral node can be opened, and so deleted, even if the reserve is used up. */
+static void ephemeral_node_can_be_opened(void **state)
+{
+	struct fixture *f = *state;
+	struct entry session = {.kind = ENTRY_SESSION_CREATE}, keep = {.kind = ENTRY_KEEP};
+	struct session_id writer;
+
+	assert_int_equal(set_capacity(f, MIB, true), ERROR_OK);
+	writer = apply(f, &session).session;
+	keep.session = apply(f, &session).session;
+	keep.keep.instance = put(f, writer, "/leader", 10, true).instance;
+	fill(f, writer);
+	do
+		session.session_create.pid++;
+	while (apply(f, &session).error == ERROR_OK);
+	for (keep.keep.handle.n = 1; keep.keep.handle.n <= 4; keep.keep.handle.n++)
+		assert_int_equal(apply(f, &keep).error, ERROR_OK);
+	assert_int_equal(apply(f, &keep).error, ERROR_STORAGE_FULL);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -283,6 +303,8 @@ int main(void)
 		TEST(quotas_nest_and_outlive_their_directories),
 		TEST(locks_have_a_bounded_margin_above_a_quota),
 		cmocka_unit_test_setup_teardown(an_older_format_has_no_limits, fixture_setup,
+						fixture_teardown),
+		cmocka_unit_test_setup_teardown(ephemeral_node_can_be_opened, setup,
 						fixture_teardown),
 	};
 
