@@ -26,7 +26,6 @@
 #include "support/log.h"
 #include "base/time.h"
 #include "commands/commands.h"
-#include "config/config.h"
 #include "commands/dev_internal.h"
 #include "commands/dev_ports.h"
 #include "wire/path.h"
