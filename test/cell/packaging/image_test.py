@@ -113,7 +113,7 @@ def signals_once(b):
         os.symlink(f"{cells.BUILD}/{name}", f"{build}/{name}")
     os.mkdir(f"{build}/cli")
     shutil.copy(b.tool, f"{build}/cli/chubby")
-    run(f"{cells.TOP}/test/cell/run", "bare", "time_out", "without_terminal",
+    run(f"{cells.TOP}/test/cell/run", "signals", "time_out", "without_terminal",
         env=dict(os.environ, CHUBBY_BUILD=build))
 
 
