@@ -229,8 +229,9 @@ static void pieces_come_in_order(void **state)
 
 /* ---- a disk that is nearly full ------------------------------------------------------------- */
 
-/* While this file is there the disk has no room; NULL: it has. */
-static const char *hog;
+/* While this file is there the disk has no room; NULL: it has. The threads of the store measure the
+ * disk as well, and see the real one. */
+static _Thread_local const char *hog;
 int __real_statvfs64(const char *path, struct statvfs *ret_disk);
 int __wrap_statvfs64(const char *path, struct statvfs *ret_disk);
 
