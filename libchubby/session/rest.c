@@ -25,7 +25,7 @@ static void calls_carry_over(struct session *s)
 	struct call *c, *next;
 
 	HASH_ITER(hh, s->calls, c, next) {
-		/* Whatever an ephemeral lock got has ended with the session. */
+		/* The handle and grant of an ephemeral lock end with the session. */
 		bool certain = c->sent_count == 0 || c->ephemeral != NULL ||
 			       !request_is_numbered(&c->request);
 
