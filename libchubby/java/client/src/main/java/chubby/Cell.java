@@ -1,5 +1,6 @@
 package chubby;
 
+import chubby.internal.Wire;
 import chubby.internal.Wire.ServerEnvelope;
 import com.google.protobuf.ByteString;
 import java.util.concurrent.CompletableFuture;
@@ -7,6 +8,10 @@ import java.util.concurrent.Future;
 
 /** A client's use of one cell: one session after the other. Its monitor guards them. */
 final class Cell {
+    private static final int PING_RETRY_MS = 50;
+    private static final Request PING = new Request(Request.Kind.PLAIN, (envelope, header) ->
+            envelope.setFindMaster(Wire.FindMasterRequest.getDefaultInstance()));
+
     final Settings settings;
     final Threads threads;
     final String name;
@@ -66,6 +71,24 @@ final class Cell {
             threads.run(session::keep);
         }
         return session;
+    }
+
+    synchronized boolean isInUse() {
+        return session != null;
+    }
+
+    synchronized ConnectionState state() {
+        if (isClosed) {
+            return ConnectionState.CLOSED;
+        }
+        return session == null ? ConnectionState.IDLE : session.state();
+    }
+
+    /** Waits until the server of the session confirms that it is the master. */
+    void ping(Deadline deadline) throws InterruptedException {
+        while (!ask(PING, deadline).getFindMaster().getSelf()) {
+            Thread.sleep(PING_RETRY_MS);
+        }
     }
 
     /** Runs the steps, and again whenever their session expires. */

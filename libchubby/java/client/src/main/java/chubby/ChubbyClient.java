@@ -188,6 +188,31 @@ public final class ChubbyClient implements AutoCloseable {
         return new Builder();
     }
 
+    /**
+     * Returns the state of the connection without contacting the cell. A master that stops
+     * responding is noticed within half of the lease.
+     *
+     * @return the state; with several cells, the worst state of those that are in use
+     */
+    public ConnectionState connectionState() {
+        return cells.values().stream().map(Cell::state).max(Enum::compareTo).orElseThrow();
+    }
+
+    /**
+     * Checks that the master of each cell in use responds, or that of the default cell if none is
+     * in use yet. It connects if necessary, and needs no permission on any node.
+     *
+     * @param timeout the longest wait, after which it fails with {@link ErrorCode#UNAVAILABLE}
+     * @throws InterruptedException if the thread is interrupted
+     */
+    public void ping(Duration timeout) throws InterruptedException {
+        Deadline deadline = Deadline.after(Builder.positive(timeout));
+        List<Cell> used = cells.values().stream().distinct().filter(Cell::isInUse).toList();
+        for (Cell cell : used.isEmpty() ? List.of(cells.get("local")) : used) {
+            cell.ping(deadline);
+        }
+    }
+
     private Cell cellOf(String path) {
         return cellNamed(Names.cellOf(path));
     }

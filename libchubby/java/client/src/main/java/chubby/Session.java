@@ -92,6 +92,15 @@ final class Session {
         return link != null && (address.equals(link.address) || address.equals(masterAddress));
     }
 
+    ConnectionState state() {
+        if (ended != null) {
+            return ended.code() == ErrorCode.SESSION_EXPIRED ? ConnectionState.IDLE
+                    : ConnectionState.CONNECTING;
+        }
+        return isReady && !needsMaster && leaseLeftMs() > 0 ? ConnectionState.CONNECTED
+                : ConnectionState.CONNECTING;
+    }
+
     Link readyLink() {
         return isReady ? link : null;
     }
