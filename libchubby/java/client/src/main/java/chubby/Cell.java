@@ -3,6 +3,8 @@ package chubby;
 import chubby.internal.Wire;
 import chubby.internal.Wire.ServerEnvelope;
 import com.google.protobuf.ByteString;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 
@@ -116,6 +118,22 @@ final class Cell {
             session.beginClose(completing(result));
         }
         return result;
+    }
+
+    /** Leaves all queues, and marks the held locks as lost without releasing them. */
+    synchronized Future<?> beginAbandon() {
+        List<CompletableFuture<Void>> closing = new ArrayList<>();
+        isClosed = true;
+        if (session != null) {
+            for (Handle handle : List.copyOf(session.handles.values())) {
+                boolean isQueued = handle.isQueued();
+                handle.lose(closed().getMessage());
+                if (isQueued) {
+                    closing.add(handle.close());
+                }
+            }
+        }
+        return CompletableFuture.allOf(closing.toArray(CompletableFuture<?>[]::new));
     }
 
     synchronized void finishClose() {

@@ -1,5 +1,7 @@
 package chubby;
 
+import static java.lang.System.Logger.Level.WARNING;
+
 import chubby.internal.Wire;
 import chubby.internal.Wire.MultiOp;
 import java.nio.file.Path;
@@ -18,7 +20,7 @@ import java.util.concurrent.ConcurrentHashMap;
  * <pre>{@code
  * try (ChubbyClient client = ChubbyClient.create();
  *      FencedLock lock = client.lock("/ls/local/job")) {
- *     lock.whenLost().thenRun(worker::interrupt);
+ *     lock.interruptOnLoss();
  *     while (lock.isHeld()) {
  *         write(lock.token());
  *     }
@@ -33,6 +35,8 @@ public final class ChubbyClient implements AutoCloseable {
     private static final Duration CLOSE_TIME = Duration.ofSeconds(5);
 
     private final Settings settings;
+    private final Lifecycle lifecycle;
+    private final CompletableFuture<Void> sessionsEnded = new CompletableFuture<>();
     private final Threads threads = new Threads();
     /** By the name in a path. Several names may share a cell. */
     private final Map<String, Cell> cells = new ConcurrentHashMap<>();
@@ -47,6 +51,7 @@ public final class ChubbyClient implements AutoCloseable {
         Duration lease = Duration.ofSeconds(12);
         Duration connectTimeout;
         Duration callTimeout;
+        Duration stopTimeout = Duration.ofSeconds(20);
         String command = Host.command();
         Map<String, String> environment = System.getenv();
 
@@ -136,6 +141,17 @@ public final class ChubbyClient implements AutoCloseable {
         }
 
         /**
+         * Limits how long {@link ChubbyClient#close()} waits for the work of leaders and shards.
+         *
+         * @param time the default is 20 seconds
+         * @return this builder
+         */
+        public Builder stopTimeout(Duration time) {
+            stopTimeout = positive(time);
+            return this;
+        }
+
+        /**
          * Sets what {@code chubby locks} shows of this program.
          *
          * @param text at most 256 bytes; the default is the main class or jar
@@ -159,11 +175,12 @@ public final class ChubbyClient implements AutoCloseable {
          * @return the client
          */
         public ChubbyClient build() {
-            return new ChubbyClient(new Settings(this, environment));
+            return new ChubbyClient(new Settings(this, environment), new Lifecycle(stopTimeout));
         }
     }
 
-    private ChubbyClient(Settings settings) {
+    private ChubbyClient(Settings settings, Lifecycle lifecycle) {
+        this.lifecycle = lifecycle;
         this.settings = settings;
         Cell usual = new Cell(settings, threads, settings.cell);
         cells.put("local", usual);
@@ -357,7 +374,7 @@ public final class ChubbyClient implements AutoCloseable {
      * @return the election
      */
     public Election election(String path) {
-        return new Election(cellOf(path), Names.recipe(path));
+        return new Election(cellOf(path), lifecycle, Names.recipe(path));
     }
 
     /**
@@ -368,8 +385,8 @@ public final class ChubbyClient implements AutoCloseable {
      * @return the group
      */
     public Shards shards(String path, int count) {
-        return new Shards(cellOf(path), Names.recipe(path), count, LockOptions.exclusive(), null,
-                null);
+        return new Shards(cellOf(path), lifecycle, Names.recipe(path), count,
+                LockOptions.exclusive(), null, null);
     }
 
     /**
@@ -474,21 +491,50 @@ public final class ChubbyClient implements AutoCloseable {
     }
 
     /**
-     * Releases all locks, which count as lost, and ends all calls with {@link ErrorCode#CLOSED}.
-     * It waits five seconds at most for the cell, and as long for the client's threads.
+     * Shuts the client down gracefully. It asks the work of {@link Election#lead} and
+     * {@link Shards#run} to stop, and waits for it; the client stays usable meanwhile. It then
+     * releases all other locks, which count as lost, and ends all calls with
+     * {@link ErrorCode#CLOSED}. It waits five seconds at most for the cell, and as long for the
+     * client's threads.
+     *
+     * <p>If work is still running after the {@linkplain Builder#stopTimeout stop timeout}, the
+     * remaining locks are marked as lost but not released. They expire with the session's lease.
+     *
+     * <p>When the work itself calls this method, it returns immediately, and the shutdown completes
+     * in the background.
      */
     @Override
     public void close() {
-        synchronized (cells) {
-            if (isClosed) {
-                return;
+        boolean isFirst = lifecycle.beginClose();
+        if (lifecycle.isCalledFromJob()) {
+            if (isFirst) {
+                threads.run(this::finishClose);
             }
-            isClosed = true;
+        } else if (isFirst) {
+            finishClose();
+        } else {
+            // A shutdown hook must not let the JVM exit while another thread is still closing.
+            Lifecycle.await(sessionsEnded, Deadline.NEVER);
         }
-        Deadline deadline = Deadline.after(CLOSE_TIME);
-        List<Cell> all = cells.values().stream().distinct().toList();
-        all.stream().map(Cell::beginClose).toList().forEach(deadline::awaitQuietly);
-        all.forEach(Cell::finishClose);
+    }
+
+    private void finishClose() {
+        try {
+            List<FencedLock> inUse = lifecycle.awaitJobs();
+            synchronized (cells) {
+                isClosed = true;
+            }
+            Deadline deadline = Deadline.after(CLOSE_TIME);
+            List<Cell> all = cells.values().stream().distinct().toList();
+            all.stream().map(inUse.isEmpty() ? Cell::beginClose : Cell::beginAbandon).toList()
+                    .forEach(step -> Lifecycle.await(step, deadline));
+            all.forEach(Cell::finishClose);
+            inUse.forEach(lock -> Threads.LOG.log(WARNING, "the work on " + lock + " did not stop "
+                    + "in time, so the client's locks are left to expire: check isActive() more "
+                    + "often, or raise stopTimeout"));
+        } finally {
+            sessionsEnded.complete(null);
+        }
         threads.close(Deadline.after(CLOSE_TIME));
     }
 }

@@ -1,10 +1,13 @@
 package chubby;
 
+import static java.lang.System.Logger.Level.WARNING;
+
 import chubby.internal.Wire;
 import chubby.internal.Wire.MultiOp;
 import com.google.protobuf.ByteString;
 import java.time.Duration;
 import java.util.Optional;
+import java.util.concurrent.CountDownLatch;
 
 /**
  * An election, in the nodes that {@code chubby elect} and the other clients use. The leader holds
@@ -14,13 +17,116 @@ public final class Election {
     private static final int ADDRESS_MAX_BYTES = 1024;
 
     private final Cell cell;
+    private final Lifecycle lifecycle;
     private final String path;
     private final String file;
 
-    Election(Cell cell, String path) {
+    /**
+     * The work of a leader.
+     *
+     * @param <E> the checked exception that the work may throw
+     */
+    @FunctionalInterface
+    public interface Work<E extends Exception> {
+        /**
+         * Works on a thread of the client until {@link Term#isActive()} is false or the thread is
+         * interrupted.
+         *
+         * @param term the current period of leadership
+         * @throws E if the work fails
+         * @throws InterruptedException if the work was stopped by an interrupt
+         */
+        void run(Term term) throws E, InterruptedException;
+    }
+
+    Election(Cell cell, Lifecycle lifecycle, String path) {
         this.cell = cell;
+        this.lifecycle = lifecycle;
         this.path = path;
         file = path + "/leader";
+    }
+
+    /**
+     * Calls {@link #lead(String, LockOptions, Work)} with the default options.
+     *
+     * @param <E> the checked exception that the work may throw
+     * @param address what followers are told, at most 1,024 bytes
+     * @param work is called once for each term
+     * @throws E if the work fails while this process is the leader
+     * @throws InterruptedException if this thread was interrupted
+     */
+    public <E extends Exception> void lead(String address, Work<E> work)
+            throws E, InterruptedException {
+        lead(address, LockOptions.exclusive(), work);
+    }
+
+    /**
+     * Campaigns, and runs the work whenever this process is the leader. If leadership is lost, it
+     * waits for the work to return and campaigns again.
+     *
+     * <p>It returns when the work ends by itself or the client is closed. Interrupting this thread
+     * also stops the work gracefully. In every case, this method first waits for the work to
+     * return, and then resigns as {@link FencedLock#close()} does.
+     *
+     * @param <E> the checked exception that the work may throw
+     * @param address what followers are told, at most 1,024 bytes
+     * @param options as in {@link #campaign(String, LockOptions)}
+     * @param work is called once for each term
+     * @throws E if the work fails while this process is the leader; later failures are logged
+     * @throws InterruptedException if this thread was interrupted
+     */
+    public <E extends Exception> void lead(String address, LockOptions options, Work<E> work)
+            throws E, InterruptedException {
+        while (!lifecycle.isClosing()) {
+            FencedLock lock;
+            try {
+                lock = campaign(address, options);
+            } catch (ChubbyException e) {
+                if (lifecycle.isClosing()) {
+                    return;
+                }
+                throw e;
+            }
+            Job.Result result = serve(lock, work);
+            Throwable failure = result.failure() instanceof InterruptedException
+                    && (result.wasStopped() || result.wasLost()) ? null : result.failure();
+            if (result.wasLost() && !(failure instanceof Error)) {
+                Threads.LOG.log(WARNING, "lost the leadership of " + lock, failure);
+            } else if (failure != null) {
+                Election.<E>rethrow(failure);
+            }
+            if (Thread.interrupted()) {
+                throw new InterruptedException("resigned from " + path);
+            }
+            if (!result.wasLost()) {
+                return;
+            }
+        }
+    }
+
+    /** Runs one term to its end, and resigns. An interrupt stops the work, and stays pending. */
+    private Job.Result serve(FencedLock lock, Work<?> work) {
+        try (lock) {
+            Job job = new Job(lifecycle, lock);
+            CountDownLatch finished = new CountDownLatch(1);
+            job.finished.thenRun(finished::countDown);
+            job.start(() -> work.run(new Term(job)));
+            try {
+                finished.await();
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+                job.stop();
+            } finally {
+                job.finished.join();
+            }
+            return job.finished.join();
+        }
+    }
+
+    /** The failure comes from {@link Work#run}, so the caller declares its type. */
+    @SuppressWarnings("unchecked")
+    private static <E extends Throwable> void rethrow(Throwable failure) throws E {
+        throw (E) failure;
     }
 
     /**

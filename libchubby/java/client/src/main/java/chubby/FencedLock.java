@@ -1,6 +1,8 @@
 package chubby;
 
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 
@@ -14,6 +16,7 @@ import java.util.concurrent.CompletionStage;
  */
 public final class FencedLock implements AutoCloseable {
     private static final Duration RELEASE_TIME = Duration.ofSeconds(3);
+    private static final Duration ACTIONS_TIME = Duration.ofSeconds(1);
 
     final Handle handle;
     /** The file that names a leader, or null. */
@@ -23,6 +26,12 @@ public final class FencedLock implements AutoCloseable {
     private final Cell cell;
     private CompletableFuture<String> lost;
     private boolean wasReleased;
+    private boolean isClosed;
+    private List<Runnable> listeners;
+    /** Completes when the actions of {@link #whenLost} have run. Null if there are none. */
+    private volatile CompletableFuture<Void> actionsDone;
+    private volatile Thread actionsThread;
+    private volatile LossInterrupt interrupt;
 
     FencedLock(Handle handle, String path) {
         this.handle = handle;
@@ -83,6 +92,9 @@ public final class FencedLock implements AutoCloseable {
      * Returns a stage that completes when the lock may be lost. If the cell is out of reach, that
      * is before the cell can give the lock to another. Its actions do not delay the client.
      *
+     * <p>After a loss, {@link #close()} waits up to a second for these actions, so that they do not
+     * affect the code that follows. To interrupt a thread, prefer {@link #interruptOnLoss()}.
+     *
      * @return a stage with the reason, which is cancelled if the lock is closed before a loss
      */
     public CompletionStage<String> whenLost() {
@@ -90,13 +102,79 @@ public final class FencedLock implements AutoCloseable {
             if (lost == null) {
                 CompletableFuture<String> stage = new CompletableFuture<>();
                 if (isHeld()) {
-                    handle.onLoss = () -> cell.threads.run(() -> settle(stage));
+                    actionsDone = new CompletableFuture<>();
+                    addListener(() -> runActions(stage));
                 } else {
                     settle(stage);
                 }
                 lost = stage;
             }
             return lost.minimalCompletionStage();
+        }
+    }
+
+    /**
+     * Interrupts the calling thread if the lock is lost. No interrupt is sent once the lock is
+     * closed, and if this thread closes it, that also clears the interrupt. This makes it safe for
+     * the threads of a pool.
+     *
+     * @return this lock
+     * @throws IllegalStateException if another thread has already called this method
+     */
+    public FencedLock interruptOnLoss() {
+        synchronized (cell) {
+            if (isClosed) {
+                return this;
+            } else if (interrupt == null) {
+                interrupt = new LossInterrupt();
+                addListener(() -> {
+                    if (!wasReleased()) {
+                        interrupt.send();
+                    }
+                });
+            } else if (interrupt.thread != Thread.currentThread()) {
+                throw new IllegalStateException(this + " already interrupts the thread "
+                        + interrupt.thread.getName() + ": use whenLost() for other threads");
+            }
+            return this;
+        }
+    }
+
+    /** Runs the listener on its own thread once the lock is lost or released. */
+    void addListener(Runnable listener) {
+        synchronized (cell) {
+            if (listeners == null) {
+                listeners = new ArrayList<>(2);
+                handle.onLoss = this::startListeners;
+            }
+            listeners.add(listener);
+            if (!isHeld()) {
+                startListeners();
+            }
+        }
+    }
+
+    void removeListener(Runnable listener) {
+        synchronized (cell) {
+            listeners.remove(listener);
+        }
+    }
+
+    /** A listener stays in the list until it is started, so this can be retried after an Error. */
+    private void startListeners() {
+        while (!listeners.isEmpty()) {
+            Runnable first = listeners.get(0);
+            cell.threads.run(first);
+            listeners.remove(first);
+        }
+    }
+
+    private void runActions(CompletableFuture<String> stage) {
+        actionsThread = Thread.currentThread();
+        try {
+            settle(stage);
+        } finally {
+            actionsDone.complete(null);
         }
     }
 
@@ -115,7 +193,11 @@ public final class FencedLock implements AutoCloseable {
     }
 
     CompletableFuture<Void> release() {
+        if (interrupt != null) {
+            interrupt.cancel();
+        }
         synchronized (cell) {
+            isClosed = true;
             wasReleased |= isHeld();
             if (announcement != null) {
                 announcement.close();
@@ -130,7 +212,10 @@ public final class FencedLock implements AutoCloseable {
      */
     @Override
     public void close() {
-        Deadline.after(RELEASE_TIME).awaitQuietly(release());
+        Lifecycle.await(release(), Deadline.after(RELEASE_TIME));
+        if (actionsDone != null && actionsThread != Thread.currentThread() && !wasReleased()) {
+            Lifecycle.await(actionsDone, Deadline.after(ACTIONS_TIME));
+        }
     }
 
     @Override

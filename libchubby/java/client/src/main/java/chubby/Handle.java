@@ -110,6 +110,10 @@ final class Handle {
         }
     }
 
+    boolean isQueued() {
+        return waiter != null;
+    }
+
     /** Asks whether the wait has ended, because a push may have been lost. */
     void glance() {
         if (waiter != null && call == null) {

@@ -74,7 +74,10 @@ final class Membership {
 
     /** Works until the membership ends, and throws the reason. */
     void run(Shards.Work work) throws InterruptedException {
+        Runnable onClose = news::release;
+        group.lifecycle.addListener(onClose);
         try {
+            refuseIfClosing();
             session = cell.session();
             lockNumber();
             Follower number = new Follower(numberPath);
@@ -84,7 +87,14 @@ final class Membership {
             makeOwnFile(members);
             follow(number, members, work);
         } finally {
+            group.lifecycle.removeListener(onClose);
             leave();
+        }
+    }
+
+    private void refuseIfClosing() {
+        if (group.lifecycle.isClosing()) {
+            throw Cell.closed();
         }
     }
 
@@ -163,6 +173,7 @@ final class Membership {
         if (news.tryAcquire(untilMs - Deadline.nowMs(), TimeUnit.MILLISECONDS)) {
             news.drainPermits();
         }
+        refuseIfClosing();
         for (Follower follower : followers) {
             if (follower.failure != null) {
                 throw follower.failure.here();

@@ -41,7 +41,12 @@ final class Nodes {
 
     static long change(Cell cell, MultiOp.Builder op, Deadline deadline)
             throws InterruptedException {
-        return cell.ask(Request.multi(op), deadline).getMulti().getRevision();
+        try {
+            return cell.ask(Request.multi(op), deadline).getMulti().getRevision();
+        } catch (InterruptedException e) {
+            Job.changeWasInterrupted(op.getPath());
+            throw e;
+        }
     }
 
     static long create(Cell cell, String path, ByteString contents, Deadline deadline)

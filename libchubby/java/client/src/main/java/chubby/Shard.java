@@ -1,15 +1,18 @@
 package chubby;
 
-/** A shard on which this process works. See {@link Shards#run}. */
+import java.time.Duration;
+
+/**
+ * A shard on which this process works. See {@link Shards#run}. Its work is stopped and interrupted
+ * by the same rules as that of a leader's {@link Term}.
+ */
 public final class Shard {
     private final int number;
-    private final FencedLock lock;
-    private Thread thread;
-    private boolean mustStop;
+    private final Job job;
 
-    Shard(int number, FencedLock lock) {
+    Shard(int number, Job job) {
         this.number = number;
-        this.lock = lock;
+        this.job = job;
     }
 
     /**
@@ -27,7 +30,7 @@ public final class Shard {
      * @return the lock; during a hand-over it is still held, so the work may save its state
      */
     public FencedLock lock() {
-        return lock;
+        return job.lock;
     }
 
     /**
@@ -35,32 +38,18 @@ public final class Shard {
      *
      * @return false, and then for ever, if the shard is lost or is to be handed over
      */
-    public synchronized boolean isActive() {
-        return !mustStop && lock.isHeld();
+    public boolean isActive() {
+        return job.isActive();
     }
 
-    synchronized void stop() {
-        if (!mustStop && thread != null) {
-            thread.interrupt();
-        }
-        mustStop = true;
-    }
-
-    /** Runs the work in this thread. */
-    void run(Shards.Work work) throws Exception {
-        synchronized (this) {
-            if (!isActive()) {
-                return;
-            }
-            thread = Thread.currentThread();
-        }
-        try {
-            work.run(this);
-        } finally {
-            synchronized (this) {
-                thread = null;
-                Thread.interrupted();
-            }
-        }
+    /**
+     * Sleeps, but returns early when the work should stop.
+     *
+     * @param time the longest wait
+     * @return the result of {@link #isActive()}
+     * @throws InterruptedException if the application interrupts the thread
+     */
+    public boolean pause(Duration time) throws InterruptedException {
+        return job.pause(time);
     }
 }

@@ -16,8 +16,8 @@ final class ShardSlot {
     private final Supplier<Acquisition> starter;
     private final Runnable bell;
     private Acquisition acquisition;
-    private Shard shard;
-    private CompletableFuture<Void> returned;
+    private Job job;
+    private long beganMs;
     private long notBeforeMs;
     private long pauseMs;
 
@@ -30,15 +30,15 @@ final class ShardSlot {
 
     /** Does what is due, and returns the time at which something is due without news. */
     long advance(Shards.Work work) {
-        if (shard != null && returned.isDone()) {
-            shard = null;
+        if (job != null && job.finished.isDone()) {
+            awaitReturn();
         }
         if (!isWanted) {
             stop();
         } else if (acquisition != null && acquisition.result.isDone()) {
             begin(work);
         }
-        if (!isWanted || shard != null || acquisition != null) {
+        if (!isWanted || job != null || acquisition != null) {
             return Long.MAX_VALUE;
         }
         if (Deadline.nowMs() < notBeforeMs) {
@@ -55,14 +55,15 @@ final class ShardSlot {
             acquisition.cancel();
             acquisition = null;
         }
-        if (shard != null) {
-            shard.stop();
+        if (job != null) {
+            job.stop();
         }
     }
 
     void awaitReturn() {
-        if (shard != null) {
-            returned.join();
+        if (job != null) {
+            ended(job.finished.join());
+            job = null;
         }
     }
 
@@ -70,7 +71,7 @@ final class ShardSlot {
         CompletableFuture<FencedLock> result = acquisition.result;
         acquisition = null;
         try {
-            shard = new Shard(number, result.join());
+            job = new Job(group.lifecycle, result.join());
         } catch (CompletionException e) {
             if (e.getCause() instanceof ChubbyException failure && !Shards.mayRetry(failure)) {
                 throw failure.here();
@@ -78,37 +79,24 @@ final class ShardSlot {
             notBeforeMs = Deadline.nowMs() + Shards.RETRY_MS;
             return;
         }
-        Shard begun = shard;
-        returned = new CompletableFuture<>();
-        begun.lock().whenLost().thenAccept(why -> {
-            begun.stop();
-            group.warn("shard " + number + " was lost: " + why, null);
-        });
-        group.cell.threads.run(() -> work(work, begun));
+        Shard shard = new Shard(number, job);
+        beganMs = Deadline.nowMs();
+        job.start(() -> work.run(shard));
+        job.finished.thenRun(bell);
+        job.lock.whenLost()
+                .thenAccept(why -> group.warn("shard " + number + " was lost: " + why, null));
     }
 
-    /** The other thread looks at what this one changes only after {@code returned} is done. */
-    private void work(Shards.Work work, Shard begun) {
-        long beganMs = Deadline.nowMs();
-        Exception failure = null;
-        try {
-            begun.run(work);
-        } catch (Exception e) {
-            failure = e;
-        } finally {
-            boolean wasAsked = !begun.isActive() && !begun.lock().wasReleased();
-            begun.lock().release();
-            if (!wasAsked) {
-                pauseMs = pauseMs == 0 || Deadline.nowMs() - beganMs > PAUSE_MAX_MS
-                        ? PAUSE_FIRST_MS : Math.min(2 * pauseMs, PAUSE_MAX_MS);
-                notBeforeMs = Deadline.nowMs() + pauseMs;
-                group.warn("shard " + number + ": the work has ended by itself; beginning again in "
-                        + pauseMs / 1000 + " s", failure);
-            } else if (failure != null && !(failure instanceof InterruptedException)) {
-                group.warn("shard " + number + ": the work failed while it stopped", failure);
-            }
-            returned.complete(null);
-            bell.run();
+    private void ended(Job.Result result) {
+        Throwable failure = result.failure();
+        if (!result.wasStopped() && !result.wasLost()) {
+            pauseMs = pauseMs == 0 || Deadline.nowMs() - beganMs > PAUSE_MAX_MS
+                    ? PAUSE_FIRST_MS : Math.min(2 * pauseMs, PAUSE_MAX_MS);
+            notBeforeMs = Deadline.nowMs() + pauseMs;
+            group.warn("shard " + number + ": the work has ended by itself; beginning again in "
+                    + pauseMs / 1000 + " s", failure);
+        } else if (failure != null && !(failure instanceof InterruptedException)) {
+            group.warn("shard " + number + ": the work failed while it stopped", failure);
         }
     }
 }

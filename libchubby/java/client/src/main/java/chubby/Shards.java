@@ -24,6 +24,7 @@ public final class Shards {
     private static final int NAME_MAX_BYTES = 100;
 
     final Cell cell;
+    final Lifecycle lifecycle;
     final String path;
     final int count;
     final LockOptions options;
@@ -45,12 +46,14 @@ public final class Shards {
         void run(Shard shard) throws Exception;
     }
 
-    Shards(Cell cell, String path, int count, LockOptions options, String name, String address) {
+    Shards(Cell cell, Lifecycle lifecycle, String path, int count, LockOptions options, String name,
+            String address) {
         if (count < 1 || count > MAX_COUNT) {
             throw new ChubbyException(ErrorCode.INVALID_ARGUMENT, "want 1 to 1024 shards, not "
                     + count + ": let each shard have more keys, or make several groups");
         }
         this.cell = cell;
+        this.lifecycle = lifecycle;
         this.path = path;
         this.count = count;
         this.options = options;
@@ -69,7 +72,7 @@ public final class Shards {
             throw new ChubbyException(ErrorCode.INVALID_ARGUMENT, "a worker's name must have 1 to "
                     + NAME_MAX_BYTES + " bytes, without \"/\" and control characters");
         }
-        return new Shards(cell, path, count, options, workerName, address);
+        return new Shards(cell, lifecycle, path, count, options, workerName, address);
     }
 
     /**
@@ -79,7 +82,7 @@ public final class Shards {
      * @return the changed group
      */
     public Shards withAddress(String workerAddress) {
-        return new Shards(cell, path, count, options, name,
+        return new Shards(cell, lifecycle, path, count, options, name,
                 Names.text("an address", workerAddress, Names.OWNER_MAX_BYTES));
     }
 
@@ -90,7 +93,8 @@ public final class Shards {
      * @return the changed group
      */
     public Shards withLockDelay(Duration delay) {
-        return new Shards(cell, path, count, options.withLockDelay(delay), name, address);
+        return new Shards(cell, lifecycle, path, count, options.withLockDelay(delay), name,
+                address);
     }
 
     /**
@@ -122,6 +126,9 @@ public final class Shards {
             try {
                 membership.run(work);
             } catch (ChubbyException e) {
+                if (lifecycle.isClosing()) {
+                    throw Cell.closed();
+                }
                 // Until the cell has answered once, the settings may be wrong. Later, others may
                 // still be stopping after the file with the number was removed.
                 boolean waitsForOthers = wasAnswered && e.code() == ErrorCode.LOCK_HELD;

@@ -21,7 +21,8 @@ class AssignmentTest {
                 Path.of("../../../test/unit/library/shard_vectors.txt"))) {
             String[] words = line.split(" ");
             if (words[0].equals("key")) {
-                Shards group = new Shards(null, "", Integer.parseInt(words[1]), null, null, null);
+                Shards group =
+                        new Shards(null, null, "", Integer.parseInt(words[1]), null, null, null);
                 assertEquals(Integer.parseInt(words[3]),
                         group.shardOf(HexFormat.of().parseHex(words[2].replace("-", ""))), line);
             } else if (words[0].equals("assign")) {

@@ -1,0 +1,92 @@
+package chubby;
+
+import java.time.Duration;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+
+/** Tracks the callbacks of a client's leaders and shards, so that closing can stop them first. */
+final class Lifecycle {
+    final Duration stopTimeout;
+
+    private final Set<Job> jobs = new HashSet<>();
+    private final Set<Runnable> listeners = new HashSet<>();
+    private boolean isClosing;
+
+    Lifecycle(Duration stopTimeout) {
+        this.stopTimeout = stopTimeout;
+    }
+
+    /** Waits regardless of interrupts, which it preserves. Returns whether the step has ended. */
+    static boolean await(Future<?> step, Deadline deadline) {
+        boolean wasInterrupted = false;
+        while (!step.isDone() && !deadline.hasPassed()) {
+            try {
+                step.get(deadline.leftNs(), TimeUnit.NANOSECONDS);
+            } catch (InterruptedException e) {
+                wasInterrupted = true;
+            } catch (ExecutionException | TimeoutException e) {
+                break;
+            }
+        }
+        if (wasInterrupted) {
+            Thread.currentThread().interrupt();
+        }
+        return step.isDone();
+    }
+
+    /** Returns false if the job must not start, because the client is closing. */
+    synchronized boolean add(Job job) {
+        return !isClosing && jobs.add(job);
+    }
+
+    synchronized void remove(Job job) {
+        jobs.remove(job);
+    }
+
+    /** The listener runs when closing begins. It must not block. */
+    synchronized void addListener(Runnable listener) {
+        listeners.add(listener);
+    }
+
+    synchronized void removeListener(Runnable listener) {
+        listeners.remove(listener);
+    }
+
+    synchronized boolean isClosing() {
+        return isClosing;
+    }
+
+    private synchronized List<Job> jobs() {
+        return List.copyOf(jobs);
+    }
+
+    boolean isCalledFromJob() {
+        return jobs().stream().anyMatch(Job::isCurrentThread);
+    }
+
+    /** Asks all jobs to stop. Returns false if an earlier call has done so. */
+    boolean beginClose() {
+        synchronized (this) {
+            if (isClosing) {
+                return false;
+            }
+            isClosing = true;
+            listeners.forEach(Runnable::run);
+        }
+        jobs().forEach(Job::stop);
+        return true;
+    }
+
+    /** Waits for the jobs, and returns the locks of those that exceed the stop timeout. */
+    List<FencedLock> awaitJobs() {
+        await(CompletableFuture.allOf(jobs().stream().map(job -> job.finished)
+                .toArray(CompletableFuture<?>[]::new)), Deadline.after(stopTimeout));
+        return jobs().stream().map(job -> job.lock).toList();
+    }
+}
