@@ -33,5 +33,12 @@
       <version>${shedlock.version}</version>
       <scope>test</scope>
     </dependency>
+    <!-- ShedLock's tests for providers are not published with every release. -->
+    <dependency>
+      <groupId>net.javacrumbs.shedlock</groupId>
+      <artifactId>shedlock-test-support</artifactId>
+      <version>6.6.1</version>
+      <scope>test</scope>
+    </dependency>
   </dependencies>
 </project>

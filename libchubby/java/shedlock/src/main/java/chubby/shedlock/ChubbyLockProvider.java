@@ -6,6 +6,7 @@ import chubby.Contents;
 import chubby.ErrorCode;
 import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
 import java.time.Instant;
 import java.time.format.DateTimeParseException;
 import java.util.Objects;
@@ -25,8 +26,13 @@ import net.javacrumbs.shedlock.support.Utils;
  * <p>So ShedLock's own rules hold: a lock lasts at least {@code lockAtLeastFor} and at most
  * {@code lockAtMostFor} by the clocks of the programs, whatever becomes of their sessions. Such a
  * lock has no fence. A job that needs one takes a {@link chubby.FencedLock} as well.
+ *
+ * <p>Both durations count from the call of {@link #lock}, so a configuration can be reused.
  */
 public final class ChubbyLockProvider implements ExtensibleLockProvider {
+    /** An attempt that takes longer was delayed, for example by a failover. */
+    private static final Duration PROMPT_ATTEMPT = Duration.ofSeconds(1);
+
     private final ChubbyClient client;
     private final String directory;
 
@@ -55,14 +61,18 @@ public final class ChubbyLockProvider implements ExtensibleLockProvider {
         String name = URLEncoder.encode(wanted.getName(), StandardCharsets.UTF_8);
         String path = directory + "/" + name.replaceFirst("^\\.", "%2E");
         // A failover may delay this call until another program has run the job and released the
-        // lock. So the lock must have been free when the job was due, and not only now.
-        Instant due = wanted.getLockAtMostUntil().minus(wanted.getLockAtMostFor());
+        // lock. So the lock must have been free when the call began, and not only when it is read.
+        Instant began = ClockProvider.now();
+        LockConfiguration attempt = new LockConfiguration(began, wanted.getName(),
+                wanted.getLockAtMostFor(), wanted.getLockAtLeastFor());
         try {
             Optional<Contents> file = client.read(path);
-            if (file.isPresent() && takenUntil(path, file.get()).isAfter(due)) {
+            if (file.isPresent() && takenUntil(path, file.get()).isAfter(began)) {
                 return Optional.empty();
             }
-            return take(path, file.map(Contents::generation).orElse(0L), wanted);
+            long written = write(path, generationOf(file), attempt.getLockAtMostUntil());
+            return written != 0 && (isUnexpired(attempt) || isJustTaken(path, written, began))
+                    ? Optional.of(new Taken(path, written, attempt)) : Optional.empty();
         } catch (ChubbyException e) {
             throw new LockException("cannot read the lock " + path + ": " + e.getMessage(), e);
         } catch (InterruptedException e) {
@@ -80,10 +90,22 @@ public final class ChubbyLockProvider implements ExtensibleLockProvider {
         }
     }
 
-    private Optional<SimpleLock> take(String path, long generation, LockConfiguration wanted) {
-        long written = write(path, generation, wanted.getLockAtMostUntil());
-        return written != 0 && wanted.getLockAtMostUntil().isAfter(ClockProvider.now())
-                ? Optional.of(new Taken(path, written, wanted)) : Optional.empty();
+    private static long generationOf(Optional<Contents> file) {
+        return file.map(Contents::generation).orElse(0L);
+    }
+
+    private static boolean isUnexpired(LockConfiguration configuration) {
+        return configuration.getLockAtMostUntil().isAfter(ClockProvider.now());
+    }
+
+    /**
+     * A lock that is shorter than a round trip always expires before it is returned. ShedLock
+     * expects it to be granted anyway, so it is, provided that nobody else has taken it since.
+     */
+    private boolean isJustTaken(String path, long generation, Instant began)
+            throws InterruptedException {
+        return generationOf(client.read(path)) == generation
+                && began.plus(PROMPT_ATTEMPT).isAfter(ClockProvider.now());
     }
 
     /** Returns the new generation, or 0 if somebody else has changed the file. */
@@ -127,8 +149,10 @@ public final class ChubbyLockProvider implements ExtensibleLockProvider {
 
         @Override
         protected Optional<SimpleLock> doExtend(LockConfiguration longer) {
-            return lockConfiguration.getLockAtMostUntil().isAfter(ClockProvider.now())
-                    ? take(path, generation, longer) : Optional.empty();
+            long written = isUnexpired(lockConfiguration)
+                    ? write(path, generation, longer.getLockAtMostUntil()) : 0;
+            return written != 0 && isUnexpired(longer)
+                    ? Optional.of(new Taken(path, written, longer)) : Optional.empty();
         }
     }
 }

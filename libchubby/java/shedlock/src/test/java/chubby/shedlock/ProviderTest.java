@@ -9,6 +9,7 @@ import chubby.testing.DevCell;
 import java.time.Clock;
 import java.time.Duration;
 import java.time.Instant;
+import java.time.InstantSource;
 import java.time.ZoneOffset;
 import java.util.List;
 import java.util.Optional;
@@ -16,6 +17,7 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.Stream;
 import net.javacrumbs.shedlock.core.ClockProvider;
 import net.javacrumbs.shedlock.core.LockConfiguration;
@@ -45,6 +47,23 @@ class ProviderTest {
                 new LockConfiguration(Instant.ofEpochSecond(dueSecond), name, MOST, LEAST));
     }
 
+    /** The clock advances to {@code endMs} during the call, and {@code meanwhile} runs then. */
+    private boolean locksSlowly(String name, Duration most, long beginMs, long endMs,
+            Runnable meanwhile) {
+        Instant begin = Instant.ofEpochMilli(beginMs);
+        AtomicBoolean hasBegun = new AtomicBoolean();
+        InstantSource source = () -> {
+            if (!hasBegun.getAndSet(true)) {
+                return begin;
+            }
+            ClockProvider.setClock(Clock.fixed(Instant.ofEpochMilli(endMs), ZoneOffset.UTC));
+            meanwhile.run();
+            return ClockProvider.now();
+        };
+        ClockProvider.setClock(source.withZone(ZoneOffset.UTC));
+        return provider.lock(new LockConfiguration(begin, name, most, Duration.ZERO)).isPresent();
+    }
+
     @Test
     void aLockLastsAtLeastAndAtMost() {
         String name = "../a job/ä";
@@ -60,8 +79,33 @@ class ProviderTest {
     @Test
     void aDelayedAttemptDoesNotRunTheJobAgain() {
         lock("delayed", 0, 0).orElseThrow().unlock();
-        assertFalse(lock("delayed", 1, 20).isPresent());
-        assertFalse(lock("delayed", 30, 130).isPresent());
+        assertFalse(locksSlowly("delayed", MOST, 1_000, 20_000, () -> { }));
+        assertFalse(locksSlowly("delayed", MOST, 30_000, 130_000, () -> { }));
+    }
+
+    @Test
+    void aLockShorterThanTheCallIsGrantedUnlessAnotherHasTakenIt() {
+        Duration most = Duration.ofMillis(1);
+        assertTrue(locksSlowly("brief", most, 0, 10, () -> { }));
+        assertFalse(locksSlowly("brief", most, 990, 1_000,
+                () -> lock("brief", 1, 1).orElseThrow()));
+    }
+
+    @Test
+    void anOldConfigurationGetsAFreeLockForItsFullDurations() {
+        lock("reused", 0, 0).orElseThrow().unlock();
+        assertFalse(lock("reused", 0, 9).isPresent());
+        lock("reused", 0, 20).orElseThrow().unlock();
+        assertFalse(lock("reused", 29, 29).isPresent());
+        assertTrue(lock("reused", 0, 500).isPresent());
+        assertFalse(lock("reused", 599, 599).isPresent());
+        assertTrue(lock("reused", 0, 600).isPresent());
+    }
+
+    @Test
+    void aConfigurationDatedInTheFutureDoesNotGetAHeldLock() {
+        assertTrue(lock("future", 0, 0).isPresent());
+        assertFalse(lock("future", 500, 1).isPresent());
     }
 
     @Test
