@@ -21,7 +21,7 @@
     <project.build.outputTimestamp>2026-01-01T00:00:00Z</project.build.outputTimestamp>
     <!-- The project's tests build outside the source tree. -->
     <chubby.output>${project.basedir}/target</chubby.output>
-    <!-- A program may choose an older gRPC: README.md names the oldest that is tested. -->
+    <!-- The client's jar contains relocated copies of these two. -->
     <grpc.version>1.85.1</grpc.version>
     <protobuf.version>3.25.8</protobuf.version>
   </properties>

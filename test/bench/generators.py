@@ -40,7 +40,7 @@ def build_go(build: str) -> str:
 
 def build_java(build: str) -> tuple[str, str]:
     """Returns the class paths of the generator and of ZooKeeper's server."""
-    os.environ.update(CHUBBY_BUILD=build, CHUBBY_TEST_NEWEST="1")
+    os.environ.update(CHUBBY_BUILD=build)
     sys.path.append(str(HERE.parent))
     java = importlib.import_module("lib.java")
     output = Path(build, "test/bench/java")

@@ -11,6 +11,8 @@ java_long = cell_env + {'CHUBBY_TEST_LONG': '1'}
 
 test('java', python, args: cell_run + files('java_test.py'), suite: ['cell', 'builds'],
   timeout: 1200, env: cell_env, depends: java_needs)
+test('java-packaging', python, args: cell_run + files('packaging_test.py'),
+  suite: ['cell', 'builds'], timeout: 1200, env: cell_env, depends: java_needs)
 test('java-shards', python, suite: 'cell', timeout: 900, env: java_kind,
   args: cell_run + ['shards', 'hand_over', 'losses', '--kind', 'java'], depends: java_needs)
 
@@ -19,8 +21,5 @@ test('java-shards-long', python, args: cell_run + java_shards, suite: ['cell', '
   depends: [java_needs, cell_programs['shard_worker']])
 test('java-shards-storm', python, suite: ['cell', 'nightly'], timeout: 1800, env: java_kind,
   args: [cell_run, 'shards_storm'], depends: [java_needs, libchubby, cell_programs['shard_worker']])
-test('java-newest', python, args: cell_run + files('java_test.py'), suite: ['cell', 'nightly'],
-  timeout: 1800, env: java_long + {'CHUBBY_TEST_NEWEST': '1'}, depends: java_needs)
-test('conformance-java-newest', python, suite: ['cell', 'nightly'], timeout: 1800,
-  args: [cell_run, files('../conformance/conformance_test.py'), '--client', 'java', '--tls', '1'],
-  env: java_long + {'CHUBBY_TEST_NEWEST': '1'}, depends: java_needs)
+test('java-long', python, args: cell_run + files('java_test.py'), suite: ['cell', 'nightly'],
+  timeout: 1800, env: java_long, depends: java_needs)

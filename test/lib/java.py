@@ -17,9 +17,8 @@ from .cell import BUILD, TOP
 FLAGS = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]
 # Tests have a build directory of their own; this is for one that must not be written.
 ROOM = os.environ.get("CHUBBY_JAVA_BUILD", os.path.join(BUILD, "test", "java"))
-# The pom asks for the newest gRPC, and for the oldest protobuf.
-OLDEST = "-Dgrpc.version=1.63.2"
-NEWEST = "-Dprotobuf.version=4.36.2"
+# The client's jar contains these, so its tests must pass without the originals.
+BUNDLED = ("/io/grpc/", "/io/perfmark/", "/com/google/")
 
 
 @contextlib.contextmanager
@@ -42,8 +41,9 @@ def maven(top: str, output: str, *words: str) -> None:
 
 def digest(top: str) -> str:
     sources = hashlib.sha256()
-    for pattern in "libchubby/java/**/pom.xml", "libchubby/java/*/src/**/*.java", "proto/*/v1/*o":
-        for path in sorted(glob.glob(f"{glob.escape(top)}/{pattern}", recursive=True)):
+    for pattern in "libchubby/java/**/pom.xml", "libchubby/java/*/src/**", "proto/*/v1/*o":
+        paths = glob.glob(f"{glob.escape(top)}/{pattern}", recursive=True)
+        for path in sorted(filter(os.path.isfile, paths)):
             with open(path, "rb") as f:
                 sources.update(path.encode() + f.read())
     return sources.hexdigest()
@@ -51,10 +51,9 @@ def digest(top: str) -> str:
 
 @functools.lru_cache(maxsize=None)
 def built(top: str = TOP) -> str:
-    """Returns the directory of the build. CHUBBY_TEST_NEWEST=1 takes the newest gRPC."""
-    is_newest = os.environ.get("CHUBBY_TEST_NEWEST") == "1"
+    """Returns the directory of the build."""
     # A copy of the sources with a planted bug is built inside that copy.
-    output = os.path.join(ROOM if top == TOP else top, "newest" if is_newest else "oldest")
+    output = os.path.join(ROOM if top == TOP else top, "modules")
     stamp = os.path.join(output, "sources")
     with alone():
         wanted = digest(top)
@@ -63,7 +62,7 @@ def built(top: str = TOP) -> str:
                 return output
         with contextlib.suppress(FileNotFoundError):
             os.remove(stamp)
-        maven(top, output, NEWEST if is_newest else OLDEST, "-DskipTests", "package",
+        maven(top, output, "-Prelocate-tests", "-DskipTests", "package",
               "dependency:build-classpath",
               "-Dmdep.outputFile=${project.build.directory}/classpath")
         with open(stamp, "w", encoding="utf-8") as f:
@@ -76,7 +75,11 @@ def class_path(module: str = "client", top: str = TOP) -> list[str]:
     directory = os.path.join(built(top), f"chubby-{module}")
     jar = max(glob.glob(f"{glob.escape(directory)}/*.jar"), key=os.path.getmtime)
     with open(f"{directory}/classpath", encoding="utf-8") as f:
-        return [f"{directory}/test-classes", jar, *f.read().strip().split(":")]
+        needed = f.read().strip().split(":")
+    if module != "client":
+        return [f"{directory}/test-classes", jar, *needed]
+    return [f"{directory}/tests/relocated.jar", jar,
+            *(path for path in needed if not any(group in path for group in BUNDLED))]
 
 
 def command(main: str, module: str = "client", top: str = TOP) -> list[str]:
