@@ -64,6 +64,7 @@ PACKAGES_ZOOKEEPER=(
 PACKAGES_CLICKHOUSE=()
 ! grep -qs '^12\.' /etc/debian_version || PACKAGES_CLICKHOUSE+=(clickhouse-server)
 # What test/kubernetes needs beside test/kubernetes/tools. To be installed unstarted.
+# test/java/packaging_test.py also uses etcd.
 # shellcheck disable=SC2034
 PACKAGES_KUBERNETES=(etcd-server busybox python3-yaml python3-cryptography)
 # What deploy/package needs beside.
