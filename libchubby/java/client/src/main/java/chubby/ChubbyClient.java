@@ -349,6 +349,28 @@ public final class ChubbyClient implements AutoCloseable {
     }
 
     /**
+     * Returns an exclusive lock as a {@link java.util.concurrent.locks.Lock}, without acquiring it.
+     *
+     * @param path such as {@code /ls/local/job}
+     * @return a reentrant, thread-owned view of the lock
+     */
+    public ReentrantFencedLock asLock(String path) {
+        return asLock(path, LockOptions.exclusive());
+    }
+
+    /**
+     * Returns a lock as a {@link java.util.concurrent.locks.Lock}, without acquiring it.
+     * {@link #close()} waits for the threads that hold such locks, but does not interrupt them.
+     *
+     * @param path such as {@code /ls/local/job}
+     * @param options the options for a thread's outermost acquisition
+     * @return a reentrant, thread-owned view of the lock
+     */
+    public ReentrantFencedLock asLock(String path, LockOptions options) {
+        return new ReentrantFencedLock(this, lifecycle.holds, cellOf(path), path, options);
+    }
+
+    /**
      * Asks whether the grant of a sequencer stands at this moment.
      *
      * @param sequencer what {@link FencedLock#sequencer()} returned, in any process

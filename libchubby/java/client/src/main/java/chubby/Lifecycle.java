@@ -9,10 +9,12 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.stream.Stream;
 
 /** Tracks the callbacks of a client's leaders and shards, so that closing can stop them first. */
 final class Lifecycle {
     final Duration stopTimeout;
+    final ThreadHolds holds = new ThreadHolds(this);
 
     private final Set<Job> jobs = new HashSet<>();
     private final Set<Runnable> listeners = new HashSet<>();
@@ -66,8 +68,9 @@ final class Lifecycle {
         return List.copyOf(jobs);
     }
 
+    /** A thread that owns a {@link ReentrantFencedLock} counts as a job. */
     boolean isCalledFromJob() {
-        return jobs().stream().anyMatch(Job::isCurrentThread);
+        return jobs().stream().anyMatch(Job::isCurrentThread) || holds.includeCurrentThread();
     }
 
     /** Asks all jobs to stop. Returns false if an earlier call has done so. */
@@ -85,8 +88,10 @@ final class Lifecycle {
 
     /** Waits for the jobs, and returns the locks of those that exceed the stop timeout. */
     List<FencedLock> awaitJobs() {
+        Deadline deadline = Deadline.after(stopTimeout);
         await(CompletableFuture.allOf(jobs().stream().map(job -> job.finished)
-                .toArray(CompletableFuture<?>[]::new)), Deadline.after(stopTimeout));
-        return jobs().stream().map(job -> job.lock).toList();
+                .toArray(CompletableFuture<?>[]::new)), deadline);
+        return Stream.concat(holds.close(deadline).stream(), jobs().stream().map(job -> job.lock))
+                .toList();
     }
 }
