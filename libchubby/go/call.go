@@ -28,7 +28,8 @@ type manner int
 const (
 	// numbered: a change, which takes effect once however often it is sent.
 	numbered manner = 1 << iota
-	// finished: once it is sent, only an answer or the end of the session ends it.
+	// finished: once it is sent, only an answer or the end of the session ends it. This is for
+	// requests that obtain a handle or a lock, which the client must learn about to give it back.
 	finished
 	// insistent: it is repeated while a limit of the cell refuses it.
 	insistent
@@ -87,10 +88,16 @@ func (s *session) call(ctx context.Context, how manner,
 		if a.link, header, err = s.turn(ctx, how, &number); err != nil {
 			return a, err
 		}
+		if ctx != s.ctx && ctx.Err() != nil { // A new link may have reported the loss of its lock.
+			return a, ended(ctx)
+		}
+		var wanted func() bool
 		if how&finished != 0 {
 			ctx = s.ctx
+		} else if caller := ctx; how&numbered != 0 && caller.Done() != nil {
+			wanted = func() bool { return s.isLive(caller) }
 		}
-		reply := a.link.exchange(ctx, build(header))
+		reply := a.link.exchange(ctx, outgoing{build(header), wanted})
 		if reply.GetError().GetCode() != pb.Code_RESOURCE_EXHAUSTED {
 			limitedSince = time.Time{}
 		} else if limitedSince.IsZero() {
@@ -136,6 +143,18 @@ func (s *session) call(ctx context.Context, how manner,
 	}
 }
 
+// isLive reports whether ctx is still active. It checks the lease and the deadline against the
+// clock, because their timers may not have run yet after a pause of the process.
+func (s *session) isLive(ctx context.Context) bool {
+	s.mu.Lock()
+	if s.held > 0 {
+		s.checkLease()
+	}
+	s.mu.Unlock()
+	deadline, limited := ctx.Deadline()
+	return ctx.Err() == nil && (!limited || time.Now().Before(deadline))
+}
+
 // turn waits until the call can be sent. A change gets its number at its first turn.
 func (s *session) turn(ctx context.Context, how manner, number *uint64) (*link, *pb.Header, error) {
 	wantsNumber := how&numbered != 0 && *number == 0
@@ -169,8 +188,8 @@ func (s *session) retire(number uint64) {
 }
 
 // exchange returns nil if ctx or the link ends before the answer comes.
-func (k *link) exchange(ctx context.Context, request *pb.ClientEnvelope) *pb.ServerEnvelope {
-	answer := k.send(request)
+func (k *link) exchange(ctx context.Context, request outgoing) *pb.ServerEnvelope {
+	answer := k.enqueue(request)
 	select {
 	case reply := <-answer:
 		return reply
@@ -238,13 +257,22 @@ func (s *session) closeHandle(handle []byte) {
 
 // multi returns the revision of the change, which is the generation of each file that it writes.
 func (s *session) multi(ctx context.Context, ops ...*pb.MultiOp) (int64, error) {
-	a, err := s.call(ctx, change, func(h *pb.Header) *pb.ClientEnvelope {
+	a, err := s.mutate(ctx, func(h *pb.Header) *pb.ClientEnvelope {
 		return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_Multi{
 			Multi: &pb.MultiRequest{Header: h, Ops: ops}}}
 	})
+	return int64(a.GetMulti().GetRevision()), err
+}
+
+// mutate sends a change that cannot be undone, and so never starts or resends it after ctx has
+// ended. Its number is retired then, and the cell refuses a delayed copy once a later change has
+// reported that.
+func (s *session) mutate(ctx context.Context,
+	build func(*pb.Header) *pb.ClientEnvelope) (answer, error) {
+	a, err := s.call(ctx, numbered, build)
 	if a.unsure && a.GetError().GetCode() == pb.Code_RESOURCE_EXHAUSTED {
 		err = fail(ErrOutcomeUnknown, "%w; an earlier attempt got no answer, so %v", err,
 			ErrOutcomeUnknown)
 	}
-	return int64(a.GetMulti().GetRevision()), err
+	return a, err
 }

@@ -19,10 +19,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 	"unicode/utf8"
-
-	"chubby.invalid/chubby.git/libchubby/go/internal/pb"
 )
 
 // A Client is safe for use by many goroutines, and a program needs only one. It has one session
@@ -33,6 +30,7 @@ type Client struct {
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
 	closing  sync.Once
+	work     *workGroup
 
 	mu    sync.Mutex
 	cells map[string]*cell // by the name in a path; "" is the cell of the default servers
@@ -59,62 +57,9 @@ func New(config Config) (*Client, error) {
 	if err != nil {
 		return nil, about("new", "client", err)
 	}
-	c := &Client{settings: settings, cells: map[string]*cell{}}
+	c := &Client{settings: settings, cells: map[string]*cell{}, work: newWorkGroup()}
 	c.ctx, c.cancel = context.WithCancelCause(context.Background())
 	return c, nil
-}
-
-// Close ends the contexts of all locks, releases them, and ends all calls with [ErrClosed]. It does
-// not wait for work under a lock, so stop that first. If a cell does not answer within 3 seconds,
-// or its master is responsive but does not commit within 10 seconds, Close returns [ErrUnavailable],
-// and the locks there stay taken until their lease has ended.
-func (c *Client) Close() (err error) {
-	c.closing.Do(func() {
-		c.mu.Lock()
-		c.cancel(ErrClosed)
-		sessions := map[*session]bool{}
-		for _, cell := range c.cells {
-			sessions[cell.session] = true
-		}
-		c.mu.Unlock()
-		results := make(chan error, len(sessions))
-		for s := range sessions {
-			c.tasks.Go(func() { results <- s.close() })
-		}
-		for range sessions {
-			err = errors.Join(err, <-results)
-		}
-		c.tasks.Wait()
-	})
-	return about("close", "client", err)
-}
-
-func (s *session) close() error {
-	defer s.end(ErrClosed)
-	s.mu.Lock()
-	s.loseAll(ErrClosed)
-	exists := s.id != 0 && s.ctx.Err() == nil
-	s.mu.Unlock()
-	if !exists {
-		return nil
-	}
-	var prober sync.WaitGroup
-	defer prober.Wait()
-	limited, stop := context.WithTimeout(context.Background(), 10*time.Second)
-	defer stop()
-	ctx, cancel := context.WithCancelCause(limited)
-	prober.Go(func() {
-		s.awaitSilence(ctx)
-		cancel(context.DeadlineExceeded)
-	})
-	_, err := s.call(ctx, insistent|held, func(h *pb.Header) *pb.ClientEnvelope {
-		return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_EndSession{
-			EndSession: &pb.EndSessionRequest{Header: h}}}
-	})
-	if err != nil && !errors.Is(err, errExpired) {
-		return fail(ErrUnavailable, "the cell was not told, and keeps the locks for their lease: %v", err)
-	}
-	return nil
 }
 
 // spawn runs a goroutine for which Close waits. It returns false if the client is closed.
@@ -183,9 +128,9 @@ func (c *Client) sessionFor(path string) (*session, error) {
 
 // perform runs work in the session of the path, and again in the next one if that ends.
 //
-// A call that has been sent must be finished, so work has its own goroutine, and may outlast ctx.
-// If it succeeds after the caller has left, undo gets the result. Without undo, work is a change
-// that cannot be taken back, or only a read, which mayChange tells.
+// A call that obtains a handle or a lock must be finished, so work has its own goroutine, and may
+// outlast ctx. If it succeeds after the caller has left, undo gets the result. With mayChange, work
+// is a change that cannot be taken back. It must return when ctx ends, and report its outcome.
 func perform[T any](ctx context.Context, c *Client, path string, mayChange bool,
 	work func(*session) (T, error), undo func(T)) (T, error) {
 	var none T
@@ -195,10 +140,10 @@ func perform[T any](ctx context.Context, c *Client, path string, mayChange bool,
 			return none, err
 		}
 		var o outcome[T]
-		if ctx.Done() == nil { // The caller cannot leave, so work needs no goroutine.
+		if mayChange || ctx.Done() == nil {
 			o.result, o.err = work(s)
 		} else {
-			o = performAside(ctx, s, mayChange, work, undo)
+			o = performAside(ctx, s, work, undo)
 		}
 		switch {
 		case o.err == nil:
@@ -225,7 +170,7 @@ type outcome[T any] struct {
 }
 
 // performAside runs one attempt of perform in a goroutine, and waits for it until ctx ends.
-func performAside[T any](ctx context.Context, s *session, mayChange bool,
+func performAside[T any](ctx context.Context, s *session,
 	work func(*session) (T, error), undo func(T)) (o outcome[T]) {
 	done, left := make(chan outcome[T]), make(chan struct{})
 	if !s.client.spawn(func() {
@@ -236,6 +181,7 @@ func performAside[T any](ctx context.Context, s *session, mayChange bool,
 			if err == nil && undo != nil {
 				undo(result)
 			}
+			cleanupOf(ctx).end()
 		}
 	}) {
 		return outcome[T]{err: ErrClosed}
@@ -243,10 +189,9 @@ func performAside[T any](ctx context.Context, s *session, mayChange bool,
 	select {
 	case o = <-done:
 	case <-ctx.Done():
+		cleanupOf(ctx).begin(s)
 		close(left)
-		if o.err = ended(ctx); mayChange && s.cell.answered.Load() {
-			o.err = fail(ErrOutcomeUnknown, "%w, so %v", o.err, ErrOutcomeUnknown)
-		}
+		o.err = ended(ctx)
 	}
 	return o
 }

@@ -81,16 +81,28 @@ func (l *Lock) announce(ctx context.Context, address string) error {
 }
 
 // Lead campaigns, and calls work whenever this client leads. The context of work ends with ctx,
-// and when the lead may be lost. After a loss, Lead waits for work to return, and campaigns again.
-// Otherwise it resigns, and returns the result of work. Work must not call Unlock.
+// with [Client.Close], and when the lead may be lost. After a loss, Lead waits for work to return,
+// and campaigns again. Otherwise it keeps the lock until work has returned, resigns, and returns
+// the result of work. Work must not call Unlock.
+//
+// Before Lead returns or passes on a panic of work, it waits until the cell has released its lock
+// or its place in the queue, so the process may exit at once. This wait has the limits of Close.
 func (c *Client) Lead(ctx context.Context, path, address string,
 	work func(ctx context.Context, lock *Lock) error, opts ...Option) error {
+	running, finish := c.beginRecipe(ctx)
+	defer finish()
 	for {
-		l, err := c.Campaign(ctx, path, address, opts...)
-		if err != nil {
-			return err
+		l, err := c.Campaign(running, path, address, opts...)
+		lost := false
+		if err == nil {
+			lost, err = l.serveTerm(running, work)
 		}
-		if lost, err := l.serveTerm(ctx, work); !lost || ctx.Err() != nil {
+		if c.work.isStopping() && ctx.Err() == nil {
+			if isAny(err, context.Canceled, ErrClosed) {
+				err = nil
+			}
+			return errors.Join(about("lead", path, ErrClosed), err)
+		} else if !lost || ctx.Err() != nil {
 			return err
 		}
 	}
@@ -98,10 +110,11 @@ func (c *Client) Lead(ctx context.Context, path, address string,
 
 func (l *Lock) serveTerm(ctx context.Context,
 	work func(context.Context, *Lock) error) (lost bool, err error) {
-	defer l.Unlock(ctx)
+	defer l.abandon()
 	term, end := l.within(ctx)
 	defer end(nil)
-	if err = work(term, l); errors.Is(err, ErrStaleToken) && l.Held() {
+	err = l.session.client.work.run(func() error { return work(term, l) })
+	if errors.Is(err, ErrStaleToken) && l.Held() {
 		// After a revocation, the storage may know of the successor before this client does.
 		_, checked := l.session.client.CheckSequencer(term, l.sequencer)
 		if errors.Is(checked, ErrStaleToken) {

@@ -36,6 +36,7 @@ var (
 	ErrUnlocked       = errors.New("the lock was released")
 	ErrHandOver       = errors.New("the shard goes to another worker")
 	ErrStaleToken     = errors.New("the grant of this token is over")
+	ErrStillWorking   = errors.New("the work did not stop in time")
 	ErrNoLeader       = errors.New("nobody leads")
 )
 

@@ -63,7 +63,8 @@ func (s *session) read(ctx context.Context, path string) (*File, error) {
 
 // Write replaces the contents of a file, at most 256 KiB, and returns its new generation. It makes
 // the file and its parents if they are missing. A write takes effect once, also in a failover. If
-// ctx or the session ends before the answer comes, the error is [ErrOutcomeUnknown].
+// ctx or the session ends before the answer comes, the error is [ErrOutcomeUnknown]. The client
+// never starts or resends a write after ctx has ended, but one that was sent may still arrive.
 func (c *Client) Write(ctx context.Context, path string, data []byte) (int64, error) {
 	return c.write(ctx, path, data, func(s *session, data []byte) (int64, error) {
 		for {

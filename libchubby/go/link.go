@@ -26,8 +26,14 @@ type link struct {
 
 	mu      sync.Mutex
 	lastID  uint64
-	queue   []*pb.ClientEnvelope
+	queue   []outgoing
 	pending map[uint64]chan *pb.ServerEnvelope
+}
+
+// An outgoing request waits in the queue of a link.
+type outgoing struct {
+	*pb.ClientEnvelope
+	wanted func() bool // If it is set and returns false, the request is discarded.
 }
 
 // newLink takes the connection over. Pushes go to the session, in their order among the answers.
@@ -51,6 +57,10 @@ func newLink(s *session, c *conn) *link {
 
 // send never blocks, also if the master reads nothing.
 func (k *link) send(request *pb.ClientEnvelope) <-chan *pb.ServerEnvelope {
+	return k.enqueue(outgoing{request, nil})
+}
+
+func (k *link) enqueue(request outgoing) <-chan *pb.ServerEnvelope {
 	answer := make(chan *pb.ServerEnvelope, 1)
 	k.mu.Lock()
 	k.lastID++
@@ -83,7 +93,13 @@ func (k *link) write(stream grpc.ClientStream) {
 		for len(batch) > 0 {
 			message := new(pb.Lanes)
 			for size := 0; len(batch) > 0 && size < enough; batch = batch[1:] {
-				envelope, err := proto.Marshal(batch[0])
+				if wanted := batch[0].wanted; wanted != nil && !wanted() {
+					k.mu.Lock()
+					delete(k.pending, batch[0].CallId)
+					k.mu.Unlock()
+					continue
+				}
+				envelope, err := proto.Marshal(batch[0].ClientEnvelope)
 				if err != nil {
 					k.drop(err)
 					return
@@ -91,7 +107,7 @@ func (k *link) write(stream grpc.ClientStream) {
 				size += len(envelope)
 				message.Lanes = append(message.Lanes, &pb.Lane{Lane: 1, Envelope: envelope})
 			}
-			if stream.SendMsg(message) != nil {
+			if len(message.Lanes) > 0 && stream.SendMsg(message) != nil {
 				return // The reader gets the reason.
 			}
 		}

@@ -85,11 +85,13 @@ type Lock struct {
 	revision  uint64
 	token     int64
 	sequencer string
+	cleanup   *cleanup
 
 	// The session's mutex guards these.
 	given    bool           // the grant counts
 	news     chan waitEnded // nil once it does
 	released chan struct{}  // nil until Unlock
+	derived  map[*heldContext]struct{}
 }
 
 type waitEnded struct {
@@ -205,7 +207,7 @@ func (l *Lock) release() <-chan struct{} {
 	delete(s.locks, l.handle.number)
 	l.released = make(chan struct{})
 	wasHeld := l.given && context.Cause(l.ctx) == ErrUnlocked
-	if !s.client.spawn(func() {
+	if !l.cleanup.spawn(s, func() {
 		s.closeHandle(l.announced)
 		if !wasHeld || !s.releaseAndKeep(l.path, l.handle) {
 			s.closeHandle(l.handle.bytes)
@@ -223,6 +225,10 @@ func (l *Lock) finish(cause error) {
 		l.session.held--
 	}
 	l.cancel(cause)
+	for c := range l.derived {
+		c.cancel(cause)
+	}
+	l.derived = nil
 }
 
 // lose is finish for a loss.
@@ -245,7 +251,7 @@ func (s *session) lock(ctx context.Context, path string, o options) (*Lock, erro
 			return nil, err
 		}
 		l := &Lock{session: s, path: path, handle: h, ephemeral: o.ephemeral,
-			news: make(chan waitEnded, 1)}
+			news: make(chan waitEnded, 1), cleanup: cleanupOf(ctx)}
 		l.ctx, l.cancel = context.WithCancelCause(context.Background())
 		s.mu.Lock()
 		s.locks[l.handle.number] = l
@@ -383,11 +389,26 @@ func (s *session) check(ctx context.Context, sequencer string) (Grant, error) {
 	return Grant{told.Path, int64(told.FencingToken), told.Mode == pb.LockMode_LOCK_SHARED}, nil
 }
 
-// within returns a context that ends with ctx, and with the lock.
+// within returns a context that ends with ctx, and with the lock. It ends in the same step as the
+// lock, so that no request of a derived context can be sent in between.
 func (l *Lock) within(ctx context.Context) (context.Context, context.CancelCauseFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	forget := context.AfterFunc(l.ctx, func() { cancel(context.Cause(l.ctx)) })
-	return &heldContext{ctx, cancel, l}, func(cause error) { forget(); cancel(cause) }
+	c, s := &heldContext{ctx, cancel, l}, l.session
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if l.ctx.Err() != nil {
+		cancel(context.Cause(l.ctx))
+		return c, cancel
+	} else if l.derived == nil {
+		l.derived = map[*heldContext]struct{}{}
+	}
+	l.derived[c] = struct{}{}
+	return c, func(cause error) {
+		cancel(cause)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(l.derived, c)
+	}
 }
 
 // A heldContext looks at its lock in Err, and so never lags behind it.

@@ -234,7 +234,8 @@ func (s *session) run() {
 		}
 		if wasLive && s.ctx.Err() == nil {
 			vain = -1
-			s.client.settings.Logger.Debug("chubby: looking for the master", "lost", s.master, "why", err)
+			s.client.logLater(slog.LevelDebug, "chubby: looking for the master",
+				"lost", s.master, "why", err)
 		}
 		if next == nil {
 			s.pause(vain, err)

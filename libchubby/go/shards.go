@@ -8,10 +8,12 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"os"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 	"unicode"
 	"unicode/utf8"
@@ -32,6 +34,7 @@ type worker struct {
 	assignment assignment
 	work       func(context.Context, int, *Lock) error
 	log        *slog.Logger
+	crash      func(report error) // stops the worker after a panic of its work
 }
 
 // errRejoin marks what ends a membership, but not the worker.
@@ -54,7 +57,8 @@ func isPassing(err error) bool {
 //
 // Shards leaves the group and returns nil when ctx ends. It returns an error if the group refuses
 // the worker, for example with another number of shards or with [ErrStorageFull]. In both cases all
-// work has returned.
+// work has returned, and Shards has waited for the release of its locks as [Client.Lead] does. If
+// work panics, Shards stops in the same order, and then panics in the goroutine of its caller.
 func (c *Client) Shards(ctx context.Context, path string, shards int,
 	work func(ctx context.Context, shard int, lock *Lock) error, opts ...Option) error {
 	o, err := gather(opts)
@@ -63,10 +67,27 @@ func (c *Client) Shards(ctx context.Context, path string, shards int,
 	if err = cmp.Or(err, checkRecipePath(path), checkWorker(o, shards)); err != nil {
 		return about("shards", path, err)
 	}
+	running, finish := c.beginRecipe(ctx)
+	defer finish()
+	running, stop := context.WithCancel(running)
+	defer stop()
+	var crashed atomic.Pointer[error]
 	w := &worker{c, path, o, assignment{shards: shards}, work,
-		c.settings.Logger.With("group", path, "worker", o.name)}
+		c.settings.Logger.With("group", path, "worker", o.name),
+		func(report error) { crashed.CompareAndSwap(nil, &report); stop() }}
+	err = w.participate(running)
+	if report := crashed.Load(); report != nil {
+		panic(*report)
+	} else if c.work.isStopping() && ctx.Err() == nil {
+		err = ErrClosed
+	}
+	return about("shards", path, err)
+}
+
+// participate joins the group, and joins it again after each loss of the membership.
+func (w *worker) participate(ctx context.Context) error {
 	for wasMember := false; ; {
-		m, err := perform(ctx, c, path, false,
+		m, err := perform(ctx, w.client, w.path, false,
 			func(s *session) (*membership, error) { return w.join(ctx, s) }, (*membership).abandon)
 		if err == nil {
 			wasMember, err = true, m.run(ctx)
@@ -74,12 +95,10 @@ func (c *Client) Shards(ctx context.Context, path string, shards int,
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case c.ctx.Err() != nil:
-			return about("shards", path, ErrClosed)
 		case wasMember && errors.Is(err, ErrBusy): // Other workers may still be stopping.
 		case wasMember && isPassing(err):
 		case !isAny(err, errRejoin, errExpired, errStale, ErrLockLost, ErrStaleToken):
-			return about("shards", path, err)
+			return err
 		}
 		w.log.Warn("chubby: joining again", "why", err)
 		sleep(ctx, time.Second)
@@ -115,13 +134,14 @@ func checkWorker(o options, shards int) error {
 type membership struct {
 	*worker
 	session  *session
+	cleanup  *cleanup
 	number   *Lock  // the shared lock of the file with the number of shards
 	file     []byte // the handle of the worker's own file
 	instance int64  // of that file
 }
 
 func (w *worker) join(ctx context.Context, s *session) (*membership, error) {
-	m := &membership{worker: w, session: s}
+	m := &membership{worker: w, session: s, cleanup: cleanupOf(ctx)}
 	err := m.agree(ctx)
 	if err == nil {
 		err = m.enter(ctx)
@@ -215,7 +235,7 @@ func (m *membership) enter(ctx context.Context) error {
 // leave removes the worker's file, even if somebody else has it open.
 func (m *membership) leave() {
 	if file := m.file; file != nil {
-		m.client.spawn(func() {
+		m.cleanup.spawn(m.session, func() {
 			_, _ = m.session.multi(m.session.ctx, &pb.MultiOp{Kind: pb.MultiOp_DELETE, Handle: file})
 			m.session.closeHandle(file)
 		})
@@ -385,6 +405,8 @@ func (m *membership) serve(ctx context.Context, k int) error {
 			m.log.Warn(fmt.Sprintf("chubby: the work has ended by itself; beginning again in %.0f s",
 				pause.Seconds()), "shard", k, "error", err)
 			sleep(ctx, pause)
+		} else if err != nil && !isAny(err, context.Canceled, ErrHandOver, ErrLockLost, ErrClosed) {
+			m.log.Warn("chubby: the work failed while it was stopping", "shard", k, "error", err)
 		}
 	}
 	return nil
@@ -403,6 +425,20 @@ func (m *membership) workOn(ctx context.Context, k int, l *Lock) (unasked bool, 
 	if held.Err() != nil || ctx.Err() != nil {
 		return false, nil
 	}
-	err = m.work(held, k, l)
+	done := make(chan struct{})
+	go func() { // In its own goroutine, work that calls runtime.Goexit cannot orphan the shard.
+		defer close(done)
+		defer func() {
+			if value := recover(); value != nil {
+				m.crash(fmt.Errorf("chubby: shard %d panicked: %v\n\n%s", k, value, debug.Stack()))
+				m.log.Error("chubby: stopping all shards after a panic", "shard", k, "panic", value)
+				stop(ErrHandOver)
+			}
+		}()
+		err = m.client.work.run(func() error { return m.work(held, k, l) })
+	}()
+	if <-done; m.client.work.isStopping() {
+		stop(ErrHandOver)
+	}
 	return held.Err() == nil, err
 }
