@@ -46,6 +46,7 @@ final class Acquisition {
             try {
                 Session session = onlySession != null ? onlySession : cell.session();
                 handle = usesSpares ? session.spares.take(open.getPath()) : new Handle(session);
+                handle.lockPath = open.getPath();
                 if (open.getEphemeral()) {
                     handle.open(open.setAcquire(acquireOnOpen()), this::openedEphemeral);
                 } else if (handle.id == null) {

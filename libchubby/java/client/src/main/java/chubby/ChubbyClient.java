@@ -3,7 +3,6 @@ package chubby;
 import static java.lang.System.Logger.Level.WARNING;
 
 import chubby.internal.Wire;
-import chubby.internal.Wire.MultiOp;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.HashMap;
@@ -433,7 +432,7 @@ public final class ChubbyClient implements AutoCloseable {
      */
     public long create(String path, byte[] contents) throws InterruptedException {
         Cell cell = cellOf(path);
-        return Nodes.create(cell, path, Nodes.contents(contents), cell.callDeadline());
+        return Nodes.create(cell::ask, path, Nodes.contents(contents), cell.callDeadline());
     }
 
     /**
@@ -446,7 +445,7 @@ public final class ChubbyClient implements AutoCloseable {
      */
     public long write(String path, byte[] contents) throws InterruptedException {
         Cell cell = cellOf(path);
-        return Nodes.write(cell, path, Nodes.contents(contents), cell.callDeadline());
+        return Nodes.write(cell::ask, path, Nodes.contents(contents), cell.callDeadline());
     }
 
     /**
@@ -461,12 +460,8 @@ public final class ChubbyClient implements AutoCloseable {
      */
     public long write(String path, byte[] contents, long generation) throws InterruptedException {
         Cell cell = cellOf(path);
-        if (generation <= 0) {
-            throw new ChubbyException(ErrorCode.INVALID_ARGUMENT,
-                    "no file has the generation " + generation + ": use create() for a new one");
-        }
-        return Nodes.change(cell, Request.op(MultiOp.Kind.WRITE, path).setNumber(generation)
-                .setContents(Nodes.contents(contents)), cell.callDeadline());
+        return Nodes.compareAndWrite(cell::ask, path, Nodes.contents(contents), generation,
+                cell.callDeadline());
     }
 
     /**
@@ -484,7 +479,12 @@ public final class ChubbyClient implements AutoCloseable {
     }
 
     /**
-     * Deletes a file or an empty directory.
+     * Deletes a file or an empty directory. It fails with {@link ErrorCode#LOCK_HELD} if another
+     * client holds the node's lock.
+     *
+     * <p>If any thread of this client holds the lock, the lock is marked as lost before the request
+     * is sent, and a warning is logged. To clean up lock nodes, use {@link LockOptions#ephemeral()}
+     * or {@link #deleteIfUnused}.
      *
      * @param path the node
      * @return false if there was none
@@ -492,13 +492,27 @@ public final class ChubbyClient implements AutoCloseable {
      */
     public boolean delete(String path) throws InterruptedException {
         Cell cell = cellOf(path);
-        try {
-            Nodes.change(cell, Request.op(MultiOp.Kind.DELETE, path), cell.callDeadline());
-            return true;
-        } catch (ChubbyException e) {
-            e.unless(ErrorCode.NOT_FOUND);
-            return false;
-        }
+        Deadline deadline = cell.callDeadline();
+        return cell.inSession(session -> session.deletions.delete(path, null, deadline));
+    }
+
+    /**
+     * Deletes a lock's node only if it is unused, so no holder loses its lock. An unused node is an
+     * empty persistent file that has its directory's ACL, belongs to no recipe, and has no holder,
+     * waiter, lock-delay or open handle. After a failover, older nodes count as used until all
+     * older sessions have ended.
+     *
+     * <p>A cell below data format 8 deletes nothing, and the call fails with
+     * {@link ErrorCode#UNIMPLEMENTED}.
+     *
+     * @param path the node
+     * @return true if the node was deleted; false if it is in use or does not exist
+     * @throws InterruptedException if the thread is interrupted
+     */
+    public boolean deleteIfUnused(String path) throws InterruptedException {
+        Cell cell = cellOf(path);
+        Deadline deadline = cell.callDeadline();
+        return cell.inSession(session -> session.deletions.deleteIfUnused(path, deadline));
     }
 
     /**

@@ -1,5 +1,6 @@
 package chubby;
 
+import chubby.internal.Wire.ServerEnvelope;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -184,6 +185,87 @@ public final class FencedLock implements AutoCloseable {
         } else {
             stage.complete(handle.loss);
         }
+    }
+
+    /**
+     * Creates or replaces a file, but only while this lock is held. The cell checks the lock
+     * atomically with the write, so a former holder cannot overwrite its successor's data: the call
+     * fails with {@link ErrorCode#LOCK_LOST}.
+     *
+     * @param file a path in the lock's cell
+     * @param contents at most 256 KiB
+     * @return the file's new generation
+     * @throws InterruptedException if the thread is interrupted
+     */
+    public long write(String file, byte[] contents) throws InterruptedException {
+        requireGuardFor(file);
+        return Nodes.write(this::ask, file, Nodes.contents(contents), cell.callDeadline());
+    }
+
+    /**
+     * Replaces a file like {@link #write(String, byte[])}, but fails with
+     * {@link ErrorCode#GENERATION_MISMATCH} if the file has changed.
+     *
+     * @param file a path in the lock's cell
+     * @param contents at most 256 KiB
+     * @param generation the generation from the last read or write
+     * @return the file's new generation
+     * @throws InterruptedException if the thread is interrupted
+     */
+    public long write(String file, byte[] contents, long generation) throws InterruptedException {
+        requireGuardFor(file);
+        return Nodes.compareAndWrite(this::ask, file, Nodes.contents(contents), generation,
+                cell.callDeadline());
+    }
+
+    /**
+     * Deletes a node like {@link ChubbyClient#delete}, but fails with {@link ErrorCode#LOCK_LOST}
+     * unless this lock is held. Deleting the lock's own node ends the hold; close it as usual.
+     *
+     * @param node a path in the lock's cell
+     * @return false if the node does not exist
+     * @throws InterruptedException if the thread is interrupted
+     */
+    public boolean delete(String node) throws InterruptedException {
+        requireGuardFor(node);
+        return handle.session.deletions.delete(node, this, cell.callDeadline());
+    }
+
+    private void requireGuardFor(String node) {
+        // The lock's cell refuses other cells' names, but would take "local" to mean itself.
+        if (Names.cellOf(node).equals("local") && !cell.name.equals(cell.settings.cell)) {
+            throw new ChubbyException(ErrorCode.WRONG_CELL, "the lock " + path + " can only guard "
+                    + "paths below /ls/" + cell.name + ", not " + node);
+        }
+        if (!isHeld()) {
+            throw notHeld(null);
+        }
+    }
+
+    /** The guard is the sequencer, because a later grant may reuse the handle. */
+    ServerEnvelope ask(Request request, Deadline deadline) throws InterruptedException {
+        try {
+            return handle.session.ask(request.guardedBy(handle.grant.getSequencer()), deadline);
+        } catch (ChubbyException e) {
+            if (e.code() != ErrorCode.LOCK_LOST && e.code() != ErrorCode.SESSION_EXPIRED) {
+                throw e;
+            }
+            synchronized (cell) {
+                handle.lose("the cell refused a change that the lock guarded");
+            }
+            throw notHeld(e);
+        }
+    }
+
+    private ChubbyException notHeld(Throwable cause) {
+        return new ChubbyException(ErrorCode.LOCK_LOST, "the change was refused, because the lock "
+                + this + " is no longer held: acquire it again", cause);
+    }
+
+    /** Ends the hold without reporting a loss. Called with the monitor of the cell. */
+    void endOnPurpose() {
+        wasReleased |= isHeld();
+        handle.lose("the holder deleted the lock's node");
     }
 
     boolean wasReleased() {

@@ -21,6 +21,8 @@ final class Handle {
     final long number;
     ByteString id;
     long instance;
+    /** The path whose lock this handle holds or requests, or null. */
+    String lockPath;
     Wire.Grant grant;
     /** Why the lock is not held any more, or null. */
     String loss;
@@ -110,6 +112,10 @@ final class Handle {
         }
     }
 
+    boolean isHeldByApplication() {
+        return grant != null && delivery == null && loss == null;
+    }
+
     boolean isQueued() {
         return waiter != null;
     }
@@ -141,7 +147,8 @@ final class Handle {
     }
 
     void deliver() {
-        if (delivery != null && (loss != null || session.checkLease())) {
+        if (delivery != null
+                && (loss != null || session.checkLease() && !session.deletions.withholds(this))) {
             Runnable next = delivery;
             delivery = null;
             next.run();

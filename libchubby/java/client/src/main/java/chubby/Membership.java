@@ -82,7 +82,7 @@ final class Membership {
             lockNumber();
             Follower number = new Follower(numberPath);
             checkNumber();
-            Nodes.makeDirectories(cell, membersPath, cell.callDeadline());
+            Nodes.ensureDirectory(cell, membersPath, cell.callDeadline());
             Follower members = new Follower(membersPath);
             makeOwnFile(members);
             follow(number, members, work);
@@ -105,7 +105,7 @@ final class Membership {
     /** The shared lock keeps anybody from making the file anew with another number. */
     private void lockNumber() throws InterruptedException {
         Deadline deadline = cell.callDeadline();
-        Nodes.makeDirectories(cell, group.path, deadline);
+        Nodes.ensureDirectory(cell, group.path, deadline);
         List<Wire.DirEntry> entries = Nodes.list(session, group.path, deadline);
         Acquisition acquisition = new Acquisition(cell, numberPath, options);
         acquisition.onlySession = session;

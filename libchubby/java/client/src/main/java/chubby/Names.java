@@ -59,6 +59,14 @@ final class Names {
         return path.lastIndexOf('/', slash - 1) >= ROOT.length() ? path.substring(0, slash) : null;
     }
 
+    /** Compares two paths below the root, ignoring the names of their cells. */
+    static boolean areSameInCell(String a, String b) {
+        int startA = a.indexOf('/', ROOT.length());
+        int startB = b.indexOf('/', ROOT.length());
+        int length = a.length() - startA;
+        return length == b.length() - startB && a.regionMatches(startA, b, startB, length);
+    }
+
     static String recipe(String path) {
         cellOf(path);
         if (path.indexOf('/', ROOT.length()) < 0 || size(path) > RECIPE_MAX_BYTES) {

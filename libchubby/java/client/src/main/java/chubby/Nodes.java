@@ -11,6 +11,11 @@ import java.util.Optional;
 final class Nodes {
     private static final int CONTENTS_MAX_BYTES = 256 * 1024;
 
+    /** Sends a request, either plainly or guarded by a lock, and waits for the answer. */
+    interface Sender {
+        Wire.ServerEnvelope ask(Request request, Deadline deadline) throws InterruptedException;
+    }
+
     private Nodes() {
     }
 
@@ -39,58 +44,80 @@ final class Nodes {
         }
     }
 
-    static long change(Cell cell, MultiOp.Builder op, Deadline deadline)
+    static long change(Sender sender, MultiOp.Builder op, Deadline deadline)
             throws InterruptedException {
         try {
-            return cell.ask(Request.multi(op), deadline).getMulti().getRevision();
+            return sender.ask(Request.multi(op), deadline).getMulti().getRevision();
         } catch (InterruptedException e) {
             Job.changeWasInterrupted(op.getPath());
             throw e;
         }
     }
 
-    static long create(Cell cell, String path, ByteString contents, Deadline deadline)
+    static long create(Sender sender, String path, ByteString contents, Deadline deadline)
             throws InterruptedException {
         MultiOp.Builder op = Request.op(MultiOp.Kind.CREATE, path).setContents(contents);
         try {
-            return change(cell, op, deadline);
+            return change(sender, op, deadline);
         } catch (ChubbyException e) {
             e.unless(ErrorCode.NOT_FOUND);
         }
-        makeDirectories(cell, Names.parentOf(path), deadline);
-        return change(cell, op, deadline);
+        makeDirectories(sender, Names.parentOf(path), deadline);
+        return change(sender, op, deadline);
     }
 
-    static long write(Cell cell, String path, ByteString contents, Deadline deadline)
+    static long write(Sender sender, String path, ByteString contents, Deadline deadline)
             throws InterruptedException {
         while (true) {
             try {
-                return change(cell, Request.op(MultiOp.Kind.WRITE, path).setContents(contents),
+                return change(sender, Request.op(MultiOp.Kind.WRITE, path).setContents(contents),
                         deadline);
             } catch (ChubbyException e) {
                 e.unless(ErrorCode.NOT_FOUND);
             }
             try {
-                return create(cell, path, contents, deadline);
+                return create(sender, path, contents, deadline);
             } catch (ChubbyException e) {
                 e.unless(ErrorCode.EXISTS);
             }
         }
     }
 
+    static long compareAndWrite(Sender sender, String path, ByteString contents, long generation,
+            Deadline deadline) throws InterruptedException {
+        if (generation <= 0) {
+            throw new ChubbyException(ErrorCode.INVALID_ARGUMENT,
+                    "no file has the generation " + generation + ": use create() for a new one");
+        }
+        return change(sender, Request.op(MultiOp.Kind.WRITE, path).setNumber(generation)
+                .setContents(contents), deadline);
+    }
+
+    /** Creates a directory only if it is missing, because that needs write access to its parent. */
+    static void ensureDirectory(Cell cell, String path, Deadline deadline)
+            throws InterruptedException {
+        try {
+            if (read(cell, path, deadline).isEmpty()) {
+                makeDirectories(cell::ask, path, deadline);
+            }
+        } catch (ChubbyException e) {
+            e.unless(ErrorCode.IS_DIRECTORY);
+        }
+    }
+
     /** Makes a directory with its parents. Null stands for the root. */
-    static void makeDirectories(Cell cell, String path, Deadline deadline)
+    static void makeDirectories(Sender sender, String path, Deadline deadline)
             throws InterruptedException {
         while (path != null) {
             try {
-                cell.ask(directory(path), deadline);
+                sender.ask(directory(path), deadline);
                 return;
             } catch (ChubbyException e) {
                 if (e.code() == ErrorCode.EXISTS) {
                     return;
                 }
                 e.unless(ErrorCode.NOT_FOUND);
-                makeDirectories(cell, Names.parentOf(path), deadline);
+                makeDirectories(sender, Names.parentOf(path), deadline);
             }
         }
     }

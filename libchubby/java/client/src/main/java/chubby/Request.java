@@ -88,6 +88,17 @@ record Request(Kind kind, BiConsumer<ClientEnvelope.Builder, Header.Builder> wri
                 (envelope, header) -> envelope.setMulti(multi.setHeader(header)));
     }
 
+    static Request deleteIfUnused(ByteString handle) {
+        return new Request(Kind.CHANGE, (envelope, header) -> envelope.setDelete(
+                Wire.DeleteRequest.newBuilder().setHeader(header).setHandleIfUnused(handle)));
+    }
+
+    /** Makes the cell refuse this request unless the sequencer's grant still stands. */
+    Request guardedBy(ByteString sequencer) {
+        return new Request(kind,
+                (envelope, header) -> writer.accept(envelope, header.setGuardSequencer(sequencer)));
+    }
+
     static Request endSession() {
         return new Request(Kind.RELEASE, (envelope, header) ->
                 envelope.setEndSession(Wire.EndSessionRequest.newBuilder().setHeader(header)));

@@ -36,6 +36,7 @@ final class Session {
     final Calls calls = new Calls(this);
     final Map<Long, Handle> handles = new HashMap<>();
     final SpareHandles spares = new SpareHandles(this);
+    final Deletions deletions = new Deletions(this);
     /** What each server said last, for the message of a timeout. */
     final Map<String, String> troubles = new TreeMap<>();
     List<String> members = List.of();

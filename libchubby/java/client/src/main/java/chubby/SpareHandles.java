@@ -64,6 +64,12 @@ final class SpareHandles {
         }
     }
 
+    /** Closes the spare handles of a node, because the cell counts them as a use of it. */
+    void close(String path) {
+        spare.keySet().stream().filter(key -> Names.areSameInCell(key, path)).toList()
+                .forEach(key -> spare.remove(key).close());
+    }
+
     private void endPeriod() {
         periodEnd = null;
         opened.clear();

@@ -1,0 +1,133 @@
+package chubby;
+
+import static java.lang.System.Logger.Level.WARNING;
+
+import chubby.internal.Wire;
+import chubby.internal.Wire.MultiOp;
+import java.util.ArrayList;
+import java.util.List;
+
+/**
+ * The deletions of a session. The cell lets a session delete a node whose lock it holds, and
+ * another client can then acquire a new lock at the same path. The session's holds are therefore
+ * marked as lost before the request is sent, and grants that arrive while it is pending are
+ * withheld from the application.
+ */
+final class Deletions {
+    private final Session session;
+    /** The paths that are being deleted. The monitor of the cell guards this list. */
+    private final List<String> pending = new ArrayList<>();
+
+    Deletions(Session session) {
+        this.session = session;
+    }
+
+    boolean withholds(Handle handle) {
+        return !pending.isEmpty() && pending.stream().anyMatch(path -> locks(handle, path));
+    }
+
+    /** Both paths may name the cell either as "local" or by its real name. */
+    private static boolean locks(Handle handle, String path) {
+        if (handle.lockPath == null || !Names.areSameInCell(handle.lockPath, path)) {
+            return false;
+        }
+        String cell = Names.cellOf(path);
+        return handle.grant == null || cell.equals("local")
+                || cell.equals(Names.cellOfSequencer(handle.grant.getSequencer().toStringUtf8()));
+    }
+
+    private List<Handle> handlesOf(String path) {
+        return session.handles.values().stream().filter(handle -> locks(handle, path)).toList();
+    }
+
+    /** Returns false if the node does not exist. The guard may be null. */
+    boolean delete(String path, FencedLock guard, Deadline deadline) throws InterruptedException {
+        List<Handle> holds;
+        synchronized (session.cell) {
+            pending.add(path);
+            holds = handlesOf(path).stream().filter(Handle::isHeldByApplication).toList();
+        }
+        boolean mayBeDeleted = false;
+        try {
+            if (!holds.isEmpty()) {
+                refuseIfNotEmpty(path, deadline);
+                giveUp(holds, path, guard);
+            }
+            mayBeDeleted = true;
+            Nodes.change(guard == null ? session::ask : guard::ask,
+                    Request.op(MultiOp.Kind.DELETE, path), deadline);
+            return true;
+        } catch (ChubbyException e) {
+            mayBeDeleted &= e.code() == ErrorCode.OUTCOME_UNKNOWN;
+            e.unless(ErrorCode.NOT_FOUND);
+            return false;
+        } finally {
+            synchronized (session.cell) {
+                pending.remove(path);
+                // An acquisition starts again if its grant is lost before it is delivered.
+                handlesOf(path).forEach(mayBeDeleted ? Deletions::lose : Handle::deliver);
+            }
+        }
+    }
+
+    /** A deletion that the cell will refuse anyway must not depose the leader of an election. */
+    private void refuseIfNotEmpty(String path, Deadline deadline) throws InterruptedException {
+        try {
+            if (Nodes.list(session, path, deadline).isEmpty()) {
+                return;
+            }
+        } catch (ChubbyException e) {
+            if (e.code() == ErrorCode.UNAVAILABLE) {
+                throw e;
+            }
+            return;
+        }
+        throw new ChubbyException(ErrorCode.NOT_EMPTY, path + " has children: delete them first");
+    }
+
+    private void giveUp(List<Handle> holds, String path, FencedLock guard) {
+        boolean isSurprising;
+        synchronized (session.cell) {
+            if (guard != null && holds.contains(guard.handle)) {
+                guard.endOnPurpose();
+            }
+            isSurprising = holds.stream().anyMatch(Handle::isHeldByApplication);
+            holds.forEach(Deletions::lose);
+        }
+        if (isSurprising) {
+            Threads.LOG.log(WARNING, "deleting " + path + " takes its lock from a holder in this "
+                    + "client: use an ephemeral lock, or deleteIfUnused()");
+        }
+    }
+
+    private static void lose(Handle handle) {
+        handle.lose("this client deleted the lock's node");
+    }
+
+    boolean deleteIfUnused(String path, Deadline deadline) throws InterruptedException {
+        synchronized (session.cell) {
+            session.spares.close(path);
+        }
+        Handle handle = null;
+        try {
+            handle = Handle.open(session,
+                    Wire.OpenRequest.newBuilder().setPath(path).setWrite(true), deadline);
+            session.ask(Request.deleteIfUnused(handle.id), deadline);
+            return true;
+        } catch (ChubbyException e) {
+            return switch (e.code()) {
+                // The cell reports a node in use as GUARD_FAILED, which maps to LOCK_LOST.
+                case NOT_FOUND, NODE_DELETED, LOCK_LOST, LOCK_HELD, NOT_EMPTY -> false;
+                // An older cell sees a request without a handle, and answers HANDLE_INVALID.
+                case OTHER -> throw handle == null ? e : new ChubbyException(
+                        ErrorCode.UNIMPLEMENTED, "the cell did not accept deleteIfUnused(): "
+                        + "upgrade it, and run `chubby upgrade finish`", e);
+                default -> throw e;
+            };
+        } finally {
+            if (handle != null) {
+                handle.close();
+            }
+        }
+    }
+}
