@@ -3,17 +3,127 @@ package chubby;
 import java.sql.Connection;
 import java.sql.PreparedStatement;
 import java.sql.SQLException;
-import java.sql.SQLFeatureNotSupportedException;
 import java.util.Objects;
+import javax.sql.DataSource;
 
 /**
- * The fence that {@code chubby fence install} puts into PostgreSQL, MariaDB or SQLite. Begin each
- * transaction with it, before the first read.
+ * The fence that {@code chubby fence install} puts into PostgreSQL, MariaDB or SQLite. Use
+ * {@code transact} to run a fenced transaction. If a framework manages your transactions, call
+ * {@code enter} at the start of each, before the first read.
  */
 public final class JdbcFence {
-    private static final int SQLITE_CONSTRAINT = 19;
+    static final int SQLITE_CONSTRAINT = 19;
+
+    /**
+     * The statements of a fenced transaction.
+     *
+     * @param <T> the type of the result
+     * @param <E> another checked exception that the work may throw
+     */
+    @FunctionalInterface
+    public interface Work<T, E extends Exception> {
+        /**
+         * Runs the statements. Return to commit, or throw to roll back. Do not run statements that
+         * end the transaction, such as COMMIT or, in MariaDB, DDL.
+         *
+         * @param tx the connection, which is valid until this method returns
+         * @return any result, or null
+         * @throws SQLException if a statement fails
+         * @throws E if the work fails for another reason
+         */
+        T run(Connection tx) throws SQLException, E;
+    }
 
     private JdbcFence() {
+    }
+
+    /**
+     * Runs a fenced transaction with the default options.
+     *
+     * @param <T> the type of the result
+     * @param <E> another checked exception that the work may throw
+     * @param db a connection without an open transaction
+     * @param lock the lock that protects the data
+     * @param work runs once, after the fence
+     * @return the result of the work, which is committed
+     * @throws CommitUnknownException if the transaction may or may not have committed
+     * @throws StaleTokenException if it did not commit because the lock is no longer held
+     * @throws SQLException if it did not commit for another reason
+     * @throws E if it did not commit because the work failed
+     */
+    public static <T, E extends Exception> T transact(Connection db, FencedLock lock,
+            Work<T, E> work) throws SQLException, E {
+        return transact(db, lock, TransactionOptions.defaults(), work);
+    }
+
+    /**
+     * Begins a transaction, sets its idle timeout, passes the fence, runs the work and commits. It
+     * then restores the connection's settings, or closes the connection if that fails.
+     *
+     * <p>If the lock is lost or closed, the running statement is cancelled and later statements
+     * fail. If the transaction is still open a second later, the connection is closed.
+     *
+     * @param <T> the type of the result
+     * @param <E> another checked exception that the work may throw
+     * @param db a connection without an open transaction
+     * @param lock the lock that protects the data
+     * @param options the isolation level and the idle timeout
+     * @param work runs once, after the fence
+     * @return the result of the work, which is committed
+     * @throws CommitUnknownException if the transaction may or may not have committed
+     * @throws StaleTokenException if it did not commit because the lock is no longer held
+     * @throws SQLException if it did not commit for another reason
+     * @throws E if it did not commit because the work failed
+     */
+    public static <T, E extends Exception> T transact(Connection db, FencedLock lock,
+            TransactionOptions options, Work<T, E> work) throws SQLException, E {
+        return new FencedTransaction(db, lock, options).run(work);
+    }
+
+    /**
+     * Runs a fenced transaction on a borrowed connection, with the default options.
+     *
+     * @param <T> the type of the result
+     * @param <E> another checked exception that the work may throw
+     * @param pool provides the connection
+     * @param lock the lock that protects the data
+     * @param work runs once, after the fence
+     * @return the result of the work, which is committed
+     * @throws CommitUnknownException if the transaction may or may not have committed
+     * @throws StaleTokenException if it did not commit because the lock is no longer held
+     * @throws SQLException if it did not commit for another reason
+     * @throws E if it did not commit because the work failed
+     */
+    public static <T, E extends Exception> T transact(DataSource pool, FencedLock lock,
+            Work<T, E> work) throws SQLException, E {
+        return transact(pool, lock, TransactionOptions.defaults(), work);
+    }
+
+    /**
+     * Calls {@link #transact(Connection, FencedLock, TransactionOptions, Work)} on a borrowed
+     * connection.
+     *
+     * @param <T> the type of the result
+     * @param <E> another checked exception that the work may throw
+     * @param pool provides the connection
+     * @param lock the lock that protects the data
+     * @param options the isolation level and the idle timeout
+     * @param work runs once, after the fence
+     * @return the result of the work, which is committed
+     * @throws CommitUnknownException if the transaction may or may not have committed
+     * @throws StaleTokenException if it did not commit because the lock is no longer held
+     * @throws SQLException if it did not commit for another reason
+     * @throws E if it did not commit because the work failed
+     */
+    public static <T, E extends Exception> T transact(DataSource pool, FencedLock lock,
+            TransactionOptions options, Work<T, E> work) throws SQLException, E {
+        Connection db = pool.getConnection();
+        try {
+            return transact(db, lock, options, work);
+        } finally {
+            // An exception here would report a committed transaction as failed.
+            FencedTransaction.quietly(db::close);
+        }
     }
 
     /**
@@ -48,8 +158,7 @@ public final class JdbcFence {
             case "PostgreSQL" -> "CALL chubby.enter_fence(?, ?)";
             case "MariaDB", "MySQL" -> "CALL chubby.fence(?, ?)";
             case "SQLite" -> "INSERT INTO chubby_fence VALUES (?, ?)";
-            default -> throw new SQLFeatureNotSupportedException(
-                    "there is a fence for PostgreSQL, MariaDB and SQLite, and none for " + product);
+            default -> throw SqlDialect.unsupported(product);
         };
         try (PreparedStatement fence = db.prepareStatement(statement)) {
             fence.setString(1, fenceName);
