@@ -5,7 +5,6 @@ The conformance suite and the tests of shards have a row for it too.
 import contextlib
 import os
 import re
-import signal
 import subprocess
 import sys
 import tempfile
@@ -112,42 +111,6 @@ def fences():
     with database(Postgresql) as a, database(Mariadb) as b, database(Sqlite) as c:
         run([*java.command("chubby.programs.FenceCheck"), f"jdbc:sqlite:{c.room}/no-fence.db",
              a.jdbc(), b.jdbc(), c.jdbc()])
-
-
-@case
-def leader():
-    """the manual's leader has at most 20 lines; when it is deposed, another one numbers on"""
-    with open(f"{SOURCES}/README.md", encoding="utf-8") as f:
-        program = re.search(r"(?s)```java\n(import .*?)```", f.read()).group(1)
-    assert program.count("\n") <= 20
-    jars = ":".join(java.class_path()[1:])
-    with database(Postgresql) as db, cells.Cell(1) as c:
-        db.run("CREATE TABLE invoices (number bigint PRIMARY KEY, token bigint NOT NULL);"
-               "CREATE TRIGGER fenced BEFORE INSERT ON invoices FOR EACH STATEMENT "
-               "EXECUTE FUNCTION chubby.fenced('/ls/local/invoices')")
-        with open(c.path("Invoices.java"), "w", encoding="utf-8") as f:
-            f.write(program)
-        run(["javac", *(f"-J{flag}" for flag in java.FLAGS), "-cp", jars, "Invoices.java"],
-            cwd=c.data)
-
-        def start_and_wait(terms):
-            process = subprocess.Popen(["java", *java.FLAGS, "-cp", f"{jars}:.", "Invoices",
-                                        db.jdbc()], cwd=c.data,
-                                       env=dict(c.env, CHUBBY_TIMEOUT=str(START_S)))
-            cells.wait_for("an invoice of a new leader", lambda: db.run(
-                "SELECT count(DISTINCT token) FROM invoices")[0][0] >= terms, START_S)
-            return process
-
-        first = start_and_wait(1)
-        assert c.chubby("leader", "/ls/local/invoices").stdout == "my-host:8080\n"
-        first.send_signal(signal.SIGSTOP)
-        c.chubby("revoke", "--yes", "/ls/local/invoices")
-        start_and_wait(2)
-        first.send_signal(signal.SIGCONT)
-        cells.wait_for("the old leader to be a candidate again", lambda: c.chubby(
-            "who", "--json", "/ls/local/invoices").stdout.count("my-host:8080") == 2, START_S)
-        numbers, tokens = zip(*db.run("SELECT number, token FROM invoices ORDER BY number"))
-        assert numbers == tuple(range(1, len(numbers) + 1)) and list(tokens) == sorted(tokens)
 
 
 @case

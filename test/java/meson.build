@@ -13,9 +13,14 @@ test('java', python, args: cell_run + files('java_test.py'), suite: ['cell', 'bu
   timeout: 1200, env: cell_env, depends: java_needs)
 test('java-packaging', python, args: cell_run + files('packaging_test.py'),
   suite: ['cell', 'builds'], timeout: 1200, env: cell_env, depends: java_needs)
+test('java-lifecycle', python, args: cell_run + files('lifecycle_test.py'),
+  suite: ['cell', 'builds'], timeout: 1200, env: cell_env, depends: java_needs)
 test('java-shards', python, suite: 'cell', timeout: 900, env: java_kind,
   args: cell_run + ['shards', 'hand_over', 'losses', '--kind', 'java'], depends: java_needs)
 
+test('java-leader-long', python, args: [cell_run, files('lifecycle_test.py'), 'leader'],
+  suite: ['cell', 'nightly'], timeout: 1200, env: java_long, is_parallel: false,
+  depends: java_needs)
 test('java-shards-long', python, args: cell_run + java_shards, suite: ['cell', 'nightly'],
   timeout: 1800, env: java_kind + {'CHUBBY_TEST_NIGHTLY': '0'},
   depends: [java_needs, cell_programs['shard_worker']])
