@@ -61,6 +61,7 @@ nav:
           - Python: docs/python.md
           - Go: libchubby/go/README.md
           - Java: libchubby/java/README.md
+          - docs/spring.md
           - Node.js: docs/node.md
           - Other languages: docs/any-language.md
       - Migration:

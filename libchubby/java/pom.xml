@@ -12,6 +12,7 @@
   <modules>
     <module>client</module>
     <module>shedlock</module>
+    <module>spring-boot</module>
   </modules>
 
   <properties>

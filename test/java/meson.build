@@ -28,3 +28,8 @@ test('java-shards-storm', python, suite: ['cell', 'nightly'], timeout: 1800, env
   args: [cell_run, 'shards_storm'], depends: [java_needs, libchubby, cell_programs['shard_worker']])
 test('java-long', python, args: cell_run + files('java_test.py'), suite: ['cell', 'nightly'],
   timeout: 1800, env: java_long, depends: java_needs)
+
+test('java-spring', python, args: cell_run + files('spring_test.py'), suite: ['cell', 'builds'],
+  timeout: 1200, env: cell_env, depends: java_needs)
+test('java-spring-long', python, args: cell_run + files('spring_test.py'),
+  suite: ['cell', 'nightly'], timeout: 1800, env: java_long, depends: java_needs)

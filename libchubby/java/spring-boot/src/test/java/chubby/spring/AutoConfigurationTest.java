@@ -1,0 +1,179 @@
+package chubby.spring;
+
+import static chubby.spring.Support.CELL;
+import static chubby.spring.Support.spawn;
+import static chubby.spring.Support.waitFor;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertSame;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import chubby.ChubbyClient;
+import chubby.ConnectionState;
+import java.lang.reflect.Proxy;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Executor;
+import java.util.concurrent.Future;
+import java.util.concurrent.locks.Lock;
+import javax.sql.DataSource;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.springframework.beans.BeansException;
+import org.springframework.beans.factory.DisposableBean;
+import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
+import org.springframework.boot.autoconfigure.ImportAutoConfiguration;
+import org.springframework.boot.builder.SpringApplicationBuilder;
+import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.context.annotation.Bean;
+import org.springframework.dao.CannotAcquireLockException;
+import org.springframework.expression.spel.standard.SpelExpressionParser;
+import org.springframework.integration.support.locks.DefaultLockRegistry;
+import org.springframework.integration.support.locks.LockRegistry;
+
+/** Applications get the right beans, report the cell's health, and shut down in a safe order. */
+@Timeout(180)
+class AutoConfigurationTest {
+    @EnableAutoConfiguration
+    static class Full {
+    }
+
+    @ImportAutoConfiguration({ChubbyAutoConfiguration.class, HealthAutoConfiguration.class,
+            LockRegistryAutoConfiguration.class})
+    static class Minimal {
+    }
+
+    /** By default, Spring would destroy these beans from last to first, which is unsafe. */
+    static class OwnBeans extends Minimal {
+        final ChubbyClient own = Support.connect();
+        final Map<Class<?>, ConnectionState> stateAtDestruction = new ConcurrentHashMap<>();
+
+        private <T> T recording(Class<T> type) {
+            return type.cast(Proxy.newProxyInstance(getClass().getClassLoader(),
+                    new Class<?>[] {type, DisposableBean.class},
+                    (proxy, method, args) -> method.getName().equals("destroy")
+                            ? stateAtDestruction.put(type, own.connectionState())
+                            : method.invoke(this, args)));
+        }
+
+        @Bean
+        Executor executor() {
+            return recording(Executor.class);
+        }
+
+        @Bean
+        ChubbyClient client() {
+            return own;
+        }
+
+        @Bean
+        DataSource database() {
+            return recording(DataSource.class);
+        }
+
+        @Bean
+        LockRegistry registry() {
+            return new DefaultLockRegistry();
+        }
+    }
+
+    private static ConfigurableApplicationContext start(Class<?> source, String... properties) {
+        return new SpringApplicationBuilder(source).properties("spring.main.banner-mode=off",
+                "logging.level.root=off", "chubby.servers=" + CELL.servers(), "chubby.tls=none",
+                "chubby.lease=60s", "chubby.connect-timeout=60s", "chubby.health.timeout=60s",
+                "chubby.stop-timeout=120s").properties(properties).run();
+    }
+
+    /** An expression works with the classes of both Spring Boot versions. */
+    private static String health(ConfigurableApplicationContext context, String property) {
+        return new SpelExpressionParser().parseExpression("healthForPath('chubby')." + property)
+                .getValue(context.getBean("healthEndpoint"), String.class);
+    }
+
+    @Test
+    void aReachableCellIsUp() {
+        try (var context = start(Full.class)) {
+            assertEquals("UP", health(context, "status.code"));
+            assertEquals("CONNECTED", health(context, "details['connection']"));
+        }
+    }
+
+    @Test
+    void aSilentCellIsDownAndItsLocksDoNotLookTaken() throws Exception {
+        try (var silent = new ServerSocket(0, 50, InetAddress.getByName("127.0.0.1"));
+             var context = start(Full.class, "chubby.servers=127.0.0.1:" + silent.getLocalPort(),
+                     "chubby.health.timeout=50ms", "chubby.call-timeout=50ms")) {
+            assertEquals("DOWN", health(context, "status.code"));
+            assertTrue(health(context, "details['error']").startsWith("UNAVAILABLE"));
+            assertThrows(CannotAcquireLockException.class,
+                    context.getBean(LockRegistry.class).obtain("a")::tryLock);
+        }
+    }
+
+    @Test
+    void beansCanBeDisabled() {
+        Map.of("chubby.enabled", "chubbyClient",
+                "management.health.chubby.enabled", "chubbyHealthIndicator",
+                "management.health.defaults.enabled", "chubbyHealthIndicator")
+                .forEach((property, bean) -> {
+                    try (var context = start(Minimal.class, property + "=false")) {
+                        assertFalse(context.containsBean(bean), property);
+                    }
+                });
+    }
+
+    @Test
+    void invalidPropertiesPreventStartup() {
+        Map.of("lease=2m", "1 to 60", "cell=A B", "A B", "health.timeout=0", "positive",
+                "lock-registry.directory=orders", "/ls/local/orders",
+                "lock-registry.lock-delay=2m", "0 to 60").forEach((property, hint) -> {
+                    String message = assertThrows(BeansException.class,
+                            () -> start(Minimal.class, "chubby." + property))
+                            .getMostSpecificCause().getMessage();
+                    assertTrue(message.contains(hint), message);
+                });
+    }
+
+    @Test
+    void ownBeansAreUsedAndDestroyedInOrder() {
+        OwnBeans beans;
+        try (var context = start(OwnBeans.class)) {
+            beans = context.getBean(OwnBeans.class);
+            assertSame(beans.own, context.getBean(ChubbyClient.class));
+            assertInstanceOf(DefaultLockRegistry.class, context.getBean(LockRegistry.class));
+        }
+        assertEquals(Map.of(Executor.class, ConnectionState.IDLE,
+                DataSource.class, ConnectionState.CLOSED), beans.stateAtDestruction);
+    }
+
+    @Test
+    void shutdownRefusesNewWorkAndWaitsForHolders() throws Exception {
+        String path = "/ls/local/spring-locks/job";
+        var context = start(Minimal.class);
+        ChubbyLockRegistry locks = context.getBean(ChubbyLockRegistry.class);
+        Lock lock = locks.obtain("job");
+        lock.lock();
+        Future<?> waiter = spawn(() -> {
+            waitFor(lock::tryLock);
+            return null;
+        });
+        Future<?> closing = spawn(() -> {
+            context.close();
+            return null;
+        });
+        assertInstanceOf(CannotAcquireLockException.class,
+                assertThrows(ExecutionException.class, waiter::get).getCause());
+        try (ChubbyClient other = Support.connect()) {
+            assertTrue(other.tryLock(path).isEmpty());
+            assertFalse(closing.isDone());
+            lock.unlock();
+            closing.get();
+            waitFor(() -> other.read(path).isEmpty());
+        }
+    }
+}

@@ -1,0 +1,194 @@
+"""One chubby-spring-boot jar works in applications of Spring Boot 3 and 4."""
+import functools
+import json
+import os
+import pathlib
+import re
+import subprocess
+import zipfile
+
+from lib import cases, java
+from lib import cell as cells
+from lib.cases import case
+
+BOOT_3, BOOT_4 = VERSIONS = "3.5.16", "4.2.0"
+FILES = f"{cells.TOP}/test/java/spring"
+PAGE = pathlib.Path(cells.TOP, "docs/spring.md").read_text(encoding="utf-8")
+START_S = 6 * cases.HANG_S
+
+
+def run(words, **how):
+    r = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                       errors="replace", timeout=600, check=False, **how)
+    assert r.returncode == 0, r.stdout[-12000:]
+    return r.stdout
+
+
+@functools.cache
+def jars(version):
+    """Returns the class path of an application: our two jars, and Spring Boot's starters."""
+    listing = pathlib.Path(java.ROOM, f"spring-boot-{version}")
+    with java.alone():
+        java.maven(cells.TOP, java.ROOM, "-f", FILES, f"-Dboot.version={version}",
+                   "dependency:build-classpath", f"-Dmdep.outputFile={listing}")
+        starters = listing.read_text(encoding="utf-8").strip().split(":")
+    return [java.class_path("spring-boot")[1], java.class_path()[1], *starters]
+
+
+def command(paths, *words):
+    return ["java", *java.FLAGS, "-cp", ":".join(paths), *words]
+
+
+def compile_in(directory, paths, *sources):
+    run(["javac", *(f"-J{flag}" for flag in java.FLAGS), "-proc:none", "-cp", ":".join(paths),
+         "-d", ".", *sources], cwd=directory)
+
+
+@case
+def contract():
+    """the tests of the registry and the auto-configuration pass with both versions"""
+    tests, *others = java.class_path("spring-boot")
+    junit = [jar for jar in others if re.match("junit|opentest4j", os.path.basename(jar))]
+    env = {name: value for name, value in os.environ.items() if not name.startswith("CHUBBY_")}
+    for version in VERSIONS:
+        said = run(command([tests, *jars(version), *junit],
+                           "org.junit.platform.console.ConsoleLauncher", "execute",
+                           "--fail-if-no-tests", "--disable-ansi-colors", "--scan-class-path",
+                           tests),
+                   env=dict(env, CHUBBYD=cells.CHUBBYD, CHUBBY=cells.CHUBBY, CHUBBY_CELLS=""))
+        print(version, *re.findall(r"\d+ tests successful", said))
+
+
+@case
+def documented_properties():
+    """the manual lists exactly the properties that the jar describes to IDEs"""
+    with zipfile.ZipFile(java.class_path("spring-boot")[1]) as jar:
+        metadata = json.loads(jar.read("META-INF/spring-configuration-metadata.json"))
+    names = {entry["name"] for entry in metadata["properties"]} | {"chubby.enabled"}
+    assert names == set(re.findall(r"(?m)^\| `(chubby\.\S+)`", PAGE)), names
+
+
+def follow_manual(version, has_own_bean):
+    shop, bean = re.findall(r"(?s)```java\n(.*?)```", PAGE)
+    properties = re.search(r"(?s)```properties\n(.*?)```", PAGE).group(1)
+    if has_own_bean:
+        shop = shop.replace("import", "import chubby.ChubbyClient;\nimport", 1)
+        shop = shop.replace("@Bean", bean + "@Bean")
+    paths = jars(version)
+    with cells.Cell(1) as c:
+        room = pathlib.Path(c.path("application"))
+        room.mkdir()
+        (room / "Shop.java").write_text(shop, encoding="utf-8")
+        (room / "application.properties").write_text(
+            re.sub("servers=.*", f"servers={c.servers}", properties), encoding="utf-8")
+        compile_in(room, paths, "Shop.java", *[f"{FILES}/Version4.java"] * (version == BOOT_4))
+        env = dict(c.env, CHUBBY_TIMEOUT=str(START_S))
+        del env["CHUBBY_SERVERS"]
+        said = run(command([".", *paths], "shop.Shop"), cwd=room, env=env)
+        assert f"(v{version})" in said and re.search(r"fencing token \d+", said), said
+        assert version == BOOT_3 or "DistributedLock works" in said, said
+        assert c.chubby("ls", "/ls/local/orders" if has_own_bean else "/ls/local/shop").stdout == ""
+
+
+@case
+def manual():
+    """the examples of docs/spring.md run as printed"""
+    follow_manual(BOOT_4, has_own_bean=True)
+    if cases.LONG:
+        follow_manual(BOOT_4, has_own_bean=False)
+        follow_manual(BOOT_3, has_own_bean=True)
+        follow_manual(BOOT_3, has_own_bean=False)
+
+
+@case
+def without_optional_starters():
+    """the client needs neither Actuator nor Spring Integration, and uses the table of cells even
+    though Spring binds CHUBBY_SERVERS to a property"""
+    paths = [jar for jar in jars(BOOT_3)
+             if not re.search("actuator|integration|spring-tx", os.path.basename(jar))]
+    with cells.Cell(1, tls=False) as home, cells.Cell(1, name="far", tls=False) as far:
+        table = pathlib.Path(home.path("cells"))
+        table.write_text(f"[far]\nservers = {far.servers}\n", encoding="utf-8")
+        run(command([java.class_path("spring-boot")[0], *paths], "chubby.spring.ClientOnly",
+                    "/ls/far/file"),
+            env=dict(home.env, CHUBBY_CELLS=str(table), CHUBBY_TIMEOUT=str(START_S)))
+        assert far.chubby("cat", "/ls/far/file").stdout == "x"
+
+
+class Application:
+    """Runs ManyKeys.java."""
+
+    def __init__(self, c, version):
+        self.log = pathlib.Path(c.path(f"holds-{version}"))
+        self.output = pathlib.Path(c.path(f"output-{version}"))
+        self.rounds = 0
+        with self.output.open("wb") as output:
+            # These flags make System.gc() remove all garbage, so that a leak is not masked.
+            self.process = subprocess.Popen(
+                command([java.class_path("spring-boot")[0], *jars(version)], "-Xmx96m",
+                        "-XX:MarkSweepDeadRatio=0", "-XX:SoftRefLRUPolicyMSPerMB=0",
+                        "-Dchubby.lease=60s", "chubby.spring.ManyKeys", str(self.log)),
+                env=dict(c.env, CHUBBY_TIMEOUT=str(START_S)), stdin=subprocess.PIPE,
+                stdout=output, stderr=output, text=True)
+
+    def lock_keys(self, first, end):
+        self.rounds += 1
+        print(first, end, file=self.process.stdin, flush=True)
+
+    def heaps(self):
+        said = self.output.read_text(encoding="utf-8", errors="replace")
+        assert self.process.poll() is None, said[-8000:]
+        return [int(size) for size in re.findall(r"heap (\d+)\n", said)]
+
+    def is_idle(self):
+        return len(self.heaps()) == self.rounds
+
+    def finish(self):
+        """Returns the key, start, end and token of each hold."""
+        self.process.stdin.close()
+        assert self.process.wait(START_S) == 0
+        return [tuple(map(int, line.split()))
+                for line in self.log.read_text(encoding="utf-8").splitlines()]
+
+
+def lock_through_failover(c, applications, first, end):
+    # Holding one key ensures that neither application finishes before the master is killed.
+    blocker = c.hold_lock(f"/ls/local/spring-locks/order%2F{first}", "--ephemeral",
+                          "--lock-delay", "0")
+    sizes = {a: a.log.stat().st_size for a in applications}
+    for application in applications:
+        application.lock_keys(first, end)
+    cells.wait_for("the first holds", lambda: all(
+        a.log.stat().st_size > size for a, size in sizes.items()), START_S)
+    c.fail_over()
+    blocker.terminate()
+    cells.wait_for("all keys", lambda: all(a.is_idle() for a in applications), 600)
+
+
+@case
+def many_keys():
+    """two applications lock the same keys while masters are killed: holds do not overlap, no node
+    remains, and the heaps do not grow"""
+    bounds = range(0, 100_001, 10_000) if cases.LONG else (0, 500, 2500)
+    with cells.Cell(3, lease_ms=1000) as c:
+        c.chubby("mkdir", "/ls/local/spring-locks")
+        applications = [Application(c, version) for version in VERSIONS]
+        cells.wait_for("both applications", lambda: all(
+            a.is_idle() and a.log.exists() for a in applications), START_S)
+        for first, end in zip(bounds, bounds[1:]):
+            lock_through_failover(c, applications, first, end)
+        # The sessions are still open, so their end cannot hide a leaked handle.
+        cells.wait_for("no node", lambda: not c.chubby("ls", "/ls/local/spring-locks").stdout)
+        holds = []
+        for application in applications:
+            heaps = application.heaps()
+            print("live heap in KiB:", *(size // 1024 for size in heaps))
+            assert heaps[-1] - heaps[0] < 512 * 1024, heaps
+            own = application.finish()
+            assert {hold[0] for hold in own} == set(range(-3, bounds[-1]))
+            holds += own
+        holds.sort()
+        for earlier, later in zip(holds, holds[1:]):
+            if earlier[0] == later[0]:
+                assert earlier[2] <= later[1] and earlier[3] < later[3], (earlier, later)
+        print(f"{len(holds)} holds of {bounds[-1]} keys, {len(bounds) - 1} masters killed")
