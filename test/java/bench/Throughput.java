@@ -1,5 +1,4 @@
 import chubby.ChubbyClient;
-import chubby.LockOptions;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Scanner;
@@ -15,7 +14,6 @@ import java.util.concurrent.Future;
  */
 class Throughput {
     private static final byte[] VALUE = new byte[100];
-    private static final LockOptions EPHEMERAL = LockOptions.exclusive().ephemeral();
 
     public static void main(String[] words) throws Exception {
         ExecutorService pool = Executors.newCachedThreadPool();
@@ -47,7 +45,6 @@ class Throughput {
         do {
             switch (operation) {
                 case "lock" -> client.lock(path).close();
-                case "ephemeral" -> client.lock(path + "-" + count, EPHEMERAL).close();
                 case "write" -> client.write(path, VALUE);
                 case "read" -> client.read(path).orElseThrow();
                 default -> throw new IllegalArgumentException("unknown operation " + operation);
