@@ -3,6 +3,7 @@ package chubby;
 import chubby.internal.Wire;
 import chubby.internal.Wire.ServerEnvelope;
 import com.google.protobuf.ByteString;
+import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeoutException;
 
@@ -10,9 +11,11 @@ import java.util.concurrent.TimeoutException;
  * The way to one grant: Open, Acquire, and the wait. It begins again if its session expires, its
  * node is deleted, or the grant is lost before the caller has it. It needs no thread, because each
  * answer starts the next step, with the monitor of the cell. For an ephemeral lock, the Open
- * contains the Acquire.
+ * contains the Acquire. If a step throws, the attempt is closed and begins again too.
  */
-final class Acquisition {
+final class Acquisition extends Recoverable {
+    private static final Duration PROBE_INTERVAL = Duration.ofMillis(250);
+
     final CompletableFuture<FencedLock> result = new CompletableFuture<>();
     final Wire.OpenRequest.Builder open;
     final Wire.AcquireRequest.Builder acquire;
@@ -25,6 +28,11 @@ final class Acquisition {
     private Handle handle;
     private boolean isQueued;
     private boolean usesSpares;
+    private boolean isCancelled;
+    /** Completes when the cell has queued the request, or the result is known. */
+    private final CompletableFuture<Void> verdict = new CompletableFuture<>();
+    /** The future that the application has, or null. */
+    private CompletableFuture<FencedLock> shown;
 
     Acquisition(Cell cell, String path, LockOptions options) {
         this.cell = cell;
@@ -44,51 +52,165 @@ final class Acquisition {
     Acquisition start() {
         synchronized (cell) {
             try {
-                Session session = onlySession != null ? onlySession : cell.session();
-                handle = usesSpares ? session.spares.take(open.getPath()) : new Handle(session);
-                handle.lockPath = open.getPath();
-                if (open.getEphemeral()) {
-                    handle.open(open.setAcquire(acquireOnOpen()), this::openedEphemeral);
-                } else if (handle.id == null) {
-                    handle.open(open, this::opened);
-                } else {
-                    opened(null, null);
-                }
-            } catch (ChubbyException e) {
-                result.completeExceptionally(e);
+                begin();
+            } catch (Throwable e) {
+                cancel();
+                throw e;
             }
             return this;
+        }
+    }
+
+    /** Returns a future whose actions run on a worker thread. Its failure ends the wait. */
+    CompletableFuture<FencedLock> startAsync() {
+        shown = new CompletableFuture<>();
+        shown.whenComplete((lock, failure) -> {
+            if (failure != null) {
+                cancel();
+            }
+        });
+        start();
+        return shown;
+    }
+
+    private void begin() {
+        isQueued = false;
+        try {
+            Session session = onlySession != null ? onlySession : cell.session();
+            handle = usesSpares ? session.spares.take(open.getPath()) : new Handle(session);
+            handle.lockPath = open.getPath();
+            if (open.getEphemeral()) {
+                handle.open(open.setAcquire(acquireOnOpen()), guarded(this::openedEphemeral));
+            } else if (handle.id == null) {
+                handle.open(open, guarded(this::opened));
+            } else {
+                opened(null, null);
+            }
+        } catch (ChubbyException e) {
+            fail(e);
+        }
+    }
+
+    private Calls.Outcome guarded(Calls.Outcome step) {
+        return (answer, failure) -> {
+            try {
+                step.accept(answer, failure);
+            } catch (Throwable e) {
+                cell.threads.recoverLater(this, e);
+            }
+        };
+    }
+
+    @Override
+    void recover() {
+        synchronized (cell) {
+            if (!isCancelled && !result.isDone()) {
+                failed(new ChubbyException(ErrorCode.LOCK_LOST, "the attempt failed locally"));
+                return;
+            }
+            // This keeps an existing result, and wakes the waiters that were not reached.
+            result.cancel(false);
+            publish();
+        }
+    }
+
+    private void publish() {
+        verdict.complete(null);
+        if (shown != null) {
+            cell.threads.signal(this::show);
+        }
+    }
+
+    private void show() {
+        Throwable failure = result.handle((lock, thrown) -> thrown).join();
+        if (failure != null) {
+            shown.completeExceptionally(failure);
+        } else if (!shown.complete(result.join())
+                && (shown.isCompletedExceptionally() || shown.join() != result.join())) {
+            result.join().release();
         }
     }
 
     /** Leaves the queue, or gives a grant back that the caller has not taken. */
     void cancel() {
         synchronized (cell) {
-            result.cancel(false);
+            isCancelled = true;
             if (handle != null) {
                 handle.close();
+            }
+            try {
+                result.cancel(false);
+                verdict.complete(null);
+            } catch (Throwable e) {
+                cell.threads.recoverLater(this, e);
             }
         }
     }
 
-    /** Returns null if the lock was not free in time. */
+    /** Returns null only if the cell has said that the lock is taken. */
     FencedLock await(Deadline deadline) throws InterruptedException {
+        FencedLock lock = null;
         try {
-            return deadline.await(result);
-        } catch (InterruptedException e) {
-            cancel();
-            throw e;
-        } catch (TimeoutException e) {
-            synchronized (cell) {
-                cancel();
-                if (acquire.getTryOnly() || !isQueued && handle.session.isHindered()) {
-                    throw handle.session.unavailable();
-                }
-                return null;
-            }
+            lock = awaitGrant(deadline);
         } catch (ChubbyException e) {
             e.unless(ErrorCode.BUSY);
-            return null;
+        } finally {
+            if (lock == null) {
+                cancel();
+            }
+        }
+        return lock;
+    }
+
+    private FencedLock awaitGrant(Deadline deadline) throws InterruptedException {
+        if (deadline != Deadline.NEVER && !acquire.getTryOnly()) {
+            awaitVerdict(deadline);
+        }
+        while (true) {
+            try {
+                return deadline.await(result);
+            } catch (TimeoutException e) {
+                synchronized (cell) {
+                    if (result.isDone()) {
+                        continue;
+                    }
+                    // An attempt that has just begun again, as after the deletion of an ephemeral
+                    // node, has already waited in the queue.
+                    boolean wasTaken = isQueued || verdict.isDone()
+                            && handle.session.state() == ConnectionState.CONNECTED;
+                    if (!wasTaken || handle.session.isOverdue()) {
+                        throw handle.session.unavailable();
+                    }
+                    return null;
+                }
+            }
+        }
+    }
+
+    /**
+     * A timeout may be shorter than a round trip. So this waits for the cell's first answer beyond
+     * the deadline, while the cell is responsive and up to the call timeout.
+     */
+    private void awaitVerdict(Deadline deadline) throws InterruptedException {
+        long beganMs = Deadline.nowMs();
+        Deadline latest = cell.callDeadline();
+        while (true) {
+            Deadline next = Deadline.after(PROBE_INTERVAL);
+            try {
+                (deadline.hasPassed() || next.leftNs() < deadline.leftNs() ? next : deadline)
+                        .await(verdict);
+                return;
+            } catch (TimeoutException e) {
+                synchronized (cell) {
+                    if (deadline.hasPassed()
+                            && (latest.hasPassed() || !handle.session.isResponsive(beganMs))) {
+                        return;
+                    }
+                    if (next.hasPassed()) {
+                        handle.session.probe();
+                    }
+                }
+            }
         }
     }
 
@@ -112,7 +234,8 @@ final class Acquisition {
 
     private void opened(ServerEnvelope answer, ChubbyException failure) {
         if (failure == null) {
-            handle.call(Request.acquire(acquire.setHandle(handle.id), guard), this::answered);
+            handle.call(Request.acquire(acquire.setHandle(handle.id), guard),
+                    guarded(this::answered));
         } else if (failure.code() != ErrorCode.NOT_FOUND || onlySession != null) {
             failed(failure);
         } else if (Names.parentOf(open.getPath()) != null) {
@@ -125,16 +248,16 @@ final class Acquisition {
 
     /** Makes the first missing directory, and begins again. */
     private void makeDirectory(String path) {
-        handle.call(Nodes.directory(path), (answer, failure) -> {
+        handle.call(Nodes.directory(path), guarded((answer, failure) -> {
             if (failure == null || failure.code() == ErrorCode.EXISTS) {
                 handle.close();
-                start();
+                begin();
             } else if (failure.code() == ErrorCode.NOT_FOUND && Names.parentOf(path) != null) {
                 makeDirectory(Names.parentOf(path));
             } else {
                 failed(failure);
             }
-        });
+        }));
     }
 
     private void answered(ServerEnvelope answer, ChubbyException failure) {
@@ -152,7 +275,8 @@ final class Acquisition {
             deliver();
         } else {
             isQueued = true;
-            handle.queued(ticket, this::waited);
+            handle.queued(ticket, guarded(this::waited));
+            verdict.complete(null);
         }
     }
 
@@ -166,23 +290,33 @@ final class Acquisition {
     }
 
     private void deliver() {
-        if (handle.loss != null) {
-            failed(new ChubbyException(ErrorCode.LOCK_LOST, handle.loss));
-        } else {
-            handle.isEphemeralLock = open.getEphemeral();
-            result.complete(new FencedLock(handle, open.getPath()));
+        try {
+            if (handle.loss != null) {
+                failed(new ChubbyException(ErrorCode.LOCK_LOST, handle.loss));
+            } else {
+                handle.isEphemeralLock = open.getEphemeral();
+                result.complete(new FencedLock(handle, open.getPath()));
+                publish();
+            }
+        } catch (Throwable e) {
+            cell.threads.recoverLater(this, e);
         }
     }
 
     private void failed(ChubbyException why) {
         handle.close();
         if (cell.isClosed) {
-            result.completeExceptionally(Cell.closed());
+            fail(Cell.closed());
         } else if (onlySession == null && (why.code() == ErrorCode.SESSION_EXPIRED
                 || why.code() == ErrorCode.NODE_DELETED || why.code() == ErrorCode.LOCK_LOST)) {
-            start();
+            begin();
         } else {
-            result.completeExceptionally(why);
+            fail(why);
         }
+    }
+
+    private void fail(ChubbyException why) {
+        result.completeExceptionally(why);
+        publish();
     }
 }

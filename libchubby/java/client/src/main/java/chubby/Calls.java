@@ -7,6 +7,7 @@ import chubby.internal.Wire.ServerEnvelope;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.LinkedHashSet;
+import java.util.List;
 import java.util.Set;
 import java.util.TreeSet;
 
@@ -19,19 +20,26 @@ final class Calls {
     private static final int WINDOW = 64;
     /** A master refuses more than some hundred calls of a session at once. */
     private static final int IN_FLIGHT_MAX = 128;
-    /** A master refuses more than 1,024 open calls on a stream, even a KeepAlive. */
+    /** The most watches for which a caller may be waiting. */
     private static final int HELD_MAX = 512;
+    /** A master refuses more than 1,024 open calls on a lane, even a KeepAlive. */
+    private static final int HELD_ON_MAIN_LANE_MAX = 256;
+    private static final int HELD_ON_SIDE_LANE_MAX = 640;
     private static final int AGAIN_MS = 20;
     /** Time in which an earlier sending of a change has taken effect, if it ever does. */
     private static final Duration PATIENCE = Duration.ofSeconds(3);
 
-    /** Takes either an answer or a failure. The other one is null. */
+    static final ServerEnvelope CANCELLED = ServerEnvelope.getDefaultInstance();
+
+    /** Takes an answer or a failure; the other is null. It is repeated if it throws. */
     interface Outcome {
         void accept(ServerEnvelope answer, ChubbyException failure);
     }
 
-    static final class Call {
+    final class Call extends Recoverable {
         final Request request;
+        /** Nobody is waiting for this held call, so it may end with {@link Calls#CANCELLED}. */
+        boolean isIdle;
         private final Outcome outcome;
         private long number;
         /** Number of times that it was sent and may have arrived. */
@@ -40,6 +48,12 @@ final class Calls {
         /** The limit of the cell that refused its last sending, or null. */
         private ChubbyException limit;
         private Deadline patience;
+        private boolean isOnSideLane;
+        /** The thread that waits for the answer, or null. */
+        private Thread caller;
+        private Deadline deadline;
+        private ServerEnvelope answer;
+        private ChubbyException failure;
 
         private Call(Request request, Outcome outcome) {
             this.request = request;
@@ -53,6 +67,18 @@ final class Calls {
         boolean wasRepeated() {
             return sendings > 1;
         }
+
+        /** Tells whether the caller will abandon this call as soon as its thread runs. */
+        private boolean isUnwanted() {
+            return caller != null && (caller.isInterrupted() || deadline.hasPassed());
+        }
+
+        @Override
+        void recover() {
+            synchronized (session.cell) {
+                outcome.accept(answer, failure);
+            }
+        }
     }
 
     private final Session session;
@@ -62,17 +88,32 @@ final class Calls {
     private final TreeSet<Long> unanswered = new TreeSet<>();
     private long lastNumber;
     private int inFlight;
-    /** Number of calls that the master holds on this link, with those that were withdrawn. */
+    /** Number of calls that the master holds on the main lane, with those that were withdrawn. */
     private int held;
 
     Calls(Session session) {
         this.session = session;
     }
 
-    /** If the session has ended, the outcome comes before this method returns. */
+    /**
+     * If the session has ended, the outcome comes before this method returns. If this method
+     * throws, the call was not started.
+     */
     Call start(Request request, Outcome outcome) {
+        return startFor(null, null, request, outcome);
+    }
+
+    /** Starts a call that is not sent or resent after its caller's interrupt or deadline. */
+    Call startFor(Thread caller, Deadline deadline, Request request, Outcome outcome) {
         Call call = new Call(request, outcome);
-        open.add(call);
+        call.caller = caller;
+        call.deadline = deadline;
+        try {
+            open.add(call);
+        } catch (Throwable e) {
+            open.remove(call);
+            throw e;
+        }
         if (session.ended != null) {
             finish(call, null, session.ended);
         } else if (session.readyLink() == null) {
@@ -89,8 +130,26 @@ final class Calls {
      */
     void withdraw(Call call) {
         open.remove(call);
-        unanswered.remove(call.number);
-        sendQueued();
+        try {
+            unanswered.remove(call.number);
+            sendQueued();
+        } catch (Throwable e) {
+            session.failed(e);
+        }
+    }
+
+    /** Withdraws a call, and makes sure that it does not leave with a later batch. */
+    void abandon(Call call) {
+        withdraw(call);
+        try {
+            beyondWindow.remove(call);
+            beyondFlight.remove(call);
+            if (call.sentOn != null) {
+                call.sentOn.flush();
+            }
+        } catch (Throwable e) {
+            session.failed(e);
+        }
     }
 
     /** Returns a limit of the cell that delays a change, or null. */
@@ -114,6 +173,13 @@ final class Calls {
         held = 0;
         beyondWindow.clear();
         beyondFlight.clear();
+        // A Throwable on the old link may have left this set out of date.
+        unanswered.clear();
+        for (Call call : open) {
+            if (call.number != 0) {
+                unanswered.add(call.number);
+            }
+        }
         new ArrayList<>(open).forEach(this::send);
     }
 
@@ -127,15 +193,47 @@ final class Calls {
 
     private void send(Call call) {
         Link link = session.readyLink();
-        if (link == null || call.sentOn == link || !open.contains(call)) {
-            return;
+        try {
+            if (link != null && call.sentOn != link && open.contains(call) && !call.isUnwanted()) {
+                send(call, link);
+            }
+        } catch (Throwable e) {
+            session.failed(e);
         }
+    }
+
+    /**
+     * Makes room for a held call on the side lane, unless too many callers are waiting. Watches
+     * that their application has dropped would otherwise fill the lane.
+     */
+    private boolean makeRoomOnSideLane(Link link) {
+        List<Call> sent = open.stream().filter(call -> call.sentOn == link
+                && call.request.kind() == Request.Kind.HELD).toList();
+        if (sent.stream().filter(call -> !call.isIdle).count() >= HELD_MAX) {
+            return false;
+        }
+        if (link.callsOnSideLane() >= HELD_ON_SIDE_LANE_MAX) {
+            link.cancelSideLane();
+            for (Call call : sent) {
+                if (call.isOnSideLane && call.isIdle) {
+                    finish(call, CANCELLED, null);
+                } else if (call.isOnSideLane) {
+                    call.sentOn = null;
+                    send(call);
+                }
+            }
+        }
+        return true;
+    }
+
+    private void send(Call call, Link link) {
         boolean counts = call.request.kind() != Request.Kind.HELD;
         if (counts && inFlight >= IN_FLIGHT_MAX) {
             beyondFlight.add(call);
             return;
         }
-        if (!counts && held >= HELD_MAX) {
+        call.isOnSideLane = !counts && held >= HELD_ON_MAIN_LANE_MAX;
+        if (call.isOnSideLane && !makeRoomOnSideLane(link)) {
             finish(call, null, new ChubbyException(ErrorCode.RESOURCE_EXHAUSTED, HELD_MAX
                     + " watches of a client may wait in a cell: watch a directory, or use another"
                     + " client"));
@@ -157,6 +255,10 @@ final class Calls {
         call.request.writer().accept(envelope, header);
         call.sendings++;
         call.sentOn = link;
+        if (call.isOnSideLane) {
+            link.sendOnSideLane(envelope, answer -> answered(call, answer));
+            return;
+        }
         inFlight += counts ? 1 : 0;
         held += counts ? 0 : 1;
         link.send(envelope, answer -> {
@@ -213,7 +315,13 @@ final class Calls {
     private void finish(Call call, ServerEnvelope answer, ChubbyException failure) {
         if (open.contains(call)) {
             withdraw(call);
-            call.outcome.accept(answer, failure);
+            try {
+                call.outcome.accept(answer, failure);
+            } catch (Throwable e) {
+                call.answer = answer;
+                call.failure = failure;
+                session.cell.threads.recoverLater(call, e);
+            }
         }
     }
 }

@@ -5,11 +5,14 @@ import chubby.internal.Wire.ServerEnvelope;
 import com.google.protobuf.ByteString;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.HashMap;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 
 /** A client's use of one cell: one session after the other. Its monitor guards them. */
 final class Cell {
+    private static final int ENDPOINTS_MAX = 256;
     private static final int PING_RETRY_MS = 50;
     private static final Request PING = new Request(Request.Kind.PLAIN, (envelope, header) ->
             envelope.setFindMaster(Wire.FindMasterRequest.getDefaultInstance()));
@@ -19,11 +22,13 @@ final class Cell {
     final String name;
     volatile Route route;
     boolean hasLoadedGrpc;
+    boolean isLoadingGrpc;
     boolean wasReached;
     boolean isClosed;
     /** The cell to which all given servers were found to belong. */
     ByteString surveyedId;
 
+    private final Map<String, Endpoint> endpoints = new HashMap<>();
     private Session session;
 
     /** Steps that use one session, and may be repeated in the next one. */
@@ -56,8 +61,28 @@ final class Cell {
         return name.equals("local") ? "" : name;
     }
 
+    /** Runs a step of the session later. If it throws, the session reconnects. */
     Future<?> later(long delayMs, Runnable step) {
-        return threads.later(delayMs, this, step);
+        return threads.later(delayMs, this, () -> {
+            try {
+                step.run();
+            } catch (Throwable e) {
+                failed(e);
+            }
+        });
+    }
+
+    synchronized void failed(Throwable cause) {
+        if (session != null) {
+            session.failed(cause);
+        }
+    }
+
+    synchronized Endpoint endpoint(String address) {
+        if (endpoints.size() >= ENDPOINTS_MAX) {
+            endpoints.clear();
+        }
+        return endpoints.computeIfAbsent(address, key -> new Endpoint(this, key));
     }
 
     Deadline callDeadline() {
@@ -69,8 +94,10 @@ final class Cell {
             throw closed();
         }
         if (session == null || session.ended != null) {
-            session = new Session(this);
-            threads.run(session::keep);
+            threads.start();
+            Session next = new Session(this);
+            threads.run(next::keep);
+            session = next;
         }
         return session;
     }

@@ -297,8 +297,11 @@ public final class ChubbyClient implements AutoCloseable {
     }
 
     /**
-     * Waits for a lock for a limited time. If no master was found in that time, it fails with
-     * {@link ErrorCode#UNAVAILABLE}.
+     * Waits for a lock for a limited time. An empty result always means that the cell reported the
+     * lock as taken. If the cell does not respond, it fails with {@link ErrorCode#UNAVAILABLE}.
+     *
+     * <p>Even the shortest timeout gets a free lock, because the call waits for the cell's first
+     * answer. It ends that extra wait after two seconds of silence, or at the call timeout.
      *
      * @param path such as {@code /ls/local/job}
      * @param timeout the longest wait, which includes connecting. With zero it does not join the
@@ -314,7 +317,12 @@ public final class ChubbyClient implements AutoCloseable {
         Deadline deadline = isTry ? cell.callDeadline() : Deadline.after(timeout);
         Acquisition acquisition = Acquisition.ofLock(cell, path, options);
         acquisition.acquire.setTryOnly(isTry);
-        return Optional.ofNullable(acquisition.start().await(deadline));
+        try {
+            return Optional.ofNullable(acquisition.start().await(deadline));
+        } catch (OutOfMemoryError e) {
+            acquisition.cancel();
+            throw e;
+        }
     }
 
     /**
@@ -331,20 +339,7 @@ public final class ChubbyClient implements AutoCloseable {
         } catch (ChubbyException e) {
             return CompletableFuture.failedFuture(e);
         }
-        CompletableFuture<FencedLock> shown = new CompletableFuture<>();
-        acquisition.start().result.whenComplete((lock, failure) -> threads.run(() -> {
-            if (failure != null) {
-                shown.completeExceptionally(failure);
-            } else if (!shown.complete(lock)) {
-                lock.release();
-            }
-        }));
-        shown.whenComplete((lock, failure) -> {
-            if (failure != null) {
-                acquisition.cancel();
-            }
-        });
-        return shown;
+        return acquisition.startAsync();
     }
 
     /**

@@ -84,8 +84,7 @@ public final class FencedLock implements AutoCloseable {
      */
     public boolean isHeld() {
         synchronized (cell) {
-            handle.session.checkLease();
-            return handle.loss == null;
+            return handle.checkHeld();
         }
     }
 
@@ -141,12 +140,14 @@ public final class FencedLock implements AutoCloseable {
         }
     }
 
-    /** Runs the listener on its own thread once the lock is lost or released. */
+    /** Runs the listener on a worker once the lock is lost or released, and again if it throws. */
     void addListener(Runnable listener) {
         synchronized (cell) {
             if (listeners == null) {
+                Runnable onLoss = this::startListeners;
+                cell.threads.reserveForSignals();
                 listeners = new ArrayList<>(2);
-                handle.onLoss = this::startListeners;
+                handle.onLoss = onLoss;
             }
             listeners.add(listener);
             if (!isHeld()) {
@@ -165,7 +166,7 @@ public final class FencedLock implements AutoCloseable {
     private void startListeners() {
         while (!listeners.isEmpty()) {
             Runnable first = listeners.get(0);
-            cell.threads.run(first);
+            cell.threads.signal(first);
             listeners.remove(first);
         }
     }

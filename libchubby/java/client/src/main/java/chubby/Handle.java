@@ -12,7 +12,11 @@ import java.util.concurrent.TimeoutException;
  * handle may then pass to another Handle: see {@link SpareHandles}. The monitor of the cell guards
  * it.
  */
-final class Handle {
+final class Handle extends Recoverable {
+    /** A constant exists before it is needed, whereas a literal is allocated at its first use. */
+    private static final String EXPIRED = "the session's lease expired before the cell answered";
+    private static final String RELEASED = "the lock was released";
+
     /** For which lock the cell's handle may serve again, and how long. */
     record Reuse(String path, Deadline until) {
     }
@@ -26,7 +30,7 @@ final class Handle {
     Wire.Grant grant;
     /** Why the lock is not held any more, or null. */
     String loss;
-    /** Runs once, when the lock is lost or the handle is closed. */
+    /** Runs when the lock is lost or the handle is closed, and again only if it throws. */
     Runnable onLoss;
     /** Null if the cell's handle serves only this attempt. */
     Reuse reuse;
@@ -39,7 +43,13 @@ final class Handle {
     /** Takes the end of the wait, while the handle is in the lock's queue. */
     private Calls.Outcome waiter;
     private Runnable delivery;
-    private CompletableFuture<Void> closed;
+    /** The term of the session's lease in which the grant was delivered, or 0. */
+    private long term;
+    private final CompletableFuture<Void> closed = new CompletableFuture<>();
+    private boolean isClosing;
+    /** A Throwable kept {@link #close} from starting its request. */
+    private boolean owesClose;
+    private boolean hasSuccessor;
 
     Handle(Session session) {
         this(session, ++session.lastHandleNumber);
@@ -58,15 +68,20 @@ final class Handle {
         Handle handle;
         synchronized (session.cell) {
             handle = new Handle(session);
-            handle.open(request, Cell.completing(result));
         }
         try {
+            if (Thread.interrupted()) {
+                throw new InterruptedException();
+            }
+            synchronized (session.cell) {
+                handle.open(request, Cell.completing(result));
+            }
             deadline.await(result);
             return handle;
         } catch (TimeoutException e) {
             handle.close();
             throw session.unavailable();
-        } catch (InterruptedException | ChubbyException e) {
+        } catch (Throwable e) {
             handle.close();
             throw e;
         }
@@ -91,7 +106,7 @@ final class Handle {
                     || answer.getAcquire().getTicket() != 0) {
                 reuse = null;
             }
-            if (closed != null) {
+            if (isClosing) {
                 sendClose();
             } else {
                 outcome.accept(answer, failure);
@@ -151,27 +166,50 @@ final class Handle {
                 && (loss != null || session.checkLease() && !session.deletions.withholds(this))) {
             Runnable next = delivery;
             delivery = null;
+            term = session.term;
             next.run();
         }
     }
 
-    void leaseExpired() {
-        if (grant != null && delivery == null) {
-            lose("the session's lease expired before the cell answered");
+    /** Tells from the lease and the clock whether the lock is held. It works with a full heap. */
+    boolean checkHeld() {
+        if (term != 0 && (!session.checkLease() || term != session.term)) {
+            lose(session.ended != null ? session.ended.getMessage() : EXPIRED);
         }
+        return term != 0 && loss == null;
     }
 
     void lose(String why) {
         if (loss == null) {
             loss = why;
-            if (onLoss != null) {
-                onLoss.run();
+            try {
+                announceLoss();
+            } catch (Throwable e) {
+                session.cell.threads.recoverLater(this, e);
             }
-            deliver();
-            // The wait ends with the session, or with a grant that was revoked unheard.
-            if (waiter != null) {
-                endWait(null, session.ended != null ? session.ended
-                        : new ChubbyException(ErrorCode.LOCK_LOST, why));
+        }
+    }
+
+    private void announceLoss() {
+        if (onLoss != null) {
+            onLoss.run();
+            onLoss = null;
+        }
+        deliver();
+        // The wait ends with the session, or with a grant that was revoked unheard.
+        if (waiter != null) {
+            endWait(null, session.ended != null ? session.ended
+                    : new ChubbyException(ErrorCode.LOCK_LOST, loss));
+        }
+    }
+
+    @Override
+    void recover() {
+        synchronized (session.cell) {
+            announceLoss();
+            if (owesClose) {
+                startClose(false);
+                owesClose = false;
             }
         }
     }
@@ -186,26 +224,35 @@ final class Handle {
     /** Begins to close the handle, which goes on through failovers. It may be repeated. */
     CompletableFuture<Void> close() {
         synchronized (session.cell) {
-            if (closed != null) {
+            if (isClosing) {
                 return closed;
             }
-            closed = new CompletableFuture<>();
+            isClosing = true;
             boolean isHeld = grant != null && loss == null;
             delivery = null;
             waiter = null;
-            lose("the lock was released");
-            // An Open or an Acquire that was sent must be answered first. Otherwise its
-            // repetition could take the lock after the Close.
-            if (call != null && (!call.wasSent() || call.request.kind() == Request.Kind.GLANCE)) {
-                session.calls.withdraw(call);
-                call = null;
-            }
-            if (call == null && isHeld && session.spares.mayServeAgain(this)) {
-                session.calls.start(Request.release(id), this::released);
-            } else if (call == null) {
-                sendClose();
+            lose(RELEASED);
+            try {
+                startClose(isHeld);
+            } catch (Throwable e) {
+                owesClose = true;
+                session.cell.threads.recoverLater(this, e);
             }
             return closed;
+        }
+    }
+
+    private void startClose(boolean isHeld) {
+        // An Open or an Acquire that was sent must be answered first. Otherwise its
+        // repetition could take the lock after the Close.
+        if (call != null && (!call.wasSent() || call.request.kind() == Request.Kind.GLANCE)) {
+            session.calls.withdraw(call);
+            call = null;
+        }
+        if (call == null && isHeld && session.spares.mayServeAgain(this)) {
+            session.calls.start(Request.release(id), this::released);
+        } else if (call == null) {
+            sendClose();
         }
     }
 
@@ -218,11 +265,14 @@ final class Handle {
             sendClose();
             return;
         }
-        Handle next = new Handle(session, number);
-        next.id = id;
-        next.instance = instance;
-        next.reuse = reuse;
-        session.spares.keep(next);
+        if (!hasSuccessor) {
+            Handle next = new Handle(session, number);
+            hasSuccessor = true;
+            next.id = id;
+            next.instance = instance;
+            next.reuse = reuse;
+            session.spares.keep(next);
+        }
         closed.complete(null);
     }
 

@@ -8,39 +8,39 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.UnknownFieldSet;
 import io.grpc.CallOptions;
-import io.grpc.ChannelCredentials;
 import io.grpc.ClientCall;
-import io.grpc.Grpc;
-import io.grpc.InsecureChannelCredentials;
 import io.grpc.KnownLength;
-import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
 import io.grpc.MethodDescriptor;
 import io.grpc.Status;
 import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.io.InputStream;
-import java.net.URI;
-import java.net.URISyntaxException;
+import java.net.SocketAddress;
 import java.nio.file.Path;
 import java.security.cert.CertificateException;
 import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.Future;
 import java.util.function.Consumer;
 
 /**
- * A connection of its own to one replica, with one lane of a Sessions stream. Apart from the
+ * A connection of its own to one replica, with a Sessions stream. Apart from the
  * constructor, all methods and all callbacks run with the monitor of the cell.
  *
  * <p>A message costs both sides more than a request in it. So a request leaves at once only if the
  * link is idle. Otherwise it joins a batch. A thread that gets an answer often sends its next
  * request at once, so the batch leaves when each answer was followed by one, or after some
  * milliseconds: one, and one more for each eight requests that are expected.
+ *
+ * <p>The session uses the stream's first lane. A second one, the side lane, carries calls that may
+ * have to be cancelled, because ending a lane is the only way to cancel a call.
  */
-final class Link {
+final class Link extends Recoverable {
     private static final Metadata.Key<byte[]> DETAILS =
             Metadata.Key.of("grpc-status-details-bin", Metadata.BINARY_BYTE_MARSHALLER);
     private static final int STATUS_DETAILS_FIELD = 3;
@@ -63,7 +63,7 @@ final class Link {
     Consumer<Wire.Error> onEnd;
 
     private final Cell cell;
-    private final ManagedChannel channel;
+    private final Connection connection;
     private final ClientCall<byte[], byte[]> stream;
     private final Map<Long, Consumer<ServerEnvelope>> unanswered = new HashMap<>();
     private final Wire.Lanes.Builder batch = Wire.Lanes.newBuilder();
@@ -73,38 +73,62 @@ final class Link {
     private int expected;
     private Future<?> timer;
     private long lastId;
+    private final Set<Long> onSideLane = new HashSet<>();
+    private volatile long sideLane = LANE + 1;
     private boolean isClosed;
+    /** What has broken the link, until {@link #onEnd} has heard of it. */
+    private Throwable failure;
 
     /** This reads files and may load much code, so it must not run with the monitor. */
-    Link(Cell cell, String address, Path tls, Consumer<Wire.Error> onEnd) {
+    Link(Cell cell, String address, SocketAddress target, Path tls, Consumer<Wire.Error> onEnd) {
         this.cell = cell;
         this.address = address;
         this.onEnd = onEnd;
-        boolean isUnix = address.startsWith("unix:");
-        ChannelCredentials credentials =
-                tls == null || isUnix ? InsecureChannelCredentials.create() : Tls.credentials(tls);
+        connection = new Connection(cell.threads.loop(), address, target, tls);
         try {
-            URI target = isUnix ? new URI("unix", "", address.substring("unix:".length()), null)
-                    : new URI("dns", "", "/" + address, null);
-            channel = Grpc.newChannelBuilder(target.toString(), credentials).directExecutor()
-                    .disableRetry().disableServiceConfigLookUp().proxyDetector(server -> null)
-                    .build();
-        } catch (URISyntaxException | RuntimeException e) {
-            throw new ChubbyException(ErrorCode.INVALID_ARGUMENT,
-                    "gRPC cannot connect to " + address + ": " + e, e);
+            stream = connection.channel.newCall(SESSIONS, CallOptions.DEFAULT);
+            stream.start(new Listener(), new Metadata());
+            stream.request(Integer.MAX_VALUE);
+        } catch (Throwable e) {
+            synchronized (cell) {
+                abandon(e);
+            }
+            throw e;
         }
-        stream = channel.newCall(SESSIONS, CallOptions.DEFAULT);
-        stream.start(new Listener(), new Metadata());
-        stream.request(Integer.MAX_VALUE);
     }
 
     void send(ClientEnvelope.Builder request, Consumer<ServerEnvelope> onAnswer) {
+        send(LANE, request, onAnswer);
+    }
+
+    void sendOnSideLane(ClientEnvelope.Builder request, Consumer<ServerEnvelope> onAnswer) {
+        onSideLane.add(lastId + 1);
+        send(sideLane, request, answer -> {
+            onSideLane.remove(answer.getCallId());
+            onAnswer.accept(answer);
+        });
+    }
+
+    int callsOnSideLane() {
+        return onSideLane.size();
+    }
+
+    /** Cancels the calls on the side lane. Their callbacks never run. */
+    void cancelSideLane() {
+        onSideLane.forEach(unanswered::remove);
+        onSideLane.clear();
+        batch.addLanes(Wire.Lane.newBuilder().setLane(sideLane++).setEnd(true));
+        flush();
+    }
+
+    private void send(long lane, ClientEnvelope.Builder request,
+            Consumer<ServerEnvelope> onAnswer) {
         if (isClosed) {
             return;
         }
         unanswered.put(++lastId, onAnswer);
         ByteString envelope = request.setCallId(lastId).build().toByteString();
-        batch.addLanes(Wire.Lane.newBuilder().setLane(LANE).setEnvelope(envelope));
+        batch.addLanes(Wire.Lane.newBuilder().setLane(lane).setEnvelope(envelope));
         batchBytes += envelope.size();
         boolean isLastExpected = expected == 1;
         expected = Math.max(0, expected - 1);
@@ -120,7 +144,7 @@ final class Link {
         }
     }
 
-    private void flush() {
+    void flush() {
         if (timer != null) {
             timer.cancel(false);
             timer = null;
@@ -130,20 +154,22 @@ final class Link {
             batch.clear();
             batchBytes = 0;
             isIdle = false;
+            connection.checkIntact();
             stream.sendMessage(message);
         }
     }
 
     private void received(ServerEnvelope envelope) {
-        if (!isClosed) {
-            onEnvelope.accept(envelope);
+        if (isClosed) {
+            return;
         }
+        onEnvelope.accept(envelope);
         Consumer<ServerEnvelope> onAnswer = unanswered.remove(envelope.getCallId());
         if (onAnswer != null) {
             onAnswer.accept(envelope);
         } else if (envelope.getCallId() == 0 && envelope.hasError()) {
             end(envelope.getError());
-        } else if (envelope.getCallId() == 0 && !isClosed) {
+        } else if (envelope.getCallId() == 0) {
             onPush.accept(envelope);
         }
     }
@@ -151,8 +177,41 @@ final class Link {
     /** No callback runs afterwards. */
     void close() {
         isClosed = true;
-        unanswered.clear();
-        channel.shutdownNow();
+        failure = null;
+        try {
+            unanswered.clear();
+            connection.channel.shutdownNow();
+            connection.checkIntact();
+        } catch (Throwable e) {
+            abandon(e);
+        }
+    }
+
+    /** Closes the link without allocating. */
+    void abandon(Throwable cause) {
+        isClosed = true;
+        failure = null;
+        cell.threads.recoverLater(this, cause);
+    }
+
+    /** A message may be lost or half handled, so nothing that follows it can be trusted. */
+    private void failed(Throwable cause) {
+        if (!isClosed) {
+            abandon(cause);
+            failure = cause;
+        }
+    }
+
+    @Override
+    void recover() {
+        synchronized (cell) {
+            if (failure != null) {
+                onEnd.accept(error(Wire.Code.UNAVAILABLE, Names.cut(failure.toString(), 200)));
+                failure = null;
+            }
+            connection.closeSocket();
+            connection.channel.shutdownNow();
+        }
     }
 
     static Wire.Error error(Wire.Code code, String message) {
@@ -162,7 +221,11 @@ final class Link {
     private void end(Wire.Error why) {
         if (!isClosed) {
             close();
-            onEnd.accept(why);
+            try {
+                onEnd.accept(why);
+            } catch (Throwable e) {
+                cell.failed(e);
+            }
         }
     }
 
@@ -194,9 +257,23 @@ final class Link {
     private final class Listener extends ClientCall.Listener<byte[]> {
         @Override
         public void onMessage(byte[] message) {
+            try {
+                connection.checkIntact();
+                handle(message);
+            } catch (Throwable e) {
+                synchronized (cell) {
+                    failed(e);
+                }
+            }
+        }
+
+        private void handle(byte[] message) {
             List<ServerEnvelope> envelopes = new ArrayList<>();
             try {
                 for (Wire.Lane part : Wire.Lanes.parseFrom(message).getLanesList()) {
+                    if (part.getLane() != LANE && part.getLane() != sideLane) {
+                        continue;
+                    }
                     if (!part.getEnvelope().isEmpty()) {
                         envelopes.add(ServerEnvelope.parseFrom(part.getEnvelope()));
                     }
@@ -222,8 +299,17 @@ final class Link {
 
         @Override
         public void onClose(Status status, Metadata trailers) {
-            // gRPC may call this from within send(), whose caller is not ready for it.
-            cell.later(0, () -> end(errorOf(status, trailers)));
+            try {
+                if (status.getCause() instanceof VirtualMachineError cause) {
+                    throw cause;
+                }
+                // gRPC may call this from within send(), whose caller is not ready for it.
+                cell.later(0, () -> end(errorOf(status, trailers)));
+            } catch (Throwable e) {
+                synchronized (cell) {
+                    failed(e);
+                }
+            }
         }
     }
 

@@ -82,7 +82,11 @@ record Route(boolean isListed, List<String> servers, String service, Path tls, B
         return BARE_HOST.matcher(server).matches() ? server + ":" + DEFAULT_PORT : server;
     }
 
-    private static boolean isAddress(String text) {
+    static String hostOf(String address) {
+        return address.substring(0, address.lastIndexOf(':'));
+    }
+
+    static boolean isAddress(String text) {
         Matcher address = ADDRESS.matcher(text);
         if (!address.matches()) {
             return false;

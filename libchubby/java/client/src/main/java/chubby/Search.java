@@ -6,6 +6,7 @@ import chubby.internal.Wire.FindMasterReply;
 import chubby.internal.Wire.FindMasterRequest;
 import chubby.internal.Wire.ServerEnvelope;
 import com.google.protobuf.ByteString;
+import java.net.SocketAddress;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.LinkedHashMap;
@@ -22,7 +23,7 @@ import java.util.concurrent.ThreadLocalRandom;
  * A connection costs both sides far more than a question. If a crowd answered each delay with new
  * connections, the delays would grow until all leases had expired.
  */
-final class Search {
+final class Search extends Recoverable {
     private static final int QUESTION_MS = 2000;
     private static final int ANSWER_MS = 3000;
     /** Stands for half of the lease, once that has expired. */
@@ -40,6 +41,9 @@ final class Search {
     private static final class Server {
         final String address;
         Link link;
+        SocketAddress target;
+        /** Whether the current attempt has already been restarted at a new IP address. */
+        boolean wasRedirected;
         boolean isChosen;
         boolean isAsked;
         /** When it is asked next, or when its answer is overdue. */
@@ -109,9 +113,20 @@ final class Search {
                 connect(server);
             }
         } finally {
-            synchronized (cell) {
-                servers.values().forEach(Search::hangUp);
+            try {
+                recover();
+            } catch (Throwable e) {
+                cell.threads.recoverLater(this, e);
             }
+        }
+    }
+
+    /** Closes the connections that the session has not adopted. */
+    @Override
+    void recover() {
+        synchronized (cell) {
+            cell.isLoadingGrpc = false;
+            servers.values().forEach(Search::hangUp);
         }
     }
 
@@ -140,6 +155,11 @@ final class Search {
                     if (!server.isChosen || server == master) {
                         continue;
                     }
+                    Endpoint endpoint = followName(server, now);
+                    if (server.link == null && now < endpoint.readyAtMs()) {
+                        wakeMs = Math.min(wakeMs, endpoint.readyAtMs());
+                        continue;
+                    }
                     if (now < sparedUntilMs && session.isLinkedTo(server.address)) {
                         wakeMs = Math.min(wakeMs, sparedUntilMs);
                         continue;
@@ -158,6 +178,19 @@ final class Search {
             }
             return null;
         }
+    }
+
+    /** Keeps resolving a server's name, and leaves an IP address that it no longer has. */
+    private Endpoint followName(Server server, long now) {
+        Endpoint endpoint = cell.endpoint(server.address);
+        endpoint.refresh(now);
+        if (server.link != null && !server.wasRedirected && !endpoint.has(server.target)) {
+            hangUp(server);
+            server.wasRedirected = true;
+            server.isAsked = false;
+            server.dueMs = now;
+        }
+        return endpoint;
     }
 
     /**
@@ -205,24 +238,34 @@ final class Search {
 
     private void connect(Server server) {
         synchronized (cell) {
+            server.target = cell.endpoint(server.address).target();
+            if (server.target == null) {
+                ended(server, Link.error(Wire.Code.UNAVAILABLE, "cannot resolve the host name"));
+                return;
+            }
             server.isAsked = true;
+            cell.isLoadingGrpc = !cell.hasLoadedGrpc;
         }
         try {
-            Link link = new Link(cell, server.address, route.tls(), why -> ended(server, why));
+            Link link = new Link(cell, server.address, server.target, route.tls(),
+                    why -> ended(server, why));
             synchronized (cell) {
+                // If it is not asked any more, the connection has failed already.
+                server.link = server.isAsked ? link : null;
                 if (!cell.hasLoadedGrpc) {
                     // A JVM with little processor time needs seconds for that.
                     cell.hasLoadedGrpc = true;
+                    cell.isLoadingGrpc = false;
+                    session.progressMs = Deadline.nowMs();
                     session.connectBy = Deadline.after(cell.settings.connectTimeout);
                 }
-                // If it is not asked any more, the connection has failed already.
                 if (server.isAsked) {
-                    server.link = link;
                     ask(server);
                 }
             }
         } catch (ChubbyException e) {
             synchronized (cell) {
+                cell.isLoadingGrpc = false;
                 ended(server, Link.error(Wire.Code.INVALID_ARGUMENT, e.getMessage()));
             }
         }
@@ -246,6 +289,9 @@ final class Search {
     private void ended(Server server, Wire.Error why) {
         hangUp(server);
         master = server == master ? null : master;
+        if (server.target != null) {
+            cell.endpoint(server.address).failed(server.target);
+        }
         note(server, why, false);
     }
 
@@ -253,6 +299,7 @@ final class Search {
         long pauseMs = Math.max(AGAIN_MS << Math.min(server.attempts++ / 4, 4),
                 isCalmCrowd() ? 1000 : 0);
         server.isAsked = false;
+        server.wasRedirected = false;
         server.isOwn = isOwn;
         server.dueMs = Deadline.nowMs()
                 + ThreadLocalRandom.current().nextLong(pauseMs / 2, pauseMs * 3 / 2);

@@ -16,6 +16,7 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.locks.LockSupport;
 
 /**
  * A session: its link to the master, and its lease. The monitor of the cell guards all of it, and
@@ -24,8 +25,11 @@ import java.util.concurrent.TimeoutException;
  * <p>The lease is renewed four times in its length, by a KeepAlive that is answered at once. So a
  * silent master is noticed while most of the lease is left. The session then looks for the master
  * beside its link, which it keeps in case the master is only slow.
+ *
+ * <p>An unexpected Throwable is treated like a broken connection. A new link repeats the open calls
+ * and asks about the held locks, so it repairs whatever was half done.
  */
-final class Session {
+final class Session extends Recoverable {
     private static final int SILENCE_MS = 2000;
     private static final int PROBE_INTERVAL_MS = 500;
     private static final int PROBE_TIMEOUT_MS = 4500;
@@ -47,6 +51,10 @@ final class Session {
     ChubbyException ended;
     /** Until the cell has answered once, the settings may be wrong, and so the wait is limited. */
     Deadline connectBy;
+    /** When connecting last made progress, or the master last answered a probe. */
+    long progressMs;
+    /** Counts the expiries of the lease. A lock is held only within one term. */
+    long term = 1;
 
     private final long leaseMs;
     private long id;
@@ -65,6 +73,9 @@ final class Session {
     private int vainLinks;
     private long leaseEndMs;
     private long leaseEndUnixMs;
+    /** By this time, a responsive master has answered the next KeepAlive. */
+    private long overdueMs;
+    private Link probed;
     private boolean isSafe;
     private Future<?> nextStep = CompletableFuture.completedFuture(null);
     private Future<?> leaseTimer = nextStep;
@@ -115,33 +126,66 @@ final class Session {
         CompletableFuture<ServerEnvelope> result = new CompletableFuture<>();
         Calls.Call call;
         synchronized (cell) {
-            call = calls.start(request, Cell.completing(result));
+            call = calls.startFor(Thread.currentThread(), deadline, request,
+                    Cell.completing(result));
         }
         try {
             return deadline.await(result);
         } catch (TimeoutException e) {
-            throw givenUp(call, unavailable());
+            synchronized (cell) {
+                try {
+                    throw givenUp(call, unavailable());
+                } finally {
+                    calls.abandon(call);
+                }
+            }
         } catch (ChubbyException e) {
-            throw e.code() == ErrorCode.SESSION_EXPIRED || e.code() == ErrorCode.CLOSED
-                    ? givenUp(call, e) : e;
-        } catch (InterruptedException e) {
-            givenUp(call, null);
+            synchronized (cell) {
+                throw e.code() == ErrorCode.CLOSED || ended != null && e.code() == ended.code()
+                        ? givenUp(call, e) : e;
+            }
+        } catch (Throwable e) {
+            synchronized (cell) {
+                calls.abandon(call);
+            }
             throw e;
         }
     }
 
-    private ChubbyException givenUp(Calls.Call call, ChubbyException why) {
-        synchronized (cell) {
-            calls.withdraw(call);
-            return call.request.kind() != Request.Kind.CHANGE || !call.wasSent() ? why
-                    : new ChubbyException(ErrorCode.OUTCOME_UNKNOWN, "the change was sent, and no "
-                            + "answer came: it may still take effect, so use a generation", why);
-        }
+    private static ChubbyException givenUp(Calls.Call call, ChubbyException why) {
+        return call.request.kind() != Request.Kind.CHANGE || !call.wasSent() ? why
+                : new ChubbyException(ErrorCode.OUTCOME_UNKNOWN, "the change was sent, and no "
+                        + "answer came: it may still take effect, so use a generation", why);
     }
 
-    /** Tells whether {@link #unavailable} can say why a call has no answer. */
-    boolean isHindered() {
-        return !isReady || calls.limit() != null;
+    /** Tells whether the master has been out of reach for longer than a brief failover. */
+    boolean isOverdue() {
+        return exists() && (Deadline.nowMs() > overdueMs || leaseLeftMs() <= 0);
+    }
+
+    /** Tells whether a call that began at this time can still expect an answer soon. */
+    boolean isResponsive(long beganMs) {
+        return (exists() ? calls.limit() : limit) == null && !isOverdue() && (cell.isLoadingGrpc
+                || Deadline.nowMs() < Math.max(beganMs, progressMs) + SILENCE_MS);
+    }
+
+    /** Asks the master for a sign of life, which distinguishes a slow cell from a silent one. */
+    void probe() {
+        if (link == null || link == probed) {
+            return;
+        }
+        try {
+            probed = link;
+            link.send(ClientEnvelope.newBuilder().setFindMaster(
+                    Wire.FindMasterRequest.getDefaultInstance()), answer -> {
+                        probed = null;
+                        if (answer.getFindMaster().getSelf()) {
+                            progressMs = Deadline.nowMs();
+                        }
+                    });
+        } catch (Throwable e) {
+            failed(e);
+        }
     }
 
     ChubbyException unavailable() {
@@ -167,7 +211,12 @@ final class Session {
     boolean checkLease() {
         if (isSafe && leaseLeftMs() <= 0) {
             isSafe = false;
-            new ArrayList<>(handles.values()).forEach(Handle::leaseExpired);
+            term++;
+            try {
+                new ArrayList<>(handles.values()).forEach(Handle::checkHeld);
+            } catch (Throwable e) {
+                failed(e);
+            }
         }
         return isSafe;
     }
@@ -175,9 +224,10 @@ final class Session {
     /** The factor allows both clocks to be wrong by 1 %. */
     private void renew(long sentMs, long sentUnixMs, long lastsMs) {
         checkLease();
+        overdueMs = sentMs + leaseMs / 4 + SILENCE_MS;
         leaseEndMs = sentMs + lastsMs * 98 / 100;
         leaseEndUnixMs = sentUnixMs + lastsMs * 98 / 100;
-        boolean wasSafe = isSafe;
+        boolean wasSafe = isSafe && isReady;
         isSafe = isSafe || leaseLeftMs() > 0;
         watchLease();
         vainLinks = 0;
@@ -230,7 +280,8 @@ final class Session {
         schedule(PROBE_INTERVAL_MS, () -> probeUntil(answered));
         link.send(ClientEnvelope.newBuilder().setCreateSession(Wire.CreateSessionRequest
                 .newBuilder().setCell(cell.wantedName()).setCellId(cellId).setLeaseMs((int) leaseMs)
-                .setHost(Host.NAME).setPid((int) Host.PID).setCommand(cell.settings.command)),
+                .setHost(Host.NAME).setPid((int) Host.PID).setCommand(cell.settings.command)
+                .setWithinSessionId(cell.settings.enclosingSession(cellId))),
                 answer -> {
                     answered.complete(null);
                     Wire.CreateSessionReply reply = answer.getCreateSession();
@@ -346,8 +397,14 @@ final class Session {
     // ---- the link ----
 
     void adopt(Link found, Wire.FindMasterReply reply) {
-        closeLink();
-        link = found;
+        try {
+            closeLink();
+        } finally {
+            link = found;
+        }
+        if (vainLinks == 0) {
+            progressMs = Deadline.nowMs();
+        }
         link.onPush = this::pushed;
         link.onEnvelope = this::noteBookmark;
         link.onEnd = this::dropLink;
@@ -376,11 +433,36 @@ final class Session {
     }
 
     private void closeLink() {
-        nextStep.cancel(false);
         isReady = false;
         if (link != null) {
             link.close();
             link = null;
+        }
+        nextStep.cancel(false);
+    }
+
+    /** Gives up the link after an unexpected Throwable, without allocating. */
+    void failed(Throwable cause) {
+        isReady = false;
+        if (link != null) {
+            link.abandon(cause);
+        }
+        cell.threads.recoverLater(this, cause);
+    }
+
+    @Override
+    void recover() {
+        synchronized (cell) {
+            if (ended != null) {
+                finishEnd();
+                return;
+            }
+            new ArrayList<>(handles.values()).forEach(Handle::checkHeld);
+            watchLease();
+            closeLink();
+            spares.endPeriod();
+            needsMaster = true;
+            cell.notifyAll();
         }
     }
 
@@ -402,19 +484,64 @@ final class Session {
         }
         ended = why;
         isSafe = false;
-        leaseTimer.cancel(false);
-        closeLink();
-        new ArrayList<>(handles.values()).forEach(handle -> handle.lose(why.getMessage()));
-        calls.failAll(why);
-        cell.notifyAll();
+        try {
+            finishEnd();
+        } catch (Throwable e) {
+            failed(e);
+        }
     }
 
-    /** The thread of the session. It looks for the master whenever the session needs one. */
+    private void finishEnd() {
+        cell.notifyAll();
+        closeLink();
+        leaseTimer.cancel(false);
+        new ArrayList<>(handles.values()).forEach(handle -> handle.lose(ended.getMessage()));
+        calls.failAll(ended);
+    }
+
+    /** The thread of the session. It returns only when the session has ended. */
     void keep() {
-        ChubbyException why = new ChubbyException(ErrorCode.OTHER, "the session's thread failed");
+        Throwable failure = null;
+        while (true) {
+            try {
+                if (failure != null) {
+                    resumeAfter(failure);
+                }
+                searchWhenNeeded();
+                break;
+            } catch (Throwable e) {
+                failure = e;
+                synchronized (cell) {
+                    if (ended != null) {
+                        break;
+                    }
+                    failed(e);
+                }
+                LockSupport.parkNanos(2 * Timer.RECOVERY_PAUSE_NS);
+            }
+        }
+        Threads.LOG.log(ended.code() == ErrorCode.OTHER ? INFO : DEBUG,
+                "the session in the cell {0} has ended: {1}", cell.name, ended.getMessage());
+    }
+
+    /** A missing class is permanent, so the callers hear of it once no lock is at stake. */
+    private void resumeAfter(Throwable failure) {
+        Timer.requireHeadroom();
+        synchronized (cell) {
+            troubles.put("this client", failure.toString());
+            if (failure instanceof LinkageError && !checkLease()
+                    || failure instanceof RuntimeException && !cell.wasReached) {
+                end(new ChubbyException(ErrorCode.OTHER, "the session's thread failed: " + failure,
+                        failure));
+            }
+        }
+    }
+
+    private void searchWhenNeeded() throws InterruptedException {
         try {
-            Route route = null;
+            Route route = exists() ? cell.route : null;
             while (awaitNeed()) {
+                Timer.requireHeadroom();
                 Route listed = findRoute(route);
                 route = cell.route;
                 Threads.LOG.log(DEBUG, "looking for the master of {0}", route.servers());
@@ -428,17 +555,10 @@ final class Session {
                 search.run(Deadline.after(SEARCH_TIME));
             }
         } catch (ChubbyException e) {
-            why = e;
-        } catch (InterruptedException | RuntimeException | LinkageError e) {
-            why = new ChubbyException(ErrorCode.OTHER, "the session's thread failed: " + e, e);
-        } finally {
             synchronized (cell) {
-                end(why);
-                why = ended;
+                end(e);
             }
         }
-        Threads.LOG.log(why.code() == ErrorCode.OTHER ? INFO : DEBUG,
-                "the session in the cell {0} has ended: {1}", cell.name, why.getMessage());
     }
 
     private boolean awaitNeed() throws InterruptedException {

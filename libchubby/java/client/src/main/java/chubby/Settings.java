@@ -1,10 +1,12 @@
 package chubby;
 
+import com.google.protobuf.ByteString;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -73,6 +75,13 @@ final class Settings {
     private static String first(List<Map<String, String>> sources, String name, String otherwise) {
         return sources.stream().map(source -> source.get(name))
                 .filter(value -> value != null && !value.isEmpty()).findFirst().orElse(otherwise);
+    }
+
+    /** Returns the session of the `chubby lock` that runs this process in this cell, or 0. */
+    long enclosingSession(ByteString cellId) {
+        Matcher found = Pattern.compile("(?:^|,)" + HexFormat.of().formatHex(cellId.toByteArray())
+                + ":(\\d{1,19})(?:,|$)").matcher(environment.getOrDefault("CHUBBY_WITHIN", ""));
+        return found.find() ? Long.parseUnsignedLong(found.group(1)) : 0;
     }
 
     /** Returns the user's file with this name and the machine's, if they exist. */

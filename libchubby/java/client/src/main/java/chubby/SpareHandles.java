@@ -38,8 +38,8 @@ final class SpareHandles {
             handle.close();
         }
         if (periodEnd == null) {
-            periodEnd = Deadline.after(PERIOD);
             session.cell.later(PERIOD.toMillis(), this::endPeriod);
+            periodEnd = Deadline.after(PERIOD);
         }
         handle = new Handle(session);
         if (session.handles.size() > HANDLES_MAX) {
@@ -70,7 +70,7 @@ final class SpareHandles {
                 .forEach(key -> spare.remove(key).close());
     }
 
-    private void endPeriod() {
+    void endPeriod() {
         periodEnd = null;
         opened.clear();
         closeAll();

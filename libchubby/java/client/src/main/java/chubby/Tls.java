@@ -31,7 +31,8 @@ final class Tls {
     private Tls() {
     }
 
-    static ChannelCredentials credentials(Path directory) {
+    /** {@code irregularHost} is null unless the server needs a {@link ServerNameCheck}. */
+    static ChannelCredentials credentials(Path directory, String irregularHost) {
         try {
             byte[] chain = Files.readAllBytes(directory.resolve("tls.crt"));
             byte[] authorities = Files.readAllBytes(directory.resolve("ca.crt"));
@@ -45,10 +46,14 @@ final class Tls {
             String pem = "-----BEGIN PRIVATE KEY-----\n"
                     + Base64.getMimeEncoder().encodeToString(key.getEncoded())
                     + "\n-----END PRIVATE KEY-----\n";
-            return TlsChannelCredentials.newBuilder()
+            TlsChannelCredentials.Builder builder = TlsChannelCredentials.newBuilder()
                     .keyManager(new ByteArrayInputStream(chain),
-                            new ByteArrayInputStream(pem.getBytes(StandardCharsets.US_ASCII)))
-                    .trustManager(new ByteArrayInputStream(authorities)).build();
+                            new ByteArrayInputStream(pem.getBytes(StandardCharsets.US_ASCII)));
+            if (irregularHost != null) {
+                return builder.trustManager(new ServerNameCheck(irregularHost,
+                        x509.generateCertificates(new ByteArrayInputStream(authorities)))).build();
+            }
+            return builder.trustManager(new ByteArrayInputStream(authorities)).build();
         } catch (IOException | GeneralSecurityException | IllegalArgumentException e) {
             throw new ChubbyException(ErrorCode.INVALID_ARGUMENT, "tls: " + directory
                     + " must have a certificate tls.crt, its key tls.key, and ca.crt: " + e, e);

@@ -27,6 +27,7 @@ public final class Watch {
     private long revision;
     /** The call that waits. It outlives a timeout, so that short polls do not pile calls up. */
     private CompletableFuture<ServerEnvelope> pending;
+    private Calls.Call call;
     private Session session;
     private boolean isCheckingCell;
 
@@ -80,25 +81,39 @@ public final class Watch {
     }
 
     private List<Change> next(Deadline deadline) throws InterruptedException, TimeoutException {
-        if (pending == null) {
-            synchronized (cell) {
+        synchronized (cell) {
+            if (pending == null) {
+                CompletableFuture<ServerEnvelope> result = new CompletableFuture<>();
                 session = cell.session();
-                pending = new CompletableFuture<>();
                 // The revisions of a cell that was made again say nothing about the old ones.
                 isCheckingCell = !session.cellId.equals(cellId) || !session.exists();
-                session.calls.start(Request.watch(path, isCheckingCell ? 0 : revision),
-                        Cell.completing(pending));
+                call = session.calls.start(Request.watch(path, isCheckingCell ? 0 : revision),
+                        Cell.completing(result));
+                pending = result;
+            }
+            call.isIdle = false;
+        }
+        ServerEnvelope answer;
+        try {
+            answer = deadline.await(pending);
+        } finally {
+            synchronized (cell) {
+                call.isIdle = true;
             }
         }
-        Wire.WatchReply reply = deadline.await(pending).getWatch();
+        Wire.WatchReply reply = answer.getWatch();
         pending = null;
-        if (isCheckingCell && session.cellId.equals(cellId)) {
+        if (answer == Calls.CANCELLED || isCheckingCell && session.cellId.equals(cellId)) {
             return List.of();
         }
-        revision = Math.max(1, reply.getRevision());
-        cellId = session.cellId;
-        return isCheckingCell ? List.of(new Change(Change.Kind.UNKNOWN, path, revision))
+        long reached = Math.max(1, reply.getRevision());
+        List<Change> changes = isCheckingCell
+                ? List.of(new Change(Change.Kind.UNKNOWN, path, reached))
                 : reply.getEventsList().stream().map(this::changeOf).toList();
+        // The cursor moves last, so that an OutOfMemoryError does not skip changes.
+        revision = reached;
+        cellId = session.cellId;
+        return changes;
     }
 
     private Change changeOf(Wire.Event event) {

@@ -190,8 +190,14 @@ class ClientTest {
         while (watches.size() < 1100) { // They are more than a stream may have calls.
             watches.add(client.watch("/ls/local/quiet"));
         }
+        List<FutureTask<List<Change>>> waits = new ArrayList<>();
+        for (Watch watch : watches.subList(1, 514)) {
+            waits.add(new FutureTask<>(watch::take));
+            new Thread(waits.get(waits.size() - 1)).start();
+        }
+        waitFor("a refusal", () -> waits.stream().anyMatch(FutureTask::isDone));
         int refusals = 0;
-        for (Watch watch : watches) {
+        for (Watch watch : watches.subList(514, 1100)) {
             try {
                 watch.poll(Duration.ZERO);
             } catch (ChubbyException e) {
@@ -201,8 +207,9 @@ class ClientTest {
         }
         // A master that refuses this call refuses a KeepAlive too.
         assertTrue(client.checkSequencer(lock.sequencer()).isPresent());
-        assertTrue(refusals > 0);
+        assertEquals(1100 - 514, refusals);
         client.write("/ls/local/quiet", utf8(""));
+        waitFor("the end of the waits", () -> waits.stream().allMatch(FutureTask::isDone));
         assertEquals(Change.Kind.CREATED, watches.get(0).take().get(0).kind());
         assertEquals(Change.Kind.CREATED, watches.get(1099).take().get(0).kind());
     }

@@ -61,7 +61,7 @@ final class Relay implements AutoCloseable {
     }
 
     private ServerCall.Listener<byte[]> serve(ServerCall<byte[], byte[]> call, Metadata headers) {
-        Link link = new Link(cell, replica, null, why -> { });
+        Link link = new Link(cell, replica, cell.endpoint(replica).target(), null, why -> { });
         synchronized (cell) {
             newest = call;
             link.onPush = push -> {

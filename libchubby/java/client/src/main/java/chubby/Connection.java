@@ -1,0 +1,79 @@
+package chubby;
+
+import io.grpc.ChannelCredentials;
+import io.grpc.InsecureChannelCredentials;
+import io.grpc.ManagedChannel;
+import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
+import io.grpc.netty.shaded.io.netty.channel.Channel;
+import io.grpc.netty.shaded.io.netty.channel.ChannelOption;
+import io.grpc.netty.shaded.io.netty.channel.epoll.Epoll;
+import io.grpc.netty.shaded.io.netty.channel.epoll.EpollDomainSocketChannel;
+import io.grpc.netty.shaded.io.netty.channel.epoll.EpollSocketChannel;
+import io.grpc.netty.shaded.io.netty.channel.socket.nio.NioDomainSocketChannel;
+import io.grpc.netty.shaded.io.netty.channel.socket.nio.NioSocketChannel;
+import io.grpc.netty.shaded.io.netty.channel.unix.DomainSocketAddress;
+import java.net.SocketAddress;
+import java.net.UnixDomainSocketAddress;
+import java.nio.file.Path;
+
+/**
+ * A gRPC channel to one resolved address. It does not use gRPC's name resolvers or thread pools, so
+ * reconnecting does not need a new thread.
+ */
+final class Connection {
+    /** Stands in for a server name that Java's URI and TLS classes reject. */
+    private static final String ANY_AUTHORITY = "chubby";
+
+    final ManagedChannel channel;
+
+    private final EventLoop loop;
+    private final int earlierFailures;
+    private volatile Channel socket;
+
+    /** The server's certificate must name the host in {@code address}, whatever the target is. */
+    Connection(EventLoop loop, String address, SocketAddress target, Path tls) {
+        this.loop = loop;
+        earlierFailures = loop.failures;
+        boolean isUnix = target instanceof UnixDomainSocketAddress;
+        boolean isIrregular = isUnix || ServerNameCheck.isNeededFor(Route.hostOf(address));
+        ChannelCredentials credentials = tls == null || isUnix ? InsecureChannelCredentials.create()
+                : Tls.credentials(tls, isIrregular ? Route.hostOf(address) : null);
+        SocketAddress peer =
+                isUnix && Epoll.isAvailable() ? new DomainSocketAddress(target.toString()) : target;
+        try {
+            channel = NettyChannelBuilder.forAddress(peer, credentials)
+                    .overrideAuthority(isIrregular ? ANY_AUTHORITY : address).eventLoopGroup(loop)
+                    .channelFactory(() -> openSocket(isUnix), peer.getClass())
+                    .withOption(ChannelOption.SO_KEEPALIVE, isUnix ? null : true)
+                    .directExecutor().offloadExecutor(Runnable::run).disableRetry()
+                    .disableServiceConfigLookUp().proxyDetector(server -> null).build();
+        } catch (RuntimeException e) {
+            throw new ChubbyException(ErrorCode.INVALID_ARGUMENT,
+                    "gRPC cannot connect to " + address + ": " + e, e);
+        }
+    }
+
+    private Channel openSocket(boolean isUnix) {
+        if (Epoll.isAvailable()) {
+            socket = isUnix ? new EpollDomainSocketChannel() : new EpollSocketChannel();
+        } else {
+            socket = isUnix ? new NioDomainSocketChannel() : new NioSocketChannel();
+        }
+        return socket;
+    }
+
+    /** Throws if a failure on the network thread may have lost a message of this connection. */
+    void checkIntact() {
+        if (loop.failures != earlierFailures) {
+            throw new IllegalStateException("the network thread failed", loop.lastFailure);
+        }
+    }
+
+    /** After a failure, gRPC may be unable to close its socket, so this bypasses gRPC. */
+    void closeSocket() {
+        Channel open = socket;
+        if (open != null && open.isRegistered() && !loop.isShuttingDown()) {
+            loop.execute(() -> open.unsafe().close(open.voidPromise()));
+        }
+    }
+}
