@@ -17,6 +17,7 @@ from java_test import (SOURCES, START_S, Mariadb, Postgresql, Sqlite, database, 
 
 PATH = "/ls/local/invoices"
 LEASE_S = 12
+CLOSE_S = 5  # This is how long close() waits for the cell.
 SCHEMA = f"""
 CREATE TABLE invoices (number bigint PRIMARY KEY, token bigint NOT NULL,
                        written timestamptz DEFAULT clock_timestamp());
@@ -105,7 +106,9 @@ def terminate(t):
     old.terminate()
     assert old.wait(START_S) in (0, 128 + signal.SIGTERM)
     # The leader has resigned before it exits, so nobody has to wait for its lease.
-    assert t.c.chubby("who", "--json", PATH).stdout.count("my-host:8080") == 1
+    took_s = time.time() - since
+    who = t.c.chubby("who", "--json", PATH).stdout
+    cases.assert_if_in_time(who.count("my-host:8080") == 1, took_s, CLOSE_S, who)
     t.expect_successor(token, since, 1)
     t.candidate = t.start()
 

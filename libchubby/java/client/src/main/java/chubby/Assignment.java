@@ -23,8 +23,12 @@ final class Assignment {
     }
 
     static long hash(byte[] bytes) {
+        return sha256(bytes).getLong();
+    }
+
+    static ByteBuffer sha256(byte[] bytes) {
         try {
-            return ByteBuffer.wrap(MessageDigest.getInstance("SHA-256").digest(bytes)).getLong();
+            return ByteBuffer.wrap(MessageDigest.getInstance("SHA-256").digest(bytes));
         } catch (NoSuchAlgorithmException e) {
             throw new AssertionError("every Java has SHA-256", e);
         }

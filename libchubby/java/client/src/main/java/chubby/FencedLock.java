@@ -258,6 +258,12 @@ public final class FencedLock implements AutoCloseable {
         }
     }
 
+    /** Asks the cell whether the grant stands, since the news of a revocation may be delayed. */
+    boolean isConfirmedByCell() throws InterruptedException {
+        return handle.session.ask(Request.check(sequencer()), cell.callDeadline())
+                .getCheckSequencer().getValid();
+    }
+
     private ChubbyException notHeld(Throwable cause) {
         return new ChubbyException(ErrorCode.LOCK_LOST, "the change was refused, because the lock "
                 + this + " is no longer held: acquire it again", cause);

@@ -207,10 +207,8 @@ final class Job {
         if (mustStop || !(failure instanceof StaleTokenException) || lock.wasReleased()) {
             return false;
         }
-        Session session = lock.handle.session;
         try {
-            return !session.ask(Request.check(lock.sequencer()), session.cell.callDeadline())
-                    .getCheckSequencer().getValid();
+            return !lock.isConfirmedByCell();
         } catch (ChubbyException | InterruptedException e) {
             return !lock.isHeld();
         }

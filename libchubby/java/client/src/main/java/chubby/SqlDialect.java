@@ -2,6 +2,7 @@ package chubby;
 
 import static java.lang.System.Logger.Level.WARNING;
 
+import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.sql.Connection;
 import java.sql.ResultSet;
@@ -10,16 +11,26 @@ import java.sql.SQLFeatureNotSupportedException;
 import java.sql.Statement;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HexFormat;
 import java.util.List;
 
-/** The database-specific steps of one {@link FencedTransaction}. */
+/**
+ * The database-specific steps of one {@link FencedTransaction}.
+ *
+ * <p>An idle timeout does not end the transaction of a client that is paused during a statement,
+ * while it receives a result, or between two protocol messages. Each transaction therefore
+ * publishes its fence and token in database locks, so that a successor can terminate it. The Go
+ * client uses the same locks; their keys must stay compatible.
+ */
 abstract class SqlDialect {
     final Connection db;
     final FencedLock lock;
+    final ByteBuffer nameHash;
 
     private SqlDialect(Connection db, FencedLock lock) {
         this.db = db;
         this.lock = lock;
+        nameHash = Assignment.sha256(lock.fenceName().getBytes(StandardCharsets.UTF_8));
     }
 
     static SqlDialect of(Connection db, FencedLock lock) throws SQLException {
@@ -60,6 +71,10 @@ abstract class SqlDialect {
 
     /** Runs a statement, and returns its first row, if any. */
     List<String> execute(String sql) throws SQLException {
+        return execute(db, sql);
+    }
+
+    static List<String> execute(Connection db, String sql) throws SQLException {
         List<String> row = new ArrayList<>();
         try (Statement statement = db.createStatement();
                 ResultSet rows = statement.execute(sql) ? statement.getResultSet() : null) {
@@ -85,6 +100,16 @@ abstract class SqlDialect {
         }
     }
 
+    void logTermination() {
+        Threads.LOG.log(WARNING, "terminated the database session of a former holder, which "
+                + "blocked the fence of " + lock);
+    }
+
+    void logFailedTermination(Exception cause) {
+        Threads.LOG.log(WARNING, "cannot terminate a stale transaction at the fence of " + lock
+                + ": check that all holders connect as the same database user", cause);
+    }
+
     private static SQLException endedEarly(SQLException cause) {
         return new CommitUnknownException("a statement of the work ended the transaction", cause);
     }
@@ -95,20 +120,30 @@ abstract class SqlDialect {
     }
 
     /**
-     * The idle timeout does not end a client that is paused during a statement, while it receives a
-     * result, or between two messages of the extended query protocol. Each transaction therefore
-     * publishes its token in pg_locks, so that a blocked successor can terminate it. It takes two
-     * shared advisory locks, each keyed by half of the fence name's hash and half of the token.
+     * Two shared advisory locks carry the halves of the token. An exclusive one shows without
+     * waiting whether the fence is occupied.
      */
     private static final class Postgresql extends SqlDialect {
-        private static final int FIRST_WAIT_MS = 1000;
-        private static final String LOCK_NOT_AVAILABLE = "55P03";
+        private static final String SET_UP = """
+                SELECT pg_try_advisory_xact_lock_shared(%s, %s),
+                    pg_try_advisory_xact_lock_shared(%s, %s), pg_try_advisory_xact_lock(%s)::int,
+                    set_config('idle_in_transaction_session_timeout', least(%s, nullif(1000 *
+                        extract(epoch FROM current_setting('idle_in_transaction_session_timeout')
+                            ::interval), 0))::int::text, true)""";
+        private static final String TERMINATE = """
+                WITH tags AS (
+                    SELECT pid, classid::bigint AS name, objid::bigint AS token
+                    FROM pg_locks JOIN pg_database d ON d.oid = database
+                    WHERE locktype = 'advisory' AND objsubid = 2 AND datname = current_database())
+                SELECT count(pg_terminate_backend(pid)) FROM tags high JOIN tags low USING (pid)
+                WHERE high.name = %s AND low.name = %s AND (high.token << 31) + low.token < %s""";
 
-        private final long hash;
+        private final long fenceKey = nameHash.getLong(0) >>> 1;
+        private final int highKey = (nameHash.getInt(8) >>> 1) | 1;
+        private final int lowKey = (nameHash.getInt(12) >>> 1) & ~1;
 
         Postgresql(Connection db, FencedLock lock) {
             super(db, lock);
-            hash = Assignment.hash(lock.fenceName().getBytes(StandardCharsets.UTF_8));
         }
 
         @Override
@@ -122,61 +157,23 @@ abstract class SqlDialect {
 
         @Override
         void begin(Connection guarded, Duration idleTimeout) throws SQLException {
-            String setUp = "SELECT " + millisOf("lock_timeout") + ", "
-                    + tighten("idle_in_transaction_session_timeout", idleTimeout.toMillis())
-                    + ", " + publish(Integer.SIZE) + ", " + publish(0);
-            String usual = execute(setUp + ", " + tighten("lock_timeout", FIRST_WAIT_MS)).get(0);
-            try {
-                JdbcFence.enter(guarded, lock);
-                execute("SET LOCAL lock_timeout = " + usual);
-            } catch (SQLException e) {
-                if (!LOCK_NOT_AVAILABLE.equals(e.getSQLState())) {
-                    throw e;
+            String setUp = SET_UP.formatted(highKey, (int) (lock.token() >> 31), lowKey,
+                    lock.token() & Integer.MAX_VALUE, fenceKey, idleTimeout.toMillis());
+            boolean isOccupied = execute(setUp).get(2).equals("0");
+            if (isOccupied) {
+                try {
+                    String terminate = TERMINATE.formatted(highKey, lowKey, lock.token());
+                    if (!execute(terminate).get(0).equals("0")) {
+                        logTermination();
+                    }
+                } catch (SQLException e) {
+                    logFailedTermination(e);
+                    db.rollback();
+                    execute(setUp);
                 }
-                db.rollback();
-                terminateOlderHolders();
-                db.rollback();
-                execute(setUp);
-                JdbcFence.enter(guarded, lock);
+                execute(guarded, "SELECT pg_advisory_xact_lock(" + fenceKey + ")");
             }
-        }
-
-        private static String millisOf(String setting) {
-            return "(extract(epoch FROM current_setting('" + setting + "')::interval) * 1000)::int";
-        }
-
-        private static String tighten(String setting, long ms) {
-            return "set_config('" + setting + "', least(nullif(" + millisOf(setting) + ", 0), " + ms
-                    + ")::text, true)";
-        }
-
-        private String publish(int shift) {
-            return "pg_try_advisory_xact_lock_shared(" + (int) (hash >>> shift) + ", "
-                    + (int) (lock.token() >>> shift) + ")";
-        }
-
-        private void terminateOlderHolders() {
-            try {
-                String count = execute("""
-                        WITH tags AS (
-                            SELECT pid, classid::bigint AS name, objid::bigint AS token
-                            FROM pg_locks JOIN pg_database d ON d.oid = database
-                            WHERE locktype = 'advisory' AND objsubid = 2
-                                AND datname = current_database())
-                        SELECT count(pg_terminate_backend(pid))
-                        FROM tags high JOIN tags low USING (pid)
-                        WHERE high.name = %s AND low.name = %s
-                            AND ((high.token << 32) | low.token) < %s
-                        """.formatted(hash >>> Integer.SIZE, Integer.toUnsignedLong((int) hash),
-                                lock.token())).get(0);
-                if (!count.equals("0")) {
-                    Threads.LOG.log(WARNING, "terminated " + count + " database session(s) of "
-                            + "former holders, which blocked the fence of " + lock);
-                }
-            } catch (SQLException e) {
-                Threads.LOG.log(WARNING, "waiting at the fence of " + lock + ": to let holders end "
-                        + "stale transactions, give them one database role", e);
-            }
+            JdbcFence.enter(guarded, lock);
         }
 
         /** After a failed statement, this query fails too, and COMMIT would silently roll back. */
@@ -189,10 +186,20 @@ abstract class SqlDialect {
         }
     }
 
+    /** A transaction behind the fence holds named locks for the fence and for its token. */
     private static final class Mariadb extends SqlDialect {
         private static final int ER_SP_DOES_NOT_EXIST = 1305;
+        private static final int ER_NO_SUCH_THREAD = 1094;
+        private static final int ER_NOT_SUPPORTED_YET = 1235;
 
+        private final String name = "chubby " + HexFormat.of().formatHex(nameHash.array(), 0, 16);
+        private final String fenceTag = "'" + name + "'";
+        private final String tokenTag = "'" + name + " " + lock.token() + "'";
+        /** An expression for the connection that is behind the fence with another token, or 0. */
+        private final String rival = "IF(IS_USED_LOCK(" + tokenTag + ") IS NULL, "
+                + "IFNULL(IS_USED_LOCK(" + fenceTag + "), 0), 0)";
         private List<String> usual;
+        private boolean mayHoldTags;
 
         Mariadb(Connection db, FencedLock lock) {
             super(db, lock);
@@ -209,11 +216,41 @@ abstract class SqlDialect {
         @Override
         void begin(Connection guarded, Duration idleTimeout) throws SQLException {
             usual = execute("SELECT @@idle_write_transaction_timeout, @@net_read_timeout, "
-                    + "@@net_write_timeout, @@idle_transaction_timeout, @@wait_timeout");
+                    + "@@net_write_timeout, @@idle_transaction_timeout, @@wait_timeout, " + rival);
             long seconds = idleTimeout.toSeconds();
             // The fence writes, so the first of the three idle timeouts overrides the other two.
             set(List.of(strictest(seconds, 0, 3, 4), strictest(seconds, 1), strictest(seconds, 2)));
+            if (!usual.get(5).equals("0")) {
+                terminate(usual.get(5));
+            }
             enterWithSavepoint(guarded);
+            try {
+                // The previous transaction releases its named locks just after its commit.
+                mayHoldTags = true;
+                execute("DO IF(GET_LOCK(" + tokenTag + ", 0.1), GET_LOCK(" + fenceTag
+                        + ", 0.1), 0)");
+            } catch (SQLException e) {
+                if (e.getErrorCode() != ER_NOT_SUPPORTED_YET) {
+                    throw e;
+                }
+                mayHoldTags = false;
+            }
+        }
+
+        /** The rival's token is older if this grant is still valid after the rival was seen. */
+        private void terminate(String id) {
+            try {
+                if (lock.isConfirmedByCell()) {
+                    execute("KILL IF(" + rival + " = " + id + ", " + id + ", 0)");
+                    logTermination();
+                }
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+            } catch (SQLException | ChubbyException e) {
+                if (!(e instanceof SQLException sql && sql.getErrorCode() == ER_NO_SUCH_THREAD)) {
+                    logFailedTermination(e);
+                }
+            }
         }
 
         private long strictest(long seconds, int... columns) {
@@ -238,6 +275,9 @@ abstract class SqlDialect {
 
         @Override
         void restore() throws SQLException {
+            if (mayHoldTags) {
+                execute("DO RELEASE_LOCK(" + fenceTag + "), RELEASE_LOCK(" + tokenTag + ")");
+            }
             if (usual != null) {
                 set(usual);
             }

@@ -2,7 +2,6 @@ package chubby;
 
 import static chubby.Checks.HANG;
 import static chubby.Checks.utf8;
-import static chubby.Checks.waitFor;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
@@ -74,8 +73,8 @@ class ShutdownTest {
 
     private void assertCheckpointThenRelease() throws Exception {
         assertEquals("held", other.read(path + "-state/position").orElseThrow().text());
-        waitFor("the release", () -> !isGranted(started.get()));
-        assertTrue(other.tryLock(started.get().path()).isPresent());
+        // This wait is too short for the lease and the lock-delay to expire.
+        assertTrue(other.tryLock(started.get().path(), Duration.ofSeconds(45)).isPresent());
     }
 
     private void revoke() throws IOException {

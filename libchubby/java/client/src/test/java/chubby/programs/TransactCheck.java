@@ -44,11 +44,13 @@ record TransactCheck(ChubbyClient client, String url) {
             postgresql.timeouts("SELECT setting::int / 1000 FROM pg_settings WHERE name = "
                     + "'idle_in_transaction_session_timeout'",
                     "SET idle_in_transaction_session_timeout = '50s'");
+            postgresql.terminatesAFormerHolder();
             postgresql.onlyPostgresql();
             TransactCheck mariadb = new TransactCheck(client, urls[1]);
             mariadb.common("SELECT sleep(3600)");
             mariadb.timeouts("SELECT @@idle_write_transaction_timeout",
                     "SET idle_transaction_timeout = 50");
+            mariadb.terminatesAFormerHolder();
             new TransactCheck(client, urls[2]).common("WITH RECURSIVE r(i) AS "
                     + "(SELECT 1 UNION ALL SELECT i FROM r) SELECT count(*) FROM r");
         }
@@ -144,6 +146,26 @@ record TransactCheck(ChubbyClient client, String url) {
         }
     }
 
+    /** Like a paused process, the former holder cannot close its own connection. */
+    private void terminatesAFormerHolder() throws Exception {
+        try (Connection db = connect(); FencedLock old = client.lock(PATH)) {
+            Connection paused = (Connection) Proxy.newProxyInstance(getClass().getClassLoader(),
+                    new Class<?>[] {Connection.class}, (proxy, method, arguments) ->
+                            method.getName().matches("abort|close") ? null
+                                    : method.invoke(db, arguments));
+            assertThrows(StaleTokenException.class, () ->
+                    transact(paused, old, DEFAULTS.withIdleTimeout(Duration.ofDays(1)), tx -> {
+                        run(tx, ADD);
+                        client.delete(PATH);
+                        try (FencedLock next = client.lock(PATH)) {
+                            assertTotal(4, next);
+                        }
+                        return null;
+                    }));
+            assertFalse(db.isValid(0));
+        }
+    }
+
     private void timeouts(String show, String setStricter) throws Exception {
         try (Connection db = connect(); FencedLock lock = client.lock(PATH)) {
             assertEquals("60", transact(db, lock, tx -> run(tx, show)));
@@ -168,6 +190,7 @@ record TransactCheck(ChubbyClient client, String url) {
                         assertTotal(4, lock);
                         return null;
                     })) instanceof CommitUnknownException);
+            assertTrue(db.isClosed());
         }
     }
 
@@ -178,7 +201,6 @@ record TransactCheck(ChubbyClient client, String url) {
 
     private void onlyPostgresql() throws Exception {
         try (Connection db = connect(); FencedLock lock = client.lock(PATH)) {
-            assertEquals("0", transact(db, lock, tx -> run(tx, "SHOW lock_timeout")));
             assertEquals("25P02", failure(db, lock,
                     tx -> assertThrows(SQLException.class, () -> run(tx, ADD, "SELECT 1 / 0"))));
             run(db, "CREATE TABLE once (n int UNIQUE INITIALLY DEFERRED)");
