@@ -269,7 +269,12 @@ func (s *session) multi(ctx context.Context, ops ...*pb.MultiOp) (int64, error) 
 // reported that.
 func (s *session) mutate(ctx context.Context,
 	build func(*pb.Header) *pb.ClientEnvelope) (answer, error) {
-	a, err := s.call(ctx, numbered, build)
+	a, err := s.call(ctx, numbered, func(h *pb.Header) *pb.ClientEnvelope {
+		if guard := guardOf(ctx); guard != nil {
+			h.GuardSequencer = []byte(guard.sequencer)
+		}
+		return build(h)
+	})
 	if a.unsure && a.GetError().GetCode() == pb.Code_RESOURCE_EXHAUSTED {
 		err = fail(ErrOutcomeUnknown, "%w; an earlier attempt got no answer, so %v", err,
 			ErrOutcomeUnknown)

@@ -5,7 +5,7 @@
 //
 // A process can lose a lock at any moment, for example while it is paused. So each [Lock] has a
 // context that ends before the cell can give the lock to another, and a token by which the storage
-// refuses an older holder: see [Lock.Transact].
+// refuses an older holder: see [Lock.TransactContext].
 //
 // Paths begin with /ls/CELL, and /ls/local is the default cell. The package has no cache, and none
 // of the recipes semaphore, queue and barrier.
@@ -199,5 +199,6 @@ func performAside[T any](ctx context.Context, s *session,
 // inspect is perform for work that changes nothing.
 func inspect[T any](ctx context.Context, c *Client, path string,
 	work func(*session) (T, error)) (T, error) {
-	return perform(ctx, c, path, false, work, nil)
+	result, err := perform(ctx, c, path, false, work, nil)
+	return result, unanswered(err)
 }

@@ -42,9 +42,9 @@ type Config struct {
 	// has answered, only their contexts limit calls.
 	ConnectTimeout time.Duration
 
-	// ShutdownTimeout is how long [Client.Close] waits for the work of [Client.Lead] and
-	// [Client.Shards] to return. The default is 10 seconds.
-	ShutdownTimeout time.Duration
+	// StopTimeout is how long [Client.Close] waits for the work of [Client.Lead] and
+	// [Client.Shards] to return. The default is 20 seconds.
+	StopTimeout time.Duration
 
 	// Logger is told of lost locks, lost masters and new sessions. The default is [slog.Default].
 	Logger *slog.Logger
@@ -83,13 +83,13 @@ func settle(config Config) (*settings, error) {
 	s := &settings{Config: config, ownTLS: config.TLS != ""}
 	s.Lease = cmp.Or(s.Lease, 12*time.Second)
 	s.ConnectTimeout = cmp.Or(s.ConnectTimeout, 10*time.Second)
-	s.ShutdownTimeout = cmp.Or(s.ShutdownTimeout, 10*time.Second)
+	s.StopTimeout = cmp.Or(s.StopTimeout, 20*time.Second)
 	s.Logger = cmp.Or(s.Logger, slog.Default())
 	if s.Lease < time.Second || s.Lease > time.Minute {
 		return nil, fail(ErrConfig, "the lease must be 1s to 60s, not %v", s.Lease)
 	}
-	if s.ConnectTimeout < 0 || s.ShutdownTimeout < 0 {
-		return nil, fail(ErrConfig, "ConnectTimeout and ShutdownTimeout must not be negative")
+	if s.ConnectTimeout < 0 || s.StopTimeout < 0 {
+		return nil, fail(ErrConfig, "ConnectTimeout and StopTimeout must not be negative")
 	}
 	sources := []section{
 		{"servers": strings.Join(config.Servers, ","), "cell": config.Cell, "tls": config.TLS},

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"iter"
 	"strings"
+	"sync/atomic"
 
 	"chubby.invalid/chubby.git/libchubby/go/internal/pb"
 )
@@ -44,6 +45,7 @@ func (c *Client) Campaign(ctx context.Context, path, address string, opts ...Opt
 	if o.directory = true; o.owner == "" {
 		o.owner = strings.ToValidUTF8(address[:min(len(address), maxOwner)], "")
 	}
+	o.queued = new(atomic.Bool)
 	l, err := perform(ctx, c, path, false, func(s *session) (*Lock, error) {
 		for {
 			l, err := s.lock(ctx, path, o)
@@ -58,7 +60,7 @@ func (c *Client) Campaign(ctx context.Context, path, address string, opts ...Opt
 			}
 		}
 	}, (*Lock).abandon)
-	return l, about("campaign", path, err)
+	return l, about("campaign", path, o.explain(err))
 }
 
 // announce makes the leader's file. Nobody writes it, and only the holder deletes it, so a deposed

@@ -47,5 +47,5 @@ func (l *Lock) openAndAcquire(ctx context.Context, o options) error {
 	if opened.GetGrant() == nil && opened.GetTicket() == 0 { // Older cells only open the node.
 		return l.acquire(ctx, o)
 	}
-	return l.awaitGrant(ctx, a, opened.GetGrant())
+	return l.awaitGrant(ctx, o, a, opened.GetGrant())
 }

@@ -138,6 +138,14 @@ func ended(ctx context.Context) error {
 	return fmt.Errorf("%w: %w", err, cause)
 }
 
+// unanswered adds ErrUnavailable to the timeout of a call that a healthy cell answers at once.
+func unanswered(err error) error {
+	if errors.Is(err, context.DeadlineExceeded) && !isAny(err, ErrUnavailable, ErrLimit) {
+		return fail(ErrUnavailable, "the cell did not answer in time: %w", err)
+	}
+	return err
+}
+
 // about names the call and its path in an error that leaves the package.
 func about(call, path string, err error) error {
 	if err == nil {

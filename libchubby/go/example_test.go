@@ -50,14 +50,14 @@ func ExampleClient_Shards() {
 		}))
 }
 
-func ExampleLock_Transact() {
+func ExampleLock_TransactContext() {
 	lock, err := client.Lock(ctx, "/ls/local/job", chubby.LockDelay(0))
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer lock.Unlock(ctx)
-	err = lock.Transact(ctx, db, chubby.PostgreSQL, func(tx *sql.Tx) error {
-		_, err := tx.Exec("UPDATE counter SET value = value + 1")
+	err = lock.TransactContext(ctx, db, chubby.PostgreSQL, func(ctx context.Context, tx *sql.Tx) error {
+		_, err := tx.ExecContext(ctx, "UPDATE counter SET value = value + 1")
 		return err
 	})
 	if errors.Is(err, chubby.ErrStaleToken) || errors.Is(err, chubby.ErrLockLost) {

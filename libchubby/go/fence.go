@@ -26,6 +26,9 @@ var fenceStatements = map[Dialect]string{
 // Fence shows the lock's token to the database. It must be the first statement of the transaction.
 // From then on the database refuses all older holders, and a newer one waits until the transaction
 // has ended. If it has seen a newer token, the error is [ErrStaleToken]. Roll back after any error.
+//
+// Fence sets no timeout, so a holder that is paused in its transaction blocks its successors.
+// Prefer [Lock.TransactContext].
 func (l *Lock) Fence(ctx context.Context, tx *sql.Tx, dialect Dialect) error {
 	statement, name := fenceStatements[dialect], l.FenceName()
 	if statement == "" {
@@ -41,38 +44,14 @@ func (l *Lock) Fence(ctx context.Context, tx *sql.Tx, dialect Dialect) error {
 			"lock IN (?, (SELECT alias FROM chubby_aliases WHERE lock = ?))",
 			l.token, name, name).Scan(&stale)
 	}
+	return l.fenceError(err, stale)
+}
+
+func (l *Lock) fenceError(err error, stale bool) error {
 	if stale {
 		err = fail(ErrStaleToken, "the database has seen a newer token than %d: %w", l.token, err)
 	}
-	return about("fence", name, err)
-}
-
-// Transact runs work in a transaction that begins with [Lock.Fence], and commits it if work returns
-// nil. The transaction is rolled back if ctx ends, or the lock is lost.
-func (l *Lock) Transact(ctx context.Context, db *sql.DB, dialect Dialect,
-	work func(tx *sql.Tx) error) (err error) {
-	held, end := l.within(ctx)
-	defer end(nil)
-	defer func() {
-		if err != nil && !l.Held() && !isAny(err, ErrLockLost, ErrUnlocked) {
-			err = fail(context.Cause(l.ctx), "%w; %v", err, context.Cause(l.ctx))
-		}
-	}()
-	if err := held.Err(); err != nil {
-		return err
-	}
-	tx, err := db.BeginTx(held, nil)
-	if err != nil {
-		return err
-	}
-	defer tx.Rollback()
-	if err := l.Fence(held, tx, dialect); err != nil {
-		return err
-	}
-	if err := work(tx); err != nil {
-		return err
-	}
-	return tx.Commit()
+	return about("fence", l.FenceName(), err)
 }
 
 // sqlState finds the code without importing a driver. Those for PostgreSQL have a method, and the

@@ -65,6 +65,7 @@ func (s *session) read(ctx context.Context, path string) (*File, error) {
 // the file and its parents if they are missing. A write takes effect once, also in a failover. If
 // ctx or the session ends before the answer comes, the error is [ErrOutcomeUnknown]. The client
 // never starts or resends a write after ctx has ended, but one that was sent may still arrive.
+// To have the cell refuse the write of a former lock holder, use [Lock.Write].
 func (c *Client) Write(ctx context.Context, path string, data []byte) (int64, error) {
 	return c.write(ctx, path, data, func(s *session, data []byte) (int64, error) {
 		for {
@@ -100,7 +101,7 @@ func (c *Client) write(ctx context.Context, path string, data []byte,
 	data = bytes.Clone(data) // The request may outlast the call.
 	generation, err := perform(ctx, c, path, true,
 		func(s *session) (int64, error) { return send(s, data) }, nil)
-	return generation, about("write", path, err)
+	return generation, about("write", path, unanswered(err))
 }
 
 func (s *session) makeNode(ctx context.Context, path string, kind pb.NodeKind, data []byte) (int64, error) {
@@ -120,15 +121,6 @@ func (s *session) makeParents(ctx context.Context, path string) error {
 		return err
 	}
 	return nil
-}
-
-// Delete deletes a file or an empty directory. It returns [ErrBusy] while another client holds the
-// node's lock. A lock of this client is lost.
-func (c *Client) Delete(ctx context.Context, path string) error {
-	_, err := perform(ctx, c, path, true, func(s *session) (int64, error) {
-		return s.multi(ctx, &pb.MultiOp{Kind: pb.MultiOp_DELETE, Path: path})
-	}, nil)
-	return about("delete", path, err)
 }
 
 // List returns the children of a directory in the order of their names. A listing of more than 512
@@ -208,7 +200,7 @@ func follow[T any](ctx context.Context, c *Client, path string, read func(*sessi
 		var last state
 		var shown []int64
 		for {
-			now, err := inspect(ctx, c, path, func(s *session) (now state, err error) {
+			now, err := perform(ctx, c, path, false, func(s *session) (now state, err error) {
 				after := last.revision
 				if s != last.session {
 					after = 0 // The cell may be a new one, with other revisions.
@@ -218,7 +210,7 @@ func follow[T any](ctx context.Context, c *Client, path string, read func(*sessi
 					now.value, err = read(s)
 				}
 				return now, err
-			})
+			}, nil)
 			if err != nil {
 				yield(now.value, about("watch", path, err))
 				return

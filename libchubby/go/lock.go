@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"chubby.invalid/chubby.git/libchubby/go/internal/pb"
@@ -25,6 +26,17 @@ type options struct {
 	directory bool   // the node is one
 	mustExist bool
 	contents  string // of a file that is made
+
+	giveUp <-chan struct{} // is closed when the time for waiting in the queue is over
+	queued *atomic.Bool    // is set when the cell has reported that the lock is taken
+}
+
+// explain distinguishes a timeout in the lock's queue from a cell that did not answer.
+func (o *options) explain(err error) error {
+	if o.queued.Load() {
+		return err
+	}
+	return unanswered(err)
 }
 
 // Shared takes the lock together with other shared holders. They all have the same token, so a
@@ -101,7 +113,8 @@ type waitEnded struct {
 
 // Lock waits until it has the lock of the node at path, which it makes with its parents if they
 // are missing. It keeps its position in the queue through failovers, and queues again if the
-// session expires. The context limits the wait, and not the hold.
+// session expires. The context limits the wait, and not the hold. If its deadline passes while the
+// cell is not answering, the error also matches [ErrUnavailable].
 //
 // The node remains after Unlock. For one lock per key, pass [Ephemeral].
 func (c *Client) Lock(ctx context.Context, path string, opts ...Option) (*Lock, error) {
@@ -113,13 +126,28 @@ func (c *Client) TryLock(ctx context.Context, path string, opts ...Option) (*Loc
 	return c.lock(ctx, path, true, opts)
 }
 
+// TryLockFor is like [Client.TryLock], but waits up to the given time for a lock that is taken.
+// Unlike a deadline of ctx, even the shortest wait gets a free lock. It returns [ErrBusy] only if
+// the cell confirms at the end of the wait that the lock is taken. If the cell has not answered
+// [Config.ConnectTimeout] after that, it returns [ErrUnavailable].
+func (c *Client) TryLockFor(ctx context.Context, path string, wait time.Duration,
+	opts ...Option) (*Lock, error) {
+	end := time.Now().Add(max(wait, 0))
+	waiting, stop := context.WithDeadline(context.Background(), end)
+	defer stop()
+	ctx, cancel := context.WithDeadlineCause(ctx, end.Add(c.settings.ConnectTimeout), ErrUnavailable)
+	defer cancel()
+	return c.lock(ctx, path, wait <= 0,
+		append([]Option{func(o *options) { o.giveUp = waiting.Done() }}, opts...))
+}
+
 func (c *Client) lock(ctx context.Context, path string, try bool, opts []Option) (l *Lock, err error) {
 	o, err := gather(opts)
-	if o.try, o.reuse = try, true; err == nil {
+	if o.try, o.reuse, o.queued = try, true, new(atomic.Bool); err == nil {
 		l, err = perform(ctx, c, path, false,
 			func(s *session) (*Lock, error) { return s.lock(ctx, path, o) }, (*Lock).abandon)
 	}
-	return l, about("lock", path, err)
+	return l, about("lock", path, o.explain(err))
 }
 
 // Path returns the path under which the lock was taken.
@@ -282,11 +310,11 @@ func (l *Lock) acquire(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	return l.awaitGrant(ctx, a, a.GetAcquire().GetGrant())
+	return l.awaitGrant(ctx, o, a, a.GetAcquire().GetGrant())
 }
 
 // awaitGrant continues from an answer that has granted the lock, or else has queued the handle.
-func (l *Lock) awaitGrant(ctx context.Context, a answer, grant *pb.Grant) (err error) {
+func (l *Lock) awaitGrant(ctx context.Context, o options, a answer, grant *pb.Grant) (err error) {
 	s := l.session
 	// The answer to a repetition may be older than what has become of the wait or the grant.
 	k, stale := a.link, a.unsure
@@ -294,17 +322,22 @@ func (l *Lock) awaitGrant(ctx context.Context, a answer, grant *pb.Grant) (err e
 	if !wasGranted || stale {
 		l.handle.reusableUntil = time.Time{} // The push of this wait could come during the next one.
 	}
-	for err == nil {
+	if !wasGranted && o.queued != nil {
+		o.queued.Store(true)
+	}
+	for how, overdue := insistent|calm, false; err == nil; {
 		switch {
 		case stale:
-			a, err = s.call(ctx, insistent|calm, func(h *pb.Header) *pb.ClientEnvelope {
+			a, err = s.call(ctx, how, func(h *pb.Header) *pb.ClientEnvelope {
 				// A grant that comes later is pushed on this link.
 				return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_Wait{
 					Wait: &pb.WaitRequest{Header: h, Handle: l.handle.bytes, WaitMs: 1}}}
 			})
 			grant, k, stale = a.GetWait().GetGrant(), a.link, false
 			if code := a.GetError().GetCode(); code == pb.Code_DEADLINE_EXCEEDED {
-				err = nil
+				if err = nil; overdue {
+					err = ErrBusy
+				}
 			} else if code == pb.Code_CANCELLED {
 				err, stale = nil, true // If that was an operator, the next answer is NOT_HELD.
 			} else if code == pb.Code_NOT_HELD && (wasGranted || l.ctx.Err() != nil) {
@@ -323,6 +356,8 @@ func (l *Lock) awaitGrant(ctx context.Context, a answer, grant *pb.Grant) (err e
 				}
 			case <-k.ctx.Done():
 				stale = true
+			case <-o.giveUp:
+				how, overdue, stale = insistent, true, true
 			case <-ctx.Done():
 				err = ended(ctx)
 			}
@@ -337,7 +372,8 @@ func (l *Lock) adopt(ctx context.Context, grant *pb.Grant, k *link) (stale bool,
 	s := l.session
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.await(ctx, func() bool { return k.ctx.Err() != nil || s.checkLease() }); err != nil {
+	ready := func() bool { return k.ctx.Err() != nil || s.checkLease() && !s.isDeleting(l.path) }
+	if err := s.await(ctx, ready); err != nil {
 		return false, err
 	}
 	switch {

@@ -28,6 +28,7 @@ type session struct {
 	handles  atomic.Uint64 // the last number of a handle
 	urgent   atomic.Int64  // calls for whose answer somebody waits
 	watches  atomic.Int64  // calls that wait for a change
+	silent   atomic.Bool   // the master has missed a probe, and the client searches beside the link
 	called   chan struct{} // such a call has begun
 	inFlight chan struct{} // has an item for each call that the master answers at once
 	holding  chan struct{} // a lock is held now
@@ -50,6 +51,7 @@ type session struct {
 	locks      map[uint64]*Lock
 	idle       map[string]*handle // by path
 	held       int                // locks that the application has, and that are not lost
+	deleting   map[string]int     // unsettled deletes, by the path within the cell
 	trouble    string             // why there is no link
 	refused    error              // why the last link has ended
 }
@@ -57,7 +59,8 @@ type session struct {
 func newSession(client *Client, c *cell, r route) *session {
 	s := &session{client: client, cell: c, route: r, cellID: r.id, locks: map[uint64]*Lock{},
 		called: make(chan struct{}, 1), holding: make(chan struct{}, 1),
-		inFlight: make(chan struct{}, maxInFlight), idle: map[string]*handle{}}
+		inFlight: make(chan struct{}, maxInFlight), idle: map[string]*handle{},
+		deleting: map[string]int{}}
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
 	client.tasks.Go(s.run)
 	client.tasks.Go(s.guardLease)
@@ -130,7 +133,7 @@ func (s *session) noteTrouble(text string) {
 func (s *session) unavailable() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.isLinked() {
+	if s.isConnected() {
 		return nil
 	} else if s.id == 0 && errors.Is(s.refused, ErrLimit) {
 		return s.refused
@@ -193,6 +196,7 @@ func (s *session) guardLease() {
 // renew counts from the sending of the request, and allows both clocks to be wrong by 1 %.
 func (s *session) renew(sent, granted time.Duration) {
 	s.checkLease() // A gap counts, even if nobody has noticed it yet.
+	s.silent.Store(false)
 	s.leaseEnd = max(s.leaseEnd, sent+granted/100*98)
 	s.notify()
 }
@@ -464,6 +468,7 @@ func (s *session) expect(k *link, answer <-chan *pb.ServerEnvelope,
 			break
 		}
 	}
+	s.silent.Store(true)
 	ctx, stop := context.WithCancel(s.ctx)
 	defer stop()
 	var reply *pb.ServerEnvelope

@@ -20,14 +20,14 @@ import (
 //
 // Close cannot wait for code that uses [Client.Lock] or [Client.Campaign], so stop that first.
 //
-// If work outlasts [Config.ShutdownTimeout], Close marks all locks as lost, and waits one more
+// If work outlasts [Config.StopTimeout], Close marks all locks as lost, and waits one more
 // second. If the work still runs, Close returns [ErrStillWorking]. If a cell does not answer within
 // 3 seconds, or its master is responsive but does not commit within 10 seconds, Close returns
 // [ErrUnavailable]. After either error, the locks stay taken until their lease has ended.
 func (c *Client) Close() (err error) {
 	c.work.stop()
 	c.closing.Do(func() {
-		c.work.wait(c.settings.ShutdownTimeout)
+		c.work.wait(c.settings.StopTimeout)
 		c.mu.Lock()
 		c.cancel(ErrClosed)
 		c.mu.Unlock()
@@ -39,8 +39,8 @@ func (c *Client) Close() (err error) {
 		}
 		if !c.work.wait(time.Second) { // Some work watches only the context of its lock.
 			err = fail(ErrStillWorking, "the work did not stop within %v, so the locks stay taken "+
-				"for their lease: make it return when its context ends, or raise ShutdownTimeout",
-				c.settings.ShutdownTimeout)
+				"for their lease: make it return when its context ends, or raise StopTimeout",
+				c.settings.StopTimeout)
 			for s := range sessions {
 				s.end(ErrClosed)
 			}

@@ -80,7 +80,7 @@ func TestCandidateLeavesQueueBeforeItEnds(t *testing.T) {
 func TestCloseWaitsForWork(t *testing.T) {
 	eachRecipe(t, func(t *testing.T, run recipe, locked string) {
 		ctx, cell, _, other := start(t)
-		cell.Config.ShutdownTimeout = time.Minute
+		cell.Config.StopTimeout = time.Minute
 		c := cell.Client(t)
 		var closed <-chan error
 		var saved, tried error
@@ -101,7 +101,7 @@ func TestCloseWaitsForWork(t *testing.T) {
 func TestCloseKeepsLockOfStuckWork(t *testing.T) {
 	eachRecipe(t, func(t *testing.T, run recipe, locked string) {
 		ctx, cell, _, other := start(t)
-		cell.Config.ShutdownTimeout, cell.Config.Lease = time.Millisecond, time.Minute
+		cell.Config.StopTimeout, cell.Config.Lease = time.Millisecond, time.Minute
 		c, held := cell.Client(t), true
 		var closed error
 		is(t, run(ctx, c, func(_ context.Context, lock *chubby.Lock) error {

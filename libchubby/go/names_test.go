@@ -1,0 +1,63 @@
+//go:build linux
+
+package chubby_test
+
+import (
+	"context"
+	"encoding/binary"
+	"net"
+	"os"
+	"os/exec"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"golang.org/x/net/dns/dnsmessage"
+
+	"chubby.invalid/chubby.git/libchubby/go/chubbytest"
+)
+
+// answerDNS resolves any name to 127.0.0.host, for an hour.
+func answerDNS(conn net.Conn, host byte) {
+	defer conn.Close()
+	var m dnsmessage.Message
+	query := make([]byte, 1024)
+	if n, err := conn.Read(query); err != nil || m.Unpack(query[2:n]) != nil {
+		return
+	}
+	m.Response, m.Authoritative = true, true
+	if q := m.Questions[0]; q.Type == dnsmessage.TypeA {
+		m.Answers = []dnsmessage.Resource{{Body: &dnsmessage.AResource{A: [4]byte{127, 0, 0, host}},
+			Header: dnsmessage.ResourceHeader{Name: q.Name, Class: q.Class, TTL: 3600}}}
+	}
+	reply := must(m.Pack())
+	_, _ = conn.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(reply))), reply...))
+}
+
+func TestNameWithUnderscoreChangesAddress(t *testing.T) {
+	t.Parallel()
+	if os.Getenv("OWN_RESOLVER") == "" { // The resolver is global, so the test needs its own process.
+		again := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
+		again.Env = append(os.Environ(), "OWN_RESOLVER=1")
+		if said, err := again.CombinedOutput(); err != nil {
+			t.Fatalf("%v\n%s", err, said)
+		}
+		return
+	}
+	var host atomic.Int32
+	net.DefaultResolver = &net.Resolver{PreferGo: true,
+		Dial: func(context.Context, string, string) (net.Conn, error) {
+			near, far := net.Pipe()
+			go answerDNS(far, byte(host.Load()))
+			return near, nil
+		}}
+	cell := chubbytest.Start(t, chubbytest.Options{})
+	_, port, _ := net.SplitHostPort(cell.Config.Servers[0])
+	cell.Config.Servers = []string{"shop_chubby:" + port}
+	cell.Config.ConnectTimeout = time.Minute
+	c := cell.Client(t)
+	host.Store(2) // Nothing listens there, and the client must not keep that address.
+	equal(t, c.Ping(timeout(t, time.Second/4)) != nil, true)
+	host.Store(1)
+	must(c.Lock(t.Context(), path))
+}

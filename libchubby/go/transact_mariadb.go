@@ -1,0 +1,118 @@
+package chubby
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// A mariaSession is the connection of a transaction in MariaDB. Timeouts and named locks belong to
+// the connection there, so they must be undone before it returns to the pool.
+type mariaSession struct {
+	conn   *sql.Conn
+	cancel context.CancelFunc
+	undo   []string
+}
+
+// beginMaria lets ctx limit only the beginning. Otherwise database/sql could close the connection
+// in the background while close is using it.
+func beginMaria(ctx context.Context, db *sql.DB,
+	options *sql.TxOptions) (*mariaSession, *sql.Tx, error) {
+	for retries := db.Stats().Idle; ; retries-- { // Each idle connection may have been broken.
+		conn, err := db.Conn(ctx)
+		if err != nil {
+			return nil, nil, err
+		}
+		own, cancel := context.WithCancel(context.WithoutCancel(ctx))
+		detach := context.AfterFunc(ctx, cancel)
+		tx, err := conn.BeginTx(own, options)
+		if detach() && err == nil {
+			return &mariaSession{conn: conn, cancel: cancel}, tx, nil
+		}
+		cancel()
+		if _ = conn.Close(); retries == 0 || !errors.Is(err, driver.ErrBadConn) {
+			return nil, nil, cmp.Or(err, ctx.Err())
+		}
+	}
+}
+
+// fence passes the fence, and returns a statement that ends the transaction from outside.
+//
+// The fence's row does not show who has locked it. So a transaction that has passed takes three
+// named locks, which stand for the fence, the token and the transaction.
+func (m *mariaSession) fence(ctx context.Context, l *Lock, o txOptions,
+	tx *sql.Tx) (kill string, err error) {
+	hash := sha256.Sum256([]byte(l.FenceName()))
+	fence := fmt.Sprintf("'chubby %x'", hash[:16])
+	token := fmt.Sprintf("'chubby %x %d'", hash[:16], l.token)
+	own := "'chubby " + rand.Text() + "'"
+	// This is the connection that is behind the fence with another token, or 0.
+	rival := fmt.Sprintf("IF(IS_USED_LOCK(%s) IS NULL, IFNULL(IS_USED_LOCK(%s), 0), 0)", token, fence)
+	var idle, idleWrite, other int64
+	err = tx.QueryRowContext(ctx, "SELECT @@idle_transaction_timeout, "+
+		"@@idle_write_transaction_timeout, "+rival).Scan(&idle, &idleWrite, &other)
+	if err == nil && o.idle > 0 {
+		const set = "SET idle_transaction_timeout = %d, idle_write_transaction_timeout = %d"
+		limit := max(int64(o.idle/time.Second), 1)
+		m.undo = append(m.undo, fmt.Sprintf(set, idle, idleWrite))
+		_, err = tx.ExecContext(ctx,
+			fmt.Sprintf(set, min(cmp.Or(idle, limit), limit), min(idleWrite, limit)))
+	}
+	if err != nil {
+		return "", l.fenceError(err, false)
+	}
+	if other != 0 {
+		// The other token is older if this grant is still valid after that token was seen.
+		if _, err := l.session.check(ctx, l.sequencer); err == nil {
+			// Without the permission to do this, the fence waits for the idle timeout.
+			_, _ = tx.ExecContext(ctx, fmt.Sprintf("KILL IF(%s = %d, %[2]d, 0)", rival, other))
+		}
+	}
+	if err := l.Fence(ctx, tx, MariaDB); err != nil {
+		return "", err
+	}
+	// The previous transaction releases its named locks just after its commit, hence the short
+	// wait. They only speed up a takeover, so the transaction goes on if it cannot get them.
+	if _, err := tx.ExecContext(ctx, fmt.Sprintf(
+		"DO GET_LOCK(%s, 0), IF(GET_LOCK(%s, 0.1), GET_LOCK(%s, 0.1), 0)", own, token, fence,
+	)); sqlState(err) != "42000" { // A server may not support named locks.
+		m.undo = append(m.undo, fmt.Sprintf(
+			"DO RELEASE_LOCK(%s), RELEASE_LOCK(%s), RELEASE_LOCK(%s)", fence, token, own))
+		if err != nil {
+			return "", l.fenceError(err, false)
+		}
+	}
+	return fmt.Sprintf("KILL IFNULL(IS_USED_LOCK(%s), 0)", own), nil
+}
+
+// checkOpen detects an implicit commit or rollback, after which COMMIT would still succeed.
+func (m *mariaSession) checkOpen(ctx context.Context, tx *sql.Tx) error {
+	var open bool
+	err := tx.QueryRowContext(ctx, "SELECT @@in_transaction").Scan(&open)
+	if err == nil && !open {
+		return commitUnknown(errors.New("DDL or an ignored deadlock error ended it early, " +
+			"and the later statements ran without the fence"))
+	}
+	return err
+}
+
+// close returns the connection to the pool in its former state, or else discards it.
+func (m *mariaSession) close(ctx context.Context) {
+	defer m.cancel()
+	err := ctx.Err() // A KILL may be on its way.
+	ctx, cancel := context.WithTimeout(ctx, 5*databaseGrace)
+	defer cancel()
+	for i := len(m.undo) - 1; i >= 0 && err == nil; i-- {
+		_, err = m.conn.ExecContext(ctx, m.undo[i])
+	}
+	if err != nil {
+		_ = m.conn.Raw(func(any) error { return driver.ErrBadConn })
+	}
+	_ = m.conn.Close()
+}
