@@ -2,6 +2,9 @@
 // and prints one line.
 //
 //	bench pairs SERVERS 1         one goroutine takes and releases a lock so many times: the nanoseconds of each pair
+//	bench locks SERVERS N         N goroutines lock and unlock for so many ms: pairs per second
+//	bench writes SERVERS N        likewise, with writes
+//	bench reads SERVERS N         likewise, with reads
 //	bench crowd SERVERS N         N clients hold a lock each: the locks that are lost
 //	bench writer SERVERS 1        one client writes for so many seconds: the longest write in seconds
 package main
@@ -15,6 +18,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	chubby "chubby.invalid/chubby.git/libchubby/go"
@@ -47,6 +51,35 @@ func times(pair func(int)) func(int) {
 			pair(0)
 			fmt.Print(time.Since(began).Nanoseconds(), " ")
 		}
+	}
+}
+
+// rate uses a context that can be cancelled, as applications do.
+func rate(client *chubby.Client, kind string, goroutines int) func(int) {
+	step := map[string]func(context.Context, string){
+		"locks":  func(c context.Context, p string) { must(0, must(client.Lock(c, p)).Unlock(c)) },
+		"writes": func(c context.Context, p string) { must(client.Write(c, p, []byte("x"))) },
+		"reads":  func(c context.Context, p string) { must(client.Read(c, p)) },
+	}[kind]
+	return func(ms int) {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		var all sync.WaitGroup
+		for i := range goroutines {
+			all.Go(func() { must(client.Write(ctx, path(i), nil)) })
+		}
+		all.Wait()
+		var count atomic.Int64
+		began := time.Now()
+		for i := range goroutines {
+			all.Go(func() {
+				for p := path(i); time.Since(began).Milliseconds() < int64(ms); count.Add(1) {
+					step(ctx, p)
+				}
+			})
+		}
+		all.Wait()
+		fmt.Print(float64(count.Load()) / time.Since(began).Seconds())
 	}
 }
 
@@ -92,6 +125,8 @@ func main() {
 	switch os.Args[1] {
 	case "pairs":
 		measure = times(chubbyPair(servers))
+	case "locks", "writes", "reads":
+		measure = rate(newClient(servers), os.Args[1], n)
 	case "writer":
 		measure = writer(newClient(servers))
 	case "crowd":
