@@ -3,9 +3,11 @@ import contextlib
 import os
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
+import time
 
 from lib import cell as cells
 from lib import go, tutorial
@@ -25,7 +27,7 @@ def manual(language):
 
 
 def write_leader(directory):
-    assert manual("go").partition("func main")[2].count("\n") <= 20
+    assert re.sub(r"import \(.*?\)\n\n", "", manual("go"), flags=re.S).count("\n") <= 25
     with open(f"{directory}/main.go", "w", encoding="utf-8") as f:
         f.write(manual("go"))
 
@@ -52,6 +54,86 @@ def assert_leads(program, database):
         cells.wait_for("further counts", lambda: value() > before)
         leader.kill()
         leader.wait()
+
+
+def pause_in_transaction(leader, database):
+    """Stops the process, and returns the time if its transaction has passed the fence."""
+    leader.send_signal(signal.SIGSTOP)
+    os.waitpid(leader.pid, os.WUNTRACED)
+    began = time.monotonic()
+    sessions = f"SELECT 1 FROM pg_stat_activity WHERE application_name = '{leader.args[1]}' AND "
+    cells.wait_for("the end of its statement",
+                   lambda: not database.run(sessions + "state = 'active'"))
+    if database.run(sessions + "state = 'idle in transaction' AND backend_xid IS NOT NULL"):
+        return began
+    leader.send_signal(signal.SIGCONT)
+    return None
+
+
+def assert_hands_over(program, database):
+    """Returns the seconds until the successor writes, after SIGTERM and after SIGSTOP."""
+    def await_growth(query="SELECT coalesce(max(token), 0) FROM chubby.fences", event=None):
+        before = database.run(query)
+        began = event() if event else time.monotonic()
+        cells.wait_for(query, lambda: database.run(query) > before)
+        return time.monotonic() - began
+
+    def candidate(name):
+        url = f"{postgresql_url(database)} application_name={name}"
+        p = stack.enter_context(
+            subprocess.Popen([program, name], env=dict(c.env, DATABASE_URL=url)))
+        stack.callback(p.kill)
+        cells.wait_for("the candidate", lambda: contends(p))
+        return p
+
+    def contends(p):
+        return re.search(rf'"pid": *{p.pid}\b', c.chubby("locks", "--json").stdout)
+
+    def take_leader():
+        pid = cells.wait_for("a leader", lambda: re.search(
+            r'"pid": *(\d+)', c.chubby("who", "--json", "/ls/local/counter").stdout))
+        return candidates.pop(int(pid[1]))
+
+    def terminate(p):
+        began = time.monotonic()
+        p.terminate()
+        assert p.wait() == 0 and not contends(p)
+        return began
+
+    database.run("DELETE FROM chubby.fences")
+    with cells.Cell(replicas=1) as c, contextlib.ExitStack() as stack:
+        candidates = {p.pid: p for p in map(candidate, "abc")}
+        await_growth("SELECT value FROM number")
+        after_term = await_growth(event=lambda: terminate(take_leader()))
+        second = take_leader()
+        after_stop = await_growth(event=lambda: cells.wait_for(
+            "a pause inside a transaction", lambda: pause_in_transaction(second, database)))
+        second.send_signal(signal.SIGCONT)
+        cells.wait_for("the paused leader to campaign again", lambda: contends(second))
+        terminate(second)
+        with restarted(database):
+            await_growth("SELECT value FROM number")
+            terminate(*candidates.values())
+    print(f"the successor wrote {after_term:.2f} s after SIGTERM, {after_stop:.1f} s after SIGSTOP")
+    return after_term, after_stop
+
+
+@contextlib.contextmanager
+def restarted(database):
+    """Stops PostgreSQL, and runs a new server on the same data."""
+    with open(f"{database.room}/data/postmaster.pid", encoding="utf-8") as f:
+        os.kill(pid := int(f.readline()), database.stop_signal)
+    os.waitid(os.P_PID, pid, os.WEXITED | os.WNOWAIT)
+    commands = database.commands()[-1:]
+    database.commands = lambda: commands
+    with fences.storages.server(database):
+        yield
+
+
+def build_leader(directory, **variables):
+    write_leader(directory)
+    go.run("go", "build", "-o", directory, f"{directory}/main.go", cwd=f"{HERE}/user", **variables)
+    return f"{directory}/main"
 
 
 @contextlib.contextmanager
@@ -111,9 +193,17 @@ def databases():
                DSN_postgres=postgresql_url(pg), DSN_mysql=f"root@unix({maria.socket})/demo",
                DSN_sqlite3=f"{lite.room}/demo.db")
         pg.run("DELETE FROM chubby.fences")
-        write_leader(directory)
-        go.run("go", "build", "-o", directory, f"{directory}/main.go", cwd=f"{HERE}/user")
-        assert_leads(f"{directory}/main", pg)
+        assert_leads(program := build_leader(directory), pg)
+        assert_hands_over(program, pg)
+
+
+@long_case
+def takeover_times():
+    """the manual's leader is replaced within 1 s of SIGTERM, and the lease plus 5 s of SIGSTOP"""
+    with fenced("postgresql") as pg, tempfile.TemporaryDirectory() as directory:
+        program = build_leader(directory, GOFLAGS="-buildvcs=false")
+        after_term, after_stop = assert_hands_over(program, pg)
+        assert after_term < 1 and after_stop < 6 + 5
 
 
 @case
