@@ -40,5 +40,12 @@
       <version>6.6.1</version>
       <scope>test</scope>
     </dependency>
+    <!-- This matches the spring-boot module, so that both can share a class path. -->
+    <dependency>
+      <groupId>org.springframework</groupId>
+      <artifactId>spring-context</artifactId>
+      <version>6.2.19</version>
+      <scope>test</scope>
+    </dependency>
   </dependencies>
 </project>
