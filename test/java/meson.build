@@ -15,6 +15,8 @@ test('java-packaging', python, args: cell_run + files('packaging_test.py'),
   suite: ['cell', 'builds'], timeout: 1200, env: cell_env, depends: java_needs)
 test('java-lifecycle', python, args: cell_run + files('lifecycle_test.py'),
   suite: ['cell', 'builds'], timeout: 1200, env: cell_env, depends: java_needs)
+test('java-runtime', python, args: cell_run + files('runtime_test.py'),
+  suite: ['cell', 'builds'], timeout: 1200, env: cell_env, depends: java_needs)
 test('java-shards', python, suite: 'cell', timeout: 900, env: java_kind,
   args: cell_run + ['shards', 'hand_over', 'losses', '--kind', 'java'], depends: java_needs)
 
@@ -26,6 +28,8 @@ test('java-shards-long', python, args: cell_run + java_shards, suite: ['cell', '
   depends: [java_needs, cell_programs['shard_worker']])
 test('java-shards-storm', python, suite: ['cell', 'nightly'], timeout: 1800, env: java_kind,
   args: [cell_run, 'shards_storm'], depends: [java_needs, libchubby, cell_programs['shard_worker']])
+test('java-runtime-long', python, args: cell_run + files('runtime_test.py'),
+  suite: ['cell', 'nightly'], timeout: 1800, env: java_long, depends: java_needs)
 test('java-long', python, args: cell_run + files('java_test.py'), suite: ['cell', 'nightly'],
   timeout: 1800, env: java_long, depends: java_needs)
 

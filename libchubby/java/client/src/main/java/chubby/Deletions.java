@@ -42,13 +42,16 @@ final class Deletions {
 
     /** Returns false if the node does not exist. The guard may be null. */
     boolean delete(String path, FencedLock guard, Deadline deadline) throws InterruptedException {
-        List<Handle> holds;
+        Ending ending = new Ending(path);
         synchronized (session.cell) {
             pending.add(path);
-            holds = handlesOf(path).stream().filter(Handle::isHeldByApplication).toList();
         }
         boolean mayBeDeleted = false;
         try {
+            List<Handle> holds;
+            synchronized (session.cell) {
+                holds = handlesOf(path).stream().filter(Handle::isHeldByApplication).toList();
+            }
             if (!holds.isEmpty()) {
                 refuseIfNotEmpty(path, deadline);
                 giveUp(holds, path, guard);
@@ -62,10 +65,37 @@ final class Deletions {
             e.unless(ErrorCode.NOT_FOUND);
             return false;
         } finally {
+            ending.mayBeDeleted = mayBeDeleted;
+            try {
+                ending.recover();
+            } catch (Throwable e) {
+                session.cell.threads.recoverLater(ending, e);
+            }
+        }
+    }
+
+    /** Settles the grants that a deletion has withheld. */
+    private final class Ending extends Recoverable {
+        private final String path;
+        private boolean mayBeDeleted;
+        private boolean isPending = true;
+
+        Ending(String path) {
+            this.path = path;
+        }
+
+        @Override
+        void recover() {
             synchronized (session.cell) {
-                pending.remove(path);
-                // An acquisition starts again if its grant is lost before it is delivered.
-                handlesOf(path).forEach(mayBeDeleted ? Deletions::lose : Handle::deliver);
+                if (isPending) {
+                    if (mayBeDeleted) {
+                        // An acquisition starts again if its grant is lost before it is delivered.
+                        handlesOf(path).forEach(Deletions::lose);
+                    }
+                    pending.remove(path);
+                    isPending = false;
+                }
+                handlesOf(path).forEach(Handle::deliver);
             }
         }
     }

@@ -236,7 +236,7 @@ final class Search extends Recoverable {
         return Long.MAX_VALUE;
     }
 
-    private void connect(Server server) {
+    private void connect(Server server) throws InterruptedException {
         synchronized (cell) {
             server.target = cell.endpoint(server.address).target();
             if (server.target == null) {
@@ -247,6 +247,7 @@ final class Search extends Recoverable {
             cell.isLoadingGrpc = !cell.hasLoadedGrpc;
         }
         try {
+            Preload.once();
             Link link = new Link(cell, server.address, server.target, route.tls(),
                     why -> ended(server, why));
             synchronized (cell) {

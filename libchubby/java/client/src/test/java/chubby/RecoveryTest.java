@@ -129,6 +129,11 @@ class RecoveryTest {
     }
 
     @Test
+    void allPreloadedClassesExist() {
+        assertEquals(List.of(), new Preload().run());
+    }
+
+    @Test
     void aSilentCellIsNotABusyLock() throws Exception {
         ChubbyClient client = builder.lease(Duration.ofSeconds(2)).servers(relay.address()).build();
         try (client) {

@@ -1,0 +1,59 @@
+"""The Java client in a JVM whose heap is full, or whose cached addresses are out of date."""
+import pathlib
+import shlex
+import subprocess
+
+from lib import cases, java
+from lib import cell as cells
+from lib.cases import case, long_case
+
+ISOLATED = ["unshare", "--mount", "--net", "--pid", "--fork", "--mount-proc", "--kill-child"]
+
+
+def run(c, words, timeout_s=300):
+    r = subprocess.run(words, env=dict(c.env, CHUBBY_TIMEOUT=str(3 * cases.HANG_S)), cwd=c.data,
+                       capture_output=True, text=True, timeout=timeout_s, check=False)
+    assert r.returncode == 0, r.stdout + r.stderr[-8000:]
+    return r.stdout.splitlines()
+
+
+def fill_heap(rounds, threads):
+    program, *words = java.command("chubby.programs.FullHeap")
+    with cells.Cell(1) as c:
+        said = run(c, [program, "-Xmx24m", *words, str(rounds), str(threads)], 300 + 30 * rounds)
+        assert len(said) == rounds, said
+
+
+@case
+def full_heap():
+    """after a full heap, the client agrees with the cell about its lock, and a waiter gets it"""
+    fill_heap(1, 0)
+
+
+@long_case
+def full_heap_under_load():
+    """a heap that fills up in the middle of calls leaves no lock or thread stuck"""
+    fill_heap(10, 4)
+
+
+@case
+def moved_server():
+    """names in DNS and /etc/hosts lead to their new address, and the certificate must list them"""
+    cases.needs("ip")
+    cases.needs_permission(*ISOLATED)
+    certified = ["replica.cell.test", "shop_chubby", "n1", "listed"]
+    others = ["stranger", "other_chubby"]
+    files = {"hosts": "", "nsswitch.conf": "hosts: files dns\n",
+             "resolv.conf": "nameserver 127.0.0.1\nsearch other.test cell.test\n"}
+    command = java.command("chubby.programs.MovedServer")
+    with cells.Cell(1, tls=True, by_hand=True, started=False) as c:
+        c.certificate("named", "replica", "1", ",".join(["127.0.0.1", *certified]))
+        script = "ip link set lo up; "
+        for name, text in files.items():
+            pathlib.Path(c.path(name)).write_text(text, "utf-8")
+            script += f"mount --bind {name} /etc/{name}; "
+        script += shlex.join([cells.CHUBBYD, "run", "--data", c.directory(1), *c.common_options(),
+                              *c.tls_options("named")]) + ' >&2 & "$@"'
+        said = run(c, [*ISOLATED, "sh", "-ec", script, "sh", *command, "hosts",
+                       c.clients_at(1).rpartition(":")[2], *certified, *others])
+        assert said == ["ok"] * len(certified) + ["UNAUTHENTICATED"] * len(others), said
