@@ -39,19 +39,4 @@ record Deadline(long atNs) {
             throw ((ChubbyException) e.getCause()).here();
         }
     }
-
-    /** Waits for a step of cleaning up, also in an interrupted thread. It keeps the interrupt. */
-    void awaitQuietly(Future<?> step) {
-        boolean wasInterrupted = Thread.interrupted();
-        try {
-            step.get(leftNs(), TimeUnit.NANOSECONDS);
-        } catch (InterruptedException e) {
-            wasInterrupted = true;
-        } catch (ExecutionException | TimeoutException e) {
-            // The step goes on without its caller, or the end of the session replaces it.
-        }
-        if (wasInterrupted) {
-            Thread.currentThread().interrupt();
-        }
-    }
 }

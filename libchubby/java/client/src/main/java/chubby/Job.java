@@ -140,7 +140,7 @@ final class Job {
 
     /** An interrupt can block while it closes a channel, so the timer's thread does not send it. */
     private void later(long delayMs, Runnable step) {
-        timer = threads.later(delayMs, signal, () -> threads.run(() -> {
+        timer = threads.later(delayMs, signal, () -> threads.signal(() -> {
             synchronized (this) {
                 if (thread != null) {
                     step.run();
