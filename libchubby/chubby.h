@@ -241,6 +241,9 @@ CHUBBY_API void chubby_use_tls(const char *directory);
  * callbacks run. Then its handles, locks and calls are freed. In a callback this function does
  * not wait for the end of that callback, and frees them after it. NULL is allowed. */
 CHUBBY_API void chubby_disconnect(struct chubby *cell);
+/* Does the same without telling the cell, so the locks stay taken until the lease and their
+ * lock-delay have run out. Use it if work under a lock did not stop in time. */
+CHUBBY_API void chubby_abandon(struct chubby *cell);
 
 CHUBBY_API uint64_t chubby_session_id(const struct chubby *cell);
 /* True while the lease runs on this side, so that the session is neither in jeopardy nor
@@ -328,8 +331,13 @@ CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_set(struct chubby_handle *han
 						       uint64_t *ret_generation,
 						       struct chubby_error *ret_error);
 
+/* Deletes a file or an empty directory. If this session holds its lock, the holder loses it. */
 CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_delete(struct chubby_handle *handle,
 							  struct chubby_error *ret_error);
+/* Deletes an empty lock file only if it has no holder, waiter, lock-delay or other open handle.
+ * GUARD_FAILED: the node was kept. UNIMPLEMENTED: the cell is too old, and the node was kept. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_delete_if_unused(struct chubby_handle *handle,
+								    struct chubby_error *ret_error);
 
 /* Reads a file by its path, in one call and without a handle. `ret_stat` may be NULL; then the
  * cache may answer. */
@@ -523,6 +531,7 @@ CHUBBY_API struct chubby_acquire_options chubby_acquire_options_default(void);
  * order in which they asked, also if the master changes. `options` may be NULL.
  *
  * With wait_ms -1 the call does not wait for the lock, but at most 3 seconds for a master.
+ * A master gets these 3 seconds with a shorter wait_ms too, so a free lock is always granted.
  *
  * BUSY: the lock is not free, and the call does not wait. DEADLINE_EXCEEDED: it was not free in
  * time. ALREADY_HELD: this handle holds it; or this process does, no limit was set, and no other
@@ -818,6 +827,11 @@ CHUBBY_START chubby_delete_start(struct chubby_handle *handle, chubby_done_callb
 				 void *context, struct chubby_call **ret_call,
 				 struct chubby_error *ret_error);
 CHUBBY_START chubby_delete_finish(struct chubby_call *call, struct chubby_error *ret_error);
+CHUBBY_START chubby_delete_if_unused_start(struct chubby_handle *handle, chubby_done_callback *done,
+					   void *context, struct chubby_call **ret_call,
+					   struct chubby_error *ret_error);
+CHUBBY_START chubby_delete_if_unused_finish(struct chubby_call *call,
+					    struct chubby_error *ret_error);
 CHUBBY_START chubby_read_dir_start(struct chubby_handle *handle, chubby_done_callback *done,
 				   void *context, struct chubby_call **ret_call,
 				   struct chubby_error *ret_error);

@@ -184,6 +184,9 @@ int holder_wait_for(struct holding *h, const struct blocking *call)
 	h->held = code == CHUBBY_OK;
 	if (code != CHUBBY_BUSY && code != CHUBBY_DEADLINE_EXCEEDED)
 		return code == CHUBBY_OK ? 0 : holder_failure(h, &e);
+	/* If the cell fell silent, nothing is known about the lock. */
+	if (code == CHUBBY_DEADLINE_EXCEEDED && chubby_session_lease_left_ms(h->cell) <= 0)
+		return holder_failure(h, &e);
 	if (!h->options->quiet)
 		say("%s", e.message);
 	return (int)h->options->conflict_status;

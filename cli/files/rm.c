@@ -13,12 +13,14 @@
 #include "base/check.h"
 
 static struct {
-	bool recursive;
+	bool recursive, if_unused;
 } options;
 
 static const struct option_row option_rows[] = {
 	OPTION_FLAG(options.recursive, "recursive",
 		    "also remove all descendants, except locked nodes", .letter = 'r'),
+	OPTION_FLAG(options.if_unused, "if-unused",
+		    "remove only an empty lock file that is not in use"),
 	{0},
 };
 
@@ -230,9 +232,11 @@ static enum chubby_code job_delete(const struct cli *c, struct chubby_handle *h,
 static int removed(const struct cli *c, struct chubby_handle *h, const void *context)
 {
 	struct chubby_error e;
-	enum chubby_code code = chubby_delete(h, &e);
+	enum chubby_code code = options.if_unused ? chubby_delete_if_unused(h, &e)
+						  : chubby_delete(h, &e);
 
-	if (code == CHUBBY_LOCK_HELD && is_job(chubby_path(h)) && timeout_ms(c) > 0)
+	if (code == CHUBBY_LOCK_HELD && !options.if_unused && is_job(chubby_path(h)) &&
+	    timeout_ms(c) > 0)
 		code = job_delete(c, h, &e);
 	if (code != CHUBBY_OK)
 		return node_refused(&e);
@@ -241,6 +245,10 @@ static int removed(const struct cli *c, struct chubby_handle *h, const void *con
 
 static int rm_main(const struct cli *c)
 {
+	if (options.recursive && options.if_unused) {
+		say("--if-unused takes a single file; for a directory, use `chubby prune`");
+		return EXIT_USAGE;
+	}
 	if (options.recursive)
 		return remove_tree(c, c->arguments[0]);
 	return with_handle(c, c->arguments[0], CHUBBY_WRITE, NULL, removed);

@@ -81,6 +81,7 @@ enum chubby_code acquire_prepare(const struct chubby_acquire_options *options,
 	} else if (o->wait_ms == 0) {
 		ask.deadline_ns = TIME_NEVER;
 	}
+	ask.lock.wait_until_ns = ask.deadline_ns;
 	*ret_request = ask;
 	return CHUBBY_OK;
 }

@@ -449,6 +449,13 @@ void chubby_disconnect(struct chubby *cell)
 	(void)operator_disconnect(cell);
 }
 
+void chubby_abandon(struct chubby *cell)
+{
+	if (cell != NULL)
+		atomic_store(&cell->abandoned, true);
+	chubby_disconnect(cell);
+}
+
 /* ---- for those who look --------------------------------------------------------------------- */
 
 uint64_t chubby_session_id(const struct chubby *cell)

@@ -84,14 +84,14 @@ static enum chubby_code acquire_each(struct wanted *wanted, size_t count,
 				     struct chubby_error *ret_error)
 {
 	for (size_t i = 0; i < count; i++) {
-		enum chubby_code code;
+		const bool is_late = clock_now_ns() >= until->deadline_ns;
+		enum chubby_code code = lock_obtain(&wanted[i].lock, ret_error);
 
-		if (clock_now_ns() >= until->deadline_ns)
+		if (is_late && code == CHUBBY_DEADLINE_EXCEEDED)
 			return error_report(ret_error, CHUBBY_DEADLINE_EXCEEDED,
 					    "lock all: %zu of %zu locks in %lld ms, not %.100s: "
 					    "give wait_ms more, or try again",
 					    i, count, (long long)wait_ms, wanted[i].lock.path);
-		code = lock_obtain(&wanted[i].lock, ret_error);
 		if (code != CHUBBY_OK)
 			return code;
 	}

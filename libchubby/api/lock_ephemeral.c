@@ -33,11 +33,7 @@ static enum chubby_code ephemeral_start(const struct wanted_lock *w,
 	}
 	ask.path = w->path;
 	ask.lock.ephemeral_path = bytes_of_text(w->path);
-	ask.lock.wait_until_ns = ask.deadline_ns;
-	/* However short the wait is, the master gets the time to grant a lock that is free. */
-	if (acquire->wait_ns > 0)
-		ask.deadline_ns = time_later(ask.deadline_ns, client_try_deadline(w->cell));
-	else
+	if (acquire->wait_ns == 0)
 		ask.deadline_ns = w->until != NULL ? w->until->try_ns : 0;
 	return client_call_start(w->cell, &ask, form, ret_error);
 }

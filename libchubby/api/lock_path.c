@@ -82,15 +82,14 @@ static enum chubby_code obtain_once(struct wanted_lock *w, struct chubby_error *
 	if (o.wait_ms > 0) {
 		int64_t left_ns = w->until->deadline_ns - clock_now_ns();
 
-		if (left_ns <= 0 && !w->ephemeral)
-			return error_report(ret_error, CHUBBY_DEADLINE_EXCEEDED,
-					    "lock %.100s: it was not free within %lld ms", w->path,
-					    (long long)o.wait_ms);
+		/* A lock that is free is taken even if no time is left to wait for it. */
 		o.wait_ms = left_ns > 0 ? (left_ns + NS_PER_MS - 1) / NS_PER_MS : 1;
 	}
 	if (w->ephemeral)
 		return ephemeral_lock_obtain(w, &o, ret_error);
-	return handle_acquire(w->handle, &o, w->until->try_ns, ret_error);
+	code = handle_acquire(w->handle, &o, w->until->try_ns, ret_error);
+	/* The grant is of no use if another thread is already deleting the node. */
+	return code == CHUBBY_OK && !atomic_load(&w->handle->held) ? CHUBBY_HANDLE_STALE : code;
 }
 
 /* Some programs delete the node of a lock when they are done with it. So this tries again. */

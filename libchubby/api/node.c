@@ -379,6 +379,45 @@ enum chubby_code chubby_delete(struct chubby_handle *h, struct chubby_error *ret
 	return code == CHUBBY_OK ? chubby_delete_finish(&call, ret_error) : code;
 }
 
+static const struct client_request ask_delete_unused = {
+	.request.kind = MESSAGE_DELETE,
+	.verb = "delete",
+	.only_if_unused = true,
+};
+
+enum chubby_code chubby_delete_if_unused_start(struct chubby_handle *h, chubby_done_callback *done,
+					       void *context, struct chubby_call **ret_call,
+					       struct chubby_error *ret_error)
+{
+	return client_call_start_on(h, &ask_delete_unused, form_callback(done, context, ret_call),
+				    ret_error);
+}
+
+enum chubby_code chubby_delete_if_unused_finish(struct chubby_call *call,
+						struct chubby_error *ret_error)
+{
+	enum chubby_code code;
+
+	if (!client_call_finish_begin(call, MESSAGE_DELETE, &code, ret_error))
+		return code;
+	if (code == CHUBBY_HANDLE_INVALID)
+		code = error_report(ret_error, CHUBBY_UNIMPLEMENTED,
+				    "%s: the cell is too old to check whether a node is unused, so "
+				    "nothing was deleted; upgrade the cell",
+				    call->what);
+	client_call_finish_end(call);
+	return code;
+}
+
+enum chubby_code chubby_delete_if_unused(struct chubby_handle *h, struct chubby_error *ret_error)
+{
+	struct chubby_call call;
+	enum chubby_code code = client_call_start_on(h, &ask_delete_unused, form_blocking(&call),
+						     ret_error);
+
+	return code == CHUBBY_OK ? chubby_delete_if_unused_finish(&call, ret_error) : code;
+}
+
 /* ---- listings ------------------------------------------------------------------------------- */
 
 static const struct client_request ask_list = {.request.kind = MESSAGE_READ_DIR, .verb = "list"};

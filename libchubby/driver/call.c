@@ -4,6 +4,7 @@
 #include "driver/call.h"
 
 #include "base/check.h"
+#include "base/os/complain.h"
 
 /* ---- life ----------------------------------------------------------------------------------- */
 
@@ -285,6 +286,18 @@ enum chubby_code client_call_result(const struct chubby_call *call, struct chubb
 				    bytes_of_text(call->message), call->says_all);
 }
 
+/* Only blocking calls warn, because an asynchronous program does not tie its locks to threads. */
+static void deletion_warn_once(const struct chubby_call *call)
+{
+	static atomic_bool warned;
+
+	if (call->deletes_held_lock && call->error == ERROR_OK && !atomic_exchange(&warned, true))
+		complain("libchubby",
+			 "%s: another thread held the lock of the deleted node, and has lost it; "
+			 "use chubby_lock_ephemeral() or chubby_delete_if_unused()",
+			 call->what);
+}
+
 bool client_call_finish_begin(struct chubby_call *call, enum message_kind kind,
 			      enum chubby_code *ret_code, struct chubby_error *ret_error)
 {
@@ -306,6 +319,7 @@ bool client_call_finish_begin(struct chubby_call *call, enum message_kind kind,
 	}
 	if (call->blocks) {
 		client_call_wait_here(call);
+		deletion_warn_once(call);
 	} else {
 		(void)client_call_wait_done(call, -1);
 		callbacks_remove_call(&call->cell->callbacks, call);

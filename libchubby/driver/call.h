@@ -66,6 +66,7 @@ struct chubby_call {
 	struct hold_mark held;
 	struct held_row *held_rows; /* owned; of a DELETE or a MULTI */
 	uint32_t held_count;
+	bool deletes_held_lock; /* another thread holds it, through another handle */
 
 	/* The answer: the library thread's until the call is done. */
 	enum error error;
@@ -113,7 +114,8 @@ struct client_request {
 	const char *path;    /* likewise */
 	struct watch_wish watch;
 	struct lock_call lock;
-	bool may_keep; /* see struct cache_wish; only for a call that blocks */
+	bool only_if_unused; /* of a DELETE */
+	bool may_keep;       /* see struct cache_wish; only for a call that blocks */
 	/* These are for a MULTI, and belong to the call from client_call_start() on. */
 	struct arena arguments;         /* owned */
 	char *guard;                    /* owned */

@@ -63,6 +63,14 @@ static void call_init(struct chubby_call *call, struct chubby *cell, struct chub
 		owner_add(call, h);
 		wait_flags_add(&call->request, h);
 	}
+	/* An older cell ignores this field, finds no handle, and so deletes nothing. */
+	if (ask->only_if_unused) {
+		call->request.delete_node.handle_if_unused = call->request.handle;
+		call->request.handle = BYTES_NONE;
+	}
+	/* However short the wait is, the master gets the time to grant a lock that is free. */
+	if (call->request.kind == MESSAGE_ACQUIRE && call->request.acquire.wait_ns > 0)
+		call->deadline_ns = time_later(call->deadline_ns, client_try_deadline(cell));
 	if (call->deadline_ns == 0)
 		client_call_deadline_default(call);
 }

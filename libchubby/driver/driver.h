@@ -95,8 +95,9 @@ struct chubby {
 
 	pthread_mutex_t inbox_mutex; /* guards the next three */
 	struct post *inbox_head, *inbox_tail;
-	bool stopped;        /* no post is taken any more */
-	atomic_bool leaving; /* since chubby_disconnect() */
+	bool stopped;          /* no post is taken any more */
+	atomic_bool leaving;   /* since chubby_disconnect() */
+	atomic_bool abandoned; /* by chubby_abandon() */
 	atomic_bool disconnecting;
 
 	sem_t connected;      /* posted once: safe, or refused */

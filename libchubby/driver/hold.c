@@ -127,11 +127,13 @@ static void row_add(struct chubby_call *c, struct chubby_handle *h, bool may_end
 }
 
 /* Notes that a call which is not the handle's own may delete its node. */
-static void grant_threatened(struct chubby_handle *h)
+static void grant_threatened(struct chubby_call *c, struct chubby_handle *h)
 {
 	pthread_mutex_lock(&h->mutex);
-	if (h->hold.held)
+	if (h->hold.held) {
 		h->threatened_grant = h->grant;
+		c->deletes_held_lock |= h->taker != self_deadlock_thread();
+	}
 	pthread_mutex_unlock(&h->mutex);
 }
 
@@ -144,7 +146,7 @@ static void deletion_noted(struct chubby *cell, struct chubby_call *c,
 		if (!is_ended(h, &e))
 			continue;
 		if (h != e.handle)
-			grant_threatened(h);
+			grant_threatened(c, h);
 		row_add(c, h, true);
 	}
 }
@@ -175,6 +177,8 @@ void holds_asked(struct chubby *cell, struct chubby_call *c)
 	if (kind != MESSAGE_ACQUIRE && kind != MESSAGE_RELEASE && kind != MESSAGE_DELETE &&
 	    kind != MESSAGE_MULTI)
 		return;
+	if (kind == MESSAGE_DELETE && c->request.delete_node.handle_if_unused.size > 0)
+		return; /* This kind of delete never ends a hold. */
 	pthread_mutex_lock(&cell->users_mutex);
 	if (kind == MESSAGE_DELETE) {
 		deletion_noted(cell, c, &whole);

@@ -361,7 +361,10 @@ static bool post_handle(struct chubby *cell, int64_t now_ns, struct post *p)
 		session_poison(cell->session, now_ns, p->handle_number);
 		return false;
 	case POST_CLOSE:
-		session_close(cell->session, now_ns, now_ns + CLOSE_TIMEOUT_NS);
+		if (atomic_load(&cell->abandoned))
+			session_abandon(cell->session, now_ns);
+		else
+			session_close(cell->session, now_ns, now_ns + CLOSE_TIMEOUT_NS);
 		return false;
 	}
 	return false;

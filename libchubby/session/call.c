@@ -103,6 +103,7 @@ uint64_t session_call(struct session *s, int64_t now_ns, const struct session_re
 	c->context = r->context;
 	c->caller_waits = true;
 	c->unlocks = r->unlocks;
+	c->wait_until_ns = r->wait_until_ns;
 	if (r->ephemeral_path.size > 0)
 		ephemeral_begin(s, c, r);
 	call_deadline_set(s, c, r->deadline_ns);
@@ -137,7 +138,13 @@ void session_cancel(struct session *s, int64_t now_ns, uint64_t call)
 	c = call_find(s, call);
 	if (c == NULL || !c->caller_waits)
 		return;
+	if (c->state == CALL_HELD)
+		s->dropped_watches++;
 	call_abandon(s, c, ERROR_CANCELLED, "the application asked for that");
+	if (s->dropped_watches >= SESSION_DROPPED_WATCHES_MAX) {
+		link_drop(s);
+		find_begin(s);
+	}
 	calls_pump(s);
 }
 

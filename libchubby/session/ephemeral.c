@@ -8,7 +8,6 @@ void ephemeral_begin(struct session *s, struct call *c, const struct session_req
 
 	CHECK(c->request.kind == MESSAGE_ACQUIRE && c->request.handle.size == 0);
 	e->handle_number = r->handle_number;
-	e->wait_until_ns = r->wait_until_ns;
 	e->path_size = r->ephemeral_path.size;
 	memcpy(e->path, r->ephemeral_path.data, e->path_size);
 	HASH_ADD(hh, s->ephemerals, handle_number, sizeof(e->handle_number), e);

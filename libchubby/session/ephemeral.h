@@ -17,7 +17,6 @@ struct ephemeral {
 	uint64_t handle_number; /* key */
 	uint64_t instance;
 	uint64_t lost_grant; /* the driver has no handle yet on which to record a loss */
-	int64_t wait_until_ns;
 	bool owns_handle;
 	UT_hash_handle hh; /* in session->ephemerals */
 	size_t path_size;

@@ -142,6 +142,7 @@ void link_drop(struct session *s)
 	a->silent = s->now_ns >= link_silent_at(s);
 	s->link_state = LINK_NONE;
 	s->link = 0;
+	s->dropped_watches = 0;
 	s->probe = (struct link_probe){0};
 	s->attach_id = 0;
 	s->keepalive_id = 0;

@@ -12,11 +12,11 @@
 
 static bool waits_for_master(const struct call *c)
 {
-	return c->request.acquire.try_only || (c->ephemeral != NULL && c->ticket == 0);
+	return c->request.acquire.try_only || c->ticket == 0;
 }
 
-/* The error of an acquire that took too long. An acquire that does not wait for the lock has
- * waited for a master. */
+/* The error of an acquire that took too long. The lock is known to be busy only if the cell has
+ * queued the request. */
 static enum error late_error(const struct call *c)
 {
 	return waits_for_master(c) ? ERROR_UNAVAILABLE : ERROR_DEADLINE_EXCEEDED;
@@ -130,8 +130,8 @@ void acquire_answered(struct session *s, struct call *c, const struct reply *r)
 		cancel_begin(s, c);
 		return;
 	}
-	if (c->ephemeral != NULL)
-		call_deadline_set(s, c, c->ephemeral->wait_until_ns);
+	if (c->wait_until_ns != 0)
+		call_deadline_set(s, c, c->wait_until_ns);
 	/* The answer to a repetition may be older than the grant: its push was lost. */
 	if (c->sent_count > 1)
 		wait_ask(s, c);

@@ -231,6 +231,19 @@ void session_close(struct session *s, int64_t now_ns, int64_t deadline_ns)
 	 * clients would wait for the locks until the session has run out in the cell. */
 }
 
+void session_abandon(struct session *s, int64_t now_ns)
+{
+	if (s->closing || s->state == SESSION_CLOSED)
+		return;
+	s->closing = true;
+	cache_forget(s);
+	session_tick(s, now_ns);
+	if (s->state == SESSION_CLOSED)
+		return;
+	calls_fail_all(s, true);
+	session_close_finish(s);
+}
+
 /* ---- messages ---------------------------------------------------------------------------- */
 
 /* Takes the answer to EndSession. */
@@ -273,6 +286,8 @@ void session_message(struct session *s, int64_t now_ns, uint64_t link, uint64_t 
 		HASH_FIND(hh_wait, s->waits, &call_id, sizeof(call_id), c);
 		if (c != NULL)
 			wait_answered(s, c, r);
+		else if (r->kind == MESSAGE_WATCH && s->dropped_watches > 0)
+			s->dropped_watches--;
 	}
 	cache_lease_ask(s);
 	calls_pump(s);

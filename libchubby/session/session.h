@@ -55,6 +55,9 @@
 /* Most places in queues that the client asks about at one time, after a change of the link. A
  * master holds only this many questions of a session, and other calls must get through. */
 #define SESSION_ASKED_MAX 256
+/* The master holds a cancelled Watch of a path for up to a minute, and a stream has room for 1,024
+ * calls. Only the end of the stream frees them earlier, so the link is replaced after this many. */
+#define SESSION_DROPPED_WATCHES_MAX 200
 /* Most open calls, with those that wait for a lock. Further ones end with RESOURCE_EXHAUSTED. */
 #define SESSION_CALLS_MAX 200000
 
@@ -166,15 +169,15 @@ struct session_request {
 	 * the handle token is copied. The session fills in the header fields. */
 	const struct request *request;
 	/* The time at which the caller stops waiting; TIME_NEVER: the end of the session. Then a
-	 * mutation that was sent is OUTCOME_UNKNOWN, an acquire DEADLINE_EXCEEDED (and undone),
-	 * and any other call UNAVAILABLE. */
+	 * mutation that was sent is OUTCOME_UNKNOWN, an acquire that the cell has queued
+	 * DEADLINE_EXCEEDED, and any other call UNAVAILABLE. An acquire is undone. */
 	int64_t deadline_ns;
 	uint64_t handle_number; /* for session_poison(); 0: none */
 	void *context;          /* opaque; comes back with SESSION_DONE */
 	/* An ACQUIRE without a handle takes the ephemeral lock of this path, which is copied, under
-	 * a new `handle_number`. Its result is that of an OPEN, with a grant. `deadline_ns` then
-	 * limits the wait for a master (UNAVAILABLE), and `wait_until_ns` the wait in the queue. */
+	 * a new `handle_number`. Its result is that of an OPEN, with a grant. */
 	struct bytes ephemeral_path;
+	/* Unless it is 0, this replaces `deadline_ns` once the cell has queued an ACQUIRE. */
 	int64_t wait_until_ns;
 	/* A CLOSE that releases a lock. It succeeds only if the cell answers within the session. */
 	bool unlocks;
@@ -195,6 +198,8 @@ void session_poison(struct session *s, int64_t now_ns, uint64_t handle_number);
  * when the cell has answered, or at `deadline_ns`. If the session holds anything, a responsive
  * master gets up to SESSION_CLOSE_EXTENSION_NS more. */
 void session_close(struct session *s, int64_t now_ns, int64_t deadline_ns);
+/* Closes the session at once without telling the cell, where it lasts until its lease expires. */
+void session_abandon(struct session *s, int64_t now_ns);
 
 /* Tells that the application has read from the cache since the last such call. The driver does so
  * before it passes on the answer to a KeepAlive. The numbers are for operators. */

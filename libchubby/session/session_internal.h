@@ -51,6 +51,7 @@ struct call {
 	bool unlocks;                /* see struct session_request */
 	uint64_t handle_number;
 	int64_t deadline_ns;
+	int64_t wait_until_ns; /* see struct session_request */
 	int64_t sent_ns;
 	int64_t not_before_ns; /* LATER: the master asked the client to come back then */
 	struct timer timer;    /* at the deadline or at not_before_ns, whichever is earlier */
@@ -207,6 +208,7 @@ struct session {
 
 	enum link_state link_state;
 	uint64_t link;
+	uint32_t dropped_watches; /* see SESSION_DROPPED_WATCHES_MAX */
 	uint32_t link_server;
 	bool by_socket; /* the session was made over a UNIX socket */
 	int64_t link_began_ns;
