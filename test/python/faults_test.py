@@ -115,3 +115,24 @@ for term in chubby.Client(lease=2).lead(sys.argv[1], "paused", lock_delay=0):
             leader.send_signal(signal.SIGCONT)
         held, second = ended(leader)[0].split()
         assert held == "False" and first < between < int(second)
+
+
+@case
+def no_threads():
+    """without threads or memory, each holder still hears of its loss, and the client recovers"""
+    def on_lost(lock):
+        lost.put(lock)
+        raise MemoryError
+
+    lost = queue.Queue()
+    with chubby.Client(lease=2, grace=600) as client, world.logged():
+        locks = {client.lock(path(), on_lost=on_lost, lock_delay=0) for _ in range(3)}
+        assert all(lock.acquire() for lock in locks)
+        threading.stack_size(1 << 60)  # No thread can start with a stack of this size.
+        try:
+            with silence():
+                assert {lost.get(timeout=PATIENCE_S) for _ in locks} == locks
+                assert not any(lock.is_held for lock in locks)
+        finally:
+            threading.stack_size(0)
+        assert client.election(path()).run(lambda term: term.held)

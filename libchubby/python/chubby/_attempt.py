@@ -119,6 +119,9 @@ class Attempt(abc.ABC):
             self._session = self._connect()
         return self._session
 
+    def connects_by(self, connect: Callable[[], Session]) -> bool:
+        return self._connect == connect
+
     def join(self, session: Session) -> None:
         """Lets the steps use the session of something that is held."""
         self._session = session

@@ -15,13 +15,14 @@ from typing import Any, Callable, Iterable, Iterator, TypeVar, cast
 from . import _arguments as arguments
 from . import _cells as cells
 from . import _forks as forks
-from . import _system
+from . import _shutdown, _system
 from ._arguments import Path, Seconds
 from ._attempt import Attempt
 from ._barriers import Party
 from ._errors import Code
 from ._listeners import Course, Listeners, worst
 from ._session import Session, State, close_together
+from ._shutdown import Work
 
 Self = TypeVar("Self", bound="BaseClient")
 
@@ -74,6 +75,7 @@ class BaseClient:
         self._parts: weakref.WeakValueDictionary[str, BaseClient] = weakref.WeakValueDictionary()
         self._own_names: set[str] = set()
         self._lasting: set[Attempt] = set()
+        self._works: set[Work] = set()  # A client also has those of its parts.
         self._parties: list[Party] = []
         _clients.add(self)
 
@@ -82,7 +84,8 @@ class BaseClient:
         if self._part_of is not None:
             return BaseClient._for_path, (self._part_of, f"/ls/{self._settings['cell']}")
         ours = ("_identity", "_settings", "_mutex", "_session", "_session_count", "_listeners",
-                "_course", "_part_of", "_parts", "_own_names", "_lasting", "_parties", "_hub")
+                "_course", "_part_of", "_parts", "_own_names", "_lasting", "_parties", "_hub",
+                "_works")
         added = {name: value for name, value in vars(self).items() if name not in ours}
         return _unpickle, (type(self), self._identity, self._settings), added
 
@@ -168,6 +171,34 @@ class BaseClient:
         finally:
             self._lasting.discard(a)
 
+    @contextlib.contextmanager
+    def _doing(self, work: Work) -> Iterator[None]:
+        """Makes close() stop this work, and wait for it."""
+        works = self._whole_client._works
+        try:
+            works.add(work)
+            yield
+        finally:
+            works.discard(work)
+
+    def _stop_works(self, caller: object) -> list[Work]:
+        """Also ends the present waits, in which the work may be blocked."""
+        forks.check()
+        works = list(self._works)
+        for each in self._with_parts() if works else ():
+            for a in each._lasting | _shutdown.waits:
+                if a.connects_by(each._connected):
+                    a.cancel()
+        for work in works:
+            if work.runs_on(caller):
+                work.closers.append(caller)
+            work.stop()
+        return works
+
+    def _close_after(self, works: list[Work], seconds: float) -> None:
+        _shutdown.wait_for(works, seconds)
+        self._close()
+
     def _close(self) -> None:
         forks.check()
         ended = []
@@ -204,6 +235,7 @@ def _in_child() -> None:
         client._mutex = _system.RLock()
         client._listeners, client._course = Listeners(client._listeners.functions), Course()
         client._lasting.clear()
+        client._works.clear()
 
 
 forks.resets.append(_in_child)

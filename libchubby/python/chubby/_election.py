@@ -11,12 +11,13 @@ from . import _nodes as nodes
 from ._arguments import Path, Seconds
 from ._attempt import Attempt
 from ._callbacks import log
-from ._errors import (ChubbyError, Code, Exists, LockLost, NotFound, OutcomeUnknown,
+from ._errors import (Cancelled, ChubbyError, Code, Exists, LockLost, NotFound, OutcomeUnknown,
                       SessionExpired, Unavailable, error_of)
 from ._grant import Grant, wait_for_lock
 from ._handle import Handle
 from ._holder import Holder, Source, closed_on_failure
-from ._holds import Hold
+from ._holds import Hold, has_ended
+from ._shutdown import Work
 
 RETRY_SECONDS = 1.0
 
@@ -76,6 +77,40 @@ async def leader(a: Attempt, path: str) -> str | None:
         raise nodes.not_a_directory(path) from None
     sequencer, newline, address = n.decode(data).partition("\0")[0].partition("\n")
     return address if newline and await nodes.check_sequencer(a, sequencer) else None
+
+
+class Leading(Work):
+    """One term, from the candidacy until the application's code for it has ended."""
+
+    def __init__(self, term: BaseTerm, a: Attempt) -> None:
+        super().__init__(term.path)
+        self._term, self._attempt = term, a
+        self._hold: Hold | None = None
+
+    async def win(self, a: Attempt) -> Hold:
+        # In this order, either stop() finds the hold, or this finds the cancellation.
+        hold = self._hold = await self._term._win(a)
+        if a.is_cancelled:
+            hold.abandon(leaves_work=False)
+            raise Cancelled("The wait was ended by cancel(), or the client was closed.")
+        return hold
+
+    def stop(self) -> None:
+        self._attempt.cancel()
+        if self._hold is not None and not self.closers:
+            self._hold.grant.retire("the client was closed")
+
+    def is_running(self) -> bool:
+        hold = self._hold
+        return (hold is not None and hold.is_open and hold.grant.handle.is_open
+                and not self.closers and not has_ended(hold.owner()))
+
+    def runs_on(self, caller: object) -> bool:
+        return self._hold is not None and self._hold.owner() is caller
+
+    def leave_behind(self) -> None:
+        if self._hold is not None:
+            self._hold.grant.handle.session.keeps_locks = True
 
 
 class BaseTerm(Holder):

@@ -48,6 +48,8 @@ class Grant:
         self.others: list[Handle] = []
         self.token: int
         self.token, self._sequencer, self._fence_name = handle.use(_facts)
+        # The library withholds these facts once another thread has begun to delete the node.
+        self.is_complete = bool(self.token and self._sequencer and self._fence_name)
         self.is_shared = False
         self.slot = 0  # Only a semaphore has slots.
         self.why_lost: str | None = None
@@ -96,6 +98,10 @@ class Grant:
         return not self._end.locked() and not self.handle.session.is_over
 
     @property
+    def is_released(self) -> bool:
+        return self._end.locked() and self.why_lost is None
+
+    @property
     def is_inherited(self) -> bool:
         return self.handle.session.is_inherited
 
@@ -111,6 +117,14 @@ class Grant:
             self.close()
             for function in to_tell:
                 function()
+
+    def retire(self, why: str) -> None:
+        """Reports a loss to the application, but keeps the lock in the cell until close()."""
+        if self._end.acquire(blocking=False):
+            self.why_lost = why
+            for function in self.on_lost.copy():
+                function()
+            self.wake_sleepers()
 
     def wake_sleepers(self) -> None:
         for a in self.sleepers.copy():

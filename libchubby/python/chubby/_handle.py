@@ -32,6 +32,14 @@ def close_collected() -> None:
             _close_once(_collected.pop())
 
 
+def close_idle(session: Session, path: str) -> None:
+    """Closes the handles of this node that lock objects keep for their next acquire."""
+    for reference in _closers.copy():
+        handle = reference()
+        if handle is not None and (keeper := handle.keeper()) and handle.is_of(session, path):
+            keeper.close_idle()
+
+
 def open_count() -> int:
     """Counts the handles of the process, with those that only the collector would close."""
     return len(_closers)
@@ -43,6 +51,10 @@ def _close(session: Session, close: Callable[[], object], numbers: list[int]) ->
     session.use_if_open(close)
 
 
+def _nobody() -> None:
+    return None
+
+
 class Handle:
     def __init__(self, session: Session, path: str,
                  free_owner: Callable[[], object] | None = None) -> None:
@@ -52,6 +64,7 @@ class Handle:
         close = free_owner or functools.partial(lib.chubby_close_start, self.pointer)
         self.why_lost: str | None = None
         self.on_lost: Callable[[str], None] | None = None
+        self.keeper: Callable[[], Any] = _nobody  # This returns the Source that reuses the handle.
         self._mutex = _system.RLock()
         self._is_closed = False
         self._numbers: list[int] = []
@@ -65,6 +78,14 @@ class Handle:
         await a.ask("open", (n.encode(path), flags, data or None, len(data)), handle.pointer, None,
                     writes=bool(flags & n.EXCLUSIVE))
         return handle
+
+    @property
+    def is_open(self) -> bool:
+        return not self._is_closed and not self.session.is_over
+
+    def is_of(self, session: Session, path: str) -> bool:
+        """Ignores the name of the cell, which may also be `local`."""
+        return self.session is session and self.path.split("/", 3)[3:] == path.split("/", 3)[3:]
 
     def use(self, function: Callable[..., Any], *arguments: object) -> Any:
         """Calls function(pointer, ...), which must not wait, while the handle cannot be freed."""

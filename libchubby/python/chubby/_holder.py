@@ -8,7 +8,7 @@ from typing import Any, Awaitable, Callable, Iterator, NoReturn, TypeVar
 
 from . import _arguments as arguments
 from . import _callbacks as callbacks
-from . import _handle
+from . import _guarded, _handle
 from . import _native as n
 from . import _nodes as nodes
 from ._arguments import Path, Seconds
@@ -19,6 +19,7 @@ from ._handle import Handle
 from ._holds import Hold, Ledger, Nobody
 from ._native import lib
 from ._session import checked
+from ._shutdown import waits
 
 T = TypeVar("T")
 Self = TypeVar("Self", bound="Holder")
@@ -46,8 +47,10 @@ class Waiter:
     def _cancellable(self, a: Attempt) -> Iterator[None]:
         self._attempts.add(a)
         try:
+            waits.add(a)
             yield
         finally:
+            waits.discard(a)
             self._attempts.discard(a)
 
     async def _waiting(self, a: Attempt, wait: Callable[..., Awaitable[T]],
@@ -91,6 +94,7 @@ class Source:
             handle = None
         if handle is None or handle.session is not a.session:
             handle = await self.prepare(a, await nodes.open_with_parents(a, self.path, n.WRITE))
+            handle.keeper = weakref.ref(self)
         try:  # Ctrl-C could come at the exit of a `with`, when the lock is held already.
             await wait_for_lock(a, handle, self._mode, self.lock_delay)
             grant = Grant(handle, self.lock_delay)
@@ -113,6 +117,11 @@ class Source:
             handle.close()
         else:
             self._idle.append(handle)
+
+    def close_idle(self) -> None:
+        with contextlib.suppress(IndexError):  # An acquire may take the last one.
+            while self._idle:
+                self._idle.pop().close()
 
 
 def set_wait_flags(handle: Handle, flags: int) -> None:
@@ -151,6 +160,9 @@ class Holder(Waiter):
 
     def _require_grant(self) -> Grant:
         return self._ledger.meant(self._caller()).grant
+
+    def _guard(self) -> _guarded.Guard:
+        return functools.partial(_guarded.under_grant, self._require_grant())
 
     def _standing_for(self: Self, hold: Hold) -> Self:
         view = object.__new__(type(self))
@@ -208,6 +220,7 @@ class Holder(Waiter):
         grant = hold = None
         try:
             self._attempts.add(a)
+            waits.add(a)
             caller = asker if isinstance(asker, Nobody) else self._caller()
             key = self._key_of(caller)
             if self._ledger.root.own(caller) or key in a.session.held:
@@ -229,6 +242,7 @@ class Holder(Waiter):
                 grant.close()
             raise
         finally:
+            waits.discard(a)
             self._attempts.discard(a)
 
     def _tell(self, a: Attempt, hold: Hold, on_lost: Callable[[Any], object]) -> None:
@@ -328,7 +342,10 @@ async def again_if_deleted(a: Attempt, obtain: Callable[[Attempt], Awaitable[Gra
     """Some programs delete the node of a lock when they are done with it."""
     while True:
         try:
-            return await obtain(a)
+            grant = await obtain(a)
+            if grant.is_complete:
+                return grant
+            grant.close()
         except ChubbyError as error:
             if error.code is not Code.HANDLE_STALE:
                 raise

@@ -16,7 +16,7 @@ FILE, ZNODE = 1, 3
 FREE, SHARED, EXCLUSIVE_MODE = 0, 1, 2
 SESSION_JEOPARDY, SESSION_SAFE, SESSION_EXPIRED_EVENT = 1, 2, 3
 EVENT_LOCK_LOST, WATCH_LOST = 10, 1024
-GUARD_HOLDER, OP_CREATE, OP_DELETE = 4, 6, 8
+GUARD_HOLDER, GUARD_TOKEN, OP_CREATE, OP_WRITE, OP_DELETE = 4, 5, 6, 7, 8
 QUEUE_MAX_PAUSE_MS, QUEUE_PAUSE_DEFAULT = 604800000, -1
 REFUSE_DEADLOCK, PROBE = 1, 2
 SEMAPHORE_MAX_SLOTS, BARRIER_MAX_COUNT = 256, 1000
@@ -109,6 +109,8 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "config_covers": (enum, pointer, text, to(flag), ERROR),
     "config_connect_start": (enum, pointer, SessionCallback, pointer, NEW, ERROR),
     "disconnect": (None, pointer),
+    "abandon": (None, pointer),
+    "session_is_safe": (flag, pointer),
     "call_is_done": (flag, pointer),
     "call_wait": (flag, pointer, i64),
     "call_discard": (None, pointer),
@@ -125,6 +127,8 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "set_finish": (enum, pointer, to(u64), ERROR),
     "delete_start": (enum, pointer, *START),
     "delete_finish": (enum, pointer, ERROR),
+    "delete_if_unused_start": (enum, pointer, *START),
+    "delete_if_unused_finish": (enum, pointer, ERROR),
     "read_dir_start": (enum, pointer, *START),
     "read_dir_finish": (enum, pointer, to(Dir), ERROR),
     "dir_free": (None, to(Dir)),

@@ -2,13 +2,15 @@
 from __future__ import annotations
 
 import ctypes
-from typing import NamedTuple
+from typing import Awaitable, Callable, NamedTuple
 
 from . import _native as n
-from ._attempt import Attempt
+from ._attempt import Attempt, TimeIsOver
+from ._callbacks import log
 from ._errors import ChubbyError, Code, GenerationMismatch, NotFound, PermissionDenied, error_of
-from ._handle import Handle
+from ._handle import Handle, close_idle
 from ._native import lib
+from ._session import Session
 
 
 class Stat(NamedTuple):
@@ -129,7 +131,7 @@ async def get(a: Attempt, path: str) -> tuple[bytes, Stat]:
     return data, _stat_of(result)
 
 
-def _expected(path: str, version: int) -> int:
+def expected(path: str, version: int) -> int:
     """Returns the generation for the library, in which 0 means any."""
     if version == 0:
         raise GenerationMismatch(f"{path} cannot have version 0: pass Stat.version, or -1 for any.")
@@ -140,7 +142,7 @@ async def write(a: Attempt, path: str, value: bytes, version: int) -> int:
     data, generation = n.as_bytes(value), n.u64()
     with await Handle.open(a, path, n.WRITE) as handle:
         try:
-            await handle.ask(a, "set", (data, len(data), _expected(path, version)), generation,
+            await handle.ask(a, "set", (data, len(data), expected(path, version)), generation,
                              writes=True)
         except ChubbyError as error:
             _raise_as_missing(error, path)
@@ -177,8 +179,44 @@ async def delete(a: Attempt, path: str, version: int = -1, recursive: bool = Fal
                 await delete(a, f"{path}/{name}", recursive=True)
             except NotFound:
                 pass
-    await multi(a, n.Op(kind=n.OP_DELETE, path=n.encode(path), number=_expected(path, version)))
+    await delete_by(multi, a, path, version, a.session)
+
+
+async def delete_by(change: Callable[[Attempt, n.Op], Awaitable[object]], a: Attempt, path: str,
+                    version: int, session: Session | None) -> None:
+    """The library makes `is_held` false for the node's holders before it sends the request."""
+    held = [grant for grant in session.grants.copy()
+            if grant.handle.is_of(session, path)] if session else []
+    await change(a, n.Op(kind=n.OP_DELETE, path=n.encode(path), number=expected(path, version)))
     a.session.ephemerals.pop(path, None)
+    if held:
+        log.warning("%s was deleted while this client held its lock, so the holder has lost it. "
+                    "Use lock(ephemeral=True) or delete_if_unused().", path)
+
+
+async def delete_if_unused(a: Attempt, path: str) -> bool:
+    close_idle(a.session, path)
+    try:
+        with await Handle.open(a, path, n.WRITE) as handle:
+            await handle.ask(a, "delete_if_unused", (), writes=True)
+    except ChubbyError as error:
+        if error.code in (Code.GUARD_FAILED, Code.NOT_FOUND, Code.HANDLE_STALE):
+            return False
+        raise
+    return True
+
+
+async def ping(a: Attempt) -> None:
+    """Reads the root as a file. Only a master can refuse that, and any client may ask."""
+    try:
+        await a.ask("read", (b"/ls/local",), n.Contents(), n.Stat(), waits=True)
+    except TimeIsOver:
+        raise error_of(Code.UNAVAILABLE, "No master answered in time. `chubby status` shows the "
+                       "state of the cell.") from None
+    except ChubbyError as error:
+        if error.code is not Code.IS_DIRECTORY and not (
+                error.code is Code.PERMISSION_DENIED and a.session.is_safe):
+            raise
 
 
 async def next_change(a: Attempt, path: str, after: int) -> int:

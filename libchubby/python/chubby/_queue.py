@@ -8,6 +8,7 @@ from typing import Callable, NamedTuple, Tuple
 
 from . import _arguments as arguments
 from . import _c_recipes as c_recipes
+from . import _guarded
 from . import _native as n
 from . import _nodes as nodes
 from . import _system
@@ -51,6 +52,9 @@ class BaseJob:
     @property
     def is_held(self) -> bool:
         return self._grant.is_held
+
+    def _guard(self) -> _guarded.Guard:
+        return lambda a, op: _guarded.under_grant(self._grant, a, op)
 
     async def _finish(self, a: Attempt, consume: bool) -> None:
         try:

@@ -72,6 +72,7 @@ class Session:
         self.cell = n.pointer()
         self.state = State.LOST
         self.is_over = False
+        self.keeps_locks = False  # Work still runs, so closing must leave the locks to expire.
         self.settings = settings
         self.grants: set[Grant] = set()  # A lock stays held even if nobody refers to it.
         self.held: dict[object, list[Grant]] = {}  # These are the same, by holder and lock.
@@ -110,6 +111,11 @@ class Session:
     def is_closed(self) -> bool:
         """Is true if the application has closed the session, or has forked."""
         return self._refusal is not None and self._refusal[0] is Code.CANCELLED
+
+    @property
+    def is_safe(self) -> bool:
+        """Compares the lease with the clock, so it does not depend on a callback."""
+        return bool(self.use_if_open(lambda: lib.chubby_session_is_safe(self.cell)))
 
     @property
     def is_used_here(self) -> bool:
@@ -195,12 +201,17 @@ class Session:
                 self._lose(lock_delay,
                            "the cell was silent for longer than the lease and the lock-delay")
 
-        self._timers.append(_system.Timer(since + lock_delay - time.monotonic(), give_up))
+        try:
+            self._timers.append(_system.Timer(since + lock_delay - time.monotonic(), give_up))
+        except (RuntimeError, MemoryError):  # An early report is safe, and a late one is not.
+            self._lose(lock_delay, "the lease has run out, and the process cannot start a thread "
+                       "to wait for the cell")
 
     def _lose(self, lock_delay: float, why: str) -> None:
         for grant in self.grants.copy():
             if grant.lock_delay <= lock_delay:
-                grant.lose(why)
+                with contextlib.suppress(MemoryError):  # The other holders must still be told.
+                    grant.lose(why)
 
     def _stop_timers(self) -> None:
         self._doubted_since = None
@@ -244,7 +255,7 @@ class Session:
             for function in self.to_free.copy():
                 function()
             cell, self.cell = self.cell, n.pointer()
-            lib.chubby_disconnect(cell)
+            (lib.chubby_abandon if self.keeps_locks else lib.chubby_disconnect)(cell)
             self.lent.clear()
             _sessions.discard(self)
         finally:

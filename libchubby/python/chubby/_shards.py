@@ -14,6 +14,7 @@ from typing import Any, Callable, Iterator, NoReturn
 from . import _arguments as arguments
 from . import _callbacks as callbacks
 from . import _forks as forks
+from . import _guarded
 from . import _native as n
 from . import _nodes as nodes
 from . import _system
@@ -24,6 +25,7 @@ from ._client import BaseClient
 from ._errors import InvalidArgument, LockLost, NotFound
 from ._native import lib
 from ._session import before_exit, checked, close_with_worker, configuration, wait_while
+from ._shutdown import Work
 
 _workers: set[_Worker] = set()
 
@@ -59,6 +61,7 @@ class BaseShard:
         self._pointer, self._pid = pointer, os.getpid()
         self._mutex = _system.RLock()  # The pointer is valid only until the function has returned.
         self._on_stop: set[Callable[[], object]] = set()
+        self._runner: object = self  # This becomes the thread or task of the function.
         self._running = _system.Lock()
         self._running.acquire()
 
@@ -87,6 +90,14 @@ class BaseShard:
             if self._pointer is None:
                 return n.SHARD_LOST
             return int(lib.chubby_shard_wait(self._pointer, 0))
+
+    def _guard(self) -> _guarded.Guard:
+        async def guard(a: Attempt, op: n.Op) -> int:
+            if not self.is_held:
+                raise _guarded.refusal(self.fence_name, op)
+            return await _guarded.under_token(self.fence_name, self.token, a, op)
+
+        return guard
 
     def _stop(self) -> None:
         for function in self._on_stop.copy():
@@ -125,10 +136,11 @@ class BaseShard:
             self._stop()
 
 
-class _Worker:
+class _Worker(Work):
     """An object of the library for one run, because the library leaves a group for good."""
 
-    def __init__(self, work: Callable[[Any], None], shards: set[BaseShard]) -> None:
+    def __init__(self, path: str, work: Callable[[Any], None], shards: set[BaseShard]) -> None:
+        super().__init__(path)
         self.work, self._shards = work, shards
         self.is_done = False
         self.error: BaseException | None = None
@@ -168,6 +180,20 @@ class _Worker:
             self._is_leaving = True
             if self._pointer:
                 lib.chubby_shards_leave(self._pointer)
+
+    def stop(self) -> None:
+        self.leave()
+
+    def is_running(self) -> bool:
+        if self.closers:
+            return any(shard._runner not in self.closers for shard in self._shards.copy())
+        return self in _workers
+
+    def runs_on(self, caller: object) -> bool:
+        return any(shard._runner is caller for shard in self._shards.copy())
+
+    def leave_behind(self) -> None:
+        """The worker's own session keeps each shard until its function has ended."""
 
     def abandon(self) -> None:
         """Leaves, and does not wait for the tasks, which a closed loop will never end."""
@@ -231,14 +257,18 @@ class BaseShards:
         close_with_worker()
         with self._client._until_closed(a):
             try:
-                await self._take_part(a, _Worker(work, shards))
+                await self._take_part(a, _Worker(self.path, work, shards))
             except NotFound:
                 await nodes.ensure_path(a, self.path)
-                await self._take_part(a, _Worker(work, shards))
+                await self._take_part(a, _Worker(self.path, work, shards))
 
     async def _take_part(self, a: Attempt, worker: _Worker) -> None:
-        with self._registered(worker), a.if_abandoned(worker.abandon):
-            _system.start("chubby-shards", functools.partial(worker.run, self, a))
+        with self._registered(worker), self._client._doing(worker), a.if_abandoned(worker.abandon):
+            try:
+                _system.start("chubby-shards", functools.partial(worker.run, self, a))
+            except (RuntimeError, MemoryError):
+                _workers.discard(worker)
+                raise
             try:
                 await a.until(lambda: worker.is_done, math.inf)
             except GeneratorExit:

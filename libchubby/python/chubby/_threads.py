@@ -4,13 +4,13 @@ from __future__ import annotations
 import contextlib
 import functools
 import sys
-from typing import Any, Callable, Iterator, TypeVar, cast, overload
+from typing import TYPE_CHECKING, Any, Callable, Iterator, TypeVar, cast, overload
 
 from . import _arguments as arguments
 from . import _barriers, _counter, _election, _green, _nodes, _queue, _semaphore, _watches
 from . import _callbacks as callbacks
 from . import _cells as cells
-from . import _shards, _watch_threads
+from . import _guarded, _shards, _shutdown, _system, _watch_threads
 from ._arguments import Path, Seconds
 from ._attempt import Attempt
 from ._blocking import BlockingAttempt, current_job, current_thread, run
@@ -29,7 +29,23 @@ Function = TypeVar("Function", bound=Callable[..., Any])
 _POOL = "concurrent.futures.thread"
 
 
-class _Held(Holder):
+class _Guarding:
+    """Changes files only while this object's lock is held, and otherwise raises LockLost."""
+
+    _client: Any
+    if TYPE_CHECKING:
+        def _guard(self) -> _guarded.Guard: ...
+
+    def write(self, path: Path, value: bytes, version: int = -1) -> int:
+        """Writes or creates a file if the lock is still held. Returns the new version."""
+        return run(_guarded.write(self._client, self._guard(), path, value, version))
+
+    def delete(self, path: Path, version: int = -1) -> None:
+        """Deletes a file or an empty directory if the lock is still held."""
+        run(_guarded.delete(self._client, self._guard(), path, version))
+
+
+class _Held(Holder, _Guarding):
     def __init__(self, client: Client, source: Source,
                  on_lost: Callable[[Any], object] | None, timeout: Seconds | None = None) -> None:
         arguments.require_plain("on_lost", on_lost)
@@ -135,9 +151,11 @@ class Election(_Recipe):
     def run(self, func: Callable[[Term], T]) -> T:
         """Waits for the lead, calls func(term), and resigns. Raises LockLost if it was lost."""
         term = Term(self._client, self._candidate, self._on_lost)
-        with contextlib.ExitStack() as stack:
+        a = self._attempt()
+        leading = _election.Leading(term, a)
+        with self._client._doing(leading), contextlib.ExitStack() as stack:
             stack.callback(term._resign)  # Ctrl-C may come right after the election.
-            term._ledger.enter(run(self._waiting(self._attempt(), term._win)))
+            term._ledger.enter(run(self._waiting(a, leading.win)))
             stack.push(term.__exit__)
             result = func(term)
         return result
@@ -210,7 +228,7 @@ class Counter:
         return self
 
 
-class Job(_queue.BaseJob):
+class Job(_queue.BaseJob, _Guarding):
     """A job from Queue.take(). `with job:` consumes it, or releases it after an exception."""
 
     def __init__(self, client: Client, taken: _queue.Taken) -> None:
@@ -299,7 +317,7 @@ class Queue(_Recipe):
         return True
 
 
-class Shard(_shards.BaseShard):
+class Shard(_shards.BaseShard, _Guarding):
     """A shard that this worker holds, for the function of Shards.run()."""
 
     def wait(self, seconds: Seconds | None = None) -> bool:
@@ -318,6 +336,7 @@ class Shards(_shards.BaseShards):
         """
         def begin(shard: Shard) -> None:
             try:
+                shard._runner = current_thread()
                 callbacks.call_plain(func, shard)
             except BaseException as error:
                 shard._end(error)
@@ -409,9 +428,10 @@ class Client(BaseClient):
         a = client._attempt()
         while True:
             term = Term(self, candidate, on_lost)
-            with client._until_closed(a):
+            leading = _election.Leading(term, a)
+            with client._until_closed(a), client._doing(leading):
                 try:
-                    run(term._win(a))
+                    run(leading.win(a))
                     yield term
                 finally:
                     term._resign()
@@ -479,7 +499,12 @@ class Client(BaseClient):
         run(_nodes.ensure_path(*self._attempt_at(path)))
 
     def delete(self, path: Path, version: int = -1, recursive: bool = False) -> None:
+        """Deletes a node even if this client holds its lock. The holder then loses the lock."""
         run(_nodes.delete(*self._attempt_at(path), version, recursive))
+
+    def delete_if_unused(self, path: Path) -> bool:
+        """Deletes an empty lock file that nobody uses. Returns False if it is kept or missing."""
+        return run(_nodes.delete_if_unused(*self._attempt_at(path)))
 
     def exists(self, path: Path) -> Stat | None:
         return run(_nodes.exists(*self._attempt_at(path)))
@@ -493,13 +518,29 @@ class Client(BaseClient):
         a = self._for_path(cells.path_of_sequencer(sequencer))._attempt()
         return run(_nodes.check_sequencer(a, sequencer))
 
-    def close(self) -> None:
-        """Ends the session, with its locks, waits and watches. A later call opens a new one."""
+    def ping(self, timeout: Seconds = 3) -> None:
+        """Raises Unavailable unless the master of the default cell answers in time."""
+        run(_nodes.ping(self._attempt(timeout)))
+
+    def close(self, timeout: Seconds = _shutdown.CLOSE_SECONDS) -> None:
+        """Ends the session, with its locks, waits and watches. A later call opens a new one.
+
+        It first stops the work of leaders and shards, and waits up to `timeout` for that to end.
+        """
+        seconds, caller = arguments.seconds("timeout", timeout), current_thread()
+        blocks_work = any(self._hub or work.runs_on(caller) for work in self._works.copy())
+        interrupts_work = blocks_work and _shutdown.is_in_signal_handler()
+        works = self._stop_works(Nobody() if interrupts_work else caller)
+        close = functools.partial(self._close_after, works, seconds)
+        if interrupts_work:  # It continues only when the handler returns, so another thread waits.
+            _system.start("chubby-close", close, daemon=False)
+            return
         sessions = [each._session for each in self._with_parts() if each._session is not None]
-        if _green.hub() is None or not sessions or any(each.is_used_here for each in sessions):
-            self._close()
+        if _green.hub() is None or not (sessions or works) or any(
+                each.is_used_here for each in sessions):
+            close()
         else:
-            run(self._attempt().in_thread(self._close))  # Other greenlets go on meanwhile.
+            run(self._attempt().in_thread(close))  # Other greenlets go on meanwhile.
 
     def __enter__(self) -> Client:
         return self

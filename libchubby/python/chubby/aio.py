@@ -19,7 +19,7 @@ from typing import (TYPE_CHECKING, Any, AsyncIterator, Awaitable, Callable, Coro
 from . import _arguments as arguments
 from . import _barriers, _counter, _election, _looping, _nodes, _queue, _semaphore, _watches
 from . import _cells as cells
-from . import _shards
+from . import _guarded, _shards, _shutdown
 from ._arguments import Path, Seconds
 from ._client import BaseClient
 from ._ephemeral import EphemeralSource
@@ -95,7 +95,24 @@ class _Body:
                 raise self._grant.loss() from None
 
 
-class _Held(Holder, _NeedsAsyncWith):
+class _Guarding:
+    """Changes files only while this object's lock is held, and otherwise raises LockLost."""
+
+    _client: Any
+    if TYPE_CHECKING:
+        def _guard(self) -> _guarded.Guard: ...
+
+    # These choose the hold at once, because wait_for() may run the coroutine in another task.
+    def write(self, path: Path, value: bytes, version: int = -1) -> Coroutine[Any, Any, int]:
+        """Writes or creates a file if the lock is still held. Returns the new version."""
+        return _guarded.write(self._client, self._guard(), path, value, version)
+
+    def delete(self, path: Path, version: int = -1) -> Coroutine[Any, Any, None]:
+        """Deletes a file or an empty directory if the lock is still held."""
+        return _guarded.delete(self._client, self._guard(), path, version)
+
+
+class _Held(Holder, _Guarding, _NeedsAsyncWith):
     def __init__(self, client: Client, source: Source,
                  on_lost: Callable[[Any], object] | None, timeout: Seconds | None = None) -> None:
         super().__init__(source, None if on_lost is None else _spawning(on_lost), timeout,
@@ -211,8 +228,11 @@ class Election(_Recipe):
     async def run(self, func: Callable[[Term], Awaitable[T]]) -> T:
         """Waits for the lead, and awaits func(term). A loss cancels that, and raises LockLost."""
         term = Term(self._client, self._candidate, self._on_lost)
-        term._begin_block(await self._waiting(self._attempt(), term._win))
+        a = self._attempt()
+        leading = _election.Leading(term, a)
         async with contextlib.AsyncExitStack() as stack:
+            stack.enter_context(self._client._doing(leading))
+            term._begin_block(await self._waiting(a, leading.win))
             stack.push_async_exit(term.__aexit__)
             result = await func(term)
         return result
@@ -276,7 +296,7 @@ class Counter:
         return await _counter.add(self._client._attempt(), self.path, self.default, amount)
 
 
-class Job(_queue.BaseJob, _NeedsAsyncWith):
+class Job(_queue.BaseJob, _Guarding, _NeedsAsyncWith):
     """A job from Queue.take(). `async with job:` consumes it, or releases it after an exception."""
 
     def __init__(self, client: Client, taken: _queue.Taken) -> None:
@@ -362,7 +382,7 @@ class Queue(_Recipe):
         return await self._waiting(self._attempt(timeout), _queue.remove, self.path, number)
 
 
-class Shard(_shards.BaseShard):
+class Shard(_shards.BaseShard, _Guarding):
     """A shard that this worker holds, for the function of Shards.run()."""
 
     async def wait(self, seconds: Seconds | None = None) -> bool:
@@ -378,7 +398,7 @@ class Shard(_shards.BaseShard):
                 self._on_stop.discard(post)
                 task.cancel()
 
-        task = _spawn(work())
+        task = self._runner = _spawn(work())
         task.add_done_callback(lambda _: self._end(None if task.cancelled() else task.exception()))
         post = functools.partial(_looping.post, task.get_loop(), cancel_if_lost)
         self._on_stop.add(post)
@@ -460,8 +480,9 @@ class Client(BaseClient, _NeedsAsyncWith):
         a = client._attempt()
         while True:
             term = Term(self, candidate, on_lost)
-            with client._until_closed(a):
-                await term._win(a)
+            leading = _election.Leading(term, a)
+            with client._until_closed(a), client._doing(leading):
+                await leading.win(a)
                 try:
                     yield term
                 finally:
@@ -517,6 +538,9 @@ class Client(BaseClient, _NeedsAsyncWith):
     async def delete(self, path: Path, version: int = -1, recursive: bool = False) -> None:
         await _nodes.delete(*self._attempt_at(path), version, recursive)
 
+    async def delete_if_unused(self, path: Path) -> bool:
+        return await _nodes.delete_if_unused(*self._attempt_at(path))
+
     async def exists(self, path: Path) -> Stat | None:
         return await _nodes.exists(*self._attempt_at(path))
 
@@ -527,8 +551,13 @@ class Client(BaseClient, _NeedsAsyncWith):
         a = self._for_path(cells.path_of_sequencer(sequencer))._attempt()
         return await _nodes.check_sequencer(a, sequencer)
 
-    async def close(self) -> None:
-        await self._attempt().in_thread(self._close)
+    async def ping(self, timeout: Seconds = 3) -> None:
+        await _nodes.ping(self._attempt(timeout))
+
+    async def close(self, timeout: Seconds = _shutdown.CLOSE_SECONDS) -> None:
+        seconds, caller = arguments.seconds("timeout", timeout), _looping.current_task()
+        await self._attempt().in_thread(functools.partial(
+            self._close_after, self._stop_works(caller), seconds))
 
     async def __aenter__(self) -> Client:
         return self
