@@ -16,7 +16,7 @@ from . import _system
 from ._attempt import Attempt
 from ._callbacks import log
 
-CLOSE_SECONDS = 30.0
+CLOSE_SECONDS = 20.0
 _POLL_SECONDS = 0.005
 
 waits: set[Attempt] = set()  # These are the waits for locks and recipes, of all clients.
