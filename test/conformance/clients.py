@@ -18,7 +18,9 @@ from lib.cell import BUILD, TOP
 
 DRIVERS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "drivers")
 
-Client = collections.namedtuple("Client", "command sleeps_itself", defaults=[False])
+# driver.md explains the fields that follow the command.
+Client = collections.namedtuple(
+    "Client", "command sleeps_itself dies_when_exhausted small_heap", defaults=[False, False, None])
 
 
 def library_of(top):
@@ -78,8 +80,9 @@ def node_example(top):
 CLIENTS = {
     "c": Client(c),
     "python": Client(python),
-    "java": Client(lambda top: java.command("chubby.programs.Driver", top=top)),
+    "java": Client(lambda top: java.command("chubby.programs.Driver", top=top),
+                   small_heap={"JAVA_TOOL_OPTIONS": "-Xmx32m"}),
     "python-example": Client(python_example),
     "node-example": Client(node_example),
-    "go": Client(go.driver, sleeps_itself=True),
+    "go": Client(go.driver, sleeps_itself=True, dies_when_exhausted=True),
 }

@@ -1,61 +1,25 @@
 """What every client must do, judged through its driver: see driver.md.
 
-  --client NAME   a row of clients.py
-  --tls 1         all cases use TLS
-  --at-once N     so many cases run side by side, each with a cell of its own
-  --source DIR    the client is taken from this copy of the source tree
-
-A case in which a lock must last has the usual lease. One that waits for the end of a lease has a
-short one. One in which the end of the lease must not do the client's work has the longest.
+suite.py describes the options.
 """
 import contextlib
-import os
 import re
 import shutil
 import struct
-import subprocess
 import time
 
-from clients import CLIENTS
 from lib import cases, rollback
 from lib import cell as cells
 from lib.cases import bound, case, long_case, option
 from lib.gray import GrayCell
-from scene import ANSWER_S, PATH, Program, Scene, never
-
-CLIENT = CLIENTS[option("client", "python")]
-TLS = bool(option("tls", 0))
-SOURCE = option("source", cells.TOP)
-SHORT_S, USUAL_S, LONGEST_S = 5, 12, 60
-HERE = os.path.dirname(os.path.abspath(__file__))
-
-cases.side_by_side(option("at-once", 6))
+from scene import ANSWER_S, PATH, Program, never
+from suite import CLIENT, LONGEST_S, SHORT_S, SOURCE, USUAL_S, assert_keeps, playing, shim
 
 
 @cases.share
 @contextlib.contextmanager
 def built():
     yield CLIENT.command(SOURCE)
-
-
-@contextlib.contextmanager
-def playing(command, lease_s, replicas=1, tls=TLS, variables=lambda cell: {}):
-    """Gives the scene and its driver. In the end the driver must exit well, which it does not if a
-    race detector has found something."""
-    with Scene(replicas, tls, lease_s).playing() as s:
-        d = s.start_driver(command, **variables(s.cell))
-        d.expect("-", "ready")
-        yield s, d
-        d.end()
-        cells.wait_for("the driver to exit", lambda: d.process.poll() is not None, ANSWER_S)
-        assert d.process.returncode == 0, f"the driver has exited with {d.process.returncode}"
-
-
-def assert_keeps(s, d, token):
-    """The lease that the driver had before the fault is over after this sleep."""
-    time.sleep(s.lease_s + 1)
-    assert not d.said("a", "lost"), "the driver reports a loss"
-    assert d.holds("a") and s.tokens() == [token]
 
 
 def grant_unheard(s, d):
@@ -241,9 +205,7 @@ def sleeping_machine(command):
     def preloaded(cell):
         with open(cell.path("slept"), "wb") as f:
             f.write(struct.pack("q", 0))
-        subprocess.run(["cc", "-shared", "-fPIC", "-o", cell.path("shim.so"),
-                        f"{HERE}/sleep_shim.c"], check=True)
-        return {"LD_PRELOAD": cell.path("shim.so"), "SLEEP_SHIM_FILE": cell.path("slept")}
+        return {"LD_PRELOAD": shim(cell, "sleep_shim"), "SLEEP_SHIM_FILE": cell.path("slept")}
 
     with playing(command, LONGEST_S,
                  variables=lambda cell: {} if CLIENT.sleeps_itself else preloaded(cell)) as (s, d):

@@ -5,8 +5,8 @@ endif
 
 # The rows of clients.py, and the targets that each needs beside the daemon and the tool.
 conformance_clients = {
-  'c': [executable('c_driver', 'drivers/c_driver.c', include_directories: lib_inc,
-    dependencies: [chubby_dep, threads_dep])],
+  'c': [executable('c_driver', 'drivers/c_driver.c', 'drivers/c_service.c',
+    include_directories: lib_inc, dependencies: [chubby_dep, threads_dep])],
   'python': [libchubby],
   'java': [],
   'python-example': [],
@@ -36,6 +36,15 @@ foreach client, needs : conformance_clients
   endforeach
 endforeach
 
+foreach client : ['c', 'python', 'java', 'go']
+  words = [cell_run, files('lifecycle_test.py'), '--client', client]
+  needs = [chubbyd_exe, chubby_exe, conformance_clients[client]]
+  test('conformance-' + client + '-lifecycle', python, args: words, suite: 'cell', timeout: 900,
+    priority: 140, env: cell_env, depends: needs)
+  test('conformance-' + client + '-lifecycle-tls', python, args: words + ['--tls', '1'],
+    suite: ['cell', 'nightly'], timeout: 900, env: cell_env, depends: needs)
+endforeach
+
 all_needs = [chubbyd_exe, chubby_exe]
 foreach client, needs : conformance_clients
   all_needs += needs
@@ -43,5 +52,7 @@ foreach client, needs : conformance_clients
     args: [cell_run, files('planted_test.py'), '--client', client], env: cell_env,
     depends: [chubbyd_exe, chubby_exe, needs])
 endforeach
+test('conformance-planted-apply', python, suite: 'cell', env: cell_env,
+  args: [cell_run, files('planted_test.py'), 'bugs_apply'])
 test('contention', python, args: cell_run + files('contention_test.py'), suite: 'cell',
   timeout: 1200, priority: 150, env: cell_env, depends: all_needs)

@@ -15,18 +15,28 @@ from lib.cell import TOP
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ONLY = option("client", "")
+QUOTED = []
 
 cases.side_by_side(option("at-once", 3))
+
+
+def source_with(file, old):
+    with open(f"{TOP}/{file}", encoding="utf-8") as f:
+        text = f.read()
+    assert text.count(old) == 1, f"{file} has these lines {text.count(old)} times: {old}"
+    return text
 
 
 def copy_with(top, file, old, new):
     for part in "docs", "libchubby", "proto", "test/conformance":
         shutil.copytree(f"{TOP}/{part}", f"{top}/{part}")
-    with open(f"{top}/{file}", encoding="utf-8") as f:
-        text = f.read()
-    assert text.count(old) == 1, f"{file} has these lines {text.count(old)} times: {old}"
     with open(f"{top}/{file}", "w", encoding="utf-8") as f:
-        f.write(text.replace(old, new))
+        f.write(source_with(file, old).replace(old, new))
+
+
+def file_of(finder):
+    with open(f"{HERE}/lifecycle_test.py", encoding="utf-8") as f:
+        return f.name if f"\ndef {finder}(" in f.read() else f"{HERE}/conformance_test.py"
 
 
 def assert_found(client, finder, file, old, new):
@@ -34,7 +44,7 @@ def assert_found(client, finder, file, old, new):
         copy_with(f"{room}/source", file, old, new)
         # A bound on a time could fail by chance, and would hide that the bug was missed.
         r = subprocess.run(
-            [sys.executable, f"{TOP}/test/cell/run", f"{HERE}/conformance_test.py", finder,
+            [sys.executable, f"{TOP}/test/cell/run", file_of(finder), finder,
              "--client", client, "--source", f"{room}/source"], capture_output=True, text=True,
             env=dict(os.environ, TMPDIR=room, CHUBBY_TEST_NIGHTLY="0"), check=False)
     if skipped := re.search(r"# SKIP (.*)", r.stdout):
@@ -45,10 +55,18 @@ def assert_found(client, finder, file, old, new):
     print(failure[1])
 
 
+@case
+def bugs_apply():
+    """the lines of each bug occur exactly once in their file"""
+    for file, old in QUOTED:
+        source_with(file, old)
+
+
 def add_case(paragraph):
     head, what, *lines = paragraph.splitlines()
     client, finder, file = head.split()
     old, new = ("\n".join(line[1:] for line in lines if line[0] == mark) for mark in "<>")
+    QUOTED.append((file, old))
 
     def planted():
         assert_found(client, finder, file, old, new)

@@ -19,6 +19,7 @@ PATH = "/ls/local/job"
 ANSWER_S = 2 * cases.HANG_S  # A runtime may need long to start on a busy machine.
 MASTER_LEASE_MS = 1000
 STALL_S = 1.0
+OUTCOMES = ("granted", "busy", "written", "failed")  # An attempt ends with one of these.
 
 
 class Unsafe(AssertionError):
@@ -72,7 +73,7 @@ class Program:
 
     def expect(self, name, what, seconds=ANSWER_S):
         """Returns the rest of the answer."""
-        kinds = ("granted", "failed") if what in ("granted", "failed") else (what,)
+        kinds = OUTCOMES if what in OUTCOMES else (what,)
         answer = self.take(name, *kinds, seconds=seconds)
         assert answer[1] == what, f"in place of {what}: {' '.join(answer)}"
         return answer[2]
@@ -110,12 +111,12 @@ class Program:
 
 
 class Scene:
-    def __init__(self, replicas, tls, lease_s):
+    def __init__(self, replicas, tls, lease_s, host="127.0.0.1"):
         self.lease_s, self.drivers = lease_s, []
         self.excuse = None  # why no client could have kept its lease
         self.cell = cells.Cell(replicas, tls=tls, lease_ms=MASTER_LEASE_MS, forwarded=True,
                                web=False,
-                               addresses=lambda i: (f"127.0.0.1:{self.relays[i].port}", None))
+                               addresses=lambda i: (f"{host}:{self.relays[i].port}", None))
         self.relays = {i: Relay(self.cell.base + i) for i in self.cell.first_machines()}
 
     @contextlib.contextmanager

@@ -87,7 +87,7 @@ class Names:
         while question[at]:
             labels.append(question[at + 1:at + 1 + question[at]].decode("ascii"))
             at += 1 + question[at]
-        address = self.dns.get(".".join(labels))
+        address = self.dns.get(".".join(labels).lower())
         service = self.services.get(".".join(labels), [])
         kind, records = question[at + 2], []
         if address and kind == A:

@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "c_service.h"
+
 struct connection {
 	struct connection *older;
 	struct chubby *cell;
@@ -15,6 +17,7 @@ struct connection {
 struct attempt {
 	struct attempt *older;
 	char name[64], path[1100], form[16];
+	char argument[4096]; /* the timeout of a try, or the text of a write */
 	pthread_t thread;
 	pthread_cond_t changed;
 	struct connection *connection;
@@ -70,13 +73,14 @@ static void on_lost(void *context, struct chubby_handle *handle, const struct ch
 static struct connection *connection_now(void)
 {
 	struct chubby_options options = chubby_options_default();
-	const char *lease_ms = getenv("LEASE_MS");
+	const char *lease_ms = getenv("LEASE_MS"), *call_ms = getenv("CALL_MS");
 	struct connection *c;
 
 	if (connections != NULL && !chubby_session_is_expired(connections->cell))
 		return connections;
 	c = zeroed(sizeof(*c));
 	options.lease_ms = lease_ms != NULL ? strtoll(lease_ms, NULL, 10) : 0;
+	options.call_ms = call_ms != NULL ? strtoll(call_ms, NULL, 10) : 0;
 	options.connect_ms = 45000;
 	options.on_session = on_session;
 	options.context = c;
@@ -196,6 +200,57 @@ static void *attempt_run(void *context)
 	return NULL;
 }
 
+static void *try_run(void *context)
+{
+	struct attempt *a = context;
+	struct chubby_acquire_options options = {.wait_ms = strtoll(a->argument, NULL, 10)};
+	struct chubby_error error;
+	struct chubby_lock *lock;
+	struct chubby *cell;
+	enum chubby_code code;
+
+	if (options.wait_ms == 0)
+		options.wait_ms = -1;
+	pthread_mutex_lock(&mutex);
+	cell = connection_now()->cell;
+	pthread_mutex_unlock(&mutex);
+	if (strcmp(a->form, "ephemeral") == 0)
+		code = chubby_lock_ephemeral(cell, a->path, NULL, 0, &options, &lock, &error);
+	else
+		code = chubby_lock(cell, a->path, &options, &lock, &error);
+	if (code == CHUBBY_OK)
+		printf("%s granted %" PRIu64 "\n", a->name, chubby_lock_token(lock));
+	else if (code == CHUBBY_BUSY || code == CHUBBY_DEADLINE_EXCEEDED)
+		printf("%s busy\n", a->name);
+	else
+		printf("%s failed %s\n", a->name, error.message);
+	return NULL;
+}
+
+/* This uses a transaction, because the Python driver already covers chubby_set_start(). */
+static void *write_run(void *context)
+{
+	struct attempt *a = context;
+	const struct chubby_op op = {.kind = CHUBBY_OP_WRITE,
+				     .path = a->path,
+				     .data = a->argument,
+				     .size_bytes = strlen(a->argument)};
+	struct chubby_error error;
+	struct chubby_call *call;
+	enum chubby_code code;
+
+	pthread_mutex_lock(&mutex);
+	code = chubby_multi_start(connection_now()->cell, &op, 1, NULL, NULL, &call, &error);
+	if (code == CHUBBY_OK)
+		code = chubby_multi_finish(awaited(a, call), NULL, NULL, &error);
+	if (code == CHUBBY_OK)
+		printf("%s written\n", a->name);
+	else
+		printf("%s failed %s\n", a->name, error.message);
+	pthread_mutex_unlock(&mutex);
+	return NULL;
+}
+
 static void cancel(struct attempt *a)
 {
 	a->is_cancelled = true;
@@ -208,12 +263,19 @@ static void obey(const char *line)
 {
 	struct attempt *a = zeroed(sizeof(*a));
 	char command[16], name[sizeof(a->name)];
+	void *(*run)(void *) = NULL;
 
-	if (sscanf(line, "lock %63s %1099s %15s", a->name, a->path, a->form) >= 2) {
+	if (sscanf(line, "lock %63s %1099s %15s", a->name, a->path, a->form) >= 2)
+		run = attempt_run;
+	if (sscanf(line, "try %63s %1099s %15s %15s", a->name, a->path, a->argument, a->form) >= 3)
+		run = try_run;
+	if (sscanf(line, "write %63s %1099s %4095s", a->name, a->path, a->argument) == 3)
+		run = write_run;
+	if (run != NULL) {
 		a->older = attempts;
 		attempts = a;
 		if (pthread_cond_init(&a->changed, NULL) != 0 ||
-		    pthread_create(&a->thread, NULL, attempt_run, a) != 0)
+		    pthread_create(&a->thread, NULL, run, a) != 0)
 			abort();
 		return;
 	}
@@ -232,12 +294,14 @@ static void obey(const char *line)
 	cancel(a);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
-	char line[1200];
+	char line[5400];
 
 	setvbuf(stdout, NULL, _IOLBF, 0);
 	puts("- ready");
+	if (argc == 4)
+		return service_run(argv[1], argv[2], argv[3]);
 	while (fgets(line, sizeof(line), stdin) != NULL) {
 		pthread_mutex_lock(&mutex);
 		obey(line);

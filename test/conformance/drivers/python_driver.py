@@ -1,12 +1,14 @@
 """The driver of the Python package: see ../driver.md."""
 import contextlib
+import ctypes
 import os
+import signal
 import sys
 import threading
 
 import chubby
 
-locks, holds = {}, {}
+locks, holds, writers = {}, {}, {}
 
 
 def say(*words):
@@ -33,14 +35,66 @@ def unlock(name):
     say(name, "released")
 
 
+def try_once(name, path, ms, form=""):
+    lock = locks[name] = client.lock(path, lock_delay=0, ephemeral=form == "ephemeral")
+    try:
+        if lock.acquire(timeout=int(ms) / 1000) if int(ms) else lock.acquire(blocking=False):
+            say(name, "granted", lock.token)
+        else:
+            say(name, "busy")
+    except chubby.ChubbyError as error:
+        say(name, "failed", error)
+
+
+def write(name, path, text):
+    try:
+        client.set(path, text.encode())
+        say(name, "written")
+    except (chubby.ChubbyError, KeyboardInterrupt) as error:
+        say(name, "failed", repr(error))
+
+
+def interrupt(thread):
+    """Does to a thread what Ctrl-C does to the main thread."""
+    ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread.ident),
+                                               ctypes.py_object(KeyboardInterrupt))
+
+
+def serve(recipe, path, checkpoint):
+    def work(hold):
+        try:
+            say("work granted", hold.token)
+            while hold.wait(60):
+                pass
+        finally:
+            say("work stopping")
+            write("work", checkpoint, input())
+
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
+    if recipe == "shards":
+        client.shards(path, 1, lock_delay=0).run(work)
+    else:
+        for term in client.lead(path, "driver", lock_delay=0):
+            work(term)
+
+
 with chubby.Client(lease=int(os.environ["LEASE_MS"]) / 1000, connect_timeout=45) as client:
     say("- ready")
+    if sys.argv[1:]:
+        serve(*sys.argv[1:])
     for line in sys.stdin:
         command, name, *rest = line.split()
         if command == "lock":
             locks[name] = client.lock(rest[0], lock_delay=0, ephemeral="ephemeral" in rest[1:],
                                       on_lost=lambda _, name=name: say(name, "lost"))
             threading.Thread(target=take, args=[name], daemon=True).start()
+        elif command == "try":
+            threading.Thread(target=try_once, args=[name, *rest], daemon=True).start()
+        elif command == "write":
+            writers[name] = threading.Thread(target=write, args=[name, *rest], daemon=True)
+            writers[name].start()
+        elif command == "cancel" and name in writers:
+            interrupt(writers[name])
         elif command == "cancel":
             locks[name].cancel()
         elif command == "held":

@@ -1,7 +1,7 @@
 //go:build unix
 
-// Driver is the program by which chubby's own tests use this module. Without arguments it is the
-// driver of test/conformance/driver.md. With five it is the worker of test/cell/shards/group.py.
+// Driver is the program by which chubby's own tests use this module. With five arguments it is the
+// worker of test/cell/shards/group.py. Otherwise it is the driver of test/conformance/driver.md.
 package main
 
 import (
@@ -27,6 +27,17 @@ func must[T any](value T, err error) T {
 	return value
 }
 
+func failed(id string, err error) {
+	fmt.Println(id, "failed", strings.ReplaceAll(err.Error(), "\n", " "))
+}
+
+func optionsOf(words []string) []chubby.Option {
+	if words[len(words)-1] == "ephemeral" {
+		return []chubby.Option{chubby.LockDelay(0), chubby.Ephemeral()}
+	}
+	return []chubby.Option{chubby.LockDelay(0)}
+}
+
 func main() {
 	if len(os.Args) == 6 {
 		runWorker(os.Args[1], os.Args[2], os.Args[3], os.Args[4], os.Args[5])
@@ -34,8 +45,12 @@ func main() {
 	}
 	lease := time.Duration(must(strconv.Atoi(os.Getenv("LEASE_MS")))) * time.Millisecond
 	client := must(chubby.New(chubby.Config{Lease: lease}))
-	defer client.Close()
 	fmt.Println("- ready")
+	if len(os.Args) == 4 {
+		serve(client, os.Args[1], os.Args[2], os.Args[3])
+		return // As after log.Fatal(client.Lead(...)), the client is not closed.
+	}
+	defer client.Close()
 
 	var locks sync.Map
 	cancels := map[string]context.CancelFunc{}
@@ -49,14 +64,10 @@ func main() {
 		case "lock":
 			ctx, cancel := context.WithCancel(context.Background())
 			cancels[id] = cancel
-			options := []chubby.Option{chubby.LockDelay(0)}
-			if len(words) > 3 && words[3] == "ephemeral" {
-				options = append(options, chubby.Ephemeral())
-			}
 			go func() {
-				lock, err := client.Lock(ctx, words[2], options...)
+				lock, err := client.Lock(ctx, words[2], optionsOf(words)...)
 				if err != nil {
-					fmt.Println(id, "failed", strings.ReplaceAll(err.Error(), "\n", " "))
+					failed(id, err)
 					return
 				}
 				locks.Store(id, lock)
@@ -67,6 +78,12 @@ func main() {
 					fmt.Println(id, "lost")
 				}
 			}()
+		case "try":
+			go try(client, id, words[2], words[3], optionsOf(words))
+		case "write":
+			ctx, cancel := context.WithCancel(context.Background())
+			cancels[id] = cancel
+			go write(ctx, client, id, words[2], words[3])
 		case "cancel":
 			cancels[id]()
 		case "held":
