@@ -26,6 +26,7 @@ final class FencedTransaction {
     private final boolean hadAutoCommit;
     private Integer oldIsolation;
     private boolean isCommitted;
+    private volatile boolean mayBeRolledBack;
     private volatile Statement running;
     private volatile boolean isOver;
 
@@ -71,8 +72,7 @@ final class FencedTransaction {
             db.setAutoCommit(false);
             dialect.begin(guarded, options.idleTimeout != null ? options.idleTimeout
                     : lock.handle.session.cell.settings.lease);
-            result = work.run(guarded);
-            requireLock(null);
+            result = runWork(work);
             dialect.requireSameTransaction();
         } catch (StaleTokenException | CommitUnknownException e) {
             throw e;
@@ -82,6 +82,28 @@ final class FencedTransaction {
         }
         requireLock(null);
         return result;
+    }
+
+    /** A failure means "not committed" only if the work has not already ended the transaction. */
+    private <T, E extends Exception> T runWork(JdbcFence.Work<T, E> work) throws SQLException, E {
+        try {
+            T result = work.run(guarded);
+            requireLock(null);
+            return result;
+        } catch (Exception failure) {
+            try {
+                // A failure can also come from a result set, which has no proxy.
+                if (!mayBeRolledBack
+                        && !(failure instanceof SQLException sql && dialect.mayRollBack(sql))) {
+                    dialect.requireSameTransaction();
+                }
+            } catch (CommitUnknownException e) {
+                throw SqlDialect.endedEarly(failure);
+            } catch (SQLException | RuntimeException e) {
+                Threads.LOG.log(DEBUG, "cannot check the state of a failed transaction", e);
+            }
+            throw failure;
+        }
     }
 
     private void commit() throws SQLException {
@@ -185,6 +207,9 @@ final class FencedTransaction {
         try {
             requireLock(null);
             return call(statement, method, arguments);
+        } catch (SQLException e) {
+            mayBeRolledBack |= dialect.mayRollBack(e);
+            throw e;
         } finally {
             running = null;
         }

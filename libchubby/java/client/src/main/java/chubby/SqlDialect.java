@@ -58,6 +58,11 @@ abstract class SqlDialect {
     /** Detects that the transaction has ended during the work, which commit() would not report. */
     abstract void requireSameTransaction() throws SQLException;
 
+    /** Tells whether the database may roll back the whole transaction at this failure. */
+    boolean mayRollBack(SQLException failure) {
+        return true;
+    }
+
     /** Restores the session's settings after the transaction. */
     void restore() throws SQLException {
     }
@@ -110,7 +115,7 @@ abstract class SqlDialect {
                 + ": check that all holders connect as the same database user", cause);
     }
 
-    private static SQLException endedEarly(SQLException cause) {
+    static SQLException endedEarly(Exception cause) {
         return new CommitUnknownException("a statement of the work ended the transaction", cause);
     }
 
@@ -191,6 +196,8 @@ abstract class SqlDialect {
         private static final int ER_SP_DOES_NOT_EXIST = 1305;
         private static final int ER_NO_SUCH_THREAD = 1094;
         private static final int ER_NOT_SUPPORTED_YET = 1235;
+        /** The codes of a snapshot conflict, a lock timeout, a full lock table and a deadlock. */
+        private static final List<Integer> ROLLBACK_CODES = List.of(1020, 1205, 1206, 1213);
 
         private final String name = "chubby " + HexFormat.of().formatHex(nameHash.array(), 0, 16);
         private final String fenceTag = "'" + name + "'";
@@ -271,6 +278,12 @@ abstract class SqlDialect {
         @Override
         void requireSameTransaction() throws SQLException {
             releaseSavepoint(ER_SP_DOES_NOT_EXIST);
+        }
+
+        /** DDL commits the transaction even if the statement then fails. */
+        @Override
+        boolean mayRollBack(SQLException failure) {
+            return ROLLBACK_CODES.contains(failure.getErrorCode());
         }
 
         @Override

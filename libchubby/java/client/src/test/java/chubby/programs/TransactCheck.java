@@ -51,6 +51,7 @@ record TransactCheck(ChubbyClient client, String url) {
             mariadb.timeouts("SELECT @@idle_write_transaction_timeout",
                     "SET idle_transaction_timeout = 50");
             mariadb.terminatesAFormerHolder();
+            mariadb.onlyMariadb();
             new TransactCheck(client, urls[2]).common("WITH RECURSIVE r(i) AS "
                     + "(SELECT 1 UNION ALL SELECT i FROM r) SELECT count(*) FROM r");
         }
@@ -109,6 +110,10 @@ record TransactCheck(ChubbyClient client, String url) {
             transact(failingAfter("setAutoCommit", connect()), lock, tx -> run(tx, ADD));
             assertThrows(CommitUnknownException.class,
                     () -> transact(db, lock, tx -> run(tx, ADD, "COMMIT")));
+            assertThrows(CommitUnknownException.class, () -> transact(connect(), lock, tx -> {
+                run(tx, "COMMIT");
+                throw new IOException();
+            }));
             assertTotal(4, lock);
         }
         CompletableFuture<Void> wakeUp = new CompletableFuture<>();
@@ -197,6 +202,19 @@ record TransactCheck(ChubbyClient client, String url) {
     private static String failure(Connection db, FencedLock lock,
             JdbcFence.Work<?, SQLException> work) {
         return assertThrows(SQLException.class, () -> transact(db, lock, work)).getSQLState();
+    }
+
+    private void onlyMariadb() throws Exception {
+        try (Connection db = connect(); FencedLock lock = client.lock(PATH)) {
+            assertEquals("42S02", failure(db, lock, tx -> run(tx, ADD, "DELETE FROM missing")));
+            // These statements have the effect of a deadlock, which the caller can safely retry.
+            assertEquals("40001", failure(db, lock, tx -> run(tx, ADD, "ROLLBACK",
+                    "SIGNAL SQLSTATE '40001' SET MYSQL_ERRNO = 1213")));
+            assertTotal(4, lock);
+            String state = failure(db, lock, tx -> run(tx, ADD, "TRUNCATE missing"));
+            assertTotal(5, lock);
+            assertEquals("08007", state);
+        }
     }
 
     private void onlyPostgresql() throws Exception {
