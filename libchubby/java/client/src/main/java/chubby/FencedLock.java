@@ -116,7 +116,8 @@ public final class FencedLock implements AutoCloseable {
     /**
      * Interrupts the calling thread if the lock is lost. No interrupt is sent once the lock is
      * closed, and if this thread closes it, that also clears the interrupt. This makes it safe for
-     * the threads of a pool.
+     * the threads of a pool. The interrupt stays pending if it also reports the loss of another
+     * open lock, or stops the callback of a leader or shard.
      *
      * @return this lock
      * @throws IllegalStateException if another thread has already called this method
@@ -200,7 +201,8 @@ public final class FencedLock implements AutoCloseable {
      */
     public long write(String file, byte[] contents) throws InterruptedException {
         requireGuardFor(file);
-        return Nodes.write(this::ask, file, Nodes.contents(contents), cell.callDeadline());
+        return Job.shielded(
+                () -> Nodes.write(this::ask, file, Nodes.contents(contents), cell.callDeadline()));
     }
 
     /**
@@ -215,8 +217,8 @@ public final class FencedLock implements AutoCloseable {
      */
     public long write(String file, byte[] contents, long generation) throws InterruptedException {
         requireGuardFor(file);
-        return Nodes.compareAndWrite(this::ask, file, Nodes.contents(contents), generation,
-                cell.callDeadline());
+        return Job.shielded(() -> Nodes.compareAndWrite(this::ask, file, Nodes.contents(contents),
+                generation, cell.callDeadline()));
     }
 
     /**
@@ -229,7 +231,7 @@ public final class FencedLock implements AutoCloseable {
      */
     public boolean delete(String node) throws InterruptedException {
         requireGuardFor(node);
-        return handle.session.deletions.delete(node, this, cell.callDeadline());
+        return Job.shielded(() -> handle.session.deletions.delete(node, this, cell.callDeadline()));
     }
 
     private void requireGuardFor(String node) {

@@ -26,6 +26,10 @@ final class Job {
         void run() throws Exception;
     }
 
+    interface GuardedChange<T> {
+        T run() throws InterruptedException;
+    }
+
     /** The state of the job when its callback returned. The failure may be null. */
     record Result(boolean wasStopped, boolean wasLost, Throwable failure) {
     }
@@ -43,6 +47,8 @@ final class Job {
     private boolean hasNoticed;
     private boolean wasInterrupted;
     private boolean isOverdue;
+    private boolean isShielded;
+    private boolean isInterruptDeferred;
     private Future<?> timer = CompletableFuture.completedFuture(null);
 
     Job(Lifecycle lifecycle, FencedLock lock) {
@@ -57,6 +63,49 @@ final class Job {
         if (job != null && job.mustStop) {
             Threads.LOG.log(WARNING, "the change of " + path + " was interrupted while the work on "
                     + job.lock + " was stopping: call isActive() before a final checkpoint");
+        }
+    }
+
+    /** Clears the current thread's interrupt, unless its job has also interrupted it. */
+    static void clearInterruptUnlessStopping() {
+        Job job = CURRENT.get();
+        if (job == null) {
+            Thread.interrupted();
+            return;
+        }
+        synchronized (job) {
+            if (!job.wasInterrupted) {
+                Thread.interrupted();
+            }
+        }
+    }
+
+    /**
+     * Defers the interrupt of a graceful stop until the change has ended, because the change may be
+     * a checkpoint in a finally block. A callback that does not poll needs the interrupt to stop.
+     */
+    static <T> T shielded(GuardedChange<T> change) throws InterruptedException {
+        Job job = CURRENT.get();
+        if (job == null || !job.polls) {
+            return change.run();
+        }
+        job.beginShield();
+        try {
+            return change.run();
+        } finally {
+            job.endShield();
+        }
+    }
+
+    private synchronized void beginShield() {
+        isShielded = true;
+        isInterruptDeferred = withdrawInterrupt();
+    }
+
+    private synchronized void endShield() {
+        isShielded = false;
+        if (isInterruptDeferred) {
+            interruptOnce();
         }
     }
 
@@ -107,9 +156,16 @@ final class Job {
     /** The callback now knows that it must stop, so an interrupt would only harm its checkpoint. */
     private synchronized void notice() {
         hasNoticed = true;
+        withdrawInterrupt();
+    }
+
+    /** Clears a pending interrupt of a graceful stop, and returns whether there was one. */
+    private boolean withdrawInterrupt() {
         if (!isOverdue && wasInterrupted && Thread.interrupted()) {
             wasInterrupted = false;
+            return true;
         }
+        return false;
     }
 
     /** Asks the callback to return. The lock stays held until it has. */
@@ -150,7 +206,9 @@ final class Job {
     }
 
     private void interruptOnce() {
-        if (!wasInterrupted) {
+        if (isShielded && !isOverdue) {
+            isInterruptDeferred = true;
+        } else if (!wasInterrupted) {
             wasInterrupted = true;
             thread.interrupt();
         }

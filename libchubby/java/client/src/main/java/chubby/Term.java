@@ -13,6 +13,7 @@ import java.time.Duration;
  * <ul>
  *   <li>A callback that has never called {@code isActive()} is interrupted immediately.
  *   <li>Any other callback is interrupted if it does not call {@code isActive()} within 500 ms.
+ *       That interrupt does not affect {@link FencedLock#write} and {@link FencedLock#delete}.
  *   <li>When {@code isActive()} returns false on the callback's thread, it clears that interrupt if
  *       it is pending, and postpones it until half of the
  *       {@linkplain ChubbyClient.Builder#stopTimeout stop timeout} has passed.

@@ -10,6 +10,8 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import chubby.testing.DevCell;
 import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.channels.Pipe;
 import java.time.Duration;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
@@ -222,6 +224,59 @@ class ShutdownTest {
                 lose(lock);
             }
         }
+    }
+
+    @Test
+    void aPendingInterruptSparesAGuardedCheckpoint() throws Exception {
+        CompletableFuture<Boolean> isStillInterrupted = new CompletableFuture<>();
+        spawn(() -> client.shards(path, 1).run(shard -> {
+            Pipe pipe = Pipe.open();
+            try {
+                while (shard.isActive()) {
+                    started.complete(shard.lock());
+                    // An interrupted channel throws, and leaves the interrupt pending.
+                    pipe.source().read(ByteBuffer.allocate(1));
+                }
+            } finally {
+                pipe.sink().close();
+                shard.lock().write(path + "-state/position", utf8("held"));
+                isStillInterrupted.complete(Thread.interrupted());
+            }
+        }));
+        started.get();
+        client.close();
+        assertCheckpointThenRelease();
+        assertTrue(isStillInterrupted.get());
+    }
+
+    /** Loses an inner lock and then the outer one, and closes the inner lock. */
+    private void loseBoth(FencedLock outer) throws InterruptedException {
+        try (FencedLock inner = client.lock(path + "-inner").interruptOnLoss()) {
+            lose(inner);
+            awaitInterrupt();
+            Thread.interrupted();
+            lose(outer);
+            awaitInterrupt();
+        }
+    }
+
+    @Test
+    void anInnerLockKeepsTheInterruptOfAnOuterLock() throws Exception {
+        try (FencedLock outer = client.lock(path).interruptOnLoss()) {
+            loseBoth(outer);
+            assertTrue(Thread.currentThread().isInterrupted());
+        }
+        assertFalse(Thread.interrupted());
+    }
+
+    @Test
+    void anInnerLockKeepsTheInterruptOfADeposedLeader() throws Exception {
+        client.election(path).lead("me", term -> {
+            if (started.complete(term.lock())) {
+                loseBoth(term.lock());
+                assertTrue(Thread.interrupted());
+            }
+        });
     }
 
     @Test
