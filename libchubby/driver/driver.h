@@ -118,12 +118,13 @@ struct chubby {
 	_Atomic enum shortage shortage;       /* see session_shortage() */
 	atomic_uint_fast64_t last_handle_number;
 
-	pthread_mutex_t users_mutex; /* guards the next three */
+	pthread_mutex_t users_mutex; /* guards the members of this group */
 	pthread_cond_t users_changed;
 	uint32_t users;                /* number of threads that are inside the library with it */
 	struct chubby_handle *handles; /* owned; opened and not closed; by token */
 	struct chubby_handle *numbered_handles; /* the same, by number */
 	struct chubby_lock *locks;              /* owned */
+	struct chubby_call *deletions;          /* borrowed; unanswered calls that delete a node */
 
 	pthread_mutex_t calls_mutex;
 	struct chubby_call *calls; /* owned; those that do not block, and are not finished */

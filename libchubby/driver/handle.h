@@ -99,6 +99,8 @@ void handle_events_end(struct chubby_handle *h);
 /* Notes a grant and copies it. It came with the answer to the request of `asked`. False: the
  * grant had already ended, and the handle does not hold the lock by it. */
 bool grant_keep(struct chubby_handle *h, struct hold_mark asked, const struct wire_grant *g);
+/* Applies the unanswered deletes to a handle that was created together with its grant. */
+void deletions_apply(struct chubby_handle *h, uint64_t grant);
 /* Notes that the cell took this grant away, and owns the event that says so. */
 void grant_lost(struct chubby_handle *h, uint64_t grant, struct queued_event *event);
 /* Notifies a new watch that the handle has lost its lock before. */

@@ -15,6 +15,7 @@
 #include "driver/call.h"
 
 #include <stdlib.h>
+#include <utlist.h>
 
 #include "base/check.h"
 #include "driver/self_deadlock.h"
@@ -142,6 +143,8 @@ static void deletion_noted(struct chubby *cell, struct chubby_call *c,
 {
 	struct ended e = ended_by(cell, op);
 
+	if (c->previous_deletion == NULL)
+		DL_APPEND2(cell->deletions, c, previous_deletion, next_deletion);
 	for (struct chubby_handle *h = cell->handles; h != NULL; h = h->hh.next) {
 		if (!is_ended(h, &e))
 			continue;
@@ -193,6 +196,33 @@ void holds_asked(struct chubby *cell, struct chubby_call *c)
 	pthread_mutex_unlock(&cell->users_mutex);
 }
 
+static bool deletes_node_of(const struct request *r, const struct chubby_handle *h)
+{
+	const struct wire_multi_op whole = {.kind = WIRE_MULTI_DELETE, .handle = r->handle};
+
+	if (r->kind == MESSAGE_DELETE)
+		return handle_hold_ends_with(h, &whole);
+	for (uint32_t i = 0; i < r->multi.count; i++) {
+		if (handle_hold_ends_with(h, &r->multi.ops[i]))
+			return true;
+	}
+	return false;
+}
+
+void deletions_apply(struct chubby_handle *h, uint64_t grant)
+{
+	pthread_mutex_lock(&h->cell->users_mutex);
+	for (struct chubby_call *c = h->cell->deletions; c != NULL; c = c->next_deletion) {
+		if (!deletes_node_of(&c->request, h))
+			continue;
+		pthread_mutex_lock(&h->mutex);
+		h->threatened_grant = grant;
+		pthread_mutex_unlock(&h->mutex);
+		row_add(c, h, true);
+	}
+	pthread_mutex_unlock(&h->cell->users_mutex);
+}
+
 /* ---- and answered --------------------------------------------------------------------------- */
 
 /* Called with the users_mutex. */
@@ -239,9 +269,11 @@ static void grants_answered(struct chubby *cell, const struct chubby_call *c)
 
 void holds_answered(struct chubby *cell, struct chubby_call *c, bool was_sent)
 {
-	if (!c->notes_held && c->held_count == 0)
+	if (!c->notes_held && c->request.kind != MESSAGE_DELETE && c->request.kind != MESSAGE_MULTI)
 		return;
 	pthread_mutex_lock(&cell->users_mutex);
+	if (c->previous_deletion != NULL)
+		DL_DELETE2(cell->deletions, c, previous_deletion, next_deletion);
 	if (c->error == ERROR_OK)
 		grants_answered(cell, c);
 	if (c->notes_held)

@@ -18,6 +18,7 @@ static void ephemeral_handle_create(struct chubby_call *call)
 	call->request.handle = (struct bytes){h->token, h->token_size};
 	call->reply = (struct reply){.kind = MESSAGE_ACQUIRE, .acquire.grant = grant};
 	holds_asked(call->cell, call);
+	deletions_apply(h, grant.revision);
 	pthread_mutex_lock(&call->cell->calls_mutex);
 	call->handle = h;
 	pthread_mutex_unlock(&call->cell->calls_mutex);

@@ -9,6 +9,7 @@ import world
 import chubby
 from chubby import _native as n
 from chubby import Code, State, aio
+from chubby._callbacks import NO_DONE
 from world import PATIENCE_S, Behind, logged, path, raises, revoke, silence, together, wait_for
 
 from lib import cases
@@ -136,6 +137,31 @@ def deleted_during_grant():
     where = path()
     with chubby.Client() as client, logged():
         together(4, work)
+
+
+@case
+def deleted_before_ephemeral_grant():
+    """an ephemeral grant does not count while the client's delete of its node is unanswered"""
+    where, lock, locking, deleting = path(), n.pointer(), n.pointer(), n.pointer()
+    requests, replies, usual = Link(), Link(), relay.links
+    relay.links = lambda _: (requests, replies)
+    n.lib.chubby_lock_is_held.restype = ctypes.c_bool
+    with chubby.Client() as client:
+        node, cell = c_open(client, where), client._connected().cell
+        relay.links = usual
+        try:
+            replies.mtu = 0
+            assert n.lib.chubby_lock_ephemeral_start(
+                cell, where.encode(), None, 0, None, NO_DONE, None, locking, None) == 0
+            wait_for("the grant", lambda: world.cell.locks(where))
+            requests.mtu = 0
+            assert n.lib.chubby_delete_start(node, NO_DONE, None, deleting, None) == 0
+            replies.mtu = None
+            assert n.lib.chubby_lock_ephemeral_finish(locking, lock, None) == 0
+            assert not n.lib.chubby_lock_is_held(lock)
+        finally:
+            requests.mtu = replies.mtu = None
+        assert n.lib.chubby_delete_finish(deleting, None) == 0
 
 
 @case
