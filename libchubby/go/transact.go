@@ -65,19 +65,19 @@ func (l *Lock) TransactContext(ctx context.Context, db *sql.DB, dialect Dialect,
 	t := &sqlTransaction{lock: l, db: db, dialect: dialect}
 	return l.transact(ctx, t, opts, func(ctx context.Context) error {
 		if err := work(ctx, t.tx); err != nil || t.maria == nil {
-			return err
+			return t.explain(ctx, err)
 		}
 		return t.maria.checkOpen(ctx, t.tx)
 	})
 }
 
 // Transact is [Lock.TransactContext] without a context for work, and without an idle timeout. In
-// MariaDB, it does not check whether a statement of work has ended the transaction.
+// MariaDB, it checks whether a statement has ended the transaction only if work fails.
 func (l *Lock) Transact(ctx context.Context, db *sql.DB, dialect Dialect,
 	work func(tx *sql.Tx) error) error {
 	t := &sqlTransaction{lock: l, db: db, dialect: dialect}
 	return l.transact(ctx, t, []TxOption{IdleTimeout(0)},
-		func(context.Context) error { return work(t.tx) })
+		func(ctx context.Context) error { return t.explain(ctx, work(t.tx)) })
 }
 
 // A transaction hides the differences between database/sql and pgx. All methods get the same
@@ -203,6 +203,13 @@ func (t *sqlTransaction) begin(ctx context.Context, o txOptions) (err error) {
 	}
 	t.spare = context.AfterFunc(ctx, t.kill)
 	return nil
+}
+
+func (t *sqlTransaction) explain(ctx context.Context, result error) error {
+	if result == nil || t.maria == nil {
+		return result
+	}
+	return t.maria.explain(ctx, t.tx, result)
 }
 
 func (t *sqlTransaction) commit(context.Context) error { return t.tx.Commit() }

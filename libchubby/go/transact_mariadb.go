@@ -9,6 +9,7 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -44,19 +45,23 @@ func beginMaria(ctx context.Context, db *sql.DB,
 
 // fence passes the fence, and returns a statement that ends the transaction from outside.
 //
-// The fence's row does not show who has locked it. So a transaction that has passed takes three
-// named locks, which stand for the fence, the token and the transaction.
+// The fence's row does not show who has locked it. So a transaction first takes named locks that
+// stand for the transaction, the token and the fence. The transactions of one grant
+// queue for a fourth lock. If they queued for the row, each would get it in turn while their
+// process is paused, and block the successor for another idle timeout.
 func (m *mariaSession) fence(ctx context.Context, l *Lock, o txOptions,
 	tx *sql.Tx) (kill string, err error) {
 	hash := sha256.Sum256([]byte(l.FenceName()))
 	fence := fmt.Sprintf("'chubby %x'", hash[:16])
 	token := fmt.Sprintf("'chubby %x %d'", hash[:16], l.token)
+	queue := fmt.Sprintf("'chubby %x'",
+		sha256.Sum224(fmt.Append(nil, token, l.handle.bytes))) // Shared holders have one token.
 	own := "'chubby " + rand.Text() + "'"
-	// This is the connection that is behind the fence with another token, or 0.
-	rival := fmt.Sprintf("IF(IS_USED_LOCK(%s) IS NULL, IFNULL(IS_USED_LOCK(%s), 0), 0)", token, fence)
-	var idle, idleWrite, other int64
-	err = tx.QueryRowContext(ctx, "SELECT @@idle_transaction_timeout, "+
-		"@@idle_write_transaction_timeout, "+rival).Scan(&idle, &idleWrite, &other)
+	var idle, idleWrite int64
+	if o.idle > 0 {
+		err = tx.QueryRowContext(ctx, "SELECT @@idle_transaction_timeout, "+
+			"@@idle_write_transaction_timeout").Scan(&idle, &idleWrite)
+	}
 	if err == nil && o.idle > 0 {
 		const set = "SET idle_transaction_timeout = %d, idle_write_transaction_timeout = %d"
 		limit := max(int64(o.idle/time.Second), 1)
@@ -67,24 +72,38 @@ func (m *mariaSession) fence(ctx context.Context, l *Lock, o txOptions,
 	if err != nil {
 		return "", l.fenceError(err, false)
 	}
-	if other != 0 {
+	// This is NULL if the transaction has got the fence's named lock. Otherwise it is the connection
+	// that has that lock with another token, or 0.
+	var rival sql.NullInt64
+	err = tx.QueryRowContext(ctx, fmt.Sprintf(
+		"SELECT IF(GET_LOCK(%s, 0) AND GET_LOCK(%s, @@innodb_lock_wait_timeout) AND GET_LOCK(%s, 0), "+
+			"IF(GET_LOCK(%s, 0), NULL, IFNULL(IS_USED_LOCK(%[4]s), 0)), 0)",
+		own, queue, token, fence)).Scan(&rival)
+	if sqlState(err) != "42000" { // A server may not support named locks.
+		m.undo = append(m.undo, fmt.Sprintf(
+			"DO RELEASE_LOCK(%s), RELEASE_LOCK(%s), RELEASE_LOCK(%s), RELEASE_LOCK(%s)",
+			fence, token, queue, own))
+		if err != nil {
+			return "", l.fenceError(err, false)
+		}
+	}
+	if rival.Int64 != 0 {
 		// The other token is older if this grant is still valid after that token was seen.
 		if _, err := l.session.check(ctx, l.sequencer); err == nil {
 			// Without the permission to do this, the fence waits for the idle timeout.
-			_, _ = tx.ExecContext(ctx, fmt.Sprintf("KILL IF(%s = %d, %[2]d, 0)", rival, other))
+			_, _ = tx.ExecContext(ctx,
+				fmt.Sprintf("KILL IF(IS_USED_LOCK(%s) = %d, %[2]d, 0)", fence, rival.Int64))
 		}
 	}
 	if err := l.Fence(ctx, tx, MariaDB); err != nil {
 		return "", err
 	}
-	// The previous transaction releases its named locks just after its commit, hence the short
-	// wait. They only speed up a takeover, so the transaction goes on if it cannot get them.
-	if _, err := tx.ExecContext(ctx, fmt.Sprintf(
-		"DO GET_LOCK(%s, 0), IF(GET_LOCK(%s, 0.1), GET_LOCK(%s, 0.1), 0)", own, token, fence,
-	)); sqlState(err) != "42000" { // A server may not support named locks.
-		m.undo = append(m.undo, fmt.Sprintf(
-			"DO RELEASE_LOCK(%s), RELEASE_LOCK(%s), RELEASE_LOCK(%s)", fence, token, own))
-		if err != nil {
+	if rival.Valid {
+		// The previous transaction releases its named locks just after it ends, hence the short
+		// wait. They only speed up a takeover, so the transaction goes on if it cannot get them.
+		if _, err := tx.ExecContext(ctx, fmt.Sprintf(
+			"DO IF(IS_USED_LOCK(%s) <=> CONNECTION_ID() OR GET_LOCK(%[1]s, 0.1), GET_LOCK(%s, 0.1), 0)",
+			token, fence)); err != nil {
 			return "", l.fenceError(err, false)
 		}
 	}
@@ -100,6 +119,20 @@ func (m *mariaSession) checkOpen(ctx context.Context, tx *sql.Tx) error {
 			"and the later statements ran without the fence"))
 	}
 	return err
+}
+
+// explain marks an error of the work as an unknown outcome if a rollback would come too late.
+func (m *mariaSession) explain(ctx context.Context, tx *sql.Tx, failed error) error {
+	// The server itself can roll back after a deadlock, a lock wait timeout or a snapshot conflict.
+	for _, code := range []string{"Error 1213", "Error 1205", "Error 1020"} {
+		if strings.Contains(failed.Error(), code) {
+			return failed
+		}
+	}
+	if err := m.checkOpen(ctx, tx); errors.Is(err, ErrCommitUnknown) {
+		return fmt.Errorf("%w; %w", failed, err)
+	}
+	return failed
 }
 
 // close returns the connection to the pool in its former state, or else discards it.

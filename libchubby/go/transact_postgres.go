@@ -133,8 +133,10 @@ func (t *pgxTransaction[Tx, Tag, Row]) close(ctx context.Context) (wasOver bool)
 	if !t.begun {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), databaseGrace)
+	// An interrupted rollback closes the connection, so the limit starts only when ctx has ended.
+	limited, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	err := t.tx.Rollback(ctx)
+	defer context.AfterFunc(ctx, func() { sleep(limited, databaseGrace); cancel() })()
+	err := t.tx.Rollback(limited)
 	return err != nil && err.Error() == "tx is closed" // This is pgx.ErrTxClosed.
 }
