@@ -195,6 +195,7 @@ abstract class SqlDialect {
     private static final class Mariadb extends SqlDialect {
         private static final int ER_SP_DOES_NOT_EXIST = 1305;
         private static final int ER_NO_SUCH_THREAD = 1094;
+        private static final int ER_LOCK_WAIT_TIMEOUT = 1205;
         private static final int ER_NOT_SUPPORTED_YET = 1235;
         /** The codes of a snapshot conflict, a lock timeout, a full lock table and a deadlock. */
         private static final List<Integer> ROLLBACK_CODES = List.of(1020, 1205, 1206, 1213);
@@ -223,25 +224,45 @@ abstract class SqlDialect {
         @Override
         void begin(Connection guarded, Duration idleTimeout) throws SQLException {
             usual = execute("SELECT @@idle_write_transaction_timeout, @@net_read_timeout, "
-                    + "@@net_write_timeout, @@idle_transaction_timeout, @@wait_timeout, " + rival);
+                    + "@@net_write_timeout, @@wait_timeout, @@idle_transaction_timeout, " + rival);
             long seconds = idleTimeout.toSeconds();
             // The fence writes, so the first of the three idle timeouts overrides the other two.
-            set(List.of(strictest(seconds, 0, 3, 4), strictest(seconds, 1), strictest(seconds, 2)));
+            // Before the fence, wait_timeout frees the named lock of a paused client.
+            set(List.of(strictest(seconds, 0, 3, 4), strictest(seconds, 1), strictest(seconds, 2),
+                    strictest(seconds, 3)));
             if (!usual.get(5).equals("0")) {
                 terminate(usual.get(5));
             }
+            boolean hasTokenTag = awaitTokenTag(guarded);
             enterWithSavepoint(guarded);
-            try {
+            if (hasTokenTag) {
                 // The previous transaction releases its named locks just after its commit.
-                mayHoldTags = true;
-                execute("DO IF(GET_LOCK(" + tokenTag + ", 0.1), GET_LOCK(" + fenceTag
-                        + ", 0.1), 0)");
+                execute("DO GET_LOCK(" + fenceTag + ", 0.1)");
+            }
+        }
+
+        /**
+         * The transactions of one holder queue here. If they queued at the fence and the holder
+         * were paused, each would pass it in turn and block the successor for an idle timeout.
+         */
+        private boolean awaitTokenTag(Connection guarded) throws SQLException {
+            mayHoldTags = true;
+            String result;
+            try {
+                result = execute(guarded,
+                        "SELECT GET_LOCK(" + tokenTag + ", @@innodb_lock_wait_timeout)").get(0);
             } catch (SQLException e) {
                 if (e.getErrorCode() != ER_NOT_SUPPORTED_YET) {
                     throw e;
                 }
                 mayHoldTags = false;
+                return false;
             }
+            if (!"1".equals(result)) {
+                throw new SQLException("timed out waiting for another transaction under " + lock
+                        + ": try again", "HY000", ER_LOCK_WAIT_TIMEOUT);
+            }
+            return true;
         }
 
         /** The rival's token is older if this grant is still valid after the rival was seen. */
@@ -272,7 +293,8 @@ abstract class SqlDialect {
         private void set(List<?> values) throws SQLException {
             execute("SET idle_write_transaction_timeout = " + values.get(0)
                     + ", net_read_timeout = " + values.get(1)
-                    + ", net_write_timeout = " + values.get(2));
+                    + ", net_write_timeout = " + values.get(2)
+                    + ", wait_timeout = " + values.get(3));
         }
 
         @Override

@@ -14,6 +14,7 @@ import chubby.JdbcFence;
 import chubby.StaleTokenException;
 import chubby.TransactionOptions;
 import java.io.IOException;
+import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Proxy;
 import java.sql.Connection;
 import java.sql.DriverManager;
@@ -21,10 +22,14 @@ import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.Lock;
+import java.util.concurrent.locks.ReentrantLock;
 import javax.sql.DataSource;
 
 /**
@@ -45,12 +50,15 @@ record TransactCheck(ChubbyClient client, String url) {
                     + "'idle_in_transaction_session_timeout'",
                     "SET idle_in_transaction_session_timeout = '50s'");
             postgresql.terminatesAFormerHolder();
+            postgresql.overtakesAPausedQueue("SELECT count(*) FROM pg_locks WHERE NOT granted");
             postgresql.onlyPostgresql();
             TransactCheck mariadb = new TransactCheck(client, urls[1]);
             mariadb.common("SELECT sleep(3600)");
             mariadb.timeouts("SELECT @@idle_write_transaction_timeout",
                     "SET idle_transaction_timeout = 50");
             mariadb.terminatesAFormerHolder();
+            mariadb.overtakesAPausedQueue("SELECT count(*) FROM information_schema.processlist "
+                    + "WHERE id <> connection_id() AND command = 'Query' AND time_ms > 200");
             mariadb.onlyMariadb();
             new TransactCheck(client, urls[2]).common("WITH RECURSIVE r(i) AS "
                     + "(SELECT 1 UNION ALL SELECT i FROM r) SELECT count(*) FROM r");
@@ -168,6 +176,57 @@ record TransactCheck(ChubbyClient client, String url) {
                         return null;
                     }));
             assertFalse(db.isValid(0));
+        }
+    }
+
+    /** Every call of the returned object, and of its statements, waits until the gate is open. */
+    private static <T> T behind(Lock gate, Class<T> type, Object target) {
+        return type.cast(Proxy.newProxyInstance(TransactCheck.class.getClassLoader(),
+                new Class<?>[] {type}, (proxy, method, arguments) -> {
+                    gate.lock();
+                    gate.unlock();
+                    try {
+                        Object result = method.invoke(target, arguments);
+                        return result instanceof Statement
+                                ? behind(gate, method.getReturnType(), result) : result;
+                    } catch (InvocationTargetException e) {
+                        throw e.getCause();
+                    }
+                }));
+    }
+
+    /** A holder is paused with one transaction behind the fence, and another waiting for it. */
+    private void overtakesAPausedQueue(String countWaiters) throws Exception {
+        Lock gate = new ReentrantLock();
+        CompletableFuture<Void> inside = new CompletableFuture<>();
+        CompletableFuture<Void> wakeUp = new CompletableFuture<>();
+        List<FutureTask<?>> stale = new ArrayList<>();
+        try (Connection db = connect(); FencedLock old = client.lock(PATH)) {
+            for (int i = 0; i < 2; i++) {
+                stale.add(new FutureTask<>(() -> transact(behind(gate, Connection.class, connect()),
+                        old, DEFAULTS.withIdleTimeout(Duration.ofDays(1)), tx -> {
+                            inside.complete(null);
+                            return wakeUp.join();
+                        })));
+                Thread thread = new Thread(stale.get(i));
+                thread.setDaemon(true);
+                thread.start();
+                inside.get(1, TimeUnit.MINUTES);
+            }
+            while (run(db, countWaiters).equals("0") && !stale.get(1).isDone()) {
+                Thread.sleep(20);
+            }
+            gate.lock();
+            client.delete(PATH);
+            try (FencedLock next = client.lock(PATH)) {
+                assertTotal(4, next);
+            }
+            gate.unlock();
+            wakeUp.complete(null);
+            for (FutureTask<?> task : stale) {
+                assertInstanceOf(StaleTokenException.class,
+                        assertThrows(ExecutionException.class, task::get).getCause());
+            }
         }
     }
 
