@@ -49,8 +49,8 @@ final class Preload {
                 "WatchRequest");
         initialize(Preload.class.getPackageName() + ".",
                 "Acquisition", "Change$Kind", "ChubbyException$1", "ConnectionState",
-                "ErrorCode", "FencedLock", "HostLookup", "Job", "LockOptions", "Search$1",
-                "Watch$1");
+                "ErrorCode", "FencedLock", "HostLookup", "Job", "LockOptions",
+                "LossInterrupt", "Search$1", "Watch$1");
         initialize(Any.class.getPackageName() + ".",
                 "Any", "LongArrayList", "UnknownFieldSet$Field");
         initialize(Status.class.getPackageName() + ".internal.",
