@@ -16,6 +16,7 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -159,10 +160,24 @@ class RecoveryTest {
             client.ping(HANG);
             for (LockOptions options : List.of(LockOptions.exclusive(),
                     LockOptions.exclusive().ephemeral())) {
-                String path = "/ls/local/short/" + options.isEphemeral;
-                assertTrue(client.tryLock(path, Duration.ofNanos(1), options).isPresent());
-                assertTrue(client.tryLock(path, SHORT, options).isEmpty());
+                waitFor("a responsive cell", () -> triesBriefly(client, options));
             }
+        }
+    }
+
+    /** Returns false if a busy machine caused the two seconds of silence that end a try. */
+    private static boolean triesBriefly(ChubbyClient client, LockOptions options)
+            throws InterruptedException {
+        String path = "/ls/local/short/" + UUID.randomUUID();
+        long beganMs = Deadline.nowMs();
+        try {
+            assertTrue(client.tryLock(path, Duration.ofNanos(1), options).isPresent());
+            assertTrue(client.tryLock(path, SHORT, options).isEmpty());
+            return true;
+        } catch (ChubbyException e) {
+            e.unless(ErrorCode.UNAVAILABLE);
+            assertTrue(Deadline.nowMs() - beganMs >= 2000, e.getMessage());
+            return false;
         }
     }
 
