@@ -205,12 +205,11 @@ void session_close_finish(struct session *s)
 	session_move(s, SESSION_CLOSED, ERROR_CANCELLED);
 }
 
-void session_close(struct session *s, int64_t now_ns, int64_t deadline_ns)
+/* Fails all calls. Returns false if the session is already closing or closed. */
+static bool close_begin(struct session *s, int64_t now_ns)
 {
-	bool had_something = !session_has_nothing(s) || s->ephemerals != NULL;
-
 	if (s->closing || s->state == SESSION_CLOSED)
-		return;
+		return false;
 	/* `closing` is set first: otherwise a lease that just ran out would end the link on
 	 * which EndSession is to be sent. */
 	s->closing = true;
@@ -218,8 +217,17 @@ void session_close(struct session *s, int64_t now_ns, int64_t deadline_ns)
 	cache_forget(s);
 	session_tick(s, now_ns);
 	if (s->state == SESSION_CLOSED)
-		return;
+		return false;
 	calls_fail_all(s, true);
+	return true;
+}
+
+void session_close(struct session *s, int64_t now_ns, int64_t deadline_ns)
+{
+	const bool had_something = !session_has_nothing(s) || s->ephemerals != NULL;
+
+	if (!close_begin(s, now_ns))
+		return;
 	s->close_at_ns = s->close_limit_ns = deadline_ns;
 	if (had_something && deadline_ns != TIME_NEVER)
 		s->close_limit_ns += SESSION_CLOSE_EXTENSION_NS;
@@ -233,15 +241,8 @@ void session_close(struct session *s, int64_t now_ns, int64_t deadline_ns)
 
 void session_abandon(struct session *s, int64_t now_ns)
 {
-	if (s->closing || s->state == SESSION_CLOSED)
-		return;
-	s->closing = true;
-	cache_forget(s);
-	session_tick(s, now_ns);
-	if (s->state == SESSION_CLOSED)
-		return;
-	calls_fail_all(s, true);
-	session_close_finish(s);
+	if (close_begin(s, now_ns))
+		session_close_finish(s);
 }
 
 /* ---- messages ---------------------------------------------------------------------------- */
