@@ -732,7 +732,7 @@ static void limits_end_only_the_greedy_client(void **state)
 }
 
 /* Returns whether the address gets a new session, whose connection is then lost. */
-static bool session_abandon(struct gateway *g, const char *address)
+static bool connect_and_vanish(struct gateway *g, const char *address)
 {
 	struct zookeeper_client *c = zookeeper_client_new(g->z, g->now_ns, bytes_of_text(address),
 							  4000, BYTES_NONE, g);
@@ -757,15 +757,15 @@ static void sessions_of_an_address_count_until_their_close_or_lease(void **state
 	(void)state;
 	zookeeper_limit_sessions(g->z, 2);
 	c = client_connected(g);
-	assert_true(session_abandon(g, "10.0.0.1"));
-	assert_false(session_abandon(g, "10.0.0.1"));
-	assert_true(session_abandon(g, "10.0.0.10"));
+	assert_true(connect_and_vanish(g, "10.0.0.1"));
+	assert_false(connect_and_vanish(g, "10.0.0.1"));
+	assert_true(connect_and_vanish(g, "10.0.0.10"));
 
 	(void)request_begin(g, 1, ZK_CLOSE);
 	request_send(g, c);
 	call_ok(g, MESSAGE_CHANGE);
 	zookeeper_client_free(c);
-	assert_true(session_abandon(g, "10.0.0.1"));
+	assert_true(connect_and_vanish(g, "10.0.0.1"));
 
 	c = client_new(g);
 	client_greet(g, c, 77, 0);
@@ -775,11 +775,11 @@ static void sessions_of_an_address_count_until_their_close_or_lease(void **state
 	zookeeper_client_free(c);
 
 	gateway_wait(g, TIMEOUT_NS + NS_PER_S - 1);
-	assert_false(session_abandon(g, "10.0.0.1"));
+	assert_false(connect_and_vanish(g, "10.0.0.1"));
 	gateway_wait(g, 1);
-	assert_true(session_abandon(g, "10.0.0.1"));
-	assert_true(session_abandon(g, "10.0.0.1"));
-	assert_false(session_abandon(g, "10.0.0.1"));
+	assert_true(connect_and_vanish(g, "10.0.0.1"));
+	assert_true(connect_and_vanish(g, "10.0.0.1"));
+	assert_false(connect_and_vanish(g, "10.0.0.1"));
 	gateway_end(g);
 }
 
