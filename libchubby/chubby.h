@@ -1075,6 +1075,11 @@ CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_job_fail(struct chubby_job *j
 /* Does the same, unless the try is over, and gives the job back. It keeps its place in the
  * queue. */
 CHUBBY_API void chubby_job_release(struct chubby_job *job);
+/* Ends the attempt without counting it, for work that was interrupted or never started. The job is
+ * available again, without a backoff, once it is released or freed. The call waits through a
+ * failover; chubby_job_cancel() interrupts it. After an error the attempt may still count. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_job_return(struct chubby_job *job,
+							      struct chubby_error *ret_error);
 CHUBBY_API void chubby_job_cancel(struct chubby_job *job);
 CHUBBY_API void chubby_job_free(struct chubby_job *job);
 

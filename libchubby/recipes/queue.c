@@ -229,6 +229,7 @@ static bool record_note(const struct chubby_dir_entry *e, uint64_t number, struc
 	if (rest == NULL || rest[0] != '\0' || suffix[strlen(FAILED_SUFFIX)] == '0')
 		return false;
 	t->has_failed = true;
+	t->was_returned = e->stat.size_bytes > 0;
 	t->count = count;
 	t->failed_unix_ms = e->stat.created_unix_ms;
 	return true;

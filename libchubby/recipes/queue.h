@@ -33,6 +33,7 @@ struct chubby_queue {
 struct tries {
 	uint64_t count; /* a listing shows it only with `has_failed` */
 	bool has_file, has_failed;
+	bool was_returned; /* the backoff after this failure has already been served */
 	int64_t failed_unix_ms;
 };
 
@@ -100,6 +101,7 @@ STEP tries_read(struct attempt *a, const char *job, uint64_t *ret_count);
  * those that the job knows. */
 STEP try_begin(struct attempt *a, struct chubby_job *job);
 STEP try_fail(struct attempt *a, struct chubby_job *job, const struct retries *r);
+STEP try_return(struct attempt *a, struct chubby_job *job);
 STEP try_finish(struct attempt *a, struct chubby_job *job);
 
 #undef STEP

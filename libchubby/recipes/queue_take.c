@@ -83,7 +83,8 @@ static enum chubby_code pause_check(struct taking *t, const struct tries *tries)
 	int64_t now_ns, passed_ms, end_ns;
 	enum chubby_code code;
 
-	if (!tries->has_failed || pause_ms == 0 || retries_are_used_up(&t->retries, tries->count))
+	if (!tries->has_failed || tries->was_returned || pause_ms == 0 ||
+	    retries_are_used_up(&t->retries, tries->count))
 		return CHUBBY_OK;
 	code = t->has_clock ? CHUBBY_OK : clock_learn(t);
 	if (code != CHUBBY_OK)
@@ -305,6 +306,30 @@ enum chubby_code chubby_job_fail(struct chubby_job *job, bool *ret_is_dead,
 	/* The next worker can do this too, so it is not worth a wait for a silent cell. */
 	attempt_begin(&a, &job->recipe, 0);
 	return attempt_end(&a, fail(job, &a, ret_is_dead), ret_error);
+}
+
+static enum chubby_code give_back(struct chubby_job *job, struct attempt *a)
+{
+	enum chubby_code code;
+
+	if (job->is_over)
+		return try_is_over(a);
+	job->is_over = true;
+	code = try_return(a, job);
+	if (code == CHUBBY_GUARD_FAILED)
+		return attempt_fail(
+			a, CHUBBY_LOCK_LOST,
+			"its lock or its attempt count was lost before it was returned");
+	return code;
+}
+
+enum chubby_code chubby_job_return(struct chubby_job *job, struct chubby_error *ret_error)
+{
+	struct attempt a;
+
+	/* No other worker can do this later, so the call waits for a new master. */
+	attempt_begin(&a, &job->recipe, -1);
+	return attempt_end(&a, give_back(job, &a), ret_error);
 }
 
 void chubby_job_cancel(struct chubby_job *job)

@@ -12,6 +12,9 @@
 #define TRIES_WITHOUT_PAUSE 3
 #define PAUSE_FIRST_MS 1000
 #define PAUSE_LAST_MS 60000
+/* How long a take that has failed waits for the cell to undo its attempt. It covers a failover. */
+#define UNDO_MS 15000
+#define RETURNED_TEXT "returned\n"
 
 /* ---- the settings --------------------------------------------------------------------------- */
 
@@ -207,6 +210,47 @@ static enum chubby_code change_end(struct attempt *a, struct change *c)
 	return code == CHUBBY_HANDLE_STALE ? CHUBBY_GUARD_FAILED : code;
 }
 
+/* Without the record of the previous failure, the next worker would assume a crash. */
+static enum chubby_code count_restore(struct attempt *a, const struct chubby_job *job,
+				      bool with_record)
+{
+	const uint64_t count = job->tries.count - 1;
+	char *failed = mem_format("%s" FAILED_SUFFIX "%" PRIu64, job->recipe.path, count);
+	enum chubby_code code;
+	struct change c;
+	char text[24];
+
+	snprintf(text, sizeof(text), "%" PRIu64 "\n", count);
+	change_begin(&c, job);
+	if (count == 0)
+		change_add(&c, CHUBBY_OP_DELETE, c.tries, NULL, 0);
+	else
+		change_add(&c, CHUBBY_OP_WRITE, c.tries, text, strlen(text));
+	if (count > 0 && with_record)
+		change_add(&c, CHUBBY_OP_CREATE, failed, RETURNED_TEXT, strlen(RETURNED_TEXT));
+	code = change_end(a, &c);
+	free(failed);
+	return code;
+}
+
+enum chubby_code try_return(struct attempt *a, struct chubby_job *job)
+{
+	const enum chubby_code code = count_restore(a, job, true);
+
+	/* In a full cell the job repeats its last backoff, but still regains the attempt. */
+	return code == CHUBBY_STORAGE_FULL ? count_restore(a, job, false) : code;
+}
+
+/* Undoes an attempt that the cell may have counted. If it has not, the count stays as it is. The
+ * job has its own recipe, so cancelling the queue does not interrupt this. */
+static void try_undo(struct chubby_job *job)
+{
+	struct attempt a;
+
+	attempt_begin(&a, &job->recipe, UNDO_MS);
+	(void)attempt_end(&a, try_return(&a, job), NULL);
+}
+
 enum chubby_code try_begin(struct attempt *a, struct chubby_job *job)
 {
 	const struct tries next = {.count = job->tries.count + 1, .has_file = true};
@@ -221,8 +265,10 @@ enum chubby_code try_begin(struct attempt *a, struct chubby_job *job)
 	if (job->tries.has_failed)
 		change_add(&c, CHUBBY_OP_DELETE, c.failed, NULL, 0);
 	code = change_end(a, &c);
-	if (code == CHUBBY_OK)
-		job->tries = next;
+	job->tries = next;
+	if (code == CHUBBY_CANCELLED || code == CHUBBY_UNAVAILABLE ||
+	    code == CHUBBY_OUTCOME_UNKNOWN || code == CHUBBY_DEADLINE_EXCEEDED)
+		try_undo(job);
 	return code;
 }
 
