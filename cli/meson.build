@@ -24,7 +24,7 @@ endif
 
 chubby_exe = executable('chubby',
   files('commands.c', 'complete.c', 'main.c'),
-  files('locks/queue_manage.c', 'locks/semaphore.c'),
+  files('locks/queue_job.c', 'locks/queue_manage.c', 'locks/queue_work.c', 'locks/semaphore.c'),
   files('locks/barrier.c', 'locks/elect.c', 'locks/leader.c', 'locks/lock.c', 'locks/queue.c',
     'locks/shards.c', 'locks/watch.c', 'locks/watch_show.c'),
   files('locks/once.c', 'locks/wait.c', 'locks/watch_burst.c'),

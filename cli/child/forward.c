@@ -33,6 +33,8 @@ void forward_begin(struct forward *f, const struct run *command, char *const wor
 	/* These came before there was a witness. The command has not begun, so the kernel makes one
 	 * signal of two equal ones. */
 	while ((number = signals_next(s, &info)) != 0) {
+		if (signal_asks_to_end(number))
+			f->early_stop = number;
 		if (number != SIGCHLD)
 			forward_send(command->pid, &info);
 	}

@@ -279,6 +279,8 @@ int hold_for_command(struct holding *h, char *const command[], int input)
 	if (status != 0)
 		return status;
 	forward_begin(&h->forward, &h->command, command, &h->signals);
+	if (h->forward.early_stop != 0)
+		h->asked_to_end = h->forward.early_stop;
 	run_begin(&h->command);
 	hold(h);
 	status = run_ended(&h->command);

@@ -22,6 +22,12 @@ bool status_tells_of_signal(int status)
 	return WIFSIGNALED(status) || (signal_number > 0 && signal_number <= SIGNAL_ORDINARY_MAX);
 }
 
+bool status_tells_of_stop(int status)
+{
+	return signal_asks_to_end(WIFSIGNALED(status) ? WTERMSIG(status)
+						      : WEXITSTATUS(status) - STATUS_OF_SIGNAL);
+}
+
 /* Looks for what is left. `except` is a child that is not the command's. */
 static struct descendants look(const struct run *command, pid_t except)
 {

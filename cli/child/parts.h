@@ -124,6 +124,8 @@ struct leftovers {
 /* Tells whether the status of waitpid() shows a signal: one that ended the command, or a process
  * which it ran, as shells pass it on. */
 bool status_tells_of_signal(int status);
+/* Does the same for the signals that ask programs to end. */
+bool status_tells_of_stop(int status);
 /* Tells whether something is left, apart from `except`.
  * Says so after a moment, and then from time to time. */
 bool leftovers_remain(struct leftovers *l, const char *path, const struct run *command,
@@ -197,6 +199,7 @@ struct forward {
 	pid_t group;               /* the command's process group while it lived */
 	bool command_ended;
 	int passed_on;         /* the last signal by which we asked the command to end; 0: none */
+	int early_stop;        /* a request to end that forward_begin() has passed on; 0: none */
 	bool passed_on_to_all; /* others in our process group got it too */
 	struct signal_witness witness;
 	struct forwarded {
@@ -252,6 +255,18 @@ struct supervised {
 	struct run_environment environment; /* its input and its outer sequencers are not used */
 	int64_t kill_after_ms;
 	bool pipe_ignored;
+	bool is_job; /* the input is used after all, and the exit status is an enum job_outcome */
+};
+
+/* The supervisor of a job exits with one of these, or with the result of run_ended(). */
+enum job_outcome {
+	JOB_SUCCEEDED = 100,
+	JOB_FAILED,
+	JOB_EXITED_126,
+	JOB_EXITED_127,
+	JOB_TERMINATED,  /* a request to end has reached the command, but not the supervisor */
+	JOB_INTERRUPTED, /* by supervisor_stop() or a signal to the group, whatever its status */
+	JOB_NOT_STARTED, /* no process could be created */
 };
 
 /* Any thread may call this, and must collect the process. Returns false after a message. */

@@ -56,7 +56,8 @@ static char **environment_new(char *const own[])
 	return all;
 }
 
-static int spawn(char *const argv[], char *const environment[], bool pipe_ignored, pid_t *ret_pid)
+static int spawn(char *const argv[], char *const environment[], const struct supervised *what,
+		 pid_t *ret_pid)
 {
 	posix_spawn_file_actions_t files;
 	posix_spawnattr_t attributes;
@@ -69,14 +70,17 @@ static int spawn(char *const argv[], char *const environment[], bool pipe_ignore
 	sigemptyset(&by_default);
 	sigaddset(&by_default, SIGNAL_STOP);
 	sigaddset(&by_default, SIGNAL_PARENT_DIED);
-	if (!pipe_ignored)
+	if (!what->pipe_ignored)
 		sigaddset(&by_default, SIGPIPE);
 	posix_spawnattr_init(&attributes);
 	posix_spawnattr_setsigmask(&attributes, &all);
 	posix_spawnattr_setsigdefault(&attributes, &by_default);
 	posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
 	posix_spawn_file_actions_init(&files);
-	posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+	if (what->is_job)
+		posix_spawn_file_actions_adddup2(&files, what->environment.input, STDIN_FILENO);
+	else
+		posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
 	error = posix_spawn(ret_pid, program_path(path, sizeof(path)), &files, &attributes, argv,
 			    environment);
 	posix_spawn_file_actions_destroy(&files);
@@ -98,14 +102,16 @@ bool supervisor_start(const struct supervised *what, pid_t *ret_pid)
 	argv[0] = name;
 	argv[1] = verb;
 	memcpy(&argv[2], what->command, words * sizeof(*argv));
-	environment[0] = mem_format(ORDER_VARIABLE "=%ld\n%" PRId64 "\n%" PRIu64 "\n%s\n%s\n%s\n%s",
-				    (long)getpid(), what->kill_after_ms, e->fencing_token, e->path,
-				    e->sequencer, e->fence_name, e->within);
+	environment[0] = mem_format(ORDER_VARIABLE "=%ld\n%d\n%" PRId64 "\n%" PRIu64
+						   "\n%s\n%s\n%s\n%s",
+				    (long)getpid(), what->is_job, what->kill_after_ms,
+				    e->fencing_token, e->path, e->sequencer, e->fence_name,
+				    e->within);
 	/* This process inherits what is below a supervisor that is killed. */
 	(void)prctl(PR_SET_CHILD_SUBREAPER, 1);
 	pthread_mutex_lock(&started.mutex);
 	CHECK(started.count < CHUBBY_SHARDS_MAX_COUNT);
-	error = spawn(argv, environment, what->pipe_ignored, ret_pid);
+	error = spawn(argv, environment, what, ret_pid);
 	if (error == 0)
 		started.pids[started.count++] = *ret_pid;
 	pthread_mutex_unlock(&started.mutex);
@@ -169,7 +175,7 @@ int supervisor_collect(pid_t pid, const char *path)
 	pthread_mutex_unlock(&started.mutex);
 	if (WIFEXITED(status))
 		return WEXITSTATUS(status);
-	say("%s: the command's supervisor was killed; the shard is kept until all that the command "
+	say("%s: the command's supervisor was killed; the lock is kept until all that the command "
 	    "has started is killed too",
 	    path);
 	while (is_found && orphans_kill(p.started_at))
@@ -180,9 +186,10 @@ int supervisor_collect(pid_t pid, const char *path)
 /* ---- the supervisor ------------------------------------------------------------------------- */
 
 struct supervisor {
-	uint64_t parent, kill_after_ms;
+	uint64_t parent, is_job, kill_after_ms;
 	struct run_environment environment;
 	struct signals signals;
+	bool group_is_ending; /* a signal that asks programs to end has arrived here */
 	struct run command;
 	struct stop stop;
 	int status; /* of waitpid(); set with has_ended */
@@ -199,8 +206,8 @@ static bool order_read(struct supervisor *s, char *order)
 {
 	struct run_environment *e = &s->environment;
 
-	if (!number_next(&order, &s->parent) || !number_next(&order, &s->kill_after_ms) ||
-	    !number_next(&order, &e->fencing_token))
+	if (!number_next(&order, &s->parent) || !number_next(&order, &s->is_job) ||
+	    !number_next(&order, &s->kill_after_ms) || !number_next(&order, &e->fencing_token))
 		return false;
 	e->path = strsep(&order, "\n");
 	e->sequencer = strsep(&order, "\n");
@@ -217,6 +224,7 @@ static void signals_read(struct supervisor *s)
 	int number;
 
 	while ((number = signals_next(&s->signals, &info)) != 0) {
+		s->group_is_ending |= signal_asks_to_end(number);
 		s->is_asked |= number == SIGNAL_STOP;
 		s->is_orphan |= number == SIGNAL_PARENT_DIED;
 	}
@@ -290,6 +298,25 @@ static int command_run(struct supervisor *s, char *const command[])
 	return 0;
 }
 
+/* `result` is that of command_run(), or 0 if it was not called. */
+static int job_outcome(struct supervisor *s, int result)
+{
+	const int code = WIFEXITED(s->status) ? WEXITSTATUS(s->status) : -1;
+
+	signals_read(s);
+	if (s->is_asked || s->group_is_ending)
+		return JOB_INTERRUPTED;
+	if (!s->has_ended)
+		return JOB_NOT_STARTED;
+	if (s->command.failed)
+		return result;
+	if (code == EXIT_NOT_EXECUTABLE || code == EXIT_NOT_FOUND)
+		return code == EXIT_NOT_FOUND ? JOB_EXITED_127 : JOB_EXITED_126;
+	if (status_tells_of_stop(s->status))
+		return JOB_TERMINATED;
+	return code == 0 ? JOB_SUCCEEDED : JOB_FAILED;
+}
+
 int supervisor_run(char *const command[], bool pipe_ignored)
 {
 	const char *given = getenv(ORDER_VARIABLE);
@@ -302,14 +329,16 @@ int supervisor_run(char *const command[], bool pipe_ignored)
 	signals_take(&s.signals, pipe_ignored);
 	sigemptyset(&s.signals.blocked);
 	if (!order_read(&s, order) || command[0] == NULL || unsetenv(ORDER_VARIABLE) != 0) {
-		say(SUPERVISOR_NAME " is only started by `chubby shards`");
+		say(SUPERVISOR_NAME " is only started by `chubby shards` and `chubby queue work`");
 		status = EXIT_USAGE;
 	} else if (prctl(PR_SET_PDEATHSIG, SIGNAL_PARENT_DIED) == 0 &&
 		   (uint64_t)getppid() == s.parent) {
 		signals_read(&s);
-		if (!s.is_asked && !s.is_orphan)
+		if (!s.is_asked && !s.is_orphan && !(s.is_job && s.group_is_ending))
 			status = command_run(&s, command);
 	}
+	if (s.is_job)
+		status = job_outcome(&s, status);
 	free(outer);
 	free(order);
 	return status;

@@ -41,6 +41,36 @@ queue_work queue_list, queue_list_dead, queue_retry, queue_remove, queue_configu
 /* Reads a job's number, name or path. Returns false after a message. */
 bool job_number_parse(const char *text, uint64_t *ret_number);
 
+/* ---- queue_job.c: what `queue take` and `queue work` share ---------------------------------- */
+
+/* A service manager signals one process after the other. If a signal has ended a command, its
+ * worker waits so long for the same request before it counts the attempt as failed. */
+#define JOB_SIGNAL_SPREAD_MS 250
+/* How long a worker that is exiting waits for the cell to record an outcome. It covers a failover. */
+#define JOB_RECORD_MS 15000
+
+/* Returns a file with the job's contents, or -1 after a message. */
+int job_input_open(const struct chubby_job *job);
+/* A job that was never read cannot be the reason why a shell or a loader exits with 126 or 127. */
+bool job_input_was_read(int input);
+/* Counts the attempt as failed. If the cell cannot be told, the next worker does that. */
+void job_fail(struct chubby_job *job);
+/* Restores the attempt. It waits for the cell until the session ends or the job is cancelled. */
+void job_give_back(struct chubby_job *job);
+
+/* ---- queue_work.c --------------------------------------------------------------------------- */
+
+#define WORK_JOBS_MAX 256
+
+struct work_options {
+	uint64_t jobs;
+	int64_t drain_ms, max_backoff_ms;
+};
+
+/* Returns the exit status. */
+int queue_worker_run(const struct cli *c, const struct holder_options *holder,
+		     const struct work_options *o);
+
 /* ---- watch.c finds the changes, and watch_show.c shows them --------------------------------- */
 
 enum change_kind {

@@ -1,15 +1,27 @@
 /* chubby queue: adds jobs, and runs a command for one. queue_manage.c has the other verbs. */
+#include <errno.h>
 #include <inttypes.h>
+#include <pthread.h>
+#include <semaphore.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "base/clock.h"
 #include "locks.h"
+
+#define DRAIN_DEFAULT_MS 20000
+#define MAX_BACKOFF_DEFAULT_MS 10000
+#define DAY_MS 86400000
 
 static struct {
 	struct holder_options holder;
 	struct queue_options queue;
-} options = {.holder = HOLDER_DEFAULTS, .queue = {.max_tries = UINT64_MAX}};
+	struct work_options work;
+} options = {.holder = HOLDER_DEFAULTS,
+	     .queue = {.max_tries = UINT64_MAX},
+	     .work = {1, DRAIN_DEFAULT_MS, MAX_BACKOFF_DEFAULT_MS}};
 
 static int pause_take(const char *text)
 {
@@ -29,6 +41,14 @@ static const struct option_row option_rows[] = {
 		    "do not wait; exit with status 75 if no job is available"),
 	HOLDER_TIME_OPTIONS(options.holder),
 	HOLDER_COMMAND_OPTIONS(options.holder),
+	OPTION_NUMBER(options.work.jobs, "jobs", 1, WORK_JOBS_MAX,
+		      "work: run up to N jobs at once, 1 to 256 (default: 1)", .letter = 'j'),
+	OPTION_TIME(options.work.drain_ms, "drain-timeout", 0, DAY_MS,
+		    "work: time to finish jobs after SIGTERM (default: 20s)",
+		    .want = "a time up to 24h"),
+	OPTION_TIME(options.work.max_backoff_ms, "max-backoff", 0, DAY_MS,
+		    "work: longest wait after repeated failures (default: 10s)",
+		    .want = "a time up to 24h"),
 	OPTION_NUMBER(options.queue.max_tries, "max-tries", 0, UINT32_MAX,
 		      "configure: dead-letter a job after N attempts; 0: never"),
 	OPTION(TYPE_OTHER, "pause", "TIME", .take = pause_take,
@@ -44,6 +64,8 @@ struct worker {
 	struct chubby_queue *queue; /* owned */
 	struct chubby_job *job;     /* owned; NULL: none was taken */
 	struct chubby_acquire_options options;
+	bool is_settled; /* the job has succeeded or failed; any other job is given back */
+	sem_t recorded;  /* the call that tells the cell of the outcome has returned */
 };
 
 static enum chubby_code job_await(void *worker, struct chubby_error *ret_error)
@@ -76,14 +98,58 @@ static int job_obtain(struct holding *h, void *worker)
 	return status;
 }
 
-static enum chubby_code job_consume(void *job, struct chubby_error *ret_error)
+static enum chubby_code job_consume(void *worker, struct chubby_error *ret_error)
 {
-	return chubby_job_consume(job, ret_error);
+	struct worker *w = worker;
+	const enum chubby_code code = chubby_job_consume(w->job, ret_error);
+
+	sem_post(&w->recorded);
+	return code;
 }
 
-static void job_consume_cancel(void *job)
+static void *job_return(void *worker)
 {
-	chubby_job_cancel(job);
+	struct worker *w = worker;
+
+	job_give_back(w->job);
+	sem_post(&w->recorded);
+	return NULL;
+}
+
+/* Waits for one of those two calls, and cancels it only after a while: the next worker would take
+ * an outcome that was not recorded for a crash. */
+static void record_await(void *worker)
+{
+	struct worker *w = worker;
+	struct timespec until;
+
+	clock_gettime(CLOCK_REALTIME, &until);
+	until.tv_sec += JOB_RECORD_MS / 1000;
+	while (sem_timedwait(&w->recorded, &until) != 0 && errno == EINTR)
+		continue;
+	chubby_job_cancel(w->job);
+}
+
+static volatile sig_atomic_t print_ended_by, unwritable_fd;
+
+/* Makes the present write and all later ones fail. */
+static void print_end(int number)
+{
+	print_ended_by = number;
+	(void)dup2(unwritable_fd, STDOUT_FILENO);
+}
+
+static void print_end_on_signals(const struct holding *h)
+{
+	const struct sigaction action = {.sa_handler = print_end};
+	struct sigaction before;
+
+	unwritable_fd = h->timer;
+	for (int number = 1; number < NSIG; number++) {
+		if (signal_asks_to_end(number) && sigaction(number, NULL, &before) == 0 &&
+		    before.sa_handler != SIG_IGN)
+			sigaction(number, &action, NULL);
+	}
 }
 
 static int job_print(struct holding *h, const struct chubby_job *job, struct bytes contents)
@@ -92,6 +158,7 @@ static int job_print(struct holding *h, const struct chubby_job *job, struct byt
 	int status;
 
 	/* A reader that does not read must not keep a signal from ending this process. */
+	print_end_on_signals(h);
 	holding_let_signals_act(h, &taken);
 	signal(SIGPIPE, SIG_IGN);
 	if (h->cli->json) {
@@ -105,49 +172,80 @@ static int job_print(struct holding *h, const struct chubby_job *job, struct byt
 		status = print_json(j);
 	} else if (fwrite(contents.data, 1, contents.size, stdout) != contents.size ||
 		   fflush(stdout) != 0) {
-		status = output_failed();
+		status = print_ended_by != 0 ? 1 : output_failed();
 	} else {
 		status = 0;
 	}
 	pthread_sigmask(SIG_SETMASK, &taken, NULL);
+	h->ended_by = print_ended_by;
 	return status;
 }
 
-/* If the cell cannot be told, the next worker ends the try. */
-static void job_fail(const struct holding *h, struct chubby_job *job)
+static bool was_interrupted(struct holding *h)
 {
-	bool is_dead = false;
+	const int64_t wait_ms = status_tells_of_stop(h->command_status) ? JOB_SIGNAL_SPREAD_MS : 0;
+	const int64_t until_ns = clock_now_ns() + wait_ms * NS_PER_MS;
+	struct signalfd_siginfo info;
 
-	if (!h->lost && chubby_job_fail(job, &is_dead, NULL) == CHUBBY_OK && is_dead)
-		say("%s: try %" PRIu64 " was the last one, so the job is now among the dead ones "
-		    "(`chubby queue dead` lists them)",
-		    h->path, chubby_job_tries(job));
+	parent_forget(&h->parent);
+	while (!signal_asks_to_end(h->asked_to_end)) {
+		h->asked_to_end = signals_next(&h->signals, &info);
+		if (h->asked_to_end == 0 && clock_now_ns() >= until_ns)
+			return false;
+		if (h->asked_to_end == 0)
+			holding_wait(h, until_ns);
+	}
+	return true;
 }
 
-static int job_use(struct holding *h, void *worker, char *const command[])
+/* Returns the exit status, and settles a job whose command has failed. */
+static int job_run(struct holding *h, struct worker *w, char *const command[])
 {
-	struct chubby_job *job = ((struct worker *)worker)->job;
-	const struct blocking consume = {job_consume, job_consume_cancel, job};
-	const struct chubby_contents *c = chubby_job_contents(job);
-	const struct bytes contents = {c->data, c->size_bytes};
-	struct chubby_error e;
+	const int input = job_input_open(w->job);
+	bool has_started;
 	int status;
 
-	run_set_number("CHUBBY_JOB", chubby_job_number(job));
-	run_set_number("CHUBBY_TRY", chubby_job_tries(job));
-	status = command[0] != NULL ? hold_for_command_fed(h, command, contents)
-				    : job_print(h, job, contents);
-	/* Many programs end with status 0 when they are told to stop, with their work half done. */
-	if (status == 0 && !h->lost && signal_asks_to_end(h->asked_to_end)) {
+	if (input < 0)
+		return 1;
+	run_set_number("CHUBBY_JOB", chubby_job_number(w->job));
+	run_set_number("CHUBBY_TRY", chubby_job_tries(w->job));
+	status = hold_for_command(h, command, input);
+	has_started = h->command_ended && !h->command.failed &&
+		      ((status != EXIT_NOT_FOUND && status != EXIT_NOT_EXECUTABLE) ||
+		       job_input_was_read(input));
+	close(input);
+	if (h->lost || !has_started)
+		return status;
+	if (!was_interrupted(h)) {
+		w->is_settled = true;
+		if (status != 0)
+			job_fail(w->job);
+	} else if (status == 0) {
+		/* Many programs end with status 0 when they are told to stop, with their work half
+		 * done. */
 		say("%s: this worker was asked to stop, so the job goes back to the queue",
 		    h->path);
 		h->ended_by = h->asked_to_end;
 		status = 128 + h->ended_by;
 	}
-	if (status != 0)
-		job_fail(h, job);
-	if (status != 0 || h->lost || holder_call(h, &consume, &e) == CHUBBY_OK)
+	return status;
+}
+
+static int job_use(struct holding *h, void *worker, char *const command[])
+{
+	struct worker *w = worker;
+	const struct blocking consume = {job_consume, record_await, w};
+	const struct chubby_contents *c = chubby_job_contents(w->job);
+	const struct bytes contents = {c->data, c->size_bytes};
+	const int status = command[0] != NULL ? job_run(h, w, command)
+					      : job_print(h, w->job, contents);
+	struct chubby_error e;
+
+	if (status != 0 || h->lost)
 		return status;
+	w->is_settled = true;
+	if (holder_call(h, &consume, &e) == CHUBBY_OK)
+		return 0;
 	say("the job was done, but it may still be in the queue: %s", e.message);
 	return h->ended_by != 0 ? 128 + h->ended_by : error_exit_code((enum error)e.code);
 }
@@ -155,23 +253,37 @@ static int job_use(struct holding *h, void *worker, char *const command[])
 static void job_release(void *worker)
 {
 	struct worker *w = worker;
+	pthread_t thread;
 
+	if (w->job != NULL && !w->is_settled) {
+		if (pthread_create(&thread, NULL, job_return, w) == 0) {
+			record_await(w);
+			pthread_join(thread, NULL);
+		} else {
+			job_give_back(w->job);
+		}
+	}
 	chubby_job_free(w->job);
 	chubby_queue_free(w->queue);
 	w->job = NULL;
 	w->queue = NULL;
 }
 
-static int take(const struct cli *c)
+static int take(const struct cli *c, bool repeats)
 {
 	static const struct holder job = {job_obtain, job_use, job_release};
 	struct worker w = {0};
-	/* Each take counts as a try, so a mistyped command in a loop would kill every job. */
-	const int status = c->argument_count > 2 ? run_find(c->arguments[2]) : 0;
+	/* A mistyped command is reported before the wait for a job. */
+	int status = c->argument_count > 2 ? run_find(c->arguments[2]) : 0;
 
 	if (status != 0)
 		return status;
-	return holder_run(c, &options.holder, c->arguments[1], &c->arguments[2], &job, &w);
+	if (repeats)
+		return queue_worker_run(c, &options.holder, &options.work);
+	sem_init(&w.recorded, 0, 0);
+	status = holder_run(c, &options.holder, c->arguments[1], &c->arguments[2], &job, &w);
+	sem_destroy(&w.recorded);
+	return status;
 }
 
 /* ---- putting -------------------------------------------------------------------------------- */
@@ -233,11 +345,12 @@ static int put_value(const struct cli *c)
 
 static const struct verb {
 	const char *name, *synopsis;
-	queue_work *work; /* NULL: it is `take` */
-	enum { NOTHING, VALUE, JOBS, SETTINGS } behind_path;
+	queue_work *work; /* NULL: it is `take` or `work` */
+	enum { NOTHING, VALUE, JOBS, SETTINGS, COMMAND } behind_path;
 } verbs[] = {
 	{"put", "PATH VALUE|-", put, VALUE},
 	{"take", "[OPTION…] PATH [-- COMMAND…]", NULL, NOTHING},
+	{"work", "[OPTION…] PATH -- COMMAND…", NULL, COMMAND},
 	{"list", "PATH", queue_list, NOTHING},
 	{"remove", "PATH JOB…|--all-dead", queue_remove, JOBS},
 	{"configure", "PATH [--max-tries N] [--pause TIME]", queue_configure, SETTINGS},
@@ -245,11 +358,22 @@ static const struct verb {
 	{"retry", "PATH JOB…|--all-dead", queue_retry, JOBS},
 };
 
+static bool has_take_options(const struct holder_options *o)
+{
+	return o->conflict_status != EXIT_BUSY || o->parent != PARENT_AS_STARTED ||
+	       o->wait_for_all || o->quiet;
+}
+
 static bool has_lock_options(const struct holder_options *o)
 {
 	return o->try_only || o->lock_delay_ms >= 0 || o->kill_after_ms != KILL_AFTER_DEFAULT_MS ||
-	       o->conflict_status != EXIT_BUSY || o->parent != PARENT_AS_STARTED ||
-	       o->wait_for_all || o->full_command || o->quiet;
+	       o->full_command || has_take_options(o);
+}
+
+static bool has_work_options(const struct work_options *o)
+{
+	return o->jobs != 1 || o->drain_ms != DRAIN_DEFAULT_MS ||
+	       o->max_backoff_ms != MAX_BACKOFF_DEFAULT_MS;
 }
 
 /* Returns a sentence about an option that belongs to another verb, or NULL. */
@@ -262,12 +386,18 @@ static const char *misplaced_option(const struct verb *v)
 	if (v->behind_path != JOBS && o->all_dead)
 		return "only retry and remove have --all-dead";
 	if (v->work != NULL && has_lock_options(&options.holder))
-		return "only take has the options of a lock";
+		return "only take and work have the options of a lock";
+	if (v->behind_path != COMMAND && has_work_options(&options.work))
+		return "only work has --jobs, --drain-timeout and --max-backoff";
+	if (v->behind_path == COMMAND && has_take_options(&options.holder))
+		return "only take has -E, --quiet, --wait-for-all and the options about the parent";
 	return NULL;
 }
 
 static bool arguments_fit(const struct cli *c, const struct verb *v)
 {
+	if (v->behind_path == COMMAND && c->argument_count == 2)
+		return false;
 	if (v->work == NULL)
 		return c->argument_count == 2 || (c->separated && c->before_separator == 2);
 	if (v->behind_path == JOBS)
@@ -290,7 +420,7 @@ static int verb_run(const struct cli *c, const struct verb *v)
 			return EXIT_USAGE;
 	}
 	if (v->work == NULL)
-		return take(c);
+		return take(c, v->behind_path == COMMAND);
 	return v->behind_path == VALUE ? put_value(c) : with_queue(c, v->work);
 }
 
@@ -300,7 +430,7 @@ static int queue_main(const struct cli *c)
 		if (strcmp(c->arguments[0], verbs[i].name) == 0)
 			return verb_run(c, &verbs[i]);
 	}
-	say("queue: \"%.40s\": want put, take or list; remove, configure, dead or retry "
+	say("queue: \"%.40s\": want put, take or list; work, remove, configure, dead or retry "
 	    "(chubby help queue)",
 	    c->arguments[0]);
 	return EXIT_USAGE;
@@ -309,6 +439,7 @@ static int queue_main(const struct cli *c)
 static const struct word verb_words[] = {
 	{.name = "put", .help = "add a job"},
 	{.name = "take", .help = "wait for a job, and run a command for it"},
+	{.name = "work", .help = "run a command for each job, until stopped"},
 	{.name = "list", .help = "show the jobs"},
 	{.name = "remove", .help = "remove jobs, also while workers run"},
 	{.name = "configure", .help = "show or set the limit of tries, and the pause"},
@@ -320,18 +451,19 @@ static const struct word verb_words[] = {
 const struct command command_queue = {
 	.name = "queue",
 	.group = "Recipes",
-	.synopsis = "put|take|list|… PATH …",
+	.synopsis = "put|take|work|… PATH …",
 	.summary = "use a job queue with at-least-once delivery",
 	.details = "  put PATH VALUE|-      add a job, up to 256 KiB; \"-\": standard input\n"
 		   "  take PATH -- COMMAND  run COMMAND on the oldest available job\n"
 		   "  take PATH             print and remove the oldest available job\n"
+		   "  work PATH -- COMMAND  run COMMAND on each job, until stopped\n"
 		   "  list PATH             list jobs, oldest first\n"
 		   "  remove PATH JOB…      remove jobs, waiting for running attempts to end\n"
 		   "  configure PATH        show or set the queue's --max-tries and --pause\n"
 		   "  dead PATH             list dead-letter jobs, which reached --max-tries\n"
 		   "  retry PATH JOB…       move dead-letter jobs to the end of the queue\n"
 		   "\n"
-		   "JOB is a job's number or path. Lock options apply only to `take`.\n"
+		   "JOB is a job's number or path. Lock options apply to `take` and `work`.\n"
 		   "\n"
 		   "`take` waits for a job, locks it as `chubby lock` does, and passes it to\n"
 		   "COMMAND on standard input. The job is removed if COMMAND exits with 0.\n"
@@ -339,7 +471,11 @@ const struct command command_queue = {
 		   "terminated. The exit status is 75 if no job arrives in time, and 76 if\n"
 		   "the lock is lost, in which case another worker may run the job again.\n"
 		   "\n"
-		   "Every delivery counts as an attempt, numbered in CHUBBY_TRY. By default\n"
+		   "`work` keeps taking jobs, also after an outage. On SIGTERM it finishes\n"
+		   "its running jobs and exits with 0, as it does when --try finds no job.\n"
+		   "\n"
+		   "A failure or a crash uses an attempt, numbered in CHUBBY_TRY; a job that\n"
+		   "is interrupted, or whose COMMAND cannot start, does not. By default\n"
 		   "attempts are unlimited, and from the third failure retries back off from\n"
 		   "1 second to 1 minute. A job in backoff is listed as waiting.\n",
 	.options = option_rows,
