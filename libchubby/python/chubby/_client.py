@@ -14,6 +14,7 @@ from typing import Any, Callable, Iterable, Iterator, TypeVar, cast
 
 from . import _arguments as arguments
 from . import _cells as cells
+from . import _delivery
 from . import _forks as forks
 from . import _shutdown, _system
 from ._arguments import Path, Seconds
@@ -184,6 +185,7 @@ class BaseClient:
     def _stop_works(self, caller: object) -> list[Work]:
         """Also ends the present waits, in which the work may be blocked."""
         forks.check()
+        _delivery.before_close([each._session for each in self._with_parts()])
         works = list(self._works)
         for each in self._with_parts() if works else ():
             for a in each._lasting | _shutdown.waits:

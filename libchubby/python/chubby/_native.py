@@ -179,6 +179,8 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "job_tries": (u64, pointer),
     "job_contents": (to(Contents), pointer),
     "job_handle": (pointer, pointer),
+    "job_return": (enum, pointer, ERROR),
+    "job_cancel": (None, pointer),
     "job_free": (None, pointer),
     "barrier_new": (enum, pointer, text, u32, NEW, ERROR),
     "barrier_set_name": (enum, pointer, text, ERROR),

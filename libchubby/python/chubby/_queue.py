@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
+import sys
 import time
 from typing import Callable, NamedTuple, Tuple
 
@@ -16,6 +17,7 @@ from ._arguments import Seconds
 from ._attempt import ANSWER_SECONDS, Attempt
 from ._blocking import BlockingAttempt, run
 from ._callbacks import log
+from ._delivery import Delivery
 from ._errors import Cancelled, ChubbyError, Code, LockLost, NotFound, NotHeld, OutcomeUnknown
 from ._grant import Grant
 from ._handle import Handle
@@ -23,8 +25,9 @@ from ._holder import closed_on_failure
 from ._native import lib
 from ._session import Session, checked
 
-Taken = Tuple[Grant, int, bytes, int]  # The lock, the number, the data and the tries of a job.
-_Adopted = Tuple[Handle, int, bytes, int]
+# The lock, the number, the data, the tries and the delivery of a job.
+Taken = Tuple[Grant, int, bytes, int, Delivery]
+_Adopted = Tuple[Handle, int, bytes, int, Delivery]
 
 
 class Retries(NamedTuple):
@@ -34,11 +37,18 @@ class Retries(NamedTuple):
     pause: float | None  # In seconds. None: it grows with the tries.
 
 
+def _is_interruption(kind: type[BaseException]) -> bool:
+    """Tells a request to stop from a failure, without importing asyncio or greenlet."""
+    return issubclass(kind, (KeyboardInterrupt, SystemExit, Cancelled,
+                             getattr(sys.modules.get("asyncio"), "CancelledError", ()),
+                             getattr(sys.modules.get("greenlet"), "GreenletExit", ())))
+
+
 class BaseJob:
     """A job that this worker has locked. It stays in the queue until it is consumed."""
 
     def __init__(self, taken: Taken) -> None:
-        self._grant, self.number, self.data, self.tries = taken
+        self._grant, self.number, self.data, self.tries, self._delivery = taken
         self.token, self.sequencer = self._grant.token, self._grant.sequencer
         self.fence_name = self._grant.fence_name
         self._data = self.data  # The application may replace `data`.
@@ -56,15 +66,34 @@ class BaseJob:
     def _guard(self) -> _guarded.Guard:
         return lambda a, op: _guarded.under_grant(self._grant, a, op)
 
-    async def _finish(self, a: Attempt, consume: bool) -> None:
+    def _mark_finished(self) -> None:
         try:
             self._unfinished.pop()
         except IndexError:
             raise NotHeld(f"Job {self.number} was consumed or released before.") from None
+
+    async def _give_back(self, a: Attempt) -> None:
+        async def give_back(a: Attempt) -> None:
+            await a.in_thread(lambda: a.session.use(self._delivery.give_back))
+            await self._grant.handle.release(a)
+
+        self._mark_finished()
+        with contextlib.closing(self._grant):
+            await self._grant.end(a, give_back)
+
+    def _count_attempt(self) -> None:
+        """Work that fails after it was told of a loss or of the exit was interrupted."""
+        if self._grant.is_live:
+            self._delivery.is_settled = True
+
+    async def _finish(self, a: Attempt, consume: bool) -> None:
+        self._mark_finished()
         with contextlib.closing(self._grant):
             if consume:
                 await self._grant.end(a, self._delete)
+                self._delivery.is_settled = True
                 return
+            self._count_attempt()
             # If the cell cannot be told, the next worker ends the try.
             with contextlib.suppress(ChubbyError):
                 if self._grant.is_held:
@@ -76,13 +105,15 @@ class BaseJob:
     async def _end_block(self, attempt: Callable[[float | None], Attempt],
                          kind: type[BaseException] | None) -> None:
         """Ends a block of `with`. Ctrl-C and a cancellation do not wait for the cell."""
-        if self._is_finished:
+        if self._is_finished or (kind is not None and _is_interruption(kind)):
             return
         if kind is None:
             await self._finish(attempt(None), consume=True)
         elif issubclass(kind, Exception):
             with contextlib.suppress(ChubbyError):  # The body's exception is the one to see.
                 await self._finish(attempt(0), consume=False)
+        else:
+            self._count_attempt()
 
     async def _change(self, a: Attempt, *ops: n.Op) -> None:
         """Keeps the handle open while the call begins: a loss of the lock would close it."""
@@ -116,16 +147,13 @@ class BaseJob:
 
 def _adopt(session: Session, job: n.pointer) -> _Adopted:
     """Gives the job to a Handle, which frees it."""
-    def free() -> None:
-        session.to_free.discard(free)
-        lib.chubby_job_free(job)
-
-    session.to_free.add(free)
+    delivery = Delivery(session, job)
     pointer, contents = lib.chubby_job_handle(job), lib.chubby_job_contents(job)[0]
-    handle = Handle(session, n.decode(lib.chubby_path(pointer)), free)
+    handle = Handle(session, n.decode(lib.chubby_path(pointer)), delivery.close)
     handle.pointer.value = pointer
     return (handle, lib.chubby_job_number(job),
-            ctypes.string_at(contents.data, contents.size_bytes), lib.chubby_job_tries(job))
+            ctypes.string_at(contents.data, contents.size_bytes), lib.chubby_job_tries(job),
+            delivery)
 
 
 async def put(a: Attempt, path: str, value: bytes) -> int:
@@ -148,7 +176,8 @@ async def take(a: Attempt, path: str, lock_delay: float) -> Taken | None:
         late[0].close()
 
     try:
-        handle, number, data, tries = await c_recipes.call(a, "queue", path, (), work, undo)
+        handle, number, data, tries, delivery = await c_recipes.call(
+            a, "queue", path, (), work, undo)
     except ChubbyError as error:
         if error.code in (Code.BUSY, Code.DEADLINE_EXCEEDED):
             return None
@@ -157,7 +186,7 @@ async def take(a: Attempt, path: str, lock_delay: float) -> Taken | None:
         await handle.watch_for_loss(a)
         grant = Grant(handle, lock_delay)
         grant.begin()
-    return grant, number, data, tries
+    return grant, number, data, tries, delivery
 
 
 class Removal:

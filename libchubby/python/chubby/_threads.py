@@ -243,6 +243,10 @@ class Job(_queue.BaseJob, _Guarding):
         """Ends the try as failed. The job keeps its place in the queue, unless it is dead now."""
         run(self._finish(self._client._attempt(), consume=False))
 
+    def give_back(self) -> None:
+        """Returns the job to the queue at once, without using one of its attempts."""
+        run(self._give_back(self._client._attempt()))
+
     def __enter__(self) -> Job:
         return self
 

@@ -311,6 +311,10 @@ class Job(_queue.BaseJob, _Guarding, _NeedsAsyncWith):
         """Ends the try as failed. The job keeps its place in the queue, unless it is dead now."""
         await self._finish(self._client._attempt(), consume=False)
 
+    async def give_back(self) -> None:
+        """Returns the job to the queue at once, without using one of its attempts."""
+        await self._give_back(self._client._attempt())
+
     async def __aenter__(self) -> Job:
         self._body = _Body(self._grant)
         return self
