@@ -52,6 +52,7 @@ nav:
           - docs/recipes/leader-election.md
           - docs/recipes/semaphore.md
           - docs/recipes/queue.md
+          - docs/recipes/queue-workers.md
           - docs/recipes/barrier.md
           - docs/recipes/shards.md
           - docs/recipes/configuration.md

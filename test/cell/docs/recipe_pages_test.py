@@ -95,3 +95,9 @@ def configuration():
 def node_layouts():
     """an election has the node that the page shows"""
     follow("recipes/node-layouts")
+
+
+@case
+def queue_workers():
+    """a worker empties a queue"""
+    follow("recipes/queue-workers")
