@@ -67,7 +67,8 @@ struct chubby_call {
 	struct held_row *held_rows; /* owned; of a DELETE or a MULTI */
 	uint32_t held_count;
 	bool deletes_held_lock; /* another thread holds it, through another handle */
-	struct chubby_call *previous_deletion, *next_deletion; /* in cell->deletions */
+	bool is_deletion;       /* it is in cell->deletions */
+	struct chubby_call *previous_deletion, *next_deletion;
 
 	/* The answer: the library thread's until the call is done. */
 	enum error error;

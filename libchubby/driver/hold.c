@@ -143,8 +143,9 @@ static void deletion_noted(struct chubby *cell, struct chubby_call *c,
 {
 	struct ended e = ended_by(cell, op);
 
-	if (c->previous_deletion == NULL)
+	if (!c->is_deletion)
 		DL_APPEND2(cell->deletions, c, previous_deletion, next_deletion);
+	c->is_deletion = true;
 	for (struct chubby_handle *h = cell->handles; h != NULL; h = h->hh.next) {
 		if (!is_ended(h, &e))
 			continue;
@@ -272,7 +273,7 @@ void holds_answered(struct chubby *cell, struct chubby_call *c, bool was_sent)
 	if (!c->notes_held && c->request.kind != MESSAGE_DELETE && c->request.kind != MESSAGE_MULTI)
 		return;
 	pthread_mutex_lock(&cell->users_mutex);
-	if (c->previous_deletion != NULL)
+	if (c->is_deletion)
 		DL_DELETE2(cell->deletions, c, previous_deletion, next_deletion);
 	if (c->error == ERROR_OK)
 		grants_answered(cell, c);
