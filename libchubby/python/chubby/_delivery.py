@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import contextlib
+import ctypes
 import math
 import sys
 import time
@@ -27,7 +28,7 @@ class Delivery:
         self.is_settled = False  # The job was consumed or returned, or its attempt counts.
         self._calling = _system.RLock()
         self._freeing = _system.RLock()  # It keeps _cancel() from a job that is being freed.
-        self._is_returning = False
+        self._is_returning = self._is_failing = False
         self._deadline = math.inf
         self._timers: list[_system.Timer] = []
         session.to_free.add(self._end)
@@ -46,10 +47,22 @@ class Delivery:
             finally:
                 self._is_returning, self.is_settled = False, True
 
+    def fail(self) -> bool:
+        """Blocks for a few seconds at most. Returns True if the job was dead-lettered."""
+        is_dead = ctypes.c_bool()
+        try:
+            self._is_failing = True
+            with self._calling:
+                if self._job:
+                    checked(lib.chubby_job_fail, self._job, is_dead)
+        finally:
+            self._is_failing = False
+        return is_dead.value
+
     def close(self) -> None:
         """Releases the job's lock without waiting for the cell, if a thread can be started."""
         _open.discard(self)
-        if self._is_returning or not self.is_settled:
+        if self._is_returning or self._is_failing or not self.is_settled:
             with contextlib.suppress(RuntimeError, MemoryError):
                 _system.start("chubby-call", lambda: self.session.use_if_open(self._end))
                 return

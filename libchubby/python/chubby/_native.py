@@ -179,6 +179,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "job_tries": (u64, pointer),
     "job_contents": (to(Contents), pointer),
     "job_handle": (pointer, pointer),
+    "job_fail": (enum, pointer, to(flag), ERROR),
     "job_return": (enum, pointer, ERROR),
     "job_cancel": (None, pointer),
     "job_free": (None, pointer),

@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
+import functools
 import sys
 import time
 from typing import Callable, NamedTuple, Tuple
@@ -51,7 +52,6 @@ class BaseJob:
         self._grant, self.number, self.data, self.tries, self._delivery = taken
         self.token, self.sequencer = self._grant.token, self._grant.sequencer
         self.fence_name = self._grant.fence_name
-        self._data = self.data  # The application may replace `data`.
         self._path = n.encode(self._grant.handle.path)
         self._unfinished = [True]  # Of several threads, only one can pop this.
 
@@ -74,7 +74,7 @@ class BaseJob:
 
     async def _give_back(self, a: Attempt) -> None:
         async def give_back(a: Attempt) -> None:
-            await a.in_thread(lambda: a.session.use(self._delivery.give_back))
+            await a.in_thread(functools.partial(a.session.use, self._delivery.give_back))
             await self._grant.handle.release(a)
 
         self._mark_finished()
@@ -95,10 +95,10 @@ class BaseJob:
                 return
             self._count_attempt()
             # If the cell cannot be told, the next worker ends the try.
-            with contextlib.suppress(ChubbyError):
+            with contextlib.suppress(ChubbyError, RuntimeError):
                 if self._grant.is_held:
                     a.join(self._grant.handle.session)
-                    if await self._fail(a):
+                    if await a.in_thread(functools.partial(a.session.use, self._delivery.fail)):
                         return
             await self._grant.release(a)
 
@@ -122,27 +122,13 @@ class BaseJob:
         await a.call(lambda call, *rest: handle.use(lambda _: call.start(*rest)), "multi",
                      (handle.session.cell, all_ops, len(all_ops)), None, None, writes=True)
 
-    async def _delete(self, a: Attempt, *more: n.Op) -> None:
+    async def _delete(self, a: Attempt) -> None:
         handle = self._grant.handle
         job = n.Op(kind=n.OP_DELETE, handle=handle.pointer)
         try:
-            await self._change(a, job, n.Op(kind=n.OP_DELETE, path=self._path + b".tries"), *more)
+            await self._change(a, job, n.Op(kind=n.OP_DELETE, path=self._path + b".tries"))
         except NotFound:  # `chubby rm -r` removes the records of a job that it cannot remove.
-            await self._change(a, job, *more)
-
-    async def _fail(self, a: Attempt) -> bool:
-        """Does what chubby_job_fail() does. Returns True if the job is dead now."""
-        queue, _batch, name = self._grant.handle.path.rsplit("/", 2)
-        max_tries = (await retries(a, queue)).max_tries
-        if max_tries is None or self.tries < max_tries:
-            await self._change(a, n.Op(kind=n.OP_CREATE,
-                                       path=self._path + b".failed-%d" % self.tries))
-            return False
-        await nodes.ensure_path(a, f"{queue}/dead")
-        data = ctypes.create_string_buffer(self._data)
-        await self._delete(a, n.Op(kind=n.OP_CREATE, path=n.encode(f"{queue}/dead/{name}"),
-                                   data=ctypes.addressof(data), size_bytes=len(self._data)))
-        return True
+            await self._change(a, job)
 
 
 def _adopt(session: Session, job: n.pointer) -> _Adopted:
