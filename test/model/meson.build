@@ -58,6 +58,8 @@ endforeach
 foreach name, rules : {'rollback': ['marks', 'ends', 'every', 'leased', 'checked'],
     'prune': ['handles', 'pending', 'defers', 'since', 'older', 'bound'],
     'open_lock': ['logged', 'checked', 'defers', 'resends', 'unused'],
+    'shard_gate': ['calls', 'delays', 'holds', 'answers', 'returns', 'limits', 'outlasts'],
+    'shard_handover': ['keeps', 'earlier', 'yields', 'announces', 'stays', 'returns'],
     'clocks': ['distrusts', 'waits', 'copies', 'inherits']}
   model = executable(name, name + '.c', 'search.c')
   test('model-' + name, model, args: ['millions=1'], suite: 'sim', timeout: 120)
