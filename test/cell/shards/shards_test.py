@@ -69,7 +69,7 @@ def ninth_worker(c):
 
 @case
 def large_group(c):
-    """a large group comes to rest, and then costs no log entry; a join costs as its moves do"""
+    """a large group comes to rest, and then costs no log entry; a join has a bounded cost"""
     g, kind = Group(c, SHARDS, lease=12 if cases.NIGHTLY or WORKERS > 50 else 4), ONLY or "c"
     began, first = time.monotonic(), revision(c)
     for i in range(WORKERS):
@@ -93,7 +93,8 @@ def large_group(c):
           f"log entries; a join moved {count} shards with {cost} entries")
     assert idle == 0, idle
     assert_only_moved(g, since, before, after)
-    assert 0 < cost <= 3 * count + 20, (cost, count)
+    # The roll call at the gate costs two entries for each member, and four for the new worker.
+    assert 0 < cost <= 3 * count + 20 + 2 * WORKERS + 4, (cost, count)
     cases.within(10, took, "coming to rest")
     g.leave()
 
