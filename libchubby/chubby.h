@@ -1199,6 +1199,9 @@ CHUBBY_API enum chubby_shard_state chubby_shard_wait(struct chubby_shard *shard,
  * invalid. */
 CHUBBY_API void chubby_shard_on_stop(struct chubby_shard *shard, chubby_shard_callback *on_stop,
 				     void *context);
+/* Marks this call of `work` as failed; call it before `work` returns. A worker whose work keeps
+ * failing on most of its shards temporarily leaves them to the other workers. */
+CHUBBY_API void chubby_shard_fail(struct chubby_shard *shard);
 
 /* Computes to which of `shards` shards a key belongs. The key is any bytes, and may be NULL if
  * there are none. It asks nobody, and its result is the same in every version. */

@@ -23,6 +23,7 @@ chubby_admin = static_library('chubby_admin', 'admin/cell_init.c', 'admin/operat
   kwargs: part_options)
 chubby_client = static_library('chubby_client',
   files('recipes/assignment.c', 'recipes/sha256.c', 'recipes/shard.c', 'recipes/shards.c', 'recipes/shards_join.c'),
+  files('recipes/shards_gate.c', 'recipes/shards_health.c'),
   files('recipes/queue_operator.c', 'recipes/queue_tries.c'),
   files('recipes/barrier.c', 'recipes/data_watch.c', 'recipes/election.c', 'recipes/queue.c',
     'recipes/queue_take.c', 'recipes/recipe.c', 'recipes/semaphore.c', 'recipes/steps.c', 'recipes/turn.c',

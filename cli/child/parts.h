@@ -246,7 +246,8 @@ void forward_send(pid_t command, const struct signalfd_siginfo *info);
  * `chubby shards` runs below a process of its own, which is this program again, with run.c and
  * stop.c. It has no session. It stops the command when it is asked to, and also whatever a command
  * leaves behind. If the thread that has started it dies, it kills all of that at once. It exits
- * when nothing is left: with 0, or with the result of run_start() or run_ended().
+ * when nothing is left: with the result of run_start() or run_ended() if that is not 0, with 1 if
+ * the command has failed without being asked to stop, and otherwise with 0.
  */
 
 struct supervised {
@@ -272,6 +273,8 @@ enum job_outcome {
 /* Any thread may call this, and must collect the process. Returns false after a message. */
 bool supervisor_start(const struct supervised *what, pid_t *ret_pid);
 void supervisor_stop(pid_t pid);
+/* Forwards a signal to each supervised command that has not received it from the same sender. */
+void supervisors_forward(const struct signalfd_siginfo *info);
 /* Collects a supervisor that has ended, and returns its exit status. If it was killed, this kills
  * what it has left behind, waits until that is gone, and returns 0. */
 int supervisor_collect(pid_t pid, const char *path);

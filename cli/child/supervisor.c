@@ -21,6 +21,8 @@
 /* People and service managers do not send these. */
 #define SIGNAL_STOP SIGRTMIN
 #define SIGNAL_PARENT_DIED (SIGRTMIN + 1)
+/* Its value is the original sender's process ID times NSIG, plus the signal to forward. */
+#define SIGNAL_FORWARD (SIGRTMIN + 2)
 #define ORPHANS_PAUSE_MS 50
 
 /* ---- the parent's side ---------------------------------------------------------------------- */
@@ -70,6 +72,7 @@ static int spawn(char *const argv[], char *const environment[], const struct sup
 	sigemptyset(&by_default);
 	sigaddset(&by_default, SIGNAL_STOP);
 	sigaddset(&by_default, SIGNAL_PARENT_DIED);
+	sigaddset(&by_default, SIGNAL_FORWARD);
 	if (!what->pipe_ignored)
 		sigaddset(&by_default, SIGPIPE);
 	posix_spawnattr_init(&attributes);
@@ -126,6 +129,21 @@ bool supervisor_start(const struct supervised *what, pid_t *ret_pid)
 void supervisor_stop(pid_t pid)
 {
 	(void)kill(pid, SIGNAL_STOP);
+}
+
+static int forward_value(const struct signalfd_siginfo *info)
+{
+	return (int)(info->ssi_pid * NSIG + info->ssi_signo);
+}
+
+void supervisors_forward(const struct signalfd_siginfo *info)
+{
+	const union sigval value = {.sival_int = forward_value(info)};
+
+	pthread_mutex_lock(&started.mutex);
+	for (size_t i = 0; i < started.count; i++)
+		(void)sigqueue(started.pids[i], SIGNAL_FORWARD, value);
+	pthread_mutex_unlock(&started.mutex);
 }
 
 /* Returns `started.count` if the process is no supervisor. */
@@ -192,7 +210,8 @@ struct supervisor {
 	bool group_is_ending; /* a signal that asks programs to end has arrived here */
 	struct run command;
 	struct stop stop;
-	int status; /* of waitpid(); set with has_ended */
+	int status;     /* of waitpid(); set with has_ended */
+	int seen[NSIG]; /* forward_value() of each signal that arrived here directly, or 0 */
 	bool is_asked, is_orphan, is_stopping, has_ended;
 };
 
@@ -217,6 +236,24 @@ static bool order_read(struct supervisor *s, char *order)
 	return e->within != NULL;
 }
 
+/* A signal that also arrived here directly was sent to the whole process group. */
+static void signal_forward(struct supervisor *s, int value)
+{
+	const int number = (int)((unsigned)value % NSIG);
+	bool group_has_it = s->seen[number] == value;
+	sigset_t one;
+
+	/* Signals with larger numbers than SIGNAL_FORWARD have not been read yet. */
+	sigemptyset(&one);
+	sigaddset(&one, number);
+	if (!group_has_it && number > SIGNAL_FORWARD)
+		group_has_it = sigtimedwait(&one, NULL, &(struct timespec){0}) == number;
+	s->seen[number] = 0;
+	if (s->command.pid > 0 && !s->has_ended &&
+	    !(group_has_it && getpgid(s->command.pid) == getpgrp()))
+		(void)kill(s->command.pid, number);
+}
+
 /* Other signals are dropped: those of the process group reach the command and the parent too. */
 static void signals_read(struct supervisor *s)
 {
@@ -227,6 +264,10 @@ static void signals_read(struct supervisor *s)
 		s->group_is_ending |= signal_asks_to_end(number);
 		s->is_asked |= number == SIGNAL_STOP;
 		s->is_orphan |= number == SIGNAL_PARENT_DIED;
+		if (number == SIGNAL_FORWARD && info.ssi_pid == s->parent)
+			signal_forward(s, info.ssi_int);
+		else
+			s->seen[number] = forward_value(&info);
 	}
 }
 
@@ -295,7 +336,7 @@ static int command_run(struct supervisor *s, char *const command[])
 	else if (WEXITSTATUS(s->status) != 0)
 		say("%s: the command has exited with status %d", s->environment.path,
 		    WEXITSTATUS(s->status));
-	return 0;
+	return s->status != 0;
 }
 
 /* `result` is that of command_run(), or 0 if it was not called. */

@@ -62,7 +62,8 @@ struct group {
 	struct chubby_operator *operator;
 	struct arena arena;
 	uint32_t count, unheld;
-	struct chubby_dir listing;
+	struct chubby_dir listing, failing;
+	struct whole_lock gate;
 	size_t member_count;
 	const char *names[CHUBBY_SHARDS_MAX_WORKERS]; /* they point into the listing */
 	uint32_t members[CHUBBY_SHARDS_MAX_COUNT];
@@ -90,18 +91,75 @@ static int members_read(struct group *g, struct chubby *cell)
 	return code == CHUBBY_OK || code == CHUBBY_NOT_FOUND ? 0 : failure(&e);
 }
 
+static int failing_read(struct group *g, struct chubby *cell)
+{
+	char *path = mem_format("%s/" SHARDS_FAILING, g->cli->arguments[0]);
+	struct chubby_handle *h;
+	struct chubby_error e;
+	enum chubby_code code = chubby_open(cell, path, CHUBBY_READ, NULL, 0, &h, NULL, &e);
+
+	free(path);
+	if (code == CHUBBY_OK)
+		code = chubby_read_dir(h, &g->failing, &e);
+	/* Workers also continue if the directory is missing or unusable. */
+	return shards_may_retry(code) ? failure(&e) : 0;
+}
+
+/* Returns the names of the failing workers that are still members, or of those that are not. */
+static json_t *failing_names(const struct group *g, bool are_members)
+{
+	json_t *names = json_array();
+
+	for (size_t i = 0; i < g->failing.count; i++) {
+		const struct chubby_dir_entry *e = &g->failing.entries[i];
+
+		if (e->stat.ephemeral && shards_is_listed(&g->listing, e->name) == are_members)
+			json_array_append_new(names, json_of_bytes(bytes_of_text(e->name)));
+	}
+	return names;
+}
+
+static json_t *waiting_names(const struct group *g)
+{
+	const struct wire_lock_status *l = &g->gate.status;
+	json_t *names = json_array();
+
+	for (size_t i = 0; i < l->waiter_count; i++) {
+		char *name = bytes_to_text(l->waiters[i].owner);
+
+		if (!shards_is_listed(&g->listing, name))
+			json_array_append_new(names, json_of_bytes(l->waiters[i].owner));
+		free(name);
+	}
+	return names;
+}
+
+/* Prints one line for each name, and frees the array. */
+static void names_print(json_t *names, const char *state)
+{
+	for (size_t i = 0; i < json_array_size(names); i++) {
+		printf("worker ");
+		print_bytes(bytes_of_text(json_string_value(json_array_get(names, i))));
+		printf(" %s\n", state);
+	}
+	json_decref(names);
+}
+
 static int lock_note(const struct lock_walk *w, const struct wire_lock_status *l)
 {
 	char *path = bytes_to_text(l->path);
 	const char *slash = strrchr(path, '/');
 	const uint32_t shard = slash != NULL ? shard_name_parse(slash + 1) : UINT32_MAX;
 	struct group *g = w->context;
+	struct whole_lock *lock = shard < g->count ? &g->locks[shard] : NULL;
 	int status = 0;
 
-	if (shard < g->count && same_node((struct bytes){l->path.data, (size_t)(slash - path)},
-					  bytes_of_text(w->path))) {
-		status = lock_complete(g->cli, g->operator, l, &g->arena, &g->locks[shard]);
-		g->locks[shard].now_unix_ms = w->now_unix_ms;
+	if (slash != NULL && strcmp(slash + 1, SHARDS_GATE) == 0)
+		lock = &g->gate;
+	if (lock != NULL && same_node((struct bytes){l->path.data, (size_t)(slash - path)},
+				      bytes_of_text(w->path))) {
+		status = lock_complete(g->cli, g->operator, l, &g->arena, lock);
+		lock->now_unix_ms = w->now_unix_ms;
 	}
 	free(path);
 	return status;
@@ -118,6 +176,8 @@ static int group_read(struct group *g)
 	status = count_read(cell, walk.path, &g->count);
 	if (status == 0)
 		status = members_read(g, cell);
+	if (status == 0)
+		status = failing_read(g, cell);
 	chubby_disconnect(cell);
 	if (status == 0)
 		status = operator_connect(g->cli, &g->operator);
@@ -144,10 +204,12 @@ static int group_print_json(const struct group *g)
 						    : json_null());
 		json_array_append_new(shards, j);
 	}
-	return print_json(json_pack("{s:o, s:I, s:I, s:o, s:o}", "path",
+	return print_json(json_pack("{s:o, s:I, s:I, s:o, s:o, s:o, s:o, s:o}", "path",
 				    json_of_bytes(bytes_of_text(g->cli->arguments[0])), "count",
 				    (json_int_t)g->count, "unheld", (json_int_t)g->unheld,
-				    "workers", workers, "shards", shards));
+				    "workers", workers, "shards", shards, "waiting",
+				    waiting_names(g), "failing", failing_names(g, true), "aside",
+				    failing_names(g, false)));
 }
 
 static void group_print(const struct group *g)
@@ -181,6 +243,10 @@ static void group_print(const struct group *g)
 		fputc('\n', t.rows);
 	}
 	table_end(&t);
+	names_print(failing_names(g, true), "keeps failing; see its log");
+	names_print(failing_names(g, false),
+		    "has stepped aside because it keeps failing; see its log");
+	names_print(waiting_names(g), "is waiting to join");
 }
 
 int shards_show(const struct cli *c)
@@ -198,6 +264,7 @@ int shards_show(const struct cli *c)
 	if (status == 0 && g->unheld > 0)
 		status = EXIT_NOBODY;
 	chubby_dir_free(&g->listing);
+	chubby_dir_free(&g->failing);
 	arena_release(&g->arena);
 	free(g);
 	return status;

@@ -54,13 +54,15 @@ static void on_stop(void *pid, enum chubby_shard_state state)
 /* Returns what the supervisor exits with; 0 if it was killed. */
 static int supervisor_await(struct chubby_shard *shard, pid_t pid)
 {
-	siginfo_t ended;
+	siginfo_t ended = {0};
 
 	/* The number of the process stays its own until it is collected. */
 	chubby_shard_on_stop(shard, on_stop, &pid);
 	while (waitid(P_PID, (id_t)pid, &ended, WEXITED | WNOWAIT) != 0 && errno == EINTR)
 		continue;
 	chubby_shard_on_stop(shard, NULL, NULL);
+	if (ended.si_code != CLD_EXITED || ended.si_status != 0)
+		chubby_shard_fail(shard);
 	return supervisor_collect(pid, chubby_path(shard->handle));
 }
 
@@ -86,6 +88,8 @@ static void work(void *worker, struct chubby_shard *shard)
 	snprintf(count, sizeof(count), "CHUBBY_SHARDS=%" PRIu32, w->count);
 	if (supervisor_start(&what, &pid))
 		status = supervisor_await(shard, pid);
+	else
+		chubby_shard_fail(shard);
 	free(within);
 	/* A worker that cannot run its command would keep its shards from those who can. */
 	if (status == EXIT_NOT_FOUND || status == EXIT_NOT_EXECUTABLE) {
@@ -115,7 +119,9 @@ static void *signals_follow(void *worker)
 		while ((number = signals_next(&w->signals, &info)) != 0) {
 			if (signal_asks_to_end(number))
 				chubby_shards_leave(w->shards);
-			else if (signal_effect(number) != SIGNAL_IS_NOTHING)
+			else if (signal_effect(number) == SIGNAL_ENDS)
+				supervisors_forward(&info);
+			else if (signal_effect(number) == SIGNAL_STOPS)
 				signal_act_by_default(number);
 		}
 	}
@@ -199,8 +205,10 @@ const struct command command_shards = {
 		   "instance of COMMAND per shard it holds, with CHUBBY_SHARD (0 to N-1) and\n"
 		   "the environment variables of `chubby lock`. When a shard moves or is\n"
 		   "lost, its command receives SIGTERM. A command that exits is restarted\n"
-		   "after a delay, with a new fencing token. On SIGTERM or SIGINT, the\n"
-		   "worker stops its commands, leaves the group and exits with 0.\n"
+		   "after a delay, with a new fencing token. A worker whose commands keep\n"
+		   "failing leaves its shards to the others for a while. On SIGTERM or\n"
+		   "SIGINT, the worker stops its commands, leaves the group and exits with 0.\n"
+		   "Signals such as SIGUSR1 are forwarded to the commands.\n"
 		   "\n"
 		   "To change N, stop all workers and run `chubby rm PATH/shards`.\n"
 		   "With only PATH, lists the shards, and exits with 1 if any has no holder.\n",

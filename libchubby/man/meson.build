@@ -59,7 +59,7 @@ man3 = {
     'chubby_barrier_leave', 'chubby_barrier_cancel', 'chubby_barrier_free'],
   'chubby_shards_new': ['chubby_shards_set_name', 'chubby_shards_set_address',
     'chubby_shards_set_lock_delay', 'chubby_shards_set_log', 'chubby_shards_run', 'chubby_shards_leave',
-    'chubby_shards_free', 'chubby_shard_wait', 'chubby_shard_on_stop'],
+    'chubby_shards_free', 'chubby_shard_wait', 'chubby_shard_on_stop', 'chubby_shard_fail'],
   'chubby_shard_of': ['chubby_assignment_new', 'chubby_assignment_compute', 'chubby_assignment_free'],
   'chubby_data_watch_new': ['chubby_data_watch_free'],
 }

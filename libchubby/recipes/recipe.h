@@ -88,6 +88,7 @@ const char *number_behind(const char *text, const char *prefix, uint64_t *ret_nu
 /* `initial` is a text, or NULL. */
 STEP step_open(struct attempt *a, const char *path, int flags, const char *initial,
 	       struct chubby_handle **ret_handle);
+STEP step_stat(struct attempt *a, struct chubby_handle *handle, struct chubby_stat *ret_stat);
 /* Opens the recipe's directory for reading and locking, and makes it if there is none. */
 STEP step_directory(struct attempt *a, struct chubby_handle **ret_handle);
 STEP step_read(struct attempt *a, const char *path, struct chubby_contents *ret_contents,

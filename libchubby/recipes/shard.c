@@ -11,6 +11,8 @@
 /* Work that ends unasked is begun again after a pause, which doubles while it keeps doing so. */
 #define PAUSE_FIRST_NS NS_PER_S
 #define PAUSE_MAX_NS (32 * NS_PER_S)
+/* Work that has run for this long counts as healthy, however it ends. */
+#define HEALTHY_NS (60 * NS_PER_S)
 
 void shard_init(struct shard *s, struct membership *m, uint32_t number)
 {
@@ -75,15 +77,53 @@ void chubby_shard_on_stop(struct chubby_shard *shard, chubby_shard_callback *on_
 	pthread_mutex_unlock(&s->mutex);
 }
 
+void chubby_shard_fail(struct chubby_shard *shard)
+{
+	atomic_store(&((struct shard *)shard)->has_failed, true);
+}
+
 /* ---- the lock ------------------------------------------------------------------------------- */
 
-static void on_lost(void *shard, struct chubby_handle *handle, const struct chubby_event *event)
+static void on_event(void *shard, struct chubby_handle *handle, const struct chubby_event *event)
 {
 	struct shard *s = shard;
 
 	(void)handle;
-	free(atomic_exchange(&s->loss, mem_strdup(event->message)));
+	if (event->kind == CHUBBY_EVENT_LOCK_LOST)
+		free(atomic_exchange(&s->loss, mem_strdup(event->message)));
+	else if (event->kind == CHUBBY_EVENT_LOCK_WANTED)
+		atomic_store(&s->has_successor, true);
+	else
+		atomic_store(&s->has_missed_events, true);
 	shards_on_done(s->membership->worker, NULL);
+}
+
+/* A holder's new watch also reports the requests that are already waiting. */
+static enum chubby_code watch_start(struct shard *s, struct chubby_error *ret_error)
+{
+	const int flags = CHUBBY_WATCH_LOST | (s->is_wanted ? 0 : CHUBBY_WATCH_WANTED);
+
+	s->seeks_successor = !s->is_wanted;
+	atomic_store(&s->has_successor, false);
+	atomic_store(&s->has_missed_events, false);
+	return chubby_watch_start(s->shown.handle, flags, on_event, s, shards_on_done,
+				  s->membership->worker, &s->watch, ret_error);
+}
+
+/* Returns whether the work must stop for a handover. A reassigned shard is kept until another
+ * worker requests it, because the assigned worker may be dead. If the watch fails, that request
+ * would go unnoticed, so the shard is handed over immediately. */
+static bool successor_follow(struct shard *s)
+{
+	struct chubby_call *call = shards_call_take(&s->watch);
+	const bool is_outdated = s->seeks_successor == s->is_wanted ||
+				 atomic_load(&s->has_missed_events);
+
+	if (call != NULL && chubby_watch_finish(call, NULL) != CHUBBY_OK)
+		atomic_store(&s->has_successor, true);
+	if (s->watch == NULL && is_outdated && watch_start(s, NULL) != CHUBBY_OK)
+		atomic_store(&s->has_successor, true);
+	return !s->is_wanted && atomic_load(&s->has_successor);
 }
 
 /* Releases the lock, or leaves its queue. A grant that was faster is given back. */
@@ -122,8 +162,7 @@ static enum chubby_code acquire_start(struct shard *s, struct chubby_error *ret_
 	struct chubby_shards *w = s->membership->worker;
 	const struct chubby_acquire_options o = {.lock_delay_ms = w->lock_delay_ms};
 	struct chubby_handle *h = s->shown.handle;
-	enum chubby_code code = chubby_watch_start(h, CHUBBY_WATCH_LOST, on_lost, s, NULL, NULL,
-						   &s->watch, ret_error);
+	enum chubby_code code = watch_start(s, ret_error);
 
 	if (code == CHUBBY_OK)
 		code = chubby_set_owner(h, w->recipe.owner, ret_error);
@@ -179,6 +218,11 @@ static void *work_run(void *shard)
 
 static void shard_pause(struct shard *s, int64_t now_ns, const char *why)
 {
+	const bool counts = atomic_load(&s->has_failed) && s->is_wanted &&
+			    now_ns - s->began_ns < HEALTHY_NS;
+
+	s->failures = counts ? s->failures + 1 : 0;
+	s->membership->health.is_due |= counts;
 	if (s->pause_ns == 0 || now_ns - s->began_ns > PAUSE_MAX_NS)
 		s->pause_ns = PAUSE_FIRST_NS;
 	else if (s->pause_ns < PAUSE_MAX_NS)
@@ -200,16 +244,21 @@ static void work_begin(struct shard *s, int64_t now_ns)
 	s->state = CHUBBY_SHARD_HELD;
 	s->began_ns = now_ns;
 	atomic_store(&s->has_returned, false);
-	if (pthread_create(&s->thread, NULL, work_run, s) == 0)
+	atomic_store(&s->has_failed, false);
+	if (pthread_create(&s->thread, NULL, work_run, s) == 0) {
 		s->phase = SHARD_WORKING;
-	else
+	} else {
+		chubby_shard_fail(&s->shown);
 		shard_pause(s, now_ns, "the system gives this process no further thread");
+	}
 }
 
 static void work_follow(struct shard *s, int64_t now_ns)
 {
+	const bool hands_over = s->membership->is_ending || successor_follow(s);
+
 	pthread_mutex_lock(&s->mutex);
-	state_raise(s, s->is_wanted ? CHUBBY_SHARD_HELD : CHUBBY_SHARD_HAND_OVER);
+	state_raise(s, hands_over ? CHUBBY_SHARD_HAND_OVER : CHUBBY_SHARD_HELD);
 	pthread_mutex_unlock(&s->mutex);
 	if (!atomic_load(&s->has_returned))
 		return;
@@ -225,6 +274,8 @@ enum chubby_code shard_advance(struct shard *s, int64_t now_ns, int64_t *wake_ns
 	enum chubby_code code = CHUBBY_OK;
 	struct chubby_error error;
 
+	if (!s->is_wanted || (s->phase == SHARD_WORKING && now_ns - s->began_ns >= HEALTHY_NS))
+		s->failures = 0;
 	if (s->phase == SHARD_WORKING)
 		work_follow(s, now_ns);
 	else if (s->phase != SHARD_IDLE && (!s->is_wanted || atomic_load(&s->loss) != NULL))
@@ -241,6 +292,8 @@ enum chubby_code shard_advance(struct shard *s, int64_t now_ns, int64_t *wake_ns
 	}
 	if (s->phase == SHARD_IDLE && s->is_wanted)
 		*wake_ns = time_earlier(*wake_ns, s->not_before_ns);
+	if (s->phase == SHARD_WORKING && s->failures > 0)
+		*wake_ns = time_earlier(*wake_ns, s->began_ns + HEALTHY_NS);
 	if (code == CHUBBY_OK || shards_may_retry(code))
 		return CHUBBY_OK;
 	s->membership->attempt->error = error;

@@ -19,6 +19,9 @@
 #define QUIET_NS (100 * NS_PER_MS)
 #define QUIET_PER_MEMBER_NS NS_PER_MS
 #define BURST_MAX_NS (2 * NS_PER_S)
+/* A worker that has stepped aside rejoins after a backoff, which doubles each time. */
+#define ASIDE_FIRST_NS (30 * NS_PER_S)
+#define ASIDE_MAX_NS (480 * NS_PER_S)
 
 /* ---- the object ----------------------------------------------------------------------------- */
 
@@ -198,15 +201,14 @@ bool shards_may_retry(enum chubby_code code)
 
 /* ---- following the group -------------------------------------------------------------------- */
 
-/* Returns the read if it is done, for the caller to finish. */
-static struct chubby_call *read_take(struct followed *f)
+struct chubby_call *shards_call_take(struct chubby_call **call)
 {
-	struct chubby_call *call = f->call;
+	struct chubby_call *taken = *call;
 
-	if (call == NULL || !chubby_call_is_done(call))
+	if (taken == NULL || !chubby_call_is_done(taken))
 		return NULL;
-	f->call = NULL;
-	return call;
+	*call = NULL;
+	return taken;
 }
 
 static bool read_is_due(struct followed *f, int64_t now_ns)
@@ -233,7 +235,7 @@ static enum chubby_code number_follow(struct membership *m, int64_t now_ns, int6
 {
 	struct chubby_error *error = &m->attempt->error;
 	struct followed *f = &m->number;
-	struct chubby_call *call = read_take(f);
+	struct chubby_call *call = shards_call_take(&f->call);
 	struct chubby_contents file = {0};
 	enum chubby_code code = CHUBBY_OK;
 
@@ -269,13 +271,14 @@ static enum chubby_code members_follow(struct membership *m, int64_t now_ns, int
 	const int64_t quiet_ns = QUIET_NS + (int64_t)m->member_count * QUIET_PER_MEMBER_NS;
 	struct chubby_error *error = &m->attempt->error;
 	struct followed *f = &m->members;
-	struct chubby_call *call = read_take(f);
+	struct chubby_call *call = shards_call_take(&f->call);
 	enum chubby_code code = CHUBBY_OK;
 	struct chubby_dir listing;
 
 	if (call != NULL && (code = chubby_read_dir_finish(call, &listing, error)) == CHUBBY_OK) {
 		code = shards_choose(m, &listing);
-		chubby_dir_free(&listing);
+		chubby_dir_free(&m->listing);
+		m->listing = listing;
 	}
 	if (atomic_exchange(&f->has_changed, false)) {
 		if (f->due_ns == TIME_NEVER)
@@ -298,6 +301,8 @@ static enum chubby_code membership_check(struct membership *m)
 	if (atomic_load(&m->number.is_lost))
 		return attempt_fail(m->attempt, CHUBBY_LOCK_LOST,
 				    "the lock of its file \"" SHARDS_NUMBER_FILE "\" was revoked");
+	if (m->health.steps_aside)
+		return CHUBBY_OK;
 	if (atomic_load(&m->own_file.is_lost))
 		return attempt_fail(m->attempt, CHUBBY_HANDLE_STALE,
 				    "this worker's file in \"" SHARDS_MEMBERS "\" was removed");
@@ -320,7 +325,8 @@ static int64_t lease_end_ns(const struct membership *m)
 	return clock_now_ns() + (chubby_session_lease_left_ms(cell) + 1) * NS_PER_MS;
 }
 
-/* Works until the membership ends, and returns why. CANCELLED: the worker is to leave. */
+/* Works until the membership ends, and returns why. CANCELLED: the worker is to leave.
+ * OK: it steps aside. */
 static enum chubby_code membership_work(struct membership *m)
 {
 	enum chubby_code code = CHUBBY_OK;
@@ -331,6 +337,7 @@ static enum chubby_code membership_work(struct membership *m)
 		const int64_t now_ns = clock_now_ns();
 
 		wake_ns = lease_end_ns(m);
+		gate_advance(&m->gate);
 		code = membership_check(m);
 		if (code == CHUBBY_OK)
 			code = number_follow(m, now_ns, &wake_ns);
@@ -338,6 +345,10 @@ static enum chubby_code membership_work(struct membership *m)
 			code = members_follow(m, now_ns, &wake_ns);
 		for (uint32_t k = 0; code == CHUBBY_OK && k < m->worker->count; k++)
 			code = shard_advance(&m->shards[k], now_ns, &wake_ns);
+		if (code == CHUBBY_OK)
+			health_advance(m);
+		if (m->health.steps_aside)
+			return CHUBBY_OK;
 	}
 	return code == CHUBBY_OK ? CHUBBY_CANCELLED : code;
 }
@@ -350,6 +361,8 @@ static void membership_leave(struct membership *m)
 	bool is_working = true;
 
 	(void)!chubby_delete_start(m->own_file.handle, NULL, NULL, &deletion, NULL);
+	gate_close(&m->gate);
+	m->is_ending = true;
 	while (is_working) {
 		int64_t wake_ns = lease_end_ns(m);
 
@@ -364,11 +377,39 @@ static void membership_leave(struct membership *m)
 	}
 }
 
+/* Waits outside the group. Returns BUSY, with the reason, when it is time to join again. */
+static enum chubby_code aside_wait(struct membership *m, int64_t member_for_ns)
+{
+	struct chubby_shards *w = m->worker;
+	enum chubby_code code = CHUBBY_OK;
+	int64_t wake_ns = 0, until_ns;
+
+	if (w->aside_ns == 0 || member_for_ns > ASIDE_MAX_NS)
+		w->aside_ns = ASIDE_FIRST_NS;
+	else if (w->aside_ns < ASIDE_MAX_NS)
+		w->aside_ns *= 2;
+	until_ns = clock_now_ns() + w->aside_ns;
+	shards_log(w, "the work keeps failing on this worker; stepping aside for %" PRId64 " s",
+		   w->aside_ns / NS_PER_S);
+	while (code == CHUBBY_OK && shards_await(w, wake_ns)) {
+		wake_ns = until_ns;
+		code = membership_check(m);
+		if (code == CHUBBY_OK)
+			code = members_follow(m, clock_now_ns(), &wake_ns);
+		if (code == CHUBBY_OK && m->member_count == 0)
+			code = attempt_fail(m->attempt, CHUBBY_BUSY, "no other worker is left");
+		if (code == CHUBBY_OK && clock_now_ns() >= until_ns)
+			code = attempt_fail(m->attempt, CHUBBY_BUSY, "the backoff has ended");
+	}
+	return code == CHUBBY_OK ? CHUBBY_CANCELLED : code;
+}
+
 /* ---- one membership after the other --------------------------------------------------------- */
 
 static enum chubby_code membership_run(struct membership *m)
 {
 	const uint32_t count = m->worker->count;
+	const int64_t joined_ns = clock_now_ns();
 	enum chubby_code code;
 
 	m->shards = mem_realloc_array(NULL, count, sizeof(*m->shards));
@@ -376,6 +417,9 @@ static enum chubby_code membership_run(struct membership *m)
 		shard_init(&m->shards[k], m, k);
 	code = membership_work(m);
 	membership_leave(m);
+	if (code == CHUBBY_OK)
+		code = aside_wait(m, clock_now_ns() - joined_ns);
+	chubby_dir_free(&m->listing);
 	for (uint32_t k = 0; k < count; k++)
 		shard_release(&m->shards[k]);
 	free(m->shards);
@@ -387,7 +431,7 @@ static enum chubby_code membership_run(struct membership *m)
 static enum chubby_code take_part(struct chubby_shards *w, struct attempt *a,
 				  const struct chubby_config *config, bool *was_answered)
 {
-	struct membership m = {.worker = w, .attempt = a};
+	struct membership m = {.worker = w, .attempt = a, .gate.worker = w};
 	enum chubby_code code = membership_connect(&m, config);
 	/* Other workers may still be stopping, if the file with the number was removed. */
 	const bool waits_for_others = *was_answered;

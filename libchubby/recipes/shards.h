@@ -1,9 +1,11 @@
 /*
  * shards: a worker in a group that divides N locks. docs/recipes/node-layouts.md has the rules.
  *
- *   shards.c       the application's object, and the loop that follows the members
- *   shards_join.c  the steps into the group
- *   shard.c        one shard: its lock, and the thread of the application's function
+ *   shards.c         the application's object, and the loop that follows the members
+ *   shards_join.c    the steps into the group
+ *   shards_gate.c    the lock that keeps a crash-looping worker out
+ *   shards_health.c  the decision to step aside when the work keeps failing
+ *   shard.c          one shard: its lock, and the thread of the application's function
  *
  * A *membership* is the worker's time in the group, and has a session of its own. Whatever ends it,
  * all work is stopped, and then the session is closed. The next membership begins anew.
@@ -20,6 +22,8 @@
 
 #define SHARDS_NUMBER_FILE "shards"
 #define SHARDS_MEMBERS "members"
+#define SHARDS_GATE "gate"
+#define SHARDS_FAILING "failing"
 #define SHARD_PREFIX "shard-"
 /* Time after which a request that has failed is repeated. */
 #define SHARDS_RETRY_NS NS_PER_S
@@ -35,8 +39,9 @@ struct chubby_shards {
 	struct chubby_assignment *assignment; /* owned */
 	chubby_shard_work *work;
 	void *work_context;
-	bool has_news;   /* guarded by the recipe's mutex */
-	bool is_leaving; /* shards_await() has reported that */
+	int64_t aside_ns; /* the last backoff after stepping aside; 0: there was none */
+	bool has_news;    /* guarded by the recipe's mutex */
+	bool is_leaving;  /* shards_await() has reported that */
 };
 
 /* A node that is read again after its events. */
@@ -49,16 +54,40 @@ struct followed {
 	int64_t due_ns;           /* of the next read; TIME_NEVER: none is needed */
 };
 
+enum gate_phase { GATE_UNUSED, GATE_OPENING, GATE_ACQUIRING, GATE_HELD, GATE_RELEASING };
+
+struct gate {
+	struct chubby_shards *worker;
+	enum gate_phase phase;
+	enum chubby_mode mode;        /* of the current or next request */
+	struct chubby_handle *handle; /* owned by the session */
+	struct chubby_call *call;     /* owned by the session */
+	atomic_bool is_wanted;
+	uint32_t roll_calls;
+};
+
+/* The call opens the first handle that is NULL, or else lists the directory. */
+struct health {
+	struct chubby_handle *directory, *file; /* owned by the session */
+	struct chubby_call *call;               /* owned by the session */
+	bool is_due;                            /* work has failed since the last check */
+	bool steps_aside;
+};
+
 struct membership {
 	struct chubby_shards *worker;
 	struct attempt *attempt;
 	struct followed number, members, own_file;
-	const char *sequencer;  /* of the shared lock of the number; its handle owns it */
-	size_t member_count;    /* in the last listing */
-	int64_t burst_began_ns; /* when the first event came that no listing has followed yet */
-	bool is_refused;        /* the group is full */
-	bool is_in_jeopardy;    /* and that was logged */
-	struct shard *shards;   /* owned; NULL until the worker has joined */
+	struct gate gate;
+	struct health health;
+	struct chubby_dir listing; /* owned; the last one of the members */
+	const char *sequencer;     /* of the shared lock of the number; its handle owns it */
+	size_t member_count;       /* in the last listing */
+	int64_t burst_began_ns;    /* when the first event came that no listing has followed yet */
+	bool is_refused;           /* the group is full */
+	bool is_ending;            /* all work must stop, with or without successors */
+	bool is_in_jeopardy;       /* and that was logged */
+	struct shard *shards;      /* owned; NULL until the worker has joined */
 };
 
 /* ---- shards.c ---- */
@@ -71,6 +100,8 @@ __attribute__((format(printf, 2, 3))) void shards_log(const struct chubby_shards
 						      const char *format, ...);
 /* Tells whether a request that has failed in this way may succeed later. */
 bool shards_may_retry(enum chubby_code code);
+/* If the call is done, clears `*call` and returns the call for the caller to finish. */
+struct chubby_call *shards_call_take(struct chubby_call **call);
 
 /* ---- shards_join.c ---- */
 
@@ -89,6 +120,23 @@ uint32_t shards_number_parse(const char *text);
 uint32_t shard_name_parse(const char *name);
 /* Finds the members that count in a listing, whose order it changes. Returns how many they are. */
 size_t shards_members(struct chubby_dir *listing, const char *ret_names[CHUBBY_SHARDS_MAX_WORKERS]);
+
+/* ---- shards_gate.c ---- */
+
+/* Waits until the worker may join. Fails only with CANCELLED, if the worker is to leave. */
+CHUBBY_MUST_USE enum chubby_code gate_pass(struct membership *m);
+/* Replaces any current request or hold. An exclusive grant is followed by a shared request. */
+void gate_request(struct gate *g, enum chubby_mode mode);
+/* Continues the request and answers roll calls, without waiting. */
+void gate_advance(struct gate *g);
+void gate_close(struct gate *g);
+
+/* ---- shards_health.c ---- */
+
+/* Acts on the shards' failure counts without waiting, and may set `health.steps_aside`. */
+void health_advance(struct membership *m);
+/* Tells whether the listing has an ephemeral file with this name. */
+bool shards_is_listed(const struct chubby_dir *listing, const char *name);
 
 /* ---- shard.c ---- */
 
@@ -109,7 +157,10 @@ struct shard {
 	int64_t not_before_ns;            /* IDLE lasts until then */
 	int64_t began_ns, pause_ns;       /* of the last work; after the last that ended unasked */
 	pthread_t thread;
-	atomic_bool has_returned;
+	uint32_t failures;    /* consecutive ones, while the shard was wanted */
+	bool seeks_successor; /* the watch reports requests for the lock */
+	atomic_bool has_successor, has_missed_events;
+	atomic_bool has_returned, has_failed;
 	_Atomic(char *) loss; /* owned; why the cell took the lock away */
 
 	pthread_mutex_t mutex; /* guards the rest */

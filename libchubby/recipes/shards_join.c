@@ -191,7 +191,7 @@ static void members_await(struct membership *m)
 	while (!atomic_exchange(&m->members.has_changed, false) &&
 	       !chubby_session_is_expired(m->worker->recipe.cell) &&
 	       shards_await(m->worker, TIME_NEVER))
-		continue;
+		gate_advance(&m->gate);
 }
 
 /* A file of this name belongs to another session, and opening it would keep it alive. */
@@ -215,6 +215,26 @@ static enum chubby_code file_make(struct membership *m, const char *directory)
 	}
 	free(path);
 	return code == CHUBBY_OK ? follow(m, &m->own_file, 0) : code;
+}
+
+/* A worker that replaces a member of the same name gets the same shards, so it skips the gate. */
+static enum chubby_code enter(struct membership *m, const char *directory)
+{
+	struct chubby_dir dir;
+	enum chubby_code code = step_list(m->attempt, m->members.handle, &dir);
+	bool replaces;
+
+	if (code != CHUBBY_OK)
+		return code;
+	replaces = shards_is_listed(&dir, m->worker->name);
+	chubby_dir_free(&dir);
+	if (!replaces)
+		code = gate_pass(m);
+	if (code == CHUBBY_OK)
+		code = file_make(m, directory);
+	if (code == CHUBBY_OK && replaces)
+		gate_request(&m->gate, CHUBBY_SHARED);
+	return code;
 }
 
 /* The listing need not be a snapshot. It has every older file that is still there at its end, and
@@ -257,7 +277,7 @@ enum chubby_code membership_join(struct membership *m)
 	if (code == CHUBBY_OK)
 		code = follow(m, &m->members, CHUBBY_WATCH_CHILDREN);
 	if (code == CHUBBY_OK)
-		code = file_make(m, members);
+		code = enter(m, members);
 	if (code == CHUBBY_OK)
 		code = room_check(m);
 	free(members);

@@ -20,8 +20,7 @@ enum chubby_code step_open(struct attempt *a, const char *path, int flags, const
 	return code == CHUBBY_OK ? chubby_open_finish(call, ret_handle, NULL, &a->error) : code;
 }
 
-static enum chubby_code step_stat(struct attempt *a, struct chubby_handle *h,
-				  struct chubby_stat *ret_stat)
+enum chubby_code step_stat(struct attempt *a, struct chubby_handle *h, struct chubby_stat *ret_stat)
 {
 	struct chubby_call *call;
 	enum chubby_code code = chubby_stat_start(h, NULL, NULL, &call, &a->error);

@@ -182,6 +182,7 @@ cell_tests = [
   ['service',          'cell',    120, ''],
   ['settings',         'cell',    120, ''],
   ['shards',           'cell',    900, 'shard_worker idle_members'],
+  ['shards_isolation', 'cell',    300, 'shard_worker idle_members'],
   ['shards_storm',     'cell',    600, 'shard_worker'],
   ['shards_tool',      'cell',    180, ''],
   ['signals',          'cell',    180, 'told'],

@@ -199,6 +199,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "shards_free": (None, pointer),
     "shard_wait": (enum, to(Shard), i64),
     "shard_on_stop": (None, to(Shard), ShardCallback, pointer),
+    "shard_fail": (None, to(Shard)),
     "shard_of": (enum, pointer, size, u32, to(u32), ERROR),
 }
 

@@ -62,6 +62,7 @@ class BaseShard:
         self._mutex = _system.RLock()  # The pointer is valid only until the function has returned.
         self._on_stop: set[Callable[[], object]] = set()
         self._runner: object = self  # This becomes the thread or task of the function.
+        self._has_failed = False
         self._running = _system.Lock()
         self._running.acquire()
 
@@ -115,6 +116,7 @@ class BaseShard:
     def _end(self, error: BaseException | None) -> None:
         """The function has ended, so the library may give the shard to the next worker."""
         try:
+            self._has_failed = error is not None
             if isinstance(error, LockLost):
                 log.warning("The work on %s has ended: %s", self.fence_name, error)
             elif error is not None:
@@ -129,6 +131,8 @@ class BaseShard:
             lib.chubby_shard_on_stop(self._pointer, callbacks.on_shard_stop, number)
             if begin():
                 self._running.acquire()
+            if self._has_failed:
+                lib.chubby_shard_fail(self._pointer)
         finally:
             with self._mutex:
                 self._pointer = None

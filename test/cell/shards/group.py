@@ -19,6 +19,7 @@ Files of the test steer that work:
                 writes the next one, both through the file's fence. It goes on if the fence refuses.
                 Without this file it only waits
     quit-K      it ends by itself, right after it has begun
+    fail-NAME   on this worker it ends with an error, before it reports anything
     linger-K    it does not end while this file is there
 """
 import collections

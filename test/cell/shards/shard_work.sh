@@ -19,6 +19,7 @@ told() {
 	finish
 }
 
+[ ! -e "fail-$name" ] || exit 1
 trap told TERM
 report begin "$CHUBBY_SEQUENCER"
 [ ! -e "quit-$shard" ] || finish

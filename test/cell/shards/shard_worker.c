@@ -86,8 +86,14 @@ static void work(void *context, struct chubby_shard *shard)
 {
 	const bool counts = exists("count", shard);
 	enum chubby_shard_state state;
+	char failure[128];
 
 	(void)context;
+	snprintf(failure, sizeof(failure), "fail-%s", name);
+	if (access(failure, F_OK) == 0) {
+		chubby_shard_fail(shard);
+		return;
+	}
 	report("begin", shard, shard->sequencer);
 	if (!exists("quit", shard)) {
 		while ((state = chubby_shard_wait(shard, counts ? 0 : -1)) == CHUBBY_SHARD_HELD)

@@ -38,7 +38,13 @@ def report_told(shard):
     report("told", shard, "hand-over" if shard.is_held else "lost")
 
 
+def fail_if_asked():
+    if os.path.exists(f"fail-{NAME}"):
+        raise OSError("the test makes this worker fail")
+
+
 def work(shard):
+    fail_if_asked()
     report("begin", shard, shard.sequencer)
     if not has("quit", shard):
         while shard.wait(0.01 if has("count", shard) else None):
@@ -50,6 +56,7 @@ def work(shard):
 
 
 async def task(shard):
+    fail_if_asked()
     report("begin", shard, shard.sequencer)
     if not has("quit", shard):
         with contextlib.suppress(asyncio.CancelledError):  # A count in its thread goes on.

@@ -6,6 +6,7 @@ import os
 import re
 import signal
 import subprocess
+import sys
 
 from group import Group
 from lib import cases, processes
@@ -66,6 +67,32 @@ def environment(c):
     # Ctrl-C reaches the whole process group.
     os.killpg(worker.pid, signal.SIGINT)
     assert worker.wait(cases.HANG_S) == 0 and g.view()["unheld"] == 2 and not g.view()["workers"]
+
+
+@case
+def signals(c):
+    """other signals reach each command once, whether sent to the worker or to its process group"""
+    g = Group(c, 2)
+    g.put("work.py", """if True:
+        import os, signal
+        taken = {signal.SIGUSR1, signal.SIGALRM, signal.SIGRTMAX - 1, signal.SIGRTMAX}
+        signal.pthread_sigmask(signal.SIG_BLOCK, taken)
+        what, number = "begin", 0
+        while True:
+            os.write(1, f"{what} {os.environ['CHUBBY_SHARD']} 0 a {number}\\n".encode())
+            what, number = "got", int(signal.sigwait(taken))""")
+    worker = start(g, f"exec {sys.executable} work.py >>log")
+    begun(g, 2)
+    expected = []
+    # Real-time signals are queued, so a duplicate would be visible.
+    for send, number in [(os.kill, signal.SIGUSR1), (os.kill, signal.SIGALRM),
+                         (os.killpg, signal.SIGRTMAX - 1), (os.kill, signal.SIGRTMAX)]:
+        send(worker.pid, number)
+        expected += [(0, number), (1, number)]
+        cells.wait_for(f"signal {number}", lambda: sorted(expected) == sorted(
+            (line.shard, int(line.more)) for line in g.reported("got")))
+    assert len(g.reported("begin")) == 2
+    g.leave()
 
 
 @case
