@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/address.h"
 #include "base/check.h"
 #include "base/utf8.h"
 #include "saved_text.h"
@@ -19,6 +20,7 @@ struct reader {
 	unsigned setting_line;
 	char *value_end;
 	bool goes_on;
+	bool is_address_list;
 };
 
 /* ---- blanks --------------------------------------------------------------------------------- */
@@ -91,6 +93,52 @@ char *ini_name(char *text)
 	return text;
 }
 
+/* ---- lists of addresses --------------------------------------------------------------------- */
+
+/* A time of day, such as "10:30", does not count as host:port. */
+static bool is_address(const char *text, size_t size)
+{
+	const struct bytes word = {(const uint8_t *)text, size};
+	struct address a;
+
+	if (strncmp(text, "unix:/", strlen("unix:/")) == 0)
+		return true;
+	return address_parse(word, &a) == NULL && a.host[strspn(a.host, "0123456789")] != '\0';
+}
+
+static size_t separator_at(const char *text)
+{
+	return *text == ',' || *text == ';' ? 1 : utf8_blank_at(text);
+}
+
+static bool has_only_addresses(const char *text, const char *end)
+{
+	bool has_one = false;
+
+	while (text < end) {
+		size_t size = 0;
+
+		while (text + size < end && separator_at(text + size) == 0)
+			size++;
+		if (size > 0 && !is_address(text, size))
+			return false;
+		has_one = has_one || size > 0;
+		text += size > 0 ? size : separator_at(text);
+	}
+	return has_one;
+}
+
+/* Returns where an unquoted value ends. In "a:1 ; b:2", the semicolon separates two servers. */
+static char *value_end_of(const struct reader *r, char *text)
+{
+	char *end = comment_of(text);
+
+	while (r->is_address_list && end > text && *end == ';' &&
+	       has_only_addresses(end + 1, comment_of(end + 1)))
+		end = comment_of(end + 1);
+	return end;
+}
+
 /* ---- lines ---------------------------------------------------------------------------------- */
 
 /* Finds the "]" of a line that begins a section; "[::1]:7401" does not begin one. */
@@ -158,7 +206,7 @@ static char *value_begin(struct reader *r, char *text)
 	if (typographic_quote(text))
 		return mem_format("the value begins with a typographic quotation mark: write \" "
 				  "instead, or none");
-	r->value_end = cut_blanks(text, comment_of(text));
+	r->value_end = cut_blanks(text, value_end_of(r, text));
 	r->setting.value = text;
 	r->goes_on = r->value_end == text || r->value_end[-1] == ',';
 	return NULL;
@@ -172,7 +220,7 @@ static char *value_continue(struct reader *r, char *text)
 
 	if (r->value_end == r->setting.value)
 		return value_begin(r, text);
-	size = (size_t)(cut_blanks(text, comment_of(text)) - text);
+	size = (size_t)(cut_blanks(text, value_end_of(r, text)) - text);
 	*r->value_end++ = ' ';
 	memmove(r->value_end, text, size + 1);
 	r->value_end += size;
@@ -219,11 +267,12 @@ static char *line_take(struct reader *r, char *line, unsigned number)
 	separator = text + strcspn(text, "=:");
 	if (separator == text || *separator == '\0' || comment_of(text) < separator)
 		return mem_format("\"%.60s\" is not of the form key = value", text);
+	cut_blanks(text, separator);
+	fold(text);
+	r->is_address_list = strcmp(text, "servers") == 0 || strcmp(text, "join") == 0;
 	trouble = value_begin(r, separator + 1);
 	if (trouble != NULL)
 		return trouble;
-	cut_blanks(text, separator);
-	fold(text);
 	r->setting.section = r->section;
 	r->setting.section_line = r->section_line;
 	r->setting.name = text;

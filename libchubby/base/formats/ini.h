@@ -13,7 +13,8 @@
  * in a name is "-". "#" and ";" begin a comment at the start of a line and behind a blank, except
  * between quotation marks, "" or '', which may enclose a whole value. A value that is empty or ends
  * with a comma continues in the next line if that is indented and has neither "=" nor ": ",
- * comments apart.
+ * comments apart. Inside a value of "servers" or "join", a ";" does not begin a comment if only
+ * host:port or unix:/path addresses follow it, up to the next comment or the end of the line.
  *
  * The text is UTF-8, or UTF-16 as Windows writes it, with a byte-order mark or without. Lines end
  * with LF, CR LF or CR, or with the file. Values may contain any bytes but NUL. A line of another
