@@ -8,6 +8,7 @@
 #include "base/formats/saved_text.h"
 #include "base/os/complain.h"
 #include "base/units.h"
+#include "base/utf8.h"
 #include "commands/commands.h"
 #include "zookeeper/import/import.h"
 #include "zookeeper/import/progress.h"
@@ -15,7 +16,6 @@
 
 #define TIMEOUT_DEFAULT_NS (30 * NS_PER_S)
 #define TIMEOUT_MAX_MS (INT64_C(3600) * 1000)
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
 static const char help_text[] =
 	"usage: chubbyd import-zookeeper [options] HOST:PORT[,HOST:PORT...]\n"
@@ -119,15 +119,17 @@ static char *secrets_read(struct arguments *a)
 		return mem_format("%s has more than 64 KiB", a->digest_file);
 	a->secrets = saved_text_decode(all, &all.size, NULL);
 	all.data = (const uint8_t *)a->secrets;
-	if (strncmp(a->secrets, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0) {
-		all.data += strlen(BYTE_ORDER_MARK);
-		all.size -= strlen(BYTE_ORDER_MARK);
-	}
 	a->settings.source.secrets = all;
 	while (source_secret_next(&all, &secret)) {
 		has_one = memchr(secret.data, ':', secret.size) != NULL;
 		if (!has_one)
 			break;
+		if (utf8_blank_before((const char *)secret.data,
+				      (const char *)secret.data + secret.size) > 0)
+			fprintf(stderr,
+				"warning: a line of %s ends with whitespace, which counts "
+				"as part of the password\n",
+				a->digest_file);
 	}
 	return has_one ? NULL : mem_format("%s must have lines of USER:PASSWORD", a->digest_file);
 }

@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/utf8.h"
 #include "base/os/names.h"
 #include "base/time.h"
 #include "zookeeper/protocol/records.h"
@@ -56,13 +57,20 @@ const char *source_servers_parse(struct source *s, const char *text)
 bool source_secret_next(struct bytes *secrets, struct bytes *ret_secret)
 {
 	while (secrets->size > 0) {
-		const uint8_t *end = memchr(secrets->data, '\n', secrets->size);
-		struct bytes line = {secrets->data,
-				     end != NULL ? (size_t)(end - secrets->data) : secrets->size};
+		struct bytes line = {secrets->data, 0};
+		size_t size;
 
-		secrets->data += line.size + (end != NULL);
-		secrets->size -= line.size + (end != NULL);
-		line.size -= line.size > 0 && line.data[line.size - 1] == '\r';
+		while (line.size < secrets->size && line.data[line.size] != '\n' &&
+		       line.data[line.size] != '\r')
+			line.size++;
+		size = line.size + (line.size < secrets->size);
+		secrets->data += size;
+		secrets->size -= size;
+		/* Trailing blanks stay, because they may be part of the password. */
+		while ((size = utf8_blank_at((const char *)line.data)) > 0) {
+			line.data += size;
+			line.size -= size;
+		}
 		if (line.size > 0 && line.data[0] != '#') {
 			*ret_secret = line;
 			return true;

@@ -15,7 +15,7 @@
 struct source {
 	struct address servers[SOURCE_SERVERS_MAX];
 	uint32_t server_count;
-	struct bytes secrets; /* lines of USER:PASSWORD */
+	struct bytes secrets; /* lines of USER:PASSWORD, followed by a NUL */
 	int64_t timeout_ns;   /* a pass fails when it has got no answer for this time */
 	/* Is called at least ten times a second. False ends the pass with CANCELLED. */
 	bool (*goes_on)(void *context);
@@ -24,7 +24,7 @@ struct source {
 
 /* Reads "HOST:PORT,...". Returns NULL, or what is wrong with the text. */
 const char *source_servers_parse(struct source *s, const char *text);
-/* Takes the next line off the secrets that is neither empty nor a comment. False at their end. */
+/* Takes the next line off the secrets that is neither blank nor a comment. False at their end. */
 bool source_secret_next(struct bytes *secrets, struct bytes *ret_secret);
 
 /* Runs until the tree is done. The errors are UNAVAILABLE, MALFORMED, UNAUTHENTICATED and

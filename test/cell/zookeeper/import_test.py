@@ -76,7 +76,8 @@ def copies(w):
     in_batches(zk, "create", [f"/many/{i % min(NODES // 100, 1000)}/{i}" for i in range(NODES)],
                b"x" * 100)
     before = nodes_of(zk)
-    words = ["--digest-file", w.file("digests", "bob:other\r\n\nann:secret"), w.source.address]
+    words = ["--digest-file", w.file("digests", "bob:other\r\n\n \t\n  # readers\r  ann:secret"),
+             w.source.address]
 
     assert w.run(0, "fits", "--dry-run", *words)["nodes"] == len(before) and not w.has_root()
     p = w.start(*words)
