@@ -20,6 +20,8 @@
 #define ASKED_FIELD "last_run_unix_ms"
 /* When its command began, after the wait for the lock. */
 #define BEGAN_FIELD "began_unix_ms"
+/* A start is a near miss if it is early by at most a tenth of the period, and by at most this. */
+#define NEAR_MISS_MAX_MS 300000
 
 int once_begin(const struct cli *c, struct once *o)
 {
@@ -99,18 +101,26 @@ static int record_read(struct holding *h, int64_t until_ns, int64_t *ret_began_u
 	return EXIT_USAGE;
 }
 
-/* Cron mails what a job prints, so only a person at a terminal is told. */
+/* Cron mails what a job prints, so only a person at a terminal is told of an ordinary skip. A near
+ * miss suggests that the period equals the schedule, which loses about every second run. */
 static void skip_explain(const struct holding *h, const struct once *o, int64_t began_unix_ms)
 {
+	const int64_t elapsed_ms = o->asked_unix_ms - began_unix_ms;
+	const bool is_near_miss = elapsed_ms >= o->period_ms - o->period_ms / 10 &&
+				  elapsed_ms >= o->period_ms - NEAR_MISS_MAX_MS;
 	char began[MOMENT_TEXT_BYTES], due[MOMENT_TEXT_BYTES];
 
-	if (h->options->quiet || isatty(STDERR_FILENO) == 0)
+	if (h->options->quiet || (!is_near_miss && isatty(STDERR_FILENO) == 0))
 		return;
 	moment_format(began_unix_ms, began);
 	moment_format(began_unix_ms + o->period_ms, due);
 	say("%s: skipped: a successful run began at %s, so --once-per skips the starts before %s "
 	    "(`chubby rm %s` allows a run now)",
 	    h->path, began, due, h->path);
+	if (is_near_miss)
+		say("%s: this start was only %.3f s too early; if every scheduled start should "
+		    "run, set --once-per to half the interval between starts",
+		    h->path, (double)(o->period_ms - elapsed_ms) / 1000);
 }
 
 /* `chubby history` knows a skipped start by this release: a run closes its session instead. */

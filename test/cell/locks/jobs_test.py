@@ -173,6 +173,17 @@ def once_piled_up(c):
 
 
 @case
+def once_near_miss(c):
+    """lock --once-per: a start that is skipped just before the period ends prints a warning"""
+    path = "/ls/local/near"
+    for early_s, options, warns in (200, [], True), (200, ["--quiet"], False), (3600, [], False):
+        c.chubby("put", path, json.dumps(
+            {"last_run_unix_ms": int((time.time() - 86400 + early_s) * 1000)}))
+        r = c.chubby("lock", *options, "--once-per", "1d", path, "echo", "ran")
+        assert not r.stdout and ("half the interval" in r.stderr if warns else not r.stderr), r
+
+
+@case
 def once_records(c):
     """lock --once-per: records keep the field of earlier versions, theirs are understood, and one \
 from a wrong clock blocks nothing"""
