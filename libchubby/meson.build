@@ -16,7 +16,7 @@ chubby_transport = static_library('chubby_transport',
 chubby_support = static_library('chubby_support',
   files('support/callback_threads.c', 'support/cancellation.c', 'support/cell_route.c',
     'support/cell_table.c', 'support/config.c', 'support/error_report.c',
-    'support/destination.c', 'support/settings_file.c',
+    'support/destination.c', 'support/route_refresh.c', 'support/settings_file.c',
     'support/server_list.c', 'support/signal_mask.c', 'support/tls_choice.c'),
   kwargs: part_options)
 chubby_admin = static_library('chubby_admin', 'admin/cell_init.c', 'admin/operator.c',

@@ -110,8 +110,8 @@ static enum chubby_code route_take(struct cli *c, struct chubby_error *ret_error
 		s->tls = chosen.entry.tls;
 		chubby_use_tls(s->tls);
 	}
-	if (chosen.entry.has_id)
-		cell_id_require(chosen.entry.id);
+	chosen.tls_is_overridden = s->tls_is_option;
+	cell_route_pin(&chosen);
 	return CHUBBY_OK;
 }
 

@@ -6,10 +6,9 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/os/names.h"
 #include "base/time.h"
-#include "support/cell_route.h"
 #include "support/config.h"
+#include "support/route_refresh.h"
 #include "support/tls_choice.h"
 #include "transport/transport.h"
 
@@ -19,14 +18,13 @@ struct cell_link {
 	char *cell, *command, *tls; /* owned; `tls` may be NULL */
 	char host[256];
 	int64_t connect_ns;
-	struct cell_route route;
-	struct server_list servers; /* with `route.service`: what DNS said last */
+	struct route_refresh refresh;
+	struct server_list servers; /* as configured at the start */
 	struct transport *transport;
 	struct transport_user *user; /* owned; each session has its own */
 	struct session *session;     /* owned */
-	int64_t search_at_ns;  /* when the session gets its servers; TIME_NEVER: it has them */
-	struct lookup *lookup; /* owned; NULL: DNS is not being asked */
-	struct arena message;  /* of the last input */
+	int64_t search_at_ns;        /* when a session of an unlisted cell gets `servers` */
+	struct arena message;        /* of the last input */
 };
 
 /* ---- finding the cell ----------------------------------------------------------------------- */
@@ -35,19 +33,25 @@ static enum error route_find(struct cell_link *l, const struct cell_link_setting
 			     struct chubby_error *ret_error)
 {
 	enum chubby_code code = config_check_cell(l->cell, ret_error);
+	struct cell_route *route = &l->refresh.route;
 	enum error e;
 
 	if (code == CHUBBY_OK && s->servers == NULL)
-		code = cell_route_find(l->cell, default_cell_of_environment(), &l->route,
-				       ret_error);
+		code = cell_route_find(l->cell, default_cell_of_environment(), route, ret_error);
 	e = (enum error)code;
-	if (e == ERROR_OK && l->route.service == NULL)
-		e = server_list_parse(l->route.is_listed ? l->route.entry.servers : s->servers,
+	if (e == ERROR_OK && route->service == NULL)
+		e = server_list_parse(route->is_listed ? route->entry.servers : s->servers,
 				      &l->servers, ret_error);
 	if (e != ERROR_OK)
 		return e;
-	l->tls = tls_choice(s->tls != NULL ? s->tls : l->route.entry.tls);
+	route->tls_is_overridden = s->tls != NULL;
+	l->tls = tls_choice(s->tls != NULL ? s->tls : route->entry.tls);
 	return tls_choice_check(l->tls, &l->servers, ret_error);
+}
+
+static void lookup_done(void *transport)
+{
+	transport_stir(transport);
 }
 
 enum error cell_link_open(const struct cell_link_settings *settings, struct cell_link **ret_link,
@@ -74,63 +78,64 @@ enum error cell_link_open(const struct cell_link_settings *settings, struct cell
 		cell_link_free(l);
 		return e != ERROR_OK ? e : ERROR_RESOURCE_EXHAUSTED;
 	}
+	l->refresh.wake = lookup_done;
+	l->refresh.context = l->transport;
 	transport_settle();
 	transport_enter(l->transport);
 	*ret_link = l;
 	return ERROR_OK;
 }
 
-static void lookup_done(void *transport)
+static void servers_give(struct cell_link *l, const struct server_list *servers)
 {
-	transport_stir(transport);
+	const struct cell_route *route = &l->refresh.route;
+	const char *tls = cell_route_tls(route, l->tls);
+	const struct session_config to = {.server_count = servers->count,
+					  .servers = (const char *const *)servers->addresses,
+					  .certified = tls != NULL,
+					  .cell_id = route->entry.has_id ? route->entry.id : NULL};
+
+	if (session_redirect(l->session, clock_now_ns(), &to))
+		transport_user_secure(l->user, tls);
 }
 
-static void servers_give(struct cell_link *l)
+static int64_t search_due_ns(const struct cell_link *l)
 {
-	session_servers_found(l->session, clock_now_ns(), (const char *const *)l->servers.addresses,
-			      l->servers.count);
+	return session_is_searching(l->session)
+		       ? time_earlier(l->search_at_ns, route_refresh_due_ns(&l->refresh))
+		       : TIME_NEVER;
 }
 
-/* Gives the session what DNS has answered. False: there is no answer yet. */
-static bool lookup_take(struct cell_link *l)
-{
-	const struct service_found *found = lookup_service_look(l->lookup);
-	struct chubby_error error;
-
-	if (found == NULL)
-		return false;
-	server_list_release(&l->servers);
-	if (cell_service_check(l->route.service, found, &error) == CHUBBY_OK &&
-	    server_list_parse(found->servers, &l->servers, &error) == ERROR_OK)
-		servers_give(l);
-	else
-		session_servers_missing(l->session, clock_now_ns(), (enum error)error.code,
-					bytes_of_text(error.message));
-	lookup_end(l->lookup);
-	l->lookup = NULL;
-	return true;
-}
-
-/* Gives a new session its servers when it is time. True: the core had an input. */
+/* Gives the session its current servers when it is time. True: the core had an input. */
 static bool search_step(struct cell_link *l)
 {
-	if (l->search_at_ns != TIME_NEVER && clock_now_ns() >= l->search_at_ns) {
+	struct server_list servers;
+	struct chubby_error error;
+	enum route_news news;
+
+	if (l->refresh.lookup == NULL && search_due_ns(l) == TIME_NEVER)
+		return false;
+	if (clock_now_ns() >= l->search_at_ns) {
 		l->search_at_ns = TIME_NEVER;
-		if (l->route.service == NULL) {
-			servers_give(l);
-			return true;
-		}
-		l->lookup = lookup_service_begin(l->route.service, lookup_done, l->transport);
+		servers_give(l, &l->servers);
+		return true;
 	}
-	return l->lookup != NULL && lookup_take(l);
+	news = route_refresh_step(&l->refresh, clock_now_ns(), session_is_searching(l->session),
+				  &servers, &error);
+	if (news == ROUTE_FOUND) {
+		servers_give(l, &servers);
+		server_list_release(&servers);
+	} else if (news == ROUTE_MISSING) {
+		session_servers_missing(l->session, clock_now_ns(), (enum error)error.code,
+					bytes_of_text(error.message));
+	}
+	return news != ROUTE_NO_NEWS;
 }
 
 /* ---- sessions ------------------------------------------------------------------------------- */
 
 static void session_forget(struct cell_link *l)
 {
-	lookup_end(l->lookup);
-	l->lookup = NULL;
 	session_free(l->session);
 	transport_user_end(l->user);
 	arena_release(&l->message);
@@ -148,16 +153,14 @@ struct session *cell_link_begin(struct cell_link *l, int64_t pause_ns)
 		.grace_ns = GRACE_NS,
 		.connect_ns = pause_ns + l->connect_ns,
 		.drift_ppm = DRIFT_PPM_DEFAULT,
-		.certified = l->tls != NULL,
-		.cell_id = l->route.entry.has_id ? l->route.entry.id : NULL,
 	};
 
 	session_forget(l);
 	clock_random_bytes(&config.seed, sizeof(config.seed));
 	l->session = session_new(&config, now_ns);
 	l->user = transport_user_new(l->transport, l, false);
-	transport_user_secure(l->user, l->tls);
-	l->search_at_ns = now_ns + pause_ns;
+	l->search_at_ns = l->refresh.route.is_listed ? TIME_NEVER : now_ns + pause_ns;
+	route_refresh_begin(&l->refresh, now_ns + pause_ns, l->connect_ns, false);
 	return l->session;
 }
 
@@ -165,12 +168,12 @@ void cell_link_free(struct cell_link *l)
 {
 	if (l == NULL)
 		return;
+	route_refresh_release(&l->refresh);
 	session_forget(l);
 	if (l->transport != NULL)
 		transport_leave(l->transport);
 	transport_free(l->transport);
 	server_list_release(&l->servers);
-	cell_route_release(&l->route);
 	free(l->cell);
 	free(l->command);
 	free(l->tls);
@@ -242,7 +245,7 @@ enum cell_link_news cell_link_next(struct cell_link *l, int64_t deadline_ns)
 	arena_release(&l->message);
 	if (search_step(l))
 		return CELL_LINK_INPUT;
-	transport_next(l->transport, time_earlier(deadline_ns, l->search_at_ns), &e);
+	transport_next(l->transport, time_earlier(deadline_ns, search_due_ns(l)), &e);
 	l->message = e.arena;
 	if (e.kind == TRANSPORT_READABLE)
 		return CELL_LINK_READABLE;

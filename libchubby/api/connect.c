@@ -112,7 +112,7 @@ static void cell_free(struct chubby *cell)
 	pthread_mutex_destroy(&cell->users_mutex);
 	pthread_mutex_destroy(&cell->calls_mutex);
 	pthread_cond_destroy(&cell->users_changed);
-	free(cell->service);
+	route_refresh_release(&cell->refresh);
 	free(cell->cell);
 	free(cell->host);
 	free(cell->command);
@@ -120,6 +120,11 @@ static void cell_free(struct chubby *cell)
 	free(cell->within);
 	free(cell->file_error);
 	free(cell);
+}
+
+static int64_t connect_timeout_ns(const struct chubby_config *c)
+{
+	return (c->connect_ms != 0 ? c->connect_ms : CONNECT_DEFAULT_MS) * NS_PER_MS;
 }
 
 static struct session *session_begin(const struct chubby *cell, const struct chubby_config *c,
@@ -134,12 +139,12 @@ static struct session *session_begin(const struct chubby *cell, const struct chu
 		.pid = (uint32_t)cell->pid,
 		.lease_ns = c->lease_ms * NS_PER_MS,
 		.grace_ns = (c->grace_ms != 0 ? c->grace_ms : GRACE_DEFAULT_MS) * NS_PER_MS,
-		.connect_ns = (c->connect_ms != 0 ? c->connect_ms : CONNECT_DEFAULT_MS) * NS_PER_MS,
+		.connect_ns = connect_timeout_ns(c),
 		.drift_ppm = DRIFT_PPM_DEFAULT,
 		.certified = cell->tls != NULL,
 		.server_count = cell->servers.count,
 		.servers = (const char *const *)cell->servers.addresses,
-		.cell_id = e->has_id ? e->id : cell_id_required(),
+		.cell_id = e->has_id ? e->id : NULL,
 	};
 
 	clock_random_bytes(&config.seed, sizeof(config.seed));
@@ -233,7 +238,7 @@ static enum chubby_code cell_make(const struct destination *d, const struct cell
 	}
 	cache_exit_watch(); /* after OpenSSL is loaded, so that it runs before OpenSSL ends */
 	cell = cell_new(d, &servers, tls);
-	cell->service = r->service != NULL ? mem_strdup(r->service) : NULL;
+	discovery_init(cell, r, clock_now_ns(), connect_timeout_ns(d->config));
 	cell->session = session_begin(cell, d->config, &r->entry);
 	*ret_cell = cell;
 	return CHUBBY_OK;

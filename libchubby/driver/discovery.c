@@ -1,46 +1,64 @@
 /*
- * Gives a session the servers that DNS names. The session exists before that, so that
- * chubby_connect_start() does not wait for DNS, and calls wait as they do for a master.
+ * Gives a session the servers that DNS or the table of cells currently names. The session exists
+ * before DNS has answered, so that chubby_connect_start() does not wait for DNS, and calls wait as
+ * they do for a master.
  */
 #include "driver/driver.h"
 
 #include "base/check.h"
-#include "base/os/names.h"
-#include "support/cell_route.h"
+#include "transport/transport.h"
 
 static void lookup_done(void *cell)
 {
 	library_thread_notify(cell);
 }
 
-bool discovery_step(struct chubby *cell, int64_t now_ns)
+void discovery_init(struct chubby *cell, const struct cell_route *route, int64_t now_ns,
+		    int64_t connect_ns)
 {
-	const struct service_found *found;
-	struct chubby_error error;
-	bool is_found;
-
-	if (cell->lookup == NULL)
-		cell->lookup = lookup_service_begin(cell->service, lookup_done, cell);
-	found = lookup_service_look(cell->lookup);
-	if (found == NULL)
-		return false;
-	is_found = cell_service_check(cell->service, found, &error) == CHUBBY_OK &&
-		   server_list_parse(found->servers, &cell->servers, &error) == ERROR_OK;
-	if (is_found)
-		session_servers_found(cell->session, now_ns,
-				      (const char *const *)cell->servers.addresses,
-				      cell->servers.count);
-	else
-		session_servers_missing(cell->session, now_ns, (enum error)error.code,
-					bytes_of_text(error.message));
-	discovery_end(cell);
-	return is_found;
+	cell->refresh = (struct route_refresh){.route = cell_route_copy(route),
+					       .wake = lookup_done,
+					       .context = cell};
+	route_refresh_begin(&cell->refresh, now_ns, connect_ns, route->service == NULL);
 }
 
-void discovery_end(struct chubby *cell)
+/* Takes ownership of the servers. */
+static bool redirect(struct chubby *cell, int64_t now_ns, struct server_list *servers)
 {
-	lookup_end(cell->lookup);
-	free(cell->service);
-	cell->lookup = NULL;
-	cell->service = NULL;
+	const struct cell_entry *e = &cell->refresh.route.entry;
+	const char *tls = cell_route_tls(&cell->refresh.route, cell->tls);
+	const struct session_config to = {.server_count = servers->count,
+					  .servers = (const char *const *)servers->addresses,
+					  .certified = tls != NULL,
+					  .cell_id = e->has_id ? e->id : NULL};
+
+	if (!session_redirect(cell->session, now_ns, &to)) {
+		server_list_release(servers);
+		return false;
+	}
+	server_list_release(&cell->servers);
+	cell->servers = *servers;
+	transport_user_secure(cell->member.user, tls);
+	return true;
+}
+
+bool discovery_step(struct chubby *cell, int64_t now_ns)
+{
+	struct server_list servers;
+	struct chubby_error error;
+	const enum route_news news = route_refresh_step(&cell->refresh, now_ns,
+							session_is_searching(cell->session),
+							&servers, &error);
+
+	if (news == ROUTE_MISSING)
+		session_servers_missing(cell->session, now_ns, (enum error)error.code,
+					bytes_of_text(error.message));
+	return news == ROUTE_FOUND && redirect(cell, now_ns, &servers);
+}
+
+int64_t discovery_due_ns(const struct chubby *cell)
+{
+	return cell->refresh.route.is_listed && session_is_searching(cell->session)
+		       ? route_refresh_due_ns(&cell->refresh)
+		       : TIME_NEVER;
 }

@@ -35,7 +35,7 @@
 #include "support/error_report.h"
 #include "driver/event_queue.h"
 #include "driver/library_thread.h"
-#include "support/server_list.h"
+#include "support/route_refresh.h"
 #include "session/hold.h"
 #include "session/session.h"
 
@@ -78,13 +78,12 @@ struct callbacks {
 };
 
 struct chubby {
-	pid_t pid;                   /* of the process that connected */
-	struct server_list servers;  /* empty while the next two are set */
-	char *service;               /* owned; the name of the SRV records */
-	struct lookup *lookup;       /* owned; the library thread's */
-	char *cell, *host, *command; /* owned */
-	char *tls;                   /* owned; see tls_choice() */
-	char *within;                /* owned; WITHIN_VARIABLE, or empty */
+	pid_t pid;                    /* of the process that connected */
+	struct server_list servers;   /* empty until DNS has named them */
+	struct route_refresh refresh; /* the library thread's */
+	char *cell, *host, *command;  /* owned */
+	char *tls;                    /* owned; see tls_choice() */
+	char *within;                 /* owned; WITHIN_VARIABLE, or empty */
 	bool refuses_deadlocks;
 	int64_t call_ns; /* TIME_NEVER: no limit */
 
@@ -166,9 +165,12 @@ void callbacks_await_replaced(struct callbacks *c, uint64_t handle_number);
 void callbacks_remove_call(struct callbacks *c, struct chubby_call *call);
 
 /* ---- discovery.c: on the library thread ----------------------------------------------------- */
-/* Begins the lookup that the session needs, or takes its result. True: it has its servers now. */
+/* Copies the route. It is called before the library thread knows the connection. */
+void discovery_init(struct chubby *cell, const struct cell_route *route, int64_t now_ns,
+		    int64_t connect_ns);
+/* Begins a lookup that is due, or takes its result. True: `cell->servers` was replaced. */
 bool discovery_step(struct chubby *cell, int64_t now_ns);
-void discovery_end(struct chubby *cell);
+int64_t discovery_due_ns(const struct chubby *cell);
 
 /* ---- session_driver.c: on the library thread ------------------------------------------------- */
 /* Handles the inbox; the first call begins the session. */

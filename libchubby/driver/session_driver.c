@@ -421,6 +421,15 @@ static void agreement_recall(struct chubby *cell)
 		session_agree(cell->session, cell_id);
 }
 
+static void route_follow(struct chubby *cell)
+{
+	if (cell->refresh.lookup == NULL && discovery_due_ns(cell) == TIME_NEVER)
+		return;
+	if (discovery_step(cell, input_time(cell)))
+		agreement_recall(cell);
+	actions_carry_out(cell, NULL);
+}
+
 void session_driver_posted(struct chubby *cell)
 {
 	if (cell->member.user == NULL) {
@@ -430,11 +439,7 @@ void session_driver_posted(struct chubby *cell)
 		agreement_recall(cell);
 		actions_carry_out(cell, NULL);
 	}
-	if (cell->service != NULL) {
-		if (discovery_step(cell, input_time(cell)))
-			agreement_recall(cell);
-		actions_carry_out(cell, NULL);
-	}
+	route_follow(cell);
 	link_activity_report(cell, clock_now_ns());
 	posts_handle(cell);
 }
@@ -478,6 +483,7 @@ void session_driver_tick(struct chubby *cell)
 	link_activity_report(cell, now_ns);
 	session_tick(cell->session, now_ns);
 	actions_carry_out(cell, NULL);
+	route_follow(cell);
 }
 
 void session_driver_cache_end(struct chubby *cell)
@@ -491,7 +497,8 @@ void session_driver_cache_end(struct chubby *cell)
 
 int64_t session_driver_next_tick(const struct chubby *cell)
 {
-	return time_earlier(session_next_tick(cell->session), spare_handles_due_ns(cell));
+	return time_earlier(session_next_tick(cell->session),
+			    time_earlier(spare_handles_due_ns(cell), discovery_due_ns(cell)));
 }
 
 bool session_driver_is_over(const struct chubby *cell)
@@ -503,7 +510,7 @@ void session_driver_end(struct chubby *cell)
 {
 	struct post *p;
 
-	discovery_end(cell);
+	route_refresh_release(&cell->refresh);
 	pthread_mutex_lock(&cell->inbox_mutex);
 	cell->stopped = true;
 	pthread_mutex_unlock(&cell->inbox_mutex);

@@ -109,15 +109,6 @@ struct session *session_new(const struct session_config *config, int64_t now_ns)
 	return s;
 }
 
-void session_servers_found(struct session *s, int64_t now_ns, const char *const *servers,
-			   uint32_t count)
-{
-	CHECK(s->given_count == 0 && count <= SESSION_SERVERS_MAX);
-	session_tick(s, now_ns);
-	if (s->state == SESSION_CONNECTING)
-		servers_take(s, servers, count);
-}
-
 void session_servers_missing(struct session *s, int64_t now_ns, enum error e, struct bytes why)
 {
 	session_tick(s, now_ns);

@@ -105,7 +105,7 @@ struct session_config {
 	int64_t connect_ns; /* longest time in CONNECTING at first; later grace_ns */
 	int32_t drift_ppm;
 	uint64_t seed;              /* of the jitter */
-	uint32_t server_count;      /* to SESSION_SERVERS_MAX; 0: see session_servers_found() */
+	uint32_t server_count;      /* to SESSION_SERVERS_MAX; 0: see session_redirect() */
 	const char *const *servers; /* host:port or unix:/path; copied */
 	/* The client has a certificate. A server that it reaches by a UNIX socket knows it by
 	 * another name, to which other masters do not give its session. */
@@ -157,9 +157,13 @@ struct session;
 struct session *session_new(const struct session_config *config, int64_t now_ns);
 /* Frees the session, and forgets calls that are not completed: close it first. NULL is allowed. */
 void session_free(struct session *s);
-/* A session that began without servers gets them, at least one, or learns why there are none. */
-void session_servers_found(struct session *s, int64_t now_ns, const char *const *servers,
-			   uint32_t count);
+/* Whether the session needs a master and has none that responds. */
+bool session_is_searching(const struct session *s);
+/* Tells the session where its cell is now. Only the servers (at least one), `certified` and
+ * `cell_id` of `to` are used. Carry out all earlier actions first. True: the session has adopted
+ * them. False: the session stays with its cell, and at most searches these servers too. */
+bool session_redirect(struct session *s, int64_t now_ns, const struct session_config *to);
+/* A session that began without servers learns why there are none. */
 void session_servers_missing(struct session *s, int64_t now_ns, enum error e, struct bytes why);
 
 struct session_request {

@@ -14,6 +14,7 @@
  *   undo.c       undoes calls that lost their caller
  *   watch.c      tells the application of changes
  *   cache.c      the cache lease, and invalidations
+ *   redirect.c   follows a cell to new addresses
  *   rest.c       a session without handles
  *
  * search.h and calls.h declare the functions of the search and of calls.

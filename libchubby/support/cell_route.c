@@ -1,5 +1,6 @@
 #include "support/cell_route.h"
 
+#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -9,13 +10,29 @@
 
 _Static_assert(SERVICE_SERVERS_MAX == SERVER_LIST_MAX, "DNS may name as many as a list");
 
-static bool has_required_id;
+static bool is_pinned, has_required_id;
 static uint8_t required_id[WIRE_CELL_ID_BYTES];
+static pthread_mutex_t pinned_mutex = PTHREAD_MUTEX_INITIALIZER;
+static struct cell_route pinned; /* guarded by the mutex */
 
-void cell_id_require(const uint8_t id[WIRE_CELL_ID_BYTES])
+void cell_route_pin(const struct cell_route *r)
 {
-	memcpy(required_id, id, sizeof(required_id));
-	has_required_id = true;
+	cell_route_release(&pinned);
+	pinned = cell_route_copy(r);
+	is_pinned = true;
+	memcpy(required_id, r->entry.id, sizeof(required_id));
+	has_required_id = r->entry.has_id;
+}
+
+bool cell_route_pinned(struct cell_route *ret_route)
+{
+	if (!is_pinned)
+		return false;
+	pthread_mutex_lock(&pinned_mutex);
+	cell_route_reread(&pinned);
+	*ret_route = cell_route_copy(&pinned);
+	pthread_mutex_unlock(&pinned_mutex);
+	return true;
 }
 
 const uint8_t *cell_id_required(void)
@@ -31,15 +48,47 @@ struct default_cell default_cell_of_environment(void)
 				     secure_getenv("CHUBBY_CELL")};
 }
 
-static struct cell_route route_of(const struct cell_table *t, const char *name)
+static char *copy_of(const char *text)
+{
+	return text != NULL ? mem_strdup(text) : NULL;
+}
+
+struct cell_route cell_route_copy(const struct cell_route *r)
+{
+	struct cell_route copy = *r;
+
+	copy.entry.servers = copy_of(r->entry.servers);
+	copy.entry.tls = copy_of(r->entry.tls);
+	copy.service = copy_of(r->service);
+	copy.files = (struct cell_files){copy_of(r->files.named), copy_of(r->files.own)};
+	return copy;
+}
+
+const char *cell_route_tls(const struct cell_route *r, const char *otherwise)
+{
+	if (r->tls_is_overridden || r->entry.tls == NULL)
+		return otherwise;
+	return r->entry.tls[0] != '\0' ? r->entry.tls : NULL;
+}
+
+static bool has_route(const struct cell_table *t, const char *name)
 {
 	const struct cell_entry *e = cell_table_find(t, name);
-	struct cell_route r = {.is_listed = true};
+
+	return t->domain != NULL || (e != NULL && e->servers != NULL);
+}
+
+/* Takes ownership of `files`. */
+static struct cell_route route_of(const struct cell_table *t, const char *name,
+				  struct cell_files files)
+{
+	const struct cell_entry *e = cell_table_find(t, name);
+	struct cell_route r = {.is_listed = true, .files = files};
 
 	if (e != NULL) {
 		r.entry = *e;
-		r.entry.servers = e->servers != NULL ? mem_strdup(e->servers) : NULL;
-		r.entry.tls = e->tls != NULL ? mem_strdup(e->tls) : NULL;
+		r.entry.servers = copy_of(e->servers);
+		r.entry.tls = copy_of(e->tls);
 	}
 	snprintf(r.entry.name, sizeof(r.entry.name), "%s", name);
 	if (r.entry.servers == NULL)
@@ -64,8 +113,8 @@ enum chubby_code cell_route_find(const char *name, struct default_cell usual,
 	if (code != CHUBBY_OK)
 		return code;
 	e = cell_table_find(&t, name);
-	if (t.domain != NULL || (e != NULL && e->servers != NULL))
-		*ret_route = route_of(&t, name);
+	if (has_route(&t, name))
+		*ret_route = route_of(&t, name, cell_files_of_environment());
 	else if (e != NULL)
 		code = error_report(ret_error, CHUBBY_INVALID_ARGUMENT,
 				    "the table of cells has no servers for [%s]: add them, or a "
@@ -81,8 +130,26 @@ enum chubby_code cell_route_find(const char *name, struct default_cell usual,
 	return code;
 }
 
+void cell_route_reread(struct cell_route *r)
+{
+	struct cell_table t;
+
+	if (!cell_table_reread(&r->files, &t))
+		return;
+	if (has_route(&t, r->entry.name)) {
+		struct cell_route current = route_of(&t, r->entry.name, r->files);
+
+		current.tls_is_overridden = r->tls_is_overridden;
+		r->files = (struct cell_files){0};
+		cell_route_release(r);
+		*r = current;
+	}
+	cell_table_release(&t);
+}
+
 void cell_route_release(struct cell_route *r)
 {
+	cell_files_release(&r->files);
 	free(r->entry.servers);
 	free(r->entry.tls);
 	free(r->service);

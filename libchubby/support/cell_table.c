@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/check.h"
@@ -198,26 +199,68 @@ static char *file_add(struct cell_table *t, const char *file)
 	return reading_end(&r, t, file, ini_read_file(file, NULL, setting_taken, &r));
 }
 
-static char *usual_files_add(struct cell_table *t)
+static char *files_add(struct cell_table *t, const struct cell_files *files)
 {
-	char *own = ini_user_file(FILE_NAME), *trouble = NULL;
+	char *trouble = NULL;
 
+	if (files->named != NULL)
+		return file_add(t, files->named);
 	/* As for chubby.conf, a file in a directory that this user may not enter is missing. */
-	if (own != NULL && access(own, F_OK) == 0)
-		trouble = file_add(t, own);
+	if (files->own != NULL && access(files->own, F_OK) == 0)
+		trouble = file_add(t, files->own);
 	if (trouble == NULL && access(SYSTEM_FILE, F_OK) == 0)
 		trouble = file_add(t, SYSTEM_FILE);
-	free(own);
 	return trouble;
+}
+
+struct cell_files cell_files_of_environment(void)
+{
+	const char *named = secure_getenv("CHUBBY_CELLS");
+
+	if (named != NULL && named[0] != '\0')
+		return (struct cell_files){.named = mem_strdup(named)};
+	return (struct cell_files){.own = ini_user_file(FILE_NAME)};
+}
+
+void cell_files_release(struct cell_files *files)
+{
+	free(files->named);
+	free(files->own);
+	*files = (struct cell_files){0};
+}
+
+static bool is_special_file(const char *path)
+{
+	struct stat status;
+
+	return path != NULL && stat(path, &status) == 0 && !S_ISREG(status.st_mode);
+}
+
+bool cell_table_reread(const struct cell_files *files, struct cell_table *ret_table)
+{
+	struct cell_table t = {0};
+	char *trouble;
+
+	if (is_special_file(files->own) ||
+	    is_special_file(files->named != NULL ? files->named : SYSTEM_FILE))
+		return false;
+	trouble = files_add(&t, files);
+	if (trouble == NULL) {
+		*ret_table = t;
+		return true;
+	}
+	free(trouble);
+	cell_table_release(&t);
+	return false;
 }
 
 enum chubby_code cell_table_read(struct cell_table *ret_table, struct chubby_error *ret_error)
 {
-	const char *named = secure_getenv("CHUBBY_CELLS");
+	struct cell_files files = cell_files_of_environment();
 	struct cell_table t = {0};
-	char *trouble = named != NULL && named[0] != '\0' ? file_add(&t, named)
-							  : usual_files_add(&t);
+	char *trouble = files_add(&t, &files);
 
+	cell_files_release(&files);
 	if (trouble == NULL) {
 		*ret_table = t;
 		return CHUBBY_OK;

@@ -27,6 +27,13 @@ struct cell_entry {
 	uint8_t id[WIRE_CELL_ID_BYTES];
 };
 
+/* The files that the environment selects. They are recorded because the library thread must not
+ * read the environment, which the application may be changing. */
+struct cell_files {
+	char *named; /* owned; $CHUBBY_CELLS, or NULL for the user's file and the system's */
+	char *own;   /* owned; the user's file, or NULL */
+};
+
 /* Zero is the empty table. */
 struct cell_table {
 	uint32_t count;
@@ -39,6 +46,10 @@ struct cell_table {
  * the line and the cause. */
 MUST_USE enum chubby_code cell_table_read(struct cell_table *ret_table,
 					  struct chubby_error *ret_error);
+struct cell_files cell_files_of_environment(void);
+void cell_files_release(struct cell_files *files);
+/* Reads the table again. False: it is invalid, or is a pipe or a device, which could block. */
+bool cell_table_reread(const struct cell_files *files, struct cell_table *ret_table);
 /* Adds what the table does not have yet from the text of one file. Returns NULL, or a message that
  * the caller frees. */
 char *cell_table_add_text(struct cell_table *t, const char *file, struct bytes text);

@@ -68,15 +68,20 @@ void destination_release(struct destination *d)
 enum chubby_code destination_route(const struct destination *d, const char *name,
 				   struct cell_route *ret_route, struct chubby_error *ret_error)
 {
-	if (!is_given(d->config->servers))
-		return cell_route_find(name, d->usual, ret_route, ret_error);
-	*ret_route = (struct cell_route){0};
-	return CHUBBY_OK;
+	struct cell_route route = {0};
+	enum chubby_code code = CHUBBY_OK;
+
+	if (!cell_route_pinned(&route) && !is_given(d->config->servers))
+		code = cell_route_find(name, d->usual, &route, ret_error);
+	route.tls_is_overridden |= d->config->tls != NULL;
+	if (code == CHUBBY_OK)
+		*ret_route = route;
+	return code;
 }
 
 char *destination_tls(const struct destination *d, const struct cell_route *route)
 {
-	const char *wanted = d->config->tls != NULL ? d->config->tls : route->entry.tls;
+	const char *wanted = route->tls_is_overridden ? d->config->tls : route->entry.tls;
 
 	if (wanted == NULL && !tls_is_chosen())
 		wanted = d->tls_of_file;

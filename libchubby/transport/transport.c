@@ -148,7 +148,7 @@ struct transport_user *transport_user_new(struct transport *t, void *owner, bool
 
 void transport_user_secure(struct transport_user *u, const char *directory)
 {
-	CHECK(u->tls == NULL && u->connections == NULL);
+	free(u->tls);
 	u->tls = directory != NULL ? mem_strdup(directory) : NULL;
 }
 

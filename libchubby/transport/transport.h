@@ -97,7 +97,7 @@ void transport_visit_end(struct transport *t, int64_t deadline_ns);
 /* Makes a user; its events name `owner`. */
 struct transport_user *transport_user_new(struct transport *t, void *owner, bool own_connection);
 /* Makes the connections of the user speak TLS, except those over UNIX sockets, with the files in
- * `directory` (credentials.h); NULL: no TLS. Call this before its first question or link. */
+ * `directory` (credentials.h); NULL: no TLS. It applies to later questions and links. */
 void transport_user_secure(struct transport_user *u, const char *directory);
 /* Ends a user, and forgets its links and questions. NULL is allowed. */
 void transport_user_end(struct transport_user *u);

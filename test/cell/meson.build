@@ -156,6 +156,7 @@ cell_tests = [
   ['members',          'cell',    600, 'storm holder examples'],
   ['mixed',            'cell',    300, 'storm'],
   ['monitoring',       'cell',    120, ''],
+  ['moved_cell',       'cell',    400, ''],
   ['moves',            'cell',    180, 'holder'],
   ['multi',            'cell',    300, 'several'],
   ['per_key',          'cell',    180, 'per_key'],

@@ -92,6 +92,49 @@ bool names_remembered(const struct address *a, struct names_found *ret_found)
 	return i < REMEMBERED_MAX;
 }
 
+static struct {
+	char *name, *servers; /* owned; NULL: the entry is unused */
+} services[REMEMBERED_MAX];   /* guarded by memory_mutex, as is the next */
+static uint32_t services_next;
+
+static uint32_t service_index(const char *name)
+{
+	for (uint32_t i = 0; i < REMEMBERED_MAX; i++) {
+		if (services[i].name != NULL && strcmp(services[i].name, name) == 0)
+			return i;
+	}
+	return REMEMBERED_MAX;
+}
+
+static void service_remember(const char *name, const char *servers)
+{
+	uint32_t i;
+
+	pthread_mutex_lock(&memory_mutex);
+	i = service_index(name);
+	if (i == REMEMBERED_MAX)
+		i = services_next++ % REMEMBERED_MAX;
+	free(services[i].name);
+	free(services[i].servers);
+	services[i].name = mem_strdup(name);
+	services[i].servers = mem_strdup(servers);
+	pthread_mutex_unlock(&memory_mutex);
+}
+
+bool service_remembered(const char *name, struct service_found *ret_found)
+{
+	uint32_t i;
+
+	pthread_mutex_lock(&memory_mutex);
+	i = service_index(name);
+	if (i < REMEMBERED_MAX) {
+		ret_found->result = SERVICE_FOUND;
+		snprintf(ret_found->servers, sizeof(ret_found->servers), "%s", services[i].servers);
+	}
+	pthread_mutex_unlock(&memory_mutex);
+	return i < REMEMBERED_MAX;
+}
+
 /* ---- looking up ----------------------------------------------------------------------------- */
 
 static void found_take(struct names_found *f, const struct addrinfo *list)
@@ -247,6 +290,8 @@ static void *lookup_main(void *argument)
 		l->timeout_s = SERVICE_AGAIN_S;
 		resolve(l, &f);
 	}
+	if (l->service != NULL && l->service->result == SERVICE_FOUND)
+		service_remember(l->address.host, l->service->servers);
 	if (f.count > 0) {
 		remember(&l->address, &f);
 	} else {
@@ -374,4 +419,5 @@ void names_forked(void)
 	/* Another thread may have been writing there when the process forked. */
 	pthread_mutex_init(&memory_mutex, NULL);
 	memset(memory, 0, sizeof(memory));
+	memset(services, 0, sizeof(services));
 }

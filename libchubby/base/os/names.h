@@ -51,10 +51,12 @@ struct lookup *lookup_begin(const struct address *a, int timeout_s, void (*done)
 /* Returns the result, valid until lookup_end(); NULL: there is none yet. */
 const struct names_found *lookup_look(struct lookup *l);
 /* Do the same for the SRV records of a name (service.h). A DNS server that is silent for a second
- * is asked again, and then has three. These answers are not remembered. */
+ * is asked again, and then has three. */
 struct service_found;
 struct lookup *lookup_service_begin(const char *name, void (*done)(void *context), void *context);
 const struct service_found *lookup_service_look(struct lookup *l);
+/* Returns the last answer that named servers for these SRV records. False: there was none. */
+bool service_remembered(const char *name, struct service_found *ret_found);
 /* Ends the lookup. After this, `done` is not called any more. NULL is allowed. */
 void lookup_end(struct lookup *l);
 

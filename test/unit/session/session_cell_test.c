@@ -527,6 +527,10 @@ static void wanted_id_outlasts_the_session(void **state)
 	end(&c);
 }
 
+static const struct session_config only_a = {.server_count = 1,
+					     .servers = five,
+					     .cell_id = ids[OURS]};
+
 static void calls_wait_for_the_servers_from_dns(void **state)
 {
 	struct client c;
@@ -534,14 +538,14 @@ static void calls_wait_for_the_servers_from_dns(void **state)
 	begin_wanting(&c, NULL, 0);
 	(void)call_open(&c, WIRE_CREATE_NEVER, TIME_NEVER, &c);
 	assert_int_equal(c.count, 0);
-	session_servers_found(c.s, c.now, five, 1);
+	assert_true(session_redirect(c.s, c.now, &only_a));
 	look(&c);
 	assert_int_not_equal(question_to(&c, "a:1", 0), 0);
 	end(&c);
 
 	begin_wanting(&c, NULL, 0);
 	(void)call_open(&c, WIRE_CREATE_NEVER, TIME_NEVER, &c);
-	session_servers_found(c.s, START + 10 * NS_PER_S, five, 1);
+	assert_false(session_redirect(c.s, START + 10 * NS_PER_S, &only_a));
 	look(&c);
 	assert_null(find(&c, SESSION_ASK));
 	assert_int_equal(done(&c, &c)->reply.error, ERROR_UNAVAILABLE);
