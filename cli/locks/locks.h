@@ -46,7 +46,7 @@ bool job_number_parse(const char *text, uint64_t *ret_number);
 /* A service manager signals one process after the other. If a signal has ended a command, its
  * worker waits so long for the same request before it counts the attempt as failed. */
 #define JOB_SIGNAL_SPREAD_MS 250
-/* How long a worker that is exiting waits for the cell to record an outcome. It covers a failover. */
+/* How long an exiting worker waits for the cell to record an outcome. It covers a failover. */
 #define JOB_RECORD_MS 15000
 
 /* Returns a file with the job's contents, or -1 after a message. */

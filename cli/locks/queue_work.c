@@ -21,7 +21,7 @@
 #include "locks.h"
 
 #define BACKOFF_FIRST_MS 100
-/* A job that has failed before is probably to blame itself, so it raises the backoff only so far. */
+/* A job that has failed before is probably at fault, so it raises the backoff only so far. */
 #define BACKOFF_RETRIED_MS 400
 #define RETRY_NS NS_PER_S
 /* Wrappers and service managers may deliver one request to stop as several signals. */
