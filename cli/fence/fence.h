@@ -13,10 +13,12 @@ extern const struct command command_fence;
 /* The build makes these from deploy/fencing. */
 extern const char fence_script_postgresql[], fence_script_mariadb[], fence_script_sqlite[],
 	fence_script_redis[];
+/* The same statements between the DELIMITER commands of MariaDB's own client. */
+extern const char fence_script_mariadb_client[];
 
 /* ---- fence_url.c ---- */
 
-#define FENCE_URL_PARAMETERS_MAX 16
+#define FENCE_URL_PARAMETERS_MAX 64
 
 /* Who wrote the URL: anybody, a user of SCHEME+DRIVER://, or one of jdbc:SCHEME://. */
 enum fence_url_style { FENCE_URL_PLAIN, FENCE_URL_DRIVER, FENCE_URL_JDBC };
@@ -48,7 +50,7 @@ void fence_url_decode(char *text);
 /* ---- fence_drivers.c ---- */
 bool fence_driver_is_known(const char *name, size_t size);
 /* Renames the parameters of drivers for the client of this kind of storage, and drops those that
- * mean nothing for an installation. Unknown ones stay. */
+ * mean nothing for an installation. Those that might matter stay. */
 void fence_parameters_translate(struct fence_url *u, const char *kind);
 
 /* ---- fence_sqlite.c ---- */
@@ -91,6 +93,11 @@ int fence_locks_choose(const struct fence_locks *l, const char *file, const char
 /* ---- fence_install.c; these and the next return the exit status ---- */
 int fence_install(const struct cli *c);
 int fence_show(const struct cli *c);
+
+/* ---- fence_command.c ---- */
+struct atomic_file;
+/* Adds the command's output to the file. Returns 0 only if the output is complete. */
+int fence_command_run(const struct cli *c, char *const command[], struct atomic_file *f);
 
 /* ---- fence_file.c ---- */
 int fence_read(const struct cli *c, const char *token, const char *lock);

@@ -35,6 +35,7 @@ struct words {
 
 struct storage {
 	const char *kind, *script;
+	const char *client_script; /* the form for the client program; NULL: `script` */
 	const char *program, *package;
 	const char *password_variable; /* NULL: it has no URL, but a path */
 	const char *before, *after;    /* what the client reads around the script */
@@ -229,7 +230,8 @@ static const struct storage postgresql = {
 	.program = "psql",
 	.package = "postgresql-client",
 	.password_variable = "PGPASSWORD",
-	.before = "BEGIN;\nSET LOCAL client_min_messages = warning;\n",
+	.before =
+		"BEGIN ISOLATION LEVEL READ COMMITTED;\nSET LOCAL client_min_messages = warning;\n",
 	.after = "COMMIT;\n",
 	.use = "Begin each transaction with\n"
 	       "  BEGIN; CALL chubby.enter_fence('/ls/local/job', TOKEN);",
@@ -239,6 +241,7 @@ static const struct storage postgresql = {
 static const struct storage mariadb = {
 	.kind = "mariadb",
 	.script = fence_script_mariadb,
+	.client_script = fence_script_mariadb_client,
 	.program = "mariadb",
 	.package = "mariadb-client",
 	.password_variable = "MYSQL_PWD",
@@ -326,12 +329,13 @@ static const struct scheme *scheme_read(char *url, enum fence_url_style *ret_sty
 /* Starts the client with the script as its input. Returns 0, or a number of errno. */
 static int client_start(const struct storage *s, const struct words *w, pid_t *ret_pid)
 {
+	const char *script = s->client_script != NULL ? s->client_script : s->script;
 	int input = memfd_create("fence", 0), error;
 	posix_spawn_file_actions_t actions;
 
 	if (input < 0)
 		return errno;
-	if (dprintf(input, "%s%s%s", s->before, s->script, s->after) < 0 ||
+	if (dprintf(input, "%s%s%s", s->before, script, s->after) < 0 ||
 	    lseek(input, 0, SEEK_SET) != 0) {
 		error = errno;
 		close(input);

@@ -1,6 +1,7 @@
 -- The fence of chubby for MariaDB. It is safe to run this again: every token stays.
 -- Then GRANT EXECUTE ON chubby.* to everybody who writes.
 -- MariaDB commits each step by itself, so an older fence must go on working after each of them.
+-- Compound statements are quoted, so that both drivers and the mariadb client can run this script.
 -- Procedures keep the sql_mode under which they were made.
 SET @chubby_sql_mode = @@sql_mode, sql_mode = 'STRICT_TRANS_TABLES,NO_ENGINE_SUBSTITUTION';
 CREATE DATABASE IF NOT EXISTS chubby;
@@ -24,7 +25,7 @@ ALTER TABLE chubby.fences WAIT 10 ADD IF NOT EXISTS
 -- A new name in that gap would wait. So each row gets a spacer just before it, which leaves no
 -- room for a name: the spacer of 'job' is 'joa' followed by the largest character. It must
 -- be there before the first search for the row.
-DELIMITER //
+EXECUTE IMMEDIATE "
 CREATE OR REPLACE PROCEDURE chubby.add_spacer(IN name VARCHAR(700) CHARACTER SET utf8mb4)
     MODIFIES SQL DATA
 BEGIN
@@ -35,12 +36,13 @@ BEGIN
             LEFT(name, CHAR_LENGTH(name) - 1),
             CONVERT(CHAR(code - 1 USING utf32) USING utf8mb4), _utf8mb4 X'F48FBFBF'), 0, 0, '');
     END IF;
-END //
+END";
 
 -- This is the fence for a transaction that has just begun:
 --   CALL chubby.fence('/ls/local/job', TOKEN);
 -- Each row is first touched by an INSERT. A search for a missing row would lock a gap of the index,
 -- and so block other locks. A SELECT without FOR UPDATE would take the snapshot too early.
+EXECUTE IMMEDIATE "
 CREATE OR REPLACE PROCEDURE chubby.fence(
     IN wanted VARCHAR(701) CHARACTER SET utf8mb4 COLLATE utf8mb4_nopad_bin,
     IN new_token BIGINT UNSIGNED)
@@ -96,10 +98,11 @@ passing: BEGIN
             SET wanted = target;
         END;
     END LOOP;
-END //
+END";
 
 -- This replaces START TRANSACTION, and so saves a round trip:
 --   CALL chubby.begin_fenced('/ls/local/job', TOKEN);
+EXECUTE IMMEDIATE "
 CREATE OR REPLACE PROCEDURE chubby.begin_fenced(
     IN wanted VARCHAR(701) CHARACTER SET utf8mb4, IN new_token BIGINT UNSIGNED)
     MODIFIES SQL DATA
@@ -119,10 +122,11 @@ passing: BEGIN
         CALL chubby.add_spacer(wanted);
     END IF;
     CALL chubby.fence(wanted, new_token);
-END //
+END";
 
 -- This upgrades the rows of an older fence by passing their tokens again. A path that it knows in
 -- only one cell gets its alias, and a token that it stored under an alias reaches the real name.
+EXECUTE IMMEDIATE "
 BEGIN NOT ATOMIC
     DECLARE done INT DEFAULT 0;
 
@@ -151,6 +155,5 @@ BEGIN NOT ATOMIC
         END;
     END FOR;
     COMMIT;
-END //
-DELIMITER ;
+END";
 SET sql_mode = @chubby_sql_mode;

@@ -1,8 +1,6 @@
 -- The fence of chubby for PostgreSQL. It is safe to run this again: every token stays.
 -- Run it in one transaction. Then GRANT USAGE ON SCHEMA chubby to everybody who writes.
 
--- An upgrade must see the tokens of the transactions that it has waited for.
-SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
 SELECT pg_advisory_xact_lock(hashtext('chubby fence install'));
 CREATE SCHEMA IF NOT EXISTS chubby;
 -- /ls/local/X is an alias of the first /ls/CELL/X that passes the fence. The rows of such a pair
@@ -21,7 +19,14 @@ BEGIN
     SET LOCAL lock_timeout = '10s';
     IF NOT EXISTS (SELECT FROM pg_attribute
                    WHERE attrelid = 'chubby.fences'::regclass AND attname = 'other_name') THEN
-        ALTER TABLE chubby.fences ADD other_name text;
+        ALTER TABLE chubby.fences ADD IF NOT EXISTS other_name text;
+    END IF;
+    -- An upgrade must see the tokens of the transactions that it has waited for. A migration tool
+    -- may have taken its snapshot earlier. Rewriting the table makes the latest rows visible.
+    IF current_setting('transaction_isolation') IN ('repeatable read', 'serializable')
+        AND NOT EXISTS (SELECT FROM pg_proc WHERE oid = to_regprocedure('chubby.fence(text,bigint)')
+                        AND strpos(prosrc, 'other_name') > 0) THEN
+        ALTER TABLE chubby.fences ALTER other_name TYPE text USING other_name || '';
     END IF;
     -- A path that the older fence knows in only one cell gets its alias now.
     WITH sole AS (
@@ -110,9 +115,17 @@ BEGIN
     END IF;
 END $$;
 
+-- The guard trigger uses this to explain a rejection, because writers cannot read the table.
+CREATE OR REPLACE FUNCTION chubby.alias_target(alias text) RETURNS text
+LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+    SELECT nullif(other_name, '') FROM chubby.fences WHERE lock = $1
+$$;
+
 -- With this guard trigger, a table refuses transactions that did not call the fence.
 --   CREATE TRIGGER fenced BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON result
 --       FOR EACH STATEMENT EXECUTE FUNCTION chubby.fenced('/ls/local/job');
+-- With several arguments, any one of the locks is enough. An argument that ends with a slash
+-- stands for every lock below that directory, such as shards, semaphore slots or queue jobs.
 CREATE OR REPLACE FUNCTION chubby.fenced() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
     -- One expression decides the usual case, because each further one costs time.
@@ -124,6 +137,45 @@ BEGIN
         -- A trigger for each row that returns NULL would drop the row without an error.
         RAISE EXCEPTION 'the trigger % must be FOR EACH STATEMENT', TG_NAME;
     END IF;
-    RAISE EXCEPTION 'a transaction that writes to % must begin with chubby.fence(%, TOKEN)',
-        TG_TABLE_NAME, quote_literal(TG_ARGV[0]) USING ERRCODE = 'CHF02';
+    DECLARE
+        passed text := E'\n' || current_setting('chubby.fences', true);
+        wanted text;
+        held text;
+        alias text;
+        target text;
+    BEGIN
+        FOREACH wanted IN ARRAY coalesce(TG_ARGV, '{}') LOOP
+            IF strpos(passed, E'\n' || wanted
+                      || CASE WHEN right(wanted, 1) = '/' THEN '' ELSE E'\n' END) > 0 THEN
+                RETURN NULL;
+            END IF;
+        END LOOP;
+        -- Tokens of two cells cannot be compared, so the same path in another cell is not enough.
+        FOR held, alias IN
+            SELECT n, a FROM unnest(string_to_array(passed, E'\n')) n,
+                regexp_replace(n, '^/ls/[^/]+', '/ls/local') a, unnest(TG_ARGV) w
+            WHERE a <> n AND (a = w OR right(w, 1) = '/' AND starts_with(a, w))
+        LOOP
+            BEGIN
+                target := chubby.alias_target(alias);
+            EXCEPTION WHEN insufficient_privilege THEN
+                target := NULL;
+            END;
+            IF target <> held THEN
+                RAISE EXCEPTION '% is guarded by %, which this database has bound to %, not to %',
+                    TG_TABLE_NAME, alias, target, held USING ERRCODE = 'CHF02', HINT = format(
+                    'If the database was copied or moved, recreate the trigger %I with /ls/%s '
+                    'in place of /ls/local.', TG_NAME, split_part(held, '/', 3));
+            END IF;
+        END LOOP;
+        RAISE EXCEPTION 'a transaction that writes to % must begin with chubby.fence(%, TOKEN)',
+            TG_TABLE_NAME,
+            (SELECT string_agg(quote_literal(regexp_replace(w, '/$', '/...')), ' or ')
+             FROM unnest(TG_ARGV) w)
+            USING ERRCODE = 'CHF02', DETAIL = format('Fences that this transaction has passed: %s.',
+                coalesce(nullif(regexp_replace(btrim(passed, E'\n'), E'\n+', ', ', 'g'), ''),
+                         'none')),
+            HINT = 'The arguments of the trigger name the accepted locks. A directory that ends '
+                'with a slash stands for all locks below it.';
+    END;
 END $$;

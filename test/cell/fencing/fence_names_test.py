@@ -254,6 +254,33 @@ def guard_trigger(all_storages):
                 fails("CHF02", passes, db, name, 5, insert)
 
 
+@case
+def guard_for_several_locks(all_storages):
+    """PostgreSQL: a guard accepts any of its locks and directories, and explains a rejection"""
+    s = all_storages[0]
+    s.install()
+    trigger = "CREATE OR REPLACE TRIGGER fenced BEFORE INSERT ON parts EXECUTE FUNCTION "
+    s.run("CREATE TABLE parts (value int); CREATE ROLE clerk LOGIN; GRANT ALL ON parts TO clerk;"
+          f"{trigger} chubby.fenced('/ls/prod/a', '/ls/local/b', '/ls/local/x_y/', '/ls/prod/q/')")
+    db, insert = another(s, "clerk"), "INSERT INTO parts VALUES (1)"
+    fails("CHF02", db.run, insert)
+    s.run("GRANT USAGE ON SCHEMA chubby TO clerk")
+    for name in ("a", "b", "x_y/shard-0", "x_y/shard-1", "q/jobs/1") * 2:
+        assert passes(db, f"/ls/prod/{name}", 5, insert)
+        assert not passes(db, f"/ls/prod/{name}", 4, insert)
+    fails("has passed: none", db.run, insert)
+    for name in "a/1", "bb", "x_y", "x_yz/1", "x-y/1", "z/ls/prod/q/1":
+        for words in "CHF02", f"has passed: /ls/prod/{name}":
+            fails(words, passes, db, f"/ls/prod/{name}", 5, insert)
+    for name in "b", "x_y/shard-0":
+        for words in "CHF02", f"bound to /ls/prod/{name}", "with /ls/staging in place":
+            fails(words, passes, db, f"/ls/staging/{name}", 1, insert)
+    s.run(f"{trigger} chubby.fenced('/ls/staging/b')")
+    assert passes(db, "/ls/staging/b", 1, insert)
+    s.run(f"{trigger} chubby.fenced()")
+    fails("CHF02", passes, db, "/ls/staging/b", 1, insert)
+
+
 def fill_older(s):
     """Stores tokens in an older fence. Returns what each name refuses before and after the
     upgrade."""
@@ -337,6 +364,33 @@ def interrupted_upgrade(all_storages):
             assert passes(db, new_names("berlin")[0], 1)
         s.install()
         keeps_all(s, after)
+
+
+@case
+def migration_tools(all_storages):
+    """the printed script upgrades a fence through a driver, and through the database's client"""
+    s, m, _ = all_storages
+    script = subprocess.check_output([cells.CHUBBY, "fence", "show", "postgresql"], text=True)
+    for level in LEVELS:
+        _, after = fill_older(s)
+        tool, names = client(s, level), new_names("berlin", "local")
+        tool.run("BEGIN; SELECT 1")
+        assert passes(s, names[0], 9)  # The tool's snapshot does not have this token.
+        tool.run(script + "; COMMIT")
+        keeps(s, names[::-1], 9)
+        keeps_all(s, after)
+    script = subprocess.check_output([cells.CHUBBY, "fence", "show", "mariadb"], text=True)
+    _, after = fill_older(m)
+    pymysql = storages.driver("pymysql")
+    with pymysql.connect(unix_socket=m.socket, user="root", sql_mode="ANSI",
+                         client_flag=pymysql.constants.CLIENT.MULTI_STATEMENTS) as db:
+        with db.cursor() as sql:
+            sql.execute(script)
+    keeps_all(m, after)
+    _, after = fill_older(m)
+    subprocess.run(["mariadb", "--no-defaults", "--user=root", f"--socket={m.socket}"],
+                   input=script, text=True, check=True)
+    keeps_all(m, after)
 
 
 def per_key_script(words):

@@ -45,8 +45,12 @@ def steps(s, script):
         return [lambda: s.db.executescript(f"BEGIN IMMEDIATE; {script} COMMIT;")]
     if isinstance(s, storages.Postgresql):
         return [lambda: s.run(script)]
-    before, within, after = re.split(r"(?m)^DELIMITER .*", re.sub(r"(?m)^--.*", "", script))
-    parts = [*before.split(";"), *within.split(" //\n"), *after.split(";")]
+    script = re.sub(r"(?m)^--.*", "", script)
+    if "DELIMITER" in script:
+        before, within, after = re.split(r"(?m)^DELIMITER .*", script)
+        parts = [*before.split(";"), *within.split(" //\n"), *after.split(";")]
+    else:
+        parts = re.findall(r'(?:"[^"]*"|[^";])+', script)
     return [functools.partial(s.run, part) for part in parts if part.strip()]
 
 
