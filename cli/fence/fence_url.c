@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <unistd.h>
 
 #include "base/check.h"
 
@@ -111,6 +112,43 @@ static bool is_either(const char *name, const char *one, const char *other)
 	return strcasecmp(name, one) == 0 || strcasecmp(name, other) == 0;
 }
 
+static bool is_password(const char *name)
+{
+	return is_either(name, "password", "passwd") || is_either(name, "pwd", "pass");
+}
+
+/* Tells whether the encoded value names an existing file if each "+" stands for `plus`. */
+static bool names_file(const char *value, char plus)
+{
+	char *path = mem_strdup(value);
+	bool exists;
+
+	for (char *at = strchr(path, '+'); at != NULL; at = strchr(at + 1, '+'))
+		*at = plus;
+	exists = access(decoded(path), F_OK) == 0;
+	free(path);
+	return exists;
+}
+
+/* SQLAlchemy and JDBC write a space as "+", but libpq reads "+" literally. A URL that names no
+ * driver may come from either, so there "+" is a space only where it could not work otherwise. */
+static void spaces_decode(enum fence_url_style style, const char *name, char *value)
+{
+	bool all;
+
+	if (strchr(value, '+') == NULL || strstr(value, "%20") != NULL || is_password(name) ||
+	    is_either(name, "user", "username") || names_file(value, '+'))
+		return;
+	all = style != FENCE_URL_PLAIN || names_file(value, ' ');
+	for (char *at = strchr(value, '+'); at != NULL; at = strchr(at + 1, '+')) {
+		const bool separates = at[1] == '-' ||
+				       (at >= value + 2 && strncmp(at - 2, "-c", 2) == 0);
+
+		if (all || (separates && strcmp(name, "options") == 0))
+			*at = ' ';
+	}
+}
+
 static const char *parameters_read(struct fence_url *u, char *rest)
 {
 	/* SQLAlchemy writes several hosts as ?host=HOST:PORT&host=HOST:PORT. */
@@ -125,15 +163,16 @@ static const char *parameters_read(struct fence_url *u, char *rest)
 			return "each parameter is written as NAME=VALUE";
 		value = cut(name, strchr(name, '='));
 		decoded(name);
+		spaces_decode(u->style, name, value);
 		decoded(value);
-		if (is_either(name, "password", "passwd") || is_either(name, "pwd", "pass"))
+		if (is_password(name))
 			u->password = value;
 		else if (is_either(name, "user", "username"))
 			u->user = value[0] != '\0' ? value : u->user;
 		else if (has_hosts && strcmp(name, "host") == 0 && strpbrk(value, "/,%") == NULL)
 			trouble = host_read(u, value);
 		else if (u->parameter_count == FENCE_URL_PARAMETERS_MAX)
-			trouble = "it has too many parameters";
+			trouble = "it has more than 64 parameters";
 		else
 			u->parameters[u->parameter_count++] = (struct fence_parameter){name, value};
 	}

@@ -39,6 +39,17 @@ ACCEPTED = (
     ("mysql2://u:s3cr@h?pool=5&ssl_ca=/ca", "--ssl-verify-server-cert --ssl-ca=/ca"),
     ("jdbc:mysql://h?user=u&password=s3cr&useSSL=false&serverTimezone=UTC", "--user=u --host=h"),
     ("mysql://u:s3cr@h?ssl-mode=REQUIRED", "--host=h --ssl-verify-server-cert=1"),
+    ("postgresql+psycopg2://u:s3cr@h?options=-c+a%3D%2B1&application_name=a+b",
+     "options='-c a=+1' application_name='a b'"),
+    ("postgresql://u+v:s3cr@h?options=-c+TimeZone=GMT+1+-c+a=b&application_name=a+b",
+     "user='u+v' host='h' options='-c TimeZone=GMT+1 -c a=b' application_name='a+b'"),
+    ("postgres://u:s3cr@h?statement_timeout=5&app.tenant=1&defaultRowFetchSize=9&ssl=0"
+     "&tcp_user_timeout=7&require_auth=md5", "host='h' tcp_user_timeout='7' require_auth='md5'"),
+    ("jdbc:postgresql://h?password=s3cr&ssl=1", "sslmode='verify-full'"),
+    ("mysql://u:s3cr@h?ssl=0&useSSL=No&tls=off" + "&multiStatements=true" * 30, "--host=h"),
+    ("mysql://u:s3cr@h?tls=1&sql_mode=ANSI", "--host=h --ssl-verify-server-cert=1"),
+    ("redis://s3cr@h?ssl=0&client_name=a&dial_timeout=3", "-e -h h" + LOAD),
+    ("redis://s3cr@h?ssl=1", "-e -h h --tls" + LOAD),
     ("redis://s3cr@h", "-e -h h" + LOAD),
     ("redis://u@h?password=s3cr&db=2&ssl=true", "-e --user u -h h --tls" + LOAD),
     ("rediss://:s3cr@h/0?ssl_cert_reqs=CERT_NONE", "--tls -e -h h --insecure" + LOAD),
@@ -55,6 +66,8 @@ REFUSED = (
     ("jdbc:postgresql://h?sslFactory=s3cr", "leave out"), ("postgres://a:1,b:s3cr", "port"),
     ("redis://h?insecure=no", "parameters"), ("unix://s3cr", "absolute path"),
     ("mysql://u:" + "s3cr" * 501 + "@h", "2000 bytes"), ("postgres://u:s3cr@h/d\r", "line break"),
+    ("mysql://h?socketFactory=s3cr", "parameters"), ("mysql://h?tls_version=s3cr", "parameters"),
+    ("redis://h?master_name=s3cr", "parameters"), ("mysql://h?sokcet=s3cr", "parameters"),
     ("jdbc:s3cr", "wants"), ("host=h password=s3cr", "wants"))
 
 
@@ -80,6 +93,10 @@ def drivers():
         for word, wanted in ("u", "-e --user u -h h"), ("s3cr", "-e -h h"):
             said = install(f"redis://{word}@h", env=dict(env, REDISCLI_AUTH="s3cr"))
             assert json.loads(said) == [wanted + LOAD, "s3cr"]
+        for scheme, name in ("mysql", "a b"), ("mysql+pymysql", "c+d"):
+            pathlib.Path(room, name).touch()
+            said = install(f"{scheme}://?socket={room}/{name.replace(' ', '+')}", env=env)
+            assert json.loads(said)[0].endswith(f"--socket={room}/{name}"), said
         for url, words in REFUSED:
             said = install(url, 64, env=env)
             assert words in said and "s3cr" not in said, (url, said)

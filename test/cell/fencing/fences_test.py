@@ -471,7 +471,7 @@ def command_lines():
                     "redis://h:0", "redis://[::1", "redis://h?eval=s3cr", "mysql://u:1/s3cr@h",
                     "mysql://h?execute=s3cr", "mysql://h?s3cr", "postgres://u:s3cr%@h",
                     "postgres://h/%00", "postgres://h?a%20b=c", "postgres://h?sslpassword=s3cr",
-                    "postgres://h?" + "a=b&" * 17):
+                    "postgres://h?" + "a=b&" * 65):
             fence("install", url, env=only, status=64)
         fence("postgres://u:s3cr@h", "install", status=64)
         fence("show", "file", status=64)
