@@ -35,28 +35,56 @@ static bool is_older(const struct process *p, pid_t command, uint64_t started_at
 	return p->started_at < started_at || (p->started_at == started_at && p->pid < command);
 }
 
+static bool child_is_selected(const struct selection *which, const struct process *p)
+{
+	for (size_t i = 0; i < which->except_count; i++) {
+		if (which->except[i] == p->pid)
+			return false;
+	}
+	return !is_older(p, which->command, which->started_at);
+}
+
 /* Returns how far a process is below this one, through a child that counts; 0 if it is not. */
-static uint32_t depth_of(const struct processes *all, const struct process *p, pid_t command,
-			 uint64_t started_at, pid_t except)
+static uint32_t depth_of(const struct processes *all, const struct process *p,
+			 const struct selection *which)
 {
 	/* The limit matters if a process ended while the list was read: it may leave a cycle. */
 	for (uint32_t depth = 1; p != NULL && depth <= all->count; depth++) {
 		if (p->parent == getpid())
-			return !is_older(p, command, started_at) && p->pid != except ? depth : 0;
+			return child_is_selected(which, p) ? depth : 0;
 		p = process_find(all, p->parent);
 	}
 	return 0;
 }
 
+void descendants_select(const struct selection *which, struct processes *ret_all)
+{
+	processes_read_below(ret_all);
+	for (struct process *p = ret_all->list; p < ret_all->list + ret_all->count; p++) {
+		const pid_t group = which->groups[0] == GROUP_ANY ? GROUP_ANY : getpgid(p->pid);
+
+		if (!p->ended && (group == which->groups[0] || group == which->groups[1]))
+			p->depth = depth_of(ret_all, p, which);
+	}
+}
+
 struct descendants descendants_signal(pid_t command, uint64_t started_at, pid_t except, pid_t group,
 				      int signal_number)
 {
-	struct descendants found = {.count = 0};
-	struct processes all;
+	const struct selection which = {command, started_at, &except, 1, {group, group}};
 
-	processes_read_below(&all);
-	for (size_t i = 0; i < all.count; i++)
-		all.list[i].depth = depth_of(&all, &all.list[i], command, started_at, except);
+	return selection_signal(&which, signal_number);
+}
+
+struct descendants selection_signal(const struct selection *which, int signal_number)
+{
+	struct descendants found = {.count = 0};
+	struct processes all, frozen = {0};
+
+	if (signal_number != 0 && signal_effect(signal_number) == SIGNAL_ENDS)
+		freeze_begin(which, &all, &frozen);
+	else
+		descendants_select(which, &all);
 	/* Begin with the command: a shell whose command was ended before it would go on with the
 	 * rest of its script. */
 	qsort(all.list, all.count, sizeof(*all.list), highest_first);
@@ -64,8 +92,6 @@ struct descendants descendants_signal(pid_t command, uint64_t started_at, pid_t 
 		const struct process *p = &all.list[i];
 		bool refused;
 
-		if (p->ended || (group != GROUP_ANY && getpgid(p->pid) != group))
-			continue;
 		refused = kill(p->pid, signal_number) != 0 && errno == EPERM;
 		if (found.pid == 0 || (refused && found.refused == 0)) {
 			found.pid = p->pid;
@@ -76,6 +102,7 @@ struct descendants descendants_signal(pid_t command, uint64_t started_at, pid_t 
 		found.count++;
 		found.refused += refused;
 	}
+	freeze_end(&frozen);
 	processes_release(&all);
 	return found;
 }

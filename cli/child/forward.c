@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <limits.h>
+#include <poll.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -19,6 +20,8 @@
 /* A signal that the witness saw longer ago is another one, such as that of `pkill -P`, which
  * signals only the children. */
 #define UNRELATED_AFTER_NS NS_PER_S
+/* On a busy machine the command may have to wait for a processor before it can stop. */
+#define STOPS_WITHIN_MS 2000
 
 void forward_begin(struct forward *f, const struct run *command, char *const words[],
 		   const struct signals *s)
@@ -110,13 +113,61 @@ static bool group_was_signalled(struct forward *f, const struct forwarded *s)
 /* Signals what is left of a command that has ended. */
 static void signal_leftovers(const struct forward *f, int number, bool our_group_knows)
 {
-	const pid_t pid = f->command->pid, group = getpgrp();
-	const uint64_t started_at = f->command->started_at;
+	const struct selection which = {
+		.command = f->command->pid,
+		.started_at = f->command->started_at,
+		.except = &f->witness.pid,
+		.except_count = 1,
+		.groups = {f->group, our_group_knows ? f->group : getpgrp()},
+	};
 
-	if (!our_group_knows)
-		(void)descendants_signal(pid, started_at, f->witness.pid, group, number);
-	if (f->group != group)
-		(void)descendants_signal(pid, started_at, f->witness.pid, f->group, number);
+	if (!our_group_knows || f->group != getpgrp())
+		(void)selection_signal(&which, number);
+}
+
+/* Tells whether the command is stopped or not, as `is_frozen` expects, and neither catches,
+ * ignores nor blocks the signal. */
+static bool command_is_exposed(const struct forward *f, int number, bool is_frozen)
+{
+	struct process p;
+
+	return processes_can_be_found() && process_read(f->command->pid, &p) &&
+	       (p.state == 'T') == is_frozen && (p.handled >> (number - 1) & 1) == 0 &&
+	       kill(p.pid, 0) == 0;
+}
+
+static void command_stop_await(const struct forward *f)
+{
+	const int64_t until_ns = clock_now_ns() + STOPS_WITHIN_MS * NS_PER_MS;
+	struct process p;
+
+	while (process_read(f->command->pid, &p) && p.state == 'R' && clock_now_ns() < until_ns)
+		(void)poll(NULL, 0, 1);
+}
+
+/* The command may itself write into a pipe. If the signal is certain to kill it, the processes that
+ * it would leave behind get the signal together with it. Returns false if nothing was sent. */
+static bool signal_with_leftovers(struct forward *f, int number, bool our_group_knows)
+{
+	const pid_t group = getpgid(f->command->pid);
+	const struct selection which = {
+		f->command->pid, f->command->started_at, &f->witness.pid, 1, {group, group}};
+	struct processes all, frozen;
+	bool is_fatal;
+
+	if (group < 0 || !command_is_exposed(f, number, false) ||
+	    selection_signal(&which, 0).count < 2)
+		return false;
+	f->group = group;
+	/* A process in sigwait() shows that it blocks the signal only once it is stopped. */
+	freeze_begin(&which, &all, &frozen);
+	command_stop_await(f);
+	is_fatal = command_is_exposed(f, number, true);
+	if (is_fatal)
+		signal_leftovers(f, number, our_group_knows);
+	freeze_end(&frozen);
+	processes_release(&all);
+	return is_fatal;
 }
 
 static void pass_on(struct forward *f, const struct signalfd_siginfo *info, bool group_got_it)
@@ -131,6 +182,10 @@ static void pass_on(struct forward *f, const struct signalfd_siginfo *info, bool
 	/* A command that moved to a process group of its own got nothing that was sent to ours. */
 	if (group_got_it && getpgid(f->command->pid) == getpgrp())
 		return;
+	if (signal_asks_to_end(number) && signal_with_leftovers(f, number, group_got_it)) {
+		f->passed_on = 0;
+		return;
+	}
 	forward_send(f->command->pid, info);
 	if (signal_asks_to_end(number)) {
 		f->passed_on = number;

@@ -59,7 +59,8 @@ struct run_environment {
 	const char *within;           /* of operator_within() */
 	const char *outer_sequencers; /* of nested_outer(); NULL: none */
 	uint64_t fencing_token;
-	int input; /* becomes its standard input; -1: that of this process */
+	int input;  /* becomes its standard input; -1: that of this process */
+	int output; /* becomes its standard output; 0: that of this process */
 };
 
 /* A command that was started. */
@@ -306,6 +307,8 @@ struct process {
 	pid_t pid, parent;
 	uint64_t started_at; /* in a unit that only serves to compare */
 	uint32_t threads;
+	uint64_t handled; /* bit N - 1: it catches, ignores or blocks the ordinary signal N */
+	char state;       /* the letter that ps shows */
 	bool ended;       /* its parent has not collected it yet */
 	bool only_forked; /* it still runs the program of its parent */
 	char name[17];
@@ -361,9 +364,41 @@ bool descendants_are_hidden(bool had_siblings);
 struct descendants descendants_signal(pid_t command, uint64_t started_at, pid_t except, pid_t group,
 				      int signal_number);
 
+/* The same choice of processes, with several exceptions and up to two process groups. */
+struct selection {
+	pid_t command;
+	uint64_t started_at;
+	const pid_t *except; /* borrowed; children that are left out, with their descendants */
+	size_t except_count;
+	pid_t groups[2]; /* they may be equal */
+};
+
+/* Reads the processes, and sets `depth` in those that are selected. */
+void descendants_select(const struct selection *which, struct processes *ret_all);
+/* Signals the selected processes while they are frozen; descendants_signal() does so too. */
+struct descendants selection_signal(const struct selection *which, int signal_number);
+
 /* Writes "process 12 (sleep) and 2 more":
  * one process with its name, and how many others there are. */
 void descendants_format(const struct descendants *d, uint32_t count, char *text, size_t size_bytes);
+
+/* ---- freeze.c: makes several processes get a signal as if at one moment --------------------- */
+
+/*
+ * If the processes of `producer | consumer` were signalled one by one, the consumer could take the
+ * producer's death for the regular end of its input, and store half of the data. No order of
+ * signals prevents that for every pipeline, or for a consumer that is just being started. So all
+ * processes are first stopped with SIGSTOP, and continue only when each has its signal pending.
+ *
+ * A parent stops before its children and continues after them, because programs such as su and
+ * shells with job control react when they see a stopped child.
+ */
+
+/* Stops the selected processes. `ret_all` is the last result of descendants_select(). */
+void freeze_begin(const struct selection *which, struct processes *ret_all,
+		  struct processes *ret_frozen);
+/* Continues the processes, and releases the list. */
+void freeze_end(struct processes *frozen);
 
 /* ---- nested.c ------------------------------------------------------------------------------- */
 

@@ -22,6 +22,7 @@ bool process_read(pid_t pid, struct process *ret_process)
 	char path[64], text[1024], state, *name_end;
 	struct process p = {.pid = pid};
 	size_t length = 0;
+	uint64_t blocked, ignored, caught;
 	unsigned flags;
 	long parent;
 	FILE *f;
@@ -42,12 +43,17 @@ bool process_read(pid_t pid, struct process *ret_process)
 		   "%u "                      /* flags */
 		   "%*s %*s %*s %*s %*s %*s " /* faults, and all times but one */
 		   "%*s %*s %*s %*s "         /* that time, priority, niceness */
-		   "%" SCNu32 " %*s %" SCNu64,
-		   &state, &parent, &flags, &p.threads, &p.started_at) != 5)
+		   "%" SCNu32 " %*s %" SCNu64 " "
+		   "%*s %*s %*s %*s %*s %*s %*s %*s %*s " /* memory, pending signals */
+		   "%" SCNu64 " %" SCNu64 " %" SCNu64,
+		   &state, &parent, &flags, &p.threads, &p.started_at, &blocked, &ignored,
+		   &caught) != 8)
 		return false;
 	*name_end = '\0';
 	snprintf(p.name, sizeof(p.name), "%s", strchr(text, '(') + 1);
 	p.parent = (pid_t)parent;
+	p.state = state;
+	p.handled = blocked | ignored | caught;
 	p.only_forked = (flags & FORKED_WITHOUT_EXEC) != 0;
 	/* The first thread may end before the others: then the process goes on. */
 	p.ended = state == 'X' || (state == 'Z' && p.threads <= 1);

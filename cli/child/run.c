@@ -84,7 +84,7 @@ static int environment_set(const struct run_environment *e, char *ret_digits[NUM
 /* Turns the new process into the command. The wrapper has threads, so only the kernel is called
  * here, and the wrapper says what goes wrong. */
 static void become(char *const argv[], char *const digits[NUMBER_COUNT], const struct signals *s,
-		   int input, int line)
+		   int input, int output, int line)
 {
 	char go;
 	int error;
@@ -92,7 +92,8 @@ static void become(char *const argv[], char *const digits[NUMBER_COUNT], const s
 	/* SIGKILL, since nobody would follow up a SIGTERM when the wrapper is gone. If it is gone
 	 * already, the line is closed. */
 	if (prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && recv(line, &go, 1, 0) == 1 &&
-	    (input < 0 || dup2(input, STDIN_FILENO) == STDIN_FILENO)) {
+	    (input < 0 || dup2(input, STDIN_FILENO) == STDIN_FILENO) &&
+	    (output == 0 || dup2(output, STDOUT_FILENO) == STDOUT_FILENO)) {
 		signals_restore(s);
 		for (size_t i = 0; i < NUMBER_COUNT; i++) {
 			if (digits[i] != NULL)
@@ -148,7 +149,7 @@ int run_start(char *const argv[], const struct run_environment *environment,
 	pid = _Fork(); /* without fork handlers: a thread may hold what they need */
 	if (pid == 0) {
 		close(lines[0]);
-		become(argv, digits, s, environment->input, lines[1]);
+		become(argv, digits, s, environment->input, environment->output, lines[1]);
 	}
 	close(lines[1]);
 	if (pid < 0) {

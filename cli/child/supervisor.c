@@ -156,7 +156,7 @@ static size_t started_find(pid_t pid)
 	return i;
 }
 
-/* Kills the children that this process has inherited since then, and so inherits theirs. Returns
+/* Kills the children that this process has inherited since then, with their descendants. Returns
  * false if there was none. */
 static bool orphans_kill(uint64_t since)
 {
@@ -164,13 +164,17 @@ static bool orphans_kill(uint64_t since)
 	bool was_one = false;
 
 	pthread_mutex_lock(&started.mutex);
+	(void)selection_signal(&(struct selection){.started_at = since,
+						   .except = started.pids,
+						   .except_count = started.count,
+						   .groups = {GROUP_ANY, GROUP_ANY}},
+			       SIGKILL);
 	processes_read_below(&all);
 	for (const struct process *p = all.list; p < all.list + all.count; p++) {
 		if (p->parent != getpid() || p->started_at < since ||
 		    started_find(p->pid) < started.count)
 			continue;
 		was_one = true;
-		(void)kill(p->pid, SIGKILL);
 		(void)waitpid(p->pid, NULL, WNOHANG);
 	}
 	pthread_mutex_unlock(&started.mutex);

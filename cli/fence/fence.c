@@ -18,6 +18,12 @@ static int fence_main(const struct cli *c)
 {
 	const char *verb = c->arguments[0];
 
+	if (c->argument_count > 2 &&
+	    (strcmp(verb, "write") != 0 || !c->separated || c->before_separator != 2)) {
+		say("usage: chubby fence install URL, show KIND, read FILE, or write FILE "
+		    "[-- COMMAND…] (chubby help fence)");
+		return EXIT_USAGE;
+	}
 	if (strcmp(verb, "read") == 0)
 		return fence_read(c, options.token, options.lock);
 	if (strcmp(verb, "write") == 0)
@@ -59,7 +65,11 @@ const struct command command_fence = {
 	.details = "  install URL  install the fence in a database (idempotent)\n"
 		   "  show KIND    print the script for postgresql, mariadb, sqlite or redis\n"
 		   "  read FILE    check the token, then print FILE\n"
-		   "  write FILE   check the token, then replace FILE with standard input\n"
+		   "  write FILE -- COMMAND…\n"
+		   "               check the token, run COMMAND, and replace FILE with its\n"
+		   "               output only if it succeeds\n"
+		   "  write FILE   check the token, then replace FILE with standard input,\n"
+		   "               even if the program that wrote it has failed\n"
 		   "\n"
 		   "A fence records a lock's highest fencing token and rejects lower ones.\n"
 		   "Always pass the fence before you read or write. No running cell is\n"
@@ -74,7 +84,8 @@ const struct command command_fence = {
 	.options = option_rows,
 	.timeout_help = "maximum wait for the storage (default: 10s)",
 	.least = 2,
-	.most = 2,
+	.most = -1,
+	.grammar = COMMAND_AFTER_DASHES,
 	.verbs = verb_words,
 	.completes = {ARGUMENT_FREE, ARGUMENT_FILE},
 	.no_cell_choice = true,

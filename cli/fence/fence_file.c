@@ -13,6 +13,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
@@ -298,8 +299,7 @@ static bool mode_keep(const struct atomic_file *f)
 	return fchmod(f->fd, old.st_mode & 0777) == 0;
 }
 
-/* Brings all of standard input to the disk, before anybody has to wait for this process. */
-static int contents_take(struct atomic_file *f)
+static int input_take(struct atomic_file *f)
 {
 	uint8_t chunk[CHUNK_BYTES];
 	size_t size;
@@ -308,9 +308,42 @@ static int contents_take(struct atomic_file *f)
 		if (!atomic_file_add(f, (struct bytes){.data = chunk, .size = size}))
 			return 1;
 	}
-	if (ferror(stdin))
-		return failed("standard input", "read");
+	return ferror(stdin) ? failed("standard input", "read") : 0;
+}
+
+/* The fence is passed before the command too, so that the command may read the file. */
+static int output_take(const struct cli *c, const struct fence_locks *locks, struct atomic_file *f)
+{
+	uint64_t token;
+	int fence = -1, status = fence_pass(c, locks, &token, &fence);
+
+	if (status != 0)
+		return status;
+	if (fdatasync(fence) != 0)
+		status = failed(f->path, "sync its fence");
+	close(fence);
+	return status != 0 ? status : fence_command_run(c, &c->arguments[2], f);
+}
+
+/* Brings the new contents to the disk, before anybody has to wait for this process. */
+static int contents_take(const struct cli *c, const struct fence_locks *locks,
+			 struct atomic_file *f)
+{
+	const int status = c->argument_count > 2 ? output_take(c, locks, f) : input_take(f);
+
+	if (status != 0)
+		return status;
+	/* A signal to the process group may have ended the producer, and not have arrived here yet.
+	 * This call changes nothing, but waits until the kernel has signalled the whole group. */
+	(void)setpgid(INT_MAX, 1);
 	return mode_keep(f) && fsync(f->fd) == 0 ? 0 : failed(f->path, "write");
+}
+
+static bool erases_data(const struct atomic_file *f)
+{
+	struct stat old;
+
+	return lseek(f->fd, 0, SEEK_CUR) == 0 && stat(f->path, &old) == 0 && old.st_size > 0;
 }
 
 static int file_write(const struct cli *c, const struct fence_locks *locks)
@@ -322,12 +355,20 @@ static int file_write(const struct cli *c, const struct fence_locks *locks)
 
 	if (status != 0)
 		return status;
-	status = atomic_file_begin(&f, path, true) ? contents_take(&f) : 1;
+	status = atomic_file_begin(&f, path, true) ? contents_take(c, locks, &f) : 1;
 	if (status == 0)
 		status = fence_pass(c, locks, &token, &fence);
 	if (status == 0) {
+		const bool erases = erases_data(&f);
+
 		status = atomic_file_finish(&f) ? 0 : 1;
 		close(fence);
+		if (status == 0 && erases)
+			say("warning: %s had data and is now empty%s", path,
+			    c->argument_count > 2
+				    ? ", because the command printed nothing"
+				    : "; `chubby fence write FILE -- COMMAND` keeps the "
+				      "data if COMMAND fails");
 	}
 	atomic_file_release(&f);
 	return status == 0 && c->json ? print_json(result_of(path, token)) : status;

@@ -140,6 +140,7 @@ cell_tests = [
   ['fence_locks',      'cell',    120, ''],
   ['fence_names',      'cell',    600, ''],
   ['fence_urls',       'cell',    120, ''],
+  ['fence_write',      'cell',    180, ''],
   ['fences',           'cell',    300, ''],
   ['fencing',          'cell',    120, 'examples'],
   ['forks',            'cell',    300, 'forks'],
