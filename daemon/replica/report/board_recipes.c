@@ -14,9 +14,10 @@
 static const struct kind {
 	const char *name, *file, *prefix;
 	uint32_t first, most;
+	const char *other_lock; /* a further file that the recipe locks, or NULL */
 } kinds[] = {
-	{"semaphore", "slots", "slot-", 1, 256},
-	{"shards", "shards", "shard-", 0, 1024},
+	{"semaphore", "slots", "slot-", 1, 256, NULL},
+	{"shards", "shards", "shard-", 0, 1024, "gate"},
 };
 
 struct recipe {
@@ -88,6 +89,9 @@ const struct node *board_recipe_of(const struct cell *cell, const struct node *n
 	if (r.kind == NULL)
 		return NULL;
 	if (bytes_equal(node_name(n), bytes_of_text(r.kind->file)))
+		return directory;
+	if (r.kind->other_lock != NULL &&
+	    bytes_equal(node_name(n), bytes_of_text(r.kind->other_lock)))
 		return directory;
 	return number_after(node_name(n), r.kind->prefix, &part) && part >= r.kind->first &&
 			       part < r.kind->first + r.kind->most
