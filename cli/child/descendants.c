@@ -8,6 +8,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "freeze.h"
+
 bool has_child(void)
 {
 	siginfo_t ended;

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/time.h"
 #include "common/cli.h"
+#include "freeze.h"
 
 /* Time in which the same signal may reach the command directly: systemd and pkill signal one
  * process after the other. It is enough for a busy machine, and the sender does not notice it. */

@@ -1,4 +1,4 @@
-#include "parts.h"
+#include "freeze.h"
 
 #include <poll.h>
 #include <stdlib.h>
