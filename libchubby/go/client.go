@@ -42,6 +42,7 @@ type cell struct {
 	session  *session // guarded by the client's mutex
 	answered atomic.Bool
 	agreed   atomic.Pointer[[]byte] // the id that a survey of the servers has found
+	route    atomic.Pointer[route]  // the last good one from the table of cells, with its servers
 }
 
 func (c *cell) surveyed() []byte {
@@ -108,8 +109,10 @@ func (c *Client) sessionFor(path string) (*session, error) {
 	if found != nil && found.session.ctx.Err() == nil {
 		return found.session, nil
 	}
-	r, err := c.settings.route(name)
-	if err != nil {
+	var r route
+	if found != nil && found.answered.Load() && found.route.Load() != nil {
+		r = *found.route.Load() // The session rereads the table, and falls back to this.
+	} else if r, err = c.settings.route(name); err != nil {
 		return nil, err
 	}
 	key := ""

@@ -65,7 +65,7 @@ var bareHost = regexp.MustCompile(`^(\d*[A-Za-z._-][\w.-]*|\[.+\])$`)
 type route struct {
 	name    string // "": any
 	servers []string
-	service string // the SRV record that names the servers, if there are none
+	service string // the SRV record that names the servers; servers is then its last answer
 	tls     string // "": plain text
 	id      []byte // nil: any
 	listed  bool   // it comes from the table
@@ -96,7 +96,7 @@ func settle(config Config) (*settings, error) {
 		{"servers": os.Getenv("CHUBBY_SERVERS"), "cell": os.Getenv("CHUBBY_CELL"),
 			"tls": os.Getenv("CHUBBY_TLS")},
 	}
-	for _, file := range usualFiles("chubby.conf") {
+	for _, file := range slices.DeleteFunc(usualFiles("chubby.conf"), isSpecialFile) {
 		sections, err := readSections(file, "chubby")
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil, err
@@ -150,10 +150,14 @@ func usualFiles(name string) []string {
 	})
 }
 
-func parseServers(text string) ([]string, error) {
-	servers := strings.FieldsFunc(text, func(r rune) bool {
+func splitServers(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool {
 		return r == ',' || r == ';' || unicode.IsSpace(r)
 	})
+}
+
+func parseServers(text string) ([]string, error) {
+	servers := splitServers(text)
 	if len(servers) < 1 || len(servers) > maxServers {
 		return nil, fail(ErrConfig, "want 1 to %d servers, not %d", maxServers, len(servers))
 	}

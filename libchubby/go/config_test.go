@@ -62,6 +62,12 @@ func TestRoutes(t *testing.T) {
 		{name: "local", conf: "# note\rservers\u00a0=\u00a0a:1\r\x1a", want: " [a:1]   0"},
 		{name: "local", conf: "\x00" + strings.Join(strings.Split("servers=a:1", ""), "\x00"),
 			want: " [a:1]   0"},
+		{name: "a", table: "[a]\nservers = unix:/a ; b:1 ;[::1]:2, c:3 ; spare ; d:4",
+			want: "a [unix:/a b:1 [::1]:2 c:3]   0"},
+		{name: "local", conf: "servers = a:1 ; b:1,\n \t\u00a0\n ; x:1\n  c:1 ; d:1 # e:1",
+			want: " [a:1 b:1 c:1 d:1]   0"},
+		{name: "local", conf: "servers = a:1 ; was b:1\nservers = c:1 ; 10:30\nservers = d:1 ; e\n" +
+			"servers = f:1 ;\nservers = ; g:1\ntls = /c ; h:1", want: " [a:1 c:1 d:1 f:1]  /c 0"},
 		{name: "local", env: "SERVERS=a,[::1],10.0.0.1", want: " [a:7401 [::1]:7401 10.0.0.1:7401]   0"},
 		{name: "local", env: "SERVERS=a:7401,7402", want: "want host:port", kind: ErrConfig},
 		{name: "local", config: Config{Lease: time.Hour}, want: "1s to 60s", kind: ErrConfig},
@@ -126,6 +132,10 @@ func TestDNS(t *testing.T) {
 	_, err = route{service: "_chubby._tcp.rome.d.test"}.addresses(t.Context())
 	if !errors.Is(err, ErrWrongCell) {
 		t.Fatal(err)
+	}
+	s := &session{route: route{service: "_chubby._tcp.rome.d.test", servers: servers}}
+	if r, err := s.lookUp(t.Context()); err != nil || len(r.servers) != 1 {
+		t.Fatal("the last good answer was not kept:", r, err)
 	}
 }
 

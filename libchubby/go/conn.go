@@ -7,7 +7,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"net"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -87,11 +86,13 @@ func openSocket(ctx context.Context, address, ip, tlsDirectory string) (net.Conn
 
 func loadTLS(directory, host string) (*tls.Config, error) {
 	file := func(name string) string { return filepath.Join(directory, name) }
-	own, err := tls.LoadX509KeyPair(file("tls.crt"), file("tls.key"))
-	if err != nil {
+	chain, chainErr := readSmallFile(file("tls.crt"))
+	key, keyErr := readSmallFile(file("tls.key"))
+	own, err := tls.X509KeyPair(chain, key)
+	if err = cmp.Or(chainErr, keyErr, err); err != nil {
 		return nil, fail(ErrConfig, "the certificate and the key in %s: %w", directory, err)
 	}
-	text, err := os.ReadFile(file("ca.crt"))
+	text, err := readSmallFile(file("ca.crt"))
 	if err != nil {
 		return nil, fail(ErrConfig, "the authorities' certificates: %w", err)
 	}

@@ -45,9 +45,9 @@ type search struct {
 // find returns a connection to the master. It fails only if ctx ends, or the session must.
 func (s *session) find(ctx context.Context, besideLink bool) (*conn, error) {
 	for {
-		given, err := s.lookUp(ctx)
+		r, err := s.lookUp(ctx)
 		if err == nil {
-			s.given = given
+			s.follow(r)
 		} else if s.given == nil && !errors.Is(err, ErrUnavailable) {
 			return nil, err
 		}
@@ -59,16 +59,15 @@ func (s *session) find(ctx context.Context, besideLink bool) (*conn, error) {
 			return nil, ctx.Err()
 		}
 	}
-	h := &search{session: s, question: &pb.FindMasterRequest{
-		WaitMs: 2000, Cell: s.route.name, LostEpoch: s.epoch, CellId: s.cellID}}
+	var spared time.Time
 	if besideLink {
-		h.spared = time.Now().Add(s.queueTime())
+		spared = time.Now().Add(s.queueTime())
 	}
-	found, err := h.run(ctx)
+	found, err := s.searchAndFollow(ctx, spared)
 	if err != nil {
 		return nil, err
 	}
-	s.members = found.reply.Servers
+	s.members, s.reachedBy = found.reply.Servers, s.given
 	if s.id == 0 {
 		if err = s.survey(ctx, found); err != nil {
 			found.master.close()
@@ -76,16 +75,6 @@ func (s *session) find(ctx context.Context, besideLink bool) (*conn, error) {
 		}
 	}
 	return found.master, nil
-}
-
-// lookUp leaves most of the lease for the servers that are known already, if DNS is silent.
-func (s *session) lookUp(ctx context.Context) ([]string, error) {
-	if left := s.leaseLeft(); left > 0 && s.given != nil {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, left/8)
-		defer cancel()
-	}
-	return s.route.addresses(ctx)
 }
 
 // queueTime returns how long a server may need for the others of a crowd.
@@ -177,7 +166,7 @@ func (h *search) judge(latest map[string]finding, servers int) error {
 		switch {
 		case errors.Is(f.err, ErrWrongCell):
 			// A stranger in the application's list says nothing about the session's cell.
-			if h.id == 0 || server == h.master || slices.Contains(h.members, server) {
+			if h.id == 0 || server == h.master || slices.Contains(h.members, server) || h.hasMoved() {
 				foreign = f.err
 			}
 		case isAny(f.err, ErrCertificate, ErrConfig):

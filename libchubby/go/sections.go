@@ -2,10 +2,14 @@ package chubby
 
 import (
 	"encoding/binary"
+	"errors"
 	"io"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
+	"syscall"
+	"time"
 	"unicode/utf16"
 )
 
@@ -18,7 +22,9 @@ var (
 	settingLine = regexp.MustCompile(`^([A-Za-z_-]+)[\s\pZ]*[=:][\s\pZ]*(.*)$`)
 	newSetting  = regexp.MustCompile(`^[^#;]*(=|:\s)`)
 	quotedValue = regexp.MustCompile(`^(?:"([^"]*)"|'([^']*)')\s*(?:[#;].*)?$`)
-	comment     = regexp.MustCompile(`(^|\s+)[#;].*`)
+	comment     = regexp.MustCompile(`(^|[\s\pZ]+)[#;]`)
+	// A time of day, such as "10:30", is not an address.
+	fullAddress = regexp.MustCompile(`^(unix:/.*|(\d*[A-Za-z._-][\w.-]*|\[.+\]):\d+)$`)
 )
 
 // readSections reads a file in the syntax of chubby.conf. The lines above all headings have the
@@ -57,7 +63,7 @@ func readSections(file, own string) (map[string]section, error) {
 		if match := quotedValue.FindStringSubmatch(value); match != nil {
 			value = match[1] + match[2]
 		} else {
-			value = comment.ReplaceAllString(value, "")
+			value = withoutComment(value, key == "servers")
 		}
 		if sections[name] == nil {
 			sections[name] = section{}
@@ -73,19 +79,64 @@ func readSections(file, own string) (map[string]section, error) {
 	return sections, nil
 }
 
-// readText reads UTF-8, or UTF-16 as Windows writes it.
-func readText(file string) (string, error) {
+// withoutComment cuts the comment off an unquoted value. In a server list, a semicolon is a
+// separator if only addresses follow it, up to the next comment.
+func withoutComment(value string, isServerList bool) string {
+	marks := append(comment.FindAllStringIndex(value, -1), []int{len(value), len(value)})
+	for i, mark := range marks[:len(marks)-1] {
+		if !isServerList || mark[0] == 0 || value[mark[1]-1] != ';' ||
+			!hasOnlyAddresses(value[mark[1]:marks[i+1][0]]) {
+			return value[:mark[0]]
+		}
+	}
+	return value
+}
+
+func hasOnlyAddresses(text string) bool {
+	words := splitServers(text)
+	return len(words) > 0 && !slices.ContainsFunc(words, func(word string) bool {
+		_, err := parseServers(word)
+		return err != nil || !fullAddress.MatchString(word)
+	})
+}
+
+// readSmallFile reads at most 1 MiB. A pipe must already have a writer, which gets one second.
+func readSmallFile(file string) ([]byte, error) {
 	const limit = 1 << 20
-	f, err := os.Open(file)
+	f, err := os.OpenFile(file, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if !info.Mode().IsRegular() {
+		_ = f.SetReadDeadline(time.Now().Add(time.Second)) // Some devices have no deadlines.
+	}
 	data, err := io.ReadAll(io.LimitReader(f, limit+1))
+	switch {
+	case errors.Is(err, os.ErrDeadlineExceeded), len(data) == 0 && info.Mode()&os.ModeNamedPipe != 0:
+		return nil, fail(ErrConfig, "%s is a pipe or device that did not deliver its contents: "+
+			"use a regular file", file)
+	case len(data) > limit:
+		return nil, fail(ErrConfig, "%s has more than 1 MiB", file)
+	}
+	return data, err
+}
+
+// isSpecialFile reports whether the file is a pipe, a socket or a device.
+func isSpecialFile(file string) bool {
+	info, err := os.Stat(file)
+	return err == nil && !info.Mode().IsRegular() && !info.IsDir()
+}
+
+// readText reads UTF-8, or UTF-16 as Windows writes it.
+func readText(file string) (string, error) {
+	data, err := readSmallFile(file)
 	if err != nil {
 		return "", err
-	} else if len(data) > limit {
-		return "", fail(ErrConfig, "%s has more than 1 MiB", file)
 	}
 	text := string(data)
 	if order := utf16Order(data); order != nil {

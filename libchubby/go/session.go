@@ -1,6 +1,7 @@
 package chubby
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -21,7 +22,7 @@ import (
 type session struct {
 	client *Client
 	cell   *cell
-	route  route
+	route  route // Only run changes it, with mu held. Its name never changes.
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 
@@ -35,6 +36,7 @@ type session struct {
 
 	// Only run and its search use these.
 	given, members []string // the servers as the application and as the cell name them
+	reachedBy      []string // given, at the time when a master was last found
 	master         string
 	cellID         []byte
 	returnWithin   time.Duration
@@ -140,7 +142,7 @@ func (s *session) unavailable() error {
 	}
 	trouble := s.trouble
 	if trouble == "" {
-		trouble = "silence from " + strings.Join(s.route.servers, ", ") + s.route.service
+		trouble = "silence from " + cmp.Or(s.route.service, strings.Join(s.route.servers, ", "))
 	}
 	return fail(ErrUnavailable, "no master answers; check the addresses and the TLS setting, and "+
 		"that most replicas run (%s)", trouble)

@@ -23,7 +23,7 @@ final class Cell {
     volatile Route route;
     boolean hasLoadedGrpc;
     boolean isLoadingGrpc;
-    boolean wasReached;
+    volatile boolean wasReached;
     boolean isClosed;
     /** The cell to which all given servers were found to belong. */
     ByteString surveyedId;

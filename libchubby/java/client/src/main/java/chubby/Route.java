@@ -66,9 +66,19 @@ record Route(boolean isListed, List<String> servers, String service, Path tls, B
         return setting.equalsIgnoreCase(Settings.NO_TLS) ? null : Path.of(setting);
     }
 
+    private static List<String> split(String text) {
+        return Arrays.stream(text.split("[,;\\s\\h]+")).filter(word -> !word.isEmpty()).toList();
+    }
+
+    /** Neither a host without a port nor a time of day, such as "10:30", counts as an address. */
+    static boolean hasOnlyAddresses(String text) {
+        List<String> words = split(text);
+        return !words.isEmpty()
+                && words.stream().allMatch(word -> isAddress(word) && !word.matches("\\d+:\\d+"));
+    }
+
     static List<String> parseServers(String text) {
-        List<String> servers = Arrays.stream(text.split("[,;\\s\\h]+"))
-                .filter(address -> !address.isEmpty()).map(Route::withPort).distinct().toList();
+        List<String> servers = split(text).stream().map(Route::withPort).distinct().toList();
         if (servers.isEmpty() || servers.size() > MAX_SERVERS
                 || !servers.stream().allMatch(Route::isAddress)) {
             throw new ChubbyException(ErrorCode.INVALID_ARGUMENT, "servers: \""

@@ -146,6 +146,7 @@ final class Search extends Recoverable {
                 if (master != null && isSurveyed(now)) {
                     Link link = master.link;
                     master.link = null;
+                    session.reachedBy = route.servers();
                     session.adopt(link, reply);
                     return null;
                 }
@@ -385,9 +386,12 @@ final class Search extends Recoverable {
                 .allMatch(server -> server.attempts > 0 && !server.isOwn);
         boolean mostRefuse = refusing.size() * 2 > given.size();
         if (session.exists()) {
+            // The route may lead to a successor of the cell, such as one restored from a backup.
+            boolean hasMoved = session.leaseLeftMs() <= 0
+                    && Collections.disjoint(route.servers(), session.reachedBy);
             boolean isReplaced = servers.values().stream().anyMatch(server ->
                     server.refusesWith(Wire.Code.WRONG_CELL) && (server.address.equals(lostAddress)
-                            || session.members.contains(server.address)));
+                            || session.members.contains(server.address) || hasMoved));
             if (isNobodyLeft && (isReplaced || mostRefuse && session.leaseLeftMs() <= 0)) {
                 throw new ChubbyException(ErrorCode.SESSION_EXPIRED,
                         "the servers do not take this session any more: " + session.troubles);

@@ -44,6 +44,8 @@ final class Session extends Recoverable {
     /** What each server said last, for the message of a timeout. */
     final Map<String, String> troubles = new TreeMap<>();
     List<String> members = List.of();
+    /** The servers of the route through which a master was last found. */
+    List<String> reachedBy = List.of();
     ByteString cellId = ByteString.EMPTY;
     long epoch;
     long returnWithinMs;
@@ -584,12 +586,18 @@ final class Session extends Recoverable {
     private Route findRoute(Route known) {
         try {
             Route listed = Route.find(cell.settings, cell.name);
+            if (cell.route != null && cell.route.isListed() && !listed.isListed()) {
+                // The table may be empty for a moment while it is being rewritten.
+                throw new ChubbyException(ErrorCode.WRONG_CELL, "the table of cells no longer has "
+                        + "the cell " + cell.name + ": add it again");
+            }
             if (known != null && listed.service() != null) {
                 return listed;
             }
             cell.route = listed.resolved();
         } catch (ChubbyException e) {
-            if (known == null && (cell.route == null || e.code() != ErrorCode.UNAVAILABLE)) {
+            if (known == null && !cell.wasReached
+                    && (cell.route == null || e.code() != ErrorCode.UNAVAILABLE)) {
                 throw e;
             }
         }

@@ -47,7 +47,8 @@ final class Settings {
             variables.put(name, environment.get("CHUBBY_" + name.toUpperCase(Locale.ROOT)));
         }
         List<Map<String, String>> sources = new ArrayList<>(List.of(given.texts, variables));
-        files("chubby.conf").forEach(file -> sources.add(read(file)));
+        files("chubby.conf").stream().filter(file -> !Ini.isSpecial(file))
+                .forEach(file -> sources.add(read(file)));
 
         String list = first(sources, "servers", null);
         hasServers = list != null;

@@ -6,7 +6,6 @@ import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.security.KeyFactory;
@@ -34,14 +33,14 @@ final class Tls {
     /** {@code irregularHost} is null unless the server needs a {@link ServerNameCheck}. */
     static ChannelCredentials credentials(Path directory, String irregularHost) {
         try {
-            byte[] chain = Files.readAllBytes(directory.resolve("tls.crt"));
-            byte[] authorities = Files.readAllBytes(directory.resolve("ca.crt"));
+            byte[] chain = Ini.bytes(directory.resolve("tls.crt"));
+            byte[] authorities = Ini.bytes(directory.resolve("ca.crt"));
             CertificateFactory x509 = CertificateFactory.getInstance("X.509");
             if (x509.generateCertificates(new ByteArrayInputStream(authorities)).isEmpty()) {
                 throw new GeneralSecurityException("ca.crt has no certificate");
             }
-            PrivateKey key = key(
-                    Files.readString(directory.resolve("tls.key"), StandardCharsets.ISO_8859_1),
+            byte[] keyText = Ini.bytes(directory.resolve("tls.key"));
+            PrivateKey key = key(new String(keyText, StandardCharsets.ISO_8859_1),
                     x509.generateCertificate(new ByteArrayInputStream(chain)).getPublicKey());
             String pem = "-----BEGIN PRIVATE KEY-----\n"
                     + Base64.getMimeEncoder().encodeToString(key.getEncoded())

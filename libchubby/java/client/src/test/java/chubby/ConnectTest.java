@@ -140,6 +140,19 @@ class ConnectTest {
     }
 
     @Test
+    void aSemicolonSeparatesOnlyAddresses() throws Exception {
+        Files.writeString(home.resolve("chubby.conf"), String.join("\n",
+                "servers = unix:/a ; b:1 ;[::1]:2, c:3 ; spare ; x:4",
+                "servers = d:1 ; e:1,", " \t\f\u00a0", " ; x:1", "  f:1 ; g:1 # x:1",
+                "servers = h:1 ; was x:1", "servers = i:1 ; 10:30", "servers = j:1 ; x",
+                "servers = k:1 ;", "servers = ; x:1", "tls = /c ; x:1"));
+        Settings settings = new Settings(builder(), builder().environment);
+        assertEquals("unix:/a b:1 [::1]:2 c:3 d:1 e:1 f:1 g:1 h:1 i:1 j:1 k:1",
+                String.join(" ", settings.servers));
+        assertEquals("/c", settings.usualTls);
+    }
+
+    @Test
     void serversOfAnotherCellEndNoSession() throws Exception {
         Path table = home.resolve("chubby-cells.conf");
         try (DevCell own = DevCell.start("--cell", "berlin");
@@ -181,6 +194,34 @@ class ConnectTest {
             }
         } finally {
             System.clearProperty("java.naming.provider.url");
+        }
+    }
+
+    @Test
+    void aNewSessionUsesTheLastGoodDnsAnswer() throws Exception {
+        Files.writeString(home.resolve("chubby-cells.conf"), "domain = example.test\n");
+        try (DatagramSocket dns = new DatagramSocket(0, InetAddress.getByName("127.0.0.1"));
+                ChubbyClient client = builder().lease(HANG).build()) {
+            new Thread(new FutureTask<>(() -> answerOnce(dns))).start();
+            System.setProperty("java.naming.provider.url", "dns://127.0.0.1:" + dns.getLocalPort());
+            Session session = client.lock("/ls/berlin/remembered").handle.session;
+            new Thread(new FutureTask<>(() -> denyUntilClosed(dns))).start();
+            synchronized (session.cell) {
+                session.end(new ChubbyException(ErrorCode.SESSION_EXPIRED, "ended by the test"));
+            }
+            assertTrue(client.read("/ls/berlin/remembered").isPresent());
+        } finally {
+            System.clearProperty("java.naming.provider.url");
+        }
+    }
+
+    /** Answers every question with NXDOMAIN. */
+    private static Void denyUntilClosed(DatagramSocket dns) throws IOException {
+        while (true) {
+            DatagramPacket packet = new DatagramPacket(new byte[512], 512);
+            dns.receive(packet);
+            ByteBuffer.wrap(packet.getData()).putShort(2, (short) 0x8583);
+            dns.send(packet);
         }
     }
 
