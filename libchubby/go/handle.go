@@ -2,6 +2,7 @@ package chubby
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"chubby.invalid/chubby.git/libchubby/go/internal/pb"
@@ -37,7 +38,8 @@ func (s *session) handleFor(ctx context.Context, path string, o options) (*handl
 		return h, nil
 	}
 	s.mu.Unlock()
-	request := &pb.OpenRequest{Path: path, Write: true, Contents: []byte(o.contents)}
+	request := &pb.OpenRequest{Path: path, Read: o.watched, Write: true,
+		Contents: []byte(o.contents)}
 	open, until := s.openOrMake, time.Now().Add(reuseTime)
 	if o.directory {
 		request.Kind = pb.NodeKind_NODE_DIRECTORY
@@ -45,6 +47,10 @@ func (s *session) handleFor(ctx context.Context, path string, o options) (*handl
 		open = s.open
 	}
 	opened, err := open(ctx, request)
+	if o.watched && errors.Is(err, ErrPermission) {
+		o.watched = false // The lock itself needs only write access.
+		return s.handleFor(ctx, path, o)
+	}
 	if !o.reuse || opened.GetStat().GetEphemeral() { // An idle handle would keep that node alive.
 		until = time.Time{}
 	}

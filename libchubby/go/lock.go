@@ -24,6 +24,7 @@ type options struct {
 	probe     bool   // the wait is no part of a cycle
 	guard     string // a sequencer on which the acquire depends
 	directory bool   // the node is one
+	watched   bool   // the holder may call awaitWaiter, which needs read access
 	mustExist bool
 	contents  string // of a file that is made
 
@@ -100,10 +101,11 @@ type Lock struct {
 	cleanup   *cleanup
 
 	// The session's mutex guards these.
-	given    bool           // the grant counts
-	news     chan waitEnded // nil once it does
-	released chan struct{}  // nil until Unlock
-	derived  map[*heldContext]struct{}
+	given     bool           // the grant counts
+	news      chan waitEnded // nil once it does
+	released  chan struct{}  // nil until Unlock
+	derived   map[*heldContext]struct{}
+	conflicts uint64 // counts the events after which the lock may have a waiter
 }
 
 type waitEnded struct {

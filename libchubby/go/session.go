@@ -500,6 +500,7 @@ func (s *session) expect(k *link, answer <-chan *pb.ServerEnvelope,
 
 func (s *session) pushed(k *link, push *pb.ServerEnvelope) {
 	s.noteLosses(push.GetWatch().GetEvents())
+	s.noteConflicts(k, push.GetWatch())
 	if over := push.GetWaitEnded(); over != nil {
 		s.mu.Lock()
 		if l := s.locks[over.HandleNumber]; l != nil && l.news != nil {

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"os"
-	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -35,6 +34,7 @@ type worker struct {
 	work       func(context.Context, int, *Lock) error
 	log        *slog.Logger
 	crash      func(report error) // stops the worker after a panic of its work
+	backoff    time.Duration      // how long it last stepped aside
 }
 
 // errRejoin marks what ends a membership, but not the worker.
@@ -53,7 +53,10 @@ func isPassing(err error) bool {
 //
 // The context of work ends when the work must stop. [context.Cause] is [ErrHandOver] if the lock
 // is kept until work returns, and [ErrLockLost] if it is gone. Work that returns unasked is logged,
-// and begun again after a pause of 1 to 32 seconds. It must not call Unlock.
+// and begun again after a pause of 1 to 32 seconds. It must not call Unlock. If work keeps
+// returning errors on most shards, the worker steps aside: it leaves them to healthy workers, and
+// joins again after 30 seconds to 8 minutes. After a member has crashed, a new worker waits for up
+// to its lease plus its lock-delay before it joins.
 //
 // Shards leaves the group and returns nil when ctx ends. It returns an error if the group refuses
 // the worker, for example with another number of shards or with [ErrStorageFull]. In both cases all
@@ -74,7 +77,7 @@ func (c *Client) Shards(ctx context.Context, path string, shards int,
 	var crashed atomic.Pointer[error]
 	w := &worker{c, path, o, assignment{shards: shards}, work,
 		c.settings.Logger.With("group", path, "worker", o.name),
-		func(report error) { crashed.CompareAndSwap(nil, &report); stop() }}
+		func(report error) { crashed.CompareAndSwap(nil, &report); stop() }, 0}
 	err = w.participate(running)
 	if report := crashed.Load(); report != nil {
 		panic(*report)
@@ -95,6 +98,8 @@ func (w *worker) participate(ctx context.Context) error {
 		switch {
 		case ctx.Err() != nil:
 			return nil
+		case errors.Is(err, errStepAside):
+			continue
 		case wasMember && errors.Is(err, ErrBusy): // Other workers may still be stopping.
 		case wasMember && isPassing(err):
 		case !isAny(err, errRejoin, errExpired, errStale, ErrLockLost, ErrStaleToken):
@@ -138,13 +143,21 @@ type membership struct {
 	number   *Lock  // the shared lock of the file with the number of shards
 	file     []byte // the handle of the worker's own file
 	instance int64  // of that file
+
+	closeGate     context.CancelCauseFunc
+	healthChanged chan struct{}
+
+	mu            sync.Mutex
+	shards        []shard
+	hasNewFailure bool
 }
 
 func (w *worker) join(ctx context.Context, s *session) (*membership, error) {
-	m := &membership{worker: w, session: s, cleanup: cleanupOf(ctx)}
+	m := &membership{worker: w, session: s, cleanup: cleanupOf(ctx), closeGate: func(error) {},
+		healthChanged: make(chan struct{}, 1), shards: make([]shard, w.assignment.shards)}
 	err := m.agree(ctx)
 	if err == nil {
-		err = m.enter(ctx)
+		err = m.enterThroughGate(ctx)
 	}
 	if err != nil {
 		m.abandon()
@@ -241,6 +254,7 @@ func (m *membership) leave() {
 		})
 	}
 	m.file = nil
+	m.closeGate(nil)
 }
 
 func (m *membership) abandon() {
@@ -252,10 +266,26 @@ func (m *membership) abandon() {
 // run works until the membership ends, and returns why.
 func (m *membership) run(ctx context.Context) error {
 	defer m.abandon()
+	ctx, cancel := m.number.within(ctx)
+	defer cancel(nil)
+	working, end := m.number.within(ctx)
+	defer end(nil)
+	m.cleanup.spawn(m.session, func() { m.watchHealth(ctx, func() { end(errStepAside) }) })
+	joined := time.Now()
+	err := m.follow(working, end)
+	if errors.Is(err, errStepAside) {
+		m.standAside(ctx, time.Since(joined))
+	}
+	return err
+}
+
+// quietTime is the pause in which changes of the members accumulate before they are listed.
+func quietTime(members int) time.Duration { return time.Duration(100+2*members) * time.Millisecond }
+
+// follow works on the assigned shards until ctx ends. It returns when all work has returned.
+func (m *membership) follow(ctx context.Context, end context.CancelCauseFunc) error {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
-	ctx, end := m.number.within(ctx)
-	defer end(nil)
 
 	listings := make(chan []string)
 	watch := func(path string, read func() error) {
@@ -278,7 +308,7 @@ func (m *membership) run(ctx context.Context) error {
 	count := 0
 	watch(m.path+"/members", func() error {
 		// Workers that start together should not pass the shards from one to the next.
-		sleep(ctx, time.Duration(100+2*count)*time.Millisecond)
+		sleep(ctx, quietTime(count))
 		names, err := m.members(ctx)
 		if count = len(names); err == nil {
 			select {
@@ -289,26 +319,17 @@ func (m *membership) run(ctx context.Context) error {
 		return err
 	})
 
-	shards := make([]shard, m.assignment.shards)
 	for {
 		select {
 		case names := <-listings:
-			for k, name := range m.assignment.compute(names) {
-				if name == m.options.name {
-					shards[k].want(ctx, &tasks, func(ctx context.Context) {
-						if err := m.serve(ctx, k); err != nil {
-							end(err)
-						}
-					})
-				} else {
-					shards[k].handOver()
-				}
-			}
+			m.assign(ctx, &tasks, names, end)
 		case <-ctx.Done():
 			m.leave() // The others ask for the shards while the work here stops.
-			for k := range shards {
-				shards[k].handOver()
+			m.mu.Lock()
+			for k := range m.shards {
+				m.shards[k].handOver()
 			}
+			m.mu.Unlock()
 			return context.Cause(ctx)
 		}
 	}
@@ -341,104 +362,4 @@ func (m *membership) members(ctx context.Context) ([]string, error) {
 		names = append(names, node.Name)
 	}
 	return names, nil
-}
-
-// A shard is the goroutine that waits for one lock and works under it, while that is wanted.
-type shard struct {
-	stop context.CancelCauseFunc // nil: it is not wanted
-	done chan struct{}           // of the latest goroutine
-}
-
-// want starts serve, after the goroutine of an earlier time has returned.
-func (s *shard) want(ctx context.Context, tasks *sync.WaitGroup, serve func(context.Context)) {
-	if s.stop != nil {
-		return
-	}
-	before, done := s.done, make(chan struct{})
-	ctx, s.stop = context.WithCancelCause(context.WithoutCancel(ctx))
-	s.done = done
-	tasks.Go(func() {
-		defer close(done)
-		if before != nil {
-			<-before
-		}
-		serve(ctx)
-	})
-}
-
-func (s *shard) handOver() {
-	if s.stop != nil {
-		s.stop(ErrHandOver)
-		s.stop = nil
-	}
-}
-
-// serve works on a shard until ctx ends. An error ends the membership.
-func (m *membership) serve(ctx context.Context, k int) error {
-	path := m.path + "/shard-" + strconv.Itoa(k)
-	// Two workers may wait for each other's shards, which keeps neither from releasing. If the
-	// lock of the number was revoked, the group may have another number by now.
-	o := options{owner: m.options.owner, lockDelay: m.options.lockDelay, probe: true,
-		guard: m.number.sequencer}
-	for pause := time.Duration(0); ctx.Err() == nil && m.number.Held(); {
-		l, err := perform(ctx, m.client, path, false, func(*session) (*Lock, error) {
-			l, err := m.session.lock(ctx, path, o)
-			if errors.Is(err, errExpired) {
-				err = fail(errRejoin, "%v", err)
-			}
-			return l, err
-		}, (*Lock).abandon)
-		if ctx.Err() != nil && err != nil {
-			break
-		} else if isPassing(err) || errors.Is(err, ErrRevoked) {
-			m.log.Warn("chubby: asking again for a shard", "shard", k, "why", err)
-			sleep(ctx, time.Second)
-			continue
-		} else if err != nil {
-			return err
-		}
-		began := time.Now()
-		if unasked, err := m.workOn(ctx, k, l); unasked {
-			if pause = min(2*pause, 32*time.Second); pause == 0 || time.Since(began) > 32*time.Second {
-				pause = time.Second
-			}
-			m.log.Warn(fmt.Sprintf("chubby: the work has ended by itself; beginning again in %.0f s",
-				pause.Seconds()), "shard", k, "error", err)
-			sleep(ctx, pause)
-		} else if err != nil && !isAny(err, context.Canceled, ErrHandOver, ErrLockLost, ErrClosed) {
-			m.log.Warn("chubby: the work failed while it was stopping", "shard", k, "error", err)
-		}
-	}
-	return nil
-}
-
-func (m *membership) workOn(ctx context.Context, k int, l *Lock) (unasked bool, err error) {
-	defer l.abandon()
-	// A session that ends takes all its locks at once. Its work must not hear of a hand-over.
-	held, stop := l.within(context.WithoutCancel(ctx))
-	defer stop(nil)
-	defer context.AfterFunc(ctx, func() {
-		if held.Err() == nil {
-			stop(ErrHandOver)
-		}
-	})()
-	if held.Err() != nil || ctx.Err() != nil {
-		return false, nil
-	}
-	done := make(chan struct{})
-	go func() { // In its own goroutine, work that calls runtime.Goexit cannot orphan the shard.
-		defer close(done)
-		defer func() {
-			if value := recover(); value != nil {
-				m.crash(fmt.Errorf("chubby: shard %d panicked: %v\n\n%s", k, value, debug.Stack()))
-				m.log.Error("chubby: stopping all shards after a panic", "shard", k, "panic", value)
-				stop(ErrHandOver)
-			}
-		}()
-		err = m.client.work.run(func() error { return m.work(held, k, l) })
-	}()
-	if <-done; m.client.work.isStopping() {
-		stop(ErrHandOver)
-	}
-	return held.Err() == nil, err
 }

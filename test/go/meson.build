@@ -16,3 +16,9 @@ test('go-shards-long', python, suite: ['cell', 'nightly'], timeout: 1800,
   depends: [go_needs, cell_programs['shard_worker'], cell_programs['idle_members']])
 test('go-shards-storm', python, suite: ['cell', 'nightly'], timeout: 1800, env: go_kinds,
   args: [cell_run, 'shards_storm'], depends: [go_needs, libchubby, cell_programs['shard_worker']])
+go_isolation = [cell_run, 'shards_isolation', '--kind', 'go']
+test('go-shards-isolation', python, suite: 'cell', timeout: 900, env: go_kinds,
+  args: [go_isolation, 'crash_loop', 'no_successor', 'failing_worker'],
+  depends: [go_needs, cell_programs['idle_members']])
+test('go-shards-isolation-long', python, suite: ['cell', 'nightly'], timeout: 900, env: go_kinds,
+  args: go_isolation, depends: [go_needs, cell_programs['idle_members']])

@@ -19,6 +19,18 @@ test('java-runtime', python, args: cell_run + files('runtime_test.py'),
   suite: ['cell', 'builds'], timeout: 1200, env: cell_env, depends: java_needs)
 test('java-shards', python, suite: 'cell', timeout: 900, env: java_kind,
   args: cell_run + ['shards', 'hand_over', 'losses', '--kind', 'java'], depends: java_needs)
+java_isolation = [cell_run, 'shards_isolation', '--kind', 'java']
+test('java-shards-isolation', python, suite: 'cell', timeout: 900, env: java_kind,
+  args: [java_isolation, 'no_successor', 'failing_worker'],
+  depends: [java_needs, cell_programs['idle_members']])
+test('java-shards-isolation-long', python, suite: ['cell', 'nightly'], timeout: 900, env: java_kind,
+  args: java_isolation, depends: [java_needs, cell_programs['idle_members']])
+# These also run Go workers.
+test('java-go-shards', python, suite: 'cell', timeout: 900, env: cell_env,
+  args: [cell_run, 'shards_ports'], depends: java_needs)
+test('java-go-shards-long', python, suite: ['cell', 'nightly'], timeout: 1800, env: java_long,
+  args: [cell_run, 'shards_ports', '--release', 'previous'],
+  depends: [java_needs, cell_programs['shard_worker'], cell_programs['idle_members']])
 
 test('java-leader-long', python, args: [cell_run, files('lifecycle_test.py'), 'leader'],
   suite: ['cell', 'nightly'], timeout: 1200, env: java_long, is_parallel: false,

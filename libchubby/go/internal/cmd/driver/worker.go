@@ -25,6 +25,9 @@ func runWorker(path, count, name, lease, lockDelay string) {
 	client := must(chubby.New(chubby.Config{Lease: must(time.ParseDuration(lease + "s"))}))
 	err := client.Shards(ctx, path, must(strconv.Atoi(count)),
 		func(ctx context.Context, shard int, lock *chubby.Lock) error {
+			if _, err := os.Stat("fail-" + name); err == nil {
+				return errors.New("the test makes this worker fail")
+			}
 			work(ctx, shard, lock, func(what string, more any) {
 				fmt.Fprintln(reports, what, shard, lock.Token(), name, more)
 			})

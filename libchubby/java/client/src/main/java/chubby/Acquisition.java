@@ -236,6 +236,11 @@ final class Acquisition extends Recoverable {
         if (failure == null) {
             handle.call(Request.acquire(acquire.setHandle(handle.id), guard),
                     guarded(this::answered));
+        } else if (failure.code() == ErrorCode.PERMISSION_DENIED && open.getRead()) {
+            // Only a WaiterWatch needs read access.
+            open.setRead(false);
+            handle.close();
+            begin();
         } else if (failure.code() != ErrorCode.NOT_FOUND || onlySession != null) {
             failed(failure);
         } else if (Names.parentOf(open.getPath()) != null) {

@@ -36,6 +36,8 @@ final class Handle extends Recoverable {
     Reuse reuse;
     /** Set once the application has an ephemeral lock through this handle. */
     boolean isEphemeralLock;
+    /** Null unless the holder wants to know when another client waits. */
+    WaiterWatch waiterWatch;
 
     private Calls.Call call;
     private boolean wasRepeated;
@@ -135,8 +137,11 @@ final class Handle extends Recoverable {
         return waiter != null;
     }
 
-    /** Asks whether the wait has ended, because a push may have been lost. */
+    /** Asks whether the wait has ended or a waiter has come, because a push may be lost. */
     void glance() {
+        if (waiterWatch != null) {
+            waiterWatch.ask();
+        }
         if (waiter != null && call == null) {
             call(Request.glance(id, ticket), (answer, failure) -> {
                 if (failure == null || failure.code() != ErrorCode.DEADLINE_EXCEEDED) {

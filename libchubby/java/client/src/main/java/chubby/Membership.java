@@ -26,6 +26,8 @@ final class Membership {
     private final Semaphore news = new Semaphore(0);
     private final List<ShardSlot> slots = new ArrayList<>();
     private final List<Follower> followers = new ArrayList<>();
+    private final ShardGate gate;
+    private final ShardHealth health;
     private Session session;
     private FencedLock numberLock;
     private Handle ownFile;
@@ -59,20 +61,22 @@ final class Membership {
         }
     }
 
-    Membership(Shards group, String name, String address) {
+    Membership(Shards group, String name, String address, ShardHealth health) {
         this.group = group;
         this.name = name;
+        this.health = health;
         cell = group.cell;
         options = group.options.withOwner(address);
         numberPath = group.path + "/shards";
         membersPath = group.path + "/members";
+        gate = new ShardGate(group, name, () -> requestFor(group.path + "/gate"), news::release);
     }
 
     boolean wasAnswered() {
         return numberLock != null;
     }
 
-    /** Works until the membership ends, and throws the reason. */
+    /** Works until the membership ends, and throws the reason. It returns after stepping aside. */
     void run(Shards.Work work) throws InterruptedException {
         Runnable onClose = news::release;
         group.lifecycle.addListener(onClose);
@@ -84,8 +88,10 @@ final class Membership {
             checkNumber();
             Nodes.ensureDirectory(cell, membersPath, cell.callDeadline());
             Follower members = new Follower(membersPath);
-            makeOwnFile(members);
+            join(members);
+            long joinedMs = Deadline.nowMs();
             follow(number, members, work);
+            standAside(members, health.nextBackoffMs(Deadline.nowMs() - joinedMs));
         } finally {
             group.lifecycle.removeListener(onClose);
             leave();
@@ -147,6 +153,18 @@ final class Membership {
         }
     }
 
+    private void join(Follower members) throws InterruptedException {
+        if (Nodes.list(session, membersPath, cell.callDeadline()).stream()
+                .anyMatch(entry -> entry.getName().equals(name))) {
+            // The worker replaces this member and will receive the same shards, so it is not new.
+            makeOwnFile(members);
+            gate.skip();
+        } else {
+            gate.pass(session, this::awaitNews);
+            makeOwnFile(members);
+        }
+    }
+
     /** A file of this name belongs to another session, and opening it would keep it alive. */
     private void makeOwnFile(Follower members) throws InterruptedException {
         for (boolean isFirst = true; ownFile == null; isFirst = false) {
@@ -183,14 +201,16 @@ final class Membership {
             throw refusal(ErrorCode.LOCK_LOST,
                     "the lock of its file \"shards\" is lost: " + numberLock.handle.loss);
         }
+        gate.advance();
     }
 
+    /** Works on the assigned shards. It returns only if the worker should step aside. */
     private void follow(Follower number, Follower members, Shards.Work work)
             throws InterruptedException {
         Assignment assignment = new Assignment(group.count);
         for (int k = 0; k < group.count; k++) {
             String path = group.path + "/shard-" + k;
-            slots.add(new ShardSlot(group, k, () -> askFor(path), news::release));
+            slots.add(new ShardSlot(group, k, () -> requestFor(path).start(), news::release));
         }
         long listAtMs = Deadline.nowMs() + QUIET_MS;
         int memberCount = 0;
@@ -223,18 +243,42 @@ final class Membership {
             for (ShardSlot slot : slots) {
                 wakeMs = Math.min(wakeMs, slot.advance(work));
             }
+            if (health.review(session, slots)) {
+                return;
+            }
             awaitNews(wakeMs);
         }
     }
 
-    private Acquisition askFor(String path) {
+    /** Stays out of the group until the backoff has passed, or the group has no members. */
+    private void standAside(Follower members, long backoffMs) throws InterruptedException {
+        group.warn("the work keeps failing on most shards; stepping aside for " + backoffMs / 1000
+                + " s", null);
+        giveUpShards();
+        long endMs = Deadline.nowMs() + backoffMs;
+        long listAtMs = Deadline.nowMs();
+        while (Deadline.nowMs() < endMs) {
+            if (Deadline.nowMs() >= listAtMs && members.hasChanged.getAndSet(false)) {
+                long count = Nodes.list(session, membersPath, cell.callDeadline()).stream()
+                        .filter(entry -> entry.getStat().getEphemeral()).count();
+                if (count == 0) {
+                    return;
+                }
+                listAtMs = Deadline.nowMs() + 2 * (QUIET_MS + count);
+            }
+            awaitNews(members.hasChanged.get() ? Math.min(listAtMs, endMs) : endMs);
+        }
+    }
+
+    private Acquisition requestFor(String path) {
         Acquisition acquisition = new Acquisition(cell, path, options);
         acquisition.onlySession = session;
         // If the lock of the number was revoked, the group may have another number by now.
         acquisition.guard = numberLock.handle.grant.getSequencer();
         // Two workers may wait for each other's shards, and that is no deadlock.
         acquisition.acquire.setProbe(true);
-        return acquisition.start();
+        acquisition.open.setRead(true);
+        return acquisition;
     }
 
     private List<String> listMembers() throws InterruptedException {
@@ -255,17 +299,27 @@ final class Membership {
     }
 
     /** The file goes first, so that the others ask for the shards while the work stops. */
+    private void giveUpShards() {
+        synchronized (cell) {
+            Handle file = ownFile;
+            if (file != null) {
+                // Closing would not do: a reader that has the file open keeps it alive.
+                session.calls.start(Request.multi(Request.op(Wire.MultiOp.Kind.DELETE, "")
+                        .setHandle(file.id)), (answer, failure) -> file.close());
+                ownFile = null;
+            }
+        }
+        gate.close();
+        slots.forEach(ShardSlot::stop);
+        slots.forEach(ShardSlot::awaitReturn);
+    }
+
     private void leave() {
         synchronized (cell) {
             followers.forEach(follower -> session.calls.withdraw(follower.call));
-            if (ownFile != null) {
-                // Closing would not do: a reader that has the file open keeps it alive.
-                session.calls.start(Request.multi(Request.op(Wire.MultiOp.Kind.DELETE, "")
-                        .setHandle(ownFile.id)), (answer, failure) -> ownFile.close());
-            }
         }
-        slots.forEach(ShardSlot::stop);
-        slots.forEach(ShardSlot::awaitReturn);
+        health.closeMarker();
+        giveUpShards();
         if (numberLock != null) {
             numberLock.close();
         }

@@ -6,6 +6,8 @@ import com.google.protobuf.ByteString;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeoutException;
 
 /** Files and directories. The generation of a file is the revision of its last write. */
 final class Nodes {
@@ -119,6 +121,24 @@ final class Nodes {
                 e.unless(ErrorCode.NOT_FOUND);
                 makeDirectories(sender, Names.parentOf(path), deadline);
             }
+        }
+    }
+
+    static Wire.Stat stat(Session session, String path, Deadline deadline)
+            throws InterruptedException {
+        CompletableFuture<Wire.ServerEnvelope> result = new CompletableFuture<>();
+        Handle handle;
+        synchronized (session.cell) {
+            handle = new Handle(session);
+            handle.open(Wire.OpenRequest.newBuilder().setPath(path).setRead(true),
+                    Cell.completing(result));
+        }
+        try {
+            return deadline.await(result).getOpen().getStat();
+        } catch (TimeoutException e) {
+            throw session.unavailable();
+        } finally {
+            handle.close();
         }
     }
 

@@ -22,7 +22,7 @@ record Request(Kind kind, BiConsumer<ClientEnvelope.Builder, Header.Builder> wri
         CHANGE,
         /** The master holds it, so nobody expects an answer soon. */
         HELD,
-        /** It asks whether a lock was granted while the session had no link. */
+        /** It asks about a lock in the background, for example after the session had no link. */
         GLANCE,
         /** It gives something back, so a limit only delays it. */
         RELEASE
@@ -69,6 +69,18 @@ record Request(Kind kind, BiConsumer<ClientEnvelope.Builder, Header.Builder> wri
         return new Request(after == 0 ? Kind.PLAIN : Kind.HELD, (envelope, header) ->
                 envelope.setWatch(Wire.WatchRequest.newBuilder().setHeader(header).setPath(path)
                         .setAfter(after).setWaitMs(after == 0 ? 1 : 30_000)));
+    }
+
+    static Request watchWaiters(ByteString handle) {
+        return new Request(Kind.GLANCE, (envelope, header) ->
+                envelope.setWatch(Wire.WatchRequest.newBuilder().setHeader(header).setHandle(handle)
+                        .addEvents(Wire.EventKind.EVENT_CONFLICTING_LOCK_REQUEST)));
+    }
+
+    /** Confirms that the pushed events have arrived, so that the master sends further ones. */
+    static Request acknowledge(long revision) {
+        return new Request(Kind.GLANCE, (envelope, header) -> envelope.setWatch(
+                Wire.WatchRequest.newBuilder().setHeader(header).setAfter(revision)));
     }
 
     static Request check(String sequencer) {

@@ -37,6 +37,7 @@ final class Search extends Recoverable {
     /** Number of replicas that a crowd asks before its leases expire. */
     private static final int ASKED_IN_TIME = 6;
     private static final int MAX_SERVERS = 64;
+    private static final int REREAD_MS = 3000;
 
     private static final class Server {
         final String address;
@@ -78,6 +79,7 @@ final class Search extends Recoverable {
     private Server master;
     private FindMasterReply reply;
     private long surveyUntilMs;
+    private long rereadAtMs = Deadline.nowMs() + REREAD_MS;
 
     /** Called with the monitor. */
     Search(Session session, Route route, String lostAddress) {
@@ -130,7 +132,21 @@ final class Search extends Recoverable {
         }
     }
 
-    /** Adds servers that DNS has named meanwhile. */
+    /** Runs on a worker thread, because DNS may be silent. */
+    private void reread() {
+        session.reread(this);
+        synchronized (cell) {
+            rereadAtMs = Deadline.nowMs() + REREAD_MS;
+        }
+    }
+
+    /** Once no lock is at stake, a search gives way to one for the cell's new servers. */
+    private boolean isObsolete() {
+        return session.leaseLeftMs() <= 0 && route.isListed()
+                && Collections.disjoint(route.servers(), cell.route.servers());
+    }
+
+    /** Adds servers that the table of cells or DNS has named meanwhile. */
     void learn(List<String> addresses) {
         synchronized (cell) {
             addresses.forEach(address -> servers.computeIfAbsent(address, Server::new));
@@ -141,8 +157,12 @@ final class Search extends Recoverable {
     /** Returns the next server that needs a connection, or null at the end of the search. */
     private Server awaitNext(Deadline deadline) throws InterruptedException {
         synchronized (cell) {
-            while (session.needsMaster() && !deadline.hasPassed()) {
+            while (session.needsMaster() && !deadline.hasPassed() && !isObsolete()) {
                 long now = Deadline.nowMs();
+                if (route.isListed() && now >= rereadAtMs) {
+                    rereadAtMs = Long.MAX_VALUE;
+                    cell.threads.run(this::reread);
+                }
                 if (master != null && isSurveyed(now)) {
                     Link link = master.link;
                     master.link = null;

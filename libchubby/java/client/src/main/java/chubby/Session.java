@@ -33,7 +33,7 @@ final class Session extends Recoverable {
     private static final int SILENCE_MS = 2000;
     private static final int PROBE_INTERVAL_MS = 500;
     private static final int PROBE_TIMEOUT_MS = 4500;
-    /** The table of cells and DNS are read again after this time. */
+    /** A search starts over after this time, with all settings of the current route. */
     private static final Duration SEARCH_TIME = Duration.ofSeconds(15);
 
     final Cell cell;
@@ -369,6 +369,10 @@ final class Session extends Recoverable {
 
     private void pushed(ServerEnvelope push) {
         push.getWatch().getEventsList().forEach(this::heard);
+        if (push.getWatch().getMore()) {
+            calls.start(Request.acknowledge(push.getWatch().getRevision()),
+                    (answer, failure) -> { });
+        }
         Wire.WaitEnded wait = push.getWaitEnded();
         Handle waiter = handles.get(wait.getHandleNumber());
         if (wait.getError().getCode() == Wire.Code.SESSION_EXPIRED) {
@@ -393,6 +397,8 @@ final class Session extends Recoverable {
                 // An open handle would keep the node.
                 handle.close();
             }
+        } else if (handle != null && handle.waiterWatch != null) {
+            handle.waiterWatch.ask();
         }
     }
 
@@ -602,6 +608,12 @@ final class Session extends Recoverable {
             }
         }
         return null;
+    }
+
+    /** Passes the current servers of the table of cells or DNS to a running search. */
+    void reread(Search search) {
+        Route listed = findRoute(cell.route);
+        resolve(listed != null ? listed : cell.route, search);
     }
 
     private void resolve(Route listed, Search search) {

@@ -8,8 +8,12 @@ import java.util.function.Supplier;
 final class ShardSlot {
     private static final int PAUSE_FIRST_MS = 1000;
     private static final int PAUSE_MAX_MS = 32_000;
+    private static final int HEALTHY_AFTER_MS = 60_000;
 
     boolean isWanted;
+    /** How often the work has failed in a row since the shard was assigned to this worker. */
+    int failures;
+    boolean hasNewFailure;
 
     private final Shards group;
     private final int number;
@@ -17,6 +21,8 @@ final class ShardSlot {
     private final Runnable bell;
     private Acquisition acquisition;
     private Job job;
+    /** Null unless the job continues on a shard that is assigned to another worker. */
+    private WaiterWatch successor;
     private long beganMs;
     private long notBeforeMs;
     private long pauseMs;
@@ -34,11 +40,21 @@ final class ShardSlot {
             awaitReturn();
         }
         if (!isWanted) {
-            stop();
-        } else if (acquisition != null && acquisition.result.isDone()) {
+            failures = 0;
+            offer();
+            return Long.MAX_VALUE;
+        }
+        successor = null;
+        if (acquisition != null && acquisition.result.isDone()) {
             begin(work);
         }
-        if (!isWanted || job != null || acquisition != null) {
+        if (job != null && failures > 0) {
+            if (Deadline.nowMs() < beganMs + HEALTHY_AFTER_MS) {
+                return beganMs + HEALTHY_AFTER_MS;
+            }
+            failures = 0;
+        }
+        if (job != null || acquisition != null) {
             return Long.MAX_VALUE;
         }
         if (Deadline.nowMs() < notBeforeMs) {
@@ -47,6 +63,17 @@ final class ShardSlot {
         acquisition = starter.get();
         acquisition.result.whenComplete((lock, failure) -> bell.run());
         return Long.MAX_VALUE;
+    }
+
+    /** Lets running work continue until a successor waits for the lock. */
+    private void offer() {
+        if (job != null && successor == null) {
+            successor = new WaiterWatch(job.lock, bell);
+        }
+        // A holder that cannot see its successor must not block it.
+        if (job == null || successor.hasWaiter || successor.hasFailed) {
+            stop();
+        }
     }
 
     /** Leaves the queue, or tells the work to stop. */
@@ -90,6 +117,8 @@ final class ShardSlot {
     private void ended(Job.Result result) {
         Throwable failure = result.failure();
         if (!result.wasStopped() && !result.wasLost()) {
+            hasNewFailure = failure != null && Deadline.nowMs() - beganMs < HEALTHY_AFTER_MS;
+            failures = hasNewFailure ? failures + 1 : 0;
             pauseMs = pauseMs == 0 || Deadline.nowMs() - beganMs > PAUSE_MAX_MS
                     ? PAUSE_FIRST_MS : Math.min(2 * pauseMs, PAUSE_MAX_MS);
             notBeforeMs = Deadline.nowMs() + pauseMs;

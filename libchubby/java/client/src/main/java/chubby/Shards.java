@@ -41,7 +41,8 @@ public final class Shards {
          * work begins again after a pause that grows from 1 to 32 seconds.
          *
          * @param shard the shard
-         * @throws Exception if the work fails; that is logged
+         * @throws Exception if the work fails; that is logged. If it keeps failing on most shards,
+         *     the worker leaves them to healthy workers for 30 seconds to 8 minutes
          */
         void run(Shard shard) throws Exception;
     }
@@ -109,7 +110,8 @@ public final class Shards {
 
     /**
      * Works in the group until this thread is interrupted. After a lost session it joins again.
-     * However it ends, all work has returned before.
+     * However it ends, all work has returned before. After a member has crashed, a new worker waits
+     * for up to its lease plus its lock-delay before it joins.
      *
      * @param work is called for each shard that this worker gets
      * @throws InterruptedException when the worker has left the group
@@ -121,10 +123,14 @@ public final class Shards {
                 Host.NAME.replaceAll("[^!-.0-~]", "_"), Host.PID,
                 ThreadLocalRandom.current().nextInt());
         boolean wasAnswered = false;
+        ShardHealth health = new ShardHealth(this, own);
         while (true) {
-            Membership membership = new Membership(this, own, address != null ? address : own);
+            Membership membership =
+                    new Membership(this, own, address != null ? address : own, health);
             try {
                 membership.run(work);
+                wasAnswered = true;
+                continue;
             } catch (ChubbyException e) {
                 if (lifecycle.isClosing()) {
                     throw Cell.closed();

@@ -62,6 +62,9 @@ record ShardWorker(String tool, String name, OutputStream log) {
     }
 
     private void work(Shard shard) throws IOException {
+        if (Files.exists(Path.of("fail-" + name))) {
+            throw new IOException("the test makes this worker fail");
+        }
         report("begin", shard, shard.lock().sequencer());
         if (!has("quit", shard)) {
             while (shard.isActive()) {
