@@ -8,6 +8,8 @@ import numbers
 import os
 from typing import Callable, Iterable, Union
 
+from ._deferred import GENERATOR_ADVICE
+
 Path = Union[str, "os.PathLike[str]"]
 Seconds = Union[float, datetime.timedelta]
 
@@ -56,13 +58,13 @@ def servers(value: str | Iterable[str]) -> str:
 
 
 def require_plain(name: str, function: Callable[..., object] | None) -> None:
-    """Refuses a function of which a call only makes a coroutine."""
+    """Refuses a function of which a call only makes a coroutine or a generator."""
+    require_no_generator(name, function)
     if inspect.iscoroutinefunction(function):
         raise TypeError(f"{name} is an `async def`, which chubby.Client cannot run. Pass a plain "
                         "function, or use chubby.aio.Client.")
 
 
-def require_no_generator(function: Callable[..., object]) -> None:
+def require_no_generator(name: str, function: Callable[..., object] | None) -> None:
     if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
-        raise TypeError("A generator would run after its decorator has released the lock. Use "
-                        "`with` inside it.")
+        raise TypeError(f"{name} is a generator function. {GENERATOR_ADVICE}")

@@ -5,11 +5,11 @@ function, which lives for ever, and its context is a number in a table.
 """
 from __future__ import annotations
 
-import inspect
 import itertools
 import logging
 from typing import Any, Callable
 
+from . import _deferred as deferred
 from . import _forks as forks
 from . import _native as n
 from ._system import get_ident
@@ -45,12 +45,7 @@ def any_runs() -> bool:
 
 
 def call_plain(function: Callable[..., object], *arguments: object) -> object:
-    result = function(*arguments)
-    if inspect.iscoroutine(result):
-        result.close()
-        raise TypeError(f"{function!r} has returned a coroutine, which chubby.Client cannot run. "
-                        "Use chubby.aio.Client.")
-    return result
+    return deferred.checked(function, function(*arguments))
 
 
 def call_logged(function: Callable[..., object], *arguments: object) -> None:

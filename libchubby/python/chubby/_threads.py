@@ -10,6 +10,7 @@ from . import _arguments as arguments
 from . import _barriers, _counter, _election, _green, _nodes, _queue, _semaphore, _watches
 from . import _callbacks as callbacks
 from . import _cells as cells
+from . import _deferred as deferred
 from . import _guarded, _shards, _shutdown, _system, _watch_threads
 from ._arguments import Path, Seconds
 from ._attempt import Attempt
@@ -84,12 +85,11 @@ class _Held(Holder, _Guarding):
     def __call__(self, func: Function) -> Function:
         """Decorates a function, so that each call of it is inside `with`."""
         arguments.require_plain("The decorated function", func)
-        arguments.require_no_generator(func)
 
         @functools.wraps(func)
         def locked(*args: object, **kwargs: object) -> object:
             with self:
-                return callbacks.call_plain(functools.partial(func, *args, **kwargs))
+                return deferred.checked(func, func(*args, **kwargs))
 
         return cast(Function, locked)
 
@@ -150,6 +150,7 @@ class Election(_Recipe):
 
     def run(self, func: Callable[[Term], T]) -> T:
         """Waits for the lead, calls func(term), and resigns. Raises LockLost if it was lost."""
+        arguments.require_plain("The function for a term", func)
         term = Term(self._client, self._candidate, self._on_lost)
         a = self._attempt()
         leading = _election.Leading(term, a)
@@ -157,7 +158,7 @@ class Election(_Recipe):
             stack.callback(term._resign)  # Ctrl-C may come right after the election.
             term._ledger.enter(run(self._waiting(a, leading.win)))
             stack.push(term.__exit__)
-            result = func(term)
+            result = deferred.checked(func, func(term))
         return result
 
     def leader(self) -> str | None:

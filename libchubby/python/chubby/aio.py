@@ -19,6 +19,7 @@ from typing import (TYPE_CHECKING, Any, AsyncIterator, Awaitable, Callable, Coro
 from . import _arguments as arguments
 from . import _barriers, _counter, _election, _looping, _nodes, _queue, _semaphore, _watches
 from . import _cells as cells
+from . import _deferred as deferred
 from . import _guarded, _shards, _shutdown
 from ._arguments import Path, Seconds
 from ._client import BaseClient
@@ -49,10 +50,15 @@ def _spawn(work: Awaitable[object]) -> asyncio.Future[Any]:
 
 def _spawning(callback: Callable[[T], object]) -> Callable[[T], None]:
     """Lets a callback be a coroutine function."""
+    arguments.require_no_generator("The callback", callback)
+
     def call(argument: T) -> None:
         result = callback(argument)
         if inspect.isawaitable(result):
-            _spawn(result)
+            _spawn(result).add_done_callback(
+                lambda task: task.cancelled() or deferred.checked(callback, task.result()))
+        else:
+            deferred.checked(callback, result)
     return call
 
 
@@ -158,7 +164,7 @@ class _Held(Holder, _Guarding, _NeedsAsyncWith):
 
     def __call__(self, func: Function) -> Function:
         """Decorates a coroutine function, so that each call of it is inside `async with`."""
-        arguments.require_no_generator(func)
+        arguments.require_no_generator("The decorated function", func)
         if not inspect.iscoroutinefunction(func):
             raise TypeError(f"This {type(self).__name__} is of chubby.aio, so it decorates only an "
                             "`async def`. For a plain function, use chubby.Client.")
@@ -166,7 +172,7 @@ class _Held(Holder, _Guarding, _NeedsAsyncWith):
         @functools.wraps(func)
         async def locked(*args: object, **kwargs: object) -> object:
             async with self:
-                return await func(*args, **kwargs)
+                return deferred.checked(func, await func(*args, **kwargs))
 
         return cast(Function, locked)
 
@@ -227,6 +233,7 @@ class Election(_Recipe):
 
     async def run(self, func: Callable[[Term], Awaitable[T]]) -> T:
         """Waits for the lead, and awaits func(term). A loss cancels that, and raises LockLost."""
+        arguments.require_no_generator("The function for a term", func)
         term = Term(self._client, self._candidate, self._on_lost)
         a = self._attempt()
         leading = _election.Leading(term, a)
@@ -234,7 +241,7 @@ class Election(_Recipe):
             stack.enter_context(self._client._doing(leading))
             term._begin_block(await self._waiting(a, leading.win))
             stack.push_async_exit(term.__aexit__)
-            result = await func(term)
+            result = deferred.checked(func, await func(term))
         return result
 
     async def leader(self) -> str | None:
@@ -395,7 +402,7 @@ class Shard(_shards.BaseShard, _Guarding):
 
     def _begin(self, func: Callable[[Shard], Awaitable[object]]) -> None:
         async def work() -> None:
-            await func(self)
+            deferred.checked(func, await func(self))
 
         def cancel_if_lost() -> None:
             if not self.is_held and post in self._on_stop:
@@ -417,6 +424,7 @@ class Shards(_shards.BaseShards):
 
         If run() is cancelled, it leaves the group, and waits until those tasks have ended.
         """
+        arguments.require_no_generator("The function for a shard", func)
         context = contextvars.copy_context()
         await self._run(self._client._attempt(), Shard,
                         lambda shard: context.copy().run(shard._begin, func))
@@ -440,8 +448,9 @@ class Watch(_Recipe):
     def __call__(self, func: Function) -> Function:
         async def tell(*state: object) -> object:
             result = func(*state)
-            return await result if inspect.isawaitable(result) else result
+            return deferred.checked(func, await result if inspect.isawaitable(result) else result)
 
+        arguments.require_no_generator("The function of a watch", func)
         a, stack = self._attempt(), contextlib.ExitStack()
         stack.enter_context(self._cancellable(a))
         stack.enter_context(self._client._until_closed(a))
