@@ -131,3 +131,36 @@ def hidden_generators():
         errors = queue.Queue()
         Behind(asyncio.run, listen(listener)).result()
         assert "returned a generator" in errors.get()
+
+
+FORKS = """
+import chubby, multiprocessing, os, queue, subprocess, sys, threading, warnings
+warnings.simplefilter("ignore", DeprecationWarning)
+client, top, seen = chubby.Client(), sys.argv[1], queue.SimpleQueue()
+def fork(_):
+    threading.current_thread()  # Logging does this too.
+    child = multiprocessing.get_context("fork").Process(target=int)
+    child.start()
+    child.join()
+    exits = os.fork() or sys.exit(7)
+    returns = os.fork()
+    if returns:
+        seen.put([child.exitcode, os.waitpid(exits, 0)[1] >> 8, os.waitpid(returns, 0)[1]])
+client.add_listener(fork)
+client.create(top)
+print(seen.get())
+client.remove_listener(fork)
+client.lock(top, on_lost=fork).acquire()
+subprocess.run([sys.argv[2], "revoke", "--yes", top], check=True, capture_output=True)
+print(seen.get())
+group = client.shards(top + "-shards", 1)
+group.run(lambda shard: group.leave() or fork(shard))
+print(seen.get())
+"""
+
+
+@case
+def forks():
+    """children of a listener, of on_lost and of a shard's function end with their own status"""
+    out, errors = world.ended(world.python(FORKS, path(), world.cells.CHUBBY))
+    assert out == "[0, 7, 0]\n" * 3 and "Traceback" not in errors, (out, errors)

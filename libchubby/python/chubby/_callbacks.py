@@ -51,7 +51,8 @@ def call_plain(function: Callable[..., object], *arguments: object) -> object:
 def call_logged(function: Callable[..., object], *arguments: object) -> None:
     """Calls a function of the application, whose failure must not keep others from being told."""
     try:
-        call_plain(function, *arguments)
+        with forks.ending_children(is_inside()):
+            call_plain(function, *arguments)
     except (Exception, SystemExit):
         log.exception("The callback %r has failed.", function)
 

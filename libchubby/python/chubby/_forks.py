@@ -4,9 +4,12 @@ uWSGI forks from C, and runs none of Python's hooks. So whatever uses a session 
 """
 from __future__ import annotations
 
+import contextlib
 import os
 import sys
-from typing import Any, Callable
+import threading
+import traceback
+from typing import Any, Callable, Iterator
 
 from ._system import RLock
 
@@ -40,7 +43,40 @@ def _after_fork() -> None:
     global _pid
     _pid = 0  # In a new namespace, a child may have the number of its parent.
     _mutexes.clear()
+    _repair_main_thread()
     _begin_child()
+
+
+def _repair_main_thread() -> None:
+    """Lets a child that was forked from a thread of the C library exit normally.
+
+    `threading` represents such a thread by a dummy object, for example once it has logged. Older
+    Pythons make that object the child's main thread, and then fail an assertion at the exit.
+    """
+    module: Any = threading
+    kind = type(threading.main_thread())
+    if sys.version_info < (3, 13) and (kind.__module__, kind.__name__) == (
+            "threading", "_DummyThread"):
+        module._main_thread = module._MainThread()
+
+
+@contextlib.contextmanager
+def ending_children(is_library_thread: bool) -> Iterator[None]:
+    """Ends a child that was forked in the block, which must not return into the C library."""
+    pid, status = os.getpid(), 0
+    try:
+        yield
+    except SystemExit as end:
+        status = end.code & 0xff if isinstance(end.code, int) else int(end.code is not None)
+        raise
+    except BaseException:
+        status = 1
+        if is_library_thread and os.getpid() != pid:
+            traceback.print_exc()
+        raise
+    finally:
+        if is_library_thread and os.getpid() != pid:
+            os._exit(status)
 
 
 def is_uwsgi_master() -> bool:

@@ -11,6 +11,7 @@ from . import _barriers, _counter, _election, _green, _nodes, _queue, _semaphore
 from . import _callbacks as callbacks
 from . import _cells as cells
 from . import _deferred as deferred
+from . import _forks as forks
 from . import _guarded, _shards, _shutdown, _system, _watch_threads
 from ._arguments import Path, Seconds
 from ._attempt import Attempt
@@ -342,7 +343,8 @@ class Shards(_shards.BaseShards):
         def begin(shard: Shard) -> None:
             try:
                 shard._runner = current_thread()
-                callbacks.call_plain(func, shard)
+                with forks.ending_children(_green.hub() is None):
+                    callbacks.call_plain(func, shard)
             except BaseException as error:
                 shard._end(error)
                 if not isinstance(error, Exception) and _green.hub() is not None:
