@@ -20,6 +20,9 @@ SLICE_SECONDS = 0.1
 class _Thread:
     """Stands for a thread while that lives, also for one that C has started."""
 
+    def __init__(self) -> None:
+        self.system_ident = _system.get_ident()
+
 
 class _Here(_system.local):
     def __init__(self) -> None:

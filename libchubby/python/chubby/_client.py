@@ -16,13 +16,13 @@ from . import _arguments as arguments
 from . import _cells as cells
 from . import _delivery
 from . import _forks as forks
-from . import _shutdown, _system
+from . import _exit, _shutdown, _system
 from ._arguments import Path, Seconds
 from ._attempt import Attempt
 from ._barriers import Party
 from ._errors import Code
 from ._listeners import Course, Listeners, worst
-from ._session import Session, State, close_together
+from ._session import Session, State, close_together, during_exit
 from ._shutdown import Work
 
 Self = TypeVar("Self", bound="BaseClient")
@@ -240,4 +240,5 @@ def _in_child() -> None:
         client._works.clear()
 
 
+during_exit.append(_exit.stop_threads)
 forks.resets.append(_in_child)

@@ -2,14 +2,17 @@
 from __future__ import annotations
 
 import contextlib
+import weakref
 from typing import Awaitable, Callable
 
 from . import _native as n
 from . import _system
 from ._attempt import Attempt, TimeIsOver
+from ._blocking import current_thread
 from ._errors import ChubbyError, Code, LockLost, NotHeld, OutcomeUnknown
 from ._handle import Handle
 from ._native import lib
+from ._session import require_not_exiting
 
 LOCK_DELAY = 15.0
 _LOSSES = (Code.LOCK_LOST, Code.NOT_HELD, Code.HANDLE_STALE, Code.HANDLE_CLOSED,
@@ -56,6 +59,8 @@ class Grant:
         self.was_in_doubt = False  # The application was told that `is_held` is false.
         self.on_lost: list[Callable[[], object]] = []
         self.sleepers: set[Attempt] = set()  # They sleep while `is_held` is true.
+        self.users: set[weakref.ref[object]] = set()  # The exit waits for these threads.
+        self.is_exiting = False  # The next look at `is_held` tells the work to stop.
         self._key: object = None
         self._end = _system.Lock()  # The release or the loss takes it, whichever is first.
 
@@ -65,7 +70,14 @@ class Grant:
         if key is not None:
             self._key = key
             session.held.setdefault(key, []).append(self)
+        self.note_user()
+        # In this order, either the exit finds the grant, or the grant finds the exit.
         session.grants.add(self)
+        try:
+            require_not_exiting()
+        except ChubbyError:
+            self.close()
+            raise
         self.handle.on_lost = self.lose
         if self.handle.why_lost is not None:
             self.lose(self.handle.why_lost)
@@ -73,6 +85,12 @@ class Grant:
             self.lose("its session has ended")
         else:
             session.limit_doubt(self.lock_delay)
+
+    def note_user(self) -> None:
+        self.users.add(weakref.ref(current_thread(), self.users.discard))
+
+    def report_exit(self) -> None:
+        self.retire("the program is exiting")
 
     @property
     def sequencer(self) -> str:
@@ -84,8 +102,11 @@ class Grant:
 
     @property
     def is_held(self) -> bool:
+        if self.is_exiting:
+            self.report_exit()
         if self._end.locked():
             return False
+        self.note_user()
         with contextlib.suppress(ChubbyError):
             if self.handle.use(lib.chubby_is_held):
                 return True
@@ -139,6 +160,7 @@ class Grant:
         if same != [self]:
             session.held[self._key] = [grant for grant in same if grant is not self]
         self.handle.on_lost = None
+        self.users.clear()
         self.on_lost.clear()  # A cycle of references would keep the handle open.
         for handle in self.others:
             handle.close()
@@ -166,6 +188,7 @@ class Grant:
         if not self._end.acquire(blocking=False):
             raise self.loss()
         try:
+            session.ending.add(self)
             self._detach()
             a.join(session)
             await call(a, *arguments)
@@ -176,3 +199,5 @@ class Grant:
                 self.why_lost = self.handle.why_lost or str(error)
                 raise self.loss() from None
             raise
+        finally:
+            session.ending.discard(self)

@@ -37,6 +37,7 @@ async def under_grant(grant: Grant, a: Attempt, op: n.Op) -> int:
         call.start(function, *rest)
 
     require_unreleased()
+    grant.note_user()
     if handle.session.is_over:
         raise refusal(handle.path, op)
     a.join(handle.session)

@@ -18,7 +18,7 @@ from ._grant import Grant, wait_for_lock
 from ._handle import Handle
 from ._holds import Hold, Ledger, Nobody
 from ._native import lib
-from ._session import checked
+from ._session import checked, require_not_exiting
 from ._shutdown import waits
 
 T = TypeVar("T")
@@ -48,6 +48,7 @@ class Waiter:
         self._attempts.add(a)
         try:
             waits.add(a)
+            require_not_exiting()
             yield
         finally:
             waits.discard(a)
@@ -159,7 +160,9 @@ class Holder(Waiter):
                         "copied. Pass its token, or pass the client and acquire there.")
 
     def _require_grant(self) -> Grant:
-        return self._ledger.meant(self._caller()).grant
+        grant = self._ledger.meant(self._caller()).grant
+        grant.note_user()
+        return grant
 
     def _guard(self) -> _guarded.Guard:
         return functools.partial(_guarded.under_grant, self._require_grant())
@@ -221,6 +224,7 @@ class Holder(Waiter):
         try:
             self._attempts.add(a)
             waits.add(a)
+            require_not_exiting()
             caller = asker if isinstance(asker, Nobody) else self._caller()
             key = self._key_of(caller)
             if self._ledger.root.own(caller) or key in a.session.held:

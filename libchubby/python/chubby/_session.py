@@ -38,6 +38,12 @@ _CLOSED = "The client was closed. A new call opens a new session."
 _FINISH_SECONDS = 3.0
 
 before_exit: list[Callable[[], object]] = []  # These run while sessions can still be used.
+during_exit: list[Callable[[list[Session]], object]] = []  # These run when no lock can be acquired.
+
+
+def require_not_exiting() -> None:
+    if _is_exiting:
+        raise Cancelled("The program is exiting, so no new work is started.")
 
 
 def checked(function: Callable[..., int], *arguments: object) -> None:
@@ -76,6 +82,7 @@ class Session:
         self.settings = settings
         self.grants: set[Grant] = set()  # A lock stays held even if nobody refers to it.
         self.held: dict[object, list[Grant]] = {}  # These are the same, by holder and lock.
+        self.ending: set[Grant] = set()  # Their release has begun, and is not confirmed yet.
         self.ephemerals: dict[str, Handle] = {}  # These keep the nodes of create() alive.
         self.on_close: set[Callable[[], object]] = set()  # These end waits in the library.
         self.to_free: set[Callable[[], object]] = set()  # These free the objects of recipes.
@@ -287,9 +294,14 @@ def _at_exit() -> None:
     for function in before_exit:
         function()
     _is_exiting = True
-    for session in _sessions.copy():
-        session.grants.clear()  # The end of the program is no loss that anybody must be told.
-        session.close()
+    try:
+        for stop in during_exit:
+            stop(list(_sessions))
+    finally:
+        for session in _sessions.copy():
+            session.grants.clear()  # The threads that still use a lock have been told.
+            session.close()
+        _system.end_starts()
 
 
 def close_with_worker() -> None:
@@ -325,6 +337,7 @@ def _exit_after_threads() -> None:
 def _in_child() -> None:
     global _is_exiting
     _is_exiting = False
+    _system.allow_starts()
     for session in _sessions:
         session._is_inherited = True
         session.state = State.LOST

@@ -250,6 +250,7 @@ class Job(_queue.BaseJob, _Guarding):
         run(self._give_back(self._client._attempt()))
 
     def __enter__(self) -> Job:
+        self._grant.note_user()
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:

@@ -63,8 +63,9 @@ class Following:
     def restart(self) -> None:
         """Takes a bare thread, since the child may yet patch `threading`, or replace its hub."""
         a = BlockingAttempt(self._client._connected, None)
-        _system.start_bare(self._follow,
-                           (Follower(a, self.watch.path, self._look), self._register(a, True)))
+        follow = functools.partial(self._follow, Follower(a, self.watch.path, self._look),
+                                   self._register(a, True))
+        _system.start("chubby-watch", follow, bare=True)
 
 
 def _warn() -> None:
