@@ -159,7 +159,8 @@ const struct command command_barrier = {
 	.details = "When N participants have arrived, they all exit with status 0 and the\n"
 		   "barrier resets. All must specify the same N, from 1 to 1000. A\n"
 		   "participant stops counting when it is interrupted or its lease expires.\n"
-		   "Use --name so that a restarted participant is not counted twice. The\n"
+		   "Use --name so that a restarted participant is not counted twice, and\n"
+		   "continues if an opening counted it within the last 10 minutes. The\n"
 		   "exit status is 75 if --timeout expires.\n",
 	.options = option_rows,
 	.timeout_help = "maximum wait for others (default: no limit) and the cell (10s)",

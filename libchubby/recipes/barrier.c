@@ -10,6 +10,7 @@
  * counted it fails by a guard on that file. So it is either counted and goes on, or neither.
  *
  * The contents of a participant's file are its name, if it has one. Equal names count once.
+ * barrier_tickets.h explains how a named participant passes after a restart.
  *
  * A party of a double barrier keeps its file until it leaves, and then waits until the files of its
  * group are gone. That needs a group in which all do so, and the name of their files shows it. The
@@ -24,9 +25,11 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "recipes/barrier_tickets.h"
 #include "support/error_report.h"
 
 #define WAITER_PREFIX "waiter-"
+#define RESUMED_PREFIX "resumed-"
 #define STAYS_SUFFIX "-stays"
 /* Pause between two looks for a cancellation, while the own file is being made. */
 #define CANCEL_LOOK_MS 100
@@ -44,7 +47,7 @@ struct mark {
 };
 
 struct waiter {
-	uint64_t instance, count;
+	uint64_t instance, count, ticket;
 	uint64_t name; /* the checksum of its name; 0: it has none */
 	bool stays;
 };
@@ -57,11 +60,17 @@ struct stay {
 	char *opened_path, *left_path;         /* owned */
 	bool stays;                            /* the own file outlasts the wait */
 	struct chubby_handle *directory, *own; /* owned */
-	char name[64];                         /* of the own file */
+	char name[80];                         /* of the own file */
 	uint64_t instance;                     /* of that file; 0: not known yet */
 	struct mark opened;                    /* as it was read last */
 	uint64_t after;                        /* the latest known opening before the own one */
 	uint64_t newest;                       /* the largest instance that was listed */
+	struct chubby_dir listing;             /* owned; the latest one */
+	uint64_t now_ms;                       /* the latest time that the cell has shown */
+	struct ticket ticket;
+	struct admissions admissions;
+	bool has_admissions;      /* the present look has read them */
+	struct admission resumed; /* of an earlier process with this name; all 0: there is none */
 };
 
 enum chubby_code chubby_barrier_new(struct chubby *cell, const char *path, uint32_t count,
@@ -176,12 +185,10 @@ static enum chubby_code own_make(struct stay *s, const char *path)
 	return is_cancelled ? attempt_fail(a, CHUBBY_CANCELLED, "it was cancelled") : code;
 }
 
-static enum chubby_code arrive(struct stay *s)
+static enum chubby_code prepare(struct stay *s)
 {
 	const struct chubby_barrier *b = s->barrier;
 	enum chubby_code code = step_directory(s->attempt, &s->directory);
-	uint64_t unique;
-	char *path;
 
 	if (code == CHUBBY_OK && s->path != b->recipe.path) {
 		chubby_close_start(s->directory);
@@ -196,12 +203,28 @@ static enum chubby_code arrive(struct stay *s)
 		code = file_ensure(s->attempt, s->left_path);
 	if (code == CHUBBY_OK && s->stays)
 		code = opened_read(s);
-	if (code != CHUBBY_OK)
-		return code;
 	s->after = s->opened.number;
+	return code;
+}
+
+/* The file of a resumed party names its group, and no opening counts it. */
+static enum chubby_code arrive(struct stay *s)
+{
+	const uint32_t count = s->barrier->count;
+	char ticket[24] = "", *path;
+	enum chubby_code code;
+	uint64_t unique;
+
 	clock_random_bytes(&unique, sizeof(unique));
-	snprintf(s->name, sizeof(s->name), WAITER_PREFIX "%" PRIu32 "-%016" PRIx64 "%s", b->count,
-		 unique, s->stays ? STAYS_SUFFIX : "");
+	if (s->ticket.instance != 0)
+		snprintf(ticket, sizeof(ticket), "-t%" PRIu64, s->ticket.instance);
+	if (s->resumed.ticket != 0)
+		snprintf(s->name, sizeof(s->name),
+			 RESUMED_PREFIX "%" PRIu32 "-%" PRIu64 "-%016" PRIx64, count,
+			 s->resumed.until, unique);
+	else
+		snprintf(s->name, sizeof(s->name), WAITER_PREFIX "%" PRIu32 "-%016" PRIx64 "%s%s",
+			 count, unique, ticket, s->stays ? STAYS_SUFFIX : "");
 	path = mem_format("%s/%s", s->path, s->name);
 	code = own_make(s, path);
 	free(path);
@@ -210,7 +233,7 @@ static enum chubby_code arrive(struct stay *s)
 
 static bool has_passed(const struct stay *s)
 {
-	return s->instance != 0 && s->instance <= s->opened.number;
+	return s->resumed.ticket != 0 || (s->instance != 0 && s->instance <= s->opened.number);
 }
 
 /* ---- counting ------------------------------------------------------------------------------- */
@@ -231,6 +254,7 @@ static bool waiter_of(const struct chubby_dir_entry *e, struct waiter *ret_waite
 	if (number_behind(e->name, WAITER_PREFIX, &w.count) == NULL)
 		return false;
 	w.stays = strcmp(strrchr(e->name, '-'), STAYS_SUFFIX) == 0;
+	w.ticket = ticket_of_waiter(e->name);
 	*ret_waiter = w;
 	return true;
 }
@@ -253,13 +277,16 @@ static enum chubby_code waiters_list(struct stay *s, struct waiter **ret_waiters
 		if (!waiter_of(e, &all[count]))
 			continue;
 		count++;
+		if (s->now_ms < (uint64_t)e->stat.created_unix_ms)
+			s->now_ms = (uint64_t)e->stat.created_unix_ms;
 		if (strcmp(e->name, s->name) == 0) {
 			s->instance = e->stat.instance;
 			is_there = true;
 		}
 	}
-	chubby_dir_free(&dir);
-	if (!is_there) {
+	chubby_dir_free(&s->listing);
+	s->listing = dir;
+	if (s->own != NULL && !is_there) {
 		free(all);
 		return removed(s->attempt);
 	}
@@ -300,7 +327,47 @@ static enum chubby_code agree(struct stay *s, const struct waiter *all, size_t c
 
 static bool is_waiting(const struct stay *s, const struct waiter *w)
 {
-	return w->count == s->barrier->count && w->instance > s->opened.number;
+	return w->count == s->barrier->count && w->instance > s->opened.number &&
+	       admissions_find(&s->admissions, w->ticket) == NULL;
+}
+
+/* Admits the tickets of the listed files up to the instance `until`. */
+static void admit(struct stay *s, uint64_t after, uint64_t until)
+{
+	for (size_t i = 0; i < s->listing.count; i++) {
+		struct waiter w;
+
+		if (waiter_of(&s->listing.entries[i], &w) && w.count == s->barrier->count &&
+		    w.instance <= until)
+			admissions_add(&s->admissions,
+				       (struct admission){w.ticket, after, until, s->now_ms});
+	}
+}
+
+/* Reads the admissions, and looks for that of an earlier process with this name. */
+static enum chubby_code admissions_load(struct stay *s)
+{
+	const enum chubby_code code = admissions_read(&s->admissions, s->attempt);
+	const struct admission *own;
+
+	if (code != CHUBBY_OK)
+		return code;
+	/* Earlier releases record no admissions, but the files that they counted may remain. */
+	admit(s, 0, s->opened.number);
+	own = admissions_find(&s->admissions, s->ticket.instance);
+	if (own != NULL && (s->instance == 0 || s->instance > own->until))
+		s->resumed = *own;
+	return CHUBBY_OK;
+}
+
+/* They matter if the barrier may open now, or has opened since the own ticket was created. */
+static bool needs_admissions(const struct stay *s, const struct waiter *all, size_t count)
+{
+	for (size_t i = 0; count >= s->barrier->count && i < count; i++) {
+		if (all[i].ticket != 0)
+			return true;
+	}
+	return s->ticket.instance != 0 && s->ticket.instance < s->opened.number;
 }
 
 /* Tells whether an earlier participant waits under the name of all[i]. */
@@ -316,13 +383,16 @@ static bool has_come_again(const struct stay *s, const struct waiter *all, size_
 static enum chubby_code open_until(struct stay *s, uint64_t instance, bool all_stay,
 				   const struct mark *left)
 {
-	char text[48];
+	char text[48], *admitted;
+	enum chubby_code code;
 	struct chubby_op ops[] = {
 		{.kind = CHUBBY_GUARD_GENERATION, .path = s->left_path, .number = left->generation},
 		{.kind = CHUBBY_GUARD_GENERATION,
 		 .path = s->opened_path,
 		 .number = s->opened.generation},
 		{.kind = CHUBBY_OP_WRITE, .path = s->opened_path, .data = text},
+		{.kind = s->admissions.exists ? CHUBBY_OP_WRITE : CHUBBY_OP_CREATE,
+		 .path = s->admissions.path},
 	};
 
 	if (all_stay)
@@ -331,7 +401,20 @@ static enum chubby_code open_until(struct stay *s, uint64_t instance, bool all_s
 	else
 		snprintf(text, sizeof(text), "%" PRIu64 "\n", instance);
 	ops[2].size_bytes = strlen(text);
-	return step_multi(s->attempt, ops, 3);
+	if (!s->has_admissions)
+		return step_multi(s->attempt, ops, 3);
+	admissions_trim(&s->admissions, &s->listing, s->now_ms);
+	admit(s, s->opened.number, instance);
+	ops[3].data = admitted = admissions_format(&s->admissions);
+	ops[3].size_bytes = strlen(admitted);
+	code = step_multi(s->attempt, ops, 4);
+	free(admitted);
+	if (code == CHUBBY_STORAGE_FULL)
+		code = step_multi(s->attempt, ops, 3);
+	if (code == CHUBBY_OK)
+		tickets_sweep(&s->admissions, s->attempt, s->barrier->count, &s->listing,
+			      s->now_ms);
+	return code;
 }
 
 /* Opens the barrier for the first N, if there are so many. GUARD_FAILED: the list is out of date,
@@ -368,6 +451,9 @@ static enum chubby_code look(struct stay *s)
 
 	if (code == CHUBBY_OK)
 		code = waiters_list(s, &all, &count);
+	s->has_admissions = code == CHUBBY_OK && !has_passed(s) && needs_admissions(s, all, count);
+	if (s->has_admissions)
+		code = admissions_load(s);
 	if (code == CHUBBY_OK && is_first && !has_passed(s))
 		code = agree(s, all, count);
 	if (code == CHUBBY_OK && !has_passed(s))
@@ -422,13 +508,68 @@ static bool give_up(struct stay *s)
 			{.kind = CHUBBY_OP_DELETE, .handle = s->own},
 			{.kind = CHUBBY_OP_WRITE, .path = s->left_path},
 		};
+		const enum chubby_code outcome = step_multi(&a, ops, 3);
 
-		if (step_multi(&a, ops, 3) != CHUBBY_GUARD_FAILED)
+		if (outcome == CHUBBY_OK)
+			ticket_withdraw(&s->ticket, &a);
+		if (outcome != CHUBBY_GUARD_FAILED)
 			break;
 	}
 	s->attempt = outer;
 	(void)attempt_end(&a, CHUBBY_OK, NULL);
 	return has_passed(s);
+}
+
+/* Takes the ticket, and finds out whether an opening has already counted this name. That precedes
+ * the arrival, because an earlier release would count the new file for the next group. */
+static enum chubby_code check_in(struct stay *s)
+{
+	const struct chubby_barrier *b = s->barrier;
+	struct waiter *all = NULL;
+	enum chubby_code code;
+	size_t count;
+
+	s->ticket.path = ticket_path(s->path, b->count, b->name);
+	code = ticket_take(&s->ticket, s->attempt, b->name);
+	if (code != CHUBBY_OK || s->ticket.is_new || s->ticket.instance == 0)
+		return code;
+	s->now_ms = s->ticket.taken_ms;
+	code = opened_read(s);
+	if (code == CHUBBY_OK)
+		code = waiters_list(s, &all, &count);
+	free(all);
+	if (code == CHUBBY_OK)
+		code = admissions_load(s);
+	if (code != CHUBBY_OK || !has_passed(s) || s->now_ms <= s->resumed.opened_ms + ADMISSION_MS)
+		return code;
+	s->resumed = (struct admission){0};
+	code = ticket_delete(&s->ticket, s->attempt);
+	return code == CHUBBY_OK ? ticket_take(&s->ticket, s->attempt, b->name) : code;
+}
+
+/* Uses up the ticket of a participant that passes. A cancellation only shortens the wait. */
+static enum chubby_code check_out(struct stay *s)
+{
+	const enum chubby_code code = ticket_delete(&s->ticket, s->attempt);
+	struct attempt last;
+
+	if (code != CHUBBY_CANCELLED)
+		return code;
+	attempt_begin(&last, s->attempt->recipe, 0);
+	last.ignores_cancel = true;
+	return attempt_end(&last, ticket_delete(&s->ticket, &last), &s->attempt->error);
+}
+
+/* Puts a resumed party of a double barrier inside the group that counted it. */
+static enum chubby_code rejoin(struct stay *s)
+{
+	const enum chubby_code code = opened_read(s);
+
+	chubby_close_start(s->own);
+	s->own = NULL;
+	s->after = s->resumed.after;
+	s->instance = s->opened.number = s->resumed.until;
+	return code == CHUBBY_OK ? arrive(s) : code;
 }
 
 /* Waits at the barrier in the directory `path`. Stays inside if `ret_party` is not NULL. */
@@ -440,14 +581,24 @@ static enum chubby_code meet(struct chubby_barrier *b, struct attempt *a, const 
 			 .path = path,
 			 .opened_path = mem_format("%s/opened-%" PRIu32, path, b->count),
 			 .left_path = mem_format("%s/left", path),
+			 .admissions.path = mem_format("%s/admitted-%" PRIu32, path, b->count),
 			 .stays = ret_party != NULL};
-	enum chubby_code code = arrive(&s);
+	enum chubby_code code = prepare(&s);
 
+	/* A restarted party begins by entering, so it could not use a ticket for leaving. */
+	if (code == CHUBBY_OK && b->name[0] != '\0' && path == b->recipe.path)
+		code = check_in(&s);
+	if (code == CHUBBY_OK && !has_passed(&s))
+		code = arrive(&s);
 	if (code == CHUBBY_OK)
 		code = await_opening(&s);
 	/* Others may count the own file, whatever has gone wrong here. */
 	if (s.own != NULL && code != CHUBBY_OK && code != CHUBBY_HANDLE_STALE && give_up(&s))
 		code = CHUBBY_OK;
+	if (code == CHUBBY_OK && s.stays && s.resumed.ticket != 0)
+		code = rejoin(&s);
+	if (code == CHUBBY_OK)
+		code = check_out(&s);
 	if (code == CHUBBY_DEADLINE_EXCEEDED)
 		(void)attempt_fail(a, code,
 				   "fewer than %" PRIu32 " participants have arrived in time",
@@ -463,6 +614,10 @@ static enum chubby_code meet(struct chubby_barrier *b, struct attempt *a, const 
 	chubby_close_start(s.directory);
 	free(s.opened_path);
 	free(s.left_path);
+	free(s.ticket.path);
+	free(s.admissions.path);
+	free(s.admissions.all);
+	chubby_dir_free(&s.listing);
 	return code;
 }
 
@@ -487,8 +642,18 @@ enum chubby_code chubby_barrier_enter(struct chubby_barrier *b, int64_t wait_ms,
 	return attempt_end(&a, meet(b, &a, b->recipe.path, ret_party), ret_error);
 }
 
-/* Finds the file of the group's latest party that is still inside; NULL if there is none. No file
- * is added to a group, so the pages of the listing hide none. */
+/* Returns false unless the entry is a party's file. A resumed party is the last of its group. */
+static bool party_of(const struct chubby_dir_entry *e, struct waiter *w)
+{
+	const char *rest = number_behind(e->name, RESUMED_PREFIX, &w->count);
+
+	if (rest != NULL)
+		return number_behind(rest, "-", &w->instance) != NULL;
+	return waiter_of(e, w) && w->stays;
+}
+
+/* Finds the file of the group's latest party that is still inside; NULL if there is none. Only a
+ * party that has crashed adds a file to a group, so the pages of the listing hide no other. */
 static enum chubby_code inside_find(struct chubby_barrier *b, struct attempt *a,
 				    const struct chubby_party *party, char **ret_path)
 {
@@ -503,8 +668,8 @@ static enum chubby_code inside_find(struct chubby_barrier *b, struct attempt *a,
 	for (size_t i = 0; i < dir.count; i++) {
 		struct waiter w;
 
-		if (waiter_of(&dir.entries[i], &w) && w.stays && w.count == b->count &&
-		    w.instance > latest && w.instance <= party->until) {
+		if (party_of(&dir.entries[i], &w) && w.count == b->count && w.instance > latest &&
+		    w.instance <= party->until) {
 			latest = w.instance;
 			name = dir.entries[i].name;
 		}

@@ -57,6 +57,7 @@ endforeach
 
 foreach name, rules : {'rollback': ['marks', 'ends', 'every', 'leased', 'checked'],
     'prune': ['handles', 'pending', 'defers', 'since', 'older', 'bound'],
+    'barrier': ['inherits', 'records', 'skips', 'deletes', 'keeps'],
     'open_lock': ['logged', 'checked', 'defers', 'resends', 'unused'],
     'shard_gate': ['calls', 'delays', 'holds', 'answers', 'returns', 'limits', 'outlasts'],
     'shard_handover': ['keeps', 'earlier', 'yields', 'announces', 'stays', 'returns'],

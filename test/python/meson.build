@@ -9,7 +9,7 @@ test('basic-python', python, args: [cell_run, files('threads_test.py'), 'nodes',
   suite: 'basic', timeout: 120, env: cell_env, depends: python_needs)
 foreach name : ['threads', 'aio', 'process', 'faults', 'schedules', 'manual', 'migrating',
     'fenced_file', 'holds', 'sharing', 'greenlets', 'servers', 'alike', 'shards', 'cells', 'per_key',
-    'reserve', 'safety', 'shutdown', 'callables', 'exit']
+    'reserve', 'safety', 'shutdown', 'callables', 'exit', 'barrier_restart']
   test('python-' + name, python, args: cell_run + files(name + '_test.py'), suite: 'cell',
     timeout: 300, priority: 100, env: cell_env, depends: python_needs)
 endforeach
