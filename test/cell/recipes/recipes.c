@@ -56,6 +56,9 @@ static void test_ask(const char *what)
 /* ---- counting ------------------------------------------------------------------------------- */
 
 static atomic_size_t listed, acquires;
+/* Only searches that lock a job count, because the number of a waiter's checks depends on timing. A
+ * search begins by opening the directory of claims. */
+static _Thread_local size_t listed_in_search;
 /* Only cases with one thread set these. */
 static void (*after_next_list)(void), (*after_next_ephemeral)(void);
 static bool next_list_misses_last;
@@ -73,6 +76,8 @@ enum chubby_code __wrap_chubby_open_start(struct chubby *c, const char *path, in
 	enum chubby_code code = __real_chubby_open_start(c, path, flags, initial, size_bytes, done,
 							 context, ret_call, ret_error);
 
+	if (strstr(path, "/taken") != NULL)
+		listed_in_search = 0;
 	if (code == CHUBBY_OK && (flags & CHUBBY_EPHEMERAL) != 0 && after_next_ephemeral != NULL) {
 		void (*function)(void) = after_next_ephemeral;
 
@@ -92,7 +97,7 @@ enum chubby_code __wrap_chubby_read_dir_finish(struct chubby_call *call, struct 
 		next_list_misses_last = false;
 		free((void *)(uintptr_t)ret_dir->entries[--ret_dir->count].name);
 	}
-	listed += code == CHUBBY_OK ? ret_dir->count : 0;
+	listed_in_search += code == CHUBBY_OK ? ret_dir->count : 0;
 	if (after_next_list != NULL) {
 		void (*function)(void) = after_next_list;
 
@@ -109,6 +114,8 @@ enum chubby_code __wrap_chubby_acquire_start(struct chubby_handle *h,
 					     struct chubby_error *ret_error)
 {
 	acquires++;
+	listed += listed_in_search;
+	listed_in_search = 0;
 	return __real_chubby_acquire_start(h, options, done, context, ret_call, ret_error);
 }
 
