@@ -31,11 +31,15 @@ struct recipe {
 	struct chubby_call *call; /* guarded by the mutex; the one that the attempt waits for */
 };
 
+/* In a dry run, step_lock() locks nothing: it sets DRY_RUN_STOPPED and returns CANCELLED. */
+enum dry_run { DRY_RUN_OFF, DRY_RUN_ON, DRY_RUN_STOPPED };
+
 struct attempt {
 	struct recipe *recipe;
 	int64_t until_ns;    /* the end of the waits; TIME_NEVER: they have none */
 	bool is_try;         /* the application does not want to wait */
 	bool ignores_cancel; /* the attempt is undoing something */
+	enum dry_run dry_run;
 	int64_t lock_delay_ms;
 	int cancel_state; /* of the thread, before the attempt */
 	struct chubby_error error;
@@ -114,25 +118,22 @@ STEP wait_change(struct attempt *a, const char *path, uint64_t *after);
 
 /* ---- turn.c ---- */
 
-#define BUSY_MAX CHUBBY_SEMAPHORE_MAX_SLOTS
-
 /* Nodes that a look wanted, and whose locks were not free. */
 struct busy {
-	char *paths[BUSY_MAX]; /* owned */
 	size_t count;
 	int64_t again_ns; /* when to look again in any case; 0: never */
 };
-/* Notes a node, if there is room. */
+/* Notes a node whose lock may become free without an event, so that the waiter polls. */
 void busy_add(struct busy *b, const char *path);
 
 /* The nodes that a recipe looks for in its directory. */
 struct search {
-	/* Takes one of the nodes, or returns BUSY and notes those that are worth waiting for. */
+	/* Takes one of the nodes, or returns BUSY and notes those that are worth waiting for.
+	 * It must lock by step_lock(), for dry runs. Several clients may run it at once. */
 	enum chubby_code (*look)(void *context, struct attempt *a, struct chubby_handle *directory,
 				 struct busy *busy);
 	void *context;
 	bool watches;        /* a change below the directory is a reason to look again */
-	const char *file;    /* otherwise a change of this file is one; may be NULL */
 	const char *nothing; /* the sentence if the search finds nothing */
 };
 /* Waits for this client's turn, and then looks until it has a node. */

@@ -47,6 +47,7 @@ struct chubby_semaphore {
 	uint32_t slot;                   /* from 1; 0: none is held */
 	struct chubby_handle *lock;      /* owned; of that slot */
 	struct chubby_handle *agreement; /* owned; of the file with the number */
+	struct chubby_call *claim;       /* owned; keeps the file of claim_start() open */
 };
 
 static enum chubby_code slots_check(const char *path, uint32_t slots,
@@ -271,7 +272,6 @@ static enum chubby_code look(void *semaphore, struct attempt *a, struct chubby_h
 		if (code == CHUBBY_OK) {
 			s->slot = slot;
 		} else {
-			/* If this user has had the slot, its probe is granted at once. */
 			busy_add(busy, path);
 			chubby_close_start(s->lock);
 			s->lock = NULL;
@@ -281,12 +281,21 @@ static enum chubby_code look(void *semaphore, struct attempt *a, struct chubby_h
 	return code;
 }
 
+/* Creates an ephemeral file, whose deletion tells the waiters that the slot is free. The result
+ * does not matter, because waiters also poll. */
+static void claim_start(struct chubby_semaphore *s)
+{
+	char *path = mem_format("%s/held-%" PRIu64, s->recipe.path, chubby_token(s->lock));
+
+	if (chubby_open_start(s->recipe.cell, path, CHUBBY_READ | CHUBBY_CREATE | CHUBBY_EPHEMERAL,
+			      NULL, 0, NULL, NULL, &s->claim, NULL) != CHUBBY_OK)
+		s->claim = NULL;
+	free(path);
+}
+
 static enum chubby_code enter(struct chubby_semaphore *s, struct attempt *a)
 {
-	const struct search search = {.look = look,
-				      .context = s,
-				      .file = s->slots_path,
-				      .nothing = "all slots are taken"};
+	const struct search search = {.look = look, .context = s, .nothing = "all slots are taken"};
 	struct chubby_handle *directory = NULL;
 	enum chubby_code code;
 
@@ -301,6 +310,8 @@ static enum chubby_code enter(struct chubby_semaphore *s, struct attempt *a)
 		code = number_check(s, a);
 	if (code == CHUBBY_OK)
 		code = turn_search(a, directory, &search);
+	if (code == CHUBBY_OK)
+		claim_start(s);
 	chubby_close_start(directory);
 	if (code != CHUBBY_OK) {
 		chubby_close_start(s->agreement);
@@ -335,6 +346,8 @@ void chubby_semaphore_release(struct chubby_semaphore *s)
 {
 	chubby_close_start(s->agreement);
 	chubby_close(s->lock);
+	chubby_call_discard(s->claim);
+	s->claim = NULL;
 	s->agreement = s->lock = NULL;
 	s->slot = 0;
 }
@@ -349,6 +362,7 @@ void chubby_semaphore_free(struct chubby_semaphore *s)
 	if (s == NULL)
 		return;
 	chubby_close_start(s->lock);
+	chubby_call_discard(s->claim);
 	chubby_close_start(s->agreement);
 	recipe_release(&s->recipe);
 	free(s->slots_path);

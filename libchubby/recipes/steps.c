@@ -179,6 +179,10 @@ enum chubby_code step_lock(struct attempt *a, const char *path, int flags, const
 	struct chubby_handle *h;
 	enum chubby_code code;
 
+	if (a->dry_run != DRY_RUN_OFF) {
+		a->dry_run = DRY_RUN_STOPPED;
+		return CHUBBY_CANCELLED;
+	}
 	do {
 		code = step_open(a, path, flags | CHUBBY_READ | CHUBBY_WRITE, initial, &h);
 		if (code != CHUBBY_OK)

@@ -1,177 +1,230 @@
 /*
  * Waits for any one of several locks: a slot of a semaphore, or a job of a queue.
  *
- * Clients take turns by the lock of the directory. Only the one that holds it looks at the nodes,
- * so clients are served in order, and a free node wakes one client, however many wait. That lock
- * protects nothing: a client that looks without it is only less fair.
+ * Waiters stand in a line (line.h), and only the first one tries to lock a node, so they are served
+ * in FIFO order. No waiter queues for the lock of a node: the cell would grant it even if the
+ * waiter were stopped or dead.
  *
- * If no node is free, the client puts a probe into the queue of each busy lock. A probe has no
- * lock-delay, and is given back as soon as it is granted. Otherwise a client that died while it
- * waited would be granted every node, and each would stay taken for a lock-delay.
+ * The other waiters supervise the first. If a node stays available for a timeout while the same
+ * waiter is first, they evict that waiter. The further back a waiter is, the less often it checks,
+ * so the rate of checks hardly grows with the length of the line.
+ *
+ * No event reports that a lock became free. Holders therefore keep an ephemeral file, whose
+ * deletion is an event. Polling with backoff covers lock-delays, revocations and older clients.
+ *
+ * python/chubby/_turn.py implements the same rules.
  */
-#include "recipes/recipe.h"
+#include "recipes/line.h"
 
 #include "base/check.h"
+#include "base/clock.h"
 
-/* The calls that end a wait: one for each handle, and perhaps one for changes behind them. */
-struct probes {
-	struct chubby_handle *handles[BUSY_MAX]; /* owned */
-	struct chubby_call *calls[BUSY_MAX + 1]; /* owned; NULL: finished */
-	size_t handle_count, call_count;
-	bool has_news; /* a probe was granted, or something has changed */
+/* The long timeout preserves the order on a busy machine. The short one applies while an evicted
+ * waiter has not returned, so that a crash loop does not cost the long one at every restart. */
+#define TIMEOUT_LONG_NS (200 * NS_PER_MS)
+#define TIMEOUT_SHORT_NS (10 * NS_PER_MS)
+/* Each eviction doubles a waiter's timeout up to this limit, so a slow client does not starve. */
+#define TIMEOUT_MAX_NS (2 * NS_PER_S)
+/* On a slow cell, each delay is extended by the duration of a few writes. */
+#define TIMEOUT_WRITES 4
+#define WRITE_MAX_NS (100 * NS_PER_MS)
+#define EVICTION_GROWTH 4
+
+#define CHECK_DELAY_NS (10 * NS_PER_MS)
+#define CHECK_QUADRATIC_RANKS 10
+#define POLL_MIN_NS (10 * NS_PER_MS)
+#define POLL_MAX_NS (500 * NS_PER_MS)
+
+struct waiter {
+	struct attempt *attempt;
+	struct chubby_handle *directory;
+	const struct search *search;
+	struct line line;
+	struct busy busy;    /* of the latest search */
+	enum line_news news; /* of the latest wait */
+	int64_t news_ns;     /* when something last happened */
+	bool is_served;
 };
 
 void busy_add(struct busy *b, const char *path)
 {
-	if (b->count < BUSY_MAX)
-		b->paths[b->count++] = mem_strdup(path);
+	(void)path;
+	b->count++;
 }
 
-static void busy_clear(struct busy *b)
+/* ---- searching ------------------------------------------------------------------------------ */
+
+static enum chubby_code take(struct waiter *w)
 {
-	while (b->count > 0)
-		free(b->paths[--b->count]);
-	b->again_ns = 0;
+	enum chubby_code code;
+
+	w->busy = (struct busy){0};
+	code = w->search->look(w->search->context, w->attempt, w->directory, &w->busy);
+	w->is_served = code == CHUBBY_OK;
+	return code == CHUBBY_BUSY ? CHUBBY_OK : code;
 }
 
-static enum chubby_code probe_add(struct attempt *a, struct probes *p, const char *path)
+/* Finds out whether take() would try to lock a node. */
+static enum chubby_code peek(struct waiter *w, bool *ret_is_available)
 {
-	const struct chubby_acquire_options o = {.lock_delay_ms = 0};
-	struct chubby_handle *h;
-	enum chubby_code code = step_open(a, path, CHUBBY_WRITE, NULL, &h);
+	enum chubby_code code;
 
+	w->attempt->dry_run = DRY_RUN_ON;
+	code = take(w);
+	CHECK(!w->is_served);
+	*ret_is_available = w->attempt->dry_run == DRY_RUN_STOPPED;
+	w->attempt->dry_run = DRY_RUN_OFF;
+	return *ret_is_available ? CHUBBY_OK : code;
+}
+
+/* Waits for a reason to repeat a search that has found nothing. */
+static enum chubby_code change_await(struct waiter *w)
+{
+	const int64_t now_ns = clock_now_ns();
+	const int64_t poll_ns = time_earlier(POLL_MIN_NS + (now_ns - w->news_ns) / 2, POLL_MAX_NS);
+	int64_t until_ns = w->busy.again_ns != 0 ? w->busy.again_ns : TIME_NEVER;
+	enum chubby_code code;
+
+	if (w->busy.count > 0)
+		until_ns = time_earlier(until_ns,
+					now_ns + poll_ns * (1 + 2 * (int64_t)w->line.rank));
+	code = line_await(&w->line, true, until_ns, &w->news);
+	if (w->news != LINE_QUIET)
+		w->news_ns = clock_now_ns();
+	return code;
+}
+
+/* ---- supervising the first waiter ----------------------------------------------------------- */
+
+static int64_t slack_ns(const struct line *l)
+{
+	return TIMEOUT_WRITES * time_earlier(l->write_ns, WRITE_MAX_NS);
+}
+
+static int64_t timeout_ns(const struct line *l, int64_t base_ns)
+{
+	for (uint64_t i = 0; i < l->first_evictions && base_ns < TIMEOUT_MAX_NS; i++)
+		base_ns *= 2;
+	return time_earlier(base_ns, TIMEOUT_MAX_NS) + slack_ns(l);
+}
+
+/* Waits until `until_ns`, and tells whether the same waiter has been first all the time. */
+static enum chubby_code first_observe(struct waiter *w, int64_t until_ns, bool *ret_remains)
+{
+	enum chubby_code code = line_await(&w->line, false, until_ns, &w->news);
+
+	*ret_remains = false;
+	if (code != CHUBBY_OK || w->news == LINE_MOVED)
+		return code;
+	return line_first_remains(&w->line, ret_remains);
+}
+
+/* Gives the first waiter its timeout to take a node that is available now. */
+static enum chubby_code stall_detect(struct waiter *w, bool *ret_is_stalled)
+{
+	struct line *l = &w->line;
+	size_t before = 0, after = 0;
+	enum chubby_code code = line_count_waiters(l, &before);
+	int64_t start_ns;
+
+	*ret_is_stalled = false;
+	if (code == CHUBBY_OK)
+		code = line_update(l);
+	if (code != CHUBBY_OK || line_is_first(l))
+		return code;
+	start_ns = clock_now_ns();
+	code = first_observe(w, start_ns + timeout_ns(l, TIMEOUT_SHORT_NS), ret_is_stalled);
+	/* A waiter that is just arriving or leaving has no ticket either, so count twice. */
+	if (code == CHUBBY_OK && *ret_is_stalled && before > l->length)
+		code = line_count_evicted(l, &after);
+	if (code == CHUBBY_OK && *ret_is_stalled && after == 0)
+		code = first_observe(w, start_ns + timeout_ns(l, TIMEOUT_LONG_NS), ret_is_stalled);
+	return code == CHUBBY_OK && *ret_is_stalled ? peek(w, ret_is_stalled) : code;
+}
+
+/* Evicts stalled waiters until the line moves. A crash loop can leave many in a row, so each round
+ * evicts more of them. */
+static enum chubby_code stalled_evict(struct waiter *w)
+{
+	struct line *l = &w->line;
+	enum chubby_code code;
+	bool is_stalled;
+	size_t count = 1;
+
+	while ((code = stall_detect(w, &is_stalled)) == CHUBBY_OK && is_stalled) {
+		/* A client of release 0.4 has no ticket, and can only be overtaken. */
+		if (l->rank == 0)
+			return take(w);
+		count = count < l->rank ? count : l->rank;
+		code = line_evict(l, count);
+		if (code != CHUBBY_OK)
+			return code == CHUBBY_NOT_FOUND ? CHUBBY_OK : code;
+		/* Only the first has had its timeout. The others get the time to return. */
+		if (count > 1)
+			(void)recipe_sleep(w->attempt->recipe, NULL, 0,
+					   clock_now_ns() + timeout_ns(l, TIMEOUT_SHORT_NS));
+		count *= EVICTION_GROWTH;
+		count = count < LINE_EVICTED_MAX ? count : LINE_EVICTED_MAX;
+	}
+	return code;
+}
+
+/* A new waiter checks early whatever its rank, because all those ahead of it may be dead. */
+static enum chubby_code supervise(struct waiter *w, bool is_new)
+{
+	const int64_t rank = is_new || w->line.rank == 0 ? 1 : (int64_t)w->line.rank;
+	const int64_t factor = rank < CHECK_QUADRATIC_RANKS ? rank : CHECK_QUADRATIC_RANKS;
+	const int64_t until_ns = clock_now_ns() + CHECK_DELAY_NS * rank * factor +
+				 slack_ns(&w->line);
+	bool is_due = true, is_available = false;
+	enum chubby_code code = is_new ? first_observe(w, until_ns, &is_due)
+				       : line_await(&w->line, false, until_ns, &w->news);
+
+	if (code != CHUBBY_OK || w->news == LINE_MOVED || !is_due)
+		return code;
+	code = line_skip_changes(&w->line);
+	if (code == CHUBBY_OK)
+		code = peek(w, &is_available);
 	if (code != CHUBBY_OK)
 		return code;
-	p->handles[p->handle_count++] = h;
-	code = chubby_set_wait_flags(h, CHUBBY_PROBE, &a->error);
-	if (code == CHUBBY_OK)
-		code = chubby_acquire_start(h, &o, recipe_on_done, a->recipe,
-					    &p->calls[p->call_count], &a->error);
-	p->call_count += code == CHUBBY_OK ? 1 : 0;
-	return code;
+	return is_available ? stalled_evict(w) : change_await(w);
 }
 
-/* Gives a granted probe back, and waits for that: the next look must find the lock free. */
-static enum chubby_code probe_finish(struct attempt *a, struct chubby_handle *h,
-				     struct chubby_call *call)
+/* ---- the whole wait ------------------------------------------------------------------------- */
+
+static enum chubby_code wait_in_line(struct waiter *w)
 {
-	enum chubby_code code = chubby_acquire_finish(call, &a->error);
+	enum chubby_code code = line_approach(&w->line, w->attempt);
+	size_t waiters = 0;
 
-	if (code == CHUBBY_OK)
-		code = chubby_release_start(h, NULL, NULL, &call, &a->error);
-	if (code == CHUBBY_OK)
-		code = attempt_step(a, call);
-	if (code == CHUBBY_OK)
-		code = chubby_release_finish(call, &a->error);
-	return code == CHUBBY_HANDLE_STALE || code == CHUBBY_LOCK_LOST ? CHUBBY_OK : code;
-}
-
-static enum chubby_code changes_start(struct attempt *a, const struct search *s, struct probes *p,
-				      uint64_t after)
-{
-	struct recipe *r = a->recipe;
-	enum chubby_code code = chubby_changes_start(r->cell, s->watches ? r->path : s->file,
-						     s->watches ? CHUBBY_WATCH_BELOW : 0, after,
-						     recipe_on_done, r, &p->calls[p->call_count],
-						     &a->error);
-
-	p->call_count += code == CHUBBY_OK ? 1 : 0;
-	return code;
-}
-
-/* The cell also answers after a minute without changes. Who watches one file then keeps its probes,
- * since new ones would cost log entries. */
-static enum chubby_code changes_finish(struct attempt *a, const struct search *s, struct probes *p,
-				       uint64_t *after)
-{
-	struct chubby_changes changes;
-	enum chubby_code code = chubby_changes_finish(p->calls[--p->call_count], &changes,
-						      &a->error);
-
-	if (code != CHUBBY_OK)
-		return code;
-	*after = changes.revision;
-	p->has_news |= s->watches || changes.count > 0;
-	chubby_changes_free(&changes);
-	return p->has_news ? CHUBBY_OK : changes_start(a, s, p, *after);
-}
-
-static enum chubby_code probes_await(struct attempt *a, const struct search *s, struct probes *p,
-				     int64_t again_ns, uint64_t *after)
-{
-	const int64_t until_ns = again_ns != 0 ? time_earlier(again_ns, a->until_ns) : a->until_ns;
-	enum chubby_code code = recipe_sleep(a->recipe, p->calls, p->call_count, until_ns);
-
-	if (code == CHUBBY_DEADLINE_EXCEEDED && until_ns < a->until_ns) {
-		p->has_news = true;
-		return CHUBBY_OK;
+	if (code == CHUBBY_OK && line_is_first(&w->line))
+		code = line_count_waiters(&w->line, &waiters);
+	/* Without contention, no ticket is needed. */
+	if (code == CHUBBY_OK && waiters == 1)
+		code = take(w);
+	if (code == CHUBBY_OK && !w->is_served)
+		code = line_update(&w->line);
+	w->news_ns = clock_now_ns();
+	for (bool is_new = true; code == CHUBBY_OK && !w->is_served; is_new = false) {
+		if (!line_is_first(&w->line))
+			code = supervise(w, is_new);
+		else if ((code = take(w)) == CHUBBY_OK && !w->is_served)
+			code = change_await(w);
 	}
-	if (code != CHUBBY_OK)
-		return attempt_fail(a, code, "the wait was cancelled, or timed out");
-	for (size_t i = 0; i < p->call_count && code == CHUBBY_OK; i++) {
-		struct chubby_call *call = p->calls[i];
-
-		if (!chubby_call_is_done(call))
-			continue;
-		if (i == p->handle_count)
-			return changes_finish(a, s, p, after);
-		p->calls[i] = NULL;
-		p->has_news = true;
-		code = probe_finish(a, p->handles[i], call);
-	}
-	return code;
-}
-
-/* Waits until there is a reason to look again. */
-static enum chubby_code busy_await(struct attempt *a, const struct search *s,
-				   const struct busy *busy, uint64_t *after)
-{
-	enum chubby_code code = CHUBBY_OK;
-	struct probes p = {0};
-
-	for (size_t i = 0; i < busy->count && code == CHUBBY_OK; i++)
-		code = probe_add(a, &p, busy->paths[i]);
-	if (code == CHUBBY_OK && (s->watches || s->file != NULL))
-		code = changes_start(a, s, &p, *after);
-	while (code == CHUBBY_OK && !p.has_news)
-		code = probes_await(a, s, &p, busy->again_ns, after);
-	for (size_t i = 0; i < p.call_count; i++)
-		chubby_call_discard(p.calls[i]);
-	for (size_t i = 0; i < p.handle_count; i++)
-		chubby_close_start(p.handles[i]);
-	/* A node that is gone since the look is such a reason too. */
-	return code == CHUBBY_NOT_FOUND ? CHUBBY_OK : code;
-}
-
-static enum chubby_code search_in_turn(struct attempt *a, struct chubby_handle *directory,
-				       const struct search *s, struct busy *busy)
-{
-	enum chubby_code code = wait_lock(a, directory, 0);
-	/* A token is the revision of its grant, so every look is at least as new. */
-	uint64_t after = chubby_token(directory);
-
-	while (code == CHUBBY_OK) {
-		code = s->look(s->context, a, directory, busy);
-		if (code != CHUBBY_BUSY)
-			break;
-		code = busy_await(a, s, busy, &after);
-		busy_clear(busy);
-	}
+	line_leave(&w->line);
 	return code;
 }
 
 enum chubby_code turn_search(struct attempt *a, struct chubby_handle *directory,
 			     const struct search *s)
 {
-	struct busy busy = {0};
-	enum chubby_code code = a->is_try ? CHUBBY_DEADLINE_EXCEEDED
-					  : search_in_turn(a, directory, s, &busy);
+	struct waiter w = {.attempt = a, .directory = directory, .search = s};
+	enum chubby_code code = a->is_try ? CHUBBY_DEADLINE_EXCEEDED : wait_in_line(&w);
 
 	/* A client that has no time left for its turn still takes what is free. */
 	if (code == CHUBBY_DEADLINE_EXCEEDED)
-		code = s->look(s->context, a, directory, &busy);
-	busy_clear(&busy);
-	if (code != CHUBBY_BUSY)
+		code = take(&w);
+	if (code != CHUBBY_OK || w.is_served)
 		return code;
 	if (a->is_try)
 		return attempt_fail(a, CHUBBY_BUSY, "%s", s->nothing);

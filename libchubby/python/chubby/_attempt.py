@@ -86,6 +86,8 @@ class TimeIsOver(Exception):
 
 
 class Attempt(abc.ABC):
+    loop_id = 0  # This identifies the event loop of an asyncio task.
+
     def __init__(self, connect: Callable[[], Session], timeout: float | None) -> None:
         forks.check()
         self._connect = connect

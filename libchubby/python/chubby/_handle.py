@@ -123,6 +123,19 @@ class Handle:
         self._numbers.append(callbacks.register(lost))
         await self.ask(a, "watch", (n.WATCH_LOST, callbacks.on_lock_lost, self._numbers[-1]))
 
+    def after_close(self, function: Callable[[], object]) -> None:
+        """Has the function called once the handle is closed or collected."""
+        with self._mutex:
+            close = _closers[self._reference]
+
+            def close_both() -> None:
+                try:
+                    close()
+                finally:
+                    function()
+
+            _closers[self._reference] = close_both
+
     def release(self, a: Attempt) -> Awaitable[None]:
         return self.ask(a, "release", ())
 

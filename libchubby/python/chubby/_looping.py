@@ -57,6 +57,7 @@ class LoopAttempt(Attempt):
     def __init__(self, connect: Callable[[], Session], timeout: float | None) -> None:
         super().__init__(connect, timeout)
         self._loop = asyncio.get_running_loop()
+        self.loop_id = id(self._loop)
         self._asleep: asyncio.Future[None] | None = None
 
     def new_call(self) -> Call:

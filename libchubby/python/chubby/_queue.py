@@ -15,7 +15,7 @@ from . import _native as n
 from . import _nodes as nodes
 from . import _system
 from ._arguments import Seconds
-from ._attempt import ANSWER_SECONDS, Attempt
+from ._attempt import ANSWER_SECONDS, Attempt, TimeIsOver
 from ._blocking import BlockingAttempt, run
 from ._callbacks import log
 from ._delivery import Delivery
@@ -25,6 +25,7 @@ from ._handle import Handle
 from ._holder import closed_on_failure
 from ._native import lib
 from ._session import Session, checked
+from ._throttle import throttled
 
 # The lock, the number, the data, the tries and the delivery of a job.
 Taken = Tuple[Grant, int, bytes, int, Delivery]
@@ -150,6 +151,19 @@ async def put(a: Attempt, path: str, value: bytes) -> int:
 
 
 async def take(a: Attempt, path: str, lock_delay: float) -> Taken | None:
+    async def obtain() -> Taken:
+        taken = await _take(a, path, lock_delay)
+        if taken is None:
+            raise TimeIsOver
+        return taken
+
+    try:
+        return await throttled(a, ("queue", path), obtain, lambda taken: taken[0].close())
+    except TimeIsOver:
+        return None
+
+
+async def _take(a: Attempt, path: str, lock_delay: float) -> Taken | None:
     session = a.session
 
     def work(queue: n.pointer) -> _Adopted:

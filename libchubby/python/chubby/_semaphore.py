@@ -9,14 +9,15 @@ from . import _c_recipes as c_recipes
 from . import _native as n
 from . import _nodes as nodes
 from ._arguments import Path, Seconds
-from ._attempt import Attempt, Call, TimeIsOver
-from ._errors import (ChubbyError, Code, GenerationMismatch, InvalidArgument, LockLost, NotFound,
-                      error_of)
+from ._attempt import Attempt, Call
+from ._errors import Code, GenerationMismatch, InvalidArgument, LockLost, NotFound, error_of
 from ._grant import Grant, try_lock, wait_for_lock
 from ._handle import Handle
-from ._holder import Source, closed_on_failure, set_wait_flags
+from ._holder import Source, closed_on_failure
 from ._native import lib
 from ._session import checked
+from ._throttle import throttled
+from ._turn import Search
 
 
 class _Number(NamedTuple):
@@ -57,8 +58,10 @@ class Slots(Source):
             self._latest_count = (await _read_number(a, self.path)).slots
 
     async def obtain(self, a: Attempt) -> Grant:
+        return await throttled(a, (self.key, self._count), lambda: self._obtain(a), Grant.close)
+
+    async def _obtain(self, a: Attempt) -> Grant:
         with await nodes.open_recipe(a, self.path) as directory:
-            self.name(directory)
             agreement = await self._open_number(a, directory)
             with closed_on_failure(agreement):
                 # While anybody holds this lock, the file with the number cannot be removed.
@@ -92,37 +95,28 @@ class Slots(Source):
         return number
 
     async def _search(self, a: Attempt, directory: Handle, number: _Number) -> Grant:
-        """Waiters take turns by the lock of the directory, so a free slot wakes only one."""
-        with contextlib.suppress(TimeIsOver):
-            if a.wait_ms() >= 0:
-                await wait_for_lock(a, directory, n.EXCLUSIVE_MODE, 0)
-            after = directory.use(lib.chubby_token)
-            while a.wait_ms() >= 0:
-                busy: list[int] = []
-                grant = await self._take_free(a, directory, number, busy)
-                if grant is not None:
-                    return grant
-                after = await self._wait_for_any(a, busy, after)
-        # A waiter that has no time left for its turn still takes what is free.
-        grant = await self._take_free(a, directory, number, [])
-        if grant is None:
-            raise TimeIsOver
-        return grant
+        async def take() -> Grant | None:
+            return await self._take_free(a, directory, number)
+
+        async def peek() -> bool:
+            return bool(await self._free_slots(a, directory, number))
+
+        return await Search(a, self.path, take, peek).run(self.name)
 
     async def _open_slot(self, a: Attempt, slot: int) -> Handle:
         return await Handle.open(a, f"{self.path}/slot-{slot}", n.WRITE | n.CREATE)
 
-    async def _take_free(self, a: Attempt, directory: Handle, number: _Number,
-                         busy: list[int]) -> Grant | None:
-        """Adds the slots to `busy` that are worth waiting for."""
+    async def _free_slots(self, a: Attempt, directory: Handle, number: _Number) -> list[int]:
         entries = await nodes.entries(a, directory)
         if "slots" not in entries or entries["slots"].version != number.version:
             number = await self._check_number(a)
         taken = _taken(entries)
-        busy += taken
-        for slot in range(1, number.slots + 1) if len(taken) < number.slots else ():
-            if slot in taken:
-                continue
+        if len(taken) >= number.slots:
+            return []
+        return sorted(set(range(1, number.slots + 1)).difference(taken))
+
+    async def _take_free(self, a: Attempt, directory: Handle, number: _Number) -> Grant | None:
+        for slot in await self._free_slots(a, directory, number):
             handle = await self._open_slot(a, slot)
             with closed_on_failure(handle):
                 await self.prepare(a, handle)
@@ -130,9 +124,9 @@ class Slots(Source):
                         and await self._is_admitted(a, directory, slot)):
                     grant = Grant(handle, self.lock_delay)
                     grant.slot = slot
+                    self._claim(a, grant)
                     return grant
             handle.close()
-            busy.append(slot)
         return None
 
     async def _is_admitted(self, a: Attempt, directory: Handle, slot: int) -> bool:
@@ -148,55 +142,16 @@ class Slots(Source):
                 await nodes.write(a, f"{self.path}/slots", b"%d\n" % number.slots, number.version)
         return True
 
-    async def _wait_for_any(self, a: Attempt, slots: list[int], after: int) -> int:
-        """Asks for the slots without a lock-delay, so that a dead waiter blocks none of them.
+    def _claim(self, a: Attempt, grant: Grant) -> None:
+        """Creates an ephemeral file, whose deletion tells the waiters that the slot is free.
 
-        A change of the number after this revision ends the wait too. Returns the next revision.
+        The result does not matter, because waiters also poll.
         """
-        probes: dict[Call, Handle] = {}
-        with contextlib.ExitStack() as stack:
-            for slot in slots:
-                handle = stack.enter_context(await self._open_slot(a, slot))
-                set_wait_flags(handle, n.PROBE)
-                call = Call(a.session, a.wake)
-                stack.callback(call.discard)
-                handle.start(call, lib.chubby_acquire_start, n.AcquireOptions(n.EXCLUSIVE_MODE))
-                probes[call] = handle
-            after = await self._wait_for_news(a, list(probes), after)
-            for call, handle in probes.items():
-                if call.is_done():
-                    await _give_back(a, call, handle)
-        return after
-
-    async def _wait_for_news(self, a: Attempt, probes: list[Call], after: int) -> int:
-        changes = n.Changes()
-        while True:  # The cell also answers after a minute without changes.
-            watch = Call(a.session, a.wake)
-            try:
-                watch.start(lib.chubby_changes_start, a.session.cell,
-                            n.encode(f"{self.path}/slots"), 0, after)
-                calls = [*probes, watch]
-                if not await a.until(lambda: any(call.is_done() for call in calls), a.deadline):
-                    raise TimeIsOver
-                if not watch.is_done():
-                    return after
-                watch.finish(lib.chubby_changes_finish, changes)
-            finally:
-                watch.discard()
-            count, after = changes.count, int(changes.revision)
-            lib.chubby_changes_free(changes)
-            if count:
-                return after
-
-
-async def _give_back(a: Attempt, call: Call, handle: Handle) -> None:
-    """Waits for the release, because the next look must find the slot free."""
-    try:
-        call.finish(lib.chubby_acquire_finish)
-        await handle.ask(a, "release", ())
-    except ChubbyError as error:
-        if error.code not in (Code.HANDLE_STALE, Code.LOCK_LOST):
-            raise
+        call = Call(a.session, None)
+        grant.handle.after_close(call.discard)
+        call.start(lib.chubby_open_start, a.session.cell,
+                   n.encode(f"{self.path}/held-{grant.token}"),
+                   n.READ | n.CREATE | n.EPHEMERAL, None, 0)
 
 
 def _taken(entries: dict[str, nodes.Stat]) -> list[int]:
@@ -220,6 +175,6 @@ async def lease_holders(a: Attempt, path: str) -> list[str]:
             taken = _taken(await nodes.entries(a, directory))
     except NotFound:
         return []
-    # A waiter holds a slot for an instant before it really takes one, and has no name then.
+    # A waiter of release 0.4 holds a slot for an instant, without a name, before it takes one.
     return [owner for slot in taken
             for owner, holds in await nodes.contenders(a, f"{path}/slot-{slot}") if holds]

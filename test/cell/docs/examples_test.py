@@ -321,8 +321,8 @@ def recipe_semaphore():
             inside.append(start(c, "semaphore"))
             assert inside[-1].stdout.readline().startswith(f"in slot {slot} with token ")
         third = start(c, "semaphore")
-        cells.wait_for("the third to wait", lambda: any(
-            x["waiters"] for x in c.locks("/ls/local/downloads/slot-2")))
+        cells.wait_for("the third to wait", lambda: c.chubby(
+            "ls", "/ls/local/downloads/waiting", check=False).stdout)
         end(inside[1])
         assert third.stdout.readline().startswith("in slot 2 ")
         end(third)

@@ -75,6 +75,11 @@ def json_of(c, *arguments):
     return json.loads(c.chubby("--json", *arguments, check=False).stdout)
 
 
+def await_line(c, path, count):
+    cells.wait_for(f"{count} to wait in the line of {path}", lambda: len(c.chubby(
+        "ls", path + "/waiting", check=False).stdout.split()) == count, PATIENCE_S)
+
+
 def await_lock(c, path, holders, waiters):
     cells.wait_for(f"{holders} to hold {path}, and {waiters} to wait", lambda: sum(
         (len(x["holders"]), x["waiter_count"]) == (holders, waiters)
@@ -147,23 +152,25 @@ def semaphore():
         c.refuses(1, "slots", "rm", "-r", path)
         c.refuses(64, "is 2, not 3", "lock", "--slots", "3", path, "true")
         third = user()
-        await_lock(c, path + "/slot-2", 1, 1)
+        await_line(c, path, 1)
         c.fail_over()
         # This one dies while it waits, and must not leave its lock-delay on the slot.
         dying = user("--lease", "3", "--lock-delay", "60")
-        await_lock(c, path, 1, 1)
+        await_line(c, path, 2)
+        # It is stopped, so that it cannot overtake a waiter that the failover has delayed.
+        dying.signal(signal.SIGSTOP)
         first.tell("0")
         first.end()
         slot, _, later = third.line().split()
         assert slot == "1" and int(later) > int(token)
-        await_lock(c, path + "/slot-2", 1, 1)
         dying.signal(signal.SIGKILL)
         second.tell("0")
         second.end()
         last = user()
         assert last.line().startswith("2 ")
+        await_line(c, path, 0)
         waiting = user()
-        await_lock(c, path + "/slot-2", 1, 1)
+        await_line(c, path, 1)
         waiting.p.terminate()
         waiting.end(-signal.SIGTERM)
         for p in third, last:
@@ -267,7 +274,7 @@ def revoked_number():
         inside = user()
         inside.line()
         waiting = user()
-        await_lock(c, path + "/slot-1", 1, 1)
+        await_line(c, path, 1)
         c.chubby("revoke", "--yes", path + "/slots")
         c.refuses(1, "slot-1 stays", "rm", "-r", path)
         c.refuses(1, "slot-1 is in use", "lock", "--slots", "2", "--try", path, "true")
@@ -542,7 +549,7 @@ def threads():
             p.end()
         p = from_c(c, "all-slots")
         p.line()
-        await_lock(c, "/ls/local/wide/slot-256", 1, 1)
+        await_line(c, "/ls/local/wide", 1)
         p.tell()
         p.end()
 
@@ -554,7 +561,7 @@ def cancelling():
         p = from_c(c, "cancel")
         p.line()
         await_lock(c, "/ls/local/c-election", 1, 1)
-        await_lock(c, "/ls/local/c-slots/slot-1", 1, 1)
+        await_line(c, "/ls/local/c-slots", 1)
         await_lock(c, "/ls/local/c-queue", 1, 0)
         await_arrivals(c, "/ls/local/c-barrier", 1)
         p.tell()
@@ -563,6 +570,8 @@ def cancelling():
             (x["path"][10:], len(x["holders"]), x["waiter_count"]) for x in c.locks()) == [
                 ("c-election", 1, 0), ("c-slots/slot-1", 1, 0), ("c-slots/slots", 1, 0)])
         await_arrivals(c, "/ls/local/c-barrier", 0)
+        await_line(c, "/ls/local/c-slots", 0)
+        await_line(c, "/ls/local/c-queue", 0)
         p.tell()
         p.end()
 
