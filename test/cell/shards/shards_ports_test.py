@@ -178,3 +178,23 @@ def reasons_to_stay():
                 g.wait_said("a", "again in 8 s")
                 assert g.view()["failing"] == failing and "aside" not in g.said("a")
                 g.leave()
+
+
+@long_case
+def restrictive_acls():
+    """workers that may neither lock the gate nor watch their shards still join and hand over"""
+    with cells.Cell(1, tls=True) as c:
+        c.certificate("team", "client", "team")
+        c.chubby("mkdir", "-p", "/ls/local/acl")
+        for kind in PORTS:
+            g = Group(c, 2)
+            c.chubby("mkdir", g.path)
+            for node, right in ("gate", "--write"), ("shard-0", "--read"), ("shard-1", "--read"):
+                c.chubby("put", f"{g.path}/{node}", "")
+                c.chubby("acl", "set", f"{g.path}/{node}", right, "administer")
+            for name in "a", "b":
+                g.workers[name] = g.spawn(name, ["env", f"CHUBBY_TLS={c.tls_of('team')}",
+                                                 *KINDS[kind](g.path, "2", name, "60", "60")])
+                g.settle()
+            assert not c.locks(f"{g.path}/gate")
+            g.leave()
