@@ -135,6 +135,7 @@ enum chubby_code line_count_waiters(struct line *l, size_t *ret_count)
 static enum chubby_code ticket_create(struct line *l)
 {
 	const int flags = CHUBBY_READ | CHUBBY_CREATE;
+	const int64_t start_ns = clock_now_ns();
 	struct chubby_handle *directory = NULL;
 	struct attempt *a = l->attempt;
 	enum chubby_code code;
@@ -150,6 +151,7 @@ static enum chubby_code ticket_create(struct line *l)
 			break;
 		chubby_close_start(directory);
 	}
+	l->write_ns = time_earlier(l->write_ns, clock_now_ns() - start_ns);
 	return code;
 }
 

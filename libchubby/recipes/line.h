@@ -33,7 +33,7 @@ struct line {
 	struct chubby_call *lock_request; /* owned; NULL unless an older client is ahead */
 	struct chubby_handle *ticket;     /* owned; NULL if the cell has refused it */
 	uint64_t arrival, unique, evictions;
-	int64_t write_ns; /* how long the cell took to grant the shared lock */
+	int64_t write_ns; /* the latency of this waiter's fastest write */
 
 	/* These describe the latest listing. */
 	size_t length, rank;           /* all tickets, and those ahead of this waiter */

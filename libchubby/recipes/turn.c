@@ -44,6 +44,7 @@ struct waiter {
 	enum line_news news; /* of the latest wait */
 	int64_t news_ns;     /* when something last happened */
 	bool is_served;
+	bool suspects_crashes; /* on arrival, some waiter had no ticket */
 };
 
 void busy_add(struct busy *b, const char *path)
@@ -175,7 +176,7 @@ static enum chubby_code supervise(struct waiter *w, bool is_new)
 	const int64_t rank = is_new || w->line.rank == 0 ? 1 : (int64_t)w->line.rank;
 	const int64_t factor = rank < CHECK_QUADRATIC_RANKS ? rank : CHECK_QUADRATIC_RANKS;
 	const int64_t until_ns = clock_now_ns() + CHECK_DELAY_NS * rank * factor +
-				 slack_ns(&w->line);
+				 (w->suspects_crashes ? 0 : slack_ns(&w->line));
 	bool is_due = true, is_available = false;
 	enum chubby_code code = is_new ? first_observe(w, until_ns, &is_due)
 				       : line_await(&w->line, false, until_ns, &w->news);
@@ -204,6 +205,7 @@ static enum chubby_code wait_in_line(struct waiter *w)
 		code = take(w);
 	if (code == CHUBBY_OK && !w->is_served)
 		code = line_update(&w->line);
+	w->suspects_crashes = waiters > w->line.length;
 	w->news_ns = clock_now_ns();
 	for (bool is_new = true; code == CHUBBY_OK && !w->is_served; is_new = false) {
 		if (!line_is_first(&w->line))

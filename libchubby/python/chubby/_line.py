@@ -159,7 +159,9 @@ class Line:
     async def _create_ticket(self) -> None:
         self._drop_ticket()
         self._own.set_path(f"{self._path}/{self._position}-{self._evictions}")
+        start = time.monotonic()
         self._ticket = await nodes.open_with_parents(self._a, self._own.path, n.READ | n.EPHEMERAL)
+        self.write_seconds = min(self.write_seconds, time.monotonic() - start)
 
     async def _list(self) -> bool:
         """Returns False if this waiter's ticket is missing."""

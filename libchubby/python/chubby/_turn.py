@@ -26,6 +26,7 @@ class Search:
                  peek: Callable[[], Awaitable[bool]]) -> None:
         self._a, self._take, self._peek = a, take, peek
         self._line = Line(a, path)
+        self._suspects_crashes = False  # On arrival, some waiter had no ticket.
         self._last_news = time.monotonic()
 
     async def run(self, set_owner: Callable[[Handle], None]) -> Grant:
@@ -49,10 +50,12 @@ class Search:
 
     async def _wait_in_line(self) -> Grant:
         line = self._line
+        waiters = await line.count_waiters() if line.is_first else 0
         # Without contention, no ticket is needed.
-        if line.is_first and await line.count_waiters() == 1 and (grant := await self._take()):
+        if waiters == 1 and (grant := await self._take()):
             return grant
         await line.update()
+        self._suspects_crashes = waiters > line.length
         is_new = True
         while True:
             if line.is_first or await self._supervise(is_new):
@@ -73,7 +76,7 @@ class Search:
         line = self._line
         rank = 1 if is_new else max(len(line.ahead), 1)
         until = (time.monotonic() + _CHECK_DELAY * rank * min(rank, _CHECK_QUADRATIC_RANKS)
-                 + self._slack())
+                 + (0 if self._suspects_crashes else self._slack()))
         if await line.wait(until) is News.MOVED or (is_new and not await line.first_remains()):
             return False
         await line.skip_changes()
