@@ -204,7 +204,7 @@ def crowd():
     """300 waiters cost few requests while they wait, and a bounded number for each handover"""
     def requests():
         time.sleep(2)  # This is longer than the interval at which a replica publishes its metrics.
-        return world.cell.metrics(1)["chubby_requests_total"]
+        return world.cell.metrics(1)["requests_total"]
 
     for kind in KINDS:
         with Scene(kind) as scene:
