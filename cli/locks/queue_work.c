@@ -454,6 +454,22 @@ static void pool_run(struct pool *p)
 	}
 }
 
+/* Disconnecting gives up sooner than a slow failover ends. A job that a cancelled runner had just
+ * locked would then stay blocked for the lease and the lock-delay, so this waits for any answer. */
+static void master_await(const struct pool *p)
+{
+	const int64_t now_ns = clock_now_ns();
+	const int64_t until_ns = time_earlier(p->leave_at_ns, now_ns + JOB_RECORD_MS * NS_PER_MS);
+	struct chubby_call *call;
+
+	if (p->cell == NULL || !chubby_session_is_safe(p->cell) || until_ns <= now_ns ||
+	    chubby_open_start(p->cell, p->path, CHUBBY_READ, NULL, 0, NULL, NULL, &call, NULL) !=
+		    CHUBBY_OK)
+		return;
+	(void)chubby_call_wait(call, (until_ns - now_ns) / NS_PER_MS);
+	chubby_call_discard(call);
+}
+
 int queue_worker_run(const struct cli *c, const struct holder_options *holder,
 		     const struct work_options *o)
 {
@@ -474,6 +490,7 @@ int queue_worker_run(const struct cli *c, const struct holder_options *holder,
 	pthread_mutex_lock(&p->mutex);
 	pool_run(p);
 	pthread_mutex_unlock(&p->mutex);
+	master_await(p);
 	chubby_disconnect(p->cell);
 	pthread_mutex_destroy(&p->mutex);
 	close(p->news);

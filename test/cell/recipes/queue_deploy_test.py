@@ -18,9 +18,9 @@ from lib import cases
 from lib import cell as cells
 from lib.cases import case
 
-JOBS = cases.option("jobs", 120, nightly=10000)
-RESTARTS = cases.option("restarts", 4, nightly=50)
-MASTERS = cases.option("masters", 1, nightly=10)
+JOBS = cases.option("jobs", 10000 if cases.LONG else 120)
+RESTARTS = cases.option("restarts", 50 if cases.LONG else 4)
+MASTERS = cases.option("masters", 10 if cases.LONG else 1)
 QUEUE = "/ls/local/deployed"
 STOPS = [("1m", os.kill), ("0", os.kill), ("1m", os.killpg)]
 # The command exits with 0 when it is stopped, which must not pass for success. Some jobs are slow.
