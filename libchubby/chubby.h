@@ -1001,7 +1001,7 @@ CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_queue_put(struct chubby_queue
 							     const void *data, size_t size_bytes,
 							     uint64_t *ret_number,
 							     struct chubby_error *ret_error);
-/* Waits for the oldest job that is free, and locks it. Do not call it in a callback of the
+/* Waits for the next job that is due, and locks it. Do not call it in a callback of the
  * connection. The job does not depend on `queue`; give it to chubby_job_free(). BUSY,
  * DEADLINE_EXCEEDED: no job is free. */
 CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_queue_take(
@@ -1038,7 +1038,7 @@ CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_queue_list_dead(struct chubby
 								   chubby_job_callback *on_job,
 								   void *context,
 								   struct chubby_error *ret_error);
-/* Moves a dead job to the end of the queue, with a new number and no tries. `ret_number` may be
+/* Moves a dead job to the end of the queue, with its old path and no tries. `ret_number` may be
  * NULL. NOT_FOUND: there is no such dead job. */
 CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_queue_retry(struct chubby_queue *queue,
 							       uint64_t number,
@@ -1072,8 +1072,7 @@ CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_job_consume(struct chubby_job
 CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_job_fail(struct chubby_job *job,
 							    bool *ret_is_dead,
 							    struct chubby_error *ret_error);
-/* Does the same, unless the try is over, and gives the job back. It keeps its place in the
- * queue. */
+/* Does the same, unless the try is over, and gives the job back. */
 CHUBBY_API void chubby_job_release(struct chubby_job *job);
 /* Ends the attempt without counting it, for work that was interrupted or never started. The job is
  * available again, without a backoff, once it is released or freed. The call waits through a

@@ -6,7 +6,6 @@
 
 #include "base/check.h"
 
-#define BATCH_PREFIX "batch-"
 #define BATCH_JOBS 128
 #define BATCHES_MAX 1024
 #define DEAD_MAX (BATCH_JOBS * BATCHES_MAX)
@@ -65,10 +64,25 @@ char *dead_path(const char *queue, uint64_t number)
 	return mem_format("%s/dead/" JOB_PREFIX "%0*" PRIu64, queue, CHUBBY_NUMBER_DIGITS, number);
 }
 
-static char *batch_path(const struct chubby_queue *q, uint64_t batch)
+char *origin_path(const char *queue, uint64_t number)
 {
-	return mem_format("%s/" BATCH_PREFIX "%0*" PRIu64, q->recipe.path, CHUBBY_NUMBER_DIGITS,
-			  batch);
+	return mem_format("%s/origins/" JOB_PREFIX "%020" PRIu64, queue, number);
+}
+
+uint64_t batch_number_of(const struct chubby_dir_entry *e)
+{
+	return number_of(e, BATCH_PREFIX, CHUBBY_DIR);
+}
+
+char *batch_path(const char *queue, uint64_t batch)
+{
+	return mem_format("%s/" BATCH_PREFIX "%020" PRIu64, queue, batch);
+}
+
+char *job_path(const char *queue, struct job_id id)
+{
+	return mem_format("%s/" BATCH_PREFIX "%020" PRIu64 "/" JOB_PREFIX "%020" PRIu64, queue,
+			  id.batch, id.number);
 }
 
 struct tail {
@@ -80,18 +94,22 @@ struct tail {
 
 static struct tail tail_of(const struct chubby_dir *root)
 {
+	uint64_t oldest = UINT64_MAX;
 	struct tail t = {0};
 
-	for (size_t i = 0; i < root->count; i++) {
-		uint64_t batch = number_of(&root->entries[i], BATCH_PREFIX, CHUBBY_DIR);
+	for (size_t i = root->count; i-- > 0;) {
+		const struct chubby_dir_entry *e = &root->entries[i];
 
-		if (strcmp(root->entries[i].name, "dead") == 0)
-			t.dead = root->entries[i].stat.child_count;
-		if (batch == 0)
+		if (strcmp(e->name, "dead") == 0)
+			t.dead = e->stat.child_count;
+		/* A batch that was recreated for a retried job does not count toward the limit. */
+		if (batch_number_of(e) == 0 || e->stat.instance > oldest)
 			continue;
-		t.batch = batch;
-		t.jobs = root->entries[i].stat.child_count;
-		t.batches++;
+		oldest = e->stat.instance;
+		if (t.batches++ == 0) {
+			t.batch = batch_number_of(e);
+			t.jobs = e->stat.child_count;
+		}
 	}
 	return t;
 }
@@ -120,16 +138,17 @@ enum chubby_code queue_directory_check(struct attempt *a, const struct chubby_di
 	return CHUBBY_OK;
 }
 
-/* Adds the job to the last batch, or to a new one. EXISTS, NOT_FOUND: the list is out of date. */
+/* Adds the job to the last batch, or to a new one. EXISTS, NOT_FOUND, GUARD_FAILED: the list is
+ * out of date. */
 static enum chubby_code put_behind(struct chubby_queue *q, struct attempt *a, struct tail t,
-				   struct chubby_op job, const char *dead, uint64_t *ret_number)
+				   struct chubby_op job, bool checks_last, uint64_t *ret_number)
 {
 	const bool is_new = t.batch == 0 || t.jobs >= BATCH_JOBS;
 	struct chubby_op ops[4];
 	uint64_t numbers[4] = {0};
 	struct chubby_call *call;
 	enum chubby_code code;
-	char *batch, *prefix;
+	char *batch, *prefix, *next;
 	size_t count = 0;
 
 	if (is_new && (t.batches >= BATCHES_MAX || t.batch == UINT64_MAX))
@@ -137,17 +156,17 @@ static enum chubby_code put_behind(struct chubby_queue *q, struct attempt *a, st
 				    "it is full, with %zu batches of up to %d jobs: let workers "
 				    "take some first",
 				    t.batches, BATCH_JOBS);
-	if (dead == NULL && t.dead >= DEAD_MAX)
+	if (t.dead >= DEAD_MAX)
 		return attempt_fail(a, CHUBBY_RESOURCE_EXHAUSTED,
 				    "it is full, with %" PRIu32
 				    " dead jobs: retry or remove some first",
 				    t.dead);
-	batch = batch_path(q, is_new ? t.batch + 1 : t.batch);
+	batch = batch_path(q->recipe.path, is_new ? t.batch + 1 : t.batch);
 	job.path = prefix = mem_format("%s/" JOB_PREFIX, batch);
-	if (dead != NULL) {
-		ops[count++] = (struct chubby_op){.kind = CHUBBY_GUARD_EXISTS, .path = dead};
-		ops[count++] = (struct chubby_op){.kind = CHUBBY_OP_DELETE, .path = dead};
-	}
+	/* Workers are slow to find a job in a batch that they have left, which would break FIFO. */
+	next = batch_path(q->recipe.path, t.batch + (is_new ? 2 : 1));
+	if (checks_last)
+		ops[count++] = (struct chubby_op){.kind = CHUBBY_GUARD_ABSENT, .path = next};
 	if (is_new)
 		ops[count++] = (struct chubby_op){.kind = CHUBBY_OP_CREATE,
 						  .path = batch,
@@ -160,13 +179,14 @@ static enum chubby_code put_behind(struct chubby_queue *q, struct attempt *a, st
 		code = chubby_multi_numbered_finish(call, numbers, NULL, NULL, &a->error);
 	if (code == CHUBBY_OK && ret_number != NULL)
 		*ret_number = numbers[count - 1];
+	free(next);
 	free(prefix);
 	free(batch);
 	return code;
 }
 
-enum chubby_code queue_add(struct chubby_queue *q, struct attempt *a, const void *data,
-			   size_t size_bytes, const char *dead, uint64_t *ret_number)
+static enum chubby_code queue_add(struct chubby_queue *q, struct attempt *a, const void *data,
+				  size_t size_bytes, uint64_t *ret_number)
 {
 	const struct chubby_op job = {.kind = CHUBBY_OP_CREATE_NUMBERED,
 				      .data = data,
@@ -174,7 +194,7 @@ enum chubby_code queue_add(struct chubby_queue *q, struct attempt *a, const void
 	struct chubby_handle *directory = NULL;
 	enum chubby_code code = step_directory(a, &directory);
 	struct chubby_dir root;
-	uint64_t tried = 0;
+	uint64_t tried = 0, overtaken = 0;
 
 	while (code == CHUBBY_OK && (code = step_list(a, directory, &root)) == CHUBBY_OK) {
 		const struct tail t = tail_of(&root);
@@ -182,8 +202,10 @@ enum chubby_code queue_add(struct chubby_queue *q, struct attempt *a, const void
 		code = queue_directory_check(a, &root);
 		chubby_dir_free(&root);
 		if (code == CHUBBY_OK)
-			code = put_behind(q, a, t, job, dead, ret_number);
-		if (code != CHUBBY_EXISTS && code != CHUBBY_NOT_FOUND)
+			code = put_behind(q, a, t, job, t.batch + 1 != overtaken, ret_number);
+		if (code == CHUBBY_GUARD_FAILED)
+			overtaken = t.batch + 1;
+		else if (code != CHUBBY_EXISTS && code != CHUBBY_NOT_FOUND)
 			break;
 		/* Another client was faster, unless a file has the name of the next batch. */
 		if (code == CHUBBY_EXISTS && t.batch + 1 == tried)
@@ -205,140 +227,43 @@ enum chubby_code chubby_queue_put(struct chubby_queue *q, const void *data, size
 	if (size_bytes > CHUBBY_JOB_MAX_BYTES)
 		code = attempt_fail(&a, CHUBBY_TOO_LARGE, "a job may have at most 256 KiB");
 	else
-		code = queue_add(q, &a, data, size_bytes, NULL, ret_number);
+		code = queue_add(q, &a, data, size_bytes, ret_number);
 	return attempt_end(&a, code, ret_error);
 }
 
 /* ---- going through the jobs ----------------------------------------------------------------- */
 
-#define JOB_NAME_BYTES (sizeof(JOB_PREFIX) - 1 + CHUBBY_NUMBER_DIGITS)
-
-/* Notes the entry in `t`, if it is a record of the job with this number. */
-static bool record_note(const struct chubby_dir_entry *e, uint64_t number, struct tries *t)
+static enum chubby_code job_collect(void *list, const struct listed_job *job)
 {
-	uint64_t own = 0, count = 0;
-	const char *suffix = number_behind(e->name, JOB_PREFIX, &own), *rest;
-
-	if (suffix == NULL || own != number || (size_t)(suffix - e->name) != JOB_NAME_BYTES)
-		return false;
-	if (strcmp(suffix, TRIES_SUFFIX) == 0) {
-		t->has_file = true;
-		return true;
-	}
-	rest = number_behind(suffix, FAILED_SUFFIX, &count);
-	if (rest == NULL || rest[0] != '\0' || suffix[strlen(FAILED_SUFFIX)] == '0')
-		return false;
-	t->has_failed = true;
-	t->was_returned = e->stat.size_bytes > 0;
-	t->count = count;
-	t->failed_unix_ms = e->stat.created_unix_ms;
-	return true;
-}
-
-/* Returns BUSY unless the cell could not be asked: what cannot be tidied now does no harm. */
-static enum chubby_code tidy(struct attempt *a, const struct chubby_op *ops, size_t count)
-{
-	enum chubby_code code = step_multi(a, ops, count);
-
-	return code == CHUBBY_CANCELLED || code == CHUBBY_UNAVAILABLE ? code : CHUBBY_BUSY;
-}
-
-/* Removes the entry if it is a record. Its job was not listed, but may have come between pages. */
-static enum chubby_code record_remove(struct attempt *a, const char *path,
-				      const struct chubby_dir_entry *e)
-{
-	struct chubby_op ops[] = {{.kind = CHUBBY_GUARD_ABSENT},
-				  {.kind = CHUBBY_OP_DELETE, .path = path}};
-	struct tries unused = {0};
-	enum chubby_code code;
-	uint64_t number = 0;
-	char *job;
-
-	if (number_behind(e->name, JOB_PREFIX, &number) == NULL || !record_note(e, number, &unused))
-		return CHUBBY_BUSY;
-	ops[0].path = job = mem_format("%.*s", (int)(strrchr(path, '.') - path), path);
-	code = tidy(a, ops, 2);
-	free(job);
-	return code;
-}
-
-static enum chubby_code batch_walk(struct attempt *a, const char *batch, bool tidies,
-				   job_visitor *visit, void *context)
-{
-	struct chubby_dir jobs;
-	enum chubby_code code = step_list_path(a, batch, &jobs);
-	size_t i = 0;
-
-	if (code != CHUBBY_OK)
-		return code == CHUBBY_NOT_FOUND ? CHUBBY_BUSY : code;
-	code = CHUBBY_BUSY;
-	while (i < jobs.count && code == CHUBBY_BUSY) {
-		const struct chubby_dir_entry *e = &jobs.entries[i++];
-		char *path = mem_format("%s/%s", batch, e->name);
-		struct listed_job job = {.path = path, .number = job_number_of(e), .entry = e};
-
-		/* By their names, the records follow their job. */
-		while (job.number != 0 && i < jobs.count &&
-		       strncmp(jobs.entries[i].name, e->name, JOB_NAME_BYTES) == 0)
-			(void)record_note(&jobs.entries[i++], job.number, &job.tries);
-		if (job.number != 0)
-			code = visit(context, &job);
-		else if (tidies)
-			code = record_remove(a, path, e);
-		free(path);
-	}
-	chubby_dir_free(&jobs);
-	return code;
-}
-
-enum chubby_code queue_walk(const struct chubby_queue *q, struct attempt *a,
-			    const struct chubby_dir *root, bool tidies, job_visitor *visit,
-			    void *context)
-{
-	const uint64_t last = tail_of(root).batch;
-	enum chubby_code code = CHUBBY_BUSY;
-
-	for (size_t i = 0; i < root->count && code == CHUBBY_BUSY; i++) {
-		uint64_t number = number_of(&root->entries[i], BATCH_PREFIX, CHUBBY_DIR);
-		char *batch = batch_path(q, number);
-		/* If a job has come meanwhile, the cell refuses, and an event tells of the job. */
-		const struct chubby_op removal = {.kind = CHUBBY_OP_DELETE, .path = batch};
-
-		if (number != 0 && root->entries[i].stat.child_count > 0)
-			code = batch_walk(a, batch, tidies, visit, context);
-		else if (number != 0 && number != last && tidies)
-			code = tidy(a, &removal, 1);
-		free(batch);
-	}
-	return code;
-}
-
-struct listing {
-	chubby_job_callback *on_job;
-	void *context;
-};
-
-static enum chubby_code job_tell(void *listing, const struct listed_job *job)
-{
-	const struct listing *l = listing;
-
-	l->on_job(l->context, job->number, job->path, &job->entry->stat);
+	job_list_add(list, job);
 	return CHUBBY_BUSY;
+}
+
+/* A job that was restored from the dead-letter list has an old name, but a new file. */
+static int oldest_first(const void *left, const void *right)
+{
+	const struct listed_job *a = left, *b = right;
+
+	return (a->stat.instance > b->stat.instance) - (a->stat.instance < b->stat.instance);
 }
 
 enum chubby_code chubby_queue_list(struct chubby_queue *q, chubby_job_callback *on_job,
 				   void *context, struct chubby_error *ret_error)
 {
-	struct listing l = {on_job, context};
-	struct chubby_dir root;
+	struct job_list all = {0};
 	enum chubby_code code;
 	struct attempt a;
 
 	attempt_begin(&a, &q->recipe, -1);
-	code = step_list_path(&a, q->recipe.path, &root);
-	if (code == CHUBBY_OK) {
-		code = queue_walk(q, &a, &root, false, job_tell, &l);
-		chubby_dir_free(&root);
+	code = queue_walk(&a, job_collect, &all);
+	if (all.count > 0)
+		qsort(all.jobs, all.count, sizeof(all.jobs[0]), oldest_first);
+	for (size_t i = 0; i < all.count; i++) {
+		char *path = job_path(q->recipe.path, all.jobs[i].id);
+
+		on_job(context, all.jobs[i].id.number, path, &all.jobs[i].stat);
+		free(path);
 	}
+	free(all.jobs);
 	return attempt_end(&a, code == CHUBBY_BUSY ? CHUBBY_OK : code, ret_error);
 }

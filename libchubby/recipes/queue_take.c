@@ -1,6 +1,8 @@
 /* The side of a queue's workers: takes a job, and finishes it or gives it back. */
 #include "recipes/queue.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -10,17 +12,6 @@
 #define CLOCK_SLACK_MS 5000
 
 /* ---- taking --------------------------------------------------------------------------------- */
-
-struct taking {
-	struct chubby_queue *queue;
-	struct attempt *attempt;
-	struct busy *busy;
-	struct chubby_dir claims; /* owned; of the present look */
-	struct retries retries;   /* of the present look, if `has_retries` */
-	int64_t cell_ahead_ms;    /* the cell's clock minus ours, if `has_clock` */
-	bool has_retries, has_clock;
-	struct chubby_job *job; /* owned; the result */
-};
 
 static enum chubby_code claim_make(struct taking *t, struct chubby_job *job, const char *name)
 {
@@ -45,10 +36,28 @@ static int by_name(const void *name, const void *entry)
 	return strcmp(name, ((const struct chubby_dir_entry *)entry)->name);
 }
 
-static bool is_claimed(const struct taking *t, const char *name)
+bool taking_is_claimed(const struct taking *t, uint64_t number)
 {
+	char name[sizeof(JOB_PREFIX) + CHUBBY_NUMBER_DIGITS];
+
+	snprintf(name, sizeof(name), JOB_PREFIX "%020" PRIu64, number);
 	return t->claims.count > 0 && bsearch(name, t->claims.entries, t->claims.count,
 					      sizeof(t->claims.entries[0]), by_name) != NULL;
+}
+
+void taking_note_busy(struct taking *t, struct job_id id)
+{
+	char *path = job_path(t->queue->recipe.path, id);
+
+	if (!taking_is_claimed(t, id.number))
+		busy_add(t->busy, path);
+	free(path);
+}
+
+void taking_look_again(struct taking *t, int64_t at_ns)
+{
+	if (t->busy->again_ns == 0 || at_ns < t->busy->again_ns)
+		t->busy->again_ns = at_ns;
 }
 
 /* Pauses begin by the cell's clock, so they must end by it: that of this machine may be wrong. A
@@ -64,6 +73,16 @@ static enum chubby_code clock_learn(struct taking *t)
 
 	if (code == CHUBBY_NOT_FOUND)
 		code = step_open(t->attempt, path, CHUBBY_WRITE | CHUBBY_CREATE, NULL, &h);
+	/* A full cell still accepts an ephemeral file from a worker that holds no lock. */
+	if (code == CHUBBY_STORAGE_FULL) {
+		uint64_t unique;
+
+		clock_random_bytes(&unique, sizeof(unique));
+		free(path);
+		path = mem_format("%s/clock-%016" PRIx64, t->queue->recipe.path, unique);
+		code = step_open(t->attempt, path, CHUBBY_READ | CHUBBY_CREATE | CHUBBY_EPHEMERAL,
+				 NULL, &h);
+	}
 	if (code == CHUBBY_OK)
 		code = step_read(t->attempt, path, &file, &stat);
 	if (code == CHUBBY_OK) {
@@ -76,27 +95,50 @@ static enum chubby_code clock_learn(struct taking *t)
 	return code;
 }
 
-/* Returns BUSY if the job pauses, and notes when to look again. */
-static enum chubby_code pause_check(struct taking *t, const struct tries *tries)
+enum chubby_code taking_check_due(struct taking *t, int64_t due_ms, int64_t pause_ms,
+				  int64_t *ret_horizon_ms)
 {
-	const int64_t pause_ms = retries_pause_ms(&t->retries, tries->count);
-	int64_t now_ns, passed_ms, end_ns;
+	int64_t now_ns, now_ms;
 	enum chubby_code code;
 
-	if (!tries->has_failed || tries->was_returned || pause_ms == 0 ||
-	    retries_are_used_up(&t->retries, tries->count))
+	if (due_ms == 0 || pause_ms == 0)
 		return CHUBBY_OK;
 	code = t->has_clock ? CHUBBY_OK : clock_learn(t);
 	if (code != CHUBBY_OK)
 		return code;
 	now_ns = clock_now_ns();
-	passed_ms = now_ns / NS_PER_MS + t->cell_ahead_ms - tries->failed_unix_ms;
-	if (passed_ms >= pause_ms || passed_ms < -CLOCK_SLACK_MS)
+	now_ms = now_ns / NS_PER_MS + t->cell_ahead_ms;
+	*ret_horizon_ms = now_ms + pause_ms + CLOCK_SLACK_MS;
+	if (due_ms <= now_ms || due_ms > *ret_horizon_ms)
 		return CHUBBY_OK;
-	end_ns = now_ns + (pause_ms - passed_ms) * NS_PER_MS;
-	if (t->busy->again_ns == 0 || end_ns < t->busy->again_ns)
-		t->busy->again_ns = end_ns;
+	taking_look_again(t, now_ns + (due_ms - now_ms) * NS_PER_MS);
 	return CHUBBY_BUSY;
+}
+
+enum chubby_code taking_read_retries(struct taking *t)
+{
+	if (t->has_retries)
+		return CHUBBY_OK;
+	t->has_retries = true;
+	return retries_read(t->attempt, t->queue->recipe.path, &t->retries);
+}
+
+enum chubby_code taking_schedule(struct taking *t, struct listed_job *job)
+{
+	struct tries *tries = &job->tries;
+	const bool has_crashed = tries->has_file && !tries->has_failed &&
+				 job->stat.lock_mode == CHUBBY_FREE;
+	enum chubby_code code = has_crashed || tries->has_failed ? taking_read_retries(t)
+								 : CHUBBY_OK;
+
+	if (code == CHUBBY_OK && has_crashed) {
+		char *path = job_path(t->queue->recipe.path, job->id);
+
+		code = tries_read(t->attempt, path, &tries->count);
+		free(path);
+	}
+	job->due_ms = job_due_ms(job, &t->retries);
+	return code;
 }
 
 /* Ends the try of a worker that has not done so, and applies a limit that has changed. BUSY: the
@@ -117,22 +159,23 @@ static enum chubby_code last_try_end(struct taking *t, struct chubby_job *job)
 	return code == CHUBBY_OK || code == CHUBBY_GUARD_FAILED ? CHUBBY_BUSY : code;
 }
 
-static enum chubby_code job_lock(struct taking *t, const struct listed_job *listed)
+static enum chubby_code job_lock(struct taking *t, const struct listed_job *listed,
+				 const char *path)
 {
 	struct chubby_job *job = mem_alloc(sizeof(*job));
 	enum chubby_code code;
 
 	*job = (struct chubby_job){.queue_path = mem_strdup(t->queue->recipe.path),
-				   .number = listed->number,
+				   .id = listed->id,
 				   .tries = listed->tries};
-	recipe_init(&job->recipe, t->queue->recipe.cell, "job", listed->path);
-	code = step_lock(t->attempt, listed->path, 0, NULL, CHUBBY_EXCLUSIVE_MODE, &job->lock);
+	recipe_init(&job->recipe, t->queue->recipe.cell, "job", path);
+	code = step_lock(t->attempt, path, 0, NULL, CHUBBY_EXCLUSIVE_MODE, &job->lock);
 	if (code == CHUBBY_OK)
-		code = step_read(t->attempt, listed->path, &job->contents, NULL);
+		code = step_read(t->attempt, path, &job->contents, NULL);
 	if (code == CHUBBY_OK)
 		code = last_try_end(t, job);
 	if (code == CHUBBY_OK)
-		code = claim_make(t, job, listed->entry->name);
+		code = claim_make(t, job, strrchr(path, '/') + 1);
 	if (code == CHUBBY_OK) {
 		t->job = job;
 		return CHUBBY_OK;
@@ -140,46 +183,44 @@ static enum chubby_code job_lock(struct taking *t, const struct listed_job *list
 	chubby_job_free(job);
 	if (code != CHUBBY_BUSY && code != CHUBBY_LOCK_LOST)
 		return code == CHUBBY_NOT_FOUND ? CHUBBY_BUSY : code;
-	busy_add(t->busy, listed->path);
+	busy_add(t->busy, path);
 	return CHUBBY_BUSY;
 }
 
-static enum chubby_code job_try(void *taking, const struct listed_job *listed)
+enum chubby_code taking_try(struct taking *t, const struct listed_job *listed)
 {
-	struct taking *t = taking;
+	const struct tries *tries = &listed->tries;
 	enum chubby_code code = CHUBBY_OK;
+	int64_t horizon_ms;
 
-	if (listed->entry->stat.lock_mode != CHUBBY_FREE) {
-		if (!is_claimed(t, listed->entry->name))
-			busy_add(t->busy, listed->path);
-		return CHUBBY_BUSY;
+	if (listed->stat.lock_mode != CHUBBY_FREE) {
+		taking_note_busy(t, listed->id);
+		return CHUBBY_OK;
 	}
-	if (!t->has_retries && (listed->tries.has_file || listed->tries.has_failed)) {
-		code = retries_read(t->attempt, t->queue->recipe.path, &t->retries);
-		t->has_retries = true;
+	if (tries->has_failed && !tries->was_returned)
+		code = taking_check_due(t, listed->due_ms,
+					retries_pause_ms(&t->retries, tries->count), &horizon_ms);
+	if (code == CHUBBY_OK) {
+		char *path = job_path(t->queue->recipe.path, listed->id);
+
+		code = job_lock(t, listed, path);
+		free(path);
 	}
-	if (code == CHUBBY_OK)
-		code = pause_check(t, &listed->tries);
-	return code == CHUBBY_OK ? job_lock(t, listed) : code;
+	return code == CHUBBY_BUSY ? CHUBBY_OK : code;
 }
 
 static enum chubby_code look(void *taking, struct attempt *a, struct chubby_handle *directory,
 			     struct busy *busy)
 {
 	struct taking *t = taking;
-	struct chubby_dir root;
-	enum chubby_code code = step_list(a, directory, &root);
+	enum chubby_code code;
 
-	if (code != CHUBBY_OK)
-		return code;
 	t->busy = busy;
-	t->has_retries = false;
 	t->claims = (struct chubby_dir){0};
 	code = step_list_path(a, t->queue->taken_path, &t->claims);
 	if (code == CHUBBY_OK || code == CHUBBY_NOT_FOUND)
-		code = queue_walk(t->queue, a, &root, true, job_try, t);
+		code = queue_look(t, directory);
 	chubby_dir_free(&t->claims);
-	chubby_dir_free(&root);
 	return code;
 }
 
@@ -228,7 +269,7 @@ enum chubby_code chubby_queue_take(struct chubby_queue *q,
 
 uint64_t chubby_job_number(const struct chubby_job *job)
 {
-	return job->number;
+	return job->id.number;
 }
 
 uint64_t chubby_job_tries(const struct chubby_job *job)

@@ -71,6 +71,38 @@ int64_t retries_pause_ms(const struct retries *r, uint64_t count)
 	return pause_ms < PAUSE_LAST_MS ? pause_ms : PAUSE_LAST_MS;
 }
 
+int64_t job_due_ms(const struct listed_job *job, const struct retries *r)
+{
+	const struct tries *t = &job->tries;
+	const int64_t pause_ms = retries_pause_ms(r, t->count);
+	/* A new job's instance is its number, or the next one if its batch was created with it. */
+	const bool was_restored = job->stat.instance - 1 > job->id.number;
+
+	if (retries_are_used_up(r, t->count) || t->was_returned)
+		return 0;
+	/* Even without a backoff, a job that keeps failing must let the others pass. */
+	if (t->count >= TRIES_WITHOUT_PAUSE || (t->count > 0 && pause_ms > 0)) {
+		if (t->has_failed)
+			return t->failed_unix_ms + pause_ms;
+		/* After a crash, the backoff starts when the next worker records the failure. */
+		return pause_ms > 0 ? 0 : t->begun_unix_ms;
+	}
+	return was_restored ? job->stat.created_unix_ms : 0;
+}
+
+static enum chubby_code directory_ensure(struct attempt *a, const char *queue, const char *name)
+{
+	char *path = mem_format("%s/%s", queue, name);
+	struct chubby_handle *h = NULL;
+	const enum chubby_code code = step_open(a, path,
+						CHUBBY_READ | CHUBBY_CREATE | CHUBBY_DIRECTORY,
+						NULL, &h);
+
+	chubby_close_start(h);
+	free(path);
+	return code;
+}
+
 static enum chubby_code retries_write(struct attempt *a, const struct retries *r)
 {
 	char *path = mem_format("%s/retries", a->recipe->path), text[40];
@@ -93,6 +125,9 @@ static enum chubby_code retries_write(struct attempt *a, const struct retries *r
 		code = step_open(a, path, CHUBBY_WRITE | CHUBBY_CREATE, text, &file);
 	if (code == CHUBBY_OK)
 		code = step_multi(a, &op, 1);
+	/* The cell may be full by the time that the first job is dead-lettered. */
+	if (code == CHUBBY_OK && r->max_tries != 0)
+		code = best_effort(directory_ensure(a, a->recipe->path, "origins"));
 	chubby_dir_free(&root);
 	chubby_close_start(file);
 	chubby_close_start(directory);
@@ -133,21 +168,28 @@ enum chubby_code chubby_queue_get_retries(struct chubby_queue *q, uint32_t *ret_
 
 /* ---- the records of a job ------------------------------------------------------------------- */
 
+enum chubby_code number_file_read(struct attempt *a, const char *path, uint64_t *ret_number)
+{
+	struct chubby_contents file = {0};
+	enum chubby_code code = step_read(a, path, &file, NULL);
+	uint64_t number = 0;
+
+	if (code == CHUBBY_OK)
+		(void)number_behind(file.data, "", &number);
+	chubby_contents_free(&file);
+	if (code != CHUBBY_OK && code != CHUBBY_NOT_FOUND)
+		return code;
+	*ret_number = number;
+	return CHUBBY_OK;
+}
+
 enum chubby_code tries_read(struct attempt *a, const char *job, uint64_t *ret_count)
 {
 	char *path = mem_format("%s" TRIES_SUFFIX, job);
-	struct chubby_contents file = {0};
-	enum chubby_code code = step_read(a, path, &file, NULL);
-	uint64_t count = 0;
+	const enum chubby_code code = number_file_read(a, path, ret_count);
 
-	if (code == CHUBBY_OK)
-		(void)number_behind(file.data, "", &count);
-	chubby_contents_free(&file);
 	free(path);
-	if (code != CHUBBY_OK && code != CHUBBY_NOT_FOUND)
-		return code;
-	*ret_count = count;
-	return CHUBBY_OK;
+	return code;
 }
 
 enum chubby_code chubby_queue_get_tries(struct chubby_queue *q, const char *path,
@@ -272,25 +314,39 @@ enum chubby_code try_begin(struct attempt *a, struct chubby_job *job)
 	return code;
 }
 
+static enum chubby_code dead_letter_commit(struct attempt *a, struct chubby_job *job,
+					   bool with_origin)
+{
+	char *path = dead_path(job->queue_path, job->id.number);
+	char *origin = origin_path(job->queue_path, job->id.number), batch[24];
+	enum chubby_code code;
+	struct change c;
+
+	snprintf(batch, sizeof(batch), "%" PRIu64 "\n", job->id.batch);
+	change_begin(&c, job);
+	change_delete_job(&c, job);
+	change_add(&c, CHUBBY_OP_CREATE, path, job->contents.data, job->contents.size_bytes);
+	if (with_origin)
+		change_add(&c, CHUBBY_OP_CREATE, origin, batch, strlen(batch));
+	code = change_end(a, &c);
+	free(origin);
+	free(path);
+	return code;
+}
+
+/* The origin file is smaller than the attempt count that it replaces, so a full cell accepts it.
+ * If its directory cannot be created, the queue must still drain. */
 static enum chubby_code move_to_dead(struct attempt *a, struct chubby_job *job)
 {
-	char *directory = mem_format("%s/dead", job->queue_path);
-	char *path = dead_path(job->queue_path, job->number);
-	struct chubby_handle *h = NULL;
-	struct change c;
-	enum chubby_code code = step_open(a, directory,
-					  CHUBBY_READ | CHUBBY_CREATE | CHUBBY_DIRECTORY, NULL, &h);
+	enum chubby_code code = directory_ensure(a, job->queue_path, "dead");
 
-	if (code == CHUBBY_OK) {
-		change_begin(&c, job);
-		change_delete_job(&c, job);
-		change_add(&c, CHUBBY_OP_CREATE, path, job->contents.data,
-			   job->contents.size_bytes);
-		code = change_end(a, &c);
-	}
-	chubby_close_start(h);
-	free(path);
-	free(directory);
+	if (code != CHUBBY_OK)
+		return code;
+	code = directory_ensure(a, job->queue_path, "origins");
+	if (code == CHUBBY_OK)
+		code = dead_letter_commit(a, job, true);
+	if (code == CHUBBY_STORAGE_FULL || code == CHUBBY_EXISTS)
+		code = dead_letter_commit(a, job, false);
 	return code;
 }
 

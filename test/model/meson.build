@@ -56,6 +56,7 @@ foreach without : ['closes=0', 'counts=0', 'rereads=0', 'waits=0', 'guards=0']
 endforeach
 
 foreach name, rules : {'rollback': ['marks', 'ends', 'every', 'leased', 'checked'],
+    'backoff': ['running', 'restores', 'unique', 'guarded', 'marks', 'audits', 'policy', 'active'],
     'prune': ['handles', 'pending', 'defers', 'since', 'older', 'bound'],
     'barrier': ['inherits', 'records', 'skips', 'deletes', 'keeps'],
     'open_lock': ['logged', 'checked', 'defers', 'resends', 'unused'],
@@ -64,6 +65,10 @@ foreach name, rules : {'rollback': ['marks', 'ends', 'every', 'leased', 'checked
     'clocks': ['distrusts', 'waits', 'copies', 'inherits']}
   model = executable(name, name + '.c', 'search.c')
   test('model-' + name, model, args: ['millions=1'], suite: 'sim', timeout: 120)
+  if name == 'backoff'
+    test('model-backoff-more', model, args: ['millions=4', 'workers=2'], suite: ['sim', 'nightly'],
+      timeout: 600)
+  endif
   foreach rule : rules
     test('model-' + name + '-' + rule + '=0', find_program('sh'),
       args: ['-c', '"$0" "$@"; test $? -eq 1', model, 'millions=1', rule + '=0'],

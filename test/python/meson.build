@@ -8,7 +8,7 @@ test('python-native', python, args: cell_run + files('native_test.py'), suite: '
 test('basic-python', python, args: [cell_run, files('threads_test.py'), 'nodes', 'exclusion'],
   suite: 'basic', timeout: 120, env: cell_env, depends: python_needs)
 foreach name : ['threads', 'aio', 'process', 'faults', 'schedules', 'manual', 'migrating',
-    'waiters',
+    'waiters', 'backoff',
     'fenced_file', 'holds', 'sharing', 'greenlets', 'servers', 'alike', 'shards', 'cells', 'per_key',
     'reserve', 'safety', 'shutdown', 'callables', 'exit', 'barrier_restart']
   test('python-' + name, python, args: cell_run + files(name + '_test.py'), suite: 'cell',

@@ -310,7 +310,7 @@ class Queue(_Recipe):
         return run(_queue.dead(self._attempt(), self.path))
 
     def retry(self, number: int) -> int:
-        """Moves a dead job to the end of the queue, and returns its new number."""
+        """Moves a dead job to the end of the queue, and returns its unchanged number."""
         return run(_queue.retry(self._attempt(), self.path, number))
 
     def remove(self, number: int, timeout: Seconds | None = None) -> bool:

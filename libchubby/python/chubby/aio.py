@@ -385,7 +385,7 @@ class Queue(_Recipe):
         return await _queue.dead(self._attempt(), self.path)
 
     async def retry(self, number: int) -> int:
-        """Moves a dead job to the end of the queue, and returns its new number."""
+        """Moves a dead job to the end of the queue, and returns its unchanged number."""
         return await _queue.retry(self._attempt(), self.path, number)
 
     async def remove(self, number: int, timeout: Seconds | None = None) -> bool:

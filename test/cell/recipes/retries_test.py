@@ -116,9 +116,9 @@ def dead_jobs(c):
     assert [c.chubby("cat", job["path"]).stdout for job in dead] == list("abc")
     put(c, path, "d")
     [new] = json_of(c, "queue", "retry", path, dead[1]["path"])["jobs"]
-    assert jobs(c, path)[-1]["job"] == new
+    assert jobs(c, path)[-1]["job"] == new == b
     c.refuses(2, f"no dead job {b}", "queue", "retry", path, str(b))
-    c.refuses(2, f"no job {b}", "queue", "remove", path, str(b), str(a))
+    c.refuses(2, "no job 1", "queue", "remove", path, "1", str(a))
     c.chubby("queue", "retry", "--all-dead", path)
     assert [take(c, path, 1) for _ in range(4)] == ["d 1", "b 1", "c 1", ""]
     put(c, path, "e")
