@@ -454,8 +454,8 @@ const struct command command_queue = {
 	.synopsis = "put|take|work|… PATH …",
 	.summary = "use a job queue with at-least-once delivery",
 	.details = "  put PATH VALUE|-      add a job, up to 256 KiB; \"-\": standard input\n"
-		   "  take PATH -- COMMAND  run COMMAND on the oldest available job\n"
-		   "  take PATH             print and remove the oldest available job\n"
+		   "  take PATH -- COMMAND  run COMMAND on the next available job\n"
+		   "  take PATH             print and remove the next available job\n"
 		   "  work PATH -- COMMAND  run COMMAND on each job, until stopped\n"
 		   "  list PATH             list jobs, oldest first\n"
 		   "  remove PATH JOB…      remove jobs, waiting for running attempts to end\n"

@@ -272,7 +272,7 @@ class Queue(_Recipe):
         return run(_queue.put(self._attempt(), self.path, value))
 
     def get(self, timeout: Seconds | None = 0) -> bytes | None:
-        """Removes the oldest job and returns it, or None. By default it does not wait."""
+        """Removes the next job and returns it, or None. By default it does not wait."""
         removal = _queue.Removal(self._client._connected, self.path, self._lock_delay,
                                  arguments.timeout(timeout))
         try:
@@ -289,7 +289,7 @@ class Queue(_Recipe):
     def take(self, timeout: Seconds) -> Job | None: ...
 
     def take(self, timeout: Seconds | None = None) -> Job | None:
-        """Waits for the oldest free job, and locks it. Returns None if none came in time."""
+        """Waits for the next due job, and locks it. Returns None if none came in time."""
         taken = run(self._waiting(self._attempt(timeout), _queue.take, self.path, self._lock_delay))
         return None if taken is None else Job(self._client, taken)
 
