@@ -6,7 +6,7 @@
  * stays in its batch during a backoff (queue_index.h), and returns there from the dead-letter list.
  *
  * A worker also keeps an ephemeral file, its claim, in the directory "taken". When the claim goes,
- * an event wakes the worker whose turn it is. So that one needs probes (turn.c) only for busy jobs
+ * an event wakes the worker whose turn it is. So that one polls (turn.c) only for busy jobs
  * without a claim, such as those in a lock-delay, and not for the jobs of all other workers.
  *
  * The records of a job's tries stand beside it, and only the holder of its lock changes them.

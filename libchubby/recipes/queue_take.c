@@ -47,11 +47,8 @@ bool taking_is_claimed(const struct taking *t, uint64_t number)
 
 void taking_note_busy(struct taking *t, struct job_id id)
 {
-	char *path = job_path(t->queue->recipe.path, id);
-
 	if (!taking_is_claimed(t, id.number))
-		busy_add(t->busy, path);
-	free(path);
+		t->busy->needs_polling = true;
 }
 
 void taking_look_again(struct taking *t, int64_t at_ns)
@@ -183,7 +180,7 @@ static enum chubby_code job_lock(struct taking *t, const struct listed_job *list
 	chubby_job_free(job);
 	if (code != CHUBBY_BUSY && code != CHUBBY_LOCK_LOST)
 		return code == CHUBBY_NOT_FOUND ? CHUBBY_BUSY : code;
-	busy_add(t->busy, path);
+	t->busy->needs_polling = true;
 	return CHUBBY_BUSY;
 }
 
@@ -227,16 +224,12 @@ static enum chubby_code look(void *taking, struct attempt *a, struct chubby_hand
 /* GUARD_FAILED: the job was not as it had been listed. */
 static enum chubby_code take(struct taking *t)
 {
-	const struct search search = {.look = look,
-				      .context = t,
-				      .watches = true,
-				      .nothing = "no job is free"};
+	const struct search search = {.look = look, .context = t, .nothing = "no job is free"};
 	struct chubby_handle *directory = NULL;
 	enum chubby_code code = step_directory(t->attempt, &directory);
 
 	if (code == CHUBBY_OK)
 		code = turn_search(t->attempt, directory, &search);
-	/* The next worker need not wait while the try is counted. */
 	chubby_close_start(directory);
 	if (code == CHUBBY_OK)
 		code = try_begin(t->attempt, t->job);

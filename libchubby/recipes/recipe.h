@@ -118,22 +118,19 @@ STEP wait_change(struct attempt *a, const char *path, uint64_t *after);
 
 /* ---- turn.c ---- */
 
-/* Nodes that a look wanted, and whose locks were not free. */
+/* When to repeat a search that has found nothing, other than after a change. */
 struct busy {
-	size_t count;
-	int64_t again_ns; /* when to look again in any case; 0: never */
+	bool needs_polling; /* a lock may become free without an event */
+	int64_t again_ns;   /* when to look again in any case; 0: never */
 };
-/* Notes a node whose lock may become free without an event, so that the waiter polls. */
-void busy_add(struct busy *b, const char *path);
 
 /* The nodes that a recipe looks for in its directory. */
 struct search {
-	/* Takes one of the nodes, or returns BUSY and notes those that are worth waiting for.
+	/* Takes one of the nodes, or returns BUSY and fills in `busy`.
 	 * It must lock by step_lock(), for dry runs. Several clients may run it at once. */
 	enum chubby_code (*look)(void *context, struct attempt *a, struct chubby_handle *directory,
 				 struct busy *busy);
 	void *context;
-	bool watches;        /* a change below the directory is a reason to look again */
 	const char *nothing; /* the sentence if the search finds nothing */
 };
 /* Waits for this client's turn, and then looks until it has a node. */

@@ -272,7 +272,7 @@ static enum chubby_code look(void *semaphore, struct attempt *a, struct chubby_h
 		if (code == CHUBBY_OK) {
 			s->slot = slot;
 		} else {
-			busy_add(busy, path);
+			busy->needs_polling = true;
 			chubby_close_start(s->lock);
 			s->lock = NULL;
 		}

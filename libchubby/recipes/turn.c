@@ -47,12 +47,6 @@ struct waiter {
 	bool suspects_crashes; /* on arrival, some waiter had no ticket */
 };
 
-void busy_add(struct busy *b, const char *path)
-{
-	(void)path;
-	b->count++;
-}
-
 /* ---- searching ------------------------------------------------------------------------------ */
 
 static enum chubby_code take(struct waiter *w)
@@ -86,7 +80,7 @@ static enum chubby_code change_await(struct waiter *w)
 	int64_t until_ns = w->busy.again_ns != 0 ? w->busy.again_ns : TIME_NEVER;
 	enum chubby_code code;
 
-	if (w->busy.count > 0)
+	if (w->busy.needs_polling)
 		until_ns = time_earlier(until_ns,
 					now_ns + poll_ns * (1 + 2 * (int64_t)w->line.rank));
 	code = line_await(&w->line, true, until_ns, &w->news);

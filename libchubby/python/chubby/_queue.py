@@ -157,10 +157,14 @@ async def take(a: Attempt, path: str, lock_delay: float) -> Taken | None:
             raise TimeIsOver
         return taken
 
+    def undo(taken: Taken) -> None:
+        taken[0].close()
+
     try:
-        return await throttled(a, ("queue", path), obtain, lambda taken: taken[0].close())
+        result = await throttled(a, ("queue", path), obtain, undo)
     except TimeIsOver:
         return None
+    return result
 
 
 async def _take(a: Attempt, path: str, lock_delay: float) -> Taken | None:
