@@ -53,7 +53,7 @@ static int command_run(struct cli *c, int argc, char **argv)
 	}
 	/* This is most likely an empty variable,
 	 * and does not mean to hold the lock until interrupted. */
-	if (c->separated && c->argument_count == c->before_separator) {
+	if (c->separated && c->argument_count == c->before_separator && !m->allows_final_dashes) {
 		say("there is no command behind \"--\"%s (chubby help %s)",
 		    m->grammar == COMMAND_AFTER_PATH ? "; without \"--\" the lock is just held"
 						     : "",

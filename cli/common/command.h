@@ -105,6 +105,7 @@ struct command {
 	bool holds_lock;          /* so output that is lost does not change its exit status */
 	bool no_cell_choice;      /* it needs no cell, or calls cell_choose() itself */
 	bool allows_slash;        /* at the end of its path; for read-only commands */
+	bool allows_final_dashes; /* a "--" without a command behind it is ignored */
 	int least, most;          /* number of arguments; most -1: any */
 	const struct word *verbs; /* for the first argument */
 	enum argument_kind completes[3]; /* the first argument, the second, and all later ones */

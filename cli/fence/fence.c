@@ -86,6 +86,7 @@ const struct command command_fence = {
 	.least = 2,
 	.most = -1,
 	.grammar = COMMAND_AFTER_DASHES,
+	.allows_final_dashes = true,
 	.verbs = verb_words,
 	.completes = {ARGUMENT_FREE, ARGUMENT_FILE},
 	.no_cell_choice = true,

@@ -54,7 +54,7 @@ def only_after_success():
             assert "is unchanged" in write(path, "--", "sh", "-c", script, status=status)
         write(path, "--", "./absent", status=127)
         write(path, "--", path, status=126)
-        write(path, "--", status=64)
+        write(path, "--", stdin="old\n")
         write(path, "echo", "new", status=64)
         write(path, "other", "--", "echo", status=64)
         r = subprocess.run(["sh", "-c", 'trap "" XFSZ; ulimit -f 1; exec "$@"', "sh", CHUBBY,
