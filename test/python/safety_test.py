@@ -4,6 +4,7 @@ import contextlib
 import ctypes
 import os
 import threading
+import time
 
 import world
 import chubby
@@ -200,10 +201,13 @@ def short_timeouts():
             for lock in (client.lock(path()), client.lock(path(), ephemeral=True),
                          client.semaphore(path())):
                 assert lock.acquire(timeout=0.001)
+            began = time.monotonic()
             codes = [n.lib.chubby_acquire(each, wait_ms(1), None) for each in (first, second)]
             codes.append(n.lib.chubby_lock_all(client._session.cell, paths, n.size(2), wait_ms(1),
                                                locks, None))
-            assert codes == [Code.OK, Code.DEADLINE_EXCEEDED, Code.OK], codes
+            # After its timeout, an acquire waits only one second for the cell's answer.
+            cases.assert_if_in_time(codes == [Code.OK, Code.DEADLINE_EXCEEDED, Code.OK],
+                                    time.monotonic() - began, 1, codes)
         finally:
             link.delay_s = 0
 
