@@ -375,15 +375,59 @@ static enum chubby_code look_begin(struct look *l, bool uses_index)
 	return code == CHUBBY_OK && !has_index(l) ? batch_next(&l->root, &l->next_batch) : code;
 }
 
+static int by_path(const void *left, const void *right)
+{
+	const struct listed_job *a = left, *b = right;
+
+	if (a->id.batch != b->id.batch)
+		return a->id.batch < b->id.batch ? -1 : 1;
+	return (a->id.number > b->id.number) - (a->id.number < b->id.number);
+}
+
+/* Reads sorted jobs of one batch with a single listing, and makes them candidates. */
+static enum chubby_code batch_jobs_read(struct look *l, const struct listed_job *jobs, size_t count)
+{
+	const struct job_id after = {jobs[0].id.batch, jobs[0].id.number - 1};
+	struct listed_job job;
+	struct job_reader r;
+	enum chubby_code code = jobs_open(&r, l->attempt, after, count * JOB_NODES + 1);
+
+	r.last = jobs[count - 1].id.number;
+	while (code == CHUBBY_OK && (code = jobs_next(&r, &job)) == CHUBBY_OK &&
+	       job.id.number != 0) {
+		if (bsearch(&job, jobs, count, sizeof(job), by_path) == NULL)
+			continue;
+		code = taking_schedule(l->taking, &job);
+		defer(l, &job);
+	}
+	pager_close(&r.pager);
+	return code;
+}
+
+static enum chubby_code claimed_read(struct look *l)
+{
+	struct listed_job *jobs = l->claimed.jobs;
+	const size_t count = l->claimed.count;
+	enum chubby_code code = CHUBBY_OK;
+
+	if (count > 0)
+		qsort(jobs, count, sizeof(*jobs), by_path);
+	for (size_t first = 0, end = 0; first < count && code == CHUBBY_OK; first = end) {
+		while (end < count && jobs[end].id.batch == jobs[first].id.batch)
+			end++;
+		code = batch_jobs_read(l, jobs + first, end - first);
+	}
+	return code;
+}
+
 /* Checks what the index may have hidden, before the worker concludes that no job is free. */
 static enum chubby_code look_closer(struct look *l)
 {
 	enum chubby_code code = audit_if_due(l);
-	struct listed_job job = {0};
 	bool is_valid = true;
 
-	for (size_t i = 0; i < l->claimed.count && code == CHUBBY_OK; i++)
-		code = indexed_read(l, l->claimed.jobs[i].id, &job);
+	if (code == CHUBBY_OK)
+		code = claimed_read(l);
 	if (code == CHUBBY_OK)
 		code = deferred_try(l, &(struct listed_job){0});
 	if (goes_on(l, code))

@@ -327,3 +327,26 @@ def concurrent_workers():
         assert sorted(done) == numbers and len(queue) == 0
     assert collections.Counter(attempts) == {(i, k + 1): 1 for i in range(total)
                                              for k in range(i % 4 + 1)}
+
+
+@case
+def many_running_jobs():
+    """a search does not read indexed running jobs one by one, and still finds a revoked one"""
+    def requests(client):
+        client.create(path(), b"")
+        world.cell.settle()
+        return world.cell.metrics(1)["requests_total"]
+
+    with new_queue(pause=HOUR) as (client, queue):
+        for number in 1, 1, 2, 2:
+            add_numbered(client, batch(queue, number), b"long", 30)
+        running = [queue.take(timeout=PATIENCE_S) for _ in range(120)]
+        add_failed(client, queue, 6, first_batch=3)
+        assert_indexed(client, queue)
+        before = requests(client)
+        assert drain(queue) == []
+        used = requests(client) - before
+        assert used < len(running), used
+        for job in running[0], running[59], running[90]:
+            world.revoke(job.fence_name)
+            assert drain(queue) == [] and client.exists(job.fence_name + ".failed-1")
