@@ -38,7 +38,7 @@ static int pause_take(const char *text)
 
 static const struct option_row option_rows[] = {
 	OPTION_FLAG(options.holder.try_only, "try",
-		    "do not wait for a job; take then exits with status 75"),
+		    "do not wait; take exits with 75 if no job is available"),
 	HOLDER_TIME_OPTIONS(options.holder),
 	HOLDER_COMMAND_OPTIONS(options.holder),
 	OPTION_NUMBER(options.work.jobs, "jobs", 1, WORK_JOBS_MAX,
