@@ -17,7 +17,7 @@
 #include "recipes/recipe.h"
 
 #define ADMISSION_MS (UINT64_C(10) * 60 * 1000)
-/* So many fit into one file. Beyond that, the oldest are forgotten. */
+/* The number of admissions that fit into one file. Beyond that, the oldest are forgotten. */
 #define ADMISSIONS_MAX ((size_t)3 * CHUBBY_BARRIER_MAX_COUNT)
 
 struct ticket {

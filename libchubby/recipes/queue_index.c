@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 
-/* It sorts first and is never renamed, so even `chubby rm -r` deletes it before any entry. */
+/* This file sorts first and is never renamed, so `chubby rm -r` deletes it before any entry. */
 #define ACTIVE_NAME "active"
 #define CURSOR_PREFIX "at-"
 #define ENTRY_PREFIX "due-"

@@ -19,7 +19,7 @@
 
 #include "recipes/queue.h"
 
-/* It sorts before the batches, so the first page of the queue's directory shows it. */
+/* This name sorts before the batches, so the first page of the queue's directory shows it. */
 #define INDEX_NAME "backoff"
 
 struct due_index {

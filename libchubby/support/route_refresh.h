@@ -9,7 +9,7 @@
 #include "support/cell_route.h"
 #include "support/server_list.h"
 
-/* It belongs to one thread at a time, and does nothing unless `route.is_listed`. */
+/* A refresh belongs to one thread at a time, and does nothing unless `route.is_listed`. */
 struct route_refresh {
 	struct cell_route route; /* owned */
 	struct lookup *lookup;   /* owned; NULL: no DNS query is pending */
