@@ -1,6 +1,8 @@
 # Alerts for a cell, for Prometheus. Each says in a sentence what to do, and `runbook` names its part
 # of the manual. They expect the job `chubby` as deploy/monitoring/prometheus.yml has it: all replicas
 # of a cell have its name in the label `cell`. So have its gateways, in the job `chubby-gateway`.
+# With service discovery, a lost target is absent rather than down. The optional recording rule
+# chubby:targets:expected says how many there should be; see docs/operations.md#monitoring.
 # severity: page = wake somebody; ticket = somebody looks on the next day.
 groups:
   - name: chubby
@@ -9,7 +11,8 @@ groups:
         # The master's web port may be silent: the other replicas know whether there is one.
         expr: >-
           (max by (cell) (chubby_is_master) == 0 unless max by (cell) (chubby_known_master) > 0)
-          or sum by (cell) (up{job="chubby"}) == 0
+          or (count by (cell) (count_over_time(up{job="chubby"}[1h]) or chubby:targets:expected{job="chubby"})
+              unless on (cell) up{job="chubby"} == 1)
         for: 30s
         labels: {severity: page}
         annotations:
@@ -35,7 +38,7 @@ groups:
       - alert: ChubbyNoRedundancy
         expr: >-
           (max by (cell) (chubby_failures_tolerated and on (instance) chubby_is_master == 1) == 0)
-          and on (cell) (count by (cell) (up{job="chubby"}) > 2)
+          and on (cell) (count by (cell) (up{job="chubby"}) > 2 or sum by (cell, instance) (chubby_peer_voting) > 1)
         for: 2m
         labels: {severity: page}
         annotations:
@@ -51,6 +54,19 @@ groups:
           summary: "Replica {{ $labels.instance }} of cell {{ $labels.cell }} does not answer."
           action: "Start its machine and `chubbyd`. If the machine is lost, replace it."
           runbook: docs/alerts.md#chubbyreplicadown
+
+      - alert: ChubbyTargetsMissing
+        # The master has one series for each of the other replicas.
+        expr: >-
+          max by (cell, job) (chubby:targets:expected
+            or 1 + count by (cell, job, instance) (chubby_peer_voting and on (cell, instance) chubby_is_master == 1))
+          - count by (cell, job) (up{job=~"chubby|chubby-gateway"}) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Job {{ $labels.job }} of cell {{ $labels.cell }} is missing {{ $value }} of its targets."
+          action: "Look for a pod that is Pending or was deleted, or add the missing targets to Prometheus."
+          runbook: docs/alerts.md#chubbytargetsmissing
 
       - alert: ChubbyReplicaAiling
         expr: chubby_healthy == 0
@@ -215,7 +231,7 @@ groups:
       - alert: ChubbyNoGateway
         # Without a master no gateway is ready, and ChubbyNoMaster says why.
         expr: >-
-          count by (cell) (up{job="chubby-gateway"})
+          count by (cell) (count_over_time(up{job="chubby-gateway"}[1h]) or chubby:targets:expected{job="chubby-gateway"})
           unless on (cell) chubby_gateway_ready == 1
           unless on (cell) max by (cell) (chubby_known_master) == 0
         for: 30s

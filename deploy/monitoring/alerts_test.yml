@@ -356,3 +356,99 @@ tests:
       - expr: 'count by (alertname, port) (ALERTS{alertstate="firing"})'
         eval_time: 5m
         exp_samples: [{labels: '{alertname="ChubbyCertificateEnds",port="zookeeper"}', value: 1}]
+
+  # With service discovery, a lost target has no series at all.
+  - name: one pod of three stays Pending
+    interval: 30s
+    input_series:
+      - {series: 'up{job="chubby",cell="c",instance="1"}', values: '1x200'}
+      - {series: 'up{job="chubby",cell="c",instance="2"}', values: '1x200'}
+      - {series: 'up{job="chubby",cell="c",instance="3"}', values: '1x10 stale'}
+      - {series: 'chubby_is_master{job="chubby",cell="c",instance="1"}', values: '1x200'}
+      - {series: 'chubby_failures_tolerated{job="chubby",cell="c",instance="1"}', values: '1x10 0x190'}
+      - {series: 'chubby_peer_voting{job="chubby",cell="c",instance="1",peer="2"}', values: '1x200'}
+      - {series: 'chubby_peer_voting{job="chubby",cell="c",instance="1",peer="3"}', values: '1x200'}
+    promql_expr_test:
+      - expr: 'count by (alertname, cell) (ALERTS{alertstate="firing"})'
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="ChubbyNoRedundancy",cell="c"}', value: 1}
+          - {labels: '{alertname="ChubbyTargetsMissing",cell="c"}', value: 1}
+  - name: a pod is replaced within a minute
+    interval: 30s
+    input_series:
+      - {series: 'up{job="chubby",cell="c",instance="1"}', values: '1x200'}
+      - {series: 'up{job="chubby",cell="c",instance="2"}', values: '1x200'}
+      - {series: 'up{job="chubby",cell="c",instance="3"}', values: '1x10 stale _ 1x20'}
+      - {series: 'chubby_is_master{job="chubby",cell="c",instance="1"}', values: '1x200'}
+      - {series: 'chubby_failures_tolerated{job="chubby",cell="c",instance="1"}', values: '1x10 0 0 1x20'}
+      - {series: 'chubby_peer_voting{job="chubby",cell="c",instance="1",peer="2"}', values: '1x200'}
+      - {series: 'chubby_peer_voting{job="chubby",cell="c",instance="1",peer="3"}', values: '1x200'}
+    promql_expr_test:
+      - expr: 'count by (alertname, cell) (ALERTS{alertstate="firing"})'
+        eval_time: 6m
+        exp_samples: []
+  - name: a replica was removed from the cell
+    interval: 30s
+    input_series:
+      - {series: 'up{job="chubby",cell="c",instance="1"}', values: '1x200'}
+      - {series: 'up{job="chubby",cell="c",instance="2"}', values: '1x200'}
+      - {series: 'up{job="chubby",cell="c",instance="3"}', values: '1x10 stale'}
+      - {series: 'chubby_is_master{job="chubby",cell="c",instance="1"}', values: '1x200'}
+      - {series: 'chubby_failures_tolerated{job="chubby",cell="c",instance="1"}', values: '1x10 0x190'}
+      - {series: 'chubby_peer_voting{job="chubby",cell="c",instance="1",peer="2"}', values: '1x200'}
+      - {series: 'chubby_peer_voting{job="chubby",cell="c",instance="1",peer="3"}', values: '1x10 stale'}
+    promql_expr_test:
+      - expr: 'count by (alertname, cell) (ALERTS{alertstate="firing"})'
+        eval_time: 30m
+        exp_samples: []
+  - name: all pods of one cell disappear, and another cell works
+    interval: 30s
+    input_series:
+      - {series: 'up{job="chubby",cell="c",instance="1"}', values: '1x10 stale'}
+      - {series: 'chubby_is_master{job="chubby",cell="c",instance="1"}', values: '1x10 stale'}
+      - {series: 'up{job="chubby",cell="d",instance="9"}', values: '1x200'}
+    promql_expr_test:
+      - expr: 'count by (alertname, cell) (ALERTS{alertstate="firing"})'
+        eval_time: 7m
+        exp_samples:
+          - {labels: '{alertname="ChubbyNoMaster",cell="c"}', value: 1}
+  - name: a cell whose pods were never seen
+    interval: 30s
+    input_series:
+      - {series: 'chubby:targets:expected{job="chubby",cell="c"}', values: '3x200'}
+    promql_expr_test:
+      - expr: 'count by (alertname, cell) (ALERTS{alertstate="firing"})'
+        eval_time: 2m
+        exp_samples:
+          - {labels: '{alertname="ChubbyNoMaster",cell="c"}', value: 1}
+  - name: one gateway of two is absent
+    interval: 30s
+    input_series:
+      - {series: 'chubby:targets:expected{job="chubby-gateway",cell="c"}', values: '2x200'}
+      - {series: 'up{job="chubby-gateway",cell="c",instance="g"}', values: '1x200'}
+      - {series: 'chubby_gateway_ready{job="chubby-gateway",cell="c",instance="g"}', values: '1x200'}
+    promql_expr_test:
+      - expr: 'count by (alertname, cell) (ALERTS{alertstate="firing"})'
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="ChubbyTargetsMissing",cell="c"}', value: 1}
+  - name: all gateways disappear
+    interval: 30s
+    input_series:
+      - {series: 'up{job="chubby-gateway",cell="c",instance="g"}', values: '1x10 stale'}
+      - {series: 'chubby_gateway_ready{job="chubby-gateway",cell="c",instance="g"}', values: '1x10 stale'}
+    promql_expr_test:
+      - expr: 'count by (alertname, cell) (ALERTS{alertstate="firing"})'
+        eval_time: 7m
+        exp_samples:
+          - {labels: '{alertname="ChubbyNoGateway",cell="c"}', value: 1}
+  - name: gateways that were never seen
+    interval: 30s
+    input_series:
+      - {series: 'chubby:targets:expected{job="chubby-gateway",cell="c"}', values: '2x200'}
+    promql_expr_test:
+      - expr: 'count by (alertname, cell) (ALERTS{alertstate="firing"})'
+        eval_time: 2m
+        exp_samples:
+          - {labels: '{alertname="ChubbyNoGateway",cell="c"}', value: 1}

@@ -78,7 +78,9 @@ nav:
       - docs/upgrades.md
       - docs/alerts.md
       - docs/metrics.md
-      - Kubernetes: deploy/helm/chubby/README.md
+      - Kubernetes:
+          - deploy/helm/chubby/README.md
+          - docs/kubernetes/*.md
       - Security:
           - docs/security.md
           - docs/access.md

@@ -137,8 +137,11 @@ def monitoring(c):
     assert len(pods) == 3, pods
     for address, port, metrics in pods:
         assert "chubby_is_master" in metrics and fetch(address, port, "/status.json") is None
-    assert c.get("monitoring.coreos.com/v1", "PrometheusRule", "locks", "chubby")["spec"] == \
-        yaml.safe_load(read(f"{TOP}/deploy/monitoring/alerts.yml"))
+    *groups, targets = \
+        c.get("monitoring.coreos.com/v1", "PrometheusRule", "locks", "chubby")["spec"]["groups"]
+    assert {"groups": groups} == yaml.safe_load(read(f"{TOP}/deploy/monitoring/alerts.yml"))
+    assert targets["rules"] == [{"record": "chubby:targets:expected", "expr": "vector(3)",
+                                 "labels": {"job": "chubby", "cell": "berlin"}}], targets
 
 
 @case

@@ -29,5 +29,16 @@ metadata:
   namespace: {{ quote .Release.Namespace }}
   labels: {{ toJson .Values.monitoring.labels }}
 spec:
-  {{- .Files.Get "files/alerts.yml" | nindent 2 }}
+  {{- .Files.Get "files/alerts.yml" | trim | nindent 2 }}
+    # A pod without an address is not a target, so the alerts need to know how many to expect.
+    - name: chubby-targets
+      rules:
+        - record: chubby:targets:expected
+          expr: vector({{ int .Values.replicas }})
+          labels: {job: chubby, cell: {{ quote .Values.cell }}}
+        {{- if .Values.gateway.enabled }}
+        - record: chubby:targets:expected
+          expr: vector({{ int .Values.gateway.replicas }})
+          labels: {job: chubby-gateway, cell: {{ quote .Values.cell }}}
+        {{- end }}
 {{- end }}
