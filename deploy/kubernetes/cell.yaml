@@ -18,14 +18,6 @@ spec:
     - ports: [{port: 7601}]
       from: [{"namespaceSelector":{}}]
 ---
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata: {name: chubby, namespace: "chubby"}
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: {app: chubby}
----
 apiVersion: v1
 kind: Service
 metadata: {name: replicas, namespace: "chubby"}
@@ -39,6 +31,14 @@ spec:
     - {name: clients, port: 7401}
     - {name: peers, port: 7501}
     - {name: web, port: 7601}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: chubby, namespace: "chubby"}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: chubby}
 ---
 apiVersion: apps/v1
 kind: StatefulSet

@@ -1,48 +1,4 @@
 {{- $ns := .Release.Namespace -}}
-apiVersion: v1
-kind: Service
-metadata: {name: replicas, namespace: {{ quote $ns }}}
-spec:
-  # A name for each replica: clients find the master by themselves, and need no balancer.
-  clusterIP: None
-  # The replicas look for each other before any of them is ready.
-  publishNotReadyAddresses: true
-  selector: {app: chubby}
-  ports:
-    - {name: clients, port: 7401}
-    - {name: peers, port: 7501}
-    - {name: web, port: 7601}
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata: {name: chubby, namespace: {{ quote $ns }}}
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: {app: chubby}
-{{- if .Values.networkPolicy.enabled }}
----
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata: {name: chubby, namespace: {{ quote $ns }}}
-spec:
-  podSelector:
-    matchLabels: {app: chubby}
-  policyTypes: [Ingress]
-  ingress:
-    - ports: [{port: 7501}]
-      from:
-        - podSelector:
-            matchLabels: {app: chubby}
-    - ports: [{port: 7401}]
-      from:
-        {{- include "chubby.clientsFrom" . | nindent 8 }}
-    {{- with .Values.networkPolicy.metricsFrom }}
-    - ports: [{port: 7601}]
-      from: {{ toJson . }}
-    {{- end }}
-{{- end }}
----
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: chubby, namespace: {{ quote $ns }}}
@@ -169,15 +125,3 @@ spec:
       spec:
         {{- include "chubby.claim" .Values.backups.storage | nindent 8 }}
     {{- end }}
-{{- $setup := include "chubby.setup" . }}
----
-# This is no hook of Helm: `--wait` runs hooks when the replicas are ready, and they wait for this.
-# A Job cannot be changed, so another pod gets another name.
-apiVersion: batch/v1
-kind: Job
-metadata: {name: chubby-setup-{{ sha256sum $setup | trunc 8 }}, namespace: {{ quote $ns }}}
-spec:
-  backoffLimit: 100
-  template:
-    spec:
-      {{- $setup | nindent 6 }}
