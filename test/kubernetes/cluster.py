@@ -1,28 +1,33 @@
 """A Kubernetes cluster in the test's own network. The API server with its etcd, the controllers,
-the scheduler, helm and kubectl are real. kubelet.py and issuer.py play the rest."""
+the scheduler, kube-proxy, helm and kubectl are real. kubelet.py and issuer.py play the rest."""
 import contextlib
 import http.client
 import json
 import os
+import re
 import shutil
 import ssl
 import subprocess
 import tempfile
 import threading
+import time
 
 from lib import cases, names_world, processes
 from lib.cell import BUILD, wait_for
 from lib.names_world import run
 
 from issuer import Issuer
-from kubelet import GATEWAY, Kubelet
+from kubelet import Kubelet
+from mirror import Mirror
+from network import Network, endpoint
 
 TOOLS = os.environ.get("CHUBBY_TEST_KUBERNETES", os.path.join(BUILD, "kubernetes-tools"))
 HANG_S = 180
 PORT, TOKEN = 6443, "of-the-test"
 # That of CronJobs is left out, so that the time of day does not matter.
 CONTROLLERS = ("statefulset,deployment,replicaset,job,endpointslice,garbagecollector,"
-               "serviceaccount,pvc-protection,disruption")
+               "serviceaccount,pvc-protection,disruption,namespace,resourcequota,"
+               "ttl-after-finished")
 # The zones differ in size, so that replicas are not spread evenly by chance.
 NODES = {f"node-{i}": zone for i, zone in enumerate("aaaaabbc")}
 # These definitions have no schemas. test/kubernetes/check has those of cert-manager.
@@ -37,29 +42,34 @@ class Refused(Exception):
 
 
 def path_of(api_version, kind, namespace=None):
-    plural = kind.lower().replace("policy", "policie") + "s"
+    plural = kind.lower()
+    plural = re.sub("y$", "ie", plural) + ("es" if plural.endswith("s") else "s")
     return (f"/{'apis' if '/' in api_version else 'api'}/{api_version}"
             + (f"/namespaces/{namespace}" if namespace else "") + f"/{plural}")
 
 
 class Cluster:
-    def __init__(self, directory):
+    credentials = {"Authorization": f"Bearer {TOKEN}"}
+
+    def __init__(self, directory, ipv6=False):
         self.directory, self.local = directory, threading.local()
         self.env = {"PATH": os.environ["PATH"], "HOME": directory,
                     "KUBECONFIG": f"{directory}/kubeconfig"}
-        self.kubelet = Kubelet(self)
+        self.network, self.mirrors = Network(ipv6), {}
+        self.kubelet = Kubelet(self, NODES)
         self.stopped, self.trouble = threading.Event(), None
         self.player = threading.Thread(target=self.play, daemon=True)
 
     def start(self):
-        d = self.directory
+        d, gateway = self.directory, self.network.gateway
+        server = f"https://{endpoint(gateway, PORT)}"
         run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
-            "-nodes", "-subj", "/CN=api", "-addext", f"subjectAltName=IP:{GATEWAY}",
+            "-nodes", "-subj", "/CN=api", "-addext", f"subjectAltName=IP:{gateway}",
             "-keyout", f"{d}/key", "-out", f"{d}/crt")
         self.write("tokens", f"{TOKEN},test,1,system:masters\n")
         self.write("kubeconfig", json.dumps({
             "apiVersion": "v1", "kind": "Config", "current-context": "test",
-            "clusters": [{"name": "test", "cluster": {"server": f"https://{GATEWAY}:{PORT}",
+            "clusters": [{"name": "test", "cluster": {"server": server,
                                                       "certificate-authority": f"{d}/crt"}}],
             "users": [{"name": "test", "user": {"token": TOKEN}}],
             "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}]}))
@@ -67,12 +77,12 @@ class Cluster:
                    "--listen-client-urls=http://127.0.0.1:2379",
                    "--advertise-client-urls=http://127.0.0.1:2379")
         self.serve("kube-apiserver", "--etcd-servers=http://127.0.0.1:2379",
-                   f"--bind-address={GATEWAY}", f"--advertise-address={GATEWAY}",
+                   f"--bind-address={gateway}", f"--advertise-address={gateway}",
                    f"--secure-port={PORT}", f"--tls-cert-file={d}/crt",
                    f"--tls-private-key-file={d}/key", f"--token-auth-file={d}/tokens",
                    "--service-account-issuer=test", f"--service-account-key-file={d}/crt",
                    f"--service-account-signing-key-file={d}/key",
-                   "--service-cluster-ip-range=10.78.0.0/24",
+                   f"--service-cluster-ip-range={self.network.services}",
                    "--disable-admission-plugins=TaintNodesByCondition")
         wait_for("the API server", self.answers, HANG_S, 0.2)
         for group, kinds in KINDS.items():
@@ -81,10 +91,16 @@ class Cluster:
         for name, zone in NODES.items():
             self.create({"apiVersion": "v1", "kind": "Node", "metadata": {"name": name, "labels": {
                 "kubernetes.io/hostname": name, "topology.kubernetes.io/zone": zone}},
-                "status": {"capacity": {"cpu": "8", "memory": "32Gi", "pods": "100"}}})
+                "status": {"capacity": {"cpu": "8", "memory": "32Gi", "pods": "100"},
+                           "addresses": [{"type": "InternalIP", "address": gateway}]}})
         common = [f"--kubeconfig={d}/kubeconfig", "--leader-elect=false", "--secure-port=0"]
         self.serve("kube-controller-manager", *common, f"--controllers={CONTROLLERS}")
         self.serve("kube-scheduler", *common)
+        # The zeros keep kube-proxy from changing settings of the machine.
+        self.serve("kube-proxy", common[0], "--proxy-mode=iptables", "--hostname-override=node-0",
+                   "--conntrack-max-per-core=0", "--conntrack-tcp-timeout-established=0",
+                   "--conntrack-tcp-timeout-close-wait=0", "--oom-score-adj=0",
+                   "--iptables-localhost-nodeports=false")
         self.namespaces("cert-manager")
         self.player.start()
 
@@ -96,7 +112,7 @@ class Cluster:
 
     def serve(self, *command):
         with open(f"{self.directory}/{command[0]}.log", "wb") as log:
-            subprocess.Popen(command, env=self.env, stdout=log, stderr=log)
+            subprocess.Popen(command, env={**self.env, "GOGC": "200"}, stdout=log, stderr=log)
 
     def answers(self):
         with contextlib.suppress(OSError, Refused):
@@ -127,16 +143,19 @@ class Cluster:
 
     # ---- the API ---------------------------------------------------------------------------------
 
+    def connect(self, timeout=HANG_S):
+        return http.client.HTTPSConnection(
+            self.network.gateway, PORT, timeout=timeout,
+            context=ssl.create_default_context(cafile=f"{self.directory}/crt"))
+
     def call(self, method, path, body=None, user=None):
-        headers = {"Authorization": f"Bearer {TOKEN}", "Content-Type":
+        headers = {**self.credentials, "Content-Type":
                    "application/merge-patch+json" if method == "PATCH" else "application/json"}
         if user:
             headers["Impersonate-User"] = user
         for is_last in False, True:  # The server closes connections that are idle.
             if not getattr(self.local, "connection", None):
-                self.local.connection = http.client.HTTPSConnection(
-                    GATEWAY, PORT, timeout=HANG_S,
-                    context=ssl.create_default_context(cafile=f"{self.directory}/crt"))
+                self.local.connection = self.connect()
             try:
                 self.local.connection.request(method, path, body and json.dumps(body), headers)
                 answer = self.local.connection.getresponse()
@@ -167,6 +186,29 @@ class Cluster:
                 raise
             return None
 
+    def mirror(self, api_version, kind):
+        """Returns all objects by namespace and name, without a request. They can be a little old,
+        and must not be modified."""
+        if kind not in self.mirrors:
+            self.mirrors[kind] = Mirror(self, path_of(api_version, kind))
+        return self.mirrors[kind].things
+
+    @staticmethod
+    @contextlib.contextmanager
+    def racing():
+        """Ignores a refusal that means that an object has changed meanwhile."""
+        try:
+            yield
+        except Refused as refusal:
+            if refusal.status not in (404, 409) and not re.search(
+                    "metadata.uid|NamespaceTerminating", str(refusal)):
+                raise
+
+    def drain(self, node, *options, timeout_s=HANG_S, check=True):
+        """Runs `kubectl drain`. The node stays cordoned until `kubectl uncordon`."""
+        return self.tool("kubectl", "drain", node, "--delete-emptydir-data",
+                         f"--timeout={timeout_s}s", *options, check=check)
+
     def tool(self, *command, text=None, check=True):
         """Runs helm or kubectl."""
         r = subprocess.run(command, env=self.env, input=text or "", capture_output=True, text=True,
@@ -178,15 +220,19 @@ class Cluster:
     # ---- the played parts ------------------------------------------------------------------------
 
     def play(self):
-        issuer = Issuer(self)
-        while not self.stopped.wait(0.2):
-            try:
-                issuer.step()
+        issuer, seen, due = Issuer(self), None, 0
+        try:
+            while not self.stopped.wait(0.1):
+                # The issuer sends requests, so it runs seldom while its objects do not change.
+                now = self.mirror("cert-manager.io/v1", "Certificate"), self.mirror("v1", "Secret")
+                if now != seen or time.monotonic() > due:
+                    with self.racing():
+                        issuer.step()
+                    seen, due = now, time.monotonic() + 2
                 self.kubelet.step()
-            except Refused as refusal:
-                if refusal.status not in (404, 409):  # An object has changed meanwhile.
-                    self.trouble = refusal
-                    raise
+        except Exception as error:
+            self.trouble = error
+            raise
 
     def wait_for(self, what, condition):
         def holds():
@@ -200,14 +246,15 @@ class Cluster:
 
 
 @contextlib.contextmanager
-def cluster():
+def cluster(ipv6=False):
     """For cases.story(). After a failure it shows the ends of the pods' logs."""
-    for program in "helm", "kubectl", "kube-apiserver", "kube-controller-manager", "kube-scheduler":
+    for program in ("helm", "kubectl", "kube-apiserver", "kube-controller-manager",
+                    "kube-scheduler", "kube-proxy"):
         cases.needs(f"{TOOLS}/bin/{program}")
-    cases.needs("etcd", "busybox", "openssl", "nsenter", "jq")
+    cases.needs("etcd", "busybox", "openssl", "nsenter", "jq", "iptables")
     cases.needs_root("give pods their users and mounts")
     with names_world.world():
-        c = Cluster(tempfile.mkdtemp(prefix="chubby-kubernetes-"))
+        c = Cluster(tempfile.mkdtemp(prefix="chubby-kubernetes-"), ipv6)
         c.env["PATH"] = f"{TOOLS}/bin:{c.env['PATH']}"
         try:
             c.start()

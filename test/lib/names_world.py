@@ -18,7 +18,7 @@ from lib import cases
 
 INSIDE = "CHUBBY_NAMES_WORLD"
 TTL_S = 0
-A, SRV = 1, 33
+A, AAAA, SRV = 1, 28, 33
 
 
 @contextlib.contextmanager
@@ -45,8 +45,12 @@ def run(*command):
     return r.stdout
 
 
+def family_of(address):
+    return socket.AF_INET6 if ":" in address else socket.AF_INET
+
+
 class Names:
-    """`dns` maps names to IPv4 addresses, and `services` to lists of hosts with their ports. The
+    """`dns` maps names to IP addresses, and `services` to lists of hosts with their ports. The
     server answers them while it is not `silent`, after `delay_s`."""
 
     def __init__(self, address="127.0.0.1"):
@@ -59,7 +63,7 @@ class Names:
         self.write("nsswitch.conf", "hosts: files dns\n")
         for name in ("hosts", "resolv.conf", "nsswitch.conf"):
             run("mount", "--bind", f"{self.at}/{name}", f"/etc/{name}")
-        self.socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+        self.socket = socket.socket(family_of(address), socket.SOCK_DGRAM)
         self.socket.bind((address, 53))
         threading.Thread(target=self.serve, daemon=True).start()
 
@@ -90,8 +94,8 @@ class Names:
         address = self.dns.get(".".join(labels).lower())
         service = self.services.get(".".join(labels), [])
         kind, records = question[at + 2], []
-        if address and kind == A:
-            records = [socket.inet_aton(address)]
+        if address and kind == (AAAA if ":" in address else A):
+            records = [socket.inet_pton(family_of(address), address)]
         if kind == SRV:
             records = [struct.pack(">HHH", 0, 0, port) + b"".join(
                 bytes([len(label)]) + label.encode() for label in [*host.split("."), ""])
