@@ -38,6 +38,8 @@
 #define WIRE_TEXT_MAX_BYTES 1024 /* texts for people are cut to it: host, command, sentences */
 #define WIRE_CONTENTS_MAX_BYTES ((size_t)256 << 10)
 #define WIRE_BACKUP_PIECE_BYTES ((size_t)512 << 10)
+/* The command with which a gateway creates its session. The status page looks for it. */
+#define WIRE_GATEWAY_COMMAND "chubbyd gateway"
 #define WIRE_LIST_MAX 4096 /* locks, sessions, or one lock's parties in a reply */
 #define WIRE_OWNER_MAX_BYTES 256
 #define WIRE_CONTENDERS_MARK_BYTES 16
@@ -781,6 +783,7 @@ struct reply {
 			int64_t certificate_until_unix_s;
 			uint32_t damage_set_aside;
 			uint32_t backup_failures;
+			bool no_backup_schedule;
 			bool status_page_open;   /* to other machines */
 			struct bytes listens_at; /* for other replicas; empty: not told */
 			uint64_t znode_count, guest_count;

@@ -199,6 +199,7 @@ static const struct field status_rows[] = {
 	U64(StatusReply, znode_count, reply, status.znode_count),
 	U64(StatusReply, guest_count, reply, status.guest_count),
 	U32(StatusReply, gateway_count, reply, status.gateway_count),
+	BOOL(StatusReply, no_backup_schedule, reply, status.no_backup_schedule),
 	ENUM_OR(StatusReply, stall_cause, reply, status.stall.cause, WIRE_STALL_DISTANCE,
 		WIRE_STALL_NEWER),
 	U32(StatusReply, stall_replica_id, reply, status.stall.suspect),

@@ -54,6 +54,7 @@ static void add_machine(struct replica *r, struct reply *reply)
 	reply->status.certificate_until_unix_s = certificate_until_unix_s(r);
 	reply->status.damage_set_aside = r->damage_set_aside;
 	reply->status.status_page_open = web_page_is_open(r->web);
+	reply->status.no_backup_schedule = r->config->backup_directory == NULL;
 	if (r->backups != NULL)
 		reply->status.backup_failures = backups_figures(r->backups).failures_now;
 	if (statvfs(r->config->data, &disk) == 0) {
