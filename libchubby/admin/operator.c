@@ -39,6 +39,7 @@ struct chubby_operator {
 		char *address;         /* owned */
 		struct caller *caller; /* owned; NULL until it is used */
 		bool has_required_id;  /* as it said; see cell_id_required() */
+		bool is_distrusted;    /* see operator_certificate_failed() */
 	} known[TRIALS_SERVERS_MAX];   /* the list's servers first, in its order */
 	uint32_t master;               /* the last server that answered as master */
 	uint32_t attempts;             /* of the last operator_call() */
@@ -123,6 +124,11 @@ enum shortage operator_shortage(struct chubby_operator *o, uint32_t server)
 	c = o->known[server].caller;
 	pthread_mutex_unlock(&o->mutex);
 	return c != NULL ? caller_shortage(c) : SHORTAGE_DESCRIPTORS;
+}
+
+bool operator_certificate_failed(const struct chubby_operator *o, uint32_t server)
+{
+	return o->known[server].is_distrusted;
 }
 
 static enum error lacking(enum shortage shortage, struct chubby_error *ret_error)
@@ -215,6 +221,7 @@ enum error operator_call_server(struct chubby_operator *o, uint32_t server, cons
 		nanosleep(&pause, NULL);
 		e = ask(o, server, r, timeout_ns, arena, &reply);
 	}
+	o->known[server].is_distrusted = e != ERROR_OK && reply.error == ERROR_UNAUTHENTICATED;
 	if (e != ERROR_OK && operator_shortage(o, server) != SHORTAGE_NONE)
 		return lacking(operator_shortage(o, server), ret_error);
 	if (e != ERROR_OK) {

@@ -37,6 +37,9 @@ MUST_USE enum error operator_call_server(struct chubby_operator *o, uint32_t ser
 /* Returns the local cause for which the latest call to this server has failed, if there is one.
  * Such a call returns UNAVAILABLE, with the cause as its message. */
 enum shortage operator_shortage(struct chubby_operator *o, uint32_t server);
+/* Returns whether the last operator_call_server() for this server returned UNAVAILABLE because the
+ * server's certificate was rejected. */
+bool operator_certificate_failed(const struct chubby_operator *o, uint32_t server);
 uint32_t operator_server_count(const struct chubby_operator *o);
 const char *operator_server_address(const struct chubby_operator *o, uint32_t server);
 

@@ -265,7 +265,20 @@ struct wire_unused_node {
 
 #define WIRE_HANDLE_KEY_BYTES 32
 
-enum wire_init_step { WIRE_INIT_ASK, WIRE_INIT_RESERVE, WIRE_INIT_MAKE };
+enum wire_init_step {
+	WIRE_INIT_ASK,
+	WIRE_INIT_RESERVE,
+	WIRE_INIT_MAKE,
+	WIRE_INIT_STAGE,
+	WIRE_INIT_READ,
+};
+enum wire_init_source {
+	WIRE_SOURCE_UNSPECIFIED,
+	WIRE_SOURCE_DEFAULT,
+	WIRE_SOURCE_EMPTY,
+	WIRE_SOURCE_FILE,
+	WIRE_SOURCE_LATEST,
+};
 enum wire_init_state {
 	WIRE_INIT_UNSPECIFIED,
 	WIRE_INIT_BLANK,
@@ -286,6 +299,14 @@ struct wire_plan {
 	uint32_t format;
 	uint32_t member_count;
 	const struct wire_planned_member *members;
+	uint32_t restore_format;
+	uint64_t backup_digest, tokens_above;
+};
+
+struct wire_stored_backup {
+	uint64_t digest; /* 0: there is none */
+	uint64_t total_bytes, revision;
+	int64_t taken_unix_ms;
 };
 
 /* A point in the history of a cell, by which a master detects that a client has seen changes that
@@ -505,6 +526,10 @@ struct request {
 			struct replica_id replica; /* the number that it would have */
 			struct bytes address;      /* at which the caller reaches it */
 			struct wire_plan plan;
+			enum wire_init_source source;
+			bool rename;
+			uint64_t offset, total_bytes;
+			struct bytes data;
 		} init_cell;
 	};
 };
@@ -874,7 +899,11 @@ struct reply {
 			struct bytes address, peer_address;
 			int64_t now_unix_ms;
 			uint32_t format;
+			bool can_restore, will_join, has_backups;
 			struct bytes misfit;
+			struct wire_stored_backup latest;
+			struct bytes backup_warning, data;
+			uint64_t staged_digest, received_bytes;
 		} init_cell; /* with cell_id */
 		struct {
 			uint64_t ticket;

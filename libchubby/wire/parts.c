@@ -306,5 +306,16 @@ static const struct field plan_rows[] = {
 	U32(CellPlan, format, wire_plan, format),
 	MESSAGES(CellPlan, members, wire_plan, members, member_count, &wire_planned_member,
 		 MEMBERS_MAX),
+	U32(CellPlan, restore_format, wire_plan, restore_format),
+	FIXED64(CellPlan, backup_digest, wire_plan, backup_digest),
+	U64(CellPlan, tokens_above, wire_plan, tokens_above),
 };
 const struct fields wire_plan = FIELDS(plan_rows);
+
+static const struct field stored_backup_rows[] = {
+	FIXED64(StoredBackup, digest, wire_stored_backup, digest),
+	U64(StoredBackup, total_bytes, wire_stored_backup, total_bytes),
+	U64(StoredBackup, revision, wire_stored_backup, revision),
+	I64(StoredBackup, taken_unix_ms, wire_stored_backup, taken_unix_ms),
+};
+const struct fields wire_stored_backup = FIELDS(stored_backup_rows);

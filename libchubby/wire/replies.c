@@ -355,6 +355,14 @@ static const struct field init_cell_rows[] = {
 	I64(InitCellReply, now_unix_ms, reply, init_cell.now_unix_ms),
 	U32(InitCellReply, format, reply, init_cell.format),
 	SHOWN(InitCellReply, misfit, reply, init_cell.misfit, WIRE_TEXT_MAX_BYTES),
+	BOOL(InitCellReply, can_restore, reply, init_cell.can_restore),
+	BOOL(InitCellReply, will_join, reply, init_cell.will_join),
+	BOOL(InitCellReply, has_backups, reply, init_cell.has_backups),
+	MESSAGE(InitCellReply, latest, reply, init_cell.latest, &wire_stored_backup),
+	SHOWN(InitCellReply, backup_warning, reply, init_cell.backup_warning, WIRE_TEXT_MAX_BYTES),
+	FIXED64(InitCellReply, staged_digest, reply, init_cell.staged_digest),
+	U64(InitCellReply, received_bytes, reply, init_cell.received_bytes),
+	BYTES(InitCellReply, data, reply, init_cell.data, WIRE_BACKUP_PIECE_BYTES),
 };
 
 /* ---- pushes ---- */

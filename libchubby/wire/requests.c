@@ -375,10 +375,15 @@ static const struct field check_access_rows[] = {
 
 static const struct field init_cell_rows[] = {
 	CELL(InitCellRequest),
-	ENUM(InitCellRequest, step, request, init_cell.step, WIRE_INIT_MAKE),
+	ENUM(InitCellRequest, step, request, init_cell.step, WIRE_INIT_READ),
 	U32(InitCellRequest, replica_id, request, init_cell.replica),
 	TEXT(InitCellRequest, address, request, init_cell.address, WIRE_ADDRESS_MAX_BYTES),
 	MESSAGE(InitCellRequest, plan, request, init_cell.plan, &wire_plan),
+	ENUM(InitCellRequest, source, request, init_cell.source, WIRE_SOURCE_LATEST),
+	U64(InitCellRequest, offset, request, init_cell.offset),
+	U64(InitCellRequest, total_bytes, request, init_cell.total_bytes),
+	BYTES(InitCellRequest, data, request, init_cell.data, WIRE_BACKUP_PIECE_BYTES),
+	BOOL(InitCellRequest, rename, request, init_cell.rename),
 };
 
 const struct fields wire_requests[MESSAGE_KIND_END] = {

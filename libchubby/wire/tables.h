@@ -49,7 +49,7 @@ extern const struct fields wire_lock_status;
 extern const struct fields wire_session_status;
 extern const struct fields wire_verdict;
 extern const struct fields wire_planned_member;
-extern const struct fields wire_plan;
+extern const struct fields wire_plan, wire_stored_backup;
 
 /* Returns the reply with a message that fits: it is cut between two characters, and an empty one
  * is replaced by the text of the error. */

@@ -88,6 +88,7 @@ static void assert_same(const struct fields *t, const void *a, const void *b)
 	X(wire_replies[MESSAGE_SET_QUOTA], SetQuotaReply)                                          \
 	X(wire_requests[MESSAGE_INIT_CELL], InitCellRequest)                                       \
 	X(wire_replies[MESSAGE_INIT_CELL], InitCellReply)                                          \
+	X(wire_stored_backup, StoredBackup)                                                        \
 	X(wire_plan, CellPlan)                                                                     \
 	X(wire_planned_member, PlannedMember)                                                      \
 	X(wire_hold, HistoryEntry)                                                                 \
