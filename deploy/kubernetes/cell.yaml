@@ -126,51 +126,108 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/chubby}
             - {name: data, mountPath: /var/backups/chubby, subPath: backups}
-            - {name: tls, mountPath: /tls, readOnly: true}
+            - {name: tls-0-client-port, mountPath: /tls/chubby-0/client-port, readOnly: true}
+            - {name: tls-0-peer-port, mountPath: /tls/chubby-0/peer-port, readOnly: true}
+            - {name: tls-1-client-port, mountPath: /tls/chubby-1/client-port, readOnly: true}
+            - {name: tls-1-peer-port, mountPath: /tls/chubby-1/peer-port, readOnly: true}
+            - {name: tls-2-client-port, mountPath: /tls/chubby-2/client-port, readOnly: true}
+            - {name: tls-2-peer-port, mountPath: /tls/chubby-2/peer-port, readOnly: true}
+            - {name: tls-3-client-port, mountPath: /tls/chubby-3/client-port, readOnly: true}
+            - {name: tls-3-peer-port, mountPath: /tls/chubby-3/peer-port, readOnly: true}
+            - {name: tls-4-client-port, mountPath: /tls/chubby-4/client-port, readOnly: true}
+            - {name: tls-4-peer-port, mountPath: /tls/chubby-4/peer-port, readOnly: true}
+            - {name: tls-5-client-port, mountPath: /tls/chubby-5/client-port, readOnly: true}
+            - {name: tls-5-peer-port, mountPath: /tls/chubby-5/peer-port, readOnly: true}
+            - {name: tls-6-client-port, mountPath: /tls/chubby-6/client-port, readOnly: true}
+            - {name: tls-6-peer-port, mountPath: /tls/chubby-6/peer-port, readOnly: true}
             - {name: tmp, mountPath: /tmp}
       volumes:
         - name: tmp
           emptyDir: {}
-        - name: tls
+        - name: tls-0-client-port
           projected:
             defaultMode: 0440
             sources:
-              - secret:
-                  name: chubby-0-client-port
-                  items:
-                    - {key: tls.crt, path: chubby-0/client-port/tls.crt}
-                    - {key: tls.key, path: chubby-0/client-port/tls.key}
-                    - {key: ca.crt, path: chubby-0/client-port/ca.crt}
-              - secret:
-                  name: chubby-0-peer-port
-                  items:
-                    - {key: tls.crt, path: chubby-0/peer-port/tls.crt}
-                    - {key: tls.key, path: chubby-0/peer-port/tls.key}
-                    - {key: ca.crt, path: chubby-0/peer-port/ca.crt}
-              - secret:
-                  name: chubby-1-client-port
-                  items:
-                    - {key: tls.crt, path: chubby-1/client-port/tls.crt}
-                    - {key: tls.key, path: chubby-1/client-port/tls.key}
-                    - {key: ca.crt, path: chubby-1/client-port/ca.crt}
-              - secret:
-                  name: chubby-1-peer-port
-                  items:
-                    - {key: tls.crt, path: chubby-1/peer-port/tls.crt}
-                    - {key: tls.key, path: chubby-1/peer-port/tls.key}
-                    - {key: ca.crt, path: chubby-1/peer-port/ca.crt}
-              - secret:
-                  name: chubby-2-client-port
-                  items:
-                    - {key: tls.crt, path: chubby-2/client-port/tls.crt}
-                    - {key: tls.key, path: chubby-2/client-port/tls.key}
-                    - {key: ca.crt, path: chubby-2/client-port/ca.crt}
-              - secret:
-                  name: chubby-2-peer-port
-                  items:
-                    - {key: tls.crt, path: chubby-2/peer-port/tls.crt}
-                    - {key: tls.key, path: chubby-2/peer-port/tls.key}
-                    - {key: ca.crt, path: chubby-2/peer-port/ca.crt}
+              - secret: {name: chubby-0-client-port}
+              - secret: {name: chubby-berlin-clients-trust, optional: true}
+        - name: tls-0-peer-port
+          projected:
+            defaultMode: 0440
+            sources:
+              - secret: {name: chubby-0-peer-port}
+              - secret: {name: chubby-berlin-peers-trust, optional: true}
+        - name: tls-1-client-port
+          projected:
+            defaultMode: 0440
+            sources:
+              - secret: {name: chubby-1-client-port}
+              - secret: {name: chubby-berlin-clients-trust, optional: true}
+        - name: tls-1-peer-port
+          projected:
+            defaultMode: 0440
+            sources:
+              - secret: {name: chubby-1-peer-port}
+              - secret: {name: chubby-berlin-peers-trust, optional: true}
+        - name: tls-2-client-port
+          projected:
+            defaultMode: 0440
+            sources:
+              - secret: {name: chubby-2-client-port}
+              - secret: {name: chubby-berlin-clients-trust, optional: true}
+        - name: tls-2-peer-port
+          projected:
+            defaultMode: 0440
+            sources:
+              - secret: {name: chubby-2-peer-port}
+              - secret: {name: chubby-berlin-peers-trust, optional: true}
+        - name: tls-3-client-port
+          projected:
+            defaultMode: 0440
+            sources:
+              - secret: {name: chubby-3-client-port, optional: true}
+              - secret: {name: chubby-berlin-clients-trust, optional: true}
+        - name: tls-3-peer-port
+          projected:
+            defaultMode: 0440
+            sources:
+              - secret: {name: chubby-3-peer-port, optional: true}
+              - secret: {name: chubby-berlin-peers-trust, optional: true}
+        - name: tls-4-client-port
+          projected:
+            defaultMode: 0440
+            sources:
+              - secret: {name: chubby-4-client-port, optional: true}
+              - secret: {name: chubby-berlin-clients-trust, optional: true}
+        - name: tls-4-peer-port
+          projected:
+            defaultMode: 0440
+            sources:
+              - secret: {name: chubby-4-peer-port, optional: true}
+              - secret: {name: chubby-berlin-peers-trust, optional: true}
+        - name: tls-5-client-port
+          projected:
+            defaultMode: 0440
+            sources:
+              - secret: {name: chubby-5-client-port, optional: true}
+              - secret: {name: chubby-berlin-clients-trust, optional: true}
+        - name: tls-5-peer-port
+          projected:
+            defaultMode: 0440
+            sources:
+              - secret: {name: chubby-5-peer-port, optional: true}
+              - secret: {name: chubby-berlin-peers-trust, optional: true}
+        - name: tls-6-client-port
+          projected:
+            defaultMode: 0440
+            sources:
+              - secret: {name: chubby-6-client-port, optional: true}
+              - secret: {name: chubby-berlin-clients-trust, optional: true}
+        - name: tls-6-peer-port
+          projected:
+            defaultMode: 0440
+            sources:
+              - secret: {name: chubby-6-peer-port, optional: true}
+              - secret: {name: chubby-berlin-peers-trust, optional: true}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:
@@ -182,7 +239,7 @@ spec:
 # A Job cannot be changed, so another pod gets another name.
 apiVersion: batch/v1
 kind: Job
-metadata: {name: chubby-setup-5f26f5b0, namespace: "chubby"}
+metadata: {name: chubby-setup-3bd23540, namespace: "chubby"}
 spec:
   backoffLimit: 100
   template:
@@ -198,7 +255,11 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       volumes:
         - name: tls
-          secret: {secretName: chubby-administrator, defaultMode: 0440}
+          projected:
+            defaultMode: 0440
+            sources:
+              - secret: {name: chubby-administrator}
+              - secret: {name: chubby-berlin-clients-trust, optional: true}
       containers:
         - name: chubby
           image: "chubby:0.4.0"

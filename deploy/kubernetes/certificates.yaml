@@ -36,7 +36,7 @@ spec:
   dnsNames: ["chubby-0.replicas.chubby.svc"]
   usages: ["digital signature", "server auth", "client auth"]
   privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
-  issuerRef: {name: chubby-clients}
+  issuerRef: {"name":"chubby-clients"}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
@@ -47,7 +47,7 @@ spec:
   dnsNames: ["chubby-0.replicas.chubby.svc"]
   usages: ["digital signature", "server auth", "client auth"]
   privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
-  issuerRef: {name: chubby-peers}
+  issuerRef: {"name":"chubby-peers"}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
@@ -58,7 +58,7 @@ spec:
   dnsNames: ["chubby-1.replicas.chubby.svc"]
   usages: ["digital signature", "server auth", "client auth"]
   privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
-  issuerRef: {name: chubby-clients}
+  issuerRef: {"name":"chubby-clients"}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
@@ -69,7 +69,7 @@ spec:
   dnsNames: ["chubby-1.replicas.chubby.svc"]
   usages: ["digital signature", "server auth", "client auth"]
   privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
-  issuerRef: {name: chubby-peers}
+  issuerRef: {"name":"chubby-peers"}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
@@ -80,7 +80,7 @@ spec:
   dnsNames: ["chubby-2.replicas.chubby.svc"]
   usages: ["digital signature", "server auth", "client auth"]
   privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
-  issuerRef: {name: chubby-clients}
+  issuerRef: {"name":"chubby-clients"}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
@@ -91,7 +91,7 @@ spec:
   dnsNames: ["chubby-2.replicas.chubby.svc"]
   usages: ["digital signature", "server auth", "client auth"]
   privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
-  issuerRef: {name: chubby-peers}
+  issuerRef: {"name":"chubby-peers"}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
@@ -101,7 +101,7 @@ spec:
   uris: ["spiffe://berlin/administrator/kubernetes"]
   usages: ["digital signature", "client auth"]
   privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
-  issuerRef: {name: chubby-clients}
+  issuerRef: {"name":"chubby-clients"}
 ---
 # There are two authorities, because a client must not pass for a replica.
 apiVersion: cert-manager.io/v1
@@ -114,10 +114,10 @@ apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata: {name: chubby-clients, namespace: "chubby"}
 spec:
-  ca: {secretName: chubby-clients-authority}
+  ca: {secretName: "chubby-clients-authority"}
 ---
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata: {name: chubby-peers, namespace: "chubby"}
 spec:
-  ca: {secretName: chubby-peers-authority}
+  ca: {secretName: "chubby-peers-authority"}

@@ -21,7 +21,11 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       volumes:
         - name: tls
-          secret: {secretName: chubby-administrator, defaultMode: 0440}
+          projected:
+            defaultMode: 0440
+            sources:
+              - secret: {name: chubby-administrator}
+              - secret: {name: chubby-berlin-clients-trust, optional: true}
       containers:
         - name: chubby
           image: "chubby:0.4.0"

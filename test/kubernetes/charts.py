@@ -78,7 +78,10 @@ class Cell:
                       "securityContext": {"runAsNonRoot": True, "runAsUser": 1, "runAsGroup": 1,
                                           "fsGroup": 1,
                                           "seccompProfile": {"type": "RuntimeDefault"}},
-                      "volumes": [{"name": "tls", "secret": {"secretName": secret}},
+                      "volumes": [{"name": "tls", "projected": {"sources": [
+                                      {"secret": {"name": secret}},
+                                      {"secret": {"name": f"chubby-{self.name}-clients-trust",
+                                                  "optional": True}}]}},
                                   {"name": "tmp", "emptyDir": {}}],
                       "containers": [{
                           "name": name, "image": "chubby", "command": command,

@@ -12,6 +12,7 @@ API = "cert-manager.io/v1"
 ACCOUNT = "system:serviceaccount:cert-manager:cert-manager"
 USAGES = {"server auth": ExtendedKeyUsageOID.SERVER_AUTH,
           "client auth": ExtendedKeyUsageOID.CLIENT_AUTH}
+ISSUING = {"type": "Issuing", "status": "True"}
 PEM = serialization.Encoding.PEM
 
 
@@ -39,26 +40,56 @@ def sign(spec, authority):
         draft = draft.add_extension(
             x509.ExtendedKeyUsage([USAGES[u] for u in spec["usages"] if u in USAGES]), False)
     signer = serialization.load_pem_private_key(authority["tls.key"], None) if authority else key
+    draft = draft.add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), False)
+    draft = draft.add_extension(
+        x509.AuthorityKeyIdentifier.from_issuer_public_key(signer.public_key()), False)
     text = draft.sign(signer, hashes.SHA256()).public_bytes(PEM)
     return {"tls.crt": text, "ca.crt": authority["tls.crt"] if authority else text,
             "tls.key": key.private_bytes(PEM, serialization.PrivateFormat.PKCS8,
                                          serialization.NoEncryption())}
 
 
+def renew(c, certificates):
+    """Does what `cmctl renew` does, and waits for the new certificates."""
+    paths = ["/apis/{}/namespaces/{namespace}/certificates/{name}".format(API, **thing["metadata"])
+             for thing in certificates]
+    for path in paths:
+        c.call("PATCH", path, {"status": {"conditions": [ISSUING]}})
+    c.wait_for("renewals", lambda: not any(is_issuing(c.call("GET", path)) for path in paths))
+
+
+def is_issuing(certificate):
+    return ISSUING in certificate.get("status", {}).get("conditions", [])
+
+
+def annotations_of(spec):
+    return {"cert-manager.io/uri-sans": ",".join(spec.get("uris", [])),
+            "cert-manager.io/alt-names": ",".join(spec.get("dnsNames", [])),
+            "cert-manager.io/issuer-name": spec["issuerRef"]["name"]}
+
+
 class Issuer:
+    """Like cert-manager, this reissues a certificate on request, or when its names or its issuerRef
+    change, but not when the issuer's CA changes."""
+
     def __init__(self, cluster):
         self.cluster, self.done = cluster, set()
 
     def step(self):
         for certificate in self.cluster.all(API, "Certificate"):
             meta = certificate["metadata"]
-            if meta["uid"] not in self.done and self.issue(meta["namespace"], certificate["spec"]):
-                self.done.add(meta["uid"])
+            version = meta["uid"], meta["generation"]
+            if version not in self.done and self.issue(certificate):
+                self.done.add(version)
 
-    def issue(self, namespace, spec):
-        """Returns whether the secret is there. It is never renewed."""
-        c, reference = self.cluster, spec["issuerRef"]
-        if c.get("v1", "Secret", namespace, spec["secretName"]):
+    def issue(self, certificate):
+        """Returns whether the Secret is up to date."""
+        c, meta, spec = self.cluster, certificate["metadata"], certificate["spec"]
+        namespace, reference = meta["namespace"], spec["issuerRef"]
+        path = f"/apis/{API}/namespaces/{namespace}/certificates/{meta['name']}"
+        old = c.get("v1", "Secret", namespace, spec["secretName"])
+        if old and (spec.get("isCA") or not is_issuing(certificate) and
+                    annotations_of(spec).items() <= old["metadata"].get("annotations", {}).items()):
             return True
         kind = reference.get("kind", "Issuer")
         issuer = c.get(API, kind, namespace if kind == "Issuer" else None, reference["name"])
@@ -71,8 +102,22 @@ class Issuer:
                   "metadata": {"name": spec["secretName"], "namespace": namespace},
                   "spec": {"issuerRef": reference}}, "?dryRun=All", ACCOUNT)
         files = sign(spec, authority and files_of(authority))
-        c.create({"apiVersion": "v1", "kind": "Secret", "type": "kubernetes.io/tls",
-                  "metadata": {"name": spec["secretName"], "namespace": namespace, "annotations": {
-                      "cert-manager.io/uri-sans": ",".join(spec.get("uris", []))}},
-                  "data": {name: base64.b64encode(text).decode() for name, text in files.items()}})
+        secret = {"apiVersion": "v1", "kind": "Secret", "type": "kubernetes.io/tls",
+                  "metadata": {"name": spec["secretName"], "namespace": namespace,
+                               "annotations": annotations_of(spec)},
+                  "data": {name: base64.b64encode(text).decode() for name, text in files.items()}}
+        try:
+            if old:
+                c.call("PATCH", f"/api/v1/namespaces/{namespace}/secrets/{spec['secretName']}",
+                       secret, ACCOUNT)
+            else:
+                c.create(secret, "", ACCOUNT)
+        except Exception as refusal:
+            if "ValidatingAdmissionPolicy" not in str(refusal):
+                raise
+            # cert-manager logs the refusal and retries. Tests read it from the status.
+            c.call("PATCH", path, {"status": {"refusal": str(refusal)}})
+            return False
+        if is_issuing(certificate):
+            c.call("PATCH", path, {"status": None})
         return True

@@ -19,6 +19,26 @@ certManager:
   namespace: cert-manager
   serviceAccount: cert-manager
 
+# The certificate authorities (CAs) of the client port and the peer port. By default the chart
+# generates both. To change them in a running cell, follow docs/kubernetes/security.md.
+tls:
+  clients:
+    # An existing issuer that signs only for this cell, such as {kind: ClusterIssuer, name: vault}.
+    issuer: {}
+    # Alternatively, an existing Secret with a CA's tls.crt and tls.key, in certManager.namespace.
+    caSecret: ""
+    # The CA certificates to trust, as PEM text. By default, each pod trusts the CA that signed its
+    # own certificate.
+    trustBundle: ""
+  # The same values for the peer port. This caSecret is in the cell's namespace.
+  peers:
+    issuer: {}
+    caSecret: ""
+    trustBundle: ""
+
+# The cluster's DNS domain, for the fully qualified names in certificates.
+clusterDomain: cluster.local
+
 # Of each replica. These cannot be changed later.
 storage:
   size: 10Gi

@@ -56,4 +56,9 @@ spec:
             - name: tool
               emptyDir: {}
             - name: tls
-              secret: {secretName: report-chubby, defaultMode: 0440}
+              projected:
+                defaultMode: 0440
+                sources:
+                  - secret: {name: report-chubby}
+                  # During a CA rotation, this bundle overrides the certificate's ca.crt.
+                  - secret: {name: chubby-berlin-clients-trust, optional: true}

@@ -114,4 +114,9 @@ spec:
         - name: tmp
           emptyDir: {}
         - name: tls
-          secret: {secretName: billing-chubby, defaultMode: 0440}
+          projected:
+            defaultMode: 0440
+            sources:
+              - secret: {name: billing-chubby}
+              # During a CA rotation, this bundle overrides the certificate's ca.crt.
+              - secret: {name: chubby-berlin-clients-trust, optional: true}

@@ -10,14 +10,6 @@
 chubby-{{ .Values.cell }}
 {{- end }}
 
-{{- define "chubby.clientsIssuer" -}}
-{{- if .Values.certManager.namespace -}}
-{kind: ClusterIssuer, name: {{ include "chubby.name" . }}}
-{{- else -}}
-{name: chubby-clients}
-{{- end -}}
-{{- end }}
-
 {{/* Whom a NetworkPolicy admits as clients. */}}
 {{- define "chubby.clientsFrom" -}}
 - podSelector: {}
@@ -74,7 +66,7 @@ securityContext:
 {{ include "chubby.pod" . }}
 volumes:
   - name: tls
-    secret: {secretName: chubby-administrator, defaultMode: 0440}
+    {{- include "chubby.clientVolume" (list . "chubby-administrator") | nindent 4 }}
 containers:
   - name: chubby
     {{- include "chubby.container" . | nindent 4 }}

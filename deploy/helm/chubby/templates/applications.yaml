@@ -22,11 +22,13 @@ spec:
   matchConditions:
     - name: names-the-issuer
       expression: >-
-        request.kind.kind == 'CertificateSigningRequest'
-        ? object.spec.signerName == 'clusterissuers.cert-manager.io/{{ $name }}'
-        : object.spec.issuerRef.name == '{{ $name }}'
-          && object.spec.issuerRef.?kind.orValue('') == 'ClusterIssuer'
-          && request.namespace != '{{ .Release.Namespace }}'
+        {{- range $i, $issuer := include "chubby.clusterIssuers" . | fromJsonArray }}
+        {{ if $i }}|| {{ end }}(request.kind.kind == 'CertificateSigningRequest'
+        ? object.spec.signerName == '{{ lower .kind }}s.{{ .group | default "cert-manager.io" }}/{{ .name }}'
+        : object.spec.issuerRef.name == '{{ .name }}'
+          && object.spec.issuerRef.?kind.orValue('') == '{{ .kind }}'
+          && request.namespace != '{{ $.Release.Namespace }}')
+        {{- end }}
     - name: asks-for-something-new
       expression: oldObject == null || object.spec != oldObject.spec
   variables:
@@ -40,6 +42,12 @@ spec:
         variables.isCertificate || request.kind.kind == 'CertificateRequest' && request.userInfo.username ==
         'system:serviceaccount:{{ .Values.certManager.namespace }}:{{ .Values.certManager.serviceAccount }}'
       message: only cert-manager may send requests to this issuer; make a Certificate
+    {{- with (include "chubby.authorities" . | fromYaml).peers }}
+    {{- if contains "Cluster" (.issuer.kind | default "") }}
+    - expression: object.spec.?issuerRef.name.orValue('') != '{{ .issuer.name }}'
+      message: this issuer is reserved for the cell's replicas
+    {{- end }}
+    {{- end }}
     - expression: request.?namespace.orValue('') in {{ toJson .Values.applications }}
       message: this namespace is not among the `applications` of the cell's chart
     - expression: >-
@@ -53,7 +61,8 @@ spec:
     - expression: >-
         !variables.isCertificate || object.spec.all(field, field in ['uris', 'usages', 'issuerRef',
         'secretName', 'secretTemplate', 'privateKey', 'keystores', 'additionalOutputFormats',
-        'duration', 'renewBefore', 'renewBeforePercentage', 'revisionHistoryLimit'])
+        'duration', 'renewBefore', 'renewBeforePercentage', 'revisionHistoryLimit']
+        || field == 'isCA' && object.spec.isCA == false)
       message: a client's certificate has no names but its URI, and is no authority
 ---
 apiVersion: admissionregistration.k8s.io/v1

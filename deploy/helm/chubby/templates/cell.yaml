@@ -97,25 +97,12 @@ spec:
             {{- else }}
             - {name: data, mountPath: /var/backups/chubby, subPath: backups}
             {{- end }}
-            - {name: tls, mountPath: /tls, readOnly: true}
+            {{- include "chubby.replicaMounts" . | trim | nindent 12 }}
             - {name: tmp, mountPath: /tmp}
       volumes:
         - name: tmp
           emptyDir: {}
-        - name: tls
-          projected:
-            defaultMode: 0440
-            sources:
-              {{- range $i := until (int .Values.replicas) }}
-              {{- range $port := list "client-port" "peer-port" }}
-              - secret:
-                  name: chubby-{{ $i }}-{{ $port }}
-                  items:
-                    {{- range list "tls.crt" "tls.key" "ca.crt" }}
-                    - {key: {{ . }}, path: chubby-{{ $i }}/{{ $port }}/{{ . }}}
-                    {{- end }}
-              {{- end }}
-              {{- end }}
+        {{- include "chubby.replicaVolumes" . | trim | nindent 8 }}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:

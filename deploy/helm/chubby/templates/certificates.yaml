@@ -15,30 +15,31 @@ metadata: {name: {{ $name }}-root, namespace: {{ quote $home }}}
 spec:
   selfSigned: {}
 {{- end }}
-{{- range $whose := list "clients" "peers" }}
-{{- $wide := and $home (eq $whose "clients") | empty | not }}
-{{- $issuer := ternary $name (print "chubby-" $whose) $wide }}
-{{- $secret := ternary $name (print $issuer "-authority") $wide }}
+{{- range $whose, $ca := include "chubby.authorities" . | fromYaml }}
+{{- if $ca.generated }}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
-  name: {{ $issuer }}
-  namespace: {{ ternary $home $ns $wide | quote }}
+  name: {{ $ca.issuer.name }}
+  namespace: {{ quote $ca.namespace }}
   annotations: {helm.sh/resource-policy: keep}
 spec:
-  secretName: {{ $secret }}
+  secretName: {{ $ca.secret }}
   isCA: true
   commonName: {{ $.Values.cell }} {{ $whose }}
   duration: 87600h
   privateKey: {algorithm: ECDSA, rotationPolicy: Never}
-  issuerRef: {name: {{ ternary $name "chubby" $wide }}-root}
+  issuerRef: {name: {{ ternary $name "chubby" $ca.wide }}-root}
+{{- end }}
+{{- if not $ca.external }}
 ---
 apiVersion: cert-manager.io/v1
-kind: {{ ternary "ClusterIssuer" "Issuer" $wide }}
-metadata: {name: {{ $issuer }}{{ if not $wide }}, namespace: {{ quote $ns }}{{ end }}}
+kind: {{ ternary "ClusterIssuer" "Issuer" $ca.wide }}
+metadata: {name: {{ $ca.issuer.name }}{{ if not $ca.wide }}, namespace: {{ quote $ns }}{{ end }}}
 spec:
-  ca: {secretName: {{ $secret }}}
+  ca: {secretName: {{ quote $ca.secret }}}
+{{- end }}
 {{- end }}
 {{- range $i := until (int .Values.replicas) }}
 {{- range $port := list "client" "peer" }}
@@ -52,7 +53,7 @@ spec:
   dnsNames: ["chubby-{{ $i }}.replicas.{{ $ns }}.svc"]
   usages: ["digital signature", "server auth", "client auth"]
   privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
-  issuerRef: {{ eq $port "peer" | ternary "{name: chubby-peers}" (include "chubby.clientsIssuer" $) }}
+  issuerRef: {{ include (printf "chubby.%ssIssuer" $port) $ }}
 {{- end }}
 {{- end }}
 ---

@@ -1,6 +1,10 @@
 {{- /* Refusals of what would harm a cell. `helm template` sees no cluster, and makes only the first. */}}
 {{- $name := include "chubby.name" . }}
 {{- $home := .Values.certManager.namespace }}
+{{- $cas := include "chubby.authorities" . | fromYaml }}
+{{- if and (eq $cas.clients.issuer.name $cas.peers.issuer.name) (eq ($cas.clients.issuer.kind | default "Issuer") ($cas.peers.issuer.kind | default "Issuer")) }}
+  {{- fail "clients and peers need different issuers, or a client could impersonate a replica" }}
+{{- end }}
 {{- if and .Values.applications (not $home) }}
   {{- fail "applications need certManager.namespace" }}
 {{- end }}
@@ -18,15 +22,15 @@
 {{- end }}
 
 {{- if $home }}
-  {{- if and (lookup "v1" "Secret" .Release.Namespace "chubby-clients-authority") (not (lookup "v1" "Secret" $home $name)) }}
-    {{- fail (printf "a new authority would shut out the cell's clients: copy the secret chubby-clients-authority to %s/%s, as the chart's README shows" $home $name) }}
-  {{- end }}
   {{- /* The policy cannot refuse what was there before it. */}}
-  {{- if not (lookup "admissionregistration.k8s.io/v1" "ValidatingAdmissionPolicyBinding" "" $name) }}
-    {{- range $kind := list "Certificate" "CertificateRequest" }}
-      {{- range (lookup "cert-manager.io/v1" $kind "" "").items }}
-        {{- if and (eq .spec.issuerRef.name $name) (ne .metadata.namespace $.Release.Namespace) }}
-          {{- fail (printf "the %s %s/%s names the issuer %s, and no policy has checked it: delete it first" $kind .metadata.namespace .metadata.name $name) }}
+  {{- $policy := and (lookup "admissionregistration.k8s.io/v1" "ValidatingAdmissionPolicyBinding" "" $name) (lookup "admissionregistration.k8s.io/v1" "ValidatingAdmissionPolicy" "" $name) }}
+  {{- range $issuer := include "chubby.clusterIssuers" . | fromJsonArray }}
+    {{- if not (contains (printf "/%s'" $issuer.name) (toJson $policy)) }}
+      {{- range $kind := list "Certificate" "CertificateRequest" }}
+        {{- range (lookup "cert-manager.io/v1" $kind "" "").items }}
+          {{- if and (eq .spec.issuerRef.name $issuer.name) (ne .metadata.namespace $.Release.Namespace) }}
+            {{- fail (printf "the %s %s/%s names the issuer %s, and no policy has checked it: delete it first, or give the cell an issuer of its own" $kind .metadata.namespace .metadata.name $issuer.name) }}
+          {{- end }}
         {{- end }}
       {{- end }}
     {{- end }}

@@ -7,7 +7,10 @@ metadata: {name: chubby-gateway, namespace: {{ quote $ns }}}
 spec:
   secretName: chubby-gateway
   uris: ["spiffe://{{ .Values.cell }}/gateway/kubernetes"]
-  dnsNames: ["zookeeper.{{ $ns }}.svc"]
+  dnsNames:
+    - zookeeper.{{ $ns }}.svc
+    - zookeeper.{{ $ns }}.svc.{{ .Values.clusterDomain | default "cluster.local" }}
+    - zookeeper.{{ $ns }}
   usages: ["digital signature", "server auth", "client auth"]
   privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
   issuerRef: {{ include "chubby.clientsIssuer" . }}
@@ -111,5 +114,5 @@ spec:
             - {name: tls, mountPath: /tls, readOnly: true}
       volumes:
         - name: tls
-          secret: {secretName: chubby-gateway, defaultMode: 0440}
+          {{- include "chubby.clientVolume" (list . "chubby-gateway") | nindent 10 }}
 {{- end }}
