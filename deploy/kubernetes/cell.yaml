@@ -22,7 +22,7 @@ apiVersion: v1
 kind: Service
 metadata: {name: replicas, namespace: "chubby"}
 spec:
-  # A name for each replica: clients find the master by themselves, and need no balancer.
+  # These names, chubby-N.replicas, resolve to pod addresses. Clients of version 0.4.0 use them.
   clusterIP: None
   # The replicas look for each other before any of them is ready.
   publishNotReadyAddresses: true
@@ -31,6 +31,83 @@ spec:
     - {name: clients, port: 7401}
     - {name: peers, port: 7501}
     - {name: web, port: 7601}
+---
+# This address outlasts the pod, so a cached DNS answer stays correct.
+apiVersion: v1
+kind: Service
+metadata: {name: chubby-0, namespace: "chubby"}
+spec:
+  publishNotReadyAddresses: true
+  selector: {app: chubby, statefulset.kubernetes.io/pod-name: chubby-0}
+  ports:
+    - {name: clients, port: 7401}
+    - {name: peers, port: 7501}
+---
+# This address outlasts the pod, so a cached DNS answer stays correct.
+apiVersion: v1
+kind: Service
+metadata: {name: chubby-1, namespace: "chubby"}
+spec:
+  publishNotReadyAddresses: true
+  selector: {app: chubby, statefulset.kubernetes.io/pod-name: chubby-1}
+  ports:
+    - {name: clients, port: 7401}
+    - {name: peers, port: 7501}
+---
+# This address outlasts the pod, so a cached DNS answer stays correct.
+apiVersion: v1
+kind: Service
+metadata: {name: chubby-2, namespace: "chubby"}
+spec:
+  publishNotReadyAddresses: true
+  selector: {app: chubby, statefulset.kubernetes.io/pod-name: chubby-2}
+  ports:
+    - {name: clients, port: 7401}
+    - {name: peers, port: 7501}
+---
+# This address outlasts the pod, so a cached DNS answer stays correct.
+apiVersion: v1
+kind: Service
+metadata: {name: chubby-3, namespace: "chubby"}
+spec:
+  publishNotReadyAddresses: true
+  selector: {app: chubby, statefulset.kubernetes.io/pod-name: chubby-3}
+  ports:
+    - {name: clients, port: 7401}
+    - {name: peers, port: 7501}
+---
+# This address outlasts the pod, so a cached DNS answer stays correct.
+apiVersion: v1
+kind: Service
+metadata: {name: chubby-4, namespace: "chubby"}
+spec:
+  publishNotReadyAddresses: true
+  selector: {app: chubby, statefulset.kubernetes.io/pod-name: chubby-4}
+  ports:
+    - {name: clients, port: 7401}
+    - {name: peers, port: 7501}
+---
+# This address outlasts the pod, so a cached DNS answer stays correct.
+apiVersion: v1
+kind: Service
+metadata: {name: chubby-5, namespace: "chubby"}
+spec:
+  publishNotReadyAddresses: true
+  selector: {app: chubby, statefulset.kubernetes.io/pod-name: chubby-5}
+  ports:
+    - {name: clients, port: 7401}
+    - {name: peers, port: 7501}
+---
+# This address outlasts the pod, so a cached DNS answer stays correct.
+apiVersion: v1
+kind: Service
+metadata: {name: chubby-6, namespace: "chubby"}
+spec:
+  publishNotReadyAddresses: true
+  selector: {app: chubby, statefulset.kubernetes.io/pod-name: chubby-6}
+  ports:
+    - {name: clients, port: 7401}
+    - {name: peers, port: 7501}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -48,6 +125,7 @@ spec:
   replicas: 3
   # No replica can begin without another one. Upgrades still go one by one.
   podManagementPolicy: Parallel
+  minReadySeconds: 30
   selector:
     matchLabels: {app: chubby}
   template:
@@ -93,11 +171,11 @@ spec:
             - --web-pages=metrics
             - --tls=/tls/$(POD_NAME)/client-port
             - --tls-peer=/tls/$(POD_NAME)/peer-port
-            - --advertise=$(POD_NAME).replicas.chubby.svc:7401
-            - --advertise-peer=$(POD_NAME).replicas.chubby.svc:7501
+            - --advertise=$(POD_NAME).chubby.svc:7401
+            - --advertise-peer=$(POD_NAME).chubby.svc:7501
             # With an empty volume it waits for `chubby cell init`, or returns to a cell that runs.
             - --new-cell=berlin
-            - --join=chubby-0.replicas.chubby.svc:7401,chubby-1.replicas.chubby.svc:7401,chubby-2.replicas.chubby.svc:7401
+            - --join=chubby-0.chubby.svc:7401,chubby-1.chubby.svc:7401,chubby-2.chubby.svc:7401
             - --backup-directory=/var/backups/chubby
             - --backup-every=1d
             - --backup-keep=7
@@ -109,15 +187,16 @@ spec:
             - {name: clients, containerPort: 7401}
             - {name: peers, containerPort: 7501}
             - {name: web, containerPort: 7601}
-          # Ready when it takes part. A new start helps only where the loop hangs; a replica that
-          # reads its disk, or waits to be admitted, has time.
+          # A replica is ready while it counts toward the quorum; three failed probes outlast an
+          # election. Only a hung event loop fails the liveness probe.
           startupProbe:
             httpGet: {path: /livez, port: web}
             periodSeconds: 2
             failureThreshold: 1800
           readinessProbe:
-            httpGet: {path: /healthz, port: web}
+            httpGet: {path: /readyz, port: web}
             periodSeconds: 2
+            failureThreshold: 3
           livenessProbe:
             httpGet: {path: /livez, port: web}
             periodSeconds: 10
@@ -239,7 +318,7 @@ spec:
 # A Job cannot be changed, so another pod gets another name.
 apiVersion: batch/v1
 kind: Job
-metadata: {name: chubby-setup-3bd23540, namespace: "chubby"}
+metadata: {name: chubby-setup-92c09593, namespace: "chubby"}
 spec:
   backoffLimit: 100
   template:
@@ -271,7 +350,7 @@ spec:
           env:
             - {name: CHUBBY_CELL, value: "berlin"}
             - name: CHUBBY_SERVERS
-              value: chubby-0.replicas.chubby.svc:7401,chubby-1.replicas.chubby.svc:7401,chubby-2.replicas.chubby.svc:7401
+              value: chubby-0.chubby.svc:7401,chubby-1.chubby.svc:7401,chubby-2.chubby.svc:7401
             - {name: CHUBBY_TLS, value: /tls}
           resources:
             requests: {cpu: 10m, memory: 32Mi}

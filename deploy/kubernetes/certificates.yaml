@@ -33,7 +33,7 @@ metadata: {name: chubby-0-client-port, namespace: "chubby"}
 spec:
   secretName: chubby-0-client-port
   uris: ["spiffe://berlin/replica/1"]
-  dnsNames: ["chubby-0.replicas.chubby.svc"]
+  dnsNames: ["chubby-0.chubby.svc", "chubby-0.replicas.chubby.svc"]
   usages: ["digital signature", "server auth", "client auth"]
   privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
   issuerRef: {"name":"chubby-clients"}
@@ -44,7 +44,7 @@ metadata: {name: chubby-0-peer-port, namespace: "chubby"}
 spec:
   secretName: chubby-0-peer-port
   uris: ["spiffe://berlin/replica/1"]
-  dnsNames: ["chubby-0.replicas.chubby.svc"]
+  dnsNames: ["chubby-0.chubby.svc", "chubby-0.replicas.chubby.svc"]
   usages: ["digital signature", "server auth", "client auth"]
   privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
   issuerRef: {"name":"chubby-peers"}
@@ -55,7 +55,7 @@ metadata: {name: chubby-1-client-port, namespace: "chubby"}
 spec:
   secretName: chubby-1-client-port
   uris: ["spiffe://berlin/replica/2"]
-  dnsNames: ["chubby-1.replicas.chubby.svc"]
+  dnsNames: ["chubby-1.chubby.svc", "chubby-1.replicas.chubby.svc"]
   usages: ["digital signature", "server auth", "client auth"]
   privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
   issuerRef: {"name":"chubby-clients"}
@@ -66,7 +66,7 @@ metadata: {name: chubby-1-peer-port, namespace: "chubby"}
 spec:
   secretName: chubby-1-peer-port
   uris: ["spiffe://berlin/replica/2"]
-  dnsNames: ["chubby-1.replicas.chubby.svc"]
+  dnsNames: ["chubby-1.chubby.svc", "chubby-1.replicas.chubby.svc"]
   usages: ["digital signature", "server auth", "client auth"]
   privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
   issuerRef: {"name":"chubby-peers"}
@@ -77,7 +77,7 @@ metadata: {name: chubby-2-client-port, namespace: "chubby"}
 spec:
   secretName: chubby-2-client-port
   uris: ["spiffe://berlin/replica/3"]
-  dnsNames: ["chubby-2.replicas.chubby.svc"]
+  dnsNames: ["chubby-2.chubby.svc", "chubby-2.replicas.chubby.svc"]
   usages: ["digital signature", "server auth", "client auth"]
   privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
   issuerRef: {"name":"chubby-clients"}
@@ -88,7 +88,7 @@ metadata: {name: chubby-2-peer-port, namespace: "chubby"}
 spec:
   secretName: chubby-2-peer-port
   uris: ["spiffe://berlin/replica/3"]
-  dnsNames: ["chubby-2.replicas.chubby.svc"]
+  dnsNames: ["chubby-2.chubby.svc", "chubby-2.replicas.chubby.svc"]
   usages: ["digital signature", "server auth", "client auth"]
   privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
   issuerRef: {"name":"chubby-peers"}

@@ -37,7 +37,7 @@ spec:
           env:
             - {name: CHUBBY_CELL, value: "berlin"}
             - name: CHUBBY_SERVERS
-              value: chubby-0.replicas.chubby.svc:7401,chubby-1.replicas.chubby.svc:7401,chubby-2.replicas.chubby.svc:7401
+              value: chubby-0.chubby.svc:7401,chubby-1.chubby.svc:7401,chubby-2.chubby.svc:7401
             - {name: CHUBBY_TLS, value: /tls}
           resources:
             requests: {cpu: 10m, memory: 32Mi}

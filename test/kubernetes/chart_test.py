@@ -22,7 +22,7 @@ from issuer import ACCOUNT, API
 from kubelet import fetch
 
 cases.story(cluster)
-APPLICATIONS = ["--set", "applications={shop,shop-2}"]
+APPLICATIONS = ["--set", "applications={shop,shop-2}", "--set", "minReadySeconds=1"]
 ISSUER = {"kind": "ClusterIssuer", "name": "chubby-berlin"}
 tokens = []
 

@@ -66,13 +66,15 @@ class Cluster:
         run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
             "-nodes", "-subj", "/CN=api", "-addext", f"subjectAltName=IP:{gateway}",
             "-keyout", f"{d}/key", "-out", f"{d}/crt")
-        self.write("tokens", f"{TOKEN},test,1,system:masters\n")
-        self.write("kubeconfig", json.dumps({
-            "apiVersion": "v1", "kind": "Config", "current-context": "test",
-            "clusters": [{"name": "test", "cluster": {"server": server,
-                                                      "certificate-authority": f"{d}/crt"}}],
-            "users": [{"name": "test", "user": {"token": TOKEN}}],
-            "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}]}))
+        self.write("tokens", f"{TOKEN},test,1,system:masters\n"
+                   "controllers,system:kube-controller-manager,2,system:masters\n")
+        for name, token in ("kubeconfig", TOKEN), ("controllers", "controllers"):
+            self.write(name, json.dumps({
+                "apiVersion": "v1", "kind": "Config", "current-context": "test",
+                "clusters": [{"name": "test", "cluster": {"server": server,
+                                                          "certificate-authority": f"{d}/crt"}}],
+                "users": [{"name": "test", "user": {"token": token}}],
+                "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}]}))
         self.serve("etcd", f"--data-dir={d}/etcd", "--unsafe-no-fsync",
                    "--listen-client-urls=http://127.0.0.1:2379",
                    "--advertise-client-urls=http://127.0.0.1:2379")
@@ -94,7 +96,8 @@ class Cluster:
                 "status": {"capacity": {"cpu": "8", "memory": "32Gi", "pods": "100"},
                            "addresses": [{"type": "InternalIP", "address": gateway}]}})
         common = [f"--kubeconfig={d}/kubeconfig", "--leader-elect=false", "--secure-port=0"]
-        self.serve("kube-controller-manager", *common, f"--controllers={CONTROLLERS}")
+        self.serve("kube-controller-manager", f"--kubeconfig={d}/controllers", *common[1:],
+                   f"--controllers={CONTROLLERS}")
         self.serve("kube-scheduler", *common)
         # The zeros keep kube-proxy from changing settings of the machine.
         self.serve("kube-proxy", common[0], "--proxy-mode=iptables", "--hostname-override=node-0",

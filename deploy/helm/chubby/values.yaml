@@ -54,6 +54,10 @@ backups:
     size: 10Gi
     class: ""
 
+# The pause between two replicas in a rollout, from 1 to 3600 seconds. It must outlast your DNS
+# caches while clients still use the names chubby-N.replicas.NAMESPACE.svc.
+minReadySeconds: 30
+
 # Whether replicas must be on different nodes, and evenly in zones: required or preferred.
 spread:
   nodes: required

@@ -1,6 +1,13 @@
 {{/* The client addresses of the replicas, in the order of their numbers. */}}
 {{- define "chubby.servers" -}}
 {{- range $i := until (int .Values.replicas) -}}
+{{ if $i }},{{ end }}chubby-{{ $i }}.{{ $.Release.Namespace }}.svc:7401
+{{- end -}}
+{{- end }}
+
+{{/* The same replicas by their pods' names, which the certificates of every version contain. */}}
+{{- define "chubby.podServers" -}}
+{{- range $i := until (int .Values.replicas) -}}
 {{ if $i }},{{ end }}chubby-{{ $i }}.replicas.{{ $.Release.Namespace }}.svc:7401
 {{- end -}}
 {{- end }}

@@ -6,7 +6,7 @@ restartPolicy: OnFailure
     command: [sh, -ec]
     args:
       - |
-        chubby cell init --timeout 10m {{ include "chubby.servers" . | replace "," " " }}
+        chubby cell init --timeout 10m {{ include "chubby.podServers" . | replace "," " " }}
         {{- if .Values.certManager.namespace }}
         root=/ls/$CHUBBY_CELL
         # This comes first, or it would inherit the root's ACLs.

@@ -7,6 +7,7 @@ spec:
   replicas: {{ .Values.replicas }}
   # No replica can begin without another one. Upgrades still go one by one.
   podManagementPolicy: Parallel
+  minReadySeconds: {{ .Values.minReadySeconds | default 30 | int }}
   selector:
     matchLabels: {app: chubby}
   template:
@@ -55,8 +56,8 @@ spec:
             - --web-pages=metrics
             - --tls=/tls/$(POD_NAME)/client-port
             - --tls-peer=/tls/$(POD_NAME)/peer-port
-            - --advertise=$(POD_NAME).replicas.{{ $ns }}.svc:7401
-            - --advertise-peer=$(POD_NAME).replicas.{{ $ns }}.svc:7501
+            - --advertise=$(POD_NAME).{{ $ns }}.svc:7401
+            - --advertise-peer=$(POD_NAME).{{ $ns }}.svc:7501
             # With an empty volume it waits for `chubby cell init`, or returns to a cell that runs.
             - --new-cell={{ .Values.cell }}
             - --join={{ include "chubby.servers" . }}
@@ -76,15 +77,16 @@ spec:
             - {name: clients, containerPort: 7401}
             - {name: peers, containerPort: 7501}
             - {name: web, containerPort: 7601}
-          # Ready when it takes part. A new start helps only where the loop hangs; a replica that
-          # reads its disk, or waits to be admitted, has time.
+          # A replica is ready while it counts toward the quorum; three failed probes outlast an
+          # election. Only a hung event loop fails the liveness probe.
           startupProbe:
             httpGet: {path: /livez, port: web}
             periodSeconds: 2
             failureThreshold: 1800
           readinessProbe:
-            httpGet: {path: /healthz, port: web}
+            httpGet: {path: /readyz, port: web}
             periodSeconds: 2
+            failureThreshold: 3
           livenessProbe:
             httpGet: {path: /livez, port: web}
             periodSeconds: 10

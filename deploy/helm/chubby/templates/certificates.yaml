@@ -50,7 +50,7 @@ metadata: {name: chubby-{{ $i }}-{{ $port }}-port, namespace: {{ quote $ns }}}
 spec:
   secretName: chubby-{{ $i }}-{{ $port }}-port
   uris: ["spiffe://{{ $.Values.cell }}/replica/{{ add1 $i }}"]
-  dnsNames: ["chubby-{{ $i }}.replicas.{{ $ns }}.svc"]
+  dnsNames: ["chubby-{{ $i }}.{{ $ns }}.svc", "chubby-{{ $i }}.replicas.{{ $ns }}.svc"]
   usages: ["digital signature", "server auth", "client auth"]
   privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
   issuerRef: {{ include (printf "chubby.%ssIssuer" $port) $ }}

@@ -3,7 +3,7 @@ apiVersion: v1
 kind: Service
 metadata: {name: replicas, namespace: {{ quote $ns }}}
 spec:
-  # A name for each replica: clients find the master by themselves, and need no balancer.
+  # These names, chubby-N.replicas, resolve to pod addresses. Clients of version 0.4.0 use them.
   clusterIP: None
   # The replicas look for each other before any of them is ready.
   publishNotReadyAddresses: true
@@ -12,6 +12,20 @@ spec:
     - {name: clients, port: 7401}
     - {name: peers, port: 7501}
     - {name: web, port: 7601}
+{{- /* All seven always exist: during a shrink, a replica needs its Service until it has left. */}}
+{{- range $i := until 7 }}
+---
+# This address outlasts the pod, so a cached DNS answer stays correct.
+apiVersion: v1
+kind: Service
+metadata: {name: chubby-{{ $i }}, namespace: {{ quote $ns }}}
+spec:
+  publishNotReadyAddresses: true
+  selector: {app: chubby, statefulset.kubernetes.io/pod-name: chubby-{{ $i }}}
+  ports:
+    - {name: clients, port: 7401}
+    - {name: peers, port: 7501}
+{{- end }}
 {{- if .Values.networkPolicy.enabled }}
 ---
 apiVersion: networking.k8s.io/v1
