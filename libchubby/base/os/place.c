@@ -163,6 +163,23 @@ static void tell(void *context)
 	sem_post(context);
 }
 
+/* [::] stands for every address of the machine, which is 0.0.0.0 if the kernel has no IPv6. */
+static void narrow_wildcard(struct names_place *p)
+{
+	const struct sockaddr_in four = {.sin_family = AF_INET, .sin_port = htons(place_port(p))};
+	int fd;
+
+	if (p->address.ss_family != AF_INET6 || !IN6_IS_ADDR_UNSPECIFIED(&v6_of(p)->sin6_addr))
+		return;
+	fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
+	if (fd >= 0) {
+		close(fd);
+	} else if (errno == EAFNOSUPPORT) {
+		*p = (struct names_place){.size = sizeof(four)};
+		memcpy(&p->address, &four, sizeof(four));
+	}
+}
+
 void places_find(const struct address *a, int timeout_s, struct names_found *ret_found)
 {
 	struct lookup *l;
@@ -175,6 +192,8 @@ void places_find(const struct address *a, int timeout_s, struct names_found *ret
 	*ret_found = *lookup_look(l);
 	lookup_end(l);
 	sem_destroy(&told);
+	if (ret_found->count == 1)
+		narrow_wildcard(&ret_found->places[0]);
 	await_check(ret_found);
 }
 

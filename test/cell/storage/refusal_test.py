@@ -1,5 +1,7 @@
 """What a daemon refuses to start on, and what it starts on without taking part: each with a
 sentence that names the thing."""
+import ctypes
+import errno
 import json
 import os
 import resource
@@ -191,6 +193,40 @@ def web_alone():
             cells.wait_for(f"the page at {asked}", lambda: healthy(web, asked), 10)
             p.terminate()
             assert p.wait(30) == 0
+
+
+def disable_ipv6():
+    """Makes socket(AF_INET6) fail in this process, as on a kernel booted with ipv6.disable=1."""
+    class Comparison(ctypes.Structure):
+        _fields_ = [("argument", ctypes.c_uint), ("operator", ctypes.c_int),
+                    ("value", ctypes.c_uint64), ("unused", ctypes.c_uint64)]
+
+    allow, fail, equal = 0x7fff0000, 0x50000 | errno.EAFNOSUPPORT, 4
+    seccomp = ctypes.CDLL("libseccomp.so.2")
+    seccomp.seccomp_init.restype = ctypes.c_void_p
+    rules = ctypes.c_void_p(seccomp.seccomp_init(allow))
+    assert seccomp.seccomp_rule_add_array(
+        rules, fail, seccomp.seccomp_syscall_resolve_name(b"socket"), 1,
+        ctypes.byref(Comparison(0, equal, socket.AF_INET6))) == 0
+    assert seccomp.seccomp_load(rules) == 0
+
+
+@case
+def without_ipv6():
+    """on a kernel without IPv6, [::1] is refused, and [::] means every IPv4 address"""
+    with room() as c:
+        data = init(c, "a", 1)
+        refused(1, "not supported", data=data, options=("--listen", f"[::1]:{c.base + 1}"),
+                preexec_fn=disable_ipv6)
+        ports = {"--listen": c.base + 1, "--listen-peer": c.base + 101,
+                 "--listen-web": c.base + 201}
+        p = start(data, "--insecure-plaintext-beyond-loopback=yes",
+                  *(f"{flag}=[::]:{port}" for flag, port in ports.items()), preexec_fn=disable_ipv6)
+        cells.wait_for("the daemon", lambda: healthy(c.base + 201))
+        for port in ports.values():
+            socket.create_connection(("127.0.0.1", port)).close()
+        p.terminate()
+        assert p.wait(30) == 0
 
 
 @case
