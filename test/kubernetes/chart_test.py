@@ -215,7 +215,7 @@ def gateways(c):
     assert not c.all("v1", "Pod", "locks", "app=chubby-gateway")
     first, second = deploy("gateway.settings.max-session-timeout=2m")
     tls = ssl.create_default_context(cafile=f"{files}/ca.crt")
-    tls.check_hostname = False  # The Service's own address is not played.
+    tls.check_hostname = False  # The test connects to each pod by its address.
     with contextlib.suppress(Closed, ssl.SSLError), Client(first, tls=tls):
         raise AssertionError("a client without a certificate was served")
     tls.load_cert_chain(f"{files}/tls.crt", f"{files}/tls.key")
@@ -254,19 +254,25 @@ def cronjob(c):
 @case
 def leader(c):
     """the example's Service leads to the one pod whose program leads; a warm standby takes over
-    with a larger token; a rollout replaces all pods; a program learns that its lead is lost"""
+    with a larger token; a broken version leaves the leader alone; a rollout replaces all pods; a
+    program learns that its lead is lost"""
     def pods():
         return c.kubelet.find("shop", "app=billing")
 
     def leading(old=()):
-        ends = endpoints(c, "shop", "billing")
+        service = c.get("v1", "Service", "shop", "billing")["spec"]["clusterIP"], 80
+        answers = {fetch(*end, "/") for end in [service, *endpoints(c, "shop", "billing")]}
         for pod in pods():
             said = re.findall(r"leading with token (\d+)\n", pod.containers[-1].log())
-            if said and pod not in old and [address for address, _ in ends] == [pod.address]:
-                assert fetch(*ends[0], "/") == f"billing in {pod.name}\n"
+            if said and pod not in old and answers == {f"billing in {pod.name}\n"}:
                 assert [p for p in pods() if fetch(p.address, 4040, "/token")] == [pod]
                 return pod, int(said[-1])
         return None
+
+    def deploy(script):
+        c.tool("kubectl", "-n", "shop", "patch", "deployment", "billing", "-p", json.dumps({
+            "spec": {"template": {"spec": {
+                "containers": [{"name": "billing", "args": [script]}]}}}}))
 
     def standbys(leader):
         c.wait_for("standbys", lambda: sum("standing by" in pod.containers[-1].log()
@@ -282,7 +288,12 @@ def leader(c):
     assert later > token and warm[second] == second.containers[-1].process.pid, (token, later)
 
     old = standbys(second)
-    c.tool("kubectl", "-n", "shop", "rollout", "restart", "deployment/billing")
+    program = second.containers[-1].spec["args"][0]
+    deploy("exit 1")
+    c.wait_for("restarts", lambda: sum(pod.containers[-1].starts > 2 for pod in pods()) == 3)
+    assert set(old) < set(pods()) and c.wait_for("the leader", leading) == (second, later)
+    deploy(f"{program}# The next version.")
+    c.tool("kubectl", "-n", "shop", "rollout", "status", "deployment/billing")
     third, last = c.wait_for("a leader after the rollout", lambda: leading(old))
     assert last > later and not set(old) & set(pods()), (later, last)
     cell.chubby("revoke", "--yes", "/ls/berlin/ns/shop/billing")

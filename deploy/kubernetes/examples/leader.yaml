@@ -13,25 +13,26 @@ spec:
   privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
   issuerRef: {kind: ClusterIssuer, name: chubby-berlin}
 ---
-# Only the leader's pod is ready, so this leads to it. It follows a change some seconds late.
+# Every pod forwards the connections of this Service to the leader. If your program needs no
+# Service, remove it and the container `forward`.
 apiVersion: v1
 kind: Service
 metadata: {name: billing, namespace: shop}
 spec:
   selector: {app: billing}
   ports:
-    - {name: http, port: 80, targetPort: 8080}
+    - {name: http, port: 80, targetPort: 8000}
 ---
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: billing, namespace: shop}
 spec:
   replicas: 3
-  # Standbys never get ready, so a rollout must not wait for them: it replaces all pods at once, and
-  # `kubectl rollout status` does not return.
+  # Standbys are ready too. An old pod stops only after a new one has been ready for some time, so a
+  # version that cannot start stalls the rollout, and the old leader continues.
+  minReadySeconds: 5
   strategy:
-    rollingUpdate: {maxSurge: 100%, maxUnavailable: 100%}
-  progressDeadlineSeconds: 2147483647
+    rollingUpdate: {maxSurge: 100%, maxUnavailable: 0}
   selector:
     matchLabels: {app: billing}
   template:
@@ -56,6 +57,7 @@ spec:
               trap exit TERM
               # A pod is a candidate when its program is warm.
               until wget -q -O /dev/null http://127.0.0.1:8080/; do sleep 1; done
+              case $POD_IP in *:*) POD_IP="[$POD_IP]" ;; esac
               # The web server runs only while this pod leads, so no old token is left to read.
               exec chubby elect --address "$POD_IP:8080" /ls/berlin/ns/shop/billing -- sh -ec '
                   echo "$CHUBBY_FENCING_TOKEN" >/lead/token
@@ -68,10 +70,6 @@ spec:
             - name: POD_IP
               valueFrom:
                 fieldRef: {fieldPath: status.podIP}
-          readinessProbe:
-            httpGet: {path: /token, port: 4040}
-            periodSeconds: 1
-            failureThreshold: 1
           # If the program stops answering, the sidecar is restarted, and so resigns.
           livenessProbe:
             httpGet: {path: /, port: 8080}
@@ -84,6 +82,31 @@ spec:
           volumeMounts:
             - {name: tls, mountPath: /tls, readOnly: true}
             - {name: lead, mountPath: /lead}
+        # This starts a process for each connection. Under heavy traffic, use a real proxy, or let
+        # clients find the leader with `chubby leader` or a client library.
+        - name: forward
+          restartPolicy: Always
+          image: chubby:0.4.0
+          command: [sh, -ec]
+          args:
+            - |
+              nc -ll -p 8000 -e sh -ec '
+                  leader=$(tail -n 1 /leaders/log | tr -d "[]")
+                  test -n "$leader"
+                  exec nc -w 5 "${leader%:*}" "${leader##*:}"' &
+              exec chubby leader --follow /ls/berlin/ns/shop/billing >/leaders/log
+          envFrom:
+            - configMapRef: {name: chubby-berlin}
+          env:
+            - {name: CHUBBY_TLS, value: /tls}
+          # This succeeds only if the pod has reached the cell, and reaches the leader.
+          readinessProbe:
+            httpGet: {path: /, port: 8000}
+            periodSeconds: 2
+          securityContext: *closed
+          volumeMounts:
+            - {name: tls, mountPath: /tls, readOnly: true}
+            - {name: leaders, mountPath: /leaders}
       containers:
         # Put your image and your program here. It needs no certificate and no library.
         - name: billing
@@ -105,11 +128,16 @@ spec:
             - name: POD_NAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+          readinessProbe:
+            httpGet: {path: /, port: 8080}
+            periodSeconds: 2
           securityContext: *closed
           volumeMounts:
             - {name: tmp, mountPath: /tmp}
       volumes:
         - name: lead
+          emptyDir: {}
+        - name: leaders
           emptyDir: {}
         - name: tmp
           emptyDir: {}
