@@ -164,9 +164,9 @@ spec:
           args:
             - run
             - --data=/var/lib/chubby/data
-            - --listen=0.0.0.0:7401
-            - --listen-peer=0.0.0.0:7501
-            - --listen-web=0.0.0.0:7601
+            - --listen=[::]:7401
+            - --listen-peer=[::]:7501
+            - --listen-web=[::]:7601
             - --plaintext-web-beyond-loopback=yes
             - --web-pages=metrics
             - --tls=/tls/$(POD_NAME)/client-port
@@ -318,7 +318,7 @@ spec:
 # A Job cannot be changed, so another pod gets another name.
 apiVersion: batch/v1
 kind: Job
-metadata: {name: chubby-setup-92c09593, namespace: "chubby"}
+metadata: {name: chubby-setup-4e713dac, namespace: "chubby"}
 spec:
   backoffLimit: 100
   template:
@@ -352,8 +352,7 @@ spec:
             - name: CHUBBY_SERVERS
               value: chubby-0.chubby.svc:7401,chubby-1.chubby.svc:7401,chubby-2.chubby.svc:7401
             - {name: CHUBBY_TLS, value: /tls}
-          resources:
-            requests: {cpu: 10m, memory: 32Mi}
+          resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
           volumeMounts:
             - {name: tls, mountPath: /tls, readOnly: true}
           command: [sh, -ec]

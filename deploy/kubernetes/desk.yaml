@@ -39,8 +39,7 @@ spec:
             - name: CHUBBY_SERVERS
               value: chubby-0.chubby.svc:7401,chubby-1.chubby.svc:7401,chubby-2.chubby.svc:7401
             - {name: CHUBBY_TLS, value: /tls}
-          resources:
-            requests: {cpu: 10m, memory: 32Mi}
+          resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
           volumeMounts:
             - {name: tls, mountPath: /tls, readOnly: true}
           command: [sleep, infinity]

@@ -40,9 +40,11 @@ automountServiceAccountToken: false
 enableServiceLinks: false
 securityContext:
   runAsNonRoot: true
+  {{- if not .Values.platformAssignsUser }}
   runAsUser: 7401
   runAsGroup: 7401
   fsGroup: 7401
+  {{- end }}
   seccompProfile: {type: RuntimeDefault}
 {{- with .Values.image.pullSecrets }}
 imagePullSecrets:
@@ -82,8 +84,8 @@ containers:
       - name: CHUBBY_SERVERS
         value: {{ include "chubby.servers" . }}
       - {name: CHUBBY_TLS, value: /tls}
-    resources:
-      requests: {cpu: 10m, memory: 32Mi}
+    {{- /* With --reuse-values, the values of version 0.4.0 lack the key and its defaults. */}}
+    resources: {{ merge (deepCopy (.Values.toolResources | default dict)) (dict "requests" (dict "cpu" "10m" "memory" "32Mi")) | toJson }}
     volumeMounts:
       - {name: tls, mountPath: /tls, readOnly: true}
 {{- end }}

@@ -49,9 +49,9 @@ spec:
           args:
             - run
             - --data=/var/lib/chubby/data
-            - --listen=0.0.0.0:7401
-            - --listen-peer=0.0.0.0:7501
-            - --listen-web=0.0.0.0:7601
+            - --listen=[::]:7401
+            - --listen-peer=[::]:7501
+            - --listen-web=[::]:7601
             - --plaintext-web-beyond-loopback=yes
             - --web-pages=metrics
             - --tls=/tls/$(POD_NAME)/client-port

@@ -83,7 +83,7 @@ spec:
           {{- include "chubby.container" . | nindent 10 }}
           args:
             - gateway
-            - --zookeeper=0.0.0.0:2181
+            - --zookeeper=[::]:2181
             - --zookeeper-root=/ls/{{ .Values.cell }}/gateway/zookeeper
             {{- if .Values.gateway.tls }}
             - --zookeeper-tls=/tls
@@ -93,7 +93,7 @@ spec:
             - --cell={{ .Values.cell }}
             - --servers={{ include "chubby.servers" . }}
             - --tls=/tls
-            - --listen-web=0.0.0.0:7601
+            - --listen-web=[::]:7601
             - --plaintext-web-beyond-loopback=yes
             {{- range $key, $value := .Values.gateway.settings }}
             - {{ include "chubby.setting" (list $key $value) }}
