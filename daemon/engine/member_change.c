@@ -299,6 +299,9 @@ static enum error change(struct engine *e, int64_t now_ns, struct member_plan *p
 	case WIRE_MEMBER_ADDRESS:
 		if (m == NULL)
 			return refuse_unknown(e, *ret_who);
+		if (bytes_equal(r->change_member.address, bytes_of_text(m->address)) &&
+		    bytes_equal(r->change_member.peer_address, bytes_of_text(m->peer_address)))
+			return ERROR_EXISTS;
 		set_address(&m->address, plan->address, r->change_member.address);
 		set_address(&m->peer_address, plan->peer_address, r->change_member.peer_address);
 		return ERROR_OK;
