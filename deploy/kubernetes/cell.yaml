@@ -35,7 +35,10 @@ spec:
 # This address outlasts the pod, so a cached DNS answer stays correct.
 apiVersion: v1
 kind: Service
-metadata: {name: chubby-0, namespace: "chubby"}
+metadata:
+  name: chubby-0
+  namespace: "chubby"
+  annotations: {helm.sh/resource-policy: keep}
 spec:
   publishNotReadyAddresses: true
   selector: {app: chubby, statefulset.kubernetes.io/pod-name: chubby-0}
@@ -46,7 +49,10 @@ spec:
 # This address outlasts the pod, so a cached DNS answer stays correct.
 apiVersion: v1
 kind: Service
-metadata: {name: chubby-1, namespace: "chubby"}
+metadata:
+  name: chubby-1
+  namespace: "chubby"
+  annotations: {helm.sh/resource-policy: keep}
 spec:
   publishNotReadyAddresses: true
   selector: {app: chubby, statefulset.kubernetes.io/pod-name: chubby-1}
@@ -57,7 +63,10 @@ spec:
 # This address outlasts the pod, so a cached DNS answer stays correct.
 apiVersion: v1
 kind: Service
-metadata: {name: chubby-2, namespace: "chubby"}
+metadata:
+  name: chubby-2
+  namespace: "chubby"
+  annotations: {helm.sh/resource-policy: keep}
 spec:
   publishNotReadyAddresses: true
   selector: {app: chubby, statefulset.kubernetes.io/pod-name: chubby-2}
@@ -68,7 +77,10 @@ spec:
 # This address outlasts the pod, so a cached DNS answer stays correct.
 apiVersion: v1
 kind: Service
-metadata: {name: chubby-3, namespace: "chubby"}
+metadata:
+  name: chubby-3
+  namespace: "chubby"
+  annotations: {helm.sh/resource-policy: keep}
 spec:
   publishNotReadyAddresses: true
   selector: {app: chubby, statefulset.kubernetes.io/pod-name: chubby-3}
@@ -79,7 +91,10 @@ spec:
 # This address outlasts the pod, so a cached DNS answer stays correct.
 apiVersion: v1
 kind: Service
-metadata: {name: chubby-4, namespace: "chubby"}
+metadata:
+  name: chubby-4
+  namespace: "chubby"
+  annotations: {helm.sh/resource-policy: keep}
 spec:
   publishNotReadyAddresses: true
   selector: {app: chubby, statefulset.kubernetes.io/pod-name: chubby-4}
@@ -90,7 +105,10 @@ spec:
 # This address outlasts the pod, so a cached DNS answer stays correct.
 apiVersion: v1
 kind: Service
-metadata: {name: chubby-5, namespace: "chubby"}
+metadata:
+  name: chubby-5
+  namespace: "chubby"
+  annotations: {helm.sh/resource-policy: keep}
 spec:
   publishNotReadyAddresses: true
   selector: {app: chubby, statefulset.kubernetes.io/pod-name: chubby-5}
@@ -101,7 +119,10 @@ spec:
 # This address outlasts the pod, so a cached DNS answer stays correct.
 apiVersion: v1
 kind: Service
-metadata: {name: chubby-6, namespace: "chubby"}
+metadata:
+  name: chubby-6
+  namespace: "chubby"
+  annotations: {helm.sh/resource-policy: keep}
 spec:
   publishNotReadyAddresses: true
   selector: {app: chubby, statefulset.kubernetes.io/pod-name: chubby-6}
@@ -318,7 +339,7 @@ spec:
 # A Job cannot be changed, so another pod gets another name.
 apiVersion: batch/v1
 kind: Job
-metadata: {name: chubby-setup-4e713dac, namespace: "chubby"}
+metadata: {name: chubby-setup-c833f358, namespace: "chubby"}
 spec:
   backoffLimit: 100
   template:
@@ -359,3 +380,8 @@ spec:
           args:
             - |
               chubby cell init --timeout 10m chubby-0.replicas.chubby.svc:7401 chubby-1.replicas.chubby.svc:7401 chubby-2.replicas.chubby.svc:7401
+              # A cell from version 0.4.0 moves from its pods' names to their Services. This comes last,
+              # when every replica is a member.
+              chubby member address 1 chubby-0.chubby.svc:7401 chubby-0.chubby.svc:7501
+              chubby member address 2 chubby-1.chubby.svc:7401 chubby-1.chubby.svc:7501
+              chubby member address 3 chubby-2.chubby.svc:7401 chubby-2.chubby.svc:7501

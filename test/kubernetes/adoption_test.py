@@ -13,7 +13,7 @@ from cluster import NODES, cluster
 cases.story(cluster)
 OLD = release.find("0.2.1+44dc892").commit
 ADOPT = ["--take-ownership", "--server-side=false", "--set", "backups.storage.size=",
-         "--set", "applications={shop}"]
+         "--set", "applications={shop}", "--set", "minReadySeconds=1"]
 tokens = []
 
 
@@ -59,7 +59,10 @@ def plain(c):
     cell.hold("old")
 
     c.tool("kubectl", "apply", "-f", f"{TOP}/deploy/kubernetes")
+    c.call("PATCH", "/apis/apps/v1/namespaces/chubby/statefulsets/chubby",
+           {"spec": {"minReadySeconds": 1}})
     cell.settle()
+    assert cell.peer_addresses() == [f"chubby-{i}.chubby.svc:7501" for i in range(3)]
     assert [len(pod.containers) for pod in cell.replicas()] == [1, 1, 1]
     cell.check_holder()
     cell.check_backup(*(f"{pod.volumes['data']}/backups" for pod in cell.replicas()))

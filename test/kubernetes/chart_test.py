@@ -328,11 +328,18 @@ def backups(c):
 
 @case
 def lost_volume(c):
-    """a replica whose volume is lost comes back by itself, and the holder keeps its lock"""
+    """a replica whose volume is lost comes back by itself, and the holder keeps its lock; meanwhile
+    a rollout could not stop another replica"""
     cell = Cell(c, "locks")
     old = cell.replicas()[0]
     os.rename(old.volumes["data"], f"{c.directory}/lost")
+    for node in NODES:
+        c.call("PATCH", f"/api/v1/nodes/{node}", {"spec": {"unschedulable": True}})
     c.call("DELETE", old.path, {"gracePeriodSeconds": 0})
+    c.wait_for("the rollout policy", lambda: "the quorum may need chubby-2"
+               in (cell.refusal_to_stop(cell.replicas()[-1]) or ""))
+    for node in NODES:
+        c.call("PATCH", f"/api/v1/nodes/{node}", {"spec": {"unschedulable": False}})
     c.wait_for("a new pod", lambda: [p for p in cell.replicas() if p.name == old.name and p != old])
     cell.settle()
     assert os.listdir(old.volumes["data"]) == ["data"]

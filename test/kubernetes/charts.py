@@ -47,6 +47,16 @@ class Cell:
     def lock(self, path):
         return json.loads(self.chubby("who", "--json", f"/ls/{self.name}/{path}"))
 
+    def peer_addresses(self):
+        return [m["peer_address"] for m in json.loads(self.chubby("member", "--json"))]
+
+    def refusal_to_stop(self, pod):
+        """Returns why the StatefulSet controller may not delete the pod now, or None."""
+        r = self.cluster.tool(
+            "kubectl", "-n", self.namespace, "delete", "pod", pod.name, "--dry-run=server",
+            "--as=system:serviceaccount:kube-system:statefulset-controller", check=False)
+        return r.stderr if r.returncode != 0 else None
+
     def has_rolled(self):
         thing = self.cluster.get("apps/v1", "StatefulSet", self.namespace, "chubby")
         status = thing["status"]

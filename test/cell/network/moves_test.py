@@ -101,6 +101,21 @@ def no_move():
 
 
 @case
+def repeated_move():
+    """repeating an address change does not change the membership again"""
+    here, there = place(1), place(9)
+    with three(here) as c:
+        restart(c)
+        c.wait_whole()
+        c.stop(3)
+        lock(c)
+        for _ in range(3):
+            c.chubby("member", "address", "3", *there(3))
+        c.stop()
+        assert max(c.log(i).count("the members are replicas") for i in (1, 2)) == 1, c.log(1)
+
+
+@case
 def copied_settings():
     """replicas that all name the address of one of them take part all the same, and are told"""
     where = place(1)

@@ -12,6 +12,13 @@
 {{- end -}}
 {{- end }}
 
+{{/* Not empty if Helm finds a running StatefulSet of version 0.4.0 or earlier. */}}
+{{- define "chubby.hasOldPods" -}}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace "chubby" -}}
+{{- if and .status.readyReplicas (contains "$(POD_NAME).replicas." (toJson .spec.template.spec)) }}yes{{ end -}}
+{{- end -}}
+{{- end }}
+
 {{/* The name of the cell's objects outside its namespace. */}}
 {{- define "chubby.name" -}}
 chubby-{{ .Values.cell }}

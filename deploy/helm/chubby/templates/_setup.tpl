@@ -34,4 +34,10 @@ restartPolicy: OnFailure
         chubby acl set $root/gateway --read gateway --write gateway --change administer
         {{- end }}
         {{- end }}
+        # A cell from version 0.4.0 moves from its pods' names to their Services. This comes last,
+        # when every replica is a member.
+        {{- range $i := until (int .Values.replicas) }}
+        {{- $host := printf "chubby-%d.%s.svc" $i $.Release.Namespace }}
+        chubby member address {{ add1 $i }} {{ $host }}:7401 {{ $host }}:7501
+        {{- end }}
 {{- end }}

@@ -73,6 +73,7 @@ metadata:
 spec:
   policyName: {{ $name }}
   validationActions: [Deny]
+{{- $hasOldPods := include "chubby.hasOldPods" . }}
 {{- range .Values.applications }}
 ---
 # For `envFrom` in the application's pods.
@@ -81,6 +82,7 @@ kind: ConfigMap
 metadata: {name: {{ $name }}, namespace: {{ quote . }}}
 data:
   CHUBBY_CELL: {{ quote $.Values.cell }}
-  CHUBBY_SERVERS: {{ include "chubby.servers" $ }}
+  {{- /* Old pods cannot serve the new names until they have received new certificates. */}}
+  CHUBBY_SERVERS: {{ include "chubby.servers" $ }}{{ if $hasOldPods }},{{ include "chubby.podServers" $ }}{{ end }}
 {{- end }}
 {{- end }}

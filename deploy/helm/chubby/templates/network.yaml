@@ -12,13 +12,17 @@ spec:
     - {name: clients, port: 7401}
     - {name: peers, port: 7501}
     - {name: web, port: 7601}
-{{- /* All seven always exist: during a shrink, a replica needs its Service until it has left. */}}
+{{- /* All seven always exist: during a shrink, a replica needs its Service until it has left.
+Helm keeps them because the member list names them, even after a rollback to version 0.4.0. */}}
 {{- range $i := until 7 }}
 ---
 # This address outlasts the pod, so a cached DNS answer stays correct.
 apiVersion: v1
 kind: Service
-metadata: {name: chubby-{{ $i }}, namespace: {{ quote $ns }}}
+metadata:
+  name: chubby-{{ $i }}
+  namespace: {{ quote $ns }}
+  annotations: {helm.sh/resource-policy: keep}
 spec:
   publishNotReadyAddresses: true
   selector: {app: chubby, statefulset.kubernetes.io/pod-name: chubby-{{ $i }}}
