@@ -1,41 +1,35 @@
-/* `chubby cell init`: makes a cell of blank replicas. admin/cell_init.h decides each step. */
+/* `chubby cell`: reads the options and the addresses of the replicas. */
 #include "admin.h"
 
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
-#include "admin/cell_init.h"
+#include "admin/cell_create.h"
 #include "base/address.h"
 #include "support/server_list.h"
 #include "base/check.h"
 #include "base/clock.h"
 
-#define REPLY_MAX_BYTES ((size_t)1 << 20)
 #define INIT_TIMEOUT_DEFAULT_MS 60000
-#define TRY_NS (5 * NS_PER_S)
-#define AGAIN_NS (200 * NS_PER_MS)
-/* Time without an answer after which the user is told what the command waits for. */
-#define TELL_AFTER_NS (2 * NS_PER_S)
 
 static struct {
+	struct create_options create;
 	bool single;
 } options;
 
 static const struct option_row option_rows[] = {
+	OPTION_TEXT(options.create.from_backup, "from-backup", "FILE",
+		    "restore FILE, - (standard input) or latest"),
+	OPTION_NUMBER(options.create.above, "above", 0, REVISION_MAX,
+		      "restore with fencing tokens greater than N"),
+	OPTION_FLAG(options.create.rename, "rename",
+		    "restore a backup of a cell with another name"),
+	OPTION_FLAG(options.create.empty, "empty", "create an empty cell even if backups exist"),
 	OPTION_FLAG(options.single, "single", "allow a single-replica cell"),
 	{0},
 };
 
-struct making {
-	const struct cli *cli;
-	int64_t until_ns;
-	uint32_t count;
-	char names[MEMBERS_MAX][WIRE_ADDRESS_MAX_BYTES];
-	struct cell_init init;
-};
-
-static int address_add(struct making *m, struct bytes name)
+static int address_add(struct cell_calls *m, struct bytes name)
 {
 	struct address a;
 	const char *trouble = name.size < WIRE_ADDRESS_MAX_BYTES ? address_parse(name, &a)
@@ -55,7 +49,7 @@ static int address_add(struct making *m, struct bytes name)
 	return 0;
 }
 
-static int name_add(struct making *m, struct bytes name)
+static int name_add(struct cell_calls *m, struct bytes name)
 {
 	char *address = server_with_port(name);
 	const int status = address_add(m, bytes_of_text(address));
@@ -65,7 +59,7 @@ static int name_add(struct making *m, struct bytes name)
 }
 
 /* Reads the addresses. An argument may have several, as $CHUBBY_SERVERS does. */
-static int names_read(struct making *m)
+static int names_read(struct cell_calls *m)
 {
 	for (int i = 1; i < m->cli->argument_count; i++) {
 		for (const char *at = m->cli->arguments[i]; *at != '\0';) {
@@ -90,149 +84,59 @@ static int names_read(struct making *m)
 	return EXIT_USAGE;
 }
 
-/* Sends a request once, over a connection that ends at once: a new replica would take an open one
- * for that of a former cell's client, and wait for it. */
-static enum error send_once(const struct making *m, const char *name, const struct request *r,
-			    struct arena *arena, struct reply *ret_reply,
-			    struct chubby_error *ret_why)
+/* Recovery commands may omit the addresses, and then use the configured servers. */
+static int names_default(struct cell_calls *m)
 {
-	const int64_t left_ns = m->until_ns - clock_now_ns();
-	struct chubby_operator *o = NULL;
-	enum error e = operator_open(name, m->cli->settings.cell, &o, ret_why);
+	struct server_list list;
+	struct chubby_error why;
+	int status = 0;
 
-	if (e == ERROR_OK)
-		e = operator_call_server(o, 0, r,
-					 left_ns > NS_PER_S ? time_earlier(left_ns, TRY_NS)
-							    : NS_PER_S,
-					 arena, ret_reply, ret_why);
-	operator_close(o);
-	return e;
-}
-
-/* Sends a request until it is answered, or the time is over. Returns 0, or the exit status. */
-static int send_request(const struct making *m, const char *name, const struct request *r,
-			struct arena *arena, struct reply *ret_reply)
-{
-	const struct timespec pause = {.tv_nsec = AGAIN_NS};
-	int64_t tell_ns = clock_now_ns() + TELL_AFTER_NS;
-	struct chubby_error why = {0};
-	enum error e;
-
-	for (;; arena_release(arena)) {
-		e = send_once(m, name, r, arena, ret_reply, &why);
-		if ((e != ERROR_UNAVAILABLE && e != ERROR_NOT_MASTER && e != ERROR_CANCELLED) ||
-		    clock_now_ns() >= m->until_ns)
-			break;
-		if (clock_now_ns() >= tell_ns) {
-			say("waiting for %s: %s", name, why.message);
-			tell_ns = TIME_NEVER;
-		}
-		nanosleep(&pause, NULL);
-	}
-	if (e == ERROR_OK)
+	if (m->cli->argument_count > 1 || m->cli->settings.servers == NULL ||
+	    (options.create.from_backup == NULL && !options.create.empty))
 		return 0;
-	if (e == ERROR_UNIMPLEMENTED)
-		say("%s runs an older version, so it is a member of a cell already", name);
-	else if (e != ERROR_UNAVAILABLE)
-		say("%s: %s", name, why.message);
-	else if (r->kind == MESSAGE_INIT_CELL)
-		say("%s: %s. Start it with the setting new-cell, and repeat the command", name,
-		    why.message);
-	else
-		say("the cell is made, but has no master yet: the logs of the replicas say why "
-		    "they do not reach each other");
-	return error_exit_code(e);
-}
-
-static int steps_run(struct making *m)
-{
-	const char *names[MEMBERS_MAX];
-	uint8_t random[CELL_INIT_RANDOM_BYTES];
-	struct request r;
-	uint32_t position;
-	int status = 0;
-
-	for (uint32_t i = 0; i < m->count; i++)
-		names[i] = m->names[i];
-	clock_random_bytes(random, sizeof(random));
-	cell_init_begin(&m->init, m->count, names, random);
-	while (status == 0 && cell_init_next(&m->init, &position, &r)) {
-		struct reply reply = {0};
-		struct arena arena;
-
-		arena_init(&arena, REPLY_MAX_BYTES);
-		status = send_request(m, names[position], &r, &arena, &reply);
-		if (status == 0)
-			cell_init_answer(&m->init, &reply, clock_wall_unix_ms());
-		arena_release(&arena);
-	}
-	if (status != 0 || m->init.result == CELL_INIT_MADE || m->init.result == CELL_INIT_EXISTED)
-		return status;
-	say("%s", m->init.why);
-	if (m->init.result == CELL_INIT_CHANGED)
-		return error_exit_code(ERROR_BUSY);
-	return m->init.result == CELL_INIT_TWICE ? EXIT_USAGE : 1;
-}
-
-/* Waits until each replica knows a master. */
-static int await_master(const struct making *m)
-{
-	const struct request find = {.kind = MESSAGE_FIND_MASTER, .find_master.wait_ns = AGAIN_NS};
-	int status = 0;
-
-	for (uint32_t i = 0; status == 0 && i < m->count; i++) {
-		struct reply reply = {0};
-		struct arena arena;
-
-		arena_init(&arena, REPLY_MAX_BYTES);
-		status = send_request(m, m->names[i], &find, &arena, &reply);
-		arena_release(&arena);
-	}
+	if (server_list_parse(m->cli->settings.servers, &list, &why) != ERROR_OK)
+		return failure(&why);
+	for (uint32_t i = 0; status == 0 && i < list.count; i++)
+		status = address_add(m, bytes_of_text(list.addresses[i]));
+	server_list_release(&list);
 	return status;
 }
 
-static int show(const struct making *m)
+static const char *options_conflict(const struct cli *c)
 {
-	const struct cell_init_replica *first = &m->init.replicas[0];
-	const bool is_made = m->init.result == CELL_INIT_MADE;
-	char id[2 * WIRE_CELL_ID_BYTES + 1];
+	const struct create_options *o = &options.create;
 
-	for (size_t i = 0; i < WIRE_CELL_ID_BYTES; i++)
-		snprintf(id + 2 * i, 3, "%02x", first->cell_id[i]);
-	if (m->cli->json)
-		return print_json(json_pack("{s:s, s:s, s:b}", "cell", first->cell, "cell_id", id,
-					    "made", is_made));
-	fputs("the cell ", stdout);
-	print_bytes(bytes_of_text(first->cell));
-	if (is_made)
-		printf(" is made, and serves with %u replica%s\n", m->count,
-		       m->count == 1 ? "" : "s");
-	else
-		printf(" exists already, and serves; nothing was changed\n");
-	return 0;
+	if (o->from_backup == NULL && (o->above != 0 || o->rename))
+		return "--above and --rename require --from-backup";
+	if (o->from_backup != NULL && o->empty)
+		return "use either --from-backup or --empty";
+	if ((o->from_backup != NULL || o->empty) && strcmp(c->arguments[0], "init") != 0)
+		return "--from-backup and --empty are options of `chubby cell init`";
+	return NULL;
 }
 
 static int cell_main(const struct cli *c)
 {
 	const int64_t given_ms = c->settings.timeout_ms;
-	struct making *m;
+	struct cell_calls *m;
 	int status;
 
+	if (options_conflict(c) != NULL) {
+		say("%s", options_conflict(c));
+		return EXIT_USAGE;
+	}
 	if (strcmp(c->arguments[0], "init") != 0) {
 		say("chubby cell knows \"init\" only, not \"%s\"", c->arguments[0]);
 		return EXIT_USAGE;
 	}
 	m = mem_zalloc(sizeof(*m));
 	m->cli = c;
-	m->until_ns = clock_now_ns() +
-		      (given_ms >= 0 ? given_ms : INIT_TIMEOUT_DEFAULT_MS) * NS_PER_MS;
-	status = names_read(m);
+	m->timeout_ns = (given_ms >= 0 ? given_ms : INIT_TIMEOUT_DEFAULT_MS) * NS_PER_MS;
+	status = names_default(m);
 	if (status == 0)
-		status = steps_run(m);
+		status = names_read(m);
 	if (status == 0)
-		status = await_master(m);
-	if (status == 0)
-		status = show(m);
+		status = cell_create(m, &options.create);
 	free(m);
 	return status;
 }
@@ -251,7 +155,11 @@ const struct command command_cell = {
 		   "client addresses here. The first becomes replica 1. All replicas must be\n"
 		   "uninitialized and agree on the cell name, data format and time. It is\n"
 		   "safe to interrupt, repeat or run the command concurrently. If the cell\n"
-		   "already exists, the command does nothing.\n",
+		   "already exists, the command does nothing.\n"
+		   "\n"
+		   "--from-backup latest restores the newest intact backup in the replicas'\n"
+		   "backup directories. The old cell must be stopped permanently. With\n"
+		   "--from-backup or --empty, the addresses default to --servers.\n",
 	.options = option_rows,
 	.timeout_help = "maximum wait for the replicas (default: 1m)",
 	.least = 1,

@@ -7,16 +7,28 @@
 
 #define RECORD_ARENA_MAX_BYTES ((size_t)64 << 10)
 
+static bool may_stage(const struct blank *b, const struct cell_plan *p)
+{
+	if (b->is_reserved && b->plan.backup_digest != p->backup_digest)
+		return false;
+	return p->backup_digest != 0 && cell_plan_member(p, b->incarnation) != NULL;
+}
+
 enum blank_action blank_request(const struct blank *b, const struct request *r,
 				struct blank *ret_next)
 {
 	struct blank next = *b;
 
-	if (r->init_cell.step == WIRE_INIT_ASK || !cell_plan_read(&r->init_cell.plan, &next.plan))
+	if (r->init_cell.step == WIRE_INIT_ASK || r->init_cell.step == WIRE_INIT_READ ||
+	    !cell_plan_read(&r->init_cell.plan, &next.plan))
 		return BLANK_STAY;
 	if (r->init_cell.step == WIRE_INIT_MAKE)
 		return b->is_reserved && cell_plan_has_id(&b->plan, next.plan.cell_id) ? BLANK_MAKE
 										       : BLANK_STAY;
+	if (r->init_cell.step == WIRE_INIT_STAGE)
+		return may_stage(b, &next.plan) ? BLANK_STAGE : BLANK_STAY;
+	if (next.plan.backup_digest != 0 && next.plan.backup_digest != b->staged_digest)
+		return BLANK_STAY;
 	if (b->is_reserved || next.plan.format > b->format ||
 	    cell_plan_member(&next.plan, b->incarnation) == NULL)
 		return BLANK_STAY;
@@ -40,6 +52,7 @@ struct reply blank_reply(const struct blank *b, struct wire_planned_member room[
 	r.init_cell.state = b->is_reserved ? WIRE_INIT_RESERVED : WIRE_INIT_BLANK;
 	r.init_cell.incarnation = (struct bytes){b->incarnation, sizeof(b->incarnation)};
 	r.init_cell.format = b->format;
+	r.init_cell.staged_digest = b->staged_digest;
 	if (b->is_reserved)
 		r.init_cell.plan = cell_plan_view(&b->plan, room);
 	return r;

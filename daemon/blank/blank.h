@@ -12,6 +12,10 @@
  * The host deletes the stored record after it has made the store, and before the replica runs. So
  * a member that loses its store comes back with another incarnation, for which no plan gives it a
  * second empty store: it would have forgotten its promises.
+ *
+ * A plan may name a backup to restore. A disk is reserved for such a plan only when it has staged
+ * that backup, and it stages no other backup afterwards. Every reserved disk can therefore create
+ * its store without the administrator's file.
  */
 #ifndef CHUBBY_BLANK_BLANK_H
 #define CHUBBY_BLANK_BLANK_H
@@ -21,6 +25,7 @@
 struct blank {
 	uint32_t format; /* the newest that this program writes; it is not stored */
 	uint8_t incarnation[WIRE_INCARNATION_BYTES];
+	uint64_t staged_digest; /* The host reads it from the staged backup; 0: there is none. */
 	bool is_reserved;
 	struct cell_plan plan; /* if it is reserved */
 };
@@ -29,6 +34,7 @@ enum blank_action {
 	BLANK_STAY,
 	BLANK_SAVE,   /* store the next state durably, and only then let it replace this one */
 	BLANK_MAKE,   /* make the store of the plan, delete the record, and run */
+	BLANK_STAGE,  /* accept a piece of the backup that the request names */
 	BLANK_REJOIN, /* ask the running cell for admission, as after a lost disk */
 };
 

@@ -1,6 +1,8 @@
 #include "blank/host.h"
 
+#include <pthread.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,7 +12,8 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/version.h"
-#include "blank/host_disk.h"
+#include "blank/host_backups.h"
+#include "blank/host_restore.h"
 #include "blank/host_search.h"
 #include "master/master.h"
 #include "net/net.h"
@@ -22,6 +25,9 @@
 #define LOOK_NS (200 * NS_PER_MS)
 /* Time for the last answer to leave. */
 #define DRAIN_NS (2 * NS_PER_S)
+/* A step that takes longer than this is considered hung, and fails the liveness check. */
+#define WORK_MAX_NS (3600 * NS_PER_S)
+#define PULSE_NS (20 * NS_PER_MS)
 
 #define WAITS "this replica is blank, and waits for `chubby cell init`"
 
@@ -35,6 +41,10 @@ struct host {
 	struct web_snapshot *snapshot; /* owned */
 	struct cell_search *search;    /* owned; NULL: the settings have no `join` */
 	bool is_beside_cell;           /* one runs, and the disk is reserved for another one */
+	struct stored_backups backups;
+	struct upload upload;
+	pthread_t pulse; /* This thread owns the snapshot while `is_working` is set. */
+	atomic_bool is_working;
 	bool has_ended;
 	enum blank_end end;
 };
@@ -45,6 +55,39 @@ static void end_with(struct host *h, enum blank_end end)
 	h->end = end;
 }
 
+static void publish(struct host *h)
+{
+	h->snapshot->published_ns = clock_now_ns();
+	web_publish(h->web, h->snapshot);
+}
+
+static void *pulse_main(void *argument)
+{
+	const struct timespec pause = {.tv_nsec = PULSE_NS};
+	const int64_t until_ns = clock_now_ns() + WORK_MAX_NS;
+	struct host *h = argument;
+
+	while (h->is_working && clock_now_ns() < until_ns) {
+		publish(h);
+		nanosleep(&pause, NULL);
+	}
+	return NULL;
+}
+
+/* Keeps /livez healthy until work_end(), because a large backup can block the loop for minutes. */
+static void work_begin(struct host *h)
+{
+	h->is_working = h->web != NULL;
+	if (h->is_working && pthread_create(&h->pulse, NULL, pulse_main, h) != 0)
+		h->is_working = false;
+}
+
+static void work_end(struct host *h)
+{
+	if (atomic_exchange(&h->is_working, false))
+		pthread_join(h->pulse, NULL);
+}
+
 /* Makes the store, or returns why not. */
 static enum error make(struct host *h, char **ret_trouble)
 {
@@ -52,6 +95,9 @@ static enum error make(struct host *h, char **ret_trouble)
 
 	if (e == ERROR_OK) {
 		log_info("the cell %s is made", h->config->new_cell);
+		if (h->disk.state.plan.backup_digest != 0)
+			log_info("restored the backup with digest %016llx",
+				 (unsigned long long)h->disk.state.plan.backup_digest);
 		end_with(h, BLANK_END_GO_ON);
 	}
 	return e;
@@ -84,6 +130,20 @@ static char *peer_address_of(const struct host *h, struct bytes named)
 	return mem_format("%s:%s", host.host, listens.port);
 }
 
+static void report_backups(struct host *h, enum wire_init_source source, struct reply *out)
+{
+	if (source == WIRE_SOURCE_EMPTY || source == WIRE_SOURCE_FILE)
+		return;
+	out->init_cell.has_backups = stored_backups_scan(&h->backups, source == WIRE_SOURCE_LATEST);
+	out->init_cell.backup_warning = bytes_of_text(h->backups.warning);
+	if (source == WIRE_SOURCE_LATEST)
+		out->init_cell.latest = h->backups.latest;
+	/* This is the only field that stops an older tool. */
+	if (source == WIRE_SOURCE_UNSPECIFIED && out->init_cell.has_backups)
+		out->init_cell.misfit = bytes_of_text(
+			"it has backups of an earlier cell, which requires a newer `chubby`. " CELL_INIT_BACKUPS_ADVICE);
+}
+
 static void answer_state(struct host *h, const struct net_event *ev)
 {
 	const struct request *r = ev->request;
@@ -98,6 +158,11 @@ static void answer_state(struct host *h, const struct net_event *ev)
 							     : r->init_cell.address;
 	out.init_cell.peer_address = bytes_of_text(peer_address);
 	out.init_cell.now_unix_ms = clock_wall_unix_ms();
+	out.init_cell.can_restore = true;
+	out.init_cell.will_join = h->config->join != NULL;
+	out.init_cell.received_bytes = h->upload.received_bytes;
+	if (r->init_cell.step == WIRE_INIT_ASK)
+		report_backups(h, r->init_cell.source, &out);
 	if (misfit != NULL)
 		out.init_cell.misfit = bytes_of_text(misfit);
 	if (h->has_ended) {
@@ -111,26 +176,63 @@ static void answer_state(struct host *h, const struct net_event *ev)
 	free(misfit);
 }
 
-static void serve_init(struct host *h, const struct net_event *ev)
+static enum error serve_read(struct host *h, const struct net_event *ev, char **ret_trouble)
+{
+	const struct request *r = ev->request;
+	uint8_t *room = mem_zalloc(WIRE_BACKUP_PIECE_BYTES);
+	struct reply out = {.kind = MESSAGE_INIT_CELL};
+	const enum error e = stored_backups_read(&h->backups, r->init_cell.plan.backup_digest,
+						 r->init_cell.offset, room, &out.init_cell.data,
+						 ret_trouble);
+
+	if (e == ERROR_OK)
+		net_reply(h->net, ev->call, &out);
+	free(room);
+	return e;
+}
+
+static enum error serve_step(struct host *h, const struct net_event *ev, char **ret_trouble)
 {
 	enum blank_action action = BLANK_STAY;
-	char *trouble = NULL;
 	struct blank next;
-	enum error e = blank_disk_open(&h->disk, &trouble);
+	enum error e = blank_disk_open(&h->disk, ret_trouble);
 
 	if (e == ERROR_OK)
 		action = blank_request(&h->disk.state, ev->request, &next);
 	if (action == BLANK_SAVE)
-		e = blank_disk_save(&h->disk, &next, &trouble);
+		e = blank_disk_save(&h->disk, &next, ret_trouble);
 	if (action == BLANK_SAVE && e == ERROR_OK)
 		log_info("this replica is reserved for a new cell of %u", next.plan.member_count);
 	if (action == BLANK_MAKE)
-		e = make(h, &trouble);
+		e = make(h, ret_trouble);
+	if (action == BLANK_STAGE)
+		e = upload_stage(&h->upload, &h->disk, h->config->new_cell, ev->request,
+				 ret_trouble);
 	blank_disk_close(&h->disk);
-	if (e == ERROR_OK) {
+	if (e == ERROR_OK)
 		answer_state(h, ev);
-		return;
+	return e;
+}
+
+static void serve_init(struct host *h, const struct net_event *ev)
+{
+	const struct request *r = ev->request;
+	char *trouble = NULL;
+	enum error e;
+
+	if (r->init_cell.step == WIRE_INIT_READ) {
+		e = serve_read(h, ev, &trouble);
+	} else if (upload_continues(&h->upload, r)) {
+		e = upload_append(&h->upload, h->config->data, r->init_cell.data, &trouble);
+		if (e == ERROR_OK)
+			answer_state(h, ev);
+	} else {
+		work_begin(h);
+		e = serve_step(h, ev, &trouble);
+		work_end(h);
 	}
+	if (e == ERROR_OK)
+		return;
 	if (e != ERROR_UNAVAILABLE)
 		log_error("%s", trouble);
 	refuse(h, ev, e, trouble);
@@ -207,8 +309,11 @@ static void follow_cell(struct host *h, const uint8_t cell_id[WIRE_CELL_ID_BYTES
 		log_info("the cell %s runs already", h->config->new_cell);
 		end_with(h, BLANK_END_GO_ON);
 	}
-	if (action == BLANK_MAKE)
+	if (action == BLANK_MAKE) {
+		work_begin(h);
 		e = make(h, &trouble);
+		work_end(h);
+	}
 	blank_disk_close(&h->disk);
 	if (e != ERROR_OK) {
 		log_error("%s", trouble);
@@ -221,10 +326,8 @@ static void look_around(struct host *h)
 {
 	uint8_t cell_id[WIRE_CELL_ID_BYTES];
 
-	if (h->web != NULL) {
-		h->snapshot->published_ns = clock_now_ns();
-		web_publish(h->web, h->snapshot);
-	}
+	if (h->web != NULL)
+		publish(h);
 	if (is_asked_to_stop())
 		end_with(h, BLANK_END_STOPPED);
 	else if (store_is_there(h->config->data)) /* a volume was mounted */
@@ -310,6 +413,8 @@ enum blank_end blank_run(const struct config *c)
 	struct host h = {.config = c, .disk = {.directory = c->data}, .end = BLANK_END_FAILED};
 	char *trouble = NULL;
 
+	h.backups.directory = c->backup_directory;
+	h.backups.cell = c->new_cell;
 	config_blank_addresses(c, &h.listen, &h.listen_peer, &h.listen_web);
 	if (open_all(&h, &trouble) == ERROR_OK) {
 		log_info(WAITS ", for the cell %s, on %s", c->new_cell, h.listen);

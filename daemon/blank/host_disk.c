@@ -7,7 +7,9 @@
 #include "admin/cell_init.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "blank/host_restore.h"
 #include "blank/volume.h"
+#include "store/staging.h"
 
 void blank_disk_close(struct blank_disk *d)
 {
@@ -72,7 +74,9 @@ enum error blank_disk_open(struct blank_disk *d, char **ret_trouble)
 	e = store_blank_open(d->directory, &d->file, &record, ret_trouble);
 	if (e == ERROR_OK)
 		e = take_record(d, buffer_view(&record), ret_trouble);
-	if (e != ERROR_OK)
+	if (e == ERROR_OK)
+		d->state.staged_digest = staging_digest(d->directory);
+	else
 		blank_disk_close(d);
 	buffer_release(&record);
 	return e;
@@ -103,6 +107,7 @@ enum error blank_disk_make(struct blank_disk *d, const char *cell, const char *w
 		.member_count = p->member_count,
 		.format = p->format,
 	};
+	enum error e;
 
 	snprintf(id.cell_name, sizeof(id.cell_name), "%s", cell);
 	memcpy(id.handle_key, p->handle_key, sizeof(id.handle_key));
@@ -116,5 +121,9 @@ enum error blank_disk_make(struct blank_disk *d, const char *cell, const char *w
 		if (replica_equal(m->replica, id.self))
 			snprintf(m->web_address, sizeof(m->web_address), "%s", web_address);
 	}
-	return store_blank_genesis(&d->file, &id, ret_trouble);
+	if (p->backup_digest == 0)
+		return store_blank_genesis(&d->file, &id, ret_trouble);
+	e = restore_staged(d, &id, ret_trouble);
+	blank_disk_close(d);
+	return e;
 }

@@ -7,6 +7,7 @@
 #include "replica/address_check.h"
 #include "replica/half_closed.h"
 #include "replica/replica_internal.h"
+#include "store/staging.h"
 
 /* Pause between two looks whether clients of a former cell have noticed its end. */
 #define FORMER_LOOK_NS (50 * NS_PER_MS)
@@ -405,6 +406,7 @@ bool replica_start(struct replica *r)
 		refuse_store(r, r->config->data, trouble, e);
 		return false;
 	}
+	staging_remove(r->config->data);
 	/* With its record, a replica that lost its store would be given an empty one again. */
 	e = store_blank_remove(r->config->data, &trouble);
 	if (e != ERROR_OK) {

@@ -1,5 +1,6 @@
 store_paths = [
   'backup/backup.c', 'backup/backup_file.c', 'backup/restore.c', 'backup/seal.c',
+  'backup/staging.c', 'backup/successor.c',
   'blank_file.c', 'damaged_files.c', 'genesis.c', 'identity.c', 'image.c', 'install.c', 'load.c',
   'log.c', 'log_writer.c', 'open.c', 'probe.c', 'rebuild.c', 'scrub.c', 'snapshot_receiver.c',
   'state.c', 'state_replace.c', 'state_writer.c', 'store.c', 'trim.c', 'volume.c', 'wipe.c', 'budget.c',

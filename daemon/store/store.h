@@ -395,6 +395,8 @@ MUST_USE enum error store_backup_read(const struct store_backup *b, uint64_t off
 /* NULL is allowed. */
 void store_backup_free(struct store_backup *b);
 
+/* Reads only the end of a backup file, which describes it. False: that is damaged or unreadable. */
+bool backup_peek(const char *path, struct backup_about *ret_about);
 /* Verifies a backup file: reads every byte once. NOT_FOUND. STORAGE_CORRUPT: a byte is not as it
  * was written, or the file is no backup. STORAGE_VERSION, STORAGE_IO. */
 MUST_USE enum error backup_verify(const char *path, struct backup_about *ret_about,

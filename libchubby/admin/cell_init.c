@@ -1,5 +1,6 @@
 #include "admin/cell_init.h"
 
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -10,6 +11,8 @@
 /* The replicas are not asked at one instant, and another command may be at work. So a state that
  * looks wrong counts only in the last of these rounds. */
 #define ROUNDS_MAX 5
+/* The rest of a restored cell's id is its mark; see id_mark(). */
+#define ID_RANDOM_BYTES 11
 
 static void step_begin(struct cell_init *c, enum wire_init_step step)
 {
@@ -20,11 +23,12 @@ static void step_begin(struct cell_init *c, enum wire_init_step step)
 }
 
 void cell_init_begin(struct cell_init *c, uint32_t count, const char *const names[],
-		     const uint8_t random[CELL_INIT_RANDOM_BYTES])
+		     struct cell_init_source source, const uint8_t random[CELL_INIT_RANDOM_BYTES])
 {
 	CHECK(count % 2 == 1 && count <= MEMBERS_MAX);
 	memset(c, 0, sizeof(*c));
 	c->count = count;
+	c->source = source;
 	c->rounds = 1;
 	for (uint32_t i = 0; i < count; i++)
 		c->replicas[i].name = names[i];
@@ -153,6 +157,64 @@ static bool refuses_pair(struct cell_init *c, uint32_t k, uint32_t i)
 	return false;
 }
 
+static bool is_restore(const struct cell_init *c)
+{
+	return c->source.kind == WIRE_SOURCE_FILE || c->source.kind == WIRE_SOURCE_LATEST;
+}
+
+/* Ends the id of a restored cell with a hash of its source. A repeated command can then tell the
+ * cell that it has restored from any other, whichever member answers. */
+static void id_mark(const struct cell_init_source *s, uint8_t id[WIRE_CELL_ID_BYTES])
+{
+	uint8_t input[ID_RANDOM_BYTES + 16];
+	uint64_t mark;
+
+	memcpy(input, id, ID_RANDOM_BYTES);
+	for (int i = 0; i < 8; i++) {
+		input[ID_RANDOM_BYTES + i] = (uint8_t)(s->digest >> (8 * i));
+		input[ID_RANDOM_BYTES + 8 + i] = (uint8_t)(s->tokens_above >> (8 * i));
+	}
+	mark = bytes_hash((struct bytes){input, sizeof(input)});
+	for (int i = ID_RANDOM_BYTES; i < WIRE_CELL_ID_BYTES; i++, mark >>= 8)
+		id[i] = (uint8_t)mark;
+}
+
+static bool is_from_source(const struct cell_init *c, const struct cell_init_replica *r)
+{
+	uint8_t id[WIRE_CELL_ID_BYTES];
+
+	memcpy(id, r->cell_id, sizeof(id));
+	id_mark(&c->source, id);
+	return memcmp(id, r->cell_id, sizeof(id)) == 0;
+}
+
+/* Checks that all replicas can restore, and chooses the latest backup. False: it has refused. */
+static bool restore_prepare(struct cell_init *c)
+{
+	c->latest = (struct wire_stored_backup){0};
+	for (uint32_t i = 0; i < c->count; i++) {
+		const struct cell_init_replica *r = &c->replicas[i];
+
+		if (!r->can_restore)
+			return !refuse(
+				c, CELL_INIT_DISAGREE, i,
+				"%s runs a version without --from-backup: upgrade it, or use `chubbyd restore`",
+				r->name);
+		if (stored_backup_is_newer(&r->latest, &c->latest)) {
+			c->latest = r->latest;
+			c->supplier = i;
+		}
+	}
+	if (c->source.kind == WIRE_SOURCE_LATEST)
+		c->source.digest = c->latest.digest;
+	if (c->source.digest != 0)
+		return true;
+	return !refuse(
+		c, CELL_INIT_NO_BACKUP, 0,
+		"neither %s nor any other replica has an intact backup of the cell %s: check the setting backup-directory, or use --from-backup FILE",
+		c->replicas[0].name, c->replicas[0].cell);
+}
+
 /* Makes a new plan for replicas that are all blank. False: it has refused. */
 static bool plan_draw(struct cell_init *c)
 {
@@ -161,6 +223,11 @@ static bool plan_draw(struct cell_init *c)
 	for (uint32_t i = 0; i < c->count; i++) {
 		const struct cell_init_replica *r = &c->replicas[i];
 
+		if (r->has_backups && c->source.kind == WIRE_SOURCE_DEFAULT)
+			return !refuse(
+				c, CELL_INIT_BESIDE_BACKUPS, i,
+				"%s has no data, but has backups of an earlier cell %s. " CELL_INIT_BACKUPS_ADVICE,
+				r->name, r->cell);
 		if (r->misfit[0] != '\0')
 			return !refuse(
 				c, CELL_INIT_DISAGREE, i,
@@ -181,9 +248,13 @@ static bool plan_draw(struct cell_init *c)
 	c->has_drawn = true;
 	/* The time is that of the slowest replica: none starts in a cell that is made later. */
 	c->plan = (struct cell_plan){.created_unix_ms = c->now_unix_ms + ahead_ms,
+				     .backup_digest = c->source.digest,
+				     .tokens_above = c->source.tokens_above,
 				     .format = c->replicas[0].format,
 				     .member_count = c->count};
 	memcpy(c->plan.cell_id, c->random, sizeof(c->plan.cell_id));
+	if (is_restore(c))
+		id_mark(&c->source, c->plan.cell_id);
 	memcpy(c->plan.handle_key, c->random + sizeof(c->plan.cell_id), sizeof(c->plan.handle_key));
 	for (uint32_t i = 0; i < c->count; i++)
 		c->plan.members[i] = c->replicas[i].as;
@@ -202,6 +273,38 @@ static bool is_plan_of_all(const struct cell_init *c, const struct cell_plan *p)
 	return p->member_count == c->count;
 }
 
+/* A command that names no source finishes any plan for which it does not have to upload. */
+static bool is_plan_wanted(const struct cell_init *c, const struct cell_plan *p)
+{
+	if (c->source.kind != WIRE_SOURCE_DEFAULT)
+		return p->backup_digest == c->source.digest &&
+		       p->tokens_above == c->source.tokens_above;
+	for (uint32_t i = 0; p->backup_digest != 0 && i < c->count; i++) {
+		if (c->replicas[i].staged_digest != p->backup_digest)
+			return false;
+	}
+	return true;
+}
+
+static bool refuses_source(struct cell_init *c, uint32_t reserved)
+{
+	const struct cell_init_replica *r = &c->replicas[reserved];
+	char what[128] = "an empty cell";
+
+	if (is_plan_wanted(c, &r->plan))
+		return false;
+	if (r->plan.backup_digest != 0)
+		(void)snprintf(what, sizeof(what),
+			       "a restore of the backup with digest %016" PRIx64
+			       " (--above %" PRIu64 ")",
+			       r->plan.backup_digest, r->plan.tokens_above);
+	return refuse(
+		c, CELL_INIT_OTHER_SOURCE, reserved,
+		"another `chubby cell init` has reserved %s for %s. Repeat that command to finish it. To abandon it, stop all replicas, delete the file " CELL_INIT_FILE
+		" in their data directories, and start them",
+		r->name, what);
+}
+
 /* Takes over the plan for which a replica is reserved. False: it has refused. */
 static bool plan_adopt(struct cell_init *c, uint32_t reserved)
 {
@@ -211,7 +314,7 @@ static bool plan_adopt(struct cell_init *c, uint32_t reserved)
 
 	if (is_plan_of_all(c, &r->plan)) {
 		c->plan = r->plan;
-		return true;
+		return !refuses_source(c, reserved);
 	}
 	for (uint32_t i = 0; i < r->plan.member_count; i++)
 		size += (size_t)snprintf(names + size, sizeof(names) - size, " %s",
@@ -239,11 +342,20 @@ static void reserve_begin(struct cell_init *c)
 	}
 }
 
+static void plan_begin(struct cell_init *c)
+{
+	if (is_restore(c))
+		step_begin(c, WIRE_INIT_STAGE);
+	else
+		reserve_begin(c);
+}
+
 /* The advice for a replica that does not belong to the existing cell, by its state. */
 static const char *const outsiders[] = {
 	[WIRE_INIT_BLANK] = "is not. For a new cell name only blank replicas. `chubby member add` "
 			    "admits a replica to that cell, and `chubby member replace` a new disk "
-			    "of a member. If most of its disks are lost, see `chubbyd restore`. "
+			    "of a member. If most of its disks are lost, see `chubbyd restore`, "
+			    "or take a `chubby backup` and restore it with --from-backup. "
 			    "Only if it never served, empty the data directories of its members, "
 			    "and begin anew",
 	[WIRE_INIT_RESERVED] = "is reserved for another one. To make it blank, stop it, delete the "
@@ -279,6 +391,24 @@ static void finish_cell(struct cell_init *c, const struct cell_init_replica *mem
 	c->result = c->has_made ? CELL_INIT_MADE : CELL_INIT_EXISTED;
 }
 
+/* A restore must not succeed beside a cell that has other contents. */
+static bool refuses_restore(struct cell_init *c, uint32_t member)
+{
+	const struct cell_init_replica *m = &c->replicas[member];
+
+	/* Members offer no backups, so LATEST accepts the choice of an unfinished restore. */
+	for (uint32_t i = 0; c->source.digest == 0 && i < c->count; i++) {
+		if (is_of_same_cell(&c->replicas[i], m))
+			c->source.digest = c->replicas[i].plan.backup_digest;
+	}
+	if (is_from_source(c, m))
+		return false;
+	return refuse(
+		c, CELL_INIT_OTHER_SOURCE, member,
+		"%s is already a member of a cell %s, so this command restored nothing. Check that cell with `chubby status`. To replace it, save its data with `chubby backup`, stop all replicas, and start them with empty data directories",
+		m->name, m->cell);
+}
+
 static void decide(struct cell_init *c)
 {
 	const uint32_t member = first_in(c, WIRE_INIT_MEMBER);
@@ -286,10 +416,12 @@ static void decide(struct cell_init *c)
 
 	if (refuses_names(c))
 		return;
+	if (is_restore(c) && (member < c->count ? refuses_restore(c, member) : !restore_prepare(c)))
+		return;
 	if (member < c->count)
 		finish_cell(c, &c->replicas[member]);
 	else if (reserved < c->count ? plan_adopt(c, reserved) : plan_draw(c))
-		reserve_begin(c);
+		plan_begin(c);
 }
 
 /* ---- requests and answers ------------------------------------------------------------------- */
@@ -302,6 +434,7 @@ bool cell_init_next(struct cell_init *c, uint32_t *ret_position, struct request 
 		return false;
 	*ret_position = c->queue[c->done];
 	r.init_cell.step = c->step;
+	r.init_cell.source = c->source.kind;
 	r.init_cell.replica.n = *ret_position + 1;
 	r.init_cell.address = bytes_of_text(c->replicas[*ret_position].name);
 	if (c->step != WIRE_INIT_ASK)
@@ -338,6 +471,11 @@ static bool answer_read(struct cell_init *c, uint32_t position, const struct rep
 		return false;
 	to->ahead_ms = r->init_cell.now_unix_ms - c->now_unix_ms;
 	to->format = r->init_cell.format;
+	to->can_restore = r->init_cell.can_restore;
+	to->will_join = r->init_cell.will_join;
+	to->has_backups = r->init_cell.has_backups;
+	to->staged_digest = r->init_cell.staged_digest;
+	to->latest = r->init_cell.latest;
 	text_copy(to->misfit, sizeof(to->misfit), r->init_cell.misfit);
 	if (to->state != WIRE_INIT_RESERVED)
 		return to->state == WIRE_INIT_BLANK;
@@ -353,6 +491,8 @@ static bool has_obeyed(const struct cell_init *c, const struct cell_init_replica
 {
 	if (c->step == WIRE_INIT_ASK)
 		return true;
+	if (c->step == WIRE_INIT_STAGE)
+		return r->staged_digest == c->plan.backup_digest;
 	if (!cell_plan_has_id(&c->plan, r->cell_id))
 		return false;
 	if (c->step == WIRE_INIT_MAKE)
@@ -383,7 +523,9 @@ void cell_init_answer(struct cell_init *c, const struct reply *r, int64_t now_un
 	c->has_made |= c->step == WIRE_INIT_MAKE;
 	if (++c->done < c->queued)
 		return;
-	if (c->step == WIRE_INIT_RESERVE)
+	if (c->step == WIRE_INIT_STAGE)
+		reserve_begin(c);
+	else if (c->step == WIRE_INIT_RESERVE)
 		step_begin(c, WIRE_INIT_MAKE);
 	else
 		decide(c);

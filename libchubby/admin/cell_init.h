@@ -7,6 +7,9 @@
  *
  * The order lets two commands with the same replicas meet at the first one, where one wins. The
  * other then finishes the winner's plan, as does a command that is repeated.
+ *
+ * A restore stages the backup on all replicas before it reserves the first one. The caller sends a
+ * STAGE request once for each piece, and passes on only the last answer.
  */
 #ifndef CHUBBY_ADMIN_CELL_INIT_H
 #define CHUBBY_ADMIN_CELL_INIT_H
@@ -15,6 +18,9 @@
 
 /* The file in which a blank replica keeps its state. The messages name it. */
 #define CELL_INIT_FILE "new-cell"
+#define CELL_INIT_BACKUPS_ADVICE                                                                   \
+	"To restore the newest one, run `chubby cell init --from-backup latest`. To create an "    \
+	"empty cell instead, run `chubby cell init --empty`"
 #define CELL_INIT_WHY_BYTES 4096
 #define CELL_INIT_RANDOM_BYTES (WIRE_CELL_ID_BYTES + WIRE_HANDLE_KEY_BYTES)
 /* By how much the replicas' clocks may differ. */
@@ -22,13 +28,16 @@
 
 enum cell_init_result {
 	CELL_INIT_RUNNING,
-	CELL_INIT_MADE,        /* this command made the cell, or finished it */
-	CELL_INIT_EXISTED,     /* all are members of one cell, and nothing was changed */
-	CELL_INIT_TWICE,       /* one replica has two of the names */
-	CELL_INIT_DISAGREE,    /* on the name, the format, the time, or the addresses */
-	CELL_INIT_BESIDE_CELL, /* `culprit` is not a member of the cell of another replica */
-	CELL_INIT_RESERVED,    /* `culprit` is reserved for a cell of other disks */
-	CELL_INIT_CHANGED,     /* the replicas changed meanwhile: repeat the command */
+	CELL_INIT_MADE,           /* this command made the cell, or finished it */
+	CELL_INIT_EXISTED,        /* all are members of one cell, and nothing was changed */
+	CELL_INIT_TWICE,          /* one replica has two of the names */
+	CELL_INIT_DISAGREE,       /* on the name, the format, the time, or the addresses */
+	CELL_INIT_BESIDE_CELL,    /* `culprit` is not a member of the cell of another replica */
+	CELL_INIT_RESERVED,       /* `culprit` is reserved for a cell of other disks */
+	CELL_INIT_BESIDE_BACKUPS, /* `culprit` has backups, and no source was chosen */
+	CELL_INIT_NO_BACKUP,      /* no replica has a backup to restore */
+	CELL_INIT_OTHER_SOURCE,   /* the cell or plan of `culprit` has other contents */
+	CELL_INIT_CHANGED,        /* the replicas changed meanwhile: repeat the command */
 };
 
 /* A replica that the command names, and its last answer. */
@@ -42,9 +51,22 @@ struct cell_init_replica {
 	int64_t ahead_ms;                    /* of its clock, against the caller's */
 	uint32_t format;
 	char misfit[WIRE_TEXT_MAX_BYTES + 1];
+	bool can_restore, will_join, has_backups;
+	uint64_t staged_digest;
+	struct wire_stored_backup latest;
+};
+
+/* The contents with which the cell is to begin. */
+struct cell_init_source {
+	enum wire_init_source kind;
+	uint64_t digest; /* For LATEST, this is set when the backup is chosen. */
+	uint64_t tokens_above;
 };
 
 struct cell_init {
+	struct cell_init_source source;
+	struct wire_stored_backup latest; /* the choice for LATEST */
+	uint32_t supplier;                /* position of the replica that has it */
 	enum cell_init_result result;
 	char why[CELL_INIT_WHY_BYTES]; /* of a refusal: what is wrong, and what to do */
 	uint32_t culprit;              /* position of the replica that `why` is about */
@@ -64,7 +86,7 @@ struct cell_init {
 /* Begins a command. `names` are an odd number of addresses, at most MEMBERS_MAX; the first is that
  * of replica 1. */
 void cell_init_begin(struct cell_init *c, uint32_t count, const char *const names[],
-		     const uint8_t random[CELL_INIT_RANDOM_BYTES]);
+		     struct cell_init_source source, const uint8_t random[CELL_INIT_RANDOM_BYTES]);
 /* Returns the next request, which points into `c`, and the position of its replica. Send it until
  * there is an answer, or give the command up. False: `result` is set. */
 bool cell_init_next(struct cell_init *c, uint32_t *ret_position, struct request *ret_request);

@@ -32,7 +32,12 @@ bool planned_member_read(const struct wire_planned_member *from, struct planned_
 
 bool cell_plan_read(const struct wire_plan *from, struct cell_plan *ret_plan)
 {
-	struct cell_plan p = {.created_unix_ms = from->created_unix_ms, .format = from->format};
+	struct cell_plan p = {
+		.created_unix_ms = from->created_unix_ms,
+		.backup_digest = from->backup_digest,
+		.tokens_above = from->tokens_above,
+		.format = from->backup_digest != 0 ? from->restore_format : from->format,
+	};
 
 	if (from->cell_id.size != sizeof(p.cell_id) ||
 	    from->handle_key.size != sizeof(p.handle_key) || from->member_count % 2 == 0 ||
@@ -73,7 +78,10 @@ struct wire_plan cell_plan_view(const struct cell_plan *p,
 		.cell_id = {p->cell_id, sizeof(p->cell_id)},
 		.handle_key = {p->handle_key, sizeof(p->handle_key)},
 		.created_unix_ms = p->created_unix_ms,
-		.format = p->format,
+		.format = p->backup_digest != 0 ? 0 : p->format,
+		.restore_format = p->backup_digest != 0 ? p->format : 0,
+		.backup_digest = p->backup_digest,
+		.tokens_above = p->tokens_above,
 		.member_count = p->member_count,
 		.members = room,
 	};
@@ -92,4 +100,13 @@ const struct planned_member *cell_plan_member(const struct cell_plan *p,
 bool cell_plan_has_id(const struct cell_plan *p, const uint8_t cell_id[WIRE_CELL_ID_BYTES])
 {
 	return memcmp(p->cell_id, cell_id, sizeof(p->cell_id)) == 0;
+}
+
+bool stored_backup_is_newer(const struct wire_stored_backup *a, const struct wire_stored_backup *b)
+{
+	if (a->revision != b->revision)
+		return a->revision > b->revision;
+	if (a->taken_unix_ms != b->taken_unix_ms)
+		return a->taken_unix_ms > b->taken_unix_ms;
+	return a->digest > b->digest;
 }

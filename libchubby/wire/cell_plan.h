@@ -9,6 +9,7 @@
 
 /* The format of the first version that makes cells of blank replicas. */
 #define CELL_PLAN_FORMAT_FIRST 6
+#define CELL_PLAN_BACKUP_MAX_BYTES ((uint64_t)256 << 30)
 
 struct planned_member {
 	struct replica_id replica;
@@ -20,6 +21,8 @@ struct cell_plan {
 	uint8_t cell_id[WIRE_CELL_ID_BYTES]; /* no two plans have the same */
 	uint8_t handle_key[WIRE_HANDLE_KEY_BYTES];
 	int64_t created_unix_ms;
+	uint64_t backup_digest; /* 0: the cell begins empty */
+	uint64_t tokens_above;
 	uint32_t format;
 	uint32_t member_count;
 	struct planned_member members[MEMBERS_MAX];
@@ -37,5 +40,8 @@ struct wire_plan cell_plan_view(const struct cell_plan *p,
 const struct planned_member *cell_plan_member(const struct cell_plan *p,
 					      const uint8_t incarnation[WIRE_INCARNATION_BYTES]);
 bool cell_plan_has_id(const struct cell_plan *p, const uint8_t cell_id[WIRE_CELL_ID_BYTES]);
+
+/* Compares by revision, which also increases across restores, and then by time. */
+bool stored_backup_is_newer(const struct wire_stored_backup *a, const struct wire_stored_backup *b);
 
 #endif

@@ -119,6 +119,7 @@ cell_tests = [
   ['catchup',          'cell',    600, 'worker'],
   ['causes',           'cell',    300, 'forks'],
   ['cell_init',        'cell',    300, ''],
+  ['cell_restore',     'cell',    300, ''],
   ['cli',              'cell',    240, ''],
   ['clock',            'cell',    180, 'clock_shim worker'],
   ['completion',       'cell',    120, ''],

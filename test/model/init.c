@@ -11,6 +11,9 @@
  * a member draws no plan. Progress, while nothing is lost: from every state, one more run of each
  * command finishes a cell; and with equal lists no command refuses.
  *
+ * With restore=1, each plan has its own backup, which any replica of the plan may receive at any
+ * time. A store is then created only from the backup of its plan.
+ *
  * usage: init [NAME=NUMBER...], names as in the table `options`. Exit status 1: a violation.
  * The administrators are interchangeable, so their numbers may swap within a trace.
  */
@@ -23,7 +26,7 @@
 enum { REPLICAS_MAX = 4, PLANS_MAX = 4, ADMINS = 2 };
 
 static int replicas = 3, size = 3; /* the two lists are any two sets of `size` replicas */
-static int plans = 2, losses = 0;
+static int plans = 2, losses = 0, restore = 0;
 /* The rule, and what goes wrong without one of its parts. */
 static int ordered = 1; /* 0: the second administrator reserves in another order */
 static int adopts = 1;  /* 0: a command always draws a plan of its own */
@@ -38,6 +41,8 @@ static int same = 1;    /* 0: any running cell lets a reserved replica create it
 static int creates = 1; /* 0: the file is deleted before the store is created */
 static int deletes = 1; /* 0: the file stays beside the store */
 static int cleans = 1;  /* 0: a start that finds both leaves the file */
+static int staged = 1;  /* 0: a replica is reserved without the plan's backup */
+static int keeps = 1;   /* 0: a reserved replica stages another backup */
 
 static const struct search_option options[] = {
 	{"replicas", &replicas, REPLICAS_MAX},
@@ -57,6 +62,9 @@ static const struct search_option options[] = {
 	{"creates", &creates, 1},
 	{"deletes", &deletes, 1},
 	{"cleans", &cleans, 1},
+	{"restore", &restore, 1},
+	{"staged", &staged, 1},
+	{"keeps", &keeps, 1},
 	{0},
 };
 
@@ -64,6 +72,7 @@ static const struct search_option options[] = {
 struct replica {
 	uint8_t incarnation; /* in the file; 0: there is no file */
 	uint8_t plan;        /* in the file */
+	uint8_t backup;      /* the plan whose backup is staged */
 	uint8_t store;
 	uint8_t running;
 	uint8_t restarted; /* it has started with both the file and a store */
@@ -148,11 +157,20 @@ static bool answers(const struct replica *r)
 	return r->store == 0 || r->running;
 }
 
+static void stage(struct state *s, int i, uint8_t p)
+{
+	struct replica *r = &s->r[i];
+
+	if (restore && r->store == 0 && r->incarnation == s->p[p].incarnation[i] &&
+	    (r->plan == 0 || r->plan == p || !keeps))
+		r->backup = p;
+}
+
 static void reserve(struct state *s, int i, uint8_t p)
 {
 	struct replica *r = &s->r[i];
 
-	if (r->store != 0 || (r->plan != 0 && forever) ||
+	if (r->store != 0 || (r->plan != 0 && forever) || (restore && r->backup != p && staged) ||
 	    (r->incarnation != s->p[p].incarnation[i] && named))
 		return;
 	require(r->promised == 0 || r->promised == p, "an incarnation is reserved for two plans");
@@ -170,6 +188,7 @@ static void make(struct state *s, int i, uint8_t p)
 	require(s->p[r->plan].reserved == members(&s->p[r->plan]),
 		"a store is created for a plan that was not reserved by all");
 	require(!(s->p[r->plan].ran & bit(i)), "a member that has run gets an empty store");
+	require(!restore || r->backup == r->plan, "a store is created without the plan's backup");
 	r->store = r->plan;
 }
 
@@ -327,6 +346,8 @@ static bool finishes(struct state *s, int who)
 	for (int step = 0; step < 6 * replicas && s->a[who].phase != IDLE; step++) {
 		if (s->plans > plans + who && s->a[who].phase == ASKING)
 			break;
+		for (int r = 0; s->a[who].phase == RESERVING && r < replicas; r++)
+			stage(s, r, s->a[who].plan);
 		if (waits_for(s, who, step % replicas))
 			hear(s, who, step % replicas);
 	}
@@ -389,6 +410,11 @@ static void replica_steps(const struct state *now, int i)
 	struct state s;
 
 	for (uint8_t p = 1; p <= now->plans; p++) {
+		if (restore) {
+			s = *now;
+			stage(&s, i, p);
+			visit(&s, "stages the backup of plan", i, p);
+		}
 		if (now->p[p].reserve_sent & bit(i)) {
 			s = *now;
 			reserve(&s, i, p);

@@ -93,15 +93,18 @@ foreach bound, rules : {
 endforeach
 
 init_model = executable('init', 'init.c', 'search.c')
-foreach name, bounds : {'equal': [], 'loss': ['replicas=2', 'size=2', 'losses=1'], 'overlap': ['size=2']}
+foreach name, bounds : {'equal': [], 'loss': ['replicas=2', 'size=2', 'losses=1'], 'overlap': ['size=2'],
+    'restore': ['restore=1', 'replicas=2', 'size=2']}
   test('model-init-' + name, init_model, args: bounds, suite: 'sim', timeout: 120)
 endforeach
-foreach name, bounds : {'loss': ['losses=1'], 'overlap': ['replicas=4'], 'both': ['size=2', 'losses=1']}
+foreach name, bounds : {'loss': ['losses=1'], 'overlap': ['replicas=4'], 'both': ['size=2', 'losses=1'],
+    'restore': ['restore=1'], 'restore-loss': ['restore=1', 'replicas=2', 'size=2', 'losses=1']}
   test('model-init-more-' + name, init_model, args: bounds, suite: ['sim', 'nightly'], timeout: 1200)
 endforeach
 foreach without : ['ordered=0', 'adopts=0', 'all=0', 'member=0', 'again=0', 'named=0 losses=1',
     'forever=0', 'durable=0', 'matches=0 losses=1', 'same=0 size=2', 'creates=0',
-    'deletes=0 losses=1', 'cleans=0 losses=1']
+    'deletes=0 losses=1', 'cleans=0 losses=1', 'staged=0 restore=1 replicas=2 size=2',
+    'keeps=0 restore=1 replicas=2 size=2']
   test('model-init-' + without.split()[0], find_program('sh'),
     args: ['-c', '"$0" "$@"; test $? -eq 1', init_model, without.split()], suite: 'sim', timeout: 120)
 endforeach

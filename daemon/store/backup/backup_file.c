@@ -51,6 +51,22 @@ static enum error read_seal(int fd, uint64_t size, const char *path, struct back
 	return e == ERROR_STORAGE_CORRUPT ? no_seal(fd, path, ret_trouble) : e;
 }
 
+bool backup_peek(const char *path, struct backup_about *ret_about)
+{
+	const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+	char *trouble = NULL;
+	struct stat st;
+	bool sealed;
+
+	if (fd < 0)
+		return false;
+	sealed = fstat(fd, &st) == 0 &&
+		 read_seal(fd, (uint64_t)st.st_size, path, ret_about, &trouble) == ERROR_OK;
+	free(trouble);
+	close(fd);
+	return sealed;
+}
+
 static enum error verify_open(int fd, const char *path, struct backup_about *ret_about,
 			      char **ret_trouble)
 {

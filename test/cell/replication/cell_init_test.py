@@ -5,58 +5,13 @@ import shutil
 import subprocess
 import urllib.error
 
-import grpc
-
 from lib import cases
 from lib import cell as cells
 from lib.cases import case
-from lib.raw import admin_pb, admin_rpc
+
+from blank_cell import BlankCell, plan_of, step
 
 cases.side_by_side(3)
-
-
-class BlankCell(cells.Cell):
-    """Replicas that begin with no directory."""
-
-    def __init__(self, replicas=3, **how):
-        super().__init__(replicas, by_hand=True, forwarded=True, started=False, **how)
-
-    def make(self, *machines):
-        pass
-
-    def start_blank(self, *machines, name="local"):
-        self.start(*machines or self.first_machines(), options=["--new-cell", name])
-
-    def command(self, *machines):
-        return ["cell", "init", "--json", *map(self.clients_at, machines or self.first_machines())]
-
-    def init(self, *machines):
-        return json.loads(self.chubby(*self.command(*machines), timeout=90).stdout)
-
-    def has_store(self, i):
-        return os.path.exists(self.path(str(i), "log.db"))
-
-    def token(self):
-        return int(self.chubby("lock", "/ls/local/job", "--", "sh", "-c",
-                               "echo $CHUBBY_FENCING_TOKEN").stdout)
-
-
-def step(c, i, which, plan=None):
-    """Sends one step, as a command does that is interrupted afterwards."""
-    request = admin_pb.InitCellRequest(step=which, replica_id=i, address=c.clients_at(i), plan=plan)
-    with grpc.insecure_channel(c.clients_at(i)) as channel:
-        return admin_rpc.AdminStub(channel).InitCell(request, timeout=cases.HANG_S,
-                                                      wait_for_ready=True)
-
-
-def plan_of(c, *machines):
-    answers = {i: step(c, i, "ASK") for i in machines}
-    first = answers[machines[0]]
-    return admin_pb.CellPlan(
-        cell_id=b"id of sixteen by", handle_key=bytes(range(32)), format=first.format,
-        created_unix_ms=first.now_unix_ms, members=[
-            admin_pb.PlannedMember(replica_id=i, incarnation=a.incarnation, address=a.address,
-                                   peer_address=a.peer_address) for i, a in answers.items()])
 
 
 @case
@@ -163,3 +118,27 @@ def joining():
         c.wait_logged(1, "admitted as replica 1")
         c.wait_whole()
         assert not c.init()["made"]
+
+
+@case
+def quorum_suffices():
+    """an existing cell needs only a quorum, and a certificate error is reported as such"""
+    with BlankCell(tls=True) as c:
+        c.start_blank()
+        c.pki("init", c.path("other"), "--cell", "local")
+        c.pki("issue", "administrator", "dev", "--pki", c.path("other"), "--out", c.path("foreign"))
+        # First the tool rejects the replica's certificate, and then the replica rejects the tool's.
+        for _ in range(2):
+            said = c.refuses(77, "certificate error", *c.command(), tls=c.path("foreign"))
+            assert "new-cell" not in said, said
+            shutil.copy(c.tls_of("administrator") + "/ca.crt", c.path("foreign"))
+        made = c.init()
+        c.wait_whole()
+        c.stop(1)
+        r = c.chubby(*c.command())
+        assert json.loads(r.stdout) == dict(made, made=False), r
+        assert f"{c.clients_at(1)} is unavailable" in r.stderr, r
+        c.refuses(69, "repeat the command", *c.command(1, 2, 2), "--timeout", "1s")
+        c.kill(2)
+        cells.wait_for("the command to fail without a quorum", lambda: c.chubby(
+            *c.command(), "--timeout", "1s", check=False).returncode == 69)

@@ -5,7 +5,7 @@
 #define RUNS_MAX 4 /* among faults */
 #define RUN_TICKS_MAX 10000
 
-static const char *const step_names[STEPS] = {"ASK", "RESERVE", "MAKE"};
+static const char *const step_names[STEPS] = {"ASK", "RESERVE", "MAKE", "STAGE"};
 
 static void send_next(struct world *w, uint32_t who)
 {
@@ -39,7 +39,7 @@ void admin_start(struct world *w, uint32_t who)
 		names[i] = a->list.names[i];
 	world_random(w, random, sizeof(random));
 	world_trace(w, "command %u starts", who);
-	cell_init_begin(&a->command, a->list.count, names, random);
+	cell_init_begin(&a->command, a->list.count, names, a->source, random);
 	a->is_running = true;
 	a->members = 0;
 	send_next(w, who);

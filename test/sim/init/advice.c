@@ -78,6 +78,16 @@ static void correct_settings(struct world *w)
 	}
 }
 
+/* Repeats the command that has reserved the replica, or else accepts the cell that exists. */
+static void follow_other_source(struct admin *a)
+{
+	const struct cell_plan *p = &a->command.replicas[a->command.culprit].plan;
+
+	a->source = (struct cell_init_source){p->backup_digest != 0 ? WIRE_SOURCE_FILE
+								    : WIRE_SOURCE_EMPTY,
+					      p->backup_digest, p->tokens_above};
+}
+
 static void follow(struct world *w, uint32_t who)
 {
 	struct admin *a = &w->admins[who];
@@ -91,6 +101,12 @@ static void follow(struct world *w, uint32_t who)
 		follow_reserved(w, who, machine_of(culprit));
 	else if (a->command.result == CELL_INIT_BESIDE_CELL)
 		follow_beside_cell(w, a, machine_of(culprit));
+	else if (a->command.result == CELL_INIT_BESIDE_BACKUPS)
+		a->source.kind = world_one_in(w, 2) ? WIRE_SOURCE_LATEST : WIRE_SOURCE_EMPTY;
+	else if (a->command.result == CELL_INIT_NO_BACKUP)
+		a->source = (struct cell_init_source){.kind = WIRE_SOURCE_FILE, .digest = 1};
+	else if (a->command.result == CELL_INIT_OTHER_SOURCE)
+		follow_other_source(a);
 }
 
 /* Checks the disks themselves. An answer could be older than the last loss. */

@@ -57,7 +57,11 @@ static void answer(struct world *w, struct machine *m)
 		 * two names are one replica. */
 		(void)snprintf(peer, sizeof(peer), "%.*s:7501", (int)strcspn(m->called, ":"),
 			       m->mistake == MISTAKE_PEER_ADDRESS ? "same" : m->called);
+		m->blank.staged_digest = m->staged;
 		r = blank_reply(&m->blank, room);
+		r.init_cell.can_restore = true;
+		r.init_cell.has_backups = m->stored_backup != 0;
+		r.init_cell.latest.digest = r.init_cell.latest.revision = m->stored_backup;
 		r.init_cell.address = bytes_of_text(m->called);
 		r.init_cell.peer_address = bytes_of_text(peer);
 		r.init_cell.now_unix_ms = world_unix_ms(w) + (m->mistake == MISTAKE_CLOCK
@@ -87,10 +91,13 @@ static void make(struct world *w, struct machine *m)
 void machine_request(struct world *w, struct call call, const struct request *r)
 {
 	struct machine *m = &w->machines[call.machine];
-	const enum blank_action action = m->stage == STAGE_RUN
-						 ? BLANK_STAY
-						 : blank_request(&m->blank, r, &m->next);
+	enum blank_action action = BLANK_STAY;
 
+	m->blank.staged_digest = m->staged;
+	if (m->stage != STAGE_RUN)
+		action = blank_request(&m->blank, r, &m->next);
+	if (action == BLANK_STAGE)
+		m->staged = r->init_cell.plan.backup_digest;
 	w->admins[call.admin].is_delivered |= call.id == w->admins[call.admin].call.id;
 	m->call = call;
 	(void)snprintf(m->called, sizeof(m->called), "%.*s", (int)r->init_cell.address.size,
@@ -188,6 +195,7 @@ static void lose(struct world *w, uint32_t i)
 		w->counts->lost_stores++;
 	} else {
 		w->counts->lost_disks++;
+		m->staged = 0;
 		machine_delete_record(w, i);
 	}
 	world_trace(w, "host-%u loses any store", i);

@@ -62,7 +62,7 @@ static bool report(const char *what, const uint64_t *counts, size_t count)
 
 static bool run(uint64_t seeds)
 {
-	static const char *const steps[STEPS] = {"ASK", "RESERVE", "MAKE"};
+	static const char *const steps[STEPS] = {"ASK", "RESERVE", "MAKE", "STAGE"};
 	const char *failure = NULL;
 	struct counts c = {0};
 	const uint64_t seed = run_seeds(seeds, &c, &failure);
@@ -74,8 +74,9 @@ static bool run(uint64_t seeds)
 		printf("%s: see sim-init --trace %" PRIu64 "\n", failure, seed);
 		return false;
 	}
-	good &= report("equal lists, other order, overlap, two names, beside a cell, misconfigured",
-		       c.situations, SITUATIONS);
+	good &= report(
+		"equal lists, other order, overlap, two names, beside a cell, misconfigured, restore",
+		c.situations, SITUATIONS);
 	for (int step = 0; step < STEPS; step++) {
 		for (int i = 0; i < LIST_MAX; i++) {
 			(void)snprintf(what, sizeof(what),
@@ -87,8 +88,9 @@ static bool run(uint64_t seeds)
 	good &= report("crashes before saving, creating, deleting, answering; waiting, running",
 		       c.crashes + STAGE_SAVE, STAGES - STAGE_SAVE);
 	good &= report("lost disks, lost stores, made by join, readmitted", events, 4);
-	good &= report("made, existed, twice, disagree, beside a cell, reserved, changed",
-		       c.results + CELL_INIT_MADE, CELL_INIT_CHANGED);
+	good &= report(
+		"made, existed, twice, disagree, beside a cell, reserved, beside backups, no backup, other source, changed",
+		c.results + CELL_INIT_MADE, CELL_INIT_CHANGED);
 	return good;
 }
 #endif

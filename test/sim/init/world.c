@@ -103,10 +103,27 @@ static void misconfigure(struct world *w, const struct list *l)
 		w->machines[(i + 1) % l->count].mistake = mistake;
 }
 
+static void choose_sources(struct world *w)
+{
+	for (uint32_t i = 0; i < w->machine_count; i++)
+		w->machines[i].stored_backup = world_one_in(w, 2) ? 1 + rng_below(&w->rng, 3) : 0;
+	for (uint32_t who = 0; who < ADMINS; who++) {
+		struct cell_init_source *s = &w->admins[who].source;
+
+		s->kind = (enum wire_init_source)rng_between(&w->rng, WIRE_SOURCE_DEFAULT,
+							     WIRE_SOURCE_LATEST);
+		if (s->kind == WIRE_SOURCE_FILE) {
+			s->digest = 1 + rng_below(&w->rng, 3);
+			s->tokens_above = world_one_in(w, 3);
+		}
+	}
+}
+
 static void set_up(struct world *w)
 {
 	struct list *first = &w->admins[0].list, *second = &w->admins[1].list, cell;
 
+	w->admins[0].source.kind = w->admins[1].source.kind = WIRE_SOURCE_DEFAULT;
 	first->count = some_size(w, w->situation != TWO_NAMES && w->situation != MISCONFIGURED);
 	for (uint32_t i = 0; i < first->count; i++)
 		machine_add(w, first->names[i]);
@@ -125,6 +142,8 @@ static void set_up(struct world *w)
 		*second = overlapping(w, cell);
 	} else if (w->situation == MISCONFIGURED) {
 		misconfigure(w, first);
+	} else if (w->situation == RESTORE) {
+		choose_sources(w);
 	}
 }
 

@@ -18,7 +18,7 @@ enum {
 	MACHINES_MAX = 32, /* with those that an administrator takes instead of others */
 	PLANS_MAX = 32,
 	PACKETS_MAX = 128,
-	STEPS = WIRE_INIT_MAKE + 1,
+	STEPS = WIRE_INIT_STAGE + 1,
 	NAME_BYTES = 32,
 };
 
@@ -29,6 +29,7 @@ enum situation {
 	TWO_NAMES,
 	BESIDE_CELL,
 	MISCONFIGURED,
+	RESTORE, /* The lists are equal, but each administrator may want other contents. */
 	SITUATIONS,
 };
 
@@ -76,6 +77,8 @@ struct machine {
 	struct buffer record; /* empty: there is no such file */
 	struct store store;
 	enum mistake mistake;
+	/* A backup is one number, which is both its digest and its revision; 0: none. */
+	uint64_t staged, stored_backup;
 	/* In its memory */
 	enum stage stage;
 	struct blank blank, next;
@@ -94,6 +97,7 @@ struct list {
 
 struct admin {
 	struct list list;
+	struct cell_init_source source;
 	struct cell_init command;
 	bool is_running;
 	uint32_t runs;

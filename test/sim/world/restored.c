@@ -63,7 +63,7 @@ static uint64_t holder_count(const struct cell *c)
 }
 
 /* Makes a restored cell. Its numbers continue from the clock, which is ahead of the numbers of any
- * cell: daemon/commands/restore.c. */
+ * cell: daemon/store/backup/successor.c. */
 static void restored_begin(struct world *over, struct cell *c)
 {
 	const struct cell_meta *m = cell_meta(c);
