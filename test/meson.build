@@ -41,6 +41,10 @@ foreach name : ['chart', 'adoption']
   test('kubernetes-' + name, python, args: cell_run + files('kubernetes' / name + '_test.py'),
     suite: 'cell', timeout: 900, priority: 900, env: cell_env, depends: [chubbyd_exe, chubby_exe])
 endforeach
+foreach name : ['platforms']
+  test('kubernetes-' + name, python, args: cell_run + files('kubernetes' / name + '_test.py'),
+    suite: ['cell', 'nightly'], timeout: 1800, env: cell_env, depends: [chubbyd_exe, chubby_exe])
+endforeach
 
 # It takes the schemas from npm.
 test('kubernetes', find_program(meson.current_source_dir() / 'kubernetes/check'),
