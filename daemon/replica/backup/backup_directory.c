@@ -12,12 +12,16 @@
 #include "base/units.h"
 #include "base/check.h"
 #include "base/os/directory.h"
+#include "support/log.h"
 
 #define PIECE_BYTES ((size_t)1 << 20)
 #define TIME_FORMAT "%Y%m%dT%H%M%SZ"
 #define SUFFIX ".backup"
 /* Length of a time such as "20261219T042113Z". */
 #define TIME_BYTES 16u
+#define LISTED_MAX (1u << 20)
+/* The disk space is measured every second, so a sample of the files must do. */
+#define MEASURED_MAX 256
 
 /* ---- names ---------------------------------------------------------------------------------- */
 
@@ -34,6 +38,11 @@ static char *path_of(const struct backup_directory *d, int64_t unix_ms)
 	path = mem_format("%s/%s%s" SUFFIX, d->path, before, text);
 	free(before);
 	return path;
+}
+
+static char *unfinished_path(const struct backup_directory *d)
+{
+	return mem_format("%s/%s-%u-unfinished", d->path, d->cell, d->replica.n);
 }
 
 /* Returns the time in the name of one of our backups; 0: it is none. */
@@ -53,16 +62,61 @@ static int64_t time_of(const char *name, const char *before)
 
 /* ---- existing backups ----------------------------------------------------------------------- */
 
+/* Returns whether a file may be deleted or replaced: it is a backup of this very cell, or empty.
+ * A file that cannot be read may be all that is left of another cell. */
+static bool is_ours(const struct backup_directory *d, const char *path, const struct stat *st)
+{
+	struct backup_about about;
+
+	return st->st_size == 0 ||
+	       (backup_peek(path, &about) && about.cell_id_high == d->cell_id_high &&
+		about.cell_id_low == d->cell_id_low);
+}
+
 struct found {
 	uint32_t count;
-	char oldest[NAME_MAX + 1], newest[NAME_MAX + 1];
-	int64_t oldest_unix_ms, newest_unix_ms;
+	struct found_file {
+		char *path; /* owned */
+		int64_t unix_ms;
+		uint64_t bytes, disk_bytes;
+	} * files;              /* owned; the oldest first */
+	uint32_t foreign_count; /* files that are only named like our backups */
 };
 
-/* Looks for backups. False: the directory cannot be read. A backup that seems to be made after now
+static int compare_ages(const void *a, const void *b)
+{
+	const struct found_file *x = a, *y = b;
+
+	return (x->unix_ms > y->unix_ms) - (x->unix_ms < y->unix_ms);
+}
+
+static void found_add(struct found *f, const struct backup_directory *d, const char *name,
+		      int64_t unix_ms)
+{
+	char *path = mem_format("%s/%s", d->path, name);
+	struct stat st;
+
+	if (stat(path, &st) != 0 || !is_ours(d, path, &st)) {
+		f->foreign_count++;
+		free(path);
+		return;
+	}
+	f->files = mem_realloc_array(f->files, f->count + 1, sizeof(f->files[0]));
+	f->files[f->count++] = (struct found_file){path, unix_ms, (uint64_t)st.st_size,
+						   (uint64_t)st.st_blocks * 512};
+}
+
+static void found_release(struct found *f)
+{
+	for (uint32_t i = 0; i < f->count; i++)
+		free(f->files[i].path);
+	free(f->files);
+}
+
+/* Lists our backups, until it has `limit` of them. A backup that seems to be made after now
  * was made while the clock was wrong, and counts as older than all others:
  * otherwise it would outlive them. */
-static bool look(const struct backup_directory *d, int64_t now_unix_ms, struct found *ret_found)
+static struct found look(const struct backup_directory *d, int64_t now_unix_ms, uint32_t limit)
 {
 	DIR *names = opendir(d->path);
 	struct found f = {0};
@@ -70,86 +124,69 @@ static bool look(const struct backup_directory *d, int64_t now_unix_ms, struct f
 	char *before;
 
 	if (names == NULL)
-		return false;
+		return f;
 	before = prefix(d);
-	while ((entry = readdir(names)) != NULL) {
+	while (f.count < limit && (entry = readdir(names)) != NULL) {
 		int64_t unix_ms = time_of(entry->d_name, before);
 
-		if (unix_ms == 0)
-			continue;
-		if (unix_ms > now_unix_ms)
-			unix_ms = 0;
-		if (f.count == 0 || unix_ms < f.oldest_unix_ms) {
-			f.oldest_unix_ms = unix_ms;
-			snprintf(f.oldest, sizeof(f.oldest), "%s", entry->d_name);
-		}
-		if (f.count == 0 || unix_ms > f.newest_unix_ms) {
-			f.newest_unix_ms = unix_ms;
-			snprintf(f.newest, sizeof(f.newest), "%s", entry->d_name);
-		}
-		f.count++;
+		if (unix_ms != 0)
+			found_add(&f, d, entry->d_name, unix_ms > now_unix_ms ? 0 : unix_ms);
 	}
 	free(before);
 	closedir(names);
-	*ret_found = f;
-	return true;
+	if (f.count > 0)
+		qsort(f.files, f.count, sizeof(f.files[0]), compare_ages);
+	return f;
 }
 
 bool backup_directory_newest(const struct backup_directory *d, int64_t now_unix_ms,
 			     int64_t *ret_unix_ms, uint64_t *ret_bytes)
 {
-	struct found f;
-	struct stat st;
-	char *path;
-	bool there;
+	struct found f = look(d, now_unix_ms, LISTED_MAX);
+	bool there = false;
 
-	if (!look(d, now_unix_ms, &f) || f.newest_unix_ms == 0)
-		return false;
-	path = mem_format("%s/%s", d->path, f.newest);
-	there = stat(path, &st) == 0;
-	free(path);
-	if (!there)
-		return false;
-	*ret_unix_ms = f.newest_unix_ms;
-	*ret_bytes = (uint64_t)st.st_size;
-	return true;
+	if (f.foreign_count > 0)
+		log_info("backups in %s that are of another cell or unreadable: %u; they are kept "
+			 "until you delete them",
+			 d->path, f.foreign_count);
+	for (uint32_t i = 0; i < f.count; i++) {
+		if (f.files[i].unix_ms == 0 || f.files[i].bytes == 0)
+			continue;
+		*ret_unix_ms = f.files[i].unix_ms;
+		*ret_bytes = f.files[i].bytes;
+		there = true;
+	}
+	found_release(&f);
+	return there;
 }
 
 uint64_t backup_directory_bytes(const struct backup_directory *d)
 {
-	DIR *names = opendir(d->path);
-	uint64_t bytes = 0, count = 0;
-	const struct dirent *entry;
+	struct found f = look(d, INT64_MAX, MEASURED_MAX);
+	uint64_t bytes = 0, count = f.count;
+	char *part = unfinished_path(d);
 	struct stat st;
-	char *before;
 
-	if (names == NULL)
-		return 0;
-	before = prefix(d);
-	while ((entry = readdir(names)) != NULL) {
-		if (strncmp(entry->d_name, before, strlen(before)) != 0 ||
-		    fstatat(dirfd(names), entry->d_name, &st, AT_SYMLINK_NOFOLLOW) != 0)
-			continue;
+	for (uint32_t i = 0; i < f.count; i++)
+		bytes += f.files[i].disk_bytes;
+	if (lstat(part, &st) == 0) {
 		bytes += (uint64_t)st.st_blocks * 512;
 		count++;
 	}
-	free(before);
-	closedir(names);
+	free(part);
+	found_release(&f);
 	return count > d->keep ? bytes / count * d->keep : bytes;
 }
 
 static void remove_oldest(const struct backup_directory *d, int64_t now_unix_ms)
 {
-	struct found f;
+	struct found f = look(d, now_unix_ms, LISTED_MAX);
 
-	while (look(d, now_unix_ms, &f) && f.count > d->keep) {
-		char *path = mem_format("%s/%s", d->path, f.oldest);
-		bool removed = unlink(path) == 0;
-
-		free(path);
-		if (!removed)
-			return;
+	for (uint32_t i = 0; f.count - i > d->keep; i++) {
+		if (unlink(f.files[i].path) != 0)
+			break;
 	}
+	found_release(&f);
 }
 
 /* ---- a new one ------------------------------------------------------------------------------ */
@@ -221,9 +258,16 @@ enum error backup_directory_add(const struct backup_directory *d, const struct s
 				char **ret_path, char **ret_trouble)
 {
 	char *path = path_of(d, store_backup_about(b)->taken_unix_ms);
-	char *before = prefix(d), *part = mem_format("%s/%sunfinished", d->path, before);
+	char *part = unfinished_path(d);
 	enum error e = write_part(b, part, ret_trouble);
+	struct stat st;
 
+	if (e == ERROR_OK && stat(path, &st) == 0 && !is_ours(d, path, &st)) {
+		*ret_trouble = mem_format(
+			"%s belongs to another cell: give each cell its own backup-directory",
+			path);
+		e = ERROR_STORAGE_IO;
+	}
 	if (e == ERROR_OK && rename(part, path) != 0)
 		e = failed("make", path, ret_trouble);
 	if (e != ERROR_OK)
@@ -236,7 +280,6 @@ enum error backup_directory_add(const struct backup_directory *d, const struct s
 			unlink(path);
 	}
 	free(part);
-	free(before);
 	if (e != ERROR_OK) {
 		free(path);
 		return e;

@@ -1,5 +1,6 @@
 /* The directory of the scheduled backups of one replica: CELL-ID-TIME.backup. The oldest of them
- * are removed; other files there are not touched. */
+ * are removed; other files there are not touched. A cell that was recreated or restored has the
+ * same name, so only the cell id in a file tells whose backup it is. */
 #ifndef CHUBBY_REPLICA_BACKUP_DIRECTORY_H
 #define CHUBBY_REPLICA_BACKUP_DIRECTORY_H
 
@@ -10,6 +11,7 @@ struct backup_directory {
 	const char *cell;
 	struct replica_id replica;
 	uint32_t keep;
+	uint64_t cell_id_high, cell_id_low;
 };
 
 /* Copies the backup there, verifies the copy, and removes the oldest beyond `keep`. The file gets

@@ -263,6 +263,8 @@ struct backups *backups_start(struct replica *r)
 		.path = r->config->backup_directory,
 		.cell = r->identity->cell_name,
 		.replica = r->identity->self,
+		.cell_id_high = r->identity->cell_id_high,
+		.cell_id_low = r->identity->cell_id_low,
 		.keep = (uint32_t)r->config->backup_keep,
 	};
 	b->due_ns = TIME_NEVER;

@@ -25,6 +25,7 @@ struct resource_probe {
 	char *data, *backup_path,
 		*cell; /* owned; the last two are NULL unless it measures backups */
 	struct replica_id replica;
+	uint64_t cell_id_high, cell_id_low;
 	uint32_t sharers;
 
 	bool is_known; /* the data volume was measured, or the backups are on it */
@@ -65,8 +66,9 @@ static void measure_machine(struct resource_probe *p)
 
 static void measure_backups(struct resource_probe *p)
 {
-	const struct backup_directory directory = {p->backup_path, p->cell, p->replica,
-						   BACKUPS_RESERVED_MAX};
+	const struct backup_directory directory = {p->backup_path,  p->cell,
+						   p->replica,      BACKUPS_RESERVED_MAX,
+						   p->cell_id_high, p->cell_id_low};
 	struct stat data, backups;
 
 	p->is_known = stat(p->data, &data) == 0 && stat(p->backup_path, &backups) == 0 &&
@@ -167,6 +169,8 @@ void resources_turn(struct resources *r, const struct config *config,
 		p->backup_path = mem_strdup(config->backup_directory);
 		p->cell = mem_strdup(identity->cell_name);
 		p->replica = identity->self;
+		p->cell_id_high = identity->cell_id_high;
+		p->cell_id_low = identity->cell_id_low;
 		r->backups = probe_start(p);
 	}
 	if (probe_is_done(r->machine))
