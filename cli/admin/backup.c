@@ -4,6 +4,7 @@
  * The replica that is asked must hold all that the master had applied a moment before, so that what
  * this user wrote is in the backup. Followers are asked first, since the master has enough to do.
  * If one fails in the middle, the next begins anew: the files of two replicas differ.
+ * Standard output cannot be rewound, so there the command fails instead.
  */
 #include "admin.h"
 
@@ -41,6 +42,7 @@ static const struct option_row option_rows[] = {
 struct backup {
 	const struct cli *cli;
 	struct atomic_file file;
+	bool streams;    /* `file` is standard output, and can only be appended to */
 	uint64_t wanted; /* the revision that the backup must hold */
 	uint32_t count;
 	struct asked asked[ASKED_MAX];
@@ -176,7 +178,7 @@ static enum fetched fetch_from(struct backup *b, struct asked *from)
 
 	b->from = from;
 	b->id = b->done_bytes = b->total_bytes = 0;
-	if (!atomic_file_empty(&b->file))
+	if (!b->streams && !atomic_file_empty(&b->file))
 		return FETCHED_UNWRITABLE;
 	show_waiting(b);
 	do {
@@ -231,12 +233,17 @@ static uint64_t master_revision(const struct backup *b)
 	return newest;
 }
 
+static bool has_streamed(const struct backup *b)
+{
+	return b->streams && b->done_bytes > 0;
+}
+
 static enum fetched fetch(struct backup *b)
 {
 	enum fetched result = FETCHED_NOTHING;
 	bool done[ASKED_MAX] = {false};
 
-	while (result == FETCHED_NOTHING && !b->denied) {
+	while (result == FETCHED_NOTHING && !b->denied && !has_streamed(b)) {
 		uint32_t best = b->count;
 
 		for (uint32_t i = 0; i < b->count; i++) {
@@ -258,6 +265,7 @@ static int report(const struct backup *b)
 {
 	const struct reply *r = &b->from->reply;
 	double seconds = (double)(clock_now_ns() - b->began_ns) / NS_PER_S;
+	FILE *out = b->streams ? stderr : stdout;
 	char size[32];
 
 	if (b->cli->json)
@@ -268,14 +276,14 @@ static int report(const struct backup *b)
 					    (json_int_t)b->total_bytes, "digest",
 					    json_of_bytes(bytes_of_text(b->digest)), "replica",
 					    (json_int_t)r->status.replica.n, "seconds", seconds));
-	print_bytes(bytes_of_text(b->file.path));
-	printf(": cell ");
-	print_bytes(r->status.cell);
+	fprint_bytes(out, bytes_of_text(b->file.path));
+	fprintf(out, ": cell ");
+	fprint_bytes(out, r->status.cell);
 	size_format(b->total_bytes, size, sizeof(size));
-	printf(" at revision %" PRIu64 ", %s from replica %" PRIu32 ", digest ", b->revision, size,
-	       r->status.replica.n);
-	print_bytes(bytes_of_text(b->digest));
-	putchar('\n');
+	fprintf(out, " at revision %" PRIu64 ", %s from replica %" PRIu32 ", digest ", b->revision,
+		size, r->status.replica.n);
+	fprint_bytes(out, bytes_of_text(b->digest));
+	fputc('\n', out);
 	return 0;
 }
 
@@ -290,6 +298,10 @@ static uint32_t count_answers(const struct backup *b)
 
 static int nothing(const struct backup *b)
 {
+	if (has_streamed(b)) {
+		say("the output is incomplete: discard it, and run the command again");
+		return error_exit_code(b->denied ? ERROR_PERMISSION_DENIED : ERROR_UNAVAILABLE);
+	}
 	for (uint32_t i = 0; i < b->count; i++) {
 		/* The server may belong to another cell, for example. */
 		if (!b->asked[i].answered && b->asked[i].error.code != CHUBBY_UNAVAILABLE)
@@ -312,7 +324,7 @@ static int backup(struct backup *b, struct chubby_operator *o)
 		say("no master answers: the backup holds what one replica knows");
 	switch (fetch(b)) {
 	case FETCHED:
-		status = atomic_file_finish(&b->file) ? report(b) : 1;
+		status = b->streams || atomic_file_finish(&b->file) ? report(b) : 1;
 		break;
 	case FETCHED_NOTHING:
 		status = nothing(b);
@@ -329,6 +341,8 @@ static int backup_main(const struct cli *c)
 	const char *terminal = getenv("TERM");
 	struct backup b = {
 		.cli = c,
+		.file = {.path = "standard output", .fd = STDOUT_FILENO},
+		.streams = strcmp(c->arguments[0], "-") == 0,
 		.began_ns = clock_now_ns(),
 		.shows = !c->json && isatty(STDERR_FILENO) && terminal != NULL &&
 			 strcmp(terminal, "dumb") != 0,
@@ -336,19 +350,24 @@ static int backup_main(const struct cli *c)
 	struct chubby_operator *o;
 	int status;
 
-	if (strcmp(c->arguments[0], "-") == 0) {
-		say("a backup is not written to standard output, since it may have to start over: "
-		    "name a file");
+	if (b.streams && c->json) {
+		say("--json and the backup cannot share standard output: name a file");
 		return EXIT_USAGE;
 	}
-	if (!atomic_file_begin(&b.file, c->arguments[0], options.force))
+	if (b.streams && isatty(STDOUT_FILENO)) {
+		say("a backup is not written to a terminal: redirect standard output, and run "
+		    "`kubectl exec` or `ssh` without -t");
+		return EXIT_USAGE;
+	}
+	if (!b.streams && !atomic_file_begin(&b.file, c->arguments[0], options.force))
 		return 1;
 	status = operator_connect(c, &o);
 	if (status == 0) {
 		status = backup(&b, o);
 		operator_close(o);
 	}
-	atomic_file_release(&b.file);
+	if (!b.streams)
+		atomic_file_release(&b.file);
 	return status;
 }
 
@@ -361,6 +380,9 @@ const struct command command_backup = {
 		   "appears only when complete. It is readable only by its owner, because it\n"
 		   "contains every file regardless of ACLs. --timeout limits how long a\n"
 		   "replica may be unresponsive (default: 60s).\n"
+		   "\n"
+		   "If FILE is -, the backup goes to standard output. Discard the output\n"
+		   "unless the exit status is 0.\n"
 		   "\n"
 		   "Use `chubbyd verify FILE` to check the backup and print its digest, and\n"
 		   "`chubbyd restore` to create a new cell from it.\n",

@@ -151,7 +151,7 @@ def overwriting():
         assert os.listdir(directory) == ["cell.backup"]
         r = c.chubby("backup", f"{directory}/other", "--cell", "nope", check=False)
         assert r.returncode == 64 and "this is cell local" in r.stderr, r
-        r = c.chubby("backup", "-", check=False)
+        r = c.chubby("backup", "-", "--json", check=False)
         assert r.returncode == 64 and not os.path.exists("-"), r
         c.stop()
         r = c.chubby("backup", f"{directory}/dead", "--timeout", "1", check=False)
@@ -303,6 +303,65 @@ def by_the_clock():
         c.stop()
         assert verify(f"{directory}/{made()[-1]}")["nodes"] == 2
         assert os.path.exists(f"{directory}/local-1-mine.backup")
+
+
+@case
+def other_cells_backups_stay():
+    """a restored cell neither deletes the backups of its predecessor nor counts them as its own"""
+    with cells.Cell(1, by_hand=True) as c:
+        directory = c.path("backups")
+        os.mkdir(directory)
+        now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime(time.time() - 60))
+        old = [f"local-1-{at}.backup" for at in (now, "20200101T000000Z", "29990101T000000Z")]
+        for name in old:
+            c.chubby("backup", f"{directory}/{name}")
+        os.truncate(f"{directory}/{old[1]}", 8192)
+        c.restore(f"{directory}/{old[0]}")
+        c.stop()
+
+        def own():
+            return {n for n in os.listdir(directory) if n.endswith(".backup")} - set(old)
+        schedule = ["--backup-directory", directory, "--backup-keep", "1", "--backup-every"]
+        c.start(options=[*schedule, "1h"])
+        cells.wait_for("an attempt without delay",
+                       lambda: re.search("backup of revision|no backup was made", c.log(1)))
+        assert "of another cell or unreadable: 3;" in c.log(1)
+        c.stop()
+        c.start(options=[*schedule, "1s"])
+        first = cells.wait_for("a backup", own)
+        cells.wait_for("its rotation", lambda: not first & own())
+        c.stop()
+        assert set(old) < set(os.listdir(directory))
+
+
+@case
+def to_standard_output():
+    """`backup -` writes only the backup, and fails rather than mixing the files of two replicas"""
+    with cells.Cell(3, by_hand=True) as c:
+        def run(output):
+            return subprocess.run([cells.CHUBBY, "backup", "-"], env=c.env, stdout=output,
+                                  stderr=subprocess.PIPE, text=True, timeout=120, check=False)
+        for i in range(8):
+            c.chubby("put", f"/ls/local/big-{i}", "-", stdin="x" * 250000)
+        with open(c.path("streamed"), "wb") as file:
+            r = run(file)
+        assert r.returncode == 0 and verify(c.path("streamed"))["digest"] in r.stderr, r
+        with open("/dev/full", "wb") as file:
+            r = run(file)
+        assert r.returncode == 1 and "standard output: cannot write" in r.stderr, r
+        terminal = os.openpty()
+        r = run(terminal[1])
+        assert r.returncode == 64 and "terminal" in r.stderr, r
+        for fd in terminal:
+            os.close(fd)
+        with subprocess.Popen([cells.CHUBBY, "backup", "-"], env=c.env, bufsize=0,
+                              stdout=subprocess.PIPE, stderr=subprocess.PIPE) as p:
+            assert p.stdout.read(6) == b"SQLite"  # The full pipe now blocks the command.
+            c.stop()
+            c.start()
+            rest, said = p.communicate(timeout=120)
+        assert p.returncode == 69 and b"the output is incomplete" in said, said
+        assert b"SQLite format 3" not in rest
 
 
 @contextlib.contextmanager
