@@ -370,6 +370,7 @@ static enum error open_web(struct host *h, char **ret_trouble)
 		.beyond_loopback = c->insecure_plaintext_beyond_loopback ||
 				   c->plaintext_web_beyond_loopback,
 		.metrics_only = c->web_pages == CONFIG_WEB_METRICS,
+		.local_page = c->web_pages == CONFIG_WEB_LOCAL,
 	};
 
 	h->snapshot = mem_zalloc(sizeof(*h->snapshot));

@@ -71,7 +71,8 @@ static const char run_text[] =
 	"  --plaintext-web-beyond-loopback yes\n"
 	"                         allow a non-loopback address for the read-only web port, for\n"
 	"                         remote monitoring (no)\n"
-	"  --web-pages WHICH      all, or metrics to serve only /metrics and health checks; the\n"
+	"  --web-pages WHICH      all; metrics, for only /metrics and health checks; or local,\n"
+	"                         which adds the status page for loopback connections; the\n"
 	"                         status page shows all locks without authentication (all)\n";
 
 /* Blocks SIGHUP, so that one that comes during the start also has the settings read again. It never

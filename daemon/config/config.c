@@ -101,7 +101,7 @@ static const char *web_trouble(const char *text)
 
 /* ---- the table ------------------------------------------------------------------------------ */
 
-static const char *const pages_words[] = {"all", "metrics", NULL};
+static const char *const pages_words[] = {"all", "metrics", "local", NULL};
 
 #define SETTINGS_OF struct config
 

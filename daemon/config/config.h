@@ -39,8 +39,9 @@
 /* AUTO: as the journal wants it if standard error leads there, otherwise text. */
 enum config_log_format { CONFIG_LOG_AUTO, CONFIG_LOG_TEXT, CONFIG_LOG_JSON };
 
-/* METRICS: the web port serves only the metrics and the health checks. */
-enum config_web_pages { CONFIG_WEB_ALL, CONFIG_WEB_METRICS };
+/* METRICS: the web port serves only the metrics and the health checks.
+ * LOCAL: it also serves the status page, but only over loopback. */
+enum config_web_pages { CONFIG_WEB_ALL, CONFIG_WEB_METRICS, CONFIG_WEB_LOCAL };
 
 struct config {
 	char *file;        /* owned; the file of the settings; NULL: there were only flags */

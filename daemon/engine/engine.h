@@ -279,6 +279,8 @@ struct engine_output {
 		bool first;                    /* first command of this slot */
 		const struct entry *entry;     /* NULL: the slot has none */
 		const struct outcome *outcome; /* result of the entry */
+		/* The program whose session the entry ends by force, or whose lock it revokes. */
+		const char *evicted;
 	} applied;
 };
 

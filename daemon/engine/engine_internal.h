@@ -184,6 +184,7 @@ struct engine {
 	struct chosen_queue chosen;
 	struct entry entry; /* last applied entry, and its result */
 	struct outcome outcome;
+	char evicted[256];        /* see struct engine_applied */
 	struct arena entry_arena; /* texts of that entry */
 	struct buffer entry_bytes;
 	struct epoch epoch; /* epoch of its own mastership; 0: none */

@@ -5,7 +5,11 @@
  */
 #include "engine_internal.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
+
+#include "wire/path.h"
 
 /* Most slots that may be left for the next turn; a replica that catches up has many. */
 #define CHOSEN_LEFT_MAX 16384u
@@ -186,6 +190,34 @@ static void bookmark_advance(struct engine *e, const struct entry *entry)
 		master_set_bookmark(e->master, e->bookmark);
 }
 
+/* Names the program that the entry is about to evict, while the cell still has its session. */
+static const char *evicted_name(struct engine *e, const struct entry *entry)
+{
+	const struct session *s = NULL;
+	struct bytes command, host;
+	char pid[24] = "";
+
+	if (entry->kind == ENTRY_REVOKE)
+		s = cell_session(e->cell, cell_grant_session(e->cell, entry->revoke.instance,
+							     entry->revoke.grant));
+	else if (entry->kind == ENTRY_SESSION_END &&
+		 entry->session_end.reason != SESSION_END_CLOSED)
+		s = cell_session(e->cell, entry->session);
+	if (s == NULL)
+		return NULL;
+	command = text_shown(command_for_display(s->command), 128);
+	host = text_shown(s->host, 96);
+	if (command.size == 0)
+		command = bytes_of_text("an unnamed client");
+	if (host.size == 0)
+		host = bytes_of_text("unknown host");
+	if (s->pid != 0)
+		snprintf(pid, sizeof(pid), " pid %" PRIu32, s->pid);
+	snprintf(e->evicted, sizeof(e->evicted), "%.*s (%.*s%s)", (int)command.size,
+		 (const char *)command.data, (int)host.size, (const char *)host.data, pid);
+	return e->evicted;
+}
+
 static void command_apply(struct engine *e, struct engine_time at, struct bytes command)
 {
 	struct entry *entry = &e->entry;
@@ -200,6 +232,7 @@ static void command_apply(struct engine *e, struct engine_time at, struct bytes 
 		engine_note(e, ENGINE_ERROR,
 			    "a command of the log cannot be decoded; it has no effect");
 	}
+	e->out.applied.evicted = evicted_name(e, entry);
 	cell_apply(e->cell, entry, outcome);
 	bookmark_advance(e, entry);
 	e->out.applied.entry = entry;
@@ -223,7 +256,9 @@ static bool chosen_apply(struct engine *e, struct engine_time at)
 
 	if (q->next == q->count)
 		return false;
-	e->out.applied = (struct engine_applied){a->slot, a->value, q->cursor == 0, NULL, NULL};
+	e->out.applied = (struct engine_applied){.slot = a->slot,
+						 .value = a->value,
+						 .first = q->cursor == 0};
 	if (value_next(a->value, &q->cursor, &command)) {
 		command_apply(e, at, command);
 		if (q->cursor < value_bytes(a->value).size)

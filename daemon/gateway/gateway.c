@@ -264,7 +264,7 @@ static struct web_config web_config_of(const struct gateway_settings *s)
 static enum error prepare(struct gateway *g, char **ret_trouble)
 {
 	const struct gateway_settings *s = g->settings;
-	const struct cell_link_settings cell = {s->servers, s->cell, s->tls, "chubbyd gateway",
+	const struct cell_link_settings cell = {s->servers, s->cell, s->tls, WIRE_GATEWAY_COMMAND,
 						CONNECT_NS};
 	const struct web_config web = web_config_of(s);
 	enum error e = cell_link_open(&cell, &g->link, ret_trouble);

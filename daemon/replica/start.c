@@ -245,6 +245,7 @@ static bool start_net(struct replica *r)
 		.beyond_loopback = r->config->insecure_plaintext_beyond_loopback ||
 				   r->config->plaintext_web_beyond_loopback,
 		.metrics_only = r->config->web_pages == CONFIG_WEB_METRICS,
+		.local_page = r->config->web_pages == CONFIG_WEB_LOCAL,
 	};
 	struct net_config c = {
 		.self =

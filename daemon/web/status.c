@@ -54,6 +54,27 @@ static bool add_stall(const struct web_stall *s, struct buffer *b)
 			s->lasted_ns / NS_PER_MS);
 }
 
+static bool add_certificates(const struct web_snapshot *s, struct buffer *b)
+{
+	if (!s->encrypted)
+		return json_add(b, "\"certificates\":null,");
+	return json_add(b,
+			"\"certificates\":{\"client_left_s\":%" PRId64 ",\"peer_left_s\":%" PRId64
+			"},",
+			s->client_certificate_left_s, s->peer_certificate_left_s);
+}
+
+static bool add_backup(const struct web_snapshot *s, struct buffer *b)
+{
+	if (s->backup_every_s == 0)
+		return json_add(b, "\"backup\":null,");
+	return json_add(b,
+			"\"backup\":{\"at\":%" PRId64 ",\"bytes\":%" PRIu64 ",\"every_s\":%" PRId64
+			",\"failing\":%s},",
+			s->backup_unix_ms, s->backup_bytes, s->backup_every_s,
+			json_bool(s->backup_failing));
+}
+
 /* Adds the events, the newest first. */
 static bool add_events(const struct web_snapshot *s, struct buffer *b)
 {
@@ -70,7 +91,8 @@ static bool add_events(const struct web_snapshot *s, struct buffer *b)
 	return fits && json_add(b, "],");
 }
 
-void page_status(const struct web_snapshot *s, struct bytes board, struct buffer *b)
+void page_status(const struct web_snapshot *s, const struct trends *trends, struct bytes board,
+		 struct buffer *b)
 {
 	bool fits = json_add(b, "{") && add_field(b, "cell", s->cell) &&
 		    add_field(b, "state", s->state) && add_field(b, "trouble", s->trouble) &&
@@ -92,7 +114,8 @@ void page_status(const struct web_snapshot *s, struct bytes board, struct buffer
 		    json_add(b, "\"usage_bytes\":%" PRIu64 ",\"capacity_bytes\":%" PRIu64 ",",
 			     s->usage_bytes, s->capacity_bytes) &&
 		    add_stall(&s->stall, b) && add_members(s, b) && add_events(s, b) &&
-		    json_add(b, "\"board\":") &&
+		    add_certificates(s, b) && add_backup(s, b) && json_add(b, "\"trends\":") &&
+		    trends_add_json(trends, clock_now_ns(), b) && json_add(b, ",\"board\":") &&
 		    buffer_append(b, board.size > 0 ? board : bytes_of_text("null")) &&
 		    json_add(b, "}\n");
 

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <microhttpd.h>
+#include <netinet/in.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -40,11 +41,12 @@ struct board_text {
 };
 
 struct web {
-	bool loopback_only, metrics_only, of_gateway;
+	bool loopback_only, metrics_only, local_page, of_gateway;
 	uint32_t daemon_count;
 	struct MHD_Daemon *daemons[NAMES_PLACES_MAX]; /* one for each address of the host */
 	pthread_mutex_t mutex;
 	struct web_snapshot snapshot;
+	struct trends trends;
 	struct web_gateway gateway;
 	struct lookups lookups;
 	atomic_bool has_lookups;  /* so that the loop takes no mutex in vain */
@@ -208,7 +210,31 @@ bool web_watched(struct web *w, int64_t now_ns)
 	return asked_ns != 0 && now_ns - asked_ns < WATCHED_FOR_NS;
 }
 
-/* Returns whether the request names this host by number, or as localhost, if the web listens on
+/* A listener on [::] sees IPv4 connections with mapped addresses. */
+static bool end_is_loopback(const struct names_place *p)
+{
+	const struct in6_addr *v6 = &((const struct sockaddr_in6 *)&p->address)->sin6_addr;
+
+	if (p->address.ss_family == AF_INET6 && IN6_IS_ADDR_V4MAPPED(v6))
+		return v6->s6_addr[12] == IN_LOOPBACKNET;
+	return place_is_loopback(p);
+}
+
+/* Both ends count, because a sidecar proxy may pass other pods' requests from a loopback address
+ * to the pod's address. */
+static bool is_over_loopback(struct MHD_Connection *connection)
+{
+	const union MHD_ConnectionInfo *info =
+		MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD);
+	struct names_place own = {.size = sizeof(own.address)}, peer = own;
+
+	return info != NULL &&
+	       getsockname(info->connect_fd, (struct sockaddr *)&own.address, &own.size) == 0 &&
+	       getpeername(info->connect_fd, (struct sockaddr *)&peer.address, &peer.size) == 0 &&
+	       end_is_loopback(&own) && end_is_loopback(&peer);
+}
+
+/* Returns whether the request names this host by number, or as localhost, if the page is only for
  * loopback. This protects from DNS rebinding: an outside page whose host name points to this
  * machine would otherwise be allowed to read the answers. */
 static bool host_header_is_local(const struct web *w, struct MHD_Connection *connection)
@@ -217,7 +243,7 @@ static bool host_header_is_local(const struct web *w, struct MHD_Connection *con
 	const char *host = MHD_lookup_connection_value(connection, MHD_HEADER_KIND,
 						       MHD_HTTP_HEADER_HOST);
 
-	if (!w->loopback_only || host == NULL)
+	if (web_page_is_open(w) || host == NULL)
 		return true;
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
 		size_t size = strlen(names[i]);
@@ -245,15 +271,19 @@ static enum MHD_Result status(struct web *w, struct MHD_Connection *connection,
 			      const struct web_snapshot *s)
 {
 	struct board_text *board;
+	struct trends trends;
 	struct buffer b;
 	enum MHD_Result result;
 
 	if (!host_header_is_local(w, connection))
 		return refuse_host_header(connection);
 	atomic_store_explicit(&w->asked_ns, clock_now_ns(), memory_order_relaxed);
+	pthread_mutex_lock(&w->mutex);
+	trends = w->trends;
+	pthread_mutex_unlock(&w->mutex);
 	board = board_use(w);
 	buffer_init(&b, PAGE_MAX_BYTES);
-	page_status(s, board != NULL ? buffer_view(&board->text) : BYTES_NONE, &b);
+	page_status(s, &trends, board != NULL ? buffer_view(&board->text) : BYTES_NONE, &b);
 	board_leave(w, board);
 	result = respond_bytes(connection, MHD_HTTP_OK, "application/json", buffer_view(&b),
 			       MHD_RESPMEM_MUST_COPY);
@@ -336,6 +366,11 @@ static enum MHD_Result answer(struct web *w, struct MHD_Connection *connection, 
 			connection, MHD_HTTP_NOT_FOUND, "text/plain",
 			"there are only /readyz, /healthz, /livez and /metrics, because this "
 			"replica has the setting web-pages = metrics\n");
+	if (w->local_page && !is_over_loopback(connection))
+		return respond(
+			connection, MHD_HTTP_NOT_FOUND, "text/plain",
+			"the status page is served only over loopback (web-pages = local): use "
+			"`kubectl port-forward` or an SSH tunnel\n");
 	if (strcmp(url, "/status.json") == 0)
 		return status(w, connection, &s);
 	if (strcmp(url, "/history.json") == 0)
@@ -468,6 +503,7 @@ enum error web_open(const struct web_config *config, struct web **ret_web, char 
 	w = mem_zalloc(sizeof(*w));
 	CHECK(pthread_mutex_init(&w->mutex, NULL) == 0);
 	w->metrics_only = config->metrics_only;
+	w->local_page = config->local_page;
 	w->of_gateway = config->of_gateway;
 	w->loopback_only = true;
 	for (uint32_t i = 0; i < found.count; i++)
@@ -483,7 +519,7 @@ enum error web_open(const struct web_config *config, struct web **ret_web, char 
 
 bool web_page_is_open(const struct web *w)
 {
-	return w != NULL && !w->loopback_only && !w->metrics_only;
+	return w != NULL && !w->loopback_only && !w->metrics_only && !w->local_page;
 }
 
 void web_publish(struct web *w, const struct web_snapshot *snapshot)
@@ -492,6 +528,7 @@ void web_publish(struct web *w, const struct web_snapshot *snapshot)
 		return;
 	pthread_mutex_lock(&w->mutex);
 	w->snapshot = *snapshot;
+	trends_observe(&w->trends, snapshot);
 	pthread_mutex_unlock(&w->mutex);
 }
 

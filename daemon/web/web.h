@@ -36,7 +36,7 @@
 struct web_event {
 	int64_t unix_ms;
 	const char *kind; /* one word; a constant */
-	char text[240];
+	char text[544];
 };
 
 /* A replica of the cell, as this one knows it. */
@@ -93,6 +93,9 @@ struct web_snapshot {
 	uint64_t tls_connections, tls_handshakes, tls_failed_handshakes, tls_slowed, tls_closed;
 	int64_t backup_unix_ms; /* time of the last good scheduled backup; 0: none */
 	uint64_t backup_bytes, backup_failures;
+	int64_t backup_every_s; /* 0: this replica has no schedule */
+	bool backup_failing;    /* the latest attempt failed */
+	uint64_t applied_entries;
 	uint64_t audit_lines, audit_dropped;
 	uint64_t limited_sessions, limited_new_sessions, limited_handles, limited_calls;
 	uint64_t history_holds, history_bytes, history_limit_bytes;
@@ -141,6 +144,7 @@ struct web_config {
 	bool beyond_loopback; /* is allowed */
 	bool metrics_only;    /* no status page: only the metrics and the health checks */
 	bool of_gateway;      /* the same, and they show what web_publish_gateway() takes */
+	bool local_page;      /* the status page is served only to connections over loopback */
 };
 
 /* Listens on every address of the host. *ret_trouble: a sentence that the caller frees. */

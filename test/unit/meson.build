@@ -232,6 +232,7 @@ unit_tests = {
     'net_trust': [tls_dep],
   },
   'web': {
+    'trends': [web_dep, jansson_dep],
     'web': [web_dep],
   },
   'replica': {

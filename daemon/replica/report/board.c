@@ -8,12 +8,14 @@
 #include "base/check.h"
 #include "base/formats/json.h"
 #include "replica/report/board_cycles.h"
+#include "replica/report/board_gateways.h"
 #include "replica/report/board_json.h"
+#include "replica/report/board_queues.h"
 #include "replica/report/board_recipes.h"
 
 /* Locks in use among which those without waiters are picked. */
 #define LOOKED_MAX 32768
-/* Steps of the search for cycles after which the clock is read again. */
+/* Steps of a search after which the clock is read again. */
 #define SEARCH_PIECE 64
 /* Size from which on no cycle or lock is begun. One more and all sessions fit into the rest. */
 #define TEXT_ENOUGH_BYTES ((size_t)2 << 20)
@@ -28,10 +30,24 @@ enum weight {
 };
 
 struct board {
-	enum { PICK_AWAITED, PICK_HELD, CYCLES, RECIPES, LOCKS, SESSIONS } stage;
+	/* The two surveys continue from one board to the next. */
+	struct gateway_survey gateways;
+	struct queue_survey *queues; /* owned */
+
+	enum {
+		GATEWAYS,
+		QUEUES,
+		JOBS,
+		PICK_AWAITED,
+		PICK_HELD,
+		CYCLES,
+		RECIPES,
+		LOCKS,
+		SESSIONS
+	} stage;
 	uint8_t after_path[CELL_NUMBERED_PATH_BYTES]; /* of the lock that was looked at last */
 	size_t after_path_size;
-	uint32_t looked;             /* locks in this stage */
+	uint32_t looked;             /* locks, nodes or sessions in this stage */
 	uint32_t awaited_count;      /* locks with waiters that were seen */
 	struct cycle_search *search; /* owned */
 	bool waits;                  /* for its thread: the rest of the step would be wasted */
@@ -52,6 +68,7 @@ struct board *board_new(void)
 {
 	struct board *b = mem_zalloc(sizeof(*b));
 
+	b->queues = queue_survey_new();
 	buffer_init(&b->text, TEXT_MAX_BYTES);
 	return b;
 }
@@ -61,6 +78,7 @@ void board_free(struct board *b)
 	if (b == NULL)
 		return;
 	board_forget(b);
+	queue_survey_free(b->queues);
 	free(b);
 }
 
@@ -68,11 +86,23 @@ void board_forget(struct board *b)
 {
 	buffer_release(&b->text);
 	cycle_search_free(b->search);
-	*b = (struct board){0};
+	*b = (struct board){.gateways = b->gateways, .queues = b->queues};
 	buffer_init(&b->text, TEXT_MAX_BYTES);
 }
 
 /* ---- picking -------------------------------------------------------------------------------- */
+
+/* Continues the survey of this stage. True: it has finished a round, or its share of this board. */
+static bool survey(struct board *b, const struct cell *cell)
+{
+	bool finished = false;
+
+	for (int i = 0; i < SEARCH_PIECE && !finished; i++, b->looked++)
+		finished = b->stage == GATEWAYS ? gateway_survey_search(&b->gateways, cell)
+			   : b->stage == QUEUES ? queue_survey_search(b->queues, cell)
+						: queue_survey_count(b->queues, cell);
+	return finished || b->looked >= BOARD_SURVEY_VISITS;
+}
 
 static enum weight weigh(const struct cell *cell, const struct lock *l)
 {
@@ -284,6 +314,14 @@ static void next_stage(struct board *b)
 	b->looked = b->written = 0;
 }
 
+static void begin_text(struct board *b, const struct cell *cell)
+{
+	CHECK(json_add(&b->text, "{\"gateways\":") &&
+	      board_add_gateways(&b->text, cell, &b->gateways));
+	CHECK(json_add(&b->text, ",\"queues\":") && board_add_queues(&b->text, cell, b->queues));
+	CHECK(json_add(&b->text, ",\"circles\":["));
+}
+
 static void end_cycles(struct board *b)
 {
 	const bool whole = cycle_search_is_whole(b->search) && b->awaited_count < BOARD_PARTIES_MAX;
@@ -302,11 +340,13 @@ bool board_step(struct board *b, const struct cell *cell, int64_t (*clock_ns)(vo
 	int64_t until_ns = clock_ns() + BOARD_STEP_NS;
 
 	do {
-		if (b->stage == PICK_AWAITED && pick_awaited(b, cell)) {
+		if (b->stage < PICK_AWAITED && survey(b, cell)) {
+			next_stage(b);
+		} else if (b->stage == PICK_AWAITED && pick_awaited(b, cell)) {
 			b->awaited_count = b->looked;
 			next_stage(b);
 		} else if (b->stage == PICK_HELD && pick_held(b, cell)) {
-			CHECK(json_add(&b->text, "{\"circles\":["));
+			begin_text(b, cell);
 			next_stage(b);
 		} else if (b->stage == CYCLES && next_cycle(b, cell)) {
 			end_cycles(b);

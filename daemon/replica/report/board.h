@@ -4,6 +4,8 @@
  * It is made on the replica's thread, which alone may look at the cell. So it is made a little at a
  * time, BOARD_STEP_NS in each turn, and only while somebody looks at the page:
  *
+ *   survey    continues the searches for gateways and queues, and the count of jobs, each by at
+ *             most BOARD_SURVEY_VISITS sessions or nodes (board_gateways.h, board_queues.h)
  *   pick      takes BOARD_LOCKS_MAX locks from the index of those in use, the awaited ones first,
  *             and as many that belong to recipes
  *   cycles   searches the awaited locks (board_cycles.h), and writes BOARD_CYCLES_MAX cycles
@@ -22,6 +24,7 @@
 #define BOARD_LOCKS_MAX 300
 #define BOARD_CYCLES_MAX 12
 #define BOARD_SESSIONS_MAX 300
+#define BOARD_SURVEY_VISITS 16384
 
 struct board;
 

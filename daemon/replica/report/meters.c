@@ -70,48 +70,41 @@ static void time_commit(struct meters *m, const struct entry *entry)
 	p->number = 0;
 }
 
-/* Returns the path of a lock that was lost. If its node is gone too, there is none. */
-static struct bytes lost_path(const struct cell *cell, uint64_t instance)
+/* Notes one event for all that an entry took away. `first` is the node of the first lost lock, or
+ * NULL if that node is gone too. */
+static void event_of_loss(struct meters *m, struct bytes cell, const struct engine_applied *applied,
+			  uint64_t lost, const struct node *first)
 {
-	const struct node *n = cell_node(cell, instance);
+	const struct entry *entry = applied->entry;
+	const char *cause = entry->kind == ENTRY_REVOKE ? "an operator revoked it"
+			    : entry->session_end.reason == SESSION_END_EXPIRED
+				    ? "its session expired"
+				    : "an operator ended its session";
+	char lock[224] = "the lock of a deleted node";
 
-	return n == NULL ? bytes_of_text("one of a file that is gone") : text_shown(n->path, 128);
-}
+	if (lost == 0) {
+		meters_event(m, "session", entry->wall_unix_ms, "%s: %s", applied->evicted, cause);
+		return;
+	}
+	if (first != NULL) {
+		const struct bytes path = text_shown(first->path, 128);
 
-/* Notes one event for all that an entry took away. */
-static void event_of_loss(struct meters *m, struct bytes cell, const struct entry *entry,
-			  uint64_t lost, struct bytes path)
-{
-	unsigned long long session = entry->session.n, more = lost - (lost > 0);
-	char root[80] = "";
-
-	if (path.size > 0 && path.data[0] == '/')
-		snprintf(root, sizeof(root), "/ls/%.*s", (int)cell.size, (const char *)cell.data);
-	if (entry->kind == ENTRY_REVOKE)
-		meters_event(m, "lock", entry->wall_unix_ms, "an operator revoked the lock %s%.*s",
-			     root, (int)path.size, (const char *)path.data);
-	else if (lost == 0)
-		meters_event(m, "session", entry->wall_unix_ms, "session %llu ended: %s", session,
-			     entry->session_end.reason == SESSION_END_EXPIRED
-				     ? "its client was silent"
-				     : "an operator ended it");
-	else
-		meters_event(m, "lock", entry->wall_unix_ms,
-			     "session %llu ended, since %s, and lost the lock %s%.*s%s", session,
-			     entry->session_end.reason == SESSION_END_EXPIRED
-				     ? "its client was silent"
-				     : "an operator wanted it",
-			     root, (int)path.size, (const char *)path.data,
-			     more > 0 ? " and others" : "");
+		snprintf(lock, sizeof(lock), "the lock /ls/%.*s%.*s", (int)cell.size,
+			 (const char *)cell.data, (int)path.size, (const char *)path.data);
+	}
+	meters_event(m, "lock", entry->wall_unix_ms, "%s lost %s%s: %s", applied->evicted, lock,
+		     lost > 1 ? " and others" : "", cause);
 }
 
 /* Looks for sessions that failed, and for revoked locks.
  * A client that gives up a lock itself loses nothing. */
-static void look_for_loss(struct meters *m, const struct cell *cell, const struct entry *entry,
-			  const struct outcome *o)
+static void look_for_loss(struct meters *m, const struct cell *cell,
+			  const struct engine_applied *applied)
 {
+	const struct entry *entry = applied->entry;
+	const struct outcome *o = applied->outcome;
 	enum session_end_reason reason = entry->session_end.reason;
-	struct bytes path = BYTES_NONE;
+	const struct node *first = NULL;
 	uint64_t lost = 0;
 
 	if (o->result.error != ERROR_OK || o->repeated)
@@ -123,11 +116,11 @@ static void look_for_loss(struct meters *m, const struct cell *cell, const struc
 		if (o->effects[i].kind != EFFECT_HOLD_ENDED)
 			continue;
 		if (lost++ == 0)
-			path = lost_path(cell, o->effects[i].instance);
+			first = cell_node(cell, o->effects[i].instance);
 	}
 	m->locks_lost += lost;
 	m->sessions_expired += entry->kind == ENTRY_SESSION_END && reason == SESSION_END_EXPIRED;
-	event_of_loss(m, cell_meta(cell)->name, entry, lost, path);
+	event_of_loss(m, cell_meta(cell)->name, applied, lost, first);
 }
 
 /* Counts grants on the master alone, so that a sum over all replicas is right. */
@@ -144,18 +137,21 @@ static void count_grants(struct meters *m, const struct entry *entry, const stru
 	}
 }
 
-static void look_at_entry(struct meters *m, const struct engine *e, const struct entry *entry,
-			  const struct outcome *o)
+static void look_at_entry(struct meters *m, const struct engine *e,
+			  const struct engine_applied *applied)
 {
+	const struct entry *entry = applied->entry;
+	const struct outcome *o = applied->outcome;
 	struct epoch epoch = engine_epoch(e);
 
+	m->entries++;
 	if (epoch.n != 0) {
 		if (entry->origin_epoch.n == epoch.n)
 			time_commit(m, entry);
 		count_grants(m, entry, o);
 	}
-	if (entry->kind == ENTRY_SESSION_END || entry->kind == ENTRY_REVOKE)
-		look_for_loss(m, engine_cell(e), entry, o);
+	if (applied->evicted != NULL)
+		look_for_loss(m, engine_cell(e), applied);
 	if (entry->kind == ENTRY_EPOCH && o->result.error == ERROR_OK) {
 		m->elections++;
 		meters_event(m, "election", entry->wall_unix_ms,
@@ -171,7 +167,7 @@ void meters_output(struct meters *m, const struct engine *e, const struct engine
 	if (out->proposal_count > 0)
 		time_proposals(m, out);
 	if (out->applied.entry != NULL)
-		look_at_entry(m, e, out->applied.entry, out->applied.outcome);
+		look_at_entry(m, e, &out->applied);
 }
 
 void meters_begin(struct meters *m, const char *version)

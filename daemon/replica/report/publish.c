@@ -234,6 +234,7 @@ static void publish_meters(const struct replica *r, const struct store_counters 
 	s->history_holds = cell_history_totals(cell).holds;
 	s->history_bytes = cell_history_totals(cell).size_bytes;
 	s->history_limit_bytes = cell_history_limits(cell).size_bytes;
+	s->applied_entries = m->entries;
 	s->lock_grants = m->grants;
 	s->locks_lost = m->locks_lost;
 	s->sessions_expired = m->sessions_expired;
@@ -335,6 +336,9 @@ void replica_publish(struct replica *r)
 		s.backup_unix_ms = backups.good_unix_ms;
 		s.backup_bytes = backups.good_bytes;
 		s.backup_failures = backups.failures;
+		s.backup_failing = backups.failures_now > 0;
+		if (r->config->backup_directory != NULL)
+			s.backup_every_s = r->config->backup_every_s;
 	}
 	publish_certificates(r, &s);
 	publish_capacity(r, &s);

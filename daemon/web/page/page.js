@@ -127,6 +127,37 @@ function figures(s) {
 		...(s.znodes > 0 ? [["Znodes", number(s.znodes)], ["ZooKeeper clients", number(s.guests)]] : [])];
 }
 
+/* The threshold of the alert ChubbyCertificateEnds. */
+const CERTIFICATE_WARNING_S = 7 * 86400;
+
+/* These two return a name, a value, a detail and the class of the value. */
+function certificateCard(port, left, now) {
+	return [`Certificate of this replica's ${port} port`,
+		left > 0 ? `expires in ${span(left * 1000)}` : `expired ${span(-left * 1000)} ago`,
+		`on ${clock(now + left * 1000).split(" ")[0]}`,
+		left <= 0 ? "bad-text" : left < CERTIFICATE_WARNING_S ? "warn-text" : ""];
+}
+
+function backupCard({backup: b, now}) {
+	const name = "Last scheduled backup of this replica";
+	if (!b)
+		return [name, "not configured", "“chubby doctor” checks all replicas", ""];
+	const overdue = b.at > 0 && now - b.at > 2 * b.every_s * 1000 + 60000;
+	const trouble = b.failing ? "; the latest attempt failed" : overdue ? "; overdue" : "";
+	return [name, (b.at > 0 ? `${span(now - b.at)} ago` : "none yet") + trouble,
+		`${b.at > 0 ? `${clock(b.at)}, ${byteSize(b.bytes)}, ` : ""}every ${span(b.every_s * 1000)}`,
+		trouble ? "bad-text" : ""];
+}
+
+function showUpkeep(s) {
+	const certificates = !s.certificates ? [["Certificates", "none", "TLS is off", ""]]
+		: ["client", "peer"].map((port) =>
+			certificateCard(port, s.certificates[`${port}_left_s`], s.now));
+	show("upkeep", [...certificates, backupCard(s)], (cards) =>
+		cards.map(([name, value, detail, mood]) => make("div", null, {}, make("dt", name),
+			make("dd", value, {class: mood}), make("dd", detail, {class: "faint"}))));
+}
+
 /* How many entries may be under way at a time: a replica that lacks no more is not behind. */
 const UNDER_WAY = 32;
 
@@ -381,6 +412,49 @@ function showWaits({board, now}) {
 	show("trees", trees.slice(0, TREES_MAX), (shown) => shown.map(drawTree));
 }
 
+/* ---- load and latency ---------------------------------------------------------------------- */
+
+const rounded = (n) => n.toLocaleString("en", {maximumSignificantDigits: n < 100 ? 2 : 3});
+const perSecond = (n) => `${rounded(n)}/s`;
+const latency = (us) => us < 1e6 ? `${rounded(us / 1000)} ms` : `${rounded(us / 1e6)} s`;
+
+/* `value` and `tail` return a number for a point, or undefined if nothing was measured. */
+const TRENDS = [
+	{name: "Requests", format: perSecond, value: (p) => 1000 * p.requests / p.length_ms},
+	{name: "Commit latency", format: latency,
+		value: (p) => p.commit?.mean_us, tail: (p) => p.commit?.p99_us},
+	{name: "Writes applied", format: perSecond, value: (p) => 1000 * p.entries / p.length_ms},
+	{name: "Disk sync latency", format: latency,
+		value: (p) => p.log_sync?.mean_us, tail: (p) => p.log_sync?.p99_us},
+];
+
+/* Draws each interval as a step, from zero up to the peak. Unmeasured intervals leave gaps. */
+function drawTrend({name, format, value, tail = () => undefined}, points) {
+	const reach = points.length > 0 ? points[0].age_ms + points[0].length_ms : 0;
+	const minutes = Math.min(10, Math.max(1, Math.ceil(reach / 60000)));
+	const peak = Math.max(0, ...points.flatMap((p) => [value(p) ?? 0, tail(p) ?? 0]));
+	const x = (age) => (100 - age / (600 * minutes)).toFixed(2);
+	const y = (n) => (98 - 90 * n / (peak || 1)).toFixed(2);
+	const steps = (read) => points.map((p, i) => read(p) === undefined ? ""
+		: (i > 0 && read(points[i - 1]) !== undefined ? "V" : `M${x(p.age_ms + p.length_ms)} `)
+			+ `${y(read(p))}H${x(p.age_ms)}`).join("");
+	const last = points.map(value).at(-1), top = peak > 0 ? `peak ${format(peak)}` : "";
+	return make("figure", null, {}, make("figcaption", name),
+		make("div", null, {}, make("span", last === undefined ? "–" : format(last), {class: "value"}),
+			" ", make("span", top, {class: "faint"})),
+		svg("svg", {viewBox: "0 0 100 100", preserveAspectRatio: "none", role: "img",
+			"aria-label": `${name} in the last ${minutes} min`},
+		svg("path", {class: "tail", d: steps(tail)}), svg("path", {d: steps(value)})),
+		make("div", null, {class: "axis faint"}, make("span", `${minutes} min ago`), make("span", "now")));
+}
+
+function showTrends({trends, master, replica}) {
+	show("trends", trends, (points) => TRENDS.map((trend) => drawTrend(trend, points)));
+	at("trends-note").textContent = "Latency: mean in blue, upper bound of the 99th percentile in gray."
+		+ (master === 0 || master === replica ? ""
+			: ` For the cell's requests and commit latency, open the page of the master, replica ${master}.`);
+}
+
 /* ---- locks and sessions -------------------------------------------------------------------- */
 
 const client = (p) => [p.host, p.pid ? `pid ${p.pid}` : "", p.command].filter(Boolean).join(" ") || "unknown client";
@@ -470,12 +544,45 @@ function showLocks() {
 	at("recipes").hidden = recipes.length === 0;
 	showRows("lock-rows", found, lockRow);
 	showRows("recipe-rows", recipes, recipeRow);
+	showQueues(board?.queues ?? {rows: []}, wanted);
 }
 
 function sessionRow(p) {
 	const cells = [["", p.session], ["", client(p)], ["principal", p.principal], ["locks", p.lock_count], ["since", clock(p.since)]];
 	return make("tr", null, {}, ...cells.map(([label, text]) => make("td", null, label && text !== "" ? {"data-label": label} : {},
 		...(text === "" ? [] : [make("bdi", text)]))));
+}
+
+/* ---- queues and gateways ------------------------------------------------------------------- */
+
+const labelled = (label, text, mood = "") =>
+	make("td", text, text === "" ? {} : {"data-label": label, class: mood});
+
+const surveyNote = ({rows, searching, more}) => more ? `Only ${rows.length} are listed; there are more.`
+	: searching ? "The replica is still searching this large cell." : "";
+
+function showQueues(queues, wanted) {
+	const rows = queues.rows.filter((q) => matches(q.full_path, wanted))
+		.sort((a, b) => a.full_path.localeCompare(b.full_path));
+	at("queues").hidden = rows.length === 0 && surveyNote(queues) === "";
+	at("queues-note").textContent = surveyNote(queues);
+	showRows("queue-rows", rows, (q, now) => make("tr", null, {},
+		make("td", null, {}, ...copyable(q.full_path)),
+		labelled("waiting", number(q.waiting)), labelled("running", number(q.running)),
+		labelled("dead-letter", number(q.dead), q.dead > 0 ? "warn-text" : ""),
+		labelled("oldest waiting", q.waiting > 0 ? span(now - q.oldest) : "")));
+}
+
+function showGateways({board, znodes}) {
+	at("gateways").hidden = !board || znodes === 0;
+	if (!board)
+		return;
+	at("gateways-note").textContent = surveyNote(board.gateways)
+		|| (board.gateways.rows.length === 0 ? "No gateway is connected." : "");
+	showRows("gateway-rows", board.gateways.rows, (g) => make("tr", null, {},
+		make("td", null, {}, make("bdi", whereOf(g))),
+		make("td", g.silent ? "✕ silent" : "● has a session", {class: g.silent ? "bad-text" : "good-text"}),
+		labelled("principal", g.principal), labelled("since", clock(g.since))));
 }
 
 /* ---- the history of one lock --------------------------------------------------------------- */
@@ -552,6 +659,9 @@ function render(s) {
 	show("figures", figures(s), (rows) => rows.map(([name, value]) =>
 		make("div", null, {}, make("dt", name), make("dd", value))));
 	show("replicas", s.replicas.map((r) => [r, r.id === s.replica, s.master]), (rows) => rows.map(replicaRow));
+	showTrends(s);
+	showUpkeep(s);
+	showGateways(s);
 	showWaits(s);
 	showLocks();
 	show("events", s.events, (events) => events.map((e) => make("li", null, {},

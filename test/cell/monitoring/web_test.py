@@ -5,6 +5,7 @@ Chromium looks at the page. With CHUBBY_SHOTS=DIR it leaves pictures there.
 import concurrent.futures
 import html
 import json
+import os
 import re
 import subprocess
 import urllib.error
@@ -16,6 +17,7 @@ from lib import cell as cells
 from lib import cases, raw
 from lib.browser import PHONE, WIDE, Browser, ask, browse, metrics, seen, shoot
 from lib.cases import case
+from lib.gateway import Gateway
 
 
 def board(c, replica, locks):
@@ -187,6 +189,87 @@ def a_busy_cell_is_usable():
         clients.remove(ship)
         assert c.chubby("deadlocks").stdout == "no deadlock\n"
         wait_text("#events li", f"lost the lock {odd}"[:26])
+
+
+@case
+def operations_at_a_glance():
+    """a follower's page shows certificates, its backup, gateways, queues and graphs"""
+    cases.needs("chromium")
+    queue = "/ls/local/" + web_scene.EVIL
+    with cells.Cell(3, tls=True, by_hand=True) as c:
+        follower = c.wait_master() % 3 + 1
+        assert seen(c, follower)["backup"] is None
+        os.mkdir(c.path("backups"))
+        c.stop(follower)
+        c.start(follower, options=["--backup-directory", c.path("backups"), "--backup-every", "2s"])
+        c.wait_whole()
+        for i in range(5):
+            c.chubby("queue", "put", queue, str(i))
+        c.chubby("queue", "configure", queue, "--max-tries", "1")
+        c.chubby("queue", "take", queue, "--", "false", check=False)
+        subprocess.Popen([cells.CHUBBY, "queue", "take", queue, "--", "sleep", "1000"], env=c.env,
+                         stderr=subprocess.DEVNULL)
+        with Browser(c, follower) as page:
+            def wait_text(selector, pattern):
+                cells.wait_for(f"{pattern} in {selector}",
+                               lambda: re.search(pattern, "|".join(page.texts(selector))))
+
+            def has_measured():
+                c.chubby("put", "/ls/local/load", "1")
+                return any(p["commit"] and p["requests"] and p["entries"]
+                           for p in seen(c, c.wait_master())["trends"])
+            page.resize(1100, 1500)
+            with Gateway(c):
+                wait_text("#queue-rows td", re.escape(queue) + r" copy\|3\|1\|1\|\d+ ")
+                wait_text("#gateway-rows td", r"pid \d+\|. has a session")
+                wait_text("#upkeep dd", r"(expires in \d+ days\|on [-\d]+\|){2}\d+ s ago\|.*KiB")
+                cells.wait_for("the master's latency", has_measured)
+                wait_text("#trends figure", r"Writes applied\s+\S+/s peak")
+                assert not page.texts("img")
+                page.shoot("operations")
+                page.resize(390, 2000)
+                page.shoot("operations-phone")
+                assert page.value("(e => e.scrollWidth <= e.clientWidth)(document.documentElement)")
+                os.rename(c.path("backups"), c.path("unmounted"))
+            wait_text("#upkeep .bad-text", "the latest attempt failed")
+            wait_text("#gateways-note", "No gateway is connected")
+
+
+@case
+def events_name_programs():
+    """an event names the program that lost a lock or its session, although the session is gone"""
+    with cells.Cell(1, tls=False) as c:
+        master = raw.Raw(raw.master_of(c.servers))
+        billing = web_scene.Client(master, "app1", "billing", 4711)
+        assert billing.lock("a") and billing.lock("b") and billing.lock("c")
+        c.chubby("revoke", "--yes", "/ls/local/a")
+        c.chubby("session", "end", str(billing.id))
+        c.chubby("session", "end", str(web_scene.Client(master, "", "", 0).id))
+        master.good("CreateSession", raw.pb.CreateSessionRequest(
+            lease_ms=1000, host="app2", command="chubby lock: report --password secret", pid=7))
+        wanted = {"billing (app1 pid 4711) lost the lock /ls/local/a: an operator revoked it",
+                  "billing (app1 pid 4711) lost the lock /ls/local/b and others: "
+                  "an operator ended its session",
+                  "an unnamed client (unknown host): an operator ended its session",
+                  "chubby lock: report (app2 pid 7): its session expired"}
+        cells.wait_for("the events", lambda: wanted <= {e["text"] for e in seen(c, 1)["events"]})
+
+
+@case
+def local_page_checks_the_host():
+    """`web-pages local` on an exposed port serves loopback, but not under another site's name"""
+    with cells.Cell(1, tls=False, by_hand=True, started=False) as c:
+        c.start(options=["--listen-web", f"0.0.0.0:{c.base + 201}", "--web-pages", "local",
+                         "--plaintext-web-beyond-loopback", "yes"])
+        c.wait_master()
+        assert seen(c, 1)["certificates"] is None
+        with ask(c, 1, "/metrics", Host="lock1.example") as answer:
+            assert answer.status == 200
+        try:
+            with ask(c, 1, Host="rebound.example"):
+                raise AssertionError("the page was served")
+        except urllib.error.HTTPError as refusal:
+            assert refusal.code == 403, refusal
 
 
 def history(c, path):

@@ -12,6 +12,7 @@
 #include "base/rng.h"
 #include "replica/report/board.h"
 #include "replica/report/board_cycles.h"
+#include "replica/report/board_queues.h"
 
 #define MANY 100000
 #define STEP_MOST_NS (20 * NS_PER_MS)
@@ -360,10 +361,145 @@ static void agrees_with_the_cell(void **state)
 	board_free(b);
 }
 
+/* Creates the node PREFIX + 20 digits + SUFFIX. */
+static uint64_t numbered(struct fixture *f, enum node_kind kind, const char *prefix, int number,
+			 const char *suffix)
+{
+	struct entry e = {.kind = ENTRY_NODE_CREATE,
+			  .session = cell_session_after(f->cell, (struct session_id){0})->id};
+	char path[128];
+
+	snprintf(path, sizeof(path), "%s%020d%s", prefix, number, suffix);
+	e.node_create.path = bytes_of_text(path);
+	e.node_create.kind = kind;
+	cell_apply(f->cell, &e, &f->outcome);
+	assert_int_equal(f->outcome.result.error, ERROR_OK);
+	return f->outcome.result.instance;
+}
+
+struct queues {
+	int count, searching, more;
+	int waiting, running, dead; /* of the first queue */
+};
+
+/* Makes one board, and checks that the surveys keep within their limit. */
+static struct queues next_queues(const struct fixture *f, struct board *b)
+{
+	struct queues q = {0};
+	uint32_t steps;
+	json_t *board = make_board(f, b, &steps), *rows;
+
+	assert_in_range(steps, 1, 80);
+	assert_int_equal(json_unpack(board, "{s:{s:o, s:b, s:b}}", "queues", "rows", &rows,
+				     "searching", &q.searching, "more", &q.more),
+			 0);
+	q.count = (int)json_array_size(rows);
+	if (q.count > 0)
+		assert_int_equal(json_unpack(rows, "[{s:i, s:i, s:i}]", "waiting", &q.waiting,
+					     "running", &q.running, "dead", &q.dead),
+				 0);
+	json_decref(board);
+	return q;
+}
+
+#define BATCH "/batch-00000000000000000001"
+
+static void long_queue_in_a_large_cell(void **state)
+{
+	const int many = 3 * BOARD_SURVEY_VISITS;
+	struct fixture *f = *state;
+	struct session_id s = make_session(f);
+	struct board *b = board_new();
+	struct queues q;
+	int boards = 1;
+
+	make_directory(f, "/flat");
+	make_directory(f, "/z");
+	make_directory(f, "/z/q");
+	make_directory(f, "/z/q/dead");
+	make_directory(f, "/z/q/taken");
+	make_directory(f, "/z/q" BATCH);
+	for (int i = 1; i <= many; i++) {
+		numbered(f, NODE_FILE, "/batch-", i, "");
+		numbered(f, NODE_FILE, "/flat/job-", i, "");
+		numbered(f, NODE_FILE, "/z/q" BATCH "/job-", i, "");
+	}
+	quick_acquire(f, s, numbered(f, NODE_FILE, "/z/q" BATCH "/job-", 0, ""), 1);
+	numbered(f, NODE_FILE, "/z/q" BATCH "/job-", 0, ".tries");
+	numbered(f, NODE_FILE, "/z/q/taken/job-", 0, "");
+	numbered(f, NODE_FILE, "/z/q/dead/job-", many + 1, "");
+	/* The files of /flat cost nothing, and a partial count is never shown. */
+	while ((q = next_queues(f, b)).searching) {
+		assert_int_equal(q.count, 0);
+		assert_in_range(++boards, 2, 7);
+	}
+	assert_int_equal(q.count, 1);
+	assert_int_equal(q.waiting, many);
+	assert_int_equal(q.running, 1);
+	assert_int_equal(q.dead, 1);
+	board_free(b);
+}
+
+static void too_many_queues(void **state)
+{
+	struct fixture *f = *state;
+	struct session_id s = make_session(f);
+	struct board *b = board_new();
+	uint64_t first = 0;
+	struct queues q;
+
+	for (int i = BOARD_QUEUES_MAX; i >= 0; i--) {
+		numbered(f, NODE_DIRECTORY, "/q", i, "");
+		first = numbered(f, NODE_DIRECTORY, "/q", i, BATCH);
+	}
+	q = next_queues(f, b);
+	assert_true(q.count == BOARD_QUEUES_MAX && q.more);
+	assert_int_equal(delete_node(f, s, first).error, ERROR_OK);
+	assert_int_equal(next_queues(f, b).count, BOARD_QUEUES_MAX - 1);
+	q = next_queues(f, b);
+	assert_true(q.count == BOARD_QUEUES_MAX && !q.more);
+	board_free(b);
+}
+
+static void queue_deleted_under_the_cursors(void **state)
+{
+	struct fixture *f = *state;
+	struct session_id s = make_session(f);
+
+	make_directory(f, "/z");
+	make_directory(f, "/z" BATCH);
+	for (int visits = 0; visits < 12; visits++) {
+		struct queue_survey *survey = queue_survey_new();
+		uint64_t nodes[3];
+		struct buffer text;
+
+		nodes[2] = make_directory(f, "/a");
+		nodes[1] = make_directory(f, "/a" BATCH);
+		nodes[0] = numbered(f, NODE_FILE, "/a" BATCH "/job-", 1, "");
+		for (int i = 0; i < 30; i++) {
+			for (int k = 0; i == visits && k < 3; k++)
+				assert_int_equal(delete_node(f, s, nodes[k]).error, ERROR_OK);
+			queue_survey_search(survey, f->cell);
+			queue_survey_count(survey, f->cell);
+		}
+		buffer_init(&text, 1024);
+		assert_true(board_add_queues(&text, f->cell, survey));
+		assert_null(memmem(text.data, text.size, "\"waiting\":1", 11));
+		assert_non_null(memmem(text.data, text.size, "/z\"}],\"searching\":false", 23));
+		buffer_release(&text);
+		queue_survey_free(survey);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(empty_cell, fixture_setup, fixture_teardown),
+		cmocka_unit_test_setup_teardown(long_queue_in_a_large_cell, fixture_setup,
+						fixture_teardown),
+		cmocka_unit_test_setup_teardown(too_many_queues, fixture_setup, fixture_teardown),
+		cmocka_unit_test_setup_teardown(queue_deleted_under_the_cursors, fixture_setup,
+						fixture_teardown),
 		cmocka_unit_test_setup_teardown(many_locks, fixture_setup, fixture_teardown),
 		cmocka_unit_test_setup_teardown(tangled_first, fixture_setup, fixture_teardown),
 		cmocka_unit_test_setup_teardown(cell_changes_meanwhile, fixture_setup,
