@@ -415,7 +415,8 @@ static void look_at_web(const struct diagnosis *p, const struct asked *a, struct
 {
 	if (a->reply.status.status_page_open && a->reply.status.certificate_until_unix_s != 0)
 		find(f, VERDICT_NOTE, "status page",
-		     "unless a firewall guards that port, set web-pages = metrics, and restart it",
+		     "unless a firewall guards that port, set web-pages = metrics or local, and "
+		     "restart it",
 		     "replica %" PRIu32
 		     " shows all locks and their holders at its web port, also to other machines "
 		     "without a certificate",
@@ -520,8 +521,26 @@ static void look_at_trouble(const struct diagnosis *p, const struct asked *a, st
 		     a->reply.status.replica.n, a->reply.status.damage_set_aside);
 }
 
+/* Returns whether all replicas that answer say so. Older ones do not report their schedule. */
+static bool lacks_backup_schedule(const struct diagnosis *p)
+{
+	for (uint32_t i = 0; i < p->count; i++) {
+		const struct asked *a = &p->asked[i];
+
+		if (a->answered && !a->removed && !a->reply.status.no_backup_schedule)
+			return false;
+	}
+	return true;
+}
+
 static void look_at_backups(const struct diagnosis *p, const struct asked *a, struct findings *f)
 {
+	if (!f->told && lacks_backup_schedule(p))
+		find(f, VERDICT_NOTE, "backups",
+		     "unless you run `chubby backup` regularly, set backup-directory (in the Helm "
+		     "chart, backups.enabled): see docs/backup.md",
+		     "no scheduled backups are configured%s",
+		     p->silent > 0 ? " on the replicas that answer" : "");
 	if (a->reply.status.backup_failures > 0)
 		find(f, VERDICT_WRONG, "backups",
 		     "make one now: chubby backup FILE; then fix what the log of the replica says",

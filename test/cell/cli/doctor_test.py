@@ -61,6 +61,7 @@ def open_status_page():
         everywhere = ["--listen-web", f"0.0.0.0:{cell.base + 201}",
                       "--plaintext-web-beyond-loopback", "yes"]
         for options, notes in (([], 0), (everywhere, 1),
+                               ([*everywhere, "--web-pages", "local"], 0),
                                ([*everywhere, "--web-pages", "metrics"], 0)):
             cell.start(options=options)
             cell.wait_master()
@@ -197,6 +198,8 @@ def backups():
     """Backups by the clock that fail are told of, until one is good"""
     with cells.Cell(1) as cell:
         shelf = os.path.join(cell.data, "shelf")
+        (none,) = (x for x in doctor(cell)[2] if x["about"] == "backups")
+        assert none["verdict"] == "note" and "backup-directory" in none["advice"], none
         cell.stop()
         cell.options = ["--backup-directory", shelf, "--backup-every", "1s"]
         cell.start()
