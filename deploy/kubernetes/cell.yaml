@@ -189,7 +189,7 @@ spec:
             - --listen-peer=[::]:7501
             - --listen-web=[::]:7601
             - --plaintext-web-beyond-loopback=yes
-            - --web-pages=metrics
+            - --web-pages=local
             - --tls=/tls/$(POD_NAME)/client-port
             - --tls-peer=/tls/$(POD_NAME)/peer-port
             - --advertise=$(POD_NAME).chubby.svc:7401
@@ -339,7 +339,7 @@ spec:
 # A Job cannot be changed, so another pod gets another name.
 apiVersion: batch/v1
 kind: Job
-metadata: {name: chubby-setup-c833f358, namespace: "chubby"}
+metadata: {name: chubby-setup-30fae1d1, namespace: "chubby"}
 spec:
   backoffLimit: 100
   template:
@@ -354,6 +354,8 @@ spec:
         fsGroup: 7401
         seccompProfile: {type: RuntimeDefault}
       volumes:
+        - name: tmp
+          emptyDir: {}
         - name: tls
           projected:
             defaultMode: 0440
@@ -376,6 +378,7 @@ spec:
           resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
           volumeMounts:
             - {name: tls, mountPath: /tls, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
           command: [sh, -ec]
           args:
             - |

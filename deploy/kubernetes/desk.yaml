@@ -20,6 +20,8 @@ spec:
         fsGroup: 7401
         seccompProfile: {type: RuntimeDefault}
       volumes:
+        - name: tmp
+          emptyDir: {}
         - name: tls
           projected:
             defaultMode: 0440
@@ -42,4 +44,6 @@ spec:
           resources: {"requests":{"cpu":"10m","memory":"32Mi"}}
           volumeMounts:
             - {name: tls, mountPath: /tls, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
+          workingDir: /tmp
           command: [sleep, infinity]

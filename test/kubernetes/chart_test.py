@@ -6,6 +6,8 @@ import json
 import os
 import re
 import ssl
+import subprocess
+import sys
 import time
 
 import yaml
@@ -128,6 +130,7 @@ def install(c):
     cases.within(30, time.monotonic() - began, "the way to a lock")
     assert sorted(NODES[pod.spec["nodeName"]] for pod in cell.replicas()) == ["a", "b", "c"]
     c.tool("helm", "-n", "locks", "test", "chubby")
+    assert "digest" in cell.chubby("backup", "before-upgrade.backup")
 
 
 @case
@@ -137,6 +140,12 @@ def monitoring(c):
     assert len(pods) == 3, pods
     for address, port, metrics in pods:
         assert "chubby_is_master" in metrics and fetch(address, port, "/status.json") is None
+    # `kubectl port-forward` connects to loopback in the pod's network namespace.
+    forwarded = subprocess.check_output(
+        ["nsenter", f"--net=/proc/{Cell(c, 'locks').replicas()[0].network.pid}/ns/net",
+         sys.executable, "-c", "import http.client as h; c = h.HTTPConnection('127.0.0.1', 7601); "
+         "c.request('GET', '/status.json'); print(c.getresponse().read().decode())"], timeout=60)
+    assert json.loads(forwarded)["certificates"]["peer_left_s"] > 0
     *groups, targets = \
         c.get("monitoring.coreos.com/v1", "PrometheusRule", "locks", "chubby")["spec"]["groups"]
     assert {"groups": groups} == yaml.safe_load(read(f"{TOP}/deploy/monitoring/alerts.yml"))

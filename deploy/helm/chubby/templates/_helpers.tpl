@@ -81,6 +81,8 @@ securityContext:
 {{- define "chubby.administrator" -}}
 {{ include "chubby.pod" . }}
 volumes:
+  - name: tmp
+    emptyDir: {}
   - name: tls
     {{- include "chubby.clientVolume" (list . "chubby-administrator") | nindent 4 }}
 containers:
@@ -95,6 +97,7 @@ containers:
     resources: {{ merge (deepCopy (.Values.toolResources | default dict)) (dict "requests" (dict "cpu" "10m" "memory" "32Mi")) | toJson }}
     volumeMounts:
       - {name: tls, mountPath: /tls, readOnly: true}
+      - {name: tmp, mountPath: /tmp}
 {{- end }}
 
 {{- define "chubby.claim" -}}

@@ -53,7 +53,7 @@ spec:
             - --listen-peer=[::]:7501
             - --listen-web=[::]:7601
             - --plaintext-web-beyond-loopback=yes
-            - --web-pages=metrics
+            - --web-pages=local
             - --tls=/tls/$(POD_NAME)/client-port
             - --tls-peer=/tls/$(POD_NAME)/peer-port
             - --advertise=$(POD_NAME).{{ $ns }}.svc:7401

@@ -12,5 +12,6 @@ spec:
     spec:
       terminationGracePeriodSeconds: 1
       {{- include "chubby.administrator" . | nindent 6 }}
+          workingDir: /tmp
           command: [sleep, infinity]
 {{- end }}
