@@ -56,6 +56,9 @@ const char *doctor_advice(const struct wire_replica_status *s, bool majority)
 			    : has_words(s->trouble, advices[i].words))
 			return advices[i].advice;
 	}
+	if (s->stopping)
+		return "repair the other replicas, and it stops by itself: see \"Stop a replica "
+		       "safely\" in docs/operations.md";
 	switch (s->state) {
 	case WIRE_REPLICA_LOST:
 		return majority ? "wait a minute: it asks the others to admit it again; if that "

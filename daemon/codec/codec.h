@@ -77,6 +77,7 @@ struct codec_gossip {
 	int64_t wall_unix_ms; /* its wall clock; 0: not told */
 	/* See engine/clock_trust.h; 0: its wall clock is trusted. */
 	int64_t wall_jump_ms, wall_distrust_ms;
+	bool stop_asked, stop_claimed, needs_receiver; /* see engine/stop_wait.c */
 };
 
 /* The chosen log for a peer that is behind. The owner of the struct holds a reference to each

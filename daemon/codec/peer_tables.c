@@ -134,6 +134,9 @@ static const struct field gossip_rows[] = {
 	U64(Gossip, disk_limit_bytes, codec_gossip, resources.disk_limit_bytes),
 	U64(Gossip, memory_capacity_bytes, codec_gossip, resources.memory_capacity_bytes),
 	U64(Gossip, disk_capacity_bytes, codec_gossip, resources.disk_capacity_bytes),
+	BOOL(Gossip, stop_asked, codec_gossip, stop_asked),
+	BOOL(Gossip, stop_claimed, codec_gossip, stop_claimed),
+	BOOL(Gossip, needs_receiver, codec_gossip, needs_receiver),
 };
 const struct fields codec_gossip_fields = FIELDS(gossip_rows);
 

@@ -56,6 +56,8 @@ static const char run_text[] =
 	"                         replica's data; can lose acknowledged writes (no)\n"
 	"  --distrust-disk yes    assume that a power failure can lose synced writes, and recover\n"
 	"                         them from all other replicas before voting again (no)\n"
+	"  --stop-wait TIME       after SIGTERM, keep serving for up to TIME while the quorum\n"
+	"                         needs this replica; SIGINT or a second SIGTERM stops it (0)\n"
 	"  --backup-directory DIR directory for scheduled backups (disabled)\n"
 	"  --backup-every TIME    backup interval, such as 30m, 6h or 1d (1d)\n"
 	"  --backup-keep N        number of backups to keep (7)\n"

@@ -132,6 +132,7 @@ static const struct setting settings[] = {
 	WORD("log-level", log_level, .live = true, .words = setting_log_levels),
 	WORD("log-format", log_format, .live = true, .words = setting_log_formats),
 	NUMBER("slow-ms", slow_ms, .live = true),
+	TIME("stop-wait", stop_wait_s, .live = true, .allows_zero = true),
 	FLAG("insecure-plaintext-beyond-loopback", insecure_plaintext_beyond_loopback),
 	FLAG("plaintext-web-beyond-loopback", plaintext_web_beyond_loopback),
 	WORD("web-pages", web_pages, .words = pages_words),

@@ -21,12 +21,13 @@ static const char *const kind_names[] = {
 	[KIND_FLAG] = "yes or no",
 };
 
-/* Reads a time of whole seconds, at least one. */
-static bool parse_time(const char *text, int64_t *ret_s)
+/* Reads a time of whole seconds. */
+static bool parse_time(const char *text, bool allows_zero, int64_t *ret_s)
 {
 	int64_t ms;
 
-	if (!duration_parse_within(text, TIME_MAX_MS, &ms) || ms == 0 || ms % 1000 != 0)
+	if (!duration_parse_within(text, TIME_MAX_MS, &ms) || (ms == 0 && !allows_zero) ||
+	    ms % 1000 != 0)
 		return false;
 	*ret_s = ms / 1000;
 	return true;
@@ -71,7 +72,7 @@ static bool parse(const struct setting *s, const char *value, void *member)
 	case KIND_NUMBER:
 		return integer_parse(value, 0, INT64_MAX, member);
 	case KIND_TIME:
-		return parse_time(value, member);
+		return parse_time(value, s->allows_zero, member);
 	case KIND_FLAG:
 		return parse_flag(value, member);
 	case KIND_WORD:

@@ -16,8 +16,9 @@ enum setting_kind { KIND_TEXT, KIND_NUMBER, KIND_TIME, KIND_FLAG, KIND_WORD };
 struct setting {
 	const char *name;
 	enum setting_kind kind;
-	bool live; /* a running process applies it */
-	bool list; /* a list that may stand in several lines, with a part of it in each */
+	bool live;        /* a running process applies it */
+	bool list;        /* a list that may stand in several lines, with a part of it in each */
+	bool allows_zero; /* a time that may be 0 */
 	size_t offset;
 	const char *(*check)(const char *text); /* of a text; NULL: none */
 	const char *const *words;               /* of an enum, from 0 on */

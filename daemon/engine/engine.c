@@ -402,6 +402,7 @@ void engine_tick(struct engine *e, struct engine_time at)
 	if (e->master != NULL && at.now_ns >= master_next_tick(e->master, &moment))
 		master_tick(e->master, &moment);
 	snapshot_tick(e, at.now_ns);
+	stop_wait_tick(e, at.now_ns);
 	/* The master counts which replicas can follow it, so a change of state is told at once. */
 	if (at.now_ns >= e->gossip_at_ns || engine_state(e) != e->gossip_state) {
 		e->gossip_at_ns = at.now_ns + GOSSIP_EVERY_NS;
@@ -431,6 +432,7 @@ int64_t engine_next_tick(const struct engine *e, struct engine_time at)
 	next_ns = time_earlier(next_ns, snapshot_next_tick(e));
 	next_ns = time_earlier(next_ns, members_next_tick(e));
 	next_ns = time_earlier(next_ns, transfer_next_tick(&e->transfer));
+	next_ns = time_earlier(next_ns, stop_wait_next_tick(&e->stop_wait));
 	if (e->resigned && at.now_ns < e->stop_at_ns)
 		next_ns = time_earlier(next_ns, e->stop_at_ns);
 	return next_ns;

@@ -177,6 +177,11 @@ bool engine_accepts_clients(const struct engine *e, struct engine_time at);
 void engine_tick(struct engine *e, struct engine_time at);
 int64_t engine_next_tick(const struct engine *e, struct engine_time at);
 
+/* Requests a shutdown. The replica keeps serving while the quorum needs it, for at most `wait_ns`.
+ * A second request ends the wait. Once engine_may_stop() is true, the host hands over. */
+void engine_stop_ask(struct engine *e, struct engine_time at, int64_t wait_ns);
+bool engine_stop_is_delayed(const struct engine *e);
+bool engine_may_stop(const struct engine *e);
 /* Hands mastership over, since the process is about to end. */
 void engine_resign(struct engine *e, struct engine_time at);
 /* Prepares that: a master serves on until the cache leases of its clients are over, so that the

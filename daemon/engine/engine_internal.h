@@ -21,6 +21,7 @@
  *   members.c        calls about members, and changes that the master makes by itself
  *   member_change.c  changes that operators and new replicas ask for
  *   transfer.c       moves the master to another replica, as an operator asks
+ *   stop_wait.c      delays a shutdown while the quorum needs this replica
  *   save_schedule.c  when the state is saved
  *   turn.c           how long the host's loop does one thing
  *   wall_clock.c     the time of day, as most replicas have it
@@ -156,6 +157,14 @@ struct transfer {
 	char why[WIRE_TEXT_MAX_BYTES];
 };
 
+/* A requested shutdown; stop_wait.c shows the phases. */
+struct stop_wait {
+	enum stop_phase { STOP_NONE, STOP_WAITING, STOP_CLAIMED, STOP_RELEASED } phase;
+	int64_t check_at_ns, claimed_ns, until_ns;
+	struct slot goal;        /* a peer that has this slot counts as caught up */
+	char why[TROUBLE_BYTES]; /* why the shutdown is delayed; empty: it is not */
+};
+
 /* See health.c. Times are on the host's clock; 0: never. */
 struct health {
 	struct diagnosis_memory memory;
@@ -172,6 +181,7 @@ struct health {
 	int64_t caught_up_ns;    /* it has applied all that was known to be chosen at that time */
 	struct slot known;       /* the highest watermark that it has heard of */
 	int64_t behind_since_ns; /* 0: it is not behind */
+	int64_t committing_ns;   /* when it last heard the master of a committing cell */
 };
 
 struct engine {
@@ -234,6 +244,7 @@ struct engine {
 	bool members_unknown; /* the members in the stored state make no sense */
 	struct member_call member_call;
 	struct transfer transfer;
+	struct stop_wait stop_wait;
 	struct health health;
 	struct wire_resources resources; /* engine_resources_set() */
 	bool peers_changed;
@@ -351,6 +362,12 @@ int64_t transfer_next_tick(const struct transfer *t);
 bool transfer_answers(struct transfer *t, struct engine_output *out);
 /* Returns whether this replica knows a reason, beside those of paxos, not to become the master. */
 bool transfer_is_declined(struct engine *e, int64_t now_ns);
+
+/* ---- stop_wait.c */
+void stop_wait_tick(struct engine *e, int64_t now_ns);
+int64_t stop_wait_next_tick(const struct stop_wait *s);
+void stop_wait_tell(const struct engine *e, const struct engine_peer *to, int64_t now_ns,
+		    struct codec_gossip *g);
 
 /* ---- peers.c */
 struct engine_peer *engine_peer(struct engine *e, struct replica_id id);

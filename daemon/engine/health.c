@@ -207,6 +207,8 @@ void health_update(struct engine *e, int64_t now_ns)
 	diagnose(&h->memory, &f, &d);
 	catch_up_update(e, &f);
 	behind_update(e, &f);
+	if (hears_master(e, now_ns) && d.cause == WIRE_STALL_NONE)
+		h->committing_ns = now_ns;
 	/* A quorum that cannot elect a master is not partitioned. It stays healthy, so that
 	 * an orchestrator can roll out the setting or version that repairs the cell. */
 	if (hears_master(e, now_ns) || (!f.has_master && diagnosis_has_quorum(&f)) ||
@@ -244,7 +246,7 @@ const char *engine_why_unready(const struct engine *e, int64_t now_ns)
 		return "this replica does not participate in the cell";
 	if (engine_why_unhealthy(e) != NULL)
 		return engine_why_unhealthy(e);
-	if (e->stops || e->resigned)
+	if (e->stops || e->resigned || e->stop_wait.phase != STOP_NONE)
 		return "this replica is stopping";
 	if (self == NULL || !self->voting)
 		return "this replica does not vote";

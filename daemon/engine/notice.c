@@ -153,6 +153,8 @@ struct notice notice_of(const struct engine *e)
 		return (struct notice){WIRE_TROUBLE_STATES_SPLIT, e->split};
 	if (e->too_far[0] != '\0')
 		return (struct notice){WIRE_TROUBLE_OTHER, e->too_far};
+	if (e->stop_wait.why[0] != '\0')
+		return (struct notice){WIRE_TROUBLE_OTHER, e->stop_wait.why};
 	return (struct notice){e->notice_kind, e->notice[0] != '\0' ? e->notice : NULL};
 }
 

@@ -355,6 +355,7 @@ void engine_gossip(struct engine *e, struct engine_time at)
 		if (!e->peers[i].connected)
 			continue;
 		distance_tell(&e->peers[i].distance, at.now_ns, &g);
+		stop_wait_tell(e, &e->peers[i], at.now_ns, &g);
 		engine_peer_message(e, e->peers[i].replica, PEER_GOSSIP)->gossip = g;
 	}
 }

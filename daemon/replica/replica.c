@@ -158,6 +158,7 @@ static void turn(struct replica *r)
 	engine_set_backlog(r->engine, r->turn.behind_since_ns, net_clients_wait_since(r->net));
 	if (fires)
 		fire_timers(r);
+	r->stop_asked = engine_may_stop(r->engine);
 	backups_turn(r);
 	r->readmitted = readmission_turn(r);
 	replica_flush(r);
@@ -240,7 +241,7 @@ static void release(struct replica *r)
  * end_signals() sends it when the loop has ended. */
 static bool goes_on_after(const struct replica *r, int number)
 {
-	return number == SIGHUP || (number == SIGUSR1 && !atomic_load(&r->loop_ended));
+	return number != SIGUSR1 || !atomic_load(&r->loop_ended);
 }
 
 /* Handles signals. Returns the replica if it was asked to stop, otherwise NULL. */
@@ -249,6 +250,7 @@ static void *signal_main(void *argument)
 	struct replica *r = argument;
 	sigset_t set;
 	int number = 0;
+	bool is_asked = false;
 
 	sigemptyset(&set);
 	sigaddset(&set, SIGTERM);
@@ -258,11 +260,13 @@ static void *signal_main(void *argument)
 	while (sigwait(&set, &number) == 0 && goes_on_after(r, number)) {
 		if (number == SIGHUP)
 			replica_post(r, (struct posted_event){.kind = POST_RELOAD});
+		else if (number == SIGTERM)
+			replica_post(r, (struct posted_event){.kind = POST_STOP});
+		else if (number == SIGINT)
+			replica_post(r, (struct posted_event){.kind = POST_STOP_NOW});
+		is_asked = is_asked || number == SIGTERM || number == SIGINT;
 	}
-	if (number == SIGUSR1)
-		return NULL;
-	replica_post(r, (struct posted_event){.kind = POST_STOP});
-	return r;
+	return is_asked ? r : NULL;
 }
 
 /* Ends the signal thread, after the loop. A signal to stop that came after the last turn is noticed

@@ -113,6 +113,11 @@ void service_stop(struct service *s)
 	s->stopping = true;
 }
 
+void service_delay_stop(void)
+{
+	send_lines("EXTEND_TIMEOUT_USEC=30000000\n");
+}
+
 void service_wait(const char *status)
 {
 	char lines[SERVICE_STATUS_MAX_BYTES + 128];

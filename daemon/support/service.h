@@ -32,6 +32,8 @@ int64_t service_next_turn(const struct service *s);
 void service_turn(struct service *s, int64_t now_ns, bool takes_part, const char *status);
 /* Reports, once, that the replica was asked to stop. */
 void service_stop(struct service *s);
+/* Asks for another 30 seconds before the supervisor kills a process that is slow to stop. */
+void service_delay_stop(void);
 /* Reports a wait without turns of the loop, such as for reading the disk. Call it before. The start
  * then counts as done, and the watchdog expects no pings until the loop turns. */
 void service_wait(const char *status);

@@ -609,7 +609,7 @@ struct wire_replica_status {
 	uint64_t round_trip_us;    /* 0: not known */
 	int64_t disk_write_ns;
 	int64_t behind_ns; /* 0: it is not behind, or only briefly */
-	bool disk_hung, partitioned;
+	bool disk_hung, partitioned, stopping;
 	struct wire_resources resources;
 };
 

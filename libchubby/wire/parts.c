@@ -198,6 +198,7 @@ static const struct field replica_status_rows[] = {
 	U64(ReplicaStatus, memory_capacity_bytes, wire_replica_status,
 	    resources.memory_capacity_bytes),
 	U64(ReplicaStatus, disk_capacity_bytes, wire_replica_status, resources.disk_capacity_bytes),
+	BOOL(ReplicaStatus, stopping, wire_replica_status, stopping),
 };
 const struct fields wire_replica_status = FIELDS(replica_status_rows);
 

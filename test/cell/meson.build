@@ -147,6 +147,7 @@ cell_tests = [
   ['forks',            'cell',    300, 'forks'],
   ['full_cell',        'cell',    400, 'holder', 'full_cell writers follows_quorum unread_responses'],
   ['health',           'cell',    300, 'stall_shim'],
+  ['stop_wait',        'cell',    300, 'release stall_shim'],
   ['prune',            'cell',    120, ''],
   ['space',            'cell',    240, ''],
   ['history',          'cell',    240, 'examples'],

@@ -62,9 +62,14 @@ foreach name, rules : {'rollback': ['marks', 'ends', 'every', 'leased', 'checked
     'open_lock': ['logged', 'checked', 'defers', 'resends', 'unused'],
     'shard_gate': ['calls', 'delays', 'holds', 'answers', 'returns', 'limits', 'outlasts'],
     'shard_handover': ['keeps', 'earlier', 'yields', 'announces', 'stays', 'returns'],
+    'stop': ['fresh', 'claims', 'yields', 'ordered'],
     'clocks': ['distrusts', 'waits', 'copies', 'inherits']}
   model = executable(name, name + '.c', 'search.c')
   test('model-' + name, model, args: ['millions=1'], suite: 'sim', timeout: 120)
+  if name == 'stop'
+    test('model-stop-five', model, args: ['millions=4', 'replicas=5', 'askable=3'],
+      suite: ['sim', 'nightly'], timeout: 600)
+  endif
   if name == 'backoff'
     test('model-backoff-more', model, args: ['millions=4', 'workers=2'], suite: ['sim', 'nightly'],
       timeout: 600)

@@ -411,6 +411,8 @@ void replica_notify_service(struct replica *r)
 		service_stop(&r->service);
 	if (now_ns < service_next_turn(&r->service) || r->stop_asked)
 		return;
+	if (engine_stop_is_delayed(r->engine))
+		service_delay_stop();
 	leader = paxos_leader(engine_paxos(r->engine), now_ns);
 	size = snprintf(status, sizeof(status), "Replica %u of cell %s ", r->identity->self.n,
 			r->identity->cell_name);

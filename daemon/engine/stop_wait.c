@@ -1,0 +1,227 @@
+/*
+ * Delays a requested shutdown while the quorum needs this replica (the setting stop-wait).
+ *
+ *   WAITING ──a quorum of other voters is healthy──► CLAIMED ──that quorum confirms──► RELEASED
+ *      ▲                                                │
+ *      └──a voter fails, or a lower id claims too───────┘
+ *
+ * A claim is gossiped, and nobody counts on a replica that has claimed. A peer confirms with any
+ * gossip that it sent after the claim began. Among replicas that stop concurrently, the last one to
+ * claim therefore sees all other claims, and leaves a quorum. test/model/stop.c checks this.
+ *
+ * Only availability depends on these rules: consensus is safe whenever a replica stops.
+ */
+#include "engine_internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define CHECK_EVERY_NS (20 * NS_PER_MS)
+/* A shorter silence of a peer, or a shorter outage, is no reason to give up on the quorum. */
+#define OUTAGE_NS (10 * NS_PER_S)
+/* A peer's echo of this replica's clock may be ahead by this much, because clocks drift. */
+#define ECHO_ERROR_NS (50 * NS_PER_MS)
+/* Versions that can read this format also gossip their health. */
+#define FORMAT_WITH_HEALTH 8
+
+/* The other voters of one membership. */
+struct tally {
+	uint32_t staying;                  /* are healthy, and have not claimed a stop */
+	uint32_t confirmed;                /* have also said so after this replica's claim */
+	uint32_t yielding;                 /* are healthy, and have a claim of lower priority */
+	char missing[TROUBLE_BYTES - 128]; /* names those that are not staying */
+};
+
+static bool is_voter(const struct paxos_membership *m, struct replica_id replica)
+{
+	for (uint32_t i = 0; i < m->count; i++) {
+		if (replica_equal(m->members[i].replica, replica))
+			return m->members[i].voting;
+	}
+	return false;
+}
+
+/* Returns why the quorum cannot rely on the peer, or NULL. */
+static const char *peer_defect(const struct stop_wait *s, const struct engine_peer *p,
+			       int64_t now_ns)
+{
+	if (p == NULL || !engine_peer_is_alive(p, now_ns) || !p->told)
+		return "is unreachable";
+	if (!state_takes_part((enum wire_replica_state)p->gossip.state))
+		return "does not participate";
+	if (p->gossip.health.disk_hung)
+		return "has a hung disk";
+	if (p->gossip.format >= FORMAT_WITH_HEALTH && !p->gossip.health.hears_master)
+		return "does not hear from a master";
+	if (p->gossip.health.behind_ns > 0 || p->gossip.chosen < s->goal.n)
+		return "is catching up";
+	return NULL;
+}
+
+static bool has_confirmed(const struct stop_wait *s, const struct engine_peer *p)
+{
+	/* The oldest versions do not echo the clock, but they never claim a stop either. */
+	if (p->gossip.sent_ns == 0)
+		return p->heard_ns > s->claimed_ns + GOSSIP_EVERY_NS;
+	return p->gossip.echo_ns > s->claimed_ns + ECHO_ERROR_NS;
+}
+
+static struct tally count_voters(struct engine *e, const struct paxos_membership *m, int64_t now_ns)
+{
+	const struct stop_wait *s = &e->stop_wait;
+	struct tally t = {0};
+
+	for (uint32_t i = 0; i < m->count; i++) {
+		const struct replica_id id = m->members[i].replica;
+		const struct engine_peer *p = engine_peer(e, id);
+		const char *defect = peer_defect(s, p, now_ns);
+		const size_t used = strlen(t.missing);
+
+		if (!m->members[i].voting || replica_equal(id, e->config.self))
+			continue;
+		if (defect == NULL && p->gossip.stop_claimed) {
+			t.yielding += id.n > e->config.self.n;
+			defect = "is stopping";
+		}
+		if (defect == NULL && p->gossip.needs_receiver)
+			defect = "reaches too few other voters";
+		if (defect == NULL) {
+			t.staying++;
+			t.confirmed += has_confirmed(s, p);
+		} else {
+			(void)snprintf(t.missing + used, sizeof(t.missing) - used,
+				       "%sreplica %u %s", used > 0 ? ", " : "", id.n, defect);
+		}
+	}
+	return t;
+}
+
+/* Returns the phase that this membership allows next. For WAITING it also writes the reason. */
+static enum stop_phase phase_allowed(struct engine *e, const struct paxos_membership *m,
+				     int64_t now_ns, char ret_why[TROUBLE_BYTES])
+{
+	const bool has_claimed = e->stop_wait.phase == STOP_CLAIMED;
+	const uint32_t quorum = membership_majority(m);
+	const struct tally t = count_voters(e, m, now_ns);
+
+	if (!is_voter(m, e->config.self) || (has_claimed && t.confirmed >= quorum))
+		return STOP_RELEASED;
+	if (t.staying + (has_claimed ? t.yielding : 0) >= quorum)
+		return STOP_CLAIMED;
+	(void)snprintf(ret_why, TROUBLE_BYTES,
+		       "shutdown is delayed because the quorum needs this replica: %s",
+		       t.missing[0] != '\0' ? t.missing : "the cell has too few voters");
+	return STOP_WAITING;
+}
+
+static bool are_all_stopping(const struct engine *e, int64_t now_ns)
+{
+	for (uint32_t i = 0; i < e->peer_count; i++) {
+		const struct engine_peer *p = &e->peers[i];
+
+		if (is_voter(&e->member_list.history.now, p->replica) && p->heard_ns != 0 &&
+		    now_ns - p->heard_ns < OUTAGE_NS && !(p->told && p->gossip.stop_asked))
+			return false;
+	}
+	return true;
+}
+
+/* Returns why the replica stops regardless of the quorum, or NULL. */
+static const char *why_not_wait(const struct engine *e, int64_t now_ns)
+{
+	const enum paxos_role role = paxos_role(e->paxos);
+
+	if (role == PAXOS_LOST || role == PAXOS_UNVETTED || e->diverged ||
+	    engine_state(e) == WIRE_REPLICA_FAILED || members_self_removed(e))
+		return "this replica does not participate in the cell";
+	if (now_ns - time_later(e->health.committing_ns, e->started_ns) >
+	    OUTAGE_NS + 2 * e->config.lease_ns)
+		return "this replica is not part of a working quorum";
+	if (are_all_stopping(e, now_ns))
+		return "all reachable voters are stopping";
+	return now_ns >= e->stop_wait.until_ns ? "stop-wait has expired" : NULL;
+}
+
+static void phase_set(struct engine *e, enum stop_phase phase, int64_t now_ns)
+{
+	struct stop_wait *s = &e->stop_wait;
+
+	if (phase > s->phase)
+		e->gossip_at_ns = now_ns;
+	if (phase == STOP_CLAIMED && s->phase != STOP_CLAIMED)
+		s->claimed_ns = now_ns;
+	if (phase != STOP_WAITING)
+		s->why[0] = '\0';
+	s->phase = phase;
+}
+
+void stop_wait_tick(struct engine *e, int64_t now_ns)
+{
+	const struct paxos_history *h = &e->member_list.history;
+	struct stop_wait *s = &e->stop_wait;
+	enum stop_phase phase, next;
+	char why[TROUBLE_BYTES];
+	const char *reason;
+
+	if (now_ns < stop_wait_next_tick(s))
+		return;
+	s->check_at_ns = now_ns + CHECK_EVERY_NS;
+	if (s->phase == STOP_WAITING)
+		s->goal = e->told_applied[0];
+	next = phase_allowed(e, &h->next, now_ns, why);
+	phase = phase_allowed(e, &h->now, now_ns, why);
+	phase = next < phase ? next : phase;
+	reason = why_not_wait(e, now_ns);
+	if (phase == STOP_RELEASED) {
+		engine_note(e, ENGINE_INFO, "the quorum does not need this replica");
+	} else if (reason != NULL) {
+		engine_note(e, ENGINE_WARNING, "shutdown proceeds: %s", reason);
+		phase = STOP_RELEASED;
+	} else if (phase == STOP_WAITING && strcmp(why, s->why) != 0) {
+		(void)snprintf(s->why, sizeof(s->why), "%s", why);
+		engine_note(e, ENGINE_WARNING,
+			    "%s. It stops in at most %lld s, or on SIGINT or a second SIGTERM", why,
+			    (long long)((s->until_ns - now_ns) / NS_PER_S + 1));
+	}
+	phase_set(e, phase, now_ns);
+}
+
+int64_t stop_wait_next_tick(const struct stop_wait *s)
+{
+	return s->phase == STOP_WAITING || s->phase == STOP_CLAIMED ? s->check_at_ns : TIME_NEVER;
+}
+
+void stop_wait_tell(const struct engine *e, const struct engine_peer *to, int64_t now_ns,
+		    struct codec_gossip *g)
+{
+	const struct paxos_membership *m = &e->member_list.history.now;
+	uint32_t reached = 1;
+
+	for (uint32_t i = 0; i < e->peer_count; i++) {
+		const struct engine_peer *p = &e->peers[i];
+
+		reached += p != to && is_voter(m, p->replica) && engine_peer_is_alive(p, now_ns);
+	}
+	g->stop_asked = e->stop_wait.phase != STOP_NONE;
+	g->stop_claimed = e->stop_wait.phase >= STOP_CLAIMED;
+	g->needs_receiver = to->gossip.stop_asked && reached < membership_majority(m);
+}
+
+void engine_stop_ask(struct engine *e, struct engine_time at, int64_t wait_ns)
+{
+	const bool waits = wait_ns > 0 && e->stop_wait.phase == STOP_NONE;
+
+	e->stop_wait.until_ns = at.now_ns + wait_ns;
+	e->stop_wait.check_at_ns = at.now_ns;
+	phase_set(e, waits ? STOP_WAITING : STOP_RELEASED, at.now_ns);
+}
+
+bool engine_stop_is_delayed(const struct engine *e)
+{
+	return stop_wait_next_tick(&e->stop_wait) != TIME_NEVER;
+}
+
+bool engine_may_stop(const struct engine *e)
+{
+	return e->stop_wait.phase == STOP_RELEASED;
+}
