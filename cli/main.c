@@ -9,6 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/os/fatal_signal.h"
 #include "child/child.h"
 
 /* Returns where the command's name stands.
@@ -92,6 +93,7 @@ int main(int argc, char **argv)
 
 	if (argc > 1 && strcmp(argv[1], WITNESS_NAME) == 0)
 		return signal_witness_run();
+	fatal_signals_init();
 	if (!standard_streams_reserve())
 		return 1;
 	c.pipe_ignored = signal(SIGPIPE, SIG_IGN) == SIG_IGN;

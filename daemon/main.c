@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/os/complain.h"
+#include "base/os/fatal_signal.h"
 #include "base/version.h"
 #include "commands/commands.h"
 
@@ -35,6 +36,7 @@ int main(int argc, char **argv)
 	char dev[] = "chubbyd dev";
 
 	mem_avoid_pauses();
+	fatal_signals_init();
 	if (strcmp(command, "run") == 0)
 		return command_run(argc - 1, argv + 1);
 	if (strcmp(command, "init") == 0)

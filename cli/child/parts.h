@@ -39,9 +39,6 @@ enum signal_effect signal_effect(int number);
 /* Tells whether people, terminals and service managers use this signal to ask programs to end.
  * Others that would end a program have a meaning of their own in programs that handle them. */
 bool signal_asks_to_end(int number);
-/* Switches on or off that process 1 of a container ends by signals that ask programs to end. By
- * default it does not end by signals that it does not handle. */
-void signals_end_init(bool whether);
 /* Lets the signal do to this process what it does by default: end it, without a core file, or stop
  * it until it is continued. Returns if the kernel does not allow that (process 1). */
 void signal_act_by_default(int number);

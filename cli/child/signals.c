@@ -48,23 +48,6 @@ void signals_restore(const struct signals *s)
 	pthread_sigmask(SIG_SETMASK, &s->blocked, NULL);
 }
 
-static void end_at_once(int number)
-{
-	_exit(128 + number);
-}
-
-void signals_end_init(bool whether)
-{
-	static const int numbers[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM};
-	const struct sigaction action = {.sa_handler = whether ? end_at_once : SIG_DFL};
-	struct sigaction before;
-
-	for (size_t i = 0; getpid() == 1 && i < sizeof(numbers) / sizeof(numbers[0]); i++) {
-		if (sigaction(numbers[i], NULL, &before) == 0 && before.sa_handler != SIG_IGN)
-			sigaction(numbers[i], &action, NULL);
-	}
-}
-
 enum signal_effect signal_effect(int number)
 {
 	switch (number) {

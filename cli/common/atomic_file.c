@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/os/directory.h"
+#include "base/os/fatal_signal.h"
 #include "base/os/ordinary.h"
 #include "cli.h"
 
@@ -21,8 +22,7 @@ static void on_signal(int number)
 {
 	if (unfinished != NULL)
 		unlink(unfinished);
-	signal(number, SIG_DFL);
-	raise(number);
+	fatal_signal_die(number);
 }
 
 static void remember(char *part)

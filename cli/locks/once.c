@@ -33,7 +33,6 @@ int once_begin(const struct cli *c, struct once *o)
 
 	if (status != 0)
 		return status;
-	signals_end_init(true);
 	/* The answer has the master's time, whatever is locked. */
 	r.list_locks.path = bytes_of_text(c->arguments[0]);
 	r.list_locks.limit = 1;
@@ -43,7 +42,6 @@ int once_begin(const struct cli *c, struct once *o)
 	o->asked_ns = clock_now_ns();
 	arena_release(&arena);
 	operator_close(master);
-	signals_end_init(false);
 	return status;
 }
 

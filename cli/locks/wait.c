@@ -164,7 +164,6 @@ static int wait_main(const struct cli *c)
 		say("wait: --absent cannot be combined with --value");
 		return EXIT_USAGE;
 	}
-	signals_end_init(true);
 	status = holder_begin(&h, c, &options.holder, c->arguments[0], no_command, false);
 	if (status == 0)
 		status = wait_for_node(&w);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/os/fatal_signal.h"
 #include "blank/volume.h"
 #include "replica/admission.h"
 #include "replica/disk_wait.h"
@@ -25,8 +26,7 @@ static void log_admitted(const struct config *config, const struct admission *a)
 }
 
 /* Lets SIGTERM and SIGINT end the process at once, since there is nothing yet to be left in order.
- * They are still blocked if a replica ran in this process before, restarted,
- * and found another disk. */
+ * The caller has blocked them. */
 static void unblock_signals(void)
 {
 	sigset_t set;
@@ -68,7 +68,8 @@ static bool disk_is_lost(const char *data)
 		free(place);
 		if (v == VOLUME_LOST || (v == VOLUME_MAYBE_MISSING && clock_now_ns() >= until_ns))
 			return true;
-		(void)disk_wait();
+		if (disk_wait())
+			fatal_signal_die(SIGTERM);
 	}
 	return false;
 }
@@ -94,7 +95,8 @@ static bool prepare_disk(const char *data)
 		if (e != ERROR_STORAGE_FULL)
 			return false;
 		service_wait("The disk is full: waits for room.");
-		(void)disk_wait();
+		if (disk_wait())
+			fatal_signal_die(SIGTERM);
 	}
 }
 

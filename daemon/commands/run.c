@@ -22,6 +22,7 @@
 #include "replica/replica.h"
 #include "replica/resources/memory_limit.h"
 #include "support/service.h"
+#include "web/web.h"
 
 static const char run_text[] =
 	"usage: chubbyd run --data DIR [options]\n"
@@ -153,18 +154,47 @@ static bool is_restart_useless(const char *data)
 	return !late;
 }
 
+/* Answers liveness probes while the replica waits for admission, a volume or disk space, or reads
+ * its data: a restart would speed up none of these. Returns NULL if there is no usable address; the
+ * replica reports that when it opens its own pages. */
+static struct web *open_startup_web(const struct config *c)
+{
+	const struct web_config config = {
+		.address = c->listen_web,
+		.beyond_loopback = c->insecure_plaintext_beyond_loopback ||
+				   c->plaintext_web_beyond_loopback,
+		.is_starting = true,
+	};
+	struct web *web = NULL;
+	char *trouble = NULL;
+
+	if (c->listen_web != NULL && c->listen_web[0] != '\0' &&
+	    web_open(&config, &web, &trouble) != ERROR_OK)
+		free(trouble);
+	return web;
+}
+
 /* Lets an empty directory become that of a member, if the settings say how. False: the process ends
  * with *ret_code. */
-static bool await_store(const struct config *config, int *ret_code)
+static bool await_store(const struct config *config, struct web **ret_web, int *ret_code)
 {
 	enum blank_end end = BLANK_END_GO_ON;
+	struct web *web;
 
-	if (config->new_cell != NULL && !store_is_there(config->data)) {
-		prepare_signals();
+	/* Threads inherit the signal mask. */
+	prepare_signals();
+	if (config->new_cell != NULL && !store_is_there(config->data))
 		end = blank_run(config);
-	}
 	*ret_code = end == BLANK_END_STOPPED ? 0 : 1;
-	return end == BLANK_END_GO_ON && rejoin_cell(config);
+	if (end != BLANK_END_GO_ON)
+		return false;
+	web = open_startup_web(config);
+	if (!rejoin_cell(config)) {
+		web_close(web);
+		return false;
+	}
+	*ret_web = web;
+	return true;
 }
 
 int command_run(int argc, char **argv)
@@ -174,6 +204,7 @@ int command_run(int argc, char **argv)
 	char *trouble;
 	struct config config;
 	enum replica_exit result;
+	struct web *web = NULL;
 	int code;
 
 	block_sighup();
@@ -195,12 +226,12 @@ int command_run(int argc, char **argv)
 	/* This replica may have to ask the others, as their client, to admit it again. */
 	chubby_use_tls(config.tls != NULL ? config.tls : "");
 	log_sandbox(&config);
-	if (!await_store(&config, &code)) {
+	if (!await_store(&config, &web, &code)) {
 		config_release(&config);
 		return code;
 	}
 	prepare_signals();
-	result = replica_run(&config);
+	result = replica_run(&config, web);
 	if (result == REPLICA_CLOCK_FAILED)
 		_exit(EXIT_FAILURE);
 	code = result == REPLICA_REFUSED && is_restart_useless(config.data) ? EXIT_USAGE : 1;

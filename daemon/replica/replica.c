@@ -371,13 +371,14 @@ static enum replica_exit loop(struct replica *r)
 	return gives_state_up(r) ? REPLICA_STATE_GIVEN_UP : REPLICA_RESTART;
 }
 
-enum replica_exit replica_run(struct config *config)
+enum replica_exit replica_run(struct config *config, struct web *startup_web)
 {
 	struct replica *r = mem_zalloc(sizeof(*r));
 	enum replica_exit result = REPLICA_REFUSED;
 	pthread_t signals;
 
 	r->config = config;
+	r->web = startup_web;
 	arena_init(&r->frame_arena, FRAME_ARENA_MAX_BYTES);
 	r->meters = mem_zalloc(sizeof(*r->meters));
 	meters_init(r->meters);

@@ -14,6 +14,8 @@
 
 #include "config/config.h"
 
+struct web;
+
 enum replica_exit {
 	REPLICA_STOPPED, /* by SIGTERM or SIGINT, gracefully */
 	REPLICA_REFUSED, /* could not start; the reason is in the log */
@@ -26,7 +28,8 @@ enum replica_exit {
 };
 
 /* Runs until it is stopped; on SIGHUP it reads its settings again. The caller must have blocked
- * SIGTERM, SIGINT and SIGHUP in all threads, and must ignore SIGPIPE. */
-enum replica_exit replica_run(struct config *config);
+ * SIGTERM, SIGINT and SIGHUP in all threads, and must ignore SIGPIPE. The replica closes
+ * `startup_web`, which may be NULL, when it opens its own pages. */
+enum replica_exit replica_run(struct config *config, struct web *startup_web);
 
 #endif

@@ -289,6 +289,8 @@ static bool start_net(struct replica *r)
 				either(r->config->advertise, own->address),
 				either(r->config->advertise_peer, own->peer_address));
 	replica_update_peers(r);
+	web_close(r->web);
+	r->web = NULL;
 	if (web.address[0] == '\0')
 		return true;
 	e = web_open(&web, &r->web, &trouble);

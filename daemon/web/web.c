@@ -42,6 +42,7 @@ struct board_text {
 
 struct web {
 	bool loopback_only, metrics_only, local_page, of_gateway;
+	bool is_starting;
 	uint32_t daemon_count;
 	struct MHD_Daemon *daemons[NAMES_PLACES_MAX]; /* one for each address of the host */
 	pthread_mutex_t mutex;
@@ -347,6 +348,11 @@ static enum MHD_Result answer(struct web *w, struct MHD_Connection *connection, 
 {
 	struct web_snapshot s;
 
+	if (w->is_starting && strcmp(url, "/livez") == 0)
+		return respond(connection, MHD_HTTP_OK, "text/plain", "ok\n");
+	if (w->is_starting)
+		return respond(connection, MHD_HTTP_SERVICE_UNAVAILABLE, "text/plain",
+			       "this replica is starting; its log says what it is waiting for\n");
 	if (w->of_gateway)
 		return gateway_answer(w, connection, url);
 	pthread_mutex_lock(&w->mutex);
@@ -505,6 +511,7 @@ enum error web_open(const struct web_config *config, struct web **ret_web, char 
 	w->metrics_only = config->metrics_only;
 	w->local_page = config->local_page;
 	w->of_gateway = config->of_gateway;
+	w->is_starting = config->is_starting;
 	w->loopback_only = true;
 	for (uint32_t i = 0; i < found.count; i++)
 		w->loopback_only &= place_is_loopback(&found.places[i]);

@@ -143,6 +143,7 @@ struct web_config {
 	const char *address;  /* host:port */
 	bool beyond_loopback; /* is allowed */
 	bool metrics_only;    /* no status page: only the metrics and the health checks */
+	bool is_starting;     /* nothing is published: /livez succeeds, and all other pages fail */
 	bool of_gateway;      /* the same, and they show what web_publish_gateway() takes */
 	bool local_page;      /* the status page is served only to connections over loopback */
 };

@@ -11,7 +11,7 @@ endforeach
 base_lib = static_library('base',
   files('address.c', 'arena.c', 'bytes.c', 'check.c', 'clock.c', 'error.c', 'rng.c',
     'table.c', 'time.c', 'timers.c', 'units.c', 'utf8.c', 'znode.c', 'formats/ini.c', 'formats/json.c', 'formats/pem.c',
-    'formats/saved_text.c', 'os/complain.c',
+    'formats/saved_text.c', 'os/complain.c', 'os/fatal_signal.c',
     'os/directory.c', 'os/names.c', 'os/ordinary.c', 'os/place.c', 'os/service.c', 'os/thread.c'),
   include_directories: lib_inc, implicit_include_directories: false,
   dependencies: [xxhash_dep.partial_dependency(compile_args: true, includes: true)], pic: true)

@@ -124,6 +124,7 @@ cell_tests = [
   ['clock',            'cell',    180, 'clock_shim worker'],
   ['completion',       'cell',    120, ''],
   ['config',           'cell',    120, 'examples'],
+  ['container',        'cell',    180, ''],
   ['copies',           'cell',    300, 'clock_shim worker'],
   ['costs',            'cell',    300, 'bench_driver bench_costs bench_session_costs per_key'],
   ['disk_space',       'cell',    300, ''],
