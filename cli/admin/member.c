@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/os/place.h"
+#include "can_stop.h"
 
 #define REPLY_MAX_BYTES ((size_t)1 << 20)
 /* Pause before asking again. The master answers when a change is complete, but another one may be
@@ -18,12 +19,13 @@
 #define LOOKUP_TIMEOUT_S 1
 
 static struct {
-	bool learner;
+	bool learner, wait;
 } options;
 
 static const struct option_row option_rows[] = {
 	OPTION_FLAG(options.learner, "learner",
 		    "add the replica as a non-voter until it is promoted"),
+	OPTION_FLAG(options.wait, "wait", "can-stop: wait until the answer is yes"),
 	{0},
 };
 
@@ -508,6 +510,17 @@ static int move(const struct cli *c, struct chubby_operator *o)
 	return simple(c, o, WIRE_MEMBER_ADDRESS, "expected at its new address");
 }
 
+static int ask_can_stop(const struct cli *c, struct chubby_operator *o)
+{
+	struct replica_id replicas[MEMBERS_MAX] = {0};
+	const uint32_t count = (uint32_t)c->argument_count - 1;
+	int status = 0;
+
+	for (uint32_t i = 0; i < count && status == 0; i++)
+		status = parse_replica(c->arguments[i + 1], &replicas[i]);
+	return status != 0 ? status : can_stop(c, o, replicas, count, options.wait);
+}
+
 static const struct verb verbs[] = {
 	{"list", "", 1, 1, list},
 	{"add", " CLIENTS PEERS", 3, 3, add},
@@ -515,6 +528,7 @@ static const struct verb verbs[] = {
 	{"remove", " REPLICA", 2, 2, removal},
 	{"replace", " REPLICA [CLIENTS PEERS]", 2, 4, replace},
 	{"address", " REPLICA CLIENTS PEERS", 4, 4, move},
+	{"can-stop", " REPLICA…", 2, 1 + MEMBERS_MAX, ask_can_stop},
 };
 
 #define VERB_COUNT (sizeof(verbs) / sizeof(verbs[0]))
@@ -548,11 +562,16 @@ static int member_main(const struct cli *c)
 			say("usage: chubby member %s%s", v->name, v->arguments);
 			return EXIT_USAGE;
 		}
+		if (options.wait && v->run != ask_can_stop) {
+			say("--wait is only for can-stop");
+			return EXIT_USAGE;
+		}
 		return run(c, v);
 	}
 	suggestions_format(found, suggest(word, names, VERB_COUNT, found), "", meant,
 			   sizeof(meant));
-	say("chubby member knows list, add, promote, remove, replace and address, not \"%s\"%s",
+	say("chubby member knows list, add, promote, remove, replace, address and can-stop, "
+	    "not \"%s\"%s",
 	    word, meant);
 	return EXIT_USAGE;
 }
@@ -593,6 +612,7 @@ static const struct word verb_words[] = {
 	{.name = "remove", .help = "take a replica out of the cell"},
 	{.name = "replace", .help = "replace a replica's machine or disk"},
 	{.name = "address", .help = "say where a replica is now"},
+	{.name = "can-stop", .help = "check whether replicas can stop safely"},
 	{0},
 };
 
@@ -608,12 +628,13 @@ const struct command command_member = {
 		   "  replace REPLICA CLIENTS PEERS replace a replica with a new machine\n"
 		   "  replace REPLICA               readmit a machine that has a new disk\n"
 		   "  address REPLICA CLIENTS PEERS change a replica's addresses\n"
+		   "  can-stop REPLICA…             exit with 0 if a quorum would remain\n"
 		   "\n"
 		   "CLIENTS and PEERS are the HOST:PORT addresses that clients and other\n"
 		   "replicas connect to. With `address`, \"-\" leaves an address unchanged. A\n"
 		   "change that would leave the cell without a quorum is rejected.\n",
 	.options = option_rows,
-	.most = 4,
+	.most = 1 + MEMBERS_MAX,
 	.verbs = verb_words,
 	.run = member_main,
 };

@@ -1,10 +1,14 @@
 """A planned stop does not cost the quorum."""
+import json
+import os
 import signal
 import socket
+import subprocess
 
-from lib import cases, doctor
+from lib import cases, doctor, release
 from lib import cell as cells
 from lib.cases import case
+from lib.gray import GrayCell
 
 DELAYED = "shutdown is delayed because the quorum needs this replica"
 
@@ -79,3 +83,73 @@ def the_wait_is_limited():
             pass
         wait_stopped(c, 1)
         assert "stop-wait has expired" in c.log(1)
+
+
+def wait_answer(c, status, words, *arguments):
+    def answers():
+        r = c.chubby("member", "can-stop", *map(str, arguments), check=False, servers=c.servers)
+        assert r.returncode != 0 or status == 0, r
+        return r.returncode == status and words in r.stdout + r.stderr and r
+    return cells.wait_for(f"can-stop to say: {words}", answers)
+
+
+def check_can_stop(c):
+    answer = json.loads(c.chubby("member", "can-stop", "1", "1", "--wait", "--json").stdout)
+    assert (answer["can_stop"], answer["remaining"], answer["quorum"]) == (True, 2, 2), answer
+    wait_answer(c, 75, "no: 1 healthy voter would remain, and the quorum is 2", 1, 2)
+    wait_answer(c, 2, "there is no replica 9", 9, "--wait")
+    down = c.wait_master() % 3 + 1
+    other = down % 3 + 1
+    c.kill(down)
+    wait_answer(c, 75, f"replica {down} is unreachable", other, "--wait", "--timeout", "100ms")
+    wait_answer(c, 0, "yes", down)
+    waiter = subprocess.Popen([cells.CHUBBY, "member", "can-stop", "--wait", str(other)], env=c.env,
+                              stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+    assert "waiting: " in waiter.stderr.readline()
+    c.start(down)
+    assert waiter.communicate(timeout=cases.HANG_S)[0].startswith("yes") and not waiter.returncode
+    c.kill(1, 2, 3)
+    wait_answer(c, 69, "no master answers", 1)
+
+
+@case
+def can_stop():
+    """can-stop says yes only if a healthy quorum remains, and can wait for that"""
+    with cells.Cell(3, by_hand=True) as c:
+        c.refuses(64, "usage", "member", "can-stop")
+        c.refuses(64, "number", "member", "can-stop", "one")
+        c.refuses(64, "only for can-stop", "member", "list", "--wait")
+        check_can_stop(c)
+
+
+@case
+def older_replicas():
+    """stop-wait and can-stop work with replicas of an earlier release"""
+    older = os.path.join(release.built(), "daemon", "chubbyd")
+    with cells.Cell(3, maker=older, started=False) as c:
+        c.programs = {2: older, 3: older}
+        c.start(2, 3)
+        c.start(1, options=["--stop-wait", "1h"])
+        c.wait_whole()
+        c.stop(1)
+        assert "the quorum does not need this replica" in c.log(1)
+        c.programs[1] = older
+        c.start(1)
+        check_can_stop(c)
+
+
+@case
+def followers_are_partitioned():
+    """the master is needed while its followers do not reach each other"""
+    with GrayCell(3, ["--stop-wait", "1h"], lease_ms=cells.LEASE_MS) as c:
+        master = c.wait_master()
+        a, b = c.others(master)
+        c.link[a, b].mtu = c.link[b, a].mtu = 0
+        cells.wait_for("can-stop to notice", lambda: "do not reach each other" in c.chubby(
+            "member", "can-stop", str(master), check=False).stdout)
+        c.running[master].terminate()
+        c.wait_logged(master, "reaches too few other voters")
+        wait_answer(c, 75, f"replica {master} is stopping", a)
+        c.heal()
+        wait_stopped(c, master)
+        c.kill(a, b)

@@ -1,0 +1,245 @@
+/* Applies the rule of daemon/engine/stop_wait.c to the status of each replica, which older versions
+ * report too. A voter counts only if it answers for itself, since hearsay may be stale. */
+#include "can_stop.h"
+
+#include <string.h>
+#include <time.h>
+
+#include "admin.h"
+#include "base/clock.h"
+
+#define SERVER_TIMEOUT_NS (1500 * NS_PER_MS)
+#define AGAIN_NS (250 * NS_PER_MS)
+/* Under load a follower never has the latest slot, so it gets this long to reach a given one. */
+#define CATCH_UP_NS (2 * NS_PER_S)
+#define REASON_BYTES 768
+
+struct question {
+	const struct replica_id *replicas;
+	uint32_t count;
+	uint64_t goal_slot;
+	int64_t goal_ns; /* when the goal was set; 0: never */
+	struct asked asked[ASKED_MAX];
+	uint32_t asked_count;
+	const struct asked *master;
+};
+
+struct verdict {
+	enum error error; /* OK: yes; BUSY: no; otherwise the question cannot be answered */
+	uint32_t remaining, lagging, quorum;
+	char reason[REASON_BYTES];
+};
+
+static bool is_named(const struct question *q, struct replica_id id)
+{
+	for (uint32_t i = 0; i < q->count; i++) {
+		if (replica_equal(q->replicas[i], id))
+			return true;
+	}
+	return false;
+}
+
+static const struct asked *answer_of(const struct question *q, struct replica_id id)
+{
+	for (uint32_t i = 0; i < q->asked_count; i++) {
+		const struct asked *a = &q->asked[i];
+
+		if (a->answered && !a->removed && replica_equal(a->reply.status.replica, id))
+			return a;
+	}
+	return NULL;
+}
+
+/* Returns why the quorum cannot rely on a member of the master's list, apart from lag; or NULL. */
+static const char *defect_of(const struct question *q, const struct wire_replica_status *member)
+{
+	const struct asked *a = answer_of(q, member->id);
+	const struct wire_replica_status *own = a != NULL ? status_own_word(a) : NULL;
+
+	if (own == NULL)
+		return "is unreachable";
+	if (!status_takes_part(own) || own->trouble_kind == WIRE_TROUBLE_STATE_DIFFERS)
+		return "does not participate";
+	if (own->stopping)
+		return "is stopping";
+	if (own->disk_hung)
+		return "has a hung disk";
+	if (!status_takes_part(member) ||
+	    !replica_equal(a->reply.status.master, q->master->reply.status.master))
+		return "is not connected to the master";
+	return NULL;
+}
+
+/* Counts the voters that this replica would still hear, including itself. */
+static uint32_t count_reached(const struct question *q, const struct asked *a)
+{
+	uint32_t reached = 0;
+
+	for (uint32_t i = 0; i < a->reply.status.replica_count; i++) {
+		const struct wire_replica_status *s = &a->reply.status.replicas[i];
+
+		reached += s->voting && status_takes_part(s) && !is_named(q, s->id);
+	}
+	return reached;
+}
+
+static void count_voters(const struct question *q, struct verdict *v)
+{
+	const struct reply *r = &q->master->reply;
+	char missing[REASON_BYTES - 128] = "";
+	uint32_t connected = 0;
+
+	for (uint32_t i = 0; i < r->status.replica_count; i++) {
+		const struct wire_replica_status *s = &r->status.replicas[i];
+		const struct asked *a = answer_of(q, s->id);
+		const char *defect = defect_of(q, s);
+		const size_t used = strlen(missing);
+
+		if (!status_counts(s) || is_named(q, s->id))
+			continue;
+		if (defect == NULL && (status_own_word(a)->chosen_slot < q->goal_slot ||
+				       status_own_word(a)->behind_ns > 0)) {
+			defect = "is catching up";
+			v->lagging++;
+		}
+		if (defect == NULL) {
+			v->remaining++;
+			connected += count_reached(q, a) >= v->quorum;
+		} else {
+			(void)snprintf(missing + used, sizeof(missing) - used, "; replica %u %s",
+				       s->id.n, defect);
+		}
+	}
+	v->error = connected >= v->quorum ? ERROR_OK : ERROR_BUSY;
+	(void)snprintf(v->reason, sizeof(v->reason),
+		       "%u healthy voter%s would remain, and the quorum is %u%s%s", v->remaining,
+		       v->remaining == 1 ? "" : "s", v->quorum,
+		       v->error != ERROR_OK && v->remaining >= v->quorum
+			       ? ", but they do not reach each other"
+			       : "",
+		       missing);
+}
+
+/* Returns a named replica that is not a member, or 0. */
+static uint32_t find_stranger(const struct question *q)
+{
+	const struct reply *r = &q->master->reply;
+
+	for (uint32_t i = 0; i < q->count; i++) {
+		bool is_member = false;
+
+		for (uint32_t k = 0; k < r->status.replica_count; k++)
+			is_member |= replica_equal(r->status.replicas[k].id, q->replicas[i]);
+		if (!is_member)
+			return q->replicas[i].n;
+	}
+	return 0;
+}
+
+static void judge_members(struct question *q, struct verdict *v)
+{
+	const struct reply *r = &q->master->reply;
+	const uint32_t stranger = find_stranger(q);
+	uint32_t voters = 0;
+
+	if (stranger != 0) {
+		v->error = ERROR_NOT_FOUND;
+		(void)snprintf(v->reason, sizeof(v->reason),
+			       "there is no replica %u: see `chubby member list`", stranger);
+		return;
+	}
+	if (q->goal_ns == 0) {
+		q->goal_slot = status_own_word(q->master)->chosen_slot;
+		q->goal_ns = clock_now_ns();
+	}
+	for (uint32_t i = 0; i < r->status.replica_count; i++)
+		voters += status_counts(&r->status.replicas[i]);
+	v->quorum = voters / 2 + 1;
+	count_voters(q, v);
+}
+
+/* Prefers a refusal, such as that of a certificate, to silence. */
+static const struct chubby_error *best_error(const struct question *q)
+{
+	for (uint32_t i = 0; i < q->asked_count; i++) {
+		const struct chubby_error *e = &q->asked[i].error;
+
+		if (e->code == CHUBBY_UNAUTHENTICATED || e->code == CHUBBY_PERMISSION_DENIED ||
+		    e->code == CHUBBY_WRONG_CELL)
+			return e;
+	}
+	return NULL;
+}
+
+static struct verdict judge(const struct cli *c, struct chubby_operator *o, struct question *q,
+			    int64_t timeout_ns)
+{
+	struct verdict v = {.error = ERROR_UNAVAILABLE};
+	const char *reason = NULL;
+
+	q->asked_count = status_ask(c, o, timeout_ns, q->asked);
+	q->master = status_members(q->asked, q->asked_count);
+	if (q->master == NULL && best_error(q) != NULL) {
+		v.error = (enum error)best_error(q)->code;
+		reason = best_error(q)->message;
+	} else if (q->master == NULL || !status_leads(q->master) || q->master->removed) {
+		reason = "no master answers: see `chubby status`";
+	} else if (status_two_cells(q->asked, q->asked_count, q->master) != NULL) {
+		reason = "the servers belong to different cells: see `chubby status`";
+	} else if (status_stall(q->asked, q->asked_count, q->master) != NULL) {
+		reason = "the cell is not committing: see `chubby doctor`";
+	} else {
+		judge_members(q, &v);
+	}
+	if (reason != NULL)
+		(void)snprintf(v.reason, sizeof(v.reason), "%.*s", REASON_BYTES - 1, reason);
+	status_release(q->asked, q->asked_count);
+	return v;
+}
+
+static bool may_change(const struct verdict *v)
+{
+	return v->error == ERROR_BUSY || v->error == ERROR_UNAVAILABLE;
+}
+
+static int show(const struct cli *c, const struct verdict *v)
+{
+	const bool is_safe = v->error == ERROR_OK;
+
+	if (!is_safe && !may_change(v))
+		say("%s", v->reason);
+	else if (!c->json)
+		printf("%s: %s\n", is_safe ? "yes" : "no", v->reason);
+	else if (print_json(json_pack("{s:b, s:s, s:i, s:i}", "can_stop", is_safe, "reason",
+				      v->reason, "remaining", (int)v->remaining, "quorum",
+				      (int)v->quorum)) != 0)
+		return 1;
+	return is_safe ? 0 : error_exit_code(v->error);
+}
+
+int can_stop(const struct cli *c, struct chubby_operator *o, const struct replica_id replicas[],
+	     uint32_t count, bool waits)
+{
+	const int64_t limit_ns = c->settings.timeout_ms * NS_PER_MS;
+	const int64_t until_ns = limit_ns >= 0 ? clock_now_ns() + limit_ns : TIME_NEVER;
+	const int64_t timeout_ns = !waits && limit_ns > 0 ? limit_ns : SERVER_TIMEOUT_NS;
+	struct question q = {.replicas = replicas, .count = count};
+	char said[REASON_BYTES] = "";
+
+	for (;;) {
+		const struct verdict v = judge(c, o, &q, timeout_ns);
+		const int64_t now_ns = clock_now_ns();
+		const bool may_catch_up = v.lagging > 0 && v.remaining + v.lagging >= v.quorum &&
+					  now_ns < q.goal_ns + CATCH_UP_NS;
+
+		if (!may_change(&v) || (!may_catch_up && (!waits || now_ns >= until_ns)))
+			return show(c, &v);
+		if (!may_catch_up) {
+			if (strcmp(said, v.reason) != 0)
+				say("waiting: %s", v.reason);
+			memcpy(said, v.reason, sizeof(said));
+			q.goal_ns = 0;
+		}
+		nanosleep(&(struct timespec){.tv_nsec = AGAIN_NS}, NULL);
+	}
+}
