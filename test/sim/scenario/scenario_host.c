@@ -149,6 +149,14 @@ static void hand_over(struct sim_scenario *s, struct host *h)
 		sim_host_hand_over(h);
 }
 
+static void terminate(struct sim_scenario *s, struct host *h)
+{
+	if (!must_be(s, h, HOST_UP))
+		return;
+	engine_stop_ask(h->engine, sim_host_time(h), 3600 * NS_PER_S);
+	sim_host_drain(h);
+}
+
 static void blank(struct sim_scenario *s, struct host *h)
 {
 	if (!must_be(s, h, HOST_DOWN))
@@ -357,6 +365,8 @@ bool sim_scenario_host_command(struct sim_scenario *s, struct words *t)
 		return each(s, t, resign);
 	if (words_next_is(t, "handover"))
 		return each(s, t, hand_over);
+	if (words_next_is(t, "terminate"))
+		return each(s, t, terminate);
 	if (words_next_is(t, "term"))
 		return term(s, t);
 	if (words_next_is(t, "blank"))

@@ -277,6 +277,8 @@ static bool host_condition(const struct sim_scenario *s, const struct host *h, s
 		*ret_true = sim_host_serves(h);
 	else if (strcmp(word, "leased") == 0)
 		*ret_true = sim_host_leased(h);
+	else if (strcmp(word, "released") == 0)
+		*ret_true = h->state == HOST_UP && engine_may_stop(h->engine);
 	else if (strcmp(word, "lost") == 0)
 		*ret_true = role == PAXOS_LOST;
 	else if (strcmp(word, "vetted") == 0)
