@@ -10,6 +10,7 @@ from lib import cell as cells
 from lib.cases import case
 from lib.gray import GrayCell
 
+cases.side_by_side(3)
 DELAYED = "shutdown is delayed because the quorum needs this replica"
 
 
