@@ -173,7 +173,8 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {app: chubby}
-      terminationGracePeriodSeconds: 30
+      # A terminating replica keeps serving while the quorum needs it.
+      terminationGracePeriodSeconds: 3630
       containers:
         - name: chubbyd
           image: "chubby:0.4.0"
@@ -197,6 +198,7 @@ spec:
             # With an empty volume it waits for `chubby cell init`, or returns to a cell that runs.
             - --new-cell=berlin
             - --join=chubby-0.chubby.svc:7401,chubby-1.chubby.svc:7401,chubby-2.chubby.svc:7401
+            - --stop-wait=3600s
             - --backup-directory=/var/backups/chubby
             - --backup-every=1d
             - --backup-keep=7
@@ -214,6 +216,7 @@ spec:
             httpGet: {path: /livez, port: web}
             periodSeconds: 2
             failureThreshold: 1800
+            terminationGracePeriodSeconds: 30
           readinessProbe:
             httpGet: {path: /readyz, port: web}
             periodSeconds: 2
@@ -222,6 +225,8 @@ spec:
             httpGet: {path: /livez, port: web}
             periodSeconds: 10
             failureThreshold: 3
+            # A hung replica does not react to SIGTERM, and is of no use to the quorum.
+            terminationGracePeriodSeconds: 30
           resources: {"requests":{"cpu":"250m","memory":"256Mi"}}
           volumeMounts:
             - {name: data, mountPath: /var/lib/chubby}

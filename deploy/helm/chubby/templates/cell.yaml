@@ -42,7 +42,9 @@ spec:
           whenUnsatisfiable: {{ eq .Values.spread.zones "required" | ternary "DoNotSchedule" "ScheduleAnyway" }}
           labelSelector:
             matchLabels: {app: chubby}
-      terminationGracePeriodSeconds: 30
+      {{- $stopWait := kindIs "invalid" .Values.stopWaitSeconds | ternary 3600 .Values.stopWaitSeconds | int }}
+      # A terminating replica keeps serving while the quorum needs it.
+      terminationGracePeriodSeconds: {{ add $stopWait 30 }}
       containers:
         - name: chubbyd
           {{- include "chubby.container" . | nindent 10 }}
@@ -61,6 +63,9 @@ spec:
             # With an empty volume it waits for `chubby cell init`, or returns to a cell that runs.
             - --new-cell={{ .Values.cell }}
             - --join={{ include "chubby.servers" . }}
+            {{- if $stopWait }}
+            - --stop-wait={{ $stopWait }}s
+            {{- end }}
             {{- if .Values.backups.enabled }}
             - --backup-directory=/var/backups/chubby
             - --backup-every={{ .Values.backups.every }}
@@ -83,6 +88,7 @@ spec:
             httpGet: {path: /livez, port: web}
             periodSeconds: 2
             failureThreshold: 1800
+            terminationGracePeriodSeconds: 30
           readinessProbe:
             httpGet: {path: /readyz, port: web}
             periodSeconds: 2
@@ -91,6 +97,8 @@ spec:
             httpGet: {path: /livez, port: web}
             periodSeconds: 10
             failureThreshold: 3
+            # A hung replica does not react to SIGTERM, and is of no use to the quorum.
+            terminationGracePeriodSeconds: 30
           resources: {{ toJson .Values.resources }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/chubby}
