@@ -50,7 +50,8 @@ def waiting_commands():
     cases.needs_permission(*FIRST)
     for command in ("cat /ls/local/a", "watch /ls/local/a", "wait /ls/local/a", "lock /ls/local/a",
                     "leader /ls/local/a", "queue take /ls/local/a -- true", "backup file",
-                    "cell init SERVER", "status", "handover", "member can-stop --wait 1"):
+                    "cell init --single SERVER", "status", "handover",
+                    "member can-stop --wait 1"):
         with socket.create_server(("127.0.0.1", 0)) as server, \
                 tempfile.TemporaryDirectory() as directory:
             server.settimeout(cases.HANG_S)
