@@ -16,9 +16,10 @@ static struct {
 } options;
 
 static const struct option_row option_rows[] = {
-	OPTION_TEXT(options.acl[0], "read", "ACL", "set: ACL for reading; '' allows everyone"),
-	OPTION_TEXT(options.acl[1], "write", "ACL", "set: ACL for writing and locking"),
-	OPTION_TEXT(options.acl[2], "change", "ACL", "set: ACL for changing the node's ACLs"),
+	OPTION_TEXT(options.acl[0], "read", "ACL",
+		    "set, init: ACL for reading; '' allows everyone"),
+	OPTION_TEXT(options.acl[1], "write", "ACL", "set, init: ACL for writing and locking"),
+	OPTION_TEXT(options.acl[2], "change", "ACL", "set, init: ACL for changing the node's ACLs"),
 	OPTION_FLAG(options.recursive, "recursive", "set: also apply to all descendants",
 		    .letter = 'r'),
 	{0},
@@ -273,6 +274,31 @@ static int set(const struct cli *c)
 	return status;
 }
 
+static bool is_role(const char *acl)
+{
+	return strcmp(acl, "look") == 0 || strcmp(acl, "operate") == 0 ||
+	       strcmp(acl, "administer") == 0;
+}
+
+static int init(const struct cli *c)
+{
+	const char *principal = c->argument_count == 3 ? c->arguments[2] : NULL;
+	struct chubby_acl acl = {0};
+
+	if (!is_whole() || options.recursive) {
+		say("usage: chubby acl init PATH [PRINCIPAL] --read ACL --write ACL --change ACL");
+		return EXIT_USAGE;
+	}
+	if (!names_fit())
+		return EXIT_USAGE;
+	take_names(&acl);
+	if (principal != NULL && (acl.write[0] == '\0' || is_role(acl.write))) {
+		say("PRINCIPAL is stored in the write ACL, so --write must name an ACL that is not a role");
+		return EXIT_USAGE;
+	}
+	return acl_init(c, c->arguments[1], &acl, principal);
+}
+
 /* ---- check ---------------------------------------------------------------------------------- */
 
 static const char *role_name(uint32_t role)
@@ -346,8 +372,10 @@ static int acl_main(const struct cli *c)
 	const char *verb = c->arguments[0];
 	bool names = options.acl[0] != NULL || options.acl[1] != NULL || options.acl[2] != NULL;
 
+	if (strcmp(verb, "init") == 0)
+		return init(c);
 	if (strcmp(verb, "get") != 0 && strcmp(verb, "set") != 0 && strcmp(verb, "check") != 0) {
-		say("chubby acl knows get, set and check, not \"%s\"", verb);
+		say("chubby acl knows get, set, init and check, not \"%s\"", verb);
 		return EXIT_USAGE;
 	}
 	if (names != (strcmp(verb, "set") == 0)) {
@@ -374,6 +402,7 @@ static int acl_main(const struct cli *c)
 static const struct word verb_words[] = {
 	{.name = "get", .help = "the ACLs that a node names"},
 	{.name = "set", .help = "name others"},
+	{.name = "init", .help = "give a directory its first ACLs"},
 	{.name = "check", .help = "who may do what, and why"},
 	{0},
 };
@@ -381,14 +410,17 @@ static const struct word verb_words[] = {
 const struct command command_acl = {
 	.name = "acl",
 	.group = "Nodes",
-	.synopsis = "get|set|check PATH",
+	.synopsis = "get|set|init|check PATH",
 	.summary = "show, set or check a node's access control lists",
-	.details = "  get PATH                show the names of the node's ACLs\n"
-		   "  set PATH --write ACL    change only the specified ACLs\n"
-		   "  check PATH [PRINCIPAL]  explain your permissions, or PRINCIPAL's\n"
-		   "\n"
-		   "An ACL is a file in /ls/CELL/acl that lists one principal (client\n"
-		   "identity) per line.\n",
+	.details =
+		"  get PATH                show the names of the node's ACLs\n"
+		"  set PATH --write ACL    change only the specified ACLs\n"
+		"  init PATH [PRINCIPAL]   create a directory and set all three ACLs, unless\n"
+		"                          they were set before; a new write ACL lists PRINCIPAL\n"
+		"  check PATH [PRINCIPAL]  explain your permissions, or PRINCIPAL's\n"
+		"\n"
+		"An ACL is a file in /ls/CELL/acl that lists one principal (client\n"
+		"identity) per line.\n",
 	.options = option_rows,
 	.least = 2,
 	.most = 3,

@@ -7,6 +7,10 @@
 extern const struct command command_ls, command_cat, command_put, command_mkdir, command_rm,
 	command_stat, command_acl, command_multi, command_prune;
 
+/* Runs `chubby acl init` (acl_init.c), and returns the exit status. `principal` may be NULL. */
+int acl_init(const struct cli *c, const char *path, const struct chubby_acl *names,
+	     const char *principal);
+
 /* ---- nodes.c -------------------------------------------------------------------------------- */
 
 /* Status of `work` if somebody removed the node since it was opened: then it is opened anew. */

@@ -9,29 +9,20 @@ restartPolicy: OnFailure
         chubby cell init --timeout 10m {{ include "chubby.podServers" . | replace "," " " }}
         {{- if .Values.certManager.namespace }}
         root=/ls/$CHUBBY_CELL
-        # This comes first, or it would inherit the root's ACLs.
-        chubby mkdir -p $root/acl
-        # Applications must stay out of the root. What an administrator has chosen for it stays.
-        acls=$(chubby acl get --json $root)
-        case $acls in *'"write": ""'*)
-            chubby put $root/acl/clients-of-the-cell "spiffe://$CHUBBY_CELL/client/*"
-            chubby acl set $root --read clients-of-the-cell --write clients-of-the-cell --change administer
-        esac
-        chubby mkdir -p $root/ns
-        chubby acl set $root/ns --read administer --write administer --change administer
-        for name in {{ join " " .Values.applications }}; do
-            chubby put $root/acl/ns-$name "spiffe://$CHUBBY_CELL/ns/$name/*"
-            chubby mkdir -p $root/ns/$name
-            chubby acl set $root/ns/$name --read ns-$name --write ns-$name --change administer
-        done
+        # Applications must stay out of the root. These commands keep an administrator's changes.
+        chubby acl init $root "spiffe://$CHUBBY_CELL/client/*" --read clients-of-the-cell --write clients-of-the-cell --change administer
+        chubby acl init $root/ns --read administer --write administer --change administer
+        {{- range .Values.applications }}
+        chubby acl init $root/ns/{{ . }} "spiffe://$CHUBBY_CELL/ns/{{ . }}/*" --read ns-{{ . }} --write ns-{{ . }} --change administer
+        {{- end }}
         {{- end }}
         {{- if .Values.gateway.enabled }}
         # The gateways cannot start before this. In the cell's root they could make their znodes
         # before it has ACLs.
-        chubby mkdir -p /ls/$CHUBBY_CELL/gateway
         {{- if .Values.certManager.namespace }}
-        chubby put $root/acl/gateway "spiffe://$CHUBBY_CELL/gateway/kubernetes"
-        chubby acl set $root/gateway --read gateway --write gateway --change administer
+        chubby acl init $root/gateway "spiffe://$CHUBBY_CELL/gateway/kubernetes" --read gateway --write gateway --change administer
+        {{- else }}
+        chubby mkdir -p /ls/$CHUBBY_CELL/gateway
         {{- end }}
         {{- end }}
         # A cell from version 0.4.0 moves from its pods' names to their Services. This comes last,
