@@ -9,6 +9,7 @@ import pathlib
 import resource
 import shutil
 import signal
+import tempfile
 import threading
 import time
 
@@ -258,3 +259,48 @@ def sigterm_leader(command):
 def sigterm_shard(command):
     """after SIGTERM a worker keeps its shard for a checkpoint, and releases it before it exits"""
     assert_stops_in_order(command, "shards", f"{PATH}/shard-0")
+
+
+# ---- certificates --------------------------------------------------------------------------------
+
+@case
+def rotated_authority(command):
+    """a running client rereads its certificate and its trust file, so it keeps its lock and its
+    place in a queue while the CA is replaced"""
+    def mount(directory, identity, trusted):
+        """Replaces all files at once through a symbolic link, as Kubernetes does."""
+        version = pathlib.Path(tempfile.mkdtemp(dir=directory))
+        for name in "tls.crt", "tls.key":
+            shutil.copy(f"{identity}/{name}", version)
+        (version / "ca.crt").write_bytes(b"".join(
+            pathlib.Path(authority, "clients-ca.crt").read_bytes() for authority in trusted))
+        links = {"..data": version, **{name: f"..data/{name}" for name in os.listdir(version)}}
+        for name, target in links.items():
+            os.symlink(target, f"{directory}/link")
+            os.rename(f"{directory}/link", f"{directory}/{name}")
+
+    def mounted(cell):
+        mount(cell.certificate("app"), cell.tls_of("app"), [cell.tls_of("authority")])
+        return {"CHUBBY_TLS": cell.tls_of("app")}
+
+    with playing(command, LONGEST_S, tls=True, variables=mounted) as (s, d):
+        c, held = s.cell, f"{PATH}-held"
+        token, rival = d.lock("a", held), s.rival()
+        d.send("lock", "waiter", PATH)
+        s.wait_waiters(1)
+        old, new = c.tls_of("authority"), c.path("next")
+        c.pki("init", new, "--cell", "local")
+        for who, *subject in (("app", "client", "app"), ("administrator", "administrator", "dev"),
+                              ("1", "replica", "1", "127.0.0.1")):
+            c.pki("issue", *subject, "--pki", new, "--out", f"{new}/{who}")
+        for step, (source, trusted) in enumerate(
+                [(c.path("tls"), [old, new]), (new, [old, new]), (new, [new])], 1):
+            for who in "app", "administrator", "1/client-port":
+                mount(c.tls_of(who), f"{source}/{who}", trusted)
+            c.wait_logged(1, "certificates for clients in ", step)
+            # The last step invalidates the connection, which still uses the first certificate.
+            d.lock(f"step-{step}", f"{PATH}-{step}")
+        c.wait_logged(1, "refused a client at")
+        rival.end()
+        d.granted("waiter")
+        assert not d.said(None, "lost") and d.holds("a") and s.tokens(held) == [token]
