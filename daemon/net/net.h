@@ -213,8 +213,11 @@ char *net_certificate_misfit(const struct net *n, struct replica_id self, const 
 /* Returns the seconds until the certificates of a port end, below 0 afterwards; false: it speaks
  * plaintext. */
 bool net_certificate_ends(const struct net *n, bool peers, int64_t *ret_left_s);
-/* Returns what to do about certificates that end soon; NULL: nothing. The caller frees it. */
+/* Returns what to do about an invalid canary.crt or certificates that end soon; NULL: nothing. The
+ * caller frees it. */
 char *net_certificate_notice(const struct net *n);
+/* Whether the canary.crt of either port is invalid. */
+bool net_issuer_is_broken(const struct net *n);
 
 struct net_counters {
 	uint64_t requests, replies, pushes, malformed;

@@ -41,7 +41,7 @@ static char *read_text(const char *directory, const char *name, char **ret_troub
 	return mem_realloc(text, size + 1);
 }
 
-static char *read_certificates(const char *directory, const char *name, char **ret_trouble)
+char *credentials_read_certificates(const char *directory, const char *name, char **ret_trouble)
 {
 	char *text = read_text(directory, name, ret_trouble);
 	char *separate = text != NULL ? pem_separate(bytes_of_text(text)) : NULL;
@@ -119,11 +119,11 @@ enum error credentials_load(const char *directory, struct credentials **ret_cred
 	const char *trouble = NULL;
 
 	c->directory = mem_strdup(directory);
-	c->certificates = read_certificates(directory, "tls.crt", ret_trouble);
+	c->certificates = credentials_read_certificates(directory, "tls.crt", ret_trouble);
 	if (c->certificates != NULL)
 		c->key = read_text(directory, "tls.key", ret_trouble);
 	if (c->key != NULL)
-		c->authorities = read_certificates(directory, "ca.crt", ret_trouble);
+		c->authorities = credentials_read_certificates(directory, "ca.crt", ret_trouble);
 	if (c->authorities != NULL) {
 		trouble = parse(c);
 		if (trouble != NULL)

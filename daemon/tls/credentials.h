@@ -26,6 +26,8 @@ struct credentials {
  * sentence that the caller frees. */
 MUST_USE enum error credentials_load(const char *directory, struct credentials **ret_credentials,
 				     char **ret_trouble);
+/* Returns the PEM text of one file, or NULL with a message. The caller frees either. */
+char *credentials_read_certificates(const char *directory, const char *name, char **ret_trouble);
 bool credentials_equal(const struct credentials *a, const struct credentials *b);
 
 /* How near the end is, for people: 30 and 7 days before it, or less where the life is short. */

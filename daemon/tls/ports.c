@@ -98,6 +98,7 @@ void tls_ports_free(struct tls_ports *p)
 	tls_ports_unwatch(p);
 	for (int port = 0; port < 2; port++) {
 		free(p->ports[port].directory);
+		free(p->ports[port].canary_notice);
 		credentials_unref(p->ports[port].newest);
 		pthread_mutex_destroy(&p->ports[port].lock);
 	}
@@ -133,6 +134,27 @@ void tls_port_replace(struct tls_ports *p, enum tls_port port, struct credential
 }
 
 /* ---- what operators should know ------------------------------------------------------------- */
+
+void tls_port_set_canary_notice(struct tls_ports *p, enum tls_port port, const char *notice)
+{
+	pthread_mutex_lock(&p->ports[port].lock);
+	free(p->ports[port].canary_notice);
+	p->ports[port].canary_notice = notice != NULL ? mem_strdup(notice) : NULL;
+	pthread_mutex_unlock(&p->ports[port].lock);
+}
+
+char *tls_ports_canary_notice(struct tls_ports *p)
+{
+	char *notice = NULL;
+
+	for (int port = 0; port < 2 && notice == NULL; port++) {
+		pthread_mutex_lock(&p->ports[port].lock);
+		if (p->ports[port].canary_notice != NULL)
+			notice = mem_strdup(p->ports[port].canary_notice);
+		pthread_mutex_unlock(&p->ports[port].lock);
+	}
+	return notice;
+}
 
 bool tls_port_ends(struct tls_ports *p, enum tls_port port, int64_t *ret_left_s)
 {

@@ -9,13 +9,16 @@
 struct tls_ports {
 	struct {
 		char *directory;            /* owned; NULL: the port speaks plaintext */
-		pthread_mutex_t lock;       /* guards the next */
+		pthread_mutex_t lock;       /* guards the next two */
 		struct credentials *newest; /* owned */
+		char *canary_notice;        /* owned; NULL: canary.crt is absent or valid */
 	} ports[2];                         /* by enum tls_port */
 	struct reload *reload; /* owned by its thread; NULL: the directories are not read again */
 };
 
 /* Takes the credentials, for everything that begins from now on. Any thread. */
 void tls_port_replace(struct tls_ports *p, enum tls_port port, struct credentials *newest);
+/* Stores a copy of the notice, which may be NULL. Any thread. */
+void tls_port_set_canary_notice(struct tls_ports *p, enum tls_port port, const char *notice);
 
 #endif

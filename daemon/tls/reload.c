@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "support/log.h"
+#include "tls/verify.h"
 
 #include <string.h>
 #include <time.h>
@@ -23,6 +24,7 @@ struct reload_port {
 	char *directory;          /* owned */
 	struct credentials *now;  /* owned; in use */
 	char *trouble;            /* owned; of the last reading */
+	char *canary_notice;      /* owned; of the last reading */
 	bool logged;              /* the trouble was written to the log */
 	enum credentials_age age; /* at the last reading */
 };
@@ -118,6 +120,7 @@ static void reload_free(struct reload *r)
 	for (int port = 0; port < 2; port++) {
 		free(r->ports[port].directory);
 		free(r->ports[port].trouble);
+		free(r->ports[port].canary_notice);
 		credentials_unref(r->ports[port].now);
 	}
 	pthread_mutex_destroy(&r->lock);
@@ -141,8 +144,36 @@ static bool wait_for_next(struct reload *r)
 	return goes_on;
 }
 
+static void check_canary(struct reload *r, enum tls_port port)
+{
+	struct reload_port *p = &r->ports[port];
+	char *notice = verify_canary(p->now, clock_wall_unix_ms() / 1000, p->purpose);
+
+	if (notice != NULL && (p->canary_notice == NULL || strcmp(notice, p->canary_notice) != 0))
+		log_warning("net: %s", notice);
+	free(p->canary_notice);
+	p->canary_notice = notice;
+	pthread_mutex_lock(&r->lock);
+	if (r->target != NULL)
+		tls_port_set_canary_notice(r->target, port, notice);
+	pthread_mutex_unlock(&r->lock);
+}
+
+static void warn_of_new_authority(const struct reload_port *p, const struct credentials *next)
+{
+	char *common = credentials_common_authority(p->now, next);
+
+	if (common == NULL)
+		log_warning(
+			"net: %s/ca.crt shares no CA with its previous version, so %s with older "
+			"certificates are now rejected; to rotate a CA, see docs/security.md",
+			p->directory, p->purpose);
+	free(common);
+}
+
 static void use(struct reload *r, enum tls_port port, struct credentials *c)
 {
+	warn_of_new_authority(&r->ports[port], c);
 	credentials_unref(r->ports[port].now);
 	r->ports[port].now = c;
 	pthread_mutex_lock(&r->lock);
@@ -169,6 +200,7 @@ static void *reload_main(void *argument)
 			if (c != NULL)
 				use(r, port, c);
 			warn_of_end(p);
+			check_canary(r, port);
 		}
 	} while (wait_for_next(r));
 	reload_free(r);

@@ -71,6 +71,8 @@ bool tls_port_ends(struct tls_ports *p, enum tls_port port, int64_t *ret_left_s)
 
 /* Returns what to do about certificates that end soon; NULL: nothing. The caller frees it. */
 char *tls_ports_age_notice(struct tls_ports *p);
+/* Returns why a port's canary.crt is invalid, or NULL. The caller frees the message. */
+char *tls_ports_canary_notice(struct tls_ports *p);
 /* Returns the first thing that an operator should know of the certificates of replica `self`; NULL:
  * all is well. The caller frees it. Clients and peers are told to dial those addresses, which may
  * be NULL. */

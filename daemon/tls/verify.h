@@ -25,6 +25,10 @@ void verify_subject(const struct credentials *c, const struct certificate_chain 
 		    int64_t now_unix_s, struct client_verdict *ret_verdict);
 void client_verdict_release(struct client_verdict *v);
 
+/* Reads canary.crt in the directory of `c` (canary.c). Returns NULL if the file is absent or valid,
+ * or a message that the caller frees. `purpose` is "clients" or "peers". */
+char *verify_canary(const struct credentials *c, int64_t now_unix_s, const char *purpose);
+
 /* Whether the own certificate is for servers at that host. */
 bool verify_own_host(const struct credentials *c, const char *host);
 /* Returns NULL, or a sentence, which the caller frees, that other replicas would refuse this one

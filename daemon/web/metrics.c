@@ -309,6 +309,8 @@ static void add_progress(const struct web_snapshot *s, struct buffer *b)
 void page_metrics(const struct web_snapshot *s, struct buffer *b)
 {
 	add_single(s, b);
+	add_head(b, "issuer_broken", "gauge", "1 if a canary certificate is untrusted or expired");
+	add(b, "chubby_issuer_broken %d\n", s->issuer_broken);
 	if (s->encrypted) {
 		add_head(b, "certificate_expires_seconds", "gauge",
 			 "time until the certificate expires");

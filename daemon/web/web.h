@@ -100,7 +100,7 @@ struct web_snapshot {
 	uint64_t limited_sessions, limited_new_sessions, limited_handles, limited_calls;
 	uint64_t history_holds, history_bytes, history_limit_bytes;
 	uint64_t cached_copies, cache_leases, invalidations, changes_waiting, changes_waited;
-	bool encrypted;
+	bool encrypted, issuer_broken;
 	int64_t client_certificate_left_s, peer_certificate_left_s; /* time until they expire */
 	/* Clock_now_ns() at that moment. */
 	int64_t published_ns;

@@ -255,84 +255,98 @@ spec:
             sources:
               - secret: {name: chubby-0-client-port}
               - secret: {name: chubby-berlin-clients-trust, optional: true}
+              - secret: {name: chubby-clients-canary, optional: true, items: [{key: tls.crt, path: canary.crt}]}
         - name: tls-0-peer-port
           projected:
             defaultMode: 0440
             sources:
               - secret: {name: chubby-0-peer-port}
               - secret: {name: chubby-berlin-peers-trust, optional: true}
+              - secret: {name: chubby-peers-canary, optional: true, items: [{key: tls.crt, path: canary.crt}]}
         - name: tls-1-client-port
           projected:
             defaultMode: 0440
             sources:
               - secret: {name: chubby-1-client-port}
               - secret: {name: chubby-berlin-clients-trust, optional: true}
+              - secret: {name: chubby-clients-canary, optional: true, items: [{key: tls.crt, path: canary.crt}]}
         - name: tls-1-peer-port
           projected:
             defaultMode: 0440
             sources:
               - secret: {name: chubby-1-peer-port}
               - secret: {name: chubby-berlin-peers-trust, optional: true}
+              - secret: {name: chubby-peers-canary, optional: true, items: [{key: tls.crt, path: canary.crt}]}
         - name: tls-2-client-port
           projected:
             defaultMode: 0440
             sources:
               - secret: {name: chubby-2-client-port}
               - secret: {name: chubby-berlin-clients-trust, optional: true}
+              - secret: {name: chubby-clients-canary, optional: true, items: [{key: tls.crt, path: canary.crt}]}
         - name: tls-2-peer-port
           projected:
             defaultMode: 0440
             sources:
               - secret: {name: chubby-2-peer-port}
               - secret: {name: chubby-berlin-peers-trust, optional: true}
+              - secret: {name: chubby-peers-canary, optional: true, items: [{key: tls.crt, path: canary.crt}]}
         - name: tls-3-client-port
           projected:
             defaultMode: 0440
             sources:
               - secret: {name: chubby-3-client-port, optional: true}
               - secret: {name: chubby-berlin-clients-trust, optional: true}
+              - secret: {name: chubby-clients-canary, optional: true, items: [{key: tls.crt, path: canary.crt}]}
         - name: tls-3-peer-port
           projected:
             defaultMode: 0440
             sources:
               - secret: {name: chubby-3-peer-port, optional: true}
               - secret: {name: chubby-berlin-peers-trust, optional: true}
+              - secret: {name: chubby-peers-canary, optional: true, items: [{key: tls.crt, path: canary.crt}]}
         - name: tls-4-client-port
           projected:
             defaultMode: 0440
             sources:
               - secret: {name: chubby-4-client-port, optional: true}
               - secret: {name: chubby-berlin-clients-trust, optional: true}
+              - secret: {name: chubby-clients-canary, optional: true, items: [{key: tls.crt, path: canary.crt}]}
         - name: tls-4-peer-port
           projected:
             defaultMode: 0440
             sources:
               - secret: {name: chubby-4-peer-port, optional: true}
               - secret: {name: chubby-berlin-peers-trust, optional: true}
+              - secret: {name: chubby-peers-canary, optional: true, items: [{key: tls.crt, path: canary.crt}]}
         - name: tls-5-client-port
           projected:
             defaultMode: 0440
             sources:
               - secret: {name: chubby-5-client-port, optional: true}
               - secret: {name: chubby-berlin-clients-trust, optional: true}
+              - secret: {name: chubby-clients-canary, optional: true, items: [{key: tls.crt, path: canary.crt}]}
         - name: tls-5-peer-port
           projected:
             defaultMode: 0440
             sources:
               - secret: {name: chubby-5-peer-port, optional: true}
               - secret: {name: chubby-berlin-peers-trust, optional: true}
+              - secret: {name: chubby-peers-canary, optional: true, items: [{key: tls.crt, path: canary.crt}]}
         - name: tls-6-client-port
           projected:
             defaultMode: 0440
             sources:
               - secret: {name: chubby-6-client-port, optional: true}
               - secret: {name: chubby-berlin-clients-trust, optional: true}
+              - secret: {name: chubby-clients-canary, optional: true, items: [{key: tls.crt, path: canary.crt}]}
         - name: tls-6-peer-port
           projected:
             defaultMode: 0440
             sources:
               - secret: {name: chubby-6-peer-port, optional: true}
               - secret: {name: chubby-berlin-peers-trust, optional: true}
+              - secret: {name: chubby-peers-canary, optional: true, items: [{key: tls.crt, path: canary.crt}]}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:

@@ -13,6 +13,20 @@ spec:
   privateKey: {algorithm: ECDSA, rotationPolicy: Never}
   issuerRef: {name: chubby-root}
 ---
+# The replicas verify this certificate, which is renewed every 15 minutes, to detect a replaced CA.
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata: {name: chubby-clients-canary, namespace: "chubby"}
+spec:
+  secretName: chubby-clients-canary
+  uris: ["spiffe://berlin/canary"]
+  usages: ["digital signature", "client auth"]
+  duration: 2h0m0s
+  renewBefore: 1h45m0s
+  revisionHistoryLimit: 1
+  privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
+  issuerRef: {"name":"chubby-clients"}
+---
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
@@ -26,6 +40,20 @@ spec:
   duration: 87600h
   privateKey: {algorithm: ECDSA, rotationPolicy: Never}
   issuerRef: {name: chubby-root}
+---
+# The replicas verify this certificate, which is renewed every 15 minutes, to detect a replaced CA.
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata: {name: chubby-peers-canary, namespace: "chubby"}
+spec:
+  secretName: chubby-peers-canary
+  uris: ["spiffe://berlin/canary"]
+  usages: ["digital signature", "client auth"]
+  duration: 2h0m0s
+  renewBefore: 1h45m0s
+  revisionHistoryLimit: 1
+  privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
+  issuerRef: {"name":"chubby-peers"}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
@@ -89,6 +117,94 @@ spec:
   secretName: chubby-2-peer-port
   uris: ["spiffe://berlin/replica/3"]
   dnsNames: ["chubby-2.chubby.svc", "chubby-2.replicas.chubby.svc"]
+  usages: ["digital signature", "server auth", "client auth"]
+  privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
+  issuerRef: {"name":"chubby-peers"}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata: {name: chubby-3-client-port, namespace: "chubby"}
+spec:
+  secretName: chubby-3-client-port
+  uris: ["spiffe://berlin/replica/4"]
+  dnsNames: ["chubby-3.chubby.svc", "chubby-3.replicas.chubby.svc"]
+  usages: ["digital signature", "server auth", "client auth"]
+  privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
+  issuerRef: {"name":"chubby-clients"}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata: {name: chubby-3-peer-port, namespace: "chubby"}
+spec:
+  secretName: chubby-3-peer-port
+  uris: ["spiffe://berlin/replica/4"]
+  dnsNames: ["chubby-3.chubby.svc", "chubby-3.replicas.chubby.svc"]
+  usages: ["digital signature", "server auth", "client auth"]
+  privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
+  issuerRef: {"name":"chubby-peers"}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata: {name: chubby-4-client-port, namespace: "chubby"}
+spec:
+  secretName: chubby-4-client-port
+  uris: ["spiffe://berlin/replica/5"]
+  dnsNames: ["chubby-4.chubby.svc", "chubby-4.replicas.chubby.svc"]
+  usages: ["digital signature", "server auth", "client auth"]
+  privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
+  issuerRef: {"name":"chubby-clients"}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata: {name: chubby-4-peer-port, namespace: "chubby"}
+spec:
+  secretName: chubby-4-peer-port
+  uris: ["spiffe://berlin/replica/5"]
+  dnsNames: ["chubby-4.chubby.svc", "chubby-4.replicas.chubby.svc"]
+  usages: ["digital signature", "server auth", "client auth"]
+  privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
+  issuerRef: {"name":"chubby-peers"}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata: {name: chubby-5-client-port, namespace: "chubby"}
+spec:
+  secretName: chubby-5-client-port
+  uris: ["spiffe://berlin/replica/6"]
+  dnsNames: ["chubby-5.chubby.svc", "chubby-5.replicas.chubby.svc"]
+  usages: ["digital signature", "server auth", "client auth"]
+  privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
+  issuerRef: {"name":"chubby-clients"}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata: {name: chubby-5-peer-port, namespace: "chubby"}
+spec:
+  secretName: chubby-5-peer-port
+  uris: ["spiffe://berlin/replica/6"]
+  dnsNames: ["chubby-5.chubby.svc", "chubby-5.replicas.chubby.svc"]
+  usages: ["digital signature", "server auth", "client auth"]
+  privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
+  issuerRef: {"name":"chubby-peers"}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata: {name: chubby-6-client-port, namespace: "chubby"}
+spec:
+  secretName: chubby-6-client-port
+  uris: ["spiffe://berlin/replica/7"]
+  dnsNames: ["chubby-6.chubby.svc", "chubby-6.replicas.chubby.svc"]
+  usages: ["digital signature", "server auth", "client auth"]
+  privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
+  issuerRef: {"name":"chubby-clients"}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata: {name: chubby-6-peer-port, namespace: "chubby"}
+spec:
+  secretName: chubby-6-peer-port
+  uris: ["spiffe://berlin/replica/7"]
+  dnsNames: ["chubby-6.chubby.svc", "chubby-6.replicas.chubby.svc"]
   usages: ["digital signature", "server auth", "client auth"]
   privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
   issuerRef: {"name":"chubby-peers"}

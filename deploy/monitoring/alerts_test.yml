@@ -278,6 +278,16 @@ tests:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 30m
         exp_samples: [{labels: '{alertname="ChubbyCertificateEnds"}', value: 1}]
+  - name: a certificate authority was replaced
+    interval: 30s
+    input_series:
+      - {series: 'chubby_issuer_broken{job="chubby",cell="c",instance="1"}', values: '1x200'}
+      - {series: 'chubby_issuer_broken{job="chubby",cell="c",instance="2"}', values: '1x200'}
+      - {series: 'chubby_issuer_broken{job="chubby",cell="d",instance="3"}', values: '0x200'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="ChubbyIssuerBroken"}', value: 1}]
   - name: a backup failed
     interval: 30s
     input_series:

@@ -178,6 +178,7 @@ cell_tests = [
   ['queue_deploy',     'cell',    400, ''],
   ['queue_work',       'cell',    400, ''],
   ['recreated_cell',   'cell',    240, ''],
+  ['provisioning',     'cell',    180, ''],
   ['refusal',          'cell',    240, 'clock_shim worker'],
   ['reload',           'cell',    120, ''],
   ['retries',          'cell',   1200, ''],

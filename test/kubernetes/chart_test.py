@@ -230,6 +230,8 @@ def gateways(c):
     tls.load_cert_chain(f"{files}/tls.crt", f"{files}/tls.key")
     with Client(first, 120000, tls=tls) as owner, Client(second, tls=tls) as reader:
         assert ("DNS", "zookeeper.locks.svc") in owner.socket.getpeercert()["subjectAltName"]
+        assert ("DNS", "zookeeper.locks.svc.cluster.local") in \
+            owner.socket.getpeercert()["subjectAltName"]
         assert owner.timeout_ms == 120000
         owner.create("/owner", b"shop", flags=1)
         assert reader.get("/owner")[0] == b"shop"

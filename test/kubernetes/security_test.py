@@ -1,14 +1,18 @@
 """The certificate authorities of the chart, in the cluster of cluster.py: loss, rotation and
 existing issuers."""
 import json
+import pathlib
+import re
 
 from lib import cases
 from lib.cases import case
+from lib.cell import TOP
 
 import charts
 from charts import CHART, Cell
 from cluster import Refused, cluster
-from issuer import ACCOUNT, API
+from issuer import ACCOUNT, API, renew
+from kubelet import fetch
 from rotation import new_authority, propagate, renew_all, rotate, secret_files
 
 cases.story(cluster)
@@ -38,6 +42,20 @@ def upgrade(cell, tls, refused=None):
     assert not refused or r.returncode != 0 and refused in r.stderr, r
 
 
+def manual(heading):
+    """Returns the shell examples of a section."""
+    page = pathlib.Path(TOP, "docs/kubernetes/security.md").read_text(encoding="utf-8")
+    return re.findall(r"(?s)```sh\n(.*?)```", page.split(f"# {heading}\n")[1].split("\n## ")[0])
+
+
+def follow(cell, commands):
+    c = cell.cluster
+    commands, renewals = re.subn("cmctl .*", "", commands.replace("deploy/helm/chubby", CHART))
+    c.tool("env", "-C", c.directory, "sh", "-ec", commands)
+    if renewals:
+        renew_all(cell)
+
+
 def application(c):
     return c.kubelet.find("shop", "run=program")[0].containers[0]
 
@@ -60,7 +78,7 @@ def lost_authority(c):
     c.create(certificate("program", "chubby-berlin"))
     cell.client("shop", "program", "program", "sleep", "infinity")
 
-    saved = c.call("GET", AUTHORITY)
+    follow(cell, *manual("Security on Kubernetes"))
     c.tool("kubectl", "-n", "cert-manager", "delete", "certificates,secrets", "--all")
     upgrade(cell, {}, refused="Restore the Secret cert-manager/chubby-berlin")
     text = cell.helm("template", *VALUES, "--show-only", "templates/certificates.yaml").stdout
@@ -69,8 +87,7 @@ def lost_authority(c):
         c.get(API, "Certificate", "cert-manager", "chubby-berlin").get("status")))
     assert not secret_files(c, "cert-manager", "chubby-berlin")
 
-    c.tool("kubectl", "-n", "cert-manager", "delete", "certificate", "chubby-berlin")
-    c.create(dict(saved, metadata={"name": "chubby-berlin", "namespace": "cert-manager"}))
+    follow(cell, *manual("Recover a lost CA"))
     for name, is_refused in ("tls.key", True), ("tls.crt", False):
         assert is_refused == bool(refusal(c.call, "PATCH", f"{AUTHORITY}?dryRun=All",
                                           {"data": {name: "AAAA"}}, ACCOUNT)), name
@@ -78,6 +95,37 @@ def lost_authority(c):
     renew_all(cell)
     propagate(c)
     check_clients(cell)
+
+
+@case
+def replaced_authority(c):
+    """without any deployment, every replica reports a CA that somebody has overwritten"""
+    def expect(value):
+        renew(c, [c.get(API, "Certificate", "chubby", "chubby-clients-canary")])
+        c.wait_for("the metric", lambda: all(
+            f"\nchubby_issuer_broken {value}" in (fetch(pod.address, 7601, "/metrics") or "")
+            for pod in cell.replicas()))
+
+    cell, saved = Cell(c, "chubby"), c.call("GET", AUTHORITY)
+    c.call("DELETE", AUTHORITY)
+    new_authority(c, "cert-manager", "chubby-berlin")
+    expect(1)
+    c.wait_for("the doctor", lambda: "have been replaced" in cell.desk("chubby", "doctor").stdout)
+    upgrade(cell, {}, refused="do not trust the CA")
+    c.call("PATCH", AUTHORITY, {"data": saved["data"]})
+    expect(0)
+
+
+@case
+def revoked_client(c):
+    """an upgrade that adds an application keeps an administrator's ACL change"""
+    cell, acl = Cell(c, "chubby"), "/ls/berlin/acl/ns-shop"
+    c.namespaces("bank")
+    cell.chubby("put", acl, "spiffe://berlin/ns/shop/program")
+    cell.helm("upgrade", "--reuse-values", "--set", "applications={shop,bank}")
+    cell.settle()
+    assert cell.chubby("cat", acl) == "spiffe://berlin/ns/shop/program"
+    assert cell.chubby("cat", "/ls/berlin/acl/ns-bank") == "spiffe://berlin/ns/bank/*"
 
 
 @case
@@ -92,6 +140,18 @@ def wrong_order(c):
                         ("tls.peers.issuer.name=a,tls.peers.caSecret=a", "only one")):
         r = c.tool("helm", "template", CHART, "--set", values, check=False)
         assert r.returncode != 0 and why in r.stderr, r
+
+
+@case
+def documented_rotation(c):
+    """the manual's commands rotate the CAs"""
+    cell = Cell(c, "chubby")
+    for commands in manual("Rotate the CAs"):
+        follow(cell, commands)
+        propagate(c)
+    check_clients(cell)
+    assert application(c).run("cat", "/tls/ca.crt").stdout == \
+        pathlib.Path(c.directory, "client.crt").read_text(encoding="utf-8")
 
 
 @case

@@ -32,5 +32,16 @@ bool net_certificate_ends(const struct net *n, bool peers, int64_t *ret_left_s)
 
 char *net_certificate_notice(const struct net *n)
 {
-	return tls_ports_age_notice(n->tls);
+	char *notice = tls_ports_canary_notice(n->tls);
+
+	return notice != NULL ? notice : tls_ports_age_notice(n->tls);
+}
+
+bool net_issuer_is_broken(const struct net *n)
+{
+	char *notice = tls_ports_canary_notice(n->tls);
+	bool is_broken = notice != NULL;
+
+	free(notice);
+	return is_broken;
 }

@@ -156,6 +156,7 @@ static void text_keep(char *to, size_t size, struct bytes from)
 
 static void publish_certificates(const struct replica *r, struct web_snapshot *s)
 {
+	s->issuer_broken = net_issuer_is_broken(r->net);
 	s->encrypted = net_certificate_ends(r->net, false, &s->client_certificate_left_s) &&
 		       net_certificate_ends(r->net, true, &s->peer_certificate_left_s);
 }

@@ -192,6 +192,15 @@ groups:
           action: "Replace it by a new one. No restart is needed."
           runbook: docs/alerts.md#chubbycertificateends
 
+      - alert: ChubbyIssuerBroken
+        expr: max by (job, cell) (chubby_issuer_broken) == 1
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "A certificate authority of cell {{ $labels.cell }} was replaced, or has stopped issuing certificates."
+          action: "Run chubby doctor. Restore or rotate the CA before more certificates are renewed."
+          runbook: docs/alerts.md#chubbyissuerbroken
+
       - alert: ChubbyBackupFails
         # With `backup-every` above a day, make the two days two of those intervals.
         expr: >-

@@ -63,6 +63,7 @@ needs its own volume, because a source cannot override a file that another lists
     sources:
       - secret: {name: chubby-{{ $i }}-{{ $ca.port }}{{ if ge $i 3 }}, optional: true{{ end }}}
       - secret: {name: {{ $ca.bundleSecret }}, optional: true}
+      - secret: {name: chubby-{{ $whose }}-canary, optional: true, items: [{key: tls.crt, path: canary.crt}]}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -40,8 +40,24 @@ metadata: {name: {{ $ca.issuer.name }}{{ if not $ca.wide }}, namespace: {{ quote
 spec:
   ca: {secretName: {{ quote $ca.secret }}}
 {{- end }}
+---
+# The replicas verify this certificate, which is renewed every 15 minutes, to detect a replaced CA.
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata: {name: chubby-{{ $whose }}-canary, namespace: {{ quote $ns }}}
+spec:
+  secretName: chubby-{{ $whose }}-canary
+  uris: ["spiffe://{{ $.Values.cell }}/canary"]
+  usages: ["digital signature", "client auth"]
+  duration: 2h0m0s
+  renewBefore: 1h45m0s
+  revisionHistoryLimit: 1
+  privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
+  issuerRef: {{ toJson $ca.issuer }}
 {{- end }}
-{{- range $i := until (int .Values.replicas) }}
+{{- /* Every possible replica has certificates. A Secret that a shrink left behind would otherwise
+miss a CA rotation, and cert-manager would reuse it when the cell grows again. */}}
+{{- range $i := until 7 }}
 {{- range $port := list "client" "peer" }}
 ---
 apiVersion: cert-manager.io/v1
