@@ -1,5 +1,6 @@
 /* `chubby cell`: reads the options and the addresses of the replicas. */
 #include "admin.h"
+#include "resize.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -14,7 +15,7 @@
 
 static struct {
 	struct create_options create;
-	bool single;
+	bool single, numbered;
 } options;
 
 static const struct option_row option_rows[] = {
@@ -26,6 +27,7 @@ static const struct option_row option_rows[] = {
 		    "restore a backup of a cell with another name"),
 	OPTION_FLAG(options.create.empty, "empty", "create an empty cell even if backups exist"),
 	OPTION_FLAG(options.single, "single", "allow a single-replica cell"),
+	OPTION_FLAG(options.numbered, "numbered", "resize: the Nth address is replica N"),
 	{0},
 };
 
@@ -78,7 +80,7 @@ static int names_read(struct cell_calls *m)
 	}
 	if (m->count % 2 == 1)
 		return 0;
-	say("%s", m->count == 0 ? "name each replica: chubby cell init HOST:PORT…"
+	say("%s", m->count == 0 ? "name each replica: chubby cell init|resize HOST:PORT…"
 				: "an even number of replicas survives no more failures than the "
 				  "odd one below it: name three or five");
 	return EXIT_USAGE;
@@ -115,9 +117,21 @@ static const char *options_conflict(const struct cli *c)
 	return NULL;
 }
 
+static int resize(const struct cell_calls *m)
+{
+	struct resize_target target = {.count = m->count,
+				       .is_numbered = options.numbered,
+				       .until_ns = clock_now_ns() + m->timeout_ns};
+
+	for (uint32_t i = 0; i < m->count; i++)
+		target.names[i] = m->names[i];
+	return resize_run(m->cli, &target);
+}
+
 static int cell_main(const struct cli *c)
 {
 	const int64_t given_ms = c->settings.timeout_ms;
+	const bool is_resize = strcmp(c->arguments[0], "resize") == 0;
 	struct cell_calls *m;
 	int status;
 
@@ -125,8 +139,8 @@ static int cell_main(const struct cli *c)
 		say("%s", options_conflict(c));
 		return EXIT_USAGE;
 	}
-	if (strcmp(c->arguments[0], "init") != 0) {
-		say("chubby cell knows \"init\" only, not \"%s\"", c->arguments[0]);
+	if (!is_resize && strcmp(c->arguments[0], "init") != 0) {
+		say("chubby cell knows init and resize, not \"%s\"", c->arguments[0]);
 		return EXIT_USAGE;
 	}
 	m = mem_zalloc(sizeof(*m));
@@ -136,26 +150,30 @@ static int cell_main(const struct cli *c)
 	if (status == 0)
 		status = names_read(m);
 	if (status == 0)
-		status = cell_create(m, &options.create);
+		status = is_resize ? resize(m) : cell_create(m, &options.create);
 	free(m);
 	return status;
 }
 
 static const struct word verb_words[] = {
 	{.name = "init", .help = "make a cell of blank replicas"},
+	{.name = "resize", .help = "make the listed replicas the members"},
 	{0},
 };
 
 const struct command command_cell = {
 	.name = "cell",
 	.group = "Cell",
-	.synopsis = "init HOST:PORT…",
-	.summary = "create a cell from uninitialized replicas",
-	.details = "Start each replica with the setting new-cell = NAME, then list all their\n"
+	.synopsis = "VERB HOST:PORT…",
+	.summary = "create or resize a cell",
+	.details = "  init    create a cell from uninitialized replicas\n"
+		   "  resize  add and remove replicas, one at a time, to match the list\n"
+		   "\n"
+		   "Start each replica with the setting new-cell = NAME, then list all their\n"
 		   "client addresses here. The first becomes replica 1. All replicas must be\n"
 		   "uninitialized and agree on the cell name, data format and time. It is\n"
 		   "safe to interrupt, repeat or run the command concurrently. If the cell\n"
-		   "already exists, the command does nothing.\n"
+		   "already exists, init does nothing.\n"
 		   "\n"
 		   "--from-backup latest restores the newest intact backup in the replicas'\n"
 		   "backup directories. The old cell must be stopped permanently. With\n"

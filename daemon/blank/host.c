@@ -305,7 +305,7 @@ static void follow_cell(struct host *h, const uint8_t cell_id[WIRE_CELL_ID_BYTES
 			"a cell %s runs, but this replica is reserved for another one: to let it "
 			"join, delete %s/" CELL_INIT_FILE,
 			h->config->new_cell, h->config->data);
-	if (action == BLANK_REJOIN) {
+	if (action == BLANK_REJOIN && !cell_search_is_unlisted(h->search)) {
 		log_info("the cell %s runs already", h->config->new_cell);
 		end_with(h, BLANK_END_GO_ON);
 	}
@@ -421,7 +421,9 @@ enum blank_end blank_run(const struct config *c)
 		log_info(WAITS ", for the cell %s, on %s", c->new_cell, h.listen);
 		service_wait("Is blank, and waits for `chubby cell init`.");
 		if (c->join != NULL)
-			h.search = cell_search_begin(c->join, c->new_cell);
+			h.search = cell_search_begin(c->join, c->new_cell,
+						     c->advertise_peer != NULL ? c->advertise_peer
+									       : c->listen_peer);
 		loop(&h);
 	} else {
 		log_error("cannot start: %s", trouble);

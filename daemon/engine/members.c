@@ -264,8 +264,17 @@ static enum error request_change(struct engine *e, int64_t now_ns, const struct 
 		error = member_plan_change(e, now_ns, r, &plan, ret_who);
 	if (error == ERROR_OK)
 		error = propose(e, now_ns, &plan);
-	if (error == ERROR_OK && r->kind == MESSAGE_JOIN && r->join.token.size == 0)
-		engine_peer(e, *ret_who)->readmitted_ns = now_ns;
+	if (error == ERROR_OK && r->kind == MESSAGE_JOIN && r->join.token.size == 0) {
+		struct engine_peer *p = engine_peer(e, *ret_who);
+
+		/* The first disk of a new member does not replace a lost one. */
+		if (p->heard_ns != 0 || member_list_find(&e->member_list, *ret_who)->voting)
+			p->readmitted_ns = now_ns;
+	}
+	/* A new member does not inherit the disk losses of a former member with its id. */
+	if (error == ERROR_OK && member_list_find(&e->member_list, *ret_who) == NULL &&
+	    engine_peer(e, *ret_who) != NULL)
+		engine_peer(e, *ret_who)->readmitted_ns = 0;
 	return error;
 }
 

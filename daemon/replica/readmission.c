@@ -7,6 +7,10 @@
  * takes their place, and the process restarts. Asking may take as long as there is no master. So a
  * thread does it, and nothing waits for that thread:
  * the last of the two to let go frees what both use.
+ *
+ * A replica that was removed returns in the same way, but only when an administrator invites it
+ * with `chubby cell resize`. The replica offers a join token, the administrator adds a member with
+ * that token, and the replica joins as that member. Its old incarnation never votes again.
  */
 #include "replica/replica_internal.h"
 
@@ -19,6 +23,7 @@
 struct readmission {
 	atomic_bool done;     /* one of the two has let go */
 	atomic_bool admitted; /* set before the thread lets go */
+	bool is_invited;      /* it asks as a former member, not because of damage */
 	char *from, *cell, *web_address;
 	uint8_t token[WIRE_INCARNATION_BYTES];
 	struct admission admission;
@@ -74,6 +79,8 @@ static void *ask_main(void *readmission)
 	await_room(a);
 	if (admission_ask(&want, &a->admission, &trouble) == ERROR_OK)
 		atomic_store(&a->admitted, true);
+	else if (a->is_invited)
+		log_debug("this replica is not admitted again: %s", trouble);
 	else
 		log_error("this replica is not admitted again: %s", trouble);
 	free(trouble);
@@ -89,29 +96,61 @@ static void put_incarnation(uint8_t to[WIRE_INCARNATION_BYTES], struct incarnati
 	}
 }
 
-static struct readmission *begin(const struct replica *r)
+/* The token is derived from the incarnation, so that it survives a restart. The two must differ, or
+ * adding the member would make the old disk valid again. */
+void readmission_token(const struct replica *r, uint8_t ret_token[WIRE_INCARNATION_BYTES])
+{
+	const struct incarnation own = r->identity->incarnation;
+
+	put_incarnation(ret_token, (struct incarnation){.high = ~own.high, .low = ~own.low});
+}
+
+static struct readmission *begin(const struct replica *r, bool is_invited)
 {
 	struct readmission *a = mem_zalloc(sizeof(*a));
 
 	a->from = replica_other_addresses(r);
 	a->cell = mem_strdup(r->identity->cell_name);
 	a->web_address = mem_strdup(replica_own_member(r)->web_address);
-	a->why = mem_strdup(engine_trouble(r->engine));
+	a->why = mem_strdup(is_invited ? "it was removed from the cell"
+				       : engine_trouble(r->engine));
 	a->data = mem_strdup(r->config->data);
-	put_incarnation(a->token, r->identity->incarnation);
+	a->is_invited = is_invited;
+	if (is_invited)
+		readmission_token(r, a->token);
+	else
+		put_incarnation(a->token, r->identity->incarnation);
 	if (a->from[0] == '\0' || !thread_begin(ask_main, a, NULL))
 		atomic_store(&a->done, true);
-	else
+	else if (!is_invited)
 		log_info("asking the master to admit this replica again, as a new member");
 	return a;
 }
 
+static bool was_refused(const struct readmission *a)
+{
+	return a != NULL && atomic_load(&a->done) && !atomic_load(&a->admitted);
+}
+
+void readmission_invite(struct replica *r)
+{
+	if (was_refused(r->readmission))
+		readmission_end(r);
+	if (r->readmission == NULL && !r->storage_failed)
+		r->readmission = begin(r, true);
+}
+
 bool readmission_turn(struct replica *r)
 {
-	if (r->storage_failed || engine_state(r->engine) != WIRE_REPLICA_LOST)
+	bool is_invited;
+
+	if (was_refused(r->readmission) && r->readmission->is_invited)
+		readmission_end(r);
+	is_invited = r->readmission != NULL && r->readmission->is_invited;
+	if (r->storage_failed || (!is_invited && engine_state(r->engine) != WIRE_REPLICA_LOST))
 		return false;
 	if (r->readmission == NULL)
-		r->readmission = begin(r);
+		r->readmission = begin(r, false);
 	return atomic_load(&r->readmission->done) && atomic_load(&r->readmission->admitted);
 }
 
@@ -127,10 +166,14 @@ bool readmission_create_store(struct replica *r)
 		    admission_create_store(a, r->config->data, ADMISSION_FOR_EVER_NS, &trouble) ==
 			    ERROR_OK;
 
-	if (good)
+	if (good && r->readmission->is_invited) {
+		store_discard_aside(where);
+		log_info("admitted as a new member; the data of the removed member is deleted");
+	} else if (good) {
 		log_info("admitted again; the files of before are in %s", where);
-	else
+	} else {
 		log_error("admitted again, but starting as a new member failed: %s", trouble);
+	}
 	free(where);
 	free(trouble);
 	return good;

@@ -11,18 +11,31 @@
 
 /* ---- the loop ------------------------------------------------------------------------------- */
 
-/* Tells `chubby cell init` to which cell this replica belongs. */
-static void answer_init(struct replica *r, struct net_call call)
+/* Tells `chubby cell init` to which cell this replica belongs. A replica that is out of service
+ * may have been removed, so it also tells `chubby cell resize` how to add it again. */
+static void answer_init(struct replica *r, struct net_call call, const struct request *request)
 {
 	const struct cell_meta meta = {.cell_id_high = r->identity->cell_id_high,
 				       .cell_id_low = r->identity->cell_id_low};
-	uint8_t id[WIRE_CELL_ID_BYTES];
+	const struct config *c = r->config;
+	uint8_t id[WIRE_CELL_ID_BYTES], token[WIRE_INCARNATION_BYTES];
 	struct reply out = {.kind = MESSAGE_INIT_CELL, .cell_id = {id, sizeof(id)}};
 
 	master_cell_id(&meta, id);
 	out.init_cell.state = WIRE_INIT_MEMBER;
 	out.init_cell.cell = bytes_of_text(r->identity->cell_name);
 	out.init_cell.replica = r->identity->self;
+	if (!engine_takes_part(r->engine) || r->master_changes.master.n == 0) {
+		readmission_token(r, token);
+		out.init_cell.incarnation = (struct bytes){token, sizeof(token)};
+		out.init_cell.address = c->advertise != NULL ? bytes_of_text(c->advertise)
+							     : request->init_cell.address;
+		out.init_cell.peer_address = bytes_of_text(
+			c->advertise_peer != NULL ? c->advertise_peer
+						  : replica_own_member(r)->peer_address);
+	}
+	if (request->init_cell.replica.n == 0)
+		readmission_invite(r);
 	net_reply(r->net, call, &out);
 }
 
@@ -40,7 +53,7 @@ static void handle_request(struct replica *r, const struct net_event *ev)
 	} else if (ev->request->kind == MESSAGE_STATUS) {
 		replica_status(r, ev->call, ev->request);
 	} else if (ev->request->kind == MESSAGE_INIT_CELL) {
-		answer_init(r, ev->call);
+		answer_init(r, ev->call, ev->request);
 	} else {
 		CHECK(ev->request->kind == MESSAGE_BACKUP);
 		backups_request(r, ev->call, ev->request);

@@ -173,6 +173,10 @@ bool readmission_turn(struct replica *r);
 /* Creates the new store, after the old one was closed. False: the reason is in the log. */
 bool readmission_create_store(struct replica *r);
 void readmission_end(struct replica *r);
+/* Returns the join token with which this replica can return after it was removed. */
+void readmission_token(const struct replica *r, uint8_t ret_token[WIRE_INCARNATION_BYTES]);
+/* Tries that token once. Nothing changes unless an administrator has added a member with it. */
+void readmission_invite(struct replica *r);
 
 /* ---- discovery.c */
 /* Asks where the others are, while there is no master. Called in each turn of the loop. */

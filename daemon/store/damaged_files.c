@@ -94,7 +94,7 @@ static enum error make_directory(const char *directory, const char *why, char **
 }
 
 /* Removes what it can: files that stay are found the next time. */
-static void remove_directory(const char *path)
+void store_discard_aside(const char *path)
 {
 	DIR *d = opendir(path);
 	const struct dirent *entry;
@@ -169,7 +169,7 @@ static void remove_old(const char *directory, const char *made)
 
 		before = found.count;
 		if (more)
-			remove_directory(found.oldest);
+			store_discard_aside(found.oldest);
 		release_directories(&found);
 		if (!more)
 			return;

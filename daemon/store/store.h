@@ -146,6 +146,9 @@ MUST_USE enum error store_set_aside(const char *directory, const char *why, char
 MUST_USE enum error store_set_state_aside(const char *directory, const char *why, char **ret_where,
 					  char **ret_trouble);
 
+/* Deletes a directory that store_set_aside() has created. */
+void store_discard_aside(const char *path);
+
 /* Returns a sentence about the damaged files that are still set aside, which the caller frees;
  * NULL: there are none. *ret_count is the number of their directories.
  * Blocks; any thread may call it. */

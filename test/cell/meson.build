@@ -181,6 +181,7 @@ cell_tests = [
   ['provisioning',     'cell',    180, ''],
   ['refusal',          'cell',    240, 'clock_shim worker'],
   ['reload',           'cell',    120, ''],
+  ['resize',           'cell',    400, ''],
   ['retries',          'cell',   1200, ''],
   ['rollback',         'cell',    400, 'cacher clock_shim'],
   ['scale',            'cell',    300, 'bench_fill'],
