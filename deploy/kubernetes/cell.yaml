@@ -197,7 +197,8 @@ spec:
             - --advertise-peer=$(POD_NAME).chubby.svc:7501
             # With an empty volume it waits for `chubby cell init`, or returns to a cell that runs.
             - --new-cell=berlin
-            - --join=chubby-0.chubby.svc:7401,chubby-1.chubby.svc:7401,chubby-2.chubby.svc:7401
+            # All seven possible replicas are listed, so that a resize does not restart this pod.
+            - --join=chubby-0.chubby.svc:7401,chubby-1.chubby.svc:7401,chubby-2.chubby.svc:7401,chubby-3.chubby.svc:7401,chubby-4.chubby.svc:7401,chubby-5.chubby.svc:7401,chubby-6.chubby.svc:7401
             - --stop-wait=3600s
             - --backup-directory=/var/backups/chubby
             - --backup-every=1d
@@ -358,7 +359,7 @@ spec:
 # A Job cannot be changed, so another pod gets another name.
 apiVersion: batch/v1
 kind: Job
-metadata: {name: chubby-setup-30fae1d1, namespace: "chubby"}
+metadata: {name: chubby-setup-cd3ea9ec, namespace: "chubby"}
 spec:
   backoffLimit: 100
   template:
@@ -402,8 +403,8 @@ spec:
           args:
             - |
               chubby cell init --timeout 10m chubby-0.replicas.chubby.svc:7401 chubby-1.replicas.chubby.svc:7401 chubby-2.replicas.chubby.svc:7401
-              # A cell from version 0.4.0 moves from its pods' names to their Services. This comes last,
-              # when every replica is a member.
+              # A cell from version 0.4.0 moves from its pods' names to their Services. Status 2 means
+              # that a replica is not a member yet; the resize adds it with its Service's name.
               chubby member address 1 chubby-0.chubby.svc:7401 chubby-0.chubby.svc:7501
               chubby member address 2 chubby-1.chubby.svc:7401 chubby-1.chubby.svc:7501
               chubby member address 3 chubby-2.chubby.svc:7401 chubby-2.chubby.svc:7501

@@ -324,9 +324,8 @@ def upgrade(c):
     assert not before & {pod.address for pod in cell.replicas()}
     cell.check_holder()
     tokens_grow(cell)
-    for change, why in ("replicas=5", "cannot change its members"), ("cell=rome", "renamed"):
-        r = cell.helm("upgrade", *APPLICATIONS, "--set", change, check=False)
-        assert r.returncode != 0 and why in r.stderr, r
+    r = cell.helm("upgrade", *APPLICATIONS, "--set", "cell=rome", check=False)
+    assert r.returncode != 0 and "renamed" in r.stderr, r
 
 
 @case

@@ -1,7 +1,9 @@
 # Paths are /ls/CELL/…. Each cell of a cluster needs a name and a namespace of its own.
 cell: berlin
-# 3, 5 or 7. It cannot be changed later.
+# 3, 5 or 7. To change it or the volume sizes, see docs/kubernetes/resize.md.
 replicas: 3
+# Whether the chart adds and removes members of the cell to match `replicas`.
+manageMembers: true
 
 image:
   repository: chubby
@@ -39,7 +41,7 @@ tls:
 # The cluster's DNS domain, for the fully qualified names in certificates.
 clusterDomain: cluster.local
 
-# Of each replica. These cannot be changed later.
+# The data volume of each replica. The class cannot be changed later.
 storage:
   size: 10Gi
   class: ""
@@ -49,7 +51,7 @@ backups:
   enabled: true
   every: 1d
   keep: 7
-  # These cannot be changed later. With the size "" backups are kept on the volume of the data.
+  # With the size "", backups use the data volume. That choice and the class are permanent.
   storage:
     size: 10Gi
     class: ""

@@ -25,10 +25,10 @@ restartPolicy: OnFailure
         chubby mkdir -p /ls/$CHUBBY_CELL/gateway
         {{- end }}
         {{- end }}
-        # A cell from version 0.4.0 moves from its pods' names to their Services. This comes last,
-        # when every replica is a member.
+        # A cell from version 0.4.0 moves from its pods' names to their Services. Status 2 means
+        # that a replica is not a member yet; the resize adds it with its Service's name.
         {{- range $i := until (int .Values.replicas) }}
         {{- $host := printf "chubby-%d.%s.svc" $i $.Release.Namespace }}
-        chubby member address {{ add1 $i }} {{ $host }}:7401 {{ $host }}:7501
+        chubby member address {{ add1 $i }} {{ $host }}:7401 {{ $host }}:7501{{ if ge $i 3 }} || [ $? = 2 ]{{ end }}
         {{- end }}
 {{- end }}

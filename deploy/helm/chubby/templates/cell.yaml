@@ -62,7 +62,8 @@ spec:
             - --advertise-peer=$(POD_NAME).{{ $ns }}.svc:7501
             # With an empty volume it waits for `chubby cell init`, or returns to a cell that runs.
             - --new-cell={{ .Values.cell }}
-            - --join={{ include "chubby.servers" . }}
+            # All seven possible replicas are listed, so that a resize does not restart this pod.
+            - --join={{ include "chubby.servers" (dict "Release" .Release "Values" (dict "replicas" 7)) }}
             {{- if $stopWait }}
             - --stop-wait={{ $stopWait }}s
             {{- end }}

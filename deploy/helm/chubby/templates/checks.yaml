@@ -9,11 +9,6 @@
   {{- fail "applications need certManager.namespace" }}
 {{- end }}
 
-{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace "chubby" }}
-  {{- if ne (int .spec.replicas) (int $.Values.replicas) }}
-    {{- fail (printf "the cell has %d replicas, and the chart cannot change its members" (int .spec.replicas)) }}
-  {{- end }}
-{{- end }}
 {{- with lookup "v1" "Secret" .Release.Namespace "chubby-administrator" }}
   {{- $uri := dig "metadata" "annotations" "cert-manager.io/uri-sans" "" . }}
   {{- if and $uri (not (hasPrefix (printf "spiffe://%s/" $.Values.cell) $uri)) }}

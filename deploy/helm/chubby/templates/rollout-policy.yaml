@@ -53,7 +53,7 @@ spec:
         !variables.stopsReadyReplica || int(request.name.substring(size('chubby-'))) < params.spec.replicas
       reason: Forbidden
       messageExpression: >-
-        request.name + ' is still a voting member: waiting for the setup Job to remove it from the cell.'
+        request.name + ' is still a voting member: waiting for deployment/resize to remove it from the cell.'
         + ' Resize with the chart value `replicas`, not with `kubectl scale`'
     - expression: >-
         !variables.stopsReadyReplica
