@@ -11,6 +11,7 @@ the pod's network, DNS cache, environment and certificate volume. All use the de
 """
 import functools
 import itertools
+import json
 import os
 
 from conformance.clients import CLIENTS
@@ -59,8 +60,10 @@ class Holders:
                 "nodeName": node, "restartPolicy": "Never", "automountServiceAccountToken": False,
                 "securityContext": {"runAsNonRoot": True, "runAsUser": 1, "runAsGroup": 1,
                                     "fsGroup": 1, "seccompProfile": {"type": "RuntimeDefault"}},
-                "volumes": [{"name": "tls",
-                             "secret": {"secretName": "holder", "defaultMode": 0o440}}],
+                "volumes": [{"name": "tls", "projected": {"defaultMode": 0o440, "sources": [
+                    {"secret": {"name": "holder"}},
+                    {"secret": {"name": f"chubby-{self.cell.name}-clients-trust",
+                                "optional": True}}]}}],
                 "containers": [{
                     "name": "tool", "image": self.image,
                     "command": ["chubby", "lock", "--timeout", "2m", self.path(f"tool-{language}"),
@@ -85,14 +88,17 @@ class Holders:
         driver.expect("-", "ready")
         self.tokens[language] = driver.lock("kept", self.path(language))
 
+    def losses(self):
+        """Describes each loss that a holder has reported. This does not send requests."""
+        return [*(f"the tool in {pod.name}: {pod.containers[0].log()}"
+                  for pod in self.pods.values() if not pod.containers[0].runs()),
+                *(language for language, driver in self.drivers.items()
+                  if driver.said("kept", "lost") or driver.has_ended)]
+
     def check_no_loss(self):
-        """Fails if a holder has reported a loss. This sends no requests, so tests can poll it."""
-        lost = [f"the tool in {pod.name}: {pod.containers[0].log()}" for pod in self.pods.values()
-                if not pod.containers[0].runs()]
-        for language, driver in self.drivers.items():
-            if driver.said("kept", "lost") or driver.has_ended:
-                driver.show()
-                lost.append(language)
+        lost = self.losses()
+        for language in self.drivers.keys() & lost:
+            self.drivers[language].show()
         assert not lost, f"these holders have lost their locks: {lost}"
 
     def check(self):
@@ -103,6 +109,9 @@ class Holders:
             driver.lock(attempt, self.path("shared"))
             driver.unlock(attempt)
             assert driver.holds("kept"), language
-            found = self.cell.lock(f"ns/{self.namespace}/{language}")["holders"]
+            r = self.pods[language].containers[0].run(
+                "chubby", "who", "--json", "--timeout=1m", self.path(language))
+            assert r.returncode == 0, (language, r.stderr)
+            found = json.loads(r.stdout)["holders"]
             assert [h["token"] for h in found] == [self.tokens[language]], (language, found)
         self.check_no_loss()
