@@ -45,6 +45,9 @@ foreach name : ['platforms', 'resizing', 'security']
   test('kubernetes-' + name, python, args: cell_run + files('kubernetes' / name + '_test.py'),
     suite: ['cell', 'nightly'], timeout: 1800, env: cell_env, depends: [chubbyd_exe, chubby_exe])
 endforeach
+test('kubernetes-rollout', python,
+  args: cell_run + files('kubernetes/rollout_test.py') + ['--release', '0.4.0'],
+  suite: ['cell', 'nightly'], timeout: 1800, env: cell_env, depends: [chubbyd_exe, chubby_exe])
 
 # It takes the schemas from npm.
 test('kubernetes', find_program(meson.current_source_dir() / 'kubernetes/check'),

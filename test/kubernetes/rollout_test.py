@@ -1,0 +1,182 @@
+"""In the cluster of cluster.py: rollouts and evictions wait while the quorum needs a replica, and
+cached DNS answers do not cost a lock."""
+import concurrent.futures
+import os
+import pathlib
+
+from lib import cases, release
+from lib.cases import case
+
+from charts import Cell
+from cluster import Refused, cluster
+
+cases.story(cluster)
+FAST = ["--set", "minReadySeconds=1"]
+ALL_NAMES = ",".join(f"chubby-{i}{domain}.chubby.svc:7401"
+                     for domain in ("", ".replicas") for i in range(3))
+
+
+def kubectl(c, *words):
+    return c.tool("kubectl", "-n", "chubby", *words).stdout
+
+
+def wait_for_ready(c, count):
+    c.wait_for(f"{count} ready replicas", lambda: count == c.get(
+        "apps/v1", "StatefulSet", "chubby", "chubby")["status"].get("readyReplicas", 0))
+
+
+def wait_for_refusal(c, text):
+    """Reads the controller's log, because Kubernetes limits the rate of an object's events."""
+    log = pathlib.Path(c.directory, "kube-controller-manager.log")
+    start = log.stat().st_size
+    kubectl(c, "annotate", "--overwrite", "statefulset", "chubby", f"retry={start}")
+    c.wait_for(text, lambda: text.encode() in log.read_bytes()[start:])
+
+
+def eviction_status(c, pod):
+    try:
+        c.call("POST", f"{pod.path}/eviction?dryRun=All",
+               {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod.name}})
+    except Refused as refused:
+        return refused.status
+    return 201
+
+
+def replace_volume(c, cell, pod):
+    os.rename(pod.volumes["data"], f"{pod.directory}/lost")
+    c.call("DELETE", pod.path, {"gracePeriodSeconds": 0})
+    c.wait_for("a new pod", lambda: [p for p in cell.replicas() if p.name == pod.name and p != pod])
+    cell.settle()
+
+
+@case
+def first_upgrade(c):
+    """the upgrade from 0.4.0 waits for a partitioned replica, moves the members to their Services,
+    and pauses long enough for a holder that knows only the cached names of the pods"""
+    programs, cell = release.built(), Cell(c, "chubby")
+    c.kubelet.add_image("chubby:old", f"{programs}/cli/chubby", f"{programs}/daemon/chubbyd")
+    c.tool(*release.GIT, "archive", f"--output={c.directory}/old.tgz", "--prefix=chubby/",
+           f"{release.COMMIT}:deploy/helm/chubby")
+    c.namespaces("chubby", "shop")
+    c.tool("helm", "-n", "chubby", "install", "chubby", f"{c.directory}/old.tgz",
+           "--set", "image.tag=old,applications={shop}")
+    cell.settle()
+    cell.hold("chubby-administrator")
+    pods = cell.replicas()
+    pods[0].partition()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        upgrade = pool.submit(cell.helm, "upgrade", "--reuse-values", "--set", "image.tag=new")
+        c.wait_for("the hook's reason", lambda: upgrade.done() or any(
+            "waiting: " in pod.containers[0].log() for pod in list(c.kubelet.pods.values())
+            if pod.name == "chubby-wait-for-quorum"))
+        assert not upgrade.done(), upgrade.result()
+        assert cell.replicas() == pods
+        c.kubelet.names.cache(30, staggered=False)
+        pods[0].heal()
+        upgrade.result()
+    assert c.get("v1", "ConfigMap", "shop", "chubby-berlin")["data"]["CHUBBY_SERVERS"] == ALL_NAMES
+    c.wait_for("the rollout", cell.has_rolled)
+    c.kubelet.names.cache(0)
+    cell.settle()
+    cell.check_holder()
+    started = [pod.containers[0].started_at for pod in cell.replicas()]
+    assert started[0] - started[2] > 30, started
+    assert cell.peer_addresses() == [f"chubby-{i}.chubby.svc:7501" for i in range(3)]
+    replace_volume(c, cell, cell.replicas()[0])
+    cell.check_holder()
+
+
+@case
+def rollback(c):
+    """a holder keeps its lock through a rollback to 0.4.0 and a second upgrade; a client with
+    both sets of names works while the certificates have only the old ones"""
+    cell = Cell(c, "chubby")
+    c.tool("helm", "-n", "chubby", "rollback", "chubby", "1")
+    cell.settle()
+    cell.check_holder()
+    for _ in range(5):
+        cell.chubby("lock", "--servers", ALL_NAMES, "/ls/berlin/either", "--", "true")
+    cell.helm("upgrade", *FAST)
+    cell.settle()
+    cell.check_holder()
+
+
+@case
+def partitioned(c):
+    """beside a partitioned replica, a rollout and an eviction wait; the rollout then resumes,
+    and a holder follows it although no DNS answer is refreshed"""
+    cell = Cell(c, "chubby")
+    pods = cell.replicas()
+    c.kubelet.names.cache(600, staggered=False)
+    pods[0].partition()
+    wait_for_ready(c, 2)
+    cell.helm("upgrade", *FAST, "--set", "image.tag=next")
+    wait_for_refusal(c, "the quorum may need chubby-2: waiting because 2 of 3 replicas are ready")
+    c.wait_for("the budget", lambda: [eviction_status(c, pod) for pod in pods] == [201, 429, 429])
+    # Each change fails another sync, until the controller's retry backoff is at its 16 minutes.
+    for i in range(20):
+        kubectl(c, "annotate", "--overwrite", "statefulset", "chubby", f"retry={i}")
+    assert cell.replicas() == pods
+    pods[0].heal()
+    c.wait_for("the rollout", cell.has_rolled)
+    assert not set(pods) & set(cell.replicas())
+    cell.chubby("lock", "--timeout=1m", "/ls/berlin/cached", "--", "true")
+    c.kubelet.names.cache(0)
+    cell.settle()
+    cell.check_holder()
+
+
+@case
+def scale(c):
+    """`kubectl scale` does not remove voting members, nor does it loosen the disruption budget"""
+    cell = Cell(c, "chubby")
+    pods = cell.replicas()
+    kubectl(c, "scale", "statefulset", "chubby", "--replicas=1")
+    wait_for_refusal(c, "chubby-2 is still a voting member")
+    pods[0].partition()
+    wait_for_ready(c, 2)
+    c.wait_for("a refused eviction", lambda: eviction_status(c, pods[1]) == 403)
+    pods[0].heal()
+    kubectl(c, "scale", "statefulset", "chubby", "--replicas=3")
+    cell.settle()
+    assert cell.replicas() == pods
+    cell.check_holder()
+
+
+@case
+def bad_rollout(c):
+    """a setting that prevents startup costs one replica, and a rollback repairs it"""
+    cell = Cell(c, "chubby")
+    pods = cell.replicas()
+    cell.helm("upgrade", "--reuse-values", "--set", "settings.lease-ms=1")
+    c.wait_for("the failing pod", lambda: "lease-ms" in "".join(
+        pod.containers[0].log() for pod in cell.replicas() if pod not in pods))
+    c.tool("helm", "-n", "chubby", "rollback", "chubby")
+    cell.settle()
+    assert cell.replicas()[:2] == pods[:2]
+    cell.check_holder()
+
+
+@case
+def removal(c):
+    """the policy allows scaling to zero and uninstalling; it guards a second installation, where
+    `kubectl describe` gives its reason; it does not delay the deletion of the namespace"""
+    def wait_for_no_pods():
+        c.wait_for("no replicas", lambda: not c.all("v1", "Pod", "chubby", "app=chubby"))
+
+    cell = Cell(c, "chubby")
+    kubectl(c, "scale", "statefulset", "chubby", "--replicas=0")
+    wait_for_no_pods()
+    kubectl(c, "scale", "statefulset", "chubby", "--replicas=3")
+    cell.settle()
+    c.tool("helm", "-n", "chubby", "uninstall", "chubby")
+    wait_for_no_pods()
+    cell.helm("install", *FAST)
+    cell.settle()
+    cell.replicas()[0].partition()
+    wait_for_ready(c, 2)
+    kubectl(c, "rollout", "restart", "statefulset", "chubby")
+    c.wait_for("the reason", lambda: "the quorum may need chubby-2"
+               in kubectl(c, "describe", "statefulset", "chubby"))
+    kubectl(c, "delete", "namespace", "chubby", "--wait=false")
+    wait_for_no_pods()
