@@ -46,6 +46,9 @@ storage:
   size: 10Gi
   class: ""
 
+# Do not create a cell, but wait for `chubby cell init --from-backup`.
+awaitRestore: false
+
 # Each replica makes, verifies and rotates backups in /var/backups/chubby.
 backups:
   enabled: true

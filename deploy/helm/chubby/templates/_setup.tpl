@@ -6,7 +6,12 @@ restartPolicy: OnFailure
     command: [sh, -ec]
     args:
       - |
+        {{- if .Values.awaitRestore }}
+        # This fails until an administrator has restored the cell.
+        chubby status
+        {{- else }}
         chubby cell init --timeout 10m {{ include "chubby.podServers" . | replace "," " " }}
+        {{- end }}
         {{- if .Values.certManager.namespace }}
         root=/ls/$CHUBBY_CELL
         # Applications must stay out of the root. These commands keep an administrator's changes.

@@ -1,0 +1,98 @@
+"""In the cluster of cluster.py: the commands of docs/kubernetes/restore.md recover a cell."""
+import contextlib
+import os
+import re
+
+from lib import cases
+from lib.cases import case
+from lib.cell import TOP
+
+from charts import CHART, WAIT, Cell
+from cluster import cluster
+
+cases.story(cluster)
+SHOP = ["--set", "applications={shop}"]
+
+
+def commands(heading):
+    with open(f"{TOP}/docs/kubernetes/restore.md", encoding="utf-8") as f:
+        section = f.read().split(f"## {heading}\n")[1].split("\n## ")[0]
+    return re.findall(r"(?m)^ *((?:kubectl|helm) .*)$", section)
+
+
+def run(c, *lines):
+    """The simulated kubelet runs the commands of `kubectl exec`. All redirections use one file."""
+    for line in lines:
+        if " exec " not in line:
+            c.tool(*line.replace("deploy/helm/chubby", CHART).split())
+            continue
+        words, streams = line.split(" -- ")[1].split(), {}
+        desk = c.wait_for("the desk", lambda: c.kubelet.find("chubby", "app=chubby-desk"))[0]
+        with contextlib.ExitStack() as files:
+            if words[-1][0] in "<>":
+                name, mode = ("stdin", "rb") if words.pop()[0] == "<" else ("stdout", "wb")
+                streams[name] = files.enter_context(open(f"{c.directory}/saved.backup", mode))
+            r = desk.containers[0].run(*words, **streams)
+        assert r.returncode == 0, (line, r.stdout, r.stderr)
+
+
+def check(cell, value, token):
+    cell.settle()
+    assert cell.chubby("cat", "/ls/berlin/ns/shop/value") == value
+    assert cell.token() > token
+
+
+def setup_logged(c, words):
+    c.wait_for("the setup Job to fail", lambda: any(
+        words in pod.containers[0].log() for pod in list(c.kubelet.pods.values())
+        if pod.name.startswith("chubby-setup")))
+
+
+@case
+def latest(c):
+    """after all data volumes are deleted, the Job refuses, and one command restores the backup"""
+    cell = Cell(c, "chubby")
+    c.namespaces("chubby", "shop")
+    cell.helm("install", *SHOP, "--set", "backups.every=1m", *WAIT)
+    cell.settle()
+    cell.chubby("put", "/ls/berlin/ns/shop/value", "scheduled")
+    directory = cell.replicas()[0].volumes["backups"]
+
+    def is_saved(name):
+        with open(f"{directory}/{name}", "rb") as f:
+            return b"scheduled" in f.read()
+    c.wait_for("a backup", lambda: any(is_saved(name) for name in os.listdir(directory)
+                                       if name.endswith(".backup")))
+    token = cell.token()
+    volumes, pods, restore = commands("Restore the latest backup")
+    run(c, volumes, pods, *commands("Rerun the setup Job"))
+    setup_logged(c, "--from-backup latest")
+    run(c, restore)
+    check(cell, "scheduled", token)
+
+
+@case
+def survivor(c):
+    """one surviving volume restores what no backup contains"""
+    cell = Cell(c, "chubby")
+    cell.chubby("put", "/ls/berlin/ns/shop/value", "survived")
+    token = cell.token()
+    volumes, pods, _ = commands("Restore the latest backup")
+    *save, restore = commands("Recover from one surviving volume")
+    run(c, volumes.replace(" data-chubby-1", ""), pods)
+    c.wait_for("the survivor", lambda: "1 of 3" in cell.desk("chubby", "status").stderr)
+    run(c, *save, volumes, pods, restore)
+    check(cell, "survived", token)
+
+
+@case
+def new_installation(c):
+    """with awaitRestore, an installation without any volume waits for a backup from outside"""
+    cell = Cell(c, "chubby")
+    token = cell.token()
+    run(c, "helm uninstall chubby -n chubby --wait", "kubectl -n chubby delete pvc --all")
+    c.wait_for("the pods to end", lambda: not c.all("v1", "Pod", "chubby"))
+    cell.helm("install", *SHOP, "--set", "awaitRestore=true")
+    setup_logged(c, "blank")
+    run(c, commands("Restore a specific backup")[-1])
+    check(cell, "survived", token)
