@@ -9,7 +9,6 @@
 #include "base/clock.h"
 #include "blank/host_restore.h"
 #include "blank/volume.h"
-#include "store/staging.h"
 
 void blank_disk_close(struct blank_disk *d)
 {

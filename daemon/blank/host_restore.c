@@ -5,8 +5,6 @@
 
 #include "admin/cell_init.h"
 #include "base/check.h"
-#include "store/staging.h"
-#include "store/successor.h"
 
 static enum error load(const char *directory, const char *file, uint64_t digest,
 		       struct cell **ret_cell, char **ret_trouble)

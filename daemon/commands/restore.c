@@ -25,7 +25,6 @@
 #include "base/utf8.h"
 #include "replica/common/clock_watch.h"
 #include "commands/commands.h"
-#include "store/successor.h"
 #include "wire/path.h"
 
 #define PROGRAM "chubbyd restore"

@@ -7,7 +7,6 @@
 #include "replica/address_check.h"
 #include "replica/half_closed.h"
 #include "replica/replica_internal.h"
-#include "store/staging.h"
 
 /* Pause between two looks whether clients of a former cell have noticed its end. */
 #define FORMER_LOOK_NS (50 * NS_PER_MS)

@@ -10,7 +10,9 @@
 #ifndef CHUBBY_STORE_STAGING_H
 #define CHUBBY_STORE_STAGING_H
 
-#include "store/store.h"
+#include "cell/cell.h"
+
+struct store_identity;
 
 #define STAGING_BACKUP "new-cell.backup"
 #define STAGING_UPLOAD "new-cell.backup.new"

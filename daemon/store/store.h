@@ -30,6 +30,8 @@
 #include "support/histogram.h"
 #include "cell/cell.h"
 #include "paxos/paxos.h"
+#include "store/staging.h"
+#include "store/successor.h"
 #include "store/volume.h"
 
 /* The newest format that this program reads. A database leaves the first format when it first holds

@@ -10,7 +10,9 @@
 #ifndef CHUBBY_STORE_SUCCESSOR_H
 #define CHUBBY_STORE_SUCCESSOR_H
 
-#include "store/store.h"
+#include "cell/cell.h"
+
+struct store_identity;
 
 /* Checks that successor_begin() would succeed for a cell created at this time. */
 char *successor_check(const struct cell *c, int64_t created_unix_ms, uint64_t above);

@@ -198,7 +198,8 @@ static bool restore_prepare(struct cell_init *c)
 		if (!r->can_restore)
 			return !refuse(
 				c, CELL_INIT_DISAGREE, i,
-				"%s runs a version without --from-backup: upgrade it, or use `chubbyd restore`",
+				"%s runs a version without --from-backup: upgrade it, or use "
+				"`chubbyd restore`",
 				r->name);
 		if (stored_backup_is_newer(&r->latest, &c->latest)) {
 			c->latest = r->latest;
@@ -211,7 +212,8 @@ static bool restore_prepare(struct cell_init *c)
 		return true;
 	return !refuse(
 		c, CELL_INIT_NO_BACKUP, 0,
-		"neither %s nor any other replica has an intact backup of the cell %s: check the setting backup-directory, or use --from-backup FILE",
+		"neither %s nor any other replica has an intact backup of the cell %s: check the "
+		"setting backup-directory, or use --from-backup FILE",
 		c->replicas[0].name, c->replicas[0].cell);
 }
 
@@ -300,7 +302,8 @@ static bool refuses_source(struct cell_init *c, uint32_t reserved)
 			       r->plan.backup_digest, r->plan.tokens_above);
 	return refuse(
 		c, CELL_INIT_OTHER_SOURCE, reserved,
-		"another `chubby cell init` has reserved %s for %s. Repeat that command to finish it. To abandon it, stop all replicas, delete the file " CELL_INIT_FILE
+		"another `chubby cell init` has reserved %s for %s. Repeat that command to finish "
+		"it. To abandon it, stop all replicas, delete the file " CELL_INIT_FILE
 		" in their data directories, and start them",
 		r->name, what);
 }
@@ -405,7 +408,9 @@ static bool refuses_restore(struct cell_init *c, uint32_t member)
 		return false;
 	return refuse(
 		c, CELL_INIT_OTHER_SOURCE, member,
-		"%s is already a member of a cell %s, so this command restored nothing. Check that cell with `chubby status`. To replace it, save its data with `chubby backup`, stop all replicas, and start them with empty data directories",
+		"%s is already a member of a cell %s, so this command restored nothing. Check that"
+		" cell with `chubby status`. To replace it, save its data with `chubby backup`, "
+		"stop all replicas, and start them with empty data directories",
 		m->name, m->cell);
 }
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "store/store.h"
 
 /* Largest difference that is allowed between the clocks of two machines. */
 #define CLOCKS_APART_MS INT64_C(60000)

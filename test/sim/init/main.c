@@ -75,7 +75,8 @@ static bool run(uint64_t seeds)
 		return false;
 	}
 	good &= report(
-		"equal lists, other order, overlap, two names, beside a cell, misconfigured, restore",
+		"equal lists, other order, overlap, two names, beside a cell, misconfigured, "
+		"restore",
 		c.situations, SITUATIONS);
 	for (int step = 0; step < STEPS; step++) {
 		for (int i = 0; i < LIST_MAX; i++) {
@@ -89,7 +90,8 @@ static bool run(uint64_t seeds)
 		       c.crashes + STAGE_SAVE, STAGES - STAGE_SAVE);
 	good &= report("lost disks, lost stores, made by join, readmitted", events, 4);
 	good &= report(
-		"made, existed, twice, disagree, beside a cell, reserved, beside backups, no backup, other source, changed",
+		"made, existed, twice, disagree, beside a cell, reserved, beside backups, no "
+		"backup, other source, changed",
 		c.results + CELL_INIT_MADE, CELL_INIT_CHANGED);
 	return good;
 }
