@@ -21,21 +21,38 @@ static int64_t attempt_ns(const struct cell_calls *c, const struct request *r)
 	return time_earlier(left_ns, TRY_NS);
 }
 
-/* Sends a request once, over a connection that ends at once: a new replica would take an open one
- * for that of a former cell's client, and wait for it. */
-static enum error send_once(const struct cell_calls *c, uint32_t position, const struct request *r,
+void cell_hang_up(struct cell_calls *c)
+{
+	for (uint32_t i = 0; i < c->count; i++) {
+		operator_close(c->kept[i]);
+		c->kept[i] = NULL;
+	}
+}
+
+static bool is_upload(const struct request *r)
+{
+	return r->kind == MESSAGE_INIT_CELL &&
+	       (r->init_cell.step == WIRE_INIT_STAGE || r->init_cell.step == WIRE_INIT_READ);
+}
+
+/* Sends a request once. Outside an upload, the connection ends at once: a new replica would take an
+ * open one for that of a former cell's client, and wait for it. */
+static enum error send_once(struct cell_calls *c, uint32_t position, const struct request *r,
 			    struct arena *arena, struct reply *ret_reply,
 			    struct chubby_error *ret_why)
 {
-	struct chubby_operator *o = NULL;
-	enum error e = operator_open(c->names[position], c->cli->settings.cell, &o, ret_why);
+	struct chubby_operator **o = &c->kept[position];
+	enum error e = ERROR_OK;
 
+	if (*o == NULL)
+		e = operator_open(c->names[position], c->cli->settings.cell, o, ret_why);
 	if (e != ERROR_OK)
 		return e;
-	e = operator_call_server(o, 0, r, attempt_ns(c, r), arena, ret_reply, ret_why);
-	if (operator_certificate_failed(o, 0))
+	e = operator_call_server(*o, 0, r, attempt_ns(c, r), arena, ret_reply, ret_why);
+	if (operator_certificate_failed(*o, 0))
 		e = ERROR_UNAUTHENTICATED;
-	operator_close(o);
+	if (e != ERROR_OK || !is_upload(r))
+		cell_hang_up(c);
 	return e;
 }
 

@@ -16,6 +16,8 @@ struct cell_calls {
 	int64_t timeout_ns, until_ns;
 	bool is_restore;     /* A call may take long, and each reply restarts the timeout. */
 	bool accepts_quorum; /* A call that fails may return CELL_SERVES. */
+	/* These owned connections stay open between the pieces of an upload. */
+	struct chubby_operator *kept[MEMBERS_MAX];
 	/* These identify the cell, once it is known to exist. */
 	char cell[WIRE_NAME_MAX_BYTES + 1];
 	uint8_t cell_id[WIRE_CELL_ID_BYTES];
@@ -24,6 +26,8 @@ struct cell_calls {
 /* Sends a request to the replica at `position` until it replies or the timeout expires. */
 int cell_call(struct cell_calls *c, uint32_t position, const struct request *r, struct arena *arena,
 	      struct reply *ret_reply);
+/* Closes the connections that STAGE and READ requests have left open. */
+void cell_hang_up(struct cell_calls *c);
 /* Waits until each replica knows a master. */
 int cell_await_master(struct cell_calls *c);
 /* Returns whether the cell has a master, and every replica that responds is a distinct member of

@@ -169,6 +169,7 @@ int upload_run(struct cell_calls *c, const struct upload_source *source, uint32_
 			status = cell_call(c, position, &stage, arena, ret_reply);
 		restarts += ret_reply->init_cell.received_bytes <= stage.init_cell.offset;
 	}
+	cell_hang_up(c);
 	free(room);
 	return status;
 }

@@ -141,7 +141,8 @@ static void report_backups(struct host *h, enum wire_init_source source, struct 
 	/* This is the only field that stops an older tool. */
 	if (source == WIRE_SOURCE_UNSPECIFIED && out->init_cell.has_backups)
 		out->init_cell.misfit = bytes_of_text(
-			"it has backups of an earlier cell, which requires a newer `chubby`. " CELL_INIT_BACKUPS_ADVICE);
+			"it has backups of an earlier cell, which requires "
+			"a newer `chubby`. " CELL_INIT_BACKUPS_ADVICE);
 }
 
 static void answer_state(struct host *h, const struct net_event *ev)

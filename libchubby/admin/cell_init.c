@@ -226,10 +226,10 @@ static bool plan_draw(struct cell_init *c)
 		const struct cell_init_replica *r = &c->replicas[i];
 
 		if (r->has_backups && c->source.kind == WIRE_SOURCE_DEFAULT)
-			return !refuse(
-				c, CELL_INIT_BESIDE_BACKUPS, i,
-				"%s has no data, but has backups of an earlier cell %s. " CELL_INIT_BACKUPS_ADVICE,
-				r->name, r->cell);
+			return !refuse(c, CELL_INIT_BESIDE_BACKUPS, i,
+				       "%s has no data, but has backups of an earlier "
+				       "cell %s. " CELL_INIT_BACKUPS_ADVICE,
+				       r->name, r->cell);
 		if (r->misfit[0] != '\0')
 			return !refuse(
 				c, CELL_INIT_DISAGREE, i,
@@ -408,9 +408,9 @@ static bool refuses_restore(struct cell_init *c, uint32_t member)
 		return false;
 	return refuse(
 		c, CELL_INIT_OTHER_SOURCE, member,
-		"%s is already a member of a cell %s, so this command restored nothing. Check that"
-		" cell with `chubby status`. To replace it, save its data with `chubby backup`, "
-		"stop all replicas, and start them with empty data directories",
+		"%s is already a member of a cell %s, so this command restored nothing. Check "
+		"that cell with `chubby status`. To replace it, save its data with `chubby "
+		"backup`, stop all replicas, and start them with empty data directories",
 		m->name, m->cell);
 }
 

@@ -93,6 +93,6 @@ def new_installation(c):
     run(c, "helm uninstall chubby -n chubby --wait", "kubectl -n chubby delete pvc --all")
     c.wait_for("the pods to end", lambda: not c.all("v1", "Pod", "chubby"))
     cell.helm("install", *SHOP, "--set", "awaitRestore=true")
-    setup_logged(c, "blank")
+    setup_logged(c, "none of 3")
     run(c, commands("Restore a specific backup")[-1])
     check(cell, "survived", token)

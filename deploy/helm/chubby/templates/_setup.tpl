@@ -7,7 +7,7 @@ restartPolicy: OnFailure
     args:
       - |
         {{- if .Values.awaitRestore }}
-        # This fails until an administrator has restored the cell.
+        echo 'awaitRestore: this Job fails until you run `chubby cell init --from-backup`'
         chubby status
         {{- else }}
         chubby cell init --timeout 10m {{ include "chubby.podServers" . | replace "," " " }}
