@@ -31,7 +31,8 @@ static const struct {
 	 "do so on its machine, and restart it"},
 	{WIRE_TROUBLE_ADDRESS, "is the address of replica", "do so on its machine, and restart it"},
 	{WIRE_TROUBLE_CERTIFICATE, "certificate for",
-	 "check the issuer, and replace the files: the replica loads the new ones without a restart"},
+	 "check the issuer, and replace the files: the replica loads the new ones without a "
+	 "restart"},
 	{WIRE_TROUBLE_CLOCK, "clock runs", "see \"ChubbyClockRunsAway\" in docs/operations.md"},
 	{WIRE_TROUBLE_LOGS_DIVERGED, "two histories",
 	 "stop all replicas: see \"Diverged logs\" in docs/operations.md"},

@@ -293,7 +293,8 @@ static int init(const struct cli *c)
 		return EXIT_USAGE;
 	take_names(&acl);
 	if (principal != NULL && (acl.write[0] == '\0' || is_role(acl.write))) {
-		say("PRINCIPAL is stored in the write ACL, so --write must name an ACL that is not a role");
+		say("PRINCIPAL is stored in the write ACL, so --write must name an ACL that is "
+		    "not a role");
 		return EXIT_USAGE;
 	}
 	return acl_init(c, c->arguments[1], &acl, principal);
