@@ -41,7 +41,7 @@ foreach name : ['chart', 'adoption']
   test('kubernetes-' + name, python, args: cell_run + files('kubernetes' / name + '_test.py'),
     suite: 'cell', timeout: 900, priority: 900, env: cell_env, depends: [chubbyd_exe, chubby_exe])
 endforeach
-foreach name : ['platforms', 'restore', 'resizing', 'security']
+foreach name : ['platforms', 'restore', 'resizing', 'security', 'terminating']
   test('kubernetes-' + name, python, args: cell_run + files('kubernetes' / name + '_test.py'),
     suite: ['cell', 'nightly'], timeout: 1800, env: cell_env, depends: [chubbyd_exe, chubby_exe])
 endforeach

@@ -26,10 +26,11 @@
 
 /* The other voters of one membership. */
 struct tally {
-	uint32_t staying;                  /* are healthy, and have not claimed a stop */
-	uint32_t confirmed;                /* have also said so after this replica's claim */
-	uint32_t yielding;                 /* are healthy, and have a claim of lower priority */
-	char missing[TROUBLE_BYTES - 128]; /* names those that are not staying */
+	uint32_t staying;   /* are healthy, and have not claimed a stop */
+	uint32_t confirmed; /* have also said so after this replica's claim */
+	uint32_t yielding;  /* are healthy, and have a claim of lower priority */
+	uint32_t isolated;  /* are healthy, but reach no quorum without this replica */
+	char missing[TROUBLE_BYTES - 128]; /* names the unhealthy and the stopping ones */
 };
 
 static bool is_voter(const struct paxos_membership *m, struct replica_id replica)
@@ -83,9 +84,9 @@ static struct tally count_voters(struct engine *e, const struct paxos_membership
 			t.yielding += id.n > e->config.self.n;
 			defect = "is stopping";
 		}
-		if (defect == NULL && p->gossip.needs_receiver)
-			defect = "reaches too few other voters";
-		if (defect == NULL) {
+		if (defect == NULL && p->gossip.needs_receiver) {
+			t.isolated++;
+		} else if (defect == NULL) {
 			t.staying++;
 			t.confirmed += has_confirmed(s, p);
 		} else {
@@ -110,7 +111,9 @@ static enum stop_phase phase_allowed(struct engine *e, const struct paxos_member
 		return STOP_CLAIMED;
 	(void)snprintf(ret_why, TROUBLE_BYTES,
 		       "shutdown is delayed because the quorum needs this replica: %s",
-		       t.missing[0] != '\0' ? t.missing : "the cell has too few voters");
+		       t.staying + t.isolated >= quorum ? "the other voters do not reach each other"
+		       : t.missing[0] != '\0'           ? t.missing
+							: "the cell has too few voters");
 	return STOP_WAITING;
 }
 
@@ -181,7 +184,7 @@ void stop_wait_tick(struct engine *e, int64_t now_ns)
 		(void)snprintf(s->why, sizeof(s->why), "%s", why);
 		engine_note(e, ENGINE_WARNING,
 			    "%s. It stops in at most %lld s, or on SIGINT or a second SIGTERM", why,
-			    (long long)((s->until_ns - now_ns) / NS_PER_S + 1));
+			    (long long)((s->until_ns - now_ns) / NS_PER_S) + 1);
 	}
 	phase_set(e, phase, now_ns);
 }
@@ -204,7 +207,7 @@ void stop_wait_tell(const struct engine *e, const struct engine_peer *to, int64_
 	}
 	g->stop_asked = e->stop_wait.phase != STOP_NONE;
 	g->stop_claimed = e->stop_wait.phase >= STOP_CLAIMED;
-	g->needs_receiver = to->gossip.stop_asked && reached < membership_majority(m);
+	g->needs_receiver = reached < membership_majority(m);
 }
 
 void engine_stop_ask(struct engine *e, struct engine_time at, int64_t wait_ns)

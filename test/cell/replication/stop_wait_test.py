@@ -70,7 +70,7 @@ def two_at_once():
 @case
 def the_wait_is_limited():
     """a needed replica asks systemd for more time, and stops when stop-wait expires"""
-    with patient_cell("2s", started=False) as c, \
+    with patient_cell("5s", started=False) as c, \
             socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
         systemd.bind(c.path("notify"))
         systemd.settimeout(cases.HANG_S)
@@ -149,7 +149,7 @@ def followers_are_partitioned():
         cells.wait_for("can-stop to notice", lambda: "do not reach each other" in c.chubby(
             "member", "can-stop", str(master), check=False).stdout)
         c.running[master].terminate()
-        c.wait_logged(master, "reaches too few other voters")
+        c.wait_logged(master, "the other voters do not reach each other")
         wait_answer(c, 75, f"replica {master} is stopping", a)
         c.heal()
         wait_stopped(c, master)
