@@ -48,6 +48,7 @@ struct resize {
 	json_t *added, *removed; /* owned arrays of replica ids */
 	int64_t stuck_since_ns;  /* 0: no learner is stuck */
 	bool has_master;
+	uint32_t refusals;         /* counts the changes that the master has called invalid */
 	char reason[REASON_BYTES]; /* the last reason for waiting */
 };
 
@@ -111,11 +112,13 @@ static enum error ask_replica(struct resize *z, const char *name, const struct r
 }
 
 /* Asks a replica who it is, and whether its certificate fits the id `as`. With the id 0, a former
- * member also tries its join token. */
+ * member also tries its join token. Without a source, a blank replica would object to backups. */
 static int ask_identity(struct resize *z, struct listed *l, struct replica_id as)
 {
 	const struct request r = {.kind = MESSAGE_INIT_CELL,
-				  .init_cell = {.replica = as, .address = bytes_of_text(l->name)}};
+				  .init_cell = {.replica = as,
+						.address = bytes_of_text(l->name),
+						.source = WIRE_SOURCE_EMPTY}};
 	struct chubby_error why = {0};
 	int step = step_of_error(z, ask_replica(z, l->name, &r, &l->arena, &l->self, &why), l->name,
 				 &why);
@@ -151,10 +154,14 @@ static int change(struct resize *z, const struct request *r, json_t *record, con
 		  struct bytes address)
 {
 	struct reply reply = {0};
-	int step = ask_master(z, r, &z->arena, &reply);
+	struct chubby_error why = {0};
+	enum error e = operator_call(z->o, r, false, call_timeout_ns(z), &z->arena, &reply, &why);
 
-	if (step != STEP_NEXT)
-		return step;
+	/* Another command may have made this change since the members were read. */
+	if (e == ERROR_INVALID_ARGUMENT && z->refusals++ < MEMBERS_MAX)
+		return STEP_WAIT;
+	if (e != ERROR_OK)
+		return step_of_error(z, e, "the master", &why);
 	json_array_append_new(record, json_integer(reply.change_member.replica.n));
 	if (!z->cli->json) {
 		printf("%s replica %u at ", verb, reply.change_member.replica.n);
@@ -390,6 +397,17 @@ static uint32_t removal_rank(const struct resize *z, const struct wire_replica_s
 	return is_healthy(s) ? s->id.n : REPLICA_ID_MAX + s->id.n;
 }
 
+/* The master takes a while to notice a failure, so a replica must also answer for itself. */
+static int check_answers(struct resize *z, const struct listed *l)
+{
+	const struct request r = {.kind = MESSAGE_STATUS};
+	struct chubby_error why = {0};
+	struct reply reply = {0};
+
+	return step_of_error(z, ask_replica(z, l->name, &r, &z->arena, &reply, &why), l->name,
+			     &why);
+}
+
 /* Checks the replicas that will remain. If `needs_all`, each of them must be healthy. */
 static int check_remaining(struct resize *z, bool needs_all)
 {
@@ -402,6 +420,9 @@ static int check_remaining(struct resize *z, bool needs_all)
 				       "replica %u at %s, which is down or lagging: the smaller "
 				       "cell needs it",
 				       l->member->id.n, l->name);
+		step = is_healthy(l->member) ? check_answers(z, l) : STEP_NEXT;
+		if (step != STEP_NEXT)
+			return step;
 		/* With --numbered, only the position has identified such an address so far. */
 		if (!is_healthy(l->member) || member_at(z, bytes_of_text(l->name)) != NULL)
 			continue;

@@ -1,6 +1,7 @@
 """`chubby cell resize` makes the listed replicas the members, while clients keep their locks."""
 import glob
 import json
+import os
 import shutil
 import subprocess
 
@@ -91,6 +92,33 @@ def replica_down():
         finish(p)
         assert voters(c) == [1, 2, 3]
         c.chubby("put", "/ls/local/serves", "yes")
+
+
+@case
+def repeated_beside_backups():
+    """concurrent commands all succeed, and add blank replicas that have kept their backups"""
+    with new_cell(3) as c:
+        os.mkdir(c.path("backups"))
+        c.chubby("backup", "--timeout", "30s", c.path("backups", "local-4-1.backup"))
+        commands = [waiting_resize(c, "waiting for", 1, 2, 3, 4, 5) for _ in range(3)]
+        c.start(4, 5, options=["--backup-directory", c.path("backups")])
+        for p in commands:
+            finish(p)
+        assert voters(c) == [1, 2, 3, 4, 5]
+
+
+@case
+def unnoticed_failure():
+    """a shrink does not count on replicas whose failure the master has not noticed yet"""
+    with new_cell(5) as c:
+        master = c.wait_whole()
+        hung = [i for i in c.first_machines() if i != master][:2]
+        for i in hung:
+            c.pause(i)
+        r = c.chubby(*command(c, master, *hung), "--timeout", "1s", check=False)
+        assert r.returncode != 0 and "repeat the command" in r.stderr, r
+        c.kill(*hung)
+        c.chubby("put", "--timeout", "30s", "/ls/local/serves", "yes")
 
 
 @case
