@@ -57,6 +57,32 @@ static bool examine(struct stored_backups *s, const char *name, bool verifies)
 	return is_ours;
 }
 
+/* The latest backup may be that of an empty cell, which was created by mistake after the loss. */
+static void warn_of_other_cell(struct stored_backups *s, struct dirent **entries, int count)
+{
+	const size_t used = strlen(s->warning);
+	struct backup_about latest, about;
+	int64_t newest_unix_ms = INT64_MIN;
+
+	if (s->latest.digest == 0 || !backup_peek(s->latest_path, &latest))
+		return;
+	for (int i = 0; i < count; i++) {
+		char *path = mem_format("%s/%s", s->directory, entries[i]->d_name);
+
+		if (backup_peek(path, &about) && strcmp(about.cell_name, s->cell) == 0 &&
+		    (about.cell_id_high != latest.cell_id_high ||
+		     about.cell_id_low != latest.cell_id_low) &&
+		    about.taken_unix_ms > newest_unix_ms) {
+			newest_unix_ms = about.taken_unix_ms;
+			snprintf(s->warning + used, sizeof(s->warning) - used,
+				 "%sthe cell was created or restored more than once. If the "
+				 "restored data is not what you expect, restore %s instead",
+				 used > 0 ? "; " : "", path);
+		}
+		free(path);
+	}
+}
+
 bool stored_backups_scan(struct stored_backups *s, bool verifies)
 {
 	struct dirent **entries = NULL;
@@ -75,10 +101,12 @@ bool stored_backups_scan(struct stored_backups *s, bool verifies)
 			 "cannot read %s, which may have backups: %s", s->directory,
 			 strerror(errno));
 	/* Names contain the time, so in reverse order usually only one file must be verified. */
-	for (int i = count - 1; i >= 0; i--) {
+	for (int i = count - 1; i >= 0; i--)
 		has_backups |= examine(s, entries[i]->d_name, verifies);
+	if (verifies)
+		warn_of_other_cell(s, entries, count);
+	for (int i = 0; i < count; i++)
 		free(entries[i]);
-	}
 	free(entries);
 	s->warning[utf8_make_printable(s->warning, strlen(s->warning))] = '\0';
 	return has_backups;

@@ -104,6 +104,9 @@ def from_latest():
         c.lose_all()
         c.chubby(*c.command(), "--empty")
         assert "value" not in c.chubby("ls", "/ls/local").stdout and good.exists()
+        c.back_up("empty", "b3", "local-3-10.backup")
+        c.lose_all()
+        assert f"restore {c.path('b3')}/local-3-" in c.chubby(*c.restoring("latest")).stderr
 
         c.lose_all("paris")
         c.refuses(1, "intact backup", *c.restoring("latest"))
