@@ -7,7 +7,7 @@ manageMembers: true
 
 image:
   repository: chubby
-  # By default the chart's appVersion.
+  # By default the chart's appVersion. An older image may reject the chart's options.
   tag: ""
   pullPolicy: IfNotPresent
   pullSecrets: []
@@ -79,8 +79,7 @@ toolResources:
 # Pods run as user and group 7401. Set this if the platform assigns the ids, as OpenShift does.
 platformAssignsUser: false
 
-# How long a terminating replica keeps serving while the quorum needs it. 0 disables the wait, which
-# is required for images of release 0.4.0.
+# How long a terminating replica keeps serving while the quorum needs it. 0 disables the wait.
 stopWaitSeconds: 3600
 
 # Further settings of chubbyd, such as lease-ms: 1000. `man chubbyd` lists them.
