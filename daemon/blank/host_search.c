@@ -41,9 +41,9 @@ static bool ask_members(struct cell_search *s, struct chubby_operator *o, uint32
 		is_listed |= bytes_equal(reply.status.replicas[i].peer_address,
 					 bytes_of_text(s->peer_address));
 	if (!is_listed && !s->is_unlisted)
-		log_warning(
-			"the cell %s is running, but has no member at %s: waiting for `chubby cell resize` to add this replica",
-			s->cell, s->peer_address);
+		log_warning("the cell %s is running, but has no member at %s: waiting for "
+			    "`chubby cell resize` to add this replica",
+			    s->cell, s->peer_address);
 	s->is_unlisted = !is_listed;
 	return true;
 }
