@@ -11,7 +11,9 @@ from charts import Cell
 from cluster import cluster
 
 cases.story(cluster)
-VALUES = ["--set", "storage.class=expandable,minReadySeconds=1"]
+# The longer master lease tolerates a test machine that also runs the whole control plane.
+VALUES = ["--set", "storage.class=expandable,minReadySeconds=1,settings.lease-ms=3000",
+          "--set", "settings.heartbeat-ms=300"]
 first_pods = []
 
 
