@@ -73,7 +73,7 @@ priorityClassName: ""
 podAnnotations: {}
 resources:
   requests: {cpu: 250m, memory: 256Mi}
-# The resources of the pods that run the command-line tool: the Job, the desk and `helm test`.
+# The resources of the Job, the desk, the resize pod and `helm test`.
 toolResources:
   requests: {cpu: 10m, memory: 32Mi}
 # Pods run as user and group 7401. Set this if the platform assigns the ids, as OpenShift does.
