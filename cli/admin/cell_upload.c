@@ -122,7 +122,7 @@ static int read_piece(struct cell_calls *c, const struct upload_source *source, 
 	int status;
 
 	if (source->fd >= 0) {
-		size = pread(source->fd, room, WIRE_BACKUP_PIECE_BYTES, (off_t)r.init_cell.offset);
+		size = pread(source->fd, room, WIRE_CONTENTS_MAX_BYTES, (off_t)r.init_cell.offset);
 		if (size <= 0) {
 			say("cannot read the backup: %s",
 			    size < 0 ? strerror(errno) : "the file was truncated");
@@ -155,7 +155,7 @@ static bool wants_more(const struct request *stage, const struct reply *r)
 int upload_run(struct cell_calls *c, const struct upload_source *source, uint32_t position,
 	       struct request stage, struct arena *arena, struct reply *ret_reply)
 {
-	uint8_t *room = mem_zalloc(WIRE_BACKUP_PIECE_BYTES);
+	uint8_t *room = mem_zalloc(WIRE_CONTENTS_MAX_BYTES);
 	int status, restarts = 0;
 
 	/* The first request has no data, and finds out where an interrupted upload has stopped. */

@@ -180,7 +180,7 @@ static void answer_state(struct host *h, const struct net_event *ev)
 static enum error serve_read(struct host *h, const struct net_event *ev, char **ret_trouble)
 {
 	const struct request *r = ev->request;
-	uint8_t *room = mem_zalloc(WIRE_BACKUP_PIECE_BYTES);
+	uint8_t *room = mem_zalloc(WIRE_CONTENTS_MAX_BYTES);
 	struct reply out = {.kind = MESSAGE_INIT_CELL};
 	const enum error e = stored_backups_read(&h->backups, r->init_cell.plan.backup_digest,
 						 r->init_cell.offset, room, &out.init_cell.data,

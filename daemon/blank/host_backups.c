@@ -113,7 +113,7 @@ bool stored_backups_scan(struct stored_backups *s, bool verifies)
 }
 
 enum error stored_backups_read(struct stored_backups *s, uint64_t digest, uint64_t offset,
-			       uint8_t room[WIRE_BACKUP_PIECE_BYTES], struct bytes *ret_piece,
+			       uint8_t room[WIRE_CONTENTS_MAX_BYTES], struct bytes *ret_piece,
 			       char **ret_trouble)
 {
 	ssize_t size;
@@ -127,7 +127,7 @@ enum error stored_backups_read(struct stored_backups *s, uint64_t digest, uint64
 		return ERROR_NOT_FOUND;
 	}
 	fd = open(s->latest_path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-	size = fd >= 0 ? pread(fd, room, WIRE_BACKUP_PIECE_BYTES, (off_t)offset) : -1;
+	size = fd >= 0 ? pread(fd, room, WIRE_CONTENTS_MAX_BYTES, (off_t)offset) : -1;
 	if (size > 0)
 		*ret_piece = (struct bytes){room, (size_t)size};
 	else

@@ -20,7 +20,7 @@ struct stored_backups {
 bool stored_backups_scan(struct stored_backups *s, bool verifies);
 /* Reads a piece of the latest backup, which must have this digest. The caller frees the message. */
 MUST_USE enum error stored_backups_read(struct stored_backups *s, uint64_t digest, uint64_t offset,
-					uint8_t room[WIRE_BACKUP_PIECE_BYTES],
+					uint8_t room[WIRE_CONTENTS_MAX_BYTES],
 					struct bytes *ret_piece, char **ret_trouble);
 
 #endif

@@ -362,7 +362,7 @@ static const struct field init_cell_rows[] = {
 	SHOWN(InitCellReply, backup_warning, reply, init_cell.backup_warning, WIRE_TEXT_MAX_BYTES),
 	FIXED64(InitCellReply, staged_digest, reply, init_cell.staged_digest),
 	U64(InitCellReply, received_bytes, reply, init_cell.received_bytes),
-	BYTES(InitCellReply, data, reply, init_cell.data, WIRE_BACKUP_PIECE_BYTES),
+	BYTES(InitCellReply, data, reply, init_cell.data, WIRE_CONTENTS_MAX_BYTES),
 };
 
 /* ---- pushes ---- */

@@ -382,7 +382,7 @@ static const struct field init_cell_rows[] = {
 	ENUM(InitCellRequest, source, request, init_cell.source, WIRE_SOURCE_LATEST),
 	U64(InitCellRequest, offset, request, init_cell.offset),
 	U64(InitCellRequest, total_bytes, request, init_cell.total_bytes),
-	BYTES(InitCellRequest, data, request, init_cell.data, WIRE_BACKUP_PIECE_BYTES),
+	BYTES(InitCellRequest, data, request, init_cell.data, WIRE_CONTENTS_MAX_BYTES),
 	BOOL(InitCellRequest, rename, request, init_cell.rename),
 };
 

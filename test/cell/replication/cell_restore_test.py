@@ -12,7 +12,7 @@ from lib.cases import case
 from blank_cell import BlankCell, plan_of, step
 
 cases.side_by_side(3)
-PIECE = 512 << 10
+PIECE = 256 << 10
 
 
 class RestoredCell(BlankCell):
