@@ -385,7 +385,8 @@ const struct command command_backup = {
 		   "unless the exit status is 0.\n"
 		   "\n"
 		   "Use `chubbyd verify FILE` to check the backup and print its digest, and\n"
-		   "`chubbyd restore` to create a new cell from it.\n",
+		   "`chubby cell init --from-backup FILE` or `chubbyd restore` to create a\n"
+		   "new cell from it.\n",
 	.options = option_rows,
 	.least = 1,
 	.most = 1,

@@ -757,8 +757,10 @@ static void tell_silence(const struct diagnosis *p, struct findings *f)
 			break; /* all would say the same */
 		}
 		find(f, VERDICT_WRONG, "replicas",
-		     "is it running, and are --servers, --cell and --tls right?", "%s%s%s",
-		     named ? "" : a->address, named ? "" : ": ", a->error.message);
+		     strstr(a->error.message, "is blank") != NULL
+			     ? "run `chubby cell init`, with --from-backup to restore a lost cell"
+			     : "is it running, and are --servers, --cell and --tls right?",
+		     "%s%s%s", named ? "" : a->address, named ? "" : ": ", a->error.message);
 	}
 	f->told = false;
 }

@@ -133,9 +133,10 @@ class Container:
         if self.process is None:
             self.start()
         elif self.runs():
-            probe = self.probes["liveness" if self.has_started() else "startup"]
-            if self.kill_at or probe.step() is False:
-                self.stop(self.pod.spec["terminationGracePeriodSeconds"])
+            kind = "liveness" if self.has_started() else "startup"
+            if self.kill_at or self.probes[kind].step() is False:
+                spec = {**self.pod.spec, **self.spec.get(f"{kind}Probe", {})}
+                self.stop(spec["terminationGracePeriodSeconds"])
         elif time.monotonic() > self.started_at + backoff_s and (
                 policy == "Always" and (self.is_sidecar or not self.is_init)
                 or policy != "Never" and self.process.returncode != 0):
