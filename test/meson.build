@@ -48,6 +48,24 @@ endforeach
 test('kubernetes-rollout', python,
   args: cell_run + files('kubernetes/rollout_test.py') + ['--release', '0.4.0'],
   suite: ['cell', 'nightly'], timeout: 1800, env: cell_env, depends: [chubbyd_exe, chubby_exe])
+# The holders are the conformance drivers, which a sanitized build does not have.
+if not sanitized
+  foreach name, words : {
+    'helm': '--deploy helm',
+    'helm-down': '--deploy helm --fault down',
+    'helm-partition': '--deploy helm --fault partition',
+    'helm-0.4.0': '--deploy helm --release 0.4.0',
+    'apply': '--deploy apply',
+    'apply-down': '--deploy apply --fault down',
+    'apply-partition': '--deploy apply --fault partition',
+    'apply-0.4.0': '--deploy apply --release 0.4.0',
+  }
+    test('kubernetes-operations-' + name, python,
+      args: cell_run + files('kubernetes/operations_test.py') + words.split(),
+      suite: ['cell', 'nightly'], timeout: 1800, env: cell_env,
+      depends: [chubbyd_exe, chubby_exe, libchubby, conformance_clients['c']])
+  endforeach
+endif
 
 # It takes the schemas from npm.
 test('kubernetes', find_program(meson.current_source_dir() / 'kubernetes/check'),
