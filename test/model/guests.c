@@ -9,6 +9,10 @@
  * got, and may never notice that a connection was closed. Those bytes take at most MARGIN, or are
  * lost: no server can protect such a client from a longer delay.
  *
+ * A gateway may backdate any Renew by up to a third of the timeout, as it does to send to a
+ * silent client. An older master ignores the backdating. With `silence=1` the model also tracks
+ * when the client was last heard, and checks the upper bound on the lease that a gateway requests.
+ *
  * Times are ticks that count down or stop at a bound, so a trace may have any length.
  *
  * usage: guests [NAME=NUMBER...], names as in the table `options`. Exit status 1: a violation.
@@ -21,11 +25,12 @@
 enum { CONNECTIONS_MAX = 3, WRITES_MAX = 4 };
 enum { THIRD = 2, TIMEOUT = 3 * THIRD, SLACK = 1, MARGIN = 1 };
 /* The age of a connection's last answered Renew at which it is closed (G8), and without one. */
-enum { CLOSING_AGE = SLACK + 2 * THIRD, NO_RENEW = CLOSING_AGE + 1 };
+enum { CLOSING_AGE = SLACK + TIMEOUT, NO_RENEW = CLOSING_AGE + 1 };
 
 static int connections = 2, writes = 2;
 static int visits = 3; /* copies of Visit that are applied */
 static int timed = 1;  /* time passes */
+static int silence;    /* the time since the client was last heard is tracked */
 /* The rules, and what goes wrong without each. */
 static int ordinal = 1; /* the cell applies only the next ordinal */
 static int next = 1;    /* and no higher one */
@@ -44,6 +49,9 @@ static int keeps = 1;   /* G2: a lost connection does not end the guest */
 static int visit = 1;   /* G3: every connection begins with a Visit */
 static int holds = 1;   /* G8: no bytes leave that the client would trust beyond the lease */
 static int margin = 1;  /* G8: also if they take some time */
+static int dated = 1;   /* G8: a backdated Renew counts from its earlier date */
+static int grows = 1;   /* a backdated Renew never shortens the lease */
+static int capped = 1;  /* G2: no Renew is dated later than 2/3 T after the client was heard */
 static int waits = 1;   /* the client sends no write before the answer to connect */
 
 static const struct search_option options[] = {
@@ -68,6 +76,10 @@ static const struct search_option options[] = {
 	{"visit", &visit, 1},
 	{"holds", &holds, 1},
 	{"margin", &margin, 1},
+	{"silence", &silence, 1},
+	{"dated", &dated, 1},
+	{"grows", &grows, 1},
+	{"capped", &capped, 1},
 	{"waits", &waits, 1},
 	{NULL, NULL, 0},
 };
@@ -98,7 +110,7 @@ struct state {
 	struct write write[WRITES_MAX + 1];
 	/* The gateways. Only the current connection's times can mislead the client. */
 	struct connection connection[CONNECTIONS_MAX + 1];
-	uint8_t renew, renew_age, answered_age;
+	uint8_t renew, renew_age, answered_age, backdate, heard_age;
 	/* The master. */
 	uint8_t lease, end_is_proposed, former_end, has_deposed;
 	/* The cell. */
@@ -129,7 +141,7 @@ static void client_moves(const struct state *now)
 	struct state s = *now;
 
 	s.current++;
-	s.trust = s.bytes = s.renew_age = 0;
+	s.trust = s.bytes = s.renew_age = s.backdate = s.heard_age = 0;
 	s.renew = IDLE;
 	s.answered_age = NO_RENEW;
 	if (now->current == 0)
@@ -188,17 +200,45 @@ static void gateway_begins_write(const struct state *now, int c)
 	}
 }
 
-static void gateway_renews(const struct state *now)
+static void gateway_hears(const struct state *now)
+{
+	struct state s = *now;
+
+	s.heard_age = 0;
+	if (now->heard_age > 0)
+		step(&s, "the gateway hears the client", 0);
+}
+
+static void gateway_begins_renew(const struct state *now)
 {
 	struct state s = *now;
 
 	s.renew = ASKED;
-	step(&s, now->renew == IDLE ? "Renew is sent" : "Renew is sent again", 0);
+	for (s.backdate = 0; s.backdate <= THIRD && s.heard_age <= TIMEOUT; s.backdate++) {
+		if (capped && s.heard_age - s.backdate > 2 * THIRD)
+			continue;
+		s.renew_age = dated ? s.backdate : 0;
+		step(&s, s.backdate > 0 ? "Renew is sent, backdated by" : "Renew is sent",
+		     s.backdate);
+		if (s.heard_age + lease_ticks() - s.backdate > 5 * THIRD + SLACK)
+			search_violation("a silent client's lease exceeds 5/3 of its timeout");
+	}
+}
+
+static void gateway_continues_renew(const struct state *now)
+{
+	struct state s = *now;
+
+	s.renew = ASKED;
+	step(&s, "Renew is sent again", 0);
 	if (now->renew != GRANTED)
 		return;
-	s.answered_age = sent ? s.renew_age : 0;
+	if (!sent)
+		s.answered_age = 0;
+	else if (s.renew_age < s.answered_age)
+		s.answered_age = s.renew_age;
 	s.renew = IDLE;
-	s.renew_age = 0;
+	s.renew_age = s.backdate = 0;
 	step(&s, "Renew is answered", 0);
 }
 
@@ -234,8 +274,11 @@ static void master_renews(const struct state *now)
 	if (s.has_ended || s.visit != s.connection[s.current].visit ||
 	    (ending && s.end_is_proposed))
 		return;
-	s.lease = lease_ticks();
+	if (!grows || s.lease < lease_ticks() - s.backdate)
+		s.lease = (uint8_t)(lease_ticks() - s.backdate);
 	step(&s, "the master renews", 0);
+	s.lease = lease_ticks();
+	step(&s, "an older master renews", 0);
 }
 
 static void master_ends(const struct state *now)
@@ -337,6 +380,8 @@ static void time_passes(const struct state *now)
 	if (s.renew != IDLE)
 		count_up(&s.renew_age);
 	count_up(&s.answered_age);
+	if (silence)
+		count_up(&s.heard_age);
 	step(&s, "a tick passes", 0);
 }
 
@@ -367,7 +412,11 @@ static void expand(const void *state)
 		return;
 	order_steps(now);
 	if (now->connection[now->current].visit != 0) {
-		gateway_renews(now);
+		gateway_hears(now);
+		if (now->renew == IDLE)
+			gateway_begins_renew(now);
+		else
+			gateway_continues_renew(now);
 		if (may_send(now))
 			gateway_sends(now);
 	}

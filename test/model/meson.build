@@ -85,11 +85,14 @@ guests_model = executable('guests', 'guests.c', 'search.c')
 test('model-guests-leases', guests_model, args: ['writes=0'], suite: 'sim', timeout: 120)
 test('model-guests-order', guests_model, args: ['timed=0', 'connections=3', 'writes=3', 'visits=4'],
   suite: 'sim', timeout: 120)
+test('model-guests-silence', guests_model, args: ['writes=0', 'connections=1', 'silence=1'],
+  suite: 'sim', timeout: 120)
 test('model-guests-both', guests_model, suite: ['sim', 'nightly'], timeout: 1200)
 foreach bound, rules : {
     'timed=0': ['ordinal', 'next', 'uses', 'latest', 'fresh', 'visit', 'waits'],
     'writes=0': ['slack', 'ending', 'bound', 'whole', 'leased', 'renews', 'greets', 'sent', 'keeps',
-      'holds', 'margin']}
+      'holds', 'margin', 'dated', 'grows'],
+    'silence=1': ['capped']}
   foreach rule : rules
     test('model-guests-' + rule + '=0', find_program('sh'),
       args: ['-c', '"$0" "$@"; test $? -eq 1', guests_model, 'millions=1', bound, rule + '=0'],
