@@ -172,6 +172,7 @@ static void end_announce(struct master *m, struct lease *l, enum session_end_rea
 	if (reason != SESSION_END_CLOSED) {
 		push.message = bytes_of_text(session_end_text(reason));
 		push_to(m, l->stream, &push);
+		visit_end_announce(m, l);
 	}
 }
 
@@ -318,6 +319,8 @@ void master_applied(struct master *m, const struct moment *at, const struct entr
 		answer(m, at, c, e, &outcome->result);
 	if (entry_acquisition(e) != NULL && outcome->result.ticket.n != 0)
 		lock_delay_has_waiter(m, cell_node(m->cell, outcome->result.instance));
+	if (e->kind == ENTRY_VISIT && outcome->result.error == ERROR_OK)
+		visit_end_announce(m, lease_find(m, outcome->result.session));
 	if (e->kind == ENTRY_SESSION_UNMARK)
 		unmark_applied(m, at, e, &outcome->result);
 	if (e->kind == ENTRY_LOCK_DELAY_END && e->origin_epoch.n == m->epoch.n)

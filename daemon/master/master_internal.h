@@ -58,6 +58,9 @@ struct lease {
 	bool has_returned; /* this master has accepted a request of it */
 	bool is_guest;
 	bool is_gateway; /* it has sent this master a Renew */
+	/* The gateway that last renewed this guest here, or 0, and the visit that it named. */
+	struct session_id gateway;
+	uint64_t visit;
 	/* Quota of its client; NULL: the client has not come to this master yet. */
 	struct quota *quota;
 	bool silent; /* no KeepAlive is held: it is in the list of silent sessions; never a guest */

@@ -309,6 +309,8 @@ static void actions_carry_out(struct chubby *cell, struct arena *message)
 		case SESSION_CACHE_LEASE:
 			cache_lease_set(cell, a->until_ns);
 			break;
+		case SESSION_VISITS_OVER:
+			break;
 		}
 	}
 	session_actions_done(cell->session);

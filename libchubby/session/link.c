@@ -394,6 +394,8 @@ void link_pushed(struct session *s, const struct reply *r)
 	/* A session that is closing drops answers, so its events would have gaps. */
 	if (r->kind == MESSAGE_WATCH && !s->closing)
 		watch_pushed(s, r);
+	if (r->kind == MESSAGE_RENEW && r->error == ERROR_OK)
+		action_add(s, SESSION_VISITS_OVER)->reply = *r;
 	if (r->kind != MESSAGE_SESSION_ENDED)
 		return;
 	if (s->closing) {

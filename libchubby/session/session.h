@@ -126,6 +126,7 @@ enum session_action_kind {
 	SESSION_EVENTS,
 	SESSION_CACHE_DROP,  /* drop the copies of `path`; if that is empty, all copies */
 	SESSION_CACHE_LEASE, /* copies may be read until `until_ns`; 0: not at all */
+	SESSION_VISITS_OVER, /* for gateways: `reply.renew` names visits that have ended */
 };
 
 /* An action for the driver. Everything borrowed is valid until session_actions_done(). */

@@ -221,6 +221,7 @@ struct wire_multi_op {
 struct wire_guest {
 	uint64_t guest;
 	uint64_t visit;
+	int64_t backdate_ns; /* only in a Renew: the lease counts from this long ago */
 };
 
 struct wire_look_item {
@@ -780,6 +781,7 @@ struct reply {
 			uint32_t count;
 			const struct wire_guest *refused;
 			uint64_t znode_count;
+			bool backdates;
 		} renew;
 		struct {
 			enum error refusal; /* CHANGE: of the operation `failed_op` */

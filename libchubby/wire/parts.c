@@ -117,6 +117,7 @@ const struct fields wire_multi_op = FIELDS_BULK(multi_op_rows, wire_multi_op, co
 static const struct field guest_rows[] = {
 	U64(Guest, guest, wire_guest, guest),
 	U64(Guest, visit, wire_guest, visit),
+	MS_DOWN(Guest, backdate_ms, wire_guest, backdate_ns),
 };
 const struct fields wire_guest = FIELDS(guest_rows);
 

@@ -152,6 +152,7 @@ static const struct field renew_rows[] = {
 	MESSAGES(RenewReply, refused, reply, renew.refused, renew.count, &wire_guest,
 		 GUESTS_RENEWED_MAX),
 	U64(RenewReply, znode_count, reply, renew.znode_count),
+	BOOL(RenewReply, backdates, reply, renew.backdates),
 };
 
 static const struct field change_rows[] = {

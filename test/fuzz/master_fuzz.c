@@ -64,7 +64,7 @@ static void learn(struct world *w, const struct reply *r)
 	if (r->kind == MESSAGE_ACQUIRE && r->acquire.ticket != 0)
 		w->ticket = r->acquire.ticket;
 	if (r->kind == MESSAGE_VISIT && r->visit.guest != 0) {
-		w->guest = (struct wire_guest){r->visit.guest, r->revision};
+		w->guest = (struct wire_guest){.guest = r->visit.guest, .visit = r->revision};
 		w->ordinal = 0;
 	}
 }

@@ -91,6 +91,9 @@ static void take_action(struct life *l, const struct session_action *a)
 	case SESSION_CACHE_DROP:
 		CHECK(a->path.size == 0 || a->path.data != NULL);
 		break;
+	case SESSION_VISITS_OVER:
+		CHECK(a->reply.kind == MESSAGE_RENEW);
+		break;
 	case SESSION_CACHE_LEASE:
 		CHECK(a->until_ns >= 0);
 		break;

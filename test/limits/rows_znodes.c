@@ -206,7 +206,8 @@ static void guests_renewed(struct host *h)
 	for (uint32_t i = 0; i < 10 * count; i++) {
 		const struct session_id guest = new_guest(&g);
 
-		renewed[i / 10] = (struct wire_guest){guest.n, state_of(&g, guest)->visit};
+		renewed[i / 10] = (struct wire_guest){.guest = guest.n,
+						      .visit = state_of(&g, guest)->visit};
 	}
 	renewed[0].visit++;
 	host_pass(h, NS_PER_S);

@@ -32,6 +32,8 @@ void visit_request(struct master *m, struct inbound *in);
 void visit_applied(struct master *m, const struct moment *at, const struct open_call *c,
 		   const struct result *r);
 void renew_request(struct master *m, struct inbound *in);
+/* Tells the gateway that last renewed the guest, if any, that its visit is over. */
+void visit_end_announce(struct master *m, struct lease *l);
 
 /* ---- change.c */
 void change_request(struct master *m, struct inbound *in);

@@ -134,11 +134,25 @@ void visit_applied(struct master *m, const struct moment *at, const struct open_
 		reply_with(m, c->call, true, &out);
 }
 
+void visit_end_announce(struct master *m, struct lease *l)
+{
+	const struct lease *gateway = l->gateway.n != 0 ? lease_find(m, l->gateway) : NULL;
+	struct wire_guest *over;
+
+	l->gateway.n = 0;
+	if (gateway == NULL)
+		return;
+	over = output_alloc(m, sizeof(*over));
+	*over = (struct wire_guest){.guest = l->session, .visit = l->visit};
+	push_to(m, gateway->stream,
+		&(struct reply){.kind = MESSAGE_RENEW, .renew = {.count = 1, .refused = over}});
+}
+
 /* The answer shows no node, so it waits for no events. It needs the master's lease. */
 void renew_request(struct master *m, struct inbound *in)
 {
 	const struct request *r = in->r;
-	struct reply out = {.kind = MESSAGE_RENEW};
+	struct reply out = {.kind = MESSAGE_RENEW, .renew.backdates = true};
 	struct wire_guest *refused = NULL;
 
 	if (!gateway_root_resolve(m, in))
@@ -154,7 +168,9 @@ void renew_request(struct master *m, struct inbound *in)
 
 		if (l != NULL && !l->expiry_proposed) {
 			quota_attach(l, in->lease->quota);
-			lease_extend(m, in->at, l);
+			lease_extend_backdated(m, l, g->backdate_ns);
+			l->gateway.n = in->lease->session;
+			l->visit = g->visit;
 			continue;
 		}
 		if (refused == NULL)

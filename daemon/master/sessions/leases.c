@@ -319,6 +319,15 @@ void lease_extend(struct master *m, const struct moment *at, struct lease *l)
 	lease_set(m, l, l->is_guest ? l->lease_ns : lease_grantable(m, at, l));
 }
 
+void lease_extend_backdated(struct master *m, struct lease *l, int64_t backdate_ns)
+{
+	const int64_t left_ns = l->lease_ns - backdate_ns;
+
+	CHECK(l->is_guest && !l->expiry_proposed);
+	if (left_ns > 0 && m->session_now_ns + left_ns > l->deadline_ns)
+		lease_set(m, l, left_ns);
+}
+
 /*
  * Extends the lease and answers. The client's lease ends at its send time plus what the answer
  * says; the deadline here is counted from now, which is later. The answer needs the master lease: a

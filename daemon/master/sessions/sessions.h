@@ -97,6 +97,8 @@ void lease_remove(struct master *m, struct lease *l);
 /* Does the same, but the lease is freed later. */
 void lease_retire(struct master *m, struct lease *l);
 void lease_extend(struct master *m, const struct moment *at, struct lease *l);
+/* Extends a guest's lease as if it had been renewed that long ago. */
+void lease_extend_backdated(struct master *m, struct lease *l, int64_t backdate_ns);
 void lease_expire(struct master *m, const struct moment *at, struct lease *l);
 /* Notes that the session has ended, although the cell still has it. */
 void lease_ended(struct master *m, struct lease *l, enum session_end_reason reason);

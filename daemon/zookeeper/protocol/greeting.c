@@ -76,7 +76,7 @@ static bool visited(struct zookeeper_client *c, struct zk_request *q, const stru
 				      "it has seen a later zxid than this cell has; restart it"));
 		return true;
 	}
-	c->guest = (struct wire_guest){r->visit.guest, r->revision};
+	c->guest = (struct wire_guest){.guest = r->visit.guest, .visit = r->revision};
 	c->timeout_ns = r->visit.lease_ns - ZK_SLACK_NS;
 	/* A Visit does not start the lease anew, so the answer waits for a Renew. */
 	zk_renewal_heard(c);

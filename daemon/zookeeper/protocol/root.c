@@ -210,7 +210,7 @@ void zk_root_answered(struct zookeeper *z, const struct reply *r)
 			step_next(z, ZK_STEP_LOOK, AGAIN_NS);
 		break;
 	case ZK_STEP_VISIT:
-		root->guest = (struct wire_guest){r->visit.guest, r->revision};
+		root->guest = (struct wire_guest){.guest = r->visit.guest, .visit = r->revision};
 		step_next(z, ZK_STEP_MAKE, 0);
 		break;
 	case ZK_STEP_MAKE: /* a refusal means that another gateway was faster */

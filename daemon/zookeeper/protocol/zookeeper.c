@@ -78,6 +78,7 @@ static void action_take(struct zookeeper *z, const struct session_action *a)
 		for (uint32_t i = 0; i < a->reply.watch.event_count; i++)
 			zk_root_told(z, &a->reply.watch.events[i], ERROR_OK);
 		break;
+	case SESSION_VISITS_OVER:
 	case SESSION_NEWS:
 	case SESSION_CACHE_DROP:
 	case SESSION_CACHE_LEASE:

@@ -157,6 +157,8 @@ static int64_t actions_carry_out(struct world *w, struct sim_app *a)
 			sim_watcher_told(w, a, action);
 			sim_locker_told(w, a, &action->reply);
 			break;
+		case SESSION_VISITS_OVER:
+			CHECK_UNREACHABLE("only a gateway renews guests");
 		case SESSION_CACHE_DROP:
 		case SESSION_CACHE_LEASE:
 			sim_copies_told(w, a, action);
