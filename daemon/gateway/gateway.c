@@ -15,6 +15,8 @@
 #include "support/log.h"
 #include "support/log_limit.h"
 
+/* Replies are written when the input pauses, but a stream of input must not hold them back. */
+#define WRITE_EVERY_NS (10 * NS_PER_MS)
 #define TICK_NS (250 * NS_PER_MS)
 /* A session that finds no master in this time says why, and the next one begins. */
 #define CONNECT_NS (5 * NS_PER_S)
@@ -195,6 +197,7 @@ static void serve(struct gateway *g)
 {
 	/* With work left, the loop goes on without a wait. */
 	bool has_work = true;
+	int64_t written_ns = 0;
 
 	while (!g->is_stopping && zookeeper_state(g->layer) != ZOOKEEPER_REFUSED) {
 		const enum cell_link_news news = cell_link_next(
@@ -207,11 +210,12 @@ static void serve(struct gateway *g)
 		now_ns = cell_link_now(g->link);
 		zookeeper_run(g->layer, now_ns);
 		has_work = news != CELL_LINK_IDLE;
-		if (has_work)
+		if (has_work && now_ns < written_ns + WRITE_EVERY_NS)
 			continue;
 		if (now_ns >= g->tick_ns)
 			tick(g, now_ns);
-		has_work = sockets_write(g->sockets);
+		has_work |= sockets_write(g->sockets);
+		written_ns = now_ns;
 		if (zookeeper_state(g->layer) != ZOOKEEPER_REFUSED)
 			state_follow(g, now_ns);
 	}

@@ -66,6 +66,7 @@ unit_tests = {
   },
   'zookeeper': {
     'zookeeper': [zookeeper_dep],
+    'zookeeper_turns': [zookeeper_dep],
     'zookeeper_requests': [zookeeper_dep],
   },
   'session': {

@@ -73,6 +73,6 @@ void zk_batch_run(struct zookeeper *z)
 		return;
 	while ((c = zk_list_first(z, ZK_BATCHED)) != NULL) {
 		zk_batch_leave(c);
-		zk_list_add(c, ZK_IN_LINE);
+		zk_turn_join(c, c->unbegun);
 	}
 }

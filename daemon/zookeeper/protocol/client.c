@@ -86,7 +86,7 @@ void zk_client_end(struct zookeeper_client *c, enum zookeeper_end end, struct by
 	c->z->figures->ends[end]++;
 	timers_cancel(&c->z->timers, &c->timer);
 	zk_list_remove(c, ZK_AWAKE);
-	zk_list_remove(c, ZK_IN_LINE);
+	zk_turn_leave(c);
 	zk_batch_leave(c);
 	zk_list_remove(c, ZK_DUE);
 	zk_list_add(c, ZK_READY);

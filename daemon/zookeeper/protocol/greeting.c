@@ -97,6 +97,7 @@ enum zk_error zk_plan_greeting(struct zookeeper_client *c, struct zk_request *q,
 	else if (g.password.size == sizeof(c->password))
 		memcpy(c->password, g.password.data, sizeof(c->password));
 	q->way = ZK_VISIT;
+	q->begins_session = g.guest == 0;
 	q->finish = visited;
 	q->has_steps = true;
 	return ZK_OK;

@@ -3,6 +3,7 @@ zookeeper_lib = static_library('zookeeper',
   files('acl.c', 'admission.c', 'batches.c', 'client.c', 'count_all.c', 'greeting.c', 'order.c',
     'reads.c', 'records.c', 'renewals.c', 'root.c', 'watch_requests.c', 'watches.c', 'words.c',
     'writes.c', 'zookeeper.c'),
+  files('turns.c', 'flow/lane.c'),
   include_directories: [lib_inc, daemon_inc], dependencies: wire_dep)
 zookeeper_dep = declare_dependency(link_with: zookeeper_lib, include_directories: [lib_inc, daemon_inc],
   dependencies: [session_dep])

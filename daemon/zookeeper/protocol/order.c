@@ -11,6 +11,7 @@
 
 #define CALLS_MAX 448 /* of the session core's 512, so that a Renew never waits */
 #define CALLS_OF_CLIENT_MAX 64
+#define PING_XID (-2)
 #define ROOM_MAX_BYTES ((size_t)24 << 20) /* the master cuts a stream off at 32 MiB */
 
 /* ---- requests ------------------------------------------------------------------------------- */
@@ -276,6 +277,32 @@ static struct zk_request *request_next(struct zookeeper_client *c)
 	return q;
 }
 
+/*
+ * Answers a ping that is stuck behind a delayed request, since the client would otherwise give its
+ * connection up. Clients recognise the answer by its fixed xid. The answer has no zxid, because the
+ * delayed request may still owe the client events.
+ */
+static void ping_overtake(struct zookeeper_client *c)
+{
+	struct zk_request *ping = c->requests->prev;
+	struct zk_reader header = {{ping->frame, ping->frame_bytes}, false};
+	struct zk_frame f;
+
+	if (c->z->now_ns < c->requests->arrived_ns + c->timeout_ns / 8 ||
+	    c->requests->is_greeting || c->closes || c->end != ZOOKEEPER_END_NONE)
+		return;
+	if (zk_read_int(&header) != PING_XID || zk_read_int(&header) != ZK_PING ||
+	    ping->arrived_ns > c->renewed_ns + ZK_SLACK_NS || zk_client_is_behind(c))
+		return;
+	f = zk_frame_begin(c);
+	zk_write_int(&f.w, PING_XID);
+	zk_write_long(&f.w, 0);
+	zk_write_int(&f.w, ZK_OK);
+	(void)zk_frame_end(c, &f);
+	c->z->figures->pings++;
+	request_done(c, ping);
+}
+
 /* Answers what needs no call, so that a ping does not wait for other clients' turns. */
 static void client_advance(struct zookeeper_client *c)
 {
@@ -285,13 +312,47 @@ static void client_advance(struct zookeeper_client *c)
 		CHECK(q->finish(c, q, NULL));
 		request_done(c, q);
 	}
-	if (q == NULL || c->links[ZK_IN_LINE].prev != NULL)
+	if (c->request_count > 1)
+		ping_overtake(c);
+	if (q == NULL || c->end != ZOOKEEPER_END_NONE || zk_turn_is_waiting(c))
 		return;
 	/* The socket may fail right behind a close, which must be under way by then. */
-	if (q->way == ZK_CHANGE && c->request_count == 1 && q->opcode != ZK_CLOSE)
+	if (q->way == ZK_CHANGE && c->request_count == 1 && q->opcode != ZK_CLOSE) {
 		zk_batch_join(c);
-	else
-		zk_list_add(c, ZK_IN_LINE);
+		return;
+	}
+	zk_list_remove(c, ZK_BATCHED);
+	zk_turn_join(c, q);
+}
+
+/*
+ * Lets identical reads that are waiting share the call of `first`, which has just begun. Each of
+ * them could have sent the same call now, so the answer is linearizable for all. A read that
+ * arrives later must not join, because it could miss a write that has completed in between.
+ */
+static void call_share(struct zookeeper *z, struct zk_request *first)
+{
+	/* Every client gets its own copy of the answer. */
+	size_t left_bytes = z->config.buffered_max_bytes / 16;
+	struct zookeeper_client *c;
+
+	while (left_bytes >= first->room_bytes && (c = zk_turn_same_read(z, first)) != NULL) {
+		struct zk_request *q = request_next(c);
+
+		zk_turn_leave(c);
+		if (q == NULL)
+			continue;
+		left_bytes -= first->room_bytes;
+		q->call = first->call;
+		q->room_bytes = first->room_bytes;
+		q->shortfalls = first->shortfalls;
+		q->sharer = first->sharer;
+		first->sharer = q;
+		c->unbegun = q->next;
+		c->call_count++;
+	}
+	for (struct zk_request *q = first->sharer; q != NULL; q = q->sharer)
+		client_advance(q->client);
 }
 
 void zk_requests_run(struct zookeeper *z)
@@ -304,14 +365,18 @@ void zk_requests_run(struct zookeeper *z)
 		client_advance(c);
 	}
 	zk_batch_run(z);
-	while (z->call_count < CALLS_MAX && (c = zk_list_first(z, ZK_IN_LINE)) != NULL) {
+	while (z->call_count < CALLS_MAX && (c = zk_turn_first(z)) != NULL) {
 		struct zk_request *q = request_next(c);
 
-		if (q != NULL && z->room_bytes + q->room_bytes > ROOM_MAX_BYTES)
+		if (q == NULL || q->way == ZK_LOCAL) {
+			zk_turn_leave(c);
+		} else if (z->room_bytes + q->room_bytes > ROOM_MAX_BYTES) {
 			return;
-		zk_list_remove(c, ZK_IN_LINE);
-		if (q != NULL && q->way != ZK_LOCAL)
+		} else {
+			zk_turn_take(c, q);
 			call_begin(c, q);
+			call_share(z, q);
+		}
 		client_advance(c);
 	}
 }
@@ -350,12 +415,13 @@ static void answer_take(struct zookeeper_client *c, struct zk_request *q, const 
 	}
 }
 
-void zk_request_answered(struct zookeeper *z, struct zk_request *q, const struct reply *r)
+static void request_answered(struct zookeeper *z, struct zk_request *q, const struct reply *r)
 {
 	struct zookeeper_client *c = q->client;
+	const struct zk_request *queued;
 
-	z->call_count--;
-	z->room_bytes -= q->room_bytes;
+	zk_turn_answered(z, q, r);
+	q->sharer = NULL;
 	q->call = 0;
 	if (c == NULL) {
 		DL_DELETE(z->orphans, q);
@@ -363,6 +429,7 @@ void zk_request_answered(struct zookeeper *z, struct zk_request *q, const struct
 		return;
 	}
 	c->call_count--;
+	queued = c->unbegun;
 	if (q->way == ZK_CHANGE && c->call_count == 0)
 		zk_batch_answered(c);
 	/* Its pings are not read now, so the progress of its backlog stands for them. */
@@ -374,6 +441,19 @@ void zk_request_answered(struct zookeeper *z, struct zk_request *q, const struct
 		c->repeats = false;
 		c->unbegun = c->requests;
 	}
+	/* A place in a queue is only valid for the request that it was priced for. */
+	if (c->unbegun != queued)
+		zk_turn_leave(c);
 	if (c->unbegun != NULL)
 		zk_list_add(c, ZK_AWAKE);
+}
+
+void zk_request_answered(struct zookeeper *z, struct zk_request *q, const struct reply *r)
+{
+	z->call_count--;
+	z->room_bytes -= q->room_bytes;
+	for (struct zk_request *next; q != NULL; q = next) {
+		next = q->sharer;
+		request_answered(z, q, r);
+	}
 }

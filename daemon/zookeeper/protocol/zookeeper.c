@@ -30,6 +30,7 @@ void zookeeper_free(struct zookeeper *z)
 	while (z->lists[ZK_ALL] != NULL)
 		zookeeper_client_free(zk_list_first(z, ZK_ALL));
 	zk_orphans_free(z);
+	zk_turns_release(&z->turns);
 	zk_admissions_expire(z, TIME_NEVER);
 	timers_release(&z->abandoned);
 	timers_release(&z->timers);

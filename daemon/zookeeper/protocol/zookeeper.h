@@ -24,7 +24,7 @@
  *   G2  only the client's close ends a guest; a silent client is not renewed
  *   G3  every connection begins with a Visit
  *   G4  a client's requests begin and are answered in their order; reads and writes of one client
- *       are never under way together
+ *       are never under way together. Only a ping overtakes, if a request has waited for T/8
  *   G5  events and answers go to clients in the order in which the session core gave them
  *   G6  a watch is set when the answer to its read is handled, and ends with the connection
  *   G7  the zxid of an answer is the highest revision seen so far; a client that has seen more
@@ -34,7 +34,9 @@
  *       a call for it fails. Only a Visit says that a session has expired
  *   G9  when events are lost, or the layer's own session ends, all connections are closed
  *   G10 the answers that are under way need at most 24 MiB
- *   G11 at most 448 calls of clients are under way, and clients take turns
+ *   G11 at most 448 calls of clients are under way, and clients take turns. Large calls in
+ *       flight take the link about 150 ms, or are a single one, in each direction. Reads share a
+ *       call only if each of them could have begun its own at that moment
  *   G12 a change waits for those of other clients only while many write, and for at most 5 ms
  *   G13 an address begins only a limited number of sessions. Each counts until it is closed, or
  *       until a lease after the end of its first connection

@@ -6,6 +6,7 @@
  *   client.c     a connection: frames in, bytes out, its memory and its end
  *   renewals.c   the guests' leases (G1, G2)
  *   order.c      when a request begins, and what becomes of its answer (G4, G10, G11)
+ *   turns.c      whose call begins next, and how many bytes are in flight (G11)
  *   batches.c    lets the changes of many clients leave together (G12)
  *   greeting.c   the first frame, and who the client is
  *   admission.c  whether its address may begin another session (G13)
@@ -17,6 +18,7 @@
 #define CHUBBY_ZOOKEEPER_INTERNAL_H
 
 #include "zookeeper/protocol/records.h"
+#include "zookeeper/protocol/turns.h"
 #include "zookeeper/protocol/zookeeper.h"
 
 #include "base/table.h"
@@ -31,7 +33,7 @@
 enum zk_list {
 	ZK_ALL,
 	ZK_AWAKE,    /* a request of it may be able to begin */
-	ZK_IN_LINE,  /* its next request waits for room */
+	ZK_IN_LINE,  /* its next request is small, and waits for its turn */
 	ZK_BATCHED,  /* its next request is a change that waits for those of others */
 	ZK_WRITING,  /* changes of it are under way */
 	ZK_EXPECTED, /* they were answered a moment ago */
@@ -74,7 +76,7 @@ struct zk_request {
 	enum zk_error error; /* found by the gateway; in a multi, of the part `failed_part` */
 	uint32_t failed_part;
 	bool has_steps; /* no later request begins before this one is answered */
-	bool is_greeting;
+	bool is_greeting, begins_session;
 	bool watches;
 	bool is_harmful; /* its client is gone, and its call must not be sent again */
 
@@ -95,6 +97,10 @@ struct zk_request {
 	uint32_t list, left, step_most;
 	uint64_t total;
 	struct buffer paths;
+
+	struct zk_lane_charge charge;
+	uint32_t shortfalls;       /* how often the answer did not fit into its room */
+	struct zk_request *sharer; /* the next request that gets the answer to the same call */
 
 	size_t held_bytes; /* as its client counts it */
 	size_t frame_bytes;
@@ -134,6 +140,7 @@ struct zookeeper_client {
 	bool repeats; /* an answer was of no use: when all calls are done, they begin again */
 	size_t request_bytes;
 	int64_t batch_ns; /* since when it is in its list of batches.c */
+	struct zk_turn turn;
 
 	struct zk_watch *watches; /* owned */
 	uint32_t watch_count;
@@ -206,6 +213,7 @@ struct zookeeper {
 
 	uint32_t call_count; /* of clients */
 	size_t room_bytes;
+	struct zk_turns turns;
 	struct zk_request *orphans; /* owned: calls of clients that are gone */
 	bool has_new_orphans;
 	struct buffer rights; /* of the ACL that is being read */

@@ -554,15 +554,15 @@ static void large_answers_are_asked_for_as_the_client_reads(void **state)
 		get(g, c, xid, "/large", false);
 	for (int i = 0; i < 64; i++)
 		call_answer(g, MESSAGE_LOOK, 0, (struct reply){.error = ERROR_TOO_LARGE});
-	assert_calls(g, LOOK, 24);
+	assert_calls(g, LOOK, 1);
 	for (; calls_of(g, MESSAGE_LOOK) > 0; answered++)
 		call_answer(g, MESSAGE_LOOK, 0,
 			    (struct reply){.znodes = {.count = 1, .nodes = &large}});
-	assert_in_range(answered, 24, 32);
+	assert_in_range(answered, 5, 13);
 	assert_end(c, NONE);
 	for (int32_t xid = 1; xid <= answered; xid++)
 		gets_answer(g, c, xid, ZK_OK);
-	assert_calls(g, LOOK, 24);
+	assert_calls(g, LOOK, 9);
 	free(contents);
 	gateway_end(g);
 }
