@@ -314,6 +314,21 @@ static void body_read(enum zk_opcode opcode, struct jute_reader *in, struct zk_a
 	}
 }
 
+/* Handles the answer to a ping that has overtaken delayed requests. False: no ping is open. */
+static bool early_ping_take(struct world *w, struct zk_client *c)
+{
+	for (uint32_t i = c->pending_count; i-- > 1;) {
+		const struct zk_request r = c->pending[i];
+
+		if (r.xid != XID_PING)
+			continue;
+		memmove(c->pending + i, c->pending + i + 1, (--c->pending_count - i) * sizeof(r));
+		zk_check_belief(w, c, r.sent_ns);
+		return true;
+	}
+	return false;
+}
+
 static void frame_received(struct world *w, struct zk_client *c, struct jute_reader *in)
 {
 	const int32_t xid = jute_int(in);
@@ -325,6 +340,8 @@ static void frame_received(struct world *w, struct zk_client *c, struct jute_rea
 		event_received(w, c, a.zxid, in);
 		return;
 	}
+	if (xid == XID_PING && a.zxid == 0 && early_ping_take(w, c))
+		return;
 	if (c->pending_count == 0 || xid != r.xid) {
 		sim_fail(w, "z%u gets the answer to xid %d out of its order", c->index, xid);
 		return;
