@@ -65,6 +65,7 @@
  * lists what 6 and 8 have. 7 has znodes and guests. */
 #define CELL_FORMAT 8
 #define CELL_FORMAT_OPEN_LOCK 8 /* NODE_CREATE may acquire, and CLOSE may delete */
+#define CELL_FORMAT_PARTS 8     /* change.part, and entry.ends_guests_atomically */
 #define CELL_FORMAT_CROWDS 8    /* history pages have `crowd` and `acl_hash` */
 #define CELL_FORMAT_SPACE 8     /* the capacity, and directory quotas */
 #define CELL_FORMAT_PRUNE 8     /* ENTRY_PRUNE, and node_delete.unused_since */
@@ -236,6 +237,8 @@ struct entry {
 	 * all of it. */
 	uint32_t batch;
 	uint32_t weight; /* not in the log: all steps that its proposer expects */
+	/* The batch never divides the ephemeral nodes of one guest: see znodes/guest_end.c. */
+	bool ends_guests_atomically;
 
 	union {
 		struct {
@@ -349,6 +352,7 @@ struct entry {
 			struct bytes identities;
 			uint32_t count;
 			const struct znode_op *ops;
+			struct change_part part; /* instead of `ops`: see znodes/parts.c */
 		} change;
 		struct {
 			uint64_t bytes; /* 0: none */
@@ -550,7 +554,9 @@ struct guest {
 	uint64_t visit;   /* revision at which its latest visit began */
 	uint64_t ordinal; /* of the last Change of that visit */
 	uint8_t password[GUEST_PASSWORD_BYTES];
-	uint32_t ephemeral_count; /* derived */
+	uint32_t ephemeral_count; /* derived, as is the next field */
+	uint32_t ephemeral_path_bytes;
+	struct bytes staged; /* owned; the parts of a Change whose last part is still to come */
 };
 
 struct session {
@@ -698,6 +704,8 @@ struct outcome {
 	const struct effect *effects; /* borrowed until the next cell_apply() */
 	/* CHANGE that succeeded: the node of each operation as that left it; borrowed likewise. */
 	const struct znode_view *views;
+	/* The last part of a CHANGE: that entry with all operations; borrowed likewise. Or NULL. */
+	const struct entry *assembled;
 };
 
 /* ---- the cell ------------------------------------------------------------------------------ */

@@ -213,6 +213,7 @@ struct cell {
 	uint64_t node_count;
 	uint64_t session_count;
 	uint64_t znode_count, guest_count;
+	uint64_t staged_bytes; /* of all guests */
 	struct cell_lock_totals lock_totals;
 	struct history *history; /* owned */
 	struct space *space;     /* owned */
@@ -225,6 +226,11 @@ struct cell {
 	/* Used by the apply that is under way. */
 	int64_t steps_left; /* of its batch */
 	uint32_t grants_made;
+	enum guest_ending {
+		GUEST_ENDS_IN_BATCHES,
+		GUEST_ENDS_IF_BATCH_ALLOWS,
+		GUEST_ENDS_AT_ONCE,
+	} guest_ending;
 	struct effect *effects; /* owned */
 	uint32_t effect_count;
 	uint32_t effect_capacity;
@@ -232,6 +238,7 @@ struct cell {
 	struct znode_view *views;
 	struct change_step *change_steps;
 	uint32_t view_capacity;
+	const struct entry *assembled; /* see struct outcome */
 };
 
 /* ---- cell.c -------------------------------------------------------------------------------- */

@@ -261,6 +261,9 @@ static const struct field change_rows[] = {
 	U64(ChangeBody, ordinal, entry, change.ordinal),
 	BYTES(ChangeBody, identities, entry, change.identities, ZNODE_RIGHTS_MAX_BYTES),
 	MESSAGES(ChangeBody, ops, entry, change.ops, change.count, &znode_op_fields, ZNODE_OPS_MAX),
+	BYTES(ChangeBody, part, entry, change.part.data, ZNODE_PART_MAX_BYTES),
+	U32(ChangeBody, part_offset, entry, change.part.offset_bytes),
+	BOOL(ChangeBody, is_last_part, entry, change.part.is_last),
 };
 static const struct fields change_fields = FIELDS(change_rows);
 
@@ -307,5 +310,6 @@ static const struct field entry_rows[] = {
 	BODY(quota, ENTRY_QUOTA, quota),
 	BODY(prune, ENTRY_PRUNE, prune),
 	U32(Entry, batch, entry, batch),
+	BOOL(Entry, ends_guests_atomically, entry, ends_guests_atomically),
 };
 const struct fields codec_entry = FIELDS(entry_rows);

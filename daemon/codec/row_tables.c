@@ -74,7 +74,7 @@ static const struct field node_rows[] = {
 	BYTES(NodeRow, path, node_wire, node.path, CELL_PATH_MAX_BYTES),
 	ENUM_REQUIRED(NodeRow, kind, node_wire, node.kind, NODE_ZNODE),
 	BOOL(NodeRow, ephemeral, node_wire, node.ephemeral),
-	BYTES(NodeRow, contents, node_wire, node.contents, ZNODE_CONTENTS_MAX_BYTES),
+	BYTES(NodeRow, contents, node_wire, node.contents, ZNODE_LARGE_CONTENTS_MAX_BYTES),
 	U64(NodeRow, contents_generation, node_wire, node.contents_generation),
 	U64(NodeRow, acl_generation, node_wire, node.acl_generation),
 	NAMES(NodeRow, acl, node_wire, acl, CELL_NAME_MAX_BYTES, 0),
@@ -143,6 +143,7 @@ static const struct field guest_rows[] = {
 	U64(GuestRow, visit, guest_wire, guest.visit),
 	U64(GuestRow, ordinal, guest_wire, guest.ordinal),
 	BYTES(GuestRow, password, guest_wire, password, GUEST_PASSWORD_BYTES),
+	BYTES(GuestRow, staged, guest_wire, guest.staged, ZNODE_PACKED_MAX_BYTES),
 };
 static const struct fields guest_fields = FIELDS(guest_rows);
 

@@ -18,8 +18,17 @@
 #define ZNODE_VIEW_BYTES 128
 #define ZNODE_ANY_VERSION UINT32_MAX
 
+/* A Change beyond the limits above is packed (packed_ops.h) and sent in parts, with these limits.
+ * The answer to its operations must fit into one message. */
+#define ZNODE_LARGE_CONTENTS_MAX_BYTES ((size_t)4 << 20)
+#define ZNODE_LARGE_OPS_MAX 10000
+#define ZNODE_PACKED_MAX_BYTES ((size_t)6 << 20)
+#define ZNODE_PART_MAX_BYTES ((size_t)512 << 10)
+
 #define GUEST_PASSWORD_BYTES 16
 #define GUEST_EPHEMERALS_MAX 10000
+/* One entry deletes all ephemeral nodes of a guest, so the sum of their paths is limited too. */
+#define GUEST_EPHEMERAL_PATHS_MAX_BYTES 10240000
 #define GUESTS_RENEWED_MAX 4096 /* in one Renew */
 
 enum znode_op_kind {
@@ -44,6 +53,12 @@ struct znode_op {
 	bool is_null, numbered, ephemeral, container;
 	struct bytes path, contents, rights;
 	struct znode_counters counters; /* SET_COUNTERS */
+};
+
+struct change_part {
+	struct bytes data; /* empty: the Change is not sent in parts */
+	uint32_t offset_bytes;
+	bool is_last;
 };
 
 struct znode_view {

@@ -440,6 +440,7 @@ struct request {
 			struct bytes identities;
 			uint32_t count;
 			const struct znode_op *ops;
+			struct change_part part;
 		} change;
 		struct {
 			uint32_t count;
@@ -781,6 +782,7 @@ struct reply {
 			uint32_t count;
 			const struct wire_guest *refused;
 			uint64_t znode_count;
+			bool takes_parts;
 			bool backdates;
 		} renew;
 		struct {

@@ -152,6 +152,7 @@ static const struct field renew_rows[] = {
 	MESSAGES(RenewReply, refused, reply, renew.refused, renew.count, &wire_guest,
 		 GUESTS_RENEWED_MAX),
 	U64(RenewReply, znode_count, reply, renew.znode_count),
+	BOOL(RenewReply, takes_parts, reply, renew.takes_parts),
 	BOOL(RenewReply, backdates, reply, renew.backdates),
 };
 
@@ -159,7 +160,8 @@ static const struct field change_rows[] = {
 	REVISION(ChangeReply),
 	ERROR_NUMBER(ChangeReply, refusal, reply, znodes.refusal),
 	U32(ChangeReply, failed_op, reply, znodes.failed_op),
-	MESSAGES(ChangeReply, nodes, reply, znodes.nodes, znodes.count, &wire_znode, ZNODE_OPS_MAX),
+	MESSAGES(ChangeReply, nodes, reply, znodes.nodes, znodes.count, &wire_znode,
+		 ZNODE_LARGE_OPS_MAX),
 };
 
 static const struct field look_rows[] = {

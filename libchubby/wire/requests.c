@@ -244,6 +244,9 @@ static const struct field change_rows[] = {
 	BYTES(ChangeRequest, identities, request, change.identities, ZNODE_RIGHTS_MAX_BYTES),
 	MESSAGES(ChangeRequest, ops, request, change.ops, change.count, &wire_znode_op,
 		 ZNODE_OPS_MAX),
+	BYTES(ChangeRequest, part, request, change.part.data, ZNODE_PART_MAX_BYTES),
+	U32(ChangeRequest, part_offset, request, change.part.offset_bytes),
+	BOOL(ChangeRequest, is_last_part, request, change.part.is_last),
 };
 
 static const struct field look_rows[] = {

@@ -11,6 +11,8 @@ struct zookeeper *zookeeper_new(const struct zookeeper_config *config, struct se
 		z->config.timeout_max_ns = ZOOKEEPER_TIMEOUT_MAX_NS;
 	if (config->watches_max == 0)
 		z->config.watches_max = ZOOKEEPER_WATCHES_MAX;
+	if (config->frame_max_bytes == 0)
+		z->config.frame_max_bytes = ZOOKEEPER_FRAME_MAX_BYTES;
 	if (config->batch_writers == 0)
 		z->config.batch_writers = ZOOKEEPER_BATCH_WRITERS;
 	if (config->buffered_max_bytes == 0)

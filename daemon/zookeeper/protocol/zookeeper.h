@@ -46,7 +46,8 @@
 
 #include "session/session.h"
 
-#define ZOOKEEPER_FRAME_MAX_BYTES 1048575
+#define ZOOKEEPER_FRAME_MAX_BYTES 1048575 /* by default */
+#define ZOOKEEPER_FRAME_LIMIT_BYTES ZNODE_LARGE_CONTENTS_MAX_BYTES
 #define ZOOKEEPER_UNSENT_MAX_BYTES ((size_t)32 << 20) /* for one client */
 #define ZOOKEEPER_WATCHES_MAX 100000                  /* of one client, by default */
 #define ZOOKEEPER_TIMEOUT_MIN_NS (4 * NS_PER_S)       /* this and the next one: by default */
@@ -99,6 +100,8 @@ struct zookeeper_config {
 	bool quota_errors;          /* all clients know QuotaExceeded */
 	struct bytes version, host; /* these three are only shown by four-letter words */
 	uint16_t port;
+	uint32_t frame_max_bytes; /* of a request; 0 means the default */
+	uint32_t part_bytes;      /* for tests: every larger change is sent in parts of this size */
 	struct zookeeper_figures *figures;
 
 	void *context; /* of the next three functions, none of which may call this layer */
