@@ -39,6 +39,7 @@
 #ifndef CHUBBY_CELL_CELL_H
 #define CHUBBY_CELL_CELL_H
 
+#include "base/abbreviation.h"
 #include "base/bytes.h"
 #include "base/error.h"
 #include "base/ids.h"
@@ -48,6 +49,10 @@
 #define CELL_CONTENTS_MAX_BYTES ((size_t)256 << 10)
 #define CELL_PATH_MAX_BYTES 1024
 #define CELL_NAME_MAX_BYTES 255
+/* Only znodes exceed those two limits: see path_alias(). The index of locks and the audit log
+ * abbreviate such a path as a whole, and keep the longest native directory and its slash. */
+#define CELL_LONG_PATH_MAX_BYTES (CELL_PATH_MAX_BYTES + ZNODE_PATH_MAX_BYTES)
+#define CELL_SHOWN_PATH_BYTES (CELL_PATH_MAX_BYTES + 1 + ABBREVIATION_SUFFIX_BYTES)
 #define CELL_RESULTS_MAX 64 /* stored results of a session; the window of request numbers */
 #define CELL_LOCK_DELAY_MAX_NS (60 * NS_PER_S)
 #define CELL_LOCK_DELAY_DEFAULT_NS (15 * NS_PER_S)
@@ -70,6 +75,7 @@
 #define CELL_FORMAT_SPACE 8     /* the capacity, and directory quotas */
 #define CELL_FORMAT_PRUNE 8     /* ENTRY_PRUNE, and node_delete.unused_since */
 #define CELL_FORMAT_ZNODES 7
+#define CELL_FORMAT_LONG_PATHS 8
 #define CELL_FORMAT_CACHE 4
 #define CELL_FORMAT_CACHE_END 6
 #define CELL_FORMAT_OWNERS 4
@@ -353,6 +359,7 @@ struct entry {
 			uint32_t count;
 			const struct znode_op *ops;
 			struct change_part part; /* instead of `ops`: see znodes/parts.c */
+			bool long_paths; /* otherwise new znodes have the limits of native nodes */
 		} change;
 		struct {
 			uint64_t bytes; /* 0: none */
@@ -841,6 +848,12 @@ uint32_t cached_names_bit(struct bytes directory);
 struct bytes path_directory(struct bytes path);
 /* Returns the last component of the path; empty for the root. */
 struct bytes node_name(const struct node *n);
+/* Returns the path by which native clients and the history know a node. It differs from the real
+ * one only if that exceeds a native limit. */
+struct bytes path_alias(struct bytes path, uint64_t instance,
+			uint8_t ret_text[CELL_PATH_MAX_BYTES]);
+/* Finds a node like cell_node_at(), but also by its alias. */
+const struct node *cell_node_shown_at(const struct cell *c, struct bytes path);
 
 /* Returns the first child after the name `after` (empty: from the start), in byte order of the
  * names. */
@@ -890,13 +903,13 @@ struct session_id cell_grant_session(const struct cell *c, uint64_t instance, st
 
 /* Returns the znode at a path as ZooKeeper's clients say it, where "/" is the root; or NULL. */
 const struct node *znode_at(const struct node *root, struct bytes path);
-/* Returns the child after `last` (NULL: the first one), in byte order of the names. */
+/* Returns the child after `last` (NULL: the first one), in the order of abbreviation_compare(). */
 const struct node *znode_child_after(const struct node *parent, const struct node *last);
 /* Describes a znode, without its rights, contents and names. */
 struct znode_view znode_view_of(const struct node *n);
-/* Writes the path inside the cell for such a path of at most CELL_PATH_MAX_BYTES, and returns it.
+/* Writes the path inside the cell for such a path of at most ZNODE_PATH_MAX_BYTES, and returns it.
  * `number` is that of a numbered node, or NULL. */
-#define ZNODE_INNER_PATH_BYTES (2 * CELL_PATH_MAX_BYTES + 11)
+#define ZNODE_INNER_PATH_BYTES (CELL_LONG_PATH_MAX_BYTES + 11)
 struct bytes znode_inner_path(const struct node *root, struct bytes path, const uint32_t *number,
 			      uint8_t ret_text[ZNODE_INNER_PATH_BYTES]);
 /* Returns the first container with an instance above `after` that ENTRY_NODE_REAP would delete

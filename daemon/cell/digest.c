@@ -153,7 +153,10 @@ struct digest digest_of_node(const struct node *n)
 	image_begin(&i, ELEMENT_NODE);
 	put_u64(&i, n->instance);
 	put_u64(&i, n->parent);
-	put_bytes(&i, n->path);
+	if (n->path.size <= CELL_PATH_MAX_BYTES)
+		put_bytes(&i, n->path);
+	else
+		put_u64(&i, bytes_hash(n->path));
 	put_u64(&i, n->kind);
 	put_u64(&i, n->ephemeral);
 	put_u64(&i, n->contents.size);

@@ -194,6 +194,7 @@ uint64_t history_acl_hash(const struct node *n)
 void history_add(struct cell *c, const struct node *n, struct past_hold *hold, enum hold_end end)
 {
 	const bool outlives_node = n->ephemeral && c->meta.format >= CELL_FORMAT_CROWDS;
+	uint8_t alias[CELL_PATH_MAX_BYTES];
 
 	if (!history_is_kept(c))
 		return;
@@ -201,8 +202,10 @@ void history_add(struct cell *c, const struct node *n, struct past_hold *hold, e
 	hold->end = end;
 	hold->ended = c->meta.revision;
 	hold->ended_unix_ms = c->meta.wall_unix_ms;
-	remove_excess_of(c,
-			 pages_append(c, n->path, outlives_node ? history_acl_hash(n) : 0, hold));
+	remove_excess_of(c, pages_append(c,
+					 n->znode != NULL ? path_alias(n->path, n->instance, alias)
+							  : n->path,
+					 outlives_node ? history_acl_hash(n) : 0, hold));
 	remove_excess(c, PAGES_FOR_A_HOLD);
 }
 

@@ -17,7 +17,7 @@ static int node_compare_instances(const struct node_entry *a, const struct node_
 
 static int node_compare_names(const struct node_entry *a, const struct node_entry *b)
 {
-	return bytes_compare(node_entry_name(a), node_entry_name(b));
+	return abbreviation_compare(node_entry_name(a), node_entry_name(b), CELL_NAME_MAX_BYTES);
 }
 
 static int lock_compare(const struct lock_entry *a, const struct lock_entry *b)

@@ -112,7 +112,8 @@ static const char *check_children(struct node_entry *n, struct totals *t)
 		if (child->node.parent != n->node.instance)
 			return "C4: a child has another parent";
 		if (before != NULL &&
-		    bytes_compare(node_entry_name(before), node_entry_name(child)) >= 0)
+		    abbreviation_compare(node_entry_name(before), node_entry_name(child),
+					 CELL_NAME_MAX_BYTES) >= 0)
 			return "children do not stand in order of their names";
 		if (node_path_extends(child, n))
 			t->linked += identity_hash(child);

@@ -44,7 +44,9 @@ static enum error load_meta(struct cell *c, const struct cell_meta *m)
 
 static bool node_is_sound(const struct node *n)
 {
-	if (n->instance == 0 || path_check(n->path) != ERROR_OK || acl_check(n->acl) != ERROR_OK)
+	if (n->instance == 0 ||
+	    (n->znode != NULL ? path_check_long(n->path) : path_check(n->path)) != ERROR_OK ||
+	    acl_check(n->acl) != ERROR_OK)
 		return false;
 	if (n->kind < NODE_FILE || n->kind > NODE_ZNODE ||
 	    (n->kind == NODE_ZNODE) != (n->znode != NULL))

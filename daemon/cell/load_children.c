@@ -103,7 +103,8 @@ static const struct node_entry *append_all(struct cell *c, const struct item *it
 		if (i + PREFETCH_AHEAD < count)
 			node_prefetch((uintptr_t)items[i + PREFETCH_AHEAD].node);
 		if (last != NULL && last->node.parent == n->node.parent &&
-		    bytes_compare(node_entry_name(last), node_entry_name(n)) < 0) {
+		    abbreviation_compare(node_entry_name(last), node_entry_name(n),
+					 CELL_NAME_MAX_BYTES) < 0) {
 			RB_SET(n, last, by_name);
 			RB_RIGHT(last, by_name) = n;
 			name_tree_RB_INSERT_COLOR(&parent->children, n);

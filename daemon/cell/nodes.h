@@ -22,6 +22,8 @@ MUST_USE enum error acl_check(const struct bytes names[CELL_ACL_NAMES]);
 /* Returns OK, or INVALID_PATH unless the path is rooted, has no empty component, and keeps the
  * limits. */
 MUST_USE enum error path_check(struct bytes path);
+/* The same check with the limits of znodes. */
+MUST_USE enum error path_check_long(struct bytes path);
 /* Returns the node at the path; NULL if there is none. */
 struct node_entry *node_at(const struct cell *c, struct bytes path);
 /* Finds the directory in which the path's last component is or would be; NOT_FOUND,

@@ -13,22 +13,32 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum error path_check(struct bytes path)
+static enum error path_check_within(struct bytes path, size_t max_bytes, size_t name_max_bytes)
 {
 	size_t start = 1;
 
-	if (path.size == 0 || path.size > CELL_PATH_MAX_BYTES || path.data[0] != '/')
+	if (path.size == 0 || path.size > max_bytes || path.data[0] != '/')
 		return ERROR_INVALID_PATH;
 	if (path.size == 1)
 		return ERROR_OK;
 	for (size_t i = 1; i <= path.size; i++) {
 		if (i < path.size && path.data[i] != '/')
 			continue;
-		if (i == start || i - start > CELL_NAME_MAX_BYTES)
+		if (i == start || i - start > name_max_bytes)
 			return ERROR_INVALID_PATH;
 		start = i + 1;
 	}
 	return ERROR_OK;
+}
+
+enum error path_check(struct bytes path)
+{
+	return path_check_within(path, CELL_PATH_MAX_BYTES, CELL_NAME_MAX_BYTES);
+}
+
+enum error path_check_long(struct bytes path)
+{
+	return path_check_within(path, CELL_LONG_PATH_MAX_BYTES, CELL_LONG_PATH_MAX_BYTES);
 }
 
 static size_t last_component(struct bytes path)
@@ -90,7 +100,7 @@ struct node_entry *node_at(const struct cell *c, struct bytes path)
 	struct node_entry *parent;
 	size_t name_offset;
 
-	if (path_check(path) != ERROR_OK)
+	if (path_check_long(path) != ERROR_OK)
 		return NULL;
 	if (path.size == 1)
 		return c->index->root;

@@ -12,7 +12,7 @@
 /* Inside a multi, a node may have the path of one that is not destroyed yet. */
 static int used_compare(const struct used_lock *a, const struct used_lock *b)
 {
-	const int order = bytes_compare(a->node->path, b->node->path);
+	const int order = abbreviation_compare(a->node->path, b->node->path, CELL_SHOWN_PATH_BYTES);
 
 	if (order != 0)
 		return order;

@@ -238,7 +238,7 @@ static const struct fields visit_fields = FIELDS(visit_rows);
 /* A path that is too long goes into the log, since its refusal uses an ordinal up. */
 static const struct field znode_op_rows[] = {
 	ENUM_REQUIRED(ZnodeOpBody, kind, znode_op, kind, ZNODE_SET_COUNTERS),
-	BYTES(ZnodeOpBody, path, znode_op, path, WIRE_PATH_MAX_BYTES),
+	BYTES(ZnodeOpBody, path, znode_op, path, ZNODE_PATH_MAX_BYTES),
 	U32(ZnodeOpBody, version, znode_op, version),
 	BYTES(ZnodeOpBody, contents, znode_op, contents, ZNODE_CONTENTS_MAX_BYTES),
 	BOOL(ZnodeOpBody, is_null, znode_op, is_null),
@@ -261,6 +261,7 @@ static const struct field change_rows[] = {
 	U64(ChangeBody, ordinal, entry, change.ordinal),
 	BYTES(ChangeBody, identities, entry, change.identities, ZNODE_RIGHTS_MAX_BYTES),
 	MESSAGES(ChangeBody, ops, entry, change.ops, change.count, &znode_op_fields, ZNODE_OPS_MAX),
+	BOOL(ChangeBody, long_paths, entry, change.long_paths),
 	BYTES(ChangeBody, part, entry, change.part.data, ZNODE_PART_MAX_BYTES),
 	U32(ChangeBody, part_offset, entry, change.part.offset_bytes),
 	BOOL(ChangeBody, is_last_part, entry, change.part.is_last),

@@ -71,7 +71,7 @@ static const struct fields znode_fields = FIELDS(znode_rows);
 static const struct field node_rows[] = {
 	U64(NodeRow, instance, node_wire, node.instance),
 	U64(NodeRow, parent, node_wire, node.parent),
-	BYTES(NodeRow, path, node_wire, node.path, CELL_PATH_MAX_BYTES),
+	BYTES(NodeRow, path, node_wire, node.path, CELL_LONG_PATH_MAX_BYTES),
 	ENUM_REQUIRED(NodeRow, kind, node_wire, node.kind, NODE_ZNODE),
 	BOOL(NodeRow, ephemeral, node_wire, node.ephemeral),
 	BYTES(NodeRow, contents, node_wire, node.contents, ZNODE_LARGE_CONTENTS_MAX_BYTES),

@@ -7,8 +7,9 @@
 
 #include "bytes.h"
 
-#define ZNODE_PATH_MAX_BYTES 1024 /* with the path of its root inside the cell */
-#define ZNODE_NAME_MAX_BYTES 255
+#define ZNODE_PATH_MAX_BYTES 8192 /* as clients see it, with the number of a numbered node */
+#define ZNODE_DEPTH_MAX 1024      /* components of such a path */
+#define ZNODE_NAME_MAX_BYTES 255  /* before data format 8; later, only the path has a limit */
 #define ZNODE_CONTENTS_MAX_BYTES 1024000
 #define ZNODE_RIGHTS_MAX_BYTES 1024 /* of a node's rights, and of a client's identities */
 #define ZNODE_OPS_MAX 1024          /* in a Change; also the items of a Look */

@@ -53,6 +53,7 @@ enum field_type {
 
 enum field_flag {
 	FIELD_ROUND_UP = 1, /* MS: a fraction counts as a whole; else it is dropped */
+	FIELD_SHORT = 1,    /* TEXT: a text beyond `max` is left to another row */
 	FIELD_OPTIONAL = 2, /* MS: negative means absent, and absent is read as -1 */
 	FIELD_REQUIRED = 4, /* absent is MALFORMED */
 	FIELD_INLINE = 8,   /* MESSAGES: the array itself is the member, `max` long */
@@ -187,6 +188,16 @@ MUST_USE bool fields_end(struct buffer *b, const struct fields_mark *mark);
 	{FIELD_ROW(m, f, FIELD_TEXT, s, at, sizeof(struct bytes),                                  \
 		   "is too long, or not UTF-8 without NUL"),                                       \
 	 .max = (most)}
+/* These two rows share one member. A text that older readers would reject is written to the second
+ * field, which they skip. */
+#define TEXT_SHORT(m, f, s, at, most)                                                              \
+	{FIELD_ROW(m, f, FIELD_TEXT, s, at, sizeof(struct bytes),                                  \
+		   "is too long, or not UTF-8 without NUL"),                                       \
+	 .max = (most), .flags = FIELD_SHORT}
+#define TEXT_LONG(m, f, s, at, above, most)                                                        \
+	{FIELD_ROW(m, f, FIELD_TEXT, s, at, sizeof(struct bytes),                                  \
+		   "is too long, or not UTF-8 without NUL"),                                       \
+	 .min = (above), .max = (most)}
 /* A text for people: it is cut where it is too long, or where it is no valid text any more. */
 #define SHOWN(m, f, s, at, most)                                                                   \
 	{FIELD_ROW(m, f, FIELD_TEXT, s, at, sizeof(struct bytes), "is no text"), .max = (most),    \

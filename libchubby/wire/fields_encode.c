@@ -330,7 +330,8 @@ static enum error encode_rows(const struct fields *table, const uint8_t *source,
 
 			if (f->flags & FIELD_SHOWN)
 				content = text_shown(content, f->max);
-			if (content.size == 0)
+			if (content.size <= f->min ||
+			    (content.size > f->max && (f->flags & FIELD_SHORT)))
 				continue;
 			e = full_unless(content.size <= f->max && put_bytes(b, f->number, content));
 			break;

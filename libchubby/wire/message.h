@@ -35,6 +35,7 @@
 #define WIRE_INVALIDATIONS_MAX 1024 /* in one KeepAlive answer; acknowledgements: four times that */
 #define WIRE_PATH_MAX_BYTES 2048 /* a longer path is TOO_LARGE; wire/path.h checks shorter ones */
 #define WIRE_NAME_MAX_BYTES 255
+#define WIRE_LONG_NAME_MAX_BYTES (1024 + ZNODE_PATH_MAX_BYTES) /* a root, and a path below it */
 #define WIRE_TEXT_MAX_BYTES 1024 /* texts for people are cut to it: host, command, sentences */
 #define WIRE_CONTENTS_MAX_BYTES ((size_t)256 << 10)
 #define WIRE_BACKUP_PIECE_BYTES ((size_t)512 << 10)
@@ -192,7 +193,14 @@ struct wire_event {
 	struct bytes message;
 	uint64_t grant;
 	struct bytes rights;
+	struct bytes long_name; /* empty unless `name` is abbreviated */
 };
+
+/* Returns the name without abbreviation. Gateways must use this one. */
+static inline struct bytes wire_event_name(const struct wire_event *e)
+{
+	return e->long_name.size > 0 ? e->long_name : e->name;
+}
 
 /* A lock that a client believes to hold. */
 struct wire_held {

@@ -77,6 +77,7 @@ static const struct field event_rows[] = {
 	SHOWN(Event, message, wire_event, message, WIRE_TEXT_MAX_BYTES),
 	U64(Event, grant, wire_event, grant),
 	BYTES(Event, rights, wire_event, rights, ZNODE_RIGHTS_MAX_BYTES),
+	TEXT(Event, long_name, wire_event, long_name, WIRE_LONG_NAME_MAX_BYTES),
 };
 const struct fields wire_event = FIELDS(event_rows);
 
@@ -149,7 +150,7 @@ const struct fields wire_znode = FIELDS_BULK(znode_rows, znode_view, contents);
 
 static const struct field znode_op_rows[] = {
 	ENUM_REQUIRED(ZnodeOp, kind, znode_op, kind, ZNODE_SET_COUNTERS),
-	TEXT(ZnodeOp, path, znode_op, path, WIRE_PATH_MAX_BYTES),
+	TEXT_SHORT(ZnodeOp, path, znode_op, path, WIRE_PATH_MAX_BYTES),
 	U32(ZnodeOp, version, znode_op, version),
 	BYTES(ZnodeOp, contents, znode_op, contents, ZNODE_CONTENTS_MAX_BYTES),
 	BOOL(ZnodeOp, is_null, znode_op, is_null),
@@ -159,14 +160,17 @@ static const struct field znode_op_rows[] = {
 	BOOL(ZnodeOp, container, znode_op, container),
 	ENUM(ZnodeOp, mode, znode_op, mode, WIRE_LOCK_EXCLUSIVE),
 	MESSAGE(ZnodeOp, counters, znode_op, counters, &wire_znode_counters),
+	TEXT_LONG(ZnodeOp, long_path, znode_op, path, WIRE_PATH_MAX_BYTES, ZNODE_PATH_MAX_BYTES),
 };
 const struct fields wire_znode_op = FIELDS_BULK(znode_op_rows, znode_op, contents);
 
 static const struct field look_item_rows[] = {
-	TEXT(LookItem, path, wire_look_item, path, WIRE_PATH_MAX_BYTES),
+	TEXT_SHORT(LookItem, path, wire_look_item, path, WIRE_PATH_MAX_BYTES),
 	BOOL(LookItem, contents, wire_look_item, contents),
 	BOOL(LookItem, names, wire_look_item, names),
 	BOOL(LookItem, ephemerals, wire_look_item, ephemerals),
+	TEXT_LONG(LookItem, long_path, wire_look_item, path, WIRE_PATH_MAX_BYTES,
+		  ZNODE_PATH_MAX_BYTES),
 };
 const struct fields wire_look_item = FIELDS(look_item_rows);
 

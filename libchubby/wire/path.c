@@ -175,3 +175,18 @@ enum error path_parse(struct bytes full, struct bytes *ret_cell, struct bytes *r
 	*ret_inner = inner;
 	return ERROR_OK;
 }
+
+bool path_split_long(struct bytes full, struct bytes *ret_cell, struct bytes *ret_inner)
+{
+	const size_t prefix = strlen(PREFIX);
+	struct bytes cell;
+
+	if (full.size <= PATH_NAME_MAX_BYTES || memcmp(full.data, PREFIX, prefix) != 0)
+		return false;
+	cell = until_slash((struct bytes){full.data + prefix, full.size - prefix});
+	if (!path_cell_name_valid(cell))
+		return false;
+	*ret_cell = cell;
+	*ret_inner = (struct bytes){cell.data + cell.size, full.size - prefix - cell.size};
+	return true;
+}

@@ -21,6 +21,9 @@
  * (the root into a constant). INVALID_PATH; *ret_trouble is a constant sentence saying why. */
 MUST_USE enum error path_parse(struct bytes full, struct bytes *ret_cell, struct bytes *ret_inner,
 			       const char **ret_trouble);
+/* Splits a full path of more than PATH_NAME_MAX_BYTES, such as that of a znode, without checking
+ * the part inside the cell. Returns false for shorter paths. */
+bool path_split_long(struct bytes full, struct bytes *ret_cell, struct bytes *ret_inner);
 /* Checks a path inside a cell: "/" or "/a/b". */
 MUST_USE enum error path_check_inner(struct bytes inner, const char **ret_trouble);
 bool path_cell_name_valid(struct bytes cell);

@@ -279,6 +279,7 @@ cell_tests += [
   ['gateway_tls-long', 'nightly', 180, '', 'gateway_tls slow_handshake'],
   ['zookeeper-locks',   'cell',    180, '', 'locks'],
   ['zookeeper-znodes',  'cell',    180, 'release', 'znodes'],
+  ['zookeeper-long_paths', 'cell', 900, '', 'long_paths --release previous'],
   ['zookeeper-million', 'cell',   1800, '', 'million'],
   ['zookeeper-clients', 'builds',  600, 'zookeeper_client', 'clients'],
   ['zookeeper-kazoo',   'cell',    900, '', 'kazoo'],

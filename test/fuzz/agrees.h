@@ -171,10 +171,30 @@ static inline void row_agrees(const struct field *f, struct bytes b, const uint8
 	}
 }
 
+/* TEXT_SHORT and TEXT_LONG share a member, so the field that comes last decides its value. */
+static inline bool is_overwritten(const struct fields *t, const struct field *f, struct bytes b)
+{
+	uint64_t last = f->number;
+
+	if (f->type != FIELD_TEXT || (f->min == 0 && !(f->flags & FIELD_SHORT)))
+		return false;
+	for (struct feed rest = {b.data, b.size}; rest.left > 0;) {
+		const struct field_said s = said_next(&rest);
+
+		for (size_t i = 0; i < t->count; i++) {
+			if (t->rows[i].number == s.field && t->rows[i].offset == f->offset)
+				last = s.field;
+		}
+	}
+	return last != f->number;
+}
+
 static inline void message_agrees(const struct fields *t, struct bytes b, const uint8_t *target)
 {
-	for (size_t i = 0; i < t->count; i++)
-		row_agrees(&t->rows[i], b, target);
+	for (size_t i = 0; i < t->count; i++) {
+		if (!is_overwritten(t, &t->rows[i], b))
+			row_agrees(&t->rows[i], b, target);
+	}
 }
 
 #endif

@@ -51,7 +51,7 @@ static void demand_of_quotas(struct cell *c, const struct growth *g)
 {
 	struct space *s = c->space;
 
-	for (size_t end = 0; end + 1 < g->path.size; end++) {
+	for (size_t end = 0; end + 1 < g->path.size && end <= CELL_PATH_MAX_BYTES; end++) {
 		const struct directory_quota *q;
 		uint16_t at;
 

@@ -16,8 +16,6 @@
 
 #include <string.h>
 
-#define PATH_DEPTH_MAX 128 /* as for other nodes: see wire/path.h */
-
 struct change_step {
 	struct node_entry *node;
 	struct node_entry *parent; /* CREATE, DELETE */
@@ -69,17 +67,28 @@ const char *change_trouble(const struct entry *e)
 	return trouble;
 }
 
-/* Checks what native clients need of a path, so that they can name the node. */
-static bool may_be_made(struct bytes path, struct bytes name)
+static bool path_is_within(struct bytes path, size_t max_bytes, size_t depth_max)
 {
-	uint32_t depth = 0;
+	size_t depth = 0;
 
-	if (path.size > CELL_PATH_MAX_BYTES || name.size == 0 || name.size > CELL_NAME_MAX_BYTES ||
+	for (size_t i = 0; path.size > 2 * depth_max && i < path.size; i++)
+		depth += path.data[i] == '/';
+	return path.size <= max_bytes && depth <= depth_max;
+}
+
+/* Checks the path inside the cell, and the name, of a new znode. */
+static bool may_be_made(const struct change_run *run, struct bytes path, struct bytes name)
+{
+	const size_t root_size = run->root->node.path.size;
+
+	if (name.size == 0 || !znode_text_is_plain(name) ||
 	    (name.size <= 2 && name.data[0] == '.' && name.data[name.size - 1] == '.'))
 		return false;
-	for (size_t i = 0; path.size > 2 * (size_t)PATH_DEPTH_MAX && i < path.size; i++)
-		depth += path.data[i] == '/';
-	return depth <= PATH_DEPTH_MAX && znode_text_is_plain(name);
+	if (run->e->change.long_paths)
+		return path_is_within((struct bytes){path.data + root_size, path.size - root_size},
+				      ZNODE_PATH_MAX_BYTES, ZNODE_DEPTH_MAX);
+	return name.size <= CELL_NAME_MAX_BYTES &&
+	       path_is_within(path, CELL_PATH_MAX_BYTES, NATIVE_DEPTH_MAX);
 }
 
 /* ---- operations ---------------------------------------------------------------------------- */
@@ -161,13 +170,13 @@ static enum error do_create(struct change_run *run, const struct znode_op *op,
 	error = find_parent(run, op->path, ZNODE_MAY_CREATE, step, &name);
 	if (error != ERROR_OK)
 		return error;
-	if (op->path.size > CELL_PATH_MAX_BYTES)
+	if (op->path.size > ZNODE_PATH_MAX_BYTES)
 		return ERROR_INVALID_PATH;
 	path = znode_inner_path(&run->root->node, op->path,
 				op->numbered ? &step->znode.children_made : NULL, text);
 	name.size = path.size - step->parent->node.path.size - 1;
 	name.data = path.data + path.size - name.size;
-	if (!may_be_made(path, name))
+	if (!may_be_made(run, path, name))
 		return ERROR_INVALID_PATH;
 	if (node_child(step->parent, name) != NULL)
 		return ERROR_EXISTS;

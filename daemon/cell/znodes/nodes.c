@@ -143,7 +143,7 @@ struct bytes znode_inner_path(const struct node *root, struct bytes path, const 
 {
 	size_t size = root->path.size;
 
-	CHECK(path.size <= CELL_PATH_MAX_BYTES);
+	CHECK(path.size <= ZNODE_PATH_MAX_BYTES);
 	memcpy(ret_text, root->path.data, size);
 	if (path.size > 1 || (path.size == 1 && number != NULL)) {
 		memcpy(ret_text + size, path.data, path.size);

@@ -6,6 +6,7 @@
  * made, deleted or loaded, where a session ends, and for the two entries of gateways.
  *
  *   nodes.c       finds, makes and deletes znodes
+ *   aliases.c     the paths by which native clients know znodes with long paths
  *   change.c      applies a Change: all operations or none
  *   identities.c  whether its client has a right
  *   guests.c      visits, and the end of a guest
@@ -22,6 +23,8 @@
 #define CHUBBY_CELL_ZNODES_H
 
 #include "cell/cell_internal.h"
+
+#define NATIVE_DEPTH_MAX 128 /* components of a native path: see wire/path.h */
 
 /* ---- nodes.c ------------------------------------------------------------------------------- */
 

@@ -220,6 +220,10 @@ const char *output_text(struct master *m, const char *text);
 /* Returns the id of the cell as the protocol has it. */
 struct bytes output_cell_id(struct master *m);
 struct bytes output_path(struct master *m, struct bytes inner);
+/* Returns the text itself if it fits, and otherwise its abbreviation in the output's memory. */
+struct bytes output_abbreviated(struct master *m, struct bytes text, size_t max_bytes);
+/* Likewise, returns the path itself or its path_alias(). */
+struct bytes output_alias(struct master *m, struct bytes path, uint64_t instance);
 enum wire_lock_mode wire_mode(enum lock_mode mode);
 struct wire_stat stat_of(const struct node *n);
 struct wire_grant grant_of(struct master *m, uint64_t instance, enum lock_mode mode,

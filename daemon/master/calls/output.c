@@ -101,17 +101,32 @@ struct bytes output_cell_id(struct master *m)
 	return (struct bytes){id, WIRE_CELL_ID_BYTES};
 }
 
+struct bytes output_abbreviated(struct master *m, struct bytes text, size_t max_bytes)
+{
+	return text.size <= max_bytes ? text
+				      : abbreviate(text, max_bytes, output_alloc(m, max_bytes));
+}
+
+struct bytes output_alias(struct master *m, struct bytes path, uint64_t instance)
+{
+	uint8_t text[CELL_PATH_MAX_BYTES];
+	const struct bytes alias = path_alias(path, instance, text);
+
+	return bytes_equal(alias, path) ? path : output_copy(m, alias);
+}
+
 struct bytes output_path(struct master *m, struct bytes inner)
 {
+	const struct bytes shown = output_abbreviated(m, inner, CELL_SHOWN_PATH_BYTES);
 	struct bytes name = cell_meta(m->cell)->name;
-	size_t tail = inner.size == 1 ? 0 : inner.size; /* the root is "/ls/<cell>" */
+	size_t tail = shown.size == 1 ? 0 : shown.size; /* the root is "/ls/<cell>" */
 	uint8_t *p = output_alloc(m, 4 + name.size + tail);
 
 	/* NOLINTNEXTLINE(bugprone-not-null-terminated-result): a path has its size beside it */
 	memcpy(p, "/ls/", 4);
 	memcpy(p + 4, name.data, name.size);
 	if (tail > 0)
-		memcpy(p + 4 + name.size, inner.data, tail);
+		memcpy(p + 4 + name.size, shown.data, tail);
 	return (struct bytes){p, 4 + name.size + tail};
 }
 

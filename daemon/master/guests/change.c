@@ -60,6 +60,25 @@ static bool is_well_formed(struct master *m, const struct inbound *in, const str
 	return bytes <= ZNODE_ROOM_MAX_BYTES;
 }
 
+/* Older replicas cannot decode a path beyond WIRE_PATH_MAX_BYTES. Until the upgrade is finished,
+ * such a path becomes empty, as it does at an older master, and the cell refuses its operation. */
+static void paths_fit_format(struct master *m, struct entry *e)
+{
+	struct znode_op *copy = NULL;
+
+	e->change.long_paths = cell_meta(m->cell)->format >= CELL_FORMAT_LONG_PATHS;
+	for (uint32_t i = 0; !e->change.long_paths && i < e->change.count; i++) {
+		if (e->change.ops[i].path.size <= WIRE_PATH_MAX_BYTES)
+			continue;
+		if (copy == NULL) {
+			copy = output_alloc(m, e->change.count * sizeof(*copy));
+			e->change.ops = memcpy(copy, e->change.ops,
+					       e->change.count * sizeof(*copy));
+		}
+		copy[i].path = BYTES_NONE;
+	}
+}
+
 void change_request(struct master *m, struct inbound *in)
 {
 	const struct request *r = in->r;
@@ -93,6 +112,7 @@ void change_request(struct master *m, struct inbound *in)
 		reply_error(m, in->call, MESSAGE_CHANGE, ERROR_UNAVAILABLE, out_of_order);
 		return;
 	}
+	paths_fit_format(m, &e);
 	c = propose_for(m, in, &e);
 	if (c == NULL)
 		return;
@@ -145,7 +165,7 @@ static void op_audit(struct master *m, const struct open_call *c, const struct z
 	struct bytes path = BYTES_NONE;
 	char detail[64];
 
-	if (op->kind != ZNODE_END_GUEST && op->path.size <= CELL_PATH_MAX_BYTES)
+	if (op->kind != ZNODE_END_GUEST && op->path.size <= ZNODE_PATH_MAX_BYTES)
 		path = znode_inner_path(cell_node(m->cell, c->instance), op->path, number, text);
 	snprintf(detail, sizeof(detail), "guest %" PRIu64 ": %s", c->change.guest.guest,
 		 words[op->kind]);

@@ -15,7 +15,7 @@
 static struct wire_lock_status lock_head(struct master *m, const struct node *n)
 {
 	return (struct wire_lock_status){
-		.path = output_path(m, n->path),
+		.path = output_path(m, output_alias(m, n->path, n->instance)),
 		.mode = wire_mode(n->lock->mode),
 		.instance = n->instance,
 		.lock_generation = node_lock(n).generation,
@@ -200,11 +200,12 @@ void list_locks_request(struct master *m, struct inbound *in)
 	};
 	struct bytes after = BYTES_NONE;
 	const char *why = NULL;
+	bool has_index;
 
 	if (r->list_locks.after_path.size > 0 &&
-	    !path_resolve(m, in, r->list_locks.after_path, &after))
+	    !path_resolve_shown(m, in, r->list_locks.after_path, &after))
 		return;
-	if (r->list_locks.path.size > 0 && !path_resolve(m, in, r->list_locks.path, &l.inner))
+	if (r->list_locks.path.size > 0 && !path_resolve_shown(m, in, r->list_locks.path, &l.inner))
 		return;
 	if (!l.sees_all && !path_allowed(m, r->principal, l.inner, HANDLE_READ, &why) &&
 	    !path_allowed(m, r->principal, l.inner, HANDLE_WRITE, NULL)) {
@@ -218,10 +219,11 @@ void list_locks_request(struct master *m, struct inbound *in)
 	if (l.limit == 0 || l.limit > LIST_LIMIT)
 		l.limit = LIST_LIMIT;
 	l.locks = output_alloc(m, l.limit * sizeof(*l.locks));
-	if (r->list_locks.by_path && !r->list_locks.all && l.sees_all)
+	/* The index does not keep the locks below a long path together. */
+	has_index = !r->list_locks.all && l.inner.size <= CELL_PATH_MAX_BYTES;
+	if (r->list_locks.by_path && has_index && l.sees_all)
 		out.list_locks.next_path = list_by_path(m, &l, after, r->list_locks.awaited);
-	else if (r->list_locks.all ||
-		 !list_sorted(m, &l, r->list_locks.after, &out.list_locks.next))
+	else if (!has_index || !list_sorted(m, &l, r->list_locks.after, &out.list_locks.next))
 		out.list_locks.next = list_by_instance(m, r, &l);
 	out.list_locks.count = l.count;
 	out.list_locks.locks = l.locks;
@@ -332,7 +334,7 @@ void check_access_request(struct master *m, struct inbound *in)
 	const struct node *n;
 	struct bytes inner;
 
-	if (!path_resolve(m, in, r->check_access.path, &inner))
+	if (!path_resolve_shown(m, in, r->check_access.path, &inner))
 		return;
 	n = cell_node_at(m->cell, inner);
 	if (n == NULL) {

@@ -134,7 +134,7 @@ void history_request(struct master *m, struct inbound *in)
 	const struct node *n;
 
 	if (!has_history(m, in) ||
-	    (r->history.path.size > 0 && !path_resolve(m, in, r->history.path, &q.path)))
+	    (r->history.path.size > 0 && !path_resolve_shown(m, in, r->history.path, &q.path)))
 		return;
 	n = q.path.size > 0 ? cell_node_at(m->cell, q.path) : NULL;
 	if (may_look(m, r->principal)) {
@@ -146,6 +146,7 @@ void history_request(struct master *m, struct inbound *in)
 			    "without a node, you can see only recorded holds of an ephemeral lock");
 		return;
 	}
+	q.path = output_alias(m, q.path, n != NULL ? n->instance : 0);
 	out.history.now_unix_ms = in->at->wall_unix_ms;
 	out.history.limits = (struct wire_history_limits){limits.holds, limits.age_ms,
 							  limits.size_bytes};

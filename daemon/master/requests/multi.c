@@ -87,6 +87,10 @@ static enum error resolve_handle(struct master *m, struct inbound *in,
 		return ERROR_HANDLE_STALE;
 	if (is_guard(op->kind) && !may_guard(m, in, op, h, n, why))
 		return ERROR_PERMISSION_DENIED;
+	if (n->path.size > CELL_PATH_MAX_BYTES) {
+		*why = "a multi cannot name a znode whose path has more than 1024 bytes";
+		return ERROR_INVALID_PATH;
+	}
 	if (op->kind == MULTI_ACQUIRE)
 		lock_delay_end_if_over(m, in->at, n);
 	out->path = n->path;

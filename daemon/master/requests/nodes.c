@@ -285,7 +285,7 @@ void open_request(struct master *m, struct inbound *in)
 		reply_error(m, in->call, MESSAGE_OPEN, ERROR_INVALID_ARGUMENT, used_before);
 		return;
 	}
-	n = cell_node_at(m->cell, inner);
+	n = cell_node_shown_at(m->cell, inner);
 	if (n == NULL && r->open.create == WIRE_CREATE_NEVER) {
 		reply_absent(m, in, inner);
 		return;
@@ -554,7 +554,7 @@ void read_request(struct master *m, struct inbound *in)
 	const struct node *n;
 	struct bytes inner;
 
-	if (!path_resolve(m, in, r->read.path, &inner))
+	if (!path_resolve_shown(m, in, r->read.path, &inner))
 		return;
 	n = cell_node_at(m->cell, inner);
 	if (!path_allowed(m, r->principal, inner, HANDLE_READ, &why)) {
@@ -624,10 +624,10 @@ void read_dir_request(struct master *m, struct inbound *in)
 	child = cell_child_after(m->cell, in->node->instance, in->r->read_dir.after);
 	while (child != NULL && count < limit && bytes < READ_DIR_MAX_BYTES &&
 	       rights_work(m) < work_until) {
-		entries[count].name = node_name(child);
+		entries[count].name = output_abbreviated(m, node_name(child), WIRE_NAME_MAX_BYTES);
 		entries[count].stat = stat_for(m, &o, child);
 		bytes += entries[count].name.size + sizeof(struct wire_stat);
-		child = cell_child_after(m->cell, in->node->instance, entries[count].name);
+		child = cell_child_after(m->cell, in->node->instance, node_name(child));
 		count++;
 	}
 	r.read_dir.count = count;

@@ -61,7 +61,13 @@ bool cell_matches(struct master *m, struct inbound *in)
 	return false;
 }
 
-/* Parses a full path. "local" is the nearby cell, whatever its name (Chubby section 2.3). */
+/* "local" is the nearby cell, whatever its name (Chubby section 2.3). */
+static bool is_own_cell(const struct master *m, struct bytes name)
+{
+	return bytes_equal(name, bytes_of_text("local")) ||
+	       bytes_equal(name, cell_meta(m->cell)->name);
+}
+
 enum error path_inside(const struct master *m, struct bytes full, struct bytes *ret_inner,
 		       const char **ret_why)
 {
@@ -69,8 +75,7 @@ enum error path_inside(const struct master *m, struct bytes full, struct bytes *
 
 	if (path_parse(full, &cell, &inner, ret_why) != ERROR_OK)
 		return ERROR_INVALID_PATH;
-	if (!bytes_equal(cell, bytes_of_text("local")) &&
-	    !bytes_equal(cell, cell_meta(m->cell)->name))
+	if (!is_own_cell(m, cell))
 		return ERROR_WRONG_CELL;
 	*ret_inner = inner;
 	return ERROR_OK;
@@ -89,6 +94,20 @@ bool path_resolve(struct master *m, struct inbound *in, struct bytes full, struc
 	else
 		in->path = *ret_inner;
 	return e == ERROR_OK;
+}
+
+bool path_resolve_shown(struct master *m, struct inbound *in, struct bytes full,
+			struct bytes *ret_inner)
+{
+	struct bytes cell, inner;
+	const struct node *n;
+
+	if (!path_split_long(full, &cell, &inner) || !is_own_cell(m, cell) ||
+	    cell_node_nearest(m->cell, inner)->znode == NULL)
+		return path_resolve(m, in, full, ret_inner);
+	n = cell_node_shown_at(m->cell, inner);
+	in->path = *ret_inner = n != NULL ? n->path : inner;
+	return true;
 }
 
 /* ---- numbered requests ---------------------------------------------------------------------- */

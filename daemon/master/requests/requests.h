@@ -24,6 +24,10 @@ MUST_USE enum error path_inside(const struct master *m, struct bytes full, struc
 				const char **ret_why);
 /* Does the same; on failure it answers the call. */
 bool path_resolve(struct master *m, struct inbound *in, struct bytes full, struct bytes *ret_inner);
+/* Also accepts the long and abbreviated paths of znodes that replies contain. The result can exceed
+ * CELL_PATH_MAX_BYTES, so it must not go into the log. */
+bool path_resolve_shown(struct master *m, struct inbound *in, struct bytes full,
+			struct bytes *ret_inner);
 
 /* ---- sessions.c */
 void create_session_request(struct master *m, struct inbound *in);

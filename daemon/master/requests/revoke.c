@@ -75,7 +75,7 @@ void revoke_lock_request(struct master *m, struct inbound *in)
 	struct bytes inner;
 	struct entry last;
 
-	if (!path_resolve(m, in, in->r->revoke_lock.path, &inner))
+	if (!path_resolve_shown(m, in, in->r->revoke_lock.path, &inner))
 		return;
 	n = cell_node_at(m->cell, inner);
 	if (n == NULL) {

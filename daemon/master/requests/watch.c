@@ -135,7 +135,7 @@ static void watch_path(struct master *m, struct inbound *in)
 	struct bytes inner;
 	struct watch *w;
 
-	if (!path_resolve(m, in, r->watch.path, &inner))
+	if (!path_resolve_shown(m, in, r->watch.path, &inner))
 		return;
 	watches_before_push(m, r->session);
 	if (!path_allowed(m, r->principal, inner, HANDLE_READ, &why)) {

@@ -11,7 +11,7 @@ static struct wire_usage usage_of(struct master *m, struct bytes path, const str
 	const struct space_use below = cell_use_below(m->cell, n);
 
 	return (struct wire_usage){
-		.path = output_path(m, path),
+		.path = output_path(m, n != NULL ? output_alias(m, path, n->instance) : path),
 		.own_bytes = n != NULL ? cell_node_charge(n) : 0,
 		.bytes = below.bytes,
 		.nodes = below.nodes,
@@ -73,7 +73,8 @@ static void add_children(struct master *m, const struct request *r, struct viewe
 		}
 		if (visited == VISITED_MAX || out->usage.count == PAGE_MAX ||
 		    rights_work(m) >= work_end) {
-			out->usage.next = output_copy(m, node_name(n));
+			out->usage.next = output_copy(m, output_abbreviated(m, node_name(n),
+									    WIRE_NAME_MAX_BYTES));
 			return;
 		}
 	}
@@ -89,7 +90,7 @@ static bool add_node(struct master *m, struct inbound *in, struct reply *out)
 	const struct node *n;
 	struct bytes path;
 
-	if (!path_resolve(m, in, r->usage.path, &path))
+	if (!path_resolve_shown(m, in, r->usage.path, &path))
 		return false;
 	n = cell_node_nearest(m->cell, path);
 	if (!may_see(m, &v, n)) {

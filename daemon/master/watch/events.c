@@ -162,12 +162,37 @@ static void add(struct watch_batch *b, const struct watch *w, struct wire_event 
 		e.merged = merge(b, &e);
 	CHECK(b->count < WATCH_BATCH_MAX);
 	b->events[b->count++] = e;
-	b->bytes += e.name.size + e.rights.size + 32;
+	b->bytes += e.name.size + e.long_name.size + e.rights.size + 32;
 }
 
 void batch_add(struct watch_batch *b, const struct watch *w, uint32_t kind, uint64_t revision)
 {
 	add(b, w, (struct wire_event){.kind = kind, .revision = revision}, true);
+}
+
+/* Returns a znode's name in a form that the watcher accepts. An older gateway ignores `long_name`,
+ * and needs the real name to fire its clients' watches. */
+static struct bytes name_shown(struct master *m, const struct watch *w, const struct change *c,
+			       struct bytes name)
+{
+	const struct session *s = w->lease != NULL
+					  ? cell_session(m->cell,
+							 (struct session_id){w->lease->session})
+					  : NULL;
+	uint8_t text[CELL_PATH_MAX_BYTES];
+	struct bytes directory, alias;
+	size_t skipped;
+
+	if (!w->below)
+		return output_abbreviated(m, name, WIRE_NAME_MAX_BYTES);
+	if (s != NULL && bytes_equal(s->command, bytes_of_text(WIRE_GATEWAY_COMMAND)))
+		return output_abbreviated(m, name, WIRE_PATH_MAX_BYTES);
+	directory = path_alias(w->path, w->instance, text);
+	alias = output_alias(m, c->path, c->instance);
+	if (!is_below(alias, directory))
+		return output_abbreviated(m, name, WIRE_NAME_MAX_BYTES);
+	skipped = directory.size == 1 ? 1 : directory.size + 1;
+	return (struct bytes){alias.data + skipped, alias.size - skipped};
 }
 
 void batch_add_change(struct master *m, struct watch_batch *b, struct watch *w,
@@ -180,6 +205,13 @@ void batch_add_change(struct master *m, struct watch_batch *b, struct watch *w,
 	e.kind = own_event(m, w, c);
 	if (e.kind == 0)
 		e.kind = child_event(m, w, c, &e.name);
+	if (c->path.size > CELL_NAME_MAX_BYTES && c->is_below_root && e.name.size > 0 &&
+	    (w->events & EVENT_BIT(e.kind)) != 0) {
+		const struct bytes shown = name_shown(m, w, c, e.name);
+
+		e.long_name = bytes_equal(shown, e.name) ? BYTES_NONE : e.name;
+		e.name = shown;
+	}
 	if (c->rights_bytes > 0 && e.kind != WIRE_EVENT_LOST)
 		e.rights = change_rights(c);
 	add(b, w, e, !c->is_znode);

@@ -45,7 +45,7 @@ struct board {
 		LOCKS,
 		SESSIONS
 	} stage;
-	uint8_t after_path[CELL_NUMBERED_PATH_BYTES]; /* of the lock that was looked at last */
+	uint8_t after_path[CELL_LONG_PATH_MAX_BYTES]; /* of the lock that was looked at last */
 	size_t after_path_size;
 	uint32_t looked;             /* locks, nodes or sessions in this stage */
 	uint32_t awaited_count;      /* locks with waiters that were seen */
@@ -211,9 +211,9 @@ static bool add_cycle(struct buffer *b, const struct cell *cell, const struct bo
 		if (fits && link->instance != 0)
 			fits = json_add(b, ",\"queued\":%s,\"path\":",
 					link->queued ? "true" : "false") &&
-			       json_text(b, n != NULL ? n->path : BYTES_NONE);
+			       board_add_path(b, n);
 		if (fits && n != NULL)
-			fits = board_add_full_path(b, cell, n->path);
+			fits = board_add_full_path(b, cell, n);
 		fits = fits && json_add(b, "}");
 	}
 	return fits && json_add(b, "]}");

@@ -69,7 +69,7 @@ bool board_history(const struct cell *cell, struct bytes full_path, enum board_r
 		      json_add(b, "}\n"));
 		return false;
 	}
-	n = cell_node_at(cell, path);
+	n = cell_node_shown_at(cell, path);
 	CHECK(json_add(b, "{\"lock\":"));
 	CHECK(n != NULL && n->lock != NULL && lock_is_in_use(n->lock)
 		      ? board_add_lock(b, cell, n, false)

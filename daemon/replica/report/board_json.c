@@ -31,8 +31,17 @@ bool board_add_owner(struct buffer *b, struct bytes owner)
 	return owner.size == 0 || (json_add(b, ",\"owner\":") && json_text(b, owner));
 }
 
-bool board_add_full_path(struct buffer *b, const struct cell *cell, struct bytes path)
+bool board_add_path(struct buffer *b, const struct node *n)
 {
+	uint8_t text[CELL_PATH_MAX_BYTES];
+
+	return json_text(b, n != NULL ? path_alias(n->path, n->instance, text) : BYTES_NONE);
+}
+
+bool board_add_full_path(struct buffer *b, const struct cell *cell, const struct node *n)
+{
+	uint8_t text[CELL_PATH_MAX_BYTES];
+	const struct bytes path = path_alias(n->path, n->instance, text);
 	const struct bytes name = cell_meta(cell)->name;
 	char *full = mem_format("/ls/%.*s%.*s", (int)name.size, (const char *)name.data,
 				path.size > 1 ? (int)path.size : 0, (const char *)path.data);
@@ -63,7 +72,7 @@ static bool add_holds(struct buffer *b, const struct cell *cell, struct session_
 
 		if (n == NULL || n->lock == NULL || !holds(n->lock, id) || shown == HOLDS_SHOWN)
 			continue;
-		fits = json_add(b, shown++ > 0 ? "," : "") && json_text(b, n->path);
+		fits = json_add(b, shown++ > 0 ? "," : "") && board_add_path(b, n);
 	}
 	return fits && json_add(b, "]");
 }
@@ -105,8 +114,8 @@ static bool add_wait(struct buffer *b, const struct cell *cell, const struct loc
 bool board_add_lock(struct buffer *b, const struct cell *cell, const struct node *n, bool in_recipe)
 {
 	const struct lock *l = n->lock;
-	bool fits = json_add(b, "{\"path\":") && json_text(b, n->path) &&
-		    board_add_full_path(b, cell, n->path) &&
+	bool fits = json_add(b, "{\"path\":") && board_add_path(b, n) &&
+		    board_add_full_path(b, cell, n) &&
 		    json_add(b, ",\"in_recipe\":%s", in_recipe ? "true" : "false") &&
 		    json_add(b,
 			     ",\"mode\":\"%s\",\"token\":%" PRIu64 ",\"delayed\":%s,"

@@ -11,7 +11,9 @@
 bool board_add_session(struct buffer *b, const struct cell *cell, struct session_id id);
 /* These two add a field to an object that has some. The full path begins with /ls/CELL. */
 bool board_add_owner(struct buffer *b, struct bytes owner);
-bool board_add_full_path(struct buffer *b, const struct cell *cell, struct bytes path);
+bool board_add_full_path(struct buffer *b, const struct cell *cell, const struct node *n);
+/* Adds the node's path_alias() as a string, which is empty for NULL. */
+bool board_add_path(struct buffer *b, const struct node *n);
 /* Adds an object. `in_recipe`: the page shows the lock as a part of a recipe. */
 bool board_add_lock(struct buffer *b, const struct cell *cell, const struct node *n,
 		    bool in_recipe);

@@ -225,7 +225,7 @@ bool board_add_queues(struct buffer *b, const struct cell *cell, const struct qu
 				",\"dead\":%" PRIu64 ",\"oldest\":%" PRId64,
 				written++ > 0 ? "," : "", d->waiting, d->running, d->dead,
 				d->oldest_unix_ms) &&
-		       board_add_full_path(b, cell, n->path) && json_add(b, "}");
+		       board_add_full_path(b, cell, n) && json_add(b, "}");
 	}
 	return fits && json_add(b, "],\"searching\":%s,\"more\":%s}", searching ? "true" : "false",
 				s->overflows || s->overflowed ? "true" : "false");

@@ -165,7 +165,7 @@ bool board_add_recipe(struct buffer *b, const struct cell *cell, const struct no
 
 	if (!recognize(cell, directory, &r) ||
 	    !json_add(b, "{\"kind\":\"%s\"", r.kind != NULL ? r.kind->name : "election") ||
-	    !board_add_full_path(b, cell, directory->path) ||
+	    !board_add_full_path(b, cell, directory) ||
 	    (r.kind != NULL && !add_parts(b, cell, directory, &r)))
 		return false;
 	if (directory->lock == NULL)

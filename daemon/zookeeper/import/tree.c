@@ -94,7 +94,7 @@ struct tree *tree_new(struct bytes root)
 	struct tree *t = mem_zalloc(sizeof(*t));
 	struct tree_node *top;
 
-	t->path_max_bytes = ZNODE_PATH_MAX_BYTES - root.size;
+	t->path_max_bytes = PATH_INNER_MAX_BYTES - root.size;
 	t->depth_max = PATH_DEPTH_MAX - depth_of(root);
 	arena_init(&t->arena, TREE_MAX_BYTES);
 	top = arena_alloc(&t->arena, sizeof(*top));

@@ -235,12 +235,13 @@ static void look_again(struct zookeeper *z)
 
 static void node_changed(struct zookeeper *z, enum zk_event kind, const struct wire_event *e)
 {
-	uint8_t text[1 + WIRE_PATH_MAX_BYTES];
-	const struct bytes path = {text, 1 + e->name.size};
+	const struct bytes name = wire_event_name(e);
+	uint8_t text[1 + WIRE_LONG_NAME_MAX_BYTES];
+	const struct bytes path = {text, 1 + name.size};
 
 	text[0] = '/';
-	if (e->name.size > 0)
-		memcpy(text + 1, e->name.data, e->name.size);
+	if (name.size > 0)
+		memcpy(text + 1, name.data, name.size);
 	if (!bytes_equal(path, bytes_of_text(ZOOKEEPER_IMPORT_PATH)))
 		zk_watches_fire(z, kind, path, e);
 	else if (kind == ZK_CREATED)

@@ -23,6 +23,7 @@ struct client {
 	uint64_t root, visit, ordinal;
 	struct bytes identities;
 	uint32_t batch;
+	bool long_paths;
 };
 
 static struct result make_root(struct fixture *f, const char *path)
@@ -73,7 +74,13 @@ static struct result change(struct fixture *f, struct client *g, const struct zn
 		.session = g->guest,
 		.guard_epoch = now_epoch(f),
 		.batch = g->batch,
-		.change = {g->root, g->visit, ++g->ordinal, g->identities, (uint32_t)count, ops},
+		.change = {.root = g->root,
+			   .visit = g->visit,
+			   .ordinal = ++g->ordinal,
+			   .identities = g->identities,
+			   .count = (uint32_t)count,
+			   .ops = ops,
+			   .long_paths = g->long_paths},
 	};
 
 	return apply(f, &e);
@@ -217,6 +224,63 @@ static void names_are_those_that_both_protocols_allow(void **state)
 		assert_int_equal(CHANGE(f, &g, OP(CREATE, path)).error,
 				 depth <= 128 ? ERROR_OK : ERROR_INVALID_PATH);
 	}
+}
+
+static void only_the_whole_long_path_has_a_limit(void **state)
+{
+	struct fixture *f = *state;
+	struct client g = client_new(f);
+	char path[ZNODE_PATH_MAX_BYTES + 2] = "/";
+
+	cell_raise_format(f->cell, CELL_FORMAT_LONG_PATHS);
+	memset(path + 1, 'n', ZNODE_PATH_MAX_BYTES - 11);
+	/* An entry that was written before long paths existed must replay with the same result. */
+	EXPECT(INVALID_PATH, CHANGE(f, &g, OP(CREATE, path)));
+	g.long_paths = true;
+	EXPECT(OK, CHANGE(f, &g, OP(CREATE, path, .numbered = true)));
+	path[strlen(path)] = 'n';
+	EXPECT(INVALID_PATH, CHANGE(f, &g, OP(CREATE, path, .numbered = true)));
+	memset(path + 1, 'n', ZNODE_PATH_MAX_BYTES - 1);
+	EXPECT(OK, CHANGE(f, &g, OP(CREATE, path)));
+	path[strlen(path)] = 'n';
+	EXPECT(INVALID_PATH, CHANGE(f, &g, OP(CREATE, path)));
+	cell_free(reload(f->cell));
+}
+
+/* The names have sizes around the limit, and characters that the cut would split. */
+static void a_listing_continues_after_a_deleted_long_name(void **state)
+{
+	enum { COUNT = 60 };
+	struct fixture *f = *state;
+	struct client g = client_new(f);
+	char path[400], shown[400] = "/z/";
+	const struct node *n, *next;
+	int listed = 0;
+
+	cell_raise_format(f->cell, CELL_FORMAT_LONG_PATHS);
+	g.long_paths = true;
+	for (int i = 0; i < COUNT; i++) {
+		snprintf(path, sizeof(path), "/%0*d\xf0\x9f\x94\x92%.*d", 231 + i % 7, 0, i, 1);
+		EXPECT(OK, CHANGE(f, &g, OP(CREATE, path)));
+	}
+	cell_free(reload(f->cell));
+	for (n = cell_child_after(f->cell, g.root, BYTES_NONE); n != NULL; n = next, listed++) {
+		uint8_t text[CELL_NAME_MAX_BYTES];
+		const struct bytes name = abbreviate(node_name(n), sizeof(text), text);
+
+		assert_true(bytes_compare(bytes_of_text(shown + 3), name) < 0);
+		snprintf(shown, sizeof(shown), "/z/%.*s", (int)name.size, name.data);
+		assert_true((strchr(shown, 0xf0) == NULL) == (strchr(shown, 0x92) == NULL));
+		assert_ptr_equal(cell_node_shown_at(f->cell, bytes_of_text(shown)), n);
+		next = cell_child_after(f->cell, g.root, name);
+		snprintf(path, sizeof(path), "/%.*s", (int)node_name(n).size, node_name(n).data);
+		if (listed % 2 == 0)
+			continue;
+		EXPECT(OK, CHANGE(f, &g, OP(DELETE, path)));
+		assert_null(cell_node_shown_at(f->cell, bytes_of_text(shown)));
+		assert_ptr_equal(cell_child_after(f->cell, g.root, bytes_of_text(shown + 3)), next);
+	}
+	assert_int_equal(listed, COUNT);
 }
 
 static void counters_wrap_as_in_zookeeper(void **state)
@@ -535,6 +599,8 @@ int main(void)
 		TEST(a_right_is_found_among_any_identities),
 		TEST(refusals_come_in_the_order_of_zookeeper),
 		TEST(names_are_those_that_both_protocols_allow),
+		TEST(only_the_whole_long_path_has_a_limit),
+		TEST(a_listing_continues_after_a_deleted_long_name),
 		TEST(counters_wrap_as_in_zookeeper),
 		TEST(a_multi_writes_at_one_revision_and_shows_each_step),
 		TEST(a_refused_multi_leaves_nothing),
