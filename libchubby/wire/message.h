@@ -232,6 +232,21 @@ struct wire_guest {
 	int64_t backdate_ns; /* only in a Renew: the lease counts from this long ago */
 };
 
+/* The limits of a snapshot read, and the state in which a step leaves it: see LookRequest. */
+#define WIRE_SNAPSHOT_ITEMS_MAX 50000
+#define WIRE_SNAPSHOT_STEP_ITEMS 1024 /* in one request or page */
+#define WIRE_SNAPSHOT_MAX_BYTES ((size_t)24 << 20)
+#define WIRE_SNAPSHOTS_MAX 4 /* of one session */
+
+enum wire_page {
+	WIRE_PAGE_NONE,
+	WIRE_PAGE_STAGED,
+	WIRE_PAGE_MORE,
+	WIRE_PAGE_SPLIT,
+	WIRE_PAGE_LAST,
+	WIRE_PAGE_LOST,
+};
+
 struct wire_look_item {
 	struct bytes path;
 	bool contents, names, ephemerals;
@@ -455,6 +470,9 @@ struct request {
 			const struct wire_look_item *items;
 			uint32_t room_bytes;
 			uint64_t guest;
+			uint64_t snapshot;
+			uint32_t step;
+			bool more_items;
 		} look;
 		struct {
 			struct bytes path;
@@ -798,6 +816,8 @@ struct reply {
 			uint32_t failed_op;
 			uint32_t count;
 			const struct znode_view *nodes;
+			uint32_t page; /* LOOK: enum wire_page */
+			uint64_t snapshot_revision;
 		} znodes; /* with revision */
 		struct {
 			struct bytes cell;

@@ -167,6 +167,8 @@ static const struct field change_rows[] = {
 static const struct field look_rows[] = {
 	REVISION(LookReply),
 	MESSAGES(LookReply, nodes, reply, znodes.nodes, znodes.count, &wire_znode, ZNODE_OPS_MAX),
+	ENUM(LookReply, page, reply, znodes.page, WIRE_PAGE_LOST),
+	U64(LookReply, snapshot_revision, reply, znodes.snapshot_revision),
 };
 
 /* ---- Admin ---- */

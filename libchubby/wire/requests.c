@@ -256,6 +256,9 @@ static const struct field look_rows[] = {
 		 ZNODE_OPS_MAX),
 	U32(LookRequest, room_bytes, request, look.room_bytes),
 	U64(LookRequest, guest, request, look.guest),
+	U64(LookRequest, snapshot, request, look.snapshot),
+	U32(LookRequest, step, request, look.step),
+	BOOL(LookRequest, more_items, request, look.more_items),
 };
 
 /* ---- Admin ---- */

@@ -385,7 +385,7 @@ static void look(const struct gateway *g, const struct wire_look_item *items, ui
 		 struct session_id guest)
 {
 	ask(g, (struct request){.kind = MESSAGE_LOOK,
-				.look = {count, items, ZNODE_ROOM_MAX_BYTES, guest.n}});
+				.look = {count, items, ZNODE_ROOM_MAX_BYTES, .guest = guest.n}});
 }
 
 /* Names of one character fill the room of a Look, which lists one node many times. */

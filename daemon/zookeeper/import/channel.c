@@ -170,7 +170,8 @@ uint64_t channel_revision(const struct channel *c)
 enum error channel_look(struct channel *c, const struct wire_look_item *items, uint32_t count,
 			const struct znode_view **ret_views)
 {
-	struct request r = {.kind = MESSAGE_LOOK, .look = {count, items, ZNODE_ROOM_MAX_BYTES, 0}};
+	struct request r = {.kind = MESSAGE_LOOK,
+			    .look = {count, items, .room_bytes = ZNODE_ROOM_MAX_BYTES}};
 	enum error e = call(c, &r);
 
 	if (e != ERROR_OK)

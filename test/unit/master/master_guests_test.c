@@ -214,7 +214,8 @@ static bool renew(struct scene *s, const struct client *c)
 static struct reply *look(struct scene *s, struct wire_look_item item, uint32_t room,
 			  uint64_t guest)
 {
-	return call(s, (struct request){.kind = MESSAGE_LOOK, .look = {1, &item, room, guest}});
+	return call(s, (struct request){.kind = MESSAGE_LOOK,
+					.look = {1, &item, room, .guest = guest}});
 }
 
 /* Lets time pass, in which the gateway keeps its own session alive. */
