@@ -923,6 +923,8 @@ const struct node *cell_guest_node_after(const struct cell *c, struct session_id
 /* These are among cell_node_count() and cell_session_count(). */
 uint64_t cell_znode_count(const struct cell *c);
 uint64_t cell_guest_count(const struct cell *c);
+/* Returns the latest revision at which a znode was created, written or deleted. Scans all nodes. */
+uint64_t cell_znodes_changed_at(const struct cell *c);
 
 /* Returns NULL, or why a CHANGE is MALFORMED. */
 const char *change_trouble(const struct entry *e);

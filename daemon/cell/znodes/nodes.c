@@ -177,3 +177,20 @@ uint64_t cell_znode_count(const struct cell *c)
 {
 	return c->znode_count;
 }
+
+uint64_t cell_znodes_changed_at(const struct cell *c)
+{
+	uint64_t latest = 0;
+
+	if (c->znode_count == 0)
+		return 0;
+	for (struct node_entry *n = node_from(c, 0); n != NULL; n = node_next(n)) {
+		if (n->node.znode == NULL)
+			continue;
+		if (latest < n->node.contents_generation)
+			latest = n->node.contents_generation;
+		if (latest < n->node.znode->children_generation)
+			latest = n->node.znode->children_generation;
+	}
+	return latest;
+}
