@@ -62,6 +62,7 @@ foreach name, rules : {'rollback': ['marks', 'ends', 'every', 'leased', 'checked
     'open_lock': ['logged', 'checked', 'defers', 'resends', 'unused'],
     'shard_gate': ['calls', 'delays', 'holds', 'answers', 'returns', 'limits', 'outlasts'],
     'shard_handover': ['keeps', 'earlier', 'yields', 'announces', 'stays', 'returns'],
+    'resync': ['holds', 'earliest', 'absence', 'parent'],
     'stop': ['fresh', 'claims', 'yields', 'ordered'],
     'clocks': ['distrusts', 'waits', 'copies', 'inherits']}
   model = executable(name, name + '.c', 'search.c')

@@ -11,7 +11,7 @@ foreach folder, names : {
   'members': ['member_calls', 'members', 'operator', 'replace', 'transfers'],
   'apps': ['app', 'app_calls', 'app_life', 'app_multi', 'app_multi_done', 'cacher', 'client',
     'client_calls', 'locker', 'pruner', 'visitors', 'watcher'],
-  'gateways': ['answers', 'client', 'connection', 'gateway', 'guests', 'jute', 'past', 'requests'],
+  'gateways': ['answers', 'client', 'connection', 'gateway', 'guests', 'jute', 'neighbours', 'past', 'requests'],
   'checks': ['app_check', 'app_history', 'app_judge', 'app_order', 'cache_check', 'cache_waits',
     'checker', 'checker_circles', 'checker_clock', 'checker_memory', 'checker_model',
     'checker_multi', 'checker_past', 'locker_check', 'watcher_check', 'watcher_numbers'],
@@ -99,6 +99,8 @@ test('sim-harmless-rollback', sim_exe, suite: 'sim', timeout: 120,
 # A disk goes back in time, and loses only answers that arrived too late to count.
 test('sim-unheard-rollback', sim_exe, suite: 'sim', timeout: 120,
   args: ['--seed', '471101007', '--profile', 'liar'])
+test('sim-neighbours', sim_exe, suite: 'sim', timeout: 240,
+  args: ['--seeds', sanitized ? '1..2' : '1..10', '--profile', 'neighbours'])
 # A distant master cannot keep up with its gateways, and must starve nobody.
 test('sim-overload', sim_exe, suite: 'sim', timeout: 240,
   args: ['--seeds', sanitized ? '1..2' : '1..8', '--profile', 'overload', '--distance', '200'])

@@ -86,6 +86,7 @@ struct sim_profile {
 	bool replaces;          /* all members are replaced, one after the other: replace.c */
 	bool gray;              /* lasting gray faults: gray.h */
 	bool bystander;         /* they are the only faults, and progress is checked during them */
+	bool neighbours;        /* bystanders and bulk clients: gateways/neighbours.c */
 	bool lockers;           /* ephemeral locks: locker.h */
 	bool fills;             /* a writer keeps the cell full: capacity.h */
 	bool trims;

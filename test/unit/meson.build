@@ -67,6 +67,7 @@ unit_tests = {
   'zookeeper': {
     'zookeeper': [zookeeper_dep],
     'zookeeper_turns': [zookeeper_dep],
+    'zookeeper_feed': [zookeeper_dep],
     'zookeeper_requests': [zookeeper_dep],
   },
   'session': {

@@ -12,6 +12,7 @@
 #define CHUBBY_MASTER_CACHE_H
 
 #include "base/table.h"
+#include "master/cache/feeds.h"
 #include "master/cache/pacing.h"
 #include "master/master.h"
 
@@ -50,6 +51,7 @@ struct cache_reader {
 	uint32_t invalid_count;
 	uint32_t waiting;      /* its entries that wait to be proposed */
 	uint64_t blocked_pass; /* the pass over those in which one had to wait on */
+	uint64_t round;        /* of its latest entry that had to wait */
 	int64_t until_ns;      /* end of its cache lease */
 	int64_t renew_ns;      /* on the session clock: from then on an answer extends it */
 	bool wants_lease;      /* as its last KeepAlive said */
@@ -73,10 +75,11 @@ struct master_cache {
 	uint32_t invalidated; /* copies, since the last tick */
 
 	struct cache_change *changes; /* owned; by the number of the proposal */
-	struct cache_change *waiting; /* a list of those that are not proposed, oldest first */
+	struct cache_change *waiting; /* a list of those that are not proposed, by their rounds */
 	uint32_t waiting_count;       /* without those that `pacing` counts, as the next one */
 	size_t waiting_bytes;
 	struct pacing pacing;
+	struct feeds feeds;
 	int64_t pass_ns; /* when some of them may go on */
 	uint64_t pass;
 
@@ -107,7 +110,10 @@ uint64_t propose_in_order(struct master *m, const struct moment *at, struct entr
 			  struct lease *session);
 /* Returns whether the entry may be given to propose_in_order(); otherwise answers the call. */
 bool change_has_room(struct master *m, struct inbound *in, const struct entry *e);
-/* Does the same for an entry that gives something back, and that no other limit refuses. */
+/* Returns whether a guest's Change is subject to pacing and back-pressure. If so, the guest is its
+ * session in propose_in_order(). */
+bool guest_change_is_paced(struct master *m, const struct lease *guest, const struct entry *e);
+/* As change_has_room(), for an entry that gives something back and that no other limit refuses. */
 bool release_has_room(struct master *m, struct inbound *in, const struct entry *e);
 /* Returns whether the entry might wait for readers, or behind an entry of its session. */
 bool change_may_wait(const struct master *m, const struct inbound *in, const struct entry *e);

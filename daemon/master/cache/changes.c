@@ -5,6 +5,7 @@
  * lease any more. What its session sends later waits behind it: a release must not overtake the
  * write that the lock protects. An operator's end of a session waits in the same list, for that
  * session's own cache lease (rule 12), and a large change for room in the log (pacing.h).
+ * Bulk changes of znodes also wait for gateways that lag behind (feeds.h).
  */
 #include "master/master_internal.h"
 
@@ -23,6 +24,8 @@ struct cache_change {
 	size_t entry_bytes;
 	size_t large_bytes;   /* its size, if it is large; otherwise 0 */
 	size_t passing_bytes; /* its part of pacing.passing_bytes */
+	size_t event_bytes;   /* that it adds to the feeds of gateways */
+	uint64_t round;       /* see waiting_insert() */
 	bool is_paced;        /* it arrived during a burst of large changes */
 	bool is_in_order;     /* it counts among the waiting entries of its session */
 	bool after_former;    /* it waits for the leases of former masters */
@@ -75,6 +78,22 @@ static const struct multi_op *block_ops(struct block *b, const struct entry *e)
 	return ops;
 }
 
+static const struct znode_op *block_znode_ops(struct block *b, const struct entry *e)
+{
+	struct znode_op *ops = block_add(b, e->change.ops, e->change.count * sizeof(*ops));
+
+	for (uint32_t i = 0; i < e->change.count; i++) {
+		struct znode_op op = e->change.ops[i];
+
+		op.path = block_bytes(b, op.path);
+		op.contents = block_bytes(b, op.contents);
+		op.rights = block_bytes(b, op.rights);
+		if (ops != NULL)
+			ops[i] = op;
+	}
+	return ops;
+}
+
 /* Copies an entry that may wait, with all that it points to, and returns the size of the copy.
  * `to` may be NULL. */
 static size_t entry_copy(const struct entry *e, struct entry *to)
@@ -85,6 +104,9 @@ static size_t entry_copy(const struct entry *e, struct entry *to)
 
 	if (e->kind == ENTRY_MULTI) {
 		copy.multi.ops = block_ops(&b, e);
+	} else if (e->kind == ENTRY_CHANGE) {
+		copy.change.ops = block_znode_ops(&b, e);
+		copy.change.identities = block_bytes(&b, e->change.identities);
 	} else if (e->kind == ENTRY_PRUNE) {
 		copy.prune.instances = block_add(&b, e->prune.instances,
 						 e->prune.count * sizeof(uint64_t));
@@ -125,18 +147,39 @@ static bool is_operators_end(const struct entry *e)
 /* Returns the size of a session's entry if pacing is concerned with it, and otherwise 0. */
 static size_t paced_bytes_of(const struct entry *e, const struct lease *session)
 {
-	size_t size_bytes;
+	size_t size_bytes = 0;
 
-	if (session == NULL ||
-	    (e->kind != ENTRY_NODE_WRITE && e->kind != ENTRY_NODE_CREATE && e->kind != ENTRY_MULTI))
+	if (session == NULL)
 		return 0;
-	size_bytes = entry_copy(e, NULL);
+	if (e->kind == ENTRY_NODE_WRITE || e->kind == ENTRY_NODE_CREATE || e->kind == ENTRY_MULTI)
+		size_bytes = entry_copy(e, NULL);
+	for (uint32_t i = 0; e->kind == ENTRY_CHANGE && i < e->change.count; i++)
+		size_bytes += znode_op_bytes(&e->change.ops[i]);
 	return size_bytes >= PACING_LARGE_BYTES ? size_bytes : 0;
 }
 
 static bool is_large(const struct pacing *p, size_t paced_bytes, const struct lease *session)
 {
 	return session != NULL && pacing_is_large(p, paced_bytes, session->order.undecided == 0);
+}
+
+static size_t event_bytes_of(const struct entry *e, const struct lease *session)
+{
+	size_t size_bytes = 0;
+
+	if (session == NULL || e->kind != ENTRY_CHANGE)
+		return 0;
+	for (uint32_t i = 0; i < e->change.count; i++)
+		size_bytes += FEEDS_EVENT_BYTES + e->change.ops[i].path.size +
+			      e->change.ops[i].rights.size;
+	return size_bytes;
+}
+
+bool guest_change_is_paced(struct master *m, const struct lease *guest, const struct entry *e)
+{
+	return guest->cache.waiting > 0 || paced_bytes_of(e, guest) > 0 ||
+	       (m->cache.feeds.backlogged != NULL &&
+		!admission_is_idle(&guest->admission, &m->calls));
 }
 
 /* Finds the paths whose copies the entry makes invalid, the empty one for rights among them. */
@@ -221,7 +264,7 @@ bool change_has_room(struct master *m, struct inbound *in, const struct entry *e
 
 	if (pacing_is_busy(&c->pacing, in->at->now_ns) &&
 	    is_large(&c->pacing, paced_bytes_of(e, in->lease), in->lease)) {
-		if (c->pacing.waiting_bytes < PACING_WAITING_MAX_BYTES)
+		if (c->pacing.waiting_bytes - c->pacing.guest_bytes < PACING_WAITING_MAX_BYTES)
 			return true;
 		full.message = bytes_of_text("too many large writes wait for the log; try again");
 		reply_with(m, in->call, true, &full);
@@ -244,6 +287,25 @@ bool release_has_room(struct master *m, struct inbound *in, const struct entry *
 
 /* ---- from the arrival to the decision ------------------------------------------------------- */
 
+/* The list is served round-robin: a guest has one entry in each round, so its Change does not wait
+ * for the whole backlog of a bulk writer. Other entries join the last round. */
+static void waiting_insert(struct master_cache *cache, struct cache_change *c,
+			   struct lease *session)
+{
+	struct cache_change *before = cache->waiting != NULL ? cache->waiting->prev : NULL;
+
+	c->round = before != NULL ? before->round : 0;
+	if (before != NULL && session != NULL && session->is_guest) {
+		c->round = 1 + (session->cache.waiting > 0 ? session->cache.round
+							   : cache->waiting->round);
+		while (before->round > c->round)
+			before = before->prev;
+	}
+	if (session != NULL)
+		session->cache.round = c->round;
+	DL_APPEND_ELEM(cache->waiting, before, c);
+}
+
 static void wait_begin(struct master_cache *cache, struct cache_change *c, const struct entry *e,
 		       struct lease *session)
 {
@@ -251,9 +313,13 @@ static void wait_begin(struct master_cache *cache, struct cache_change *c, const
 	c->entry = mem_alloc(c->entry_bytes);
 	(void)entry_copy(e, c->entry);
 	c->is_in_order = session != NULL;
+	waiting_insert(cache, c, session);
 	if (session != NULL)
 		session->cache.waiting++;
-	DL_APPEND(cache->waiting, c);
+	if (e->kind == ENTRY_CHANGE) {
+		c->is_paced = true;
+		cache->pacing.guest_bytes += c->entry_bytes;
+	}
 	if (c->is_paced) {
 		cache->pacing.waiting_bytes += c->entry_bytes;
 		return;
@@ -266,6 +332,8 @@ static void wait_begin(struct master_cache *cache, struct cache_change *c, const
 static void wait_end(struct master_cache *cache, struct cache_change *c)
 {
 	DL_DELETE(cache->waiting, c);
+	if (c->entry->kind == ENTRY_CHANGE)
+		cache->pacing.guest_bytes -= c->entry_bytes;
 	if (c->is_paced) {
 		cache->pacing.waiting_bytes -= c->entry_bytes;
 	} else {
@@ -294,6 +362,13 @@ static void change_free(struct master *m, const struct moment *at, struct cache_
 	free(c);
 }
 
+static void change_charge(struct master_cache *cache, const struct cache_change *c, int64_t now_ns)
+{
+	pacing_charge(&cache->pacing, now_ns, c->large_bytes);
+	if (c->event_bytes > 0)
+		feeds_charge(&cache->feeds, now_ns, c->event_bytes);
+}
+
 /* Invalidates what the entry makes old. Returns true if the entry has to wait; then it is copied,
  * and proposed later. `session`: the entry must follow the earlier ones of that session; may be
  * NULL. */
@@ -302,6 +377,7 @@ static bool change_waits(struct master *m, const struct moment *at, struct entry
 {
 	struct lease *ended = is_operators_end(e) ? lease_find(m, e->session) : NULL;
 	bool is_behind = session != NULL && session->cache.waiting > 0;
+	const size_t event_bytes = event_bytes_of(e, session);
 	const size_t paced_bytes = paced_bytes_of(e, session);
 	const size_t large_bytes = is_large(&m->cache.pacing, paced_bytes, session) ? paced_bytes
 										    : 0;
@@ -314,15 +390,18 @@ static bool change_waits(struct master *m, const struct moment *at, struct entry
 	if (cell_meta(m->cell)->format >= CELL_FORMAT_CACHE &&
 	    (paths.count > 0 || session != NULL || ended != NULL))
 		e->guard_epoch = m->epoch;
-	if (paths.count == 0 && !is_behind && ended == NULL && large_bytes == 0)
+	if (paths.count == 0 && !is_behind && ended == NULL && large_bytes + event_bytes == 0)
 		return false;
 	c = mem_zalloc(sizeof(*c) + paths.count * sizeof(c->paths[0]));
 	c->origin_number = e->origin_number;
 	c->large_bytes = large_bytes;
+	c->event_bytes = event_bytes;
 	c->passing_bytes = paced_bytes - large_bytes;
 	m->cache.pacing.passing_bytes += c->passing_bytes;
 	pacing_expire(&m->cache.pacing, at->now_ns);
 	c->is_paced = large_bytes > 0 && pacing_is_busy(&m->cache.pacing, at->now_ns);
+	if (event_bytes > 0 && feeds_hold_until(&m->cache.feeds, e->change.root) > at->now_ns)
+		c->is_paced = true;
 	c->after_former = concerns_former_leases(m, &paths);
 	for (; c->path_count < paths.count; c->path_count++) {
 		struct touched_path *t = &c->paths[c->path_count];
@@ -342,7 +421,7 @@ static bool change_waits(struct master *m, const struct moment *at, struct entry
 	if (invalidate_some(m, at, c) && !is_behind && free_at(&m->cache, c) <= at->now_ns &&
 	    !c->is_paced) {
 		m->cache.pacing.undecided_bytes += large_bytes;
-		pacing_charge(&m->cache.pacing, at->now_ns, large_bytes);
+		change_charge(&m->cache, c, at->now_ns);
 		return false;
 	}
 	wait_begin(&m->cache, c, e, session);
@@ -466,6 +545,9 @@ void changes_go_on(struct master *m, const struct moment *at)
 		/* See release_is_delayed(). */
 		if (gets_lock && m->delayed_releases > 0 && at_ns <= at->now_ns)
 			at_ns = at->now_ns + RETRY_AFTER_NS;
+		if (c->event_bytes > 0)
+			at_ns = time_later(at_ns, feeds_hold_until(&m->cache.feeds,
+								   c->entry->change.root));
 		if (c->large_bytes > 0)
 			at_ns = time_later(at_ns, m->cache.pacing.ready_ns);
 		if (c->large_bytes > 0 && pacing_is_full(&m->cache.pacing))
@@ -484,7 +566,7 @@ void changes_go_on(struct master *m, const struct moment *at)
 		if (l != NULL)
 			l->cache.waiting--;
 		bytes += c->entry_bytes;
-		pacing_charge(&m->cache.pacing, at->now_ns, c->large_bytes);
+		change_charge(&m->cache, c, at->now_ns);
 		change_propose(m, at, c);
 	}
 }

@@ -18,6 +18,8 @@
 #define PACING_UNDECIDED_MAX_BYTES ((size_t)768 << 10)
 /* Beyond this, large changes are refused until there is room. */
 #define PACING_WAITING_MAX_BYTES ((size_t)32 << 20)
+/* The changes of gateways count separately, so they cannot cause refusals of other clients. */
+#define PACING_GUESTS_MAX_BYTES ((size_t)64 << 20)
 #define PACING_LARGE_BYTES ((size_t)2 << 10)
 /* A session that sends one change at a time causes no burst, unless the change is this large, or
  * such changes of many sessions add up to the second size. */
@@ -34,6 +36,7 @@ struct pacing {
 	size_t passing_bytes;   /* of undecided medium changes that came alone */
 	size_t undecided_bytes; /* of large changes that are proposed */
 	size_t waiting_bytes;   /* of large changes that arrived during a burst */
+	size_t guest_bytes;     /* the part of them that gateways have sent */
 };
 
 static inline bool pacing_is_large(const struct pacing *p, size_t size_bytes, bool is_alone)
@@ -53,6 +56,12 @@ static inline bool pacing_is_full(const struct pacing *p)
 static inline bool pacing_is_busy(const struct pacing *p, int64_t now_ns)
 {
 	return pacing_is_full(p) || p->waiting_bytes > 0 || p->ready_ns > now_ns;
+}
+
+/* The second half of the room is reserved for guests that have no change waiting. */
+static inline bool pacing_admits_guest(const struct pacing *p, bool has_waiting)
+{
+	return p->guest_bytes < PACING_GUESTS_MAX_BYTES / (has_waiting ? 2 : 1);
 }
 
 /* Counts a large change against the rate. */

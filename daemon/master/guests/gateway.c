@@ -13,7 +13,7 @@ bool gateway_root_resolve(struct master *m, struct inbound *in)
 }
 
 /* Other sessions lose their events if too many must leave before an answer. A gateway would have to
- * disconnect all its clients then, so its answer waits instead. */
+ * resynchronize all its clients then, so its answer waits instead. */
 bool gateway_is_informed(struct master *m, struct lease *l, struct call_id call,
 			 enum message_kind kind)
 {

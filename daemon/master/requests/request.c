@@ -147,6 +147,14 @@ bool request_repeated(struct master *m, struct inbound *in)
 
 /* ---- proposals and their results ------------------------------------------------------------ */
 
+/* Returns the guest of a Change that may have to wait before it is proposed, or NULL. */
+static struct lease *paced_guest(struct master *m, const struct entry *e)
+{
+	struct lease *guest = e->kind == ENTRY_CHANGE ? lease_find(m, e->session) : NULL;
+
+	return guest != NULL && guest_change_is_paced(m, guest, e) ? guest : NULL;
+}
+
 struct open_call *propose_for(struct master *m, struct inbound *in, struct entry *e)
 {
 	bool always = e->kind == ENTRY_RELEASE || e->kind == ENTRY_CANCEL ||
@@ -158,9 +166,12 @@ struct open_call *propose_for(struct master *m, struct inbound *in, struct entry
 						!in->method->is_of_gateways
 					? in->lease
 					: NULL;
+	struct lease *guest = paced_guest(m, e);
 	struct admission *caller = admission_of(m, in, e);
 	const bool is_full = !admission_has_room(caller, &m->calls, m->config.limits.pending,
-						 in->method->is_of_gateways);
+						 in->method->is_of_gateways) ||
+			     (guest != NULL &&
+			      !pacing_admits_guest(&m->cache.pacing, guest->cache.waiting > 0));
 
 	/* A gateway disconnects the client of a call that fails, and its return would cost another
 	 * entry. Its session core sends this call again instead. */
@@ -187,6 +198,8 @@ struct open_call *propose_for(struct master *m, struct inbound *in, struct entry
 	e->guard_grant = in->guard;
 	if (session != NULL && cell_meta(m->cell)->format >= CELL_FORMAT_ORDER)
 		order_chain(&session->order, in->r, e);
+	if (guest != NULL)
+		session = guest;
 	caller->latest_origin = propose_in_order(m, in->at, e, session);
 	return call_pend(m, in, caller->latest_origin);
 }

@@ -18,8 +18,12 @@ static bool is_unchanged_since(const struct master *m, const struct watch *w, ui
 /* Returns whether the list has all that the watch would have got since that revision. */
 static bool is_complete_since(const struct master *m, const struct watch *w, uint64_t after)
 {
+	const struct node *n = cell_node(m->cell, w->instance);
+
 	if ((w->events & WATCH_LOCK_EVENTS) != 0 && after < m->changes.locks_since)
 		return false;
+	if ((w->events & WATCH_LOCK_EVENTS) == 0 && n != NULL && n->znode != NULL)
+		return after >= m->changes.znodes_since;
 	return after >= m->changes.since;
 }
 
@@ -40,7 +44,8 @@ static uint64_t gather_since(struct master *m, struct watch *w, uint64_t after, 
 		return revision;
 	}
 	w->cursor = changes_after(&m->changes, after);
-	return watch_gather(m, w, ret_more);
+	revision = watch_gather(m, w, ret_more);
+	return revision > after ? revision : after;
 }
 
 static struct bytes own_copy(struct bytes b)

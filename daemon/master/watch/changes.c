@@ -15,6 +15,7 @@ void changes_init(struct changes *c, uint64_t own_since, uint64_t revision, uint
 			      .first = 1,
 			      .end = 1,
 			      .since = revision,
+			      .znodes_since = revision,
 			      .locks_since = UINT64_MAX,
 			      .own_since = own_since};
 }
@@ -43,6 +44,8 @@ static void drop_oldest(struct changes *c)
 
 	/* Another change of the same entry may still be there, but not all of them. */
 	c->since = oldest->revision;
+	if (oldest->is_znode)
+		c->znodes_since = oldest->revision;
 	c->path_bytes -= oldest->path.size + oldest->rights_bytes;
 	free((void *)(uintptr_t)oldest->path.data);
 	oldest->path = BYTES_NONE;

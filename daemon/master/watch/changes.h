@@ -51,6 +51,7 @@ struct changes {
 	uint64_t first, end;
 	size_t path_bytes, path_bytes_most; /* rights count too */
 	uint64_t since;                     /* revision; all changes of nodes above it are there */
+	uint64_t znodes_since;              /* likewise for znodes; it may be much earlier */
 	uint64_t locks_since; /* likewise for changes of locks; UINT64_MAX: none are noted */
 	uint64_t own_since;   /* revision; see changes_had_revision() */
 	/* The latest ranges of revisions that an epoch has skipped; a ring. */

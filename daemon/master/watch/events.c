@@ -162,7 +162,7 @@ static void add(struct watch_batch *b, const struct watch *w, struct wire_event 
 		e.merged = merge(b, &e);
 	CHECK(b->count < WATCH_BATCH_MAX);
 	b->events[b->count++] = e;
-	b->bytes += e.name.size + e.long_name.size + e.rights.size + 32;
+	b->bytes += e.name.size + e.long_name.size + e.rights.size + FEEDS_EVENT_BYTES;
 }
 
 void batch_add(struct watch_batch *b, const struct watch *w, uint32_t kind, uint64_t revision)

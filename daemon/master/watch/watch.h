@@ -2,6 +2,7 @@
 #ifndef CHUBBY_MASTER_WATCH_H
 #define CHUBBY_MASTER_WATCH_H
 
+#include "master/cache/feeds.h"
 #include "master/calls/calls.h"
 #include "master/watch/changes.h"
 
@@ -37,6 +38,7 @@ struct watch {
 	bool is_over;              /* its node was deleted */
 	bool is_active;            /* it is in the tables */
 	uint64_t cursor;           /* the changes before this number were delivered */
+	struct feed *feed;         /* owned; NULL unless this is the feed of a gateway */
 	struct watch *prev, *next; /* links in the list of its path */
 	struct watch *same;        /* next watch of the session at this path */
 	struct watch *prev_below, *next_below; /* links among the session's watches with `below` */

@@ -21,7 +21,8 @@
  * changes since.
  *
  * A session is behind when its client has to say that the pushes arrive before it gets more. It
- * keeps its own cursor then, and the rounds pass it by.
+ * keeps its own cursor then, and the rounds pass it by. The feed of a gateway has a sliding window
+ * instead of this stop-and-wait rule (cache/feeds.h).
  */
 #include "master/master_internal.h"
 
@@ -37,6 +38,8 @@
 /* After so much work, watches_catch_up() takes no further entry. With the longest one, a session
  * that has one watch stays below WORK_MAX. */
 #define WORK_OF_CATCHING_UP (2 * WORK_BATCH)
+/* A feed has a backlog at this many bytes for each of `events_sent`: 512 KiB by default. */
+#define FEED_BYTES_PER_EVENT 512u
 /* An entry with more changes of znodes than these begins a new answer. */
 #define CHANGES_OF_A_SHORT_ENTRY 64u
 /* Watchers that are notified together with the writer's answer, which would wait for more. */
@@ -71,6 +74,8 @@ void watches_init(struct master *m)
 	if (limits->batch == 0)
 		limits->batch = MASTER_BATCH;
 	changes_init(&m->changes, own_since, meta->revision.n, limits->changes);
+	m->changes.znodes_since = cell_znodes_changed_at(m->cell);
+	m->cache.feeds.backlog_bytes = (size_t)limits->events_sent * FEED_BYTES_PER_EVENT;
 }
 
 void watch_locks_wanted(struct master *m)
@@ -247,6 +252,9 @@ void watch_free(struct master *m, struct watch *w)
 {
 	if (w->is_active)
 		leave_tables(m, w);
+	if (w->feed != NULL)
+		feed_leave(&m->cache.feeds, w->feed);
+	free(w->feed);
 	free((void *)(uintptr_t)w->path.data);
 	free((void *)(uintptr_t)w->principal.data);
 	free(w);
@@ -277,12 +285,34 @@ void watches_leave_stream(struct master *m, struct lease *l, bool for_another)
 
 /* ---- sessions ------------------------------------------------------------------------------- */
 
+/* Returns the session's feed, or NULL. Only a session that has sent Renew can have one, so a client
+ * that may only read cannot slow writers down. */
+static struct feed *feed_of(struct lease *l)
+{
+	struct watch *w = l->watches_below;
+
+	if (!l->is_gateway || l->watch_count != 1 || w == NULL)
+		return NULL;
+	if (w->feed == NULL) {
+		w->feed = mem_zalloc(sizeof(*w->feed));
+		w->feed->root = w->instance;
+	}
+	return w->feed;
+}
+
 /* Pushes what has gathered. `revision`: everything up to there has been delivered; 0 says
  * nothing. */
 static void push_batch(struct master *m, struct lease *l, uint64_t revision, bool more)
 {
 	struct reply push = {.kind = MESSAGE_WATCH, .revision = revision};
+	struct feed *feed = feed_of(l);
 
+	if (feed != NULL) {
+		more = feed_pushed(&m->cache.feeds, feed, m->last_now_ns, m->watches.batch->bytes,
+				   more);
+		if (feed_review(&m->cache.feeds, feed, l->is_behind))
+			changes_may_go_on(m);
+	}
 	if (m->watches.batch->count == 0 && !more)
 		return;
 	l->events_sent += m->watches.batch->count;
@@ -420,11 +450,20 @@ static bool is_enough(const struct master *m, const struct lease *l, enum amount
 	       l->events_sent + m->watches.batch->count >= m->config.watch_limits.events_sent;
 }
 
+/* A feed may pause inside an entry, whose events can exceed any window. It pauses before one more
+ * event could take the work to WORK_MAX. */
+static bool feed_must_pause(const struct master *m, const struct feed *feed, uint32_t work)
+{
+	return work >= WORK_MAX - WORK_BATCH ||
+	       !feed_has_room(&m->cache.feeds, feed, m->watches.batch->bytes);
+}
+
 /* Delivers to a session the changes that it watches, and returns the work. Those beyond the amount
  * wait until it says that the pushes arrive. */
 static uint32_t notify(struct master *m, struct lease *l, enum amount amount)
 {
 	uint64_t number = lease_first_unsent(m, l), last = 0;
+	const struct feed *feed = amount != DELIVER_ALL ? feed_of(l) : NULL;
 	struct picked picked;
 	uint32_t work;
 
@@ -440,7 +479,8 @@ static uint32_t notify(struct master *m, struct lease *l, enum amount amount)
 			return work + HASH_COUNT(l->handles) * WORK_OF_EVENT;
 		}
 		revision = change_at(&m->changes, number)->revision;
-		if (revision != last && is_enough(m, l, amount, work)) {
+		if (feed != NULL ? feed_must_pause(m, feed, work)
+				 : revision != last && is_enough(m, l, amount, work)) {
 			l->is_behind = true;
 			l->cursor = number;
 			push_batch(m, l, changes_revision_before(&m->changes, number), true);
@@ -531,9 +571,15 @@ void watch_is_behind(struct master *m, const struct watch *w)
 
 void watches_go_on(struct master *m, struct lease *l)
 {
+	struct feed *feed = feed_of(l);
+
+	if (feed != NULL)
+		feed_acknowledged(feed, m->last_now_ns);
 	l->events_sent = 0;
 	if (l->is_behind)
 		(void)notify(m, l, DELIVER_SOME);
+	if (feed != NULL && feed_review(&m->cache.feeds, feed, l->is_behind))
+		changes_may_go_on(m);
 }
 
 uint64_t watches_delivered_until(const struct master *m, const struct lease *l)
@@ -556,16 +602,15 @@ static bool begins_long_entry(const struct changes *all, uint64_t number)
 	       change_at(all, later)->revision == change_at(all, number)->revision;
 }
 
-/* Ends the gathering within the entry of that revision, since the message is full. */
-static uint64_t gather_overflow(struct master *m, struct watch *w, uint64_t revision,
-				bool *ret_more)
+/* Ends the gathering within an entry, since the message is full. */
+static uint64_t gather_overflow(struct master *m, struct watch *w, bool *ret_more)
 {
 	const uint64_t now = cell_meta(m->cell)->revision.n;
 
 	/* The other events are pushed. A call can only go on at a revision. */
 	*ret_more = w->lease != NULL;
 	if (*ret_more)
-		return revision - 1;
+		return changes_revision_before(&m->changes, w->cursor);
 	m->watches.batch->count = 0;
 	batch_add(m->watches.batch, w, WIRE_EVENT_LOST, now);
 	w->cursor = m->changes.end;
@@ -592,7 +637,7 @@ uint64_t watch_gather(struct master *m, struct watch *w, bool *ret_more)
 		if (!w->below && c->hash != w->hash && c->directory != w->hash)
 			continue;
 		if (batch_is_full(m->watches.batch))
-			return gather_overflow(m, w, c->revision, ret_more);
+			return gather_overflow(m, w, ret_more);
 		batch_add_change(m, m->watches.batch, w, c);
 	}
 	return cell_meta(m->cell)->revision.n;

@@ -51,6 +51,28 @@ void zk_request_arrived(struct zookeeper_client *c, struct bytes frame)
 	zk_list_add(c, ZK_AWAKE);
 }
 
+struct zk_request *zk_request_prepend(struct zookeeper_client *c)
+{
+	struct zk_request *q = mem_alloc(sizeof(*q));
+
+	/* The request answers nothing, so it need not wait for a renewal (G1). */
+	*q = (struct zk_request){.client = c,
+				 .arrived_ns = ZK_LONG_AGO_NS,
+				 .has_steps = true,
+				 .is_internal = true};
+	arena_init(&q->arena, SIZE_MAX);
+	DL_PREPEND(c->requests, q);
+	c->request_count++;
+	request_count(q);
+	c->z->figures->open_requests++;
+	zk_turn_leave(c);
+	/* The calls under way are out of turn now, and begin again behind this request. */
+	c->repeats = c->call_count > 0;
+	c->unbegun = q;
+	zk_list_add(c, ZK_AWAKE);
+	return q;
+}
+
 void *zk_request_alloc(struct zk_request *q, size_t count, size_t size_bytes)
 {
 	void *memory = arena_alloc(&q->arena, count * size_bytes);
@@ -93,6 +115,11 @@ static void request_done(struct zookeeper_client *c, struct zk_request *q)
 	struct zookeeper_figures *figures = c->z->figures;
 	const uint64_t took_ns = (uint64_t)(c->z->now_ns - q->arrived_ns);
 
+	if (q->is_internal) {
+		request_remove(c, q);
+		request_free(q);
+		return;
+	}
 	figures->answered++;
 	figures->latency_sum_ns += took_ns;
 	if (took_ns > figures->latency_max_ns)

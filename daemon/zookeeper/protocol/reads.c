@@ -99,7 +99,9 @@ static bool node_tell(struct zookeeper_client *c, struct zk_request *q, const st
 
 	if (q->watches && (error == ZK_OK || (error == ZK_NO_NODE && q->opcode == ZK_EXISTS)))
 		zk_watch_set(c, q->items[0].path,
-			     q->items[0].names ? ZK_WATCH_CHILDREN : ZK_WATCH_DATA);
+			     error == ZK_NO_NODE ? ZK_WATCH_ABSENCE
+			     : q->items[0].names ? ZK_WATCH_CHILDREN
+						 : ZK_WATCH_DATA);
 	f = zk_answer_begin(c, q, error);
 	if (error == ZK_OK)
 		node_write(c, &f.w, q->opcode, v);

@@ -1,6 +1,6 @@
 /*
  * The root of the znodes. The gateway opens it, watches all below it, and makes the nodes that
- * every ZooKeeper has. It serves clients only while its feed is whole and no import runs.
+ * every ZooKeeper has. It serves clients only while it has a feed and no import runs.
  *
  *   OPEN ──► WATCH ──► LOOK ──► (serving)
  *                      ▲  │ nodes are missing
@@ -229,7 +229,7 @@ void zk_root_answered(struct zookeeper *z, const struct reply *r)
 /* A step that is under way ends with a Look that sees what has happened. */
 static void look_again(struct zookeeper *z)
 {
-	if (z->state == ZOOKEEPER_STARTING && !z->root.is_asking && z->root.step_ns == TIME_NEVER)
+	if (!is_over(z) && !z->root.is_asking && z->root.step_ns == TIME_NEVER)
 		step_next(z, ZK_STEP_LOOK, 0);
 }
 
@@ -248,6 +248,16 @@ static void node_changed(struct zookeeper *z, enum zk_event kind, const struct w
 		import_seen(z);
 	else if (kind == ZK_DELETED)
 		look_again(z);
+}
+
+static void feed_lost(struct zookeeper *z)
+{
+	const uint64_t since = z->zxid > z->root.told_revision ? z->zxid : z->root.told_revision;
+
+	for (struct zk_link *l = z->lists[ZK_ALL]; l != NULL; l = l->next)
+		zk_resync_begin(l->client, since);
+	/* An import may have begun or ended in the gap. */
+	look_again(z);
 }
 
 void zk_root_told(struct zookeeper *z, const struct wire_event *e, enum error reason)
@@ -270,13 +280,42 @@ void zk_root_told(struct zookeeper *z, const struct wire_event *e, enum error re
 		zk_root_stop(z, ZOOKEEPER_ENDED, ERROR_HANDLE_STALE, "the root was deleted");
 		break;
 	case WIRE_EVENT_LOST:
-		/* Clients come back with the last zxid that they have seen, and so miss nothing. */
 		z->figures->feed_losses++;
-		zk_root_stop(z, reason == ERROR_OK ? ZOOKEEPER_STARTING : ZOOKEEPER_ENDED, reason,
-			     "the gateway has missed events of the cell");
-		look_again(z);
+		if (reason == ERROR_OK)
+			feed_lost(z);
+		else
+			zk_root_stop(z, ZOOKEEPER_ENDED, reason,
+				     "the gateway has missed events of the cell");
 		break;
 	default:
 		break;
 	}
+}
+
+/* A feed resumes at a revision. If a link fails inside a large entry, the next link therefore
+ * repeats the first events of that entry. */
+static bool is_repeated(struct zk_root *root, const struct wire_event *e)
+{
+	if (e->kind != WIRE_EVENT_CHILD_ADDED && e->kind != WIRE_EVENT_CHILD_REMOVED &&
+	    e->kind != WIRE_EVENT_CHILD_MODIFIED && e->kind != WIRE_EVENT_CONTENTS_MODIFIED)
+		return false;
+	if (e->revision != root->entry_revision) {
+		root->entry_revision = e->revision;
+		root->handled_count = root->link_count = 0;
+	}
+	if (++root->link_count <= root->handled_count)
+		return true;
+	root->handled_count++;
+	return false;
+}
+
+void zk_root_fed(struct zookeeper *z, const struct reply *r)
+{
+	for (uint32_t i = 0; i < r->watch.event_count; i++) {
+		if (!is_repeated(&z->root, &r->watch.events[i]))
+			zk_root_told(z, &r->watch.events[i], ERROR_OK);
+	}
+	/* Older masters may name a revision inside an entry that they have delivered in part. */
+	if (r->revision >= z->root.entry_revision)
+		z->root.told_revision = r->revision;
 }

@@ -46,7 +46,10 @@ static void watch_resume(struct zookeeper_client *c, const struct zk_request *q,
 	} else if (list != MISSING && (int64_t)changed > q->since_zxid) {
 		missed = list == DATA ? ZK_WRITTEN : ZK_CHILDREN_CHANGED;
 	} else {
-		zk_watch_set(c, path, list == CHILDREN ? ZK_WATCH_CHILDREN : ZK_WATCH_DATA);
+		zk_watch_set(c, path,
+			     list == MISSING    ? ZK_WATCH_ABSENCE
+			     : list == CHILDREN ? ZK_WATCH_CHILDREN
+						: ZK_WATCH_DATA);
 		return;
 	}
 	/* Clients authenticate before they send this request. */

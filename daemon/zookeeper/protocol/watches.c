@@ -20,7 +20,8 @@ struct zk_watch {
 		struct zk_path *path;
 		uintptr_t kind; /* as wide as the others, so that the key has no padding */
 	} key;
-	struct zk_watch *prev, *next;               /* of its path and kind */
+	enum zk_watch_kind kind;      /* as it was set, which may be ZK_WATCH_ABSENCE */
+	struct zk_watch *prev, *next; /* of its path and kind */
 	struct zk_watch *client_prev, *client_next; /* of its client */
 };
 
@@ -53,7 +54,8 @@ static size_t watch_bytes(const struct zk_watch *w)
 void zk_watch_set(struct zookeeper_client *c, struct bytes text, enum zk_watch_kind kind)
 {
 	struct zookeeper *z = c->z;
-	struct zk_watch_key key = {c, path_find(z, text), kind};
+	struct zk_watch_key key = {c, path_find(z, text),
+				   kind == ZK_WATCH_ABSENCE ? ZK_WATCH_DATA : kind};
 	struct zk_watch *w;
 
 	if (c->end != ZOOKEEPER_END_NONE || (key.path != NULL && watch_find(z, &key) != NULL))
@@ -70,8 +72,9 @@ void zk_watch_set(struct zookeeper_client *c, struct bytes text, enum zk_watch_k
 	}
 	w = mem_zalloc(sizeof(*w));
 	w->key = key;
+	w->kind = kind;
 	HASH_ADD(hh, z->watches, key, sizeof(key), w);
-	DL_APPEND(key.path->watches[kind], w);
+	DL_APPEND(key.path->watches[key.kind], w);
 	DL_APPEND2(c->watches, w, client_prev, client_next);
 	key.path->watch_count++;
 	c->watch_count++;
@@ -132,6 +135,13 @@ void zk_watches_drop(struct zookeeper_client *c)
 	}
 }
 
+void zk_watches_visit(struct zookeeper_client *c,
+		      void (*visit)(struct zookeeper_client *, struct bytes, enum zk_watch_kind))
+{
+	for (const struct zk_watch *w = c->watches; w != NULL; w = w->client_next)
+		visit(c, (struct bytes){w->key.path->text, w->key.path->size}, w->kind);
+}
+
 /* ---- events --------------------------------------------------------------------------------- */
 
 struct event {
@@ -146,7 +156,8 @@ void zk_event_send(struct zookeeper_client *c, enum zk_event kind, struct bytes 
 	struct zk_frame f = zk_frame_begin(c);
 
 	zk_write_int(&f.w, ZK_EVENT_XID);
-	zk_write_long(&f.w, zxid);
+	/* A client that reconnects must not claim to have seen the changes of a gap. */
+	zk_write_long(&f.w, c->resync != NULL ? -1 : zxid);
 	zk_write_int(&f.w, ZK_OK);
 	zk_write_int(&f.w, (int32_t)kind);
 	zk_write_int(&f.w, STATE_CONNECTED);
@@ -166,6 +177,10 @@ static void watchers_tell(struct zookeeper *z, struct zk_path *path, enum zk_wat
 	DL_FOREACH_SAFE(path->watches[kind], w, next) {
 		struct zookeeper_client *c = w->key.client;
 
+		/* This change would hide the evidence of an earlier one in the gap. */
+		if (c->resync != NULL &&
+		    (kind == ZK_WATCH_PERSISTENT || kind == ZK_WATCH_RECURSIVE))
+			zk_resync_fail(c);
 		if (c->told_event != z->event_number && zk_may(c, e->rights, ZNODE_MAY_READ))
 			zk_event_send(c, e->kind, e->path, e->zxid);
 		c->told_event = z->event_number;
@@ -187,8 +202,7 @@ static void event_tell(struct zookeeper *z, const struct event *e)
 	path_settle(z, path);
 }
 
-/* The path is not "/". */
-static struct bytes parent_of(struct bytes path)
+struct bytes zk_path_parent(struct bytes path)
 {
 	do
 		path.size--;
@@ -204,12 +218,12 @@ void zk_watches_fire(struct zookeeper *z, enum zk_event kind, struct bytes path,
 	if (z->paths == NULL)
 		return;
 	event_tell(z, &e);
-	for (struct bytes above = path; z->recursive_count > 0; above = parent_of(above)) {
+	for (struct bytes above = path; z->recursive_count > 0; above = zk_path_parent(above)) {
 		watchers_tell(z, path_find(z, above), ZK_WATCH_RECURSIVE, &e);
 		if (above.size == 1)
 			break;
 	}
 	if (kind != ZK_WRITTEN && path.size > 1)
-		event_tell(z, &(struct event){ZK_CHILDREN_CHANGED, parent_of(path), BYTES_NONE,
+		event_tell(z, &(struct event){ZK_CHILDREN_CHANGED, zk_path_parent(path), BYTES_NONE,
 					      e.zxid});
 }

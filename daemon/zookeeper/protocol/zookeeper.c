@@ -65,6 +65,8 @@ static void call_done(struct zookeeper *z, void *context, const struct reply *r)
 
 static void action_take(struct zookeeper *z, const struct session_action *a)
 {
+	if (a->kind == SESSION_CONNECT)
+		z->root.link_count = 0;
 	switch (a->kind) {
 	case SESSION_ASK:
 	case SESSION_CONNECT:
@@ -78,8 +80,8 @@ static void action_take(struct zookeeper *z, const struct session_action *a)
 	case SESSION_EVENTS:
 		if (a->reply.watch.event_count == 0)
 			zk_root_told(z, &a->event, a->reason);
-		for (uint32_t i = 0; i < a->reply.watch.event_count; i++)
-			zk_root_told(z, &a->reply.watch.events[i], ERROR_OK);
+		else
+			zk_root_fed(z, &a->reply);
 		break;
 	case SESSION_VISITS_OVER:
 	case SESSION_NEWS:

@@ -11,7 +11,7 @@
  *   STARTING ─────────────────────► SERVING ─────────────────────────► ENDED
  *      │  ▲                            │        (also from STARTING)
  *      │  └────────────────────────────┘
- *      │     events lost, or an import
+ *      │     an import begins
  *      └──► REFUSED
  *
  * T is a client's timeout, and its guest's lease is T + 1 s. A client trusts its session for 2/3 T
@@ -32,7 +32,9 @@
  *   G8  no bytes go to a client later than 0.5 s + T/3 after it was renewed, or less if T is
  *       long: they wait for the next Renew. At 1 s + 2/3 T its connection is closed, and also when
  *       a call for it fails. Only a Visit says that a session has expired
- *   G9  when events are lost, or the layer's own session ends, all connections are closed
+ *   G9  when events are lost, a client's watches are compared with the cell before it gets another
+ *       answer. It is disconnected only if a persistent watch may have missed a change. When the
+ *       layer's own session ends, all connections are closed
  *   G10 the answers that are under way need at most 24 MiB
  *   G11 at most 448 calls of clients are under way, and clients take turns. Large calls in
  *       flight take the link about 150 ms, or are a single one, in each direction. Reads share a

@@ -12,6 +12,7 @@
  *   admission.c  whether its address may begin another session (G13)
  *   reads.c, writes.c, watch_requests.c, count_all.c   what each opcode asks and answers
  *   watches.c    who watches which path, and the events
+ *   feed/resync.c  restores the watches after a gap in the feed (G9)
  *   words.c      the four-letter words
  */
 #ifndef CHUBBY_ZOOKEEPER_INTERNAL_H
@@ -77,6 +78,7 @@ struct zk_request {
 	uint32_t failed_part;
 	bool has_steps; /* no later request begins before this one is answered */
 	bool is_greeting, begins_session;
+	bool is_internal; /* the gateway has made it, and the client gets no answer */
 	bool watches;
 	bool is_harmful; /* its client is gone, and its call must not be sent again */
 
@@ -145,7 +147,8 @@ struct zookeeper_client {
 	struct zk_watch *watches; /* owned */
 	uint32_t watch_count;
 	size_t watch_bytes;
-	uint64_t told_event; /* number of the last event that it got */
+	struct zk_request *resync; /* its first request while its watches are restored, or NULL */
+	uint64_t told_event;       /* number of the last event that it got */
 	uint64_t frames_received, frames_sent;
 	size_t counted_bytes; /* its share of the figure `buffered_bytes` */
 };
@@ -156,6 +159,7 @@ enum zk_watch_kind {
 	ZK_WATCH_PERSISTENT,
 	ZK_WATCH_RECURSIVE,
 	ZK_WATCH_KIND_COUNT,
+	ZK_WATCH_ABSENCE, /* is kept as a watch of data whose node did not exist */
 };
 
 enum zk_event { ZK_CREATED = 1, ZK_DELETED, ZK_WRITTEN, ZK_CHILDREN_CHANGED };
@@ -180,6 +184,10 @@ struct zk_root {
 	uint32_t missing_count; /* of `ops` */
 	struct wire_guest guest;
 	uint8_t password[GUEST_PASSWORD_BYTES];
+	uint64_t told_revision;  /* the feed has delivered all changes up to this one */
+	uint64_t entry_revision; /* of the latest event */
+	/* The events of that revision that were handled, and that came on the current link. */
+	uint32_t handled_count, link_count;
 	enum error trouble;
 	char trouble_text[1024];
 };
@@ -232,6 +240,8 @@ uint64_t zk_call(struct zookeeper *z, struct request *r, void *context);
 void zk_root_run(struct zookeeper *z);
 void zk_root_answered(struct zookeeper *z, const struct reply *r);
 void zk_root_told(struct zookeeper *z, const struct wire_event *e, enum error reason);
+/* Takes the events of one message. */
+void zk_root_fed(struct zookeeper *z, const struct reply *r);
 /* Takes the layer out of SERVING, and ends its clients. */
 __attribute__((format(printf, 4, 5))) void zk_root_stop(struct zookeeper *z,
 							enum zookeeper_state state, enum error why,
@@ -272,6 +282,8 @@ void zk_renewal_answered(struct zookeeper *z, const struct reply *r);
 
 /* ---- order.c ---- */
 void zk_request_arrived(struct zookeeper_client *c, struct bytes frame);
+/* Puts an internal request with steps before all others. The caller plans it. */
+struct zk_request *zk_request_prepend(struct zookeeper_client *c);
 /* Returns zeroed memory that lives as long as the request. */
 void *zk_request_alloc(struct zk_request *q, size_t count, size_t size_bytes);
 struct bytes zk_request_copy(struct zk_request *q, struct bytes b);
@@ -323,10 +335,20 @@ void zk_watch_set(struct zookeeper_client *c, struct bytes text, enum zk_watch_k
 bool zk_watch_find(struct zookeeper_client *c, struct bytes text, enum zk_watch_kind kind,
 		   bool removes);
 void zk_watches_drop(struct zookeeper_client *c);
+/* Calls `visit` for each watch of the client. It must not add or remove watches. */
+void zk_watches_visit(struct zookeeper_client *c,
+		      void (*visit)(struct zookeeper_client *, struct bytes, enum zk_watch_kind));
+/* The path must not be "/". */
+struct bytes zk_path_parent(struct bytes path);
 void zk_event_send(struct zookeeper_client *c, enum zk_event kind, struct bytes path, int64_t zxid);
 /* Tells the watchers that the node was made, deleted or written. */
 void zk_watches_fire(struct zookeeper *z, enum zk_event kind, struct bytes path,
 		     const struct wire_event *from);
+
+/* ---- feed/resync.c ---- */
+/* Begins to restore the client's watches, which may have missed changes after that revision. */
+void zk_resync_begin(struct zookeeper_client *c, uint64_t since);
+void zk_resync_fail(struct zookeeper_client *c);
 
 /* ---- words.c ---- */
 /* Answers the four bytes and ends the client, if they are a word. */

@@ -142,6 +142,23 @@ static void not_notified(struct world *w, const struct zk_client *c, const struc
 			 (unsigned long long)s->revision);
 }
 
+/* A watch of an absent node misses one that came and went in a gap of the feed. */
+static const struct zk_state *first_owed(const struct zk_client *c, const struct zk_watch *watch,
+					 uint64_t revision)
+{
+	const struct zk_node *n = watch->node;
+	const struct zk_state *s = zk_past_firing(n, watch->since.last,
+						  watch->kind == ZK_WATCH_CHILDREN);
+
+	for (uint32_t i = watch->since.last + 1; watch->kind == ZK_WATCH_MISSING && i < n->count;
+	     i++) {
+		if (n->states[i].change == ZK_DELETED && n->states[i].revision <= revision &&
+		    n->states[i].revision <= c->connection->gap_revision)
+			s = zk_past_firing(n, i, false);
+	}
+	return s;
+}
+
 void zk_check_notified(struct world *w, struct zk_client *c, uint64_t revision)
 {
 	const struct zk_past_change *next = followed_next(&w->gateways->past, c);
@@ -151,10 +168,7 @@ void zk_check_notified(struct world *w, struct zk_client *c, uint64_t revision)
 	for (uint32_t i = 0; i < c->watch_count; i++) {
 		const struct zk_watch *watch = &c->watches[i];
 
-		not_notified(w, c, watch->node,
-			     zk_past_firing(watch->node, watch->since.last,
-					    watch->kind == ZK_WATCH_CHILDREN),
-			     revision);
+		not_notified(w, c, watch->node, first_owed(c, watch, revision), revision);
 	}
 }
 

@@ -69,6 +69,7 @@ static void disconnect(struct world *w, struct zk_client *c, bool silently)
 {
 	if (c->connection == NULL)
 		return;
+	zk_check_bystander(w, c);
 	sim_trace(w, "z%u leaves connection %llu", c->index, (unsigned long long)c->connection->id);
 	zk_connection_client_closes(w, c->connection, silently);
 	c->connection = NULL;
@@ -138,7 +139,9 @@ static void send_bare(struct world *w, struct zk_client *c, enum zk_opcode opcod
 
 static void connect_send(struct world *w, struct zk_client *c)
 {
-	const uint64_t gateway = rng_below(zk_rng(w), w->options->profile->gateways);
+	const uint64_t gateway = zk_is_bystander(w, c->index)
+					 ? c->index
+					 : rng_below(zk_rng(w), w->options->profile->gateways);
 	struct buffer frame;
 
 	c->connection = zk_connection_open(w, c, &w->apps->apps[w->apps->count + gateway]);
@@ -232,7 +235,8 @@ static void connect_answered(struct world *w, struct zk_client *c, struct jute_r
 		add_watch_send(w, c);
 	zk_program_connected(w, c);
 	/* Its first requests arrive when it has the next connection, with the same ordinals. */
-	if (sim_apps_may_fail(w) && rng_chance(zk_rng(w), LEAVES_AT_ONCE_PPM)) {
+	if (sim_apps_may_fail(w) && !zk_is_bystander(w, c->index) &&
+	    rng_chance(zk_rng(w), LEAVES_AT_ONCE_PPM)) {
 		zk_connection_delay(w, c->connection, NS_PER_S);
 		zk_program_act(w, c);
 		disconnect(w, c, true);
@@ -421,6 +425,8 @@ static bool fault(struct world *w, struct zk_client *c)
 {
 	const bool silently = rng_chance(zk_rng(w), 500000);
 
+	if (zk_is_bystander(w, c->index))
+		return false;
 	if (rng_chance(zk_rng(w), FAULT_PPM)) {
 		sim_trace(w, "z%u vanishes", c->index);
 		restart(w, c, silently);
@@ -455,6 +461,7 @@ static void act(struct world *w, struct zk_client *c)
 	/* A fault may come before the requests, or while they are under way. */
 	if (sim_apps_may_fail(w) && fault(w, c))
 		return;
+	zk_neighbour_act(w, c);
 	zk_program_act(w, c);
 	if (sim_apps_may_fail(w))
 		(void)fault(w, c);

@@ -106,7 +106,8 @@ struct zk_connection *zk_connection_open(struct world *w, struct zk_client *c, s
 	k->visits_before = c->guest != NULL ? c->guest->visits : 0;
 	HASH_ADD(hh, w->gateways->connections, id, sizeof(k->id), k);
 	/* A late Visit takes the guest away from the client's next connection. */
-	if (sim_apps_may_fail(w) && rng_chance(zk_rng(w), LATE_CONNECT_PPM))
+	if (sim_apps_may_fail(w) && !zk_is_bystander(w, c->index) &&
+	    rng_chance(zk_rng(w), LATE_CONNECT_PPM))
 		zk_connection_delay(w, k, LATE_MAX_NS);
 	if (!to->alive)
 		zk_connection_gateway_closes(w, k, false);

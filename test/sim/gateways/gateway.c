@@ -114,16 +114,30 @@ static void serve(struct world *w, struct sim_app *a, struct zk_connection *k)
 			 zookeeper_end_name(end));
 	if (end == ZOOKEEPER_END_FAILED)
 		zk_check_failure(w, k);
+	if (end == ZOOKEEPER_END_NOT_READY)
+		zk_check_dropped(w, k);
 	hang_up(w, k);
+}
+
+static void gap_note(struct world *w, const struct sim_app *a)
+{
+	sim_trace(w, "a%u has missed events", a->index);
+	for (struct zk_connection *k = w->gateways->connections; k != NULL; k = k->hh.next) {
+		if (k->gateway == a)
+			k->gap_revision = sim_checker_head(w->checker);
+	}
 }
 
 int64_t sim_gateway_run(struct world *w, struct sim_app *a)
 {
 	struct zookeeper *z = a->gateway->layer;
 	struct zk_connection *k;
+	const uint64_t feed_losses = a->gateway->figures.feed_losses;
 	const char *why = "";
 
 	zookeeper_run(z, sim_app_now(w, a));
+	if (a->gateway->figures.feed_losses != feed_losses)
+		gap_note(w, a);
 	while ((k = zookeeper_next_ready(z)) != NULL)
 		serve(w, a, k);
 	if (zookeeper_state(z) == ZOOKEEPER_REFUSED) {
@@ -186,7 +200,7 @@ void sim_gateway_act(struct world *w, struct sim_app *a)
 	if (zookeeper_state(a->gateway->layer) == ZOOKEEPER_ENDED) {
 		sim_trace(w, "a%u has lost its own session", a->index);
 		sim_app_vanish(w, a);
-	} else if (sim_apps_may_fail(w)) {
+	} else if (sim_apps_may_fail(w) && !zk_is_bystander(w, a->index - w->apps->count)) {
 		fault(w, a);
 	}
 }

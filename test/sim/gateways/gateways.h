@@ -8,6 +8,7 @@
  *   connection.c  TCP between a client and a gateway, and its faults
  *   client.c      a client's library: its session, pings, timeouts and moves
  *   requests.c    what a client's program asks, and the recipe for a lock
+ *   neighbours.c  bulk clients, and bystanders that must stay connected
  *   jute.c        ZooKeeper's encoding, written apart from the gateway's
  *   past.c        the states of each znode in the canon
  *   answers.c     judges writes, reads and watches

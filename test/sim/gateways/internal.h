@@ -50,6 +50,8 @@ struct zk_connection {
 	int64_t to_gateway_ns, to_client_ns; /* when the last bytes arrive */
 	int64_t opened_ns;
 	uint32_t visits_before; /* of its guest */
+	uint64_t gap_revision;  /* of the cell when its gateway last missed events; 0: never */
+	bool missed_change; /* it was closed because its recursive watch could not be restored */
 	bool loses_requests, loses_answers, loses_close;
 	UT_hash_handle hh;
 };
@@ -203,6 +205,17 @@ void zk_program_act(struct world *w, struct zk_client *c);
 void zk_program_answered(struct world *w, struct zk_client *c, const struct zk_request *r,
 			 const struct zk_answer *a);
 void zk_program_notified(struct world *w, struct zk_client *c, const struct zk_node *n);
+
+/* ---- neighbours.c --------------------------------------------------------------------------- */
+
+/* Returns whether the client with that index is a bystander, or the gateway serves one. */
+bool zk_is_bystander(const struct world *w, uint32_t index);
+/* Lets a bulk client send a burst now and then. */
+void zk_neighbour_act(struct world *w, struct zk_client *c);
+/* Checks a connection that its gateway closes as not ready. */
+void zk_check_dropped(struct world *w, struct zk_connection *k);
+/* Checks a client that is about to lose its connection. */
+void zk_check_bystander(struct world *w, const struct zk_client *c);
 
 /* ---- answers.c ------------------------------------------------------------------------------ */
 

@@ -201,6 +201,14 @@ static const struct sim_profile profiles[] = {
 		.drift_ppm = 1000, .masters_only = true, .gateways = 3, .full = true, SEVERAL,
 	},
 	{
+		/* Bulk clients and a failing gateway must not disconnect the bystanders. */
+		.name = "neighbours",
+		.delay_max_ns = 2 * NS_PER_MS, .sync_max_ns = 3 * NS_PER_MS,
+		.crash_mean_ns = 30 * NS_PER_S, .masterless_max_ns = 2 * NS_PER_S,
+		.drift_ppm = 1000, .masters_only = true, .trims = true, .gateways = 3,
+		.neighbours = true, .full = true, SEVERAL,
+	},
+	{
 		/* The gateways keep the master at its limit of pending calls. All clients must
 		 * still be served. */
 		.name = "overload",

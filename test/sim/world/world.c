@@ -259,6 +259,9 @@ static void limits_draw(struct world *w, uint64_t seed)
 	struct rng rng;
 
 	rng_init(&rng, seed);
+	/* A cell that is at its limits refuses bystanders too. */
+	if (w->options->profile->neighbours)
+		return;
 	w->limits.outcomes_bytes = OUTCOMES_BYTES;
 	if (w->options->profile->visitors > 0 || w->options->profile->bystander ||
 	    w->options->profile->fills)

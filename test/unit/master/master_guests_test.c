@@ -32,6 +32,7 @@ struct scene {
 	uint64_t told_until;
 	uint32_t events[WIRE_EVENT_LOST + 1], event_count;
 	bool more;
+	uint32_t acknowledgements_owed;
 	struct znode_view view; /* the last one of an answer; its texts are gone, but for: */
 	char names[64];
 	char audit[512];
@@ -49,6 +50,7 @@ static void take_events(struct scene *s, const struct reply *r)
 	s->event_count += r->watch.event_count;
 	s->told_until = r->revision > s->told_until ? r->revision : s->told_until;
 	s->more = r->watch.more;
+	s->acknowledgements_owed += r->watch.more;
 }
 
 static void take_message(struct scene *s, const struct reply *r)
@@ -566,6 +568,100 @@ static struct znode_op long_write(struct scene *s, struct client *c)
 	return OP(WRITE, path);
 }
 
+static void acknowledge(struct scene *s)
+{
+	for (; s->acknowledgements_owed > 0; s->acknowledgements_owed--)
+		EXPECT(OK, call(s, (struct request){.kind = MESSAGE_WATCH}));
+}
+
+/* Sends a Change with 600 KB of events, which is enough for a backlog. */
+static struct call_id bulk_send(struct scene *s, struct client *c, struct znode_op write)
+{
+	struct znode_op ops[300];
+
+	for (uint32_t i = 0; i < 300; i++)
+		ops[i] = write;
+	return send_request(s, change_of(c, ops, 300));
+}
+
+static void a_backlog_delays_only_bulk_writers_who_take_turns(void **state)
+{
+	struct scene *s = *state;
+	struct client bulk = client_new(s), other = client_new(s);
+	const struct znode_op write = long_write(s, &bulk);
+	struct call_id calls[4], others_call;
+
+	assert_true(renew(s, &bulk));
+	for (int i = 0; i < 4; i++)
+		calls[i] = bulk_send(s, &bulk, write);
+	change(s, &other, OP(WRITE, "/"));
+	others_call = bulk_send(s, &other, write);
+	world_pass(&s->w, NS_PER_MS);
+	assert_null(world_answer(&s->w, calls[1]));
+	for (int i = 0; i < 3; i++) {
+		acknowledge(s);
+		world_pass(&s->w, NS_PER_MS);
+	}
+	assert_non_null(world_answer(&s->w, others_call));
+	assert_null(world_answer(&s->w, calls[3]));
+}
+
+static void a_stalled_gateway_delays_no_writer_for_long(void **state)
+{
+	struct scene *s = *state;
+	struct client c = client_new(s);
+	const struct znode_op write = long_write(s, &c);
+
+	assert_true(renew(s, &c));
+	s->proposal_count = s->event_count = 0;
+	for (int i = 0; i < 20; i++)
+		(void)bulk_send(s, &c, write);
+	for (int i = 0; i < 90; i++)
+		world_pass(&s->w, 10 * NS_PER_MS);
+	assert_in_range(s->proposal_count, 3, 5);
+	for (int i = 0; i < 40; i++)
+		world_pass(&s->w, 10 * NS_PER_MS);
+	assert_int_equal(s->proposal_count, 20);
+	/* The window bounds the events that were sent, and the others follow without a gap. */
+	assert_in_range(s->event_count, 2000, 2200);
+	acknowledge(s);
+	assert_int_equal(s->event_count, 20 * 300);
+}
+
+static void restart(struct scene *s)
+{
+	const struct master_config config = {.self = {1},
+					     .access.open = true,
+					     .server_count = 1,
+					     .servers = {{{1}, bytes_of_text("127.0.0.1:7401")}}};
+
+	master_free(s->w.master);
+	s->w.master = master_new(&config, s->w.cell);
+	world_begin(&s->w);
+}
+
+static void a_restarted_master_reports_a_gap_only_if_znodes_changed(void **state)
+{
+	struct scene *s = *state;
+	struct client c = client_new(s);
+	uint64_t before;
+
+	/* The format of the first election does not record where its epoch began. */
+	world_fail_over(&s->w);
+	watch_root(s);
+	change(s, &c, OP(CREATE, "/a"));
+	(void)client_new(s);
+	restart(s);
+	watch_root(s);
+	assert_int_equal(s->events[WIRE_EVENT_LOST], 0);
+	before = s->told_until;
+	change(s, &c, OP(DELETE, "/a"));
+	restart(s);
+	s->told_until = before;
+	watch_root(s);
+	assert_int_equal(s->events[WIRE_EVENT_LOST], 1);
+}
+
 /* Other gateways go on writing while this one has no stream. */
 static void a_gateway_that_is_far_behind_loses_no_event(void **state)
 {
@@ -585,8 +681,10 @@ static void a_gateway_that_is_far_behind_loses_no_event(void **state)
 	watch_root(s);
 	assert_true(s->more && renew(s, &c));
 	assert_in_range(s->event_count, 1, ZNODE_OPS_MAX - 1);
-	while (look(s, item, 1000, 0)->error == ERROR_UNAVAILABLE)
+	while (look(s, item, 1000, 0)->error == ERROR_UNAVAILABLE) {
 		assert_true(++refusals < 100);
+		acknowledge(s);
+	}
 	assert_true(refusals > 0);
 	assert_int_equal(s->events[WIRE_EVENT_LOST], 0);
 	assert_int_equal(s->event_count, 76 * ZNODE_OPS_MAX);
@@ -658,6 +756,9 @@ int main(void)
 		TEST(empty_containers_go_within_a_minute_in_batches),
 		TEST(events_come_before_the_answer_and_need_no_directory),
 		TEST(a_close_is_answered_after_the_events_of_all_its_nodes),
+		TEST(a_backlog_delays_only_bulk_writers_who_take_turns),
+		TEST(a_stalled_gateway_delays_no_writer_for_long),
+		TEST(a_restarted_master_reports_a_gap_only_if_znodes_changed),
 		TEST(a_gateway_that_is_far_behind_loses_no_event),
 		TEST(a_watch_of_a_path_loses_only_an_entry_beyond_one_answer),
 		TEST(znodes_have_the_acl_of_their_root),

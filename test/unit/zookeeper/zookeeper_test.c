@@ -374,7 +374,7 @@ static void event_comes_once_and_only_to_readers(void **state)
 	gateway_end(g);
 }
 
-static void lost_events_and_imports_end_all_connections(void **state)
+static void imports_end_all_connections_but_lost_events_do_not(void **state)
 {
 	const struct znode_view first[4] = {{.instance = 1}, {.instance = 2}, {.instance = 3}};
 	const struct reply looked = {.znodes = {.count = 4, .nodes = first}};
@@ -383,7 +383,7 @@ static void lost_events_and_imports_end_all_connections(void **state)
 
 	(void)state;
 	event_push(g, WIRE_EVENT_LOST, "", BYTES_NONE);
-	assert_end(c, NOT_READY);
+	assert_end(c, NONE);
 	call_answer(g, MESSAGE_LOOK, 0, looked);
 	call_ok(g, MESSAGE_RENEW);
 	c = client_connected(g);
@@ -829,7 +829,7 @@ int main(void)
 		cmocka_unit_test(unknown_outcome_is_no_answer),
 		cmocka_unit_test(watch_begins_with_its_answer_and_fires_once),
 		cmocka_unit_test(event_comes_once_and_only_to_readers),
-		cmocka_unit_test(lost_events_and_imports_end_all_connections),
+		cmocka_unit_test(imports_end_all_connections_but_lost_events_do_not),
 		cmocka_unit_test(few_writers_wait_for_nobody),
 		cmocka_unit_test(many_writers_leave_in_halves),
 		cmocka_unit_test(batch_waits_no_longer_than_its_delay),

@@ -1,0 +1,167 @@
+/* Clients stay connected across a gap in the change feed, and miss no change silently (G9). */
+#include "zookeeper_fixture.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#define assert_end(c, end) assert_int_equal(zookeeper_client_end(c), ZOOKEEPER_END_##end)
+
+enum { CREATED = 1, DELETED, WRITTEN, CHILDREN_CHANGED };
+enum { LATER = 5000 }; /* a revision in the gap */
+
+static const struct znode_view absent = {0}, old = {.instance = 1};
+static const struct znode_view written = {.instance = 1, .contents_generation = LATER};
+static const struct znode_view refilled = {.instance = 1, .children_generation = LATER};
+static const struct znode_view created = {.instance = LATER, .contents_generation = LATER};
+
+static void look_answer(struct gateway *g, const char *path, const struct znode_view *nodes)
+{
+	uint32_t n = 0, count;
+
+	while (!bytes_equal(call_of(g, MESSAGE_LOOK, n)->look.items[0].path, bytes_of_text(path)))
+		n++;
+	count = call_of(g, MESSAGE_LOOK, n)->look.count;
+	call_answer(g, MESSAGE_LOOK, n, (struct reply){.znodes = {.count = count, .nodes = nodes}});
+}
+
+static void feed_lose(struct gateway *g)
+{
+	const struct znode_view first[4] = {old, old, old, absent};
+
+	g->revision += LATER;
+	event_push(g, WIRE_EVENT_LOST, "", BYTES_NONE);
+	look_answer(g, "/zookeeper", first);
+}
+
+static void read_send(struct gateway *g, struct zookeeper_client *c, int opcode, const char *path)
+{
+	zk_write_text(request_begin(g, 1, opcode), bytes_of_text(path));
+	zk_write_bool(&g->w, true);
+	request_send(g, c);
+}
+
+static struct zookeeper_client *follower(struct gateway *g)
+{
+	struct zookeeper_client *c = client_connected(g);
+
+	zk_write_text(request_begin(g, 1, ZK_ADD_WATCH), bytes_of_text("/a"));
+	zk_write_int(&g->w, 1);
+	request_send(g, c);
+	assert_true(client_get(g, c).is_there);
+	return c;
+}
+
+static void gets_event(struct gateway *g, struct zookeeper_client *c, int32_t kind)
+{
+	struct got got = client_get(g, c);
+
+	assert_int_equal(got.xid, ZK_EVENT_XID);
+	assert_int_equal(zk_read_int(&got.body), kind);
+}
+
+static void one_time_watches_fire_before_the_next_answer(void **state)
+{
+	static const struct {
+		const struct znode_view *before, *after;
+		int opcode, event;
+	} cases[] = {
+		{&old, &refilled, ZK_GET_DATA, 0},
+		{&old, &written, ZK_GET_DATA, WRITTEN},
+		{&old, &absent, ZK_EXISTS, DELETED},
+		{&old, &created, ZK_EXISTS, DELETED},
+		{&absent, &absent, ZK_EXISTS, 0},
+		{&absent, &created, ZK_EXISTS, CREATED},
+		{&old, &written, ZK_GET_CHILDREN, 0},
+		{&old, &refilled, ZK_GET_CHILDREN, CHILDREN_CHANGED},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		struct gateway *g = gateway_start(NULL);
+		struct zookeeper_client *c = client_connected(g);
+
+		read_send(g, c, cases[i].opcode, "/a");
+		look_answer(g, "/a", cases[i].before);
+		assert_true(client_get(g, c).is_there);
+		read_send(g, c, ZK_GET_DATA, "/b");
+		feed_lose(g);
+		look_answer(g, "/b", &absent);
+		assert_false(client_get(g, c).is_there);
+		look_answer(g, "/a", cases[i].after);
+		look_answer(g, "/b", &absent);
+		if (cases[i].event != 0)
+			gets_event(g, c, cases[i].event);
+		assert_int_equal(client_get(g, c).xid, 1);
+		assert_int_equal(g->figures.watches, cases[i].event == 0);
+		assert_end(c, NONE);
+		gateway_end(g);
+	}
+}
+
+static void a_recursive_watch_survives_only_in_an_unchanged_subtree(void **state)
+{
+	static const struct znode_view top = {.instance = 1, .names = {(const uint8_t *)"b", 2}};
+	static const struct {
+		const struct znode_view *watched;
+		const char *next_path;
+		const struct znode_view *next;
+		bool stays;
+	} cases[] = {
+		{&top, "/a/b", &old, true},       {&top, "/a/b", &written, false},
+		{&top, "/a/b", &refilled, false}, {&absent, "/", &written, true},
+		{&absent, "/", &refilled, false},
+	};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		struct gateway *g = gateway_start(NULL);
+		struct zookeeper_client *c = follower(g), *bystander = client_connected(g);
+
+		feed_lose(g);
+		look_answer(g, "/a", cases[i].watched);
+		look_answer(g, cases[i].next_path, cases[i].next);
+		assert_int_equal(zookeeper_client_end(c) == ZOOKEEPER_END_NONE, cases[i].stays);
+		assert_int_equal(calls_of(g, MESSAGE_LOOK), 0);
+		assert_end(bystander, NONE);
+		gateway_end(g);
+	}
+}
+
+static void a_second_gap_does_not_hide_the_first(void **state)
+{
+	struct gateway *g = gateway_start(NULL);
+	struct zookeeper_client *c = follower(g);
+
+	(void)state;
+	feed_lose(g);
+	feed_lose(g);
+	look_answer(g, "/a", &written);
+	assert_end(c, NOT_READY);
+	gateway_end(g);
+}
+
+static void an_import_that_began_in_the_gap_is_noticed(void **state)
+{
+	struct gateway *g = gateway_start(NULL);
+	struct zookeeper_client *c = client_connected(g);
+
+	(void)state;
+	event_push(g, WIRE_EVENT_LOST, "", BYTES_NONE);
+	call_ok(g, MESSAGE_LOOK);
+	assert_end(c, NOT_READY);
+	gateway_end(g);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(one_time_watches_fire_before_the_next_answer),
+		cmocka_unit_test(a_recursive_watch_survives_only_in_an_unchanged_subtree),
+		cmocka_unit_test(a_second_gap_does_not_hide_the_first),
+		cmocka_unit_test(an_import_that_began_in_the_gap_is_noticed),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
