@@ -1,6 +1,7 @@
 tls_lib = static_library('tls',
   files('acceptor.c', 'canary.c',
     'certificate.c', 'connection.c', 'context.c', 'credentials.c', 'frames.c', 'handshake.c', 'identify.c', 'identity.c', 'limits.c', 'ports.c',
+    'md5.c',
     'reason.c', 'reload.c', 'self_test.c', 'sha1.c', 'stream.c', 'subject.c', 'throttle.c', 'verify.c', 'window_updates.c'),
   include_directories: [lib_inc, daemon_inc], implicit_include_directories: false,
   dependencies: [openssl_dep, threads_dep])

@@ -11,7 +11,7 @@
 #define ZNODE_DEPTH_MAX 1024      /* components of such a path */
 #define ZNODE_NAME_MAX_BYTES 255  /* before data format 8; later, only the path has a limit */
 #define ZNODE_CONTENTS_MAX_BYTES 1024000
-#define ZNODE_RIGHTS_MAX_BYTES 1024 /* of a node's rights, and of a client's identities */
+#define ZNODE_RIGHTS_MAX_BYTES 1024 /* of a node's rights */
 #define ZNODE_OPS_MAX 1024          /* in a Change; also the items of a Look */
 /* Most bytes of a Change, as znode_op_bytes() counts them, and of the answer to a Look. */
 #define ZNODE_ROOM_MAX_BYTES 1040000
@@ -25,6 +25,10 @@
 #define ZNODE_LARGE_OPS_MAX 10000
 #define ZNODE_PACKED_MAX_BYTES ((size_t)6 << 20)
 #define ZNODE_PART_MAX_BYTES ((size_t)512 << 10)
+
+/* A client's identities. Before data format 8 their limit is ZNODE_RIGHTS_MAX_BYTES. */
+#define ZNODE_IDENTITIES_MAX_BYTES 4096
+#define ZNODE_IDENTITIES_MAX 512
 
 #define GUEST_PASSWORD_BYTES 16
 #define GUEST_EPHEMERALS_MAX 10000

@@ -7,4 +7,4 @@ zookeeper_lib = static_library('zookeeper',
   files('turns.c', 'flow/lane.c'),
   include_directories: [lib_inc, daemon_inc], dependencies: wire_dep)
 zookeeper_dep = declare_dependency(link_with: zookeeper_lib, include_directories: [lib_inc, daemon_inc],
-  dependencies: [session_dep])
+  dependencies: [session_dep, sasl_dep])
