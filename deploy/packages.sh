@@ -57,7 +57,7 @@ PACKAGES_FENCES=(
 # shellcheck disable=SC2034
 PACKAGES_ZOOKEEPER=(
 	zookeeper zookeeper-bin libzookeeper-mt-dev
-	python3-kazoo python3-pytest python3-objgraph python3-mock patroni
+	python3-kazoo python3-pure-sasl python3-pytest python3-objgraph python3-mock patroni
 )
 # A real server with a client of its own, for `test/run --nightly`. Debian 13 does not have it.
 # shellcheck disable=SC2034

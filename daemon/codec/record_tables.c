@@ -259,7 +259,7 @@ static const struct field change_rows[] = {
 	U64(ChangeBody, root, entry, change.root),
 	U64(ChangeBody, visit, entry, change.visit),
 	U64(ChangeBody, ordinal, entry, change.ordinal),
-	BYTES(ChangeBody, identities, entry, change.identities, ZNODE_RIGHTS_MAX_BYTES),
+	BYTES(ChangeBody, identities, entry, change.identities, ZNODE_IDENTITIES_MAX_BYTES),
 	MESSAGES(ChangeBody, ops, entry, change.ops, change.count, &znode_op_fields, ZNODE_OPS_MAX),
 	BOOL(ChangeBody, long_paths, entry, change.long_paths),
 	BYTES(ChangeBody, part, entry, change.part.data, ZNODE_PART_MAX_BYTES),

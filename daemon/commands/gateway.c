@@ -26,6 +26,9 @@ static const char gateway_text[] =
 	"  --zookeeper-root PATH  the node that clients see as / (/ls/local/zookeeper)\n"
 	"  --zookeeper-tls DIR    use TLS on the client port; DIR contains tls.crt, tls.key and\n"
 	"                         ca.crt (the CAs trusted for client certificates)\n"
+	"  --sasl-users FILE      enable SASL DIGEST-MD5; FILE has lines NAME = PASSWORD, or is\n"
+	"                         a JAAS file with a Server section (disabled)\n"
+	"  --sasl-super-users LIST   SASL users who bypass all znode ACLs (none)\n"
 	"  --client-certificates WORD   required or optional (required)\n" CELL_LINK_HELP
 	"  --min-session-timeout TIME, --max-session-timeout TIME\n"
 	"                         range of client session timeouts, up to 2m (4s, 40s)\n"
@@ -47,7 +50,8 @@ static bool has_keys(const struct gateway_settings *s)
 {
 	const char *usual = getenv("CHUBBY_TLS");
 
-	return s->zookeeper_tls != NULL || s->tls != NULL || (usual != NULL && usual[0] != '\0');
+	return s->zookeeper_tls != NULL || s->sasl_users != NULL || s->tls != NULL ||
+	       (usual != NULL && usual[0] != '\0');
 }
 
 int command_gateway(int argc, char **argv)

@@ -11,9 +11,12 @@
 #include "base/version.h"
 #include "gateway/cell_link.h"
 #include "gateway/figures.h"
+#include "gateway/users_file.h"
 #include "support/service.h"
 #include "support/log.h"
 #include "support/log_limit.h"
+#include "tls/md5.h"
+#include "wire/path.h"
 
 /* Replies are written when the input pauses, but a stream of input must not hold them back. */
 #define WRITE_EVERY_NS (10 * NS_PER_MS)
@@ -33,6 +36,7 @@ struct gateway {
 	struct listener listener;
 	struct tls_server *tls; /* NULL: plaintext */
 	struct web *web;        /* NULL: no pages */
+	struct sasl_users users;
 	int signals;
 	struct sockets *sockets;
 	struct cell_link *link;
@@ -45,7 +49,7 @@ struct gateway {
 	int64_t tick_ns;
 	struct gateway_figures figures;
 	struct service service;
-	struct log_limit log_limit;
+	struct log_limit log_limit, refusal_limit;
 };
 
 /* ---- the layer and its session -------------------------------------------------------------- */
@@ -65,6 +69,20 @@ static void digest_make(void *context, struct bytes secret, char ret_text[ZOOKEE
 	tls_sha1_text(secret, ret_text);
 }
 
+static void refusal_log(void *limit, const char *address, const char *why, struct bytes path)
+{
+	char line[TROUBLE_BYTES];
+
+	snprintf(line, sizeof(line), "refused a request of %s: %s", address, why);
+	if (!log_limit_allows(limit, line, clock_now_ns()))
+		return;
+	path = text_shown(path, TROUBLE_BYTES);
+	if (path.size > 0)
+		log_warning("%s (%.*s)", line, (int)path.size, (const char *)path.data);
+	else
+		log_warning("%s", line);
+}
+
 /* Replaces the session and the layer. The clients come back with their guests. */
 static void layer_begin(struct gateway *g, int64_t pause_ns)
 {
@@ -72,6 +90,12 @@ static void layer_begin(struct gateway *g, int64_t pause_ns)
 	const struct zookeeper_config config = {
 		.root = bytes_of_text(s->root),
 		.super_digest = bytes_of_text(s->super_digest != NULL ? s->super_digest : ""),
+		.sasl_users = s->sasl_users != NULL ? &g->users : NULL,
+		.sasl_super_users = bytes_of_text(s->sasl_super_users != NULL ? s->sasl_super_users
+									      : ""),
+		.md5 = tls_md5,
+		.refused = refusal_log,
+		.log = &g->refusal_limit,
 		.timeout_min_ns = s->timeout_min_s * NS_PER_S,
 		.timeout_max_ns = s->timeout_max_s * NS_PER_S,
 		.quota_errors = s->quota_errors,
@@ -175,10 +199,12 @@ static void signals_take(struct gateway *g)
 	struct signalfd_siginfo info;
 
 	while (read(g->signals, &info, sizeof(info)) == (ssize_t)sizeof(info)) {
-		if (info.ssi_signo == SIGHUP)
+		if (info.ssi_signo == SIGHUP) {
 			gateway_settings_reload(g->settings);
-		else
+			users_file_reload(g->settings->sasl_users, &g->users);
+		} else {
 			g->is_stopping = true;
+		}
 		g->tick_ns = 0;
 	}
 	zookeeper_limit_sessions(g->layer, (uint32_t)g->settings->address_connections_max);
@@ -280,6 +306,9 @@ static enum error prepare(struct gateway *g, char **ret_trouble)
 	g->figures.is_encrypted = g->tls != NULL;
 	if (e != ERROR_OK)
 		return e;
+	*ret_trouble = users_file_read(s->sasl_users, &g->users);
+	if (*ret_trouble != NULL)
+		return ERROR_INVALID_ARGUMENT;
 	e = listener_find(&g->listener, s->address,
 			  g->tls != NULL || s->insecure_plaintext_beyond_loopback, ret_trouble);
 	return e == ERROR_OK && web.address != NULL ? web_check(&web, ret_trouble) : e;
@@ -343,6 +372,7 @@ enum gateway_exit gateway_run(struct gateway_settings *s, char **ret_trouble)
 		result = run(g, ret_trouble);
 	cell_link_free(g->link);
 	zookeeper_free(g->layer);
+	sasl_users_release(&g->users);
 	web_close(g->web);
 	tls_server_free(g->tls);
 	listener_release(&g->listener);

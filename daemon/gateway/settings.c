@@ -55,6 +55,8 @@ static const struct setting settings[] = {
 	TEXT("zookeeper-tls", zookeeper_tls),
 	WORD("client-certificates", client_certificates, .words = certificate_words),
 	TEXT("super-digest", super_digest),
+	TEXT("sasl-users", sasl_users),
+	TEXT("sasl-super-users", sasl_super_users, .list = true),
 	TEXT("servers", servers, .list = true),
 	TEXT("cell", cell),
 	TEXT("tls", tls),
@@ -84,6 +86,8 @@ void gateway_settings_release(struct gateway_settings *s)
 
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
 		free(texts[i]);
+	free(s->sasl_users);
+	free(s->sasl_super_users);
 	*s = (struct gateway_settings){0};
 }
 
@@ -211,6 +215,9 @@ char *gateway_settings_read(int argc, char **argv, struct gateway_settings *ret_
 		trouble = limits_trouble(s);
 	if (trouble == NULL)
 		trouble = digest_trouble(s->super_digest);
+	if (trouble == NULL && s->sasl_super_users != NULL && s->sasl_users == NULL)
+		trouble = mem_strdup(
+			"sasl-super-users needs sasl-users, the file with their passwords");
 	return trouble != NULL ? trouble : cell_choose(s);
 }
 

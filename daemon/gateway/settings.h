@@ -13,6 +13,8 @@ struct gateway_settings {
 	char *zookeeper_tls; /* a directory of certificates, for clients */
 	uint32_t client_certificates;
 	char *super_digest;
+	char *sasl_users; /* a file */
+	char *sasl_super_users;
 	char *servers, *cell, *tls;
 	int64_t timeout_min_s, timeout_max_s;
 	int64_t connections_max, address_connections_max, watches_max, buffered_max_mib;

@@ -68,6 +68,7 @@ nav:
       - Migration:
           - docs/migrating.md
           - docs/zookeeper.md
+          - docs/zookeeper-security.md
   - Operate:
       - Overview: docs/operations.md
       - docs/sizing.md

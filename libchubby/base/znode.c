@@ -1,5 +1,7 @@
 #include "znode.h"
 
+#include "ip_range.h"
+
 size_t znode_op_bytes(const struct znode_op *op)
 {
 	const size_t fields_bytes = op->kind == ZNODE_SET_COUNTERS ? 80 : 36;
@@ -47,15 +49,18 @@ bool znode_rights_name(struct bytes list, struct bytes who)
 
 bool znode_rights_allow(struct bytes rights, struct bytes identities, unsigned wanted)
 {
-	struct bytes who;
+	struct bytes rest = rights, who;
+	struct ip_range client;
 	uint8_t bits;
 
 	if (rights.size == 0)
 		return true;
-	while (znode_rights_next(&rights, &bits, &who)) {
+	while (znode_rights_next(&rest, &bits, &who)) {
 		if ((bits & wanted) != 0 && (bytes_equal(who, bytes_of_text(ZNODE_ANYONE)) ||
 					     znode_rights_name(identities, who)))
 			return true;
 	}
-	return znode_rights_name(identities, bytes_of_text(ZNODE_SUPER));
+	client = ip_range_of_client(identities);
+	return znode_rights_name(identities, bytes_of_text(ZNODE_SUPER)) ||
+	       ip_range_allows(rights, &client, wanted);
 }

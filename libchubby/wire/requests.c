@@ -241,7 +241,7 @@ static const struct field change_rows[] = {
 	HANDLE(ChangeRequest),
 	MESSAGE(ChangeRequest, guest, request, change.guest, &wire_guest),
 	U64(ChangeRequest, ordinal, request, change.ordinal),
-	BYTES(ChangeRequest, identities, request, change.identities, ZNODE_RIGHTS_MAX_BYTES),
+	BYTES(ChangeRequest, identities, request, change.identities, ZNODE_IDENTITIES_MAX_BYTES),
 	MESSAGES(ChangeRequest, ops, request, change.ops, change.count, &wire_znode_op,
 		 ZNODE_OPS_MAX),
 	BYTES(ChangeRequest, part, request, change.part.data, ZNODE_PART_MAX_BYTES),

@@ -24,6 +24,7 @@ fuzz_targets = {
   'reply': [[fixtures['wire']], 20000],
   'request': [[fixtures['wire']], 20000],
   'rows': [[codec_dep], 20000],
+  'sasl': [[sasl_dep, tls_dep], 10000],
   'sequencer': [[wire_dep], 40000],
   'servers': [[wire_dep], 20000],
   'session': [[session_dep], 20000],

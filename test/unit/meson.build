@@ -68,6 +68,7 @@ unit_tests = {
     'zookeeper': [zookeeper_dep],
     'zookeeper_turns': [zookeeper_dep],
     'zookeeper_feed': [zookeeper_dep],
+    'zookeeper_access': [zookeeper_dep, tls_dep],
     'zookeeper_requests': [zookeeper_dep],
   },
   'session': {

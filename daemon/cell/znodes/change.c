@@ -59,8 +59,7 @@ const char *change_trouble(const struct entry *e)
 
 	if (e->change.count == 0 || e->change.count > ZNODE_OPS_MAX || e->change.ops == NULL)
 		return "a Change has 1 to 1024 operations";
-	if (e->change.identities.size > ZNODE_RIGHTS_MAX_BYTES ||
-	    !znode_rights_are_whole(e->change.identities))
+	if (!identities_are_valid(e->change.identities))
 		return "the identities are no list of whole entries";
 	for (uint32_t i = 0; i < e->change.count && trouble == NULL; i++)
 		trouble = op_trouble(&e->change.ops[i], e->change.count);
@@ -463,6 +462,6 @@ enum error apply_change(struct cell *c, const struct entry *e, struct result *r)
 		return ERROR_OK;
 	}
 	run.root = node_find(c, e->change.root);
-	identities_init(&identities, e->change.identities);
+	identities_init(&identities, e->change.identities, c->meta.format >= CELL_FORMAT_RANGES);
 	return run_all(&run, r);
 }

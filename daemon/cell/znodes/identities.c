@@ -8,6 +8,8 @@
 
 #include <stdlib.h>
 
+#include "base/ip_range.h"
+
 /* Real identities have a common beginning, and differ at their end. */
 static struct identity identity_of(struct bytes who)
 {
@@ -25,11 +27,25 @@ static int identity_compare(const void *a, const void *b)
 	return x->key != y->key ? (x->key > y->key ? 1 : -1) : bytes_compare(x->who, y->who);
 }
 
-void identities_init(struct identities *set, struct bytes list)
+bool identities_are_valid(struct bytes list)
+{
+	struct bytes who;
+	uint32_t count = 0;
+	uint8_t bits;
+
+	if (list.size > ZNODE_IDENTITIES_MAX_BYTES)
+		return false;
+	while (znode_rights_next(&list, &bits, &who))
+		count++;
+	return list.size == 0 && count <= ZNODE_IDENTITIES_MAX;
+}
+
+void identities_init(struct identities *set, struct bytes list, bool has_ranges)
 {
 	struct bytes who;
 	uint8_t bits;
 
+	set->ranged = has_ranges ? list : BYTES_NONE;
 	set->is_super = znode_rights_name(list, bytes_of_text(ZNODE_SUPER));
 	set->sorted[0] = identity_of(bytes_of_text(ZNODE_ANYONE));
 	for (set->count = 1; znode_rights_next(&list, &bits, &who); set->count++)
@@ -51,14 +67,16 @@ static bool identities_have(const struct identities *set, struct bytes who)
 
 bool identities_allow(const struct identities *set, struct bytes rights, unsigned wanted)
 {
-	struct bytes who;
+	struct bytes rest = rights, who;
+	struct ip_range client;
 	uint8_t bits;
 
 	if (rights.size == 0 || set->is_super)
 		return true;
-	while (znode_rights_next(&rights, &bits, &who)) {
+	while (znode_rights_next(&rest, &bits, &who)) {
 		if ((bits & wanted) != 0 && identities_have(set, who))
 			return true;
 	}
-	return false;
+	client = ip_range_of_client(set->ranged);
+	return ip_range_allows(rights, &client, wanted);
 }

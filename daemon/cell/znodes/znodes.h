@@ -56,15 +56,17 @@ enum error apply_change(struct cell *c, const struct entry *e, struct result *r)
 
 struct identities {
 	bool is_super;
+	struct bytes ranged; /* the list, if the data format has address ranges */
 	uint32_t count;
 	struct identity {
-		uint64_t key;                     /* decides most comparisons */
-		struct bytes who;                 /* borrowed */
-	} sorted[1 + ZNODE_RIGHTS_MAX_BYTES / 2]; /* with ZNODE_ANYONE */
+		uint64_t key;               /* decides most comparisons */
+		struct bytes who;           /* borrowed */
+	} sorted[1 + ZNODE_IDENTITIES_MAX]; /* with ZNODE_ANYONE */
 };
 
-/* The list has at most ZNODE_RIGHTS_MAX_BYTES. */
-void identities_init(struct identities *set, struct bytes list);
+/* Whether the list has whole entries, and is within its limits. identities_init() requires that. */
+bool identities_are_valid(struct bytes list);
+void identities_init(struct identities *set, struct bytes list, bool has_ranges);
 bool identities_allow(const struct identities *set, struct bytes rights, unsigned wanted);
 
 /* ---- guests.c ------------------------------------------------------------------------------ */

@@ -48,6 +48,9 @@ static bool is_well_formed(struct master *m, const struct inbound *in, const str
 	const char *trouble = change_trouble(e);
 	size_t bytes = 0;
 
+	if (e->change.identities.size > ZNODE_RIGHTS_MAX_BYTES &&
+	    cell_meta(m->cell)->format < CELL_FORMAT_RANGES)
+		trouble = "identities beyond 1,024 bytes need `chubby upgrade finish`";
 	if (trouble != NULL) {
 		reply_error(m, in->call, MESSAGE_CHANGE, ERROR_INVALID_ARGUMENT, trouble);
 		return false;

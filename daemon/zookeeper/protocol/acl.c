@@ -1,7 +1,10 @@
 /* Turns ZooKeeper's ACLs into the rights of base/znode.h, and back. */
 #include "zookeeper/protocol/records.h"
 
+#include <ctype.h>
 #include <string.h>
+
+#include "base/ip_range.h"
 
 #define ENTRY_LEAST_BYTES 12
 #define WHO_MAX_BYTES 255
@@ -31,30 +34,72 @@ static bool is_digest(struct bytes id)
 	return hash.size > 0 && memchr(hash.data, ':', hash.size) == NULL;
 }
 
-/* Whether the text is one address of IPv4, in the one form that an identity has. */
-static bool is_address(struct bytes id)
+static size_t count_of(struct bytes text, char sign)
 {
-	size_t at = 0;
+	size_t count = 0;
 
-	for (int part = 0; part < 4; part++) {
-		const size_t start = at;
-		unsigned value = 0;
+	for (size_t i = 0; i < text.size; i++)
+		count += text.data[i] == (uint8_t)sign;
+	return count;
+}
 
-		while (at < id.size && at < start + 3 && id.data[at] >= '0' && id.data[at] <= '9')
-			value = 10 * value + (unsigned)(id.data[at++] - '0');
-		if (at == start || value > 255 || (id.data[start] == '0' && at > start + 1))
+/* ZooKeeper takes any name without an at sign, and otherwise NAME[/HOST]@REALM. */
+static bool is_sasl_name(struct bytes id)
+{
+	const uint8_t *at = id.size > 0 ? memchr(id.data, '@', id.size) : NULL;
+
+	return at == NULL || (count_of(id, '@') == 1 && count_of(id, '/') <= 1 &&
+			      memchr(at, '/', id.size - (size_t)(at - id.data)) == NULL);
+}
+
+/* A subject is a list of TYPE=VALUE (RFC 2253). Separators in a value are escaped or quoted. */
+static bool is_subject(struct bytes id)
+{
+	bool has_type = false, in_value = false, is_quoted = false;
+
+	for (size_t i = 0; i < id.size; i++) {
+		const uint8_t sign = id.data[i];
+
+		if (in_value && sign == '\\') {
+			if (++i == id.size)
+				return false;
+		} else if (in_value && sign == '"') {
+			is_quoted = !is_quoted;
+		} else if (in_value) {
+			in_value = is_quoted || (sign != ',' && sign != ';' && sign != '+');
+		} else if (sign == '=' && has_type) {
+			in_value = true;
+			has_type = false;
+		} else if (isalnum(sign) || sign == '.') {
+			has_type = true;
+		} else if (sign != ' ') {
 			return false;
-		if (part < 3 && (at == id.size || id.data[at++] != '.'))
-			return false;
+		}
 	}
-	return at == id.size;
+	return in_value && !is_quoted;
 }
 
 static bool can_be_judged(struct bytes scheme, struct bytes id)
 {
 	return (is(scheme, "world") && is(id, "anyone")) ||
-	       (is(scheme, "digest") && is_digest(id)) || (is(scheme, "ip") && is_address(id)) ||
-	       (is(scheme, "x509") && id.size > 0);
+	       (is(scheme, "digest") && is_digest(id)) ||
+	       (is(scheme, "sasl") && is_sasl_name(id)) ||
+	       (is(scheme, "ip") && ip_range_parse(id, &(struct ip_range){0})) ||
+	       (is(scheme, "x509") && is_subject(id));
+}
+
+struct zk_acl_needs zk_acl_needs(struct bytes rights)
+{
+	struct zk_acl_needs needs = {0};
+	struct bytes who, scheme, id;
+	uint8_t bits;
+
+	while (znode_rights_next(&rights, &bits, &who)) {
+		zk_split(who, &scheme, &id);
+		needs.sasl |= is(scheme, "sasl");
+		needs.ranges |= is(scheme, "ip") && count_of(id, '/') + count_of(id, ':') > 0;
+	}
+	return needs;
 }
 
 bool zk_rights_add(struct buffer *list, uint8_t bits, struct bytes scheme, struct bytes id)
@@ -74,8 +119,7 @@ bool zk_rights_add(struct buffer *list, uint8_t bits, struct bytes scheme, struc
 		if (other_bits == bits && bytes_equal(who, (struct bytes){entry + 2, who_bytes}))
 			return true;
 	}
-	return list->size + 2 + who_bytes <= ZNODE_RIGHTS_MAX_BYTES &&
-	       buffer_append(list, (struct bytes){entry, 2 + who_bytes});
+	return buffer_append(list, (struct bytes){entry, 2 + who_bytes});
 }
 
 /* Gives the bits to each identity that the client has proved. An address proves nothing. */
@@ -87,7 +131,7 @@ static enum zk_error add_proved(struct buffer *rights, uint8_t bits, struct byte
 
 	while (znode_rights_next(&identities, &unused, &who)) {
 		zk_split(who, &scheme, &id);
-		if (!is(scheme, "digest") && !is(scheme, "x509"))
+		if (!is(scheme, "digest") && !is(scheme, "x509") && !is(scheme, "sasl"))
 			continue;
 		if (!zk_rights_add(rights, bits, scheme, id))
 			return ZK_BAD_ARGUMENTS;

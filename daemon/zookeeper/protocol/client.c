@@ -63,7 +63,7 @@ struct zookeeper_client *zookeeper_client_new(struct zookeeper *z, int64_t now_n
 	c->address = bytes_to_text(address);
 	c->port = port;
 	c->asked_ns = c->renewed_ns = ZK_LONG_AGO_NS;
-	buffer_init(&c->identities, ZNODE_RIGHTS_MAX_BYTES);
+	buffer_init(&c->identities, ZNODE_IDENTITIES_MAX_BYTES);
 	buffer_init(&c->in, 4 + ZOOKEEPER_FRAME_MAX_BYTES);
 	buffer_init(&c->out, 2 * ZOOKEEPER_UNSENT_MAX_BYTES);
 	zk_list_add(c, ZK_ALL);

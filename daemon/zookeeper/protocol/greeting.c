@@ -6,6 +6,9 @@
 
 #define TEXT_BYTES 64
 
+static const char too_many_identities[] =
+	"its identities need more than 4,096 bytes, or one more than 255";
+
 /* ---- the first frame ------------------------------------------------------------------------ */
 
 struct greeting {
@@ -136,7 +139,30 @@ enum zk_error zk_plan_ping(struct zookeeper_client *c, struct zk_request *q,
 
 /* ---- identities ----------------------------------------------------------------------------- */
 
-static bool digest_add(struct zookeeper_client *c, struct bytes secret)
+const char *zk_identity_add(struct zookeeper_client *c, const char *scheme, struct bytes id)
+{
+	if (!zk_rights_add(&c->identities, 0, bytes_of_text(scheme), id))
+		return too_many_identities;
+	if (c->identities.size > ZNODE_RIGHTS_MAX_BYTES && !c->z->takes_parts)
+		return "its identities need more than 1,024 bytes: run `chubby upgrade finish`";
+	return NULL;
+}
+
+enum zk_error zk_acl_admit(struct zookeeper_client *c, struct bytes rights, struct bytes path)
+{
+	const struct zk_acl_needs needs = zk_acl_needs(rights);
+
+	if (needs.sasl && c->z->config.sasl_users == NULL)
+		zk_refusal_note(c, "an ACL with the scheme sasl needs --sasl-users", path);
+	else if (needs.ranges && !c->z->takes_parts)
+		zk_refusal_note(c, "address ranges and IPv6 in ACLs need `chubby upgrade finish`",
+				path);
+	else
+		return ZK_OK;
+	return ZK_INVALID_ACL;
+}
+
+static const char *digest_add(struct zookeeper_client *c, struct bytes secret)
 {
 	const struct zookeeper_config *config = &c->z->config;
 	char text[ZNODE_NAME_MAX_BYTES + 1 + ZOOKEEPER_DIGEST_BYTES];
@@ -144,7 +170,7 @@ static bool digest_add(struct zookeeper_client *c, struct bytes secret)
 
 	zk_split(secret, &user, &password);
 	if (user.size > ZNODE_NAME_MAX_BYTES)
-		return false;
+		return too_many_identities;
 	if (user.size > 0)
 		memcpy(text, user.data, user.size);
 	text[user.size] = ':';
@@ -152,8 +178,8 @@ static bool digest_add(struct zookeeper_client *c, struct bytes secret)
 	id = (struct bytes){(const uint8_t *)text, user.size + 1 + ZOOKEEPER_DIGEST_BYTES};
 	if (bytes_equal(id, config->super_digest) &&
 	    !zk_rights_add(&c->identities, 0, bytes_of_text("super"), BYTES_NONE))
-		return false;
-	return zk_rights_add(&c->identities, 0, bytes_of_text("digest"), id);
+		return too_many_identities;
+	return zk_identity_add(c, "digest", id);
 }
 
 /* Whether the connection has an identity of that scheme already, for which no secret is needed. */
@@ -174,18 +200,17 @@ static bool authenticate(struct zookeeper_client *c, struct zk_request *q, const
 {
 	const struct bytes scheme = zk_read_text(&q->rest);
 	const struct bytes secret = zk_read_text(&q->rest);
-	const bool is_digest = bytes_equal(scheme, bytes_of_text("digest"));
+	const char *trouble = NULL;
 
 	(void)r;
-	if (is_digest ? digest_add(c, secret) : has_scheme(c, scheme))
+	if (bytes_equal(scheme, bytes_of_text("digest")))
+		trouble = digest_add(c, secret);
+	else if (bytes_equal(scheme, bytes_of_text("sasl")) || !has_scheme(c, scheme))
+		trouble = "it used a scheme other than digest, ip and x509";
+	if (trouble == NULL)
 		return zk_answer(c, q, ZK_OK);
 	(void)zk_answer(c, q, ZK_AUTH_FAILED);
-	zk_client_end(
-		c, ZOOKEEPER_END_AUTH,
-		bytes_of_text(
-			is_digest
-				? "its identities need more than 1,024 bytes, or one more than 255"
-				: "it used a scheme other than digest, ip and x509"));
+	zk_client_end(c, ZOOKEEPER_END_AUTH, bytes_of_text(trouble));
 	return true;
 }
 

@@ -212,6 +212,8 @@ static zk_plan *plan_of(int32_t opcode)
 		return zk_plan_ping;
 	case ZK_AUTH:
 		return zk_plan_auth;
+	case ZK_SASL:
+		return zk_plan_sasl;
 	case ZK_WHO_AM_I:
 		return zk_plan_who_am_i;
 	default:

@@ -105,7 +105,7 @@ bool zk_path_is_valid(struct bytes path, bool numbered);
 
 /* Splits a text at its first colon. Without one, all of it comes before. */
 void zk_split(struct bytes text, struct bytes *ret_before, struct bytes *ret_after);
-/* Adds an entry to rights or identities, unless it is there. False beyond their limits. */
+/* Adds an entry to rights or identities, unless it is there. False if it does not fit. */
 bool zk_rights_add(struct buffer *list, uint8_t bits, struct bytes scheme, struct bytes id);
 
 /*
@@ -115,6 +115,12 @@ bool zk_rights_add(struct buffer *list, uint8_t bits, struct bytes scheme, struc
  * beyond ZNODE_RIGHTS_MAX_BYTES. The whole list is read in any case.
  */
 enum zk_error zk_read_acl(struct zk_reader *r, struct bytes identities, struct buffer *ret_rights);
+/* The optional features without which some entry of an ACL could never match. */
+struct zk_acl_needs {
+	bool sasl;
+	bool ranges; /* or IPv6 addresses, which have several spellings; both need data format 8 */
+};
+struct zk_acl_needs zk_acl_needs(struct bytes rights);
 /* Writes rights as an ACL. `hidden`: each digest shows "x" in place of its hash. */
 void zk_write_acl(struct zk_writer *w, struct bytes rights, bool hidden);
 

@@ -81,6 +81,8 @@ static enum zk_error op_read(struct zookeeper_client *c, int32_t opcode, struct 
 	if (op.kind == ZNODE_CREATE || op.kind == ZNODE_SET_RIGHTS) {
 		acl_error = zk_read_acl(record, buffer_view(&c->identities), &c->z->rights);
 		op.rights = buffer_view(&c->z->rights);
+		if (op.rights.size > 0)
+			acl_error = zk_acl_admit(c, op.rights, op.path);
 	}
 	if (op.kind == ZNODE_CREATE)
 		error = flags_take(opcode, zk_read_int(record), &op);

@@ -47,6 +47,7 @@
 #define CHUBBY_ZOOKEEPER_H
 
 #include "session/session.h"
+#include "zookeeper/sasl/sasl.h"
 
 #define ZOOKEEPER_FRAME_MAX_BYTES 1048575 /* by default */
 #define ZOOKEEPER_FRAME_LIMIT_BYTES ZNODE_LARGE_CONTENTS_MAX_BYTES
@@ -76,7 +77,7 @@ enum zookeeper_end {
 	ZOOKEEPER_END_UNREAD,    /* it does not read its answers, or holds too much memory */
 	ZOOKEEPER_END_WATCHES,   /* it has too many watches */
 	ZOOKEEPER_END_SESSIONS,  /* it wants a new session, and its address has too many */
-	ZOOKEEPER_END_AUTH,      /* it used an unknown scheme, or has too many identities */
+	ZOOKEEPER_END_AUTH,      /* it failed to authenticate, or has too many identities */
 	ZOOKEEPER_END_FAILED,    /* the cell refused a call, or its outcome is unknown */
 	ZOOKEEPER_END_NOT_READY, /* the layer is not SERVING, or no longer */
 	ZOOKEEPER_END_COUNT,
@@ -105,6 +106,13 @@ struct zookeeper_config {
 	uint32_t frame_max_bytes; /* of a request; 0 means the default */
 	uint32_t part_bytes;      /* for tests: every larger change is sent in parts of this size */
 	struct zookeeper_figures *figures;
+
+	const struct sasl_users *sasl_users; /* NULL: no SASL; the host may change the users */
+	struct bytes sasl_super_users;       /* names, separated by commas, that get all rights */
+	sasl_md5 *md5;
+	/* Logs why a request was refused, unless it is NULL. The path may be empty. */
+	void (*refused)(void *log, const char *address, const char *why, struct bytes path);
+	void *log;
 
 	void *context; /* of the next three functions, none of which may call this layer */
 	/* Carries out an action of the session core: ASK, CONNECT, DISCONNECT or SEND. */

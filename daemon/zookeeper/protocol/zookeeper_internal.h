@@ -9,6 +9,7 @@
  *   turns.c      whose call begins next, and how many bytes are in flight (G11)
  *   batches.c    lets the changes of many clients leave together (G12)
  *   greeting.c   the first frame, and who the client is
+ *   login.c      its SASL login
  *   admission.c  whether its address may begin another session (G13)
  *   reads.c, writes.c, watch_requests.c, count_all.c   what each opcode asks and answers
  *   watches.c    who watches which path, and the events
@@ -120,6 +121,8 @@ struct zookeeper_client {
 	bool has_begun; /* its first frame has come */
 	bool closes;    /* it has asked to end its guest */
 	struct buffer identities;
+	enum zk_login { ZK_LOGIN_NONE, ZK_LOGIN_CHALLENGED, ZK_LOGIN_DONE } login;
+	uint8_t nonce[SASL_NONCE_BYTES];
 
 	struct zk_admission *admission; /* owned; NULL: its session does not count */
 	struct wire_guest guest;
@@ -209,6 +212,7 @@ struct zookeeper {
 	int64_t now_ns;
 	uint64_t zxid;
 	uint64_t znode_count; /* of the cell, as the last Renew said */
+	bool takes_parts;     /* likewise */
 	struct zk_link *lists[ZK_LIST_COUNT];
 	uint32_t list_counts[ZK_LIST_COUNT];
 	struct timers timers;
@@ -308,6 +312,15 @@ int64_t zk_batch_next_tick(const struct zookeeper *z);
 /* ---- greeting.c ---- */
 void zk_visit_call(struct zookeeper_client *c, struct zk_request *q, struct request *ret_call);
 zk_plan zk_plan_greeting, zk_plan_auth, zk_plan_who_am_i, zk_plan_ping;
+/* Returns NULL, or the reason for which the caller must end the client. */
+const char *zk_identity_add(struct zookeeper_client *c, const char *scheme, struct bytes id);
+/* Refuses an ACL that needs a feature which this gateway or its cell lacks. */
+enum zk_error zk_acl_admit(struct zookeeper_client *c, struct bytes rights, struct bytes path);
+
+/* ---- login.c ---- */
+zk_plan zk_plan_sasl;
+/* Gives the host the reason for a refusal, for which the protocol has no room. */
+void zk_refusal_note(const struct zookeeper_client *c, const char *why, struct bytes path);
 
 /* ---- admission.c ---- */
 /* Counts a new session for the client's address, or ends the client. */

@@ -7,6 +7,7 @@
 #include "base/check.h"
 
 #define BLANKS " \t\r\n"
+#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define USER_PREFIX "user_"
 #define USER_PREFIX_BYTES (sizeof(USER_PREFIX) - 1)
 
@@ -200,8 +201,10 @@ char *sasl_users_parse(struct bytes text, struct sasl_users *ret_users)
 
 	if (text.size > SASL_USERS_MAX_BYTES ||
 	    (text.size > 0 && memchr(text.data, '\0', text.size) != NULL))
-		return mem_strdup("it must be a text file of at most 1 MiB");
+		return mem_strdup("it must be UTF-8 text of at most 1 MiB");
 	p.at = copy = bytes_to_text(text);
+	if (strncmp(copy, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0)
+		p.at += strlen(BYTE_ORDER_MARK);
 	syntax = is_jaas(p) ? jaas_read(&p) : lines_read(&p);
 	for (const char *at = copy; at < p.at; at++)
 		line += *at == '\n';

@@ -92,6 +92,8 @@ gateway:
   # Clients show a certificate of the cell's authority. Without TLS only the NetworkPolicy keeps
   # strangers out.
   tls: true
+  # Enables SASL: the name of a Secret whose key `users` has lines NAME = PASSWORD.
+  saslSecret: ""
   resources:
     requests: {cpu: 100m, memory: 128Mi}
   # Further settings, such as max-connections: 20000. `man chubbyd-gateway` lists them.

@@ -225,7 +225,11 @@ def gateway_explained():
         text = f.read()
     explained_ones = re.findall(r"(?m)^#?([a-z-]+) = ", text)
     assert sorted(explained_ones) == sorted(settings), set(explained_ones) ^ settings
-    with tempfile.NamedTemporaryFile("w", encoding="utf-8") as f:
+    with tempfile.NamedTemporaryFile("w", encoding="utf-8") as f, \
+            tempfile.NamedTemporaryFile("w", encoding="utf-8") as users:
+        users.write("admin = password\n")
+        users.flush()
+        text = text.replace("/etc/chubby/gateway/sasl-users", users.name)
         f.write(re.sub(r"(?m)^#(?!tls |zookeeper-tls |super-digest )([a-z-]+ = )", r"\1", text))
         f.flush()
         # The check asks no cell, and takes no port.

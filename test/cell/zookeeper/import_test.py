@@ -114,7 +114,7 @@ def does_not_fit(w):
     wide = [f"/wide/{i:0255}" for i in range(4070)]
     in_batches(zk, "create", wide)
     acls = {"/sasl": [*OPEN_ACL_UNSAFE, ACL(31, Id("sasl", "kafka"))],
-            "/range": [*OPEN_ACL_UNSAFE, ACL(31, Id("ip", "10.0.0.0/8"))],
+            "/range": [*OPEN_ACL_UNSAFE, ACL(31, Id("ip", "010.0.0.0/8"))],
             "/crowd": OPEN_ACL_UNSAFE + [make_digest_acl(f"u{i}", "p", True) for i in range(30)],
             "/private": [ann], "/hidden": [ann, *READ_ACL_UNSAFE],
             "/blind": [ACL(16, Id("world", "anyone"))]}
@@ -122,13 +122,13 @@ def does_not_fit(w):
         zk.create(path, b"", acl)
     zk.create("/" + "e" * 300, ephemeral=True)
     zk.create("/fine/private", b"", [ann], ephemeral=True)
-    expected |= {"/large": "contents", "/wide": "listing", "/sasl": "acl", "/range": "acl",
+    expected |= {"/large": "contents", "/wide": "listing", "/range": "acl",
                  "/crowd": "acl", "/private": "unreadable", "/hidden": "unreadable",
                  "/blind": "unreadable"}
 
     result = w.run(1, "does_not_fit", w.source.address)
     assert reasons(result) == expected and result["ephemeral_nodes"] == 2, result
-    assert "sasl:kafka" in result["said"] and "ip:10.0.0.0/8" in result["said"]
+    assert "sasl:kafka" not in result["said"] and "ip:010.0.0.0/8" in result["said"]
     for saved in (SUPER, "utf-8-sig"), (f"# the administrator\r\n{SUPER}\r\n", "utf-16"):
         digests = w.file("digests", *saved)
         result = w.run(1, "does_not_fit", "--digest-file", digests, w.source.address)

@@ -25,7 +25,7 @@ def digest_of(secret):
 
 GOOD_IDS = [("world", "anyone"), ("auth", ""), ("auth", "ignored"), ("digest", digest_of(ANNA)),
             ("digest", digest_of(BERT)), ("digest", "anna:wrong"), ("ip", "127.0.0.1"),
-            ("ip", "127.0.0.2")]
+            ("ip", "127.0.0.2"), ("ip", "127.0.0.9/28"), ("ip", "127.0.0.9/29")]
 BAD_IDS = [("world", "nobody"), ("digest", "anna"), ("digest", "a:b:c"), ("digest", "a:"),
            ("ip", "localhost"), ("ip", "1.2.3.256"), ("super", ""), ("unknown", "x"), ("", "")]
 

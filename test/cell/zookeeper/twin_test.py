@@ -52,8 +52,8 @@ TOLERATED = {
     "large node": ("a node has 1,024,000 bytes", (CREATE, "/big", bytes(1024001), OPEN, 0), 0, -8),
     "long ACL": ("an ACL has 1,024 bytes", (CREATE, "/many", b"", Acl(
         (31, "digest", f"user:{i:030}") for i in range(30)), 0), 0, -8),
-    "range of addresses": ("an ACL names single addresses",
-                           (CREATE, "/range", b"", Acl([(31, "ip", "10.0.0.0/8")]), 0), 0, -114),
+    "leading zeros": ("an IPv4 address in an ACL has none",
+                      (CREATE, "/range", b"", Acl([(31, "ip", "010.0.0.0/8")]), 0), 0, -114),
     "long multi": ("a multi has 1,024 parts", (MULTI_READ, Parts(
         [(GET_CHILDREN, "/", False)] * 1025)), 0, -8),
     "empty path": ("the empty path is not the root", (GET_CHILDREN, "", False), 0, -101),

@@ -90,6 +90,9 @@ spec:
             {{- else }}
             - --insecure-plaintext-beyond-loopback=yes
             {{- end }}
+            {{- if .Values.gateway.saslSecret }}
+            - --sasl-users=/sasl/users
+            {{- end }}
             - --cell={{ .Values.cell }}
             - --servers={{ include "chubby.servers" . }}
             - --tls=/tls
@@ -112,7 +115,14 @@ spec:
           resources: {{ toJson .Values.gateway.resources }}
           volumeMounts:
             - {name: tls, mountPath: /tls, readOnly: true}
+            {{- if .Values.gateway.saslSecret }}
+            - {name: sasl, mountPath: /sasl, readOnly: true}
+            {{- end }}
       volumes:
         - name: tls
           {{- include "chubby.clientVolume" (list . "chubby-gateway") | nindent 10 }}
+        {{- with .Values.gateway.saslSecret }}
+        - name: sasl
+          secret: {secretName: {{ quote . }}, items: [{key: users, path: users}]}
+        {{- end }}
 {{- end }}
