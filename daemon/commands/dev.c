@@ -88,6 +88,7 @@ static void child_arguments(const struct dev *d, const struct child *c, char *re
 	} else if (d->tls) {
 		ret[n++] = dev_tls_option(d, 0, "tls", "administrator");
 		ret[n++] = dev_tls_option(d, 1, "zookeeper-tls", "client-port");
+		ret[n++] = mem_strdup("--root-acl=administer");
 	}
 	for (int i = 0; c->id != 0 && i < d->extra_count && n < ARGUMENTS_MAX - 2; i++)
 		ret[n++] = mem_strdup(d->extra[i]);

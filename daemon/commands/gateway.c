@@ -24,6 +24,8 @@ static const char gateway_text[] =
 	"                         The superuser (super-digest = USER:HASH) can only be set there\n"
 	"  --zookeeper HOST:PORT  client listen address, or auto for a free port (127.0.0.1:2181)\n"
 	"  --zookeeper-root PATH  the node that clients see as / (/ls/local/zookeeper)\n"
+	"  --root-acl NAME        make the root private to the principals in /ls/CELL/acl/NAME\n"
+	"                         (the root inherits the ACLs of its parent)\n"
 	"  --zookeeper-tls DIR    use TLS on the client port; DIR contains tls.crt, tls.key and\n"
 	"                         ca.crt (the CAs trusted for client certificates)\n"
 	"  --sasl-users FILE      enable SASL DIGEST-MD5; FILE has lines NAME = PASSWORD, or is\n"

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/address.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/time.h"
@@ -84,6 +85,20 @@ enum error cell_link_open(const struct cell_link_settings *settings, struct cell
 	transport_enter(l->transport);
 	*ret_link = l;
 	return ERROR_OK;
+}
+
+bool cell_link_is_certified(const struct cell_link *l)
+{
+	return cell_route_tls(&l->refresh.route, l->tls) != NULL;
+}
+
+bool cell_link_has_principal(const struct cell_link *l)
+{
+	for (uint32_t i = 0; i < l->servers.count; i++) {
+		if (address_unix_path(bytes_of_text(l->servers.addresses[i])) != NULL)
+			return true;
+	}
+	return cell_link_is_certified(l);
 }
 
 static void servers_give(struct cell_link *l, const struct server_list *servers)

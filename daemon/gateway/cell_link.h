@@ -35,6 +35,11 @@ MUST_USE enum error cell_link_open(const struct cell_link_settings *settings,
 /* Frees the link with its session, which it does not close. NULL is allowed. */
 void cell_link_free(struct cell_link *l);
 
+/* Whether the link shows a certificate, and whether the cell may know its principal, which a UNIX
+ * socket also reveals. */
+bool cell_link_is_certified(const struct cell_link *l);
+bool cell_link_has_principal(const struct cell_link *l);
+
 /* Frees the session, if there is one, and returns a new one, which the link owns. It looks for the
  * master after `pause_ns`. */
 struct session *cell_link_begin(struct cell_link *l, int64_t pause_ns);

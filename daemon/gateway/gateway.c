@@ -87,8 +87,10 @@ static void refusal_log(void *limit, const char *address, const char *why, struc
 static void layer_begin(struct gateway *g, int64_t pause_ns)
 {
 	const struct gateway_settings *s = g->settings;
+	const bool is_private = s->root_acl != NULL && cell_link_has_principal(g->link);
 	const struct zookeeper_config config = {
 		.root = bytes_of_text(s->root),
+		.root_acl = is_private ? bytes_of_text(s->root_acl) : BYTES_NONE,
 		.super_digest = bytes_of_text(s->super_digest != NULL ? s->super_digest : ""),
 		.sasl_users = s->sasl_users != NULL ? &g->users : NULL,
 		.sasl_super_users = bytes_of_text(s->sasl_super_users != NULL ? s->sasl_super_users
@@ -156,6 +158,9 @@ static void state_follow(struct gateway *g, int64_t now_ns)
 	if (state == ZOOKEEPER_SERVING && session_state(g->session) == SESSION_SAFE) {
 		if (g->is_ready)
 			return;
+		text = zookeeper_root_warning(g->layer);
+		if (text != NULL && !g->has_served && cell_link_is_certified(g->link))
+			log_warning("%s", text);
 		g->is_ready = g->has_served = true;
 		publish(g, now_ns);
 		log_info("serves ZooKeeper's clients at %s%s from %s", g->listener.address,

@@ -44,6 +44,14 @@ static const char *root_trouble(const char *text)
 	return inner.size > 1 ? NULL : "it must be below the top, such as /ls/local/zookeeper";
 }
 
+static const char *acl_trouble(const char *text)
+{
+	if (strlen(text) <= WIRE_NAME_MAX_BYTES && strchr(text, '/') == NULL &&
+	    text_valid(bytes_of_text(text)))
+		return NULL;
+	return "it is the name of a file in /ls/CELL/acl that lists principals, such as gateway";
+}
+
 static const char *const certificate_words[] = {"required", "optional", NULL};
 
 #define SETTINGS_OF struct gateway_settings
@@ -52,6 +60,7 @@ static const char *const certificate_words[] = {"required", "optional", NULL};
 static const struct setting settings[] = {
 	TEXT("zookeeper", address, .check = listen_trouble),
 	TEXT("zookeeper-root", root, .check = root_trouble),
+	TEXT("root-acl", root_acl, .check = acl_trouble),
 	TEXT("zookeeper-tls", zookeeper_tls),
 	WORD("client-certificates", client_certificates, .words = certificate_words),
 	TEXT("super-digest", super_digest),
@@ -86,6 +95,7 @@ void gateway_settings_release(struct gateway_settings *s)
 
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
 		free(texts[i]);
+	free(s->root_acl);
 	free(s->sasl_users);
 	free(s->sasl_super_users);
 	*s = (struct gateway_settings){0};

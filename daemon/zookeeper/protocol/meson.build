@@ -5,7 +5,7 @@ zookeeper_lib = static_library('zookeeper',
     'reads.c', 'records.c', 'renewals.c', 'root.c', 'watch_requests.c', 'watches.c', 'words.c',
     'writes.c', 'zookeeper.c'),
   files('turns.c', 'flow/lane.c'),
-  files('login.c'),
+  files('login.c', 'private_root.c'),
   include_directories: [lib_inc, daemon_inc], dependencies: wire_dep)
 zookeeper_dep = declare_dependency(link_with: zookeeper_lib, include_directories: [lib_inc, daemon_inc],
   dependencies: [session_dep, sasl_dep])

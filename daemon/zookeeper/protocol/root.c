@@ -87,6 +87,8 @@ void zk_root_run(struct zookeeper *z)
 	r = (struct request){0};
 	switch (root->step) {
 	case ZK_STEP_OPEN:
+		if (zk_private_root_prepare(z, &r))
+			break;
 		r.kind = MESSAGE_OPEN;
 		r.open.path = z->config.root;
 		r.open.handle_number.n = ++root->handle_number;
@@ -192,6 +194,11 @@ void zk_root_answered(struct zookeeper *z, const struct reply *r)
 	root->is_asking = false;
 	if (is_over(z))
 		return;
+	if (root->step == ZK_STEP_OPEN && zk_private_root_answered(z, r)) {
+		if (!is_over(z))
+			step_next(z, ZK_STEP_OPEN, 0);
+		return;
+	}
 	if (r->error != ERROR_OK) {
 		step_failed(z, r);
 		return;

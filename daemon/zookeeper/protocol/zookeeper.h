@@ -95,6 +95,7 @@ struct zookeeper_figures {
 /* Everything here is borrowed until zookeeper_free(). */
 struct zookeeper_config {
 	struct bytes root;         /* such as /ls/local/zookeeper; it is made if it is missing */
+	struct bytes root_acl;     /* the name of the cell's ACL for the root; empty: it inherits */
 	struct bytes super_digest; /* "USER:BASE64", which gets all rights; empty: nobody does */
 	int64_t timeout_min_ns, timeout_max_ns; /* these five: 0 means the default */
 	uint32_t watches_max;
@@ -151,6 +152,8 @@ enum zookeeper_state zookeeper_state(const struct zookeeper *z);
  * has WRONG_KIND for a root that is a user's own node. STARTING has BUSY during an import, and OK
  * if it only waits for the cell. */
 enum error zookeeper_trouble(const struct zookeeper *z, const char **ret_text);
+/* Returns NULL, or a warning about the root's ACLs, which applies if the cell has certificates. */
+const char *zookeeper_root_warning(const struct zookeeper *z);
 
 /* Takes a connection. `address` has no port and no brackets; `subject` is that of the client's
  * certificate, or empty. Both are copied. The host ends each client by zookeeper_client_free(). */

@@ -3,6 +3,7 @@
  *
  *   zookeeper.c  the loop over the session core's actions and over what is due
  *   root.c       opens the root, follows its feed, and says whether clients are served
+ *   private_root.c   keeps other principals of the cell out of the root
  *   client.c     a connection: frames in, bytes out, its memory and its end
  *   renewals.c   the guests' leases (G1, G2)
  *   order.c      when a request begins, and what becomes of its answer (G4, G10, G11)
@@ -195,6 +196,13 @@ struct zk_root {
 	char trouble_text[1024];
 };
 
+struct zk_private_root {
+	enum { ZK_PRIVATE_FIRST, ZK_PRIVATE_OPEN, ZK_PRIVATE_SET, ZK_PRIVATE_LAST } stage;
+	uint64_t acl_generation;
+	char cause[512]; /* of the cell's refusal to change the ACLs */
+	char warning[2048];
+};
+
 struct zk_renewal {
 	bool is_under_way;
 	bool is_owed;  /* to a new master, which counts gateways, even without guests */
@@ -217,6 +225,7 @@ struct zookeeper {
 	uint32_t list_counts[ZK_LIST_COUNT];
 	struct timers timers;
 	struct zk_root root;
+	struct zk_private_root private_root;
 	struct zk_renewal renewal;
 
 	struct zk_origin *origins; /* owned: the addresses whose sessions count */
@@ -252,6 +261,12 @@ __attribute__((format(printf, 4, 5))) void zk_root_stop(struct zookeeper *z,
 							const char *format, ...);
 /* Whether clients may neither make nor delete the node. */
 bool zk_root_reserves(struct bytes path, enum znode_op_kind kind);
+
+/* ---- private_root.c ---- */
+/* Adds the ACLs to the root's Open. Returns true if it has prepared another call instead. */
+bool zk_private_root_prepare(const struct zookeeper *z, struct request *r);
+/* Returns true if it has consumed the answer: the step is repeated, or the layer is REFUSED. */
+bool zk_private_root_answered(struct zookeeper *z, const struct reply *r);
 
 /* ---- client.c ---- */
 void zk_list_add(struct zookeeper_client *c, enum zk_list list);

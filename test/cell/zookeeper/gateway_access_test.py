@@ -84,3 +84,37 @@ def ranges_and_many_identities(c):
             client.auth(f"tenant{i}:password")
         client.set("/tenant", b"")
         assert error_of(lambda: [client.auth(f"more{i}:p") for i in range(20)]) == AUTH_FAILED
+
+
+@case
+def private_root(c):
+    """--root-acl keeps other principals out of a new root, and out of one that was open"""
+    own, other = c.certificate("gateway"), c.certificate("other")
+
+    def gateway(root, tls, *flags, **more):
+        return Gateway(c, "--zookeeper-root", root, "--tls", tls, *flags, **more)
+
+    def refusal(*arguments):
+        with gateway(*arguments, started=False) as g:
+            return g.refusal()
+
+    old, new, setting = "/ls/local/old", "/ls/local/new", "--root-acl=gateway"
+    with gateway(old, own) as g:
+        g.wait_logged(f"{old} is open")
+    for root in old, new:
+        assert "there is no ACL gateway" in refusal(root, own, setting)
+    c.chubby("mkdir", "-p", "/ls/local/acl")
+    c.chubby("put", "/ls/local/acl/gateway", "spiffe://local/client/gateway")
+    for root in old, new:
+        with gateway(root, own, setting) as g, zk.Client(g.address) as client:
+            client.create("/a", b"private")
+            assert "--root-acl" not in g.log()
+        assert "may not read" in c.chubby("cat", f"{root}/a", tls=other, check=False).stderr
+        assert "may not read" in refusal(root, other)
+
+    c.chubby("put", "/ls/local/acl/all", "spiffe://local/client/*")
+    c.chubby("acl", "set", old, "--read", "all")
+    with gateway(old, c.tls_of("administrator"), setting):
+        assert c.chubby("cat", f"{old}/a", tls=other).stdout.strip() == "private"
+    c.chubby("acl", "set", old, "--write", "")
+    assert f"chubby acl set {old} --read gateway" in refusal(old, own, setting)

@@ -24,11 +24,7 @@ restartPolicy: OnFailure
         {{- if .Values.gateway.enabled }}
         # The gateways cannot start before this. In the cell's root they could make their znodes
         # before it has ACLs.
-        {{- if .Values.certManager.namespace }}
-        chubby acl init $root/gateway "spiffe://$CHUBBY_CELL/gateway/kubernetes" --read gateway --write gateway --change administer
-        {{- else }}
-        chubby mkdir -p /ls/$CHUBBY_CELL/gateway
-        {{- end }}
+        chubby acl init /ls/$CHUBBY_CELL/gateway "spiffe://$CHUBBY_CELL/gateway/kubernetes" --read gateway --write gateway --change administer
         {{- end }}
         # A cell from version 0.4.0 moves from its pods' names to their Services. Status 2 means
         # that a replica is not a member yet; the resize adds it with its Service's name.

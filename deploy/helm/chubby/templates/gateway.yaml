@@ -85,6 +85,9 @@ spec:
             - gateway
             - --zookeeper=[::]:2181
             - --zookeeper-root=/ls/{{ .Values.cell }}/gateway/zookeeper
+            {{- if not (hasKey .Values.gateway.settings "root-acl") }}
+            - --root-acl=gateway
+            {{- end }}
             {{- if .Values.gateway.tls }}
             - --zookeeper-tls=/tls
             {{- else }}
