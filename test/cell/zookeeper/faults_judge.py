@@ -30,7 +30,8 @@ from typing import Iterable, Iterator, NamedTuple
 
 SECOND = 1_000_000_000
 TIMEOUT_NS = 4 * SECOND  # of all sessions; no shorter one is granted
-LATE_NS = 2 * SECOND
+# A gateway extends the lease of a silent client in order to send it events.
+LATE_NS = TIMEOUT_NS * 2 // 3 + 2 * SECOND
 
 
 class Line(NamedTuple):

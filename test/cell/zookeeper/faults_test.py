@@ -343,7 +343,7 @@ WRONG = [
     ("events_before_answers", "-3 a event 7", "+5 a event 7"),
     ("events_before_answers", "+5 a saw 7 0 4"),
     ("early_ends", "+7 a saw 7 1 6"),
-    ("late_ends", "-9 a ended 7 8", "+12 a ended 7 11"),
+    ("late_ends", "-9 a ended 7 8", "+14 a ended 7 13"),
 ]
 
 

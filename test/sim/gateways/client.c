@@ -1,5 +1,5 @@
 /*
- * The library of a ZooKeeper client. It pings when it has sent nothing for a third of its timeout,
+ * The library of a ZooKeeper client. It pings on one of the schedules that real libraries use,
  * and gives a connection up after two thirds without bytes. Then it goes to any gateway with its
  * session and its last zxid, and sets its watches again. Open requests are lost, and not repeated.
  */
@@ -27,7 +27,25 @@ static int64_t gives_up_ns(const struct zk_client *c)
 
 static int64_t pings_ns(const struct zk_client *c)
 {
-	return c->is_connected && !c->guest->closes ? c->sent_ns + c->timeout_ns / 3 : TIME_NEVER;
+	const int64_t traffic_ns = c->heard_ns > c->sent_ns ? c->heard_ns : c->sent_ns;
+
+	if (!c->is_connected || c->guest->closes)
+		return TIME_NEVER;
+	return time_earlier(c->sent_ns + c->silence_max_ns,
+			    c->pings_when_idle ? traffic_ns + c->timeout_ns / 3 : TIME_NEVER);
+}
+
+/* Java's library pings after a third of the timeout, and others later. Kazoo postpones its ping
+ * whenever it receives something. */
+static void pings_choose(struct world *w, struct zk_client *c)
+{
+	const uint64_t library = rng_below(zk_rng(w), 4);
+
+	c->pings_when_idle = library == 0;
+	if (c->pings_when_idle)
+		c->silence_max_ns = c->timeout_ns * 9 / 10;
+	else
+		c->silence_max_ns = library == 1 ? c->timeout_ns * 3 / 5 : c->timeout_ns / 3;
 }
 
 bool zk_client_believes(const struct world *w, const struct zk_client *c)
@@ -60,6 +78,7 @@ void zk_client_start(struct world *w, struct zk_client *c)
 	*c = (struct zk_client){.index = c->index, .wake_ns = TIME_NEVER};
 	buffer_init(&c->input, INPUT_MAX_BYTES);
 	c->timeout_ns = sim_stretched(w, timeout_ms * NS_PER_MS) / NS_PER_MS * NS_PER_MS;
+	pings_choose(w, c);
 	c->is_follower = rng_chance(zk_rng(w), 250000);
 	c->connects_ns = c->acts_ns = w->now_ns + rng_between(zk_rng(w), 1, RESTART_MAX_NS);
 	wake_schedule(w, c);

@@ -3,7 +3,8 @@
  *
  * A client that believes in its session is right, and no two believe in one lock. No session ends
  * earlier than its timeout after a request that was answered. While the master stays, none ends
- * more than two seconds later than its timeout after the client's last bytes.
+ * more than two seconds later than its timeout after the client's last bytes, unless a gateway has
+ * extended its lease in order to send. Extensions add at most two thirds of the timeout.
  */
 #include "gateways/internal.h"
 
@@ -106,9 +107,13 @@ void sim_gateways_request(struct world *w, const struct request *r)
 {
 	for (uint32_t i = 0; r->kind == MESSAGE_RENEW && i < r->renew.count; i++) {
 		struct zk_guest *g = zk_guest_find(w, r->renew.guests[i].guest);
+		const int64_t date_ns = w->now_ns - r->renew.guests[i].backdate_ns;
 
-		if (g != NULL)
-			g->renewed_ns = w->now_ns;
+		if (g == NULL)
+			continue;
+		g->renewed_ns = later(g->renewed_ns, date_ns);
+		if (date_ns < w->now_ns)
+			g->extended_ns = later(g->extended_ns, date_ns);
 	}
 }
 
@@ -197,8 +202,10 @@ void sim_gateways_probe(struct world *w)
 	if (sim_serving(w) == NULL)
 		all->masterless_ns = w->now_ns;
 	for (const struct zk_guest *g = all->guests; g != NULL; g = g->hh.next) {
-		const int64_t since_ns = later(later(g->heard_ns, g->excused_ns),
+		const int64_t heard_ns = later(later(g->heard_ns, g->excused_ns),
 					       all->masterless_ns);
+		const int64_t since_ns = time_earlier(later(heard_ns, g->extended_ns),
+						      heard_ns + 2 * g->timeout_ns / 3);
 
 		if (g->ended_ns == 0 &&
 		    w->now_ns - since_ns >
@@ -227,7 +234,7 @@ void sim_gateways_check_end(struct world *w)
 	for (uint32_t i = 0; i < SIM_ZK_CLIENTS; i++) {
 		struct zk_client *c = &all->clients[i];
 
-		if (c->guest == NULL || c->guest->asked_ns < before_ns - c->timeout_ns / 3)
+		if (c->guest == NULL || c->guest->asked_ns < before_ns - c->silence_max_ns)
 			sim_fail(w, "liveness: z%u is not served at the end", i);
 		else if (c->is_connected && c->pending_count == 0)
 			zk_check_notified(w, c, revision);

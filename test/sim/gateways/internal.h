@@ -61,12 +61,13 @@ struct zk_guest {
 	uint64_t id;
 	struct zk_client *client; /* NULL: none has learnt of it, or that one is gone */
 	int64_t timeout_ns;
-	int64_t asked_ns;   /* when its client sent the last request that was answered */
-	int64_t heard_ns;   /* when a gateway last got bytes from its client */
-	int64_t renewed_ns; /* when a Renew of it last reached a replica */
-	int64_t excused_ns; /* when a gateway in trouble last renewed it */
-	int64_t ended_ns;   /* 0: it lives */
-	bool closes;        /* its client has asked for its end */
+	int64_t asked_ns;    /* when its client sent the last request that was answered */
+	int64_t heard_ns;    /* when a gateway last got bytes from its client */
+	int64_t renewed_ns;  /* when a Renew of it last reached a replica, less its backdating */
+	int64_t extended_ns; /* the same, for backdated ones only */
+	int64_t excused_ns;  /* when a gateway in trouble last renewed it */
+	int64_t ended_ns;    /* 0: it lives */
+	bool closes;         /* its client has asked for its end */
 	uint32_t visits;
 	uint32_t last_write;      /* that took effect */
 	uint64_t last_connection; /* on which its client got the answer to connect */
@@ -134,6 +135,8 @@ struct zk_client {
 	uint64_t seen; /* none of its reads may be older */
 	struct zk_watch watches[ZK_WATCHES_MAX];
 	uint32_t watch_count;
+	int64_t silence_max_ns; /* it pings when it has sent nothing for this long */
+	bool pings_when_idle;   /* and also after a third of its timeout without any traffic */
 	/* A follower has one recursive watch of ZK_FOLLOWED, and no other watches. */
 	bool is_follower, has_added_watch;
 	bool has_made_nodes;
