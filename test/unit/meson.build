@@ -70,6 +70,7 @@ unit_tests = {
     'zookeeper_feed': [zookeeper_dep],
     'zookeeper_access': [zookeeper_dep, tls_dep],
     'zookeeper_requests': [zookeeper_dep],
+    'zookeeper_timing': [zookeeper_dep],
   },
   'session': {
     'hold': [session_dep],

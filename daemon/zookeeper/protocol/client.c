@@ -63,6 +63,7 @@ struct zookeeper_client *zookeeper_client_new(struct zookeeper *z, int64_t now_n
 	c->address = bytes_to_text(address);
 	c->port = port;
 	c->asked_ns = c->renewed_ns = ZK_LONG_AGO_NS;
+	c->waits_ns = TIME_NEVER;
 	buffer_init(&c->identities, ZNODE_IDENTITIES_MAX_BYTES);
 	buffer_init(&c->in, 4 + ZOOKEEPER_FRAME_MAX_BYTES);
 	buffer_init(&c->out, 2 * ZOOKEEPER_UNSENT_MAX_BYTES);
@@ -101,8 +102,8 @@ void zookeeper_client_free(struct zookeeper_client *c)
 	zk_requests_drop(c);
 	zk_watches_drop(c);
 	zk_admission_leave(c);
-	if (c->renewal_place != 0)
-		z->renewal.clients[c->renewal_place - 1] = NULL;
+	zk_renewal_leave(c);
+	zk_presence_leave(c);
 	zk_list_remove(c, ZK_READY);
 	zk_list_remove(c, ZK_ALL);
 	z->figures->connections--;
@@ -118,9 +119,9 @@ void zookeeper_client_free(struct zookeeper_client *c)
 void zk_client_due(struct zookeeper_client *c)
 {
 	const int64_t now_ns = c->z->now_ns;
-	const int64_t patience_ns = ZK_SLACK_NS + c->timeout_ns * 2 / 3;
-	const int64_t silent_ns = c->renewed_ns + patience_ns;
-	const int64_t unread_ns = c->out.size > 0 ? c->moved_ns + patience_ns : TIME_NEVER;
+	const int64_t overdue_ns = zk_renewal_overdue_ns(c);
+	const int64_t silent_ns = time_earlier(c->heard_ns + c->timeout_ns, overdue_ns);
+	const int64_t unread_ns = c->out.size > 0 ? c->moved_ns + c->timeout_ns : TIME_NEVER;
 
 	if (c->renewed_ns == ZK_LONG_AGO_NS)
 		zk_client_end(c, ZOOKEEPER_END_SILENT,
@@ -131,10 +132,9 @@ void zk_client_due(struct zookeeper_client *c)
 			      bytes_of_text("it does not read its answers"));
 	else if (now_ns >= silent_ns)
 		zk_client_end(c, ZOOKEEPER_END_SILENT,
-			      bytes_of_text(c->asked_ns > c->renewed_ns ||
-							    c->links[ZK_DUE].prev != NULL
+			      bytes_of_text(c->waits_ns != TIME_NEVER
 						    ? "no master renewed its session in time"
-						    : "it was silent for 2/3 of its timeout"));
+						    : "it was silent for its whole timeout"));
 	else
 		timers_set(&c->z->timers, &c->timer, time_earlier(silent_ns, unread_ns));
 }
@@ -303,24 +303,12 @@ bool zk_client_is_behind(const struct zookeeper_client *c)
 	return c->out.size - c->sent_bytes >= WAITING_MAX_BYTES;
 }
 
-/* Returns the time that is left for the network, and for two clocks that drift apart by 1 %
- * each. */
-static int64_t margin_ns(int64_t timeout_ns)
-{
-	const int64_t needed_ns = ZK_SLACK_NS / 5 + timeout_ns / 50;
-
-	return needed_ns > ZK_SLACK_NS / 2 ? needed_ns : ZK_SLACK_NS / 2;
-}
-
 struct bytes zookeeper_client_unsent(struct zookeeper_client *c, int64_t now_ns)
 {
-	/* Any bytes make the client trust its session for another 2/3 of its timeout (G8). */
-	const bool is_covered = now_ns <= c->renewed_ns + c->timeout_ns / 3 + ZK_SLACK_NS -
-						  margin_ns(c->timeout_ns);
-
 	c->z->now_ns = now_ns;
+	/* Any bytes make the client trust its session for another 2/3 of its timeout (G8). */
 	if (c->out.size == 0 ||
-	    (!is_covered && c->guest.guest != 0 && c->end != ZOOKEEPER_END_CLOSED))
+	    (c->guest.guest != 0 && c->end != ZOOKEEPER_END_CLOSED && !zk_renewal_covers(c)))
 		return BYTES_NONE;
 	return (struct bytes){c->out.data + c->sent_bytes, c->out.size - c->sent_bytes};
 }

@@ -81,6 +81,7 @@ static bool visited(struct zookeeper_client *c, struct zk_request *q, const stru
 	}
 	c->guest = (struct wire_guest){.guest = r->visit.guest, .visit = r->revision};
 	c->timeout_ns = r->visit.lease_ns - ZK_SLACK_NS;
+	zk_presence_begin(c);
 	/* A Visit does not start the lease anew, so the answer waits for a Renew. */
 	zk_renewal_heard(c);
 	(void)zk_plan_local(q, greet);
@@ -92,7 +93,7 @@ enum zk_error zk_plan_greeting(struct zookeeper_client *c, struct zk_request *q,
 {
 	const struct greeting g = greeting_read(record);
 
-	if (g.guest == 0 && !record->failed)
+	if (!record->failed && zk_presence_admits(c) && g.guest == 0)
 		zk_admission_ask(c, lease_of(&c->z->config, &g));
 	/* A password of another size stays zeros, which is a wrong one. */
 	if (g.guest == 0)

@@ -3,7 +3,7 @@ zookeeper_lib = static_library('zookeeper',
   files('feed/resync.c'),
   files('acl.c', 'admission.c', 'batches.c', 'client.c', 'count_all.c', 'greeting.c', 'order.c',
     'reads.c', 'records.c', 'renewals.c', 'root.c', 'watch_requests.c', 'watches.c', 'words.c',
-    'writes.c', 'zookeeper.c'),
+    'writes.c', 'zookeeper.c', 'presence.c'),
   files('turns.c', 'flow/lane.c'),
   files('login.c', 'private_root.c'),
   include_directories: [lib_inc, daemon_inc], dependencies: wire_dep)

@@ -19,6 +19,7 @@ struct zookeeper *zookeeper_new(const struct zookeeper_config *config, struct se
 		z->config.buffered_max_bytes = ZOOKEEPER_BUFFERED_MAX_BYTES;
 	z->figures = config->figures;
 	z->session = s;
+	z->presence.gives_up_ns = TIME_NEVER;
 	z->root.step_ns = z->renewal.at_ns = ZK_LONG_AGO_NS;
 	buffer_init(&z->rights, ZNODE_RIGHTS_MAX_BYTES);
 	zk_root_stop(z, ZOOKEEPER_STARTING, ERROR_OK, "the gateway waits for the cell");
@@ -51,6 +52,9 @@ uint64_t zk_call(struct zookeeper *z, struct request *r, void *context)
 
 static void call_done(struct zookeeper *z, void *context, const struct reply *r)
 {
+	/* A master that answers is reachable, even if other calls are overdue. */
+	if (r->error == ERROR_OK)
+		z->presence.gives_up_ns = TIME_NEVER;
 	/* No answer overtakes the events up to its revision, so clients have been told of all. */
 	if (r->error == ERROR_OK && r->revision > z->zxid && r->kind != MESSAGE_OPEN &&
 	    r->kind != MESSAGE_WATCH)
@@ -65,8 +69,10 @@ static void call_done(struct zookeeper *z, void *context, const struct reply *r)
 
 static void action_take(struct zookeeper *z, const struct session_action *a)
 {
-	if (a->kind == SESSION_CONNECT)
+	if (a->kind == SESSION_CONNECT) {
 		z->root.link_count = 0;
+		z->renewal.is_owed = z->renewal.checks_all = true;
+	}
 	switch (a->kind) {
 	case SESSION_ASK:
 	case SESSION_CONNECT:
@@ -84,6 +90,8 @@ static void action_take(struct zookeeper *z, const struct session_action *a)
 			zk_root_fed(z, &a->reply);
 		break;
 	case SESSION_VISITS_OVER:
+		zk_presence_revoke(z, &a->reply);
+		break;
 	case SESSION_NEWS:
 	case SESSION_CACHE_DROP:
 	case SESSION_CACHE_LEASE:
@@ -132,6 +140,7 @@ void zookeeper_run(struct zookeeper *z, int64_t now_ns)
 		zk_client_due(timer->owner);
 	zk_admissions_expire(z, now_ns);
 	do {
+		zk_presence_run(z);
 		zk_root_run(z);
 		zk_renewal_run(z);
 		zk_requests_run(z);
@@ -144,6 +153,7 @@ int64_t zookeeper_next_tick(const struct zookeeper *z)
 	int64_t at_ns = time_earlier(timers_next(&z->timers), zk_renewal_next_tick(z));
 
 	at_ns = time_earlier(at_ns, zk_batch_next_tick(z));
+	at_ns = time_earlier(at_ns, zk_presence_next_tick(&z->presence));
 	if (z->lists[ZK_AWAKE] != NULL || z->has_new_orphans)
 		return z->now_ns;
 	at_ns = time_earlier(at_ns, time_earlier(z->root.step_ns, session_next_tick(z->session)));

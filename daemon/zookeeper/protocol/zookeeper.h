@@ -16,13 +16,15 @@
  *
  * T is a client's timeout, and its guest's lease is T + 1 s. A client trusts its session for 2/3 T
  * after the last bytes that it got. "Renewed at" is the time at which the latest answered Renew of
- * that guest was sent. test/model/guests.c checks the rules about time and order.
+ * that guest was sent, less its backdating. test/model/guests.c checks the rules of time and order.
  *
  * Invariants
  *   G1  a request begins only if the guest was renewed at most 1 s before the request arrived; so
  *       do pings, and the answer to the first frame
- *   G2  only the client's close ends a guest; a silent client is not renewed
- *   G3  every connection begins with a Visit
+ *   G2  only the client's close ends a guest; a silent client is renewed only if bytes wait for it,
+ *       and no lease is requested beyond 5/3 T + 1 s after the client was last heard
+ *   G3  every connection begins with a Visit, and is closed when the master reports that the visit
+ *       is over. While the cell is unreachable, new connections are closed at their first frame
  *   G4  a client's requests begin and are answered in their order; reads and writes of one client
  *       are never under way together. Only a ping overtakes, if a request has waited for T/8
  *   G5  events and answers go to clients in the order in which the session core gave them
@@ -30,8 +32,9 @@
  *   G7  the zxid of an answer is the highest revision seen so far; a client that has seen more
  *       than its Visit gives is disconnected
  *   G8  no bytes go to a client later than 0.5 s + T/3 after it was renewed, or less if T is
- *       long: they wait for the next Renew. At 1 s + 2/3 T its connection is closed, and also when
- *       a call for it fails. Only a Visit says that a session has expired
+ *       long: they wait for a Renew, which begins at once. Its connection is closed after T of
+ *       silence, when a Renew is overdue, and when a call for it fails.
+ *       Only a Visit says that a session has expired
  *   G9  when events are lost, a client's watches are compared with the cell before it gets another
  *       answer. It is disconnected only if a persistent watch may have missed a change. When the
  *       layer's own session ends, all connections are closed

@@ -5,7 +5,8 @@
  *   root.c       opens the root, follows its feed, and says whether clients are served
  *   private_root.c   keeps other principals of the cell out of the root
  *   client.c     a connection: frames in, bytes out, its memory and its end
- *   renewals.c   the guests' leases (G1, G2)
+ *   renewals.c   the guests' leases (G1, G2, G8)
+ *   presence.c   closes connections whose visit is over, or cannot begin (G3)
  *   order.c      when a request begins, and what becomes of its answer (G4, G10, G11)
  *   turns.c      whose call begins next, and how many bytes are in flight (G11)
  *   batches.c    lets the changes of many clients leave together (G12)
@@ -40,7 +41,7 @@ enum zk_list {
 	ZK_BATCHED,  /* its next request is a change that waits for those of others */
 	ZK_WRITING,  /* changes of it are under way */
 	ZK_EXPECTED, /* they were answered a moment ago */
-	ZK_DUE,      /* it was heard, and waits for the next Renew */
+	ZK_DUE,      /* it waits for the next Renew */
 	ZK_READY,    /* the host has to look at it */
 	ZK_LIST_COUNT,
 };
@@ -131,8 +132,11 @@ struct zookeeper_client {
 	uint64_t ordinal;
 	int64_t timeout_ns;
 	int64_t asked_ns,
-		renewed_ns;     /* when its latest Renew was sent, and its latest answered one */
-	uint32_t renewal_place; /* in the Renew that is under way, from 1; 0: none */
+		renewed_ns; /* the dates of its latest Renew, and its latest answered one */
+	int64_t heard_ns;
+	int64_t waits_ns;        /* since when it needs a Renew; TIME_NEVER: it needs none */
+	UT_hash_handle by_visit; /* it is in the table as soon as it has a guest */
+	uint32_t renewal_place;  /* in the Renew that is under way, from 1; 0: none */
 	struct timer timer;
 
 	struct buffer in; /* the beginning of a frame */
@@ -205,11 +209,20 @@ struct zk_private_root {
 
 struct zk_renewal {
 	bool is_under_way;
-	bool is_owed;  /* to a new master, which counts gateways, even without guests */
+	bool is_owed;       /* to a new master, which counts gateways, even without guests */
+	bool may_backdate;  /* the master supports it */
+	bool checks_all;    /* the link is new, so the ends of visits may have gone unreported */
+	int64_t latency_ns; /* of the last Renew */
 	int64_t at_ns; /* when it was sent; if none is under way, the earliest time of the next */
 	uint32_t count;
 	struct wire_guest guests[GUESTS_RENEWED_MAX];
 	struct zookeeper_client *clients[GUESTS_RENEWED_MAX]; /* NULL: it is gone */
+};
+
+struct zk_presence {
+	struct zookeeper_client *visitors; /* by visit */
+	int64_t gives_up_ns; /* when the search for a master counts as failed; TIME_NEVER: none runs */
+	bool is_partitioned;
 };
 
 struct zookeeper {
@@ -227,6 +240,7 @@ struct zookeeper {
 	struct zk_root root;
 	struct zk_private_root private_root;
 	struct zk_renewal renewal;
+	struct zk_presence presence;
 
 	struct zk_origin *origins; /* owned: the addresses whose sessions count */
 	struct timers abandoned;   /* owns the admissions of sessions that were not closed */
@@ -295,9 +309,28 @@ bool zk_answer(struct zookeeper_client *c, const struct zk_request *q, enum zk_e
 
 /* ---- renewals.c ---- */
 void zk_renewal_heard(struct zookeeper_client *c);
+/* Returns whether the lease covers bytes that are sent now (G8). If not, it asks for an extension,
+ * after which the client becomes ready again. */
+bool zk_renewal_covers(struct zookeeper_client *c);
+/* Returns when the client must be disconnected for lack of a Renew. If the client needs none yet,
+ * this is the earliest such time. */
+int64_t zk_renewal_overdue_ns(const struct zookeeper_client *c);
+/* Takes the client out of the Renew that is under way. */
+void zk_renewal_leave(struct zookeeper_client *c);
 void zk_renewal_run(struct zookeeper *z);
 int64_t zk_renewal_next_tick(const struct zookeeper *z);
 void zk_renewal_answered(struct zookeeper *z, const struct reply *r);
+
+/* ---- presence.c ---- */
+/* Register a client that has just got its guest, and forget any client that is being freed. */
+void zk_presence_begin(struct zookeeper_client *c);
+void zk_presence_leave(struct zookeeper_client *c);
+/* Ends the clients whose visits a Renew reply or push names as over. */
+void zk_presence_revoke(struct zookeeper *z, const struct reply *r);
+/* Ends a new client and returns false if the cell is unreachable. */
+bool zk_presence_admits(struct zookeeper_client *c);
+void zk_presence_run(struct zookeeper *z);
+int64_t zk_presence_next_tick(const struct zk_presence *p);
 
 /* ---- order.c ---- */
 void zk_request_arrived(struct zookeeper_client *c, struct bytes frame);

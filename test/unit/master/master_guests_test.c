@@ -36,6 +36,7 @@ struct scene {
 	struct znode_view view; /* the last one of an answer; its texts are gone, but for: */
 	char names[64];
 	char audit[512];
+	uint64_t ended_visit;
 	uint32_t proposal_count;
 	bool can_wait; /* of the last proposal */
 };
@@ -62,6 +63,8 @@ static void take_message(struct scene *s, const struct reply *r)
 	buffer_release(&b);
 	if (r->error == ERROR_OK && r->kind == MESSAGE_WATCH)
 		take_events(s, r);
+	if (r->error == ERROR_OK && r->kind == MESSAGE_RENEW && r->renew.count > 0)
+		s->ended_visit = r->renew.refused[0].visit;
 	if (r->error != ERROR_OK || (r->kind != MESSAGE_CHANGE && r->kind != MESSAGE_LOOK) ||
 	    r->znodes.count == 0)
 		return;
@@ -286,6 +289,36 @@ static void a_guest_ends_one_lease_after_its_renewal_and_writes_nothing_before(v
 	assert_true(lives(s, &c) && !renew(s, &c));
 	world_apply_next(&s->w);
 	assert_int_equal(call(s, visit_of(c.guest.guest, PASSWORD))->visit.guest, 0);
+}
+
+static void a_backdated_renewal_extends_a_lease_and_never_shortens_it(void **state)
+{
+	struct scene *s = *state;
+	struct client c = client_new(s);
+
+	pass(s, LEASE_NS - 1);
+	c.guest.backdate_ns = LEASE_NS / 2;
+	assert_true(renew(s, &c));
+	c.guest.backdate_ns = LEASE_NS - 1;
+	assert_true(renew(s, &c));
+	pass(s, LEASE_NS / 2 - 1);
+	assert_true(lives(s, &c));
+	pass(s, 1);
+	assert_false(lives(s, &c));
+}
+
+static void a_gateway_is_told_when_its_guest_moves_or_ends(void **state)
+{
+	struct scene *s = *state;
+	struct client c = client_new(s), former = c;
+
+	assert_true(renew(s, &c));
+	assert_int_equal(s->ended_visit, 0);
+	c.guest.visit = call(s, visit_of(c.guest.guest, PASSWORD))->revision;
+	assert_int_equal(s->ended_visit, former.guest.visit);
+	assert_true(renew(s, &c));
+	pass(s, LEASE_NS);
+	assert_int_equal(s->ended_visit, c.guest.visit);
 }
 
 /* Guests do not queue for a new master, so a gateway need not spread its return for them. */
@@ -745,6 +778,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		TEST(a_guest_is_known_only_by_its_password_and_at_its_root),
 		TEST(a_guest_ends_one_lease_after_its_renewal_and_writes_nothing_before),
+		TEST(a_backdated_renewal_extends_a_lease_and_never_shortens_it),
+		TEST(a_gateway_is_told_when_its_guest_moves_or_ends),
 		TEST(many_guests_fit_the_quota_and_change_no_other_lease),
 		TEST(an_operator_ends_a_guest_but_revokes_nothing),
 		TEST(a_change_that_comes_again_gets_its_first_answer),

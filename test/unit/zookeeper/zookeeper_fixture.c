@@ -59,7 +59,7 @@ void gateway_run(struct gateway *g)
 				    .keep_alive.left_ns = 3000 * NS_PER_S};
 
 	zookeeper_run(g->z, g->now_ns);
-	while (g->keep_alive != 0) {
+	while (g->keep_alive != 0 && !g->is_partitioned) {
 		const uint64_t id = g->keep_alive;
 
 		g->keep_alive = 0;

@@ -24,6 +24,7 @@ struct gateway {
 	struct zookeeper *z;
 	int64_t now_ns;
 	uint64_t question, link, keep_alive, revision;
+	bool is_partitioned;          /* KeepAlives get no answer */
 	struct sent_call calls[1024]; /* without an answer, oldest first; no KeepAlives */
 	uint32_t call_count;
 	struct arena arena;

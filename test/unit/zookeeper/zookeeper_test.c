@@ -165,7 +165,7 @@ static void silent_client_is_neither_renewed_nor_ended(void **state)
 	struct zookeeper_client *c = client_connected(g), *mute = client_new(g);
 
 	(void)state;
-	gateway_wait(g, NS_PER_S + TIMEOUT_NS * 2 / 3 - 1);
+	gateway_wait(g, TIMEOUT_NS - 1);
 	assert_end(c, NONE);
 	gateway_wait(g, 1);
 	assert_end(c, SILENT);
@@ -190,11 +190,10 @@ static void late_event_waits_for_the_next_renewal(void **state)
 	gateway_wait(g, 1);
 	event_push(g, WIRE_EVENT_CHILD_REMOVED, "a", BYTES_NONE);
 	gets_nothing(g, c);
-	assert_calls(g, RENEW, 0);
-	ping(g, c);
+	gateway_run(g);
+	gets_nothing(g, c);
 	call_ok(g, MESSAGE_RENEW);
 	gets_event(g, c, 2, "/a");
-	gets_answer(g, c, -2, ZK_OK);
 	gateway_end(g);
 }
 
