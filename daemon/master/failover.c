@@ -125,6 +125,7 @@ void master_end(struct master *m, const struct moment *at)
 		lease_retire(m, l);
 	timers_cancel(&m->timers, &m->sessions.mark);
 	timers_cancel(&m->timers, &m->guests.sweep);
+	read_snapshots_expire(&m->guests.snapshots, TIME_NEVER);
 	timers_cancel(&m->timers, &m->capacity.timer);
 	m->sessions.marks_left = 0;
 	watches_stop(m);
@@ -283,6 +284,7 @@ void master_applied(struct master *m, const struct moment *at, const struct entr
 {
 	struct open_call *c;
 
+	read_snapshots_applied(&m->guests.snapshots, outcome);
 	rights_applied(m, outcome);
 	watches_applied(m, e, outcome);
 	if (e->kind == ENTRY_CHANGE)

@@ -100,6 +100,7 @@ static void timer_fired(struct master *m, const struct moment *at, const struct 
 		if (marks_write(m, at))
 			history_expire(m, at);
 		containers_check(m);
+		read_snapshots_expire(&m->guests.snapshots, at->now_ns);
 		capacity_propose(m, at);
 		break;
 	case TIMER_CAPACITY:

@@ -285,6 +285,7 @@ cell_tests += [
   ['zookeeper-clients', 'builds',  600, 'zookeeper_client', 'clients'],
   ['zookeeper-kazoo',   'cell',    900, '', 'kazoo'],
   ['zookeeper-shells',  'cell',    400, '', 'shells'],
+  ['zookeeper-large-reads', 'cell', 600, '', 'large_reads'],
   ['zookeeper-twin',    'cell',   1800, '', 'twin'],
   ['zookeeper-clickhouse', 'nightly', 900, '', 'clickhouse'],
 ]

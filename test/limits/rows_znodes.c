@@ -436,6 +436,39 @@ static void deep_znodes_read(struct host *h)
 	CHECK(h->reply.error == ERROR_TOO_LARGE);
 }
 
+/* A snapshot read has the most items and the largest result, which includes a long listing. */
+static void largest_snapshot_read(struct host *h)
+{
+	const struct gateway g = new_gateway(h);
+	const struct session_id guest = new_guest(&g);
+	const uint32_t count = sized(h, WIRE_SNAPSHOT_ITEMS_MAX);
+	struct wire_look_item *items = mem_zalloc(count * sizeof(*items));
+	struct request r = {.kind = MESSAGE_LOOK,
+			    .look = {.room_bytes = ZNODE_ROOM_MAX_BYTES, .snapshot = 1}};
+	struct znode_op op = op_on(ZNODE_CREATE, "/");
+	uint32_t sent = 0;
+
+	op.contents = filler(WIRE_SNAPSHOT_MAX_BYTES / WIRE_SNAPSHOT_ITEMS_MAX - ZNODE_VIEW_BYTES -
+			     16);
+	items[0] = (struct wire_look_item){op.path, .names = true};
+	for (uint32_t i = 1; i < count; i++) {
+		op.path = bytes_of_text(mem_format("/%010u", i * 2654435761u));
+		put(&g, guest, op);
+		items[i] = (struct wire_look_item){op.path, .contents = true};
+	}
+	host_measure(h);
+	do {
+		r.look.items = items + sent;
+		r.look.more_items = count - sent > WIRE_SNAPSHOT_STEP_ITEMS;
+		r.look.count = r.look.more_items ? WIRE_SNAPSHOT_STEP_ITEMS : count - sent;
+		sent += r.look.count;
+		ask(&g, r);
+		r.look.step++;
+		CHECK(h->reply.error == ERROR_OK && h->reply.znodes.page != WIRE_PAGE_LOST);
+	} while (h->reply.znodes.page != WIRE_PAGE_LAST);
+	free(items);
+}
+
 const struct limit_row znode_rows[] = {
 	ROW(guests_visit, .methods = {MESSAGE_VISIT}, .entries = {ENTRY_VISIT}, .kept_mib = 30),
 	ROW(guests_renewed, .methods = {MESSAGE_RENEW}, .divisor = 1),
@@ -450,5 +483,6 @@ const struct limit_row znode_rows[] = {
 	ROW(containers_reaped, .entries = {ENTRY_NODE_REAP}, .kept_mib = 20, .divisor = 50),
 	ROW(tiny_names_listed, .methods = {MESSAGE_LOOK}, .kept_mib = 4, .divisor = 1),
 	ROW(deep_znodes_read, .methods = {MESSAGE_LOOK}, .kept_mib = 4, .divisor = 1),
+	ROW(largest_snapshot_read, .methods = {MESSAGE_LOOK}, .kept_mib = 48),
 	{0},
 };

@@ -71,6 +71,7 @@ unit_tests = {
     'zookeeper_access': [zookeeper_dep, tls_dep],
     'zookeeper_requests': [zookeeper_dep],
     'zookeeper_timing': [zookeeper_dep],
+    'zookeeper_snapshots': [zookeeper_dep],
   },
   'session': {
     'hold': [session_dep],

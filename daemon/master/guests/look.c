@@ -1,6 +1,9 @@
 /* Look: reads znodes at one revision. Rights and contents are borrowed from the cell. */
 #include "master/master_internal.h"
 
+/* Older gateways cannot decode larger contents, so those need a snapshot read. */
+#define LOOK_CONTENTS_MAX_BYTES 1024000
+
 /* The nodes whose names an item asks for: the children of a znode, or the nodes of a guest. */
 struct name_list {
 	const struct cell *cell;
@@ -24,19 +27,22 @@ static struct bytes listed_name(const struct name_list *list, const struct node 
 		       : (struct bytes){n->path.data + skipped, n->path.size - skipped};
 }
 
-/* Returns the names in the output's memory. If they need more than `room`, only the size is set,
+/* Returns the names in the arena's memory. If they need more than `room`, only the size is set,
  * to some number above it. */
-static struct bytes names_of(struct master *m, const struct name_list *list, size_t room)
+static struct bytes names_of(struct arena *arena, const struct name_list *list, size_t room)
 {
 	const struct node *n = NULL;
 	uint8_t *names;
 	size_t size = 0;
 
+	if (list->parent != NULL && list->parent->child_count > room / 2)
+		return (struct bytes){NULL, room + 1};
 	while (size <= room && (n = listed_after(list, n)) != NULL)
 		size += listed_name(list, n).size + 1;
 	if (size == 0 || size > room)
 		return (struct bytes){NULL, size};
-	names = output_alloc(m, size);
+	names = arena_alloc(arena, size);
+	CHECK(names != NULL);
 	for (size = 0; (n = listed_after(list, n)) != NULL;) {
 		const struct bytes name = listed_name(list, n);
 
@@ -46,8 +52,8 @@ static struct bytes names_of(struct master *m, const struct name_list *list, siz
 	return (struct bytes){names, size};
 }
 
-static void view_fill(struct master *m, const struct inbound *in, const struct wire_look_item *item,
-		      size_t room, struct znode_view *view)
+void look_view_fill(struct master *m, const struct inbound *in, const struct wire_look_item *item,
+		    size_t room, struct arena *arena, struct znode_view *view)
 {
 	const struct node *n = znode_at(in->node, item->path);
 	struct name_list list = {.cell = m->cell, .root = in->node, .guest = {in->r->look.guest}};
@@ -61,7 +67,7 @@ static void view_fill(struct master *m, const struct inbound *in, const struct w
 		list.parent = n;
 	if (item->ephemerals ? cell_guest(m->cell, in->node->instance, list.guest) != NULL
 			     : list.parent != NULL)
-		view->names = names_of(m, &list, room);
+		view->names = names_of(arena, &list, room);
 }
 
 void look_request(struct master *m, struct inbound *in)
@@ -73,13 +79,21 @@ void look_request(struct master *m, struct inbound *in)
 	struct znode_view *views;
 	size_t used = 0;
 
-	if (!gateway_root_resolve(m, in) || !gateway_is_informed(m, in->lease, in->call, r->kind))
+	if (!gateway_root_resolve(m, in))
+		return;
+	if (r->look.snapshot != 0) {
+		read_snapshot_request(m, in);
+		return;
+	}
+	if (!gateway_is_informed(m, in->lease, in->call, r->kind))
 		return;
 	views = output_alloc(m, r->look.count * sizeof(*views));
 	for (uint32_t i = 0; i < r->look.count && used <= room; i++) {
-		view_fill(m, in, &r->look.items[i], room - used, &views[i]);
+		look_view_fill(m, in, &r->look.items[i], room - used, &m->out.arena, &views[i]);
 		used += ZNODE_VIEW_BYTES + views[i].rights.size + views[i].contents.size +
 			views[i].names.size;
+		if (views[i].contents.size > LOOK_CONTENTS_MAX_BYTES)
+			used = room + 1;
 	}
 	if (used > room) {
 		reply_error(m, in->call, r->kind, ERROR_TOO_LARGE, "the answer needs more room");

@@ -99,6 +99,7 @@ void zookeeper_client_free(struct zookeeper_client *c)
 	struct zookeeper *z = c->z;
 
 	zk_client_end(c, ZOOKEEPER_END_GONE, BYTES_NONE);
+	zk_snapshot_leave(c);
 	zk_requests_drop(c);
 	zk_watches_drop(c);
 	zk_admission_leave(c);
@@ -160,6 +161,8 @@ void zk_client_count(struct zookeeper_client *c)
 {
 	size_t bytes = c->in.capacity + c->out.capacity + c->request_bytes + c->watch_bytes;
 
+	if (c->reader != NULL)
+		bytes += c->reader->held.capacity;
 	/* The host is about to free a client that has ended. */
 	if (c->end != ZOOKEEPER_END_NONE)
 		bytes = 0;
@@ -281,12 +284,13 @@ bool zk_frame_end(struct zookeeper_client *c, struct zk_frame *f)
 struct zk_frame zk_answer_begin(struct zookeeper_client *c, const struct zk_request *q,
 				enum zk_error error)
 {
+	const uint64_t zxid = zk_snapshot_is_paging(c->reader) ? c->reader->zxid : c->z->zxid;
 	struct zk_frame f = zk_frame_begin(c);
 
 	zk_write_int(&f.w, q->xid);
 	/* A client that reconnects authenticates before it sets its watches again. Until then it
 	 * must not learn a later zxid, since it has missed events. */
-	zk_write_long(&f.w, q->opcode == ZK_AUTH ? 0 : (int64_t)c->z->zxid);
+	zk_write_long(&f.w, q->opcode == ZK_AUTH ? 0 : (int64_t)zxid);
 	zk_write_int(&f.w, error);
 	return f;
 }

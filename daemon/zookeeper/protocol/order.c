@@ -61,6 +61,7 @@ struct zk_request *zk_request_prepend(struct zookeeper_client *c)
 				 .has_steps = true,
 				 .is_internal = true};
 	arena_init(&q->arena, SIZE_MAX);
+	zk_snapshot_leave(c);
 	DL_PREPEND(c->requests, q);
 	c->request_count++;
 	request_count(q);
@@ -303,7 +304,9 @@ static struct zk_request *request_next(struct zookeeper_client *c)
 		return NULL; /* G1 */
 	if (last != NULL && (last->way != q->way || c->call_count >= CALLS_OF_CLIENT_MAX))
 		return NULL; /* G4 */
-	return q;
+	if (q->needs_snapshot && last == NULL && c->reader == NULL)
+		zk_snapshot_join(c);
+	return q->needs_snapshot ? NULL : q;
 }
 
 /*
@@ -426,6 +429,9 @@ static void answer_take(struct zookeeper_client *c, struct zk_request *q, const 
 	if (lacks_room && q->room_bytes < ZNODE_ROOM_MAX_BYTES) {
 		q->room_bytes = ZNODE_ROOM_MAX_BYTES;
 		c->repeats = true;
+	} else if (lacks_room && !q->needs_snapshot && (!q->has_steps || q->count == 1)) {
+		q->needs_snapshot = true;
+		c->repeats = true;
 	} else if (r->error != ERROR_OK && !lacks_room) {
 		zk_client_end(c, ZOOKEEPER_END_FAILED,
 			      r->message.size > 0 ? r->message
@@ -442,6 +448,15 @@ static void answer_take(struct zookeeper_client *c, struct zk_request *q, const 
 		c->unbegun = q;
 		request_count(q);
 	}
+}
+
+void zk_request_assembled(struct zookeeper_client *c, const struct reply *r)
+{
+	c->requests->room_bytes = ZNODE_ROOM_MAX_BYTES; /* more room would not help */
+	if (!zookeeper_client_wants_bytes(c))
+		zk_renewal_heard(c);
+	answer_take(c, c->requests, r);
+	zk_list_add(c, ZK_AWAKE);
 }
 
 static void request_answered(struct zookeeper *z, struct zk_request *q, const struct reply *r)

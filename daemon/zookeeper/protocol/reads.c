@@ -1,4 +1,4 @@
-/* The requests that one Look answers. The gateway checks the right to read itself. */
+/* The requests that read at one revision. The gateway checks the right to read itself. */
 #include "zookeeper/protocol/zookeeper_internal.h"
 
 #include <string.h>
@@ -23,6 +23,7 @@ void zk_plan_look(struct zk_request *q, uint32_t count, zk_finish *finish)
 	q->way = ZK_LOOK;
 	q->finish = finish;
 	q->count = count;
+	q->needs_snapshot = false;
 	q->items = zk_request_alloc(q, count, sizeof(*q->items));
 	q->room_bytes = USUAL_ROOM_BYTES + (size_t)count * ITEM_ROOM_BYTES;
 }
@@ -91,17 +92,26 @@ static void node_write(const struct zookeeper_client *c, struct zk_writer *w, in
 		zk_write_stat(w, v);
 }
 
-static bool node_tell(struct zookeeper_client *c, struct zk_request *q, const struct reply *r)
+void zk_read_watch(struct zookeeper_client *c, const struct zk_request *q,
+		   const struct znode_view *v)
 {
-	const struct znode_view *v = &r->znodes.nodes[0];
 	const enum zk_error error = refusal_of(c, q->opcode, v);
-	struct zk_frame f;
 
 	if (q->watches && (error == ZK_OK || (error == ZK_NO_NODE && q->opcode == ZK_EXISTS)))
 		zk_watch_set(c, q->items[0].path,
 			     error == ZK_NO_NODE ? ZK_WATCH_ABSENCE
 			     : q->items[0].names ? ZK_WATCH_CHILDREN
 						 : ZK_WATCH_DATA);
+}
+
+static bool node_tell(struct zookeeper_client *c, struct zk_request *q, const struct reply *r)
+{
+	const struct znode_view *v = &r->znodes.nodes[0];
+	const enum zk_error error = refusal_of(c, q->opcode, v);
+	struct zk_frame f;
+
+	if (q->watches && !zk_snapshot_is_paging(c->reader))
+		zk_read_watch(c, q, v);
 	f = zk_answer_begin(c, q, error);
 	if (error == ZK_OK)
 		node_write(c, &f.w, q->opcode, v);
@@ -113,12 +123,12 @@ enum zk_error zk_plan_read(struct zookeeper_client *c, struct zk_request *q,
 {
 	const struct bytes path = zk_read_text(record);
 
-	(void)c;
 	q->watches = q->opcode != ZK_GET_ACL && zk_read_bool(record);
 	if (!zk_path_fits(path, false))
 		return ZK_NO_NODE;
 	zk_plan_look(q, 1, node_tell);
 	q->items[0] = item_of(q->opcode, path);
+	q->needs_snapshot = c->z->config.pages_all_reads;
 	return ZK_OK;
 }
 
@@ -146,14 +156,13 @@ enum zk_error zk_plan_multi_read(struct zookeeper_client *c, struct zk_request *
 	uint32_t count = 0;
 	int32_t opcode;
 
-	(void)c;
 	for (; zk_read_part(record, &opcode); count++) {
 		if (opcode != ZK_GET_DATA && opcode != ZK_GET_CHILDREN)
 			return ZK_MARSHALLING;
 		(void)zk_read_text(record);
 		(void)zk_read_bool(record);
 	}
-	if (record->failed || count > ZNODE_OPS_MAX)
+	if (record->failed || count > WIRE_SNAPSHOT_ITEMS_MAX)
 		return ZK_BAD_ARGUMENTS;
 	zk_plan_look(q, count, nodes_tell);
 	q->parts = zk_request_alloc(q, count, sizeof(*q->parts));
@@ -165,6 +174,8 @@ enum zk_error zk_plan_multi_read(struct zookeeper_client *c, struct zk_request *
 		q->parts[i] = (int8_t)(fits ? opcode : NO_SUCH_PATH);
 		q->items[i] = item_of(q->parts[i], fits ? path : bytes_of_text("/"));
 	}
+	q->needs_snapshot = zk_items_fitting(q->items, count) < count ||
+			    (c->z->config.pages_all_reads && count > 0);
 	return ZK_OK;
 }
 

@@ -153,8 +153,13 @@ struct event {
 
 void zk_event_send(struct zookeeper_client *c, enum zk_event kind, struct bytes path, int64_t zxid)
 {
-	struct zk_frame f = zk_frame_begin(c);
+	struct zk_frame f;
 
+	if (zk_snapshot_is_paging(c->reader)) {
+		zk_snapshot_hold_event(c, (int32_t)kind, path, zxid);
+		return;
+	}
+	f = zk_frame_begin(c);
 	zk_write_int(&f.w, ZK_EVENT_XID);
 	/* A client that reconnects must not claim to have seen the changes of a gap. */
 	zk_write_long(&f.w, c->resync != NULL ? -1 : zxid);

@@ -34,6 +34,7 @@ void zookeeper_free(struct zookeeper *z)
 		zookeeper_client_free(zk_list_first(z, ZK_ALL));
 	zk_orphans_free(z);
 	zk_turns_release(&z->turns);
+	zk_snapshots_release(&z->snapshots);
 	zk_admissions_expire(z, TIME_NEVER);
 	timers_release(&z->abandoned);
 	timers_release(&z->timers);
@@ -63,7 +64,7 @@ static void call_done(struct zookeeper *z, void *context, const struct reply *r)
 		zk_root_answered(z, r);
 	else if (context == &z->renewal)
 		zk_renewal_answered(z, r);
-	else
+	else if (!zk_snapshot_answered(z, context, r))
 		zk_request_answered(z, context, r);
 }
 
@@ -144,6 +145,7 @@ void zookeeper_run(struct zookeeper *z, int64_t now_ns)
 		zk_root_run(z);
 		zk_renewal_run(z);
 		zk_requests_run(z);
+		zk_snapshots_run(z);
 	} while (actions_take(z));
 	zk_clients_fit(z);
 }

@@ -14,6 +14,7 @@
  *   login.c      its SASL login
  *   admission.c  whether its address may begin another session (G13)
  *   reads.c, writes.c, watch_requests.c, count_all.c   what each opcode asks and answers
+ *   snapshots/   reads that exceed one message
  *   watches.c    who watches which path, and the events
  *   feed/resync.c  restores the watches after a gap in the feed (G9)
  *   words.c      the four-letter words
@@ -23,6 +24,7 @@
 
 #include "zookeeper/protocol/records.h"
 #include "zookeeper/protocol/turns.h"
+#include "zookeeper/protocol/snapshots/snapshots.h"
 #include "zookeeper/protocol/zookeeper.h"
 
 #include "base/table.h"
@@ -83,7 +85,8 @@ struct zk_request {
 	bool is_greeting, begins_session;
 	bool is_internal; /* the gateway has made it, and the client gets no answer */
 	bool watches;
-	bool is_harmful; /* its client is gone, and its call must not be sent again */
+	bool needs_snapshot; /* its items or their result exceed one message */
+	bool is_harmful;     /* its client is gone, and its call must not be sent again */
 
 	uint64_t call; /* 0: none is under way */
 	uint64_t ordinal;
@@ -151,6 +154,8 @@ struct zookeeper_client {
 	size_t request_bytes;
 	int64_t batch_ns; /* since when it is in its list of batches.c */
 	struct zk_turn turn;
+
+	struct zk_snapshot_reader *reader; /* owned; NULL: it has no snapshot read */
 
 	struct zk_watch *watches; /* owned */
 	uint32_t watch_count;
@@ -257,6 +262,8 @@ struct zookeeper {
 	struct zk_watch *watches; /* all of them, by client, path and kind */
 	uint64_t recursive_count;
 	uint64_t event_number;
+
+	struct zk_snapshots snapshots;
 };
 
 /* ---- zookeeper.c ---- */
@@ -341,6 +348,8 @@ void *zk_request_alloc(struct zk_request *q, size_t count, size_t size_bytes);
 struct bytes zk_request_copy(struct zk_request *q, struct bytes b);
 void zk_requests_run(struct zookeeper *z);
 void zk_request_answered(struct zookeeper *z, struct zk_request *q, const struct reply *r);
+/* Answers the client's oldest request with the result of a snapshot read. */
+void zk_request_assembled(struct zookeeper_client *c, const struct reply *r);
 void zk_requests_drop(struct zookeeper_client *c);
 void zk_orphans_free(struct zookeeper *z);
 /* Plans a request that needs no call. */
@@ -383,6 +392,9 @@ bool zk_path_fits(struct bytes path, bool numbered);
 /* Plans a Look with `count` empty items. */
 void zk_plan_look(struct zk_request *q, uint32_t count, zk_finish *finish);
 bool zk_may(const struct zookeeper_client *c, struct bytes rights, unsigned wanted);
+/* Sets the watch that a read asks for, given the node that it has found. */
+void zk_read_watch(struct zookeeper_client *c, const struct zk_request *q,
+		   const struct znode_view *v);
 /* Takes the first name off the `names` of a view. */
 bool zk_name_next(struct bytes *names, struct bytes *ret_name);
 zk_plan zk_plan_read, zk_plan_multi_read, zk_plan_sync, zk_plan_ephemerals;

@@ -54,8 +54,8 @@ TOLERATED = {
         (31, "digest", f"user:{i:030}") for i in range(30)), 0), 0, -8),
     "leading zeros": ("an IPv4 address in an ACL has none",
                       (CREATE, "/range", b"", Acl([(31, "ip", "010.0.0.0/8")]), 0), 0, -114),
-    "long multi": ("a multi has 1,024 parts", (MULTI_READ, Parts(
-        [(GET_CHILDREN, "/", False)] * 1025)), 0, -8),
+    "long multi": ("a read-only multi has 50,000 parts", (MULTI_READ, Parts(
+        [(GET_CHILDREN, "/", False)] * 50001)), 0, -8),
     "empty path": ("the empty path is not the root", (GET_CHILDREN, "", False), 0, -101),
     "null path": ("it is a bad path", (CREATE, None, b"", OPEN, 0), -5, -8),
     "NUL in exists": ("all reads treat bad paths alike", (EXISTS, "/\0", False), -8, -101),

@@ -484,6 +484,68 @@ static void the_ring_of_outcomes_forgets_the_oldest(void **state)
 	outcomes_release(&all);
 }
 
+/* Takes a step of a snapshot that lists the root twice. Each page visits one live child. */
+static enum wire_page snapshot_step(struct scene *s, uint64_t id, uint32_t step)
+{
+	const struct wire_look_item root = {bytes_of_text("/"), .names = true},
+				    items[] = {root, root};
+	const struct reply *r = call(s, (struct request){.kind = MESSAGE_LOOK,
+							 .look = {step == 0 ? 2 : 0, items, 1,
+								  .snapshot = id, .step = step}});
+
+	EXPECT(OK, r);
+	return r->znodes.page;
+}
+
+/* The digits of `story` say which of four children is created or deleted after each page. */
+static void a_snapshot_lists_each_child_of_its_revision_once(void **state)
+{
+	static const char *const paths[] = {"/a", "/b", "/c", "/d"};
+	struct scene *s = *state;
+	struct client c = client_new(s);
+	uint32_t present = 0;
+
+	for (uint32_t story = 0; story < 1024; story++) {
+		const uint32_t expected = present;
+		uint32_t listed = 0, step = 0;
+		enum wire_page page;
+
+		do {
+			const uint32_t child = story >> (2 * (step % 5)) & 3;
+
+			page = snapshot_step(s, story + 1, step++);
+			assert_int_not_equal(page, WIRE_PAGE_LOST);
+			for (const char *name = s->names; *name != 0; name += 2) {
+				assert_false(listed & 1u << (*name - 'a'));
+				listed |= 1u << (*name - 'a');
+			}
+			if (page != WIRE_PAGE_SPLIT) {
+				assert_int_equal(listed, expected);
+				listed = 0;
+			}
+			change(s, &c,
+			       present & 1u << child ? OP(DELETE, paths[child])
+						     : OP(CREATE, paths[child]));
+			present ^= 1u << child;
+		} while (page != WIRE_PAGE_LAST);
+	}
+}
+
+static void a_snapshot_ends_when_it_is_idle_displaced_or_out_of_sequence(void **state)
+{
+	struct scene *s = *state;
+
+	for (uint64_t id = 1; id <= WIRE_SNAPSHOTS_MAX + 1; id++)
+		assert_int_equal(snapshot_step(s, id, 0), WIRE_PAGE_MORE);
+	assert_int_equal(snapshot_step(s, 1, 1), WIRE_PAGE_LOST);
+	assert_int_equal(snapshot_step(s, 2, 2), WIRE_PAGE_LOST);
+	assert_int_equal(snapshot_step(s, 2, 1), WIRE_PAGE_LOST);
+	pass(s, 9 * NS_PER_S);
+	assert_int_equal(snapshot_step(s, 3, 1), WIRE_PAGE_LAST);
+	pass(s, 5 * NS_PER_S);
+	assert_int_equal(snapshot_step(s, 4, 1), WIRE_PAGE_LOST);
+}
+
 static void a_look_keeps_within_its_room(void **state)
 {
 	struct scene *s = *state;
@@ -788,6 +850,8 @@ int main(void)
 		TEST(a_guest_can_close_when_too_many_changes_are_under_way),
 		cmocka_unit_test(the_ring_of_outcomes_forgets_the_oldest),
 		TEST(a_look_keeps_within_its_room),
+		TEST(a_snapshot_lists_each_child_of_its_revision_once),
+		TEST(a_snapshot_ends_when_it_is_idle_displaced_or_out_of_sequence),
 		TEST(empty_containers_go_within_a_minute_in_batches),
 		TEST(events_come_before_the_answer_and_need_no_directory),
 		TEST(a_close_is_answered_after_the_events_of_all_its_nodes),

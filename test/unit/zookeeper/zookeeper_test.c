@@ -274,6 +274,9 @@ static void large_read_is_repeated_with_those_behind_it(void **state)
 	assert_int_equal(call_of(g, MESSAGE_LOOK, 0)->look.room_bytes, ZNODE_ROOM_MAX_BYTES);
 	call_answer(g, MESSAGE_LOOK, 0, (struct reply){.error = ERROR_TOO_LARGE});
 	call_ok(g, MESSAGE_LOOK);
+	assert_int_not_equal(call_of(g, MESSAGE_LOOK, 0)->look.snapshot, 0);
+	call_answer(g, MESSAGE_LOOK, 0, (struct reply){.error = ERROR_TOO_LARGE});
+	call_ok(g, MESSAGE_LOOK);
 	gets_answer(g, c, 1, ZK_MARSHALLING);
 	gets_answer(g, c, 2, ZK_OK);
 	gateway_end(g);
