@@ -217,7 +217,7 @@ static void deletion_save(struct read_snapshot *s, const struct effect *f)
 	s->deleted_bytes += name.size + 1;
 	name_append(&d->deleted, name);
 	if (s->is_listing && s->items[s->position].directory == d &&
-	    bytes_compare(name, buffer_view(&s->cursor)) > 0)
+	    abbreviation_compare(name, buffer_view(&s->cursor), CELL_NAME_MAX_BYTES) > 0)
 		name_append(&s->missed, name);
 }
 
