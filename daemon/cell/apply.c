@@ -248,6 +248,8 @@ void cell_apply(struct cell *c, const struct entry *e, struct outcome *ret_outco
 
 	c->effect_count = 0;
 	c->grants_made = 0;
+	c->assembled = NULL;
+	c->guest_ending = guest_ending_of(e);
 	c->steps_left = e->batch != 0 ? e->batch : INT64_MAX;
 	deleted_paths_free(c);
 	revision_advance(c);
@@ -270,5 +272,6 @@ void cell_apply(struct cell *c, const struct entry *e, struct outcome *ret_outco
 	outcome.effect_count = c->effect_count;
 	outcome.effects = c->effects;
 	outcome.views = c->views;
+	outcome.assembled = c->assembled;
 	*ret_outcome = outcome;
 }

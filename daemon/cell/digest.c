@@ -213,6 +213,8 @@ struct digest digest_of_session(const struct session *s)
 		put_u64(&i, s->guest->visit);
 		put_u64(&i, s->guest->ordinal);
 		put_bytes(&i, (struct bytes){s->guest->password, GUEST_PASSWORD_BYTES});
+		if (s->guest->staged.size > 0)
+			put_u64(&i, bytes_hash(s->guest->staged));
 	}
 	return image_hash(&i);
 }
@@ -380,6 +382,8 @@ void session_touch(struct cell *c, struct session_entry *s)
 			   session->command.size +
 			   (size_t)session->result_count * sizeof(struct stored_result);
 
+	if (session->guest != NULL)
+		row_bytes += session->guest->staged.size;
 	replace(c, &s->row, digest_of_session(session));
 	dirty_mark(c, ROW_SESSION, session->id.n, &s->row, row_bytes, 0);
 }

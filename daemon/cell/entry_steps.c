@@ -129,6 +129,9 @@ static void add_change(const struct cell *c, const struct entry *e, struct entry
 {
 	const struct node *root = cell_node(c, e->change.root);
 
+	/* The operations are not known yet, so the entry gets a slot of its own. */
+	if (e->change.part.is_last)
+		steps->fixed += ZNODE_LARGE_OPS_MAX;
 	if (change_ends_guest(e))
 		add_session_end(c, e->session, steps);
 	for (uint32_t i = 0; root != NULL && i < e->change.count; i++) {

@@ -217,6 +217,8 @@ static enum error load_session(struct cell *c, const struct session *stored)
 	if (stored->guest != NULL) {
 		*s->session.guest = *stored->guest;
 		s->session.guest->ephemeral_count = 0;
+		s->session.guest->ephemeral_path_bytes = 0;
+		s->session.guest->staged = owned_copy(stored->guest->staged);
 	}
 	s->session.id = stored->id;
 	s->session.principal = owned_copy(stored->principal);

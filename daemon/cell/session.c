@@ -41,6 +41,8 @@ void session_entry_free(struct session_entry *s)
 	owned_free(&s->session.principal);
 	owned_free(&s->session.host);
 	owned_free(&s->session.command);
+	if (s->session.guest != NULL)
+		owned_free(&s->session.guest->staged);
 	free(s->session.results);
 	free(s->session.locks);
 	s->is_gone = true;

@@ -37,6 +37,7 @@ static const char gateway_text[] =
 	"  --max-connections N    maximum number of client connections (50000)\n"
 	"  --max-connections-per-address N   maximum connections from one IP address (15000)\n"
 	"  --max-watches N        maximum watches per client (100000)\n"
+	"  --max-frame-bytes N    maximum request size, like jute.maxbuffer (1048575)\n"
 	"  --max-buffered-mib N   total buffer limit for requests and responses, in MiB (1024)\n"
 	"  --listen-web HOST:PORT   listen address for /metrics and health checks (disabled)\n"
 	"  --log-level LEVEL      error, warning, info or debug (info)\n"

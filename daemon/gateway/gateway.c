@@ -102,6 +102,7 @@ static void layer_begin(struct gateway *g, int64_t pause_ns)
 		.timeout_max_ns = s->timeout_max_s * NS_PER_S,
 		.quota_errors = s->quota_errors,
 		.watches_max = (uint32_t)s->watches_max,
+		.frame_max_bytes = (uint32_t)s->frame_max_bytes,
 		.buffered_max_bytes = (size_t)s->buffered_max_mib << 20,
 		.version = bytes_of_text(PROJECT_VERSION),
 		.host = bytes_of_text(g->host),

@@ -14,6 +14,7 @@
 
 #define CONNECTIONS_LIMIT 1000000
 #define WATCHES_LIMIT 100000000
+#define FRAME_LEAST_BYTES 1024 /* the limit of a connection's first frame */
 #define BUFFERED_LEAST_MIB 64
 #define BUFFERED_LIMIT_MIB (1 << 20)
 
@@ -74,6 +75,7 @@ static const struct setting settings[] = {
 	NUMBER("max-connections", connections_max, .live = true),
 	NUMBER("max-connections-per-address", address_connections_max, .live = true),
 	NUMBER("max-watches", watches_max),
+	NUMBER("max-frame-bytes", frame_max_bytes),
 	NUMBER("max-buffered-mib", buffered_max_mib),
 	FLAG("quota-errors", quota_errors),
 	TEXT("listen-web", listen_web, .check = web_trouble),
@@ -129,6 +131,8 @@ static char *limits_trouble(const struct gateway_settings *s)
 		{"max-connections-per-address", "", s->address_connections_max, 1,
 		 CONNECTIONS_LIMIT},
 		{"max-watches", "", s->watches_max, 1, WATCHES_LIMIT},
+		{"max-frame-bytes", "", s->frame_max_bytes, FRAME_LEAST_BYTES,
+		 ZOOKEEPER_FRAME_LIMIT_BYTES},
 		{"max-buffered-mib", "", s->buffered_max_mib, BUFFERED_LEAST_MIB,
 		 BUFFERED_LIMIT_MIB},
 	};
@@ -210,6 +214,7 @@ char *gateway_settings_read(int argc, char **argv, struct gateway_settings *ret_
 		.connections_max = 50000,
 		.address_connections_max = 15000,
 		.watches_max = ZOOKEEPER_WATCHES_MAX,
+		.frame_max_bytes = ZOOKEEPER_FRAME_MAX_BYTES,
 		.buffered_max_mib = ZOOKEEPER_BUFFERED_MAX_BYTES >> 20,
 		.log_level = LOG_LEVEL_INFO,
 		.argc = argc,

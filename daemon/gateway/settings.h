@@ -18,6 +18,7 @@ struct gateway_settings {
 	char *servers, *cell, *tls;
 	int64_t timeout_min_s, timeout_max_s;
 	int64_t connections_max, address_connections_max, watches_max, buffered_max_mib;
+	int64_t frame_max_bytes;
 	char *listen_web;
 	bool quota_errors;
 	bool insecure_plaintext_beyond_loopback, plaintext_web_beyond_loopback;

@@ -288,7 +288,7 @@ void master_applied(struct master *m, const struct moment *at, const struct entr
 	rights_applied(m, outcome);
 	watches_applied(m, e, outcome);
 	if (e->kind == ENTRY_CHANGE)
-		outcomes_add(&m->guests.outcomes, e, outcome);
+		change_remember(&m->guests, e, outcome);
 	if (!m->serving) {
 		lock_waits_applied(m, at, e, outcome);
 		return;
@@ -304,7 +304,7 @@ void master_applied(struct master *m, const struct moment *at, const struct entr
 	 * before the effects, so that an answer to the caller comes before pushes about it. */
 	c = e->origin_epoch.n == m->epoch.n ? call_pending(&m->calls, e->origin_number) : NULL;
 	if (c != NULL && e->kind == ENTRY_CHANGE)
-		change_audit(m, c, e, outcome);
+		change_audit(m, c, outcome->assembled != NULL ? outcome->assembled : e, outcome);
 	if (c != NULL && (ending_call_waits(m, at, c, e, &outcome->result) ||
 			  revoke_goes_on(m, at, c, &outcome->result)))
 		c = NULL;

@@ -39,6 +39,7 @@ struct master *master_new(const struct master_config *config, const struct cell 
 	m->capacity.timer.kind = TIMER_CAPACITY;
 	m->guests.sweep.owner = m;
 	outcomes_init(&m->guests.outcomes, m->config.limits.outcomes_bytes);
+	outcomes_init(&m->guests.large_outcomes, OUTCOMES_LARGE_BYTES);
 	arena_init(&m->out.arena, OUTPUT_ARENA_MAX_BYTES);
 	rights_init(m);
 	lock_waits_load(m);
@@ -62,6 +63,7 @@ void master_free(struct master *m)
 	acl_index_free(m->acls);
 	changes_release(&m->changes);
 	outcomes_release(&m->guests.outcomes);
+	outcomes_release(&m->guests.large_outcomes);
 	free(m->watches.batch);
 	free(m->cache.name_notes);
 	while (m->finding != NULL)

@@ -316,6 +316,16 @@ enum error space_admit_session(const struct cell *c, bool is_of_leak)
 	return ERROR_STORAGE_FULL;
 }
 
+enum error space_admit_part(const struct cell *c, size_t size_bytes)
+{
+	const struct cell_space space = cell_space(c);
+
+	if (space.capacity_bytes == 0 || c->staged_bytes + size_bytes <= STAGED_FREE_BYTES ||
+	    space.usage_bytes + size_bytes <= space.capacity_bytes)
+		return ERROR_OK;
+	return ERROR_STORAGE_FULL;
+}
+
 /* ---- around an entry ----------------------------------------------------------------------- */
 
 static bool changes_limits(const struct entry *e)

@@ -26,6 +26,9 @@
 #define CHARGE_SESSION_BYTES 2048
 #define CHARGE_LOCK_USER_BYTES 512 /* a holder or a waiter */
 #define CHARGE_KEEPER_BYTES 256
+/* This much of all staged parts (znodes/parts.c) is free of charge, so that a full cell still
+ * accepts a large Change that deletes nodes. */
+#define STAGED_FREE_BYTES ((uint64_t)8 << 20)
 
 RB_HEAD(subtree_tree, subtree);
 
@@ -115,6 +118,7 @@ MUST_USE enum error space_admit_resize(struct cell *c, const struct entry *e, co
 				       int64_t bytes, size_t contents_bytes);
 /* `is_of_leak`: the process that asks for the session has many already. */
 MUST_USE enum error space_admit_session(const struct cell *c, bool is_of_leak);
+MUST_USE enum error space_admit_part(const struct cell *c, size_t size_bytes);
 
 /* ---- queue_names.c ------------------------------------------------------------------------- */
 

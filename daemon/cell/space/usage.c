@@ -69,7 +69,11 @@ int64_t space_charge(const struct node *n)
 
 int64_t space_of_sessions(const struct cell *c)
 {
-	return (int64_t)c->session_count * CHARGE_SESSION_BYTES +
+	const uint64_t staged_bytes = c->staged_bytes > STAGED_FREE_BYTES
+					      ? c->staged_bytes - STAGED_FREE_BYTES
+					      : 0;
+
+	return (int64_t)c->session_count * CHARGE_SESSION_BYTES + (int64_t)staged_bytes +
 	       c->space->lock_users * CHARGE_LOCK_USER_BYTES +
 	       c->space->keepers * CHARGE_KEEPER_BYTES;
 }

@@ -14,6 +14,7 @@
 
 #include "base/check.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 struct change_step {
@@ -25,6 +26,7 @@ struct change_step {
 	/* WRITE: the former contents. */
 	struct bytes contents; /* owned */
 	uint64_t contents_generation, checksum;
+	const struct change_step *next_deleted_sibling; /* see chain_deletions() */
 };
 
 struct change_run {
@@ -34,31 +36,53 @@ struct change_run {
 	struct node_entry *root;
 	const struct identities *identities;
 	uint64_t revision; /* the first one of the entry */
+	bool are_deletions_chained;
 };
 
 /* ---- the form ------------------------------------------------------------------------------ */
 
-static const char *op_trouble(const struct znode_op *op, uint32_t count)
+const char *znode_op_trouble(const struct znode_op *op)
 {
 	if (op->kind < ZNODE_CREATE || op->kind > ZNODE_SET_COUNTERS || op->mode > LOCK_EXCLUSIVE)
 		return "there is no such kind of operation, or no such mode";
-	if (count > 1 && (op->kind == ZNODE_SET_RIGHTS || op->kind == ZNODE_END_GUEST))
-		return "SET_RIGHTS and END_GUEST stand alone in their Change";
 	if (op->ephemeral && op->container)
 		return "a container cannot be ephemeral";
-	if (op->contents.size > ZNODE_CONTENTS_MAX_BYTES)
-		return "contents are limited to 1,024,000 bytes";
 	if (op->rights.size > ZNODE_RIGHTS_MAX_BYTES || !znode_rights_are_whole(op->rights))
 		return "the rights are no list of whole entries";
 	return NULL;
 }
 
+static const char *op_trouble(const struct znode_op *op, uint32_t count)
+{
+	if (count > 1 && (op->kind == ZNODE_SET_RIGHTS || op->kind == ZNODE_END_GUEST))
+		return "SET_RIGHTS and END_GUEST stand alone in their Change";
+	if (op->contents.size > ZNODE_CONTENTS_MAX_BYTES)
+		return "contents are limited to 1,024,000 bytes";
+	return znode_op_trouble(op);
+}
+
+static const char *size_trouble(const struct entry *e)
+{
+	const struct change_part *part = &e->change.part;
+
+	if (part->data.size == 0 && (part->offset_bytes != 0 || part->is_last))
+		return "a part cannot be empty";
+	if (part->data.size == 0)
+		return e->change.count == 0 || e->change.count > ZNODE_OPS_MAX ||
+				       e->change.ops == NULL
+			       ? "a Change has 1 to 1024 operations"
+			       : NULL;
+	if (e->change.count > 0)
+		return "a Change has either operations or a part";
+	if ((uint64_t)part->offset_bytes + part->data.size > ZNODE_PACKED_MAX_BYTES)
+		return "the parts of a Change are limited to 6 MiB in all";
+	return NULL;
+}
+
 const char *change_trouble(const struct entry *e)
 {
-	const char *trouble = NULL;
+	const char *trouble = size_trouble(e);
 
-	if (e->change.count == 0 || e->change.count > ZNODE_OPS_MAX || e->change.ops == NULL)
-		return "a Change has 1 to 1024 operations";
 	if (!identities_are_valid(e->change.identities))
 		return "the identities are no list of whole entries";
 	for (uint32_t i = 0; i < e->change.count && trouble == NULL; i++)
@@ -153,7 +177,7 @@ static void make(struct change_run *run, const struct znode_op *op, struct bytes
 	step->parent->node.znode->children_generation = step->node->node.instance;
 	if (op->ephemeral) {
 		node_add_keeper(run->c, step->node, (struct keeper){.session = run->e->session});
-		run->guest->ephemeral_count++;
+		guest_count_node(run->guest, &step->node->node, 1);
 	}
 }
 
@@ -181,7 +205,9 @@ static enum error do_create(struct change_run *run, const struct znode_op *op,
 		return ERROR_EXISTS;
 	if (step->parent->node.ephemeral)
 		return ERROR_NOT_DIRECTORY;
-	if (op->ephemeral && run->guest->ephemeral_count >= GUEST_EPHEMERALS_MAX)
+	if (op->ephemeral &&
+	    (run->guest->ephemeral_count >= GUEST_EPHEMERALS_MAX ||
+	     run->guest->ephemeral_path_bytes + path.size > GUEST_EPHEMERAL_PATHS_MAX_BYTES))
 		return ERROR_RESOURCE_EXHAUSTED;
 	make(run, op, path, step);
 	return ERROR_OK;
@@ -206,6 +232,7 @@ static enum error do_delete(struct change_run *run, const struct znode_op *op,
 	if (step->node->node.child_count > 0)
 		return ERROR_NOT_EMPTY;
 	znode_unlink(run->c, step->parent, step->node, run->revision);
+	step->next_deleted_sibling = NULL;
 	return ERROR_OK;
 }
 
@@ -315,7 +342,8 @@ static void undo_step(struct change_run *run, enum znode_op_kind kind,
 	struct node *n = &step->node->node;
 
 	if (kind == ZNODE_CREATE) {
-		run->guest->ephemeral_count -= n->ephemeral;
+		if (n->ephemeral)
+			guest_count_node(run->guest, n, -1);
 		node_unlink(run->c, saved, step->node);
 		node_destroy(run->c, step->node);
 	} else if (kind == ZNODE_DELETE) {
@@ -335,6 +363,36 @@ static void undo_step(struct change_run *run, enum znode_op_kind kind,
 	node_update_reapable(run->c, saved);
 }
 
+static int by_parent_and_position(const void *left, const void *right)
+{
+	const struct change_step *a = *(struct change_step *const *)left;
+	const struct change_step *b = *(struct change_step *const *)right;
+
+	if (a->parent != b->parent)
+		return a->parent->node.instance < b->parent->node.instance ? -1 : 1;
+	return a < b ? -1 : a > b;
+}
+
+/* Links each deletion from the position `from` on to the next one that has the same parent. */
+static void chain_deletions(struct change_run *run, size_t from)
+{
+	struct change_step **sorted = mem_alloc(run->e->change.count *
+						sizeof(struct change_step *));
+	size_t count = 0;
+
+	for (size_t i = from; i < run->e->change.count; i++) {
+		if (run->e->change.ops[i].kind == ZNODE_DELETE)
+			sorted[count++] = &run->c->change_steps[i];
+	}
+	qsort(sorted, count, sizeof(struct change_step *), by_parent_and_position);
+	for (size_t i = 1; i < count; i++) {
+		if (sorted[i - 1]->parent == sorted[i]->parent)
+			sorted[i - 1]->next_deleted_sibling = sorted[i];
+	}
+	free(sorted);
+	run->are_deletions_chained = true;
+}
+
 /* If a step deletes a party of a lock, those that later steps delete from it leave with it.
  * So a long queue moves once. */
 static void leave_lock(struct change_run *run, const struct change_step *first)
@@ -344,13 +402,11 @@ static void leave_lock(struct change_run *run, const struct change_step *first)
 
 	if (!znode_lock_leave(c, first->parent, &first->node->node, HOLD_RELEASED, &gaps))
 		return;
-	for (size_t i = (size_t)(first - c->change_steps) + 1; i < run->e->change.count; i++) {
-		const struct change_step *step = &c->change_steps[i];
-
-		if (step->parent == first->parent && run->e->change.ops[i].kind == ZNODE_DELETE)
-			(void)znode_lock_leave(c, step->parent, &step->node->node, HOLD_RELEASED,
-					       &gaps);
-	}
+	if (run->e->change.count > 1 && !run->are_deletions_chained)
+		chain_deletions(run, (size_t)(first - c->change_steps));
+	for (const struct change_step *step = first->next_deleted_sibling; step != NULL;
+	     step = step->next_deleted_sibling)
+		(void)znode_lock_leave(c, step->parent, &step->node->node, HOLD_RELEASED, &gaps);
 	znode_lock_close_gaps(c, first->parent, &gaps);
 }
 
@@ -444,8 +500,11 @@ enum error apply_change(struct cell *c, const struct entry *e, struct result *r)
 				 .identities = &identities,
 				 .guest = s->session.guest,
 				 .revision = c->meta.revision.n};
+	const bool is_part = e->change.part.data.size > 0;
+	enum error error;
 
-	if (c->meta.format < CELL_FORMAT_ZNODES || e->number != 0 || change_trouble(e) != NULL)
+	if (c->meta.format < (is_part ? CELL_FORMAT_PARTS : CELL_FORMAT_ZNODES) || e->number != 0 ||
+	    change_trouble(e) != NULL)
 		return ERROR_MALFORMED;
 	if (run.guest == NULL || run.guest->root != e->change.root ||
 	    run.guest->visit != e->change.visit || e->change.ordinal <= run.guest->ordinal)
@@ -453,9 +512,14 @@ enum error apply_change(struct cell *c, const struct entry *e, struct result *r)
 	if (e->change.ordinal != run.guest->ordinal + 1)
 		return ERROR_UNAVAILABLE;
 	run.guest->ordinal++;
+	error = parts_take(c, run.guest, e);
 	session_touch(c, s);
 	r->session = e->session;
-	make_room(c, e->change.count);
+	if (is_part && c->assembled == NULL)
+		return error;
+	if (is_part)
+		run.e = c->assembled;
+	make_room(c, run.e->change.count);
 	if (change_ends_guest(e)) {
 		c->views[0] = (struct znode_view){0};
 		session_end(c, s, SESSION_END_CLOSED);

@@ -7,7 +7,7 @@ bool znode_is_sound(const struct node *n)
 {
 	const struct znode *z = n->znode;
 
-	return !n->deleted && n->contents.size <= ZNODE_CONTENTS_MAX_BYTES &&
+	return !n->deleted && n->contents.size <= ZNODE_LARGE_CONTENTS_MAX_BYTES &&
 	       n->keeper_count == (n->ephemeral ? 1 : 0) && !(n->ephemeral && z->container) &&
 	       z->rights.size <= ZNODE_RIGHTS_MAX_BYTES && znode_rights_are_whole(z->rights);
 }
@@ -16,7 +16,7 @@ bool guest_is_sound(const struct session *s)
 {
 	return s->guest->visit >= s->id.n && s->lease_ns >= CELL_SESSION_LEASE_MIN_NS &&
 	       s->lease_ns <= CELL_GUEST_LEASE_MAX_NS && s->mark_left_ns < 0 && !s->caches &&
-	       s->within.n == 0;
+	       s->within.n == 0 && s->guest->staged.size <= ZNODE_PACKED_MAX_BYTES;
 }
 
 const char *znodes_link(struct cell *c)
@@ -34,7 +34,7 @@ const char *znodes_link(struct cell *c)
 		for (struct keep *k = keep_first(c, s->session.id);
 		     k != NULL && k->session.n == s->session.id.n;
 		     k = RB_NEXT(keep_tree, &c->index->keeps, k))
-			g->ephemeral_count++;
+			guest_count_node(g, &node_find_also_deleted(c, k->instance)->node, 1);
 	}
 	return NULL;
 }
@@ -88,6 +88,7 @@ static const char *check_guest(const struct cell *c, const struct session *s)
 {
 	const struct node *n;
 	uint32_t count = 0;
+	size_t path_bytes = 0;
 
 	if (!guest_is_sound(s) || s->guest->visit > c->meta.revision.n ||
 	    znode_root_find(c, s->guest->root) == NULL)
@@ -97,18 +98,21 @@ static const char *check_guest(const struct cell *c, const struct session *s)
 		n = cell_node(c, k->instance);
 		if (n == NULL || n->znode == NULL)
 			return "Z4: a guest keeps a node that is no znode";
+		path_bytes += n->path.size;
 	}
 	for (uint32_t i = 0; i < s->lock_count; i++) {
 		n = cell_node(c, s->locks[i]);
 		if (n == NULL || n->znode == NULL)
 			return "Z4: a guest has the lock of a node that is no znode";
 	}
-	return count == s->guest->ephemeral_count ? NULL : "a guest miscounts its nodes";
+	return count == s->guest->ephemeral_count && path_bytes == s->guest->ephemeral_path_bytes
+		       ? NULL
+		       : "a guest miscounts its nodes";
 }
 
 const char *znodes_check(const struct cell *c)
 {
-	uint64_t znodes = 0, guests = 0, guests_of_roots = 0;
+	uint64_t znodes = 0, guests = 0, guests_of_roots = 0, staged_bytes = 0;
 	const char *broken = NULL;
 	struct session_entry *s;
 	struct node_entry *n;
@@ -128,10 +132,11 @@ const char *znodes_check(const struct cell *c)
 		if (s->session.guest == NULL || broken != NULL)
 			continue;
 		guests++;
+		staged_bytes += s->session.guest->staged.size;
 		broken = check_guest(c, &s->session);
 	}
-	if (broken == NULL &&
-	    (znodes != c->znode_count || guests != c->guest_count || guests != guests_of_roots))
+	if (broken == NULL && (znodes != c->znode_count || guests != c->guest_count ||
+			       guests != guests_of_roots || staged_bytes != c->staged_bytes))
 		return "the cell miscounts its znodes or guests";
 	return broken;
 }

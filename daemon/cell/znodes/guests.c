@@ -1,10 +1,4 @@
-/*
- * Guests: their visits, and their ephemeral nodes when they end. test/model/guests.c has the rules.
- *
- * ZooKeeper deletes all nodes of a session at one revision. So does the cell, unless they are more
- * than a batch. Then the newest go first: a reader sees only sets of nodes that the guest could
- * have had, and what it made while it led is gone before the node by which it led.
- */
+/* Guests and their visits. test/model/guests.c has the rules. */
 #include "cell/znodes/znodes.h"
 #include "cell/nodes.h"
 #include "cell/locks.h"
@@ -18,12 +12,19 @@ void guest_attach(struct cell *c, const struct guest *g)
 {
 	node_find(c, g->root)->node.znode->guest_count++;
 	c->guest_count++;
+	c->staged_bytes += g->staged.size;
 }
 
 void guest_detach(struct cell *c, const struct guest *g)
 {
 	node_find(c, g->root)->node.znode->guest_count--;
 	c->guest_count--;
+}
+
+void guest_count_node(struct guest *g, const struct node *n, int sign)
+{
+	g->ephemeral_count += (uint32_t)sign;
+	g->ephemeral_path_bytes += (uint32_t)(sign * (int)n->path.size);
 }
 
 static enum error guest_create(struct cell *c, const struct entry *e, struct result *r)
@@ -63,45 +64,10 @@ enum error apply_visit(struct cell *c, const struct entry *e, struct result *r)
 		return ERROR_SESSION_EXPIRED;
 	s->session.guest->visit = c->meta.revision.n;
 	s->session.guest->ordinal = 0;
+	parts_discard(c, s->session.guest);
 	session_touch(c, s);
 	r->session = e->session;
 	return ERROR_OK;
-}
-
-/* Returns the guest's newest node with an instance below `before`, or NULL. */
-static struct node_entry *node_before(const struct cell *c, struct session_id guest,
-				      uint64_t before)
-{
-	struct keep key = {.session = guest, .instance = before};
-	struct keep *behind = RB_NFIND(keep_tree, &c->index->keeps, &key);
-	const struct keep *k = behind != NULL ? RB_PREV(keep_tree, &c->index->keeps, behind)
-					      : RB_MAX(keep_tree, &c->index->keeps);
-
-	return k != NULL && k->session.n == guest.n ? node_find(c, k->instance) : NULL;
-}
-
-/* Deletes the newest node, and the next ones of the same parent. These leave the parent's lock
- * together, so that a long queue moves once. */
-static void delete_siblings(struct cell *c, struct session_id guest, enum hold_end end)
-{
-	struct node_entry *n = node_before(c, guest, UINT64_MAX), *parent = node_parent(c, n);
-	struct pending_drops gaps = {0};
-	uint32_t count = 0;
-
-	for (; n != NULL && n->node.parent == parent->node.instance && c->steps_left > 0; count++) {
-		c->steps_left -= znode_steps(n->node.path.size);
-		(void)znode_lock_leave(c, parent, &n->node, end, &gaps);
-		n = node_before(c, guest, n->node.instance);
-	}
-	znode_lock_close_gaps(c, parent, &gaps);
-	while (count-- > 0)
-		znode_delete(c, node_before(c, guest, UINT64_MAX));
-}
-
-void guest_delete_nodes(struct cell *c, const struct session_entry *s, enum hold_end end)
-{
-	while (s->session.guest->ephemeral_count > 0 && c->steps_left > 0)
-		delete_siblings(c, s->session.id, end);
 }
 
 /* ---- lookups from outside ------------------------------------------------------------------ */

@@ -82,7 +82,8 @@ void znode_finish_delete(struct cell *c, struct node_entry *parent, struct node_
 {
 	/* Without a keeper, and without parties in its lock (Z3), the node goes in this entry. */
 	if (n->node.ephemeral) {
-		session_find(c, n->node.keepers[0].session)->session.guest->ephemeral_count--;
+		guest_count_node(session_find(c, n->node.keepers[0].session)->session.guest,
+				 &n->node, -1);
 		node_remove_keeper(c, n, n->node.keepers[0]);
 	}
 	node_touch(c, parent);

@@ -8,8 +8,10 @@
  *   nodes.c       finds, makes and deletes znodes
  *   aliases.c     the paths by which native clients know znodes with long paths
  *   change.c      applies a Change: all operations or none
+ *   parts.c       assembles a large Change from its parts
  *   identities.c  whether its client has a right
- *   guests.c      visits, and the end of a guest
+ *   guests.c      guests and their visits
+ *   guest_end.c   deletes the nodes of a guest that has ended
  *   locks.c       the lock that shows operators who leads
  *   checks.c      what loaded rows must fulfil
  *
@@ -50,7 +52,16 @@ void znode_delete(struct cell *c, struct node_entry *n);
 
 /* ---- change.c ------------------------------------------------------------------------------ */
 
+/* Returns NULL, or why no Change may contain the operation. */
+const char *znode_op_trouble(const struct znode_op *op);
 enum error apply_change(struct cell *c, const struct entry *e, struct result *r);
+
+/* ---- parts.c -------------------------------------------------------------------------------- */
+
+/* Call this for every Change that uses an ordinal, and then touch the session. An error is the
+ * refusal of a part. A last part that is accepted sets `c->assembled`. */
+MUST_USE enum error parts_take(struct cell *c, struct guest *g, const struct entry *e);
+void parts_discard(struct cell *c, struct guest *g);
 
 /* ---- identities.c -------------------------------------------------------------------------- */
 
@@ -72,11 +83,17 @@ bool identities_allow(const struct identities *set, struct bytes rights, unsigne
 /* ---- guests.c ------------------------------------------------------------------------------ */
 
 enum error apply_visit(struct cell *c, const struct entry *e, struct result *r);
-/* Deletes the ephemeral nodes of a guest that has ended, until the batch is over. */
-void guest_delete_nodes(struct cell *c, const struct session_entry *s, enum hold_end end);
+/* Counts an ephemeral node that the guest gains (`sign` is 1) or loses (-1). */
+void guest_count_node(struct guest *g, const struct node *n, int sign);
 /* Counts a new or loaded guest for its root and the cell, and takes that back. */
 void guest_attach(struct cell *c, const struct guest *g);
 void guest_detach(struct cell *c, const struct guest *g);
+
+/* ---- guest_end.c ---------------------------------------------------------------------------- */
+
+enum guest_ending guest_ending_of(const struct entry *e);
+/* Deletes the ephemeral nodes of a guest that has ended, or leaves them to ENTRY_CONTINUE. */
+void guest_delete_nodes(struct cell *c, const struct session_entry *s, enum hold_end end);
 
 /* ---- locks.c ------------------------------------------------------------------------------- */
 

@@ -110,6 +110,8 @@ void batch_assign(struct master *m, struct entry *e, uint32_t access_steps)
 	if ((takes_a_batch(e->kind) || entry_acquisition(e) != NULL) &&
 	    cell_meta(m->cell)->format >= CELL_FORMAT_BATCHES)
 		e->batch = batch_for(m, e, steps.divisible);
+	e->ends_guests_atomically = cell_meta(m->cell)->format >= CELL_FORMAT_PARTS &&
+				    (e->kind == ENTRY_CONTINUE || ends_guest(m, e));
 	if (has_large_batch(e))
 		m->batches.steps_under_way += e->batch;
 	e->weight = (e->batch != 0 ? e->batch : steps.divisible) + fixed_steps(m, e, steps.fixed) +

@@ -9,7 +9,18 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#define SMALL_CHANGE_OPS_MAX 16
+
 static const char out_of_order[] = "an earlier Change of this guest is missing: send that first";
+
+void change_remember(struct guests *g, const struct entry *e, const struct outcome *o)
+{
+	if (o->assembled != NULL)
+		e = o->assembled;
+	outcomes_reserve(&g->large_outcomes);
+	outcomes_add(e->change.count <= SMALL_CHANGE_OPS_MAX ? &g->outcomes : &g->large_outcomes, e,
+		     o);
+}
 
 static void answer_from_outcome(struct master *m, struct lease *gateway, struct call_id call,
 				const struct change_name *name)
@@ -19,6 +30,8 @@ static void answer_from_outcome(struct master *m, struct lease *gateway, struct 
 	struct reply out = {.kind = MESSAGE_CHANGE};
 	struct znode_view *views;
 
+	if (o == NULL)
+		o = outcomes_find(&m->guests.large_outcomes, name);
 	if (o == NULL || (s != NULL && s->guest->visit != name->visit)) {
 		reply_error(m, call, MESSAGE_CHANGE, ERROR_OUTCOME_UNKNOWN,
 			    "the visit is over, or the master does not know this Change any more");
@@ -51,6 +64,8 @@ static bool is_well_formed(struct master *m, const struct inbound *in, const str
 	if (e->change.identities.size > ZNODE_RIGHTS_MAX_BYTES &&
 	    cell_meta(m->cell)->format < CELL_FORMAT_RANGES)
 		trouble = "identities beyond 1,024 bytes need `chubby upgrade finish`";
+	if (e->change.part.data.size > 0 && cell_meta(m->cell)->format < CELL_FORMAT_PARTS)
+		trouble = "a Change in parts needs data format 8: run `chubby upgrade finish`";
 	if (trouble != NULL) {
 		reply_error(m, in->call, MESSAGE_CHANGE, ERROR_INVALID_ARGUMENT, trouble);
 		return false;
@@ -93,7 +108,8 @@ void change_request(struct master *m, struct inbound *in)
 			   .ordinal = r->change.ordinal,
 			   .identities = r->change.identities,
 			   .count = r->change.count,
-			   .ops = r->change.ops},
+			   .ops = r->change.ops,
+			   .part = r->change.part},
 	};
 	struct change_name name = {0, e.session.n, e.change.visit, e.change.ordinal};
 	const struct session *s;

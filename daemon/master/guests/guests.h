@@ -16,9 +16,11 @@
 
 struct guests {
 	struct read_snapshots snapshots;
-	struct outcomes outcomes; /* every replica notes them */
-	struct timer sweep;       /* of containers */
-	uint64_t swept_until;     /* instance of the last container of a sweep that goes on */
+	/* Every replica notes the outcomes. Those of large Changes have their own ring, so that a
+	 * bulk writer cannot evict the outcome that another client is about to ask for again. */
+	struct outcomes outcomes, large_outcomes;
+	struct timer sweep;   /* of containers */
+	uint64_t swept_until; /* instance of the last container of a sweep that goes on */
 };
 
 /* ---- gateway.c: what the four methods share */
@@ -41,6 +43,8 @@ void visit_end_announce(struct master *m, struct lease *l);
 void change_request(struct master *m, struct inbound *in);
 void change_applied(struct master *m, const struct moment *at, const struct open_call *c,
 		    const struct result *r);
+/* Notes the outcome of an applied Change. */
+void change_remember(struct guests *g, const struct entry *e, const struct outcome *o);
 /* Makes the audit records of an applied Change, before its call is answered. */
 void change_audit(struct master *m, const struct open_call *c, const struct entry *e,
 		  const struct outcome *o);

@@ -12,6 +12,7 @@
 _Static_assert(VIEW_BYTES % _Alignof(struct change_outcome) == 0, "outcomes are aligned");
 _Static_assert(sizeof(struct change_outcome) + ZNODE_OPS_MAX * VIEW_BYTES <= OUTCOMES_MIN_BYTES,
 	       "the largest outcome fits");
+_Static_assert(ZNODE_LARGE_OPS_MAX <= UINT16_MAX, "an outcome can count its operations");
 
 void outcomes_init(struct outcomes *all, uint32_t size_bytes)
 {
@@ -38,6 +39,14 @@ static struct change_outcome *outcome_at(const struct outcomes *all, uint64_t po
 	return (struct change_outcome *)(void *)(all->ring + position % all->size_bytes);
 }
 
+void outcomes_reserve(struct outcomes *all)
+{
+	if (all->ring == NULL) {
+		all->ring = mem_alloc(all->size_bytes);
+		all->buckets = mem_zalloc(all->size_bytes / BYTES_OF_A_BUCKET * sizeof(uint64_t));
+	}
+}
+
 void outcomes_add(struct outcomes *all, const struct entry *e, const struct outcome *o)
 {
 	const struct change_name name = {e->change.root, e->session.n, e->change.visit,
@@ -50,10 +59,8 @@ void outcomes_add(struct outcomes *all, const struct entry *e, const struct outc
 
 	if (o->result.session.n == 0)
 		return;
-	if (all->ring == NULL) {
-		all->ring = mem_alloc(all->size_bytes);
-		all->buckets = mem_zalloc(all->size_bytes / BYTES_OF_A_BUCKET * sizeof(uint64_t));
-	}
+	CHECK(size <= all->size_bytes);
+	outcomes_reserve(all);
 	if (size > left)
 		all->end += left;
 	bucket = bucket_of(all, &name);

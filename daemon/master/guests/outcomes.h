@@ -9,8 +9,10 @@
 
 #include "cell/cell.h"
 
-/* The ring has room for the largest outcome at least. */
+/* Every ring has room for the outcome of ZNODE_OPS_MAX operations. */
 #define OUTCOMES_MIN_BYTES ((uint32_t)128 << 10)
+/* This size holds about 40 of the largest outcomes, more than one gateway can await. */
+#define OUTCOMES_LARGE_BYTES ((uint32_t)32 << 20)
 
 struct change_name {
 	uint64_t root, guest, visit, ordinal;
@@ -35,6 +37,8 @@ struct outcomes {
 
 void outcomes_init(struct outcomes *all, uint32_t size_bytes);
 void outcomes_release(struct outcomes *all);
+/* Allocates the ring if it has no memory yet. Its pages stay untouched until they are needed. */
+void outcomes_reserve(struct outcomes *all);
 /* Notes an applied Change, if it has used its ordinal. The oldest outcomes make room. */
 void outcomes_add(struct outcomes *all, const struct entry *e, const struct outcome *o);
 /* Returns NULL if it is not known. The outcome is valid until the next one is added. */

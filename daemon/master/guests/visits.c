@@ -178,6 +178,7 @@ void renew_request(struct master *m, struct inbound *in)
 		refused[out.renew.count++] = *g;
 	}
 	out.renew.refused = refused;
+	out.renew.takes_parts = cell_meta(m->cell)->format >= CELL_FORMAT_PARTS;
 	out.renew.znode_count = cell_znode_count(m->cell);
 	reply_with(m, in->call, true, &out);
 }

@@ -65,7 +65,7 @@ struct zookeeper_client *zookeeper_client_new(struct zookeeper *z, int64_t now_n
 	c->asked_ns = c->renewed_ns = ZK_LONG_AGO_NS;
 	c->waits_ns = TIME_NEVER;
 	buffer_init(&c->identities, ZNODE_IDENTITIES_MAX_BYTES);
-	buffer_init(&c->in, 4 + ZOOKEEPER_FRAME_MAX_BYTES);
+	buffer_init(&c->in, 4 + (size_t)z->config.frame_max_bytes);
 	buffer_init(&c->out, 2 * ZOOKEEPER_UNSENT_MAX_BYTES);
 	zk_list_add(c, ZK_ALL);
 	c->timer.owner = c;
@@ -205,13 +205,13 @@ static size_t frame_bytes(struct zookeeper_client *c, struct bytes beginning)
 		return 4;
 	if (!c->has_begun && zk_word_answer(c, beginning.data))
 		return 0;
-	if (length >= 8 && length <= (c->has_begun ? ZOOKEEPER_FRAME_MAX_BYTES : 1024))
+	if (length >= 8 && (uint32_t)length <= (c->has_begun ? c->z->config.frame_max_bytes : 1024))
 		return 4 + (size_t)length;
 	zk_client_end(
 		c, ZOOKEEPER_END_MALFORMED,
 		bytes_of_text(
 			c->has_begun
-				? "it sent a frame beyond 1,048,575 bytes, or one without a header"
+				? "it sent a frame beyond max-frame-bytes, or one without a header"
 				: "it does not speak ZooKeeper's protocol; does it expect TLS?"));
 	return 0;
 }

@@ -277,8 +277,12 @@ static void call_begin(struct zookeeper_client *c, struct zk_request *q)
 		r.change.guest = c->guest;
 		r.change.ordinal = q->ordinal;
 		r.change.identities = q->identities;
-		r.change.count = q->count;
-		r.change.ops = q->ops;
+		if (q->large_write != NULL) {
+			r.change.part = q->large_write->part;
+		} else {
+			r.change.count = q->count;
+			r.change.ops = q->ops;
+		}
 		zk_batch_writes(c);
 	}
 	c->unbegun = q->next;
@@ -419,6 +423,8 @@ static bool has_all_nodes(const struct zk_request *q, const struct reply *r)
 {
 	if (q->way == ZK_CHANGE && r->znodes.refusal != ERROR_OK)
 		return r->znodes.failed_op < q->count;
+	if (q->large_write != NULL && !q->large_write->part.is_last)
+		return true;
 	return q->way == ZK_VISIT || q->opcode == ZK_CLOSE || r->znodes.count == q->count;
 }
 

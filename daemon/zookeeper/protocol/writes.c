@@ -67,6 +67,12 @@ static enum znode_op_kind kind_of(int32_t opcode)
 	}
 }
 
+/* The frame size bounds the contents, unless the cell has the limits of data format 7. */
+static bool contents_fit(const struct zookeeper_client *c, const struct znode_op *op)
+{
+	return c->z->takes_parts || op->contents.size <= ZNODE_CONTENTS_MAX_BYTES;
+}
+
 /* Reads the whole operation, also if it is refused. Its rights are in `z->rights`. */
 static enum zk_error op_read(struct zookeeper_client *c, int32_t opcode, struct zk_reader *record,
 			     struct znode_op *ret_op)
@@ -93,7 +99,7 @@ static enum zk_error op_read(struct zookeeper_client *c, int32_t opcode, struct 
 	*ret_op = op;
 	if (error != ZK_OK)
 		return error;
-	if (!zk_path_fits(op.path, op.numbered) || op.contents.size > ZNODE_CONTENTS_MAX_BYTES ||
+	if (!zk_path_fits(op.path, op.numbered) || !contents_fit(c, &op) ||
 	    (!op.numbered && zk_root_reserves(op.path, op.kind)))
 		return ZK_BAD_ARGUMENTS;
 	return acl_error;
@@ -181,6 +187,7 @@ enum zk_error zk_plan_write(struct zookeeper_client *c, struct zk_request *q,
 	op.rights = zk_request_copy(q, op.rights);
 	plan_change(c, q, 1, written);
 	q->ops[0] = op;
+	zk_large_write_plan(c, q);
 	return ZK_OK;
 }
 
@@ -230,6 +237,14 @@ static bool multi_tell(struct zookeeper_client *c, struct zk_request *q, const s
 	return zk_frame_end(c, &f);
 }
 
+static bool multi_fits(const struct zookeeper_client *c, uint32_t count, size_t size_bytes)
+{
+	const uint32_t count_max = c->z->takes_parts ? ZNODE_LARGE_OPS_MAX : ZNODE_OPS_MAX;
+	const size_t max_bytes = c->z->takes_parts ? ZNODE_PACKED_MAX_BYTES : ZNODE_ROOM_MAX_BYTES;
+
+	return count <= count_max && size_bytes <= max_bytes;
+}
+
 /* Counts the parts, and notes the first one that the gateway refuses. Returns whether that is for a
  * limit of the whole multi. */
 static bool parts_check(struct zookeeper_client *c, struct zk_request *q, struct zk_reader *record)
@@ -251,7 +266,7 @@ static bool parts_check(struct zookeeper_client *c, struct zk_request *q, struct
 			continue;
 		/* The operation that stands for a refused part has a path of one byte. */
 		size_bytes += znode_op_bytes(&op) + (error != ZK_OK && op.path.size == 0);
-		is_too_large = size_bytes > ZNODE_ROOM_MAX_BYTES || q->part_count == ZNODE_OPS_MAX;
+		is_too_large = !multi_fits(c, q->part_count + 1, size_bytes);
 		q->error = is_too_large ? ZK_BAD_ARGUMENTS : error;
 		q->failed_part = q->part_count;
 	}
@@ -280,5 +295,6 @@ enum zk_error zk_plan_multi(struct zookeeper_client *c, struct zk_request *q,
 	 * cell judges those, with an operation behind them that it always refuses. */
 	if (q->error != ZK_OK)
 		q->ops[good] = (struct znode_op){.kind = ZNODE_CREATE, .path = bytes_of_text("/")};
+	zk_large_write_plan(c, q);
 	return ZK_OK;
 }

@@ -15,6 +15,7 @@
  *   admission.c  whether its address may begin another session (G13)
  *   reads.c, writes.c, watch_requests.c, count_all.c   what each opcode asks and answers
  *   snapshots/   reads that exceed one message
+ *   large_writes.c   sends a change in parts
  *   watches.c    who watches which path, and the events
  *   feed/resync.c  restores the watches after a gap in the feed (G9)
  *   words.c      the four-letter words
@@ -72,6 +73,12 @@ typedef bool zk_finish(struct zookeeper_client *c, struct zk_request *q, const s
 typedef enum zk_error zk_plan(struct zookeeper_client *c, struct zk_request *q,
 			      struct zk_reader *record);
 
+struct zk_large_write {
+	struct bytes packed;
+	struct change_part part; /* the current one */
+	zk_finish *finish;       /* of the whole request */
+};
+
 struct zk_request {
 	struct zk_request *prev, *next;
 	struct zookeeper_client *client; /* NULL: it is gone, and the call is not done yet */
@@ -100,6 +107,7 @@ struct zk_request {
 	struct arena arena; /* has those four */
 
 	/* The progress of a request with steps. */
+	struct zk_large_write *large_write; /* in the arena; NULL: it is sent whole */
 	struct zk_reader rest;
 	int64_t since_zxid;
 	uint32_t list, left, step_most;
@@ -401,6 +409,10 @@ zk_plan zk_plan_read, zk_plan_multi_read, zk_plan_sync, zk_plan_ephemerals;
 zk_plan zk_plan_write, zk_plan_multi, zk_plan_close;
 zk_plan zk_plan_set_watches, zk_plan_add_watch, zk_plan_find_watches;
 zk_plan zk_plan_count_all;
+
+/* ---- large_writes.c ---- */
+/* Turns a planned change into steps if it is too large for one message. */
+void zk_large_write_plan(struct zookeeper_client *c, struct zk_request *q);
 
 /* ---- watches.c ---- */
 void zk_watch_set(struct zookeeper_client *c, struct bytes text, enum zk_watch_kind kind);
