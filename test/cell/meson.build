@@ -281,6 +281,7 @@ cell_tests += [
   ['zookeeper-locks',   'cell',    180, '', 'locks'],
   ['zookeeper-znodes',  'cell',    180, 'release', 'znodes'],
   ['zookeeper-long_paths', 'cell', 900, '', 'long_paths --release previous'],
+  ['zookeeper-large-writes', 'cell', 300, '', 'large_writes'],
   ['zookeeper-million', 'cell',   1800, '', 'million'],
   ['zookeeper-clients', 'builds',  600, 'zookeeper_client', 'clients'],
   ['zookeeper-kazoo',   'cell',    900, '', 'kazoo'],

@@ -93,6 +93,8 @@ static void write_rows(const struct cell *c, const char *name)
 /* A root at revision 2, and a guest at revision 3 that holds a lock and waits for it. */
 static void write_znodes(void)
 {
+	/* This packed operation creates /p (base/packed_ops.h). */
+	static const uint8_t packed[] = {ZNODE_CREATE, [6] = 2, [14] = '/', 'p'};
 	const struct znode_op ops[] = {
 		{.kind = ZNODE_CREATE, .path = bytes_of_text("/l"), .container = true},
 		{.kind = ZNODE_WRITE, .path = bytes_of_text("/l")},
@@ -108,6 +110,11 @@ static void write_znodes(void)
 		{.kind = ENTRY_CHANGE, .session = {3}, .change = {2, 3, 1, BYTES_NONE, 2, ops}},
 		{.kind = ENTRY_CHANGE, .session = {3}, .change = {2, 3, 2, BYTES_NONE, 1, &ops[2]}},
 		{.kind = ENTRY_CHANGE, .session = {3}, .change = {2, 3, 3, BYTES_NONE, 1, &ops[2]}},
+		{.kind = ENTRY_CHANGE, .session = {3}, .change = {2, 3, 4, .part = {{packed, 9}}}},
+		{.kind = ENTRY_CHANGE,
+		 .session = {3},
+		 .change = {2, 3, 5, .part = {{packed + 9, 7}, 9, true}}},
+		{.kind = ENTRY_CHANGE, .session = {3}, .change = {2, 3, 6, .part = {{packed, 9}}}},
 	};
 	struct cell *c = cell_of_genesis();
 	struct buffer all, one;

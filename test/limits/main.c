@@ -36,9 +36,9 @@ static int list(void)
 	int missing = 0;
 
 	for (size_t n = 0; (row = row_at(n)) != NULL; n++) {
-		printf("%s %" PRIu32 " %" PRIu32 "\n", row->name,
+		printf("%s %" PRIu32 " %" PRIu32 " %d\n", row->name,
 		       row->kept_mib != 0 ? row->kept_mib : 1,
-		       row->divisor != 0 ? row->divisor : 10);
+		       row->divisor != 0 ? row->divisor : 10, row->is_indivisible);
 		for (int i = 0; i < ROW_KINDS; i++)
 			methods[row->methods[i]] = entries[row->entries[i]] = true;
 	}

@@ -18,6 +18,8 @@ struct limit_row {
 	uint32_t kept_mib;
 	/* The default run divides the sizes by this; 0: by 10. The run at night does not. */
 	uint32_t divisor;
+	/* The row is one atomic operation of a ZooKeeper client, whose turn may take 100 ms. */
+	bool is_indivisible;
 };
 
 #define ROW(function, ...)                                                                         \

@@ -1,6 +1,7 @@
 /* Rows about znodes and guests, as a gateway asks for them. */
 #include "rows.h"
 
+#include "base/packed_ops.h"
 #include "wire/path.h"
 
 #include <stdio.h>
@@ -19,7 +20,7 @@ struct gateway {
 };
 
 static const uint8_t password[GUEST_PASSWORD_BYTES] = {1};
-static struct znode_op ops[ZNODE_OPS_MAX];
+static struct znode_op ops[ZNODE_LARGE_OPS_MAX];
 
 /* ---- states, beside the log ------------------------------------------------------------------ */
 
@@ -354,6 +355,89 @@ static void largest_changes(struct host *h)
 	CHECK(cell_node(h->cell, g.root)->contents.size == ZNODE_CONTENTS_MAX_BYTES);
 }
 
+/* Applies the first `count` of `ops` as one Change in parts. */
+static void change_in_parts(const struct gateway *g, struct session_id guest, uint32_t count)
+{
+	static uint8_t data[ZNODE_PACKED_MAX_BYTES];
+	const struct bytes packed = {data, packed_ops_bytes(ops, count)};
+	const struct guest *state = state_of(g, guest);
+	struct request r = {.kind = MESSAGE_CHANGE};
+
+	CHECK(packed.size <= sizeof(data));
+	packed_ops_write(ops, count, data);
+	r.change.guest = (struct wire_guest){.guest = guest.n, .visit = state->visit};
+	r.change.identities = full_list(true, 0);
+	for (size_t at = 0; at < packed.size; at += ZNODE_PART_MAX_BYTES) {
+		r.change.ordinal = state->ordinal + 1;
+		r.change.part = packed_ops_part(packed, at, ZNODE_PART_MAX_BYTES);
+		ask(g, r);
+		host_settle(g->h);
+	}
+}
+
+/* Creates a directory with full rights, so deep that the paths of the most operations fill the
+ * largest frame. */
+static const char *directory_of_largest_multi(const struct gateway *g, struct session_id guest)
+{
+	static char path[ZNODE_LARGE_CONTENTS_MAX_BYTES / ZNODE_LARGE_OPS_MAX - 2 * NAME_DIGITS];
+
+	for (size_t i = 0; i + 2 < sizeof(path); i += 2) {
+		memcpy(path + i, "/d", 3);
+		ops[0] = op_on(ZNODE_CREATE, path);
+		ops[0].rights = full_list(false, 0);
+		change_in_parts(g, guest, 1);
+	}
+	return path;
+}
+
+/* The largest multi is undone at its last operation. Then it creates, writes and deletes nodes. */
+static void largest_multi(struct host *h)
+{
+	const struct gateway g = new_gateway(h);
+	const struct session_id guest = new_guest(&g);
+	const char *directory = directory_of_largest_multi(&g, guest);
+	const uint32_t count = sized(h, ZNODE_LARGE_OPS_MAX);
+
+	for (uint32_t i = 0; i < count; i++) {
+		ops[i] = op_on(ZNODE_CREATE, mem_format("%s/%0*u", directory, NAME_DIGITS, i));
+		ops[i].ephemeral = true;
+	}
+	measure_with_feed(&g);
+	ops[count - 1].kind = ZNODE_CHECK;
+	change_in_parts(&g, guest, count);
+	CHECK(h->reply.znodes.refusal == ERROR_NOT_FOUND && h->reply.znodes.failed_op == count - 1);
+	for (enum znode_op_kind kind = ZNODE_CREATE; kind <= ZNODE_DELETE; kind++) {
+		for (uint32_t i = 0; i < count; i++)
+			ops[i].kind = kind;
+		change_in_parts(&g, guest, count);
+		CHECK(state_of(&g, guest)->ephemeral_count == (kind == ZNODE_DELETE ? 0 : count));
+	}
+}
+
+/* Each operation of the largest multi passes a different lock to its next waiter. The session of
+ * those waiters then ends. */
+static void largest_multi_releases_locks(struct host *h)
+{
+	const struct gateway g = new_gateway(h);
+	const struct session_id guest = new_guest(&g), next = new_guest(&g);
+	const uint32_t count = sized(h, ZNODE_LARGE_OPS_MAX);
+
+	for (uint32_t i = 0; i < count; i++) {
+		const char *lock = mem_format("/%u", i);
+
+		put(&g, guest, op_on(ZNODE_CREATE, lock));
+		join_lock(&g, guest, lock);
+		join_lock(&g, next, lock);
+		ops[i] = op_on(ZNODE_DELETE, mem_format("%s/0000000000", lock));
+	}
+	measure_with_feed(&g);
+	change_in_parts(&g, guest, count);
+	CHECK(cell_lock_totals(h->cell).waiters == 0);
+	ops[0] = op_on(ZNODE_END_GUEST, "");
+	change(&g, next, 1, 1);
+	CHECK(cell_lock_totals(h->cell).held == 0);
+}
+
 /* Very many deep containers have lost their children when the master looks for such. */
 static void containers_reaped(struct host *h)
 {
@@ -473,13 +557,17 @@ const struct limit_row znode_rows[] = {
 	ROW(guests_visit, .methods = {MESSAGE_VISIT}, .entries = {ENTRY_VISIT}, .kept_mib = 30),
 	ROW(guests_renewed, .methods = {MESSAGE_RENEW}, .divisor = 1),
 	ROW(guest_with_waits_ends, .methods = {MESSAGE_CHANGE},
-	    .entries = {ENTRY_CHANGE, ENTRY_CONTINUE}, .kept_mib = 20, .divisor = 20),
+	    .entries = {ENTRY_CHANGE, ENTRY_CONTINUE}, .kept_mib = 20, .divisor = 20,
+	    .is_indivisible = true),
 	ROW(guests_expire, .entries = {ENTRY_SESSION_END}, .kept_mib = 20, .divisor = 50),
 	ROW(change_checks_rights, .methods = {MESSAGE_CHANGE}, .kept_mib = 12, .divisor = 1),
 	ROW(changes_check_rights, .methods = {MESSAGE_CHANGE}, .kept_mib = 8),
 	ROW(changes_create_nodes, .methods = {MESSAGE_CHANGE}, .kept_mib = 40),
 	ROW(changes_leave_queue, .methods = {MESSAGE_CHANGE}, .kept_mib = 2),
 	ROW(largest_changes, .methods = {MESSAGE_CHANGE}, .kept_mib = 40),
+	ROW(largest_multi, .methods = {MESSAGE_CHANGE}, .kept_mib = 40, .is_indivisible = true),
+	ROW(largest_multi_releases_locks, .methods = {MESSAGE_CHANGE}, .kept_mib = 40,
+	    .is_indivisible = true),
 	ROW(containers_reaped, .entries = {ENTRY_NODE_REAP}, .kept_mib = 20, .divisor = 50),
 	ROW(tiny_names_listed, .methods = {MESSAGE_LOOK}, .kept_mib = 4, .divisor = 1),
 	ROW(deep_znodes_read, .methods = {MESSAGE_LOOK}, .kept_mib = 4, .divisor = 1),

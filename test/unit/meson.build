@@ -147,6 +147,7 @@ unit_tests = {
     'cell_random': [cell_dep],
     'cell_rows': [cell_dep],
     'cell_session': [cell_dep],
+    'cell_large_changes': [cell_dep],
     'cell_znodes': [cell_dep],
   },
   'master': {

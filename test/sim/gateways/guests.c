@@ -147,12 +147,27 @@ static void guest_ended(struct world *w, struct zk_guest *g, bool has_expired)
 	end_check(w, g);
 }
 
+/* Checks that the end of a session deletes all its ephemeral nodes in one entry. */
+static void atomic_end_check(struct world *w, const struct cell *c, const struct entry *e,
+			     const struct outcome *o)
+{
+	if (!e->ends_guests_atomically || e->kind == ENTRY_CONTINUE ||
+	    cell_session(c, e->session) == NULL)
+		return;
+	for (uint32_t i = 0; i < o->effect_count; i++) {
+		if (o->effects[i].kind == EFFECT_NODE_DELETED)
+			sim_fail(w, "session %llu ends, and loses only some of its nodes",
+				 (unsigned long long)e->session.n);
+	}
+}
+
 void sim_gateways_applied(struct world *w, const struct cell *c, const struct entry *e,
 			  const struct outcome *o)
 {
 	if (w->gateways == NULL)
 		return;
 	zk_check_applied(w, c, o);
+	atomic_end_check(w, c, e, o);
 	for (uint32_t i = 0; i < o->effect_count; i++) {
 		const struct effect *f = &o->effects[i];
 
