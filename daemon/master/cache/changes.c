@@ -107,6 +107,7 @@ static size_t entry_copy(const struct entry *e, struct entry *to)
 	} else if (e->kind == ENTRY_CHANGE) {
 		copy.change.ops = block_znode_ops(&b, e);
 		copy.change.identities = block_bytes(&b, e->change.identities);
+		copy.change.part.data = block_bytes(&b, e->change.part.data);
 	} else if (e->kind == ENTRY_PRUNE) {
 		copy.prune.instances = block_add(&b, e->prune.instances,
 						 e->prune.count * sizeof(uint64_t));
@@ -153,6 +154,8 @@ static size_t paced_bytes_of(const struct entry *e, const struct lease *session)
 		return 0;
 	if (e->kind == ENTRY_NODE_WRITE || e->kind == ENTRY_NODE_CREATE || e->kind == ENTRY_MULTI)
 		size_bytes = entry_copy(e, NULL);
+	if (e->kind == ENTRY_CHANGE)
+		size_bytes = e->change.part.data.size;
 	for (uint32_t i = 0; e->kind == ENTRY_CHANGE && i < e->change.count; i++)
 		size_bytes += znode_op_bytes(&e->change.ops[i]);
 	return size_bytes >= PACING_LARGE_BYTES ? size_bytes : 0;
@@ -172,7 +175,8 @@ static size_t event_bytes_of(const struct entry *e, const struct lease *session)
 	for (uint32_t i = 0; i < e->change.count; i++)
 		size_bytes += FEEDS_EVENT_BYTES + e->change.ops[i].path.size +
 			      e->change.ops[i].rights.size;
-	return size_bytes;
+	/* A part is not decoded yet, so its size serves as the estimate. */
+	return size_bytes + e->change.part.data.size;
 }
 
 bool guest_change_is_paced(struct master *m, const struct lease *guest, const struct entry *e)
