@@ -49,7 +49,6 @@ TOLERATED = {
                      "setWatches need the right to read, watches of all kinds stand side by side, "
                      "checkWatches finds only the client's own, and a multi answers create2",
     "long path": ("a path has 8,192 bytes", (CREATE, "/" + "n" * 8192, b"", OPEN, 0), 0, -8),
-    "large node": ("a node has 1,024,000 bytes", (CREATE, "/big", bytes(1024001), OPEN, 0), 0, -8),
     "long ACL": ("an ACL has 1,024 bytes", (CREATE, "/many", b"", Acl(
         (31, "digest", f"user:{i:030}") for i in range(30)), 0), 0, -8),
     "leading zeros": ("an IPv4 address in an ACL has none",
