@@ -81,7 +81,7 @@ class Holders:
         tool, = pod.containers
         c.wait_for("the tool's lock", lambda: "holding" in tool.log() or not tool.runs())
         assert tool.runs(), tool.log()
-        driver = Program(["nsenter", f"--net=/proc/{pod.network.pid}/ns/net", *command],
+        driver = Program([*pod.launcher(), *command],
                          {**tool.env, "PATH": os.environ["PATH"], "CHUBBY_TLS": pod.volumes["tls"],
                           "LEASE_MS": str(DEFAULT_LEASE_MS)})
         self.pods[language], self.drivers[language] = pod, driver

@@ -64,7 +64,7 @@ class Container:
                        "/usr/bin/sh", "-c", 'cd "$0" && exec "$@"',
                        self.spec.get("workingDir", "/"), "/usr/bin/env", "-i", "PATH=/usr/bin",
                        *(f"{name}={value}" for name, value in self.env.items()), *words])
-        return ["nsenter", f"--net=/proc/{pod.network.pid}/ns/net", "unshare", "--pid", "--fork",
+        return [*pod.launcher(), "unshare", "--pid", "--fork",
                 "--kill-child", f"--mount-proc={root}/proc", "sh", "-ec",
                 "\n".join(map(shlex.join, script))]
 
@@ -205,6 +205,11 @@ class Pod:
         self.kubelet.names.node_of[self.address] = self.spec["nodeName"]
         self.network = self.kubelet.cluster.network.attach(self.number)
 
+    def launcher(self):
+        """Returns the words that run a command with this pod's network and CPU priority."""
+        return ["nice", "-n", str(self.kubelet.niceness),
+                "nsenter", f"--net=/proc/{self.network.pid}/ns/net"]
+
     def partition(self):
         """Drops all packets between this pod and other pods. Probes and DNS still work."""
         self.kubelet.cluster.network.drop(self.address, True)
@@ -283,6 +288,8 @@ class Kubelet:
         self.refresh_delay_s = 0
         # The platform gives the pods of these namespaces a default runAsUser and fsGroup.
         self.assigned_users = {}
+        # A negative value gives new containers precedence over the control plane.
+        self.niceness = 0
         self.images = {}
         os.umask(0o022)
         self.names = ClusterNames(cluster.network.gateway, nodes)

@@ -1,7 +1,8 @@
 """Routine operations do not cost a lock: an upgrade, node drains, resizes and a CA rotation, with
 holders in four languages and a 30-second DNS cache on each node.
 
-Each run has its own cluster, so runs with different options can proceed side by side.
+Each run has its own cluster, so runs with different options can proceed side by side. The leases
+have their default lengths, so allow about one processor per run.
 
   --deploy helm|apply           `helm upgrade`, or `helm template | kubectl apply`
   --fault none|down|partition   what happens to the master just before each operation
@@ -123,6 +124,9 @@ class Site:
 def site():
     holders.prepare()
     with cluster() as c:
+        # Real pods do not compete with the control plane for processors. Here, its bursts could
+        # delay the replicas for longer than the master's lease.
+        c.kubelet.niceness = -10
         yield Site(c)
 
 
