@@ -52,13 +52,16 @@ static void demand_of_quotas(struct cell *c, const struct growth *g)
 	struct space *s = c->space;
 
 	for (size_t end = 0; end + 1 < g->path.size && end <= CELL_PATH_MAX_BYTES; end++) {
+		const struct bytes directory = {g->path.data, end > 0 ? end : 1};
 		const struct directory_quota *q;
 		uint16_t at;
 
 		if (g->path.data[end] != '/')
 			continue;
-		q = cell_quota(c, (struct bytes){g->path.data, end > 0 ? end : 1});
+		q = quota_with_prefix(&c->meta.space, directory);
 		if (q == NULL)
+			return; /* no deeper directory can have a quota */
+		if (q->path.size != directory.size)
 			continue;
 		at = (uint16_t)(q - c->meta.space.quotas);
 		if (!s->of_quota[at].is_listed)

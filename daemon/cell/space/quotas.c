@@ -37,6 +37,16 @@ const struct directory_quota *cell_quota(const struct cell *c, struct bytes path
 	return at < m->quota_count && bytes_equal(m->quotas[at].path, path) ? &m->quotas[at] : NULL;
 }
 
+const struct directory_quota *quota_with_prefix(const struct space_meta *m, struct bytes prefix)
+{
+	const uint32_t at = position_of(m, prefix);
+
+	if (at == m->quota_count || m->quotas[at].path.size < prefix.size ||
+	    memcmp(m->quotas[at].path.data, prefix.data, prefix.size) != 0)
+		return NULL;
+	return &m->quotas[at];
+}
+
 static uint64_t checksum_of(const struct directory_quota *q)
 {
 	const uint64_t image[] = {htole64(bytes_hash(q->path)), htole64(q->limit.bytes),

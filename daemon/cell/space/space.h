@@ -136,6 +136,8 @@ enum error apply_capacity(struct cell *c, const struct entry *e, struct result *
 
 /* ---- quotas.c ------------------------------------------------------------------------------ */
 
+/* Returns the first quota whose path begins with these bytes, or NULL. */
+const struct directory_quota *quota_with_prefix(const struct space_meta *m, struct bytes prefix);
 bool space_meta_is_sound(const struct space_meta *m);
 /* Replaces the borrowed table of quotas by a copy. */
 void space_meta_own(struct space_meta *m);

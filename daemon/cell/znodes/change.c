@@ -37,6 +37,12 @@ struct change_run {
 	const struct identities *identities;
 	uint64_t revision; /* the first one of the entry */
 	bool are_deletions_chained;
+	/* Consecutive operations mostly share their parent and its rights, so the latest lookup and
+	 * the latest permission are cached. Deleting that parent looks up another one first. */
+	struct bytes parent_path;
+	struct node_entry *parent;
+	const uint8_t *allowing_rights; /* equal lists share their memory */
+	unsigned allowed_right;
 };
 
 /* ---- the form ------------------------------------------------------------------------------ */
@@ -116,9 +122,17 @@ static bool may_be_made(const struct change_run *run, struct bytes path, struct 
 
 /* ---- operations ---------------------------------------------------------------------------- */
 
-static bool allows(const struct change_run *run, const struct node_entry *n, unsigned right)
+static bool allows(struct change_run *run, const struct node_entry *n, unsigned right)
 {
-	return identities_allow(run->identities, n->node.znode->rights, right);
+	const struct bytes rights = n->node.znode->rights;
+
+	if (rights.data == run->allowing_rights && right == run->allowed_right)
+		return true;
+	if (!identities_allow(run->identities, rights, right))
+		return false;
+	run->allowing_rights = rights.data;
+	run->allowed_right = right;
+	return true;
 }
 
 static bool has_version(const struct znode_op *op, uint32_t version)
@@ -139,16 +153,21 @@ static void step_save(struct change_step *step, const struct node *n)
 }
 
 /* Finds the parent, checks its right, and returns the last component of the path. */
-static enum error find_parent(const struct change_run *run, struct bytes path, unsigned right,
+static enum error find_parent(struct change_run *run, struct bytes path, unsigned right,
 			      struct change_step *step, struct bytes *ret_name)
 {
 	size_t start = path.size;
+	struct bytes parent_path;
 
 	while (path.data[start - 1] != '/')
 		start--;
 	if (start == 2) /* "//" would pass for the root */
 		return ERROR_INVALID_PATH;
-	step->parent = znode_find(run->root, (struct bytes){path.data, start > 1 ? start - 1 : 1});
+	parent_path = (struct bytes){path.data, start > 1 ? start - 1 : 1};
+	if (run->parent == NULL || !bytes_equal(parent_path, run->parent_path))
+		run->parent = znode_find(run->root, parent_path);
+	run->parent_path = parent_path;
+	step->parent = run->parent;
 	if (step->parent == NULL)
 		return ERROR_NOT_FOUND;
 	step_save(step, &step->parent->node);
@@ -268,8 +287,7 @@ static void set_counters(struct node *n, const struct znode_counters *counters)
 	n->znode->rights_writes = counters->rights_writes;
 }
 
-static bool may_update(const struct change_run *run, enum znode_op_kind kind,
-		       const struct node_entry *n)
+static bool may_update(struct change_run *run, enum znode_op_kind kind, const struct node_entry *n)
 {
 	if (kind == ZNODE_SET_COUNTERS)
 		return run->identities->is_super;

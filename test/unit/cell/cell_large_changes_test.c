@@ -67,6 +67,7 @@ static struct result apply_next(struct fixture *f, struct session_id guest, stru
 	e.guard_epoch = now_epoch(f);
 	e.batch = CELL_BATCH_MAX;
 	e.ends_guests_atomically = true;
+	e.change.long_paths = true;
 	e.change.root = g->root;
 	e.change.visit = g->visit;
 	e.change.ordinal = g->ordinal + 1;
@@ -233,6 +234,42 @@ static void each_entry_deletes_all_nodes_of_one_large_guest(void **state)
 	assert_false(cell_has_unfinished(f->cell));
 }
 
+static void cached_parents_and_rights_do_not_change_results(void **state)
+{
+	struct fixture *f = *state;
+	const struct session_id g = visit(f, 0);
+
+	ops[0] = OP(CREATE, "/a");
+	ops[1] = ops[4] = ops[5] = OP(CREATE, "/a/b");
+	ops[2] = ops[6] = OP(DELETE, "/a/b");
+	ops[3] = OP(DELETE, "/a");
+	EXPECT(NOT_FOUND, all_parts(f, g, pack(5)));
+	assert_int_equal(f->outcome.result.generation, 4);
+	ops[4] = OP(CREATE, "/a", .rights = bytes_of_text("\x04\x0cworld:anyone"));
+	EXPECT(PERMISSION_DENIED, all_parts(f, g, pack(7)));
+	assert_int_equal(f->outcome.result.generation, 6);
+	ops[4].rights = bytes_of_text("\x01\x0cworld:anyone");
+	EXPECT(PERMISSION_DENIED, all_parts(f, g, pack(7)));
+	assert_int_equal(f->outcome.result.generation, 5);
+}
+
+static void the_paths_of_ephemeral_nodes_are_limited_in_total(void **state)
+{
+	struct fixture *f = *state;
+	const struct session_id g = visit(f, 0);
+	static char path[8000 - sizeof("/z0000000000") + 2];
+	struct znode_op op;
+
+	memset(path, 'n', sizeof(path) - 1);
+	path[0] = '/';
+	op = OP(CREATE, path, .numbered = true, .ephemeral = true);
+	for (int i = 0; i < 2; i++)
+		EXPECT(OK, all_parts(f, g,
+				     pack_copies(op, GUEST_EPHEMERAL_PATHS_MAX_BYTES / 8000 / 2)));
+	restart(f);
+	EXPECT(RESOURCE_EXHAUSTED, change(f, g, OP(CREATE, "/a", .ephemeral = true)));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, fixture_teardown)
@@ -242,6 +279,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(malformed_and_oversized_changes_are_refused,
 						setup_format_7, fixture_teardown),
 		TEST(a_full_cell_limits_parts_but_accepts_a_large_deletion),
+		TEST(cached_parents_and_rights_do_not_change_results),
+		TEST(the_paths_of_ephemeral_nodes_are_limited_in_total),
 		TEST(each_entry_deletes_all_nodes_of_one_large_guest),
 	};
 
