@@ -12,9 +12,10 @@
 static void part_plan(const struct zookeeper *z, struct zk_request *q, size_t offset_bytes)
 {
 	struct zk_large_write *w = q->large_write;
+	const bool is_halved = z->config.part_bytes != 0 && w->packed.size <= PART_BYTES;
 
 	w->part = packed_ops_part(w->packed, offset_bytes,
-				  z->config.part_bytes != 0 ? z->config.part_bytes : PART_BYTES);
+				  is_halved ? (w->packed.size + 1) / 2 : PART_BYTES);
 	q->ordinal = 0;
 	q->room_bytes = w->part.data.size +
 			(w->part.is_last ? (size_t)q->count * ZNODE_VIEW_BYTES : 0);

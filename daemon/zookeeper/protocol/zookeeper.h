@@ -108,7 +108,7 @@ struct zookeeper_config {
 	struct bytes version, host; /* these three are only shown by four-letter words */
 	uint16_t port;
 	uint32_t frame_max_bytes; /* of a request; 0 means the default */
-	uint32_t part_bytes;      /* for tests: every larger change is sent in parts of this size */
+	uint32_t part_bytes;      /* for tests: every larger change is sent in at least two parts */
 	bool pages_all_reads; /* for the simulator: reads use snapshots, with the smallest pages */
 	struct zookeeper_figures *figures;
 
