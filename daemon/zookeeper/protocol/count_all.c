@@ -5,8 +5,7 @@
 #include "zookeeper/protocol/zookeeper_internal.h"
 
 #define STACK_MAX_BYTES ((size_t)64 << 20)
-/* A step fits into one request, even with the longest paths. */
-#define STEP_MAX (ZNODE_ROOM_MAX_BYTES / (ZNODE_PATH_MAX_BYTES + 16))
+#define STEP_MAX 1000
 
 static bool children_push(struct zk_request *q, struct bytes parent, struct bytes names)
 {
@@ -44,6 +43,7 @@ static struct bytes path_pop(struct zk_request *q)
 static bool counted(struct zookeeper_client *c, struct zk_request *q, const struct reply *r)
 {
 	bool fits = r->error == ERROR_OK || q->count > 1;
+	size_t path_bytes = 0;
 	struct zk_frame f;
 
 	if (r->error == ERROR_OK && q->total == 0 && r->znodes.nodes[0].instance == 0)
@@ -69,8 +69,12 @@ static bool counted(struct zookeeper_client *c, struct zk_request *q, const stru
 	arena_release(&q->arena);
 	zk_plan_look(q, q->step_most, counted);
 	q->room_bytes = ZNODE_ROOM_MAX_BYTES;
-	for (q->count = 0; q->count < q->step_most && q->paths.size > 0; q->count++)
+	for (q->count = 0;
+	     q->count < q->step_most && q->paths.size > 0 && path_bytes < ZK_STEP_PATHS_BYTES;
+	     q->count++) {
 		q->items[q->count] = (struct wire_look_item){.path = path_pop(q), .names = true};
+		path_bytes += q->items[q->count].path.size;
+	}
 	return false;
 }
 

@@ -64,15 +64,17 @@ static void step_plan(struct zk_request *q)
 {
 	const uint32_t most = ZNODE_ROOM_MAX_BYTES / (ZNODE_VIEW_BYTES + ZNODE_RIGHTS_MAX_BYTES);
 	const uint32_t count = q->total < most ? (uint32_t)q->total : most;
+	size_t path_bytes = 0;
 
 	arena_release(&q->arena);
 	zk_plan_look(q, count, watches_resume);
 	q->parts = zk_request_alloc(q, count, sizeof(*q->parts));
-	for (uint32_t i = 0; i < count; i++) {
-		CHECK(path_next(q, PERSISTENT, &q->items[i].path));
-		q->parts[i] = (int8_t)q->list;
+	for (q->count = 0; q->count < count && path_bytes < ZK_STEP_PATHS_BYTES; q->count++) {
+		CHECK(path_next(q, PERSISTENT, &q->items[q->count].path));
+		q->parts[q->count] = (int8_t)q->list;
+		path_bytes += q->items[q->count].path.size;
 	}
-	q->total -= count;
+	q->total -= q->count;
 }
 
 static bool watches_resume(struct zookeeper_client *c, struct zk_request *q, const struct reply *r)

@@ -80,6 +80,7 @@ void zk_watch_set(struct zookeeper_client *c, struct bytes text, enum zk_watch_k
 	c->watch_count++;
 	c->watch_bytes += watch_bytes(w);
 	z->recursive_count += kind == ZK_WATCH_RECURSIVE;
+	z->recursive_of_size[text.size] += kind == ZK_WATCH_RECURSIVE;
 	z->figures->watches++;
 }
 
@@ -97,6 +98,7 @@ static void watch_remove(struct zookeeper *z, struct zk_watch *w)
 	c->watch_bytes -= watch_bytes(w);
 	zk_client_count(c);
 	z->recursive_count -= w->key.kind == ZK_WATCH_RECURSIVE;
+	z->recursive_of_size[w->key.path->size] -= w->key.kind == ZK_WATCH_RECURSIVE;
 	z->figures->watches--;
 	free(w);
 }
@@ -224,7 +226,9 @@ void zk_watches_fire(struct zookeeper *z, enum zk_event kind, struct bytes path,
 		return;
 	event_tell(z, &e);
 	for (struct bytes above = path; z->recursive_count > 0; above = zk_path_parent(above)) {
-		watchers_tell(z, path_find(z, above), ZK_WATCH_RECURSIVE, &e);
+		/* Hashing every ancestor of a deep node would take milliseconds. */
+		if (above.size <= ZNODE_PATH_MAX_BYTES && z->recursive_of_size[above.size] > 0)
+			watchers_tell(z, path_find(z, above), ZK_WATCH_RECURSIVE, &e);
 		if (above.size == 1)
 			break;
 	}

@@ -270,6 +270,7 @@ struct zookeeper {
 	struct zk_path *paths;    /* owned: those that are watched */
 	struct zk_watch *watches; /* all of them, by client, path and kind */
 	uint64_t recursive_count;
+	uint32_t recursive_of_size[ZNODE_PATH_MAX_BYTES + 1]; /* by the size of their paths */
 	uint64_t event_number;
 
 	struct zk_snapshots snapshots;
@@ -373,6 +374,8 @@ void zk_admissions_expire(struct zookeeper *z, int64_t now_ns);
 /* ---- reads.c, writes.c, watch_requests.c, count_all.c ---- */
 /* Whether a znode can have the path. */
 bool zk_path_fits(struct bytes path, bool numbered);
+/* A step of a long read takes no further path at this total, so that it fits into one request. */
+#define ZK_STEP_PATHS_BYTES ((size_t)960 << 10)
 /* Plans a Look with `count` empty items. */
 void zk_plan_look(struct zk_request *q, uint32_t count, zk_finish *finish);
 bool zk_may(const struct zookeeper_client *c, struct bytes rights, unsigned wanted);
