@@ -1,5 +1,5 @@
 tls_lib = static_library('tls',
-  files('acceptor.c', 'canary.c',
+  files('acceptor.c', 'canary.c', 'client.c',
     'certificate.c', 'connection.c', 'context.c', 'credentials.c', 'frames.c', 'handshake.c', 'identify.c', 'identity.c', 'limits.c', 'ports.c',
     'md5.c',
     'reason.c', 'reload.c', 'self_test.c', 'sha1.c', 'stream.c', 'subject.c', 'throttle.c', 'verify.c', 'window_updates.c'),

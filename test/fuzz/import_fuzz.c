@@ -76,7 +76,7 @@ static bool pass(struct tree *t, struct feed *f)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	struct tree *t = tree_new(bytes_of_text("/zookeeper"));
+	struct tree *t = tree_new(bytes_of_text("/zookeeper"), bytes_of_text("/"));
 	struct feed f = {data, size};
 
 	if (pass(t, &f)) {

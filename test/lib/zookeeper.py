@@ -32,16 +32,19 @@ class Server(Measured):
 
     def command(self, i: int) -> tuple[list[str], dict[str, str]]:
         (program, *words), environment = super().command(i)
-        return [program, *java.FLAGS, *(f"-Dzookeeper.{p}" for p in self.properties),
-                *words], environment
+        return [program, *java.FLAGS, *(p if p.startswith("-D") else f"-Dzookeeper.{p}"
+                                        for p in self.properties), *words], environment
 
 
 class ZooKeeper:
     """`with ZooKeeper() as z:` runs one server at `z.address`, on loopback. Each of `properties` is
     a system property without its "zookeeper.", such as "extendedTypesEnabled=true". `jars` is the
-    class path of another version."""
+    class path of another version. A property that begins with "-D" is passed unchanged, and
+    `settings` are further lines of zoo.cfg."""
 
-    def __init__(self, properties: Iterable[str] = (), jars: str = JAR) -> None:
+    def __init__(self, properties: Iterable[str] = (), jars: str = JAR,
+                 settings: Iterable[str] = ()) -> None:
+        self.settings = list(settings)
         self.properties, self.jars = list(properties), jars
 
     def __enter__(self) -> ZooKeeper:
@@ -51,6 +54,8 @@ class ZooKeeper:
                              self.jars)
         try:
             self.server.prepare([self.base + i for i in (1, 2, 3)])
+            with open(f"{self.server.directory}/zoo-0.cfg", "a", encoding="utf-8") as f:
+                f.writelines(f"{line}\n" for line in self.settings)
             self.address: str = self.server.servers
             self.start()
         except BaseException:

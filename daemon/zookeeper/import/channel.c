@@ -6,6 +6,7 @@
 #include "base/address.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/packed_ops.h"
 #include "zookeeper/import/progress.h"
 
 #define RENEW_EVERY_NS (1 * NS_PER_S)
@@ -16,7 +17,7 @@ struct channel {
 	struct cell_link *link;
 	struct session *session; /* the link owns it */
 	int64_t timeout_ns;
-	uint64_t revision, opens;
+	uint64_t revision, opens, snapshots;
 	uint8_t handle[WIRE_HANDLE_MAX_BYTES];
 	size_t handle_size;
 
@@ -182,6 +183,39 @@ enum error channel_look(struct channel *c, const struct wire_look_item *items, u
 	return ERROR_OK;
 }
 
+enum error channel_list(struct channel *c, struct bytes path, struct buffer *names)
+{
+	const struct wire_look_item item = {.path = path, .names = true};
+	struct request r = {.kind = MESSAGE_LOOK,
+			    .look = {.items = &item, .room_bytes = ZNODE_ROOM_MAX_BYTES}};
+
+	for (uint32_t losses = 0; losses <= REPEATS_MAX;) {
+		enum error e;
+
+		if (r.look.step == 0) {
+			r.look.snapshot = ++c->snapshots;
+			buffer_clear(names);
+		}
+		r.look.count = r.look.step == 0;
+		e = call(c, &r);
+		if (e != ERROR_OK)
+			return e;
+		if (c->reply.znodes.page == WIRE_PAGE_LOST) {
+			r.look.step = 0;
+			losses++;
+			continue;
+		}
+		if (c->reply.znodes.count != 1 ||
+		    !buffer_append(names, c->reply.znodes.nodes[0].names))
+			return fail(c, ERROR_MALFORMED,
+				    mem_strdup("the cell has sent a wrong answer"));
+		if (c->reply.znodes.page != WIRE_PAGE_SPLIT)
+			return ERROR_OK;
+		r.look.step++;
+	}
+	return fail(c, ERROR_UNAVAILABLE, mem_strdup("failovers keep interrupting a listing"));
+}
+
 /* Takes the guest over, or makes one. SESSION_EXPIRED: it has ended, and is forgotten. */
 static enum error visit(struct channel *c)
 {
@@ -223,6 +257,35 @@ uint64_t channel_guest(const struct channel *c)
 	return c->guest.guest;
 }
 
+enum error channel_takes_large_nodes(struct channel *c, bool *ret_takes)
+{
+	const enum error e = call(c, &(struct request){.kind = MESSAGE_RENEW});
+
+	if (e == ERROR_OK)
+		*ret_takes = c->reply.renew.takes_parts;
+	return e;
+}
+
+static enum error parts_send(struct channel *c, struct request *r, const struct znode_op *ops,
+			     uint32_t count)
+{
+	const size_t size = packed_ops_bytes(ops, count);
+	uint8_t *packed = mem_alloc(size);
+	size_t offset = 0;
+	enum error e;
+
+	packed_ops_write(ops, count, packed);
+	do {
+		r->change.ordinal = ++c->ordinal;
+		r->change.part = packed_ops_part((struct bytes){packed, size}, offset,
+						 ZNODE_PART_MAX_BYTES);
+		offset += r->change.part.data.size;
+		e = call(c, r);
+	} while (e == ERROR_OK && c->reply.znodes.refusal == ERROR_OK && offset < size);
+	free(packed);
+	return e;
+}
+
 static enum error change_once(struct channel *c, const struct znode_op *ops, uint32_t count)
 {
 	static const char super[] = "\0\6" ZNODE_SUPER;
@@ -230,11 +293,15 @@ static enum error change_once(struct channel *c, const struct znode_op *ops, uin
 	enum error e;
 
 	r.change.guest = c->guest;
-	r.change.ordinal = ++c->ordinal;
 	r.change.identities = (struct bytes){(const uint8_t *)super, sizeof(super) - 1};
-	r.change.count = count;
-	r.change.ops = ops;
-	e = call(c, &r);
+	if (ops[count - 1].contents.size > ZNODE_CONTENTS_MAX_BYTES) {
+		e = parts_send(c, &r, ops, count);
+	} else {
+		r.change.ordinal = ++c->ordinal;
+		r.change.count = count;
+		r.change.ops = ops;
+		e = call(c, &r);
+	}
 	if (e != ERROR_OK)
 		c->guest.visit = 0;
 	return e;

@@ -30,10 +30,14 @@ void channel_serve(struct channel *c, int64_t wait_ns);
 /* The views are valid until the next call of any function here. */
 MUST_USE enum error channel_look(struct channel *c, const struct wire_look_item *items,
 				 uint32_t count, const struct znode_view **ret_views);
+/* Lists a directory that is too large for one Look. Each name is followed by a NUL. */
+MUST_USE enum error channel_list(struct channel *c, struct bytes path, struct buffer *names);
 
 /* Begins a visit, with a new guest if there is none. No earlier change is applied after it. */
 MUST_USE enum error channel_visit(struct channel *c);
 uint64_t channel_guest(const struct channel *c);
+/* Asks whether the cell has the limits of data format 8. The root must be open. */
+MUST_USE enum error channel_takes_large_nodes(struct channel *c, bool *ret_takes);
 
 struct outcome {
 	enum error refusal;
@@ -42,7 +46,8 @@ struct outcome {
 };
 
 /* Makes a change with all rights. If its outcome is lost, it is made again in a new visit. After an
- * error the outcome is unknown. SESSION_EXPIRED: the guest has ended. */
+ * error the outcome is unknown. SESSION_EXPIRED: the guest has ended. Only the last operation may
+ * have more than ZNODE_CONTENTS_MAX_BYTES. */
 MUST_USE enum error channel_change(struct channel *c, const struct znode_op *ops, uint32_t count,
 				   struct outcome *ret_outcome);
 

@@ -10,6 +10,7 @@
 #include "base/units.h"
 #include "base/utf8.h"
 #include "commands/commands.h"
+#include "tls/md5.h"
 #include "zookeeper/import/import.h"
 #include "zookeeper/import/progress.h"
 #include "wire/path.h"
@@ -18,17 +19,22 @@
 #define TIMEOUT_MAX_MS (INT64_C(3600) * 1000)
 
 static const char help_text[] =
-	"usage: chubbyd import-zookeeper [options] HOST:PORT[,HOST:PORT...]\n"
+	"usage: chubbyd import-zookeeper [options] HOST:PORT[,HOST:PORT...][/PATH]\n"
 	"       chubbyd import-zookeeper [options] --remove-remains\n"
 	"\n"
 	"Copies the persistent nodes of a running ZooKeeper ensemble into a cell, with their\n"
 	"ACLs, versions, timestamps and sequence counters. Container and TTL nodes become\n"
 	"ordinary nodes. Stop all ZooKeeper clients first. The destination root must be empty,\n"
 	"and its gateways reject clients during the import. A failure or Ctrl-C rolls the\n"
-	"import back.\n"
+	"import back. With /PATH, only that subtree is copied, to the same path, and only its\n"
+	"clients must be stopped.\n"
 	"\n"
 	"  --zookeeper-root PATH  destination for ZooKeeper's / (default: /ls/local/zookeeper)\n"
 	"  --digest-file FILE     credentials for the source, one USER:PASSWORD per line\n"
+	"  --sasl-file FILE       SASL DIGEST-MD5 user for the source, as NAME = PASSWORD\n"
+	"  --source-ca FILE       connect to the source with TLS, trusting these certificates\n"
+	"  --source-cert FILE     client certificate for the source (PEM)\n"
+	"  --source-key FILE      private key of that certificate (PEM)\n"
 	"  --dry-run              check that the source can be imported, without writing\n"
 	"  --remove-remains       remove an unfinished import, then exit\n"
 	"  --timeout TIME         maximum wait for the source or the cell (default: 30s)\n"
@@ -39,10 +45,15 @@ static const char help_text[] =
 	"permission denied. See chubbyd-import-zookeeper(8) for details.\n";
 
 enum { ROOT = 256, DIGESTS, DRY_RUN, REMOVE, TIMEOUT, JSON, QUIET, SERVERS, CELL, TLS };
+enum { SASL = TLS + 1, SOURCE_CA, SOURCE_CERT, SOURCE_KEY };
 
 static const struct option options[] = {
 	{"zookeeper-root", required_argument, NULL, ROOT},
 	{"digest-file", required_argument, NULL, DIGESTS},
+	{"sasl-file", required_argument, NULL, SASL},
+	{"source-ca", required_argument, NULL, SOURCE_CA},
+	{"source-cert", required_argument, NULL, SOURCE_CERT},
+	{"source-key", required_argument, NULL, SOURCE_KEY},
 	{"dry-run", no_argument, NULL, DRY_RUN},
 	{"remove-remains", no_argument, NULL, REMOVE},
 	{"timeout", required_argument, NULL, TIMEOUT},
@@ -57,10 +68,12 @@ static const struct option options[] = {
 
 struct arguments {
 	struct import_settings settings;
-	const char *digest_file;
+	const char *digest_file, *sasl_file;
+	struct tls_client_files tls;
+	struct sasl_users users;
 	bool json, help;
 	uint8_t saved[SOURCE_SECRETS_MAX_BYTES + 1];
-	char *secrets; /* that file in UTF-8 */
+	char *secrets; /* the digest file in UTF-8 */
 };
 
 /* These functions return NULL, or a sentence that the caller frees. */
@@ -82,6 +95,18 @@ static char *option_take(struct arguments *a, int option, char **argv)
 	case DIGESTS:
 		a->digest_file = optarg;
 		return NULL;
+	case SASL:
+		a->sasl_file = optarg;
+		return NULL;
+	case SOURCE_CA:
+		a->tls.authorities = optarg;
+		return NULL;
+	case SOURCE_CERT:
+		a->tls.certificate = optarg;
+		return NULL;
+	case SOURCE_KEY:
+		a->tls.key = optarg;
+		return NULL;
 	case SERVERS:
 		s->cell.servers = optarg;
 		return NULL;
@@ -101,22 +126,52 @@ static char *option_take(struct arguments *a, int option, char **argv)
 	}
 }
 
-static char *secrets_read(struct arguments *a)
+/* The contents are valid until the next call. */
+static char *file_read(struct arguments *a, const char *path, struct bytes *ret_contents)
 {
-	FILE *f = fopen(a->digest_file, "re");
-	struct bytes all = {a->saved, 0}, secret;
+	FILE *f = fopen(path, "re");
 	int error = f == NULL ? errno : 0;
-	bool has_one = false;
+	size_t size = 0;
 
 	if (f != NULL) {
-		all.size = fread(a->saved, 1, sizeof(a->saved), f);
+		size = fread(a->saved, 1, sizeof(a->saved), f);
 		error = ferror(f) ? errno : 0;
 		fclose(f);
 	}
 	if (error != 0)
-		return mem_format("cannot read %s: %s", a->digest_file, strerror(error));
-	if (all.size > SOURCE_SECRETS_MAX_BYTES)
-		return mem_format("%s has more than 64 KiB", a->digest_file);
+		return mem_format("cannot read %s: %s", path, strerror(error));
+	if (size > SOURCE_SECRETS_MAX_BYTES)
+		return mem_format("%s has more than 64 KiB", path);
+	*ret_contents = (struct bytes){a->saved, size};
+	return NULL;
+}
+
+static char *sasl_user_read(struct arguments *a)
+{
+	struct bytes all = BYTES_NONE;
+	char *trouble = file_read(a, a->sasl_file, &all), *why;
+
+	if (trouble != NULL)
+		return trouble;
+	if (!tls_has_md5())
+		return mem_strdup("--sasl-file needs MD5, which OpenSSL's configuration forbids");
+	why = sasl_users_parse(all, &a->users);
+	if (why != NULL || a->users.count != 1)
+		trouble = mem_format("%s must have one line NAME = PASSWORD: %s", a->sasl_file,
+				     why != NULL ? why : "the import logs in as a single user");
+	free(why);
+	a->settings.source.sasl = a->users.sorted;
+	return trouble;
+}
+
+static char *secrets_read(struct arguments *a)
+{
+	struct bytes all = BYTES_NONE, secret;
+	char *trouble = file_read(a, a->digest_file, &all);
+	bool has_one = false;
+
+	if (trouble != NULL)
+		return trouble;
 	a->secrets = saved_text_decode(all, &all.size, NULL);
 	all.data = (const uint8_t *)a->secrets;
 	a->settings.source.secrets = all;
@@ -132,6 +187,21 @@ static char *secrets_read(struct arguments *a)
 				a->digest_file);
 	}
 	return has_one ? NULL : mem_format("%s must have lines of USER:PASSWORD", a->digest_file);
+}
+
+static char *credentials_read(struct arguments *a)
+{
+	char *trouble = NULL;
+
+	if ((a->tls.certificate == NULL) != (a->tls.key == NULL) ||
+	    (a->tls.key != NULL && a->tls.authorities == NULL))
+		return mem_strdup(
+			"a client certificate needs --source-cert, --source-key and --source-ca");
+	if (a->tls.authorities != NULL)
+		trouble = tls_client_new(&a->tls, &a->settings.source.tls);
+	if (trouble == NULL && a->sasl_file != NULL)
+		trouble = sasl_user_read(a);
+	return trouble == NULL && a->digest_file != NULL ? secrets_read(a) : trouble;
 }
 
 static char *arguments_check(struct arguments *a, int count, char **words)
@@ -153,7 +223,7 @@ static char *arguments_check(struct arguments *a, int count, char **words)
 	trouble = source_servers_parse(&s->source, words[0]);
 	if (trouble != NULL)
 		return mem_format("\"%s\": %s", words[0], trouble);
-	return a->digest_file != NULL ? secrets_read(a) : NULL;
+	return credentials_read(a);
 }
 
 static int run(struct arguments *a)
@@ -197,6 +267,8 @@ int command_import_zookeeper(int argc, char **argv)
 		code = run(a);
 	free(trouble);
 	free(a->secrets);
+	sasl_users_release(&a->users);
+	tls_client_free(a->settings.source.tls);
 	free(a);
 	return code;
 }

@@ -73,12 +73,29 @@ static bool pass(struct import *i, const char *phase)
 	return true;
 }
 
+static bool format_suffices(struct import *i)
+{
+	const struct bytes path = tree_figures(i->result->tree)->large_path;
+	bool fits = path.size == 0;
+	const enum error e = fits ? ERROR_OK : channel_takes_large_nodes(i->target.channel, &fits);
+
+	if (e != ERROR_OK)
+		return fail(i, IMPORT_FAILED, e, mem_strdup(channel_trouble(i->target.channel)));
+	if (fits)
+		return true;
+	return fail(
+		i, IMPORT_MISFIT, ERROR_GUARD_FAILED,
+		mem_format(
+			"upgrade all replicas and run `chubby upgrade finish`: the cell's data format is too old for the path, data or children of %.*s",
+			(int)path.size, (const char *)path.data));
+}
+
 static bool copy(struct import *i)
 {
 	struct tree *tree = i->result->tree;
 	const struct tree_node *const *nodes = tree_nodes(tree);
 
-	if (!target_did(i, target_begin(&i->target)) ||
+	if (!target_did(i, target_begin(&i->target)) || !format_suffices(i) ||
 	    !target_did(i, target_write(&i->target, nodes, tree_figures(tree)->nodes)))
 		return false;
 	tree_check(tree);
@@ -104,7 +121,7 @@ static void import(struct import *i, const struct import_settings *s)
 {
 	if (!target_did(i, target_inspect(&i->target)))
 		return;
-	i->result->tree = tree_new(s->inner_root);
+	i->result->tree = tree_new(s->inner_root, s->source.subtree);
 	if (!pass(i, "reading the source"))
 		return;
 	i->result->outcome = s->is_dry_run ? IMPORT_FITS : IMPORT_DONE;

@@ -8,4 +8,5 @@ import_lib = static_library('import',
   files('channel.c', 'command.c', 'import.c', 'progress.c', 'report.c', 'source.c', 'target.c'),
   include_directories: [lib_inc, daemon_inc], implicit_include_directories: false,
   dependencies: wire_dep)
-import_dep = declare_dependency(link_with: import_lib, dependencies: [import_tree_dep, cell_link_dep])
+import_dep = declare_dependency(link_with: import_lib,
+  dependencies: [import_tree_dep, cell_link_dep, sasl_dep, tls_dep])

@@ -12,6 +12,7 @@
 #include "base/utf8.h"
 #include "base/os/names.h"
 #include "base/time.h"
+#include "tls/md5.h"
 #include "zookeeper/protocol/records.h"
 
 #define STEP_MS 100
@@ -30,16 +31,30 @@ struct connection {
 	struct tree *tree;
 	int fd;
 	struct buffer unsent, received;
-	size_t taken_bytes;     /* of `received` */
-	int64_t heard_ns;       /* when bytes last came, or the attempt began */
-	int64_t gives_up_at_ns; /* no further attempt begins after this time */
+	size_t taken_bytes;      /* of `received` */
+	struct zk_reader answer; /* the body of the answer to request(); points into `received` */
+	int64_t heard_ns;        /* when bytes last came, or the attempt began */
+	int64_t gives_up_at_ns;  /* no further attempt begins after this time */
 	char *trouble;
 };
+
+static const char *subtree_parse(struct source *s, const char *path)
+{
+	const size_t system_size = strlen(TREE_SYSTEM_PATH);
+
+	s->subtree = bytes_of_text(*path != '\0' ? path : "/");
+	if (s->subtree.size > ZNODE_PATH_MAX_BYTES || !zk_path_is_valid(s->subtree, false))
+		return "the last server may be followed by a znode path, such as /app";
+	if (strncmp(path, TREE_SYSTEM_PATH, system_size) == 0 &&
+	    (path[system_size] == '\0' || path[system_size] == '/'))
+		return "ZooKeeper's own nodes in " TREE_SYSTEM_PATH " cannot be imported";
+	return NULL;
+}
 
 const char *source_servers_parse(struct source *s, const char *text)
 {
 	for (s->server_count = 0; s->server_count < SOURCE_SERVERS_MAX; text++) {
-		struct bytes one = {(const uint8_t *)text, strcspn(text, ",")};
+		struct bytes one = {(const uint8_t *)text, strcspn(text, ",/")};
 		const char *trouble = address_parse(one, &s->servers[s->server_count]);
 
 		if (trouble == NULL)
@@ -48,8 +63,8 @@ const char *source_servers_parse(struct source *s, const char *text)
 			return trouble;
 		s->server_count++;
 		text += one.size;
-		if (*text == '\0')
-			return NULL;
+		if (*text != ',')
+			return subtree_parse(s, text);
 	}
 	return "there are more than 16 servers";
 }
@@ -164,6 +179,8 @@ static enum error dial(struct connection *c, const struct address *a)
 			e = dial_place(c, &found->places[i]);
 	}
 	lookup_end(l);
+	if (e == ERROR_OK && c->source->tls != NULL)
+		tls_client_begin(c->source->tls, c->fd, a->host);
 	return e;
 }
 
@@ -174,33 +191,66 @@ static void drop_front(struct buffer *b, size_t size)
 	b->size -= size;
 }
 
+static enum error tls_result(struct connection *c, enum error e)
+{
+	return e == ERROR_OK ? e : fail(c, e, tls_client_trouble(c->source->tls));
+}
+
+static enum error socket_result(struct connection *c, ssize_t n, size_t *ret_size)
+{
+	if (n < 0 && errno != EAGAIN && errno != EINTR)
+		return fail(c, ERROR_UNAVAILABLE, strerror(errno));
+	*ret_size = n > 0 ? (size_t)n : 0;
+	return ERROR_OK;
+}
+
+static enum error send_some(struct connection *c, size_t *ret_size)
+{
+	const struct bytes b = buffer_view(&c->unsent);
+
+	if (c->source->tls != NULL)
+		return tls_result(c, tls_client_send(c->source->tls, b, ret_size));
+	return socket_result(c, send(c->fd, b.data, b.size, MSG_NOSIGNAL), ret_size);
+}
+
+static enum error receive_some(struct connection *c, uint8_t *room, size_t *ret_size)
+{
+	ssize_t n;
+
+	if (c->source->tls != NULL)
+		return tls_result(c,
+				  tls_client_receive(c->source->tls, room, READ_BYTES, ret_size));
+	n = recv(c->fd, room, READ_BYTES, 0);
+	if (n == 0)
+		return fail(c, ERROR_UNAVAILABLE,
+			    "it has closed the connection; if this is a TLS port, use --source-ca");
+	return socket_result(c, n, ret_size);
+}
+
 /* Sends what the socket takes, and receives what it has. */
 static enum error exchange(struct connection *c)
 {
-	ssize_t n = c->unsent.size > 0 ? send(c->fd, c->unsent.data, c->unsent.size, MSG_NOSIGNAL)
-				       : 0;
+	const struct tls_client *tls = c->source->tls;
+	size_t sent = 0, received = 0;
+	enum error e = c->unsent.size > 0 ? send_some(c, &sent) : ERROR_OK;
+	const bool may_send = tls == NULL || !tls_client_awaits_server(tls);
 	short events = 0;
 	uint8_t *room;
-	enum error e;
 
-	if (n < 0 && errno != EAGAIN && errno != EINTR)
-		return fail(c, ERROR_UNAVAILABLE, strerror(errno));
-	drop_front(&c->unsent, n > 0 ? (size_t)n : 0);
-	e = await(c, c->unsent.size > 0 ? POLLIN | POLLOUT : POLLIN, STEP_MS, &events);
+	if (e != ERROR_OK)
+		return e;
+	drop_front(&c->unsent, sent);
+	e = await(c, c->unsent.size > 0 && may_send ? POLLIN | POLLOUT : POLLIN, STEP_MS, &events);
 	if (e != ERROR_OK || (events & ~POLLOUT) == 0)
 		return e;
 	drop_front(&c->received, c->taken_bytes);
 	c->taken_bytes = 0;
 	room = buffer_extend(&c->received, READ_BYTES);
 	CHECK(room != NULL);
-	n = recv(c->fd, room, READ_BYTES, 0);
-	c->received.size -= READ_BYTES - (n > 0 ? (size_t)n : 0);
-	if (n == 0)
-		return fail(c, ERROR_UNAVAILABLE, "it has closed the connection");
-	if (n < 0 && errno != EAGAIN && errno != EINTR)
-		return fail(c, ERROR_UNAVAILABLE, strerror(errno));
+	e = receive_some(c, room, &received);
+	c->received.size -= READ_BYTES - received;
 	c->heard_ns = clock_now_ns();
-	return ERROR_OK;
+	return e;
 }
 
 /* Returns the next frame, which is valid until the next call. */
@@ -216,8 +266,9 @@ static enum error frame_next(struct connection *c, struct bytes *ret_frame)
 			uint32_t length = (uint32_t)zk_read_int(&r);
 
 			if (length > TREE_ANSWER_MAX_BYTES)
-				return fail(c, ERROR_TOO_LARGE,
-					    "it does not speak ZooKeeper's protocol");
+				return fail(
+					c, ERROR_TOO_LARGE,
+					"it does not speak ZooKeeper's protocol; if this is a TLS port, use --source-ca");
 			if (r.rest.size >= length) {
 				*ret_frame = (struct bytes){r.rest.data, length};
 				c->taken_bytes += LENGTH_BYTES + length;
@@ -259,7 +310,7 @@ static enum error session_begin(struct connection *c)
 	return timeout_ms > 0 ? ERROR_OK : fail(c, ERROR_UNAVAILABLE, "it gives no session");
 }
 
-/* Makes one request, and waits for its answer. `text` is the secret or the path. */
+/* Makes one request, and waits for its answer. `text` is the secret, token or path. */
 static enum error request(struct connection *c, enum zk_opcode opcode, struct bytes text)
 {
 	int32_t xid = opcode == ZK_AUTH ? AUTH_XID : OWN_XID, answered, error;
@@ -287,11 +338,43 @@ static enum error request(struct connection *c, enum zk_opcode opcode, struct by
 	error = zk_read_int(&r);
 	if (r.failed || answered != xid)
 		return fail(c, ERROR_MALFORMED, "it sent a malformed answer");
+	c->answer = r;
 	if (error == ZK_OK)
 		return ERROR_OK;
-	return opcode == ZK_AUTH
-		       ? fail(c, ERROR_UNAUTHENTICATED, "it refuses a line of --digest-file")
-		       : fail(c, ERROR_UNAUTHENTICATED, "it refuses requests; it may demand SASL");
+	if (opcode == ZK_AUTH)
+		return fail(c, ERROR_UNAUTHENTICATED, "it refuses a line of --digest-file");
+	return fail(c, ERROR_UNAUTHENTICATED,
+		    opcode == ZK_SASL
+			    ? "it refuses the user or password of --sasl-file"
+			    : "it refuses requests; if it requires SASL, use --sasl-file");
+}
+
+static enum error sasl_authenticate(struct connection *c, const struct sasl_user *user)
+{
+	struct sasl_token response, proof;
+	uint8_t nonce[SASL_NONCE_BYTES];
+	struct bytes challenge;
+	const char *trouble;
+	enum error e = request(c, ZK_SASL, bytes_of_text(""));
+
+	if (e != ERROR_OK && e != ERROR_UNAUTHENTICATED)
+		return e;
+	challenge = zk_read_text(&c->answer);
+	if (e != ERROR_OK || challenge.size == 0)
+		return fail(c, ERROR_UNAUTHENTICATED,
+			    "it does not offer SASL DIGEST-MD5; try without --sasl-file");
+	clock_random_bytes(nonce, sizeof(nonce));
+	trouble = sasl_respond(tls_md5, bytes_of_text(user->name), bytes_of_text(user->password),
+			       nonce, challenge, &response, &proof);
+	if (trouble != NULL)
+		return fail(c, ERROR_UNAUTHENTICATED, trouble);
+	e = request(c, ZK_SASL, sasl_token_view(&response));
+	if (e == ERROR_UNAVAILABLE)
+		return fail(c, e, "the connection ended during SASL; check the user and password");
+	if (e == ERROR_OK && !bytes_equal(zk_read_text(&c->answer), sasl_token_view(&proof)))
+		return fail(c, ERROR_UNAUTHENTICATED,
+			    "it does not confirm the user and password of --sasl-file");
+	return e;
 }
 
 static enum error tree_carry(struct connection *c)
@@ -323,6 +406,8 @@ static enum error attempt(struct connection *c, const struct address *a)
 
 	if (e == ERROR_OK)
 		e = session_begin(c);
+	if (e == ERROR_OK && c->source->sasl != NULL)
+		e = sasl_authenticate(c, c->source->sasl);
 	while (e == ERROR_OK && source_secret_next(&secrets, &secret))
 		e = request(c, ZK_AUTH, secret);
 	/* A follower may be behind its leader until it has answered this. */

@@ -7,7 +7,9 @@
 
 #include "base/address.h"
 #include "base/error.h"
+#include "tls/client.h"
 #include "zookeeper/import/tree.h"
+#include "zookeeper/sasl/sasl.h"
 
 #define SOURCE_SERVERS_MAX 16
 #define SOURCE_SECRETS_MAX_BYTES 65536
@@ -15,14 +17,17 @@
 struct source {
 	struct address servers[SOURCE_SERVERS_MAX];
 	uint32_t server_count;
-	struct bytes secrets; /* lines of USER:PASSWORD, followed by a NUL */
-	int64_t timeout_ns;   /* a pass fails when it has got no answer for this time */
+	struct bytes subtree;         /* "/" for all nodes */
+	struct tls_client *tls;       /* borrowed; NULL: plaintext */
+	const struct sasl_user *sasl; /* borrowed; NULL: no SASL */
+	struct bytes secrets;         /* lines of USER:PASSWORD, followed by a NUL */
+	int64_t timeout_ns;           /* a pass fails when it has got no answer for this time */
 	/* Is called at least ten times a second. False ends the pass with CANCELLED. */
 	bool (*goes_on)(void *context);
 	void *context;
 };
 
-/* Reads "HOST:PORT,...". Returns NULL, or what is wrong with the text. */
+/* Reads "HOST:PORT,...[/PATH]", and borrows the text. Returns NULL, or what is wrong with it. */
 const char *source_servers_parse(struct source *s, const char *text);
 /* Takes the next line off the secrets that is neither blank nor a comment. False at their end. */
 bool source_secret_next(struct bytes *secrets, struct bytes *ret_secret);

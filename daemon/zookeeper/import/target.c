@@ -14,7 +14,8 @@
 /* The guest of an import that was killed has ended by then. */
 #define LOCK_WAIT_NS (CHANNEL_LEASE_NS + 3 * NS_PER_S)
 #define LOCK_POLL_NS (100 * NS_PER_MS)
-#define LISTED_MAX 512 /* nodes in one Look; their paths must fit into a request */
+/* The paths of the nodes in one Look must fit into a request. */
+#define LISTED_MAX (ZNODE_ROOM_MAX_BYTES / (ZNODE_PATH_MAX_BYTES + 16))
 
 enum { ROOT, SYSTEM, MARKER, LOCK, SURVEYED };
 
@@ -143,7 +144,8 @@ static void batch_send(struct target *t, struct batch *b)
 		b->error = called(t, channel_change(t->channel, b->ops, b->count, &o));
 		/* While the guest lives, only this import changes the lock. */
 		if (b->error == ERROR_OK && o.refusal != ERROR_OK &&
-		    !(o.is_repeated && o.failed_op == 0))
+		    !(o.is_repeated && o.failed_op == 0 &&
+		      (o.refusal == ERROR_GENERATION_MISMATCH || o.refusal == ERROR_NOT_FOUND)))
 			b->error = refused(t, b->ops, o);
 	}
 	b->count = 0;
@@ -159,6 +161,8 @@ static void batch_add(struct target *t, struct batch *b, struct znode_op op)
 	}
 	b->ops[b->count++] = op;
 	b->size_bytes += znode_op_bytes(&op);
+	if (op.contents.size > ZNODE_CONTENTS_MAX_BYTES)
+		batch_send(t, b);
 }
 
 static struct batch *batch_new(void)
@@ -301,6 +305,19 @@ static void paths_add(struct paths *p, struct bytes parent, struct bytes names)
 	}
 }
 
+static enum error paths_add_large(struct target *t, struct paths *p, struct bytes parent)
+{
+	struct buffer names;
+	enum error e;
+
+	buffer_init(&names, WIRE_SNAPSHOT_MAX_BYTES);
+	e = channel_list(t->channel, parent, &names);
+	if (e == ERROR_OK)
+		paths_add(p, parent, buffer_view(&names));
+	buffer_release(&names);
+	return e;
+}
+
 static enum error paths_list(struct target *t, struct paths *p)
 {
 	struct wire_look_item items[LISTED_MAX];
@@ -320,10 +337,12 @@ static enum error paths_list(struct target *t, struct paths *p)
 			most = count / 2;
 			continue;
 		}
+		for (uint32_t i = 0; e == ERROR_OK && i < count; i++)
+			paths_add(p, items[i].path, views[i].names);
+		if (e == ERROR_TOO_LARGE)
+			e = paths_add_large(t, p, p->all[next]);
 		if (e != ERROR_OK)
 			return called(t, e);
-		for (uint32_t i = 0; i < count; i++)
-			paths_add(p, items[i].path, views[i].names);
 		next += count;
 		most = most < LISTED_MAX / 2 ? 2 * most : LISTED_MAX;
 	}

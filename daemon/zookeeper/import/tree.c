@@ -17,7 +17,7 @@
 #define REQUEST_BYTES 17 /* without its path */
 #define ACL_ENTRY_LEAST_BYTES 12
 #define SHOWN_MAX_BYTES 200
-#define CANNOT_READ "the import may not read it; --digest-file must have the password of a reader"
+#define CANNOT_READ "the import may not read it; give a reader's --digest-file or --sasl-file"
 
 struct step {
 	struct tree_node *node;
@@ -26,8 +26,9 @@ struct step {
 };
 
 struct tree {
-	size_t path_max_bytes, depth_max;
-	struct arena arena; /* has the nodes, and all that they point to */
+	struct bytes subtree;
+	size_t path_max_bytes, depth_max; /* before data format 8 */
+	struct arena arena;               /* has the nodes, and all that they point to */
 	struct tree_node **nodes;
 	size_t node_capacity;
 	struct tree_figures figures;
@@ -89,11 +90,12 @@ static size_t depth_of(struct bytes path)
 	return depth;
 }
 
-struct tree *tree_new(struct bytes root)
+struct tree *tree_new(struct bytes root, struct bytes subtree)
 {
 	struct tree *t = mem_zalloc(sizeof(*t));
 	struct tree_node *top;
 
+	t->subtree = subtree;
 	t->path_max_bytes = PATH_INNER_MAX_BYTES - root.size;
 	t->depth_max = PATH_DEPTH_MAX - depth_of(root);
 	arena_init(&t->arena, TREE_MAX_BYTES);
@@ -183,19 +185,43 @@ static size_t name_bytes(struct bytes path)
 	return size;
 }
 
+static bool is_ancestor(const struct tree *t, const struct tree_node *n)
+{
+	return n->path.size < t->subtree.size;
+}
+
+/* Skips a node that is missing or ephemeral, unless the subtree depends on it. */
+static void node_skip(struct tree *t, struct tree_node *n)
+{
+	if (n->path.size <= t->subtree.size)
+		refuse(t, n, TREE_MISSING, "the source has no persistent node with this path");
+}
+
+static void note_large(struct tree *t, const struct tree_node *n)
+{
+	if (t->figures.large_path.size == 0)
+		t->figures.large_path = n->path;
+}
+
+/* The change that ends the import also writes "/", and cannot be sent in parts. */
+static size_t contents_max_bytes(const struct tree_node *n)
+{
+	return n->parent != NULL ? ZNODE_LARGE_CONTENTS_MAX_BYTES : ZNODE_CONTENTS_MAX_BYTES;
+}
+
 static bool path_fits(struct tree *t, struct tree_node *n)
 {
-	if (name_bytes(n->path) > ZNODE_NAME_MAX_BYTES)
-		refuse(t, n, TREE_NAME, "its name has %zu bytes, and the limit is %d",
-		       name_bytes(n->path), ZNODE_NAME_MAX_BYTES);
-	else if (n->path.size > t->path_max_bytes)
-		refuse(t, n, TREE_PATH,
-		       "its path has %zu bytes, and the limit below this root is %zu", n->path.size,
-		       t->path_max_bytes);
-	else if (depth_of(n->path) > t->depth_max)
-		refuse(t, n, TREE_PATH,
-		       "its path has %zu names, and the limit below this root is %zu",
-		       depth_of(n->path), t->depth_max);
+	const size_t depth = depth_of(n->path);
+
+	if (name_bytes(n->path) > ZNODE_NAME_MAX_BYTES || n->path.size > t->path_max_bytes ||
+	    depth > t->depth_max)
+		note_large(t, n);
+	if (n->path.size > ZNODE_PATH_MAX_BYTES)
+		refuse(t, n, TREE_PATH, "its path has %zu bytes, and the limit is %d", n->path.size,
+		       ZNODE_PATH_MAX_BYTES);
+	else if (depth > ZNODE_DEPTH_MAX)
+		refuse(t, n, TREE_PATH, "its path has %zu names, and the limit is %d", depth,
+		       ZNODE_DEPTH_MAX);
 	else if (!zk_path_is_valid(n->path, false))
 		refuse(t, n, TREE_NAME, "its name has a character that a gateway refuses");
 	return !n->is_refused;
@@ -258,6 +284,8 @@ static bool is_unchanged(struct tree *t, struct tree_node *n, const struct znode
 {
 	const char *how = NULL;
 
+	if (is_ancestor(t, n))
+		return true;
 	if (v->instance != n->created_zxid)
 		how = "was made anew";
 	else if (v->contents_generation != n->modified_zxid ||
@@ -273,75 +301,6 @@ static bool is_unchanged(struct tree *t, struct tree_node *n, const struct znode
 }
 
 /* ---- answers --------------------------------------------------------------------------------- */
-
-static void node_lasts(struct tree *t, struct tree_node *n, const struct znode_view *v)
-{
-	struct tree_node *parent = n->parent;
-
-	n->created_zxid = v->instance;
-	n->modified_zxid = v->contents_generation;
-	n->counters = v->counters;
-	n->order = parent != NULL && parent->order > v->instance ? parent->order : v->instance;
-	GROW(t->nodes, t->figures.nodes, t->node_capacity);
-	t->nodes[t->figures.nodes++] = n;
-	if (v->size_bytes > ZNODE_CONTENTS_MAX_BYTES)
-		refuse(t, n, TREE_CONTENTS, "it has %u bytes of contents, and the limit is %d",
-		       v->size_bytes, ZNODE_CONTENTS_MAX_BYTES);
-	else
-		step_add(t, n, ZK_GET_DATA, v->size_bytes);
-	if (v->child_count > 0)
-		step_add(t, n, ZK_GET_CHILDREN_2,
-			 v->child_count < AWAITED_MAX_BYTES
-				 ? (size_t)v->child_count * NAME_GUESSED_BYTES
-				 : AWAITED_MAX_BYTES);
-	if (parent == NULL)
-		return;
-	parent->listing_bytes += name_bytes(n->path) + 1;
-	if (ZNODE_VIEW_BYTES + parent->rights.size + parent->listing_bytes > ZNODE_ROOM_MAX_BYTES)
-		refuse(t, parent, TREE_LISTING, "the listing of its children is beyond %d bytes",
-		       ZNODE_ROOM_MAX_BYTES);
-}
-
-static void take_acl(struct tree *t, struct tree_node *n, struct zk_reader *r)
-{
-	struct zk_reader acl = *r;
-	struct buffer rights;
-	struct znode_view v;
-	enum zk_error e;
-
-	buffer_init(&rights, ZNODE_RIGHTS_MAX_BYTES);
-	e = zk_read_acl(r, BYTES_NONE, &rights);
-	v = zk_read_stat(r);
-	if (v.owner != 0 && n->parent != NULL) {
-		t->figures.ephemerals++;
-	} else if (!r->failed && path_fits(t, n)) {
-		if (e != ZK_OK)
-			refuse_acl(t, n, acl);
-		else if (hashes_are_hidden(buffer_view(&rights)))
-			refuse(t, n, TREE_UNREADABLE,
-			       "the source hides the digests in its ACL; --digest-file must have a "
-			       "password with the permission ADMIN");
-		keep(t, n, buffer_view(&rights), &n->rights);
-		node_lasts(t, n, &v);
-	}
-	buffer_release(&rights);
-}
-
-static void take_contents(struct tree *t, struct tree_node *n, struct zk_reader *r)
-{
-	struct bytes contents = zk_read_text(r);
-	struct znode_view v = zk_read_stat(r);
-
-	if (r->failed || !is_unchanged(t, n, &v))
-		return;
-	if (contents.size > ZNODE_CONTENTS_MAX_BYTES) {
-		r->failed = true; /* Its Stat said less. */
-		return;
-	}
-	n->is_null = contents.data == NULL;
-	t->figures.contents_bytes += contents.size;
-	keep(t, n, contents, &n->contents);
-}
 
 static void child_add(struct tree *t, struct tree_node *parent, struct bytes name)
 {
@@ -364,6 +323,90 @@ static void child_add(struct tree *t, struct tree_node *parent, struct bytes nam
 		(void)path_fits(t, n);
 	else if (!bytes_equal(n->path, bytes_of_text(TREE_SYSTEM_PATH)))
 		step_add(t, n, ZK_GET_ACL, 0);
+}
+
+/* Returns the name of the ancestor's child that leads to the subtree. */
+static struct bytes name_toward_subtree(const struct tree *t, const struct tree_node *ancestor)
+{
+	const size_t start = ancestor->parent != NULL ? ancestor->path.size + 1 : 1;
+	size_t end = start;
+
+	while (end < t->subtree.size && t->subtree.data[end] != '/')
+		end++;
+	return (struct bytes){t->subtree.data + start, end - start};
+}
+
+static void node_lasts(struct tree *t, struct tree_node *n, const struct znode_view *v)
+{
+	struct tree_node *parent = n->parent;
+
+	n->created_zxid = v->instance;
+	n->modified_zxid = v->contents_generation;
+	n->counters = v->counters;
+	n->order = parent != NULL && parent->order > v->instance ? parent->order : v->instance;
+	GROW(t->nodes, t->figures.nodes, t->node_capacity);
+	t->nodes[t->figures.nodes++] = n;
+	if (v->size_bytes > contents_max_bytes(n))
+		refuse(t, n, TREE_CONTENTS, "it has %u bytes of contents, and the limit is %zu",
+		       v->size_bytes, contents_max_bytes(n));
+	else
+		step_add(t, n, ZK_GET_DATA, v->size_bytes);
+	if (is_ancestor(t, n))
+		child_add(t, n, name_toward_subtree(t, n));
+	else if (v->child_count > 0)
+		step_add(t, n, ZK_GET_CHILDREN_2,
+			 v->child_count < AWAITED_MAX_BYTES
+				 ? (size_t)v->child_count * NAME_GUESSED_BYTES
+				 : AWAITED_MAX_BYTES);
+	if (parent == NULL)
+		return;
+	parent->listing_bytes += name_bytes(n->path) + 1;
+	if (ZNODE_VIEW_BYTES + parent->rights.size + parent->listing_bytes > ZNODE_ROOM_MAX_BYTES)
+		note_large(t, parent);
+}
+
+static void take_acl(struct tree *t, struct tree_node *n, struct zk_reader *r)
+{
+	struct zk_reader acl = *r;
+	struct buffer rights;
+	struct znode_view v;
+	enum zk_error e;
+
+	buffer_init(&rights, ZNODE_RIGHTS_MAX_BYTES);
+	e = zk_read_acl(r, BYTES_NONE, &rights);
+	v = zk_read_stat(r);
+	if (v.owner != 0 && n->parent != NULL) {
+		t->figures.ephemerals++;
+		node_skip(t, n);
+	} else if (!r->failed && path_fits(t, n)) {
+		if (e != ZK_OK)
+			refuse_acl(t, n, acl);
+		else if (hashes_are_hidden(buffer_view(&rights)))
+			refuse(t, n, TREE_UNREADABLE,
+			       "the source hides the digests in its ACL; --digest-file must have a "
+			       "password with the permission ADMIN");
+		keep(t, n, buffer_view(&rights), &n->rights);
+		node_lasts(t, n, &v);
+	}
+	buffer_release(&rights);
+}
+
+static void take_contents(struct tree *t, struct tree_node *n, struct zk_reader *r)
+{
+	struct bytes contents = zk_read_text(r);
+	struct znode_view v = zk_read_stat(r);
+
+	if (r->failed || !is_unchanged(t, n, &v))
+		return;
+	if (contents.size > contents_max_bytes(n)) {
+		r->failed = true; /* Its Stat said less. */
+		return;
+	}
+	if (contents.size > ZNODE_CONTENTS_MAX_BYTES)
+		note_large(t, n);
+	n->is_null = contents.data == NULL;
+	t->figures.contents_bytes += contents.size;
+	keep(t, n, contents, &n->contents);
 }
 
 static void take_children(struct tree *t, struct tree_node *n, struct zk_reader *r)
@@ -394,6 +437,7 @@ static void take_stat(struct tree *t, struct tree_node *n, struct zk_reader *r)
 		t->figures.checked += is_unchanged(t, n, &v);
 	} else if (v.owner != 0 && n->parent != NULL) {
 		t->figures.ephemerals++;
+		node_skip(t, n);
 	} else {
 		refuse(t, n, TREE_UNREADABLE, CANNOT_READ);
 	}
@@ -404,8 +448,8 @@ static void take_error(struct tree *t, struct step s, int32_t error)
 	bool is_first = !t->is_checking && (s.opcode == ZK_GET_ACL || s.opcode == ZK_EXISTS);
 
 	if (error == ZK_NO_NODE && is_first && s.node->parent != NULL)
-		return; /* The parent's counter shows if the node comes back. */
-	if (error == ZK_NO_NODE)
+		node_skip(t, s.node); /* The parent's counter shows if the node comes back. */
+	else if (error == ZK_NO_NODE)
 		refuse(t, s.node, TREE_CHANGED, "it was deleted during the import");
 	else if (error == ZK_NO_AUTH && s.opcode == ZK_GET_ACL)
 		step_add(t, s.node, ZK_EXISTS, 0); /* The node may be ephemeral. */
@@ -493,6 +537,7 @@ const char *tree_reason_name(enum tree_reason reason)
 		[TREE_CONTENTS] = "contents", [TREE_ACL] = "acl",
 		[TREE_LISTING] = "listing",   [TREE_UNREADABLE] = "unreadable",
 		[TREE_CHANGED] = "changed",   [TREE_SIZE] = "size",
+		[TREE_MISSING] = "missing",
 	};
 
 	return names[reason];

@@ -38,7 +38,8 @@ enum tree_reason {
 	TREE_LISTING,
 	TREE_UNREADABLE,
 	TREE_CHANGED,
-	TREE_SIZE, /* of the whole tree */
+	TREE_SIZE,    /* of the whole tree */
+	TREE_MISSING, /* the subtree, or one of its ancestors */
 };
 
 struct tree_refusal {
@@ -53,13 +54,15 @@ struct tree_figures {
 	size_t ephemerals;       /* are left out */
 	size_t refused, changed; /* nodes; the changed ones are among the refused */
 	uint64_t contents_bytes;
-	uint64_t zxid; /* the highest in any answer */
+	struct bytes large_path; /* of the first node that needs data format 8; empty: none does */
+	uint64_t zxid;           /* the highest in any answer */
 };
 
 struct tree;
 
-/* Begins to read at "/". `root` is the path of the root inside the cell. */
-struct tree *tree_new(struct bytes root);
+/* Begins to read at "/". `root` is the path of the root inside the cell. Only the nodes at
+ * and below `subtree`, which is borrowed, and its ancestors are read. The ancestors may change. */
+struct tree *tree_new(struct bytes root, struct bytes subtree);
 void tree_free(struct tree *t);
 
 /* Appends the frames of further requests, as long as they fit, and as many may be under way. */

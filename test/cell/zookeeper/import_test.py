@@ -22,7 +22,8 @@ try:
 except ImportError:
     cases.exit_skipped("import", cases.Missing("python3-kazoo is not installed"))
 from import_world import (NODES, PATIENCE_S, SUPER, SUPER_DIGEST, Gate, Trap, World, client, ended,
-                          in_batches, nodes_of, port_of, reasons, roots, without_zxids)
+                          in_batches, nodes_of, port_of, reasons, roots, secured, self_signed,
+                          without_zxids)
 
 
 @cases.share
@@ -31,7 +32,7 @@ def world():
     properties = [f"DigestAuthenticationProvider.superDigest={SUPER_DIGEST}",
                   "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider",
                   "extendedTypesEnabled=true"]
-    with Cell(3) as c, ZooKeeper(properties) as z, client(z.address) as zk:
+    with Cell(3) as c, secured(c, properties) as z, client(z.address) as zk:
         yield World(c, z, zk)
 
 
@@ -55,14 +56,12 @@ def copies(w):
     zk.create("/app/null", None)
     zk.create("/app/empty", b"")
     zk.create("/app/large", os.urandom(1024000))
-    zk.create("/app/large/too", os.urandom(1024000))
+    zk.create("/app/large/too", os.urandom(3 << 20))
     zk.create("/app/private", b"p", [ann, ACL(1, Id("ip", "10.1.2.3"))])
     zk.create("/app/private/closed", b"c", READ_ACL_UNSAFE)
     zk.create("/app/private/closed/child", b"")
-    # These have the longest name, the longest path, and the most names that fit below the root.
-    room = 1024 - len(w.root.removeprefix("/ls/local"))
-    zk.ensure_path(("/" + "n" * 255) * 3 + "/" + "n" * (room - 3 * 256 - 1))
-    zk.ensure_path("/d" * 127)
+    zk.create("/" + "n" * 8191)
+    zk.ensure_path("/d" * 130)
     create_special(zk, "/app/container", 19, 4)
     create_special(zk, "/app/mortal", 21, 5, struct.pack("!q", 3600000))
     for _ in range(7):
@@ -103,16 +102,11 @@ def copies(w):
 @case
 def does_not_fit(w):
     """all nodes that do not fit are named in one run, and nothing is written"""
-    w.anew("/fine", "/wide")
+    w.anew("/fine")
     zk, ann = w.zk, make_digest_acl("ann", "secret", all=True)
-    room = 1024 - len(w.root.removeprefix("/ls/local"))
-    long = ("/" + "n" * 255) * 3 + "/" + "n" * (room - 3 * 256)
-    expected = {"/" + "n" * 256: "name", long: "path", "/d" * 128: "path"}
-    for path in expected:
-        zk.ensure_path(f"{path}/below")
-    zk.create("/large", bytes(1024001))
-    wide = [f"/wide/{i:0255}" for i in range(4070)]
-    in_batches(zk, "create", wide)
+    expected = {"/" + "n" * 2047: "path"}  # The report shows only the start of a long path.
+    zk.ensure_path("/" + "n" * 8192 + "/below")
+    zk.create("/large", bytes((4 << 20) + 1))
     acls = {"/sasl": [*OPEN_ACL_UNSAFE, ACL(31, Id("sasl", "kafka"))],
             "/range": [*OPEN_ACL_UNSAFE, ACL(31, Id("ip", "010.0.0.0/8"))],
             "/crowd": OPEN_ACL_UNSAFE + [make_digest_acl(f"u{i}", "p", True) for i in range(30)],
@@ -120,9 +114,9 @@ def does_not_fit(w):
             "/blind": [ACL(16, Id("world", "anyone"))]}
     for path, acl in acls.items():
         zk.create(path, b"", acl)
-    zk.create("/" + "e" * 300, ephemeral=True)
+    zk.create("/" + "e" * 9000, ephemeral=True)
     zk.create("/fine/private", b"", [ann], ephemeral=True)
-    expected |= {"/large": "contents", "/wide": "listing", "/range": "acl",
+    expected |= {"/large": "contents", "/range": "acl",
                  "/crowd": "acl", "/private": "unreadable", "/hidden": "unreadable",
                  "/blind": "unreadable"}
 
@@ -133,10 +127,9 @@ def does_not_fit(w):
         digests = w.file("digests", *saved)
         result = w.run(1, "does_not_fit", "--digest-file", digests, w.source.address)
         assert reasons(result) == {p: r for p, r in expected.items() if r != "unreadable"}
-    in_batches(zk, "delete", wide)
-    in_batches(zk, "create", [f"/fine/{i:0256}" for i in range(200)])
+    in_batches(zk, "create", [f"/fine/{i:08192}" for i in range(200)])
     result = w.run(1, "does_not_fit", "--dry-run", w.source.address)
-    assert len(result["refusals"]) == 100 and result["refused_nodes"] == len(expected) + 199
+    assert len(result["refusals"]) == 100 and result["refused_nodes"] == len(expected) + 200
     assert not w.has_root()
 
 
@@ -179,9 +172,50 @@ def changes(w):
 
 
 @case
+def subtree(w):
+    """one subtree is copied with its ancestors, while the rest changes and would not fit"""
+    w.anew("/apps", "/apps/a", "/apps/a/x", "/apps/ab", "/" + "n" * 9000)
+    w.zk.set_acls("/apps", READ_ACL_UNSAFE)
+    w.zk.create("/member", ephemeral=True)
+    for path in "/apps/none", "/member":
+        assert reasons(w.run(1, "does_not_fit", w.source.address + path)) == {path: "missing"}
+    with w.held("/apps/a") as p:
+        w.zk.create("/apps/a/y")
+        p.let_go()
+        assert reasons(ended(p, 75, "changed")) == {"/apps/a": "changed"}
+    with w.held("/apps/a") as p:
+        w.zk.create("/apps/b")
+        w.zk.set("/", b"changed")
+        p.let_go()
+        assert ended(p, 0, "imported")["ephemeral_nodes"] == 0
+    with w.gateway() as g, client(g.address) as copy:
+        source, copied = without_zxids(nodes_of(w.zk)), without_zxids(nodes_of(copy))
+    assert copied.pop("/") and copied.pop("/apps")[2] == READ_ACL_UNSAFE
+    assert copied == {path: source[path] for path in ("/apps/a", "/apps/a/x", "/apps/a/y")}
+
+
+@case
+def tls_and_sasl(w):
+    """the import verifies the source's certificate and name, and authenticates in both ways"""
+    w.anew()
+    w.zk.create("/kafka", os.urandom(500000), [ACL(31, Id("sasl", "kafka"))])
+    at, own = f"localhost:{w.source.tls_port}", w.cell.path("source.pem")
+    tls = ["--source-cert", own, "--source-key", own, "--source-ca"]
+    assert reasons(w.run(1, "does_not_fit", *tls, own, at)) == {"/kafka": "unreadable"}
+    for words in ([self_signed(w.cell.path("stranger.pem")), at],
+                  [own, at.replace("localhost", "127.0.0.1")]):
+        assert "not trusted" in w.run(77, "failed", *tls, *words)["message"]
+    assert "password" in w.run(77, "failed", "--sasl-file", w.file("user", "kafka = wrong\n"),
+                               w.source.address)["message"]
+    w.run(0, "imported", "--sasl-file", w.file("user", "kafka = secret\n"), *tls, own, at)
+    w.assert_copied()
+
+
+@case
 def signals(w):
-    """SIGINT and SIGTERM undo the import"""
+    """SIGINT and SIGTERM undo the import, also of a directory that exceeds one message"""
     w.anew("/a", "/a/b")
+    in_batches(w.zk, "create", [f"/a/{i:08000}" for i in range(300)])
     for number in signal.SIGINT, signal.SIGTERM:
         with w.held() as p:
             assert w.names() == ["a", "zookeeper"]
@@ -311,7 +345,10 @@ def wrong_calls(w):
     """wrong options, a server that is no ZooKeeper, no cell, and a user's own node as the root"""
     w.anew("/a")
     at = w.source.address
-    for words in ([], [at, at], ["nowhere"], [f"{at}/chroot"], [f"{at},"], [",".join([at] * 17)],
+    for words in ([], [at, at], ["nowhere"], [f"{at}/a/"], [f"{at},"], [",".join([at] * 17)],
+                  [f"{at}/zookeeper"], ["--source-cert", "x", at],
+                  ["--source-ca", w.file("ca", "text"), at],
+                  ["--sasl-file", w.file("users", "a = b\nc = d\n"), at],
                   ["--timeout", "0", at], ["--what", at], ["--remove-remains", at],
                   ["--zookeeper-root", "/ls/local", at], ["--zookeeper-root", "x", at],
                   ["--digest-file", w.cell.path("missing"), at],

@@ -8,16 +8,48 @@ import threading
 from kazoo.client import KazooClient
 from kazoo.security import OPEN_ACL_UNSAFE, make_digest_acl_credential
 
-from lib import cases
+from lib import cases, ports
 from lib.cell import CHUBBYD, wait_for
 from lib.gateway import Gateway
 from lib.relay import Relay
+from lib.zookeeper import ZooKeeper
 
 NODES = cases.option("nodes", 1200)
 PATIENCE_S = 120 + NODES / 500
 SUPER = "root:all"
 SUPER_DIGEST = make_digest_acl_credential(*SUPER.split(":"))
 roots = (f"/ls/local/root{i}" for i in itertools.count())
+
+
+def self_signed(path):
+    """Writes a key and a certificate for localhost into one file."""
+    cases.needs("openssl")
+    with open(path, "wb") as f:
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
+                        "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=localhost", "-addext",
+                        "subjectAltName=DNS:localhost", "-keyout", "-"],
+                       check=True, stdout=f, stderr=subprocess.DEVNULL)
+    return path
+
+
+@contextlib.contextmanager
+def secured(cell, properties):
+    """Yields a ZooKeeper that has a SASL user, a TLS port, and room for large nodes."""
+    pem, base = self_signed(cell.path("source.pem")), ports.free_base(1)
+    with open(cell.path("jaas.conf"), "w", encoding="utf-8") as jaas:
+        jaas.write("Server { org.apache.zookeeper.server.auth.DigestLoginModule required "
+                   'user_kafka="secret"; };')
+    z = ZooKeeper([*properties, f"ssl.keyStore.location={pem}", f"ssl.trustStore.location={pem}",
+                   "ssl.hostnameVerification=false",
+                   "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory",
+                   f"-Djava.security.auth.login.config={jaas.name}", "-Djute.maxbuffer=8000000"],
+                  settings=[f"secureClientPort={base + 1}", "secureClientPortAddress=127.0.0.1"])
+    z.tls_port = base + 1
+    try:
+        with z:
+            yield z
+    finally:
+        ports.release_base(base)
 
 
 @contextlib.contextmanager
@@ -94,7 +126,8 @@ class World:
         return self.cell.chubby("ls", self.root + path).stdout.replace("/", "").split()
 
     def gateway(self, cell=None):
-        settings = self.file("gateway.conf", f"[gateway]\nsuper-digest = {SUPER_DIGEST}\n")
+        settings = self.file("gateway.conf", f"[gateway]\nsuper-digest = {SUPER_DIGEST}\n"
+                             "max-frame-bytes = 4194304\n")
         return Gateway(cell or self.cell, "--config", settings, "--zookeeper-root", self.root)
 
     def assert_copied(self, cell=None):
@@ -106,10 +139,10 @@ class World:
         assert self.names() == ["zookeeper"] and "import" not in self.names("/zookeeper")
 
     @contextlib.contextmanager
-    def held(self):
+    def held(self, subtree=""):
         """Yields an import that has written all nodes, and checks the source when it is let go."""
         with Gate(self.source.address) as gate:
-            p = self.start("--json", "--timeout", "10m", f"127.0.0.1:{gate.port}")
+            p = self.start("--json", "--timeout", "10m", f"127.0.0.1:{gate.port}{subtree}")
             wait_for("the second pass", lambda: gate.accepted == 2 or p.poll() is not None,
                      PATIENCE_S)
             assert p.poll() is None, p.communicate()
