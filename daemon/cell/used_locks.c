@@ -8,11 +8,43 @@
 #include "base/check.h"
 
 #include <stdlib.h>
+#include <string.h>
+
+/* Clients skip the locks of a page that do not sort after the previous page. The index therefore
+ * uses the path that they see, which is the alias if a znode has a long path. */
+struct aliased_lock {
+	struct used_lock used;
+	size_t size;
+	uint8_t alias[];
+};
+
+static bool has_alias(const struct node *n)
+{
+	return n->path.size > CELL_NAME_MAX_BYTES && n->znode != NULL;
+}
+
+static struct bytes key_of(const struct used_lock *used)
+{
+	const struct aliased_lock *a = (const struct aliased_lock *)used;
+
+	return has_alias(used->node) ? (struct bytes){a->alias, a->size} : used->node->path;
+}
+
+static struct used_lock *aliased_lock_new(const struct node *n)
+{
+	uint8_t text[CELL_PATH_MAX_BYTES];
+	const struct bytes alias = path_alias(n->path, n->instance, text);
+	struct aliased_lock *a = mem_zalloc(sizeof(*a) + alias.size);
+
+	a->size = alias.size;
+	memcpy(a->alias, alias.data, alias.size);
+	return &a->used;
+}
 
 /* Inside a multi, a node may have the path of one that is not destroyed yet. */
 static int used_compare(const struct used_lock *a, const struct used_lock *b)
 {
-	const int order = abbreviation_compare(a->node->path, b->node->path, CELL_SHOWN_PATH_BYTES);
+	const int order = bytes_compare(key_of(a), key_of(b));
 
 	if (order != 0)
 		return order;
@@ -53,7 +85,8 @@ void used_lock_update(struct cell *c, struct node_entry *n)
 		return;
 	}
 	if (l->used == NULL) {
-		l->used = mem_zalloc(sizeof(*l->used));
+		l->used = has_alias(&n->node) ? aliased_lock_new(&n->node)
+					      : mem_zalloc(sizeof(*l->used));
 		l->used->node = &n->node;
 		CHECK(RB_INSERT(used_tree, &c->index->used_locks, l->used) == NULL);
 		c->index->used_lock_count++;
@@ -61,9 +94,19 @@ void used_lock_update(struct cell *c, struct node_entry *n)
 	set_awaited(c, l->used, l->lock.waiter_count > 0);
 }
 
+/* Callers name a position by a real path or by an alias. */
+static struct bytes key_at(const struct cell *c, struct bytes path, uint8_t *ret_text)
+{
+	const bool may_differ = path.size > CELL_NAME_MAX_BYTES && c->znode_count > 0;
+	const struct node *n = may_differ ? cell_node_at(c, path) : NULL;
+
+	return n != NULL ? path_alias(path, n->instance, ret_text) : path;
+}
+
 const struct node *cell_used_lock_after(const struct cell *c, struct bytes after, bool awaited)
 {
-	const struct node last = {.path = after, .instance = UINT64_MAX};
+	uint8_t text[CELL_PATH_MAX_BYTES];
+	const struct node last = {.path = key_at(c, after, text), .instance = UINT64_MAX};
 	struct used_lock key = {.node = &last};
 	const struct used_lock *used = awaited ? RB_NFIND(awaited_tree, &c->index->awaited_locks,
 							  &key)

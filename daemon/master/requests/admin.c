@@ -150,7 +150,7 @@ static struct bytes list_by_path(struct master *m, struct listing *l, struct byt
 	const struct node *n = used_after(m, l, after, awaited);
 
 	for (; n != NULL && listing_has_room(l); n = used_after(m, l, after, awaited)) {
-		after = n->path;
+		after = output_alias(m, n->path, n->instance);
 		listing_add(m, l, n);
 	}
 	return n != NULL ? output_path(m, after) : BYTES_NONE;
@@ -203,7 +203,7 @@ void list_locks_request(struct master *m, struct inbound *in)
 	bool has_index;
 
 	if (r->list_locks.after_path.size > 0 &&
-	    !path_resolve_shown(m, in, r->list_locks.after_path, &after))
+	    !path_resolve(m, in, r->list_locks.after_path, &after))
 		return;
 	if (r->list_locks.path.size > 0 && !path_resolve_shown(m, in, r->list_locks.path, &l.inner))
 		return;
@@ -219,8 +219,9 @@ void list_locks_request(struct master *m, struct inbound *in)
 	if (l.limit == 0 || l.limit > LIST_LIMIT)
 		l.limit = LIST_LIMIT;
 	l.locks = output_alloc(m, l.limit * sizeof(*l.locks));
-	/* The index does not keep the locks below a long path together. */
-	has_index = !r->list_locks.all && l.inner.size <= CELL_PATH_MAX_BYTES;
+	/* The index has aliases, which need not begin with the long path of an ancestor. */
+	has_index = !r->list_locks.all &&
+		    (l.inner.size <= CELL_NAME_MAX_BYTES || cell_znode_count(m->cell) == 0);
 	if (r->list_locks.by_path && has_index && l.sees_all)
 		out.list_locks.next_path = list_by_path(m, &l, after, r->list_locks.awaited);
 	else if (!has_index || !list_sorted(m, &l, r->list_locks.after, &out.list_locks.next))

@@ -45,7 +45,7 @@ struct board {
 		LOCKS,
 		SESSIONS
 	} stage;
-	uint8_t after_path[CELL_LONG_PATH_MAX_BYTES]; /* of the lock that was looked at last */
+	uint8_t after_path[CELL_PATH_MAX_BYTES]; /* of the lock that was looked at last */
 	size_t after_path_size;
 	uint32_t looked;             /* locks, nodes or sessions in this stage */
 	uint32_t awaited_count;      /* locks with waiters that were seen */
@@ -119,12 +119,13 @@ static const struct node *next_used(struct board *b, const struct cell *cell, bo
 {
 	const struct node *n = cell_used_lock_after(
 		cell, (struct bytes){b->after_path, b->after_path_size}, awaited);
+	struct bytes alias;
 
 	if (n == NULL)
 		return NULL;
-	CHECK(n->path.size <= sizeof(b->after_path));
-	memcpy(b->after_path, n->path.data, n->path.size);
-	b->after_path_size = n->path.size;
+	alias = path_alias(n->path, n->instance, b->after_path);
+	memmove(b->after_path, alias.data, alias.size);
+	b->after_path_size = alias.size;
 	b->looked++;
 	return n;
 }

@@ -97,7 +97,7 @@ def locked(s):
     for tool in CHUBBY, old("cli/chubby"):
         locks = asked(s.cell, tool, "locks", ROOT + "/locked")["locks"]
         shown = {lock["holders"][0]["owner"]: lock["path"] for lock in locks}
-        assert len(locks) == len(shown) == len(paths)
+        assert len(locks) == len(shown) == len(paths), (tool, len(locks), len(shown))
         for owner in "1236":
             assert asked(s.cell, tool, "who", shown[owner])["holders"][0]["owner"] == owner
     board = wait_for("the status page", lambda: (
