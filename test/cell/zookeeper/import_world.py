@@ -12,12 +12,15 @@ from lib import cases, ports
 from lib.cell import CHUBBYD, wait_for
 from lib.gateway import Gateway
 from lib.relay import Relay
-from lib.zookeeper import ZooKeeper
+from lib.zookeeper import JAR, ZooKeeper
 
 NODES = cases.option("nodes", 1200)
 PATIENCE_S = 120 + NODES / 500
 SUPER = "root:all"
 SUPER_DIGEST = make_digest_acl_credential(*SUPER.split(":"))
+# The class path of Debian's ZooKeeper lacks these parts of Netty, which TLS needs.
+NETTY = [f"/usr/share/java/netty-{part}.jar"
+         for part in ("codec", "resolver", "transport-native-unix-common")]
 roots = (f"/ls/local/root{i}" for i in itertools.count())
 
 
@@ -43,6 +46,7 @@ def secured(cell, properties):
                    "ssl.hostnameVerification=false",
                    "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory",
                    f"-Djava.security.auth.login.config={jaas.name}", "-Djute.maxbuffer=8000000"],
+                  jars=":".join([JAR, *NETTY]),
                   settings=[f"secureClientPort={base + 1}", "secureClientPortAddress=127.0.0.1"])
     z.tls_port = base + 1
     try:
