@@ -49,7 +49,7 @@
 #define CELL_CONTENTS_MAX_BYTES ((size_t)256 << 10)
 #define CELL_PATH_MAX_BYTES 1024
 #define CELL_NAME_MAX_BYTES 255
-/* Only znodes exceed those two limits: see path_alias(). The index of locks and the audit log
+/* Only znodes exceed those two limits: see path_alias(). Error messages and the audit log
  * abbreviate such a path as a whole, and keep the longest native directory and its slash. */
 #define CELL_LONG_PATH_MAX_BYTES (CELL_PATH_MAX_BYTES + ZNODE_PATH_MAX_BYTES)
 #define CELL_SHOWN_PATH_BYTES (CELL_PATH_MAX_BYTES + 1 + ABBREVIATION_SUFFIX_BYTES)
