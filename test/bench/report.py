@@ -27,6 +27,7 @@ class Row(NamedTuple):
     connections: int = 0
 
 
+OTHER_BUILD = "other-build"  # the gateway and replicas of --against
 # Only ZooKeeper has JVMs as servers, so it needs the longest warm-up.
 SYSTEMS = {
     "chubby": System("chubby", "Go", 3, "#1b6ca8"),
@@ -34,6 +35,7 @@ SYSTEMS = {
     "chubby-java": System("chubby", "Java", 30, "#1b6ca8"),
     "gateway": System("gateway", "Java", 20, "#7fb2d9"),
     "zookeeper": System("ZooKeeper", "Java", 110, "#7a9a3a", True),
+    OTHER_BUILD: System("other build", "Java", 20, "#888888", True),
 }
 ROWS = [
     Row("latency", ("Lock cycle, one worker, median", "Lock cycle, one worker, 99th percentile"),
@@ -71,19 +73,34 @@ def ratio(row: Row, ours: list[float], theirs: list[float]) -> str:
     return two_digits(overall) + spread
 
 
-def markdown(result: Comparison) -> str:
-    pairs = [(ours, theirs) for theirs in result.systems if SYSTEMS[theirs].is_baseline
-             for ours in result.systems if ours != theirs]
-    head = ["Workload", "Connections", *(SYSTEMS[name].label for name in result.systems),
-            *(f"Ratio, {SYSTEMS[ours].label}" if len(pairs) > 1 else "Ratio" for ours, _ in pairs)]
+def cpu_row(row: Row) -> Row:
+    """The row for the CPU time that all servers together spend on one operation of a workload."""
+    return row._replace(titles=(row.titles[0].removesuffix(", median"),), unit="µs")
+
+
+def table(result: Comparison, subject: str, rows: list[Row]) -> str:
+    baselines = [name for name in result.systems if SYSTEMS[name].is_baseline]
+    pairs = [(ours, theirs) for theirs in baselines
+             for ours in result.systems if ours not in baselines]
+    head = [subject, "Connections", *(SYSTEMS[name].label for name in result.systems),
+            *("Ratio" + f", {SYSTEMS[ours].label}" * (len(pairs) > 1) +
+              f" to {SYSTEMS[theirs].label}" * (len(baselines) > 1) for ours, theirs in pairs)]
     lines = [head, ["---", *["---:"] * (len(head) - 1)]]
-    for row in (row for row in ROWS if row in result.samples):
+    for row in rows:
         for i, title in enumerate(row.titles):
             values = {name: [r[i] for r in rounds] for name, rounds in result.samples[row].items()}
             lines.append([f"{title} ({row.unit})", str(row.connections or "–"),
                           *(two_digits(median(values[name])) for name in result.systems),
                           *(ratio(row, values[ours], values[theirs]) for ours, theirs in pairs)])
-    return "".join(f"| {' | '.join(line)} |\n" for line in lines) + f"\n{result.caption}\n"
+    return "".join(f"| {' | '.join(line)} |\n" for line in lines)
+
+
+def markdown(result: Comparison) -> str:
+    rows = [row for row in ROWS if row in result.samples]
+    parts = [table(result, "Workload", rows)]
+    if loads := [cpu_row(row) for row in rows if row.work]:
+        parts.append(table(result, "Server CPU time per operation", loads))
+    return "\n".join([*parts, f"{result.caption}\n"])
 
 
 def text(x: float, y: float, words: str, attributes: str = "") -> str:
