@@ -282,6 +282,7 @@ cell_tests += [
   ['zookeeper-znodes',  'cell',    180, 'release', 'znodes'],
   ['zookeeper-long_paths', 'cell', 900, '', 'long_paths --release previous'],
   ['zookeeper-large-writes', 'cell', 300, '', 'large_writes'],
+  ['zookeeper-programs', 'nightly', 1800, '', 'zookeeper_programs'],
   ['zookeeper-million', 'cell',   1800, '', 'million'],
   ['zookeeper-clients', 'builds',  600, 'zookeeper_client', 'clients'],
   ['zookeeper-kazoo',   'cell',    900, '', 'kazoo'],
