@@ -11,8 +11,8 @@
 
 /* Every ring has room for the outcome of ZNODE_OPS_MAX operations. */
 #define OUTCOMES_MIN_BYTES ((uint32_t)128 << 10)
-/* This size holds about 40 of the largest outcomes, more than one gateway can await. */
-#define OUTCOMES_LARGE_BYTES ((uint32_t)32 << 20)
+/* This size holds 20 of the largest outcomes, as many as one gateway can await. */
+#define OUTCOMES_LARGE_BYTES ((uint32_t)16 << 20)
 
 struct change_name {
 	uint64_t root, guest, visit, ordinal;
