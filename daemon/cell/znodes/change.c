@@ -152,22 +152,48 @@ static void step_save(struct change_step *step, const struct node *n)
 	step->modified_unix_ms = n->modified_unix_ms;
 }
 
+static size_t name_start(struct bytes path)
+{
+	size_t start = path.size;
+
+	while (path.data[start - 1] != '/')
+		start--;
+	return start;
+}
+
+static struct node_entry *parent_lookup(struct change_run *run, struct bytes path, size_t start)
+{
+	const struct bytes parent_path = {path.data, start > 1 ? start - 1 : 1};
+
+	if (run->parent == NULL || !bytes_equal(parent_path, run->parent_path))
+		run->parent = znode_find(run->root, parent_path);
+	run->parent_path = parent_path;
+	return run->parent;
+}
+
+/* Returns the same as znode_find(), but uses the cached parent in a multi. */
+static struct node_entry *node_lookup(struct change_run *run, struct bytes path)
+{
+	const size_t start = run->e->change.count > 1 ? name_start(path) : 0;
+	const struct node_entry *parent;
+
+	if (start <= 2)
+		return znode_find(run->root, path);
+	parent = parent_lookup(run, path, start);
+	if (parent == NULL)
+		return NULL;
+	return node_child(parent, (struct bytes){path.data + start, path.size - start});
+}
+
 /* Finds the parent, checks its right, and returns the last component of the path. */
 static enum error find_parent(struct change_run *run, struct bytes path, unsigned right,
 			      struct change_step *step, struct bytes *ret_name)
 {
-	size_t start = path.size;
-	struct bytes parent_path;
+	const size_t start = name_start(path);
 
-	while (path.data[start - 1] != '/')
-		start--;
 	if (start == 2) /* "//" would pass for the root */
 		return ERROR_INVALID_PATH;
-	parent_path = (struct bytes){path.data, start > 1 ? start - 1 : 1};
-	if (run->parent == NULL || !bytes_equal(parent_path, run->parent_path))
-		run->parent = znode_find(run->root, parent_path);
-	run->parent_path = parent_path;
-	step->parent = run->parent;
+	step->parent = parent_lookup(run, path, start);
 	if (step->parent == NULL)
 		return ERROR_NOT_FOUND;
 	step_save(step, &step->parent->node);
@@ -304,7 +330,7 @@ static enum error do_update(struct change_run *run, const struct znode_op *op,
 	int64_t charge;
 
 	step->parent = NULL;
-	step->node = znode_find(run->root, op->path);
+	step->node = node_lookup(run, op->path);
 	if (step->node == NULL)
 		return ERROR_NOT_FOUND;
 	n = &step->node->node;
