@@ -83,7 +83,8 @@ def kafka():
 def pulsar():
     """12 MB of batched writes and reads, their notifications, and a leader election"""
     with Ensemble() as e:
-        e.start()
+        # Pulsar's scripts raise jute.maxbuffer for ZooKeeper too, because batches exceed 1 MB.
+        e.start("--max-frame-bytes", str(FRAME_BYTES))
         e.run("pulsar", "-Djute.maxbuffer=10485760")
 
 
