@@ -21,7 +21,7 @@ MARSHALLING = -5
 @cases.share
 @contextlib.contextmanager
 def served():
-    with Cell(3) as c, Gateway(c) as gateway:
+    with Cell(3) as c, Gateway(c, "--max-frame-bytes", "4194304") as gateway:
         yield types.SimpleNamespace(cell=c, gateway=gateway, address=gateway.address)
 
 
@@ -52,7 +52,7 @@ def changing(address, parts_of):
 
 @case
 def listing(s):
-    """a queue of 2 MB is listed at one revision across a failover, and its watch fires afterwards"""
+    """a queue of 2 MB is listed atomically across a failover, and its watch fires afterwards"""
     size = 10000
 
     def path(i):
@@ -87,6 +87,19 @@ def read_only_multi(s):
             [(error, [parts])], _ = side.ask(0, [request])
             assert error == 0 and [len(data) for _, _, (data, _) in parts] == [1000] * len(paths)
             assert len({data for _, _, (data, _) in parts[::500]}) == 1
+    side.close()
+
+
+@case
+def long_requests(s):
+    """a read-only multi and setWatches can name 2 MB of paths"""
+    side = Side([s.address], [[]])
+    c, paths = side.clients[0], [f"/{i:04000}" for i in range(500)]
+    c.set_watches(missing=paths)
+    c.create(paths[-1])
+    assert c.event() == (wire.CREATED, paths[-1])
+    [(_, [parts])], _ = side.ask(0, [(MULTI_READ, Parts((GET_DATA, p, False) for p in paths))])
+    assert [error for _, error, _ in parts] == [wire.NO_NODE] * 499 + [0]
     side.close()
 
 
