@@ -14,6 +14,7 @@ SECRETS = [[ANNA], [BERT, ANNA], [], [BERT], [SUPER]]  # of each session
 CONTAINER = 4
 PERSISTENT, RECURSIVE = 0, 1
 ODD_NAMES = ["é ü", "...", ".a", "%2F", "a\\b:*?", "\u4e2d\uf900", "n" * 240]
+ODD_NAMES += ["n" * 256, "n" * 2048, "n" * 2047 + "m", "\u4e2d" * 2600]
 BAD_ENDS = ["/", "//a", "/.", "/..", "/../a", "/a/./b", "/\x01", "/a\0", "/\x7f", "/\x85",
             "/\ue000", "/\ufff0", "/\U0001f600"]
 
@@ -54,7 +55,7 @@ class Requests:
     def path(self):
         if self.made and self.chance(0.3):
             return self.pick(self.made[-8:])
-        return f"{self.parent()}/{self.pick(ODD_NAMES if self.chance(0.03) else 'abc')}"
+        return f"{self.parent()}/{self.pick(ODD_NAMES if self.chance(0.05) else 'abc')}"
 
     def path_to_read(self):
         return self.root if self.chance(0.1) else self.path()

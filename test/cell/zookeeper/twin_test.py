@@ -2,6 +2,7 @@
 and events must be the same, and each event must come before the same answer.
 
 --requests N   says how many to send
+--children N   is the size of the large directories
 --jars PATH    is the class path of another ZooKeeper than Debian's
 """
 import collections
@@ -18,13 +19,17 @@ from lib.gateway import Gateway
 from lib.zookeeper import JAR, ZooKeeper
 from lib.zookeeper_wire import (AUTH, CHILDREN_CHANGED, CREATE, DELETE, EXISTS, GET_ACL,
                                 GET_CHILDREN, GET_DATA, SET_ACL, SET_DATA)
+from twin_large import LargeRequests
 from twin_requests import SECRETS, SUPER, Requests, digest_of
 from twin_side import (CHECK, COUNT_ALL, CREATE_2, CREATE_CONTAINER, MULTI, MULTI_READ,
                        REFUSED_PART, Acl, Parts, Side)
 
 REQUESTS = cases.option("requests", 6000, nightly=100000)
+CHILDREN = cases.option("children", 3000, nightly=100000)
 JARS = cases.option("jars", JAR)
 STEPS_IN_ROUND = 250
+LARGE_ROUND_EVERY = 41  # odd, so that large rounds occur with and without ACLs
+LARGE_STEP_EVERY = cases.option("large-step-every", 36, nightly=12)
 CREATES = CREATE, CREATE_2, CREATE_CONTAINER
 OPEN = Acl(wire.OPEN_ACL)
 BAD_ARGUMENTS = -8
@@ -54,7 +59,7 @@ TOLERATED = {
     "leading zeros": ("an IPv4 address in an ACL has none",
                       (CREATE, "/range", b"", Acl([(31, "ip", "010.0.0.0/8")]), 0), 0, -114),
     "long multi": ("a read-only multi has 50,000 parts", (MULTI_READ, Parts(
-        [(GET_CHILDREN, "/", False)] * 50001)), 0, -8),
+        [(GET_DATA, "/no", False)] * 50001)), 0, -8),
     "empty path": ("the empty path is not the root", (GET_CHILDREN, "", False), 0, -101),
     "null path": ("it is a bad path", (CREATE, None, b"", OPEN, 0), -5, -8),
     "NUL in exists": ("all reads treat bad paths alike", (EXISTS, "/\0", False), -8, -101),
@@ -160,11 +165,17 @@ class Round:
             s.resume(session)
         self.step(session, [self.requests.set_watches(session)])
 
-    def run(self):
+    def run(self, is_large):
+        large = LargeRequests(self.requests, CHILDREN) if is_large else None
         self.step(0, [(CREATE, self.requests.root, b"", OPEN, 0)])
-        for _ in range(STEPS_IN_ROUND):
+        for request in large.filling() if large else []:
+            self.step(0, [request])
+        for i in range(STEPS_IN_ROUND):
             session, dice = self.rng.randrange(len(SECRETS)), self.rng.random()
-            if dice < 0.02:
+            if large and i % LARGE_STEP_EVERY == 0:
+                self.seen["large requests"] += 1
+                self.step(session, [large.request(session), self.requests.request(session)])
+            elif dice < 0.02:
                 self.close(session)
             elif dice < 0.07:
                 self.reconnect(session)
@@ -173,6 +184,8 @@ class Round:
             else:
                 self.step(session, self.requests.some(lambda: self.requests.request(session),
                                                       1, 1, 1, 2, 6, 12))
+        for request in large.emptying() if large else []:
+            self.step(0, [request])
         for s in self.sides:
             s.close()
 
@@ -250,7 +263,8 @@ def random_requests(servers):
     """five sessions get the same answers and events, with and without ACLs"""
     seen, rounds = collections.Counter(), 0
     while seen["requests"] < REQUESTS:
-        Round(servers, f"{cases.seed()}-{rounds}", rounds % 2 == 1, seen).run()
+        Round(servers, f"{cases.seed()}-{rounds}", rounds % 2 == 1, seen).run(
+            is_large=rounds % LARGE_ROUND_EVERY == 0)
         rounds += 1
     print(", ".join(f"{what}: {n}" for what, n in sorted(seen.items(), key=str)))
     for error in 0, -6, -8, -101, -102, -103, -108, -110, -111, -114, -121:
