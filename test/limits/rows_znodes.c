@@ -571,6 +571,7 @@ const struct limit_row znode_rows[] = {
 	ROW(containers_reaped, .entries = {ENTRY_NODE_REAP}, .kept_mib = 20, .divisor = 50),
 	ROW(tiny_names_listed, .methods = {MESSAGE_LOOK}, .kept_mib = 4, .divisor = 1),
 	ROW(deep_znodes_read, .methods = {MESSAGE_LOOK}, .kept_mib = 4, .divisor = 1),
-	ROW(largest_snapshot_read, .methods = {MESSAGE_LOOK}, .kept_mib = 48),
+	ROW(largest_snapshot_read, .methods = {MESSAGE_LOOK}, .kept_mib = 48,
+	    .is_indivisible = true),
 	{0},
 };
