@@ -40,18 +40,19 @@ void zk_snapshot_hold_event(struct zookeeper_client *c, int32_t kind, struct byt
 	zk_client_count(c);
 }
 
-static void events_release(struct zookeeper_client *c)
+static void events_release(struct zk_snapshot_reader *reader)
 {
-	struct zk_reader held = {buffer_view(&c->reader->held), false};
+	struct zookeeper_client *c = reader->client;
+	struct zk_reader held = {buffer_view(&reader->held), false};
 
-	c->reader->zxid = 0;
+	reader->zxid = 0;
 	while (held.rest.size > 0 && c->end == ZOOKEEPER_END_NONE) {
 		const enum zk_event kind = (enum zk_event)zk_read_int(&held);
 		const int64_t zxid = zk_read_long(&held);
 
 		zk_event_send(c, kind, zk_read_text(&held), zxid);
 	}
-	buffer_release(&c->reader->held);
+	buffer_release(&reader->held);
 	zk_client_count(c);
 }
 
@@ -60,7 +61,7 @@ void zk_snapshot_leave(struct zookeeper_client *c)
 	if (c->reader == NULL)
 		return;
 	reader_move(c->reader, NULL);
-	events_release(c);
+	events_release(c->reader);
 	free(c->reader);
 	c->reader = NULL;
 }
@@ -112,7 +113,7 @@ static void snapshot_begin(struct zk_snapshots *all, struct zk_snapshot *s)
 static void snapshot_end(struct zk_snapshots *all, struct zk_snapshot *s)
 {
 	while (s->readers != NULL) {
-		events_release(s->readers->client);
+		events_release(s->readers);
 		reader_move(s->readers, &all->waiting);
 	}
 	arena_release(&s->arena);
