@@ -56,6 +56,8 @@ void zk_check_applied(struct world *w, const struct cell *c, const struct outcom
 	for (uint32_t i = 0; i < o->effect_count; i++) {
 		const struct zk_state *s = zk_past_note(&all->past, w->now_ns, c, &o->effects[i]);
 
+		if (s != NULL)
+			zk_guarded_changed(w, &all->past.changes[all->past.count - 1]);
 		if (s != NULL && s->write != 0) {
 			number = s->write;
 			nodes++;
@@ -281,8 +283,13 @@ static void change_check(struct world *w, struct zk_client *c, const struct zk_r
 
 static bool is_expected(const struct zk_request *r, int32_t error)
 {
+	if (r->is_forbidden)
+		return error == ZK_NO_AUTH || error == ZK_NO_NODE;
+	if (error == ZK_NO_NODE && r->may_lack_parent)
+		return true;
 	if (error == ZK_NODE_EXISTS)
-		return r->opcode == ZK_CREATE || r->opcode == ZK_MULTI;
+		return r->opcode == ZK_CREATE || r->opcode == ZK_CREATE_CONTAINER ||
+		       r->opcode == ZK_MULTI;
 	if (error == ZK_BAD_VERSION)
 		return r->opcode == ZK_MULTI;
 	return error == ZK_OK || (error == ZK_NO_NODE && r->node != NULL && r->opcode != ZK_CREATE);

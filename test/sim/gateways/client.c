@@ -248,6 +248,7 @@ static void connect_answered(struct world *w, struct zk_client *c, struct jute_r
 	guest->client = c;
 	guest->last_connection = c->connection->id;
 	zk_check_belief(w, c, c->sent_ns);
+	zk_guarded_connected(w, c);
 	if (c->watch_count > 0 || c->has_added_watch)
 		watches_send(w, c);
 	else if (c->is_follower)
@@ -326,6 +327,10 @@ static void body_read(enum zk_opcode opcode, struct jute_reader *in, struct zk_a
 	case ZK_CREATE:
 		(void)jute_bytes(in);
 		break;
+	case ZK_CREATE_CONTAINER:
+		(void)jute_bytes(in);
+		(void)jute_stat(in);
+		break;
 	case ZK_MULTI:
 		a->error = multi_read(in);
 		break;
@@ -375,6 +380,12 @@ static void frame_received(struct world *w, struct zk_client *c, struct jute_rea
 		body_read(r.opcode, in, &a);
 	sim_trace(w, "z%u gets the answer to xid %d: zxid %llu, error %d", c->index, xid,
 		  (unsigned long long)a.zxid, a.error);
+	if (r.opcode == ZK_AUTH) {
+		if (a.zxid != 0 || a.error != ZK_OK)
+			sim_fail(w, "z%u gets a zxid or an error for its password", c->index);
+		zk_check_belief(w, c, r.sent_ns);
+		return;
+	}
 	zk_check_answer(w, c, &r, &a);
 	c->last_zxid = a.zxid;
 	if (r.opcode == ZK_CLOSE) {

@@ -59,7 +59,6 @@ static void password(void *context, uint8_t ret_password[GUEST_PASSWORD_BYTES])
 
 void sim_gateway_begin(struct world *w, struct sim_app *a)
 {
-	/* No client authenticates, so the layer needs no digests. */
 	const struct zookeeper_config config = {
 		.root = bytes_of_text("/ls/sim" SIM_ZK_ROOT),
 		.batch_writers = 2, /* a simulated gateway has few clients */
@@ -68,6 +67,7 @@ void sim_gateway_begin(struct world *w, struct sim_app *a)
 		.figures = &a->gateway->figures,
 		.context = a,
 		.carry_out = carry_out,
+		.digest = zk_guarded_digest,
 		.password = password,
 	};
 
@@ -162,8 +162,8 @@ void sim_gateway_received(struct world *w, struct sim_app *a, const struct sim_p
 	}
 	if (k->served == NULL)
 		k->served = zookeeper_client_new(a->gateway->layer, sim_app_now(w, a),
-						 bytes_of_text("192.0.2.1"), (uint16_t)k->id,
-						 BYTES_NONE, k);
+						 zk_guarded_address(k), (uint16_t)k->id, BYTES_NONE,
+						 k);
 	if (k->guest != NULL)
 		k->guest->heard_ns = w->now_ns;
 	zookeeper_client_received(k->served, sim_app_now(w, a), (struct bytes){p->data, p->size});

@@ -27,12 +27,20 @@ enum zk_opcode {
 	ZK_PING = 11,
 	ZK_CHECK = 13,
 	ZK_MULTI = 14,
+	ZK_CREATE_CONTAINER = 19,
+	ZK_AUTH = 100,
 	ZK_SET_WATCHES = 101,
 	ZK_SET_WATCHES2 = 105,
 	ZK_ADD_WATCH = 106,
 };
 
-enum zk_error { ZK_OK = 0, ZK_NO_NODE = -101, ZK_BAD_VERSION = -103, ZK_NODE_EXISTS = -110 };
+enum zk_error {
+	ZK_OK = 0,
+	ZK_NO_NODE = -101,
+	ZK_NO_AUTH = -102,
+	ZK_BAD_VERSION = -103,
+	ZK_NODE_EXISTS = -110
+};
 
 struct sim_gateway {
 	struct zookeeper *layer; /* owned; NULL between lives */
@@ -88,6 +96,8 @@ struct zk_request {
 	enum zk_opcode opcode;
 	struct zk_node *node; /* of a multi: the only one that may make it fail */
 	bool watches, is_of_lock;
+	bool is_forbidden; /* by the node's ACL */
+	bool may_lack_parent;
 	uint32_t write;
 	/* The rest is filled in when it is sent. */
 	int32_t xid;
@@ -219,6 +229,16 @@ void zk_neighbour_act(struct world *w, struct zk_client *c);
 void zk_check_dropped(struct world *w, struct zk_connection *k);
 /* Checks a client that is about to lose its connection. */
 void zk_check_bystander(struct world *w, const struct zk_client *c);
+
+/* ---- guarded.c ------------------------------------------------------------------------------ */
+
+struct bytes zk_guarded_address(const struct zk_connection *k);
+void zk_guarded_digest(void *context, struct bytes secret, char ret_text[ZOOKEEPER_DIGEST_BYTES]);
+void zk_guarded_connected(struct world *w, struct zk_client *c);
+/* Sends one request for a node with an ACL, or for a container. */
+void zk_guarded_act(struct world *w, struct zk_client *c);
+/* Checks that a container is deleted only after its last child. */
+void zk_guarded_changed(struct world *w, const struct zk_past_change *change);
 
 /* ---- answers.c ------------------------------------------------------------------------------ */
 

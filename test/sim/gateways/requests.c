@@ -288,6 +288,8 @@ void zk_program_act(struct world *w, struct zk_client *c)
 		return;
 	if (!c->is_follower)
 		lock_act(w, c);
+	if (c->pending_count < PENDING_ENOUGH && rng_chance(zk_rng(w), 250000))
+		zk_guarded_act(w, c);
 	for (; left > 0 && c->pending_count < PENDING_ENOUGH; left--) {
 		if (writes)
 			any_change_send(w, c);
