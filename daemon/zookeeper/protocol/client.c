@@ -290,7 +290,7 @@ struct zk_frame zk_answer_begin(struct zookeeper_client *c, const struct zk_requ
 	zk_write_int(&f.w, q->xid);
 	/* A client that reconnects authenticates before it sets its watches again. Until then it
 	 * must not learn a later zxid, since it has missed events. */
-	zk_write_long(&f.w, q->opcode == ZK_AUTH ? 0 : (int64_t)zxid);
+	zk_write_long(&f.w, q->opcode == ZK_AUTH || q->opcode == ZK_SASL ? 0 : (int64_t)zxid);
 	zk_write_int(&f.w, error);
 	return f;
 }

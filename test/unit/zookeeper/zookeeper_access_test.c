@@ -88,6 +88,7 @@ static int32_t login(const char *name, const char *password, bool is_stale)
 	assert_int_equal(bytes_equal(zk_read_text(&got.body), sasl_token_view(&proof)),
 			 got.error == ZK_OK);
 	assert_false(got.body.failed);
+	assert_int_equal(got.zxid, 0);
 	assert_int_equal(zookeeper_client_end(c),
 			 got.error == ZK_OK ? ZOOKEEPER_END_NONE : ZOOKEEPER_END_AUTH);
 	gateway_end(g);
