@@ -279,6 +279,8 @@ cell_tests += [
   ['gateway_tls',      'cell',    180, ''],
   ['gateway_tls-long', 'nightly', 180, '', 'gateway_tls slow_handshake'],
   ['zookeeper-locks',   'cell',    180, '', 'locks'],
+  ['zookeeper-neighbours', 'cell', 900, '', 'neighbours'],
+  ['zookeeper-neighbours-long', 'nightly', 900, '', 'neighbours slow_link'],
   ['zookeeper-znodes',  'cell',    180, 'release', 'znodes'],
   ['zookeeper-long_paths', 'cell', 900, '', 'long_paths --release previous'],
   ['zookeeper-large-writes', 'cell', 300, '', 'large_writes'],
