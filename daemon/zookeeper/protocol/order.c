@@ -67,6 +67,7 @@ struct zk_request *zk_request_prepend(struct zookeeper_client *c)
 	request_count(q);
 	c->z->figures->open_requests++;
 	zk_turn_leave(c);
+	zk_list_remove(c, ZK_BATCHED);
 	/* The calls under way are out of turn now, and begin again behind this request. */
 	c->repeats = c->call_count > 0;
 	c->unbegun = q;

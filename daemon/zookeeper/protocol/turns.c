@@ -20,6 +20,8 @@ static size_t read_cost(const struct zookeeper_client *c, struct zk_request *q)
 								    : mean_bytes;
 	const size_t ample_bytes = c->turn.large_bytes + c->turn.large_bytes / 2;
 
+	if (c->z->config.queues_all_reads)
+		return ZK_LANE_WINDOW_MIN_BYTES;
 	/* With the full room, a few nodes of 50 KB would fill the window. */
 	if (q->shortfalls == 1 && !q->has_steps && ample_bytes > 0 && ample_bytes < q->room_bytes)
 		q->room_bytes = ample_bytes;

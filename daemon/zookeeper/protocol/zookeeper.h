@@ -109,7 +109,8 @@ struct zookeeper_config {
 	uint16_t port;
 	uint32_t frame_max_bytes; /* of a request; 0 means the default */
 	uint32_t part_bytes;      /* for tests: every larger change is sent in at least two parts */
-	bool pages_all_reads; /* for the simulator: reads use snapshots, with the smallest pages */
+	bool pages_all_reads;  /* for the simulator: reads use snapshots, with the smallest pages */
+	bool queues_all_reads; /* for the simulator: every read counts as large, to be shared */
 	struct zookeeper_figures *figures;
 
 	const struct sasl_users *sasl_users; /* NULL: no SASL; the host may change the users */

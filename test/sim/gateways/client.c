@@ -345,7 +345,7 @@ static void body_read(enum zk_opcode opcode, struct jute_reader *in, struct zk_a
 /* Handles the answer to a ping that has overtaken delayed requests. False: no ping is open. */
 static bool early_ping_take(struct world *w, struct zk_client *c)
 {
-	for (uint32_t i = c->pending_count; i-- > 1;) {
+	for (uint32_t i = c->pending_count; i-- > 0;) {
 		const struct zk_request r = c->pending[i];
 
 		if (r.xid != XID_PING)

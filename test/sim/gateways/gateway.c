@@ -64,6 +64,7 @@ void sim_gateway_begin(struct world *w, struct sim_app *a)
 		.batch_writers = 2, /* a simulated gateway has few clients */
 		.pages_all_reads = w->gateways->tally.gateways % 4 == 1,
 		.part_bytes = a->index % 2 == 0 ? 0 : 96, /* so that its multis are sent in parts */
+		.queues_all_reads = w->gateways->tally.gateways % 4 == 2,
 		.figures = &a->gateway->figures,
 		.context = a,
 		.carry_out = carry_out,
