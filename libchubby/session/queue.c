@@ -84,12 +84,20 @@ static void list_remove(struct call_list *l, struct call *c)
 	l->count--;
 }
 
+/* The leases of a gateway's clients depend on this call, so it is sent before all other reads. */
+static bool is_urgent(const struct call *c)
+{
+	return c->request.kind == MESSAGE_RENEW;
+}
+
 /* Queues a call that was sent before. It goes before those that were not, of which there may be
  * very many, and a change goes behind earlier changes. */
 static void list_insert_again(struct call_list *l, struct call *c)
 {
 	struct call *next = l->head;
 
+	if (next != NULL && is_urgent(next))
+		next = next->next;
 	while (next != NULL && next->position != 0 && next->position < c->position)
 		next = next->next;
 	list_insert(l, c, next);
@@ -218,7 +226,7 @@ struct call *call_new(struct session *s, const struct request *r, uint64_t handl
 	c->deadline_ns = TIME_NEVER;
 	c->timer.owner = c;
 	c->state = CALL_QUEUED;
-	list_insert(list_of(s, c), c, NULL);
+	list_insert(list_of(s, c), c, is_urgent(c) ? list_of(s, c)->head : NULL);
 	HASH_ADD(hh, s->calls, id, sizeof(c->id), c);
 	return c;
 }

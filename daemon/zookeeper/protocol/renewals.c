@@ -114,12 +114,27 @@ int64_t zk_renewal_next_tick(const struct zookeeper *z)
 		       : TIME_NEVER;
 }
 
+/* A Renew that waits for a new master is replaced by one that includes the clients heard since.
+ * They would otherwise need a second Renew, behind all the bulk calls that are sent again. */
+static void stale_renewal_withdraw(struct zookeeper *z)
+{
+	struct zk_renewal *renewal = &z->renewal;
+
+	if (!renewal->is_under_way || renewal->is_withdrawn || z->lists[ZK_DUE] == NULL ||
+	    renewal->count == GUESTS_RENEWED_MAX || z->now_ns < renewal->at_ns + AGAIN_NS ||
+	    session_calls_sent(z->session) > 0)
+		return;
+	renewal->is_withdrawn = renewal->is_owed = true;
+	session_cancel(z->session, z->now_ns, renewal->call);
+}
+
 void zk_renewal_run(struct zookeeper *z)
 {
 	struct zk_renewal *renewal = &z->renewal;
 	struct zookeeper_client *c;
 	struct request r;
 
+	stale_renewal_withdraw(z);
 	if (z->now_ns < zk_renewal_next_tick(z))
 		return;
 	renewal->count = 0;
@@ -130,11 +145,11 @@ void zk_renewal_run(struct zookeeper *z)
 		c->renewal_place = renewal->count;
 	}
 	renewal->is_under_way = true;
-	renewal->is_owed = false;
+	renewal->is_owed = renewal->is_withdrawn = false;
 	renewal->at_ns = z->now_ns;
 	z->figures->renewals++;
 	r = (struct request){.kind = MESSAGE_RENEW, .renew = {renewal->count, renewal->guests}};
-	(void)zk_call(z, &r, renewal);
+	renewal->call = zk_call(z, &r, renewal);
 }
 
 /* A new master does not know which gateway to tell about the end of a visit, and pushes on a former
@@ -191,7 +206,7 @@ void zk_renewal_answered(struct zookeeper *z, const struct reply *r)
 		visits_check(z);
 	if (r->error == ERROR_RESOURCE_EXHAUSTED)
 		renewal->at_ns = z->now_ns + AGAIN_NS;
-	else if (r->error != ERROR_OK)
+	else if (r->error != ERROR_OK && !renewal->is_withdrawn)
 		zk_root_stop(z, ZOOKEEPER_ENDED, r->error, "the cell renews no sessions: %s",
 			     error_text(r->error));
 }

@@ -222,7 +222,8 @@ struct zk_private_root {
 };
 
 struct zk_renewal {
-	bool is_under_way;
+	uint64_t call;
+	bool is_under_way, is_withdrawn;
 	bool is_owed;       /* to a new master, which counts gateways, even without guests */
 	bool may_backdate;  /* the master supports it */
 	bool checks_all;    /* the link is new, so the ends of visits may have gone unreported */

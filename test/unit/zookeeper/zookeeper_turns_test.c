@@ -241,6 +241,39 @@ static void flood_of_new_sessions_leaves_room_for_existing_ones(void **state)
 	gateway_end(g);
 }
 
+static void new_master_first_gets_one_renewal_for_all_waiting_clients(void **state)
+{
+	const struct reply master = {.kind = MESSAGE_FIND_MASTER,
+				     .epoch = {1},
+				     .find_master = {.address = bytes_of_text("a:1"),
+						     .self = true}};
+	struct gateway *g = gateway_start(NULL);
+	struct zookeeper_client *early = client_connected(g), *late = client_connected(g);
+	uint32_t first = 0;
+
+	(void)state;
+	(void)large_reader(g, "/a");
+	set(g, client_connected(g), 300000);
+	gateway_wait(g, TIMEOUT_NS / 3);
+	(void)request_begin(g, -2, ZK_PING);
+	request_send(g, early);
+	session_link_lost(g->session, g->now_ns, g->link, NULL);
+	gateway_run(g);
+	gateway_wait(g, 300 * NS_PER_MS);
+	(void)request_begin(g, -2, ZK_PING);
+	request_send(g, late);
+	session_answer(g->session, g->now_ns, g->question, true, &master);
+	gateway_run(g);
+	assert_calls(g, LOOK, 1);
+	while (g->calls[first].r.kind == MESSAGE_WATCH)
+		first++;
+	assert_int_equal(g->calls[first].r.kind, MESSAGE_RENEW);
+	call_ok(g, MESSAGE_RENEW);
+	assert_int_equal(client_get(g, early).xid, -2);
+	assert_int_equal(client_get(g, late).xid, -2);
+	gateway_end(g);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -252,6 +285,7 @@ int main(void)
 		cmocka_unit_test(scan_of_medium_nodes_is_limited_by_its_bytes),
 		cmocka_unit_test(ping_overtakes_a_delayed_request_once_it_is_renewed),
 		cmocka_unit_test(flood_of_new_sessions_leaves_room_for_existing_ones),
+		cmocka_unit_test(new_master_first_gets_one_renewal_for_all_waiting_clients),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
