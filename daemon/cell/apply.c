@@ -241,6 +241,13 @@ static void clock_follow(struct cell_meta *m, const struct entry *e)
 		m->wall_unix_ms = wall_unix_ms;
 }
 
+static enum guest_ending guest_ending_of(const struct entry *e)
+{
+	if (!e->ends_guests_atomically)
+		return GUEST_ENDS_IN_BATCHES;
+	return e->kind == ENTRY_CONTINUE ? GUEST_ENDS_AT_ONCE : GUEST_ENDS_IF_BATCH_ALLOWS;
+}
+
 void cell_apply(struct cell *c, const struct entry *e, struct outcome *ret_outcome)
 {
 	struct outcome outcome = {0};

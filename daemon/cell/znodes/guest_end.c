@@ -104,13 +104,6 @@ static void delete_all_or_none(struct cell *c, const struct session *s, enum hol
 	c->steps_left -= steps;
 }
 
-enum guest_ending guest_ending_of(const struct entry *e)
-{
-	if (!e->ends_guests_atomically)
-		return GUEST_ENDS_IN_BATCHES;
-	return e->kind == ENTRY_CONTINUE ? GUEST_ENDS_AT_ONCE : GUEST_ENDS_IF_BATCH_ALLOWS;
-}
-
 void guest_delete_nodes(struct cell *c, const struct session_entry *s, enum hold_end end)
 {
 	parts_discard(c, s->session.guest);

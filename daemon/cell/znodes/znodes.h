@@ -91,7 +91,6 @@ void guest_detach(struct cell *c, const struct guest *g);
 
 /* ---- guest_end.c ---------------------------------------------------------------------------- */
 
-enum guest_ending guest_ending_of(const struct entry *e);
 /* Deletes the ephemeral nodes of a guest that has ended, or leaves them to ENTRY_CONTINUE. */
 void guest_delete_nodes(struct cell *c, const struct session_entry *s, enum hold_end end);
 

@@ -16,7 +16,7 @@
 #ifndef CHUBBY_BASE_PACKED_OPS_H
 #define CHUBBY_BASE_PACKED_OPS_H
 
-#include "znode.h"
+#include "base/znode.h"
 
 size_t packed_ops_bytes(const struct znode_op *ops, uint32_t count);
 /* `ret_packed` must have room for packed_ops_bytes(). */

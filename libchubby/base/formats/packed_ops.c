@@ -1,6 +1,6 @@
 #include "packed_ops.h"
 
-#include "check.h"
+#include "base/check.h"
 
 #include <string.h>
 
