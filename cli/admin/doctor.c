@@ -651,31 +651,78 @@ static void look_at_resources(const struct diagnosis *p, const struct asked *a, 
 
 /* ---- gateways ------------------------------------------------------------------------------- */
 
+/* `where` is empty, or names the root. */
+static void look_at_service(struct findings *f, uint32_t gateways, uint64_t clients,
+			    const char *where)
+{
+	const char *plural = clients == 1 ? "" : "s";
+
+	if (clients == 0)
+		find(f, VERDICT_OK, "gateways", NULL, "%" PRIu32 " %s no client%s", gateways,
+		     gateways == 1 ? "gateway serves" : "gateways serve", where);
+	else if (gateways == 0)
+		find(f, VERDICT_WRONG, "gateways",
+		     "start them, before the sessions expire; if the master is new, ask again",
+		     "no gateway serves the %" PRIu64 " client%s of ZooKeeper%s", clients, plural,
+		     where);
+	else if (gateways == 1)
+		find(f, VERDICT_NOTE, "gateways",
+		     "run three on different machines, and give the clients all addresses",
+		     "1 gateway serves %" PRIu64 " client%s%s: if it fails, their sessions expire",
+		     clients, plural, where);
+	else
+		find(f, VERDICT_OK, "gateways", NULL,
+		     "%" PRIu32 " gateways serve %" PRIu64 " client%s%s", gateways, clients, plural,
+		     where);
+}
+
+static void tell_open_root(struct findings *f, const char *path)
+{
+	static const char plain[] =
+		"/._-0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
+	/* Users choose the path, and an administrator will paste this command into a shell. */
+	char *advice = mem_format("list the gateways' principals in the ACL file gateway, then run "
+				  "`chubby acl set %s --read gateway --write gateway --change "
+				  "administer`: see docs/zookeeper-security.md",
+				  path[strspn(path, plain)] == '\0' ? path : "PATH");
+
+	find(f, VERDICT_NOTE, "znode access", advice,
+	     "%s is open: every client certificate of the cell can bypass the ACLs of its znodes",
+	     path);
+	free(advice);
+}
+
+static void look_at_root(struct findings *f, const struct reply *known,
+			 const struct wire_znode_root *root)
+{
+	char *cell = bytes_to_text(known->status.cell), *inner = bytes_to_text(root->path);
+	char *path = mem_format("/ls/%s%s", cell, inner), *where = mem_format(" in %s", path);
+
+	look_at_service(f, root->gateway_count, root->guest_count,
+			known->status.root_count > 1 ? where : "");
+	if (root->is_open && known->status.certificate_until_unix_s != 0)
+		tell_open_root(f, path);
+	free(where);
+	free(path);
+	free(inner);
+	free(cell);
+}
+
 /* Only a master knows the gateways. A cell without znodes has no use for them. */
 static void look_at_gateways(const struct diagnosis *p, struct findings *f)
 {
 	const struct reply *known = &p->known->reply;
-	const uint64_t clients = known->status.guest_count;
-	const uint32_t gateways = known->status.gateway_count;
-	const char *plural = clients == 1 ? "" : "s";
 
 	if (!status_leads(p->known) || known->status.znode_count == 0)
 		return;
-	if (clients == 0)
-		find(f, VERDICT_OK, "gateways", NULL, "%" PRIu32 " %s no client", gateways,
-		     gateways == 1 ? "gateway serves" : "gateways serve");
-	else if (gateways == 0)
-		find(f, VERDICT_WRONG, "gateways",
-		     "start them, before the sessions expire; if the master is new, ask again",
-		     "no gateway serves the %" PRIu64 " client%s of ZooKeeper", clients, plural);
-	else if (gateways == 1)
-		find(f, VERDICT_NOTE, "gateways",
-		     "run three on different machines, and give the clients all addresses",
-		     "1 gateway serves %" PRIu64 " client%s: if it fails, their sessions expire",
-		     clients, plural);
-	else
-		find(f, VERDICT_OK, "gateways", NULL,
-		     "%" PRIu32 " gateways serve %" PRIu64 " client%s", gateways, clients, plural);
+	/* The master is older, or the caller may not see the roots. */
+	if (known->status.root_count == 0)
+		look_at_service(f, known->status.gateway_count, known->status.guest_count, "");
+	for (uint32_t i = 0; i < known->status.root_count; i++)
+		look_at_root(f, known, &known->status.roots[i]);
+	if (known->status.root_count == WIRE_ZNODE_ROOTS_MAX)
+		find(f, VERDICT_NOTE, "gateways", "remove unused roots with `chubby rm -r`",
+		     "only the oldest %d roots were checked", WIRE_ZNODE_ROOTS_MAX);
 	f->told = false;
 }
 

@@ -12,6 +12,8 @@
 
 #include "base/check.h"
 
+#define PURGE_ARENA_BYTES ((size_t)1 << 20)
+
 static struct {
 	bool recursive, if_unused;
 } options;
@@ -25,6 +27,7 @@ static const struct option_row option_rows[] = {
 };
 
 struct removal {
+	const struct cli *cli;
 	struct chubby *cell;
 	uint64_t removed, held; /* nodes */
 	int status;             /* of the first node that has to stay */
@@ -124,6 +127,61 @@ static bool list(struct removal *r, const char *path, struct chubby_dir *ret_dir
 	return false;
 }
 
+/* Has the master delete all znodes below a root, batch by batch. */
+static bool znodes_purge(struct removal *r, struct chubby_operator *o, const char *path,
+			 struct chubby_error *ret_error)
+{
+	const struct request q = {.kind = MESSAGE_PRUNE,
+				  .prune = {.path = bytes_of_text(path), .znodes = true}};
+	enum error error;
+	uint32_t count;
+
+	do {
+		struct arena arena;
+		struct reply reply;
+
+		arena_init(&arena, PURGE_ARENA_BYTES);
+		error = operator_call(o, &q, false, timeout_ms(r->cli) * NS_PER_MS, &arena, &reply,
+				      ret_error);
+		count = error == ERROR_OK ? reply.prune.batch.counts[PRUNE_REMOVED] : 0;
+		r->removed += count;
+		arena_release(&arena);
+	} while (count > 0);
+	return error == ERROR_OK;
+}
+
+/* Removes a root of znodes that is no longer used. Returns false if the znode stays. */
+static bool znodes_remove(struct removal *r, const char *path)
+{
+	struct chubby_operator *o;
+	struct chubby_handle *h;
+	struct chubby_error e;
+	const int status = operator_connect(r->cli, &o);
+	bool is_removed = false;
+
+	if (status != 0) {
+		r->status = status;
+		return false;
+	}
+	if (znodes_purge(r, o, path, &e) &&
+	    chubby_open(r->cell, path, CHUBBY_WRITE, NULL, 0, &h, NULL, &e) == CHUBBY_OK) {
+		is_removed = chubby_delete(h, &e) == CHUBBY_OK;
+		chubby_close_start(h);
+	}
+	operator_close(o);
+	r->removed += is_removed;
+	if (is_removed || e.code == CHUBBY_NOT_FOUND)
+		return true;
+	if (e.code == CHUBBY_UNAVAILABLE || e.code == CHUBBY_SESSION_EXPIRED) {
+		removal_end(r, &e);
+		return false;
+	}
+	(void)node_stays(r, path, &(struct chubby_error){.code = CHUBBY_WRONG_KIND});
+	if (e.code != CHUBBY_WRONG_KIND)
+		say("%s", e.message);
+	return false;
+}
+
 /* Removes what is in a directory. Returns false if something stays. Paths are at most 128 names
  * deep, and so is this recursion. */
 static bool empty(struct removal *r, const char *path)
@@ -137,6 +195,11 @@ static bool empty(struct removal *r, const char *path)
 	for (size_t i = 0; i < dir.count && !r->over; i++) {
 		char *child = mem_format("%s/%s", path, dir.entries[i].name);
 
+		if (dir.entries[i].stat.kind == CHUBBY_ZNODE) {
+			b->stays |= !znodes_remove(r, child);
+			free(child);
+			continue;
+		}
 		if (dir.entries[i].stat.kind == CHUBBY_DIR && !empty(r, child)) {
 			free(child);
 			b->stays = true;
@@ -164,7 +227,9 @@ static int remove_all(struct removal *r, const char *path)
 		r->status = failure(&e);
 	} else {
 		chubby_close_start(h);
-		if (s.kind != CHUBBY_DIR || empty(r, path)) {
+		if (s.kind == CHUBBY_ZNODE) {
+			(void)znodes_remove(r, path);
+		} else if (s.kind != CHUBBY_DIR || empty(r, path)) {
 			batch_add(r, b, mem_strdup(path));
 			batch_remove(r, b);
 		}
@@ -186,7 +251,7 @@ static bool is_root(const char *path)
 
 static int remove_tree(const struct cli *c, const char *path)
 {
-	struct removal r = {.status = 0};
+	struct removal r = {.cli = c};
 	int status;
 
 	if (is_root(path)) {
@@ -261,6 +326,7 @@ const struct command command_rm = {
 	.summary = "remove a file or an empty directory",
 	.details = "With -r, nodes are removed in batches, children first. Locked nodes and\n"
 		   "their parent directories are kept, and the exit status is then 1.\n"
+		   "For an administrator, -r also removes unused ZooKeeper roots.\n"
 		   "Without -r, removing a queue job that a worker is processing waits up to\n"
 		   "--timeout for that attempt to end.\n",
 	.options = option_rows,

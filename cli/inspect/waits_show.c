@@ -138,7 +138,7 @@ static void print_place(const struct graph_party *p)
 	if (l->holder_count > 1)
 		printf(" and %" PRIu32 " more", l->holder_count - 1);
 	if (p->who->probe)
-		printf(" (any of several locks will do)");
+		printf(" (a standby, or any of several locks will do)");
 	else if (p->takes_turns)
 		printf(" (behind itself)");
 }

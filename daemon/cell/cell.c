@@ -3,6 +3,7 @@
 #include "cell/locks.h"
 #include "cell/nodes.h"
 #include "cell/space/space.h"
+#include "cell/znodes/znodes.h"
 
 #include "base/check.h"
 
@@ -180,6 +181,7 @@ void cell_free(struct cell *c)
 		return;
 	free_objects(c);
 	free_lists(c->index);
+	znode_roots_free(c);
 	unfinished_clear(c);
 	CHECK(RB_EMPTY(&c->index->acl_names));
 	owned_free(&c->meta.name);

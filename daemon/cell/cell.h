@@ -291,6 +291,8 @@ struct entry {
 			uint32_t count; /* at most PRUNE_NODES_MAX */
 			const uint64_t *instances;
 			struct revision unused_since; /* as in node_delete */
+			/* Not 0: a batch of the znodes below this root is deleted instead. */
+			uint64_t znode_root;
 		} prune;
 		struct {
 			uint64_t instance;
@@ -433,7 +435,7 @@ struct znode {
 	uint64_t children_generation;
 	struct bytes rights; /* owned, as the names of ACLs are */
 	uint32_t writes, children_made, rights_writes;
-	uint32_t guest_count; /* of a root; derived */
+	uint32_t guest_count, ephemeral_count; /* of a root; derived */
 	bool is_null, container;
 };
 
@@ -923,6 +925,11 @@ const struct node *cell_guest_node_after(const struct cell *c, struct session_id
 					 uint64_t after);
 /* These are among cell_node_count() and cell_session_count(). */
 uint64_t cell_znode_count(const struct cell *c);
+/* Returns the root of znodes with the next higher instance, or NULL. */
+const struct node *cell_znode_root_after(const struct cell *c, uint64_t after);
+/* Whether the waiter blocks nobody: it is a probe, or the standby of a ZooKeeper leader latch. */
+bool cell_waiter_is_passive(const struct cell *c, const struct lock *l,
+			    const struct lock_waiter *w);
 uint64_t cell_guest_count(const struct cell *c);
 /* Returns the latest revision at which a znode was created, written or deleted. Scans all nodes. */
 uint64_t cell_znodes_changed_at(const struct cell *c);

@@ -174,6 +174,7 @@ struct cell_index {
 	struct keep_tree keeps;
 	struct reapable_tree reapables;
 	struct reapable_tree empty_containers;
+	struct reapable_tree znode_roots;
 	struct acl_tree acl_names;
 	struct shared_acl_tree shared_acls;
 	struct used_tree used_locks;

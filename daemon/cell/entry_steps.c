@@ -224,6 +224,7 @@ struct entry_steps cell_entry_steps(const struct cell *c, const struct entry *e)
 		break;
 	case ENTRY_PRUNE:
 		add_prune(c, e, &steps);
+		steps.fixed += e->prune.znode_root != 0 ? ZNODE_PURGE_STEPS : 0;
 		break;
 	case ENTRY_MULTI:
 		add_multi(c, e, &steps);

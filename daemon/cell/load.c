@@ -125,6 +125,7 @@ static enum error load_node(struct cell *c, const struct node *stored)
 		*n->node.znode = *stored->znode;
 		n->node.znode->root = NULL;
 		n->node.znode->guest_count = 0;
+		n->node.znode->ephemeral_count = 0;
 		n->node.znode->rights = acl_name_ref(c, stored->znode->rights);
 	}
 	insert_node(c, n);

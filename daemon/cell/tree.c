@@ -6,6 +6,7 @@
  */
 #include "cell/cell_internal.h"
 #include "cell/nodes.h"
+#include "cell/znodes/znodes.h"
 #include "cell/space/space.h"
 
 #include "base/check.h"
@@ -189,7 +190,8 @@ void node_destroy(struct cell *c, struct node_entry *n)
 	c->index->walked = NULL;
 	RB_REMOVE(node_tree, &c->index->nodes, n);
 	c->node_count -= !n->node.deleted;
-	c->znode_count -= n->node.znode != NULL;
+	if (n->node.znode != NULL)
+		znode_detach(c, &n->node);
 	node_entry_release(c, n);
 	/* Effects point to the path, which is in the same allocation. */
 	deleted_path_keep(c, &(struct bytes){(const uint8_t *)n, sizeof(*n)});

@@ -3,6 +3,7 @@
  * Only the master knows the open handles: see master/requests/prune.c.
  */
 #include "cell/nodes.h"
+#include "cell/znodes/znodes.h"
 
 #include <string.h>
 
@@ -80,6 +81,8 @@ enum error apply_prune(struct cell *c, const struct entry *e, struct result *r)
 {
 	if (c->meta.format < CELL_FORMAT_PRUNE || e->prune.count > PRUNE_NODES_MAX)
 		return ERROR_MALFORMED;
+	if (e->prune.znode_root != 0)
+		return znode_root_purge(c, e->prune.znode_root, r);
 	for (uint32_t i = 0; i < e->prune.count; i++) {
 		struct node_entry *n = node_find(c, e->prune.instances[i]);
 

@@ -89,6 +89,7 @@ static const struct fields node_delete_fields = FIELDS(node_delete_rows);
 static const struct field prune_rows[] = {
 	U64S(PruneBody, instances, entry, prune.instances, prune.count, PRUNE_NODES_MAX),
 	U64(PruneBody, unused_since, entry, prune.unused_since),
+	U64(PruneBody, znode_root, entry, prune.znode_root),
 };
 static const struct fields prune_fields = FIELDS(prune_rows);
 

@@ -39,6 +39,8 @@ static const char gateway_text[] =
 	"  --max-watches N        maximum watches per client (100000)\n"
 	"  --max-frame-bytes N    maximum request size, like jute.maxbuffer (1048575)\n"
 	"  --max-buffered-mib N   total buffer limit for requests and responses, in MiB (1024)\n"
+	"  --four-letter-words LIST   allowed commands, or * (all but cons, dump and wchs)\n"
+	"  --report-standalone yes    do not report a leader and followers to monitors (no)\n"
 	"  --listen-web HOST:PORT   listen address for /metrics and health checks (disabled)\n"
 	"  --log-level LEVEL      error, warning, info or debug (info)\n"
 	"  --log-format FORMAT    text, json or auto (auto)\n"

@@ -1,9 +1,12 @@
 #include "gateway/gateway.h"
 
+#include <dirent.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/signalfd.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/check.h"
@@ -46,7 +49,7 @@ struct gateway {
 	bool is_ready, is_stopping;
 	char trouble[TROUBLE_BYTES]; /* why it is not ready */
 	char host[256];
-	int64_t tick_ns;
+	int64_t tick_ns, started_ns;
 	struct gateway_figures figures;
 	struct service service;
 	struct log_limit log_limit, refusal_limit;
@@ -67,6 +70,32 @@ static void password_make(void *context, uint8_t ret_password[GUEST_PASSWORD_BYT
 static void digest_make(void *context, struct bytes secret, char ret_text[ZOOKEEPER_DIGEST_BYTES])
 {
 	tls_sha1_text(secret, ret_text);
+}
+
+static uint64_t open_file_count(void)
+{
+	uint64_t count = 0;
+	DIR *directory;
+	struct stat s;
+
+	/* Since Linux 6.2 this size is the count, which saves a walk over all connections. */
+	if (stat("/proc/self/fd", &s) == 0 && s.st_size > 0)
+		return (uint64_t)s.st_size;
+	directory = opendir("/proc/self/fd");
+	if (directory == NULL)
+		return 0;
+	for (const struct dirent *e; (e = readdir(directory)) != NULL;)
+		count += e->d_name[0] != '.';
+	closedir(directory);
+	return count;
+}
+
+static struct zookeeper_process process_describe(void)
+{
+	struct rlimit files = {0};
+
+	(void)getrlimit(RLIMIT_NOFILE, &files);
+	return (struct zookeeper_process){open_file_count(), files.rlim_cur};
 }
 
 static void refusal_log(void *limit, const char *address, const char *why, struct bytes path)
@@ -96,6 +125,10 @@ static void layer_begin(struct gateway *g, int64_t pause_ns)
 		.sasl_super_users = bytes_of_text(s->sasl_super_users != NULL ? s->sasl_super_users
 									      : ""),
 		.md5 = tls_md5,
+		.words = s->words,
+		.reports_standalone = s->report_standalone,
+		.started_ns = g->started_ns,
+		.process = process_describe,
 		.refused = refusal_log,
 		.log = &g->refusal_limit,
 		.timeout_min_ns = s->timeout_min_s * NS_PER_S,
@@ -220,6 +253,7 @@ static void tick(struct gateway *g, int64_t now_ns)
 {
 	if (g->tls != NULL)
 		g->figures.certificate_left_s = tls_server_renew(g->tls);
+	zookeeper_refresh(g->layer);
 	sockets_tick(g->sockets, now_ns);
 	publish(g, now_ns);
 	g->tick_ns = time_earlier(now_ns + TICK_NS, service_next_turn(&g->service));
@@ -348,6 +382,7 @@ static enum gateway_exit run(struct gateway *g, char **ret_trouble)
 	log_info("chubbyd " PROJECT_VERSION " listens at %s as a gateway, and looks for the cell",
 		 g->listener.address);
 	cell_link_watch(g->link, sockets_descriptor(g->sockets));
+	g->started_ns = clock_now_ns();
 	layer_begin(g, 0);
 	serve(g);
 	if (!g->is_stopping)

@@ -53,6 +53,21 @@ static const char *acl_trouble(const char *text)
 	return "it is the name of a file in /ls/CELL/acl that lists principals, such as gateway";
 }
 
+static const char *words_trouble(const char *text)
+{
+	for (text += strspn(text, ", "); *text != '\0'; text += strspn(text, ", ")) {
+		const size_t size = strcspn(text, ", ");
+		const bool is_known = size == 4 &&
+				      memmem(ZOOKEEPER_ALL_WORDS, sizeof(ZOOKEEPER_ALL_WORDS), text,
+					     size) != NULL;
+
+		if (!is_known && (size != 1 || *text != '*'))
+			return "it is *, or some of " ZOOKEEPER_ALL_WORDS;
+		text += size;
+	}
+	return NULL;
+}
+
 static const char *const certificate_words[] = {"required", "optional", NULL};
 
 #define SETTINGS_OF struct gateway_settings
@@ -78,6 +93,8 @@ static const struct setting settings[] = {
 	NUMBER("max-frame-bytes", frame_max_bytes),
 	NUMBER("max-buffered-mib", buffered_max_mib),
 	FLAG("quota-errors", quota_errors),
+	TEXT("four-letter-words", words, .list = true, .check = words_trouble),
+	FLAG("report-standalone", report_standalone),
 	TEXT("listen-web", listen_web, .check = web_trouble),
 	FLAG("insecure-plaintext-beyond-loopback", insecure_plaintext_beyond_loopback),
 	FLAG("plaintext-web-beyond-loopback", plaintext_web_beyond_loopback),
@@ -97,6 +114,7 @@ void gateway_settings_release(struct gateway_settings *s)
 
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
 		free(texts[i]);
+	free(s->words);
 	free(s->root_acl);
 	free(s->sasl_users);
 	free(s->sasl_super_users);

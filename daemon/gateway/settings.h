@@ -20,7 +20,8 @@ struct gateway_settings {
 	int64_t connections_max, address_connections_max, watches_max, buffered_max_mib;
 	int64_t frame_max_bytes;
 	char *listen_web;
-	bool quota_errors;
+	char *words;
+	bool quota_errors, report_standalone;
 	bool insecure_plaintext_beyond_loopback, plaintext_web_beyond_loopback;
 	bool core_files, die_with_parent;
 	uint32_t log_level, log_format;

@@ -275,6 +275,11 @@ bool sockets_write(struct sockets *s)
 /* Notes that nothing more comes from the client. */
 static void socket_ended(struct sockets *s, struct client_socket *c)
 {
+	/* Tools such as nc close their side after a four-letter word, and wait for the answer. */
+	if (c->client != NULL && zookeeper_client_has_word(c->client)) {
+		(void)socket_write(s, c);
+		return;
+	}
 	/* A first frame is not served now: its Visit could end the client's next connection. */
 	if (c->client == NULL || zookeeper_client_guest(c->client) == 0 ||
 	    clock_now_ns() >= c->received_ns + LINGER_NS) {

@@ -432,6 +432,9 @@ void master_counters(const struct master *m, struct master_counters *ret_counter
 
 /* Returns the number of the sessions that have sent this master a Renew. */
 uint32_t master_gateway_count(const struct master *m);
+/* Lists the roots of znodes if the principal may see them. The paths are borrowed from the cell. */
+uint32_t master_znode_roots(const struct master *m, struct bytes principal,
+			    struct wire_znode_root ret_roots[WIRE_ZNODE_ROOTS_MAX]);
 
 /* Slow changes. All fields but the count are of the slowest one. */
 struct master_slow {

@@ -57,7 +57,9 @@ struct lease {
 	bool unmark_proposed;
 	bool has_returned; /* this master has accepted a request of it */
 	bool is_guest;
-	bool is_gateway; /* it has sent this master a Renew */
+	bool is_gateway;       /* it has sent this master a Renew */
+	uint64_t gateway_root; /* the instance that its latest Renew named */
+	struct lease *next_gateway;
 	/* The gateway that last renewed this guest here, or 0, and the visit that it named. */
 	struct session_id gateway;
 	uint64_t visit;

@@ -63,7 +63,9 @@ static void revoke_detail(const struct request *r, char text[AUDIT_DETAIL_BYTES]
 static void prune_detail(const struct request *r, char text[AUDIT_DETAIL_BYTES])
 {
 	snprintf(text, AUDIT_DETAIL_BYTES, "%s%s", r->prune.dry_run ? "dry run" : "one batch",
-		 r->prune.ignore_older_sessions ? ", ignoring older sessions" : "");
+		 r->prune.znodes                  ? " of znodes"
+		 : r->prune.ignore_older_sessions ? ", ignoring older sessions"
+						  : "");
 }
 
 static void transfer_master_detail(const struct request *r, char text[AUDIT_DETAIL_BYTES])

@@ -69,6 +69,7 @@ nav:
           - docs/migrating.md
           - docs/zookeeper.md
           - docs/zookeeper-security.md
+          - docs/zookeeper-operations.md
   - Operate:
       - Overview: docs/operations.md
       - docs/sizing.md

@@ -283,6 +283,20 @@ struct wire_prune_batch {
 	struct session_id older_session;
 };
 
+#define WIRE_ZNODE_ROOTS_MAX 256
+
+struct wire_znode_root {
+	struct bytes path;
+	uint32_t guest_count, gateway_count;
+	bool is_open;
+};
+
+/* The gateways and the contents of one root of znodes: see RenewReply. */
+struct wire_ensemble {
+	uint32_t gateway_count, gateway_rank, guest_count, ephemeral_count;
+	uint64_t root_nodes, root_bytes;
+};
+
 struct wire_unused_node {
 	struct bytes path;
 };
@@ -415,7 +429,7 @@ struct request {
 		struct {
 			struct bytes path;
 			uint64_t after, until;
-			bool dry_run, ignore_older_sessions;
+			bool dry_run, ignore_older_sessions, znodes;
 		} prune;
 		struct wire_acquire acquire;
 		struct {
@@ -810,6 +824,7 @@ struct reply {
 			uint64_t znode_count;
 			bool takes_parts;
 			bool backdates;
+			struct wire_ensemble ensemble;
 		} renew;
 		struct {
 			enum error refusal; /* CHANGE: of the operation `failed_op` */
@@ -845,6 +860,8 @@ struct reply {
 			struct bytes listens_at; /* for other replicas; empty: not told */
 			uint64_t znode_count, guest_count;
 			uint32_t gateway_count;
+			uint32_t root_count;
+			const struct wire_znode_root *roots;
 			struct wire_stall stall;
 			uint64_t usage_bytes, capacity_bytes;
 			bool capacity_overridden;

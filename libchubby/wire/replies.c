@@ -153,6 +153,12 @@ static const struct field renew_rows[] = {
 		 GUESTS_RENEWED_MAX),
 	U64(RenewReply, znode_count, reply, renew.znode_count),
 	BOOL(RenewReply, takes_parts, reply, renew.takes_parts),
+	U32(RenewReply, gateway_count, reply, renew.ensemble.gateway_count),
+	U32(RenewReply, gateway_rank, reply, renew.ensemble.gateway_rank),
+	U32(RenewReply, guest_count, reply, renew.ensemble.guest_count),
+	U32(RenewReply, ephemeral_count, reply, renew.ensemble.ephemeral_count),
+	U64(RenewReply, root_nodes, reply, renew.ensemble.root_nodes),
+	U64(RenewReply, root_bytes, reply, renew.ensemble.root_bytes),
 	BOOL(RenewReply, backdates, reply, renew.backdates),
 };
 
@@ -172,6 +178,14 @@ static const struct field look_rows[] = {
 };
 
 /* ---- Admin ---- */
+
+static const struct field znode_root_rows[] = {
+	TEXT(ZnodeRoot, path, wire_znode_root, path, WIRE_PATH_MAX_BYTES),
+	U32(ZnodeRoot, guest_count, wire_znode_root, guest_count),
+	U32(ZnodeRoot, gateway_count, wire_znode_root, gateway_count),
+	BOOL(ZnodeRoot, is_open, wire_znode_root, is_open),
+};
+const struct fields wire_znode_root = FIELDS(znode_root_rows);
 
 static const struct field status_rows[] = {
 	TEXT(StatusReply, cell, reply, status.cell, WIRE_NAME_MAX_BYTES),
@@ -213,6 +227,8 @@ static const struct field status_rows[] = {
 	U64(StatusReply, usage_bytes, reply, status.usage_bytes),
 	U64(StatusReply, capacity_bytes, reply, status.capacity_bytes),
 	BOOL(StatusReply, capacity_overridden, reply, status.capacity_overridden),
+	MESSAGES(StatusReply, znode_roots, reply, status.roots, status.root_count, &wire_znode_root,
+		 WIRE_ZNODE_ROOTS_MAX),
 };
 
 static const struct field list_locks_rows[] = {

@@ -149,6 +149,7 @@ static const struct field prune_rows[] = {
 	U64(PruneRequest, until, request, prune.until),
 	BOOL(PruneRequest, dry_run, request, prune.dry_run),
 	BOOL(PruneRequest, ignore_older_sessions, request, prune.ignore_older_sessions),
+	BOOL(PruneRequest, znodes, request, prune.znodes),
 };
 
 static const struct field acquire_rows[] = {

@@ -276,6 +276,7 @@ cell_tests += [
   ['bad_clients-long', 'nightly', 600, '', 'bad_clients idle_clients --clients 10000'],
   ['gateway',          'cell',    300, 'release'],
   ['gateway_access',   'cell',    180, ''],
+  ['gateway_operation', 'cell',   180, ''],
   ['gateway_tls',      'cell',    180, ''],
   ['gateway_tls-long', 'nightly', 180, '', 'gateway_tls slow_handshake'],
   ['zookeeper-locks',   'cell',    180, '', 'locks'],

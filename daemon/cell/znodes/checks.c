@@ -113,6 +113,7 @@ static const char *check_guest(const struct cell *c, const struct session *s)
 const char *znodes_check(const struct cell *c)
 {
 	uint64_t znodes = 0, guests = 0, guests_of_roots = 0, staged_bytes = 0;
+	uint64_t ephemerals = 0, ephemerals_of_roots = 0;
 	const char *broken = NULL;
 	struct session_entry *s;
 	struct node_entry *n;
@@ -126,6 +127,8 @@ const char *znodes_check(const struct cell *c)
 			continue;
 		znodes++;
 		guests_of_roots += n->node.znode->guest_count;
+		ephemerals += n->node.ephemeral;
+		ephemerals_of_roots += n->node.znode->ephemeral_count;
 		broken = check_znode(c, &n->node);
 	}
 	RB_FOREACH(s, session_tree, &c->index->sessions) {
@@ -136,7 +139,8 @@ const char *znodes_check(const struct cell *c)
 		broken = check_guest(c, &s->session);
 	}
 	if (broken == NULL && (znodes != c->znode_count || guests != c->guest_count ||
-			       guests != guests_of_roots || staged_bytes != c->staged_bytes))
+			       ephemerals != ephemerals_of_roots || guests != guests_of_roots ||
+			       staged_bytes != c->staged_bytes))
 		return "the cell miscounts its znodes or guests";
 	return broken;
 }

@@ -6,6 +6,7 @@
  * made, deleted or loaded, where a session ends, and for the two entries of gateways.
  *
  *   nodes.c       finds, makes and deletes znodes
+ *   roots.c       lists the roots, and empties one that is no longer used
  *   aliases.c     the paths by which native clients know znodes with long paths
  *   change.c      applies a Change: all operations or none
  *   parts.c       assembles a large Change from its parts
@@ -38,6 +39,7 @@ struct node_entry *znode_root_find(const struct cell *c, uint64_t instance);
 bool znode_text_is_plain(struct bytes text);
 /* Sets the root of a new or loaded znode, and counts it. */
 void znode_attach(struct cell *c, struct node_entry *n, const struct node_entry *parent);
+void znode_detach(struct cell *c, const struct node *n);
 /* Adds the root and the rights to an effect about a znode. */
 void znode_describe(struct cell *c, const struct node *n, struct effect *f);
 /* Returns the steps that an operation on a path of this size takes. */
@@ -49,6 +51,17 @@ void znode_unlink(struct cell *c, struct node_entry *parent, struct node_entry *
 void znode_finish_delete(struct cell *c, struct node_entry *parent, struct node_entry *n);
 /* Does both now. */
 void znode_delete(struct cell *c, struct node_entry *n);
+
+/* ---- roots.c ------------------------------------------------------------------------------- */
+
+/* An entry stops deleting after this many steps. The number is a part of the data format. */
+#define ZNODE_PURGE_STEPS 512
+
+/* Accounts for a znode that its root gains (`sign` is 1) or loses (-1), or for the root itself. */
+void znode_root_count(struct cell *c, const struct node *n, int sign);
+void znode_roots_free(struct cell *c);
+/* Deletes a batch of znodes below a root without guests, and counts them in `r->generation`. */
+enum error znode_root_purge(struct cell *c, uint64_t instance, struct result *r);
 
 /* ---- change.c ------------------------------------------------------------------------------ */
 

@@ -31,6 +31,14 @@ bool gateway_root_resolve(struct master *m, struct inbound *in);
 bool gateway_is_informed(struct master *m, struct lease *l, struct call_id call,
 			 enum message_kind kind);
 
+/* ---- roots.c */
+void ensemble_join(struct master *m, struct lease *l, const struct node *root);
+void ensemble_leave(struct master *m, struct lease *l);
+/* Describes a root and its connected gateways, with the rank of `session` among them. */
+struct wire_ensemble ensemble_of(const struct master *m, const struct node *root, uint64_t session);
+/* Handles a Prune that deletes the znodes below `root`. */
+void root_purge_request(struct master *m, struct inbound *in, const struct node *root);
+
 /* ---- visits.c */
 void visit_request(struct master *m, struct inbound *in);
 void visit_applied(struct master *m, const struct moment *at, const struct open_call *c,

@@ -1,6 +1,11 @@
 /* Look: reads znodes at one revision. Rights and contents are borrowed from the cell. */
 #include "master/master_internal.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "wire/guest_dump.h"
+
 /* Older gateways cannot decode larger contents, so those need a snapshot read. */
 #define LOOK_CONTENTS_MAX_BYTES 1024000
 
@@ -70,6 +75,53 @@ void look_view_fill(struct master *m, const struct inbound *in, const struct wir
 		view->names = names_of(arena, &list, room);
 }
 
+struct guest_dump {
+	uint8_t *names; /* zeroed, with room for the mark of a cut */
+	size_t size;
+	uint32_t steps;
+};
+
+static bool dump_add(struct guest_dump *d, struct bytes name)
+{
+	if (d->size + name.size + 1 + sizeof(GUEST_DUMP_CUT) > GUEST_DUMP_MAX_BYTES)
+		return false;
+	memcpy(d->names + d->size, name.data, name.size);
+	d->size += name.size + 1;
+	return true;
+}
+
+static bool dump_add_guest(struct guest_dump *d, const struct name_list *list)
+{
+	char number[24];
+	bool fits;
+
+	snprintf(number, sizeof(number), "0x%" PRIx64, list->guest.n);
+	fits = dump_add(d, bytes_of_text(number));
+	for (const struct node *n = NULL; fits && (n = listed_after(list, n)) != NULL;)
+		fits = ++d->steps <= GUEST_DUMP_STEPS && dump_add(d, listed_name(list, n));
+	return fits;
+}
+
+static struct bytes guests_dump(struct master *m, const struct node *root)
+{
+	struct guest_dump d = {.names = output_alloc(m, GUEST_DUMP_MAX_BYTES)};
+	struct name_list list = {.cell = m->cell, .root = root};
+	const struct session *s;
+	bool fits = true;
+
+	while (fits && (s = cell_session_after(m->cell, list.guest)) != NULL) {
+		list.guest = s->id;
+		fits = ++d.steps <= GUEST_DUMP_STEPS;
+		if (fits && s->guest != NULL && s->guest->root == root->instance)
+			fits = dump_add_guest(&d, &list);
+	}
+	if (!fits) {
+		memcpy(d.names + d.size, GUEST_DUMP_CUT, sizeof(GUEST_DUMP_CUT));
+		d.size += sizeof(GUEST_DUMP_CUT);
+	}
+	return (struct bytes){d.names, d.size};
+}
+
 void look_request(struct master *m, struct inbound *in)
 {
 	const struct request *r = in->r;
@@ -90,6 +142,9 @@ void look_request(struct master *m, struct inbound *in)
 	views = output_alloc(m, r->look.count * sizeof(*views));
 	for (uint32_t i = 0; i < r->look.count && used <= room; i++) {
 		look_view_fill(m, in, &r->look.items[i], room - used, &m->out.arena, &views[i]);
+		if (r->look.guest == GUEST_DUMP_ALL && r->look.count == 1 &&
+		    r->look.items[0].ephemerals)
+			views[i].names = guests_dump(m, in->node);
 		used += ZNODE_VIEW_BYTES + views[i].rights.size + views[i].contents.size +
 			views[i].names.size;
 		if (views[i].contents.size > LOOK_CONTENTS_MAX_BYTES)

@@ -157,8 +157,8 @@ void renew_request(struct master *m, struct inbound *in)
 
 	if (!gateway_root_resolve(m, in))
 		return;
-	m->sessions.gateway_count += !in->lease->is_gateway;
-	in->lease->is_gateway = true;
+	ensemble_join(m, in->lease, in->node);
+	out.renew.ensemble = ensemble_of(m, in->node, in->lease->session);
 	for (uint32_t i = 0; i < r->renew.count; i++) {
 		const struct wire_guest *g = &r->renew.guests[i];
 		const struct session *s = cell_guest(m->cell, in->node->instance,

@@ -106,7 +106,7 @@ struct wire_lock_party lock_party_at(struct master *m, const struct lock *lock, 
 		p.owner = w->owner;
 		p.since_unix_ms = w->since_unix_ms;
 		p.ticket = w->ticket.n;
-		p.probe = w->probe;
+		p.probe = cell_waiter_is_passive(m->cell, lock, w);
 		add_sessions_around(m, &p);
 	}
 	return p;

@@ -159,6 +159,10 @@ void prune_request(struct master *m, struct inbound *in)
 	if ((!in->r->prune.dry_run && !cell_can_prune(m, in)) ||
 	    !directory_resolve(m, in, &directory))
 		return;
+	if (in->r->prune.znodes) {
+		root_purge_request(m, in, cell_node_at(m->cell, directory));
+		return;
+	}
 	batch = batch_choose(m, in->r, directory, chosen);
 	e.prune.count = batch.counts[PRUNE_REMOVED];
 	if (in->r->prune.dry_run || e.prune.count == 0) {
@@ -177,7 +181,8 @@ void prune_applied(struct master *m, const struct moment *at, const struct open_
 	uint32_t *counts = out.prune.batch.counts;
 
 	out.prune.batch = c->prune;
-	counts[PRUNE_IN_USE] += counts[PRUNE_REMOVED] - (uint32_t)r->generation;
+	if (counts[PRUNE_REMOVED] > r->generation)
+		counts[PRUNE_IN_USE] += counts[PRUNE_REMOVED] - (uint32_t)r->generation;
 	counts[PRUNE_REMOVED] = (uint32_t)r->generation;
 	reply_with(m, c->call, false, &out);
 }

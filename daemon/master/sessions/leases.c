@@ -279,7 +279,8 @@ void lease_retire(struct master *m, struct lease *l)
 	timers_cancel(&m->sessions.expiries, &l->expiry);
 	timers_cancel(&m->timers, &l->answer);
 	quota_leave(l);
-	m->sessions.gateway_count -= l->is_gateway;
+	if (l->is_gateway)
+		ensemble_leave(m, l);
 	if (l->end_cost > 0)
 		ending_decided(m, l->end_cost);
 	HASH_DELETE(hh, m->sessions.leases, l);

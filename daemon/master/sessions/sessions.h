@@ -67,6 +67,7 @@ struct sessions {
 	uint32_t lost_count;            /* lost locks that are still to be reported */
 	struct handle_tree open;        /* the open handles of all leases, by their nodes */
 	uint32_t gateway_count;
+	struct lease *gateways; /* a list */
 };
 
 /* ---- leases.c: the session clock, leases and their expiry */

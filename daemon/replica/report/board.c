@@ -166,7 +166,7 @@ static bool pick_awaited(struct board *b, const struct cell *cell)
 	if (n == NULL)
 		return true;
 	pick(b, &b->picks[weigh(cell, n->lock)], cell, n);
-	return !cycle_search_add(b->search, n->lock) || b->looked == BOARD_PARTIES_MAX;
+	return !cycle_search_add(b->search, cell, n->lock) || b->looked == BOARD_PARTIES_MAX;
 }
 
 /* Fills the board with the first locks that are in use. True: it is full, or there are no more. */

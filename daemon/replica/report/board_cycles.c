@@ -54,7 +54,7 @@ bool cycle_search_is_whole(const struct cycle_search *s)
 
 /* ---- the copy, and its search --------------------------------------------------------------- */
 
-bool cycle_search_add(struct cycle_search *s, const struct lock *l)
+bool cycle_search_add(struct cycle_search *s, const struct cell *cell, const struct lock *l)
 {
 	const uint32_t first = s->party_count, end = first + l->holder_count + l->waiter_count;
 	struct party p = {.instance = l->instance,
@@ -79,7 +79,7 @@ bool cycle_search_add(struct cycle_search *s, const struct lock *l)
 		p.session = l->waiters[i].session;
 		p.since.revision = l->waiters[i].ticket;
 		p.exclusive = l->waiters[i].mode == LOCK_EXCLUSIVE;
-		if (!l->waiters[i].probe)
+		if (!cell_waiter_is_passive(cell, l, &l->waiters[i]))
 			s->parties[s->party_count++] = p;
 	}
 	if (s->party_count > first)

@@ -38,7 +38,7 @@ struct cycle_search *cycle_search_new(void);
 /* NULL is allowed. */
 void cycle_search_free(struct cycle_search *s);
 /* Copies a lock, before the first step. False: the search has no room for it. */
-bool cycle_search_add(struct cycle_search *s, const struct lock *l);
+bool cycle_search_add(struct cycle_search *s, const struct cell *cell, const struct lock *l);
 
 enum cycle_step { CYCLE_GOES_ON, CYCLE_WAITS, CYCLE_FOUND, CYCLE_NO_MORE };
 /* Does a small piece of work. Writes `ret_cycle` with CYCLE_FOUND. CYCLE_WAITS: the other thread

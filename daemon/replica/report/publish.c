@@ -88,6 +88,8 @@ static void add_links(struct replica *r, struct engine_status *status)
 
 void replica_status(struct replica *r, struct net_call call, const struct request *request)
 {
+	const struct master *master = engine_master(r->engine);
+	struct wire_znode_root roots[WIRE_ZNODE_ROOTS_MAX];
 	struct engine_status status;
 
 	engine_status(r->engine, replica_time(), request, &status);
@@ -96,6 +98,11 @@ void replica_status(struct replica *r, struct net_call call, const struct reques
 		add_machine(r, &status.reply);
 		add_links(r, &status);
 		status.reply.status.listens_at = bytes_of_text(replica_listens_at(r));
+		status.reply.status.roots = roots;
+		if (master != NULL)
+			status.reply.status.root_count = master_znode_roots(master,
+									    request->principal,
+									    roots);
 	}
 	net_reply(r->net, call, &status.reply);
 }

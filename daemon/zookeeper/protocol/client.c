@@ -90,6 +90,7 @@ void zk_client_end(struct zookeeper_client *c, enum zookeeper_end end, struct by
 	zk_turn_leave(c);
 	zk_batch_leave(c);
 	zk_list_remove(c, ZK_DUE);
+	zk_list_remove(c, ZK_DUMPING);
 	zk_list_add(c, ZK_READY);
 	zk_client_count(c);
 }
@@ -190,7 +191,7 @@ void zk_clients_fit(struct zookeeper *z)
 
 bool zookeeper_client_wants_bytes(const struct zookeeper_client *c)
 {
-	return c->end == ZOOKEEPER_END_NONE && c->request_count < WAITING_MAX &&
+	return c->end == ZOOKEEPER_END_NONE && !c->has_word && c->request_count < WAITING_MAX &&
 	       c->request_bytes < WAITING_MAX_BYTES;
 }
 
@@ -207,6 +208,8 @@ static size_t frame_bytes(struct zookeeper_client *c, struct bytes beginning)
 		return 0;
 	if (length >= 8 && (uint32_t)length <= (c->has_begun ? c->z->config.frame_max_bytes : 1024))
 		return 4 + (size_t)length;
+	if (c->has_begun && length >= 8)
+		zk_limit_of_frame(c, r.rest);
 	zk_client_end(
 		c, ZOOKEEPER_END_MALFORMED,
 		bytes_of_text(
@@ -243,7 +246,7 @@ void zookeeper_client_received(struct zookeeper_client *c, int64_t now_ns, struc
 	c->z->now_ns = now_ns;
 	if (b.size > 0)
 		zk_renewal_heard(c);
-	while (b.size > 0 && c->end == ZOOKEEPER_END_NONE) {
+	while (b.size > 0 && !c->has_word && c->end == ZOOKEEPER_END_NONE) {
 		const size_t taken = frame_take(c, b);
 
 		b = (struct bytes){b.data + taken, b.size - taken};

@@ -55,6 +55,11 @@ static bool counted(struct zookeeper_client *c, struct zk_request *q, const stru
 		fits = r->error == ERROR_OK
 			       ? children_push(q, q->items[i].path, r->znodes.nodes[i].names)
 			       : path_push(q, q->items[i].path);
+	if (r->error != ERROR_OK && q->count == 1)
+		zk_limit_of_read(c, q);
+	else if (!fits)
+		zk_limit_hit(c, "bytes of pending paths in getAllChildrenNumber", STACK_MAX_BYTES,
+			     q->items[0].path);
 	if (!fits)
 		return zk_answer(c, q, ZK_MARSHALLING);
 	if (q->paths.size == 0) {
@@ -83,8 +88,7 @@ enum zk_error zk_plan_count_all(struct zookeeper_client *c, struct zk_request *q
 {
 	const struct bytes path = zk_read_text(record);
 
-	(void)c;
-	if (!zk_path_fits(path, false))
+	if (!zk_path_admit(c, path, false))
 		return ZK_NO_NODE;
 	zk_plan_look(q, 1, counted);
 	q->items[0] = (struct wire_look_item){.path = path, .names = true};

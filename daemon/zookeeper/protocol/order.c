@@ -429,6 +429,12 @@ static bool has_all_nodes(const struct zk_request *q, const struct reply *r)
 	return q->way == ZK_VISIT || q->opcode == ZK_CLOSE || r->znodes.count == q->count;
 }
 
+static bool too_large_tell(struct zookeeper_client *c, const struct zk_request *q)
+{
+	zk_limit_of_read(c, q);
+	return zk_answer(c, q, ZK_MARSHALLING);
+}
+
 static void answer_take(struct zookeeper_client *c, struct zk_request *q, const struct reply *r)
 {
 	const bool lacks_room = q->way == ZK_LOOK && r->error == ERROR_TOO_LARGE;
@@ -448,8 +454,7 @@ static void answer_take(struct zookeeper_client *c, struct zk_request *q, const 
 			      bytes_of_text("the cell's answer is malformed"));
 	} else if (q != c->requests) {
 		c->repeats = true;
-	} else if (lacks_room && !q->has_steps ? zk_answer(c, q, ZK_MARSHALLING)
-					       : q->finish(c, q, r)) {
+	} else if (lacks_room && !q->has_steps ? too_large_tell(c, q) : q->finish(c, q, r)) {
 		request_done(c, q);
 	} else {
 		c->unbegun = q;

@@ -124,7 +124,7 @@ enum zk_error zk_plan_read(struct zookeeper_client *c, struct zk_request *q,
 	const struct bytes path = zk_read_text(record);
 
 	q->watches = q->opcode != ZK_GET_ACL && zk_read_bool(record);
-	if (!zk_path_fits(path, false))
+	if (!zk_path_admit(c, path, false))
 		return ZK_NO_NODE;
 	zk_plan_look(q, 1, node_tell);
 	q->items[0] = item_of(q->opcode, path);
@@ -162,13 +162,16 @@ enum zk_error zk_plan_multi_read(struct zookeeper_client *c, struct zk_request *
 		(void)zk_read_text(record);
 		(void)zk_read_bool(record);
 	}
+	if (count > WIRE_SNAPSHOT_ITEMS_MAX && zk_read_part(&again, &opcode))
+		zk_limit_hit(c, "operations in a read-only multi", WIRE_SNAPSHOT_ITEMS_MAX,
+			     zk_read_text(&again));
 	if (record->failed || count > WIRE_SNAPSHOT_ITEMS_MAX)
 		return ZK_BAD_ARGUMENTS;
 	zk_plan_look(q, count, nodes_tell);
 	q->parts = zk_request_alloc(q, count, sizeof(*q->parts));
 	for (uint32_t i = 0; zk_read_part(&again, &opcode); i++) {
 		const struct bytes path = zk_read_text(&again);
-		const bool fits = zk_path_fits(path, false);
+		const bool fits = zk_path_admit(c, path, false);
 
 		(void)zk_read_bool(&again); /* ZooKeeper sets no watch here */
 		q->parts[i] = (int8_t)(fits ? opcode : NO_SUCH_PATH);

@@ -187,6 +187,7 @@ void zk_renewal_answered(struct zookeeper *z, const struct reply *r)
 	if (r->error == ERROR_OK) {
 		z->znode_count = r->renew.znode_count;
 		z->takes_parts = r->renew.takes_parts;
+		z->ensemble = r->renew.ensemble;
 		renewal->may_backdate = r->renew.backdates;
 		renewal->latency_ns = z->now_ns - renewal->at_ns;
 		zk_presence_revoke(z, r);

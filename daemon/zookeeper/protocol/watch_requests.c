@@ -122,7 +122,7 @@ static bool watch_add(struct zookeeper_client *c, struct zk_request *q, const st
 	struct zk_frame f;
 
 	(void)r;
-	if (zk_path_fits(path, false))
+	if (zk_path_admit(c, path, false))
 		zk_watch_set(c, path, is_recursive ? ZK_WATCH_RECURSIVE : ZK_WATCH_PERSISTENT);
 	f = zk_answer_begin(c, q, ZK_OK);
 	zk_write_int(&f.w, ZK_OK);

@@ -45,6 +45,11 @@ static struct zk_watch *watch_find(const struct zookeeper *z, const struct zk_wa
 	return w;
 }
 
+uint32_t zk_watched_path_count(const struct zookeeper *z)
+{
+	return HASH_COUNT(z->paths);
+}
+
 /* A path counts for each of its watchers, since any of them may be its last one. */
 static size_t watch_bytes(const struct zk_watch *w)
 {
@@ -61,6 +66,8 @@ void zk_watch_set(struct zookeeper_client *c, struct bytes text, enum zk_watch_k
 	if (c->end != ZOOKEEPER_END_NONE || (key.path != NULL && watch_find(z, &key) != NULL))
 		return;
 	if (c->watch_count >= z->config.watches_max) {
+		zk_limit_hit(c, "watches per client, set by --max-watches", z->config.watches_max,
+			     text);
 		zk_client_end(c, ZOOKEEPER_END_WATCHES, bytes_of_text("it has too many watches"));
 		return;
 	}

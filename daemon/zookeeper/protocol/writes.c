@@ -70,7 +70,11 @@ static enum znode_op_kind kind_of(int32_t opcode)
 /* The frame size bounds the contents, unless the cell has the limits of data format 7. */
 static bool contents_fit(const struct zookeeper_client *c, const struct znode_op *op)
 {
-	return c->z->takes_parts || op->contents.size <= ZNODE_CONTENTS_MAX_BYTES;
+	if (c->z->takes_parts || op->contents.size <= ZNODE_CONTENTS_MAX_BYTES)
+		return true;
+	zk_limit_hit(c, "bytes of data, until `chubby upgrade finish`", ZNODE_CONTENTS_MAX_BYTES,
+		     op->path);
+	return false;
 }
 
 /* Reads the whole operation, also if it is refused. Its rights are in `z->rights`. */
@@ -97,9 +101,14 @@ static enum zk_error op_read(struct zookeeper_client *c, int32_t opcode, struct 
 	if (opcode == ZK_CREATE_TTL)
 		(void)zk_read_long(record);
 	*ret_op = op;
+	if (acl_error == ZK_BAD_ARGUMENTS)
+		zk_limit_hit(c, "bytes in an ACL, or 255 in one entry", ZNODE_RIGHTS_MAX_BYTES,
+			     op.path);
+	if (error == ZK_UNIMPLEMENTED)
+		zk_refusal_note(c, "TTL nodes are not supported", op.path);
 	if (error != ZK_OK)
 		return error;
-	if (!zk_path_fits(op.path, op.numbered) || !contents_fit(c, &op) ||
+	if (!zk_path_admit(c, op.path, op.numbered) || !contents_fit(c, &op) ||
 	    (!op.numbered && zk_root_reserves(op.path, op.kind)))
 		return ZK_BAD_ARGUMENTS;
 	return acl_error;
@@ -168,6 +177,8 @@ static bool written(struct zookeeper_client *c, struct zk_request *q, const stru
 
 	if (r->znodes.refusal == ERROR_OK)
 		outcome_write(&f.w, q->opcode, &q->ops[0], &r->znodes.nodes[0]);
+	else
+		zk_limit_of_change(c, q, r);
 	return zk_frame_end(c, &f);
 }
 
@@ -219,6 +230,7 @@ static bool multi_tell(struct zookeeper_client *c, struct zk_request *q, const s
 	    (q->error == ZK_OK || r->znodes.failed_op < q->failed_part)) {
 		q->error = error_of(c, r->znodes.refusal);
 		q->failed_part = r->znodes.failed_op;
+		zk_limit_of_change(c, q, r);
 	}
 	for (uint32_t i = 0; i < q->part_count; i++) {
 		if (q->error != ZK_OK) {
@@ -237,11 +249,16 @@ static bool multi_tell(struct zookeeper_client *c, struct zk_request *q, const s
 	return zk_frame_end(c, &f);
 }
 
-static bool multi_fits(const struct zookeeper_client *c, uint32_t count, size_t size_bytes)
+static bool multi_fits(const struct zookeeper_client *c, uint32_t count, size_t size_bytes,
+		       struct bytes path)
 {
 	const uint32_t count_max = c->z->takes_parts ? ZNODE_LARGE_OPS_MAX : ZNODE_OPS_MAX;
 	const size_t max_bytes = c->z->takes_parts ? ZNODE_PACKED_MAX_BYTES : ZNODE_ROOM_MAX_BYTES;
 
+	if (count > count_max)
+		zk_limit_hit(c, "operations in a multi", count_max, path);
+	else if (size_bytes > max_bytes)
+		zk_limit_hit(c, "bytes in a multi", max_bytes, path);
 	return count <= count_max && size_bytes <= max_bytes;
 }
 
@@ -266,7 +283,7 @@ static bool parts_check(struct zookeeper_client *c, struct zk_request *q, struct
 			continue;
 		/* The operation that stands for a refused part has a path of one byte. */
 		size_bytes += znode_op_bytes(&op) + (error != ZK_OK && op.path.size == 0);
-		is_too_large = !multi_fits(c, q->part_count + 1, size_bytes);
+		is_too_large = !multi_fits(c, q->part_count + 1, size_bytes, op.path);
 		q->error = is_too_large ? ZK_BAD_ARGUMENTS : error;
 		q->failed_part = q->part_count;
 	}

@@ -64,6 +64,8 @@ static void call_done(struct zookeeper *z, void *context, const struct reply *r)
 		zk_root_answered(z, r);
 	else if (context == &z->renewal)
 		zk_renewal_answered(z, r);
+	else if (context == &z->dump_item)
+		zk_dump_answered(z, r);
 	else if (!zk_snapshot_answered(z, context, r))
 		zk_request_answered(z, context, r);
 }
@@ -92,6 +94,7 @@ static void action_take(struct zookeeper *z, const struct session_action *a)
 		break;
 	case SESSION_VISITS_OVER:
 		zk_presence_revoke(z, &a->reply);
+		z->renewal.is_owed |= a->reply.renew.count == 0; /* a gateway has joined */
 		break;
 	case SESSION_NEWS:
 	case SESSION_CACHE_DROP:
@@ -146,6 +149,7 @@ void zookeeper_run(struct zookeeper *z, int64_t now_ns)
 		zk_renewal_run(z);
 		zk_requests_run(z);
 		zk_snapshots_run(z);
+		zk_dump_run(z);
 	} while (actions_take(z));
 	zk_clients_fit(z);
 }

@@ -64,6 +64,9 @@
 #define ZOOKEEPER_BATCH_WRITERS 8                      /* by default */
 #define ZOOKEEPER_BATCH_DELAY_NS (5 * NS_PER_MS)
 #define ZOOKEEPER_DIGEST_BYTES 28
+/* The four-letter words that are allowed by default. The others show sessions, and need consent. */
+#define ZOOKEEPER_WORDS "ruok,isro,srvr,stat,mntr,conf,envi"
+#define ZOOKEEPER_ALL_WORDS ZOOKEEPER_WORDS ",cons,dump,wchs"
 /* While this znode exists, an import runs or was interrupted, and no client is served. */
 #define ZOOKEEPER_IMPORT_PATH "/zookeeper/import"
 
@@ -95,6 +98,10 @@ struct zookeeper_figures {
 	uint64_t ends[ZOOKEEPER_END_COUNT];
 };
 
+struct zookeeper_process {
+	uint64_t open_files, open_files_max;
+};
+
 /* Everything here is borrowed until zookeeper_free(). */
 struct zookeeper_config {
 	struct bytes root;         /* such as /ls/local/zookeeper; it is made if it is missing */
@@ -112,6 +119,11 @@ struct zookeeper_config {
 	bool pages_all_reads;  /* for the simulator: reads use snapshots, with the smallest pages */
 	bool queues_all_reads; /* for the simulator: every read counts as large, to be shared */
 	struct zookeeper_figures *figures;
+
+	const char *words;       /* the allowed four-letter words, or "*"; NULL: ZOOKEEPER_WORDS */
+	bool reports_standalone; /* even if the root has other gateways */
+	int64_t started_ns;
+	struct zookeeper_process (*process)(void); /* may be NULL */
 
 	const struct sasl_users *sasl_users; /* NULL: no SASL; the host may change the users */
 	struct bytes sasl_super_users;       /* names, separated by commas, that get all rights */
@@ -152,6 +164,9 @@ void zookeeper_run(struct zookeeper *z, int64_t now_ns);
 /* The time at which zookeeper_run() must be called, also for the core; TIME_NEVER: not at all. */
 int64_t zookeeper_next_tick(const struct zookeeper *z);
 
+/* Asks the master for the figures of the four-letter words, if they are a second old. */
+void zookeeper_refresh(struct zookeeper *z);
+
 enum zookeeper_state zookeeper_state(const struct zookeeper *z);
 /* Returns why the layer is not SERVING, and a sentence that is valid until the next call. REFUSED
  * has WRONG_KIND for a root that is a user's own node. STARTING has BUSY during an import, and OK
@@ -184,6 +199,8 @@ enum zookeeper_end zookeeper_client_end(const struct zookeeper_client *c);
 /* Notes that the first `size` unsent bytes are sent. */
 void zookeeper_client_sent(struct zookeeper_client *c, size_t size);
 
+/* Whether the client has sent a four-letter word, whose answer may still be to come. */
+bool zookeeper_client_has_word(const struct zookeeper_client *c);
 /* Returns the client's session, or 0, and a sentence about its end for the log, or NULL. */
 uint64_t zookeeper_client_guest(const struct zookeeper_client *c);
 const char *zookeeper_client_why(const struct zookeeper_client *c);

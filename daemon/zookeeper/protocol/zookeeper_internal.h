@@ -19,6 +19,7 @@
  *   watches.c    who watches which path, and the events
  *   feed/resync.c  restores the watches after a gap in the feed (G9)
  *   words.c      the four-letter words
+ *   limits.c     logs which limit has refused a request
  */
 #ifndef CHUBBY_ZOOKEEPER_INTERNAL_H
 #define CHUBBY_ZOOKEEPER_INTERNAL_H
@@ -46,6 +47,7 @@ enum zk_list {
 	ZK_WRITING,  /* changes of it are under way */
 	ZK_EXPECTED, /* they were answered a moment ago */
 	ZK_DUE,      /* it waits for the next Renew */
+	ZK_DUMPING,  /* it has sent the word dump, and waits for the master's list */
 	ZK_READY,    /* the host has to look at it */
 	ZK_LIST_COUNT,
 };
@@ -133,6 +135,7 @@ struct zookeeper_client {
 	char *address; /* owned */
 	uint16_t port;
 	bool has_begun; /* its first frame has come */
+	bool has_word;  /* it has sent a four-letter word instead, and ends after the answer */
 	bool closes;    /* it has asked to end its guest */
 	struct buffer identities;
 	enum zk_login { ZK_LOGIN_NONE, ZK_LOGIN_CHALLENGED, ZK_LOGIN_DONE } login;
@@ -247,8 +250,9 @@ struct zookeeper {
 	enum zookeeper_state state;
 	int64_t now_ns;
 	uint64_t zxid;
-	uint64_t znode_count; /* of the cell, as the last Renew said */
-	bool takes_parts;     /* likewise */
+	uint64_t znode_count;          /* of the cell, as the last Renew said */
+	bool takes_parts;              /* likewise */
+	struct wire_ensemble ensemble; /* likewise */
 	struct zk_link *lists[ZK_LIST_COUNT];
 	uint32_t list_counts[ZK_LIST_COUNT];
 	struct timers timers;
@@ -275,6 +279,9 @@ struct zookeeper {
 	uint64_t event_number;
 
 	struct zk_snapshots snapshots;
+
+	struct wire_look_item dump_item;
+	bool is_dumping;
 };
 
 /* ---- zookeeper.c ---- */
@@ -400,6 +407,7 @@ void zk_watch_set(struct zookeeper_client *c, struct bytes text, enum zk_watch_k
 bool zk_watch_find(struct zookeeper_client *c, struct bytes text, enum zk_watch_kind kind,
 		   bool removes);
 void zk_watches_drop(struct zookeeper_client *c);
+uint32_t zk_watched_path_count(const struct zookeeper *z);
 /* Calls `visit` for each watch of the client. It must not add or remove watches. */
 void zk_watches_visit(struct zookeeper_client *c,
 		      void (*visit)(struct zookeeper_client *, struct bytes, enum zk_watch_kind));
@@ -415,8 +423,23 @@ void zk_watches_fire(struct zookeeper *z, enum zk_event kind, struct bytes path,
 void zk_resync_begin(struct zookeeper_client *c, uint64_t since);
 void zk_resync_fail(struct zookeeper_client *c);
 
+/* ---- limits.c ---- */
+/* Logs that a request exceeds a limit; `what` is its unit, such as "bytes in a path". */
+void zk_limit_hit(const struct zookeeper_client *c, const char *what, uint64_t limit,
+		  struct bytes path);
+/* Is zk_path_fits(), but logs a path that is too long. */
+bool zk_path_admit(const struct zookeeper_client *c, struct bytes path, bool numbered);
+/* Logs the cell's refusal of a change, if a limit has caused it. */
+void zk_limit_of_change(const struct zookeeper_client *c, const struct zk_request *q,
+			const struct reply *r);
+void zk_limit_of_read(const struct zookeeper_client *c, const struct zk_request *q);
+/* Logs a frame that is too large, given its first bytes after the length. */
+void zk_limit_of_frame(const struct zookeeper_client *c, struct bytes beginning);
+
 /* ---- words.c ---- */
-/* Answers the four bytes and ends the client, if they are a word. */
+/* Returns whether the four bytes are a word. The client then ends after the answer. */
 bool zk_word_answer(struct zookeeper_client *c, const uint8_t word[4]);
+void zk_dump_run(struct zookeeper *z);
+void zk_dump_answered(struct zookeeper *z, const struct reply *r);
 
 #endif

@@ -275,7 +275,7 @@ static void long_cycle(void **state)
 
 	for (const struct node *n = cell_used_lock_after(f->cell, BYTES_NONE, true); n != NULL;
 	     n = cell_used_lock_after(f->cell, n->path, true))
-		assert_true(cycle_search_add(s, n->lock));
+		assert_true(cycle_search_add(s, f->cell, n->lock));
 	while (cycle_search_step(s, f->cell, &found) == CYCLE_GOES_ON)
 		;
 	cycle_search_free(s);

@@ -88,6 +88,9 @@ spec:
             {{- if not (hasKey .Values.gateway.settings "root-acl") }}
             - --root-acl=gateway
             {{- end }}
+            {{- if not (hasKey .Values.gateway.settings "report-standalone") }}
+            - --report-standalone=yes
+            {{- end }}
             {{- if .Values.gateway.tls }}
             - --zookeeper-tls=/tls
             {{- else }}
