@@ -7,7 +7,7 @@ zookeeper_lib = static_library('zookeeper',
     'writes.c', 'zookeeper.c', 'presence.c'),
   files('turns.c', 'flow/lane.c'),
   files('limits.c', 'login.c', 'private_root.c'),
-  files('snapshots/snapshots.c'),
+  files('snapshots.c'),
   include_directories: [lib_inc, daemon_inc], dependencies: wire_dep)
 zookeeper_dep = declare_dependency(link_with: zookeeper_lib, include_directories: [lib_inc, daemon_inc],
   dependencies: [session_dep, sasl_dep])

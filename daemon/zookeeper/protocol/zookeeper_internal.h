@@ -14,7 +14,7 @@
  *   login.c      its SASL login
  *   admission.c  whether its address may begin another session (G13)
  *   reads.c, writes.c, watch_requests.c, count_all.c   what each opcode asks and answers
- *   snapshots/   reads that exceed one message
+ *   snapshots.c  reads that exceed one message
  *   large_writes.c   sends a change in parts
  *   watches.c    who watches which path, and the events
  *   feed/resync.c  restores the watches after a gap in the feed (G9)
@@ -27,7 +27,7 @@
 #include "zookeeper/protocol/leases.h"
 #include "zookeeper/protocol/records.h"
 #include "zookeeper/protocol/turns.h"
-#include "zookeeper/protocol/snapshots/snapshots.h"
+#include "zookeeper/protocol/snapshots.h"
 #include "zookeeper/protocol/zookeeper.h"
 
 #include "base/table.h"
