@@ -164,14 +164,16 @@ void zk_event_send(struct zookeeper_client *c, enum zk_event kind, struct bytes 
 {
 	struct zk_frame f;
 
+	/* A client that reconnects must not claim to have seen the changes of a gap. */
+	if (c->resync != NULL)
+		zxid = -1;
 	if (zk_snapshot_is_paging(c->reader)) {
 		zk_snapshot_hold_event(c, (int32_t)kind, path, zxid);
 		return;
 	}
 	f = zk_frame_begin(c);
 	zk_write_int(&f.w, ZK_EVENT_XID);
-	/* A client that reconnects must not claim to have seen the changes of a gap. */
-	zk_write_long(&f.w, c->resync != NULL ? -1 : zxid);
+	zk_write_long(&f.w, zxid);
 	zk_write_int(&f.w, ZK_OK);
 	zk_write_int(&f.w, (int32_t)kind);
 	zk_write_int(&f.w, STATE_CONNECTED);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "access_world.h"
+#include "base/packed_ops.h"
 #include "master/guests/outcomes.h"
 #include "wire/codec.h"
 
@@ -723,6 +724,48 @@ static void a_stalled_gateway_delays_no_writer_for_long(void **state)
 	assert_int_equal(s->event_count, 20 * 300);
 }
 
+/* Its 15 MB of events exceed the window several times, so the answer has to wait for them. */
+static void the_largest_multi_loses_no_event(void **state)
+{
+	struct scene *s = *state;
+	struct client c = client_new(s);
+	struct znode_op write = long_write(s, &c);
+	struct znode_op *ops = mem_alloc(ZNODE_LARGE_OPS_MAX * sizeof(*ops));
+	uint8_t *data = mem_alloc(ZNODE_PACKED_MAX_BYTES);
+	struct bytes packed = {data, 0};
+	struct request r = {0};
+	struct answer *a = NULL;
+
+	cell_raise_format(s->w.cell, CELL_FORMAT_PARTS);
+	write.path.size = 2 * 240;
+	for (uint32_t i = 0; i < ZNODE_LARGE_OPS_MAX; i++)
+		ops[i] = write;
+	packed.size = packed_ops_bytes(ops, ZNODE_LARGE_OPS_MAX);
+	packed_ops_write(ops, ZNODE_LARGE_OPS_MAX, data);
+	assert_true(renew(s, &c));
+	s->event_count = 0;
+	for (size_t offset = 0; offset < packed.size; offset += r.change.part.data.size) {
+		struct call_id id;
+
+		r = change_of(&c, NULL, 0);
+		r.change.part = packed_ops_part(packed, offset, ZNODE_PART_MAX_BYTES);
+		id = send_request(s, r);
+		world_pass(&s->w, 100 * NS_PER_MS);
+		a = world_answer(&s->w, id);
+		assert_non_null(a);
+		assert_int_equal(a->reply.error,
+				 r.change.part.is_last ? ERROR_UNAVAILABLE : ERROR_OK);
+	}
+	assert_true(renew(s, &c));
+	acknowledge(s);
+	assert_int_equal(s->events[WIRE_EVENT_LOST], 0);
+	assert_int_equal(s->event_count, ZNODE_LARGE_OPS_MAX);
+	assert_int_equal(call(s, r)->znodes.count, ZNODE_LARGE_OPS_MAX);
+	assert_int_equal(s->event_count, ZNODE_LARGE_OPS_MAX);
+	free(data);
+	free(ops);
+}
+
 static void restart(struct scene *s)
 {
 	const struct master_config config = {.self = {1},
@@ -857,6 +900,7 @@ int main(void)
 		TEST(a_close_is_answered_after_the_events_of_all_its_nodes),
 		TEST(a_backlog_delays_only_bulk_writers_who_take_turns),
 		TEST(a_stalled_gateway_delays_no_writer_for_long),
+		TEST(the_largest_multi_loses_no_event),
 		TEST(a_restarted_master_reports_a_gap_only_if_znodes_changed),
 		TEST(a_gateway_that_is_far_behind_loses_no_event),
 		TEST(a_watch_of_a_path_loses_only_an_entry_beyond_one_answer),

@@ -154,12 +154,49 @@ static void an_import_that_began_in_the_gap_is_noticed(void **state)
 	gateway_end(g);
 }
 
+static void page_answer(struct gateway *g, enum wire_page kind, const struct znode_view *v)
+{
+	call_answer(g, MESSAGE_LOOK, 0,
+		    (struct reply){.znodes = {.count = 1,
+					      .nodes = v,
+					      .page = kind,
+					      .snapshot_revision = g->revision}});
+}
+
+static void a_gap_restarts_a_snapshot_read(void **state)
+{
+	struct gateway *g = gateway_start(&(struct zookeeper_config){.pages_all_reads = true});
+	struct zookeeper_client *c = client_connected(g);
+	const struct znode_view first[4] = {old, old, old, absent};
+
+	(void)state;
+	read_send(g, c, ZK_EXISTS, "/a");
+	page_answer(g, WIRE_PAGE_LAST, &absent);
+	assert_int_equal(client_get(g, c).error, ZK_NO_NODE);
+	zk_write_text(request_begin(g, 2, ZK_GET_DATA), bytes_of_text("/b"));
+	zk_write_bool(&g->w, false);
+	request_send(g, c);
+	page_answer(g, WIRE_PAGE_SPLIT, &old);
+	g->revision += LATER;
+	event_push(g, WIRE_EVENT_LOST, "", BYTES_NONE);
+	page_answer(g, WIRE_PAGE_LAST, &old);
+	look_answer(g, "/zookeeper", first);
+	assert_false(client_get(g, c).is_there);
+	look_answer(g, "/a", &created);
+	page_answer(g, WIRE_PAGE_LAST, &written);
+	gets_event(g, c, CREATED);
+	assert_int_equal(client_get(g, c).xid, 2);
+	assert_end(c, NONE);
+	gateway_end(g);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(one_time_watches_fire_before_the_next_answer),
 		cmocka_unit_test(a_recursive_watch_survives_only_in_an_unchanged_subtree),
 		cmocka_unit_test(a_second_gap_does_not_hide_the_first),
+		cmocka_unit_test(a_gap_restarts_a_snapshot_read),
 		cmocka_unit_test(an_import_that_began_in_the_gap_is_noticed),
 	};
 
