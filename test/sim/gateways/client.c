@@ -88,7 +88,6 @@ static void disconnect(struct world *w, struct zk_client *c, bool silently)
 {
 	if (c->connection == NULL)
 		return;
-	zk_check_bystander(w, c);
 	sim_trace(w, "z%u leaves connection %llu", c->index, (unsigned long long)c->connection->id);
 	zk_connection_client_closes(w, c->connection, silently);
 	c->connection = NULL;
@@ -425,6 +424,7 @@ static bool frame_take(struct world *w, struct zk_client *c)
 /* Handles a connection that is lost. A client that is closing does not come back. */
 static void connection_lost(struct world *w, struct zk_client *c)
 {
+	zk_check_bystander(w, c);
 	if (c->guest != NULL && c->guest->closes)
 		restart(w, c, false);
 	else

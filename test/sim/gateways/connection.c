@@ -102,6 +102,7 @@ struct zk_connection *zk_connection_open(struct world *w, struct zk_client *c, s
 	k->opened_ns = w->now_ns;
 	k->client = c;
 	k->gateway = to;
+	k->peer = to->gateway;
 	k->guest = c->guest;
 	k->visits_before = c->guest != NULL ? c->guest->visits : 0;
 	HASH_ADD(hh, w->gateways->connections, id, sizeof(k->id), k);

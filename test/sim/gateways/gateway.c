@@ -84,8 +84,10 @@ void sim_gateway_end(struct world *w, struct sim_app *a, bool silently)
 	zookeeper_free(a->gateway->layer);
 	a->gateway->layer = NULL;
 	HASH_ITER(hh, w->gateways->connections, k, next) {
-		if (k->gateway == a)
-			zk_connection_gateway_closes(w, k, silently);
+		if (k->gateway != a)
+			continue;
+		k->is_orphaned = true;
+		zk_connection_gateway_closes(w, k, silently);
 	}
 }
 

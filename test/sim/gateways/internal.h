@@ -60,6 +60,8 @@ struct zk_connection {
 	uint32_t visits_before; /* of its guest */
 	uint64_t gap_revision;  /* of the cell when its gateway last missed events; 0: never */
 	bool missed_change; /* it was closed because its recursive watch could not be restored */
+	bool is_orphaned;   /* its gateway has died */
+	const struct sim_gateway *peer; /* unlike `gateway`, this stays after a close */
 	bool loses_requests, loses_answers, loses_close;
 	UT_hash_handle hh;
 };

@@ -6,6 +6,9 @@
  * at all gateways, the last of which may stall or die. A bystander may lose its connection only
  * around a change of the master.
  *
+ * In `neighbours` and `guests`, the same holds for every other client, as long as no fault hits
+ * that client, its connection or its gateway.
+ *
  * In every profile, a gap in the feed may disconnect only a client with a recursive watch whose
  * subtree has changed.
  */
@@ -130,9 +133,23 @@ void zk_check_dropped(struct world *w, struct zk_connection *k)
 			 k->client->index);
 }
 
+/* Returns whether a fault of this client, its connection or its gateway explains a disconnect. */
+static bool has_own_fault(const struct world *w, const struct zk_client *c)
+{
+	const struct zk_connection *k = c->connection;
+
+	if (zk_is_bystander(w, c->index))
+		return false;
+	/* A delayed Visit from one of its earlier connections takes the session away. */
+	return c->guest->closes || c->guest->visits > k->visits_before + 1 || k->loses_close ||
+	       k->is_orphaned || w->now_ns <= k->peer->troubled_ns + c->timeout_ns;
+}
+
 void zk_check_bystander(struct world *w, const struct zk_client *c)
 {
-	if (zk_is_bystander(w, c->index) && c->is_connected && !c->connection->missed_change &&
+	if (w->options->profile->masterless_max_ns == 0 || !c->is_connected)
+		return;
+	if (!has_own_fault(w, c) && !c->connection->missed_change &&
 	    w->now_ns > w->gateways->masterless_ns + c->timeout_ns)
 		sim_fail(w, "the bystander z%u loses its connection while the master stays",
 			 c->index);
