@@ -90,8 +90,20 @@ static void bulk_read(struct world *w, struct zk_client *c)
 	zk_client_send(w, c, &r, &frame);
 }
 
+/* Pings overtake delayed requests, so a client may stay connected without being served. */
+static void progress_check(struct world *w, const struct zk_client *c)
+{
+	if (c->pending_count > 0 &&
+	    w->now_ns >
+		    time_later(c->pending[0].sent_ns, w->gateways->masterless_ns) + c->timeout_ns)
+		sim_fail(w, "the bystander z%u waits for an answer longer than its timeout",
+			 c->index);
+}
+
 void zk_neighbour_act(struct world *w, struct zk_client *c)
 {
+	if (zk_is_bystander(w, c->index))
+		progress_check(w, c);
 	if (!w->options->profile->neighbours || c->index < BYSTANDERS ||
 	    c->index >= BYSTANDERS + BULK_WRITERS + BULK_READERS ||
 	    !rng_chance(zk_rng(w), BURST_PPM))
