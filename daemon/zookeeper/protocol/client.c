@@ -191,8 +191,12 @@ void zk_clients_fit(struct zookeeper *z)
 
 bool zookeeper_client_wants_bytes(const struct zookeeper_client *c)
 {
+	/* One request can fill the whole allowance, and take longer than the client's timeout. The
+	 * oldest one therefore does not count, so that the pings behind it are still read. */
+	const size_t oldest_bytes = c->requests != NULL ? c->requests->held_bytes : 0;
+
 	return c->end == ZOOKEEPER_END_NONE && !c->has_word && c->request_count < WAITING_MAX &&
-	       c->request_bytes < WAITING_MAX_BYTES;
+	       c->request_bytes - oldest_bytes < WAITING_MAX_BYTES;
 }
 
 /* Returns the size of the frame with its length, as far as its beginning tells. Returns 0 if the

@@ -10,7 +10,7 @@
 
 #define assert_calls(g, kind, count) assert_int_equal(calls_of(g, MESSAGE_##kind), count)
 
-static const uint8_t zeros[1000000];
+static const uint8_t zeros[2097100];
 
 static void get(struct gateway *g, struct zookeeper_client *c, const char *path)
 {
@@ -224,6 +224,31 @@ static void ping_overtakes_a_delayed_request_once_it_is_renewed(void **state)
 	gateway_end(g);
 }
 
+static void pings_are_read_behind_a_write_in_parts(void **state)
+{
+	struct gateway *g = gateway_start(
+		&(struct zookeeper_config){.frame_max_bytes = ZOOKEEPER_FRAME_LIMIT_BYTES});
+	struct zookeeper_client *c = client_connected(g);
+
+	(void)state;
+	for (int i = 0; i < 5; i++) {
+		gateway_wait(g, TIMEOUT_NS / 3);
+		assert_true(zookeeper_client_wants_bytes(c));
+		(void)request_begin(g, -2, ZK_PING);
+		request_send(g, c);
+		call_answer(g, MESSAGE_RENEW, 0, (struct reply){.renew.takes_parts = true});
+		assert_int_equal(client_get(g, c).xid, -2);
+		if (i == 0)
+			set(g, c, sizeof(zeros));
+		assert_true(call_of(g, MESSAGE_CHANGE, 0)->change.part.data.size > 0);
+	}
+	/* Further requests still cause back-pressure. */
+	set(g, c, sizeof(zeros));
+	set(g, c, sizeof(zeros));
+	assert_false(zookeeper_client_wants_bytes(c));
+	gateway_end(g);
+}
+
 static void flood_of_new_sessions_leaves_room_for_existing_ones(void **state)
 {
 	struct gateway *g = gateway_start(NULL);
@@ -284,6 +309,7 @@ int main(void)
 		cmocka_unit_test(shared_reply_is_checked_against_the_acl_for_each_client),
 		cmocka_unit_test(scan_of_medium_nodes_is_limited_by_its_bytes),
 		cmocka_unit_test(ping_overtakes_a_delayed_request_once_it_is_renewed),
+		cmocka_unit_test(pings_are_read_behind_a_write_in_parts),
 		cmocka_unit_test(flood_of_new_sessions_leaves_room_for_existing_ones),
 		cmocka_unit_test(new_master_first_gets_one_renewal_for_all_waiting_clients),
 	};
