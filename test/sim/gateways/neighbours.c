@@ -24,6 +24,7 @@
 #define BULK_BYTES 20000 /* of the first node */
 #define BURST_PPM 150000
 #define BURST_MAX 12
+#define REQUEST_ROUND_TRIPS 8 /* two Renews, and two parts that each wait for an earlier slot */
 
 bool zk_is_bystander(const struct world *w, uint32_t index)
 {
@@ -157,11 +158,20 @@ static bool has_own_fault(const struct world *w, const struct zk_client *c)
 	       k->is_orphaned || w->now_ns <= k->peer->troubled_ns + c->timeout_ns;
 }
 
+/* A client that pings later than Java's may time out before a distant cell can answer. */
+static bool has_asked_too_late(const struct world *w, const struct zk_client *c)
+{
+	const int64_t needed_ns = REQUEST_ROUND_TRIPS * 2 * w->distance.longest_ns;
+
+	return c->connection->gateway != NULL && c->pending_count > 0 &&
+	       w->now_ns - c->pending[0].sent_ns < time_earlier(needed_ns, c->timeout_ns / 4);
+}
+
 void zk_check_bystander(struct world *w, const struct zk_client *c)
 {
 	if (w->options->profile->masterless_max_ns == 0 || !c->is_connected)
 		return;
-	if (!has_own_fault(w, c) && !c->connection->missed_change &&
+	if (!has_own_fault(w, c) && !has_asked_too_late(w, c) && !c->connection->missed_change &&
 	    w->now_ns > w->gateways->masterless_ns + c->timeout_ns)
 		sim_fail(w, "the bystander z%u loses its connection while the master stays",
 			 c->index);
