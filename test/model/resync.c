@@ -1,6 +1,6 @@
 /*
  * A model of a gateway that restores watches after gaps in its change feed
- * (daemon/zookeeper/protocol/feed/resync.c).
+ * (daemon/zookeeper/protocol/resync.c).
  *
  * A client has a one-time or a persistent watch of one node, whose siblings change too. Each event
  * arrives or is lost. No reply may reach a connected client while an event is owed to it, and a

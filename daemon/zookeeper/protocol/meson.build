@@ -1,6 +1,6 @@
 # Pure, and a library of its own: the simulator and the fuzzer drive it without sockets.
 zookeeper_lib = static_library('zookeeper',
-  files('feed/resync.c'),
+  files('resync.c'),
   files('acl.c', 'admission.c', 'batches.c', 'client.c', 'count_all.c', 'greeting.c', 'order.c',
     'reads.c', 'records.c', 'renewals.c', 'root.c', 'watch_requests.c', 'watches.c', 'words.c',
     'large_writes.c',

@@ -17,7 +17,7 @@
  *   snapshots.c  reads that exceed one message
  *   large_writes.c   sends a change in parts
  *   watches.c    who watches which path, and the events
- *   feed/resync.c  restores the watches after a gap in the feed (G9)
+ *   resync.c  restores the watches after a gap in the feed (G9)
  *   words.c      the four-letter words
  *   limits.c     logs which limit has refused a request
  */
@@ -418,7 +418,7 @@ void zk_event_send(struct zookeeper_client *c, enum zk_event kind, struct bytes 
 void zk_watches_fire(struct zookeeper *z, enum zk_event kind, struct bytes path,
 		     const struct wire_event *from);
 
-/* ---- feed/resync.c ---- */
+/* ---- resync.c --------- */
 /* Begins to restore the client's watches, which may have missed changes after that revision. */
 void zk_resync_begin(struct zookeeper_client *c, uint64_t since);
 void zk_resync_fail(struct zookeeper_client *c);
