@@ -150,6 +150,16 @@ static bool znodes_purge(struct removal *r, struct chubby_operator *o, const cha
 	return error == ERROR_OK;
 }
 
+/* The text of BUSY is about locks, and the master may name the lesser role that pruning needs. */
+static const char *purge_reason(const struct chubby_error *e)
+{
+	const char *detail = strstr(e->message, ": ");
+
+	if (e->code == CHUBBY_PERMISSION_DENIED)
+		return "it is a znode, and removing a root of znodes needs the role administer";
+	return e->code == CHUBBY_BUSY && detail != NULL ? detail + 2 : e->message;
+}
+
 /* Removes a root of znodes that is no longer used. Returns false if the znode stays. */
 static bool znodes_remove(struct removal *r, const char *path)
 {
@@ -176,9 +186,11 @@ static bool znodes_remove(struct removal *r, const char *path)
 		removal_end(r, &e);
 		return false;
 	}
-	(void)node_stays(r, path, &(struct chubby_error){.code = CHUBBY_WRONG_KIND});
-	if (e.code != CHUBBY_WRONG_KIND)
-		say("%s", e.message);
+	if (e.code == CHUBBY_WRONG_KIND)
+		return !node_stays(r, path, &e);
+	say("%s stays: %s", path, purge_reason(&e));
+	if (r->status == 0)
+		r->status = error_exit_code(ERROR_WRONG_KIND);
 	return false;
 }
 

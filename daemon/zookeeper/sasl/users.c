@@ -5,9 +5,11 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/formats/saved_text.h"
 
 #define BLANKS " \t\r\n"
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
+#define NO_BREAK_SPACE "\xc2\xa0"
 #define USER_PREFIX "user_"
 #define USER_PREFIX_BYTES (sizeof(USER_PREFIX) - 1)
 
@@ -25,6 +27,8 @@ static const char *user_add(struct sasl_users *users, struct bytes name, struct 
 {
 	if (name.size == 0 || name.size > SASL_NAME_MAX_BYTES)
 		return "a user name has 1 to 250 bytes";
+	if (memmem(name.data, name.size, NO_BREAK_SPACE, strlen(NO_BREAK_SPACE)) != NULL)
+		return "the user name contains a non-breaking space: remove it";
 	if (password.size == 0 || password.size > SASL_PASSWORD_MAX_BYTES)
 		return "a password has 1 to 1,024 bytes";
 	GROW(users->sorted, users->count, users->capacity);
@@ -47,9 +51,9 @@ static struct bytes trimmed(const char *start, const char *end)
 static const char *lines_read(struct parser *p)
 {
 	for (p->at += strspn(p->at, BLANKS); *p->at != '\0'; p->at += strspn(p->at, BLANKS)) {
-		const char *start = p->at, *equals = start + strcspn(start, "=\n"), *trouble;
+		const char *start = p->at, *equals = start + strcspn(start, "=\r\n"), *trouble;
 
-		p->at += strcspn(p->at, "\n");
+		p->at += strcspn(p->at, "\r\n");
 		if (*start == '#')
 			continue;
 		if (*equals != '=')
@@ -73,7 +77,7 @@ static void comments_skip(struct parser *p)
 		if (end != NULL)
 			p->at = end + 2;
 		else if (strncmp(p->at, "//", 2) == 0)
-			p->at += strcspn(p->at, "\n");
+			p->at += strcspn(p->at, "\r\n");
 		else
 			return;
 	}
@@ -197,17 +201,21 @@ char *sasl_users_parse(struct bytes text, struct sasl_users *ret_users)
 	struct parser p = {0};
 	const char *syntax;
 	char *copy, *trouble;
-	size_t line = 1;
+	size_t line = 1, size;
+	bool is_damaged = false;
 
-	if (text.size > SASL_USERS_MAX_BYTES ||
-	    (text.size > 0 && memchr(text.data, '\0', text.size) != NULL))
-		return mem_strdup("it must be UTF-8 text of at most 1 MiB");
-	p.at = copy = bytes_to_text(text);
+	if (text.size > SASL_USERS_MAX_BYTES)
+		return mem_strdup("it must be text of at most 1 MiB");
+	p.at = copy = saved_text_decode(text, &size, &is_damaged);
+	if (is_damaged || strlen(copy) != size) {
+		free(copy);
+		return mem_strdup("it must be UTF-8 or UTF-16 text");
+	}
 	if (strncmp(copy, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0)
 		p.at += strlen(BYTE_ORDER_MARK);
 	syntax = is_jaas(p) ? jaas_read(&p) : lines_read(&p);
 	for (const char *at = copy; at < p.at; at++)
-		line += *at == '\n';
+		line += *at == '\n' || (*at == '\r' && at[1] != '\n');
 	free(copy);
 	trouble = syntax != NULL ? mem_format("line %zu: %s", line, syntax) : users_sort(&p.users);
 	if (trouble != NULL)

@@ -114,7 +114,7 @@ def doctor_and_removal(c):
         client = zk.Client(g.address, 120000)
         for depth in range(1, 20):
             client.create(f"/{0:0400}" * depth)
-        c.refuses(1, "stop the gateways", "rm", "-r", team)
+        c.refuses(1, "zk stays: stop the gateways", "rm", "-r", team)
         g.kill()
         wait_for("doctor", lambda: f"serves the 1 client of ZooKeeper in {team}/zk" in doctor())
         c.refuses(1, "sessions of this root have expired", "rm", "-r", team)

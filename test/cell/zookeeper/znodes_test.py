@@ -61,12 +61,13 @@ def refused(s):
     before = [asked(s, "ls", path) for path in (ROOT, APP)]
     for words in (["put", APP, "x"], ["put", APP + "/new", "x"], ["mkdir", APP + "/new"],
                   ["mkdir", "-p", APP + "/new/er"], ["rm", APP + "/member"], ["rm", "-r", APP],
-                  ["rm", "-r", ROOT], ["multi", "write", APP, "x"],
+                  ["multi", "write", APP, "x"],
                   ["multi", "create-numbered", APP + "/n-", "x"],
                   ["acl", "set", APP, "--read", ""], ["lock", APP, "--", "true"],
                   ["lock", APP + "/new", "--", "true"], ["lock", "--slots", "2", APP, "--", "true"],
                   ["elect", APP, "--", "true"], ["queue", "put", APP, "job"]):
         s.cell.refuses(1, SENTENCE, *words)
+    s.cell.refuses(1, f"{ROOT} stays: stop the gateways of this root", "rm", "-r", ROOT)
     assert [asked(s, "ls", path) for path in (ROOT, APP)] == before
 
 

@@ -38,11 +38,27 @@ static void both_forms_of_the_file_are_read(void **state)
 	}
 }
 
+static void utf16_and_any_line_ends_are_read(void **state)
+{
+	static const uint8_t saved[] = "\xff\xfex\0=\0p\0\r\0y\0=\0q\0";
+	struct sasl_users users = {0};
+	char *trouble = sasl_users_parse((struct bytes){saved, sizeof(saved) - 2}, &users);
+
+	(void)state;
+	assert_non_null(trouble); /* The last character is cut. */
+	free(trouble);
+	assert_null(sasl_users_parse((struct bytes){saved, sizeof(saved) - 1}, &users));
+	assert_int_equal(users.count, 2);
+	assert_string_equal(sasl_users_find(&users, T("x"))->password, "p");
+	sasl_users_release(&users);
+}
+
 static void errors_do_not_show_passwords(void **state)
 {
 	static const char *const rows[][2] = {
 		{"", "no users"},
 		{"a = 1\nsecret\n", "line 2"},
+		{"a\xc2\xa0= secret", "non-breaking"},
 		{"a =\n", "a password has"},
 		{"= secret", "a user name has"},
 		{"a = secret\na = secret", "twice"},
@@ -181,6 +197,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(both_forms_of_the_file_are_read),
+		cmocka_unit_test(utf16_and_any_line_ends_are_read),
 		cmocka_unit_test(errors_do_not_show_passwords),
 		cmocka_unit_test(login_needs_the_password_and_the_nonce),
 		cmocka_unit_test(without_users_the_token_is_null),
