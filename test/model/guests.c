@@ -249,7 +249,8 @@ static bool may_send(const struct state *s)
 	return s->answered_age <= (holds ? SLACK + THIRD - margin * MARGIN : CLOSING_AGE - 1);
 }
 
-/* Sends an event, or the answer to a request that arrived as late as G1 allows. */
+/* Sends an event, or the answer to a request that arrived as late as G1 allows. The answer to a
+ * ping that G1 exempts counts as an event. */
 static void gateway_sends(const struct state *now)
 {
 	const int waited = renews && now->answered_age > SLACK ? now->answered_age - SLACK : 0;

@@ -293,6 +293,15 @@ static void call_begin(struct zookeeper_client *c, struct zk_request *q)
 	q->call = zk_call(c->z, &r, q);
 }
 
+/*
+ * Clients wait about a third of their timeout for the answer to a ping. If that is too short for a
+ * failover, the answer does not wait for its Renew. Like an event, it is still subject to G8.
+ */
+static bool ping_is_urgent(const struct zookeeper_client *c)
+{
+	return c->timeout_ns < ZOOKEEPER_SHORT_TIMEOUT_NS;
+}
+
 /* Returns the request that may begin now, as far as its own client decides that. */
 static struct zk_request *request_next(struct zookeeper_client *c)
 {
@@ -305,6 +314,8 @@ static struct zk_request *request_next(struct zookeeper_client *c)
 		request_plan(c, q);
 	if (c->end != ZOOKEEPER_END_NONE)
 		return NULL;
+	if (last == NULL && !q->is_greeting && q->opcode == ZK_PING && ping_is_urgent(c))
+		return q;
 	if (q->way != ZK_VISIT && q->arrived_ns > c->renewed_ns + ZK_SLACK_NS)
 		return NULL; /* G1 */
 	if (last != NULL && (last->way != q->way || c->call_count >= CALLS_OF_CLIENT_MAX))
@@ -329,7 +340,8 @@ static void ping_overtake(struct zookeeper_client *c)
 	    c->requests->is_greeting || c->closes || c->end != ZOOKEEPER_END_NONE)
 		return;
 	if (zk_read_int(&header) != PING_XID || zk_read_int(&header) != ZK_PING ||
-	    ping->arrived_ns > c->renewed_ns + ZK_SLACK_NS || zk_client_is_behind(c))
+	    (ping->arrived_ns > c->renewed_ns + ZK_SLACK_NS && !ping_is_urgent(c)) ||
+	    zk_client_is_behind(c))
 		return;
 	f = zk_frame_begin(c);
 	zk_write_int(&f.w, PING_XID);

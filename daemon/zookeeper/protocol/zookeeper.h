@@ -20,7 +20,7 @@
  *
  * Invariants
  *   G1  a request begins only if the guest was renewed at most 1 s before the request arrived; so
- *       do pings, and the answer to the first frame
+ *       do the answer to the first frame, and pings unless T is below 6 s
  *   G2  only the client's close ends a guest; a silent client is renewed only if bytes wait for it,
  *       and no lease is requested beyond 5/3 T + 1 s after the client was last heard
  *   G3  every connection begins with a Visit, and is closed when the master reports that the visit
@@ -63,6 +63,7 @@
 #define ZOOKEEPER_BUFFERED_MAX_BYTES ((size_t)1 << 30) /* for all clients together, by default */
 #define ZOOKEEPER_BATCH_WRITERS 8                      /* by default */
 #define ZOOKEEPER_BATCH_DELAY_NS (5 * NS_PER_MS)
+#define ZOOKEEPER_SHORT_TIMEOUT_NS (6 * NS_PER_S) /* see G1 */
 #define ZOOKEEPER_DIGEST_BYTES 28
 /* The four-letter words that are allowed by default. The others show sessions, and need consent. */
 #define ZOOKEEPER_WORDS "ruok,isro,srvr,stat,mntr,conf,envi"

@@ -341,6 +341,16 @@ static void body_read(enum zk_opcode opcode, struct jute_reader *in, struct zk_a
 	}
 }
 
+/* An answer promises a whole timeout, unless G1 exempts the request. */
+static void answer_believe(struct world *w, struct zk_client *c, const struct zk_request *r)
+{
+	const bool is_exempt = r->xid == XID_PING && c->timeout_ns < ZOOKEEPER_SHORT_TIMEOUT_NS;
+
+	if (is_exempt)
+		c->guest->pinged_ns = r->sent_ns;
+	zk_check_belief(w, c, is_exempt ? 0 : r->sent_ns);
+}
+
 /* Handles the answer to a ping that has overtaken delayed requests. False: no ping is open. */
 static bool early_ping_take(struct world *w, struct zk_client *c)
 {
@@ -350,7 +360,7 @@ static bool early_ping_take(struct world *w, struct zk_client *c)
 		if (r.xid != XID_PING)
 			continue;
 		memmove(c->pending + i, c->pending + i + 1, (--c->pending_count - i) * sizeof(r));
-		zk_check_belief(w, c, r.sent_ns);
+		answer_believe(w, c, &r);
 		return true;
 	}
 	return false;
@@ -391,7 +401,7 @@ static void frame_received(struct world *w, struct zk_client *c, struct jute_rea
 		restart(w, c, false);
 		return;
 	}
-	zk_check_belief(w, c, r.sent_ns);
+	answer_believe(w, c, &r);
 	if (!w->failed)
 		zk_program_answered(w, c, &r, &a);
 }

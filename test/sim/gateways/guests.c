@@ -249,7 +249,8 @@ void sim_gateways_check_end(struct world *w)
 	for (uint32_t i = 0; i < SIM_ZK_CLIENTS; i++) {
 		struct zk_client *c = &all->clients[i];
 
-		if (c->guest == NULL || c->guest->asked_ns < before_ns - c->silence_max_ns)
+		if (c->guest == NULL ||
+		    later(c->guest->asked_ns, c->guest->pinged_ns) < before_ns - c->silence_max_ns)
 			sim_fail(w, "liveness: z%u is not served at the end", i);
 		else if (c->is_connected && c->pending_count == 0)
 			zk_check_notified(w, c, revision);

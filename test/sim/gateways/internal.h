@@ -72,6 +72,7 @@ struct zk_guest {
 	struct zk_client *client; /* NULL: none has learnt of it, or that one is gone */
 	int64_t timeout_ns;
 	int64_t asked_ns;    /* when its client sent the last request that was answered */
+	int64_t pinged_ns;   /* the same for a ping that G1 exempts */
 	int64_t heard_ns;    /* when a gateway last got bytes from its client */
 	int64_t renewed_ns;  /* when a Renew of it last reached a replica, less its backdating */
 	int64_t extended_ns; /* the same, for backdated ones only */

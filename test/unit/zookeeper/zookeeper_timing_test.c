@@ -167,6 +167,24 @@ static void partitioned_gateway_refuses_new_clients_and_then_checks_old_ones(voi
 	gateway_end(g);
 }
 
+static void short_session_gets_pings_answered_while_its_lease_covers_them(void **state)
+{
+	const struct zookeeper_config limits = {.timeout_max_ns = 4 * NS_PER_S};
+	struct gateway *g = gateway_start(&limits);
+	struct zookeeper_client *c = client_connected(g);
+
+	gateway_wait(g, limits.timeout_max_ns / 3);
+	ping(g, c);
+	assert_int_equal(client_get(g, c).xid, -2);
+	gateway_wait(g, limits.timeout_max_ns / 3);
+	ping(g, c);
+	assert_false(client_get(g, c).is_there);
+	while (calls_of(g, MESSAGE_RENEW) > 0)
+		call_ok(g, MESSAGE_RENEW);
+	assert_int_equal(client_get(g, c).xid, -2);
+	gateway_end(g);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -174,6 +192,7 @@ int main(void)
 		cmocka_unit_test(bound_also_holds_at_an_older_master),
 		cmocka_unit_test(pause_within_the_timeout_keeps_the_connection),
 		cmocka_unit_test(unrenewed_client_is_disconnected_in_time_to_move),
+		cmocka_unit_test(short_session_gets_pings_answered_while_its_lease_covers_them),
 		cmocka_unit_test(only_the_visit_that_ended_is_disconnected),
 		cmocka_unit_test(partitioned_gateway_refuses_new_clients_and_then_checks_old_ones),
 	};
