@@ -3,7 +3,8 @@
  *
  * Only the oldest request of a client is ever answered. An answer that comes out of turn is
  * dropped, and its call is made again behind the earlier ones: a read must not be older than the
- * one before it, and the cell repeats the answer to a change.
+ * one before it, and the cell repeats the answer to a change. The exception is a paged read from
+ * before a gap in the feed, which may finish ahead of the resynchronization (resync.c).
  */
 #include "zookeeper/protocol/zookeeper_internal.h"
 
@@ -61,7 +62,9 @@ struct zk_request *zk_request_prepend(struct zookeeper_client *c)
 				 .has_steps = true,
 				 .is_internal = true};
 	arena_init(&q->arena, SIZE_MAX);
-	zk_snapshot_leave(c);
+	/* A read whose revision is already fixed continues, and holds later events back. */
+	if (!zk_snapshot_is_paging(c->reader) || c->requests->has_steps)
+		zk_snapshot_leave(c);
 	DL_PREPEND(c->requests, q);
 	c->request_count++;
 	request_count(q);
@@ -302,12 +305,26 @@ static bool ping_is_urgent(const struct zookeeper_client *c)
 	return c->timeout_ns < ZOOKEEPER_SHORT_TIMEOUT_NS;
 }
 
+/*
+ * Returns whether a request may be sent directly behind the last step of a resynchronization. The
+ * two answers then arrive together. If the request waited for the first answer, the next gap could
+ * invalidate its own, and frequent gaps would starve the client.
+ */
+static bool may_follow_resync(const struct zookeeper_client *c, const struct zk_request *q)
+{
+	return c->resync->paths.size == 0 &&
+	       (q->way == ZK_CHANGE || (q->way == ZK_LOOK && !(q->needs_snapshot && q->has_steps)));
+}
+
 /* Returns the request that may begin now, as far as its own client decides that. */
 static struct zk_request *request_next(struct zookeeper_client *c)
 {
 	struct zk_request *q = c->unbegun;
 	const struct zk_request *last = q != NULL && q != c->requests ? q->prev : NULL;
+	const bool follows_resync = last != NULL && last == c->resync;
 
+	if (follows_resync)
+		last = NULL;
 	if (q == NULL || c->repeats || zk_client_is_behind(c) || (last != NULL && last->has_steps))
 		return NULL;
 	if (q->way == ZK_UNREAD)
@@ -320,8 +337,13 @@ static struct zk_request *request_next(struct zookeeper_client *c)
 		return NULL; /* G1 */
 	if (last != NULL && (last->way != q->way || c->call_count >= CALLS_OF_CLIENT_MAX))
 		return NULL; /* G4 */
+	if (follows_resync && !may_follow_resync(c, q))
+		return NULL;
+	/* The comparison could mistake a new change for one that a persistent watch has missed. */
+	if (c->resync != NULL && q->way == ZK_CHANGE && q->ordinal == 0)
+		return NULL;
 	if (q->needs_snapshot && last == NULL && c->reader == NULL)
-		zk_snapshot_join(c);
+		zk_snapshot_join(c, q);
 	return q->needs_snapshot ? NULL : q;
 }
 
@@ -450,6 +472,7 @@ static bool too_large_tell(struct zookeeper_client *c, const struct zk_request *
 static void answer_take(struct zookeeper_client *c, struct zk_request *q, const struct reply *r)
 {
 	const bool lacks_room = q->way == ZK_LOOK && r->error == ERROR_TOO_LARGE;
+	const bool is_assembled = c->reader != NULL && c->reader->request == q;
 
 	if (lacks_room && q->room_bytes < ZNODE_ROOM_MAX_BYTES) {
 		q->room_bytes = ZNODE_ROOM_MAX_BYTES;
@@ -464,11 +487,12 @@ static void answer_take(struct zookeeper_client *c, struct zk_request *q, const 
 	} else if (r->error == ERROR_OK && !has_all_nodes(q, r)) {
 		zk_client_end(c, ZOOKEEPER_END_FAILED,
 			      bytes_of_text("the cell's answer is malformed"));
-	} else if (q != c->requests) {
+	} else if (q != c->requests && !is_assembled) {
 		c->repeats = true;
 	} else if (lacks_room && !q->has_steps ? too_large_tell(c, q) : q->finish(c, q, r)) {
 		request_done(c, q);
 	} else {
+		c->repeats |= c->call_count > 0;
 		c->unbegun = q;
 		request_count(q);
 	}
@@ -476,10 +500,12 @@ static void answer_take(struct zookeeper_client *c, struct zk_request *q, const 
 
 void zk_request_assembled(struct zookeeper_client *c, const struct reply *r)
 {
-	c->requests->room_bytes = ZNODE_ROOM_MAX_BYTES; /* more room would not help */
+	struct zk_request *q = c->reader->request;
+
+	q->room_bytes = ZNODE_ROOM_MAX_BYTES; /* more room would not help */
 	if (!zookeeper_client_wants_bytes(c))
 		zk_renewal_heard(c);
-	answer_take(c, c->requests, r);
+	answer_take(c, q, r);
 	zk_list_add(c, ZK_AWAKE);
 }
 

@@ -8,6 +8,7 @@
  * node or subtree is provably unchanged.
  *
  * `paths` is a stack of the outstanding checks. Each is a path, followed by a struct check_tail.
+ * `total` counts the steps that are finished.
  */
 #include "zookeeper/protocol/zookeeper_internal.h"
 
@@ -140,6 +141,7 @@ static bool step_finish(struct zookeeper_client *c, struct zk_request *q, const 
 		c->resync = NULL;
 		return true;
 	}
+	q->total++;
 	q->step_most = fits ? 2 * q->step_most : q->count / 2;
 	if (q->step_most > STEP_MAX)
 		q->step_most = STEP_MAX;
@@ -152,11 +154,20 @@ static void watch_push(struct zookeeper_client *c, struct bytes path, enum zk_wa
 	check_push(c->resync, path, BYTES_NONE, (int)kind);
 }
 
+/* Returns whether one outstanding Look checks all watches. Its answer is at least as new as every
+ * event that arrives before it (G5), so it also covers a further gap. */
+static bool checks_all_at_once(const struct zk_request *q)
+{
+	return q->total == 0 && q->paths.size == 0 && !q->needs_snapshot;
+}
+
 void zk_resync_begin(struct zookeeper_client *c, uint64_t since)
 {
 	const bool is_new = c->resync == NULL;
 
 	if (c->watch_count == 0 || c->end != ZOOKEEPER_END_NONE)
+		return;
+	if (!is_new && checks_all_at_once(c->resync))
 		return;
 	if (is_new) {
 		c->resync = zk_request_prepend(c);

@@ -17,11 +17,12 @@ static void reader_move(struct zk_snapshot_reader *reader, struct zk_snapshot_re
 		DL_APPEND(*list, reader);
 }
 
-void zk_snapshot_join(struct zookeeper_client *c)
+void zk_snapshot_join(struct zookeeper_client *c, struct zk_request *q)
 {
 	CHECK(c->reader == NULL);
 	c->reader = mem_zalloc(sizeof(*c->reader));
 	c->reader->client = c;
+	c->reader->request = q;
 	buffer_init(&c->reader->held, ZOOKEEPER_UNSENT_MAX_BYTES);
 	reader_move(c->reader, &c->z->snapshots.waiting);
 }
@@ -70,7 +71,7 @@ void zk_snapshot_leave(struct zookeeper_client *c)
 
 static bool is_same_read(const struct zk_snapshot *s, const struct zookeeper_client *c)
 {
-	const struct zk_request *q = c->requests;
+	const struct zk_request *q = c->reader->request;
 
 	for (uint32_t i = 0; q->count == s->count && i < s->count; i++) {
 		const struct wire_look_item *a = &s->items[i], *b = &q->items[i];
@@ -87,7 +88,7 @@ static bool is_same_read(const struct zk_snapshot *s, const struct zookeeper_cli
 static void snapshot_begin(struct zk_snapshots *all, struct zk_snapshot *s)
 {
 	const struct zookeeper_client *first = all->waiting->client;
-	const struct zk_request *q = first->requests;
+	const struct zk_request *q = all->waiting->request;
 	struct zk_snapshot_reader *reader, *next;
 
 	*s = (struct zk_snapshot){.id = ++all->last_id,
@@ -265,11 +266,26 @@ static void page_take(struct zookeeper *z, struct zk_snapshot *s, const struct r
 		for (struct zk_snapshot_reader *each = s->readers; each != NULL;
 		     each = each->next) {
 			each->zxid = z->zxid;
-			zk_read_watch(each->client, each->client->requests, &r->znodes.nodes[0]);
+			zk_read_watch(each->client, each->request, &r->znodes.nodes[0]);
 		}
 	}
 	if (is_last || whole.error != ERROR_OK)
 		snapshot_finish(z, s, &whole);
+}
+
+/* A read must not get its revision while its client may still be owed events of a gap (G9). */
+static void early_readers_dismiss(struct zk_snapshot *s)
+{
+	struct zk_snapshot_reader *reader, *next;
+
+	DL_FOREACH_SAFE(s->readers, reader, next) {
+		struct zookeeper_client *c = reader->client;
+
+		if (reader->request == c->requests)
+			continue;
+		zk_snapshot_leave(c);
+		zk_list_add(c, ZK_AWAKE);
+	}
 }
 
 bool zk_snapshot_answered(struct zookeeper *z, const void *context, const struct reply *r)
@@ -281,6 +297,8 @@ bool zk_snapshot_answered(struct zookeeper *z, const void *context, const struct
 	if (s == NULL)
 		return false;
 	s->is_asking = false;
+	if (s->revision == 0)
+		early_readers_dismiss(s);
 	/* An older master treats the step as an ordinary Look, which may lack some of the items. */
 	if (r->error == ERROR_OK && r->znodes.page == WIRE_PAGE_NONE && s->step == 1 &&
 	    s->sent_count < s->count)

@@ -27,8 +27,9 @@ struct zk_snapshot_reader {
 	struct zk_snapshot_reader *prev, *next;
 	struct zk_snapshot_reader **list; /* the queue, or the readers of a snapshot */
 	struct zookeeper_client *client;
-	uint64_t zxid;      /* of the first page; 0: events are not held back */
-	struct buffer held; /* the kind, zxid and path of each event */
+	struct zk_request *request; /* only a resynchronization can be ahead of it */
+	uint64_t zxid;              /* of the first page; 0: events are not held back */
+	struct buffer held;         /* the kind, zxid and path of each event */
 };
 
 struct zk_snapshot {
@@ -60,9 +61,9 @@ static inline bool zk_snapshot_is_paging(const struct zk_snapshot_reader *reader
 uint32_t zk_items_fitting(const struct wire_look_item *items, uint32_t count);
 /* Queues the client's oldest request, which is a Look without a call. Its result goes to
  * zk_request_assembled(). */
-void zk_snapshot_join(struct zookeeper_client *c);
+void zk_snapshot_join(struct zookeeper_client *c, struct zk_request *q);
 /* Ends the client's snapshot read, if it has one, and sends its held events. An unanswered request
- * starts again later. Call this before another request becomes the client's oldest. */
+ * starts again later. */
 void zk_snapshot_leave(struct zookeeper_client *c);
 /* Makes the calls that are due. */
 void zk_snapshots_run(struct zookeeper *z);

@@ -142,6 +142,27 @@ static void a_second_gap_does_not_hide_the_first(void **state)
 	gateway_end(g);
 }
 
+static void repeated_gaps_do_not_starve_a_request(void **state)
+{
+	struct gateway *g = gateway_start(NULL);
+	struct zookeeper_client *c = client_connected(g);
+
+	(void)state;
+	read_send(g, c, ZK_GET_DATA, "/a");
+	look_answer(g, "/a", &old);
+	assert_true(client_get(g, c).is_there);
+	feed_lose(g);
+	read_send(g, c, ZK_GET_DATA, "/b");
+	assert_int_equal(calls_of(g, MESSAGE_LOOK), 2);
+	feed_lose(g);
+	look_answer(g, "/a", &written);
+	look_answer(g, "/b", &absent);
+	gets_event(g, c, WRITTEN);
+	assert_int_equal(client_get(g, c).error, ZK_NO_NODE);
+	assert_int_equal(calls_of(g, MESSAGE_LOOK), 0);
+	gateway_end(g);
+}
+
 static void an_import_that_began_in_the_gap_is_noticed(void **state)
 {
 	struct gateway *g = gateway_start(NULL);
@@ -163,11 +184,13 @@ static void page_answer(struct gateway *g, enum wire_page kind, const struct zno
 					      .snapshot_revision = g->revision}});
 }
 
-static void a_gap_restarts_a_snapshot_read(void **state)
+static void a_snapshot_read_keeps_its_revision_across_a_gap(void **state)
 {
 	struct gateway *g = gateway_start(&(struct zookeeper_config){.pages_all_reads = true});
 	struct zookeeper_client *c = client_connected(g);
 	const struct znode_view first[4] = {old, old, old, absent};
+	struct reply last = {.znodes = {.count = 1, .nodes = &old, .page = WIRE_PAGE_LAST}};
+	struct got got;
 
 	(void)state;
 	read_send(g, c, ZK_EXISTS, "/a");
@@ -176,16 +199,18 @@ static void a_gap_restarts_a_snapshot_read(void **state)
 	zk_write_text(request_begin(g, 2, ZK_GET_DATA), bytes_of_text("/b"));
 	zk_write_bool(&g->w, false);
 	request_send(g, c);
+	last.znodes.snapshot_revision = g->revision;
 	page_answer(g, WIRE_PAGE_SPLIT, &old);
 	g->revision += LATER;
 	event_push(g, WIRE_EVENT_LOST, "", BYTES_NONE);
-	page_answer(g, WIRE_PAGE_LAST, &old);
+	call_answer(g, MESSAGE_LOOK, 0, last);
+	got = client_get(g, c);
+	assert_int_equal(got.xid, 2);
+	assert_in_range(got.zxid, 1, LATER - 1);
 	look_answer(g, "/zookeeper", first);
 	assert_false(client_get(g, c).is_there);
 	look_answer(g, "/a", &created);
-	page_answer(g, WIRE_PAGE_LAST, &written);
 	gets_event(g, c, CREATED);
-	assert_int_equal(client_get(g, c).xid, 2);
 	assert_end(c, NONE);
 	gateway_end(g);
 }
@@ -196,7 +221,8 @@ int main(void)
 		cmocka_unit_test(one_time_watches_fire_before_the_next_answer),
 		cmocka_unit_test(a_recursive_watch_survives_only_in_an_unchanged_subtree),
 		cmocka_unit_test(a_second_gap_does_not_hide_the_first),
-		cmocka_unit_test(a_gap_restarts_a_snapshot_read),
+		cmocka_unit_test(a_snapshot_read_keeps_its_revision_across_a_gap),
+		cmocka_unit_test(repeated_gaps_do_not_starve_a_request),
 		cmocka_unit_test(an_import_that_began_in_the_gap_is_noticed),
 	};
 
