@@ -8,7 +8,7 @@ cell_lib = static_library('cell',
         'lock.c', 'lock_ops.c', 'lock_users.c', 'multi.c', 'node_ops.c', 'results.c', 'rows.c',
         'session.c', 'successor.c', 'tree.c', 'unfinished.c', 'unused.c', 'used_locks.c',
         'space/admission.c', 'space/capacity.c', 'space/queue_names.c', 'space/quotas.c',
-        'space/usage.c', 'znodes/aliases.c', 'znodes/roots.c',
+        'space/usage.c', 'znodes/aliases.c', 'znodes/roots.c', 'path_alias.c', 'znode_index.c',
         'znodes/change.c', 'znodes/checks.c', 'znodes/guest_end.c', 'znodes/guests.c',
         'znodes/identities.c', 'znodes/locks.c', 'znodes/nodes.c', 'znodes/parts.c'),
   include_directories: [lib_inc, daemon_inc], dependencies: [xxhash_dep])

@@ -24,6 +24,8 @@ MUST_USE enum error acl_check(const struct bytes names[CELL_ACL_NAMES]);
 MUST_USE enum error path_check(struct bytes path);
 /* The same check with the limits of znodes. */
 MUST_USE enum error path_check_long(struct bytes path);
+/* Returns the component that follows the slash at this offset. */
+struct bytes path_name_after(struct bytes path, size_t slash);
 /* Returns the node at the path; NULL if there is none. */
 struct node_entry *node_at(const struct cell *c, struct bytes path);
 /* Finds the directory in which the path's last component is or would be; NOT_FOUND,

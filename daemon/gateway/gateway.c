@@ -18,7 +18,7 @@
 #include "support/service.h"
 #include "support/log.h"
 #include "support/log_limit.h"
-#include "tls/md5.h"
+#include "tls/tls.h"
 #include "wire/path.h"
 
 /* Replies are written when the input pauses, but a stream of input must not hold them back. */

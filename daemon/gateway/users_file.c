@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "support/log.h"
-#include "tls/md5.h"
+#include "tls/tls.h"
 
 static char *file_parse(const char *path, struct sasl_users *ret_users)
 {

@@ -1,7 +1,7 @@
 master_lib = static_library('master',
   files('dispatch.c', 'due.c', 'failover.c', 'find.c', 'invariants.c', 'master.c', 'methods.c', 'reachability.c', 'referrals.c', 'retries.c', 'takeover.c',
     'guests/change.c', 'guests/containers.c', 'guests/gateway.c', 'guests/look.c', 'guests/outcomes.c', 'guests/visits.c',
-    'guests/roots.c', 'guests/snapshots.c',
+    'sessions/ensemble.c', 'requests/root_purge.c', 'guests/roots.c', 'guests/snapshots.c',
     'requests/admin.c', 'requests/contenders.c', 'requests/deadlocks.c', 'requests/history.c', 'requests/locks.c', 'requests/multi.c', 'requests/nodes.c', 'requests/open_lock.c', 'requests/request.c', 'requests/revoke.c', 'requests/sequencers.c', 'requests/sessions.c', 'requests/watch.c',
     'space/limits.c', 'space/usage.c', 'calls/storage_full.c',
     'locks/delays.c', 'locks/waits.c',

@@ -1,4 +1,4 @@
-#include "tls/client.h"
+#include "tls/tls.h"
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
@@ -99,10 +99,10 @@ static enum error result_of(struct tls_client *t, int status)
 			 X509_verify_cert_error_string(verdict));
 		return ERROR_UNAUTHENTICATED;
 	}
-	snprintf(
-		t->trouble, sizeof(t->trouble),
-		"TLS failed: %s; check that this is its TLS port, and that it trusts the client certificate",
-		reason_of(error));
+	snprintf(t->trouble, sizeof(t->trouble),
+		 "TLS failed: %s; check that this is its TLS port, and that it trusts the client "
+		 "certificate",
+		 reason_of(error));
 	/* Reasons in this range are alerts from the server. */
 	return ERR_GET_REASON(error) > SSL_AD_REASON_OFFSET &&
 			       ERR_GET_REASON(error) <= SSL_AD_REASON_OFFSET + UINT8_MAX

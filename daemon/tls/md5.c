@@ -1,4 +1,4 @@
-#include "tls/md5.h"
+#include "tls/tls.h"
 
 #include <openssl/evp.h>
 

@@ -241,4 +241,41 @@ const char *tls_stream_trouble(const struct tls_stream *t);
 /* Writes the Base64 of the SHA-1, without a NUL: ZooKeeper's ACLs name passwords in that way. */
 void tls_sha1_text(struct bytes secret, char ret_text[TLS_SHA1_TEXT_BYTES]);
 
+/* MD5 is the hash of SASL DIGEST-MD5. */
+#define TLS_MD5_BYTES 16
+
+/* Returns false if OpenSSL's configuration forbids MD5, as in FIPS mode. */
+bool tls_has_md5(void);
+/* Without MD5 the result is random, so that no password matches. */
+void tls_md5(struct bytes input, uint8_t ret_hash[TLS_MD5_BYTES]);
+
+/* ---- clients of a server outside the cell, such as the source of an import ------------------- */
+
+/* PEM files. The certificate and the key are both NULL if the client has none. */
+struct tls_client_files {
+	const char *authorities, *certificate, *key;
+};
+
+struct tls_client;
+
+/* Loads the files. Returns NULL, or a message that the caller frees. */
+char *tls_client_new(const struct tls_client_files *files, struct tls_client **ret_client);
+/* NULL is allowed. */
+void tls_client_free(struct tls_client *t);
+
+/* Starts a connection on a non-blocking socket, and forgets the previous one. The server's
+ * certificate must name `host`. The caller closes the socket, and must ignore SIGPIPE. */
+void tls_client_begin(struct tls_client *t, int fd, const char *host);
+
+/* These functions also advance the handshake. A size of 0 means that the socket is not ready. The
+ * error is UNAUTHENTICATED if either side rejects the other, and otherwise UNAVAILABLE. */
+MUST_USE enum error tls_client_send(struct tls_client *t, struct bytes b, size_t *ret_size);
+/* The room must be at least 16 KiB, so that no decrypted bytes stay hidden from poll(). */
+MUST_USE enum error tls_client_receive(struct tls_client *t, uint8_t *room, size_t room_bytes,
+				       size_t *ret_size);
+/* Returns whether the last call could not continue without bytes from the server. */
+bool tls_client_awaits_server(const struct tls_client *t);
+/* Describes the last error. */
+const char *tls_client_trouble(const struct tls_client *t);
+
 #endif

@@ -9,10 +9,10 @@ endforeach
 # The simulator and the pure layers may use everything but clock.c, formats/ini.c and os/.
 # Implicit include directories would let base/time.h stand for <time.h>.
 base_lib = static_library('base',
-  files('abbreviation.c', 'address.c', 'arena.c', 'bytes.c', 'check.c', 'clock.c', 'error.c',
+  files('znodes/abbreviation.c', 'address.c', 'arena.c', 'bytes.c', 'check.c', 'clock.c', 'error.c',
     'formats/packed_ops.c', 'rng.c',
-    'ip_range.c',
-    'table.c', 'time.c', 'timers.c', 'units.c', 'utf8.c', 'znode.c', 'formats/ini.c', 'formats/json.c', 'formats/pem.c',
+    'znodes/ip_range.c',
+    'table.c', 'time.c', 'timers.c', 'units.c', 'utf8.c', 'znodes/znode.c', 'formats/ini.c', 'formats/json.c', 'formats/pem.c',
     'formats/saved_text.c', 'os/complain.c', 'os/fatal_signal.c',
     'os/directory.c', 'os/names.c', 'os/ordinary.c', 'os/place.c', 'os/service.c', 'os/thread.c'),
   include_directories: lib_inc, implicit_include_directories: false,

@@ -5,7 +5,7 @@
 #include "fuzz.h"
 
 #include "zookeeper/import/tree.h"
-#include "zookeeper/protocol/records.h"
+#include "zookeeper/protocol/records/records.h"
 
 enum { ANSWER, WRONG_XID, CONNECTION_LOST, TOO_LARGE, KIND_COUNT };
 

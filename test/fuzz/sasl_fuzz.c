@@ -1,7 +1,7 @@
 /* SASL tokens and files of users: no input crashes a parser, or logs in without the password. */
 #include "fuzz.h"
 
-#include "tls/md5.h"
+#include "tls/tls.h"
 #include "zookeeper/sasl/sasl.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

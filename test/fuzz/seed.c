@@ -240,7 +240,9 @@ static void write_texts(void)
 	text("sasl", "lines", "# c\na = b\nc=d\n");
 	text("sasl", "jaas", "/* c */ Server { m required // d\nuser_a=\"b\\\"\" user_c=d; };");
 	text("sasl", "token",
-	     "username=\"a\", realm=\"zk-sasl-md5\", nonce=\"00000000000000000000000000000000\", nc=00000001, cnonce=\"c\\\"\", digest-uri=\"zookeeper/zk-sasl-md5\", qop=auth, authzid=\"a\", response=0");
+	     "username=\"a\", realm=\"zk-sasl-md5\", nonce=\"00000000000000000000000000000000\","
+	     " nc=00000001, cnonce=\"c\\\"\", digest-uri=\"zookeeper/zk-sasl-md5\", qop=auth, "
+	     "authzid=\"a\", response=0");
 	text("settings", "all",
 	     "# mine\n[chubby]\nservers = a:1,b:2\ncell = local\ntimeout = 2.5s\n[other]\nx=1\n");
 	text("settings", "time", "250ms");

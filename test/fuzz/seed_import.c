@@ -1,7 +1,7 @@
 /* The first input of import_fuzz.c: both passes over a source with "/" and "/a". */
 #include "seed.h"
 
-#include "zookeeper/protocol/records.h"
+#include "zookeeper/protocol/records/records.h"
 
 static void answer(struct buffer *all, enum zk_opcode opcode, uint32_t child_count)
 {

@@ -1,7 +1,7 @@
 /* The first inputs of zookeeper_fuzz.c: a request of each kind, its answer, and an event. */
 #include "seed.h"
 
-#include "zookeeper/protocol/records.h"
+#include "zookeeper/protocol/records/records.h"
 
 /* One letter for each field: a path, a text, an ACL, a number, a zxid, a flag, a list of paths, and
  * the header of a part, with its opcode as a letter from "A" for 1, or "." for the end. */

@@ -52,12 +52,6 @@ void znode_attach(struct cell *c, struct node_entry *n, const struct node_entry 
 	znode_root_count(c, &n->node, 1);
 }
 
-void znode_detach(struct cell *c, const struct node *n)
-{
-	c->znode_count--;
-	znode_root_count(c, n, -1);
-}
-
 void znode_describe(struct cell *c, const struct node *n, struct effect *f)
 {
 	/* A later operation of the same entry may delete the last node that has these rights. */

@@ -31,7 +31,7 @@ bool gateway_root_resolve(struct master *m, struct inbound *in);
 bool gateway_is_informed(struct master *m, struct lease *l, struct call_id call,
 			 enum message_kind kind);
 
-/* ---- roots.c */
+/* ---- sessions/ensemble.c, requests/root_purge.c */
 void ensemble_join(struct master *m, struct lease *l, const struct node *root);
 void ensemble_leave(struct master *m, struct lease *l);
 /* Describes a root and its connected gateways, with the rank of `session` among them. */

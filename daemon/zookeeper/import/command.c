@@ -10,7 +10,7 @@
 #include "base/units.h"
 #include "base/utf8.h"
 #include "commands/commands.h"
-#include "tls/md5.h"
+#include "tls/tls.h"
 #include "zookeeper/import/import.h"
 #include "zookeeper/import/progress.h"
 #include "wire/path.h"

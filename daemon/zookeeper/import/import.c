@@ -85,9 +85,9 @@ static bool format_suffices(struct import *i)
 		return true;
 	return fail(
 		i, IMPORT_MISFIT, ERROR_GUARD_FAILED,
-		mem_format(
-			"upgrade all replicas and run `chubby upgrade finish`: the cell's data format is too old for the path, data or children of %.*s",
-			(int)path.size, (const char *)path.data));
+		mem_format("upgrade all replicas and run `chubby upgrade finish`: the cell's data "
+			   "format is too old for the path, data or children of %.*s",
+			   (int)path.size, (const char *)path.data));
 }
 
 static bool copy(struct import *i)

@@ -49,9 +49,9 @@ static void complain_of(const struct import_settings *s, const struct import_res
 	if (r->tree != NULL)
 		complain_of_tree(r->tree);
 	if (r->outcome == IMPORT_FITS && tree_figures(r->tree)->large_path.size > 0)
-		complain(
-			IMPORT_PROGRAM,
-			"long paths, large nodes or large directories in this source need data format 8: finish any upgrade of the cell before the import");
+		complain(IMPORT_PROGRAM,
+			 "long paths, large nodes or large directories in this source need data "
+			 "format 8: finish any upgrade of the cell before the import");
 	if (r->trouble != NULL)
 		complain(IMPORT_PROGRAM, "%s", r->trouble);
 	if (r->undo_trouble != NULL)

@@ -12,8 +12,8 @@
 #include "base/utf8.h"
 #include "base/os/names.h"
 #include "base/time.h"
-#include "tls/md5.h"
-#include "zookeeper/protocol/records.h"
+#include "tls/tls.h"
+#include "zookeeper/protocol/records/records.h"
 
 #define STEP_MS 100
 #define LOOKUP_STEP_MS 10
@@ -266,9 +266,9 @@ static enum error frame_next(struct connection *c, struct bytes *ret_frame)
 			uint32_t length = (uint32_t)zk_read_int(&r);
 
 			if (length > TREE_ANSWER_MAX_BYTES)
-				return fail(
-					c, ERROR_TOO_LARGE,
-					"it does not speak ZooKeeper's protocol; if this is a TLS port, use --source-ca");
+				return fail(c, ERROR_TOO_LARGE,
+					    "it does not speak ZooKeeper's protocol; if this is a "
+					    "TLS port, use --source-ca");
 			if (r.rest.size >= length) {
 				*ret_frame = (struct bytes){r.rest.data, length};
 				c->taken_bytes += LENGTH_BYTES + length;

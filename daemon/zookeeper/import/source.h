@@ -7,7 +7,7 @@
 
 #include "base/address.h"
 #include "base/error.h"
-#include "tls/client.h"
+#include "tls/tls.h"
 #include "zookeeper/import/tree.h"
 #include "zookeeper/sasl/sasl.h"
 

@@ -5,7 +5,7 @@
 #include "base/arena.h"
 #include "base/check.h"
 #include "base/clock.h"
-#include "zookeeper/protocol/records.h"
+#include "zookeeper/protocol/records/records.h"
 #include "zookeeper/protocol/zookeeper.h"
 
 #define LOCK_PATH ZOOKEEPER_IMPORT_PATH "/lock"

@@ -9,7 +9,7 @@
 #include "base/arena.h"
 #include "base/check.h"
 #include "wire/path.h"
-#include "zookeeper/protocol/records.h"
+#include "zookeeper/protocol/records/records.h"
 
 /* The source keeps the answers that are under way in its heap, which may be small. */
 #define AWAITED_MAX_BYTES ((size_t)4 << 20)

@@ -1,8 +1,8 @@
 # Pure, and a library of its own: the simulator and the fuzzer drive it without sockets.
 zookeeper_lib = static_library('zookeeper',
   files('resync.c'),
-  files('acl.c', 'admission.c', 'batches.c', 'client.c', 'count_all.c', 'greeting.c', 'order.c',
-    'reads.c', 'records.c', 'renewals.c', 'root.c', 'watch_requests.c', 'watches.c', 'words.c',
+  files('records/acl.c', 'admission.c', 'batches.c', 'client.c', 'count_all.c', 'greeting.c', 'order.c',
+    'reads.c', 'records/records.c', 'renewals.c', 'root.c', 'watch_requests.c', 'watches.c', 'words.c',
     'large_writes.c',
     'writes.c', 'zookeeper.c', 'presence.c'),
   files('turns.c', 'flow/lane.c'),

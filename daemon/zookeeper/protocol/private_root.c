@@ -58,22 +58,24 @@ static bool root_judge(struct zookeeper *z, const struct wire_stat *s)
 	const struct bytes root = z->config.root, name = z->config.root_acl;
 
 	if (name.size == 0 && !is_restricted(s)) {
-		snprintf(
-			p->warning, sizeof(p->warning),
-			"%.*s is open: every client certificate of the cell can %s its znodes, whatever their ACLs say; set --root-acl (see chubbyd-gateway(8))",
-			SHOWN(root),
-			s->acl[WRITE].size > 0 && s->acl[CHANGE].size > 0 ? "read" : "overwrite");
+		snprintf(p->warning, sizeof(p->warning),
+			 "%.*s is open: every client certificate of the cell can %s its znodes, "
+			 "whatever their ACLs say; set --root-acl (see chubbyd-gateway(8))",
+			 SHOWN(root),
+			 s->acl[WRITE].size > 0 && s->acl[CHANGE].size > 0 ? "read" : "overwrite");
 	} else if (!is_restricted(s)) {
 		zk_root_stop(
 			z, ZOOKEEPER_REFUSED, ERROR_PERMISSION_DENIED,
-			"--root-acl cannot be applied (%s); an administrator can apply it with `chubby acl set %.*s --read %.*s --write %.*s --change administer`",
+			"--root-acl cannot be applied (%s); an administrator can apply it with "
+			"`chubby acl set %.*s --read %.*s --write %.*s --change administer`",
 			p->cause, SHOWN(root), SHOWN(name), SHOWN(name));
 		return false;
 	} else if (name.size > 0 && (!is_as_wanted(z, s) || needs_change(z, s))) {
-		snprintf(
-			p->warning, sizeof(p->warning),
-			"the root keeps other ACLs than --root-acl; an administrator can replace them with `chubby acl set %.*s --read %.*s --write %.*s --change administer`",
-			SHOWN(root), SHOWN(name), SHOWN(name));
+		snprintf(p->warning, sizeof(p->warning),
+			 "the root keeps other ACLs than --root-acl; an administrator can replace"
+			 " them with `chubby acl set %.*s --read %.*s --write %.*s --change "
+			 "administer`",
+			 SHOWN(root), SHOWN(name), SHOWN(name));
 	}
 	return true;
 }

@@ -25,9 +25,10 @@
 #define CHUBBY_ZOOKEEPER_INTERNAL_H
 
 #include "zookeeper/protocol/leases.h"
-#include "zookeeper/protocol/records.h"
+#include "zookeeper/protocol/records/records.h"
 #include "zookeeper/protocol/turns.h"
 #include "zookeeper/protocol/snapshots.h"
+#include "zookeeper/protocol/watches.h"
 #include "zookeeper/protocol/zookeeper.h"
 
 #include "base/table.h"
@@ -176,15 +177,6 @@ struct zookeeper_client {
 	uint64_t told_event;       /* number of the last event that it got */
 	uint64_t frames_received, frames_sent;
 	size_t counted_bytes; /* its share of the figure `buffered_bytes` */
-};
-
-enum zk_watch_kind {
-	ZK_WATCH_DATA,
-	ZK_WATCH_CHILDREN,
-	ZK_WATCH_PERSISTENT,
-	ZK_WATCH_RECURSIVE,
-	ZK_WATCH_KIND_COUNT,
-	ZK_WATCH_ABSENCE, /* is kept as a watch of data whose node did not exist */
 };
 
 enum zk_event { ZK_CREATED = 1, ZK_DELETED, ZK_WRITTEN, ZK_CHILDREN_CHANGED };
@@ -400,28 +392,6 @@ zk_plan zk_plan_count_all;
 /* ---- large_writes.c ---- */
 /* Turns a planned change into steps if it is too large for one message. */
 void zk_large_write_plan(struct zookeeper_client *c, struct zk_request *q);
-
-/* ---- watches.c ---- */
-void zk_watch_set(struct zookeeper_client *c, struct bytes text, enum zk_watch_kind kind);
-/* Returns whether the client had that watch. */
-bool zk_watch_find(struct zookeeper_client *c, struct bytes text, enum zk_watch_kind kind,
-		   bool removes);
-void zk_watches_drop(struct zookeeper_client *c);
-uint32_t zk_watched_path_count(const struct zookeeper *z);
-/* Calls `visit` for each watch of the client. It must not add or remove watches. */
-void zk_watches_visit(struct zookeeper_client *c,
-		      void (*visit)(struct zookeeper_client *, struct bytes, enum zk_watch_kind));
-/* The path must not be "/". */
-struct bytes zk_path_parent(struct bytes path);
-void zk_event_send(struct zookeeper_client *c, enum zk_event kind, struct bytes path, int64_t zxid);
-/* Tells the watchers that the node was made, deleted or written. */
-void zk_watches_fire(struct zookeeper *z, enum zk_event kind, struct bytes path,
-		     const struct wire_event *from);
-
-/* ---- resync.c --------- */
-/* Begins to restore the client's watches, which may have missed changes after that revision. */
-void zk_resync_begin(struct zookeeper_client *c, uint64_t since);
-void zk_resync_fail(struct zookeeper_client *c);
 
 /* ---- limits.c ---- */
 /* Logs that a request exceeds a limit; `what` is its unit, such as "bytes in a path". */

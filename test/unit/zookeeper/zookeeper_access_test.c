@@ -1,7 +1,7 @@
 /* SASL logins, the file of users, and the ACL entries that name users and address ranges. */
 #include "zookeeper_fixture.h"
 
-#include "tls/md5.h"
+#include "tls/tls.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -5,7 +5,7 @@
 #ifndef CHUBBY_TEST_ZOOKEEPER_FIXTURE_H
 #define CHUBBY_TEST_ZOOKEEPER_FIXTURE_H
 
-#include "zookeeper/protocol/records.h"
+#include "zookeeper/protocol/records/records.h"
 #include "zookeeper/protocol/zookeeper.h"
 
 #include "base/check.h"

@@ -1,4 +1,4 @@
-#include "abbreviation.h"
+#include "base/abbreviation.h"
 
 #include <string.h>
 

@@ -1,4 +1,4 @@
-#include "zookeeper/protocol/records.h"
+#include "zookeeper/protocol/records/records.h"
 
 #include "base/utf8.h"
 

@@ -1,4 +1,4 @@
-#include "base/ip_range.h"
+#include "base/znodes/ip_range.h"
 
 #include <arpa/inet.h>
 #include <string.h>

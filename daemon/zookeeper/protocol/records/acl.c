@@ -1,10 +1,10 @@
 /* Turns ZooKeeper's ACLs into the rights of base/znode.h, and back. */
-#include "zookeeper/protocol/records.h"
+#include "zookeeper/protocol/records/records.h"
 
 #include <ctype.h>
 #include <string.h>
 
-#include "base/ip_range.h"
+#include "base/znodes/ip_range.h"
 
 #define ENTRY_LEAST_BYTES 12
 #define WHO_MAX_BYTES 255

@@ -1,6 +1,6 @@
-#include "znode.h"
+#include "base/znode.h"
 
-#include "ip_range.h"
+#include "base/znodes/ip_range.h"
 
 size_t znode_op_bytes(const struct znode_op *op)
 {
