@@ -16,6 +16,8 @@ enum zk_watch_kind {
 	ZK_WATCH_ABSENCE, /* is kept as a watch of data whose node did not exist */
 };
 
+enum zk_event { ZK_CREATED = 1, ZK_DELETED, ZK_WRITTEN, ZK_CHILDREN_CHANGED };
+
 /* ---- watches.c ---- */
 void zk_watch_set(struct zookeeper_client *c, struct bytes text, enum zk_watch_kind kind);
 /* Returns whether the client had that watch. */

@@ -179,8 +179,6 @@ struct zookeeper_client {
 	size_t counted_bytes; /* its share of the figure `buffered_bytes` */
 };
 
-enum zk_event { ZK_CREATED = 1, ZK_DELETED, ZK_WRITTEN, ZK_CHILDREN_CHANGED };
-
 struct zk_root {
 	enum zk_step {
 		ZK_STEP_OPEN,
