@@ -30,6 +30,24 @@ static size_t read_cost(const struct zookeeper_client *c, struct zk_request *q)
 	return likely_bytes + (q->has_steps ? 0 : q->frame_bytes);
 }
 
+static size_t call_cost(const struct zookeeper_client *c, struct zk_request *q)
+{
+	return q->way == ZK_LOOK ? read_cost(c, q) : q->room_bytes;
+}
+
+/* The last step of a resynchronization and the request behind it take one turn together. If that
+ * request queued again, the next gap could always come before its answer. */
+static size_t turn_cost(struct zookeeper_client *c, struct zk_request *q)
+{
+	struct zk_request *next = q->next;
+
+	if (c->turn.is_prepaid && c->resync != NULL && q == c->resync->next)
+		return 0;
+	c->turn.is_prepaid = q == c->resync && q->paths.size == 0 && next != NULL &&
+			     (next->way == ZK_LOOK ? !next->needs_snapshot : next->ordinal != 0);
+	return call_cost(c, q) + (c->turn.is_prepaid ? call_cost(c, next) : 0);
+}
+
 static size_t reply_bytes(const struct reply *r)
 {
 	size_t bytes = 0;
@@ -130,7 +148,7 @@ void zk_turn_join(struct zookeeper_client *c, struct zk_request *q)
 {
 	struct zk_turns *turns = &c->z->turns;
 	struct zk_turn *turn = &c->turn;
-	const size_t cost_bytes = q->way == ZK_LOOK ? read_cost(c, q) : q->room_bytes;
+	const size_t cost_bytes = turn_cost(c, q);
 
 	if (q->way == ZK_VISIT && q->begins_session) {
 		zk_lane_join(&turns->lanes[ZK_LANE_SESSIONS], &turn->place,

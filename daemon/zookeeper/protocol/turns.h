@@ -18,6 +18,7 @@ enum zk_lane_kind { ZK_LANE_READS, ZK_LANE_WRITES, ZK_LANE_SESSIONS, ZK_LANE_COU
 
 /* A client's part of the scheduler. */
 struct zk_turn {
+	bool is_prepaid; /* its resynchronization was also charged for the next request */
 	struct zk_lane_place place;
 	struct zk_turn *prev, *next, **bucket; /* `bucket` is set while its read can be shared */
 	size_t peak_bytes;  /* the size of its largest recent reply, which decays */
