@@ -379,7 +379,7 @@ static void change_in_parts(const struct gateway *g, struct session_id guest, ui
  * largest frame. */
 static const char *directory_of_largest_multi(const struct gateway *g, struct session_id guest)
 {
-	static char path[ZNODE_LARGE_CONTENTS_MAX_BYTES / ZNODE_LARGE_OPS_MAX - 2 * NAME_DIGITS];
+	static char path[ZNODE_LARGE_CONTENTS_MAX_BYTES / ZNODE_LARGE_OPS_MAX - 2L * NAME_DIGITS];
 
 	for (size_t i = 0; i + 2 < sizeof(path); i += 2) {
 		memcpy(path + i, "/d", 3);

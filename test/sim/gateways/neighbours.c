@@ -161,7 +161,7 @@ static bool has_own_fault(const struct world *w, const struct zk_client *c)
 /* A client that pings later than Java's may time out before a distant cell can answer. */
 static bool has_asked_too_late(const struct world *w, const struct zk_client *c)
 {
-	const int64_t needed_ns = REQUEST_ROUND_TRIPS * 2 * w->distance.longest_ns;
+	const int64_t needed_ns = 2 * w->distance.longest_ns * REQUEST_ROUND_TRIPS;
 
 	return c->connection->gateway != NULL && c->pending_count > 0 &&
 	       w->now_ns - c->pending[0].sent_ns < time_earlier(needed_ns, c->timeout_ns / 4);

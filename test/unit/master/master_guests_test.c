@@ -737,7 +737,7 @@ static void the_largest_multi_loses_no_event(void **state)
 	struct answer *a = NULL;
 
 	cell_raise_format(s->w.cell, CELL_FORMAT_PARTS);
-	write.path.size = 2 * 240;
+	write.path.size = (size_t)2 * 240;
 	for (uint32_t i = 0; i < ZNODE_LARGE_OPS_MAX; i++)
 		ops[i] = write;
 	packed.size = packed_ops_bytes(ops, ZNODE_LARGE_OPS_MAX);

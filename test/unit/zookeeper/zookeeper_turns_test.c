@@ -60,7 +60,7 @@ static int32_t size_read(struct gateway *g, struct zookeeper_client *c)
 static int64_t saturated_latency_ns(struct zk_lane *lane, int64_t ns_per_byte)
 {
 	enum { CALLS = 1000, BYTES = 100000 };
-	struct zk_lane_charge charges[CALLS];
+	struct zk_lane_charge charges[CALLS] = {0};
 	struct zk_lane_place place = {0};
 	int64_t now_ns = 0;
 
