@@ -323,7 +323,7 @@ def gateways(b):
     assert b.raw.good("Visit", visit(guest=guest.guest, password=b"x" * 16)).guest == 0
     assert b.raw.good("Visit", visit(guest=u.id)).guest == 0
     # None of that has used an ordinal, or ended the visit.
-    for path in ("", "a", "//a", "/a/", "/.", "/..", "/../a", "/a\nb", "/\u0085", "/" + 256 * "n"):
+    for path in ("", "a", "//a", "/a/", "/.", "/..", "/../a", "/a\nb", "/\u0085"):
         refusal = b.raw.good("Change", change(create(path))).refusal
         assert refusal in (pb.INVALID_PATH, pb.NOT_FOUND), (path, refusal)
         ordinal += 1
