@@ -64,7 +64,7 @@ static bool is_transient(enum error e)
 /* ---- a cell that exists --------------------------------------------------------------------- */
 
 struct survey {
-	struct arena arena;
+	struct arena arenas[MEMBERS_MAX]; /* one per reply, because a call empties its arena */
 	struct reply replies[MEMBERS_MAX];
 	struct chubby_error errors[MEMBERS_MAX];
 	enum error results[MEMBERS_MAX];
@@ -78,7 +78,7 @@ static bool find_master(struct cell_calls *c, struct survey *s)
 	for (uint32_t i = 0; i < c->count; i++) {
 		struct reply reply = {0};
 
-		if (send_once(c, i, &find, &s->arena, &reply, &s->errors[i]) == ERROR_OK &&
+		if (send_once(c, i, &find, &s->arenas[i], &reply, &s->errors[i]) == ERROR_OK &&
 		    reply.cell_id.size == sizeof(c->cell_id)) {
 			memcpy(c->cell_id, reply.cell_id.data, sizeof(c->cell_id));
 			return true;
@@ -114,7 +114,7 @@ static bool all_fit_cell(struct cell_calls *c, struct survey *s)
 
 		ask.init_cell.replica.n = i + 1;
 		ask.init_cell.address = bytes_of_text(c->names[i]);
-		s->results[i] = send_once(c, i, &ask, &s->arena, r, &s->errors[i]);
+		s->results[i] = send_once(c, i, &ask, &s->arenas[i], r, &s->errors[i]);
 		if (r->init_cell.state != WIRE_INIT_MEMBER || r->init_cell.cell.size == 0)
 			continue;
 		snprintf(c->cell, sizeof(c->cell), "%.*s", (int)r->init_cell.cell.size,
@@ -132,7 +132,8 @@ bool cell_serves(struct cell_calls *c)
 	struct survey s = {0};
 	bool serves;
 
-	arena_init(&s.arena, CELL_REPLY_MAX_BYTES);
+	for (uint32_t i = 0; i < c->count; i++)
+		arena_init(&s.arenas[i], CELL_REPLY_MAX_BYTES);
 	serves = find_master(&found, &s) && all_fit_cell(&found, &s);
 	for (uint32_t i = 0; serves && i < c->count; i++) {
 		if (s.results[i] != ERROR_OK)
@@ -140,7 +141,8 @@ bool cell_serves(struct cell_calls *c)
 		else if (s.replies[i].init_cell.state != WIRE_INIT_MEMBER)
 			say("warning: %s has not joined the cell yet", c->names[i]);
 	}
-	arena_release(&s.arena);
+	for (uint32_t i = 0; i < c->count; i++)
+		arena_release(&s.arenas[i]);
 	if (serves)
 		*c = found;
 	return serves;

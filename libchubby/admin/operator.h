@@ -3,7 +3,8 @@
  * of their own, which is not installed and not a stable interface.
  *
  * Calls with a `struct chubby_operator` need no session: each one finds a replica that answers.
- * `arena` holds what the reply points to. A call blocks at most `timeout_ns`.
+ * `arena` holds what the reply points to. A call frees the previous contents of that arena, so an
+ * earlier reply in it becomes invalid. A call blocks at most `timeout_ns`.
  */
 #ifndef CHUBBY_OPERATOR_H
 #define CHUBBY_OPERATOR_H
