@@ -13,6 +13,7 @@
  * Each folder has a header of its name, and calls only the folders after it:
  *   guests/    the methods of gateways        watch/   events for clients
  *   space/     the capacity, directory quotas
+ *   claims/    locks with a time to live
  *   requests/  the other handlers             cache/   copies that clients keep; proposals
  *   locks/     lock-delays, limited waits     access/  ACLs and roles
  *   sessions/  leases, handles, lost locks    calls/   open calls, quotas, audit, the output
@@ -20,7 +21,7 @@
  * Vocabulary
  *   call          one request, answered exactly once
  *   pending call  waits for its proposal to be applied
- *   held call     waits for an event: KeepAlive, Wait, FindMaster
+ *   held call     waits for an event: KeepAlive, Wait, Claim, FindMaster
  *   lease         of a session: the time until which the master must not end it
  *   session clock runs only while the master lease holds; all leases, waits and lock-delays are
  *                 counted on it, so that a gap (stopped process, no majority) ends no session
@@ -31,11 +32,12 @@
  *   M2  a session whose expiry is proposed is never extended
  *   M3  while it does not serve it holds no pending calls, leases or handles
  *   M4  every lease belongs to a session of the cell, and every session of the cell has one, or
- *       gets it as of the beginning of the mastership (takeover.c)
+ *       gets it as of the beginning of the mastership (takeover.c); claims have none
  *   M5  a session is extended only while no mark of it is in the log or on its way there
  *   M6  a wait that is counted stands in its lock's queue
  *   M7  what a client has in sessions and handles is what is counted for it
  *   M8  a cache lease runs only while the log says so, of the cell and of its session
+ *   M9  every claim has a timer, unless its end is under way or the takeover has not reached it
  *
  * Sessions of dead clients under repeated failovers. Without other knowledge, a new master would
  * have to give each session its whole lease again. So the master marks sessions: every
@@ -301,6 +303,7 @@ struct master_config {
 	/* The log may lack cache leases that were granted before `started_ns`. */
 	bool may_be_rolled_back;
 	int64_t heartbeat_ns; /* least frequency at which a leader is heard; 0: does not matter */
+	int32_t drift_ppm; /* bound of the clock's rate error, by which the claim clock is slowed */
 	/* Above this number leases get longer; 0: MASTER_STRETCH_SESSIONS. */
 	uint32_t stretch_sessions;
 	uint32_t batch_max; /* most steps in the batch of an entry; 0: CELL_BATCH_MAX */
@@ -429,6 +432,10 @@ struct master_counters {
 	uint64_t cache_leases, invalidations, changes_waited; /* since the replica started */
 };
 void master_counters(const struct master *m, struct master_counters *ret_counters);
+
+/* Returns the claim clock as of the latest event, or the logged reading if this replica does not
+ * serve. A claim's remaining time is its deadline minus this value. */
+int64_t master_claim_clock_ms(const struct master *m);
 
 /* Returns the number of the sessions that have sent this master a Renew. */
 uint32_t master_gateway_count(const struct master *m);

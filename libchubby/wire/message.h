@@ -47,6 +47,12 @@
 #define WIRE_WITHIN_MAX 16 /* sessions around a session */
 #define WIRE_SERVERS_MAX 16
 #define WIRE_CELL_ID_BYTES 16
+#define WIRE_CLAIM_ID_MAX_BYTES 128
+#define WIRE_CLAIM_REALM_MAX_BYTES 64
+#define WIRE_CLAIM_LIFE_MIN_NS NS_PER_S
+#define WIRE_CLAIM_LIFE_MAX_NS (NS_PER_S * 7 * 24 * 3600)
+#define WIRE_CLAIM_WAIT_MAX_NS (5 * NS_PER_S) /* the longest that the master holds a Claim */
+#define WIRE_CLAIMS_PER_STREAM_MAX 10000 /* open Claim calls, beside the stream's other calls */
 
 /* Requests and replies have the same numbers. The comments name the body that is used. */
 enum message_kind {
@@ -75,6 +81,9 @@ enum message_kind {
 	MESSAGE_RENEW,
 	MESSAGE_CHANGE, /* reply: znodes */
 	MESSAGE_LOOK,   /* reply: znodes */
+	MESSAGE_CLAIM,
+	MESSAGE_EXTEND,  /* request and reply: claim */
+	MESSAGE_UNCLAIM, /* request: claim */
 	MESSAGE_MULTI,
 	/* Admin */
 	MESSAGE_STATUS, /* request: no body */
@@ -155,6 +164,19 @@ struct wire_acquire {
 	struct bytes owner;
 	bool refuse_deadlock;
 	bool probe;
+};
+
+/* The request of a Claim, an Extend or an Unclaim. */
+struct wire_claim {
+	struct bytes path, id, realm;
+	int64_t life_ns;        /* CLAIM, EXTEND */
+	uint64_t fencing_token; /* EXTEND; 0: any */
+	/* The remaining fields belong to CLAIM. */
+	enum wire_lock_mode mode; /* FREE: exclusive */
+	bool try_only, ephemeral;
+	uint32_t pid;
+	int64_t wait_ns; /* 0: the call is not held */
+	struct bytes owner, host, command;
 };
 
 struct wire_grant {
@@ -432,8 +454,10 @@ struct request {
 			bool dry_run, ignore_older_sessions, znodes;
 		} prune;
 		struct wire_acquire acquire;
+		struct wire_claim claim;
 		struct {
 			struct bytes after;
+			struct bytes path; /* instead of a handle */
 		} contenders;
 		struct {
 			uint64_t ticket;
@@ -667,9 +691,10 @@ struct wire_lock_party {
 	uint64_t fencing_token;
 	uint64_t ticket;
 	struct bytes owner;
-	bool probe;
+	bool probe, claim;
 	uint32_t within_count;
 	const uint64_t *within;
+	int64_t claim_left_ns;
 };
 
 enum wire_hold_end {
@@ -681,6 +706,7 @@ enum wire_hold_end {
 	WIRE_HOLD_REVOKED,
 	WIRE_HOLD_NODE_DELETED,
 	WIRE_HOLD_RESTORED,
+	WIRE_HOLD_TIMED_OUT,
 	WIRE_HOLD_UNKNOWN = 255, /* never sent: stands for an end of a newer server */
 };
 
@@ -723,7 +749,7 @@ struct wire_session_status {
 	uint32_t cached_count;
 	int64_t cache_left_ns;
 	uint64_t cache_hits, cache_misses;
-	bool guest;
+	bool guest, claim;
 };
 
 struct reply {
@@ -794,6 +820,14 @@ struct reply {
 			struct wire_grant grant;
 		} wait; /* WAIT, CANCEL */
 		struct {
+			struct wire_grant grant; /* absent: the claim is queued */
+			int64_t held_ns, left_ns;
+			bool already_held;
+		} claim; /* CLAIM, EXTEND */
+		struct {
+			bool released;
+		} unclaim;
+		struct {
 			bool valid;
 			uint64_t fencing_token;
 			struct bytes path;
@@ -858,7 +892,7 @@ struct reply {
 			bool no_backup_schedule;
 			bool status_page_open;   /* to other machines */
 			struct bytes listens_at; /* for other replicas; empty: not told */
-			uint64_t znode_count, guest_count;
+			uint64_t znode_count, guest_count, claim_count;
 			uint32_t gateway_count;
 			uint32_t root_count;
 			const struct wire_znode_root *roots;

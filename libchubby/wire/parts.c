@@ -221,6 +221,8 @@ static const struct field lock_party_rows[] = {
 	SHOWN(LockParty, owner, wire_lock_party, owner, WIRE_TEXT_MAX_BYTES),
 	BOOL(LockParty, probe, wire_lock_party, probe),
 	U64S(LockParty, within_session_ids, wire_lock_party, within, within_count, WIRE_WITHIN_MAX),
+	BOOL(LockParty, claim, wire_lock_party, claim),
+	MS_DOWN(LockParty, claim_left_ms, wire_lock_party, claim_left_ns),
 };
 const struct fields wire_lock_party = FIELDS(lock_party_rows);
 
@@ -229,7 +231,7 @@ static const struct field hold_rows[] = {
 	I64(HistoryEntry, unix_ms, wire_hold, ended_unix_ms),
 	MESSAGE(HistoryEntry, who, wire_hold, who, &wire_lock_party),
 	SHOWN(HistoryEntry, reason, wire_hold, reason, WIRE_TEXT_MAX_BYTES),
-	ENUM_OR(HistoryEntry, end, wire_hold, end, WIRE_HOLD_RESTORED, WIRE_HOLD_UNKNOWN),
+	ENUM_OR(HistoryEntry, end, wire_hold, end, WIRE_HOLD_TIMED_OUT, WIRE_HOLD_UNKNOWN),
 	U32(HistoryEntry, waiter_count, wire_hold, waiter_count),
 	I64(HistoryEntry, longest_wait_ms, wire_hold, longest_wait_ms),
 };
@@ -252,6 +254,8 @@ static const struct field contender_rows[] = {
 	SHOWN(Contender, command, wire_lock_party, command, WIRE_TEXT_MAX_BYTES),
 	I64(Contender, since_unix_ms, wire_lock_party, since_unix_ms),
 	U64(Contender, fencing_token, wire_lock_party, fencing_token),
+	BOOL(Contender, claim, wire_lock_party, claim),
+	MS_DOWN(Contender, claim_left_ms, wire_lock_party, claim_left_ns),
 };
 const struct fields wire_contender = FIELDS(contender_rows);
 
@@ -287,6 +291,7 @@ static const struct field session_status_rows[] = {
 	U64(SessionStatus, cache_hits, wire_session_status, cache_hits),
 	U64(SessionStatus, cache_misses, wire_session_status, cache_misses),
 	BOOL(SessionStatus, guest, wire_session_status, guest),
+	BOOL(SessionStatus, claim, wire_session_status, claim),
 };
 const struct fields wire_session_status = FIELDS(session_status_rows);
 

@@ -134,6 +134,17 @@ static const struct field contenders_rows[] = {
 	REVISION(ContendersReply),
 };
 
+static const struct field claim_rows[] = {
+	GRANT(ClaimReply, claim.grant),
+	MS_DOWN(ClaimReply, held_ms, reply, claim.held_ns),
+	MS_DOWN(ClaimReply, left_ms, reply, claim.left_ns),
+	BOOL(ClaimReply, already_held, reply, claim.already_held),
+};
+
+static const struct field unclaim_rows[] = {
+	BOOL(UnclaimReply, released, reply, unclaim.released),
+};
+
 static const struct field multi_rows[] = {
 	REVISION(MultiReply),
 	U32(MultiReply, failed_op, reply, failed_op),
@@ -229,6 +240,7 @@ static const struct field status_rows[] = {
 	BOOL(StatusReply, capacity_overridden, reply, status.capacity_overridden),
 	MESSAGES(StatusReply, znode_roots, reply, status.roots, status.root_count, &wire_znode_root,
 		 WIRE_ZNODE_ROOTS_MAX),
+	U64(StatusReply, claim_count, reply, status.claim_count),
 };
 
 static const struct field list_locks_rows[] = {
@@ -423,6 +435,9 @@ const struct fields wire_replies[MESSAGE_KIND_END] = {
 	[MESSAGE_RENEW] = FIELDS(renew_rows),
 	[MESSAGE_CHANGE] = FIELDS(change_rows),
 	[MESSAGE_LOOK] = FIELDS(look_rows),
+	[MESSAGE_CLAIM] = FIELDS(claim_rows),
+	[MESSAGE_EXTEND] = FIELDS(claim_rows),
+	[MESSAGE_UNCLAIM] = FIELDS(unclaim_rows),
 	[MESSAGE_MULTI] = FIELDS(multi_rows),
 	[MESSAGE_STATUS] = FIELDS(status_rows),
 	[MESSAGE_LIST_LOCKS] = FIELDS(list_locks_rows),
@@ -481,5 +496,8 @@ static const struct field server_envelope_rows[] = {
 	BODY(look, MESSAGE_LOOK),
 	U64(ServerEnvelope, bookmark_slot, server_envelope, reply.bookmark.slot),
 	FIXED64(ServerEnvelope, bookmark_mark, server_envelope, reply.bookmark.mark),
+	BODY(claim, MESSAGE_CLAIM),
+	BODY(extend, MESSAGE_EXTEND),
+	BODY(unclaim, MESSAGE_UNCLAIM),
 };
 const struct fields wire_server_envelope = FIELDS(server_envelope_rows);

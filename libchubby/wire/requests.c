@@ -168,6 +168,7 @@ static const struct field contenders_rows[] = {
 	HEADER(ContendersRequest),
 	HANDLE(ContendersRequest),
 	BYTES(ContendersRequest, after, request, contenders.after, WIRE_CONTENDERS_MARK_BYTES),
+	TEXT(ContendersRequest, path, request, contenders.path, WIRE_PATH_MAX_BYTES),
 };
 
 static const struct field wait_rows[] = {
@@ -211,6 +212,42 @@ static const struct field watch_rows[] = {
 	U64(WatchRequest, after, request, watch.after),
 	MS_UP(WatchRequest, wait_ms, request, watch.wait_ns),
 	BOOL(WatchRequest, end, request, watch.end),
+};
+
+#define CLAIM_PATH(m) TEXT(m, path, request, claim.path, WIRE_PATH_MAX_BYTES)
+#define CLAIM_ID(m) TEXT(m, id, request, claim.id, WIRE_CLAIM_ID_MAX_BYTES)
+#define CLAIM_REALM(m) TEXT(m, realm, request, claim.realm, WIRE_CLAIM_REALM_MAX_BYTES)
+
+static const struct field claim_rows[] = {
+	HEADER(ClaimRequest),
+	CLAIM_PATH(ClaimRequest),
+	CLAIM_ID(ClaimRequest),
+	MS_UP(ClaimRequest, life_ms, request, claim.life_ns),
+	ENUM(ClaimRequest, mode, request, claim.mode, WIRE_LOCK_EXCLUSIVE),
+	BOOL(ClaimRequest, try_only, request, claim.try_only),
+	MS_UP(ClaimRequest, wait_ms, request, claim.wait_ns),
+	TEXT(ClaimRequest, owner, request, claim.owner, WIRE_OWNER_MAX_BYTES),
+	BOOL(ClaimRequest, ephemeral, request, claim.ephemeral),
+	SHOWN(ClaimRequest, host, request, claim.host, WIRE_TEXT_MAX_BYTES),
+	U32(ClaimRequest, pid, request, claim.pid),
+	SHOWN(ClaimRequest, command, request, claim.command, WIRE_TEXT_MAX_BYTES),
+	CLAIM_REALM(ClaimRequest),
+};
+
+static const struct field extend_rows[] = {
+	HEADER(ExtendRequest),
+	CLAIM_PATH(ExtendRequest),
+	CLAIM_ID(ExtendRequest),
+	CLAIM_REALM(ExtendRequest),
+	MS_UP(ExtendRequest, life_ms, request, claim.life_ns),
+	U64(ExtendRequest, fencing_token, request, claim.fencing_token),
+};
+
+static const struct field unclaim_rows[] = {
+	HEADER(UnclaimRequest),
+	CLAIM_PATH(UnclaimRequest),
+	CLAIM_ID(UnclaimRequest),
+	CLAIM_REALM(UnclaimRequest),
 };
 
 static const struct field multi_rows[] = {
@@ -418,6 +455,9 @@ const struct fields wire_requests[MESSAGE_KIND_END] = {
 	[MESSAGE_RENEW] = FIELDS(renew_rows),
 	[MESSAGE_CHANGE] = FIELDS(change_rows),
 	[MESSAGE_LOOK] = FIELDS(look_rows),
+	[MESSAGE_CLAIM] = FIELDS(claim_rows),
+	[MESSAGE_EXTEND] = FIELDS(extend_rows),
+	[MESSAGE_UNCLAIM] = FIELDS(unclaim_rows),
 	[MESSAGE_MULTI] = FIELDS(multi_rows),
 	[MESSAGE_STATUS] = FIELDS(status_rows),
 	[MESSAGE_LIST_LOCKS] = FIELDS(list_locks_rows),
@@ -468,5 +508,8 @@ static const struct field client_envelope_rows[] = {
 	BODY(renew, MESSAGE_RENEW),
 	BODY(change, MESSAGE_CHANGE),
 	BODY(look, MESSAGE_LOOK),
+	BODY(claim, MESSAGE_CLAIM),
+	BODY(extend, MESSAGE_EXTEND),
+	BODY(unclaim, MESSAGE_UNCLAIM),
 };
 const struct fields wire_client_envelope = FIELDS(client_envelope_rows);
