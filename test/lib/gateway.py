@@ -20,6 +20,8 @@ class Gateway:
     port speaks plaintext, also in front of a cell with TLS, unless the flags say otherwise. With
     `started=False` the test calls start(). After a failure the end of its log is shown."""
 
+    serves = SERVES
+
     def __init__(self, cell: Cell, *flags: str, started: bool = True) -> None:
         self.cell, self.flags, self.starts_itself = cell, flags, started
         self.base = ports.free_base(1)
@@ -63,12 +65,12 @@ class Gateway:
     def start(self, wait: bool = True, **how: Any) -> None:
         """Starts it at the same ports as before. `how` has further arguments of Popen."""
         assert self.process is None or self.process.poll() is not None, "the gateway runs"
-        before = self.log().count(SERVES)
+        before = self.log().count(self.serves)
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(self.command(), **{
                 "env": self.cell.env, "stdin": subprocess.DEVNULL, "stderr": log, **how})
         if wait:
-            self.wait_logged(SERVES, before + 1)
+            self.wait_logged(self.serves, before + 1)
 
     def refusal(self) -> str:
         """Starts it, and returns its last words: it must exit with a failure."""
