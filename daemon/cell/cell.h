@@ -16,6 +16,7 @@
  *   session    a client; locks and ephemeral nodes live at most as long
  *   znode      a node of ZooKeeper's clients, with contents and children (znodes/znodes.h)
  *   guest      the session of such a client; it belongs to one root of znodes
+ *   claim      a session with one hold or wait, and a deadline (claims/claims.h)
  *   handle     a number that the client chose within its session; (session, handle) holds locks
  *   keepers    the open handles of an ephemeral node; it is deleted without them
  *   page       some ended holds of one path, as a part of the history
@@ -74,6 +75,7 @@
 #define CELL_FORMAT_CROWDS 8    /* history pages have `crowd` and `acl_hash` */
 #define CELL_FORMAT_SPACE 8     /* the capacity, and directory quotas */
 #define CELL_FORMAT_PRUNE 8     /* ENTRY_PRUNE, and node_delete.unused_since */
+#define CELL_FORMAT_CLAIMS 8
 #define CELL_FORMAT_ZNODES 7
 #define CELL_FORMAT_LONG_PATHS 8
 #define CELL_FORMAT_CACHE 4
@@ -162,6 +164,10 @@ enum entry_kind {
 	ENTRY_QUOTA,    /* sets the limits of a directory that it names */
 	/* Deletes those of its nodes that are unused; result.generation is their number. */
 	ENTRY_PRUNE,
+	ENTRY_CLAIM, /* claims/claims.h describes these four */
+	ENTRY_EXTEND,
+	ENTRY_UNCLAIM,
+	ENTRY_CLAIM_CLOCK,
 	ENTRY_KIND_END,
 };
 
@@ -200,6 +206,28 @@ struct acquisition {
 	struct bytes owner;   /* for display */
 	bool refuse_deadlock; /* gives what cell_circle_find() says */
 	bool probe;           /* see struct lock_waiter */
+};
+
+/* The body of the four entries about claims. */
+struct claim_change {
+	int64_t clock_ms;                        /* the master's reading of the claim clock */
+	struct bytes path, principal, realm, id; /* identify the claim; not in CLAIM_CLOCK */
+	int64_t life_ms;                         /* CLAIM and EXTEND */
+	struct revision token;                   /* EXTEND: the expected token; 0: any */
+	uint32_t expire_count;                   /* CLAIM_CLOCK */
+	bool reaps; /* UNCLAIM: an ephemeral file that is now unused is deleted */
+
+	/* The remaining fields belong to CLAIM. */
+	bool try_only;
+	/* The caller may create the file, or use an existing one that has its parent's ACL. */
+	bool creates;
+	bool ephemeral;             /* applies to a new file */
+	uint64_t instance;          /* the node that the caller may write; 0: none */
+	struct session_id collects; /* not 0: only this claim is renewed, and none is created */
+	enum lock_mode mode;
+	uint32_t principal_max; /* limits the claims of the principal; 0: no limit */
+	uint32_t pid;
+	struct bytes host, command, owner;
 };
 
 /* Charged bytes and nodes. In a limit, 0 means unlimited. */
@@ -373,6 +401,7 @@ struct entry {
 			bool has_bytes, has_nodes;
 			struct space_use limit;
 		} quota;
+		struct claim_change claim;
 	};
 };
 
@@ -569,12 +598,19 @@ struct guest {
 	struct bytes staged; /* owned; the parts of a Change whose last part is still to come */
 };
 
+/* The further fields of a claim. */
+struct cell_claim {
+	uint64_t instance;      /* of its node */
+	struct bytes realm, id; /* owned; the id is a secret */
+	int64_t deadline_ms;    /* by the claim clock */
+	bool collected;         /* an entry has returned its grant to a caller */
+};
+
 struct session {
 	struct session_id id;
 	struct bytes principal; /* owned, as the other texts */
 	struct bytes host;
 	struct bytes command;
-	uint32_t pid;
 	int64_t lease_ns;
 	bool caches;
 	/* Its holds, waits and keepers are still to be removed. Its entries are refused. */
@@ -591,11 +627,13 @@ struct session {
 	uint32_t borrowed_bytes; /* its persistent growth beyond the capacity or a quota */
 	uint32_t result_count;
 	struct stored_result *results; /* owned, ascending by number */
+	uint32_t pid;
 	/* Instances of the locks that it holds or waits for, ascending, with repetitions.
 	 * Derived. */
 	uint32_t lock_count;
 	uint64_t *locks;
-	struct guest *guest; /* NULL unless it is a guest */
+	struct guest *guest;      /* NULL unless it is a guest */
+	struct cell_claim *claim; /* NULL unless it is a claim */
 };
 
 struct history_page {
@@ -652,6 +690,7 @@ struct cell_meta {
 	struct cache_terms cache; /* owned */
 	struct history_meta history;
 	struct space_meta space;
+	int64_t claim_clock_ms; /* the highest reading that an entry has carried */
 	/* Revision at which the epoch began; 0: not known. The cell has had each revision since
 	 * then. Before it, some may have been skipped. */
 	struct revision epoch_began;
@@ -692,6 +731,7 @@ struct effect {
 	uint64_t parent;     /* NODE_…: instance of the parent */
 	struct bytes path;   /* NODE_…: path of the node, also of one that is deleted; borrowed */
 	bool written;        /* NODE_CHANGED: its contents, not its ACL */
+	bool of_claim;       /* GRANTED, WAIT_ENDED, HOLD_ENDED: the session is, or was, a claim */
 	uint64_t root;       /* NODE_… of a znode: instance of its root; otherwise 0 */
 	struct bytes rights; /* of that znode; borrowed */
 	struct revision ticket;
@@ -734,8 +774,7 @@ struct cell_genesis {
 /* Makes an empty cell with its root directory, as genesis stores it. */
 struct cell *cell_new(const struct cell_genesis *genesis);
 void cell_free(struct cell *c);
-/* Makes this cell a new one that keeps the nodes and contents. All sessions end as if they had
- * failed, and the former members are forgotten. Revision and epoch go on from their values, or from
+/* Makes this cell a new one that keeps the nodes, their contents, and the claims that hold locks. All sessions end as if they had failed, and the former members are forgotten. Revision and epoch go on from their values, or from
  * the given ones where those are larger. */
 void cell_become_successor(struct cell *c, const struct cell_genesis *genesis,
 			   struct revision revision, struct epoch epoch);
@@ -998,7 +1037,8 @@ enum hold_end {
 	HOLD_SESSION_ENDED, /* by an operator */
 	HOLD_REVOKED,
 	HOLD_NODE_DELETED,
-	HOLD_RESTORED, /* cell_become_successor() */
+	HOLD_RESTORED,  /* cell_become_successor() */
+	HOLD_TIMED_OUT, /* a claim reached its deadline */
 };
 
 /* A hold that has ended. Its texts are borrowed until the next cell_apply(). */
@@ -1014,6 +1054,7 @@ struct past_hold {
 	struct session_id session;
 	struct handle_id handle;
 	uint32_t pid;
+	bool is_claim;
 	struct bytes principal, host, command, owner, reason;
 };
 
