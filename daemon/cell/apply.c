@@ -13,6 +13,7 @@
  * After EPOCH_CHANGED, UNAVAILABLE and MALFORMED no result is stored: the request may come again
  * and be applied.
  */
+#include "cell/claims/claims_internal.h"
 #include "cell/znodes/znodes.h"
 #include "cell/nodes.h"
 #include "cell/locks.h"
@@ -115,6 +116,10 @@ static const struct entry_rule entry_rules[ENTRY_KIND_END] = {
 	[ENTRY_CHANGE] = {.apply = apply_change, .needs_session = true, .epoch_bound = true},
 	[ENTRY_CAPACITY] = {.apply = apply_capacity},
 	[ENTRY_QUOTA] = {.apply = apply_quota},
+	[ENTRY_CLAIM] = {.apply = apply_claim_entry, .epoch_bound = true},
+	[ENTRY_EXTEND] = {.apply = apply_claim_entry, .epoch_bound = true},
+	[ENTRY_UNCLAIM] = {.apply = apply_claim_entry, .epoch_bound = true},
+	[ENTRY_CLAIM_CLOCK] = {.apply = apply_claim_entry, .epoch_bound = true},
 };
 
 static bool is_well_formed(const struct entry *e)
@@ -199,11 +204,14 @@ static void apply_numbered(struct cell *c, const struct entry *e, struct outcome
 }
 
 /* A session that has ended takes only a repetition of its end. For the entries of other clients a
- * guest is no session. */
+ * guest is no session. A claim accepts only its end by an operator. */
 static bool is_of_ended_session(const struct cell *c, const struct entry *e)
 {
 	const struct session_entry *s = session_find(c, e->session);
 
+	if (s != NULL && s->session.claim != NULL)
+		return e->kind != ENTRY_SESSION_END || e->number != 0 ||
+		       e->session_end.reason != SESSION_END_REVOKED;
 	if (s == NULL || e->kind == ENTRY_SESSION_END)
 		return s == NULL;
 	return s->session.ended ||

@@ -1,4 +1,5 @@
 /* Makes and frees a cell; small functions that all files use. */
+#include "cell/claims/claims_internal.h"
 #include "cell/history.h"
 #include "cell/locks.h"
 #include "cell/nodes.h"
@@ -180,6 +181,7 @@ void cell_free(struct cell *c)
 	if (c == NULL)
 		return;
 	free_objects(c);
+	claims_free(c);
 	free_lists(c->index);
 	znode_roots_free(c);
 	unfinished_clear(c);

@@ -221,9 +221,8 @@ struct claim_change {
 	bool try_only;
 	/* The caller may create the file, or use an existing one that has its parent's ACL. */
 	bool creates;
-	bool ephemeral;             /* applies to a new file */
-	uint64_t instance;          /* the node that the caller may write; 0: none */
-	struct session_id collects; /* not 0: only this claim is renewed, and none is created */
+	bool ephemeral;    /* applies to a new file */
+	uint64_t instance; /* the node that the caller may write; 0: none */
 	enum lock_mode mode;
 	uint32_t principal_max; /* limits the claims of the principal; 0: no limit */
 	uint32_t pid;

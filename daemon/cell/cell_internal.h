@@ -20,6 +20,7 @@
  *   results.c     exactly-once: the stored results of a session
  *   multi.c       several operations, all or none
  *   znodes/       the nodes and sessions of ZooKeeper's clients
+ *   claims/       locks with a time to live
  *   space/        counts the usage, and refuses growth beyond the capacity or a quota
  *   acl.c         names of ACLs, each kept once
  *   digest.c      canonical images and the running digest
@@ -66,6 +67,9 @@ RB_HEAD(shared_acl_tree, shared_acl);
 RB_HEAD(used_tree, used_lock);
 RB_HEAD(awaited_tree, used_lock);
 RB_HEAD(unfinished_tree, unfinished);
+RB_HEAD(claim_identity_tree, claim_entry);
+RB_HEAD(claim_deadline_tree, claim_entry);
+RB_HEAD(claimant_tree, claimant);
 
 struct node_entry {
 	struct node node; /* first member: a pointer to it points to the entry as well */
@@ -135,6 +139,7 @@ struct lock_user {
 	struct handle_id handle;
 	struct node_entry *node; /* node of that instance; it outlives its users */
 	bool holds;
+	bool of_claim;
 	struct grant grant;     /* set when it holds */
 	struct revision ticket; /* set when it waits */
 };
@@ -166,10 +171,14 @@ struct cell_index {
 	struct node_tree nodes;
 	/* During a load: the node with the highest instance, and that of the latest lock. */
 	struct node_entry *loaded_node, *loaded_lock;
-	struct node_entry *walked; /* the latest result of node_from() */
-	struct lock_tree locks;    /* without the compact ones */
-	struct lock row_lock;      /* see lock_for_row() */
-	struct session_tree sessions;
+	struct node_entry *walked;    /* the latest result of node_from() */
+	struct lock_tree locks;       /* without the compact ones */
+	struct lock row_lock;         /* see lock_for_row() */
+	struct session_tree sessions; /* without the claims */
+	struct session_tree claims;
+	struct claim_identity_tree claim_identities;
+	struct claim_deadline_tree claim_deadlines;
+	struct claimant_tree claimants;
 	struct lock_user_tree lock_users;
 	struct keep_tree keeps;
 	struct reapable_tree reapables;
@@ -213,7 +222,7 @@ struct cell {
 	struct dirty_set dirty;
 	uint64_t node_count;
 	uint64_t session_count;
-	uint64_t znode_count, guest_count;
+	uint64_t znode_count, guest_count, claim_count;
 	uint64_t staged_bytes; /* of all guests */
 	struct cell_lock_totals lock_totals;
 	struct history *history; /* owned */
@@ -317,6 +326,7 @@ void node_set_lock(struct node_entry *n, struct lock *lock);
 bool subtree_has_lock(const struct node_entry *n);
 /* Does not find a compact lock. */
 struct lock_entry *lock_find(const struct cell *c, uint64_t instance);
+/* Only the first of these two also finds claims. */
 struct session_entry *session_find(const struct cell *c, struct session_id id);
 struct session_entry *session_from(const struct cell *c, struct session_id id);
 

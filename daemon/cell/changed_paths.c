@@ -80,6 +80,10 @@ void cell_changed_paths(const struct cell *c, const struct entry *e,
 	ret_paths->count = 0;
 	if (e->kind == ENTRY_NODE_CREATE && !e->node_create.must_exist)
 		add_created(ret_paths, e->node_create.path, false);
+	else if (e->kind == ENTRY_CLAIM && e->claim.creates)
+		add_created(ret_paths, e->claim.path, false);
+	else if (e->kind == ENTRY_UNCLAIM && e->claim.reaps)
+		add_deleted(ret_paths, e->claim.path);
 	else if (e->kind == ENTRY_MULTI)
 		add_multi(c, e, ret_paths);
 	else if (e->kind == ENTRY_PRUNE)

@@ -135,6 +135,8 @@ struct digest digest_of_meta(const struct cell_meta *m)
 	if (m->epoch_began.n != 0)
 		put_u64(&i, m->epoch_began.n);
 	put_space(&i, &m->space);
+	if (m->claim_clock_ms != 0)
+		put_u64(&i, (uint64_t)m->claim_clock_ms);
 	return image_hash(&i);
 }
 
@@ -208,6 +210,13 @@ struct digest digest_of_session(const struct session *s)
 	put_u64(&i, s->lowest_unanswered);
 	if (s->within.n != 0)
 		put_u64(&i, s->within.n);
+	if (s->claim != NULL) {
+		put_u64(&i, s->claim->instance);
+		put_bytes(&i, s->claim->realm);
+		put_bytes(&i, s->claim->id);
+		put_u64(&i, (uint64_t)s->claim->deadline_ms);
+		put_u64(&i, s->claim->collected);
+	}
 	if (s->guest != NULL) {
 		put_u64(&i, s->guest->root);
 		put_u64(&i, s->guest->visit);
@@ -382,6 +391,8 @@ void session_touch(struct cell *c, struct session_entry *s)
 			   session->command.size +
 			   (size_t)session->result_count * sizeof(struct stored_result);
 
+	if (session->claim != NULL)
+		row_bytes += session->claim->realm.size + session->claim->id.size;
 	if (session->guest != NULL)
 		row_bytes += session->guest->staged.size;
 	replace(c, &s->row, digest_of_session(session));
@@ -448,6 +459,8 @@ static struct digest sum_elements(const struct cell *c, bool sets_hashes)
 	RB_FOREACH(l, lock_tree, &c->index->locks)
 		add_lock(&sum, &l->lock);
 	RB_FOREACH(s, session_tree, &c->index->sessions)
+		add_session(&sum, &s->session);
+	RB_FOREACH(s, session_tree, &c->index->claims)
 		add_session(&sum, &s->session);
 	TAILQ_FOREACH(p, &c->history->by_age, by_age)
 	digest_add(&sum, digest_of_page(&p->page));

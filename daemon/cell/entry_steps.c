@@ -4,6 +4,7 @@
  * The estimate reads the state before the entries that are still under way. So it may be too low,
  * and only the `batch` of the entry bounds the steps that can be divided.
  */
+#include "cell/claims/claims_internal.h"
 #include "cell/znodes/znodes.h"
 #include "cell/nodes.h"
 #include "cell/locks.h"
@@ -155,6 +156,21 @@ static void add_revocation(const struct node *n, struct grant grant, struct entr
 		add_holder_leaves(n->lock, at, steps);
 }
 
+static struct entry_steps claim_steps(const struct cell *c, const struct entry *e)
+{
+	struct entry_steps steps = {.fixed = (uint32_t)e->claim.path.size / PATH_BYTES_OF_A_STEP};
+	const struct session *s = NULL;
+
+	if (e->kind == ENTRY_CLAIM_CLOCK)
+		steps.divisible = at_most_a_batch(at_most_a_batch(e->claim.expire_count) *
+						  CLAIM_END_STEPS);
+	if (e->kind == ENTRY_UNCLAIM)
+		s = claim_named(c, cell_node_at(c, e->claim.path), &e->claim);
+	if (s != NULL)
+		add_user_leaves(lock_user_find(c, s->id, s->claim->instance, CLAIM_HANDLE), &steps);
+	return steps;
+}
+
 /* Each waiter that a search finds takes two of its steps, and leads to its outer sessions. */
 static uint32_t search_steps(const struct cell *c)
 {
@@ -245,7 +261,7 @@ struct entry_steps cell_entry_steps(const struct cell *c, const struct entry *e)
 		steps.divisible = CELL_BATCH_MAX;
 		break;
 	default:
-		break;
+		return entry_is_of_claims(e) ? claim_steps(c, e) : steps;
 	}
 	return steps;
 }

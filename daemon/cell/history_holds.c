@@ -6,6 +6,7 @@
  * about 15 bytes if the hold before it had the same session. A hold has these parts:
  *
  *   end + 8 * mode + 32 * (1 if the session is that of the hold before)
+ *     + 64 * (1 for a claim); the end HOLD_TIMED_OUT, which only a claim has, is stored as 0
  *   its number, the revision of its end, the time of its end: each minus that of the hold before
  *   the time of its end minus that of its beginning; the revision of its end minus its token
  *   the handle, the number of waiters, their longest wait, the owner, the reason
@@ -21,8 +22,10 @@
 
 #define MODE_FACTOR 8u
 #define SAME_SESSION 32u
+#define OF_CLAIM 64u
 #define NUMBER_MAX_BYTES 10
 
+_Static_assert(HOLD_TIMED_OUT == MODE_FACTOR, "a timeout is stored as 0");
 _Static_assert(16 * NUMBER_MAX_BYTES + 4 * CELL_TEXT_MAX_BYTES + CELL_REASON_MAX_BYTES <=
 		       HISTORY_PAGE_MAX_BYTES,
 	       "every hold fits into an empty page");
@@ -52,7 +55,8 @@ size_t hold_write(const struct past_hold *hold, const struct hold_base *base,
 	const bool same = hold->session.n == base->session.n;
 	uint8_t *at = ret_bytes;
 
-	at = put_number(at, hold->end + MODE_FACTOR * hold->mode + (same ? SAME_SESSION : 0));
+	at = put_number(at, hold->end % MODE_FACTOR + MODE_FACTOR * hold->mode +
+				    (same ? SAME_SESSION : 0) + (hold->is_claim ? OF_CLAIM : 0));
 	at = put_number(at, hold->number - base->number);
 	at = put_number(at, hold->ended.n - base->ended.n);
 	at = put_number(at, (uint64_t)hold->ended_unix_ms - (uint64_t)base->ended_unix_ms);
@@ -115,9 +119,12 @@ static struct bytes get_text(struct reader *r, size_t max_bytes)
 /* Turns the hold before into the next one. */
 static bool hold_read(struct reader *r, struct past_hold *hold)
 {
-	const uint64_t head = get_number(r, 2 * SAME_SESSION - 1), before = hold->number;
+	const uint64_t head = get_number(r, 2 * OF_CLAIM - 1), before = hold->number;
 
 	hold->end = (enum hold_end)(head % MODE_FACTOR);
+	hold->is_claim = head >= OF_CLAIM;
+	if (hold->is_claim && head % MODE_FACTOR == 0)
+		hold->end = HOLD_TIMED_OUT;
 	hold->mode = (enum lock_mode)(head % SAME_SESSION / MODE_FACTOR);
 	hold->number += get_number(r, UINT64_MAX - hold->number);
 	hold->ended.n += get_number(r, REVISION_MAX - hold->ended.n);
@@ -129,7 +136,7 @@ static bool hold_read(struct reader *r, struct past_hold *hold)
 	hold->longest_wait_ms = (int64_t)get_number(r, INT64_MAX);
 	hold->owner = get_text(r, CELL_TEXT_MAX_BYTES);
 	hold->reason = get_text(r, CELL_REASON_MAX_BYTES);
-	if (head < SAME_SESSION) {
+	if (head % OF_CLAIM < SAME_SESSION) {
 		hold->session.n = hold->ended.n - get_number(r, UINT64_MAX);
 		hold->pid = (uint32_t)get_number(r, UINT32_MAX);
 		hold->principal = get_text(r, CELL_TEXT_MAX_BYTES);

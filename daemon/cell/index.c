@@ -198,10 +198,11 @@ struct node_entry *locked_node_from(const struct cell *c, uint64_t instance)
 
 struct session_entry *session_find(const struct cell *c, struct session_id id)
 {
-	struct session_entry key;
+	struct session_entry key, *s;
 
 	key.session.id = id;
-	return RB_FIND(session_tree, &c->index->sessions, &key);
+	s = RB_FIND(session_tree, &c->index->sessions, &key);
+	return s != NULL ? s : RB_FIND(session_tree, &c->index->claims, &key);
 }
 
 struct session_entry *session_from(const struct cell *c, struct session_id id)

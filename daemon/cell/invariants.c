@@ -1,4 +1,5 @@
 /* Checks C1 to C7 of cell.h, and that every index agrees with the objects. */
+#include "cell/claims/claims_internal.h"
 #include "cell/history.h"
 #include "cell/locks.h"
 #include "cell/nodes.h"
@@ -267,7 +268,7 @@ static const char *check_counts(const struct cell *c, const struct totals *t)
 		return "the cell miscounts its held locks or waiters";
 	if (t->children + 1 != t->nodes)
 		return "C4: a node is nobody's child, or a child is no node";
-	if (lock_users != t->lock_users || lock_users != t->session_locks)
+	if (lock_users != t->lock_users || lock_users != t->session_locks + c->claim_count)
 		return "the index of lock users does not match the locks";
 	if (keeps != t->keepers)
 		return "the index of keeps does not match the keepers";
@@ -283,7 +284,8 @@ const char *cell_invariants(const struct cell *c)
 
 	if (broken != NULL)
 		return broken;
-	broken = check_counts(c, &totals);
+	broken = claims_check(c);
+	broken = broken != NULL ? broken : check_counts(c, &totals);
 	broken = broken != NULL ? broken : used_locks_check(c);
 	broken = broken != NULL ? broken : unfinished_check(c);
 	broken = broken != NULL ? broken : pages_check(c);

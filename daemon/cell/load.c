@@ -5,6 +5,7 @@
  *
  * What is derived (children, lock users, keepers, reapable nodes, hashes) is computed again.
  */
+#include "cell/claims/claims_internal.h"
 #include "cell/history.h"
 #include "cell/locks.h"
 #include "cell/nodes.h"
@@ -214,6 +215,8 @@ static enum error load_session(struct cell *c, const struct session *stored)
 
 	if (stored == NULL || !session_is_sound(stored) || session_find(c, stored->id) != NULL)
 		return ERROR_STORAGE_CORRUPT;
+	if (stored->claim != NULL)
+		return claim_load(c, stored);
 	s = session_entry_new(stored->guest != NULL);
 	if (stored->guest != NULL) {
 		*s->session.guest = *stored->guest;

@@ -403,8 +403,10 @@ static void begin_delay(struct cell *c, struct lock *lock, int64_t delay_ns)
 static void end_hold(struct cell *c, struct lock *lock, const struct lock_holder *h, bool failed,
 		     enum error why)
 {
+	struct lock_user *user = lock_user_find(c, h->session, lock->instance, h->handle);
 	struct effect *f = effect_add(c, EFFECT_HOLD_ENDED);
 
+	f->of_claim = user->of_claim;
 	f->session = h->session;
 	f->handle = h->handle;
 	f->instance = lock->instance;
@@ -414,7 +416,7 @@ static void end_hold(struct cell *c, struct lock *lock, const struct lock_holder
 	f->mode = lock->mode;
 	f->error = why;
 	digest_subtract(&c->digest, digest_of_holder(lock->instance, h));
-	lock_user_remove(c, lock_user_find(c, h->session, lock->instance, h->handle));
+	lock_user_remove(c, user);
 	if (failed && h->lock_delay_ns > 0)
 		begin_delay(c, lock, h->lock_delay_ns);
 }
@@ -447,8 +449,10 @@ void lock_drop_holder_later(struct cell *c, struct node_entry *n, uint32_t posit
 /* Ends a wait, but leaves the waiter in the queue. */
 static void end_wait(struct cell *c, uint64_t instance, const struct lock_waiter *w, enum error why)
 {
+	struct lock_user *user = lock_user_find(c, w->session, instance, w->handle);
 	struct effect *f = effect_add(c, EFFECT_WAIT_ENDED);
 
+	f->of_claim = user->of_claim;
 	f->session = w->session;
 	f->handle = w->handle;
 	f->instance = instance;
@@ -456,7 +460,7 @@ static void end_wait(struct cell *c, uint64_t instance, const struct lock_waiter
 	f->mode = w->mode;
 	f->error = why;
 	digest_subtract(&c->digest, digest_of_waiter(instance, w));
-	lock_user_remove(c, lock_user_find(c, w->session, instance, w->handle));
+	lock_user_remove(c, user);
 }
 
 void lock_drop_waiter(struct cell *c, struct node_entry *n, uint32_t position, enum error why)
@@ -513,6 +517,7 @@ static void grant_head(struct cell *c, struct node_entry *n)
 	owner_free(l, &w.owner);
 
 	f = effect_add(c, EFFECT_GRANTED);
+	f->of_claim = user->of_claim;
 	f->session = w.session;
 	f->handle = w.handle;
 	f->instance = l->lock.instance;

@@ -5,6 +5,7 @@
  * lock, or wait for it? A long queue need not be read for that. And what does a session leave
  * behind when it ends? `session.locks` shows the same to other layers.
  */
+#include "cell/claims/claims_internal.h"
 #include "cell/cell_internal.h"
 #include "cell/locks.h"
 #include "cell/space/space.h"
@@ -46,6 +47,7 @@ struct lock_user *lock_user_add(struct cell *c, struct session_entry *s, struct 
 	user->instance = n->node.instance;
 	user->handle = handle;
 	user->node = n;
+	user->of_claim = s->session.claim != NULL;
 	CHECK(RB_INSERT(lock_user_tree, &c->index->lock_users, user) == NULL);
 	c->space->lock_users++;
 	session_insert_lock(s, n->node.instance);
@@ -61,6 +63,8 @@ void lock_user_remove(struct cell *c, struct lock_user *user)
 	session_remove_lock(s, user->instance);
 	RB_REMOVE(lock_user_tree, &c->index->lock_users, user);
 	free(user);
+	if (s->session.claim != NULL)
+		claim_destroy(c, s);
 }
 
 const struct lock_holder *cell_holder(const struct cell *c, uint64_t instance,

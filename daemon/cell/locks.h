@@ -16,6 +16,7 @@ struct lock_user *lock_user_next(struct lock_user *user);
 /* Adds a lock user of a live session. The caller says whether it holds or waits. */
 struct lock_user *lock_user_add(struct cell *c, struct session_entry *s, struct node_entry *n,
 				struct handle_id handle);
+/* Also destroys the session if it is a claim. */
 void lock_user_remove(struct cell *c, struct lock_user *user);
 
 /* ---- used_locks.c -------------------------------------------------------------------------- */

@@ -2,6 +2,7 @@
  * Walks through all rows in order of (kind, key), for a snapshot or a check. dirty.c has the rows
  * that changed.
  */
+#include "cell/claims/claims.h"
 #include "cell/history.h"
 #include "cell/locks.h"
 
@@ -29,12 +30,13 @@ static bool first_lock(const struct cell *c, uint64_t from, struct row *ret_row)
 
 static bool first_session(const struct cell *c, uint64_t from, struct row *ret_row)
 {
-	const struct session_entry *s = session_from(c, (struct session_id){from});
+	const struct session_id after = {from > 0 ? from - 1 : 0};
+	const struct session *s = cell_session_after(c, after), *claim = cell_claim_after(c, after);
 
+	if (claim != NULL && (s == NULL || claim->id.n < s->id.n))
+		s = claim;
 	if (s != NULL)
-		*ret_row = (struct row){.kind = ROW_SESSION,
-					.key = s->session.id.n,
-					.session = &s->session};
+		*ret_row = (struct row){.kind = ROW_SESSION, .key = s->id.n, .session = s};
 	return s != NULL;
 }
 

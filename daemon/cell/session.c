@@ -6,6 +6,7 @@
  * stored results are dropped. If that takes more than one batch, the session stays recorded as
  * ended until it is done. So no holder, waiter or keeper outlives the row of its session.
  */
+#include "cell/claims/claims_internal.h"
 #include "cell/znodes/znodes.h"
 #include "cell/nodes.h"
 #include "cell/locks.h"
@@ -155,7 +156,7 @@ static bool may_be_within(const struct cell *c, const struct session *inner, str
 	const struct session *outer = id.n != 0 ? cell_session(c, id) : NULL;
 	uint64_t around[CELL_WITHIN_MAX];
 
-	return outer != NULL && outer->guest == NULL &&
+	return outer != NULL && outer->guest == NULL && outer->claim == NULL &&
 	       bytes_equal(outer->principal, inner->principal) &&
 	       cell_sessions_around(c, id, around) < CELL_WITHIN_MAX;
 }
@@ -371,7 +372,10 @@ enum error apply_session_end(struct cell *c, const struct entry *e, struct resul
 	r->session = e->session;
 	if (s->session.ended)
 		return s->session.end_reason == reason ? ERROR_OK : ERROR_SESSION_EXPIRED;
-	session_end(c, s, reason);
+	if (s->session.claim != NULL)
+		claim_end_by_operator(c, &s->session);
+	else
+		session_end(c, s, reason);
 	return ERROR_OK;
 }
 
@@ -391,8 +395,8 @@ static void mark(struct cell *c, struct session_id id, int64_t left_ns, struct e
 {
 	struct session_entry *s = session_find(c, id);
 
-	/* The session may have ended since the master looked. A guest is never marked. */
-	if (s == NULL || s->session.guest != NULL)
+	/* The session may have ended since the master looked. Guests and claims have no marks. */
+	if (s == NULL || s->session.guest != NULL || s->session.claim != NULL)
 		return;
 	s->session.mark_left_ns = left_ns;
 	s->session.mark_epoch = epoch;

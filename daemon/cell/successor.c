@@ -7,6 +7,9 @@
  * All sessions are lost. Their locks are free after their lock-delay, since a holder of the earlier
  * cell may not know yet that it is gone. Ephemeral nodes are deleted, those in lock-delay later, by
  * the new cell's master.
+ *
+ * Claims keep their holds and the claim clock continues, because their holders would not notice a
+ * loss. Waiting claims end: a grant during the restore would reuse a token of the earlier cell.
  */
 #include "cell/cell_internal.h"
 #include "cell/locks.h"
@@ -16,24 +19,34 @@
 
 #include <string.h>
 
-/* Ends holds and waits lock by lock, each from the end of its array, so that nothing moves. */
+static bool is_claim(const struct cell *c, const struct lock_holder *h)
+{
+	return cell_session(c, h->session)->claim != NULL;
+}
+
+/* Ends holds and waits lock by lock, so that no holder or waiter moves more than once. */
 static void end_holds_and_waits(struct cell *c)
 {
 	struct lock_entry *l;
 
 	RB_FOREACH(l, lock_tree, &c->index->locks) {
 		struct node_entry *n = node_find_also_deleted(c, l->lock.instance);
+		struct pending_drops gaps = {0};
 
 		if (l->lock.holder_count + l->lock.waiter_count == 0)
 			continue;
 		revision_advance(c);
-		for (uint32_t i = 0; i < l->lock.holder_count; i++)
-			history_note(c, n, i, HOLD_RESTORED);
+		for (uint32_t i = 0; i < l->lock.holder_count; i++) {
+			if (!is_claim(c, &l->lock.holders[i]))
+				history_note(c, n, i, HOLD_RESTORED);
+		}
 		while (l->lock.waiter_count > 0)
 			lock_drop_waiter(c, n, l->lock.waiter_count - 1, ERROR_SESSION_EXPIRED);
-		while (l->lock.holder_count > 0)
-			lock_drop_holder(c, n, l->lock.holder_count - 1, true,
-					 ERROR_SESSION_EXPIRED);
+		for (uint32_t i = 0; i < l->lock.holder_count; i++) {
+			if (!is_claim(c, &l->lock.holders[i]))
+				lock_drop_holder_later(c, n, i, true, ERROR_SESSION_EXPIRED, &gaps);
+		}
+		lock_finish_drops(c, l, &gaps);
 		lock_settle(c, n);
 		c->effect_count = 0;
 	}

@@ -52,6 +52,9 @@ static enum error encode_session(const struct session *session, struct buffer *r
 
 	if (!wire.marked)
 		wire.session.mark_left_ns = 0;
+	wire.is_claim = session->claim != NULL;
+	if (wire.is_claim)
+		wire.claim = *session->claim;
 	wire.is_guest = session->guest != NULL;
 	if (wire.is_guest)
 		wire.guest = (struct guest_wire){*session->guest,
@@ -141,6 +144,7 @@ static bool decode_session(struct bytes b, struct arena *arena, uint64_t key, st
 		memcpy(wire->guest.guest.password, wire->guest.password.data, GUEST_PASSWORD_BYTES);
 		wire->session.guest = &wire->guest.guest;
 	}
+	wire->session.claim = wire->is_claim ? &wire->claim : NULL;
 	row->session = &wire->session;
 	return true;
 }

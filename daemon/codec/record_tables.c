@@ -1,6 +1,7 @@
 /* The tables of record.proto: commands. Rows are in row_tables.c. */
 #include "codec/tables.h"
 
+#include "cell/claims/claims.h"
 #include "chubby/internal/record.pb.h"
 #include "wire/message.h"
 
@@ -226,6 +227,29 @@ static const struct field quota_rows[] = {
 };
 static const struct fields quota_fields = FIELDS(quota_rows);
 
+static const struct field claim_rows[] = {
+	I64(ClaimBody, clock_ms, entry, claim.clock_ms),
+	BYTES(ClaimBody, path, entry, claim.path, CELL_PATH_MAX_BYTES),
+	BYTES(ClaimBody, principal, entry, claim.principal, CELL_TEXT_MAX_BYTES),
+	BYTES(ClaimBody, realm, entry, claim.realm, CLAIM_REALM_MAX_BYTES),
+	BYTES(ClaimBody, id, entry, claim.id, CLAIM_ID_MAX_BYTES),
+	I64(ClaimBody, life_ms, entry, claim.life_ms),
+	U64(ClaimBody, token, entry, claim.token),
+	U32(ClaimBody, expire_count, entry, claim.expire_count),
+	BOOL(ClaimBody, reaps, entry, claim.reaps),
+	BOOL(ClaimBody, try_only, entry, claim.try_only),
+	BOOL(ClaimBody, creates, entry, claim.creates),
+	BOOL(ClaimBody, ephemeral, entry, claim.ephemeral),
+	U64(ClaimBody, instance, entry, claim.instance),
+	ENUM(ClaimBody, mode, entry, claim.mode, LOCK_EXCLUSIVE),
+	U32(ClaimBody, principal_max, entry, claim.principal_max),
+	U32(ClaimBody, pid, entry, claim.pid),
+	BYTES(ClaimBody, host, entry, claim.host, CELL_TEXT_MAX_BYTES),
+	BYTES(ClaimBody, command, entry, claim.command, CELL_TEXT_MAX_BYTES),
+	BYTES(ClaimBody, owner, entry, claim.owner, CELL_TEXT_MAX_BYTES),
+};
+static const struct fields claim_fields = FIELDS(claim_rows);
+
 static const struct field visit_rows[] = {
 	U64(VisitBody, root, entry, visit.root),
 	BYTES(VisitBody, password, entry, visit.password, GUEST_PASSWORD_BYTES),
@@ -311,6 +335,10 @@ static const struct field entry_rows[] = {
 	BODY(capacity, ENTRY_CAPACITY, capacity),
 	BODY(quota, ENTRY_QUOTA, quota),
 	BODY(prune, ENTRY_PRUNE, prune),
+	BODY(claim, ENTRY_CLAIM, claim),
+	BODY(extend_claim, ENTRY_EXTEND, claim),
+	BODY(unclaim, ENTRY_UNCLAIM, claim),
+	BODY(claim_clock, ENTRY_CLAIM_CLOCK, claim),
 	U32(Entry, batch, entry, batch),
 	BOOL(Entry, ends_guests_atomically, entry, ends_guests_atomically),
 };

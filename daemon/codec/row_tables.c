@@ -1,6 +1,7 @@
 /* The tables of record.proto: rows of state.db. */
 #include "codec/tables.h"
 
+#include "cell/claims/claims.h"
 #include "chubby/internal/record.pb.h"
 
 #define FIELD_PACKAGE chubby_internal
@@ -49,6 +50,7 @@ static const struct field meta_rows[] = {
 	U64(MetaRow, excess_bytes, meta_wire, meta.space.excess_bytes),
 	MESSAGES(MetaRow, quotas, meta_wire, meta.space.quotas, meta.space.quota_count,
 		 &quota_fields, CELL_QUOTAS_MAX),
+	I64(MetaRow, claim_clock_ms, meta_wire, meta.claim_clock_ms),
 };
 
 static const struct field keeper_rows[] = {
@@ -147,6 +149,15 @@ static const struct field guest_rows[] = {
 };
 static const struct fields guest_fields = FIELDS(guest_rows);
 
+static const struct field claim_rows[] = {
+	U64(ClaimRow, instance, cell_claim, instance),
+	BYTES(ClaimRow, realm, cell_claim, realm, CLAIM_REALM_MAX_BYTES),
+	BYTES(ClaimRow, id, cell_claim, id, CLAIM_ID_MAX_BYTES),
+	I64(ClaimRow, deadline_ms, cell_claim, deadline_ms),
+	BOOL(ClaimRow, collected, cell_claim, collected),
+};
+static const struct fields claim_fields = FIELDS(claim_rows);
+
 static const struct field session_rows[] = {
 	U64(SessionRow, id, session_wire, session.id),
 	BYTES(SessionRow, principal, session_wire, session.principal, CELL_TEXT_MAX_BYTES),
@@ -167,6 +178,7 @@ static const struct field session_rows[] = {
 	ENUM(SessionRow, end_reason, session_wire, session.end_reason, SESSION_END_IDLE),
 	MESSAGE_IF(SessionRow, guest, session_wire, guest, &guest_fields, is_guest),
 	U32(SessionRow, borrowed_bytes, session_wire, session.borrowed_bytes),
+	MESSAGE_IF(SessionRow, claim, session_wire, claim, &claim_fields, is_claim),
 };
 
 static const struct field page_rows[] = {

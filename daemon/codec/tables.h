@@ -89,6 +89,8 @@ struct session_wire {
 	bool marked;
 	bool is_guest;
 	struct guest_wire guest;
+	bool is_claim;
+	struct cell_claim claim;
 };
 
 #endif

@@ -150,6 +150,9 @@ unit_tests = {
     'cell_large_changes': [cell_dep],
     'cell_znodes': [cell_dep],
   },
+  'claims': {
+    'cell_claims': [cell_dep, fixtures['cell']],
+  },
   'master': {
     'access': [master_dep],
     'access_guess': [master_dep],

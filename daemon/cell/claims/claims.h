@@ -22,7 +22,6 @@
  *   ALREADY_HELD        the id is in use with the other mode
  *   HANDLE_STALE        the node is missing without `creates`, or is not covered by the checked
  *                       rights; the master must check the request again
- *   LOCK_LOST           the claim that `collects` names has ended
  *   RESOURCE_EXHAUSTED  CLAIMS_MAX, `principal_max`, or a full queue
  *   NOT_FOUND, NOT_DIRECTORY, WRONG_KIND, INVALID_PATH, STORAGE_FULL: as for ENTRY_NODE_CREATE
  *

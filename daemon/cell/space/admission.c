@@ -134,13 +134,23 @@ static bool creates_numbered(const struct entry *e)
 	return false;
 }
 
+/* Claims outlive their clients, so a principal that has many gets only the lowest tier. */
+static enum tier claim_tier_of(const struct demand *d)
+{
+	if (d->principal_claims >= HOARDER_ITEMS)
+		return TIER_ANY_SESSION;
+	if (d->persistent_bytes <= 0)
+		return TIER_FAIR_SHARE;
+	return d->has_crowded_parent ? TIER_CROWDED_NAME : TIER_NEW_NAME;
+}
+
 static enum tier tier_of(const struct demand *d, const struct entry *e,
 			 const struct session_entry *s)
 {
 	const bool is_small = d->largest_contents_bytes <= SMALL_CONTENTS_BYTES;
 
 	if (s == NULL)
-		return TIER_NONE;
+		return e->kind == ENTRY_CLAIM ? claim_tier_of(d) : TIER_NONE;
 	if (d->persistent_bytes <= 0)
 		return is_small ? TIER_FAIR_SHARE : TIER_NONE;
 	if (creates_numbered(e))
@@ -211,7 +221,7 @@ static bool capacity_admits(struct cell *c, const struct entry *e, int64_t pendi
 	c->space->uses_reserve = true;
 	s = session_find(c, e->session);
 	tier = tier_of(d, e, s);
-	if (tier != TIER_FAIR_SHARE)
+	if (tier != TIER_FAIR_SHARE || s == NULL)
 		return is_within(&space, usage_bytes, tier);
 	/* The charge of a session leaves room for one lock on an existing node. */
 	if (entry_acquisition(e) != NULL && d->transient_bytes == CHARGE_LOCK_USER_BYTES &&

@@ -24,6 +24,7 @@
 #define CHARGE_NODE_BYTES 384
 #define CHARGE_ZNODE_BYTES 128 /* in addition */
 #define CHARGE_SESSION_BYTES 2048
+#define CHARGE_CLAIM_BYTES 512     /* and its texts */
 #define CHARGE_LOCK_USER_BYTES 512 /* a holder or a waiter */
 #define CHARGE_KEEPER_BYTES 256
 /* This much of all staged parts (znodes/parts.c) is free of charge, so that a full cell still
@@ -50,9 +51,10 @@ struct demand {
 	bool has_persistent_contents, has_crowded_parent, is_beyond_access_control;
 	/* True while a transaction runs. Its changes are added as they happen, and judged last. */
 	bool is_recorded;
-	bool had_lock;         /* its session, before the transaction */
-	int64_t session_bytes; /* of the cell, likewise */
-	uint32_t quota_count;  /* of space.affected */
+	bool had_lock;             /* its session, before the transaction */
+	int64_t session_bytes;     /* of the cell, likewise */
+	uint32_t quota_count;      /* of space.affected */
+	uint32_t principal_claims; /* ENTRY_CLAIM: the claims that its principal already has */
 };
 
 struct quota_demand {
@@ -65,6 +67,7 @@ struct space {
 	struct subtree_tree subtrees; /* owned */
 	int64_t persistent_bytes, ephemeral_bytes;
 	int64_t lock_users, keepers;
+	int64_t claim_bytes;
 
 	/* The rest belongs to the entry that is being applied. */
 	struct demand demand;

@@ -74,7 +74,7 @@ int64_t space_of_sessions(const struct cell *c)
 					      : 0;
 
 	return (int64_t)c->session_count * CHARGE_SESSION_BYTES + (int64_t)staged_bytes +
-	       c->space->lock_users * CHARGE_LOCK_USER_BYTES +
+	       c->space->claim_bytes + c->space->lock_users * CHARGE_LOCK_USER_BYTES +
 	       c->space->keepers * CHARGE_KEEPER_BYTES;
 }
 
@@ -195,7 +195,7 @@ void space_count_all(struct cell *c)
 static bool sessions_are_counted(const struct cell *c)
 {
 	struct keep *k = RB_MIN(keep_tree, &c->index->keeps);
-	int64_t lock_users = 0, keepers = 0;
+	int64_t lock_users = (int64_t)c->claim_count, keepers = 0;
 	struct session_entry *s;
 
 	RB_FOREACH(s, session_tree, &c->index->sessions) {

@@ -4,6 +4,7 @@
  * goes on as if nothing had happened.
  */
 #include "base/rng.h"
+#include "cell/claims/claims.h"
 #include "cell_fixture.h"
 
 #define SEEDS 200
@@ -51,6 +52,8 @@ static struct session_id any_session(struct run *r)
 	struct session_id at = {0};
 	uint64_t skip = below(r, 6);
 
+	if (cell_claim_count(r->cells[0]) > 0 && sometimes(r, 2))
+		return cell_claim_earliest(r->cells[0])->id;
 	if (sometimes(r, 3))
 		return (struct session_id){below(r, cell_meta(r->cells[0])->revision.n + 2)};
 	for (uint64_t i = 0; i <= skip; i++) {
@@ -289,6 +292,34 @@ static void fill_session_entry(struct run *r, struct entry *e)
 	}
 }
 
+/* Half of these entries name the node of an existing claim. Some clock readings are late. */
+static void fill_claim_entry(struct run *r, struct entry *e)
+{
+	const struct session *s = cell_claim_earliest(r->cells[0]);
+	const struct node *n = s != NULL ? cell_node(r->cells[0], s->claim->instance) : NULL;
+	struct claim_change *change = &e->claim;
+
+	if (sometimes(r, 97))
+		e->session.n = 0;
+	change->clock_ms = cell_meta(r->cells[0])->claim_clock_ms + (int64_t)below(r, 4000) - 500;
+	change->path = any_path(r);
+	for (size_t i = 0; n != NULL && i < PATHS; i++) {
+		if (bytes_equal(n->path, bytes_of_text(paths[i])) && sometimes(r, 50))
+			change->path = bytes_of_text(paths[i]);
+	}
+	n = cell_node_at(r->cells[0], change->path);
+	change->instance = n != NULL && sometimes(r, 80) ? n->instance : 0;
+	change->principal = bytes_of_text(sometimes(r, 90) ? "alice" : "");
+	change->id = bytes_of_text(sometimes(r, 70) ? "a" : "b");
+	change->life_ms = (int64_t)below(r, 20000);
+	change->mode = any_mode(r);
+	change->owner = change->host = any_contents(r);
+	change->try_only = sometimes(r, 20);
+	change->creates = sometimes(r, 80);
+	change->ephemeral = change->reaps = sometimes(r, 70);
+	change->expire_count = (uint32_t)below(r, 5);
+}
+
 /* ---- the entries of gateways --------------------------------------------------------------- */
 
 static struct bytes any_rights(struct run *r)
@@ -399,6 +430,10 @@ static const uint32_t weights[ENTRY_KIND_END] = {
 	[ENTRY_PRUNE] = 1,
 	[ENTRY_QUOTA] = 2,
 	[ENTRY_CHANGE] = 25,
+	[ENTRY_CLAIM] = 6,
+	[ENTRY_EXTEND] = 3,
+	[ENTRY_UNCLAIM] = 3,
+	[ENTRY_CLAIM_CLOCK] = 3,
 };
 
 static enum entry_kind any_kind(struct run *r)
@@ -430,6 +465,10 @@ static struct entry any_entry(struct run *r)
 		/* Wide: a number that comes again is mostly another kind's, and refused. */
 		e.number = s->lowest_unanswered + below(r, 48);
 		e.lowest_unanswered = s->lowest_unanswered + below(r, 12);
+	}
+	if (entry_is_of_claims(&e)) {
+		fill_claim_entry(r, &e);
+		return e;
 	}
 	if (e.kind == ENTRY_PRUNE) {
 		e.prune.instances = r->pruned;
@@ -482,6 +521,10 @@ static void check_outcome(struct run *r, const struct entry *e, const struct out
 	r->counts[e->kind] += result->error == ERROR_OK;
 	if (o->repeated)
 		assert_int_equal(o->effect_count, 0);
+	if (entry_is_of_claims(e) && cell_meta(r->cells[0])->format < CELL_FORMAT_CLAIMS)
+		assert_int_not_equal(result->error, ERROR_OK);
+	if (e->kind == ENTRY_CLAIM && result->grant.revision.n == result->revision.n)
+		saw_grant(r, result->instance, result->token.n, e->claim.mode);
 	if (e->kind == ENTRY_ACQUIRE && !o->repeated && result->error == ERROR_OK) {
 		assert_true((result->ticket.n == 0) == (result->grant.revision.n != 0));
 		if (result->ticket.n == 0)
@@ -596,6 +639,9 @@ static uint64_t fingerprint(const struct row *row)
 		h = mix(mix(h, row->session->lowest_unanswered),
 			(uint64_t)row->session->mark_left_ns + row->session->caches);
 		h = mix(h, row->session->end_reason);
+		if (row->session->claim != NULL)
+			h = mix(mix(h, (uint64_t)row->session->claim->deadline_ms),
+				row->session->claim->collected);
 		if (row->session->guest != NULL)
 			h = mix(mix(h, row->session->guest->visit), row->session->guest->ordinal);
 		for (uint32_t i = 0; i < row->session->result_count; i++)

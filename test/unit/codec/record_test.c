@@ -73,6 +73,8 @@ static const struct fields *inner(const struct fields *t, uint32_t number)
 	X(BODY_OF(capacity), CapacityBody)                                                         \
 	X(BODY_OF(quota), QuotaBody)                                                               \
 	X(BODY_OF(history_limits), HistoryLimitsBody)                                              \
+	X(BODY_OF(claim), ClaimBody)                                                               \
+	X(ROW_PART(ROW_SESSION, SessionRow, claim), ClaimRow)                                      \
 	X(BODY_OF(visit), VisitBody)                                                               \
 	X(BODY_OF(change), ChangeBody)                                                             \
 	X(inner(BODY_OF(change), chubby_internal_ChangeBody_ops_tag), ZnodeOpBody)                 \
@@ -320,6 +322,7 @@ static struct row random_row(struct setting *s, enum row_kind kind, struct objec
 			o->session.session.mark_left_ns = -1;
 		o->session.guest.guest.password[0] = (uint8_t)rng_next(&s->rng);
 		o->session.session.guest = o->session.is_guest ? &o->session.guest.guest : NULL;
+		o->session.session.claim = o->session.is_claim ? &o->session.claim : NULL;
 		row.session = &o->session.session;
 		row.key = o->session.session.id.n;
 		break;
@@ -362,6 +365,10 @@ static void assert_same_row(const struct row *a, const struct row *b)
 		struct session_wire x = {.session = *a->session}, y = {.session = *b->session};
 
 		assert_same(&codec_rows[ROW_SESSION], &x, &y);
+		assert_int_equal(a->session->claim != NULL, b->session->claim != NULL);
+		if (a->session->claim != NULL)
+			assert_same(ROW_PART(ROW_SESSION, SessionRow, claim), a->session->claim,
+				    b->session->claim);
 		assert_int_equal(a->session->guest != NULL, b->session->guest != NULL);
 		if (a->session->guest != NULL)
 			assert_memory_equal(a->session->guest, b->session->guest,

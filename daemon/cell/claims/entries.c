@@ -1,0 +1,312 @@
+/* Applies the entries about claims. A refusal changes nothing but the claim clock. */
+#include "cell/claims/claims_internal.h"
+#include "cell/locks.h"
+#include "cell/nodes.h"
+#include "cell/space/space.h"
+
+#include "base/check.h"
+
+const struct session *claim_named(const struct cell *c, const struct node *n,
+				  const struct claim_change *change)
+{
+	if (n == NULL)
+		return NULL;
+	return cell_claim(c, n->instance, change->principal, change->realm, change->id);
+}
+
+static const struct lock_user *user_of(const struct cell *c, const struct session *s)
+{
+	return lock_user_find(c, s->id, s->claim->instance, CLAIM_HANDLE);
+}
+
+/* Sets the deadline of a holder or a waiter, and describes the claim in the result. */
+static void renew(struct cell *c, const struct lock_user *user, const struct claim_change *change,
+		  struct result *r)
+{
+	struct session_entry *s = session_find(c, user->session);
+	struct cell_claim *claim = s->session.claim;
+	const struct lock *l = user->node->node.lock;
+	const int64_t life_ms = user->holds ? change->life_ms : CLAIM_WAIT_MS;
+	const int64_t deadline_ms = change->clock_ms + life_ms;
+	const bool collects = user->holds && !claim->collected;
+
+	if (collects || deadline_ms > claim->deadline_ms)
+		claim_set_deadline(c, s, deadline_ms);
+	claim->collected = user->holds;
+	session_touch(c, s);
+	r->instance = user->instance;
+	r->session = user->session;
+	r->generation = (uint64_t)claim->deadline_ms;
+	r->created = collects;
+	r->ticket = user->ticket;
+	if (user->holds)
+		result_set_grant(r, l, &l->holders[lock_holder_position(l, user->grant)]);
+}
+
+/* ---- claiming and extending ---------------------------------------------------------------- */
+
+static enum error claim_again(struct cell *c, const struct lock_user *user,
+			      const struct claim_change *change, struct result *r)
+{
+	const struct lock *l = user->node->node.lock;
+	enum lock_mode mode = l->mode;
+
+	if (!user->holds)
+		mode = l->waiters[lock_waiter_position(l, user->ticket)].mode;
+	if (mode != change->mode)
+		return ERROR_ALREADY_HELD;
+	if (change->try_only && !user->holds)
+		return ERROR_BUSY;
+	renew(c, user, change, r);
+	return ERROR_OK;
+}
+
+static bool must_wait(const struct node *n, enum lock_mode mode)
+{
+	return n->lock != NULL && (n->lock->waiter_count > 0 || !lock_admits(n->lock, mode));
+}
+
+/* Returns whether the rights that the master has checked cover this existing node. */
+static bool was_checked(const struct cell *c, const struct node *n,
+			const struct claim_change *change)
+{
+	if (n->instance == change->instance)
+		return true;
+	if (!change->creates || n->kind != NODE_FILE)
+		return false;
+	for (int i = 0; i < CELL_ACL_NAMES; i++) {
+		if (!bytes_equal(n->acl[i], cell_node(c, n->parent)->acl[i]))
+			return false;
+	}
+	return true;
+}
+
+static enum error check_existing_node(const struct cell *c, const struct node *n,
+				      const struct claim_change *change)
+{
+	if (n->znode != NULL)
+		return ERROR_WRONG_KIND;
+	if (!was_checked(c, n, change))
+		return ERROR_HANDLE_STALE;
+	if (!must_wait(n, change->mode))
+		return ERROR_OK;
+	if (change->try_only)
+		return ERROR_BUSY;
+	return n->lock->waiter_count < CELL_WAITERS_MAX ? ERROR_OK : ERROR_RESOURCE_EXHAUSTED;
+}
+
+/* Finds the parent of a missing node, and adds the node to the entry's demand for space. */
+static enum error plan_node(struct cell *c, const struct claim_change *change,
+			    struct node_entry **ret_parent)
+{
+	struct growth growth = {.path = change->path, .nodes = 1, .ephemeral = change->ephemeral};
+	struct node_entry *parent;
+	enum error error;
+
+	if (path_check(change->path) != ERROR_OK)
+		return ERROR_INVALID_PATH;
+	if (!change->creates)
+		return ERROR_HANDLE_STALE;
+	error = node_parent_of(c, change->path, &parent);
+	if (error != ERROR_OK)
+		return error;
+	if (parent->node.znode != NULL)
+		return ERROR_WRONG_KIND;
+	growth.siblings = parent->node.child_count;
+	growth.bytes = CHARGE_NODE_BYTES + (int64_t)change->path.size +
+		       space_acl_charge(parent->node.acl);
+	space_demand(c, &growth);
+	*ret_parent = parent;
+	return ERROR_OK;
+}
+
+static enum error admit(struct cell *c, const struct entry *e, const struct session *model)
+{
+	const uint32_t count = cell_claim_count_of(c, model->principal);
+
+	if (c->claim_count >= CLAIMS_MAX ||
+	    (e->claim.principal_max != 0 && count >= e->claim.principal_max))
+		return ERROR_RESOURCE_EXHAUSTED;
+	c->space->demand.principal_claims = count;
+	return space_admit(c, e, claim_charge(model) + CHARGE_LOCK_USER_BYTES);
+}
+
+/* `n` is NULL if the node is missing. */
+static enum error claim_create(struct cell *c, const struct entry *e, struct node_entry *n,
+			       struct result *r)
+{
+	const struct claim_change *change = &e->claim;
+	const struct node_plan plan = {
+		.path = change->path,
+		.kind = NODE_FILE,
+		.ephemeral = change->ephemeral,
+	};
+	struct cell_claim claim = {.realm = change->realm, .id = change->id};
+	const struct session model = {
+		.id = {c->meta.revision.n},
+		.principal = change->principal,
+		.host = change->host,
+		.command = change->command,
+		.pid = change->pid,
+		.created_unix_ms = c->meta.wall_unix_ms,
+		.claim = &claim,
+	};
+	struct lock_request request = {
+		.handle = CLAIM_HANDLE,
+		.mode = change->mode,
+		.owner = change->owner,
+	};
+	struct node_entry *parent = NULL;
+	enum error error = n != NULL ? check_existing_node(c, &n->node, change)
+				     : plan_node(c, change, &parent);
+
+	if (error == ERROR_OK)
+		error = admit(c, e, &model);
+	if (error != ERROR_OK)
+		return error;
+	if (n == NULL) {
+		n = node_make(c, parent, &plan);
+		node_effect(c, EFFECT_NODE_CREATED, n);
+	}
+	claim.instance = n->node.instance;
+	request.session = claim_add(c, &model);
+	(void)lock_ensure(c, n);
+	if (must_wait(&n->node, change->mode))
+		lock_enqueue(c, n, &request);
+	else
+		(void)lock_grant(c, n, &request);
+	lock_settle(c, n);
+	renew(c, user_of(c, &model), change, r);
+	return ERROR_OK;
+}
+
+static enum error apply_claim(struct cell *c, const struct entry *e, struct result *r)
+{
+	const struct claim_change *change = &e->claim;
+	struct node_entry *n = node_at(c, change->path);
+	const struct session *s = n != NULL ? claim_named(c, &n->node, change) : NULL;
+
+	r->instance = n != NULL ? n->node.instance : 0;
+	return s != NULL ? claim_again(c, user_of(c, s), change, r) : claim_create(c, e, n, r);
+}
+
+static enum error apply_extend(struct cell *c, const struct claim_change *change, struct result *r)
+{
+	const struct session *s = claim_named(c, cell_node_at(c, change->path), change);
+	const struct lock_user *user = s != NULL ? user_of(c, s) : NULL;
+
+	if (user == NULL || !user->holds)
+		return ERROR_LOCK_LOST;
+	if (change->token.n != 0 && change->token.n != user->node->node.lock->period.n)
+		return ERROR_LOCK_LOST;
+	renew(c, user, change, r);
+	return ERROR_OK;
+}
+
+/* ---- ending -------------------------------------------------------------------------------- */
+
+/* Ends the hold or the wait, which frees `s`. The caller must settle the returned node's lock. */
+static struct node_entry *drop(struct cell *c, const struct session *s, enum hold_end end,
+			       enum error why)
+{
+	const struct lock_user *user = user_of(c, s);
+	struct node_entry *n = user->node;
+	const struct lock *l = n->node.lock;
+	struct pending_drops gaps = {0};
+
+	if (user->holds) {
+		const uint32_t at = lock_holder_position(l, user->grant);
+
+		history_note(c, n, at, end);
+		lock_drop_holder_later(c, n, at, false, why, &gaps);
+	} else {
+		lock_drop_waiter_later(c, n, lock_waiter_position(l, user->ticket),
+				       why == ERROR_OK ? ERROR_CANCELLED : why, &gaps);
+	}
+	lock_finish_drops(c, lock_of(n), &gaps);
+	return n;
+}
+
+void claim_end_by_operator(struct cell *c, const struct session *s)
+{
+	lock_settle(c, drop(c, s, HOLD_SESSION_ENDED, ERROR_SESSION_EXPIRED));
+}
+
+static void apply_unclaim(struct cell *c, const struct claim_change *change, struct result *r)
+{
+	const struct session *s = claim_named(c, cell_node_at(c, change->path), change);
+	struct node_entry *n;
+
+	if (s == NULL)
+		return;
+	r->instance = s->claim->instance;
+	r->session = s->id;
+	n = drop(c, s, HOLD_RELEASED, ERROR_OK);
+	if (change->reaps && n->node.kind == NODE_FILE && node_is_reapable(&n->node)) {
+		node_unlink(c, node_parent(c, n), n);
+		node_finish_delete(c, n);
+	} else {
+		lock_settle(c, n);
+	}
+}
+
+/* The locks are settled last, so that no claim is granted a lock by the entry that ends it. */
+static void expire(struct cell *c, const struct claim_change *change, struct result *r)
+{
+	struct node_entry *nodes[CELL_BATCH_MAX];
+	uint32_t count = 0;
+
+	while (count < change->expire_count && count < CELL_BATCH_MAX && c->steps_left > 0) {
+		const struct session *s = cell_claim_earliest(c);
+
+		/* An extension may have been applied since the master counted. */
+		if (s == NULL || s->claim->deadline_ms > change->clock_ms)
+			break;
+		nodes[count++] = drop(c, s, HOLD_TIMED_OUT, ERROR_DEADLINE_EXCEEDED);
+		c->steps_left -= CLAIM_END_STEPS;
+	}
+	for (uint32_t i = 0; i < count; i++)
+		lock_settle(c, nodes[i]);
+	r->generation = count;
+}
+
+/* ---- dispatch ------------------------------------------------------------------------------ */
+
+static bool is_sound(const struct entry *e)
+{
+	const struct claim_change *change = &e->claim;
+
+	if (e->session.n != 0 || change->clock_ms < 0 || change->clock_ms > CLAIM_CLOCK_MAX_MS)
+		return false;
+	if (e->kind == ENTRY_CLAIM_CLOCK)
+		return true;
+	if (!claim_identity_is_sound(change->principal, change->realm, change->id))
+		return false;
+	if (e->kind == ENTRY_UNCLAIM)
+		return true;
+	if (change->life_ms < CLAIM_LIFE_MIN_MS || change->life_ms > CLAIM_LIFE_MAX_MS)
+		return false;
+	if (e->kind == ENTRY_EXTEND)
+		return true;
+	return (change->mode == LOCK_SHARED || change->mode == LOCK_EXCLUSIVE) &&
+	       change->host.size <= CELL_TEXT_MAX_BYTES &&
+	       change->command.size <= CELL_TEXT_MAX_BYTES &&
+	       change->owner.size <= CELL_TEXT_MAX_BYTES;
+}
+
+enum error apply_claim_entry(struct cell *c, const struct entry *e, struct result *r)
+{
+	if (c->meta.format < CELL_FORMAT_CLAIMS || !is_sound(e))
+		return ERROR_MALFORMED;
+	if (e->claim.clock_ms > c->meta.claim_clock_ms)
+		c->meta.claim_clock_ms = e->claim.clock_ms;
+	if (e->kind == ENTRY_CLAIM)
+		return apply_claim(c, e, r);
+	if (e->kind == ENTRY_EXTEND)
+		return apply_extend(c, &e->claim, r);
+	if (e->kind == ENTRY_UNCLAIM)
+		apply_unclaim(c, &e->claim, r);
+	else
+		expire(c, &e->claim, r);
+	return ERROR_OK;
+}
