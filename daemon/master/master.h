@@ -37,7 +37,6 @@
  *   M6  a wait that is counted stands in its lock's queue
  *   M7  what a client has in sessions and handles is what is counted for it
  *   M8  a cache lease runs only while the log says so, of the cell and of its session
- *   M9  every claim has a timer, unless its end is under way or the takeover has not reached it
  *
  * Sessions of dead clients under repeated failovers. Without other knowledge, a new master would
  * have to give each session its whole lease again. So the master marks sessions: every
