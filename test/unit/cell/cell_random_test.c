@@ -516,6 +516,8 @@ static void saw_grant(struct run *r, uint64_t instance, uint64_t token, enum loc
 static void check_outcome(struct run *r, const struct entry *e, const struct outcome *o)
 {
 	const struct result *result = &o->result;
+	bool is_direct_claim = e->kind == ENTRY_CLAIM &&
+			       result->grant.revision.n == result->revision.n;
 
 	r->seen[result->error] = result->error;
 	r->counts[e->kind] += result->error == ERROR_OK;
@@ -523,8 +525,6 @@ static void check_outcome(struct run *r, const struct entry *e, const struct out
 		assert_int_equal(o->effect_count, 0);
 	if (entry_is_of_claims(e) && cell_meta(r->cells[0])->format < CELL_FORMAT_CLAIMS)
 		assert_int_not_equal(result->error, ERROR_OK);
-	if (e->kind == ENTRY_CLAIM && result->grant.revision.n == result->revision.n)
-		saw_grant(r, result->instance, result->token.n, e->claim.mode);
 	if (e->kind == ENTRY_ACQUIRE && !o->repeated && result->error == ERROR_OK) {
 		assert_true((result->ticket.n == 0) == (result->grant.revision.n != 0));
 		if (result->ticket.n == 0)
@@ -542,7 +542,11 @@ static void check_outcome(struct run *r, const struct entry *e, const struct out
 						  f->token),
 				 ERROR_OK);
 		saw_grant(r, f->instance, f->token.n, f->mode);
+		/* Behind unfinished work, one entry can both queue a claim and grant it. */
+		is_direct_claim &= f->session.n != result->session.n;
 	}
+	if (is_direct_claim)
+		saw_grant(r, result->instance, result->token.n, e->claim.mode);
 }
 
 /* Opening and locking is all or nothing, and a close leaves no unused ephemeral node. */
