@@ -158,6 +158,7 @@ static struct master *master_start(const struct engine *e, int64_t now_ns, bool 
 		.started_ns = now_ns,
 		.may_be_rolled_back = may_be_rolled_back,
 		.heartbeat_ns = e->config.heartbeat_ns,
+		.drift_ppm = e->config.drift_ppm,
 	};
 
 	config.server_count = engine_servers(e, config.servers);

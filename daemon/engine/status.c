@@ -1,5 +1,6 @@
 /* The answer to `chubby status`: this replica's own state, and what the others said last. */
 #include "engine_internal.h"
+#include "cell/claims/claims.h"
 
 #include <stdio.h>
 
@@ -164,6 +165,7 @@ void engine_status(const struct engine *e, struct engine_time at, const struct r
 	out->status.session_count = cell_session_count(e->cell);
 	out->status.znode_count = cell_znode_count(e->cell);
 	out->status.guest_count = cell_guest_count(e->cell);
+	out->status.claim_count = cell_claim_count(e->cell);
 	out->status.usage_bytes = space.usage_bytes;
 	out->status.capacity_bytes = space.capacity_bytes;
 	out->status.capacity_overridden = space.is_overridden;

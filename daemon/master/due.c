@@ -32,7 +32,10 @@ void master_call_gone(struct master *m, struct call_id call)
 		c->call.n = 0;
 		return;
 	case CALL_HELD:
-		lease_drop_held(m, lease_find(m, c->session), c);
+		if (c->kind == MESSAGE_CLAIM)
+			claim_waiters_remove(&m->claims.waiters, c);
+		else
+			lease_drop_held(m, lease_find(m, c->session), c);
 		break;
 	case CALL_WATCHING:
 		watch_free(m, c->watch);

@@ -99,6 +99,7 @@ void master_begin(struct master *m, const struct moment *at)
 	reachability_begin(&m->reachability, at);
 	timers_set(&m->timers, &m->sessions.mark, m->session_now_ns + MASTER_MARK_EVERY_NS);
 	cache_begin(m, at);
+	claims_begin(m);
 	takeover_begin(m);
 	takeover_continue(m, at);
 	batches_continue(m, at, NULL);
@@ -120,6 +121,7 @@ void master_end(struct master *m, const struct moment *at)
 		l->acquiring = l->ending_call = NULL;
 		HASH_CLEAR(by_origin, l->waits);
 	}
+	claim_waiters_clear(&m->claims.waiters);
 	calls_refuse_begin(m);
 	HASH_ITER(hh, m->sessions.leases, l, next)
 		lease_retire(m, l);
@@ -230,6 +232,10 @@ static void session_ended(struct master *m, const struct moment *at, const struc
 static void effect_seen(struct master *m, const struct moment *at, const struct effect *e,
 			const struct effect *next)
 {
+	if (e->of_claim) {
+		claim_effect_seen(m, e);
+		return;
+	}
 	switch (e->kind) {
 	case EFFECT_GRANTED:
 		watches_before_push(m, e->session);
@@ -299,6 +305,8 @@ void master_applied(struct master *m, const struct moment *at, const struct entr
 		cache_decided(m, at, e);
 		batch_decided(&m->batches, e);
 		m->reaping -= e->kind == ENTRY_NODE_REAP && m->reaping > 0;
+		if (e->kind == ENTRY_CLAIM_CLOCK)
+			claim_expiry_applied(m, e);
 	}
 	/* A session must be known before its creation is answered. All other calls are answered
 	 * before the effects, so that an answer to the caller comes before pushes about it. */
@@ -306,6 +314,7 @@ void master_applied(struct master *m, const struct moment *at, const struct entr
 	if (c != NULL && e->kind == ENTRY_CHANGE)
 		change_audit(m, c, outcome->assembled != NULL ? outcome->assembled : e, outcome);
 	if (c != NULL && (ending_call_waits(m, at, c, e, &outcome->result) ||
+			  claim_call_queued(m, at, c, &outcome->result) ||
 			  revoke_goes_on(m, at, c, &outcome->result)))
 		c = NULL;
 	if (c != NULL && e->kind != ENTRY_SESSION_CREATE && e->kind != ENTRY_VISIT) {

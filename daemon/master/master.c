@@ -95,6 +95,9 @@ static void timer_fired(struct master *m, const struct moment *at, const struct 
 	case TIMER_WATCH:
 		watch_timeout(m, t->owner);
 		break;
+	case TIMER_CLAIM:
+		claim_call_answer(m, at, t->owner);
+		break;
 	case TIMER_RETRY:
 		retry_now(m, at);
 		break;
@@ -172,6 +175,7 @@ void master_tick(struct master *m, const struct moment *at)
 		lease_expire(m, at, t->owner);
 	lock_waits_end(m, at);
 	lock_delays_end(m, at);
+	claims_tick(m, at);
 	cache_tick(m, at);
 }
 
@@ -190,7 +194,7 @@ int64_t master_next_tick(const struct master *m, const struct moment *at)
 		return at->now_ns;
 	if (!m->serving)
 		return next_ns;
-	due_ns = next_due(m);
+	due_ns = time_earlier(next_due(m), claims_next(&m->claims, m->cell));
 	/* The session clock has run since the last event, as fast as the host's. So this reads the
 	 * clock at the present time, not at the last event: otherwise a host that asks often would
 	 * put the tick off each time. */

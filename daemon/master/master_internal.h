@@ -9,6 +9,7 @@
 #include "master/cache/cache.h"
 #include "master/calls/calls.h"
 #include "master/calls/order.h"
+#include "master/claims/claims.h"
 #include "master/guests/guests.h"
 #include "master/locks/locks.h"
 #include "master/requests/requests.h"
@@ -25,6 +26,7 @@ enum timer_kind {
 	TIMER_KEEPALIVE_ANSWER, /* owner: struct lease */
 	TIMER_HELD,             /* owner: struct open_call: Wait, on the session clock */
 	TIMER_WATCH,            /* owner: struct open_call: Watch, likewise */
+	TIMER_CLAIM,            /* owner: struct open_call: Claim, likewise */
 	TIMER_RETRY,            /* owner: struct master: refused proposals that come again */
 	TIMER_MARK,             /* owner: struct master */
 	TIMER_CAPACITY,         /* owner: struct master */
@@ -172,6 +174,7 @@ struct master {
 	struct watches watches;
 	struct derived_capacity capacity;
 	struct guests guests;
+	struct master_claims claims;
 	struct master_cache cache;
 	struct calls calls;
 	struct batches batches;

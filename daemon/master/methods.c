@@ -117,7 +117,7 @@ static const struct method methods[MESSAGE_KIND_END] = {
 	[MESSAGE_WATCH] = {watch_request, .may_be_in_session = true,
 		.also = "read on the node; for a recursive watch, also on each directory"},
 	[MESSAGE_CONTENDERS] = {contenders_request, .in_session = true,
-		.also = "a handle for reading or for writing"},
+		.also = "a handle for reading or for writing; with a path, either right"},
 	/* Visit and Change make the records of their successes themselves. */
 	[MESSAGE_VISIT] = {visit_request, .in_session = true, .uses = HANDLE_READ | HANDLE_WRITE,
 		.is_of_gateways = true, .also = "to resume a ZooKeeper session, its password",
@@ -128,6 +128,13 @@ static const struct method methods[MESSAGE_KIND_END] = {
 		.is_of_gateways = true, .reply = change_applied},
 	[MESSAGE_LOOK] = {look_request, .in_session = true, .uses = HANDLE_READ | HANDLE_WRITE,
 		.is_of_gateways = true},
+	[MESSAGE_CLAIM] = {claim_request,
+		.also = "write on the node; to create it, write on its parent",
+		.reply = claim_applied, .is_audited = true, .detail = claim_detail},
+	[MESSAGE_EXTEND] = {extend_request, .also = "write on the node",
+		.reply = claim_applied, .is_audited = true, .detail = claim_detail},
+	[MESSAGE_UNCLAIM] = {unclaim_request, .also = "write on the node, or an own claim on it",
+		.reply = unclaim_applied, .is_audited = true, .detail = claim_detail},
 	/* Each of its operations gets an audit record: see audit_multi(). */
 	[MESSAGE_MULTI] = {multi_request, .in_session = true,
 		.also = "read each node that a guard names, but for a lock of your own session; "

@@ -53,6 +53,11 @@ static const struct question {
 	{MESSAGE_READ, NULL, 0, false},
 	{MESSAGE_WATCH, NULL, 0, false},
 	{MESSAGE_CONTENDERS, NULL, 0, false},
+	{MESSAGE_CONTENDERS, "with a path", 0, true},
+	{MESSAGE_CLAIM, NULL, 0, false},
+	{MESSAGE_CLAIM, "of a new node", 0, true},
+	{MESSAGE_EXTEND, NULL, 0, false},
+	{MESSAGE_UNCLAIM, NULL, 0, false},
 	{MESSAGE_MULTI, "with a guard", 0, false},
 	{MESSAGE_MULTI, "with a change", 0, true},
 	{MESSAGE_VISIT, NULL, 0, false},
@@ -131,7 +136,7 @@ static bool open_for(struct world *w, const struct question *q, const char *who,
 	const char *path = q->kind == MESSAGE_READ_DIR ? "/ls/local/data" : FILE_PATH;
 	struct reply *a;
 
-	if (q->kind == MESSAGE_CONTENDERS)
+	if (q->kind == MESSAGE_CONTENDERS && !q->create)
 		uses = HANDLE_READ;
 	if (q->kind >= MESSAGE_VISIT && q->kind <= MESSAGE_LOOK)
 		path = ROOT_PATH;
@@ -143,6 +148,18 @@ static bool open_for(struct world *w, const struct question *q, const char *who,
 	a = open_as(w, who, r->session, path, 1, uses, WIRE_CREATE_NEVER);
 	r->handle = a->open.handle;
 	return a->error == ERROR_OK;
+}
+
+static void fill_for_claims(const struct question *q, struct request *r)
+{
+	if (q->kind == MESSAGE_CONTENDERS && q->create)
+		r->contenders.path = bytes_of_text(FILE_PATH);
+	if (q->kind >= MESSAGE_CLAIM && q->kind <= MESSAGE_UNCLAIM)
+		r->claim = (struct wire_claim){
+			.path = bytes_of_text(q->create ? "/ls/local/data/new" : FILE_PATH),
+			.id = bytes_of_text("id"),
+			.life_ns = NS_PER_S,
+		};
 }
 
 static void fill(struct world *w, const struct question *q, const char *who, struct request *r,
@@ -237,6 +254,7 @@ static bool is_served(const struct question *q, const char *who)
 	/* Without a name there is no own session, only somebody else's. */
 	r.session = session_of(&w, who[0] != '\0' ? who : ADMINISTRATOR);
 	fill(&w, q, who, &r, &op);
+	fill_for_claims(q, &r);
 	if (is_elsewhere(q->kind)) {
 		allowed = !master_refuses(w.master, &r, &refusal, why);
 	} else if (!open_for(&w, q, who, &r)) {

@@ -243,6 +243,27 @@ static void write_gateway(void)
 	buffer_release(&b);
 }
 
+/* One claim holds a lock and another waits for it; then both extend and release. */
+static void write_claims(void)
+{
+	struct request r = {.claim = {.path = bytes_of_text("/ls/local/a"),
+				      .life_ns = NS_PER_S,
+				      .wait_ns = NS_PER_S,
+				      .ephemeral = true}};
+	struct buffer b;
+
+	buffer_init(&b, 1024);
+	PUT(&b, 0);
+	for (r.kind = MESSAGE_CLAIM; r.kind <= MESSAGE_UNCLAIM; r.kind++) {
+		r.claim.id = bytes_of_text("1");
+		put_gateway_request(&b, &r);
+		r.claim.id = bytes_of_text("2");
+		put_gateway_request(&b, &r);
+	}
+	write_buffer("master", "claims", &b);
+	buffer_release(&b);
+}
+
 /* Two sessions, one lock; a holder, a waiter, a failover, and a client that goes. */
 static void write_master(void)
 {
@@ -327,6 +348,7 @@ void seed_machines(void)
 	write_paxos();
 	write_session();
 	write_master();
+	write_claims();
 	write_gateway();
 	write_records();
 	write_promises();

@@ -108,6 +108,11 @@ uint64_t propose(struct master *m, const struct moment *at, struct entry *e);
 /* Does the same behind the entries of the session that wait; `session` may be NULL. */
 uint64_t propose_in_order(struct master *m, const struct moment *at, struct entry *e,
 			  struct lease *session);
+/* Returns whether the list of entries that wait for readers has reached its limit. */
+bool changes_are_full(const struct master *m);
+/* Cancels the waiting Claim entries of a claim, so that its release does not overtake them. */
+void changes_withdraw_claim(struct master *m, const struct moment *at,
+			    const struct claim_change *claim);
 /* Returns whether the entry may be given to propose_in_order(); otherwise answers the call. */
 bool change_has_room(struct master *m, struct inbound *in, const struct entry *e);
 /* Returns whether a guest's Change is subject to pacing and back-pressure. If so, the guest is its

@@ -94,6 +94,17 @@ static const struct znode_op *block_znode_ops(struct block *b, const struct entr
 	return ops;
 }
 
+static void block_claim(struct block *b, struct claim_change *c)
+{
+	c->path = block_bytes(b, c->path);
+	c->principal = block_bytes(b, c->principal);
+	c->realm = block_bytes(b, c->realm);
+	c->id = block_bytes(b, c->id);
+	c->host = block_bytes(b, c->host);
+	c->command = block_bytes(b, c->command);
+	c->owner = block_bytes(b, c->owner);
+}
+
 /* Copies an entry that may wait, with all that it points to, and returns the size of the copy.
  * `to` may be NULL. */
 static size_t entry_copy(const struct entry *e, struct entry *to)
@@ -115,6 +126,8 @@ static size_t entry_copy(const struct entry *e, struct entry *to)
 		copy.node_write.contents = block_bytes(&b, e->node_write.contents);
 	} else if (e->kind == ENTRY_ACQUIRE) {
 		copy.acquire.owner = block_bytes(&b, e->acquire.owner);
+	} else if (entry_is_of_claims(e)) {
+		block_claim(&b, &copy.claim);
 	} else if (e->kind == ENTRY_REVOKE) {
 		copy.revoke.reason = block_bytes(&b, e->revoke.reason);
 	} else if (e->kind == ENTRY_NODE_SET_ACL) {
@@ -255,6 +268,12 @@ bool change_may_wait(const struct master *m, const struct inbound *in, const str
 	       (in->lease != NULL && in->lease->cache.waiting > 0);
 }
 
+bool changes_are_full(const struct master *m)
+{
+	return m->cache.waiting_count >= m->config.cache_limits.waiting ||
+	       m->cache.waiting_bytes >= WAITING_MAX_BYTES;
+}
+
 bool change_has_room(struct master *m, struct inbound *in, const struct entry *e)
 {
 	const struct master_cache *c = &m->cache;
@@ -274,9 +293,7 @@ bool change_has_room(struct master *m, struct inbound *in, const struct entry *e
 		reply_with(m, in->call, true, &full);
 		return false;
 	}
-	if ((c->waiting_count < m->config.cache_limits.waiting &&
-	     c->waiting_bytes < WAITING_MAX_BYTES) ||
-	    !change_may_wait(m, in, e))
+	if (!changes_are_full(m) || !change_may_wait(m, in, e))
 		return true;
 	if (free_at(&m->cache, c->waiting) - in->at->now_ns > full.retry_after_ns)
 		full.retry_after_ns = free_at(&m->cache, c->waiting) - in->at->now_ns;
@@ -509,6 +526,41 @@ static bool may_still_create(struct master *m, const struct entry *e)
 	return true;
 }
 
+/* The wait must not count toward the claim's life, and the caller's rights may have changed. */
+static void claim_refresh(struct master *m, struct claim_change *c)
+{
+	c->clock_ms = claim_clock_ms(&m->claims.clock, m->session_now_ns);
+	c->creates = c->creates && parent_is_checked(m, c->path) &&
+		     creation_allowed(m, c->principal, c->path, NULL);
+}
+
+static bool is_same_claim(const struct claim_change *a, const struct claim_change *b)
+{
+	return bytes_equal(a->id, b->id) && bytes_equal(a->path, b->path) &&
+	       bytes_equal(a->realm, b->realm) && bytes_equal(a->principal, b->principal);
+}
+
+void changes_withdraw_claim(struct master *m, const struct moment *at,
+			    const struct claim_change *claim)
+{
+	const struct cached_path *p = cached_path_find(&m->cache, claim->path);
+	struct cache_change *c, *next;
+
+	if (p == NULL || p->changes == 0)
+		return;
+	DL_FOREACH_SAFE(m->cache.waiting, c, next) {
+		struct open_call *call;
+
+		if (c->entry->kind != ENTRY_CLAIM || !is_same_claim(&c->entry->claim, claim))
+			continue;
+		call = call_pending(&m->calls, c->origin_number);
+		change_free(m, at, c);
+		reply_error(m, call->call, call->kind, ERROR_CANCELLED,
+			    "the claim was released before it was granted");
+		call_done(m, call);
+	}
+}
+
 static void change_propose(struct master *m, const struct moment *at, struct cache_change *c)
 {
 	struct entry *e = output_alloc(m, c->entry_bytes);
@@ -519,6 +571,8 @@ static void change_propose(struct master *m, const struct moment *at, struct cac
 	(void)entry_copy(c->entry, e);
 	e->wall_unix_ms = at->wall_unix_ms;
 	wait_end(&m->cache, c);
+	if (e->kind == ENTRY_CLAIM)
+		claim_refresh(m, &e->claim);
 	if (may_still_create(m, e)) {
 		output_proposal(m, e, rights_steps(m, e));
 		return;

@@ -32,6 +32,13 @@ static bool is_recorded(enum error error, bool is_audited, bool session_lives)
 	       (error == ERROR_SESSION_EXPIRED && session_lives);
 }
 
+/* A method that needs no session does not verify the one in the header. */
+static struct session_id session_named(const struct inbound *in)
+{
+	return in->method->in_session || in->method->may_be_in_session ? in->r->session
+								       : (struct session_id){0};
+}
+
 static struct bytes detail(struct master *m, const struct inbound *in)
 {
 	char text[AUDIT_DETAIL_BYTES];
@@ -73,6 +80,8 @@ static const char *action_of(const struct reply *r)
 		return "Create";
 	if (r->kind == MESSAGE_ACQUIRE && r->error == ERROR_OK && !r->acquire.grant.present)
 		return "Queue";
+	if (r->kind == MESSAGE_CLAIM && r->error == ERROR_OK && !r->claim.grant.present)
+		return "Queue";
 	return message_kind_name(r->kind);
 }
 
@@ -104,7 +113,7 @@ void audit_request(struct master *m, const struct inbound *in, const struct repl
 	d->action = action_of(r);
 	d->principal = output_copy(m, in->r->principal);
 	d->from = output_copy(m, in->r->from);
-	d->session = in->r->session;
+	d->session = session_named(in);
 	d->path = recorded_path(m, in->path);
 	d->detail = detail(m, in);
 	d->error = r->error;
@@ -151,7 +160,7 @@ struct subject *audit_subject(struct master *m, const struct inbound *in)
 	at = s->texts;
 	s->kind = r->kind;
 	s->method = in->method;
-	s->session = r->session;
+	s->session = session_named(in);
 	s->principal = keep(&at, r->principal);
 	s->from = keep(&at, r->from);
 	s->path = keep(&at, in->path);

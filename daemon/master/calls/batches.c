@@ -27,6 +27,10 @@ static bool takes_a_batch(enum entry_kind kind)
 	case ENTRY_MULTI:
 	case ENTRY_CONTINUE:
 	case ENTRY_CHANGE:
+	case ENTRY_CLAIM:
+	case ENTRY_EXTEND:
+	case ENTRY_UNCLAIM:
+	case ENTRY_CLAIM_CLOCK:
 		return true;
 	default:
 		return false;

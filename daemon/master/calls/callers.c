@@ -12,7 +12,7 @@ struct lease *lease_find(struct master *m, struct session_id id)
 	    id.n > t->revision.n)
 		return l;
 	s = cell_session(m->cell, id);
-	return s != NULL ? lease_inherit(m, s) : NULL;
+	return s != NULL && s->claim == NULL ? lease_inherit(m, s) : NULL;
 }
 
 struct stream *stream_find(const struct streams *streams, struct stream_id id)

@@ -50,6 +50,8 @@ struct multi_acquire {
  *    ├────► WATCHING ─┤              waits for a change: m->watches.paths
  *    │                └──► DUE       one of many calls whose outcome is known: m->calls.due
  *    └────► SEEKING ─────► over      waits for a master: m->finding
+ *
+ * A Claim that is queued moves from PENDING to HELD, and its place is m->claims.waiters.
  */
 enum call_state {
 	CALL_NEW,
@@ -112,6 +114,10 @@ struct open_call {
 			uint64_t ordinal;
 			bool ends_guest;
 		} change;
+		struct {
+			struct session_id session; /* HELD: the queued claim */
+			int64_t held_until_ns;     /* on the session clock */
+		} claim;
 		struct wire_prune_batch prune;
 		enum lock_mode mode;       /* ACQUIRE */
 		uint64_t ticket;           /* WAIT */
@@ -184,6 +190,8 @@ struct open_call *call_pend(struct master *m, const struct inbound *in, uint64_t
 void call_pend_again(struct calls *calls, struct open_call *c, uint64_t origin_number);
 /* Registers a call that is HELD or SEEKING; the caller puts it into its list. */
 struct open_call *call_hold(struct master *m, const struct inbound *in, enum call_state state);
+/* Holds a pending call whose entry was applied; likewise. */
+void call_hold_after_entry(struct calls *calls, struct open_call *c);
 struct open_call *call_pending(struct calls *calls, uint64_t origin_number);
 /* Puts the call into the list of those that may get the session a lock. */
 void call_may_get_lock(struct lease *l, struct open_call *c);

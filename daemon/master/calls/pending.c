@@ -11,7 +11,7 @@ void call_move(struct calls *calls, struct open_call *c, enum call_state to)
 			      [CALL_HELD] = true,
 			      [CALL_WATCHING] = true,
 			      [CALL_SEEKING] = true},
-		[CALL_PENDING] = {[CALL_DUE] = true},
+		[CALL_PENDING] = {[CALL_HELD] = true, [CALL_DUE] = true},
 		[CALL_HELD] = {[CALL_DUE] = true},
 		[CALL_WATCHING] = {[CALL_DUE] = true},
 	};
@@ -73,6 +73,16 @@ struct open_call *call_hold(struct master *m, const struct inbound *in, enum cal
 
 	call_move(&m->calls, c, state);
 	return c;
+}
+
+void call_hold_after_entry(struct calls *calls, struct open_call *c)
+{
+	struct quota *q = c->quota;
+
+	HASH_DELETE(by_origin, calls->pending, c);
+	call_move(calls, c, CALL_HELD);
+	quota_call_done(c);
+	quota_call(c, q, QUOTA_HELD);
 }
 
 struct open_call *call_pending(struct calls *calls, uint64_t origin_number)

@@ -233,6 +233,44 @@ void list_locks_request(struct master *m, struct inbound *in)
 	reply_with(m, in->call, true, &out);
 }
 
+static const struct session *session_or_claim_after(const struct cell *c, struct session_id after)
+{
+	const struct session *s = cell_session_after(c, after), *claim = cell_claim_after(c, after);
+
+	return s == NULL || (claim != NULL && claim->id.n < s->id.n) ? claim : s;
+}
+
+static struct wire_session_status session_status(struct master *m, const struct moment *at,
+						 const struct session *s)
+{
+	const struct lease *l = lease_find(m, s->id);
+	struct wire_session_status status = {
+		.session = s->id,
+		.principal = s->principal,
+		.host = s->host,
+		.pid = s->pid,
+		.command = command_for_display(s->command),
+		.created_unix_ms = s->created_unix_ms,
+		.lock_count = s->lock_count,
+		.claim = s->claim != NULL,
+	};
+
+	if (status.claim) {
+		status.lease_ns = status.left_ns = claim_left_ns(m, s);
+		return status;
+	}
+	CHECK(l != NULL);
+	status.lease_ns = l->granted_ns;
+	status.left_ns = time_later(lease_ends_at(l) - m->session_now_ns, 0);
+	status.handle_count = l->open_handles;
+	status.cached_count = cache_copy_count(&m->cache, l);
+	status.cache_left_ns = time_later(l->cache.until_ns - at->now_ns, 0);
+	status.cache_hits = l->cache.hits;
+	status.cache_misses = l->cache.misses;
+	status.guest = l->is_guest;
+	return status;
+}
+
 void list_sessions_request(struct master *m, struct inbound *in)
 {
 	struct reply out = {.kind = MESSAGE_LIST_SESSIONS};
@@ -246,33 +284,11 @@ void list_sessions_request(struct master *m, struct inbound *in)
 	if (limit == 0 || limit > LIST_LIMIT)
 		limit = LIST_LIMIT;
 	list = output_alloc(m, limit * sizeof(*list));
-	s = cell_session_after(m->cell, (struct session_id){in->r->list_sessions.after});
+	s = session_or_claim_after(m->cell, (struct session_id){in->r->list_sessions.after});
 	while (s != NULL && count < limit) {
-		const struct lease *l = lease_find(m, s->id);
-		int64_t left, cache_left;
-
-		CHECK(l != NULL);
-		left = lease_ends_at(l) - m->session_now_ns;
-		cache_left = l->cache.until_ns - in->at->now_ns;
 		out.list_sessions.next = s->id.n;
-		list[count++] = (struct wire_session_status){
-			.session = s->id,
-			.principal = s->principal,
-			.host = s->host,
-			.pid = s->pid,
-			.command = command_for_display(s->command),
-			.lease_ns = l->granted_ns,
-			.left_ns = left > 0 ? left : 0,
-			.created_unix_ms = s->created_unix_ms,
-			.lock_count = s->lock_count,
-			.handle_count = l->open_handles,
-			.cached_count = cache_copy_count(&m->cache, l),
-			.cache_left_ns = cache_left > 0 ? cache_left : 0,
-			.cache_hits = l->cache.hits,
-			.cache_misses = l->cache.misses,
-			.guest = l->is_guest,
-		};
-		s = cell_session_after(m->cell, s->id);
+		list[count++] = session_status(m, in->at, s);
+		s = session_or_claim_after(m->cell, s->id);
 	}
 	if (s == NULL)
 		out.list_sessions.next = 0;
@@ -291,7 +307,7 @@ void end_session_of_request(struct master *m, struct inbound *in)
 		.session_end = {.reason = SESSION_END_REVOKED},
 	};
 
-	if (lease_find(m, id) == NULL) {
+	if (cell_session(m->cell, id) == NULL) {
 		reply_error(m, in->call, in->r->kind, ERROR_NOT_FOUND, "there is no such session");
 		return;
 	}

@@ -60,6 +60,11 @@ static uint32_t position_behind(const struct lock *lock, struct bytes after)
 	return low;
 }
 
+int64_t claim_left_ns(const struct master *m, const struct session *s)
+{
+	return claim_clock_left_ns(&m->claims.clock, m->session_now_ns, s->claim->deadline_ms);
+}
+
 static struct wire_lock_party party_of(const struct master *m, struct session_id session,
 				       struct handle_id handle, enum lock_mode mode)
 {
@@ -74,6 +79,8 @@ static struct wire_lock_party party_of(const struct master *m, struct session_id
 		.host = s->host,
 		.pid = s->pid,
 		.command = command_for_display(s->command),
+		.claim = s->claim != NULL,
+		.claim_left_ns = s->claim != NULL ? claim_left_ns(m, s) : 0,
 	};
 }
 
@@ -141,19 +148,45 @@ bool contenders_page(struct master *m, struct inbound *in, const struct lock *lo
 	return true;
 }
 
+/* These two set in->node, which is NULL if the path has none. On failure they answer the call. */
+static bool node_by_handle(struct master *m, struct inbound *in)
+{
+	if (!handle_resolve(m, in, 0))
+		return false;
+	if ((in->handle->uses & ~in->handle->denied & (HANDLE_READ | HANDLE_WRITE)) == 0) {
+		reply_error(m, in->call, in->r->kind, ERROR_PERMISSION_DENIED,
+			    "this handle may neither read the node nor take its lock");
+		return false;
+	}
+	return true;
+}
+
+static bool node_by_path(struct master *m, struct inbound *in)
+{
+	const struct request *r = in->r;
+	const char *why = NULL;
+	struct bytes inner;
+
+	if (!path_resolve(m, in, r->contenders.path, &inner))
+		return false;
+	if (!path_allowed(m, r->principal, inner, HANDLE_WRITE, NULL) &&
+	    !path_allowed(m, r->principal, inner, HANDLE_READ, &why)) {
+		reply_error(m, in->call, r->kind, ERROR_PERMISSION_DENIED, why);
+		return false;
+	}
+	in->node = cell_node_at(m->cell, inner);
+	return true;
+}
+
 void contenders_request(struct master *m, struct inbound *in)
 {
 	struct reply out = {.kind = MESSAGE_CONTENDERS};
 	struct contenders_page page;
 
-	if (!handle_resolve(m, in, 0))
+	if (!(in->r->contenders.path.size > 0 ? node_by_path(m, in) : node_by_handle(m, in)))
 		return;
-	if ((in->handle->uses & ~in->handle->denied & (HANDLE_READ | HANDLE_WRITE)) == 0) {
-		reply_error(m, in->call, in->r->kind, ERROR_PERMISSION_DENIED,
-			    "this handle may neither read the node nor take its lock");
-		return;
-	}
-	if (!contenders_page(m, in, in->node->lock, in->r->contenders.after, &page))
+	if (!contenders_page(m, in, in->node != NULL ? in->node->lock : NULL,
+			     in->r->contenders.after, &page))
 		return;
 	out.contenders.count = page.count;
 	out.contenders.parties = page.parties;

@@ -9,7 +9,9 @@ _Static_assert((PAGE_MAX + RUNNING_MAX) *
 			       (160 + 4ul * CELL_TEXT_MAX_BYTES + CELL_REASON_MAX_BYTES) <
 		       WIRE_MESSAGE_MAX_BYTES,
 	       "a page is bounded by its count");
-_Static_assert((int)HOLD_RELEASED == WIRE_HOLD_RELEASED && (int)HOLD_RESTORED == WIRE_HOLD_RESTORED,
+_Static_assert((int)HOLD_RELEASED == WIRE_HOLD_RELEASED &&
+		       (int)HOLD_RESTORED == WIRE_HOLD_RESTORED &&
+		       (int)HOLD_TIMED_OUT == WIRE_HOLD_TIMED_OUT,
 	       "the ends of holds have the same numbers");
 
 static bool has_history(struct master *m, const struct inbound *in)
@@ -36,6 +38,7 @@ static struct wire_hold hold_shown(struct master *m, const struct past_hold *h)
 				.principal = output_copy(m, h->principal),
 				.host = output_copy(m, h->host),
 				.pid = h->pid,
+				.claim = h->is_claim,
 				.command = output_copy(m, h->command),
 				.since_unix_ms = h->since_unix_ms,
 				.fencing_token = h->token.n,

@@ -101,12 +101,25 @@ bool lock_repeated(struct master *m, struct inbound *in, struct open_call *c)
 	return true;
 }
 
+/* Returns the node of a Claim that may be queued, or NULL. */
+static const struct node *claim_queues_at(const struct cell *cell, const struct claim_change *c)
+{
+	const struct session *s = cell_claim(cell, c->instance, c->principal, c->realm, c->id);
+
+	if (c->try_only ||
+	    (s != NULL && cell_holder(cell, c->instance, s->id, CLAIM_HANDLE) != NULL))
+		return NULL;
+	return cell_node(cell, c->instance);
+}
+
 bool master_can_wait(const struct master *m, const struct entry *e)
 {
 	const struct acquisition *a = entry_acquisition(e);
 	const struct node *n = a != NULL && !a->try_only ? cell_node(m->cell, a->instance)
 							 : cell_lock_joined(m->cell, e);
 
+	if (e->kind == ENTRY_CLAIM)
+		n = claim_queues_at(m->cell, &e->claim);
 	return n != NULL && n->lock != NULL && n->lock->waiter_count > 0;
 }
 

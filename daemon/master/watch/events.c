@@ -287,6 +287,14 @@ static void note_acquire(struct master *m, const struct result *r)
 		note_lock(m, CHANGE_LOCKED, n);
 }
 
+/* A Claim that only renews its hold or its place in the queue causes no event. */
+static void note_claim(struct master *m, const struct result *r)
+{
+	if (r->error == ERROR_BUSY || r->ticket.n == r->revision.n ||
+	    r->grant.revision.n == r->revision.n)
+		note_acquire(m, r);
+}
+
 /* The token of a znode's lock is the handle of its first holder. */
 static bool begins_period(const struct effect *granted)
 {
@@ -364,6 +372,8 @@ void watches_applied(struct master *m, const struct entry *e, const struct outco
 		return;
 	if (entry_acquisition(e) != NULL)
 		note_acquire(m, &o->result);
+	else if (e->kind == ENTRY_CLAIM)
+		note_claim(m, &o->result);
 	else if (e->kind == ENTRY_MULTI)
 		note_multi(m, e, &o->result);
 	else if (o->result.error == ERROR_OK && change_joins_lock(e))

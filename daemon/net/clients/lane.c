@@ -33,12 +33,28 @@ void lanes_free(struct streams *all)
 	id_table_release(&all->lanes);
 }
 
+static bool counts_as_claim(enum message_kind kind)
+{
+	return kind == MESSAGE_CLAIM || kind == MESSAGE_EXTEND || kind == MESSAGE_UNCLAIM;
+}
+
+/* Calls about claims have their own limit, so that they never displace a KeepAlive. Part of it is
+ * reserved for extensions and releases, which must not be refused because other claims wait. The
+ * limit exceeds the client's, because a call that the client has abandoned stays open here. */
+static bool lane_has_room(const struct lane *l, enum message_kind kind)
+{
+	if (!counts_as_claim(kind))
+		return l->call_count - l->claim_count < NET_CALLS_PER_STREAM_MAX;
+	return l->claim_count < (kind == MESSAGE_CLAIM ? 2u : 3u) * WIRE_CLAIMS_PER_STREAM_MAX;
+}
+
 /* Forgets a call that was answered or lost its lane. */
 static void envelope_end(struct net *n, struct envelope *e)
 {
 	id_table_remove(&n->calls, e->head.id);
 	DL_DELETE(e->lane->calls, e);
 	e->lane->call_count--;
+	e->lane->claim_count -= counts_as_claim(e->head.kind);
 	e->lane->stream->call_count--;
 	e->next = n->streams->envelope_pool;
 	n->streams->envelope_pool = e;
@@ -66,6 +82,7 @@ static struct envelope *envelope_begin(struct net *n, struct lane *l, uint64_t c
 	};
 	DL_APPEND(l->calls, e);
 	l->call_count++;
+	l->claim_count += counts_as_claim(e->head.kind);
 	l->stream->call_count++;
 	return e;
 }
@@ -300,8 +317,7 @@ void lane_deliver(struct net *n, struct lane *l, struct bytes input)
 		lane_refuse_call(n, l, client_call_id, e, trouble);
 		return;
 	}
-	call = l->call_count < NET_CALLS_PER_STREAM_MAX ? envelope_begin(n, l, client_call_id)
-							: NULL;
+	call = lane_has_room(l, n->request.kind) ? envelope_begin(n, l, client_call_id) : NULL;
 	if (call == NULL) {
 		lane_refuse_call(n, l, client_call_id, ERROR_RESOURCE_EXHAUSTED,
 				 "too many calls are open on this stream");

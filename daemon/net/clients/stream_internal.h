@@ -32,6 +32,7 @@ struct lane {
 	bool announced; /* the replica knows of it */
 	struct envelope *calls;
 	uint32_t call_count;
+	uint32_t claim_count;   /* those of the calls that are about claims */
 	struct lane *next_over; /* in streams->lanes_over */
 	UT_hash_handle hh;      /* in stream->lanes, by number */
 };

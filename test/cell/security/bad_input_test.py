@@ -66,6 +66,20 @@ def renew_request(u):
     return pb.RenewRequest(header=u.header(), handle=root, guests=[guest])
 
 
+def claim_request(u):
+    u.names += 1
+    return pb.ClaimRequest(
+        header=pb.Header(cell="local"), path=f"/ls/local/c{u.id}-{u.names}", id="id",
+        life_ms=600000, mode=pb.LOCK_SHARED, wait_ms=1, owner="o", host="h", pid=1, command="c")
+
+
+def claimed(u):
+    """Creates a claim, and returns the fields that identify it."""
+    request = claim_request(u)
+    assert u.raw.bytes("/chubby.v1.Chubby/Claim", request.SerializeToString()).code == "OK"
+    return {"header": request.header, "path": request.path, "id": request.id}
+
+
 GOOD = {
     "FindMaster": lambda u: pb.FindMasterRequest(wait_ms=100, cell="local"),
     "CreateSession": lambda u: pb.CreateSessionRequest(
@@ -91,6 +105,9 @@ GOOD = {
     "CheckSequencer": lambda u: pb.CheckSequencerRequest(
         sequencer=u.acquire(u.fresh()).grant.sequencer, cell="local"),
     "Contenders": lambda u: pb.ContendersRequest(header=u.header(), handle=held(u)),
+    "Claim": claim_request,
+    "Extend": lambda u: pb.ExtendRequest(**claimed(u), life_ms=1000),
+    "Unclaim": lambda u: pb.UnclaimRequest(**claimed(u)),
     "Multi": lambda u: pb.MultiRequest(header=u.header(True), ops=[
         pb.MultiOp(kind=pb.MultiOp.GUARD_EXISTS, path="/ls/local")]),
     "Visit": lambda u: pb.VisitRequest(header=u.header(), handle=u.root(), password=bytes(16),
@@ -139,6 +156,10 @@ NEEDED = {
     "Change.ops": "INVALID_ARGUMENT", "Look.room_bytes": "TOO_LARGE",
     "Read.header": "OK", "Read.path": "INVALID_PATH",  # it needs no session
     "Watch.handle": "OK",
+    "Claim.header": "OK", "Claim.path": "INVALID_PATH", "Claim.id": "INVALID_ARGUMENT",
+    "Extend.header": "OK", "Extend.path": "INVALID_PATH", "Extend.id": "INVALID_ARGUMENT",
+    "Unclaim.header": "OK", "Unclaim.path": "INVALID_PATH", "Unclaim.id": "INVALID_ARGUMENT",
+    "Claim.life_ms": "INVALID_ARGUMENT", "Extend.life_ms": "INVALID_ARGUMENT",
     "SetQuota.path": "INVALID_PATH", "Prune.path": "INVALID_PATH",
     "Acquire.mode": "INVALID_ARGUMENT", "RevokeLock.path": "INVALID_PATH",
     "CheckAccess.path": "INVALID_PATH",

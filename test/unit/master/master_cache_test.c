@@ -595,6 +595,30 @@ static void a_new_root_of_znodes_ends_all_cached_absences(void **state)
 	world_free(&s.w);
 }
 
+static void a_claim_that_creates_its_file_waits_unless_it_is_released(void **state)
+{
+	struct request r = {.kind = MESSAGE_CLAIM,
+			    .claim = {.path = bytes_of_text("/ls/local/new"),
+				      .id = bytes_of_text("released"),
+				      .life_ns = NS_PER_S}};
+	struct call_id released, kept;
+	struct scene s;
+
+	scene_begin(&s);
+	(void)read_path(&s.w, &s.reader, "/ls/local/new");
+	assert_true(read_path(&s.w, &s.reader, "/ls/local/new"));
+	released = world_send(&s.w, 0, &r);
+	r.kind = MESSAGE_UNCLAIM;
+	assert_true(is_done(&s, world_send(&s.w, 0, &r)));
+	assert_int_equal(world_answer(&s.w, released)->reply.error, ERROR_CANCELLED);
+	r.kind = MESSAGE_CLAIM;
+	r.claim.id = bytes_of_text("kept");
+	kept = world_send(&s.w, 0, &r);
+	assert_waits(&s, kept, TERM);
+	assert_int_equal(world_answer(&s.w, kept)->reply.claim.left_ns, NS_PER_S);
+	world_free(&s.w);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -622,6 +646,7 @@ int main(void)
 		cmocka_unit_test(an_ephemeral_node_is_opened_at_once_unless_it_is_being_deleted),
 		cmocka_unit_test(an_open_behind_a_write_makes_its_ephemeral_node_again),
 		cmocka_unit_test(a_reader_that_gives_its_cache_up_lets_changes_go_on),
+		cmocka_unit_test(a_claim_that_creates_its_file_waits_unless_it_is_released),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

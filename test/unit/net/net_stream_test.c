@@ -163,6 +163,30 @@ static void test_stream_malformed(void **state)
 	raw_end(k);
 }
 
+/* Open claims exceed the limit of other calls, and do not count toward it. */
+static void test_stream_claim_limit(void **state)
+{
+	const struct request claim = {.kind = MESSAGE_CLAIM};
+	struct fixture *f = *state;
+	struct raw_call *k = &f->calls[0];
+	const uint64_t last = NET_CALLS_PER_STREAM_MAX + 10;
+
+	open_stream(f, k, 1);
+	for (uint64_t i = 2; i <= last; i++) {
+		raw_expect(&f->client, f->net, NET_REQUEST);
+		raw_until(&f->client, f->net, &k->sending, false);
+		buffer_clear(&f->out);
+		assert_int_equal(wire_encode_client_envelope(i, &claim, &f->out), ERROR_OK);
+		raw_send(k, i < last ? buffer_view(&f->out) : envelope(f, i, 0), false);
+	}
+	raw_expect(&f->client, f->net, NET_REQUEST);
+	grpc_call_cancel(k->call, NULL);
+	raw_expect(&f->client, f->net, NET_STREAM_CLOSED);
+	raw_until(&f->client, f->net, &k->ended, true);
+	raw_until(&f->client, f->net, &k->sending, false);
+	raw_end(k);
+}
+
 /* A stream with too many calls open has the next one refused, and only that. */
 static void test_stream_call_limit(void **state)
 {
@@ -268,13 +292,10 @@ static void test_one_message_a_turn(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		WITH_NET(test_stream_in_order),
-		WITH_NET(test_stream_closed_on_client_death),
-		WITH_NET(test_stream_half_closed),
-		WITH_NET(test_stream_close_with_reason),
-		WITH_NET(test_stream_malformed),
-		WITH_NET(test_stream_call_limit),
-		WITH_NET(test_stream_that_does_not_read),
+		WITH_NET(test_stream_in_order),    WITH_NET(test_stream_closed_on_client_death),
+		WITH_NET(test_stream_half_closed), WITH_NET(test_stream_close_with_reason),
+		WITH_NET(test_stream_malformed),   WITH_NET(test_stream_call_limit),
+		WITH_NET(test_stream_claim_limit), WITH_NET(test_stream_that_does_not_read),
 		WITH_NET(test_one_message_a_turn),
 	};
 	int failed;

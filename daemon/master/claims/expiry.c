@@ -1,0 +1,83 @@
+/*
+ * While claims exist, the master logs the claim clock every second, unless requests have done so.
+ * The same entry ends overdue claims. The cell selects them when it applies the entry, so an
+ * extension that reaches the log first always wins.
+ *
+ * Only one such entry is undecided at a time. During a mass expiry the master pauses between
+ * batches, so that other requests get most of the replicas' time.
+ */
+#include "master/master_internal.h"
+
+#define LOG_EVERY_MS 1000
+/* Deadlines count from readings that were rounded down, so expiry lags by one unit. */
+#define ROUNDING_MS 1
+#define EXPIRED_AT_ONCE 1024u
+#define REST_MIN_NS (10 * NS_PER_MS)
+#define REST_MAX_NS (100 * NS_PER_MS)
+/* With more unsaved changes, a mass expiry waits for the state to be saved, up to the timeout. */
+#define UNSAVED_MAX_BYTES ((size_t)1 << 20)
+#define UNSAVED_TIMEOUT_NS (250 * NS_PER_MS)
+
+void claims_begin(struct master *m)
+{
+	m->claims.clock = (struct claim_clock){
+		.began_ms = cell_meta(m->cell)->claim_clock_ms,
+		.began_session_ns = m->session_now_ns,
+		.drift_ppm = m->config.drift_ppm,
+	};
+	m->claims.expiry = (struct claim_expiry){0};
+}
+
+int64_t master_claim_clock_ms(const struct master *m)
+{
+	return m->serving ? claim_clock_ms(&m->claims.clock, m->session_now_ns)
+			  : cell_meta(m->cell)->claim_clock_ms;
+}
+
+int64_t claims_next(const struct master_claims *claims, const struct cell *cell)
+{
+	const struct claim_expiry *x = &claims->expiry;
+	int64_t due_ms, rest_until_ns = x->rest_until_ns;
+
+	if (cell_claim_count(cell) == 0 || x->is_proposed)
+		return TIME_NEVER;
+	due_ms = time_earlier(cell_claim_earliest(cell)->claim->deadline_ms,
+			      cell_meta(cell)->claim_clock_ms + LOG_EVERY_MS);
+	if (x->is_behind && cell_dirty_bytes(cell) >= UNSAVED_MAX_BYTES)
+		rest_until_ns += UNSAVED_TIMEOUT_NS;
+	return time_later(claim_clock_reaches(&claims->clock, due_ms + ROUNDING_MS), rest_until_ns);
+}
+
+static void expiry_propose(struct master *m, const struct moment *at)
+{
+	struct entry e = {.kind = ENTRY_CLAIM_CLOCK, .guard_epoch = m->epoch};
+
+	e.claim.clock_ms = master_claim_clock_ms(m) - ROUNDING_MS;
+	e.claim.expire_count = cell_claims_overdue(m->cell, e.claim.clock_ms, EXPIRED_AT_ONCE);
+	m->claims.expiry.is_proposed = true;
+	m->claims.expiry.proposed_ns = m->session_now_ns;
+	propose(m, at, &e);
+}
+
+void claims_tick(struct master *m, const struct moment *at)
+{
+	if (claims_next(&m->claims, m->cell) <= m->session_now_ns)
+		expiry_propose(m, at);
+}
+
+void claim_expiry_applied(struct master *m, const struct entry *e)
+{
+	struct claim_expiry *x = &m->claims.expiry;
+	const int64_t busy_ns = m->session_now_ns - x->proposed_ns;
+
+	x->is_proposed = false;
+	x->is_behind = cell_claims_overdue(m->cell, e->claim.clock_ms, 1) > 0;
+	x->rest_until_ns = m->session_now_ns +
+			   (x->is_behind ? time_earlier(2 * busy_ns, REST_MAX_NS) : REST_MIN_NS);
+}
+
+void claim_expiry_refused(struct claim_expiry *x, int64_t session_ns)
+{
+	x->is_proposed = false;
+	x->rest_until_ns = session_ns + RETRY_AFTER_NS;
+}

@@ -1,0 +1,99 @@
+/* Converts the results of entries about claims into replies. */
+#include "master/master_internal.h"
+#include "master/requests/acquisition.h"
+
+const char claim_no_directory[] =
+	"the lock's directory does not exist: create it with `chubby mkdir`";
+
+struct reply claim_reply(const struct master *m, const struct moment *at, const struct open_call *c,
+			 struct session_id claim)
+{
+	const struct session *s = cell_session(m->cell, claim);
+	struct reply out = {.kind = c->kind, .revision = cell_meta(m->cell)->revision.n};
+
+	out.claim.held_ns = at->now_ns - c->received_ns;
+	if (s != NULL)
+		out.claim.left_ns = claim_left_ns(m, s);
+	return out;
+}
+
+void claim_reply_retry(struct master *m, struct call_id call, enum message_kind kind,
+		       const char *why)
+{
+	reply_with(m, call, true,
+		   &(struct reply){.kind = kind,
+				   .error = ERROR_UNAVAILABLE,
+				   .message = bytes_of_text(why),
+				   .retry_after_ns = RETRY_AFTER_NS});
+}
+
+static const char *limit_text(const struct cell *cell)
+{
+	if (cell_claim_count(cell) >= CLAIMS_MAX)
+		return "the cell has reached its limit of 100,000 claims: release some, or wait "
+		       "until they expire";
+	return "this principal has reached its limit of 50,000 claims, or the lock's queue is "
+	       "full: release some claims, or try again later";
+}
+
+static void refuse(struct master *m, const struct open_call *c, enum error error)
+{
+	const char *why = NULL;
+
+	switch (error) {
+	case ERROR_HANDLE_STALE:
+		claim_reply_retry(m, c->call, c->kind,
+				  "the lock's node has just changed; send the request again");
+		return;
+	case ERROR_ALREADY_HELD:
+		error = ERROR_INVALID_ARGUMENT;
+		why = "this id already claims the lock in the other mode: release that claim, or "
+		      "use a new id";
+		break;
+	case ERROR_LOCK_LOST:
+		why = "the claim does not hold the lock: it has expired, was released or revoked, "
+		      "or the id or token is wrong";
+		break;
+	case ERROR_NOT_FOUND:
+		why = claim_no_directory;
+		break;
+	case ERROR_RESOURCE_EXHAUSTED:
+		why = limit_text(m->cell);
+		break;
+	case ERROR_BUSY:
+	case ERROR_WRONG_KIND:
+		why = acquire_refusal(m, c, error);
+		break;
+	default:
+		break;
+	}
+	reply_error(m, c->call, c->kind, error, why);
+}
+
+void claim_applied(struct master *m, const struct moment *at, const struct open_call *c,
+		   const struct result *r)
+{
+	const struct lock_holder *h;
+	struct reply out;
+
+	if (r->error != ERROR_OK) {
+		refuse(m, c, r->error);
+		return;
+	}
+	h = cell_holder(m->cell, r->instance, r->session, CLAIM_HANDLE);
+	CHECK(h != NULL);
+	out = claim_reply(m, at, c, r->session);
+	out.claim.grant = holder_grant(m, r->instance, h);
+	out.claim.already_held = c->kind == MESSAGE_CLAIM && !r->created;
+	/* The remaining time is valid only if no other master has advanced the clock. */
+	reply_with(m, c->call, true, &out);
+}
+
+void unclaim_applied(struct master *m, const struct moment *at, const struct open_call *c,
+		     const struct result *r)
+{
+	struct reply out = plain_reply(m, c, r);
+
+	out.unclaim.released = r->session.n != 0;
+	reply_with(m, c->call, false, &out);
+}

@@ -1,0 +1,203 @@
+/* Validates Claim, Extend and Unclaim requests, checks their rights, and proposes their entries. */
+#include "master/master_internal.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "wire/handle.h"
+#include "wire/path.h"
+
+/* New claims leave half of a client's pending calls to the claims that it already has. */
+#define PENDING_NEW_MAX (MASTER_PENDING_OF_ONE_MAX / 2)
+
+_Static_assert(WIRE_CLAIM_ID_MAX_BYTES == CLAIM_ID_MAX_BYTES, "ids have one limit");
+_Static_assert(WIRE_CLAIM_REALM_MAX_BYTES == CLAIM_REALM_MAX_BYTES, "realms have one limit");
+_Static_assert(WIRE_CLAIM_LIFE_MAX_NS / NS_PER_MS == CLAIM_LIFE_MAX_MS, "lives have one limit");
+
+/* A request while it becomes an entry. */
+struct draft {
+	struct entry entry;
+	const struct node *node; /* NULL: it does not exist */
+	bool claim_exists;
+};
+
+static bool request_is_valid(struct master *m, const struct inbound *in)
+{
+	const struct request *r = in->r;
+
+	if (cell_meta(m->cell)->format < CELL_FORMAT_CLAIMS)
+		reply_error(m, in->call, r->kind, ERROR_UNIMPLEMENTED,
+			    "this cell supports claims only after `chubby upgrade finish`");
+	else if (r->claim.id.size == 0)
+		reply_error(m, in->call, r->kind, ERROR_INVALID_ARGUMENT,
+			    "the claim's id is empty: use a unique id, such as a UUID");
+	else if (r->kind != MESSAGE_UNCLAIM && (r->claim.life_ns < WIRE_CLAIM_LIFE_MIN_NS ||
+						r->claim.life_ns > WIRE_CLAIM_LIFE_MAX_NS))
+		reply_error(m, in->call, r->kind, ERROR_INVALID_ARGUMENT,
+			    "a claim's time to live must be between 1 second and 7 days");
+	else
+		return true;
+	return false;
+}
+
+/* Fills in the fields that the three entries share. On failure it answers the call. */
+static bool draft_begin(struct master *m, struct inbound *in, enum entry_kind kind, struct draft *d)
+{
+	const struct request *r = in->r;
+	struct claim_change *c = &d->entry.claim;
+	struct bytes path;
+	const char *why = NULL;
+
+	stream_used(m, in->stream);
+	if (!request_is_valid(m, in) || !path_resolve(m, in, r->claim.path, &path))
+		return false;
+	d->entry = (struct entry){.kind = kind, .guard_epoch = m->epoch};
+	*c = (struct claim_change){
+		.clock_ms = master_claim_clock_ms(m),
+		.path = path,
+		/* Without certificates, a caller has a name on the UNIX socket but not over TCP,
+		 * and must find its claim by either route. */
+		.principal = principal_stored(m->config.access.open ? BYTES_NONE : r->principal),
+		.realm = r->claim.realm,
+		.id = r->claim.id,
+	};
+	if (kind != ENTRY_UNCLAIM)
+		c->life_ms = (r->claim.life_ns + NS_PER_MS - 1) / NS_PER_MS;
+	d->node = cell_node_at(m->cell, path);
+	d->claim_exists = d->node != NULL && cell_claim(m->cell, d->node->instance, c->principal,
+							c->realm, c->id) != NULL;
+	/* A principal that has lost its right may still release its own claim. */
+	if ((kind == ENTRY_UNCLAIM && d->claim_exists) ||
+	    path_allowed(m, r->principal, path, HANDLE_WRITE, &why))
+		return true;
+	reply_error(m, in->call, r->kind, ERROR_PERMISSION_DENIED, why);
+	return false;
+}
+
+static bool caller_has_room(struct master *m, const struct quota *q, const struct draft *d)
+{
+	const bool is_new = d->entry.kind == ENTRY_CLAIM && !d->claim_exists;
+
+	if (!admission_is_idle(&q->admission, &m->calls) &&
+	    (quota_is_reached(q, QUOTA_PENDING) ||
+	     (is_new && q->used[QUOTA_PENDING] >= PENDING_NEW_MAX))) {
+		m->limited[QUOTA_PENDING]++;
+		return false;
+	}
+	return admission_has_room(&q->admission, &m->calls, m->config.limits.pending, false);
+}
+
+/* An earlier copy of the request may be in the log, so overload is never a final answer. */
+static void draft_propose(struct master *m, struct inbound *in, struct draft *d)
+{
+	struct quota *q = quota_of_caller(m, in);
+	struct open_call *c;
+
+	if (!caller_has_room(m, q, d) ||
+	    (changes_are_full(m) && change_may_wait(m, in, &d->entry))) {
+		claim_reply_retry(m, in->call, in->r->kind,
+				  "too many operations are under way; send the request again");
+		return;
+	}
+	if (d->entry.kind == ENTRY_CLAIM)
+		lock_delay_end_if_over(m, in->at, d->node);
+	q->admission.latest_origin = propose(m, in->at, &d->entry);
+	c = call_pend(m, in, q->admission.latest_origin);
+	quota_call(c, q, QUOTA_PENDING);
+	c->may_repeat = true;
+	c->instance = d->node != NULL ? d->node->instance : 0;
+	c->claim.held_until_ns = m->session_now_ns +
+				 time_earlier(in->r->claim.wait_ns, WIRE_CLAIM_WAIT_MAX_NS);
+}
+
+/* Decides whether the entry may create its file. Such an entry waits for clients that have cached
+ * the directory, so an existing file is recreated only if its deletion is under way. Returns false
+ * if it has answered the call. */
+static bool draft_plan_creation(struct master *m, const struct inbound *in, struct draft *d)
+{
+	struct claim_change *c = &d->entry.claim;
+	const char *why = NULL;
+
+	if (d->node != NULL) {
+		const struct cached_path *p = cached_path_find(&m->cache, c->path);
+
+		c->instance = d->node->instance;
+		c->creates = !d->claim_exists && p != NULL && p->deletions > 0 &&
+			     !access_is_acl_path(c->path) &&
+			     creation_allowed(m, c->principal, c->path, NULL);
+		return true;
+	}
+	if (!creation_allowed(m, c->principal, c->path, &why))
+		reply_error(m, in->call, MESSAGE_CLAIM, ERROR_PERMISSION_DENIED, why);
+	else if (access_is_acl_path(c->path))
+		reply_error(m, in->call, MESSAGE_CLAIM, ERROR_INVALID_ARGUMENT,
+			    "this path is reserved for ACLs: choose another path for the lock");
+	else if (!parent_is_checked(m, c->path))
+		reply_error(m, in->call, MESSAGE_CLAIM, ERROR_NOT_FOUND, claim_no_directory);
+	else
+		c->creates = true;
+	return c->creates;
+}
+
+void claim_request(struct master *m, struct inbound *in)
+{
+	const struct wire_claim *asked = &in->r->claim;
+	struct draft d;
+	struct claim_change *c = &d.entry.claim;
+
+	if (!draft_begin(m, in, ENTRY_CLAIM, &d) || !draft_plan_creation(m, in, &d))
+		return;
+	c->mode = asked->mode == WIRE_LOCK_SHARED ? LOCK_SHARED : LOCK_EXCLUSIVE;
+	c->try_only = asked->try_only;
+	c->ephemeral = asked->ephemeral;
+	c->principal_max = m->config.access.open ? 0 : CLAIMS_OF_ONE_MAX;
+	c->owner = asked->owner;
+	c->pid = asked->pid;
+	c->host = text_shown(asked->host, CELL_TEXT_MAX_BYTES);
+	/* The arguments of the command, which may include the id, are not stored. */
+	c->command = text_shown(command_for_display(asked->command), CELL_TEXT_MAX_BYTES);
+	draft_propose(m, in, &d);
+}
+
+void extend_request(struct master *m, struct inbound *in)
+{
+	struct draft d;
+
+	if (!draft_begin(m, in, ENTRY_EXTEND, &d))
+		return;
+	d.entry.claim.token.n = in->r->claim.fencing_token;
+	draft_propose(m, in, &d);
+}
+
+/* The entry is proposed even if the claim does not exist, because its Claim may be under way. */
+void unclaim_request(struct master *m, struct inbound *in)
+{
+	struct draft d;
+	struct claim_change *c = &d.entry.claim;
+
+	if (!draft_begin(m, in, ENTRY_UNCLAIM, &d))
+		return;
+	changes_withdraw_claim(m, in->at, c);
+	/* Cached readers must not delay a release. If there are any, the file is deleted later. */
+	c->reaps = d.claim_exists && d.node->ephemeral && d.node->kind == NODE_FILE;
+	if (c->reaps && change_may_wait(m, in, &d.entry))
+		c->reaps = false;
+	draft_propose(m, in, &d);
+}
+
+/* The id is a secret, and stays out of the audit log. */
+void claim_detail(const struct request *r, char text[AUDIT_DETAIL_BYTES])
+{
+	const char *mode = r->claim.mode == WIRE_LOCK_SHARED ? "shared, " : "exclusive, ";
+	const struct bytes realm = r->claim.realm;
+	size_t size = 0;
+
+	text[0] = '\0';
+	if (r->kind != MESSAGE_UNCLAIM)
+		size = (size_t)snprintf(text, AUDIT_DETAIL_BYTES, "%sfor %" PRId64 " ms",
+					r->kind == MESSAGE_CLAIM ? mode : "",
+					r->claim.life_ns / NS_PER_MS);
+	if (realm.size > 0)
+		snprintf(text + size, AUDIT_DETAIL_BYTES - size, "%sas %.*s", size > 0 ? ", " : "",
+			 (int)realm.size, (const char *)realm.data);
+}
