@@ -2,6 +2,7 @@
  * Calls: numbered when first sent, sent again on a new link under the same number, completed once.
  */
 #include "session/calls.h"
+#include "session/claim.h"
 #include "session/ephemeral.h"
 #include "session/search.h"
 
@@ -74,6 +75,10 @@ enum error call_fate(const struct session *s, const struct call *c)
 		return s->reason; /* what the call got ended with the session */
 	if (request_is_numbered(&c->request) && c->sent_count > 0)
 		return ERROR_OUTCOME_UNKNOWN;
+	if (c->claim.was_queued && s->now_ns >= c->wait_until_ns)
+		return ERROR_DEADLINE_EXCEEDED;
+	if (c->claim.was_sent && !c->claim.id_is_private)
+		return ERROR_OUTCOME_UNKNOWN;
 	return s->reason != ERROR_OK ? s->reason : ERROR_UNAVAILABLE;
 }
 
@@ -106,6 +111,8 @@ uint64_t session_call(struct session *s, int64_t now_ns, const struct session_re
 	c->wait_until_ns = r->wait_until_ns;
 	if (r->ephemeral_path.size > 0)
 		ephemeral_begin(s, c, r);
+	if (r->request->kind == MESSAGE_CLAIM)
+		claim_call_begin(s, c, r);
 	call_deadline_set(s, c, r->deadline_ns);
 	if (r->request->kind == MESSAGE_CLOSE && s->handles > 0)
 		s->handles--;
@@ -138,7 +145,7 @@ void session_cancel(struct session *s, int64_t now_ns, uint64_t call)
 	c = call_find(s, call);
 	if (c == NULL || !c->caller_waits)
 		return;
-	if (c->state == CALL_HELD)
+	if (c->state == CALL_HELD && !call_is_about_claim(c))
 		s->dropped_watches++;
 	call_abandon(s, c, ERROR_CANCELLED, "the application asked for that");
 	if (s->dropped_watches >= SESSION_DROPPED_WATCHES_MAX) {
@@ -170,7 +177,10 @@ static void call_send(struct session *s, struct call *c)
 
 		c->request.watch.wait_ns = left_ns > NS_PER_MS ? left_ns : NS_PER_MS;
 	}
-	call_place(s, c, watch_is_held(c) ? CALL_HELD : CALL_SENT);
+	if (call_is_about_claim(c))
+		claim_call_place(s, c);
+	else
+		call_place(s, c, watch_is_held(c) ? CALL_HELD : CALL_SENT);
 	c->sent_ns = s->now_ns;
 	c->sent_count++;
 	c->cache_drops = s->cache.drops;
@@ -251,7 +261,8 @@ static void call_again(struct session *s, struct call *c, const struct reply *r,
  * nothing happened, although the last attempt found no room. */
 static bool may_have_begun(const struct call *c)
 {
-	return request_is_numbered(&c->request) && c->sent_count > 1 && c->sent_count < SENT_MOST;
+	return (request_is_numbered(&c->request) || call_is_about_claim(c)) && c->sent_count > 1 &&
+	       c->sent_count < SENT_MOST;
 }
 
 /* Whether the call gives something back. Such calls are sent until they succeed, since a lock
@@ -259,7 +270,8 @@ static bool may_have_begun(const struct call *c)
 static bool gives_back(const struct call *c)
 {
 	return c->request.kind == MESSAGE_CLOSE || c->request.kind == MESSAGE_RELEASE ||
-	       c->request.kind == MESSAGE_CANCEL || (c->seeks && c->sent_count < SENT_MOST);
+	       c->request.kind == MESSAGE_UNCLAIM || c->request.kind == MESSAGE_CANCEL ||
+	       (c->seeks && c->sent_count < SENT_MOST);
 }
 
 static void call_comes_back(struct session *s, struct call *c, const struct reply *r)
@@ -275,7 +287,7 @@ static void call_comes_back(struct session *s, struct call *c, const struct repl
 
 void call_answered(struct session *s, struct call *c, const struct reply *r)
 {
-	if (c->state != CALL_HELD)
+	if (c->state != CALL_HELD && !c->claim.was_queued)
 		link_timed(s, c->sent_ns);
 	switch (r->error) {
 	case ERROR_NOT_MASTER:
@@ -331,6 +343,8 @@ void call_answered(struct session *s, struct call *c, const struct reply *r)
 		multi_answered(s, c, r);
 	else if (c->request.kind == MESSAGE_WATCH)
 		watch_call_answered(s, c, r);
+	else if (call_is_about_claim(c))
+		claim_call_answered(s, c, r);
 	else
 		call_complete(s, c, r);
 }
@@ -371,6 +385,8 @@ void calls_tick(struct session *s)
 
 		if (s->now_ns >= c->deadline_ns)
 			call_deadline(s, c, "no master answered in time");
+		else if (c->state != CALL_LATER && call_is_about_claim(c))
+			claim_call_overdue(s, c);
 		else
 			call_queue(s, c, c->not_before_ns);
 	}

@@ -155,8 +155,8 @@ void call_queue_as_new(struct session *s, struct call *c)
 
 static void timer_set(struct session *s, struct call *c)
 {
-	int64_t at_ns = c->state == CALL_LATER ? time_earlier(c->not_before_ns, c->deadline_ns)
-					       : c->deadline_ns;
+	const bool wakes = c->state == CALL_LATER || (c->state == CALL_HELD && c->claim.was_sent);
+	int64_t at_ns = wakes ? time_earlier(c->not_before_ns, c->deadline_ns) : c->deadline_ns;
 
 	if (at_ns == TIME_NEVER)
 		timers_cancel(&s->timers, &c->timer);

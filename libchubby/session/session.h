@@ -186,11 +186,16 @@ struct session_request {
 	int64_t wait_until_ns;
 	/* A CLOSE that releases a lock. It succeeds only if the cell answers within the session. */
 	bool unlocks;
+	/* Only the caller knows the id of this CLAIM, so giving up the call releases the claim. */
+	bool claim_id_is_private;
 };
 
 /* Takes a call. An ACQUIRE is done when the lock is granted or refused: the wait in the queue is
  * part of it. Returns the name of the call for session_cancel(). A read with `request->cache` asks
- * for a copy: the driver may keep the result if it is `cachable`, at its place in the actions. */
+ * for a copy: the driver may keep the result if it is `cachable`, at its place in the actions.
+ *
+ * A CLAIM is repeated for its whole `wait_ns`, which may be TIME_NEVER; after that it succeeds
+ * without a grant. In the result of a CLAIM or an EXTEND, `left_ns` counts from now. */
 uint64_t session_call(struct session *s, int64_t now_ns, const struct session_request *r);
 /* Ends the call with CANCELLED, unless it is done already. What was sent may still take effect;
  * a lock or a handle that the call gets is given back. Until then, calls for the lock of the

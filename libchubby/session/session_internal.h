@@ -11,6 +11,7 @@
  *   queue.c      the lists, timers and numbers of calls
  *   lock_wait.c  the wait for a lock
  *   ephemeral.c  an acquire that also opens its node
+ *   claim.c      locks with a time to live
  *   undo.c       undoes calls that lost their caller
  *   watch.c      tells the application of changes
  *   cache.c      the cache lease, and invalidations
@@ -42,6 +43,15 @@ enum call_state {
 	CALL_CANCELLING, /* an acquire whose deadline passed: Cancel is under way */
 };
 
+/* The progress of a Claim, an Extend or an Unclaim: see claim.h. */
+struct claim_progress {
+	int64_t sent_ns; /* of the latest attempt */
+	bool was_sent, was_repeated, was_queued;
+	bool may_hold;        /* the last attempt was answered with a place in the queue */
+	bool id_is_private;   /* see struct session_request */
+	bool answer_is_stale; /* the call became an Unclaim after its latest attempt was sent */
+};
+
 struct call {
 	uint64_t id;
 	enum call_state state;
@@ -69,6 +79,7 @@ struct call {
 	uint64_t told;
 	bool caller_waits; /* SESSION_DONE is owed to `context` */
 	void *context;
+	struct claim_progress claim; /* while HELD, its answer is due at not_before_ns */
 	uint64_t ticket;
 	uint64_t wait_id;    /* envelope of a Wait that asks for the ticket; 0: none */
 	uint64_t acquire_id; /* of a Cancel: the acquire that it ends; 0: none */

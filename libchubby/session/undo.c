@@ -13,6 +13,7 @@
  * and hold it again by another call, whose caller relies on it.
  */
 #include "session/calls.h"
+#include "session/claim.h"
 
 #include <string.h>
 #include <utlist.h>
@@ -398,6 +399,10 @@ void call_abandon(struct session *s, struct call *c, enum error e, const char *t
 
 	if (c->request.kind == MESSAGE_ACQUIRE) {
 		acquire_abandon(s, c, e, text);
+		return;
+	}
+	if (c->request.kind == MESSAGE_CLAIM) {
+		claim_call_abandon(s, c, e, text);
 		return;
 	}
 	if (c->request.kind == MESSAGE_RELEASE && c->sent_count > 0) {

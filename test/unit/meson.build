@@ -79,6 +79,7 @@ unit_tests = {
     'session_again': [session_dep],
     'session_answers': [session_dep],
     'session_cell': [session_dep],
+    'session_claim': [session_dep],
     'session_crowd': [session_dep],
     'session_invariants': [session_dep],
     'session_lock': [session_dep],

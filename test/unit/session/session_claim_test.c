@@ -1,0 +1,165 @@
+/*
+ * A session repeats a waiting Claim across holds and failovers, never overstates the time left, and
+ * releases an abandoned claim only if nobody else can know its id.
+ */
+#include "session_fixture.h"
+
+#define LIFE (60 * NS_PER_S)
+
+struct scene {
+	struct client c;
+	struct connected l;
+	uint64_t call;
+};
+
+static void claim(struct scene *s, int64_t wait_ns, int64_t deadline_ns, bool id_is_private)
+{
+	const struct request r = {.kind = MESSAGE_CLAIM,
+				  .claim = {.path = bytes_of_text("/ls/local/a"),
+					    .id = bytes_of_text("id"),
+					    .life_ns = LIFE,
+					    .wait_ns = wait_ns}};
+
+	s->call = session_call(s->c.s, s->c.now,
+			       &(struct session_request){.request = &r,
+							 .deadline_ns = deadline_ns,
+							 .context = s,
+							 .claim_id_is_private = id_is_private});
+	look(&s->c);
+}
+
+static int set_up(void **state)
+{
+	static struct scene s;
+
+	begin(&s.c);
+	s.l = client_connect(&s.c);
+	*state = &s;
+	return 0;
+}
+
+static int tear_down(void **state)
+{
+	end(&((struct scene *)*state)->c);
+	return 0;
+}
+
+static void answer(struct scene *s, bool granted)
+{
+	struct reply r = {.kind = MESSAGE_CLAIM,
+			  .claim = {.left_ns = LIFE, .already_held = granted}};
+
+	if (granted)
+		r.claim.grant = a_grant();
+	message(&s->c, s->l.link, s->call, &r);
+}
+
+static int64_t hold_ns(const struct scene *s)
+{
+	assert_non_null(sent(&s->c, MESSAGE_CLAIM));
+	return sent(&s->c, MESSAGE_CLAIM)->request.claim.wait_ns;
+}
+
+static void time_counts_from_sending(void **state)
+{
+	struct scene *s = *state;
+
+	claim(s, TIME_NEVER, TIME_NEVER, false);
+	at(&s->c, 100 * MS);
+	answer(s, true);
+	assert_true(done(&s->c, s)->reply.claim.already_held);
+	assert_int_equal(s->c.now + done(&s->c, s)->reply.claim.left_ns,
+			 lease_end(START, LIFE, DRIFT_PPM_DEFAULT));
+}
+
+static void repeats_until_the_wait_ends(void **state)
+{
+	struct scene *s = *state;
+
+	claim(s, 7000 * MS, TIME_NEVER, false);
+	assert_int_equal(hold_ns(s), 0);
+	answer(s, false);
+	assert_int_equal(hold_ns(s), 5000 * MS);
+	assert_int_equal(session_calls_sent(s->c.s), 0);
+	at(&s->c, 5000 * MS);
+	assert_int_equal(s->c.count, 0);
+	answer(s, false);
+	assert_int_equal(hold_ns(s), 2000 * MS);
+	at(&s->c, 2000 * MS);
+	answer(s, false);
+	assert_false(done(&s->c, s)->reply.claim.grant.present);
+	assert_null(find(&s->c, SESSION_SEND));
+}
+
+static void survives_failover_and_deletion(void **state)
+{
+	struct scene *s = *state;
+
+	claim(s, TIME_NEVER, TIME_NEVER, false);
+	answer(s, false);
+	s->l = fail_over(&s->c, s->l, "e:5", 4);
+	kept_alive(&s->c, &s->l, 0, LEASE, 4);
+	assert_int_equal(hold_ns(s), 0);
+	refuse(&s->c, s->l.link, s->call, MESSAGE_NONE, ERROR_HANDLE_STALE);
+	assert_int_equal(hold_ns(s), 0);
+	answer(s, true);
+	assert_true(done(&s->c, s)->reply.claim.grant.present);
+	assert_false(done(&s->c, s)->reply.claim.already_held);
+}
+
+static void notices_a_silent_master(void **state)
+{
+	struct scene *s = *state;
+
+	claim(s, TIME_NEVER, TIME_NEVER, false);
+	answer(s, false);
+	while (find(&s->c, SESSION_ASK) == NULL)
+		at(&s->c, session_next_tick(s->c.s) - s->c.now);
+	assert_in_range(s->c.now - START, 5000 * MS, 6000 * MS);
+}
+
+static void unanswered_claim_is_not_released(void **state)
+{
+	struct scene *s = *state;
+
+	claim(s, 0, START + 100 * MS, false);
+	at(&s->c, 100 * MS);
+	assert_int_equal(done(&s->c, s)->reply.error, ERROR_OUTCOME_UNKNOWN);
+	assert_null(s->c.s->calls);
+}
+
+static void private_claim_is_released_after_a_late_grant(void **state)
+{
+	struct scene *s = *state;
+	const struct reply released = {.kind = MESSAGE_UNCLAIM};
+
+	claim(s, TIME_NEVER, TIME_NEVER, true);
+	session_cancel(s->c.s, s->c.now, s->call);
+	look(&s->c);
+	assert_int_equal(done(&s->c, s)->reply.error, ERROR_CANCELLED);
+	message(&s->c, s->l.link, sent(&s->c, MESSAGE_UNCLAIM)->call_id, &released);
+	answer(s, true);
+	assert_null(done(&s->c, s));
+	assert_memory_equal(sent(&s->c, MESSAGE_UNCLAIM)->request.claim.id.data, "id", 2);
+	s->l = fail_over(&s->c, s->l, "e:5", 4);
+	kept_alive(&s->c, &s->l, 0, LEASE, 4);
+	assert_null(sent(&s->c, MESSAGE_CLAIM));
+	message(&s->c, s->l.link, sent(&s->c, MESSAGE_UNCLAIM)->call_id, &released);
+	assert_null(s->c.s->calls);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(time_counts_from_sending),
+		TEST(repeats_until_the_wait_ends),
+		TEST(survives_failover_and_deletion),
+		TEST(notices_a_silent_master),
+		TEST(unanswered_claim_is_not_released),
+		TEST(private_claim_is_released_after_a_late_grant),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
