@@ -620,6 +620,8 @@ struct chubby_contender {
 	int64_t since_unix_ms;
 	uint32_t pid;
 	enum chubby_mode mode;
+	int64_t claim_left_ms; /* of a claim: the time until it expires */
+	bool claim;            /* see chubby_claim() */
 };
 struct chubby_contenders {
 	size_t count;
@@ -896,6 +898,76 @@ CHUBBY_START chubby_multi_numbered_finish(struct chubby_call *call, uint64_t ret
 					  struct chubby_error *ret_error);
 
 #undef CHUBBY_START
+
+/* ---- claims --------------------------------------------------------------------------------- */
+
+/*
+ * A claim holds a lock for a stated time to live, its life. Nothing renews it, and it outlasts the
+ * session and the process. Any client of the same principal that knows its path and id can extend
+ * or release it. All three calls are idempotent, so repeat them after OUTCOME_UNKNOWN. They are not
+ * ordered with other unfinished calls. UNIMPLEMENTED: the cell's upgrade is not finished.
+ */
+#define CHUBBY_CLAIM_ID_MAX_BYTES 128
+#define CHUBBY_CLAIM_LIFE_MIN_MS 1000
+#define CHUBBY_CLAIM_LIFE_MAX_MS 604800000
+
+/* Describes a granted claim. It never changes, and stays valid after chubby_disconnect(). */
+struct chubby_claim;
+
+/* Creates the node if necessary, and acquires its lock for `life_ms`. Use each `id` for one hold
+ * only. If it is NULL, the library generates one, and releases the claim if the call times out or
+ * is cancelled. A claim with your own id is never released implicitly. `flags` is CHUBBY_EPHEMERAL
+ * or 0. `owner`, `options` and `ret_claim` may be NULL. A claim has no lock-delay, so
+ * lock_delay_ms is ignored. BUSY, DEADLINE_EXCEEDED: as for chubby_acquire(). */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_claim(
+	struct chubby *cell, const char *path, const char *id, int64_t life_ms, const char *owner,
+	int flags, const struct chubby_acquire_options *options, struct chubby_claim **ret_claim,
+	struct chubby_error *ret_error);
+/* Makes the claim last at least `life_ms` from now. LOCK_LOST: the claim does not hold the lock,
+ * or `token` is neither 0 nor its fencing token. `ret_claim` may be NULL. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_claim_extend(struct chubby *cell,
+								const char *path, const char *id,
+								int64_t life_ms, uint64_t token,
+								struct chubby_claim **ret_claim,
+								struct chubby_error *ret_error);
+/* Ends the claim's hold or wait, and succeeds even if there is no such claim. `ret_released` (may
+ * be NULL) tells whether the last attempt of this call found the claim. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_claim_release(struct chubby *cell,
+								 const char *path, const char *id,
+								 bool *ret_released,
+								 struct chubby_error *ret_error);
+
+CHUBBY_API const char *chubby_claim_id(const struct chubby_claim *claim);
+CHUBBY_API uint64_t chubby_claim_token(const struct chubby_claim *claim);
+CHUBBY_API const char *chubby_claim_sequencer(const struct chubby_claim *claim);
+CHUBBY_API const char *chubby_claim_fence_name(const struct chubby_claim *claim);
+/* Returns a lower bound of the remaining life, without asking the cell. Later extensions, releases
+ * and revocations do not affect the result. */
+CHUBBY_API int64_t chubby_claim_left_ms(const struct chubby_claim *claim);
+/* True if this id held the lock before chubby_claim() was called: two jobs may be sharing it. */
+CHUBBY_API bool chubby_claim_was_held(const struct chubby_claim *claim);
+/* Frees the description, but does not release the claim. NULL is allowed. */
+CHUBBY_API void chubby_claim_free(struct chubby_claim *claim);
+
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_claim_start(
+	struct chubby *cell, const char *path, const char *id, int64_t life_ms, const char *owner,
+	int flags, const struct chubby_acquire_options *options, chubby_done_callback *done,
+	void *context, struct chubby_call **ret_call, struct chubby_error *ret_error);
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_claim_finish(struct chubby_call *call,
+								struct chubby_claim **ret_claim,
+								struct chubby_error *ret_error);
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_claim_extend_start(
+	struct chubby *cell, const char *path, const char *id, int64_t life_ms, uint64_t token,
+	chubby_done_callback *done, void *context, struct chubby_call **ret_call,
+	struct chubby_error *ret_error);
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_claim_extend_finish(
+	struct chubby_call *call, struct chubby_claim **ret_claim, struct chubby_error *ret_error);
+/* If `ret_call` is NULL, the release runs in the background, and `done` is not called. */
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_claim_release_start(
+	struct chubby *cell, const char *path, const char *id, chubby_done_callback *done,
+	void *context, struct chubby_call **ret_call, struct chubby_error *ret_error);
+CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_claim_release_finish(
+	struct chubby_call *call, bool *ret_released, struct chubby_error *ret_error);
 
 /* ---- recipes -------------------------------------------------------------------------------- */
 

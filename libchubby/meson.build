@@ -22,6 +22,7 @@ chubby_support = static_library('chubby_support',
 chubby_admin = static_library('chubby_admin', 'admin/cell_init.c', 'admin/operator.c',
   kwargs: part_options)
 chubby_client = static_library('chubby_client',
+  files('api/claim.c'),
   files('recipes/barrier_tickets.c'),
   files('recipes/assignment.c', 'recipes/sha256.c', 'recipes/shard.c', 'recipes/shards.c', 'recipes/shards_join.c'),
   files('recipes/shards_gate.c', 'recipes/shards_health.c'),

@@ -43,6 +43,7 @@ struct chubby_operator {
 	} known[TRIALS_SERVERS_MAX];   /* the list's servers first, in its order */
 	uint32_t master;               /* the last server that answered as master */
 	uint32_t attempts;             /* of the last operator_call() */
+	int64_t sent_ns;               /* of the last of these attempts */
 };
 
 enum error operator_open(const char *servers, const char *cell,
@@ -311,8 +312,18 @@ static enum attempt attempt(struct chubby_operator *o, uint32_t i, const struct 
 			    struct reply *ret_reply, uint32_t *ret_next)
 {
 	int64_t left_ns = until_ns - clock_now_ns();
+	struct request unheld;
 	enum error e;
 
+	/* Only the first attempt of a Claim is held. If each silent server took that long, the
+	 * claim would lose its place in the queue. */
+	if (r->kind == MESSAGE_CLAIM && o->attempts == 1) {
+		try_ns += r->claim.wait_ns;
+	} else if (r->kind == MESSAGE_CLAIM) {
+		unheld = *r;
+		unheld.claim.wait_ns = 0;
+		r = &unheld;
+	}
 	if (leads_elsewhere(o, i, r)) {
 		*ret_reply = (struct reply){
 			.error = ERROR_UNAVAILABLE,
@@ -408,6 +419,7 @@ enum error operator_call(struct chubby_operator *o, const struct request *r, boo
 		uint32_t next = at;
 
 		o->attempts++;
+		o->sent_ns = began_ns;
 		switch (attempt(o, at, r, try_ns, until_ns, arena, &reply, &next)) {
 		case ATTEMPT_DONE:
 			o->master = at;
@@ -442,6 +454,27 @@ enum error operator_call(struct chubby_operator *o, const struct request *r, boo
 			nanosleep(&pause, NULL);
 	}
 	return nobody(&search, o, ret_error);
+}
+
+enum error operator_find_master(struct chubby_operator *o, int64_t timeout_ns,
+				struct chubby_error *ret_error)
+{
+	const struct request find = {.kind = MESSAGE_FIND_MASTER};
+	struct reply answer = {0};
+	struct arena arena;
+	enum error e;
+
+	arena_init(&arena, REPLY_MAX_BYTES);
+	e = operator_call(o, &find, true, timeout_ns, &arena, &answer, ret_error);
+	if (e == ERROR_OK && !answer.find_master.self)
+		o->master = learn(o, answer.find_master.address, o->master);
+	arena_release(&arena);
+	return e;
+}
+
+int64_t operator_call_sent_ns(const struct chubby_operator *o)
+{
+	return o->sent_ns;
 }
 
 bool operator_call_was_repeated(const struct chubby_operator *o)

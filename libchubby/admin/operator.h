@@ -29,6 +29,11 @@ MUST_USE enum error operator_call(struct chubby_operator *o, const struct reques
 /* Returns whether the last operator_call() sent its request more than once. Then an attempt may
  * have taken effect of which the answer says nothing. */
 bool operator_call_was_repeated(const struct chubby_operator *o);
+/* Returns the time at which the last attempt of the last operator_call() began. */
+int64_t operator_call_sent_ns(const struct chubby_operator *o);
+/* Asks any replica for the master, to which the next operator_call() then goes first. */
+MUST_USE enum error operator_find_master(struct chubby_operator *o, int64_t timeout_ns,
+					 struct chubby_error *ret_error);
 /* Sends `r` to one server, by its position in the list. UNAVAILABLE comes with a message about
  * the server. */
 MUST_USE enum error operator_call_server(struct chubby_operator *o, uint32_t server,

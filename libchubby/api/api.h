@@ -7,6 +7,7 @@
  *                             the calls on nodes and locks
  *   lock_path.c, lock_all.c   locks by their paths, with these calls
  *   lock_ephemeral.c          locks that leave no node behind
+ *   claim.c                   locks with a time to live
  *   watch.c, changes.c        watches of handles, and changes of paths
  *   tool.h                    what only the command line tool may call
  */

@@ -109,6 +109,25 @@ static void multi_dispose(const struct chubby_call *call, post_function *post)
 	}
 }
 
+static void claim_give_back(struct chubby *cell, const struct wire_claim *claim,
+			    post_function *post)
+{
+	const struct client_request ask = {
+		.request = {.kind = MESSAGE_UNCLAIM, .claim = *claim},
+		.deadline_ns = TIME_NEVER,
+	};
+	struct chubby_call *call = client_call_new(cell, NULL, &ask);
+
+	call->discarded = true;
+	if (!post(cell, &call->post))
+		client_call_unref(call);
+}
+
+void client_claim_give_back(struct chubby *cell, const struct wire_claim *claim)
+{
+	claim_give_back(cell, claim, session_driver_post);
+}
+
 static void dispose(const struct chubby_call *call, post_function *post)
 {
 	const enum message_kind kind = call->request.kind;
@@ -128,6 +147,8 @@ static void dispose(const struct chubby_call *call, post_function *post)
 			  &a->acquire.grant, post);
 	else if (kind == MESSAGE_MULTI)
 		multi_dispose(call, post);
+	else if (call->lock.claim_id_is_private && a->claim.grant.present)
+		claim_give_back(call->cell, &call->request.claim, post);
 }
 
 void client_call_dispose(struct chubby_call *call)

@@ -43,6 +43,7 @@ struct lock_call {
 	struct bytes ephemeral_path; /* see struct session_request, also for the next one */
 	int64_t wait_until_ns;
 	struct chubby_handle *unlocked; /* of a CLOSE; freed when the call is done */
+	bool claim_id_is_private;       /* see struct session_request */
 };
 
 struct chubby_call {
@@ -72,6 +73,7 @@ struct chubby_call {
 
 	/* The answer: the library thread's until the call is done. */
 	enum error error;
+	int64_t answered_ns;
 	struct reply reply;                  /* OK: points into `arena` */
 	struct arena arena;                  /* owned */
 	char message[CALL_MESSAGE_BYTES];    /* not OK: what the cell or the session said */
@@ -192,6 +194,8 @@ enum chubby_code client_call_result(const struct chubby_call *call, struct chubb
 /* Sends a CLOSE or a RELEASE without waiting for its answer. */
 void client_call_give_back(struct chubby *cell, enum message_kind kind, struct bytes token,
 			   uint64_t handle_number);
+/* Sends an UNCLAIM without waiting for its answer. */
+void client_claim_give_back(struct chubby *cell, const struct wire_claim *claim);
 /* Gives back what the call got, since its answer is not used. */
 void client_call_dispose(struct chubby_call *call);
 /* Frees what the call owns, but not the call. */

@@ -92,6 +92,13 @@ static void arguments_copy(struct chubby_call *call)
 		lent[0] = &call->lock.ephemeral_path;
 		lent[1] = &r->acquire.owner;
 		break;
+	case MESSAGE_CLAIM:
+	case MESSAGE_EXTEND:
+	case MESSAGE_UNCLAIM:
+		lent[0] = &r->claim.path;
+		lent[1] = &r->claim.id;
+		lent[2] = &r->claim.owner;
+		break;
 	case MESSAGE_READ:
 		lent[0] = &r->read.path;
 		break;

@@ -113,7 +113,8 @@ void client_call_wait_here(struct chubby_call *call)
 {
 	if (call->request.kind == MESSAGE_ACQUIRE)
 		acquire_await(call);
-	else if (call->request.kind == MESSAGE_WATCH && call->handle == NULL)
+	else if (call->request.kind == MESSAGE_CLAIM ||
+		 (call->request.kind == MESSAGE_WATCH && call->handle == NULL))
 		(void)grant_await(call, 0);
 	else
 		answer_await(call);

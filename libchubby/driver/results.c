@@ -101,6 +101,8 @@ static struct chubby_contender *contender_new(const struct wire_lock_party *p)
 	c->token = p->fencing_token;
 	c->since_unix_ms = p->since_unix_ms;
 	c->pid = p->pid;
+	c->claim = p->claim;
+	c->claim_left_ms = p->claim_left_ns / NS_PER_MS;
 	c->mode = (enum chubby_mode)p->mode;
 	return c;
 }

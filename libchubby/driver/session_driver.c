@@ -82,6 +82,11 @@ static void unimplemented_explain(struct chubby_call *c)
 		[MESSAGE_CONTENDERS] = "shows the queue of a lock only to `chubby who`",
 	};
 
+	if (c->request.kind == MESSAGE_CLAIM || c->request.kind == MESSAGE_EXTEND ||
+	    c->request.kind == MESSAGE_UNCLAIM) {
+		snprintf(c->message, sizeof(c->message), "%s", CLAIMS_UNSUPPORTED);
+		c->says_all = true;
+	}
 	if (lacks[c->request.kind] == NULL)
 		return;
 	snprintf(c->message, sizeof(c->message),
@@ -127,6 +132,7 @@ static void call_done(struct chubby *cell, struct chubby_call *c, const struct r
 		      bool was_sent)
 {
 	c->error = r->error;
+	c->answered_ns = cell->input_ns;
 	if (r->error == ERROR_OK) {
 		c->reply = *r;
 	} else {
@@ -335,6 +341,7 @@ static void call_begin(struct chubby *cell, int64_t now_ns, struct chubby_call *
 		.ephemeral_path = c->lock.ephemeral_path,
 		.wait_until_ns = c->lock.wait_until_ns,
 		.unlocks = c->lock.unlocked != NULL,
+		.claim_id_is_private = c->lock.claim_id_is_private,
 	};
 
 	cache_call_begins(c, now_ns);

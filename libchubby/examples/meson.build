@@ -16,3 +16,4 @@ foreach name : ['shard_of', 'shards']
   example_programs += executable('example_' + name, 'shards' / name + '.c', dependencies: chubby_dep)
 endforeach
 example_programs += executable('example_per_key', 'per_key/per_key.c', dependencies: chubby_dep)
+example_programs += executable('example_claim', 'claims/claim.c', dependencies: chubby_dep)

@@ -19,4 +19,9 @@ __attribute__((format(printf, 3, 4))) enum chubby_code error_report(struct chubb
 enum chubby_code error_report_refusal(struct chubby_error *ret_error, const char *what,
 				      enum error e, struct bytes message, bool is_whole);
 
+/* The message for UNIMPLEMENTED, since an older master cannot name the methods of claims. */
+#define CLAIMS_UNSUPPORTED                                                                         \
+	"this cell does not support claims yet: upgrade every replica, then run `chubby upgrade "  \
+	"finish`"
+
 #endif

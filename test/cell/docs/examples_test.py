@@ -197,6 +197,15 @@ def per_key():
 
 
 @case
+def claim():
+    """claim: a second process extends and releases the claim of the first"""
+    with cells.Cell(replicas=1) as c:
+        words = "claim", "/ls/local/export", run(c, "claim", "/ls/local/export").strip()
+        assert run(c, *words).startswith("working with token ") and c.locks() == []
+        assert "lost" in run(c, *words, status=1)
+
+
+@case
 def election():
     """elect: the leader is found; while nobody stands for it, an old address is not believed"""
     with cells.Cell(replicas=3) as c:
