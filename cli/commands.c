@@ -5,6 +5,7 @@
 
 #include "admin/admin.h"
 #include "base/version.h"
+#include "claims/claims.h"
 #include "fence/fence.h"
 #include "files/files.h"
 #include "inspect/inspect.h"
@@ -16,17 +17,53 @@
 #define NAME_COLUMNS 8
 
 const struct command *const commands[] = {
-	&command_lock,      &command_locks,    &command_who,       &command_history,
-	&command_deadlocks, &command_revoke,   &command_check,     &command_fence,
-	&command_ls,        &command_watch,    &command_wait,      &command_cat,
-	&command_put,       &command_mkdir,    &command_rm,        &command_prune,
-	&command_stat,      &command_du,       &command_acl,       &command_multi,
-	&command_elect,     &command_leader,   &command_semaphore, &command_queue,
-	&command_barrier,   &command_shards,   &command_shard_of,  &command_status,
-	&command_doctor,    &command_sessions, &command_session,   &command_history_limits,
-	&command_capacity,  &command_quota,    &command_cell,      &command_member,
-	&command_handover,  &command_upgrade,  &command_backup,    &command_pki,
-	&command_bench,     &command_version,  &command_help,      NULL,
+	&command_lock,
+	&command_claim,
+	&command_extend,
+	&command_release,
+	&command_locks,
+	&command_who,
+	&command_history,
+	&command_deadlocks,
+	&command_revoke,
+	&command_check,
+	&command_fence,
+	&command_ls,
+	&command_watch,
+	&command_wait,
+	&command_cat,
+	&command_put,
+	&command_mkdir,
+	&command_rm,
+	&command_prune,
+	&command_stat,
+	&command_du,
+	&command_acl,
+	&command_multi,
+	&command_elect,
+	&command_leader,
+	&command_semaphore,
+	&command_queue,
+	&command_barrier,
+	&command_shards,
+	&command_shard_of,
+	&command_status,
+	&command_doctor,
+	&command_sessions,
+	&command_session,
+	&command_history_limits,
+	&command_capacity,
+	&command_quota,
+	&command_cell,
+	&command_member,
+	&command_handover,
+	&command_upgrade,
+	&command_backup,
+	&command_pki,
+	&command_bench,
+	&command_version,
+	&command_help,
+	NULL,
 };
 
 #define COMMAND_COUNT (sizeof(commands) / sizeof(commands[0]) - 1)

@@ -368,6 +368,8 @@ static int show_json(const struct cli *c, const struct view *v)
 			    json_integer(r != NULL ? (json_int_t)r->status.znode_count : 0));
 	json_object_set_new(j, "guests",
 			    json_integer(r != NULL ? (json_int_t)r->status.guest_count : 0));
+	json_object_set_new(j, "claims",
+			    json_integer(r != NULL ? (json_int_t)r->status.claim_count : 0));
 	json_object_set_new(j, "gateways", json_integer(r != NULL ? r->status.gateway_count : 0));
 	json_object_set_new(j, "committing", json_boolean(r != NULL && v->stall == NULL));
 	json_object_set_new(j, "stall", json_of_stall(v->stall));
@@ -484,6 +486,8 @@ static void print_counts(const struct reply *r)
 	if (r->status.znode_count > 0)
 		printf(", of which %" PRIu64 " znodes and %" PRIu64 " guests",
 		       r->status.znode_count, r->status.guest_count);
+	if (r->status.claim_count > 0)
+		printf("; %" PRIu64 " claims", r->status.claim_count);
 }
 
 static void show_text(const struct cli *c, const struct view *v)

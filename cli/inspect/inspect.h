@@ -58,6 +58,8 @@ json_t *json_of_party(const struct wire_lock_party *p, int64_t now_unix_ms, bool
 json_t *json_of_lock(const struct wire_lock_status *l, int64_t now_unix_ms);
 /* Prints "anna at db1, pid 12 (backup)". */
 void print_process(const struct wire_lock_party *p);
+/* Prints ", claim with 29m58s left", or nothing if the party is not a claim. */
+void print_time_left(const struct wire_lock_party *p);
 /* Prints a line with all that is known of the party. */
 void print_party(const char *role, const struct wire_lock_party *p, int64_t now_unix_ms);
 void print_lock(const struct wire_lock_status *l, int64_t now_unix_ms);

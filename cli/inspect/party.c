@@ -26,6 +26,8 @@ json_t *json_of_party(const struct wire_lock_party *p, int64_t now_unix_ms, bool
 		(json_int_t)(now_unix_ms > p->since_unix_ms ? now_unix_ms - p->since_unix_ms : 0));
 
 	json_object_set_new(j, "owner", json_of_bytes(p->owner));
+	json_object_set_new(j, "claim", json_boolean(p->claim));
+	json_object_set_new(j, "claim_left_ms", json_integer(p->claim_left_ns / NS_PER_MS));
 	if (holds)
 		json_object_set_new(j, "token", json_integer((json_int_t)p->fencing_token));
 	else
@@ -45,6 +47,20 @@ void print_process(const struct wire_lock_party *p)
 	printf(")");
 }
 
+void print_time_left(const struct wire_lock_party *p)
+{
+	char left[32];
+
+	if (!p->claim)
+		return;
+	printf(", claim");
+	/* A waiter's deadline only concerns its place in the queue, and a past hold has none. */
+	if (p->fencing_token == 0 || p->claim_left_ns == 0)
+		return;
+	age_format(p->claim_left_ns / NS_PER_MS, left, sizeof(left));
+	printf(" with %s left", left);
+}
+
 void print_party(const char *role, const struct wire_lock_party *p, int64_t now_unix_ms)
 {
 	char age[32];
@@ -55,6 +71,7 @@ void print_party(const char *role, const struct wire_lock_party *p, int64_t now_
 	printf(", %s for %s", mode_name(p->mode), age);
 	if (p->fencing_token != 0)
 		printf(", token %" PRIu64, p->fencing_token);
+	print_time_left(p);
 	printf(", session %" PRIu64, p->session.n);
 	if (p->owner.size > 0) {
 		printf(", owner ");

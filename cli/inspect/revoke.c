@@ -20,9 +20,12 @@ static const struct option_row option_rows[] = {
 
 static void print_holder(const char *path, const struct wire_lock_party *p)
 {
-	char who[32] = "a client";
+	char who[64] = "a client", left[32];
 
-	if (p->pid != 0)
+	age_format(p->claim_left_ns / NS_PER_MS, left, sizeof(left));
+	if (p->claim)
+		snprintf(who, sizeof(who), "a claim with %s left, made", left);
+	else if (p->pid != 0)
 		snprintf(who, sizeof(who), "pid %" PRIu32, p->pid);
 	say("%s is held by %s on %.*s: %.*s (session %" PRIu64 ")", path, who, (int)p->host.size,
 	    p->host.size > 0 ? (const char *)p->host.data : "", (int)p->command.size,
@@ -109,14 +112,30 @@ static bool is_agreed(const struct cli *c, const struct wire_lock_status *lock)
 	return is_confirmed("Its work may be stopped in the middle. Revoke the lock?");
 }
 
+/* Returns the time until the last holder would have expired, or -1 unless all are claims. */
+static int64_t claims_left_ms(const struct wire_lock_status *lock)
+{
+	int64_t left_ms = -1;
+
+	for (uint32_t i = 0; i < lock->holder_count; i++) {
+		if (!lock->holders[i].claim)
+			return -1;
+		left_ms = time_later(left_ms, lock->holders[i].claim_left_ns / NS_PER_MS);
+	}
+	return left_ms;
+}
+
 static int report(const struct revocation *v)
 {
 	const struct cli *c = v->cli;
 	const char *path = c->arguments[0];
 	const uint32_t holders = v->seen.status.holder_count;
 	const uint32_t revoked = v->was_repeated ? holders : v->revoked;
+	const int64_t left_ms = claims_left_ms(&v->seen.status);
+	char left[32];
 	int status = 0;
 
+	age_format(left_ms, left, sizeof(left));
 	if (c->json)
 		status = print_json(json_pack("{s:o, s:I}", "path",
 					      json_of_bytes(bytes_of_text(path)), "revoked",
@@ -125,6 +144,10 @@ static int report(const struct revocation *v)
 		say("%s: that holder has released the lock meanwhile; nothing was changed", path);
 	else if (revoked == 0)
 		say("%s: nobody holds this lock", path);
+	else if (left_ms >= 0)
+		say("%s: revoked a claim with %s left; its holder is not notified, and the lock is "
+		    "available immediately",
+		    path, left);
 	else
 		say("%s: revoked; the next one gets it after the lock-delay (`chubby who %s`)",
 		    path, path);
@@ -168,7 +191,7 @@ const struct command command_revoke = {
 		   "immediately, and `chubby lock` stops its command. The lock becomes\n"
 		   "available after the lock-delay, which lets the holder's in-flight\n"
 		   "requests finish. The exit status is 1 if the lock is not held or you\n"
-		   "decline.\n",
+		   "decline. A claim has no lock-delay, and its holder is not notified.\n",
 	.options = option_rows,
 	.least = 1,
 	.most = 1,

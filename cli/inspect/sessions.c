@@ -22,7 +22,7 @@ static json_t *json_of_cache(const struct wire_session_status *s)
 
 json_t *json_of_session(const struct wire_session_status *s, int64_t now_unix_ms)
 {
-	return json_pack("{s:I, s:o, s:o, s:I, s:o, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:b}",
+	return json_pack("{s:I, s:o, s:o, s:I, s:o, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:b, s:b}",
 			 "session", (json_int_t)s->session.n, "principal",
 			 json_of_bytes(s->principal), "host", json_of_bytes(s->host), "pid",
 			 (json_int_t)s->pid, "command", json_of_bytes(s->command), "lease_ms",
@@ -33,7 +33,7 @@ json_t *json_of_session(const struct wire_session_status *s, int64_t now_unix_ms
 					      ? now_unix_ms - s->created_unix_ms
 					      : 0),
 			 "locks", (json_int_t)s->lock_count, "handles", (json_int_t)s->handle_count,
-			 "cache", json_of_cache(s), "guest", s->guest);
+			 "cache", json_of_cache(s), "guest", s->guest, "claim", s->claim);
 }
 
 static const struct column columns[] = {
@@ -50,8 +50,8 @@ static void print_session(FILE *f, const struct wire_session_status *s, int64_t 
 	fprintf(f, "%" PRIu64 "\t%" PRIu32 "\t%" PRIu32 "\t%.1fs\t%.1fs\t%s\t", s->session.n,
 		s->lock_count, s->handle_count, (double)s->lease_ns / NS_PER_S,
 		(double)s->left_ns / NS_PER_S, age);
-	if (s->guest)
-		fprintf(f, "guest\t");
+	if (s->guest || s->claim)
+		fprintf(f, "%s\t", s->claim ? "claim" : "guest");
 	else
 		fprintf(f, "%" PRIu32 "\t", s->pid);
 	fprint_bytes(f, s->principal);
@@ -122,6 +122,7 @@ const struct command command_sessions = {
 	.synopsis = "",
 	.summary = "list the sessions of the cell",
 	.details = "LEFT is the time until the session expires unless the client renews it.\n"
-		   "\"guest\" marks a ZooKeeper client connected through a gateway.\n",
+		   "\"guest\" marks a ZooKeeper client connected through a gateway.\n"
+		   "\"claim\" marks a lock with a time to live (see `chubby claim`).\n",
 	.run = sessions_main,
 };

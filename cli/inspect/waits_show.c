@@ -36,6 +36,7 @@ static void print_claim(const struct waits *w, const struct graph_party *p)
 	printf("  %-9s  ", p->holds ? "holds" : "waits for");
 	print_bytes(p->lock->path);
 	printf(", %s for %s", mode_name(p->who->mode), age);
+	print_time_left(p->who);
 	if (p->who->owner.size > 0) {
 		printf(", owner ");
 		print_bytes(p->who->owner);
