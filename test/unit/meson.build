@@ -152,6 +152,7 @@ unit_tests = {
     'cell_znodes': [cell_dep],
   },
   'claims': {
+    'master_claims': [master_dep, fixtures['master']],
     'cell_claims': [cell_dep, fixtures['cell']],
   },
   'master': {
