@@ -14,8 +14,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const struct limit_row *const tables[] = {session_rows, node_rows, lock_rows, operator_rows,
-						 znode_rows};
+static const struct limit_row *const tables[] = {session_rows,  node_rows,  lock_rows,
+						 operator_rows, znode_rows, claim_rows};
 
 /* Returns the row with that number, or NULL. */
 static const struct limit_row *row_at(size_t number)
