@@ -16,7 +16,7 @@ import (
 // shards reject this option with [ErrInvalid].
 func Ephemeral() Option { return func(o *options) { o.ephemeral = true } }
 
-var errNotEphemeral = fail(ErrInvalid, "Ephemeral applies only to Lock and TryLock, because "+
+var errNotEphemeral = fail(ErrInvalid, "Ephemeral applies only to locks and claims, because "+
 	"elections and shards need persistent nodes: remove the option")
 
 // openAndAcquire opens the handle of an ephemeral lock, and acquires the lock in the same request.

@@ -28,6 +28,7 @@ type link struct {
 	lastID  uint64
 	queue   []outgoing
 	pending map[uint64]chan *pb.ServerEnvelope
+	claims  map[uint64]bool // pending Claim requests, for which the master has a separate limit
 }
 
 // An outgoing request waits in the queue of a link.
@@ -38,7 +39,7 @@ type outgoing struct {
 
 // newLink takes the connection over. Pushes go to the session, in their order among the answers.
 func newLink(s *session, c *conn) *link {
-	k := &link{conn: c, queued: make(chan struct{}, 1)}
+	k := &link{conn: c, queued: make(chan struct{}, 1), claims: map[uint64]bool{}}
 	k.pending = map[uint64]chan *pb.ServerEnvelope{}
 	k.ctx, k.drop = context.WithCancelCause(s.ctx)
 	s.client.tasks.Go(func() {
@@ -66,7 +67,10 @@ func (k *link) enqueue(request outgoing) <-chan *pb.ServerEnvelope {
 	k.lastID++
 	request.CallId, k.pending[k.lastID] = k.lastID, answer
 	k.queue = append(k.queue, request)
-	open := len(k.pending)
+	if request.GetClaim() != nil {
+		k.claims[k.lastID] = true
+	}
+	open := len(k.pending) - len(k.claims)
 	k.mu.Unlock()
 	if open > maxOpen {
 		// Calls that were given up stay open at the master. Only a new stream ends them early.
@@ -171,6 +175,7 @@ func (k *link) deliver(envelope *pb.ServerEnvelope, s *session) {
 	k.mu.Lock()
 	answer := k.pending[envelope.CallId]
 	delete(k.pending, envelope.CallId)
+	delete(k.claims, envelope.CallId)
 	k.mu.Unlock()
 	if answer != nil {
 		answer <- envelope

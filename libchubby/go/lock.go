@@ -19,6 +19,7 @@ type options struct {
 	ephemeral                   bool
 	owner, name                 string
 	lockDelay                   *time.Duration
+	claimID                     *string
 
 	reuse     bool   // the handle may serve several grants
 	probe     bool   // the wait is no part of a cycle
@@ -57,15 +58,22 @@ func LockDelay(d time.Duration) Option { return func(o *options) { o.lockDelay =
 func RefuseDeadlock() Option { return func(o *options) { o.refuseDeadlock = true } }
 
 func gather(list []Option) (o options, err error) {
+	if err = o.apply(list); o.claimID != nil {
+		err = fail(ErrInvalid, "ClaimID applies only to claims: remove the option, or call Claim")
+	}
+	return o, err
+}
+
+func (o *options) apply(list []Option) (err error) {
 	for _, option := range list {
-		option(&o)
+		option(o)
 	}
 	if len(o.owner) > maxOwner || !isText(o.owner) {
 		err = fail(ErrInvalid, "an owner has at most %d bytes of UTF-8 without NUL", maxOwner)
 	} else if d := o.lockDelay; d != nil && (*d < 0 || *d > time.Minute) {
 		err = fail(ErrInvalid, "the lock-delay must be 0 to 60s, not %v", *d)
 	}
-	return o, err
+	return err
 }
 
 const maxOwner = 256
@@ -162,9 +170,11 @@ func (l *Lock) Token() int64 { return l.token }
 func (l *Lock) Sequencer() string { return l.sequencer }
 
 // FenceName returns the path with the real name of the cell. Give it to a fence with the token.
-func (l *Lock) FenceName() string {
-	name, _ := cellOf(l.path)
-	return "/ls/" + cellOfSequencer(l.sequencer) + l.path[len("/ls/"+name):]
+func (l *Lock) FenceName() string { return fenceName(l.path, l.sequencer) }
+
+func fenceName(path, sequencer string) string {
+	name, _ := cellOf(path)
+	return "/ls/" + cellOfSequencer(sequencer) + path[len("/ls/"+name):]
 }
 
 func cellOfSequencer(sequencer string) string {

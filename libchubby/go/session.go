@@ -26,6 +26,8 @@ type session struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 
+	process process
+
 	handles  atomic.Uint64 // the last number of a handle
 	urgent   atomic.Int64  // calls for whose answer somebody waits
 	watches  atomic.Int64  // calls that wait for a change
@@ -54,6 +56,7 @@ type session struct {
 	idle       map[string]*handle // by path
 	held       int                // locks that the application has, and that are not lost
 	deleting   map[string]int     // unsettled deletes, by the path within the cell
+	claiming   int                // calls of Client.Claim, including their cleanup
 	trouble    string             // why there is no link
 	refused    error              // why the last link has ended
 }
@@ -62,7 +65,7 @@ func newSession(client *Client, c *cell, r route) *session {
 	s := &session{client: client, cell: c, route: r, cellID: r.id, locks: map[uint64]*Lock{},
 		called: make(chan struct{}, 1), holding: make(chan struct{}, 1),
 		inFlight: make(chan struct{}, maxInFlight), idle: map[string]*handle{},
-		deleting: map[string]int{}}
+		deleting: map[string]int{}, process: thisProcess()}
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
 	client.tasks.Go(s.run)
 	client.tasks.Go(s.guardLease)
@@ -339,14 +342,25 @@ func (s *session) serve(k *link, vain int) (*conn, error) {
 	}
 }
 
-func (s *session) create(k *link) (*conn, error) {
+// A process identifies this program to operators.
+type process struct {
+	host, command string
+	pid           uint32
+}
+
+func thisProcess() process {
 	host, _ := os.Hostname()
 	program, _ := os.Executable()
+	return process{host: strings.ToValidUTF8(host, "?"), pid: uint32(os.Getpid()),
+		command: strings.ToValidUTF8(filepath.Base(program), "?")}
+}
+
+func (s *session) create(k *link) (*conn, error) {
 	request := &pb.CreateSessionRequest{
-		Cell: s.route.name, CellId: s.cellID, Pid: uint32(os.Getpid()),
+		Cell: s.route.name, CellId: s.cellID, Pid: s.process.pid,
 		LeaseMs: uint32(s.client.settings.Lease.Milliseconds()),
-		Host:    strings.ToValidUTF8(host, "?"),
-		Command: strings.ToValidUTF8(filepath.Base(program), "?"),
+		Host:    s.process.host,
+		Command: s.process.command,
 	}
 	reply, next, err := s.expectCommit(k, k.send(&pb.ClientEnvelope{
 		Request: &pb.ClientEnvelope_CreateSession{CreateSession: request}}))

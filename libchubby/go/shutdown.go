@@ -79,6 +79,9 @@ func (s *session) close() error {
 	}
 	ctx, stop := s.whileResponsive()
 	defer stop()
+	s.mu.Lock()
+	_ = s.await(ctx, func() bool { return s.claiming == 0 }) // The next call reports a failure.
+	s.mu.Unlock()
 	_, err := s.call(ctx, insistent|held, func(h *pb.Header) *pb.ClientEnvelope {
 		return &pb.ClientEnvelope{Request: &pb.ClientEnvelope_EndSession{
 			EndSession: &pb.EndSessionRequest{Header: h}}}

@@ -5,7 +5,7 @@ endif
 
 # The rows of clients.py, and the targets that each needs beside the daemon and the tool.
 conformance_clients = {
-  'c': [executable('c_driver', 'drivers/c_driver.c', 'drivers/c_service.c',
+  'c': [executable('c_driver', 'drivers/c_driver.c', 'drivers/c_service.c', 'drivers/c_claims.c',
     include_directories: lib_inc, dependencies: [chubby_dep, threads_dep])],
   'python': [libchubby],
   'java': [],
@@ -43,6 +43,11 @@ foreach client : ['c', 'python', 'java', 'go']
     priority: 140, env: cell_env, depends: needs)
   test('conformance-' + client + '-lifecycle-tls', python, args: words + ['--tls', '1'],
     suite: ['cell', 'nightly'], timeout: 900, env: cell_env, depends: needs)
+  words = [cell_run, files('claims_test.py'), '--client', client]
+  test('conformance-' + client + '-claims', python, args: words, suite: 'cell', timeout: 900,
+    priority: 140, env: cell_env, depends: needs)
+  test('conformance-' + client + '-claims-long', python, args: words, suite: ['cell', 'nightly'],
+    timeout: 900, env: cell_env + {'CHUBBY_TEST_LONG': '1'}, depends: needs)
 endforeach
 
 all_needs = [chubbyd_exe, chubby_exe]

@@ -7,6 +7,7 @@
 
 chubby.aio has the same for asyncio.
 """
+from ._claims import Claim
 from ._errors import (AlreadyHeld, AmbiguousHold, Cancelled, ChubbyError, Code, Deadlock, Exists,
                       GenerationMismatch, InvalidArgument, LockLost, LockTimeout, NotEmpty,
                       NotFound, NotHeld, OutcomeUnknown, PermissionDenied, SessionExpired,
@@ -19,8 +20,8 @@ from ._threads import (Barrier, Client, Counter, DoubleBarrier, Election, Job, L
                        Semaphore, Shard, Shards, Term, Watch)
 
 __all__ = [
-    "AlreadyHeld", "AmbiguousHold", "Barrier", "Cancelled", "ChubbyError", "Client", "Code",
-    "Counter", "Deadlock", "DoubleBarrier", "Election", "Exists", "FencedFile",
+    "AlreadyHeld", "AmbiguousHold", "Barrier", "Cancelled", "ChubbyError", "Claim", "Client",
+    "Code", "Counter", "Deadlock", "DoubleBarrier", "Election", "Exists", "FencedFile",
     "GenerationMismatch", "InvalidArgument", "Job", "Lock", "LockLost", "LockTimeout", "NotEmpty",
     "NotFound", "NotHeld", "OutcomeUnknown", "PermissionDenied", "Queue", "Semaphore",
     "SessionExpired", "Shard", "Shards", "StaleToken", "Stat", "State", "StorageFull", "Term",

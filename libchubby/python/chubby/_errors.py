@@ -155,7 +155,7 @@ _CLASSES = {kind.code: kind for kind in ChubbyError.__subclasses__()}
 
 
 class LockTimeout(ChubbyError, TimeoutError):
-    """`with` or a decorator did not get the lock within its `timeout`."""
+    """`with`, a decorator or claim() did not get the lock within its `timeout`."""
 
     code = Code.DEADLINE_EXCEEDED
 

@@ -23,6 +23,7 @@ REFUSE_DEADLOCK, PROBE = 1, 2
 SEMAPHORE_MAX_SLOTS, BARRIER_MAX_COUNT = 256, 1000
 SHARDS_MAX_COUNT, SHARD_HELD, SHARD_LOST = 1024, 0, 2
 OWNER_MAX_BYTES, ADDRESS_MAX_BYTES, RECIPE_PATH_MAX_BYTES = 256, 1024, 900
+CLAIM_ID_MAX_BYTES, CLAIM_LIFE_MIN_MS, CLAIM_LIFE_MAX_MS = 128, 1000, 604800000
 
 pointer = c.c_void_p
 text, size, flag = c.c_char_p, c.c_size_t, c.c_bool
@@ -75,7 +76,7 @@ class Op(c.Structure):
 class Contender(c.Structure):
     _fields_ = [("owner", text), ("principal", text), ("host", text), ("command", text),
                 ("session", u64), ("token", u64), ("since_unix_ms", i64), ("pid", u32),
-                ("mode", enum)]
+                ("mode", enum), ("claim_left_ms", i64), ("claim", flag)]
 
 
 class Contenders(c.Structure):
@@ -112,6 +113,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "disconnect": (None, pointer),
     "abandon": (None, pointer),
     "session_is_safe": (flag, pointer),
+    "session_is_expired": (flag, pointer),
     "call_is_done": (flag, pointer),
     "call_wait": (flag, pointer, i64),
     "call_discard": (None, pointer),
@@ -161,6 +163,18 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "contenders_start": (enum, pointer, *START),
     "contenders_finish": (enum, pointer, to(Contenders), ERROR),
     "contenders_free": (None, to(Contenders)),
+    "claim_start": (enum, pointer, text, text, i64, text, i32, to(AcquireOptions), *START),
+    "claim_finish": (enum, pointer, NEW, ERROR),
+    "claim_extend_start": (enum, pointer, text, text, i64, u64, *START),
+    "claim_extend_finish": (enum, pointer, NEW, ERROR),
+    "claim_release_start": (enum, pointer, text, text, *START),
+    "claim_release_finish": (enum, pointer, to(flag), ERROR),
+    "claim_token": (u64, pointer),
+    "claim_sequencer": (text, pointer),
+    "claim_fence_name": (text, pointer),
+    "claim_left_ms": (i64, pointer),
+    "claim_was_held": (flag, pointer),
+    "claim_free": (None, pointer),
     "semaphore_new": (enum, pointer, text, u32, NEW, ERROR),
     "semaphore_resize": (enum, pointer, u32, ERROR),
     "semaphore_cancel": (None, pointer),

@@ -12,10 +12,11 @@ from . import _callbacks as callbacks
 from . import _cells as cells
 from . import _deferred as deferred
 from . import _forks as forks
-from . import _guarded, _shards, _shutdown, _system, _watch_threads
+from . import _claims, _guarded, _shards, _shutdown, _system, _watch_threads
 from ._arguments import Path, Seconds
 from ._attempt import Attempt
 from ._blocking import BlockingAttempt, current_job, current_thread, run
+from ._claims import Claim
 from ._client import BaseClient
 from ._ephemeral import EphemeralSource
 from ._grant import LOCK_DELAY
@@ -426,6 +427,33 @@ class Client(BaseClient):
         source = EphemeralSource if ephemeral else Source
         return Lock(self, source(path, identifier, lock_delay, shared, refuse_deadlock), on_lost,
                     timeout)
+
+    def claim(self, path: Path, ttl: Seconds, *, id: str | None = None,
+              timeout: Seconds | None = None, shared: bool = False, owner: str = "",
+              ephemeral: bool = False) -> Claim:
+        """Waits for the lock, and holds it for `ttl` (1 second to 7 days), even after close().
+
+        Raises LockTimeout if the lock is still taken after `timeout`; 0 does not wait. Use each
+        `id` for only one hold. If a call with your own id fails, the lock may still have been
+        granted, so repeat the call or use release(). The default is a random id.
+        """
+        text = arguments.path(path)
+        a = self._for_path(text)._attempt(arguments.lock_timeout(timeout))
+        return run(_claims.claim(a, text, ttl, id, shared, owner, ephemeral))
+
+    def extend(self, path: Path, id: str, ttl: Seconds, *, token: int | None = None) -> Claim:
+        """Makes a claim last at least `ttl` from now.
+
+        Raises LockLost unless the claim holds the lock, with this fencing token if one is given.
+        """
+        return run(_claims.extend(*self._attempt_at(path), id, ttl, token))
+
+    def release(self, path: Path, id: str) -> bool:
+        """Ends a claim's hold or wait, and succeeds even if there is no such claim.
+
+        Returns whether the claim existed, but may return False if the request had to be repeated.
+        """
+        return run(_claims.release(*self._attempt_at(path), id))
 
     def lead(self, path: Path, identifier: str = "", *,
              on_lost: Callable[[Term], object] | None = None,

@@ -3,7 +3,7 @@
     async with chubby.aio.Client() as client, client.lock("/ls/local/job") as hold:
         await write(result, hold.token)
 
-Callbacks run in the event loop. Exceptions, State and Stat are those of `chubby`.
+Callbacks run in the event loop. Exceptions, Claim, State and Stat are those of `chubby`.
 """
 from __future__ import annotations
 
@@ -20,8 +20,9 @@ from . import _arguments as arguments
 from . import _barriers, _counter, _election, _looping, _nodes, _queue, _semaphore, _watches
 from . import _cells as cells
 from . import _deferred as deferred
-from . import _guarded, _shards, _shutdown
+from . import _claims, _guarded, _shards, _shutdown
 from ._arguments import Path, Seconds
+from ._claims import Claim
 from ._client import BaseClient
 from ._ephemeral import EphemeralSource
 from ._grant import LOCK_DELAY, Grant
@@ -484,6 +485,19 @@ class Client(BaseClient, _NeedsAsyncWith):
         source = EphemeralSource if ephemeral else Source
         return Lock(self, source(path, identifier, lock_delay, shared, refuse_deadlock), on_lost,
                     timeout)
+
+    async def claim(self, path: Path, ttl: Seconds, *, id: str | None = None,
+                    timeout: Seconds | None = None, shared: bool = False, owner: str = "",
+                    ephemeral: bool = False) -> Claim:
+        text = arguments.path(path)
+        a = self._for_path(text)._attempt(arguments.lock_timeout(timeout))
+        return await _claims.claim(a, text, ttl, id, shared, owner, ephemeral)
+
+    async def extend(self, path: Path, id: str, ttl: Seconds, *, token: int | None = None) -> Claim:
+        return await _claims.extend(*self._attempt_at(path), id, ttl, token)
+
+    async def release(self, path: Path, id: str) -> bool:
+        return await _claims.release(*self._attempt_at(path), id)
 
     async def lead(self, path: Path, identifier: str = "", *,
                    on_lost: Callable[[Term], object] | None = None,

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "c_claims.h"
 #include "c_service.h"
 
 struct connection {
@@ -18,13 +19,14 @@ struct attempt {
 	struct attempt *older;
 	char name[64], path[1100], form[16];
 	char argument[4096]; /* the timeout of a try, or the text of a write */
+	struct claim_command claim;
 	pthread_t thread;
 	pthread_cond_t changed;
 	struct connection *connection;
 	struct chubby_handle *handle;
 	struct chubby_lock *lock; /* owns the handle of an ephemeral lock */
 	struct chubby_call *call; /* for which the thread waits */
-	bool is_cancelled, is_held, is_unlocked;
+	bool is_cancelled, is_held, is_unlocked, is_detached;
 };
 
 static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER; /* guards all of this */
@@ -251,6 +253,30 @@ static void *write_run(void *context)
 	return NULL;
 }
 
+static void *claim_run(void *context)
+{
+	struct attempt *a = context;
+	struct chubby_error error;
+	struct chubby_call *call;
+	struct chubby *cell;
+	enum chubby_code code;
+
+	pthread_mutex_lock(&mutex);
+	do {
+		cell = connection_now()->cell;
+		code = claim_command_start(&a->claim, cell, &call, &error);
+		if (code == CHUBBY_OK)
+			code = claim_command_finish(&a->claim, a->name, awaited(a, call), &error);
+	} while (code != CHUBBY_OK && !a->is_cancelled && chubby_session_is_expired(cell) &&
+		 chubby_session_id(cell) != 0);
+	if (code != CHUBBY_OK)
+		printf("%s failed %s\n", a->name, error.message);
+	/* A long run makes thousands of these calls, whose stacks must not accumulate. */
+	a->is_detached = !is_ending && pthread_detach(pthread_self()) == 0;
+	pthread_mutex_unlock(&mutex);
+	return NULL;
+}
+
 static void cancel(struct attempt *a)
 {
 	a->is_cancelled = true;
@@ -271,6 +297,8 @@ static void obey(const char *line)
 		run = try_run;
 	if (sscanf(line, "write %63s %1099s %4095s", a->name, a->path, a->argument) == 3)
 		run = write_run;
+	if (claim_command_parse(&a->claim, line) && sscanf(line, "%*s %63s", a->name) == 1)
+		run = claim_run;
 	if (run != NULL) {
 		a->older = attempts;
 		attempts = a;
@@ -312,8 +340,10 @@ int main(int argc, char **argv)
 	for (struct attempt *a = attempts; a != NULL; a = a->older)
 		cancel(a);
 	pthread_mutex_unlock(&mutex);
-	for (struct attempt *a = attempts; a != NULL; a = a->older)
-		pthread_join(a->thread, NULL);
+	for (struct attempt *a = attempts; a != NULL; a = a->older) {
+		if (!a->is_detached)
+			pthread_join(a->thread, NULL);
+	}
 	for (struct connection *c = connections; c != NULL; c = c->older)
 		chubby_disconnect(c->cell);
 	return 0;

@@ -54,6 +54,33 @@ def write(name, path, text):
         say(name, "failed", repr(error))
 
 
+def obtain_claim(command, path, claim_id, ttl_ms, number, *options):
+    ttl, number = int(ttl_ms) / 1000, int(number)
+    if command == "extend":
+        claim = client.extend(path, claim_id, ttl, token=number or None)
+    else:
+        claim = client.claim(path, ttl, id=None if claim_id == "-" else claim_id, owner="driver",
+                             timeout=None if number < 0 else number / 1000,
+                             shared="shared" in options, ephemeral="ephemeral" in options)
+    details = [claim.id, int(claim.remaining * 1000), str(claim.already_held).lower(),
+               claim.fence_name, claim.sequencer]
+    return [claim.token, *(details if "details" in options else [])]
+
+
+def obey_claim(command, name, *rest):
+    try:
+        if command == "release":
+            say(name, "released", str(client.release(*rest)).lower())
+        else:
+            say(name, "granted", *obtain_claim(command, *rest))
+    except chubby.LockTimeout:
+        say(name, "busy")
+    except chubby.LockLost:
+        say(name, "lost")
+    except (chubby.ChubbyError, ValueError, KeyboardInterrupt) as error:
+        say(name, "failed", repr(error))
+
+
 def interrupt(thread):
     """Does to a thread what Ctrl-C does to the main thread."""
     ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread.ident),
@@ -92,6 +119,9 @@ with chubby.Client(lease=int(os.environ["LEASE_MS"]) / 1000, connect_timeout=45)
             threading.Thread(target=try_once, args=[name, *rest], daemon=True).start()
         elif command == "write":
             writers[name] = threading.Thread(target=write, args=[name, *rest], daemon=True)
+            writers[name].start()
+        elif command in ("claim", "extend", "release"):
+            writers[name] = threading.Thread(target=obey_claim, args=line.split(), daemon=True)
             writers[name].start()
         elif command == "cancel" and name in writers:
             interrupt(writers[name])

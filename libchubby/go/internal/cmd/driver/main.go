@@ -84,6 +84,10 @@ func main() {
 			ctx, cancel := context.WithCancel(context.Background())
 			cancels[id] = cancel
 			go write(ctx, client, id, words[2], words[3])
+		case "claim", "extend", "release":
+			ctx, cancel := context.WithCancel(context.Background())
+			cancels[id] = cancel
+			go obeyClaim(ctx, client, words)
 		case "cancel":
 			cancels[id]()
 		case "held":

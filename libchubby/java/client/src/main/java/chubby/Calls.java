@@ -227,12 +227,13 @@ final class Calls {
     }
 
     private void send(Call call, Link link) {
-        boolean counts = call.request.kind() != Request.Kind.HELD;
+        boolean isHeld = call.request.kind() == Request.Kind.HELD;
+        boolean counts = !isHeld && call.request.kind() != Request.Kind.QUEUED;
         if (counts && inFlight >= IN_FLIGHT_MAX) {
             beyondFlight.add(call);
             return;
         }
-        call.isOnSideLane = !counts && held >= HELD_ON_MAIN_LANE_MAX;
+        call.isOnSideLane = isHeld && held >= HELD_ON_MAIN_LANE_MAX;
         if (call.isOnSideLane && !makeRoomOnSideLane(link)) {
             finish(call, null, new ChubbyException(ErrorCode.RESOURCE_EXHAUSTED, HELD_MAX
                     + " watches of a client may wait in a cell: watch a directory, or use another"
@@ -260,10 +261,10 @@ final class Calls {
             return;
         }
         inFlight += counts ? 1 : 0;
-        held += counts ? 0 : 1;
+        held += isHeld ? 1 : 0;
         link.send(envelope, answer -> {
             inFlight -= counts ? 1 : 0;
-            held -= counts ? 0 : 1;
+            held -= isHeld ? 1 : 0;
             answered(call, answer);
             sendQueued();
         });

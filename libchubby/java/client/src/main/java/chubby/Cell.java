@@ -6,7 +6,9 @@ import com.google.protobuf.ByteString;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 
@@ -27,6 +29,8 @@ final class Cell {
     boolean isClosed;
     /** The cell to which all given servers were found to belong. */
     ByteString surveyedId;
+    /** The claims whose random id the application has not received yet. */
+    final Set<ClaimCall> pendingClaims = new HashSet<>();
 
     private final Map<String, Endpoint> endpoints = new HashMap<>();
     private Session session;
@@ -138,6 +142,7 @@ final class Cell {
     /** All locks count as lost before the cell hears that they are free. */
     synchronized Future<?> beginClose() {
         CompletableFuture<ServerEnvelope> result = new CompletableFuture<>();
+        List.copyOf(pendingClaims).forEach(ClaimCall::abandon);
         isClosed = true;
         if (session == null) {
             result.complete(null);
@@ -150,6 +155,7 @@ final class Cell {
     /** Leaves all queues, and marks the held locks as lost without releasing them. */
     synchronized Future<?> beginAbandon() {
         List<CompletableFuture<Void>> closing = new ArrayList<>();
+        List.copyOf(pendingClaims).forEach(ClaimCall::abandon);
         isClosed = true;
         if (session != null) {
             for (Handle handle : List.copyOf(session.handles.values())) {

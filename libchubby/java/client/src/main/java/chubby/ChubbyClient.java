@@ -5,6 +5,7 @@ import static java.lang.System.Logger.Level.WARNING;
 import chubby.internal.Wire;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.temporal.ChronoUnit;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -362,6 +363,108 @@ public final class ChubbyClient implements AutoCloseable {
      */
     public ReentrantFencedLock asLock(String path, LockOptions options) {
         return new ReentrantFencedLock(this, lifecycle.holds, cellOf(path), path, options);
+    }
+
+    /**
+     * Waits for an exclusive {@link Claim} with a random id.
+     *
+     * @param path such as {@code /ls/local/job}
+     * @param ttl the time to live, 1 second to 7 days
+     * @return the claim
+     * @throws InterruptedException if the thread is interrupted
+     */
+    public Claim claim(String path, Duration ttl) throws InterruptedException {
+        return claim(path, ttl, ClaimOptions.exclusive());
+    }
+
+    /**
+     * Waits in a lock's queue, and then holds the lock for a time to live.
+     *
+     * <p>If a call with your own id fails or is interrupted, the lock may still have been granted,
+     * so repeat the call or use {@link #release}. A random id is released automatically.
+     *
+     * @param path such as {@code /ls/local/job}
+     * @param ttl the time to live, 1 second to 7 days
+     * @param options the id, mode and owner
+     * @return the claim
+     * @throws InterruptedException if the thread is interrupted
+     */
+    public Claim claim(String path, Duration ttl, ClaimOptions options)
+            throws InterruptedException {
+        return tryClaim(path, ttl, ChronoUnit.FOREVER.getDuration(), options).orElseThrow();
+    }
+
+    /**
+     * Waits for an exclusive {@link Claim} with a random id, for a limited time.
+     *
+     * @param path such as {@code /ls/local/job}
+     * @param ttl the time to live, 1 second to 7 days
+     * @param timeout the longest wait; with zero the claim does not join the queue
+     * @return the claim, or nothing if the lock is taken
+     * @throws InterruptedException if the thread is interrupted
+     */
+    public Optional<Claim> tryClaim(String path, Duration ttl, Duration timeout)
+            throws InterruptedException {
+        return tryClaim(path, ttl, timeout, ClaimOptions.exclusive());
+    }
+
+    /**
+     * Like {@link #claim(String, Duration, ClaimOptions)}, but waits for a limited time. Even the
+     * shortest timeout gets a free lock. An empty result always means that the cell reported the
+     * lock as taken. If the cell is silent, the call fails at most one connect timeout after the
+     * end of the wait, or at the call timeout if the wait is zero.
+     *
+     * @param path such as {@code /ls/local/job}
+     * @param ttl the time to live, 1 second to 7 days
+     * @param timeout the longest wait; with zero the claim does not join the queue
+     * @param options the id, mode and owner
+     * @return the claim, or nothing if the lock is taken
+     * @throws InterruptedException if the thread is interrupted
+     */
+    public Optional<Claim> tryClaim(String path, Duration ttl, Duration timeout,
+            ClaimOptions options) throws InterruptedException {
+        return Optional.ofNullable(ClaimCall.claim(cellOf(path), path, ttl, timeout, options));
+    }
+
+    /**
+     * Like {@link #extend(String, String, Duration, long)}, but does not check the token.
+     *
+     * @param path such as {@code /ls/local/job}
+     * @param id the claim's id
+     * @param ttl the time to live, 1 second to 7 days
+     * @return the claim with its new remaining time
+     * @throws InterruptedException if the thread is interrupted
+     */
+    public Claim extend(String path, String id, Duration ttl) throws InterruptedException {
+        return extend(path, id, ttl, 0);
+    }
+
+    /**
+     * Makes a claim last at least the given time from now. It never shortens a claim or acquires a
+     * lock. It fails with {@link ErrorCode#LOCK_LOST} unless the claim holds the lock.
+     *
+     * @param path such as {@code /ls/local/job}
+     * @param id the claim's id
+     * @param ttl the time to live, 1 second to 7 days
+     * @param token the claim's fencing token, or 0 to accept any
+     * @return the claim with its new remaining time
+     * @throws InterruptedException if the thread is interrupted
+     */
+    public Claim extend(String path, String id, Duration ttl, long token)
+            throws InterruptedException {
+        return new ClaimCall(cellOf(path), path, id).extend(ttl, token);
+    }
+
+    /**
+     * Ends a claim's hold or wait. It succeeds even if there is no such claim.
+     *
+     * @param path such as {@code /ls/local/job}
+     * @param id the claim's id
+     * @return whether the claim existed; it can be false if the client had to repeat the request
+     * @throws InterruptedException if the thread is interrupted
+     */
+    public boolean release(String path, String id) throws InterruptedException {
+        return new ClaimCall(cellOf(path), path, id).release();
     }
 
     /**

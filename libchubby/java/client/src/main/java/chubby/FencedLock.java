@@ -73,8 +73,7 @@ public final class FencedLock implements AutoCloseable {
      * @return the path with the cell's real name in place of {@code local}
      */
     public String fenceName() {
-        return "/ls/" + Names.cellOfSequencer(sequencer())
-                + path.substring("/ls/".length() + Names.cellOf(path).length());
+        return Names.fence(path, sequencer());
     }
 
     /**

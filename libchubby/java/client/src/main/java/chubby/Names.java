@@ -53,6 +53,12 @@ final class Names {
         return found.lookingAt() && size(sequencer) <= SEQUENCER_MAX_BYTES ? found.group(1) : null;
     }
 
+    /** Returns the path with the real name of the cell that gave the sequencer. */
+    static String fence(String path, String sequencer) {
+        return ROOT + cellOfSequencer(sequencer)
+                + path.substring(ROOT.length() + cellOf(path).length());
+    }
+
     /** Returns the parent, or null if that is the root of the cell or there is none. */
     static String parentOf(String path) {
         int slash = path.lastIndexOf('/');

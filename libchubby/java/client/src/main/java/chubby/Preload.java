@@ -46,7 +46,8 @@ final class Preload {
                 "OpenAcquire", "OpenReply", "OpenRequest", "OpenRequest$Create", "ReadDirReply",
                 "ReadDirRequest", "ReadReply", "ReadRequest", "ReleaseReply", "ReleaseRequest",
                 "SessionEnded", "Stat", "WaitEnded", "WaitReply", "WaitRequest", "WatchReply",
-                "WatchRequest");
+                "WatchRequest", "ClaimReply", "ClaimRequest", "ExtendRequest", "UnclaimReply",
+                "UnclaimRequest");
         initialize(Preload.class.getPackageName() + ".",
                 "Acquisition", "Change$Kind", "ChubbyException$1", "ConnectionState",
                 "ErrorCode", "FencedLock", "HostLookup", "Job", "LockOptions",

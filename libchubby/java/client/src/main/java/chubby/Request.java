@@ -22,6 +22,8 @@ record Request(Kind kind, BiConsumer<ClientEnvelope.Builder, Header.Builder> wri
         CHANGE,
         /** The master holds it, so nobody expects an answer soon. */
         HELD,
+        /** The master holds it for a queued claim, outside the limit of open calls. */
+        QUEUED,
         /** It asks about a lock in the background, for example after the session had no link. */
         GLANCE,
         /** It gives something back, so a limit only delays it. */

@@ -90,6 +90,10 @@ final class Driver {
                 writers.put(id, new Thread(() -> write(client, id, words[2], words[3])));
                 writers.get(id).start();
             }
+            case "claim", "extend", "release" -> {
+                writers.put(id, new Thread(() -> DriverClaims.obey(client, words)));
+                writers.get(id).start();
+            }
             case "cancel" -> {
                 if (writers.containsKey(id)) {
                     writers.get(id).interrupt();

@@ -1,0 +1,195 @@
+"""Claims behave alike in every library. See driver.md; suite.py describes the options."""
+import contextlib
+import itertools
+import json
+import time
+
+from lib import cases
+from lib import cell as cells
+from lib.cases import case, long_case
+from scene import ANSWER_S, OUTCOMES, PATH
+from suite import CLIENT, LONGEST_S, SHORT_S, SOURCE, playing
+
+HOUR_MS = 3_600_000
+PLACE_S = 10  # A queued claim expires if it is not repeated for this long.
+names = (f"n{n}" for n in itertools.count())
+
+
+@cases.share
+@contextlib.contextmanager
+def built():
+    yield CLIENT.command(SOURCE)
+
+
+def ask(d, command, *words, path=PATH):
+    """Returns the answer as one text."""
+    name = next(names)
+    d.send(command, name, path, *words)
+    return " ".join(d.take(name, *OUTCOMES, "lost", "released")[1:]).strip()
+
+
+def grant(d, *words, path=PATH):
+    what, *rest = ask(d, *words, path=path).split()
+    assert what == "granted", (what, rest)
+    return rest
+
+
+def check_hold(s, d):
+    token, own, left, was_held, fence, sequencer = grant(d, "claim", "-", HOUR_MS, 1, "details")
+    assert s.tokens() == [int(token)] and s.who()["holders"][0]["owner"] == "driver"
+    assert 0.9 * HOUR_MS < int(left) < HOUR_MS and was_held == "false" and len(own) >= 22
+    assert fence.endswith("/job") and fence in sequencer
+    s.tool("check", sequencer)
+    again = grant(d, "claim", own, 1000, 0, "details")
+    assert (again[0], again[3]) == (token, "true") and int(again[2]) > 0.9 * HOUR_MS
+    assert ask(d, "claim", "-", HOUR_MS, 0) == ask(d, "claim", "other", HOUR_MS, 0) == "busy"
+    assert ask(d, "claim", own, HOUR_MS, 0, "shared").startswith("failed")
+    assert ask(d, "release", "other") == "released false"
+    assert ask(d, "extend", "other", HOUR_MS, 0) == "lost"
+    assert ask(d, "extend", own, HOUR_MS, int(token) + 1) == "lost"
+    longer = grant(d, "extend", own, 168 * HOUR_MS, token, "details")
+    assert longer[:2] == [token, own] and 160 * HOUR_MS < int(longer[2]) < 168 * HOUR_MS
+    assert [ask(d, "release", own) for _ in range(2)] == ["released true", "released false"]
+    assert ask(d, "extend", own, HOUR_MS, 0) == "lost" and not s.tokens()
+
+
+def check_options(s, d):
+    key, ids = PATH + "-key", ("a", "x" * 128)
+    for each in ids:
+        grant(d, "claim", each, HOUR_MS, 0, "shared", "ephemeral", path=key)
+    assert len(s.tokens(key)) == 2
+    for each in ids:
+        assert ask(d, "release", each, path=key) == "released true"
+    s.wait_gone(key)
+    assert ask(d, "release", "a", path=key + "/b/c") == "released false"
+    assert ask(d, "extend", "a", HOUR_MS, 0, path=key) == "lost"
+    for bad in ("secret" * 22, HOUR_MS), ("secret", 999), ("secret", 2**32 + 5000), ("secret", -1):
+        for command in "claim", "extend":
+            answer = ask(d, command, *bad, 0)
+            assert answer.startswith("failed") and "secret" not in answer, answer
+
+
+def check_waits(s, d):
+    rival = s.rival()
+    assert ask(d, "claim", "-", HOUR_MS, 50) == "busy"
+    s.wait_waiters(0)
+    d.send("claim", "cancelled", PATH, "-", HOUR_MS, -1)
+    s.wait_waiters(1)
+    d.send("cancel", "cancelled")
+    d.expect("cancelled", "failed")
+    s.wait_waiters(0)
+    d.send("claim", "w", PATH, "mine", HOUR_MS, -1)
+    s.wait_waiters(1)
+    rival.end()
+    assert [d.granted("w")] == s.tokens()
+    assert ask(d, "release", "mine") == "released true"
+
+
+def claim_unheard(s, d, name, chosen):
+    """The cell grants a claim, and the answer is lost."""
+    s.lose_answers()
+    d.send("claim", name, PATH, chosen, HOUR_MS, -1, "details")
+    return cells.wait_for("the grant", s.tokens)
+
+
+def check_lost_answers(s, d):
+    tokens = claim_unheard(s, d, "repeated", "-")
+    s.mend()
+    token, own, _, was_held, *_ = d.expect("repeated", "granted").split()
+    assert [int(token)] == tokens and was_held == "false"
+    assert ask(d, "release", own) == "released true"
+    for name, chosen in ("random", "-"), ("chosen", "mine"):
+        tokens = claim_unheard(s, d, name, chosen)
+        d.send("cancel", name)
+        d.expect(name, "failed")
+        s.mend()
+        assert ask(d, "release", "other") == "released false"  # The client has reconnected.
+        if chosen == "-":
+            s.wait_free()
+    assert s.tokens() == tokens
+
+
+@case
+def calls(command):
+    """the three calls are idempotent; only an id that the caller never learned is cleaned up"""
+    with playing(command, LONGEST_S) as (s, d):  # The checks share a driver, since JVMs are costly.
+        for check in check_hold, check_options, check_waits, check_lost_answers:
+            check(s, d)
+        tokens = grant(d, "claim", "-", HOUR_MS, 0, path=PATH + "-kept")
+        d.end()
+        d.process.wait(ANSWER_S)
+        assert s.tokens(PATH + "-kept") == [int(tokens[0])]
+
+
+@long_case
+def expiry(command):
+    """nothing renews a claim, and it lasts for at least its time to live"""
+    with playing(command, LONGEST_S) as (_, d):
+        ask(d, "release", "a")
+        began = time.monotonic()
+        grant(d, "claim", "a", 2000, 0)
+        grant(d, "claim", "b", HOUR_MS, -1)
+        assert time.monotonic() - began >= 2 and ask(d, "extend", "a", HOUR_MS, 0) == "lost"
+
+
+@long_case
+def failover(command):
+    """a waiter keeps its position through a failover, and for longer than one request lasts"""
+    with playing(command, LONGEST_S, replicas=3) as (s, d):
+        token = grant(d, "claim", "a", HOUR_MS, 0)
+        d.send("claim", "w", PATH, "-", HOUR_MS, -1)
+        s.wait_waiters(1)
+        s.rival(2)
+        with s.without_master():
+            s.cell.kill(s.cell.wait_master())
+        time.sleep(PLACE_S + 2)
+        assert grant(d, "extend", "a", HOUR_MS, *token) == token
+        ask(d, "release", "a")
+        assert [d.granted("w")] == s.tokens()
+
+
+@long_case
+def frozen(command):
+    """a claim outlasts the session of a frozen process, and a wait continues in the next one"""
+    def sessions():
+        listed = json.loads(s.tool("sessions", "--json").stdout)["sessions"]
+        return [each for each in listed if each["pid"] == d.process.pid and not each.get("claim")]
+
+    with playing(command, SHORT_S) as (s, d):
+        token = grant(d, "claim", "a", HOUR_MS, 0)
+        d.send("claim", "w", PATH, "-", HOUR_MS, -1)
+        s.wait_waiters(1)
+        assert sessions()
+        d.pause()
+        cells.wait_for("the session to expire", lambda: not sessions())
+        d.send("claim", "fresh", PATH + "-2", "-", HOUR_MS, 0)
+        d.resume()
+        assert [d.granted("fresh")] == s.tokens(PATH + "-2")
+        assert grant(d, "extend", "a", HOUR_MS, *token) == token
+        ask(d, "release", "a")
+        assert [d.granted("w")] == s.tokens()
+
+
+@long_case
+def many_waiters(command):
+    """more waiting claims than a stream has ordinary calls do not disturb the session"""
+    with playing(command, LONGEST_S) as (s, d):
+        d.lock("a")
+        connections = s.relays[1].accepted
+        for n in range(1100):
+            d.send("claim", f"w{n}", PATH, "-", HOUR_MS, -1, "shared")
+        s.wait_waiters(1100)
+        d.unlock("a")
+        for n in range(1100):
+            d.granted(f"w{n}")
+        assert not d.said("a", "lost") and s.relays[1].accepted == connections
+
+
+@long_case
+def silent_cell(command):
+    """a cell that does not answer is not reported as a lock that is taken"""
+    with playing(command, LONGEST_S, variables=lambda _: {"CALL_MS": "5000"}) as (s, d):
+        assert ask(d, "release", "a") == "released false"
+        s.cut_off()
+        assert ask(d, "claim", "a", HOUR_MS, 100).startswith("failed")
+        s.mend()

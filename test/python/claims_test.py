@@ -1,0 +1,98 @@
+"""The parts of claims that are specific to Python. test/conformance/claims_test.py has the rest."""
+import asyncio
+import datetime
+import pickle
+
+import world
+import chubby
+import chubby.aio
+from world import Behind, path, raises, wait_for
+
+from lib import cases
+from lib.cases import case
+from lib.relay import Relay
+
+client = chubby.Client()
+
+cases.share(lambda: world.running(replicas=1))
+
+
+def contenders(name):
+    return client.lock(name).contenders()
+
+
+@case
+def handed_over():
+    """a claim creates its directories, can be pickled, passes a fence, and never prints its id"""
+    name = path() + "/a/b"
+    with chubby.Client() as first:
+        claim = first.claim(name, datetime.timedelta(hours=1))
+    copy = pickle.loads(pickle.dumps(claim))
+    assert claim.remaining > 3000 and copy.remaining == 0 and claim.id not in repr(claim)
+    with world.logged() as lines:
+        assert client.claim(name, 60, id=copy.id).already_held
+        assert claim.id not in lines.get_nowait()
+    assert client.release(name, copy.id)
+    file = chubby.FencedFile(world.cell.path("fenced"))
+    file.write(client.claim(name, 60), b"new")
+    with raises(chubby.StaleToken):
+        file.write(copy, b"old")
+
+
+@case
+def bad_arguments():
+    """an empty id is not taken for a missing one, and a token does not wrap around"""
+    for bad in "", "a\0b":
+        with raises(ValueError, "1 to 128 bytes"):
+            client.claim(path(), 60, id=bad)
+    with raises(TypeError, "claim id"):
+        client.release(path(), None)
+    with raises(ValueError, "7 days"):
+        client.claim(path(), float("inf"))
+    with raises(ValueError, "fencing token"):
+        client.extend(path(), "a", 60, token=2**64)
+
+
+@case
+def closed_during_grant():
+    """close() releases a claim whose random id has not reached the application"""
+    name = path()
+    with Relay(world.cell.base + 1) as relay:
+        other = chubby.Client(f"127.0.0.1:{relay.port}", lease=60)
+        other.release(name, "connect")
+        relay.deaf = True
+        waiter = Behind(other.claim, name, 3600)
+        wait_for("the grant", lambda: contenders(name))
+        closer = Behind(other.close)
+        wait_for("the release", lambda: not contenders(name))
+        relay.mend()
+        closer.result()
+    with raises(chubby.Cancelled):
+        waiter.result()
+
+
+@case
+def tasks():
+    """in asyncio, a cancelled task leaves the queue, and the next one gets the lock"""
+    async def queue_is(*owners):
+        await asyncio.get_running_loop().run_in_executor(
+            None, wait_for, "the queue", lambda: contenders(name) == list(owners))
+
+    async def main():
+        async with chubby.aio.Client() as c:
+            first = await c.claim(name, 3600, owner="a")
+            with raises(chubby.LockTimeout):
+                await c.claim(name, 3600, timeout=0)
+            cancelled = asyncio.ensure_future(c.claim(name, 3600, owner="b"))
+            await queue_is("a", "b")
+            cancelled.cancel()
+            second = asyncio.ensure_future(c.claim(name, 3600, owner="c"))
+            await queue_is("a", "c")
+            assert (await c.extend(name, first.id, 7200, token=first.token)).remaining > 3600
+            assert await c.release(name, first.id)
+            assert (await second).token > first.token
+            with raises(chubby.LockLost):
+                await c.extend(name, first.id, 60)
+
+    name = path()
+    asyncio.run(main())
