@@ -66,6 +66,7 @@ chubbyd_exe = executable('chubbyd',
   include_directories: [lib_inc, daemon_inc],
   link_with: commit_lib,
   dependencies: [audit_dep, blank_dep, board_dep, clock_watch_dep, half_closed_dep, import_dep, volume_dep, paxos_dep, cell_dep, engine_dep, store_dep, net_dep, web_dep, wire_dep,
-                 threads_dep, cell_link_dep, zookeeper_dep, chubby_admin_dep, pki_dep, memory_limit_dep],
+                 threads_dep, cell_link_dep, zookeeper_dep, chubby_admin_dep, pki_dep, memory_limit_dep,
+                 http_parse_dep],
   install: true)
 install_man('chubbyd.8', 'chubbyd-gateway.8', 'chubbyd-import-zookeeper.8')

@@ -12,16 +12,21 @@
 #define PROGRAM "chubbyd gateway"
 
 static const char gateway_text[] =
-	"usage: chubbyd gateway [--zookeeper HOST:PORT] [options]\n"
+	"usage: chubbyd gateway [--zookeeper HOST:PORT] [--http HOST:PORT] [options]\n"
 	"\n"
-	"Serves ZooKeeper clients from a cell. Gateways are stateless: run several, and give\n"
-	"clients all their addresses. SIGTERM and SIGINT stop the gateway, and its clients\n"
-	"resume their sessions on another. SIGHUP reloads the settings. Defaults are in\n"
-	"parentheses.\n"
+	"Serves ZooKeeper clients, the HTTP API for claims, or both, from a cell. Gateways are\n"
+	"stateless: run several, and give clients all their addresses. SIGTERM and SIGINT stop\n"
+	"the gateway, and its clients continue on another. SIGHUP reloads the settings.\n"
+	"Defaults are in parentheses.\n"
 	"\n"
 	"  --check                validate the settings and certificates, then exit\n"
 	"  --config FILE          read key = value settings under [gateway]; flags override them.\n"
 	"                         The superuser (super-digest = USER:HASH) can only be set there\n"
+	"  --http HOST:PORT       serve the HTTP API; auto picks a free port (disabled).\n"
+	"                         To serve ZooKeeper clients as well, also give --zookeeper\n"
+	"  --http-tls DIR         serve HTTPS; DIR contains tls.crt, tls.key and ca.crt\n"
+	"  --http-secrets FILE    require bearer secrets; FILE has lines NAME DIRECTORY SECRET\n"
+	"  --http-max-waiters N   maximum number of requests that wait for a lock (10000)\n"
 	"  --zookeeper HOST:PORT  client listen address, or auto for a free port (127.0.0.1:2181)\n"
 	"  --zookeeper-root PATH  the node that clients see as / (/ls/local/zookeeper)\n"
 	"  --root-acl NAME        make the root private to the principals in /ls/CELL/acl/NAME\n"
@@ -57,6 +62,7 @@ static bool has_keys(const struct gateway_settings *s)
 	const char *usual = getenv("CHUBBY_TLS");
 
 	return s->zookeeper_tls != NULL || s->sasl_users != NULL || s->tls != NULL ||
+	       s->http_tls != NULL || s->http_secrets != NULL ||
 	       (usual != NULL && usual[0] != '\0');
 }
 

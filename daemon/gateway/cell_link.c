@@ -87,6 +87,16 @@ enum error cell_link_open(const struct cell_link_settings *settings, struct cell
 	return ERROR_OK;
 }
 
+void cell_link_leave(struct cell_link *l)
+{
+	transport_leave(l->transport);
+}
+
+void cell_link_enter(struct cell_link *l)
+{
+	transport_enter(l->transport);
+}
+
 bool cell_link_is_certified(const struct cell_link *l)
 {
 	return cell_route_tls(&l->refresh.route, l->tls) != NULL;

@@ -35,6 +35,11 @@ MUST_USE enum error cell_link_open(const struct cell_link_settings *settings,
 /* Frees the link with its session, which it does not close. NULL is allowed. */
 void cell_link_free(struct cell_link *l);
 
+/* A link belongs to the thread that opened it. To pass it on, that thread leaves the link, and
+ * another one enters it. */
+void cell_link_leave(struct cell_link *l);
+void cell_link_enter(struct cell_link *l);
+
 /* Whether the link shows a certificate, and whether the cell may know its principal, which a UNIX
  * socket also reveals. */
 bool cell_link_is_certified(const struct cell_link *l);

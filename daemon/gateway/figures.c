@@ -69,22 +69,44 @@ static void add_reasons(struct web_gateway *w, const struct zookeeper_figures *z
 		      "reason", refusals[i]);
 }
 
+static void add_http(struct web_gateway *w, const struct http_figures *h)
+{
+	add(w, "http_connections", "gauge", "open HTTP connections", (double)h->connections);
+	add(w, "http_connections_limit", "gauge", "maximum number of HTTP connections",
+	    (double)h->connections_limit);
+	add(w, "http_waiters", "gauge", "HTTP requests that wait for a lock", (double)h->waiters);
+	add(w, "http_waiters_limit", "gauge", "maximum number of waiting HTTP requests",
+	    (double)h->waiters_limit);
+	for (enum http_outcome o = HTTP_OUTCOME_OK; o < HTTP_OUTCOME_COUNT; o++)
+		label(add(w, "http_responses_total", "counter", "HTTP responses",
+			  (double)h->responses[o]),
+		      "result", http_outcome_name(o));
+}
+
 void gateway_figures_publish(struct web *web, const struct gateway_figures *g,
 			     const struct sockets_figures *sockets, const char *trouble)
 {
 	struct web_gateway w = {
 		.requests = g->layer.answered,
 		.requests_ns = g->layer.latency_sum_ns,
-		.published_ns = clock_now_ns(),
+		/* The liveness check must fail if either thread hangs. */
+		.published_ns = g->has_http ? g->http.published_ns : clock_now_ns(),
 	};
+	const int64_t left_s = time_earlier(g->is_encrypted ? g->certificate_left_s : TIME_NEVER,
+					    g->http.is_encrypted ? g->http.certificate_left_s
+								 : TIME_NEVER);
 
 	if (trouble != NULL)
 		snprintf(w.trouble, sizeof(w.trouble), "%.500s\n", trouble);
 	label(add(&w, "info", "gauge", "what this is", 1), "version", PROJECT_VERSION);
-	add_single(&w, g, sockets);
-	add_reasons(&w, &g->layer, sockets);
-	if (g->is_encrypted)
+	if (sockets != NULL) {
+		add_single(&w, g, sockets);
+		add_reasons(&w, &g->layer, sockets);
+	}
+	if (g->has_http)
+		add_http(&w, &g->http);
+	if (left_s != TIME_NEVER)
 		add(&w, "certificate_expires_seconds", "gauge",
-		    "time until the certificate expires", (double)g->certificate_left_s);
+		    "time until the certificate expires", (double)left_s);
 	web_publish_gateway(web, &w);
 }

@@ -1,6 +1,7 @@
 #include "gateway/gateway.h"
 
 #include <dirent.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -14,6 +15,7 @@
 #include "base/version.h"
 #include "gateway/cell_link.h"
 #include "gateway/figures.h"
+#include "gateway/http/http.h"
 #include "gateway/users_file.h"
 #include "support/service.h"
 #include "support/log.h"
@@ -29,6 +31,8 @@
 /* The pause after a session that never served: the cell may refuse each at once. */
 #define RETRY_NS NS_PER_S
 #define CLOSE_TIMEOUT_NS (2 * NS_PER_S)
+/* After this time without a report from the HTTP thread, the watchdog gets no more pings. */
+#define HTTP_HANGS_NS (5 * NS_PER_S)
 #define TROUBLE_BYTES 512
 
 _Static_assert(TLS_SHA1_TEXT_BYTES == ZOOKEEPER_DIGEST_BYTES, "both are the Base64 of a SHA-1");
@@ -37,8 +41,9 @@ _Static_assert(TLS_SHA1_TEXT_BYTES == ZOOKEEPER_DIGEST_BYTES, "both are the Base
 struct gateway {
 	struct gateway_settings *settings;
 	struct listener listener;
-	struct tls_server *tls; /* NULL: plaintext */
-	struct web *web;        /* NULL: no pages */
+	struct tls_server *tls;    /* NULL: plaintext */
+	struct web *web;           /* NULL: no pages */
+	struct http_gateway *http; /* NULL: no HTTP API */
 	struct sasl_users users;
 	int signals;
 	struct sockets *sockets;
@@ -161,13 +166,22 @@ static void layer_begin(struct gateway *g, int64_t pause_ns)
 
 static void publish(struct gateway *g, int64_t now_ns)
 {
+	const char *trouble = g->is_ready || g->sockets == NULL ? NULL : g->trouble;
+
+	if (g->http != NULL)
+		http_gateway_tick(g->http, now_ns, &g->figures.http);
+	if (trouble == NULL && g->figures.http.trouble[0] != '\0')
+		trouble = g->figures.http.trouble;
 	if (g->web != NULL)
-		gateway_figures_publish(g->web, &g->figures, sockets_figures(g->sockets),
-					g->is_ready ? NULL : g->trouble);
+		gateway_figures_publish(g->web, &g->figures,
+					g->sockets != NULL ? sockets_figures(g->sockets) : NULL,
+					trouble);
+	if (g->http != NULL && now_ns > g->figures.http.published_ns + HTTP_HANGS_NS)
+		return;
 	if (now_ns >= service_next_turn(&g->service) ||
-	    (g->service.wanted && g->is_ready && !g->service.ready))
-		service_turn(&g->service, now_ns, g->is_ready,
-			     g->is_ready ? "Serves." : g->trouble);
+	    (g->service.wanted && trouble == NULL && !g->service.ready))
+		service_turn(&g->service, now_ns, trouble == NULL,
+			     trouble == NULL ? "Serves." : trouble);
 }
 
 /* Notes why the gateway is not ready, and logs that, though not again and again. */
@@ -241,12 +255,15 @@ static void signals_take(struct gateway *g)
 		if (info.ssi_signo == SIGHUP) {
 			gateway_settings_reload(g->settings);
 			users_file_reload(g->settings->sasl_users, &g->users);
+			if (g->http != NULL)
+				http_gateway_reload(g->http);
 		} else {
 			g->is_stopping = true;
 		}
 		g->tick_ns = 0;
 	}
-	zookeeper_limit_sessions(g->layer, (uint32_t)g->settings->address_connections_max);
+	if (g->layer != NULL)
+		zookeeper_limit_sessions(g->layer, (uint32_t)g->settings->address_connections_max);
 }
 
 static void tick(struct gateway *g, int64_t now_ns)
@@ -285,6 +302,18 @@ static void serve(struct gateway *g)
 		if (zookeeper_state(g->layer) != ZOOKEEPER_REFUSED)
 			state_follow(g, now_ns);
 	}
+}
+
+/* Without ZooKeeper's clients, this thread only handles signals and reports. */
+static void supervise_http(struct gateway *g)
+{
+	while (!g->is_stopping) {
+		publish(g, clock_now_ns());
+		if (poll(&(struct pollfd){.fd = g->signals, .events = POLLIN}, 1,
+			 TICK_NS / NS_PER_MS) > 0)
+			signals_take(g);
+	}
+	service_stop(&g->service);
 }
 
 /* Closes the connections and the gateway's own session. The guests live on. */
@@ -330,13 +359,13 @@ static struct web_config web_config_of(const struct gateway_settings *s)
 	};
 }
 
-/* Reads the files and looks up the addresses, which is all that --check does. */
-static enum error prepare(struct gateway *g, char **ret_trouble)
+static enum error zookeeper_prepare(struct gateway *g, char **ret_trouble)
 {
 	const struct gateway_settings *s = g->settings;
 	const struct cell_link_settings cell = {s->servers, s->cell, s->tls, WIRE_GATEWAY_COMMAND,
 						CONNECT_NS};
-	const struct web_config web = web_config_of(s);
+	const char *exposure = "whoever reaches it could read and change znodes: say "
+			       "--zookeeper-tls DIR, or --insecure-plaintext-beyond-loopback yes";
 	enum error e = cell_link_open(&cell, &g->link, ret_trouble);
 
 	if (e == ERROR_OK && s->zookeeper_tls != NULL)
@@ -349,8 +378,21 @@ static enum error prepare(struct gateway *g, char **ret_trouble)
 	*ret_trouble = users_file_read(s->sasl_users, &g->users);
 	if (*ret_trouble != NULL)
 		return ERROR_INVALID_ARGUMENT;
-	e = listener_find(&g->listener, s->address,
-			  g->tls != NULL || s->insecure_plaintext_beyond_loopback, ret_trouble);
+	if (g->tls != NULL || s->insecure_plaintext_beyond_loopback)
+		exposure = NULL;
+	return listener_find(&g->listener, "--zookeeper", s->address, exposure, ret_trouble);
+}
+
+/* Reads the files and looks up the addresses, which is all that --check does. */
+static enum error prepare(struct gateway *g, char **ret_trouble)
+{
+	const struct gateway_settings *s = g->settings;
+	const struct web_config web = web_config_of(s);
+	enum error e = s->address != NULL ? zookeeper_prepare(g, ret_trouble) : ERROR_OK;
+
+	if (e == ERROR_OK && s->http != NULL)
+		e = http_gateway_open(s, &g->http, ret_trouble);
+	g->figures.has_http = g->http != NULL;
 	return e == ERROR_OK && web.address != NULL ? web_check(&web, ret_trouble) : e;
 }
 
@@ -358,11 +400,13 @@ static enum error ports_open(struct gateway *g, char **ret_trouble)
 {
 	const struct gateway_settings *s = g->settings;
 	const struct web_config web = web_config_of(s);
-	enum error e = listener_listen(&g->listener, ret_trouble);
+	enum error e = s->address != NULL ? listener_listen(&g->listener, ret_trouble) : ERROR_OK;
 
 	if (e == ERROR_OK && web.address != NULL)
 		e = web_open(&web, &g->web, ret_trouble);
-	if (e != ERROR_OK)
+	if (e == ERROR_OK && g->http != NULL)
+		e = http_gateway_start(g->http, ret_trouble);
+	if (e != ERROR_OK || s->address == NULL)
 		return e;
 	g->sockets = sockets_new(s, &g->listener, g->tls, g->signals);
 	if (g->sockets != NULL)
@@ -379,6 +423,10 @@ static enum gateway_exit run(struct gateway *g, char **ret_trouble)
 		g->host[0] = '\0';
 	snprintf(g->trouble, sizeof(g->trouble), "the gateway waits for the cell");
 	service_init(&g->service, clock_now_ns());
+	if (g->sockets == NULL) {
+		supervise_http(g);
+		return result;
+	}
 	log_info("chubbyd " PROJECT_VERSION " listens at %s as a gateway, and looks for the cell",
 		 g->listener.address);
 	cell_link_watch(g->link, sockets_descriptor(g->sockets));
@@ -388,8 +436,6 @@ static enum gateway_exit run(struct gateway *g, char **ret_trouble)
 	if (!g->is_stopping)
 		result = refusal_of(g, ret_trouble);
 	leave(g);
-	if (result == GATEWAY_STOPPED)
-		log_info("stopped");
 	return result;
 }
 
@@ -411,6 +457,9 @@ enum gateway_exit gateway_run(struct gateway_settings *s, char **ret_trouble)
 		result = GATEWAY_FAILED;
 	else if (!s->check)
 		result = run(g, ret_trouble);
+	http_gateway_free(g->http);
+	if (result == GATEWAY_STOPPED && !s->check)
+		log_info("stopped");
 	cell_link_free(g->link);
 	zookeeper_free(g->layer);
 	sasl_users_release(&g->users);

@@ -1,6 +1,6 @@
 /*
  * gateway: the process around daemon/zookeeper. It stores nothing, and has one thread for all
- * clients; only the web pages and the reading of certificates have threads of their own.
+ * ZooKeeper clients. The HTTP API, the web pages and the reading of certificates have threads of their own.
  *
  *   settings.c   flags and the file
  *   gateway.c    the loop; the life of the session and of the layer; signals
@@ -8,6 +8,7 @@
  *   listener.c   the sockets that listen
  *   sockets.c    the clients' connections: their limits, TLS, reading and writing
  *   figures.c    the metrics
+ *   http/        the HTTP API for claims
  *
  * One iteration reads all ready sockets, and runs the layer. When the transport has nothing more to
  * report, the calls leave in one write, and then each client's answers in one write.

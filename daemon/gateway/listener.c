@@ -3,18 +3,21 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "base/check.h"
 
 #define LOOKUP_TIMEOUT_S 5
+/* Descriptors that clients leave for the connections to the cell, the web pages, and files. */
+#define FILES_SPARE 320
 
-enum error listener_find(struct listener *l, const char *address, bool beyond_loopback,
-			 char **ret_trouble)
+enum error listener_find(struct listener *l, const char *option, const char *address,
+			 const char *exposure, char **ret_trouble)
 {
 	struct address a;
 
-	*l = (struct listener){0};
+	*l = (struct listener){.option = option};
 	address = strcmp(address, "auto") == 0 ? "127.0.0.1:0" : address;
 	CHECK(address_parse(bytes_of_text(address), &a) == NULL);
 	places_find(&a, LOOKUP_TIMEOUT_S, &l->found);
@@ -23,12 +26,9 @@ enum error listener_find(struct listener *l, const char *address, bool beyond_lo
 		return ERROR_UNAVAILABLE;
 	}
 	for (uint32_t i = 0; i < l->found.count; i++) {
-		if (beyond_loopback || place_is_loopback(&l->found.places[i]))
+		if (exposure == NULL || place_is_loopback(&l->found.places[i]))
 			continue;
-		*ret_trouble = mem_format(
-			"%s is not loopback, and whoever reaches it could read and change znodes: "
-			"say --zookeeper-tls DIR, or --insecure-plaintext-beyond-loopback yes",
-			address);
+		*ret_trouble = mem_format("%s is not loopback, and %s", address, exposure);
 		return ERROR_INVALID_ARGUMENT;
 	}
 	return ERROR_OK;
@@ -63,8 +63,8 @@ enum error listener_listen(struct listener *l, char **ret_trouble)
 		    (place_is_elsewhere(code) && (l->count > 0 || i + 1 < l->found.count)))
 			continue;
 		place_format(&l->found.places[i], where);
-		*ret_trouble = mem_format("cannot listen on %s: %s; see --zookeeper", where,
-					  strerror(code));
+		*ret_trouble = mem_format("cannot listen on %s: %s; see %s", where, strerror(code),
+					  l->option);
 		return ERROR_UNAVAILABLE;
 	}
 	return ERROR_OK;
@@ -74,4 +74,23 @@ void listener_release(struct listener *l)
 {
 	while (l->count > 0)
 		close(l->fds[--l->count]);
+}
+
+static uint64_t files_without(uint64_t spare)
+{
+	struct rlimit files;
+
+	if (getrlimit(RLIMIT_NOFILE, &files) != 0)
+		return UINT64_MAX;
+	return files.rlim_cur - (files.rlim_cur / 2 > spare ? spare : files.rlim_cur / 2);
+}
+
+uint64_t listener_files_for_clients(void)
+{
+	return files_without(FILES_SPARE);
+}
+
+bool listener_is_short_of_files(int new_fd)
+{
+	return (uint64_t)new_fd >= files_without(FILES_SPARE / 8);
 }

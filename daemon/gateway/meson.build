@@ -7,3 +7,4 @@ cell_link_dep = declare_dependency(link_with: cell_link_lib, include_directories
 
 gateway_sources = files('figures.c', 'gateway.c', 'listener.c', 'settings.c', 'sockets.c',
   'users_file.c')
+subdir('http')

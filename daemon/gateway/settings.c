@@ -82,6 +82,10 @@ static const struct setting settings[] = {
 	TEXT("super-digest", super_digest),
 	TEXT("sasl-users", sasl_users),
 	TEXT("sasl-super-users", sasl_super_users, .list = true),
+	TEXT("http", http, .check = listen_trouble),
+	TEXT("http-tls", http_tls),
+	TEXT("http-secrets", http_secrets),
+	NUMBER("http-max-waiters", http_waiters_max, .live = true),
 	TEXT("servers", servers, .list = true),
 	TEXT("cell", cell),
 	TEXT("tls", tls),
@@ -114,6 +118,9 @@ void gateway_settings_release(struct gateway_settings *s)
 
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
 		free(texts[i]);
+	free(s->http);
+	free(s->http_tls);
+	free(s->http_secrets);
 	free(s->words);
 	free(s->root_acl);
 	free(s->sasl_users);
@@ -148,6 +155,7 @@ static char *limits_trouble(const struct gateway_settings *s)
 		{"max-connections", "", s->connections_max, 1, CONNECTIONS_LIMIT},
 		{"max-connections-per-address", "", s->address_connections_max, 1,
 		 CONNECTIONS_LIMIT},
+		{"http-max-waiters", "", s->http_waiters_max, 1, WIRE_CLAIMS_PER_STREAM_MAX},
 		{"max-watches", "", s->watches_max, 1, WATCHES_LIMIT},
 		{"max-frame-bytes", "", s->frame_max_bytes, FRAME_LEAST_BYTES,
 		 ZOOKEEPER_FRAME_LIMIT_BYTES},
@@ -225,7 +233,7 @@ char *gateway_settings_read(int argc, char **argv, struct gateway_settings *ret_
 	char *trouble;
 
 	*s = (struct gateway_settings){
-		.address = mem_strdup("127.0.0.1:2181"),
+		.http_waiters_max = WIRE_CLAIMS_PER_STREAM_MAX,
 		.root = mem_strdup("/ls/local/zookeeper"),
 		.timeout_min_s = ZOOKEEPER_TIMEOUT_MIN_NS / NS_PER_S,
 		.timeout_max_s = ZOOKEEPER_TIMEOUT_MAX_NS / NS_PER_S,
@@ -244,6 +252,10 @@ char *gateway_settings_read(int argc, char **argv, struct gateway_settings *ret_
 	if (trouble != NULL || s->help)
 		return trouble;
 	trouble = flags_take(s, options, false);
+	if (s->address == NULL && s->http == NULL)
+		s->address = mem_strdup("127.0.0.1:2181");
+	if (trouble == NULL && s->http == NULL && (s->http_tls != NULL || s->http_secrets != NULL))
+		trouble = mem_strdup("http-tls and http-secrets need http, the listen address");
 	if (trouble == NULL)
 		trouble = limits_trouble(s);
 	if (trouble == NULL)

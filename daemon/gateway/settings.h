@@ -9,7 +9,10 @@ enum client_certificates { CERTIFICATES_REQUIRED, CERTIFICATES_OPTIONAL };
 
 /* All texts are owned. Those without a default may be NULL. */
 struct gateway_settings {
-	char *address, *root, *root_acl;
+	char *http, *http_tls, *http_secrets;
+	int64_t http_waiters_max;
+	char *address; /* for ZooKeeper's clients; NULL: only HTTP is served */
+	char *root, *root_acl;
 	char *zookeeper_tls; /* a directory of certificates, for clients */
 	uint32_t client_certificates;
 	char *super_digest;

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/epoll.h>
-#include <sys/resource.h>
 #include <unistd.h>
 #include <utlist.h>
 
@@ -21,8 +20,6 @@
 #define ENCRYPT_BYTES ((size_t)64 << 10)
 /* Room for what is encrypted at once, or for a handshake. */
 #define ENCRYPTED_MAX_BYTES ((size_t)256 << 10)
-/* Descriptors that clients leave for the connections to the cell, the web pages, and files. */
-#define FILES_SPARE 320
 /* A client may close its socket right behind its last requests, or its session before it has read
  * the last answers. The connection is served for so much longer. */
 #define LINGER_NS NS_PER_S
@@ -457,7 +454,8 @@ static void socket_take(struct sockets *s, int fd, const struct names_place *fro
 	buffer_init(&c->encrypted, ENCRYPTED_MAX_BYTES);
 	DL_APPEND2(s->all, c, previous, next);
 	s->figures.connections++;
-	if (s->tls != NULL ? handshake_begin(s, c) : client_begin(s, c, ""))
+	if ((s->settings->http == NULL || !listener_is_short_of_files(fd)) &&
+	    (s->tls != NULL ? handshake_begin(s, c) : client_begin(s, c, "")))
 		return;
 	refusal_note(s, REFUSED_FILES, o->host, "the system has no room for it");
 	socket_close(s, c);
@@ -523,13 +521,8 @@ bool sockets_read(struct sockets *s)
 static uint64_t connections_limit(const struct gateway_settings *settings)
 {
 	const uint64_t wanted = (uint64_t)settings->connections_max;
-	struct rlimit files;
-	uint64_t possible;
+	const uint64_t possible = listener_files_for_clients();
 
-	if (getrlimit(RLIMIT_NOFILE, &files) != 0)
-		return wanted;
-	possible = files.rlim_cur -
-		   (files.rlim_cur / 2 > FILES_SPARE ? FILES_SPARE : files.rlim_cur / 2);
 	return possible < wanted ? possible : wanted;
 }
 

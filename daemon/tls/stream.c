@@ -15,7 +15,7 @@ struct tls_server {
 	SSL_CTX *context;                /* owned; NULL: OpenSSL makes none */
 	uint64_t generation;             /* counts the changes of the credentials */
 	int64_t now_unix_s;
-	bool needs_certificate;
+	bool needs_certificate, is_https;
 };
 
 struct tls_stream {
@@ -29,8 +29,8 @@ struct tls_stream {
 
 /* ---- the server ----------------------------------------------------------------------------- */
 
-enum error tls_server_open(const char *directory, bool needs_certificate,
-			   struct tls_server **ret_server, char **ret_trouble)
+static enum error server_open(const char *directory, bool needs_certificate, bool is_https,
+			      struct tls_server **ret_server, char **ret_trouble)
 {
 	struct tls_ports *ports = NULL;
 	enum error e = tls_ports_open(directory, NULL, &ports, ret_trouble);
@@ -41,10 +41,23 @@ enum error tls_server_open(const char *directory, bool needs_certificate,
 	s = mem_zalloc(sizeof(*s));
 	s->ports = ports;
 	s->needs_certificate = needs_certificate;
+	s->is_https = is_https;
 	(void)tls_server_renew(s);
 	tls_ports_watch(ports, NULL, NULL);
 	*ret_server = s;
 	return ERROR_OK;
+}
+
+enum error tls_server_open(const char *directory, bool needs_certificate,
+			   struct tls_server **ret_server, char **ret_trouble)
+{
+	return server_open(directory, needs_certificate, false, ret_server, ret_trouble);
+}
+
+enum error tls_server_open_https(const char *directory, struct tls_server **ret_server,
+				 char **ret_trouble)
+{
+	return server_open(directory, false, true, ret_server, ret_trouble);
 }
 
 int64_t tls_server_renew(struct tls_server *s)
@@ -54,6 +67,11 @@ int64_t tls_server_renew(struct tls_server *s)
 	if (newest != s->credentials) {
 		SSL_CTX *context = tls_context_new(newest);
 
+		if (context != NULL && s->is_https) {
+			/* Without ALPN, clients use HTTP/1.1. */
+			SSL_CTX_set_alpn_select_cb(context, NULL, NULL);
+			SSL_CTX_set_verify(context, SSL_VERIFY_NONE, NULL);
+		}
 		if (context != NULL) {
 			SSL_CTX_free(s->context);
 			s->context = context;

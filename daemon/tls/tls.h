@@ -204,6 +204,9 @@ struct tls_stream;
  * caller frees. */
 MUST_USE enum error tls_server_open(const char *directory, bool needs_certificate,
 				    struct tls_server **ret_server, char **ret_trouble);
+/* Does the same for HTTP/1.1, whose clients are not asked for certificates. */
+MUST_USE enum error tls_server_open_https(const char *directory, struct tls_server **ret_server,
+					  char **ret_trouble);
 /* Takes the newest credentials and the time. Call it each second or more often. Returns the seconds
  * until the server's certificate expires. */
 int64_t tls_server_renew(struct tls_server *s);

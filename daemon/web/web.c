@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "base/os/place.h"
 #include "base/time.h"
+#include "web/local_host.h"
 #include "web/lookups.h"
 #include "web/page.h"
 
@@ -240,24 +241,10 @@ static bool is_over_loopback(struct MHD_Connection *connection)
  * machine would otherwise be allowed to read the answers. */
 static bool host_header_is_local(const struct web *w, struct MHD_Connection *connection)
 {
-	static const char *const names[] = {"localhost", "127.", "[::1]"};
 	const char *host = MHD_lookup_connection_value(connection, MHD_HEADER_KIND,
 						       MHD_HTTP_HEADER_HOST);
 
-	if (web_page_is_open(w) || host == NULL)
-		return true;
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-		size_t size = strlen(names[i]);
-
-		if (strncasecmp(host, names[i], size) != 0)
-			continue;
-		/* A name may begin with digits, too. */
-		if (i == 1)
-			return host[strspn(host, "0123456789.")] == ':' ||
-			       host[strspn(host, "0123456789.")] == '\0';
-		return host[size] == ':' || host[size] == '\0';
-	}
-	return false;
+	return web_page_is_open(w) || web_host_is_local(host);
 }
 
 static enum MHD_Result refuse_host_header(struct MHD_Connection *connection)

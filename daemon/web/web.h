@@ -118,7 +118,7 @@ struct web_snapshot {
 	struct web_event events[WEB_EVENTS_MAX];
 };
 
-#define WEB_METRICS_MAX 48
+#define WEB_METRICS_MAX 64
 
 /* One line of /metrics. Lines of one name follow each other. */
 struct web_metric {

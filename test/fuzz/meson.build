@@ -11,6 +11,7 @@ fuzz_targets = {
   'fence_url': [[cli_parse_dep], 20000],
   'frame': [[codec_dep], 20000],
   'handle': [[wire_dep], 20000],
+  'http': [[http_parse_dep], 20000],
   'http2': [[chubby_client_dep], 20000],
   'import': [[import_tree_dep], 20000],
   'ini': [[base_dep], 20000],

@@ -237,6 +237,10 @@ static void write_texts(void)
 	     "\xef\xbb\xbf# c\r\n  [S] ; c\r\nA_b = \"c # d\" # e\n\tf:g\u00a0\rh = i:1,\n  j:2,\n"
 	     "\n k:3\nbad = 'l'");
 	text("ini", "quote", "a = 'b', c\n");
+	text("http", "claim", "/ls/local/a%2Fb?id=x+%41&for=1h30m&wait=5&shared=1&owner=o");
+	text("http", "extend", "/ls/prod/a/b?id=x&for=7d&token=12");
+	text("http", "head", "GET /?a&b HTTP/1.1\r\nCookie: a;b\r\n\r\nGET");
+	text("http", "secrets", "# c\r\nci /ls/local/a/ 0123456789abcdef # d\n");
 	text("sasl", "lines", "# c\na = b\nc=d\n");
 	text("sasl", "jaas", "/* c */ Server { m required // d\nuser_a=\"b\\\"\" user_c=d; };");
 	text("sasl", "token",

@@ -66,7 +66,7 @@ def names():
     """rules, dashboard and docs/metrics.md name what a replica or a gateway exports, and
     docs/metrics.md all"""
     with cells.Cell(3, tls=True) as c, \
-            Gateway(c, "--zookeeper-tls", c.tls_of("1/client-port")) as g:
+            Gateway(c, "--zookeeper-tls", c.tls_of("1/client-port"), "--http", "auto") as g:
         text = c.page(1, "/metrics") + g.page("/metrics")[1]
     families = set(re.findall(r"(?m)^# TYPE (chubby_\w+) ", text))
     series = {name: set(re.findall(r'(\w+)="', labels or ""))

@@ -1,0 +1,138 @@
+#include "gateway/http/calls.h"
+
+#include <microhttpd.h>
+#include <string.h>
+
+#define UNCOLLECTED_LIFE_NS (5 * NS_PER_S)
+/* A request gets 503 if no master has answered by the later of these two times. */
+#define TIMEOUT_NS (10 * NS_PER_S)
+#define TIMEOUT_AFTER_WAIT_NS (5 * NS_PER_S)
+
+void http_call_init(struct http_call *c, const struct http_request *r, bool has_room,
+		    int64_t now_ns)
+{
+	*c = (struct http_call){
+		.request = *r,
+		.may_wait = has_room && r->claim.wait_ns > 0,
+		.wait_until_ns = now_ns + r->claim.wait_ns,
+	};
+	c->deadline_ns = now_ns + TIMEOUT_NS;
+	if (c->may_wait)
+		c->deadline_ns = time_later(c->deadline_ns,
+					    c->wait_until_ns + TIMEOUT_AFTER_WAIT_NS);
+}
+
+void http_call_release(struct http_call *c)
+{
+	buffer_release(&c->holders.json);
+	buffer_release(&c->waiters.json);
+}
+
+uint64_t http_call_send(const struct http_call *c, struct session *s, int64_t now_ns, void *context)
+{
+	struct request r = {.kind = MESSAGE_CLAIM, .claim = c->request.claim};
+
+	r.claim.wait_ns = 0;
+	if (c->request.method == HTTP_GET) {
+		r = (struct request){.kind = MESSAGE_CONTENDERS};
+		r.contenders.path = c->request.claim.path;
+		r.contenders.after = (struct bytes){c->page, c->page_bytes};
+	} else if (c->request.method == HTTP_DELETE) {
+		r.kind = MESSAGE_UNCLAIM;
+	} else if (c->request.method == HTTP_PATCH || c->step == HTTP_STEP_COLLECT) {
+		r.kind = MESSAGE_EXTEND;
+	} else if (c->step == HTTP_STEP_WAIT) {
+		r.claim.wait_ns = time_later(c->wait_until_ns - now_ns, 0);
+		r.claim.life_ns = time_earlier(r.claim.life_ns, UNCOLLECTED_LIFE_NS);
+	} else {
+		r.claim.try_only = !c->may_wait;
+	}
+	return session_call(s, now_ns,
+			    &(struct session_request){.request = &r,
+						      .deadline_ns = c->deadline_ns,
+						      .context = context});
+}
+
+static struct http_response refusal_of(const struct http_call *c, const struct reply *r)
+{
+	enum error e = r->error;
+	const char *text;
+
+	if (e == ERROR_BUSY && !c->may_wait && c->request.claim.wait_ns > 0) {
+		e = ERROR_RESOURCE_EXHAUSTED;
+		text = "the lock is busy, and this gateway has too many waiting requests: retry "
+		       "later, or raise its --http-max-waiters and its limit of open files";
+	} else if (e == ERROR_LOCK_LOST && c->step == HTTP_STEP_COLLECT) {
+		e = ERROR_CANCELLED;
+		text = "the claim ended before it could be returned: claim the lock again";
+	} else if (e == ERROR_UNIMPLEMENTED || e == ERROR_HANDLE_INVALID) {
+		/* An older master ignores the path of a Contenders call, and expects a handle. */
+		e = ERROR_UNIMPLEMENTED;
+		text = "the cell does not support claims yet: upgrade every replica, then run "
+		       "`chubby upgrade finish`";
+	} else {
+		return http_response_refusal(e, r->message);
+	}
+	return http_response_refusal(e, bytes_of_text(text));
+}
+
+static bool page_finish(struct http_call *c, const struct reply *r,
+			struct http_response *ret_response)
+{
+	const struct bytes next = r->contenders.next;
+
+	for (uint32_t i = 0; i < r->contenders.count; i++) {
+		const struct wire_lock_party *p = &r->contenders.parties[i];
+
+		http_contenders_add(p->fencing_token != 0 ? &c->holders : &c->waiters, p);
+	}
+	if (next.size > 0 && next.size <= sizeof(c->page)) {
+		memcpy(c->page, next.data, next.size);
+		c->page_bytes = next.size;
+		return false;
+	}
+	*ret_response = next.size == 0 ? http_response_lock(&c->holders, &c->waiters)
+				       : http_response_refusal(ERROR_MALFORMED, BYTES_NONE);
+	return true;
+}
+
+static bool claim_finish(struct http_call *c, const struct reply *r,
+			 struct http_response *ret_response)
+{
+	const bool is_granted = r->claim.grant.present;
+	const bool already_held = c->step == HTTP_STEP_FIRST && r->claim.already_held;
+
+	if (c->step == HTTP_STEP_FIRST && !is_granted) {
+		c->step = HTTP_STEP_WAIT;
+		return false;
+	}
+	if (c->step == HTTP_STEP_WAIT && is_granted &&
+	    c->request.claim.life_ns > UNCOLLECTED_LIFE_NS) {
+		c->step = HTTP_STEP_COLLECT;
+		c->request.claim.fencing_token = r->claim.grant.fencing_token;
+		return false;
+	}
+	/* After a timeout, the place in the queue is left to expire (H2). */
+	*ret_response = is_granted
+				? http_response_grant(r, &already_held)
+				: http_response_error(MHD_HTTP_CONFLICT, ERROR_BUSY,
+						      "the lock is still busy: repeat the request "
+						      "now to keep your place in the queue");
+	return true;
+}
+
+bool http_call_finish(struct http_call *c, const struct reply *r,
+		      struct http_response *ret_response)
+{
+	if (r->error != ERROR_OK)
+		*ret_response = refusal_of(c, r);
+	else if (c->request.method == HTTP_GET)
+		return page_finish(c, r, ret_response);
+	else if (c->request.method == HTTP_PUT)
+		return claim_finish(c, r, ret_response);
+	else if (c->request.method == HTTP_PATCH)
+		*ret_response = http_response_grant(r, NULL);
+	else
+		*ret_response = http_response_release(r->unclaim.released);
+	return true;
+}

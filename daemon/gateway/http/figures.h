@@ -1,0 +1,17 @@
+/* figures: the state and statistics that the HTTP thread reports. */
+#ifndef CHUBBY_GATEWAY_HTTP_FIGURES_H
+#define CHUBBY_GATEWAY_HTTP_FIGURES_H
+
+#include "gateway/http/response.h"
+
+struct http_figures {
+	int64_t published_ns;
+	char trouble[512]; /* why the API is not ready; empty: it is ready */
+	uint64_t connections, connections_limit;
+	uint64_t waiters, waiters_limit;
+	uint64_t responses[HTTP_OUTCOME_COUNT];
+	bool is_encrypted;
+	int64_t certificate_left_s;
+};
+
+#endif

@@ -1,0 +1,12 @@
+# The parsers are a separate library, so that the fuzzer can link them.
+http_parse_lib = static_library('http_parse', files('request.c', 'secrets.c'),
+  include_directories: [lib_inc, daemon_inc], implicit_include_directories: false,
+  dependencies: [wire_dep])
+http_parse_dep = declare_dependency(link_with: http_parse_lib, include_directories: daemon_inc,
+  dependencies: [wire_dep])
+
+gateway_sources += files('calls.c', 'connections.c', 'http.c', 'response.c', 'secrets_file.c',
+  'server.c')
+gateway_sources += custom_target('openapi', output: 'openapi.c',
+  input: '../../../proto/chubby/v1/openapi.json',
+  command: [find_program('/usr/bin/python3'), files('embed.py'), '@OUTPUT@', '@INPUT@'])
