@@ -123,6 +123,7 @@ cell_tests = [
   ['cell_init',        'cell',    300, ''],
   ['cell_restore',     'cell',    300, ''],
   ['claim_tool',       'cell',    300, 'claim_library'],
+  ['http_gateway',     'cell',    300, ''],
   ['cli',              'cell',    240, ''],
   ['clock',            'cell',    180, 'clock_shim worker'],
   ['completion',       'cell',    120, ''],
@@ -246,6 +247,7 @@ cell_tests = [
   ['old_tool',         'nightly', 1200, '', 'old_tool --release 0.2.1+44dc892'],
   ['one_off-long',     'nightly', 3000, 'one_off', 'one_off levels_off'],
   ['claim_tool-long',  'nightly',  300, '', 'claim_tool frozen_master'],
+  ['http_gateway-long', 'nightly', 600, '', 'http_gateway outage many_waiters'],
   ['per_key-long',     'nightly', 1200, 'per_key', 'per_key older_cell --release previous'],
   ['queue_deploy-long', 'nightly', 3600, '', 'queue_deploy'],
   ['queue_work-long',  'nightly',  300, '', 'queue_work survives_outage'],
@@ -324,6 +326,7 @@ if get_option('b_sanitize') != 'none'
     ['checked-failover',        'checked', 400, 'worker', 'failover kill_masters kill_two --kills 4'],
     ['checked-gateway',         'checked', 400, '', 'gateway own_session_ends'],
     ['checked-gateway_tls',     'checked', 400, '', 'gateway_tls refusals new_files'],
+    ['checked-http_gateway',    'checked', 400, '', 'http_gateway waiting bad_requests limits'],
     ['checked-lock',            'checked', 400, '', 'lock --locks 32'],
     ['checked-multi',           'checked', 400, 'several', 'multi'],
     # Python cannot load a library that has a sanitizer.
