@@ -38,7 +38,7 @@
 
 static const char dev_text[] =
 	"usage: chubbyd dev --data DIR [--replicas N] [--port BASE|auto] [--cell NAME]\n"
-	"                   [--tls] [--zookeeper[=PORT]] [-- OPTIONS]\n"
+	"                   [--tls] [--http[=PORT]] [--zookeeper[=PORT]] [-- OPTIONS]\n"
 	"\n"
 	"Runs a development cell on loopback, in the foreground. To use it from a shell, run `.\n"
 	"DIR/env`. SIGTERM or Ctrl-C stops all replicas. A replica that dies is restarted after\n"
@@ -50,10 +50,14 @@ static const char dev_text[] =
 	"  --replicas N           1 to 9 (default: 5); an even number tolerates no more failures\n"
 	"                         than the odd number below it\n"
 	"  --port BASE|auto       replica i uses BASE+i for clients, BASE+100+i for peers and\n"
-	"                         BASE+200+i for HTTP; auto picks free ports (default: 7400)\n"
+	"                         BASE+200+i for its status page; auto picks free ports\n"
+	"                         (default: 7400)\n"
 	"  --cell NAME            cell name (default: local)\n"
 	"  --tls                  encrypt all but the web ports, with certificates generated in\n"
 	"                         DIR/tls; DIR/env selects an administrator certificate\n"
+	"  --http[=PORT]          also serve the HTTP API for claims (default: 7480, or the next\n"
+	"                         free port with --port auto); DIR/env sets CHUBBY_HTTP, and with\n"
+	"                         --tls also CHUBBY_HTTP_SECRET\n"
 	"  --zookeeper[=PORT]     also run a ZooKeeper gateway (default: 2181, or the next free\n"
 	"                         port with --port auto); DIR/env sets CHUBBY_ZOOKEEPER\n"
 	"  -- OPTIONS             pass OPTIONS to each `chubbyd run`\n";
@@ -75,7 +79,10 @@ static void child_arguments(const struct dev *d, const struct child *c, char *re
 	} else {
 		char *servers = dev_servers(d);
 
-		ret[n++] = mem_format("--zookeeper=127.0.0.1:%d", d->zookeeper_port);
+		if (d->zookeeper.port != 0)
+			ret[n++] = mem_format("--zookeeper=127.0.0.1:%d", d->zookeeper.port);
+		if (d->http.port != 0)
+			ret[n++] = mem_format("--http=127.0.0.1:%d", d->http.port);
 		ret[n++] = mem_format("--servers=%s", servers);
 		ret[n++] = mem_format("--cell=%s", d->cell);
 		free(servers);
@@ -87,8 +94,14 @@ static void child_arguments(const struct dev *d, const struct child *c, char *re
 		ret[n++] = dev_tls_option(d, c->id, "tls-peer", "peer-port");
 	} else if (d->tls) {
 		ret[n++] = dev_tls_option(d, 0, "tls", "administrator");
-		ret[n++] = dev_tls_option(d, 1, "zookeeper-tls", "client-port");
-		ret[n++] = mem_strdup("--root-acl=administer");
+		if (d->zookeeper.port != 0) {
+			ret[n++] = dev_tls_option(d, 1, "zookeeper-tls", "client-port");
+			ret[n++] = mem_strdup("--root-acl=administer");
+		}
+		if (d->http.port != 0) {
+			ret[n++] = dev_tls_option(d, 1, "http-tls", "client-port");
+			ret[n++] = dev_tls_option(d, 0, "http-secrets", "http/secrets");
+		}
 	}
 	for (int i = 0; c->id != 0 && i < d->extra_count && n < ARGUMENTS_MAX - 2; i++)
 		ret[n++] = mem_strdup(d->extra[i]);
@@ -297,8 +310,10 @@ static int supervise(struct dev *d)
 
 	log_info("cell %s, %u replicas, clients on 127.0.0.1:%d and up%s; . %s/env", d->cell,
 		 d->count, d->base_port + 1, d->tls ? " with TLS" : "", d->data);
-	if (d->zookeeper_port != 0)
-		log_info("a gateway for ZooKeeper's clients on 127.0.0.1:%d", d->zookeeper_port);
+	if (d->zookeeper.port != 0)
+		log_info("a gateway for ZooKeeper's clients on 127.0.0.1:%d", d->zookeeper.port);
+	if (d->http.port != 0)
+		log_info("the HTTP API on 127.0.0.1:%d", d->http.port);
 	/* The gateway of a cell in plaintext must not take the user's certificate. */
 	unsetenv("CHUBBY_TLS");
 	while (!d->hopeless && !take_signals(d, signals, start_due(d)))
@@ -358,14 +373,14 @@ static bool parse_port(struct dev *d, const char *text)
 }
 
 /* `text` is NULL if the option names no port. */
-static bool parse_zookeeper_port(struct dev *d, const char *text)
+static bool parse_listener(struct dev_listener *l, const char *text)
 {
 	int64_t n = 0;
 
 	if (text != NULL && !integer_parse(text, 1, 65535, &n))
 		return false;
-	d->zookeeper = true;
-	d->zookeeper_port = (int)n;
+	l->requested = true;
+	l->port = (int)n;
 	return true;
 }
 
@@ -378,6 +393,7 @@ static int read_options(struct dev *d, int argc, char **argv)
 		{"port", required_argument, NULL, 'p'},
 		{"tls", no_argument, NULL, 't'},
 		{"zookeeper", optional_argument, NULL, 'z'},
+		{"http", optional_argument, NULL, 'w'},
 		{"help", no_argument, NULL, 'h'},
 		{NULL, 0, NULL, 0},
 	};
@@ -406,8 +422,12 @@ static int read_options(struct dev *d, int argc, char **argv)
 			d->tls = true;
 			break;
 		case 'z':
-			if (!parse_zookeeper_port(d, optarg))
+			if (!parse_listener(&d->zookeeper, optarg))
 				return dev_usage("--zookeeper=PORT is 1..65535");
+			break;
+		case 'w':
+			if (!parse_listener(&d->http, optarg))
+				return dev_usage("--http=PORT is 1..65535");
 			break;
 		case 'p':
 			if (!parse_port(d, optarg))
@@ -464,7 +484,7 @@ int command_dev(int argc, char **argv)
 				    d.count - 1);
 		for (uint32_t i = 0; i < d.count; i++)
 			child_add(&d, i + 1);
-		if (d.zookeeper_port != 0)
+		if (d.zookeeper.port != 0 || d.http.port != 0)
 			child_add(&d, 0);
 		pid = mem_format("%d\n", (int)getpid());
 		dev_write_file(d.data, "dev.pid", pid);

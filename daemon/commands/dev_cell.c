@@ -82,23 +82,25 @@ static bool write_env(const struct dev *d)
 {
 	char *servers = dev_servers(d), *tools = tools_path(), *tls = dev_tls_env(d);
 	char zookeeper[64] = "";
+	char *http = dev_http_env(d);
 	char *text;
 	bool good;
 
-	if (d->zookeeper_port != 0)
+	if (d->zookeeper.port != 0)
 		snprintf(zookeeper, sizeof(zookeeper), "export CHUBBY_ZOOKEEPER='127.0.0.1:%d'\n",
-			 d->zookeeper_port);
+			 d->zookeeper.port);
 	text = mem_format(
 		"export CHUBBY_SERVERS='%s'\n"
 		"export CHUBBY_CELL='%s'\n"
-		"%s%s"
+		"%s%s%s"
 		"case \":$PATH:\" in *':%s:'*) ;; *) export PATH='%s':\"$PATH\" ;; esac\n",
-		servers, d->cell, tls, zookeeper, tools, tools);
+		servers, d->cell, tls, zookeeper, http, tools, tools);
 	good = dev_write_file(d->data, "env", text);
 	free(text);
 	free(servers);
 	free(tools);
 	free(tls);
+	free(http);
 	return good;
 }
 
@@ -132,12 +134,12 @@ static bool recall(struct dev *d, bool made)
 	FILE *f = fopen(path, "re");
 	char cell[64] = "";
 	unsigned count = 0;
-	int base = 0, zookeeper_port = 0;
+	int base = 0, zookeeper_port = 0, http_port = 0;
 	bool good = false;
 
 	if (f != NULL) {
-		good = fscanf(f, "cell %63s replicas %u port %d zookeeper %d", cell, &count, &base,
-			      &zookeeper_port) >= 3 &&
+		good = fscanf(f, "cell %63s replicas %u port %d zookeeper %d http %d", cell, &count,
+			      &base, &zookeeper_port, &http_port) >= 3 &&
 		       count >= 1 && count <= MEMBERS_MAX;
 		fclose(f);
 	}
@@ -153,20 +155,27 @@ static bool recall(struct dev *d, bool made)
 	d->cell = mem_strdup(cell);
 	d->count = count;
 	d->base_port = base;
-	if (d->zookeeper_port == 0)
-		d->zookeeper_port = zookeeper_port;
+	if (d->zookeeper.port == 0)
+		d->zookeeper.port = zookeeper_port;
+	if (d->http.port == 0)
+		d->http.port = http_port;
 	return true;
 }
 
 static bool remember(const struct dev *d)
 {
-	char *text = d->zookeeper_port != 0
-			     ? mem_format("cell %s replicas %u port %d zookeeper %d\n", d->cell,
-					  d->count, d->base_port, d->zookeeper_port)
-			     : mem_format("cell %s replicas %u port %d\n", d->cell, d->count,
-					  d->base_port);
-	bool good = dev_write_file(d->data, "dev.conf", text);
+	char gateway[48] = "";
+	char *text;
+	bool good;
 
+	if (d->http.port != 0)
+		snprintf(gateway, sizeof(gateway), " zookeeper %d http %d", d->zookeeper.port,
+			 d->http.port);
+	else if (d->zookeeper.port != 0)
+		snprintf(gateway, sizeof(gateway), " zookeeper %d", d->zookeeper.port);
+	text = mem_format("cell %s replicas %u port %d%s\n", d->cell, d->count, d->base_port,
+			  gateway);
+	good = dev_write_file(d->data, "dev.conf", text);
 	free(text);
 	return good;
 }
@@ -228,27 +237,28 @@ static bool take_ports(struct dev *d, bool made)
 	return false;
 }
 
-/* Takes the port of the gateway, if there is one. Only dev.conf has it, so it may change. */
-static bool take_zookeeper_port(struct dev *d, bool may_move)
+/* Takes a port of the gateway, if it is enabled. Only dev.conf has it, so it may change. */
+static bool take_gateway_port(struct dev_listener *l, const char *option, int usual, bool may_move)
 {
-	const int wanted = d->zookeeper_port != 0 ? d->zookeeper_port : DEV_ZOOKEEPER_PORT_DEFAULT;
+	const int wanted = l->port != 0 ? l->port : usual;
 
-	if (!d->zookeeper && d->zookeeper_port == 0)
+	if (!l->requested && l->port == 0)
 		return true;
-	d->zookeeper_port = dev_port_take(wanted, may_move, PORTS_FREE_WITHIN_NS);
-	if (d->zookeeper_port == 0)
+	l->port = dev_port_take(wanted, may_move, PORTS_FREE_WITHIN_NS);
+	if (l->port == 0)
 		complain("chubbyd dev",
-			 "port %d is taken: choose another for the gateway with --zookeeper=PORT, "
+			 "port %d is taken: choose another for the gateway with --%s=PORT, "
 			 "or have a free one chosen with --port auto",
-			 wanted);
-	return d->zookeeper_port != 0;
+			 wanted, option);
+	return l->port != 0;
 }
 
 bool dev_cell_open(struct dev *d)
 {
 	char *first = mem_format("%s/1", d->data);
 	bool made = access(first, F_OK) == 0;
-	const bool gateway_may_move = d->any_ports && d->zookeeper_port == 0;
+	const bool zookeeper_may_move = d->any_ports && d->zookeeper.port == 0;
+	const bool http_may_move = d->any_ports && d->http.port == 0;
 
 	free(first);
 	if (!recall(d, made))
@@ -257,11 +267,14 @@ bool dev_cell_open(struct dev *d)
 		d->cell = mem_strdup(CELL_DEFAULT);
 	if (d->count == 0)
 		d->count = COUNT_DEFAULT;
-	if (!take_ports(d, made) || !take_zookeeper_port(d, gateway_may_move)) {
+	if (!take_ports(d, made) ||
+	    !take_gateway_port(&d->zookeeper, "zookeeper", DEV_ZOOKEEPER_PORT_DEFAULT,
+			       zookeeper_may_move) ||
+	    !take_gateway_port(&d->http, "http", DEV_HTTP_PORT_DEFAULT, http_may_move)) {
 		dev_cell_gone(d);
 		return false;
 	}
-	if (made && d->zookeeper_port != 0 && !remember(d))
+	if (made && (d->zookeeper.port != 0 || d->http.port != 0) && !remember(d))
 		return false;
 	return (made || genesis(d)) && dev_tls_open(d) && write_env(d);
 }

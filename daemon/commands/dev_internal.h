@@ -17,6 +17,7 @@
 
 #define DEV_PORT_DEFAULT 7400
 #define DEV_ZOOKEEPER_PORT_DEFAULT 2181
+#define DEV_HTTP_PORT_DEFAULT 7480
 
 struct child {
 	uint32_t id;            /* of a replica; 0: the gateway */
@@ -28,15 +29,20 @@ struct child {
 	int early_ends; /* before that */
 };
 
+/* A port of the gateway. */
+struct dev_listener {
+	bool requested; /* by an option of this start */
+	int port;       /* 0: not given; after dev_cell_open(): disabled */
+};
+
 struct dev {
 	const char *data;
-	char *cell;         /* owned; NULL: not given */
-	int base_port;      /* 0: not given */
-	bool any_ports;     /* a new cell takes ports that are free */
-	bool tls;           /* given now, or at an earlier start */
-	uint32_t count;     /* 0: not given */
-	bool zookeeper;     /* a gateway was asked for now */
-	int zookeeper_port; /* 0: not given; after dev_cell_open(): there is no gateway */
+	char *cell;     /* owned; NULL: not given */
+	int base_port;  /* 0: not given */
+	bool any_ports; /* a new cell takes ports that are free */
+	bool tls;       /* given now, or at an earlier start */
+	uint32_t count; /* 0: not given */
+	struct dev_listener zookeeper, http;
 	struct child children[MEMBERS_MAX + 1];
 	uint32_t child_count;
 	char **extra; /* options for each replica */
@@ -60,6 +66,8 @@ bool dev_tls_open(struct dev *d);
  * of a replica, or with 0 one that belongs to none. The caller frees both. */
 char *dev_tls_env(const struct dev *d);
 char *dev_tls_option(const struct dev *d, uint32_t replica, const char *name, const char *port);
+/* Returns the lines for DIR/env about the HTTP API. The caller frees them. */
+char *dev_http_env(const struct dev *d);
 /* Returns the path of this program, as it was at the start: after a rebuild the link in /proc would
  * name a file that is gone. */
 char *dev_program(void);

@@ -43,7 +43,7 @@ def at_once():
     top = tempfile.mkdtemp(prefix="chubby-quickstart-")
     places = [os.path.join(top, str(i)) for i in range(4)]
     try:
-        for p in [start(place, "--zookeeper") for place in places]:
+        for p in [start(place, "--zookeeper", "--http") for place in places]:
             said, _ = p.communicate(timeout=120)
             assert p.returncode == 0 and "Programs for ZooKeeper connect to" in said, said
         servers = [s for place in places for s in within(place, "echo $CHUBBY_SERVERS").split(",")]
@@ -57,6 +57,9 @@ def at_once():
             with zk.Client(address) as client:
                 client.create("/home", place.encode())
             assert within(place, "chubby cat /ls/local/zookeeper/home") == place
+            within(place, 'curl -fsS --noproxy "*" -X PUT '
+                          f'"$CHUBBY_HTTP/v1/claims/ls/local/home?id=1&for=1h&owner={place}"')
+            assert place in within(place, "chubby who --json /ls/local/home")
     finally:
         for place in places:
             subprocess.run([QUICKSTART, "--stop", "--data", place], check=True,
