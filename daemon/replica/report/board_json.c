@@ -13,6 +13,14 @@ static const char *mode_name(enum lock_mode mode)
 	return mode == LOCK_EXCLUSIVE ? "exclusive" : mode == LOCK_SHARED ? "shared" : "free";
 }
 
+/* The stored clock advances once a second, which is precise enough for the page. */
+static bool add_claim(struct buffer *b, const struct cell *cell, const struct cell_claim *claim)
+{
+	const int64_t left_ms = claim->deadline_ms - cell_meta(cell)->claim_clock_ms;
+
+	return json_add(b, ",\"claim\":true,\"claim_left_ms\":%" PRId64, left_ms > 0 ? left_ms : 0);
+}
+
 bool board_add_session(struct buffer *b, const struct cell *cell, struct session_id id)
 {
 	const struct session *s = cell_session(cell, id);
@@ -21,6 +29,8 @@ bool board_add_session(struct buffer *b, const struct cell *cell, struct session
 		return false;
 	if (s == NULL)
 		return true;
+	if (s->claim != NULL && !add_claim(b, cell, s->claim))
+		return false;
 	return json_add(b, ",\"pid\":%u,\"host\":", s->pid) && json_text(b, s->host) &&
 	       json_add(b, ",\"command\":") && json_text(b, command_for_display(s->command)) &&
 	       json_add(b, ",\"principal\":") && json_text(b, s->principal);

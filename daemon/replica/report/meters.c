@@ -70,6 +70,20 @@ static void time_commit(struct meters *m, const struct entry *entry)
 	p->number = 0;
 }
 
+#define LOCK_NAME_BYTES 224
+
+/* Names a lock in an event. The node is NULL if it has been deleted. */
+static void lock_name(struct bytes cell, const struct node *n, char ret_name[LOCK_NAME_BYTES])
+{
+	const struct bytes path = n != NULL ? text_shown(n->path, 128) : BYTES_NONE;
+
+	if (n == NULL)
+		snprintf(ret_name, LOCK_NAME_BYTES, "the lock of a deleted node");
+	else
+		snprintf(ret_name, LOCK_NAME_BYTES, "the lock /ls/%.*s%.*s", (int)cell.size,
+			 (const char *)cell.data, (int)path.size, (const char *)path.data);
+}
+
 /* Notes one event for all that an entry took away. `first` is the node of the first lost lock, or
  * NULL if that node is gone too. */
 static void event_of_loss(struct meters *m, struct bytes cell, const struct engine_applied *applied,
@@ -80,18 +94,13 @@ static void event_of_loss(struct meters *m, struct bytes cell, const struct engi
 			    : entry->session_end.reason == SESSION_END_EXPIRED
 				    ? "its session expired"
 				    : "an operator ended its session";
-	char lock[224] = "the lock of a deleted node";
+	char lock[LOCK_NAME_BYTES];
 
 	if (lost == 0) {
 		meters_event(m, "session", entry->wall_unix_ms, "%s: %s", applied->evicted, cause);
 		return;
 	}
-	if (first != NULL) {
-		const struct bytes path = text_shown(first->path, 128);
-
-		snprintf(lock, sizeof(lock), "the lock /ls/%.*s%.*s", (int)cell.size,
-			 (const char *)cell.data, (int)path.size, (const char *)path.data);
-	}
+	lock_name(cell, first, lock);
 	meters_event(m, "lock", entry->wall_unix_ms, "%s lost %s%s: %s", applied->evicted, lock,
 		     lost > 1 ? " and others" : "", cause);
 }
@@ -123,11 +132,36 @@ static void look_for_loss(struct meters *m, const struct cell *cell,
 	event_of_loss(m, cell_meta(cell)->name, applied, lost, first);
 }
 
+/* Expiry can be the intended end of a claim, so it does not count as a lost lock for alerts. */
+static void look_for_expired_claims(struct meters *m, const struct cell *cell,
+				    const struct engine_applied *applied)
+{
+	const struct outcome *o = applied->outcome;
+	char lock[LOCK_NAME_BYTES];
+	uint64_t expired = 0;
+
+	for (uint32_t i = 0; i < o->effect_count; i++) {
+		const struct effect *f = &o->effects[i];
+
+		if (f->kind == EFFECT_HOLD_ENDED && f->of_claim && expired++ == 0)
+			lock_name(cell_meta(cell)->name, cell_node(cell, f->instance), lock);
+	}
+	m->claims_expired += expired;
+	if (expired > 0)
+		meters_event(m, "lock", applied->entry->wall_unix_ms, "%s expired on %s%s",
+			     expired > 1 ? "claims" : "a claim", lock,
+			     expired > 1 ? " and others" : "");
+}
+
 /* Counts grants on the master alone, so that a sum over all replicas is right. */
 static void count_grants(struct meters *m, const struct entry *entry, const struct outcome *o)
 {
 	if (entry_acquisition(entry) != NULL && !o->repeated && result_joins_lock(&o->result) &&
 	    o->result.ticket.n == 0)
+		m->grants++;
+	/* A grant from an earlier revision was counted when it was made. */
+	if (entry->kind == ENTRY_CLAIM && o->result.error == ERROR_OK &&
+	    o->result.grant.revision.n == o->result.revision.n)
 		m->grants++;
 	for (uint32_t i = 0; i < o->effect_count; i++) {
 		if (o->effects[i].kind != EFFECT_GRANTED)
@@ -152,6 +186,8 @@ static void look_at_entry(struct meters *m, const struct engine *e,
 	}
 	if (applied->evicted != NULL)
 		look_for_loss(m, engine_cell(e), applied);
+	if (entry->kind == ENTRY_CLAIM_CLOCK)
+		look_for_expired_claims(m, engine_cell(e), applied);
 	if (entry->kind == ENTRY_EPOCH && o->result.error == ERROR_OK) {
 		m->elections++;
 		meters_event(m, "election", entry->wall_unix_ms,
@@ -172,7 +208,7 @@ void meters_output(struct meters *m, const struct engine *e, const struct engine
 
 void meters_begin(struct meters *m, const char *version)
 {
-	m->elections = m->sessions_expired = m->locks_lost = 0;
+	m->elections = m->sessions_expired = m->claims_expired = m->locks_lost = 0;
 	meters_event(m, "replica", clock_wall_unix_ms(), "this replica started, version %s",
 		     version);
 }

@@ -1,5 +1,6 @@
 /* Shows the state of this replica, and of its cell:
  * to `chubby status`, on the web pages, and to systemd. */
+#include "cell/claims/claims.h"
 #include "replica/replica_internal.h"
 
 #include <fcntl.h>
@@ -236,6 +237,10 @@ static void publish_meters(const struct replica *r, const struct store_counters 
 	const struct meters *m = r->meters;
 	const struct cell *cell = engine_cell(r->engine);
 	struct cell_lock_totals locks = cell_lock_totals(cell);
+	const struct session *next = cell_claim_earliest(cell);
+	const int64_t next_ms = next != NULL
+					? next->claim->deadline_ms - cell_meta(cell)->claim_clock_ms
+					: 0;
 
 	s->locks_held = locks.held;
 	s->lock_waiters = locks.waiters;
@@ -246,6 +251,9 @@ static void publish_meters(const struct replica *r, const struct store_counters 
 	s->lock_grants = m->grants;
 	s->locks_lost = m->locks_lost;
 	s->sessions_expired = m->sessions_expired;
+	s->claims = cell_claim_count(cell);
+	s->claims_expired = m->claims_expired;
+	s->claim_next_expiry_s = next_ms > 0 ? (uint64_t)(next_ms + 999) / 1000 : 0;
 	s->elections = m->elections;
 	s->longest_turn_ns = slow_longest_turn_ns(r);
 	s->lease_ns = r->config->lease_ms * NS_PER_MS;

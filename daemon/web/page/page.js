@@ -26,7 +26,8 @@ function make(tag, text, attributes = {}, ...children) {
 
 /* Rebuilds a part of the page only if its data changed: a reader's place and selection stay. */
 function show(id, data, build) {
-	const key = JSON.stringify(data);
+	/* showClaimTimes() updates the remaining times in place. */
+	const key = JSON.stringify(data, (name, value) => name === "claim_left_ms" ? undefined : value);
 	if (shownBefore.get(id) === key)
 		return;
 	shownBefore.set(id, key);
@@ -124,6 +125,7 @@ function figures(s) {
 		["Locks held", number(s.locks_held)], ["Waiting", number(s.lock_waiters)],
 		["Sessions", number(s.session_count)], ["Files", number(s.nodes - s.znodes)],
 		["Space used", byteSize(s.usage_bytes)], ["Capacity", s.capacity_bytes > 0 ? byteSize(s.capacity_bytes) : "no limit"],
+		...(s.claim_count > 0 ? [["Claims", number(s.claim_count)]] : []),
 		...(s.znodes > 0 ? [["Znodes", number(s.znodes)], ["ZooKeeper clients", number(s.guests)]] : [])];
 }
 
@@ -466,6 +468,8 @@ const full = (path) => `/ls/${latest.cell}${path === "/" ? "" : path}`;
 function party(p, now, note = "") {
 	const item = make("li", null, {title: `session ${p.session}`}, make("bdi", nameOf(p)), " ",
 		make("span", null, {class: "faint"}, make("bdi", whereOf(p)), `, for ${span(now - p.since)}${note}`));
+	if (p.claim)
+		item.append(make("span", ", claim", {class: "faint", "data-claim": p.session}));
 	if (p.probe)
 		item.append(make("span", ", or for another lock", {class: "faint"}));
 	if (p.holds && p.holds.length > 0)
@@ -533,6 +537,15 @@ function showRows(id, rows, build) {
 const matches = (value, wanted) => value !== null && typeof value === "object"
 	? Object.values(value).some((part) => matches(part, wanted)) : String(value).toLowerCase().includes(wanted);
 
+/* Only holders show a time: a waiting claim's time to live has not started yet. */
+function showClaimTimes(board) {
+	const locks = [...board.locks, ...board.recipes.flatMap((r) => r.lock ?? [])];
+	const left = new Map(locks.flatMap((l) => l.holders).map((p) => [String(p.session), p.claim_left_ms]));
+	for (const label of document.querySelectorAll("[data-claim]"))
+		if (left.has(label.dataset.claim))
+			label.textContent = `, claim with ${span(left.get(label.dataset.claim))} left`;
+}
+
 function showLocks() {
 	const {board, locks_held: held} = latest, typed = at("filter").value.trim(), wanted = typed.toLowerCase();
 	const locks = board ? board.locks.filter((l) => !l.in_recipe) : [];
@@ -544,6 +557,8 @@ function showLocks() {
 	at("recipes").hidden = recipes.length === 0;
 	showRows("lock-rows", found, lockRow);
 	showRows("recipe-rows", recipes, recipeRow);
+	if (board)
+		showClaimTimes(board);
 	showQueues(board?.queues ?? {rows: []}, wanted);
 }
 
@@ -589,7 +604,7 @@ function showGateways({board, znodes}) {
 
 const ENDS = {released: "released", session_closed: "released", session_expired: "its session expired",
 	session_ended: "an operator ended its session", revoked: "revoked", node_deleted: "the node was deleted",
-	restored: "the cell was restored"};
+	restored: "the cell was restored", timed_out: "its claim expired"};
 let opened = null;
 
 function holdRow(h, token, end, mood) {
@@ -603,7 +618,7 @@ function showHistory({lock, holds, more}) {
 	at("history-note").textContent = `Now: ${now}. ${!holds ? "This port does not check who asks, so it withholds the earlier holds. Use the command."
 		: more ? "These are the latest holds. The command shows all." : holds.length === 0 ? "The cell remembers no earlier hold." : ""}`;
 	show("holds", [opened.path, lock, holds, Math.floor(latest.now / 15000)], () => [
-		...(lock?.holders ?? []).map((h) => holdRow(h, lock.token, "holds it now", "good-text")),
+		...(lock?.holders ?? []).map((h) => holdRow(h, lock.token, h.claim ? `claim until about ${clock(latest.now + h.claim_left_ms)}` : "holds it now", "good-text")),
 		...(holds ?? []).map((h) => holdRow(h, h.token, h.reason || ENDS[h.end] || h.end, ENDS[h.end] === "released" ? "" : "warn-text"))]);
 }
 
