@@ -246,7 +246,7 @@ groups:
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: "No gateway of cell {{ $labels.cell }} serves: ZooKeeper's clients lose their sessions."
+          summary: "No gateway of cell {{ $labels.cell }} serves: HTTP requests fail, and ZooKeeper clients lose their sessions."
           action: "Start the gateways. One that runs says in its log why it is not ready."
           runbook: docs/alerts.md#chubbynogateway
 

@@ -26,6 +26,7 @@ from kubelet import fetch
 cases.story(cluster)
 APPLICATIONS = ["--set", "applications={shop,shop-2}", "--set", "minReadySeconds=1"]
 ISSUER = {"kind": "ClusterIssuer", "name": "chubby-berlin"}
+BEARER = "0123456789abcdef0123456789abcdef"
 tokens = []
 
 
@@ -206,10 +207,31 @@ def rights(c):
         assert r.returncode == charts.NO_PERMISSION, (words, r.returncode, r.stdout, r.stderr)
 
 
+def check_http(c, files):
+    """Claims a lock at one gateway behind the Service `claims`, and releases it at the other."""
+    def status(end, method, target, secret=BEARER):
+        return subprocess.check_output(
+            ["curl", "-sS", "--noproxy", "*", "-o", os.devnull, "-w", "%{http_code}", "-X", method,
+             "--cacert", f"{files}/ca.crt", "--connect-to", f"::{end[0]}:{end[1]}", "--retry", "5",
+             "--oauth2-bearer", secret, f"https://claims.locks.svc:7480/v1/claims{target}"],
+            text=True, timeout=2 * cases.HANG_S)
+
+    first, second = c.wait_for("two HTTP gateways", lambda: (
+        len(ends := endpoints(c, "locks", "claims")) == 2 and ends))
+    path = "/ls/berlin/claims/deploy"
+    assert status(first, "PUT", f"{path}?id=1&for=1h", secret="0" * 32) == "401"
+    assert status(first, "PUT", "/ls/berlin/gateway/deploy?id=1&for=1h") == "403"
+    assert status(first, "PUT", f"{path}?id=1&for=1h") == "200"
+    assert status(second, "PUT", f"{path}?id=2&for=1h") == "409"
+    assert status(second, "DELETE", f"{path}?id=1") == "200"
+    assert status(first, "PATCH", f"{path}?id=1&for=1h") == "410"
+
+
 @case
 def gateways(c):
     """the Service `zookeeper` leads to two gateways, which need a certificate; an application
-    reaches the znodes only through them; a session outlasts a rollout to plaintext"""
+    reaches the znodes only through them; a session outlasts a rollout to plaintext; they also
+    serve the HTTP API"""
     def deploy(values):
         cell.helm("upgrade", *APPLICATIONS, "--set", f"gateway.enabled=true,{values}", *charts.WAIT)
         return c.wait_for("two gateways behind the Service", serving)
@@ -222,7 +244,11 @@ def gateways(c):
 
     cell, files = Cell(c, "locks"), c.kubelet.find("shop", "run=client")[0].volumes["tls"]
     assert not c.all("v1", "Pod", "locks", "app=chubby-gateway")
-    first, second = deploy("gateway.settings.max-session-timeout=2m")
+    c.tool("kubectl", "-n", "locks", "create", "secret", "generic", "http-secrets",
+           f"--from-literal=secrets=ci /ls/berlin/claims {BEARER}")
+    first, second = deploy("gateway.settings.max-session-timeout=2m,"
+                           "gateway.httpSecret=http-secrets")
+    check_http(c, files)
     tls = ssl.create_default_context(cafile=f"{files}/ca.crt")
     tls.check_hostname = False  # The test connects to each pod by its address.
     with contextlib.suppress(Closed, ssl.SSLError), Client(first, tls=tls):

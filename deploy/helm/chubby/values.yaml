@@ -85,12 +85,17 @@ stopWaitSeconds: 3600
 # Further settings of chubbyd, such as lease-ms: 1000. `man chubbyd` lists them.
 settings: {}
 
-# Gateways for ZooKeeper's clients, behind the Service zookeeper.NAMESPACE.svc:2181.
+# Gateways for HTTP and ZooKeeper clients.
 gateway:
   enabled: false
   replicas: 2
-  # Clients show a certificate of the cell's authority. Without TLS only the NetworkPolicy keeps
-  # strangers out.
+  # Enables the HTTP API at https://claims.NAMESPACE.svc:7480: the name of a Secret whose key
+  # `secrets` has lines NAME DIRECTORY SECRET.
+  httpSecret: ""
+  # Serves ZooKeeper clients at zookeeper.NAMESPACE.svc:2181.
+  zookeeper: true
+  # ZooKeeper clients need a certificate from the cell's CA. Without TLS, only the NetworkPolicy
+  # restricts access. The HTTP API always uses TLS.
   tls: true
   # Enables SASL: the name of a Secret whose key `users` has lines NAME = PASSWORD.
   saslSecret: ""

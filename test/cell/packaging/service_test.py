@@ -230,7 +230,8 @@ def gateway_explained():
         users.write("admin = password\n")
         users.flush()
         text = text.replace("/etc/chubby/gateway/sasl-users", users.name)
-        f.write(re.sub(r"(?m)^#(?!tls |zookeeper-tls |super-digest )([a-z-]+ = )", r"\1", text))
+        f.write(re.sub(r"(?m)^#(?!tls |\w+-tls |http-secrets |super-digest )([a-z-]+ = )", r"\1",
+                       text))
         f.flush()
         # The check asks no cell, and takes no port.
         r = subprocess.run([cells.CHUBBYD, "gateway", "--check", "--config", f.name], env={},

@@ -25,6 +25,9 @@ restartPolicy: OnFailure
         # The gateways cannot start before this. In the cell's root they could make their znodes
         # before it has ACLs.
         chubby acl init /ls/$CHUBBY_CELL/gateway "spiffe://$CHUBBY_CELL/gateway/kubernetes" --read gateway --write gateway --change administer
+        {{- if .Values.gateway.httpSecret }}
+        chubby acl init /ls/$CHUBBY_CELL/claims "spiffe://$CHUBBY_CELL/gateway/kubernetes" --read claims --write claims --change administer
+        {{- end }}
         {{- end }}
         # A cell from version 0.4.0 moves from its pods' names to their Services. Status 2 means
         # that a replica is not a member yet; the resize adds it with its Service's name.

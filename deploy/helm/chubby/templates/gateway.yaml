@@ -1,4 +1,10 @@
 {{- if .Values.gateway.enabled }}
+{{- $http := .Values.gateway.httpSecret }}
+{{- /* With --reuse-values, the values of an earlier chart lack this key. */}}
+{{- $zookeeper := dig "zookeeper" true .Values.gateway }}
+{{- if not (or $http $zookeeper) }}
+{{- fail "gateway.zookeeper=false leaves nothing to serve: set gateway.httpSecret, or gateway.enabled=false" }}
+{{- end }}
 {{- $ns := .Release.Namespace -}}
 # The gateways show this to the cell, and to their clients.
 apiVersion: cert-manager.io/v1
@@ -11,9 +17,15 @@ spec:
     - zookeeper.{{ $ns }}.svc
     - zookeeper.{{ $ns }}.svc.{{ .Values.clusterDomain | default "cluster.local" }}
     - zookeeper.{{ $ns }}
+    {{- if $http }}
+    - claims.{{ $ns }}.svc
+    - claims.{{ $ns }}.svc.{{ .Values.clusterDomain | default "cluster.local" }}
+    - claims.{{ $ns }}
+    {{- end }}
   usages: ["digital signature", "server auth", "client auth"]
   privateKey: {algorithm: ECDSA, encoding: PKCS8, rotationPolicy: Always}
   issuerRef: {{ include "chubby.clientsIssuer" . }}
+{{- if $zookeeper }}
 ---
 # A session goes on at any gateway, so one address serves for all.
 apiVersion: v1
@@ -23,6 +35,18 @@ spec:
   selector: {app: chubby-gateway}
   ports:
     - {name: zookeeper, port: 2181}
+{{- end }}
+{{- if $http }}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: claims, namespace: {{ quote $ns }}}
+spec:
+  selector: {app: chubby-gateway}
+  ports:
+    # The named port excludes pods that do not serve the API yet, during the rollout that adds it.
+    - {name: https, port: 7480, targetPort: https}
+{{- end }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -41,7 +65,13 @@ spec:
     matchLabels: {app: chubby-gateway}
   policyTypes: [Ingress]
   ingress:
-    - ports: [{port: 2181}]
+    - ports:
+        {{- if $zookeeper }}
+        - {port: 2181}
+        {{- end }}
+        {{- if $http }}
+        - {port: 7480}
+        {{- end }}
       from:
         {{- include "chubby.clientsFrom" . | nindent 8 }}
     {{- with .Values.networkPolicy.metricsFrom }}
@@ -83,6 +113,7 @@ spec:
           {{- include "chubby.container" . | nindent 10 }}
           args:
             - gateway
+            {{- if $zookeeper }}
             - --zookeeper=[::]:2181
             - --zookeeper-root=/ls/{{ .Values.cell }}/gateway/zookeeper
             {{- if not (hasKey .Values.gateway.settings "root-acl") }}
@@ -99,6 +130,12 @@ spec:
             {{- if .Values.gateway.saslSecret }}
             - --sasl-users=/sasl/users
             {{- end }}
+            {{- end }}
+            {{- if $http }}
+            - --http=[::]:7480
+            - --http-tls=/tls
+            - --http-secrets=/http/secrets
+            {{- end }}
             - --cell={{ .Values.cell }}
             - --servers={{ include "chubby.servers" . }}
             - --tls=/tls
@@ -108,7 +145,12 @@ spec:
             - {{ include "chubby.setting" (list $key $value) }}
             {{- end }}
           ports:
+            {{- if $zookeeper }}
             - {name: zookeeper, containerPort: 2181}
+            {{- end }}
+            {{- if $http }}
+            - {name: https, containerPort: 7480}
+            {{- end }}
             - {name: web, containerPort: 7601}
           # Ready while it reaches the cell. A new start helps only where its loop hangs.
           readinessProbe:
@@ -124,9 +166,16 @@ spec:
             {{- if .Values.gateway.saslSecret }}
             - {name: sasl, mountPath: /sasl, readOnly: true}
             {{- end }}
+            {{- if $http }}
+            - {name: http, mountPath: /http, readOnly: true}
+            {{- end }}
       volumes:
         - name: tls
           {{- include "chubby.clientVolume" (list . "chubby-gateway") | nindent 10 }}
+        {{- if $http }}
+        - name: http
+          secret: {secretName: {{ quote $http }}, defaultMode: 0440, items: [{key: secrets, path: secrets}]}
+        {{- end }}
         {{- with .Values.gateway.saslSecret }}
         - name: sasl
           secret: {secretName: {{ quote . }}, items: [{key: users, path: users}]}
