@@ -41,6 +41,7 @@ nav:
       - Glossary: docs/glossary.md
       - Changelog: CHANGELOG.md
   - Guides:
+      - docs/claims.md
       - docs/per-key-locks.md
       - docs/fencing.md
       - docs/events.md
@@ -64,6 +65,7 @@ nav:
           - Java: libchubby/java/README.md
           - docs/spring.md
           - Node.js: docs/node.md
+          - HTTP, curl and PHP: docs/http.md
           - Other languages: docs/any-language.md
       - Migration:
           - docs/migrating.md
