@@ -15,6 +15,7 @@ TEXTS = {F.TYPE_STRING, F.TYPE_BYTES}
 # Texts that people see and nothing else uses: they are cut, whatever is in them.
 SHOWN = {"chubby.v1.CreateSessionRequest.host", "chubby.v1.CreateSessionRequest.command",
          "chubby.v1.VisitRequest.host", "chubby.v1.VisitRequest.command",
+         "chubby.v1.ClaimRequest.host", "chubby.v1.ClaimRequest.command",
          "chubby.v1.RevokeLockRequest.reason"}
 
 
