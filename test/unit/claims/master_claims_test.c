@@ -326,6 +326,63 @@ static void a_mass_expiry_proceeds_in_batches(void **state)
 	assert_int_equal(cell_claim_count(w->cell), 0);
 }
 
+static void a_flood_of_new_claims_starves_nobody(void **state)
+{
+	struct world *w = *state;
+	struct request other = request_of(MESSAGE_CLAIM, "a");
+
+	done(w, MESSAGE_CLAIM, "a");
+	w->hold = true;
+	for (uint32_t i = 0; i < MASTER_PENDING_OF_ONE_MAX / 2; i++) {
+		assert_null(world_answer(w, start(w, MESSAGE_CLAIM, "new")));
+		world_lose_log(w);
+	}
+	expect(w, start(w, MESSAGE_CLAIM, "new"), ERROR_UNAVAILABLE);
+	w->hold = false;
+	other.claim.try_only = true;
+	assert_int_equal(ask(w, OTHER, &other)->error, ERROR_BUSY);
+	done(w, MESSAGE_EXTEND, "a");
+}
+
+static void a_principal_has_a_limit(void **state)
+{
+	struct world *w = *state;
+	struct request r = request_of(MESSAGE_CLAIM, "");
+	char id[16];
+
+	r.claim.mode = WIRE_LOCK_SHARED;
+	for (uint32_t i = 0; i <= CLAIMS_OF_ONE_MAX; i++) {
+		snprintf(id, sizeof(id), "%u", i);
+		r.claim.id = bytes_of_text(id);
+		assert_int_equal(world_call(w, 0, &r)->error,
+				 i < CLAIMS_OF_ONE_MAX ? ERROR_OK : ERROR_RESOURCE_EXHAUSTED);
+		w->answer_count = 0;
+	}
+	assert_int_equal(ask(w, OTHER, &r)->error, ERROR_OK);
+	done(w, MESSAGE_EXTEND, "0");
+}
+
+static void only_a_new_hold_causes_an_event(void **state)
+{
+	struct world *w = *state;
+	struct request watch = {.kind = MESSAGE_WATCH,
+				.principal = bytes_of_text(USER),
+				.watch = {.path = bytes_of_text(PATH),
+					  .event_mask = 1u << WIRE_EVENT_LOCK_ACQUIRED}};
+
+	make_node(w, PATH, "");
+	for (int attempt = 0; attempt < 2; attempt++) {
+		const struct call_id call = world_send(w, 0, &watch);
+
+		done(w, MESSAGE_CLAIM, "a");
+		run_for(w, NS_PER_S);
+		if (attempt == 0)
+			assert_int_equal(expect(w, call, ERROR_OK)->watch.event_count, 1);
+		else
+			assert_null(world_answer(w, call));
+	}
+}
+
 static void record(void *context, const struct master_audit_record *d)
 {
 	fprintf(context, "%s(%.*s) ", d->action, (int)d->detail.size, (const char *)d->detail.data);
@@ -368,6 +425,9 @@ int main(void)
 		TEST(only_the_owner_releases_even_without_the_right),
 		TEST(only_operators_can_use_the_number_of_a_claim),
 		TEST(a_mass_expiry_proceeds_in_batches),
+		TEST(a_flood_of_new_claims_starves_nobody),
+		TEST(a_principal_has_a_limit),
+		TEST(only_a_new_hold_causes_an_event),
 		TEST(the_audit_log_omits_ids_and_repeated_waits),
 	};
 
