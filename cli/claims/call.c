@@ -78,11 +78,14 @@ enum error claim_call_send(struct claim_call *call, int64_t deadline_ns)
 int claim_call_failure(const struct claim_call *call)
 {
 	const char *path = call->cli->arguments[0];
+	const char *why = call->error.message;
 	struct chubby_error e;
 
-	error_report(&e, call->error.code, "%s %.100s: %s", call->cli->command->name, path,
-		     call->error.code == CHUBBY_UNIMPLEMENTED ? CLAIMS_UNSUPPORTED
-							      : call->error.message);
+	if (call->error.code == CHUBBY_UNIMPLEMENTED)
+		why = CLAIMS_UNSUPPORTED;
+	else if (call->error.code == CHUBBY_NOT_FOUND) /* failure_at() adds more exact advice */
+		why = "the lock's directory does not exist";
+	error_report(&e, call->error.code, "%s %.100s: %s", call->cli->command->name, path, why);
 	return failure_at(&e, path, CHUBBY_CREATE);
 }
 

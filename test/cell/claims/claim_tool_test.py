@@ -88,6 +88,7 @@ def listings():
         holder, = ask(c, "who", PATH)["holders"]
         assert holder["claim"] and holder["claim_left_ms"] > 3000000, holder
         assert c.status()["claims"] == 2
+        assert sum(s["claim"] for s in ask(c, "sessions")["sessions"]) == 2
         c.chubby("deadlocks")
         assert "revoked a claim" in c.chubby("revoke", "--yes", PATH).stderr
         assert token_of(waiter) > holder["token"]
