@@ -620,8 +620,6 @@ struct chubby_contender {
 	int64_t since_unix_ms;
 	uint32_t pid;
 	enum chubby_mode mode;
-	int64_t claim_left_ms; /* of a claim: the time until it expires */
-	bool claim;            /* see chubby_claim() */
 };
 struct chubby_contenders {
 	size_t count;
@@ -632,6 +630,9 @@ struct chubby_contenders {
 CHUBBY_MUST_USE CHUBBY_API enum chubby_code chubby_contenders(
 	struct chubby_handle *handle, struct chubby_contenders *ret_contenders,
 	struct chubby_error *ret_error);
+/* Returns the time that a claim had left when it was listed, or -1 if the contender is not a claim.
+ * Pass an item of the list, not a copy of it. */
+CHUBBY_API int64_t chubby_contender_claim_left_ms(const struct chubby_contender *contender);
 CHUBBY_API void chubby_contenders_free(struct chubby_contenders *contenders);
 
 /* ---- several at once ------------------------------------------------------------------------ */

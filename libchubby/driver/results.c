@@ -86,12 +86,23 @@ static const char *text_put(char **at, struct bytes text)
 	return copy;
 }
 
+struct listed_contender {
+	struct chubby_contender visible; /* first, so that both have the same address */
+	int64_t claim_left_ms;
+};
+
+int64_t chubby_contender_claim_left_ms(const struct chubby_contender *contender)
+{
+	return ((const struct listed_contender *)contender)->claim_left_ms;
+}
+
 /* Makes a contender with its texts in one block. */
 static struct chubby_contender *contender_new(const struct wire_lock_party *p)
 {
-	struct chubby_contender *c = mem_zalloc(sizeof(*c) + p->owner.size + p->principal.size +
+	struct listed_contender *l = mem_zalloc(sizeof(*l) + p->owner.size + p->principal.size +
 						p->host.size + p->command.size + 4);
-	char *at = (char *)(c + 1);
+	struct chubby_contender *c = &l->visible;
+	char *at = (char *)(l + 1);
 
 	c->owner = text_put(&at, p->owner);
 	c->principal = text_put(&at, p->principal);
@@ -101,8 +112,7 @@ static struct chubby_contender *contender_new(const struct wire_lock_party *p)
 	c->token = p->fencing_token;
 	c->since_unix_ms = p->since_unix_ms;
 	c->pid = p->pid;
-	c->claim = p->claim;
-	c->claim_left_ms = p->claim_left_ns / NS_PER_MS;
+	l->claim_left_ms = p->claim ? p->claim_left_ns / NS_PER_MS : -1;
 	c->mode = (enum chubby_mode)p->mode;
 	return c;
 }

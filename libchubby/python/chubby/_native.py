@@ -76,7 +76,7 @@ class Op(c.Structure):
 class Contender(c.Structure):
     _fields_ = [("owner", text), ("principal", text), ("host", text), ("command", text),
                 ("session", u64), ("token", u64), ("since_unix_ms", i64), ("pid", u32),
-                ("mode", enum), ("claim_left_ms", i64), ("claim", flag)]
+                ("mode", enum)]
 
 
 class Contenders(c.Structure):

@@ -37,7 +37,7 @@ static void contenders_await(size_t count)
 
 		OK(chubby_contenders(h, &list, NULL));
 		found = list.count;
-		CHECK(found == 0 || (list.items[0]->claim && list.items[0]->claim_left_ms > 0));
+		CHECK(found == 0 || chubby_contender_claim_left_ms(list.items[0]) > 0);
 		chubby_contenders_free(&list);
 	} while (found != count);
 	chubby_close(h);
