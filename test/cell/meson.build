@@ -280,6 +280,7 @@ cell_tests += [
   ['basic-gateway',    'basic',   120, '', 'gateway sessions_move'],
   ['claim_pages',      'cell',    300, ''],
   ['claim_monitoring', 'cell',    180, ''],
+  ['claim_monitoring-long', 'nightly', 180, '', 'claim_monitoring status_page'],
   ['openapi-long',     'nightly', 1200, '', 'openapi'],
   ['bad_clients',      'cell',    240, ''],
   ['bad_clients-long', 'nightly', 600, '', 'bad_clients idle_clients --clients 10000'],

@@ -5,7 +5,7 @@ import re
 from lib import cases
 from lib import cell as cells
 from lib.browser import Browser, metrics, seen
-from lib.cases import case
+from lib.cases import case, long_case
 
 
 @case
@@ -32,7 +32,7 @@ def counted():
             "claims", "claim_next_expiry_seconds", "locks_lost_total")] == [0, 0, 1], m
 
 
-@case
+@long_case
 def status_page():
     """the page shows a claim's remaining time, follows an extension, and names an expiry"""
     def shows(selector, pattern):

@@ -19,10 +19,13 @@ EXAMPLES = cases.option("examples", 200)
 DOCUMENT = Path(cells.TOP, "proto/chubby/v1/openapi.json")
 SECRET = "0123456789abcdef0123456789abcdef"
 # A schema cannot express the range of a duration or a length in bytes, so 400 is a correct response
-# to some generated requests. 410 is correct for an id that holds no lock.
+# to some generated requests. 410 is correct for an id that holds no lock, and 414 or 431 for a
+# long URL.
 CONFIG = """
 [checks.positive_data_acceptance]
-expected-statuses = [200, 400, 403, 404, 409, 410]
+expected-statuses = [200, 400, 403, 404, 409, 410, 414, 431]
+[checks.negative_data_rejection]
+expected-statuses = [400, 401, 404, 405, 414, 431]
 """
 
 
@@ -58,7 +61,9 @@ def check(c, g, config, *options):
 def generated_parameters():
     """responses to valid and invalid parameters match the document"""
     with cells.Cell(1) as c, HttpGateway(c) as g:
-        seen = check(c, g, '[parameters]\n"path.cell" = "local"\nwait = "10ms"\n')
+        seen = check(c, g, "")
+        # Few generated cell names and durations are valid, so a second run supplies them.
+        seen |= check(c, g, '[parameters]\n"path.cell" = "local"\nfor = "5s"\nwait = "10ms"\n')
         assert {("PUT", 200), ("PUT", 400), ("PATCH", 410), ("DELETE", 200)} <= seen, seen
 
 
