@@ -5,6 +5,7 @@
  * code is 1 when an invariant was violated, 2 for wrong arguments. With --mutant, a violation is
  * what is wanted: the exit code is 0 as soon as one is found.
  */
+#include "claims/claims.h"
 #include "gateways/gateways.h"
 #include "members/members.h"
 #include "scenario/scenario.h"
@@ -48,6 +49,7 @@ struct tally {
 	uint64_t cache_hits, cache_misses, cache_drops, cache_waits;
 	uint64_t events, events_lost, events_waited, locks_lost; /* of watchers */
 	struct sim_gateway_tally gateways;
+	struct sim_claim_tally claims;
 	uint64_t undetectable, restored;
 	int64_t simulated_ns, changed_ns; /* the latter: in worlds whose members changed */
 };
@@ -185,6 +187,7 @@ static void gather(struct tally *t, const struct world *w)
 	if (w->apps != NULL)
 		apps_gather(t, w->apps);
 	sim_gateways_gather(w, &t->gateways);
+	sim_claims_gather(w, &t->claims);
 	t->simulated_ns += w->now_ns;
 	t->changed_ns += w->members->changes > 0 ? w->now_ns : 0;
 	t->hash ^= w->trace_hash;
@@ -258,7 +261,7 @@ static int usage(void)
 		"       sim --scenario FILE [--trace] [--mutant N]\n"
 		"profiles, of the whole stack: chaos sessions crash lossy failover partial rot\n"
 		"          replace rollback spoilt unreached transfer gateways guests\n"
-		"          gray gray-chaos overload neighbours\n"
+		"          gray gray-chaos overload neighbours claims claims-chaos\n"
 		"          of the cell alone: bare calm liar busy wild\n");
 	for (int i = 1; i < MUTANT_COUNT; i++) {
 		if (sim_mutant_name((enum sim_mutant)i) != NULL)
@@ -447,8 +450,9 @@ int main(int argc, char **argv)
 	mallopt(M_TRIM_THRESHOLD, 512 << 20);
 	if (!arguments_parse(argc, argv, &a))
 		return usage();
-	if (a.options.clients == 0 && (a.options.profile->gateways > 0 ||
-				       a.options.profile->bystander || a.options.profile->fills))
+	if (a.options.clients == 0 &&
+	    (a.options.profile->gateways > 0 || a.options.profile->claims ||
+	     a.options.profile->bystander || a.options.profile->fills))
 		a.options.clients = APPS_FEW;
 	if (a.options.clients == 0)
 		a.options.clients = a.options.profile->full ? APPS_DEFAULT : CLIENTS_DEFAULT;
@@ -473,6 +477,7 @@ int main(int argc, char **argv)
 		printf("%" PRIu64 " losses that nobody could tell\n", t.undetectable);
 	apps_print(&t);
 	gateways_print(&t.gateways);
+	sim_claims_print(&t.claims);
 	rate_print(&t);
 	if (mutant)
 		printf("mutant %d (%s): %s after %" PRIu64 " seeds\n", a.mutant, a.mutant_name,

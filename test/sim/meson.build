@@ -8,6 +8,7 @@ foreach folder, names : {
     'rollback', 'work', 'world', 'wrong_state'],
   'gray': ['bounds', 'bystander', 'faults', 'neighbour'],
   'capacity': ['apps', 'checks'],
+  'claims': ['checks', 'claims'],
   'members': ['member_calls', 'members', 'operator', 'replace', 'transfers'],
   'apps': ['app', 'app_calls', 'app_life', 'app_multi', 'app_multi_done', 'cacher', 'client',
     'client_calls', 'locker', 'pruner', 'visitors', 'watcher'],
@@ -23,8 +24,8 @@ foreach folder, names : {
     sim_sources += files(folder / name + '.c')
   endforeach
 endforeach
-# The applications' own part of the cache has planted bugs, like the code of the libraries.
-sim_driver = files('apps/cache_copies.c')
+# The applications' own parts of the cache and of claims have planted bugs, like the libraries.
+sim_driver = files('apps/cache_copies.c', 'claims/jobs.c')
 sim_deps = [base_dep, engine_dep, session_dep, zookeeper_dep, lin_dep]
 sim_exe = executable('sim', sim_main, sim_sources, sim_driver,
   include_directories: [lib_inc, daemon_inc], dependencies: sim_deps)
@@ -60,6 +61,20 @@ endforeach
 
 test('sim-keys', sim_exe, args: ['--seeds', sanitized ? '1..3' : '1..12', '--profile', 'keys'],
   suite: 'sim', timeout: 240)
+
+# At night, each profile of claims runs for more than 150 simulated hours.
+foreach profile : ['claims', 'claims-chaos']
+  test('sim-' + profile, sim_exe, suite: 'sim', timeout: 240,
+    args: ['--profile', profile, '--seeds', sanitized ? '1..2' : '1..10'])
+  test('sim-' + profile + '-long', sim_exe, suite: ['sim', 'nightly'], timeout: 3000,
+    args: ['--profile', profile, '--seeds', '1..1500', '--until', '300s', '--replicas', '3',
+      '--spares', '0', '--clients', '4'])
+endforeach
+foreach mutant : range(600, sanitized ? 600 : 613)
+  test('sim-claims-bites-@0@'.format(mutant), sim_mutants_exe, suite: 'sim', timeout: 300,
+    args: ['--profile', 'claims', '--seeds', '1..400', '--until', '300s', '--replicas', '3',
+      '--spares', '0', '--clients', '2', '--mutant', mutant.to_string()])
+endforeach
 
 # Gray faults last long, so these runs do too. At night they add up to more than 500 hours.
 gray = ['--profile', 'gray', '--until', '300s']

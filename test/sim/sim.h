@@ -8,6 +8,7 @@
  * Folders
  *   world/     hosts, their disks and clocks, the network, and the faults
  *   capacity/  a writer that keeps the cell full, and the bystanders that must be served
+ *   claims/    jobs that hold locks for a stated time, and their invariants
  *   gray/      lasting gray faults, and the bystander whose progress is checked during them
  *   members/   the operator who changes the members
  *   apps/      the clients, and what they ask
@@ -88,6 +89,7 @@ struct sim_profile {
 	bool bystander;         /* they are the only faults, and progress is checked during them */
 	bool neighbours;        /* bystanders and bulk clients: gateways/neighbours.c */
 	bool lockers;           /* ephemeral locks: locker.h */
+	bool claims;            /* locks with a time to live: claims.h */
 	bool fills;             /* a writer keeps the cell full: capacity.h */
 	bool trims;
 	bool rolls_all_back; /* rollback.h */
@@ -491,6 +493,7 @@ struct world {
 	struct sim_gateways *gateways; /* owned; NULL: the profile has none */
 	struct sim_capacity *capacity; /* owned; likewise */
 	struct sim_gray *gray;         /* owned; likewise */
+	struct sim_claims *claims;     /* owned; likewise */
 	struct sim_scenario *scenario; /* borrowed; NULL: the seed alone decides */
 	uint64_t trace_hash, steps, elections, snapshots;
 	int64_t wall_earliest_ms; /* the earliest time that any wall clock showed */

@@ -3,6 +3,7 @@
 #include "apps/locker.h"
 #include "capacity/capacity.h"
 #include "apps/watcher.h"
+#include "claims/claims.h"
 #include "gateways/gateways.h"
 #include "gray/gray.h"
 #include "scenario/scenario.h"
@@ -147,6 +148,7 @@ static int64_t actions_carry_out(struct world *w, struct sim_app *a)
 				sim_gray_app_done(w, a, &action->reply);
 			else if (!sim_watcher_done(w, a, action->context, &action->reply) &&
 				 !sim_locker_done(w, a, action->context, &action->reply) &&
+				 !sim_claims_done(w, a, action->context, &action->reply) &&
 				 !sim_cacher_done(w, a, action->context, &action->reply))
 				done(w, a, action->context, &action->reply);
 			break;

@@ -107,6 +107,12 @@ static void disturb(struct world *w, struct sim_app *a, const struct locker_thre
 		sim_operator_revoke(w, t->path);
 }
 
+/* Lockers leave most of the work to the jobs that claim the same keys. */
+static bool wants_a_lock(struct world *w)
+{
+	return w->claims == NULL || w->apps->lockers->granted == 0 || one_in(w, 12);
+}
+
 void sim_locker_event(struct world *w, struct sim_app *a, const struct sim_event *e)
 {
 	struct locker_thread *t = &threads_of(w, a)[e->number];
@@ -116,9 +122,9 @@ void sim_locker_event(struct world *w, struct sim_app *a, const struct sim_event
 		return;
 	if (t->state == LOCKER_HOLDS)
 		unlock(w, a, t);
-	else if (!sim_winding_down(w) && t->state == LOCKER_IDLE)
+	else if (!sim_winding_down(w) && t->state == LOCKER_IDLE && wants_a_lock(w))
 		lock(w, a, t);
-	else if (!sim_winding_down(w))
+	else if (!sim_winding_down(w) && t->state != LOCKER_IDLE)
 		disturb(w, a, t);
 	sim_app_carry_out(w, a);
 	act_later(w, a, e->number);

@@ -85,6 +85,9 @@ void sim_watcher_begin(struct world *w, struct sim_app *a)
 	a->watcher = NULL;
 	if (a->visitor != NULL || (w->scenario == NULL && !rng_chance(rng(w), WATCHERS_PPM)))
 		return;
+	/* Watchers are costly, so most runs with claims omit them. */
+	if (w->claims != NULL && w->seed % 8 != 1)
+		return;
 	a->watcher = mem_zalloc(sizeof(*a->watcher));
 	if (w->scenario == NULL)
 		act_later(w, a, ACT_DRAWN, THINK_MAX_NS);

@@ -366,6 +366,10 @@ void sim_history_applied(struct world *w, const struct cell *c, const struct ent
 	if (w->apps == NULL || o->repeated)
 		return;
 	k = w->apps->history;
+	/* A claim may create the node that it acquires. */
+	if (e->kind == ENTRY_ACQUIRE && o->effect_count > 0 &&
+	    o->effects[0].kind == EFFECT_NODE_CREATED)
+		created(k, cell_node(c, e->acquire.instance), &(struct lin_op){0});
 	if (o->result.error == ERROR_OK && e->kind == ENTRY_NODE_WRITE)
 		written(k, c, e->node_write.instance, &t);
 	else if (o->result.error == ERROR_OK && e->kind == ENTRY_ACQUIRE)

@@ -6,6 +6,7 @@
 #include "apps/locker.h"
 #include "capacity/capacity.h"
 #include "apps/watcher.h"
+#include "claims/claims.h"
 #include "gateways/gateways.h"
 #include "members/members.h"
 #include "scenario/scenario.h"
@@ -263,6 +264,7 @@ static void canon_append(struct host *h, const struct entry *e, const struct out
 			 const struct canon_command *now)
 {
 	struct checker *k = h->world->checker;
+	struct claim_acquire acquire;
 
 	k->head = cell_meta(h->cell)->revision.n;
 	command_add(k, now);
@@ -272,6 +274,11 @@ static void canon_append(struct host *h, const struct entry *e, const struct out
 		  (unsigned long long)e->number, error_name(o->result.error));
 	effected_note(k, e, o, k->head);
 	sim_check_epoch_clock(h, e);
+	sim_claims_applied(h->world, h->cell, e, o);
+	if (sim_claim_as_acquire(h->world, e, o, &acquire)) {
+		e = &acquire.entry;
+		o = &acquire.outcome;
+	}
 	sim_model_apply(h->world, k->model, h->cell, e, o);
 	sim_history_applied(h->world, h->cell, e, o);
 	sim_changes_applied(h->world, h->cell, e, o);

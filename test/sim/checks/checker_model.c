@@ -109,6 +109,17 @@ static void origin_lock(struct model_lock *l, const struct node *n)
 		return;
 	l->delayed_after = n->lock->delay_ns > 0 ? n->lock->delay_after : LOCK_FREE;
 	l->delay_ns = n->lock->delay_ns;
+	l->mode = n->lock->mode;
+	/* Claims survive a restore, with their token. */
+	for (; l->held < n->lock->holder_count; l->held++) {
+		const struct lock_holder *h = &n->lock->holders[l->held];
+
+		l->holders[l->held] = (struct model_party){.session = h->session,
+							   .handle = h->handle,
+							   .grant = h->grant,
+							   .mode = l->mode};
+		l->last_token = n->lock->period.n;
+	}
 }
 
 static void origin_counter(struct model_counter *k, const struct node *n, uint64_t revision)
@@ -451,6 +462,10 @@ void sim_model_apply(struct world *w, struct model *m, const struct cell *c, con
 	}
 	if (r->error == ERROR_OK && e->kind == ENTRY_NODE_CREATE && r->created)
 		model_node_created(w, m, c, cell_node(c, r->instance));
+	/* A claim may create the node that it acquires. */
+	if (e->kind == ENTRY_ACQUIRE && o->effect_count > 0 &&
+	    o->effects[0].kind == EFFECT_NODE_CREATED)
+		model_node_created(w, m, c, cell_node(c, e->acquire.instance));
 	if (e->kind == ENTRY_ACQUIRE && (r->ticket.n != 0 || r->error == ERROR_DEADLOCK))
 		model_circle_check(w, m, model_lock_find(m, e->acquire.instance), e, r->error);
 	if (r->error == ERROR_OK && e->kind == ENTRY_ACQUIRE)

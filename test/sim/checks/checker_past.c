@@ -14,7 +14,8 @@ static enum session_end_reason end_reason(const struct cell *c, const struct out
 		if (o->effects[i].kind == EFFECT_SESSION_ENDED && o->effects[i].session.n == id.n)
 			return o->effects[i].reason;
 	}
-	return cell_session(c, id)->end_reason;
+	/* A claim disappears with its hold. */
+	return cell_session(c, id) != NULL ? cell_session(c, id)->end_reason : 0;
 }
 
 static enum hold_end true_end(const struct entry *e, const struct effect *f,
@@ -24,6 +25,8 @@ static enum hold_end true_end(const struct entry *e, const struct effect *f,
 		return HOLD_NODE_DELETED;
 	if (e->kind == ENTRY_REVOKE)
 		return HOLD_REVOKED;
+	if (e->kind == ENTRY_CLAIM_CLOCK)
+		return HOLD_TIMED_OUT;
 	if (e->kind == ENTRY_SESSION_END)
 		reason = e->session_end.reason;
 	else if (e->kind != ENTRY_CONTINUE)
@@ -45,7 +48,8 @@ static struct bytes path_of(const struct cell *c, const struct outcome *o, uint6
 static bool tells(const struct past_hold *h, const struct effect *f, enum hold_end end)
 {
 	return h->session.n == f->session.n && h->handle.n == f->handle.n &&
-	       h->token.n == f->token.n && h->mode == f->mode && h->end == end;
+	       h->token.n == f->token.n && h->mode == f->mode && h->end == end &&
+	       h->is_claim == f->of_claim;
 }
 
 static void holds_check(struct world *w, const struct model *m, const struct cell *c,

@@ -53,6 +53,26 @@ static const struct sim_profile profiles[] = {
 		CHAOS, .full = true, .lockers = true,
 	},
 	{
+		/* Claims beside session locks. Only masters fail, so claims must expire on time. */
+		.name = "claims",
+		.delay_max_ns = 3 * NS_PER_MS, .sync_max_ns = 20 * NS_PER_MS,
+		.crash_mean_ns = 15 * NS_PER_S, .resign_mean_ns = 30 * NS_PER_S,
+		.drift_ppm = DRIFT_PPM_DEFAULT, .masters_only = true, .trims = true,
+		.full = true, .lockers = true, .claims = true, SEVERAL,
+	},
+	{
+		/* The same clients among all faults, including lasting gray ones. */
+		.name = "claims-chaos",
+		.loss_ppm = 50000, .duplicate_ppm = 50000, .slow_ppm = 10000,
+		.delay_max_ns = 5 * NS_PER_MS, .slow_max_ns = 3 * NS_PER_S,
+		.sync_max_ns = 8 * NS_PER_MS,
+		.crash_mean_ns = 12 * NS_PER_S, .pause_mean_ns = 12 * NS_PER_S,
+		.cut_mean_ns = 15 * NS_PER_S, .slow_disk_mean_ns = 20 * NS_PER_S,
+		.disk_error_mean_ns = 60 * NS_PER_S, .resign_mean_ns = 20 * NS_PER_S,
+		.drift_ppm = DRIFT_PPM_DEFAULT, .trims = true, .works_ppm = 300000,
+		.gray = true, .full = true, .lockers = true, .claims = true, SEVERAL,
+	},
+	{
 		/* A writer keeps the cell full, among crashes, partitions and snapshots. */
 		.name = "capacity",
 		.delay_max_ns = 2 * NS_PER_MS, .sync_max_ns = 3 * NS_PER_MS,

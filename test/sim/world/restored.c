@@ -1,6 +1,7 @@
 /* Makes backups, and the beginning of a restored cell: see restored.h. */
 #include "world/restored.h"
 
+#include "claims/claims.h"
 #include "world/disk_damage.h"
 
 #define BACKUP_PPM 250000 /* share of the seeds with a backup */
@@ -71,11 +72,14 @@ static void restored_begin(struct world *over, struct cell *c)
 	int64_t now_s = m->wall_unix_ms / 1000 + 60;
 	const uint64_t holds = m->history.last_number + holder_count(c);
 	const bool has_history = m->format >= CELL_FORMAT_HISTORY;
+	const uint64_t claims = sim_claims_fingerprint(c);
 
 	genesis.wall_unix_ms = now_s * 1000;
 	cell_become_successor(c, &genesis, (struct revision){(uint64_t)now_s << 20},
 			      (struct epoch){m->epoch.n + ((uint64_t)1 << 10)});
-	if (has_history && m->history.last_number != holds)
+	if (sim_claims_fingerprint(c) != claims)
+		sim_fail(over, "C1: a restore changes a claim, or its remaining time");
+	if (has_history && m->history.last_number + cell_claim_count(c) != holds)
 		sim_fail(over, "a restore ends other holds than those of the backup");
 	/* The first election would hide this, but it raises nothing in a cell of one replica. */
 	for (uint32_t i = 0; i < SIM_LOCKS; i++) {

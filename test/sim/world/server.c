@@ -5,6 +5,7 @@
 #include "apps/cacher.h"
 #include "apps/pruner.h"
 #include "apps/watcher.h"
+#include "claims/claims.h"
 #include "gateways/gateways.h"
 #include "members/members.h"
 
@@ -190,6 +191,7 @@ static void ask_as(struct host *h, const struct server_call *c, struct request *
 
 	snprintf(name, sizeof(name), "spiffe://sim/client/%u", c->app);
 	r->principal = bytes_of_text(is_operators(c->question) ? "uid:0" : name);
+	sim_claims_request(c->app, r);
 	sim_waits_request(h, &h->server->waits, c->app, r);
 	sim_gateways_request(h->world, r);
 	engine_request(h->engine, sim_host_time(h), (struct call_id){id},

@@ -1,0 +1,274 @@
+/* Follows each claim through the log, and checks the invariants C1 to C4 of claims.h. */
+#include "claims/claims.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+/* The claim clock is slowed by 1 %, and the master's own clock may be 1 % slow. */
+#define LONGEST_MS_NS (NS_PER_MS * 1021 / 1000)
+#define EXPIRY_SLACK_NS (500 * NS_PER_MS)
+/* A failover loses the time since the last committed reading. */
+#define FAILOVER_LOSS_NS (1200 * NS_PER_MS)
+#define COLLECT_NS (2 * NS_PER_S)
+#define TICK_INTERVAL_MS 1000
+
+static void violated(struct world *w, const struct claim_name *n, const char *rule)
+{
+	sim_fail(w, "%s (job %u, id %s, %s)", rule, n->job, n->id, n->path);
+}
+
+static bool names_equal(const struct claim_name *a, const struct claim_name *b)
+{
+	return a->job == b->job && strcmp(a->id, b->id) == 0 && strcmp(a->path, b->path) == 0;
+}
+
+static struct claim_record *live_find(const struct world *w, const struct claim_name *name)
+{
+	struct claim_record *r = w->claims->live;
+
+	while (r != NULL && (r->node_is_deleted || !names_equal(&r->name, name)))
+		r = r->next;
+	return r;
+}
+
+/* ---- answers -------------------------------------------------------------------------------- */
+
+static void promise_check(struct world *w, const struct claim_record *r)
+{
+	if (r->ended_ns < r->promised_ns && !r->was_revoked)
+		sim_fail(w, "C1: a claim ends %" PRId64 " us early (job %u, id %s, %s)",
+			 (r->promised_ns - r->ended_ns) / NS_PER_US, r->name.job, r->name.id,
+			 r->name.path);
+}
+
+static struct claim_record *grant_find(struct claim_record *r, const struct wire_grant *g)
+{
+	while (r != NULL && (r->grant.revision.n != g->revision || r->grant.index != g->index))
+		r = r->next;
+	return r;
+}
+
+void claim_promise(struct world *w, const struct claim_job *j, const struct wire_grant *g,
+		   int64_t until_ns)
+{
+	struct claim_record *r = grant_find(w->claims->live, g);
+
+	if (r == NULL)
+		r = grant_find(w->claims->ended, g);
+	if (r == NULL || !g->present || !names_equal(&r->name, &j->name) ||
+	    r->token != g->fencing_token) {
+		violated(w, &j->name, "C2: a job is told of a grant that is not its own");
+		return;
+	}
+	if (j->token != 0 && j->token != r->token)
+		violated(w, &j->name, "C2: an extension succeeds for a hold that is over");
+	r->promised_ns = time_later(r->promised_ns, until_ns);
+	promise_check(w, r);
+	w->claims->tally.promises++;
+}
+
+void claim_waive(struct world *w, const struct claim_job *j)
+{
+	struct claim_record *r = live_find(w, &j->name);
+
+	if (r != NULL)
+		r->promised_ns = 0;
+}
+
+/* ---- the log -------------------------------------------------------------------------------- */
+
+static struct claim_record *record_new(struct sim_claims *k, const struct claim_name *name,
+				       struct session_id session)
+{
+	struct claim_record *r = mem_alloc(sizeof(*r));
+
+	*r = (struct claim_record){.name = *name,
+				   .session = session,
+				   .ended_ns = TIME_NEVER,
+				   .next = k->live};
+	k->live = r;
+	k->created = session;
+	k->empty_ticks = 0;
+	return r;
+}
+
+static void renewed(struct world *w, struct claim_record *r, const struct entry *e,
+		    const struct result *result)
+{
+	const bool holds = result->grant.revision.n != 0;
+	const int64_t life_ms = holds ? e->claim.life_ms : CLAIM_WAIT_MS;
+	const int64_t deadline_ms = (int64_t)result->generation;
+
+	if (r->session.n != result->session.n || (r->token != 0 && r->token != result->token.n))
+		violated(w, &r->name, "C2: a repeated request gets another grant");
+	if (holds && !r->is_collected)
+		r->deadline_ms = r->due_ns = 0;
+	if (deadline_ms < r->deadline_ms)
+		violated(w, &r->name, "C2: a request shortens a claim");
+	if (deadline_ms > r->deadline_ms && deadline_ms > e->claim.clock_ms + life_ms)
+		violated(w, &r->name, "C3: a claim gets more time than it is due");
+	r->is_collected = holds;
+	r->deadline_ms = deadline_ms;
+	r->due_ns = time_later(r->due_ns, w->claims->healthy_ns + life_ms * LONGEST_MS_NS);
+}
+
+static void request_applied(struct world *w, const struct entry *e, const struct result *result)
+{
+	const struct claim_name name = claim_name_of(&e->claim);
+	struct claim_record *r = live_find(w, &name);
+	const bool holds = r != NULL && r->token != 0;
+
+	sim_trace(w, "job %u, id %s, %s: reading %" PRId64 ", deadline %" PRIu64 ", token %" PRIu64,
+		  name.job, name.id, name.path, e->claim.clock_ms, result->generation,
+		  result->token.n);
+	if (e->kind == ENTRY_UNCLAIM) {
+		if (result->session.n != (r != NULL ? r->session.n : 0))
+			violated(w, &name, "C2: a release does not end exactly its own claim");
+	} else if (result->error != ERROR_OK) {
+		if (holds && (e->kind == ENTRY_CLAIM ? result->error == ERROR_BUSY
+						     : e->claim.token.n == r->token))
+			violated(w, &name, "C2: the holder's own request is refused");
+	} else if (!holds && e->kind == ENTRY_EXTEND) {
+		violated(w, &name, "C2: an extension succeeds without a hold");
+	} else {
+		renewed(w, r != NULL ? r : record_new(w->claims, &name, result->session), e,
+			result);
+	}
+}
+
+static void tick_applied(struct world *w, const struct entry *e)
+{
+	struct sim_claims *k = w->claims;
+
+	if (e->claim.expire_count > 0)
+		return;
+	if (k->tick_ms != 0 && e->claim.clock_ms - k->tick_ms < TICK_INTERVAL_MS)
+		sim_fail(w, "C4: the claim clock is logged twice within %" PRId64 " ms",
+			 e->claim.clock_ms - k->tick_ms);
+	k->tick_ms = e->claim.clock_ms;
+	/* One entry may be on its way when the last claim ends. */
+	if (k->live == NULL && ++k->empty_ticks > 1)
+		sim_fail(w, "C4: the claim clock is logged although there are no claims");
+}
+
+static void ended(struct world *w, struct claim_record *r, const struct entry *e)
+{
+	struct sim_claims *k = w->claims;
+
+	sim_trace(w, "job %u, id %s, %s: ended", r->name.job, r->name.id, r->name.path);
+	r->ended_ns = w->now_ns;
+	r->was_revoked = e->kind == ENTRY_REVOKE;
+	r->next = k->ended;
+	k->ended = r;
+	promise_check(w, r);
+	if (e->kind != ENTRY_CLAIM_CLOCK)
+		return;
+	if (e->claim.clock_ms < r->deadline_ms)
+		violated(w, &r->name, "C1: a claim expires before its deadline");
+	k->tally.expired += r->is_collected;
+	k->tally.uncollected += r->token != 0 && !r->is_collected;
+}
+
+/* Finds grants and ends by reading the state, whereas the master relies on effects. */
+static void state_compare(struct world *w, const struct cell *c, const struct entry *e)
+{
+	uint64_t count = 0;
+
+	for (struct claim_record **link = &w->claims->live; *link != NULL;) {
+		struct claim_record *r = *link;
+		const struct session *s = cell_session(c, r->session);
+		const struct lock_holder *h;
+		const struct node *n;
+
+		if (s == NULL) {
+			*link = r->next;
+			ended(w, r, e);
+			continue;
+		}
+		n = cell_node(c, s->claim->instance);
+		r->node_is_deleted = n == NULL;
+		h = n != NULL ? cell_holder(c, n->instance, s->id, CLAIM_HANDLE) : NULL;
+		if (r->token != 0 && (h == NULL || n->lock->period.n != r->token))
+			violated(w, &r->name, "C1: a claim has lost its hold");
+		if (s->claim->deadline_ms != r->deadline_ms)
+			violated(w, &r->name, "C2: a deadline changes without a request");
+		if (h != NULL && r->token == 0) {
+			r->granted_ns = w->now_ns;
+			r->grant = h->grant;
+			r->token = n->lock->period.n;
+		}
+		link = &r->next;
+		count++;
+	}
+	if (count != cell_claim_count(c))
+		sim_fail(w, "C2: the cell has %" PRIu64 " claims, not %" PRIu64,
+			 cell_claim_count(c), count);
+}
+
+void sim_claims_applied(struct world *w, const struct cell *c, const struct entry *e,
+			const struct outcome *o)
+{
+	struct sim_claims *k = w->claims;
+
+	if (k == NULL)
+		return;
+	k->created.n = 0;
+	if (e->kind == ENTRY_EPOCH) {
+		k->tally.failovers += k->live != NULL;
+		for (struct claim_record *r = k->live; r != NULL; r = r->next)
+			r->due_ns += sim_stretched(w, FAILOVER_LOSS_NS);
+	}
+	if (entry_is_of_claims(e) && o->result.error != ERROR_EPOCH_CHANGED) {
+		if (e->origin_epoch.n != cell_meta(c)->epoch.n)
+			sim_fail(w, "C1: a former master's reading of the claim clock is applied");
+		else if (e->kind == ENTRY_CLAIM_CLOCK)
+			tick_applied(w, e);
+		else
+			request_applied(w, e, &o->result);
+	}
+	state_compare(w, c, e);
+}
+
+/* ---- liveness ------------------------------------------------------------------------------- */
+
+/* Returns whether a job still waits for a lock that it got long ago, without a fault or a limit. */
+static bool missed_its_grant(struct world *w, const struct claim_record *r)
+{
+	const struct claim_job *j = &w->claims->jobs[r->name.job];
+	const int64_t bound_ns = sim_stretched(w, COLLECT_NS);
+
+	if (r->token == 0 || r->is_collected || j->app == NULL || j->step != MESSAGE_CLAIM ||
+	    !names_equal(&j->name, &r->name))
+		return false;
+	if (w->gray != NULL || w->limits.pending != 0 || w->limits.held != 0 ||
+	    w->limits.sessions != 0 || sim_serving(w) == NULL ||
+	    w->now_ns - w->elected_ns < 3 * bound_ns)
+		return false;
+	return w->now_ns - time_later(r->granted_ns, j->sent_ns) > bound_ns;
+}
+
+void claims_check_progress(struct world *w)
+{
+	struct sim_claims *k = w->claims;
+
+	/* During gray faults, a master may serve for a long time without being able to commit. */
+	if (w->gray == NULL && sim_serving(w) != NULL)
+		k->healthy_ns += w->now_ns - k->probed_ns;
+	k->probed_ns = w->now_ns;
+	for (const struct claim_record *r = k->live; r != NULL; r = r->next) {
+		if (k->healthy_ns > r->due_ns + sim_stretched(w, EXPIRY_SLACK_NS))
+			violated(w, &r->name, "C3: a claim does not expire on time");
+		if (missed_its_grant(w, r))
+			violated(w, &r->name, "liveness: a waiting job is not told of its grant");
+	}
+}
+
+void sim_claims_check_end(struct world *w, const struct cell *c)
+{
+	if (w->claims == NULL)
+		return;
+	if (cell_claim_count(c) > 0)
+		sim_fail(w, "liveness: a claim cannot be released after the faults stopped");
+	if (w->gray == NULL && w->claims->tally.promises == 0)
+		sim_fail(w, "liveness: no claim was ever granted");
+}
