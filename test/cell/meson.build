@@ -14,6 +14,7 @@ foreach name, sources : {
     'library/async_storm.c', cell_waiter],
   'beliefs': 'library/beliefs.c',
   'cacher': 'cache/cacher.c',
+  'claim_crowd': ['claims/claim_crowd.c', 'programs/want.c'],
   'come_and_go': 'costs/come_and_go.c',
   'one_off': ['costs/one_off.c', 'programs/want.c'],
   'events': ['events/events.c', 'events/events_cell.c', 'events/events_ends.c',
@@ -259,6 +260,14 @@ cell_tests = [
   ['upgrade-0.2.1',    'nightly', 1200, 'events storm worker',
     'upgrade replaced numbered_nodes snapshots watches made_anew --release 0.2.1'],
   ['watch-long',       'nightly', 1800, 'watchers', 'watch'],
+]
+
+# Claims under faults and at scale. ../conformance/meson.build has the tests that need its drivers.
+cell_tests += [
+  ['claim_life',       'cell',    400, 'holder'],
+  ['claim_crowd',      'cell',    400, 'holder claim_crowd'],
+  ['claim_crowd-long', 'nightly', 900, 'holder claim_crowd',
+    'claim_crowd ephemeral_expiry shared_expiry'],
 ]
 
 # Gray faults, in progress/.

@@ -61,3 +61,7 @@ test('conformance-planted-apply', python, suite: 'cell', env: cell_env,
   args: [cell_run, files('planted_test.py'), 'bugs_apply'])
 test('contention', python, args: cell_run + files('contention_test.py'), suite: 'cell',
   timeout: 1200, priority: 150, env: cell_env, depends: all_needs)
+test('claim_storm', python, args: [cell_run, 'claim_storm'], suite: 'cell', timeout: 1200,
+  priority: 150, env: cell_env, depends: all_needs)
+test('claim_versions', python, args: [cell_run, 'claim_versions', '--release', '252e475'],
+  suite: 'cell', timeout: 1200, priority: 150, env: cell_env, depends: all_needs)

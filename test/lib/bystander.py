@@ -17,14 +17,15 @@ from lib import cell as cells
 
 
 class Bystander(lock_holder.Client):
-    """Holds one lock, and takes and releases another every second, until the cell's block ends.
+    """Holds one lock, and takes and releases another every `every_ms`, until the cell's block ends.
     `lease_s` is its session lease; None: the default. It has had both locks when this returns."""
 
     def __init__(self, c: cells.Cell, lease_s: float | None = None,
-                 name: str = "bystander") -> None:
+                 name: str = "bystander", every_ms: int = 1000) -> None:
         self.cell, self.path = c, f"/ls/local/{name}"
         self.other = f"{self.path}-other"
-        super().__init__(c, name, lease_s, path=self.path, options=("--other", self.other))
+        super().__init__(c, name, lease_s, path=self.path,
+                         options=("--other", self.other, "--every-ms", str(every_ms)))
         self.wait_progress(since=0)
 
     def times(self, *events: str) -> list[float]:

@@ -13,6 +13,7 @@ import time
 from lib import cases
 from lib import cell as cells
 from lib.cases import case
+from lib.http_gateway import HttpGateway
 
 COSTS = os.path.join(cells.BUILD, "test", "bench", "costs")
 SESSION_COSTS = os.path.join(cells.BUILD, "test", "bench", "session_costs")
@@ -108,6 +109,34 @@ def ephemeral_locks():
 def ephemeral_names():
     """the memory of a client does not grow with the number of names that it has locked"""
     assert per_key("memory")[0] < 32000  # half of the smallest allocation for each name
+
+
+@case
+def claims():
+    """an uncontended claim, its extension and its release are one log entry each"""
+    with cells.Cell(replicas=1) as c, HttpGateway(c) as gateway:
+        def http(method, **query):
+            return lambda path: gateway.call(method, path, id="run", **query)[0] == 200
+
+        def tool(*words):
+            return lambda path: c.chubby(*words, "--id", "run", path).returncode == 0
+
+        def revision():
+            return c.status()["replicas"][0]["revision"]
+
+        count = 20
+        for step, call in enumerate([
+                http("PUT", life="1h", ephemeral="true"), http("PATCH", life="2h"), http("DELETE"),
+                http("PUT", life="1h", wait="10s"), http("DELETE"),
+                tool("claim", "--for", "1h"), tool("extend", "--for", "2h"), tool("release")]):
+            began, before = time.monotonic(), revision()
+            assert all(call(f"/ls/local/key-{i}") for i in range(count))
+            entries = revision() - before
+            # The claim clock may add an entry per second.
+            assert count <= entries <= count + 2 + time.monotonic() - began, (step, entries)
+        before = revision()
+        time.sleep(1.5)
+        assert revision() == before, "the claim clock runs without claims"
 
 
 @case

@@ -2,7 +2,8 @@
  * holder: takes a lock, and holds it until it is told to stop, or is killed. Its history
  * (history.h) says how long its lease runs by its own reckoning: "lease left_ms=…", at each
  * renewal. With --ending it does not release the lock, but deletes the node, or just disconnects.
- * With --other it also takes and releases that lock every second (lib/bystander.py).
+ * With --other it also takes and releases that lock every second (lib/bystander.py), or with the
+ * pause that --every-ms gives.
  */
 #include <getopt.h>
 #include <inttypes.h>
@@ -17,6 +18,7 @@
 #define OTHER_EVERY_MS 1000
 
 static volatile sig_atomic_t stop_asked;
+static int other_every_ms = OTHER_EVERY_MS;
 
 static void on_signal(int number)
 {
@@ -62,7 +64,7 @@ static void stand_by(struct chubby *cell, struct history *h, const struct chubby
 		} else {
 			history_fail(h, "lock", code, &e);
 		}
-		poll(NULL, 0, OTHER_EVERY_MS);
+		poll(NULL, 0, other_every_ms);
 	}
 }
 
@@ -102,7 +104,8 @@ static int run(struct chubby *cell, struct history *h, const char *path, int64_t
 static int usage(void)
 {
 	fprintf(stderr, "usage: holder --servers LIST --history FILE --path PATH [--other PATH] "
-			"[--lease-ms N] [--lock-delay-ms N] [--ending delete|disconnect]\n");
+			"[--every-ms N] [--lease-ms N] [--lock-delay-ms N] "
+			"[--ending delete|disconnect]\n");
 	return 64;
 }
 
@@ -116,6 +119,7 @@ int main(int argc, char **argv)
 		{"lock-delay-ms", required_argument, NULL, 'd'},
 		{"ending", required_argument, NULL, 'e'},
 		{"other", required_argument, NULL, 'o'},
+		{"every-ms", required_argument, NULL, 'v'},
 		{NULL, 0, NULL, 0},
 	};
 	struct chubby_options o = chubby_options_default();
@@ -141,6 +145,8 @@ int main(int argc, char **argv)
 			ending = optarg;
 		else if (c == 'o')
 			other = optarg;
+		else if (c == 'v')
+			other_every_ms = (int)strtol(optarg, NULL, 10);
 		else
 			return usage();
 	}
