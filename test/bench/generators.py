@@ -4,6 +4,7 @@ Both read the same commands from standard input, and answer each line with a lin
 Times are in nanoseconds.
 
   connect SERVER N    Closes all clients, opens N new ones, and writes one key with each.
+                      HTTP clients do not write, and support only the lock workloads.
   WORK WORKERS CONNECTIONS DURATION
                       The workers repeat an operation on the first CONNECTIONS clients. Answers with
                       the number of operations and the time until the last one ended, then their
@@ -63,7 +64,7 @@ def is_outdated(target: Path, *sources: Path) -> bool:
 
 def versions(language: str) -> str:
     """Names the versions of the other system and of the language's runtime."""
-    if language == "Go":
+    if language != "Java":
         etcd = re.findall(r"etcd/server/v3 v(\S+)", (HERE / "go/go.mod").read_text("utf-8"))[0]
         go = subprocess.check_output(["go", "env", "GOVERSION"], cwd=HERE / "go", text=True)
         return f"etcd {etcd}, Go {go.strip().removeprefix('go')}"

@@ -12,7 +12,7 @@ from table import two_digits
 
 class System(NamedTuple):
     label: str
-    language: str  # of the client
+    language: str  # of the client, or "HTTP"
     warm_s: float
     colour: str
     is_baseline: bool = False
@@ -32,6 +32,8 @@ OTHER_BUILD = "other-build"  # the gateway and replicas of --against
 SYSTEMS = {
     "chubby": System("chubby", "Go", 3, "#1b6ca8"),
     "etcd": System("etcd", "Go", 3, "#d9822b", True),
+    "chubby-http": System("chubby", "HTTP", 3, "#1b6ca8"),
+    "etcd-http": System("etcd", "HTTP", 3, "#d9822b", True),
     "chubby-java": System("chubby", "Java", 30, "#1b6ca8"),
     "gateway": System("gateway", "Java", 20, "#7fb2d9"),
     "zookeeper": System("ZooKeeper", "Java", 110, "#7a9a3a", True),
@@ -63,6 +65,12 @@ class Comparison(NamedTuple):
     systems: list[str]
     samples: Samples
     caption: str
+
+
+def rows_of(language: str) -> list[Row]:
+    """The HTTP API only locks, and an HTTP/1.1 connection carries one request at a time."""
+    return [row for row in ROWS if language != "HTTP" or (
+        row.work in ("lock", "new-name", "contend") and row.workers == row.connections)]
 
 
 def ratio(row: Row, ours: list[float], theirs: list[float]) -> str:
@@ -153,4 +161,5 @@ def publish(page: Path, results: list[Comparison]) -> None:
     for result in results:
         contents = between_marks(result.language).sub(f"\n{markdown(result)}\n", contents)
     page.write_text(contents, "utf-8")
-    page.with_suffix(".svg").write_text(chart(results), "utf-8")
+    if plotted := [result for result in results if result.language != "HTTP"]:
+        page.with_suffix(".svg").write_text(chart(plotted), "utf-8")

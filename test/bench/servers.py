@@ -251,6 +251,10 @@ class Chubby(System):
 class Gateway(Chubby):
     """A cell as ZooKeeper's clients see it. Its one gateway is the process after the members."""
     name, label = "gateway", "chubby"
+    listener = "--zookeeper"
+
+    def is_gateway_ready(self) -> bool:
+        return "Mode" in srvr(self.port)
 
     def start(self, *arguments, **options):
         super().start(*arguments, **options)
@@ -258,7 +262,7 @@ class Gateway(Chubby):
         self.servers = f"127.0.0.1:{self.port}"
         self.start_member(self.replicas)
         try:
-            wait_for("the gateway", lambda: "Mode" in srvr(self.port), READY_WITHIN_S)
+            wait_for("the gateway", self.is_gateway_ready, READY_WITHIN_S)
         except BaseException:
             self.tell_logs()
             self.stop()
@@ -267,8 +271,15 @@ class Gateway(Chubby):
     def command(self, i):
         if i < self.replicas:
             return super().command(i)
-        return [os.path.join(self.build, "daemon", "chubbyd"), "gateway", "--zookeeper",
+        return [os.path.join(self.build, "daemon", "chubbyd"), "gateway", self.listener,
                 self.servers], {"CHUBBY_SERVERS": self.cell, "CHUBBY_CELL": "local"}
+
+
+class HttpGateway(Gateway):
+    name, listener = "chubby-http", "--http"
+
+    def is_gateway_ready(self) -> bool:
+        return ask(f"http://{self.servers}/v1/claims/ls/local/ready") is not None
 
 
 class Etcd(System):

@@ -1,6 +1,7 @@
-// Load generates the load of test/bench/compare with the Go client of chubby or of etcd.
+// Load generates the load of test/bench/compare with the Go client or the HTTP API of chubby or
+// of etcd.
 //
-//	load chubby|etcd SERVERS
+//	load chubby|etcd|chubby-http|etcd-http SERVERS
 //
 // It reads commands from standard input; generators.py describes them.
 package main
@@ -42,12 +43,17 @@ func must[T any](result T, err error) T {
 	return result
 }
 
+// A locker has one connection.
+type locker interface {
+	lockAndUnlock(name string, options ...chubby.Option)
+	Close() error
+}
+
 // A client has one session.
 type client interface {
-	lockAndUnlock(name string, options ...chubby.Option)
+	locker
 	write(name string) error
 	read(name string, mayBeStale bool)
-	Close() error
 }
 
 type chubbyClient struct{ *chubby.Client }
@@ -97,19 +103,31 @@ func connect(servers string) client {
 	return etcdClient{c, must(concurrency.NewSession(c))}
 }
 
-func operation(c client, work string, worker int) func() {
+func prepare(server string, number int) locker {
+	switch os.Args[1] {
+	case "chubby-http":
+		return chubbyHTTP{dial(server)}
+	case "etcd-http":
+		return newEtcdHTTP(dial(server))
+	}
+	c := connect(server)
+	check(c.write(fmt.Sprint("key-", number)))
+	return c
+}
+
+func operation(c locker, work string, worker int) func() {
 	lock, key := fmt.Sprint("lock-", worker), fmt.Sprint("key-", worker)
 	return map[string]func(){
 		"lock":       func() { c.lockAndUnlock(lock) },
 		"new-name":   func() { c.lockAndUnlock(fmt.Sprint("order-", names.Add(1)), chubby.Ephemeral()) },
 		"contend":    func() { c.lockAndUnlock("contended") },
-		"write":      func() { check(c.write(key)) },
-		"read":       func() { c.read(key, false) },
-		"stale-read": func() { c.read(key, true) },
+		"write":      func() { check(c.(client).write(key)) },
+		"read":       func() { c.(client).read(key, false) },
+		"stale-read": func() { c.(client).read(key, true) },
 	}[work]
 }
 
-func measure(clients []client, work string, workers int, window time.Duration) {
+func measure(clients []locker, work string, workers int, window time.Duration) {
 	var all sync.WaitGroup
 	from := time.Now()
 	times := make([][]time.Duration, workers)
@@ -162,7 +180,7 @@ func outage() {
 }
 
 func main() {
-	var clients []client
+	var clients []locker
 	for {
 		var command, server string
 		var workers, connections int
@@ -176,10 +194,9 @@ func main() {
 			for _, c := range clients {
 				c.Close()
 			}
-			clients = make([]client, connections)
+			clients = make([]locker, connections)
 			for i := range clients {
-				clients[i] = connect(server)
-				check(clients[i].write(fmt.Sprint("key-", i)))
+				clients[i] = prepare(server, i)
 			}
 			fmt.Println(connections)
 		case "outage":
