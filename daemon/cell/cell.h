@@ -773,8 +773,9 @@ struct cell_genesis {
 /* Makes an empty cell with its root directory, as genesis stores it. */
 struct cell *cell_new(const struct cell_genesis *genesis);
 void cell_free(struct cell *c);
-/* Makes this cell a new one that keeps the nodes, their contents, and the claims that hold locks. All sessions end as if they had failed, and the former members are forgotten. Revision and epoch go on from their values, or from
- * the given ones where those are larger. */
+/* Makes this cell a new one that keeps the nodes, their contents, and the claims that hold locks.
+ * All sessions end as if they had failed, and the former members are forgotten. Revision and epoch
+ * go on from their values, or from the given ones where those are larger. */
 void cell_become_successor(struct cell *c, const struct cell_genesis *genesis,
 			   struct revision revision, struct epoch epoch);
 
@@ -1158,5 +1159,8 @@ bool cell_row_after(const struct cell *c, const struct row *after, struct row *r
 /* Returns NULL, or the invariant that does not hold. The time that it takes grows with the size of
  * the cell. */
 const char *cell_invariants(const struct cell *c);
+
+/* The interface of claims depends on the types above. */
+#include "cell/claims/claims.h"
 
 #endif

@@ -2,7 +2,6 @@
  * Walks through all rows in order of (kind, key), for a snapshot or a check. dirty.c has the rows
  * that changed.
  */
-#include "cell/claims/claims.h"
 #include "cell/history.h"
 #include "cell/locks.h"
 

@@ -1,7 +1,6 @@
 /* The tables of record.proto: commands. Rows are in row_tables.c. */
 #include "codec/tables.h"
 
-#include "cell/claims/claims.h"
 #include "chubby/internal/record.pb.h"
 #include "wire/message.h"
 

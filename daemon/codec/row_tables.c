@@ -1,7 +1,6 @@
 /* The tables of record.proto: rows of state.db. */
 #include "codec/tables.h"
 
-#include "cell/claims/claims.h"
 #include "chubby/internal/record.pb.h"
 
 #define FIELD_PACKAGE chubby_internal

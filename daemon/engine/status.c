@@ -1,6 +1,5 @@
 /* The answer to `chubby status`: this replica's own state, and what the others said last. */
 #include "engine_internal.h"
-#include "cell/claims/claims.h"
 
 #include <stdio.h>
 

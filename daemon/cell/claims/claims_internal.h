@@ -9,7 +9,6 @@
 #define CHUBBY_CELL_CLAIMS_INTERNAL_H
 
 #include "cell/cell_internal.h"
-#include "cell/claims/claims.h"
 
 /* An expiry ends a hold, writes the history, and removes a session from three indexes. */
 #define CLAIM_END_STEPS 4

@@ -13,7 +13,7 @@
 #ifndef CHUBBY_MASTER_CLAIMS_H
 #define CHUBBY_MASTER_CLAIMS_H
 
-#include "cell/claims/claims.h"
+#include "cell/cell.h"
 #include "master/calls/calls.h"
 #include "master/claims/clock.h"
 

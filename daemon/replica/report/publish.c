@@ -1,6 +1,5 @@
 /* Shows the state of this replica, and of its cell:
  * to `chubby status`, on the web pages, and to systemd. */
-#include "cell/claims/claims.h"
 #include "replica/replica_internal.h"
 
 #include <fcntl.h>
