@@ -16,8 +16,8 @@ struct claim_clock {
 	int32_t drift_ppm;
 };
 
-/* Returns how long a millisecond of the claim clock lasts on the session clock. One part per million
- * of a millisecond is a nanosecond. */
+/* Returns how long a millisecond of the claim clock lasts on the session clock. One part per
+ * million of a millisecond is a nanosecond. */
 static inline int64_t claim_clock_step_ns(const struct claim_clock *c)
 {
 	return NS_PER_MS + c->drift_ppm;

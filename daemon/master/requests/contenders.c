@@ -60,11 +60,6 @@ static uint32_t position_behind(const struct lock *lock, struct bytes after)
 	return low;
 }
 
-int64_t claim_left_ns(const struct master *m, const struct session *s)
-{
-	return claim_clock_left_ns(&m->claims.clock, m->session_now_ns, s->claim->deadline_ms);
-}
-
 static struct wire_lock_party party_of(const struct master *m, struct session_id session,
 				       struct handle_id handle, enum lock_mode mode)
 {

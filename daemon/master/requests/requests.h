@@ -84,8 +84,6 @@ struct contenders_page {
 	const struct wire_lock_party *parties;
 	struct bytes next; /* mark of the last one; empty: there are no more */
 };
-/* Returns the remaining time of a session that is a claim. */
-int64_t claim_left_ns(const struct master *m, const struct session *s);
 /* Describes a holder, or behind the holders a waiter. */
 struct wire_lock_party lock_party_at(struct master *m, const struct lock *lock, uint32_t position);
 /* Makes the page behind the mark; `lock` may be NULL. On failure it answers the call. */
