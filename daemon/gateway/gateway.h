@@ -1,6 +1,7 @@
 /*
  * gateway: the process around daemon/zookeeper. It stores nothing, and has one thread for all
- * ZooKeeper clients. The HTTP API, the web pages and the reading of certificates have threads of their own.
+ * ZooKeeper clients. The HTTP API, the web pages and the reading of certificates have threads of
+ * their own.
  *
  *   settings.c   flags and the file
  *   gateway.c    the loop; the life of the session and of the layer; signals

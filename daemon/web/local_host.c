@@ -1,4 +1,4 @@
-#include "web/local_host.h"
+#include "web/web.h"
 
 #include <string.h>
 #include <strings.h>

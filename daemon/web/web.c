@@ -15,7 +15,6 @@
 #include "base/clock.h"
 #include "base/os/place.h"
 #include "base/time.h"
-#include "web/local_host.h"
 #include "web/lookups.h"
 #include "web/page.h"
 

@@ -171,4 +171,8 @@ void web_answer_lookup(struct web *w, web_history_maker *make, void *context);
 /* Closes it; NULL is allowed. */
 void web_close(struct web *w);
 
+/* Returns whether a Host header names localhost or a loopback address, which protects a port from
+ * DNS rebinding. A missing header (NULL) is accepted, because browsers always send one. */
+bool web_host_is_local(const char *host);
+
 #endif

@@ -76,8 +76,8 @@ struct http_connections {
 	int epoll, handshakes;
 	struct source of_listener, of_handshakes, of_server;
 	bool accepts;
-	/* One of these lists owns each connection, oldest first. Closed connections are freed later,
-	 * because events may still point to them. */
+	/* One of these lists owns each connection, oldest first. Closed connections are freed
+	 * later, because events may still point to them. */
 	struct http_connection *evictable, *serving, *closed;
 	struct http_connection *by_server_fd;
 	struct origin *origins; /* owned */
@@ -291,7 +291,8 @@ static void head_pass(struct http_connection *c)
 static void refuse_body(struct http_connection *c)
 {
 	refuse(c, MHD_HTTP_CONTENT_TOO_LARGE, ERROR_TOO_LARGE,
-	       "requests must not have a body: put the parameters into the URL, as in ?id=ID&for=30m");
+	       "requests must not have a body: put the parameters into the URL, as in "
+	       "?id=ID&for=30m");
 }
 
 static void input_scan(struct http_connection *c)
@@ -314,11 +315,13 @@ static void input_scan(struct http_connection *c)
 		break;
 	case HTTP_HEAD_LONG_URL:
 		refuse(c, MHD_HTTP_URI_TOO_LONG, ERROR_TOO_LARGE,
-		       "the URL exceeds 8000 bytes: use at most 1024 for the path, and 128 for the id");
+		       "the URL exceeds 8000 bytes: use at most 1024 for the path, and "
+		       "128 for the id");
 		break;
 	case HTTP_HEAD_TOO_LARGE:
 		refuse(c, MHD_HTTP_REQUEST_HEADER_FIELDS_TOO_LARGE, ERROR_TOO_LARGE,
-		       "the request exceeds 8000 bytes or 100 fields: send fewer or shorter headers");
+		       "the request exceeds 8000 bytes or 100 fields: send fewer or "
+		       "shorter headers");
 		break;
 	}
 }

@@ -188,6 +188,9 @@ enum http_head http_head_scan(struct http_head_scan *scan, struct bytes input)
 			return scan->lines == 0 ? HTTP_HEAD_LONG_URL : HTTP_HEAD_TOO_LARGE;
 		if (c != '\n' && (follows_cr || (c < ' ' && c != '\r' && c != '\t')))
 			return HTTP_HEAD_MALFORMED;
+		/* Parsers disagree about folded headers, and about those without a name. */
+		if (scan->line_bytes == 0 && (c == ' ' || c == '\t' || c == ':'))
+			return HTTP_HEAD_MALFORMED;
 		if (c == '\n' && scan->line_bytes == 0 && scan->lines > 0)
 			return HTTP_HEAD_COMPLETE;
 		scan->fields += c == '\n' || c == (scan->lines == 0 ? '&' : ';');

@@ -12,7 +12,7 @@
 #include "gateway/http/calls.h"
 #include "support/log.h"
 #include "support/log_limit.h"
-#include "web/local_host.h"
+#include "web/web.h"
 
 #define CLAIMS_ROUTE "/v1/claims"
 #define OPENAPI_ROUTE "/v1/openapi.json"
@@ -189,8 +189,8 @@ static void route(struct http_server *s, struct exchange *x, enum http_method me
 
 	if (is_from_web_page(x)) {
 		deny(s, x, MHD_HTTP_FORBIDDEN,
-		     "web pages may not use this API: call it from a server or a script, without the "
-		     "headers Origin and Sec-Fetch-Site");
+		     "web pages may not use this API: call it from a server or a script, without "
+		     "the headers Origin and Sec-Fetch-Site");
 	} else if (s->secrets == NULL && !web_host_is_local(header(x, "Host"))) {
 		deny(s, x, MHD_HTTP_FORBIDDEN,
 		     "the Host header must be localhost or a loopback address, unless the gateway "
@@ -203,7 +203,8 @@ static void route(struct http_server *s, struct exchange *x, enum http_method me
 		x->allowed_methods = is_openapi ? "GET, HEAD" : "GET, HEAD, PUT, PATCH, DELETE";
 		x->response = http_response_error(
 			MHD_HTTP_METHOD_NOT_ALLOWED, ERROR_INVALID_ARGUMENT,
-			"use PUT to claim a lock, PATCH to extend, DELETE to release, and GET to read");
+			"use PUT to claim a lock, PATCH to extend, DELETE to release, "
+			"and GET to read");
 	} else if (is_openapi) {
 		x->response.status = MHD_HTTP_OK;
 		buffer_init(&x->response.body, HTTP_BODY_MAX_BYTES);

@@ -1,5 +1,7 @@
 """The HTTP API for claims: its methods, bad input, secrets, limits and failovers."""
+import concurrent.futures
 import contextlib
+import functools
 import http.client
 import json
 import os
@@ -136,6 +138,7 @@ def bad_requests(s):
             (413, PUT + CHUNKED + b"2\r\n{}\r\n"), (400, PUT + b"Content-Length: x\r\n\r\n"),
             (400, PUT + b"no colon\r\n\r\n"), (400, b"hello\r\n\r\n"), (400, b"\x16\x03\x01"),
             (400, b"GET / HTTP/9.9\r\n\r\n"), (404, b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"),
+            (400, PUT + b"A: b\r\n c\r\n\r\n"), (400, PUT + b": b\r\n\r\n"),
             (403, PUT + b"Origin: null\r\n\r\n"), (403, GET + b"Sec-Fetch-Site: same-site\r\n\r\n"),
             (403, PUT.replace(b"localhost", b"127.0.0.1.example") + b"\r\n")]:
         status, body = received(sent(g, data))
@@ -221,11 +224,12 @@ def limits(s):
 def failover(_):
     """open requests and new ones succeed across a failover"""
     path = "/ls/local/x"
-    with Cell(3) as c, HttpGateway(c) as g:
+    with Cell(3, by_hand=True) as c, HttpGateway(c) as g:
         first = ok(g.call("PUT", path, id="a", life="1h"))
         waiter = g.send("PUT", path, id="b", life="1h", wait=60)
         wait_queued(g, path, 1)
-        c.fail_over()
+        c.kill(c.wait_master())
+        ok(g.call("PUT", path + "2", id="a", life="1h", wait=60))
         ok(g.call("PATCH", path, id="a", life="1h", token=first["token"]))
         ok(g.call("DELETE", path, id="a"))
         assert int(ok(response_of(waiter))["token"]) > int(first["token"])
@@ -251,6 +255,10 @@ def outage(_):
         assert g.log() == log
 
 
+def shared_claim(g, path, number):
+    return g.send("PUT", path, id=number, life=60, wait=60, shared=True)
+
+
 @long_case
 def many_waiters(s):
     """5,000 waiters keep their places and need less than 200 MB, with and without TLS"""
@@ -262,7 +270,9 @@ def many_waiters(s):
             g.tls = ssl.create_default_context(cafile=f"{own}/ca.crt") if flags else None
             path = f"/ls/local/crowd{len(flags)}"
             ok(g.call("PUT", path, id="holder", life="1h"))
-            crowd = [g.send("PUT", path, id=i, life=60, wait=60, shared=1) for i in range(5000)]
+            send = functools.partial(shared_claim, g, path)
+            with concurrent.futures.ThreadPoolExecutor(32) as pool:
+                crowd = list(pool.map(send, range(5000)))
             wait_queued(g, path, 5000)
             time.sleep(12)  # A place that is not renewed expires after 10 seconds.
             assert ok(g.call("GET", path))["waiter_count"] == 5000
