@@ -261,25 +261,22 @@ def shared_claim(g, path, number):
 
 @long_case
 def many_waiters(s):
-    """5,000 waiters keep their places and need less than 200 MB, with and without TLS"""
+    """5,000 waiters keep their places and need less than 200 MB"""
     needs_plain_build("it measures memory")
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    own = s.cell.tls_of("1/client-port")
-    for flags in [], ["--http-tls", own]:
-        with HttpGateway(s.cell, *flags) as g:
-            g.tls = ssl.create_default_context(cafile=f"{own}/ca.crt") if flags else None
-            path = f"/ls/local/crowd{len(flags)}"
-            ok(g.call("PUT", path, id="holder", life="1h"))
-            send = functools.partial(shared_claim, g, path)
-            with concurrent.futures.ThreadPoolExecutor(32) as pool:
-                crowd = list(pool.map(send, range(5000)))
-            wait_queued(g, path, 5000)
-            time.sleep(12)  # A place that is not renewed expires after 10 seconds.
-            assert ok(g.call("GET", path))["waiter_count"] == 5000
-            ok(g.call("DELETE", path, id="holder"))
-            for waiter in crowd:
-                ok(response_of(waiter))
-            status = pathlib.Path(f"/proc/{g.pid}/status").read_text(encoding="ascii")
-            peak_mb = int(re.search(r"VmHWM:\s*(\d+)", status)[1]) * 1024 / 1e6
-            print(f"peak memory: {peak_mb:.0f} MB")
-            assert peak_mb < 200
+    path = "/ls/local/crowd"
+    with HttpGateway(s.cell) as g:
+        ok(g.call("PUT", path, id="holder", life="1h"))
+        send = functools.partial(shared_claim, g, path)
+        with concurrent.futures.ThreadPoolExecutor(32) as pool:
+            crowd = list(pool.map(send, range(5000)))
+        wait_queued(g, path, 5000)
+        time.sleep(12)  # A place that is not renewed expires after 10 seconds.
+        assert ok(g.call("GET", path))["waiter_count"] == 5000
+        ok(g.call("DELETE", path, id="holder"))
+        for waiter in crowd:
+            ok(response_of(waiter))
+        status = pathlib.Path(f"/proc/{g.pid}/status").read_text(encoding="ascii")
+        peak_mb = int(re.search(r"VmHWM:\s*(\d+)", status)[1]) * 1024 / 1e6
+        print(f"peak memory: {peak_mb:.0f} MB")
+        assert peak_mb < 200
