@@ -7,6 +7,7 @@
 /* The claim clock is slowed by 1 %, and the master's own clock may be 1 % slow. */
 #define LONGEST_MS_NS (NS_PER_MS * 1021 / 1000)
 #define EXPIRY_SLACK_NS (500 * NS_PER_MS)
+#define BATCH_NS (200 * NS_PER_MS)
 /* A failover loses the time since the last committed reading. */
 #define FAILOVER_LOSS_NS (1200 * NS_PER_MS)
 #define COLLECT_NS (2 * NS_PER_S)
@@ -165,6 +166,11 @@ static void ended(struct world *w, struct claim_record *r, const struct entry *e
 		return;
 	if (e->claim.clock_ms < r->deadline_ms)
 		violated(w, &r->name, "C1: a claim expires before its deadline");
+	/* With tiny batches, each further overdue claim needs a commit of its own. */
+	for (struct claim_record *later = k->live; later != NULL; later = later->next) {
+		if (w->batch_max != 0 && later->deadline_ms <= e->claim.clock_ms)
+			later->due_ns += sim_stretched(w, BATCH_NS);
+	}
 	k->tally.expired += r->is_collected;
 	k->tally.uncollected += r->token != 0 && !r->is_collected;
 }
