@@ -181,6 +181,12 @@ struct master {
 	struct output out;
 };
 
+/* Returns the remaining time of a claim, which has a deadline instead of a lease. */
+static inline int64_t claim_left_ns(const struct master *m, const struct session *s)
+{
+	return claim_clock_left_ns(&m->claims.clock, m->session_now_ns, s->claim->deadline_ms);
+}
+
 /* A request while it passes the checks. */
 struct inbound {
 	struct call_id call;

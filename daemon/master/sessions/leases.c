@@ -89,11 +89,6 @@ int64_t lease_ends_at(const struct lease *l)
 	return l->deadline_ns > l->return_until_ns ? l->deadline_ns : l->return_until_ns;
 }
 
-int64_t claim_left_ns(const struct master *m, const struct session *s)
-{
-	return claim_clock_left_ns(&m->claims.clock, m->session_now_ns, s->claim->deadline_ms);
-}
-
 static void lease_set(struct master *m, struct lease *l, int64_t left_ns)
 {
 	int64_t until_ns = m->session_now_ns + left_ns;

@@ -86,8 +86,6 @@ struct lease *lease_add(struct master *m, const struct moment *at, const struct 
 int64_t return_within_ns(const struct master *m);
 /* Returns when the session ends, on the session clock, unless it is extended. */
 int64_t lease_ends_at(const struct lease *l);
-/* Returns the remaining time of a claim, which has a deadline instead of a lease. */
-int64_t claim_left_ns(const struct master *m, const struct session *s);
 /* Returns how much longer leases last under a new master, so that clients that queue for it are not
  * late. */
 int64_t lease_return_extra_ns(const struct master *m);
