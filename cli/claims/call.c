@@ -1,6 +1,7 @@
 /* Sends the requests of claim, extend and release, and reports their results. */
 #include "claims.h"
 
+#include <string.h>
 #include <time.h>
 
 #include "api/claim.h"
@@ -9,6 +10,13 @@
 
 #define REPLY_ARENA_BYTES ((size_t)1 << 20)
 #define RETRY_PAUSE_NS (100 * NS_PER_MS)
+
+/* Detects `--id $UNSET --try`, but accepts a random base64url id that begins with two dashes. */
+static bool looks_like_option(const char *id)
+{
+	return strncmp(id, "--", 2) == 0 &&
+	       strspn(id, "-abcdefghijklmnopqrstuvwxyz") == strcspn(id, "=");
+}
 
 int claim_call_run(struct claim_call *call, const char *id, int64_t life_ms,
 		   int (*run)(struct claim_call *call))
@@ -20,6 +28,10 @@ int claim_call_run(struct claim_call *call, const char *id, int64_t life_ms,
 		say("--id is %s: give the claim's unique id, such as a UUID or a pipeline's run "
 		    "and attempt",
 		    id == NULL ? "required" : "empty (is a variable unset?)");
+		return EXIT_USAGE;
+	}
+	if (looks_like_option(id)) {
+		say("--id is followed by an option (is a variable unset?): give the claim's id");
 		return EXIT_USAGE;
 	}
 	if (life_ms == 0 && call->request.kind != MESSAGE_UNCLAIM) {
@@ -73,6 +85,16 @@ enum error claim_call_send(struct claim_call *call, int64_t deadline_ns)
 		call->request.claim.wait_ns = 0;
 		nanosleep(&(struct timespec){.tv_nsec = RETRY_PAUSE_NS}, NULL);
 	}
+}
+
+enum error claim_call_send_first(struct claim_call *call, int64_t deadline_ns)
+{
+	const enum error e = operator_find_master(call->master, deadline_ns - clock_now_ns(),
+						  &call->error);
+
+	if (e != ERROR_OK && (e != ERROR_UNAVAILABLE || clock_now_ns() >= deadline_ns))
+		return e;
+	return claim_call_send(call, deadline_ns);
 }
 
 int claim_call_failure(const struct claim_call *call)

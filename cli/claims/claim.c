@@ -38,20 +38,15 @@ static const struct option_row option_rows[] = {
 	{0},
 };
 
-/* Acquires the lock or joins its queue. The master is located first, so that a redirection does
- * not count as a repeated request, which would suppress the warning about a reused id. */
+/* Acquires the lock or joins its queue. */
 static enum error join(struct claim_call *call)
 {
 	const bool is_hurried = call->request.claim.try_only && call->cli->settings.timeout_ms <= 0;
 	const int64_t soon_ns = clock_now_ns() + ANSWER_NS;
 	const int64_t deadline_ns = is_hurried ? soon_ns
 					       : time_later(claim_call_deadline(call), soon_ns);
-	const enum error e = operator_find_master(call->master, deadline_ns - clock_now_ns(),
-						  &call->error);
 
-	if (e != ERROR_OK && (e != ERROR_UNAVAILABLE || clock_now_ns() >= deadline_ns))
-		return e;
-	return claim_call_send(call, deadline_ns);
+	return claim_call_send_first(call, deadline_ns);
 }
 
 /* Repeats the request, which keeps the claim's place, until the lock is granted. */

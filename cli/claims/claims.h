@@ -32,6 +32,9 @@ int claim_call_run(struct claim_call *call, const char *id, int64_t life_ms,
 		   int (*run)(struct claim_call *call));
 /* Sends the request until a master gives a final answer, or until the deadline. */
 MUST_USE enum error claim_call_send(struct claim_call *call, int64_t deadline_ns);
+/* Locates the master before sending, so that a redirection does not count as a repeated request,
+ * which would suppress the warnings about a reused or unknown id. */
+MUST_USE enum error claim_call_send_first(struct claim_call *call, int64_t deadline_ns);
 /* Returns the deadline for reaching the cell from now on. */
 int64_t claim_call_deadline(const struct claim_call *call);
 /* Prints `error`, and returns its exit code. */

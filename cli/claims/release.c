@@ -12,10 +12,15 @@ static const struct option_row option_rows[] = {
 
 static int release_run(struct claim_call *call)
 {
-	if (claim_call_send(call, claim_call_deadline(call)) != ERROR_OK)
+	if (claim_call_send_first(call, claim_call_deadline(call)) != ERROR_OK)
 		return claim_call_failure(call);
-	if (!call->cli->json)
+	if (!call->cli->json) {
+		/* After a retry, an earlier attempt may have released the claim. */
+		if (!call->reply.unclaim.released && !call->was_repeated)
+			say("nothing to release: %s has no claim with this id and principal",
+			    call->cli->arguments[0]);
 		return 0;
+	}
 	return print_json(json_pack("{s:o, s:b}", "path", json_of_bytes(call->request.claim.path),
 				    "released", call->reply.unclaim.released));
 }

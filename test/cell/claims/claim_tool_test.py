@@ -42,6 +42,10 @@ def commands():
     with cells.Cell(replicas=1) as c:
         c.refuses(64, "--id is required", "claim", PATH, "--for", "1m")
         c.refuses(64, "--id is empty", "release", PATH, "--id", "")
+        for option in "--try", "--timeout=5":
+            c.refuses(64, "variable unset", "claim", PATH, "--for", "1m", "--id", option)
+        cells.wait_for("a release that needs no retry", lambda: "nothing to release" in
+                       c.chubby("release", PATH, "--id", "--x7Qb_0").stderr)
         c.refuses(64, "--for is required", "extend", PATH, "--id", "a")
         assert "secret" not in c.refuses(64, "128 bytes", *claim("x" * 128))
         for life in "999ms", "8d", "soon":
