@@ -3,7 +3,7 @@
 #include "master/requests/acquisition.h"
 
 const char claim_no_directory[] =
-	"the lock's directory does not exist: create it with `chubby mkdir`";
+	"the lock's directory does not exist: create it with `chubby mkdir -p`";
 
 struct reply claim_reply(const struct master *m, const struct moment *at, const struct open_call *c,
 			 struct session_id claim)
