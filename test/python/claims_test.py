@@ -50,6 +50,8 @@ def bad_arguments():
         client.claim(path(), float("inf"))
     with raises(ValueError, "fencing token"):
         client.extend(path(), "a", 60, token=2**64)
+    with raises(TypeError, "fencing token"):
+        client.extend(path(), "a", 60, token="7")
 
 
 @case

@@ -170,6 +170,8 @@ async def claim(a: Attempt, path: str, ttl: Seconds, id: str | None, shared: boo
 
 
 async def extend(a: Attempt, path: str, id: str, ttl: Seconds, token: int | None) -> Claim:
+    if isinstance(token, str):
+        raise TypeError("A fencing token must be an int, not str: pass int(token).")
     life_ms, number = _life_ms(ttl), 0 if token is None else operator.index(token)
     if not 0 <= number < 2**63:
         raise ValueError(f"{token} is not a fencing token: pass the claim's `token`, or None.")
