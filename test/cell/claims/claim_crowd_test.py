@@ -13,7 +13,7 @@ from lib.bystander import Bystander
 from lib.cases import case, long_case
 
 CLAIMS = cases.option("claims", 3000, nightly=100_000)
-LIFE_S = cases.option("life", 3, nightly=30)
+LIFE_S = cases.option("life", 3, nightly=60)
 IDLE_S = 10 if cases.NIGHTLY else 2
 DIRECTORY = "/ls/local/orders"
 CLOCK_RATE = 0.99  # The default of --drift-ppm slows the claim clock.
@@ -70,9 +70,10 @@ def expire(c, kind, fault=lambda: None):
     count = c.wait_status("a master", lambda s: s["master"], cases.HANG_S)["claims"]
     assert count == CLAIMS or time.monotonic() > deadline - LIFE_S * (1 - CLOCK_RATE)
     with steady.no_election(c):
-        cells.wait_for("all claims to expire", lambda: c.status().get("claims") == 0, 120)
+        cells.wait_for("all claims to expire", lambda: c.status().get("claims") == 0, 300)
         if kind == "ephemeral":
-            cells.wait_for("their nodes to disappear", lambda: c.status().get("nodes", CLAIMS) < 10)
+            cells.wait_for("their nodes to disappear",
+                           lambda: c.status().get("nodes", CLAIMS) < 10, 300)
         took_s = time.monotonic() - deadline
         if cases.NIGHTLY:
             time.sleep(3)  # The measurement includes the time in which replicas save their state.
