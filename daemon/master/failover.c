@@ -336,6 +336,8 @@ void master_applied(struct master *m, const struct moment *at, const struct entr
 		unmark_applied(m, at, e, &outcome->result);
 	if (e->kind == ENTRY_LOCK_DELAY_END && e->origin_epoch.n == m->epoch.n)
 		lock_delay_end_applied(&m->delays);
+	if (e->kind == ENTRY_CLAIM_CLOCK && e->origin_epoch.n == m->epoch.n)
+		claims_skip_abandoned(m, at, outcome->result.instance);
 	if (e->kind == ENTRY_HISTORY_LIMITS)
 		history_limits_applied(m, at, e);
 	batches_continue(m, at, e);

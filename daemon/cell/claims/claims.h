@@ -25,13 +25,15 @@
  *   RESOURCE_EXHAUSTED  CLAIMS_MAX, `principal_max`, or a full queue
  *   NOT_FOUND, NOT_DIRECTORY, WRONG_KIND, INVALID_PATH, STORAGE_FULL: as for ENTRY_NODE_CREATE
  *
- * ENTRY_EXTEND has the same result, or LOCK_LOST.
+ * ENTRY_EXTEND has the same result, or LOCK_LOST. With that error, `session` is set for a waiter.
  *
  * ENTRY_UNCLAIM always succeeds. result.session is the claim that it ended, or 0.
  *
  * ENTRY_CLAIM_CLOCK ends at most `expire_count` claims whose deadline is not after its reading, the
  * earliest first, until its batch is used up. result.generation is their number. Their effects have
- * the error DEADLINE_EXCEEDED.
+ * the error DEADLINE_EXCEEDED. result.instance names a lock that has lost an uncollected holder.
+ * With claim.instance, the entry instead ends the uncollected claims at the front of that lock, as
+ * long as their number is at most `token` and they have at most `life_ms` left.
  *
  * Invariants (checked by cell_invariants)
  *   K1  a claim holds or awaits exactly one lock, without a lock-delay, and is not a keeper
@@ -64,6 +66,10 @@ const struct session *cell_claim(const struct cell *c, uint64_t instance, struct
 const struct session *cell_claim_after(const struct cell *c, struct session_id after);
 /* Returns the claim with the earliest deadline. */
 const struct session *cell_claim_earliest(const struct cell *c);
+/* Returns the claim at that position among the node's holders and then its waiters, unless it is
+ * collected. The node may be NULL. */
+const struct session *cell_claim_uncollected_at(const struct cell *c, const struct node *n,
+						uint32_t position);
 
 /* Counts the claims whose deadline is not after that reading, up to `limit`. */
 uint32_t cell_claims_overdue(const struct cell *c, int64_t clock_ms, uint32_t limit);

@@ -195,6 +195,8 @@ static enum error apply_extend(struct cell *c, const struct claim_change *change
 	const struct session *s = claim_named(c, cell_node_at(c, change->path), change);
 	const struct lock_user *user = s != NULL ? user_of(c, s) : NULL;
 
+	if (user != NULL && !user->holds)
+		r->session = s->id;
 	if (user == NULL || !user->holds)
 		return ERROR_LOCK_LOST;
 	if (change->token.n != 0 && change->token.n != user->node->node.lock->period.n)
@@ -262,12 +264,37 @@ static void expire(struct cell *c, const struct claim_change *change, struct res
 		/* An extension may have been applied since the master counted. */
 		if (s == NULL || s->claim->deadline_ms > change->clock_ms)
 			break;
+		if (!s->claim->collected && user_of(c, s)->holds)
+			r->instance = s->claim->instance;
 		nodes[count++] = drop(c, s, HOLD_TIMED_OUT, ERROR_DEADLINE_EXCEEDED);
 		c->steps_left -= CLAIM_END_STEPS;
 	}
 	for (uint32_t i = 0; i < count; i++)
 		lock_settle(c, nodes[i]);
 	r->generation = count;
+}
+
+/* Ends the claims at the front of a lock that the master has found abandoned. A claim whose caller
+ * has returned since then is collected or has a later deadline, and stays with all behind it. */
+static void skip_abandoned(struct cell *c, const struct claim_change *change, struct result *r)
+{
+	const struct node *n = cell_node(c, change->instance);
+	struct node_entry *changed = NULL;
+
+	while (r->generation < change->expire_count && c->steps_left > 0) {
+		const struct session *s = cell_claim_uncollected_at(c, n, 0);
+
+		if (s == NULL || s->id.n > change->token.n ||
+		    s->claim->deadline_ms - change->clock_ms > change->life_ms)
+			break;
+		changed = drop(c, s, HOLD_TIMED_OUT, ERROR_DEADLINE_EXCEEDED);
+		c->steps_left -= CLAIM_END_STEPS;
+		r->generation++;
+	}
+	if (changed == NULL)
+		return;
+	r->instance = change->instance;
+	lock_settle(c, changed);
 }
 
 /* ---- dispatch ------------------------------------------------------------------------------ */
@@ -306,6 +333,8 @@ enum error apply_claim_entry(struct cell *c, const struct entry *e, struct resul
 		return apply_extend(c, &e->claim, r);
 	if (e->kind == ENTRY_UNCLAIM)
 		apply_unclaim(c, &e->claim, r);
+	else if (e->claim.instance != 0)
+		skip_abandoned(c, &e->claim, r);
 	else
 		expire(c, &e->claim, r);
 	return ERROR_OK;

@@ -218,6 +218,20 @@ const struct session *cell_claim_earliest(const struct cell *c)
 	return session_of(RB_MIN(claim_deadline_tree, &c->index->claim_deadlines));
 }
 
+const struct session *cell_claim_uncollected_at(const struct cell *c, const struct node *n,
+						uint32_t position)
+{
+	const struct lock *l = n != NULL ? n->lock : NULL;
+	const struct session *s;
+
+	if (l == NULL || position >= l->holder_count + l->waiter_count)
+		return NULL;
+	s = cell_session(c, position < l->holder_count
+				    ? l->holders[position].session
+				    : l->waiters[position - l->holder_count].session);
+	return s->claim != NULL && !s->claim->collected ? s : NULL;
+}
+
 uint32_t cell_claims_overdue(const struct cell *c, int64_t clock_ms, uint32_t limit)
 {
 	struct claim_entry *k = RB_MIN(claim_deadline_tree, &c->index->claim_deadlines);

@@ -41,6 +41,10 @@ uint64_t http_call_send(const struct http_call *c, struct session *s, int64_t no
 		r.kind = MESSAGE_UNCLAIM;
 	} else if (c->request.method == HTTP_PATCH || c->step == HTTP_STEP_COLLECT) {
 		r.kind = MESSAGE_EXTEND;
+	} else if (c->step == HTTP_STEP_LEAVE) {
+		/* No lock has this token, so this only ends the call that the master holds. */
+		r.kind = MESSAGE_EXTEND;
+		r.claim.fencing_token = INT64_MAX;
 	} else if (c->step == HTTP_STEP_WAIT) {
 		r.claim.wait_ns = time_later(c->wait_until_ns - now_ns, 0);
 		r.claim.life_ns = time_earlier(r.claim.life_ns, UNCOLLECTED_LIFE_NS);

@@ -14,7 +14,12 @@
 #include "gateway/http/response.h"
 #include "session/session.h"
 
-enum http_step { HTTP_STEP_FIRST, HTTP_STEP_WAIT, HTTP_STEP_COLLECT };
+enum http_step {
+	HTTP_STEP_FIRST,
+	HTTP_STEP_WAIT,
+	HTTP_STEP_COLLECT,
+	HTTP_STEP_LEAVE, /* The client has hung up during its wait. */
+};
 
 struct http_call {
 	struct http_request request; /* its texts are borrowed */

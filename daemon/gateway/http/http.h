@@ -13,7 +13,7 @@
  *   secrets.c      the parser and the table of bearer secrets
  *
  * Invariants
- *   H1  No call begins for a client that has hung up.
+ *   H1  No lock is claimed or extended for a client that has hung up.
  *   H2  Only DELETE releases a claim, because a retry through another gateway may hold the lock.
  *   H3  URLs and headers contain claim ids and secrets, and are never logged or quoted.
  */

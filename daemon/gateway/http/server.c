@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/table.h"
 #include "gateway/http/calls.h"
 #include "support/log.h"
 #include "support/log_limit.h"
@@ -18,6 +19,15 @@
 #define OPENAPI_ROUTE "/v1/openapi.json"
 /* The library keeps a request's head in one half, and its index of the fields in the other. */
 #define CONNECTION_MEMORY_BYTES ((size_t)16 << 10)
+/* A bearer may have this many waiters for each place that stays free for other bearers. */
+#define WAITERS_PER_FREE_PLACE 9
+
+/* A caller that has waiting requests. The name follows in the same allocation. */
+struct waiting_caller {
+	uint64_t count;
+	UT_hash_handle hh;
+	char name[];
+};
 
 /* One request and its response. The library frees it through on_completed(), which cannot happen
  * while the request is suspended. It stays suspended for as long as it is due or has a call. */
@@ -40,6 +50,7 @@ struct http_server {
 	struct http_secrets *secrets; /* NULL: none are required */
 	struct exchange *due;         /* those whose call must begin, or be cancelled */
 	bool has_resumed;
+	struct waiting_caller *waiting_callers; /* owned */
 	struct log_limit log_limit;
 };
 
@@ -59,12 +70,45 @@ static void due_set(struct http_server *s, struct exchange *x, bool is_due)
 	x->is_due = is_due;
 }
 
-static void suspend(struct http_server *s, struct exchange *x, const struct http_request *r)
+/* Counts a waiting request of that caller, or returns false if there is no room for it. */
+static bool waiter_admit(struct http_server *s, const char *name)
 {
 	struct http_figures *f = s->port.figures;
+	struct waiting_caller *w;
 
-	http_call_init(&x->call, r, f->waiters < f->waiters_limit, clock_now_ns());
-	f->waiters += x->call.may_wait;
+	if (f->waiters >= f->waiters_limit)
+		return false;
+	HASH_FIND_STR(s->waiting_callers, name, w);
+	if (w == NULL) {
+		w = mem_zalloc(sizeof(*w) + strlen(name) + 1);
+		memcpy(w->name, name, strlen(name) + 1);
+		HASH_ADD_STR(s->waiting_callers, name, w);
+	} else if (s->secrets != NULL && s->secrets->count > 1 &&
+		   w->count >= WAITERS_PER_FREE_PLACE * (f->waiters_limit - f->waiters)) {
+		return false;
+	}
+	w->count++;
+	f->waiters++;
+	return true;
+}
+
+static void waiter_remove(struct http_server *s, const char *name)
+{
+	struct waiting_caller *w;
+
+	HASH_FIND_STR(s->waiting_callers, name, w);
+	CHECK(w != NULL);
+	s->port.figures->waiters--;
+	if (--w->count > 0)
+		return;
+	HASH_DEL(s->waiting_callers, w);
+	free(w);
+}
+
+static void suspend(struct http_server *s, struct exchange *x, const struct http_request *r)
+{
+	http_call_init(&x->call, r, r->claim.wait_ns > 0 && waiter_admit(s, x->caller),
+		       clock_now_ns());
 	MHD_suspend_connection(x->library);
 	due_set(s, x, true);
 }
@@ -72,7 +116,8 @@ static void suspend(struct http_server *s, struct exchange *x, const struct http
 static void resume(struct http_server *s, struct exchange *x)
 {
 	due_set(s, x, false);
-	s->port.figures->waiters -= x->call.may_wait;
+	if (x->call.may_wait)
+		waiter_remove(s, x->caller);
 	MHD_resume_connection(x->library);
 	s->has_resumed = true;
 }
@@ -82,10 +127,14 @@ void http_server_call_done(struct http_server *s, void *context, const struct re
 	struct exchange *x = context;
 
 	x->call_id = 0;
-	if (x->connection == NULL || http_call_finish(&x->call, r, &x->response))
-		resume(s, x);
-	else
+	if (x->connection == NULL && x->call.step == HTTP_STEP_WAIT && s->connections != NULL) {
+		x->call.step = HTTP_STEP_LEAVE;
 		due_set(s, x, true);
+	} else if (x->connection == NULL || http_call_finish(&x->call, r, &x->response)) {
+		resume(s, x);
+	} else {
+		due_set(s, x, true);
+	}
 }
 
 static void on_abandoned(void *server, void *request)
@@ -351,8 +400,14 @@ struct http_server *http_server_new(const struct http_port *port)
 
 void http_server_stop(struct http_server *s)
 {
+	struct exchange *x, *next;
+
 	http_connections_free(s->connections);
 	s->connections = NULL;
+	DL_FOREACH_SAFE(s->due, x, next) {
+		if (x->call_id == 0)
+			resume(s, x);
+	}
 }
 
 void http_server_free(struct http_server *s)
@@ -396,7 +451,7 @@ void http_server_run(struct http_server *s, struct session *session, int64_t now
 		struct exchange *x = s->due;
 
 		due_set(s, x, false);
-		if (x->connection != NULL)
+		if (x->call_id == 0)
 			x->call_id = http_call_send(&x->call, session, now_ns, x);
 		else
 			session_cancel(session, now_ns, x->call_id);

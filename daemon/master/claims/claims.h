@@ -65,6 +65,7 @@ bool claim_call_queued(struct master *m, const struct moment *at, struct open_ca
 /* Takes a lock effect of a claim. Its held calls are answered in the next tick. */
 void claim_effect_seen(struct master *m, const struct effect *e);
 void claim_call_answer(struct master *m, const struct moment *at, struct open_call *c);
+bool claim_has_held_call(const struct claim_waiters *all, struct session_id claim);
 /* These two forget held calls, but do not free them. */
 void claim_waiters_remove(struct claim_waiters *all, struct open_call *c);
 void claim_waiters_clear(struct claim_waiters *all);
@@ -77,5 +78,7 @@ void claims_tick(struct master *m, const struct moment *at);
 /* Take an ENTRY_CLAIM_CLOCK of this mastership that was applied, or refused by the log. */
 void claim_expiry_applied(struct master *m, const struct entry *e);
 void claim_expiry_refused(struct claim_expiry *x, int64_t session_ns);
+/* Takes result.instance of such an entry, before the held calls of its effects are answered. */
+void claims_skip_abandoned(struct master *m, const struct moment *at, uint64_t instance);
 
 #endif

@@ -76,6 +76,32 @@ void claim_expiry_applied(struct master *m, const struct entry *e)
 			   (x->is_behind ? time_earlier(2 * busy_ns, REST_MAX_NS) : REST_MIN_NS);
 }
 
+/* While an abandoned claim blocks a lock, the callers behind it time out and abandon their claims
+ * too. If each of those blocked the lock in turn, a steady stream of callers would never get it
+ * again. After one uncollected grant, the lock goes to the first caller that still waits. */
+void claims_skip_abandoned(struct master *m, const struct moment *at, uint64_t instance)
+{
+	const struct node *n = instance != 0 ? cell_node(m->cell, instance) : NULL;
+	struct entry e = {.kind = ENTRY_CLAIM_CLOCK, .guard_epoch = m->epoch};
+	struct claim_change *c = &e.claim;
+
+	*c = (struct claim_change){.clock_ms = cell_meta(m->cell)->claim_clock_ms,
+				   .instance = instance};
+	for (; c->expire_count < EXPIRED_AT_ONCE; c->expire_count++) {
+		const struct session *s = cell_claim_uncollected_at(m->cell, n, c->expire_count);
+
+		if (s == NULL || claim_has_held_call(&m->claims.waiters, s->id))
+			break;
+		c->token.n = s->id.n;
+		c->life_ms = time_later(c->life_ms, s->claim->deadline_ms - c->clock_ms);
+	}
+	/* Claims that are overdue anyway are left to the paced expiry. */
+	if (c->life_ms == 0)
+		return;
+	m->claims.expiry.is_proposed = true;
+	propose(m, at, &e);
+}
+
 void claim_expiry_refused(struct claim_expiry *x, int64_t session_ns)
 {
 	x->is_proposed = false;

@@ -19,6 +19,11 @@ static struct claim_waiter *waiter_find(const struct claim_waiters *all, struct 
 	return w;
 }
 
+bool claim_has_held_call(const struct claim_waiters *all, struct session_id claim)
+{
+	return waiter_find(all, claim) != NULL;
+}
+
 static void waiters_add(struct claim_waiters *all, struct open_call *c)
 {
 	struct claim_waiter *w = waiter_find(all, c->claim.session);
@@ -74,11 +79,23 @@ static void hold(struct master *m, struct open_call *c)
 	timers_set(&m->timers, &c->timer, c->claim.held_until_ns);
 }
 
+/* A stream cannot cancel a call, so a gateway whose client has hung up sends an Extend instead.
+ * Callers that still wait repeat their requests, and otherwise the claim counts as abandoned. */
+static void held_calls_end(struct master *m, struct session_id claim)
+{
+	const struct claim_waiter *w = waiter_find(&m->claims.waiters, claim);
+
+	for (struct open_call *c = w != NULL ? w->calls : NULL; c != NULL; c = c->next_held)
+		timers_set(&m->timers, &c->timer, m->session_now_ns);
+}
+
 bool claim_call_queued(struct master *m, const struct moment *at, struct open_call *c,
 		       const struct result *r)
 {
 	struct reply queued;
 
+	if (c->kind == MESSAGE_EXTEND && r->error == ERROR_LOCK_LOST)
+		held_calls_end(m, r->session);
 	if (c->kind != MESSAGE_CLAIM || r->error != ERROR_OK || r->ticket.n == 0)
 		return false;
 	c->claim.session = r->session;

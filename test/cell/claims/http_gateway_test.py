@@ -221,6 +221,35 @@ def limits(s):
 
 
 @case
+def waiter_shares(s):
+    """one bearer cannot use up the waiting requests of the others"""
+    path = "/ls/local/shares"
+    file = replace(s.cell.path("shares"), f"a {path} {SECRET}\nb {path} {OTHER}\n")
+    ok(s.gateway.call("PUT", path, id="holder", life="1h"))
+    with HttpGateway(s.cell, "--http-secrets", file, "--http-max-waiters", "10") as g:
+        crowd = [g.send("PUT", path, bearer(SECRET), id=i, life=5, wait=60) for i in range(9)]
+        wait_queued(s.gateway, path, 9)
+        assert g.call("PUT", path, bearer(SECRET), id="x", life=5, wait="1ms")[0] == 429
+        assert g.call("PUT", path, bearer(OTHER), id="x", life=5, wait="1ms")[0] == 409
+        for waiter in crowd:
+            waiter.close()
+
+
+@long_case
+def impatient_clients(s):
+    """a lock recovers although every client that has to wait soon hangs up"""
+    path = "/ls/local/impatient"
+    ok(s.gateway.call("PUT", path, id="slow", life=3))
+    for i in range(100):
+        waiter = s.gateway.send("PUT", path, id=i, life=30, wait=50)
+        waiter.sock.settimeout(0.75)  # This does not divide the 10 seconds of a place.
+        with contextlib.suppress(TimeoutError):
+            ok(response_of(waiter))
+            return
+    raise AssertionError("abandoned waiters pass the lock among themselves")
+
+
+@case
 def failover(_):
     """open requests and new ones succeed across a failover"""
     path = "/ls/local/x"

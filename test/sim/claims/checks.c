@@ -164,7 +164,8 @@ static void ended(struct world *w, struct claim_record *r, const struct entry *e
 	promise_check(w, r);
 	if (e->kind != ENTRY_CLAIM_CLOCK)
 		return;
-	if (e->claim.clock_ms < r->deadline_ms)
+	/* Behind a grant that nobody collected, the master also ends other abandoned claims. */
+	if (e->claim.clock_ms < r->deadline_ms && (r->is_collected || e->claim.instance == 0))
 		violated(w, &r->name, "C1: a claim expires before its deadline");
 	/* With tiny batches, each further overdue claim needs a commit of its own. */
 	for (struct claim_record *later = k->live; later != NULL; later = later->next) {

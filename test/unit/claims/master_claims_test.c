@@ -212,6 +212,68 @@ static void an_abandoned_call_does_not_get_a_full_life(void **state)
 	expect_end_after(w, CLAIM_WAIT_MS * NS_PER_MS, STEP_NS);
 }
 
+/* Queues three callers a second apart, whose calls all end before the first place expires. */
+static void abandon_three(struct world *w)
+{
+	static const char *const ids[] = {"a", "b", "c"};
+
+	done(w, MESSAGE_CLAIM, "holder");
+	for (int i = 0; i < 3; i++) {
+		start(w, MESSAGE_CLAIM, ids[i]);
+		run_for(w, NS_PER_S);
+	}
+	done(w, MESSAGE_UNCLAIM, "holder");
+	run_for(w, 7 * NS_PER_S);
+}
+
+static void abandoned_waiters_do_not_block_a_lock_in_turn(void **state)
+{
+	struct world *w = *state;
+	struct call_id live;
+
+	abandon_three(w);
+	live = start(w, MESSAGE_CLAIM, "live");
+	run_for(w, 2 * STEP_NS);
+	assert_int_equal(cell_claim_count(w->cell), 1);
+	expect(w, live, ERROR_OK);
+	assert_true(done(w, MESSAGE_CLAIM, "live")->claim.grant.present);
+}
+
+static void expect_not_skipped(struct world *w, const char *id, uint64_t remaining)
+{
+	abandon_three(w);
+	w->hold = true;
+	run_for(w, 2 * STEP_NS);
+	start(w, MESSAGE_CLAIM, id);
+	w->hold = false;
+	world_take(w);
+	assert_int_equal(cell_claim_count(w->cell), remaining);
+	done(w, MESSAGE_EXTEND, id);
+}
+
+static void a_holder_that_returns_is_not_skipped(void **state)
+{
+	expect_not_skipped(*state, "b", 2);
+}
+
+static void a_waiter_that_returns_is_not_skipped(void **state)
+{
+	expect_not_skipped(*state, "c", 1);
+}
+
+static void a_refused_extension_ends_the_held_call_but_not_the_wait(void **state)
+{
+	struct world *w = *state;
+	struct call_id held;
+
+	done(w, MESSAGE_CLAIM, "holder");
+	held = start(w, MESSAGE_CLAIM, "a");
+	expect(w, start(w, MESSAGE_EXTEND, "a"), ERROR_LOCK_LOST);
+	run_for(w, 0);
+	assert_false(expect(w, held, ERROR_OK)->claim.grant.present);
+	assert_int_equal(cell_claim_count(w->cell), 2);
+}
+
 static void held_calls_are_limited_and_always_end(void **state)
 {
 	struct world *w = *state;
@@ -420,6 +482,10 @@ int main(void)
 		TEST(entries_that_the_log_refuses_are_repeated),
 		TEST(a_waiter_keeps_its_place_and_collects_by_repeating),
 		TEST(an_abandoned_call_does_not_get_a_full_life),
+		TEST(abandoned_waiters_do_not_block_a_lock_in_turn),
+		TEST(a_holder_that_returns_is_not_skipped),
+		TEST(a_waiter_that_returns_is_not_skipped),
+		TEST(a_refused_extension_ends_the_held_call_but_not_the_wait),
 		TEST(held_calls_are_limited_and_always_end),
 		TEST(bad_requests_are_refused),
 		TEST(only_the_owner_releases_even_without_the_right),
