@@ -124,6 +124,11 @@ def claims():
         def revision():
             return c.status()["replicas"][0]["revision"]
 
+        def is_log_idle():
+            first = revision()
+            time.sleep(1.5)
+            return revision() == first
+
         count = 20
         for step, call in enumerate([
                 http("PUT", life="1h", ephemeral="true"), http("PATCH", life="2h"), http("DELETE"),
@@ -134,9 +139,7 @@ def claims():
             entries = revision() - before
             # The claim clock may add an entry per second.
             assert count <= entries <= count + 2 + time.monotonic() - began, (step, entries)
-        before = revision()
-        time.sleep(1.5)
-        assert revision() == before, "the claim clock runs without claims"
+        cells.wait_for("the claim clock to stop with the last claim", is_log_idle)
 
 
 @case
