@@ -173,6 +173,9 @@ void session_refuse(struct session *s, const struct reply *r)
 	s->reason = r->error;
 	session_move(s, s->connected ? SESSION_RESTING : SESSION_CLOSED, r->error);
 	calls_fail_all(s, false);
+	/* CreateSession may have been answered so late that its lease had already run out. */
+	if (s->connected && s->id.n != 0)
+		session_forget(s);
 	if (s->connected)
 		s->reason = ERROR_OK; /* the next call tries again */
 }

@@ -106,6 +106,10 @@ test('sim-two-replacements', sim_exe, suite: 'sim', timeout: 120,
 # Heartbeats of a master that is gone arrive for seconds after the faults have stopped.
 test('sim-late-heartbeats', sim_exe, suite: 'sim', timeout: 120,
   args: ['--seed', '84000880', '--profile', 'lossy'])
+# CreateSession is answered after its lease, and then the time for connecting runs out.
+test('sim-late-session', sim_exe, suite: 'sim', timeout: 120,
+  args: ['--seed', '1312', '--profile', 'claims-chaos', '--until', '300s', '--replicas', '3',
+    '--spares', '0', '--clients', '2'])
 # Three replicas have torn writes, and wait for one that stays down for nine seconds.
 test('sim-torn-majority', sim_exe, suite: 'sim', timeout: 120,
   args: ['--seed', '575901423', '--profile', 'spoilt'])
