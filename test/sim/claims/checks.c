@@ -10,6 +10,7 @@
 #define BATCH_NS (200 * NS_PER_MS)
 /* A failover loses the time since the last committed reading. */
 #define FAILOVER_LOSS_NS (1200 * NS_PER_MS)
+#define RESTART_NS (500 * NS_PER_MS)
 #define COLLECT_NS (2 * NS_PER_S)
 #define TICK_INTERVAL_MS 1000
 
@@ -254,12 +255,22 @@ static bool missed_its_grant(struct world *w, const struct claim_record *r)
 	return w->now_ns - time_later(r->granted_ns, j->sent_ns) > bound_ns;
 }
 
+/* Followers restart to install a snapshot, and several may do so together. */
+static bool quorum_is_restarting(const struct world *w)
+{
+	uint32_t count = 0;
+
+	for (uint32_t i = 0; i < w->host_count; i++)
+		count += w->now_ns - w->hosts[i].started_ns < sim_stretched(w, RESTART_NS);
+	return count > w->options->replicas / 2;
+}
+
 void claims_check_progress(struct world *w)
 {
 	struct sim_claims *k = w->claims;
 
 	/* During gray faults, a master may serve for a long time without being able to commit. */
-	if (w->gray == NULL && sim_serving(w) != NULL)
+	if (w->gray == NULL && sim_serving(w) != NULL && !quorum_is_restarting(w))
 		k->healthy_ns += w->now_ns - k->probed_ns;
 	k->probed_ns = w->now_ns;
 	for (const struct claim_record *r = k->live; r != NULL; r = r->next) {
