@@ -31,13 +31,14 @@ static const struct end {
 	[WIRE_HOLD_NODE_DELETED] = {"node_deleted", "the node was deleted"},
 	[WIRE_HOLD_RESTORED] = {"restored", "lost: the cell was restored from a backup"},
 	[WIRE_HOLD_TIMED_OUT] = {"timed_out", "timed out: the claim was not extended or released"},
+	[WIRE_HOLD_DIED] = {"died", "died: the holder's process was reported dead"},
 };
 
 static const struct end *end_of(const struct wire_hold *h)
 {
 	static const struct end unknown = {"unknown", "in a way that this version does not know"};
 
-	return h->end <= WIRE_HOLD_TIMED_OUT ? &ends[h->end] : &unknown;
+	return h->end <= WIRE_HOLD_DIED ? &ends[h->end] : &unknown;
 }
 
 static bool is_skipped(const struct wire_hold *h)

@@ -76,6 +76,7 @@
 #define CELL_FORMAT_SPACE 8     /* the capacity, and directory quotas */
 #define CELL_FORMAT_PRUNE 8     /* ENTRY_PRUNE, and node_delete.unused_since */
 #define CELL_FORMAT_CLAIMS 8
+#define CELL_FORMAT_DEATHS 8
 #define CELL_FORMAT_ZNODES 7
 #define CELL_FORMAT_LONG_PATHS 8
 #define CELL_FORMAT_CACHE 4
@@ -176,7 +177,17 @@ enum session_end_reason {
 	SESSION_END_EXPIRED,    /* its lease ran out: lock-delay applies */
 	SESSION_END_REVOKED,    /* ended by an administrator: lock-delay applies */
 	SESSION_END_IDLE,       /* had no handles and no calls for a minute: lock-delay applies */
+	SESSION_END_DIED,       /* its process was reported dead: lock-delay applies */
+	/* The same, but the reporter asked to skip the lock-delay. */
+	SESSION_END_DIED_NO_DELAY,
 };
+
+#define SESSION_END_LAST SESSION_END_DIED_NO_DELAY
+
+static inline bool session_end_is_death(enum session_end_reason reason)
+{
+	return reason == SESSION_END_DIED || reason == SESSION_END_DIED_NO_DELAY;
+}
 
 /* The grant that a sequencer names (Chubby 2.4). */
 struct grant_guard {
@@ -1039,6 +1050,7 @@ enum hold_end {
 	HOLD_NODE_DELETED,
 	HOLD_RESTORED,  /* cell_become_successor() */
 	HOLD_TIMED_OUT, /* a claim reached its deadline */
+	HOLD_DIED,      /* the holder's process was reported dead */
 };
 
 /* A hold that has ended. Its texts are borrowed until the next cell_apply(). */

@@ -6,7 +6,7 @@
  * about 15 bytes if the hold before it had the same session. A hold has these parts:
  *
  *   end + 8 * mode + 32 * (1 if the session is that of the hold before)
- *     + 64 * (1 for a claim); the end HOLD_TIMED_OUT, which only a claim has, is stored as 0
+ *     + 64 * (1 for a claim); the end 0 means HOLD_TIMED_OUT for a claim, and otherwise HOLD_DIED
  *   its number, the revision of its end, the time of its end: each minus that of the hold before
  *   the time of its end minus that of its beginning; the revision of its end minus its token
  *   the handle, the number of waiters, their longest wait, the owner, the reason
@@ -53,10 +53,11 @@ size_t hold_write(const struct past_hold *hold, const struct hold_base *base,
 		  uint8_t ret_bytes[HISTORY_PAGE_MAX_BYTES])
 {
 	const bool same = hold->session.n == base->session.n;
+	const unsigned end = hold->end == HOLD_DIED ? 0 : hold->end % MODE_FACTOR;
 	uint8_t *at = ret_bytes;
 
-	at = put_number(at, hold->end % MODE_FACTOR + MODE_FACTOR * hold->mode +
-				    (same ? SAME_SESSION : 0) + (hold->is_claim ? OF_CLAIM : 0));
+	at = put_number(at, end + MODE_FACTOR * hold->mode + (same ? SAME_SESSION : 0) +
+				    (hold->is_claim ? OF_CLAIM : 0));
 	at = put_number(at, hold->number - base->number);
 	at = put_number(at, hold->ended.n - base->ended.n);
 	at = put_number(at, (uint64_t)hold->ended_unix_ms - (uint64_t)base->ended_unix_ms);
@@ -123,8 +124,8 @@ static bool hold_read(struct reader *r, struct past_hold *hold)
 
 	hold->end = (enum hold_end)(head % MODE_FACTOR);
 	hold->is_claim = head >= OF_CLAIM;
-	if (hold->is_claim && head % MODE_FACTOR == 0)
-		hold->end = HOLD_TIMED_OUT;
+	if (head % MODE_FACTOR == 0)
+		hold->end = hold->is_claim ? HOLD_TIMED_OUT : HOLD_DIED;
 	hold->mode = (enum lock_mode)(head % SAME_SESSION / MODE_FACTOR);
 	hold->number += get_number(r, UINT64_MAX - hold->number);
 	hold->ended.n += get_number(r, REVISION_MAX - hold->ended.n);
@@ -143,7 +144,7 @@ static bool hold_read(struct reader *r, struct past_hold *hold)
 		hold->host = get_text(r, CELL_TEXT_MAX_BYTES);
 		hold->command = get_text(r, CELL_TEXT_MAX_BYTES);
 	}
-	return !r->failed && hold->end >= HOLD_RELEASED && hold->number > before &&
+	return !r->failed && hold->number > before &&
 	       (hold->mode == LOCK_SHARED || hold->mode == LOCK_EXCLUSIVE) && hold->session.n != 0;
 }
 

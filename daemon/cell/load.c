@@ -197,7 +197,7 @@ static enum error load_lock(struct cell *c, const struct lock *stored)
 static bool session_is_sound(const struct session *s)
 {
 	if (s->within.n >= s->id.n || s->ended != (s->end_reason != 0) ||
-	    (unsigned)s->end_reason > SESSION_END_IDLE || s->result_count > CELL_RESULTS_MAX ||
+	    (unsigned)s->end_reason > SESSION_END_LAST || s->result_count > CELL_RESULTS_MAX ||
 	    s->principal.size > CELL_TEXT_MAX_BYTES || s->host.size > CELL_TEXT_MAX_BYTES ||
 	    s->command.size > CELL_TEXT_MAX_BYTES || (s->guest != NULL && !guest_is_sound(s)))
 		return false;

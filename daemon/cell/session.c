@@ -230,26 +230,31 @@ static enum hold_end hold_end_of(enum session_end_reason reason)
 		return HOLD_SESSION_CLOSED;
 	if (reason == SESSION_END_REVOKED)
 		return HOLD_SESSION_ENDED;
-	return HOLD_SESSION_EXPIRED;
+	return session_end_is_death(reason) ? HOLD_DIED : HOLD_SESSION_EXPIRED;
 }
 
-static void drop_hold(struct cell *c, const struct lock_user *user, enum hold_end end,
+static bool starts_lock_delay(enum session_end_reason reason)
+{
+	return reason != SESSION_END_CLOSED && reason != SESSION_END_DIED_NO_DELAY;
+}
+
+static void drop_hold(struct cell *c, const struct lock_user *user, enum session_end_reason reason,
 		      struct pending_drops *gaps)
 {
+	const enum hold_end end = hold_end_of(reason);
 	struct node_entry *n = user->node;
 	const struct lock *l = n->node.lock;
 	const uint32_t at = lock_holder_position(l, user->grant);
 	struct past_hold hold = hold_describe(c, l, &l->holders[at], gaps);
 
 	history_add(c, &n->node, &hold, end);
-	lock_drop_holder_later(c, n, at, end != HOLD_SESSION_CLOSED, ERROR_SESSION_EXPIRED, gaps);
+	lock_drop_holder_later(c, n, at, starts_lock_delay(reason), ERROR_SESSION_EXPIRED, gaps);
 }
 
 /* Drops holds and waits of the session until the batch is over, but grants nothing yet. Returns
  * each node once, so that the caller need not look for any of them again. */
 static uint32_t drop_locks(struct cell *c, struct session_entry *s, struct node_entry **ret_nodes)
 {
-	const enum hold_end end = hold_end_of(s->session.end_reason);
 	struct lock_user *user = lock_user_from(c, s->session.id, 0, (struct handle_id){0});
 	struct pending_drops gaps = {0};
 	uint32_t count = 0, dropped = 0;
@@ -261,7 +266,7 @@ static uint32_t drop_locks(struct cell *c, struct session_entry *s, struct node_
 		const struct lock *l = n->node.lock;
 
 		if (user->holds)
-			drop_hold(c, user, end, &gaps);
+			drop_hold(c, user, s->session.end_reason, &gaps);
 		else
 			lock_drop_waiter_later(c, n, lock_waiter_position(l, user->ticket),
 					       ERROR_SESSION_EXPIRED, &gaps);
@@ -367,7 +372,7 @@ enum error apply_session_end(struct cell *c, const struct entry *e, struct resul
 	struct session_entry *s = session_find(c, e->session);
 	const enum session_end_reason reason = e->session_end.reason;
 
-	if (reason < SESSION_END_CLOSED || reason > SESSION_END_IDLE)
+	if (reason < SESSION_END_CLOSED || reason > SESSION_END_LAST)
 		return ERROR_MALFORMED;
 	r->session = e->session;
 	if (s->session.ended)

@@ -47,7 +47,7 @@ static const struct field session_create_rows[] = {
 static const struct fields session_create_fields = FIELDS(session_create_rows);
 
 static const struct field session_end_rows[] = {
-	ENUM_REQUIRED(SessionEndBody, reason, entry, session_end.reason, SESSION_END_IDLE),
+	ENUM_REQUIRED(SessionEndBody, reason, entry, session_end.reason, SESSION_END_LAST),
 };
 static const struct fields session_end_fields = FIELDS(session_end_rows);
 

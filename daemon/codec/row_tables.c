@@ -174,7 +174,7 @@ static const struct field session_rows[] = {
 	MESSAGES(SessionRow, results, session_wire, session.results, session.result_count,
 		 &result_fields, CELL_RESULTS_MAX),
 	U64(SessionRow, within, session_wire, session.within),
-	ENUM(SessionRow, end_reason, session_wire, session.end_reason, SESSION_END_IDLE),
+	ENUM(SessionRow, end_reason, session_wire, session.end_reason, SESSION_END_LAST),
 	MESSAGE_IF(SessionRow, guest, session_wire, guest, &guest_fields, is_guest),
 	U32(SessionRow, borrowed_bytes, session_wire, session.borrowed_bytes),
 	MESSAGE_IF(SessionRow, claim, session_wire, claim, &claim_fields, is_claim),

@@ -52,6 +52,12 @@ static void end_session_of_detail(const struct request *r, char text[AUDIT_DETAI
 	snprintf(text, AUDIT_DETAIL_BYTES, "session %" PRIu64, r->end_session_of.session.n);
 }
 
+static void report_death_detail(const struct request *r, char text[AUDIT_DETAIL_BYTES])
+{
+	snprintf(text, AUDIT_DETAIL_BYTES, "session %" PRIu64 "%s", r->report_death.session.n,
+		 r->report_death.skip_lock_delay ? ", skipping the lock-delay" : "");
+}
+
 static void revoke_detail(const struct request *r, char text[AUDIT_DETAIL_BYTES])
 {
 	if (r->revoke_lock.session.n == 0)
@@ -88,6 +94,8 @@ static const struct method methods[MESSAGE_KIND_END] = {
 		.is_audited = true, .detail = create_session_detail},
 	[MESSAGE_KEEP_ALIVE] = {keepalive_request, .in_session = true},
 	[MESSAGE_END_SESSION] = {end_session_request, .in_session = true, .is_audited = true},
+	[MESSAGE_REPORT_DEATH] = {report_death_request, .also = "the session's own principal",
+		.reply = report_death_applied, .is_audited = true, .detail = report_death_detail},
 	[MESSAGE_OPEN] = {open_request, .in_session = true,
 		.also = "the requested rights on the node; to create it, write on its parent",
 		.entry = ENTRY_NODE_CREATE, .repeat = open_repeated, .reply = open_applied,

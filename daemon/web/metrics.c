@@ -154,6 +154,8 @@ static void add_single(const struct web_snapshot *s, struct buffer *b)
 		 s->history_limit_bytes},
 		{"sessions_expired_total", "counter", "sessions whose client was silent",
 		 s->sessions_expired},
+		{"sessions_died_total", "counter", "sessions whose process was reported dead",
+		 s->sessions_died},
 		{"elections_total", "counter", "masterships that began", s->elections},
 	};
 

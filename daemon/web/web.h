@@ -109,6 +109,7 @@ struct web_snapshot {
 	uint32_t member_count;
 	struct web_member members[MEMBERS_MAX];
 	uint64_t locks_held, lock_waiters, lock_grants, locks_lost, sessions_expired, elections;
+	uint64_t sessions_died;
 	uint64_t claims, claims_expired, claim_next_expiry_s;
 	int64_t longest_turn_ns; /* longest turn of the loop in the last minute */
 	int64_t lease_ns;        /* lease of a master here */

@@ -69,6 +69,7 @@ static const struct kind_row kinds[MESSAGE_KIND_END] = {
 	[MESSAGE_USAGE] = ADMIN_METHOD("Usage"),
 	[MESSAGE_SET_CAPACITY] = ADMIN_METHOD("SetCapacity"),
 	[MESSAGE_SET_QUOTA] = ADMIN_METHOD("SetQuota"),
+	[MESSAGE_REPORT_DEATH] = CHUBBY_METHOD("ReportDeath", false),
 	[MESSAGE_WAIT_ENDED] = {"WaitEnded", NULL, false},
 	[MESSAGE_SESSION_ENDED] = {"SessionEnded", NULL, false},
 };

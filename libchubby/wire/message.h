@@ -103,6 +103,8 @@ enum message_kind {
 	MESSAGE_SET_CAPACITY, /* reply: revision */
 	MESSAGE_SET_QUOTA,    /* reply: revision */
 	MESSAGE_PRUNE,
+	/* Chubby, but not on streams */
+	MESSAGE_REPORT_DEATH,
 	/* Pushed on a stream */
 	MESSAGE_WAIT_ENDED,
 	MESSAGE_SESSION_ENDED, /* reply.error says why; no body */
@@ -555,6 +557,10 @@ struct request {
 			struct session_id session;
 		} end_session_of;
 		struct {
+			struct session_id session;
+			bool skip_lock_delay;
+		} report_death; /* with cell_id */
+		struct {
 			struct bytes path;
 			struct session_id session;
 			struct bytes reason;
@@ -707,6 +713,7 @@ enum wire_hold_end {
 	WIRE_HOLD_NODE_DELETED,
 	WIRE_HOLD_RESTORED,
 	WIRE_HOLD_TIMED_OUT,
+	WIRE_HOLD_DIED,
 	WIRE_HOLD_UNKNOWN = 255, /* never sent: stands for an end of a newer server */
 };
 
@@ -827,6 +834,9 @@ struct reply {
 		struct {
 			bool released;
 		} unclaim;
+		struct {
+			bool ended;
+		} report_death;
 		struct {
 			bool valid;
 			uint64_t fencing_token;

@@ -231,7 +231,7 @@ static const struct field hold_rows[] = {
 	I64(HistoryEntry, unix_ms, wire_hold, ended_unix_ms),
 	MESSAGE(HistoryEntry, who, wire_hold, who, &wire_lock_party),
 	SHOWN(HistoryEntry, reason, wire_hold, reason, WIRE_TEXT_MAX_BYTES),
-	ENUM_OR(HistoryEntry, end, wire_hold, end, WIRE_HOLD_TIMED_OUT, WIRE_HOLD_UNKNOWN),
+	ENUM_OR(HistoryEntry, end, wire_hold, end, WIRE_HOLD_DIED, WIRE_HOLD_UNKNOWN),
 	U32(HistoryEntry, waiter_count, wire_hold, waiter_count),
 	I64(HistoryEntry, longest_wait_ms, wire_hold, longest_wait_ms),
 };

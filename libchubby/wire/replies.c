@@ -145,6 +145,10 @@ static const struct field unclaim_rows[] = {
 	BOOL(UnclaimReply, released, reply, unclaim.released),
 };
 
+static const struct field report_death_rows[] = {
+	BOOL(ReportDeathReply, ended, reply, report_death.ended),
+};
+
 static const struct field multi_rows[] = {
 	REVISION(MultiReply),
 	U32(MultiReply, failed_op, reply, failed_op),
@@ -444,6 +448,7 @@ const struct fields wire_replies[MESSAGE_KIND_END] = {
 	[MESSAGE_LIST_SESSIONS] = FIELDS(list_sessions_rows),
 	[MESSAGE_REVOKE_LOCK] = FIELDS(revoke_lock_rows),
 	[MESSAGE_PRUNE] = FIELDS(prune_rows),
+	[MESSAGE_REPORT_DEATH] = FIELDS(report_death_rows),
 	[MESSAGE_TRANSFER_MASTER] = FIELDS(transfer_master_rows),
 	[MESSAGE_BACKUP] = FIELDS_BULK(backup_rows, reply, backup.data),
 	[MESSAGE_CHANGE_MEMBER] = FIELDS(change_member_rows),

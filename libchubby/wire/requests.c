@@ -250,6 +250,13 @@ static const struct field unclaim_rows[] = {
 	CLAIM_REALM(UnclaimRequest),
 };
 
+static const struct field report_death_rows[] = {
+	CELL(ReportDeathRequest),
+	CELL_ID(ReportDeathRequest),
+	U64(ReportDeathRequest, session_id, request, report_death.session),
+	BOOL(ReportDeathRequest, skip_lock_delay, request, report_death.skip_lock_delay),
+};
+
 static const struct field multi_rows[] = {
 	HEADER(MultiRequest),
 	MESSAGES(MultiRequest, ops, request, multi.ops, multi.count, &wire_multi_op,
@@ -465,6 +472,7 @@ const struct fields wire_requests[MESSAGE_KIND_END] = {
 	[MESSAGE_END_SESSION_OF] = FIELDS(end_session_of_rows),
 	[MESSAGE_REVOKE_LOCK] = FIELDS(revoke_lock_rows),
 	[MESSAGE_PRUNE] = FIELDS(prune_rows),
+	[MESSAGE_REPORT_DEATH] = FIELDS(report_death_rows),
 	[MESSAGE_TRANSFER_MASTER] = FIELDS(transfer_master_rows),
 	[MESSAGE_BACKUP] = FIELDS(backup_rows),
 	[MESSAGE_CHANGE_MEMBER] = FIELDS(change_member_rows),

@@ -64,6 +64,8 @@ static const struct question {
 	{MESSAGE_RENEW, NULL, 0, false},
 	{MESSAGE_CHANGE, NULL, 0, false},
 	{MESSAGE_LOOK, NULL, 0, false},
+	{MESSAGE_REPORT_DEATH, "of an own session", 0, false},
+	{MESSAGE_REPORT_DEATH, "of another principal's session", 0, true},
 	{MESSAGE_STATUS, NULL, 0, false},
 	{MESSAGE_LIST_LOCKS, "of the cell", 0, false},
 	{MESSAGE_LIST_LOCKS, "of a node", 0, true},
@@ -162,6 +164,17 @@ static void fill_for_claims(const struct question *q, struct request *r)
 		};
 }
 
+static void fill_for_death(struct world *w, const struct question *q, struct request *r)
+{
+	static uint8_t id[WIRE_CELL_ID_BYTES];
+
+	if (q->kind != MESSAGE_REPORT_DEATH)
+		return;
+	master_cell_id(cell_meta(w->cell), id);
+	r->cell_id = (struct bytes){id, sizeof(id)};
+	r->report_death.session = q->create ? session_of(w, "uid:4711") : r->session;
+}
+
 static void fill(struct world *w, const struct question *q, const char *who, struct request *r,
 		 struct wire_multi_op *op)
 {
@@ -255,6 +268,7 @@ static bool is_served(const struct question *q, const char *who)
 	r.session = session_of(&w, who[0] != '\0' ? who : ADMINISTRATOR);
 	fill(&w, q, who, &r, &op);
 	fill_for_claims(q, &r);
+	fill_for_death(&w, q, &r);
 	if (is_elsewhere(q->kind)) {
 		allowed = !master_refuses(w.master, &r, &refusal, why);
 	} else if (!open_for(&w, q, who, &r)) {

@@ -270,6 +270,14 @@ cell_tests += [
     'claim_crowd ephemeral_expiry shared_expiry'],
 ]
 
+# The cell's side of `chubby reap`.
+cell_tests += [
+  ['report_death',     'cell',    180, ''],
+  ['report_death-long', 'nightly', 900, '', 'report_death old_tool --release previous'],
+  ['recipe_takeover',  'cell',    300, ''],
+  ['recipe_takeover-long', 'nightly', 300, '', 'recipe_takeover'],
+]
+
 # Gray faults, in progress/.
 cell_tests += [
   ['bad_master',      'cell',     400, 'holder stall_shim'],

@@ -210,6 +210,33 @@ static void sessions_with_locks_closed(struct host *h)
 	CHECK(h->tally.pushes == (uint64_t)count * locks);
 }
 
+/* Sessions with the most locks are reported dead many times at once, and other sessions wait. */
+static void deaths_reported(struct host *h)
+{
+	const uint32_t count = 10, locks = sized(h, MASTER_HANDLES_PER_SESSION_MAX);
+	const struct session_id *sessions = new_sessions(h, 2 * count);
+	uint8_t id[WIRE_CELL_ID_BYTES];
+
+	for (uint32_t i = 0; i < count * locks; i++) {
+		const uint64_t lock = new_file(h, PATH_LONG);
+
+		acquire(h, sessions[i / locks], lock, i + 1, LOCK_EXCLUSIVE);
+		acquire(h, sessions[count + i / locks], lock, i + 1, LOCK_EXCLUSIVE);
+	}
+	master_cell_id(cell_meta(h->cell), id);
+	host_serve(h);
+	host_measure(h);
+	for (uint32_t i = 0; i < SLOT_ENTRIES; i++)
+		host_send(h, 0,
+			  (struct request){.kind = MESSAGE_REPORT_DEATH,
+					   .cell_id = {id, sizeof(id)},
+					   .report_death = {sessions[i % count], i % 3 == 0}});
+	host_settle(h);
+	CHECK(h->tally.answers[ERROR_OK] == SLOT_ENTRIES);
+	for (uint32_t i = 0; i < count; i++)
+		CHECK(cell_session(h->cell, sessions[i]) == NULL);
+}
+
 /* Sessions are closed that stand in the middle of the holders of several full locks. */
 static void sessions_in_crowds_closed(struct host *h)
 {
@@ -331,6 +358,7 @@ const struct limit_row session_rows[] = {
 	ROW(sessions_expire, .entries = {ENTRY_SESSION_END}),
 	ROW(sessions_with_locks_closed, .methods = {MESSAGE_END_SESSION},
 	    .entries = {ENTRY_SESSION_END, ENTRY_CONTINUE}),
+	ROW(deaths_reported, .methods = {MESSAGE_REPORT_DEATH}, .kept_mib = 20, .divisor = 10),
 	ROW(sessions_in_crowds_closed, .methods = {MESSAGE_END_SESSION}),
 	ROW(session_with_nodes_closed, .entries = {ENTRY_NODE_REAP}, .kept_mib = 20, .divisor = 5),
 	ROW(caching_sessions_closed, .methods = {MESSAGE_END_SESSION}),

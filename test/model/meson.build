@@ -61,6 +61,8 @@ foreach name, rules : {'rollback': ['marks', 'ends', 'every', 'leased', 'checked
     'claim_clock': ['compares', 'grows', 'collects', 'brief', 'carried', 'continues', 'bound',
       'logged'],
     'claim_calls': ['fresh', 'named', 'fenced', 'repeats', 'leaves'],
+    'reap': ['empties', 'inherits', 'leases', 'compares', 'removes', 'confirms', 'proves',
+      'delays'],
     'barrier': ['inherits', 'records', 'skips', 'deletes', 'keeps'],
     'open_lock': ['logged', 'checked', 'defers', 'resends', 'unused'],
     'shard_gate': ['calls', 'delays', 'holds', 'answers', 'returns', 'limits', 'outlasts'],

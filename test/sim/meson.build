@@ -11,7 +11,7 @@ foreach folder, names : {
   'claims': ['checks', 'claims'],
   'members': ['member_calls', 'members', 'operator', 'replace', 'transfers'],
   'apps': ['app', 'app_calls', 'app_life', 'app_multi', 'app_multi_done', 'cacher', 'client',
-    'client_calls', 'locker', 'pruner', 'visitors', 'watcher'],
+    'client_calls', 'locker', 'pruner', 'reaper', 'visitors', 'watcher'],
   'gateways': ['answers', 'client', 'connection', 'gateway', 'guarded',
     'guests', 'jute', 'neighbours', 'past', 'requests'],
   'checks': ['app_check', 'app_history', 'app_judge', 'app_order', 'cache_check', 'cache_waits',
@@ -61,6 +61,11 @@ endforeach
 
 test('sim-keys', sim_exe, args: ['--seeds', sanitized ? '1..3' : '1..12', '--profile', 'keys'],
   suite: 'sim', timeout: 240)
+
+test('sim-deaths', sim_exe, args: ['--seeds', sanitized ? '1..2' : '1..8', '--profile', 'deaths'],
+  suite: 'sim', timeout: 240)
+test('sim-deaths-long', sim_exe, args: ['--seeds', '1..2000', '--profile', 'deaths'],
+  suite: ['sim', 'nightly'], timeout: 3000)
 
 # At night, each profile of claims runs for more than 150 simulated hours.
 foreach profile : ['claims', 'claims-chaos']

@@ -90,6 +90,7 @@ struct sim_profile {
 	bool neighbours;        /* bystanders and bulk clients: gateways/neighbours.c */
 	bool lockers;           /* ephemeral locks: locker.h */
 	bool claims;            /* locks with a time to live: claims.h */
+	bool reaper;            /* crashed apps are reported dead: reaper.h */
 	bool fills;             /* a writer keeps the cell full: capacity.h */
 	bool trims;
 	bool rolls_all_back; /* rollback.h */
@@ -494,6 +495,7 @@ struct world {
 	struct sim_capacity *capacity; /* owned; likewise */
 	struct sim_gray *gray;         /* owned; likewise */
 	struct sim_claims *claims;     /* owned; likewise */
+	struct sim_reaper *reaper;     /* owned; likewise */
 	struct sim_scenario *scenario; /* borrowed; NULL: the seed alone decides */
 	uint64_t trace_hash, steps, elections, snapshots;
 	int64_t wall_earliest_ms; /* the earliest time that any wall clock showed */

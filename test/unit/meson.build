@@ -164,6 +164,7 @@ unit_tests = {
     'master_batches': [master_dep],
     'master_calls': [master_dep],
     'master_contenders': [master_dep],
+    'master_deaths': [master_dep],
     'master_guests': [master_dep],
     'master_history': [master_dep],
     'master_crowd': [master_dep],

@@ -11,7 +11,8 @@ _Static_assert((PAGE_MAX + RUNNING_MAX) *
 	       "a page is bounded by its count");
 _Static_assert((int)HOLD_RELEASED == WIRE_HOLD_RELEASED &&
 		       (int)HOLD_RESTORED == WIRE_HOLD_RESTORED &&
-		       (int)HOLD_TIMED_OUT == WIRE_HOLD_TIMED_OUT,
+		       (int)HOLD_TIMED_OUT == WIRE_HOLD_TIMED_OUT &&
+		       (int)HOLD_DIED == WIRE_HOLD_DIED,
 	       "the ends of holds have the same numbers");
 
 static bool has_history(struct master *m, const struct inbound *in)

@@ -426,6 +426,9 @@ const char *session_end_text(enum session_end_reason reason)
 		return "the session was ended by an operator";
 	case SESSION_END_IDLE:
 		return "the session was idle for a minute: no open handle, no call; make a new one";
+	case SESSION_END_DIED:
+	case SESSION_END_DIED_NO_DELAY:
+		return "the session was ended because its process was reported dead";
 	case SESSION_END_CLOSED:
 	case SESSION_END_EXPIRED:
 		break;

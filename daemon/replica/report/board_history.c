@@ -23,8 +23,9 @@ static bool add_hold(struct buffer *b, const struct past_hold *h)
 		[HOLD_NODE_DELETED] = "node_deleted",
 		[HOLD_RESTORED] = "restored",
 		[HOLD_TIMED_OUT] = "timed_out",
+		[HOLD_DIED] = "died",
 	};
-	const bool known = h->end >= HOLD_RELEASED && h->end <= HOLD_TIMED_OUT;
+	const bool known = h->end >= HOLD_RELEASED && h->end <= HOLD_DIED;
 
 	return json_add(b,
 			"{\"session\":%" PRIu64 ",\"token\":%" PRIu64 ",\"since\":%" PRId64

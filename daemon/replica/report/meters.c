@@ -84,16 +84,23 @@ static void lock_name(struct bytes cell, const struct node *n, char ret_name[LOC
 			 (const char *)cell.data, (int)path.size, (const char *)path.data);
 }
 
+static const char *cause_of_loss(const struct entry *entry)
+{
+	if (entry->kind == ENTRY_REVOKE)
+		return "an operator revoked it";
+	if (session_end_is_death(entry->session_end.reason))
+		return "its process died";
+	return entry->session_end.reason == SESSION_END_EXPIRED ? "its session expired"
+								: "an operator ended its session";
+}
+
 /* Notes one event for all that an entry took away. `first` is the node of the first lost lock, or
  * NULL if that node is gone too. */
 static void event_of_loss(struct meters *m, struct bytes cell, const struct engine_applied *applied,
 			  uint64_t lost, const struct node *first)
 {
 	const struct entry *entry = applied->entry;
-	const char *cause = entry->kind == ENTRY_REVOKE ? "an operator revoked it"
-			    : entry->session_end.reason == SESSION_END_EXPIRED
-				    ? "its session expired"
-				    : "an operator ended its session";
+	const char *cause = cause_of_loss(entry);
 	char lock[LOCK_NAME_BYTES];
 
 	if (lost == 0) {
@@ -129,6 +136,7 @@ static void look_for_loss(struct meters *m, const struct cell *cell,
 	}
 	m->locks_lost += lost;
 	m->sessions_expired += entry->kind == ENTRY_SESSION_END && reason == SESSION_END_EXPIRED;
+	m->sessions_died += entry->kind == ENTRY_SESSION_END && session_end_is_death(reason);
 	event_of_loss(m, cell_meta(cell)->name, applied, lost, first);
 }
 
@@ -209,6 +217,7 @@ void meters_output(struct meters *m, const struct engine *e, const struct engine
 void meters_begin(struct meters *m, const char *version)
 {
 	m->elections = m->sessions_expired = m->claims_expired = m->locks_lost = 0;
+	m->sessions_died = 0;
 	meters_event(m, "replica", clock_wall_unix_ms(), "this replica started, version %s",
 		     version);
 }

@@ -15,7 +15,8 @@
 
 struct meters {
 	struct web_times times; /* its log_sync belongs to the store */
-	uint64_t entries, grants, elections, sessions_expired, claims_expired, locks_lost;
+	uint64_t entries, grants, elections;
+	uint64_t sessions_expired, sessions_died, claims_expired, locks_lost;
 	uint64_t refusals[WEB_REASONS_MAX];
 	uint64_t event_count; /* ever; the newest are in `events`, which is a ring */
 	struct web_event events[WEB_EVENTS_MAX];

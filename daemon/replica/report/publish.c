@@ -250,6 +250,7 @@ static void publish_meters(const struct replica *r, const struct store_counters 
 	s->lock_grants = m->grants;
 	s->locks_lost = m->locks_lost;
 	s->sessions_expired = m->sessions_expired;
+	s->sessions_died = m->sessions_died;
 	s->claims = cell_claim_count(cell);
 	s->claims_expired = m->claims_expired;
 	s->claim_next_expiry_s = next_ms > 0 ? (uint64_t)(next_ms + 999) / 1000 : 0;

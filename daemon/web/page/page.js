@@ -604,7 +604,7 @@ function showGateways({board, znodes}) {
 
 const ENDS = {released: "released", session_closed: "released", session_expired: "its session expired",
 	session_ended: "an operator ended its session", revoked: "revoked", node_deleted: "the node was deleted",
-	restored: "the cell was restored", timed_out: "its claim expired"};
+	restored: "the cell was restored", timed_out: "its claim expired", died: "its process died"};
 let opened = null;
 
 function holdRow(h, token, end, mood) {

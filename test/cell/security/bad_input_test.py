@@ -105,6 +105,9 @@ GOOD = {
     "CheckSequencer": lambda u: pb.CheckSequencerRequest(
         sequencer=u.acquire(u.fresh()).grant.sequencer, cell="local"),
     "Contenders": lambda u: pb.ContendersRequest(header=u.header(), handle=held(u)),
+    "ReportDeath": lambda u: pb.ReportDeathRequest(
+        cell="local", cell_id=u.raw.good("FindMaster", pb.FindMasterRequest()).cell_id,
+        session_id=User(u.raw, 1000).id, skip_lock_delay=True),
     "Claim": claim_request,
     "Extend": lambda u: pb.ExtendRequest(**claimed(u), life_ms=1000),
     "Unclaim": lambda u: pb.UnclaimRequest(**claimed(u)),
@@ -164,6 +167,7 @@ NEEDED = {
     "Acquire.mode": "INVALID_ARGUMENT", "RevokeLock.path": "INVALID_PATH",
     "CheckAccess.path": "INVALID_PATH",
     "EndSessionOf.session_id": "NOT_FOUND",
+    "ReportDeath.cell_id": "INVALID_ARGUMENT", "ReportDeath.session_id": "INVALID_ARGUMENT",
 }
 
 

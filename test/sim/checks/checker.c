@@ -6,6 +6,7 @@
 #include "apps/locker.h"
 #include "capacity/capacity.h"
 #include "apps/watcher.h"
+#include "apps/reaper.h"
 #include "claims/claims.h"
 #include "gateways/gateways.h"
 #include "members/members.h"
@@ -274,6 +275,7 @@ static void canon_append(struct host *h, const struct entry *e, const struct out
 		  (unsigned long long)e->number, error_name(o->result.error));
 	effected_note(k, e, o, k->head);
 	sim_check_epoch_clock(h, e);
+	sim_reaper_applied(h->world, h->cell, e, o);
 	sim_claims_applied(h->world, h->cell, e, o);
 	if (sim_claim_as_acquire(h->world, e, o, &acquire)) {
 		e = &acquire.entry;

@@ -33,6 +33,8 @@ static enum hold_end true_end(const struct entry *e, const struct effect *f,
 		return HOLD_RELEASED;
 	if (reason == SESSION_END_CLOSED)
 		return HOLD_SESSION_CLOSED;
+	if (reason == SESSION_END_DIED || reason == SESSION_END_DIED_NO_DELAY)
+		return HOLD_DIED;
 	return reason == SESSION_END_REVOKED ? HOLD_SESSION_ENDED : HOLD_SESSION_EXPIRED;
 }
 

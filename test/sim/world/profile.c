@@ -53,6 +53,11 @@ static const struct sim_profile profiles[] = {
 		CHAOS, .full = true, .lockers = true,
 	},
 	{
+		/* Crashed apps are reported dead, among all faults. */
+		.name = "deaths",
+		CHAOS, .full = true, .lockers = true, .reaper = true, SEVERAL,
+	},
+	{
 		/* Claims beside session locks. Only masters fail, so claims must expire on time. */
 		.name = "claims",
 		.delay_max_ns = 3 * NS_PER_MS, .sync_max_ns = 20 * NS_PER_MS,

@@ -5,6 +5,7 @@
 #include "apps/cacher.h"
 #include "apps/pruner.h"
 #include "apps/watcher.h"
+#include "apps/reaper.h"
 #include "claims/claims.h"
 #include "gateways/gateways.h"
 #include "members/members.h"
@@ -28,7 +29,8 @@ struct server_call {
 	uint64_t question;
 	uint32_t app, life;
 	int64_t asked_ns;
-	bool stolen; /* it came from a client that does not own the session */
+	struct session_id reported; /* by a ReportDeath */
+	bool stolen;                /* it came from a client that does not own the session */
 	UT_hash_handle hh;
 };
 
@@ -88,6 +90,8 @@ static void send_reply(struct host *h, const struct engine_answer *out)
 			 h->id.n, message_kind_name(out->reply->kind));
 	else if (c->stolen)
 		sim_hash(h->world, h->index, out->reply->error, c->id);
+	else if (c->question == QUESTION_OF_REAPER)
+		sim_reaper_replied(h->world, c->reported, out->reply);
 	else if (c->question != 0)
 		send_answer(h, c, out->reply);
 	else
@@ -226,6 +230,8 @@ void sim_server_packet(struct host *h, const struct sim_packet *p)
 		e = wire_decode_request(MESSAGE_END_SESSION_OF, b, &arena, &r, &trouble);
 	else if (p->question == QUESTION_OF_PRUNER)
 		e = wire_decode_request(MESSAGE_PRUNE, b, &arena, &r, &trouble);
+	else if (p->question == QUESTION_OF_REAPER)
+		e = wire_decode_request(MESSAGE_REPORT_DEATH, b, &arena, &r, &trouble);
 	else if (p->question != 0)
 		e = wire_decode_request(MESSAGE_FIND_MASTER, b, &arena, &r, &trouble);
 	else
@@ -237,6 +243,8 @@ void sim_server_packet(struct host *h, const struct sim_packet *p)
 		struct server_call *c = call_new(h, p, call_id);
 
 		sim_hash(h->world, h->index, r.kind, r.session.n ^ r.number << 32);
+		if (r.kind == MESSAGE_REPORT_DEATH)
+			c->reported = r.report_death.session;
 		ask_as(h, c, &r);
 	}
 	arena_release(&arena);
@@ -288,7 +296,7 @@ void sim_server_check_questions(struct host *h)
 		int64_t since_ns = c->asked_ns > h->resumed_ns ? c->asked_ns : h->resumed_ns;
 
 		if (c->question != 0 && !is_operators(c->question) &&
-		    w->now_ns - since_ns > QUESTION_MAX_NS)
+		    c->question != QUESTION_OF_REAPER && w->now_ns - since_ns > QUESTION_MAX_NS)
 			sim_fail(h->world, "r%u never answers the question of a%u", h->id.n,
 				 c->app);
 	}

@@ -1,6 +1,7 @@
 #include "apps/cacher.h"
 #include "capacity/capacity.h"
 #include "apps/watcher.h"
+#include "apps/reaper.h"
 #include "claims/claims.h"
 #include "gateways/gateways.h"
 #include "gray/gray.h"
@@ -110,6 +111,7 @@ static void probe(struct world *w)
 	sim_gray_probe(w);
 	sim_capacity_probe(w);
 	sim_claims_probe(w);
+	sim_reaper_probe(w);
 	if (w->now_ns - w->served_ns > NS_PER_S)
 		w->masterless_ns = w->now_ns;
 	if (bound_ns > 0 && w->now_ns - w->served_ns > bound_ns &&
@@ -335,6 +337,7 @@ void sim_world_begin(struct world *w, const struct sim_options *options, uint64_
 	sim_gray_begin(w);
 	sim_capacity_begin(w);
 	sim_claims_begin(w);
+	sim_reaper_begin(w);
 	if (options->profile->full)
 		sim_apps_start(w);
 	for (uint32_t i = 0; i < options->replicas; i++)
@@ -420,6 +423,7 @@ void sim_world_release(struct world *w)
 	free(w->gray);
 	free(w->capacity);
 	sim_claims_release(w);
+	free(w->reaper);
 	sim_checker_free(w->checker);
 	sim_members_release(w);
 	sim_state_release(&w->backup);

@@ -268,6 +268,28 @@ static void an_operator_waits_for_the_lease(void **state)
 	world_free(&s.w);
 }
 
+static void a_death_report_ends_the_wait_for_a_reader(void **state)
+{
+	for (int fails_over = 0; fails_over <= 1; fails_over++) {
+		uint8_t id[WIRE_CELL_ID_BYTES];
+		struct request r = {.kind = MESSAGE_REPORT_DEATH, .cell_id = {id, sizeof(id)}};
+		struct call_id write;
+		struct scene s;
+
+		scene_begin(&s);
+		if (fails_over)
+			world_fail_over(&s.w);
+		write = write_file(&s, s.a, 0);
+		assert_false(is_done(&s, write));
+		master_cell_id(cell_meta(s.w.cell), id);
+		r.report_death.session = s.reader.session;
+		assert_true(world_call(&s.w, 0, &r)->report_death.ended);
+		world_pass(&s.w, 0);
+		assert_true(is_done(&s, write));
+		world_free(&s.w);
+	}
+}
+
 static void terms_that_the_log_refuses_come_again(void **state)
 {
 	struct reader reader = {.reads = true};
@@ -632,6 +654,7 @@ int main(void)
 		cmocka_unit_test(the_log_forgets_leases_that_nobody_has),
 		cmocka_unit_test(a_handover_lets_the_leases_end),
 		cmocka_unit_test(an_operator_waits_for_the_lease),
+		cmocka_unit_test(a_death_report_ends_the_wait_for_a_reader),
 		cmocka_unit_test(terms_that_the_log_refuses_come_again),
 		cmocka_unit_test(an_unfinished_upgrade_caches_nothing),
 		cmocka_unit_test(a_session_with_too_many_copies_loses_the_oldest),

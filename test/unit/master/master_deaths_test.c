@@ -1,0 +1,111 @@
+/* ReportDeath ends only the caller's own sessions, and keeps the lock-delay unless told otherwise. */
+#include "lock_scene.h"
+
+static struct request report_of(const struct world *w, struct session_id session, bool skips)
+{
+	static uint8_t id[WIRE_CELL_ID_BYTES];
+
+	master_cell_id(cell_meta(w->cell), id);
+	return (struct request){.kind = MESSAGE_REPORT_DEATH,
+				.principal = bytes_of_text(USER),
+				.cell_id = {id, sizeof(id)},
+				.report_death = {session, skips}};
+}
+
+static void assert_reported(const struct reply *r, bool ended)
+{
+	assert_int_equal(r->error, ERROR_OK);
+	assert_int_equal(r->report_death.ended, ended);
+}
+
+static void check_takeover(uint32_t format, bool skips, enum wire_hold_end end)
+{
+	struct world *w = scene_new(format);
+	struct client holder = client_new(w, USER), waiter = client_new(w, USER);
+	struct request r = {.kind = MESSAGE_ACQUIRE,
+			    .session = holder.session,
+			    .acquire = {.mode = WIRE_LOCK_EXCLUSIVE, .lock_delay_ns = NS_PER_S}};
+	const struct lock *lock;
+
+	r.handle =
+		open_as(w, USER, r.session, PATH, 1, HANDLE_WRITE, WIRE_CREATE_NEVER)->open.handle;
+	assert_true(ask(w, USER, &r)->acquire.grant.present);
+	take(w, &waiter, PATH, false);
+	lock = cell_node_at(w->cell, bytes_of_text("/l"))->lock;
+	world_fail_over(w);
+	r = report_of(w, holder.session, skips);
+	assert_reported(ask(w, USER, &r), true);
+	/* A later report cannot shorten a lock-delay that has begun. */
+	r = report_of(w, holder.session, true);
+	assert_reported(ask(w, USER, &r), false);
+	if (!skips) {
+		world_pass(w, NS_PER_S - 1);
+		assert_int_equal(lock->holder_count, 0);
+		world_pass(w, NS_PER_S / 10);
+	}
+	assert_int_equal(lock->holder_count, 1);
+	assert_int_equal(lock->holders[0].session.n, waiter.session.n);
+	r = (struct request){.kind = MESSAGE_HISTORY, .history.path = bytes_of_text(PATH)};
+	assert_int_equal(peek(w, USER, &r)->history.holds[1].end, end);
+	world_collect(w);
+	scene_free(w);
+}
+
+static void the_lock_delay_is_kept_unless_it_is_skipped(void **state)
+{
+	check_takeover(CELL_FORMAT, false, WIRE_HOLD_DIED);
+	check_takeover(CELL_FORMAT, true, WIRE_HOLD_DIED);
+}
+
+static void an_older_format_uses_older_reasons(void **state)
+{
+	check_takeover(CELL_FORMAT_DEATHS - 1, false, WIRE_HOLD_SESSION_EXPIRED);
+	check_takeover(CELL_FORMAT_DEATHS - 1, true, WIRE_HOLD_SESSION_CLOSED);
+}
+
+static void other_principals_and_cells_are_refused(void **state)
+{
+	struct world *w = scene_new(CELL_FORMAT);
+	struct request r = report_of(w, session_of(w, USER), false);
+
+	assert_int_equal(ask(w, ADMINISTRATOR, &r)->error, ERROR_PERMISSION_DENIED);
+	r.cell_id.size--;
+	assert_int_equal(ask(w, USER, &r)->error, ERROR_WRONG_CELL);
+	r.cell_id = bytes_of_text("0123456789abcdef");
+	assert_int_equal(ask(w, USER, &r)->error, ERROR_WRONG_CELL);
+	r.cell_id = BYTES_NONE;
+	assert_int_equal(ask(w, USER, &r)->error, ERROR_INVALID_ARGUMENT);
+	assert_non_null(cell_session(w->cell, r.report_death.session));
+	scene_free(w);
+}
+
+static void concurrent_reports_succeed_despite_a_full_log(void **state)
+{
+	struct world *w = scene_new(CELL_FORMAT);
+	struct request r = report_of(w, session_of(w, USER), false);
+	struct call_id first, second;
+
+	w->hold = true;
+	first = world_send(w, 0, &r);
+	second = world_send(w, 0, &r);
+	world_refuse_next(w, ERROR_RESOURCE_EXHAUSTED);
+	assert_null(world_answer(w, first));
+	w->hold = false;
+	world_take(w);
+	world_pass(w, NS_PER_S);
+	assert_reported(&world_answer(w, second)->reply, true);
+	assert_reported(&world_answer(w, first)->reply, false);
+	scene_free(w);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(the_lock_delay_is_kept_unless_it_is_skipped),
+		cmocka_unit_test(an_older_format_uses_older_reasons),
+		cmocka_unit_test(other_principals_and_cells_are_refused),
+		cmocka_unit_test(concurrent_reports_succeed_despite_a_full_log),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
