@@ -11,6 +11,7 @@
 
 #include "base/os/fatal_signal.h"
 #include "child/child.h"
+#include "support/session_file.h"
 
 /* Returns where the command's name stands.
  * Options may stand before it too: `chubby --servers X status`. */
@@ -65,6 +66,9 @@ static int command_run(struct cli *c, int argc, char **argv)
 		trailing_slash_remove(c->arguments[0]);
 	status = settings_complete(&c->settings);
 	chubby_use_tls(c->settings.tls);
+	/* The death of this process proves nothing about work that it has not started. Commands
+	 * that run a program under a lock enable session files again. */
+	session_files_set_mode(SESSION_FILES_OFF);
 	if (status == 0 && !m->no_cell_choice)
 		status = cell_choose_by_arguments(c);
 	if (status == 0)

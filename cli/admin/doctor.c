@@ -14,6 +14,7 @@
 #include "doctor.h"
 #include "admin.h"
 #include "status_capacity.h"
+#include "support/session_file.h"
 
 #define SERVER_TIMEOUT_MS 1500
 #define LOOKUP_PATIENCE_S 2
@@ -745,6 +746,20 @@ static void look_at_names(const struct diagnosis *p, struct findings *f)
 	end_part(f, "names", "all addresses are found from here");
 }
 
+static void look_at_session_files(struct findings *f)
+{
+	char *directory = getenv(SESSION_DIR_VARIABLE), *problem;
+
+	if (directory == NULL || directory[0] == '\0')
+		return;
+	problem = doctor_session_files_problem(directory);
+	if (problem != NULL)
+		find(f, VERDICT_WRONG, "session dir", doctor_session_files_advice, "%s: %s",
+		     directory, problem);
+	end_part(f, "session dir", "session files and file leases work for this user");
+	free(problem);
+}
+
 static void look_at_this_machine(struct findings *f)
 {
 	struct timex t = {0};
@@ -753,6 +768,7 @@ static void look_at_this_machine(struct findings *f)
 		find(f, VERDICT_NOTE, "this clock", "start chrony or systemd-timesyncd",
 		     "no time service keeps the clock of this machine right");
 	end_part(f, "this clock", "a time service keeps it right");
+	look_at_session_files(f);
 }
 
 /* ---- the round ------------------------------------------------------------------------------ */
@@ -915,8 +931,9 @@ const struct command command_doctor = {
 	.summary = "diagnose problems and suggest fixes",
 	.details = "Checks redundancy, capacity, versions, clocks, disks, open-file limits,\n"
 		   "certificates, web ports, name resolution and file corruption on all\n"
-		   "replicas. Also checks the gateways and this machine's clock. If the cell\n"
-		   "is not committing writes, reports the likely replica and cause.\n"
+		   "replicas. Also checks the gateways, this machine's clock and\n"
+		   "$CHUBBY_SESSION_DIR. If the cell is not committing writes, reports the\n"
+		   "likely replica and cause.\n"
 		   "\n"
 		   "Exit status: 0 if healthy, 1 if there is a problem, 69 if no replica\n"
 		   "responds.\n",

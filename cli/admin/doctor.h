@@ -16,4 +16,9 @@ int64_t doctor_tokens_ahead_s(const struct reply *status, int64_t now_unix_ms,
 			      uint64_t *ret_revision);
 extern const char doctor_tokens_advice[];
 
+/* Returns why session files do not work in the directory, or NULL; the caller frees the result. If
+ * the disk hangs, a thread keeps using `directory`. */
+char *doctor_session_files_problem(char *directory);
+extern const char doctor_session_files_advice[];
+
 #endif

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/utf8.h"
+#include "support/session_file.h"
 
 /* Stands before a command that is shown with its arguments. Earlier versions always showed them,
  * behind a colon: of those a master keeps only the program's name. */
@@ -262,6 +263,8 @@ int holder_begin(struct holding *h, const struct cli *c, const struct holder_opt
 	    (o->parent == PARENT_AS_STARTED && c->command->holds_lock && command[0] == NULL &&
 	     !parent_is_to_be_outlived()))
 		parent_watch(&h->parent);
+	if (c->command->holds_lock && command[0] != NULL)
+		session_files_set_mode(SESSION_FILES_INHERITED);
 	command_describe(c, o, command, h->shown, sizeof(h->shown));
 	return session_open(h, holder_connect_ms(h));
 }

@@ -19,6 +19,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "locks.h"
+#include "support/session_file.h"
 
 #define BACKOFF_FIRST_MS 100
 /* A job that has failed before is probably at fault, so it raises the backoff only so far. */
@@ -324,6 +325,7 @@ static enum chubby_code session_renew(struct pool *p, struct chubby_error *ret_e
 	session.call_ms = 0;
 	session.on_session = on_session;
 	session.context = p;
+	session_files_set_mode(SESSION_FILES_INHERITED);
 	return chubby_connect_start(&session, &p->cell, ret_error);
 }
 

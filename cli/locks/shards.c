@@ -12,6 +12,7 @@
 #include "inspect/inspect.h"
 #include "locks.h"
 #include "support/config.h"
+#include "support/session_file.h"
 
 static struct {
 	struct holder_options holder;
@@ -181,6 +182,7 @@ static int shards_main(const struct cli *c)
 		return EXIT_USAGE;
 	}
 	w.count = (uint32_t)count;
+	session_files_set_mode(SESSION_FILES_INHERITED);
 	if (chubby_shards_new(c->arguments[0], w.count, &w.shards, &e) != CHUBBY_OK)
 		return failure(&e);
 	chubby_shards_set_log(w.shards, on_log, NULL);

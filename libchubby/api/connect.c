@@ -113,6 +113,7 @@ static void cell_free(struct chubby *cell)
 	pthread_mutex_destroy(&cell->calls_mutex);
 	pthread_cond_destroy(&cell->users_changed);
 	route_refresh_release(&cell->refresh);
+	session_files_release(&cell->files);
 	free(cell->cell);
 	free(cell->host);
 	free(cell->command);
@@ -145,6 +146,7 @@ static struct session *session_begin(const struct chubby *cell, const struct chu
 		.server_count = cell->servers.count,
 		.servers = (const char *const *)cell->servers.addresses,
 		.cell_id = e->has_id ? e->id : NULL,
+		.begins_paused = cell->files.directory != NULL,
 	};
 
 	clock_random_bytes(&config.seed, sizeof(config.seed));
@@ -239,6 +241,7 @@ static enum chubby_code cell_make(const struct destination *d, const struct cell
 	cache_exit_watch(); /* after OpenSSL is loaded, so that it runs before OpenSSL ends */
 	cell = cell_new(d, &servers, tls);
 	discovery_init(cell, r, clock_now_ns(), connect_timeout_ns(d->config));
+	liveness_init(cell);
 	cell->session = session_begin(cell, d->config, &r->entry);
 	*ret_cell = cell;
 	return CHUBBY_OK;
@@ -314,6 +317,7 @@ static enum chubby_code connect_finish(struct chubby *cell, struct chubby **ret_
 	enum chubby_code code;
 
 	connect_await(cell);
+	session_files_await(&cell->files);
 	if (cell->connect_error == ERROR_OK) {
 		*ret_cell = cell;
 		return CHUBBY_OK;
@@ -442,6 +446,7 @@ bool operator_disconnect(struct chubby *cell)
 	if (!session_driver_post(cell, p))
 		free(p);
 	library_thread_remove(cell);
+	session_files_await(&cell->files);
 	known = session_end_is_known(cell->session);
 	if (is_left(cell))
 		cell_free(cell);

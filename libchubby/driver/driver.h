@@ -9,6 +9,7 @@
  *   library_thread.c    the thread that serves all sessions of the process
  *   session_driver.c    one session on it: feeds the core (session/), carries out its actions
  *   discovery.c         gives a session the servers that DNS names
+ *   liveness.c          gives a session the file by which `chubby reap` detects a crash
  *   call.h              the one path of all calls, those that block and those that do not
  *   results.c           the results of chubby.h, made from answers
  *   cache.h             the cache, and its files
@@ -36,6 +37,7 @@
 #include "driver/event_queue.h"
 #include "driver/library_thread.h"
 #include "support/route_refresh.h"
+#include "support/session_file.h"
 #include "session/hold.h"
 #include "session/session.h"
 
@@ -91,6 +93,10 @@ struct chubby {
 	bool own_connection;
 	struct session *session; /* the library thread's */
 	int64_t input_ns;        /* the time of its latest input */
+
+	struct session_files files;
+	uint64_t file_session; /* the library thread's: the session of the current file, or 0 */
+	bool awaits_file;      /* the library thread's: that session is still paused */
 
 	pthread_mutex_t inbox_mutex; /* guards the next three */
 	struct post *inbox_head, *inbox_tail;
@@ -171,6 +177,14 @@ void discovery_init(struct chubby *cell, const struct cell_route *route, int64_t
 /* Begins a lookup that is due, or takes its result. True: `cell->servers` was replaced. */
 bool discovery_step(struct chubby *cell, int64_t now_ns);
 int64_t discovery_due_ns(const struct chubby *cell);
+
+/* ---- liveness.c: on the library thread ------------------------------------------------------- */
+/* Reads the environment. It is called before the library thread knows the connection. */
+void liveness_init(struct chubby *cell);
+/* Starts to create or remove a file if a session has begun or ended. */
+void liveness_follow(struct chubby *cell);
+/* Resumes the paused session if the wait for its file is over. */
+void liveness_step(struct chubby *cell, int64_t now_ns);
 
 /* ---- session_driver.c: on the library thread ------------------------------------------------- */
 /* Handles the inbox; the first call begins the session. */

@@ -11,6 +11,7 @@
 #include "driver/cache.h"
 #include "support/callback_threads.h"
 #include "driver/library_thread.h"
+#include "support/session_file.h"
 #include "support/tls_choice.h"
 #include "transport/descriptors.h"
 #include "transport/openssl.h"
@@ -34,6 +35,7 @@ static void child_begins(void)
 	callback_threads_forked();
 	library_thread_forked();
 	cache_exit_forked();
+	session_files_forked();
 }
 
 static void begin(void)

@@ -268,6 +268,8 @@ static void actions_carry_out(struct chubby *cell, struct arena *message)
 	const struct session_action *actions = session_actions(cell->session, &count);
 
 	publish(cell);
+	if (cell->files.directory != NULL)
+		liveness_follow(cell);
 	watches_accept(cell, actions, count);
 	for (uint32_t i = 0; i < count; i++) {
 		const struct session_action *a = &actions[i];
@@ -439,6 +441,14 @@ static void route_follow(struct chubby *cell)
 	actions_carry_out(cell, NULL);
 }
 
+static void file_follow(struct chubby *cell)
+{
+	if (!cell->awaits_file)
+		return;
+	liveness_step(cell, input_time(cell));
+	actions_carry_out(cell, NULL);
+}
+
 void session_driver_posted(struct chubby *cell)
 {
 	if (cell->member.user == NULL) {
@@ -451,6 +461,7 @@ void session_driver_posted(struct chubby *cell)
 	route_follow(cell);
 	link_activity_report(cell, clock_now_ns());
 	posts_handle(cell);
+	file_follow(cell);
 }
 
 void session_driver_event(struct chubby *cell, struct transport_event *ev)
@@ -493,6 +504,7 @@ void session_driver_tick(struct chubby *cell)
 	session_tick(cell->session, now_ns);
 	actions_carry_out(cell, NULL);
 	route_follow(cell);
+	file_follow(cell);
 }
 
 void session_driver_cache_end(struct chubby *cell)
@@ -506,7 +518,9 @@ void session_driver_cache_end(struct chubby *cell)
 
 int64_t session_driver_next_tick(const struct chubby *cell)
 {
-	return time_earlier(session_next_tick(cell->session),
+	const int64_t file_ns = cell->awaits_file ? session_files_due_ns(&cell->files) : TIME_NEVER;
+
+	return time_earlier(time_earlier(session_next_tick(cell->session), file_ns),
 			    time_earlier(spare_handles_due_ns(cell), discovery_due_ns(cell)));
 }
 

@@ -161,7 +161,7 @@ func (s *session) turn(ctx context.Context, how manner, number *uint64) (*link, 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	err := s.await(ctx, func() bool {
-		return s.isLinked() &&
+		return s.isLinked() && !s.awaitsFile &&
 			(!wantsNumber || len(s.unanswered) == 0 || s.number+1 < s.unanswered[0]+window)
 	})
 	if err != nil {

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"chubby.invalid/chubby.git/libchubby/go/internal/sessionfile"
 )
 
 // A Config says how to reach the cell. The zero value finds it as the tool chubby does: by the
@@ -77,10 +79,14 @@ type settings struct {
 	usual      route // of the default servers
 	hasServers bool  // somebody has named them
 	ownTLS     bool  // Config.TLS wins over the table
+
+	sessionDir string // empty if sessions have no files
+	createFile func(path string) (remove func(), err error)
 }
 
 func settle(config Config) (*settings, error) {
 	s := &settings{Config: config, ownTLS: config.TLS != ""}
+	s.sessionDir, s.createFile = sessionfile.Directory(), sessionfile.Create
 	s.Lease = cmp.Or(s.Lease, 12*time.Second)
 	s.ConnectTimeout = cmp.Or(s.ConnectTimeout, 10*time.Second)
 	s.StopTimeout = cmp.Or(s.StopTimeout, 20*time.Second)

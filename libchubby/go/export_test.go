@@ -65,3 +65,12 @@ func (c *Client) Remembered() int {
 	defer s.mu.Unlock()
 	return len(s.locks) + len(s.idle) + len(s.unanswered)
 }
+
+// StallDisk blocks the creation of session files until the channel is closed.
+func (c *Client) StallDisk(until <-chan struct{}) {
+	create := c.settings.createFile
+	c.settings.createFile = func(path string) (func(), error) {
+		<-until
+		return create(path)
+	}
+}

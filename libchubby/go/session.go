@@ -48,6 +48,7 @@ type session struct {
 	changed    chan struct{} // is closed when link, leaseEnd or the window has changed
 	link       *link
 	id, epoch  uint64 // Only run writes these two.
+	awaitsFile bool   // calls wait for the session file
 	leaseEnd   time.Duration
 	bookmark   bookmark
 	number     uint64   // of the last change
@@ -373,6 +374,7 @@ func (s *session) create(k *link) (*conn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.id, s.epoch, s.cellID = made.GetSessionId(), made.GetEpoch(), made.GetCellId()
+	s.keepFile()
 	s.client.logLater(slog.LevelDebug, "chubby: new session", "session", s.id, "master", s.master)
 	return nil, nil
 }

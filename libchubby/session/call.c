@@ -198,7 +198,7 @@ static void call_send(struct session *s, struct call *c)
  * to wait. */
 void calls_pump(struct session *s)
 {
-	if (s->link_state != LINK_LIVE || s->state != SESSION_SAFE)
+	if (s->link_state != LINK_LIVE || s->state != SESSION_SAFE || s->is_paused)
 		return;
 	while (s->sent.count < SESSION_IN_FLIGHT_MAX) {
 		struct call *change = order_next(s), *look = s->looks.head;
@@ -209,6 +209,12 @@ void calls_pump(struct session *s)
 		call_send(s, look == NULL || (change != NULL && change->id < look->id) ? change
 										       : look);
 	}
+}
+
+void session_resume(struct session *s, int64_t now_ns)
+{
+	s->is_paused = false;
+	session_tick(s, now_ns);
 }
 
 /* Queues the calls of a lost link again. They go first on the next link, in their old order. */

@@ -248,6 +248,7 @@ static void created(struct session *s, const struct reply *r)
 		return;
 	}
 	s->id = r->create_session.session;
+	s->is_paused = s->config.begins_paused;
 	s->by_socket = address_unix_path(bytes_of_text(s->servers[s->link_server].address)) != NULL;
 	s->epoch = r->epoch;
 	cell_joined(s, r);

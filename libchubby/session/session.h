@@ -111,6 +111,7 @@ struct session_config {
 	 * another name, to which other masters do not give its session. */
 	bool certified;
 	const uint8_t *cell_id; /* copied; no cell with another id gets a session; NULL: any */
+	bool begins_paused;     /* each new session sends calls only after session_resume() */
 };
 
 enum session_action_kind {
@@ -197,6 +198,8 @@ struct session_request {
  * A CLAIM is repeated for its whole `wait_ns`, which may be TIME_NEVER; after that it succeeds
  * without a grant. In the result of a CLAIM or an EXTEND, `left_ns` counts from now. */
 uint64_t session_call(struct session *s, int64_t now_ns, const struct session_request *r);
+/* Lets a session that began paused send its calls. Its lease is renewed during the pause. */
+void session_resume(struct session *s, int64_t now_ns);
 /* Ends the call with CANCELLED, unless it is done already. What was sent may still take effect;
  * a lock or a handle that the call gets is given back. Until then, calls for the lock of the
  * same handle wait. */

@@ -193,6 +193,7 @@ struct session {
 	int64_t close_limit_ns; /* the latest time to which probes may move close_at_ns */
 	bool closing;
 	bool connected; /* once, at least */
+	bool is_paused; /* until session_resume() */
 	bool end_answered;
 	uint64_t end_call_id; /* the EndSession on this link; 0: none */
 	int64_t end_sent_ns;

@@ -67,6 +67,9 @@ foreach name, folder : {'clock_shim': 'programs', 'shelf_shim': 'storage', 'stal
     override_options: ['b_sanitize=none'])}
 endforeach
 
+cell_programs += {'hung_disk_shim': shared_library('hung_disk_shim', 'reap/hung_disk_shim.c',
+  override_options: ['b_sanitize=none'])}
+
 # The first release, built from the history, runs in cells that are being upgraded. It needs a
 # library that this version does not; without that, its cases are skipped.
 release_commits = []
@@ -282,6 +285,7 @@ cell_tests += [
 cell_tests += [
   ['bad_master',      'cell',     400, 'holder stall_shim'],
   ['slow_disks',      'cell',     600, 'holder stall_shim'],
+  ['session_files',   'cell',     300, 'hung_disk_shim'],
   ['thin_links',      'alone',    400, 'holder stall_shim'],
   ['bad_master-long', 'nightly',  600, 'holder stall_shim', 'bad_master'],
   ['slow_disks-long', 'nightly', 3600, 'holder stall_shim', 'slow_disks'],

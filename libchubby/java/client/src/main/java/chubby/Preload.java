@@ -51,7 +51,7 @@ final class Preload {
         initialize(Preload.class.getPackageName() + ".",
                 "Acquisition", "Change$Kind", "ChubbyException$1", "ConnectionState",
                 "ErrorCode", "FencedLock", "HostLookup", "Job", "LockOptions",
-                "LossInterrupt", "Search$1", "Watch$1");
+                "LossInterrupt", "Search$1", "SessionFile", "Watch$1");
         initialize(Any.class.getPackageName() + ".",
                 "Any", "LongArrayList", "UnknownFieldSet$Field");
         initialize(Status.class.getPackageName() + ".internal.",

@@ -70,6 +70,9 @@ final class Session extends Recoverable {
     /** The limit of the cell that keeps the session from beginning, or null. */
     private ChubbyException limit;
     private boolean isReady;
+    private SessionFile file;
+    /** Calls wait for the session file, but lease renewal does not. */
+    private boolean awaitsFile;
     private boolean needsMaster = true;
     /** Number of links since the last one on which the master has answered. */
     private int vainLinks;
@@ -116,7 +119,7 @@ final class Session extends Recoverable {
     }
 
     Link readyLink() {
-        return isReady ? link : null;
+        return isReady && !awaitsFile ? link : null;
     }
 
     Wire.Header.Builder header() {
@@ -295,8 +298,32 @@ final class Session extends Recoverable {
                     epoch = reply.getEpoch();
                     returnWithinMs = reply.getReturnWithinMs();
                     cell.wasReached = true;
+                    keepFile();
                     renew(sentMs, sentUnixMs, reply.getLeaseMs());
                 });
+    }
+
+    private void keepFile() {
+        String name = cell.settings.sessionFile(cellId, id);
+        if (name != null && ended == null) {
+            file = new SessionFile(name);
+            cell.later(SessionFile.WAIT_MS, this::endFileWait);
+            cell.threads.run(() -> file.keep(this::endFileWait));
+            awaitsFile = true;
+        }
+    }
+
+    private void endFileWait() {
+        synchronized (cell) {
+            try {
+                if (awaitsFile) {
+                    awaitsFile = false;
+                    calls.sendAll();
+                }
+            } catch (Throwable e) {
+                failed(e);
+            }
+        }
     }
 
     /**
@@ -500,6 +527,9 @@ final class Session extends Recoverable {
     }
 
     private void finishEnd() {
+        if (file != null) {
+            file.end();
+        }
         cell.notifyAll();
         closeLink();
         leaseTimer.cancel(false);

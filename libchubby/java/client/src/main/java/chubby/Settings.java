@@ -85,6 +85,17 @@ final class Settings {
         return found.find() ? Long.parseUnsignedLong(found.group(1)) : 0;
     }
 
+    /** Returns the path of a session's file, or null if sessions have no files. */
+    String sessionFile(ByteString cellId, long session) {
+        String directory = environment.getOrDefault("CHUBBY_SESSION_DIR", "");
+        if (directory.isEmpty() || cellId.isEmpty()
+                || !"Linux".equals(System.getProperty("os.name"))) {
+            return null;
+        }
+        return directory + "/" + HexFormat.of().formatHex(cellId.toByteArray()) + "-"
+                + Long.toUnsignedString(session);
+    }
+
     /** Returns the user's file with this name and the machine's, if they exist. */
     List<Path> files(String name) {
         String own = environment.getOrDefault("XDG_CONFIG_HOME", "");
