@@ -25,6 +25,8 @@ struct cell_genesis sim_cell(const struct world *w)
 
 	if (w->options->old_cell)
 		genesis.format = 0;
+	else if (w->options->profile->reaper && w->seed % 4 == 0)
+		genesis.format = CELL_FORMAT_DEATHS - 1;
 	return genesis;
 }
 
