@@ -10,12 +10,14 @@
 #include "files/files.h"
 #include "inspect/inspect.h"
 #include "locks/locks.h"
+#include "reap/reap.h"
 #include "space/space.h"
 
 /* Columns that a synopsis may take in the overview, beside its summary. */
 #define SYNOPSIS_COLUMNS 26u
 #define NAME_COLUMNS 8
 
+/* clang-format off */
 const struct command *const commands[] = {
 	&command_lock,
 	&command_claim,
@@ -26,6 +28,7 @@ const struct command *const commands[] = {
 	&command_history,
 	&command_deadlocks,
 	&command_revoke,
+	&command_reap,
 	&command_check,
 	&command_fence,
 	&command_ls,
@@ -65,6 +68,7 @@ const struct command *const commands[] = {
 	&command_help,
 	NULL,
 };
+/* clang-format on */
 
 #define COMMAND_COUNT (sizeof(commands) / sizeof(commands[0]) - 1)
 

@@ -75,6 +75,8 @@ static void argument_take(struct line *l, const char *word)
 /* Tells whether another program's command line begins with this word. */
 static bool begins_command_line(const struct line *l, const char *word)
 {
+	if (l->cli.command != NULL && l->cli.command->grammar == COMMAND_ONLY)
+		return l->no_options || word[0] != '-';
 	if (l->arguments <= 0)
 		return false;
 	if (l->cli.command->grammar == COMMAND_AFTER_DASHES)

@@ -124,6 +124,7 @@ struct holding {
 	int ended_by; /* the signal that ended the wait, the holding or the command; 0: none */
 
 	/* These belong to a command: */
+	bool only_wraps; /* as in struct run_environment */
 	struct run command;
 	struct forward forward;
 	struct stop stop;
@@ -175,6 +176,9 @@ int holder_run(const struct cli *c, const struct holder_options *o, const char *
 int holder_begin(struct holding *h, const struct cli *c, const struct holder_options *o,
 		 const char *path, char *const command[], bool takes_signals);
 int holder_end(struct holding *h, int status);
+/* Does the same as holder_begin(), but does not open a session. */
+void holder_prepare(struct holding *h, const struct cli *c, const struct holder_options *o,
+		    const char *path, char *const command[], bool takes_signals);
 /* The second step: calls `obtain` in as many sessions as it takes. The caller calls `release` for
  * the last one. */
 int holder_obtain(struct holding *h, const struct holder *kind, void *context);

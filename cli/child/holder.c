@@ -245,8 +245,8 @@ static int session_open(struct holding *h, int64_t connect_ms)
 	return chubby_connect_start(&session, &h->cell, &e) == CHUBBY_OK ? 0 : failure(&e);
 }
 
-int holder_begin(struct holding *h, const struct cli *c, const struct holder_options *o,
-		 const char *path, char *const command[], bool takes_signals)
+void holder_prepare(struct holding *h, const struct cli *c, const struct holder_options *o,
+		    const char *path, char *const command[], bool takes_signals)
 {
 	*h = (struct holding){.cli = c,
 			      .options = o,
@@ -263,6 +263,12 @@ int holder_begin(struct holding *h, const struct cli *c, const struct holder_opt
 	    (o->parent == PARENT_AS_STARTED && c->command->holds_lock && command[0] == NULL &&
 	     !parent_is_to_be_outlived()))
 		parent_watch(&h->parent);
+}
+
+int holder_begin(struct holding *h, const struct cli *c, const struct holder_options *o,
+		 const char *path, char *const command[], bool takes_signals)
+{
+	holder_prepare(h, c, o, path, command, takes_signals);
 	if (c->command->holds_lock && command[0] != NULL)
 		session_files_set_mode(SESSION_FILES_INHERITED);
 	command_describe(c, o, command, h->shown, sizeof(h->shown));

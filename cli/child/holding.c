@@ -265,8 +265,9 @@ int hold_for_command(struct holding *h, char *const command[], int input)
 		.fence_name = h->fence_name,
 		.fencing_token = h->held ? chubby_token(h->handle) : 0,
 		.input = input,
+		.only_wraps = h->only_wraps,
 	};
-	char *outer = nested_outer(), *within = operator_within(h->cell);
+	char *outer = nested_outer(), *within = h->only_wraps ? NULL : operator_within(h->cell);
 	int status;
 
 	e.outer_sequencers = outer;

@@ -32,6 +32,9 @@ struct signals {
 void signals_take(struct signals *s, bool pipe_ignored);
 /* Reads the next one into `ret_info`; returns 0 if there is none. */
 int signals_next(const struct signals *s, struct signalfd_siginfo *ret_info);
+/* Reads all pending signals when there is no command to pass them to, and stops this process if one
+ * asks for that. Returns whether one asks it to end. */
+bool signals_drain(const struct signals *s);
 /* Makes everything as it was before signals_take(), in a child that becomes another program. */
 void signals_restore(const struct signals *s);
 
@@ -58,6 +61,8 @@ struct run_environment {
 	uint64_t fencing_token;
 	int input;  /* becomes its standard input; -1: that of this process */
 	int output; /* becomes its standard output; 0: that of this process */
+	/* This process has no session, but stands in for the command towards a service manager. */
+	bool only_wraps;
 };
 
 /* A command that was started. */
@@ -68,6 +73,7 @@ struct run {
 	uint64_t started_at; /* in the unit of /proc/PID/stat; 0 without /proc */
 	bool had_siblings;   /* there were children before the command */
 	bool failed;         /* run_ended() has found that it could not be run */
+	bool only_wraps;     /* as in its environment */
 };
 
 /* Gives later commands a variable with a number. */

@@ -66,10 +66,10 @@ static int environment_set(const struct run_environment *e, char *ret_digits[NUM
 {
 	char token[24];
 
-	if (e->sequencer == NULL)
+	if (e->sequencer == NULL && (!e->only_wraps || numbers_make_room(ret_digits)))
 		return 0;
 	snprintf(token, sizeof(token), "%" PRIu64, e->fencing_token);
-	if (setenv("CHUBBY_LOCK_PATH", e->path, 1) == 0 &&
+	if (e->sequencer != NULL && setenv("CHUBBY_LOCK_PATH", e->path, 1) == 0 &&
 	    setenv("CHUBBY_SEQUENCER", e->sequencer, 1) == 0 &&
 	    setenv("CHUBBY_FENCE_NAME", e->fence_name, 1) == 0 &&
 	    setenv(WITHIN_VARIABLE, e->within, 1) == 0 &&
@@ -161,6 +161,7 @@ int run_start(char *const argv[], const struct run_environment *environment,
 				.line = lines[0],
 				.name = argv[0],
 				.started_at = process_read(pid, &p) ? p.started_at : 0,
+				.only_wraps = environment->only_wraps,
 				.had_siblings = had_siblings};
 	return 0;
 }

@@ -40,6 +40,20 @@ int signals_next(const struct signals *s, struct signalfd_siginfo *ret_info)
 	return 0;
 }
 
+bool signals_drain(const struct signals *s)
+{
+	struct signalfd_siginfo info;
+	bool is_asked = false;
+	int number;
+
+	while ((number = signals_next(s, &info)) != 0) {
+		is_asked |= signal_asks_to_end(number);
+		if (signal_effect(number) == SIGNAL_STOPS)
+			signal_act_by_default(number);
+	}
+	return is_asked;
+}
+
 void signals_restore(const struct signals *s)
 {
 	sigaction(SIGCHLD, &s->on_child, NULL);

@@ -50,7 +50,10 @@ static void say_who_is_left(struct stop *s, const struct descendants *left)
 
 	s->say_at_ns = clock_now_ns() + SAY_AGAIN_NS;
 	descendants_format(left, left->refused, who, sizeof(who));
-	if (left->refused > 0)
+	if (s->command->only_wraps)
+		say("cannot stop %s%s; dead sessions are reported only after it exits", who,
+		    left->refused > 0 ? ", which runs as another user" : "");
+	else if (left->refused > 0)
 		say("cannot stop %s: not permitted, since it runs as another user. It goes on "
 		    "without the lock; kill it as root",
 		    who);

@@ -65,12 +65,10 @@ static void lookup_done(void *is_done)
 	sem_post(is_done);
 }
 
-/* Fills in the servers that DNS names. */
-static enum chubby_code servers_look_up(const struct cli *c, struct cell_route *r,
-					struct chubby_error *ret_error)
+enum chubby_code cell_servers_look_up(struct cell_route *r, int64_t wait_ms,
+				      struct chubby_error *ret_error)
 {
 	static const struct service_found unanswered = {.result = SERVICE_UNANSWERED};
-	const int64_t wait_ms = cell_options(c).connect_ms;
 	const struct service_found *found;
 	enum chubby_code code;
 	struct timespec until;
@@ -97,8 +95,9 @@ static enum chubby_code servers_look_up(const struct cli *c, struct cell_route *
 
 static enum chubby_code route_take(struct cli *c, struct chubby_error *ret_error)
 {
+	const int64_t wait_ms = cell_options(c).connect_ms;
 	const enum chubby_code code = chosen.service != NULL
-					      ? servers_look_up(c, &chosen, ret_error)
+					      ? cell_servers_look_up(&chosen, wait_ms, ret_error)
 					      : CHUBBY_OK;
 	struct settings *s = &c->settings;
 

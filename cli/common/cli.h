@@ -152,6 +152,10 @@ MUST_USE enum chubby_code cell_choose(struct cli *c, const char *const paths[], 
 				      struct chubby_error *ret_error);
 /* Does that for the command's arguments. Returns 0, or an exit code after a message. */
 int cell_choose_by_arguments(struct cli *c);
+struct cell_route;
+/* Fills in the servers that DNS names for `r->service`. Any thread may call this. */
+MUST_USE enum chubby_code cell_servers_look_up(struct cell_route *r, int64_t wait_ms,
+					       struct chubby_error *ret_error);
 
 /* ---- connect.c ---- */
 /* Opens a session by the settings. Returns 0, or an exit code after a message. */

@@ -71,6 +71,7 @@ enum grammar {
 	OPTIONS_FIRST,        /* at the first argument */
 	COMMAND_AFTER_PATH,   /* at the second argument, which begins another program's words */
 	COMMAND_AFTER_DASHES, /* at "--", behind which another program's words may follow */
+	COMMAND_ONLY,         /* at the first argument, which begins another program's words */
 };
 
 /* The kind of an argument, for completion. Paths and sequencers also choose the cell. */

@@ -205,7 +205,9 @@ int options_parse(struct cli *c, int argc, char **argv)
 {
 	const enum grammar grammar = c->command->grammar;
 	/* So many arguments may have options behind them. */
-	const int most = grammar == OPTIONS_FIRST ? 0 : grammar == COMMAND_AFTER_PATH ? 1 : INT_MAX;
+	const int most = grammar == OPTIONS_FIRST || grammar == COMMAND_ONLY ? 0
+			 : grammar == COMMAND_AFTER_PATH                     ? 1
+									     : INT_MAX;
 	struct parser p;
 	int option, status, taken = 0;
 	bool ended = false;
@@ -234,6 +236,7 @@ int options_parse(struct cli *c, int argc, char **argv)
 	}
 	c->separated = ended && taken > 0 &&
 		       (grammar == COMMAND_AFTER_PATH || grammar == COMMAND_AFTER_DASHES);
+	c->separated |= ended && grammar == COMMAND_ONLY;
 	c->before_separator = taken;
 	/* Move the rest with the NULL behind it. */
 	memmove(&argv[1 + taken], &argv[optind], (size_t)(argc - optind + 1) * sizeof(argv[0]));

@@ -128,6 +128,7 @@ cell_tests = [
   ['cell_restore',     'cell',    300, ''],
   ['claim_tool',       'cell',    300, 'claim_library'],
   ['http_gateway',     'cell',    300, ''],
+  ['reap_tool',        'cell',    300, 'holder'],
   ['cli',              'cell',    240, ''],
   ['clock',            'cell',    180, 'clock_shim worker'],
   ['completion',       'cell',    120, ''],
