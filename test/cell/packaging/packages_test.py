@@ -423,6 +423,7 @@ def contents():
     WORLD.on(DESK, "apt-get install -y ./packages/*.deb")
     for package, paths in {
             "chubby": ["/usr/bin/chubby", "/usr/share/man/man1/chubby.1.gz",
+                       "/usr/share/doc/chubby/examples/billing.service",
                        "/usr/share/bash-completion/completions/chubby",
                        "/usr/share/zsh/vendor-completions/_chubby",
                        "/usr/share/fish/vendor_completions.d/chubby.fish"],

@@ -1,5 +1,6 @@
-"""The services of a replica and a gateway under a real systemd, in a container of its own: this
-machine's files behind an overlay, and no network. What happens there leaves nothing behind.
+"""The services of a replica, a gateway and an application under a real systemd, in a container of
+its own: this machine's files behind an overlay, and no network. What happens there leaves nothing
+behind.
 """
 import os
 import shutil
@@ -27,12 +28,20 @@ StandardOutput=file:/test/out
 StandardError=file:/test/err
 """
 
+# The program of the example unit. Its helper has no session file, and outlives it until told to go.
+BILLING = """#!/bin/sh
+trap '' TERM
+until [ -e /run/helper-may-exit ]; do sleep 0.05; done &
+trap - TERM
+exec chubby lock --lease 60 --lock-delay 0 /ls/s/billing -- sleep 600
+"""
+
 SCRIPT = """
 cp /test/chubbyd /test/chubby /usr/bin
 systemd-sysusers /test/chubbyd.sysusers
 mkdir -p /etc/chubby /etc/systemd/system/chubbyd.service.d
 cp /test/chubbyd.conf /test/chubby-gateway.conf /etc/chubby
-cp /test/chubbyd.service /test/chubby-gateway.service /etc/systemd/system
+cp /test/chubbyd.service /test/chubby-gateway.service /test/billing.service /etc/systemd/system
 ip link set lo up
 rm -rf /var/lib/chubby
 chubbyd init --cell s --out /made --replica 1=127.0.0.1:7401,127.0.0.1:7501,127.0.0.1:7601
@@ -46,7 +55,11 @@ backup_made() { until ls /mnt/nas/chubby/*.backup; do sleep 0.1; done; }
 # Waits for a line, since audit log and journal are written a moment later.
 audited() { until grep -q "$1" /var/log/chubby.log; do sleep 0.1; done; }
 logged() { until journalctl -u "${2:-chubbyd}" | grep -q "$1"; do sleep 0.1; done; }
-export -f backup_made audited logged
+eventually() { until "$@"; do sleep 0.1; done; }
+is_held() { chubby who --json "$1" | jq -en 'input.holders | length == 1'; }
+has_state() { [ "$(systemctl show --property SubState --value "$1")" = "$2" ]; }
+has_deaths() { [ "$(chubby history --json "$1" | jq -r '.holds[].end' | grep -c died)" = "$2" ]; }
+export -f backup_made audited logged eventually is_held has_state has_deaths
 
 cp -r /made/1 /var/lib/chubby
 chown -R chubby: /var/lib/chubby
@@ -99,6 +112,44 @@ tell gateway-reload systemctl reload chubby-gateway
 tell gateway-has-reloaded bash -c 'logged "changed max-connections" chubby-gateway'
 systemctl stop chubby-gateway
 
+# The same service with the HTTP API, set up as for other machines.
+secret=$(openssl rand -hex 32)
+echo "ci /ls/s/ci $secret" >/secrets
+install -m 640 -g chubby-gateway /secrets /etc/chubby/gateway/http-secrets
+chubby mkdir /ls/s/ci
+cp /test/chubby-gateway.conf /etc/chubby
+set_to servers $CHUBBY_SERVERS chubby-gateway
+set_to cell s chubby-gateway
+set_to http 127.0.0.1:7480 chubby-gateway
+set_to http-tls /etc/chubby/gateway/client-port chubby-gateway
+set_to http-secrets /etc/chubby/gateway/http-secrets chubby-gateway
+curl="curl -fsS --retry 5 --cacert /a/ca.crt"
+url="https://127.0.0.1:7480/v1/claims/ls/s/ci/deploy?id=run-1"
+tell http systemctl start chubby-gateway
+tell http-without-secret $curl -X PUT "$url&for=10m"
+tell http-claim $curl --oauth2-bearer $secret -X PUT "$url&for=10m"
+tell http-claim-is-held bash -c 'is_held /ls/s/ci/deploy'
+tell http-reload systemctl reload chubby-gateway
+tell http-release $curl --oauth2-bearer $secret -X DELETE "$url"
+tell http-claim-is-gone chubby lock --try /ls/s/ci/deploy -- true
+systemctl stop chubby-gateway
+
+# The example application crashes. Its lease is longer than any wait of tell().
+systemd-sysusers --inline 'u billing -'
+install -D /test/billing /usr/local/bin/billing
+env | grep ^CHUBBY_ >/etc/default/billing
+tell billing systemctl start billing
+tell billing-holds bash -c 'eventually is_held /ls/s/billing'
+systemctl kill --kill-whom=main --signal=KILL billing
+tell billing-waits-for-helper bash -c 'eventually has_state billing stop-sigterm'
+tell billing-is-not-reported-yet bash -c 'is_held /ls/s/billing'
+touch /run/helper-may-exit
+tell billing-is-reported bash -c 'eventually has_deaths /ls/s/billing 1'
+tell billing-holds-again bash -c 'eventually is_held /ls/s/billing'
+tell billing-stops systemctl stop billing
+tell billing-has-released chubby lock --try /ls/s/billing -- true
+tell billing-stop-is-no-death bash -c 'has_deaths /ls/s/billing 1'
+
 # To a larger disk: by a link, and by the settings.
 systemctl stop chubbyd
 mkdir /data
@@ -126,21 +177,22 @@ set_to data /home/chubby
 tell hidden systemctl start chubbyd
 journalctl --sync
 tell hidden-and-why bash -c 'logged "sandbox .*ProtectHome=no"'
-journalctl -u chubbyd -u chubby-gateway --no-pager -o cat >/test/log
+journalctl -u chubbyd -u chubby-gateway -u billing --no-pager -o cat >/test/log
 """
 
 NOT_ZERO = {"etc-is-closed", "usr-is-closed", "slip", "hidden", "gateway-writes",
-            "gateway-reads-data", "gateway-slip"}
+            "gateway-reads-data", "gateway-slip", "http-without-secret"}
 
 
 def boot(at):
     for name in ("build/daemon/chubbyd", "build/cli/chubby", "deploy/chubbyd.conf",
                  "deploy/chubbyd.service", "deploy/chubby-gateway.conf",
-                 "deploy/chubby-gateway.service", "deploy/debian/chubbyd.sysusers"):
+                 "deploy/chubby-gateway.service", "deploy/debian/chubbyd.sysusers",
+                 "deploy/examples/billing.service"):
         path = os.path.join(TOP, name) if name.startswith("deploy") else \
             os.path.join(cells.BUILD, name.removeprefix("build/"))
         shutil.copy(path, at)
-    for name, text in (("script", SCRIPT), ("test.service", UNIT)):
+    for name, text in (("script", SCRIPT), ("test.service", UNIT), ("billing", BILLING)):
         with open(f"{at}/{name}", "w", encoding="utf-8") as f:
             f.write(text)
     os.mkdir(f"{at}/root")
@@ -157,9 +209,10 @@ def boot(at):
 @case
 def service():
     """the service starts where its disks are away, elsewhere, links or root's; a slip is told;
-    a gateway serves in its sandbox, and is reloaded"""
+    a gateway serves ZooKeeper and HTTP clients in its sandbox, and is reloaded; the example unit
+    reports a crashed holder after its last process has exited"""
     cases.needs_root("start a container")
-    cases.needs("systemd-nspawn")
+    cases.needs("systemd-nspawn", "curl", "jq")
     with tempfile.TemporaryDirectory(prefix="chubby-systemd-") as at:
         booted = boot(at)
 
