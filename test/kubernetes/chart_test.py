@@ -5,6 +5,7 @@ import glob
 import json
 import os
 import re
+import signal
 import ssl
 import subprocess
 import sys
@@ -292,7 +293,7 @@ def cronjob(c):
 def leader(c):
     """the example's Service leads to the one pod whose program leads; a warm standby takes over
     with a larger token; a broken version leaves the leader alone; a rollout replaces all pods; a
-    program learns that its lead is lost"""
+    killed leader is reported dead; a program learns that its lead is lost"""
     def pods():
         return c.kubelet.find("shop", "app=billing")
 
@@ -333,8 +334,20 @@ def leader(c):
     c.tool("kubectl", "-n", "shop", "rollout", "status", "deployment/billing")
     third, last = c.wait_for("a leader after the rollout", lambda: leading(old))
     assert last > later and not set(old) & set(pods()), (later, last)
+
+    standbys(third)
+    killed_ms = time.time() * 1000
+    next(each for each in third.containers if each.spec["name"] == "elect").signal(signal.SIGKILL)
+    fourth, newest = c.wait_for("a leader after the crash", lambda: leading([third]))
+    history = json.loads(cell.chubby("history", "--json", "/ls/berlin/ns/shop/billing"))
+    holds = {int(hold["token"]): hold for hold in history["holds"]}
+    assert newest > last and holds[last]["end"] == "died", history
+    took_ms = holds[newest]["since_unix_ms"] - killed_ms
+    print(f"the next leader was elected {took_ms:.0f} ms after the kill")
+    cases.within(1, took_ms / 1000, "the takeover")
+
     cell.chubby("revoke", "--yes", "/ls/berlin/ns/shop/billing")
-    c.wait_for("the end of the lead", lambda: third.containers[-1].log().endswith("standing by\n"))
+    c.wait_for("the end of the lead", lambda: fourth.containers[-1].log().endswith("standing by\n"))
     c.call("DELETE", "/apis/apps/v1/namespaces/shop/deployments/billing")
 
 

@@ -47,6 +47,25 @@ spec:
         fsGroup: 1000
         seccompProfile: {type: RuntimeDefault}
       initContainers:
+        # If the container `elect` is killed, this sidecar tells the cell, and a standby takes over
+        # immediately. The program may still be finishing a piece of work at that time, so remove
+        # --no-lock-delay unless its storage checks the fencing token.
+        - name: reap
+          restartPolicy: Always
+          image: chubby:0.4.0
+          command: [chubby, reap, --follow, --no-lock-delay]
+          envFrom:
+            - configMapRef: {name: chubby-berlin}
+          env:
+            - {name: CHUBBY_TLS, value: /tls}
+            - {name: CHUBBY_SESSION_DIR, value: /sessions}
+          securityContext: &closed
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: tls, mountPath: /tls, readOnly: true}
+            - {name: sessions, mountPath: /sessions}
         # A sidecar is stopped after the program, so the pod leads until the program has exited.
         - name: elect
           restartPolicy: Always
@@ -67,6 +86,7 @@ spec:
             - configMapRef: {name: chubby-berlin}
           env:
             - {name: CHUBBY_TLS, value: /tls}
+            - {name: CHUBBY_SESSION_DIR, value: /sessions}
             - name: POD_IP
               valueFrom:
                 fieldRef: {fieldPath: status.podIP}
@@ -75,13 +95,11 @@ spec:
             httpGet: {path: /, port: 8080}
             initialDelaySeconds: 60
             periodSeconds: 5
-          securityContext: &closed
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
+          securityContext: *closed
           volumeMounts:
             - {name: tls, mountPath: /tls, readOnly: true}
             - {name: lead, mountPath: /lead}
+            - {name: sessions, mountPath: /sessions}
         # This starts a process for each connection. Under heavy traffic, use a real proxy, or let
         # clients find the leader with `chubby leader` or a client library.
         - name: forward
@@ -139,6 +157,8 @@ spec:
           emptyDir: {}
         - name: leaders
           emptyDir: {}
+        - name: sessions
+          emptyDir: {medium: Memory}
         - name: tmp
           emptyDir: {}
         - name: tls
