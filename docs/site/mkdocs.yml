@@ -44,6 +44,7 @@ nav:
       - docs/claims.md
       - docs/per-key-locks.md
       - docs/fencing.md
+      - docs/failover.md
       - docs/events.md
       - docs/cache.md
       - docs/history.md
@@ -57,6 +58,7 @@ nav:
           - docs/recipes/barrier.md
           - docs/recipes/shards.md
           - docs/recipes/configuration.md
+          - docs/recipes/copy-between-cells.md
           - docs/recipes/node-layouts.md
       - Clients:
           - Features by language: docs/clients.md

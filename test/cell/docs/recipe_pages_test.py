@@ -1,14 +1,17 @@
 """The examples of the recipe pages. Their programs are saved and their commands typed exactly as
 printed. The output must be that of the page, except for tokens, job numbers and timestamps."""
+import contextlib
 import glob
 import os
 import re
 import shlex
+import subprocess
 import tempfile
+from pathlib import Path
 
 from lib import cell as cells
-from lib.cases import case
-from lib.cell import TOP
+from lib.cases import case, long_case
+from lib.cell import TOP, wait_for
 from tour_test import Shell, steps
 
 
@@ -17,16 +20,20 @@ def form(line):
 
 
 def programs(page):
-    """Returns the programs that the page says to save, by file name."""
+    """Returns the programs that the page says to save, by file name. A systemd excerpt must come
+    from the example unit, which systemd_test.py runs."""
     with open(os.path.join(TOP, page), encoding="utf-8") as f:
         text = f.read()
     found = dict(re.findall(r"(?s) as `([\w.-]+)`:\n\n```\w+\n(.*?)```", text))
-    assert text.count("```") == 2 * (len(found) + text.count("```console\n")), \
+    excerpts = re.findall(r"(?s)```ini\n(.*?)```", text)
+    with open(os.path.join(TOP, "deploy/examples/billing.service"), encoding="utf-8") as f:
+        assert set("".join(excerpts).splitlines()) <= set(f.read().splitlines()), excerpts
+    assert text.count("```") == 2 * (len(found) + len(excerpts) + text.count("```console\n")), \
         f"{page} has a block that is neither a console session nor a program to save"
     return found
 
 
-def follow(name, order=list):
+def follow(name, order=list, **environment):
     page = f"docs/{name}.md"
     commands = list(steps(page))
     assert commands, page
@@ -38,7 +45,7 @@ def follow(name, order=list):
         build = os.path.abspath(cells.BUILD)
         shell = Shell(dict(c.env, PATH=f"{build}/cli:{os.environ['PATH']}",
                            PYTHONPATH=os.path.join(TOP, "libchubby", "python"),
-                           CHUBBY_LIBRARY=f"{build}/libchubby/libchubby.so"))
+                           CHUBBY_LIBRARY=f"{build}/libchubby/libchubby.so", **environment))
         # The last step finds surplus output, and processes that the page leaves running.
         for command, shown in [(f"cd {shlex.quote(directory)}", []), *commands,
                                ("wait; echo end", ["end"])]:
@@ -101,3 +108,61 @@ def node_layouts():
 def queue_workers():
     """a worker empties a queue"""
     follow("recipes/queue-workers")
+
+
+@case
+def failover():
+    """the lock of a program that crashes under `chubby reap` is free immediately"""
+    follow("failover")
+
+
+@contextlib.contextmanager
+def two_cells():
+    with cells.Cell(1, name="berlin", by_hand=True) as berlin, \
+            cells.Cell(1, name="tokyo", by_hand=True) as tokyo:
+        table = Path(berlin.path("cells.conf"))
+        table.write_text("".join(f"[{c.name}]\nservers = {c.servers}\ntls = none\n"
+                                 for c in (berlin, tokyo)), encoding="utf-8")
+        yield berlin, tokyo, str(table)
+
+
+@case
+def copy_between_cells():
+    """a file's changes reach another cell, which keeps its copy after a deletion"""
+    with two_cells() as (_, _, table):
+        follow("recipes/copy-between-cells", CHUBBY_CELLS=table)
+
+
+@long_case
+def copy_through_outages():
+    """a file is copied exactly, even if it is empty or binary, and after outages of either cell"""
+    with two_cells() as (berlin, tokyo, table):
+        def put(contents):
+            subprocess.run(["chubby", "put", "/ls/berlin/config", "-"], input=contents, env=env,
+                           check=True)
+
+        def arrives(contents):
+            wait_for("the copy", lambda: contents == subprocess.check_output(
+                ["chubby", "cat", "/ls/tokyo/config"], env=env))
+
+        env = dict(berlin.env, CHUBBY_CELLS=table, TMPDIR=berlin.data,
+                   PATH=f"{os.path.abspath(cells.BUILD)}/cli:{os.environ['PATH']}")
+        script = programs("docs/recipes/copy-between-cells.md")["copy.sh"]
+        log = Path(berlin.path("copy.log"))
+        tokyo.chubby("put", "/ls/local/config", "outdated")
+        with log.open("wb") as output:
+            subprocess.Popen(["chubby", "watch", "--now", "/ls/berlin/config", "--", "env",
+                              "CHUBBY_TIMEOUT=1", "sh", "-c", script, "sh", "/ls/tokyo/config"],
+                             env=env, stdout=subprocess.DEVNULL, stderr=output)
+        for contents in b"", bytes(range(256)) * 1024:
+            put(contents)
+            arrives(contents)
+        tokyo.stop(1)
+        put(b"while the destination is down\n")
+        wait_for("a failed copy", log.read_bytes)
+        tokyo.start(1)
+        arrives(b"while the destination is down\n")
+        berlin.stop(1)
+        berlin.start(1)
+        put(b"after the source has returned")
+        arrives(b"after the source has returned")
