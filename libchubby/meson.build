@@ -38,7 +38,7 @@ chubby_client = static_library('chubby_client',
     'driver/call.c', 'driver/call_start.c', 'driver/call_wait.c', 'driver/callbacks.c', 'driver/copies.c',
     'driver/enter.c', 'driver/event_queue.c', 'driver/events.c', 'driver/forks.c', 'driver/handle.c',
     'driver/hold.c', 'driver/library_thread.c', 'driver/lock_calls.c', 'driver/results.c', 'driver/self_deadlock.c',
-    'driver/discovery.c', 'driver/liveness.c', 'driver/session_driver.c'),
+    'driver/discovery.c', 'driver/session_driver.c'),
   kwargs: part_options)
 # The daemon makes only the operator's calls. The command line tool has sessions as well.
 chubby_admin_dep = declare_dependency(link_with: [chubby_admin, chubby_support, chubby_transport],

@@ -218,6 +218,11 @@ struct listener {
 	void *context;
 };
 
+static void session_file_done(void *cell)
+{
+	library_thread_notify(cell);
+}
+
 /* Makes the connection and its session core. */
 static enum chubby_code cell_make(const struct destination *d, const struct cell_route *r,
 				  struct chubby **ret_cell, struct chubby_error *ret_error)
@@ -241,7 +246,7 @@ static enum chubby_code cell_make(const struct destination *d, const struct cell
 	cache_exit_watch(); /* after OpenSSL is loaded, so that it runs before OpenSSL ends */
 	cell = cell_new(d, &servers, tls);
 	discovery_init(cell, r, clock_now_ns(), connect_timeout_ns(d->config));
-	liveness_init(cell);
+	session_files_init(&cell->files, session_file_done, cell);
 	cell->session = session_begin(cell, d->config, &r->entry);
 	*ret_cell = cell;
 	return CHUBBY_OK;

@@ -9,7 +9,6 @@
  *   library_thread.c    the thread that serves all sessions of the process
  *   session_driver.c    one session on it: feeds the core (session/), carries out its actions
  *   discovery.c         gives a session the servers that DNS names
- *   liveness.c          gives a session the file by which `chubby reap` detects a crash
  *   call.h              the one path of all calls, those that block and those that do not
  *   results.c           the results of chubby.h, made from answers
  *   cache.h             the cache, and its files
@@ -177,14 +176,6 @@ void discovery_init(struct chubby *cell, const struct cell_route *route, int64_t
 /* Begins a lookup that is due, or takes its result. True: `cell->servers` was replaced. */
 bool discovery_step(struct chubby *cell, int64_t now_ns);
 int64_t discovery_due_ns(const struct chubby *cell);
-
-/* ---- liveness.c: on the library thread ------------------------------------------------------- */
-/* Reads the environment. It is called before the library thread knows the connection. */
-void liveness_init(struct chubby *cell);
-/* Starts to create or remove a file if a session has begun or ended. */
-void liveness_follow(struct chubby *cell);
-/* Resumes the paused session if the wait for its file is over. */
-void liveness_step(struct chubby *cell, int64_t now_ns);
 
 /* ---- session_driver.c: on the library thread ------------------------------------------------- */
 /* Handles the inbox; the first call begins the session. */

@@ -3,6 +3,7 @@
  */
 #include "driver/call.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -172,6 +173,26 @@ static void publish(struct chubby *cell)
 	atomic_store(&cell->session_number, session_identity(cell->session).n);
 }
 
+/* Starts to create or remove a session file if a session has begun or ended. */
+static void file_update(struct chubby *cell)
+{
+	const enum session_state state = session_state(cell->session);
+	const bool is_over = state == SESSION_EXPIRED || state == SESSION_CLOSED;
+	const uint64_t number = is_over ? 0 : session_identity(cell->session).n;
+	char prefix[SESSION_PREFIX_BYTES], name[SESSION_PREFIX_BYTES + 24];
+
+	if (number == cell->file_session)
+		return;
+	cell->file_session = number;
+	cell->awaits_file = number != 0;
+	if (number == 0 || !session_name_prefix(cell->session, prefix)) {
+		session_files_replace(&cell->files, NULL);
+		return;
+	}
+	snprintf(name, sizeof(name), "%.*s-%" PRIu64, 2 * WIRE_CELL_ID_BYTES, prefix, number);
+	session_files_replace(&cell->files, name);
+}
+
 static void end_publish(struct chubby *cell, const struct session_action *a)
 {
 	const struct bytes why = cause_of(cell, a->reason, a->reply.message);
@@ -269,7 +290,7 @@ static void actions_carry_out(struct chubby *cell, struct arena *message)
 
 	publish(cell);
 	if (cell->files.directory != NULL)
-		liveness_follow(cell);
+		file_update(cell);
 	watches_accept(cell, actions, count);
 	for (uint32_t i = 0; i < count; i++) {
 		const struct session_action *a = &actions[i];
@@ -441,11 +462,13 @@ static void route_follow(struct chubby *cell)
 	actions_carry_out(cell, NULL);
 }
 
+/* A new session renews its lease at once, but sends calls only after the wait for its file. */
 static void file_follow(struct chubby *cell)
 {
-	if (!cell->awaits_file)
+	if (!cell->awaits_file || clock_now_ns() < session_files_due_ns(&cell->files))
 		return;
-	liveness_step(cell, input_time(cell));
+	cell->awaits_file = false;
+	session_resume(cell->session, input_time(cell));
 	actions_carry_out(cell, NULL);
 }
 
