@@ -15,6 +15,7 @@ import java.nio.file.attribute.PosixFilePermissions;
 import java.util.Map;
 import java.util.concurrent.CountDownLatch;
 import org.junit.jupiter.api.AutoClose;
+import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledOnOs;
@@ -26,13 +27,18 @@ import org.junit.jupiter.api.io.TempDir;
 @Timeout(value = 180, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
 class SessionFileTest {
     @AutoClose
-    private static final DevCell CELL = DevCell.start();
+    private static DevCell cell;
 
     @TempDir
     private Path directory;
 
+    @BeforeAll
+    static void startCell() {
+        cell = DevCell.start();
+    }
+
     private static ChubbyClient connect(Path sessions) {
-        ChubbyClient.Builder builder = CELL.client().lease(HANG).connectTimeout(HANG);
+        ChubbyClient.Builder builder = cell.client().lease(HANG).connectTimeout(HANG);
         builder.environment = Map.of("CHUBBY_SESSION_DIR", sessions.toString());
         return builder.build();
     }
@@ -65,7 +71,7 @@ class SessionFileTest {
                     + Files.getAttribute(file, "unix:ino") + "\n", Files.readString(file));
             assertEquals("rw-------",
                     PosixFilePermissions.toString(Files.getPosixFilePermissions(file)));
-            Checks.run(Checks.TOOL, "session", "end", "--servers", CELL.servers(), "--timeout",
+            Checks.run(Checks.TOOL, "session", "end", "--servers", cell.servers(), "--timeout",
                     "60s", file.getFileName().toString().substring(33));
             waitFor("the removal", () -> !Files.exists(file));
             client.lock("/ls/local/second");
@@ -90,6 +96,30 @@ class SessionFileTest {
         file.end();
         keeper.join();
         assertTrue(!isOpen(link) && Files.size(link) == 0 && !Files.exists(path));
+    }
+
+    /** Exits while it has a session file, and checks that file in a shutdown hook. */
+    static final class Exiting {
+        public static void main(String[] arguments) throws InterruptedException {
+            CountDownLatch created = new CountDownLatch(1);
+            Thread keeper =
+                    new Thread(() -> new SessionFile(arguments[0]).keep(created::countDown));
+            keeper.setDaemon(true);
+            keeper.start();
+            created.await();
+            Runtime.getRuntime().addShutdownHook(new Thread(() -> {
+                System.gc();
+                System.out.println("open: " + isOpen(Path.of(arguments[0])));
+            }));
+        }
+    }
+
+    @Test
+    void staysOpenDuringShutdown() throws Exception {
+        Path path = directory.resolve("file");
+        String output = Checks.run(System.getProperty("java.home") + "/bin/java", "-cp",
+                System.getProperty("java.class.path"), Exiting.class.getName(), path.toString());
+        assertTrue(output.contains("open: true") && Files.size(path) > 0, output);
     }
 
     @Test
