@@ -10,6 +10,7 @@ import socket
 import subprocess
 import sys
 import tempfile
+import time
 from pathlib import Path
 
 from lib import cases, processes
@@ -94,7 +95,11 @@ def once(shared):
         p.send_signal(signal.SIGSTOP)
         assert s.reports(*options) == []
         kill(p)
-        assert s.reports(*options) == [{"cell_id": s.id, "session": session, "ended": True}]
+        began = time.monotonic()
+        [report] = s.reports(*options)
+        # After a second, the request is repeated, and may find the session gone.
+        cases.assert_if_in_time(report.pop("ended"), time.monotonic() - began, 1, "not ended")
+        assert report == {"cell_id": s.id, "session": session}
         assert not s.holders() and not os.listdir(s.dir)
         assert s.is_free() == bool(options)
         assert "died" in s.c.chubby("history", s.lock).stdout
@@ -145,7 +150,7 @@ def litter(shared):
 def many_files(shared):
     """two reapers report each file of a large directory exactly once"""
     s = Scene(shared)
-    count = 20000 if cases.NIGHTLY else 300
+    count = 20000 if cases.NIGHTLY or cases.LONG else 300
     for i in range(count):
         s.file(i)
     with concurrent.futures.ThreadPoolExecutor() as pool:
