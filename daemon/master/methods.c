@@ -1,5 +1,6 @@
 #include "master/master_internal.h"
 #include "master/requests/acquisition.h"
+#include "master/requests/deaths.h"
 #include "master/requests/prune.h"
 
 #include <inttypes.h>

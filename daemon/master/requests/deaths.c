@@ -7,6 +7,8 @@
  * lease. Its writes to other systems may still arrive, so the lock-delay applies by default.
  * test/model/reap.c checks the protocol.
  */
+#include "master/requests/deaths.h"
+
 #include "master/master_internal.h"
 
 static struct entry death_entry(const struct request *r, uint32_t format, struct epoch epoch)

@@ -36,11 +36,6 @@ void create_session_applied(struct master *m, const struct moment *at, const str
 void end_session_request(struct master *m, struct inbound *in);
 void keepalive_request(struct master *m, struct inbound *in);
 
-/* ---- deaths.c */
-void report_death_request(struct master *m, struct inbound *in);
-void report_death_applied(struct master *m, const struct moment *at, const struct open_call *c,
-			  const struct result *r);
-
 /* ---- nodes.c */
 extern const char too_many_handles[];
 

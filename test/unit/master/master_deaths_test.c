@@ -1,4 +1,4 @@
-/* ReportDeath ends only the caller's own sessions, and keeps the lock-delay unless told otherwise. */
+/* ReportDeath ends only the caller's own sessions, and keeps the lock-delay by default. */
 #include "lock_scene.h"
 
 static struct request report_of(const struct world *w, struct session_id session, bool skips)
