@@ -249,7 +249,7 @@ static void fill_session_entry(struct run *r, struct entry *e)
 		e->session_create.lease_ns = (int64_t)below(r, 70) * NS_PER_S;
 		break;
 	case ENTRY_SESSION_END:
-		e->session_end.reason = (enum session_end_reason)(1 + below(r, 4));
+		e->session_end.reason = (enum session_end_reason)(1 + below(r, SESSION_END_LAST));
 		break;
 	case ENTRY_SESSION_MARK:
 	case ENTRY_SESSION_UNMARK:
@@ -742,7 +742,9 @@ static void random_entries_keep_two_cells_alike(void **state)
 		if (counts[i] < 100)
 			fail_msg("kind %d succeeded only %llu times", i,
 				 (unsigned long long)counts[i]);
-	assert_true(znode_tokens >= 20 && open_locks >= 100 && reaping_closes >= 20);
+	assert_in_range(znode_tokens, 20, UINT64_MAX);
+	assert_in_range(open_locks, 100, UINT64_MAX);
+	assert_in_range(reaping_closes, 20, UINT64_MAX);
 	static const enum error wanted[] = {
 		ERROR_NOT_FOUND,     ERROR_EXISTS,
 		ERROR_NOT_EMPTY,     ERROR_NOT_DIRECTORY,
