@@ -61,6 +61,7 @@ foreach name, rules : {'rollback': ['marks', 'ends', 'every', 'leased', 'checked
     'claim_clock': ['compares', 'grows', 'collects', 'brief', 'carried', 'continues', 'bound',
       'logged'],
     'claim_calls': ['fresh', 'named', 'fenced', 'repeats', 'leaves'],
+    'claim_queue': ['skips', 'spares', 'rechecks', 'compares', 'numbered'],
     'reap': ['empties', 'inherits', 'leases', 'compares', 'removes', 'confirms', 'proves',
       'delays'],
     'barrier': ['inherits', 'records', 'skips', 'deletes', 'keeps'],

@@ -1,4 +1,4 @@
-/* Follows each claim through the log, and checks the invariants C1 to C4 of claims.h. */
+/* Follows each claim through the log, and checks the invariants C1 to C5 of claims.h. */
 #include "claims/claims.h"
 
 #include <inttypes.h>
@@ -13,6 +13,10 @@
 #define RESTART_NS (500 * NS_PER_MS)
 #define COLLECT_NS (2 * NS_PER_S)
 #define TICK_INTERVAL_MS 1000
+/* The master holds a call for five seconds, so a waiter with this little time left has none. */
+#define ABANDONED_LEFT_MS 4500
+/* A single skip may be lost, for example because the log refuses it. */
+#define SKIPS_MISSED_MAX 1
 
 static void violated(struct world *w, const struct claim_name *n, const char *rule)
 {
@@ -168,6 +172,8 @@ static void ended(struct world *w, struct claim_record *r, const struct entry *e
 	/* Behind a grant that nobody collected, the master also ends other abandoned claims. */
 	if (e->claim.clock_ms < r->deadline_ms && (r->is_collected || e->claim.instance == 0))
 		violated(w, &r->name, "C1: a claim expires before its deadline");
+	if (e->claim.instance != 0 && r->deadline_ms > e->claim.clock_ms + CLAIM_WAIT_MS)
+		violated(w, &r->name, "C5: a claim is skipped although its caller has returned");
 	/* With tiny batches, each further overdue claim needs a commit of its own. */
 	for (struct claim_record *later = k->live; later != NULL; later = later->next) {
 		if (w->batch_max != 0 && later->deadline_ms <= e->claim.clock_ms)
@@ -213,6 +219,24 @@ static void state_compare(struct world *w, const struct cell *c, const struct en
 			 cell_claim_count(c), count);
 }
 
+static void skip_check(struct world *w, const struct cell *c, const struct entry *e,
+		       const struct result *result)
+{
+	struct sim_claims *k = w->claims;
+	const struct session *next;
+	int64_t left_ms;
+
+	if (e->kind != ENTRY_CLAIM_CLOCK)
+		return;
+	if (e->claim.instance != 0)
+		k->skips_missed = 0;
+	if (k->skips_missed > SKIPS_MISSED_MAX)
+		sim_fail(w, "C5: abandoned claims block a lock one after another");
+	next = cell_claim_uncollected_at(c, cell_node(c, result->instance), 0);
+	left_ms = next != NULL ? next->claim->deadline_ms - cell_meta(c)->claim_clock_ms : 0;
+	k->skips_missed += left_ms > 0 && left_ms < ABANDONED_LEFT_MS;
+}
+
 void sim_claims_applied(struct world *w, const struct cell *c, const struct entry *e,
 			const struct outcome *o)
 {
@@ -222,6 +246,7 @@ void sim_claims_applied(struct world *w, const struct cell *c, const struct entr
 		return;
 	k->created.n = 0;
 	if (e->kind == ENTRY_EPOCH) {
+		k->skips_missed = 0;
 		k->tally.failovers += k->live != NULL;
 		for (struct claim_record *r = k->live; r != NULL; r = r->next)
 			r->due_ns += sim_stretched(w, FAILOVER_LOSS_NS);
@@ -235,6 +260,7 @@ void sim_claims_applied(struct world *w, const struct cell *c, const struct entr
 			request_applied(w, e, &o->result);
 	}
 	state_compare(w, c, e);
+	skip_check(w, c, e, &o->result);
 }
 
 /* ---- liveness ------------------------------------------------------------------------------- */

@@ -14,6 +14,8 @@
  *   C3  A waiting claim, or a grant without a caller, ends after ten seconds. While the cell is
  *       healthy, every claim expires on time, and a waiting job collects its grant promptly.
  *   C4  Idle claims cost one log entry per second, and none after the last claim has ended.
+ *   C5  When a grant expires uncollected, the abandoned claims behind it are skipped, but not those
+ *       whose callers have returned since.
  *
  * The checks of ordinary locks also cover claims: FIFO order, tokens, history, events and caches.
  */
@@ -83,8 +85,9 @@ struct sim_claims {
 	struct session_id created;               /* the claim that the latest entry created */
 	/* The time for which the claim clock must have run, as of `probed_ns`. */
 	int64_t healthy_ns, probed_ns;
-	int64_t tick_ms;      /* the reading in the latest entry that only advanced the clock */
-	uint32_t empty_ticks; /* such entries since the last claim ended */
+	int64_t tick_ms;       /* the reading in the latest entry that only advanced the clock */
+	uint32_t empty_ticks;  /* such entries since the last claim ended */
+	uint32_t skips_missed; /* occasions to skip an abandoned claim since the latest skip */
 	struct sim_claim_tally tally;
 };
 
