@@ -23,6 +23,8 @@ void claim_set_deadline(struct cell *c, struct session_entry *s, int64_t deadlin
 /* lock_user_remove() calls this, so a claim ends in every way that its hold or wait can end. */
 void claim_destroy(struct cell *c, struct session_entry *s);
 void claims_free(struct cell *c);
+/* Counts the principal's claims in that realm, or all of them if the realm is empty. */
+uint32_t claim_count_in(const struct cell *c, struct bytes principal, struct bytes realm);
 /* Returns whether K3 holds. */
 bool claims_are_indexed(const struct cell *c);
 

@@ -6,6 +6,9 @@
 
 #include "base/check.h"
 
+/* A realm may have this many claims for each that stays available to the other realms. */
+#define REALM_CLAIMS_PER_FREE 9
+
 const struct session *claim_named(const struct cell *c, const struct node *n,
 				  const struct claim_change *change)
 {
@@ -120,12 +123,23 @@ static enum error plan_node(struct cell *c, const struct claim_change *change,
 	return ERROR_OK;
 }
 
+/* The bearers of an HTTP gateway are realms of one principal, and must not lock each other out. */
+static bool has_room(const struct cell *c, const struct claim_change *change, int64_t of_principal)
+{
+	int64_t room = CLAIMS_MAX - (int64_t)c->claim_count;
+
+	if (change->principal_max != 0 && change->principal_max - of_principal < room)
+		room = change->principal_max - of_principal;
+	if (change->realm.size == 0)
+		return room > 0;
+	return claim_count_in(c, change->principal, change->realm) < REALM_CLAIMS_PER_FREE * room;
+}
+
 static enum error admit(struct cell *c, const struct entry *e, const struct session *model)
 {
 	const uint32_t count = cell_claim_count_of(c, model->principal);
 
-	if (c->claim_count >= CLAIMS_MAX ||
-	    (e->claim.principal_max != 0 && count >= e->claim.principal_max))
+	if (!has_room(c, &e->claim, count))
 		return ERROR_RESOURCE_EXHAUSTED;
 	c->space->demand.principal_claims = count;
 	return space_admit(c, e, claim_charge(model) + CHARGE_LOCK_USER_BYTES);

@@ -12,13 +12,14 @@ struct claim_entry {
 	struct cell_claim claim;
 	RB_ENTRY(claim_entry) by_identity;
 	RB_ENTRY(claim_entry) by_deadline;
-	struct claimant *claimant;
+	struct claimant *claimant, *realm; /* `realm` is NULL for a claim without one */
 };
 
-/* A principal that has claims. They all borrow its name, which follows in the same memory. */
+/* Counts the claims of a principal, or only those in one of its realms. The texts follow in the
+ * same memory, and the claims borrow the principal's name. */
 struct claimant {
 	RB_ENTRY(claimant) link;
-	struct bytes name;
+	struct bytes name, realm;
 	uint32_t count;
 };
 
@@ -47,7 +48,9 @@ static int compare_deadlines(const struct claim_entry *a, const struct claim_ent
 
 static int compare_claimants(const struct claimant *a, const struct claimant *b)
 {
-	return bytes_compare(a->name, b->name);
+	const int order = bytes_compare(a->name, b->name);
+
+	return order != 0 ? order : bytes_compare(a->realm, b->realm);
 }
 
 RB_PROTOTYPE(claim_identity_tree, claim_entry, by_identity, compare_identities)
@@ -78,26 +81,35 @@ int64_t claim_charge(const struct session *s)
 	return CHARGE_CLAIM_BYTES + (int64_t)(s->principal.size + text_bytes_of(s));
 }
 
-static struct claimant *claimant_find(const struct cell *c, struct bytes name)
+static struct claimant *claimant_find(const struct cell *c, struct bytes name, struct bytes realm)
 {
-	struct claimant key = {.name = name};
+	struct claimant key = {.name = name, .realm = realm};
 
 	return RB_FIND(claimant_tree, &c->index->claimants, &key);
 }
 
-static struct claimant *claimant_ref(struct cell *c, struct bytes name)
+static struct claimant *claimant_ref(struct cell *c, struct bytes name, struct bytes realm)
 {
-	struct claimant *p = claimant_find(c, name);
+	struct claimant *p = claimant_find(c, name, realm);
 	uint8_t *end;
 
 	if (p == NULL) {
-		p = mem_zalloc(sizeof(*p) + name.size);
+		p = mem_zalloc(sizeof(*p) + name.size + realm.size);
 		end = (uint8_t *)(p + 1);
 		p->name = text_append(&end, name);
+		p->realm = text_append(&end, realm);
 		RB_INSERT(claimant_tree, &c->index->claimants, p);
 	}
 	p->count++;
 	return p;
+}
+
+static void claimant_unref(struct cell *c, struct claimant *p)
+{
+	if (p == NULL || --p->count > 0)
+		return;
+	RB_REMOVE(claimant_tree, &c->index->claimants, p);
+	free(p);
 }
 
 struct session_entry *claim_add(struct cell *c, const struct session *model)
@@ -106,7 +118,9 @@ struct session_entry *claim_add(struct cell *c, const struct session *model)
 	struct session *s = &k->entry.session;
 	uint8_t *end = (uint8_t *)(k + 1);
 
-	k->claimant = claimant_ref(c, model->principal);
+	k->claimant = claimant_ref(c, model->principal, BYTES_NONE);
+	if (model->claim->realm.size > 0)
+		k->realm = claimant_ref(c, model->principal, model->claim->realm);
 	k->claim = *model->claim;
 	k->claim.realm = text_append(&end, model->claim->realm);
 	k->claim.id = text_append(&end, model->claim->id);
@@ -144,10 +158,8 @@ static void claim_free(struct cell *c, struct session_entry *s)
 	RB_REMOVE(claim_deadline_tree, &c->index->claim_deadlines, k);
 	c->claim_count--;
 	c->space->claim_bytes -= claim_charge(&s->session);
-	if (--k->claimant->count == 0) {
-		RB_REMOVE(claimant_tree, &c->index->claimants, k->claimant);
-		free(k->claimant);
-	}
+	claimant_unref(c, k->claimant);
+	claimant_unref(c, k->realm);
 	free(s->session.locks);
 	free(k);
 }
@@ -166,7 +178,7 @@ void claims_free(struct cell *c)
 
 bool claims_are_indexed(const struct cell *c)
 {
-	uint64_t count = 0, of_claimants = 0;
+	uint64_t count = 0, in_realms = 0, of_claimants = 0;
 	int64_t charge_bytes = 0;
 	struct session_entry *s;
 	struct claimant *p;
@@ -178,11 +190,12 @@ bool claims_are_indexed(const struct cell *c)
 		    RB_FIND(claim_deadline_tree, &c->index->claim_deadlines, k) != k)
 			return false;
 		count++;
+		in_realms += k->claim.realm.size > 0;
 		charge_bytes += claim_charge(&s->session);
 	}
 	RB_FOREACH(p, claimant_tree, &c->index->claimants)
 		of_claimants += p->count;
-	return count == c->claim_count && count == of_claimants &&
+	return count == c->claim_count && count + in_realms == of_claimants &&
 	       charge_bytes == c->space->claim_bytes;
 }
 
@@ -249,7 +262,12 @@ uint64_t cell_claim_count(const struct cell *c)
 
 uint32_t cell_claim_count_of(const struct cell *c, struct bytes principal)
 {
-	const struct claimant *p = claimant_find(c, principal);
+	return claim_count_in(c, principal, BYTES_NONE);
+}
+
+uint32_t claim_count_in(const struct cell *c, struct bytes principal, struct bytes realm)
+{
+	const struct claimant *p = claimant_find(c, principal, realm);
 
 	return p != NULL ? p->count : 0;
 }

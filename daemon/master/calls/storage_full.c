@@ -10,6 +10,15 @@
 #define TEXT_BYTES 512
 #define PATH_SHOWN_BYTES 200
 
+static const char *cleanup_advice(const struct cell *c, const struct cell_space *space)
+{
+	if (space->session_bytes <= space->node_bytes)
+		return "delete nodes (see `chubby du`)";
+	if (cell_claim_count(c) > cell_session_count(c))
+		return "release claims (see `chubby locks`)";
+	return "close sessions (see `chubby sessions`)";
+}
+
 static void describe_cell(const struct cell *c, char text[TEXT_BYTES])
 {
 	const struct cell_space space = cell_space(c);
@@ -18,9 +27,7 @@ static void describe_cell(const struct cell *c, char text[TEXT_BYTES])
 	size_format(space.usage_bytes, used, sizeof(used));
 	size_format(space.capacity_bytes, capacity, sizeof(capacity));
 	snprintf(text, TEXT_BYTES, "the cell would exceed its capacity (%s of %s used): %s, or %s",
-		 used, capacity,
-		 space.session_bytes > space.node_bytes ? "close sessions (see `chubby sessions`)"
-							: "delete nodes (see `chubby du`)",
+		 used, capacity, cleanup_advice(c, &space),
 		 space.is_overridden ? "raise it with `chubby capacity`"
 				     : "give the replicas more memory or disk space");
 }

@@ -32,8 +32,9 @@ static const char *limit_text(const struct cell *cell)
 	if (cell_claim_count(cell) >= CLAIMS_MAX)
 		return "the cell has reached its limit of 100,000 claims: release some, or wait "
 		       "until they expire";
-	return "this principal has reached its limit of 50,000 claims, or the lock's queue is "
-	       "full: release some claims, or try again later";
+	return "this principal has reached its limit of 50,000 claims, this HTTP bearer or realm "
+	       "has used its share, or the lock's queue is full: release some claims, or try again "
+	       "later";
 }
 
 static void refuse(struct master *m, const struct open_call *c, enum error error)

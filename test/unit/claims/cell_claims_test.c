@@ -300,6 +300,39 @@ static void refused_claims_leave_no_node(void **state)
 	assert_int_equal(cell_node_count(f->cell), 2);
 }
 
+/* Returns how many more claims the realm gets, if its principal may have 100. */
+static int fill_realm(struct fixture *f, const char *realm)
+{
+	char id[16];
+
+	for (int count = 0;; count++) {
+		struct entry e;
+
+		snprintf(id, sizeof(id), "%d", (int)cell_claim_count(f->cell));
+		e = entry_of(f, ENTRY_CLAIM, id, 0);
+		e.claim.realm = bytes_of_text(realm);
+		e.claim.principal_max = 100;
+		if (apply(f, &e).error != ERROR_OK) {
+			expect(f, e, ERROR_RESOURCE_EXHAUSTED);
+			return count;
+		}
+	}
+}
+
+static void a_realm_leaves_claims_for_the_others(void **state)
+{
+	struct fixture *f = *state;
+
+	assert_int_equal(fill_realm(f, "a"), 90);
+	assert_int_equal(fill_realm(f, "b"), 9);
+	assert_int_equal(fill_realm(f, "a"), 0);
+	assert_int_equal(fill_realm(f, ""), 1);
+	assert_int_equal(fill_realm(f, "c"), 0);
+	while (expire(f, LIFE_MS) > 0)
+		;
+	assert_int_equal(fill_realm(f, "b"), 90);
+}
+
 /* Adds claims until one is refused, and returns the error. */
 static enum error fill_with_claims(struct fixture *f)
 {
@@ -402,6 +435,7 @@ int main(void)
 		TEST(a_node_with_an_unchecked_acl_is_refused),
 		TEST(a_restore_keeps_holders_and_the_clock),
 		TEST(refused_claims_leave_no_node),
+		TEST(a_realm_leaves_claims_for_the_others),
 		TEST(the_number_of_claims_is_limited),
 		TEST(a_principal_that_fills_the_cell_leaves_room_for_others),
 		TEST(damaged_rows_are_refused),
