@@ -24,7 +24,7 @@ static const char gateway_text[] =
 	"                         The superuser (super-digest = USER:HASH) can only be set there\n"
 	"  --http HOST:PORT       serve the HTTP API; auto picks a free port (disabled).\n"
 	"                         To serve ZooKeeper clients as well, also give --zookeeper\n"
-	"  --http-tls DIR         serve HTTPS; DIR contains tls.crt, tls.key and ca.crt\n"
+	"  --http-tls DIR         serve HTTPS; DIR contains tls.crt and tls.key\n"
 	"  --http-secrets FILE    require bearer secrets; FILE has lines NAME DIRECTORY SECRET\n"
 	"  --http-max-waiters N   maximum number of requests that wait for a lock (10000)\n"
 	"  --zookeeper HOST:PORT  client listen address, or auto for a free port (127.0.0.1:2181)\n"

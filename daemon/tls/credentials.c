@@ -86,6 +86,8 @@ static const char *parse(struct credentials *c)
 	c->own = sk_X509_value(c->own_chain, 0);
 	c->begins_unix_s = unix_s_of(X509_get0_notBefore(c->own));
 	c->expires_unix_s = first_end_unix_s(c->own_chain);
+	if (c->is_server_only)
+		return key_trouble(c);
 	c->authority_stack = certificates_of(bytes_of_text(c->authorities));
 	if (c->authority_stack == NULL || sk_X509_num(c->authority_stack) == 0)
 		return "ca.crt holds no certificate in PEM form, or a damaged one";
@@ -115,14 +117,23 @@ static void credentials_free(struct credentials *c)
 enum error credentials_load(const char *directory, struct credentials **ret_credentials,
 			    char **ret_trouble)
 {
+	return credentials_load_as(directory, false, ret_credentials, ret_trouble);
+}
+
+enum error credentials_load_as(const char *directory, bool is_server_only,
+			       struct credentials **ret_credentials, char **ret_trouble)
+{
 	struct credentials *c = mem_zalloc(sizeof(*c));
 	const char *trouble = NULL;
 
 	c->directory = mem_strdup(directory);
+	c->is_server_only = is_server_only;
 	c->certificates = credentials_read_certificates(directory, "tls.crt", ret_trouble);
 	if (c->certificates != NULL)
 		c->key = read_text(directory, "tls.key", ret_trouble);
-	if (c->key != NULL)
+	if (c->key != NULL && is_server_only)
+		c->authorities = mem_strdup("");
+	else if (c->key != NULL)
 		c->authorities = credentials_read_certificates(directory, "ca.crt", ret_trouble);
 	if (c->authorities != NULL) {
 		trouble = parse(c);

@@ -18,6 +18,7 @@ struct credentials {
 	STACK_OF(X509) * own_chain;       /* all of tls.crt */
 	STACK_OF(X509) * authority_stack; /* all of ca.crt */
 	X509_STORE *store;
+	bool is_server_only;                   /* ca.crt is not read, and no authority is trusted */
 	int64_t begins_unix_s, expires_unix_s; /* of the first certificate in tls.crt to end */
 };
 
@@ -26,6 +27,9 @@ struct credentials {
  * sentence that the caller frees. */
 MUST_USE enum error credentials_load(const char *directory, struct credentials **ret_credentials,
 				     char **ret_trouble);
+/* As credentials_load(), but a server that verifies no client certificates needs no ca.crt. */
+MUST_USE enum error credentials_load_as(const char *directory, bool is_server_only,
+					struct credentials **ret_credentials, char **ret_trouble);
 /* Returns the PEM text of one file, or NULL with a message. The caller frees either. */
 char *credentials_read_certificates(const char *directory, const char *name, char **ret_trouble);
 bool credentials_equal(const struct credentials *a, const struct credentials *b);

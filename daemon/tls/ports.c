@@ -39,7 +39,7 @@ static enum error open_port(struct tls_ports *p, enum tls_port port, const char 
 
 	if (directory == NULL)
 		return ERROR_OK;
-	e = credentials_load(directory, &c, ret_trouble);
+	e = credentials_load_as(directory, p->is_server_only, &c, ret_trouble);
 	if (e != ERROR_OK)
 		return e;
 	p->ports[port].newest = c;
@@ -70,12 +70,13 @@ static enum error check_authorities(const struct tls_ports *p, char **ret_troubl
 	return ERROR_INVALID_ARGUMENT;
 }
 
-enum error tls_ports_open(const char *clients, const char *peers, struct tls_ports **ret_ports,
-			  char **ret_trouble)
+static enum error ports_open(const char *clients, const char *peers, bool is_server_only,
+			     struct tls_ports **ret_ports, char **ret_trouble)
 {
 	struct tls_ports *p = mem_zalloc(sizeof(*p));
 	enum error e;
 
+	p->is_server_only = is_server_only;
 	for (int port = 0; port < 2; port++)
 		CHECK(pthread_mutex_init(&p->ports[port].lock, NULL) == 0);
 	e = open_port(p, TLS_CLIENTS, clients, ret_trouble);
@@ -89,6 +90,18 @@ enum error tls_ports_open(const char *clients, const char *peers, struct tls_por
 	}
 	*ret_ports = p;
 	return ERROR_OK;
+}
+
+enum error tls_ports_open(const char *clients, const char *peers, struct tls_ports **ret_ports,
+			  char **ret_trouble)
+{
+	return ports_open(clients, peers, false, ret_ports, ret_trouble);
+}
+
+enum error tls_ports_open_server_only(const char *clients, struct tls_ports **ret_ports,
+				      char **ret_trouble)
+{
+	return ports_open(clients, NULL, true, ret_ports, ret_trouble);
 }
 
 void tls_ports_free(struct tls_ports *p)

@@ -14,8 +14,12 @@ struct tls_ports {
 		char *canary_notice;        /* owned; NULL: canary.crt is absent or valid */
 	} ports[2];                         /* by enum tls_port */
 	struct reload *reload; /* owned by its thread; NULL: the directories are not read again */
+	bool is_server_only;   /* as in struct credentials */
 };
 
+/* Opens a port whose clients show no certificates, so its directory needs no ca.crt. */
+MUST_USE enum error tls_ports_open_server_only(const char *clients, struct tls_ports **ret_ports,
+					       char **ret_trouble);
 /* Takes the credentials, for everything that begins from now on. Any thread. */
 void tls_port_replace(struct tls_ports *p, enum tls_port port, struct credentials *newest);
 /* Stores a copy of the notice, which may be NULL. Any thread. */

@@ -64,7 +64,7 @@ static struct credentials *read_again(struct reload_port *p, const struct creden
 	int64_t now_s = clock_wall_unix_ms() / 1000;
 	char *common, *trouble = NULL;
 
-	if (credentials_load(p->directory, &c, ret_trouble) != ERROR_OK)
+	if (credentials_load_as(p->directory, p->now->is_server_only, &c, ret_trouble) != ERROR_OK)
 		return NULL;
 	if (credentials_equal(c, p->now)) {
 		credentials_unref(c);
@@ -173,7 +173,8 @@ static void warn_of_new_authority(const struct reload_port *p, const struct cred
 
 static void use(struct reload *r, enum tls_port port, struct credentials *c)
 {
-	warn_of_new_authority(&r->ports[port], c);
+	if (!c->is_server_only)
+		warn_of_new_authority(&r->ports[port], c);
 	credentials_unref(r->ports[port].now);
 	r->ports[port].now = c;
 	pthread_mutex_lock(&r->lock);
@@ -200,7 +201,8 @@ static void *reload_main(void *argument)
 			if (c != NULL)
 				use(r, port, c);
 			warn_of_end(p);
-			check_canary(r, port);
+			if (!p->now->is_server_only)
+				check_canary(r, port);
 		}
 	} while (wait_for_next(r));
 	reload_free(r);

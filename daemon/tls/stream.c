@@ -1,6 +1,7 @@
 /* TLS for the clients of a gateway. As on a replica, the handshake takes any certificate, which is
  * verified afterwards, and again when it expires or the authorities change. */
 #include "tls/context.h"
+#include "tls/ports.h"
 #include "tls/verify.h"
 
 #include <openssl/err.h>
@@ -33,7 +34,8 @@ static enum error server_open(const char *directory, bool needs_certificate, boo
 			      struct tls_server **ret_server, char **ret_trouble)
 {
 	struct tls_ports *ports = NULL;
-	enum error e = tls_ports_open(directory, NULL, &ports, ret_trouble);
+	enum error e = is_https ? tls_ports_open_server_only(directory, &ports, ret_trouble)
+				: tls_ports_open(directory, NULL, &ports, ret_trouble);
 	struct tls_server *s;
 
 	if (e != ERROR_OK)
