@@ -39,7 +39,7 @@ uint64_t http_call_send(const struct http_call *c, struct session *s, int64_t no
 		r.contenders.after = (struct bytes){c->page, c->page_bytes};
 	} else if (c->request.method == HTTP_DELETE) {
 		r.kind = MESSAGE_UNCLAIM;
-	} else if (c->request.method == HTTP_PATCH || c->step == HTTP_STEP_COLLECT) {
+	} else if (c->request.method == HTTP_PATCH) {
 		r.kind = MESSAGE_EXTEND;
 	} else if (c->step == HTTP_STEP_LEAVE) {
 		/* No lock has this token, so this only ends the call that the master holds. */
@@ -66,9 +66,6 @@ static struct http_response refusal_of(const struct http_call *c, const struct r
 		e = ERROR_RESOURCE_EXHAUSTED;
 		text = "the lock is busy, and this gateway has too many waiting requests: retry "
 		       "later, or raise its --http-max-waiters and its limit of open files";
-	} else if (e == ERROR_LOCK_LOST && c->step == HTTP_STEP_COLLECT) {
-		e = ERROR_CANCELLED;
-		text = "the claim ended before it could be returned: claim the lock again";
 	} else if (e == ERROR_UNIMPLEMENTED || e == ERROR_HANDLE_INVALID) {
 		/* An older master ignores the path of a Contenders call, and expects a handle. */
 		e = ERROR_UNIMPLEMENTED;
@@ -106,14 +103,13 @@ static bool claim_finish(struct http_call *c, const struct reply *r,
 	const bool is_granted = r->claim.grant.present;
 	const bool already_held = c->step == HTTP_STEP_FIRST && r->claim.already_held;
 
-	if (c->step == HTTP_STEP_FIRST && !is_granted) {
+	if (c->step != HTTP_STEP_WAIT && !is_granted) {
 		c->step = HTTP_STEP_WAIT;
 		return false;
 	}
 	if (c->step == HTTP_STEP_WAIT && is_granted &&
 	    c->request.claim.life_ns > UNCOLLECTED_LIFE_NS) {
 		c->step = HTTP_STEP_COLLECT;
-		c->request.claim.fencing_token = r->claim.grant.fencing_token;
 		return false;
 	}
 	/* After a timeout, the place in the queue is left to expire (H2). */

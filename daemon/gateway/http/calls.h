@@ -2,10 +2,11 @@
  * calls: serves one HTTP request with calls to the cell. The session core repeats them after a
  * failover.
  *
- * The master cannot see that an HTTP client has hung up, because all clients share one stream. A
- * waiting PUT therefore asks for a short life only, and extends the claim if its client is still
- * there when the lock is granted. A cancelled job then blocks others for seconds, not for its whole
- * time to live.
+ * The core also repeats a waiting Claim by itself, and after a pause of the gateway it may collect
+ * the grant before the server has seen that the client hung up. A waiting PUT therefore asks for a
+ * short life only, and claims the full one if its client is still there after the grant. A
+ * cancelled job then blocks others for seconds, not for its whole time to live. If a stall outlasts
+ * the short life, the second Claim acquires the lock again or rejoins the queue.
  */
 #ifndef CHUBBY_GATEWAY_HTTP_CALLS_H
 #define CHUBBY_GATEWAY_HTTP_CALLS_H

@@ -1,6 +1,8 @@
 #include "gateway/http/connections.h"
 
 #include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <microhttpd.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -411,7 +413,8 @@ static void accepting_set(struct http_connections *all, bool accepts)
 	all->accepts = accepts;
 }
 
-static void connection_add(struct http_connections *all, int fd, const struct names_place *from)
+static struct http_connection *connection_add(struct http_connections *all, int fd,
+					      const struct names_place *from)
 {
 	struct http_connection *c = mem_alloc(sizeof(*c));
 	struct origin key = {0};
@@ -443,6 +446,30 @@ static void connection_add(struct http_connections *all, int fd, const struct na
 	if (listener_is_short_of_files(fd) ||
 	    !control(c->epoll, EPOLL_CTL_ADD, fd, c->events, &c->of_client))
 		connection_close(c);
+	return c;
+}
+
+/* Returns the time since we last sent data, or else since the kernel established the connection. */
+static int64_t unanswered_ns(const struct http_connection *c)
+{
+	struct tcp_info info;
+	socklen_t size = sizeof(info);
+
+	if (getsockopt(c->fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0)
+		return 0;
+	return info.tcpi_last_data_sent * NS_PER_MS;
+}
+
+/* Closes a new connection that has already been idle or stalled in the kernel's backlog. If each of
+ * those got its own EVICT_AFTER_NS, the clients behind them would wait for minutes. */
+static void close_if_stalled(struct http_connection *c)
+{
+	if (c->state == CLOSED || unanswered_ns(c) < EVICT_AFTER_NS)
+		return;
+	client_read(c);
+	advance(c);
+	if (c->state <= READING && unanswered_ns(c) >= EVICT_AFTER_NS)
+		connection_close(c);
 }
 
 /* Returns false if no connection can be accepted now. Without room, new connections wait in the
@@ -450,7 +477,7 @@ static void connection_add(struct http_connections *all, int fd, const struct na
 static bool accept_one(struct http_connections *all, int listener)
 {
 	const bool is_full = all->port.figures->connections >= all->port.figures->connections_limit;
-	struct http_connection *oldest = all->evictable;
+	struct http_connection *oldest = all->evictable, *c;
 	struct names_place from = {.size = sizeof(from.address)};
 	int fd;
 
@@ -465,10 +492,12 @@ static bool accept_one(struct http_connections *all, int listener)
 			accepting_set(all, false);
 		return false;
 	}
-	if (is_full)
-		connection_close(oldest);
 	place_unmap(&from);
-	connection_add(all, fd, &from);
+	c = connection_add(all, fd, &from);
+	if (is_full)
+		close_if_stalled(c);
+	if (is_full && c->state != CLOSED)
+		connection_close(oldest);
 	return true;
 }
 

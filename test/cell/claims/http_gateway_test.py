@@ -9,6 +9,7 @@ import pathlib
 import re
 import resource
 import shutil
+import signal
 import socket
 import ssl
 import time
@@ -109,6 +110,26 @@ def waiting(s):
 
 
 @case
+def paused_gateway(s):
+    """a waiter that hangs up while its gateway is paused does not get its full time to live"""
+    path = "/ls/local/paused"
+    ok(s.gateway.call("PUT", path, id="a", life="1h"))
+    with HttpGateway(s.cell) as g:
+        waiter = g.send("PUT", path, id="b", life="1h", wait=60)
+        wait_queued(g, path, 1)
+        g.wait_metric("http_waiters", 1)
+        os.kill(g.pid, signal.SIGSTOP)
+        os.waitpid(g.pid, os.WUNTRACED)
+        ok(s.gateway.call("DELETE", path, id="a"))
+        s.cell.settle()
+        waiter.close()
+        os.kill(g.pid, signal.SIGCONT)
+        g.wait_metric("http_waiters", 0)
+        holders = ok(g.call("GET", path))["holders"]
+        assert all(h["left_ms"] < 11_000 for h in holders), holders
+
+
+@case
 def bad_parameters(s):
     """an invalid path or parameter gets an error that names it"""
     for url, words in [
@@ -163,11 +184,12 @@ def secrets(s):
     c, path = s.cell, "/ls/local/ci/x"
     c.chubby("mkdir", "/ls/local/ci")
     own = shutil.copytree(c.tls_of("1/client-port"), c.path("https"))
+    authority = shutil.move(f"{own}/ca.crt", c.path("https-ca.crt"))  # Only clients need it.
     file = replace(c.path("secrets"), f"\ufeff# Jobs\r\nci\t/ls/prod/ci/ {SECRET} # new\r\n"
                    f"all /ls/local {OTHER}\nfar /ls/far {OTHER}x")
     with HttpGateway(c, "--http-tls", own, "--http-secrets", file) as g:
         assert "https://" in g.call("GET", path)[1]["message"]
-        g.tls = ssl.create_default_context(cafile=f"{own}/ca.crt")
+        g.tls = ssl.create_default_context(cafile=authority)
         for headers in None, bearer(SECRET[:-1]), bearer(""):
             assert g.call("GET", path, headers)[0] == 401
         for outside in "/ls/local/cix", "/ls/local", "/ls/far/ci/x", "/ls/local/ci%252Fx":
@@ -184,6 +206,7 @@ def secrets(s):
         replace(file, f"ci {SECRET} /ls/local/ci\n")
         g.wait_logged("the HTTP secrets stay as they were")
         wait_for("the renewal", lambda: g.metrics()["certificate_expires_seconds"] <= 2 * 86400)
+        assert "ca.crt" not in g.log()
         assert ok(g.call("DELETE", path, bearer(SECRET + "2"), id=ID))["released"]
         assert not re.search(f"{ID}|secret-", g.log() + c.log(1) + g.page("/metrics")[1])
 
@@ -218,6 +241,15 @@ def limits(s):
         zk.Client(re.search(r"ZooKeeper's clients at (\S+)", g.log())[1]).ping()
         g.stop()
         assert response_of(waiter)[0] == 503
+
+
+@case
+def stalled_backlog(s):
+    """a client is served although far more stalled connections than the limit came before it"""
+    with HttpGateway(s.cell, "--max-connections", "1") as g, contextlib.ExitStack() as stack:
+        for data in [b"", GET] * 200:
+            stack.enter_context(sent(g, data))
+        ok(g.call("GET", "/ls/local/raw"))
 
 
 @case
