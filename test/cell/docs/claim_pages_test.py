@@ -138,10 +138,11 @@ def curl_and_php():
         assert "zookeeper" not in home.output("chubby ls /ls/local; cat cell/env").lower()
         refused = home.run("sh deploy.sh", RUN="")
         assert refused.returncode != 0 and "deploying" not in refused.stdout, refused
-        # The script first calls jq after a refusal, and that call frees the lock.
+        # The script reads `.error` after a refusal, and that call frees the lock.
         said = home.output("chubby claim /ls/local/deploy --for 1h --id other --try\n"
-                           'jq() { chubby release /ls/local/deploy --id other; command jq "$@"; }\n'
-                           + script.replace("wait=50s", "wait=100ms"), RUN="patient")
+                           'jq() { [ "$2" != .error ] || chubby release /ls/local/deploy --id other'
+                           '\ncommand jq "$@"; }\n'
+                           + script.replace("wait=50s", "wait=100ms"), RUN="build #7 & 100%")
         first, second = map(int, re.findall(r"\d+", said))
         assert first < second, said
         home.output("chubby lock --try /ls/local/deploy -- true")
@@ -154,7 +155,8 @@ def bearer_secrets():
         port = home.base + 3
         create, start, call = (block.replace("0.0.0.0", "127.0.0.1").replace("7480", str(port))
                                for block in blocks("http.md", "sh")[1:])
-        secret = home.output(f'{create}cp -rL cell/tls/1/client-port http-port; echo "$secret"')
+        secret = home.output(f'{create}cp -rL cell/tls/1/client-port http-port; '
+                             'mv http-port/ca.crt .; echo "$secret"')
         with server(port, "sh", "-c", f"{home.enter}; exec {start}"):
             assert "401" in home.run(call, GATEWAY="127.0.0.1", secret="0" * 64).stderr
             assert '"token"' in home.output(call, GATEWAY="127.0.0.1", secret=secret.strip())
