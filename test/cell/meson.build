@@ -23,6 +23,7 @@ foreach name, sources : {
   'guest': ['library/guest.c', 'library/guest_ends.c', 'library/guest_locks.c',
     'library/guest_system.c'],
   'holder': ['programs/holder.c', 'programs/history.c'],
+  'reap_holder': ['reap/holders/holder.c', 'programs/want.c'],
   'shard_worker': ['shards/shard_worker.c', 'programs/want.c'],
   'idle_members': ['shards/idle_members.c', 'programs/want.c'],
   'several': ['files/several.c', 'files/several_check.c', 'files/several_locks.c'],
@@ -326,6 +327,11 @@ cell_tests += [
   ['zookeeper-large-reads', 'cell', 600, '', 'large_reads'],
   ['zookeeper-twin',    'cell',   1800, '', 'twin'],
   ['zookeeper-clickhouse', 'nightly', 900, '', 'clickhouse'],
+]
+
+cell_tests += [
+  ['living_holders',      'builds',  1200, 'reap_holder'],
+  ['living_holders-long', 'nightly', 3600, 'reap_holder', 'living_holders disturbances'],
 ]
 
 foreach storage : ['postgresql', 'mariadb', 'redis', 'sqlite', 'file']
