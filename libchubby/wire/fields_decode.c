@@ -93,12 +93,19 @@ static bool read_tag(struct level *l, pb_wire_type_t *ret_type, uint32_t *ret_nu
 /* Reads a length, and borrows the bytes that follow it from the input. */
 static bool read_bytes(pb_istream_t *stream, const uint8_t *end, struct bytes *ret_bytes)
 {
+	uint64_t short_size;
 	uint32_t size;
 
-	if (!pb_decode_varint32(stream, &size) || size > stream->bytes_left)
+	if (read_short(stream, end, 2, &short_size))
+		size = (uint32_t)short_size;
+	else if (!pb_decode_varint32(stream, &size))
+		return false;
+	if (size > stream->bytes_left)
 		return false;
 	*ret_bytes = (struct bytes){end - stream->bytes_left, size};
-	return pb_read(stream, NULL, size);
+	stream->bytes_left -= size;
+	stream->state = (void *)(uintptr_t)(end - stream->bytes_left);
+	return true;
 }
 
 /* ---- numbers ---- */
@@ -372,6 +379,11 @@ static const struct field *find_row(struct level *l, uint32_t number)
 {
 	const struct fields *t = l->table;
 
+	/* Most tables number their fields from 1 without gaps. */
+	if (number - 1 < t->count && t->rows[number - 1].number == number) {
+		l->row = number - 1;
+		return &t->rows[l->row];
+	}
 	for (size_t i = 0; i < t->count; i++) {
 		size_t row = l->row + i < t->count ? l->row + i : l->row + i - t->count;
 

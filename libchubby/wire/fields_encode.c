@@ -12,7 +12,7 @@ static size_t varint_size(uint64_t v)
 {
 	size_t bits = 64 - (size_t)__builtin_clzll(v | 1);
 
-	return (bits + 6) / 7;
+	return v < 0x80 ? 1 : (bits + 6) / 7;
 }
 
 static uint8_t *varint_write(uint8_t *to, uint64_t v)
@@ -30,31 +30,55 @@ static uint8_t *tag_write(uint8_t *to, uint32_t number, pb_wire_type_t type)
 	return varint_write(to, (uint64_t)number << 3 | (uint64_t)type);
 }
 
+/* Does the same as buffer_extend() for a few bytes, usually without a call. */
+static inline uint8_t *extend(struct buffer *b, size_t size)
+{
+	const size_t start = b->size;
+
+	if (start + size > b->capacity || start + size > b->max_size)
+		return buffer_extend(b, size);
+	b->size += size;
+	return b->data + start;
+}
+
+/* Appends a tag, and returns the room for `size` bytes after it, or NULL if the buffer is full. */
+static inline uint8_t *put_tag(struct buffer *b, uint32_t number, pb_wire_type_t type, size_t size)
+{
+	uint8_t *to = extend(b, (number < 16 ? 1 : varint_size((uint64_t)number << 3)) + size);
+
+	return to != NULL ? tag_write(to, number, type) : NULL;
+}
+
 static bool put_varint(struct buffer *b, uint32_t number, uint64_t v)
 {
-	uint8_t text[2 * VARINT_MAX_BYTES];
-	uint8_t *end = varint_write(tag_write(text, number, PB_WT_VARINT), v);
+	uint8_t *to = put_tag(b, number, PB_WT_VARINT, varint_size(v));
 
-	return buffer_append(b, (struct bytes){text, (size_t)(end - text)});
+	if (to == NULL)
+		return false;
+	varint_write(to, v);
+	return true;
 }
 
 static bool put_fixed64(struct buffer *b, uint32_t number, uint64_t v)
 {
-	uint8_t text[VARINT_MAX_BYTES + 8];
-	uint8_t *end = tag_write(text, number, PB_WT_64BIT);
+	uint8_t *to = put_tag(b, number, PB_WT_64BIT, 8);
 
+	if (to == NULL)
+		return false;
+#pragma GCC unroll 8
 	for (unsigned i = 0; i < 8; i++)
-		*end++ = (uint8_t)(v >> (8 * i));
-	return buffer_append(b, (struct bytes){text, (size_t)(end - text)});
+		to[i] = (uint8_t)(v >> (8 * i));
+	return true;
 }
 
 static bool put_bytes(struct buffer *b, uint32_t number, struct bytes content)
 {
-	uint8_t text[2 * VARINT_MAX_BYTES];
-	uint8_t *end = varint_write(tag_write(text, number, PB_WT_STRING), content.size);
+	uint8_t *to = put_tag(b, number, PB_WT_STRING, varint_size(content.size));
 
-	return buffer_append(b, (struct bytes){text, (size_t)(end - text)}) &&
-	       buffer_append(b, content);
+	if (to == NULL)
+		return false;
+	varint_write(to, content.size);
+	return buffer_append(b, content);
 }
 
 static enum error full_unless(bool fits)
@@ -67,12 +91,9 @@ static enum error full_unless(bool fits)
 bool fields_begin(struct buffer *b, uint32_t number, size_t expected_bytes,
 		  struct fields_mark *ret_mark)
 {
-	uint8_t text[VARINT_MAX_BYTES];
-	uint8_t *end = tag_write(text, number, PB_WT_STRING);
 	size_t room = varint_size(expected_bytes);
 
-	if (!buffer_append(b, (struct bytes){text, (size_t)(end - text)}) ||
-	    buffer_extend(b, room) == NULL)
+	if (put_tag(b, number, PB_WT_STRING, room) == NULL)
 		return false;
 	*ret_mark = (struct fields_mark){.body = b->size, .room = room};
 	return true;

@@ -10,8 +10,8 @@ static void put_u64(struct buffer *b, uint64_t n)
 	uint8_t *at = buffer_extend(b, 8);
 
 	CHECK(at != NULL);
-	for (unsigned i = 0; i < 8; i++)
-		at[i] = (uint8_t)(n >> (8 * i));
+	n = htole64(n);
+	memcpy(at, &n, sizeof(n));
 }
 
 static void put_text(struct buffer *b, const char *text)
