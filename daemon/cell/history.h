@@ -77,6 +77,13 @@ struct path_history {
 	} counted;
 };
 
+/* The latest pattern hash of a command. Consecutive holds mostly come from the same program. */
+struct program_key_cache {
+	uint8_t command[CELL_TEXT_MAX_BYTES];
+	size_t command_bytes;
+	uint64_t seed, key;
+};
+
 struct history {
 	struct page_tree pages; /* owned */
 	struct path_tree paths; /* owned */
@@ -85,6 +92,7 @@ struct history {
 	struct share_size_tree shares_by_size, crowds_by_size; /* each share is in one of them */
 	uint64_t crowds_size_bytes;
 	struct group_tree groups; /* owned; the widest ones */
+	struct program_key_cache latest_program;
 	struct history_totals totals;
 };
 

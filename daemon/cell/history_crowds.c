@@ -110,14 +110,30 @@ static uint64_t pattern_hash(struct bytes text, uint64_t seed)
 
 /* ---- groups -------------------------------------------------------------------------------- */
 
-static void group_keys(struct bytes path, const struct past_hold *hold,
+/* Returns the same as pattern_hash(). A zeroed cache is correct for the empty command. */
+static uint64_t program_key(struct program_key_cache *cache, struct bytes command, uint64_t seed)
+{
+	if (seed == cache->seed &&
+	    bytes_equal(command, (struct bytes){cache->command, cache->command_bytes}))
+		return cache->key;
+	CHECK(command.size <= sizeof(cache->command));
+	if (command.size > 0)
+		memcpy(cache->command, command.data, command.size);
+	cache->command_bytes = command.size;
+	cache->seed = seed;
+	cache->key = pattern_hash(command, seed);
+	return cache->key;
+}
+
+static void group_keys(struct history *h, struct bytes path, const struct past_hold *hold,
 		       uint64_t ret_keys[GROUP_LEVELS])
 {
 	const struct bytes directory = path_directory(path);
 	const struct bytes name = {path.data + directory.size, path.size - directory.size};
 
 	ret_keys[BY_PRINCIPAL] = bytes_hash(hold->principal);
-	ret_keys[BY_PROGRAM] = pattern_hash(hold->command, ret_keys[BY_PRINCIPAL]);
+	ret_keys[BY_PROGRAM] = program_key(&h->latest_program, hold->command,
+					   ret_keys[BY_PRINCIPAL]);
 	ret_keys[BY_DIRECTORY] = pattern_hash(directory, ret_keys[BY_PROGRAM]);
 	ret_keys[BY_NAME] = pattern_hash(name, ret_keys[BY_DIRECTORY]);
 }
@@ -154,7 +170,7 @@ void groups_join(struct history *h, struct path_history *of, const struct past_h
 
 	if (TAILQ_LAST(&of->pages, page_list)->page.crowd != CROWD_NONE)
 		return;
-	group_keys(of->path, first, keys);
+	group_keys(h, of->path, first, keys);
 	for (int level = 0; level < GROUP_LEVELS; level++) {
 		struct name_group *g = group_find(h, wider, keys[level]);
 
@@ -183,7 +199,7 @@ static uint32_t crowd_of_new_path(const struct cell *c, struct bytes path,
 	uint64_t keys[GROUP_LEVELS];
 	uint32_t crowd = CROWD_NONE;
 
-	group_keys(path, hold, keys);
+	group_keys(c->history, path, hold, keys);
 	for (int level = 0; level < GROUP_LEVELS; level++) {
 		g = group_find(c->history, g, keys[level]);
 		if (g == NULL)

@@ -68,6 +68,9 @@ struct space {
 	int64_t persistent_bytes, ephemeral_bytes;
 	int64_t lock_users, keepers;
 	int64_t claim_bytes;
+	/* This growth is counted in `latest`, but not yet in its ancestors: see propagate(). */
+	struct subtree *latest; /* may be NULL */
+	struct space_use pending;
 
 	/* The rest belongs to the entry that is being applied. */
 	struct demand demand;

@@ -24,6 +24,8 @@ static struct subtree *subtree_find(struct space *s, uint64_t instance)
 {
 	struct subtree key;
 
+	if (s->latest != NULL && s->latest->instance == instance)
+		return s->latest;
 	key.instance = instance;
 	return RB_FIND(subtree_tree, &s->subtrees, &key);
 }
@@ -42,6 +44,20 @@ static void subtree_remove(struct space *s, struct subtree *t)
 {
 	RB_REMOVE(subtree_tree, &s->subtrees, t);
 	free(t);
+}
+
+/* Brings all totals up to date. Consecutive changes in one directory thus visit its ancestors only
+ * once. This must precede reading another total than the latest, and removing a record. */
+static void propagate(struct space *s)
+{
+	if (s->latest == NULL)
+		return;
+	for (struct subtree *t = s->latest->parent; t != NULL; t = t->parent) {
+		t->below.bytes += s->pending.bytes;
+		t->below.nodes += s->pending.nodes;
+	}
+	s->latest = NULL;
+	s->pending = (struct space_use){0};
 }
 
 void space_free(struct cell *c)
@@ -87,6 +103,7 @@ struct space_use cell_use_below(const struct cell *c, const struct node *n)
 {
 	if (n == NULL || n->child_count == 0)
 		return (struct space_use){0};
+	propagate(c->space);
 	return subtree_find(c->space, n->instance)->below;
 }
 
@@ -97,9 +114,14 @@ static void count(struct cell *c, struct subtree *above, const struct node *n, s
 	struct space *s = c->space;
 
 	*(n->ephemeral ? &s->ephemeral_bytes : &s->persistent_bytes) += g.bytes;
-	for (struct subtree *t = above; t != NULL; t = t->parent) {
-		t->below.bytes += (uint64_t)g.bytes;
-		t->below.nodes += (uint64_t)g.nodes;
+	if (above != s->latest)
+		propagate(s);
+	if (above != NULL) {
+		above->below.bytes += (uint64_t)g.bytes;
+		above->below.nodes += (uint64_t)g.nodes;
+		s->pending.bytes += (uint64_t)g.bytes;
+		s->pending.nodes += (uint64_t)g.nodes;
+		s->latest = above;
 	}
 	if (!s->demand.is_recorded)
 		return;
@@ -124,8 +146,10 @@ void space_count_node(struct cell *c, const struct node_entry *parent, const str
 	      (struct growth){.bytes = sign * space_charge(n),
 			      .nodes = sign,
 			      .siblings = sign > 0 ? parent->node.child_count - 1 : 0});
-	if (above->below.nodes == 0)
+	if (above->below.nodes == 0) {
+		propagate(c->space);
 		subtree_remove(c->space, above);
+	}
 }
 
 void space_count_resize(struct cell *c, const struct node *n, int64_t former_bytes)
@@ -216,6 +240,7 @@ const char *space_check(const struct cell *c)
 	struct census census = {.space = c->space};
 	struct subtree *t;
 
+	propagate(c->space);
 	(void)census_take(&census, c->index->root);
 	if (census.differs || census.persistent_bytes != c->space->persistent_bytes ||
 	    census.ephemeral_bytes != c->space->ephemeral_bytes)

@@ -17,6 +17,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* A multi rebuilds a session's list of locks if that has at most so many for each operation. */
+#define RELISTED_LOCKS_PER_OP 8
+
 struct change_step {
 	struct node_entry *node;
 	struct node_entry *parent; /* CREATE, DELETE */
@@ -37,6 +40,7 @@ struct change_run {
 	const struct identities *identities;
 	uint64_t revision; /* the first one of the entry */
 	bool are_deletions_chained;
+	struct session_entry *relisted; /* see defer_lock_list(); may be NULL */
 	/* Consecutive operations mostly share their parent and its rights, so the latest lookup and
 	 * the latest permission are cached. Deleting that parent looks up another one first. */
 	struct bytes parent_path;
@@ -437,6 +441,32 @@ static void chain_deletions(struct change_run *run, size_t from)
 	run->are_deletions_chained = true;
 }
 
+/* Removing many locks one by one from a session's sorted list takes quadratic time. The list of
+ * the node's owner is therefore left alone, and is rebuilt after the last step. */
+static void defer_lock_list(struct change_run *run, const struct node *n)
+{
+	struct session_entry *s = session_find(run->c, n->keepers[0].session);
+
+	if (s->session.lock_count > RELISTED_LOCKS_PER_OP * run->e->change.count)
+		return;
+	s->drops_locks = true;
+	run->relisted = s;
+}
+
+/* A multi does not join locks, so the list cannot grow. */
+static void rebuild_lock_list(const struct cell *c, struct session_entry *s)
+{
+	struct lock_user *user = lock_user_from(c, s->session.id, 0, (struct handle_id){0});
+	uint32_t count = 0;
+
+	for (; user != NULL; user = lock_user_next(user)) {
+		CHECK(count < s->session.lock_count);
+		s->session.locks[count++] = user->instance;
+	}
+	s->session.lock_count = count;
+	s->drops_locks = false;
+}
+
 /* If a step deletes a party of a lock, those that later steps delete from it leave with it.
  * So a long queue moves once. */
 static void leave_lock(struct change_run *run, const struct change_step *first)
@@ -446,8 +476,10 @@ static void leave_lock(struct change_run *run, const struct change_step *first)
 
 	if (!znode_lock_leave(c, first->parent, &first->node->node, HOLD_RELEASED, &gaps))
 		return;
-	if (run->e->change.count > 1 && !run->are_deletions_chained)
+	if (run->e->change.count > 1 && !run->are_deletions_chained) {
 		chain_deletions(run, (size_t)(first - c->change_steps));
+		defer_lock_list(run, &first->node->node);
+	}
 	for (const struct change_step *step = first->next_deleted_sibling; step != NULL;
 	     step = step->next_deleted_sibling)
 		(void)znode_lock_leave(c, step->parent, &step->node->node, HOLD_RELEASED, &gaps);
@@ -513,6 +545,8 @@ static enum error run_all(struct change_run *run, struct result *r)
 	if (error == ERROR_OK) {
 		for (uint32_t i = 0; i < done; i++)
 			finish_step(run, &ops[i], &c->change_steps[i]);
+		if (run->relisted != NULL)
+			rebuild_lock_list(c, run->relisted);
 		return ERROR_OK;
 	}
 	r->generation = error == ERROR_STORAGE_FULL ? last_growing_op(run->e) : done;
