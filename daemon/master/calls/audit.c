@@ -65,6 +65,21 @@ static struct master_audit_record *audit_record_add(struct master *m)
 	return d;
 }
 
+/* Returns the record before `d`, or an empty one. */
+static const struct master_audit_record *record_before(const struct master *m,
+						       const struct master_audit_record *d)
+{
+	static const struct master_audit_record none;
+
+	return d > m->out.audit_records ? d - 1 : &none;
+}
+
+/* The many records of a multi share the texts that they repeat. */
+static struct bytes shared_copy(struct master *m, struct bytes text, struct bytes former)
+{
+	return former.data != NULL && bytes_equal(text, former) ? former : output_copy(m, text);
+}
+
 static struct bytes recorded_path(struct master *m, struct bytes inner)
 {
 	return inner.size > 0 ? output_path(m, inner) : BYTES_NONE;
@@ -93,14 +108,14 @@ static void record_subject(struct master *m, const struct subject *s, const char
 	if (d == NULL)
 		return;
 	d->action = action;
-	d->principal = output_copy(m, s->principal);
-	d->from = output_copy(m, s->from);
+	d->principal = shared_copy(m, s->principal, record_before(m, d)->principal);
+	d->from = shared_copy(m, s->from, record_before(m, d)->from);
 	d->session = r->kind == MESSAGE_CREATE_SESSION ? r->create_session.session : s->session;
 	d->path = recorded_path(m, path);
-	d->detail = output_copy(m, s->detail);
+	d->detail = shared_copy(m, s->detail, record_before(m, d)->detail);
 	d->revision = r->revision;
 	d->error = r->error;
-	d->why = output_copy(m, r->message);
+	d->why = shared_copy(m, r->message, record_before(m, d)->why);
 }
 
 void audit_request(struct master *m, const struct inbound *in, const struct reply *r)
@@ -213,7 +228,7 @@ void audit_granted(struct master *m, const struct effect *e)
 	waiter = cell_session(m->cell, e->session);
 	CHECK(waiter != NULL);
 	d->action = "Acquire";
-	d->principal = output_copy(m, waiter->principal);
+	d->principal = shared_copy(m, waiter->principal, record_before(m, d)->principal);
 	d->session = e->session;
 	d->path = recorded_path(m, cell_node(m->cell, e->instance)->path);
 	d->detail = bytes_of_text(e->mode == LOCK_SHARED ? "shared, after a wait"

@@ -62,14 +62,15 @@ void changes_release(struct changes *c)
 
 static void grow(struct changes *c)
 {
-	struct changes larger = *c;
+	const uint64_t former = c->capacity;
 
-	larger.capacity = c->capacity == 0 ? CAPACITY_LEAST : c->capacity * 2;
-	larger.ring = mem_zalloc(larger.capacity * sizeof(*larger.ring));
-	for (uint64_t n = c->first; n < c->end; n++)
-		*slot_of(&larger, n) = *slot_of(c, n);
-	free(c->ring);
-	*c = larger;
+	c->capacity = former == 0 ? CAPACITY_LEAST : c->capacity * 2;
+	c->ring = mem_realloc_array(c->ring, c->capacity, sizeof(*c->ring));
+	/* A change either keeps its position, or moves to the new half. */
+	for (uint64_t n = c->first; n < c->end; n++) {
+		if ((n & former) != 0)
+			*slot_of(c, n) = c->ring[n & (former - 1)];
+	}
 }
 
 void changes_widen(struct changes *c, uint32_t most)

@@ -228,6 +228,19 @@ const struct wire_event *batch_take(struct master *m, struct watch_batch *b)
 
 /* ---- the changes of an entry ---------------------------------------------------------------- */
 
+/* Returns a size of at most `most`. No watch with `below` has a path size between the two. */
+static size_t below_size_bound(const struct watches *w, size_t most)
+{
+	uint32_t seen = w->below_of_size[0];
+	size_t size = 0;
+
+	if (w->below_count > 0 && most >= CELL_PATH_MAX_BYTES)
+		return most;
+	while (size < most && seen < w->below_count)
+		seen += w->below_of_size[++size];
+	return size;
+}
+
 /* Notes a change of the node that the effect names. */
 static void note(struct master *m, enum change_kind kind, const struct effect *f)
 {
@@ -259,11 +272,11 @@ static void note(struct master *m, enum change_kind kind, const struct effect *f
 	if (kind > CHANGE_DELETED || path.size == 1)
 		return;
 	watched_path_changed(m, c.directory, number);
-	while (m->watches.below_count > 0 && directory.size > 1) {
-		directory = path_directory(directory);
+	for (size_t size = below_size_bound(&m->watches, directory.size - 1); size > 0; size--) {
 		/* To hash every directory above a deep node would cost more than its change. */
-		if (m->watches.below_of_size[directory.size % CELL_PATH_MAX_BYTES] > 0)
-			watched_path_changed(m, path_hash(directory), number);
+		if (m->watches.below_of_size[size % CELL_PATH_MAX_BYTES] > 0 &&
+		    (size == 1 || path.data[size] == '/'))
+			watched_path_changed(m, path_hash((struct bytes){path.data, size}), number);
 	}
 }
 
