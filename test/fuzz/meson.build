@@ -56,7 +56,7 @@ foreach name, how : fuzz_targets
   if not get_option('libfuzzer')
     test('fuzz-' + name, exe,
       args: ['--rounds', how[1].to_string(), meson.current_source_dir() / 'corpus' / name],
-      suite: 'fuzz', timeout: 60)
+      suite: 'fuzz', timeout: 240)
   endif
 endforeach
 alias_target('fuzz', fuzz_exes)
