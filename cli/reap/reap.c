@@ -2,6 +2,8 @@
 #include "reap.h"
 
 #include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "support/session_file.h"
@@ -65,12 +67,26 @@ static int reap_run(const struct cli *c, const char *path)
 	return options.follow ? reap_follow(&r, c, path) : reap_once(&r, path);
 }
 
+/* A directory or a lock in place of the command would otherwise fail with a puzzling error. */
+static void explain_path_argument(const char *word)
+{
+	struct stat st;
+	const bool exists = stat(word, &st) == 0;
+
+	if (exists && S_ISDIR(st.st_mode) && strchr(word, '/') != NULL)
+		say("reap takes its directory from " SESSION_DIR_VARIABLE ", not from an argument");
+	else if (!exists && strncmp(word, "/ls/", 4) == 0)
+		say("reap takes a command, not a lock; to free one lock, see `chubby help revoke`");
+}
+
 static int reap_main(const struct cli *c)
 {
 	const char *variable = secure_getenv(SESSION_DIR_VARIABLE);
 	const char *path = variable != NULL && variable[0] != '\0' ? variable : NULL;
 	const char *error = usage_error(c, path);
 
+	if (c->argument_count > 0)
+		explain_path_argument(c->arguments[0]);
 	if (error != NULL) {
 		say("%s (chubby help reap)", error);
 		return EXIT_USAGE;
@@ -91,7 +107,9 @@ const struct command command_reap = {
 		   "clients' machine, as the same user and with the same certificate.\n"
 		   "\n"
 		   "With a command: reap, run the command, stop the processes that it leaves\n"
-		   "behind, reap again, and exit with its status. The variable is then optional.\n",
+		   "behind, reap again, and exit with its status. The variable is then optional.\n"
+		   "The command does not inherit --servers, --cell or --tls; set their\n"
+		   "environment variables to configure both.\n",
 	.options = option_rows,
 	.timeout_help = "time limit for each report (default and maximum: 10s)",
 	.json_help = "print one line of JSON for each report",

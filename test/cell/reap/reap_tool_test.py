@@ -113,6 +113,9 @@ def usage(shared):
     s.run(status=1, says="No such file", CHUBBY_SESSION_DIR=str(s.dir / "missing"))
     s.run("--", status=64, says="no command")
     s.run("--follow", "--", "true", status=64, says="cannot be combined")
+    s.run("--follow", str(s.dir), status=64, says="not from an argument")
+    s.run(str(s.dir), status=126, says="not from an argument")
+    s.run(s.lock, status=127, says="not a lock")
     s.run("--kill-after", "1s", status=64, says="requires a command")
     s.file(0, cell_id="ab" * 16)
     assert "no configured cell" in s.reports(status=64)[0]["error"]
