@@ -19,12 +19,13 @@
 #define BOOT_ID_PATH "/proc/sys/kernel/random/boot_id"
 #define LINE_MAX_BYTES 128
 #define LITTER_AGE_S 3600
+#define DEPTH_MAX 16 /* of the subdirectories of nested wrappers */
 
 bool reaper_init(struct reaper *r, struct reporter *reporter)
 {
 	const int fd = open(BOOT_ID_PATH, O_RDONLY | O_CLOEXEC);
 
-	*r = (struct reaper){.reporter = reporter};
+	*r = (struct reaper){.reporter = reporter, .locked_directory = -1};
 	if (fd < 0 || read(fd, r->boot_id, BOOT_ID_BYTES) != BOOT_ID_BYTES) {
 		r->boot_id[0] = '\0';
 		say("cannot read " BOOT_ID_PATH ", so dead sessions cannot be found; mount /proc");
@@ -105,7 +106,28 @@ static bool is_original(const struct reaper *r, int fd, const struct stat *about
 	return read(fd, found, sizeof(found)) == size && memcmp(found, expected, (size_t)size) == 0;
 }
 
-enum verdict { VERDICT_UNKNOWN, VERDICT_HAS_WRITER, VERDICT_DEAD };
+/* A living wrapper keeps its directory locked. Only that wrapper knows when the programs that a
+ * dead holder started have exited. */
+static bool has_other_wrapper(const struct reaper *r, int directory)
+{
+	if (directory == r->locked_directory)
+		return false;
+	if (flock(directory, LOCK_SH | LOCK_NB) != 0)
+		return errno == EWOULDBLOCK;
+	(void)flock(directory, LOCK_UN);
+	return false;
+}
+
+static void wrapper_warn(struct reaper *r, const char *name)
+{
+	if (!r->warned_of_wrapper)
+		say("not reporting %s while a `chubby reap -- COMMAND` is using the directory; "
+		    "give unrelated programs their own " SESSION_DIR_VARIABLE,
+		    name);
+	r->warned_of_wrapper = true;
+}
+
+enum verdict { VERDICT_UNKNOWN, VERDICT_IN_USE, VERDICT_DEAD };
 
 /*
  * T1 depends on the order of these steps. The line is read under the lease, because a living client
@@ -120,7 +142,7 @@ static enum verdict examine(struct reaper *r, int directory, const char *name, i
 		return VERDICT_UNKNOWN;
 	if (!has_no_writer(fd)) {
 		if (errno == EAGAIN)
-			return VERDICT_HAS_WRITER;
+			return VERDICT_IN_USE;
 		error_warn(r, "take a file lease on", name);
 		return VERDICT_UNKNOWN;
 	}
@@ -128,6 +150,10 @@ static enum verdict examine(struct reaper *r, int directory, const char *name, i
 		if (is_old(&about))
 			(void)unlinkat(directory, name, 0);
 		return VERDICT_UNKNOWN;
+	}
+	if (has_other_wrapper(r, directory)) {
+		wrapper_warn(r, name);
+		return VERDICT_IN_USE;
 	}
 	if (unlinkat(directory, name, 0) != 0) {
 		error_warn(r, "remove", name);
@@ -159,7 +185,7 @@ bool reap_file(struct reaper *r, int directory, const char *name)
 	close(fd);
 	if (verdict == VERDICT_DEAD)
 		reporter_add(r->reporter, &dead);
-	return verdict == VERDICT_HAS_WRITER;
+	return verdict == VERDICT_IN_USE;
 }
 
 /* Visits every entry, and returns whether any visit returned true. */
@@ -199,10 +225,9 @@ static bool subdirectory_reap(struct reaper *r, int directory, const char *name)
 	fd = openat(directory, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 	if (fd < 0)
 		return false;
-	/* A living wrapper keeps its directory locked. */
-	if (fstat(fd, &about) == 0 && about.st_uid == geteuid() &&
-	    flock(fd, LOCK_SH | LOCK_NB) == 0) {
+	if (fstat(fd, &about) == 0 && about.st_uid == geteuid() && !has_other_wrapper(r, fd)) {
 		has_writer = reap_files(r, fd);
+		reap_abandoned(r, fd);
 		if (is_old(&about))
 			(void)unlinkat(directory, name, AT_REMOVEDIR);
 	}
@@ -212,5 +237,9 @@ static bool subdirectory_reap(struct reaper *r, int directory, const char *name)
 
 void reap_abandoned(struct reaper *r, int directory)
 {
+	if (r->depth == DEPTH_MAX)
+		return;
+	r->depth++;
 	(void)entries_visit(r, directory, subdirectory_reap);
+	r->depth--;
 }

@@ -25,12 +25,14 @@ extern const struct command command_reap;
 struct reaper {
 	struct reporter *reporter;       /* borrowed */
 	char boot_id[BOOT_ID_BYTES + 1]; /* empty: unknown, so no file is examined */
-	bool warned_of_owner, warned_of_error;
+	int locked_directory;            /* borrowed; -1 unless this process is a wrapper */
+	unsigned depth;                  /* of the subdirectory that is being scanned */
+	bool warned_of_owner, warned_of_error, warned_of_wrapper;
 };
 
 /* Returns false, after a message, if deaths cannot be proved on this system. */
 bool reaper_init(struct reaper *r, struct reporter *reporter);
-/* Reports the file's session if it is dead. Returns true if the file still has a writer. */
+/* Reports the file's session if it is dead. Returns true if the file is still in use. */
 bool reap_file(struct reaper *r, int directory, const char *name);
 /* Does the same for all files of a directory. */
 bool reap_files(struct reaper *r, int directory);

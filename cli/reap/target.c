@@ -162,6 +162,9 @@ enum error target_report(struct target *t, const struct dead_session *dead, bool
 	e = call(t, &r, until_ns, &arena, &reply, ret_error);
 	if (e == ERROR_OK)
 		*ret_ended = reply.report_death.ended;
+	else if (e == ERROR_UNIMPLEMENTED)
+		snprintf(ret_error->message, sizeof(ret_error->message),
+			 "the master is too old for `chubby reap`; upgrade the cell");
 	arena_release(&arena);
 	return e;
 }

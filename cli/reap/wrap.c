@@ -6,10 +6,12 @@
 #include "reap.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <ftw.h>
 #include <poll.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -69,7 +71,6 @@ static struct workplace workplace_open(struct reaper *r, const char *path)
 	if (given >= 0 && (flock(given, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK)) {
 		w.fd = given;
 		variable_make_absolute(path);
-		(void)reap_files(r, given);
 	} else if (!private_create(&w, given >= 0 ? path : NULL) &&
 		   !private_create(&w, secure_getenv("TMPDIR")) &&
 		   !private_create(&w, "/dev/shm") && !private_create(&w, "/tmp")) {
@@ -78,6 +79,9 @@ static struct workplace workplace_open(struct reaper *r, const char *path)
 		    strerror(errno));
 		CHECK(unsetenv(SESSION_DIR_VARIABLE) == 0);
 	}
+	r->locked_directory = w.fd;
+	if (w.fd >= 0)
+		(void)reap_files(r, w.fd);
 	if (given >= 0)
 		reap_abandoned(r, given);
 	if (given >= 0 && given != w.fd)
@@ -85,12 +89,28 @@ static struct workplace workplace_open(struct reaper *r, const char *path)
 	return w;
 }
 
-static void workplace_reap(const struct workplace *w, struct reaper *r)
+static void directory_reap(struct reaper *r, int fd)
 {
 	/* A reader of /proc, such as ps, can keep a dead process's files open for a moment. */
-	for (int pause_ms = 1; reap_files(r, w->fd) && pause_ms <= RECHECK_MAX_MS; pause_ms *= 2)
+	for (int pause_ms = 1; reap_files(r, fd) && pause_ms <= RECHECK_MAX_MS; pause_ms *= 2)
 		(void)poll(NULL, 0, pause_ms);
-	reap_abandoned(r, w->fd);
+	reap_abandoned(r, fd);
+}
+
+/* A start script may have removed the directory and created a new one at the same path. */
+static void workplace_reap(const struct workplace *w, struct reaper *r)
+{
+	const char *path = secure_getenv(SESSION_DIR_VARIABLE);
+	const int fd = path != NULL ? open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+	struct stat former, current;
+
+	directory_reap(r, w->fd);
+	if (fd < 0)
+		return;
+	if (fstat(w->fd, &former) == 0 && fstat(fd, &current) == 0 &&
+	    (former.st_dev != current.st_dev || former.st_ino != current.st_ino))
+		directory_reap(r, fd);
+	close(fd);
 }
 
 static int entry_remove(const char *path, const struct stat *about, int type, struct FTW *place)

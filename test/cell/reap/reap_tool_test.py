@@ -234,6 +234,47 @@ def wrapper_waits_for_descendants(shared):
 
 
 @case
+def other_reapers_defer_to_wrapper(shared):
+    """no other form of reap reports a holder whose wrapper still waits for its descendants"""
+    s = Scene(shared)
+    p = s.hold(CHUBBY, "reap", "--kill-after", "10m", "--", *WITH_DAEMON)
+    os.kill(int(p.stdout.readline().split()[0]), signal.SIGKILL)
+    assert p.stdout.readline() == "terminated\n"
+    assert s.reports(says="is using the directory") == []
+    follower = s.follow()
+    assert not s.is_free() and len(os.listdir(s.dir)) == 1
+    kill(p)
+    p.stdin.close()
+    assert "error" not in json.loads(follower.stdout.readline()) and s.is_free()
+    kill(follower)
+
+
+@case
+def wrapper_with_replaced_directory(shared):
+    """a wrapper reports a holder that recreated the directory and changed its working directory"""
+    s = Scene(shared)
+    s.env["CHUBBY_SESSION_DIR"] = os.path.relpath(s.dir)
+    script = 'cd /proc/self; rmdir "$CHUBBY_SESSION_DIR"; mkdir "$CHUBBY_SESSION_DIR"; echo $$'
+    p = s.hold(CHUBBY, "reap", "--", "sh", "-ec", script + '; exec "$@"', "-")
+    os.kill(int(p.stdout.readline()), signal.SIGKILL)
+    assert p.wait(60) == -signal.SIGKILL and s.is_free()
+
+
+@case
+def killed_nested_wrappers(shared):
+    """a holder below several killed wrappers is reported, and old subdirectories are removed"""
+    s = Scene(shared)
+    p = s.hold(*(CHUBBY, "reap", "--") * 3)
+    below = processes.descendants(p.pid)
+    kill(p)
+    wait_for("the holder's death", lambda: all(map(processes.has_ended, below)))
+    assert len(s.reports()) == 1 and s.is_free()
+    for path in s.dir.rglob("*"):
+        os.utime(path, (0, 0))
+    assert s.reports() == [] and not os.listdir(s.dir)
+
+
+@case
 def killed_wrapper(shared):
     """a wrapper reaps its predecessor, even one that had to use a subdirectory"""
     s = Scene(shared)
