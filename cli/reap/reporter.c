@@ -13,7 +13,8 @@
 #define REPORT_MAX_MS 10000
 #define QUEUED_MAX 100000 /* reports per cell */
 #define THREADS_MAX 8     /* per cell; the master commits concurrent reports together */
-#define THREAD_IDLE_NS (60 * NS_PER_S)
+/* An idle thread keeps its connections open, and a restored cell waits until they are closed. */
+#define THREAD_IDLE_NS (5 * NS_PER_S)
 #define TABLE_REREAD_NS NS_PER_S
 #define SIGNAL_CHECK_NS (250 * NS_PER_MS)
 
