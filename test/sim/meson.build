@@ -75,6 +75,10 @@ foreach profile : ['claims', 'claims-chaos']
     args: ['--profile', profile, '--seeds', '1..1500', '--until', '300s', '--replicas', '3',
       '--spares', '0', '--clients', '4'])
 endforeach
+# In this run, one lock has a steady stream of abandoned claims while other claims are overdue.
+test('sim-claims-skips', sim_exe, suite: 'sim', timeout: 240,
+  args: ['--profile', 'claims', '--seed', '2233', '--until', '300s', '--replicas', '3',
+    '--spares', '0', '--clients', '2', '--distance', '300'])
 foreach mutant : range(600, sanitized ? 600 : 613)
   test('sim-claims-bites-@0@'.format(mutant), sim_mutants_exe, suite: 'sim', timeout: 300,
     args: ['--profile', 'claims', '--seeds', '1..400', '--until', '300s', '--replicas', '3',

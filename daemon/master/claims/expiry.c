@@ -70,6 +70,9 @@ void claim_expiry_applied(struct master *m, const struct entry *e)
 	struct claim_expiry *x = &m->claims.expiry;
 	const int64_t busy_ns = m->session_now_ns - x->proposed_ns;
 
+	/* One skip can follow another indefinitely, so expiry does not wait for skips. */
+	if (e->claim.instance != 0)
+		return;
 	x->is_proposed = false;
 	x->is_behind = cell_claims_overdue(m->cell, e->claim.clock_ms, 1) > 0;
 	x->rest_until_ns = m->session_now_ns +
@@ -98,7 +101,6 @@ void claims_skip_abandoned(struct master *m, const struct moment *at, uint64_t i
 	/* Claims that are overdue anyway are left to the paced expiry. */
 	if (c->life_ms == 0)
 		return;
-	m->claims.expiry.is_proposed = true;
 	propose(m, at, &e);
 }
 
