@@ -3,8 +3,8 @@
 #include <inttypes.h>
 #include <poll.h>
 #include <string.h>
-#include <sys/queue.h>
 #include <time.h>
+#include <utlist.h>
 
 #include "base/check.h"
 #include "base/clock.h"
@@ -30,17 +30,17 @@ struct report {
 };
 
 struct offer {
-	STAILQ_ENTRY(offer) link;
+	struct offer *prev, *next;
 	struct report *report;
 };
 
 /* The reports that are offered to one cell. */
 struct outbox {
-	LIST_ENTRY(outbox) link;
+	struct outbox *prev, *next;
 	struct reporter *reporter;
 	struct cell_route route; /* owned, and constant */
 	bool is_configured;      /* otherwise the outbox is freed once its threads have ended */
-	STAILQ_HEAD(, offer) offers;
+	struct offer *offers;
 	uint32_t queued, threads;
 	pthread_cond_t has_offer;
 };
@@ -51,7 +51,7 @@ struct reporter {
 	enum report_output output;
 	pthread_mutex_t mutex; /* guards the following fields, the outboxes and the reports */
 	pthread_cond_t is_idle;
-	LIST_HEAD(, outbox) outboxes;
+	struct outbox *outboxes;
 	int64_t reread_ns;
 	size_t pending;
 	int status;
@@ -188,10 +188,10 @@ static struct report *outbox_take(struct outbox *o)
 	while (o->queued == 0 &&
 	       pthread_cond_timedwait(&o->has_offer, &o->reporter->mutex, &until) == 0)
 		continue;
-	first = STAILQ_FIRST(&o->offers);
+	first = o->offers;
 	if (first == NULL)
 		return NULL;
-	STAILQ_REMOVE_HEAD(&o->offers, link);
+	DL_DELETE(o->offers, first);
 	o->queued--;
 	p = first->report;
 	free(first);
@@ -236,7 +236,7 @@ static void outbox_offer(struct outbox *o, struct report *p)
 	offer = mem_zalloc(sizeof(*offer));
 	offer->report = p;
 	p->references++;
-	STAILQ_INSERT_TAIL(&o->offers, offer, link);
+	DL_APPEND(o->offers, offer);
 	o->queued++;
 	pthread_cond_signal(&o->has_offer);
 }
@@ -244,17 +244,16 @@ static void outbox_offer(struct outbox *o, struct report *p)
 static void outbox_configure(void *reporter, const struct cell_route *route)
 {
 	struct reporter *r = reporter;
-	struct outbox *o = LIST_FIRST(&r->outboxes);
+	struct outbox *o = r->outboxes;
 
 	while (o != NULL && !targets_equal(&o->route, route))
-		o = LIST_NEXT(o, link);
+		o = o->next;
 	if (o == NULL) {
 		o = mem_zalloc(sizeof(*o));
 		o->reporter = r;
 		o->route = cell_route_copy(route);
-		STAILQ_INIT(&o->offers);
 		clock_condition_init(&o->has_offer);
-		LIST_INSERT_HEAD(&r->outboxes, o, link);
+		DL_PREPEND(r->outboxes, o);
 	}
 	o->is_configured = true;
 }
@@ -262,12 +261,12 @@ static void outbox_configure(void *reporter, const struct cell_route *route)
 /* A reaper may run for months, during which cells are added or moved. */
 static void outboxes_update(struct reporter *r)
 {
-	for (struct outbox *o = LIST_FIRST(&r->outboxes), *next; o != NULL; o = next) {
-		next = LIST_NEXT(o, link);
+	for (struct outbox *o = r->outboxes, *next; o != NULL; o = next) {
+		next = o->next;
 		o->is_configured = false;
 		if (o->threads > 0)
 			continue;
-		LIST_REMOVE(o, link);
+		DL_DELETE(r->outboxes, o);
 		pthread_cond_destroy(&o->has_offer);
 		cell_route_release(&o->route);
 		free(o);
@@ -301,7 +300,7 @@ void reporter_add(struct reporter *r, const struct dead_session *dead)
 	if (now_ns >= r->reread_ns)
 		outboxes_update(r);
 	r->pending++;
-	for (struct outbox *o = LIST_FIRST(&r->outboxes); o != NULL; o = LIST_NEXT(o, link))
+	for (struct outbox *o = r->outboxes; o != NULL; o = o->next)
 		outbox_offer(o, p);
 	report_release(r, p);
 	pthread_mutex_unlock(&r->mutex);
