@@ -5,9 +5,11 @@ its library, makes an ephemeral node, sets a watch, and prints "ready". A line o
 that a fault is over: it then checks that its session, its node, its rights and its watch have
 lasted, and is ready again. At the end of its input it closes a session, and sees the node go.
 """
+import contextlib
 import os
 import select
 import subprocess
+import tempfile
 
 from lib import cases, go
 from lib.cases import case
@@ -27,12 +29,23 @@ def wait_ready(program):
     assert program.stdout.readline() == b"ready\n", "the client has failed"
 
 
+@contextlib.contextmanager
+def client(command, gateways):
+    """Starts the program, and adds its standard error to any failure."""
+    with tempfile.TemporaryFile("a+", errors="replace") as errors:
+        try:
+            yield subprocess.Popen([*command, ",".join(g.address for g in gateways)], cwd=ROOM,
+                                   stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors,
+                                   bufsize=0)
+        except (AssertionError, BrokenPipeError, subprocess.TimeoutExpired) as failure:
+            errors.seek(0)
+            raise AssertionError(f"{failure}; its stderr:\n{errors.read()[-6000:]}") from failure
+
+
 def survives_faults(*command):
     # The library for C skips every second address, so of two it may try the dead one for ever.
-    with Cell(3) as c, Gateway(c) as first, Gateway(c) as second, Gateway(c) as third:
-        gateways = first, second, third
-        program = subprocess.Popen([*command, ",".join(g.address for g in gateways)], cwd=ROOM,
-                                   stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
+    with Cell(3) as c, Gateway(c) as first, Gateway(c) as second, Gateway(c) as third, \
+            client(command, gateways := (first, second, third)) as program:
         wait_ready(program)
         for gateway in gateways:
             gateway.kill()
@@ -43,7 +56,7 @@ def survives_faults(*command):
         program.stdin.write(b"\n")
         wait_ready(program)
         program.stdin.close()
-        assert program.wait(cases.HANG_S) == 0
+        assert program.wait(cases.HANG_S) == 0, f"the client exited with {program.returncode}"
 
 
 @case
@@ -51,7 +64,8 @@ def in_go():
     """go-zookeeper/zk works, with its lock and its health checks"""
     os.makedirs(ROOM, exist_ok=True)
     go.run("go", "build", "-o", f"{ROOM}/go-client", ".", cwd=f"{CLIENTS}/go")
-    survives_faults(f"{ROOM}/go-client")
+    # All Go builds have the race detector, but a data race in this library is not a gateway bug.
+    survives_faults("env", "GORACE=exitcode=0 atexit_sleep_ms=0", f"{ROOM}/go-client")
 
 
 @case

@@ -114,15 +114,19 @@ func main() {
 	same(zk.NewLock(a, "/go/lock", open).Lock(), nil)
 	session := a.SessionID()
 	for faults := bufio.NewScanner(os.Stdin); ; {
-		_, _, written, err := a.GetW("/go/m")
+		_, _, written, err := a.GetW("/go")
 		same(err, nil)
 		fmt.Println("ready")
 		if !faults.Scan() {
 			break
 		}
+		// After a reconnection, the library restores watches from the last zxid, which it
+		// reads without a lock. A concurrent reply could advance that zxid and lose the
+		// event. Session a therefore sends no request until its watch has fired.
 		again(func() error { return errorOf(b.Sync("/go")) })
-		again(func() error { return errorOf(a.Set("/go/m", nil, -1)) })
+		again(func() error { return errorOf(b.Set("/go", nil, -1)) })
 		same((<-written).Type, zk.EventNodeDataChanged)
+		again(func() error { return errorOf(a.Set("/go/m", nil, -1)) })
 		names, _, err := b.Children("/go/lock")
 		same([]any{len(names), a.SessionID(), err}, []any{1, session, nil})
 	}
