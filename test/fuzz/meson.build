@@ -54,9 +54,10 @@ foreach name, how : fuzz_targets
     dependencies: [how[0], base_dep], link_args: fuzz_link)
   fuzz_exes += exe
   if not get_option('libfuzzer')
+    # Each input of the master target allocates 32 MiB, which MALLOC_PERTURB_ would fill.
     test('fuzz-' + name, exe,
       args: ['--rounds', how[1].to_string(), meson.current_source_dir() / 'corpus' / name],
-      suite: 'fuzz', timeout: 240)
+      suite: 'fuzz', timeout: 240, env: name == 'master' ? {'MALLOC_PERTURB_': '0'} : {})
   endif
 endforeach
 alias_target('fuzz', fuzz_exes)

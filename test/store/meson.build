@@ -15,7 +15,7 @@ cuts_exe = executable('cuts', cuts_main, cuts_sources, store_sources,
 test('store-cuts', cuts_exe, args: ['--cuts', sanitized ? '600' : '2000'], suite: 'unit',
   timeout: 120)
 test('store-scenarios', cuts_exe, args: ['--scenarios'], suite: 'unit', timeout: 120)
-test('store-failures', cuts_exe, args: ['--failures', '97', '--seeds', sanitized ? '1' : '2'],
+test('store-failures', cuts_exe, args: ['--failures', '97', '--seeds', '1'],
   suite: 'unit', timeout: 300, priority: 1)
 test('store-failures-all', cuts_exe, args: ['--failures', '97', '--seeds', '300'], suite: 'nightly',
   timeout: 3600)
