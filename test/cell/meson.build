@@ -112,14 +112,14 @@ cell_tests = [
   ['access',           'cell',    120, ''],
   ['alarms',           'cell',    240, 'clock_shim'],
   ['any_language',     'cell',    240, 'examples'],
-  ['async',            'cell',    300, 'async'],
+  ['async',            'nightly', 300, 'async'],
   ['away',             'cell',    200, 'holder'],
   ['backup',           'cell',    300, 'shelf_shim worker'],
-  ['bad_input',        'cell',    180, ''],
-  ['bad_input_cases',  'cell',    180, ''],
-  ['bad_input_rim',    'cell',    180, ''],
+  ['bad_input',        'nightly', 180, ''],
+  ['bad_input_cases',  'nightly', 180, ''],
+  ['bad_input_rim',    'nightly', 180, ''],
   ['beliefs',          'cell',    240, 'beliefs'],
-  ['bounded',          'cell',    180, 'come_and_go'],
+  ['bounded',          'nightly', 180, 'come_and_go'],
   ['by_name',          'cell',    120, 'examples'],
   ['cache',            'cell',    300, 'release cacher cache_storm'],
   ['cache_library',    'cell',    300, 'cache_library'],
@@ -144,7 +144,7 @@ cell_tests = [
   ['doctor',           'cell',    240, 'clock_shim'],
   ['embedding',        'cell',    300, 'guest'],
   ['ephemeral',        'cell',    300, 'several'],
-  ['events',           'cell',    300, 'events'],
+  ['events',           'nightly', 300, 'events'],
   ['example_fences',   'cell',    240, 'examples'],
   ['examples',         'cell',    240, 'examples'],
   ['failover',         'cell',    600, 'worker'],
@@ -174,7 +174,7 @@ cell_tests = [
   ['monitoring',       'cell',    120, ''],
   ['moved_cell',       'cell',    400, ''],
   ['moves',            'cell',    180, 'holder'],
-  ['multi',            'cell',    300, 'several'],
+  ['multi',            'nightly', 300, 'several'],
   ['per_key',          'cell',    180, 'per_key'],
   ['names',            'cell',    600, 'holder forks'],
   ['node',             'cell',    300, ''],
@@ -300,7 +300,7 @@ cell_tests += [
   ['zookeeper-curator', 'builds', 1200, '', 'curator'],
   ['zookeeper-faults',  'cell',   1200, '', 'faults'],
   ['zookeeper-import',  'cell',    900, '', 'import'],
-  ['zookeeper-patroni', 'cell',    900, '', 'patroni'],
+  ['zookeeper-patroni', 'nightly', 900, '', 'patroni'],
   ['basic-gateway',    'basic',   120, '', 'gateway sessions_move'],
   ['claim_pages',      'cell',    300, ''],
   ['claim_monitoring', 'cell',    180, ''],
@@ -335,8 +335,9 @@ cell_tests += [
 ]
 
 foreach storage : ['postgresql', 'mariadb', 'redis', 'sqlite', 'file']
+  storm_suite = storage in ['postgresql', 'file'] ? 'cell' : 'nightly'
   cell_tests += [
-    ['fence-storm-' + storage,           'cell',    180, '', 'fence_storm --storage ' + storage],
+    ['fence-storm-' + storage,         storm_suite, 180, '', 'fence_storm --storage ' + storage],
     ['fence-storm-' + storage + '-long', 'nightly', 600, '', 'fence_storm --storage ' + storage],
   ]
 endforeach
@@ -371,14 +372,19 @@ if get_option('b_sanitize') != 'none'
   ]
 endif
 
+# These tests check the handling of input, so CI runs them only with the address sanitizer.
+checked_nightly = get_option('b_sanitize') != 'thread' ? [] : ['checked-bad_input',
+  'checked-bad_input_cases', 'checked-bad_input_rim', 'checked-cli']
+
 foreach row : cell_tests
   name = row[0]
   needs = [chubbyd_exe, chubby_exe, libchubby]
   foreach program : row[3].split()
     needs += cell_programs[program]
   endforeach
+  suites = row[1] in ['alone', 'builds', 'nightly'] ? ['cell', row[1]] : [row[1]]
   test(name, python, args: cell_run + row.get(4, name).split(),
-    suite: row[1] in ['alone', 'builds', 'nightly'] ? ['cell', row[1]] : row[1],
+    suite: suites + (name in checked_nightly ? ['nightly'] : []),
     timeout: row[2], priority: row[2],
     is_parallel: row[1] != 'alone' and name not in ['cache-long', 'thin_links-long'],
     env: cell_env + (name.endswith('-long') ? {'CHUBBY_TEST_LONG': '1'} : {}), depends: needs)

@@ -165,7 +165,7 @@ def lock_through_failover(c, applications, first, end):
     cells.wait_for("all keys", lambda: all(a.is_idle() for a in applications), 600)
 
 
-@case
+@cases.nightly_case
 def many_keys():
     """two applications lock the same keys while masters are killed: holds do not overlap, no node
     remains, and the heaps do not grow"""

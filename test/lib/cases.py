@@ -10,7 +10,7 @@ Cases run in the order of their file. Outside the nightly mode nothing depends o
 fixed, and a timeout only finds a hang. within() and bound() take the bounds on times.
 
 Environment:
-  CHUBBY_TEST_NIGHTLY=1   seeds are random, and bounds on times hold
+  CHUBBY_TEST_NIGHTLY=1   seeds are random, bounds on times hold, and nightly cases run too
   CHUBBY_TEST_LONG=1      tests repeat more, and their long cases run too
   CI=true                 a case fails if it would be skipped for want of a program
 """
@@ -46,6 +46,12 @@ def case(function: Callable[..., Any], is_long: bool = False) -> Callable[..., A
 def long_case(function: Callable[..., Any]) -> Callable[..., Any]:
     """Marks a case that runs only if it is named, or with CHUBBY_TEST_LONG=1."""
     return case(function, is_long=True)
+
+
+def nightly_case(function: Callable[..., Any]) -> Callable[..., Any]:
+    """Marks a slow variant of what CI tests elsewhere. Unlike a long case, it also runs with
+    CHUBBY_TEST_NIGHTLY=1, so it does not need a separate Meson test."""
+    return case(function, is_long=not NIGHTLY)
 
 
 def share(context: Callable[[], ContextManager[Any]]) -> Callable[[], ContextManager[Any]]:

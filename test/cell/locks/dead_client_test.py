@@ -94,14 +94,14 @@ def slow_failovers():
         assert death.gone < death.failovers[-1].killed, "the session outlived the failovers"
 
 
-@case
+@cases.nightly_case
 def quick_failovers():
     """the same with masters that live too short to leave a mark, and a short lease"""
     with cells.Cell(lease_ms=cells.SHORT_LEASE_MS) as c:
         die(c, 1, 1, FAILOVERS)
 
 
-@case
+@cases.nightly_case
 def no_failover():
     """default lease and lock-delay: free after both, and not before"""
     with cells.Cell(replicas=3) as c:

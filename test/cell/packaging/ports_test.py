@@ -38,7 +38,7 @@ def works(*tool):
         assert r.returncode == 75, r
 
 
-@case
+@cases.nightly_case
 def clang():
     """clang builds the tool alone, with all of the library's code, and without C++"""
     cases.needs("clang")

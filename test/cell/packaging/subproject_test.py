@@ -117,7 +117,7 @@ def subproject() -> None:
         assert run("build/job", at=f"{room}/job", CHUBBY_SERVERS=c.servers) == "alone\n"
 
 
-@case
+@cases.nightly_case
 def another_directory() -> None:
     """the commands for another directory install there, although the project was built before"""
     with tempfile.TemporaryDirectory() as room:

@@ -8,7 +8,7 @@ from lib.cases import case
 COMMANDS = cases.option("commands", 50000, nightly=200000)
 
 
-@case
+@cases.nightly_case
 def away():
     """a replica that was away for many commands catches up while the others serve"""
     with cells.Cell() as c:

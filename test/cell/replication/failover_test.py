@@ -41,7 +41,7 @@ def check_totals(c, results):
     return total
 
 
-@case
+@cases.nightly_case
 def kill_masters():
     """kill -9 of the master again and again under 8 clients that write and lock"""
     with cells.Cell(lease_ms=cells.DEFAULTS) as c:
@@ -63,7 +63,7 @@ def kill_masters():
         c.settle()
 
 
-@case
+@cases.nightly_case
 def kill_two():
     """two replicas at once, the master among them"""
     with cells.Cell(lease_ms=cells.DEFAULTS) as c:

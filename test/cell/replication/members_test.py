@@ -73,7 +73,7 @@ def replace_all(kills):
             busy.abandon()
 
 
-@case
+@cases.nightly_case
 def replaced():
     """all machines are replaced one after the other, at other addresses, under busy clients"""
     replace_all(kills=False)

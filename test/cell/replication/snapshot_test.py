@@ -56,7 +56,7 @@ def exists(c, number):
     return c.chubby("stat", f"/ls/local/ephemeral-{number}", check=False).returncode == 0
 
 
-@case
+@cases.nightly_case
 def under_load():
     """two replicas away beyond the trimmed log come back by snapshot under load; equal digests"""
     with cells.Cell(options=OPTIONS) as c:
@@ -118,7 +118,7 @@ def receiver(c, victim, may_finish=False):
     c.kill(victim)
 
 
-@case
+@cases.nightly_case
 def kill_receiver():
     """the receiver is killed at random moments, again and again: it still comes back"""
     rng = random.Random(cases.seed())

@@ -166,7 +166,7 @@ def disturb(c, busy, rng, version):
     install(c, version, *(i for i in sorted(c.running) if not runs(c, i, version)))
 
 
-@case
+@cases.nightly_case
 def replaced():
     """replicas are upgraded one by one, taken back, and upgraded again, under busy clients"""
     rng = random.Random(cases.seed())
@@ -325,7 +325,7 @@ def snapshot_between(c, others, version):
     settle_without_errors(c)
 
 
-@case
+@cases.nightly_case
 def snapshots():
     """a replica that was away gets the state of the other version, in both directions"""
     with old_cell(3, "--keep-slots", KEEP_SLOTS) as c:

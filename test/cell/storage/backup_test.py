@@ -65,7 +65,7 @@ class Pairs:
         self.thread.join()
 
 
-@case
+@cases.nightly_case
 def one_revision():
     """a backup under load is of one revision, with all that was written before; a new cell has its
     contents, and none of the old one's sessions, locks and tokens"""
