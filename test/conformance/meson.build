@@ -21,6 +21,9 @@ java_cases = ['silent_master', 'long_outage', 'cut_off', 'paused_waiter', 'stale
   'sleeping_machine', 'revoked_unheard', 'lost_grant', 'each_answer_lost',
   'cancel_after_lost_grant', 'many_locks', 'many_waiters', 'rolled_back', 'slow_commit',
   'ephemeral', 'ephemeral_answers_lost']
+# A JVM needs over two seconds of CPU time for its first TLS connection. Those tests run alone, and
+# with fewer concurrent cases, so that each JVM gets that time before its case times out.
+fewer_at_once = ['--at-once', '3']
 
 foreach client, needs : conformance_clients
   needs += cell_programs['stall_shim']
@@ -30,7 +33,9 @@ foreach client, needs : conformance_clients
       + (client == 'java' ? java_cases : []),
     depends: [chubbyd_exe, chubby_exe, needs])
   foreach name, tls : {'long': '0', 'tls': '1'}
-    test('conformance-' + client + '-' + name, python, args: words + ['--tls', tls],
+    is_costly = client == 'java' and tls == '1'
+    test('conformance-' + client + '-' + name, python, is_parallel: not is_costly,
+      args: words + ['--tls', tls] + (is_costly ? fewer_at_once : []),
       suite: ['cell', 'nightly'], timeout: 900, env: cell_env + {'CHUBBY_TEST_LONG': '1'},
       depends: [chubbyd_exe, chubby_exe, needs])
   endforeach
@@ -41,7 +46,9 @@ foreach client : ['c', 'python', 'java', 'go']
   needs = [chubbyd_exe, chubby_exe, conformance_clients[client]]
   test('conformance-' + client + '-lifecycle', python, args: words, suite: 'cell', timeout: 900,
     priority: 140, env: cell_env, depends: needs)
-  test('conformance-' + client + '-lifecycle-tls', python, args: words + ['--tls', '1'],
+  is_costly = client == 'java'
+  test('conformance-' + client + '-lifecycle-tls', python, is_parallel: not is_costly,
+    args: words + ['--tls', '1'] + (is_costly ? fewer_at_once : []),
     suite: ['cell', 'nightly'], timeout: 900, env: cell_env, depends: needs)
   words = [cell_run, files('claims_test.py'), '--client', client]
   test('conformance-' + client + '-claims', python, args: words, suite: 'cell', timeout: 900,
