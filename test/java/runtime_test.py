@@ -31,6 +31,14 @@ def full_heap():
 
 
 @long_case
+def tight_heap():
+    """an action of whenLost() waits for memory, instead of failing unnoticed"""
+    program, *words = java.command("chubby.TightHeap")
+    with cells.Cell(1) as c:
+        assert run(c, [program, "-Xmx24m", *words]) == ["notified"]
+
+
+@long_case
 def full_heap_under_load():
     """a heap that fills up in the middle of calls leaves no lock or thread stuck"""
     fill_heap(10, 4)

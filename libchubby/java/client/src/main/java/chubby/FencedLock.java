@@ -94,6 +94,8 @@ public final class FencedLock implements AutoCloseable {
      * <p>After a loss, {@link #close()} waits up to a second for these actions, so that they do not
      * affect the code that follows. To interrupt a thread, prefer {@link #interruptOnLoss()}.
      *
+     * <p>While the heap is full, the stage does not complete, because its actions would fail.
+     *
      * @return a stage with the reason, which is cancelled if the lock is closed before a loss
      */
     public CompletionStage<String> whenLost() {
@@ -172,6 +174,11 @@ public final class FencedLock implements AutoCloseable {
     }
 
     private void runActions(CompletableFuture<String> stage) {
+        if (!wasReleased) {
+            // A stage runs each action once and swallows its OutOfMemoryError, so the application
+            // would never hear of the loss. If this throws instead, it is retried.
+            Timer.requireHeadroom();
+        }
         actionsThread = Thread.currentThread();
         try {
             settle(stage);

@@ -22,6 +22,8 @@ final class Driver {
     static final Duration BUSY_START = Duration.ofSeconds(50);
 
     private final Map<String, CompletableFuture<FencedLock>> locks = new HashMap<>();
+    /** Each of these completes once its lock has the action that reports a loss. */
+    private final Map<String, CompletableFuture<FencedLock>> watched = new HashMap<>();
     private final Map<String, Thread> writers = new HashMap<>();
     private final ExecutorService threads = Executors.newCachedThreadPool();
 
@@ -76,14 +78,14 @@ final class Driver {
         switch (words[0]) {
             case "lock" -> {
                 locks.put(id, client.lockAsync(words[2], options));
-                locks.get(id).whenComplete((lock, failure) -> {
+                watched.put(id, locks.get(id).whenComplete((lock, failure) -> {
                     if (failure != null) {
                         failed(id, failure);
                         return;
                     }
                     System.out.println(id + " granted " + lock.token());
                     lock.whenLost().thenRun(() -> System.out.println(id + " lost"));
-                });
+                }));
             }
             case "try" -> threads.execute(() -> tryOnce(client, id, words[2], words[3], options));
             case "write" -> {
@@ -101,7 +103,7 @@ final class Driver {
                     locks.get(id).cancel(true);
                 }
             }
-            case "fill" -> DriverHeap.fill(id, locks.get(id).join());
+            case "fill" -> DriverHeap.fill(id, watched.get(id).join());
             case "held" -> System.out.println(id + " held " + locks.get(id).join().isHeld());
             case "unlock" -> locks.remove(id).thenAcceptAsync(FencedLock::close, threads)
                     .thenRun(() -> System.out.println(id + " released"));
