@@ -97,8 +97,7 @@ class Network:
         self.at(i, self.iptables, "-w", change, *rule)
 
     def slow(self, i, kbit):
-        self.at(i, "tc", "qdisc", "replace", "dev", "eth0", "root", "tbf", "rate", f"{kbit}kbit",
-                "burst", "16kb", "latency", "400ms")
+        self.at(i, "tc", "qdisc", "replace", "dev", "eth0", *bottleneck(kbit))
 
     def fast(self, i):
         self.at(i, "tc", "qdisc", "del", "dev", "eth0", "root")
@@ -108,6 +107,10 @@ class Network:
 
     def put_back(self, i):
         run("ip", "link", "set", f"v{i}", "master", "cell")
+
+
+def bottleneck(kbit):
+    return "root", "tbf", "rate", f"{kbit}kbit", "burst", "16kb", "latency", "400ms"
 
 
 def address(i):

@@ -2,7 +2,9 @@
 
 The messages' modules are generated from the .proto files, as docs/examples/chubby_lock.py does it.
 """
+import functools
 import os
+import pathlib
 import sys
 import time
 
@@ -78,11 +80,16 @@ class Outcome:
 
 
 class Raw:
-    """A connection to one replica."""
+    """A connection to one replica. `tls` is the directory of a client certificate."""
 
-    def __init__(self, address, *options):
+    def __init__(self, address, *options, tls=None):
         self.address = address
-        self.channel = grpc.insecure_channel(address, options=[
+        connect = grpc.insecure_channel
+        if tls:
+            files = (pathlib.Path(tls, f).read_bytes() for f in ("ca.crt", "tls.key", "tls.crt"))
+            connect = functools.partial(grpc.secure_channel,
+                                        credentials=grpc.ssl_channel_credentials(*files))
+        self.channel = connect(address, options=[
             ("grpc.max_send_message_length", -1), ("grpc.max_receive_message_length", -1),
             ("grpc.max_metadata_size", 1 << 24), *options])
         self.methods = {}
@@ -175,12 +182,12 @@ class User:
         self.raw.call("EndSession", pb.EndSessionRequest(header=pb.Header(session_id=self.id)))
 
 
-def master_of(servers):
+def master_of(servers, tls=None):
     """The master's address, as any replica tells it."""
     end = time.monotonic() + 30
     while time.monotonic() < end:
         for server in servers.split(","):
-            raw = Raw(server)
+            raw = Raw(server, tls=tls)
             try:
                 found = raw.call("FindMaster", pb.FindMasterRequest(wait_ms=500))
                 if found.status == Code.OK:

@@ -3,7 +3,7 @@ lin_lib = static_library('lin', 'lin_judge.c', 'lin_model.c', 'lin_search.c', 'l
   include_directories: lib_inc, dependencies: base_dep)
 lin_dep = declare_dependency(link_with: lin_lib, dependencies: base_dep,
   include_directories: include_directories('.'))
-executable('lin', 'main.c', dependencies: lin_dep)
+lin_exe = executable('lin', 'main.c', dependencies: lin_dep)
 
 if cmocka_dep.found()
   test('lin', executable('lin_test', 'lin_test.c', 'brute.c', 'random.c',

@@ -115,7 +115,8 @@ static enum chubby_code counter_raise(struct client *c, struct counter *k, struc
 	code = chubby_set(k->handle, text, strlen(text), st.contents_generation, NULL, e);
 	if (code == CHUBBY_OK)
 		history_say(&c->history, "raised file=%s n=%s", k->path, text);
-	return code == CHUBBY_GENERATION_MISMATCH ? CHUBBY_OK : code;
+	/* A full cell refuses a number with one more digit. */
+	return code == CHUBBY_GENERATION_MISMATCH || code == CHUBBY_STORAGE_FULL ? CHUBBY_OK : code;
 }
 
 /* Returns whether the session goes on. It expires when its client is stopped for long. */

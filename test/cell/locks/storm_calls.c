@@ -225,7 +225,8 @@ bool storm_own(struct storm *s)
 	enum chubby_code code;
 	char text[32];
 
-	snprintf(text, sizeof(text), "%" PRIu64, s->own_count + 1);
+	/* The size is constant, so that a full cell accepts the write. */
+	snprintf(text, sizeof(text), "%-12" PRIu64, s->own_count + 1);
 	code = chubby_set(s->own, text, strlen(text), s->own_generation, &s->own_generation, &e);
 	if (code != CHUBBY_OK)
 		return history_fail(&s->history, "own-write", code, &e);
