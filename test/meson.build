@@ -29,6 +29,7 @@ subdir('conformance')
 subdir('java')
 subdir('access')
 subdir('chaos')
+subdir('rehearsal')
 subdir('abi')
 subdir('man')
 

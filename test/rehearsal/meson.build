@@ -1,0 +1,14 @@
+# The production rehearsal: see README.md. The runtimes of its clients cannot load sanitizers.
+if sanitized
+  subdir_done()
+endif
+
+rehearsal_needs = [chaos_needs, libchubby, lin_exe, conformance_clients['c']]
+alias_target('rehearsal-programs', rehearsal_needs)
+test('rehearsal', find_program('run'), args: ['--minutes', '60'], suite: ['chaos', 'nightly'],
+  timeout: 5400, is_parallel: false, env: cell_env, depends: rehearsal_needs)
+test('rehearsal-planted', python, args: cell_run + files('planted_test.py'),
+  suite: ['chaos', 'nightly'], timeout: 3600, is_parallel: false, env: cell_env,
+  depends: rehearsal_needs)
+test('rehearsal-verdict', python, args: cell_run + files('verdict_test.py'), suite: 'cell',
+  timeout: 120, env: cell_env, depends: [libchubby, lin_exe])

@@ -1,0 +1,35 @@
+"""The rehearsal fails, for the expected reason, with these bugs of test/sim/mutants.txt."""
+import re
+import subprocess
+import tempfile
+
+from lib import cases
+from lib.cases import case
+from lib.cell import BUILD, TOP
+
+PLANTED = f"{BUILD}/test/rehearsal/planted"
+
+
+def fails_with(bugs, reason):
+    subprocess.run([f"{TOP}/test/chaos/plant", bugs, PLANTED], check=True)
+    with tempfile.TemporaryDirectory() as room:
+        r = subprocess.run(
+            ["env", f"TMPDIR={room}", f"{TOP}/test/rehearsal/run", "--minutes", "10", "--seed", "1",
+             "--daemon", f"{PLANTED}/build/daemon/chubbyd", "--report", f"{PLANTED}/{bugs}.html"],
+            stdout=subprocess.PIPE, text=True, check=False)
+    print(r.stdout)
+    if r.returncode == 77:
+        raise cases.Skipped("the rehearsal cannot run here")
+    assert r.returncode == 1 and re.search(f"(?s)FAILED: .*({reason})", r.stdout)
+
+
+@case
+def flow_control():
+    """without flow control, a write flood on thin links harms the other tenants"""
+    fails_with("435,436", "has lost|latency: only|lost its lock")
+
+
+@case
+def capacity():
+    """without the capacity check, the neighbour leaves no room for the other tenants"""
+    fails_with("535", "exited by itself|disk is full|exceed its capacity")
