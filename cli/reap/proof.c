@@ -47,18 +47,28 @@ int session_directory_open(const char *path, bool create)
 	return fd;
 }
 
-/* Accepts only CELL_ID-SESSION, as clients spell it. Files with other names are never touched. */
+/* Returns the text after exactly `count` hexadecimal digits and a hyphen, or NULL. */
+static const char *hex_field_skip(const char *text, size_t count)
+{
+	return strspn(text, "0123456789abcdef") == count && text[count] == '-' ? &text[count + 1]
+									       : NULL;
+}
+
+/* Accepts only CELL_ID-NONCE-SESSION, as clients spell it. Other files are never touched. */
 static bool name_parse(const char *name, struct dead_session *ret_dead)
 {
-	const size_t digits = strspn(name, "0123456789abcdef");
+	const size_t digits = 2 * sizeof(ret_dead->cell_id);
+	const char *nonce = hex_field_skip(name, digits);
+	const char *session = nonce != NULL ? hex_field_skip(nonce, 2 * sizeof(ret_dead->nonce))
+					    : NULL;
 
-	if (digits != 2 * sizeof(ret_dead->cell_id) || name[digits] != '-' ||
-	    name[digits + 1] == '0' || !number_parse(&name[digits + 1], &ret_dead->session))
+	if (session == NULL || session[0] == '0' || !number_parse(session, &ret_dead->session))
 		return false;
+	ret_dead->nonce = strtoull(nonce, NULL, 16);
 	for (size_t i = 0; i < digits; i += 2)
 		ret_dead->cell_id[i / 2] = (uint8_t)strtoul((char[]){name[i], name[i + 1], '\0'},
 							    NULL, 16);
-	return true;
+	return ret_dead->nonce != 0;
 }
 
 static bool is_old(const struct stat *about)

@@ -152,7 +152,9 @@ enum error target_report(struct target *t, const struct dead_session *dead, bool
 	const struct request r = {
 		.kind = MESSAGE_REPORT_DEATH,
 		.cell_id = {dead->cell_id, sizeof(dead->cell_id)},
-		.report_death = {.session = {dead->session}, .skip_lock_delay = skip_lock_delay},
+		.report_death = {.session = {dead->session},
+				 .skip_lock_delay = skip_lock_delay,
+				 .nonce = dead->nonce},
 	};
 	struct reply reply;
 	struct arena arena;

@@ -9,6 +9,7 @@
 struct dead_session {
 	uint8_t cell_id[WIRE_CELL_ID_BYTES];
 	uint64_t session;
+	uint64_t nonce;
 };
 
 /* Calls `visit` with the borrowed route of each configured cell. */

@@ -300,6 +300,7 @@ struct entry {
 			int64_t lease_ns;
 			bool caches;
 			struct session_id within; /* see struct session */
+			uint64_t nonce;
 		} session_create;
 		struct {
 			enum session_end_reason reason;
@@ -629,6 +630,8 @@ struct session {
 	int64_t created_unix_ms;
 	/* An older session, perhaps gone, that keeps its locks until this one ends. 0: none. */
 	struct session_id within;
+	/* Chosen by the client, to distinguish sessions whose id a rollback repeats. 0: none. */
+	uint64_t nonce;
 	/* Lease time that was left when the master of `mark_epoch` saw the session silent; -1: it
 	 * is not silent. */
 	int64_t mark_left_ns;

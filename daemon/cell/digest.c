@@ -208,8 +208,10 @@ struct digest digest_of_session(const struct session *s)
 	put_u64(&i, (uint64_t)s->mark_left_ns);
 	put_u64(&i, s->mark_epoch.n);
 	put_u64(&i, s->lowest_unanswered);
-	if (s->within.n != 0)
+	if (s->within.n != 0 || s->nonce != 0)
 		put_u64(&i, s->within.n);
+	if (s->nonce != 0)
+		put_u64(&i, s->nonce);
 	if (s->claim != NULL) {
 		put_u64(&i, s->claim->instance);
 		put_bytes(&i, s->claim->realm);

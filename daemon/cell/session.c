@@ -211,6 +211,7 @@ enum error apply_session_create(struct cell *c, const struct entry *e, struct re
 	session->pid = e->session_create.pid;
 	session->lease_ns = session_clamp_lease(e->session_create.lease_ns);
 	session->caches = e->session_create.caches;
+	session->nonce = e->session_create.nonce;
 	if (e->session_create.within.n < session->id.n &&
 	    may_be_within(c, session, e->session_create.within))
 		session->within = e->session_create.within;

@@ -43,6 +43,7 @@ static const struct field session_create_rows[] = {
 	I64(SessionCreateBody, lease_ns, entry, session_create.lease_ns),
 	BOOL(SessionCreateBody, caches, entry, session_create.caches),
 	U64(SessionCreateBody, within, entry, session_create.within),
+	FIXED64(SessionCreateBody, nonce, entry, session_create.nonce),
 };
 static const struct fields session_create_fields = FIELDS(session_create_rows);
 

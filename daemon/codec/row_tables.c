@@ -178,6 +178,7 @@ static const struct field session_rows[] = {
 	MESSAGE_IF(SessionRow, guest, session_wire, guest, &guest_fields, is_guest),
 	U32(SessionRow, borrowed_bytes, session_wire, session.borrowed_bytes),
 	MESSAGE_IF(SessionRow, claim, session_wire, claim, &claim_fields, is_claim),
+	FIXED64(SessionRow, nonce, session_wire, session.nonce),
 };
 
 static const struct field page_rows[] = {

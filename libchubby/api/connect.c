@@ -147,6 +147,7 @@ static struct session *session_begin(const struct chubby *cell, const struct chu
 		.servers = (const char *const *)cell->servers.addresses,
 		.cell_id = e->has_id ? e->id : NULL,
 		.begins_paused = cell->files.directory != NULL,
+		.nonce = cell->files.nonce,
 	};
 
 	clock_random_bytes(&config.seed, sizeof(config.seed));

@@ -179,7 +179,7 @@ static void file_update(struct chubby *cell)
 	const enum session_state state = session_state(cell->session);
 	const bool is_over = state == SESSION_EXPIRED || state == SESSION_CLOSED;
 	const uint64_t number = is_over ? 0 : session_identity(cell->session).n;
-	char prefix[SESSION_PREFIX_BYTES], name[SESSION_PREFIX_BYTES + 24];
+	char prefix[SESSION_PREFIX_BYTES], name[SESSION_PREFIX_BYTES + 40];
 
 	if (number == cell->file_session)
 		return;
@@ -189,7 +189,8 @@ static void file_update(struct chubby *cell)
 		session_files_replace(&cell->files, NULL);
 		return;
 	}
-	snprintf(name, sizeof(name), "%.*s-%" PRIu64, 2 * WIRE_CELL_ID_BYTES, prefix, number);
+	snprintf(name, sizeof(name), "%.*s-%016" PRIx64 "-%" PRIu64, 2 * WIRE_CELL_ID_BYTES, prefix,
+		 cell->files.nonce, number);
 	session_files_replace(&cell->files, name);
 }
 

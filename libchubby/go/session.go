@@ -41,6 +41,7 @@ type session struct {
 	reachedBy      []string // given, at the time when a master was last found
 	master         string
 	cellID         []byte
+	nonce          uint64
 	returnWithin   time.Duration
 	roundTrip      time.Duration
 
@@ -66,7 +67,7 @@ func newSession(client *Client, c *cell, r route) *session {
 	s := &session{client: client, cell: c, route: r, cellID: r.id, locks: map[uint64]*Lock{},
 		called: make(chan struct{}, 1), holding: make(chan struct{}, 1),
 		inFlight: make(chan struct{}, maxInFlight), idle: map[string]*handle{},
-		deleting: map[string]int{}, process: thisProcess()}
+		deleting: map[string]int{}, process: thisProcess(), nonce: client.settings.newNonce()}
 	s.ctx, s.cancel = context.WithCancelCause(context.Background())
 	client.tasks.Go(s.run)
 	client.tasks.Go(s.guardLease)
@@ -362,6 +363,7 @@ func (s *session) create(k *link) (*conn, error) {
 		LeaseMs: uint32(s.client.settings.Lease.Milliseconds()),
 		Host:    s.process.host,
 		Command: s.process.command,
+		Nonce:   s.nonce,
 	}
 	reply, next, err := s.expectCommit(k, k.send(&pb.ClientEnvelope{
 		Request: &pb.ClientEnvelope_CreateSession{CreateSession: request}}))

@@ -3,11 +3,21 @@ package chubby
 import (
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"time"
 )
 
 // sessionFileWait limits the wait for the creation or the removal of a session file.
 const sessionFileWait = time.Second
+
+// newNonce returns the number that ties a session file to its session, even if a rollback of the
+// cell repeats the session's ID. Sessions without a file use 0.
+func (s *settings) newNonce() uint64 {
+	if s.sessionDir == "" {
+		return 0
+	}
+	return rand.Uint64() | 1
+}
 
 // keepFile gives a new session the file by which `chubby reap` detects a crash. Calls wait for the
 // file, but lease renewal does not. The caller holds mu.
@@ -16,7 +26,7 @@ func (s *session) keepFile() {
 	if settings.sessionDir == "" || len(s.cellID) == 0 {
 		return
 	}
-	path := fmt.Sprintf("%s/%x-%d", settings.sessionDir, s.cellID, s.id)
+	path := fmt.Sprintf("%s/%x-%016x-%d", settings.sessionDir, s.cellID, s.nonce, s.id)
 	created, removed := make(chan struct{}), make(chan struct{})
 	s.awaitsFile = true
 	go func() { // This is not one of the client's tasks, so that a hung disk cannot block Close.

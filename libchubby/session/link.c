@@ -59,6 +59,7 @@ static void attach(struct session *s)
 	r.create_session.command = s->config.command;
 	r.create_session.pid = s->config.pid;
 	r.create_session.within = session_around(s);
+	r.create_session.nonce = s->config.nonce;
 	s->attach_id = ++s->last_id;
 	link_send(s, s->attach_id, &r);
 }

@@ -112,6 +112,7 @@ struct session_config {
 	bool certified;
 	const uint8_t *cell_id; /* copied; no cell with another id gets a session; NULL: any */
 	bool begins_paused;     /* each new session sends calls only after session_resume() */
+	uint64_t nonce;         /* a death report about any of the sessions must repeat it */
 };
 
 enum session_action_kind {

@@ -48,6 +48,7 @@ enum session_files_mode {
 
 struct session_files {
 	char *directory; /* owned and constant; NULL: the connection has no files */
+	uint64_t nonce;  /* random and constant; 0 if the connection has no files */
 	void (*wake)(void *context);
 	void *context;
 	/* A mutex in session_files.c guards the rest. */

@@ -102,8 +102,11 @@ void session_files_init(struct session_files *s, void (*wake)(void *context), vo
 
 	*s = (struct session_files){.wake = wake, .context = context};
 	if (directory != NULL && directory[0] != '\0' &&
-	    atomic_load(&the_mode) != SESSION_FILES_OFF)
+	    atomic_load(&the_mode) != SESSION_FILES_OFF) {
 		s->directory = mem_strdup(directory);
+		clock_random_bytes(&s->nonce, sizeof(s->nonce));
+		s->nonce |= 1;
+	}
 }
 
 void session_files_release(struct session_files *s)

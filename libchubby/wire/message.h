@@ -408,6 +408,7 @@ struct request {
 			struct bytes command;
 			uint32_t pid;
 			struct session_id within;
+			uint64_t nonce;
 		} create_session;
 		struct {
 			uint32_t acked_invalidation_count;
@@ -559,6 +560,7 @@ struct request {
 		struct {
 			struct session_id session;
 			bool skip_lock_delay;
+			uint64_t nonce;
 		} report_death; /* with cell_id */
 		struct {
 			struct bytes path;

@@ -45,6 +45,7 @@ static const struct field create_session_rows[] = {
 	SHOWN(CreateSessionRequest, command, request, create_session.command, WIRE_TEXT_MAX_BYTES),
 	CELL_ID(CreateSessionRequest),
 	U64(CreateSessionRequest, within_session_id, request, create_session.within),
+	FIXED64(CreateSessionRequest, nonce, request, create_session.nonce),
 };
 
 static const struct field keep_alive_rows[] = {
@@ -255,6 +256,7 @@ static const struct field report_death_rows[] = {
 	CELL_ID(ReportDeathRequest),
 	U64(ReportDeathRequest, session_id, request, report_death.session),
 	BOOL(ReportDeathRequest, skip_lock_delay, request, report_death.skip_lock_delay),
+	FIXED64(ReportDeathRequest, nonce, request, report_death.nonce),
 };
 
 static const struct field multi_rows[] = {

@@ -252,7 +252,7 @@ cell_tests = [
   ['ports-more',       'nightly', 3600, '', 'ports clang_all arm_32'],
   ['old_tool',         'nightly', 1200, '', 'old_tool --release 0.2.1+44dc892'],
   ['one_off-long',     'nightly', 3000, 'one_off', 'one_off levels_off'],
-  ['reap_tool-long',   'nightly',  300, '', 'reap_tool many_files'],
+  ['reap_tool-long',   'nightly',  300, 'holder', 'reap_tool many_files rollback'],
   ['claim_tool-long',  'nightly',  300, '', 'claim_tool frozen_master'],
   ['http_gateway-long', 'nightly', 600, '', 'http_gateway outage many_waiters'],
   ['per_key-long',     'nightly', 1200, 'per_key', 'per_key older_cell --release previous'],

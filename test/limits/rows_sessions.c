@@ -230,7 +230,7 @@ static void deaths_reported(struct host *h)
 		host_send(h, 0,
 			  (struct request){.kind = MESSAGE_REPORT_DEATH,
 					   .cell_id = {id, sizeof(id)},
-					   .report_death = {sessions[i % count], i % 3 == 0}});
+					   .report_death = {sessions[i % count], i % 3 == 0, 0}});
 	host_settle(h);
 	CHECK(h->tally.answers[ERROR_OK] == SLOT_ENTRIES);
 	for (uint32_t i = 0; i < count; i++)

@@ -63,7 +63,7 @@ foreach name, rules : {'rollback': ['marks', 'ends', 'every', 'leased', 'checked
     'claim_calls': ['fresh', 'named', 'fenced', 'repeats', 'leaves'],
     'claim_queue': ['skips', 'spares', 'rechecks', 'compares', 'numbered'],
     'reap': ['empties', 'inherits', 'leases', 'compares', 'removes', 'confirms', 'proves',
-      'delays'],
+      'delays', 'nonces', 'insists'],
     'barrier': ['inherits', 'records', 'skips', 'deletes', 'keeps'],
     'open_lock': ['logged', 'checked', 'defers', 'resends', 'unused'],
     'shard_gate': ['calls', 'delays', 'holds', 'answers', 'returns', 'limits', 'outlasts'],

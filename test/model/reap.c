@@ -6,6 +6,9 @@
  * next holder. The kernel grants a file lease only while the file is not open for writing, and a
  * new writer then waits in open().
  *
+ * A rollback can make the cell forget the session at any time, and give its id to a living
+ * stranger. The cell may or may not store a nonce for the stranger, whom no report may affect.
+ *
  * usage: reap [NAME=NUMBER...], names as in the table `options`. Exit status 1: a violation.
  */
 #include <stdbool.h>
@@ -21,17 +24,23 @@ static int removes = 1;  /* a reaper removes the file before it reports */
 static int confirms = 1; /* a reaper requests the file lease again after the removal */
 static int proves = 1;   /* a closed connection does not count as a death */
 static int delays = 1;   /* a report keeps the lock-delay */
+static int nonces = 1;   /* the master compares the report's nonce with the session's */
+static int insists = 1;  /* a session without a stored nonce does not match the report */
 
 static const struct search_option options[] = {
-	{"empties", &empties, 1},   {"inherits", &inherits, 1}, {"leases", &leases, 1},
-	{"compares", &compares, 1}, {"removes", &removes, 1},   {"confirms", &confirms, 1},
-	{"proves", &proves, 1},     {"delays", &delays, 1},     {NULL, NULL, 0},
+	{"empties", &empties, 1}, {"inherits", &inherits, 1},
+	{"leases", &leases, 1},   {"compares", &compares, 1},
+	{"removes", &removes, 1}, {"confirms", &confirms, 1},
+	{"proves", &proves, 1},   {"delays", &delays, 1},
+	{"nonces", &nonces, 1},   {"insists", &insists, 1},
+	{NULL, NULL, 0},
 };
 
 enum { RUNNING, CHECKPOINTED, RESTORING, DEAD };
 enum { UNBORN, FORKED, EXITED };
 enum { NO_FILE, ORIGINAL, COPY };
 enum { HELD, DELAYED, NEXT_HOLDER };
+enum { OWN_NONCE, OTHER_NONCE, NO_NONCE };
 /* The next steps of the library, and of a reaper. */
 enum { CREATE, BEGIN_OPEN, END_OPEN, WRITE, EMPTY, UNLINK, CLOSE, CLOSED };
 enum { OPEN, LEASE, READ, REMOVE, CONFIRM, REPORT, DONE };
@@ -45,6 +54,7 @@ struct state {
 	uint8_t name, is_written; /* the directory entry, and the contents of the original */
 	struct reaper reapers[2];
 	uint8_t is_reported, lock, write_in_flight;
+	uint8_t stored_nonce; /* of the session that has the id now */
 };
 
 /* Visits a copy of `s`, called `t`, after the given assignments. */
@@ -149,6 +159,11 @@ static void reaper_acts(const struct state *s, int i)
 	search_visit(&next, "reaper %d starts again", i);
 }
 
+static bool report_matches(const struct state *s)
+{
+	return s->stored_nonce == OWN_NONCE || !nonces || (s->stored_nonce == NO_NONCE && !insists);
+}
+
 static void expand(const void *state)
 {
 	const struct state *s = state;
@@ -171,7 +186,11 @@ static void expand(const void *state)
 		STEP("a copy replaces the file", t.name = COPY);
 	if (!proves)
 		STEP("a proxy resets the connection", t.is_reported = true);
-	if (s->is_reported && s->lock == HELD)
+	STEP("a rollback reuses the id", t.stored_nonce = OTHER_NONCE, t.lock = HELD);
+	STEP("id reused without a nonce", t.stored_nonce = NO_NONCE, t.lock = HELD);
+	if (s->stored_nonce != OWN_NONCE && s->lock != HELD)
+		search_violation("a living stranger has lost its lock");
+	if (s->is_reported && s->lock == HELD && report_matches(s))
 		STEP("the report is applied", t.lock = delays ? DELAYED : NEXT_HOLDER);
 	if (s->lock == DELAYED && !s->write_in_flight)
 		STEP("the lock-delay ends", t.lock = NEXT_HOLDER);

@@ -10,8 +10,8 @@ bool claim_identity_is_sound(struct bytes principal, struct bytes realm, struct 
 static bool has_fields_of_other_sessions(const struct session *s)
 {
 	return s->guest != NULL || s->lease_ns != 0 || s->caches || s->ended || s->within.n != 0 ||
-	       s->mark_left_ns != -1 || s->mark_epoch.n != 0 || s->lowest_unanswered != 0 ||
-	       s->borrowed_bytes != 0 || s->result_count != 0;
+	       s->nonce != 0 || s->mark_left_ns != -1 || s->mark_epoch.n != 0 ||
+	       s->lowest_unanswered != 0 || s->borrowed_bytes != 0 || s->result_count != 0;
 }
 
 enum error claim_load(struct cell *c, const struct session *stored)

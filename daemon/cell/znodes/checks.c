@@ -16,7 +16,7 @@ bool guest_is_sound(const struct session *s)
 {
 	return s->guest->visit >= s->id.n && s->lease_ns >= CELL_SESSION_LEASE_MIN_NS &&
 	       s->lease_ns <= CELL_GUEST_LEASE_MAX_NS && s->mark_left_ns < 0 && !s->caches &&
-	       s->within.n == 0 && s->guest->staged.size <= ZNODE_PACKED_MAX_BYTES;
+	       s->within.n == 0 && s->nonce == 0 && s->guest->staged.size <= ZNODE_PACKED_MAX_BYTES;
 }
 
 const char *znodes_link(struct cell *c)

@@ -5,7 +5,10 @@
  * The master cannot verify the proof, and trusts the session's own principal, which could also call
  * EndSession. A dead process reads nothing from its cache, so the entry does not wait for the cache
  * lease. Its writes to other systems may still arrive, so the lock-delay applies by default.
- * test/model/reap.c checks the protocol.
+ *
+ * A rollback can give a dead session's id to a living client, so the report must also repeat the
+ * session's nonce. The client chooses that number, because all state of the cell can be rolled
+ * back. test/model/reap.c checks the protocol.
  */
 #include "master/requests/deaths.h"
 
@@ -28,17 +31,23 @@ static struct entry death_entry(const struct request *r, uint32_t format, struct
 	return e;
 }
 
+static bool id_was_reused(const struct session *s, uint64_t nonce)
+{
+	return s->nonce != 0 && nonce != 0 && s->nonce != nonce;
+}
+
 void report_death_request(struct master *m, struct inbound *in)
 {
 	const struct request *r = in->r;
 	struct entry e = death_entry(r, cell_meta(m->cell)->format, m->epoch);
 	const struct session *s = cell_session(m->cell, e.session);
+	const uint64_t nonce = r->report_death.nonce;
 
 	/* Session numbers repeat between cells. cell_matches() has compared a non-empty id. */
 	if (r->cell_id.size == 0 || e.session.n == 0) {
 		reply_error(m, in->call, r->kind, ERROR_INVALID_ARGUMENT,
 			    "set cell_id and session_id to the values that CreateSession returned");
-	} else if (s == NULL || s->ended) {
+	} else if (s == NULL || s->ended || id_was_reused(s, nonce)) {
 		reply_with(m, in->call, true, &(struct reply){.kind = r->kind});
 	} else if (!session_is_callers(m, s->id, r->principal)) {
 		reply_error(m, in->call, r->kind, ERROR_PERMISSION_DENIED,
@@ -49,6 +58,13 @@ void report_death_request(struct master *m, struct inbound *in)
 			m, in->call, r->kind, ERROR_INVALID_ARGUMENT,
 			"a claim or a ZooKeeper session cannot be reported dead: let it expire, "
 			"or use `chubby session end`");
+	} else if (s->nonce != 0 && nonce == 0) {
+		reply_error(m, in->call, r->kind, ERROR_INVALID_ARGUMENT,
+			    "set nonce to the value that was passed to CreateSession");
+	} else if (s->nonce == 0 && nonce != 0) {
+		reply_error(m, in->call, r->kind, ERROR_INVALID_ARGUMENT,
+			    "the session has no nonce: it began before `chubby upgrade finish` and "
+			    "must expire, or a rollback gave its id to another client");
 	} else {
 		/* The quota of the session's client limits the number of pending reports. */
 		in->lease = lease_find(m, s->id);

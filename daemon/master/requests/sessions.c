@@ -47,6 +47,8 @@ void create_session_request(struct master *m, struct inbound *in)
 	}
 	if (cell_meta(m->cell)->format >= CELL_FORMAT_CIRCLES)
 		e.session_create.within = r->create_session.within;
+	if (cell_meta(m->cell)->format >= CELL_FORMAT_DEATHS)
+		e.session_create.nonce = r->create_session.nonce;
 	q = quota_for_session(m, in);
 	if (q == NULL)
 		return;

@@ -65,8 +65,10 @@ def assert_caught(seems_dead):
             for path in directory.glob(f"*-{number}"):
                 with contextlib.suppress(BlockingIOError, FileNotFoundError), path.open() as file:
                     if file.read() and seems_dead(file, session):
+                        cell_id, nonce, _ = path.name.split("-")
                         rounds.raw.good("ReportDeath", pb.ReportDeathRequest(
-                            cell_id=bytes.fromhex(path.name.split("-")[0]), session_id=number))
+                            cell_id=bytes.fromhex(cell_id), session_id=number,
+                            nonce=int(nonce, 16)))
 
     with prepared(["C"], unsafe_reaper) as rounds:
         try:

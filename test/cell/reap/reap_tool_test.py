@@ -15,12 +15,13 @@ from pathlib import Path
 
 from lib import cases, processes
 from lib import cell as cells
-from lib.cases import case
+from lib.cases import case, long_case
 from lib.cell import CHUBBY, wait_for
 
 HOLDER = os.path.join(cells.BUILD, "test", "cell", "holder")
 BOOT = Path("/proc/sys/kernel/random/boot_id").read_text(encoding="ascii").strip()
 UNUSED = 1 << 40  # no session has an id from here on
+NONCE = "f" * 16
 numbers = itertools.count()
 
 
@@ -74,7 +75,7 @@ class Scene:
 
     def file(self, number, cell_id=None, boot=BOOT):
         """Writes the file of a dead session that the cell does not know."""
-        path = self.dir / f"{cell_id or self.id}-{UNUSED + number}"
+        path = self.dir / f"{cell_id or self.id}-{NONCE}-{UNUSED + number}"
         with path.open("x") as f:
             f.write(f"{boot} {path.stat().st_dev} {path.stat().st_ino}\n")
         return path
@@ -106,6 +107,45 @@ def once(shared):
 
 
 @case
+def reused_id(shared):
+    """a dead process's file does not end a session with the same id and another nonce"""
+    s = Scene(shared)
+    p = s.hold()
+    s.file(s.holders()[0]["session"] - UNUSED)
+    assert [r["ended"] for r in s.reports()] == [False] and s.holders()
+    kill(p)
+    assert len(s.reports()) == 1 and not s.holders()
+
+
+@long_case
+def rollback(shared):
+    """a file from before a rollback does not end the living session that has the same id"""
+    with cells.Cell(1, by_hand=True) as c:
+        stale, living = Scene((c, shared[1])), Scene((c, shared[1]))
+        c.stop()
+        shutil.copytree(c.directory(1), c.path("snapshot"))
+        sessions = []
+        for s in stale, living:
+            shutil.rmtree(c.directory(1))
+            shutil.copytree(c.path("snapshot"), c.directory(1))
+            c.start()
+            c.wait_master()
+            p = s.hold()
+            sessions.append(s.holders()[0]["session"])
+            if s is stale:
+                kill(p)
+            c.stop()
+        # A busy machine can add log entries, and so prevent the repetition of the id.
+        [file] = stale.dir.iterdir()
+        file.rename(file.with_name(f"{file.name.rpartition('-')[0]}-{sessions[1]}"))
+        c.start()
+        c.wait_master()
+        assert [r["ended"] for r in stale.reports()] == [False] and living.holders(), sessions
+        kill(p)
+        assert len(living.reports()) == 1 and not living.holders()
+
+
+@case
 def usage(shared):
     """mistakes are explained, and completion hands over to the command"""
     s = Scene(shared)
@@ -133,9 +173,11 @@ def litter(shared):
     shutil.copyfile(living, copy)
     longer.write_text(longer.read_text() + "\0")
     os.link(linked, s.dir / "link")
-    os.mkfifo(s.dir / f"{s.id}-1")
-    os.symlink("link", s.dir / f"{s.id}-2")
+    os.mkfifo(s.dir / f"{s.id}-{NONCE}-1")
+    os.symlink("link", s.dir / f"{s.id}-{NONCE}-2")
     for suffix in "", "-", "-0", "-07", "-+7", "- 7", "-7.bak", "0-7", "-" + "9" * 30:
+        s.file(6).rename(s.dir / f"{s.id}-{NONCE}{suffix}")
+    for suffix in "", "-", "-7", "--7", "-f-7", f"-{0:016}-7", f"0-{NONCE}-7":
         s.file(6).rename(s.dir / (s.id + suffix))
     if os.geteuid() == 0:
         os.chown(s.file(7), 65534, 65534)

@@ -123,7 +123,7 @@ def contents(c):
         h.python("os.umask(0o777)\n", HOLD, "os.chdir('/'); step(); client.close(); step()")
         file = h.open_file()
         session = c.locks(h.path)[0]["holders"][0]["session"]
-        assert file.name == f"{c.status()['cell_id']}-{session}", file
+        assert file.match(f"{c.status()['cell_id']}-{'[0-9a-f]' * 16}-{session}"), file
         boot = pathlib.Path("/proc/sys/kernel/random/boot_id").read_text("ascii").strip()
         about = file.stat()
         assert file.read_text() == f"{boot} {about.st_dev} {about.st_ino}\n"
@@ -148,7 +148,7 @@ def next_session(c):
                 client.lock(PATH + "-2").acquire(); step()
                 """)
             old = h.open_file()
-            c.chubby("session", "end", old.name.split("-")[1])
+            c.chubby("session", "end", old.name.split("-")[2])
             cells.wait_for("the removal", lambda: not h.files())
             h.step()
             assert h.open_file() != old

@@ -4,6 +4,7 @@
  */
 #include "apps/cacher.h"
 #include "apps/locker.h"
+#include "apps/reaper.h"
 #include "capacity/capacity.h"
 #include "apps/watcher.h"
 #include "gateways/gateways.h"
@@ -91,6 +92,7 @@ void sim_app_begin(struct world *w, struct sim_app *a)
 	memset(a->ops, 0, sizeof(a->ops));
 	snprintf(a->command, sizeof(a->command), "a%u.%u", a->index, a->life);
 	config.pid = a->life;
+	config.nonce = sim_reaper_nonce(w, a);
 	config.lease_ns = rng_between(&w->client_rng, LEASE_MIN_NS,
 				      rng_chance(&w->client_rng, LONG_LEASE_PPM) ? LONG_LEASE_MAX_NS
 										 : LEASE_MAX_NS);

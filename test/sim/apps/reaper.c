@@ -11,6 +11,7 @@
 
 struct death {
 	struct session_id session;
+	uint64_t nonce;
 	uint32_t app;
 	int64_t at_ns;
 	bool skips_delay, has_ended;
@@ -38,9 +39,14 @@ void sim_reaper_begin(struct world *w)
 	rng_init(&w->reaper->rng, rng_next(&w->client_rng));
 }
 
+uint64_t sim_reaper_nonce(const struct world *w, const struct sim_app *a)
+{
+	return w->options->profile->reaper && a->life % 2 == 1 ? a->life : 0;
+}
+
 /* ---- reports -------------------------------------------------------------------------------- */
 
-enum flaw { NO_FLAW, OTHER_PRINCIPAL, OTHER_CELL, NO_CELL };
+enum flaw { NO_FLAW, OTHER_PRINCIPAL, OTHER_NONCE, OTHER_CELL, NO_CELL };
 
 static void report(struct world *w, const struct death *d, enum flaw flaw)
 {
@@ -51,7 +57,9 @@ static void report(struct world *w, const struct death *d, enum flaw flaw)
 	uint8_t id[WIRE_CELL_ID_BYTES];
 	const struct request r = {.kind = MESSAGE_REPORT_DEATH,
 				  .cell_id = {id, flaw == NO_CELL ? 0 : sizeof(id)},
-				  .report_death = {d->session, d->skips_delay}};
+				  .report_death = {.session = d->session,
+						   .skip_lock_delay = d->skips_delay,
+						   .nonce = d->nonce + (flaw == OTHER_NONCE)}};
 	const uint32_t host = (uint32_t)rng_below(&w->reaper->rng, w->host_count);
 	struct buffer bytes;
 
@@ -70,6 +78,7 @@ static void disturb(struct world *w, struct sim_app *a)
 {
 	struct sim_reaper *k = w->reaper;
 	const struct death d = {.session = session_identity(a->session),
+				.nonce = sim_reaper_nonce(w, a),
 				.app = a->index,
 				.at_ns = w->now_ns,
 				.skips_delay = rng_chance(&k->rng, 500000)};
@@ -171,10 +180,13 @@ void sim_reaper_applied(struct world *w, const struct cell *c, const struct entr
 	holds_remember(w->reaper, c);
 }
 
-void sim_reaper_replied(struct world *w, struct session_id session, const struct reply *r)
+void sim_reaper_replied(struct world *w, struct session_id session, uint64_t nonce,
+			const struct reply *r)
 {
 	const struct death *d = death_of(w->reaper, session);
 
+	if (d != NULL && d->nonce != nonce)
+		d = NULL; /* the report is about another process */
 	if (r->error == ERROR_SESSION_EXPIRED || r->error == ERROR_NOT_FOUND)
 		sim_fail(w, "D4: a repeated report fails with %s", error_name(r->error));
 	if (r->error == ERROR_OK && d == NULL && r->report_death.ended)

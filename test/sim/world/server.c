@@ -30,7 +30,8 @@ struct server_call {
 	uint32_t app, life;
 	int64_t asked_ns;
 	struct session_id reported; /* by a ReportDeath */
-	bool stolen;                /* it came from a client that does not own the session */
+	uint64_t reported_nonce;
+	bool stolen; /* it came from a client that does not own the session */
 	UT_hash_handle hh;
 };
 
@@ -91,7 +92,7 @@ static void send_reply(struct host *h, const struct engine_answer *out)
 	else if (c->stolen)
 		sim_hash(h->world, h->index, out->reply->error, c->id);
 	else if (c->question == QUESTION_OF_REAPER)
-		sim_reaper_replied(h->world, c->reported, out->reply);
+		sim_reaper_replied(h->world, c->reported, c->reported_nonce, out->reply);
 	else if (c->question != 0)
 		send_answer(h, c, out->reply);
 	else
@@ -243,8 +244,10 @@ void sim_server_packet(struct host *h, const struct sim_packet *p)
 		struct server_call *c = call_new(h, p, call_id);
 
 		sim_hash(h->world, h->index, r.kind, r.session.n ^ r.number << 32);
-		if (r.kind == MESSAGE_REPORT_DEATH)
+		if (r.kind == MESSAGE_REPORT_DEATH) {
 			c->reported = r.report_death.session;
+			c->reported_nonce = r.report_death.nonce;
+		}
 		ask_as(h, c, &r);
 	}
 	arena_release(&arena);

@@ -246,6 +246,7 @@ static void fill_session_entry(struct run *r, struct entry *e)
 	case ENTRY_SESSION_CREATE:
 		e->session_create.principal = any_path(r);
 		e->session_create.within = any_session(r);
+		e->session_create.nonce = e->session_create.principal.size % 3;
 		e->session_create.lease_ns = (int64_t)below(r, 70) * NS_PER_S;
 		break;
 	case ENTRY_SESSION_END:

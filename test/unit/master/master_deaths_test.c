@@ -9,7 +9,7 @@ static struct request report_of(const struct world *w, struct session_id session
 	return (struct request){.kind = MESSAGE_REPORT_DEATH,
 				.principal = bytes_of_text(USER),
 				.cell_id = {id, sizeof(id)},
-				.report_death = {session, skips}};
+				.report_death = {.session = session, .skip_lock_delay = skips}};
 }
 
 static void assert_reported(const struct reply *r, bool ended)
@@ -79,6 +79,30 @@ static void other_principals_and_cells_are_refused(void **state)
 	scene_free(w);
 }
 
+static void check_nonce(uint32_t format, uint64_t own, uint64_t reported, enum error error,
+			bool ends)
+{
+	struct world *w = scene_new(format);
+	struct request r = {.kind = MESSAGE_CREATE_SESSION, .create_session.nonce = own};
+	const struct session_id session = ask(w, USER, &r)->create_session.session;
+
+	world_fail_over(w);
+	r = report_of(w, session, true);
+	r.report_death.nonce = reported;
+	assert_int_equal(ask(w, USER, &r)->error, error);
+	assert_int_equal(cell_session(w->cell, session) == NULL, ends);
+	scene_free(w);
+}
+
+static void a_report_must_repeat_the_stored_nonce(void **state)
+{
+	check_nonce(CELL_FORMAT, 7, 7, ERROR_OK, true);
+	check_nonce(CELL_FORMAT, 7, 8, ERROR_OK, false);
+	check_nonce(CELL_FORMAT, 7, 0, ERROR_INVALID_ARGUMENT, false);
+	check_nonce(CELL_FORMAT, 0, 7, ERROR_INVALID_ARGUMENT, false);
+	check_nonce(CELL_FORMAT_DEATHS - 1, 7, 7, ERROR_INVALID_ARGUMENT, false);
+}
+
 static void concurrent_reports_succeed_despite_a_full_log(void **state)
 {
 	struct world *w = scene_new(CELL_FORMAT);
@@ -104,6 +128,7 @@ int main(void)
 		cmocka_unit_test(the_lock_delay_is_kept_unless_it_is_skipped),
 		cmocka_unit_test(an_older_format_uses_older_reasons),
 		cmocka_unit_test(other_principals_and_cells_are_refused),
+		cmocka_unit_test(a_report_must_repeat_the_stored_nonce),
 		cmocka_unit_test(concurrent_reports_succeed_despite_a_full_log),
 	};
 

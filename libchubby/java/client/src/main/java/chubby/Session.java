@@ -70,6 +70,7 @@ final class Session extends Recoverable {
     /** The limit of the cell that keeps the session from beginning, or null. */
     private ChubbyException limit;
     private boolean isReady;
+    private final long nonce;
     private SessionFile file;
     /** Calls wait for the session file, but lease renewal does not. */
     private boolean awaitsFile;
@@ -87,6 +88,7 @@ final class Session extends Recoverable {
 
     Session(Cell cell) {
         this.cell = cell;
+        nonce = cell.settings.newNonce();
         leaseMs = cell.settings.lease.toMillis();
         connectBy = Deadline.after(cell.settings.connectTimeout);
     }
@@ -286,7 +288,7 @@ final class Session extends Recoverable {
         link.send(ClientEnvelope.newBuilder().setCreateSession(Wire.CreateSessionRequest
                 .newBuilder().setCell(cell.wantedName()).setCellId(cellId).setLeaseMs((int) leaseMs)
                 .setHost(Host.NAME).setPid((int) Host.PID).setCommand(cell.settings.command)
-                .setWithinSessionId(cell.settings.enclosingSession(cellId))),
+                .setNonce(nonce).setWithinSessionId(cell.settings.enclosingSession(cellId))),
                 answer -> {
                     answered.complete(null);
                     Wire.CreateSessionReply reply = answer.getCreateSession();
@@ -304,7 +306,7 @@ final class Session extends Recoverable {
     }
 
     private void keepFile() {
-        String name = cell.settings.sessionFile(cellId, id);
+        String name = cell.settings.sessionFile(cellId, nonce, id);
         if (name != null && ended == null) {
             file = new SessionFile(name);
             cell.later(SessionFile.WAIT_MS, this::endFileWait);

@@ -3,6 +3,7 @@ package chubby;
 import com.google.protobuf.ByteString;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -85,15 +86,26 @@ final class Settings {
         return found.find() ? Long.parseUnsignedLong(found.group(1)) : 0;
     }
 
-    /** Returns the path of a session's file, or null if sessions have no files. */
-    String sessionFile(ByteString cellId, long session) {
-        String directory = environment.getOrDefault("CHUBBY_SESSION_DIR", "");
-        if (directory.isEmpty() || cellId.isEmpty()
+    /**
+     * Returns the number that ties a session file to its session, even if a rollback of the cell
+     * repeats the session's ID. Returns 0 if sessions have no files.
+     */
+    long newNonce() {
+        if (environment.getOrDefault("CHUBBY_SESSION_DIR", "").isEmpty()
                 || !"Linux".equals(System.getProperty("os.name"))) {
+            return 0;
+        }
+        return new SecureRandom().nextLong() | 1;
+    }
+
+    /** Returns the path of a session's file, or null if sessions have no files. */
+    String sessionFile(ByteString cellId, long nonce, long session) {
+        String directory = environment.getOrDefault("CHUBBY_SESSION_DIR", "");
+        if (nonce == 0 || cellId.isEmpty()) {
             return null;
         }
         return directory + "/" + HexFormat.of().formatHex(cellId.toByteArray()) + "-"
-                + Long.toUnsignedString(session);
+                + HexFormat.of().toHexDigits(nonce) + "-" + Long.toUnsignedString(session);
     }
 
     /** Returns the user's file with this name and the machine's, if they exist. */

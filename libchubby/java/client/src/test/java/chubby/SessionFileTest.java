@@ -72,7 +72,7 @@ class SessionFileTest {
             assertEquals("rw-------",
                     PosixFilePermissions.toString(Files.getPosixFilePermissions(file)));
             Checks.run(Checks.TOOL, "session", "end", "--servers", cell.servers(), "--timeout",
-                    "60s", file.getFileName().toString().substring(33));
+                    "60s", file.getFileName().toString().split("-")[2]);
             waitFor("the removal", () -> !Files.exists(file));
             client.lock("/ls/local/second");
             assertNotEquals(file, awaitFile());
