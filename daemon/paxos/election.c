@@ -102,18 +102,20 @@ static void election_start_timeout(struct paxos *p, size_t size_bytes)
 {
 	const int64_t timeout_ns = PHASE_HEARTBEATS * p->config.heartbeat_ns;
 
-	p->candidate.deadline_ns = paxos_after(p,
-					       (timeout_ns << election_doublings(&p->candidate)) +
-						       tail_transfer_ns(p, size_bytes),
-					       PAXOS_BULK_ROUND_TRIPS);
+	p->candidate.deadline_ns = p->now_ns + (timeout_ns << election_doublings(&p->candidate));
+	p->candidate.expected_bytes = size_bytes;
 }
 
 static int64_t election_deadline_ns(const struct paxos *p)
 {
+	/* A replica that has just started may first measure the round trip during the phase. */
+	const int64_t network_ns = PAXOS_BULK_ROUND_TRIPS * p->round_trip_ns +
+				   tail_transfer_ns(p, p->candidate.expected_bytes);
+
 	/* A peer that sends chosen slots writes once at most. */
 	if (p->candidate.phase == CANDIDATE_CATCHING_UP)
-		return p->candidate.deadline_ns + 2 * paxos_quorum_write_ns(p);
-	return p->candidate.deadline_ns + PHASE_WRITES * disks_slowest_ns(p, 0);
+		return p->candidate.deadline_ns + network_ns + 2 * paxos_quorum_write_ns(p);
+	return p->candidate.deadline_ns + network_ns + PHASE_WRITES * disks_slowest_ns(p, 0);
 }
 
 /* Ends a candidacy whose phase 1 failed, and probes again after a random pause that grows with each

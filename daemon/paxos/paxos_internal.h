@@ -211,7 +211,8 @@ struct candidate {
 	struct slot reported_chosen; /* highest watermark in the promises */
 	int64_t due_ns;              /* time to ask again */
 	int64_t asks_again_ns;       /* earliest time of the second PREPARE */
-	int64_t deadline_ns;         /* time to give up, without the time that disks need */
+	int64_t deadline_ns;         /* time to give up, without the time for disks and network */
+	size_t expected_bytes;       /* from each peer in this phase */
 	uint32_t failures;           /* in a row, for the back-off */
 	int64_t handover_until_ns; /* as the named successor: retries refusals at once until then */
 };

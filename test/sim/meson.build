@@ -62,6 +62,11 @@ endforeach
 test('sim-keys', sim_exe, args: ['--seeds', sanitized ? '1..3' : '1..12', '--profile', 'keys'],
   suite: 'sim', timeout: 240)
 
+# In this run, a restarted replica becomes a candidate before it has measured the round trip.
+test('sim-early-candidate', sim_exe, suite: 'sim', timeout: 240,
+  args: ['--profile', 'guests', '--seed', '6235', '--replicas', '3', '--spares', '0',
+    '--clients', '1', '--distance', '200'])
+
 test('sim-deaths', sim_exe, args: ['--seeds', sanitized ? '1..2' : '1..8', '--profile', 'deaths'],
   suite: 'sim', timeout: 240)
 test('sim-deaths-long', sim_exe, args: ['--seeds', '1..2000', '--profile', 'deaths'],
