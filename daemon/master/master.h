@@ -448,8 +448,9 @@ struct master_slow {
 	const char *action; /* "SetContents"; a constant */
 	struct session_id session;
 	int64_t received_ns, answered_ns;
-	int64_t waited_ns; /* for clients that had cached its nodes */
-	char path[256];    /* path in the cell; empty: about no node, or one with a longer path */
+	int64_t waited_ns; /* for clients that had cached its nodes, unless it was paced */
+	bool was_paced;
+	char path[256]; /* path in the cell; empty: about no node, or one with a longer path */
 };
 /* Takes the slow changes since the last call; returns false if there are none. From now on changes
  * that take `slow_ns` are noted; 0: none. */

@@ -566,8 +566,10 @@ static void change_propose(struct master *m, const struct moment *at, struct cac
 	struct entry *e = output_alloc(m, c->entry_bytes);
 	struct open_call *call = call_pending(&m->calls, c->origin_number);
 
-	if (call != NULL)
+	if (call != NULL) {
 		call->waited_ns = at->now_ns - call->received_ns;
+		call->was_paced = c->is_paced;
+	}
 	(void)entry_copy(c->entry, e);
 	e->wall_unix_ms = at->wall_unix_ms;
 	wait_end(&m->cache, c);

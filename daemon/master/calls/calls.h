@@ -85,8 +85,9 @@ struct open_call {
 	uint64_t origin_number; /* PENDING: number of its proposal */
 	bool is_numbered;       /* PENDING: it counts in the order of its session */
 	bool may_repeat;        /* PENDING: see order_may_repeat(); also all calls of gateways */
+	bool was_paced;         /* PENDING: it waited for flow control, rather than for readers */
 	int64_t received_ns;
-	int64_t waited_ns; /* PENDING: for readers, before its entry was proposed */
+	int64_t waited_ns; /* PENDING: before its entry was proposed */
 	union {            /* by its kind */
 		struct {
 			uint32_t uses, event_mask;

@@ -21,6 +21,7 @@ void slow_check(struct master *m, const struct moment *at, const struct open_cal
 	s->received_ns = c->received_ns;
 	s->answered_ns = at->now_ns;
 	s->waited_ns = c->waited_ns;
+	s->was_paced = c->was_paced;
 	size = n != NULL && n->path.size < sizeof(s->path) ? n->path.size : 0;
 	if (size > 0)
 		memcpy(s->path, n->path.data, size);

@@ -126,6 +126,9 @@ static void find_cause(const struct slow *s, const struct master_slow *change, c
 			 "this process, which was busy, suspended or without a processor "
 			 "for %lld ms",
 			 (long long)(loop_ns / NS_PER_MS));
+	else if (change->waited_ns >= took_ns / 2 && change->was_paced)
+		snprintf(text, size, "flow control, which delayed this bulk write by %lld ms",
+			 (long long)(change->waited_ns / NS_PER_MS));
 	else if (change->waited_ns >= took_ns / 2)
 		snprintf(text, size,
 			 "clients that read from their caches, for which it waited %lld ms",

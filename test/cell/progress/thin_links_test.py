@@ -55,6 +55,8 @@ def survives_burst(replicas, mbit, files, wait_s):
               f"{' '.join(f'{f:.2f}' for f in factors)} times the payload; the bystander waited "
               f"up to {bystander.longest_wait(began):.2f} s")
         assert all(1 <= f <= OVERHEAD_MAX for f in factors), factors
+        # The burst is logged as slow, and no client has cached its files.
+        assert not any("from their caches" in c.log(i) for i in c.running)
         cases.within(wait_s, bystander.longest_wait(began), "a call of the bystander")
 
 
