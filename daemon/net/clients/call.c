@@ -34,6 +34,7 @@ struct unary {
 	struct client_identity *client; /* owned; NULL before its request is there */
 	struct client_usage *usage;     /* NULL: the client is anonymous, or not known yet */
 	size_t unread;                  /* bytes of its answer */
+	struct backlog backlog;
 	int64_t arrived_ns;
 	struct unary *prev, *next; /* in one of the lists below */
 };
@@ -67,6 +68,7 @@ static void unary_recycle(struct net *n, struct unary *u)
 {
 	unary_free(u);
 	client_usage_read(n, u->usage, u->unread);
+	backlog_shrank(n, &u->backlog, 0);
 	client_usage_end(n, u->usage);
 	client_identity_unref(u->client);
 	if (n->unary->pooled == NET_POOL_MAX) {
@@ -126,14 +128,23 @@ static void unary_closed(struct net *n, struct op *op, bool ok)
 	unary_settle(n, u);
 }
 
+static void unary_stalled(struct net *n, struct backlog *b)
+{
+	(void)grpc_call_cancel_with_status(CONTAINER_OF(b, struct unary, backlog)->call,
+					   GRPC_STATUS_RESOURCE_EXHAUSTED,
+					   "the client does not read", NULL);
+}
+
 /* Counts an answer. A client that asks on and on, and reads no answer, is cut off: it would fill
  * the memory. */
 static void unary_is_sent(struct net *n, struct unary *u, size_t size)
 {
 	u->unread = size + CALL_BYTES;
-	if (!client_usage_send(n, u->usage, u->unread, 0))
-		(void)grpc_call_cancel_with_status(u->call, GRPC_STATUS_RESOURCE_EXHAUSTED,
-						   "the client does not read", NULL);
+	u->backlog.cut_off = unary_stalled;
+	if (client_usage_send(n, u->usage, u->unread, 0))
+		backlog_grew(n, &u->backlog, u->unread);
+	else
+		unary_stalled(n, &u->backlog);
 }
 
 /* Starts the one batch that ends the call. */

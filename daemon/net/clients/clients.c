@@ -6,12 +6,16 @@
 #include <grpc/support/alloc.h>
 #include <stdio.h>
 #include <string.h>
+#include <utlist.h>
 
 /* Longest part of a log line that is compared with earlier ones. */
 #define REFUSAL_LINE_BYTES 512
 /* Sizes of the unread responses of one stream or call: see backlog_fits(). */
 #define BACKLOG_SHORT_BYTES ((size_t)32 << 10)
 #define BACKLOG_LONG_BYTES ((size_t)1 << 20)
+#define BACKLOG_STALLED_NS NS_PER_S
+/* One response cuts off at most this many stalled backlogs. */
+#define BACKLOG_CUTS_MAX 32
 
 struct client_identity *client_of_call(struct net *n, grpc_call *call)
 {
@@ -92,14 +96,52 @@ void net_memory_limit_set(struct net *n, uint64_t bytes)
 	n->memory_limit_bytes = bytes;
 }
 
-/* As unread responses fill the memory, the longest backlogs are cut off first. Short ones never
- * are, so that KeepAlives and locks continue to work. */
-static bool backlog_fits(const struct net *n, size_t backlog_bytes)
+void backlog_grew(struct net *n, struct backlog *b, size_t size_bytes)
 {
-	if (n->memory_limit_bytes == 0 || backlog_bytes <= BACKLOG_SHORT_BYTES)
+	if (size_bytes <= BACKLOG_SHORT_BYTES || b->prev != NULL)
+		return;
+	b->moved_ns = clock_now_ns();
+	DL_APPEND(n->backlogs, b);
+}
+
+void backlog_shrank(struct net *n, struct backlog *b, size_t size_bytes)
+{
+	if (b->prev == NULL)
+		return;
+	DL_DELETE(n->backlogs, b);
+	b->prev = NULL;
+	backlog_grew(n, b, size_bytes);
+}
+
+static bool is_memory_scarce(const struct net *n)
+{
+	return n->memory_limit_bytes != 0 && n->unread_bytes > n->memory_limit_bytes / 8;
+}
+
+/* Clients that have stopped reading would otherwise keep the memory for ever, and every large
+ * response would disconnect a client that does read. */
+static void stalled_backlogs_cut_off(struct net *n)
+{
+	for (int i = 0; i < BACKLOG_CUTS_MAX && is_memory_scarce(n); i++) {
+		struct backlog *b = n->backlogs;
+
+		if (b == NULL || clock_now_ns() - b->moved_ns < BACKLOG_STALLED_NS)
+			return;
+		backlog_shrank(n, b, 0);
+		b->cut_off(n, b);
+	}
+}
+
+/* As unread responses fill the memory, the long backlogs of the principal that has most of them
+ * are cut off first. Short ones never are, so that KeepAlives and locks continue to work. */
+static bool backlog_fits(const struct net *n, const struct client_usage *u, size_t backlog_bytes)
+{
+	if (!is_memory_scarce(n) || backlog_bytes <= BACKLOG_SHORT_BYTES)
 		return true;
-	return n->unread_bytes <=
-	       n->memory_limit_bytes / (backlog_bytes > BACKLOG_LONG_BYTES ? 8 : 4);
+	if (backlog_bytes > BACKLOG_LONG_BYTES &&
+	    (u == NULL || (uint64_t)u->unread_bytes > n->unread_bytes / 2))
+		return false;
+	return n->unread_bytes <= n->memory_limit_bytes / 4;
 }
 
 bool client_usage_send(struct net *n, struct client_usage *u, size_t bytes, size_t earlier_bytes)
@@ -107,7 +149,8 @@ bool client_usage_send(struct net *n, struct client_usage *u, size_t bytes, size
 	n->unread_bytes += bytes;
 	if (u != NULL)
 		u->unread_bytes += (int64_t)bytes;
-	return backlog_fits(n, earlier_bytes + bytes) &&
+	stalled_backlogs_cut_off(n);
+	return backlog_fits(n, u, earlier_bytes + bytes) &&
 	       (u == NULL || u->unread_bytes <= client_limits[LIMIT_UNREAD_BYTES]);
 }
 

@@ -59,6 +59,17 @@ struct client_usage {
 	uint8_t principal[];
 };
 
+/* The unread responses of one stream or call. Unless they are few, it is in n->backlogs. */
+struct backlog {
+	void (*cut_off)(struct net *n, struct backlog *b);
+	int64_t moved_ns; /* when the client last took a response, or when the backlog arose */
+	struct backlog *prev, *next;
+};
+
+/* These report the backlog's new size. It must shrink to 0 before it is freed. */
+void backlog_grew(struct net *n, struct backlog *b, size_t size_bytes);
+void backlog_shrank(struct net *n, struct backlog *b, size_t size_bytes);
+
 /* Begins a call or stream. */
 struct client_usage *client_usage_begin(struct net *n, struct bytes principal);
 void client_usage_end(struct net *n, struct client_usage *u);
@@ -66,7 +77,7 @@ void client_usage_end(struct net *n, struct client_usage *u);
 bool client_usage_open_stream(struct client_usage *u);
 void client_usage_close_stream(struct client_usage *u);
 /* Counts an answer, until the client has read it; false: the client does not read.
- * `earlier_bytes` are still unread on the same stream. */
+ * `earlier_bytes` are still unread on the same stream. This may cut off stalled backlogs. */
 bool client_usage_send(struct net *n, struct client_usage *u, size_t bytes, size_t earlier_bytes);
 void client_usage_read(struct net *n, struct client_usage *u, size_t bytes);
 

@@ -70,6 +70,7 @@ static void stream_drop_queue(struct net *n, struct stream *s)
 {
 	client_usage_read(n, s->usage, s->queue.bytes);
 	slice_queue_release(&s->queue);
+	backlog_shrank(n, &s->backlog, 0);
 }
 
 static void stream_cut_off(struct net *n, struct stream *s, const char *why)
@@ -79,6 +80,11 @@ static void stream_cut_off(struct net *n, struct stream *s, const char *why)
 	(void)grpc_call_cancel_with_status(s->call, GRPC_STATUS_RESOURCE_EXHAUSTED, why, NULL);
 }
 
+static void stream_stalled(struct net *n, struct backlog *b)
+{
+	stream_cut_off(n, CONTAINER_OF(b, struct stream, backlog), "the client does not read");
+}
+
 void stream_queue(struct net *n, struct stream *s, grpc_slice slice)
 {
 	size_t most = s->shared ? NET_LANES_QUEUE_MAX_BYTES : NET_STREAM_QUEUE_MAX_BYTES;
@@ -86,8 +92,11 @@ void stream_queue(struct net *n, struct stream *s, grpc_slice slice)
 				       s->queue.bytes + s->unread);
 
 	slice_queue_push(&s->queue, slice);
-	if (!reads || s->queue.bytes > most)
-		stream_cut_off(n, s, "the client does not read");
+	/* Counting the response may have cut off this stream itself. */
+	if (!reads || s->queue.bytes > most || s->state >= STREAM_ENDED)
+		stream_stalled(n, &s->backlog);
+	else
+		backlog_grew(n, &s->backlog, s->queue.bytes + s->unread);
 }
 
 static void stream_send_next(struct net *n, struct stream *s)
@@ -272,6 +281,7 @@ static void stream_taken(struct net *n, struct stream *s, size_t left)
 		return;
 	client_usage_read(n, s->usage, s->unread - left);
 	s->unread = left;
+	backlog_shrank(n, &s->backlog, s->queue.bytes + left);
 }
 
 /* Gives the stream back to the pool, once it is gone and nothing is under way. */
@@ -387,6 +397,7 @@ void stream_arm(struct net *n, struct method *m)
 		.method = m,
 		.shared = m->use == METHOD_SESSIONS,
 		.message = grpc_empty_slice(),
+		.backlog.cut_off = stream_stalled,
 		.arrived.done = stream_arrived,
 		.received.done = stream_received,
 		.sent.done = stream_sent,

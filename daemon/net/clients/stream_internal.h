@@ -69,6 +69,7 @@ struct stream {
 	uint32_t call_count; /* of all lanes */
 	struct slice_queue queue;
 	size_t unread;              /* bytes on their way, besides those in the queue */
+	struct backlog backlog;     /* of these bytes and the queue */
 	bool buffered;              /* gRPC may have kept the last of them */
 	struct refusal refusal;     /* the status when `ending`; else OK */
 	struct stream *prev, *next; /* in streams->all, or in the pool */

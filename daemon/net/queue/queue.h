@@ -60,6 +60,7 @@ struct net {
 	struct log_limit refusals;
 	uint64_t unread_bytes;       /* responses that clients have not read */
 	uint64_t memory_limit_bytes; /* net_memory_limit_set(); 0: none */
+	struct backlog *backlogs;    /* those that have not moved for longest come first */
 
 	/* Each of these belongs to one file, or to those of one header. */
 	struct posts *posts;

@@ -5,6 +5,7 @@ prints the figures of docs/sizing.md. Otherwise the writers share one cell, whic
 mostly fill.
 """
 import asyncio
+import contextlib
 import itertools
 import json
 import os
@@ -264,6 +265,17 @@ def unread_responses():
         c.assert_no_replica_failed()
         assert 64 < c.memory_mib("VmHWM") < 256
         assert len(c.chubby("cat", "/ls/local/one").stdout) == len(LARGE)
+        # The stalled streams must make room for a client that reads the same responses.
+        other = raw.Raw(c.clients_at(master), ("grpc.http2.bdp_probe", 0))
+        session = other.channel.stream_stream("/chubby.v1.Chubby/Session")
+
+        def reads_all():
+            replies = session(iter(requests))
+            with contextlib.suppress(raw.grpc.RpcError):
+                time.sleep(0.2)  # Let the responses pile up, as they do on a slow link.
+                return sum(len(reply) > len(LARGE) for reply in replies) == len(requests)
+        cells.wait_for("a client to read all its responses", reads_all)
+        other.close()
         connection.close()
 
 
