@@ -1,6 +1,8 @@
 /*
  * limits --list        prints the rows; fails if a method or a kind of entry has none
  * limits ROW DIVISOR   runs a row with its sizes divided, and prints its figures
+ * limits --serve       reads lines "ROW DIVISOR", and runs each in a child process; prints the
+ *                      child's output, and then "status" and its wait status
  *
  * test/limits/run judges the figures.
  */
@@ -13,6 +15,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 static const struct limit_row *const tables[] = {session_rows,  node_rows,  lock_rows,
 						 operator_rows, znode_rows, claim_rows};
@@ -71,18 +75,46 @@ static int run(const struct limit_row *row, uint32_t divisor)
 	return 0;
 }
 
-int main(int argc, char **argv)
+static int run_named(const char *name, const char *divisor_text)
 {
-	const uint32_t divisor = argc == 3 ? (uint32_t)strtoul(argv[2], NULL, 10) : 0;
+	const uint32_t divisor = (uint32_t)strtoul(divisor_text, NULL, 10);
 	const struct limit_row *row;
 
+	for (size_t n = 0; divisor > 0 && (row = row_at(n)) != NULL; n++) {
+		if (strcmp(row->name, name) == 0)
+			return run(row, divisor);
+	}
+	fprintf(stderr, "name a row from `limits --list`, and a divisor of at least 1\n");
+	return 64;
+}
+
+/* Starting Valgrind takes longer than most rows do, but a fork under Valgrind is cheap. */
+static int serve(void)
+{
+	char name[64], divisor[16];
+
+	setvbuf(stdout, NULL, _IOLBF, 0);
+	while (scanf("%63s %15s", name, divisor) == 2) {
+		const pid_t child = fork();
+		int status;
+
+		if (child == 0)
+			_exit(run_named(name, divisor));
+		CHECK(child > 0 && waitpid(child, &status, 0) == child);
+		printf("\nstatus %d\n", status);
+	}
+	return 0;
+}
+
+int main(int argc, char **argv)
+{
 	mem_avoid_pauses(); /* as chubbyd does */
 	if (argc == 2 && strcmp(argv[1], "--list") == 0)
 		return list();
-	for (size_t n = 0; divisor > 0 && (row = row_at(n)) != NULL; n++) {
-		if (strcmp(row->name, argv[1]) == 0)
-			return run(row, divisor);
-	}
-	fprintf(stderr, "usage: limits --list | limits ROW DIVISOR\n");
+	if (argc == 2 && strcmp(argv[1], "--serve") == 0)
+		return serve();
+	if (argc == 3)
+		return run_named(argv[1], argv[2]);
+	fprintf(stderr, "usage: limits --list | limits --serve | limits ROW DIVISOR\n");
 	return 64;
 }

@@ -4,7 +4,9 @@
 #include "base/time.h"
 
 #include <fcntl.h>
+#include <limits.h>
 #include <malloc.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -21,12 +23,14 @@ static int callgrind_log = -1;
 
 void meter_begin(void)
 {
-	const char *path = getenv("LIMITS_LOG");
+	const char *prefix = getenv("LIMITS_LOG");
+	char path[PATH_MAX];
 
-	if (path == NULL)
+	if (prefix == NULL)
 		return;
+	snprintf(path, sizeof(path), "%s.%d", prefix, (int)getpid());
 	callgrind_log = open(path, O_RDONLY | O_CLOEXEC);
-	CHECK(callgrind_log >= 0);
+	CHECK(callgrind_log >= 0 && unlink(path) == 0);
 	CALLGRIND_START_INSTRUMENTATION;
 }
 
