@@ -172,7 +172,7 @@ static bool search_file(struct search *s, uint32_t at)
 {
 	const struct node *n = list_file(s->a, s->sources[at].name);
 	const struct acl_include *includes;
-	const struct acl_file *file;
+	struct acl_file *file;
 	uint32_t count;
 
 	if (n == NULL || n->kind != NODE_FILE) {

@@ -20,6 +20,12 @@ struct line {
 
 _Static_assert(ACCESS_FILE_MAX_BYTES - 1 <= UINT16_MAX, "a line fits its fields");
 
+/* A text of at most 256 bytes. */
+struct short_text {
+	size_t size;
+	uint8_t data[CELL_TEXT_MAX_BYTES];
+};
+
 struct acl_file {
 	uint64_t instance; /* key */
 	uint64_t generation;
@@ -28,15 +34,12 @@ struct acl_file {
 	uint32_t include_count;
 	struct acl_include includes[ACCESS_FILES_MAX + 1];
 	uint64_t prefix_sizes[WIRE_TEXT_MAX_BYTES / 64 + 1]; /* a bit for each size that occurs */
+	/* The latest search. One request may check many ACLs that include the same files. */
+	struct short_text searched;
+	uint32_t found_line;
 	UT_hash_handle hh;
 	uint32_t mask;
 	struct line lines[]; /* open addressing; of equal lines only the first */
-};
-
-/* A text of at most 256 bytes. */
-struct short_text {
-	size_t size;
-	uint8_t data[CELL_TEXT_MAX_BYTES];
 };
 
 struct acl_index {
@@ -51,6 +54,17 @@ struct acl_index {
 		bool has_it;
 	} verdicts[VERDICTS_MAX];
 };
+
+static bool is_same(const struct short_text *kept, struct bytes text)
+{
+	return bytes_equal((struct bytes){kept->data, kept->size}, text);
+}
+
+static void keep(struct short_text *kept, struct bytes text)
+{
+	kept->size = text.size;
+	memcpy(kept->data, text.data, text.size);
+}
 
 /* ---- the table of a file -------------------------------------------------------------------- */
 
@@ -109,12 +123,11 @@ static uint32_t earlier_line(const struct acl_file *f, uint32_t found, enum line
 		       : found;
 }
 
-uint32_t acl_file_line_of(const struct acl_file *f, struct bytes principal)
+static uint32_t line_search(const struct acl_file *f, struct bytes principal)
 {
 	uint64_t hash = HASH_START;
 	uint32_t found = 0;
 
-	CHECK(principal.size > 0 && principal.size <= WIRE_TEXT_MAX_BYTES);
 	for (size_t size = 0;; size++) {
 		if ((f->prefix_sizes[size / 64] >> size % 64 & 1) != 0)
 			found = earlier_line(f, found, LINE_PREFIX,
@@ -123,6 +136,18 @@ uint32_t acl_file_line_of(const struct acl_file *f, struct bytes principal)
 			return earlier_line(f, found, LINE_NAME, principal, hash);
 		hash = hash_add(hash, principal.data[size]);
 	}
+}
+
+uint32_t acl_file_line_of(struct acl_file *f, struct bytes principal)
+{
+	CHECK(principal.size > 0 && principal.size <= WIRE_TEXT_MAX_BYTES);
+	if (principal.size > sizeof(f->searched.data))
+		return line_search(f, principal);
+	if (!is_same(&f->searched, principal)) {
+		keep(&f->searched, principal);
+		f->found_line = line_search(f, principal);
+	}
+	return f->found_line;
 }
 
 const struct acl_include *acl_file_includes(const struct acl_file *f, uint32_t *ret_count)
@@ -255,7 +280,7 @@ void acl_index_forget(struct acl_index *x, uint64_t instance)
 	free(f);
 }
 
-const struct acl_file *acl_index_file(struct acl_index *x, const struct node *n)
+struct acl_file *acl_index_file(struct acl_index *x, const struct node *n)
 {
 	struct acl_file *f = file_find(x, n->instance);
 
@@ -282,17 +307,6 @@ uint32_t acl_index_reads_of_a_search(const struct acl_index *x)
 }
 
 /* ---- verdicts ------------------------------------------------------------------------------- */
-
-static bool is_same(const struct short_text *kept, struct bytes text)
-{
-	return bytes_equal((struct bytes){kept->data, kept->size}, text);
-}
-
-static void keep(struct short_text *kept, struct bytes text)
-{
-	kept->size = text.size;
-	memcpy(kept->data, text.data, text.size);
-}
 
 void acl_index_remember(struct acl_index *x, struct revision revision, struct bytes principal,
 			struct bytes acl, bool has_it)

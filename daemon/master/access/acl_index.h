@@ -26,7 +26,7 @@ struct acl_index *acl_index_new(void);
 void acl_index_free(struct acl_index *x);
 /* Returns the table of a file of at most ACCESS_FILE_MAX_BYTES, and makes it if the file is new or
  * has changed. Valid until the next cell_apply(). */
-const struct acl_file *acl_index_file(struct acl_index *x, const struct node *n);
+struct acl_file *acl_index_file(struct acl_index *x, const struct node *n);
 void acl_index_forget(struct acl_index *x, uint64_t instance);
 /* Returns how often a file was asked for. Each time costs a few microseconds. */
 uint64_t acl_index_reads(const struct acl_index *x);
@@ -41,7 +41,7 @@ bool acl_index_recall(const struct acl_index *x, struct revision revision, struc
 		      struct bytes acl, bool *ret_has_it);
 
 /* Returns the first line that names the principal, from 1; 0: none does. */
-uint32_t acl_file_line_of(const struct acl_file *f, struct bytes principal);
+uint32_t acl_file_line_of(struct acl_file *f, struct bytes principal);
 /* Returns the first different includes, in their order: one more than a check can read, at most. */
 const struct acl_include *acl_file_includes(const struct acl_file *f, uint32_t *ret_count);
 bool acl_file_is_text(const struct acl_file *f);
