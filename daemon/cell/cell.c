@@ -38,14 +38,19 @@ uint32_t grown_capacity(uint32_t capacity, uint32_t needed)
 	return capacity;
 }
 
+void effects_reserve(struct cell *c, uint32_t count)
+{
+	if (c->effect_count + count <= c->effect_capacity)
+		return;
+	c->effect_capacity = grown_capacity(c->effect_capacity, c->effect_count + count);
+	c->effects = mem_realloc_array(c->effects, c->effect_capacity, sizeof(c->effects[0]));
+}
+
 struct effect *effect_add(struct cell *c, enum effect_kind kind)
 {
 	struct effect *f;
 
-	if (c->effect_count == c->effect_capacity) {
-		c->effect_capacity = grown_capacity(c->effect_capacity, c->effect_count + 1);
-		c->effects = mem_realloc_array(c->effects, c->effect_capacity, sizeof(*f));
-	}
+	effects_reserve(c, 1);
 	f = &c->effects[c->effect_count++];
 	memset(f, 0, sizeof(*f));
 	f->kind = kind;

@@ -959,6 +959,10 @@ struct session_id cell_grant_session(const struct cell *c, uint64_t instance, st
 
 /* Returns the znode at a path as ZooKeeper's clients say it, where "/" is the root; or NULL. */
 const struct node *znode_at(const struct node *root, struct bytes path);
+/* Does the same for up to ZNODE_LOOKUPS_MAX paths at once, which is faster in large directories. */
+#define ZNODE_LOOKUPS_MAX 16
+void znodes_at(const struct node *root, const struct bytes *paths, uint32_t count,
+	       const struct node **ret_nodes);
 /* Returns the child after `last` (NULL: the first one), in the order of abbreviation_compare(). */
 const struct node *znode_child_after(const struct node *parent, const struct node *last);
 /* Describes a znode, without its rights, contents and names. */

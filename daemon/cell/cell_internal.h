@@ -140,6 +140,8 @@ struct lock_user {
 	struct node_entry *node; /* node of that instance; it outlives its users */
 	bool holds;
 	bool of_claim;
+	/* A session's first user of a lock counts the session's holds of it. The others have 0. */
+	uint32_t session_holds;
 	struct grant grant;     /* set when it holds */
 	struct revision ticket; /* set when it waits */
 };
@@ -166,6 +168,8 @@ struct acl_name {
 };
 
 /* The trees are behind a pointer, so that lookups in a const cell can use the same macros. */
+#define FOUND_NODES 64
+
 struct cell_index {
 	struct node_entry *root;
 	struct node_tree nodes;
@@ -192,6 +196,11 @@ struct cell_index {
 	struct unfinished_tree unfinished;
 	uint32_t inner_sessions; /* those with an `outer` */
 	uint64_t searches;       /* for circles; not replicated */
+	/* Recent results of lookups by instance. An entry looks up the same nodes many times. */
+	struct found_node {
+		uint64_t instance; /* 0: empty */
+		struct node_entry *node;
+	} found[FOUND_NODES];
 };
 
 struct dirty_key {
@@ -262,6 +271,8 @@ void owned_free(struct bytes *b);
 /* Returns the next larger capacity for an array that must hold `needed`. */
 uint32_t grown_capacity(uint32_t capacity, uint32_t needed);
 
+/* Makes room for so many more effects, so that a large entry does not copy them repeatedly. */
+void effects_reserve(struct cell *c, uint32_t count);
 /* Adds an effect, which is zeroed but for its kind. Fill it before the next call. */
 struct effect *effect_add(struct cell *c, enum effect_kind kind);
 

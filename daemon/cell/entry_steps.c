@@ -103,7 +103,6 @@ static void add_multi(const struct cell *c, const struct entry *e, struct entry_
 	for (uint32_t i = 0; i < e->multi.count; i++) {
 		const struct multi_op *op = &e->multi.ops[i];
 		const uint32_t before = steps->fixed;
-		const struct session *holder;
 
 		if (op->kind == MULTI_RELEASE) {
 			add_user_leaves(lock_user_find(c, e->session, op->instance, op->handle),
@@ -111,9 +110,6 @@ static void add_multi(const struct cell *c, const struct entry *e, struct entry_
 			steps->fixed += steps->fixed - before; /* it may be undone */
 		} else if (op->kind == MULTI_DELETE) {
 			add_deletion(cell_node_at(c, op->path), e->session, steps);
-		} else if (op->kind == MULTI_GUARD_HOLDER && op->handle.n == 0) {
-			holder = cell_session(c, (struct session_id){op->number});
-			steps->fixed += holder != NULL ? holder->lock_count / LOOKUPS_OF_A_STEP : 0;
 		}
 		steps->fixed += 1 + (uint32_t)op->path.size / PATH_BYTES_OF_A_STEP;
 	}

@@ -77,11 +77,11 @@ struct path_history {
 	} counted;
 };
 
-/* The latest pattern hash of a command. Consecutive holds mostly come from the same program. */
-struct program_key_cache {
-	uint8_t command[CELL_TEXT_MAX_BYTES];
-	size_t command_bytes;
-	uint64_t seed, key;
+/* The latest group key of a text. Consecutive holds mostly share their groups. */
+struct key_cache {
+	size_t size;
+	uint64_t seed, key; /* the key is 0 before the first use */
+	uint8_t text[CELL_PATH_MAX_BYTES];
 };
 
 struct history {
@@ -92,7 +92,7 @@ struct history {
 	struct share_size_tree shares_by_size, crowds_by_size; /* each share is in one of them */
 	uint64_t crowds_size_bytes;
 	struct group_tree groups; /* owned; the widest ones */
-	struct program_key_cache latest_program;
+	struct key_cache latest_principal, latest_program, latest_directory, latest_name;
 	struct history_totals totals;
 };
 

@@ -110,18 +110,24 @@ static uint64_t pattern_hash(struct bytes text, uint64_t seed)
 
 /* ---- groups -------------------------------------------------------------------------------- */
 
-/* Returns the same as pattern_hash(). A zeroed cache is correct for the empty command. */
-static uint64_t program_key(struct program_key_cache *cache, struct bytes command, uint64_t seed)
+static uint64_t principal_hash(struct bytes principal, uint64_t seed)
 {
-	if (seed == cache->seed &&
-	    bytes_equal(command, (struct bytes){cache->command, cache->command_bytes}))
+	(void)seed;
+	return bytes_hash(principal);
+}
+
+static uint64_t cached_key(struct key_cache *cache, uint64_t (*hash)(struct bytes, uint64_t),
+			   struct bytes text, uint64_t seed)
+{
+	if (cache->key != 0 && seed == cache->seed &&
+	    bytes_equal(text, (struct bytes){cache->text, cache->size}))
 		return cache->key;
-	CHECK(command.size <= sizeof(cache->command));
-	if (command.size > 0)
-		memcpy(cache->command, command.data, command.size);
-	cache->command_bytes = command.size;
+	CHECK(text.size <= sizeof(cache->text));
+	if (text.size > 0)
+		memcpy(cache->text, text.data, text.size);
+	cache->size = text.size;
 	cache->seed = seed;
-	cache->key = pattern_hash(command, seed);
+	cache->key = hash(text, seed);
 	return cache->key;
 }
 
@@ -131,11 +137,13 @@ static void group_keys(struct history *h, struct bytes path, const struct past_h
 	const struct bytes directory = path_directory(path);
 	const struct bytes name = {path.data + directory.size, path.size - directory.size};
 
-	ret_keys[BY_PRINCIPAL] = bytes_hash(hold->principal);
-	ret_keys[BY_PROGRAM] = program_key(&h->latest_program, hold->command,
-					   ret_keys[BY_PRINCIPAL]);
-	ret_keys[BY_DIRECTORY] = pattern_hash(directory, ret_keys[BY_PROGRAM]);
-	ret_keys[BY_NAME] = pattern_hash(name, ret_keys[BY_DIRECTORY]);
+	ret_keys[BY_PRINCIPAL] = cached_key(&h->latest_principal, principal_hash, hold->principal,
+					    0);
+	ret_keys[BY_PROGRAM] = cached_key(&h->latest_program, pattern_hash, hold->command,
+					  ret_keys[BY_PRINCIPAL]);
+	ret_keys[BY_DIRECTORY] = cached_key(&h->latest_directory, pattern_hash, directory,
+					    ret_keys[BY_PROGRAM]);
+	ret_keys[BY_NAME] = cached_key(&h->latest_name, pattern_hash, name, ret_keys[BY_DIRECTORY]);
 }
 
 static struct group_tree *groups_within(struct history *h, struct name_group *wider)

@@ -181,9 +181,10 @@ struct path_history *pages_append(struct cell *c, struct bytes path, uint64_t ac
 	struct page_entry *p = TAILQ_LAST(&of->pages, page_list);
 	const uint32_t crowd = crowd_with_hold(c, of, hold);
 	uint8_t bytes[HISTORY_PAGE_MAX_BYTES];
-	size_t size = p != NULL ? hold_write(hold, &p->last, bytes) : 0;
+	const bool is_open = p != NULL && p->page.acl_hash == acl_hash && page_has_room(p, hold, 0);
+	size_t size = is_open ? hold_write(hold, &p->last, bytes) : 0;
 
-	if (p != NULL && p->page.acl_hash == acl_hash && page_has_room(p, hold, size)) {
+	if (is_open && page_has_room(p, hold, size)) {
 		TAILQ_REMOVE(&c->history->by_age, p, by_age);
 	} else {
 		p = page_new(c, of, hold->number,

@@ -95,10 +95,16 @@ void node_set_lock(struct node_entry *n, struct lock *lock)
 
 struct node_entry *node_find_also_deleted(const struct cell *c, uint64_t instance)
 {
-	struct node_entry key;
+	struct found_node *found = &c->index->found[instance % FOUND_NODES];
+	struct node_entry key, *n;
 
+	if (found->instance == instance)
+		return found->node;
 	key.node.instance = instance;
-	return RB_FIND(node_tree, &c->index->nodes, &key);
+	n = RB_FIND(node_tree, &c->index->nodes, &key);
+	if (n != NULL)
+		*found = (struct found_node){instance, n};
+	return n;
 }
 
 struct node_entry *node_find(const struct cell *c, uint64_t instance)

@@ -204,10 +204,16 @@ static const char *check_session(const struct cell *c, const struct session *s)
 static const char *check_session_locks(const struct cell *c, const struct session *s)
 {
 	struct lock_user *user = lock_user_from(c, s->id, 0, (struct handle_id){0});
+	int64_t holds_left = 0;
 
 	for (uint32_t i = 0; i < s->lock_count; i++) {
 		if (user == NULL || user->session.n != s->id.n || user->instance != s->locks[i])
 			return "a session's locks are not those in the index of lock users";
+		holds_left += (int64_t)user->session_holds - user->holds;
+		if ((user->session_holds > 0 && i > 0 && s->locks[i - 1] == user->instance) ||
+		    (holds_left != 0 &&
+		     (i + 1 == s->lock_count || s->locks[i + 1] != user->instance)))
+			return "the index of lock users miscounts a session's holds";
 		user = RB_NEXT(lock_user_tree, &c->index->lock_users, user);
 	}
 	return NULL;

@@ -351,8 +351,7 @@ static const char *link_lock(struct cell *c, struct lock_entry *l)
 
 		if (user == NULL)
 			return "is held by no session, or twice by one handle";
-		user->holds = true;
-		user->grant = lock->holders[i].grant;
+		lock_user_hold(c, user, lock->holders[i].grant);
 	}
 	for (uint32_t i = 0; i < lock->waiter_count; i++) {
 		struct lock_user *user = link_lock_user(c, lock->waiters[i].session, n,

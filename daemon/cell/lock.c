@@ -339,8 +339,7 @@ static const struct lock_holder *hold(struct cell *c, struct node_entry *n, stru
 	lock_put_holder(l, lock->holder_count, &h);
 	digest_add(&c->digest, digest_of_holder(lock->instance, &h));
 	l->row.added_bytes += sizeof(h) + owner.size;
-	user->holds = true;
-	user->grant = h.grant;
+	lock_user_hold(c, user, h.grant);
 	user->ticket = (struct revision){0};
 	return &lock->holders[lock->holder_count - 1];
 }

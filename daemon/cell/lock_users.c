@@ -38,10 +38,31 @@ struct lock_user *lock_user_next(struct lock_user *user)
 	return next != NULL && next->session.n == user->session.n ? next : NULL;
 }
 
+/* Returns the user that counts the holds of this user's session and lock. */
+static struct lock_user *first_of_lock(const struct cell *c, struct lock_user *user)
+{
+	const struct lock_user *before;
+
+	if (user->session_holds > 0)
+		return user;
+	before = RB_PREV(lock_user_tree, NULL, user);
+	if (before == NULL || before->session.n != user->session.n ||
+	    before->instance != user->instance)
+		return user;
+	return lock_user_from(c, user->session, user->instance, (struct handle_id){0});
+}
+
+void lock_user_hold(const struct cell *c, struct lock_user *user, struct grant grant)
+{
+	user->holds = true;
+	user->grant = grant;
+	first_of_lock(c, user)->session_holds++;
+}
+
 struct lock_user *lock_user_add(struct cell *c, struct session_entry *s, struct node_entry *n,
 				struct handle_id handle)
 {
-	struct lock_user *user = mem_zalloc(sizeof(*user));
+	struct lock_user *user = mem_zalloc(sizeof(*user)), *next;
 
 	user->session = s->session.id;
 	user->instance = n->node.instance;
@@ -49,6 +70,11 @@ struct lock_user *lock_user_add(struct cell *c, struct session_entry *s, struct 
 	user->node = n;
 	user->of_claim = s->session.claim != NULL;
 	CHECK(RB_INSERT(lock_user_tree, &c->index->lock_users, user) == NULL);
+	next = lock_user_next(user);
+	if (next != NULL && next->instance == user->instance) {
+		user->session_holds = next->session_holds;
+		next->session_holds = 0;
+	}
 	c->space->lock_users++;
 	session_insert_lock(s, n->node.instance);
 	return user;
@@ -61,6 +87,10 @@ void lock_user_remove(struct cell *c, struct lock_user *user)
 	CHECK(s != NULL);
 	c->space->lock_users--;
 	session_remove_lock(s, user->instance);
+	if (user->holds)
+		first_of_lock(c, user)->session_holds--;
+	if (user->session_holds > 0)
+		RB_NEXT(lock_user_tree, NULL, user)->session_holds = user->session_holds;
 	RB_REMOVE(lock_user_tree, &c->index->lock_users, user);
 	free(user);
 	if (s->session.claim != NULL)

@@ -13,9 +13,10 @@ struct lock_user *lock_user_from(const struct cell *c, struct session_id session
 				 struct handle_id handle);
 /* Returns the next lock user of the same session, or NULL. */
 struct lock_user *lock_user_next(struct lock_user *user);
-/* Adds a lock user of a live session. The caller says whether it holds or waits. */
+/* Adds a lock user of a live session. The caller sets its ticket, or lets it hold. */
 struct lock_user *lock_user_add(struct cell *c, struct session_entry *s, struct node_entry *n,
 				struct handle_id handle);
+void lock_user_hold(const struct cell *c, struct lock_user *user, struct grant grant);
 /* Also destroys the session if it is a claim. */
 void lock_user_remove(struct cell *c, struct lock_user *user);
 

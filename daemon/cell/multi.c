@@ -66,11 +66,8 @@ static bool is_held_by(const struct cell *c, const struct lock *l, const struct 
 
 	if (op->handle.n != 0)
 		return cell_holder(c, l->instance, session, op->handle) != NULL;
-	for (user = lock_user_from(c, session, l->instance, op->handle);
-	     user != NULL && user->instance == l->instance; user = lock_user_next(user))
-		if (user->holds)
-			return true;
-	return false;
+	user = lock_user_from(c, session, l->instance, op->handle);
+	return user != NULL && user->instance == l->instance && user->session_holds > 0;
 }
 
 static bool guard_holds(const struct cell *c, const struct multi_op *op)
@@ -290,8 +287,7 @@ static void undo_release(struct cell *c, const struct step *step)
 	struct lock_user *user = lock_user_add(c, session_find(c, step->holder.session), step->node,
 					       step->holder.handle);
 
-	user->holds = true;
-	user->grant = step->holder.grant;
+	lock_user_hold(c, user, step->holder.grant);
 	lock_put_holder(l, step->position, &step->holder);
 	digest_add(&c->digest, digest_of_holder(l->lock.instance, &step->holder));
 	restore_lock_fields(&l->lock, &step->lock);

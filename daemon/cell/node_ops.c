@@ -295,11 +295,16 @@ void node_delete_continue(struct cell *c, struct node_entry *n)
 
 void node_finish_delete(struct cell *c, struct node_entry *n)
 {
-	struct node_entry *parent = node_parent(c, n);
+	node_finish_delete_in(c, node_parent(c, n), n);
+}
+
+void node_finish_delete_in(struct cell *c, struct node_entry *parent, struct node_entry *n)
+{
 	const struct lock *l = n->node.lock;
 
 	CHECK(parent != NULL);
 	if (l != NULL) {
+		effects_reserve(c, l->holder_count);
 		/* All holds end now: a new node of this path may be locked by the next entry. */
 		for (uint32_t i = 0; i < n->node.lock->holder_count; i++)
 			history_note(c, n, i, HOLD_NODE_DELETED);

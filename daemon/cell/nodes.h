@@ -104,6 +104,8 @@ MUST_USE enum error node_deletable(const struct cell *c, const struct node_entry
 /* Ends all holds, and destroys the node; later, if it has more waiters and keepers than the batch
  * has steps. It is out of its parent's children already. */
 void node_finish_delete(struct cell *c, struct node_entry *n);
+/* Does the same for a caller that has already found the parent. */
+void node_finish_delete_in(struct cell *c, struct node_entry *parent, struct node_entry *n);
 void node_delete_continue(struct cell *c, struct node_entry *n);
 MUST_USE enum error node_writable(const struct node_entry *n, uint64_t expected_generation,
 				  struct bytes contents, struct result *r);

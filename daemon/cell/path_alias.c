@@ -13,6 +13,7 @@
 #define FOLD_MARK "/...#"
 #define MARK_BYTES (sizeof(FOLD_MARK) - 1)
 #define FOLD_BYTES (MARK_BYTES + CELL_NUMBER_DIGITS)
+#define VECTOR_BYTES 16
 
 struct bytes path_name_after(struct bytes path, size_t slash)
 {
@@ -31,11 +32,47 @@ static struct bytes fold(uint8_t *text, size_t kept, uint64_t instance)
 	return (struct bytes){text, kept + FOLD_BYTES};
 }
 
+/* The text has at most 255 bytes. Compilers vectorize the inner loop. */
+static size_t slash_count(const uint8_t *text, size_t size)
+{
+	uint8_t lanes[VECTOR_BYTES] = {0}, count = 0;
+	size_t at = 0;
+
+	for (; at + VECTOR_BYTES <= size; at += VECTOR_BYTES) {
+		for (size_t i = 0; i < VECTOR_BYTES; i++)
+			lanes[i] += text[at + i] == '/';
+	}
+	for (size_t i = 0; i < VECTOR_BYTES; i++)
+		count += lanes[i];
+	for (; at < size; at++)
+		count += text[at] == '/';
+	return count;
+}
+
+/* Returns whether the path is its own alias, without visiting each of its names. */
+static bool is_native(struct bytes path)
+{
+	size_t at = 1, depth = 1;
+
+	if (path.size > CELL_PATH_MAX_BYTES)
+		return false;
+	while (path.size - at > CELL_NAME_MAX_BYTES) {
+		const uint8_t *start = path.data + at;
+		const uint8_t *slash = memrchr(start, '/', CELL_NAME_MAX_BYTES + 1);
+
+		if (slash == NULL)
+			return false;
+		depth += slash_count(start, (size_t)(slash - start)) + 1;
+		at += (size_t)(slash - start) + 1;
+	}
+	return depth + slash_count(path.data + at, path.size - at) <= NATIVE_DEPTH_MAX;
+}
+
 struct bytes path_alias(struct bytes path, uint64_t instance, uint8_t ret_text[CELL_PATH_MAX_BYTES])
 {
 	size_t size = 0, kept = 0;
 
-	if (path.size <= CELL_NAME_MAX_BYTES)
+	if (path.size <= CELL_NAME_MAX_BYTES || is_native(path))
 		return path;
 	for (size_t at = 0, depth = 1; at < path.size; depth++) {
 		uint8_t text[CELL_NAME_MAX_BYTES];

@@ -188,6 +188,7 @@ void node_destroy(struct cell *c, struct node_entry *n)
 	}
 	row_forget(c, ROW_NODE, n->node.instance, &n->row);
 	c->index->walked = NULL;
+	c->index->found[n->node.instance % FOUND_NODES] = (struct found_node){0};
 	RB_REMOVE(node_tree, &c->index->nodes, n);
 	c->node_count -= !n->node.deleted;
 	if (n->node.znode != NULL)

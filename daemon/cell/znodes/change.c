@@ -47,6 +47,7 @@ struct change_run {
 	struct node_entry *parent;
 	const uint8_t *allowing_rights; /* equal lists share their memory */
 	unsigned allowed_right;
+	const struct node_entry *touched_parent; /* see touch_parent() */
 };
 
 /* ---- the form ------------------------------------------------------------------------------ */
@@ -416,8 +417,9 @@ static int by_parent_and_position(const void *left, const void *right)
 	const struct change_step *a = *(struct change_step *const *)left;
 	const struct change_step *b = *(struct change_step *const *)right;
 
+	/* Only the grouping matters, so addresses will do, which saves reading the parents. */
 	if (a->parent != b->parent)
-		return a->parent->node.instance < b->parent->node.instance ? -1 : 1;
+		return (uintptr_t)a->parent < (uintptr_t)b->parent ? -1 : 1;
 	return a < b ? -1 : a > b;
 }
 
@@ -477,6 +479,8 @@ static void leave_lock(struct change_run *run, const struct change_step *first)
 	if (!znode_lock_leave(c, first->parent, &first->node->node, HOLD_RELEASED, &gaps))
 		return;
 	if (run->e->change.count > 1 && !run->are_deletions_chained) {
+		/* A deletion may also end a hold and grant the lock. */
+		effects_reserve(c, 3 * run->e->change.count);
 		chain_deletions(run, (size_t)(first - c->change_steps));
 		defer_lock_list(run, &first->node->node);
 	}
@@ -486,6 +490,14 @@ static void leave_lock(struct change_run *run, const struct change_step *first)
 	znode_lock_close_gaps(c, first->parent, &gaps);
 }
 
+/* All operations have run, so the parent's row is final, and is hashed once for many children. */
+static void touch_parent(struct change_run *run, const struct change_step *step)
+{
+	if (step->parent != run->touched_parent)
+		node_touch(run->c, step->parent);
+	run->touched_parent = step->parent;
+}
+
 /* After a node's DELETE no step names it. */
 static void finish_step(struct change_run *run, const struct znode_op *op, struct change_step *step)
 {
@@ -493,6 +505,7 @@ static void finish_step(struct change_run *run, const struct znode_op *op, struc
 
 	if (op->kind == ZNODE_DELETE) {
 		leave_lock(run, step);
+		touch_parent(run, step);
 		znode_finish_delete(c, step->parent, step->node);
 		return;
 	}
@@ -504,12 +517,22 @@ static void finish_step(struct change_run *run, const struct znode_op *op, struc
 	} else if (op->kind == ZNODE_SET_COUNTERS) {
 		node_update_reapable(c, step->node);
 	} else if (op->kind == ZNODE_CREATE) {
-		node_touch(c, step->parent);
+		touch_parent(run, step);
 		node_effect(c, EFFECT_NODE_CREATED, step->node);
 		if (change_joins_lock(run->e))
 			znode_lock_join(c, step->parent, &step->node->node,
 					(enum lock_mode)op->mode);
 	}
+}
+
+/* The nodes of a large multi do not fit into the CPU's caches, so later steps are loaded early. */
+static void prefetch_steps(const struct change_step *steps, uint32_t count)
+{
+	if (count <= 2 || steps[1].parent == NULL)
+		return;
+	node_prefetch((uintptr_t)steps[2].node);
+	node_prefetch((uintptr_t)steps[2].parent);
+	znode_prefetch_parts(steps[1].parent, steps[1].node);
 }
 
 /* As in multi.c, a refusal for lack of space names the last operation that can cause growth. */
@@ -543,8 +566,10 @@ static enum error run_all(struct change_run *run, struct result *r)
 		error = space_admit(c, run->e,
 				    change_joins_lock(run->e) ? CHARGE_LOCK_USER_BYTES : 0);
 	if (error == ERROR_OK) {
-		for (uint32_t i = 0; i < done; i++)
+		for (uint32_t i = 0; i < done; i++) {
+			prefetch_steps(&c->change_steps[i], done - i);
 			finish_step(run, &ops[i], &c->change_steps[i]);
+		}
 		if (run->relisted != NULL)
 			rebuild_lock_list(c, run->relisted);
 		return ERROR_OK;

@@ -47,33 +47,80 @@ static void delete_siblings(struct cell *c, struct session_id guest, enum hold_e
 		znode_delete(c, node_before(c, guest, UINT64_MAX));
 }
 
+/* A node of the guest. The sort keys are copies, so that sorting does not read the nodes. */
+struct owned_node {
+	uint64_t parent_instance, instance;
+	struct node_entry *parent, *node;
+};
+
+/* Returns all nodes of the guest, the newest first. */
+static struct owned_node *nodes_of(const struct cell *c, const struct session *s)
+{
+	struct owned_node *nodes = mem_alloc(s->guest->ephemeral_count * sizeof(*nodes));
+	struct keep *k = keep_first(c, s->id);
+
+	for (uint32_t i = s->guest->ephemeral_count; i > 0; i--, k = RB_NEXT(keep_tree, NULL, k)) {
+		struct node_entry *n = node_find(c, k->instance);
+
+		nodes[i - 1] = (struct owned_node){n->node.parent, k->instance, node_parent(c, n),
+						   n};
+	}
+	return nodes;
+}
+
+static void prefetch_nodes(const struct owned_node *nodes, uint32_t count)
+{
+	if (count <= 2)
+		return;
+	node_prefetch((uintptr_t)nodes[2].node);
+	node_prefetch((uintptr_t)nodes[2].parent);
+	znode_prefetch_parts(nodes[1].parent, nodes[1].node);
+}
+
 static int newest_parent_first(const void *left, const void *right)
 {
-	const struct node *a = *(const struct node *const *)left;
-	const struct node *b = *(const struct node *const *)right;
+	const struct owned_node *a = left, *b = right;
 
-	if (a->parent != b->parent)
-		return a->parent > b->parent ? -1 : 1;
+	if (a->parent_instance != b->parent_instance)
+		return a->parent_instance > b->parent_instance ? -1 : 1;
 	return a->instance > b->instance ? -1 : a->instance < b->instance;
 }
 
 /* Leaves one lock after another, so that each queue moves once. */
-static void leave_locks(struct cell *c, const struct session *s, enum hold_end end)
+static void leave_locks(struct cell *c, const struct owned_node *all, uint32_t count,
+			enum hold_end end)
 {
-	const uint32_t count = s->guest->ephemeral_count;
-	const struct node **nodes = mem_alloc(count * sizeof(const struct node *));
-	struct keep *k = keep_first(c, s->id);
+	struct owned_node *nodes = mem_dup(all, count * sizeof(*nodes));
 
-	for (uint32_t i = 0; i < count; i++, k = RB_NEXT(keep_tree, NULL, k))
-		nodes[i] = cell_node(c, k->instance);
-	qsort(nodes, count, sizeof(const struct node *), newest_parent_first);
+	qsort(nodes, count, sizeof(*nodes), newest_parent_first);
 	for (uint32_t i = 0; i < count;) {
-		struct node_entry *parent = node_find(c, nodes[i]->parent);
+		struct node_entry *parent = nodes[i].parent;
 		struct pending_drops gaps = {0};
 
-		for (; i < count && nodes[i]->parent == parent->node.instance; i++)
-			(void)znode_lock_leave(c, parent, nodes[i], end, &gaps);
+		for (; i < count && nodes[i].parent == parent; i++) {
+			prefetch_nodes(nodes + i, count - i);
+			(void)znode_lock_leave(c, parent, &nodes[i].node->node, end, &gaps);
+		}
 		znode_lock_close_gaps(c, parent, &gaps);
+	}
+	free(nodes);
+}
+
+static void delete_all(struct cell *c, const struct session *s, enum hold_end end)
+{
+	const uint32_t count = s->guest->ephemeral_count;
+	struct owned_node *nodes = nodes_of(c, s);
+
+	effects_reserve(c, count + s->lock_count);
+	if (s->lock_count > 0)
+		leave_locks(c, nodes, count, end);
+	for (uint32_t i = 0; i < count; i++) {
+		prefetch_nodes(nodes + i, count - i);
+		znode_unlink(c, nodes[i].parent, nodes[i].node, c->meta.revision.n);
+		/* Further deletions at this revision do not change the parent's row. */
+		if (i == 0 || nodes[i].parent != nodes[i - 1].parent)
+			node_touch(c, nodes[i].parent);
+		znode_finish_delete(c, nodes[i].parent, nodes[i].node);
 	}
 	free(nodes);
 }
@@ -97,10 +144,8 @@ static void delete_all_or_none(struct cell *c, const struct session *s, enum hol
 
 	if (steps > c->steps_left && c->guest_ending != GUEST_ENDS_AT_ONCE)
 		return;
-	if (s->lock_count > 0)
-		leave_locks(c, s, end);
-	while (s->guest->ephemeral_count > 0)
-		znode_delete(c, node_before(c, s->id, UINT64_MAX));
+	if (s->guest->ephemeral_count > 0)
+		delete_all(c, s, end);
 	c->steps_left -= steps;
 }
 

@@ -7,6 +7,7 @@
 #include "cell/znodes/znodes.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/znodes/ip_range.h"
 
@@ -25,6 +26,12 @@ static int identity_compare(const void *a, const void *b)
 	const struct identity *x = a, *y = b;
 
 	return x->key != y->key ? (x->key > y->key ? 1 : -1) : bytes_compare(x->who, y->who);
+}
+
+/* Returns one of the 4,096 bits of the filter. */
+static uint32_t filter_bit(uint64_t key)
+{
+	return (uint32_t)(key * UINT64_C(0x9e3779b97f4a7c15) >> 52);
 }
 
 bool identities_are_valid(struct bytes list)
@@ -51,13 +58,22 @@ void identities_init(struct identities *set, struct bytes list, bool has_ranges)
 	for (set->count = 1; znode_rights_next(&list, &bits, &who); set->count++)
 		set->sorted[set->count] = identity_of(who);
 	qsort(set->sorted, set->count, sizeof(set->sorted[0]), identity_compare);
+	memset(set->filter, 0, sizeof(set->filter));
+	for (uint32_t i = 0; i < set->count; i++) {
+		const uint32_t bit = filter_bit(set->sorted[i].key);
+
+		set->filter[bit / 64] |= UINT64_C(1) << bit % 64;
+	}
 }
 
 static bool identities_have(const struct identities *set, struct bytes who)
 {
 	const struct identity wanted = identity_of(who);
 	const struct identity *at = set->sorted;
+	const uint32_t bit = filter_bit(wanted.key);
 
+	if ((set->filter[bit / 64] >> bit % 64 & 1) == 0)
+		return false;
 	/* Most names are not there, which the keys alone show in half the time. */
 	for (size_t count = set->count; count > 1; count -= count / 2)
 		at = at[count / 2].key <= wanted.key ? at + count / 2 : at;

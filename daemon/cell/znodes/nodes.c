@@ -87,8 +87,15 @@ void znode_finish_delete(struct cell *c, struct node_entry *parent, struct node_
 				 &n->node, -1);
 		node_remove_keeper(c, n, n->node.keepers[0]);
 	}
-	node_touch(c, parent);
-	node_finish_delete(c, n);
+	node_finish_delete_in(c, parent, n);
+}
+
+void znode_prefetch_parts(const struct node_entry *parent, const struct node_entry *n)
+{
+	__builtin_prefetch(n->node.contents.data);
+	__builtin_prefetch(n->node.keepers);
+	if (parent->node.lock != NULL)
+		node_prefetch((uintptr_t)parent->node.lock);
 }
 
 void znode_delete(struct cell *c, struct node_entry *n)
@@ -96,6 +103,7 @@ void znode_delete(struct cell *c, struct node_entry *n)
 	struct node_entry *parent = node_parent(c, n);
 
 	znode_unlink(c, parent, n, c->meta.revision.n);
+	node_touch(c, parent);
 	znode_finish_delete(c, parent, n);
 }
 

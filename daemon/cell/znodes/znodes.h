@@ -47,9 +47,12 @@ uint32_t znode_steps(size_t path_bytes);
 /* Takes the znode out of its parent's children, as a change of these at `revision`. */
 void znode_unlink(struct cell *c, struct node_entry *parent, struct node_entry *n,
 		  uint64_t revision);
-/* Destroys a znode that is unlinked, and has left the lock of its parent. */
+/* Destroys a znode that is unlinked, and has left the lock of its parent. The caller has touched
+ * the parent, which is needed only once for many children. */
 void znode_finish_delete(struct cell *c, struct node_entry *parent, struct node_entry *n);
-/* Does both now. */
+/* Starts loading the memory that the deletion of the node will need. */
+void znode_prefetch_parts(const struct node_entry *parent, const struct node_entry *n);
+/* Unlinks and destroys a znode. */
 void znode_delete(struct cell *c, struct node_entry *n);
 
 /* ---- roots.c ------------------------------------------------------------------------------- */
@@ -81,6 +84,7 @@ void parts_discard(struct cell *c, struct guest *g);
 struct identities {
 	bool is_super;
 	struct bytes ranged; /* the list, if the data format has address ranges */
+	uint64_t filter[64]; /* a Bloom filter with one bit for each key */
 	uint32_t count;
 	struct identity {
 		uint64_t key;               /* decides most comparisons */

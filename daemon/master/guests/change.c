@@ -171,8 +171,14 @@ void change_applied(struct master *m, const struct moment *at, const struct open
 
 /* ---- the audit ------------------------------------------------------------------------------ */
 
+/* The text of the latest audit record. Operations of the same kind reuse it. */
+struct audit_detail {
+	enum znode_op_kind kind;
+	char text[64];
+};
+
 static void op_audit(struct master *m, const struct open_call *c, const struct znode_op *op,
-		     const uint32_t *number, const struct reply *r)
+		     const uint32_t *number, const struct reply *r, struct audit_detail *detail)
 {
 	static const char *const words[] = {
 		[ZNODE_CREATE] = "create",         [ZNODE_WRITE] = "write",
@@ -182,13 +188,14 @@ static void op_audit(struct master *m, const struct open_call *c, const struct z
 	};
 	uint8_t text[ZNODE_INNER_PATH_BYTES];
 	struct bytes path = BYTES_NONE;
-	char detail[64];
 
 	if (op->kind != ZNODE_END_GUEST && op->path.size <= ZNODE_PATH_MAX_BYTES)
 		path = znode_inner_path(cell_node(m->cell, c->instance), op->path, number, text);
-	snprintf(detail, sizeof(detail), "guest %" PRIu64 ": %s", c->change.guest.guest,
-		 words[op->kind]);
-	audit_part(m, c->subject, path, detail, r);
+	if (detail->text[0] == 0 || detail->kind != op->kind)
+		snprintf(detail->text, sizeof(detail->text), "guest %" PRIu64 ": %s",
+			 c->change.guest.guest, words[op->kind]);
+	detail->kind = op->kind;
+	audit_part(m, c->subject, path, detail->text, r);
 }
 
 void change_audit(struct master *m, const struct open_call *c, const struct entry *e,
@@ -198,11 +205,12 @@ void change_audit(struct master *m, const struct open_call *c, const struct entr
 	const struct reply done = {.kind = MESSAGE_CHANGE,
 				   .error = r->error,
 				   .revision = r->error == ERROR_OK ? r->revision.n : 0};
+	struct audit_detail detail = {0};
 
 	if (c->subject == NULL || r->session.n == 0)
 		return;
 	if (r->error == ERROR_PERMISSION_DENIED)
-		op_audit(m, c, &e->change.ops[r->generation], NULL, &done);
+		op_audit(m, c, &e->change.ops[r->generation], NULL, &done, &detail);
 	for (uint32_t i = 0; r->error == ERROR_OK && i < e->change.count; i++) {
 		const struct znode_op *op = &e->change.ops[i];
 
@@ -210,6 +218,6 @@ void change_audit(struct master *m, const struct open_call *c, const struct entr
 			op_audit(m, c, op,
 				 op->kind == ZNODE_CREATE && op->numbered ? &o->views[i].number
 									  : NULL,
-				 &done);
+				 &done, &detail);
 	}
 }

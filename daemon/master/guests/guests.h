@@ -59,10 +59,11 @@ void change_audit(struct master *m, const struct open_call *c, const struct entr
 
 /* ---- look.c */
 void look_request(struct master *m, struct inbound *in);
-/* Describes an item in a zeroed view. Its names are in `arena`; beyond `room` they have only a
- * size. Its rights and contents are borrowed from the cell. */
+/* Describes an item, whose node is `n` or NULL, in a zeroed view. Its names are in `arena`; beyond
+ * `room` they have only a size. Its rights and contents are borrowed from the cell. */
 void look_view_fill(struct master *m, const struct inbound *in, const struct wire_look_item *item,
-		    size_t room, struct arena *arena, struct znode_view *view);
+		    const struct node *n, size_t room, struct arena *arena,
+		    struct znode_view *view);
 
 /* ---- containers.c */
 /* Plans a sweep if there is an empty container. Call it every MASTER_MARK_EVERY_NS. */

@@ -58,9 +58,8 @@ static struct bytes names_of(struct arena *arena, const struct name_list *list, 
 }
 
 void look_view_fill(struct master *m, const struct inbound *in, const struct wire_look_item *item,
-		    size_t room, struct arena *arena, struct znode_view *view)
+		    const struct node *n, size_t room, struct arena *arena, struct znode_view *view)
 {
-	const struct node *n = znode_at(in->node, item->path);
 	struct name_list list = {.cell = m->cell, .root = in->node, .guest = {in->r->look.guest}};
 
 	if (n != NULL) {
@@ -141,7 +140,8 @@ void look_request(struct master *m, struct inbound *in)
 		return;
 	views = output_alloc(m, r->look.count * sizeof(*views));
 	for (uint32_t i = 0; i < r->look.count && used <= room; i++) {
-		look_view_fill(m, in, &r->look.items[i], room - used, &m->out.arena, &views[i]);
+		look_view_fill(m, in, &r->look.items[i], znode_at(in->node, r->look.items[i].path),
+			       room - used, &m->out.arena, &views[i]);
 		if (r->look.guest == GUEST_DUMP_ALL && r->look.count == 1 &&
 		    r->look.items[0].ephemerals)
 			views[i].names = guests_dump(m, in->node);

@@ -166,16 +166,32 @@ static struct listed_directory *directory_add(struct read_snapshot *s, uint64_t 
 	return d;
 }
 
+static void nodes_find(const struct node *root, const struct snapshot_item *items, uint32_t left,
+		       const struct node *ret_nodes[ZNODE_LOOKUPS_MAX])
+{
+	struct bytes paths[ZNODE_LOOKUPS_MAX];
+	uint32_t count = 0;
+
+	for (; count < left && count < ZNODE_LOOKUPS_MAX; count++)
+		paths[count] = items[count].asked.path;
+	znodes_at(root, paths, count, ret_nodes);
+}
+
 static bool snapshot_fill(struct master *m, const struct inbound *in, struct read_snapshot *s)
 {
+	const struct node *nodes[ZNODE_LOOKUPS_MAX];
+
 	s->revision = cell_meta(m->cell)->revision.n;
 	for (uint32_t i = 0; i < s->count; i++) {
 		struct snapshot_item *item = &s->items[i];
 		struct wire_look_item unlisted = item->asked;
 		struct znode_view *v = &item->view;
 
+		if (i % ZNODE_LOOKUPS_MAX == 0)
+			nodes_find(in->node, item, s->count - i, nodes);
 		unlisted.names = false;
-		look_view_fill(m, in, &unlisted, WIRE_SNAPSHOT_MAX_BYTES, &s->arena, v);
+		look_view_fill(m, in, &unlisted, nodes[i % ZNODE_LOOKUPS_MAX],
+			       WIRE_SNAPSHOT_MAX_BYTES, &s->arena, v);
 		s->result_bytes += ZNODE_VIEW_BYTES + v->rights.size + v->contents.size +
 				   v->names.size;
 		if (s->result_bytes > WIRE_SNAPSHOT_MAX_BYTES)
@@ -341,6 +357,8 @@ static enum wire_page page_fill(struct master *m, struct read_snapshot *s, size_
 static bool step_take(struct master *m, const struct inbound *in, struct read_snapshot *s,
 		      struct reply *out)
 {
+	size_t room_bytes = in->r->look.room_bytes;
+
 	s->step++;
 	s->used_ns = in->at->now_ns;
 	if (s->revision == 0) {
@@ -352,8 +370,11 @@ static bool step_take(struct master *m, const struct inbound *in, struct read_sn
 		if (!snapshot_fill(m, in, s))
 			return false;
 		out->revision = s->revision;
+		/* Copying many items has used up this turn, so the first page is small. */
+		if (s->count > WIRE_SNAPSHOT_STEP_ITEMS && room_bytes > PAGE_MIN_BYTES)
+			room_bytes = PAGE_MIN_BYTES;
 	}
-	out->znodes.page = page_fill(m, s, in->r->look.room_bytes, out);
+	out->znodes.page = page_fill(m, s, room_bytes, out);
 	out->znodes.snapshot_revision = s->revision;
 	return s->result_bytes <= WIRE_SNAPSHOT_MAX_BYTES;
 }

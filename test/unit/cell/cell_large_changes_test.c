@@ -270,6 +270,46 @@ static void the_paths_of_ephemeral_nodes_are_limited_in_total(void **state)
 	EXPECT(RESOURCE_EXHAUSTED, change(f, g, OP(CREATE, "/a", .ephemeral = true)));
 }
 
+static void batched_lookups_equal_single_ones(void **state)
+{
+	static const char *const texts[ZNODE_LOOKUPS_MAX] = {"/b",    "/a",     "/c",   "/b/b",
+							     "/b/a",  "/b/a/c", "/",    "",
+							     "b",     "//",     "//b",  "/b/",
+							     "/b//a", "/d",     "/a/a", "/bb"};
+	const uint32_t created = 6;
+	struct fixture *f = *state;
+	const struct session_id g = visit(f, 0);
+	const struct node *found[ZNODE_LOOKUPS_MAX];
+	struct bytes paths[ZNODE_LOOKUPS_MAX];
+
+	for (uint32_t i = 0; i < ZNODE_LOOKUPS_MAX; i++)
+		paths[i] = bytes_of_text(texts[i]);
+	for (uint32_t i = 0; i < created; i++)
+		EXPECT(OK, change(f, g, OP(CREATE, texts[i])));
+	znodes_at(node(f, "/z"), paths, ZNODE_LOOKUPS_MAX, found);
+	for (uint32_t i = 0; i < ZNODE_LOOKUPS_MAX; i++) {
+		assert_ptr_equal(found[i], znode_at(node(f, "/z"), paths[i]));
+		assert_int_equal(found[i] != NULL, i <= created);
+	}
+}
+
+static void only_native_paths_are_their_own_aliases(void **state)
+{
+	uint8_t text[CELL_PATH_MAX_BYTES + 1], alias[CELL_PATH_MAX_BYTES];
+
+	(void)state;
+	for (size_t name = 1; name <= CELL_NAME_MAX_BYTES + 1; name++) {
+		for (size_t i = 0; i < sizeof(text); i++) {
+			const struct bytes path = {text, i + 1};
+
+			text[i] = i % (name + 1) == 0 ? '/' : 'n';
+			assert_int_equal(bytes_equal(path, path_alias(path, 1, alias)),
+					 i < CELL_PATH_MAX_BYTES && i / (name + 1) < 128 &&
+						 (i < name || name <= CELL_NAME_MAX_BYTES));
+		}
+	}
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, fixture_teardown)
@@ -282,6 +322,8 @@ int main(void)
 		TEST(cached_parents_and_rights_do_not_change_results),
 		TEST(the_paths_of_ephemeral_nodes_are_limited_in_total),
 		TEST(each_entry_deletes_all_nodes_of_one_large_guest),
+		TEST(batched_lookups_equal_single_ones),
+		TEST(only_native_paths_are_their_own_aliases),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
