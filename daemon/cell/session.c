@@ -118,6 +118,10 @@ void session_remove_lock(struct session_entry *s, uint64_t instance)
 
 	if (s->drops_locks)
 		return;
+	if (session->lock_count > 0 && session->locks[session->lock_count - 1] == instance) {
+		session->lock_count--;
+		return;
+	}
 	at = position_after(session, instance);
 	CHECK(at > 0 && session->locks[at - 1] == instance);
 	at--;
