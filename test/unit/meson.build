@@ -230,6 +230,7 @@ unit_tests = {
   },
   'net': {
     'net': [net_dep],
+    'net_backlog': [net_dep],
     'net_complaint': [net_dep],
     'net_flood': [net_dep],
     'net_front': [net_dep],

@@ -11,6 +11,7 @@
 /* Longest part of a log line that is compared with earlier ones. */
 #define REFUSAL_LINE_BYTES 512
 /* Sizes of the unread responses of one stream or call: see backlog_fits(). */
+#define BACKLOG_TINY_BYTES ((size_t)1 << 10)
 #define BACKLOG_SHORT_BYTES ((size_t)32 << 10)
 #define BACKLOG_LONG_BYTES ((size_t)1 << 20)
 #define BACKLOG_STALLED_NS NS_PER_S
@@ -98,7 +99,10 @@ void net_memory_limit_set(struct net *n, uint64_t bytes)
 
 void backlog_grew(struct net *n, struct backlog *b, size_t size_bytes)
 {
-	if (size_bytes <= BACKLOG_SHORT_BYTES || b->prev != NULL)
+	/* Thousands of short backlogs can fill the memory too. */
+	const bool are_many = n->unread_bytes > n->memory_limit_bytes / 16;
+
+	if (size_bytes <= (are_many ? BACKLOG_TINY_BYTES : BACKLOG_SHORT_BYTES) || b->prev != NULL)
 		return;
 	b->moved_ns = clock_now_ns();
 	DL_APPEND(n->backlogs, b);
@@ -133,7 +137,7 @@ static void stalled_backlogs_cut_off(struct net *n)
 }
 
 /* As unread responses fill the memory, the long backlogs of the principal that has most of them
- * are cut off first. Short ones never are, so that KeepAlives and locks continue to work. */
+ * are cut off first. Short ones always fit, so that KeepAlives and locks continue to work. */
 static bool backlog_fits(const struct net *n, const struct client_usage *u, size_t backlog_bytes)
 {
 	if (!is_memory_scarce(n) || backlog_bytes <= BACKLOG_SHORT_BYTES)
