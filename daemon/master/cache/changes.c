@@ -268,10 +268,22 @@ bool change_may_wait(const struct master *m, const struct inbound *in, const str
 	       (in->lease != NULL && in->lease->cache.waiting > 0);
 }
 
+/* A reserve beyond each limit admits one change from each session that has none waiting. A single
+ * bulk writer could otherwise keep the list full, and all other writers would be refused. */
+static size_t limit_for(const struct lease *session, size_t limit)
+{
+	return session != NULL && session->cache.waiting == 0 ? limit + limit / 8 : limit;
+}
+
+static bool are_full_for(const struct master *m, const struct lease *session)
+{
+	return m->cache.waiting_count >= limit_for(session, m->config.cache_limits.waiting) ||
+	       m->cache.waiting_bytes >= limit_for(session, WAITING_MAX_BYTES);
+}
+
 bool changes_are_full(const struct master *m)
 {
-	return m->cache.waiting_count >= m->config.cache_limits.waiting ||
-	       m->cache.waiting_bytes >= WAITING_MAX_BYTES;
+	return are_full_for(m, NULL);
 }
 
 bool change_has_room(struct master *m, struct inbound *in, const struct entry *e)
@@ -287,13 +299,14 @@ bool change_has_room(struct master *m, struct inbound *in, const struct entry *e
 
 	if (pacing_is_busy(&c->pacing, in->at->now_ns) &&
 	    is_large(&c->pacing, paced_bytes_of(e, in->lease), in->lease)) {
-		if (c->pacing.waiting_bytes - c->pacing.guest_bytes < PACING_WAITING_MAX_BYTES)
+		if (c->pacing.waiting_bytes - c->pacing.guest_bytes <
+		    limit_for(in->lease, PACING_WAITING_MAX_BYTES))
 			return true;
 		full.message = bytes_of_text("too many large writes wait for the log; try again");
 		reply_with(m, in->call, true, &full);
 		return false;
 	}
-	if (!changes_are_full(m) || !change_may_wait(m, in, e))
+	if (!are_full_for(m, in->lease) || !change_may_wait(m, in, e))
 		return true;
 	if (free_at(&m->cache, c->waiting) - in->at->now_ns > full.retry_after_ns)
 		full.retry_after_ns = free_at(&m->cache, c->waiting) - in->at->now_ns;
@@ -308,15 +321,16 @@ bool release_has_room(struct master *m, struct inbound *in, const struct entry *
 
 /* ---- from the arrival to the decision ------------------------------------------------------- */
 
-/* The list is served round-robin: a guest has one entry in each round, so its Change does not wait
- * for the whole backlog of a bulk writer. Other entries join the last round. */
+/* The list is served round-robin: each round has one entry of a guest and one paced entry of a
+ * session, so these do not wait for the whole backlog of a bulk writer. Other entries join the last
+ * round. */
 static void waiting_insert(struct master_cache *cache, struct cache_change *c,
 			   struct lease *session)
 {
 	struct cache_change *before = cache->waiting != NULL ? cache->waiting->prev : NULL;
 
 	c->round = before != NULL ? before->round : 0;
-	if (before != NULL && session != NULL && session->is_guest) {
+	if (before != NULL && session != NULL && (session->is_guest || c->is_paced)) {
 		c->round = 1 + (session->cache.waiting > 0 ? session->cache.round
 							   : cache->waiting->round);
 		while (before->round > c->round)

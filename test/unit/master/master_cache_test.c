@@ -361,6 +361,12 @@ static void changes_that_wait_have_a_limit(void **state)
 	assert_int_equal(refusal->error, ERROR_RESOURCE_EXHAUSTED);
 	assert_int_equal(refusal->retry_after_ns, TERM);
 	assert_true(is_done(&s, create(&s.w, "/ls/local/elsewhere")));
+	/* Another session may still add one write. */
+	s.writer = world_session(&s.w, 0);
+	s.a = world_open(&s.w, s.writer, "/ls/local/a", 1);
+	assert_false(is_done(&s, write_file(&s, s.a, 0)));
+	refusal = &world_answer(&s.w, write_file(&s, s.a, 0))->reply;
+	assert_int_equal(refusal->error, ERROR_RESOURCE_EXHAUSTED);
 	world_free(&s.w);
 }
 

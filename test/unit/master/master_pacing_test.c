@@ -88,6 +88,23 @@ static void only_large_writes_are_refused_beyond_the_limit(void **state)
 	world_free(&s.w);
 }
 
+static void a_flood_neither_refuses_nor_delays_another_writer(void **state)
+{
+	struct call_id flood[IN_THE_LOG + PACING_WAITING_MAX_BYTES / CELL_CONTENTS_MAX_BYTES];
+	struct call_id first, second;
+	struct scene s;
+
+	scene_begin(&s);
+	for (uint32_t i = 0; i < sizeof(flood) / sizeof(flood[0]); i++)
+		flood[i] = set(&s, i % 3, i / 3 + 1, CELL_CONTENTS_MAX_BYTES);
+	first = set(&s, 3, 1, 100000);
+	second = set(&s, 3, 2, 100000);
+	commit_all(&s);
+	assert_true(revision_of(&s, first) < revision_of(&s, flood[IN_THE_LOG + 6]));
+	assert_int_equal(world_answer(&s.w, second)->reply.error, ERROR_RESOURCE_EXHAUSTED);
+	world_free(&s.w);
+}
+
 static void large_writes_keep_to_the_rate(void **state)
 {
 	struct call_id last = {0};
@@ -121,6 +138,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(only_other_sessions_pass_a_burst),
 		cmocka_unit_test(only_large_writes_are_refused_beyond_the_limit),
+		cmocka_unit_test(a_flood_neither_refuses_nor_delays_another_writer),
 		cmocka_unit_test(large_writes_keep_to_the_rate),
 	};
 
