@@ -8,6 +8,7 @@
 #include "config/config.h"
 #include "gateway/cell_link.h"
 #include "gateway/gateway.h"
+#include "replica/resources/memory_limit.h"
 
 #define PROGRAM "chubbyd gateway"
 
@@ -43,7 +44,8 @@ static const char gateway_text[] =
 	"  --max-connections-per-address N   maximum connections from one IP address (15000)\n"
 	"  --max-watches N        maximum watches per client (100000)\n"
 	"  --max-frame-bytes N    maximum request size, like jute.maxbuffer (1048575)\n"
-	"  --max-buffered-mib N   total buffer limit for requests and responses, in MiB (1024)\n"
+	"  --max-buffered-mib N   total buffer limit for requests and responses, in MiB\n"
+	"                         (a third of the memory limit, at most 1024)\n"
 	"  --four-letter-words LIST   allowed commands, or * for all\n"
 	"                         (ruok,isro,srvr,stat,mntr,conf,envi)\n"
 	"  --report-standalone yes    do not report a leader and followers to monitors (no)\n"
@@ -69,7 +71,7 @@ static bool has_keys(const struct gateway_settings *s)
 int command_gateway(int argc, char **argv)
 {
 	struct gateway_settings s;
-	char *trouble = gateway_settings_read(argc, argv, &s);
+	char *trouble = gateway_settings_read(argc, argv, memory_limit(1), &s);
 	enum gateway_exit result = trouble != NULL ? GATEWAY_WRONG_SETTINGS : GATEWAY_STOPPED;
 
 	if (trouble == NULL && s.help) {

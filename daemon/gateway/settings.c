@@ -222,7 +222,19 @@ static char *flags_take(struct gateway_settings *s, const struct option *options
 	return trouble;
 }
 
-char *gateway_settings_read(int argc, char **argv, struct gateway_settings *ret_settings)
+/* The rest of the memory is for connections, replies from the cell, and heap fragmentation. */
+static int64_t buffered_default_mib(uint64_t memory_bytes)
+{
+	const int64_t most_mib = ZOOKEEPER_BUFFERED_MAX_BYTES >> 20;
+	const int64_t share_mib = (int64_t)(memory_bytes >> 20) / 3;
+
+	if (share_mib < BUFFERED_LEAST_MIB)
+		return BUFFERED_LEAST_MIB;
+	return share_mib < most_mib ? share_mib : most_mib;
+}
+
+char *gateway_settings_read(int argc, char **argv, uint64_t memory_bytes,
+			    struct gateway_settings *ret_settings)
 {
 	struct option options[ROWS + 4] = {
 		[ROWS] = {"config", required_argument, NULL, 'f'},
@@ -241,7 +253,8 @@ char *gateway_settings_read(int argc, char **argv, struct gateway_settings *ret_
 		.address_connections_max = 15000,
 		.watches_max = ZOOKEEPER_WATCHES_MAX,
 		.frame_max_bytes = ZOOKEEPER_FRAME_MAX_BYTES,
-		.buffered_max_mib = ZOOKEEPER_BUFFERED_MAX_BYTES >> 20,
+		.buffered_max_mib = buffered_default_mib(memory_bytes),
+		.memory_bytes = memory_bytes,
 		.log_level = LOG_LEVEL_INFO,
 		.argc = argc,
 		.argv = argv,
@@ -269,7 +282,7 @@ char *gateway_settings_read(int argc, char **argv, struct gateway_settings *ret_
 void gateway_settings_reload(struct gateway_settings *s)
 {
 	struct gateway_settings fresh;
-	char *trouble = gateway_settings_read(s->argc, s->argv, &fresh);
+	char *trouble = gateway_settings_read(s->argc, s->argv, s->memory_bytes, &fresh);
 	char *taken = NULL, *later = NULL;
 
 	if (trouble != NULL) {

@@ -32,11 +32,14 @@ struct gateway_settings {
 	bool help, check; /* flags that ask for something else than a running gateway */
 	int argc;         /* the command line, to be read again on SIGHUP */
 	char **argv;      /* borrowed */
+
+	uint64_t memory_bytes; /* the memory limit of the process when it started */
 };
 
 /* Reads the file, then the flags, and checks all of them. Returns NULL, or a sentence that the
  * caller frees. Release the settings in either case. */
-char *gateway_settings_read(int argc, char **argv, struct gateway_settings *ret_settings);
+char *gateway_settings_read(int argc, char **argv, uint64_t memory_bytes,
+			    struct gateway_settings *ret_settings);
 void gateway_settings_release(struct gateway_settings *s);
 /* Reads them again, takes those that a running gateway can change, and logs what it found. */
 void gateway_settings_reload(struct gateway_settings *s);

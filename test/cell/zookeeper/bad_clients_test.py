@@ -8,7 +8,7 @@ import time
 from lib import cases, processes
 from lib import zookeeper_wire as zk
 from lib.cases import case
-from lib.cell import Cell, has_sanitizers, wait_for
+from lib.cell import Cell, has_sanitizers, needs_plain_build, wait_for
 from lib.gateway import Gateway
 
 CLIENTS = cases.option("clients", 1000)
@@ -81,6 +81,23 @@ def never_reads(c):
         assert len(zk.rest_of(deaf.socket)) < 50000000
         wait_for("its memory", lambda: g.metrics()["buffered_bytes"] < 100000)
         assert has_sanitizers() or peak_megabytes(g.pid) < 150, peak_megabytes(g.pid)
+
+
+@case
+def many_never_read(c):
+    """clients that together leave more unread than the gateway's memory do not exhaust it"""
+    needs_plain_build("reserve more memory than the limit")
+
+    class SmallGateway(Gateway):
+        def command(self):
+            return ["prlimit", f"--data={256 << 20}", *super().command()]
+    with SmallGateway(c) as g, zk.Client(g.address) as bystander, contextlib.ExitStack() as stack:
+        path = bystander.create("/unread-", bytes(250000), zk.EPHEMERAL | zk.NUMBERED)
+        for deaf in [stack.enter_context(zk.Client(g.address)) for _ in range(70)]:
+            deaf.send(b"".join(deaf.request(zk.GET_DATA, zk.text(path) + b"\0") for _ in range(60)))
+        wait_for("most of them to be disconnected", lambda: bystander.get(path) and
+                 g.metrics()["disconnects_total:unread"] >= 40, 3 * cases.HANG_S)
+        bystander.close()
 
 
 @case
