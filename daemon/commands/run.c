@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -207,6 +208,8 @@ int command_run(int argc, char **argv)
 	struct web *web = NULL;
 	int code;
 
+	/* After a restart through /proc/self/exe, `ps` and `pkill` would see the name "exe". */
+	(void)prctl(PR_SET_NAME, program_invocation_short_name);
 	block_sighup();
 	config_init(&config);
 	trouble = run_settings(argc, argv, &config, &flags);

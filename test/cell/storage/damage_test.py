@@ -5,7 +5,7 @@ import shutil
 import signal
 import subprocess
 
-from lib import cases
+from lib import cases, processes
 from lib import cell as cells
 from lib.cases import case
 from lib.replica_files import aside, flip, path, votes
@@ -77,6 +77,7 @@ def fetched():
         heals(c, victim, lambda: flip(path(c, victim, "state.db")))
         assert count(c, victim, "votes, and takes the state of another one") == 1
         assert count(c, victim, INSTALLS) == before + 1
+        assert processes.name_of(c.pid(victim)) == "chubbyd", "the restart has renamed it"
         assert len(aside(c, victim)) == 1, aside(c, victim)
         churn(c, 100)
         c.settle()
