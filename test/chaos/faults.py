@@ -123,12 +123,14 @@ class Cut(Rules):
         self.off = rng.choice([None, None, 1, 2, 3, 4])
         self.words = words + (f", one link of four ({self.off} further)" if self.off else "")
 
+    def peer_of(self, victim):
+        return (victim - 1 + self.off) % 5 + 1
+
     def rules(self, victim):
         for way in self.ways:
             rule = [way, "-i" if way == "INPUT" else "-o", "eth0"]
             if self.off:
-                other = (victim - 1 + self.off) % 5 + 1
-                rule += ["-s" if way == "INPUT" else "-d", f"10.77.0.{other}"]
+                rule += ["-s" if way == "INPUT" else "-d", f"10.77.0.{self.peer_of(victim)}"]
             yield rule + ["-j", "DROP"]
 
 

@@ -138,7 +138,8 @@ class Deployment(cells.Cell):
 
     def wait_serving(self, i: int) -> None:
         """Waits until the replica votes, and has everything that is committed now."""
-        revision = max(r.get("revision") or 0 for r in self.status()["replicas"] or [{}])
+        status = self.wait_status("a master", lambda s: s["master"], PATIENCE_S)
+        revision = max(r.get("revision") or 0 for r in status["replicas"])
         cells.wait_for(f"machine {i} to catch up", lambda: any(
             r["id"] == self.ids[i] and r["voting"] and r["state"] in ("master", "follower") and
             r["revision"] >= revision for r in self.status()["replicas"]), PATIENCE_S, 0.5)

@@ -22,7 +22,7 @@ import chubby.aio
 LIMITED, UNLIMITED = "/ls/local/neighbour", "/ls/local/neighbour-without-quota"
 QUOTA_BYTES = 8 << 20
 LARGE = os.urandom(250_000)
-SESSIONS, WRITERS = 4, 16  # writers per session
+SESSIONS, WRITERS = 4, 40  # The writers of all sessions exceed the master's queue of large writes.
 over = threading.Event()
 
 
@@ -37,7 +37,7 @@ def write(directory: str, step: Callable[[Any, str, int], Awaitable[Any]]) -> tu
                 counts[0] += 1
             except chubby.ChubbyError as error:
                 counts[1] += isinstance(error, chubby.StorageFull)
-                await asyncio.sleep(0.5)
+                await asyncio.sleep(1)
 
     async def session() -> None:
         async with chubby.aio.Client() as client:
@@ -89,13 +89,12 @@ def stop_reading() -> int:
             session = connection.channel.stream_stream("/chubby.v1.Chubby/Session")
             streams = [session(iter(requests)) for _ in range(60)]
         with contextlib.suppress(OSError, AssertionError, z.Closed, z.Refused):
-            for _ in range(4):
+            for _ in range(40):
                 client = stack.enter_context(z.Client(sys.argv[3]))
                 with contextlib.suppress(z.Refused):
                     client.create("/large", LARGE)
                 client.send(b"".join(client.request(z.GET_DATA, z.text("/large") + b"\0")
-                                     for _ in range(500)))
-                streams.append(client)
+                                     for _ in range(100)))
         over.wait()
     return len(streams)
 

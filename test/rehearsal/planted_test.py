@@ -32,4 +32,4 @@ def flow_control():
 @case
 def capacity():
     """without the capacity check, the neighbour leaves no room for the other tenants"""
-    fails_with("535", "exited by itself|disk is full|exceed its capacity")
+    fails_with("535", "by itself, with status|disk is full|exceed its capacity")

@@ -12,7 +12,7 @@ from lib.bystander import Bystander
 from deployment import MACHINES, Deployment
 from gauges import Gauges, Series
 import neighbour
-from script import KINDS, Faults, Neighbour, Operations, Script
+from script import KINDS, SPARED_MACHINES, Faults, Neighbour, Operations, Script
 from tenants import Tenants
 from timeline import Timeline
 import verdict
@@ -27,6 +27,7 @@ class Rehearsal:
                  commands: dict[str, list[str]]) -> None:
         self.c, self.timeline = c, Timeline(seconds)
         self.results: dict[str, str] = {}
+        self.spared_logs: dict[int, int] = {}  # their lengths when the measurement of growth began
         self.script = Script(c, self.timeline, seed)
         self.gauges = Gauges(c, self.timeline)
         # The bystander and the storm inherit the environment.
@@ -46,6 +47,9 @@ class Rehearsal:
             if self.script.upgraded.is_set() and not self.tenants.upgraded.is_set():
                 self.tenants.start_after_upgrade()
                 self.script.start(Neighbour)
+            if not self.spared_logs and timeline.progress() > verdict.WINDOWS[0][0]:
+                self.spared_logs = {i: len(self.c.log(i)) for i in SPARED_MACHINES}
+            self.tenants.check_moving()
             for client in self.bystander.process, *self.storm, *self.caches.clients:
                 assert client.poll() is None, f"{os.path.basename(client.args[0])} has exited"
 
@@ -75,6 +79,7 @@ class Rehearsal:
         self.check("Tenants' progress", tenants.check_progress, skipped=failed)
         self.check("Daemons", self.gauges.check_daemons)
         self.check("Replicas", self.check_replicas, skipped=failed)
+        self.check("Long-lived replicas", self.check_spared, skipped=short)
         for gauge, daemons in self.gauges.series.items():
             self.check(gauge, verdict.check_level, timeline, gauge, daemons, skipped=short)
         self.check("Coverage", self.check_coverage, not short)
@@ -103,10 +108,18 @@ class Rehearsal:
         self.c.end_clients()
         self.c.settle()
         lines = [f"machine {i}: {line}" for i in MACHINES for line in self.c.log(i).splitlines()]
+        lines += [f"{g.name}: {line}" for g in self.c.gateways for line in g.log().splitlines()]
         errors = [line for line in lines if " ERROR " in line or "the disk is full" in line]
         assert not errors, "\n".join(errors[:10])
         masters = sum("this replica is the master now" in line for line in lines)
         return f"identical states after {masters} elections, and no errors in the logs"
+
+    def check_spared(self) -> str:
+        """A replica that installs a snapshot restarts with the same process ID."""
+        steady = [f"machine {i}" for i, length in self.spared_logs.items()
+                  if "reading the disk again" not in self.c.log(i)[length:]]
+        assert steady, "all spared replicas have restarted themselves, which would hide a leak"
+        return f"{' and '.join(steady)} did not restart while growth was measured"
 
     def check_coverage(self, must_be_complete: bool) -> str:
         seen = collections.Counter(span.kind for span in self.timeline.spans)

@@ -75,8 +75,9 @@ class Track:
         spared = SPARED_MACHINES if self.spares() else spared
         if wants_master := self.rng.random() < 0.5:
             order.sort(key=lambda i: i != master)
-        i = next(i for i in order if i in self.c.ids and i not in spared and
-                 self.script.reserved[i].acquire(blocking=False))
+        i = cells.wait_for("an unreserved machine", lambda: next(
+            (i for i in order if i in self.c.ids and i not in spared and
+             self.script.reserved[i].acquire(blocking=False)), None), PATIENCE_S)
         try:
             if wants_master and master in spared:
                 self.c.chubby("handover", "to", str(self.c.ids[i]), check=False)
@@ -106,6 +107,8 @@ class Faults(Track):
     def partition(self) -> None:
         fault = self.rng.choice([faults.Cut, faults.OneWay])(self.rng)
         with self.victim("partition") as i:
+            while fault.off and fault.peer_of(i) not in self.c.ids:
+                fault.draw(random.Random())
             self.timeline.say(f"       packets are dropped: {fault.words}")
             fault.begin(self.c, i)
             self.last(2, 30)

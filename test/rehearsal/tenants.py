@@ -28,7 +28,7 @@ from timeline import PATIENCE_S, Timeline
 LANGUAGES = "c", "python", "go", "java"
 SHOP = "/ls/local/shop"
 COMMON = f"{SHOP}/common"  # Sessions of all languages contend with HTTP claims for this lock.
-HOT_KEYS, SHARDS = 3, 6
+HOT_KEYS, SHARDS, LARGE_BYTES = 3, 6, 100_000
 
 
 def build() -> dict[str, list[str]]:
@@ -48,11 +48,13 @@ class Tenants:
         self.over, self.upgraded = threading.Event(), threading.Event()
         self.threads: list[threading.Thread] = []
         self.steps: collections.Counter[str] = collections.Counter()  # of each thread
+        self.moved: dict[str, tuple[int, float]] = {}  # a count, and when it was first seen
         self.programs: dict[str, Program] = {}  # of the threads that control one
         self.jobs_put: list[int] = []
         self.jobs_done: list[int] = []
         c.chubby("mkdir", "-p", f"{SHOP}/keys")
         c.chubby("put", f"{SHOP}/checkpoint", "saved")
+        c.chubby("put", f"{SHOP}/large", "-", stdin="x" * LARGE_BYTES)
 
     def add(self, name: str, work: Callable[..., None], *arguments: Any) -> None:
         self.steps[name] = 0
@@ -84,6 +86,7 @@ class Tenants:
     def start_after_upgrade(self) -> None:
         self.upgraded.set()
         self.add("one-off-keys", self.one_off_keys)
+        self.add("large-file", self.large_file)
         for n in 1, 2:
             self.add(f"claims-{n}", self.claimant, n)
             self.add(f"curator-{n}", self.curator)
@@ -166,32 +169,39 @@ class Tenants:
             left = [key for key in client.get_children(f"{SHOP}/keys") if key.startswith("order")]
             assert not left, f"these nodes have outlived their locks: {left[:10]}"
 
+    def large_file(self, name: str) -> None:
+        """Competes with the neighbour for the master's buffers."""
+        with self.client() as client:
+            for _ in self.rounds(name, 2):
+                contents = random.randbytes(LARGE_BYTES)
+                client.set(f"{SHOP}/large", contents)
+                assert client.get(f"{SHOP}/large")[0] == contents, "it has read stale contents"
+
     # -- gateways ----------------------------------------------------------------------------
 
-    def check_gateway_outage(self, since: float, what: str) -> None:
-        assert self.timeline.overlaps(since, time.monotonic(), *GATEWAY_OUTAGES), \
-            f"{what} although both gateways were running"
+    def check_gateway_outage(self, since: float, what: str, gateway: str = "") -> None:
+        assert self.timeline.overlaps(since, time.monotonic(), *GATEWAY_OUTAGES, detail=gateway), \
+            f"{what} although {gateway or 'each gateway'} was running"
 
     def claimant(self, name: str, first: int) -> None:
         def call(method: str, **query: Any) -> Any:
             """Retries at the other gateway, as a load balancer does."""
             for n in itertools.count(first):
-                began = time.monotonic()
+                began, gateway = time.monotonic(), self.c.gateways[n % 2]
                 try:
-                    status, body = self.c.gateways[n % 2].call(method, COMMON, **query)
+                    status, body = gateway.call(method, COMMON, **query)
                     if status == 200:
                         return body
                     assert status == 503, f"{method} returned {status}: {body}"
                 except (OSError, http.client.HTTPException) as error:
                     body = repr(error)
-                self.check_gateway_outage(began, f"{method} failed with {body}")
+                self.check_gateway_outage(began, f"{method} failed with {body}", gateway.name)
                 time.sleep(0.1)
         for n in self.rounds(name, 0.5):
             asked_ns, claim = time.monotonic_ns(), f"{name}-{n}"
             token = int(call("PUT", id=claim, life="60s", wait="25s")["token"])
             self.ledger.use(COMMON, name, asked_ns, token)
-            if n % 4 == 0:
-                call("PATCH", id=claim, life="60s", token=token)
+            call("PATCH", id=claim, life="60s", token=token)  # This fails if the claim was lost.
             call("DELETE", id=claim)
 
     def curator(self, name: str) -> None:
@@ -254,6 +264,15 @@ class Tenants:
         assert sorted(self.jobs_done) == self.jobs_put, \
             f"{len(self.jobs_put)} jobs were added, but {len(self.jobs_done)} were delivered"
         return f"{len(self.jobs_put):,} jobs, each delivered once"
+
+    def check_moving(self) -> None:
+        """Fails if a tenant or a fenced counter stands still. Leaders wait for their turn."""
+        now = time.monotonic()
+        for name, count in {**self.steps, **self.ledger.increments}.items():
+            if name not in self.moved or self.moved[name][0] != count:
+                self.moved[name] = count, now
+            assert name.startswith("leader") or now - self.moved[name][1] < PATIENCE_S, \
+                f"{name} has made no progress for {PATIENCE_S:g} s"
 
     def check_progress(self) -> str:
         text = ", ".join(f"{name} {count:,}" for name, count in sorted(self.steps.items()))

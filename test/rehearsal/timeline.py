@@ -56,8 +56,9 @@ class Timeline:
         finally:
             span.ended = time.monotonic()
 
-    def overlaps(self, began: float, ended: float, *kinds: str) -> bool:
-        return any(s.kind in kinds and s.began <= ended and began <= s.ended for s in self.spans)
+    def overlaps(self, began: float, ended: float, *kinds: str, detail: str = "") -> bool:
+        return any(s.kind in kinds and detail in s.detail and s.began <= ended and began <= s.ended
+                   for s in self.spans)
 
     @contextlib.contextmanager
     def guard(self, name: str) -> Iterator[None]:

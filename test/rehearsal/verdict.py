@@ -20,8 +20,9 @@ def check_latency(timeline: Timeline, calls: Series) -> str:
     """`calls` has the start and duration of each cycle of acquire and release. A blocked bystander
     sends nothing, so the requests that were due meanwhile count too (coordinated omission)."""
     waits = sorted(seconds - n * BYSTANDER_EVERY_S for began, seconds in calls
-                   if not timeline.overlaps(began, began + seconds, SLOW_QUORUM)
-                   for n in range(math.ceil(seconds / BYSTANDER_EVERY_S)))
+                   for n in range(math.ceil(seconds / BYSTANDER_EVERY_S))
+                   if not timeline.overlaps(due := began + n * BYSTANDER_EVERY_S,
+                                            min(due + PROMPT_S, began + seconds), SLOW_QUORUM))
     share = sum(wait <= PROMPT_S for wait in waits) / len(waits)
     text = (f"{share:.2%} of {len(waits):,} locks within {PROMPT_S:g} s; median "
             f"{statistics.median(waits) * 1000:.0f} ms, 99th percentile "
