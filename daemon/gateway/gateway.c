@@ -17,6 +17,7 @@
 #include "gateway/figures.h"
 #include "gateway/http/http.h"
 #include "gateway/users_file.h"
+#include "support/heap.h"
 #include "support/service.h"
 #include "support/log.h"
 #include "support/log_limit.h"
@@ -57,6 +58,7 @@ struct gateway {
 	int64_t tick_ns, started_ns;
 	struct gateway_figures figures;
 	struct service service;
+	struct heap heap;
 	struct log_limit log_limit, refusal_limit;
 };
 
@@ -272,6 +274,7 @@ static void tick(struct gateway *g, int64_t now_ns)
 		g->figures.certificate_left_s = tls_server_renew(g->tls);
 	zookeeper_refresh(g->layer);
 	sockets_tick(g->sockets, now_ns);
+	heap_turn(&g->heap, 0, clock_now_ns());
 	publish(g, now_ns);
 	g->tick_ns = time_earlier(now_ns + TICK_NS, service_next_turn(&g->service));
 }
@@ -308,6 +311,7 @@ static void serve(struct gateway *g)
 static void supervise_http(struct gateway *g)
 {
 	while (!g->is_stopping) {
+		heap_turn(&g->heap, 0, clock_now_ns());
 		publish(g, clock_now_ns());
 		if (poll(&(struct pollfd){.fd = g->signals, .events = POLLIN}, 1,
 			 TICK_NS / NS_PER_MS) > 0)

@@ -4,12 +4,12 @@
 
 #include "engine/engine.h"
 #include "store/store.h"
+#include "support/heap.h"
 
 /* All zero is the state at the start. */
 struct reclaim {
 	int64_t check_at_ns;
-	uint64_t peak_bytes; /* the highest usage of the cell since memory was last returned */
-	int64_t return_at_ns, not_before_ns;
+	struct heap heap;
 };
 
 /* Called in every turn of the loop. */
