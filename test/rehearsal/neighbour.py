@@ -23,6 +23,7 @@ LIMITED, UNLIMITED = "/ls/local/neighbour", "/ls/local/neighbour-without-quota"
 QUOTA_BYTES = 8 << 20
 LARGE = os.urandom(250_000)
 SESSIONS, WRITERS = 4, 40  # The writers of all sessions exceed the master's queue of large writes.
+CHURN_OPERATIONS = 10  # in each transaction
 over = threading.Event()
 
 
@@ -63,6 +64,24 @@ def large_file() -> str:
 def flood() -> int:
     path = large_file()
     return write(LIMITED, lambda client, *_: client.set(path, LARGE))[0]
+
+
+def churn() -> int:
+    """Sends up to 10,000 small writes per second through a gateway. This also fills the replicas'
+    buffers of recent changes, for which the other tenants alone would need hours."""
+    from lib import zookeeper_wire as z
+    operation = z.number(z.SET_DATA) + b"\0" + z.number(-1) + \
+        z.text("/small") + z.text("") + z.number(-1)
+    multi, count = operation * CHURN_OPERATIONS + z.number(-1) + b"\1" + z.number(-1), 0
+    while not over.wait(0.1):
+        with contextlib.suppress(OSError, z.Closed, z.Refused), z.Client(sys.argv[3]) as client:
+            if not client.exists("/small"):
+                client.create("/small")
+            while not over.wait(0.1):
+                requests = [client.request(z.MULTI, multi) for _ in range(100)]
+                client.send(b"".join(requests))
+                count += sum(client.answer().number() == z.SET_DATA for _ in requests)
+    return count * CHURN_OPERATIONS
 
 
 def fill(directory: str) -> int:
@@ -114,6 +133,7 @@ def crash_loop() -> int:
 # Each behaviour has a function, and a description of the count that the function returns.
 BEHAVIOURS: dict[str, tuple[Callable[[], int], str]] = {
     "write flood": (flood, "writes of 250 kB"),
+    "small-write flood": (churn, "small writes"),
     "full quota": (lambda: fill(LIMITED), "refusals by the quota"),
     "full cell": (lambda: fill(UNLIMITED), "refusals by the capacity"),
     "unread responses": (stop_reading, "unread streams"),

@@ -10,9 +10,11 @@ from lib import cache_storm, storm
 from lib.bystander import Bystander
 
 from deployment import MACHINES, Deployment
+from disruptions import Faults, Neighbour
 from gauges import Gauges, Series
 import neighbour
-from script import KINDS, SPARED_MACHINES, Faults, Neighbour, Operations, Script
+from operations import Operations
+from script import KINDS, SPARED_MACHINES, Script
 from tenants import Tenants
 from timeline import Timeline
 import verdict

@@ -1,0 +1,88 @@
+"""The two tracks that nobody plans: faults of machines and networks, and the bad neighbour."""
+from __future__ import annotations
+
+import random
+
+import faults
+
+from deployment import HEALTHY_SYNC_S, MACHINES
+import neighbour
+from script import SLOW_QUORUM, Track
+
+SLOW_SYNC_S, THIN_KBIT = 0.3, 100_000
+
+
+class Faults(Track):
+    name = "fault"
+
+    def play(self) -> None:
+        self.deal([self.crash, self.partition], until=self.script.upgraded)
+        self.deal([self.crash, self.partition, self.gateway_crash, self.slow_disk,
+                   self.slow_quorum, self.thin_link, self.thin_links])
+
+    def crash(self) -> None:
+        with self.victim("crash") as i:
+            self.c.kill(i)
+            self.last(0.1, 20)
+            self.c.start(i)
+
+    def partition(self) -> None:
+        fault = self.rng.choice([faults.Cut, faults.OneWay])(self.rng)
+        with self.victim("partition") as i:
+            while fault.off and fault.peer_of(i) not in self.c.ids:
+                fault.draw(random.Random())
+            self.timeline.say(f"       packets are dropped: {fault.words}")
+            fault.begin(self.c, i)
+            self.last(2, 30)
+            fault.end(self.c, i)
+
+    def gateway_crash(self) -> None:
+        gateway = self.c.gateways[self.rng.random() < 0.5 or self.spares()]
+        with self.script.gateways, self.span("gateway crash", f"({gateway.name})"):
+            self.c.expect_exit(gateway.process)
+            gateway.kill()
+            self.last(0.1, 10)
+            gateway.start()
+
+    def slow_down(self, *machines: int) -> None:
+        for i in machines:
+            self.c.disks[i].sync_takes(SLOW_SYNC_S)
+        self.last(10, 30)
+        for i in machines:
+            self.c.disks[i].sync_takes(HEALTHY_SYNC_S)
+
+    def slow_disk(self) -> None:
+        with self.victim("slow disk") as i:
+            self.slow_down(i)
+
+    def slow_quorum(self) -> None:
+        with self.span(SLOW_QUORUM):
+            self.slow_down(*MACHINES)
+
+    def throttle(self, *machines: int) -> None:
+        """Only bulk traffic saturates such a link, so the neighbour floods the cell meanwhile."""
+        for i in machines:
+            self.c.set_link(i, THIN_KBIT)
+        with self.script.misbehaviour("write flood"):
+            self.last(15, 30)
+        for i in machines:
+            self.c.set_link(i, None)
+
+    def thin_link(self) -> None:
+        with self.victim("thin link") as i:
+            self.throttle(i)
+
+    def thin_links(self) -> None:
+        with self.span("thin links everywhere"):
+            self.throttle(*MACHINES)
+
+
+class Neighbour(Track):
+    name = "neighbour"
+
+    def play(self) -> None:
+        self.deal([lambda kind=kind: self.misbehave(kind) for kind in neighbour.BEHAVIOURS])
+
+    def misbehave(self, kind: str) -> None:
+        with self.script.misbehaviour(kind):
+            self.last(10, 30)
