@@ -255,7 +255,7 @@ cell_tests = [
   ['reap_tool-long',   'nightly',  300, 'holder', 'reap_tool many_files rollback'],
   ['claim_tool-long',  'nightly',  300, '', 'claim_tool frozen_master'],
   ['http_gateway-long', 'nightly', 600, '', 'http_gateway outage many_waiters'],
-  ['per_key-long',     'nightly', 1200, 'per_key', 'per_key older_cell --release previous'],
+  ['per_key-long',     'nightly', 1200, 'per_key', 'per_key older_cell --release 252e475'],
   ['queue_deploy-long', 'nightly', 3600, '', 'queue_deploy'],
   ['queue_work-long',  'nightly',  300, '', 'queue_work survives_outage'],
   ['recipes-long',     'nightly', 1200, 'recipes', 'recipes many_jobs storm patience --seconds 120'],
@@ -279,7 +279,7 @@ cell_tests += [
 # The cell's side of `chubby reap`.
 cell_tests += [
   ['report_death',     'cell',    180, ''],
-  ['report_death-long', 'nightly', 900, '', 'report_death old_tool --release previous'],
+  ['report_death-long', 'nightly', 900, '', 'report_death old_tool --release 252e475'],
   ['recipe_takeover',  'cell',    300, ''],
   ['recipe_takeover-long', 'nightly', 300, '', 'recipe_takeover'],
 ]
@@ -317,7 +317,7 @@ cell_tests += [
   ['zookeeper-neighbours', 'cell', 900, '', 'neighbours'],
   ['zookeeper-neighbours-long', 'nightly', 900, '', 'neighbours slow_link'],
   ['zookeeper-znodes',  'cell',    180, 'release', 'znodes'],
-  ['zookeeper-long_paths', 'cell', 900, '', 'long_paths --release previous'],
+  ['zookeeper-long_paths', 'cell', 900, '', 'long_paths --release 252e475'],
   ['zookeeper-large-writes', 'cell', 300, '', 'large_writes'],
   ['zookeeper-programs', 'nightly', 1800, '', 'zookeeper_programs'],
   ['zookeeper-million', 'cell',   1800, '', 'million'],
