@@ -40,8 +40,12 @@ def client_or_none(g, **how):
     return None
 
 
+def megabytes(pid, field):
+    return int(re.search(field + r":\s*(\d+) kB", processes.proc(pid, "status"))[1]) * 1024 / 1e6
+
+
 def peak_megabytes(pid):
-    return int(re.search(r"VmHWM:\s*(\d+) kB", processes.proc(pid, "status"))[1]) * 1024 / 1e6
+    return megabytes(pid, "VmHWM")
 
 
 @case
@@ -98,6 +102,20 @@ def many_never_read(c):
         wait_for("most of them to be disconnected", lambda: bystander.get(path) and
                  g.metrics()["disconnects_total:unread"] >= 40, 3 * cases.HANG_S)
         bystander.close()
+
+
+@cases.nightly_case
+def memory_returns(c):
+    """the memory of departed clients returns to the system, although other clients remain"""
+    needs_plain_build("keep freed memory")
+    with Gateway(c) as g, contextlib.ExitStack() as staying:
+        idle = megabytes(g.pid, "VmRSS")
+        with contextlib.ExitStack() as leaving:
+            for _ in range(400):
+                leaving.enter_context(zk.Client(g.address)).send(zk.text(bytes(60000))[:-1])
+                staying.enter_context(zk.Client(g.address))
+            assert megabytes(g.pid, "VmRSS") > idle + 20
+        wait_for("its memory", lambda: megabytes(g.pid, "VmRSS") < idle + 10, 90)
 
 
 @case
