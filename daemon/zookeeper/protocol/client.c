@@ -8,6 +8,8 @@
 #define WAITING_MAX_BYTES ((size_t)4 << 20)
 /* A larger buffer is freed when it is empty, since most clients are idle. */
 #define KEPT_BYTES 2048
+/* A client that has read none of its pending output for this long is stalled. */
+#define STALLED_NS NS_PER_S
 
 /* ---- lists ---------------------------------------------------------------------------------- */
 
@@ -171,19 +173,32 @@ void zk_client_count(struct zookeeper_client *c)
 	c->counted_bytes = bytes;
 }
 
+static bool is_stalled(const struct zookeeper_client *c)
+{
+	return c->counted_bytes > 0 && c->out.size > 0 && c->z->now_ns - c->moved_ns >= STALLED_NS;
+}
+
+/* Stalled clients go first, so that many small ones cannot displace a healthy large one. */
+static bool is_evicted_before(const struct zookeeper_client *a, const struct zookeeper_client *b)
+{
+	return is_stalled(a) != is_stalled(b) ? is_stalled(a) : a->counted_bytes > b->counted_bytes;
+}
+
 void zk_clients_fit(struct zookeeper *z)
 {
 	while (z->figures->buffered_bytes > z->config.buffered_max_bytes) {
-		struct zookeeper_client *largest = zk_list_first(z, ZK_ALL);
+		struct zookeeper_client *victim = zk_list_first(z, ZK_ALL);
+		const char *why;
 
 		for (struct zk_link *l = z->lists[ZK_ALL]; l != NULL; l = l->next) {
-			if (l->client->counted_bytes > largest->counted_bytes)
-				largest = l->client;
+			if (is_evicted_before(l->client, victim))
+				victim = l->client;
 		}
-		CHECK(largest != NULL && largest->counted_bytes > 0);
-		zk_client_end(largest, ZOOKEEPER_END_UNREAD,
-			      bytes_of_text(
-				      "the gateway's memory for clients is full, and it has most"));
+		CHECK(victim != NULL && victim->counted_bytes > 0);
+		why = is_stalled(victim)
+			      ? "the gateway's memory for clients is full, and it does not read"
+			      : "the gateway's memory for clients is full, and it has most";
+		zk_client_end(victim, ZOOKEEPER_END_UNREAD, bytes_of_text(why));
 	}
 }
 

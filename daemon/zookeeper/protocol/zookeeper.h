@@ -111,7 +111,7 @@ struct zookeeper_config {
 	int64_t timeout_min_ns, timeout_max_ns; /* these five: 0 means the default */
 	uint32_t watches_max;
 	uint32_t batch_writers;     /* from so many clients that write, changes leave in batches */
-	size_t buffered_max_bytes;  /* beyond it, the client that has most is disconnected */
+	size_t buffered_max_bytes;  /* beyond it, stalled or large clients are disconnected */
 	bool quota_errors;          /* all clients know QuotaExceeded */
 	struct bytes version, host; /* these three are only shown by four-letter words */
 	uint16_t port;

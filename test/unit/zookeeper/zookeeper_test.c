@@ -733,6 +733,23 @@ static void limits_end_only_the_greedy_client(void **state)
 	gateway_end(g);
 }
 
+static void stalled_client_is_evicted_before_a_larger_one(void **state)
+{
+	struct gateway *g = gateway_start(&(struct zookeeper_config){.buffered_max_bytes = 70000});
+	struct zookeeper_client *healthy = client_connected(g), *stalled = client_connected(g);
+	const uint8_t part[50000] = {0, 1}; /* of a frame of 65,536 bytes */
+
+	(void)state;
+	ping(g, stalled);
+	zookeeper_client_received(stalled, g->now_ns, (struct bytes){part, sizeof(part) / 2});
+	gateway_wait(g, NS_PER_S);
+	zookeeper_client_received(healthy, g->now_ns, (struct bytes){part, sizeof(part)});
+	gateway_run(g);
+	assert_end(stalled, UNREAD);
+	assert_end(healthy, NONE);
+	gateway_end(g);
+}
+
 /* Returns whether the address gets a new session, whose connection is then lost. */
 static bool connect_and_vanish(struct gateway *g, const char *address)
 {
@@ -846,6 +863,7 @@ int main(void)
 		cmocka_unit_test(refused_multi_at_the_limit_makes_no_larger_change),
 		cmocka_unit_test(repeated_auth_counts_once_for_each_permission),
 		cmocka_unit_test(limits_end_only_the_greedy_client),
+		cmocka_unit_test(stalled_client_is_evicted_before_a_larger_one),
 		cmocka_unit_test(sessions_of_an_address_count_until_their_close_or_lease),
 		cmocka_unit_test(frame_is_the_same_in_any_pieces),
 	};
