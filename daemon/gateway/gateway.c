@@ -449,6 +449,7 @@ enum gateway_exit gateway_run(struct gateway_settings *s, char **ret_trouble)
 	enum gateway_exit result = GATEWAY_STOPPED;
 	enum error e;
 
+	heap_use_one_arena();
 	g->settings = s;
 	g->signals = signals_open();
 	tls_keep_until_exit();

@@ -34,3 +34,10 @@ void heap_turn(struct heap *h, uint64_t usage_bytes, int64_t now_ns)
 	h->return_at_ns = now_ns + (has_shrunk ? SETTLED_NS : ROUTINE_NS);
 	h->not_before_ns = now_ns + PAUSE_FACTOR * (clock_now_ns() - now_ns);
 }
+
+void heap_use_one_arena(void)
+{
+#ifdef M_ARENA_MAX
+	mallopt(M_ARENA_MAX, 1);
+#endif
+}

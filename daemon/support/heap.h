@@ -13,5 +13,8 @@ struct heap {
 /* Returns memory once a minute, and whenever `usage_bytes` has fallen by a few megabytes. A caller
  * that does not track its usage passes 0. */
 void heap_turn(struct heap *h, uint64_t usage_bytes, int64_t now_ns);
+/* glibc does not trim the end of its additional arenas, so each can keep up to 64 MiB. A process
+ * with few threads avoids them by calling this before it starts the first thread. */
+void heap_use_one_arena(void);
 
 #endif

@@ -253,6 +253,7 @@ unit_tests = {
     'board': [board_dep, jansson_dep, fixtures['cell']],
     'clock_watch': [clock_watch_dep],
     'former_clients': [half_closed_dep],
+    'heap': [support_dep],
     'memory_limit': [memory_limit_dep],
     'repeats': [support_dep],
   },
