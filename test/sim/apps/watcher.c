@@ -475,12 +475,19 @@ static void opened(struct watcher_slot *s, const struct reply *r)
 static void path_answered(struct world *w, struct sim_app *a, struct watcher_slot *s,
 			  const struct reply *r)
 {
+	uint64_t least = s->after;
+
 	if (r->error != ERROR_OK)
 		return;
+	/* draw_after() may pick a revision that only followers have applied, and that no client has
+	 * seen. The master then reports lost events at its own revision. */
+	if (s->after > s->floor && r->watch.event_count > 0 &&
+	    r->watch.events[0].kind == WIRE_EVENT_LOST)
+		least = s->floor > 0 ? s->floor : 1;
 	w->apps->events_waited += r->watch.more;
 	events_take(w, a, s, r->watch.events, r->watch.event_count);
 	sim_check_events(w, a, s, r->watch.events, r->watch.event_count);
-	sim_check_revision(w, a, r->revision, s->after - 1, "a watch");
+	sim_check_revision(w, a, r->revision, least - 1, "a watch");
 	sim_check_view(w, a, &s->view, r->revision, "its Watch is answered");
 	s->after = r->revision;
 }
