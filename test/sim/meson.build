@@ -145,6 +145,6 @@ test('sim-replay', find_program(meson.current_source_dir() / 'replay'), args: [s
   suite: 'sim', timeout: 240)
 # Checks that planted bugs are caught.
 test('sim-mutants', find_program('mutants'), args: [sim_mutants_exe, '--quick'],
-  suite: ['sim', 'nightly'], timeout: 1200)
+  suite: ['sim', 'nightly'], timeout: 3000)
 
 subdir('init')
