@@ -272,10 +272,14 @@ static bool member_answers(const struct paxos *p, uint32_t member)
 				     peer->heard_ns >= p->now_ns - 3 * p->config.heartbeat_ns);
 }
 
+/* With a short log, even a small lag can require a snapshot, and a restart to install it. */
 static bool member_is_close(const struct paxos *p, uint32_t member)
 {
+	const struct peer *peer = &p->peers[member];
+
 	return member == p->self ||
-	       p->peers[member].durable_chosen.n + UINT64_C(4) * PAXOS_ALPHA >= p->durable.chosen.n;
+	       (peer->chosen.n >= p->durable.trimmed.n &&
+		peer->durable_chosen.n + UINT64_C(4) * PAXOS_ALPHA >= p->durable.chosen.n);
 }
 
 /* Returns whether the newest change is complete: a majority of the voters in force knows, on its

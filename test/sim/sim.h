@@ -268,6 +268,7 @@ struct host {
 	uint32_t process;
 	struct sim_clock clock;
 	struct sim_disk disk;
+	uint64_t peak_chosen;         /* the highest watermark that it has ever had */
 	int64_t joined_ns;            /* true time; 0: at genesis */
 	int64_t started_ns;           /* start of its process */
 	int64_t resumed_ns;           /* end of its last pause */

@@ -507,6 +507,17 @@ static bool members_are_changing(const struct world *w)
 	return w->changes && w->now_ns - w->elected_ns < sim_stretched(w, NS_PER_S);
 }
 
+void sim_check_promotion(struct host *master, const char *note)
+{
+	struct replica_id id;
+
+	if (strstr(note, "it gets a vote") == NULL)
+		return;
+	id.n = (uint32_t)strtoul(note + strlen("replica "), NULL, 10);
+	if (sim_host(master->world, id)->peak_chosen < paxos_durable(master->paxos)->trimmed.n)
+		sim_fail(master->world, "r%u gets a vote although it needs a snapshot", id.n);
+}
+
 void sim_check_settled(struct world *w)
 {
 	int64_t again_ns = w->now_ns + sim_stretched(w, MASTER_WITHIN_NS);

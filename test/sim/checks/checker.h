@@ -76,6 +76,8 @@ bool sim_checker_counter_at(const struct checker *k, uint32_t counter, uint64_t 
 /* Returns the host that serves as master; NULL: none does. */
 struct host *sim_serving(struct world *w);
 void sim_check_settled(struct world *w);
+/* If the master's note announces a new voter, that replica must not need a snapshot. */
+void sim_check_promotion(struct host *master, const char *note);
 void sim_check_end(struct world *w);
 /* checker_clock.c: notes what the host's wall clock shows; checks an entry that was just
  * applied. */

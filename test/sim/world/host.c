@@ -127,8 +127,12 @@ static void save(struct host *h)
 
 void sim_host_carry_out(struct host *h, const struct engine_output *out)
 {
-	for (uint32_t i = 0; i < out->note_count; i++)
+	if (h->paxos != NULL && h->peak_chosen < paxos_chosen(h->paxos).n)
+		h->peak_chosen = paxos_chosen(h->paxos).n;
+	for (uint32_t i = 0; i < out->note_count; i++) {
 		sim_trace(h->world, "r%u: %s", h->id.n, out->notes[i].text);
+		sim_check_promotion(h, out->notes[i].text);
+	}
 	for (uint32_t i = 0; i < out->answer_count; i++)
 		if (sim_is_member_call(out->answers[i].call))
 			sim_member_call_answer(h, &out->answers[i]);
