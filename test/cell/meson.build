@@ -376,6 +376,9 @@ endif
 checked_nightly = get_option('b_sanitize') != 'thread' ? [] : ['checked-bad_input',
   'checked-bad_input_cases', 'checked-bad_input_rim', 'checked-cli']
 
+# Other tests would distort the latencies that these measure.
+timed_tests = ['cache-long', 'claim_crowd-long', 'thin_links-long']
+
 foreach row : cell_tests
   name = row[0]
   needs = [chubbyd_exe, chubby_exe, libchubby]
@@ -386,6 +389,6 @@ foreach row : cell_tests
   test(name, python, args: cell_run + row.get(4, name).split(),
     suite: suites + (name in checked_nightly ? ['nightly'] : []),
     timeout: row[2], priority: row[2],
-    is_parallel: row[1] != 'alone' and name not in ['cache-long', 'thin_links-long'],
+    is_parallel: row[1] != 'alone' and name not in timed_tests,
     env: cell_env + (name.endswith('-long') ? {'CHUBBY_TEST_LONG': '1'} : {}), depends: needs)
 endforeach
