@@ -356,17 +356,11 @@ void paxos_peer_connected(struct paxos *p, int64_t now_ns, struct replica_id pee
 	p->peers[member].compared = false;
 	p->peer_returned_ns = now_ns;
 	p->peers[member].tail_until_ns = 0;
-	p->peers[member].flow = (struct flow){0};
 	vetting_ask(p, member);
 	if (p->role == PAXOS_CANDIDATE)
 		election_resend(p, member);
-	if (p->role == PAXOS_MASTER && !p->master.leaving) {
-		lead_mark_sent(p);
-		fanout_send_all(p);
-		lead_heartbeat_one(p, member);
-		lead_retransmit(p, member, true);
-		lease_refresh(p);
-	}
+	if (p->role == PAXOS_MASTER)
+		lead_resend(p, member);
 }
 
 bool paxos_is_given_up(const struct paxos *p)

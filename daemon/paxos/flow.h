@@ -8,6 +8,7 @@
  *
  * Both connections deliver in order and lose nothing until they break. A bulk transfer therefore
  * counts as lost only when a later one is acknowledged, or when a slow link would have finished it.
+ * The master also starts afresh when a peer that discarded accepts takes them again (lead.c).
  *
  * All zero is the state of a new connection.
  */

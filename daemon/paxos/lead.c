@@ -100,6 +100,18 @@ void lead_retransmit(struct paxos *p, uint32_t member, bool all)
 	}
 }
 
+void lead_resend(struct paxos *p, uint32_t member)
+{
+	p->peers[member].flow = (struct flow){0};
+	if (p->master.leaving)
+		return;
+	lead_mark_sent(p);
+	fanout_send_all(p);
+	lead_heartbeat_one(p, member);
+	lead_retransmit(p, member, true);
+	lease_refresh(p);
+}
+
 static void lead_retransmit_all(struct paxos *p)
 {
 	for (uint32_t i = 0; i < p->places.count; i++) {
@@ -326,6 +338,18 @@ int64_t lead_next_tick(const struct paxos *p)
 			    proposer_due_ns(p));
 }
 
+/* A restarted replica discards accepts until it is vetted, and those of a new master for a whole
+ * lease. Flow control would take them for slow transfers, and wait for seconds. */
+static void lead_resend_discarded(struct paxos *p, uint32_t member)
+{
+	struct peer *peer = &p->peers[member];
+
+	if (peer->discards_ns != 0 && peer->flow.count > 0 &&
+	    peer->flow.transfers[0].sent_ns < peer->discards_ns + p->config.lease_ns)
+		lead_resend(p, member);
+	peer->discards_ns = 0;
+}
+
 void lead_on_heartbeat_ack(struct paxos *p, uint32_t from, const struct paxos_message *m)
 {
 	if (p->role != PAXOS_MASTER || !ballot_equal(m->ballot, p->master.ballot))
@@ -338,6 +362,7 @@ void lead_on_heartbeat_ack(struct paxos *p, uint32_t from, const struct paxos_me
 	    p->peers[from].heartbeat_sent_ns < (int64_t)m->sequence) {
 		p->peers[from].heartbeat_sent_ns = (int64_t)m->sequence;
 		p->peers[from].declines = m->declines;
+		lead_resend_discarded(p, from);
 	}
 }
 

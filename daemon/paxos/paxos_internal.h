@@ -166,6 +166,7 @@ struct peer {
 	int64_t durable_ns; /* smoothed time from an accept to its durable answer; 0: unknown */
 	int64_t sample_ns;  /* sending time of the accept that was measured last */
 	struct flow flow;
+	int64_t discards_ns; /* when it last showed that it discards accepts; 0: it takes them */
 
 	/* The tail that was sent to it last: for which request, and until when it may be under
 	 * way. */
@@ -582,6 +583,8 @@ void lead_leave(struct paxos *p);
 void lead_on_heartbeat_ack(struct paxos *p, uint32_t from, const struct paxos_message *m);
 void lead_on_refusal(struct paxos *p, uint32_t from, const struct paxos_message *m);
 void lead_retransmit(struct paxos *p, uint32_t member, bool all);
+/* Sends all open slots again, to a member that has lost or discarded those in transit. */
+void lead_resend(struct paxos *p, uint32_t member);
 void lead_step_down(struct paxos *p, const char *why);
 /* Steps down and releases the followers from their lease promise. */
 void lead_release(struct paxos *p, const char *why);

@@ -138,6 +138,8 @@ void paxos_step(struct paxos *p, int64_t now_ns, struct replica_id from,
 		return;
 	p->peers[member].heard_ns = now_ns;
 	p->peers[member].chosen = m->chosen;
+	if (m->kind == PAXOS_GREET || m->kind == PAXOS_GREET_STATE || m->kind == PAXOS_REFUSAL)
+		p->peers[member].discards_ns = now_ns;
 	if (m->write_ns != 0)
 		disk_reported(&p->peers[member], m->write_ns);
 	paxos_note_round(p, m->ballot);

@@ -112,6 +112,7 @@ unit_tests = {
     'paxos_acceptor': [paxos_dep],
     'paxos_bounds': [paxos_dep],
     'paxos_change': [paxos_dep],
+    'paxos_resend': [paxos_dep],
     'paxos_chaos': [paxos_dep],
     'paxos_contradiction': [paxos_dep],
     'paxos_election': [paxos_dep],
