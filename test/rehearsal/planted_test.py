@@ -25,8 +25,8 @@ def fails_with(bugs, reason):
 
 @case
 def flow_control():
-    """without flow control, a write flood on thin links harms the other tenants"""
-    fails_with("435,436", "has lost|latency: only|lost its lock")
+    """without flow control, a write flood on slow disks or links harms the other tenants"""
+    fails_with("435,436", "has lost|latency: only|lost its lock|a limit is reached")
 
 
 @case
