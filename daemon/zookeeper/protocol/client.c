@@ -173,9 +173,11 @@ void zk_client_count(struct zookeeper_client *c)
 	c->counted_bytes = bytes;
 }
 
+/* Output that waits for a renewal (G8) is not the fault of the client. */
 static bool is_stalled(const struct zookeeper_client *c)
 {
-	return c->counted_bytes > 0 && c->out.size > 0 && c->z->now_ns - c->moved_ns >= STALLED_NS;
+	return c->counted_bytes > 0 && c->out.size > 0 && c->waits_ns == TIME_NEVER &&
+	       c->z->now_ns - c->moved_ns >= STALLED_NS;
 }
 
 /* Stalled clients go first, so that many small ones cannot displace a healthy large one. */

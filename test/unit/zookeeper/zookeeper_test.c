@@ -750,6 +750,25 @@ static void stalled_client_is_evicted_before_a_larger_one(void **state)
 	gateway_end(g);
 }
 
+static void client_is_not_evicted_for_bytes_that_are_held(void **state)
+{
+	struct gateway *g = gateway_start(&(struct zookeeper_config){.buffered_max_bytes = 40000});
+	struct zookeeper_client *healthy = client_connected(g), *large = client_connected(g);
+	const uint8_t part[50000] = {0, 1}; /* of a frame of 65,536 bytes */
+
+	(void)state;
+	watch_add(g, healthy, "/a", false);
+	gateway_wait(g, TIMEOUT_NS / 2);
+	event_push(g, WIRE_EVENT_CHILD_MODIFIED, "a", BYTES_NONE);
+	gets_nothing(g, healthy);
+	gateway_wait(g, NS_PER_S);
+	zookeeper_client_received(large, g->now_ns, (struct bytes){part, sizeof(part)});
+	gateway_run(g);
+	assert_end(large, UNREAD);
+	assert_end(healthy, NONE);
+	gateway_end(g);
+}
+
 /* Returns whether the address gets a new session, whose connection is then lost. */
 static bool connect_and_vanish(struct gateway *g, const char *address)
 {
@@ -864,6 +883,7 @@ int main(void)
 		cmocka_unit_test(repeated_auth_counts_once_for_each_permission),
 		cmocka_unit_test(limits_end_only_the_greedy_client),
 		cmocka_unit_test(stalled_client_is_evicted_before_a_larger_one),
+		cmocka_unit_test(client_is_not_evicted_for_bytes_that_are_held),
 		cmocka_unit_test(sessions_of_an_address_count_until_their_close_or_lease),
 		cmocka_unit_test(frame_is_the_same_in_any_pieces),
 	};
