@@ -285,8 +285,7 @@ static void inbound_greet(struct net *n, struct inbound *i, struct bytes frame)
 	peer->process = hello.process;
 	peer->speaks_as = hello.incarnation;
 	peer->heard_ns = clock_now_ns();
-	if (peer->retired)
-		link_wake(n, peer);
+	link_wake(n, peer);
 	inbound_confirm(n, i);
 	if (more)
 		inbound_frame(n, i, frame);

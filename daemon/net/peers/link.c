@@ -29,8 +29,11 @@
  * first stream is broken may be noticed a little later than that the second one is. */
 #define NEWS_AFTER_NS NS_PER_S
 #define BULK_NEWS_AFTER_NS (10 * NS_PER_S)
-/* A dialled peer that refuses this replica is asked again after this. */
+/* The time from one round of attempts to the next doubles between these bounds. With TLS, each
+ * attempt costs the event loop milliseconds, even if nothing listens. A peer that starts again need
+ * not wait for the backoff, because its own call ends it. */
 #define REDIAL_NS (200 * NS_PER_MS)
+#define REDIAL_MAX_NS NS_PER_S
 /* The most frames in one message; the receiver takes the concatenation for one frame. */
 #define FRAMES_PER_MESSAGE_MAX 64
 
@@ -172,14 +175,20 @@ static void link_forget_call(struct link *l)
 }
 
 /* Plans the next attempt after the last batch of a broken call: at once where another address of
- * the peer is still to be tried, else after a pause. */
+ * the peer is still to be tried, else after a backoff. */
 static void link_settle(struct net *n, struct link *l)
 {
 	if (l->batches > 0 || l->state != LINK_DOWN || l->call == NULL)
 		return;
 	link_forget_call(l);
-	if (!n->closing && !l->peer->left)
-		link_retry_at(n, l, l->untried > 0 ? 0 : l->round_ns + REDIAL_NS);
+	if (n->closing || l->peer->left)
+		return;
+	if (l->untried > 0 || l->round_ns == 0) {
+		link_retry_at(n, l, 0);
+		return;
+	}
+	link_retry_at(n, l, l->round_ns + l->backoff_ns);
+	l->backoff_ns = time_earlier(2 * l->backoff_ns, REDIAL_MAX_NS);
 }
 
 static void link_read(struct net *n, struct link *l, bool first)
@@ -217,6 +226,7 @@ static void link_greeted(struct net *n, struct link *l, struct bytes frame)
 		return;
 	}
 	l->state = LINK_UP;
+	l->backoff_ns = REDIAL_NS;
 	/* A distant peer will take as long the next time. */
 	l->timeout_ns = time_earlier(2 * (clock_now_ns() - l->dialled_ns), l->timeout_ns);
 	if (l->timeout_ns < n->peers->timeout_ns)
@@ -411,9 +421,15 @@ void link_named(struct net *n)
 
 void link_wake(struct net *n, struct peer *p)
 {
-	for (int bulk = 0; bulk < 2; bulk++)
-		if (p->links[bulk].call == NULL)
-			link_retry_at(n, &p->links[bulk], 0);
+	for (int bulk = 0; bulk < 2; bulk++) {
+		struct link *l = &p->links[bulk];
+
+		l->backoff_ns = REDIAL_NS;
+		/* The shortest backoff still applies. Otherwise two replicas that reject each
+		 * other's answers would wake each other in a busy loop. */
+		if (l->call == NULL)
+			link_retry_at(n, l, time_earlier(l->retry_ns, l->round_ns + REDIAL_NS));
+	}
 }
 
 /* Whether the peer is a former member: it is answered, but not looked for. */
@@ -457,6 +473,7 @@ void peer_link_open(struct net *n, struct peer *p, bool bulk)
 		.received.done = link_received,
 		.ended.done = link_ended,
 		.status_text = grpc_empty_slice(),
+		.backoff_ns = REDIAL_NS,
 		.timeout_ns = n->peers->timeout_ns,
 	};
 	peer_trouble_init(&l->trouble, bulk ? BULK_NEWS_AFTER_NS : NEWS_AFTER_NS);

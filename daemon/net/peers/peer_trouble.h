@@ -1,6 +1,6 @@
 /*
  * peer_trouble: why a peer cannot be reached, for the log. Attempts go round the addresses of the
- * peer, several a second; people want to read the reason once.
+ * peer again and again; people want to read the reason once.
  *
  * A failure that is soon over is not written. One that lasts is written again after growing pauses,
  * for people who see only the end of the log; another reason is written soon.

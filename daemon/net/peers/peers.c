@@ -323,6 +323,7 @@ enum error net_peer_set(struct net *n, const struct net_peer_config *peer, char 
 	if (p != NULL) {
 		log_info("net: replica %u is at %s now", peer->replica.n, address);
 		peer_move(n, p, address);
+		link_wake(n, p);
 		return ERROR_OK;
 	}
 	p = place_for_peer(n);

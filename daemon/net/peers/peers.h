@@ -64,6 +64,7 @@ struct link {
 	/* Attempts go round the addresses of the peer. */
 	uint32_t next_place, untried;
 	int64_t round_ns;
+	int64_t backoff_ns;       /* from the start of this round to that of the next */
 	int64_t timeout_ns;       /* of an attempt */
 	struct names_place place; /* dialled last, */
 	int64_t dialled_ns;       /* and when */
@@ -137,7 +138,7 @@ void peer_hint(struct net *n, struct peer *p, struct bytes address);
 void peer_link_open(struct net *n, struct peer *p, bool bulk);
 /* Dials links whose time has come. Returns when the next one is due. */
 int64_t link_tick(struct net *n, int64_t now_ns);
-/* Dials the links of a peer that rest, since it is to be reached again. */
+/* Ends the backoff or the rest of a peer's links, because it may be reachable now. */
 void link_wake(struct net *n, struct peer *p);
 /* Dials the links that wait for an address: one that was looked up may be there. */
 void link_named(struct net *n);

@@ -376,6 +376,41 @@ static void test_attempts_get_more_time(void **state)
 	close(listener);
 }
 
+/* Closes every connection to the listener for a while, and returns how many there were. */
+static int count_attempts(int listener, struct net *n, int64_t for_ns)
+{
+	int64_t end_ns = clock_now_ns() + for_ns;
+	int attempts = 0;
+
+	while (clock_now_ns() < end_ns) {
+		int fd = accept(listener, NULL, NULL);
+
+		pump(n);
+		if (fd >= 0) {
+			attempts++;
+			close(fd);
+		}
+	}
+	return attempts;
+}
+
+/* Attempts to reach a dead peer back off, and its first call ends the backoff. */
+static void test_attempts_back_off(void **state)
+{
+	struct pair *p = *state;
+	int listener = listen_silently(p->address_b);
+	int64_t back_ns;
+
+	open_a(p);
+	/* Each of the two links dials at 0, 0.2, 0.6, 1.4 and 2.4 s, or later on a busy machine. */
+	assert_in_range(count_attempts(listener, p->a, 2500 * NS_PER_MS), 1, 10);
+	close(listener);
+	open_b(p, CELL_LOW);
+	back_ns = clock_now_ns();
+	assert_int_equal(expect(p->a, p->b, NET_PEER_CONNECTED).replica.n, 2);
+	assert_in_time(clock_now_ns() - back_ns < 600 * NS_PER_MS);
+}
+
 /* Replicas of different cells never become peers, however often they try. */
 static void test_wrong_cell(void **state)
 {
@@ -768,6 +803,7 @@ int main(void)
 		WITH_PAIR(test_limits),
 		WITH_PAIR(test_reconnects),
 		WITH_PAIR(test_attempts_get_more_time),
+		WITH_PAIR(test_attempts_back_off),
 		WITH_PAIR(test_wrong_cell),
 		WITH_PAIR(test_hello_is_checked),
 		WITH_PAIR(test_second_stream_replaces_first),
