@@ -81,6 +81,17 @@ const char *status_stall_advice(enum wire_stall_cause cause);
 bool status_is_partitioned(const struct wire_replica_status *s);
 bool status_is_behind(const struct wire_replica_status *s);
 
+/* ---- status_versions.c ---------------------------------------------------------------------- */
+
+/* Both point to the same replica if the versions differ at most in the patch number, and are NULL
+ * if no replica reported a version. */
+struct version_range {
+	const struct wire_replica_status *oldest, *newest;
+};
+
+/* Finds the members with the oldest and the newest version. Call it after status_members(). */
+struct version_range status_versions(const struct asked asked[], uint32_t count);
+
 /* ---- bench_show.c --------------------------------------------------------------------------- */
 
 /* Durations of many calls, all of them. At the maximum a client stops measuring. */

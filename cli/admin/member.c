@@ -17,6 +17,8 @@
  * under way before. */
 #define AGAIN_NS (200 * NS_PER_MS)
 #define LOOKUP_TIMEOUT_S 1
+/* Time for a replica to report its version. */
+#define VERSION_TIMEOUT_NS (3 * NS_PER_S)
 
 static struct {
 	bool learner, wait;
@@ -576,6 +578,27 @@ static int member_main(const struct cli *c)
 	return EXIT_USAGE;
 }
 
+/* A master checks that no replica is older than itself, but not that it is the newest. An old
+ * master would therefore report success without enabling anything. Replicas that do not answer here
+ * are left to the master's check. */
+static int refuse_mixed_versions(const struct cli *c, struct chubby_operator *o)
+{
+	struct asked asked[ASKED_MAX];
+	const uint32_t count = status_ask(c, o, VERSION_TIMEOUT_NS, asked);
+	struct version_range range;
+
+	(void)status_members(asked, count);
+	range = status_versions(asked, count);
+	if (range.oldest != range.newest)
+		say("replica %u still runs an older version (%.*s) than replica %u (%.*s): upgrade "
+		    "it, then run `chubby upgrade finish` again",
+		    range.oldest->id.n, (int)range.oldest->version.size,
+		    (const char *)range.oldest->version.data, range.newest->id.n,
+		    (int)range.newest->version.size, (const char *)range.newest->version.data);
+	status_release(asked, count);
+	return range.oldest != range.newest ? error_exit_code(ERROR_GUARD_FAILED) : 0;
+}
+
 static int finish_upgrade(const struct cli *c, struct chubby_operator *o)
 {
 	struct request r = {.kind = MESSAGE_CHANGE_MEMBER};
@@ -586,12 +609,14 @@ static int finish_upgrade(const struct cli *c, struct chubby_operator *o)
 	if (c->argument_count == 2)
 		status = parse_replica(c->arguments[1], &r.change_member.replica);
 	if (status == 0)
+		status = refuse_mixed_versions(c, o);
+	if (status == 0)
 		status = change(c, o, &r, &nobody);
 	if (status == 0 && c->json)
 		return print_json(json_pack("{s:b}", "finished", 1));
 	if (status == 0)
-		printf("the upgrade is finished: the cell uses all that this version knows, and "
-		       "older versions refuse its directories\n");
+		printf("the upgrade is finished: the cell uses all features of the version that "
+		       "its replicas run, and older versions refuse its directories\n");
 	return status;
 }
 

@@ -229,6 +229,21 @@ and members change"""
 
 
 @case
+def old_master():
+    """`upgrade finish` fails, and changes nothing, while only the master runs the release"""
+    with old_cell(3) as c:
+        master = c.wait_master()
+        install(c, NEW, *(i for i in sorted(c.running) if i != master))
+        if c.wait_master() != master:
+            raise cases.Late("the master changed by itself")
+        before = ask_log(c, master, "PRAGMA user_version")
+        refused(c, f"replica {master} still runs an older version", "upgrade", "finish")
+        assert ask_log(c, master, "PRAGMA user_version") == before
+        install(c, NEW, master)
+        finish(c)
+
+
+@case
 def numbered_nodes():
     """a cell writes what only this version can read after `upgrade finish`, and not before"""
     numbered = ("multi", "create-numbered", "/ls/local/job-", "work")
