@@ -312,6 +312,28 @@ static void lost_locks_wait_for_a_keepalive(void **state)
 	world_free(&s.w);
 }
 
+/* A deposed master has not seen the grants of its successor, and must not report them as lost. */
+static void a_newer_grant_is_not_lost(void **state)
+{
+	struct request keep = {.kind = MESSAGE_KEEP_ALIVE};
+	struct wire_held held = {.handle_number = 1};
+	struct token t;
+	struct scene s;
+
+	(void)state;
+	scene_begin(&s, true);
+	open_with(&s, open_of(&s, "/ls/local/l"), &t);
+	held.instance = s.w.answers[0].reply.open.stat.instance;
+	keep.keep_alive.immediate = true;
+	keep.keep_alive.held = &held;
+	keep.keep_alive.held_count = 1;
+	held.revision = revision(&s) + 1;
+	assert_int_equal(ask(&s, 0, keep)->keep_alive.event_count, 0);
+	held.revision = revision(&s);
+	assert_int_equal(ask(&s, 0, keep)->keep_alive.event_count, 1);
+	world_free(&s.w);
+}
+
 static void secret_directory(struct scene *s, struct token *ret_token)
 {
 	struct request open = open_of(s, "/ls/local/d");
@@ -419,6 +441,7 @@ int main(void)
 		cmocka_unit_test(changes_elsewhere_cost_a_watcher_nothing),
 		cmocka_unit_test(a_lock_is_acquired_once),
 		cmocka_unit_test(lost_locks_wait_for_a_keepalive),
+		cmocka_unit_test(a_newer_grant_is_not_lost),
 		cmocka_unit_test(a_held_call_loses_its_right),
 		cmocka_unit_test(hidden_names_are_not_told),
 		cmocka_unit_test(a_guessed_name_tells_nothing),
