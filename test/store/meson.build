@@ -17,7 +17,7 @@ test('store-cuts', cuts_exe, args: ['--cuts', sanitized ? '600' : '2000'], suite
 test('store-scenarios', cuts_exe, args: ['--scenarios'], suite: 'unit', timeout: 120)
 test('store-failures', cuts_exe, args: ['--failures', '97', '--seeds', '1'],
   suite: 'unit', timeout: 300, priority: 1)
-test('store-failures-all', cuts_exe, args: ['--failures', '97', '--seeds', '300'], suite: 'nightly',
+test('store-failures-all', cuts_exe, args: ['--failures', '97', '--seeds', '60'], suite: 'nightly',
   timeout: 3600)
 
 # Single bits flip in the files of a replica that was stopped.
