@@ -40,7 +40,8 @@ test('selection', python, args: cell_run + files('selection_test.py'), suite: 'l
 # test/kubernetes/tools installs what they need.
 foreach name : ['chart', 'adoption']
   test('kubernetes-' + name, python, args: cell_run + files('kubernetes' / name + '_test.py'),
-    suite: 'cell', timeout: 900, priority: 900, env: cell_env, depends: [chubbyd_exe, chubby_exe])
+    suite: name == 'chart' ? ['cell', 'timed'] : 'cell', timeout: 900, priority: 900,
+    env: cell_env, depends: [chubbyd_exe, chubby_exe])
 endforeach
 foreach name : ['platforms', 'restore', 'resizing', 'security', 'terminating']
   test('kubernetes-' + name, python, args: cell_run + files('kubernetes' / name + '_test.py'),
@@ -63,7 +64,7 @@ if not sanitized
   }
     test('kubernetes-operations-' + name, python,
       args: cell_run + files('kubernetes/operations_test.py') + words.split(),
-      suite: ['cell', 'nightly'], timeout: 1800, env: cell_env,
+      suite: ['cell', 'nightly', 'clusters'], timeout: 1800, env: cell_env,
       depends: [chubbyd_exe, chubby_exe, libchubby, conformance_clients['c']])
   endforeach
 endif

@@ -219,7 +219,8 @@ cell_tests = [
   ['unreached',        'cell',    480, 'worker'],
   ['updates',          'cell',    180, ''],
   ['upgrade',          'cell',    400, 'release events storm worker'],
-  ['upgrade-previous', 'cell',    900, 'storm worker', 'upgrade replaced snapshots --release previous'],
+  ['upgrade-previous', 'cell',    900, 'storm worker',
+    'upgrade replaced old_master snapshots --release previous'],
   ['watch',            'cell',    300, 'watchers'],
   ['web',              'cell',    360, ''],
   ['wrapper',          'cell',    180, 'told'],
@@ -245,7 +246,8 @@ cell_tests = [
   ['full_cell-long',   'nightly', 3600, 'holder', 'full_cell --full 1 --release 252e475'],
   ['image-arm64',      'nightly', 1800, '', 'image one_file alone_in_root --arch arm64'],
   ['isolation-long',   'nightly',  900, '', 'isolation'],
-  ['machines',         'nightly', 3600, 'bench_driver'],
+  ['machines-12',      'nightly', 3600, '', 'machines debian_12'],
+  ['machines-13',      'nightly', 3600, '', 'machines debian_13'],
   ['members-networks', 'nightly',  300, 'storm', 'members replaced replaced_and_killed --networks 1'],
   ['names-long',       'nightly',  600, 'holder forks', 'names --outage 300'],
   ['packages',         'nightly', 3600, 'bench_driver'],
@@ -376,8 +378,9 @@ endif
 checked_nightly = get_option('b_sanitize') != 'thread' ? [] : ['checked-bad_input',
   'checked-bad_input_cases', 'checked-bad_input_rim', 'checked-cli']
 
-# Other tests would distort the latencies that these measure.
-timed_tests = ['cache-long', 'claim_crowd-long', 'thin_links-long']
+# Other tests would distort the latencies that these measure, so at night they run one at a time.
+timed_tests = ['cache-long', 'claim_crowd-long', 'full_cell-long', 'shards', 'thin_links-long',
+  'watch-long', 'zookeeper-neighbours']
 
 foreach row : cell_tests
   name = row[0]
@@ -387,8 +390,8 @@ foreach row : cell_tests
   endforeach
   suites = row[1] in ['alone', 'builds', 'nightly'] ? ['cell', row[1]] : [row[1]]
   test(name, python, args: cell_run + row.get(4, name).split(),
-    suite: suites + (name in checked_nightly ? ['nightly'] : []),
-    timeout: row[2], priority: row[2],
-    is_parallel: row[1] != 'alone' and name not in timed_tests,
+    suite: suites + (name in checked_nightly ? ['nightly'] : []) +
+      (name in timed_tests ? ['timed'] : []),
+    timeout: row[2], priority: row[2], is_parallel: row[1] != 'alone',
     env: cell_env + (name.endswith('-long') ? {'CHUBBY_TEST_LONG': '1'} : {}), depends: needs)
 endforeach
