@@ -49,6 +49,9 @@ def work(top, is_exiting, inside):
 def target(top):
     is_exiting, inside = threading.Event(), threading.Event()
     multiprocessing.util.Finalize(None, is_exiting.set, exitpriority=-1)
+    # Python 3.13 joins the threads first, and runs the finalizers afterwards.
+    threading.Thread(target=lambda: (threading.main_thread().join(), is_exiting.set()),
+                     daemon=True).start()
     threading.Thread(target=work, args=(top, is_exiting, inside)).start()
     inside.wait()
 def token(given, top):
