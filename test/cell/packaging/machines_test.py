@@ -8,6 +8,7 @@ import re
 import shutil
 import subprocess
 import tempfile
+import time
 
 from lib import cases
 from lib.cases import case
@@ -54,9 +55,13 @@ def first_commands(release, version):
         said = run(*INSIDE, root, QUICKSTART)
         assert f'alone on "{version}"' in said, said
         for script in "test/run", AS_USER:
+            began = time.monotonic()
             said = run(*INSIDE, root, script)
-            print(said.splitlines()[-1], flush=True)
+            took_s = time.monotonic() - began
+            print(f"{said.splitlines()[-1]} in {took_s:.0f} s", flush=True)
             assert re.search(r"\n[1-9]\d* passed, 0 failed, \d+ skipped\n$", said), said[-3000:]
+        # The other user's run builds everything, and installs nothing.
+        cases.within(600, took_s, "test/run in a fresh clone")
     finally:
         shutil.rmtree(root)
 
