@@ -38,6 +38,8 @@ final class Search extends Recoverable {
     private static final int ASKED_IN_TIME = 6;
     private static final int MAX_SERVERS = 64;
     private static final int REREAD_MS = 3000;
+    /** Puts the server that a replica names as master before the other untried ones, due at 0. */
+    private static final int DUE_FIRST = -1;
 
     private static final class Server {
         final String address;
@@ -154,7 +156,11 @@ final class Search extends Recoverable {
         }
     }
 
-    /** Returns the next server that needs a connection, or null at the end of the search. */
+    /**
+     * Returns the next server that needs a connection, or null at the end of the search. This is
+     * the server that has been due for the longest time. Preparing a connection can take longer
+     * than the backoff, so in a fixed order, retries of dead servers would starve the others.
+     */
     private Server awaitNext(Deadline deadline) throws InterruptedException {
         synchronized (cell) {
             while (session.needsMaster() && !deadline.hasPassed() && !isObsolete()) {
@@ -172,6 +178,7 @@ final class Search extends Recoverable {
                 }
                 judge();
                 long wakeMs = Math.min(now + LOOK_MS, master != null ? surveyUntilMs : choose(now));
+                Server next = null;
                 for (Server server : servers.values()) {
                     if (!server.isChosen || server == master) {
                         continue;
@@ -189,11 +196,14 @@ final class Search extends Recoverable {
                         ended(server, Link.error(Wire.Code.UNAVAILABLE, "no answer"));
                         wakeMs = now;
                     } else if (server.dueMs <= now && server.link == null) {
-                        return server;
+                        next = next == null || server.dueMs < next.dueMs ? server : next;
                     } else if (server.dueMs <= now) {
                         ask(server);
                     }
                     wakeMs = Math.min(wakeMs, server.dueMs);
+                }
+                if (next != null) {
+                    return next;
                 }
                 cell.wait(Math.max(1, wakeMs - now));
             }
@@ -353,7 +363,8 @@ final class Search extends Recoverable {
                 Server named = servers.computeIfAbsent(found.getAddress(), Server::new);
                 named.isChosen = true;
                 if (!named.isAsked) {
-                    named.dueMs = Math.min(named.dueMs, Deadline.nowMs() + AGAIN_MS);
+                    named.dueMs = Math.min(named.dueMs,
+                            named.attempts == 0 ? DUE_FIRST : Deadline.nowMs() + AGAIN_MS);
                 }
             }
         }
