@@ -12,10 +12,14 @@ import java.security.KeyFactory;
 import java.security.PrivateKey;
 import java.security.PublicKey;
 import java.security.Signature;
+import java.security.cert.Certificate;
 import java.security.cert.CertificateFactory;
+import java.security.cert.X509Certificate;
 import java.security.spec.PKCS8EncodedKeySpec;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Base64;
+import java.util.List;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
@@ -23,6 +27,8 @@ import java.util.regex.Pattern;
 final class Tls {
     private static final Pattern KEY = Pattern.compile(
             "-----BEGIN (RSA |EC |)PRIVATE KEY-----([A-Za-z0-9+/=\\s]+)-----END");
+    private static final Pattern CERTIFICATE = Pattern.compile(
+            "-----BEGIN [A-Z0-9 ]*CERTIFICATE-----([A-Za-z0-9+/=\\s]+)-----END");
     private static final int SEQUENCE = 0x30;
     private static final int OCTET_STRING = 0x04;
     private static final byte[] VERSION_0 = {0x02, 1, 0};
@@ -39,15 +45,12 @@ final class Tls {
             if (x509.generateCertificates(new ByteArrayInputStream(authorities)).isEmpty()) {
                 throw new GeneralSecurityException("ca.crt has no certificate");
             }
+            X509Certificate[] own = certificates(x509, chain);
             byte[] keyText = Ini.bytes(directory.resolve("tls.key"));
             PrivateKey key = key(new String(keyText, StandardCharsets.ISO_8859_1),
-                    x509.generateCertificate(new ByteArrayInputStream(chain)).getPublicKey());
-            String pem = "-----BEGIN PRIVATE KEY-----\n"
-                    + Base64.getMimeEncoder().encodeToString(key.getEncoded())
-                    + "\n-----END PRIVATE KEY-----\n";
-            TlsChannelCredentials.Builder builder = TlsChannelCredentials.newBuilder()
-                    .keyManager(new ByteArrayInputStream(chain),
-                            new ByteArrayInputStream(pem.getBytes(StandardCharsets.US_ASCII)));
+                    own[0].getPublicKey());
+            TlsChannelCredentials.Builder builder =
+                    TlsChannelCredentials.newBuilder().keyManager(new ClientCertificate(own, key));
             if (irregularHost != null) {
                 return builder.trustManager(new ServerNameCheck(irregularHost,
                         x509.generateCertificates(new ByteArrayInputStream(authorities)))).build();
@@ -57,6 +60,21 @@ final class Tls {
             throw new ChubbyException(ErrorCode.INVALID_ARGUMENT, "tls: " + directory
                     + " must have a certificate tls.crt, its key tls.key, and ca.crt: " + e, e);
         }
+    }
+
+    /** Skips whatever else the file contains, such as comments or the private key. */
+    private static X509Certificate[] certificates(CertificateFactory x509, byte[] pem)
+            throws GeneralSecurityException {
+        List<Certificate> chain = new ArrayList<>();
+        Matcher found = CERTIFICATE.matcher(new String(pem, StandardCharsets.ISO_8859_1));
+        while (found.find()) {
+            chain.add(x509.generateCertificate(
+                    new ByteArrayInputStream(Base64.getMimeDecoder().decode(found.group(1)))));
+        }
+        if (chain.isEmpty()) {
+            throw new GeneralSecurityException("tls.crt has no certificate in PEM");
+        }
+        return chain.toArray(X509Certificate[]::new);
     }
 
     private static PrivateKey key(String pem, PublicKey certified) throws GeneralSecurityException {
