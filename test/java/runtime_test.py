@@ -1,6 +1,9 @@
-"""The Java client in a JVM whose heap is full, or whose cached addresses are out of date."""
+"""The Java client in a JVM that is slow, has a full heap, or has cached outdated addresses."""
+import contextlib
 import pathlib
+import select
 import shlex
+import socket
 import subprocess
 
 from lib import cases, java
@@ -42,6 +45,29 @@ def tight_heap():
 def full_heap_under_load():
     """a heap that fills up in the middle of calls leaves no lock or thread stuck"""
     fill_heap(10, 4)
+
+
+@case
+def dead_servers():
+    """retries of dead servers do not starve the others, however slowly the JVM connects"""
+    program, *words = java.command("chubby.programs.Driver")
+    with cells.Cell(1, tls=True) as c, contextlib.ExitStack() as stack:
+        dead = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(5)]
+        servers = ",".join(f"127.0.0.1:{s.getsockname()[1]}" for s in dead)
+        # In the interpreter, reading the key takes longer than the backoff after a failure.
+        driver = stack.enter_context(subprocess.Popen(
+            [program, "-Xint", *words], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL,
+            env=dict(c.env, CHUBBY_SERVERS=servers, LEASE_MS="12000"), text=True))
+        stack.callback(driver.kill)
+        print("lock a /ls/local/job", file=driver.stdin, flush=True)
+        tried = []
+        while len(set(tried)) < len(dead):
+            ready = select.select(dead, [], [], 6 * cases.HANG_S)[0]
+            assert ready, f"the client stopped connecting after {tried}"
+            for server in ready:
+                server.accept()[0].close()
+                tried.append(dead.index(server))
+            assert len(tried) <= 2 * len(dead), f"the order of connections was {tried}"
 
 
 @case

@@ -11,10 +11,13 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import chubby.internal.Wire;
 import chubby.testing.DevCell;
+import com.sun.management.ThreadMXBean;
 import java.io.IOException;
+import java.lang.management.ManagementFactory;
 import java.net.DatagramPacket;
 import java.net.DatagramSocket;
 import java.net.InetAddress;
+import java.net.InetSocketAddress;
 import java.net.ServerSocket;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
@@ -263,6 +266,40 @@ class ConnectTest {
             refused(ErrorCode.UNAUTHENTICATED, "ca.crt",
                     () -> list(TOKYO.client().tls(home), "/ls/local"));
         }
+    }
+
+    @Test
+    void aCertificateFileMayContainOtherText() throws Exception {
+        String key = Files.readString(certificates().resolve("tls.key"));
+        String text = "\uFEFFBag Attributes\n" + Files.readString(certificates().resolve("tls.crt"))
+                + key + "# the end\n";
+        Files.writeString(home.resolve("tls.crt"), text.replace("\n", "\r\n"));
+        Files.writeString(home.resolve("tls.key"), key);
+        Files.copy(certificates().resolve("ca.crt"), home.resolve("ca.crt"));
+        list(TOKYO.client().tls(home), "/ls/local");
+        Files.writeString(home.resolve("tls.crt"), key);
+        refused(ErrorCode.INVALID_ARGUMENT, "no certificate",
+                () -> list(TOKYO.client().tls(home), "/ls/local"));
+    }
+
+    /** Allocation stands in for CPU time: a round trip through a key store takes over 1 MB. */
+    @Test
+    void preparingAConnectionIsCheap() throws Exception {
+        ThreadMXBean threads = (ThreadMXBean) ManagementFactory.getThreadMXBean();
+        InetSocketAddress target = new InetSocketAddress(InetAddress.getLoopbackAddress(), 1);
+        Path tls = certificates();
+        EventLoop loop = EventLoop.acquire();
+        long least = Long.MAX_VALUE;
+        try {
+            for (int i = 0; i < 3; i++) {
+                long before = threads.getCurrentThreadAllocatedBytes();
+                new Connection(loop, "127.0.0.1:1", target, tls).channel.shutdownNow();
+                least = Math.min(least, threads.getCurrentThreadAllocatedBytes() - before);
+            }
+        } finally {
+            loop.release();
+        }
+        assertTrue(least < 700_000, least + " bytes were allocated");
     }
 
     @Test
