@@ -19,8 +19,9 @@ ENV = dict({k: v for k, v in os.environ.items() if k.lower().endswith("_proxy")}
            LANG="C.UTF-8")
 # Processes of its own, which end with it: quickstart leaves a cell behind.
 INSIDE = ("unshare", "--mount", "--pid", "--fork", "--kill-child", "sh", "-ec",
-          'mount -t proc proc "$0/proc"; mount -t tmpfs tmpfs "$0/dev/shm"; exec chroot "$0" '
-          'sh -ec "cd /chubby; $1"')
+          'mount -t proc proc "$0/proc"; mount -t tmpfs tmpfs "$0/dev/shm"; '
+          'mount -t devpts -o newinstance,ptmxmode=666 devpts "$0/dev/pts"; '
+          'exec chroot "$0" sh -ec "cd /chubby; $1"')
 QUICKSTART = """
 deploy/quickstart
 . ~/.local/state/chubby-quickstart/env
