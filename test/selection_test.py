@@ -28,7 +28,7 @@ def nightly_parts():
         selected += names
     assert sorted(selected) == sorted(test["name"] for test in tests)
     manual = pathlib.Path(TOP, "docs/releasing.md").read_text(encoding="utf-8")
-    assert re.findall(r"(?m)^\| `([a-z-]+)` \|.*\| \d+ \|$", manual) == parts
+    assert re.findall(r"(?m)^\| `([a-z0-9-]+)` \|.*\| \d+ \|$", manual) == parts
 
 
 @case
