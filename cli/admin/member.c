@@ -580,7 +580,8 @@ static int member_main(const struct cli *c)
 
 /* A master checks that no replica is older than itself, but not that it is the newest. An old
  * master would therefore report success without enabling anything. Replicas that do not answer here
- * are left to the master's check. */
+ * are left to the master's check. If all replicas are equally old, this only warns, because their
+ * own upgrade may still need finishing. */
 static int refuse_mixed_versions(const struct cli *c, struct chubby_operator *o)
 {
 	struct asked asked[ASKED_MAX];
@@ -594,6 +595,10 @@ static int refuse_mixed_versions(const struct cli *c, struct chubby_operator *o)
 		    "it, then run `chubby upgrade finish` again",
 		    range.oldest->id.n, (int)range.oldest->version.size,
 		    (const char *)range.oldest->version.data, range.newest->id.n,
+		    (int)range.newest->version.size, (const char *)range.newest->version.data);
+	else if (range.newest != NULL && status_is_older_than_tool(range.newest))
+		say("the replicas run an older version (%.*s) than this tool: to enable newer "
+		    "features, upgrade them, then run `chubby upgrade finish` again",
 		    (int)range.newest->version.size, (const char *)range.newest->version.data);
 	status_release(asked, count);
 	return range.oldest != range.newest ? error_exit_code(ERROR_GUARD_FAILED) : 0;

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/version.h"
+
 /* Returns a number that orders MAJOR.MINOR; 0: the text is not a version. The patch number is left
  * out, because a patch release does not change the data format. */
 static uint64_t series_of(struct bytes version)
@@ -39,4 +41,9 @@ struct version_range status_versions(const struct asked asked[], uint32_t count)
 			range.newest = s;
 	}
 	return range;
+}
+
+bool status_is_older_than_tool(const struct wire_replica_status *s)
+{
+	return series_of(s->version) < series_of(bytes_of_text(PROJECT_VERSION));
 }

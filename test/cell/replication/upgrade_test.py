@@ -233,6 +233,7 @@ def old_master():
     """`upgrade finish` fails, and changes nothing, while only the master runs the release"""
     with old_cell(3) as c:
         master = c.wait_master()
+        assert "than this tool" in c.chubby("upgrade", "finish", check=False).stderr
         install(c, NEW, *(i for i in sorted(c.running) if i != master))
         if c.wait_master() != master:
             raise cases.Late("the master changed by itself")
