@@ -37,6 +37,7 @@ int main(int argc, char **argv)
 
 	mem_avoid_pauses();
 	fatal_signals_init();
+	fatal_signal_report_no_memory();
 	if (strcmp(command, "run") == 0)
 		return command_run(argc - 1, argv + 1);
 	if (strcmp(command, "init") == 0)
