@@ -41,6 +41,8 @@ class Witness:
         self.told = "history: not judged"
         self.over = threading.Event()
         self.thread = threading.Thread(target=self.end_holds, daemon=True)
+        # The history gets at most an eighth of the capacity, and the disks here are small.
+        c.chubby("capacity", "--size", str(8 * SIZE_BYTES))
         c.chubby("history-limits", "--holds", str(HOLDS_MAX), "--size", str(SIZE_BYTES), "--yes")
 
     def ms(self, steady_s: float) -> float:
