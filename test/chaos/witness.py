@@ -120,6 +120,10 @@ class Witness:
                            ("session_expired",),
                            holder.lease_end() if holder.events("lease") else -math.inf)
             for holder in granted]
+        # A waiter that was cut off may have got the lock without hearing of it.
+        self.records[lock_holder.PATH] += [
+            past.Record(waiter.session(), self.ms(waiter.events("ask")[0][0]), ("session_expired",))
+            for waiter in deaths.clients if waiter.events("ask") and waiter not in granted]
 
     # -- the cell's answers ------------------------------------------------------------------
 
