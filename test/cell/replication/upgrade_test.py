@@ -234,7 +234,8 @@ def old_master():
     # The advertised client addresses lead nowhere, as when an operator uses a tunnel.
     with old_cell(3, addresses=lambda i: (f"127.9.9.{i}:7401", None), forwarded=True) as c:
         master = c.wait_master()
-        assert "than this tool" in c.chubby("upgrade", "finish", check=False).stderr
+        r = c.chubby("upgrade", "finish", check=False)  # the first release refuses it
+        assert ("upgrade every replica" if r.returncode else "than this tool") in r.stderr, r
         install(c, NEW, *(i for i in sorted(c.running) if i != master))
         if c.wait_master() != master:
             raise cases.Late("the master changed by itself")
