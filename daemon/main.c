@@ -19,8 +19,8 @@ static const char usage_text[] =
 	"                                            create a new member's data directory\n"
 	"       chubbyd dev --data DIR [--replicas N] [--port BASE] [--cell NAME]\n"
 	"                                            run a development cell on loopback\n"
-	"       chubbyd gateway [--zookeeper HOST:PORT] [options]\n"
-	"                                            serve ZooKeeper clients from a cell\n"
+	"       chubbyd gateway [--zookeeper HOST:PORT] [--http HOST:PORT] [options]\n"
+	"                                            serve ZooKeeper or HTTP clients\n"
 	"       chubbyd verify FILE                  check a backup's integrity\n"
 	"       chubbyd restore FILE --replica ID=CLIENT,PEER[,WEB] ... --out DIR\n"
 	"                                            create a new cell from a backup\n"
@@ -37,6 +37,7 @@ int main(int argc, char **argv)
 
 	mem_avoid_pauses();
 	fatal_signals_init();
+	fatal_signal_report_no_memory();
 	if (strcmp(command, "run") == 0)
 		return command_run(argc - 1, argv + 1);
 	if (strcmp(command, "init") == 0)

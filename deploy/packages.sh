@@ -18,7 +18,7 @@ PACKAGES_QUICK=(libcmocka-dev sqlite3 clang-format mandoc)
 # What `test/run` needs besides.
 PACKAGES_BASIC=(
 	"${PACKAGES_QUICK[@]}" python3-grpcio python3-protobuf protobuf-compiler-grpc
-	abigail-tools valgrind jq openssl git curl
+	abigail-tools jq openssl git curl
 )
 # What docs/site/build needs. It also uses go and javadoc if they are installed.
 PACKAGES_SITE=(
@@ -32,7 +32,7 @@ PACKAGES_TEST=(
 	"${PACKAGES_BASIC[@]}" clang-tidy shellcheck pyflakes3 mypy pycodestyle gunicorn
 	iproute2 iptables strace systemd systemd-container zsh fish sudo graphviz
 	libinih-dev debootstrap python3-venv nodejs lua5.1 php-cli php-curl
-	clang musl-tools umoci skopeo "${PACKAGES_IMAGE[@]}"
+	valgrind clang musl-tools umoci skopeo "${PACKAGES_IMAGE[@]}"
 	python3-gevent python3-eventlet python3-celery uwsgi-core uwsgi-plugin-python3
 	"${PACKAGES_SITE[@]}" maven
 )

@@ -91,6 +91,8 @@ struct version_range {
 
 /* Finds the members with the oldest and the newest version. Call it after status_members(). */
 struct version_range status_versions(const struct asked asked[], uint32_t count);
+/* Ignores the patch number. */
+bool status_is_older_than_tool(const struct wire_replica_status *s);
 
 /* ---- bench_show.c --------------------------------------------------------------------------- */
 

@@ -580,8 +580,9 @@ static int member_main(const struct cli *c)
 
 /* A master checks that no replica is older than itself, but not that it is the newest. An old
  * master would therefore report success without enabling anything. Replicas that do not answer here
- * are left to the master's check. */
-static int refuse_mixed_versions(const struct cli *c, struct chubby_operator *o)
+ * are left to the master's check. Equally old replicas are not refused, because their own upgrade
+ * may still need finishing. */
+static int refuse_mixed_versions(const struct cli *c, struct chubby_operator *o, bool *ret_all_old)
 {
 	struct asked asked[ASKED_MAX];
 	const uint32_t count = status_ask(c, o, VERSION_TIMEOUT_NS, asked);
@@ -595,6 +596,7 @@ static int refuse_mixed_versions(const struct cli *c, struct chubby_operator *o)
 		    range.oldest->id.n, (int)range.oldest->version.size,
 		    (const char *)range.oldest->version.data, range.newest->id.n,
 		    (int)range.newest->version.size, (const char *)range.newest->version.data);
+	*ret_all_old = range.newest != NULL && status_is_older_than_tool(range.newest);
 	status_release(asked, count);
 	return range.oldest != range.newest ? error_exit_code(ERROR_GUARD_FAILED) : 0;
 }
@@ -603,15 +605,19 @@ static int finish_upgrade(const struct cli *c, struct chubby_operator *o)
 {
 	struct request r = {.kind = MESSAGE_CHANGE_MEMBER};
 	struct replica_id nobody;
+	bool all_old = false;
 	int status = 0;
 
 	r.change_member.change = WIRE_MEMBER_FINISH_UPGRADE;
 	if (c->argument_count == 2)
 		status = parse_replica(c->arguments[1], &r.change_member.replica);
 	if (status == 0)
-		status = refuse_mixed_versions(c, o);
+		status = refuse_mixed_versions(c, o, &all_old);
 	if (status == 0)
 		status = change(c, o, &r, &nobody);
+	if (status == 0 && all_old)
+		say("the replicas run an older version than this tool: to enable newer features, "
+		    "upgrade them, then run `chubby upgrade finish` again");
 	if (status == 0 && c->json)
 		return print_json(json_pack("{s:b}", "finished", 1));
 	if (status == 0)

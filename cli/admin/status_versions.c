@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/version.h"
+
 /* Returns a number that orders MAJOR.MINOR; 0: the text is not a version. The patch number is left
  * out, because a patch release does not change the data format. */
 static uint64_t series_of(struct bytes version)
@@ -18,6 +20,18 @@ static uint64_t series_of(struct bytes version)
 	if (end == text || *end != '.')
 		return 0;
 	return major << 32 | (uint32_t)strtoull(end + 1, NULL, 10);
+}
+
+/* The tool may reach only the old master, which still knows the versions of its live peers. */
+static void note_newer_peers(const struct asked *a, struct version_range *range)
+{
+	for (uint32_t i = 0; i < a->reply.status.replica_count; i++) {
+		const struct wire_replica_status *s = &a->reply.status.replicas[i];
+
+		if (s->state != WIRE_REPLICA_UNKNOWN &&
+		    series_of(s->version) > series_of(range->newest->version))
+			range->newest = s;
+	}
 }
 
 struct version_range status_versions(const struct asked asked[], uint32_t count)
@@ -37,6 +51,12 @@ struct version_range status_versions(const struct asked asked[], uint32_t count)
 			range.oldest = s;
 		if (range.newest == NULL || series > series_of(range.newest->version))
 			range.newest = s;
+		note_newer_peers(a, &range);
 	}
 	return range;
+}
+
+bool status_is_older_than_tool(const struct wire_replica_status *s)
+{
+	return series_of(s->version) < series_of(bytes_of_text(PROJECT_VERSION));
 }

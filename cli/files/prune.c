@@ -92,6 +92,7 @@ static int batches_run(const struct cli *c, struct chubby_operator *o, struct ta
 		struct chubby_error e;
 		struct arena arena;
 		struct reply reply;
+		const int64_t began_ns = clock_now_ns();
 
 		if (!options.quiet && clock_now_ns() - reported_ns >= PROGRESS_EVERY_NS) {
 			say("%s %" PRIu64 " of %" PRIu64 " lock nodes so far", verb(),
@@ -101,6 +102,10 @@ static int batches_run(const struct cli *c, struct chubby_operator *o, struct ta
 		arena_init(&arena, BATCH_ARENA_BYTES);
 		if (operator_call(o, &r, false, timeout_ms(c) * NS_PER_MS, &arena, &reply, &e) ==
 		    ERROR_OK) {
+			if (!options.dry_run && operator_call_was_repeated(o) &&
+			    clock_now_ns() - began_ns >= NS_PER_S)
+				say("a slow request was repeated, so more nodes may be gone than "
+				    "the counts show: check with --dry-run");
 			status = batch_take(c, &reply, t);
 			r.prune.after = reply.prune.batch.next;
 			r.prune.until = reply.prune.batch.until;

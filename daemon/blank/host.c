@@ -29,8 +29,6 @@
 #define WORK_MAX_NS (3600 * NS_PER_S)
 #define PULSE_NS (20 * NS_PER_MS)
 
-#define WAITS "this replica is blank, and waits for `chubby cell init`"
-
 struct host {
 	const struct config *config;
 	const char *listen, *listen_peer, *listen_web;
@@ -256,7 +254,8 @@ static void serve(struct host *h, const struct net_event *ev)
 	char why[WIRE_TEXT_MAX_BYTES];
 
 	if (r->kind != MESSAGE_INIT_CELL || h->has_ended) {
-		refuse(h, ev, refusal_of(r->kind), h->has_ended ? "this replica starts" : WAITS);
+		refuse(h, ev, refusal_of(r->kind),
+		       h->has_ended ? "this replica starts" : CELL_INIT_WAITS);
 	} else if (h->config->tls != NULL && !master_is_named_administrator(cell, r->principal)) {
 		snprintf(why, sizeof(why),
 			 "only spiffe://%s/administrator/NAME may make this cell: see `chubby pki "
@@ -379,7 +378,7 @@ static enum error open_web(struct host *h, char **ret_trouble)
 	h->snapshot->directory = c->data;
 	snprintf(h->snapshot->cell, sizeof(h->snapshot->cell), "%s", c->new_cell);
 	snprintf(h->snapshot->state, sizeof(h->snapshot->state), "blank");
-	snprintf(h->snapshot->trouble, sizeof(h->snapshot->trouble), WAITS "\n");
+	snprintf(h->snapshot->trouble, sizeof(h->snapshot->trouble), CELL_INIT_WAITS "\n");
 	return web.address[0] != '\0' ? web_open(&web, &h->web, ret_trouble) : ERROR_OK;
 }
 
@@ -419,7 +418,7 @@ enum blank_end blank_run(const struct config *c)
 	h.backups.cell = c->new_cell;
 	config_blank_addresses(c, &h.listen, &h.listen_peer, &h.listen_web);
 	if (open_all(&h, &trouble) == ERROR_OK) {
-		log_info(WAITS ", for the cell %s, on %s", c->new_cell, h.listen);
+		log_info(CELL_INIT_WAITS ", for the cell %s, on %s", c->new_cell, h.listen);
 		service_wait("Is blank, and waits for `chubby cell init`.");
 		if (c->join != NULL)
 			h.search = cell_search_begin(c->join, c->new_cell,

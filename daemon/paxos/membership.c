@@ -306,7 +306,7 @@ bool paxos_change_complete(const struct paxos *p)
 /* Returns NULL, or why the cell would stand still with these members. */
 static const char *change_trouble(const struct paxos *p, const struct paxos_membership *members)
 {
-	uint32_t answering = 0;
+	uint32_t answering = 0, lagging = 0;
 
 	if (membership_difference(&p->history.now, members) > 1)
 		return "only one replica at a time may get or lose its vote";
@@ -319,8 +319,10 @@ static const char *change_trouble(const struct paxos *p, const struct paxos_memb
 
 		if (!m->voting)
 			continue;
-		if (known && member_answers(p, place))
+		if (known && member_answers(p, place)) {
 			answering++;
+			lagging += disk_lags(p, place);
+		}
 		if (known && p->places.members[place].voting)
 			continue;
 		if (!known || !member_answers(p, place))
@@ -331,6 +333,12 @@ static const char *change_trouble(const struct paxos *p, const struct paxos_memb
 	if (answering < membership_majority(members))
 		return "of those who would vote then, fewer than a majority answer now; remove "
 		       "those who are gone first";
+	/* A member with a hung disk still answers heartbeats, but the election that follows a
+	 * change of voters would wait for that disk. */
+	if (membership_difference(&p->history.now, members) > 0 &&
+	    answering - lagging < membership_majority(members))
+		return "the new quorum would need a slow or hung disk: see `chubby status`, and "
+		       "repair or remove that replica first";
 	return NULL;
 }
 

@@ -147,6 +147,9 @@ static int put_batch(struct store *s, const struct log_work *work, struct log_ba
 		b->durable.chosen = b->tail.trimmed;
 	if (b->durable.chosen.n < work->chosen.n)
 		b->durable.chosen = work->chosen;
+	/* The watermark never falls: below a saved state, it would look like a rolled-back log. */
+	if (b->durable.chosen.n < s->log.durable.chosen.n)
+		b->durable.chosen = s->log.durable.chosen;
 	return rc == SQLITE_OK ? log_put_meta(s, &b->durable, &b->tail) : rc;
 }
 

@@ -18,6 +18,8 @@
 
 /* The file in which a blank replica keeps its state. The messages name it. */
 #define CELL_INIT_FILE "new-cell"
+/* A blank replica's refusal of all other requests. `chubby status` recognizes it. */
+#define CELL_INIT_WAITS "this replica is blank, and waits for `chubby cell init`"
 #define CELL_INIT_BACKUPS_ADVICE                                                                   \
 	"To restore the newest one, run `chubby cell init --from-backup latest`. To create an "    \
 	"empty cell instead, run `chubby cell init --empty`"

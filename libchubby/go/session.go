@@ -282,10 +282,22 @@ func (s *session) pause(vain int, why error) {
 	}
 }
 
+// patience is the time after which a silent master is suspected. It doubles with each unanswered
+// link, but leaves most of a running lease for the search.
+func (s *session) patience(vain int) time.Duration {
+	lease := s.client.settings.Lease
+	least := min(lease/8, time.Second)
+	patience := least << min(vain, 3)
+	if left := s.leaseLeft(); left > 0 {
+		patience = min(patience, max(least, left/4))
+	}
+	return patience + min(s.returnWithin/4, lease/8)
+}
+
 // serve renews the lease over one link, until that fails. It may have found the next master then.
 func (s *session) serve(k *link, vain int) (*conn, error) {
 	lease := s.client.settings.Lease
-	patience := min(lease/8, time.Second)<<min(vain, 3) + min(s.returnWithin/4, lease/8)
+	patience := s.patience(vain)
 	if s.id == 0 {
 		if next, err := s.create(k); err != nil {
 			return next, err

@@ -48,6 +48,18 @@ func TestReplacedKeepAliveCounts(t *testing.T) {
 	}
 }
 
+func TestBackoffSparesLease(t *testing.T) {
+	s := &session{client: &Client{settings: new(settings)}}
+	s.client.settings.Lease = 12 * time.Second
+	if got := s.patience(3); got != 8*time.Second {
+		t.Errorf("the backoff without a lease is %v", got)
+	}
+	s.leaseEnd = clock.Now() + 8*time.Second
+	if got := s.patience(3); got < time.Second || got > 2*time.Second {
+		t.Errorf("the backoff takes %v of the last 8 s of the lease", got)
+	}
+}
+
 func TestSilentDNSSparesLease(t *testing.T) {
 	const lease = 16 * time.Second
 	ctx, cancel := context.WithCancel(t.Context())

@@ -194,20 +194,29 @@ static void call_send(struct session *s, struct call *c)
 		link_send(s, c->id, &c->request);
 }
 
-/* Sends calls in the order in which the application made them, but reads pass changes that have
- * to wait. */
+/* Calls go in the order in which the application made them, but reads pass changes that have to
+ * wait. Extensions go first, because a claim is lost if they wait too long. */
+static struct call *call_next(struct session *s)
+{
+	struct call *change, *look = s->looks.head;
+
+	if (s->extensions.head != NULL)
+		return s->extensions.head;
+	change = order_next(s);
+	return look == NULL || (change != NULL && change->id < look->id) ? change : look;
+}
+
 void calls_pump(struct session *s)
 {
 	if (s->link_state != LINK_LIVE || s->state != SESSION_SAFE || s->is_paused)
 		return;
 	while (s->sent.count < SESSION_IN_FLIGHT_MAX) {
-		struct call *change = order_next(s), *look = s->looks.head;
+		struct call *next = call_next(s);
 
-		if (change == NULL && look == NULL)
+		if (next == NULL)
 			return;
 		CHECK(!s->closing);
-		call_send(s, look == NULL || (change != NULL && change->id < look->id) ? change
-										       : look);
+		call_send(s, next);
 	}
 }
 

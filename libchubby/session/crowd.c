@@ -33,7 +33,7 @@ bool crowd_is_there(const struct session *s)
  * place in its queue. */
 static bool is_calm(const struct session *s)
 {
-	return !s->closing && s->state != SESSION_CONNECTING &&
+	return !s->closing && s->state != SESSION_CONNECTING && s->extensions.count == 0 &&
 	       s->changes.count + s->looks.count + s->later.count + s->sent.count == 0;
 }
 

@@ -34,12 +34,18 @@ void numbers_forget(struct session *s)
 
 /* ---- lists ---------------------------------------------------------------------------------- */
 
+/* An Extend with an impossible token only ends a wait, and an HTTP gateway may send thousands. */
+static bool extends_claim(const struct call *c)
+{
+	return c->request.kind == MESSAGE_EXTEND && c->request.claim.fencing_token != INT64_MAX;
+}
+
 static struct call_list *list_of(struct session *s, const struct call *c)
 {
 	switch (c->state) {
 	case CALL_QUEUED:
 		if (!request_is_change(&c->request))
-			return &s->looks;
+			return extends_claim(c) ? &s->extensions : &s->looks;
 		return c->undoes && c->position == 0 ? &s->undos : &s->changes;
 	case CALL_LATER:
 		return &s->later;

@@ -245,8 +245,9 @@ struct session {
 	struct call *tickets; /* by ticket */
 	struct call *waits;   /* by wait_id */
 	struct timers timers; /* of calls */
-	/* Queued calls are changes, reads, and changes that undo something and were never sent. */
-	struct call_list changes, looks, undos, later, sent, held, waiting;
+	/* Queued calls are changes, reads, extensions of claims, and changes that undo something
+	 * and were never sent. */
+	struct call_list changes, looks, extensions, undos, later, sent, held, waiting;
 	uint64_t last_position;
 	uint64_t last_sent; /* number that the next change has to name; 0: none */
 	bool restarts;      /* no change is sent until all that are under way have come back */

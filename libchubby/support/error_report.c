@@ -29,7 +29,8 @@ enum chubby_code error_report_refusal(struct chubby_error *ret_error, const char
 				     text.size) == 0;
 	/* The messages of these codes always name the cause, and more exactly. */
 	const bool is_alone = message.size > 0 && (is_whole || has_text || e == ERROR_UNAVAILABLE ||
-						   e == ERROR_DEADLOCK || e == ERROR_STORAGE_FULL);
+						   e == ERROR_DEADLOCK || e == ERROR_STORAGE_FULL ||
+						   e == ERROR_GUARD_FAILED);
 
 	return error_report(ret_error, (enum chubby_code)e, "%s%s%s%s%.*s",
 			    what != NULL ? what : "", what != NULL ? ": " : "",

@@ -169,6 +169,8 @@ class Deaths:
             self.over.wait(self.rng.uniform(0.5, 4))
             holder.process.kill()
             holder.process.wait()
+            while self.was_cut_off(waiter):
+                waiter = self.client()
             waiter.wait_granted(PATIENCE_S)
         except BaseException:
             waiter.process.kill()
@@ -177,6 +179,15 @@ class Deaths:
         self.died += 1
         self.judge(holder, waiter)
         return waiter
+
+    @staticmethod
+    def was_cut_off(waiter):
+        """A fault can keep a waiter from the master for longer than its short lease. Its session
+        may then expire, but only after the client has seen its lease run out."""
+        cells.wait_for("a grant", lambda: waiter.events("got") or waiter.process.poll() is not None,
+                       PATIENCE_S)
+        news = [values["event"] for _, values in waiter.events("news")]
+        return not waiter.events("got") and news[-2:] == ["jeopardy", "expired"]
 
     def judge(self, holder, waiter):
         _, before = holder.events("got")[0]

@@ -114,6 +114,9 @@ class Lock:
                 self.complain(f"the history lacks a grant: {record}")
             given_up = []
         for hold in left:
+            # A client may disconnect before its library has released a last, unwanted grant.
+            if hold is left[-1] and given_up and given_up[0].ends == ("released",):
+                given_up[0] = dataclasses.replace(given_up[0], ends=("released", "session_closed"))
             self.pair_unseen(given_up, hold)
 
     def pair_unseen(self, given_up: list[Record], hold: Hold) -> None:

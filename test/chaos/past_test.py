@@ -39,6 +39,17 @@ def holds_are_judged() -> None:
 
 
 @case
+def cancelled_before_disconnect() -> None:
+    """an unseen grant may end with its session, but only if it is the session's last hold"""
+    closed = {**UNSEEN, "end": "session_closed"}
+    assert not past.Lock("/a", RECORDS[:2], [closed, FIRST], []).complaints
+    for records, holds in ((RECORDS, [LAST, EXPIRED, closed, FIRST]),
+                           (RECORDS[:2], [{**UNSEEN, "end": "session_expired"}, FIRST]),
+                           (RECORDS[:2], [{**FIRST, "end": "session_closed"}])):
+        says(past.Lock("/a", records, holds, []), "end is wrong")
+
+
+@case
 def moments_are_judged() -> None:
     """a holder that is left out is found, and so is one that cannot have held the lock"""
     lock = past.Lock("/a", RECORDS, TRUE, [])

@@ -41,6 +41,8 @@ class Witness:
         self.told = "history: not judged"
         self.over = threading.Event()
         self.thread = threading.Thread(target=self.end_holds, daemon=True)
+        # The history gets at most an eighth of the capacity, and the disks here are small.
+        c.chubby("capacity", "--size", str(8 * SIZE_BYTES))
         c.chubby("history-limits", "--holds", str(HOLDS_MAX), "--size", str(SIZE_BYTES), "--yes")
 
     def ms(self, steady_s: float) -> float:
@@ -118,6 +120,10 @@ class Witness:
                            ("session_expired",),
                            holder.lease_end() if holder.events("lease") else -math.inf)
             for holder in granted]
+        # A waiter that was cut off may have got the lock without hearing of it.
+        self.records[lock_holder.PATH] += [
+            past.Record(waiter.session(), self.ms(waiter.events("ask")[0][0]), ("session_expired",))
+            for waiter in deaths.clients if waiter.events("ask") and waiter not in granted]
 
     # -- the cell's answers ------------------------------------------------------------------
 

@@ -178,7 +178,8 @@ def safe_delete():
         lock = client.lock(path())
         with lock:
             assert not client.delete_if_unused(lock.path) and lock.is_held
-        world.cell.refuses(1, "open handle", "rm", "--if-unused", lock.path)
+        world.cell.refuses(1, f"{lock.path}: the node has another open handle",
+                           "rm", "--if-unused", lock.path)
         assert client.delete_if_unused(lock.path) and not client.exists(lock.path)
         assert not client.delete_if_unused(lock.path)
         assert not client.delete_if_unused(client.create(path(), b"data"))

@@ -230,7 +230,8 @@ void delete_unused_request(struct master *m, struct inbound *in)
 			    "the node has another open handle, or is being changed");
 	else if (may_have_unseen_handle(m, in->node))
 		reply_error(m, in->call, r->kind, ERROR_GUARD_FAILED,
-			    "a session from before the last failover may have the node open");
+			    "a session from before the last failover may have the node open; "
+			    "try again when all such sessions have ended");
 	else
 		propose_for(m, in, &e);
 }

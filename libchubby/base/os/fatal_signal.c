@@ -1,7 +1,13 @@
 #include "base/os/fatal_signal.h"
 
+#include <errno.h>
 #include <signal.h>
+#include <stdint.h>
+#include <stdlib.h>
 #include <unistd.h>
+
+/* An access below this address is through a null pointer. */
+#define NULL_PAGE_BYTES 4096
 
 void fatal_signal_die(int number)
 {
@@ -25,4 +31,30 @@ void fatal_signals_init(void)
 		if (sigaction(numbers[i], NULL, &before) == 0 && before.sa_handler != SIG_IGN)
 			sigaction(numbers[i], &action, NULL);
 	}
+}
+
+/* The default action is already restored, so a real fault repeats and kills after the return. */
+static void on_segfault(int number, siginfo_t *info, void *context)
+{
+	static const char text[] = "FATAL out of memory: an allocation failed in a library\n";
+
+	(void)context;
+	if (info->si_code <= 0)
+		fatal_signal_die(number);
+	if (errno == ENOMEM && (uintptr_t)info->si_addr < NULL_PAGE_BYTES) {
+		const ssize_t written = write(STDERR_FILENO, text, sizeof(text) - 1);
+
+		(void)written;
+		abort();
+	}
+}
+
+void fatal_signal_report_no_memory(void)
+{
+	const struct sigaction action = {.sa_sigaction = on_segfault,
+					 .sa_flags = (int)(SA_SIGINFO | SA_RESETHAND)};
+	struct sigaction before;
+
+	if (sigaction(SIGSEGV, NULL, &before) == 0 && before.sa_handler == SIG_DFL)
+		sigaction(SIGSEGV, &action, NULL);
 }

@@ -8,5 +8,8 @@
 void fatal_signals_init(void);
 /* Dies by the signal, or exits with 128 + `number` in process 1. Safe in a signal handler. */
 _Noreturn void fatal_signal_die(int number);
+/* gRPC 1.51 uses some results of malloc() without checking them. This reports such a crash as lack
+ * of memory and aborts, as mem_alloc() does. Other crashes and sanitizers are not affected. */
+void fatal_signal_report_no_memory(void);
 
 #endif

@@ -5,6 +5,7 @@ import json
 from lib import cell as cells
 from lib import raw
 from lib.cases import case
+from lib.gray import GrayCell
 
 DIR = "/ls/local/keys"
 UNUSED = 150
@@ -54,3 +55,17 @@ def guards():
         connection.good("Delete", raw.pb.DeleteRequest(
             header=present.header(True), handle_if_unused=present.open(f"{DIR}-beside")))
         assert c.chubby("stat", f"{DIR}-beside", check=False).returncode == 2
+
+
+@case
+def slow_disk():
+    """if a slow request is repeated, the tool warns that its counts are too low"""
+    with GrayCell(1, peer_links=False) as c:
+        c.wait_master()
+        c.chubby("mkdir", DIR)
+        c.chubby("lock", f"{DIR}/a", "--", "true")
+        c.set_sync_time(1.5)
+        r = c.chubby("prune", "--json", DIR)
+        c.heal()
+        assert json.loads(r.stdout)["removed"] == 1 or "more nodes may be gone" in r.stderr, r
+        cells.wait_for("the deletion", lambda: not c.chubby("ls", DIR).stdout)

@@ -85,9 +85,9 @@ def refusals():
 
 @long_case
 def old_tool():
-    """the tool of the previous release reads a history that contains a death"""
+    """the tool of an earlier release reads a history that contains a death"""
     tool = os.path.join(release.built(), "cli", "chubby")
     with cells.Cell(replicas=1) as c, connect(c) as connection:
         assert report(contender(connection))
         output = subprocess.check_output([tool, "history", "--json", LOCK], env=c.env, timeout=60)
-        assert ends(output) == ["unknown" if release.TABLE[-1].format < 8 else "died"]
+        assert ends(output) == ["unknown" if release.LISTED.format < 8 else "died"]

@@ -23,6 +23,7 @@ def made_once():
             c.wait_logged(i, "is blank")
         cells.wait_for("the loop to turn", lambda: is_served(c, "/livez"))
         assert not is_served(c, "/healthz")
+        c.refuses(69, "3 of 3 servers are blank", "status")
         c.refuses(77, "administrator", *c.command(), tls=c.certificate("client"))
         c.refuses(1, "cannot be replica 1", *c.command(2, 1, 3))
         assert not any(map(c.has_store, c.first_machines()))

@@ -39,9 +39,9 @@ def built_release():
 
 
 @contextlib.contextmanager
-def old_cell(count, *options, lease_ms=cells.SHORT_LEASE_MS):
+def old_cell(count, *options, lease_ms=cells.SHORT_LEASE_MS, **more):
     """The release has made the directories, and each machine runs it at first."""
-    c = cells.Cell(count, options, maker=daemon_of(OLD), web=False, lease_ms=lease_ms)
+    c = cells.Cell(count, options, maker=daemon_of(OLD), web=False, lease_ms=lease_ms, **more)
     c.programs = dict.fromkeys(c.first_machines(), daemon_of(OLD))
     with c:
         yield c
@@ -231,13 +231,18 @@ and members change"""
 @case
 def old_master():
     """`upgrade finish` fails, and changes nothing, while only the master runs the release"""
-    with old_cell(3) as c:
+    # The advertised client addresses lead nowhere, as when an operator uses a tunnel.
+    with old_cell(3, addresses=lambda i: (f"127.9.9.{i}:7401", None), forwarded=True) as c:
         master = c.wait_master()
+        r = c.chubby("upgrade", "finish", check=False)  # the first release refuses it
+        assert ("upgrade every replica" if r.returncode else "than this tool") in r.stderr, r
         install(c, NEW, *(i for i in sorted(c.running) if i != master))
         if c.wait_master() != master:
             raise cases.Late("the master changed by itself")
         before = ask_log(c, master, "PRAGMA user_version")
-        refused(c, f"replica {master} still runs an older version", "upgrade", "finish")
+        for servers in c.alive(), c.listening[master]:
+            c.refuses(1, f"replica {master} still runs an older version", "upgrade", "finish",
+                      servers=servers)
         assert ask_log(c, master, "PRAGMA user_version") == before
         install(c, NEW, master)
         finish(c)

@@ -9,11 +9,13 @@
 #include "base/ids.h"
 #include "support/log.h"
 #include "base/formats/pem.h"
+#include "base/os/fatal_signal.h"
 #include "base/rng.h"
 #include "base/time.h"
 
 #include <errno.h>
 #include <setjmp.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -56,6 +58,35 @@ static int run_child(void (*body)(void), char *ret_stderr, size_t room)
 	close(ends[0]);
 	assert_int_equal(waitpid(pid, &status, 0), pid);
 	return status;
+}
+
+static int errno_of_crash;
+
+static void body_null_write(void)
+{
+	volatile char *volatile field = (char *)32;
+
+	signal(SIGSEGV, SIG_DFL);
+	fatal_signal_report_no_memory();
+	errno = errno_of_crash;
+	__asm__ volatile("" ::: "memory");
+	*field = 1;
+}
+
+static void unchecked_allocation_is_reported(void **state)
+{
+	char said[256];
+	int status;
+
+	(void)state;
+	errno_of_crash = ENOMEM;
+	status = run_child(body_null_write, said, sizeof(said));
+	assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT);
+	assert_non_null(strstr(said, "out of memory"));
+	errno_of_crash = 0;
+	status = run_child(body_null_write, said, sizeof(said));
+	assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGSEGV);
+	assert_null(strstr(said, "out of memory"));
 }
 
 static void body_failed_check(void)
@@ -450,6 +481,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(check_aborts),
+		cmocka_unit_test(unchecked_allocation_is_reported),
 		cmocka_unit_test(memory_of_size_zero_exists),
 		cmocka_unit_test(bytes_order),
 		cmocka_unit_test(bytes_hash_is_stable),

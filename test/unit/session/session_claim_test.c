@@ -148,6 +148,39 @@ static void private_claim_is_released_after_a_late_grant(void **state)
 	assert_null(s->c.s->calls);
 }
 
+static uint64_t extend(struct scene *s, uint64_t token)
+{
+	const struct request r = {.kind = MESSAGE_EXTEND,
+				  .claim = {.path = bytes_of_text("/ls/local/b"),
+					    .id = bytes_of_text("holder"),
+					    .life_ns = LIFE,
+					    .fencing_token = token}};
+
+	return session_call(s->c.s, s->c.now,
+			    &(struct session_request){.request = &r, .deadline_ns = TIME_NEVER});
+}
+
+/* The callers of an HTTP gateway share one session, so a burst must not delay another's Extend. */
+static void extension_passes_a_backlog(void **state)
+{
+	struct scene *s = *state;
+	uint64_t first, extension;
+
+	claim(s, 0, TIME_NEVER, false);
+	first = s->call;
+	for (int i = 0; i < SESSION_IN_FLIGHT_MAX + 10; i++)
+		claim(s, 0, TIME_NEVER, false);
+	extend(s, INT64_MAX);
+	extension = extend(s, 7);
+	look(&s->c);
+	assert_null(sent(&s->c, MESSAGE_EXTEND));
+	s->call = first;
+	answer(s, true);
+	assert_non_null(sent(&s->c, MESSAGE_EXTEND));
+	assert_int_equal(sent(&s->c, MESSAGE_EXTEND)->call_id, extension);
+	assert_null(sent(&s->c, MESSAGE_CLAIM));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -159,6 +192,7 @@ int main(void)
 		TEST(notices_a_silent_master),
 		TEST(unanswered_claim_is_not_released),
 		TEST(private_claim_is_released_after_a_late_grant),
+		TEST(extension_passes_a_backlog),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

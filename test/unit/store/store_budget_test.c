@@ -82,6 +82,24 @@ static void a_snapshot_holds_the_log_only_within_the_budget(void **state)
 	cell_free(c);
 }
 
+/* The fixture's writes report no slot as chosen, so only the save raises the watermark. */
+static void a_write_keeps_the_watermark_of_a_save(void **state)
+{
+	struct paxos_recovered recovered;
+	struct fixture f;
+	struct cell *c = begin(&f, 10240 * MIB);
+
+	write_slots(&f, c, 1, 2);
+	assert_true(store_save_state(f.store, c, (struct slot){2}));
+	WAIT_FOR(&f, f.state_persisted.n == 2);
+	write_slots(&f, c, 3, 3);
+	fixture_close(&f);
+	assert_int_equal(fixture_memory(&f, &recovered), PAXOS_MEMORY_WHOLE);
+	assert_int_equal(recovered.durable.chosen.n, 2);
+	fixture_release(&f);
+	cell_free(c);
+}
+
 static void a_large_volume_keeps_what_a_member_lacks(void **state)
 {
 	const uint64_t last = STORE_KEEP_REPLICATED_BYTES / VALUE_BYTES + 20;
@@ -112,6 +130,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_snapshot_holds_the_log_only_within_the_budget),
+		cmocka_unit_test(a_write_keeps_the_watermark_of_a_save),
 		cmocka_unit_test(a_large_volume_keeps_what_a_member_lacks),
 		cmocka_unit_test(a_large_state_leaves_less_for_the_log),
 	};

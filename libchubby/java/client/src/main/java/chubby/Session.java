@@ -272,8 +272,18 @@ final class Session extends Recoverable {
         nextStep = own[0];
     }
 
+    /**
+     * Returns the time after which a silent master is suspected. It doubles with each unanswered
+     * link, but leaves most of a running lease for the search.
+     */
+    static long patienceMs(long leastMs, int vainLinks, long leaseLeftMs) {
+        long doubledMs = leastMs << Math.min(Math.max(vainLinks - 1, 0), 3);
+        return leaseLeftMs > 0 ? Math.min(doubledMs, Math.max(leastMs, leaseLeftMs / 4))
+                : doubledMs;
+    }
+
     private void expectAnswer(long withinMs) {
-        schedule(withinMs << Math.min(Math.max(vainLinks - 1, 0), 3), () -> {
+        schedule(patienceMs(withinMs, vainLinks, exists() ? leaseLeftMs() : 0), () -> {
             troubles.put(link.address, "no answer");
             needsMaster = true;
             cell.notifyAll();

@@ -303,6 +303,13 @@ class ConnectTest {
     }
 
     @Test
+    void theBackoffLeavesMostOfTheLeaseForTheSearch() {
+        assertEquals(16_000, Session.patienceMs(2000, 4, 0));
+        assertEquals(3000, Session.patienceMs(2000, 4, 12_000));
+        assertEquals(2000, Session.patienceMs(2000, 4, 3000));
+    }
+
+    @Test
     void timesHaveTheToolsForms() {
         assertEquals(Duration.ofMinutes(90), Settings.parseTime("1h30m"));
         assertEquals(Duration.ofMillis(2500), Settings.parseTime(" 2.5 "));
