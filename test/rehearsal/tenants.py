@@ -31,12 +31,16 @@ COMMON = f"{SHOP}/common"  # Sessions of all languages contend with HTTP claims 
 HOT_KEYS, SHARDS, LARGE_BYTES = 3, 6, 100_000
 
 
+def build_curator() -> list[str]:
+    source = pathlib.Path(__file__).resolve().with_name("Tenant.java")
+    project = pathlib.Path(cells.TOP, "test/cell/zookeeper/curator")
+    return [*java_programs.launcher(project, source), "Tenant"]
+
+
 def build() -> dict[str, list[str]]:
     """Returns the commands of the drivers. This may download dependencies."""
-    curator = java_programs.launcher(pathlib.Path(cells.TOP, "test/cell/zookeeper/curator"),
-                                     pathlib.Path(__file__).resolve().with_name("Tenant.java"))
     return {**{name: CLIENTS[name].command(cells.TOP) for name in LANGUAGES},
-            "curator": [*curator, "Tenant"]}
+            "curator": build_curator()}
 
 
 class Tenants:
