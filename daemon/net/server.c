@@ -9,8 +9,8 @@
 /* The size of any hello or frame with its envelope is less. */
 #define PEER_RECEIVE_MAX_BYTES ((int)CODEC_FRAME_MAX_BYTES + 65536)
 #define METADATA_MAX_BYTES 8192
-/* Time for what gRPC does before the first call: with a peer, the handshake of TLS too. That of a
- * client over TLS has its own time: see tls.h. */
+/* Time for what gRPC does before a client's first call. The TLS handshake has its own timeout: see
+ * tls.h. */
 #define GREETING_TIMEOUT_MS 5000
 #define CLIENT_STREAMS_PER_CONNECTION 4096
 #define PEER_STREAMS_PER_CONNECTION 8
@@ -124,12 +124,14 @@ static grpc_server *server_create_clients(struct net *n)
 
 static grpc_server *server_create_peers(struct net *n)
 {
+	/* The dialling replica adapts its timeouts to the load, so this side must not act sooner. */
+	const int timeout_ms = (int)(peers_timeout_max_ns(n) / NS_PER_MS);
 	const grpc_arg args[] = {
 		net_arg(GRPC_ARG_ALLOW_REUSEPORT, 0),
 		net_arg(GRPC_ARG_MAX_CONCURRENT_STREAMS, PEER_STREAMS_PER_CONNECTION),
 		net_arg(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH, PEER_RECEIVE_MAX_BYTES),
 		net_arg(GRPC_ARG_MAX_METADATA_SIZE, METADATA_MAX_BYTES),
-		net_arg(GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, GREETING_TIMEOUT_MS),
+		net_arg(GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, timeout_ms),
 		net_arg(GRPC_ARG_HTTP2_BDP_PROBE, 0),
 		net_arg(GRPC_ARG_ENABLE_CHANNELZ, 0),
 		net_arg(GRPC_ARG_ENABLE_PER_MESSAGE_COMPRESSION, 0),
@@ -141,7 +143,7 @@ static grpc_server *server_create_peers(struct net *n)
 			1 << GRPC_COMPRESS_NONE),
 		/* Peers ping each second (link.c). */
 		net_arg(GRPC_ARG_KEEPALIVE_TIME_MS, 1000),
-		net_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, peers_ping_timeout_ms(n)),
+		net_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, timeout_ms),
 		net_arg(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1),
 		net_arg(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0),
 		net_arg(GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS, 100),

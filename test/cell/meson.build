@@ -292,10 +292,12 @@ cell_tests += [
 cell_tests += [
   ['bad_master',      'cell',     400, 'holder stall_shim'],
   ['slow_disks',      'cell',     600, 'holder stall_shim'],
+  ['slow_handshakes', 'cell',     240, ''],
   ['session_files',   'cell',     300, 'hung_disk_shim'],
   ['thin_links',      'alone',    400, 'holder stall_shim'],
   ['bad_master-long', 'nightly',  600, 'holder stall_shim', 'bad_master'],
   ['slow_disks-long', 'nightly', 3600, 'holder stall_shim', 'slow_disks'],
+  ['slow_handshakes-long', 'nightly', 400, '', 'slow_handshakes'],
   ['thin_links-long', 'nightly',  900, 'holder stall_shim', 'thin_links'],
 ]
 
@@ -381,8 +383,8 @@ checked_nightly = get_option('b_sanitize') != 'thread' ? [] : ['checked-bad_inpu
   'checked-bad_input_cases', 'checked-bad_input_rim', 'checked-cli']
 
 # Other tests would distort the latencies that these measure, so at night they run one at a time.
-timed_tests = ['cache-long', 'claim_crowd-long', 'full_cell-long', 'shards', 'thin_links-long',
-  'watch-long', 'zookeeper-neighbours']
+timed_tests = ['cache-long', 'claim_crowd-long', 'full_cell-long', 'shards',
+  'slow_handshakes-long', 'thin_links-long', 'watch-long', 'zookeeper-neighbours']
 
 foreach row : cell_tests
   name = row[0]

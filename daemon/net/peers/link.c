@@ -18,13 +18,17 @@
  * attempt whose packets were dropped is given up soon, since the system would wait ever longer
  * before it sends others; but not before an answer can be there, and how far apart the replicas
  * may be is told by the lease. Pings find a peer that stopped without closing its connections.
+ *
+ * A TLS handshake takes CPU time on both event loops, even if the attempt is then abandoned. Where
+ * CPU time is scarce, retries alone could make every later attempt time out. An attempt that times
+ * out therefore raises the timeouts of the next one, and the Bulk link waits for the Exchange link.
  */
 #define PING_EVERY_MS 1000
+#define PING_TIMEOUT_LEAST_NS NS_PER_S
 /* On the Bulk link a ping waits behind large messages. That link also ends with the other one. */
 #define BULK_PING_EXTRA_MS 15000
-/* The time for an attempt doubles up to this, after several that ran out of time; with a long
- * lease it doubles once. */
-#define CONNECT_TIMEOUT_MAX_NS (2 * NS_PER_S)
+/* The factor by which an attempt that timed out raises the timeout of the next. */
+#define TIMEOUT_GROWTH 4
 /* A failure must last so long to be written to the log: a peer may only be starting anew. That its
  * first stream is broken may be noticed a little later than that the second one is. */
 #define NEWS_AFTER_NS NS_PER_S
@@ -37,6 +41,17 @@
 /* The most frames in one message; the receiver takes the concatenation for one frame. */
 #define FRAMES_PER_MESSAGE_MAX 64
 
+/* A peer that is slow to connect is also slow to answer pings. gRPC passes this value to the kernel
+ * as TCP_USER_TIMEOUT, which ends an attempt whose packets are dropped. Using only half of the
+ * attempt's timeout makes the kernel act first, so a partition does not keep raising both. */
+static int link_ping_timeout_ms(const struct net *n, const struct link *l)
+{
+	int64_t timeout_ns = time_later(n->peers->timeout_ns, l->timeout_ns / 2);
+
+	return (int)(time_later(timeout_ns, PING_TIMEOUT_LEAST_NS) / NS_PER_MS) +
+	       (l->bulk ? BULK_PING_EXTRA_MS : 0);
+}
+
 static grpc_channel *link_channel(const struct net *n, const struct link *l)
 {
 	const grpc_arg args[] = {
@@ -45,8 +60,7 @@ static grpc_channel *link_channel(const struct net *n, const struct link *l)
 		net_arg(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, (int)(l->timeout_ns / NS_PER_MS)),
 		net_arg(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 100),
 		net_arg(GRPC_ARG_KEEPALIVE_TIME_MS, PING_EVERY_MS),
-		net_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS,
-			peers_ping_timeout_ms(n) + (l->bulk ? BULK_PING_EXTRA_MS : 0)),
+		net_arg(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, link_ping_timeout_ms(n, l)),
 		net_arg(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1),
 		net_arg(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0),
 		net_arg(GRPC_ARG_HTTP2_BDP_PROBE, 0),
@@ -206,6 +220,17 @@ static void link_read(struct net *n, struct link *l, bool first)
 	net_batch(n, l->call, ops, count, &l->received);
 }
 
+/* Lets the Bulk link dial, if it has waited for this Exchange link. */
+static void link_resume_bulk(struct net *n, const struct link *l)
+{
+	struct link *bulk = &l->peer->links[1];
+
+	if (bulk->call != NULL || l->peer->left)
+		return;
+	bulk->timeout_ns = time_later(bulk->timeout_ns, l->timeout_ns);
+	link_retry_at(n, bulk, 0);
+}
+
 /* Takes the first answer, which must be the hello of the replica that was meant. */
 static void link_greeted(struct net *n, struct link *l, struct bytes frame)
 {
@@ -234,6 +259,7 @@ static void link_greeted(struct net *n, struct link *l, struct bytes frame)
 	peer_trouble_end(&l->trouble);
 	if (!l->bulk) {
 		peer_reached(l->peer);
+		link_resume_bulk(n, l);
 		log_info("net: connected to replica %u at %s", l->peer->replica.n,
 			 l->peer->address);
 		net_emit(n, NET_PEER_CONNECTED)->replica = l->peer->replica;
@@ -270,15 +296,6 @@ static void link_sent(struct net *n, struct op *op, bool ok)
 	link_settle(n, l);
 }
 
-/* Gives the next attempt more time. A connection takes processor time on both ends. Where that is
- * scarce, all replicas that start at once would cut off each other's, begin anew, and never come to
- * an end. */
-static void link_extend_timeout(const struct net *n, struct link *l)
-{
-	if (l->timeout_ns < CONNECT_TIMEOUT_MAX_NS || l->timeout_ns == n->peers->timeout_ns)
-		l->timeout_ns *= 2;
-}
-
 /* Notes that an attempt failed, for a reason in plain words or gRPC's. */
 static void link_failed(struct net *n, struct link *l, const char *why)
 {
@@ -292,7 +309,8 @@ static void link_failed(struct net *n, struct link *l, const char *why)
 	/* gRPC's clock is a little ahead of clock_now_ns(). */
 	in_time = now_ns - l->dialled_ns < l->timeout_ns - l->timeout_ns / 8;
 	if (!in_time)
-		link_extend_timeout(n, l);
+		l->timeout_ns = time_earlier(TIMEOUT_GROWTH * l->timeout_ns,
+					     peers_timeout_max_ns(n));
 	peer_trouble_add(&l->trouble, peer_trouble_reason(why, in_time), where);
 	if (l->untried > 0)
 		return;
@@ -440,6 +458,14 @@ static bool link_rests(const struct link *l)
 	return p->retired && p->inbound[0] == NULL && p->inbound[1] == NULL;
 }
 
+/* Whether this is a Bulk link that would compete with a slow handshake of the Exchange link. */
+static bool link_yields(const struct net *n, const struct link *l)
+{
+	const struct link *exchange = &l->peer->links[0];
+
+	return l->bulk && exchange->state != LINK_UP && exchange->timeout_ns > n->peers->timeout_ns;
+}
+
 int64_t link_tick(struct net *n, int64_t now_ns)
 {
 	if (now_ns < n->peers->links_due_ns)
@@ -451,7 +477,7 @@ int64_t link_tick(struct net *n, int64_t now_ns)
 		for (int bulk = 0; bulk < 2; bulk++) {
 			struct link *l = &n->peers->all[i].links[bulk];
 
-			if (l->retry_ns <= now_ns && link_rests(l))
+			if (l->retry_ns <= now_ns && (link_rests(l) || link_yields(n, l)))
 				l->retry_ns = TIME_NEVER;
 			else if (l->retry_ns <= now_ns)
 				link_dial(n, l, now_ns);

@@ -11,9 +11,9 @@
 
 /* Attempts for which a hint is good. The replica that gave it gives it again. */
 #define HINT_TURNS 10
-/* The least time for an attempt to connect to a peer, and for the answer to a ping. */
+/* The bounds of the timeout for connecting to a peer. A long lease raises both. */
 #define CONNECT_LEAST_NS (300 * NS_PER_MS)
-#define PING_TIMEOUT_LEAST_MS 1000
+#define CONNECT_MAX_NS (10 * NS_PER_S)
 
 static bool may_be_anywhere(const struct net_config *config)
 {
@@ -65,11 +65,9 @@ void peers_free(struct peers *p)
 	free(p);
 }
 
-int peers_ping_timeout_ms(const struct net *n)
+int64_t peers_timeout_max_ns(const struct net *n)
 {
-	int timeout_ms = (int)(n->peers->timeout_ns / NS_PER_MS);
-
-	return timeout_ms > PING_TIMEOUT_LEAST_MS ? timeout_ms : PING_TIMEOUT_LEAST_MS;
+	return time_later(2 * n->peers->timeout_ns, CONNECT_MAX_NS);
 }
 
 struct peer *peer_find(struct net *n, struct replica_id replica)

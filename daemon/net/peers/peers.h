@@ -119,8 +119,8 @@ void peers_cancel(struct net *n);
 void peers_release_links(struct net *n);
 /* Another thread has something new: an address that was looked up, or certificates. */
 void peers_woken(struct net *n);
-/* Returns how long a peer may take to answer a ping. */
-int peers_ping_timeout_ms(const struct net *n);
+/* Returns the longest time that an attempt to connect to a peer is given. */
+int64_t peers_timeout_max_ns(const struct net *n);
 
 struct peer *peer_find(struct net *n, struct replica_id replica);
 /* There was no answer where the peer was dialled. True: it is to be dialled where a hint says, and

@@ -1,0 +1,109 @@
+"""Replicas with default settings connect to each other although handshakes take seconds."""
+import contextlib
+import glob
+import os
+import signal
+import threading
+import time
+from pathlib import Path
+
+from lib import cases, ports
+from lib import cell as cells
+from lib.cases import case, long_case
+from lib.relay import Relay
+
+
+class LateRelay(Relay):
+    """Behaves like a busy peer: its kernel accepts a connection long before it is served."""
+
+    def connect(self, client):
+        threading.Timer(3, super().connect, (client,)).start()
+
+
+def cpu_seconds(pid):
+    total = 0
+    for path in glob.glob(f"/proc/{pid}/task/*/schedstat"):
+        with contextlib.suppress(OSError):  # The thread has exited.
+            total += int(Path(path).read_text(encoding="ascii").split()[0])
+    return total / 1e9
+
+
+class CpuQuota:
+    """Limits a process to a share of one core, like a container's limit but without privileges."""
+
+    PERIOD_S = 0.05
+
+    def __init__(self, pid, share):
+        self.pid, self.share, self.frozen = pid, share, False
+        self.ended = threading.Event()
+        self.thread = threading.Thread(target=self.enforce)
+
+    def __enter__(self):
+        self.thread.start()
+        return self
+
+    def __exit__(self, *_):
+        self.ended.set()
+        self.thread.join()
+        os.kill(self.pid, signal.SIGCONT)
+
+    def enforce(self):
+        allowed, checked, stopped = cpu_seconds(self.pid), time.monotonic(), False
+        while not self.ended.wait(0.005):
+            used, now = cpu_seconds(self.pid), time.monotonic()
+            allowed = min(allowed + self.share * (now - checked), used + self.share * self.PERIOD_S)
+            checked = now
+            if stopped != (self.frozen or used > allowed):
+                stopped = not stopped
+                os.kill(self.pid, signal.SIGSTOP if stopped else signal.SIGCONT)
+
+
+def lock(c):
+    c.chubby("lock", "--timeout", "40s", "/ls/local/job", "--", "true")
+
+
+@case
+def late_answers():
+    """peers that serve a new connection after 3 s are reached, and with few attempts"""
+    base = ports.free_base(3)
+    with cells.Cell(3, addresses=lambda i: (None, f"127.0.0.1:{base + i}"), forwarded=True,
+                    tls=True, lease_ms=cells.DEFAULTS, started=False) as c, \
+            contextlib.ExitStack() as stack:
+        relays = [stack.enter_context(LateRelay(c.base + 100 + i, base + i)) for i in (1, 2, 3)]
+        began = time.monotonic()
+        c.start(1, 2, 3)
+        lock(c)
+        # A large value needs the Bulk links, which have waited for the Exchange links.
+        c.chubby("put", "--timeout", "40s", "/ls/local/large", stdin="x" * 250_000)
+        c.settle()
+        attempts, took = sum(r.accepted for r in relays), time.monotonic() - began
+        print(f"{attempts} attempts in {took:.1f} s")
+        # In each of six directions, the Exchange link needs three attempts and the Bulk link two.
+        # On a busy machine, each may need one more.
+        assert attempts <= 6 * 7, attempts
+
+
+@long_case
+def cpu_quota():
+    """replicas with little spare CPU time recover from a pause that breaks their connections"""
+    cells.needs_plain_build("change the cost of a handshake")
+    with cells.Cell(5, tls=True, by_hand=True, lease_ms=cells.DEFAULTS) as c, \
+            contextlib.ExitStack() as stack:
+        pids = [c.pid(i) for i in c.running]
+        before = sum(map(cpu_seconds, pids))
+        time.sleep(5)
+        share = 2 * (sum(map(cpu_seconds, pids)) - before) / 5 / len(pids)
+        quotas = [stack.enter_context(CpuQuota(pid, share)) for pid in pids]
+        lock(c)
+        for quota in quotas[:3]:
+            quota.frozen = True
+        for i in 1, 2, 3:
+            c.wait_logged(5, f"net: lost replica {i}")
+        time.sleep(1)
+        for quota in quotas:
+            quota.frozen = False
+        began = time.monotonic()
+        lock(c)
+        took = time.monotonic() - began
+        print(f"with {share:.1%} of a core each, a lock after {took:.1f} s")
+        cases.within(15, took, "a lock after the pause")
