@@ -124,7 +124,7 @@ static grpc_server *server_create_clients(struct net *n)
 
 static grpc_server *server_create_peers(struct net *n)
 {
-	/* The dialling replica adapts its timeouts to the load, so this side must not act sooner. */
+	/* The dialling replica adapts its timeouts to the load. This side must wait as long. */
 	const int timeout_ms = (int)(peers_timeout_max_ns(n) / NS_PER_MS);
 	const grpc_arg args[] = {
 		net_arg(GRPC_ARG_ALLOW_REUSEPORT, 0),

@@ -29,6 +29,8 @@
 #define BULK_PING_EXTRA_MS 15000
 /* The factor by which an attempt that timed out raises the timeout of the next. */
 #define TIMEOUT_GROWTH 4
+/* News of another address interrupts an attempt whose timeout has grown beyond this. */
+#define LONG_ATTEMPT_NS (2 * NS_PER_S)
 /* A failure must last so long to be written to the log: a peer may only be starting anew. That its
  * first stream is broken may be noticed a little later than that the second one is. */
 #define NEWS_AFTER_NS NS_PER_S
@@ -42,8 +44,8 @@
 #define FRAMES_PER_MESSAGE_MAX 64
 
 /* A peer that is slow to connect is also slow to answer pings. gRPC passes this value to the kernel
- * as TCP_USER_TIMEOUT, which ends an attempt whose packets are dropped. Using only half of the
- * attempt's timeout makes the kernel act first, so a partition does not keep raising both. */
+ * as TCP_USER_TIMEOUT, which ends an attempt whose packets are dropped. With half of a raised
+ * timeout the kernel acts first, so a partition does not keep raising both. */
 static int link_ping_timeout_ms(const struct net *n, const struct link *l)
 {
 	int64_t timeout_ns = time_later(n->peers->timeout_ns, l->timeout_ns / 2);
@@ -308,7 +310,7 @@ static void link_failed(struct net *n, struct link *l, const char *why)
 		place_format(&l->place, where);
 	/* gRPC's clock is a little ahead of clock_now_ns(). */
 	in_time = now_ns - l->dialled_ns < l->timeout_ns - l->timeout_ns / 8;
-	if (!in_time)
+	if (!in_time && l->refusal == NULL)
 		l->timeout_ns = time_earlier(TIMEOUT_GROWTH * l->timeout_ns,
 					     peers_timeout_max_ns(n));
 	peer_trouble_add(&l->trouble, peer_trouble_reason(why, in_time), where);
@@ -447,6 +449,21 @@ void link_wake(struct net *n, struct peer *p)
 		 * other's answers would wake each other in a busy loop. */
 		if (l->call == NULL)
 			link_retry_at(n, l, time_earlier(l->retry_ns, l->round_ns + REDIAL_NS));
+	}
+}
+
+void link_reset_timeouts(struct net *n, struct peer *p)
+{
+	for (int bulk = 0; bulk < 2; bulk++) {
+		struct link *l = &p->links[bulk];
+
+		if (l->timeout_ns <= time_later(n->peers->timeout_ns, LONG_ATTEMPT_NS))
+			continue;
+		l->timeout_ns = n->peers->timeout_ns;
+		if (l->state == LINK_CALLING) {
+			l->refusal = "no answer";
+			link_cancel(l);
+		}
 	}
 }
 

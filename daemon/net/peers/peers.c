@@ -220,7 +220,11 @@ void peer_hint(struct net *n, struct peer *p, struct bytes address)
 		return;
 	}
 	p->hint_turns = HINT_TURNS;
-	p->hinted_ns = clock_now_ns();
+	/* A repeated hint must neither postpone its own turn nor interrupt a slow handshake. */
+	if (*hint == NULL || strcmp(*hint, text) != 0) {
+		p->hinted_ns = clock_now_ns();
+		link_reset_timeouts(n, p);
+	}
 	free(*hint);
 	if (p->strays)
 		peer_dial_at(n, p, text);
@@ -250,6 +254,8 @@ static void peer_move(struct net *n, struct peer *p, const char *address)
 {
 	bool reached = p->links[0].state == LINK_UP;
 
+	if (!reached)
+		link_reset_timeouts(n, p);
 	if (p->strays && strcmp(p->address, address) == 0) {
 		p->strays = false;
 		hint_forget(p);

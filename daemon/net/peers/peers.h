@@ -140,6 +140,8 @@ void peer_link_open(struct net *n, struct peer *p, bool bulk);
 int64_t link_tick(struct net *n, int64_t now_ns);
 /* Ends the backoff or the rest of a peer's links, because it may be reachable now. */
 void link_wake(struct net *n, struct peer *p);
+/* The peer may have another address: stops waiting long for one that does not answer. */
+void link_reset_timeouts(struct net *n, struct peer *p);
 /* Dials the links that wait for an address: one that was looked up may be there. */
 void link_named(struct net *n);
 void link_cancel(struct link *l);

@@ -3,6 +3,7 @@ import contextlib
 import glob
 import os
 import signal
+import socket
 import threading
 import time
 from pathlib import Path
@@ -58,6 +59,12 @@ class CpuQuota:
                 os.kill(self.pid, signal.SIGSTOP if stopped else signal.SIGCONT)
 
 
+def connections_to(remote_ports):
+    """Counts the established ones."""
+    rows = map(str.split, Path("/proc/net/tcp").read_text(encoding="ascii").splitlines()[1:])
+    return sum(row[3] == "01" and int(row[2][-4:], 16) in remote_ports for row in rows)
+
+
 def lock(c):
     c.chubby("lock", "--timeout", "40s", "/ls/local/job", "--", "true")
 
@@ -71,16 +78,35 @@ def late_answers():
             contextlib.ExitStack() as stack:
         relays = [stack.enter_context(LateRelay(c.base + 100 + i, base + i)) for i in (1, 2, 3)]
         began = time.monotonic()
-        c.start(1, 2, 3)
+        for i in 1, 2, 3:
+            c.start(i, options=("--advertise-peer", c.peers_at(i)))
         lock(c)
-        # A large value needs the Bulk links, which have waited for the Exchange links.
-        c.chubby("put", "--timeout", "40s", "/ls/local/large", stdin="x" * 250_000)
-        c.settle()
-        attempts, took = sum(r.accepted for r in relays), time.monotonic() - began
-        print(f"{attempts} attempts in {took:.1f} s")
-        # In each of six directions, the Exchange link needs three attempts and the Bulk link two.
-        # On a busy machine, each may need one more.
-        assert attempts <= 6 * 7, attempts
+        peer_ports = {relay.to for relay in relays}
+        cells.wait_for("an Exchange and a Bulk link in each of six directions",
+                       lambda: connections_to(peer_ports) == 12)
+        attempts = sum(relay.accepted for relay in relays)
+        print(f"{attempts} attempts in {time.monotonic() - began:.1f} s")
+        assert attempts <= 4 * 12, attempts
+
+
+@case
+def moved_while_silent():
+    """the long timeout for a silent address does not delay a replica that returns elsewhere"""
+    with cells.Cell(3, tls=True, by_hand=True, lease_ms=cells.DEFAULTS) as c, \
+            contextlib.ExitStack() as stack:
+        c.kill(2)
+        c.kill(3)
+        silent = stack.enter_context(socket.create_server(("127.0.0.1", c.base + 103)))
+        silent.settimeout(cases.HANG_S)
+        # The Bulk link tries once, and the Exchange link's fourth attempt has the longest timeout.
+        for _ in range(5):
+            stack.enter_context(silent.accept()[0])
+        began = time.monotonic()
+        c.start(3, options=("--listen-peer", c.loopback(104), "--advertise-peer", c.loopback(104)))
+        lock(c)
+        took = time.monotonic() - began
+        print(f"a lock after {took:.1f} s")
+        cases.within(5, took, "a lock after the move")
 
 
 @long_case
