@@ -383,7 +383,7 @@ checked_nightly = get_option('b_sanitize') != 'thread' ? [] : ['checked-bad_inpu
   'checked-bad_input_cases', 'checked-bad_input_rim', 'checked-cli']
 
 # Other tests would distort the latencies that these measure, so at night they run one at a time.
-timed_tests = ['cache-long', 'claim_crowd-long', 'full_cell-long', 'shards',
+timed_tests = ['cache-long', 'claim_crowd', 'claim_crowd-long', 'full_cell-long', 'shards',
   'slow_handshakes-long', 'thin_links-long', 'watch-long', 'zookeeper-neighbours']
 
 foreach row : cell_tests
