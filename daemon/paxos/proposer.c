@@ -184,6 +184,7 @@ static struct value *proposer_next_value(struct paxos *p)
 	uint32_t taken = 0;
 
 	CHECK(p->master.queue_head != NULL);
+	p->master.has_proposed = true;
 	value_builder_init(&builder);
 	while (p->master.queue_head != NULL && taken++ < BATCH_COMMANDS) {
 		struct command *c = p->master.queue_head;
@@ -261,6 +262,10 @@ static bool queue_waits_for_more(const struct paxos *p, uint64_t in_flight)
 {
 	const size_t limit_bytes = open_limit_bytes(p);
 
+	/* A new master serves only after its first command, so that command shares the disk writes
+	 * of the recovered values. */
+	if (in_flight > 0 && !p->master.has_proposed && p->master.queue_bytes <= FLOW_PACKET_BYTES)
+		return false;
 	if (in_flight > 0 && p->tail_bytes + p->master.queue_head->size_bytes > limit_bytes)
 		return true;
 	if (p->master.queue_bytes >= batch_limit_bytes(limit_bytes) ||
