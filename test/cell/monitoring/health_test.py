@@ -74,6 +74,23 @@ def hung_disks_in_an_idle_cell():
 
 
 @case
+def hung_disk_of_an_idle_master():
+    """the master's disk hangs, and nobody writes: the master reports it, and hands over"""
+    with GrayCell(3, peer_links=False, lease_ms=cells.LEASE_MS) as c:
+        c.settle()
+        master = c.wait_master()
+
+        def writes():
+            return browser.metrics(c, master)["chubby_log_sync_seconds_count"]
+        before = writes()
+        cells.wait_for("test writes that have nothing left to store", lambda: writes() > before + 4)
+        c.set_sync_time(600, master)
+        c.wait_master(other_than=master)
+        cells.wait_for("the health check to fail", lambda: check(c, master, "/healthz")[0] == 503)
+        c.kill(master)
+
+
+@case
 def slow_disks():
     """a slow cell that commits is available and ready, with a warning until the disks recover"""
     with GrayCell(3, peer_links=False, lease_ms=cells.LEASE_MS) as c:
