@@ -149,10 +149,14 @@ size_t paxos_window_bytes(const struct paxos *p)
 {
 	const int64_t factor = 1 + paxos_quorum_write_ns(p) / OPEN_WRITE_NS;
 	const size_t most_bytes = OPEN_MAX_BYTES * (size_t)time_earlier(factor, OPEN_FACTOR_MAX);
+	/* A successor recovers the open slots without this replica. The extra room for slow disks
+	 * must therefore fit the windows of a quorum of the others. */
+	const bool has_successor = membership_voters(&p->history.now) > 2;
+	const size_t own_bytes = has_successor ? OPEN_MAX_BYTES : most_bytes;
 	int64_t negated[MEMBERS_MAX];
 
 	for (uint32_t i = 0; i < p->places.count; i++)
-		negated[i] = -(int64_t)(i == p->self ? most_bytes
+		negated[i] = -(int64_t)(i == p->self ? own_bytes
 						     : flow_window_bytes(&p->peers[i].flow));
 
 	const size_t quorum_bytes =

@@ -228,6 +228,36 @@ static void test_master_sends_the_same_burst_only_once(void **state)
 	net_free(n);
 }
 
+/* Returns the master's window after a burst on slow disks, which so many followers miss. */
+static size_t window_after_burst(uint32_t missing)
+{
+	static const uint8_t large[400000];
+	struct net *n = started(5, 1);
+	const uint32_t master = net_master(n);
+	struct paxos *p = n->nodes[master].p;
+
+	n->disk_low_ns = n->disk_high_ns = 50 * NS_PER_MS;
+	n->latency_high_ns = n->latency_low_ns;
+	for (uint32_t i = 0; i < missing; i++)
+		net_isolate(n, (master + i) % 5 + 1, true);
+	for (int i = 0; i < 30; i++)
+		assert_int_equal(paxos_propose(p, net_local_ns(n, master),
+					       (struct bytes){large, sizeof(large)}),
+				 ERROR_OK);
+	net_collect(n, master);
+	net_run(n, 2 * NS_PER_S);
+
+	const size_t size_bytes = paxos_window_bytes(p);
+	net_free(n);
+	return size_bytes;
+}
+
+static void test_open_slots_fit_the_quorum_of_a_successor(void **state)
+{
+	assert_int_equal(window_after_burst(1), 4 << 20);
+	assert_int_equal(window_after_burst(2), 1 << 20);
+}
+
 static void test_only_small_commands_travel_with_heartbeats(void **state)
 {
 	const struct flow f = {0};
@@ -249,6 +279,7 @@ int main(void)
 		cmocka_unit_test(test_window_follows_the_bandwidth),
 		cmocka_unit_test(test_only_recovery_on_slow_disks_widens_the_first_window),
 		cmocka_unit_test(test_master_sends_the_same_burst_only_once),
+		cmocka_unit_test(test_open_slots_fit_the_quorum_of_a_successor),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
