@@ -1,5 +1,6 @@
 """What operators see of a cell that is slow, partitioned or not committing."""
 import json
+import os
 import subprocess
 import urllib.error
 
@@ -87,6 +88,8 @@ def hung_disk_of_an_idle_master():
         c.set_sync_time(600, master)
         c.wait_master(other_than=master)
         cells.wait_for("the health check to fail", lambda: check(c, master, "/healthz")[0] == 503)
+        r = c.chubby("handover", "to", str(master), check=False)
+        assert r.returncode == os.EX_TEMPFAIL and "chubby locks" not in r.stderr, r
         c.kill(master)
 
 
