@@ -12,7 +12,6 @@
  * If the log or its WAL outgrows the budget all the same, commits wait until there is room again.
  */
 #include "store_internal.h"
-#include "store/sync_block.h"
 #include "store/wipe.h"
 
 #include "base/clock.h"

@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "base/os/thread.h"
 #include "base/time.h"
-#include "store/sync_block.h"
+#include "store/store.h"
 
 #define SYNC_EVERY_NS (2 * NS_PER_S)
 /* Age from which an unfinished write counts as a measurement. */
