@@ -38,6 +38,8 @@ static int refused(const struct chubby_error *e)
 		    "and it hands over to another replica");
 	else if (e->code == CHUBBY_UNAVAILABLE)
 		say("%s. The master may move nevertheless: see `chubby status`", e->message);
+	else if (e->code == CHUBBY_BUSY)
+		say("%s", e->message); /* without the usual hint about locks */
 	else
 		return failure(e);
 	return error_exit_code((enum error)e->code);

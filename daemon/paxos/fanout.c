@@ -271,7 +271,6 @@ void fanout_start(struct paxos *p)
 		struct peer *peer = &p->peers[i];
 
 		peer->durable_ns = 0;
-		peer->flow = (struct flow){0};
 		peer->unanswered_ns = TIME_NEVER;
 		peer->sample_ns = LEASE_NONE;
 		peer->newest_sent = (struct slot){0};

@@ -9,6 +9,8 @@
 #define CONTROL_MAX_BYTES ((size_t)64 << 10)
 /* 10 Mbit/s, shared by four followers. */
 #define SLOWEST_NS_PER_BYTE 3200
+/* 100 Mbit/s. */
+#define RECOVERY_NS_PER_BYTE 80
 #define BACKOFF_MAX 3u
 
 int64_t flow_transfer_ns(size_t size_bytes)
@@ -26,6 +28,17 @@ static void window_set(struct flow *f, size_t size_bytes)
 	if (size_bytes > FLOW_WINDOW_MAX_BYTES)
 		size_bytes = FLOW_WINDOW_MAX_BYTES;
 	f->window_bytes = size_bytes < FLOW_WINDOW_MIN_BYTES ? FLOW_WINDOW_MIN_BYTES : size_bytes;
+}
+
+void flow_start(struct flow *f, int64_t now_ns, size_t recovered_bytes, int64_t write_ns)
+{
+	const size_t most_bytes = (size_t)time_earlier(write_ns / RECOVERY_NS_PER_BYTE,
+						       FLOW_WINDOW_MAX_BYTES);
+	const size_t size_bytes = recovered_bytes < most_bytes ? recovered_bytes : most_bytes;
+
+	*f = (struct flow){.moved_ns = now_ns};
+	if (size_bytes > WINDOW_FIRST_BYTES)
+		window_set(f, size_bytes);
 }
 
 static size_t control_limit_bytes(const struct flow *f, int64_t round_trip_ns)

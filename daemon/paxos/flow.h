@@ -62,6 +62,12 @@ enum flow_route { FLOW_CONTROL, FLOW_BULK, FLOW_FULL };
 /* Returns how long so many bytes take over the slowest supported link. */
 int64_t flow_transfer_ns(size_t size_bytes);
 size_t flow_window_bytes(const struct flow *f);
+/*
+ * Resets the state for a new master that must send so many bytes before it can serve. Each doubling
+ * of the window would cost a disk write. The window therefore starts with room for these bytes, up
+ * to what 100 Mbit/s carry during one write.
+ */
+void flow_start(struct flow *f, int64_t now_ns, size_t recovered_bytes, int64_t write_ns);
 
 /* Selects the connection for a value of so many commands. */
 enum flow_route flow_route(const struct flow *f, int64_t round_trip_ns, size_t size_bytes,

@@ -1,6 +1,18 @@
 /* Mastership: heartbeats, retransmission, stepping down, handing over. */
 #include "paxos_internal.h"
 
+/* The recovered values fitted the windows of the previous master. If this replica has failed to
+ * commit them before, its links may be too slow for a burst, so it starts with small windows. */
+static void lead_start_flows(struct paxos *p)
+{
+	const bool is_retry = p->led_from.n == p->master.next.n;
+	const size_t size_bytes = is_retry ? 0 : reports_bytes_from(&p->reports, p->master.next);
+
+	p->led_from = p->master.next;
+	for (uint32_t i = 0; i < MEMBERS_MAX; i++)
+		flow_start(&p->peers[i].flow, p->now_ns, size_bytes, paxos_quorum_write_ns(p));
+}
+
 void lead_start(struct paxos *p, struct ballot ballot, struct slot reported_chosen)
 {
 	CHECK(p->role == PAXOS_CANDIDATE);
@@ -20,6 +32,7 @@ void lead_start(struct paxos *p, struct ballot ballot, struct slot reported_chos
 	p->master.queue_end = &p->master.queue_head;
 	p->master.queue_due_ns = TIME_NEVER;
 	fanout_start(p);
+	lead_start_flows(p);
 	for (uint32_t i = 0; i < p->places.count; i++) {
 		p->peers[i].acked_sent_ns = LEASE_NONE;
 		p->peers[i].refused_since_ns = TIME_NEVER;

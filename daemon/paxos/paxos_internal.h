@@ -257,6 +257,7 @@ struct master {
 	int64_t queue_since_ns; /* when the oldest waiting command came */
 	/* When the first command may wait no longer for others to share its value. */
 	int64_t queue_due_ns;
+	bool has_proposed; /* a command, as opposed to a recovered value */
 
 	struct value *change;    /* change of members to be proposed next; owned */
 	struct slot change_slot; /* slot in which it was proposed; 0: not yet, or it is chosen */
@@ -397,6 +398,7 @@ struct paxos {
 	struct peer peers[MEMBERS_MAX];
 	struct candidate candidate;
 	struct reports reports;
+	struct slot led_from; /* the first slot of this replica's latest mastership */
 	struct master master;
 	struct told told;
 	struct fetch fetch;
@@ -640,6 +642,7 @@ void reports_reset(struct reports *r, struct slot base);
 MUST_USE bool reports_add(struct reports *r, struct slot slot, struct ballot ballot,
 			  struct value *value);
 const struct report *reports_get(const struct reports *r, struct slot slot);
+size_t reports_bytes_from(const struct reports *r, struct slot first);
 void reports_release(struct reports *r);
 
 /* contradiction.c */

@@ -149,10 +149,14 @@ size_t paxos_window_bytes(const struct paxos *p)
 {
 	const int64_t factor = 1 + paxos_quorum_write_ns(p) / OPEN_WRITE_NS;
 	const size_t most_bytes = OPEN_MAX_BYTES * (size_t)time_earlier(factor, OPEN_FACTOR_MAX);
+	/* A successor recovers the open slots without this replica. The extra room for slow disks
+	 * must therefore fit the windows of a quorum of the others. */
+	const bool has_successor = membership_voters(&p->history.now) > 2;
+	const size_t own_bytes = has_successor ? OPEN_MAX_BYTES : most_bytes;
 	int64_t negated[MEMBERS_MAX];
 
 	for (uint32_t i = 0; i < p->places.count; i++)
-		negated[i] = -(int64_t)(i == p->self ? most_bytes
+		negated[i] = -(int64_t)(i == p->self ? own_bytes
 						     : flow_window_bytes(&p->peers[i].flow));
 
 	const size_t quorum_bytes =
@@ -184,6 +188,7 @@ static struct value *proposer_next_value(struct paxos *p)
 	uint32_t taken = 0;
 
 	CHECK(p->master.queue_head != NULL);
+	p->master.has_proposed = true;
 	value_builder_init(&builder);
 	while (p->master.queue_head != NULL && taken++ < BATCH_COMMANDS) {
 		struct command *c = p->master.queue_head;
@@ -261,6 +266,10 @@ static bool queue_waits_for_more(const struct paxos *p, uint64_t in_flight)
 {
 	const size_t limit_bytes = open_limit_bytes(p);
 
+	/* A new master serves only after its first command, so that command shares the disk writes
+	 * of the recovered values. */
+	if (in_flight > 0 && !p->master.has_proposed && p->master.queue_bytes <= FLOW_PACKET_BYTES)
+		return false;
 	if (in_flight > 0 && p->tail_bytes + p->master.queue_head->size_bytes > limit_bytes)
 		return true;
 	if (p->master.queue_bytes >= batch_limit_bytes(limit_bytes) ||

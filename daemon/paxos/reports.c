@@ -43,6 +43,17 @@ const struct report *reports_get(const struct reports *r, struct slot slot)
 	return row->slot.n == 0 ? NULL : row;
 }
 
+size_t reports_bytes_from(const struct reports *r, struct slot first)
+{
+	size_t size_bytes = 0;
+
+	for (uint32_t i = 0; i < r->count; i++) {
+		if (r->rows[i].slot.n >= first.n)
+			size_bytes += value_bytes(r->rows[i].value).size;
+	}
+	return size_bytes;
+}
+
 void reports_release(struct reports *r)
 {
 	for (uint32_t i = 0; i < r->count; i++)

@@ -16,6 +16,8 @@
 
 #include "base/clock.h"
 
+#include <unistd.h>
+
 struct log_work {
 	struct queued_write *batch;
 	struct slot chosen; /* a state waits until the log says that it is chosen */
@@ -287,6 +289,7 @@ static int count_frames(void *context, sqlite3 *db, const char *name, int frames
 	(void)db;
 	(void)name;
 	s->log.wal_frames = frames;
+	s->log.wal_commits++;
 	return SQLITE_OK;
 }
 
@@ -374,12 +377,16 @@ static enum error do_work(struct store *s, const struct log_work *work, char **r
 {
 	struct slot trimmed_before = s->log.tail.trimmed;
 	struct log_batch b = {.durable = s->log.durable, .tail = s->log.tail};
+	const uint64_t commits_before = s->log.wal_commits;
 	int64_t began_ns = clock_now_ns();
 	enum error e = commit_batch(s, work, &b, ret_trouble);
 	int rc;
 
 	if (e != ERROR_OK)
 		return e;
+	/* SQLite skips a commit that changes nothing, but Paxos tests the disk with such writes. */
+	if (b.writes > 0 && !b.promise_changed && s->log.wal_commits == commits_before)
+		store_sync_block(s->directory, &s->log.block_fd);
 	b.took_ns = clock_now_ns() - began_ns;
 	report(s, work, &b, trimmed_before);
 	rc = checkpoint_log(s);
@@ -402,6 +409,7 @@ void *log_thread_main(void *store)
 
 	pthread_setname_np(pthread_self(), "store-log");
 	sqlite3_wal_hook(s->log.db, count_frames, s);
+	s->log.block_fd = -1;
 	for (;;) {
 		struct log_work work = take_work(s);
 		char *trouble = NULL;
@@ -415,6 +423,8 @@ void *log_thread_main(void *store)
 			store_fail(s, e, trouble);
 	}
 	sqlite3_wal_hook(s->log.db, NULL, NULL);
+	if (s->log.block_fd >= 0)
+		close(s->log.block_fd);
 	pthread_mutex_lock(&sh->mutex);
 	sh->log_done = true;
 	pthread_cond_signal(&sh->state_wake);

@@ -1,7 +1,7 @@
 /*
  * Tests whether a directory takes writes. Callers are about to use something up that they get only
  * once, or want to know why SQLite could not write: SQLite says "disk I/O error" also for a full
- * quota, and for a file system that is read-only now.
+ * quota, and for a file system that is read-only now. Others measure how long a write takes.
  */
 #include "store/store_internal.h"
 
@@ -50,4 +50,28 @@ enum error store_probe(const char *directory, char **ret_trouble)
 				  full ? "the disk is full: " : "", why);
 	free(why);
 	return full ? ERROR_STORAGE_FULL : ERROR_STORAGE_IO;
+}
+
+static int open_unnamed(const char *directory)
+{
+	int fd = open(directory, O_WRONLY | O_TMPFILE | O_CLOEXEC, 0600);
+	char *path;
+
+	if (fd >= 0 || (errno != EOPNOTSUPP && errno != EISDIR))
+		return fd;
+	path = mem_format("%s/probe-sync", directory);
+	fd = open(path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+	unlink(path);
+	free(path);
+	return fd;
+}
+
+void store_sync_block(const char *directory, int *fd)
+{
+	static const char block[4096] = {1}; /* some file systems do not store zeros */
+
+	if (*fd < 0)
+		*fd = open_unnamed(directory);
+	if (*fd >= 0 && pwrite(*fd, block, sizeof(block), 0) > 0)
+		(void)fdatasync(*fd);
 }

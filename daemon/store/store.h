@@ -121,6 +121,9 @@ MUST_USE enum error store_prepare(const char *directory, char **ret_trouble);
  * STORAGE_FULL: the disk or a quota is full. STORAGE_IO: any other cause, such as a file system
  * that became read-only. May block for as long as the disk does; any thread may call it. */
 MUST_USE enum error store_probe(const char *directory, char **ret_trouble);
+/* Writes and syncs one block of an unnamed file in the directory. `*fd` is -1 at first, and then
+ * holds the file, which the caller closes. Errors are left for the next real write to report. */
+void store_sync_block(const char *directory, int *fd);
 
 /* Tells whether the directory holds a store, whole or not. */
 bool store_is_there(const char *directory);

@@ -103,6 +103,8 @@ struct log_db {
 	bool unsure; /* ... because the disk may have gone back */
 	int wal_frames;
 	int wal_retained;       /* as last given to wal_retain() */
+	uint64_t wal_commits;   /* transactions that wrote to the WAL */
+	int block_fd;           /* for store_sync_block() */
 	struct budget budget;   /* the log thread's copy */
 	struct slot replicated; /* likewise */
 	bool vacuums;

@@ -22,7 +22,7 @@ from lib import java_programs
 
 from deployment import Deployment
 from ledger import Ledger
-from script import GATEWAY_OUTAGES, SLOW_QUORUM
+from script import GATEWAY_OUTAGES
 from timeline import PATIENCE_S, Timeline
 
 LANGUAGES = "c", "python", "go", "java"
@@ -197,10 +197,6 @@ class Tenants:
                     if status == 200:
                         return body
                     assert status == 503, f"{method} returned {status}: {body}"
-                    # With slow disks, two elections in a row can outlast the gateway's timeout.
-                    if self.timeline.overlaps(began, time.monotonic(), SLOW_QUORUM):
-                        time.sleep(0.1)
-                        continue
                 except (OSError, http.client.HTTPException) as error:
                     body = repr(error)
                 self.check_gateway_outage(began, f"{method} failed with {body}", gateway.name)

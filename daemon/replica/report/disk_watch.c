@@ -1,7 +1,5 @@
 #include "replica/report/disk_watch.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -10,6 +8,7 @@
 #include "base/clock.h"
 #include "base/os/thread.h"
 #include "base/time.h"
+#include "store/store.h"
 
 #define SYNC_EVERY_NS (2 * NS_PER_S)
 /* Age from which an unfinished write counts as a measurement. */
@@ -37,29 +36,11 @@ static void unref(struct idle_sync *s)
 	free(s);
 }
 
-static int open_unnamed(const char *directory)
-{
-	int fd = open(directory, O_WRONLY | O_TMPFILE | O_CLOEXEC, 0600);
-	char *path;
-
-	if (fd >= 0 || (errno != EOPNOTSUPP && errno != EISDIR))
-		return fd;
-	path = mem_format("%s/probe-sync", directory);
-	fd = open(path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
-	unlink(path);
-	free(path);
-	return fd;
-}
-
 static void *sync_main(void *sync)
 {
-	static const char block[4096] = {1}; /* some file systems do not store zeros */
 	struct idle_sync *s = sync;
 
-	if (s->fd < 0)
-		s->fd = open_unnamed(s->directory);
-	if (s->fd >= 0 && pwrite(s->fd, block, sizeof(block), 0) > 0)
-		(void)fdatasync(s->fd);
+	store_sync_block(s->directory, &s->fd);
 	s->ended_ns = clock_now_ns();
 	atomic_store(&s->done, true);
 	unref(s);

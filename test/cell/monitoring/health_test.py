@@ -1,5 +1,6 @@
 """What operators see of a cell that is slow, partitioned or not committing."""
 import json
+import os
 import subprocess
 import urllib.error
 
@@ -71,6 +72,25 @@ def hung_disks_in_an_idle_cell():
             c.wait_logged(i, line)
             assert c.log(i).count(line) == 1, c.log(i)
         c.kill(*hung)
+
+
+@case
+def hung_disk_of_an_idle_master():
+    """the master's disk hangs, and nobody writes: the master reports it, and hands over"""
+    with GrayCell(3, peer_links=False, lease_ms=cells.LEASE_MS) as c:
+        c.settle()
+        master = c.wait_master()
+
+        def writes():
+            return browser.metrics(c, master)["chubby_log_sync_seconds_count"]
+        before = writes()
+        cells.wait_for("test writes that have nothing left to store", lambda: writes() > before + 4)
+        c.set_sync_time(600, master)
+        c.wait_master(other_than=master)
+        cells.wait_for("the health check to fail", lambda: check(c, master, "/healthz")[0] == 503)
+        r = c.chubby("handover", "to", str(master), check=False)
+        assert r.returncode == os.EX_TEMPFAIL and "chubby locks" not in r.stderr, r
+        c.kill(master)
 
 
 @case

@@ -14,6 +14,7 @@ from lib.cases import case, long_case
 from lib.cell import CHUBBY, wait_for
 from lib.gray import GrayCell
 from lib.steady import no_election
+from writer import Writer
 
 ROUNDS = cases.option("rounds", 10 if cases.LONG else 1)
 SECONDS = cases.option("seconds", 600 if cases.LONG else 8)
@@ -63,6 +64,27 @@ def replace_masters(remove, sync_s, everywhere):
               f"a master after {' '.join(f'{t:.2f}' for t in times)} s (limit {limit_s:g} s); "
               f"the bystander waited up to {bystander.longest_wait():.2f} s")
         cases.within(limit_s, max(times), "replacing the master")
+
+
+def replace_busy_master(remove):
+    """The limit is the outage that a holder with the default session lease always survives."""
+    with GrayCell(5, peer_links=False) as c:
+        master = c.wait_whole()
+        bystander, writer = Bystander(c), Writer(c, 240, 250_000, at_once=32)
+        c.set_sync_time(0.3)
+        writer.begin()
+        wait_for("the windows to reach their full size",
+                 lambda: os.path.getsize(f"{c.directory(master)}/log.db") > 16 << 20, PATIENCE_S)
+        began = time.monotonic()
+        remove(c, master)
+        c.wait_master(other_than=master)
+        took = time.monotonic() - began
+        assert writer.process.poll() is None, "the writes ended too early"
+        bystander.check(PATIENCE_S)
+        c.heal()
+        writer.run()
+        print(f"{remove.__name__} during bulk writes: a master after {took:.2f} s")
+        cases.within(4.5, took, "replacing the master")
 
 
 def stays(sync_s):
@@ -127,6 +149,12 @@ def killed_300ms_all():
     replace_masters(kill, 0.3, everywhere=True)
 
 
+@case
+def killed_300ms_busy():
+    """the same holds while another client writes large files as fast as it can"""
+    replace_busy_master(kill)
+
+
 @long_case
 def killed_300ms_one():
     """with syncs of 300 ms at one replica, a killed master is replaced, and no lock is lost"""
@@ -149,6 +177,12 @@ def killed_1s_one():
 def handover_300ms_all():
     """with syncs of 300 ms at all replicas, the master hands over, and no lock is lost"""
     replace_masters(hand_over, 0.3, everywhere=True)
+
+
+@long_case
+def handover_300ms_busy():
+    """the same holds while another client writes large files as fast as it can"""
+    replace_busy_master(hand_over)
 
 
 @long_case

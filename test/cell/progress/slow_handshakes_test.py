@@ -121,11 +121,12 @@ def cpu_quota():
         share = 2 * (sum(map(cpu_seconds, pids)) - before) / 5 / len(pids)
         quotas = [stack.enter_context(CpuQuota(pid, share)) for pid in pids]
         lock(c)
+        failures = [f"net: cannot reach replica {i}" for i in (1, 2, 3)]
+        earlier = {line: c.log(5).count(line) for line in failures}
         for quota in quotas[:3]:
             quota.frozen = True
-        for i in 1, 2, 3:
-            c.wait_logged(5, f"net: lost replica {i}")
-        time.sleep(1)
+        for line in failures:
+            c.wait_logged(5, line, earlier[line] + 1)
         for quota in quotas:
             quota.frozen = False
         began = time.monotonic()

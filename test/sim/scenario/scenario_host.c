@@ -233,7 +233,16 @@ static bool disk(struct sim_scenario *s, struct words *t)
 {
 	int64_t span_ns = HANG_DEFAULT_NS;
 	struct host *h;
+	uint32_t hosts;
 
+	if (words_next_is(t, "slow")) {
+		if (!words_hosts(s, t, &hosts) || !words_time(t, &span_ns))
+			return false;
+		for (uint32_t i = 0; i < s->world->host_count; i++)
+			if ((hosts >> i & 1) != 0)
+				s->world->hosts[i].disk.delay_ns = span_ns;
+		return true;
+	}
 	if (words_next_is(t, "hang")) {
 		if (!words_host(s, t, &h) || (words_next_is(t, "for") && !words_time(t, &span_ns)))
 			return false;

@@ -84,6 +84,7 @@ static void sync_begin(struct host *h)
 		end_ns += rng_between(&w->disk_rng, 0, 100 * NS_PER_MS);
 	end_ns += sim_gray_write_ns(h, !ballot_equal(d->durable.promised,
 						     d->queue[d->queued - 1].durable.promised));
+	end_ns += d->delay_ns;
 	if (end_ns < d->slow_until_ns)
 		end_ns = d->slow_until_ns;
 	d->under_way = d->queued;
@@ -96,6 +97,7 @@ void sim_disk_calm(struct host *h)
 	bool hangs = d->slow_until_ns > h->world->now_ns || h->world->gray != NULL;
 
 	d->slow_until_ns = 0;
+	d->delay_ns = 0;
 	d->unreadable_until_ns = 0;
 	if (hangs && d->under_way > 0)
 		sync_ends_at(h, h->world->now_ns);

@@ -69,7 +69,8 @@ struct sim_disk {
 	/* Numbers of this process's writes: queued, durable, reported to paxos. */
 	uint64_t submitted, synced, reported;
 	int64_t slow_until_ns;
-	uint64_t ends; /* number of the event that ends the running sync */
+	int64_t delay_ns; /* that a scenario adds to each write */
+	uint64_t ends;    /* number of the event that ends the running sync */
 	/* The log ended in a torn write, and others have not made up for it yet. */
 	bool doubtful;
 	bool unsure;           /* power failed, so that any write may be gone; likewise */

@@ -173,6 +173,91 @@ static void test_window_follows_the_bandwidth(void **state)
 	assert_int_equal(flow_window_bytes(&f), FLOW_WINDOW_MAX_BYTES);
 }
 
+static size_t first_window_bytes(size_t recovered_bytes, int64_t write_ns)
+{
+	struct flow f;
+
+	flow_start(&f, 60 * NS_PER_S, recovered_bytes, write_ns);
+	flow_sent(&f, 60 * NS_PER_S, FLOW_BULK, (struct slot){1}, 1000);
+	return flow_window_bytes(&f);
+}
+
+static void test_only_recovery_on_slow_disks_widens_the_first_window(void **state)
+{
+	const size_t usual_bytes = flow_window_bytes(&(struct flow){0});
+
+	assert_int_equal(first_window_bytes(0, NS_PER_S), usual_bytes);
+	assert_int_equal(first_window_bytes(3000000, 10 * NS_PER_MS), usual_bytes);
+	assert_int_equal(first_window_bytes(3000000, 80 * NS_PER_MS), 1000000);
+	assert_int_equal(first_window_bytes(3000000, NS_PER_S), 3000000);
+}
+
+static bool loses_answers(struct net *n, uint32_t from, uint32_t to, const struct paxos_message *m)
+{
+	return m->kind == PAXOS_ACCEPTED;
+}
+
+/* The masters take turns, because none can commit the value. */
+static void test_master_sends_the_same_burst_only_once(void **state)
+{
+	static const uint8_t large[600000];
+	struct net *n = started(3, 1);
+	uint32_t master = net_master(n), terms[4] = {0};
+
+	terms[master] = 1;
+	n->disk_low_ns = n->disk_high_ns = 100 * NS_PER_MS;
+	n->lose = loses_answers;
+	assert_int_equal(paxos_propose(n->nodes[master].p, net_local_ns(n, master),
+				       (struct bytes){large, sizeof(large)}),
+			 ERROR_OK);
+	net_collect(n, master);
+	for (int changes = 0; changes < 4;) {
+		assert_true(n->now_ns < 600 * NS_PER_S);
+		for (uint32_t i = 0; i < 9; i++)
+			paxos_set_peer_write(n->nodes[i / 3 + 1].p, (struct replica_id){i % 3 + 1},
+					     n->disk_low_ns);
+		net_run(n, NET_HEARTBEAT_NS);
+		if (net_master(n) == 0 || net_master(n) == master)
+			continue;
+		master = net_master(n);
+		changes++;
+		terms[master]++;
+		assert_int_equal(paxos_window_bytes(n->nodes[master].p) >= sizeof(large),
+				 terms[master] == 1);
+	}
+	net_free(n);
+}
+
+/* Returns the master's window after a burst on slow disks, which so many followers miss. */
+static size_t window_after_burst(uint32_t missing)
+{
+	static const uint8_t large[400000];
+	struct net *n = started(5, 1);
+	const uint32_t master = net_master(n);
+	struct paxos *p = n->nodes[master].p;
+
+	n->disk_low_ns = n->disk_high_ns = 50 * NS_PER_MS;
+	n->latency_high_ns = n->latency_low_ns;
+	for (uint32_t i = 0; i < missing; i++)
+		net_isolate(n, (master + i) % 5 + 1, true);
+	for (int i = 0; i < 30; i++)
+		assert_int_equal(paxos_propose(p, net_local_ns(n, master),
+					       (struct bytes){large, sizeof(large)}),
+				 ERROR_OK);
+	net_collect(n, master);
+	net_run(n, 2 * NS_PER_S);
+
+	const size_t size_bytes = paxos_window_bytes(p);
+	net_free(n);
+	return size_bytes;
+}
+
+static void test_open_slots_fit_the_quorum_of_a_successor(void **state)
+{
+	assert_int_equal(window_after_burst(1), 4 << 20);
+	assert_int_equal(window_after_burst(2), 1 << 20);
+}
+
 static void test_only_small_commands_travel_with_heartbeats(void **state)
 {
 	const struct flow f = {0};
@@ -192,6 +277,9 @@ int main(void)
 		cmocka_unit_test(test_candidate_fetches_from_a_peer_that_promised),
 		cmocka_unit_test(test_only_small_commands_travel_with_heartbeats),
 		cmocka_unit_test(test_window_follows_the_bandwidth),
+		cmocka_unit_test(test_only_recovery_on_slow_disks_widens_the_first_window),
+		cmocka_unit_test(test_master_sends_the_same_burst_only_once),
+		cmocka_unit_test(test_open_slots_fit_the_quorum_of_a_successor),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
