@@ -10,7 +10,7 @@ from lib.cell import BUILD, TOP
 PLANTED = f"{BUILD}/test/rehearsal/planted"
 
 
-def fails_with(bugs, reason):
+def fails_with(bugs, misbehaviour, reason):
     subprocess.run([f"{TOP}/test/chaos/plant", bugs, PLANTED], check=True)
     with tempfile.TemporaryDirectory() as room:
         r = subprocess.run(
@@ -21,15 +21,18 @@ def fails_with(bugs, reason):
     if r.returncode == 77:
         raise cases.Skipped("the rehearsal cannot run here")
     assert r.returncode == 1 and re.search(f"(?s)FAILED: .*({reason})", r.stdout)
+    before_failure = r.stdout.partition("FAILED: ")[0]
+    assert f"neighbour: {misbehaviour}" in before_failure, \
+        f"the rehearsal failed before the first {misbehaviour}, so the planted bug is not the cause"
 
 
 @case
 def flow_control():
     """without flow control, a write flood on slow disks or links harms the other tenants"""
-    fails_with("435,436", "has lost|latency: only|lost its lock|a limit is reached")
+    fails_with("435,436", "write flood", "has lost|latency: only|lost its lock|a limit is reached")
 
 
 @case
 def capacity():
     """without the capacity check, the neighbour leaves no room for the other tenants"""
-    fails_with("535", "by itself, with status|disk is full|exceed its capacity")
+    fails_with("535", "full cell", "by itself, with status|disk is full|exceed its capacity")
