@@ -385,8 +385,14 @@ struct sim_net {
 	uint32_t loss_ppm, duplicate_ppm, slow_ppm;
 	uint16_t cut[MEMBERS_MAX][MEMBERS_MAX]; /* [from][to]: how many cuts block the link */
 	uint64_t cuts;
+	uint32_t thin; /* bits of the hosts whose links a scenario has limited */
+	/* When each connection has sent all that it was given: [from][to][is bulk]. */
+	int64_t free_ns[MEMBERS_MAX][MEMBERS_MAX][2];
 };
 
+/* Queues a message on a link that takes byte_ns per byte. Returns the time until it is sent. */
+int64_t sim_net_queue(struct host *from, struct host *to, bool is_bulk, size_t size_bytes,
+		      int64_t byte_ns);
 void sim_net_send(struct host *from, struct replica_id to, const struct paxos_message *m,
 		  bool is_long);
 struct sim_peer_frame {

@@ -6,7 +6,6 @@
 
 #define SYNC_MAX_NS (2 * NS_PER_S)
 #define BYTE_MAX_NS 1600 /* 10 Mbit/s, shared by two links */
-#define HEADER_BYTES 200
 /* The store's checkpoint adds three syncs to a write now and then. */
 #define CHECKPOINT_PPM 20000
 
@@ -169,29 +168,20 @@ static bool is_lost(struct rng *rng, const struct gray_host *f, size_t limit_byt
 	return limit_bytes != 0 && size_bytes > limit_bytes && rng_chance(rng, f->loss_ppm);
 }
 
-/* The two connections of a link share its bandwidth equally, and each is a queue. */
 int64_t sim_gray_transmit(struct host *from, struct host *to, bool is_bulk, size_t size_bytes)
 {
-	const int64_t now_ns = from->world->now_ns;
 	struct sim_gray *g = from->world->gray;
 
 	if (g == NULL)
 		return 0;
 
 	const struct gray_host *a = &g->hosts[from->index], *b = &g->hosts[to->index];
-	int64_t *free_ns = g->free_ns[from->index][to->index];
-	const int64_t begins_ns = time_later(now_ns, free_ns[is_bulk]);
-	const int64_t takes_ns = (int64_t)(size_bytes + HEADER_BYTES) *
-				 time_later(a->byte_ns, b->byte_ns);
-	const int64_t shared_ns = time_earlier(takes_ns,
-					       time_later(free_ns[!is_bulk] - begins_ns, 0));
 
 	if (is_lost(&g->rng, a, a->sends_bytes, size_bytes) ||
 	    is_lost(&g->rng, b, b->takes_bytes, size_bytes))
 		return -1;
 	if (size_bytes > PAXOS_BULK_BYTES)
 		g->received_bytes[to->index] += size_bytes;
-	free_ns[is_bulk] = begins_ns + takes_ns + shared_ns;
-	free_ns[!is_bulk] += shared_ns;
-	return free_ns[is_bulk] - now_ns + time_later(a->delay_ns, b->delay_ns);
+	return sim_net_queue(from, to, is_bulk, size_bytes, time_later(a->byte_ns, b->byte_ns)) +
+	       time_later(a->delay_ns, b->delay_ns);
 }

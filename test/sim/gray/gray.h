@@ -66,8 +66,6 @@ struct sim_gray {
 	struct rng rng;
 	struct gray_host hosts[MEMBERS_MAX];
 	int64_t episode_ns, next_episode_ns, next_kill_ns;
-	/* When each connection has sent all that it was given: [from][to][is bulk]. */
-	int64_t free_ns[MEMBERS_MAX][MEMBERS_MAX][2];
 
 	struct gray_host before[MEMBERS_MAX]; /* the previous episode, whose effects last a while */
 	int64_t disrupted_ns, outage_until_ns;

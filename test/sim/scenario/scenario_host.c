@@ -346,6 +346,8 @@ bool sim_scenario_host_command(struct sim_scenario *s, struct words *t)
 		return call(s, t);
 	if (words_next_is(t, "cut"))
 		return cut(s, t);
+	if (words_next_is(t, "thin"))
+		return words_hosts(s, t, &s->world->net.thin);
 	if (words_next_is(t, "unreached"))
 		return unreached(s, t);
 	if (words_next_is(t, "misconfigured"))

@@ -8,6 +8,9 @@
 
 #include <string.h>
 
+#define HEADER_BYTES 200
+#define THIN_BYTE_NS 800 /* 10 Mbit/s */
+
 /* How many messages in a million are encoded and decoded, to exercise the codec. */
 #define CODEC_PPM 10000
 /* A connection takes three round trips: TCP, TLS, and the hellos. */
@@ -83,6 +86,30 @@ static void deliver(struct host *from, struct host *to, const struct paxos_messa
 					.payload = copy});
 }
 
+/* The two connections of a link share its bandwidth equally, and each is a queue. */
+int64_t sim_net_queue(struct host *from, struct host *to, bool is_bulk, size_t size_bytes,
+		      int64_t byte_ns)
+{
+	const int64_t now_ns = from->world->now_ns;
+	int64_t *free_ns = from->world->net.free_ns[from->index][to->index];
+	const int64_t begins_ns = time_later(now_ns, free_ns[is_bulk]);
+	const int64_t takes_ns = (int64_t)(size_bytes + HEADER_BYTES) * byte_ns;
+	const int64_t shared_ns = time_earlier(takes_ns,
+					       time_later(free_ns[!is_bulk] - begins_ns, 0));
+
+	free_ns[is_bulk] = begins_ns + takes_ns + shared_ns;
+	free_ns[!is_bulk] += shared_ns;
+	return free_ns[is_bulk] - now_ns;
+}
+
+/* Returns the delay that a degraded link adds to a message, or -1 if the message is lost. */
+static int64_t transmit(struct host *from, struct host *to, bool is_bulk, size_t size_bytes)
+{
+	if ((from->world->net.thin & (1u << from->index | 1u << to->index)) != 0)
+		return sim_net_queue(from, to, is_bulk, size_bytes, THIN_BYTE_NS);
+	return sim_gray_transmit(from, to, is_bulk, size_bytes);
+}
+
 void sim_net_send(struct host *from, struct replica_id to_id, const struct paxos_message *m,
 		  bool is_long)
 {
@@ -102,7 +129,7 @@ void sim_net_send(struct host *from, struct replica_id to_id, const struct paxos
 		return;
 	if (!w->calm && rng_chance(&w->net_rng, w->net.loss_ppm))
 		return;
-	queued_ns = sim_gray_transmit(from, to, is_long, paxos_message_value_bytes(m));
+	queued_ns = transmit(from, to, is_long, paxos_message_value_bytes(m));
 	if (queued_ns < 0)
 		return;
 	queued_ns += sim_line_takes_ns(w, from->index, to->index, is_long,
@@ -186,7 +213,7 @@ void sim_net_send_peer_message(struct host *from, const struct engine_peer_messa
 		return;
 	if (l->kind == PEER_GOSSIP && !w->calm && rng_chance(&w->net_rng, w->net.loss_ppm))
 		return;
-	queued_ns = sim_gray_transmit(from, to, l->kind != PEER_GOSSIP, peer_message_bytes(l));
+	queued_ns = transmit(from, to, l->kind != PEER_GOSSIP, peer_message_bytes(l));
 	if (queued_ns < 0)
 		return;
 	sim_hash(w, from->index << 8 | to->index, l->kind, 0);
@@ -356,6 +383,7 @@ void sim_net_heal(struct world *w, uint64_t cut)
 void sim_net_calm(struct world *w)
 {
 	memset(w->net.cut, 0, sizeof(w->net.cut));
+	w->net.thin = 0;
 	for (uint32_t a = 0; a < w->host_count; a++)
 		for (uint32_t b = a + 1; b < w->host_count; b++)
 			connect(w, a, b);
