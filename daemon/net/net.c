@@ -209,8 +209,10 @@ enum error net_open(const struct net_config *config, struct net **ret_net, char 
 
 	if (e != ERROR_OK)
 		return e;
-	/* gRPC's threads inherit the mask: signals stay with the program's own. */
+	/* gRPC's threads inherit the mask: signals stay with the program's own. A blocked SIGSEGV
+	 * would kill without running the handler of fatal_signal_report_no_memory(). */
 	sigfillset(&all);
+	sigdelset(&all, SIGSEGV);
 	CHECK(pthread_sigmask(SIG_SETMASK, &all, &before) == 0);
 	n = net_alloc(config);
 	e = tls_ports_open(config->tls, config->tls_peer, &n->tls, ret_trouble);

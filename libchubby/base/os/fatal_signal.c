@@ -33,7 +33,7 @@ void fatal_signals_init(void)
 	}
 }
 
-/* The default action is already restored, so a real fault repeats and kills after the return. */
+/* Stays installed while it reports, because another thread may run out of memory too. */
 static void on_segfault(int number, siginfo_t *info, void *context)
 {
 	static const char text[] = "FATAL out of memory: an allocation failed in a library\n";
@@ -47,12 +47,13 @@ static void on_segfault(int number, siginfo_t *info, void *context)
 		(void)written;
 		abort();
 	}
+	/* Any other fault repeats after the return, and then kills. */
+	signal(number, SIG_DFL);
 }
 
 void fatal_signal_report_no_memory(void)
 {
-	const struct sigaction action = {.sa_sigaction = on_segfault,
-					 .sa_flags = (int)(SA_SIGINFO | SA_RESETHAND)};
+	const struct sigaction action = {.sa_sigaction = on_segfault, .sa_flags = SA_SIGINFO};
 	struct sigaction before;
 
 	if (sigaction(SIGSEGV, NULL, &before) == 0 && before.sa_handler == SIG_DFL)

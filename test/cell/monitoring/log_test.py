@@ -1,7 +1,9 @@
 """The log of a replica as operators read it: its form, the story of an election, what slow changes
 waited for, and settings that are read again while it runs. And `chubbyd run --check`."""
+import contextlib
 import json
 import os
+import pathlib
 import re
 import shutil
 import signal
@@ -288,3 +290,20 @@ def without_a_disk():
                 assert p.wait(30) == -signal.SIGTERM
             finally:
                 p.kill()
+
+
+@case
+def out_of_memory_in_any_thread():
+    """the network threads can run the SIGSEGV handler that logs a failed allocation in gRPC"""
+    def masks():
+        found = []
+        for thread in pathlib.Path(f"/proc/{c.pid(1)}/task").iterdir():
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                found += re.findall(r"(?s)^Name:\tdefault-executo.*SigBlk:\t(\w+)",
+                                    (thread / "status").read_text())
+        return [int(mask, 16) for mask in found]
+
+    with cells.Cell(1) as c:
+        for mask in cells.wait_for("a thread of gRPC", masks):
+            assert mask & 1 << signal.SIGTERM - 1, hex(mask)
+            assert not mask & 1 << signal.SIGSEGV - 1, hex(mask)
