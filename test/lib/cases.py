@@ -6,11 +6,12 @@
         with Cell(3) as c:
             ...
 
-Cases run in the order of their file. Outside the nightly mode nothing depends on luck: seed() is
-fixed, and a timeout only finds a hang. within() and bound() take the bounds on times.
+Cases run in the order of their file. By default nothing depends on luck: seed() is fixed, and a
+timeout only finds a hang. within() and bound() take the bounds on times.
 
 Environment:
-  CHUBBY_TEST_NIGHTLY=1   seeds are random, bounds on times hold, and nightly cases run too
+  CHUBBY_TEST_RELEASE=1   the release gate: bounds on times hold, and nightly cases run too
+  CHUBBY_TEST_NIGHTLY=1   the soak tests: the same, with random seeds and larger workloads
   CHUBBY_TEST_LONG=1      tests repeat more, and their long cases run too
   CI=true                 a case fails if it would be skipped for want of a program
 """
@@ -26,8 +27,15 @@ import types
 from typing import Any, Callable, ContextManager, NoReturn
 
 NIGHTLY = os.environ.get("CHUBBY_TEST_NIGHTLY") == "1"
+RELEASE = NIGHTLY or os.environ.get("CHUBBY_TEST_RELEASE") == "1"
 LONG = os.environ.get("CHUBBY_TEST_LONG") == "1"
 HANG_S = 30.0  # What has not happened by then will not happen.
+
+# curl and its relatives would send local requests to a configured proxy. Downloads still need it.
+UNPROXIED = os.environ.get("no_proxy") or os.environ.get("NO_PROXY") or "localhost"
+if UNPROXIED != "*":
+    os.environ["no_proxy"] = os.environ["NO_PROXY"] = ",".join(
+        dict.fromkeys([*UNPROXIED.split(","), "localhost", "127.0.0.1", "::1"]))
 
 # These are between this module and the runner.
 OPTIONS: dict[str, str] = {}
@@ -49,9 +57,9 @@ def long_case(function: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def nightly_case(function: Callable[..., Any]) -> Callable[..., Any]:
-    """Marks a slow variant of what CI tests elsewhere. Unlike a long case, it also runs with
-    CHUBBY_TEST_NIGHTLY=1, so it does not need a separate Meson test."""
-    return case(function, is_long=not NIGHTLY)
+    """Marks a slow variant of what CI tests elsewhere. Unlike a long case, it also runs in
+    the release gate and the soak tests, so it does not need a separate Meson test."""
+    return case(function, is_long=not RELEASE)
 
 
 def share(context: Callable[[], ContextManager[Any]]) -> Callable[[], ContextManager[Any]]:
@@ -72,10 +80,13 @@ def side_by_side(at_once: int) -> None:
     shared.at_once = at_once
 
 
-def option(name: str, default: Any, nightly: Any = None) -> Any:
-    """Returns the value of `--name VALUE`. The nightly mode may have a larger default. A test asks
-    for its options when it is imported."""
+def option(name: str, default: Any, nightly: Any = None, release: Any = None) -> Any:
+    """Returns the value of `--name VALUE`. `nightly` is a larger default for the soak tests.
+    `release` also applies to the release gate, for a time bound that is stated for this size. A
+    test asks for its options when it is imported."""
     KNOWN_OPTIONS.add(name)
+    if RELEASE and release is not None:
+        default = release
     if NIGHTLY and nightly is not None:
         default = nightly
     return type(default)(OPTIONS.get(name, default))
@@ -85,6 +96,13 @@ def run_again(**environment: str) -> int:
     """Runs the same cases in another process, which reports them. Returns its exit status."""
     return subprocess.run([sys.executable, *sys.argv], env=dict(os.environ, **environment),
                           stdout=REPORT_FD, check=False).returncode
+
+
+def violated(evidence: Any) -> str:
+    """Returns the message of a failed safety check, such as two holders, a lost write or a stale
+    read: `assert holders <= 1, cases.violated(holders)`. test/run never excuses such a failure as
+    flaky, so a check that a slow machine can fail must not use this."""
+    return f"VIOLATED {evidence}"
 
 
 # ---- luck ----------------------------------------------------------------------------------------
@@ -97,13 +115,13 @@ def seed() -> int:
 
 
 def within(limit_s: float, took_s: float, what: str) -> None:
-    """States a bound on a measured time. Only the nightly mode holds a test to it."""
-    assert took_s <= limit_s or not NIGHTLY, f"{what} took {took_s:.2f} s, more than {limit_s:g} s"
+    """States a bound on a measured time. Only the gate and the soak tests enforce it."""
+    assert took_s <= limit_s or not RELEASE, f"{what} took {took_s:.2f} s, more than {limit_s:g} s"
 
 
 def bound(limit_s: float, hang_s: float = HANG_S) -> float:
-    """Returns a timeout that is a bound in the nightly mode, and otherwise only finds a hang."""
-    return limit_s if NIGHTLY else hang_s
+    """Returns a timeout that is a bound where bounds are enforced, and otherwise finds a hang."""
+    return limit_s if RELEASE else hang_s
 
 
 class Late(AssertionError):
