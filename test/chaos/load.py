@@ -17,6 +17,7 @@ import subprocess
 import threading
 import time
 
+from lib import cases
 from lib import cell as cells
 from lib import dead_client
 from lib import lock_holder
@@ -197,16 +198,17 @@ class Deaths:
         what = f"session {holder.session()}, then session {waiter.session()}"
         early = lease_end + LOCK_DELAY_S * dead_client.LOCK_DELAY_OF - got
         if early > 0:
-            self.complaints.append(f"{what}: granted {early:.2f} s before lease and lock-delay "
-                                   f"were over")
+            self.complaints.append(cases.violated(
+                f"{what}: granted {early:.2f} s before lease and lock-delay were over"))
         if lock_holder.token_of(after) <= lock_holder.token_of(before):
-            self.complaints.append(f"{what}: the token did not grow")
+            self.complaints.append(cases.violated(f"{what}: the token did not grow"))
         gone = [s.ended / 1e9 for s in list(self.sampler.samples[-4000:])
                 if s.lock == lock_holder.LOCK and s.began / 1e9 > asked and
                 not any(session == holder.session() for session, _, _ in s.holders)]
         if gone and gone[0] < lease_end:
-            self.complaints.append(f"{what}: the session of the first was over "
-                                   f"{lease_end - gone[0]:.2f} s before its lease")
+            self.complaints.append(cases.violated(
+                f"{what}: the session of the first was over {lease_end - gone[0]:.2f} s before its "
+                f"lease"))
 
     def stop(self):
         self.over.set()

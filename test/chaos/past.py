@@ -22,6 +22,8 @@ import random
 from collections.abc import Callable, Iterable
 from typing import Any
 
+from lib import cases
+
 Hold = dict[str, Any]           # an element of `holds` in the JSON of `chubby history`
 Span = tuple[float, float]
 # The cell cuts its times to milliseconds, and two clocks are never read at the same instant.
@@ -111,7 +113,7 @@ class Lock:
             if left and left[0]["token"] == record.token:
                 self.judge(record, left.popleft())
             else:
-                self.complain(f"the history lacks a grant: {record}")
+                self.complain(cases.violated(f"the history lacks a grant: {record}"))
             given_up = []
         for hold in left:
             # A client may disconnect before its library has released a last, unwanted grant.
@@ -123,7 +125,8 @@ class Lock:
         if given_up:
             self.judge(given_up.pop(0), hold)
         else:
-            self.complain(f"the history has a hold twice, or one that no client asked for: {hold}")
+            self.complain(cases.violated(
+                f"the history has a hold twice, or one that no client asked for: {hold}"))
 
     def judge(self, record: Record, hold: Hold) -> None:
         record = self.narrowed(record, hold["token"])

@@ -13,6 +13,7 @@ import sys
 import threading
 import time
 
+from lib import cases
 from lib import cell as cells
 import world
 
@@ -254,6 +255,7 @@ class Monitor(threading.Thread):
         self.seen = {}              # revision -> (digest, replica)
         self.compared = 0
         self.lost = set()
+        self.excused = set()        # lost during a fault, and perhaps only slow to return
         self.complaints = []
 
     def run(self):
@@ -278,16 +280,21 @@ class Monitor(threading.Thread):
             if other != r["id"]:
                 self.compared += 1
             if digest != r["digest"]:
-                self.complaints.append(f"at revision {r['revision']} the digest of replica "
-                                       f"{other} is {digest}, that of {r['id']} {r['digest']}")
+                self.complaints.append(cases.violated(
+                    f"at revision {r['revision']} the digest of replica {other} is {digest}, that "
+                    f"of {r['id']} {r['digest']}"))
 
     def notice_loss(self, r):
         """No disk here lies: whoever misses what it wrote did not see to it that it stays. (A
         replica that could not read everything, because of a fault, takes it for lost, too.)"""
-        if r["state"] == "lost" and r["id"] not in self.lost and \
-                time.monotonic() > self.c.all[r["id"]].excused_until:
-            self.lost.add(r["id"])
-            self.complaints.append(f"replica {r['id']} lost its memory: {r.get('trouble')}")
+        if r["state"] != "lost" or r["id"] in self.lost:
+            return
+        if time.monotonic() <= self.c.all[r["id"]].excused_until:
+            self.excused.add(r["id"])
+            return
+        self.lost.add(r["id"])
+        text = f"replica {r['id']} lost its memory: {r.get('trouble')}"
+        self.complaints.append(text if r["id"] in self.excused else cases.violated(text))
 
     def stop(self):
         self.over.set()

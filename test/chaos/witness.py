@@ -10,6 +10,7 @@ import threading
 import time
 from typing import Any
 
+from lib import cases
 from lib import cell as cells
 from lib import lock_holder
 from lib import storm_check
@@ -177,5 +178,7 @@ class Witness:
         self.told = (f"history: {ends}; {mistimed} holds have the time of a wrong clock\n"
                      f"     who --at: {tally['judged']} moments judged, {tally['proven']} of them "
                      f"with a proven holder; {tally['unclear']} more left out for wrong clocks")
+        for lock in locks:      # Only the first complaints are shown.
+            lock.complaints.sort(key=lambda text: cases.violated("") not in text)
         return self.complaints + [f"history: {text}" for lock in locks
                                   for text in lock.complaints[:storm_check.MOST]]

@@ -126,7 +126,7 @@ def long_outage(command):
         d.unlock("a")
         rival.end()
         assert [d.granted("b")] == s.tokens()
-        assert d.lock("c", PATH + "-other") > token
+        assert d.lock("c", PATH + "-other") > token, cases.violated("the token did not grow")
 
 
 @case
@@ -145,7 +145,7 @@ def cut_off(command):
         d.unlock("a")
         assert s.tokens() == [token]
         rival.end()
-        assert d.lock("b") > token
+        assert d.lock("b") > token, cases.violated("the token did not grow")
 
 
 @case
@@ -461,7 +461,8 @@ def many_waiters(command):
         last = 0
         for _ in range(300):
             name, what, token = d.take(None, "granted", "failed")
-            assert what == "granted" and int(token) > last, (name, what, token)
+            assert what != "granted" or int(token) > last, cases.violated("the token did not grow")
+            assert what == "granted", (what, token)
             never(d.said(None, "granted"), "two hold the lock")
             last = int(token)
             d.send("unlock", name)

@@ -47,6 +47,8 @@ def assert_found(client, finder, file, old, new):
             [sys.executable, f"{TOP}/test/cell/run", file_of(finder), finder,
              "--client", client, "--source", f"{room}/source"], capture_output=True, text=True,
             env=dict(os.environ, TMPDIR=room, CHUBBY_TEST_NIGHTLY="0"), check=False)
+    # A planted bug must not look like a real one to test/run.
+    r.stdout = r.stdout.replace(cases.violated(""), "")
     if skipped := re.search(r"# SKIP (.*)", r.stdout):
         raise cases.Skipped(skipped[1])
     # A client that does not build, or does not start, proves nothing.

@@ -28,7 +28,7 @@ class Unsafe(AssertionError):
 
 def never(is_so, what):
     if is_so:
-        raise Unsafe(what)
+        raise Unsafe(cases.violated(what))
 
 
 class Program:

@@ -146,5 +146,6 @@ def spring():
         c.fail_over()
         wait_for_runs()
         seen = periods()
+        assert len(set(seen)) == len(seen), cases.violated(f"a job ran twice in a period: {seen}")
         assert seen == list(range(seen[0], seen[0] + len(seen))), seen
         assert [program.poll() for program in programs] == [None, None]

@@ -81,7 +81,8 @@ class Leaders:
 
     def check_invoices(self):
         numbers, tokens = zip(*self.db.run("SELECT number, token FROM invoices ORDER BY number"))
-        assert numbers == tuple(range(1, len(numbers) + 1)) and list(tokens) == sorted(tokens)
+        assert numbers == tuple(range(1, len(numbers) + 1)) and list(tokens) == sorted(tokens), \
+            cases.violated("an invoice is missing, or has a stale token")
 
 
 @case

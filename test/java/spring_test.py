@@ -190,5 +190,6 @@ def many_keys():
         holds.sort()
         for earlier, later in zip(holds, holds[1:]):
             if earlier[0] == later[0]:
-                assert earlier[2] <= later[1] and earlier[3] < later[3], (earlier, later)
+                assert earlier[2] <= later[1] and earlier[3] < later[3], \
+                    cases.violated((earlier, later))
         print(f"{len(holds)} holds of {bounds[-1]} keys, {len(bounds) - 1} masters killed")

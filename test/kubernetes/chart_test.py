@@ -77,7 +77,7 @@ def scraped(c, name):
 
 def tokens_grow(cell):
     tokens.append(cell.token())
-    assert tokens == sorted(set(tokens)), tokens
+    assert tokens == sorted(set(tokens)), cases.violated(tokens)
 
 
 @case
@@ -286,7 +286,9 @@ def cronjob(c):
         for name in jobs:
             c.finish("shop", name)
             logs += c.kubelet.find("shop", f"job-name={name}")[0].containers[-1].log()
-    assert len(re.findall(r"(?m)^reporting with token \d+$", logs)) == 1, logs
+    runs = len(re.findall(r"(?m)^reporting with token \d+$", logs))
+    assert runs <= 1, cases.violated(logs)
+    assert runs == 1, logs
 
 
 @case
@@ -323,7 +325,8 @@ def leader(c):
     warm = standbys(first)
     c.call("DELETE", first.path)
     second, later = c.wait_for("the next leader", lambda: leading([first]))
-    assert later > token and warm[second] == second.containers[-1].process.pid, (token, later)
+    assert later > token, cases.violated((token, later))
+    assert warm[second] == second.containers[-1].process.pid
 
     old = standbys(second)
     program = second.containers[-1].spec["args"][0]
@@ -333,7 +336,8 @@ def leader(c):
     deploy(f"{program}# The next version.")
     c.tool("kubectl", "-n", "shop", "rollout", "status", "deployment/billing")
     third, last = c.wait_for("a leader after the rollout", lambda: leading(old))
-    assert last > later and not set(old) & set(pods()), (later, last)
+    assert last > later, cases.violated((later, last))
+    assert not set(old) & set(pods())
 
     standbys(third)
     killed_ms = time.time() * 1000
@@ -341,7 +345,8 @@ def leader(c):
     fourth, newest = c.wait_for("a leader after the crash", lambda: leading([third]))
     history = json.loads(cell.chubby("history", "--json", "/ls/berlin/ns/shop/billing"))
     holds = {int(hold["token"]): hold for hold in history["holds"]}
-    assert newest > last and holds[last]["end"] == "died", history
+    assert newest > last, cases.violated(history)
+    assert holds[last]["end"] == "died", history
     took_ms = holds[newest]["since_unix_ms"] - killed_ms
     print(f"the next leader was elected {took_ms:.0f} ms after the kill")
     cases.within(1, took_ms / 1000, "the takeover")

@@ -38,8 +38,9 @@ def run(c, *lines):
 
 def check(cell, value, token):
     cell.settle()
-    assert cell.chubby("cat", "/ls/berlin/ns/shop/value") == value
-    assert cell.token() > token
+    assert cell.chubby("cat", "/ls/berlin/ns/shop/value") == value, \
+        cases.violated("a write was lost")
+    assert cell.token() > token, cases.violated("the token did not grow")
 
 
 def setup_logged(c, words):

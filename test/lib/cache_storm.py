@@ -14,6 +14,7 @@ import signal
 import subprocess
 import threading
 
+from lib import cases
 from lib import cell as cells
 from lib import storm
 from lib import storm_check
@@ -75,7 +76,8 @@ def judge(directory):
                 figures["hits"] += n
             elif event == "session":
                 figures["sessions"] += 1
-    complaints = [f"{file}: {complaint}" for file, counter in sorted(counters.items())
+    complaints = [cases.violated(f"{file}: {complaint}")
+                  for file, counter in sorted(counters.items())
                   for complaint in counter.complaints()]
     return complaints[:storm_check.MOST], figures
 

@@ -36,6 +36,7 @@ SHORT_LEASE_MS = 400
 # As `lease_ms`, this leaves all timing settings at their shipped defaults. Tests of elections use
 # it, because a longer lease or heartbeat also lengthens the deadlines of an election.
 DEFAULTS = None
+DIVERGED = "differs from that of"  # A replica logs this about its state (engine/consistency.c).
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 reports.collect()
@@ -431,14 +432,22 @@ class Cell:
                 return False
             return figures.get("healthy") == 1 and figures["revision"] >= revision
 
+        digests: set[tuple[int, str]] = set()  # with their revisions, in the last status
+
         def is_settled(status: Any) -> bool:
+            nonlocal digests
+            digests = {(r["revision"], r["digest"]) for r in rows(status) if r.get("digest")}
             machines = self.expected()
             states = {(r["revision"], r.get("digest")) for r in rows(status)}
             if not status["master"] or not is_whole(status, len(machines)) or len(states) > 1:
                 return False
             revision, digest = states.pop()
             return digest and all(has_published(i, revision) for i in machines if self.web)
-        return rows(self.wait_status("the cell to settle", is_settled, 2 * cases.HANG_S))
+        try:
+            return rows(self.wait_status("the cell to settle", is_settled, 2 * cases.HANG_S))
+        except AssertionError:
+            assert len(dict(digests)) == len(digests), cases.violated(f"diverged: {digests}")
+            raise
 
     def wait_logged(self, i: int, words: str, times: int = 1,
                     seconds: float = cases.HANG_S) -> None:

@@ -3,6 +3,8 @@
 Times are seconds on one clock. The bound is that of daemon/master/master.h, "Sessions of the dead
 under repeated failovers".
 """
+from lib import cases
+
 SILENT_S = 2.0          # MASTER_SILENT_NS
 MARK_EVERY_S = 3.0      # MASTER_MARK_EVERY_NS
 ENTRY_S = 0.2           # one entry of the log, on a loaded machine
@@ -67,18 +69,20 @@ def judge(d, may_be_late=False):
     """What is wrong with it. Nothing may come early, but a busy machine makes things late."""
     complaints = []
     if d.gone < d.lease_end:
-        complaints.append(f"its session ended {d.lease_end - d.gone:.2f} s before its lease")
+        complaints.append(cases.violated(
+            f"its session ended {d.lease_end - d.gone:.2f} s before its lease"))
     latest = latest_end(d.died, d.lease, d.failovers)
     if d.there > latest + SLACK_S and not may_be_late:
         complaints.append(f"its session lived {d.there - latest:.2f} s beyond the bound")
     if d.granted < d.there + d.lock_delay * LOCK_DELAY_OF:
-        complaints.append(f"the lock was free {d.there + d.lock_delay - d.granted:.2f} s before "
-                          f"the end of the lock-delay")
+        complaints.append(cases.violated(
+            f"the lock was free {d.there + d.lock_delay - d.granted:.2f} s before the end of the "
+            f"lock-delay"))
     if d.granted < d.lease_end + d.lock_delay * LOCK_DELAY_OF:
-        complaints.append("the lock was free before lease and lock-delay were over")
+        complaints.append(cases.violated("the lock was free before lease and lock-delay were over"))
     free = latest_free(d.gone, d.lock_delay, d.failovers)
     if d.granted > free + SLACK_S and not may_be_late:
         complaints.append(f"the lock stayed claimed {d.granted - free:.2f} s longer than it must")
     if d.next_token <= d.token:
-        complaints.append(f"token {d.next_token} after {d.token}")
+        complaints.append(cases.violated(f"token {d.next_token} after {d.token}"))
     return complaints

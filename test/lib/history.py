@@ -42,6 +42,7 @@ class History:
         self.news = []          # (client, event, reason, time)
         self.answered = {}      # client -> times at which something was acknowledged
         self.trouble = []
+        self.troubled = set()   # the clients that it is about
         self.clients = 0
 
     def read(self, path):
@@ -64,6 +65,7 @@ class Reader:
 
     def complain(self, what):
         self.history.trouble.append(f"client {self.client}: {what}")
+        self.history.troubled.add(self.client)
 
     def read(self):
         ended = False

@@ -2,6 +2,7 @@
 import os
 import subprocess
 
+from lib import cases
 from lib import cell as cells
 
 JOB = "/ls/local/job"
@@ -39,6 +40,6 @@ def lost_with_its_cell(count, old_chubby=cells.CHUBBY):
         _, said = old.process.communicate(timeout=TOLD_WITHIN_S)
         assert old.process.returncode == LOCK_LOST, (old.process.returncode, said)
         assert new.process.poll() is None, "the new holder lost its lock too"
-        assert new.token > old.token, (new.token, old.token)
+        assert new.token > old.token, cases.violated((new.token, old.token))
         assert c.chubby("check", old.sequencer, check=False).returncode == NOT_VALID
         assert c.chubby("check", new.sequencer, check=False).returncode == 0

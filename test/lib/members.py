@@ -4,6 +4,7 @@ import os
 import subprocess
 import time
 
+from lib import cases
 from lib import cell as cells
 from lib import history as histories
 from lib import storm
@@ -42,6 +43,7 @@ def settle_without_errors(c):
     """A replica that finds a difference between the states logs an error."""
     c.settle()
     for i in c.running:
+        assert cells.DIVERGED not in c.log(i), cases.violated(c.log(i))
         assert "ERROR" not in c.log(i), c.log(i)
 
 
@@ -75,4 +77,4 @@ class Busy:
     def abandon(self):
         if not self.ended:
             self.sampler.stop()
-            storm.stop_clients(self.clients)
+            print(*storm.stop_clients(self.clients), sep="\n")

@@ -2,6 +2,8 @@
 import collections
 import hashlib
 
+from lib import cases
+
 
 def result_of(row):
     """What the job finds for a row, whoever does it."""
@@ -37,4 +39,4 @@ def judge(written, acknowledged, parts, last_token):
         row = f"part-{part}"
         if not rows[row] or rows[row][-1] != (last_token, result_of(row)):
             complaints.append(f"{row} is not as the last job left it: {rows[row][-1:]}")
-    return complaints
+    return [cases.violated(complaint) for complaint in complaints]

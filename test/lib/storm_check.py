@@ -15,7 +15,10 @@ moments names places by their tickets.
 """
 import bisect
 import collections
+import copy
 import statistics
+
+from lib import cases
 
 FOREVER = 1 << 62
 MOST = 20                       # complaints of one rule that are shown
@@ -276,6 +279,17 @@ def figures(history):
     }
 
 
+def is_unsafe(history, finals):
+    """Whether the history has a wrong answer that no slow machine explains. A client in trouble may
+    have lost a lock before it noted the release, or the answer to a write that took effect."""
+    healthy = copy.copy(history)
+    healthy.claims = [c for c in history.claims if c.client not in history.troubled]
+    is_complete = not history.trouble and all(file in finals for file, *_ in history.counted)
+    return bool(exclusion(healthy) or tokens(healthy) or reads(history) or
+                any(n > finals.get(file, n) for file, n, *_ in history.counted) or
+                is_complete and counters(history, finals))
+
+
 def check(history, samples, finals, calm=False):
     """Fails with what is wrong; returns the figures of the run. In one that is not calm a request
     may look for its master for as long as others are served."""
@@ -289,5 +303,6 @@ def check(history, samples, finals, calm=False):
     broken = [f"{rule}: {len(complaints)} complaints\n    " + "\n    ".join(complaints[:MOST])
               for rule, complaints in rules.items() if complaints]
     if broken:
-        raise AssertionError("\n".join(broken))
+        text = "\n".join(broken)
+        raise AssertionError(cases.violated(text) if is_unsafe(history, finals) else text)
     return dict(figures(history), witnessed=witnessed)

@@ -102,5 +102,5 @@ def follow(language: str, jars: list[str] | None = None, **variables: str) -> No
                 terminal.run(script)
         first, second, third = terminal.replay(
             "".join(blocks("console", PAGE.read_text(encoding="utf-8"))))
-        assert first < second < third, (first, second, third)
+        assert first < second < third, cases.violated((first, second, third))
         os.close(terminal.fd)

@@ -220,7 +220,7 @@ async def recipes(client):
     async def work():
         assert await gate.wait() and await meeting.enter()
         async with semaphore:
-            assert semaphore.slot not in inside
+            assert semaphore.slot not in inside, cases.violated("two have one slot")
             inside.add(semaphore.slot)
             await jobs.put(b"%d" % await counter.add())
             inside.remove(semaphore.slot)

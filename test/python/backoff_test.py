@@ -324,9 +324,11 @@ def concurrent_workers():
         numbers = [queue.put(b"%d" % i) for i in range(total)]
         for worker in workers:
             worker.result()
-        assert sorted(done) == numbers and len(queue) == 0
+        assert sorted(done) == numbers, cases.violated("a job was lost, or done twice")
+        assert len(queue) == 0
     assert collections.Counter(attempts) == {(i, k + 1): 1 for i in range(total)
-                                             for k in range(i % 4 + 1)}
+                                             for k in range(i % 4 + 1)}, \
+        cases.violated("an attempt was lost, or delivered twice")
 
 
 @case

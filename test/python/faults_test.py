@@ -21,7 +21,7 @@ def killed_masters():
     where, tokens, stop, inside = path(), [], threading.Event(), threading.Lock()
 
     def note(lock):
-        assert inside.acquire(blocking=False)
+        assert inside.acquire(blocking=False), cases.violated("two are inside")
         tokens.append(lock.token)
         inside.release()
 
@@ -50,7 +50,8 @@ def killed_masters():
             stop.set()
         for worker in workers:
             worker.result()
-        assert client.check_sequencer(kept.sequencer) and tokens == sorted(set(tokens))
+        assert tokens == sorted(set(tokens)), cases.violated("the token did not grow")
+        assert client.check_sequencer(kept.sequencer)
     world.cell.wait_whole()  # The next test pauses each replica, so each must have started again.
 
 
@@ -114,7 +115,8 @@ for term in chubby.Client(lease=2).lead(sys.argv[1], "paused", lock_delay=0):
         finally:
             leader.send_signal(signal.SIGCONT)
         held, second = ended(leader)[0].split()
-        assert held == "False" and first < between < int(second)
+        assert held == "False" and first < between < int(second), \
+            cases.violated((held, first, between, second))
 
 
 @case

@@ -266,7 +266,7 @@ def rivals():
             assert began.wait(world.PATIENCE_S)
             seen = file.read(token + 1) if token % 4 else tool("read", file, token + 1).stdout
             old.join()
-            assert pathlib.Path(file.path).read_bytes() == seen
+            assert pathlib.Path(file.path).read_bytes() == seen, cases.violated("a stale write")
 
 
 @case
@@ -285,4 +285,4 @@ def paused():
             worker.send_signal(signal.SIGCONT)
         worker.stdin.write("\n")
         assert world.ended(worker, 3)[0] == "refused\n"
-        assert pathlib.Path(file.path).read_bytes() == b"110"
+        assert pathlib.Path(file.path).read_bytes() == b"110", cases.violated("a stale write")

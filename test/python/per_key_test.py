@@ -34,7 +34,8 @@ def costs():
     work(0)
     before = world.cell.metrics(1)["requests_total"]
     together(4, work)
-    assert tokens == sorted(set(tokens)) and tokens[-1] - tokens[0] < 2.1 * len(tokens)
+    assert tokens == sorted(set(tokens)), cases.violated("the token did not grow")
+    assert tokens[-1] - tokens[0] < 2.1 * len(tokens)
     wait_for("the metrics", lambda: world.cell.metrics(1)["requests_total"] - before >= 400)
     # Metrics may lag behind, so the first 50 locks may count too.
     assert world.cell.metrics(1)["requests_total"] - before < 2.2 * len(tokens)

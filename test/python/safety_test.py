@@ -131,7 +131,7 @@ def deleted_during_grant():
     def work(_):
         for _ in range(40):
             with contextlib.suppress(chubby.LockLost), client.lock(where) as hold:
-                assert hold.token > 0 and hold.fence_name
+                assert hold.token > 0 and hold.fence_name, cases.violated("a grant without a token")
             with contextlib.suppress(chubby.NotFound):
                 client.delete(where)
 
@@ -159,7 +159,8 @@ def deleted_before_ephemeral_grant():
             assert n.lib.chubby_delete_start(node, NO_DONE, None, deleting, None) == 0
             replies.mtu = None
             assert n.lib.chubby_lock_ephemeral_finish(locking, lock, None) == 0
-            assert not n.lib.chubby_lock_is_held(lock)
+            assert not n.lib.chubby_lock_is_held(lock), \
+                cases.violated("a deleted lock counts as held")
         finally:
             requests.mtu = replies.mtu = None
         assert n.lib.chubby_delete_finish(deleting, None) == 0

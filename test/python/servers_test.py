@@ -96,7 +96,8 @@ class Site:
         for worker in workers:
             worker.result()
         print(f"{len(numbers)} additions in {time.monotonic() - began:.0f} s, {KILLS} kills")
-        assert sorted(numbers) == list(range(1, len(numbers) + 1))
+        assert sorted(numbers) == list(range(1, len(numbers) + 1)), \
+            cases.violated("an update was lost")
 
 
 def gunicorn(site, *options):

@@ -62,7 +62,7 @@ class Story:
     def look(self, source, own):
         """Returns the fence name and the token that work with this object sees."""
         found = source.fence_name, source.token
-        assert found == own, f"the work of {own} has seen {found}"
+        assert found == own, cases.violated(f"the work of {own} has seen {found}")
         return found
 
     def begin(self, source, own):
@@ -189,5 +189,6 @@ def shared_objects():
             worker.result()
     storage = story.storage
     print(ROUNDS, "rounds,", sum(storage.accepted.values()), "updates,", dict(story.seen))
-    assert storage.values == storage.accepted and sum(storage.accepted.values()) > ROUNDS / 3
+    assert storage.values == storage.accepted, cases.violated("an update was lost")
+    assert sum(storage.accepted.values()) > ROUNDS / 3
     assert all(story.seen[what] for what in ("LockLost", "left", "AmbiguousHold", "expiries"))

@@ -159,7 +159,8 @@ def semaphores():
     def work(_):
         for _ in range(4):
             with semaphore:
-                assert inside[semaphore.slot].acquire(blocking=False)
+                assert inside[semaphore.slot].acquire(blocking=False), \
+                    cases.violated("two have one slot")
                 assert "python" in semaphore.lease_holders()
                 inside[semaphore.slot].release()
 

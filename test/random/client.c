@@ -91,7 +91,7 @@ bool read_ok(struct worker *w, enum chubby_code code, uint64_t allowed)
 	    (code == CHUBBY_OUTCOME_UNKNOWN && !c->has_time_limit))
 		c->must_expire = c->is_over = true;
 	if (((allowed | CODE(OK) | CODE(SESSION_EXPIRED)) >> code & 1) == 0)
-		wrong("%s: %s: %s", w->action, chubby_code_name(code), w->error.message);
+		fail("%s: %s: %s", w->action, chubby_code_name(code), w->error.message);
 	ledger->counts[COUNT_CANCELLED] += code == CHUBBY_CANCELLED;
 	return code == CHUBBY_OK;
 }
@@ -104,7 +104,7 @@ bool change_ok(struct worker *w, enum chubby_code code, uint64_t allowed)
 void started(struct worker *w, enum chubby_code code)
 {
 	if (code != CHUBBY_OK)
-		wrong("%s: %s: %s", w->action, chubby_code_name(code), w->error.message);
+		fail("%s: %s: %s", w->action, chubby_code_name(code), w->error.message);
 }
 
 struct chubby_handle *node_open(struct worker *w, const char *path, int flags)
@@ -128,7 +128,7 @@ static void on_session(void *context, enum chubby_session_event event, enum chub
 	if (event != CHUBBY_SESSION_EXPIRED_EVENT)
 		return;
 	if (reason != CHUBBY_SESSION_EXPIRED)
-		wrong("the session has expired with %s", chubby_code_name(reason));
+		fail("the session has expired with %s", chubby_code_name(reason));
 	ledger->counts[COUNT_EXPIRED]++;
 	c->is_over = true;
 }
@@ -165,7 +165,7 @@ static void workers_run(struct worker *first)
 				     .action = ""};
 		rng_init(&w->rng, rng_next(&first->rng));
 		if (pthread_create(&w->thread, NULL, work, w) != 0)
-			wrong("no thread");
+			fail("no thread");
 	}
 	for (uint64_t left = draw(first, LIFE_STEPS_MAX); left > 0 && !c->is_over && !stop_asked;
 	     left--)
@@ -180,7 +180,7 @@ static void workers_run(struct worker *first)
 	for (size_t i = 0, steps = 0; i < ARRAY_COUNT(roles); i++) {
 		for (; workers[i].action != NULL; steps++) {
 			if (steps == HANG_STEPS)
-				wrong("%s hangs", workers[i].action);
+				fail("%s hangs", workers[i].action);
 			(void)poll(NULL, 0, STEP_MS);
 		}
 		pthread_join(workers[i].thread, NULL);
@@ -209,7 +209,7 @@ static void connection_live(struct worker *w, void (*live)(struct worker *w), bo
 		live(w);
 	chubby_disconnect(c->cell);
 	if (c->must_expire && c->news != CHUBBY_SESSION_EXPIRED_EVENT)
-		wrong("a call has ended like one of an expired session, and no event said so");
+		fail("a call has ended like one of an expired session, and no event said so");
 }
 
 /* ---- the process ---------------------------------------------------------------------------- */

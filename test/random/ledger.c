@@ -13,7 +13,7 @@
 
 struct ledger *ledger;
 
-void wrong(const char *format, ...)
+void fail(const char *format, ...)
 {
 	va_list arguments;
 
@@ -30,10 +30,10 @@ void ledger_open(const char *path)
 	const int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 
 	if (fd < 0 || ftruncate(fd, sizeof(*ledger)) != 0)
-		wrong("%s cannot be made", path);
+		fail("%s cannot be made", path);
 	ledger = mmap(NULL, sizeof(*ledger), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
 	if (ledger == MAP_FAILED)
-		wrong("%s cannot be mapped", path);
+		fail("%s cannot be mapped", path);
 	close(fd);
 }
 

@@ -55,8 +55,10 @@ struct write {
 };
 
 void ledger_open(const char *path);
-/* Reports a wrong answer, and ends the process. */
-__attribute__((format(printf, 1, 2), noreturn)) void wrong(const char *format, ...);
+/* Reports a failure, and ends the process. */
+__attribute__((format(printf, 1, 2), noreturn)) void fail(const char *format, ...);
+/* Does the same for a wrong answer, and marks it like violated() in lib/cases.py. */
+#define wrong(...) fail("VIOLATED " __VA_ARGS__)
 /* Raises the number to `value`, and returns what it was. */
 uint64_t ledger_raise(_Atomic uint64_t *number, uint64_t value);
 

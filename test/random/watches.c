@@ -32,7 +32,7 @@ static struct watch *watch_new(uint64_t file)
 	struct watch *watch = calloc(1, sizeof(*watch));
 
 	if (watch == NULL)
-		wrong("no memory");
+		fail("no memory");
 	watch->file = file;
 	watch->first_write = ledger->last_write > WRITES_BEFORE ? ledger->last_write - WRITES_BEFORE
 								: 1;

@@ -11,6 +11,7 @@ import time
 from typing import Iterator
 
 import chubby
+from lib import cases
 from lib import cell as cells
 
 CHECKER = os.path.join(cells.BUILD, "test", "lin", "lin")
@@ -59,11 +60,13 @@ class Ledger:
     def check_counters(self) -> str:
         for lock, count in self.increments.items():
             value = int(self.counter(lock).read_text("ascii"))
-            assert value == count, f"the counter of {lock} is {value} after {count} increments"
+            assert value == count, \
+                cases.violated(f"the counter of {lock} is {value} after {count} increments")
         return f"{sum(self.increments.values()):,} increments of {len(self.increments)} counters"
 
     def check_history(self) -> str:
         self.history.write_text("".join(self.operations), "ascii")
         r = subprocess.run([CHECKER, self.history], capture_output=True, text=True, check=False)
+        assert r.returncode != 1, cases.violated(r.stdout + r.stderr)
         assert r.returncode == 0, r.stdout + r.stderr
         return f"{len(self.operations):,} operations"

@@ -17,7 +17,8 @@ def fails_with(bugs, misbehaviour, reason):
             ["env", f"TMPDIR={room}", f"{TOP}/test/rehearsal/run", "--minutes", "10", "--seed", "1",
              "--daemon", f"{PLANTED}/build/daemon/chubbyd", "--report", f"{PLANTED}/{bugs}.html"],
             stdout=subprocess.PIPE, text=True, check=False)
-    print(r.stdout)
+    # A planted bug must not look like a real one to test/run.
+    print(r.stdout.replace(cases.violated(""), ""))
     if r.returncode == 77:
         raise cases.Skipped("the rehearsal cannot run here")
     assert r.returncode == 1 and re.search(f"(?s)FAILED: .*({reason})", r.stdout)

@@ -6,7 +6,8 @@ import os
 import time
 from typing import Any, Callable
 
-from lib import cache_storm, storm
+from lib import cache_storm, cases, storm
+from lib import cell as cells
 from lib.bystander import Bystander
 
 from deployment import MACHINES, Deployment
@@ -111,6 +112,8 @@ class Rehearsal:
         self.c.settle()
         lines = [f"machine {i}: {line}" for i in MACHINES for line in self.c.log(i).splitlines()]
         lines += [f"{g.name}: {line}" for g in self.c.gateways for line in g.log().splitlines()]
+        diverged = [line for line in lines if cells.DIVERGED in line]
+        assert not diverged, cases.violated("\n".join(diverged[:10]))
         errors = [line for line in lines if " ERROR " in line or "the disk is full" in line]
         assert not errors, "\n".join(errors[:10])
         masters = sum("this replica is the master now" in line for line in lines)

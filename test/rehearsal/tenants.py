@@ -17,6 +17,7 @@ from typing import Any, Callable, Iterator
 import chubby
 from conformance.clients import CLIENTS
 from conformance.scene import Program
+from lib import cases
 from lib import cell as cells
 from lib import java_programs
 
@@ -179,7 +180,8 @@ class Tenants:
             for _ in self.rounds(name, 2):
                 contents = random.randbytes(LARGE_BYTES)
                 client.set(f"{SHOP}/large", contents)
-                assert client.get(f"{SHOP}/large")[0] == contents, "it has read stale contents"
+                assert client.get(f"{SHOP}/large")[0] == contents, \
+                    cases.violated("it has read stale contents")
 
     # -- gateways ----------------------------------------------------------------------------
 
@@ -266,7 +268,8 @@ class Tenants:
     def check_queue(self) -> str:
         """No consumer fails, so each job must be delivered exactly once."""
         assert sorted(self.jobs_done) == self.jobs_put, \
-            f"{len(self.jobs_put)} jobs were added, but {len(self.jobs_done)} were delivered"
+            cases.violated(f"{len(self.jobs_put)} jobs were added, but {len(self.jobs_done)} were "
+                           "delivered")
         return f"{len(self.jobs_put):,} jobs, each delivered once"
 
     def check_moving(self) -> None:

@@ -185,7 +185,8 @@ def silent_reader(silence):
         cases.within(DELAY_MAX_S, first_s, "the first write")
         assert changes_waited(c) == 1
         if reader.process.poll() is None:
-            assert (read_on_waking(c, reader, B), reader("read", A).text) == ("new", "new")
+            assert (read_on_waking(c, reader, B), reader("read", A).text) == ("new", "new"), \
+                cases.violated("a stale read")
 
 
 @case
@@ -209,7 +210,8 @@ def gone_reader(arguments, end):
         tell(f"writes took {later_writes(writer):.3f} s")
         assert changes_waited(c) == 0
         # The reader has no handle, so its connection goes on with a new session.
-        assert read_on_waking(c, reader, A) == "new" and reader("session").text != session
+        assert read_on_waking(c, reader, A) == "new", cases.violated("a stale read")
+        assert reader("session").text != session
 
 
 @case
@@ -388,7 +390,7 @@ def handover():
         if LONG:
             cases.within(0.5, max(times), "a write")
         writer("put", A, "new")
-        assert living("read", A).text == "new"
+        assert living("read", A).text == "new", cases.violated("a stale read")
 
 
 @case

@@ -68,7 +68,8 @@ def expire(c, kind, fault=lambda: None):
     cases.within(LIFE_S - 2, time.monotonic() - deadline + LIFE_S, "the setup")
     time.sleep(max(0, deadline - 1 - time.monotonic()))
     count = c.wait_status("a master", lambda s: s["master"], cases.HANG_S)["claims"]
-    assert count == CLAIMS or time.monotonic() > deadline - LIFE_S * (1 - CLOCK_RATE)
+    assert count == CLAIMS or time.monotonic() > deadline - LIFE_S * (1 - CLOCK_RATE), \
+        cases.violated(f"only {count} claims are left before their deadline")
     with steady.no_election(c):
         cells.wait_for("all claims to expire", lambda: c.status().get("claims") == 0, 300)
         if kind == "ephemeral":

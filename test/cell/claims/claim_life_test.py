@@ -48,9 +48,10 @@ def failovers():
         cases.within(LIFE_S, time.monotonic() - sent, "the failovers")
         ended, grant = waiter.wait_granted(LIFE_S + 2 * cases.HANG_S)
         print(f"with {FAILOVERS} failovers, a claim of {LIFE_S} s ended after {ended - sent:.2f} s")
-        assert ended - sent >= LIFE_S
+        assert ended - sent >= LIFE_S, cases.violated("the claim ended early")
         cases.within(LIFE_S + LATE_S, ended - sent, "the claim")
-        assert lock_holder.token_of(grant) > token and endings(c, HELD)[token] == "timed_out"
+        assert lock_holder.token_of(grant) > token, cases.violated("the token did not grow")
+        assert endings(c, HELD)[token] == "timed_out"
         c.refuses(76, "", "extend", HELD, "--id", "run", "--for", "1h")
 
 
@@ -117,5 +118,5 @@ def restore():
         c.restore(c.path("backup"))
         assert not holders(c, "/ls/local/session")
         c.refuses(76, "", "extend", LATER, "--id", "run", "--for", "1h")
-        assert claim(c, LATER, "next", 1) > lost
+        assert claim(c, LATER, "next", 1) > lost, cases.violated("the token did not grow")
         claims.check()

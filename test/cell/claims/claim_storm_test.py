@@ -51,7 +51,7 @@ class Worker(threading.Thread):
         sent = time.monotonic()
         if self.client.extend(name, LIFE_S, token):
             return sent + self.life_s
-        assert time.monotonic() >= deadline, f"{name} was lost early"
+        assert time.monotonic() >= deadline, cases.violated(f"{name} was lost early")
         return deadline
 
     def increment(self, name):
@@ -150,11 +150,11 @@ class Storm:
         holds = sorted(self.holds)
         for earlier, later in zip(holds, holds[1:]):
             assert earlier.token < later.token and earlier.entitled_until <= later.granted_at, \
-                f"two holders at once: {earlier}, {later}"
+                cases.violated(f"two holders at once: {earlier}, {later}")
         value, writes = int(self.counter.read_text("ascii")), sum(h.has_written for h in holds)
         print("writes:", {w.name: w.writes for w in self.workers})
         print(f"the counter is {value}; the fence refused {len(holds) - writes} overdue holders")
-        assert value == writes, f"{writes} updates were acknowledged"
+        assert value == writes, cases.violated(f"{writes} updates were acknowledged")
 
 
 @case

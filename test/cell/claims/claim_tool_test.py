@@ -4,6 +4,7 @@ import os
 import re
 import subprocess
 
+from lib import cases
 from lib import cell as cells
 from lib.cases import case, long_case
 
@@ -111,7 +112,7 @@ def failover():
         waiter = queued(c, "b")
         c.fail_over()
         release(c, "a")
-        assert token_of(waiter) > token
+        assert token_of(waiter) > token, cases.violated("the token did not grow")
 
 
 @long_case
@@ -127,7 +128,7 @@ def frozen_master():
         c.resume(master)
         assert [w["ticket"] for w in ask(c, "who", PATH)["waiters"]] == [last]
         release(c, "b")
-        assert token_of(second) > token
+        assert token_of(second) > token, cases.violated("the token did not grow")
 
 
 @case

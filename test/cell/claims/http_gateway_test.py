@@ -293,7 +293,8 @@ def failover(_):
         ok(g.call("PUT", path + "2", id="a", life="1h", wait=60))
         ok(g.call("PATCH", path, id="a", life="1h", token=first["token"]))
         ok(g.call("DELETE", path, id="a"))
-        assert int(ok(response_of(waiter))["token"]) > int(first["token"])
+        assert int(ok(response_of(waiter))["token"]) > int(first["token"]), \
+            cases.violated("the token did not grow")
 
 
 @long_case

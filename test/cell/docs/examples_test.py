@@ -6,6 +6,7 @@ import re
 import subprocess
 import tempfile
 
+from lib import cases
 from lib import cell as cells
 from lib.cases import case
 from lib.cell import TOP
@@ -81,7 +82,7 @@ def counter():
         for _ in range(4):
             group = [start(c, "get", "/ls/local/counter") for _ in range(8)]
             counts += [int(end(p)) for p in group]
-        assert sorted(counts) == list(range(1, 33)), counts
+        assert sorted(counts) == list(range(1, 33)), cases.violated(counts)
 
 
 @case

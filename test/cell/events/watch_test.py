@@ -59,7 +59,7 @@ def account(lines):
     values = [int(line.split()[-1]) for line in lines if line.startswith(VALUES)][1:]
     missed = sum(int(re.search(r"  (\d+) earlier", line).group(1)) for line in lines
                  if line.startswith("missed"))
-    assert values == sorted(set(values)), "values came twice, or late"
+    assert values == sorted(set(values)), cases.violated("values came twice, or late")
     assert values[-1] == COUNT, lines[-3:]
     lost = sum(line.startswith("lost") for line in lines)
     assert lost > 0 or len(values) + missed == COUNT, (len(values), missed)

@@ -157,8 +157,8 @@ def two_holders(all_storages):
                 result = BESIDE.submit(passes, second, *late)
             is_stale = end == "COMMIT" and token == 4
             schedule = s, level, known, one, two, end, token
-            assert result.result() != is_stale, schedule
-            assert s.read(None) == 10 * (end == "COMMIT") + (not is_stale), schedule
+            assert result.result() != is_stale, cases.violated(schedule)
+            assert s.read(None) == 10 * (end == "COMMIT") + (not is_stale), cases.violated(schedule)
             keeps(s, names, 5 if is_stale else token)
 
 

@@ -118,7 +118,8 @@ def storm():
         assert stale > 0 and lost > 0, "the pauses did no harm"
         storage.install()
         stale, lost, refused = blow(c, storage, True, 120 if LONG else 0)
-        assert stale == 0 and lost == 0 and refused >= 2
+        assert stale == 0 and lost == 0, cases.violated(f"{stale} stale writes, {lost} lost")
+        assert refused >= 2
 
 
 @case

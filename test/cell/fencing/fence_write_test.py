@@ -6,6 +6,7 @@ import signal
 import subprocess
 import tempfile
 
+from lib import cases
 from lib import cell as cells
 from lib.cases import case
 from lib.cell import CHUBBY
@@ -131,4 +132,4 @@ def stopped_pipelines():
             for producer in ("child", "command")] + [("orphans", "child")]
     with cells.Cell(replicas=1) as c:
         cut = [way for way in ways * 2 if consumer_saw_end(c, *way)]
-    assert not cut, cut
+    assert not cut, cases.violated(cut)

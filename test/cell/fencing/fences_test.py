@@ -89,7 +89,7 @@ def newer_waits(s, waiting, levels, other_fence):
         if isinstance(s, storages.Postgresql) and level != "READ COMMITTED":
             fails("40001", reading.result)
             reading = BESIDE.submit(new.read, token + 1)
-        assert reading.result() == 5, level
+        assert reading.result() == 5, cases.violated(level)
         fails("too old", old.write, token, 6)
     return token + 1
 
@@ -100,7 +100,7 @@ def stopped_holder_is_ended(s, token, setting):
     old.run("BEGIN")
     old.run(old.fence, LOCK, token)
     old.run("UPDATE number SET value = 99")
-    assert BESIDE.submit(s.read, token + 1).result(30) != 99
+    assert BESIDE.submit(s.read, token + 1).result(30) != 99, cases.violated("a stale write")
     fails("", old.run, "COMMIT")
 
 
@@ -435,7 +435,8 @@ def killed_writers():
             largest = max([largest] + [token for w, token in writers if w.returncode == 0])
             with open(path) as f, open(f"{path}.fence") as g:
                 lines = f.read().split()
-                assert lines == lines[:1] * 2000 and largest <= int(lines[0]) <= int(g.read())
+                assert lines == lines[:1] * 2000 and largest <= int(lines[0]) <= int(g.read()), \
+                    cases.violated("the file is torn, or has gone back")
             largest = int(lines[0])
 
 
@@ -538,7 +539,8 @@ def worker_of_the_page():
             before = tokens()[-1]
             s.run(s.fence, "/ls/local/invoices", before + 1)
             cells.wait_for("a new term after the refusal", lambda: tokens()[-1] > before, 60, 0.2)
-            assert tokens() == sorted(tokens()) and workers[0].poll() is None
+            assert tokens() == sorted(tokens()), cases.violated("a stale write")
+            assert workers[0].poll() is None
         finally:
             for w in workers:
                 w.kill()

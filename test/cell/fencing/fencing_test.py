@@ -66,9 +66,11 @@ def dead_client():
         ended = time.monotonic()
         out, _ = waiter.communicate(timeout=30)
         freed = time.monotonic()
-        assert int(out) > int(token), (out, token)
-        assert ended - began > 11, f"the lease of 12 s ended after {ended - began:.1f} s"
-        assert freed - there > lock_delay - 0.1, f"free {freed - there:.1f} s after the session"
+        assert int(out) > int(token), cases.violated((out, token))
+        assert ended - began > 11, \
+            cases.violated(f"the lease of 12 s ended after {ended - began:.1f} s")
+        assert freed - there > lock_delay - 0.1, \
+            cases.violated(f"free {freed - there:.1f} s after the session")
         cases.within(13.5, there - killed, "the end of the session")
         cases.within(lock_delay + 3, freed - ended, "the lock-delay")
         assert c.chubby("check", sequencer, check=False).returncode == 3

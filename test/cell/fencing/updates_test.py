@@ -159,7 +159,7 @@ def no_update_is_lost() -> None:
             lock.close()
     print(f"     {STORIES} stories; updates lost: {dict(lost)}; "
           f"in {refused} stories the first rule refused more")
-    assert lost[RULES[0]] == 0, lost
+    assert lost[RULES[0]] == 0, cases.violated(lost)
     assert lost[RULES[1]] > 0, "the story of the paused process did not happen"
 
 

@@ -4,6 +4,7 @@ import os
 import subprocess
 import tempfile
 
+from lib import cases
 from lib import cell as cells
 from lib import raw
 from lib.cases import case
@@ -75,7 +76,8 @@ def exactly_once():
             p.terminate()
         for r in map(finish, clients):
             assert r["moved"] == moved(r["id"]), r
-            assert int(c.chubby("cat", f"/ls/local/from-{r['id']}").stdout) == -r["moved"], r
+            assert int(c.chubby("cat", f"/ls/local/from-{r['id']}").stdout) == -r["moved"], \
+                cases.violated(r)
         c.settle()
 
 

@@ -110,7 +110,8 @@ static void transfer(struct chubby *cell, int id)
 		WANT(CHUBBY_OK, chubby_multi(cell, ops, 5, NULL, NULL, &e));
 		moved++;
 		MUST(chubby_is_held(locks[0]) == take && chubby_is_held(locks[1]) == take);
-		MUST(account_read(&from) == -moved && account_read(&to) == moved);
+		if (account_read(&from) != -moved || account_read(&to) != moved)
+			give_up(__FILE__, __LINE__, path[0], "VIOLATED a move was lost or doubled");
 	}
 	printf("{\"id\": %d, \"moved\": %ld}\n", id, moved);
 }
@@ -146,7 +147,7 @@ static void inside(int line, const char *dir, const char *const paths[], size_t 
 		}
 		fd = open(file, O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, 0600);
 		if (fd < 0)
-			give_up(__FILE__, line, file, "somebody else is inside");
+			give_up(__FILE__, line, file, "VIOLATED somebody else is inside");
 		close(fd);
 	}
 }

@@ -44,7 +44,8 @@ static void on_done(void *context, struct chubby_call *call)
 static void acknowledged(struct storm *s, int file, uint64_t generation, const char text[32])
 {
 	pthread_mutex_lock(&s->mutex);
-	WANT(generation != s->generation[file]);
+	if (generation == s->generation[file])
+		async_fail(__FILE__, __LINE__, "VIOLATED each write has its own generation");
 	if (generation > s->generation[file]) {
 		s->generation[file] = generation;
 		memcpy(s->latest[file], text, sizeof(s->latest[file]));
@@ -183,8 +184,8 @@ void run_storm(const char *servers)
 		struct chubby_stat st;
 
 		WANT_CODE(chubby_get(s.shared[i], &c, &st, &e), CHUBBY_OK, &e);
-		WANT(st.contents_generation == s.generation[i]);
-		WANT(strcmp(c.data, s.latest[i]) == 0);
+		if (st.contents_generation != s.generation[i] || strcmp(c.data, s.latest[i]) != 0)
+			async_fail(__FILE__, __LINE__, "VIOLATED the file has the last write");
 		chubby_contents_free(&c);
 	}
 	chubby_disconnect(s.cell);

@@ -192,7 +192,7 @@ static void look(size_t lock)
 		atomic_fetch_add(&looks, 1);
 		if (both_believe(one->handle, two->handle, &token)) {
 			fprintf(stderr,
-				"both believe in lock %zu: tokens %" PRIu64 " and %" PRIu64 "\n",
+				"VIOLATED both hold lock %zu: tokens %" PRIu64 ", %" PRIu64 "\n",
 				lock, token, chubby_token(two->handle));
 			atomic_fetch_add(&two_holders, 1);
 		}

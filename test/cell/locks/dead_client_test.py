@@ -21,7 +21,7 @@ def session_end(samples, session):
     there = gone = None
     for sample in samples:
         if any(holder == session for holder, _, _ in sample.holders):
-            assert gone is None, "a session that had ended holds the lock again"
+            assert gone is None, cases.violated("a session that had ended holds the lock again")
             there = sample.began / 1e9
         elif there is not None and gone is None:
             gone = sample.ended / 1e9

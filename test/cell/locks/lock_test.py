@@ -30,11 +30,12 @@ def critical_sections():
             env=c.env, stderr=subprocess.PIPE, text=True) for _ in range(SHELLS)]
         for s in shells:
             _, err = s.communicate(timeout=240)
+            assert s.returncode != 9, cases.violated(f"two are inside: {err}")
             assert s.returncode == 0, f"status {s.returncode}: {err}"
         with open(order) as f:
             tokens = [int(line) for line in f]
         assert len(tokens) == each * SHELLS, len(tokens)
-        assert all(a < b for a, b in zip(tokens, tokens[1:])), "tokens do not grow"
+        assert all(a < b for a, b in zip(tokens, tokens[1:])), cases.violated("tokens do not grow")
         assert c.locks("/ls/local/a") == []
 
 

@@ -94,7 +94,7 @@ bool storm_read(struct storm *s, struct storm_lock *l, uint64_t *ret_count, uint
 	chubby_contents_free(&contents);
 	if (ret_generation != NULL)
 		*ret_generation = st.contents_generation;
-	return good || history_fail(&s->history, "contents", CHUBBY_MALFORMED, NULL);
+	return good || history_violated(&s->history, "contents", CHUBBY_MALFORMED);
 }
 
 bool storm_raise(struct storm *s, struct storm_lock *l, uint64_t token)
@@ -107,7 +107,7 @@ bool storm_raise(struct storm *s, struct storm_lock *l, uint64_t token)
 	if (!storm_read(s, l, &count, &last, &generation))
 		return false;
 	if (last > token)
-		return history_fail(&s->history, "larger-token-in-file", CHUBBY_LOCK_LOST, NULL);
+		return history_violated(&s->history, "larger-token-in-file", CHUBBY_LOCK_LOST);
 	snprintf(text, sizeof(text), "%" PRIu64 " %" PRIu64 " %d", count + 1, token, s->client);
 	/* Inside the lock the condition must hold, and must not be needed. */
 	code = chubby_set(l->count, text, strlen(text),

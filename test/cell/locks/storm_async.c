@@ -44,7 +44,7 @@ static bool read_together(struct storm *s, struct storm_hold *hold)
 		if (code != CHUBBY_OK)
 			return history_fail(&s->history, "get-finish", code, &e);
 		if (sscanf(contents.data, "%" SCNu64, &count) != 1 || (i > 0 && count != first))
-			return history_fail(&s->history, "reads-differ", CHUBBY_MALFORMED, NULL);
+			return history_violated(&s->history, "reads-differ", CHUBBY_MALFORMED);
 		first = count;
 		chubby_contents_free(&contents);
 	}

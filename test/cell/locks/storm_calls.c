@@ -256,7 +256,7 @@ static bool ephemeral_make(struct storm *s)
 	if (code != CHUBBY_OK)
 		return history_fail(&s->history, "ephemeral-make", code, &e);
 	if (!st.ephemeral || st.instance <= s->ephemeral_instance)
-		return history_fail(&s->history, "ephemeral-instance", CHUBBY_EXISTS, NULL);
+		return history_violated(&s->history, "ephemeral-instance", CHUBBY_EXISTS);
 	s->ephemeral_instance = st.instance;
 	return true;
 }

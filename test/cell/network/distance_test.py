@@ -2,6 +2,7 @@
 import contextlib
 import json
 
+from lib import cases
 from lib import cell as cells
 from lib import ports
 from lib.cases import case
@@ -30,7 +31,8 @@ def serves():
         (fine,) = cells.wait_for("the round trip", lambda: found(doctor(c)[2], "distance", "ok"))
         assert int(fine["finding"].split()[-2]) >= 160, fine
         c.kill(c.wait_master())
-        assert c.chubby("cat", "--timeout", "60", "/ls/local/a").stdout.strip() == "before"
+        assert c.chubby("cat", "--timeout", "60", "/ls/local/a").stdout.strip() == "before", \
+            cases.violated("a write was lost")
 
 
 @case

@@ -43,9 +43,18 @@ void history_say(struct history *h, const char *format, ...)
 	funlockfile(h->file);
 }
 
+bool history_violated(struct history *h, const char *what, enum chubby_code code)
+{
+	fputs("VIOLATED ", stderr);
+	return history_fail(h, what, code, NULL);
+}
+
 bool history_fail(struct history *h, const char *what, enum chubby_code code,
 		  const struct chubby_error *e)
 {
+	/* No slow machine makes the cell accept what it must refuse, or lose a write. */
+	if (code == CHUBBY_OK || code == CHUBBY_GENERATION_MISMATCH)
+		fputs("VIOLATED ", stderr);
 	fprintf(stderr, "client %d: %s: %s%s%s\n", h->client, what, chubby_code_name(code),
 		e != NULL ? ": " : "", e != NULL ? e->message : "");
 	history_say(h, "error what=%s code=%s", what, chubby_code_name(code));

@@ -33,6 +33,8 @@ __attribute__((format(printf, 2, 3))) void history_say(struct history *h, const 
 /* Notes an error that must not be, here and on standard error; returns false. */
 bool history_fail(struct history *h, const char *what, enum chubby_code code,
 		  const struct chubby_error *e);
+/* Does the same for a wrong answer, and marks it like violated() in lib/cases.py. */
+bool history_violated(struct history *h, const char *what, enum chubby_code code);
 
 /* A session callback: `context` is the history. */
 void history_session(void *context, enum chubby_session_event event, enum chubby_code reason);

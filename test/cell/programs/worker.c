@@ -85,6 +85,8 @@ static void on_session(void *context, enum chubby_session_event event, enum chub
 static bool fail(struct worker *w, const char *what, enum chubby_code code,
 		 const struct chubby_error *e)
 {
+	if (code == CHUBBY_GENERATION_MISMATCH) /* A write was lost or doubled. */
+		fputs("VIOLATED ", stderr);
 	fprintf(stderr, "worker %d: %s: %s%s%s\n", w->id, what, chubby_code_name(code),
 		e != NULL ? ": " : "", e != NULL ? e->message : "");
 	w->failed = true;
@@ -146,8 +148,8 @@ static bool raise_shared(struct worker *w)
 	if (code != CHUBBY_OK)
 		return fail(w, "shared read", code, &e);
 	if (sscanf(c.data, "%" SCNu64 " %" SCNu64, &count, &token) != 2 || token >= mine) {
-		fprintf(stderr, "worker %d: token %" PRIu64 " after %" PRIu64 "\n", w->id, mine,
-			token);
+		fprintf(stderr, "VIOLATED worker %d: token %" PRIu64 " after %" PRIu64 "\n", w->id,
+			mine, token);
 		w->failed = true;
 	}
 	chubby_contents_free(&c);
@@ -187,7 +189,8 @@ static bool own_is_complete(struct worker *w)
 	if (code != CHUBBY_OK)
 		return fail(w, "own read", code, &e);
 	if (sscanf(c.data, "%" SCNu64, &count) != 1 || count != w->own_count) {
-		fprintf(stderr, "worker %d: the file says %s, acknowledged were %" PRIu64 "\n",
+		fprintf(stderr,
+			"VIOLATED worker %d: the file says %s, acknowledged were %" PRIu64 "\n",
 			w->id, (char *)c.data, w->own_count);
 		w->failed = true;
 	}

@@ -40,7 +40,8 @@ INIT = ["sh", "-c", 'exec 3<&0; "$@" <&3 3<&- & exec sleep 100000 <&- >&- 3<&-',
 
 
 class FalseReport(AssertionError):
-    pass
+    def __init__(self, evidence):
+        super().__init__(cases.violated(f"a living holder was reported dead: {evidence}"))
 
 
 @dataclasses.dataclass

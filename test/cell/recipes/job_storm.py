@@ -15,6 +15,7 @@ import socket
 import subprocess
 import time
 
+from lib import cases
 from lib import cell as cells
 
 JOBS, WORKERS, SLOTS = 30, 20, 5
@@ -68,15 +69,17 @@ class Storm:
         job, token, w.job_sequencer, w.slot_sequencer = report.split()[:4]
         w.job, w.token = int(job), int(token)
         w.leaves_at = time.monotonic() + self.random.uniform(0.1, 1.0)
-        assert w.token not in self.tokens[w.job], f"job {job} was begun twice with one token"
+        assert w.token not in self.tokens[w.job], \
+            cases.violated(f"job {job} was begun twice with one token")
         self.tokens[w.job].add(w.token)
         inside = [x for x in self.workers if x.leaves_at is not None]
         if len(inside) > SLOTS:
             inside = self.still_valid(inside, "slot_sequencer")
-            assert len(inside) <= SLOTS, f"{len(inside)} workers are inside"
+            assert len(inside) <= SLOTS, cases.violated(f"{len(inside)} workers are inside")
         same = [x for x in self.workers if x.leaves_at is not None and x.job == w.job]
         if len(same) > 1:
-            assert len(self.still_valid(same, "job_sequencer")) <= 1, f"two workers have job {job}"
+            assert len(self.still_valid(same, "job_sequencer")) <= 1, \
+                cases.violated(f"two workers have job {job}")
         self.counts["begun"] += 1
         self.counts["most inside"] = max(self.counts["most inside"], len(inside))
 
@@ -86,8 +89,9 @@ class Storm:
         self.workers.remove(w)
         self.counts[f"status {status}"] += 1
         if status == 0:
-            assert w.was_finished and not w.has_lost, f"job {w.job} succeeded without its locks"
-            assert w.job not in self.consumed, f"job {w.job} was done twice"
+            assert w.was_finished and not w.has_lost, \
+                cases.violated(f"job {w.job} succeeded without its locks")
+            assert w.job not in self.consumed, cases.violated(f"job {w.job} was done twice")
             self.consumed[w.job] = w.token
         else:
             assert w.was_killed or status in (9, 69, 76), f"a worker ended with status {status}"
@@ -172,7 +176,8 @@ class Storm:
                 w.kill()
                 w.process.wait(60)
         lost = set(range(JOBS)) - self.finished
-        assert not lost, f"jobs were lost: {sorted(lost)}"
+        assert not lost, cases.violated(f"jobs were lost: {sorted(lost)}")
         for job, token in self.consumed.items():
-            assert token == max(self.tokens[job]), f"job {job} was begun after it was done"
+            assert token == max(self.tokens[job]), \
+                cases.violated(f"job {job} was begun after it was done")
         return dict(sorted(self.counts.items()))

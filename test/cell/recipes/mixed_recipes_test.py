@@ -56,7 +56,7 @@ def mixed():
     with contextlib.ExitStack() as stack:
         m = Mixed(stack)
         yield m
-        assert not lines(m.cell, "overlaps")
+        assert not lines(m.cell, "overlaps"), cases.violated("two were inside at once")
 
 
 def exclusively(key):
@@ -91,7 +91,8 @@ def queue():
                            and not m.run("old", "queue", "list", PATH))
             for worker in workers:
                 worker.end(signal.SIGTERM)
-            assert sorted(lines(m.cell, "done"), key=int) == expected
+            assert sorted(lines(m.cell, "done"), key=int) == expected, \
+                cases.violated("a job was lost, or done twice")
             assert not any(m.run(v, "queue", verb, PATH) for v in m.tools
                            for verb in ("list", "dead"))
 

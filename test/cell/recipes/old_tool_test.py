@@ -71,7 +71,10 @@ def queue(c):
         end(worker)
     end(begin(c, "sh", "-c", loop, cells.CHUBBY, path, job, c.path()))
     with open(c.path("done"), encoding="ascii") as f:
-        assert sorted(map(int, f)) == list(range(150)) and not os.path.exists(c.path("together"))
+        done = sorted(map(int, f))
+    assert len(set(done)) == len(done) and not os.path.exists(c.path("together")), \
+        cases.violated("a job was done twice, or by two workers at once")
+    assert done == list(range(150))
     assert end(begin(c, old(), "queue", "list", path)) == (0, "")
     entries = json.loads(c.chubby("ls", "--json", path).stdout)["entries"]
     assert not any(x["child_count"] for x in entries), entries

@@ -89,11 +89,13 @@ def rolling_restarts():
         tokens = collections.defaultdict(list)
         for line in pathlib.Path(c.path("deliveries")).read_text("ascii").splitlines():
             job, token, attempt = map(int, line.split())
-            assert attempt == 1 and token > max(tokens[job], default=0), line
+            assert token > max(tokens[job], default=0), cases.violated(line)
+            assert attempt == 1, line
             tokens[job].append(token)
-        assert sorted(tokens) == list(range(JOBS))
+        assert sorted(tokens) == list(range(JOBS)), cases.violated("a job was lost")
         for job, held in tokens.items():
-            assert pathlib.Path(c.path("results", str(job))).read_text("ascii") == f"{held[-1]}\n"
+            result = pathlib.Path(c.path("results", str(job))).read_text("ascii")
+            assert result == f"{held[-1]}\n", cases.violated(f"job {job} has a stale result")
         repeated = sum(map(len, tokens.values())) - JOBS
         print(f"     {JOBS} jobs, {RESTARTS} rolling restarts of {len(workers)} workers, "
               f"{MASTERS} killed masters, {repeated} interrupted deliveries")

@@ -262,6 +262,7 @@ def bad_jobs(c):
     with open(log, encoding="ascii") as f:
         tries = collections.Counter(tuple(map(int, line.split())) for line in f)
     print(f"     {JOBS} jobs, {sum(tries.values())} tries, {len(bad)} dead")
+    assert set(tries.values()) <= {1}, cases.violated("an attempt was delivered twice")
     assert {job for job, _ in tries} == set(range(JOBS)) and set(tries.values()) == {1}
     assert {number for _, number in tries} == {1, 2}
 

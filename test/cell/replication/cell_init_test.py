@@ -30,7 +30,8 @@ def made_once():
         both = [subprocess.Popen([cells.CHUBBY, *c.command()], env=c.env, stdout=subprocess.PIPE)
                 for _ in range(2)]
         said = [json.loads(p.communicate(timeout=90)[0]) for p in both]
-        assert said[0]["cell_id"] == said[1]["cell_id"] and any(s["made"] for s in said), said
+        assert said[0]["cell_id"] == said[1]["cell_id"], cases.violated(f"two cells: {said}")
+        assert any(s["made"] for s in said), said
         assert c.status()["cell_id"] == said[0]["cell_id"]
         before = c.token()
         assert c.init() == dict(said[0], made=False)

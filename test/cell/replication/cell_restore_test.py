@@ -40,9 +40,10 @@ class RestoredCell(BlankCell):
 
     def check(self, value, token):
         self.settle()
-        assert self.chubby("cat", "/ls/local/value").stdout.strip() == value
+        assert self.chubby("cat", "/ls/local/value").stdout.strip() == value, \
+            cases.violated("a write was lost")
         assert self.chubby("cat", "/ls/local/large4").stdout.strip() == "4" * 250000
-        assert self.token() > token
+        assert self.token() > token, cases.violated("the token did not grow")
         assert not list(pathlib.Path(self.data).glob("?/new-cell*"))
 
 

@@ -35,7 +35,8 @@ def progress(workers):
 def check_totals(c, results):
     assert len(results) == CLIENTS
     total = sum(r["sections"] for r in results)
-    assert shared_count(c) == total, f"{shared_count(c)} in the file, {total} acknowledged"
+    assert shared_count(c) == total, \
+        cases.violated(f"{shared_count(c)} in the file, {total} acknowledged")
     for r in results:
         assert r["own"] > 0 and r["expiries"] == 0, r
     return total
@@ -102,9 +103,9 @@ def three_down():
         assert json.loads(s.stdout)["tolerates"] == 0
         c.allow_restarts()
         c.wait_master()
-        assert c.chubby("cat", "/ls/local/a").stdout == "before"
+        assert c.chubby("cat", "/ls/local/a").stdout == "before", cases.violated("a write was lost")
         c.chubby("put", "/ls/local/a", "after")
-        assert c.chubby("cat", "/ls/local/a").stdout == "after"
+        assert c.chubby("cat", "/ls/local/a").stdout == "after", cases.violated("a write was lost")
 
 
 def reader(c, server):
@@ -132,12 +133,12 @@ def stopped_master():
         c.resume(old)
         for r in readers:
             out, _ = r.communicate(timeout=60)
-            assert out in ("", "1"), f"a stale read: {out!r}"
+            assert out in ("", "1"), cases.violated(f"a stale read: {out!r}")
         cells.wait_for("the old master's return as a follower", lambda: any(
             r["id"] == old and r["state"] in ("follower", "master")
             for r in c.status()["replicas"]), 20)
         print(f"     replica {new} took over after {took:.2f} s (status polls included)")
-        assert c.chubby("cat", "/ls/local/a").stdout == "1"
+        assert c.chubby("cat", "/ls/local/a").stdout == "1", cases.violated("a write was lost")
 
 
 @case

@@ -279,4 +279,5 @@ def majority():
         r = m.chubby("status", check=False)
         assert "2 of 5 replicas answered" in r.stderr and "chubbyd restore" in r.stderr, r
         m.restore(m.path("backup"))
-        assert m.chubby("cat", "/ls/local/file").stdout == "before"
+        assert m.chubby("cat", "/ls/local/file").stdout == "before", \
+            cases.violated("a write was lost")

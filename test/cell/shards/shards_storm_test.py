@@ -87,7 +87,7 @@ class Storm:
         status = cells.wait_for("an answer about a sequencer", lambda: (
             [s] if (s := self.c.chubby("check", line.more, check=False).returncode) in (0, 3)
             else None), 120)[0]
-        assert status == 3, f"two workers have valid tokens: {line}, {newer}"
+        assert status == 3, cases.violated(f"two workers have valid tokens: {line}, {newer}")
         self.counts["overlap"] += 1
 
     def judge(self):
@@ -97,7 +97,8 @@ class Storm:
             if line.what == "end":
                 begun.pop(line.token, None)
             elif line.what == "begin":
-                assert line.token not in begun, f"two workers have one token: {line}"
+                assert line.token not in begun, \
+                    cases.violated(f"two workers have one token: {line}")
                 begun[line.token] = line
                 for token in sorted(begun)[:-1]:
                     self.assert_invalid(begun.pop(token), line)
@@ -111,9 +112,12 @@ class Storm:
             writes[line.shard].append((int(line.more), line.token))
         for k in range(SHARDS):
             values, tokens = zip(*sorted(writes[k]))
-            assert len(set(values)) == len(values), f"shard {k} lost an update: {writes[k]}"
-            assert list(tokens) == sorted(tokens), f"an old token wrote shard {k}: {writes[k]}"
-            assert int(self.g.get(f"count-{k}")) >= values[-1], k
+            assert len(set(values)) == len(values), \
+                cases.violated(f"shard {k} lost an update: {writes[k]}")
+            assert list(tokens) == sorted(tokens), \
+                cases.violated(f"an old token wrote shard {k}: {writes[k]}")
+            assert int(self.g.get(f"count-{k}")) >= values[-1], \
+                cases.violated(f"shard {k} lost a write")
 
     # -- the course --------------------------------------------------------------------------
 

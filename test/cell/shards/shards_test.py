@@ -38,7 +38,8 @@ def assert_only_moved(g, since, before, after):
     """The work on a shard was interrupted once if the shard has moved, and else never."""
     for what in "told", "begin":
         assert sorted(line.shard for line in g.reported(what, since)) == moved(before, after), what
-    assert all(after[k].token > before[k].token for k in moved(before, after))
+    assert all(after[k].token > before[k].token for k in moved(before, after)), \
+        cases.violated("the token did not grow")
 
 
 @case
@@ -203,7 +204,8 @@ def outage(_):
         for kind in kinds() if cases.NIGHTLY else []:
             cells.wait_for("two failures", lambda: g.said(kind).count("joining again") >= 2, 120)
         c.allow_restarts()
-        assert all(new.token > old.token for old, new in zip(before, g.settle()))
+        assert all(new.token > old.token for old, new in zip(before, g.settle())), \
+            cases.violated("the token did not grow")
         g.leave()
 
 

@@ -96,9 +96,9 @@ def one_revision():
         said = c.restore(path)
         floor = int(re.search(r"above (\d+)", said)[1])
         assert after < floor < 2**53, said
-        assert contents(c, "a") == contents(c, "b")
-        assert before <= int(contents(c, "a")) <= pairs.last
-        assert token(c) > floor
+        assert contents(c, "a") == contents(c, "b"), cases.violated("half a transaction")
+        assert before <= int(contents(c, "a")) <= pairs.last, cases.violated("a write was lost")
+        assert token(c) > floor, cases.violated("the token did not grow")
         held = json.loads(c.chubby("locks", "--json").stdout)["locks"]
         assert not any(x["holders"] or x["waiters"] for x in held), held
         assert c.status()["master"]["epoch"] > former_epoch
@@ -259,11 +259,11 @@ def last_survivor():
                 new.take_directories(new.path("restored"))
                 new.start()
                 n = int(contents(new, "a"))
-                assert contents(new, "b") == str(n)
-                assert n <= written + 1, (n, written)
+                assert contents(new, "b") == str(n), cases.violated("half a transaction")
+                assert n <= written + 1, cases.violated((n, written))
                 have += n >= written
                 new.settle()
-        assert have >= 2, have
+        assert have >= 2, cases.violated(f"only {have} replicas have the last acknowledged write")
 
         os.remove(f"{c.data}/1/promise")  # which the log is not believed without
         command = ["restore", "--from-replica", f"{c.data}/1", "--others-are-gone",

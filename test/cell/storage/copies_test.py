@@ -2,6 +2,7 @@
 import os
 import shutil
 
+from lib import cases
 from lib import cell as cells
 from lib.cases import case
 from lib.replica_files import aside, votes
@@ -58,7 +59,8 @@ def one_of_five():
         c.settle()
         # A new member would have set its files aside.
         assert not aside(c, victim), aside(c, victim)
-        assert c.chubby("cat", "/ls/local/later").stdout.strip() == "19"
+        assert c.chubby("cat", "/ls/local/later").stdout.strip() == "19", \
+            cases.violated("a write was lost")
 
 
 @case
@@ -100,8 +102,9 @@ def two_of_three():
         c.stop(1, 2)
         c.allow_restarts()
         c.settle()
-        assert c.chubby("cat", "/ls/local/later").stdout.strip() == "written"
-        assert token(c) > last
+        assert c.chubby("cat", "/ls/local/later").stdout.strip() == "written", \
+            cases.violated("a write was lost")
+        assert token(c) > last, cases.violated("the token did not grow")
 
 
 def stopped_by_two_histories(c):
@@ -169,4 +172,4 @@ def all_go_back():
         c.allow_restarts()
         c.settle()
         assert c.chubby("cat", "/ls/local/day", check=False).returncode == 2
-        assert last < token(c) < 2 ** 53
+        assert last < token(c) < 2 ** 53, cases.violated("the token did not grow")

@@ -13,6 +13,7 @@ import subprocess
 import urllib.error
 import urllib.request
 
+from lib import cases
 from lib import cell as cells
 from lib.cases import case
 from lib.replica_files import small_disk, votes
@@ -430,7 +431,7 @@ def damage():
             cells.wait_for(f"{what}: the status to tell", lambda: "damaged-" in (
                 word_of(c, victim) or {}).get("trouble", ""))
             c.chubby("put", "/ls/local/a", what)
-            assert c.chubby("cat", "/ls/local/a").stdout == what
+            assert c.chubby("cat", "/ls/local/a").stdout == what, cases.violated("a write was lost")
             # Until then another replica's state may be on its way, which replaces the file.
             cells.wait_for("its vote", lambda: votes(c, victim), 60)
         c.settle()

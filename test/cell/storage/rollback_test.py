@@ -65,8 +65,8 @@ def check_reader(lost_elections, later_elections):
         elect(c, later_elections)
         c.chubby("put", FILE, "new")
         reader.send_signal(signal.SIGCONT)
-        assert ask(reader, f"read {FILE}") == "new"
-        assert ask(reader, f"warm {FILE}") == "new"
+        assert ask(reader, f"read {FILE}") == "new", cases.violated("a stale read")
+        assert ask(reader, f"warm {FILE}") == "new", cases.violated("a stale read")
         assert ask(reader, "session") != session
         assert holder.wait(cases.HANG_S) == 76
         assert "rolled back" in holder.stderr.read()
@@ -174,7 +174,7 @@ def clocks_jump_ahead():
         old = token(c)
         assert not found(doctor(c)[2], "tokens", "note")
         c.restore(c.path("backup"))
-        assert token(c) > old
+        assert token(c) > old, cases.violated("the token did not grow")
 
 
 @case

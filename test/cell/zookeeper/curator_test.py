@@ -26,7 +26,8 @@ def running():
                                    stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log)
 
         def ask(line):
-            print(line, file=program.stdin, flush=True)
+            with contextlib.suppress(BrokenPipeError):  # Its last line says why it has exited.
+                print(line, file=program.stdin, flush=True)
             answer = program.stdout.readline()
             assert answer and not answer.startswith("failed"), f"{answer.strip()}; see {log.name}"
             return answer

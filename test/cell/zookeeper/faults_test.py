@@ -305,7 +305,10 @@ def faults():
                 print(f"{len(lives)} sessions lived {min(lives):.2f} to {max(lives):.2f} s {when}")
         if not cases.NIGHTLY:
             complaints.pop("late_ends", None)
-        assert not complaints, {check: found[:5] for check, found in complaints.items()}
+        shown = {check: found[:5] for check, found in complaints.items()}
+        assert all(check == "late_ends" or text.startswith("a request has failed")
+                   for check, found in complaints.items() for text in found), cases.violated(shown)
+        assert not complaints, shown
 
 
 # Its times are in seconds. A line that begins with + or - is added or removed to make it wrong.

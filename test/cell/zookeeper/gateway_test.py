@@ -190,7 +190,8 @@ def killed_master():
                                             zk.number(version)) for version in range(1000)))
         assert writer.answer().stat().version == 1
         c.kill(master)
-        assert [writer.answer().stat().version for _ in range(999)] == list(range(2, 1001))
+        assert [writer.answer().stat().version for _ in range(999)] == list(range(2, 1001)), \
+            cases.violated("a write was lost, repeated or reordered")
         writer.create("/done")
         assert watcher.event() == (zk.CREATED, "/done")
         assert "disconnected" not in g.log(), g.log()

@@ -68,7 +68,8 @@ def listing(s):
             failover, reads = pool.submit(s.cell.fail_over), 0
             while reads < READS:
                 numbers = sorted(int(name[4:]) for name in c.children("/queue", watch=True))
-                assert numbers == list(range(numbers[0], numbers[0] + size))
+                assert numbers == list(range(numbers[0], numbers[0] + size)), \
+                    cases.violated("the listing is not atomic")
                 c.events.clear()
                 assert c.event() == (wire.CHILDREN_CHANGED, "/queue")
                 reads += failover.done()

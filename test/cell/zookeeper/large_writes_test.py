@@ -79,4 +79,4 @@ def largest_frame(c):
     refused = c.chubby("cat", "/ls/local/zookeeper/large", check=False)
     assert "read it through a gateway" in refused.stderr, refused.stderr
     with Gateway(c) as g, zk.Client(g.address) as client:
-        assert client.get("/large")[0] == data
+        assert client.get("/large")[0] == data, cases.violated("a write was lost")

@@ -43,7 +43,8 @@ class Holder:
             while not self.stops.wait(0.2):
                 began = time.monotonic()
                 written = self.client.set(self.lock.path, b"alive")
-                assert self.client.exists(self.lock.path).version == written.version
+                assert self.client.exists(self.lock.path).version == written.version, \
+                    cases.violated("a stale read")
                 self.slowest_s = max(self.slowest_s, time.monotonic() - began)
         except Exception as e:
             self.note(e)

@@ -132,11 +132,11 @@ class Recipes {
         }
         Mutex mutex = new Mutex();
         holding(mutex, () -> {
-            check(inMutex.incrementAndGet() == 1, "two clients hold the mutex");
+            safe(inMutex.incrementAndGet() == 1, "two clients hold the mutex");
             long token = mutex.token();
-            check(lastToken.getAndSet(token) < token, "a holder has a lower token than the last");
+            safe(lastToken.getAndSet(token) < token, "a holder has a lower token than the last");
             int count = number(client.getData().forPath("/counter"));
-            check(count == additions.getAndIncrement(), "the counter lacks an addition");
+            safe(count == additions.getAndIncrement(), "the counter lacks an addition");
             client.setData().forPath("/counter", bytes(count + 1));
             inMutex.decrementAndGet();
         });
@@ -182,12 +182,12 @@ class Recipes {
         try {
             client.transaction().forOperations(ops);
         } catch (KeeperException.BadVersionException e) {
-            check(client.checkExists().forPath(ticket) == null, "it was refused, and applied");
+            safe(client.checkExists().forPath(ticket) == null, "it was refused, and applied");
             return;
         } catch (KeeperException.NodeExistsException e) {
             // Curator has sent it again, because the answer was lost.
         }
-        check(inA + inB == MONEY && a.getVersion() == b.getVersion(), "half a transaction shows");
+        safe(inA + inB == MONEY && a.getVersion() == b.getVersion(), "half a transaction shows");
         tickets++;
         transfers.incrementAndGet();
         await(name + "'s cache shows " + ticket, () -> cache.get(ticket).isPresent()
@@ -217,7 +217,7 @@ class Recipes {
             } catch (Exception e) {
                 check(isFinished, "the waiter has failed: " + e);
             }
-            check(isFinished, "the waiter has got a mutex that is held");
+            safe(isFinished, "the waiter has got a mutex that is held");
         });
         await("the waiter's node", () -> first.getChildren().forPath("/shown/mutex").size() == 2);
         new InterProcessReadWriteLock(first, "/shown/read").readLock().acquire();
@@ -244,9 +244,9 @@ class Recipes {
             await(thread.getName() + " ends", () -> !thread.isAlive());
         }
         CuratorFramework first = all.get(0).client;
-        check(number(first.getData().forPath("/counter")) == additions.get(), "additions are lost");
-        check(number(first.getData().forPath("/bank/b")) == transfers.get(), "transfers are lost");
-        check(number(first.getData().forPath("/bank/a")) + transfers.get() == MONEY,
+        safe(number(first.getData().forPath("/counter")) == additions.get(), "additions are lost");
+        safe(number(first.getData().forPath("/bank/b")) == transfers.get(), "transfers are lost");
+        safe(number(first.getData().forPath("/bank/a")) + transfers.get() == MONEY,
             "money is lost");
         Map<String, Long> tree = new TreeMap<>();
         for (String node : first.getChildren().forPath("/bank")) {
@@ -305,8 +305,8 @@ class Recipes {
 
     /** Stays a moment among at most so many others, while nobody of the excluded kind is there. */
     static void inside(AtomicInteger own, int most, AtomicInteger excluded) throws Exception {
-        check(own.incrementAndGet() <= most, "more than " + most + " are inside");
-        check(excluded.get() == 0, "a reader and a writer are inside");
+        safe(own.incrementAndGet() <= most, "more than " + most + " are inside");
+        safe(excluded.get() == 0, "a reader and a writer are inside");
         Thread.sleep(40);
         own.decrementAndGet();
     }
@@ -322,6 +322,11 @@ class Recipes {
         if (!holds) {
             throw new AssertionError(message);
         }
+    }
+
+    /** Checks a safety property, like violated() in lib/cases.py. */
+    static void safe(boolean holds, String message) {
+        check(holds, "VIOLATED " + message);
     }
 
     static byte[] bytes(int number) {
