@@ -73,6 +73,7 @@ def plain(c):
 def chart(c):
     """the chart takes that cell over, but only with its authority; old clients keep their locks and
     rights, and an application gets a lock"""
+    release.needs_history(OLD)  # The previous case has made the cell from it.
     cell = Cell(c, "chubby")
     r = cell.helm("install", *ADOPT, check=False)
     assert r.returncode != 0 and "copy the secret" in r.stderr, r

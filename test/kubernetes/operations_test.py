@@ -122,6 +122,8 @@ class Site:
 @cases.story
 @contextlib.contextmanager
 def site():
+    if IS_FROM_RELEASE:
+        release.needs_history(release.COMMIT)
     holders.prepare()
     with cluster() as c:
         # Real pods do not compete with the control plane for processors. Here, its bursts could

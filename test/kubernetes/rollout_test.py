@@ -1,6 +1,7 @@
 """In the cluster of cluster.py: rollouts and evictions wait while the quorum needs a replica, and
 cached DNS answers do not cost a lock."""
 import concurrent.futures
+import contextlib
 import os
 import pathlib
 
@@ -10,10 +11,18 @@ from lib.cases import case
 from charts import Cell
 from cluster import Refused, cluster
 
-cases.story(cluster)
 FAST = ["--set", "minReadySeconds=1"]
 ALL_NAMES = ",".join(f"chubby-{i}{domain}.chubby.svc:7401"
                      for domain in ("", ".replicas") for i in range(3))
+
+
+@cases.story
+@contextlib.contextmanager
+def with_history():
+    """All cases use the cell that the first one installs from the release."""
+    release.needs_history(release.COMMIT)
+    with cluster() as c:
+        yield c
 
 
 def kubectl(c, *words):
