@@ -28,7 +28,8 @@ class Patient:
     def __init__(self, c):
         self.c = c
         self.control = replicas.Control(c.path("control"))
-        c.start(1, env=dict(os.environ, LD_PRELOAD=replicas.SHIM, CHAOS_CONTROL=self.control.path))
+        c.start(1, env=dict(os.environ, **cells.preloading(replicas.SHIM),
+                            CHAOS_CONTROL=self.control.path))
         self.process = c.running[1]
         c.settle()
 

@@ -133,7 +133,7 @@ class ChaosCell(cells.Cell):
         command = [program, "run", "--data", replica.data, *OPTIONS]
         if self.network:
             command = self.network.inside(replica.number) + command
-        env = dict(self.env, LD_PRELOAD=SHIM, CHAOS_CONTROL=replica.control.path)
+        env = dict(self.env, **cells.preloading(SHIM), CHAOS_CONTROL=replica.control.path)
         if self.network:
             env.update(CHAOS_DISK=replica.data, CHAOS_JOURNAL=replica.journals)
         with open(replica.log, "ab") as log:

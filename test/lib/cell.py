@@ -17,7 +17,7 @@ import tempfile
 import threading
 import time
 import urllib.request
-from typing import Any, Callable, Iterable, Sequence
+from typing import Any, Callable, Iterable, Mapping, Sequence
 
 from lib import cases, ports, processes, reports
 
@@ -79,6 +79,14 @@ def has_sanitizers() -> bool:
 def needs_plain_build(why: str) -> None:
     if has_sanitizers():
         raise cases.Skipped(f"this build has sanitizers, which {why}")
+
+
+def preloading(library: str, env: Mapping[str, str] = os.environ) -> dict[str, str]:
+    """Returns the variables that make a program with this environment preload the library. The
+    loader splits LD_PRELOAD at spaces, so the directory goes into the search path."""
+    directory, name = os.path.split(library)
+    return {"LD_PRELOAD": name,
+            "LD_LIBRARY_PATH": ":".join(filter(None, (directory, env.get("LD_LIBRARY_PATH"))))}
 
 
 def briefly(run: Callable[[str], Any]) -> Any:

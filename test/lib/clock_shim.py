@@ -8,15 +8,17 @@ SHIM = os.path.join(os.environ.get("CHUBBY_SHIM", cells.BUILD), "test", "cell", 
 
 
 def shim(**settings):
-    return {"LD_PRELOAD": SHIM, **{f"CLOCK_SHIM_{k}": str(v) for k, v in settings.items()}}
+    return {**cells.preloading(SHIM), **{f"CLOCK_SHIM_{k}": str(v) for k, v in settings.items()}}
 
 
 @contextlib.contextmanager
 def environment(settings):
     """For the replicas, which take theirs from this process."""
+    before = {name: os.environ[name] for name in settings if name in os.environ}
     os.environ.update(settings)
     try:
         yield
     finally:
         for name in settings:
             del os.environ[name]
+        os.environ.update(before)

@@ -70,7 +70,9 @@ class GrayCell(cells.Cell):
 
     def start_by_hand(self, i: int, options: list[str], how: dict[str, Any]) -> None:
         env = dict(how.get("env", os.environ), STALL_SHIM_MACHINE=self.machine_file(i))
-        env["LD_PRELOAD"] = f"{env.get('LD_PRELOAD', '')} {SHIM}".strip()
+        earlier = env.get("LD_PRELOAD", "")
+        env.update(cells.preloading(SHIM, env))
+        env["LD_PRELOAD"] = f"{earlier} {env['LD_PRELOAD']}".strip()
         # Otherwise the peers learn where it listens, and bypass a relay that does not answer.
         options = ["--advertise-peer", self.peers_at(i), *options]
         super().start_by_hand(i, options, {**how, "env": env})

@@ -2,7 +2,6 @@
 
 The messages' modules are generated from the .proto files, as docs/examples/chubby_lock.py does it.
 """
-import functools
 import os
 import pathlib
 import sys
@@ -79,19 +78,26 @@ class Outcome:
         return None
 
 
+def channel(address, *options, credentials=None):
+    """Opens a gRPC channel, which ignores any proxy that the environment names."""
+    options = [("grpc.enable_http_proxy", 0), *options]
+    if credentials is None:
+        return grpc.insecure_channel(address, options)
+    return grpc.secure_channel(address, credentials, options)
+
+
 class Raw:
     """A connection to one replica. `tls` is the directory of a client certificate."""
 
     def __init__(self, address, *options, tls=None):
         self.address = address
-        connect = grpc.insecure_channel
+        credentials = None
         if tls:
             files = (pathlib.Path(tls, f).read_bytes() for f in ("ca.crt", "tls.key", "tls.crt"))
-            connect = functools.partial(grpc.secure_channel,
-                                        credentials=grpc.ssl_channel_credentials(*files))
-        self.channel = connect(address, options=[
-            ("grpc.max_send_message_length", -1), ("grpc.max_receive_message_length", -1),
-            ("grpc.max_metadata_size", 1 << 24), *options])
+            credentials = grpc.ssl_channel_credentials(*files)
+        self.channel = channel(
+            address, ("grpc.max_send_message_length", -1), ("grpc.max_receive_message_length", -1),
+            ("grpc.max_metadata_size", 1 << 24), *options, credentials=credentials)
         self.methods = {}
 
     def bytes(self, path, data, timeout=DEADLINE_S, **more):

@@ -86,7 +86,7 @@ class Deployment(cells.Cell):
     def start_by_hand(self, i: int, options: list[str], how: dict[str, Any]) -> None:
         super().start_by_hand(
             i, ["--listen-web", f"{world.address(i)}:7601", "--plaintext-web-beyond-loopback=yes"],
-            {"env": {"PATH": os.environ["PATH"], "LD_PRELOAD": replicas.SHIM,
+            {"env": {"PATH": os.environ["PATH"], **cells.preloading(replicas.SHIM, {}),
                      "CHAOS_CONTROL": self.disks[i].path}})
 
     def end(self, machines: Sequence[int], how: int) -> None:

@@ -3,6 +3,7 @@ import fcntl
 import json
 import os
 import re
+import shlex
 import signal
 import socket
 import subprocess
@@ -213,7 +214,7 @@ def who(c):
 def check(c):
     """check: 0 while the lock is held, 3 afterwards; a wrong --cell is another mistake"""
     r = c.chubby("lock", PATH, "--", "sh", "-c",
-                 f'{cells.CHUBBY} check "$CHUBBY_SEQUENCER" >&2; '
+                 f'{shlex.quote(cells.CHUBBY)} check "$CHUBBY_SEQUENCER" >&2; '
                  'echo "$CHUBBY_SEQUENCER"')
     sequencer = r.stdout.strip()
     assert r.stderr.startswith("valid: "), r

@@ -5,6 +5,7 @@ import os
 import pty
 import re
 import select
+import shlex
 import signal
 import subprocess
 import time
@@ -13,7 +14,7 @@ from lib import cases
 from lib import cell as cells
 from lib.cases import case
 
-SCRIPTS = os.path.join(cells.TOP, "cli", "completion")
+SCRIPTS = shlex.quote(os.path.join(cells.TOP, "cli", "completion"))
 
 # Behind a command's output: before the prompt a tab would be no request.
 PROMPT = r"{}\r?\n[^>]*> "

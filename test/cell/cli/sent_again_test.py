@@ -22,7 +22,7 @@ class LosesAnAnswer(grpc.GenericRpcHandler):
 
     def __init__(self, c, method, meanwhile):
         self.method, self.meanwhile = method, meanwhile
-        self.channel = grpc.insecure_channel(c.servers)
+        self.channel = raw.channel(c.servers)
         self.server = grpc.server(concurrent.futures.ThreadPoolExecutor(1), [self])
         self.address = f"127.0.0.1:{self.server.add_insecure_port('127.0.0.1:0')}"
 

@@ -29,7 +29,8 @@ def start(c, path, script, *options):
     return subprocess.Popen(
         ["env", "--default-signal", sys.executable, EXAMPLE, "--servers", c.servers, *options,
          path, "--", "sh", "-c", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-        stderr=subprocess.PIPE, text=True, env=dict(os.environ, http_proxy="http://127.0.0.1:9"))
+        stderr=subprocess.PIPE, text=True,
+        env=dict(os.environ, http_proxy="http://127.0.0.1:9", no_proxy="", NO_PROXY=""))
 
 
 def grant_of(p):

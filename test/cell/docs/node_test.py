@@ -29,7 +29,8 @@ const made = loader.loadSync(["chubby/v1/chubby.proto", "chubby/v1/admin.proto"]
                              {includeDirs: [process.argv[2]]});
 const services = grpc.loadPackageDefinition(made).chubby.v1;
 for (const [service, method] of [[services.Chubby, "FindMaster"], [services.Admin, "status"]]) {
-  const client = new service(process.argv[3], grpc.credentials.createInsecure());
+  const client = new service(process.argv[3], grpc.credentials.createInsecure(),
+                             {"grpc.enable_http_proxy": 0});
   client[method]({}, {deadline: Date.now() + 10000}, (error, reply) => {
     if (error)
       throw error;

@@ -3,6 +3,7 @@ import fcntl
 import os
 import pathlib
 import re
+import shlex
 import subprocess
 import sys
 import tempfile
@@ -78,7 +79,7 @@ def names():
         f = File(c.data)
         c.chubby("lock", "/ls/local/job", "--", CHUBBY, "fence", "write", str(f.path), stdin="1")
         assert f.name.read_text() == JOB + "\n"
-        write = f'echo 2 | {CHUBBY} fence write {f.path} && echo "$CHUBBY_FENCE_NAME"'
+        write = f'echo 2 | {shlex.quote(CHUBBY)} fence write {f.path} && echo "$CHUBBY_FENCE_NAME"'
         for inner in (CHUBBY, "lock"), EXAMPLE:
             token, name = c.chubby("lock", JOB, "--", "sh", "-c",
                                    'echo "$CHUBBY_FENCING_TOKEN"; exec "$@"', "sh", *inner,

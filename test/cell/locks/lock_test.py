@@ -1,5 +1,6 @@
 """Locks from the shell: mutual exclusion and tokens that grow."""
 import os
+import shlex
 import signal
 import subprocess
 import time
@@ -26,7 +27,7 @@ def critical_sections():
         each = -(-TIMES // SHELLS)
         shells = [subprocess.Popen(
             ["sh", "-c", f"for i in $(seq {each}); do "
-             f"{cells.CHUBBY} lock /ls/local/a -- sh -c '{section}' || exit $?; done"],
+             f"\"$0\" lock /ls/local/a -- sh -c '{section}' || exit $?; done", cells.CHUBBY],
             env=c.env, stderr=subprocess.PIPE, text=True) for _ in range(SHELLS)]
         for s in shells:
             _, err = s.communicate(timeout=240)
@@ -49,7 +50,7 @@ def exit_status():
         assert r.returncode == -signal.SIGKILL, r
         r = c.chubby("lock", "/ls/local/a", "--", "sh", "-c",
                      'echo "$CHUBBY_LOCK_PATH $CHUBBY_FENCING_TOKEN"; '
-                     f'{cells.CHUBBY} check "$CHUBBY_SEQUENCER" >&2')
+                     f'{shlex.quote(cells.CHUBBY)} check "$CHUBBY_SEQUENCER" >&2')
         path, token = r.stdout.split()
         assert path == "/ls/local/a" and int(token) > 0, r.stdout
         r = c.chubby("lock", "/ls/local/a", "--", "sh", "-c", 'printf %s "$CHUBBY_SEQUENCER"')

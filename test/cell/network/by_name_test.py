@@ -2,6 +2,7 @@
 import contextlib
 import json
 import os
+import shlex
 
 from lib import cases, several_cells
 from lib import cell as cells
@@ -50,8 +51,9 @@ def side_by_side(p):
 @case
 def nested(p):
     """locks of one path in two cells nest, and each has its own fence name and sequencer"""
-    script = (f'echo $CHUBBY_FENCE_NAME; {cells.CHUBBY} check "$CHUBBY_SEQUENCER" && '
-              f'{cells.CHUBBY} check "$CHUBBY_OUTER_SEQUENCERS"')
+    tool = shlex.quote(cells.CHUBBY)
+    script = (f'echo $CHUBBY_FENCE_NAME; {tool} check "$CHUBBY_SEQUENCER" && '
+              f'{tool} check "$CHUBBY_OUTER_SEQUENCERS"')
     out = p.run("lock", "--cell", "berlin", "/ls/local/job", "--", cells.CHUBBY, "lock",
                 "/ls/tokyo/job", "--", "sh", "-c", script, "/ls/paris/an-argument")
     assert [line.split()[:2] for line in out.splitlines()] == [

@@ -49,9 +49,9 @@ def fields(data):
 def channel(cell, replica, certificate=None):
     address = f"127.0.0.1:{cell.base + replica}"
     if not cell.tls:
-        return grpc.insecure_channel(address)
+        return raw.channel(address)
     with open(os.path.join(cell.data, "tls", "administrator", "ca.crt"), "rb") as f:
-        return grpc.secure_channel(address, grpc.ssl_channel_credentials(f.read()))
+        return raw.channel(address, credentials=grpc.ssl_channel_credentials(f.read()))
 
 
 def check(c, service):

@@ -100,7 +100,7 @@ def hung_disk(c):
     for is_late in True, False:
         with Holder(c) as h:
             hung = h.room / "hung"
-            h.env.update(LD_PRELOAD=f"{cells.BUILD}/test/cell/libhung_disk_shim.so",
+            h.env.update(cells.preloading(f"{cells.BUILD}/test/cell/libhung_disk_shim.so"),
                          HUNG_DISK=str(hung))
             if is_late:
                 hung.touch()

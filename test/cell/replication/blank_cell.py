@@ -2,10 +2,9 @@
 import json
 import os
 
-import grpc
-
 from lib import cases
 from lib import cell as cells
+from lib import raw
 from lib.raw import admin_pb, admin_rpc
 
 
@@ -39,7 +38,7 @@ def step(c, i, which, plan=None, **more):
     """Sends one step, as a command does that is interrupted afterwards."""
     request = admin_pb.InitCellRequest(step=which, replica_id=i, address=c.clients_at(i), plan=plan,
                                        **more)
-    with grpc.insecure_channel(c.clients_at(i)) as channel:
+    with raw.channel(c.clients_at(i)) as channel:
         return admin_rpc.AdminStub(channel).InitCell(request, timeout=cases.HANG_S,
                                                       wait_for_ready=True)
 

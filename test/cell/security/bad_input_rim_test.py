@@ -4,7 +4,6 @@ import queue
 import random
 import re
 import socket
-import urllib.request
 
 import grpc
 
@@ -142,7 +141,7 @@ def first_envelopes(b):
 def open_streams(b):
     """As the master's metrics tell."""
     host, port = b.raw.address.split(":")
-    with urllib.request.urlopen(f"http://{host}:{int(port) + 200}/metrics", timeout=30) as page:
+    with cells.DIRECT.open(f"http://{host}:{int(port) + 200}/metrics", timeout=30) as page:
         return int(re.search(rb"^chubby_streams (\d+)", page.read(), re.M).group(1))
 
 

@@ -374,7 +374,7 @@ def with_shelf():
 
 def start_with_shelf(c, *options):
     c.start(1, options=("--backup-directory", c.path("backups"), *options),
-            env=dict(os.environ, LD_PRELOAD=SHIM, SHELF_SHIM=c.path("backups")))
+            env=dict(os.environ, **cells.preloading(SHIM), SHELF_SHIM=c.path("backups")))
     return c.running[1]
 
 

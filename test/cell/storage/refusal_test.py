@@ -10,8 +10,6 @@ import signal
 import socket
 import sqlite3
 import subprocess
-import urllib.error
-import urllib.request
 
 from lib import cases
 from lib import cell as cells
@@ -52,7 +50,7 @@ def refused(status, *words, data=None, options=(), **how):
 
 def healthy(port, host="127.0.0.1"):
     try:
-        with urllib.request.urlopen(f"http://{host}:{port}/healthz", timeout=2) as page:
+        with cells.DIRECT.open(f"http://{host}:{port}/healthz", timeout=2) as page:
             return page.status == 200
     except OSError:
         return False
@@ -151,7 +149,7 @@ def directories():
 def clocks():
     """clocks that no lease can be measured with, and wall clocks that are plainly unset"""
     def shim(**settings):
-        return dict(os.environ, LD_PRELOAD=SHIM,
+        return dict(os.environ, **cells.preloading(SHIM),
                     **{f"CLOCK_SHIM_{name}": value for name, value in settings.items()})
     with room() as c:
         data = init(c, "a", 1)

@@ -11,8 +11,11 @@ void raw_open_at(struct raw_client *c, const char *target, grpc_channel_credenti
 		{.type = GRPC_ARG_INTEGER,
 		 .key = (char *)(uintptr_t)GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH,
 		 .value.integer = -1},
+		{.type = GRPC_ARG_INTEGER,
+		 .key = (char *)(uintptr_t)GRPC_ARG_ENABLE_HTTP_PROXY,
+		 .value.integer = 0},
 	};
-	const grpc_channel_args list = {.num_args = 2, .args = args};
+	const grpc_channel_args list = {.num_args = 3, .args = args};
 
 	*c = (struct raw_client){.queue = grpc_completion_queue_create_for_next(NULL)};
 	c->channel = grpc_channel_create(target, credentials, &list);
