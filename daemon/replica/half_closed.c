@@ -40,21 +40,28 @@ static bool ends_with(const char *text, const char *end)
 	return size >= end_size && strcmp(text + size - end_size, end) == 0;
 }
 
-uint32_t half_closed_count(FILE *table, const struct address *address)
+static bool is_at(const char *host, unsigned port, const struct address *address)
 {
-	unsigned long wanted_port = strtoul(address->port, NULL, 10);
-	char wanted[HOST_DIGITS + 1], host[HOST_DIGITS + 1], line[512];
+	char wanted[HOST_DIGITS + 1];
+
+	host_format(address, wanted);
+	return port == strtoul(address->port, NULL, 10) && ends_with(host, wanted);
+}
+
+uint32_t half_closed_count(FILE *table, const struct address *addresses, uint32_t address_count)
+{
+	char host[HOST_DIGITS + 1], line[512];
 	unsigned port, state;
 	uint32_t count = 0;
 
-	host_format(address, wanted);
 	/* A line is "0: 0100007F:1CE9 0100007F:8050 05 …":
 	 * its number, this side, the other side, the state. */
 	while (fgets(line, sizeof(line), table) != NULL) {
-		if (sscanf(line, "%*[^:]: %32[0-9A-F]:%x %*s %x", host, &port, &state) == 3 &&
-		    (state == FIN_WAIT_1 || state == FIN_WAIT_2) && port == wanted_port &&
-		    ends_with(host, wanted))
-			count++;
+		if (sscanf(line, "%*[^:]: %32[0-9A-F]:%x %*s %x", host, &port, &state) != 3 ||
+		    (state != FIN_WAIT_1 && state != FIN_WAIT_2))
+			continue;
+		for (uint32_t i = 0; i < address_count; i++)
+			count += is_at(host, port, &addresses[i]);
 	}
 	return count;
 }

@@ -15,9 +15,9 @@
 
 #include "base/address.h"
 
-/* Returns how many connections to that address wait for the other end to close them. `table` has
+/* Returns how many connections to these addresses wait for the other end to close them. `table` has
  * the form of /proc/net/tcp or /proc/net/tcp6.
  * If the host is a name, or a wildcard, only the port counts. */
-uint32_t half_closed_count(FILE *table, const struct address *address);
+uint32_t half_closed_count(FILE *table, const struct address *addresses, uint32_t address_count);
 
 #endif

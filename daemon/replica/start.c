@@ -312,37 +312,30 @@ static void start_audit(struct replica *r)
 
 /* ---- a new cell in the place of a former one ------------------------------------------------ */
 
-static uint32_t former_clients_at(const char *address)
+/* Counts the clients of a former cell at all replicas, since all replicas of a test environment may
+ * be on this machine. Reading a table takes the kernel milliseconds, so each is read once. */
+static uint32_t former_clients(const struct replica *r)
 {
 	static const char *const tables[] = {"/proc/net/tcp", "/proc/net/tcp6"};
-	uint32_t count = 0;
-	struct address a;
+	const struct store_identity *id = r->identity;
+	struct address addresses[MEMBERS_MAX];
+	uint32_t count = 0, address_count = 0;
 
-	if (address_parse(bytes_of_text(address), &a) != NULL)
-		return 0;
+	for (uint32_t i = 0; i < id->member_count; i++) {
+		const char *address = id->members[i].address;
+
+		if (replica_equal(id->members[i].replica, id->self))
+			address = either(r->config->listen, address);
+		if (address_parse(bytes_of_text(address), &addresses[address_count]) == NULL)
+			address_count++;
+	}
 	for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++) {
 		FILE *table = fopen(tables[i], "re");
 
 		if (table != NULL) {
-			count += half_closed_count(table, &a);
+			count += half_closed_count(table, addresses, address_count);
 			fclose(table);
 		}
-	}
-	return count;
-}
-
-/* Counts the clients of a former cell at all replicas, since all replicas of a test environment may
- * be on this machine. */
-static uint32_t former_clients(const struct replica *r)
-{
-	const struct store_identity *id = r->identity;
-	uint32_t count = 0;
-
-	for (uint32_t i = 0; i < id->member_count; i++) {
-		bool own = replica_equal(id->members[i].replica, id->self);
-
-		count += former_clients_at(own ? either(r->config->listen, id->members[i].address)
-					       : id->members[i].address);
 	}
 	return count;
 }

@@ -37,7 +37,7 @@ static uint32_t count_in(const char *text, const char *where)
 
 	assert_non_null(table);
 	assert_null(address_parse(bytes_of_text(where), &a));
-	count = half_closed_count(table, &a);
+	count = half_closed_count(table, &a, 1);
 	fclose(table);
 	return count;
 }
