@@ -444,14 +444,27 @@ static void expect_connection(const struct pair *p, bool expected, bool connecte
 }
 
 /* Replica 1, and 2 with the certificate of that directory. */
+/* Returns a socket that keeps a port from other tests, and still lets a replica listen on it. */
+static int port_reserve(char ret_address[32])
+{
+	struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+	const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), on = 1;
+	socklen_t size = sizeof(at);
+
+	assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)), 0);
+	assert_int_equal(bind(fd, (struct sockaddr *)&at, size), 0);
+	assert_int_equal(getsockname(fd, (struct sockaddr *)&at, &size), 0);
+	snprintf(ret_address, 32, "127.0.0.1:%d", ntohs(at.sin_port));
+	return fd;
+}
+
 static struct pair open_pair(struct world *w, const char *directory)
 {
 	struct net_config a = config_of(w), b = a;
 	char listen_a[32], listen_b[32];
+	const int reserved_a = port_reserve(listen_a), reserved_b = port_reserve(listen_b);
+	struct pair p;
 
-	/* Both are free then. */
-	snprintf(listen_a, sizeof(listen_a), "127.0.0.1:%d", net_peer_port(w->f.net));
-	snprintf(listen_b, sizeof(listen_b), "127.0.0.1:%d", net_client_port(w->f.net));
 	net_close(w->f.net);
 	w->f.net = NULL;
 	a.listen_unix = b.listen_unix = NULL;
@@ -462,7 +475,10 @@ static struct pair open_pair(struct world *w, const char *directory)
 	a.peer_count = b.peer_count = 1;
 	a.peers[0] = (struct net_peer_config){.replica = {2}, .address = listen_b};
 	b.peers[0] = (struct net_peer_config){.replica = {1}, .address = listen_a};
-	return (struct pair){open_net(&a), open_net(&b)};
+	p = (struct pair){open_net(&a), open_net(&b)};
+	close(reserved_a);
+	close(reserved_b);
+	return p;
 }
 
 /* Replica 2 connects with its own certificate, and not with one that names another; where its
