@@ -39,7 +39,7 @@ PACKAGES_TEST=(
 # Other builds of Node.js than Debian's have npm inside, and conflict with Debian's package of it.
 command -v npm >/dev/null || PACKAGES_TEST+=(npm)
 command -v javac >/dev/null || PACKAGES_TEST+=(default-jdk-headless)
-# What `test/run --nightly` needs besides, for other processors.
+# What `test/run --release` needs besides, for other processors.
 # shellcheck disable=SC2034
 PACKAGES_CROSS=(gcc-arm-linux-gnueabihf libc6-dev-armhf-cross qemu-user-static)
 # Looks at the status page, and tests alert rules. To be installed unstarted: one is a server.
@@ -59,7 +59,7 @@ PACKAGES_ZOOKEEPER=(
 	zookeeper zookeeper-bin libzookeeper-mt-dev
 	python3-kazoo python3-pure-sasl python3-pytest python3-objgraph python3-mock patroni
 )
-# A real server with a client of its own, for `test/run --nightly`. Debian 13 does not have it.
+# A real server with a client of its own, for `test/run --release`. Debian 13 does not have it.
 # shellcheck disable=SC2034
 PACKAGES_CLICKHOUSE=()
 ! grep -qs '^12\.' /etc/debian_version || PACKAGES_CLICKHOUSE+=(clickhouse-server)

@@ -9,6 +9,9 @@ unit_dep = declare_dependency(
 # Programs with sanitizers are several times as slow, so their tests take fewer seeds.
 sanitized = get_option('b_sanitize') != 'none'
 
+# docs/testing.md describes the suites. CI omits `nightly`, and the release gate omits only `soak`.
+soak = ['nightly', 'soak']
+
 # A directory a suite; `meson test -C build --suite NAME` runs one of them, `test/run --all` all.
 subdir('lin')
 subdir('sim')
@@ -34,13 +37,15 @@ subdir('abi')
 subdir('man')
 
 test('results', python, args: cell_run + files('results_test.py'), suite: 'unit', env: cell_env)
+test('resume', python, args: cell_run + files('resume_test.py'), suite: ['unit', 'slow'],
+  env: cell_env, timeout: 300)
 test('selection', python, args: cell_run + files('selection_test.py'), suite: 'lint', env: cell_env,
   timeout: 120)
 
 # test/kubernetes/tools installs what they need.
 foreach name : ['chart', 'adoption']
   test('kubernetes-' + name, python, args: cell_run + files('kubernetes' / name + '_test.py'),
-    suite: name == 'chart' ? ['cell', 'timed'] : 'cell', timeout: 900, priority: 900,
+    suite: ['cell', 'nightly', name == 'chart' ? 'timed' : []], timeout: 900, priority: 900,
     env: cell_env, depends: [chubbyd_exe, chubby_exe])
 endforeach
 foreach name : ['platforms', 'restore', 'resizing', 'security', 'terminating']
@@ -64,7 +69,8 @@ if not sanitized
   }
     test('kubernetes-operations-' + name, python,
       args: cell_run + files('kubernetes/operations_test.py') + words.split(),
-      suite: ['cell', 'nightly', 'clusters'], timeout: 1800, env: cell_env,
+      suite: ['cell', 'clusters', name in ['apply-down', 'apply-partition'] ? soak : 'nightly'],
+      timeout: 1800, env: cell_env,
       depends: [chubbyd_exe, chubby_exe, libchubby, conformance_clients['c']])
   endforeach
 endif

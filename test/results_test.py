@@ -19,11 +19,15 @@ def outcome(source, ci=""):
             f.write(HEAD + source)
         r = subprocess.run([f"{TOP}/test/cell/run", f.name], capture_output=True, text=True,
                            env=env, check=False)
-        with open(f"{room}/log.json", "w", encoding="utf-8") as f:
-            json.dump({"name": "some", "result": "FAIL" if r.returncode else "OK",
-                       "stdout": r.stdout, "stderr": r.stderr}, f)
-        r = subprocess.run([f"{TOP}/test/results", f.name], capture_output=True, text=True,
-                           env=env, check=False)
+        run = "1-ci" if ci else "1"
+        os.makedirs(f"{room}/build/meson-logs")
+        with open(f"{room}/build/meson-logs/run.abc.default.{run}.cells-timed.json", "w",
+                  encoding="utf-8") as f:
+            json.dump({"name": "some", "result": "FAIL" if r.returncode else "OK", "command": [],
+                       "starttime": 1, "duration": 1, "stdout": r.stdout, "stderr": r.stderr}, f)
+        r = subprocess.run(
+            [f"{TOP}/test/results", "--commit", "abc", "--mode", "default", "--run", run, "report"],
+            input="test build: some\n", capture_output=True, text=True, cwd=room, check=False)
     return r.returncode, r.stdout
 
 
@@ -43,6 +47,15 @@ def skips():
     assert said.endswith("1 passed, 0 failed, 1 skipped\n"), said
     status, said = outcome(source, ci="true")
     assert status == 1 and "no-such-program is not installed" in said, said
+
+
+@case
+def repetitions():
+    """a case that missed its time window, and passed when it was repeated, is counted"""
+    status, said = outcome('tries = []\n@case\ndef late():\n    "is late once"\n'
+                           '    tries.append(1)\n    if len(tries) == 1:\n'
+                           '        raise cases.Late("too slow")\n')
+    assert status == 0 and "repeated: build: some, late" in said, said
 
 
 @case

@@ -1,34 +1,164 @@
-"""Which tests the nightly parts select, and which files test/lint selects."""
+"""Which tests each level of test/run selects, and which files test/lint selects."""
+import functools
 import json
 import pathlib
 import re
+import runpy
 import shutil
 import subprocess
+import sys
 import tempfile
 
+from lib import cases, parts
 from lib.cases import case
 from lib.cell import BUILD, TOP
 
-NIGHTLY = f"{TOP}/test/nightly"
+GATE_MINUTES = 240
+PLAN = runpy.run_path(f"{TOP}/test/plan")
+SANITIZERS = {"build-asan": ["-Db_sanitize=address,undefined"],
+              "build-tsan": ["-Db_sanitize=thread", "-Db_lundef=false"]}
+ROOM = tempfile.TemporaryDirectory()
 
 
-def lines(*words, text=""):
-    return subprocess.check_output(words, input=text, text=True).splitlines()
+def lines(*words):
+    return subprocess.check_output(words, text=True).splitlines()
+
+
+@functools.lru_cache(maxsize=None)
+def directory_of(build):
+    """Builds with sanitizers have tests of their own. They are configured here, but not built."""
+    if build == "build":
+        return BUILD
+    lines("meson", "setup", f"{ROOM.name}/{build}", TOP, *SANITIZERS[build])
+    return f"{ROOM.name}/{build}"
+
+
+@functools.lru_cache(maxsize=None)
+def defined(build):
+    tests = json.loads(
+        pathlib.Path(directory_of(build), "meson-info/intro-tests.json").read_bytes())
+    return [(test["name"], {suite.partition(":")[2] for suite in test["suite"]})
+            for test in tests]
+
+
+def selected(level, part="", shard=""):
+    wanted = parts.choose(part, shard)
+    return [(phase.build, name) for title, phase in PLAN["PHASES"].items()
+            if phase.build in parts.builds_of(wanted)
+            for name in PLAN["tests_of"](level, title, directory_of(phase.build), wanted)]
 
 
 @case
-def nightly_parts():
-    """each test is in exactly one part, no part is empty, and the manual lists all parts"""
-    tests = json.loads(pathlib.Path(BUILD, "meson-info/intro-tests.json").read_bytes())
-    listing = "\n".join(lines("meson", "test", "-C", BUILD, "--no-rebuild", "--list"))
-    parts, selected = lines(NIGHTLY), []
-    for part in parts:
-        names = lines(NIGHTLY, "select", part, "build", text=listing)
-        assert bool(names) == (lines(NIGHTLY, "builds", part) == ["build"]), part
-        selected += names
-    assert sorted(selected) == sorted(test["name"] for test in tests)
+def gate_and_soak():
+    """the gate and the soak tests together contain every test, and the gate contains CI"""
+    gate, soak = set(selected("release")), set(selected("soak"))
+    for build in "build", *SANITIZERS:
+        names = [name for name, _ in defined(build)]
+        assert len(names) == len(set(names)), {name for name in names if names.count(name) > 1}
+    everything = {("build", name) for name, _ in defined("build")}
+    everything |= {(build, name) for build in SANITIZERS for name, suites in defined(build)
+                   if "checked" in suites}
+    assert not everything - gate - soak, everything - gate - soak
+    assert gate | soak == set(selected("nightly"))
+    assert set(selected("all")) < gate
+
+
+def cases_of(path):
+    """Returns the decorator of each case by the case's name, in the order of the file."""
+    return dict((name, kind) for kind, name in re.findall(
+        r"(?m)^@(?:cases\.)?(case|long_case|nightly_case)\ndef (\w+)", path.read_text()))
+
+
+@case
+def every_case():
+    """every file of cases belongs to a test, each of its cases runs, and no test in CI is empty"""
+    files = {path: cases_of(path) for path in pathlib.Path(TOP, "test").glob("**/*_test.py")}
+    missed = {(path, name) for path in files for name in files[path] or [""]}
+    for test in json.loads(pathlib.Path(BUILD, "meson-info/intro-tests.json").read_bytes()):
+        words = test["cmd"][1:]
+        if words and words[0].endswith("cell/run"):
+            words.pop(0)
+        for path in files:
+            if not words or not (path.samefile(pathlib.Path(BUILD, words[0]))
+                                 if words[0].endswith("_test.py") else
+                                 "cell" in path.parts and path.stem == words[0] + "_test"):
+                continue
+            named = set(words[1:]) & set(files[path])
+            kinds = {"case"} | ({"long_case"} if test["env"].get("CHUBBY_TEST_LONG") else set())
+            assert (named or not files[path] or kinds & set(files[path].values()) or
+                    "chubby:nightly" in test["suite"]), f"{test['name']} runs no case in CI"
+            kinds.add("nightly_case")
+            named = named or {name for name, kind in files[path].items() if kind in kinds}
+            missed -= {(path, name) for name in named | {""}}
+    assert not missed, sorted(missed)
+
+
+@case
+def ci():
+    """CI runs the linters, the sanitizers, the simulator and an upgrade from the last release"""
+    required = {("build", name) for name in ("lint", "go-staticcheck", "sim-chaos", "chaos",
+                                             "upgrade-previous", "releases")}
+    required |= {("build-asan", "sim-chaos"), ("build-asan", "checked-failover"),
+                 ("build-tsan", "net_peer"), ("build-tsan", "checked-failover")}
+    assert not required - set(selected("all")), required - set(selected("all"))
+    basic = {("build", name) for name, suites in defined("build") if "basic" in suites}
+    assert basic and basic < set(selected("plain"))
+
+
+@case
+def since_release():
+    """a file counts as unchanged only if the last release has it with the same contents"""
+    cases.needs("git")
+    with tempfile.TemporaryDirectory() as top:
+        def write(**files):
+            for name, text in files.items():
+                pathlib.Path(top, name).write_text(text)
+
+        def git(*words):
+            return lines("git", "-C", top, "-c", "user.name=test", "-c", "user.email=t@example.org",
+                         "-c", "commit.gpgsign=false", *words)
+
+        def unchanged():
+            found = runpy.run_path(f"{top}/test/lib/released.py")["unchanged_files"]()
+            return sorted(path.name for path in found)
+
+        for folder in "test/lib", "deploy":
+            pathlib.Path(top, folder).mkdir(parents=True)
+        shutil.copy(f"{TOP}/test/lib/released.py", f"{top}/test/lib")
+        write(same="", committed="", edited="")
+        git("init", "-q")
+        git("add", "same", "committed", "edited")
+        git("commit", "-qm", "release")
+        write(**{"deploy/releases": f"# table\n0.1.0 {git('rev-parse', 'HEAD')[0]} 1\n"})
+        write(committed="new")
+        git("commit", "-qam", "change")
+        write(edited="new", untracked="")
+        assert unchanged() == ["same"]
+        shutil.rmtree(f"{top}/.git")
+        assert unchanged() == []
+
+
+@case
+def parts_and_shards():
+    """each test is in exactly one part and one shard, and no part is empty"""
+    by_part = {part: selected("nightly", part) for part in lines(f"{TOP}/test/nightly")}
+    assert all(by_part.values()), [part for part in by_part if not by_part[part]]
+    assert sorted(sum(by_part.values(), [])) == sorted(selected("nightly"))
+    shards = [selected("soak", shard=f"{k}/8") for k in range(1, 9)]
+    assert all(shards) and sorted(sum(shards, [])) == sorted(selected("soak"))
+
+
+@case
+def gate_duration():
+    """the manual gives a duration for each part of the gate, and they add up to four hours"""
     manual = pathlib.Path(TOP, "docs/releasing.md").read_text(encoding="utf-8")
-    assert re.findall(r"(?m)^\| `([a-z0-9-]+)` \|.*\| \d+ \|$", manual) == parts
+    rows = re.findall(r"(?m)^\| .* \|(.*)\| (\d+) \|$", manual)
+    listed = {part for names, _ in rows for part in re.findall(r"`([a-z0-9-]+)`", names)}
+    gate = set(selected("release"))
+    assert listed == {part for part in parts.PARTS if gate & set(selected("nightly", part))}
+    minutes = sum(int(row[1]) for row in rows)
+    print(f"the gate is documented to take {minutes} minutes", file=sys.stderr)
+    assert minutes <= GATE_MINUTES and f"add up to {minutes} minutes" in manual, minutes
 
 
 @case

@@ -138,7 +138,7 @@ func TestEphemeralContentionAndFailover(t *testing.T) {
 			for left := 10; left > 0; cycles.Add(1) {
 				lock := must(c.Lock(context.Background(), fmt.Sprint(key, i/2), ephemeral))
 				if before := newest[i/2].Swap(lock.Token()); before >= lock.Token() {
-					t.Errorf("token %d follows %d", lock.Token(), before)
+					t.Errorf("VIOLATED token %d follows %d", lock.Token(), before)
 				}
 				must(c.CheckSequencer(ctx, lock.Sequencer()))
 				if must(0, lock.Unlock(ctx)); killed.Load() {

@@ -3,6 +3,7 @@
 python = find_program('/usr/bin/python3')
 cell_run = files('run')
 cell_env = {'CHUBBY_BUILD': meson.project_build_root(), 'PYTHONDONTWRITEBYTECODE': '1'}
+default_mode = {'CHUBBY_TEST_NIGHTLY': '0', 'CHUBBY_TEST_RELEASE': '0'}
 
 cell_programs = {'bench_costs': bench_costs, 'bench_driver': bench_driver, 'bench_fill': bench_fill,
   'bench_session_costs': bench_session_costs,
@@ -89,7 +90,7 @@ if dependency('inih', required: false).found()
 endif
 cell_programs += {'release': release}
 
-# A row has the test's name, its suite, its timeout in seconds, the programs that it needs beside
+# A row has the test's name, its suites, its timeout in seconds, the programs that it needs beside
 # the daemon, the tool and the library, and the words for `run` unless they are its name.
 # docs/testing.md says what the suites are, and what a case of `basic` must fulfil.
 cell_tests = [
@@ -130,7 +131,7 @@ cell_tests = [
   ['claim_tool',       'cell',    300, 'claim_library'],
   ['http_gateway',     'cell',    300, ''],
   ['reap_tool',        'cell',    300, 'holder'],
-  ['cli',              'cell',    240, ''],
+  ['cli',              'nightly', 240, ''],
   ['clock',            'cell',    180, 'clock_shim worker'],
   ['completion',       'cell',    120, ''],
   ['config',           'cell',    120, 'examples'],
@@ -142,7 +143,7 @@ cell_tests = [
   ['deadlocks',        'cell',    240, 'examples'],
   ['distance',         'cell',    180, ''],
   ['doctor',           'cell',    240, 'clock_shim'],
-  ['embedding',        'cell',    300, 'guest'],
+  ['embedding',        'nightly', 300, 'guest'],
   ['ephemeral',        'cell',    300, 'several'],
   ['events',           'nightly', 300, 'events'],
   ['example_fences',   'cell',    240, 'examples'],
@@ -162,25 +163,25 @@ cell_tests = [
   ['prune',            'cell',    120, 'stall_shim'],
   ['space',            'cell',    240, ''],
   ['history',          'cell',    240, 'examples'],
-  ['isolation',        'cell',    600, ''],
+  ['isolation',        'nightly', 600, ''],
   ['leftovers',        'cell',    120, 'told'],
   ['lock',             'cell',    300, ''],
-  ['log',              'cell',    180, ''],
+  ['log',              'nightly', 180, ''],
   ['man',              'cell',    180, ''],
   ['server_commands',  'cell',    120, ''],
   ['members',          'cell',    600, 'storm holder examples'],
-  ['mixed',            'cell',    300, 'storm'],
-  ['mixed_recipes',    'cell',    900, '', 'mixed_recipes --release 252e475'],
+  ['mixed',            'nightly', 300, 'storm'],
+  ['mixed_recipes',    'nightly', 900, '', 'mixed_recipes --release 252e475'],
   ['monitoring',       'cell',    120, ''],
   ['moved_cell',       'cell',    400, ''],
   ['moves',            'cell',    180, 'holder'],
   ['multi',            'nightly', 300, 'several'],
   ['per_key',          'cell',    180, 'per_key'],
   ['names',            'cell',    600, 'holder forks'],
-  ['node',             'cell',    300, ''],
+  ['node',             'nightly', 300, ''],
   ['one_off',          'cell',    300, 'one_off'],
   ['owners',           'cell',    120, 'examples'],
-  ['paused_job',       'cell',    200, 'holder examples'],
+  ['paused_job',       'nightly', 200, 'holder examples'],
   ['peers',            'cell',    180, 'holder'],
   ['pki',              'cell',    120, ''],
   ['recipe_pages',     'cell',    240, ''],
@@ -194,14 +195,14 @@ cell_tests = [
   ['resize',           'cell',    400, ''],
   ['retries',          'cell',   1200, ''],
   ['rollback',         'cell',    400, 'cacher clock_shim'],
-  ['scale',            'cell',    300, 'bench_fill'],
+  ['scale',            'nightly', 300, 'bench_fill'],
   ['scripts',          'cell',    120, 'told'],
   ['security',         'cell',    180, ''],
   ['sent_again',       'cell',    120, ''],
   ['service',          'cell',    120, ''],
   ['settings',         'cell',    120, ''],
   ['shards',           'cell',    900, 'shard_worker idle_members'],
-  ['shards_isolation', 'cell',    300, 'shard_worker idle_members'],
+  ['shards_isolation', 'nightly', 300, 'shard_worker idle_members'],
   ['shards_storm',     'cell',    600, 'shard_worker'],
   ['shards_tool',      'cell',    180, ''],
   ['signals',          'cell',    180, 'told'],
@@ -216,10 +217,10 @@ cell_tests = [
   ['try',              'cell',    240, 'try'],
   ['tutorial',         'cell',    240, ''],
   ['two_cells',        'cell',    240, ''],
-  ['unreached',        'cell',    480, 'worker'],
+  ['unreached',        'nightly', 480, 'worker'],
   ['updates',          'cell',    180, ''],
-  ['upgrade',          'cell',    400, 'release events storm worker'],
-  ['upgrade-252e475',  'cell',    900, 'storm worker',
+  ['upgrade',          'nightly', 400, 'release events storm worker'],
+  ['upgrade-252e475',  'nightly', 900, 'storm worker',
     'upgrade replaced old_master snapshots --release 252e475'],
   ['upgrade-previous', 'cell',    900, 'storm worker', 'upgrade replaced snapshots --release previous'],
   ['watch',            'cell',    300, 'watchers'],
@@ -232,38 +233,38 @@ cell_tests = [
   ['realtime',         'alone',   120, 'guest'],
   ['transfer',         'alone',   300, 'worker'],
 
-  ['image',            'builds',  900, 'told'],
-  ['pip',              'builds',  300, ''],
-  ['ports',            'builds',  900, ''],
+  ['image',            'builds nightly', 900, 'told'],
+  ['pip',              'builds nightly', 300, ''],
+  ['ports',            'builds nightly', 900, ''],
   ['releases',         'builds',  900, '', 'releases --release previous'],
-  ['releases-252e475', 'builds',  900, '', 'releases earlier --release 252e475'],
-  ['subproject',       'builds',  300, ''],
+  ['releases-252e475', 'builds nightly', 900, '', 'releases earlier --release 252e475'],
+  ['subproject',       'builds nightly', 300, ''],
 
   ['descriptions',     'unit',    120, '', '--list'],
   ['storm_check',      'unit',    120, ''],
 
-  ['bounded-long',     'nightly', 2000, 'come_and_go', 'bounded --seconds 1800'],
+  ['bounded-long',     'soak',    2000, 'come_and_go', 'bounded --seconds 1800'],
   ['cache-long',       'nightly',  900, 'release cacher cache_storm', 'cache'],
   ['container',        'nightly', 3600, 'bench_driver'],
   ['full_cell-long',   'nightly', 3600, 'holder', 'full_cell --full 1 --release 252e475'],
   ['image-arm64',      'nightly', 1800, '', 'image one_file alone_in_root --arch arm64'],
   ['isolation-long',   'nightly',  900, '', 'isolation'],
-  ['machines-12',      'nightly', 3600, '', 'machines debian_12'],
+  ['machines-12',      'soak',    3600, '', 'machines debian_12'],
   ['machines-13',      'nightly', 3600, '', 'machines debian_13'],
   ['members-networks', 'nightly',  300, 'storm', 'members replaced replaced_and_killed --networks 1'],
-  ['names-long',       'nightly',  600, 'holder forks', 'names --outage 300'],
+  ['names-long',       'soak',     600, 'holder forks', 'names --outage 300'],
   ['packages',         'nightly', 3600, 'bench_driver'],
   ['ports-more',       'nightly', 3600, '', 'ports clang_all arm_32'],
   ['old_tool',         'nightly', 1200, '', 'old_tool --release 0.2.1+44dc892'],
-  ['one_off-long',     'nightly', 3000, 'one_off', 'one_off levels_off'],
+  ['one_off-long',     'soak',    3000, 'one_off', 'one_off levels_off'],
   ['reap_tool-long',   'nightly',  300, 'holder', 'reap_tool many_files rollback'],
   ['claim_tool-long',  'nightly',  300, '', 'claim_tool frozen_master'],
   ['http_gateway-long', 'nightly', 600, '', 'http_gateway outage many_waiters'],
   ['per_key-long',     'nightly', 1200, 'per_key', 'per_key older_cell --release 252e475'],
-  ['queue_deploy-long', 'nightly', 3600, '', 'queue_deploy'],
+  ['queue_deploy-long', 'soak',    3600, '', 'queue_deploy'],
   ['queue_work-long',  'nightly',  300, '', 'queue_work survives_outage'],
-  ['recipes-long',     'nightly', 1200, 'recipes', 'recipes many_jobs storm patience --seconds 120'],
-  ['updates-long',     'nightly',  600, '', 'updates --stories 1000'],
+  ['recipes-long',     'soak',    1200, 'recipes', 'recipes many_jobs storm patience --seconds 120'],
+  ['updates-long',     'soak',     600, '', 'updates --stories 1000'],
   ['upgrade-0.3.0',    'nightly', 1200, 'storm worker',
     'upgrade replaced zookeeper snapshots made_anew --release 0.3.0'],
   ['upgrade-0.4.0',    'nightly', 1200, 'storm worker', 'upgrade replaced snapshots --release 0.4.0'],
@@ -303,9 +304,9 @@ cell_tests += [
 
 # The gateway and ZooKeeper's programs, in zookeeper/. What needs a JVM or a registry is not `basic`.
 cell_tests += [
-  ['zookeeper-curator', 'builds', 1200, '', 'curator'],
+  ['zookeeper-curator', 'builds nightly', 1200, '', 'curator'],
   ['zookeeper-faults',  'cell',   1200, '', 'faults'],
-  ['zookeeper-import',  'cell',    900, '', 'import'],
+  ['zookeeper-import',  'nightly', 900, '', 'import'],
   ['zookeeper-patroni', 'nightly', 900, '', 'patroni'],
   ['basic-gateway',    'basic',   120, '', 'gateway sessions_move'],
   ['claim_pages',      'cell',    300, ''],
@@ -323,28 +324,28 @@ cell_tests += [
   ['zookeeper-neighbours', 'cell', 900, '', 'neighbours'],
   ['zookeeper-neighbours-long', 'nightly', 900, '', 'neighbours slow_link'],
   ['zookeeper-znodes',  'cell',    180, 'release', 'znodes'],
-  ['zookeeper-long_paths', 'cell', 900, '', 'long_paths --release 252e475'],
+  ['zookeeper-long_paths', 'nightly', 900, '', 'long_paths --release 252e475'],
   ['zookeeper-large-writes', 'cell', 300, '', 'large_writes'],
   ['zookeeper-programs', 'nightly', 1800, '', 'zookeeper_programs'],
   ['zookeeper-million', 'cell',   1800, '', 'million'],
-  ['zookeeper-clients', 'builds',  600, 'zookeeper_client', 'clients'],
-  ['zookeeper-kazoo',   'cell',    900, '', 'kazoo'],
+  ['zookeeper-clients', 'builds nightly', 600, 'zookeeper_client', 'clients'],
+  ['zookeeper-kazoo',   'nightly', 900, '', 'kazoo'],
   ['zookeeper-shells',  'cell',    400, '', 'shells'],
   ['zookeeper-large-reads', 'cell', 600, '', 'large_reads'],
-  ['zookeeper-twin',    'cell',   1800, '', 'twin'],
+  ['zookeeper-twin',    'nightly', 1800, '', 'twin'],
   ['zookeeper-clickhouse', 'nightly', 900, '', 'clickhouse'],
 ]
 
 cell_tests += [
-  ['living_holders',      'builds',  1200, 'reap_holder'],
-  ['living_holders-long', 'nightly', 3600, 'reap_holder', 'living_holders disturbances'],
+  ['living_holders',      'builds nightly', 1200, 'reap_holder'],
+  ['living_holders-long', 'soak',    3600, 'reap_holder', 'living_holders disturbances'],
 ]
 
 foreach storage : ['postgresql', 'mariadb', 'redis', 'sqlite', 'file']
-  storm_suite = storage in ['postgresql', 'file'] ? 'cell' : 'nightly'
+  storm_suite = storage == 'file' ? 'cell' : 'nightly'
   cell_tests += [
     ['fence-storm-' + storage,         storm_suite, 180, '', 'fence_storm --storage ' + storage],
-    ['fence-storm-' + storage + '-long', 'nightly', 600, '', 'fence_storm --storage ' + storage],
+    ['fence-storm-' + storage + '-long', 'soak', 600, '', 'fence_storm --storage ' + storage],
   ]
 endforeach
 
@@ -378,11 +379,14 @@ if get_option('b_sanitize') != 'none'
   ]
 endif
 
-# These tests check the handling of input, so CI runs them only with the address sanitizer.
+# CI runs these only with the address sanitizer. The others of `checked` cover the same threads.
 checked_nightly = get_option('b_sanitize') != 'thread' ? [] : ['checked-bad_input',
-  'checked-bad_input_cases', 'checked-bad_input_rim', 'checked-cli']
+  'checked-bad_input_cases', 'checked-bad_input_rim', 'checked-cli', 'checked-ephemeral',
+  'checked-backup', 'checked-events', 'checked-lock', 'checked-multi', 'checked-snapshot',
+  'checked-storm', 'checked-tour']
 
-# Other tests would distort the latencies that these measure, so at night they run one at a time.
+# Other tests would distort the latencies that these measure, so they run one at a time
+# where time bounds are enforced.
 timed_tests = ['cache-long', 'claim_crowd', 'claim_crowd-long', 'full_cell-long', 'shards',
   'slow_handshakes-long', 'thin_links-long', 'watch-long', 'zookeeper-neighbours']
 
@@ -392,7 +396,10 @@ foreach row : cell_tests
   foreach program : row[3].split()
     needs += cell_programs[program]
   endforeach
-  suites = row[1] in ['alone', 'builds', 'nightly'] ? ['cell', row[1]] : [row[1]]
+  suites = row[1] == 'soak' ? soak : row[1].split()
+  if row[1] not in ['basic', 'cell', 'checked', 'unit']
+    suites = ['cell'] + suites
+  endif
   test(name, python, args: cell_run + row.get(4, name).split(),
     suite: suites + (name in checked_nightly ? ['nightly'] : []) +
       (name in timed_tests ? ['timed'] : []),

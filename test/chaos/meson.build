@@ -1,4 +1,4 @@
-# Real daemons under real faults: a minute always, ten minutes in the nightly mode of test/run.
+# Real daemons under real faults: a minute always, ten minutes in the soak tests.
 # The shim is loaded into programs that have no sanitizers, or their own, first.
 chaos_shim = shared_library('chaos_shim', 'shim.c', 'shim_disk.c',
   dependencies: dependency('threads'),
@@ -8,12 +8,12 @@ chaos_needs = [chaos_shim, cell_programs['storm'], cell_programs['cache_storm'],
 test('chaos', find_program('run'), args: ['--minutes', '1', '--seed', '1', '--need-world'],
   suite: 'chaos', timeout: 400, is_parallel: false, env: cell_env, depends: chaos_needs)
 test('chaos-long', find_program('run'), args: ['--minutes', '10', '--need-world'],
-  suite: ['chaos', 'nightly'], timeout: 1200, is_parallel: false, env: cell_env,
+  suite: ['chaos', soak], timeout: 1200, is_parallel: false, env: cell_env,
   depends: chaos_needs)
 # A cell that is upgraded and taken back meanwhile. The first release does not say that it has no memory
 # when it ends for want of it, so that fault is left out.
 test('chaos-upgrade', find_program('run'),
-  args: ['--minutes', '10', '--need-world', '--earlier', release_build, '--faults',
+  args: ['--minutes', '10', '--seed', '1', '--need-world', '--earlier', release_build, '--faults',
     'kill,power,stop,cut,oneway,loss,slow,delay,full,disk,hang,clock,descriptors'],
   suite: ['chaos', 'nightly'], timeout: 1200, is_parallel: false, env: cell_env,
   depends: [chaos_needs, release])

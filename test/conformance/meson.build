@@ -13,10 +13,10 @@ conformance_clients = {
   'node-example': [],
   'go': [],
 }
-# By day the examples play only the cases whose rules their pages teach.
+# In their short test, the examples play only the cases whose rules their pages teach.
 example_cases = ['silent_master', 'forgotten_connection', 'short_outage', 'cut_off',
   'sleeping_machine', 'revoked_unheard', 'certificate']
-# Each case starts a JVM, which is expensive. So by day Java plays half of them.
+# Each case starts a JVM, which is expensive. So in CI, Java plays half of them.
 java_cases = ['silent_master', 'long_outage', 'cut_off', 'paused_waiter', 'stale_grant',
   'sleeping_machine', 'revoked_unheard', 'lost_grant', 'each_answer_lost',
   'cancel_after_lost_grant', 'many_locks', 'many_waiters', 'rolled_back', 'slow_commit',
@@ -28,7 +28,8 @@ fewer_at_once = ['--at-once', '3']
 foreach client, needs : conformance_clients
   needs += cell_programs['stall_shim']
   words = [cell_run, files('conformance_test.py'), '--client', client]
-  test('conformance-' + client, python, suite: 'cell', timeout: 900, priority: 200, env: cell_env,
+  test('conformance-' + client, python, timeout: 900, priority: 200, env: cell_env,
+    suite: client.endswith('-example') ? ['cell', 'nightly'] : 'cell',
     args: words + (client.endswith('-example') ? example_cases : [])
       + (client == 'java' ? java_cases : []),
     depends: [chubbyd_exe, chubby_exe, needs])
@@ -44,8 +45,8 @@ endforeach
 foreach client : ['c', 'python', 'java', 'go']
   words = [cell_run, files('lifecycle_test.py'), '--client', client]
   needs = [chubbyd_exe, chubby_exe, conformance_clients[client]]
-  test('conformance-' + client + '-lifecycle', python, args: words, suite: 'cell', timeout: 900,
-    priority: 140, env: cell_env, depends: needs)
+  test('conformance-' + client + '-lifecycle', python, args: words, timeout: 900,
+    suite: client == 'java' ? ['cell', 'nightly'] : 'cell', priority: 140, env: cell_env, depends: needs)
   is_costly = client == 'java'
   test('conformance-' + client + '-lifecycle-tls', python, is_parallel: not is_costly,
     args: words + ['--tls', '1'] + (is_costly ? fewer_at_once : []),
@@ -60,7 +61,7 @@ endforeach
 all_needs = [chubbyd_exe, chubby_exe]
 foreach client, needs : conformance_clients
   all_needs += needs
-  test('conformance-' + client + '-planted', python, suite: ['cell', 'nightly'], timeout: 1800,
+  test('conformance-' + client + '-planted', python, suite: ['cell', soak], timeout: 1800,
     args: [cell_run, files('planted_test.py'), '--client', client], env: cell_env,
     depends: [chubbyd_exe, chubby_exe, needs])
 endforeach
@@ -71,4 +72,4 @@ test('contention', python, args: cell_run + files('contention_test.py'), suite: 
 test('claim_storm', python, args: [cell_run, 'claim_storm'], suite: 'cell', timeout: 1200,
   priority: 150, env: cell_env, depends: all_needs)
 test('claim_versions', python, args: [cell_run, 'claim_versions', '--release', '252e475'],
-  suite: 'cell', timeout: 1200, priority: 150, env: cell_env, depends: all_needs)
+  suite: ['cell', 'nightly'], timeout: 1200, priority: 150, env: cell_env, depends: all_needs)

@@ -46,7 +46,8 @@ def assert_found(client, finder, file, old, new):
         r = subprocess.run(
             [sys.executable, f"{TOP}/test/cell/run", file_of(finder), finder,
              "--client", client, "--source", f"{room}/source"], capture_output=True, text=True,
-            env=dict(os.environ, TMPDIR=room, CHUBBY_TEST_NIGHTLY="0"), check=False)
+            env=dict(os.environ, TMPDIR=room, CHUBBY_TEST_NIGHTLY="0", CHUBBY_TEST_RELEASE="0"),
+            check=False)
     # A planted bug must not look like a real one to test/run.
     r.stdout = r.stdout.replace(cases.violated(""), "")
     if skipped := re.search(r"# SKIP (.*)", r.stdout):

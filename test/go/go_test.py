@@ -213,7 +213,8 @@ def paused_leader():
     tutorial.follow("Go", GOWORK="off", GOFLAGS="-race -buildvcs=false")
 
 
-@case
+# The test go-staticcheck runs this case in parallel with the others.
+@long_case
 def staticcheck():
     """staticcheck finds nothing"""
     go.run("go", "install", STATICCHECK, GOFLAGS="", GOBIN=go.OUTPUT)

@@ -20,6 +20,6 @@ foreach name : ['process', 'faults', 'sharing', 'servers', 'waiters']
     depends: python_needs)
 endforeach
 test('python-versions', find_program(meson.current_source_dir() / 'versions'),
-  suite: ['cell', 'nightly'], timeout: 1800, env: cell_env, depends: python_needs)
+  suite: ['cell', soak], timeout: 1800, env: cell_env, depends: python_needs)
 test('python-types', find_program(meson.current_source_dir() / 'check'), suite: 'lint',
   timeout: 300)

@@ -5,10 +5,13 @@ endif
 
 rehearsal_needs = [chaos_needs, libchubby, lin_exe, conformance_clients['c']]
 alias_target('rehearsal-programs', rehearsal_needs)
-test('rehearsal', find_program('run'), args: ['--minutes', '60'], suite: ['chaos', 'nightly'],
+test('rehearsal', find_program('run'), args: ['--minutes', '60'], suite: ['chaos', soak],
   timeout: 5400, is_parallel: false, env: cell_env, depends: rehearsal_needs)
+test('rehearsal-short', find_program('run'), args: ['--minutes', '20', '--seed', '1'],
+  suite: ['chaos', 'nightly'], timeout: 2400, is_parallel: false, env: cell_env,
+  depends: rehearsal_needs)
 test('rehearsal-planted', python, args: cell_run + files('planted_test.py'),
-  suite: ['chaos', 'nightly'], timeout: 3600, is_parallel: false, env: cell_env,
+  suite: ['chaos', soak], timeout: 3600, is_parallel: false, env: cell_env,
   depends: rehearsal_needs)
 test('rehearsal-verdict', python, args: cell_run + files('verdict_test.py'), suite: 'cell',
   timeout: 120, env: cell_env, depends: [libchubby, lin_exe])

@@ -50,9 +50,9 @@ sim_mutants_exe = executable('sim-mutants', mutated, sim_main,
   implicit_include_directories: true, dependencies: sim_deps, c_args: '-DSIM_MUTANTS')
 
 test('sim-chaos', sim_exe, args: ['--seeds', sanitized ? '1..10' : '1..40', '--profile', 'chaos'],
-  suite: 'sim', timeout: 300)
+  suite: ['sim', 'slow'], timeout: 300)
 test('sim-crowd', sim_exe, args: ['--seeds', sanitized ? '1..1' : '1..4', '--profile', 'crowd'],
-  suite: 'sim', timeout: 600, priority: 1)
+  suite: ['sim', 'slow'], timeout: 600, priority: 1)
 foreach profile : ['bare', 'replace', 'calm', 'crash', 'lossy', 'liar', 'power', 'rot', 'busy', 'wild', 'failover',
     'partial', 'spoilt', 'unreached', 'sessions', 'transfer', 'gateways', 'guests']
   test('sim-' + profile, sim_exe, args: ['--seeds', sanitized ? '1..4' : '1..8', '--profile', profile],
@@ -60,7 +60,7 @@ foreach profile : ['bare', 'replace', 'calm', 'crash', 'lossy', 'liar', 'power',
 endforeach
 
 test('sim-keys', sim_exe, args: ['--seeds', sanitized ? '1..3' : '1..12', '--profile', 'keys'],
-  suite: 'sim', timeout: 240)
+  suite: ['sim', 'slow'], timeout: 240)
 
 # In this run, a restarted replica becomes a candidate before it has measured the round trip.
 test('sim-early-candidate', sim_exe, suite: 'sim', timeout: 240,
@@ -68,15 +68,15 @@ test('sim-early-candidate', sim_exe, suite: 'sim', timeout: 240,
     '--clients', '1', '--distance', '200'])
 
 test('sim-deaths', sim_exe, args: ['--seeds', sanitized ? '1..2' : '1..8', '--profile', 'deaths'],
-  suite: 'sim', timeout: 240)
+  suite: ['sim', 'slow'], timeout: 240)
 test('sim-deaths-long', sim_exe, args: ['--seeds', '1..2000', '--profile', 'deaths'],
-  suite: ['sim', 'nightly'], timeout: 3000)
+  suite: ['sim', soak], timeout: 3000)
 
 # At night, each profile of claims runs for more than 150 simulated hours.
 foreach profile : ['claims', 'claims-chaos']
   test('sim-' + profile, sim_exe, suite: 'sim', timeout: 240,
     args: ['--profile', profile, '--seeds', sanitized ? '1..2' : '1..10'])
-  test('sim-' + profile + '-long', sim_exe, suite: ['sim', 'nightly'], timeout: 3000,
+  test('sim-' + profile + '-long', sim_exe, suite: ['sim', soak], timeout: 3000,
     args: ['--profile', profile, '--seeds', '1..1500', '--until', '300s', '--replicas', '3',
       '--spares', '0', '--clients', '4'])
 endforeach
@@ -85,34 +85,34 @@ test('sim-claims-skips', sim_exe, suite: 'sim', timeout: 240,
   args: ['--profile', 'claims', '--seed', '2233', '--until', '300s', '--replicas', '3',
     '--spares', '0', '--clients', '2', '--distance', '300'])
 foreach mutant : range(600, sanitized ? 600 : 613)
-  test('sim-claims-bites-@0@'.format(mutant), sim_mutants_exe, suite: 'sim', timeout: 300,
+  test('sim-claims-bites-@0@'.format(mutant), sim_mutants_exe, suite: ['sim', 'slow'], timeout: 300,
     args: ['--profile', 'claims', '--seeds', '1..400', '--until', '300s', '--replicas', '3',
       '--spares', '0', '--clients', '2', '--mutant', mutant.to_string()])
 endforeach
 
 # Gray faults last long, so these runs do too. At night they add up to more than 500 hours.
 gray = ['--profile', 'gray', '--until', '300s']
-test('sim-gray', sim_exe, args: gray + ['--seeds', sanitized ? '1..2' : '1..8'], suite: 'sim',
+test('sim-gray', sim_exe, args: gray + ['--seeds', sanitized ? '1..2' : '1..8'], suite: ['sim', 'slow'],
   timeout: 300)
 test('sim-gray-chaos', sim_exe, args: ['--seeds', sanitized ? '1..2' : '1..8', '--profile', 'gray-chaos'],
   suite: 'sim', timeout: 120)
 foreach replicas, seeds : {'3': '1..2800', '5': '1..1500'}
-  test('sim-gray-long-' + replicas, sim_exe, suite: ['sim', 'nightly'], timeout: 3000,
+  test('sim-gray-long-' + replicas, sim_exe, suite: ['sim', soak], timeout: 3000,
     args: gray + ['--seeds', seeds, '--replicas', replicas, '--clients', '2'])
 endforeach
 foreach mutant : sanitized ? [] : ['430', '431', '432', '433', '434', '435', '436', '437']
-  test('sim-gray-bites-' + mutant, sim_mutants_exe, suite: 'sim', timeout: 300,
+  test('sim-gray-bites-' + mutant, sim_mutants_exe, suite: ['sim', 'slow'], timeout: 300,
     args: gray + ['--seeds', '1..400', '--replicas', '3', '--clients', '2', '--mutant', mutant])
 endforeach
 
 test('sim-capacity', sim_exe, args: ['--seeds', sanitized ? '1..2' : '1..6', '--profile', 'capacity'],
-  suite: 'sim', timeout: 240)
+  suite: ['sim', 'slow'], timeout: 240)
 
 # Checks that scripts give the recorded story, and that the bugs that they are about are noticed.
 scenarios = find_program('scenarios/run')
-test('sim-scenarios', scenarios, args: [sim_exe], suite: 'sim', timeout: 120)
+test('sim-scenarios', scenarios, args: [sim_exe], suite: ['sim', 'slow'], timeout: 120)
 test('sim-scenarios-bite', scenarios, args: [sim_exe, '--mutants', sim_mutants_exe],
-  suite: 'sim', timeout: 300)
+  suite: ['sim', 'slow'], timeout: 300)
 
 # Two members are replaced at once. The faults must leave a majority of those that stay.
 test('sim-two-replacements', sim_exe, suite: 'sim', timeout: 120,
@@ -133,18 +133,18 @@ test('sim-harmless-rollback', sim_exe, suite: 'sim', timeout: 120,
 # A disk goes back in time, and loses only answers that arrived too late to count.
 test('sim-unheard-rollback', sim_exe, suite: 'sim', timeout: 120,
   args: ['--seed', '471101007', '--profile', 'liar'])
-test('sim-neighbours', sim_exe, suite: 'sim', timeout: 240,
+test('sim-neighbours', sim_exe, suite: ['sim', 'slow'], timeout: 240,
   args: ['--seeds', sanitized ? '1..2' : '1..10', '--profile', 'neighbours'])
 # A distant master cannot keep up with its gateways, and must starve nobody.
-test('sim-overload', sim_exe, suite: 'sim', timeout: 240,
+test('sim-overload', sim_exe, suite: ['sim', 'slow'], timeout: 240,
   args: ['--seeds', sanitized ? '1..2' : '1..8', '--profile', 'overload', '--distance', '200'])
-test('sim-rollback', sim_exe, suite: 'sim', timeout: 240,
+test('sim-rollback', sim_exe, suite: ['sim', 'slow'], timeout: 240,
   args: ['--seeds', sanitized ? '1..4' : '1..16', '--profile', 'rollback'])
 # Checks that the same seed gives the same run.
 test('sim-replay', find_program(meson.current_source_dir() / 'replay'), args: [sim_exe],
-  suite: 'sim', timeout: 240)
+  suite: ['sim', 'slow'], timeout: 240)
 # Checks that planted bugs are caught.
 test('sim-mutants', find_program('mutants'), args: [sim_mutants_exe, '--quick'],
-  suite: ['sim', 'nightly'], timeout: 3000)
+  suite: ['sim', soak], timeout: 3000)
 
 subdir('init')

@@ -12,12 +12,12 @@ cuts_exe = executable('cuts', cuts_main, cuts_sources, store_sources,
   include_directories: [lib_inc, daemon_inc], c_args: cuts_args, dependencies: cuts_deps,
   export_dynamic: true)
 
-test('store-cuts', cuts_exe, args: ['--cuts', sanitized ? '600' : '2000'], suite: 'unit',
+test('store-cuts', cuts_exe, args: ['--cuts', sanitized ? '600' : '2000'], suite: ['unit', 'slow'],
   timeout: 120)
-test('store-scenarios', cuts_exe, args: ['--scenarios'], suite: 'unit', timeout: 120)
+test('store-scenarios', cuts_exe, args: ['--scenarios'], suite: ['unit', 'slow'], timeout: 120)
 test('store-failures', cuts_exe, args: ['--failures', '97', '--seeds', '1'],
-  suite: 'unit', timeout: 300, priority: 1)
-test('store-failures-all', cuts_exe, args: ['--failures', '97', '--seeds', '60'], suite: 'nightly',
+  suite: ['unit', 'slow'], timeout: 300, priority: 1)
+test('store-failures-all', cuts_exe, args: ['--failures', '97', '--seeds', '60'], suite: soak,
   timeout: 3600)
 
 # Single bits flip in the files of a replica that was stopped.
@@ -25,11 +25,11 @@ flips_main = files('flips.c')
 flips_sources = files('flip_host.c', 'flip_truth.c', 'place.c')
 flips_exe = executable('flips', flips_main, flips_sources,
   include_directories: [lib_inc, daemon_inc], dependencies: [store_dep, engine_dep])
-test('store-flips', flips_exe, suite: 'unit', timeout: 120)
+test('store-flips', flips_exe, suite: ['unit', 'slow'], timeout: 120)
 # This bit is in free space that the first write of a start uses.
 test('store-flips-start', flips_exe, args: ['--file', 'log.db', '--story', '1', '--bit', '92367'],
   suite: 'unit')
-test('store-flips-all', flips_exe, args: ['--flips', '10000'], suite: 'nightly', timeout: 3600)
+test('store-flips-all', flips_exe, args: ['--flips', '10000'], suite: soak, timeout: 3600)
 
 # Both with bugs to plant in the store (mutants.txt); see test/sim/mutate.
 store_mutant_table = files('mutants.txt')
@@ -51,8 +51,8 @@ flips_mutants_exe = executable('flips-mutants', flips_main,
     cuts_mutants_exe.extract_objects(store_mutated)],
   include_directories: [lib_inc, daemon_inc, include_directories('../sim')],
   c_args: '-DCUTS_MUTANTS', dependencies: [engine_dep, sqlite_dep, threads_dep])
-test('store-scenarios-planted', cuts_mutants_exe, args: ['--planted'], suite: 'unit', timeout: 120)
-test('store-mutants', find_program('mutants'), args: [cuts_mutants_exe, flips_mutants_exe], suite: 'nightly',
+test('store-scenarios-planted', cuts_mutants_exe, args: ['--planted'], suite: ['unit', 'slow'], timeout: 120)
+test('store-mutants', find_program('mutants'), args: [cuts_mutants_exe, flips_mutants_exe], suite: soak,
   timeout: 1800)
 
 # Memory runs out: of each allocation in turn. nanopb allocates nothing, since no field is a pointer.
@@ -64,5 +64,5 @@ starve_store_exe = executable('starve-store', 'starve.c', 'starve_store.c',
 sim_starved_exe = executable('sim-starved', 'starve.c',
   objects: sim_exe.extract_objects(sim_main, sim_sources, sim_driver),
   dependencies: sim_deps, link_args: starve_args)
-test('store-starve', starve_store_exe, args: ['2'], suite: 'unit', timeout: 120)
-test('sim-starve', find_program('starve_sim'), args: [sim_starved_exe], suite: 'unit', timeout: 300)
+test('store-starve', starve_store_exe, args: ['2'], suite: ['unit', 'slow'], timeout: 120)
+test('sim-starve', find_program('starve_sim'), args: [sim_starved_exe], suite: ['unit', 'slow'], timeout: 300)

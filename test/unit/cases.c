@@ -32,11 +32,16 @@ __attribute__((constructor)) static void wanted_take(int count, char **arguments
 	wanted = arguments + (count > 0 ? 1 : 0);
 }
 
-bool cases_nightly(void)
+static bool is_set(const char *variable)
 {
-	const char *nightly = getenv("CHUBBY_TEST_NIGHTLY");
+	const char *value = getenv(variable);
 
-	return nightly != NULL && nightly[0] != '\0';
+	return value != NULL && strcmp(value, "1") == 0;
+}
+
+bool cases_are_timed(void)
+{
+	return is_set("CHUBBY_TEST_RELEASE") || is_set("CHUBBY_TEST_NIGHTLY");
 }
 
 static bool is_wanted(const char *name)

@@ -4,10 +4,10 @@
 
 #include <stdbool.h>
 
-/* Whether `test/run --nightly` runs the test. */
-bool cases_nightly(void);
+/* Whether time bounds are enforced, as in the release gate and the soak tests. */
+bool cases_are_timed(void);
 
-/* For a bound on a measured time, which a busy machine breaks: only the nightly run asserts it. */
-#define assert_in_time(condition) assert_true(!cases_nightly() || (condition))
+/* For a bound on a measured time, which a busy machine breaks. */
+#define assert_in_time(condition) assert_true(!cases_are_timed() || (condition))
 
 #endif

@@ -267,7 +267,7 @@ def waiter_shares(s):
             waiter.close()
 
 
-@long_case
+@cases.nightly_case
 def impatient_clients(s):
     """a lock recovers although every client that has to wait soon hangs up"""
     path = "/ls/local/impatient"

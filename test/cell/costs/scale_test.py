@@ -9,7 +9,7 @@ import sqlite3
 
 from lib import cell as cells
 from lib import filled
-from lib.cases import case
+from lib.cases import case, nightly_case
 
 SMALL = "/ls/local/small"
 # A walk over so many locks needs several calls.
@@ -76,7 +76,7 @@ def history_is_erased() -> None:
             assert b"a secret" not in backup.read()
 
 
-@case
+@nightly_case
 def history_keeps_its_size() -> None:
     """holds of many paths with long owners take no more of state.db than the limit"""
     memory, disk, figures = sizes_with("--holds", "0")

@@ -10,7 +10,7 @@ import tempfile
 from pathlib import Path
 
 from lib import cell as cells
-from lib.cases import case, long_case
+from lib.cases import case, nightly_case
 from lib.cell import TOP, wait_for
 from tour_test import Shell, steps
 
@@ -133,7 +133,7 @@ def copy_between_cells():
         follow("recipes/copy-between-cells", CHUBBY_CELLS=table)
 
 
-@long_case
+@nightly_case
 def copy_through_outages():
     """a file is copied exactly, even if it is empty or binary, and after outages of either cell"""
     with two_cells() as (berlin, tokyo, table):

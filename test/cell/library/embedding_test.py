@@ -62,7 +62,7 @@ def cancels():
             assert not c.locks(), c.locks()
 
 
-@case
+@cases.nightly_case
 def twice():
     """who would wait for himself for ever is told; for another thread of his he waits"""
     with cells.Cell(replicas=3) as c:
@@ -200,7 +200,7 @@ def set_user_id():
         assert r.returncode != 0, "its own user may choose"
 
 
-@case
+@cases.nightly_case
 def few_descriptors():
     """who has no descriptor left is told that, and not that replicas are down"""
     with cells.Cell(replicas=5) as c:

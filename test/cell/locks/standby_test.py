@@ -133,7 +133,7 @@ def ended_by_an_operator(c):
     holder.communicate(timeout=cases.HANG_S)
 
 
-@cases.long_case
+@cases.nightly_case
 def cell_away(c):
     """a waiter outlasts a cell that is silent for longer than the grace period"""
     holder = c.hold_lock("/ls/local/away", "--lease", "2s", "--lock-delay", "0")

@@ -26,7 +26,7 @@ def behind_relay(**how):
         yield c, relay
 
 
-@case
+@cases.nightly_case
 def forgotten_connections():
     """a holder outlives connections that are forgotten again and again"""
     with behind_relay() as (c, relay):

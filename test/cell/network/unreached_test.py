@@ -92,7 +92,7 @@ def new_clients_are_cut_off():
             raise cases.Late(f"replica {master} was replaced for another reason")
 
 
-@case
+@cases.nightly_case
 def misconfigured_client():
     """in an idle cell, a client that asks the followers and never reaches a master moves it once"""
     with cells.Cell(REPLICAS, lease_ms=cells.DEFAULTS) as c, contextlib.ExitStack() as stack:

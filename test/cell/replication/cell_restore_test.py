@@ -116,7 +116,7 @@ def from_latest():
         c.check("good", 2 * token)
 
 
-@case
+@cases.nightly_case
 def interrupted():
     """uploads and reservations survive interruptions, and never yield a cell with other contents"""
     with RestoredCell(joining=True) as c:

@@ -79,7 +79,7 @@ def replaced():
     replace_all(kills=False)
 
 
-@case
+@cases.nightly_case
 def replaced_and_killed():
     """the same with a kill -9 in the middle of each step"""
     replace_all(kills=True)
@@ -212,7 +212,7 @@ def copied():
         assert members(m)[3]["state"] in ("follower", "master"), members(m)
 
 
-@case
+@cases.nightly_case
 def again():
     """a disk lost twice within an hour waits for an operator, and for nothing else"""
     with machines(3, web=False) as m:
@@ -263,7 +263,7 @@ def late():
         assert "asking to be admitted" not in m.log(3), m.log(3)
 
 
-@case
+@cases.nightly_case
 def majority():
     """three of five disks lost: the cell stops, and says how to restore it"""
     with machines(5) as m:

@@ -7,7 +7,7 @@ import subprocess
 
 from lib import cases
 from lib import cell as cells
-from lib.cases import case, long_case
+from lib.cases import case
 
 cases.side_by_side(3)
 
@@ -143,7 +143,7 @@ def mistakes():
         resize(c, 1, 2, 3)
 
 
-@long_case
+@cases.nightly_case
 def new_disks():
     """growing works while a replica is down, and does not count as the hourly disk loss"""
     with new_cell(3) as c:

@@ -201,7 +201,7 @@ def outage(_):
         assert {line.more for line in g.reported("told", since)} <= {"lost", "-"}
         g.leave(*(f"leaving-{kind}" for kind in kinds()))
         # The grace period ends after 45 s, and then an attempt to connect fails.
-        for kind in kinds() if cases.NIGHTLY else []:
+        for kind in kinds() if cases.RELEASE else []:
             cells.wait_for("two failures", lambda: g.said(kind).count("joining again") >= 2, 120)
         c.allow_restarts()
         assert all(new.token > old.token for old, new in zip(before, g.settle())), \

@@ -113,7 +113,7 @@ def flip_text(file, text):
         f.write(bytes([byte ^ 4]))
 
 
-@case
+@cases.nightly_case
 def running():
     """damage under a running replica is found: a state is written anew, a log is told of"""
     with cells.Cell() as c:

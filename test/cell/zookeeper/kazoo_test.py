@@ -6,7 +6,7 @@ import signal
 import sys
 
 from lib import cases
-from lib.cases import case, long_case
+from lib.cases import case
 from lib.cell import Cell
 from lib.gateway import Gateway
 
@@ -134,7 +134,7 @@ def locks(c):
     run_tests(c, "lock", 25)
 
 
-@case
+@cases.nightly_case
 def watchers(c):
     """kazoo's tests of watchers and of its cache pass"""
     run_tests(c, "watchers cache", 35)
@@ -146,7 +146,7 @@ def recipes(c):
     run_tests(c, "barrier counter election lease partitioner party queue", 45)
 
 
-@long_case
+@cases.nightly_case
 def greenlets(c):
     """kazoo's tests pass with gevent and eventlet too"""
     run_tests(c, "gevent_handler eventlet_handler", 1)

@@ -12,6 +12,6 @@ sim_init_mutants_exe = executable('sim-init-mutants', 'main.c', init_mutated,
   objects: sim_init_exe.extract_objects(init_sources), c_args: '-DSIM_MUTANTS',
   include_directories: [daemon_inc, include_directories('..')], dependencies: wire_dep)
 
-test('sim-init', sim_init_exe, args: sanitized ? '4000' : '12000', suite: 'sim', timeout: 120)
-test('sim-init-mutants', sim_init_mutants_exe, args: '10000', suite: 'sim', timeout: 300)
-test('sim-init-more', sim_init_exe, args: '100000', suite: ['sim', 'nightly'], timeout: 1200)
+test('sim-init', sim_init_exe, args: sanitized ? '4000' : '12000', suite: ['sim', 'slow'], timeout: 120)
+test('sim-init-mutants', sim_init_mutants_exe, args: '10000', suite: ['sim', 'slow'], timeout: 300)
+test('sim-init-more', sim_init_exe, args: '100000', suite: ['sim', soak], timeout: 1200)

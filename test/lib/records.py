@@ -1,0 +1,127 @@
+"""The results of tests, taken from Meson's JSON logs and kept in one file for each commit.
+
+test/run names each log run.COMMIT.MODE.RUN.PHASE. COMMIT ends with -dirty if tracked files differ
+from the commit. MODE says whether time bounds and random seeds apply, and RUN identifies the run;
+it ends with -ci if CI=true was set.
+"""
+from __future__ import annotations
+
+import dataclasses
+import json
+import pathlib
+import re
+from typing import Any, Iterator
+
+DIRECTORY = pathlib.Path("build/test-results")
+LOGS = "build*/meson-logs/run.*"
+
+# A test skips a case by such a line. It skips itself by the exit status 77.
+SKIPPED_CASE = re.compile(r"^ok +(?:\d+ )?(?:- )?(.*?) *# SKIP *(.*)$", re.MULTILINE)
+# As cmocka and the tests in Python print them.
+PASSED_CASE = re.compile(r"^(?:\[ +OK \] |ok +(?!.*# SKIP))", re.MULTILINE)
+REPEATED_CASE = re.compile(r"^# (\S+) is repeated: ", re.MULTILINE)
+FAILURE = re.compile(
+    r"^(?:not ok|VIOLATED|FAIL|FATAL|\[ +(?:ERROR|FAILED) +\]|[# ]*\w*Error\b).*", re.MULTILINE)
+VIOLATION = re.compile(r"^.*\bVIOLATED\b.*", re.MULTILINE)
+# Tests also print this when they detect a planted bug, so it counts only if they end as failed.
+BROKEN_RULE = re.compile(r"^.*(?:\bVIOLATION\b| violates |: check failed: ).*", re.MULTILINE)
+SANITIZER = re.compile(
+    r"^.*(?:(?:ERROR|WARNING|SUMMARY): \w+Sanitizer|:\d+: runtime error: ).*", re.MULTILINE)
+SEED = re.compile(r"(?:--seeds?[ =]|^seed )([0-9]+(?:\.\.[0-9]+)?)", re.MULTILINE)
+PROCESSOR_TIME = re.compile(r"^# processor time: (\d+)[.,](\d+) \+ (\d+)[.,](\d+) s$", re.MULTILINE)
+
+
+@dataclasses.dataclass
+class Record:
+    commit: str
+    mode: str
+    run: str
+    phase: str
+    build: str
+    name: str
+    result: str  # Meson's word, such as OK, FAIL, TIMEOUT or SKIP
+    seed: str | None
+    started: float
+    wall_s: float
+    cpu_s: float
+    ci: bool  # A missing program is a failure.
+    cases: int
+    skipped: list[str]  # the cases, with their reasons
+    repeated: list[str]  # the cases that missed a time window, once for each repetition
+    reasons: list[str]  # why it failed, or why it skipped itself
+    unsafe: str | None  # the safety violation or the sanitizer report
+    log: str
+
+    @property
+    def title(self) -> str:
+        return f"{self.build}: {self.name}"
+
+    @property
+    def passed(self) -> bool:
+        return self.result in ("OK", "EXPECTEDFAIL") and self.unsafe is None
+
+    @property
+    def failed(self) -> bool:
+        if self.result == "SKIP":
+            return self.ci and not self.skipped
+        return not self.passed and self.result != "INTERRUPT"
+
+
+def record_of(log: pathlib.Path, test: dict[str, Any]) -> Record:
+    _, commit, mode, run, phase = log.name.split(".")[:5]
+    output = (test.get("stderr") or "") + "\n" + (test.get("stdout") or "")
+    times = PROCESSOR_TIME.findall(output)
+    output = PROCESSOR_TIME.sub("", output)
+    passed = test["result"] in ("OK", "EXPECTEDFAIL")
+    unsafe = SANITIZER.search(output) or (None if passed else VIOLATION.search(output))
+    unsafe = unsafe or (BROKEN_RULE.search(output) if test["result"] == "FAIL" else None)
+    seed = SEED.search(" ".join(test["command"])) or SEED.search(output)
+    last = [line for line in output.splitlines()
+            if line.strip()][-1 if test["result"] == "SKIP" else -3:]
+    return Record(
+        commit=commit, mode=mode, run=run, phase=phase.removesuffix("-timed"),
+        build=log.parts[-3], name=re.split(r" / |:", test["name"])[-1], result=test["result"],
+        seed=seed[1] if seed else None, started=test["starttime"],
+        wall_s=round(test["duration"], 3),
+        cpu_s=round(sum(float(f"{a}.{b}") + float(f"{c}.{d}") for a, b, c, d in times[-1:]), 3),
+        ci=run.endswith("-ci"),
+        cases=max(1, len(PASSED_CASE.findall(output))) if passed else 0,
+        skipped=[f"{case}: {reason}" for case, reason in SKIPPED_CASE.findall(output)],
+        repeated=REPEATED_CASE.findall(output),
+        reasons=[] if passed else [line[:400] for line in FAILURE.findall(output)[:6] or last],
+        unsafe=unsafe[0].strip()[:400] if unsafe else None, log=str(log.with_suffix(".txt")))
+
+
+def lines_of(path: pathlib.Path) -> Iterator[dict[str, Any]]:
+    """Ignores a line that a killed run left incomplete. Its test then runs again."""
+    with open(path, encoding="utf-8", errors="replace") as file:
+        for line in file:
+            try:
+                yield json.loads(line)
+            except ValueError:
+                continue
+
+
+def load(commit: str) -> list[Record]:
+    """Returns the records of a commit, the oldest first."""
+    path = DIRECTORY / f"{commit}.jsonl"
+    return [Record(**fields) for fields in lines_of(path)] if path.exists() else []
+
+
+def collect() -> None:
+    """Records the results that are only in Meson's logs, also those of a run that was killed."""
+    DIRECTORY.mkdir(parents=True, exist_ok=True)
+    for log in sorted(pathlib.Path().glob(LOGS + ".json"), key=lambda log: log.stat().st_mtime):
+        commit = log.name.split(".")[1]
+        known = {(r.run, r.title) for r in load(commit)}
+        found = (record_of(log, test) for test in lines_of(log))
+        new = [json.dumps(dataclasses.asdict(r)) for r in found if (r.run, r.title) not in known]
+        with open(DIRECTORY / f"{commit}.jsonl", "a", encoding="utf-8") as file:
+            file.writelines(line + "\n" for line in new)
+
+
+def prune(commit: str) -> None:
+    """Removes the logs that no report about this commit can refer to. The records remain."""
+    for log in pathlib.Path().glob(LOGS):
+        if log.name.split(".")[1] != commit.removesuffix("-dirty"):
+            log.unlink()
