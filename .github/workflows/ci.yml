@@ -4,10 +4,16 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: '17 2 * * *' # the soak tests
   workflow_dispatch:
     inputs:
+      level:
+        description: The usual tests, the release gate, or the soak tests
+        type: choice
+        options: [all, release, soak]
       part:
-        description: A nightly part from docs/releasing.md, or empty for the usual tests
+        description: One part that test/nightly lists, instead of a level
         type: string
 
 permissions:
@@ -16,7 +22,14 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: ${{ (github.event_name == 'push' || github.event_name == 'pull_request') && 90 || 330 }}
+    strategy:
+      fail-fast: false
+      matrix:
+        # The soak tests run in shards, and every other level in one job.
+        shard: >-
+          ${{ fromJSON((github.event_name == 'schedule' || (inputs.level == 'soak' && !inputs.part))
+          && '["1/8", "2/8", "3/8", "4/8", "5/8", "6/8", "7/8", "8/8"]' || '[""]') }}
     container:
       image: debian:12
       # The tests create network and mount namespaces, and leave orphans for init to collect.
@@ -37,7 +50,22 @@ jobs:
           init-shell: none
       - name: Build and test
         env:
+          LEVEL: ${{ inputs.level }}
           PART: ${{ inputs.part }}
+          SHARD: ${{ matrix.shard }}
         run: |
           chown -R root: . # git refuses a checkout that belongs to another user
-          .ci/run ${PART:+"--nightly=$PART"}
+          if [ -n "$SHARD" ]; then
+            .ci/run --soak --shard "$SHARD"
+          elif [ -n "$PART" ]; then
+            .ci/run "--nightly=$PART"
+          else
+            .ci/run "--${LEVEL:-all}"
+          fi
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: test-results-${{ strategy.job-index }}
+          path: |
+            build/test-results
+            build*/meson-logs/run.*.txt
