@@ -112,7 +112,7 @@ cell_tests = [
 
   ['access',           'cell',    120, ''],
   ['alarms',           'cell',    240, 'clock_shim'],
-  ['any_language',     'cell',    240, 'examples'],
+  ['any_language',     'nightly', 240, 'examples'],
   ['async',            'nightly', 300, 'async'],
   ['away',             'cell',    200, 'holder'],
   ['backup',           'cell',    300, 'shelf_shim worker'],
@@ -150,7 +150,7 @@ cell_tests = [
   ['examples',         'cell',    240, 'examples'],
   ['failover',         'cell',    600, 'worker'],
   ['fence_locks',      'cell',    120, ''],
-  ['fence_names',      'cell',    600, ''],
+  ['fence_names',      'nightly', 600, ''],
   ['fence_urls',       'cell',    120, ''],
   ['fence_write',      'cell',    180, ''],
   ['fences',           'cell',    300, ''],
@@ -177,7 +177,7 @@ cell_tests = [
   ['moves',            'cell',    180, 'holder'],
   ['multi',            'nightly', 300, 'several'],
   ['per_key',          'cell',    180, 'per_key'],
-  ['names',            'cell',    600, 'holder forks'],
+  ['names',            'nightly', 600, 'holder forks'],
   ['node',             'nightly', 300, ''],
   ['one_off',          'cell',    300, 'one_off'],
   ['owners',           'cell',    120, 'examples'],
@@ -192,7 +192,7 @@ cell_tests = [
   ['provisioning',     'cell',    180, ''],
   ['refusal',          'cell',    240, 'clock_shim worker'],
   ['reload',           'cell',    120, ''],
-  ['resize',           'cell',    400, ''],
+  ['resize',           'nightly', 400, ''],
   ['retries',          'cell',   1200, ''],
   ['rollback',         'cell',    400, 'cacher clock_shim'],
   ['scale',            'nightly', 300, 'bench_fill'],
@@ -210,7 +210,7 @@ cell_tests = [
   ['standard',         'cell',    120, ''],
   ['standby',          'cell',    120, 'clock_shim'],
   ['state',            'cell',    240, 'try'],
-  ['storm',            'cell',    400, 'storm'],
+  ['storm',            'nightly', 400, 'storm'],
   ['systemd',          'cell',    180, ''],
   ['terminal',         'cell',    120, ''],
   ['tls',              'cell',    180, 'worker'],
@@ -224,7 +224,7 @@ cell_tests = [
     'upgrade replaced old_master snapshots --release 252e475'],
   ['upgrade-previous', 'cell',    900, 'storm worker', 'upgrade replaced snapshots --release previous'],
   ['watch',            'cell',    300, 'watchers'],
-  ['web',              'cell',    360, ''],
+  ['web',              'nightly', 360, ''],
   ['wrapper',          'cell',    180, 'told'],
 
   ['crowd',            'alone',   300, 'bench_driver'],
@@ -379,11 +379,13 @@ if get_option('b_sanitize') != 'none'
   ]
 endif
 
-# CI runs these only with the address sanitizer. The others of `checked` cover the same threads.
-checked_nightly = get_option('b_sanitize') != 'thread' ? [] : ['checked-bad_input',
-  'checked-bad_input_cases', 'checked-bad_input_rim', 'checked-cli', 'checked-ephemeral',
-  'checked-backup', 'checked-events', 'checked-lock', 'checked-multi', 'checked-snapshot',
-  'checked-storm', 'checked-tour']
+# CI runs these only in the plain build, or with the address sanitizer.
+checked_nightly = ['checked-backup', 'checked-cell_init', 'checked-ephemeral', 'checked-lock',
+  'checked-snapshot', 'checked-tour']
+if get_option('b_sanitize') == 'thread'
+  checked_nightly += ['checked-bad_input', 'checked-bad_input_cases', 'checked-bad_input_rim',
+    'checked-cli', 'checked-events', 'checked-multi', 'checked-storm']
+endif
 
 # Other tests would distort the latencies that these measure, so they run one at a time
 # where time bounds are enforced.

@@ -11,7 +11,7 @@ import time
 
 from lib import cell as cells
 from lib import go, tutorial
-from lib.cases import case, long_case
+from lib.cases import case, long_case, nightly_case
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.append(os.path.join(cells.TOP, "test", "cell", "fencing"))
@@ -183,7 +183,7 @@ def sockets():
         assert len(names) == 3 and names[0] != names[1] == names[2], names
 
 
-@case
+@nightly_case
 def databases():
     """each database refuses a stale token, and the leader of the manual counts behind the fence"""
     go.driver()
@@ -206,7 +206,7 @@ def takeover_times():
         assert after_term < 1 and after_stop < 6 + 5
 
 
-@case
+@nightly_case
 def paused_leader():
     """the fence rejects the write of the paused leader in docs/tutorial.md"""
     go.driver()

@@ -16,7 +16,8 @@ class Part(NamedTuple):
 # kinds. Each kind ends with a pattern for all its other tests, so a new test always has a part.
 PARTS = {
     "lint": Part(20, "plain/lint"),
-    "unit": Part(10, "plain/*"),
+    "unit": Part(10, "plain/* long/limits long/sim-crowd long/sim-gray-bites-* long/store-flips "
+                     "long/store-failures"),
     "cells-timed": Part(
         19, "cell/claim_crowd cell/shards long/kubernetes-chart cell/zookeeper-neighbours"),
     "zookeeper": Part(45, "cell/zookeeper-* cell/gateway*"),

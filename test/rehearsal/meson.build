@@ -15,5 +15,5 @@ test('rehearsal-planted', python, args: cell_run + files('planted_test.py'),
   depends: rehearsal_needs)
 test('rehearsal-verdict', python, args: cell_run + files('verdict_test.py'), suite: 'cell',
   timeout: 120, env: cell_env, depends: [libchubby, lin_exe])
-test('rehearsal-tenant', python, args: cell_run + files('tenant_test.py'), suite: 'cell',
+test('rehearsal-tenant', python, args: cell_run + files('tenant_test.py'), suite: ['cell', 'nightly'],
   timeout: 600, env: cell_env, depends: [chaos_needs, libchubby])

@@ -52,7 +52,7 @@ sim_mutants_exe = executable('sim-mutants', mutated, sim_main,
 test('sim-chaos', sim_exe, args: ['--seeds', sanitized ? '1..10' : '1..40', '--profile', 'chaos'],
   suite: ['sim', 'slow'], timeout: 300)
 test('sim-crowd', sim_exe, args: ['--seeds', sanitized ? '1..1' : '1..4', '--profile', 'crowd'],
-  suite: ['sim', 'slow'], timeout: 600, priority: 1)
+  suite: ['sim', 'slow', 'nightly'], timeout: 600, priority: 1)
 foreach profile : ['bare', 'replace', 'calm', 'crash', 'lossy', 'liar', 'power', 'rot', 'busy', 'wild', 'failover',
     'partial', 'spoilt', 'unreached', 'sessions', 'transfer', 'gateways', 'guests']
   test('sim-' + profile, sim_exe, args: ['--seeds', sanitized ? '1..4' : '1..8', '--profile', profile],
@@ -101,7 +101,7 @@ foreach replicas, seeds : {'3': '1..2800', '5': '1..1500'}
     args: gray + ['--seeds', seeds, '--replicas', replicas, '--clients', '2'])
 endforeach
 foreach mutant : sanitized ? [] : ['430', '431', '432', '433', '434', '435', '436', '437']
-  test('sim-gray-bites-' + mutant, sim_mutants_exe, suite: ['sim', 'slow'], timeout: 300,
+  test('sim-gray-bites-' + mutant, sim_mutants_exe, suite: ['sim', 'slow', 'nightly'], timeout: 300,
     args: gray + ['--seeds', '1..400', '--replicas', '3', '--clients', '2', '--mutant', mutant])
 endforeach
 
