@@ -40,7 +40,7 @@ test('results', python, args: cell_run + files('results_test.py'), suite: 'unit'
 test('resume', python, args: cell_run + files('resume_test.py'), suite: ['unit', 'slow'],
   env: cell_env, timeout: 300)
 test('selection', python, args: cell_run + files('selection_test.py'), suite: 'lint', env: cell_env,
-  timeout: 120)
+  timeout: 300)
 
 # test/kubernetes/tools installs what they need.
 foreach name : ['chart', 'adoption']

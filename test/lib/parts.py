@@ -47,7 +47,7 @@ PARTS = {
     "kubernetes": Part(6, "long/kubernetes-*"),
     "ports": Part(13, "long/ports* long/image* long/pip long/subproject"),
     "rehearsal": Part(62, "long/rehearsal"),
-    "rehearsal-short": Part(22, "long/rehearsal-short"),
+    "rehearsal-short": Part(22, "long/rehearsal-short long/rehearsal-tenant"),
     "rehearsal-planted": Part(7, "long/rehearsal-*"),
     "endurance": Part(35, "long/bounded-long long/living_holders-* long/queue_deploy-*"),
     "load": Part(10, "long/full_cell-* long/watch-* long/openapi-*"),
