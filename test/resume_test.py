@@ -11,8 +11,8 @@ from lib import cases
 from lib.cases import case
 from lib.cell import TOP
 
-RUNNER = ["test/run", "test/plan", "test/results", "test/timed", "test/lib/parts.py",
-          "test/lib/records.py", "test/lib/released.py", "deploy/packages.sh"]
+RUNNER = ["test/run", "test/plan", "test/results", "test/timed", "test/runner/parts.py",
+          "test/runner/records.py", "test/runner/released.py", "deploy/packages.sh"]
 # Each test notes that it ran, and then does what the untracked file NAME.sh says.
 MESON = """project('small')
 foreach name : ['first', 'second']
@@ -104,8 +104,9 @@ def unanswered():
         assert p.run(first="exit 1")[0] == 1
         assert p.run("--resume", first="exit 77")[:2] == (1, ["first"])
         p.commit()
-        killer = ("until grep -qs VIOLATED build/meson-logs/run.*.json; do sleep 0.1; done; "
-                  "kill -9 -$(cat group)")
+        # The run is killed once the violation is in Meson's log, or at the deadline.
+        logged = "until grep -qs VIOLATED build/meson-logs/run.*.json; do sleep 0.1; done"
+        killer = f"timeout 20 sh -c '{logged}'; kill -9 -$(cat group)"
         assert p.run(first="echo VIOLATED two holders; exit 1", second=killer)[0] == -9
         status, _, said = p.run("--resume")
         assert status == 1 and "fails every run on this commit" in said

@@ -9,9 +9,10 @@ import subprocess
 import sys
 import tempfile
 
-from lib import cases, parts
+from lib import cases
 from lib.cases import case
 from lib.cell import BUILD, TOP
+from runner import parts
 
 GATE_MINUTES = 240
 PLAN = runpy.run_path(f"{TOP}/test/plan")
@@ -119,12 +120,12 @@ def since_release():
                          "-c", "commit.gpgsign=false", *words)
 
         def unchanged():
-            found = runpy.run_path(f"{top}/test/lib/released.py")["unchanged_files"]()
+            found = runpy.run_path(f"{top}/test/runner/released.py")["unchanged_files"]()
             return sorted(path.name for path in found)
 
-        for folder in "test/lib", "deploy":
+        for folder in "test/runner", "deploy":
             pathlib.Path(top, folder).mkdir(parents=True)
-        shutil.copy(f"{TOP}/test/lib/released.py", f"{top}/test/lib")
+        shutil.copy(f"{TOP}/test/runner/released.py", f"{top}/test/runner")
         write(same="", committed="", edited="")
         git("init", "-q")
         git("add", "same", "committed", "edited")

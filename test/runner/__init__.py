@@ -1,0 +1,1 @@
+"""The modules of test/run and its helper programs."""
